@@ -1,5 +1,5 @@
-/* Durable processes over a store that answers late, refuses, fails, and loses confirmations: what a caller is told is
- * saved, and what was not saved has not happened. */
+/* Durable processes on a store that delays, refuses and fails saves, and loses confirmations: every acknowledged change
+ * is saved, and an unsaved step has no effect. */
 #include "unit/api/agent.h"
 
 #include <stdio.h>
@@ -81,7 +81,7 @@ static void call_async(mesh_node *node, const char *id, act_fn fn, const void *a
     mesh_buf_fini(&message);
 }
 
-static void an_answer_waits_until_its_state_is_saved(void **state)
+static void a_reply_waits_until_its_state_is_saved(void **state)
 {
     struct fixture d;
     struct outcome o = OUTCOME_INIT;
@@ -98,7 +98,7 @@ static void an_answer_waits_until_its_state_is_saved(void **state)
     durable_close(&d);
 }
 
-static void a_process_goes_on_while_its_state_is_saved(void **state)
+static void a_process_continues_while_its_state_is_saved(void **state)
 {
     struct fixture d;
     struct outcome o[20];
@@ -130,7 +130,7 @@ static void count_answer(void *context, int error, const mesh_result *result)
 }
 
 /* The disk stands still under full load: whoever does not need it goes on, and the others get their answers later. */
-static void a_store_that_stands_still_refuses_nobody(void **state)
+static void a_stalled_store_refuses_no_call(void **state)
 {
     enum { CALLS = 20000, IDS = 500, OTHERS = 2000 };
     struct fixture d;
@@ -208,7 +208,7 @@ static void count_asked(void *context, int error, const mesh_result *result)
 }
 
 /* Handlers that wait for a disk leave half of what may be suspended to those that wait for something else. */
-static void who_waits_for_the_disk_leaves_room_for_others(void **state)
+static void durable_callers_leave_capacity_for_other_calls(void **state)
 {
     enum { MOST = 8 };
     struct fixture d;
@@ -269,13 +269,13 @@ static void who_waits_to_start_leaves_threads_for_others(bool shared)
     durable_close(&d);
 }
 
-static void a_file_that_is_not_read_holds_up_nobody_else(void **state)
+static void stalled_file_loads_block_no_other_process(void **state)
 {
     (void)state;
     who_waits_to_start_leaves_threads_for_others(false);
 }
 
-static void a_database_that_is_not_read_holds_up_nobody_else(void **state)
+static void stalled_database_loads_block_no_other_process(void **state)
 {
     (void)state;
     who_waits_to_start_leaves_threads_for_others(true);
@@ -293,7 +293,7 @@ static void note_busy(void *context, int error, const mesh_result *result)
 }
 
 /* What waits for the disk has so much memory at most. Then durable processes take no more calls, and others do. */
-static void what_waits_for_the_disk_has_a_limit(void **state)
+static void unsaved_output_is_limited(void **state)
 {
     enum { MOST = 1 << 20, PIECE = 1 << 16 };
     static uint8_t piece[PIECE];
@@ -334,7 +334,7 @@ static void what_waits_for_the_disk_has_a_limit(void **state)
     durable_close(&d);
 }
 
-static void what_changes_nothing_is_not_saved(void **state)
+static void a_read_only_step_is_not_saved(void **state)
 {
     struct fixture d;
     const int zero = 0;
@@ -347,7 +347,7 @@ static void what_changes_nothing_is_not_saved(void **state)
     durable_close(&d);
 }
 
-static void a_read_of_a_shared_store_asks_it(void **state)
+static void a_read_checks_its_version_in_a_shared_store(void **state)
 {
     struct fixture d;
     const int zero = 0;
@@ -375,7 +375,7 @@ static void overwrite(struct fixture *d, const char *id, int64_t n)
     mesh_buf_fini(&other);
 }
 
-static void what_another_node_has_saved_is_not_lost(void **state)
+static void a_save_by_another_node_is_not_overwritten(void **state)
 {
     struct fixture d;
     (void)state;
@@ -394,7 +394,7 @@ static int add_and_ask(struct scene *s)
 }
 
 /* What others have seen of a step is not done twice: its caller learns that an effect may remain. */
-static void a_step_that_has_called_others_is_not_repeated(void **state)
+static void a_step_that_made_a_call_is_not_retried(void **state)
 {
     struct fixture d;
     const int zero = 0;
@@ -526,7 +526,7 @@ static void a_lost_confirmation_is_no_refusal(void **state)
     durable_close(&d);
 }
 
-static void a_state_that_cannot_be_read_starts_nothing(void **state)
+static void a_failed_load_starts_no_process(void **state)
 {
     struct fixture d;
     (void)state;
@@ -550,7 +550,7 @@ static int add_and_crash(struct scene *s)
     return MESH_EINVAL;
 }
 
-static void a_step_that_crashes_has_not_happened(void **state)
+static void a_crashed_step_has_no_effect(void **state)
 {
     struct fixture d;
     (void)state;
@@ -569,7 +569,7 @@ static int lose_the_worker_and_crash(struct scene *s)
     return add_and_crash(s);
 }
 
-static void the_casts_of_a_late_handler_belong_to_its_step(void **state)
+static void casts_of_an_overrunning_handler_belong_to_its_step(void **state)
 {
     struct fixture d;
     (void)state;
@@ -587,7 +587,7 @@ static int tell_others(struct scene *s)
     return rc == MESH_OK ? reply_number(s->from, s->agent->n) : rc;
 }
 
-static void what_is_cast_waits_for_the_state_behind_it(void **state)
+static void a_cast_waits_until_its_step_is_saved(void **state)
 {
     struct fixture d;
     struct outcome o = OUTCOME_INIT;
@@ -613,7 +613,7 @@ static int cast_then_call(struct scene *s)
     return rc == MESH_OK ? reply_number(s->from, act_number(s->node, "b", act_add, &zero)) : rc;
 }
 
-static void what_was_cast_before_a_call_arrives_before_it(void **state)
+static void a_cast_arrives_before_a_later_call(void **state)
 {
     struct fixture d;
     (void)state;
@@ -640,7 +640,7 @@ static int ask(struct scene *s)
     return reply_number(s->from, act_number(s->node, "asked", answer_then_ask, s->arg));
 }
 
-static void an_answer_reaches_who_is_asked_next(void **state)
+static void a_handler_can_reply_and_then_call_its_caller(void **state)
 {
     struct fixture d;
     struct gate answered = GATE_INIT;
@@ -660,7 +660,7 @@ static int add_and_stop(struct scene *s)
     return rc == MESH_OK ? mesh_stop(s->self, (mesh_term){0}) : rc;
 }
 
-static void a_process_that_answers_and_stops_goes_on_later(void **state)
+static void a_process_that_replies_and_stops_keeps_its_state(void **state)
 {
     struct fixture d;
     (void)state;
@@ -671,7 +671,7 @@ static void a_process_that_answers_and_stops_goes_on_later(void **state)
 }
 
 /* What was owed since an earlier step waits for that alone, also while a handler runs. */
-static void a_late_answer_waits_for_the_newest_state(void **state)
+static void a_deferred_reply_waits_for_the_newest_state(void **state)
 {
     struct fixture d;
     struct parked parked = PARKED_INIT;
@@ -700,7 +700,7 @@ static int add_and_forget(struct scene *s)
     return rc == MESH_OK ? mesh_forget(s->self) : rc;
 }
 
-static void a_state_is_forgotten_with_the_step_that_asks(void **state)
+static void forget_deletes_the_state_with_its_step(void **state)
 {
     struct fixture d;
     const struct store_id of = agent_id("a");
@@ -741,31 +741,31 @@ static void states_outlive_their_node(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(an_answer_waits_until_its_state_is_saved),
-        cmocka_unit_test(a_process_goes_on_while_its_state_is_saved),
-        cmocka_unit_test(a_store_that_stands_still_refuses_nobody),
-        cmocka_unit_test(who_waits_for_the_disk_leaves_room_for_others),
-        cmocka_unit_test(a_file_that_is_not_read_holds_up_nobody_else),
-        cmocka_unit_test(a_database_that_is_not_read_holds_up_nobody_else),
-        cmocka_unit_test(what_waits_for_the_disk_has_a_limit),
-        cmocka_unit_test(what_changes_nothing_is_not_saved),
-        cmocka_unit_test(a_read_of_a_shared_store_asks_it),
-        cmocka_unit_test(what_another_node_has_saved_is_not_lost),
-        cmocka_unit_test(a_step_that_has_called_others_is_not_repeated),
+        cmocka_unit_test(a_reply_waits_until_its_state_is_saved),
+        cmocka_unit_test(a_process_continues_while_its_state_is_saved),
+        cmocka_unit_test(a_stalled_store_refuses_no_call),
+        cmocka_unit_test(durable_callers_leave_capacity_for_other_calls),
+        cmocka_unit_test(stalled_file_loads_block_no_other_process),
+        cmocka_unit_test(stalled_database_loads_block_no_other_process),
+        cmocka_unit_test(unsaved_output_is_limited),
+        cmocka_unit_test(a_read_only_step_is_not_saved),
+        cmocka_unit_test(a_read_checks_its_version_in_a_shared_store),
+        cmocka_unit_test(a_save_by_another_node_is_not_overwritten),
+        cmocka_unit_test(a_step_that_made_a_call_is_not_retried),
         cmocka_unit_test(a_call_that_is_discarded_twice_has_had_no_effect),
         cmocka_unit_test(a_call_that_is_saved_in_part_is_not_refused),
         cmocka_unit_test(a_read_does_not_rely_on_a_commit_in_flight),
         cmocka_unit_test(a_deferred_reply_does_not_pass_a_refusal),
         cmocka_unit_test(a_lost_confirmation_is_no_refusal),
-        cmocka_unit_test(a_state_that_cannot_be_read_starts_nothing),
-        cmocka_unit_test(a_step_that_crashes_has_not_happened),
-        cmocka_unit_test(the_casts_of_a_late_handler_belong_to_its_step),
-        cmocka_unit_test(what_is_cast_waits_for_the_state_behind_it),
-        cmocka_unit_test(what_was_cast_before_a_call_arrives_before_it),
-        cmocka_unit_test(an_answer_reaches_who_is_asked_next),
-        cmocka_unit_test(a_process_that_answers_and_stops_goes_on_later),
-        cmocka_unit_test(a_late_answer_waits_for_the_newest_state),
-        cmocka_unit_test(a_state_is_forgotten_with_the_step_that_asks),
+        cmocka_unit_test(a_failed_load_starts_no_process),
+        cmocka_unit_test(a_crashed_step_has_no_effect),
+        cmocka_unit_test(casts_of_an_overrunning_handler_belong_to_its_step),
+        cmocka_unit_test(a_cast_waits_until_its_step_is_saved),
+        cmocka_unit_test(a_cast_arrives_before_a_later_call),
+        cmocka_unit_test(a_handler_can_reply_and_then_call_its_caller),
+        cmocka_unit_test(a_process_that_replies_and_stops_keeps_its_state),
+        cmocka_unit_test(a_deferred_reply_waits_for_the_newest_state),
+        cmocka_unit_test(forget_deletes_the_state_with_its_step),
         cmocka_unit_test(states_outlive_their_node),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

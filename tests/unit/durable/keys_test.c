@@ -1,4 +1,4 @@
-/* Calls with a key, to durable processes: handled once, and answered the same again. */
+/* Idempotency keys: a durable process handles a call once, and gives its repeats the same reply. */
 #include "unit/api/agent.h"
 
 #include <stdio.h>
@@ -96,7 +96,7 @@ static void a_key_is_handled_once(void **state)
     keyed_close(&k);
 }
 
-static void a_key_outlives_what_is_forgotten(void **state)
+static void a_key_survives_forget(void **state)
 {
     struct keyed k;
     (void)state;
@@ -109,7 +109,7 @@ static void a_key_outlives_what_is_forgotten(void **state)
     keyed_close(&k);
 }
 
-static void who_keeps_nothing_refuses_keys(void **state)
+static void a_process_that_is_not_durable_refuses_keys(void **state)
 {
     struct keyed k;
     mesh_buf message;
@@ -160,7 +160,7 @@ static void once_async(struct keyed *k, const char *key, act_fn fn, const void *
     mesh_buf_fini(&message);
 }
 
-static void repeats_wait_for_the_first_answer(void **state)
+static void repeats_wait_for_the_first_reply(void **state)
 {
     struct keyed k;
     struct parked parked = PARKED_INIT;
@@ -189,7 +189,7 @@ static void repeats_wait_for_the_first_answer(void **state)
 }
 
 /* The caller has given up; the answer is there for its next attempt. */
-static void an_answer_is_kept_for_who_gave_up(void **state)
+static void a_reply_is_stored_after_its_caller_timed_out(void **state)
 {
     struct keyed k;
     struct parked parked = PARKED_INIT;
@@ -204,7 +204,7 @@ static void an_answer_is_kept_for_who_gave_up(void **state)
     keyed_close(&k);
 }
 
-static void a_call_that_is_never_answered_has_had_its_turn(void **state)
+static void an_unanswered_call_uses_up_its_key(void **state)
 {
     struct keyed k;
     struct parked parked = PARKED_INIT;
@@ -241,7 +241,7 @@ static void a_call_that_crashed_was_not_handled(void **state)
 
 /* ---- Time and room ---- */
 
-static void a_key_is_forgotten_after_its_time(void **state)
+static void a_key_expires_after_its_lifetime(void **state)
 {
     struct keyed k;
     (void)state;
@@ -265,7 +265,7 @@ static int answer_a_lot(struct scene *s)
     return rc;
 }
 
-static void no_key_makes_room_for_another(void **state)
+static void no_key_is_evicted_for_a_new_one(void **state)
 {
     struct keyed k;
     char key[16];
@@ -290,14 +290,14 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_key_is_handled_once),
-        cmocka_unit_test(a_key_outlives_what_is_forgotten),
-        cmocka_unit_test(who_keeps_nothing_refuses_keys),
-        cmocka_unit_test(repeats_wait_for_the_first_answer),
-        cmocka_unit_test(an_answer_is_kept_for_who_gave_up),
-        cmocka_unit_test(a_call_that_is_never_answered_has_had_its_turn),
+        cmocka_unit_test(a_key_survives_forget),
+        cmocka_unit_test(a_process_that_is_not_durable_refuses_keys),
+        cmocka_unit_test(repeats_wait_for_the_first_reply),
+        cmocka_unit_test(a_reply_is_stored_after_its_caller_timed_out),
+        cmocka_unit_test(an_unanswered_call_uses_up_its_key),
         cmocka_unit_test(a_call_that_crashed_was_not_handled),
-        cmocka_unit_test(a_key_is_forgotten_after_its_time),
-        cmocka_unit_test(no_key_makes_room_for_another),
+        cmocka_unit_test(a_key_expires_after_its_lifetime),
+        cmocka_unit_test(no_key_is_evicted_for_a_new_one),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,4 +1,5 @@
-/* The rows of the durable process whose handler runs. In a file of its own, since the gates of agent.h are others. */
+/* Access to the rows of the durable process whose handler is running. It is a separate file because durable/gate.h and
+ * the tests' agent.h both define a `struct gate`. */
 #ifndef TESTS_UNIT_RUNTIME_OWN_ROWS_H
 #define TESTS_UNIT_RUNTIME_OWN_ROWS_H
 

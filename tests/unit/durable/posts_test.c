@@ -1,4 +1,5 @@
-/* Posts on one node: each arrives once, whoever crashes, sleeps or forgets meanwhile. On the clock of the kit. */
+/* Posts on one node, on the test kit's clock: each is handled exactly once despite crashes, passivation and
+ * mesh_forget. */
 #include "unit/check.h"
 
 #include <stdio.h>
@@ -161,7 +162,7 @@ static void a_post_arrives_once(void **state)
     bank_close(&b);
 }
 
-static void a_store_that_fails_doubles_nothing(void **state)
+static void a_failing_store_duplicates_no_post(void **state)
 {
     struct bank b;
     (void)state;
@@ -177,7 +178,7 @@ static void a_store_that_fails_doubles_nothing(void **state)
     bank_close(&b);
 }
 
-static void a_receiver_that_crashes_gets_it_again(void **state)
+static void a_post_is_resent_after_its_receiver_crashes(void **state)
 {
     struct bank b;
     (void)state;
@@ -191,7 +192,7 @@ static void a_receiver_that_crashes_gets_it_again(void **state)
     bank_close(&b);
 }
 
-static void a_post_that_always_crashes_comes_back(void **state)
+static void a_post_that_always_crashes_is_returned(void **state)
 {
     struct bank b;
     (void)state;
@@ -207,7 +208,7 @@ static void a_post_that_always_crashes_comes_back(void **state)
     bank_close(&b);
 }
 
-static void who_is_not_durable_gets_none(void **state)
+static void a_receiver_that_is_not_durable_gets_no_post(void **state)
 {
     struct bank b;
     (void)state;
@@ -219,7 +220,7 @@ static void who_is_not_durable_gets_none(void **state)
     bank_close(&b);
 }
 
-static void who_forgets_keeps_its_numbers(void **state)
+static void post_numbers_survive_forget(void **state)
 {
     struct bank b;
     (void)state;
@@ -235,7 +236,7 @@ static void who_forgets_keeps_its_numbers(void **state)
 }
 
 /* The node is killed as soon as the sender has answered. */
-static void what_was_not_sent_goes_on_after_a_kill(void **state)
+static void unsent_posts_resume_after_a_kill(void **state)
 {
     struct bank b;
     char expected[16];
@@ -255,7 +256,7 @@ static void what_was_not_sent_goes_on_after_a_kill(void **state)
 }
 
 /* It loads two marks, and asks for the others when their senders post again. */
-static void who_has_many_senders_knows_them_again(void **state)
+static void marks_of_many_senders_are_reloaded(void **state)
 {
     enum { SENDERS = 12, ROUNDS = 4 };
     struct bank b;
@@ -285,7 +286,7 @@ static void who_has_many_senders_knows_them_again(void **state)
 }
 
 /* Marks that are saved leave its memory when there are too many. */
-static void who_has_more_senders_than_it_keeps_forgets_none(void **state)
+static void evicted_marks_are_not_lost(void **state)
 {
     enum { SENDERS = 60, ROUNDS = 3 };
     const uint32_t usual = posts_marks_kept;
@@ -307,7 +308,7 @@ static void who_has_more_senders_than_it_keeps_forgets_none(void **state)
 }
 
 /* Its sender stops right after, and nobody calls it again. */
-static void who_stops_sends_its_posts_before_long(void **state)
+static void a_stopped_sender_is_woken_to_send_its_posts(void **state)
 {
     struct bank b;
     (void)state;
@@ -322,15 +323,15 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_post_arrives_once),
-        cmocka_unit_test(a_store_that_fails_doubles_nothing),
-        cmocka_unit_test(a_receiver_that_crashes_gets_it_again),
-        cmocka_unit_test(a_post_that_always_crashes_comes_back),
-        cmocka_unit_test(who_is_not_durable_gets_none),
-        cmocka_unit_test(who_forgets_keeps_its_numbers),
-        cmocka_unit_test(what_was_not_sent_goes_on_after_a_kill),
-        cmocka_unit_test(who_has_many_senders_knows_them_again),
-        cmocka_unit_test(who_has_more_senders_than_it_keeps_forgets_none),
-        cmocka_unit_test(who_stops_sends_its_posts_before_long),
+        cmocka_unit_test(a_failing_store_duplicates_no_post),
+        cmocka_unit_test(a_post_is_resent_after_its_receiver_crashes),
+        cmocka_unit_test(a_post_that_always_crashes_is_returned),
+        cmocka_unit_test(a_receiver_that_is_not_durable_gets_no_post),
+        cmocka_unit_test(post_numbers_survive_forget),
+        cmocka_unit_test(unsent_posts_resume_after_a_kill),
+        cmocka_unit_test(marks_of_many_senders_are_reloaded),
+        cmocka_unit_test(evicted_marks_are_not_lost),
+        cmocka_unit_test(a_stopped_sender_is_woken_to_send_its_posts),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

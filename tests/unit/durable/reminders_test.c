@@ -1,4 +1,4 @@
-/* Reminders come at their time, to processes that run, sleep, or have been restarted with their node. */
+/* Reminders fire on time, whether their process is running or passivated, and after a restart of the node. */
 #include "unit/check.h"
 
 #include <inttypes.h>
@@ -147,7 +147,7 @@ static void expect(int i, const char *name, uint64_t at_ms, uint64_t now_ms, uin
     assert_int_equal(heard[i].missed, missed);
 }
 
-static void they_come_in_order_and_at_their_time(void **state)
+static void reminders_fire_in_order_and_on_time(void **state)
 {
     struct shelf s = {.apart = false};
     (void)state;
@@ -169,7 +169,7 @@ static void they_come_in_order_and_at_their_time(void **state)
 }
 
 /* Hours later nobody runs but the node. */
-static void they_wake_who_sleeps(void **state)
+static void reminders_wake_a_passivated_process(void **state)
 {
     struct shelf s = {.apart = false};
     const uint64_t shift_ms = 7200000;
@@ -189,7 +189,7 @@ static void they_wake_who_sleeps(void **state)
     }
 }
 
-static void they_outlive_their_node(void **state)
+static void reminders_survive_a_node_restart(void **state)
 {
     struct shelf s = {.apart = false};
     (void)state;
@@ -214,7 +214,7 @@ static void they_outlive_their_node(void **state)
 }
 
 /* The node that was told of them is killed, and another one takes half of the shards. */
-static void they_go_with_their_shards(void **state)
+static void reminders_move_with_their_shards(void **state)
 {
     struct shelf s = {.apart = false}, others[2] = {{.apart = false}};
     char id[8];
@@ -256,7 +256,7 @@ static void they_go_with_their_shards(void **state)
 }
 
 /* The process lives here, and another node has set it a reminder meanwhile. */
-static void an_old_life_does_not_stand_in_the_way(void **state)
+static void a_stale_activation_does_not_block_reminders(void **state)
 {
     struct shelf s = {.apart = false}, other = {.apart = true};
     (void)state;
@@ -278,7 +278,7 @@ static void an_old_life_does_not_stand_in_the_way(void **state)
 }
 
 /* Another node has changed the process, and left its reminder. */
-static void one_whose_step_is_refused_comes_again_at_once(void **state)
+static void a_reminder_fires_again_after_a_refused_save(void **state)
 {
     static const struct store_id of = {{"home", 4}, {"Diary", 5}, {"a", 1}};
     struct shelf s = {.apart = false};
@@ -293,7 +293,7 @@ static void one_whose_step_is_refused_comes_again_at_once(void **state)
 }
 
 /* A file store is not asked periodically, so only the step can make the agenda look. */
-static void they_follow_a_step_of_the_clock(void **state)
+static void reminders_follow_a_step_of_the_clock(void **state)
 {
     struct shelf s = {.apart = false};
     (void)state;
@@ -307,7 +307,7 @@ static void they_follow_a_step_of_the_clock(void **state)
     shelf_close(&s);
 }
 
-static void one_whose_handler_crashes_comes_again(void **state)
+static void a_reminder_fires_again_after_a_crash(void **state)
 {
     struct shelf s = {.apart = false};
     (void)state;
@@ -321,7 +321,7 @@ static void one_whose_handler_crashes_comes_again(void **state)
     shelf_close(&s);
 }
 
-static void who_forgets_has_none(void **state)
+static void forget_deletes_reminders(void **state)
 {
     struct shelf s = {.apart = false};
     (void)state;
@@ -341,7 +341,7 @@ static void count_keys(void *context, const struct store_row *row)
 }
 
 /* Nobody calls a process any more: its keys go all the same, and it does not stay awake for that. */
-static void keys_whose_time_is_over_leave_the_store(void **state)
+static void expired_keys_are_deleted_from_the_store(void **state)
 {
     static const struct store_id of = {{"home", 4}, {"Diary", 5}, {"a", 1}};
     struct shelf s = {.apart = false};
@@ -376,16 +376,16 @@ static void keys_whose_time_is_over_leave_the_store(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(they_come_in_order_and_at_their_time),
-        cmocka_unit_test(they_wake_who_sleeps),
-        cmocka_unit_test(they_outlive_their_node),
-        cmocka_unit_test(they_go_with_their_shards),
-        cmocka_unit_test(an_old_life_does_not_stand_in_the_way),
-        cmocka_unit_test(one_whose_step_is_refused_comes_again_at_once),
-        cmocka_unit_test(they_follow_a_step_of_the_clock),
-        cmocka_unit_test(one_whose_handler_crashes_comes_again),
-        cmocka_unit_test(who_forgets_has_none),
-        cmocka_unit_test(keys_whose_time_is_over_leave_the_store),
+        cmocka_unit_test(reminders_fire_in_order_and_on_time),
+        cmocka_unit_test(reminders_wake_a_passivated_process),
+        cmocka_unit_test(reminders_survive_a_node_restart),
+        cmocka_unit_test(reminders_move_with_their_shards),
+        cmocka_unit_test(a_stale_activation_does_not_block_reminders),
+        cmocka_unit_test(a_reminder_fires_again_after_a_refused_save),
+        cmocka_unit_test(reminders_follow_a_step_of_the_clock),
+        cmocka_unit_test(a_reminder_fires_again_after_a_crash),
+        cmocka_unit_test(forget_deletes_reminders),
+        cmocka_unit_test(expired_keys_are_deleted_from_the_store),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

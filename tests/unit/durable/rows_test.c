@@ -1,4 +1,5 @@
-/* Rows beside the state of a durable process: found by name, saved with their step, or gone with it. */
+/* The rows beside a durable process's state: lookup by name, and changes that are saved or discarded with their
+ * step. */
 #include "unit/api/agent.h"
 
 #include <stdio.h>
@@ -39,7 +40,7 @@ static void rows_are_found_by_part_and_name(void **state)
     rows_free(rows);
 }
 
-static void rows_can_be_dropped_on_a_walk(void **state)
+static void rows_can_be_dropped_during_iteration(void **state)
 {
     struct rows *rows = rows_create((struct siphash_key){1, 2});
     char name[16];
@@ -183,7 +184,7 @@ static void rows_are_saved_and_loaded_with_their_process(void **state)
     kept_close(&k);
 }
 
-static void a_process_that_forgets_keeps_its_marks(void **state)
+static void marks_survive_forget(void **state)
 {
     struct kept k;
     const struct store_id of = {mesh_str("test"), mesh_str("Agent"), mesh_str("a")};
@@ -228,10 +229,10 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(rows_are_found_by_part_and_name),
-        cmocka_unit_test(rows_can_be_dropped_on_a_walk),
+        cmocka_unit_test(rows_can_be_dropped_during_iteration),
         cmocka_unit_test(a_save_has_each_name_once),
         cmocka_unit_test(rows_are_saved_and_loaded_with_their_process),
-        cmocka_unit_test(a_process_that_forgets_keeps_its_marks),
+        cmocka_unit_test(marks_survive_forget),
         cmocka_unit_test(no_row_is_lost_between_saves),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

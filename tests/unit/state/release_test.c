@@ -1,4 +1,4 @@
-/* Release and adopt: a shard's processes, idle and busy, leave one node with their snapshots and go on in another. */
+/* Releasing a shard and adopting its snapshots: idle and busy processes end on one node and continue on another. */
 #include "unit/api/agent.h"
 
 #include <stdio.h>
@@ -107,7 +107,7 @@ static void forget(struct told *t)
         mesh_term_release(&t->kept[i].term);
 }
 
-static void test_release_of_nothing(void **state)
+static void an_empty_shard_is_released(void **state)
 {
     (void)state;
     struct told t = {.finished = GATE_INIT, .lock = PTHREAD_MUTEX_INITIALIZER};
@@ -120,7 +120,7 @@ static void test_release_of_nothing(void **state)
     agent_stop(node);
 }
 
-static void test_move(void **state)
+static void snapshots_move_to_another_node(void **state)
 {
     (void)state;
     struct told t = {.finished = GATE_INIT, .lock = PTHREAD_MUTEX_INITIALIZER};
@@ -169,7 +169,7 @@ static void note(void *context, int error, const mesh_result *result)
 }
 
 /* A handler that is suspended is not disturbed: release returns at once, and the snapshot comes when it has ended. */
-static void test_release_of_a_suspended_handler(void **state)
+static void release_reports_a_suspended_handler_as_busy(void **state)
 {
     (void)state;
     struct told t = {.finished = GATE_INIT, .lock = PTHREAD_MUTEX_INITIALIZER};
@@ -222,7 +222,7 @@ static int act_in(mesh_node *node, const char *module, const char *id, act_fn fn
     return rc;
 }
 
-static void test_release_of_what_is_kept(void **state)
+static void release_includes_passivated_processes(void **state)
 {
     (void)state;
     struct told t = {.finished = GATE_INIT, .lock = PTHREAD_MUTEX_INITIALIZER};
@@ -254,7 +254,7 @@ static int crash_after_waiting(struct scene *s)
     return mesh_crash(s->self, (mesh_term){0});
 }
 
-static void test_release_tells_every_end(void **state)
+static void release_reports_every_ended_process(void **state)
 {
     (void)state;
     struct told t = {.finished = GATE_INIT, .lock = PTHREAD_MUTEX_INITIALIZER};
@@ -285,7 +285,7 @@ static void test_release_tells_every_end(void **state)
 }
 
 /* A process that owes an answer is busy until it has given it. */
-static void test_release_of_a_debtor(void **state)
+static void release_waits_for_a_deferred_reply(void **state)
 {
     (void)state;
     struct told t = {.finished = GATE_INIT, .lock = PTHREAD_MUTEX_INITIALIZER};
@@ -316,12 +316,12 @@ static void test_release_of_a_debtor(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_release_of_nothing),
-        cmocka_unit_test(test_move),
-        cmocka_unit_test(test_release_of_a_suspended_handler),
-        cmocka_unit_test(test_release_of_what_is_kept),
-        cmocka_unit_test(test_release_tells_every_end),
-        cmocka_unit_test(test_release_of_a_debtor),
+        cmocka_unit_test(an_empty_shard_is_released),
+        cmocka_unit_test(snapshots_move_to_another_node),
+        cmocka_unit_test(release_reports_a_suspended_handler_as_busy),
+        cmocka_unit_test(release_includes_passivated_processes),
+        cmocka_unit_test(release_reports_every_ended_process),
+        cmocka_unit_test(release_waits_for_a_deferred_reply),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,4 +1,4 @@
-/* The store in the node's memory: keys, epochs, growth, threads. */
+/* The in-memory snapshot store: keys, epochs, eviction, growth and concurrent use. */
 #include "state/snapshots.h"
 #include "state/snapshots_shard.h"
 
@@ -156,7 +156,7 @@ static void the_longest_names_fit(void **state)
 }
 
 /* What the buffer held before is not part of the snapshot, and large ones come back whole. */
-static void a_load_replaces_what_the_buffer_held(void **state)
+static void a_load_overwrites_the_buffer(void **state)
 {
     (void)state;
     static uint8_t bytes[100000];
@@ -179,7 +179,7 @@ static void a_load_replaces_what_the_buffer_held(void **state)
     mesh_buf_fini(&out);
 }
 
-static void it_grows(void **state)
+static void the_table_grows(void **state)
 {
     (void)state;
     enum { MANY = 10000 };
@@ -286,7 +286,7 @@ static void take_all(struct taking *t)
 }
 
 /* Whatever the number of shards: each snapshot is in one of them. */
-static void those_of_a_shard_are_found(void **state)
+static void the_snapshots_of_a_shard_are_found(void **state)
 {
     (void)state;
     static const uint32_t shards[] = {1, 7, 64, 4096, 10000, 16384, 65536};
@@ -316,7 +316,7 @@ static void those_of_a_shard_are_found(void **state)
 
 /* ---- Memory ---- */
 
-static void the_memory_goes_back(void **state)
+static void memory_is_freed(void **state)
 {
     (void)state;
     enum { MANY = 20000 };
@@ -336,7 +336,7 @@ static void the_memory_goes_back(void **state)
     assert_int_equal(store.cells.empty, 16); /* chunks that are kept for the next; the others gave their pages back */
 }
 
-static void what_was_saved_first_goes_first(void **state)
+static void the_oldest_snapshot_is_evicted_first(void **state)
 {
     (void)state;
     enum { MANY = 1000, ROOM = 100 };
@@ -361,7 +361,7 @@ static void what_was_saved_first_goes_first(void **state)
 }
 
 /* A process that lives will save another one. */
-static void what_was_restored_goes_before_that(void **state)
+static void a_restored_snapshot_is_evicted_before_the_oldest(void **state)
 {
     (void)state;
     char id[16];
@@ -380,7 +380,7 @@ static void what_was_restored_goes_before_that(void **state)
 }
 
 /* One that is larger than all may be would drive out everything else, and not fit. */
-static void one_that_cannot_fit_is_refused(void **state)
+static void a_snapshot_over_the_limit_is_refused(void **state)
 {
     (void)state;
     static const uint8_t large[2000] = {109, 0, 0, 7, 203};
@@ -391,7 +391,7 @@ static void one_that_cannot_fit_is_refused(void **state)
     assert_int_equal(load(&key), 1);
 }
 
-static void an_older_life_forgets_nothing(void **state)
+static void an_older_epoch_cannot_delete_a_snapshot(void **state)
 {
     (void)state;
     mesh_store_key key = key_of("c", "m", "x");
@@ -433,11 +433,11 @@ static void threads_share_the_limit(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(the_memory_goes_back, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(what_was_saved_first_goes_first, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(what_was_restored_goes_before_that, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(one_that_cannot_fit_is_refused, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(an_older_life_forgets_nothing, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(memory_is_freed, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(the_oldest_snapshot_is_evicted_first, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_restored_snapshot_is_evicted_before_the_oldest, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_snapshot_over_the_limit_is_refused, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(an_older_epoch_cannot_delete_a_snapshot, set_up, tear_down),
         cmocka_unit_test_setup_teardown(threads_share_the_limit, set_up, tear_down),
         cmocka_unit_test_setup_teardown(an_empty_store_has_nothing, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_snapshot_is_kept_until_it_is_forgotten, set_up, tear_down),
@@ -445,11 +445,11 @@ int main(void)
         cmocka_unit_test_setup_teardown(capability_module_and_id_are_the_key, set_up, tear_down),
         cmocka_unit_test_setup_teardown(ids_are_any_bytes, set_up, tear_down),
         cmocka_unit_test_setup_teardown(the_longest_names_fit, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_load_replaces_what_the_buffer_held, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(it_grows, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_load_overwrites_the_buffer, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(the_table_grows, set_up, tear_down),
         cmocka_unit_test_setup_teardown(any_thread_may_save_and_load, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_snapshot_can_be_taken_out, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(those_of_a_shard_are_found, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(the_snapshots_of_a_shard_are_found, set_up, tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -234,7 +234,7 @@ static int64_t meet_in_store(struct table_column remote)
     return call(":read");
 }
 
-static void a_saved_state_meets_a_migrating_one(void **state)
+static void saved_state_versus_migrating_state(void **state)
 {
     static const struct table_row rows[] = {
         {MEMORY, 0, "rrrrrrrrrrrr"},
@@ -257,7 +257,7 @@ static int64_t meet_in_process(struct table_column remote)
     return call(":read");
 }
 
-static void a_process_meets_a_migrating_state(void **state)
+static void running_process_versus_migrating_state(void **state)
 {
     static const struct table_row rows[] = {
         {MEMORY, 0, "lrrrrrrrrrrr"},
@@ -293,7 +293,7 @@ static int64_t meet_through_store(struct table_column remote)
     return value;
 }
 
-static void a_process_meets_a_state_in_the_shared_store(void **state)
+static void running_process_versus_shared_store(void **state)
 {
     static const struct table_row rows[] = {
         {STORE, CHANGES, "RRRRLLLLLLLR"},
@@ -333,7 +333,7 @@ static int64_t meet_in_release(struct table_column remote)
     return f.released;
 }
 
-static void a_released_process_meets_an_adopted_state(void **state)
+static void released_process_versus_adopted_state(void **state)
 {
     static const struct table_row rows[] = {
         {MEMORY, CHANGES, "lllrlrrrlllr"},
@@ -347,10 +347,10 @@ static void a_released_process_meets_an_adopted_state(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_saved_state_meets_a_migrating_one),
-        cmocka_unit_test(a_process_meets_a_migrating_state),
-        cmocka_unit_test(a_process_meets_a_state_in_the_shared_store),
-        cmocka_unit_test(a_released_process_meets_an_adopted_state),
+        cmocka_unit_test(saved_state_versus_migrating_state),
+        cmocka_unit_test(running_process_versus_migrating_state),
+        cmocka_unit_test(running_process_versus_shared_store),
+        cmocka_unit_test(released_process_versus_adopted_state),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

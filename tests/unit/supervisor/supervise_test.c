@@ -1,5 +1,5 @@
-/* What a supervisor decides: the steps for a few children, as text (steps.h); "?0" another attempt asked for, "=" all
- * started, "." it waits, "#" it has ended. */
+/* The supervisor's state machine. Its steps are compared as text (steps.h): "?0" retry child 0, "=" all started, "."
+ * waiting, "#" ended. */
 #include "unit/runtime/steps.h"
 
 #include "supervisor/supervise.h"
@@ -107,7 +107,7 @@ static void test_rest_for_one(void **state)
     expect("-3-2+1+2+3.");
 }
 
-static void test_what_ends_meanwhile_is_not_stopped(void **state)
+static void test_child_that_has_exited_is_not_stopped(void **state)
 {
     (void)state;
     begin(MESH_REST_FOR_ONE, 3, "pppp");
@@ -204,7 +204,7 @@ int main(void)
         cmocka_unit_test(test_one_for_one),
         cmocka_unit_test(test_one_for_all),
         cmocka_unit_test(test_rest_for_one),
-        cmocka_unit_test(test_what_ends_meanwhile_is_not_stopped),
+        cmocka_unit_test(test_child_that_has_exited_is_not_stopped),
         cmocka_unit_test(test_limit_counts_in_period),
         cmocka_unit_test(test_no_restarts),
         cmocka_unit_test(test_first_start_fails),
