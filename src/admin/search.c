@@ -10,7 +10,7 @@
 #include "inspect/process_scan.h"
 #include "runtime/actor.h"
 #include "runtime/route.h"
-#include "state/snapshots_shard.h"
+#include "state/snapshots.h"
 #include "state/state.h"
 
 /* ---- find ---- */

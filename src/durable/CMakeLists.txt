@@ -1,15 +1,15 @@
 mesh_sources(
-    again.c
-    agenda.c
+    due.c
     durable.c
     gate.c
     gate_check.c
-    held.c
     keys.c
     load.c
+    pending_output.c
     posts.c
-    posts_lanes.c
     posts_marks.c
+    posts_queues.c
     posts_receive.c
     reminders.c
+    retry.c
     rows.c)

@@ -4,13 +4,13 @@
 #include <assert.h>
 
 #include "base/clock.h"
-#include "durable/again.h"
-#include "durable/agenda.h"
+#include "durable/due.h"
 #include "durable/gate.h"
-#include "durable/held.h"
 #include "durable/keys.h"
+#include "durable/pending_output.h"
 #include "durable/posts.h"
 #include "durable/reminders.h"
+#include "durable/retry.h"
 #include "durable/rows.h"
 #include "runtime/process.h"
 #include "runtime/process_activation.h"
@@ -43,7 +43,7 @@ static int durable_begin(struct worker *w, struct coroutine *c, struct actor *a,
     gate_hold(relations->gate);
     c->gate = relations->gate;
     if (m->kind == MESSAGE_CALL)
-        gate_note_call(c->gate, m);
+        gate_track_call(c->gate, m);
     return MESH_OK;
 }
 
@@ -55,7 +55,7 @@ static int durable_commit(struct coroutine *c, const struct gate_step *step)
 }
 
 /* Saves a step that called mesh_forget: deletes the state and the reminders, but keeps posts, marks and keys. */
-static int durable_save_nothing(struct coroutine *c)
+static int durable_save_deletion(struct coroutine *c)
 {
     struct rows *rows = c->gate->rows;
     const struct store_row *next = rows_next(rows, STORE_REMINDER, NULL);
@@ -64,23 +64,23 @@ static int durable_save_nothing(struct coroutine *c)
         next = rows_next(rows, STORE_REMINDER, row);
         rc = rows_drop(rows, STORE_REMINDER, row->name);
     }
-    return rc == MESH_OK ? durable_commit(c, &(struct gate_step){.forgets = true}) : rc;
+    return rc == MESH_OK ? durable_commit(c, &(struct gate_step){.deletes = true}) : rc;
 }
 
 /* partial: the handler continues after this save. */
-static int durable_save(struct coroutine *c, struct actor *a, bool again)
+static int durable_save(struct coroutine *c, struct actor *a, bool partial)
 {
     mesh_buf state;
-    if (c->self.forget && !again) {
+    if (c->self.forget && !partial) {
         c->self.forget = false;
-        return durable_save_nothing(c);
+        return durable_save_deletion(c);
     }
     mesh_buf_init(&state);
     int rc = state_take_snapshot(c, a, &state);
     if (rc == MESH_OK)
         rc = mesh_term_check(state.data, state.len, NULL, NULL);
     if (rc == MESH_OK)
-        rc = durable_commit(c, &(struct gate_step){.state = mesh_buf_bytes(&state), .again = again});
+        rc = durable_commit(c, &(struct gate_step){.state = mesh_buf_bytes(&state), .partial = partial});
     mesh_buf_fini(&state);
     return rc;
 }
@@ -91,7 +91,7 @@ static int durable_end(struct coroutine *c, struct actor *a, bool ran)
 {
     struct gate *g = c->gate;
     int rc = MESH_OK;
-    if (ran || g->whole || gate_has_given(g))
+    if (ran || g->indivisible || gate_has_output(g))
         rc = durable_save(c, a, false);
     else if (rows_are_changed(g->rows))
         rc = durable_commit(c, &(struct gate_step){0});
@@ -106,14 +106,14 @@ static struct gate *durable_abort(struct coroutine *c, int error, mesh_term reas
 {
     struct gate *g = c->gate;
     c->self.forget = false;
-    gate_undo(g, error, reason);
+    gate_abort(g, error, reason);
     c->gate = NULL;
     return g;
 }
 
 static void durable_finish_abort(struct gate *g, struct worker *w)
 {
-    gate_tell_undone(g, w);
+    gate_finish_abort(g, w);
     gate_release(g);
 }
 
@@ -158,16 +158,16 @@ static bool durable_handle(struct coroutine *c, struct actor *a, struct message 
     if (m->once == MESSAGE_ONCE_KEY)
         return keys_receive(rt, c, a, m);
     if (m->kind == MESSAGE_ANSWER)
-        return keys_go_on(rt, c, a, m);
-    return m->kind == MESSAGE_POSTS ? posts_go_on(rt, c, a, m) : reminders_go_on(rt, c, a, m);
+        return keys_handle_reply(rt, c, a, m);
+    return m->kind == MESSAGE_POSTS ? posts_handle_event(rt, c, a, m) : reminders_handle_due(rt, c, a, m);
 }
 
 static void durable_on_suspend(struct worker *w, struct coroutine *c, bool flush)
 {
-    if (c->gate->loads) /* the runtime's own read is no effect of the handler */
+    if (c->gate->loading) /* the runtime's own read is no effect of the handler */
         return;
-    again_never(c);
-    if (c->gate->whole || !gate_has_given(c->gate))
+    retry_forbid(c);
+    if (c->gate->indivisible || !gate_has_output(c->gate))
         return;
     /* A snapshot that fails here fails again when the handler ends, and then the step is aborted. */
     (void)durable_save(c, c->self.actor, true);
@@ -204,13 +204,13 @@ static void durable_forget(struct coroutine *c, struct actor *a, struct message 
     if (request == NULL)
         return;
     c->self.forget = true;
-    gate_note_call(c->gate, request);
+    gate_track_call(c->gate, request);
 }
 
 static bool durable_is_busy(const struct actor *a)
 {
     struct gate *g = a->relations != NULL ? a->relations->gate : NULL;
-    return g != NULL && (gate_is_busy(g) || posts_are_sent(g->posts));
+    return g != NULL && (gate_is_busy(g) || posts_are_in_flight(g->posts));
 }
 
 static void durable_flush(struct coroutine *c, struct actor *a)
@@ -225,7 +225,7 @@ static void durable_flush(struct coroutine *c, struct actor *a)
     if (a->relations == NULL || a->relations->gate == NULL)
         return;
     gate_wait(a->relations->gate, c->worker, c);
-    reminders_leave(c->self.runtime, a, a->relations->gate);
+    reminders_on_exit(c->self.runtime, a, a->relations->gate);
 }
 
 static void durable_on_dropped(struct runtime *rt, struct actor *a, const struct message *failed,
@@ -234,7 +234,7 @@ static void durable_on_dropped(struct runtime *rt, struct actor *a, const struct
     while (refused != NULL && refused->kind != MESSAGE_DUE)
         refused = (const struct message *)refused->item.next;
     if (refused != NULL || (failed != NULL && failed->kind == MESSAGE_DUE))
-        reminders_missed(rt, a);
+        reminders_retry_due(rt, a);
 }
 
 static void durable_refuse(struct runtime *rt, struct worker *w, const struct class *class, struct message *m)
@@ -275,11 +275,11 @@ static const struct state_ops durable_ops = {
     .abort = durable_abort,
     .finish_abort = durable_finish_abort,
     .on_suspend = durable_on_suspend,
-    .on_effect = again_never,
-    .cast = held_cast,
-    .cast_to_server = held_server_cast,
-    .signal = held_signal,
-    .reply = gate_answer,
+    .on_effect = retry_forbid,
+    .cast = output_cast,
+    .cast_to_server = output_server_cast,
+    .signal = output_signal,
+    .reply = gate_reply,
     .release_gate = gate_release,
 };
 
@@ -293,7 +293,7 @@ void durable_init(struct durable *durable, struct runtime *rt, const mesh_store 
 
 void durable_fini(struct durable *durable)
 {
-    agenda_free(atomic_load_explicit(&durable->agenda, memory_order_acquire));
+    due_free(atomic_load_explicit(&durable->scheduler, memory_order_acquire));
 }
 
 uint64_t durable_store_identity(struct runtime *rt, const char **name)

@@ -20,15 +20,15 @@ struct runtime;
 struct durable_loads {
     struct spin lock;
     uint32_t count; /* loads in progress, each of which may block a thread */
-    struct durable_turn *first, *last;
+    struct durable_load_waiter *first, *last;
 };
 
 /* The durable layer of one node. */
 struct durable {
-    struct store *store;           /* from mesh_store_open; NULL: the node cannot have durable processes. Constant */
-    int64_t unsaved_max;           /* a limit for `unsaved` in tests; 0: GATE_UNSAVED_MAX */
-    struct agenda *_Atomic agenda; /* NULL until it is first needed */
-    struct log_limit log_posts;    /* for undeliverable posts */
+    struct store *store; /* from mesh_store_open; NULL: the node cannot have durable processes. Constant */
+    int64_t unsaved_max; /* a limit for `unsaved` in tests; 0: GATE_UNSAVED_MAX */
+    struct due_scheduler *_Atomic scheduler; /* NULL until it is first needed */
+    struct log_limit log_posts;              /* for undeliverable posts */
     struct durable_loads loads;
     _Atomic int64_t unsaved; /* bytes of output that wait for the store: gate.c */
 

@@ -13,10 +13,10 @@
 #include "base/clock.h"
 #include "base/container_of.h"
 #include "base/hot_path.h"
-#include "durable/again.h"
 #include "durable/durable.h"
 #include "durable/keys.h"
 #include "durable/posts.h"
+#include "durable/retry.h"
 #include "durable/rows.h"
 #include "placement/phash2.h"
 #include "runtime/actor.h"
@@ -57,7 +57,7 @@ static void gate_move(struct gate_list *to, struct gate_list *from)
     gate_list_init(from);
 }
 
-static size_t gate_answer_bytes(const struct message *m)
+static size_t gate_reply_bytes(const struct message *m)
 {
     return sizeof *m + m->body.len + m->reply.len;
 }
@@ -71,8 +71,8 @@ enum { GATE_UNSAVED_MAX = 1 << 30 };
 
 bool gate_is_full(const struct runtime *rt)
 {
-    const int64_t most = rt->durable->unsaved_max != 0 ? rt->durable->unsaved_max : GATE_UNSAVED_MAX;
-    return atomic_load_explicit(&rt->durable->unsaved, memory_order_relaxed) >= most;
+    const int64_t max = rt->durable->unsaved_max != 0 ? rt->durable->unsaved_max : GATE_UNSAVED_MAX;
+    return atomic_load_explicit(&rt->durable->unsaved, memory_order_relaxed) >= max;
 }
 
 static void gate_count_unsaved(struct gate *g, int64_t bytes)
@@ -83,53 +83,54 @@ static void gate_count_unsaved(struct gate *g, int64_t bytes)
 
 /* ---- Emitting output ---- */
 
-static void gate_answer_leaves(struct worker *w, struct deferred *p)
+static void gate_emit_reply(struct worker *w, struct deferred *p)
 {
     struct message *m = message_of_item(p);
     ticket_deliver(m->runtime, w, m);
 }
 
-static void gate_held_leaves(struct worker *w, struct deferred *p)
+static void gate_emit_output(struct worker *w, struct deferred *p)
 {
-    struct held *h = (struct held *)p;
-    h->leave(w, h, MESH_OK);
+    struct pending_output *h = (struct pending_output *)p;
+    h->emit(w, h, MESH_OK);
 }
 
-static void gate_spoil(struct message *m, int error)
+static void gate_set_error(struct message *m, int error)
 {
     payload_drop(&m->reply);
     m->error = error;
 }
 
 /* The error for a call whose reply is discarded because a save has failed with `refused`. */
-static int gate_error_for(const struct message *m, int refused, uint64_t acted)
+static int gate_error_for(const struct message *m, int refused, uint64_t effect_step)
 {
-    return refused == MESH_ENOTSAVED && again_is_harmless(m, acted) ? MESH_ENOTSAVED : MESH_ELOST;
+    return refused == MESH_ENOTSAVED && retry_is_safe(m, effect_step) ? MESH_ENOTSAVED : MESH_ELOST;
 }
 
 /* Discards the output of steps that will never be saved. refused MESH_OK: the replies already have their errors. */
-static void gate_let_fail(struct gate *g, struct worker *w, struct gate_list *list, int refused, uint64_t acted)
+static void gate_discard_list(struct gate *g, struct worker *w, struct gate_list *list, int refused,
+                              uint64_t effect_step)
 {
     struct deferred *next;
     for (struct deferred *p = list->first; p != NULL; p = next) {
         next = p->next;
-        if (p->deliver == gate_answer_leaves) {
+        if (p->deliver == gate_emit_reply) {
             struct message *m = message_of_item(p);
-            const int error = refused != MESH_OK ? gate_error_for(m, refused, acted) : MESH_OK;
-            if (error == MESH_ENOTSAVED && w != NULL && again_try(g, w, m))
+            const int error = refused != MESH_OK ? gate_error_for(m, refused, effect_step) : MESH_OK;
+            if (error == MESH_ENOTSAVED && w != NULL && retry_call(g, w, m))
                 continue;
             if (error != MESH_OK)
-                gate_spoil(m, error);
+                gate_set_error(m, error);
             p->deliver(w, p);
         } else {
-            struct held *h = (struct held *)p;
-            h->leave(w, h, MESH_ENOTSAVED);
+            struct pending_output *h = (struct pending_output *)p;
+            h->emit(w, h, MESH_ENOTSAVED);
         }
     }
     gate_list_init(list);
 }
 
-static void gate_let_out(struct worker *w, struct gate_list *list)
+static void gate_emit_list(struct worker *w, struct gate_list *list)
 {
     struct deferred *next;
     for (struct deferred *p = list->first; p != NULL; p = next) {
@@ -141,7 +142,7 @@ static void gate_let_out(struct worker *w, struct gate_list *list)
 
 /* Emits the ready output and discards the failed output, including any that is added meanwhile. from_callback: the
  * caller is the gate's deferred callback, which may then be scheduled again. */
-static void gate_let_all_out(struct gate *g, struct worker *w, bool by_post)
+static void gate_emit_all(struct gate *g, struct worker *w, bool from_callback)
 {
     struct gate_list ready, failed;
     gate_list_init(&ready);
@@ -151,39 +152,39 @@ static void gate_let_all_out(struct gate *g, struct worker *w, bool by_post)
         gate_move(&ready, &g->ready);
         gate_move(&failed, &g->failed);
         const int refused = g->refused;
-        const uint64_t acted = g->acted;
+        const uint64_t effect_step = g->effect_step;
         const bool done = ready.first == NULL && failed.first == NULL;
-        if (by_post && done)
-            g->posted = false;
+        if (from_callback && done)
+            g->emit_scheduled = false;
         spin_unlock(&g->lock);
         if (done)
             return;
         gate_count_unsaved(g, -(int64_t)(ready.bytes + failed.bytes));
-        gate_let_out(w, &ready);
-        gate_let_fail(g, w, &failed, refused, acted);
+        gate_emit_list(w, &ready);
+        gate_discard_list(g, w, &failed, refused, effect_step);
     }
 }
 
 /* The gate's deferred callback, which owns a reference to the gate. */
-static void gate_opens(struct worker *w, struct deferred *p)
+static void gate_on_ready(struct worker *w, struct deferred *p)
 {
     struct gate *g = container_of(p, struct gate, post);
     path_fetch_lines(g, 5);
-    gate_let_all_out(g, w, true);
+    gate_emit_all(g, w, true);
     gate_release(g);
 }
 
 /* ---- Saving ---- */
 
-static void gate_saved(struct store_save *save, int outcome);
+static void gate_on_saved(struct store_save *save, int outcome);
 
 /* Allocates a save with a copy of the state (data NULL: none). Returns NULL if out of memory. */
-static struct gate_saving *gate_make_saving(struct gate *g, mesh_bytes state)
+static struct gate_save_request *gate_create_save(struct gate *g, mesh_bytes state)
 {
-    struct gate_saving *s = malloc(sizeof *s + state.len);
+    struct gate_save_request *s = malloc(sizeof *s + state.len);
     if (s == NULL)
         return NULL;
-    *s = (struct gate_saving){.gate = g, .save = {.prefetch = g, .done = gate_saved}, .row.part = STORE_STATE};
+    *s = (struct gate_save_request){.gate = g, .save = {.prefetch = g, .done = gate_on_saved}, .row.part = STORE_STATE};
     if (state.data != NULL) {
         memcpy(s->bytes, state.data, state.len);
         s->row.value = (mesh_bytes){s->bytes, state.len};
@@ -194,64 +195,65 @@ static struct gate_saving *gate_make_saving(struct gate *g, mesh_bytes state)
 /* Makes the queued save the one in flight. Lock held; the caller must call gate_submit after unlocking. */
 static void gate_start_save(struct gate *g)
 {
-    assert(g->saving == NULL && g->refused == MESH_OK);
-    struct gate_saving *s = g->saving = g->waiting;
-    g->waiting = NULL;
-    gate_move(&g->sent, &g->next);
+    assert(g->active_save == NULL && g->refused == MESH_OK);
+    struct gate_save_request *s = g->active_save = g->queued_save;
+    g->queued_save = NULL;
+    gate_move(&g->in_flight, &g->queued);
     if (g->rows != NULL)
         rows_begin_save(g->rows);
     s->save.of = gate_id(g);
     s->save.shard = g->shard;
-    s->save.expected = g->last;
+    s->save.expected = g->stored;
     if (g->changes)
-        g->last = g->forgets ? (struct store_version){0} : g->version;
-    s->save.version = g->last;
-    s->save.rows = g->rows != NULL && !g->forgets ? NULL : &s->row; /* NULL: gate_submit lists the rows */
+        g->stored = g->deletes ? (struct store_version){0} : g->version;
+    s->save.version = g->stored;
+    s->save.rows = g->rows != NULL && !g->deletes ? NULL : &s->row; /* NULL: gate_submit lists the rows */
     /* A save without rows is a version check or a deletion. */
-    s->save.row_count = g->changes && !g->forgets && (s->row.value.data != NULL || g->empties);
+    s->save.row_count = g->changes && !g->deletes && (s->row.value.data != NULL || g->deletes_state);
     s->row.due_ms = clock_wall_ms(); /* for a state row, the time of the save */
     g->changes = false;
     gate_hold(g);
 }
 
-static void gate_put(struct gate *g)
+static void gate_submit(struct gate *g)
 {
-    struct store_save *save = &g->saving->save;
+    struct store_save *save = &g->active_save->save;
     if (save->rows == NULL)
-        save->rows = rows_list(g->rows, save->row_count > 0 ? &g->saving->row : NULL, &save->row_count);
+        save->rows = rows_list(g->rows, save->row_count > 0 ? &g->active_save->row : NULL, &save->row_count);
     store_put(g->runtime->durable->store, save);
 }
 
 /* Completes the save in flight. Runs on the store's thread. */
-static void gate_saved(struct store_save *save, int outcome)
+static void gate_on_saved(struct store_save *save, int outcome)
 {
-    struct gate_saving *s = container_of(save, struct gate_saving, save), *lost = NULL;
+    struct gate_save_request *s = container_of(save, struct gate_save_request, save), *lost = NULL;
     struct gate *g = s->gate;
     struct runtime *rt = g->runtime;
     if (save->rows != &s->row)
         rows_end_save(g->rows);
     spin_lock(&g->lock);
-    assert(g->saving == s);
-    g->saving = NULL;
+    assert(g->active_save == s);
+    g->active_save = NULL;
     if (outcome == MESH_OK) {
-        gate_move(&g->ready, &g->sent);
+        gate_move(&g->ready, &g->in_flight);
     } else {
         g->refused = outcome;
-        gate_move(&g->failed, &g->sent);
-        gate_move(&g->failed, &g->next);
-        lost = g->waiting;
-        g->waiting = NULL;
+        gate_move(&g->failed, &g->in_flight);
+        gate_move(&g->failed, &g->queued);
+        lost = g->queued_save;
+        g->queued_save = NULL;
     }
-    const bool again = g->waiting != NULL, post = !g->posted && (g->ready.first != NULL || g->failed.first != NULL);
-    if (again)
+    const bool more = g->queued_save != NULL,
+               post = !g->emit_scheduled && (g->ready.first != NULL || g->failed.first != NULL);
+    if (more)
         gate_start_save(g);
-    g->posted = g->posted || post;
+    g->emit_scheduled = g->emit_scheduled || post;
     struct worker *w = &rt->workers[g->worker];
     spin_unlock(&g->lock);
     free(s);
     free(lost);
-    if (again)
-        gate_put(g);
+    if (more)
+        gate_submit(g);
     if (post)
         worker_defer(w, &g->post); /* passes on the save's reference */
     else
@@ -259,106 +261,110 @@ static void gate_saved(struct store_save *save, int outcome)
 }
 
 /* Returns the list that is emitted after all output of finished steps, or NULL if none is pending. Lock held. */
-static struct gate_list *gate_behind_all(struct gate *g)
+static struct gate_list *gate_tail_list(struct gate *g)
 {
-    return g->waiting != NULL ? &g->next : g->saving != NULL ? &g->sent : g->posted ? &g->ready : NULL;
+    return g->queued_save != NULL   ? &g->queued
+           : g->active_save != NULL ? &g->in_flight
+           : g->emit_scheduled      ? &g->ready
+                                    : NULL;
 }
 
 /* Queues s as the next save. If one is already queued, s replaces it only if `newer`. Returns the unused one for the
  * caller to free, or NULL. Lock held. */
-static struct gate_saving *gate_let_wait(struct gate *g, struct gate_saving *s, bool newer)
+static struct gate_save_request *gate_queue_save(struct gate *g, struct gate_save_request *s, bool newer)
 {
-    struct gate_saving *older = g->waiting;
+    struct gate_save_request *older = g->queued_save;
     if (older != NULL && !newer)
         return s;
-    g->waiting = s;
+    g->queued_save = s;
     return older;
 }
 
 /* Queues the changes of the running step under a new version. s has the new state, or none if only rows have changed.
  * Returns like gate_queue_save. Lock held. */
-static struct gate_saving *gate_take_step(struct gate *g, struct gate_saving *s, uint64_t hash, bool forgets)
+static struct gate_save_request *gate_queue_changes(struct gate *g, struct gate_save_request *s, uint64_t hash,
+                                                    bool deletes)
 {
-    const bool newer = s->row.value.data != NULL || forgets;
+    const bool newer = s->row.value.data != NULL || deletes;
     if (newer) {
         g->hash = hash;
-        g->forgets = forgets && rows_are_none(g->rows);
-        g->empties = forgets && !g->forgets;
+        g->deletes = deletes && rows_are_empty(g->rows);
+        g->deletes_state = deletes && !g->deletes;
     }
     if (g->rows != NULL)
         rows_end_step(g->rows);
     g->version.count++;
     g->changes = true;
-    return gate_let_wait(g, s, newer);
+    return gate_queue_save(g, s, newer);
 }
 
 /* Whether a read-only step needs a version check. A call needs one also if its reply is deferred, since another thread
  * may reply with what this step has read. Lock held. */
-static bool gate_must_ask(const struct gate *g)
+static bool gate_needs_version_check(const struct gate *g)
 {
-    return (g->open.first != NULL || g->called) && store_is_shared(g->runtime->durable->store);
+    return (g->current.first != NULL || g->handles_call) && store_is_shared(g->runtime->durable->store);
 }
 
 int gate_save(struct gate *g, struct worker *w, const struct gate_step *step)
 {
     struct gate_list now;
     gate_list_init(&now);
-    const uint64_t hash = step->state.data != NULL && !step->forgets ? gate_hash(g, step->state) : 0;
+    const uint64_t hash = step->state.data != NULL && !step->deletes ? gate_hash(g, step->state) : 0;
     const bool differs = hash != 0 && hash != g->hash;
-    const bool changes = differs || step->forgets || rows_are_changed(g->rows);
-    struct gate_saving *s = NULL; /* allocated before locking, although it may be unused */
+    const bool changes = differs || step->deletes || rows_are_changed(g->rows);
+    struct gate_save_request *s = NULL; /* allocated before locking, although it may be unused */
     if (changes || store_is_shared(g->runtime->durable->store)) {
-        s = gate_make_saving(g, differs ? step->state : (mesh_bytes){0});
+        s = gate_create_save(g, differs ? step->state : (mesh_bytes){0});
         if (s == NULL)
             return MESH_ENOMEM;
     }
     spin_lock(&g->lock);
     const int refused = g->refused;
-    const uint64_t acted = g->acted;
+    const uint64_t effect_step = g->effect_step;
     if (refused == MESH_OK && changes)
-        s = gate_take_step(g, s, hash, step->forgets);
-    else if (refused == MESH_OK && gate_must_ask(g))
-        s = gate_let_wait(g, s, false);
-    struct gate_list *behind = refused == MESH_OK ? gate_behind_all(g) : NULL;
-    if (behind != NULL)
-        gate_count_unsaved(g, (int64_t)g->open.bytes);
-    gate_move(behind != NULL ? behind : &now, &g->open);
-    const bool start = g->waiting != NULL && g->saving == NULL;
+        s = gate_queue_changes(g, s, hash, step->deletes);
+    else if (refused == MESH_OK && gate_needs_version_check(g))
+        s = gate_queue_save(g, s, false);
+    struct gate_list *tail = refused == MESH_OK ? gate_tail_list(g) : NULL;
+    if (tail != NULL)
+        gate_count_unsaved(g, (int64_t)g->current.bytes);
+    gate_move(tail != NULL ? tail : &now, &g->current);
+    const bool start = g->queued_save != NULL && g->active_save == NULL;
     if (start)
         gate_start_save(g);
-    g->running = step->again;
+    g->running = step->partial;
     spin_unlock(&g->lock);
     free(s);
     if (start)
-        gate_put(g);
+        gate_submit(g);
     if (refused != MESH_OK)
-        gate_let_fail(g, w, &now, refused, acted);
+        gate_discard_list(g, w, &now, refused, effect_step);
     else
-        gate_let_out(w, &now);
+        gate_emit_list(w, &now);
     return MESH_OK;
 }
 
-void gate_undo(struct gate *g, int error, mesh_term reason)
+void gate_abort(struct gate *g, int error, mesh_term reason)
 {
     spin_lock(&g->lock);
-    for (struct deferred *p = g->open.first; p != NULL; p = p->next)
-        if (p->deliver == gate_answer_leaves) {
+    for (struct deferred *p = g->current.first; p != NULL; p = p->next)
+        if (p->deliver == gate_emit_reply) {
             struct message *m = message_of_item(p);
-            gate_spoil(m, error);
+            gate_set_error(m, error);
             (void)payload_set(&m->reply, m->inline_reply, reason); /* nil if out of memory */
         }
     g->running = false;
     spin_unlock(&g->lock);
 }
 
-void gate_tell_undone(struct gate *g, struct worker *w)
+void gate_finish_abort(struct gate *g, struct worker *w)
 {
-    struct gate_list undone;
-    gate_list_init(&undone);
+    struct gate_list aborted;
+    gate_list_init(&aborted);
     spin_lock(&g->lock);
-    gate_move(&undone, &g->open);
+    gate_move(&aborted, &g->current);
     spin_unlock(&g->lock);
-    gate_let_fail(g, w, &undone, MESH_OK, 0);
+    gate_discard_list(g, w, &aborted, MESH_OK, 0);
 }
 
 /* ---- Steps ---- */
@@ -366,11 +372,11 @@ void gate_tell_undone(struct gate *g, struct worker *w)
 int gate_begin(struct gate *g, struct worker *w)
 {
     path_fetch_lines(g, 6);
-    g->whole = g->reminds = g->called = false;
+    g->indivisible = g->check_reminders = g->handles_call = false;
     spin_lock(&g->lock);
     int refused = g->refused;
     if (refused == MESH_OK) {
-        assert(g->open.first == NULL);
+        assert(g->current.first == NULL);
         g->running = true;
         g->step++;
         g->worker = w->index;
@@ -379,55 +385,55 @@ int gate_begin(struct gate *g, struct worker *w)
     return refused;
 }
 
-void gate_note_call(struct gate *g, struct message *m)
+void gate_track_call(struct gate *g, struct message *m)
 {
     gate_hold(g);
-    g->called = true;
+    g->handles_call = true;
     m->gated = true;
     m->gate = g;
     m->gate_step = g->step; /* only the process's owner writes `step` */
 }
 
-void gate_answer(struct runtime *rt, struct worker *w, struct message *m)
+void gate_reply(struct runtime *rt, struct worker *w, struct message *m)
 {
     struct gate *g = m->gate;
     const struct thread_slot *thread = thread_slot_current();
     const bool own = thread != NULL && thread->running != NULL && thread->running->gate == g;
     m->gated = false;
-    m->item.deliver = gate_answer_leaves;
+    m->item.deliver = gate_emit_reply;
     spin_lock(&g->lock);
-    const bool under_key = m->once == MESSAGE_ONCE_DEFERRED && m->error == MESH_OK;
-    if (under_key || !g->running || m->gate_step != g->step)
+    const bool keyed = m->once == MESSAGE_ONCE_DEFERRED && m->error == MESH_OK;
+    if (keyed || !g->running || m->gate_step != g->step)
         m->gate_step = 0; /* deferred: the step that handled the call may be saved */
-    if (under_key && !own) {
+    if (keyed && !own) {
         spin_unlock(&g->lock);
-        keys_send(rt, w, m);
+        keys_forward_reply(rt, w, m);
         gate_release(g);
         return;
     }
     /* A deferred reply from another thread waits for the finished steps, but not for the running handler. */
     const int refused = g->refused;
-    struct gate_list *behind = refused == MESH_OK ? gate_behind_all(g) : NULL;
-    struct gate_list *list = g->running && (own || m->gate_step != 0) ? &g->open : behind;
+    struct gate_list *tail = refused == MESH_OK ? gate_tail_list(g) : NULL;
+    struct gate_list *list = g->running && (own || m->gate_step != 0) ? &g->current : tail;
     if (list != NULL)
-        gate_append(list, &m->item, gate_answer_bytes(m));
-    if (list != NULL && list != &g->open)
-        gate_count_unsaved(g, (int64_t)gate_answer_bytes(m));
+        gate_append(list, &m->item, gate_reply_bytes(m));
+    if (list != NULL && list != &g->current)
+        gate_count_unsaved(g, (int64_t)gate_reply_bytes(m));
     spin_unlock(&g->lock);
     if (list == NULL) {
         if (refused != MESH_OK)
-            gate_spoil(m, MESH_ELOST);
+            gate_set_error(m, MESH_ELOST);
         ticket_deliver(rt, w, m);
     }
-    if (under_key)
-        keys_answered(g, w, m);
+    if (keyed)
+        keys_store_reply(g, w, m);
     gate_release(g);
 }
 
-bool gate_has_answer(struct gate *g, struct message *m)
+bool gate_has_reply(struct gate *g, struct message *m)
 {
     spin_lock(&g->lock);
-    const struct deferred *p = g->open.first;
+    const struct deferred *p = g->current.first;
     while (p != NULL && p != &m->item)
         p = p->next;
     if (p == NULL)
@@ -436,33 +442,33 @@ bool gate_has_answer(struct gate *g, struct message *m)
     return p != NULL;
 }
 
-void gate_take_answer(struct gate *g, struct message *m)
+void gate_add_reply(struct gate *g, struct message *m)
 {
     spin_lock(&g->lock);
-    gate_append(&g->open, &m->item, gate_answer_bytes(m));
+    gate_append(&g->current, &m->item, gate_reply_bytes(m));
     spin_unlock(&g->lock);
 }
 
-void gate_give(struct gate *g, struct held *h, size_t bytes)
+void gate_add_output(struct gate *g, struct pending_output *h, size_t bytes)
 {
-    h->post.deliver = gate_held_leaves;
+    h->post.deliver = gate_emit_output;
     spin_lock(&g->lock);
-    gate_append(&g->open, &h->post, bytes);
+    gate_append(&g->current, &h->post, bytes);
     spin_unlock(&g->lock);
 }
 
-bool gate_has_given(struct gate *g)
+bool gate_has_output(struct gate *g)
 {
     spin_lock(&g->lock);
-    bool given = g->open.first != NULL;
+    bool has_output = g->current.first != NULL;
     spin_unlock(&g->lock);
-    return given;
+    return has_output;
 }
 
 bool gate_is_busy(struct gate *g)
 {
     spin_lock(&g->lock);
-    bool busy = g->saving != NULL || g->posted;
+    bool busy = g->active_save != NULL || g->emit_scheduled;
     spin_unlock(&g->lock);
     return busy;
 }
@@ -470,17 +476,17 @@ bool gate_is_busy(struct gate *g)
 /* ---- Waiting ---- */
 
 struct gate_waiter {
-    struct held held; /* first */
+    struct pending_output output; /* first */
     struct coroutine *coroutine;
     struct worker *home;
 };
 
-static void gate_waiter_posted(struct worker *w, struct deferred *p)
+static void gate_resume_waiter(struct worker *w, struct deferred *p)
 {
     coroutine_resume(w, ((struct gate_waiter *)p)->coroutine, MESH_OK);
 }
 
-static void gate_waiter_leaves(struct worker *w, struct held *h, int outcome)
+static void gate_wake_waiter(struct worker *w, struct pending_output *h, int outcome)
 {
     struct gate_waiter *waiter = (struct gate_waiter *)h;
     (void)outcome;
@@ -488,7 +494,7 @@ static void gate_waiter_leaves(struct worker *w, struct held *h, int outcome)
         coroutine_resume(w, waiter->coroutine, MESH_OK);
         return;
     }
-    h->post.deliver = gate_waiter_posted;
+    h->post.deliver = gate_resume_waiter;
     worker_defer(waiter->home, &h->post);
 }
 
@@ -498,7 +504,7 @@ static void gate_wait_in_thread(struct gate *g, struct worker *w, struct corouti
     const struct timespec moment = {.tv_nsec = 1000000};
     for (;;) {
         spin_lock(&g->lock);
-        const bool saving = g->saving != NULL;
+        const bool saving = g->active_save != NULL;
         spin_unlock(&g->lock);
         if (!saving)
             break;
@@ -506,14 +512,14 @@ static void gate_wait_in_thread(struct gate *g, struct worker *w, struct corouti
         nanosleep(&moment, NULL);
         (void)user_end(c);
     }
-    gate_let_all_out(g, w, false);
+    gate_emit_all(g, w, false);
 }
 
 void gate_wait(struct gate *g, struct worker *w, struct coroutine *c)
 {
     struct gate_waiter waiter = {.coroutine = c, .home = w};
-    waiter.held.leave = gate_waiter_leaves;
-    waiter.held.post.deliver = gate_held_leaves;
+    waiter.output.emit = gate_wake_waiter;
+    waiter.output.post.deliver = gate_emit_output;
     if (!gate_is_busy(g))
         return;
     if (!coroutine_reserve(w)) {
@@ -521,9 +527,9 @@ void gate_wait(struct gate *g, struct worker *w, struct coroutine *c)
         return;
     }
     spin_lock(&g->lock);
-    struct gate_list *list = gate_behind_all(g);
+    struct gate_list *list = gate_tail_list(g);
     if (list != NULL)
-        gate_append(list, &waiter.held.post, 0);
+        gate_append(list, &waiter.output.post, 0);
     spin_unlock(&g->lock);
     if (list == NULL)
         return;
@@ -534,10 +540,10 @@ void gate_wait(struct gate *g, struct worker *w, struct coroutine *c)
 /* ---- Creation and references ---- */
 
 /* Returns a random activation id: a counter, hashed with the node's random key. */
-static uint64_t gate_make_life(const struct runtime *rt)
+static uint64_t gate_new_activation_id(const struct runtime *rt)
 {
-    static _Atomic uint64_t lives; /* relaxed: orders no other data */
-    const uint64_t number = atomic_fetch_add_explicit(&lives, 1, memory_order_relaxed);
+    static _Atomic uint64_t activations; /* relaxed: orders no other data */
+    const uint64_t number = atomic_fetch_add_explicit(&activations, 1, memory_order_relaxed);
     return siphash13(rt->key, &number, sizeof number);
 }
 
@@ -565,13 +571,13 @@ int gate_create(struct runtime *rt, const mesh_store_key *key, struct gate **gat
     memcpy(g->names + capability + module, key->id.data, key->id.len);
     g->refs = 1;
     g->runtime = rt;
-    gate_list_init(&g->open);
-    gate_list_init(&g->next);
-    gate_list_init(&g->sent);
+    gate_list_init(&g->current);
+    gate_list_init(&g->queued);
+    gate_list_init(&g->in_flight);
     gate_list_init(&g->ready);
     gate_list_init(&g->failed);
-    g->post.deliver = gate_opens;
-    g->version.activation = gate_make_life(rt);
+    g->post.deliver = gate_on_ready;
+    g->version.activation = gate_new_activation_id(rt);
     g->capability_len = (uint8_t)capability;
     g->module_len = (uint8_t)module;
     g->id_len = (uint16_t)key->id.len;
@@ -599,10 +605,10 @@ struct rows *gate_rows(struct gate *g)
     return rows;
 }
 
-void gate_loaded(struct gate *g, struct store_version version, mesh_bytes state)
+void gate_set_loaded(struct gate *g, struct store_version version, mesh_bytes state)
 {
-    assert(g->saving == NULL);
-    g->last = version;
+    assert(g->active_save == NULL);
+    g->stored = version;
     g->version.count = version.count;
     g->hash = state.data != NULL ? gate_hash(g, state) : 0;
 }
@@ -616,7 +622,7 @@ void gate_release(struct gate *g)
 {
     if (atomic_fetch_sub_explicit(&g->refs, 1, memory_order_acq_rel) > 1)
         return;
-    assert(g->saving == NULL && g->open.first == NULL && g->ready.first == NULL && g->failed.first == NULL);
+    assert(g->active_save == NULL && g->current.first == NULL && g->ready.first == NULL && g->failed.first == NULL);
     if (g->runtime->simulation != NULL)
         gate_set_listed(g, false);
     rows_free(g->rows);

@@ -43,14 +43,14 @@ struct gate_list {
 
 /* Output of a step other than a reply. `emit` is called exactly once and takes back ownership of the struct: with
  * MESH_OK on an entered worker when the step is saved, or with an error, and possibly w NULL, when it is discarded. */
-struct held {
+struct pending_output {
     struct deferred post; /* first */
-    void (*leave)(struct worker *w, struct held *h, int outcome);
+    void (*emit)(struct worker *w, struct pending_output *h, int outcome);
 };
 
 /* A save with its copy of the state, in one allocation. It is freed when the save completes, so an idle process keeps
  * no second copy. */
-struct gate_saving {
+struct gate_save_request {
     struct gate *gate;
     struct store_save save;
     struct store_row row; /* the state; value.data NULL: unchanged or deleted */
@@ -58,47 +58,47 @@ struct gate_saving {
 };
 
 struct gate {
-    _Atomic uint32_t refs;   /* the process, each call that it handles, and the save in flight */
-    struct spin lock;        /* guards the fields up to queued_save, except as noted */
-    struct runtime *runtime; /* constant */
-    struct class *class;     /* constant */
-    struct gate_list open;   /* output of the running step */
-    struct gate_list next;   /* output that waits for queued_save */
-    struct gate_list sent;   /* output that waits for active_save */
-    struct gate_list ready;  /* output that is saved, but not yet emitted */
-    struct gate_list failed; /* output to discard after a refused save */
-    uint64_t step;           /* the handler's number, from 1; partial saves do not advance it */
-    uint64_t acted;          /* the last step with an effect that cannot be undone: retry.h */
+    _Atomic uint32_t refs;      /* the process, each call that it handles, and the save in flight */
+    struct spin lock;           /* guards the fields up to queued_save, except as noted */
+    struct runtime *runtime;    /* constant */
+    struct class *class;        /* constant */
+    struct gate_list current;   /* output of the running step */
+    struct gate_list queued;    /* output that waits for queued_save */
+    struct gate_list in_flight; /* output that waits for active_save */
+    struct gate_list ready;     /* output that is saved, but not yet emitted */
+    struct gate_list failed;    /* output to discard after a refused save */
+    uint64_t step;              /* the handler's number, from 1; partial saves do not advance it */
+    uint64_t effect_step;       /* the last step with an effect that cannot be undone: retry.h */
     struct deferred post;
     int refused;                        /* the error that made this activation stale, or MESH_OK */
     uint32_t worker;                    /* where the process last ran */
     bool running;                       /* a step is in progress */
-    bool posted;                        /* the deferred callback is pending on a worker */
-    bool forgets, empties;              /* the queued save deletes the whole process; only its state */
+    bool emit_scheduled;                /* the deferred callback is pending on a worker */
+    bool deletes, deletes_state;        /* the queued save deletes the whole process; only its state */
     bool changes;                       /* the queued save is a new version, not a version check */
-    bool called;                        /* the step handles a call. Owner only */
-    bool loads;                         /* the step is suspended in a load. Owner only */
-    bool reminds;                       /* check the reminders after this step. Owner only */
-    bool whole;                         /* no partial save: it consumes a post, reminder or key. Owner only */
+    bool handles_call;                  /* the step handles a call. Owner only */
+    bool loading;                       /* the step is suspended in a load. Owner only */
+    bool check_reminders;               /* check the reminders after this step. Owner only */
+    bool indivisible;                   /* no partial save: it consumes a post, reminder or key. Owner only */
     uint8_t capability_len, module_len; /* constant, like `names` */
     uint16_t id_len, shard;
-    struct store_version version; /* of the newest state, saved or not */
-    uint64_t hash;                /* of that state; 0: none */
-    struct store_version last;    /* in the store, once the save in flight commits */
-    struct gate_saving *saving;   /* in flight, or NULL */
-    struct gate_saving *waiting;  /* follows active_save, or NULL */
-    struct rows *rows;            /* NULL: none. rows.h has their locking rules */
-    struct posts *posts;          /* outgoing posts, or NULL. Owner only */
-    struct keys *keys;            /* idempotency keys, or NULL. Owner only */
-    struct list in_node;          /* in durable->gates, in the test kit */
-    char names[];                 /* capability, module and id */
+    struct store_version version;          /* of the newest state, saved or not */
+    uint64_t hash;                         /* of that state; 0: none */
+    struct store_version stored;           /* in the store, once the save in flight commits */
+    struct gate_save_request *active_save; /* in flight, or NULL */
+    struct gate_save_request *queued_save; /* follows active_save, or NULL */
+    struct rows *rows;                     /* NULL: none. rows.h has their locking rules */
+    struct posts *posts;                   /* outgoing posts, or NULL. Owner only */
+    struct keys *keys;                     /* idempotency keys, or NULL. Owner only */
+    struct list in_node;                   /* in durable->gates, in the test kit */
+    char names[];                          /* capability, module and id */
 };
 
 /* The result of a step. */
 struct gate_step {
     mesh_bytes state; /* data NULL: unchanged */
-    bool forgets;     /* delete the state, and the whole process if it has no other rows */
-    bool again;       /* the handler continues, and its remainder is saved later */
+    bool deletes;     /* delete the state, and the whole process if it has no other rows */
+    bool partial;     /* the handler continues, and its remainder is saved later */
 };
 
 /* Creates the gate of a starting process, with one reference. Errors: MESH_ENOMEM. */
@@ -108,7 +108,7 @@ int gate_create(struct runtime *rt, const mesh_store_key *key, struct gate **gat
 struct store_id gate_id(const struct gate *g);
 
 /* Records the version and the state (data NULL: none) that were loaded from the store. */
-void gate_loaded(struct gate *g, struct store_version version, mesh_bytes state);
+void gate_set_loaded(struct gate *g, struct store_version version, mesh_bytes state);
 void gate_hold(struct gate *g);
 void gate_release(struct gate *g);
 
@@ -124,26 +124,26 @@ int gate_save(struct gate *g, struct worker *w, const struct gate_step *step);
 
 /* Aborts the running step: its replies become this error and reason. gate_finish_abort then sends them and discards the
  * other output. w: the running worker or NULL. */
-void gate_undo(struct gate *g, int error, mesh_term reason);
-void gate_tell_undone(struct gate *g, struct worker *w);
+void gate_abort(struct gate *g, int error, mesh_term reason);
+void gate_finish_abort(struct gate *g, struct worker *w);
 
 /* Whether the running step has output. */
-bool gate_has_given(struct gate *g);
+bool gate_has_output(struct gate *g);
 
 /* Records that the running step handles the call m, so that its reply passes through the gate. */
-void gate_note_call(struct gate *g, struct message *m);
+void gate_track_call(struct gate *g, struct message *m);
 
 /* Sends the reply in m, or queues it until its state is saved. w: the running worker or NULL. */
-void gate_answer(struct runtime *rt, struct worker *w, struct message *m);
+void gate_reply(struct runtime *rt, struct worker *w, struct message *m);
 
 /* Whether the running step has replied to m, a call with a key. If not, marks the reply as deferred (keys.h). */
-bool gate_has_answer(struct gate *g, struct message *m);
+bool gate_has_reply(struct gate *g, struct message *m);
 
 /* Adds such a deferred reply to the output of the running step. */
-void gate_take_answer(struct gate *g, struct message *m);
+void gate_add_reply(struct gate *g, struct message *m);
 
 /* Adds output to the running step. bytes: its size, for gate_is_full. */
-void gate_give(struct gate *g, struct held *h, size_t bytes);
+void gate_add_output(struct gate *g, struct pending_output *h, size_t bytes);
 
 /* Whether the node's unsaved output has reached its limit. New calls and casts are then refused. */
 bool gate_is_full(const struct runtime *rt);

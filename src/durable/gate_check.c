@@ -19,32 +19,32 @@ static bool gate_list_is_valid(const struct gate_list *list)
 /* Lock held. */
 static const char *gate_check_one(const struct gate *g, bool shared)
 {
-    const bool refused = g->refused != MESH_OK, saving = g->saving != NULL, waiting = g->waiting != NULL;
-    const bool deleted = g->forgets && g->last.count == 0;
-    if (!gate_list_is_valid(&g->open) || !gate_list_is_valid(&g->next) || !gate_list_is_valid(&g->sent) ||
+    const bool refused = g->refused != MESH_OK, saving = g->active_save != NULL, queued = g->queued_save != NULL;
+    const bool deleted = g->deletes && g->stored.count == 0;
+    if (!gate_list_is_valid(&g->current) || !gate_list_is_valid(&g->queued) || !gate_list_is_valid(&g->in_flight) ||
         !gate_list_is_valid(&g->ready) || !gate_list_is_valid(&g->failed))
         return "gate: a list of output has a wrong tail or size";
-    if (waiting && !saving)
+    if (queued && !saving)
         return "gate: a save is queued, but none is in flight";
-    if ((g->next.first != NULL && !waiting) || (g->sent.first != NULL && !saving))
+    if ((g->queued.first != NULL && !queued) || (g->in_flight.first != NULL && !saving))
         return "gate: output waits for a save that does not exist";
-    if ((g->ready.first != NULL || g->failed.first != NULL) && !g->posted)
+    if ((g->ready.first != NULL || g->failed.first != NULL) && !g->emit_scheduled)
         return "gate: output is ready, but no worker is going to send it";
     if (refused ? saving : g->failed.first != NULL)
         return "gate: a save follows a refusal, or output has failed without one";
-    if (atomic_load_explicit(&g->refs, memory_order_relaxed) < (uint32_t)saving + g->posted)
+    if (atomic_load_explicit(&g->refs, memory_order_relaxed) < (uint32_t)saving + g->emit_scheduled)
         return "gate: a save or a deferred callback has no reference";
-    if (g->acted > g->step || (g->forgets && g->empties))
+    if (g->effect_step > g->step || (g->deletes && g->deletes_state))
         return "gate: an effect is ahead of the step, or two kinds of deletion are pending";
     if (refused)
         return NULL;
-    if (g->changes ? !waiting : waiting && !shared)
+    if (g->changes ? !queued : queued && !shared)
         return "gate: a change has no queued save, or a file store has a version check";
-    if (g->rows != NULL && g->rows->next.first != NULL && !g->changes)
+    if (g->rows != NULL && g->rows->queued.first != NULL && !g->changes)
         return "gate: changed rows are not part of the next save";
-    if (g->changes ? g->version.count <= g->last.count : g->version.count != g->last.count && !deleted)
+    if (g->changes ? g->version.count <= g->stored.count : g->version.count != g->stored.count && !deleted)
         return "gate: the version does not count the unsaved changes";
-    if (saving && !store_version_same(g->saving->save.version, g->last))
+    if (saving && !store_version_same(g->active_save->save.version, g->stored))
         return "gate: the save in flight does not have the last version";
     return NULL;
 }
@@ -60,7 +60,7 @@ const char *durable_check(struct durable *durable)
         list_append(&durable->gates, &g->in_node);
         spin_lock(&g->lock);
         violated = gate_check_one(g, store_is_shared(durable->store));
-        unsaved += (int64_t)(g->next.bytes + g->sent.bytes + g->ready.bytes + g->failed.bytes);
+        unsaved += (int64_t)(g->queued.bytes + g->in_flight.bytes + g->ready.bytes + g->failed.bytes);
         spin_unlock(&g->lock);
     }
     const int64_t counted = atomic_load_explicit(&durable->unsaved, memory_order_relaxed);

@@ -21,28 +21,28 @@
 
 enum {
     KEYS_HASH_BYTES = 8,
-    KEYS_DUE_STEPS = 16,              /* expiry is rounded up by 1/16 of the lifetime, to batch it */
-    KEYS_DUE_MAX_MS = 60 * 60 * 1000, /* the maximum of that rounding */
+    KEYS_EXPIRY_STEPS = 16,                    /* expiry is rounded up by 1/16 of the lifetime, to batch it */
+    KEYS_EXPIRY_ROUND_MAX_MS = 60 * 60 * 1000, /* the maximum of that rounding */
 };
 
 /* A call that waits for a deferred reply: the first call with its key, or a repeat. */
-struct keys_owed {
+struct keys_waiter {
     uint64_t name; /* a hash of the key */
     mesh_from from;
     bool first;
 };
 
 struct keys {
-    uint64_t kept_ms;
+    uint64_t lifetime_ms;
     uint64_t bytes; /* size of all key rows, for KEYS_BYTES_MAX */
-    struct keys_owed *owed;
-    uint32_t count, room;
+    struct keys_waiter *waiters;
+    uint32_t count, capacity;
 };
 
 void keys_free(struct keys *keys)
 {
     if (keys != NULL)
-        free(keys->owed);
+        free(keys->waiters);
     free(keys);
 }
 
@@ -57,7 +57,7 @@ static struct keys *keys_of(struct gate *g, const struct actor *a)
     if (g->keys != NULL)
         return g->keys;
     struct keys *keys = must_calloc(1, sizeof *keys);
-    keys->kept_ms = a->class->module->ops.key_ms != 0 ? a->class->module->ops.key_ms : KEYS_DEFAULT_MS;
+    keys->lifetime_ms = a->class->module->ops.key_ms != 0 ? a->class->module->ops.key_ms : KEYS_DEFAULT_MS;
     for (const struct store_row *row = NULL; (row = rows_next(g->rows, STORE_KEY, row)) != NULL;)
         keys->bytes += keys_cost(row);
     g->keys = keys;
@@ -77,92 +77,92 @@ int keys_make_request(const mesh_request *request, mesh_bytes key, struct keys_r
     return rc;
 }
 
-struct keys_asked {
+struct keys_call {
     mesh_bytes key;
     mesh_term payload;
     uint64_t hash; /* of the payload; the same on every node */
 };
 
-static bool keys_read(const struct message *m, struct keys_asked *asked)
+static bool keys_decode(const struct message *m, struct keys_call *call)
 {
-    if (mesh_match(payload_term(&m->body), "{~b, ~t}", &asked->key, &asked->payload) != MESH_OK ||
-        asked->key.len == 0 || asked->key.len > MESH_KEY_MAX)
+    if (mesh_match(payload_term(&m->body), "{~b, ~t}", &call->key, &call->payload) != MESH_OK || call->key.len == 0 ||
+        call->key.len > MESH_KEY_MAX)
         return false;
-    asked->hash = siphash13((struct siphash_key){0, 0}, asked->payload.data, asked->payload.len);
+    call->hash = siphash13((struct siphash_key){0, 0}, call->payload.data, call->payload.len);
     return true;
 }
 
 /* ---- Calls that wait for a deferred reply ---- */
 
-static uint64_t keys_name(const struct gate *g, mesh_bytes key)
+static uint64_t keys_hash(const struct gate *g, mesh_bytes key)
 {
     return siphash13(g->runtime->key, key.data, key.len);
 }
 
-static bool keys_is_open(const struct keys_owed *owed)
+static bool keys_is_open(const struct keys_waiter *waiter)
 {
-    return ticket_value(owed->from.call) == owed->from.ticket;
+    return ticket_value(waiter->from.call) == waiter->from.ticket;
 }
 
-static void keys_note_owed(struct keys *keys, uint64_t name, struct message *m, bool first)
+static void keys_add_waiter(struct keys *keys, uint64_t name, struct message *m, bool first)
 {
-    uint32_t left = 0;
+    uint32_t remaining = 0;
     for (uint32_t i = 0; i < keys->count; i++) /* drop the callers that have timed out */
-        if (keys_is_open(&keys->owed[i]))
-            keys->owed[left++] = keys->owed[i];
-    keys->count = left;
-    if (keys->count == keys->room)
-        ARRAY_MUST_GROW(keys->owed, keys->room, 4);
-    keys->owed[keys->count++] = (struct keys_owed){name, {m, ticket_value(m)}, first};
+        if (keys_is_open(&keys->waiters[i]))
+            keys->waiters[remaining++] = keys->waiters[i];
+    keys->count = remaining;
+    if (keys->count == keys->capacity)
+        ARRAY_MUST_GROW(keys->waiters, keys->capacity, 4);
+    keys->waiters[keys->count++] = (struct keys_waiter){name, {m, ticket_value(m)}, first};
 }
 
 /* Whether the first call with this key can still get a reply. */
-static bool keys_is_owed(const struct keys *keys, uint64_t name)
+static bool keys_first_is_waiting(const struct keys *keys, uint64_t name)
 {
     for (uint32_t i = 0; i < keys->count; i++)
-        if (keys->owed[i].first && keys->owed[i].name == name && keys_is_open(&keys->owed[i]))
+        if (keys->waiters[i].first && keys->waiters[i].name == name && keys_is_open(&keys->waiters[i]))
             return true;
     return false;
 }
 
 /* Sends the first call's reply to the waiting repeats. */
-static void keys_answer_repeats(struct runtime *rt, struct worker *w, struct keys *keys, uint64_t name,
-                                mesh_term answer)
+static void keys_reply_to_repeats(struct runtime *rt, struct worker *w, struct keys *keys, uint64_t name,
+                                  mesh_term reply)
 {
-    uint32_t left = 0;
+    uint32_t remaining = 0;
     for (uint32_t i = 0; i < keys->count; i++) {
-        const struct keys_owed owed = keys->owed[i];
-        if (owed.name != name)
-            keys->owed[left++] = owed;
-        else if (!owed.first)
-            ticket_answer_on(rt, w, owed.from, answer);
+        const struct keys_waiter waiter = keys->waiters[i];
+        if (waiter.name != name)
+            keys->waiters[remaining++] = waiter;
+        else if (!waiter.first)
+            ticket_answer_on(rt, w, waiter.from, reply);
     }
-    keys->count = left;
+    keys->count = remaining;
 }
 
 /* ---- Rows ---- */
 
-static uint64_t keys_due_ms(const struct keys *keys)
+static uint64_t keys_expiry_ms(const struct keys *keys)
 {
-    uint64_t step = keys->kept_ms / KEYS_DUE_STEPS + 1;
-    step = step < KEYS_DUE_MAX_MS ? step : KEYS_DUE_MAX_MS;
-    return (clock_wall_ms() + keys->kept_ms + step - 1) / step * step;
+    uint64_t step = keys->lifetime_ms / KEYS_EXPIRY_STEPS + 1;
+    step = step < KEYS_EXPIRY_ROUND_MAX_MS ? step : KEYS_EXPIRY_ROUND_MAX_MS;
+    return (clock_wall_ms() + keys->lifetime_ms + step - 1) / step * step;
 }
 
 /* Writes a key's row. reply.data NULL: there is no reply yet. */
-static int keys_put(struct gate *g, const struct keys_asked *asked, mesh_term answer)
+static int keys_put(struct gate *g, const struct keys_call *call, mesh_term reply)
 {
     struct keys *keys = g->keys;
     uint8_t hash[KEYS_HASH_BYTES];
     mesh_buf value;
-    store_le64(hash, asked->hash);
+    store_le64(hash, call->hash);
     mesh_buf_init(&value);
     int rc = mesh_buf_append(&value, hash, sizeof hash);
-    if (rc == MESH_OK && answer.data != NULL)
-        rc = mesh_buf_append(&value, answer.data, answer.len);
+    if (rc == MESH_OK && reply.data != NULL)
+        rc = mesh_buf_append(&value, reply.data, reply.len);
     const struct store_row row = {
-        .part = STORE_KEY, .name = asked->key, .value = mesh_buf_bytes(&value), .due_ms = keys_due_ms(keys)};
-    const uint64_t before = keys_cost(rows_find(g->rows, STORE_KEY, asked->key));
+        .part = STORE_KEY, .name = call->key, .value = mesh_buf_bytes(&value), .due_ms = keys_expiry_ms(keys)};
+    const uint64_t before = keys_cost(rows_find(g->rows, STORE_KEY, call->key));
     if (rc == MESH_OK)
         rc = rows_put(gate_rows(g), &row);
     if (rc == MESH_OK)
@@ -171,7 +171,8 @@ static int keys_put(struct gate *g, const struct keys_asked *asked, mesh_term an
     return rc;
 }
 
-void keys_drop_due(struct gate *g)
+/* A key expires here, when its row is deleted. */
+void keys_expire(struct gate *g)
 {
     const uint64_t now_ms = clock_wall_ms();
     const struct store_row *next = rows_next(g->rows, STORE_KEY, NULL);
@@ -186,26 +187,26 @@ void keys_drop_due(struct gate *g)
 static bool keys_have_room(struct gate *g)
 {
     if (g->keys->bytes >= KEYS_BYTES_MAX)
-        keys_drop_due(g);
+        keys_expire(g);
     return g->keys->bytes < KEYS_BYTES_MAX;
 }
 
 /* ---- Calls ---- */
 
 /* Handles m, a repeat of the call that `row` records. */
-static void keys_repeat(struct gate *g, struct worker *w, struct message *m, const struct keys_asked *asked,
-                        const struct store_row *row)
+static void keys_handle_repeat(struct gate *g, struct worker *w, struct message *m, const struct keys_call *call,
+                               const struct store_row *row)
 {
     const mesh_from from = {m, ticket_value(m)};
     const uint8_t *value = row->value.data;
-    const uint64_t name = keys_name(g, asked->key);
-    const mesh_term answer = {.data = value + KEYS_HASH_BYTES, .len = row->value.len - KEYS_HASH_BYTES};
-    if (load_le64(value) != asked->hash)
+    const uint64_t name = keys_hash(g, call->key);
+    const mesh_term reply = {.data = value + KEYS_HASH_BYTES, .len = row->value.len - KEYS_HASH_BYTES};
+    if (load_le64(value) != call->hash)
         ticket_fail(g->runtime, w, m, MESH_EINVAL, (mesh_term){0});
-    else if (answer.len > 0)
-        ticket_answer_on(g->runtime, w, from, answer);
-    else if (keys_is_owed(g->keys, name))
-        keys_note_owed(g->keys, name, m, false);
+    else if (reply.len > 0)
+        ticket_answer_on(g->runtime, w, from, reply);
+    else if (keys_first_is_waiting(g->keys, name))
+        keys_add_waiter(g->keys, name, m, false);
     else
         ticket_fail(g->runtime, w, m, MESH_ENOREPLY, (mesh_term){0});
 }
@@ -214,16 +215,16 @@ static void keys_repeat(struct gate *g, struct worker *w, struct message *m, con
 static bool keys_begin(struct worker *w, struct coroutine *c, struct actor *a, struct message *m, mesh_term *payload)
 {
     struct gate *g = c->gate;
-    struct keys_asked asked;
+    struct keys_call call;
     (void)keys_of(g, a);
-    if (!keys_read(m, &asked)) {
+    if (!keys_decode(m, &call)) {
         ticket_fail(g->runtime, w, m, MESH_EINVAL, (mesh_term){0});
         return false;
     }
-    const struct store_row *row = rows_find(g->rows, STORE_KEY, asked.key);
+    const struct store_row *row = rows_find(g->rows, STORE_KEY, call.key);
     if (row != NULL && row->value.len >= KEYS_HASH_BYTES && row->due_ms > clock_wall_ms()) {
         tracing_note_repeat(c);
-        keys_repeat(g, w, m, &asked, row);
+        keys_handle_repeat(g, w, m, &call, row);
         return false;
     }
     if (!keys_have_room(g)) {
@@ -231,7 +232,7 @@ static bool keys_begin(struct worker *w, struct coroutine *c, struct actor *a, s
         ticket_fail(g->runtime, w, m, MESH_EBUSY, (mesh_term){0});
         return false;
     }
-    *payload = asked.payload;
+    *payload = call.payload;
     return true;
 }
 
@@ -239,13 +240,13 @@ static bool keys_begin(struct worker *w, struct coroutine *c, struct actor *a, s
 static int keys_end(struct coroutine *c, struct message *m)
 {
     struct gate *g = c->gate;
-    struct keys_asked asked;
-    if (!keys_read(m, &asked))
+    struct keys_call call;
+    if (!keys_decode(m, &call))
         return MESH_EINVAL;
-    const bool has_answer = gate_has_answer(g, m);
-    if (!has_answer)
-        keys_note_owed(g->keys, keys_name(g, asked.key), m, true);
-    return keys_put(g, &asked, has_answer && m->error == MESH_OK ? payload_term(&m->reply) : (mesh_term){0});
+    const bool has_reply = gate_has_reply(g, m);
+    if (!has_reply)
+        keys_add_waiter(g->keys, keys_hash(g, call.key), m, true);
+    return keys_put(g, &call, has_reply && m->error == MESH_OK ? payload_term(&m->reply) : (mesh_term){0});
 }
 
 bool keys_receive(struct runtime *rt, struct coroutine *c, struct actor *a, struct message *m)
@@ -254,37 +255,37 @@ bool keys_receive(struct runtime *rt, struct coroutine *c, struct actor *a, stru
     m->pid = actor_number(a);
     if (!keys_begin(c->worker, c, a, m, &payload))
         return process_after_handler(rt, c, a, m, MESH_OK);
-    c->gate->whole = true;
+    c->gate->indivisible = true;
     const int rc = process_run_handler(c->worker, c, a, m, payload);
-    const int noted = keys_end(c, m);
-    return process_after_handler(rt, c, a, m, rc != MESH_OK ? rc : noted);
+    const int recorded = keys_end(c, m);
+    return process_after_handler(rt, c, a, m, rc != MESH_OK ? rc : recorded);
 }
 
 /* ---- Deferred replies ---- */
 
-void keys_answered(struct gate *g, struct worker *w, struct message *m)
+void keys_store_reply(struct gate *g, struct worker *w, struct message *m)
 {
-    struct keys_asked asked;
-    const mesh_term answer = payload_term(&m->reply);
-    if (keys_read(m, &asked) && keys_put(g, &asked, answer) == MESH_OK) {
-        keys_answer_repeats(g->runtime, w, g->keys, keys_name(g, asked.key), answer);
+    struct keys_call call;
+    const mesh_term reply = payload_term(&m->reply);
+    if (keys_decode(m, &call) && keys_put(g, &call, reply) == MESH_OK) {
+        keys_reply_to_repeats(g->runtime, w, g->keys, keys_hash(g, call.key), reply);
         return;
     }
     payload_drop(&m->reply);
     m->error = MESH_ENOREPLY; /* a reply that is not stored could not be repeated */
 }
 
-bool keys_go_on(struct runtime *rt, struct coroutine *c, struct actor *a, struct message *m)
+bool keys_handle_reply(struct runtime *rt, struct coroutine *c, struct actor *a, struct message *m)
 {
-    struct message *answered = m->done_context;
+    struct message *call = m->done_context;
     (void)a;
-    gate_take_answer(c->gate, answered);
-    keys_answered(c->gate, c->worker, answered);
+    gate_add_reply(c->gate, call);
+    keys_store_reply(c->gate, c->worker, call);
     message_unref(rt, c->worker, m);
     return true;
 }
 
-void keys_send(struct runtime *rt, struct worker *w, struct message *m)
+void keys_forward_reply(struct runtime *rt, struct worker *w, struct message *m)
 {
     if (signal_push(rt, w, m->pid, &(struct signal){.kind = MESSAGE_ANSWER, .context = m}) != MESH_OK)
         keys_refuse(rt, w, m);

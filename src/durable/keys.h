@@ -53,19 +53,19 @@ void keys_free(struct keys *keys);
 bool keys_receive(struct runtime *rt, struct coroutine *c, struct actor *a, struct message *m);
 
 /* Handles m, a MESSAGE_ANSWER from keys_forward_reply. Returns true. */
-bool keys_go_on(struct runtime *rt, struct coroutine *c, struct actor *a, struct message *m);
+bool keys_handle_reply(struct runtime *rt, struct coroutine *c, struct actor *a, struct message *m);
 
 /* Stores the deferred reply in m with its key, as part of the running step, and answers the waiting repeats. */
-void keys_answered(struct gate *g, struct worker *w, struct message *m);
+void keys_store_reply(struct gate *g, struct worker *w, struct message *m);
 
 /* Passes a deferred reply from outside the process to the process, which stores it. w: the running worker or NULL. */
-void keys_send(struct runtime *rt, struct worker *w, struct message *m);
+void keys_forward_reply(struct runtime *rt, struct worker *w, struct message *m);
 
 /* Fails the call m with MESH_ENOREPLY, because its process has ended. w: the running worker or NULL. */
 void keys_refuse(struct runtime *rt, struct worker *w, struct message *m);
 
 /* This is where a key expires: deletes the rows of all keys past their time, which keys_begin already ignores. Runs
  * when the scheduler of due work wakes the process, and when its keys reach KEYS_BYTES_MAX. */
-void keys_drop_due(struct gate *g);
+void keys_expire(struct gate *g);
 
 #endif

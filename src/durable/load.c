@@ -13,62 +13,62 @@
 
 /* A coroutine that waits for a load slot. Each load can block a thread while the store is stalled, so their number is
  * limited. A waiter costs only its stack. */
-struct durable_turn {
-    struct durable_turn *next;
+struct durable_load_waiter {
+    struct durable_load_waiter *next;
     struct runtime *runtime;
     struct task_job *job;
 };
 
 /* Whether another load may start. The file store has a lower limit: its loads need extra threads only when it stalls,
  * and each of those has first blocked a worker for 5 ms. Lock held. */
-static bool durable_has_turn(const struct runtime *rt)
+static bool durable_has_load_slot(const struct runtime *rt)
 {
     enum { DURABLE_FILE_THREADS = 16 };
-    uint32_t most = rt->options.max_threads / 2;
-    if (!store_is_shared(rt->durable->store) && most > DURABLE_FILE_THREADS)
-        most = DURABLE_FILE_THREADS;
-    return rt->durable->loads.count < rt->worker_count + most;
+    uint32_t max = rt->options.max_threads / 2;
+    if (!store_is_shared(rt->durable->store) && max > DURABLE_FILE_THREADS)
+        max = DURABLE_FILE_THREADS;
+    return rt->durable->loads.count < rt->worker_count + max;
 }
 
 bool durable_may_start(struct runtime *rt)
 {
     spin_lock(&rt->durable->loads.lock);
-    const bool at_once = durable_has_turn(rt);
+    const bool has_slot = durable_has_load_slot(rt);
     spin_unlock(&rt->durable->loads.lock);
-    return at_once || half_quota_has_room(&rt->on_durable, rt->options.max_suspended);
+    return has_slot || half_quota_has_room(&rt->on_durable, rt->options.max_suspended);
 }
 
-static void durable_queue(void *arg, struct task_job *job)
+static void durable_enqueue_waiter(void *arg, struct task_job *job)
 {
-    struct durable_turn *turn = arg;
-    struct durable_loads *loads = &turn->runtime->durable->loads;
-    turn->job = job;
+    struct durable_load_waiter *waiter = arg;
+    struct durable_loads *loads = &waiter->runtime->durable->loads;
+    waiter->job = job;
     spin_lock(&loads->lock);
-    const bool at_once = durable_has_turn(turn->runtime);
-    loads->count += at_once;
-    if (!at_once && loads->first == NULL)
-        loads->first = turn;
-    else if (!at_once)
-        loads->last->next = turn;
-    loads->last = at_once ? loads->last : turn;
+    const bool has_slot = durable_has_load_slot(waiter->runtime);
+    loads->count += has_slot;
+    if (!has_slot && loads->first == NULL)
+        loads->first = waiter;
+    else if (!has_slot)
+        loads->last->next = waiter;
+    loads->last = has_slot ? loads->last : waiter;
     spin_unlock(&loads->lock);
-    if (at_once)
+    if (has_slot)
         task_end(job);
 }
 
-static void durable_take_turn(struct coroutine *c)
+static void durable_acquire_load_slot(struct coroutine *c)
 {
     struct runtime *rt = c->worker->runtime;
-    struct durable_turn turn = {.runtime = rt};
+    struct durable_load_waiter waiter = {.runtime = rt};
     spin_lock(&rt->durable->loads.lock);
-    const bool at_once = durable_has_turn(rt);
-    rt->durable->loads.count += at_once;
+    const bool has_slot = durable_has_load_slot(rt);
+    rt->durable->loads.count += has_slot;
     spin_unlock(&rt->durable->loads.lock);
-    if (at_once)
+    if (has_slot)
         return;
     atomic_fetch_add_explicit(&rt->on_durable, 1, memory_order_relaxed);
     user_begin(c->worker);
-    const int rc = task_suspend(durable_queue, &turn);
+    const int rc = task_suspend(durable_enqueue_waiter, &waiter);
     (void)user_end(c);
     atomic_fetch_sub_explicit(&rt->on_durable, 1, memory_order_relaxed);
     if (rc == MESH_OK)
@@ -78,10 +78,10 @@ static void durable_take_turn(struct coroutine *c)
     spin_unlock(&rt->durable->loads.lock);
 }
 
-static void durable_end_turn(struct runtime *rt)
+static void durable_release_load_slot(struct runtime *rt)
 {
     spin_lock(&rt->durable->loads.lock);
-    struct durable_turn *next = rt->durable->loads.first;
+    struct durable_load_waiter *next = rt->durable->loads.first;
     if (next != NULL)
         rt->durable->loads.first = next->next;
     else
@@ -93,7 +93,7 @@ static void durable_end_turn(struct runtime *rt)
 
 /* ---- Loading ---- */
 
-struct durable_question {
+struct durable_query {
     struct gate *gate;
     struct store_id of;
     enum store_part part; /* only for durable_find */
@@ -103,67 +103,67 @@ struct durable_question {
     int rc;
 };
 
-static void durable_take_row(void *context, const struct store_row *row)
+static void durable_on_row(void *context, const struct store_row *row)
 {
-    struct durable_question *q = context;
+    struct durable_query *q = context;
     if (q->rc != MESH_OK)
         return;
     if (row->part == STORE_STATE)
         q->rc = mesh_buf_append(q->state, row->value.data, row->value.len);
     else
-        q->rc = rows_loaded(gate_rows(q->gate), row);
+        q->rc = rows_add_loaded(gate_rows(q->gate), row);
 }
 
-static void durable_ask(void *arg)
+static void durable_query_process(void *arg)
 {
-    struct durable_question *q = arg;
-    int rc = store_load(q->gate->runtime->durable->store, &q->of, &q->version, durable_take_row, q);
+    struct durable_query *q = arg;
+    int rc = store_load(q->gate->runtime->durable->store, &q->of, &q->version, durable_on_row, q);
     if (rc != MESH_OK)
         q->rc = rc;
 }
 
-static void durable_ask_row(void *arg)
+static void durable_query_row(void *arg)
 {
-    struct durable_question *q = arg;
-    int rc = store_find(q->gate->runtime->durable->store, &q->of, q->part, q->name, durable_take_row, q);
+    struct durable_query *q = arg;
+    int rc = store_find(q->gate->runtime->durable->store, &q->of, q->part, q->name, durable_on_row, q);
     if (rc != MESH_OK)
         q->rc = rc;
 }
 
 /* Runs a query. The file store usually responds from memory, so it is queried in place; if it is slow, the worker gets
  * a new thread. A database is queried on another thread while the worker continues. */
-static int durable_ask_store(struct coroutine *c, void (*ask)(void *arg), struct durable_question *q)
+static int durable_run_query(struct coroutine *c, void (*query)(void *arg), struct durable_query *q)
 {
-    c->gate->loads = true;
-    durable_take_turn(c);
+    c->gate->loading = true;
+    durable_acquire_load_slot(c);
     struct worker *w = c->worker;
-    int rc = store_is_shared(w->runtime->durable->store) ? task_block(w, c, ask, q) : MESH_ESUSPENDED;
+    int rc = store_is_shared(w->runtime->durable->store) ? task_block(w, c, query, q) : MESH_ESUSPENDED;
     if (rc != MESH_OK) {
         user_begin(w);
-        ask(q);
+        query(q);
         (void)user_end(c);
     }
-    durable_end_turn(c->worker->runtime);
-    c->gate->loads = false;
+    durable_release_load_slot(c->worker->runtime);
+    c->gate->loading = false;
     return q->rc;
 }
 
 int durable_find(struct coroutine *c, enum store_part part, mesh_bytes name)
 {
-    struct durable_question q = {.gate = c->gate, .of = gate_id(c->gate), .part = part, .name = name};
-    return durable_ask_store(c, durable_ask_row, &q);
+    struct durable_query q = {.gate = c->gate, .of = gate_id(c->gate), .part = part, .name = name};
+    return durable_run_query(c, durable_query_row, &q);
 }
 
 int durable_load(struct coroutine *c, mesh_buf *state)
 {
     struct gate *g = c->gate;
-    struct durable_question q = {.gate = g, .of = gate_id(g), .state = state};
-    const int rc = durable_ask_store(c, durable_ask, &q);
+    struct durable_query q = {.gate = g, .of = gate_id(g), .state = state};
+    const int rc = durable_run_query(c, durable_query_process, &q);
     c->load_failed = rc != MESH_OK;
     if (rc != MESH_OK)
         return rc;
     posts_resume(c->worker, c);
     const bool found = q.version.count > 0 && state->len > 0;
-    gate_loaded(g, q.version, found ? mesh_buf_bytes(state) : (mesh_bytes){0});
+    gate_set_loaded(g, q.version, found ? mesh_buf_bytes(state) : (mesh_bytes){0});
     return found ? MESH_OK : MESH_ENOPROCESS;
 }

@@ -12,9 +12,9 @@
 #include "base/clock.h"
 #include "base/container_of.h"
 #include "durable/durable.h"
-#include "durable/held.h"
-#include "durable/posts_lanes.h"
+#include "durable/pending_output.h"
 #include "durable/posts_marks.h"
+#include "durable/posts_queues.h"
 #include "durable/rows.h"
 #include "runtime/actor.h"
 #include "runtime/classes.h"
@@ -30,23 +30,23 @@
 #include "trace/traceparent.h"
 
 enum {
-    POSTS_SENT_MAX = 256, /* per process, each to a different receiver */
-    POSTS_DOUBLINGS = 9,  /* maximum doublings of the back-off */
+    POSTS_IN_FLIGHT_MAX = 256, /* per process, each to a different receiver */
+    POSTS_DOUBLINGS = 9,       /* maximum doublings of the back-off */
     /* the maximum if the store may be the cause, so that posts resume soon after an outage */
     POSTS_DOUBLINGS_SHORT = 6,
 };
 
-#define POSTS_ANSWER_NS UINT64_C(30000000000) /* an unacknowledged post is then resent */
+#define POSTS_TIMEOUT_NS UINT64_C(30000000000) /* an unacknowledged post is then resent */
 #define POSTS_PAUSE_NS UINT64_C(10000000)
 
 /* The event in the `from` field of a MESSAGE_POSTS. Its `ref` is the number of a post or a step. */
-enum posts_news {
-    POSTS_AGAIN, /* a back-off has ended; must be 0, which timers_signal_at sends */
+enum posts_event {
+    POSTS_RETRY, /* a back-off has ended; must be 0, which timers_signal_at sends */
     POSTS_SAVED,
     POSTS_REFUSED, /* the receiver has refused the post permanently */
-    POSTS_NEWS_END,
+    POSTS_EVENT_END,
 };
-#define POSTS_ANSWERED ((uint64_t)POSTS_NEWS_END) /* plus the error code */
+#define POSTS_COMPLETED ((uint64_t)POSTS_EVENT_END) /* plus the error code */
 
 /* ---- Rows ---- */
 
@@ -108,25 +108,25 @@ static struct posts *posts_of(struct gate *g)
     return g->posts;
 }
 
-static struct posts_lane *posts_lane_of(struct runtime *rt, struct posts *p, const struct posts_view *v)
+static struct posts_queue *posts_queue_of(struct runtime *rt, struct posts *p, const struct posts_view *v)
 {
     char key[POSTS_KEY_BYTES];
-    return posts_lane_to(p, rt->key, (mesh_bytes){key, posts_key(key, v->capability, v->module, v->id)});
+    return posts_get_queue(p, rt->key, (mesh_bytes){key, posts_key(key, v->capability, v->module, v->id)});
 }
 
 /* ---- Sending ---- */
 
-static void posts_tell(struct runtime *rt, struct worker *w, uint64_t process, uint64_t news, uint64_t ref)
+static void posts_notify(struct runtime *rt, struct worker *w, uint64_t process, uint64_t event, uint64_t ref)
 {
-    const struct signal signal = {.kind = MESSAGE_POSTS, .from = news, .ref = ref};
+    const struct signal signal = {.kind = MESSAGE_POSTS, .from = event, .ref = ref};
     (void)signal_push(rt, w, process, &signal); /* fails only if no process needs the event */
 }
 
 /* Completion callback of a post's call. tags: the sender's process number and the post's number. */
-static void posts_answered(void *context, const uint64_t tags[2], int error, const mesh_result *result)
+static void posts_on_completed(void *context, const uint64_t tags[2], int error, const mesh_result *result)
 {
     const bool refused = error == MESH_OK && mesh_match(result->value, ":refused") == MESH_OK;
-    posts_tell(context, NULL, tags[0], refused ? POSTS_REFUSED : POSTS_ANSWERED + (uint64_t)error, tags[1]);
+    posts_notify(context, NULL, tags[0], refused ? POSTS_REFUSED : POSTS_COMPLETED + (uint64_t)error, tags[1]);
 }
 
 /* Copies a name from a stored row, which may be too long for a module or capability. */
@@ -146,9 +146,9 @@ static int posts_send_view(struct worker *w, struct actor *a, uint64_t number, c
     struct incoming_request s = {.id = v->id,
                                  .once = MESSAGE_ONCE_POST,
                                  .trace = v->trace,
-                                 .done = posts_answered,
+                                 .done = posts_on_completed,
                                  .context = rt,
-                                 .deadline_ns = worker_clock(w) + POSTS_ANSWER_NS,
+                                 .deadline_ns = worker_clock(w) + POSTS_TIMEOUT_NS,
                                  .tags = {actor_number(a), number}};
     mesh_buf payload;
     int rc = posts_copy_name(module, v->module);
@@ -170,82 +170,82 @@ static int posts_send_view(struct worker *w, struct actor *a, uint64_t number, c
     return rc;
 }
 
-static void posts_send(struct coroutine *c, struct posts_lane *lane)
+static void posts_send(struct coroutine *c, struct posts_queue *queue)
 {
     struct worker *w = c->worker;
     struct actor *a = c->self.actor;
     struct posts_view v;
-    const uint64_t number = lane->first->number;
-    lane->state = LANE_SENT;
-    c->gate->posts->sent++;
+    const uint64_t number = queue->first->number;
+    queue->state = POSTS_QUEUE_IN_FLIGHT;
+    c->gate->posts->in_flight++;
     int rc = posts_read(posts_row(c->gate->rows, number), &v);
     if (rc == MESH_OK)
         rc = posts_send_view(w, a, number, &v);
     if (rc != MESH_OK)
-        posts_tell(w->runtime, w, actor_number(a), POSTS_ANSWERED + (uint64_t)rc, number);
+        posts_notify(w->runtime, w, actor_number(a), POSTS_COMPLETED + (uint64_t)rc, number);
 }
 
-static void posts_flow(struct coroutine *c)
+static void posts_send_ready(struct coroutine *c)
 {
     struct posts *p = c->gate->posts;
-    while (p->ready != NULL && p->sent < POSTS_SENT_MAX) {
-        struct posts_lane *lane = p->ready;
-        p->ready = lane->next;
+    while (p->ready != NULL && p->in_flight < POSTS_IN_FLIGHT_MAX) {
+        struct posts_queue *queue = p->ready;
+        p->ready = queue->next;
         if (p->ready == NULL)
             p->ready_last = &p->ready;
-        posts_send(c, lane);
+        posts_send(c, queue);
     }
 }
 
 /* Sends the head of the queue if its step is saved and the queue is idle. Frees an empty queue. */
-static void posts_try(struct coroutine *c, struct posts_lane *lane)
+static void posts_advance(struct coroutine *c, struct posts_queue *queue)
 {
     struct posts *p = c->gate->posts;
-    if (lane->first == NULL) {
-        posts_drop_lane(p, lane);
-    } else if (lane->state == LANE_IDLE && lane->first->step <= p->saved && !lane->first->returned) {
-        lane->state = LANE_READY;
-        lane->next = NULL;
-        *p->ready_last = lane;
-        p->ready_last = &lane->next;
+    if (queue->first == NULL) {
+        posts_drop_queue(p, queue);
+    } else if (queue->state == POSTS_QUEUE_IDLE && queue->first->step <= p->saved && !queue->first->returned) {
+        queue->state = POSTS_QUEUE_READY;
+        queue->next = NULL;
+        *p->ready_last = queue;
+        p->ready_last = &queue->next;
     }
-    posts_flow(c);
+    posts_send_ready(c);
 }
 
 /* Whether an attempt has failed for a reason that no outage of the store causes. */
-static bool posts_is_lasting(uint64_t news)
+static bool posts_is_persistent_error(uint64_t event)
 {
-    return news == POSTS_ANSWERED + MESH_ENOCAPABILITY || news == POSTS_ANSWERED + MESH_ENOMODULE ||
-           news == POSTS_ANSWERED + MESH_EDENIED || news == POSTS_ANSWERED + MESH_ECRASHED;
+    return event == POSTS_COMPLETED + MESH_ENOCAPABILITY || event == POSTS_COMPLETED + MESH_ENOMODULE ||
+           event == POSTS_COMPLETED + MESH_EDENIED || event == POSTS_COMPLETED + MESH_ECRASHED;
 }
 
-static void posts_pause(struct coroutine *c, struct posts_lane *lane, uint64_t news)
+static void posts_pause(struct coroutine *c, struct posts_queue *queue, uint64_t event)
 {
-    const uint32_t most = posts_is_lasting(news) ? POSTS_DOUBLINGS : POSTS_DOUBLINGS_SHORT;
+    const uint32_t max = posts_is_persistent_error(event) ? POSTS_DOUBLINGS : POSTS_DOUBLINGS_SHORT;
     struct posts *p = c->gate->posts;
     struct worker *w = c->worker;
-    lane->state = LANE_PAUSED;
-    lane->again_ns = worker_clock(w) + (POSTS_PAUSE_NS << (lane->failures < most ? lane->failures : most));
-    lane->failures += lane->failures < POSTS_DOUBLINGS;
-    lane->next = p->paused;
-    p->paused = lane;
-    (void)timers_signal_at(w, lane->again_ns, actor_number(c->self.actor), MESSAGE_POSTS);
+    queue->state = POSTS_QUEUE_PAUSED;
+    queue->retry_ns = worker_clock(w) + (POSTS_PAUSE_NS << (queue->failures < max ? queue->failures : max));
+    queue->failures += queue->failures < POSTS_DOUBLINGS;
+    queue->next = p->paused;
+    p->paused = queue;
+    (void)timers_signal_at(w, queue->retry_ns, actor_number(c->self.actor), MESSAGE_POSTS);
 }
 
 static void posts_end_pauses(struct coroutine *c)
 {
     struct posts *p = c->gate->posts;
-    struct posts_lane *next, *lane = p->paused;
+    struct posts_queue *next, *queue = p->paused;
     const uint64_t now_ns = worker_clock(c->worker);
     p->paused = NULL;
-    for (; lane != NULL; lane = next) {
-        next = lane->next;
-        if (lane->again_ns <= now_ns) {
-            lane->state = LANE_IDLE;
-            posts_try(c, lane);
+    for (; queue != NULL; queue = next) {
+        next = queue->next;
+        if (queue->retry_ns <= now_ns) {
+            queue->state = POSTS_QUEUE_IDLE;
+            posts_advance(c, queue);
         } else {
-            lane->next = p->paused;
-            p->paused = lane;
+            queue->next = p->paused;
+            p->paused = queue;
         }
     }
 }
@@ -253,15 +253,15 @@ static void posts_end_pauses(struct coroutine *c)
 /* ---- Steps ---- */
 
 struct posts_step {
-    struct held held; /* first */
+    struct pending_output output; /* first */
     uint64_t process, step;
 };
 
-static void posts_step_leaves(struct worker *w, struct held *h, int outcome)
+static void posts_on_step_done(struct worker *w, struct pending_output *h, int outcome)
 {
     const struct posts_step *step = (struct posts_step *)h;
     if (outcome == MESH_OK)
-        posts_tell(w->runtime, w, step->process, POSTS_SAVED, step->step);
+        posts_notify(w->runtime, w, step->process, POSTS_SAVED, step->step);
     free(h);
 }
 
@@ -271,24 +271,24 @@ void posts_end_step(struct coroutine *c)
     if (p == NULL || !p->fresh)
         return;
     struct posts_step *step = must_calloc(1, sizeof *step);
-    *step = (struct posts_step){{.leave = posts_step_leaves}, actor_number(c->self.actor), p->step++};
+    *step = (struct posts_step){{.emit = posts_on_step_done}, actor_number(c->self.actor), p->step++};
     p->fresh = false;
-    gate_give(c->gate, &step->held, sizeof *step);
+    gate_add_output(c->gate, &step->output, sizeof *step);
 }
 
-static void posts_note_saved(struct coroutine *c, uint64_t step)
+static void posts_handle_saved(struct coroutine *c, uint64_t step)
 {
     struct posts *p = c->gate->posts;
     p->saved = step;
     while (p->steps != NULL && p->steps->step <= step) {
         struct posts_item *item = p->steps;
-        struct posts_lane *lane = item->lane;
+        struct posts_queue *queue = item->queue;
         p->steps = item->next_step;
         if (p->steps == NULL)
             p->steps_last = &p->steps;
         if (item->returned)
-            posts_shift(p, lane);
-        posts_try(c, lane);
+            posts_pop(p, queue);
+        posts_advance(c, queue);
     }
 }
 
@@ -305,13 +305,13 @@ int posts_add(struct coroutine *c, const mesh_request *request)
     if (p->count >= POSTS_MAX)
         return MESH_ELIMIT;
     const uint64_t number = posts_mark_of(rows, (mesh_bytes){0}).number + 1;
-    struct posts_lane *lane = posts_lane_of(c->self.runtime, p, &v);
-    int rc = lane != NULL ? posts_put_mark(rows, (mesh_bytes){0}, (struct posts_mark){number, false}) : MESH_ENOMEM;
+    struct posts_queue *queue = posts_queue_of(c->self.runtime, p, &v);
+    int rc = queue != NULL ? posts_put_mark(rows, (mesh_bytes){0}, (struct posts_mark){number, false}) : MESH_ENOMEM;
     if (rc == MESH_OK)
         rc = posts_write(rows, number, &v);
     if (rc != MESH_OK)
         return rc; /* an empty queue stays until the next post or the end of the process */
-    posts_await_step(p, posts_append(p, lane, number));
+    posts_await_step(p, posts_append(p, queue, number));
     return MESH_OK;
 }
 
@@ -337,46 +337,46 @@ void posts_resume(struct worker *w, struct coroutine *c)
     struct posts *p = posts_of(c->gate);
     for (uint32_t i = 0; i < count; i++) {
         struct posts_view v;
-        struct posts_lane *lane = NULL;
+        struct posts_queue *queue = NULL;
         if (posts_read(posts_row(rows, numbers[i]), &v) == MESH_OK)
-            lane = posts_lane_of(w->runtime, p, &v);
-        if (lane != NULL)
-            (void)posts_append(p, lane, numbers[i]);
+            queue = posts_queue_of(w->runtime, p, &v);
+        if (queue != NULL)
+            (void)posts_append(p, queue, numbers[i]);
     }
-    for (struct hash_node *node = NULL; (node = hash_table_iterate(&p->lanes, node)) != NULL;)
-        posts_try(c, container_of(node, struct posts_lane, hashed));
+    for (struct hash_node *node = NULL; (node = hash_table_iterate(&p->queues, node)) != NULL;)
+        posts_advance(c, container_of(node, struct posts_queue, hashed));
     free(numbers);
 }
 
 /* ---- Acknowledgements and failures ---- */
 
 /* Whether no later attempt can succeed. */
-static bool posts_is_final(uint64_t news)
+static bool posts_is_final(uint64_t event)
 {
-    return news == POSTS_REFUSED || news == POSTS_ANSWERED + MESH_EINVAL || news == POSTS_ANSWERED + MESH_ETOOBIG ||
-           news == POSTS_ANSWERED + MESH_EBADNAME;
+    return event == POSTS_REFUSED || event == POSTS_COMPLETED + MESH_EINVAL ||
+           event == POSTS_COMPLETED + MESH_ETOOBIG || event == POSTS_COMPLETED + MESH_EBADNAME;
 }
 
-static int posts_build_return(uint64_t news, const struct posts_view *v, mesh_buf *info)
+static int posts_build_return(uint64_t event, const struct posts_view *v, mesh_buf *info)
 {
-    const char *reason = news == POSTS_REFUSED                   ? "crashed"
-                         : news == POSTS_ANSWERED + MESH_ETOOBIG ? "too_big"
-                                                                 : "not_durable";
+    const char *reason = event == POSTS_REFUSED                    ? "crashed"
+                         : event == POSTS_COMPLETED + MESH_ETOOBIG ? "too_big"
+                                                                   : "not_durable";
     return mesh_build(info, "{:returned, ~a, {~b, ~b, ~b}, ~t}", reason, v->capability, v->module, v->id, v->payload);
 }
 
 /* Returns the head of the queue to the sender's handler, as a {:returned, ...} info message. */
 static bool posts_return(struct runtime *rt, struct coroutine *c, struct actor *a, struct message *m,
-                         struct posts_lane *lane, const struct posts_view *v)
+                         struct posts_queue *queue, const struct posts_view *v)
 {
-    struct posts_item *item = lane->first;
+    struct posts_item *item = queue->first;
     mesh_buf info;
     uint8_t name[POSTS_NUMBER_BYTES];
     mesh_buf_init(&info);
     int rc = posts_build_return(m->from, v, &info);
     if (a->class->module->ops.handle_info == NULL)
         process_log(rt, MESH_LOG_ERROR, "rejected post dropped: sender has no handle_info", a, mesh_buf_term(&info));
-    c->gate->whole = true;
+    c->gate->indivisible = true;
     if (rc == MESH_OK)
         rc = process_run_handler(c->worker, c, a, m, mesh_buf_term(&info));
     mesh_buf_fini(&info);
@@ -390,55 +390,55 @@ static bool posts_return(struct runtime *rt, struct coroutine *c, struct actor *
 }
 
 /* Logs a post that has been failing for several seconds. */
-static void posts_log_late(struct runtime *rt, const struct posts_view *v, uint64_t news)
+static void posts_log_undelivered(struct runtime *rt, const struct posts_view *v, uint64_t event)
 {
     log_limited(&rt->log, &rt->durable->log_posts, clock_now_ns(), MESH_LOG_WARN, "cannot deliver post; retrying",
                 log_name("capability", v->capability), log_name("module", v->module), log_bytes("id", v->id),
-                log_name("error", mesh_str(mesh_error_name((int)(news - POSTS_ANSWERED)))));
+                log_name("error", mesh_str(mesh_error_name((int)(event - POSTS_COMPLETED)))));
 }
 
 /* Backs off after an attempt that failed or has an unknown outcome. */
-static void posts_fail(struct coroutine *c, struct posts_lane *lane, uint64_t news, struct posts_view *v)
+static void posts_fail(struct coroutine *c, struct posts_queue *queue, uint64_t event, struct posts_view *v)
 {
-    if (lane->failures == POSTS_DOUBLINGS - 1)
-        posts_log_late(c->self.runtime, v, news);
-    if (news == POSTS_ANSWERED + MESH_ECRASHED && v->crashes < POSTS_CRASHES) {
+    if (queue->failures == POSTS_DOUBLINGS - 1)
+        posts_log_undelivered(c->self.runtime, v, event);
+    if (event == POSTS_COMPLETED + MESH_ECRASHED && v->crashes < POSTS_CRASHES) {
         v->crashes++;
-        (void)posts_write(c->gate->rows, lane->first->number, v); /* if out of memory, the crash is not counted */
+        (void)posts_write(c->gate->rows, queue->first->number, v); /* if out of memory, the crash is not counted */
     }
-    posts_pause(c, lane, news);
+    posts_pause(c, queue, event);
 }
 
-static bool posts_hear(struct runtime *rt, struct coroutine *c, struct actor *a, struct message *m)
+static bool posts_handle_completion(struct runtime *rt, struct coroutine *c, struct actor *a, struct message *m)
 {
     struct posts *p = c->gate->posts;
     const struct store_row *row = posts_row(c->gate->rows, m->ref);
     struct posts_view v;
-    struct posts_lane *lane = row != NULL && posts_read(row, &v) == MESH_OK ? posts_lane_of(rt, p, &v) : NULL;
-    if (lane != NULL && lane->state == LANE_SENT && lane->first->number == m->ref) {
+    struct posts_queue *queue = row != NULL && posts_read(row, &v) == MESH_OK ? posts_queue_of(rt, p, &v) : NULL;
+    if (queue != NULL && queue->state == POSTS_QUEUE_IN_FLIGHT && queue->first->number == m->ref) {
         uint8_t name[POSTS_NUMBER_BYTES];
-        p->sent--;
-        lane->state = LANE_IDLE;
+        p->in_flight--;
+        queue->state = POSTS_QUEUE_IDLE;
         if (posts_is_final(m->from))
-            return posts_return(rt, c, a, m, lane, &v);
-        if (m->from != POSTS_ANSWERED || rows_drop(c->gate->rows, STORE_POST, posts_number_name(m->ref, name))) {
-            posts_fail(c, lane, m->from, &v);
+            return posts_return(rt, c, a, m, queue, &v);
+        if (m->from != POSTS_COMPLETED || rows_drop(c->gate->rows, STORE_POST, posts_number_name(m->ref, name))) {
+            posts_fail(c, queue, m->from, &v);
         } else {
-            lane->failures = 0;
-            posts_shift(p, lane);
-            posts_try(c, lane);
+            queue->failures = 0;
+            posts_pop(p, queue);
+            posts_advance(c, queue);
         }
     }
     message_unref(rt, c->worker, m);
     return true;
 }
 
-bool posts_go_on(struct runtime *rt, struct coroutine *c, struct actor *a, struct message *m)
+bool posts_handle_event(struct runtime *rt, struct coroutine *c, struct actor *a, struct message *m)
 {
     if (c->gate->posts != NULL && m->from >= POSTS_REFUSED)
-        return posts_hear(rt, c, a, m);
+        return posts_handle_completion(rt, c, a, m);
     if (c->gate->posts != NULL && m->from == POSTS_SAVED)
-        posts_note_saved(c, m->ref);
+        posts_handle_saved(c, m->ref);
     else if (c->gate->posts != NULL)
         posts_end_pauses(c);
     message_unref(rt, c->worker, m);

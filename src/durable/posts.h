@@ -35,7 +35,7 @@ enum {
 };
 
 /* The number of marks at which a process evicts the saved ones from memory. Tests lower it. */
-extern uint32_t posts_marks_kept;
+extern uint32_t posts_marks_cached;
 
 /* Implements mesh_post with validated arguments, in the handler on c. Errors: MESH_ELIMIT, MESH_ENOMEM. */
 int posts_add(struct coroutine *c, const mesh_request *request);
@@ -47,13 +47,13 @@ void posts_end_step(struct coroutine *c);
 void posts_resume(struct worker *w, struct coroutine *c);
 
 /* Handles and consumes a MESSAGE_POSTS. Returns false if the process has ended. */
-bool posts_go_on(struct runtime *rt, struct coroutine *c, struct actor *a, struct message *m);
+bool posts_handle_event(struct runtime *rt, struct coroutine *c, struct actor *a, struct message *m);
 
 /* Handles and consumes an incoming post. Returns false if the process has ended. */
 bool posts_receive(struct runtime *rt, struct coroutine *c, struct actor *a, struct message *m);
 
 /* Whether a post awaits its acknowledgement. This and posts_free accept NULL. */
-bool posts_are_sent(const struct posts *posts);
+bool posts_are_in_flight(const struct posts *posts);
 
 void posts_free(struct posts *posts);
 

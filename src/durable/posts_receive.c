@@ -18,19 +18,19 @@
 #include "runtime/tracing.h"
 #include "runtime/worker.h"
 
-uint32_t posts_marks_kept = 4096;
+uint32_t posts_marks_cached = 4096;
 
-struct posts_coming {
+struct posts_incoming {
     mesh_bytes sender; /* posts_key */
     uint64_t number;
-    bool back;
+    bool withdrawn;
     mesh_term payload;
 };
 
-static int posts_read_coming(mesh_term term, char key[POSTS_KEY_BYTES], struct posts_coming *post)
+static int posts_decode_incoming(mesh_term term, char key[POSTS_KEY_BYTES], struct posts_incoming *post)
 {
     mesh_bytes capability, module, id;
-    int rc = mesh_match(term, "{~b, ~b, ~b, ~u, ~o, ~t}", &capability, &module, &id, &post->number, &post->back,
+    int rc = mesh_match(term, "{~b, ~b, ~b, ~u, ~o, ~t}", &capability, &module, &id, &post->number, &post->withdrawn,
                         &post->payload);
     if (rc != MESH_OK || capability.len > 255 || module.len > 255 || id.len > MESH_ID_MAX)
         return MESH_EBADTERM;
@@ -41,14 +41,14 @@ static int posts_read_coming(mesh_term term, char key[POSTS_KEY_BYTES], struct p
 /* Runs the handler with the post as a cast. */
 static int posts_run(struct coroutine *c, struct actor *a, struct message *m, mesh_term payload)
 {
-    c->gate->whole = true;
+    c->gate->indivisible = true;
     m->kind = MESSAGE_CAST;
     const int rc = process_run_handler(c->worker, c, a, m, payload);
     m->kind = MESSAGE_CALL;
     return rc == MESH_EREPLIED ? MESH_OK : rc;
 }
 
-static void posts_answer(struct coroutine *c, struct message *m, bool refused)
+static void posts_acknowledge(struct coroutine *c, struct message *m, bool refused)
 {
     static const uint8_t atom[] = {119, 7, 'r', 'e', 'f', 'u', 's', 'e', 'd'};
     const mesh_from from = {m, atomic_load_explicit(&m->ticket, memory_order_relaxed)};
@@ -58,11 +58,11 @@ static void posts_answer(struct coroutine *c, struct message *m, bool refused)
 }
 
 /* Handles a new post, or refuses a withdrawn one, and advances the sender's mark. */
-static int posts_take(struct coroutine *c, struct actor *a, struct message *m, const struct posts_coming *post)
+static int posts_apply(struct coroutine *c, struct actor *a, struct message *m, const struct posts_incoming *post)
 {
-    int rc = post->back ? MESH_OK : posts_run(c, a, m, post->payload);
+    int rc = post->withdrawn ? MESH_OK : posts_run(c, a, m, post->payload);
     if (rc == MESH_OK)
-        rc = posts_put_mark(gate_rows(c->gate), post->sender, (struct posts_mark){post->number, post->back});
+        rc = posts_put_mark(gate_rows(c->gate), post->sender, (struct posts_mark){post->number, post->withdrawn});
     return rc;
 }
 
@@ -72,10 +72,10 @@ static int posts_find_mark(struct coroutine *c, mesh_bytes sender, struct posts_
     struct rows *rows = c->gate->rows;
     int rc = MESH_OK;
     /* A post adds at most one mark, so the count cannot skip a multiple of the limit. */
-    if (rows != NULL && rows_count(rows, STORE_MARK) % posts_marks_kept == 0 &&
+    if (rows != NULL && rows_count(rows, STORE_MARK) % posts_marks_cached == 0 &&
         store_can_find(c->gate->runtime->durable->store))
-        rows_thin(rows, STORE_MARK);
-    if (rows != NULL && rows->others && rows_find(rows, STORE_MARK, sender) == NULL)
+        rows_evict(rows, STORE_MARK);
+    if (rows != NULL && rows->incomplete && rows_find(rows, STORE_MARK, sender) == NULL)
         rc = durable_find(c, STORE_MARK, sender);
     *mark = posts_mark_of(rows, sender);
     return rc;
@@ -84,9 +84,9 @@ static int posts_find_mark(struct coroutine *c, mesh_bytes sender, struct posts_
 bool posts_receive(struct runtime *rt, struct coroutine *c, struct actor *a, struct message *m)
 {
     char key[POSTS_KEY_BYTES];
-    struct posts_coming post;
+    struct posts_incoming post;
     struct posts_mark mark;
-    int rc = posts_read_coming(payload_term(&m->body), key, &post);
+    int rc = posts_decode_incoming(payload_term(&m->body), key, &post);
     if (rc == MESH_OK)
         rc = posts_find_mark(c, post.sender, &mark);
     if (rc != MESH_OK) { /* not handled; the sender retries */
@@ -94,14 +94,14 @@ bool posts_receive(struct runtime *rt, struct coroutine *c, struct actor *a, str
         ticket_fail(rt, c->worker, m, rc, (mesh_term){0});
         return process_after_handler(rt, c, a, m, MESH_OK);
     }
-    if (post.number <= mark.number || post.back)
+    if (post.number <= mark.number || post.withdrawn)
         tracing_note_repeat(c);
     if (post.number > mark.number) {
-        rc = posts_take(c, a, m, &post);
-        mark = (struct posts_mark){post.number, post.back};
+        rc = posts_apply(c, a, m, &post);
+        mark = (struct posts_mark){post.number, post.withdrawn};
     }
     if (rc != MESH_OK)
         return !process_crash(rt, c->worker, c, a, m, rc);
-    posts_answer(c, m, mark.refused && mark.number == post.number);
+    posts_acknowledge(c, m, mark.refused && mark.number == post.number);
     return process_after_handler(rt, c, a, m, MESH_OK);
 }

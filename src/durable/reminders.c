@@ -6,11 +6,11 @@
 
 #include "base/alloc.h"
 #include "base/clock.h"
-#include "durable/agenda.h"
+#include "durable/due.h"
 #include "durable/durable.h"
 #include "durable/gate.h"
-#include "durable/held.h"
 #include "durable/keys.h"
+#include "durable/pending_output.h"
 #include "durable/rows.h"
 #include "runtime/actor.h"
 #include "runtime/coroutine.h"
@@ -20,7 +20,7 @@
 #include "runtime/signals.h"
 #include "runtime/worker.h"
 
-enum { REMINDERS_AGAIN_MS = 1000 }; /* delay before a process that ended with work due is woken */
+enum { REMINDERS_RETRY_MS = 1000 }; /* delay before a process that ended with work due is woken */
 
 /* ---- Rows ---- */
 
@@ -54,7 +54,7 @@ int reminders_set(struct coroutine *c, mesh_bytes name, uint64_t at_ms, uint64_t
     struct rows *rows = gate_rows(c->gate);
     if (rows_count(rows, STORE_REMINDER) >= REMINDERS_MAX && rows_find(rows, STORE_REMINDER, name) == NULL)
         return MESH_ELIMIT;
-    c->gate->reminds = true;
+    c->gate->check_reminders = true;
     return reminders_put(rows, name, at_ms, every_ms, message.data != NULL ? message : term_nil());
 }
 
@@ -66,11 +66,11 @@ int reminders_cancel(struct coroutine *c, mesh_bytes name)
 /* ---- Steps ---- */
 
 struct reminders_step {
-    struct held held; /* first */
+    struct pending_output output; /* first */
     uint64_t process;
 };
 
-static void reminders_step_leaves(struct worker *w, struct held *h, int outcome)
+static void reminders_on_step_done(struct worker *w, struct pending_output *h, int outcome)
 {
     const struct reminders_step *step = (struct reminders_step *)h;
     const struct signal due = {.kind = MESSAGE_DUE};
@@ -81,12 +81,12 @@ static void reminders_step_leaves(struct worker *w, struct held *h, int outcome)
 
 void reminders_end_step(struct coroutine *c)
 {
-    if (!c->gate->reminds)
+    if (!c->gate->check_reminders)
         return;
     struct reminders_step *step = must_calloc(1, sizeof *step);
-    *step = (struct reminders_step){{.leave = reminders_step_leaves}, actor_number(c->self.actor)};
-    c->gate->reminds = false;
-    gate_give(c->gate, &step->held, sizeof *step);
+    *step = (struct reminders_step){{.emit = reminders_on_step_done}, actor_number(c->self.actor)};
+    c->gate->check_reminders = false;
+    gate_add_output(c->gate, &step->output, sizeof *step);
 }
 
 /* ---- Stale activations ----
@@ -95,19 +95,19 @@ void reminders_end_step(struct coroutine *c)
  * may be no further message to start the next activation, so the scheduler of due work is made to wake it. */
 
 struct reminders_watch {
-    struct held held; /* first */
+    struct pending_output output; /* first */
     struct runtime *runtime;
     struct class *class;
     size_t id_len;
     char id[];
 };
 
-static void reminders_watch_leaves(struct worker *w, struct held *h, int outcome)
+static void reminders_on_watch_done(struct worker *w, struct pending_output *h, int outcome)
 {
     const struct reminders_watch *watch = (struct reminders_watch *)h;
     (void)w;
     if (outcome != MESH_OK)
-        agenda_add(watch->runtime, watch->class, (mesh_bytes){watch->id, watch->id_len}, 0);
+        due_add(watch->runtime, watch->class, (mesh_bytes){watch->id, watch->id_len}, 0);
     free(h);
 }
 
@@ -118,15 +118,15 @@ static void reminders_watch_step(struct runtime *rt, struct coroutine *c, struct
     struct reminders_watch *watch = store_is_shared(rt->durable->store) ? malloc(sizeof *watch + a->id_len) : NULL;
     if (watch == NULL)
         return; /* if out of memory, the scheduler's next poll finds the work */
-    *watch = (struct reminders_watch){{.leave = reminders_watch_leaves}, rt, a->class, a->id_len};
+    *watch = (struct reminders_watch){{.emit = reminders_on_watch_done}, rt, a->class, a->id_len};
     memcpy(watch->id, actor_id(a), a->id_len);
-    gate_give(c->gate, &watch->held, sizeof *watch);
+    gate_add_output(c->gate, &watch->output, sizeof *watch);
 }
 
 /* ---- Firing ---- */
 
 /* Builds the reminder's info message, and deletes its row or advances it to its next time. */
-static int reminders_take(struct rows *rows, const struct store_row *row, uint64_t now_ms, mesh_buf *info)
+static int reminders_consume(struct rows *rows, const struct store_row *row, uint64_t now_ms, mesh_buf *info)
 {
     const mesh_term value = {.data = row->value.data, .len = row->value.len};
     const uint64_t at_ms = row->due_ms;
@@ -143,16 +143,17 @@ static int reminders_take(struct rows *rows, const struct store_row *row, uint64
     return reminders_put(rows, row->name, at_ms + (missed + 1) * every_ms, every_ms, message);
 }
 
+/* This is where a reminder fires: the handler gets it as an info message, in the step that updates its row. */
 static bool reminders_fire(struct runtime *rt, struct coroutine *c, struct actor *a, struct message *m,
                            const struct store_row *row, uint64_t now_ms)
 {
     mesh_buf info;
     mesh_buf_init(&info);
-    int rc = reminders_take(c->gate->rows, row, now_ms, &info);
-    c->gate->whole = true;
+    int rc = reminders_consume(c->gate->rows, row, now_ms, &info);
+    c->gate->indivisible = true;
     if (rc == MESH_OK)
         rc = process_run_handler(c->worker, c, a, m, mesh_buf_term(&info));
-    c->gate->reminds = rows_count(c->gate->rows, STORE_REMINDER) > 0; /* the next one fires after this save */
+    c->gate->check_reminders = rows_count(c->gate->rows, STORE_REMINDER) > 0; /* the next one fires after this save */
     if (rc == MESH_OK)
         reminders_watch_step(rt, c, a);
     mesh_buf_fini(&info);
@@ -160,27 +161,27 @@ static bool reminders_fire(struct runtime *rt, struct coroutine *c, struct actor
 }
 
 /* Whether the process was started only to check for due work, and has had none for its handlers. */
-static bool reminders_was_for_nothing(const struct actor *a, const struct gate *g)
+static bool reminders_woke_idle(const struct actor *a, const struct gate *g)
 {
     return atomic_load_explicit(&a->last_use, memory_order_relaxed) == 0 && rows_count(g->rows, STORE_POST) == 0 &&
            !process_has_messages(a);
 }
 
-bool reminders_go_on(struct runtime *rt, struct coroutine *c, struct actor *a, struct message *m)
+bool reminders_handle_due(struct runtime *rt, struct coroutine *c, struct actor *a, struct message *m)
 {
     const struct store_row *next = reminders_next(c->gate->rows);
     const uint64_t now_ms = clock_wall_ms();
     if (next != NULL && next->due_ms <= now_ms)
         return reminders_fire(rt, c, a, m, next, now_ms);
-    keys_drop_due(c->gate);
+    keys_expire(c->gate);
     if (!m->by_pid && store_is_shared(rt->durable->store)) { /* the store may have work that this activation lacks */
         reminders_watch_step(rt, c, a);
-        (void)gate_save(c->gate, c->worker, &(struct gate_step){.again = true});
+        (void)gate_save(c->gate, c->worker, &(struct gate_step){.partial = true});
     }
     if (next != NULL)
-        agenda_add(rt, a->class, (mesh_bytes){actor_id(a), a->id_len}, next->due_ms);
+        due_add(rt, a->class, (mesh_bytes){actor_id(a), a->id_len}, next->due_ms);
     message_unref(rt, c->worker, m);
-    if (!reminders_was_for_nothing(a, c->gate))
+    if (!reminders_woke_idle(a, c->gate))
         return true;
     uint8_t space[MESSAGE_INLINE];
     struct process_ending e = {.counter = COUNT_PASSIVATIONS, .started = true};
@@ -188,7 +189,7 @@ bool reminders_go_on(struct runtime *rt, struct coroutine *c, struct actor *a, s
     return !process_end(rt, c->worker, c, a, &e);
 }
 
-void reminders_leave(struct runtime *rt, struct actor *a, const struct gate *g)
+void reminders_on_exit(struct runtime *rt, struct actor *a, const struct gate *g)
 {
     if (g->rows == NULL || atomic_load_explicit(&rt->stopping, memory_order_relaxed))
         return;
@@ -196,13 +197,13 @@ void reminders_leave(struct runtime *rt, struct actor *a, const struct gate *g)
     uint64_t at_ms = next != NULL ? next->due_ms : UINT64_MAX;
     /* After an aborted step the rows differ from the store's, so the next activation must check. */
     if (rows_are_changed(g->rows) || rows_count(g->rows, STORE_POST) > 0)
-        at_ms = clock_wall_ms() + REMINDERS_AGAIN_MS;
+        at_ms = clock_wall_ms() + REMINDERS_RETRY_MS;
     if (at_ms != UINT64_MAX)
-        agenda_add(rt, a->class, (mesh_bytes){actor_id(a), a->id_len}, at_ms);
+        due_add(rt, a->class, (mesh_bytes){actor_id(a), a->id_len}, at_ms);
 }
 
-void reminders_missed(struct runtime *rt, struct actor *a)
+void reminders_retry_due(struct runtime *rt, struct actor *a)
 {
     if (!atomic_load_explicit(&rt->stopping, memory_order_relaxed))
-        agenda_add(rt, a->class, (mesh_bytes){actor_id(a), a->id_len}, clock_wall_ms() + REMINDERS_AGAIN_MS);
+        due_add(rt, a->class, (mesh_bytes){actor_id(a), a->id_len}, clock_wall_ms() + REMINDERS_RETRY_MS);
 }

@@ -29,12 +29,12 @@ void reminders_end_step(struct coroutine *c);
 
 /* Handles and consumes a MESSAGE_DUE: fires a due reminder, or else expires keys and schedules the next wake-up.
  * Returns false if the process has ended. */
-bool reminders_go_on(struct runtime *rt, struct coroutine *c, struct actor *a, struct message *m);
+bool reminders_handle_due(struct runtime *rt, struct coroutine *c, struct actor *a, struct message *m);
 
 /* Schedules a wake-up for the remaining reminders and posts of an activation that is ending. */
-void reminders_leave(struct runtime *rt, struct actor *a, const struct gate *g);
+void reminders_on_exit(struct runtime *rt, struct actor *a, const struct gate *g);
 
 /* Schedules another MESSAGE_DUE, because one was dropped by an activation that ended or failed to start. */
-void reminders_missed(struct runtime *rt, struct actor *a);
+void reminders_retry_due(struct runtime *rt, struct actor *a);
 
 #endif

@@ -10,23 +10,23 @@
 #include "base/bytes.h"
 #include "base/container_of.h"
 
-struct kept_row {
+struct rows_entry {
     struct store_row row;  /* first member. value.data NULL: a deletion */
     _Atomic uint32_t refs; /* the table and a list of changes */
     uint32_t order;        /* position in its save */
     struct hash_node hashed;
-    struct kept_row *in_changes;
+    struct rows_entry *in_changes;
     uint8_t bytes[]; /* name, value and one more byte, so that an empty value has a valid pointer */
 };
 
 /* ---- Rows ---- */
 
-static struct kept_row *rows_copy(const struct rows *rows, const struct store_row *row)
+static struct rows_entry *rows_copy(const struct rows *rows, const struct store_row *row)
 {
-    struct kept_row *k = malloc(sizeof *k + row->name.len + row->value.len + 1);
+    struct rows_entry *k = malloc(sizeof *k + row->name.len + row->value.len + 1);
     if (k == NULL)
         return NULL;
-    *k = (struct kept_row){.row = *row, .hashed.hash = siphash13(rows->key, row->name.data, row->name.len)};
+    *k = (struct rows_entry){.row = *row, .hashed.hash = siphash13(rows->key, row->name.data, row->name.len)};
     atomic_init(&k->refs, 1);
     if (row->name.len > 0)
         memcpy(k->bytes, row->name.data, row->name.len);
@@ -38,13 +38,13 @@ static struct kept_row *rows_copy(const struct rows *rows, const struct store_ro
     return k;
 }
 
-static void rows_release(struct kept_row *k)
+static void rows_release(struct rows_entry *k)
 {
     if (atomic_fetch_sub_explicit(&k->refs, 1, memory_order_acq_rel) == 1)
         free(k);
 }
 
-static int rows_compare_names(const struct kept_row *a, const struct kept_row *b)
+static int rows_compare_names(const struct rows_entry *a, const struct rows_entry *b)
 {
     if (a->row.part != b->row.part)
         return a->row.part < b->row.part ? -1 : 1;
@@ -55,39 +55,39 @@ static int rows_compare_names(const struct kept_row *a, const struct kept_row *b
 
 /* ---- The table ---- */
 
-static struct kept_row *rows_lookup(const struct rows *rows, enum store_part part, mesh_bytes name)
+static struct rows_entry *rows_lookup(const struct rows *rows, enum store_part part, mesh_bytes name)
 {
     if (rows_count(rows, part) == 0)
         return NULL;
     const uint64_t hash = siphash13(rows->key, name.data, name.len);
     for (struct hash_node *n = hash_table_find(&rows->table[part], hash); n != NULL; n = hash_table_find_next(n)) {
-        struct kept_row *k = container_of(n, struct kept_row, hashed);
+        struct rows_entry *k = container_of(n, struct rows_entry, hashed);
         if (bytes_equal(k->row.name, name))
             return k;
     }
     return NULL;
 }
 
-static void rows_remove(struct rows *rows, struct kept_row *k)
+static void rows_remove(struct rows *rows, struct rows_entry *k)
 {
     hash_table_remove(&rows->table[k->row.part], &k->hashed);
     rows_release(k);
 }
 
 /* Adds a copy of a row, even if its name exists. Returns NULL if out of memory. */
-static struct kept_row *rows_add(struct rows *rows, const struct store_row *row)
+static struct rows_entry *rows_add(struct rows *rows, const struct store_row *row)
 {
-    struct kept_row *k = rows_copy(rows, row);
+    struct rows_entry *k = rows_copy(rows, row);
     if (k == NULL || hash_table_add(&rows->table[row->part], &k->hashed))
         return k;
     free(k);
     return NULL;
 }
 
-int rows_loaded(struct rows *rows, const struct store_row *row)
+int rows_add_loaded(struct rows *rows, const struct store_row *row)
 {
     if (row->part >= ROWS_PARTS) {
-        rows->others = true;
+        rows->incomplete = true;
         return MESH_OK;
     }
     return rows_add(rows, row) != NULL ? MESH_OK : MESH_ENOMEM;
@@ -95,7 +95,7 @@ int rows_loaded(struct rows *rows, const struct store_row *row)
 
 const struct store_row *rows_find(const struct rows *rows, enum store_part part, mesh_bytes name)
 {
-    const struct kept_row *k = rows_lookup(rows, part, name);
+    const struct rows_entry *k = rows_lookup(rows, part, name);
     return k != NULL ? &k->row : NULL;
 }
 
@@ -109,8 +109,8 @@ const struct store_row *rows_next(const struct rows *rows, enum store_part part,
     if (rows_count(rows, part) == 0)
         return NULL;
     const struct hash_node *n =
-        hash_table_iterate(&rows->table[part], row != NULL ? &container_of(row, struct kept_row, row)->hashed : NULL);
-    return n != NULL ? &container_of(n, struct kept_row, hashed)->row : NULL;
+        hash_table_iterate(&rows->table[part], row != NULL ? &container_of(row, struct rows_entry, row)->hashed : NULL);
+    return n != NULL ? &container_of(n, struct rows_entry, hashed)->row : NULL;
 }
 
 /* ---- Changes ---- */
@@ -120,7 +120,7 @@ static void rows_clear(struct rows_changes *changes)
     *changes = (struct rows_changes){.last = &changes->first};
 }
 
-static void rows_append(struct rows_changes *changes, struct kept_row *k)
+static void rows_append(struct rows_changes *changes, struct rows_entry *k)
 {
     k->in_changes = NULL;
     *changes->last = k;
@@ -138,7 +138,7 @@ static void rows_move(struct rows_changes *to, struct rows_changes *from)
 
 static void rows_release_all(struct rows_changes *changes)
 {
-    for (struct kept_row *next, *k = changes->first; k != NULL; k = next) {
+    for (struct rows_entry *next, *k = changes->first; k != NULL; k = next) {
         next = k->in_changes;
         rows_release(k);
     }
@@ -147,71 +147,71 @@ static void rows_release_all(struct rows_changes *changes)
 
 int rows_put(struct rows *rows, const struct store_row *row)
 {
-    struct kept_row *old = rows_lookup(rows, row->part, row->name);
-    struct kept_row *k = rows_add(rows, row);
+    struct rows_entry *old = rows_lookup(rows, row->part, row->name);
+    struct rows_entry *k = rows_add(rows, row);
     if (k == NULL)
         return MESH_ENOMEM;
     if (old != NULL)
         rows_remove(rows, old);
     atomic_fetch_add_explicit(&k->refs, 1, memory_order_relaxed);
-    rows_append(&rows->open, k);
+    rows_append(&rows->current, k);
     return MESH_OK;
 }
 
 int rows_drop(struct rows *rows, enum store_part part, mesh_bytes name)
 {
-    struct kept_row *k = rows_lookup(rows, part, name);
+    struct rows_entry *k = rows_lookup(rows, part, name);
     if (k == NULL)
         return MESH_OK;
-    struct kept_row *gone = rows_copy(rows, &(struct store_row){.part = (uint8_t)part, .name = name});
-    if (gone == NULL)
+    struct rows_entry *deletion = rows_copy(rows, &(struct store_row){.part = (uint8_t)part, .name = name});
+    if (deletion == NULL)
         return MESH_ENOMEM;
     rows_remove(rows, k);
-    rows_append(&rows->open, gone);
+    rows_append(&rows->current, deletion);
     return MESH_OK;
 }
 
-void rows_thin(struct rows *rows, enum store_part part)
+void rows_evict(struct rows *rows, enum store_part part)
 {
     for (struct hash_node *next, *n = hash_table_iterate(&rows->table[part], NULL); n != NULL; n = next) {
-        struct kept_row *k = container_of(n, struct kept_row, hashed);
+        struct rows_entry *k = container_of(n, struct rows_entry, hashed);
         next = hash_table_iterate(&rows->table[part], n);
         /* Acquire: pairs with rows_release by the store's thread, which is done with the row. */
         if (k->row.name.len > 0 && atomic_load_explicit(&k->refs, memory_order_acquire) == 1) {
             rows_remove(rows, k);
-            rows->others = true;
+            rows->incomplete = true;
         }
     }
 }
 
 bool rows_are_changed(const struct rows *rows)
 {
-    return rows != NULL && rows->open.first != NULL;
+    return rows != NULL && rows->current.first != NULL;
 }
 
-bool rows_are_none(const struct rows *rows)
+bool rows_are_empty(const struct rows *rows)
 {
     for (int part = 0; rows != NULL && part < ROWS_PARTS; part++)
         if (rows->table[part].count > 0)
             return false;
-    return rows == NULL || !rows->others;
+    return rows == NULL || !rows->incomplete;
 }
 
 /* ---- Saving ---- */
 
 void rows_end_step(struct rows *rows)
 {
-    rows_move(&rows->next, &rows->open);
+    rows_move(&rows->queued, &rows->current);
 }
 
 void rows_begin_save(struct rows *rows)
 {
-    rows_move(&rows->sent, &rows->next);
+    rows_move(&rows->in_flight, &rows->queued);
 }
 
 static int rows_compare(const void *a, const void *b)
 {
-    const struct kept_row *x = *(struct kept_row *const *)a, *y = *(struct kept_row *const *)b;
+    const struct rows_entry *x = *(struct rows_entry *const *)a, *y = *(struct rows_entry *const *)b;
     const int names = rows_compare_names(x, y);
     return names != 0 ? names : x->order < y->order ? -1 : 1;
 }
@@ -219,14 +219,14 @@ static int rows_compare(const void *a, const void *b)
 const struct store_row *rows_list(struct rows *rows, const struct store_row *state, uint32_t *count)
 {
     uint32_t changes = 0, end = 0;
-    for (struct kept_row *k = rows->sent.first; k != NULL; k = k->in_changes)
+    for (struct rows_entry *k = rows->in_flight.first; k != NULL; k = k->in_changes)
         k->order = changes++;
-    struct kept_row **sorted = must_calloc(changes + 1, sizeof(struct kept_row *));
+    struct rows_entry **sorted = must_calloc(changes + 1, sizeof(struct rows_entry *));
     rows->list = must_calloc(changes + 1, sizeof *rows->list);
-    for (struct kept_row *k = rows->sent.first; k != NULL; k = k->in_changes)
+    for (struct rows_entry *k = rows->in_flight.first; k != NULL; k = k->in_changes)
         sorted[k->order] = k;
     if (changes > 1)
-        qsort(sorted, changes, sizeof(struct kept_row *), rows_compare);
+        qsort(sorted, changes, sizeof(struct rows_entry *), rows_compare);
     if (state != NULL)
         rows->list[end++] = *state;
     for (uint32_t i = 0; i < changes; i++) /* the last change of a name wins */
@@ -239,7 +239,7 @@ const struct store_row *rows_list(struct rows *rows, const struct store_row *sta
 
 void rows_end_save(struct rows *rows)
 {
-    rows_release_all(&rows->sent);
+    rows_release_all(&rows->in_flight);
     free(rows->list);
     rows->list = NULL;
 }
@@ -250,15 +250,15 @@ struct rows *rows_create(struct siphash_key key)
 {
     struct rows *rows = must_calloc(1, sizeof *rows);
     rows->key = key;
-    rows_clear(&rows->open);
-    rows_clear(&rows->next);
-    rows_clear(&rows->sent);
+    rows_clear(&rows->current);
+    rows_clear(&rows->queued);
+    rows_clear(&rows->in_flight);
     return rows;
 }
 
 static void rows_release_node(struct hash_node *node)
 {
-    rows_release(container_of(node, struct kept_row, hashed));
+    rows_release(container_of(node, struct rows_entry, hashed));
 }
 
 void rows_free(struct rows *rows)
@@ -267,8 +267,8 @@ void rows_free(struct rows *rows)
         return;
     for (int part = 0; part < ROWS_PARTS; part++)
         hash_table_fini(&rows->table[part], rows_release_node);
-    rows_release_all(&rows->open);
-    rows_release_all(&rows->next);
+    rows_release_all(&rows->current);
+    rows_release_all(&rows->queued);
     rows_end_save(rows);
     free(rows);
 }

@@ -18,21 +18,21 @@
 
 enum { ROWS_PARTS = STORE_KEY + 1 };
 
-struct kept_row;
+struct rows_entry;
 
 /* Unsaved changes, oldest first. */
 struct rows_changes {
-    struct kept_row *first, **last;
+    struct rows_entry *first, **last;
 };
 
 struct rows {
     struct siphash_key key;
     struct hash_table table[ROWS_PARTS]; /* the rows of each part, by name */
-    struct rows_changes open;            /* of the running step */
-    struct rows_changes next;            /* of the queued save */
-    struct rows_changes sent;            /* of the save in flight */
+    struct rows_changes current;         /* of the running step */
+    struct rows_changes queued;          /* of the queued save */
+    struct rows_changes in_flight;       /* of the save in flight */
     struct store_row *list;              /* the same as an array, for the store */
-    bool others;                         /* the store has more rows: evicted marks, or parts unknown to this release */
+    bool incomplete;                     /* the store has more rows: evicted marks, or parts unknown to this release */
 };
 
 struct rows *rows_create(struct siphash_key key);
@@ -55,16 +55,16 @@ int rows_put(struct rows *rows, const struct store_row *row);
 int rows_drop(struct rows *rows, enum store_part part, mesh_bytes name);
 
 /* Evicts a part's saved rows from memory, except the one with an empty name. durable_find loads them again. */
-void rows_thin(struct rows *rows, enum store_part part);
+void rows_evict(struct rows *rows, enum store_part part);
 
 /* ---- For durable.c and the gate ---- */
 
 /* Adds a row that was loaded from the store, of any part except the state. Errors: MESH_ENOMEM. */
-int rows_loaded(struct rows *rows, const struct store_row *row);
+int rows_add_loaded(struct rows *rows, const struct store_row *row);
 
 /* Whether the running step has changed a row; whether the process has no rows at all. rows may be NULL. */
 bool rows_are_changed(const struct rows *rows);
-bool rows_are_none(const struct rows *rows);
+bool rows_are_empty(const struct rows *rows);
 
 /* Moves the running step's changes to the queued save. Gate's lock held. */
 void rows_end_step(struct rows *rows);

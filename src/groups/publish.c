@@ -203,14 +203,14 @@ static int publish_to_peers(struct groups *g, uint64_t sender, mesh_bytes topic,
 
 /* A durable process's message, pending until its step is committed. */
 struct publish_pending {
-    struct held held; /* must be first */
+    struct pending_output output; /* must be first */
     struct groups *groups;
     uint64_t sender;
     size_t topic_len, message_len;
     uint8_t bytes[];
 };
 
-static void publish_emit(struct worker *w, struct held *h, int outcome)
+static void publish_emit(struct worker *w, struct pending_output *h, int outcome)
 {
     struct publish_pending *p = (struct publish_pending *)h;
     const mesh_bytes topic = {p->bytes, p->topic_len};
@@ -227,11 +227,11 @@ static int publish_defer(struct groups *g, struct coroutine *c, mesh_bytes topic
     struct publish_pending *p = malloc(sizeof *p + topic.len + message.len);
     if (p == NULL)
         return MESH_ENOMEM;
-    *p = (struct publish_pending){{.leave = publish_emit}, g, actor_number(c->self.actor), topic.len, message.len};
+    *p = (struct publish_pending){{.emit = publish_emit}, g, actor_number(c->self.actor), topic.len, message.len};
     if (topic.len > 0)
         memcpy(p->bytes, topic.data, topic.len);
     memcpy(p->bytes + topic.len, message.data, message.len);
-    gate_give(c->gate, &p->held, sizeof *p + topic.len + message.len);
+    gate_add_output(c->gate, &p->output, sizeof *p + topic.len + message.len);
     return MESH_OK;
 }
 

@@ -61,7 +61,7 @@ uint64_t process_scan_memory(const struct process_scan_entry *process)
 
 void process_scan_list_snapshots(struct runtime *rt, mesh_bytes prefix, size_t max, mesh_buf *keys)
 {
-    const size_t head = offsetof(struct snapshot_kept, bytes),
+    const size_t head = offsetof(struct snapshot_entry, bytes),
                  longest = head + (size_t)2 * MESH_NAME_SIZE + MESH_ID_MAX;
     if (snapshots_empty(&rt->state->snapshots) || mesh_buf_reserve(keys, max * longest) != MESH_OK)
         return;
@@ -70,7 +70,7 @@ void process_scan_list_snapshots(struct runtime *rt, mesh_bytes prefix, size_t m
         uint32_t cursor = 0;
         table_lock(stripe);
         for (const struct table_entry *e; max > 0 && (e = table_next(stripe, &cursor)) != NULL;) {
-            const struct snapshot_kept *k = (const struct snapshot_kept *)e;
+            const struct snapshot_entry *k = (const struct snapshot_entry *)e;
             const char *id = k->bytes + snapshots_key_bytes(k) - k->id_len;
             if (k->id_len < prefix.len || memcmp(id, prefix.data, prefix.len) != 0)
                 continue;

@@ -7,7 +7,7 @@
 
 #include "base/alloc.h"
 #include "base/simulation.h"
-#include "durable/agenda.h"
+#include "durable/due.h"
 #include "inspect/waiting.h"
 #include "kit/wires.h"
 #include "node/node.h"
@@ -351,7 +351,7 @@ void world_set_skew(struct world *world, const struct mesh_node *node, int64_t s
     for (struct world_member *m = world->members; m != NULL; m = m->next)
         if (m->runtime->owner == node) {
             m->skew_ms = skew_ms;
-            agenda_check_clock(m->runtime);
+            due_check_clock(m->runtime);
         }
 }
 

@@ -9,7 +9,7 @@
 #include "base/alloc.h"
 #include "base/array.h"
 #include "base/clock.h"
-#include "durable/agenda.h"
+#include "durable/due.h"
 #include "node/links.h"
 #include "node/membership.h"
 #include "placement/phash2.h"
@@ -172,7 +172,7 @@ static void action_unguard_shards(struct membership *m)
         }
     }
     if (remaining < m->actions.guarded_count)
-        agenda_look(m->runtime);
+        due_poll_soon(m->runtime);
     m->actions.guarded_count = remaining;
 }
 

@@ -8,7 +8,7 @@
 
 #include "base/alloc.h"
 #include "base/log.h"
-#include "durable/agenda.h"
+#include "durable/due.h"
 #include "node/membership.h"
 #include "node/node.h"
 #include "node/services/name_list.h"
@@ -92,7 +92,7 @@ static void capabilities_hold_all(struct capabilities *caps, struct capability *
     uint64_t epoch = epochs_next(caps->runtime);
     for (uint32_t shard = 0; shard < capability->shards; shard++)
         shard_hold(capability, shard, epoch);
-    agenda_look(caps->runtime);
+    due_poll_soon(caps->runtime);
 }
 
 /* Requires the lock, and a successful capabilities_may_add. */

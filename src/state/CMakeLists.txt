@@ -5,7 +5,6 @@ mesh_sources(
     merge.c
     release.c
     snapshots.c
-    snapshots_shard.c
     state.c
     store_adapter.c
     version.c)

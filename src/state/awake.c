@@ -14,7 +14,6 @@
 #include "runtime/runtime.h"
 #include "runtime/sweep.h"
 #include "state/snapshots.h"
-#include "state/snapshots_shard.h"
 #include "state/state.h"
 
 enum { AWAKE_CHUNK = 8 };
@@ -34,8 +33,8 @@ static void awake_start_one(struct runtime *rt, const mesh_store_key *key)
         rc = incoming_send_to_id(rt, NULL, &s);
     if (rc == MESH_EMOVED)
         return;
-    const bool stays = rc != MESH_OK || (s.class->module->ops.restore != NULL && s.class->state_ops->in_memory);
-    snapshots_started(&rt->state->snapshots, key, stays);
+    const bool keep = rc != MESH_OK || (s.class->module->ops.restore != NULL && s.class->state_ops->in_memory);
+    snapshots_clear_awake(&rt->state->snapshots, key, keep);
 }
 
 static bool awake_step(struct runtime *rt, struct worker *w, struct sweep_job *at)

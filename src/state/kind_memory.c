@@ -21,7 +21,7 @@ static void memory_on_restored(struct runtime *rt, struct actor *a)
 static int memory_put(struct runtime *rt, struct actor *a, struct saved_state *state)
 {
     const mesh_store_key key = state_key_of(a);
-    return snapshots_keep(&rt->state->snapshots, &key, state);
+    return snapshots_save(&rt->state->snapshots, &key, state);
 }
 
 static int memory_remove(struct runtime *rt, struct actor *a)
@@ -63,7 +63,7 @@ static void memory_on_merged(struct runtime *rt, struct actor *a, const struct s
 {
     const mesh_store_key key = state_key_of(a);
     if (wins)
-        (void)snapshots_keep(&rt->state->snapshots, &key, incoming);
+        (void)snapshots_save(&rt->state->snapshots, &key, incoming);
 }
 
 const struct state_ops state_memory_ops = {

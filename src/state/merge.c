@@ -14,7 +14,7 @@
 #include "runtime/process_activation.h"
 #include "runtime/relations.h"
 #include "runtime/runtime.h"
-#include "state/snapshots_shard.h"
+#include "state/snapshots.h"
 #include "state/state.h"
 
 /* ---- The time of the last change ---- */

@@ -13,7 +13,7 @@
 #include "runtime/route_pid.h"
 #include "runtime/runtime.h"
 #include "runtime/shard.h"
-#include "state/snapshots_shard.h"
+#include "state/snapshots.h"
 #include "state/state.h"
 #include "term/nil.h"
 
@@ -45,7 +45,7 @@ static void release_emit(const struct release *r, const struct class *class, mes
     if (!own.version.exact)
         own.version.epoch = r->epoch;
     /* If the shard has come back, the next activation may be about to start from the saved snapshot. */
-    struct snapshot_kept *entry =
+    struct snapshot_entry *entry =
         has_own || !shard_is_held(r->capability, r->shard) ? snapshots_take(&rt->state->snapshots, &key, &saved) : NULL;
     /* A snapshot that the process saved is older. One that was adopted since it started may be newer. */
     const bool two = has_own && saved.adopted && class->state_ops->in_memory && class->module->ops.restore != NULL;

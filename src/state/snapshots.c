@@ -10,11 +10,11 @@
 #include "placement/phash2.h"
 #include "state/snapshot_entry.h"
 
-enum { SNAPSHOT_TOLD_S = 60 };
+enum { SNAPSHOT_LOG_INTERVAL_S = 60 };
 
 /* Links of the eviction list. They precede the entry, only if there is a limit. */
-struct snapshot_order {
-    struct snapshot_kept *older, *newer;
+struct snapshot_links {
+    struct snapshot_entry *older, *newer;
 };
 
 /* Capability, module and id as one byte string. It is unambiguous, because names contain no NUL. */
@@ -27,23 +27,23 @@ struct flat_key {
 
 /* ---- Entries ---- */
 
-static size_t snapshots_before(const struct snapshots *s)
+static size_t snapshots_links_bytes(const struct snapshots *s)
 {
-    return s->max_bytes != 0 ? sizeof(struct snapshot_order) : 0;
+    return s->max_bytes != 0 ? sizeof(struct snapshot_links) : 0;
 }
 
-static struct snapshot_order *snapshots_order_of(struct snapshot_kept *k)
+static struct snapshot_links *snapshots_links_of(struct snapshot_entry *k)
 {
-    return (struct snapshot_order *)(void *)k - 1;
+    return (struct snapshot_links *)(void *)k - 1;
 }
 
 /* The size of an entry's allocation. snapshots_cost adds its share of the table. */
 static size_t snapshots_bytes(const struct snapshots *s, size_t key_len, size_t len)
 {
-    return snapshots_before(s) + offsetof(struct snapshot_kept, bytes) + key_len + len;
+    return snapshots_links_bytes(s) + offsetof(struct snapshot_entry, bytes) + key_len + len;
 }
 
-static size_t snapshots_cost(const struct snapshots *s, const struct snapshot_kept *k)
+static size_t snapshots_cost(const struct snapshots *s, const struct snapshot_entry *k)
 {
     return snapshots_bytes(s, snapshots_key_bytes(k), k->len) + 2 * sizeof(uint64_t);
 }
@@ -69,46 +69,46 @@ static void snapshots_flatten(const struct snapshots *s, const mesh_store_key *k
     flat->hash = snapshots_hash(s, flat->phash2, flat->bytes, flat->len);
 }
 
-static struct snapshot_kept *snapshots_copy_in(struct snapshots *s, const struct flat_key *flat,
-                                               const struct saved_state *left)
+static struct snapshot_entry *snapshots_copy_in(struct snapshots *s, const struct flat_key *flat,
+                                                const struct saved_state *state)
 {
-    size_t bytes = snapshots_bytes(s, flat->len, left->snapshot.len);
+    size_t bytes = snapshots_bytes(s, flat->len, state->snapshot.len);
     char *cell = bytes <= SLAB_MAX_BYTES ? slab_get(&s->cells, NULL, bytes) : malloc(bytes);
     if (cell == NULL)
         return NULL;
-    struct snapshot_kept *fresh = (struct snapshot_kept *)(void *)(cell + snapshots_before(s));
+    struct snapshot_entry *fresh = (struct snapshot_entry *)(void *)(cell + snapshots_links_bytes(s));
     fresh->phash2 = flat->phash2;
-    fresh->epoch = left->version.epoch;
-    fresh->changed = left->version.changed;
-    fresh->len = (uint32_t)left->snapshot.len;
+    fresh->epoch = state->version.epoch;
+    fresh->changed = state->version.changed;
+    fresh->len = (uint32_t)state->snapshot.len;
     fresh->id_len = (uint16_t)flat->id_len;
     fresh->capability_len = (uint8_t)flat->capability_len;
     fresh->module_len = (uint8_t)flat->module_len;
-    fresh->awake = left->awake;
-    fresh->exact = left->version.exact;
+    fresh->awake = state->awake;
+    fresh->exact = state->version.exact;
     memcpy(fresh->bytes, flat->bytes, flat->len);
-    memcpy(fresh->bytes + flat->len, left->snapshot.data, left->snapshot.len);
+    memcpy(fresh->bytes + flat->len, state->snapshot.data, state->snapshot.len);
     return fresh;
 }
 
-void snapshots_free(struct snapshots *s, struct snapshot_kept *taken)
+void snapshots_free(struct snapshots *s, struct snapshot_entry *taken)
 {
     if (taken == NULL)
         return;
     size_t bytes = snapshots_bytes(s, snapshots_key_bytes(taken), taken->len);
-    char *cell = (char *)taken - snapshots_before(s);
+    char *cell = (char *)taken - snapshots_links_bytes(s);
     if (bytes <= SLAB_MAX_BYTES)
         slab_put(&s->cells, NULL, cell, bytes);
     else
         free(cell); // NOLINT(clang-analyzer-unix.Malloc): snapshots_before is constant
 }
 
-static struct saved_state snapshots_view(const struct snapshot_kept *k)
+static struct saved_state snapshots_view(const struct snapshot_entry *k)
 {
     return (struct saved_state){.version = {.epoch = k->epoch, .changed = k->changed, .exact = k->exact},
                                 .snapshot = {.data = (const uint8_t *)k->bytes + snapshots_key_bytes(k), .len = k->len},
                                 .awake = k->awake,
-                                .adopted = k->came};
+                                .adopted = k->adopted};
 }
 
 /* ---- The store ---- */
@@ -122,12 +122,12 @@ void snapshots_init(struct snapshots *s, struct siphash_key key)
 
 void snapshots_fini(struct snapshots *s)
 {
-    for (size_t i = 0; s->made && i < SNAPSHOT_STRIPES; i++) {
+    for (size_t i = 0; s->created && i < SNAPSHOT_STRIPES; i++) {
         uint32_t cursor = 0;
         for (struct table_entry *e; (e = table_next(&s->table.stripes[i], &cursor)) != NULL;)
-            snapshots_free(s, (struct snapshot_kept *)e);
+            snapshots_free(s, (struct snapshot_entry *)e);
     }
-    if (s->made)
+    if (s->created)
         table_fini(&s->table);
     slab_fini(&s->cells);
     slab_fini(&s->arrays);
@@ -140,63 +140,63 @@ void snapshots_limit(struct snapshots *s, uint64_t max_bytes, struct logger *log
 }
 
 /* Creates the table on first use. */
-static int snapshots_begin(struct snapshots *s)
+static int snapshots_ensure_table(struct snapshots *s)
 {
     /* Acquire: pairs with the release below. */
-    if (atomic_load_explicit(&s->made, memory_order_acquire))
+    if (atomic_load_explicit(&s->created, memory_order_acquire))
         return MESH_OK;
     int rc = MESH_OK;
-    spin_lock(&s->making);
-    if (!atomic_load_explicit(&s->made, memory_order_relaxed)) {
+    spin_lock(&s->create_lock);
+    if (!atomic_load_explicit(&s->created, memory_order_relaxed)) {
         rc = table_init(&s->table, SNAPSHOT_STRIPES, &s->arrays);
-        atomic_store_explicit(&s->made, rc == MESH_OK, memory_order_release);
+        atomic_store_explicit(&s->created, rc == MESH_OK, memory_order_release);
     }
-    spin_unlock(&s->making);
+    spin_unlock(&s->create_lock);
     return rc;
 }
 
-static bool snapshots_is_wanted(const struct table_entry *entry, const void *key)
+static bool snapshots_key_matches(const struct table_entry *entry, const void *key)
 {
-    const struct snapshot_kept *k = (const struct snapshot_kept *)entry;
+    const struct snapshot_entry *k = (const struct snapshot_entry *)entry;
     const struct flat_key *want = key;
     return snapshots_key_bytes(k) == want->len && memcmp(k->bytes, want->bytes, want->len) == 0;
 }
 
 /* Stripe lock held. */
-static struct snapshot_kept *snapshots_find(const struct table_stripe *stripe, const struct flat_key *flat)
+static struct snapshot_entry *snapshots_find(const struct table_stripe *stripe, const struct flat_key *flat)
 {
-    return (struct snapshot_kept *)table_find(stripe, flat->hash, snapshots_is_wanted, flat);
+    return (struct snapshot_entry *)table_find(stripe, flat->hash, snapshots_key_matches, flat);
 }
 
 /* ---- The eviction list; stripe lock and list lock held ---- */
 
-static void snapshots_unlink(struct snapshots *s, struct snapshot_kept *k)
+static void snapshots_unlink(struct snapshots *s, struct snapshot_entry *k)
 {
-    struct snapshot_order *at = snapshots_order_of(k);
-    *(at->older != NULL ? &snapshots_order_of(at->older)->newer : &s->oldest) = at->newer;
-    *(at->newer != NULL ? &snapshots_order_of(at->newer)->older : &s->newest) = at->older;
+    struct snapshot_links *at = snapshots_links_of(k);
+    *(at->older != NULL ? &snapshots_links_of(at->older)->newer : &s->oldest) = at->newer;
+    *(at->newer != NULL ? &snapshots_links_of(at->newer)->older : &s->newest) = at->older;
 }
 
-static void snapshots_link(struct snapshots *s, struct snapshot_kept *k, bool first)
+static void snapshots_link(struct snapshots *s, struct snapshot_entry *k, bool first)
 {
-    struct snapshot_order *at = snapshots_order_of(k);
+    struct snapshot_links *at = snapshots_links_of(k);
     at->older = first ? NULL : s->newest;
     at->newer = first ? s->oldest : NULL;
-    *(at->older != NULL ? &snapshots_order_of(at->older)->newer : &s->oldest) = k;
-    *(at->newer != NULL ? &snapshots_order_of(at->newer)->older : &s->newest) = k;
+    *(at->older != NULL ? &snapshots_links_of(at->older)->newer : &s->oldest) = k;
+    *(at->newer != NULL ? &snapshots_links_of(at->newer)->older : &s->newest) = k;
 }
 
 /* ---- Insertion and removal; stripe lock held ---- */
 
-static int snapshots_add(struct snapshots *s, struct table_stripe *stripe, uint64_t hash, struct snapshot_kept *k)
+static int snapshots_add(struct snapshots *s, struct table_stripe *stripe, uint64_t hash, struct snapshot_entry *k)
 {
     int rc = table_insert(&s->table, stripe, hash, &k->entry);
     if (rc != MESH_OK)
         return rc;
     if (s->max_bytes != 0) {
-        spin_lock(&s->order);
+        spin_lock(&s->list_lock);
         snapshots_link(s, k, false);
-        spin_unlock(&s->order);
+        spin_unlock(&s->list_lock);
     }
     atomic_fetch_add_explicit(&s->bytes, snapshots_cost(s, k), memory_order_relaxed);
     atomic_fetch_add_explicit(&s->awake, k->awake, memory_order_relaxed);
@@ -204,14 +204,14 @@ static int snapshots_add(struct snapshots *s, struct table_stripe *stripe, uint6
     return MESH_OK;
 }
 
-static void snapshots_count_out(struct snapshots *s, const struct snapshot_kept *k)
+static void snapshots_count_removal(struct snapshots *s, const struct snapshot_entry *k)
 {
     atomic_fetch_sub_explicit(&s->bytes, snapshots_cost(s, k), memory_order_relaxed);
     atomic_fetch_sub_explicit(&s->awake, k->awake, memory_order_relaxed);
     atomic_fetch_sub_explicit(&s->count, 1, memory_order_release);
 }
 
-static void snapshots_mark(struct snapshots *s, struct snapshot_kept *k, bool awake)
+static void snapshots_set_awake(struct snapshots *s, struct snapshot_entry *k, bool awake)
 {
     if (awake && !k->awake)
         atomic_fetch_add_explicit(&s->awake, 1, memory_order_relaxed);
@@ -220,26 +220,26 @@ static void snapshots_mark(struct snapshots *s, struct snapshot_kept *k, bool aw
     k->awake = awake;
 }
 
-static void snapshots_remove(struct snapshots *s, struct table_stripe *stripe, uint64_t hash, struct snapshot_kept *k)
+static void snapshots_remove(struct snapshots *s, struct table_stripe *stripe, uint64_t hash, struct snapshot_entry *k)
 {
     table_remove(&s->table, stripe, hash, &k->entry);
     if (s->max_bytes != 0) {
-        spin_lock(&s->order);
+        spin_lock(&s->list_lock);
         snapshots_unlink(s, k);
-        spin_unlock(&s->order);
+        spin_unlock(&s->list_lock);
     }
-    snapshots_count_out(s, k);
+    snapshots_count_removal(s, k);
 }
 
 /* ---- Eviction ---- */
 
 /* Removes the next entry to evict from the table and the list, or returns NULL. This reverses the lock order, so the
  * stripe lock is only tried. */
-static struct snapshot_kept *snapshots_take_oldest(struct snapshots *s)
+static struct snapshot_entry *snapshots_take_oldest(struct snapshots *s)
 {
     for (;;) {
-        spin_lock(&s->order);
-        struct snapshot_kept *k = s->oldest;
+        spin_lock(&s->list_lock);
+        struct snapshot_entry *k = s->oldest;
         bool taken = k == NULL;
         if (k != NULL) {
             uint64_t hash = snapshots_hash(s, k->phash2, k->bytes, snapshots_key_bytes(k));
@@ -251,7 +251,7 @@ static struct snapshot_kept *snapshots_take_oldest(struct snapshots *s)
                 table_unlock(stripe);
             }
         }
-        spin_unlock(&s->order);
+        spin_unlock(&s->list_lock);
         if (taken)
             return k;
         spin_pause();
@@ -259,11 +259,12 @@ static struct snapshot_kept *snapshots_take_oldest(struct snapshots *s)
 }
 
 /* Logs evictions, at most once a minute. */
-static void snapshots_tell_dropped(struct snapshots *s)
+static void snapshots_log_eviction(struct snapshots *s)
 {
-    uint64_t now = clock_now_ns(), told = atomic_load_explicit(&s->told_ns, memory_order_relaxed);
-    if (s->log == NULL || (told != 0 && now - told < SNAPSHOT_TOLD_S * UINT64_C(1000000000)) ||
-        !atomic_compare_exchange_strong_explicit(&s->told_ns, &told, now, memory_order_relaxed, memory_order_relaxed))
+    uint64_t now = clock_now_ns(), logged = atomic_load_explicit(&s->logged_ns, memory_order_relaxed);
+    if (s->log == NULL || (logged != 0 && now - logged < SNAPSHOT_LOG_INTERVAL_S * UINT64_C(1000000000)) ||
+        !atomic_compare_exchange_strong_explicit(&s->logged_ns, &logged, now, memory_order_relaxed,
+                                                 memory_order_relaxed))
         return;
     log_write(s->log, MESH_LOG_WARN, "snapshot memory limit reached; evicting oldest snapshots",
               log_number("dropped", (int64_t)atomic_load_explicit(&s->dropped, memory_order_relaxed)),
@@ -271,90 +272,92 @@ static void snapshots_tell_dropped(struct snapshots *s)
               log_number("max_snapshot_bytes", (int64_t)s->max_bytes));
 }
 
-static void snapshots_keep_limit(struct snapshots *s)
+static void snapshots_evict(struct snapshots *s)
 {
-    struct snapshot_kept *oldest;
+    struct snapshot_entry *oldest;
     while (s->max_bytes != 0 && atomic_load_explicit(&s->bytes, memory_order_relaxed) > s->max_bytes &&
            (oldest = snapshots_take_oldest(s)) != NULL) {
-        snapshots_count_out(s, oldest);
+        snapshots_count_removal(s, oldest);
         snapshots_free(s, oldest);
         atomic_fetch_add_explicit(&s->dropped, 1, memory_order_relaxed);
-        snapshots_tell_dropped(s);
+        snapshots_log_eviction(s);
     }
 }
 
 /* ---- Saving ---- */
 
-static bool snapshots_same(const struct snapshot_kept *kept, const struct saved_state *left)
+static bool snapshots_same(const struct snapshot_entry *entry, const struct saved_state *state)
 {
-    return kept->epoch == left->version.epoch && kept->len == left->snapshot.len &&
-           memcmp(kept->bytes + snapshots_key_bytes(kept), left->snapshot.data, kept->len) == 0;
+    return entry->epoch == state->version.epoch && entry->len == state->snapshot.len &&
+           memcmp(entry->bytes + snapshots_key_bytes(entry), state->snapshot.data, entry->len) == 0;
 }
 
 /* Whether `state` replaces `old`. A local save (conflict NULL) needs at least the same epoch; an adopted state must win
  * the comparison of versions. */
-static bool snapshots_gives_way(const struct snapshot_kept *old, const struct saved_state *left, bool *both)
+static bool snapshots_is_replaced(const struct snapshot_entry *old, const struct saved_state *state, bool *conflict)
 {
-    if (both == NULL)
-        return old->epoch <= left->version.epoch;
-    const struct saved_state there = snapshots_view(old);
-    *both = old->changed != 0 && left->version.changed != 0 && !snapshots_same(old, left);
-    return state_version_wins(&left->version, &there.version);
+    if (conflict == NULL)
+        return old->epoch <= state->version.epoch;
+    const struct saved_state present = snapshots_view(old);
+    *conflict = old->changed != 0 && state->version.changed != 0 && !snapshots_same(old, state);
+    return state_version_wins(&state->version, &present.version);
 }
 
-static int snapshots_put(struct snapshots *s, const mesh_store_key *key, const struct saved_state *left, bool *both)
+static int snapshots_put(struct snapshots *s, const mesh_store_key *key, const struct saved_state *state,
+                         bool *conflict)
 {
     struct flat_key flat;
     snapshots_flatten(s, key, &flat);
-    int rc = snapshots_begin(s);
-    struct snapshot_kept *fresh = rc == MESH_OK ? snapshots_copy_in(s, &flat, left) : NULL, *gone = fresh;
+    int rc = snapshots_ensure_table(s);
+    struct snapshot_entry *fresh = rc == MESH_OK ? snapshots_copy_in(s, &flat, state) : NULL, *unused = fresh;
     if (fresh == NULL)
         return MESH_ENOMEM;
-    fresh->came = both != NULL;
+    fresh->adopted = conflict != NULL;
     if (s->max_bytes != 0 && snapshots_cost(s, fresh) > s->max_bytes) {
         snapshots_free(s, fresh);
         return MESH_ETOOBIG;
     }
     struct table_stripe *stripe = table_stripe_of(&s->table, flat.hash);
     table_lock(stripe);
-    struct snapshot_kept *old = snapshots_find(stripe, &flat);
-    rc = old == NULL || snapshots_gives_way(old, left, both) ? snapshots_add(s, stripe, flat.hash, fresh) : MESH_EMOVED;
+    struct snapshot_entry *old = snapshots_find(stripe, &flat);
+    rc = old == NULL || snapshots_is_replaced(old, state, conflict) ? snapshots_add(s, stripe, flat.hash, fresh)
+                                                                    : MESH_EMOVED;
     if (rc == MESH_OK) {
-        gone = old;
+        unused = old;
         if (old != NULL)
             snapshots_remove(s, stripe, flat.hash, old);
-    } else if (old != NULL && rc == MESH_EMOVED && left->awake) {
-        snapshots_mark(s, old, true);
+    } else if (old != NULL && rc == MESH_EMOVED && state->awake) {
+        snapshots_set_awake(s, old, true);
     }
     table_unlock(stripe);
-    snapshots_free(s, gone);
-    snapshots_keep_limit(s);
+    snapshots_free(s, unused);
+    snapshots_evict(s);
     return rc;
 }
 
-int snapshots_keep(struct snapshots *s, const mesh_store_key *key, const struct saved_state *left)
+int snapshots_save(struct snapshots *s, const mesh_store_key *key, const struct saved_state *state)
 {
-    return snapshots_put(s, key, left, NULL);
+    return snapshots_put(s, key, state, NULL);
 }
 
-int snapshots_adopt(struct snapshots *s, const mesh_store_key *key, const struct saved_state *left, bool *both)
+int snapshots_adopt(struct snapshots *s, const mesh_store_key *key, const struct saved_state *state, bool *conflict)
 {
-    *both = false;
-    return snapshots_put(s, key, left, both);
+    *conflict = false;
+    return snapshots_put(s, key, state, conflict);
 }
 
 /* ---- Lookup ---- */
 
 /* Returns the key's entry with its stripe locked, or NULL with nothing locked. */
-static struct snapshot_kept *snapshots_lock(struct snapshots *s, const mesh_store_key *key, struct flat_key *flat,
-                                            struct table_stripe **stripe)
+static struct snapshot_entry *snapshots_lock(struct snapshots *s, const mesh_store_key *key, struct flat_key *flat,
+                                             struct table_stripe **stripe)
 {
     if (snapshots_empty(s))
         return NULL;
     snapshots_flatten(s, key, flat);
     *stripe = table_stripe_of(&s->table, flat->hash);
     table_lock(*stripe);
-    struct snapshot_kept *k = snapshots_find(*stripe, flat);
+    struct snapshot_entry *k = snapshots_find(*stripe, flat);
     if (k == NULL)
         table_unlock(*stripe);
     return k;
@@ -364,36 +367,36 @@ int snapshots_load(struct snapshots *s, const mesh_store_key *key, mesh_buf *out
 {
     struct flat_key flat;
     struct table_stripe *stripe;
-    size_t room = out->cap;
+    size_t capacity = out->cap;
     for (;;) {
-        struct snapshot_kept *k = snapshots_lock(s, key, &flat, &stripe);
+        struct snapshot_entry *k = snapshots_lock(s, key, &flat, &stripe);
         if (k == NULL)
             return MESH_ENOPROCESS;
-        bool fits = k->len <= room; /* else allocate without the lock, and retry */
-        room = k->len;
+        bool fits = k->len <= capacity; /* else allocate without the lock, and retry */
+        capacity = k->len;
         if (fits) {
             mesh_buf_clear(out);
             mesh_buf_append(out, k->bytes + snapshots_key_bytes(k), k->len);
             *changed = k->changed;
-            k->came = false;
+            k->adopted = false;
         }
         table_unlock(stripe);
         if (fits)
             return MESH_OK;
-        int rc = mesh_buf_reserve(out, room);
+        int rc = mesh_buf_reserve(out, capacity);
         if (rc != MESH_OK)
             return rc;
     }
 }
 
-bool snapshots_has_other(struct snapshots *s, const mesh_store_key *key, const struct saved_state *left)
+bool snapshots_has_other(struct snapshots *s, const mesh_store_key *key, const struct saved_state *state)
 {
     struct flat_key flat;
     struct table_stripe *stripe;
-    const struct snapshot_kept *k = snapshots_lock(s, key, &flat, &stripe);
+    const struct snapshot_entry *k = snapshots_lock(s, key, &flat, &stripe);
     if (k == NULL)
         return false;
-    bool other = !snapshots_same(k, left);
+    bool other = !snapshots_same(k, state);
     table_unlock(stripe);
     return other;
 }
@@ -402,7 +405,7 @@ uint64_t snapshots_epoch_of(struct snapshots *s, const mesh_store_key *key, mesh
 {
     struct flat_key flat;
     struct table_stripe *stripe;
-    const struct snapshot_kept *k = snapshots_lock(s, key, &flat, &stripe);
+    const struct snapshot_entry *k = snapshots_lock(s, key, &flat, &stripe);
     if (k == NULL)
         return 0;
     const uint64_t epoch =
@@ -417,28 +420,28 @@ void snapshots_restored(struct snapshots *s, const mesh_store_key *key)
     struct table_stripe *stripe;
     if (s->max_bytes == 0)
         return;
-    struct snapshot_kept *k = snapshots_lock(s, key, &flat, &stripe);
+    struct snapshot_entry *k = snapshots_lock(s, key, &flat, &stripe);
     if (k == NULL)
         return;
-    spin_lock(&s->order);
+    spin_lock(&s->list_lock);
     snapshots_unlink(s, k);
     snapshots_link(s, k, true);
-    spin_unlock(&s->order);
+    spin_unlock(&s->list_lock);
     table_unlock(stripe);
 }
 
 /* ---- Removal ---- */
 
-struct snapshot_kept *snapshots_take(struct snapshots *s, const mesh_store_key *key, struct saved_state *left)
+struct snapshot_entry *snapshots_take(struct snapshots *s, const mesh_store_key *key, struct saved_state *state)
 {
     struct flat_key flat;
     struct table_stripe *stripe;
-    struct snapshot_kept *k = snapshots_lock(s, key, &flat, &stripe);
+    struct snapshot_entry *k = snapshots_lock(s, key, &flat, &stripe);
     if (k == NULL)
         return NULL;
     snapshots_remove(s, stripe, flat.hash, k);
     table_unlock(stripe);
-    *left = snapshots_view(k);
+    *state = snapshots_view(k);
     return k;
 }
 
@@ -446,7 +449,7 @@ int snapshots_forget(struct snapshots *s, const mesh_store_key *key, uint64_t ep
 {
     struct flat_key flat;
     struct table_stripe *stripe;
-    struct snapshot_kept *k = snapshots_lock(s, key, &flat, &stripe);
+    struct snapshot_entry *k = snapshots_lock(s, key, &flat, &stripe);
     if (k == NULL)
         return MESH_OK;
     bool newer = k->epoch > epoch;
@@ -458,19 +461,128 @@ int snapshots_forget(struct snapshots *s, const mesh_store_key *key, uint64_t ep
     return newer ? MESH_EMOVED : MESH_OK;
 }
 
-void snapshots_started(struct snapshots *s, const mesh_store_key *key, bool stays)
+void snapshots_clear_awake(struct snapshots *s, const mesh_store_key *key, bool keep)
 {
     struct flat_key flat;
     struct table_stripe *stripe;
-    struct snapshot_kept *k = snapshots_lock(s, key, &flat, &stripe);
+    struct snapshot_entry *k = snapshots_lock(s, key, &flat, &stripe);
     if (k == NULL)
         return;
-    const bool goes = k->awake && !stays;
-    if (goes)
+    const bool deletes = k->awake && !keep;
+    if (deletes)
         snapshots_remove(s, stripe, flat.hash, k);
     else
-        snapshots_mark(s, k, false);
+        snapshots_set_awake(s, k, false);
     table_unlock(stripe);
-    if (goes)
+    if (deletes)
         snapshots_free(s, k);
+}
+
+/* ---- The snapshots of one shard ---- */
+
+/* Appends the keys of a shard's entries in one stripe, each as the entry's header and key. The stripe is locked only
+ * while they are copied. */
+static void snapshots_list(struct table_stripe *stripe, const char *capability, uint32_t shard, uint32_t shards,
+                           bool awake, mesh_buf *keys)
+{
+    const size_t before = keys->len;
+    size_t need = 0, capacity;
+    do {
+        capacity = need;
+        need = 0;
+        keys->len = before;
+        if (mesh_buf_reserve(keys, capacity) != MESH_OK)
+            return; /* unlisted entries stay in the table */
+        uint32_t cursor = 0;
+        table_lock(stripe);
+        for (struct table_entry *e; (e = table_next(stripe, &cursor)) != NULL;) {
+            const struct snapshot_entry *k = (const struct snapshot_entry *)e;
+            if (k->phash2 % shards != shard || (awake && !k->awake) || strcmp(k->bytes, capability) != 0)
+                continue;
+            size_t bytes = offsetof(struct snapshot_entry, bytes) + snapshots_key_bytes(k);
+            need += bytes;
+            if (need <= capacity)
+                mesh_buf_append(keys, k, bytes);
+        }
+        table_unlock(stripe);
+    } while (need > capacity);
+}
+
+bool snapshots_next_key(const mesh_buf *keys, size_t *at, mesh_store_key *key)
+{
+    struct snapshot_entry head;
+    if (*at >= keys->len)
+        return false;
+    const char *capability = (const char *)keys->data + *at + offsetof(struct snapshot_entry, bytes);
+    memcpy(&head, keys->data + *at, offsetof(struct snapshot_entry, bytes));
+    *at += offsetof(struct snapshot_entry, bytes) + snapshots_key_bytes(&head);
+    const char *module = capability + head.capability_len + 1;
+    *key =
+        (mesh_store_key){.capability = capability, .module = module, .id = {module + head.module_len + 1, head.id_len}};
+    return true;
+}
+
+static void snapshots_take_listed(struct snapshots *s, const mesh_buf *keys, const struct snapshots_taker *taker)
+{
+    mesh_store_key key;
+    for (size_t at = 0; snapshots_next_key(keys, &at, &key);) {
+        struct saved_state state;
+        struct snapshot_entry *k = taker->filter(taker->context, &key) ? snapshots_take(s, &key, &state) : NULL;
+        if (k != NULL)
+            taker->take(taker->context, &key, &state);
+        snapshots_free(s, k);
+    }
+}
+
+static uint32_t snapshots_common_divisor(uint32_t a, uint32_t b)
+{
+    while (b != 0) {
+        uint32_t rest = a % b;
+        a = b;
+        b = rest;
+    }
+    return a;
+}
+
+void snapshots_take_shard(struct snapshots *s, const char *capability, uint32_t shard, uint32_t shards,
+                          const struct snapshots_taker *taker)
+{
+    if (snapshots_empty(s))
+        return;
+    mesh_buf keys;
+    mesh_buf_init(&keys);
+    uint32_t step = snapshots_common_divisor(shards, SNAPSHOT_STRIPES);
+    for (uint32_t stripe = shard % step; stripe < SNAPSHOT_STRIPES; stripe += step) {
+        mesh_buf_clear(&keys);
+        snapshots_list(&s->table.stripes[stripe], capability, shard, shards, false, &keys);
+        snapshots_take_listed(s, &keys, taker);
+    }
+    mesh_buf_fini(&keys);
+}
+
+static void snapshots_set_stripe(struct table_stripe *stripe, const char *capability, uint32_t shard, uint32_t shards,
+                                 uint32_t tick)
+{
+    uint32_t cursor = 0;
+    table_lock(stripe);
+    for (struct table_entry *e; (e = table_next(stripe, &cursor)) != NULL;) {
+        struct snapshot_entry *k = (struct snapshot_entry *)e;
+        if (k->changed != 0 && k->phash2 % shards == shard && strcmp(k->bytes, capability) == 0)
+            k->changed = tick;
+    }
+    table_unlock(stripe);
+}
+
+void snapshots_set_changed(struct snapshots *s, const char *capability, uint32_t shard, uint32_t shards, uint32_t tick)
+{
+    uint32_t step = snapshots_common_divisor(shards, SNAPSHOT_STRIPES);
+    for (uint32_t stripe = shard % step; !snapshots_empty(s) && stripe < SNAPSHOT_STRIPES; stripe += step)
+        snapshots_set_stripe(&s->table.stripes[stripe], capability, shard, shards, tick);
+}
+
+void snapshots_list_awake(struct snapshots *s, const char *capability, uint32_t shard, uint32_t shards, mesh_buf *keys)
+{
+    uint32_t step = snapshots_common_divisor(shards, SNAPSHOT_STRIPES);
+    for (uint32_t stripe = shard % step; !snapshots_empty(s) && stripe < SNAPSHOT_STRIPES; stripe += step)
+        snapshots_list(&s->table.stripes[stripe], capability, shard, shards, true, keys);
 }

@@ -33,7 +33,7 @@ struct adapter_saving {
 
     pthread_mutex_t lock; /* guards the fields below; a leaf lock */
     pthread_cond_t ended;
-    bool has_ended, is_alone;
+    bool has_ended, is_detached;
     int outcome;
 };
 
@@ -57,10 +57,10 @@ static void adapter_saving_end(struct store_save *save, int outcome)
     pthread_mutex_lock(&s->lock);
     s->has_ended = true;
     s->outcome = outcome;
-    const bool alone = s->is_alone;
+    const bool detached = s->is_detached;
     pthread_cond_signal(&s->ended);
     pthread_mutex_unlock(&s->lock);
-    if (alone)
+    if (detached)
         adapter_saving_free(s);
 }
 
@@ -100,8 +100,8 @@ static int adapter_saving_wait(struct adapter_saving *s)
     pthread_mutex_lock(&s->lock);
     while (!s->has_ended && clock_now_ns() < until)
         wait_for_change(&s->ended, &s->lock, until);
-    s->is_alone = !s->has_ended;
-    const int outcome = s->is_alone ? MESH_ETIMEOUT : s->outcome;
+    s->is_detached = !s->has_ended;
+    const int outcome = s->is_detached ? MESH_ETIMEOUT : s->outcome;
     pthread_mutex_unlock(&s->lock);
     return outcome;
 }
@@ -117,7 +117,7 @@ static int adapter_saving_run(struct adapter_saving *s)
 
 /* ---- The mesh_store callbacks ---- */
 
-struct adapter_question {
+struct adapter_query {
     struct store *store;
     struct store_id of;
     struct store_version version;
@@ -133,15 +133,15 @@ static void adapter_skip(void *context, const struct store_row *row)
 }
 
 /* Loads only the stored version. */
-static void adapter_run_look(void *arg)
+static void adapter_run_version(void *arg)
 {
-    struct adapter_question *q = arg;
+    struct adapter_query *q = arg;
     q->rc = store_load(q->store, &q->of, &q->version, adapter_skip, NULL);
 }
 
-static void adapter_keep_row(void *context, const struct store_row *row)
+static void adapter_on_row(void *context, const struct store_row *row)
 {
-    struct adapter_question *q = context;
+    struct adapter_query *q = context;
     if (row->part != STORE_STATE || q->rc != MESH_OK)
         return;
     q->found = true;
@@ -150,8 +150,8 @@ static void adapter_keep_row(void *context, const struct store_row *row)
 
 static void adapter_run_load(void *arg)
 {
-    struct adapter_question *q = arg;
-    const int rc = store_load(q->store, &q->of, &q->version, adapter_keep_row, q);
+    struct adapter_query *q = arg;
+    const int rc = store_load(q->store, &q->of, &q->version, adapter_on_row, q);
     if (rc == MESH_OK && q->rc == MESH_OK)
         q->rc = q->found ? mesh_term_check(q->out->data, q->out->len, NULL, NULL) : MESH_ENOPROCESS;
     else if (rc != MESH_OK)
@@ -160,7 +160,7 @@ static void adapter_run_load(void *arg)
 
 /* Runs a query. The file store usually responds from memory, so it is queried in place. A database is queried on
  * another thread while the process is suspended, or in place if no thread is available. */
-static int adapter_ask(struct adapter_question *q, void (*run)(void *arg))
+static int adapter_run_query(struct adapter_query *q, void (*run)(void *arg))
 {
     if (!store_is_shared(q->store) || task_blocking(NULL, run, q) != MESH_OK)
         run(q);
@@ -174,11 +174,11 @@ static struct store_id adapter_id_of(const mesh_store_key *key)
 
 static int adapter_save(void *context, const mesh_store_key *key, uint64_t epoch, mesh_term snapshot)
 {
-    struct adapter_question q = {.store = context, .of = adapter_id_of(key)};
+    struct adapter_query q = {.store = context, .of = adapter_id_of(key)};
     struct store_version next = {.count = epoch + 1};
     int rc;
     do {
-        rc = adapter_ask(&q, adapter_run_look);
+        rc = adapter_run_query(&q, adapter_run_version);
         if (rc == MESH_OK && q.version.count > next.count)
             rc = MESH_EMOVED;
         if (rc == MESH_OK)
@@ -211,13 +211,13 @@ static uint64_t adapter_hash(const struct store_id *of)
     return siphash13(second, of->id.data, of->id.len);
 }
 
-__attribute__((noinline)) static void adapter_note(const struct adapter_question *q)
+__attribute__((noinline)) static void adapter_cache_version(const struct adapter_query *q)
 {
     adapter_last = (struct adapter_loaded){q->store, adapter_hash(&q->of), q->version};
 }
 
 /* Consumes the cached version, because a save may outdate it. */
-__attribute__((noinline)) static bool adapter_has_noted(struct adapter_question *q)
+__attribute__((noinline)) static bool adapter_take_cached_version(struct adapter_query *q)
 {
     const struct adapter_loaded last = adapter_last;
     adapter_last.store = NULL;
@@ -229,17 +229,17 @@ __attribute__((noinline)) static bool adapter_has_noted(struct adapter_question 
 
 static int adapter_load(void *context, const mesh_store_key *key, mesh_buf *out)
 {
-    struct adapter_question q = {.store = context, .of = adapter_id_of(key), .out = out};
-    const int rc = adapter_ask(&q, adapter_run_load);
+    struct adapter_query q = {.store = context, .of = adapter_id_of(key), .out = out};
+    const int rc = adapter_run_query(&q, adapter_run_load);
     if (rc == MESH_OK)
-        adapter_note(&q);
+        adapter_cache_version(&q);
     return rc;
 }
 
 static int adapter_epoch_of(void *context, const mesh_store_key *key, uint64_t *epoch)
 {
-    struct adapter_question q = {.store = context, .of = adapter_id_of(key)};
-    const int rc = adapter_has_noted(&q) ? MESH_OK : adapter_ask(&q, adapter_run_look);
+    struct adapter_query q = {.store = context, .of = adapter_id_of(key)};
+    const int rc = adapter_take_cached_version(&q) ? MESH_OK : adapter_run_query(&q, adapter_run_version);
     if (rc == MESH_OK && q.version.count == 0)
         return MESH_ENOPROCESS;
     *epoch = rc == MESH_OK ? q.version.count - 1 : *epoch;

@@ -289,11 +289,11 @@ static void marks_of_many_senders_are_reloaded(void **state)
 static void evicted_marks_are_not_lost(void **state)
 {
     enum { SENDERS = 60, ROUNDS = 3 };
-    const uint32_t usual = posts_marks_kept;
+    const uint32_t usual = posts_marks_cached;
     struct bank b;
     char id[16];
     (void)state;
-    posts_marks_kept = 16;
+    posts_marks_cached = 16;
     bank_open(&b);
     for (int i = 0; i < ROUNDS * SENDERS; i++) {
         snprintf(id, sizeof id, "from%d", i % SENDERS);
@@ -304,7 +304,7 @@ static void evicted_marks_are_not_lost(void **state)
     assert_string_equal(say(&b, "b", "0"), "180");
     assert_true(b.fake.finds > SENDERS);
     bank_close(&b);
-    posts_marks_kept = usual;
+    posts_marks_cached = usual;
 }
 
 /* Its sender stops right after, and nobody calls it again. */

@@ -59,7 +59,7 @@ static void rows_can_be_dropped_during_iteration(void **state)
     }
     assert_int_equal(seen, 100);
     assert_int_equal(rows_count(rows, STORE_REMINDER), 50);
-    assert_false(rows_are_none(rows));
+    assert_false(rows_are_empty(rows));
     rows_free(rows);
 }
 

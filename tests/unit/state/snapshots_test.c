@@ -1,6 +1,5 @@
 /* The in-memory snapshot store: keys, epochs, eviction, growth and concurrent use. */
 #include "state/snapshots.h"
-#include "state/snapshots_shard.h"
 
 #include <pthread.h>
 #include <stdio.h>
@@ -35,7 +34,7 @@ static mesh_store_key key_of(const char *capability, const char *module, const c
 
 static int save_term(const mesh_store_key *key, uint64_t epoch, mesh_term term)
 {
-    return snapshots_keep(&store, key, &(struct saved_state){{.epoch = epoch, .changed = 2}, .snapshot = term});
+    return snapshots_save(&store, key, &(struct saved_state){{.epoch = epoch, .changed = 2}, .snapshot = term});
 }
 
 /* The snapshot of a number. */
@@ -240,7 +239,7 @@ static void a_snapshot_can_be_taken_out(void **state)
     assert_null(snapshots_take(&store, &key, &left));
     assert_int_equal(save(&key, 7, 1), MESH_OK);
     assert_null(snapshots_take(&store, &other, &left));
-    struct snapshot_kept *taken = snapshots_take(&store, &key, &left);
+    struct snapshot_entry *taken = snapshots_take(&store, &key, &left);
     assert_non_null(taken);
     assert_int_equal(left.version.epoch, 7);
     assert_int_equal(mesh_match(left.snapshot, "~i", &n), MESH_OK);
@@ -256,7 +255,7 @@ struct taking {
     int seen, taken, sum;
 };
 
-static bool wants(void *context, const mesh_store_key *key)
+static bool filter(void *context, const mesh_store_key *key)
 {
     struct taking *t = context;
     assert_string_equal(key->capability, "c");
@@ -275,12 +274,12 @@ static void take(void *context, const mesh_store_key *key, const struct saved_st
     t->taken++;
     t->sum += n;
     if (t->saves)
-        assert_int_equal(snapshots_keep(&store, key, left), MESH_OK);
+        assert_int_equal(snapshots_save(&store, key, left), MESH_OK);
 }
 
 static void take_all(struct taking *t)
 {
-    const struct snapshots_taker taker = {.wants = wants, .take = take, .context = t};
+    const struct snapshots_taker taker = {.filter = filter, .take = take, .context = t};
     for (t->shard = 0; t->shard < t->shards; t->shard++)
         snapshots_take_shard(&store, "c", t->shard, t->shards, &taker);
 }

@@ -11,29 +11,29 @@
  *
  * Processes are woken in small batches (sweep.h), so that calls are served in between. Polls are postponed meanwhile,
  * for a few seconds at most, because they would list the same processes again. */
-#ifndef DURABLE_AGENDA_H
-#define DURABLE_AGENDA_H
+#ifndef DURABLE_DUE_H
+#define DURABLE_DUE_H
 
 #include <stdint.h>
 
 #include <mesh/bytes.h>
 
-struct agenda;
+struct due_scheduler;
 struct class;
 struct runtime;
 
-enum { AGENDA_EVERY_MS = 30000, AGENDA_AHEAD_MS = 60000 };
+enum { DUE_POLL_MS = 30000, DUE_HORIZON_MS = 60000 };
 
 /* Schedules a wake-up of a process. at_ms: Unix time; 0: now. Thread-safe. */
-void agenda_add(struct runtime *rt, struct class *class, mesh_bytes id, uint64_t at_ms);
+void due_add(struct runtime *rt, struct class *class, mesh_bytes id, uint64_t at_ms);
 
 /* Schedules a poll, because shards or modules were added. Does nothing without a store. Thread-safe. */
-void agenda_look(struct runtime *rt);
+void due_poll_soon(struct runtime *rt);
 
 /* Compares the clocks now. The test kit needs this: it skips the periodic comparison, since tests let months pass. */
-void agenda_check_clock(struct runtime *rt);
+void due_check_clock(struct runtime *rt);
 
 /* No thread may still use the scheduler. Accepts NULL. */
-void agenda_free(struct agenda *agenda);
+void due_free(struct due_scheduler *scheduler);
 
 #endif

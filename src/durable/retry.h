@@ -6,8 +6,8 @@
  *
  * Any other call gets MESH_ELOST: the step before a deferred reply may be saved, and so may the first part of a handler
  * that casts and then calls (durable.h). */
-#ifndef DURABLE_AGAIN_H
-#define DURABLE_AGAIN_H
+#ifndef DURABLE_RETRY_H
+#define DURABLE_RETRY_H
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -18,13 +18,13 @@ struct message;
 struct worker;
 
 /* Records that the handler on c causes an effect that a refused save cannot undo. */
-void again_never(const struct coroutine *c);
+void retry_forbid(const struct coroutine *c);
 
 /* Whether the call m, whose reply was discarded, has had no effect. effect_step: the last step with retry_forbid. */
-bool again_is_harmless(const struct message *m, uint64_t acted);
+bool retry_is_safe(const struct message *m, uint64_t effect_step);
 
 /* Sends such a call to its process again, at most once and within its deadline. Returns false if it was not sent; the
  * caller must then deliver m. w: the running worker. */
-bool again_try(struct gate *g, struct worker *w, struct message *m);
+bool retry_call(struct gate *g, struct worker *w, struct message *m);
 
 #endif

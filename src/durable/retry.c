@@ -1,7 +1,7 @@
 /* Retry of calls whose durable step was discarded after a refused save.
  *
  * message->gate_step is the step that handled a call. gate_reply sets it to 0 for a deferred reply. */
-#include "durable/again.h"
+#include "durable/retry.h"
 
 #include "base/clock.h"
 #include "durable/gate.h"
@@ -11,29 +11,29 @@
 #include "runtime/runtime.h"
 #include "runtime/ticket.h"
 
-void again_never(const struct coroutine *c)
+void retry_forbid(const struct coroutine *c)
 {
     struct gate *g = c->gate;
     spin_lock(&g->lock);
-    g->acted = g->step;
+    g->effect_step = g->step;
     spin_unlock(&g->lock);
 }
 
-bool again_is_harmless(const struct message *m, uint64_t acted)
+bool retry_is_safe(const struct message *m, uint64_t effect_step)
 {
-    return m->gate_step > acted;
+    return m->gate_step > effect_step;
 }
 
-static bool again_may(const struct gate *g, const struct message *m)
+static bool retry_is_allowed(const struct gate *g, const struct message *m)
 {
     return m->once == MESSAGE_ONCE_NOT && !m->by_pid && g->class != NULL &&
            (m->deadline_ns == 0 || clock_now_ns() < m->deadline_ns);
 }
 
-bool again_try(struct gate *g, struct worker *w, struct message *m)
+bool retry_call(struct gate *g, struct worker *w, struct message *m)
 {
     struct runtime *rt = g->runtime;
-    if (!again_may(g, m))
+    if (!retry_is_allowed(g, m))
         return false;
     payload_drop(&m->reply);
     m->once = MESSAGE_ONCE_AGAIN;
