@@ -91,8 +91,8 @@ static void gate_emit_reply(struct worker *w, struct deferred *p)
 
 static void gate_emit_output(struct worker *w, struct deferred *p)
 {
-    struct pending_output *h = (struct pending_output *)p;
-    h->emit(w, h, MESH_OK);
+    struct pending_output *out = (struct pending_output *)p;
+    out->emit(w, out, MESH_OK);
 }
 
 static void gate_set_error(struct message *m, int error)
@@ -123,8 +123,8 @@ static void gate_discard_list(struct gate *g, struct worker *w, struct gate_list
                 gate_set_error(m, error);
             p->deliver(w, p);
         } else {
-            struct pending_output *h = (struct pending_output *)p;
-            h->emit(w, h, MESH_ENOTSAVED);
+            struct pending_output *out = (struct pending_output *)p;
+            out->emit(w, out, MESH_ENOTSAVED);
         }
     }
     gate_list_init(list);
@@ -168,7 +168,7 @@ static void gate_emit_all(struct gate *g, struct worker *w, bool from_callback)
 /* The gate's deferred callback, which owns a reference to the gate. */
 static void gate_on_ready(struct worker *w, struct deferred *p)
 {
-    struct gate *g = container_of(p, struct gate, post);
+    struct gate *g = container_of(p, struct gate, callback);
     path_fetch_lines(g, 5);
     gate_emit_all(g, w, true);
     gate_release(g);
@@ -243,19 +243,19 @@ static void gate_on_saved(struct store_save *save, int outcome)
         lost = g->queued_save;
         g->queued_save = NULL;
     }
-    const bool more = g->queued_save != NULL,
-               post = !g->emit_scheduled && (g->ready.first != NULL || g->failed.first != NULL);
+    const bool more = g->queued_save != NULL;
+    const bool schedule = !g->emit_scheduled && (g->ready.first != NULL || g->failed.first != NULL);
     if (more)
         gate_start_save(g);
-    g->emit_scheduled = g->emit_scheduled || post;
+    g->emit_scheduled = g->emit_scheduled || schedule;
     struct worker *w = &rt->workers[g->worker];
     spin_unlock(&g->lock);
     free(s);
     free(lost);
     if (more)
         gate_submit(g);
-    if (post)
-        worker_defer(w, &g->post); /* passes on the save's reference */
+    if (schedule)
+        worker_defer(w, &g->callback); /* passes on the save's reference */
     else
         gate_release(g);
 }
@@ -449,11 +449,11 @@ void gate_add_reply(struct gate *g, struct message *m)
     spin_unlock(&g->lock);
 }
 
-void gate_add_output(struct gate *g, struct pending_output *h, size_t bytes)
+void gate_add_output(struct gate *g, struct pending_output *out, size_t bytes)
 {
-    h->post.deliver = gate_emit_output;
+    out->item.deliver = gate_emit_output;
     spin_lock(&g->lock);
-    gate_append(&g->current, &h->post, bytes);
+    gate_append(&g->current, &out->item, bytes);
     spin_unlock(&g->lock);
 }
 
@@ -486,16 +486,16 @@ static void gate_resume_waiter(struct worker *w, struct deferred *p)
     coroutine_resume(w, ((struct gate_waiter *)p)->coroutine, MESH_OK);
 }
 
-static void gate_wake_waiter(struct worker *w, struct pending_output *h, int outcome)
+static void gate_wake_waiter(struct worker *w, struct pending_output *out, int outcome)
 {
-    struct gate_waiter *waiter = (struct gate_waiter *)h;
+    struct gate_waiter *waiter = (struct gate_waiter *)out;
     (void)outcome;
     if (waiter->home == w) {
         coroutine_resume(w, waiter->coroutine, MESH_OK);
         return;
     }
-    h->post.deliver = gate_resume_waiter;
-    worker_defer(waiter->home, &h->post);
+    out->item.deliver = gate_resume_waiter;
+    worker_defer(waiter->home, &out->item);
 }
 
 /* Blocks the thread, for a worker that has no spare coroutine. The watchdog replaces the thread if this takes long. */
@@ -519,7 +519,7 @@ void gate_wait(struct gate *g, struct worker *w, struct coroutine *c)
 {
     struct gate_waiter waiter = {.coroutine = c, .home = w};
     waiter.output.emit = gate_wake_waiter;
-    waiter.output.post.deliver = gate_emit_output;
+    waiter.output.item.deliver = gate_emit_output;
     if (!gate_is_busy(g))
         return;
     if (!coroutine_reserve(w)) {
@@ -529,7 +529,7 @@ void gate_wait(struct gate *g, struct worker *w, struct coroutine *c)
     spin_lock(&g->lock);
     struct gate_list *list = gate_tail_list(g);
     if (list != NULL)
-        gate_append(list, &waiter.output.post, 0);
+        gate_append(list, &waiter.output.item, 0);
     spin_unlock(&g->lock);
     if (list == NULL)
         return;
@@ -576,7 +576,7 @@ int gate_create(struct runtime *rt, const mesh_store_key *key, struct gate **gat
     gate_list_init(&g->in_flight);
     gate_list_init(&g->ready);
     gate_list_init(&g->failed);
-    g->post.deliver = gate_on_ready;
+    g->callback.deliver = gate_on_ready;
     g->version.activation = gate_new_activation_id(rt);
     g->capability_len = (uint8_t)capability;
     g->module_len = (uint8_t)module;

@@ -44,8 +44,8 @@ struct gate_list {
 /* Output of a step other than a reply. `emit` is called exactly once and takes back ownership of the struct: with
  * MESH_OK on an entered worker when the step is saved, or with an error, and possibly w NULL, when it is discarded. */
 struct pending_output {
-    struct deferred post; /* first */
-    void (*emit)(struct worker *w, struct pending_output *h, int outcome);
+    struct deferred item; /* first */
+    void (*emit)(struct worker *w, struct pending_output *out, int outcome);
 };
 
 /* A save with its copy of the state, in one allocation. It is freed when the save completes, so an idle process keeps
@@ -58,22 +58,22 @@ struct gate_save_request {
 };
 
 struct gate {
-    _Atomic uint32_t refs;      /* the process, each call that it handles, and the save in flight */
-    struct spin lock;           /* guards the fields up to queued_save, except as noted */
-    struct runtime *runtime;    /* constant */
-    struct class *class;        /* constant */
-    struct gate_list current;   /* output of the running step */
-    struct gate_list queued;    /* output that waits for queued_save */
-    struct gate_list in_flight; /* output that waits for active_save */
-    struct gate_list ready;     /* output that is saved, but not yet emitted */
-    struct gate_list failed;    /* output to discard after a refused save */
-    uint64_t step;              /* the handler's number, from 1; partial saves do not advance it */
-    uint64_t effect_step;       /* the last step with an effect that cannot be undone: retry.h */
-    struct deferred post;
+    _Atomic uint32_t refs;              /* the process, each call that it handles, and the save in flight */
+    struct spin lock;                   /* guards the fields up to queued_save, except as noted */
+    struct runtime *runtime;            /* constant */
+    struct class *class;                /* constant */
+    struct gate_list current;           /* output of the running step */
+    struct gate_list queued;            /* output that waits for queued_save */
+    struct gate_list in_flight;         /* output that waits for active_save */
+    struct gate_list ready;             /* output that is saved, but not yet emitted */
+    struct gate_list failed;            /* output to discard after a refused save */
+    uint64_t step;                      /* the handler's number, from 1; partial saves do not advance it */
+    uint64_t effect_step;               /* the last step with an effect that cannot be undone: retry.h */
+    struct deferred callback;           /* emits `ready` and discards `failed`, on a worker */
     int refused;                        /* the error that made this activation stale, or MESH_OK */
     uint32_t worker;                    /* where the process last ran */
     bool running;                       /* a step is in progress */
-    bool emit_scheduled;                /* the deferred callback is pending on a worker */
+    bool emit_scheduled;                /* `callback` is pending on a worker */
     bool deletes, deletes_state;        /* the queued save deletes the whole process; only its state */
     bool changes;                       /* the queued save is a new version, not a version check */
     bool handles_call;                  /* the step handles a call. Owner only */
@@ -143,7 +143,7 @@ bool gate_has_reply(struct gate *g, struct message *m);
 void gate_add_reply(struct gate *g, struct message *m);
 
 /* Adds output to the running step. bytes: its size, for gate_is_full. */
-void gate_add_output(struct gate *g, struct pending_output *h, size_t bytes);
+void gate_add_output(struct gate *g, struct pending_output *out, size_t bytes);
 
 /* Whether the node's unsaved output has reached its limit. New calls and casts are then refused. */
 bool gate_is_full(const struct runtime *rt);

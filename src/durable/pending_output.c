@@ -37,9 +37,9 @@ struct output_cast_copy {
     char bytes[];
 };
 
-static void output_emit_cast(struct worker *w, struct pending_output *h, int outcome)
+static void output_emit_cast(struct worker *w, struct pending_output *out, int outcome)
 {
-    struct output_cast_copy *cast = (struct output_cast_copy *)h;
+    struct output_cast_copy *cast = (struct output_cast_copy *)out;
     if (outcome == MESH_OK) /* the callee counts any error */
         (void)call_cast_traced(w->runtime, w, &cast->request, tracing_kept(&cast->trace));
     free(cast);
@@ -81,9 +81,9 @@ struct output_server_copy {
     char bytes[];
 };
 
-static void output_emit_server_cast(struct worker *w, struct pending_output *h, int outcome)
+static void output_emit_server_cast(struct worker *w, struct pending_output *out, int outcome)
 {
-    struct output_server_copy *s = (struct output_server_copy *)h;
+    struct output_server_copy *s = (struct output_server_copy *)out;
     struct runtime *rt = w->runtime;
     const struct signal cast = {.kind = MESSAGE_CAST, .term = s->to.message, .trace = s->to.trace};
     uint64_t number;
@@ -126,9 +126,9 @@ struct output_signal_copy {
     char bytes[];
 };
 
-static void output_emit_signal(struct worker *w, struct pending_output *h, int outcome)
+static void output_emit_signal(struct worker *w, struct pending_output *out, int outcome)
 {
-    struct output_signal_copy *s = (struct output_signal_copy *)h;
+    struct output_signal_copy *s = (struct output_signal_copy *)out;
     if (outcome == MESH_OK)
         (void)signal_push_to_pid(w->runtime, w, &s->pid, &s->signal);
     free(s);

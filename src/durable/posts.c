@@ -257,12 +257,12 @@ struct posts_step {
     uint64_t process, step;
 };
 
-static void posts_on_step_done(struct worker *w, struct pending_output *h, int outcome)
+static void posts_on_step_done(struct worker *w, struct pending_output *out, int outcome)
 {
-    const struct posts_step *step = (struct posts_step *)h;
+    const struct posts_step *step = (struct posts_step *)out;
     if (outcome == MESH_OK)
         posts_notify(w->runtime, w, step->process, POSTS_SAVED, step->step);
-    free(h);
+    free(out);
 }
 
 void posts_end_step(struct coroutine *c)

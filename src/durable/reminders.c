@@ -70,13 +70,13 @@ struct reminders_step {
     uint64_t process;
 };
 
-static void reminders_on_step_done(struct worker *w, struct pending_output *h, int outcome)
+static void reminders_on_step_done(struct worker *w, struct pending_output *out, int outcome)
 {
-    const struct reminders_step *step = (struct reminders_step *)h;
+    const struct reminders_step *step = (struct reminders_step *)out;
     const struct signal due = {.kind = MESSAGE_DUE};
     if (outcome == MESH_OK)
         (void)signal_push(w->runtime, w, step->process, &due); /* if the process has ended, see reminders_on_exit */
-    free(h);
+    free(out);
 }
 
 void reminders_end_step(struct coroutine *c)
@@ -102,13 +102,13 @@ struct reminders_watch {
     char id[];
 };
 
-static void reminders_on_watch_done(struct worker *w, struct pending_output *h, int outcome)
+static void reminders_on_watch_done(struct worker *w, struct pending_output *out, int outcome)
 {
-    const struct reminders_watch *watch = (struct reminders_watch *)h;
+    const struct reminders_watch *watch = (struct reminders_watch *)out;
     (void)w;
     if (outcome != MESH_OK)
         due_add(watch->runtime, watch->class, (mesh_bytes){watch->id, watch->id_len}, 0);
-    free(h);
+    free(out);
 }
 
 /* Wakes the process again if the running step is refused. With a shared store, this makes even an idle step check its

@@ -292,7 +292,7 @@ static void a_reminder_fires_again_after_a_refused_save(void **state)
     shelf_close(&s);
 }
 
-/* A file store is not asked periodically, so only the step can make the agenda look. */
+/* A file store is not polled periodically, so only the clock step can trigger a poll. */
 static void reminders_follow_a_step_of_the_clock(void **state)
 {
     struct shelf s = {.apart = false};
