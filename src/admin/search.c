@@ -63,7 +63,7 @@ static void search_passivated(struct runtime *rt, mesh_bytes prefix, struct item
     mesh_buf keys;
     mesh_store_key key;
     mesh_buf_init(&keys);
-    process_scan_list_snapshots(rt, prefix, FUNCTIONS_FOUND_MAX, &keys);
+    snapshots_list_prefix(&rt->state->snapshots, prefix, FUNCTIONS_FOUND_MAX, &keys);
     for (size_t at = 0; found->count < FUNCTIONS_FOUND_MAX && snapshots_next_key(&keys, &at, &key);)
         if (key.id.len > prefix.len && live_number(rt, &key) == 0)
             search_add(found, &key, false);

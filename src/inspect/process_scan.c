@@ -2,13 +2,9 @@
  * under its stripe's lock like any pid, so a process that has ended meanwhile is skipped. */
 #include "inspect/process_scan.h"
 
-#include <string.h>
-
 #include "containers/pids.h"
 #include "runtime/actor.h"
 #include "runtime/runtime.h"
-#include "state/snapshot_entry.h"
-#include "state/state.h"
 
 uint32_t process_scan_slots(struct runtime *rt)
 {
@@ -57,26 +53,4 @@ uint64_t process_scan_memory(const struct process_scan_entry *process)
 {
     return actor_bytes(process->look.class, process->look.id_len) +
            process->look.messages * (uint64_t)sizeof(struct message);
-}
-
-void process_scan_list_snapshots(struct runtime *rt, mesh_bytes prefix, size_t max, mesh_buf *keys)
-{
-    const size_t head = offsetof(struct snapshot_entry, bytes),
-                 longest = head + (size_t)2 * MESH_NAME_SIZE + MESH_ID_MAX;
-    if (snapshots_empty(&rt->state->snapshots) || mesh_buf_reserve(keys, max * longest) != MESH_OK)
-        return;
-    for (size_t i = 0; i < SNAPSHOT_STRIPES && max > 0; i++) {
-        struct table_stripe *stripe = &rt->state->snapshots.table.stripes[i];
-        uint32_t cursor = 0;
-        table_lock(stripe);
-        for (const struct table_entry *e; max > 0 && (e = table_next(stripe, &cursor)) != NULL;) {
-            const struct snapshot_entry *k = (const struct snapshot_entry *)e;
-            const char *id = k->bytes + snapshots_key_bytes(k) - k->id_len;
-            if (k->id_len < prefix.len || memcmp(id, prefix.data, prefix.len) != 0)
-                continue;
-            (void)mesh_buf_append(keys, k, head + snapshots_key_bytes(k)); /* reserved above */
-            max--;
-        }
-        table_unlock(stripe);
-    }
 }

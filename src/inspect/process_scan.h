@@ -31,10 +31,6 @@ bool process_scan_next(struct process_scan *scan, struct process_scan_entry *pro
 /* The number of slots that a full scan covers. */
 uint32_t process_scan_slots(struct runtime *rt);
 
-/* Appends the keys of up to `max` in-memory snapshots whose ids begin with `prefix`; read them with snapshots_next_key.
- * Appends nothing if out of memory. Thread-safe; the caller must hold no lock. */
-void process_scan_list_snapshots(struct runtime *rt, mesh_bytes prefix, size_t max, mesh_buf *keys);
-
 /* Inspects one process by its number. Returns false if it has ended. */
 bool process_scan_inspect(struct runtime *rt, uint64_t number, struct process_scan_entry *process);
 

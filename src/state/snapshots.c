@@ -8,9 +8,29 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "placement/phash2.h"
-#include "state/snapshot_entry.h"
 
 enum { SNAPSHOT_LOG_INTERVAL_S = 60 };
+
+/* The upper bits of an entry's hash select its stripe: the id's phash2 modulo the stripes, like its shard. */
+enum { SNAPSHOT_STRIPES = 4096, SNAPSHOT_STRIPE_BITS = 12 };
+
+struct snapshot_entry {
+    struct table_entry entry; /* first */
+    uint32_t phash2;          /* of the id, all 32 bits */
+    uint64_t epoch;
+    uint32_t changed; /* as in struct state_version */
+    uint32_t len;
+    uint16_t id_len;
+    uint8_t capability_len, module_len;     /* without their NULs */
+    bool awake : 1, exact : 1, adopted : 1; /* as in struct saved_state */
+    char bytes[];                           /* capability, module (both with a NUL), id; then the term */
+};
+
+/* The length of the entry's key. */
+static size_t snapshots_key_bytes(const struct snapshot_entry *k)
+{
+    return (size_t)k->capability_len + 1 + k->module_len + 1 + k->id_len;
+}
 
 /* Links of the eviction list. They precede the entry, only if there is a limit. */
 struct snapshot_links {
@@ -476,6 +496,28 @@ void snapshots_clear_awake(struct snapshots *s, const mesh_store_key *key, bool 
     table_unlock(stripe);
     if (deletes)
         snapshots_free(s, k);
+}
+
+void snapshots_list_prefix(struct snapshots *s, mesh_bytes prefix, size_t max, mesh_buf *keys)
+{
+    const size_t head = offsetof(struct snapshot_entry, bytes),
+                 longest = head + (size_t)2 * MESH_NAME_SIZE + MESH_ID_MAX;
+    if (snapshots_empty(s) || mesh_buf_reserve(keys, max * longest) != MESH_OK)
+        return;
+    for (size_t i = 0; i < SNAPSHOT_STRIPES && max > 0; i++) {
+        struct table_stripe *stripe = &s->table.stripes[i];
+        uint32_t cursor = 0;
+        table_lock(stripe);
+        for (const struct table_entry *e; max > 0 && (e = table_next(stripe, &cursor)) != NULL;) {
+            const struct snapshot_entry *k = (const struct snapshot_entry *)e;
+            const char *id = k->bytes + snapshots_key_bytes(k) - k->id_len;
+            if (k->id_len < prefix.len || memcmp(id, prefix.data, prefix.len) != 0)
+                continue;
+            (void)mesh_buf_append(keys, k, head + snapshots_key_bytes(k)); /* reserved above */
+            max--;
+        }
+        table_unlock(stripe);
+    }
 }
 
 /* ---- The snapshots of one shard ---- */

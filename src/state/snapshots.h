@@ -86,6 +86,10 @@ static inline bool snapshots_empty(const struct snapshots *s)
     return atomic_load_explicit(&s->count, memory_order_acquire) == 0;
 }
 
+/* Appends the keys of up to `max` snapshots whose ids begin with `prefix`, for snapshots_next_key. Appends nothing if
+ * out of memory. */
+void snapshots_list_prefix(struct snapshots *s, mesh_bytes prefix, size_t max, mesh_buf *keys);
+
 /* ---- The snapshots of one shard ---- */
 
 /* The callbacks of snapshots_take_shard. Both are called without a lock. */
