@@ -1,4 +1,4 @@
-/* Queries to live local processes. A query is a system message (runtime/sys.h) and waits its turn in the mailbox. A
+/* Queries to live local processes. A query is a system message (runtime/sys.c) and waits its turn in the mailbox. A
  * process that does not reply within LIVE_TIMEOUT_MS counts as busy. Its reply may arrive after the caller has given
  * up, so the caller and each pending reply hold a reference to the query. */
 #include "admin/live_process.h"

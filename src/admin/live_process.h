@@ -16,7 +16,7 @@ struct live_process {
     mesh_buf state;    /* the current state, empty if unknown; the caller always frees it */
 };
 
-/* Sends a system message (runtime/sys.h) to a process and blocks for the reply, which replaces the buffer's content.
+/* Sends a system message (runtime/sys.c) to a process and blocks for the reply, which replaces the buffer's content.
  * Errors: MESH_ENOPROCESS, MESH_ETIMEOUT (the process is busy), MESH_ENOMEM. */
 int live_send_query(struct runtime *rt, uint64_t number, mesh_term request, uint32_t timeout_ms, mesh_buf *answer);
 

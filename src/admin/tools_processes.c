@@ -97,7 +97,7 @@ static const struct {
 
 enum { TOOL_RELATIONS_MS = 200 };
 
-/* Queries the process once (runtime/sys.h). A process that does not reply in time shows no relations. */
+/* Queries the process once (runtime/sys.c). A process that does not reply in time shows no relations. */
 static void tool_read_relations(const struct tool_call *q, struct tool_subject *s)
 {
     static const uint8_t relations[] = {119, 10, 'm', 'e', 's', 'h', '_', 'b', 'o', 'n', 'd', 's'};

@@ -1,16 +1,14 @@
-/* One running process, its class and its shard.
+/* The actor (one running process), with its class, capability and shard.
  *
- * Whoever handles the messages of an actor has its run right, of which there is one. The inbox is one word that also
- * says where that is. INBOX_IDLE: nobody has it. INBOX_RUNNING: somebody has it, and nothing waits. Anything else is
- * the newest of a chain of messages; then somebody has the run right, or the actor waits for it in a run queue. Whoever
- * turns INBOX_IDLE into something else gets the run right, or queues the actor; only the holder of the run right turns
- * the word back. So handlers of one actor never overlap, and a call to an idle actor takes the run right without
- * queueing anything.
+ * Only one thread at a time owns an actor and handles its messages. The inbox word encodes both the queue and the
+ * ownership: INBOX_IDLE means no owner, and INBOX_RUNNING an owner and no new messages. Any other value is the newest
+ * message of a list; the actor then has an owner or is in a run queue. The thread that changes the word from INBOX_IDLE
+ * becomes the owner or enqueues the actor, and only the owner sets it back. So handlers of one actor never overlap, and
+ * a call to an idle actor needs no queue.
  *
- * Messages are pushed under the lock of the actor's stripe in the id table, and an actor leaves the table under the
- * same lock, when its inbox is INBOX_RUNNING: nobody pushes to an actor that is gone. The run right of an idle actor
- * may be taken without the lock (route.c): the memory of a small actor stays an actor's, with an inbox that is 0 while
- * none lives there (slab.h), and whoever has the run right of an actor keeps it from leaving. */
+ * Messages are pushed under the lock of the actor's stripe in the id table. An actor is removed under the same lock, by
+ * its owner, so no thread pushes to a freed actor. An idle actor can be acquired without the lock (route.c), because
+ * the memory of a small actor is reused only for actors, and its inbox is 0 while the cell is free (slab.h). */
 #ifndef RUNTIME_ACTOR_H
 #define RUNTIME_ACTOR_H
 
@@ -26,25 +24,25 @@
 #include "runtime/state_ops.h"
 
 struct runtime;
-/* A registered module: a copy of what the user gave. */
+/* A registered module: a copy of the user's definition. */
 struct module {
-    mesh_module ops; /* name is our copy */
+    mesh_module ops; /* owns its name */
     uint32_t index;
     struct module *next;
 };
 
-/* One shard of a capability on this node. */
+/* This node's state for one shard of a capability: the hold, and the list of its actors. */
 struct local_shard {
-    struct spin lock; /* everything below; taken inside a stripe's lock */
+    struct spin lock; /* guards all fields; nests inside a stripe lock */
     bool held;        /* this node holds the shard: processes may start, … */
-    bool guarded;     /* … but only after elsewhere.take was asked: some may still run where the shard was before */
-    bool paused;      /* some processes are */
+    bool guarded;     /* but each start needs a permit from routing.take: some may still run on the old holder */
+    bool paused;      /* some processes have ACTOR_PAUSED */
     bool stalls;      /* some processes may have ACTOR_STALLED */
-    uint32_t count;   /* live processes. Written atomically, as is actors, for route_fetch */
+    uint32_t count;   /* live processes. Like `actors`, stored atomically for route_fetch */
     uint32_t capacity;
-    struct actor **actors; /* in no order; actor->place says where */
+    struct actor **actors; /* unordered; actor->place is the index */
     uint64_t epoch;        /* of the hold */
-    uint64_t token;        /* the fencing token, if it was raised above that: epochs.h */
+    uint64_t token;        /* the fencing token, if it was raised above the epoch: epochs.h */
 };
 
 /* A capability that this node has or had. */
@@ -52,66 +50,66 @@ struct capability {
     char *name;
     uint32_t index;
     uint32_t shards;
-    struct local_shard *local_shards; /* shards of them */
-    bool supervised; /* only supervisors start its processes, which have no passivation, snapshots or next life */
+    struct local_shard *local_shards; /* `shards` elements */
+    bool supervised;                  /* only supervisors start its processes: no passivation, snapshots or restarts */
     struct capability *next;
 };
 
-/* A module in a capability: what all its processes share. */
+/* A module in a capability: the settings that all its processes share. */
 struct class
 {
     struct capability *capability;
     const struct module *module;
-    uint64_t salt;     /* enters the hash of an id */
-    uint32_t state_at; /* where in an actor the state begins, and behind it the id */
+    uint64_t salt;     /* mixed into the hash of an id */
+    uint32_t state_at; /* offset of the state in an actor */
     uint32_t id_at;
     uint32_t index;
     uint32_t max_mailbox;
-    uint32_t idle_timeout_ms; /* MESH_NEVER: never */
+    uint32_t idle_timeout_ms; /* or MESH_NEVER */
     bool durable;             /* calls to its processes wait for a store */
     bool absent;              /* this node lacks the module or the capability: see classes.h */
-    _Atomic uint32_t known;   /* runtime->known when it was seen to lack them */
+    _Atomic uint32_t known;   /* runtime->known when it was last found to be absent */
     const struct state_ops *state_ops;
-    mesh_bytes module_name, capability_name; /* views, with their lengths */
+    mesh_bytes module_name, capability_name; /* borrowed */
     struct class *next;
 };
 
 enum actor_flags {
-    ACTOR_FRESH = 1,         /* init has not run in this life */
-    ACTOR_ENDING = 2,        /* an exit signal that is not trapped is in the inbox: calls return MESH_ESTOPPING */
+    ACTOR_FRESH = 1,         /* init has not run in this activation */
+    ACTOR_ENDING = 2,        /* an untrapped exit signal is in the inbox: calls return MESH_ESTOPPING */
     ACTOR_TRAPS = 4,         /* exit signals become infos */
-    ACTOR_RESTARTED = 8,     /* fresh, but not for the first time: it is asked again whether it may start */
-    ACTOR_ENDED = 16,        /* others have been told of its end */
-    ACTOR_PAUSED = 32,       /* requests for its id go to elsewhere.take first: shard_pause */
+    ACTOR_RESTARTED = 8,     /* fresh after an earlier activation: the conditions for a start are checked again */
+    ACTOR_ENDED = 16,        /* monitors and links have been notified of its end */
+    ACTOR_PAUSED = 32,       /* requests go to routing.take first: shard_pause */
     ACTOR_DURABLE = 64,      /* each message is a step: state_ops.step */
-    ACTOR_SAVED = 128,       /* this life has saved a snapshot */
-    ACTOR_EVICTING = 256,    /* it was asked to leave for another, and counted out: idlest.h */
-    ACTOR_COMPARES = 512,    /* before its next message, it looks for a later state in the store: state_ops.compare */
-    ACTOR_MEMBER = 1024,     /* the layer above has it in lists (registered.h): it is not passivated */
-    ACTOR_CLOSED = 2048,     /* a release is in its mailbox, so requests to its id wait outside: route_admit */
-    ACTOR_AWAITED = 4096,    /* … and one does: elsewhere.reopened has to be called */
-    ACTOR_STALLED = 8192,    /* it waits for the lease, outside the run queues: lease.h */
+    ACTOR_SAVED = 128,       /* this activation has saved a snapshot */
+    ACTOR_EVICTING = 256,    /* chosen for eviction, and not counted against the limit: lru.h */
+    ACTOR_COMPARES = 512,    /* checks the store for a later state before its next message: state_ops.compare */
+    ACTOR_MEMBER = 1024,     /* a member of a group or topic (registered.h), so it is not passivated */
+    ACTOR_CLOSED = 2048,     /* a release is in its mailbox, so new requests wait outside: route_admit */
+    ACTOR_AWAITED = 4096,    /* a request waits outside: routing.reopened must be called */
+    ACTOR_STALLED = 8192,    /* waits for the lease, outside the run queues: lease.h */
     ACTOR_SUPERSEDED = 16384 /* another node may run its id, so it runs no more handlers: lease.h */
 };
 
 struct relations;
 
 struct actor {
-    struct table_entry entry; /* first */
+    struct table_entry entry; /* must be first */
     uint16_t shard;
     _Atomic uint16_t flags;
     struct class *class;
     _Atomic(struct message *) inbox;
-    struct message *pending;    /* taken from the inbox, the oldest first; run right */
+    struct message *pending;    /* taken from the inbox, oldest first; owner only */
     _Atomic uint32_t queued;    /* messages in inbox and pending */
-    uint32_t slot;              /* where the pid table has it */
-    _Atomic uint32_t serial;    /* of this life; the pid's number is serial << 32 | slot */
-    uint32_t place;             /* in row->actors; row lock */
-    _Atomic uint32_t last_use;  /* when it ran last, in ticks (TICK_SHIFT) */
-    _Atomic uint32_t waiting;   /* where its handler is suspended, as waiting_at says (coroutine.h); 0: it is not */
-    _Atomic uint32_t unreplied; /* how many calls it owes an answer: debts.h */
+    uint32_t slot;              /* index in the pid table */
+    _Atomic uint32_t serial;    /* of this activation; the pid's number is serial << 32 | slot */
+    uint32_t place;             /* index in the shard list; under the shard's lock */
+    _Atomic uint32_t last_use;  /* in ticks (TICK_SHIFT) */
+    _Atomic uint32_t waiting;   /* where its handler is suspended (waiting_at in coroutine.h), or 0 */
+    _Atomic uint32_t unreplied; /* number of deferred replies: deferred_reply.h */
     uint16_t id_len;
-    struct relations *relations; /* monitors, links, debts; NULL: none, as for most. run right */
+    struct relations *relations; /* usually NULL; owner only */
 };
 
 _Static_assert(sizeof(struct actor) == 72, "what an idle process takes: docs/performance.md");
@@ -124,8 +122,8 @@ static inline bool inbox_is_empty(const struct message *inbox)
     return (uintptr_t)inbox <= (uintptr_t)INBOX_IDLE;
 }
 
-/* The state follows the struct, and the id the state. Only a type whose size is a multiple of 16 can have to be aligned
- * to 16: padding comes before such states alone. */
+/* An actor is laid out as struct, state, id. Only a type whose size is a multiple of 16 can need 16-byte alignment, so
+ * only such states are preceded by padding. */
 static inline void class_lay_out(struct class *class)
 {
     size_t size = class->module->ops.state_size;
@@ -164,8 +162,7 @@ static inline struct local_shard *actor_shard(const struct actor *a)
     return &a->class->capability->local_shards[a->shard];
 }
 
-/* Takes the run right of an idle actor. Acquire: pairs with the release in actor_rest, so that what the last handler
- * wrote is visible. */
+/* Takes ownership of an idle actor. Acquire: pairs with actor_rest, to see the previous handler's writes. */
 static inline bool actor_acquire(struct actor *a)
 {
     struct message *idle = INBOX_IDLE;
@@ -173,8 +170,8 @@ static inline bool actor_acquire(struct actor *a)
                                                    memory_order_relaxed);
 }
 
-/* Adds m to the inbox; the actor owns it from here on. Caller holds the stripe lock. Returns true when the actor was
- * idle: then, and only then, the caller queues it. Release: pairs with the exchange in actor_take. Acquire as above. */
+/* Adds m to the inbox, which then owns it. The caller holds the stripe lock, and must enqueue the actor if and only if
+ * this returns true (it was idle). Release: pairs with actor_take. Acquire: pairs with actor_rest. */
 static inline bool actor_push(struct actor *a, struct message *m)
 {
     struct message *head = atomic_load_explicit(&a->inbox, memory_order_relaxed);
@@ -186,7 +183,7 @@ static inline bool actor_push(struct actor *a, struct message *m)
     return head == INBOX_IDLE;
 }
 
-/* Moves the inbox to pending, oldest first; pending must be empty. Run right. */
+/* Moves the inbox to `pending`, which must be empty, oldest first. Owner only. */
 static inline bool actor_take(struct actor *a)
 {
     if (atomic_load_explicit(&a->inbox, memory_order_relaxed) == INBOX_RUNNING)
@@ -204,7 +201,7 @@ static inline bool actor_take(struct actor *a)
     return list != NULL;
 }
 
-/* The oldest waiting message, or NULL. Run right. */
+/* Dequeues the oldest message, or returns NULL. Owner only. */
 static inline struct message *actor_next(struct actor *a)
 {
     if (a->pending == NULL && !actor_take(a))
@@ -215,7 +212,7 @@ static inline struct message *actor_next(struct actor *a)
     return m;
 }
 
-/* Gives the run right up; false when a message came meanwhile: then it is kept. pending must be empty. */
+/* Gives up ownership; `pending` must be empty. Fails, keeping ownership, if a message has arrived. */
 static inline bool actor_rest(struct actor *a)
 {
     struct message *running = INBOX_RUNNING;

@@ -1,13 +1,11 @@
-/* Calls of handlers and tasks, which suspend until the outcome; and casts.
+/* Synchronous calls from handlers and tasks, which suspend until the reply, and casts.
  *
- * A call from a handler to an idle process on this node is not queued: the caller suspends, whoever runs next takes the
- * run right and is the callee, whose answer makes the caller run next. Such a call needs no timer, and no atomic
- * read-modify-write besides the lock of the stripe, the run right and the ticket.
+ * A call to an idle local process is not queued. The caller suspends, the next coroutine acquires the callee and runs
+ * its handler, and the reply resumes the caller. If a hint finds the callee (route_hints.h), this takes no lock, no
+ * timer and three compare-exchanges: to acquire the actor, close the ticket and release the actor. Otherwise it also
+ * locks one stripe of the id table. Calls of several ready callers are batched: see call_batch.h.
  *
- * Where others are ready, they make their calls between the two: sending.h.
- *
- * What a handler calls on another node of the same program, a helper thread calls for it, as any ordinary thread would:
- * the worker of the handler belongs to its own node. */
+ * A call to another node of the same program is made by a helper thread, because a worker belongs to one node. */
 #include "runtime/call.h"
 
 #include <stdlib.h>
@@ -33,13 +31,13 @@
 #include "runtime/tracing.h"
 #include "runtime/worker.h"
 
-/* ---- What others see of a caller that waits ---- */
+/* ---- Publishing that a caller waits ---- */
 
-/* Gives m the chain of suspended calls that leads through the running handler. */
+/* Gives m the chain of suspended calls that lead to the running handler, for cycle detection. */
 static int call_set_chain(struct coroutine *c, struct message *m, uint64_t number)
 {
     struct message *current = c->current;
-    /* Whoever has been answered waits for nothing here any more, though it may not have gone on yet. */
+    /* A caller that has its reply does not wait for this handler, even if it has not resumed yet. */
     const bool waits = current != NULL && current->kind == MESSAGE_CALL && ticket_is_open(current);
     uint32_t above = waits ? current->chain_count : 0;
     m->first = (struct chain_entry){.pid = actor_number(c->self.actor), .call = number};
@@ -48,7 +46,7 @@ static int call_set_chain(struct coroutine *c, struct message *m, uint64_t numbe
     if (above == 0)
         return MESH_OK;
     if (above == MESSAGE_CHAIN_MAX)
-        above--; /* the oldest is forgotten: a longer cycle ends at the deadline */
+        above--; /* drop the oldest: longer cycles are left to the deadlock probe */
     struct chain_entry *chain = malloc((above + 1) * sizeof *chain);
     if (chain == NULL)
         return MESH_ENOMEM;
@@ -59,7 +57,7 @@ static int call_set_chain(struct coroutine *c, struct message *m, uint64_t numbe
     return MESH_OK;
 }
 
-/* Says, before anybody can see the call, that the handler's process waits in it. MESH_ESTOPPING if it is to end. */
+/* Marks the process as waiting, before the call is visible. Returns MESH_ESTOPPING if the process must end. */
 static int call_announce(struct worker *w, struct coroutine *c, struct message *m)
 {
     struct actor *a = c->self.actor;
@@ -68,14 +66,13 @@ static int call_announce(struct worker *w, struct coroutine *c, struct message *
     if (rc != MESH_OK)
         return rc;
     atomic_store_explicit(&c->call_number, number, memory_order_release);
-    /* Sequentially consistent with route_interrupt_if_ending in route.c. */
+    /* Sequentially consistent: pairs with route_interrupt_if_ending. */
     atomic_store_explicit(&a->waiting, waiting_at(w, c), memory_order_seq_cst);
     perturb();
     return (atomic_load_explicit(&a->flags, memory_order_seq_cst) & ACTOR_ENDING) != 0 ? MESH_ESTOPPING : MESH_OK;
 }
 
-/* The same for a task that a handler may await: it leads to no cycle by itself, but its call can be told from others.
- */
+/* Numbers the call of a task that a handler may await, so that a deadlock probe can identify it. */
 static ON_PATH void call_announce_task(struct worker *w, struct coroutine *c, struct message *m)
 {
     uint64_t number = coroutine_next_number(w);
@@ -105,8 +102,7 @@ static ON_PATH bool call_must_stop(struct runtime *rt, struct coroutine *c)
            (a != NULL && (atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_ENDING) != 0);
 }
 
-/* Two that wait for each other by late answers, or across a BEAM, are no cycle that anybody sees: the time ends it, and
- * the log says who waited for whom. */
+/* Counts and logs a timeout. Cycles through deferred replies or a BEAM node show only in this log message. */
 __attribute__((noinline, cold)) static void call_note_timeout(struct runtime *rt, struct worker *w, struct actor *a,
                                                               const struct route *r)
 {
@@ -120,7 +116,7 @@ __attribute__((noinline, cold)) static void call_note_timeout(struct runtime *rt
                     log_name("of_module", mesh_str(r->class->module->ops.name)), log_bytes("of_id", r->id));
 }
 
-/* Makes the message of a call and its route. */
+/* Creates the message of a call and its route. */
 static ON_PATH int call_make(struct runtime *rt, struct worker *w, struct coroutine *c, const struct dispatch *d,
                              struct route *r)
 {
@@ -153,7 +149,6 @@ static ON_PATH int call_make(struct runtime *rt, struct worker *w, struct corout
     return MESH_OK;
 }
 
-/* The wait of c is over. */
 static ON_PATH void call_leave(struct coroutine *c, const struct route *r)
 {
     c->call = NULL;
@@ -163,7 +158,7 @@ static ON_PATH void call_leave(struct coroutine *c, const struct route *r)
         half_quota_release(&c->self.runtime->on_durable);
 }
 
-/* No answer has come, but rc. The message is not the caller's any more. */
+/* Ends a call that failed with rc before a reply came. The caller must not use the message afterwards. */
 static OFF_PATH void call_end_unanswered(struct coroutine *c, const struct route *r, int rc)
 {
     struct worker *w = c->worker;
@@ -184,7 +179,7 @@ static ON_PATH int call_end_answered(struct coroutine *c, const struct route *r,
     struct worker *w = c->worker;
     struct message *m = r->message;
     call_leave(c, r);
-    if (__builtin_expect(m->error == MESH_ETIMEOUT, 0)) /* a process may be the first to see that the time is over */
+    if (__builtin_expect(m->error == MESH_ETIMEOUT, 0)) /* the callee may notice the timeout first */
         call_note_timeout(w->runtime, w, c->self.actor, r);
     if (r->class != NULL)
         stats_count_call(w, m);
@@ -193,7 +188,7 @@ static ON_PATH int call_end_answered(struct coroutine *c, const struct route *r,
     return m->error;
 }
 
-/* Says that c waits, if somebody may ask. MESH_ESTOPPING: its process is to end. */
+/* Publishes the wait for deadlock detection and exit signals. MESH_ESTOPPING: the process must end. */
 static ON_PATH int call_begin_wait(struct worker *w, struct coroutine *c, struct message *m)
 {
     if (c->self.actor != NULL)
@@ -203,7 +198,7 @@ static ON_PATH int call_begin_wait(struct worker *w, struct coroutine *c, struct
     return MESH_OK;
 }
 
-/* The call has ended with rc, and without a result: back to user code. */
+/* Returns to user code with an error and an empty result. */
 static OFF_PATH int call_fail(struct worker *w, mesh_result *result, int rc)
 {
     result_clear(result);
@@ -211,7 +206,7 @@ static OFF_PATH int call_fail(struct worker *w, mesh_result *result, int rc)
     return rc;
 }
 
-/* Has a call sent, suspends c until its outcome, and goes back to user code. */
+/* Submits a call, suspends c until the outcome, and returns to user code. */
 static ON_PATH int call_in_coroutine(struct runtime *rt, struct worker *w, struct coroutine *c,
                                      const struct dispatch *d, mesh_result *result)
 {
@@ -234,7 +229,7 @@ static ON_PATH int call_in_coroutine(struct runtime *rt, struct worker *w, struc
     return rc;
 }
 
-/* ---- A handler calls another node of the same program ---- */
+/* ---- Calls from a handler to another node of the same program ---- */
 
 struct call_helped {
     struct runtime *rt;
@@ -262,7 +257,7 @@ __attribute__((noinline)) static int call_other_node(struct runtime *rt, struct 
     return rc == MESH_OK ? call.rc : rc;
 }
 
-/* ---- From any place ---- */
+/* ---- Entry points ---- */
 
 static int call_wait(struct runtime *rt, const struct dispatch *d, mesh_result *result)
 {
@@ -284,7 +279,7 @@ OFF_PATH int call_run(struct runtime *rt, const mesh_request *request, mesh_resu
     return call_wait(rt, &d, result);
 }
 
-/* As call_wait, but compiled for the usual case alone. */
+/* call_wait, specialized for the common case. */
 ON_PATH int call_run_inline(struct runtime *rt, const mesh_request *request, mesh_result *result)
 {
     struct thread_slot *thread = thread_slot_current();
@@ -312,7 +307,7 @@ int call_forget(struct runtime *rt, const mesh_request *request)
         rc = MESH_EINVAL;
     if (rc != MESH_OK)
         return rc;
-    backoff_forget(&rt->backoff, class->index, request->id); /* what made it crash goes */
+    backoff_forget(&rt->backoff, class->index, request->id); /* the state that caused the crashes is being deleted */
     rc = call_wait(rt, &d, &result);
     result_release(&result);
     return rc;
@@ -348,7 +343,7 @@ int call_cast_on(struct runtime *rt, struct worker *w, const mesh_request *reque
     return call_cast_traced(rt, w, request, NULL);
 }
 
-/* Whether what c casts waits until its state is saved. c may be NULL. */
+/* Whether the casts of c (may be NULL) are delayed until its durable step is saved. */
 static bool call_is_gated(const struct runtime *rt, const struct coroutine *c)
 {
     return __builtin_expect(c != NULL && c->gate != NULL, 0) && c->self.runtime == rt;
@@ -366,7 +361,7 @@ int call_cast(struct runtime *rt, const mesh_request *request)
     return rc;
 }
 
-/* In the name of the process whose handler this is. */
+/* Casts on behalf of the running process. */
 static int call_cast_remote(struct runtime *rt, struct worker *w, const struct call_server *to)
 {
     uint64_t from = signal_running(rt), number;

@@ -1,12 +1,11 @@
-/* Completions of asynchronous calls: see call_async.h.
+/* Completion of asynchronous calls: see call_async.h.
  *
- * A call is complete when its answer has come or its deadline has passed, whichever is first. It then waits on a list
- * of its home worker, w->completions, and a coroutine calls its function. Nothing but the home worker looks at the
- * deadline and the list. So a call that a thread has made is armed by a post, which has a share of the message: the
- * answer may be there before.
+ * A call completes at its reply or its deadline, whichever is first. It then waits in w->completions until a coroutine
+ * runs its callback. Only the home worker accesses the deadline and that list. So a call from a plain thread is armed
+ * by a deferred callback, which holds a reference to the message because the reply may arrive first.
  *
- * After a deadline the answer still comes, and its delivery is what ends the caller's share of the message: at once if
- * the function has been called by then (finished), else after that (answered). */
+ * The reply is delivered even after the deadline. The caller's reference is dropped when both the delivery (`answered`)
+ * and the callback (`finished`) have happened. */
 #include "runtime/call_async.h"
 
 #include "base/clock.h"
@@ -39,7 +38,7 @@ void call_async_answered(struct worker *w, struct message *m)
     } else if (m->finished) {
         message_unref(w->runtime, w, m);
     } else {
-        m->answered = true; /* call_async_complete ends the caller's share */
+        m->answered = true; /* call_async_complete drops the caller's reference */
     }
 }
 
@@ -69,7 +68,6 @@ static void call_async_on_arm(struct worker *w, struct deferred *p)
 
 /* ---- Calling ---- */
 
-/* Sets what the caller waits for. */
 static void call_async_prepare(struct runtime *rt, struct worker *w, struct message *m, uint32_t timeout_ms)
 {
     uint32_t turn = atomic_fetch_add_explicit(&rt->next, w == NULL, memory_order_relaxed);
@@ -132,10 +130,10 @@ static struct message *call_async_next(struct worker *w)
     return m;
 }
 
-/* The outcome of m, as its function gets it; the result is the runtime's. */
+/* Fills in the callback's result, which the runtime keeps owning, and returns its error. */
 static int call_async_outcome(struct worker *w, struct message *m, mesh_result *result)
 {
-    /* Of a call that expired the answer may be being written: it is not looked at. */
+    /* The reply of an expired call must not be read: another thread may be writing it. */
     int error = m->expired ? MESH_ETIMEOUT : m->error == MESH_EMOVED ? MESH_ENOCAPABILITY : m->error;
     if (m->expired)
         result_clear(result);
@@ -166,7 +164,7 @@ void call_async_complete(struct worker *w, struct coroutine *c)
     c->callback = false;
     tracing_set(c, NULL);
     if (m->expired && !m->answered)
-        m->finished = true; /* the delivery of the answer ends the caller's share */
+        m->finished = true; /* the delivery of the reply drops the caller's reference */
     else
         message_unref(rt, w, m);
     atomic_fetch_sub_explicit(&rt->async, 1, memory_order_release);

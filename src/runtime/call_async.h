@@ -1,6 +1,5 @@
-/* Asynchronous calls: a function gets the outcome (mesh_call_async).
- *
- * It runs on the home worker of the call: that of the caller, or in turn any, if an ordinary thread calls. */
+/* Asynchronous calls (mesh_call_async). The callback runs on the call's home worker: the caller's, or for a plain
+ * thread one chosen round-robin. */
 #ifndef RUNTIME_CALL_ASYNC_H
 #define RUNTIME_CALL_ASYNC_H
 
@@ -11,15 +10,15 @@ struct message;
 struct runtime;
 struct worker;
 
-/* mesh_call_async, with checked arguments. Errors of mesh_call_async: then done is not called. */
+/* Implements mesh_call_async for validated arguments. After an error, done is not called. */
 int call_async(struct runtime *rt, const mesh_request *request, mesh_done_fn done, void *context);
-/* The same from inside the runtime: w is the running worker, entered, or NULL. */
+/* call_async from inside the runtime. w: the running worker, entered, or NULL. */
 int call_async_on(struct runtime *rt, struct worker *w, const mesh_request *request, mesh_done_fn done, void *context);
 
-/* The answer of such a call has reached its home worker. */
+/* Handles the reply to an asynchronous call, on its home worker. */
 void call_async_answered(struct worker *w, struct message *m);
 
-/* Tells the outcome that has waited longest on w. c: the running coroutine. */
+/* Runs the callback of the oldest completion of w on the running coroutine c. */
 void call_async_complete(struct worker *w, struct coroutine *c);
 
 #endif

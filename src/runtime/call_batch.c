@@ -1,4 +1,4 @@
-/* Gathering calls, and sending them in a row: see sending.h. */
+/* Batching of calls: see call_batch.h. */
 #include "runtime/call_batch.h"
 
 #include <assert.h>
@@ -67,7 +67,7 @@ ON_PATH void call_batch_add(struct worker *w, struct coroutine *c)
 {
     struct call_batch *s = &w->call_batch;
     assert(s->count < CALL_BATCH_MAX);
-    if (s->count > 0 && s->last_unhinted) /* what it has asked for first is there by now */
+    if (s->count > 0 && s->last_unhinted) /* its first prefetch has arrived by now */
         call_batch_fetch_last(w);
     s->last_unhinted = c->route->hash != 0;
     *call_batch_at(s, s->count++) = c;
@@ -93,7 +93,7 @@ OFF_PATH void call_batch_cancel(struct worker *w, struct coroutine *c)
     call_batch_drop_oldest(s);
 }
 
-/* Whether the two oldest calls are for one process, and that is at work. Relaxed: it is a guess, as the hint is. */
+/* Whether the two oldest calls go to the same busy process. Relaxed: like the hint, it is a guess. */
 static bool call_batch_target_is_busy(struct call_batch *s)
 {
     const struct actor *a = (*call_batch_at(s, 0))->route->known;
@@ -101,7 +101,7 @@ static bool call_batch_target_is_busy(struct call_batch *s)
            atomic_load_explicit(&a->inbox, memory_order_relaxed) != INBOX_IDLE;
 }
 
-/* Begins to send several calls. False: more are to be made first. */
+/* Starts to send a batch of several calls, or returns false if it should grow first. */
 static OFF_PATH bool call_batch_begin(struct worker *w)
 {
     struct call_batch *s = &w->call_batch;
@@ -124,9 +124,9 @@ ON_PATH void call_batch_send_next(struct worker *w, struct coroutine *self)
     struct coroutine *c = *call_batch_at(s, 0);
     struct route *r = c->route;
     call_batch_drop_oldest(s);
-    if (c->ready) /* its time was over, or its process is to end: it takes the call back */
+    if (c->ready) /* timed out or interrupted: it cancels the call itself */
         return;
-    /* The run queue gets its turn before callers go on. Only a long chain of handlers that call has to queue up. */
+    /* The run queue gets its turn before callers resume. Only a long chain of nested calls must be queued. */
     r->direct =
         w->streak < STREAK_MAX + CALL_BATCH_MAX || atomic_load_explicit(&w->queue.count, memory_order_relaxed) == 0;
     const int rc = dispatch_send(w->runtime, w, c->self.actor, r);

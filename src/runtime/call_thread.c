@@ -1,8 +1,7 @@
-/* How a thread waits for the outcome of its call: see call_thread.h.
+/* Blocking calls from plain threads: see call_thread.h.
  *
- * It looks for the answer for spin_us, since that mostly comes sooner than the kernel would wake it; then it sleeps on
- * a futex, which is a word of the message. By that word the thread and whoever answers tell each other how far they
- * are. The thread may give up at its deadline, and then leaves its share of the message to whoever answers. */
+ * The thread spins for spin_us, because most replies arrive sooner than the kernel could wake it. It then sleeps on a
+ * futex word in the message. If it gives up at its deadline, the replying thread drops its reference. */
 #include "runtime/call_thread.h"
 
 #include <linux/futex.h>
@@ -22,13 +21,12 @@
 #include "runtime/ticket.h"
 #include "runtime/tracing.h"
 
-/* message->thread. It is 0 in a new message. */
+/* Values of message->thread, which starts at 0. */
 enum { CALL_THREAD_SPINS, CALL_THREAD_SLEEPS, CALL_THREAD_ANSWERED, CALL_THREAD_GAVE_UP };
 
 void call_thread_wake(struct runtime *rt, struct worker *w, struct message *m)
 {
-    /* Release: the answer is written. After the exchange the message may be in use again; a wake too many is
-     * harmless, since a futex wait may always end early. */
+    /* Release: publishes the reply. The message may be reused after the exchange; a spurious wake-up is harmless. */
     uint32_t before = atomic_exchange_explicit(&m->thread, CALL_THREAD_ANSWERED, memory_order_acq_rel);
     if (before == CALL_THREAD_GAVE_UP)
         message_unref(rt, w, m);
@@ -36,8 +34,7 @@ void call_thread_wake(struct runtime *rt, struct worker *w, struct message *m)
         syscall(SYS_futex, &m->thread, FUTEX_WAKE_PRIVATE, 1, NULL, NULL, 0);
 }
 
-/* Whether the answer comes while one looks a few times more: that takes a microsecond or two, as does a system call, in
- * which nobody looks. */
+/* Polls for the reply for a microsecond or two, about as long as the sched_yield that follows. */
 static bool call_thread_answered_soon(struct message *m)
 {
     for (unsigned turn = 0; turn < SPIN_TURNS; turn++) {
@@ -48,14 +45,13 @@ static bool call_thread_answered_soon(struct message *m)
     return false;
 }
 
-/* Waits for the answer. False: the deadline passed first, and m is not the thread's any more. looks: it polls before it
- * sleeps. */
+/* Waits for the reply, spinning first if `spins`. Returns false at the deadline; the thread has then lost m. */
 static bool call_thread_wait(struct runtime *rt, struct message *m, bool spins)
 {
     uint64_t spin_until = spins ? clock_now_ns() + (uint64_t)rt->options.spin_us * 1000 : 0;
     uint32_t state;
     for (;;) {
-        /* Acquire: pairs with call_thread_wake, so that the answer is visible. */
+        /* Acquire: pairs with call_thread_wake, so that the reply is visible. */
         state = atomic_load_explicit(&m->thread, memory_order_acquire);
         if (state == CALL_THREAD_ANSWERED)
             return true;
@@ -77,12 +73,11 @@ static bool call_thread_wait(struct runtime *rt, struct message *m, bool spins)
     }
 }
 
-/* Waits for the outcome of a call that was sent. */
 static int call_thread_finish(struct runtime *rt, const struct route *r, bool spins, mesh_result *result)
 {
     struct message *m = r->message;
     bool answered = call_thread_wait(rt, m, spins);
-    int rc = answered ? m->error : MESH_ETIMEOUT; /* a process may be the first to see that the time is over */
+    int rc = answered ? m->error : MESH_ETIMEOUT; /* the callee may notice the timeout first */
     if (rc == MESH_ETIMEOUT && r->class != NULL)
         stats_note(rt, NULL, r->class->index, COUNT_TIMEOUTS);
     if (!answered) {
@@ -111,7 +106,7 @@ static int call_thread_run(struct runtime *rt, const struct dispatch *d, uint64_
     m->deadline_ns = dispatch_deadline_ns(m->since_ns, d->timeout_ms, latest_ns);
     atomic_store_explicit(&m->refs, 2, memory_order_relaxed);
     ticket_open(m);
-    /* A worker that has to be woken wants the core that this thread would look on: that would delay the answer. */
+    /* Do not spin if all workers sleep: the one that is woken may need this core. */
     bool spins = atomic_load_explicit(&rt->sleepers, memory_order_relaxed) < rt->worker_count;
     rc = dispatch_send(rt, NULL, NULL, &r);
     if (rc != MESH_OK) {
@@ -121,10 +116,10 @@ static int call_thread_run(struct runtime *rt, const struct dispatch *d, uint64_
     return call_thread_finish(rt, &r, spins, result);
 }
 
-/* The node does not end while a thread is in here: the answer that a stop gives it is in the node's memory. */
+/* rt->callers keeps the node alive meanwhile, because the reply is in the node's memory. */
 int call_in_thread(struct runtime *rt, const struct dispatch *d, uint64_t latest_ns, mesh_result *result)
 {
-    /* Sequentially consistent with runtime_stop: either it sees the caller, or the caller that it stops. */
+    /* Sequentially consistent: either runtime_stop sees this caller, or this caller sees `stopping`. */
     atomic_fetch_add_explicit(&rt->callers, 1, memory_order_seq_cst);
     int rc = atomic_load_explicit(&rt->stopping, memory_order_seq_cst) ? MESH_ESTOPPING
                                                                        : call_thread_run(rt, d, latest_ns, result);

@@ -1,8 +1,7 @@
-/* Modules, capabilities, and their pairs: classes.
+/* Registry of modules, capabilities and classes: see classes.h.
  *
- * All three are added and never removed while the node lives, so that whoever found one may keep it. Lists are changed
- * under runtime->lock; the buckets of classes are read without it. A worker finds a class by the addresses of the
- * names it was asked for before, and then compares the texts: names are mostly constants. */
+ * Lists change under runtime->lock; the class buckets are read without it. Names are usually constants, so each worker
+ * caches classes by the addresses of their names. */
 #include "runtime/classes.h"
 
 #include <stdlib.h>
@@ -71,7 +70,7 @@ static void class_add_module(struct runtime *rt, const mesh_module *module)
     atomic_fetch_add_explicit(&rt->known, 1, memory_order_release);
 }
 
-/* Whether the name of modules[at] has another definition, in the runtime or before it in the list. */
+/* Whether the name of modules[at] has a different definition, in the runtime or earlier in the list. */
 static bool class_clashes(struct runtime *rt, const mesh_module *const *modules, size_t at)
 {
     const struct module *m = class_find_module(rt, modules[at]->name);
@@ -131,14 +130,14 @@ static ON_PATH bool class_is_of(const struct class *c, const char *module, const
 static struct class *class_find(_Atomic(struct class *) *buckets, uint64_t hash, const char *module,
                                 const char *capability)
 {
-    /* Acquire: pairs with the release in add. */
+    /* Acquire: pairs with the release in class_add. */
     struct class *c = atomic_load_explicit(&buckets[hash % CLASS_BUCKETS], memory_order_acquire);
     while (c != NULL && !class_is_of(c, module, capability))
         c = c->next;
     return c;
 }
 
-/* Sets what a module leaves to the node, and has the hand move if its processes passivate. */
+/* Applies the node's defaults, and enables the passivation scan if the class has an idle timeout. */
 static void class_set_limits(struct runtime *rt, struct class *c)
 {
     const mesh_module *ops = &c->module->ops;
@@ -162,7 +161,7 @@ static const struct state_ops *class_state_ops(const struct runtime *rt, const m
     return has_snapshots ? rt->kinds.snapshots : rt->kinds.none;
 }
 
-/* runtime->lock held. A class of these, which the buckets do not have; NULL: there are as many as may be. */
+/* Adds a new class, or returns NULL at CLASSES_MAX. The caller holds runtime->lock. */
 static struct class *class_add(struct runtime *rt, _Atomic(struct class *) *buckets, uint64_t hash,
                                const struct module *m, struct capability *cap)
 {
@@ -207,10 +206,10 @@ static int class_make(struct runtime *rt, uint64_t hash, const char *module, con
     return c != NULL ? MESH_OK : MESH_ELIMIT;
 }
 
-/* ---- Foreign classes ----
+/* ---- Absent classes ----
  *
- * What a program calls on other nodes, this node need not have. Such a class stands for the pair of names, for the
- * counters and for mesh_waiting, until both are here; then a class of the ordinary kind takes its place. */
+ * A node may call modules and capabilities that only other nodes have. An absent class represents such a pair of names,
+ * for the counters and mesh_waiting, until both are registered here and an ordinary class replaces it. */
 
 static bool class_may_be_name(const char *name)
 {
@@ -218,7 +217,7 @@ static bool class_may_be_name(const char *name)
     return len > 0 && len < MESH_NAME_SIZE;
 }
 
-/* runtime->lock held. Names alone, for a class that lacks the thing. */
+/* Creates a placeholder that has only a name. The caller holds runtime->lock. */
 static const struct module *class_name_module(struct runtime *rt, const char *name)
 {
     struct module *m = must_calloc(1, sizeof *m);
@@ -257,7 +256,7 @@ static struct class *class_make_absent(struct runtime *rt, uint64_t hash, const 
     return c;
 }
 
-/* A absent class stands for its names until something has come that may take its place. */
+/* An absent class is valid only until the next module or capability is added. */
 static ON_PATH bool class_is_current(struct runtime *rt, const struct class *class)
 {
     return !class->absent || atomic_load_explicit(&class->known, memory_order_relaxed) ==
@@ -288,7 +287,7 @@ int runtime_class_here(struct runtime *rt, const char *module, const char *capab
     return *class != NULL ? MESH_OK : class_make(rt, hash, module, capability, class);
 }
 
-/* Of names that the worker has not seen before. cached: where it notes them; or NULL. */
+/* The slow path of runtime_class. cached: the cache entry to fill, or NULL. */
 __attribute__((noinline)) static int class_look_up(struct runtime *rt, struct class_cache_entry *cached,
                                                    const char *module, const char *capability, struct class **class)
 {

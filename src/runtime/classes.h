@@ -1,8 +1,7 @@
-/* Modules, capabilities, and their pairs: classes.
+/* Registry of modules, capabilities and classes. A class is a pair of a module and a capability.
  *
- * Each is added when it is registered or first called, and stays as long as the node: whoever has found one may keep
- * it. A class of which this node lacks the module or the capability is absent: it stands for the two names, so that
- * other nodes can be called. */
+ * Entries are added at registration or the first call and live as long as the node, so pointers to them stay valid. A
+ * class is absent if this node lacks its module or capability; it then serves only to call other nodes. */
 #ifndef RUNTIME_CLASSES_H
 #define RUNTIME_CLASSES_H
 
@@ -19,23 +18,23 @@ struct runtime;
 struct worker;
 
 enum {
-    CLASSES_MAX = 4096,  /* of a node */
-    CLASS_BUCKETS = 256, /* of its hash table by names */
-    CLASS_CACHE = 64,    /* those that a worker finds without it, by the addresses of the names */
+    CLASSES_MAX = 4096,  /* per node */
+    CLASS_BUCKETS = 256, /* of the hash table by names */
+    CLASS_CACHE = 64,    /* entries of a worker's cache, which is keyed by the addresses of the names */
 };
 
 struct class_cache_entry {
     const char *module;
     const char *capability;
     struct class *class;
-    bool literal; /* what stands at both addresses cannot change, and need not be compared */
+    bool literal; /* both names are string literals, so their text need not be compared */
 };
 
-/* Programs built with an earlier version give a shorter mesh_module: what it lacks is zero. */
+/* Programs built with an earlier version pass a shorter mesh_module; the missing fields read as zero. */
 enum { MODULE_SIZE_1 = offsetof(mesh_module, durable) };
 mesh_module runtime_read_module(const mesh_module *given);
 
-/* All of these: any thread that does not hold runtime->lock. */
+/* The functions below are thread-safe. The caller must not hold runtime->lock. */
 
 /* Adds all modules or none. MESH_EEXISTS: modules[*clash] has the name of another definition; clash may be NULL. */
 int runtime_add_modules(struct runtime *rt, const mesh_module *const *modules, size_t count, size_t *clash);
@@ -43,22 +42,21 @@ int runtime_add_modules(struct runtime *rt, const mesh_module *const *modules, s
 /* Adds a capability whose name is new. MESH_ENOMEM. */
 int runtime_add_capability(struct runtime *rt, const char *name, uint32_t shards, struct capability **capability);
 
-/* The class of two names. It may be an absent one, if there is another node to send to; else MESH_ENOMODULE or
- * MESH_ENOCAPABILITY. MESH_ELIMIT: there are CLASSES_MAX. w: the running worker or NULL. */
+/* Finds or creates a class. It may be absent if the node is in a cluster; otherwise that is MESH_ENOMODULE or
+ * MESH_ENOCAPABILITY. MESH_ELIMIT: CLASSES_MAX is reached. w: the running worker or NULL. */
 int runtime_class(struct runtime *rt, struct worker *w, const char *module, const char *capability,
                   struct class **class);
 
-/* The same of names that a peer has sent: never an absent one. */
+/* Like runtime_class, for names from a peer: never returns an absent class. */
 int runtime_class_here(struct runtime *rt, const char *module, const char *capability, struct class **class);
 
-/* Whether calls to the processes of two names wait for the store of this node. w: as above. */
+/* Whether the class is durable on this node. w: the running worker or NULL. */
 bool runtime_is_durable(struct runtime *rt, struct worker *w, const char *module, const char *capability);
 
-/* By name; NULL: there is none. */
+/* Lookups by name; NULL if there is none. */
 struct capability *runtime_capability(struct runtime *rt, const char *name);
 const struct module *runtime_module(struct runtime *rt, const char *name);
 
-/* Frees all, when nobody uses them any more. */
 void classes_fini(struct runtime *rt);
 
 #endif

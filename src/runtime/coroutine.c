@@ -1,7 +1,7 @@
-/* Coroutines: where handlers and tasks run, wait and go on.
+/* Scheduling, suspending and resuming coroutines: see coroutine.h.
  *
- * A coroutine that ends its work looks for the next itself, so that most hand-overs are one switch. It never leaves
- * its worker, but that may get another thread meanwhile: see docs/architecture.md. */
+ * A coroutine that finishes its work picks the next itself (coroutine_main), so most handovers cost one stack
+ * switch. */
 #include "runtime/coroutine.h"
 
 #include "base/alloc.h"
@@ -25,7 +25,7 @@
 static void coroutine_main(void *arg, void *data);
 static void coroutine_wait_expired(struct worker *w, struct deadline *d);
 
-/* A struct for a coroutine, new or used before; its index is its own for ever. NULL at the limit. */
+/* Returns a new or recycled coroutine struct, whose index never changes, or NULL at the limit. */
 static struct coroutine *coroutine_take_struct(struct runtime *rt)
 {
     spin_lock(&rt->coroutines_lock);
@@ -38,7 +38,7 @@ static struct coroutine *coroutine_take_struct(struct runtime *rt)
     if (make) {
         c = must_align(_Alignof(struct coroutine), sizeof *c);
         c->index = index;
-        rt->coroutines[index] = c; /* seen by others through actor->waiting, which is stored later */
+        rt->coroutines[index] = c; /* published by the later store to actor->waiting */
     }
     return c;
 }
@@ -108,14 +108,14 @@ void coroutine_put(struct worker *w, struct coroutine *c)
 
 void coroutine_cache_trim(struct worker *w, uint32_t keep)
 {
-    coroutine_arm_waits(w); /* so that none is noted */
+    coroutine_arm_waits(w); /* empties w->noted */
     while (w->cached > keep)
         coroutine_destroy(w, coroutine_get(w));
 }
 
 /* ---- Switching ---- */
 
-/* From the running coroutine to another, or (NULL) to the thread's own stack. */
+/* Switches to another coroutine, or to the thread's own stack if `to` is NULL. */
 __attribute__((always_inline)) static inline void coroutine_switch(struct worker *w, struct coroutine *from,
                                                                    struct coroutine *to)
 {
@@ -124,8 +124,8 @@ __attribute__((always_inline)) static inline void coroutine_switch(struct worker
     context_switch(&from->context, to != NULL ? &to->context : &thread->base, NULL);
 }
 
-/* Asks for what a coroutine will touch when it goes on, and for the one after it. While it waited, hundreds of others
- * may have pushed that out of the cache. */
+/* Prefetches the stack and message of a coroutine about to resume, and its successor. Hundreds of other coroutines may
+ * have evicted them from the cache. */
 static OFF_PATH void coroutine_prefetch(const struct coroutine *c)
 {
     path_fetch_lines(c->context.point.sp, 8);
@@ -143,12 +143,12 @@ ON_PATH struct coroutine *coroutine_take_ready(struct worker *w)
     w->ready = c->next;
     if (w->ready == NULL)
         w->ready_tail = &w->ready;
-    else if (c->queued) /* it has waited behind others, and so has the next */
+    else if (c->queued) /* it was queued behind others, so the next one is cold too */
         coroutine_prefetch(w->ready);
     return c;
 }
 
-/* After STREAK_MAX resumptions and hand-overs in a row the run queue has a turn. */
+/* After STREAK_MAX consecutive resumptions and handovers, the run queue gets a turn. */
 static bool coroutine_others_wait(struct worker *w)
 {
     return w->streak >= STREAK_MAX && atomic_load_explicit(&w->queue.count, memory_order_relaxed) > 0;
@@ -163,7 +163,7 @@ static void coroutine_run_work(struct worker *w, struct coroutine *self, struct 
         task_run(w, self, work.task);
 }
 
-/* Calls that were made are sent when there are enough of them, or nobody else may go on before them. */
+/* Batched calls are sent when the batch is full, no caller is ready, or a poll is due. */
 static bool coroutine_must_send(struct worker *w)
 {
     return call_batch_is_full(&w->call_batch) ||
@@ -175,7 +175,7 @@ static void coroutine_main(void *arg, void *data)
     (void)arg;
     (void)data;
     for (;;) {
-        struct coroutine *self = thread_slot_current()->running; /* not kept across a switch: as in coroutine_suspend */
+        struct coroutine *self = thread_slot_current()->running; /* reloaded: see coroutine_suspend */
         struct worker *w = self->worker;
         struct work work;
         struct coroutine *next;
@@ -197,14 +197,14 @@ static void coroutine_main(void *arg, void *data)
             coroutine_put(w, self);
             coroutine_switch(w, self, NULL);
         } else {
-            w->streak = 0; /* the run queue was stolen empty */
+            w->streak = 0; /* other workers stole the whole run queue */
         }
     }
 }
 
 /* ---- Waiting ---- */
 
-/* One writer, so that a load and a store do. by: 1, or UINT32_MAX for -1. */
+/* There is one writer, so no atomic addition is needed. by: 1, or UINT32_MAX for -1. */
 static void coroutine_count_suspended(struct worker *w, uint32_t by)
 {
     uint32_t now = atomic_load_explicit(&w->suspended, memory_order_relaxed);
@@ -231,7 +231,7 @@ static OFF_PATH void coroutine_unlink_waiting(struct worker *w, struct coroutine
     c->armed = false;
 }
 
-/* coroutine_arm_waits is to look at c. It stays noted from one wait to the next. */
+/* Lists c for coroutine_arm_waits. It stays listed across waits. */
 static ON_PATH void coroutine_note_wait(struct worker *w, struct coroutine *c)
 {
     if (__builtin_expect(c->noted, 1))
@@ -248,7 +248,7 @@ void coroutine_set_deadline(struct worker *w, struct coroutine *c, uint64_t dead
     coroutine_arm_by(w, deadline_ns);
 }
 
-/* errno of the thread that runs a worker now: it goes on with another thread when its own is late. */
+/* Returns the errno of the worker's current thread, which changes after an overrunning handler. */
 static int *coroutine_errno_of(const struct worker *w)
 {
     return atomic_load_explicit(&w->thread, memory_order_relaxed)->errno_at;
@@ -265,7 +265,7 @@ ON_PATH struct coroutine *coroutine_suspend(struct worker *w, struct coroutine *
     if (!call_batch_is_full(&w->call_batch) && w->turns < POLL_TURNS && !coroutine_others_wait(w) &&
         (next = coroutine_take_ready(w)) != NULL)
         w->streak++;
-    /* Without a coroutine (only a wait that could not reserve one) the thread's own stack goes on. */
+    /* If no coroutine is available (the wait could not reserve one), the thread's own stack continues. */
     if (next == NULL && (w->call_batch.count > 0 || w->turns < POLL_TURNS))
         next = coroutine_get(w);
     coroutine_switch(w, c, next);
@@ -330,8 +330,7 @@ void coroutine_resume_next(struct worker *w, struct coroutine *c)
     }
 }
 
-/* Sets the timer of a suspended coroutine: to its deadline or, if that comes first, to the time when it is to ask about
- * a ring of calls. */
+/* Sets the timer of a suspended coroutine to its deadline or its next deadlock probe, whichever is first. */
 static void coroutine_set_timer(struct worker *w, struct coroutine *c, uint64_t probe_ns)
 {
     const uint64_t deadline_ns = c->wait_deadline_ns != 0 ? c->wait_deadline_ns : UINT64_MAX;
@@ -373,7 +372,7 @@ static void coroutine_wait_expired(struct worker *w, struct deadline *d)
     coroutine_resume(w, c, MESH_ETIMEOUT);
 }
 
-/* What a wait for a blocking function returns is its result: that is not cut short. */
+/* Interrupts a wait for a call or task. A wait for a blocking function cannot be interrupted. */
 static void coroutine_stop_waiting(struct worker *w, struct coroutine *c)
 {
     if (c->ready || (c->wait != WAIT_CALL && c->wait != WAIT_TASK))
@@ -395,10 +394,10 @@ static void coroutine_interrupt_delivered(struct worker *w, struct deferred *p)
     struct message *m = message_of_item(p);
     coroutine_arm_waits(w);
     struct coroutine *c = w->waiting;
-    while (c != NULL && c != m->coroutine) /* it may belong to another worker by now: then it is not found */
+    while (c != NULL && c != m->coroutine) /* not found if another worker has reused it */
         c = c->wait_next;
     struct actor *a = c != NULL ? c->self.actor : NULL;
-    /* It may wait for something else by now, and the process have begun to trap exits: then it is to go on. */
+    /* Check again: the coroutine may be in another wait by now, or the process may trap exits. */
     if (a != NULL && actor_number(a) == m->pid &&
         (atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_ENDING) != 0)
         coroutine_stop_waiting(w, c);
@@ -409,14 +408,14 @@ void coroutine_interrupt(struct runtime *rt, uint32_t waiting, uint64_t number)
 {
     struct message *m = message_get(&rt->messages, NULL);
     if (m == NULL)
-        return; /* the handler then learns of it when its call ends */
+        return; /* the handler then sees the signal when its call ends */
     m->coroutine = rt->coroutines[waiting_coroutine(waiting)];
     m->pid = number;
     m->item.deliver = coroutine_interrupt_delivered;
     worker_defer(&rt->workers[waiting >> WAITING_BITS], &m->item);
 }
 
-/* ---- Late handlers ---- */
+/* ---- Overrunning handlers ---- */
 
 struct worker *coroutine_return(struct coroutine *c)
 {

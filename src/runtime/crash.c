@@ -1,9 +1,9 @@
-/* Reports of crashes, and stacks of late threads: see crash.h.
+/* Signal handlers for crash reports and for stack traces of stuck handlers: see crash.h.
  *
- * Everything that a handler here calls is async-signal-safe: write, sigaction, tgkill, futex and, after a first call
- * has loaded its library, backtrace. What it reads of the runtime was written by its own thread. The seat is found by a
- * thread-local variable: the first look of a thread that is not the node's may allocate where the library was loaded by
- * dlopen, which a crash in malloc would turn into a deadlock; a library that is linked has no such case. */
+ * The handlers call only async-signal-safe functions: write, sigaction, tgkill, futex, and backtrace once its library
+ * is loaded. They read only runtime data that their own thread wrote. One caveat: if this library was loaded by dlopen,
+ * a foreign thread's first access to the thread-local slot pointer may allocate, and so deadlock after a crash in
+ * malloc. */
 #include "runtime/crash.h"
 
 #include <dlfcn.h>
@@ -28,7 +28,7 @@
 #include "runtime/thread_slot.h"
 
 enum { TRACE_IDLE, TRACE_WANTED, TRACE_WRITING, TRACE_DONE };
-enum { CRASH_SIGNALS = 5, HANDLER_FRAMES = 2 }; /* our handler, and what the kernel returns through */
+enum { CRASH_SIGNALS = 5, HANDLER_FRAMES = 2 }; /* our handler and the kernel's trampoline */
 
 static const struct {
     int number;
@@ -37,12 +37,12 @@ static const struct {
     {SIGSEGV, "SIGSEGV"}, {SIGBUS, "SIGBUS"}, {SIGFPE, "SIGFPE"}, {SIGILL, "SIGILL"}, {SIGABRT, "SIGABRT"},
 };
 
-/* The state of the process: see crash.h. before is constant while users > 0, so that handlers read it freely. */
+/* Program-wide state. `before` is constant while users > 0, so signal handlers read it without the lock. */
 static struct {
     pthread_mutex_t lock;
     uint32_t users;
     struct sigaction before[CRASH_SIGNALS];
-    bool traces; /* the trace signal is ours */
+    bool traces; /* our handler for CRASH_TRACE_SIGNAL is installed */
     _Atomic bool crashed;
 } crash_installed = {.lock = PTHREAD_MUTEX_INITIALIZER};
 
@@ -70,7 +70,7 @@ static void crash_put_hex(struct crash_line *line, uint64_t number)
     crash_put(line, digits + at);
 }
 
-/* In quotes; what is not printable ASCII is \xHH, so that an id cannot write to the terminal. */
+/* Appends a quoted string. Other than printable ASCII is escaped as \xHH, so an id cannot control the terminal. */
 static void crash_put_quoted(struct crash_line *line, const char *bytes, size_t len)
 {
     crash_put(line, "\"");
@@ -104,7 +104,7 @@ static void crash_write_line(struct crash_line *line)
     }
 }
 
-/* ---- The report of a crash ---- */
+/* ---- Crash reports ---- */
 
 static void crash_put_actor(struct crash_line *line, struct actor *a)
 {
@@ -119,7 +119,7 @@ static void crash_put_actor(struct crash_line *line, struct actor *a)
         crash_put(line, "...");
 }
 
-/* What this thread was running, and whether address is the guard of a coroutine's stack. */
+/* Appends what this thread was running, and whether the address is in the guard page of a coroutine's stack. */
 static void crash_put_thread(struct crash_line *line, const void *address)
 {
     struct thread_slot *thread = thread_slot_current();
@@ -167,21 +167,20 @@ static void crash_on_signal(int number, siginfo_t *info, void *context)
     while (index + 1 < CRASH_SIGNALS && crash_signals[index].number != number)
         index++;
     crash_report(number, index, info);
-    /* A handler's own code holds nothing of the runtime: the others can go on without it for a while. Once, whatever
-     * crashes meanwhile: the second ends the program at once. */
+    /* User code holds no runtime lock, so other threads can drain the node. A second crash ends the program at once. */
     struct thread_slot *thread = thread_slot_current();
     if (!atomic_exchange_explicit(&crash_installed.crashed, true, memory_order_relaxed) && thread != NULL &&
         thread->running != NULL && atomic_load_explicit(&thread->inside, memory_order_relaxed) == SLOT_IN_HANDLER)
         crash_await_drain(thread, crash_signals[index].name);
     sigaction(number, &crash_installed.before[index], NULL);
-    /* A fault happens again when its instruction is tried again, with the address where the next handler or the core
-     * dump wants it. What somebody sent has to be sent again; it is blocked until we return. */
+    /* A fault recurs when its instruction is retried, with the right address for the next handler or the core dump. A
+     * signal that was sent must be sent again; it stays blocked until we return. */
     if (info->si_code <= 0)
         syscall(SYS_tgkill, getpid(), syscall(SYS_gettid), number);
     errno = saved;
 }
 
-/* ---- Stacks of late threads ---- */
+/* ---- Stack traces of overrunning handlers ---- */
 
 static void crash_on_trace(int number, siginfo_t *info, void *context)
 {
@@ -192,8 +191,8 @@ static void crash_on_trace(int number, siginfo_t *info, void *context)
     struct thread_slot *thread = thread_slot_current();
     struct crash_trace *trace = thread != NULL ? &thread->trace : NULL;
     uint32_t wanted = TRACE_WANTED;
-    /* A late handler that is handed back clears running before its thread changes stacks: between two there is nothing
-     * to walk. Acquire and release: the frames belong to whoever moved the state last. */
+    /* `running` is cleared before a stack switch, during which no stack can be walked. Acquire and release: the frames
+     * belong to the thread that last changed the state. */
     if (trace != NULL && thread->running != NULL &&
         atomic_load_explicit(&thread->taken, memory_order_relaxed) == SLOT_TAKEN &&
         atomic_compare_exchange_strong_explicit(&trace->state, &wanted, TRACE_WRITING, memory_order_acquire,
@@ -206,8 +205,7 @@ static void crash_on_trace(int number, siginfo_t *info, void *context)
     errno = saved;
 }
 
-/* Asks for a trace and waits for it. False: there is none. While a thread still writes one that came too late, nobody
- * gets another from its seat. */
+/* Requests a trace and waits for it. Fails on timeout, or while an earlier trace is still being written. */
 static bool crash_get_trace(struct thread_slot *thread)
 {
     struct crash_trace *trace = &thread->trace;
@@ -215,7 +213,7 @@ static bool crash_get_trace(struct thread_slot *thread)
     if (state == TRACE_WRITING || !crash_installed.traces)
         return false;
     atomic_store_explicit(&trace->state, TRACE_WANTED, memory_order_release);
-    /* The thread may have left, and another have its number: it then finds no seat, or one that nobody asked. */
+    /* The tid may have been reused. That thread then finds no slot, or one without a request. */
     long tid = atomic_load_explicit(&thread->tid, memory_order_relaxed);
     uint64_t until = clock_now_ns() + (uint64_t)CRASH_TRACE_MS * 1000000;
     bool sent = tid != 0 && syscall(SYS_tgkill, getpid(), tid, CRASH_TRACE_SIGNAL) == 0;
@@ -232,7 +230,7 @@ static bool crash_get_trace(struct thread_slot *thread)
     return state == TRACE_DONE;
 }
 
-/* One function as "name+0x12", or "file+0x1234" without a name. */
+/* Formats a frame as "name+0x12", or as "file+0x1234" if it has no symbol. */
 static size_t crash_frame_text(const void *frame, char *text, size_t size)
 {
     Dl_info info;
@@ -274,7 +272,7 @@ static void crash_install_traces(void)
     struct sigaction now;
     struct sigaction ours = {.sa_sigaction = crash_on_trace, .sa_flags = SA_SIGINFO | SA_ONSTACK | SA_RESTART};
     sigfillset(&ours.sa_mask);
-    for (size_t i = 0; i < CRASH_SIGNALS; i++) /* a crash of the handler is reported too */
+    for (size_t i = 0; i < CRASH_SIGNALS; i++) /* so that a crash of this handler is reported */
         sigdelset(&ours.sa_mask, crash_signals[i].number);
     sigaction(CRASH_TRACE_SIGNAL, NULL, &now);
     crash_installed.traces = (now.sa_flags & SA_SIGINFO) == 0 && now.sa_handler == SIG_DFL &&
@@ -286,7 +284,7 @@ void crash_install(void)
     void *frame[1];
     pthread_mutex_lock(&crash_installed.lock);
     if (crash_installed.users++ == 0) {
-        backtrace(frame, 1); /* loads libgcc_s, which a handler may not */
+        backtrace(frame, 1); /* loads libgcc_s, which a signal handler must not do */
         struct sigaction ours = {.sa_sigaction = crash_on_signal, .sa_flags = SA_SIGINFO | SA_ONSTACK};
         sigemptyset(&ours.sa_mask);
         for (size_t i = 0; i < CRASH_SIGNALS; i++)
@@ -312,7 +310,7 @@ void crash_uninstall(void)
             if (crash_is_ours(crash_signals[i].number, crash_on_signal))
                 sigaction(crash_signals[i].number, &crash_installed.before[i], NULL);
         if (crash_installed.traces && crash_is_ours(CRASH_TRACE_SIGNAL, crash_on_trace)) {
-            /* One that was sent in vain may be pending somewhere: ignoring drops it, the default would kill. */
+            /* Ignoring the signal discards a pending one, which the default action would turn into a kill. */
             signal(CRASH_TRACE_SIGNAL, SIG_IGN);
             signal(CRASH_TRACE_SIGNAL, SIG_DFL);
         }

@@ -1,18 +1,15 @@
-/* Crash reports and stacks, for nodes that ask for them (crash_reports): what a signal handler can say of a thread.
+/* Crash reports and stack traces from signal handlers, for nodes with the option crash_reports.
  *
- * Signal dispositions belong to the process, so this is the one place with state that is not a node's: how many nodes
- * want the handlers, and what was there before. The first node installs them, the last one that stops puts back what
- * it found, unless somebody has installed others meanwhile. Without a node that asks, nothing is installed.
+ * Signal dispositions are program-wide, so this state does not belong to a node. The first such node installs the
+ * handlers. The last one restores the previous handlers, unless the program has replaced ours meanwhile.
  *
- * SIGSEGV, SIGBUS, SIGFPE, SIGILL and SIGABRT: a report is written to standard error (the signal, the address, the
- * process whose handler ran, whether its stack overflowed, the stack), then the disposition that was there before is
- * put back and the signal happens again, so that the program ends as it would have.
+ * On SIGSEGV, SIGBUS, SIGFPE, SIGILL and SIGABRT, a report goes to standard error: the signal, the address, the running
+ * process, whether its stack overflowed, and the stack. If user code crashed, the node is drained (crash_drain.h). Then
+ * the previous disposition is restored and the signal recurs, so that the program ends as it would have.
  *
- * Where it was a handler's own code, the node is drained in between: see crash_drain.h.
- *
- * CRASH_TRACE_SIGNAL asks a late thread for its stack, for the report of a stuck handler. Its handler restarts system
- * calls (SA_RESTART), so that of the user's code only what never restarts (nanosleep, poll, …: signal(7)) sees EINTR,
- * once a report. If the program uses that signal for something of its own, stuck handlers are reported without. */
+ * CRASH_TRACE_SIGNAL fetches the stack of a stuck handler. It uses SA_RESTART, so only system calls that never restart
+ * (nanosleep, poll, …: signal(7)) see EINTR, once per report. If the program uses that signal, reports have no
+ * stack. */
 #ifndef RUNTIME_CRASH_H
 #define RUNTIME_CRASH_H
 
@@ -28,36 +25,33 @@ enum { CRASH_FRAMES = 32, CRASH_STACK_BYTES = 64 * 1024, CRASH_TRACE_MS = 100 };
 
 struct thread_slot;
 
-/* A place for one stack, in each seat. */
+/* The buffer for one stack trace, in each thread slot. */
 struct crash_trace {
-    _Atomic uint32_t state; /* TRACE_…, see crash.c; also the futex word of who asked */
-    uint32_t turn;          /* the stretch of user code it was taken in */
+    _Atomic uint32_t state; /* TRACE_… in crash.c; also the requester's futex word */
+    uint32_t turn;          /* the slot's turn when the trace was taken */
     int count;
     void *frame[CRASH_FRAMES];
 };
 
-/* What a thread needs while it has a seat: a stack for the handlers. */
+/* The alternate signal stack of a thread slot. */
 struct crash_stack {
-    void *memory;    /* CRASH_STACK_BYTES, kept for the next thread of the seat; NULL: no reports */
-    stack_t before;  /* what the thread had */
-    sigset_t masked; /* … and its signal mask */
+    void *memory;    /* CRASH_STACK_BYTES, kept for the slot's next thread; NULL: no reports */
+    stack_t before;  /* the thread's previous alternate stack */
+    sigset_t masked; /* its previous signal mask */
 };
 
-/* Installs the handlers, or counts one more who wants them. Any thread. */
+/* Installs the handlers, which are reference-counted. Thread-safe. */
 void crash_install(void);
-/* Undoes one crash_install. */
 void crash_uninstall(void);
 
-/* The calling thread takes its seat, or leaves it: only of nodes with crash_reports. Without memory for its stack it
- * goes without reports of overflows and without traces. */
+/* Install and remove the alternate stack when the calling thread acquires or releases its slot. If the stack cannot be
+ * allocated, the thread has no overflow reports or traces. */
 void crash_enter(struct thread_slot *thread);
 void crash_leave(struct thread_slot *thread);
-/* Frees what a seat keeps. */
 void crash_thread_fini(struct thread_slot *thread);
 
-/* Writes the stack of the handler that has run on a seat's thread since a turn, innermost function first, as
- * "name+0x12 < name+0x34"; its length, or 0 when the thread did not answer in CRASH_TRACE_MS or does something else by
- * now. One caller at a time: the watchdog. */
+/* Formats the stack of the handler that a slot's thread has run since `turn`, innermost first, as "name+0x12 <
+ * name+0x34". Returns the length, or 0 if the handler has ended or CRASH_TRACE_MS have passed. Watchdog only. */
 size_t crash_trace_text(struct thread_slot *thread, uint32_t turn, char *text, size_t size);
 
 #endif

@@ -1,14 +1,12 @@
-/* What becomes of a node when a handler of it crashes, between the report (crash.c) and the end of the program.
+/* Emergency drain of a node after a fatal signal in a handler, between the report (crash.c) and the exit.
  *
- * Memory can no longer be trusted, so the program must end, by the signal and soon. Until then it does what is most
- * likely to work and most missed otherwise: callers are told, and the other processes end in order. The thread that
- * crashed stays in its signal handler, on a stack of its own, and is treated like that of a stuck handler: its worker
- * goes to another thread. It has no lock of the runtime, since it was in the user's code, but may well have the
- * allocator's, or another of the program. So whatever is done here may hang, and it is the thread that crashed that
- * sees to the end: it waits for a limited time, by nothing but a futex, and then lets the signal happen again.
+ * Memory cannot be trusted, so the program must end soon, by the signal. Until then, callers are notified and the other
+ * processes end in order. The crashed thread stays in its signal handler, and its worker moves to another thread. It
+ * holds no runtime lock, but may hold the allocator's or one of the program's, so the drain can hang. That is why the
+ * crashed thread decides when to exit: it waits on a futex for a limited time, then lets the signal recur.
  *
- * In this order: the caller is told, new calls are refused, the worker goes on; then what else the process owed; then
- * the node drains as when it is stopped. A second crash ends the program at once, wherever it is. */
+ * The order is: refuse new calls, fail the current call, move the worker, fail the process's other calls, and drain as
+ * for a stop. A second crash ends the program at once. */
 #include "runtime/crash_drain.h"
 
 #include <linux/futex.h>
@@ -37,7 +35,7 @@ void crash_await_drain(struct thread_slot *thread, const char *signal)
     struct crash_state *crash = &rt->crash;
     uint64_t until = clock_now_ns() + (uint64_t)(crash_drain_ms(rt) + CRASH_GRACE_MS) * 1000000;
     crash->signal = signal;
-    /* Release: pairs with crash_notice; all that this thread wrote is the others' to read. */
+    /* Release: pairs with crash_notice, and publishes all of this thread's writes. */
     atomic_store_explicit(&crash->thread, thread, memory_order_release);
     for (uint64_t now; (now = clock_now_ns()) < until;) {
         if (atomic_load_explicit(&crash->drained, memory_order_acquire) != 0)
@@ -48,13 +46,12 @@ void crash_await_drain(struct thread_slot *thread, const char *signal)
     }
 }
 
-/* The worker goes on without the thread that crashed. No barrier is needed, as when a worker is taken from a thread
- * that runs: this one does not look any more. */
+/* Moves the worker to another thread. No membarrier is needed, because the crashed thread never re-enters. */
 static void crash_drain_replace_thread(struct runtime *rt, struct thread_slot *thread)
 {
-    thread->watched_reported = true; /* as stuck it is not of interest */
+    thread->watched_reported = true; /* do not report it as stuck */
     if (atomic_load_explicit(&thread->taken, memory_order_acquire) == SLOT_TAKEN)
-        return; /* it was late already */
+        return; /* the watchdog has moved the worker already */
     atomic_store_explicit(&thread->taken, SLOT_TAKEN, memory_order_release);
     if (threads_run(&rt->threads, worker_run, thread->worker) != MESH_OK)
         log_text(&rt->log, MESH_LOG_ERROR, "cannot replace worker thread after handler crash");
@@ -68,7 +65,7 @@ static void crash_drain_log_crash(struct runtime *rt, const struct crash_state *
               log_bytes("id", a != NULL ? (mesh_bytes){actor_id(a), a->id_len} : (mesh_bytes){NULL, 0}));
 }
 
-/* On a thread of the pool, for as long as it takes. */
+/* Runs on a pool thread. */
 static void crash_drain(void *arg)
 {
     struct runtime *rt = arg;

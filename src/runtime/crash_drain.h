@@ -1,4 +1,4 @@
-/* What becomes of a node when a handler of it crashes: other threads drain it before the program ends. */
+/* Emergency drain: after a fatal signal in a handler, other threads drain the node before the program ends. */
 #ifndef RUNTIME_CRASH_DRAIN_H
 #define RUNTIME_CRASH_DRAIN_H
 
@@ -9,27 +9,24 @@
 struct runtime;
 struct thread_slot;
 
-/* The program ends after CRASH_DRAIN_MS at the latest, even if drain_ms is longer, and CRASH_GRACE_MS: time for other
- * threads to notice and to answer. */
+/* The drain takes at most CRASH_DRAIN_MS, whatever drain_ms is, plus CRASH_GRACE_MS to notice the crash and finish. */
 enum { CRASH_DRAIN_MS = 5000, CRASH_GRACE_MS = 250 };
 
-/* What a thread whose handler crashed leaves to others, and waits for. One a node; it is used once. */
+/* The handover from the crashed thread to the draining threads. One per node, used once. */
 struct crash_state {
-    _Atomic(struct thread_slot *) thread; /* of that thread, which sets it last. NULL: no handler has crashed */
-    const char *signal;                   /* its name */
-    _Atomic uint32_t drained;             /* 1 when the others are done: a futex word, which that thread waits for */
-    bool noticed;                         /* the watchdog's */
+    _Atomic(struct thread_slot *) thread; /* of the crashed thread, stored last; NULL: no crash */
+    const char *signal;                   /* name of the signal */
+    _Atomic uint32_t drained;             /* futex word: 1 when the drain is done */
+    bool noticed;                         /* watchdog only */
 };
 
-/* In the signal handler of a thread whose handler crashed: leaves the rest to others, and returns when they are done or
- * their time is over. */
+/* Requests the drain from the crashed thread's signal handler, and waits until it is done or times out. */
 void crash_await_drain(struct thread_slot *thread, const char *signal);
 
-/* Looks whether a handler has crashed, and if so sees to it that the node drains. Called by the watchdog. */
+/* Starts the drain if a handler has crashed. Called by the watchdog. */
 void crash_notice(struct runtime *rt);
 
-/* A node of which a handler has crashed cannot be stopped any more: then this waits for the end of the program. Else it
- * returns at once. */
+/* Blocks until the program ends if a handler has crashed, because the node cannot be stopped then. */
 void crash_await_end(struct runtime *rt);
 
 #endif

@@ -1,4 +1,4 @@
-/* Carrying questions about rings of calls: see deadlock.h, and chase.h for the idea. */
+/* Forwarding of deadlock probes, and breaking of cycles: see deadlock.h, and probe.h for the algorithm. */
 #include "runtime/deadlock.h"
 
 #include <stdio.h>
@@ -19,9 +19,9 @@
 #include "runtime/ticket.h"
 #include "runtime/worker.h"
 
-/* ---- What is seen of a process ---- */
+/* ---- Observing a process ---- */
 
-/* Whether what runs on c waits for a task, or for the answer to a call that was sent. */
+/* Whether c waits for a task, or for the reply to a call that was sent. */
 static bool deadlock_waits(const struct coroutine *c)
 {
     if (c->ready || (c->self.actor == NULL && c->task == NULL))
@@ -41,7 +41,7 @@ static uint64_t deadlock_age_us(const struct worker *w, const struct coroutine *
     return w->now_ns > c->since_ns ? (w->now_ns - c->since_ns) / 1000 : 0;
 }
 
-/* Whether m is the call that the question follows, and not answered. */
+/* Whether m is the unanswered call that the probe follows. */
 static bool deadlock_is_call(const struct runtime *rt, struct message *m, const struct deadlock_probe *q)
 {
     const struct probe_wait *at = &q->probe.at;
@@ -52,8 +52,8 @@ static bool deadlock_is_call(const struct runtime *rt, struct message *m, const 
     return m->chain_count > 0 && m->chain[0].pid == at->pid && (m->chain[0].call ^ rt->routing.hash) == at->call;
 }
 
-/* The call in the mailbox of a process whose handler is suspended on the running worker: nobody else takes anything out
- * of it, and what others put in stands before the rest. */
+/* Finds the call in the mailbox of a process that is suspended on this worker. The walk is safe: no other thread
+ * dequeues, and new messages are only prepended. */
 static struct message *deadlock_find_queued(const struct runtime *rt, struct actor *a, const struct deadlock_probe *q)
 {
     struct message *m = a->pending;
@@ -70,7 +70,7 @@ static struct message *deadlock_find_queued(const struct runtime *rt, struct act
     return m;
 }
 
-/* What has become of the call that the question follows. *queued: it, if it stands in the mailbox. */
+/* Returns the state of the call that the probe follows, and sets *queued if it is in the mailbox. */
 static enum probe_call deadlock_find_call(const struct runtime *rt, const struct coroutine *c,
                                           const struct deadlock_probe *q, struct message **queued)
 {
@@ -97,9 +97,9 @@ static struct probe_observation deadlock_observe(struct worker *w, const struct 
     return seen;
 }
 
-/* ---- The ring in words ---- */
+/* ---- Describing the cycle ---- */
 
-/* Names a process of the ring, if there is room: module and id as they are, the id cut. A task has no id. */
+/* Records the module and truncated id of a process of the cycle, if there is room. a is NULL for a task. */
 static void deadlock_name(struct deadlock_probe *q, struct actor *a)
 {
     mesh_buf buf;
@@ -115,7 +115,7 @@ static void deadlock_name(struct deadlock_probe *q, struct actor *a)
     mesh_buf_fini(&buf);
 }
 
-/* [{Module, Id}]; where not all could be named, the last element is how many more there are. */
+/* Encodes [{Module, Id}]. If names are missing, the last element is their count. */
 static int deadlock_encode_cycle(const struct deadlock_probe *q, mesh_buf *out)
 {
     const uint32_t others = q->probe.span - q->named;
@@ -133,7 +133,7 @@ static int deadlock_encode_cycle(const struct deadlock_probe *q, mesh_buf *out)
     return rc == MESH_OK ? mesh_put_empty(out) : rc;
 }
 
-/* For the log: who waits for whom. The last one waits for the first. */
+/* Formats the cycle for the log. Each process waits for the next, and the last for the first. */
 static void deadlock_print_cycle(mesh_term ring, char *text, size_t size)
 {
     mesh_reader r = mesh_reader_of(ring);
@@ -152,8 +152,8 @@ static void deadlock_print_cycle(mesh_term ring, char *text, size_t size)
     }
 }
 
-/* Takes m out of the mailbox of a process whose handler is suspended on the running worker, which has its run right.
- * The answer of a call travels in its message, whose link to the next one it needs. */
+/* Removes m from the mailbox of a process that is suspended on this worker, which owns it. The message cannot stay
+ * there, because its link field is needed to deliver the reply. */
 static void deadlock_dequeue(struct actor *a, const struct message *m)
 {
     struct deferred *first = (struct deferred *)a->pending, **at = &first;
@@ -161,16 +161,16 @@ static void deadlock_dequeue(struct actor *a, const struct message *m)
     actor_take(a);
     while (*at != NULL)
         at = &(*at)->next;
-    *at = (struct deferred *)a->pending; /* what came last stands last */
+    *at = (struct deferred *)a->pending; /* keeps the order of arrival */
     for (at = &first; *at != NULL && *at != &m->item;)
         at = &(*at)->next;
-    if (*at != NULL) /* it stands there */
+    if (*at != NULL) /* always true */
         *at = m->item.next;
     a->pending = (struct message *)first;
     atomic_fetch_sub_explicit(&a->queued, 1, memory_order_relaxed);
 }
 
-/* The call m, which stands in the mailbox of a, closes a ring: MESH_ECYCLE, with the ring as its reason. */
+/* Fails the call m, which is queued at a and closes a cycle, with MESH_ECYCLE and the cycle as the reason. */
 static void deadlock_break_cycle(struct worker *w, struct actor *a, struct message *m, const struct deadlock_probe *q)
 {
     struct runtime *rt = w->runtime;
@@ -186,11 +186,11 @@ static void deadlock_break_cycle(struct worker *w, struct actor *a, struct messa
     stats_note_refused(rt, w, a->class, MESH_ECYCLE);
     deadlock_dequeue(a, m);
     ticket_fail(rt, w, m, MESH_ECYCLE, reason);
-    message_unref(rt, w, m); /* the share of the mailbox */
+    message_unref(rt, w, m); /* the mailbox's reference */
     mesh_buf_fini(&ring);
 }
 
-/* ---- On their way ---- */
+/* ---- Forwarding ---- */
 
 static void deadlock_arrive(struct worker *w, struct deferred *p);
 
@@ -201,7 +201,7 @@ static void deadlock_end(struct deadlock_probe *q)
     free(q);
 }
 
-/* To the worker on which it is to look next; where: as waiting_at says, 0: nowhere. */
+/* Sends the probe to the worker in `where` (see waiting_at), or drops it if that is 0. */
 static void deadlock_send(struct runtime *rt, uint32_t where, struct deadlock_probe *q)
 {
     if (where == 0 || atomic_load_explicit(&rt->probes, memory_order_relaxed) >= DEADLOCK_PROBES_MAX) {
@@ -233,7 +233,7 @@ void deadlock_follow(struct runtime *rt, struct worker *w, const struct class *c
     free(q);
 }
 
-/* To what c waits for. */
+/* Forwards the probe to the task or process that c waits for. */
 static void deadlock_forward(struct worker *w, const struct coroutine *c, struct deadlock_probe *q)
 {
     if (c->wait == WAIT_TASK) {
@@ -251,13 +251,13 @@ static void deadlock_forward(struct worker *w, const struct coroutine *c, struct
     }
 }
 
-/* On the worker that it was posted to, c being what it is to look at there. */
+/* Advances the probe at the coroutine c of this worker. */
 static void deadlock_step(struct worker *w, const struct coroutine *c, struct deadlock_probe *q)
 {
     struct message *queued = NULL;
     const struct probe_observation seen = deadlock_observe(w, c, q, &queued);
     const enum probe_next next = probe_step(&q->probe, &seen);
-    if (next == PROBE_BREAK_CYCLE && queued != NULL) /* which it is: only a call can be taken back */
+    if (next == PROBE_BREAK_CYCLE && queued != NULL) /* queued is never NULL then */
         deadlock_break_cycle(w, c->self.actor, queued, q);
     if (next != PROBE_FORWARD) {
         deadlock_end(q);
@@ -278,15 +278,15 @@ static void deadlock_arrive(struct worker *w, struct deferred *p)
     struct runtime *rt = w->runtime;
     const uint32_t where = q->task != NULL ? task_where(q->task) : route_waiting(rt, q->number);
     atomic_fetch_sub_explicit(&rt->probes, 1, memory_order_relaxed);
-    coroutine_arm_waits(w); /* only then does a wait say since when */
-    /* It was set on this worker, which runs nothing else now: so the coroutine is this worker's, and stays as it is. */
+    coroutine_arm_waits(w); /* sets since_ns of the waits */
+    /* If `where` names this worker, which runs nothing else now, the coroutine cannot change. */
     if (where != 0 && where >> WAITING_BITS == w->index)
         deadlock_step(w, rt->coroutines[waiting_coroutine(where)], q);
     else
         deadlock_end(q);
 }
 
-/* ---- Asking ---- */
+/* ---- Starting probes ---- */
 
 static uint64_t deadlock_ms(uint64_t ms)
 {

@@ -1,13 +1,11 @@
-/* Rings of calls, found and opened: the questions of chase.h on their way through this node, and to others.
+/* Deadlock detection: carries the probes of probe.h between workers and nodes, and breaks the cycles they find.
  *
- * A handler that has waited for DEADLOCK_LOOK_MS for the answer of a call asks whom it waits for, and again after twice
- * as long, and so on. A question is one block of memory, which is posted to the worker on which the next process is
- * suspended: there, and only there, that stands still while it is looked at, with its mailbox. So the call that closes
- * a ring can be taken back without a word to whoever would else begin it.
+ * A handler starts a probe after waiting DEADLOCK_PROBE_MS for a reply, and again at doubling intervals. The probe is
+ * sent to the worker on which the next process is suspended. Only there are that process and its mailbox stable, so the
+ * call that closes a cycle can be removed without a lock.
  *
- * A task that a handler has spawned counts as a process, since a handler may await it. What else one waits for (a
- * function that blocks, an answer that is owed by a handler which has returned, a BEAM node) ends a question: nobody
- * knows who will give that. */
+ * A task that a handler has spawned counts as a process. Any other wait (a blocking function, a deferred reply, a BEAM
+ * node) ends the probe, because the source of the reply is unknown. */
 #ifndef RUNTIME_DEADLOCK_H
 #define RUNTIME_DEADLOCK_H
 
@@ -27,41 +25,40 @@ struct worker;
 
 enum {
     DEADLOCK_PROBE_MS = 100,
-    DEADLOCK_DOUBLINGS_MAX = 24, /* so often the time until the next look is doubled */
-    DEADLOCK_BUSY_MS = 10,       /* … and this is it while as many questions as there may be are under way */
-    DEADLOCK_PROBES_MAX = 4096,  /* that wait for a worker of this node */
-    DEADLOCK_NAMES_BYTES = 1024, /* of the processes of a ring: those beyond it are only counted */
-    DEADLOCK_ID_MAX = 64,        /* bytes of an id among them */
+    DEADLOCK_DOUBLINGS_MAX = 24, /* of the interval between probes */
+    DEADLOCK_BUSY_MS = 10,       /* the interval while DEADLOCK_PROBES_MAX is reached */
+    DEADLOCK_PROBES_MAX = 4096,  /* queued at this node's workers */
+    DEADLOCK_NAMES_BYTES = 1024, /* for the names of a cycle; further processes are only counted */
+    DEADLOCK_ID_MAX = 64,        /* bytes of an id in those names */
 };
 
-#define DEADLOCK_TASK UINT64_MAX /* in the place of a process's number: a task */
+#define DEADLOCK_TASK UINT64_MAX /* the process number of a task */
 
 struct deadlock_probe {
-    struct deferred item;   /* first. This and the next four are the runtime's own */
-    uint64_t number;        /* the process that is looked at next, … */
-    struct mesh_task *task; /* … or the task, held; else NULL */
-    uint64_t from, ref;     /* the call that it follows has come from another node under this monitor; ref 0: not so */
+    struct deferred item;   /* must be first. This and the next four fields are local to the node */
+    uint64_t number;        /* the process to observe next, … */
+    struct mesh_task *task; /* … or the task (a reference), or NULL */
+    uint64_t from, ref;     /* the monitor of the followed call, if it came from another node; otherwise ref is 0 */
 
     struct probe probe;
-    uint32_t hops;  /* from node to node, since it has found a process */
-    uint32_t named; /* processes in names, each {Module, Id} as in a term */
+    uint32_t hops;  /* between nodes, since the probe last found a process */
+    uint32_t named; /* entries of `names`, each an encoded {Module, Id} */
     uint32_t names_len;
     uint8_t names[DEADLOCK_NAMES_BYTES];
 };
 
-/* When a coroutine that was suspended is to ask for the first time; UINT64_MAX: no handler waits in a call there. */
+/* Returns the time of a suspended coroutine's first probe, or UINT64_MAX if its wait needs none. */
 uint64_t deadlock_first_ns(const struct coroutine *c);
 
-/* That time has come: asks, and returns when it is to ask again. w: its worker, which runs this, between two handlers.
- */
+/* Starts a probe for c, and returns the time of the next one. Runs on c's worker, between handlers. */
 uint64_t deadlock_start_probe(struct worker *w, struct coroutine *c);
 
-/* A question goes on to the process that was called: here, or by elsewhere.ask. It is the callee's, and to be freed by
- * free. w: the running worker, entered, or NULL. */
+/* Forwards a probe to the process of an id, locally or by routing.send_probe. Consumes q, which comes from malloc. w:
+ * the running worker, entered, or NULL. */
 void deadlock_follow(struct runtime *rt, struct worker *w, const struct class *class, mesh_bytes id,
                      struct deadlock_probe *q);
 
-/* The same to a process of this node that was called by its number. */
+/* Like deadlock_follow, to a local process by number. */
 void deadlock_follow_to(struct runtime *rt, uint64_t number, struct deadlock_probe *q);
 
 #endif

@@ -1,10 +1,9 @@
-/* The list of calls that a process owes an answer: see debts.h.
+/* A process's list of deferred replies: see deferred_reply.h.
  *
- * Whoever closes the ticket of a call that is listed takes it off the list. A call that is answered while its handler
- * returns may be listed first: then the handler's thread finds the ticket closed, and takes it off itself.
+ * The thread that closes a listed call's ticket unlinks the call. If the reply races with the handler's return, the
+ * handler's thread finds the ticket closed after listing the call, and unlinks it itself.
  *
- * A process that looks for callers that have given up does so DEBTS_LOOK_NS after a deadline, so that whoever watches
- * the time of a call itself comes first, and at most ten times a second. */
+ * Expired calls are removed DEFERRED_CHECK_NS after their deadline, so that the caller's own timeout fires first. */
 #include "runtime/deferred_reply.h"
 
 #include "base/hot_path.h"
@@ -18,16 +17,16 @@
 #include "runtime/timers.h"
 #include "runtime/worker.h"
 
-#define DEFERRED_CHECK_NS UINT64_C(100000000) /* after a deadline, and between two looks */
-#define DEFERRED_KEY_NS UINT64_C(10000000000) /* longer under a key: the caller may call again for the same answer */
+#define DEFERRED_CHECK_NS UINT64_C(100000000) /* also the minimum time between two checks */
+#define DEFERRED_KEY_NS UINT64_C(10000000000) /* extra time under an idempotency key, for the caller's retry */
 
 static struct spin *deferred_reply_lock(struct runtime *rt, const struct actor *a)
 {
     return &rt->deferred_replies[(uintptr_t)a / 64 % DEFERRED_REPLY_LOCKS];
 }
 
-/* Takes m off the list, under its lock. If that was the last, returns the requests of releases that have waited for it:
- * the caller then passes them to debts_let_leave, without the lock. */
+/* Unlinks m; the caller holds the lock. If m was the last, returns the delayed release requests, which the caller
+ * passes to deferred_resend_releases after unlocking. */
 static struct message *deferred_reply_unlink(struct actor *a, struct message *m)
 {
     if (m->reply_prev != NULL)
@@ -44,8 +43,7 @@ static struct message *deferred_reply_unlink(struct actor *a, struct message *m)
     return releases;
 }
 
-/* The process of this number owes nothing any more: it gets the requests again, unless it has ended. leaving may be
- * NULL. */
+/* Sends delayed release requests (may be NULL) to their process again, or refuses them if it has ended. */
 static void deferred_resend_releases(struct runtime *rt, struct worker *w, const struct class *class, uint64_t number,
                                      struct message *releases)
 {
@@ -64,7 +62,7 @@ bool deferred_reply_delay_release(struct runtime *rt, struct actor *a, struct me
     struct spin *lock = deferred_reply_lock(rt, a);
     spin_lock(lock);
     bool has_deferred = a->relations->deferred_replies != NULL;
-    if (has_deferred) { /* a shard may have come back, and be released again, before the process could leave */
+    if (has_deferred) { /* there can be several, if the shard returned and was released again */
         releases->reply_next = a->relations->releases;
         a->relations->releases = releases;
     }
@@ -72,21 +70,20 @@ bool deferred_reply_delay_release(struct runtime *rt, struct actor *a, struct me
     return has_deferred;
 }
 
-/* When the caller of m has given up for good. */
 static uint64_t deferred_expiry_ns(const struct message *m)
 {
     return m->deadline_ns + DEFERRED_CHECK_NS + (m->once == MESSAGE_ONCE_DEFERRED ? DEFERRED_KEY_NS : 0);
 }
 
-/* ---- Owing and paying ---- */
+/* ---- Deferring and replying ---- */
 
-/* Lists m, whose ticket was open a moment ago. The handler's share of it becomes the debt's. */
+/* Lists m, whose ticket was just seen open. The list takes over the handler's reference. */
 static void deferred_reply_add(struct runtime *rt, struct worker *w, struct actor *a, struct message *m)
 {
     struct relations *relations = relations_of(a);
     struct spin *lock = deferred_reply_lock(rt, a);
     m->reply_lock = (uint8_t)(lock - rt->deferred_replies);
-    if (m->local) /* from here on any thread may answer */
+    if (m->local) /* any thread may reply from now on */
         m->local = false;
     m->replier = a;
     m->reply_prev = NULL;
@@ -125,7 +122,7 @@ void deferred_reply_on_sent(struct runtime *rt, struct worker *w, struct message
     const struct class *class = NULL;
     uint64_t number = 0;
     spin_lock(lock);
-    if (m->replier != NULL) { /* else the process has ended */
+    if (m->replier != NULL) { /* otherwise the process has ended */
         class = m->replier->class;
         number = actor_number(m->replier);
         releases = deferred_reply_unlink(m->replier, m);
@@ -134,9 +131,9 @@ void deferred_reply_on_sent(struct runtime *rt, struct worker *w, struct message
     deferred_resend_releases(rt, w, class, number, releases);
 }
 
-/* ---- Ending ---- */
+/* ---- Failing ---- */
 
-/* Refuses calls whose tickets are closed, linked by debt_next, and ends the debts' shares of them. */
+/* Fails a list of calls whose tickets are closed, and drops the list's references. */
 static void deferred_reply_refuse(struct runtime *rt, struct worker *w, struct message *calls, int error)
 {
     while (calls != NULL) {
@@ -160,7 +157,7 @@ void deferred_reply_fail_all(struct runtime *rt, struct worker *w, struct actor 
         struct message *m = a->relations->deferred_replies;
         bool deferred;
         (void)deferred_reply_unlink(a, m);
-        if (ticket_close(m, ticket_value(m), &deferred)) { /* else it is being answered */
+        if (ticket_close(m, ticket_value(m), &deferred)) { /* otherwise a reply is in progress */
             m->reply_next = ended;
             ended = m;
         }
@@ -174,12 +171,12 @@ void deferred_reply_fail_all(struct runtime *rt, struct worker *w, struct actor 
     deferred_reply_refuse(rt, w, ended, MESH_ENOREPLY);
 }
 
-/* Which callers have given up. */
+/* Selects the calls whose callers have given up. */
 struct deferred_filter {
-    uint64_t now_ns;    /* those for whom it is late by now */
-    uint64_t next_ns;   /* out: when that will be true of the next one */
-    uint64_t from, ref; /* … or, if from is not 0, those of this monitor alone */
-    bool all;           /* … or every one, because the process is superseded */
+    uint64_t now_ns;    /* calls that have expired by now */
+    uint64_t next_ns;   /* out: the next expiry */
+    uint64_t from, ref; /* if from is not 0: the calls under this monitor */
+    bool all;           /* every call, because the process is superseded */
 };
 
 static bool deferred_is_abandoned(const struct message *m, struct deferred_filter *search)
@@ -206,7 +203,7 @@ static void deferred_fail_abandoned(struct runtime *rt, struct worker *w, struct
         bool deferred;
         next = m->reply_next;
         if (!deferred_is_abandoned(m, search) ||
-            !ticket_close(m, ticket_value(m), &deferred)) /* or it is being answered */
+            !ticket_close(m, ticket_value(m), &deferred)) /* or a reply is in progress */
             continue;
         releases = deferred_reply_unlink(a, m);
         m->reply_next = ended;

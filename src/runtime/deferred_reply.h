@@ -1,14 +1,13 @@
-/* Debts: calls whose handler has returned without answering them.
+/* Deferred replies: calls whose handler has returned without replying.
  *
- * A handler may keep the handle of a call (mesh_from) and have somebody answer later. Until then its process owes the
- * answer, and lists the call: while it owes one it is not passivated, nor does it leave for another node, and when it
- * ends, the call ends with MESH_ENOREPLY.
+ * A handler may keep a call's mesh_from and reply later. Until then the call is on its process's list. A process with
+ * such calls is neither passivated nor moved, and if it ends they fail with MESH_ENOREPLY.
  *
- * Nobody tells the process of callers that give up, so it looks for them itself, a moment after the deadline of such a
- * call. Callers at BEAM nodes have no deadline here; they call under a monitor, and take that back.
+ * A caller that times out does not notify the process, so the process checks shortly after each deadline. Callers on
+ * BEAM nodes have no deadline here; they remove the monitor under which they called.
  *
- * Any thread may answer, so the list is written under a lock: one of a few, chosen by the address of the process. A
- * message that is listed notes which one, since the process may end before it is answered. */
+ * Any thread may reply, so the list has a lock, picked from a small array by the actor's address. The message records
+ * which one, because the process may end before the reply. */
 #ifndef RUNTIME_DEFERRED_REPLY_H
 #define RUNTIME_DEFERRED_REPLY_H
 
@@ -22,23 +21,21 @@ struct worker;
 
 enum { DEFERRED_REPLY_LOCKS = 64 };
 
-/* The handler of m has returned, and its share of m ends: the process of a owes the answer from here on, if m is an
- * open call. Run right. */
+/* Consumes the handler's reference to m after it has returned, and lists m if it is an open call. Owner only. */
 void deferred_reply_on_return(struct runtime *rt, struct worker *w, struct actor *a, struct message *m);
 
-/* The answer to m, which some process owed, is about to be delivered. w: the running worker or NULL. */
+/* Unlists m when its deferred reply is delivered. w: the running worker or NULL. */
 void deferred_reply_on_sent(struct runtime *rt, struct worker *w, struct message *m);
 
-/* Keeps the request of a release (MESSAGE_RELEASE) until the process owes nothing; it then comes again. False: it owes
- * nothing now, and the request is still the caller's. Run right. */
+/* Keeps a MESSAGE_RELEASE until the process has no deferred replies, then sends it again. Returns false, and leaves the
+ * request with the caller, if it has none now. Owner only. */
 bool deferred_reply_delay_release(struct runtime *rt, struct actor *a, struct message *leaving);
 
-/* Ends every call that a process owes an answer: MESH_ENOREPLY. w: the running worker or NULL. Run right. */
+/* Fails all deferred calls of a process with MESH_ENOREPLY. w: the running worker or NULL. Owner only. */
 void deferred_reply_fail_all(struct runtime *rt, struct worker *w, struct actor *a);
 
-/* Ends those that nobody waits for any more (MESH_ETIMEOUT): those whose deadline has passed, or with MESH_ENOREPLY all
- * of a superseded process; and those that were made under a monitor that is gone, of the process `from` and the
- * reference ref. Run right. */
+/* Fail abandoned calls with MESH_ETIMEOUT: the first function those past their deadline (or all, with MESH_ENOREPLY, if
+ * the process is superseded), the second those made under the removed monitor (from, ref). Owner only. */
 void deferred_reply_expire(struct runtime *rt, struct worker *w, struct actor *a);
 void deferred_reply_on_demonitor(struct runtime *rt, struct worker *w, struct actor *a, uint64_t from, uint64_t ref);
 

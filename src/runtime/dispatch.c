@@ -1,7 +1,7 @@
-/* Making and sending the messages of callers: see dispatch.h.
+/* Building and sending a caller's message: see dispatch.h.
  *
- * The memory that a message will go to is mostly in the cache of another core, or in none. So the route is prepared
- * first, which asks for that memory, and the message is made while it comes. */
+ * The target's memory is rarely in this core's cache. So the route is prepared first, which prefetches it, and the
+ * message is built meanwhile. */
 #include "runtime/dispatch.h"
 
 #include "base/hot_path.h"
@@ -38,7 +38,7 @@ ON_PATH int dispatch_make_request(struct runtime *rt, struct worker *w, const me
         return rc;
     }
     r->message = m;
-    if (!direct) /* else sending.c does, later */
+    if (!direct) /* otherwise call_batch.c does it later */
         route_fetch(rt, r);
     return MESH_OK;
 }

@@ -24,7 +24,7 @@ static uint64_t epochs_raise(_Atomic uint64_t *word, uint64_t min)
 
 /* ---- The clock ---- */
 
-/* The clock without its jumps. Negative for a time before the start of a node whose wall clock was near 1970. */
+/* The epoch clock without its jumps. Negative before the start of a node whose wall clock was near 1970. */
 static int64_t epochs_own_us(const struct runtime *rt, uint64_t at_ns)
 {
     return (int64_t)(rt->wall_ns + at_ns) / 1000;

@@ -1,11 +1,9 @@
-/* The clock that epochs come from, and the fencing tokens of processes.
+/* The epoch clock, and the fencing tokens of processes. Thread-safe.
  *
  * An epoch is a hybrid timestamp: milliseconds since 1970 in the upper 48 bits, and a counter below. The wall clock is
  * read once, when the node starts. From then on the epoch clock runs with the monotonic clock, and jumps forward to
  * every later epoch that the node sees in a message or in the store. So a step of the wall clock has no effect, and
- * nodes that have been linked keep the same time during a partition, whichever of their clocks were wrong.
- *
- * Any thread may call these functions. */
+ * nodes that have been linked keep the same time during a partition, whichever of their clocks were wrong. */
 #ifndef RUNTIME_EPOCHS_H
 #define RUNTIME_EPOCHS_H
 
@@ -17,22 +15,22 @@ struct runtime;
 
 enum { EPOCH_COUNTER_BITS = 16 };
 
-/* The clock follows no epoch from here on (the year 4199), which keeps its arithmetic within 63 bits. */
+/* Epochs from here on (the year 4199) are ignored, which keeps the arithmetic within 63 bits. */
 #define EPOCH_LIMIT (UINT64_C(1) << 62)
 
 /* The epoch clock in milliseconds since 1970, at a reading of clock_now_ns. */
 uint64_t epochs_ms_at(const struct runtime *rt, uint64_t at_ns);
 
-/* An epoch greater than all that were returned or observed before. */
+/* Returns an epoch greater than all that were returned or observed before. */
 uint64_t epochs_next(struct runtime *rt);
 
-/* The greatest of those; 0 if there is none. */
+/* Returns the greatest epoch returned or observed, or 0. */
 uint64_t epochs_latest(const struct runtime *rt);
 
-/* Advances the clock to an epoch from elsewhere. Returns by how many milliseconds it jumped. */
+/* Advances the clock to an epoch from another node or the store. Returns the jump in milliseconds. */
 uint64_t epochs_observe(struct runtime *rt, uint64_t epoch);
 
-/* The same for an epoch that the store has. A jump of a second or more is logged, and raises all fencing tokens. */
+/* Observes an epoch from the store. A jump of a second or more is logged, and raises all fencing tokens. */
 void epochs_observe_stored(struct runtime *rt, uint64_t epoch);
 
 /* ---- Fencing tokens ----

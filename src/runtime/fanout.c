@@ -1,5 +1,4 @@
-/* See spread.h. A message of a few bytes is copied into each struct message, which has room for it; a longer one is in
- * a block that all of them share. */
+/* Fan-out of an info: see fanout.h. A small term is copied into each message; a larger one is in a shared block. */
 #include "runtime/fanout.h"
 
 #include <string.h>
@@ -10,9 +9,9 @@
 #include "runtime/stats.h"
 #include "runtime/worker.h"
 
-enum { FANOUT_AT_ONCE = 64 }; /* in user code, before the worker may be taken by another thread */
+enum { FANOUT_AT_ONCE = 64 }; /* receivers per entry into the runtime, between which the worker can be moved */
 
-/* The block of a message that needs one. False: there is no memory. */
+/* Copies a large term into a new block. False: no memory. */
 static bool fanout_begin(mesh_term message, struct block **block)
 {
     *block = message.len > MESSAGE_INLINE ? block_create(message.len) : NULL;

@@ -1,4 +1,4 @@
-/* One message to many processes of this node: an info that is copied once, however many get it. */
+/* Fan-out: sends one info to many local processes, and copies a large payload only once. */
 #ifndef RUNTIME_FANOUT_H
 #define RUNTIME_FANOUT_H
 
@@ -9,11 +9,11 @@
 struct runtime;
 struct worker;
 
-/* Sends it to the processes with these numbers. Those that have ended do not get it, and those with a full mailbox
- * neither, which is counted for them. w: the running worker, entered, or NULL. MESH_ENOMEM: some may have it. */
+/* Sends to the processes with these numbers. Skips those that have ended, and counts a drop for full mailboxes. w: the
+ * running worker, entered, or NULL. After MESH_ENOMEM, some may have received it. */
 int fanout_push(struct runtime *rt, struct worker *w, const uint64_t *to, uint32_t count, mesh_term message);
 
-/* The same in user code of any place. Others run meanwhile if it takes long. */
+/* fanout_push for user code on any thread. A long fan-out does not hold up the worker. */
 int fanout_send(struct runtime *rt, const uint64_t *to, uint32_t count, mesh_term message);
 
 #endif

@@ -1,8 +1,7 @@
-/* Sending and answering what the layer above brings: see served.h.
+/* Delivery of incoming requests, and of their replies: see incoming.h.
  *
- * Three kinds of waiters, by how much a call has to do with processes. WAITER_PEER: a call to an id, as one of this
- * node, and counted as one. WAITER_NOW: a call to a pid by a BEAM node; the end of the process, which that node may be
- * told of next, must not overtake the answer. WAITER_OPEN: no process takes it. */
+ * WAITER_PEER is a call to an id, and is counted like a local one. WAITER_PID_CALL is a BEAM node's call to a pid,
+ * whose reply must not be overtaken by the notice that the process has ended. WAITER_OPEN involves no process. */
 #include "runtime/incoming.h"
 
 #include <stdlib.h>
@@ -21,7 +20,7 @@
 #include "runtime/tracing.h"
 #include "runtime/worker.h"
 
-/* ---- Answers ---- */
+/* ---- Replies ---- */
 
 static void incoming_reply_to_id_call(struct runtime *rt, struct worker *w, struct message *m)
 {
@@ -35,7 +34,7 @@ static void incoming_reply_to_id_call(struct runtime *rt, struct worker *w, stru
     message_unref(rt, w, m);
 }
 
-/* The value may be sent on: its owner says which block it is in. */
+/* The value's `owner` names its block, so that it can be forwarded without a copy. */
 static void incoming_reply_to_pid_call(struct runtime *rt, struct worker *w, struct message *m)
 {
     mesh_result result = {0};
@@ -56,7 +55,7 @@ static void incoming_reply_to_open_call(struct runtime *rt, struct worker *w, st
     message_unref(rt, w, m);
 }
 
-/* Out of line: the results would make the frame of every answer larger. */
+/* Not inlined: the results would enlarge the frame of every reply. */
 __attribute__((noinline)) void incoming_on_reply(struct runtime *rt, struct worker *w, struct message *m)
 {
     if (m->waiter == WAITER_PEER)
@@ -90,7 +89,6 @@ static int incoming_fill(struct message *m, const struct incoming_request *s)
     return MESH_OK;
 }
 
-/* The other node waits for an answer. */
 static void incoming_expect_reply(struct worker *w, struct message *m, const struct incoming_request *s)
 {
     m->waiter = WAITER_PEER;
@@ -162,7 +160,7 @@ int incoming_send_to_pid(struct runtime *rt, struct worker *w, uint64_t number, 
     return rc;
 }
 
-/* ---- Calls that no process takes ---- */
+/* ---- Calls that no process handles ---- */
 
 int incoming_open(struct runtime *rt, struct worker *w, peer_done_fn done, void *context, mesh_from *from)
 {
@@ -191,7 +189,7 @@ void incoming_returned(mesh_from from, int error)
     struct worker *entered = worker_enter(), *w = entered != NULL && entered->runtime == rt ? entered : NULL;
     if (error != MESH_OK)
         ticket_fail(rt, w, m, error, (mesh_term){0});
-    /* Else it is owed, but by no process: whoever answers finds no debtor, and ends this share. */
+    /* Otherwise the reply is deferred without a process, and the replying thread drops this reference. */
     if (error != MESH_OK || !ticket_return(m, from.ticket))
         message_unref(rt, w, m);
     if (entered != NULL)

@@ -1,8 +1,8 @@
-/* Calls that come from outside of the runtime's own callers: from other nodes, to processes here; and to functions of
- * the layer above, which no process takes.
+/* Incoming requests: calls and casts that upper layers inject, mostly from other nodes, to local processes or to their
+ * own functions.
  *
- * The layer above waits for each outcome by a function. It is called once, at once, by whoever answers: on any thread,
- * maybe in the midst of a handler. */
+ * The outcome of a call is reported once, by a callback that the replying thread runs immediately, possibly in a
+ * handler. */
 #ifndef RUNTIME_INCOMING_H
 #define RUNTIME_INCOMING_H
 
@@ -18,11 +18,11 @@ struct runtime;
 struct signal;
 struct worker;
 
-/* A message from another node. Everything is the caller's. */
+/* A request to an id. All pointers are borrowed. */
 struct incoming_request {
     struct class *class;
     mesh_bytes id;
-    mesh_term payload, init_arg; /* checked; data NULL: nil */
+    mesh_term payload, init_arg; /* validated; data NULL: nil */
     uint64_t deadline_ns;        /* 0: none */
     uint64_t permit;             /* as in struct route */
     const mesh_trace *trace;     /* NULL: none */
@@ -30,40 +30,39 @@ struct incoming_request {
     uint32_t chain_count; /* at most MESSAGE_CHAIN_MAX */
     peer_done_fn done;    /* NULL: a cast */
     bool conflict;        /* a cast for state_ops.merge */
-    uint8_t signal;       /* a message of this kind, in the place of a cast: MESSAGE_WAKE, MESSAGE_DUE; or 0 */
+    uint8_t signal;       /* MESSAGE_WAKE or MESSAGE_DUE to send that instead of a cast; or 0 */
     uint8_t once;         /* enum message_once, of a call */
-    bool via_routing;     /* elsewhere.take decides, also where the process lives here; permit is 0 */
+    bool via_routing;     /* routing.take decides, even if the process runs here; permit is 0 */
     void *context;
     uint64_t tags[2];
 };
 
-/* Hands it to its process on this node. w: the running worker, entered, or NULL. After MESH_OK done is called exactly
- * once, maybe before this returns; else never. A process that gives no answer by the deadline is not told: the node
- * that has sent the call watches the time itself, and done is called when the process answers or ends. MESH_EMOVED: the
- * shard is not held. */
+/* Delivers a request to its process. w: the running worker, entered, or NULL. If and only if it returns MESH_OK, done
+ * is called once, possibly before the return. The origin node enforces the deadline; done is called only when the
+ * process replies or ends. MESH_EMOVED: the shard is not held. */
 int incoming_send_to_id(struct runtime *rt, struct worker *w, const struct incoming_request *s);
 
-/* A call of another node to a process by number, without a deadline: kind is MESSAGE_CALL or MESSAGE_SYSTEM, from and
- * ref tell under which monitor the caller waits (0: none), whose end ends the call. done is called once, with context,
- * by whoever answers, before that goes on: what the process does next comes after its answer, its end too. It is in the
- * runtime then, so that it calls no public function, and it takes no lock that is held here. MESH_ENOPROCESS,
- * MESH_EBUSY (not of a MESSAGE_SYSTEM), MESH_ENOMEM, MESH_ESTOPPING. */
+/* Delivers a remote MESSAGE_CALL or MESSAGE_SYSTEM to a process by number, without a deadline. call->from and call->ref
+ * are the caller's monitor (0: none), whose removal ends the call. The replying thread calls done once, with
+ * call->context, before the process does anything else. done runs inside the runtime, so it must not call public
+ * functions or take a lock that is held here. MESH_ENOPROCESS, MESH_EBUSY (MESSAGE_CALL only), MESH_ENOMEM,
+ * MESH_ESTOPPING. */
 int incoming_send_to_pid(struct runtime *rt, struct worker *w, uint64_t number, const struct signal *call,
                          mesh_done_fn done);
 
-/* A call that no process takes, but somebody of the layer above, who has until served_returned to answer it, or to give
- * *from away. done is called once, when it is answered or dropped, by whoever does; see peer_done_fn. It is counted
- * nowhere: whoever has opened it sees to its end before the runtime's. MESH_ENOMEM. */
+/* Opens a call that an upper layer handles itself. Until incoming_returned, it may reply or pass *from on. done is
+ * called once, at the reply or drop. The runtime does not count the call, so it must end before the runtime.
+ * MESH_ENOMEM. */
 int incoming_open(struct runtime *rt, struct worker *w, peer_done_fn done, void *context, mesh_from *from);
 
-/* Takes it back, when nobody has had the handle: done is not called. */
+/* Cancels an open call whose handle was never passed on. done is not called. */
 void incoming_cancel(struct runtime *rt, struct worker *w, mesh_from from);
 
-/* Whoever has taken it is done with it: with an error it ends with that, unless it is answered; else it stays open for
- * whoever has the handle. Once, in any thread that is not inside the runtime. */
+/* Ends the handling of an open call. An error fails it unless it is answered; otherwise it stays open for a deferred
+ * reply. Call it once, on any thread outside the runtime. */
 void incoming_returned(mesh_from from, int error);
 
-/* The answer to one of these has been written: tells whoever waits for it. w: the running worker or NULL. */
+/* Runs the callback of an incoming call whose reply has been written. w: the running worker or NULL. */
 void incoming_on_reply(struct runtime *rt, struct worker *w, struct message *m);
 
 #endif

@@ -1,7 +1,7 @@
 /* Stalling, resuming and superseding processes: see lease.h.
  *
- * A stalled actor has ACTOR_STALLED, which is set and cleared under its row's lock. The thread that clears it has the
- * run right, and queues the actor. */
+ * ACTOR_STALLED is set and cleared under the shard's lock. The thread that clears it owns the actor, and enqueues
+ * it. */
 #include "runtime/lease.h"
 
 #include <assert.h>
@@ -34,7 +34,7 @@ bool lease_stall(struct runtime *rt, struct actor *a, uint64_t now_ns)
     return stalls;
 }
 
-/* A peer's state that arrived during the stall is merged before the older messages are handled. Run right. */
+/* A peer's state that arrived during the stall is merged before the older messages are handled. Owner only. */
 static void lease_put_conflicts_first(struct actor *a)
 {
     struct message *conflicts = NULL, **last_conflict = &conflicts, *others = NULL, **last_other = &others;
@@ -50,7 +50,7 @@ static void lease_put_conflicts_first(struct actor *a)
     atomic_fetch_add_explicit(&a->queued, count, memory_order_relaxed);
 }
 
-/* With the row's lock. */
+/* The caller holds the shard's lock. */
 static void lease_resume_shard(struct runtime *rt, struct local_shard *local)
 {
     for (uint32_t i = 0; local->stalls && i < local->count; i++) {
@@ -65,7 +65,8 @@ static void lease_resume_shard(struct runtime *rt, struct local_shard *local)
 
 void lease_renew(struct runtime *rt, uint64_t until_ns)
 {
-    if (atomic_load_explicit(&rt->lease.until_ns, memory_order_relaxed) != until_ns) /* every call reads this line */
+    /* every call reads this cache line */
+    if (atomic_load_explicit(&rt->lease.until_ns, memory_order_relaxed) != until_ns)
         atomic_store_explicit(&rt->lease.until_ns, until_ns, memory_order_seq_cst);
     if (!atomic_load_explicit(&rt->lease.stalls, memory_order_seq_cst))
         return;

@@ -1,7 +1,7 @@
-/* Lists of processes by their last use: see idlest.h.
+/* Least-recently-used order of processes: see lru.h.
  *
- * A ring of lists for the last IDLEST_TICKS ticks; when a tick is over its list is hung behind that of the older ones,
- * which so stays in order. Each list is a ring of links with a head, and so needs no case for its ends. */
+ * There is a circular list for each of the last LRU_TICKS ticks. A list that falls out of this window is appended to
+ * the list of old processes, which therefore stays sorted. */
 #include "runtime/lru.h"
 
 #include <stdlib.h>
@@ -46,7 +46,7 @@ static void lru_append(struct lru *lru, uint32_t head, uint32_t at)
     links[head].prev = at;
 }
 
-/* Hangs one list behind another. */
+/* Appends the list `from` to the list `to`. */
 static void lru_splice(struct lru *lru, uint32_t to, uint32_t from)
 {
     struct lru_link *links = lru->links;
@@ -60,10 +60,10 @@ static void lru_splice(struct lru *lru, uint32_t to, uint32_t from)
     links[from].next = links[from].prev = from;
 }
 
-/* Lists begin for the ticks up to now. */
+/* Moves the window so that it includes `now`. */
 static void lru_advance(struct lru *lru, uint32_t now)
 {
-    if ((int32_t)(now - lru->first_tick) >= 2 * LRU_TICKS) /* each list once is enough */
+    if ((int32_t)(now - lru->first_tick) >= 2 * LRU_TICKS) /* after a long gap, splice each list once */
         for (; lru->first_tick % LRU_TICKS != 0; lru->first_tick++)
             lru_splice(lru, lru_old(lru), lru_head(lru, lru->first_tick));
     for (int n = 0; n < LRU_TICKS && (int32_t)(now - lru->first_tick) >= LRU_TICKS; n++)
@@ -80,7 +80,7 @@ static void lru_put(struct lru *lru, uint32_t at, uint32_t tick, uint32_t now)
     lru_append(lru, (int32_t)(tick - lru->first_tick) < 0 ? lru_old(lru) : lru_head(lru, tick), at);
 }
 
-/* The one that was used first, as far as is known; UINT32_MAX: there is none. */
+/* Returns the slot with the oldest recorded use, or UINT32_MAX. */
 static uint32_t lru_first(const struct lru *lru, uint32_t now)
 {
     const struct lru_link *links = lru->links;
@@ -100,10 +100,10 @@ int lru_init(struct lru *lru, uint64_t max_processes, uint64_t now_ns)
     *lru = (struct lru){0};
     if (max_processes == 0)
         return MESH_OK;
-    const uint64_t slots = max_processes + max_processes / 8 + LRU_SPARE; /* workers have some in advance */
+    const uint64_t slots = max_processes + max_processes / 8 + LRU_SPARE; /* workers cache free slots */
     lru->slots = slots < PIDS_REMOTE / 2 ? (uint32_t)slots : (uint32_t)(PIDS_REMOTE / 2);
     lru->first_tick = (uint32_t)(now_ns >> TICK_SHIFT) - LRU_TICKS + 1;
-    lru->links = calloc((size_t)lru->slots + LRU_TICKS + 1, sizeof *lru->links); /* touched where it is used */
+    lru->links = calloc((size_t)lru->slots + LRU_TICKS + 1, sizeof *lru->links); /* pages are touched lazily */
     if (lru->links == NULL)
         return MESH_ENOMEM;
     for (uint32_t head = lru->slots; head <= lru_old(lru); head++)
@@ -141,7 +141,6 @@ bool lru_remove(struct lru *lru, struct actor *a)
     return evicting;
 }
 
-/* Whether a process may be asked to leave now. */
 static bool lru_is_idle(struct actor *a)
 {
     return atomic_load_explicit(&a->inbox, memory_order_relaxed) == INBOX_IDLE && !actor_is_member(a) &&
@@ -149,7 +148,7 @@ static bool lru_is_idle(struct actor *a)
            (atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_EVICTING) == 0;
 }
 
-/* Who is to leave; NULL: nobody is idle. Under the lock: so long no process that is in a list is freed. */
+/* Picks the process to evict, or returns NULL if none is idle. The lock keeps listed processes from being freed. */
 static struct actor *lru_choose(struct runtime *rt, uint32_t now)
 {
     struct lru *lru = &rt->lru;
@@ -184,8 +183,8 @@ bool lru_evict(struct runtime *rt, struct worker *w)
         lru->evicting < max / 8 + LRU_EVICTING_MIN ? lru_choose(rt, (uint32_t)(now_ns >> TICK_SHIFT)) : NULL;
     if (a != NULL) {
         lru->evicting++;
-        /* Acquire and release: if the process begins a new life, this comes before the exchange in route_remove, or
-         * the number is that of the new one. */
+        /* Acquire-release: either this precedes the exchange in route_remove, or the number is that of the new
+         * activation. */
         atomic_fetch_or_explicit(&a->flags, ACTOR_EVICTING, memory_order_acq_rel);
         number = actor_number(a);
         signal.ref = atomic_load_explicit(&a->last_use, memory_order_relaxed);
@@ -193,7 +192,7 @@ bool lru_evict(struct runtime *rt, struct worker *w)
     }
     spin_unlock(&lru->lock);
     if (a != NULL)
-        signal_push(rt, w, number, &signal); /* if it has ended by now, all is well */
+        signal_push(rt, w, number, &signal); /* fails harmlessly if it has ended */
     return a != NULL;
 }
 

@@ -1,8 +1,7 @@
-/* Slabs and caches of messages: see message.h.
+/* The message pool and its per-worker caches: see message.h.
  *
- * A worker takes and returns at its own cache without a lock. A cache that runs empty takes a whole batch from the
- * pool, one that overflows returns a batch: so messages that are always made on one worker and ended on another
- * travel back in batches, and the lock is taken once in MESSAGE_BATCH messages. */
+ * A worker uses its own cache without a lock. An empty cache takes a batch from the pool and a full one returns a
+ * batch, so the lock is taken once per MESSAGE_BATCH messages, even if one worker allocates and another frees. */
 #include "runtime/message.h"
 
 #include <stddef.h>
@@ -44,7 +43,7 @@ void message_pool_fini(struct message_pool *pool)
     pool->loose = (struct message_cache){0};
 }
 
-/* A chain of MESSAGE_BATCH messages, from those returned or fresh; NULL: no memory. Caller holds the lock. */
+/* Returns a list of MESSAGE_BATCH recycled or new messages, or NULL without memory. The caller holds the lock. */
 static struct message *message_take_batch(struct message_pool *pool)
 {
     struct message *batch = pool->batches;
@@ -108,8 +107,8 @@ static void message_push(struct message_pool *pool, struct message_cache *cache,
         spin_unlock(&pool->lock);
 }
 
-/* Only what somebody reads without having written it. The blocks of the payloads were dropped by message_put; the
- * ticket goes on counting. */
+/* Clears only the fields that are read before being written. message_put has released the payload blocks, and the
+ * ticket keeps counting. */
 static ON_PATH void message_reset(struct message *m)
 {
     m->by_link = m->by_pid = m->local = m->handed = false;
@@ -198,7 +197,7 @@ ON_PATH void message_unref(struct runtime *rt, struct worker *w, struct message 
         atomic_store_explicit(&m->refs, left, memory_order_relaxed);
         if (left > 0)
             return;
-    } else if (atomic_load_explicit(&m->refs, memory_order_acquire) > 1 && /* the last share needs no count */
+    } else if (atomic_load_explicit(&m->refs, memory_order_acquire) > 1 && /* the last one needs no decrement */
                atomic_fetch_sub_explicit(&m->refs, 1, memory_order_acq_rel) > 1) {
         return;
     }
@@ -215,8 +214,8 @@ void message_cache_flush(struct message_pool *pool, struct message_cache *cache)
     spin_unlock(&pool->lock);
 }
 
-/* The block that a long term is in, if that is known: its own, or that of the message whose handler runs here. Not one
- * of which most would be kept for nothing. */
+/* Returns a block that contains a long term and can be shared: its own, or that of the message being handled. NULL if
+ * none is known, or the term is less than half of it. */
 static struct block *message_block_around(mesh_term term)
 {
     struct block *block = term.owner != MESH_TERM_SOUND ? term.owner : NULL;

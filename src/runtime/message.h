@@ -1,12 +1,10 @@
-/* Messages: what travels to a mailbox, and, for a call, what brings its answer back.
+/* Messages: the unit that is queued in a mailbox and, for a call, also carries the reply back.
  *
- * One struct serves both, so that a call costs one allocation. Messages come from slabs that live as long as the
- * runtime: a mesh_from may be used when its call is long over, and must then find a ticket that does not match.
+ * One struct serves both directions, so a call costs one allocation. Messages come from slabs that live as long as the
+ * runtime, so a stale mesh_from safely finds a ticket that does not match (ticket.h).
  *
- * Who owns what. A message is its sender's until it is pushed, then the mailbox's, then the handler's. Of a call there
- * is a second share, the caller's: it belongs to the worker or the thread that waits for the answer. refs counts the
- * shares (a third one is that of `arm`, while it is on its way), and whoever gives up the last one returns the message
- * to a cache. */
+ * A message is reference-counted. One reference passes from the sender to the mailbox and then to the handler. A call
+ * has a second one for the waiting caller, and a third while `arm` is in flight. The last one returns it to a cache. */
 #ifndef RUNTIME_MESSAGE_H
 #define RUNTIME_MESSAGE_H
 
@@ -31,15 +29,15 @@ struct message;
 struct runtime;
 struct worker;
 
-/* Something that another thread hands to a worker; deliver runs on that worker, between handlers. */
+/* A deferred callback: any thread queues it (worker_defer), and the worker runs `deliver` between handlers. */
 struct deferred {
     struct deferred *next;
     void (*deliver)(struct worker *w, struct deferred *p);
 };
 
-/* A timer in the wheel of a worker's deadlines, and what that worker does when the time has come. */
+/* A timer in a worker's deadline wheel, with its callback. */
 struct deadline {
-    struct timer timer; /* first */
+    struct timer timer; /* must be first */
     void (*expired)(struct worker *w, struct deadline *d);
 };
 
@@ -47,76 +45,76 @@ enum message_kind {
     MESSAGE_CALL,
     MESSAGE_CAST,
     MESSAGE_INFO,
-    MESSAGE_EXIT,      /* an exit signal: body is the reason, `from` sends it (a pid in init_arg, if of another node) */
-    MESSAGE_DOWN,      /* a process that this one watches under ref has ended: body and from as above */
-    MESSAGE_MONITOR,   /* from watches this process under ref */
-    MESSAGE_DEMONITOR, /* … no longer */
+    MESSAGE_EXIT,      /* an exit signal from `from` (a remote pid is in init_arg); body is the reason */
+    MESSAGE_DOWN,      /* the process monitored under ref has ended; body and from as for MESSAGE_EXIT */
+    MESSAGE_MONITOR,   /* `from` monitors this process under ref */
+    MESSAGE_DEMONITOR, /* removes that monitor */
     MESSAGE_LINK,
     MESSAGE_UNLINK,
-    MESSAGE_PASSIVATE,      /* the process is to end if nothing else waits for it */
-    MESSAGE_EXPIRE_REPLIES, /* a call that the process owes an answer may be late by now: debts.h */
-    MESSAGE_RELEASE,        /* the process is to end, and its snapshot goes to whoever releases the shard */
-    MESSAGE_SHUTDOWN,       /* it is to end with :shutdown: the node stops or the capability goes */
-    MESSAGE_SYSTEM,         /* a call of OTP's sys: see sys.c */
+    MESSAGE_PASSIVATE,      /* end the process if it is still idle */
+    MESSAGE_EXPIRE_REPLIES, /* a deferred reply may have expired: deferred_reply.h */
+    MESSAGE_RELEASE,        /* end the process, and pass its snapshot to the shard's release */
+    MESSAGE_SHUTDOWN,       /* end with :shutdown, because the node stops or the capability is removed */
+    MESSAGE_SYSTEM,         /* a request of OTP's sys: sys.c */
     MESSAGE_START,          /* a call that only starts a process, and links it to `from` */
-    MESSAGE_WAKE,           /* nothing but a start: awake.h */
-    MESSAGE_FORGET,         /* nothing of the id is to stay: process_end_forgotten */
-    MESSAGE_ANSWER,         /* an answer that is owed under a key has come: done_context is its call (keys.h) */
-    MESSAGE_POSTS,          /* from says what there is about posts that the process has sent: posts.c */
-    MESSAGE_DUE,            /* something of the process is due: agenda.h */
-    MESSAGE_ANSWERED,       /* was a call, which another node has answered: init_arg notes that node (result_place) */
+    MESSAGE_WAKE,           /* only starts the process: awake.h */
+    MESSAGE_FORGET,         /* delete all state of the id: process_end_forgotten */
+    MESSAGE_ANSWER,         /* the deferred reply to a call with an idempotency key, which is done_context */
+    MESSAGE_POSTS,          /* news about posts that the process has sent; `from` is its kind: posts.c */
+    MESSAGE_DUE,            /* scheduled durable work of the process is due */
+    MESSAGE_ANSWERED,       /* a call that another node has answered; init_arg names that node (result_encode_node) */
 };
 
-/* What a call is that is handled once, however often it comes. */
+/* How a call is protected against being handled twice. */
 enum message_once {
     MESSAGE_ONCE_NOT,
     MESSAGE_ONCE_POST,     /* posts.h */
     MESSAGE_ONCE_KEY,      /* keys.h */
-    MESSAGE_ONCE_DEFERRED, /* likewise: its handler has returned, and its answer is to come */
+    MESSAGE_ONCE_DEFERRED, /* a call with a key whose reply is deferred */
 
-    MESSAGE_ONCE_AGAIN, /* an ordinary call that is handled a second time: again.h */
+    MESSAGE_ONCE_AGAIN, /* an ordinary call that is handled a second time: durable/retry.h */
 };
 
-/* What a call of this kind gets where no durable process is. */
+/* Returns the error for such a call to a process that is not durable. */
 static inline int message_not_durable(enum message_once once)
 {
     return once == MESSAGE_ONCE_POST ? MESH_EINVAL : MESH_ENOTDURABLE;
 }
 
-/* How the answer of a call reaches its caller. */
+/* How the reply to a call reaches its caller. */
 enum message_waiter {
     WAITER_COROUTINE, /* a suspended handler or task, on its home worker */
-    WAITER_THREAD,    /* an ordinary thread, on a futex */
-    WAITER_DONE,      /* a function, run by the home worker */
+    WAITER_THREAD,    /* a plain thread, on a futex */
+    WAITER_DONE,      /* a callback on the home worker */
 
-    /* From here on a function of the layer above, run at once by whoever answers: see served.h. */
-    WAITER_PEER,     /* of a call of another node to an id */
-    WAITER_PID_CALL, /* … to a pid */
-    WAITER_OPEN,     /* of a call that no process takes */
+    /* The rest are callbacks of upper layers, run immediately by the replying thread: see incoming.h. */
+    WAITER_PEER,     /* a remote call to an id */
+    WAITER_PID_CALL, /* a remote call to a pid */
+    WAITER_OPEN,     /* a call that no process handles */
 };
 
-/* Tells the layer above the outcome of a call: context and tags are those of its struct served. Runs on any thread,
- * inside the runtime or not, without a lock, maybe in the midst of a handler; it must not block. result is valid during
- * the call. */
+/* Reports the outcome of a call to an upper layer, with the context and tags of its struct incoming_request. Runs on
+ * any thread without a lock, possibly inside a handler, and must not block. result is valid only during the
+ * callback. */
 typedef void (*peer_done_fn)(void *context, const uint64_t tags[2], int error, const mesh_result *result);
 
 enum { MESSAGE_INLINE = COPY_FEW_MAX, MESSAGE_CHAIN_MAX = 16 };
 
-/* What kind of exit signal a MESSAGE_EXIT is: its ref. */
+/* The kind of a MESSAGE_EXIT, stored in its ref. */
 enum {
     EXIT_PLAIN,
     EXIT_KILL,   /* cannot be trapped */
-    EXIT_PARENT, /* its supervisor stops the process: not trapped either, but with the reason */
+    EXIT_PARENT, /* from the supervisor: cannot be trapped either, but keeps its reason */
     EXIT_NORMAL, /* the reason is :normal: ignored unless trapped */
 };
 
-/* A suspended call that led to this one: a process that calls itself by others is found by them. */
+/* A suspended call that led to this one. The chain of these detects a process that indirectly calls itself. */
 struct chain_entry {
-    uint64_t pid;  /* the number of the process that waits in it */
-    uint64_t call; /* coroutine->call_number there */
+    uint64_t pid;  /* number of the waiting process */
+    uint64_t call; /* its coroutine->call_number */
 };
 
-/* Bytes of a term: inside the message when they are few, else in a counted block. */
+/* An encoded term: inline in the message if small, otherwise in a reference-counted block. */
 struct payload {
     const uint8_t *data; /* NULL: nil */
     size_t len;
@@ -124,54 +122,53 @@ struct payload {
 };
 
 struct message {
-    /* What a call touches stands together in four cache lines, since half of the time its two sides are on two cores.
-     * The first line: */
-    _Alignas(64) struct deferred item; /* first. next links mailboxes, inbound lists, caches */
-    struct runtime *runtime; /* constant: a late answer looks at it, whatever the message is used for by then */
+    /* A call touches only the first four cache lines, because its two sides are often on different cores. Line 1: */
+    _Alignas(64) struct deferred item; /* must be first; `next` links mailboxes, inbound lists and caches */
+    struct runtime *runtime;           /* constant, because a stale mesh_from reads it */
 
     /* Written by the sender before the push, read by the receiver. */
     uint8_t kind;
-    uint8_t waiter; /* of a call */
+    uint8_t waiter; /* enum message_waiter */
     uint8_t chain_count;
-    uint8_t reply_lock;   /* of a debt: see debts.h */
+    uint8_t reply_lock;   /* index of the lock of a deferred reply */
     uint32_t class_index; /* for statistics */
 
-    /* All false at first: together, so that one store does it. */
-    bool by_link;    /* MESSAGE_EXIT: from a link, void when that is gone */
-    bool by_pid;     /* sent to a pid: dies with the process, while one sent to an id finds the next */
-    bool local;      /* both sides run on one worker: refs need no atomic read-modify-write */
-    bool handed;     /* WAITER_COROUTINE: the process runs next, without a queue; home worker only */
-    bool completing; /* WAITER_DONE: complete, so that its function is called next or has been; see call_async.c */
+    /* Adjacent, so that one store clears them. */
+    bool by_link;    /* MESSAGE_EXIT: caused by a link, and ignored if that was removed */
+    bool by_pid;     /* dropped when the process ends; a message to an id goes to the next activation */
+    bool local;      /* both sides run on one worker, so refs needs no atomic read-modify-write */
+    bool handed;     /* WAITER_COROUTINE: the callee runs without a queue; home worker only */
+    bool completing; /* WAITER_DONE: the callback is queued or has run: call_async.c */
     bool expired;    /* … because the deadline has passed */
-    bool answered;   /* … and the answer came before the function was called */
-    bool traced;     /* it has a `trace` */
+    bool answered;   /* … and the reply came before the callback ran */
+    bool traced;     /* `trace` is valid */
 
     _Atomic uint64_t ticket; /* odd while the call is open; a mesh_from carries the odd value */
     _Atomic uint32_t refs;
     _Atomic uint32_t thread; /* WAITER_THREAD: the futex word, see call_thread.c */
-    uint64_t pid;            /* number of the process that took the call, 0: none did; or that it was sent to */
+    uint64_t pid;            /* number of the process that took the call or is its target; 0: none */
 
-    /* The second line. reply and error are written by whoever closes the ticket, and then read by whoever waits. */
+    /* Line 2. The thread that closes the ticket writes reply and error, and the caller reads them. */
     struct payload body;
     struct payload reply;
     int32_t error;
     bool conflict;        /* MESSAGE_CAST: a conflicting state, for state_ops.merge */
-    bool allowed;         /* elsewhere.take has had it: a paused process handles it */
-    bool gated;           /* a durable process handles it: its answer goes through `gate` */
+    bool allowed;         /* routing.take has seen it, so even a paused process handles it */
+    bool gated;           /* handled by a durable process: the reply goes through `gate` */
     uint8_t once;         /* enum message_once */
     uint64_t deadline_ns; /* 0: none */
 
-    /* The third and the fourth. */
+    /* Lines 3 and 4. */
     uint8_t inline_body[MESSAGE_INLINE];
     uint8_t inline_reply[MESSAGE_INLINE];
 
-    /* What is of use to one side, or to few messages. */
+    /* Fields that only one side or few messages use. */
     struct payload init_arg;
-    struct worker *home;         /* on which the caller waits; NULL: on none */
-    struct coroutine *coroutine; /* WAITER_COROUTINE; NULL once it gave up (home worker only) */
+    struct worker *home;         /* the worker on which the caller waits, or NULL */
+    struct coroutine *coroutine; /* WAITER_COROUTINE; NULL once it has given up. Home worker only */
     uint64_t since_ns;           /* when the call was made */
     union {
-        mesh_done_fn done;      /* WAITER_DONE, WAITER_NOW */
+        mesh_done_fn done;      /* WAITER_DONE, WAITER_PID_CALL */
         peer_done_fn peer_done; /* WAITER_PEER, WAITER_OPEN */
     };
     void *done_context;
@@ -182,27 +179,27 @@ struct message {
         };
         uint64_t tags[2]; /* WAITER_PEER, WAITER_OPEN */
     };
-    struct chain_entry *chain; /* chain_count of them: &first, or allocated */
+    struct chain_entry *chain; /* chain_count entries: &first, or allocated */
     struct chain_entry first;
-    struct deadline deadline;  /* WAITER_DONE: on the home worker. Of a timer: in its worker's timers */
-    struct deferred arm;       /* WAITER_DONE: has the home worker set that deadline */
-    struct message *list_next; /* links results that a handler has not released, and completions */
+    struct deadline deadline;  /* WAITER_DONE: in the home worker's deadlines. A timer: in its worker's timers */
+    struct deferred arm;       /* WAITER_DONE: makes the home worker set that deadline */
+    struct message *list_next; /* links unreleased results, completions and free batches */
 
-    struct gate *gate;  /* of gated: see gate.h */
-    uint64_t gate_step; /* … and the step that has handled it */
+    struct gate *gate;  /* if gated: see gate.h */
+    uint64_t gate_step; /* the step that handled it */
 
-    /* A debt: the handler has returned without an answer. Under runtime->debts[debt_lock]. */
-    struct actor *replier; /* NULL: no process owes it, or none does any more */
+    /* For a deferred reply; guarded by runtime->deferred_replies[reply_lock]. */
+    struct actor *replier; /* the process that lists it, or NULL */
     struct message *reply_prev, *reply_next;
 
-    bool finished; /* of expired: the function has been called, and the answer is still to come */
+    bool finished; /* if expired: the callback has run, and the reply is outstanding */
 
-    /* Of traced: see tracing.h. */
+    /* Valid if traced: see tracing.h. */
     mesh_trace trace;
-    uint64_t traced_ns; /* since when it waits on this node */
+    uint64_t traced_ns; /* when it began to wait on this node */
 };
 
-/* Free messages of one thread at a time: a worker's, or the pool's own under its lock. */
+/* A free list for one thread at a time: a worker's, or the pool's own under its lock. */
 struct message_cache {
     struct message *free;
     uint32_t count;
@@ -210,30 +207,29 @@ struct message_cache {
 
 struct message_slab;
 
-/* Every message of a runtime. */
+/* All messages of a runtime. */
 struct message_pool {
     struct runtime *runtime; /* constant */
-    struct spin lock;        /* everything below */
+    struct spin lock;        /* guards the fields below */
     struct message_slab *slabs;
-    struct message *batches;    /* full batches, linked by held_next */
-    struct message_cache loose; /* for threads that are no workers */
+    struct message *batches;    /* full batches, linked by list_next */
+    struct message_cache loose; /* for plain threads */
 };
 
 void message_pool_init(struct message_pool *pool, struct runtime *rt);
 /* Frees all slabs; no message may be in use, no mesh_from used afterwards. */
 void message_pool_fini(struct message_pool *pool);
 
-/* A message with every field zero but runtime and the ticket, refs 1. cache: the running worker's, or NULL in any other
- * thread. NULL: no memory. */
+/* Returns a cleared message with one reference, or NULL without memory. cache: the running worker's, or NULL. */
 struct message *message_get(struct message_pool *pool, struct message_cache *cache);
 
-/* Returns a message, releasing what its payloads hold. Cache as above. */
+/* Frees a message and releases its payloads. cache: the running worker's, or NULL. */
 void message_put(struct message_pool *pool, struct message_cache *cache, struct message *m);
 
-/* Gives up one share of a message (refs); the last one returns it. w: the running worker or NULL. */
+/* Drops a reference; the last one frees the message. w: the running worker or NULL. */
 void message_unref(struct runtime *rt, struct worker *w, struct message *m);
 
-/* Gives all of a cache back to the pool. */
+/* Returns all messages of a cache to the pool. */
 void message_cache_flush(struct message_pool *pool, struct message_cache *cache);
 
 /* Copies a term: up to MESSAGE_INLINE bytes into space, more into a block. MESH_ENOMEM; p is then nil. */
@@ -250,7 +246,7 @@ static ON_PATH int payload_set(struct payload *p, uint8_t *space, mesh_term term
     return MESH_OK;
 }
 
-/* The term of a payload, a view that lives as long as the message. Nil is 'nil'. */
+/* Returns the payload as a term, which lives as long as the message. */
 static inline mesh_term payload_term(const struct payload *p)
 {
     if (p->data == NULL)
@@ -258,7 +254,7 @@ static inline mesh_term payload_term(const struct payload *p)
     return (mesh_term){.data = p->data, .len = p->len, .owner = MESH_TERM_SOUND};
 }
 
-/* Its bytes, of which nil may have none. */
+/* Returns the encoded bytes, which may be empty for nil. */
 static inline mesh_bytes payload_bytes(const struct payload *p)
 {
     return (mesh_bytes){p->data, p->data != NULL ? p->len : 0};

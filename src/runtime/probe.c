@@ -1,12 +1,11 @@
-/* The steps of a question: see chase.h.
+/* The state machine of a deadlock probe: see probe.h.
  *
- * Whoever waits longer leaves it to the younger: a ring is closed by its youngest wait, whose question comes when all
- * others are there. So hardly more than one question for each node goes all the way round. Who is younger is said by
- * the clock where two waits are of one node; of two nodes' waits, whose clocks may differ, it is the one that has
- * lasted less long by now than the other had when the question began.
+ * A probe ends when it meets a younger wait, because the youngest wait closes the cycle and its own probe will find it.
+ * So about one probe per node goes all the way round. Waits of one node are compared by their start times. Clocks of
+ * different nodes may differ, so there the other wait's age is compared with the initiator's age when the probe began.
  *
- * A question may begin outside of a ring and run into one. It would never meet its own wait again, so the mark is moved
- * to where it is, after 64 steps and then each time after twice as many (Brent's way to find a cycle). */
+ * A probe that starts outside a cycle never returns to its initiator. So the mark moves to the current wait after 64
+ * steps, and then after twice as many each time (Brent's cycle detection). */
 #include "runtime/probe.h"
 
 #include "base/siphash.h"
@@ -23,7 +22,7 @@ static bool probe_younger(const struct probe_wait *a, const struct probe_wait *b
     return a->call != b->call ? a->call > b->call : a->pid > b->pid;
 }
 
-/* All nodes compute the same. */
+/* Must give the same result on every node. */
 static uint64_t probe_hash(const struct probe_wait *wait)
 {
     const uint64_t both[2] = {wait->pid, wait->call};
@@ -42,7 +41,7 @@ void probe_begin(struct probe *q, const struct probe_wait *wait, uint64_t node, 
                         .mark = *wait};
 }
 
-/* The wait that the question goes on with begins a round. */
+/* Starts a new round at the next wait. */
 static void probe_enter(struct probe *q, enum probe_stage stage, uint32_t left)
 {
     q->stage = stage;
@@ -51,7 +50,7 @@ static void probe_enter(struct probe *q, enum probe_stage stage, uint32_t left)
     q->sum = 0;
 }
 
-/* Whether the handler that is seen asks later than the one that has begun this. */
+/* Whether the observed wait is younger than the initiator's. */
 static bool probe_yields_to(const struct probe *q, const struct probe_observation *seen)
 {
     return seen->node == q->node ? probe_younger(&seen->wait, &q->initiator) : seen->age_us < q->age_us;
@@ -89,7 +88,7 @@ static enum probe_next probe_count(struct probe *q, const struct probe_observati
 static enum probe_next probe_confirm(struct probe *q, const struct probe_observation *seen)
 {
     const bool is_victim = probe_same(&q->at, &q->victim);
-    if (is_victim && q->steps > 0) { /* once round */
+    if (is_victim && q->steps > 0) { /* the round is complete */
         const bool same = q->steps == q->span && q->sum == q->counted_sum && probe_same(&seen->wait, &q->mark);
         return same && seen->call == PROBE_QUEUED ? PROBE_BREAK_CYCLE : PROBE_END;
     }

@@ -1,4 +1,4 @@
-/* What a process does with the messages that wait for it. Runs on a coroutine that has the run right of the actor. */
+/* The message loop of a process: runs a handler for each message. Runs on the coroutine that owns the actor. */
 #include "runtime/process.h"
 
 #include "base/hot_path.h"
@@ -8,9 +8,7 @@
 #include "runtime/deferred_reply.h"
 #include "runtime/message.h"
 #include "runtime/process_activation.h"
-#include "runtime/process_signals.h"
 #include "runtime/route.h"
-#include "runtime/route_start.h"
 #include "runtime/runtime.h"
 #include "runtime/shard.h"
 #include "runtime/stats.h"
@@ -18,14 +16,14 @@
 #include "runtime/tracing.h"
 #include "runtime/worker.h"
 
-/* When a long handler counts as having changed its process. One that a pause of the node has interrupted must not make
- * its state look later than the changes that other nodes made meanwhile. */
+/* Returns the time at which a long handler counts as having changed its state. If the node was paused meanwhile, the
+ * state must not look later than the changes that other nodes made. */
 static OFF_PATH uint64_t process_changed_ns(struct runtime *rt, uint64_t began_ns, uint64_t now_ns)
 {
     return lease_has_lapsed(&rt->lease, began_ns, now_ns) ? began_ns : now_ns;
 }
 
-/* The handler has returned rc. */
+/* Re-enters the runtime and accounts for a handler that has returned rc. */
 static ON_PATH int process_end_handler(struct coroutine *c, struct actor *a, struct class_stats *stats,
                                        uint64_t began_ns, int rc)
 {
@@ -33,14 +31,14 @@ static ON_PATH int process_end_handler(struct coroutine *c, struct actor *a, str
     c->current = NULL;
     const uint64_t now_ns = worker_clock(w), took_ns = now_ns - began_ns, turns = 1 + took_ns / TURNS_EACH_NS;
     w->turns += turns < TURNS_MAX ? (uint32_t)turns : TURNS_MAX;
-    histogram_add(&stats->handler_ns, took_ns); /* the worker is the same, whichever thread has it */
+    histogram_add(&stats->handler_ns, took_ns); /* c is back on its worker */
     const bool is_long = __builtin_expect(took_ns >> TICK_SHIFT != 0, 0);
     const uint64_t used_ns = is_long ? process_changed_ns(w->runtime, began_ns, now_ns) : now_ns;
     atomic_store_explicit(&a->last_use, (uint32_t)(used_ns >> TICK_SHIFT), memory_order_relaxed);
     return rc;
 }
 
-/* Here and below, counted first: from user_begin on another thread may have the worker, and write there. */
+/* Counters are updated before user_begin, after which another thread may own the worker. */
 static ON_PATH int process_run_call(struct worker *w, struct coroutine *c, struct actor *a, struct message *m,
                                     mesh_term term)
 {
@@ -82,17 +80,16 @@ int process_run_handler(struct worker *w, struct coroutine *c, struct actor *a, 
                                handle != NULL ? handle(&c->self, actor_state(a), term) : MESH_OK);
 }
 
-/* A handler that passes on the MESH_ESTOPPING it was given has not crashed: the signal that is in the mailbox ends the
- * process, with its own reason. Neither has one that says what mesh_reply told it of a caller that had given up.
- * The former is a crash of a durable process, though: the step that it has left half done must not be saved.
- */
+/* Whether a handler's error is benign. MESH_EREPLIED only passes on that a caller gave up. After MESH_ESTOPPING, the
+ * exit signal in the mailbox ends the process with its own reason; but a durable process must crash, so that its
+ * half-done step is not saved. */
 static OFF_PATH bool process_is_no_crash(const struct actor *a, int rc)
 {
     return rc == MESH_EREPLIED || (rc == MESH_ESTOPPING && !a->class->durable &&
                                    (atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_ENDING) != 0);
 }
 
-/* The handler asked for a snapshot, or for the end. False: the actor is gone. */
+/* Carries out the handler's request for a snapshot or a stop. False: the actor is gone. */
 __attribute__((noinline)) static bool process_checkpoint_or_stop(struct runtime *rt, struct coroutine *c,
                                                                  struct actor *a)
 {
@@ -125,7 +122,7 @@ __attribute__((noinline)) bool process_keep_or_remove(struct runtime *rt, struct
            !route_remove(rt, w, a);
 }
 
-/* The message was sent to a life that has ended. */
+/* Rejects a message to an activation that has ended. */
 __attribute__((noinline)) static bool process_reject_stale_pid(struct runtime *rt, struct worker *w, struct actor *a,
                                                                struct message *m)
 {
@@ -135,7 +132,7 @@ __attribute__((noinline)) static bool process_reject_stale_pid(struct runtime *r
     return process_keep_or_remove(rt, w, a);
 }
 
-/* The caller has gone: do not start what nobody awaits. */
+/* Skips a call whose caller has already timed out. */
 __attribute__((noinline)) static bool process_reject_expired(struct runtime *rt, struct worker *w, struct actor *a,
                                                              struct message *m)
 {
@@ -160,9 +157,7 @@ static void process_reroute(struct runtime *rt, struct worker *w, struct actor *
         process_refuse(rt, w, a->class, m, error, term_nil());
 }
 
-/* The shard waits for states of another node, maybe for one of this very process. False: the message is handled even
- * so.
- */
+/* Diverts a request while the shard waits for states from another node. False: the message is handled anyway. */
 __attribute__((noinline, cold)) static bool process_divert_paused(struct runtime *rt, struct worker *w, struct actor *a,
                                                                   struct message *m)
 {
@@ -205,7 +200,7 @@ static OFF_PATH bool process_handle_unleased(struct worker *w, struct coroutine 
     return process_keep_or_remove(rt, w, a);
 }
 
-/* With one of these flags there is more to do than to run a handler. */
+/* Flags that take a message off the fast path. */
 enum { PROCESS_UNUSUAL = ACTOR_FRESH | ACTOR_PAUSED | ACTOR_DURABLE | ACTOR_COMPARES | ACTOR_SUPERSEDED };
 
 static ON_PATH bool process_call_has_expired(const struct worker *w, const struct message *call)
@@ -213,7 +208,7 @@ static ON_PATH bool process_call_has_expired(const struct worker *w, const struc
     return w->now_ns > call->deadline_ns && call->deadline_ns != 0;
 }
 
-/* It has not run since this node lost another one. */
+/* Whether the process has not run since a partition began: see state_ops.mark. */
 static ON_PATH bool process_needs_baseline(struct runtime *rt, struct actor *a)
 {
     return atomic_load_explicit(&a->last_use, memory_order_relaxed) <
@@ -223,7 +218,7 @@ static ON_PATH bool process_needs_baseline(struct runtime *rt, struct actor *a)
 static ON_PATH void process_accept_call(struct worker *w, struct actor *a, struct message *m)
 {
     m->pid = actor_number(a);
-    if (m->waiter == WAITER_COROUTINE) /* else another thread may be reading it */
+    if (m->waiter == WAITER_COROUTINE) /* otherwise another thread may be reading m->local */
         m->local = m->home == w;
 }
 
@@ -276,7 +271,7 @@ __attribute__((noinline)) static bool process_handle_traced(struct worker *w, st
     return alive;
 }
 
-/* Whether it is a call for which process_handle would only run the handler. */
+/* Whether process_handle would only run the call's handler. */
 static ON_PATH bool process_is_plain_call(struct worker *w, struct actor *a, const struct message *m)
 {
     return m->kind == MESSAGE_CALL && !m->by_pid && !m->traced && !process_call_has_expired(w, m) &&
@@ -284,7 +279,7 @@ static ON_PATH bool process_is_plain_call(struct worker *w, struct actor *a, con
            !process_needs_baseline(w->runtime, a) && !lease_has_expired(&w->runtime->lease, w->now_ns);
 }
 
-/* Handles a message in its trace. That ends here, and so does one that the handler has set. */
+/* Handles a message in its trace, and clears the current trace afterwards. */
 static ON_PATH bool process_take(struct worker *w, struct coroutine *c, struct actor *a, struct message *m)
 {
     bool alive;
@@ -299,9 +294,8 @@ static ON_PATH bool process_take(struct worker *w, struct coroutine *c, struct a
     return alive;
 }
 
-/* Where a process that many wait for goes on: at the worker of those who called last. Their calls are made and their
- * answers read there, so that in between they need not leave that core's cache; and while it works through the calls of
- * one worker, the callers of the others make their next. pending is empty. Run right: it keeps the message. */
+/* Picks the worker on which a busy process continues: that of its latest caller. Calls and replies then stay in one
+ * core's cache, while the callers on other workers prepare their next calls. Owner only; `pending` is empty. */
 static struct worker *process_callers_worker(struct worker *w, struct actor *a)
 {
     /* Acquire: pairs with the release in actor_push. */
@@ -312,8 +306,8 @@ static struct worker *process_callers_worker(struct worker *w, struct actor *a)
     return newest->home;
 }
 
-/* Gives the run right of a process that has handled count messages since began_ns to a run queue, if others are to have
- * a turn now, or its callers are on another worker. Messages wait for it. */
+/* Moves a process that has more messages to a run queue, if it has used up its turn (count messages since began_ns) or
+ * its callers are on another worker. Returns true if it did; the caller has then lost ownership. */
 static OFF_PATH bool process_yield(struct worker *w, struct actor *a, uint32_t count, uint64_t began_ns)
 {
     if (count >= w->batch && w->now_ns - began_ns >= w->batch_ns) {
@@ -326,12 +320,12 @@ static OFF_PATH bool process_yield(struct worker *w, struct actor *a, uint32_t c
     return to != w;
 }
 
-/* The next message of a process; NULL: its run right has been given up. */
+/* Returns the next message, or NULL after giving up ownership. */
 static ON_PATH struct message *process_next(struct worker *w, struct actor *a, uint32_t count, uint64_t began_ns)
 {
     for (;;) {
         const bool waits = process_has_messages(a);
-        /* Only after a message: whoever stole it from a busy worker does not give it straight back. */
+        /* Handle at least one message, so that a stolen process does not go straight back. */
         if (waits && count > 0 && process_yield(w, a, count, began_ns))
             return NULL;
         struct message *m = waits ? actor_next(a) : call_batch_take_for(w, a);

@@ -1,4 +1,4 @@
-/* What a process does with the messages that wait for it. Its start and end: process_life.h. */
+/* The message loop of a process. For its start and end, see process_activation.h. */
 #ifndef RUNTIME_PROCESS_H
 #define RUNTIME_PROCESS_H
 
@@ -10,12 +10,12 @@
 #include "runtime/coroutine.h"
 #include "runtime/result.h"
 
-/* Handles what waits for an actor: `first` before the rest, if not NULL. On c, the running coroutine, with the run
- * right, which ends here. */
+/* Handles an actor's messages on the running coroutine c, beginning with `first` (may be NULL). The caller owns the
+ * actor, and has lost ownership on return. */
 void process_run(struct worker *w, struct coroutine *c, struct actor *a, struct message *first);
 
-/* The rest is for the files process_*.c and the kinds of state (state_ops.h): a is the process that c runs. The worker
- * of c may have changed after each function that runs user code. */
+/* The rest is for process_*.c and the implementations of state_ops.h. a is the process that c runs. Reload c->worker
+ * after any function that runs user code. */
 
 /* Handles one message, and consumes it. False: the actor is gone, or stalled. */
 bool process_handle(struct worker *w, struct coroutine *c, struct actor *a, struct message *m);
@@ -23,23 +23,28 @@ bool process_handle(struct worker *w, struct coroutine *c, struct actor *a, stru
 /* Returns m to the front of the mailbox. */
 void process_put_back(struct coroutine *c, struct actor *a, struct message *m);
 
-/* After a message was dropped: removes an actor that has not started and has no other message. False: it is gone. */
+/* Removes an actor that has not started and has no messages, after one was dropped. False: it is gone. */
 bool process_keep_or_remove(struct runtime *rt, struct worker *w, struct actor *a);
 
-/* Runs the handler of a call, a cast or an info with `term`; or `conflict`, with the state that is given up. Returns
- * what it has returned. */
+/* Runs the handler for m (a call, cast, info or conflict) with `term`, and returns its result. */
 int process_run_handler(struct worker *w, struct coroutine *c, struct actor *a, struct message *m, mesh_term term);
 
-/* Does what the handler of m asked for, and what its result rc stands for. m is consumed. False: the actor is gone. */
+/* Acts on the handler's result rc and on its requests, and consumes m. False: the actor is gone. */
 bool process_after_handler(struct runtime *rt, struct coroutine *c, struct actor *a, struct message *m, int rc);
 
-/* Whether messages wait behind the one that is handled. */
+/* Handles and consumes a signal (m->kind > MESSAGE_INFO). False: the actor is gone. */
+bool process_handle_signal(struct runtime *rt, struct worker *w, struct coroutine *c, struct actor *a,
+                           struct message *m);
+
+/* Answers a request of OTP's sys (sys.c). Runs as user code, but must not suspend. */
+void sys_handle(struct mesh_process *self, const void *state, mesh_from from, mesh_term request);
+
 static inline bool process_has_messages(const struct actor *a)
 {
     return a->pending != NULL || atomic_load_explicit(&a->inbox, memory_order_relaxed) != INBOX_RUNNING;
 }
 
-/* Ends a stretch of user code, and releases what that has left of its results. */
+/* Re-enters the runtime after user code, and releases the results that it left. */
 static inline struct worker *process_after_user(struct coroutine *c)
 {
     struct worker *w = user_end(c);

@@ -1,8 +1,8 @@
-/* How a life of a process begins and ends, and who is told. Runs on the coroutine of the process.
+/* Start and end of an activation of a process: see process_activation.h.
  *
- * A process that ends while messages wait for its id is not taken out of the table: the same entry begins a new life,
- * with a new pid, at the next message. So the order of one sender's messages holds across a stop, and no message to
- * an id is lost because it came a moment too late. What was sent to the old pid dies with it. */
+ * A process that ends while messages wait for its id stays in the id table, and the next message starts a new
+ * activation with a new pid. So a sender's messages keep their order across a stop, and none is lost by arriving just
+ * too late. Messages to the old pid are dropped. */
 #include "runtime/process_activation.h"
 
 #include <stdlib.h>
@@ -16,7 +16,6 @@
 #include "runtime/process.h"
 #include "runtime/relations.h"
 #include "runtime/route.h"
-#include "runtime/route_start.h"
 #include "runtime/runtime.h"
 #include "runtime/shard.h"
 #include "runtime/signals.h"
@@ -47,7 +46,7 @@ void process_log(struct runtime *rt, mesh_log_level level, const char *text, str
 
 /* ---- Starting ---- */
 
-/* A new life of an old entry asks again what the entry was asked when it was made. */
+/* A restarted actor repeats the checks that were made when it was created. */
 static int process_may_start(struct runtime *rt, struct worker *w, struct actor *a)
 {
     if ((atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_RESTARTED) == 0)
@@ -69,7 +68,7 @@ static int process_may_start(struct runtime *rt, struct worker *w, struct actor 
                : MESH_OK;
 }
 
-/* Out of line, like the other beginnings and ends: their buffers would make the frame of every call larger. */
+/* Not inlined, like the other starts and ends: their buffers would enlarge the frame of every call. */
 __attribute__((noinline)) int process_start(struct runtime *rt, struct worker *w, struct coroutine *c, struct actor *a,
                                             struct message *m)
 {
@@ -77,7 +76,7 @@ __attribute__((noinline)) int process_start(struct runtime *rt, struct worker *w
     int rc = process_may_start(rt, w, a);
     if (rc != MESH_OK)
         return rc;
-    const uint16_t closed_before = ACTOR_CLOSED | ACTOR_RESTARTED; /* for the release of an earlier life */
+    const uint16_t closed_before = ACTOR_CLOSED | ACTOR_RESTARTED; /* by an earlier activation's release */
     if ((atomic_load_explicit(&a->flags, memory_order_relaxed) & closed_before) == closed_before)
         route_reopen(rt, a);
     c->refused = MESH_EINIT;
@@ -105,7 +104,7 @@ __attribute__((noinline)) int process_start(struct runtime *rt, struct worker *w
     return rc == MESH_OK ? MESH_OK : MESH_EINIT;
 }
 
-/* ---- Telling others ---- */
+/* ---- Notifying other processes ---- */
 
 __attribute__((noinline)) void process_refuse(struct runtime *rt, struct worker *w, const struct class *class,
                                               struct message *m, int error, mesh_term reason)
@@ -144,15 +143,15 @@ __attribute__((noinline)) void process_refuse(struct runtime *rt, struct worker 
     message_unref(rt, w, m);
 }
 
-/* What a message learns that has waited in the mailbox of a process which ends with an error. A post is not to blame
- * for a crash then, and comes again. */
+/* Returns the error for a message that was queued when its process failed. A queued post did not cause the crash, and
+ * is retried. */
 static int process_error_behind(const struct message *m, int error)
 {
     return m->once == MESSAGE_ONCE_POST && error == MESH_ECRASHED ? MESH_ELOST : error;
 }
 
-/* The same, but a request is to find its process where that goes on, if it has moved; and a state of another node is
- * not lost with the life that was to meet it. id.data is NULL without a cluster. */
+/* Refuses m, except that a request follows a moved process, and a conflicting state returns to the cluster. id.data is
+ * NULL without a cluster. */
 __attribute__((noinline)) static void process_refuse_or_pass_on(struct runtime *rt, struct worker *w,
                                                                 const struct class *class, struct message *m,
                                                                 const struct process_ending *e, mesh_bytes id)
@@ -174,7 +173,7 @@ __attribute__((noinline)) static void process_refuse_or_pass_on(struct runtime *
     process_refuse(rt, w, class, m, error, e->reason);
 }
 
-/* Tells everyone who is bound to a process that it ended. */
+/* Notifies the groups, monitors and links of a process that it has ended, and frees its relations. */
 static void process_notify_exit(struct runtime *rt, struct worker *w, struct actor *a, mesh_term reason)
 {
     struct relations *relations = a->relations;
@@ -207,7 +206,7 @@ static void process_notify_exit(struct runtime *rt, struct worker *w, struct act
 
 /* ---- Ending ---- */
 
-/* The mailbox of a life that ends, as a list. */
+/* Empties the mailbox into a list. */
 static struct message *process_take_mailbox(struct actor *a)
 {
     struct message *list = NULL, **tail = &list;
@@ -264,7 +263,7 @@ __attribute__((noinline)) bool process_end(struct runtime *rt, struct worker *w,
         e->before_removal(e);
     mesh_bytes id = {NULL, a->id_len};
     if ((refused != NULL || e->failed != NULL) && rt->routing.take != NULL)
-        id.data = must_copy(actor_id(a), a->id_len); /* a is gone when it is needed */
+        id.data = must_copy(actor_id(a), a->id_len); /* the id is needed after a is freed */
     bool gone = route_remove(rt, w, a);
     if (e->failed != NULL)
         process_refuse_or_pass_on(rt, w, class, e->failed, e, id);

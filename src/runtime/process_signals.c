@@ -1,6 +1,6 @@
-/* What a process does with messages that are no call, cast or info of the program: ends, monitors, links, requests of
- * the runtime. Runs on the coroutine of the process. */
-#include "runtime/process_signals.h"
+/* Handling of signals by a process: exits, monitors, links, and the runtime's own requests, such as passivation. Runs
+ * on the coroutine of the process. */
+#include "runtime/process.h"
 
 #include <string.h>
 
@@ -9,7 +9,6 @@
 #include "runtime/deferred_reply.h"
 #include "runtime/lru.h"
 #include "runtime/message.h"
-#include "runtime/process.h"
 #include "runtime/process_activation.h"
 #include "runtime/relations.h"
 #include "runtime/route.h"
@@ -18,7 +17,6 @@
 #include "runtime/shard.h"
 #include "runtime/signals.h"
 #include "runtime/stats.h"
-#include "runtime/sys.h"
 #include "runtime/ticket.h"
 #include "runtime/worker.h"
 
@@ -82,7 +80,7 @@ __attribute__((noinline)) static bool process_release(struct runtime *rt, struct
     return alive;
 }
 
-/* Whether a signal is of the process of another node that supervises this one. It is obeyed, as a GenServer does. */
+/* Whether a signal is from the process's remote supervisor. Like a GenServer, the process obeys it even if it traps. */
 static bool process_is_of_parent(const struct actor *a, const struct message *m)
 {
     const struct block *parent = a->relations != NULL ? a->relations->parent : NULL;
@@ -90,7 +88,7 @@ static bool process_is_of_parent(const struct actor *a, const struct message *m)
            mesh_term_equal(payload_term(&m->init_arg), (mesh_term){parent->bytes, parent->len, NULL});
 }
 
-/* An exit signal: ends the process, or becomes an info. */
+/* Ends the process for an exit signal, or sets *info if it is trapped. False: the actor is gone. */
 static bool process_exit_signal(struct runtime *rt, struct worker *w, struct coroutine *c, struct actor *a,
                                 struct message *m, bool *info)
 {
@@ -99,7 +97,7 @@ static bool process_exit_signal(struct runtime *rt, struct worker *w, struct cor
     bool traps = linked && (flags & ACTOR_TRAPS) != 0, obeys = traps && process_is_of_parent(a, m);
     *info = traps && !obeys && m->ref != EXIT_KILL && m->ref != EXIT_PARENT;
     bool ends = linked && !*info && (obeys || m->ref != EXIT_NORMAL);
-    if (!ends) /* it began to trap, or took the link back, after the signal was sent */
+    if (!ends) /* it began to trap exits, or unlinked, after the signal was sent */
         atomic_fetch_and_explicit(&a->flags, (uint16_t)~ACTOR_ENDING, memory_order_relaxed);
     if (*info)
         return true;
@@ -115,9 +113,9 @@ static bool process_exit_signal(struct runtime *rt, struct worker *w, struct cor
     return !gone;
 }
 
-/* ---- What becomes an info ---- */
+/* ---- Signals that become infos ---- */
 
-/* The process that a DOWN or EXIT is about. */
+/* Reads the pid that a DOWN or EXIT is about. */
 static void process_read_subject(struct runtime *rt, const struct message *m, mesh_pid *pid)
 {
     mesh_reader r = mesh_reader_of(payload_term(&m->init_arg));
@@ -125,7 +123,6 @@ static void process_read_subject(struct runtime *rt, const struct message *m, me
         runtime_pid(rt, m->from, pid);
 }
 
-/* The infos that the runtime itself sends. */
 static int process_build_info(struct runtime *rt, const struct message *m, mesh_term reason, mesh_buf *out)
 {
     mesh_pid from;
@@ -140,7 +137,7 @@ static int process_build_info(struct runtime *rt, const struct message *m, mesh_
 static int process_run_info(struct worker *w, struct coroutine *c, struct actor *a, struct message *m)
 {
     if (m->kind == MESSAGE_DOWN && (a->relations == NULL || !relation_remove(&a->relations->watching, 0, m->ref)))
-        return MESH_OK; /* the monitor was taken back */
+        return MESH_OK; /* the monitor was removed */
     mesh_buf info;
     mesh_buf_init(&info);
     int rc = process_build_info(w->runtime, m, payload_term(&m->body), &info);
@@ -149,10 +146,10 @@ static int process_run_info(struct worker *w, struct coroutine *c, struct actor 
     if (rc == MESH_OK)
         rc = process_run_handler(w, c, a, m, mesh_buf_term(&info));
     mesh_buf_fini(&info);
-    return rc; /* a process that cannot be told of an end crashes: it would wait for ever */
+    return rc; /* a process that misses a DOWN or EXIT crashes, or it would wait forever */
 }
 
-/* ---- Bonds and questions ---- */
+/* ---- Relations and system requests ---- */
 
 static void process_update_relation(struct actor *a, const struct message *m)
 {
@@ -174,7 +171,7 @@ static void process_update_relation(struct actor *a, const struct message *m)
     }
 }
 
-/* The supervisor is of another node: m has its pid. */
+/* Links to a remote supervisor, whose pid is the body of m. */
 static int process_link_remote_parent(struct coroutine *c, struct actor *a, const struct message *m)
 {
     const mesh_term term = payload_term(&m->body);
@@ -199,7 +196,7 @@ static int process_link_to_parent(struct runtime *rt, struct coroutine *c, struc
     return signal_link(&c->self, &parent);
 }
 
-/* The process has started for its supervisor. The link is noted there before anything else of this process. */
+/* Links a started process to its supervisor and replies. The supervisor gets the link before any other signal. */
 static bool process_run_start(struct runtime *rt, struct worker *w, struct coroutine *c, struct actor *a,
                               struct message *m)
 {
@@ -216,7 +213,6 @@ static bool process_run_start(struct runtime *rt, struct worker *w, struct corou
     return process_after_handler(rt, c, a, m, MESH_OK);
 }
 
-/* What sys asks. */
 static bool process_run_system(struct runtime *rt, struct worker *w, struct coroutine *c, struct actor *a,
                                struct message *m)
 {

@@ -1,11 +1,10 @@
-/* Completions on a descriptor: see queue.h.
+/* Completion queues: see queue.h.
  *
- * The descriptor is an eventfd whose counter is 1 while completions wait and 0 while none do; both change under the
- * queue's lock, so that it is readable exactly while there is something to take. It costs a write when the queue stops
- * being empty and a read when it becomes empty, not one of each a completion.
+ * The descriptor is an eventfd whose counter is 1 while the queue has completions, and 0 otherwise. Both change under
+ * the queue's lock, and only the transitions cost a system call.
  *
- * A completion is a message of its own, taken when the call is made, so that nothing but the copy of a large reply can
- * fail when the answer comes. It then holds the reply: mesh_result_release returns it like the message of any call. */
+ * A completion is a message that is allocated when the call is made, so that only copying a large reply can fail later.
+ * mesh_result_release frees it like the message of any call. */
 #include "runtime/queue.h"
 
 #include <pthread.h>
@@ -20,19 +19,19 @@
 #include "runtime/runtime.h"
 
 struct mesh_queue {
-    struct runtime *runtime; /* constant, as fd until queue_destroy */
+    struct runtime *runtime; /* constant, as is fd */
     int fd;
-    pthread_mutex_t lock; /* everything below */
+    pthread_mutex_t lock; /* guards the fields below */
     struct message *oldest, **newest;
-    uint32_t refs;  /* the user, and calls under way */
+    uint32_t refs;  /* the user, and calls in flight */
     size_t waiting; /* calls whose completion has not been taken */
     bool destroyed;
 };
 
-/* A call under way. */
+/* A call in flight. */
 struct queue_arrival {
     struct mesh_queue *queue;
-    struct message *kept; /* the completion to be; done_context is the tag, held_next the link while it waits */
+    struct message *kept; /* the future completion; done_context is the tag */
 };
 
 int queue_create(struct runtime *rt, struct mesh_queue **queue)
@@ -50,7 +49,7 @@ int queue_create(struct runtime *rt, struct mesh_queue **queue)
     return MESH_OK;
 }
 
-/* Drops a share and the lock. */
+/* Drops a reference and unlocks. */
 static void queue_unref_locked(struct mesh_queue *q)
 {
     bool last = --q->refs == 0;
@@ -87,7 +86,7 @@ int queue_fd(const struct mesh_queue *q)
 static void queue_set_readable(struct mesh_queue *q)
 {
     const uint64_t one = 1;
-    ssize_t n = write(q->fd, &one, sizeof one); /* the counter is 0: nothing can refuse it */
+    ssize_t n = write(q->fd, &one, sizeof one); /* cannot fail: the counter is 0 */
     (void)n;
 }
 

@@ -1,6 +1,6 @@
-/* Completions of asynchronous calls on a descriptor: what mesh/call.h declares under the same names.
+/* Completion queues (mesh_queue): outcomes of asynchronous calls, signalled on a file descriptor.
  *
- * A queue is counted: by its user and by every call under way, so that it may be destroyed at any time. */
+ * The user and every call in flight hold a reference, so a queue may be destroyed at any time. */
 #ifndef RUNTIME_QUEUE_H
 #define RUNTIME_QUEUE_H
 
@@ -13,19 +13,19 @@ struct runtime;
 /* MESH_ESYSTEM: no descriptor. */
 int queue_create(struct runtime *rt, struct mesh_queue **queue);
 
-/* Discards what was not taken, and what will still come; closes the descriptor. */
+/* Closes the descriptor, and discards all present and future completions. */
 void queue_destroy(struct mesh_queue *queue);
 
 int queue_fd(const struct mesh_queue *queue);
 
-/* Calls whose completion nobody has taken. Any thread. */
+/* Returns the number of calls whose completion has not been taken. Thread-safe. */
 size_t queue_waiting(struct mesh_queue *queue);
 
-/* The oldest completion, whose result is the caller's to release; false: there is none. Any thread. */
+/* Takes the oldest completion, whose result the caller must release. False: there is none. Thread-safe. */
 bool queue_take(struct mesh_queue *queue, mesh_completion *completion);
 
-/* Calls with the completion on the queue. MESH_EINVAL: a queue of another node. Else the errors of call_async. A reply
- * of more than 64 bytes for which there is no memory completes with MESH_ENOMEM. */
+/* Makes a call that completes on the queue. Fails like call_async, or with MESH_EINVAL for another node's queue. If
+ * there is no memory for a reply of more than 64 bytes, the call completes with MESH_ENOREPLY. */
 int queue_call(struct runtime *rt, const mesh_request *request, struct mesh_queue *queue, void *tag);
 
 #endif

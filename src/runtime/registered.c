@@ -1,4 +1,4 @@
-/* A hash table of chains under one lock: see names.h. */
+/* Registered names, in a hash table under one lock: see registered.h. */
 #include "runtime/registered.h"
 
 #include <stdlib.h>
@@ -60,7 +60,7 @@ static void registered_forget_dead(struct runtime *rt)
     }
 }
 
-/* Under the lock. */
+/* The caller holds the lock. */
 static int registered_put(struct runtime *rt, mesh_bytes name, uint64_t number)
 {
     struct registered_name *old = registered_lookup(rt, name);

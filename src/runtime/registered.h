@@ -1,8 +1,6 @@
-/* Where processes of this node are listed: under names here, in groups and topics by the layer above.
+/* Registered names of local processes, and the hook that removes ended processes from groups and topics.
  *
- * A name is its process's until that ends. Nobody tells the table of an end: when a name is looked up it asks whether
- * the process lives, and when it is full it forgets the names of the dead. The layer above is told of the ends of those
- * that have the flag ACTOR_MEMBER. */
+ * Names are removed lazily: a lookup checks that the process is alive, and a full table purges the dead ones. */
 #ifndef RUNTIME_REGISTERED_H
 #define RUNTIME_REGISTERED_H
 
@@ -18,15 +16,15 @@ struct worker;
 
 enum { REGISTERED_MAX = 65536 };
 
-/* A process with that flag has ended: it has left all its lists. w: the running worker or NULL. Without a lock. */
+/* Called without a lock when a process with ACTOR_MEMBER has ended. w: the running worker or NULL. */
 struct registered_watcher {
     void (*gone)(void *context, struct worker *w, uint64_t number);
     void *context;
 };
 
 struct registered {
-    struct registered_watcher watcher; /* set before the first process has the flag */
-    pthread_mutex_t lock;              /* outside of a stripe's; what is below */
+    struct registered_watcher watcher; /* set before any process has ACTOR_MEMBER */
+    pthread_mutex_t lock;              /* guards the fields below; taken before a stripe lock */
     struct hash_table table;
 };
 
@@ -37,11 +35,10 @@ void registered_fini(struct registered *names);
 int registered_add(struct runtime *rt, mesh_bytes name, uint64_t number);
 /* MESH_ENOPROCESS. Any thread. */
 int registered_remove(struct runtime *rt, mesh_bytes name);
-/* The number of the process, or 0. Any thread; takes a lock of its own and a stripe's. */
+/* Returns the number of the process, or 0. Any thread; takes the table's lock and a stripe lock. */
 uint64_t registered_find(struct runtime *rt, mesh_bytes name);
 
-/* Calls tell for each registered name, including those of processes that have ended, with the lock of the names held.
- * Any thread. */
+/* Calls visit, under the lock, for each name, including those of processes that have ended. Any thread. */
 void registered_each(struct runtime *rt, void (*visit)(void *context, mesh_bytes name, uint64_t number), void *context);
 
 #endif

@@ -1,4 +1,4 @@
-/* Lists of monitors and links: see bonds.h. */
+/* Lists of monitors and links: see relations.h. */
 #include "runtime/relations.h"
 
 #include <stdlib.h>
@@ -8,7 +8,7 @@
 #include "runtime/actor.h"
 #include "term/block.h"
 
-enum { RELATIONS_CHAINED = 64 }; /* lists with room for so many are not searched from the start */
+enum { RELATIONS_CHAINED = 64 }; /* lists of at least this capacity have a hash index */
 
 struct relations *relations_of(struct actor *a)
 {
@@ -29,10 +29,10 @@ void relations_free(struct relations *relations)
     free(relations);
 }
 
-/* ---- Finding ----
+/* ---- Lookup ----
  *
- * Behind the array of a long list stand, in the same memory, the heads of its chains and the next of each bond, as
- * places + 1. A monitor is in the chain of its ref, a link in that of its pid. */
+ * A long list's array is followed, in the same allocation, by the bucket heads and each entry's next link, both stored
+ * as index + 1. Monitors are hashed by ref, links by pid. */
 
 static bool relations_have_chains(const struct relation_list *list)
 {
@@ -75,7 +75,7 @@ static bool relations_match(const struct relation *relation, uint64_t pid, uint6
     return (pid == 0 || relation->pid == pid) && relation->ref == ref;
 }
 
-/* The place of a bond, or list->count. */
+/* Returns the index of a relation, or list->count. */
 static uint32_t relations_find(const struct relation_list *list, uint64_t pid, uint64_t ref)
 {
     uint32_t i = 0;

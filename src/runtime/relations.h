@@ -1,7 +1,7 @@
-/* What ties a process to others: monitors, links, and calls it owes an answer. Most have none, and no bonds struct.
+/* The relations of a process (monitors and links), and other per-process data that most processes never need.
  *
- * The lists are plain arrays; long ones find their bonds by a hash, so that a process may watch hundreds of thousands.
- * Owned by whoever has the run right, but for debts (debts.h). */
+ * The struct is allocated on first use. Lists are plain arrays; long ones get a hash index, so that a process can
+ * monitor hundreds of thousands. Only the actor's owner accesses it, except for deferred replies, which have a lock. */
 #ifndef RUNTIME_RELATIONS_H
 #define RUNTIME_RELATIONS_H
 
@@ -14,7 +14,7 @@ struct gate;
 struct message;
 
 struct relation {
-    uint64_t pid; /* the other process; 0: none that lives */
+    uint64_t pid; /* the other process; 0 if it does not exist */
     uint64_t ref; /* of a monitor; 0 for a link */
 };
 
@@ -24,28 +24,28 @@ struct relation_list {
 };
 
 struct relations {
-    struct relation_list watchers; /* who watches this process */
-    struct relation_list watching; /* whom it watches */
+    struct relation_list watchers; /* monitors of this process */
+    struct relation_list watching; /* monitors by this process */
     struct relation_list links;
-    struct block *parent;             /* the pid of a process of another node that supervises this one, or NULL; held */
-    struct message *deferred_replies; /* calls it returned from without answering */
-    struct message *releases;  /* requests of releases, by debt_next, until all debts are paid; guarded like them */
-    bool check_pending;        /* a MESSAGE_DEBTS is to come; run right */
-    uint32_t baseline_changed; /* its last change, in ticks, if its snapshot has still this hash; run right */
+    struct block *parent;             /* the encoded pid of a remote supervisor (a reference), or NULL */
+    struct message *deferred_replies; /* see deferred_reply.h */
+    struct message *releases;  /* release requests that wait for those replies; same lock, linked by reply_next */
+    bool check_pending;        /* a MESSAGE_EXPIRE_REPLIES is scheduled */
+    uint32_t baseline_changed; /* the tick of its last change, if its snapshot still has baseline_hash */
     uint64_t baseline_hash;    /* 0: none */
-    struct gate *gate;         /* of a durable process; or NULL */
-    uint64_t since_ms;         /* when a durable process started, since 1970; else 0 */
+    struct gate *gate;         /* of a durable process, or NULL */
+    uint64_t since_ms;         /* the Unix time at which a durable process started, or 0 */
 };
 
-/* The bonds of an actor, made on first use. */
+/* Returns the actor's relations, and allocates them on first use. */
 struct relations *relations_of(struct actor *a);
 void relations_free(struct relations *relations);
 
 void relation_add(struct relation_list *list, uint64_t pid, uint64_t ref);
-/* Removes the bond with this pid (0: any) and ref; whether it was there. Order is not kept. */
+/* Removes the relation with this pid (0: any) and ref, and returns whether it existed. Reorders the list. */
 bool relation_remove(struct relation_list *list, uint64_t pid, uint64_t ref);
 bool relation_has(const struct relation_list *list, uint64_t pid, uint64_t ref);
-/* Such a bond, until the list changes; or NULL. */
+/* Returns the relation, valid until the list changes, or NULL. */
 const struct relation *relation_find(const struct relation_list *list, uint64_t pid, uint64_t ref);
 
 #endif

@@ -1,4 +1,4 @@
-/* Reading, keeping and releasing results: see result.h. */
+/* Reading, tracking and releasing results: see result.h. */
 #include "runtime/result.h"
 
 #include <string.h>
@@ -9,9 +9,9 @@
 #include "runtime/runtime.h"
 #include "runtime/worker.h"
 
-/* ---- Processes of other nodes ---- */
+/* ---- Remote processes ---- */
 
-/* The note has the creation, then the name with its NUL. */
+/* The encoding is the creation, then the name with its NUL. */
 struct block *result_encode_node(mesh_bytes node, uint32_t creation)
 {
     mesh_pid pid;
@@ -86,7 +86,7 @@ void result_release_tracked(struct worker *w, struct coroutine *c)
     }
 }
 
-/* Takes m from what the handler on c has left; whether it was there. */
+/* Removes m from the unreleased results of c, and returns whether it was there. */
 static bool result_untrack(struct coroutine *c, const struct message *m)
 {
     for (struct message **at = &c->results; *at != NULL; at = &(*at)->list_next)
@@ -101,13 +101,13 @@ static OFF_PATH void result_release_slow(struct message *m)
 {
     struct worker *w = coroutine_enter();
     bool own = w != NULL && result_untrack(worker_running(w), m);
-    if (own || m->waiter != WAITER_COROUTINE) /* else it is another handler's, which releases it when it returns */
+    if (own || m->waiter != WAITER_COROUTINE) /* otherwise another handler releases it when it returns */
         message_unref(m->runtime, w != NULL && w->runtime == m->runtime ? w : NULL, m);
     if (w != NULL)
         user_begin(w);
 }
 
-/* Nearly always it is the last result that a handler or task has got. */
+/* Fast path: the result is the latest one of the running handler or task. */
 ON_PATH void result_release(mesh_result *result)
 {
     struct message *m = result->held;

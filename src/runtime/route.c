@@ -1,11 +1,8 @@
-/* From an id to its process: a message is pushed to it, or takes its run right.
+/* Routing by id: finds the process, and pushes the message or takes ownership of the actor.
  *
- * The id table comes first; phash2, the row of the shard and the limits only when it has no such process
- * (route_start.c). An actor is pushed to under the lock of its stripe, and leaves the table under the same lock: that
- * is what keeps a found actor from being freed.
- *
- * A message to an idle actor needs neither the table nor its lock if the worker has been there before:
- * route_hints.h. */
+ * A hint (route_hints.h) finds an idle actor without a lock. Otherwise the id table is searched under the stripe lock,
+ * which keeps a found actor from being freed. Shards and limits are consulted only to start a process
+ * (route_start.c). */
 #include "runtime/route.h"
 
 #include "base/hot_path.h"
@@ -13,12 +10,11 @@
 #include "runtime/coroutine.h"
 #include "runtime/message.h"
 #include "runtime/route_hints.h"
-#include "runtime/route_start.h"
 #include "runtime/route_table.h"
 #include "runtime/runtime.h"
 #include "runtime/worker.h"
 
-/* Takes the run right of the actor that a hint led to, if it is idle and the right one. */
+/* Acquires the hinted actor, if it is idle and has the wanted id. */
 static ON_PATH bool route_acquire_known(struct runtime *rt, struct worker *w, const struct route *r)
 {
     struct actor *a = r->known;
@@ -32,7 +28,7 @@ static ON_PATH bool route_acquire_known(struct runtime *rt, struct worker *w, co
     return false;
 }
 
-/* Gives a message to an actor that was idle, and its run right to the run queue. */
+/* Gives a message to a just acquired actor, and passes its ownership to a run queue. */
 static void route_queue_with(struct runtime *rt, struct worker *w, struct actor *a, struct message *m)
 {
     m->item.next = NULL;
@@ -41,7 +37,7 @@ static void route_queue_with(struct runtime *rt, struct worker *w, struct actor 
     worker_queue(rt, w, (struct work){.actor = a});
 }
 
-/* The receiver is suspended in a call that led to this one. Stripe lock. */
+/* Whether the receiver is suspended in a call that led to m. Under the stripe lock. */
 static bool route_is_cycle(struct runtime *rt, struct actor *a, const struct message *m)
 {
     uint32_t waiting = atomic_load_explicit(&a->waiting, memory_order_acquire);
@@ -56,10 +52,10 @@ static bool route_is_cycle(struct runtime *rt, struct actor *a, const struct mes
     return false;
 }
 
-/* A request behind a release would have to be forwarded, and the sender's next one could overtake it on a direct route.
- * So it stays outside. The call of a suspended handler may enter: its sender sends nothing more before the reply, and
- * a ring of calls is found only in mailboxes (deadlock.h). The flags are set and read in one step, so that route_reopen
- * either comes first or sees ACTOR_AWAITED. */
+/* Whether a closed mailbox rejects m. A request behind a release would have to be forwarded, and the sender's next one
+ * could overtake it on a direct route. The call of a suspended handler may enter: its sender sends nothing more before
+ * the reply, and cycles are found only in mailboxes (deadlock.h). The flags are set and read in one step, so that
+ * route_reopen either comes first or sees ACTOR_AWAITED. */
 static OFF_PATH bool route_is_closed_to(struct actor *a, const struct message *m)
 {
     if (m->kind > MESSAGE_CAST || m->by_pid || m->conflict || m->chain_count > 0)
@@ -102,7 +98,7 @@ int route_deliver(struct runtime *rt, struct actor *a, struct route *r, bool *qu
 static void route_prepare_lookup(struct runtime *rt, struct route *r)
 {
     r->hash = route_hash_of(rt, r->class, r->id);
-    /* Mostly in the cache of another core, or in none. It comes while the message is made. */
+    /* The stripe is rarely in this core's cache; it loads while the message is built. */
     path_fetch(table_stripe_of(&rt->table, r->hash));
 }
 
@@ -121,7 +117,7 @@ ON_PATH void route_prepare(struct runtime *rt, struct worker *w, struct route *r
         route_prepare_lookup(rt, r);
         if (w != NULL && w->starts)
             path_fetch(route_shard(r));
-    } else if (r->known != w->fetched) { /* else this would take it away from whoever runs it now */
+    } else if (r->known != w->fetched) { /* a second prefetch would take the lines from the core that runs it */
         w->fetched = r->known;
         path_fetch(r->known);
         path_fetch((const char *)r->known + r->class->state_at);
@@ -129,7 +125,7 @@ ON_PATH void route_prepare(struct runtime *rt, struct worker *w, struct route *r
     }
 }
 
-/* Without the locks: at worst it fetches the wrong lines. */
+/* Reads without locks: at worst it prefetches the wrong lines. */
 ON_PATH void route_fetch(struct runtime *rt, struct route *r)
 {
     if (r->hash == 0)
@@ -142,7 +138,6 @@ ON_PATH void route_fetch(struct runtime *rt, struct route *r)
     }
 }
 
-/* Whoever knows other nodes takes the message, or says why not. */
 int route_to_cluster(struct runtime *rt, struct worker *w, struct route *r)
 {
     int rc = MESH_OK;
@@ -153,7 +148,7 @@ int route_to_cluster(struct runtime *rt, struct worker *w, struct route *r)
     return rc == MESH_OK ? rt->routing.take(rt->routing.context, w, r) : rc;
 }
 
-/* By the table: of a process that no hint leads to, that is at work, or that does not live yet. */
+/* The slow path, for a process that has no hint, is busy, or has not started. */
 __attribute__((noinline)) static int route_by_table(struct runtime *rt, struct worker *w, struct route *r)
 {
     struct table_stripe *stripe = table_stripe_of(&rt->table, r->hash);
@@ -173,7 +168,7 @@ __attribute__((noinline)) static int route_by_table(struct runtime *rt, struct w
     return rc == MESH_EMOVED ? route_to_cluster(rt, w, r) : rc;
 }
 
-/* Whether a request that begins here would overtake earlier ones if it went straight to its process. */
+/* Whether a new request would overtake earlier ones if it went straight to its process. */
 static OFF_PATH bool route_would_overtake(struct runtime *rt, const struct route *r)
 {
     return r->permit == 0 && r->message->kind <= MESSAGE_CAST && !r->class->absent &&
@@ -189,7 +184,7 @@ ON_PATH int route_to_id(struct runtime *rt, struct worker *w, struct route *r)
             return route_by_table(rt, w, r);
         return atomic_load_explicit(&rt->stopping, memory_order_relaxed) ? MESH_ESTOPPING : route_to_cluster(rt, w, r);
     }
-    /* A message that waits may find a new life of the process, and needs a copy of its init_arg. */
+    /* A queued message may start a new activation, so with an init_arg it takes the slow path, which copies that. */
     if ((r->direct || r->init_arg.data == NULL) && route_acquire_known(rt, w, r)) {
         if (r->direct)
             r->actor = r->known;

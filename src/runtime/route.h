@@ -1,4 +1,4 @@
-/* From an id to its process: messages on their way. By pid: route_pid.h. */
+/* Routing of messages to a process by id, which starts it if necessary. For pids, see route_pid.h. */
 #ifndef RUNTIME_ROUTE_H
 #define RUNTIME_ROUTE_H
 
@@ -16,32 +16,33 @@ struct local_shard;
 struct runtime;
 struct worker;
 
-/* A message on its way to a process by id. */
+/* A message and its destination. */
 struct route {
     struct class *class;
     mesh_bytes id;
     mesh_term init_arg;
     struct message *message;
-    bool direct;         /* in: take the run right rather than push, where possible. Only with a worker */
-    uint64_t permit;     /* not 0: elsewhere.take has been asked, and is not asked again. It has allowed a start, under
-                            this epoch; 1: the shard has none */
-    uint32_t timeout_ms; /* as in a request; for sending.h */
-    struct actor *actor; /* out: whose run right was taken; the message was not pushed then */
+    bool direct; /* in: take ownership instead of pushing, if possible. Needs a worker */
+    /* if not 0, routing.take has allowed a start under this epoch (1: the shard has none), and is not consulted
+     * again */
+    uint64_t permit;
+    uint32_t timeout_ms; /* as in a request; for call_batch.h */
+    struct actor *actor; /* out: the acquired actor; the message was not pushed then */
 
     /* Set by route_prepare. */
-    uint64_t hash, hint;       /* hash: 0 while the table is not needed */
-    struct actor *known;       /* where a hint leads, or NULL */
-    struct local_shard *local; /* of its shard, once route_row has found that; else NULL */
+    uint64_t hash, hint;       /* hash is 0 until the id table is needed */
+    struct actor *known;       /* the hinted actor, or NULL */
+    struct local_shard *local; /* cached by route_shard, or NULL */
 
-    const struct call_server *server; /* not NULL: it goes there, and the class is NULL */
-    uint64_t remote_call;             /* what abroad.call gave; 0: it has not gone abroad */
+    const struct call_server *server; /* if not NULL, the destination; class is NULL then */
+    uint64_t remote_call;             /* the number from remote.call, or 0 */
 };
 
-/* A route that is not direct, before route_prepare. For the path of a call: it clears no more than it must. */
+/* Initializes an indirect route for route_prepare. On the hot path, so it sets only what it must. */
 static inline void route_init(struct route *r, struct class *class, mesh_bytes id, mesh_term init_arg, uint64_t permit)
 {
     r->class = class;
-    r->id.data = id.data; /* one by one, as they have just been written: cmake/flags.cmake */
+    r->id.data = id.data; /* field by field, as they were just written: see cmake/flags.cmake */
     r->id.len = id.len;
     r->init_arg = init_arg;
     r->direct = false;
@@ -50,33 +51,40 @@ static inline void route_init(struct route *r, struct class *class, mesh_bytes i
     r->remote_call = 0;
 }
 
-/* Computes the hash of class and id, and asks for the memory that it leads to. Before route_to_id. w: the running
- * worker or NULL, as in all of these. After this, direct may still be taken back, but not be set. */
+/* Looks up the hint or computes the hash, and prefetches the target. Must precede route_to_id. Afterwards `direct` may
+ * be cleared, but not set. Here and below, w is the running worker or NULL. */
 void route_prepare(struct runtime *rt, struct worker *w, struct route *r);
 
-/* Asks for more of that memory, when what route_prepare has asked for can be there. */
+/* The second stage of prefetching, for when the lines of route_prepare have arrived. */
 void route_fetch(struct runtime *rt, struct route *r);
 
-/* Finds or starts the process and pushes the message, or takes its run right. The message is the process's afterwards;
- * after an error it is still the caller's. */
+/* Finds or starts the process, and pushes the message or takes ownership. Consumes the message unless it fails. */
 int route_to_id(struct runtime *rt, struct worker *w, struct route *r);
 
-/* The same without a look at what is here: elsewhere.take gets the message. MESH_EMOVED: there is no other node. */
+/* Passes the message to routing.take without a local lookup. MESH_EMOVED: the node is in no cluster. */
 int route_to_cluster(struct runtime *rt, struct worker *w, struct route *r);
 
-/* The number of the process of an id, if it lives here; else 0. Any thread. */
+/* Returns the number of the local process of an id, or 0. Thread-safe. */
 uint64_t route_number(struct runtime *rt, const struct class *class, mesh_bytes id);
+
+/* Starts the process of r, which was not in the id table, and delivers the message. A failure has no visible effect:
+ * MESH_EMOVED (it may not start here), MESH_ESTOPPING, MESH_EBACKOFF, MESH_ELIMIT, MESH_ENOMEM, or as route_deliver. */
+int route_activate(struct runtime *rt, struct worker *w, struct route *r);
+
+/* Removes an ending actor from all tables and frees it. If messages are queued, it instead gets a new pid, runs init
+ * before the next message, and the result is false. Owner only. */
+bool route_remove(struct runtime *rt, struct worker *w, struct actor *a);
 
 /* ---- For route_start.c and route_pid.c ---- */
 
-/* Reopens a mailbox that a release had closed, so that the process accepts requests again. Run right. */
+/* Reopens a mailbox that a release had closed. Owner only. */
 void route_reopen(struct runtime *rt, struct actor *a);
 
-/* May m be pushed to a? MESH_ECYCLE, MESH_EBUSY; MESH_EMOVED: the mailbox is closed. Stripe lock. */
+/* Checks whether m may be pushed to a: MESH_ECYCLE, MESH_EBUSY, or MESH_EMOVED if closed. Under the stripe lock. */
 int route_admit(struct runtime *rt, struct actor *a, const struct message *m);
 
-/* Hands the message to a found actor: takes its run right, or pushes. *queue: the caller is to queue the actor, without
- * the lock. Errors as above. Stripe lock. */
+/* Acquires a found actor, or pushes the message. Sets *queue if the caller must enqueue the actor after unlocking.
+ * Fails like route_admit. Under the stripe lock. */
 int route_deliver(struct runtime *rt, struct actor *a, struct route *r, bool *queue);
 
 #endif

@@ -1,11 +1,8 @@
-/* Where a worker found actors, under a cheap hash of class and id.
+/* Hints: a worker's private, set-associative cache from class and id to actor.
  *
- * An actor that a hint leads to may be gone, and another live in its memory: so its run right is taken first, which
- * only an idle, living actor gives (slab.h), and then it is asked who it is. If it is another, the run right is given
- * back. The hash is not keyed: whoever can choose ids that collide makes the hints useless for those ids, and nothing
- * else.
- *
- * The running worker. */
+ * A hint may be stale, and its memory may hold another actor. So the worker first acquires the actor, which succeeds
+ * only for a live, idle one (slab.h), and then compares the id. The hash is cheap and unkeyed: colliding ids only lose
+ * their own hints. */
 #ifndef RUNTIME_ROUTE_HINTS_H
 #define RUNTIME_ROUTE_HINTS_H
 
@@ -44,28 +41,26 @@ static inline uint64_t *route_hint_set(struct worker *w, uint64_t hash)
 
 static inline uint64_t route_hint_tag(uint64_t hash)
 {
-    return (hash >> TABLE_POINTER_BITS | 1) << TABLE_POINTER_BITS; /* never that of an empty way */
+    return (hash >> TABLE_POINTER_BITS | 1) << TABLE_POINTER_BITS; /* never 0, which marks an empty way */
 }
 
-/* NULL: there is no hint. */
 static ON_PATH struct actor *route_hint_find(struct worker *w, uint64_t hash)
 {
     const uint64_t *set = route_hint_set(w, hash), tag = route_hint_tag(hash);
-    /* The way with this tag leaves the least: no branch depends on which one it is. */
+    /* Branch-free: the way with this tag gives the smallest XOR. */
     uint64_t min = set[0] ^ tag;
     for (int way = 1; way < HINT_WAYS; way++)
         min = (set[way] ^ tag) < min ? set[way] ^ tag : min;
     return min >> TABLE_POINTER_BITS == 0 ? (struct actor *)(uintptr_t)min : NULL;
 }
 
-/* Notes where a route has led; a may be gone already. Only of small actors: the memory of others may become something
- * else. */
+/* Records a hint; a may be freed already. Large actors get none, because their memory may be reused for anything. */
 static inline void route_hint_note(struct worker *w, const struct route *r, struct actor *a)
 {
     uint64_t *set = route_hint_set(w, r->hint), hint = route_hint_tag(r->hint) | (uint64_t)(uintptr_t)a;
     if (a == r->known || actor_bytes(r->class, r->id.len) > SLAB_MAX_BYTES)
         return;
-    int way = 0; /* that goes: the one with this tag, else the oldest */
+    int way = 0; /* to replace: the one with this tag, or else the oldest */
     while (way < HINT_WAYS - 1 && (set[way] ^ hint) >> TABLE_POINTER_BITS != 0)
         way++;
     for (; way > 0; way--)

@@ -1,5 +1,5 @@
-/* From a pid to its process. The slot of a pid names the stripe that the actor is in, and under the lock of that stripe
- * the actor itself: as in the id table, nothing that was found can be freed before the lock is released. */
+/* Routing by pid: see route_pid.h. A pid's slot names the actor's stripe in the id table, and that stripe's lock keeps
+ * the actor from being freed. */
 #include "runtime/route_pid.h"
 
 #include <string.h>
@@ -13,8 +13,7 @@
 #include "runtime/runtime.h"
 #include "runtime/worker.h"
 
-/* The stripe that the process of a number is in, locked, and the process; NULL, with nothing locked: there is none. A
- * process that was started but has not run yet is as good as any. */
+/* Returns the process of a number with its stripe locked, or NULL with nothing locked. It may not have run yet. */
 static inline struct actor *route_lock_actor(struct runtime *rt, uint64_t number, struct table_stripe **stripe)
 {
     struct pid_slot *slot = pids_slot(&rt->pids, (uint32_t)number);
@@ -72,9 +71,8 @@ uint32_t route_waiting(struct runtime *rt, uint64_t number)
     return waiting;
 }
 
-/* A signal that ends the receiver must not wait for its handler: marks it, and wakes it where it is suspended. Stripe
- * lock held. The flag is set before waiting is read, and a handler that suspends does it the other way round (both
- * sequentially consistent), so that one of the two sees the other. */
+/* Interrupts a suspended handler for a signal that ends its process. Under the stripe lock. This sets the flag and then
+ * reads `waiting`; a suspending handler does the reverse. Both are sequentially consistent, so one sees the other. */
 static void route_interrupt_if_ending(struct runtime *rt, struct actor *a, const struct message *m)
 {
     if ((m->kind != MESSAGE_EXIT || m->ref == EXIT_NORMAL) && m->kind != MESSAGE_SHUTDOWN)

@@ -1,5 +1,5 @@
-/* Processes come into the tables, and leave them: the id table, the row of their shard, the pid table. */
-#include "runtime/route_start.h"
+/* Creation and removal of actors, with their entries in the id table, the shard list and the pid table. */
+#include "runtime/route.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -12,7 +12,6 @@
 #include "runtime/actor.h"
 #include "runtime/lru.h"
 #include "runtime/message.h"
-#include "runtime/route.h"
 #include "runtime/route_table.h"
 #include "runtime/runtime.h"
 #include "runtime/worker.h"
@@ -24,7 +23,7 @@ static struct slab_cache *route_cells_of(struct worker *w)
     return w != NULL ? &w->cells : NULL;
 }
 
-/* A new actor outside of all tables. NULL: no memory. The inbox is 0, and others may look at it while this is made. */
+/* Allocates an actor, or returns NULL. Its inbox stays 0, because stale hints may read it meanwhile. */
 static struct actor *route_create(struct runtime *rt, struct worker *w, const struct class *class, mesh_bytes id,
                                   uint32_t shard)
 {
@@ -51,9 +50,9 @@ static void route_discard(struct runtime *rt, struct worker *w, struct actor *a)
         free(a);
 }
 
-/* ---- The row of a shard ---- */
+/* ---- The shard list ---- */
 
-/* The capacities are those of cells: 4, 6, 8, 12 … Row lock held. */
+/* Capacities match the slab's cell sizes: 4, 6, 8, 12 … The caller holds the shard's lock. */
 static int route_shard_grow(struct runtime *rt, struct local_shard *local)
 {
     uint32_t now = local->capacity, capacity = now == 0 ? 4 : (now & (now - 1)) == 0 ? now / 2 * 3 : now / 3 * 4;
@@ -68,7 +67,6 @@ static int route_shard_grow(struct runtime *rt, struct local_shard *local)
     return MESH_OK;
 }
 
-/* Row lock inside. */
 static int route_shard_add(struct runtime *rt, struct actor *a, uint64_t permit)
 {
     struct local_shard *local = actor_shard(a);
@@ -106,10 +104,10 @@ static void route_shard_remove(struct runtime *rt, struct actor *a)
     spin_unlock(&local->lock);
 }
 
-/* ---- How many live ---- */
+/* ---- Counting processes ---- */
 
-/* Whether one more process may live; then it is counted, if there is a limit. Under the lock of its stripe, when the
- * process is known not to be there: the limit then counts processes, and not attempts to start one. */
+/* Counts a new process against max_processes, or fails at the limit. Called under the stripe lock once the process is
+ * known not to exist, so that the limit counts processes and not attempts. */
 static bool route_reserve_capacity(struct runtime *rt)
 {
     uint64_t max = rt->options.max_processes, now = atomic_load_explicit(&rt->limited, memory_order_relaxed);
@@ -128,7 +126,7 @@ static void route_return_capacity(struct runtime *rt)
         atomic_fetch_sub_explicit(&rt->limited, 1, memory_order_relaxed);
 }
 
-/* A worker counts on its own: one number that all of them write would be on the way of every activation. */
+/* Each worker has its own counter, because every activation would contend for a shared one. */
 static void route_count_started(struct runtime *rt, struct worker *w)
 {
     if (w == NULL)
@@ -138,7 +136,7 @@ static void route_count_started(struct runtime *rt, struct worker *w)
                               memory_order_relaxed);
 }
 
-/* Release: pairs with the acquire in runtime_live, whose reader goes on to free what the process used. */
+/* Release: pairs with the acquire in runtime_live, whose caller may then free what the process used. */
 static void route_count_ended(struct worker *w)
 {
     atomic_store_explicit(&w->ended, atomic_load_explicit(&w->ended, memory_order_relaxed) + 1, memory_order_release);
@@ -146,7 +144,7 @@ static void route_count_ended(struct worker *w)
 
 uint64_t runtime_live(struct runtime *rt)
 {
-    /* What ended is read first. So the result is never too low: if it is 0, nothing lived when that was read. */
+    /* Ends are read before starts, so the result is never too low. */
     uint64_t started = 0, ended = 0;
     for (uint32_t i = 0; i < rt->worker_count; i++)
         ended += atomic_load_explicit(&rt->workers[i].ended, memory_order_acquire);
@@ -155,10 +153,9 @@ uint64_t runtime_live(struct runtime *rt)
     return started + atomic_load_explicit(&rt->started, memory_order_relaxed) - ended;
 }
 
-/* ---- In ---- */
+/* ---- Starting ---- */
 
-/* Puts a new actor into the row, the table and its pid slot, with the message. *full: that is all there is against it.
- * Stripe lock held. */
+/* Inserts a new actor with its message into all tables. *full: max_processes is reached. Under the stripe lock. */
 static int route_enter(struct runtime *rt, struct worker *w, struct table_stripe *stripe, struct actor *a,
                        struct route *r, bool *full)
 {
@@ -193,8 +190,8 @@ static int route_enter(struct runtime *rt, struct worker *w, struct table_stripe
     return MESH_OK;
 }
 
-/* Whether a process may start here without asking, as far as one can see; route_row_add decides. Without this look
- * every message for another node would make a process first. */
+/* An early check that the process may start here, so that a message for another node creates no actor. route_shard_add
+ * makes the final decision. */
 static bool route_may_start_here(struct runtime *rt, struct route *r)
 {
     if (rt->routing.take == NULL)
@@ -208,7 +205,6 @@ static bool route_may_start_here(struct runtime *rt, struct route *r)
     return may;
 }
 
-/* Starts a process that the table does not have: everything that can be refused is, before anything is seen. */
 static int route_try_to_activate(struct runtime *rt, struct worker *w, struct route *r, bool *full)
 {
     if (atomic_load_explicit(&rt->stopping, memory_order_relaxed))
@@ -218,7 +214,7 @@ static int route_try_to_activate(struct runtime *rt, struct worker *w, struct ro
     if (backoff_refuses(&rt->backoff, r->class->index, r->id, w != NULL ? w->now_ns : clock_now_ns()))
         return MESH_EBACKOFF;
     int rc = MESH_OK;
-    if (r->init_arg.data != NULL && r->message->init_arg.data == NULL) /* else it came by route_elsewhere */
+    if (r->init_arg.data != NULL && r->message->init_arg.data == NULL) /* otherwise route_to_cluster has copied it */
         rc = payload_set_slow(&r->message->init_arg, r->init_arg);
     struct actor *a = NULL;
     if (rc == MESH_OK) {
@@ -264,9 +260,9 @@ int route_activate(struct runtime *rt, struct worker *w, struct route *r)
     }
 }
 
-/* ---- Out ---- */
+/* ---- Removing ---- */
 
-/* The life of an actor ends: its pid finds nobody any more. Stripe lock held. */
+/* Invalidates the pid of the activation. Under the stripe lock. */
 static void route_retire_pid(struct runtime *rt, struct actor *a)
 {
     struct pid_slot *slot = pids_slot(&rt->pids, a->slot);
@@ -283,7 +279,7 @@ bool route_remove(struct runtime *rt, struct worker *w, struct actor *a)
     route_retire_pid(rt, a);
     const uint16_t closed = atomic_load_explicit(&a->flags, memory_order_relaxed) & (ACTOR_CLOSED | ACTOR_AWAITED);
     if (a->pending != NULL || atomic_load_explicit(&a->inbox, memory_order_relaxed) != INBOX_RUNNING) {
-        /* Pairs with idlest_make_room. */
+        /* Pairs with lru_evict. */
         const uint16_t flags = atomic_exchange_explicit(&a->flags, (uint16_t)(ACTOR_FRESH | ACTOR_RESTARTED | closed),
                                                         memory_order_acq_rel);
         table_unlock(stripe);

@@ -1,4 +1,4 @@
-/* How the process of an id is found in the table: for the files route*.c. */
+/* Lookup of a process in the id table, for route*.c and call_batch.c. */
 #ifndef RUNTIME_ROUTE_TABLE_H
 #define RUNTIME_ROUTE_TABLE_H
 
@@ -15,13 +15,13 @@
 #include "runtime/route.h"
 #include "runtime/runtime.h"
 
-/* What route_is_wanted compares with. */
+/* The key for route_is_wanted. */
 struct route_wanted {
     const struct class *class;
     mesh_bytes id;
 };
 
-/* memcmp for ids, which are mostly short. */
+/* Compares ids, which are usually short, faster than memcmp. */
 static ON_PATH bool route_same_id(const char *a, const char *b, size_t len)
 {
     uint64_t x = 0, y = 0;
@@ -54,7 +54,7 @@ static inline uint64_t route_hash_of(const struct runtime *rt, const struct clas
     return siphash13(key, id.data, id.len);
 }
 
-/* The row of the shard that a route leads to. */
+/* Returns the route's shard, and caches it. */
 static inline struct local_shard *route_shard(struct route *r)
 {
     if (r->local == NULL)
@@ -62,7 +62,7 @@ static inline struct local_shard *route_shard(struct route *r)
     return r->local;
 }
 
-/* The process of an id, or NULL. Stripe lock. */
+/* Returns the process of an id, or NULL. Under the stripe lock. */
 static inline struct actor *route_find(const struct table_stripe *stripe, uint64_t hash, const struct class *class,
                                        mesh_bytes id)
 {

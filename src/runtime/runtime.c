@@ -1,4 +1,4 @@
-/* A runtime from start to stop: see runtime.h. */
+/* Initialization, start and stop of a runtime: see runtime.h. */
 #include "runtime/runtime.h"
 #include "base/hot_path.h"
 
@@ -37,14 +37,14 @@
 #include "runtime/watchdog.h"
 #include "runtime/worker.h"
 
-/* ---- Numbers ---- */
+/* ---- Pids and references ---- */
 
 uint64_t runtime_ref(struct runtime *rt)
 {
     return atomic_fetch_add_explicit(&rt->refs, 1, memory_order_relaxed) + 1;
 }
 
-/* What most names fit in: so many bytes are copied without a look at how many there are. */
+/* Most node names fit in this many bytes, and a copy of constant size is faster. */
 enum { PID_NAME_AT_ONCE = 32 };
 
 ON_PATH void runtime_pid(const struct runtime *rt, uint64_t number, mesh_pid *pid)
@@ -66,7 +66,7 @@ uint64_t runtime_number(const struct runtime *rt, const mesh_pid *pid)
 void runtime_make_ref(const struct runtime *rt, uint64_t number, mesh_ref *ref)
 {
     *ref = (mesh_ref){.creation = rt->creation, .count = 3};
-    ref->words[0] = (uint32_t)number & 0x3ffff; /* as the BEAM: 18 bits in the first word */
+    ref->words[0] = (uint32_t)number & 0x3ffff; /* as on the BEAM: 18 bits in the first word */
     ref->words[1] = (uint32_t)(number >> 18);
     ref->words[2] = (uint32_t)(number >> 50);
     memcpy(ref->node, rt->name, rt->name_size);
@@ -131,7 +131,7 @@ static void runtime_set_defaults(mesh_node_options *o, struct logger *log)
     if (simulation_here() != NULL) {
         o->workers = 1;
         o->spin_us = 0;
-        o->crash_reports = false; /* there is no other thread that could drain */
+        o->crash_reports = false; /* no other thread could drain */
     }
 }
 
@@ -157,7 +157,7 @@ static int runtime_init_threads(struct runtime *rt)
     return threads_init(&rt->threads, &options);
 }
 
-/* Every coroutine that may be suspended, and one that runs for each worker and thread. */
+/* The limit covers max_suspended, plus the running coroutines of all workers and threads. */
 static int runtime_init_coroutines(struct runtime *rt)
 {
     rt->coroutine_max = rt->options.max_suspended + 2 * rt->options.workers + rt->options.max_threads;
@@ -193,7 +193,7 @@ int runtime_init(struct runtime *rt, const mesh_node_options *options)
     int rc = random_bytes(key, sizeof key);
     if (rc == MESH_OK)
         rc = random_bytes(&rt->creation, sizeof rt->creation);
-    rt->creation |= 4; /* creations below 4 are of old nodes; 0 would mean "any" */
+    rt->creation |= 4; /* old nodes use creations below 4, and 0 means "any" */
     rt->key = siphash_key_of(key);
     rt->class_by_index = must_calloc(CLASSES_MAX, sizeof *rt->class_by_index);
     rt->shared_stats = must_calloc(CLASSES_MAX, sizeof *rt->shared_stats);
@@ -259,7 +259,7 @@ static void runtime_close_everything(struct runtime *rt)
             shard_close(rt, cap, shard, NULL);
 }
 
-/* What may be left of each, when something crashed. */
+/* The work that never finishes after a crash. */
 struct runtime_remainder {
     uint64_t live, tasks, async;
 };
@@ -273,8 +273,7 @@ static bool runtime_is_quiet(struct runtime *rt, const struct runtime_remainder 
            atomic_load_explicit(&rt->async, memory_order_acquire) <= rest->async;
 }
 
-/* Waits until nothing runs. Processes that were being started while the first round went by, and handlers that began
- * to wait after it, are asked again. */
+/* Waits until nothing runs. Interrupts suspended handlers repeatedly, to catch those that began to wait later. */
 static bool runtime_drain(struct runtime *rt, uint32_t timeout_ms, const struct runtime_remainder *rest)
 {
     uint64_t until = clock_now_ns() + (uint64_t)timeout_ms * 1000000;
@@ -303,7 +302,7 @@ int runtime_stop(struct runtime *rt)
     const struct runtime_remainder nothing = {0, 0, 0};
     uint64_t live;
     bool quiet;
-    do { /* as long as processes end */
+    do { /* repeat while processes keep ending */
         live = runtime_live(rt);
         quiet = runtime_drain(rt, rt->options.drain_ms, &nothing);
     } while (!quiet && (runtime_live(rt) < live || rt->kinds.durable->abandon_saves(rt)));
@@ -340,7 +339,7 @@ void runtime_end_threads(struct runtime *rt)
     watchdog_stop(&rt->watchdog);
     if (rt->threads.max != 0)
         threads_fini(&rt->threads);
-    watchdog_fini(&rt->watchdog); /* a worker may have noticed it in its last turn */
+    watchdog_fini(&rt->watchdog); /* only now: a worker may have woken it in its last turn */
 }
 
 void runtime_fini(struct runtime *rt)

@@ -1,4 +1,4 @@
-/* Asking workers whose code they run: see samples.h. */
+/* The sampling profiler: see samples.h. */
 #include "runtime/samples.h"
 
 #include <stdlib.h>
@@ -49,7 +49,7 @@ static void samples_add(struct samples *s, uint64_t number, uint64_t ns, uint64_
     pthread_mutex_unlock(&s->lock);
 }
 
-/* ---- Who wants to know ---- */
+/* ---- Readers ---- */
 
 uint64_t samples_request(struct samples *s, uint64_t now_ns)
 {
@@ -74,7 +74,7 @@ bool samples_read(struct samples *s, uint64_t now_ns, struct sample **samples, s
     memcpy(all + s->last.count, s->now.sample, s->now.count * sizeof *all);
     *count = (size_t)s->last.count + s->now.count;
     *since_ns = s->last.began_ns;
-    samples_end_if_due(s, now_ns); /* also where nothing has run since */
+    samples_end_if_due(s, now_ns); /* rotate even if nothing has run */
     pthread_mutex_unlock(&s->lock);
     *samples = all;
     return true;
@@ -82,7 +82,7 @@ bool samples_read(struct samples *s, uint64_t now_ns, struct sample **samples, s
 
 /* ---- The watchdog ---- */
 
-/* The processor time of a late handler's thread since the last look. */
+/* Returns the CPU time that an overrunning handler's thread has used since the last sample. */
 static uint64_t samples_used_ns(struct thread_slot *thread, uint64_t passed_ns)
 {
     struct timespec t;
@@ -109,7 +109,7 @@ void samples_take(struct samples *s, struct thread_slot *thread, uint64_t now_ns
         thread->sampled_ns = 0;
         return;
     }
-    /* Acquire: pairs with the release in samples_answer. */
+    /* Acquire: pairs with the release in samples_report. */
     uint32_t taken = atomic_load_explicit(&thread->taken, memory_order_acquire), own = SLOT_OWNED;
     if (taken == SLOT_TAKEN) {
         samples_take_overrunning(s, thread, now_ns, passed_ns);
@@ -117,7 +117,7 @@ void samples_take(struct samples *s, struct thread_slot *thread, uint64_t now_ns
     }
     thread->cpu_ns = 0;
     bool works = __atomic_load_n(&thread->running, __ATOMIC_RELAXED) != NULL;
-    if (taken == SLOT_SAMPLING) { /* the same code still runs; or what ran was over, and nothing came after it */
+    if (taken == SLOT_SAMPLING) { /* no report yet: the same code is still running, or the worker is idle */
         thread->sampled_ns = works ? thread->sampled_ns + passed_ns : 0;
         return;
     }
@@ -130,7 +130,7 @@ void samples_take(struct samples *s, struct thread_slot *thread, uint64_t now_ns
         return;
     thread->sampled_ns += passed_ns;
     atomic_store_explicit(&thread->found, 0, memory_order_relaxed);
-    /* Release: pairs with the acquire in samples_answer. */
+    /* Release: pairs with the acquire in samples_report. */
     atomic_compare_exchange_strong_explicit(&thread->taken, &own, SLOT_SAMPLING, memory_order_release,
                                             memory_order_relaxed);
 }
@@ -141,7 +141,7 @@ void samples_report(struct thread_slot *thread, const struct actor *a)
     if (atomic_load_explicit(&thread->taken, memory_order_acquire) != SLOT_SAMPLING)
         return;
     atomic_store_explicit(&thread->found, 1 + (a != NULL ? actor_number(a) : 0), memory_order_relaxed);
-    /* It fails when the watchdog wants the worker itself now. */
+    /* Fails if the watchdog is taking the worker now. */
     atomic_compare_exchange_strong_explicit(&thread->taken, &expected, SLOT_OWNED, memory_order_release,
                                             memory_order_relaxed);
 }

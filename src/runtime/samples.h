@@ -1,12 +1,10 @@
-/* Which processes use the processors: samples of what workers do, taken by the watchdog while somebody wants to know.
+/* Sampling profiler: finds the processes that use the most CPU time. The watchdog runs it on request.
  *
- * At each of its turns the watchdog asks the thread at every worker that has something to do whose code it runs. It
- * asks by the word that the thread reads anyway when a handler ends or enters the runtime (seat->taken), so that a
- * thread that is not asked does nothing for this, and one that is says it of a process that cannot end meanwhile. The
- * time since the last turn is put down to the process that it names. A handler that has lost its worker cannot be
- * asked, but is known: it is charged with the processor time of its thread.
+ * At each turn the watchdog sets `taken` in the slot of every busy worker. The thread reads that word anyway when it
+ * enters the runtime, so sampling costs nothing while off. It then reports its process, which cannot end meanwhile, and
+ * that process is charged with the elapsed time. An overrunning handler is charged with its thread's CPU time instead.
  *
- * Samples are kept in two windows of a second, the running one and the one before it; one that is full ends early. */
+ * Samples are kept in two windows of one second, the current and the previous. A full window ends early. */
 #ifndef RUNTIME_SAMPLES_H
 #define RUNTIME_SAMPLES_H
 
@@ -20,10 +18,10 @@ struct actor;
 struct thread_slot;
 
 #define SAMPLES_WINDOW_NS UINT64_C(1000000000)
-#define SAMPLES_MIN_NS UINT64_C(250000000)    /* samples of a shorter time say too little */
-#define SAMPLES_KEPT_NS UINT64_C(10000000000) /* for so long they are taken after somebody has wanted them */
+#define SAMPLES_MIN_NS UINT64_C(250000000)    /* the shortest meaningful period */
+#define SAMPLES_KEPT_NS UINT64_C(10000000000) /* how long sampling continues after a request */
 
-enum { SAMPLES_MAX = 8192 }; /* of a window */
+enum { SAMPLES_MAX = 8192 }; /* per window */
 
 struct sample {
     uint64_t number; /* of a process; 0: a task or a completion */
@@ -33,23 +31,22 @@ struct sample {
 struct sample_window {
     uint64_t began_ns;
     uint32_t count;
-    struct sample *sample; /* SAMPLES_MAX, made when somebody asks first */
+    struct sample *sample; /* SAMPLES_MAX, allocated at the first request */
 };
 
 struct samples {
-    _Atomic uint64_t until_ns; /* relaxed: a time, it orders nothing */
-    pthread_mutex_t lock;      /* the windows */
+    _Atomic uint64_t until_ns; /* relaxed: it publishes no other data */
+    pthread_mutex_t lock;      /* guards the windows */
     struct sample_window last, now;
 };
 
 void samples_init(struct samples *s);
 void samples_fini(struct samples *s);
 
-/* Has samples taken from now on. Returns since when there are some: whoever reads them waits until that is
- * SAMPLES_LEAST_NS ago. */
+/* Starts or extends sampling. Returns when the samples begin; a reader waits until that is SAMPLES_MIN_NS ago. */
 uint64_t samples_request(struct samples *s, uint64_t now_ns);
 
-/* All samples, to be freed, and since when they were taken. False: no memory. */
+/* Copies all samples into an array that the caller frees, and sets when they begin. False: no memory. */
 bool samples_read(struct samples *s, uint64_t now_ns, struct sample **samples, size_t *count, uint64_t *since_ns);
 
 /* ---- For the watchdog ---- */
@@ -59,12 +56,12 @@ static inline bool samples_are_requested(const struct samples *s, uint64_t now_n
     return now_ns < atomic_load_explicit(&s->until_ns, memory_order_relaxed);
 }
 
-/* Looks at a seat, passed_ns after the last time. */
+/* Samples a thread slot, passed_ns after the previous turn. */
 void samples_take(struct samples *s, struct thread_slot *thread, uint64_t now_ns, uint64_t passed_ns);
 
-/* ---- For the thread of a seat that was asked ---- */
+/* ---- For the sampled thread ---- */
 
-/* a: whose code has just run; NULL: no process's. */
+/* Reports the process whose code has just run, or NULL, if a sample was requested. */
 void samples_report(struct thread_slot *thread, const struct actor *a);
 
 #endif

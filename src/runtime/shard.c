@@ -11,8 +11,8 @@
 
 enum { SHARD_CHUNK = 8 };
 
-/* Up to SHARD_CHUNK processes of a row from place on. The row may change between two chunks: a process that ends moves
- * the last one to its place, so that whoever needs all of them goes from the end to the beginning. */
+/* Reads up to SHARD_CHUNK processes below *place. Scans run backwards: a process that ends between two chunks is
+ * replaced by the last one, so none is missed. */
 static uint32_t shard_read_members(struct local_shard *local, uint32_t *place, struct shard_member *seen)
 {
     uint32_t n = 0;
@@ -118,7 +118,7 @@ void shard_supersede(struct runtime *rt, struct capability *cap, uint32_t shard)
     spin_unlock(&local->lock);
     for (uint32_t place = UINT32_MAX, n; !held && (n = shard_read_members(local, &place, seen)) > 0;)
         for (uint32_t i = 0; i < n; i++)
-            if (seen[i].has_deferred) /* its release waits for deferred replies, which it will not send any more */
+            if (seen[i].has_deferred) /* its release waits for deferred replies that will never be sent */
                 (void)signal_send(rt, seen[i].number, &(struct signal){.kind = MESSAGE_EXPIRE_REPLIES});
 }
 

@@ -30,13 +30,12 @@ void shard_passivate(struct runtime *rt, struct capability *cap, uint32_t shard,
 /* Makes the processes that remain after a release end without running another handler: see lease.h. */
 void shard_supersede(struct runtime *rt, struct capability *cap, uint32_t shard);
 
-/* Sets whether a start in a held shard must go through runtime->elsewhere.take first. False also ends a pause. */
+/* Sets whether a start in a held shard must go through routing.take first. False also ends a pause. */
 void shard_set_guarded(struct capability *cap, uint32_t shard, bool guarded);
 
-/* Diverts the requests for running processes to elsewhere.take, too. Running handlers continue. */
+/* Also diverts the requests for running processes to routing.take. Running handlers continue. */
 void shard_pause(struct capability *cap, uint32_t shard);
 
-/* Whether this node holds the shard. */
 bool shard_is_held(struct capability *cap, uint32_t shard);
 
 /* The number of processes that run in the shard. */
@@ -52,12 +51,12 @@ struct shard_member {
     uint64_t number;
     uint32_t last_use;
     bool busy;         /* it is in a handler, or has messages */
-    bool has_deferred; /* it has deferred replies */
+    bool has_deferred; /* replies */
 };
 
 /* A visit to every process of a shard, a few at a time (sweep.h). */
 struct shard_scan {
-    struct sweep_job job; /* first */
+    struct sweep_job job; /* must be first */
     struct capability *capability;
     uint32_t shard;
     uint32_t place;           /* private */

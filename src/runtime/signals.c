@@ -1,8 +1,7 @@
-/* Signals between processes: infos, exits, monitors, links. All are messages, in order with the others of a sender.
+/* Sending of signals: see signals.h. A signal is a message, ordered with the sender's other messages.
  *
- * Both ends of a monitor or link note it in their bonds; the end of a process tells the other side, which drops what
- * it has meanwhile taken back. Processes of other nodes have numbers that stand for them; what is for them goes to the
- * layer above (struct abroad_hooks), and without one they are gone with :noconnection. */
+ * Both ends record a monitor or link in their relations. A notice for a relation that the receiver has removed
+ * meanwhile is dropped. Signals to remote processes go to struct remote_hooks. */
 #include "runtime/signals.h"
 
 #include <string.h>
@@ -98,7 +97,7 @@ int signal_push_to_pid(struct runtime *rt, struct worker *w, const mesh_pid *pid
     return rt->remote.send != NULL ? rt->remote.send(rt->remote.context, pid, signal) : MESH_ENOPROCESS;
 }
 
-/* What the handler of a durable process gives out waits until its state is saved. *rc: the result, if it does. */
+/* Delays the signal of a durable process until its step is saved. If it does, returns true and sets *rc. */
 static bool signal_try_gate(struct runtime *rt, const mesh_pid *pid, const struct signal *signal, int *rc)
 {
     const struct thread_slot *thread = thread_slot_current();
@@ -111,7 +110,7 @@ static bool signal_try_gate(struct runtime *rt, const mesh_pid *pid, const struc
     return true;
 }
 
-/* A signal that nothing ties to its receiver. */
+/* Sends a signal that needs no monitor or link. */
 static int signal_send_to_pid(struct runtime *rt, const mesh_pid *pid, struct signal *signal)
 {
     int rc;
@@ -139,7 +138,7 @@ int signal_exit(struct runtime *rt, const mesh_pid *pid, mesh_term reason)
     return signal_send_to_pid(rt, pid, &signal);
 }
 
-/* Sends a signal to self about a process that is not there. */
+/* Sends self the DOWN or EXIT for a process that does not exist. */
 static int signal_answer_self(struct mesh_process *self, const mesh_pid *pid, struct signal signal)
 {
     struct runtime *rt = self->runtime;
@@ -161,7 +160,7 @@ static int signal_answer_self(struct mesh_process *self, const mesh_pid *pid, st
     return rc;
 }
 
-/* Begins a monitor or a link. *number: of the other process, or 0. MESH_ENOPROCESS: it is not there. */
+/* Creates a monitor or link, and sets *number to the other process, or 0. MESH_ENOPROCESS: it does not exist. */
 static int signal_relate(struct runtime *rt, const mesh_pid *pid, const struct signal *signal, uint64_t *number)
 {
     if (signal_is_remote(rt, pid))
@@ -201,7 +200,7 @@ int signal_demonitor(struct mesh_process *self, const mesh_ref *ref)
     return MESH_OK;
 }
 
-/* The number that a link to a process would have in the bonds, or 0. */
+/* Returns the number or proxy pid under which relations list a process, or 0. */
 static uint64_t signal_number_of(struct runtime *rt, const mesh_pid *pid)
 {
     if (!signal_is_remote(rt, pid))

@@ -1,4 +1,4 @@
-/* Signals between processes: infos, exits, monitors, links. */
+/* Signals between processes, as in Erlang: infos, exits, monitors and links. */
 #ifndef RUNTIME_SIGNALS_H
 #define RUNTIME_SIGNALS_H
 
@@ -18,34 +18,34 @@ struct signal {
     uint64_t from; /* the process it is about, or 0 */
     uint64_t ref;
     bool by_link;
-    struct block *who; /* of DOWN and EXIT: the pid that it is about, if from does not tell; or NULL. The caller's */
-    void *context;     /* a struct wait_group, of the kinds that ask a process to end; of a call: given to done */
+    struct block *who; /* DOWN, EXIT: the encoded pid, if `from` cannot identify it; or NULL. Borrowed */
+    void *context;     /* a struct wait_group for requests to end; for a call, the argument of done */
     mesh_term term;
     const mesh_trace *trace; /* of a call or a cast; or NULL */
 };
 
-/* Sends a signal from inside the runtime (w: the running worker or NULL), or from user code. Everything is copied.
- * MESH_ENOPROCESS, MESH_ENOMEM; of a MESSAGE_CAST or MESSAGE_INFO also MESH_EBUSY. */
+/* Send a copy of a signal: signal_push inside the runtime (w: the running worker or NULL), signal_send in user code.
+ * MESH_ENOPROCESS, MESH_ENOMEM; for a MESSAGE_CAST or MESSAGE_INFO also MESH_EBUSY. */
 int signal_push(struct runtime *rt, struct worker *w, uint64_t to, const struct signal *signal);
 int signal_send(struct runtime *rt, uint64_t to, const struct signal *signal);
 
-/* The first to a process of any node, for signals that nothing ties to their receiver. Errors also of abroad.send. */
+/* signal_push to a pid of any node, for signals that need no monitor or link. Also fails like remote.send. */
 int signal_push_to_pid(struct runtime *rt, struct worker *w, const mesh_pid *pid, const struct signal *signal);
 
-/* signal_push for what must arrive: where there is no memory for the term, it is nil. */
+/* signal_push for a signal that must arrive: without memory for the term, it sends nil instead. */
 int signal_push_reliably(struct runtime *rt, struct worker *w, uint64_t to, struct signal signal);
 
-/* A signal that came to a process has been handled, or will not be. */
+/* Reports that a received signal has been handled or refused: see remote_hooks.settled. */
 void signal_settled(struct runtime *rt, const struct message *m);
 
-/* The process whose handler runs on the calling thread, or 0. */
+/* Returns the number of the process whose handler runs on the calling thread, or 0. */
 uint64_t signal_running(struct runtime *rt);
 
-/* mesh_send and mesh_exit: in user code of any place. */
+/* Implement mesh_send and mesh_exit, in user code on any thread. */
 int signal_info(struct runtime *rt, const mesh_pid *pid, mesh_term message);
 int signal_exit(struct runtime *rt, const mesh_pid *pid, mesh_term reason);
 
-/* mesh_monitor, mesh_demonitor, mesh_link, mesh_unlink: in a handler of self. */
+/* Implement mesh_monitor, mesh_demonitor, mesh_link and mesh_unlink, in a handler of self. */
 int signal_monitor(struct mesh_process *self, const mesh_pid *pid, mesh_ref *ref);
 int signal_demonitor(struct mesh_process *self, const mesh_ref *ref);
 int signal_link(struct mesh_process *self, const mesh_pid *pid);

@@ -1,4 +1,4 @@
-/* Numbers of a node: see stats.h. */
+/* Counting and summing of statistics: see stats.h. */
 #include "runtime/stats.h"
 
 #include <stdlib.h>
@@ -11,14 +11,14 @@
 
 /* ---- Counting without a worker ---- */
 
-/* The node's own numbers of a class, made by whoever comes first. */
+/* Returns the shared counters of a class, and allocates them on first use. */
 static struct class_stats *stats_shared(struct runtime *rt, uint32_t class_index)
 {
     struct class_stats *s = atomic_load_explicit(&rt->shared_stats[class_index], memory_order_acquire);
     if (s != NULL)
         return s;
     struct class_stats *fresh = must_calloc(1, sizeof *fresh);
-    /* Release: the zeros are visible to whoever loads the pointer. */
+    /* Release: publishes the zeroed counters. */
     if (atomic_compare_exchange_strong_explicit(&rt->shared_stats[class_index], &s, fresh, memory_order_acq_rel,
                                                 memory_order_acquire))
         return fresh;
@@ -57,7 +57,7 @@ void stats_fini(struct runtime *rt)
     free(rt->shared_stats);
 }
 
-/* ---- Since the start ---- */
+/* ---- Totals since the start ---- */
 
 struct stats_sums {
     uint64_t count[COUNTERS];
@@ -104,7 +104,7 @@ static void stats_write_latencies(const struct stats_sums *sums, mesh_stats *out
     out->call_max_ns = call->max_ns;
 }
 
-/* ---- Now ---- */
+/* ---- Current values ---- */
 
 static uint64_t stats_count_of_module(const struct local_shard *local, const struct module *module)
 {
@@ -142,7 +142,7 @@ static void stats_read_now(struct runtime *rt, struct capability *only, const st
         out->suspended += atomic_load_explicit(&rt->workers[i].suspended, memory_order_relaxed);
 }
 
-/* Which classes are asked for. */
+/* Selects classes; NULL matches all. */
 struct stats_filter {
     struct capability *cap;
     const struct module *mod;
@@ -157,7 +157,7 @@ static int stats_resolve_filter(struct runtime *rt, const char *capability, cons
     return module != NULL && q->mod == NULL ? MESH_ENOMODULE : MESH_OK;
 }
 
-/* What was counted since the start; the caller's to free: 4 KiB are too much for the stack of a handler. */
+/* Returns the totals, which the caller frees: 4 KiB is too much for a handler's stack. */
 static struct stats_sums *stats_sum(struct runtime *rt, const struct stats_filter *q)
 {
     struct stats_sums *sums = must_calloc(1, sizeof *sums);
@@ -180,7 +180,7 @@ struct stats_histograms *stats_read_histograms(struct runtime *rt)
     return h;
 }
 
-/* The same as stats_sum for a capability of other nodes; NULL: it was never called from here. */
+/* stats_sum for a capability that only other nodes have. NULL: this node never called it. */
 static struct stats_sums *stats_sum_absent(struct runtime *rt, const char *capability)
 {
     struct stats_sums *sums = NULL;
@@ -195,7 +195,7 @@ static struct stats_sums *stats_sum_absent(struct runtime *rt, const char *capab
     return sums;
 }
 
-/* The bounds are floors of buckets, so that this is exact. */
+/* Exact, because the bounds are bucket boundaries. */
 static void stats_write_times(const struct histogram_snapshot *s, mesh_times *out)
 {
     *out = (mesh_times){.count = s->count, .sum_ns = s->sum_ns};

@@ -1,9 +1,7 @@
-/* Jobs over many processes, and passivation: see sweep.h.
+/* Incremental jobs over many processes, and the passivation scan: see sweep.h.
  *
- * Passivation is a clock hand that moves over the rows of all capabilities and asks idle processes to end. It asks by a
- * message, so that a process ends only in its own turn, and only if nothing came meanwhile: the message carries the
- * tick of last use that the hand saw. When the node's limit of live processes is near, the hand takes whoever has been
- * idle for a second. */
+ * A cursor moves over the shards of all capabilities, and sends MESSAGE_PASSIVATE to idle processes. The message
+ * carries the last use that the scan saw, so a process that has been used since stays. */
 #include "runtime/sweep.h"
 
 #include "runtime/actor.h"
@@ -13,20 +11,19 @@
 #include "runtime/worker.h"
 
 enum {
-    SWEEP_SHARDS = 512, /* a turn of the hand */
-    SWEEP_CHUNK = 8,    /* at once */
-    SWEEP_STEPS = 64,   /* of jobs in a turn */
-    SWEEP_AHEAD = 4,    /* what may wait for each worker before more are asked */
+    SWEEP_SHARDS = 512, /* per turn of the cursor */
+    SWEEP_CHUNK = 8,    /* processes collected per hold of a shard's lock */
+    SWEEP_STEPS = 64,   /* job steps per turn */
+    SWEEP_AHEAD = 4,    /* queued work per worker above which the sweep pauses */
 };
 
 #define TURN_NS UINT64_C(10000000)        /* between two turns of one round */
 #define ROUND_NS UINT64_C(1000000000)     /* between two rounds */
-#define SWEEP_PAUSE_NS UINT64_C(50000)    /* while others wait */
-#define SWEEP_FORCED_NS UINT64_C(1000000) /* a job goes on every so often, whoever waits */
+#define SWEEP_PAUSE_NS UINT64_C(50000)    /* while the run queues are full */
+#define SWEEP_FORCED_NS UINT64_C(1000000) /* a job advances at least this often */
 
 /* ---- Jobs ---- */
 
-/* Whether few enough wait in the run queues. */
 static bool sweep_has_room(struct runtime *rt)
 {
     uint32_t waiting = 0;
@@ -35,7 +32,7 @@ static bool sweep_has_room(struct runtime *rt)
     return waiting < SWEEP_AHEAD * rt->worker_count;
 }
 
-/* Whether worker 0 may queue more for itself: few wait there, or at least none that it has asked. */
+/* Whether worker 0 may enqueue more: its queue is short, or the previous chunk has run. */
 static bool sweep_has_room_here(struct worker *w)
 {
     return atomic_load_explicit(&w->queue.count, memory_order_relaxed) < SWEEP_AHEAD * w->runtime->worker_count ||
@@ -57,7 +54,7 @@ void sweep_init(struct sweep *s)
     s->begin.run = sweep_begin;
 }
 
-/* Has worker 0 poll again at once. */
+/* Makes worker 0 poll again at once. */
 static void sweep_wake(struct worker *w)
 {
     spin_lock(&w->sweep.lock);
@@ -114,7 +111,7 @@ static struct sweep_job *sweep_take(struct sweep *s)
     return job;
 }
 
-/* The first job goes on, if it may. False: it may not, or there is none. */
+/* Runs one step of the first job. False: there is no job, or no room. */
 static bool sweep_step(struct worker *w)
 {
     struct sweep_job *job = sweep_take(&w->sweep);
@@ -131,7 +128,7 @@ static bool sweep_step(struct worker *w)
     return may;
 }
 
-/* Returns when to go on with the jobs; UINT64_MAX: there are none. */
+/* Advances the jobs, and returns when to continue; UINT64_MAX if none is left. */
 static uint64_t sweep_jobs(struct worker *w)
 {
     int steps = 0;
@@ -139,20 +136,20 @@ static uint64_t sweep_jobs(struct worker *w)
         steps++;
     if (!sweep_has_jobs(&w->sweep))
         return UINT64_MAX;
-    /* Also when it is this worker's own queue that is full: a pause in its loop would take a whole millisecond. */
+    /* Also if this worker's own queue is full, because a pause in its loop would take a whole millisecond. */
     if (steps > 0 || atomic_load_explicit(&w->queue.count, memory_order_relaxed) > 0)
         sweep_wake(w);
     return w->now_ns + SWEEP_PAUSE_NS;
 }
 
-/* ---- The hand ---- */
+/* ---- Passivation ---- */
 
 struct sweep_candidate {
     uint64_t number;
     uint32_t last_use;
 };
 
-/* Notes processes of a row that have been idle for their timeout, from place on. */
+/* Collects the processes from *place on that have been idle for their timeout. */
 static uint32_t sweep_collect(struct local_shard *local, uint32_t *place, uint32_t now_tick,
                               struct sweep_candidate *found)
 {
@@ -172,7 +169,7 @@ static uint32_t sweep_collect(struct local_shard *local, uint32_t *place, uint32
     return n;
 }
 
-/* False: too many wait, and the hand stays in this row. */
+/* False: the run queue is full, and the cursor stays in this shard. */
 static bool sweep_shard(struct runtime *rt, struct worker *w, struct local_shard *local, uint32_t now_tick)
 {
     struct sweep_candidate found[SWEEP_CHUNK];
@@ -191,7 +188,7 @@ static bool sweep_shard(struct runtime *rt, struct worker *w, struct local_shard
     return true;
 }
 
-/* The next capability in the list after one, or the first. */
+/* Returns the capability after cap, or the first if cap is NULL. */
 static struct capability *sweep_next_capability(struct runtime *rt, struct capability *cap)
 {
     pthread_mutex_lock(&rt->lock);

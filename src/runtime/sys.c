@@ -1,17 +1,15 @@
-/* What OTP's sys asks of a process: {system, {Pid, Tag}, Request}, answered in its turn among the messages.
+/* System messages of OTP's sys module, {system, {Pid, Tag}, Request}, which a process answers in mailbox order.
  *
- *     get_state            {ok, Snapshot}; {ok, no_snapshot} of a module that has no snapshot function
- *     get_status           {status, Pid, {module, Module}, [[], running, Pid, [], Misc]}, Misc as a gen_server has it
- *     {terminate, Reason}  ok, and the process stops with the reason: GenServer.stop
- *     mesh_look            {ok, Snapshot, Since}: for admin/live_process.c; when this life began, in ms since 1970; 0
- * where that is not known, as of all that are not durable mesh_bonds           {ok, Traps, Links, Watched, Watchers}:
- * whether it traps exits, and the numbers of processes that it is tied to, as struct bonds has them, at most
- * SYS_BONDS_MAX of a kind anything else        {error, {unknown_system_msg, Request}}, as of sys
+ *      get_state            {ok, Snapshot}, or {ok, no_snapshot} if the module has no snapshot function
+ *      get_status           {status, Pid, {module, Module}, [[], running, Pid, [], Misc]}, Misc as for a gen_server
+ *      {terminate, Reason}  ok, and the process stops with the reason (GenServer.stop)
+ *      mesh_look            {ok, Snapshot, Since} for src/admin. Since: the activation's start in Unix ms if durable,
+ * or 0 mesh_bonds           {ok, TrapsExits, Links, Watched, Watchers}: at most SYS_RELATIONS_MAX process numbers each
+ *      anything else        {error, {unknown_system_msg, Request}}
  *
- * A snapshot that fails is {error, {callback_failed, {Module, snapshot}, {error, Name}}}, the form that sys knows. The
- * state of a process is never changed from outside, nor is a process suspended: what sys has for that is unknown here.
- * To be looked at is no use of a process: it passivates as if nobody had asked. */
-#include "runtime/sys.h"
+ * A failed snapshot gives {error, {callback_failed, {Module, snapshot}, {error, Name}}}. Replacing the state and
+ * suspending are not supported. A system message does not count as a use, so it does not delay passivation. */
+#include "runtime/process.h"
 
 #include "runtime/actor.h"
 #include "runtime/coroutine.h"
@@ -35,7 +33,7 @@ static int sys_put_state(struct mesh_process *self, const void *state, mesh_buf 
     return rc == MESH_OK ? mesh_term_check(out->data, out->len, NULL, NULL) : rc;
 }
 
-/* The lists are what tools like observer take apart. Headers are charlists in OTP. */
+/* Tools such as observer parse these lists. OTP's headers are charlists. */
 static int sys_build_status(const struct mesh_process *self, mesh_term state, mesh_buf *out)
 {
     mesh_pid pid;
@@ -128,7 +126,7 @@ void sys_handle(struct mesh_process *self, const void *state, mesh_from from, me
     }
     if (rc == MESH_OK)
         rc = ticket_answer(from, mesh_buf_term(&reply));
-    if (rc != MESH_OK) /* no memory: whoever asks has a timeout */
+    if (rc != MESH_OK) /* no memory */
         ticket_drop(from);
     mesh_buf_fini(&reply);
 }

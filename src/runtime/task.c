@@ -1,6 +1,4 @@
-/* Tasks, awaiting them, and functions that block.
- *
- * A task is freed by the last of the two who know it: itself when it ends, and whoever awaits it. */
+/* Tasks and blocking functions: see task.h. The running task and its awaiter each hold a reference to it. */
 #include "runtime/task.h"
 
 #include <linux/futex.h>
@@ -26,15 +24,15 @@ struct mesh_task {
     mesh_task_fn fn;
     void *arg;
     struct runtime *runtime;
-    bool of_handler;        /* a handler has spawned it, or a task of this kind: one may await it */
-    _Atomic uint32_t where; /* it runs, as waiting_at says; 0: it has not begun */
+    bool of_handler;        /* spawned by a handler, directly or indirectly, so a handler may await it */
+    _Atomic uint32_t where; /* see waiting_at; 0: not started */
     int value;
-    _Atomic uint32_t state; /* the futex word of a thread that awaits */
+    _Atomic uint32_t state; /* also the futex word of an awaiting thread */
     _Atomic uint32_t refs;
-    struct spin lock;          /* waiter, and setting state to TASK_DONE */
-    struct coroutine *waiter;  /* a handler or task that awaits */
-    struct deferred item;      /* tells waiter's worker; sent only if waiter is set when the task ends */
-    struct tracing_copy trace; /* of whoever has spawned it */
+    struct spin lock;          /* guards waiter, and the change of state to TASK_DONE */
+    struct coroutine *waiter;  /* the awaiting handler or task */
+    struct deferred item;      /* resumes the waiter on its worker */
+    struct tracing_copy trace; /* of the spawner */
 };
 
 static void task_unref(struct mesh_task *task)
@@ -114,7 +112,7 @@ void task_run(struct worker *w, struct coroutine *c, struct mesh_task *task)
     spin_unlock(&task->lock);
     if (home != NULL) {
         task->item.deliver = task_awaited;
-        worker_defer(home, &task->item); /* the waiter cannot go on, and the task not end, before this is delivered */
+        worker_defer(home, &task->item); /* the waiter keeps the task alive until this is delivered */
     } else if (before == TASK_HAS_SLEEPER) {
         syscall(SYS_futex, &task->state, FUTEX_WAKE_PRIVATE, 1, NULL, NULL, 0);
     }
@@ -122,7 +120,7 @@ void task_run(struct worker *w, struct coroutine *c, struct mesh_task *task)
     atomic_fetch_sub_explicit(&rt->tasks, 1, memory_order_release);
 }
 
-/* ---- Who awaits whom: for deadlock.c ---- */
+/* ---- For deadlock.c ---- */
 
 void task_hold(struct mesh_task *task)
 {
@@ -144,7 +142,7 @@ uint32_t task_where(struct mesh_task *task)
 
 bool task_is_awaited(struct mesh_task *task, uint64_t number)
 {
-    spin_lock(&task->lock); /* whoever awaits takes itself out under it before it goes on */
+    spin_lock(&task->lock); /* the waiter removes itself under this lock before it continues */
     const struct coroutine *c = task->waiter;
     const bool is = c != NULL && atomic_load_explicit(&task->state, memory_order_relaxed) != TASK_DONE &&
                     atomic_load_explicit(&c->call_number, memory_order_relaxed) == number;
@@ -168,7 +166,7 @@ static int task_await_in_thread(struct mesh_task *task, uint64_t deadline_ns)
     }
 }
 
-/* True: the task is done. Else c is set as the one to tell (or, with NULL, nobody). */
+/* Sets the waiter (may be NULL), or returns true if the task is done. */
 static bool task_set_waiter(struct mesh_task *task, struct coroutine *c)
 {
     spin_lock(&task->lock);
@@ -179,8 +177,8 @@ static bool task_set_waiter(struct mesh_task *task, struct coroutine *c)
     return done;
 }
 
-/* Says that the handler's process waits. True: it is to end, and whoever said so has not seen it wait. Sequentially
- * consistent with route_interrupt_if_ending in route.c. */
+/* Marks the process as waiting, and returns true if it must end. Sequentially consistent: pairs with
+ * route_interrupt_if_ending. */
 static bool task_announce_wait(struct worker *w, struct coroutine *c)
 {
     struct actor *a = c->self.actor;
@@ -207,15 +205,15 @@ static int task_await_in_coroutine(struct worker *w, struct coroutine *c, struct
     coroutine_set_deadline(w, c, deadline_ns);
     int rc = MESH_ESTOPPING;
     if (!task_announce_wait(w, c) || c->interrupted) {
-        /* A handler that was told that it is to end and awaits again does so because it must. */
+        /* A handler that awaits again after MESH_ESTOPPING needs the task to end, so it is not interrupted twice. */
         coroutine_suspend(w, c, c->interrupted ? WAIT_BLOCKING : WAIT_TASK);
         rc = c->outcome;
     }
     c->interrupted = c->interrupted || rc == MESH_ESTOPPING;
     if (rc != MESH_OK && task_set_waiter(task, NULL)) {
-        /* It ended just now: its post is under way and must arrive before the task can be freed. */
+        /* The task has just ended. Its deferred callback is in flight, and must arrive before the task is freed. */
         c->wait_deadline_ns = 0;
-        coroutine_reserve(w); /* if there is none, the thread's own stack goes on */
+        coroutine_reserve(w); /* on failure, the thread's own stack continues */
         coroutine_suspend(w, c, WAIT_BLOCKING);
         rc = MESH_OK;
     }
@@ -246,7 +244,7 @@ int task_await(struct mesh_task *task, uint32_t timeout_ms, int *value)
     return MESH_OK;
 }
 
-/* ---- Functions that block ---- */
+/* ---- Blocking functions ---- */
 
 struct task_job {
     struct deferred item;
@@ -271,14 +269,14 @@ void task_end(struct task_job *job)
 static void task_job_run(void *arg)
 {
     struct task_job *job = arg;
-    const struct tracing_copy before = tracing_keep(tracing_here()); /* the thread of a test may have one */
+    const struct tracing_copy before = tracing_keep(tracing_here()); /* a test's thread may have a trace */
     tracing_set_here(tracing_of(job->coroutine));
     job->fn(job->arg);
     tracing_set_here(tracing_kept(&before));
     task_end(job);
 }
 
-/* Makes a job of c, which is about to be suspended. MESH_ECONTEXT, MESH_ESUSPENDED. */
+/* Prepares a job for c, which suspends next. MESH_ECONTEXT, MESH_ESUSPENDED. */
 static int task_job_init(struct task_job *job, struct worker *w, struct coroutine *c)
 {
     if (c->callback)

@@ -1,4 +1,4 @@
-/* Taking and leaving seats: see seat.h. */
+/* Acquiring and releasing thread slots: see thread_slot.h. */
 #include "runtime/thread_slot.h"
 
 #include <errno.h>
@@ -32,17 +32,17 @@ bool thread_slot_enter_slow(struct thread_slot *thread)
     for (;;) {
         uint32_t taken = atomic_load_explicit(&thread->taken, memory_order_acquire);
         if (taken != SLOT_CONTENDED)
-            return taken != SLOT_TAKEN; /* SEAT_ASKED waits for the end of the handler */
-        sched_yield();                  /* the watchdog is deciding: a few instructions */
+            return taken != SLOT_TAKEN; /* SLOT_SAMPLING is answered when the handler ends */
+        sched_yield();                  /* the watchdog decides shortly */
     }
 }
 
-/* An unoccupied seat, or a new one. */
+/* Claims a free slot, or allocates one. */
 static struct thread_slot *thread_slot_find(struct runtime *rt)
 {
     spin_lock(&rt->thread_slots_lock);
     struct thread_slot *thread = rt->thread_slots;
-    /* Acquire: pairs with the release in seat_leave, so that what its last thread wrote is over. */
+    /* Acquire: pairs with thread_slot_release, to see the previous thread's writes. */
     while (thread != NULL && atomic_load_explicit(&thread->occupied, memory_order_acquire))
         thread = thread->next;
     if (thread == NULL) {
@@ -65,7 +65,7 @@ struct thread_slot *thread_slot_acquire(struct runtime *rt, struct worker *w)
     atomic_store_explicit(&thread->inside, SLOT_IN_RUNTIME, memory_order_relaxed);
     atomic_store_explicit(&thread->tid, syscall(SYS_gettid), memory_order_relaxed);
     clockid_t cpu_clock = CLOCK_MONOTONIC;
-    (void)!pthread_getcpuclockid(pthread_self(), &cpu_clock); /* it fails for threads that have ended */
+    (void)!pthread_getcpuclockid(pthread_self(), &cpu_clock); /* fails only for threads that have ended */
     atomic_store_explicit(&thread->cpu_clock, cpu_clock, memory_order_relaxed);
     atomic_store_explicit(&thread->late_since_ns, 0, memory_order_relaxed);
     context_init_thread(&thread->base);

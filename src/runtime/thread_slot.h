@@ -1,15 +1,13 @@
-/* Seats: which thread runs which worker.
+/* Thread slots: the binding of a thread to the worker that it runs.
  *
- * A thread runs a worker from a seat. When a handler keeps the thread for too long, the watchdog takes the worker from
- * the seat and gives it to another thread, with a seat of its own. The late thread is an ordinary thread from then on:
- * when its handler ends or wants to suspend, it hands its coroutine back to the worker, and leaves. So one thread at a
- * time writes what belongs to a worker, and that needs no lock.
+ * When a handler overruns, the watchdog gives the worker to another thread, with its own slot. The old thread is then a
+ * plain thread: when its handler returns or suspends, it hands the coroutine back to the worker and releases its slot.
+ * So only one thread at a time writes a worker's data, which needs no lock.
  *
- * The path of a call must not pay for this with an atomic read-modify-write. So a seat says whether its thread is in
- * the runtime or in a handler (inside), and whether the worker is wanted (taken). The thread writes the first and then
- * reads the second, both plainly. The watchdog writes the second, makes every thread run a memory barrier (membarrier),
- * and reads the first. Either the watchdog sees that the thread is in the runtime, and gives up; or the thread, on its
- * way into the runtime, sees that its worker is wanted, and waits for the decision. */
+ * To keep atomic read-modify-writes off the call path, the handover uses an asymmetric fence. A thread that enters the
+ * runtime writes `inside` and then reads `taken`, without a barrier. The watchdog writes `taken`, calls membarrier, and
+ * reads `inside`. Either the watchdog sees the thread in the runtime and gives up, or the thread sees SLOT_CONTENDED
+ * and waits for the decision. */
 #ifndef RUNTIME_THREAD_SLOT_H
 #define RUNTIME_THREAD_SLOT_H
 
@@ -27,50 +25,49 @@ struct coroutine;
 struct runtime;
 struct worker;
 
-/* seat->inside: where the thread is. */
+/* Values of thread_slot->inside. */
 enum { SLOT_IN_RUNTIME, SLOT_IN_HANDLER };
 
-/* seat->taken, which the watchdog writes. SEAT_ASKED asks the thread whose code it runs: the thread answers, and writes
- * SEAT_MINE (samples.h). */
+/* Values of thread_slot->taken. The watchdog writes it, but the thread resets SLOT_SAMPLING (samples.h). */
 enum { SLOT_OWNED, SLOT_CONTENDED, SLOT_TAKEN, SLOT_SAMPLING };
 
-/* A thread's place at a worker. Its memory lives as long as the runtime, and is used by one thread after the other. */
+/* A slot lives as long as the runtime, and is reused by later threads. */
 struct thread_slot {
-    struct worker *worker; /* constant while a thread has the seat */
+    struct worker *worker; /* constant while the slot is occupied */
     struct context base;   /* the thread's own stack */
-    int *errno_at;         /* where the thread has its errno: compilers keep that address across a switch of threads */
+    int *errno_at;         /* the thread's errno: compilers cache that address across a change of threads */
     _Atomic uint32_t inside;
     _Atomic uint32_t taken;
-    _Atomic uint32_t turn;     /* counts stretches of user code */
-    struct coroutine *running; /* that the thread is on; NULL: on its own stack. samples_look reads it: atomic access */
-    struct coroutine *returned; /* a late one, which the thread's own stack is to hand back to the worker */
+    _Atomic uint32_t turn;      /* counts entries into user code */
+    struct coroutine *running;  /* NULL on the thread's own stack. Stored atomically, for samples_take */
+    struct coroutine *returned; /* an overrunning coroutine, to be handed back to the worker */
     _Atomic long tid;
-    _Atomic clockid_t cpu_clock; /* of the processor time of the thread */
-    _Atomic uint64_t found;      /* the answer to SEAT_ASKED: the number of a process, + 1; 0: none yet */
+    _Atomic clockid_t cpu_clock; /* the thread's CPU-time clock */
+    _Atomic uint64_t found;      /* the answer to SLOT_SAMPLING: a process number + 1; 0: none yet */
 
-    /* Notes of the watchdog. */
-    uint32_t watched_turn; /* which stretch of user code it saw last, since when, and whether it has reported it */
+    /* Watchdog only. */
+    uint32_t watched_turn; /* the turn that it saw last */
     uint64_t watched_since_ns;
     bool watched_reported;
-    uint64_t sampled_ns; /* how long it has asked: the time is put down to the process that is found */
-    uint64_t cpu_ns;     /* what cpu_clock said last, while the handler is late; else 0 */
+    uint64_t sampled_ns; /* time to charge to the process that is reported next */
+    uint64_t cpu_ns;     /* the last reading of cpu_clock during an overrun, or 0 */
 
-    /* The handler that lost its worker: written before SEAT_TAKEN. */
+    /* The overrunning handler; written before SLOT_TAKEN. */
     _Atomic uint64_t late_number, late_since_ns; /* number 0: a task */
     const char *stuck_module;                    /* NULL: a task */
     uint32_t stuck_class;
     char stuck_id[64];
     uint8_t stuck_id_len;
 
-    struct thread_slot *next; /* in the list of all */
+    struct thread_slot *next; /* in runtime->thread_slots */
     struct crash_stack crash;
     struct crash_trace trace;
     _Atomic bool occupied;
 };
 
-/* The seat of the calling thread; NULL in a thread of the user's. The compiler must not see how it is found, since a
- * coroutine that asks again may be on another thread by then: so it is assembly, or a function that is never inlined.
- * The first takes the library's few thread-local bytes from the block that glibc keeps for that, also under dlopen. */
+/* Returns the calling thread's slot, or NULL on a plain thread. A coroutine can change threads, so the compiler must
+ * not cache the thread-local's address: hence assembly, or a function that is never inlined. The assembly uses glibc's
+ * static TLS block, which has spare room for libraries loaded by dlopen. */
 #if defined(__x86_64__) && defined(__GLIBC__)
 #define THREAD_SLOT_INLINE 1
 static inline struct thread_slot *thread_slot_current(void)
@@ -84,24 +81,24 @@ static inline struct thread_slot *thread_slot_current(void)
 struct thread_slot *thread_slot_current(void);
 #endif
 
-/* The calling thread takes a seat at w, which no thread runs; and leaves it. */
+/* Bind the calling thread to w, which no other thread runs, and unbind it. */
 struct thread_slot *thread_slot_acquire(struct runtime *rt, struct worker *w);
 void thread_slot_release(struct thread_slot *thread);
 
-/* Frees all seats, when no thread has one. */
+/* Frees all slots, which must be unoccupied. */
 void thread_slots_fini(struct runtime *rt);
 
-/* For a thread on its way into the runtime that has read another seat->taken than SEAT_MINE: whether the seat still has
- * its worker. Waits for a watchdog that is about to decide. */
+/* Follows a failed thread_slot_enter_runtime. Waits for the watchdog's decision, and returns whether the thread still
+ * has its worker. */
 bool thread_slot_enter_slow(struct thread_slot *thread);
 
-/* Goes back to user code. Release: what the runtime wrote is visible to the thread that may take the worker. */
+/* Returns to user code. Release: publishes the runtime's writes to a thread that takes over the worker. */
 static ON_PATH void thread_slot_leave_runtime(struct thread_slot *thread)
 {
     atomic_store_explicit(&thread->inside, SLOT_IN_HANDLER, memory_order_release);
 }
 
-/* Goes into the runtime from user code. False: the watchdog has written seat->taken; seat_enter_slow is next. */
+/* Enters the runtime from user code. If it returns false, thread_slot_enter_slow must follow. */
 static ON_PATH bool thread_slot_enter_runtime(struct thread_slot *thread)
 {
     atomic_store_explicit(&thread->inside, SLOT_IN_RUNTIME, memory_order_relaxed);

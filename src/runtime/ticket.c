@@ -1,8 +1,7 @@
-/* Answers, from whoever closes a ticket to whoever waits.
+/* Writing and delivering replies: see ticket.h.
  *
- * The answer is written into the message of the call, and the message goes to where its caller is. A coroutine or a
- * completion that waits on the running worker is next there; to one on another worker it goes as a post. A thread is
- * woken by its futex word. What the layer above waits for, it is told at once, by the thread that answers. */
+ * The reply is written into the call's message, which then goes to the caller: directly on the same worker, by a
+ * deferred callback to another worker, by a futex to a plain thread, and by an immediate callback to an upper layer. */
 #include "runtime/ticket.h"
 
 #include "base/hot_path.h"
@@ -19,12 +18,12 @@
 
 /* ---- Delivering ---- */
 
-/* On the worker that the caller waits on. */
+/* Runs on the caller's worker. */
 static ON_PATH void ticket_deliver_home(struct worker *w, struct message *m)
 {
     if (m->waiter == WAITER_DONE)
         call_async_answered(w, m);
-    else if (m->coroutine == NULL) /* it has given up */
+    else if (m->coroutine == NULL) /* the caller has given up */
         message_unref(w->runtime, w, m);
     else if (m->handed)
         coroutine_resume_next(w, m->coroutine);
@@ -51,14 +50,14 @@ ON_PATH void ticket_deliver(struct runtime *rt, struct worker *w, struct message
     }
 }
 
-/* ---- Answering ---- */
+/* ---- Replying ---- */
 
-/* The ticket of m is closed, and the answer ours to write. owed: so is the share of the handler, which has returned. */
+/* Writes and delivers the reply after the ticket was closed. If deferred, also drops the handler's reference. */
 static ON_PATH void ticket_write(struct runtime *rt, struct worker *w, struct message *m, int error,
                                  const struct payload *value, bool deferred)
 {
     perturb();
-    /* An answer under a key comes to the process before it may leave. */
+    /* The reply to a call with an idempotency key must reach the process before a delayed release does. */
     const bool unlists_late = deferred && __builtin_expect(m->once == MESSAGE_ONCE_DEFERRED, 0);
     if (deferred && !unlists_late)
         deferred_reply_on_sent(rt, w, m);
@@ -111,7 +110,7 @@ int ticket_answer(mesh_from from, mesh_term term)
     return closed ? MESH_OK : MESH_EREPLIED;
 }
 
-/* The rest of ticket_answer_shortly, which so keeps no registers for it. */
+/* The slow tail of ticket_answer_fast, separate so that the fast path saves no registers. */
 static OFF_PATH int ticket_deliver_and_leave(struct worker *w, struct message *m)
 {
     if (m->gated)
@@ -132,7 +131,7 @@ ON_PATH int ticket_answer_fast(mesh_from from, const uint8_t *data, size_t len)
         return MESH_EMOVED;
     struct worker *w = thread->worker;
     struct class_stats *stats = atomic_load_explicit(&w->stats[m->class_index], memory_order_relaxed);
-    bool deferred; /* it is not: its handler runs */
+    bool deferred; /* always false: the handler is running */
     if (__builtin_expect(stats == NULL || !ticket_close(m, from.ticket, &deferred), 0)) {
         thread_slot_leave_runtime(thread);
         return MESH_EMOVED;
@@ -158,7 +157,7 @@ void ticket_answer_on(struct runtime *rt, struct worker *w, mesh_from from, mesh
     if (!ticket_close(m, from.ticket, &deferred))
         return;
     if (term.len > MESSAGE_INLINE && payload_set_slow(&value, term) != MESH_OK)
-        error = MESH_ENOREPLY; /* MESH_ENOMEM would say that the call was not handled */
+        error = MESH_ENOREPLY; /* MESH_ENOMEM would mean that the call was not handled */
     stats_note(rt, w, m->class_index, COUNT_REPLIES);
     ticket_write(rt, w, m, error, &value, deferred);
 }
@@ -208,7 +207,7 @@ void ticket_end(struct runtime *rt, struct worker *w, struct message *m, int err
     }
     struct payload reply = {.data = value.data, .len = value.len};
     if (value.len > MESSAGE_INLINE && payload_set_slow(&reply, value) != MESH_OK && error == MESH_OK)
-        error = MESH_ENOREPLY; /* MESH_ENOMEM would say that the call was not handled */
+        error = MESH_ENOREPLY; /* MESH_ENOMEM would mean that the call was not handled */
     if (place != NULL) {
         result_set_node(m, place);
         m->kind = MESSAGE_ANSWERED;
@@ -225,7 +224,7 @@ ON_PATH bool ticket_end_fast(struct runtime *rt, struct worker *w, struct messag
     if (m->waiter != WAITER_COROUTINE || m->home != w || m->gated || m->init_arg.block != NULL || number == 0 ||
         value.len > MESSAGE_INLINE || place->len > MESSAGE_INLINE || !ticket_close(m, ticket_value(m), &deferred))
         return false;
-    copy_few(m->inline_body, place->bytes, place->len); /* the message has been sent for the last time */
+    copy_few(m->inline_body, place->bytes, place->len); /* the body is not needed any more */
     m->init_arg = (struct payload){.data = m->inline_body, .len = place->len};
     m->kind = MESSAGE_ANSWERED;
     m->pid = number;

@@ -1,5 +1,5 @@
-/* Timers of mesh_send_after: messages in the wheel of a worker, under its timers_lock, so that any thread may add and
- * cancel. A timer's handle is the message and its ticket, as that of a call. */
+/* Message timers: see timers.h. A timer is a message in a worker's wheel, under timers_lock, so that any thread may add
+ * or cancel one. Like a call, it is identified by the message and its ticket. */
 #include "runtime/timers.h"
 
 #include "base/clock.h"
@@ -11,7 +11,7 @@
 #include "runtime/runtime.h"
 #include "runtime/worker.h"
 
-/* The ticket of a timer: odd while it is pending. Under timers_lock. */
+/* Advances the ticket, which is odd while the timer is pending. Under timers_lock. */
 static void timers_count_ticket(struct message *m)
 {
     atomic_store_explicit(&m->ticket, atomic_load_explicit(&m->ticket, memory_order_relaxed) / 4 * 4 + 5,
@@ -29,7 +29,7 @@ static void timers_nothing_delivered(struct worker *w, struct deferred *p)
     message_unref(w->runtime, w, message_of_item(p));
 }
 
-/* A sleeping worker learns that it has to wake earlier. */
+/* Wakes a sleeping worker, so that it recomputes its wake-up time. */
 static void timers_nudge(struct runtime *rt, struct worker *w)
 {
     struct message *m = message_get(&rt->messages, NULL);
@@ -39,7 +39,7 @@ static void timers_nudge(struct runtime *rt, struct worker *w)
     worker_defer(w, &m->item);
 }
 
-/* Puts m on its way to a process. w: the running worker of this runtime, or NULL. timer may be NULL. */
+/* Schedules m for a process. w: the running worker of this runtime, or NULL. timer may be NULL. */
 static void timers_start(struct runtime *rt, struct worker *w, uint64_t number, struct message *m, uint64_t at_ns,
                          mesh_timer *timer)
 {
@@ -130,7 +130,7 @@ void timers_fire(struct worker *w)
         if (m == NULL)
             return;
         if (route_to_pid(w->runtime, w, m->pid, m) != MESH_OK)
-            message_unref(w->runtime, w, m); /* the process has ended: its timers mean nothing to anybody */
+            message_unref(w->runtime, w, m); /* the process has ended, or its mailbox is full */
     }
 }
 

@@ -1,4 +1,4 @@
-/* See tracing.h. */
+/* The current trace, and the spans of handlers: see tracing.h. */
 #include "runtime/tracing.h"
 
 #include <string.h>
@@ -8,7 +8,7 @@
 #include "runtime/runtime.h"
 #include "runtime/thread_slot.h"
 
-/* Only threads without a seat use it, and these never go on as another thread. */
+/* For plain threads only, whose code never moves to another thread. */
 static _Thread_local struct tracing_copy tracing_of_thread;
 
 const mesh_trace *tracing_here(void)
@@ -74,7 +74,7 @@ void tracing_end(struct coroutine *c)
     if (span == NULL)
         return;
     const uint64_t now_ns = clock_wall_ns();
-    span->end_ns = now_ns > span->start_ns ? now_ns : span->start_ns; /* that clock may step back */
+    span->end_ns = now_ns > span->start_ns ? now_ns : span->start_ns; /* the wall clock may step back */
     c->span = NULL;
     spans_add(tracing_spans(c), span);
 }

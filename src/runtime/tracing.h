@@ -1,12 +1,10 @@
-/* Traces in the runtime: which one is current, how it gets into messages, and the spans of handlers.
+/* Distributed tracing in the runtime: the current trace, its propagation in messages, and the spans of handlers.
  *
- * A message and a coroutine each have a trace in a cache line that other calls never touch, and a flag `traced` in one
- * that they touch anyway. So a call without a trace pays for looking at two flags and clearing one, and a process pays
- * nothing. Ordinary threads have their current trace in a thread-local variable.
+ * Messages and coroutines keep their trace in a cold cache line, and the flag `traced` in a hot one. So an untraced
+ * call only tests two flags and clears one. Plain threads keep their trace in a thread-local variable.
  *
- * A span covers all that a process does with one message: its start if there has to be one, the handler, and its end
- * after a crash. Where no span is recorded, the trace goes on unchanged, so that no span names a parent which nobody
- * will see. */
+ * A span covers all work for one message: a start, the handler, and the end after a crash. If no span is recorded, the
+ * trace is passed on unchanged, so that no span refers to a missing parent. */
 #ifndef RUNTIME_TRACING_H
 #define RUNTIME_TRACING_H
 
@@ -16,9 +14,9 @@
 #include "runtime/message.h"
 #include "trace/spans.h"
 
-/* ---- The current trace. NULL always stands for none ---- */
+/* ---- The current trace; NULL means none ---- */
 
-/* That of the calling thread, or of the coroutine that it is on: a view until it is set again, or this suspends. */
+/* The trace of the calling thread or its coroutine. The pointer is valid until the next set or suspension. */
 const mesh_trace *tracing_here(void);
 void tracing_set_here(const mesh_trace *trace);
 
@@ -34,7 +32,7 @@ static inline void tracing_set(struct coroutine *c, const mesh_trace *trace)
         c->trace = *trace;
 }
 
-/* A trace or none, kept for something that happens later. */
+/* An optional trace, stored by value. */
 struct tracing_copy {
     bool traced;
     mesh_trace trace;
@@ -54,7 +52,7 @@ static inline const mesh_trace *tracing_kept(const struct tracing_copy *copy)
 
 void tracing_attach_slow(struct message *m, const mesh_trace *trace);
 
-/* Gives a call or a cast a trace before it is sent; its wait begins now. Other kinds of messages take none. */
+/* Attaches a trace to a call or cast before it is sent, and starts its wait time. Other kinds are not traced. */
 static inline void tracing_attach(struct message *m, const mesh_trace *trace)
 {
     if (__builtin_expect(trace != NULL, 0))
@@ -66,23 +64,23 @@ static inline const mesh_trace *tracing_of_message(const struct message *m)
     return __builtin_expect(m->traced, 0) ? &m->trace : NULL;
 }
 
-/* ---- Spans. By whoever runs c ---- */
+/* ---- Spans; on the thread that runs c ---- */
 
-/* The process of c takes m, which is traced. span: the caller's memory, until tracing_end. */
+/* Begins handling the traced message m. span must stay valid until tracing_end. */
 void tracing_begin(struct coroutine *c, const struct message *m, struct span *span);
 void tracing_end(struct coroutine *c);
 
-/* The next three do nothing where no span is recorded. The message ends with an error; reason: data NULL if none. */
+/* Records an error; reason.data may be NULL. This and the next function do nothing without a span. */
 void tracing_fail(struct coroutine *c, int error, mesh_term reason);
 
-/* The process has had the message before. */
+/* Marks the message as a duplicate. */
 static inline void tracing_note_repeat(struct coroutine *c)
 {
     if (c->span != NULL)
         c->span->repeat = true;
 }
 
-/* The message will be handled later, or elsewhere, and has its span then. */
+/* Discards the span, because the message will be handled later or on another node. */
 static inline void tracing_postpone(struct coroutine *c)
 {
     c->span = NULL;

@@ -1,4 +1,4 @@
-/* Taking workers from stuck handlers, and reporting these: see watchdog.h. */
+/* Moving workers away from overrunning handlers, and reporting stuck ones: see watchdog.h. */
 #include "runtime/watchdog.h"
 
 #include <linux/membarrier.h>
@@ -27,7 +27,7 @@ static bool watchdog_barrier_everywhere(void)
     return syscall(SYS_membarrier, MEMBARRIER_CMD_PRIVATE_EXPEDITED, 0, 0) == 0;
 }
 
-/* What is reported later is copied now: the handler cannot end while its thread waits for our decision. */
+/* Copies the details for a later report. The handler cannot end while its thread waits for our decision. */
 static void watchdog_note_handler(struct thread_slot *thread)
 {
     struct coroutine *c = thread->running;
@@ -43,14 +43,14 @@ static void watchdog_note_handler(struct thread_slot *thread)
     }
 }
 
-/* Gives the worker of a seat to another thread, if its thread is still in the same stretch of user code. */
+/* Gives a slot's worker to another thread, if the same user code is still running. */
 static void watchdog_take(struct runtime *rt, struct thread_slot *thread)
 {
     struct worker *w = thread->worker;
     atomic_store_explicit(&thread->taken, SLOT_CONTENDED, memory_order_seq_cst);
     perturb();
     bool sure = watchdog_barrier_everywhere() &&
-                /* Acquire: pairs with the release in user_begin; what the thread wrote before is ours to read. */
+                /* Acquire: pairs with the release in user_begin, to see the thread's earlier writes. */
                 atomic_load_explicit(&thread->inside, memory_order_acquire) == SLOT_IN_HANDLER &&
                 atomic_load_explicit(&thread->turn, memory_order_relaxed) == thread->watched_turn;
     if (sure)
@@ -87,7 +87,7 @@ static void watchdog_report_if_due(struct runtime *rt, struct thread_slot *threa
         watchdog_report(rt, thread, now_ns);
 }
 
-/* Looks at one seat. True: a handler runs there. */
+/* Checks one slot, and returns whether a handler runs there. */
 static bool watchdog_watch(struct runtime *rt, struct thread_slot *thread, uint64_t now_ns)
 {
     if (!atomic_load_explicit(&thread->occupied, memory_order_acquire))
@@ -107,7 +107,7 @@ static bool watchdog_watch(struct runtime *rt, struct thread_slot *thread, uint6
     } else if (now_ns - thread->watched_since_ns >= WATCHDOG_TAKE_NS) {
         if (!rt->watchdog.only_reports)
             watchdog_take(rt, thread);
-        watchdog_report_if_due(rt, thread, now_ns); /* also when there was no thread to give the worker to */
+        watchdog_report_if_due(rt, thread, now_ns); /* even if no spare thread was available */
     }
     return true;
 }

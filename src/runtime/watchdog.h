@@ -1,10 +1,9 @@
-/* The watchdog: a thread that sees to it that a handler which keeps its thread delays nobody else.
+/* The watchdog: a thread that keeps an overrunning handler from delaying other processes.
  *
- * While workers run handlers it looks at their seats every few milliseconds. A handler that is still the same after
- * WATCHDOG_TAKE_NS loses its worker to another thread (seat.h tells how); one that runs for stuck_ms is reported,
- * once, with its module and id. Without membarrier, which taking needs (some emulators and sandboxes have none), it
- * only reports, and cannot tell module and id; a warning at start says so. It parks when no handler has run for a
- * while, and costs nothing then. While somebody wants to know which processes are busy it takes samples (samples.h). */
+ * It checks the thread slots every few milliseconds. After WATCHDOG_TAKE_NS, a handler loses its worker to another
+ * thread (thread_slot.h). After stuck_ms, it is logged once with its module and id. Without membarrier, as in some
+ * emulators and sandboxes, the watchdog warns at start and then only logs, without module and id. It parks while no
+ * handlers run, and takes samples on request (samples.h). */
 #ifndef RUNTIME_WATCHDOG_H
 #define RUNTIME_WATCHDOG_H
 
@@ -17,32 +16,32 @@ struct runtime;
 
 #define WATCHDOG_TURN_NS UINT64_C(4000000)
 #define WATCHDOG_TAKE_NS UINT64_C(5000000)
-#define WATCHDOG_PAUSED_NS UINT64_C(50000000) /* so long between two turns: the program did not run */
-#define WATCHDOG_IDLE_TURNS 5                 /* then it sleeps until a handler runs */
+#define WATCHDOG_PAUSED_NS UINT64_C(50000000) /* a longer gap between turns means that the program was paused */
+#define WATCHDOG_IDLE_TURNS 5                 /* idle turns before it parks */
 
 struct watchdog {
     struct runtime *runtime;
     pthread_t thread;
-    pthread_mutex_t lock; /* stop, and waking it */
+    pthread_mutex_t lock; /* guards stop and wake */
     pthread_cond_t wake;
     bool started;
     bool only_reports; /* no membarrier; constant once started */
     bool stop;
     _Atomic bool parked;
-    uint64_t turn_ns; /* when it looked last; only its thread uses this */
+    uint64_t turn_ns; /* the time of the last turn; watchdog only */
 };
 
-/* Starts the thread (MESH_ESYSTEM: there is none), and ends it; nothing happens if it was not started. */
+/* Start the thread (MESH_ESYSTEM on failure), and stop it if it was started. */
 int watchdog_start(struct watchdog *dog, struct runtime *rt);
 void watchdog_stop(struct watchdog *dog);
 
-/* Frees what watchdog_wake needs: once no worker runs any more. Nothing happens if it was never started. */
+/* Frees the watchdog, if it was started. Call it only after all workers have stopped, because they may wake it. */
 void watchdog_fini(struct watchdog *dog);
 
-/* Has a parked watchdog look again. Any thread. */
+/* Wakes a parked watchdog. Thread-safe. */
 void watchdog_wake(struct watchdog *dog);
 
-/* A worker is about to run handlers. */
+/* Called by a worker before it runs handlers. */
 static inline void watchdog_notice(struct watchdog *dog)
 {
     if (__builtin_expect(atomic_load_explicit(&dog->parked, memory_order_relaxed), 0))

@@ -1,11 +1,9 @@
-/* The loop of a worker: see worker.h for the whole idea.
+/* The main loop of a worker: polling, spinning and sleeping. See worker.h for the design.
  *
- * Before it blocks, a worker polls for spin_us, yielding the core on every turn: one of a node at a time, and beside it
- * those that read connections, since an answer that comes to a thread that sleeps takes twice as long. It does so after
- * something has come that may have a sequel (worker_stir), and not for a timer or a tick of another node. Then it says
- * that it sleeps (sequentially consistent), looks once more, and blocks: on a futex, or in its libuv loop if that has
- * active handles (worker_work.c has the other side). A worker that leaves others their work sleeps for a moment only.
- */
+ * An idle worker spins for spin_us before it blocks, because a reply to a sleeping thread takes twice as long. Only one
+ * worker of a node spins, plus those that read connections, and only after worker_expect_more. It then sets `sleeping`,
+ * checks once more for work, and blocks on a futex, or in its libuv loop if that has active handles. worker_queue.c has
+ * the waking side. While other workers have work that it may not steal yet, it only naps. */
 #include "runtime/worker.h"
 
 #include <linux/futex.h>
@@ -34,7 +32,6 @@
 #include "runtime/thread_slot.h"
 #include "runtime/timers.h"
 #include "runtime/watchdog.h"
-#include "runtime/worker_work.h"
 
 enum { CACHE_KEPT = 32 };
 
@@ -45,7 +42,7 @@ static bool worker_has_work(struct worker *w)
            worker_others_have_work(w, true) || atomic_load_explicit(&w->runtime->ending, memory_order_seq_cst);
 }
 
-/* … that a handler or a task can go on with at once; the rest is for the poll. */
+/* Whether there is work for a coroutine, as opposed to work for the poll. */
 static bool worker_has_runnable(struct worker *w)
 {
     return w->ready != NULL || w->completions != NULL || runq_count(&w->queue) > 0;
@@ -53,14 +50,14 @@ static bool worker_has_runnable(struct worker *w)
 
 /* ---- Cached coroutines: they count against the limit of the whole node ---- */
 
-/* How many a worker may keep. Together the shares fit into the room that the limit has above max_suspended. */
+/* The number that a worker may keep. All shares together fit into the limit's margin above max_suspended. */
 static uint32_t worker_cache_share(const struct runtime *rt)
 {
     const uint32_t share = 1 + rt->options.max_threads / rt->worker_count;
     return share < CACHE_KEPT ? share : CACHE_KEPT;
 }
 
-/* A worker that never sleeps keeps all that a burst has left it, until three quarters of the limit are in use. */
+/* A worker that never sleeps keeps its surplus from a burst until three quarters of the limit are in use. */
 static OFF_PATH void worker_return_surplus(struct worker *w)
 {
     struct runtime *rt = w->runtime;
@@ -85,7 +82,7 @@ static void worker_fire_deadlines(struct worker *w)
     }
 }
 
-/* For a while nobody takes this worker's work. */
+/* Protects this worker's queue from stealing for STEAL_NS. */
 static void worker_keep_work(struct worker *w)
 {
     atomic_store_explicit(&w->busy_ns, worker_clock(w) + STEAL_NS, memory_order_relaxed);
@@ -124,7 +121,7 @@ static void worker_poll_once(struct worker *w)
     worker_keep_work(w);
 }
 
-/* ---- Connections on which others answer ---- */
+/* ---- Connections on which replies arrive ---- */
 
 void worker_add_stream(struct worker *w, struct reply_stream *s)
 {
@@ -142,8 +139,7 @@ void worker_remove_stream(struct worker *w, struct reply_stream *s)
     atomic_fetch_sub_explicit(&w->stream_count, 1, memory_order_relaxed);
 }
 
-/* A few connections are read on the chance that something has come: asking the loop first takes longer than that, and
- * the answer that a single caller waits for is one of these. */
+/* Reads a few connections speculatively, which is faster than polling the loop first. */
 static void worker_poll_streams(struct worker *w)
 {
     const uint32_t count = atomic_load_explicit(&w->stream_count, memory_order_relaxed);
@@ -157,9 +153,8 @@ static void worker_poll_streams(struct worker *w)
     }
 }
 
-/* ---- Without work ---- */
+/* ---- Idling ---- */
 
-/* Looks for some for a while without blocking. */
 static void worker_spin_for_work(struct worker *w)
 {
     struct runtime *rt = w->runtime;
@@ -219,8 +214,8 @@ static void worker_on_alarm(uv_timer_t *alarm)
     (void)alarm;
 }
 
-/* Decides how long the loop blocks, at the last moment. Before 1.45, libuv runs due timers first and blocks afterwards:
- * work that their callbacks made would wait, and an alarm that was set earlier could have rung already. */
+/* Sets how long the loop blocks, at the last moment. Before 1.45, libuv runs due timers and then blocks: work from
+ * their callbacks would wait, and an alarm set earlier could already have fired. */
 static void worker_set_alarm(uv_prepare_t *prepare)
 {
     struct worker *w = prepare->data;
@@ -269,13 +264,13 @@ static void worker_hand_back(struct worker *w, struct deferred *p)
     w->ready_tail = &c->next;
 }
 
-/* Runs coroutines until they have nothing left or it is time to poll. False: the worker was taken from this thread. */
+/* Runs coroutines until they are idle or a poll is due. False: the worker was taken from this thread. */
 static bool worker_run_coroutines(struct worker *w, struct thread_slot *thread)
 {
     struct coroutine *c = coroutine_take_ready(w);
     if (c == NULL)
         c = coroutine_get(w);
-    if (c == NULL) { /* as many as there may be are suspended; work waits for one of them */
+    if (c == NULL) { /* the coroutine limit is reached; work waits until one is free */
         sched_yield();
         return true;
     }
@@ -305,7 +300,7 @@ void worker_run(void *arg)
                 worker_block(w);
             if (!worker_has_runnable(w))
                 continue;
-            worker_keep_work(w); /* it has found it at once: no need to poll again */
+            worker_keep_work(w); /* it has just polled, so skip another poll */
         }
         worker_expect_more(w);
         own = worker_run_coroutines(w, thread);
@@ -321,7 +316,7 @@ enum worker_turn_result worker_turn(struct worker *w, uint64_t any)
     const uint32_t before = atomic_load_explicit(&thread->turn, memory_order_relaxed);
     bool busy = worker_has_work(w);
     worker_poll_once(w);
-    /* To the nanosecond, and not to the slot: tests say when. */
+    /* Tests need timers to fire at the exact nanosecond, not at the wheel's granularity. */
     wheel_advance_exactly(&w->deadlines, w->now_ns);
     wheel_advance_exactly(&w->timers, w->now_ns);
     worker_fire_deadlines(w);
@@ -421,7 +416,7 @@ void worker_fini(struct worker *w)
         free(w->stats);
         return;
     }
-    worker_deliver(w); /* late answers: nobody waits for them, but they hold memory */
+    worker_deliver(w); /* late replies, which still hold memory */
     worker_run_poll_callbacks(w);
     coroutine_cache_trim(w, 0);
     message_cache_flush(&w->runtime->messages, &w->messages);

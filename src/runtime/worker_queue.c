@@ -1,8 +1,8 @@
-/* How work comes to a worker: who gets it, who is woken for it, who may take it from others.
+/* Distribution of work to workers: enqueueing, waking and stealing.
  *
- * A worker says that it sleeps (sequentially consistent), looks once more, and blocks. Whoever brings work does it the
- * other way round: first the work, then a look at `sleeping`; a system call is made only if it is set. */
-#include "runtime/worker_work.h"
+ * A worker sets `sleeping`, checks for work, and blocks. A producer adds work and then reads `sleeping`. Both are
+ * sequentially consistent, so no wake-up is lost, and a system call is made only for a sleeping worker. */
+#include "runtime/worker.h"
 
 #include <linux/futex.h>
 #include <sys/syscall.h>
@@ -11,7 +11,6 @@
 #include "base/clock.h"
 #include "runtime/actor.h"
 #include "runtime/runtime.h"
-#include "runtime/worker.h"
 
 /* ---- Waking ---- */
 
@@ -42,7 +41,7 @@ static void worker_wake_one(struct runtime *rt, struct worker *except)
     }
 }
 
-/* ---- Posts and errands ---- */
+/* ---- Deferred callbacks ---- */
 
 void worker_defer(struct worker *w, struct deferred *p)
 {
@@ -54,7 +53,7 @@ void worker_defer(struct worker *w, struct deferred *p)
     worker_wake(w);
 }
 
-/* Runs wherever posts are delivered, maybe on a coroutine: the errand itself waits for the poll. */
+/* May run on a coroutine, so it only lists the callback for the next poll. */
 static void worker_queue_poll_callback(struct worker *w, struct deferred *p)
 {
     struct poll_callback *e = (struct poll_callback *)p;
@@ -83,7 +82,7 @@ void worker_run_poll_callbacks(struct worker *w)
 
 void worker_deliver(struct worker *w)
 {
-    /* Acquire: pairs with the release in worker_post. */
+    /* Acquire: pairs with the release in worker_defer. */
     struct deferred *p = atomic_exchange_explicit(&w->inbound, NULL, memory_order_acquire);
     struct deferred *list = NULL;
     while (p != NULL) {
@@ -99,10 +98,10 @@ void worker_deliver(struct worker *w)
     }
 }
 
-/* ---- Giving work ---- */
+/* ---- Enqueueing ---- */
 
-/* For a task when nothing else is under way: the worker that reads what other nodes answer, if there is one. A task
- * whose calls are answered by another node would else have each pass through two threads. */
+/* On an otherwise idle node, returns a worker that reads peers' replies, so that a task's remote calls do not pass
+ * through two threads. Otherwise returns NULL. */
 static struct worker *worker_choose_for_lone_task(struct runtime *rt)
 {
     struct worker *reader = NULL;
@@ -113,14 +112,14 @@ static struct worker *worker_choose_for_lone_task(struct runtime *rt)
         if (reader == NULL && atomic_load_explicit(&w->stream_count, memory_order_relaxed) > 0)
             reader = w;
     }
-    if (reader != NULL) /* it may have to wake up first: until then nobody takes the task */
+    if (reader != NULL) /* it may need to wake up first: prevent stealing until then */
         atomic_store_explicit(&reader->busy_ns, clock_now_ns() + STEAL_NS, memory_order_relaxed);
     return reader;
 }
 
-/* Work from an ordinary thread. An actor goes to the worker that polls, which runs it at once; else to the first that
- * sleeps, so that a single caller always finds the same, warm one; else to each in turn. Tasks go to each in turn,
- * since they stay where they first suspend; but for one that is alone. */
+/* Picks a worker for work from a plain thread. An actor goes to the spinning worker, or else to the first sleeping one,
+ * so that a single caller always finds a warm cache, or else round-robin. Tasks stay where they first suspend, so they
+ * go round-robin unless the node is idle. */
 static struct worker *worker_choose(struct runtime *rt, struct work work)
 {
     uint32_t polling = atomic_load_explicit(&rt->polling, memory_order_relaxed);
@@ -152,12 +151,12 @@ void worker_queue(struct runtime *rt, struct worker *from, struct work work)
     }
     runq_push(&from->queue, work);
     if (!from->polls || atomic_load_explicit(&from->queue.count, memory_order_relaxed) > 1)
-        worker_wake_one(rt, from); /* else this worker runs it at once */
+        worker_wake_one(rt, from); /* otherwise this worker runs it at once */
 }
 
 /* ---- Taking work ---- */
 
-/* Whether a worker has work that it does not get to. */
+/* Whether a worker has queued work that may be stolen. */
 static bool worker_is_late(struct worker *w, uint64_t now_ns)
 {
     return runq_count(&w->queue) > 0 && now_ns > atomic_load_explicit(&w->busy_ns, memory_order_relaxed);
@@ -213,7 +212,7 @@ uint32_t worker_inspect_queue(struct worker *w, uint32_t at, uint32_t step, stru
     uint32_t count = q->tail - q->head;
     for (uint32_t looked = 0; looked < max && at < count; looked++, at += step) {
         struct actor *a = q->ring[(q->head + at) & q->mask].actor;
-        if (a != NULL) /* nobody else can run it, and so it cannot leave */
+        if (a != NULL) /* it cannot run, and so cannot end, while the queue is locked */
             found[n++] =
                 (struct queued_process){actor_number(a), atomic_load_explicit(&a->queued, memory_order_relaxed)};
     }

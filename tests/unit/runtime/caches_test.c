@@ -1,5 +1,5 @@
-/* Coroutines that workers have cached count against the node's limit. They must not make it refuse handlers before
- * max_suspended of them wait, whether those workers sleep or never do. */
+/* Tests that cached coroutines, which count against the node's limit, cause no refusals before max_suspended handlers
+ * wait, whether the workers sleep or not. */
 #include "unit/api/agent.h"
 
 #include <sched.h>
@@ -15,7 +15,7 @@ struct burst {
     struct gate done, ended;
 };
 
-/* A worker with an errand to run does not sleep. */
+/* A worker with a pending poll callback does not sleep. */
 static void burst_stay_busy(struct worker *w, struct poll_callback *e)
 {
     struct burst *b = (struct burst *)e;
@@ -25,7 +25,7 @@ static void burst_stay_busy(struct worker *w, struct poll_callback *e)
         gate_add(&b->ended);
 }
 
-/* Leaves the cache as after a time in which that many handlers have waited, or as many as the limit has allowed. */
+/* Fills the cache as if that many handlers had waited, up to the limit. */
 static void burst_run(struct worker *w, struct poll_callback *e)
 {
     struct burst *b = (struct burst *)e;

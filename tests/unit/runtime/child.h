@@ -1,4 +1,4 @@
-/* Children that crash: how they end, and what they write before. */
+/* Test helper: runs a function in a child process, and captures its exit status and standard error. */
 #ifndef TESTS_UNIT_RUNTIME_CHILD_H
 #define TESTS_UNIT_RUNTIME_CHILD_H
 
@@ -37,8 +37,7 @@ struct end {
     char text[16384];
 };
 
-/* Runs fn(arg) in a child without the test framework's signal handlers; how it ended, and what it wrote to stderr. One
- * that hangs is ended by SIGALRM. */
+/* Runs fn(arg) in a child without the test framework's signal handlers. SIGALRM ends a child that hangs. */
 static inline void in_child(void (*fn)(const char *arg), const char *arg, struct end *end)
 {
     int fds[2];

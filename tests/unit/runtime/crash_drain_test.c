@@ -1,5 +1,5 @@
-/* What a node does between the crash of a handler and the end of the program, seen from outside: children write what
- * callers were told and which processes ended. */
+/* Tests of the emergency drain after a fatal signal in a handler. Child processes print the errors that callers got and
+ * the processes that ended. */
 #include <sched.h>
 #include <stdatomic.h>
 #include <stdio.h>
@@ -22,7 +22,7 @@ static void say(const char *what, mesh_bytes id)
     dprintf(STDERR_FILENO, "%s %.*s\n", what, (int)id.len, (const char *)id.data);
 }
 
-/* ---- A module that does what it is told ---- */
+/* ---- A module that executes its request ---- */
 
 static mesh_request request_to(const char *id, const char *text, mesh_buf *buf)
 {
@@ -70,7 +70,7 @@ static int handle_call(mesh_process *self, void *state, mesh_from from, mesh_ter
         atomic_fetch_add(&parked, 1);
         int rc = call("silent", ":owe", &result);
         say(mesh_error_name(rc), mesh_id(self));
-        return MESH_OK; /* and no answer: it is to end */
+        return MESH_OK; /* without a reply */
     } else if (mesh_match(message, ":spin") == MESH_OK) {
         atomic_fetch_add(&parked, 1);
         while (endless)
@@ -122,17 +122,17 @@ static void await_parked(int n)
         sched_yield();
 }
 
-/* Crashes a process by a call from this thread, and says what came of the call. */
+/* Crashes a process by a call from this thread, and prints the call's outcome. */
 static void crash(const char *text)
 {
     mesh_result result;
     told("the caller", call("crasher", text, &result), &result);
     mesh_result_release(&result);
     say("later calls:", mesh_str(mesh_error_name(call("other", ":echo", &result))));
-    mesh_node_stop(node); /* does not come back */
+    mesh_node_stop(node); /* does not return */
 }
 
-/* ---- What the children do ---- */
+/* ---- Child scenarios ---- */
 
 static void crash_among_others(const char *text)
 {
@@ -146,7 +146,7 @@ static void crash_among_others(const char *text)
     crash(text);
 }
 
-/* One call stands behind that which crashes. */
+/* A second call is queued behind the crashing one. */
 static void crash_with_a_mailbox(const char *text)
 {
     (void)text;
@@ -166,7 +166,7 @@ static void crash_beside_a_spinner(const char *text)
     crash(":crash");
 }
 
-/* The drain would take its whole time; its terminate that crashes ends it. */
+/* The drain would run to its timeout, but a crash in terminate ends it. */
 static void crash_twice(const char *text)
 {
     mesh_result result;
@@ -199,7 +199,7 @@ static void crash_in_a_task(const char *text)
     mesh_await(task, 60000, NULL);
 }
 
-/* ---- What must have happened ---- */
+/* ---- Expectations ---- */
 
 static struct end end;
 
@@ -217,7 +217,7 @@ static void run(void (*fn)(const char *), const char *text, int signal)
     assert_true(took_ns < CRASH_DRAIN_MS * UINT64_C(1000000));
 }
 
-static void callers_are_told_and_the_others_end(void **state)
+static void callers_fail_and_other_processes_end(void **state)
 {
     (void)state;
     skip_under_sanitizers();
@@ -232,18 +232,18 @@ static void callers_are_told_and_the_others_end(void **state)
         assert_says(&end, line);
         assert_says(&end, "later calls: MESH_ESTOPPING\n");
         assert_says(&end, "who is owed was told MESH_ENOREPLY");
-        /* Its pending call: whichever of the two processes was asked to end first. */
+        /* The error of its pending call depends on which process was asked to end first. */
         assert_true(strstr(end.text, "MESH_ESTOPPING waiter\n") != NULL ||
                     strstr(end.text, "MESH_ENOREPLY waiter\n") != NULL);
         assert_says(&end, "who called the waiter was told MESH_E");
         assert_says(&end, ":shutdown idle\n");
         assert_says(&end, ":shutdown waiter\n");
         assert_says(&end, "handler crashed; draining node");
-        assert_null(strstr(end.text, ":shutdown crasher")); /* its state may be anything */
+        assert_null(strstr(end.text, ":shutdown crasher")); /* its state may be corrupt */
     }
 }
 
-static void calls_in_the_mailbox_are_told(void **state)
+static void queued_calls_fail(void **state)
 {
     (void)state;
     skip_under_sanitizers();
@@ -281,8 +281,8 @@ static void a_task_that_crashes_drains_the_node_too(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(callers_are_told_and_the_others_end),
-        cmocka_unit_test(calls_in_the_mailbox_are_told),
+        cmocka_unit_test(callers_fail_and_other_processes_end),
+        cmocka_unit_test(queued_calls_fail),
         cmocka_unit_test(the_drain_is_bounded),
         cmocka_unit_test(a_second_crash_ends_it_at_once),
         cmocka_unit_test(a_task_that_crashes_drains_the_node_too),

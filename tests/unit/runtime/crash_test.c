@@ -1,5 +1,4 @@
-/* Crash reports: what a child that crashes writes before it ends, how it ends, and that nothing is installed unless a
- * node asks. Stacks in the reports of stuck handlers. */
+/* Tests of crash reports, of the installation of their signal handlers, and of stack traces for stuck handlers. */
 #include <fcntl.h>
 #include <signal.h>
 #include <stdlib.h>
@@ -12,7 +11,7 @@
 #include "runtime/crash.h"
 #include "unit/runtime/child.h"
 
-enum { PATIENCE_MS = 60000 }; /* only what hangs takes so long */
+enum { PATIENCE_MS = 60000 }; /* reached only by a hang */
 
 /* ---- Handlers that crash ---- */
 
@@ -130,7 +129,7 @@ static void an_overflow_names_the_process(void **state)
     assert_says(&end, "module=\"Crasher\" capability=\"crashes\" id=\"c\\x0a1\" node=\"crash@here\": stack overflow\n");
 }
 
-static void a_fault_tells_the_address_and_the_stack(void **state)
+static void a_fault_reports_address_and_stack(void **state)
 {
     static struct end end;
     (void)state;
@@ -155,7 +154,7 @@ static void aborts_and_sent_signals_end_the_program_too(void **state)
     assert_says(&end, "mesh: crashed by SIGFPE in process module=\"Crasher\"");
 }
 
-static void tasks_and_other_threads_are_told_apart(void **state)
+static void reports_distinguish_tasks_and_threads(void **state)
 {
     static struct end end;
     (void)state;
@@ -168,7 +167,7 @@ static void tasks_and_other_threads_are_told_apart(void **state)
     assert_says(&end, "in a thread that is not the node's");
 }
 
-static void the_handler_that_was_there_has_its_turn(void **state)
+static void the_previous_signal_handler_runs(void **state)
 {
     static struct end end;
     (void)state;
@@ -187,11 +186,11 @@ static void without_the_option_there_is_no_report(void **state)
     in_child(call_without_reports, ":overflow", &end);
     assert_killed(&end, SIGSEGV);
     assert_null(strstr(end.text, "mesh: "));
-    if (strncmp(end.text, "qemu: ", 6) != 0) /* qemu-user has its own say about a fatal signal */
+    if (strncmp(end.text, "qemu: ", 6) != 0) /* qemu-user prints its own message about a fatal signal */
         assert_string_equal(end.text, "");
 }
 
-/* ---- What is installed ---- */
+/* ---- Installation ---- */
 
 static bool is_handled(int number, const struct sigaction *before)
 {
@@ -200,14 +199,14 @@ static bool is_handled(int number, const struct sigaction *before)
     return now.sa_sigaction != before->sa_sigaction;
 }
 
-static void handlers_come_with_the_first_node_and_go_with_the_last(void **state)
+static void signal_handlers_are_reference_counted(void **state)
 {
     struct sigaction before[CRASHES];
     (void)state;
     for (size_t i = 0; i < CRASHES; i++)
         assert_int_equal(sigaction(crash_signals[i], NULL, &before[i]), 0);
     struct sigaction plain = {.sa_handler = SIG_DFL};
-    const int steps[] = {0, 1, 2, 1, 0}; /* nodes that ask */
+    const int steps[] = {0, 1, 2, 1, 0}; /* nodes with crash_reports */
     mesh_node *without = start(false), *node[2];
     for (int step = 0, nodes = 0; step < 5; step++) {
         while (nodes < steps[step])
@@ -255,7 +254,7 @@ static void copy_field(char *to, size_t size, const mesh_log_field *field)
     to[len] = '\0';
 }
 
-/* Keeps the report and lets the handler go on. */
+/* Saves the report and unblocks the handler. */
 static void on_log(void *context, const mesh_log_event *event)
 {
     (void)context;
@@ -275,7 +274,7 @@ static int stuck_call(mesh_process *self, void *state, mesh_from from, mesh_term
     char byte = 0;
     (void)self;
     (void)state;
-    ssize_t n = read(wake[0], &byte, 1); /* in the system until the report: must not see EINTR */
+    ssize_t n = read(wake[0], &byte, 1); /* blocks until the report: must not see EINTR */
     return n == 1 && byte == 'x' ? mesh_reply(from, message) : MESH_EINVAL;
 }
 
@@ -312,7 +311,7 @@ static void a_stuck_handler_is_reported_with_its_stack(void **state)
     (void)state;
     skip_under_sanitizers();
     const time_t until = time(NULL) + PATIENCE_MS / 1000;
-    do /* one that did not get to run may be reported before it reads */
+    do /* a handler that was not scheduled may be reported before it reads */
         run_stuck(true);
     while (strstr(seen.stack, "read+0x") == NULL && time(NULL) < until);
     assert_non_null(strstr(seen.stack, "read+0x"));
@@ -330,12 +329,12 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(an_overflow_names_the_process),
-        cmocka_unit_test(a_fault_tells_the_address_and_the_stack),
+        cmocka_unit_test(a_fault_reports_address_and_stack),
         cmocka_unit_test(aborts_and_sent_signals_end_the_program_too),
-        cmocka_unit_test(tasks_and_other_threads_are_told_apart),
-        cmocka_unit_test(the_handler_that_was_there_has_its_turn),
+        cmocka_unit_test(reports_distinguish_tasks_and_threads),
+        cmocka_unit_test(the_previous_signal_handler_runs),
         cmocka_unit_test(without_the_option_there_is_no_report),
-        cmocka_unit_test(handlers_come_with_the_first_node_and_go_with_the_last),
+        cmocka_unit_test(signal_handlers_are_reference_counted),
         cmocka_unit_test(a_signal_of_the_program_is_left_alone),
         cmocka_unit_test(a_stuck_handler_is_reported_with_its_stack),
         cmocka_unit_test(without_the_option_its_report_has_no_stack),

@@ -1,4 +1,4 @@
-/* Holds workers, so that a test can look at what waits for them: a worker that is held runs nothing. */
+/* Test helper: blocks a worker, so that a test can inspect its queued work. */
 #ifndef TESTS_UNIT_RUNTIME_HOLD_H
 #define TESTS_UNIT_RUNTIME_HOLD_H
 
@@ -25,7 +25,7 @@ static inline void hold_run(struct worker *w, struct poll_callback *e)
     gate_add(&h->ended);
 }
 
-/* Returns when the worker is held. */
+/* Returns once the worker is blocked. */
 static inline void hold_begin(struct hold *h, struct worker *w)
 {
     h->deferred.run = hold_run;
@@ -33,7 +33,7 @@ static inline void hold_begin(struct hold *h, struct worker *w)
     gate_await(&h->begun, gate_count(&h->ended) + 1);
 }
 
-/* Lets it go. After that it may be held again. */
+/* Unblocks the worker. The struct may then be reused. */
 static inline void hold_end(struct hold *h)
 {
     gate_add(&h->over);

@@ -1,5 +1,5 @@
-/* Memory on a system with pages of 64 KiB. The linker turns the library's calls to the functions below, which report
- * that size, align mappings to it, and refuse other addresses as such a kernel does. */
+/* Tests of memory management with 64 KiB pages. The linker redirects the library's calls to the functions below, which
+ * report that size, align mappings to it, and reject other addresses as such a kernel does. */
 #include "unit/api/agent.h"
 
 #include <errno.h>

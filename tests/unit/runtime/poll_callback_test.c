@@ -1,5 +1,5 @@
-/* Errands: run on their worker, outside of handlers, in the order given, also while handlers keep it busy; a handle on
- * its loop wakes it; and a connection on which others answer has it look there, and gives it a lone task. */
+/* Tests of a worker's poll: callbacks run in order and outside handlers, even under load; handles on the loop wake the
+ * worker; and a registered reply stream is polled and attracts a lone task. */
 #include "unit/api/agent.h"
 
 #include <uv.h>
@@ -39,7 +39,7 @@ static int keep_busy(mesh_node *node, void *arg)
     return gate_count(done) < ERRANDS ? mesh_spawn(node, keep_busy, arg, NULL) : MESH_OK;
 }
 
-static void errands_run_in_order(void **state)
+static void poll_callbacks_run_in_order(void **state)
 {
     (void)state;
     static struct note notes[ERRANDS];
@@ -190,7 +190,7 @@ static void a_deadline_from_a_timer_of_the_loop_ends_the_sleep(void **state)
     check_sleeper(true);
 }
 
-/* ---- a connection on which others answer ---- */
+/* ---- a reply stream ---- */
 
 struct line {
     struct poll_callback begin, end;
@@ -224,8 +224,8 @@ static int nothing(mesh_node *node, void *arg)
     return MESH_OK;
 }
 
-/* It waits for the worker that reads there, and for a moment no other may take it. */
-static void a_lone_task_goes_to_where_others_answer(void **state)
+/* The task is queued at the worker that reads the stream, and is briefly protected from stealing. */
+static void a_lone_task_goes_to_the_stream_reader(void **state)
 {
     (void)state;
     static struct line line = {.begin.run = begin_line,
@@ -251,7 +251,7 @@ static void a_lone_task_goes_to_where_others_answer(void **state)
             hold_end(&holds[k]);
         assert_int_equal(mesh_await(task, PATIENCE_MS, NULL), MESH_OK);
     }
-    gate_await(&line.read, 1); /* it looks there before it sleeps */
+    gate_await(&line.read, 1); /* it reads the stream before it sleeps */
     worker_defer_to_poll(w, &line.end);
     gate_await(&line.ended, 1);
     agent_stop(node);
@@ -260,11 +260,11 @@ static void a_lone_task_goes_to_where_others_answer(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(errands_run_in_order),
+        cmocka_unit_test(poll_callbacks_run_in_order),
         cmocka_unit_test(a_timer_on_an_otherwise_empty_loop_fires),
         cmocka_unit_test(a_deadline_that_is_due_ends_the_sleep),
         cmocka_unit_test(a_deadline_from_a_timer_of_the_loop_ends_the_sleep),
-        cmocka_unit_test(a_lone_task_goes_to_where_others_answer),
+        cmocka_unit_test(a_lone_task_goes_to_the_stream_reader),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

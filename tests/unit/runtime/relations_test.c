@@ -1,4 +1,4 @@
-/* Lists of monitors and links: single cases, and random use compared with counts. */
+/* Tests of the lists of monitors and links: single cases, and random operations compared with a model. */
 #include "runtime/relations.h"
 
 #include <stdlib.h>
@@ -21,7 +21,7 @@ static int tear_down(void **state)
     return 0;
 }
 
-static void an_actor_has_bonds_on_first_use(void **state)
+static void relations_are_allocated_on_first_use(void **state)
 {
     (void)state;
     struct actor a;
@@ -46,7 +46,7 @@ static void an_empty_list_has_nothing(void **state)
     assert_false(relation_remove(list, 0, 1));
 }
 
-static void a_bond_is_pid_and_ref(void **state)
+static void a_relation_is_keyed_by_pid_and_ref(void **state)
 {
     struct relation_list *list = *state;
     relation_add(list, 5, 70);
@@ -76,7 +76,7 @@ static void pid_0_is_any(void **state)
     assert_false(relation_remove(list, 0, 72));
 }
 
-static void one_removal_takes_one(void **state)
+static void removal_takes_one_duplicate(void **state)
 {
     struct relation_list *list = *state;
     for (int i = 0; i < 3; i++)
@@ -112,7 +112,7 @@ static void random_use_agrees_with_counts(void **state)
     assert_true(list->capacity > 100);
 }
 
-/* Found by ref, by pid, and in whatever order they go. Searched from the start this takes minutes. */
+/* Lookups by ref and pid, and removals in any order. A linear search would take minutes. */
 static void long_lists_are_quick(void **state)
 {
     enum { MANY = 300000 };
@@ -133,11 +133,11 @@ static void long_lists_are_quick(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(an_actor_has_bonds_on_first_use),
+        cmocka_unit_test(relations_are_allocated_on_first_use),
         cmocka_unit_test_setup_teardown(an_empty_list_has_nothing, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_bond_is_pid_and_ref, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_relation_is_keyed_by_pid_and_ref, set_up, tear_down),
         cmocka_unit_test_setup_teardown(pid_0_is_any, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(one_removal_takes_one, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(removal_takes_one_duplicate, set_up, tear_down),
         cmocka_unit_test_setup_teardown(random_use_agrees_with_counts, set_up, tear_down),
         cmocka_unit_test_setup_teardown(long_lists_are_quick, set_up, tear_down),
     };

@@ -1,4 +1,4 @@
-/* What supervisors do, as text, and their rules by the names of OTP: for the tests that compare. */
+/* Test helper: records a supervisor's actions as text, and names its options as OTP does. */
 #ifndef TESTS_UNIT_RUNTIME_STEPS_H
 #define TESTS_UNIT_RUNTIME_STEPS_H
 
@@ -10,7 +10,7 @@
 static const char *const strategy_names[] = {"one_for_one", "one_for_all", "rest_for_one"};
 static const char *const restart_names[] = {"permanent", "transient", "temporary"};
 
-/* Adds to a text of size bytes. */
+/* Appends to a text buffer of `size` bytes. */
 static inline void steps_add(char *text, size_t size, const char *what)
 {
     const size_t len = strlen(text), more = strlen(what);
@@ -18,7 +18,7 @@ static inline void steps_add(char *text, size_t size, const char *what)
     memcpy(text + len, what, more + 1);
 }
 
-/* Adds a step: "+0" a start, "!0" one that is refused, "-0" an end. */
+/* Appends a step: "+0" a start, "!0" a refused start, "-0" an end. */
 static inline void steps_note(char *text, size_t size, char what, char child)
 {
     const char step[] = {what, child, '\0'};

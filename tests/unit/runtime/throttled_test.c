@@ -1,5 +1,4 @@
-/* A program that the kernel stops for a while, as a CPU quota or a frozen machine does: that time does not count
- * against the handlers that were running. */
+/* Tests that a pause of the whole program, as by a CPU quota, does not count as running time of its handlers. */
 #include "unit/api/agent.h"
 
 #include <signal.h>

@@ -1,4 +1,4 @@
-/* Where a trace goes and which spans it leaves, on the nodes and the clock of mesh_test.h. */
+/* Tests of trace propagation and spans, on the simulated nodes and clock of mesh_test.h. */
 #include "unit/check.h"
 
 #include <stdio.h>
@@ -63,7 +63,7 @@ static int tear_down(void **state)
     return 0;
 }
 
-/* Takes the spans since the last time, when all has happened. */
+/* Advances the clock by 100 ms, and takes the new spans. */
 static uint32_t collect(void)
 {
     const struct span *batch;
@@ -105,7 +105,7 @@ static mesh_request request_to(const char *capability, const char *module, const
     return (mesh_request){.capability = capability, .module = module, .id = mesh_str(id)};
 }
 
-static void it_goes_every_way_here_and_to_other_nodes(void **state)
+static void traces_propagate_on_all_paths(void **state)
 {
     static const struct {
         const char *module, *how;
@@ -123,7 +123,7 @@ static void it_goes_every_way_here_and_to_other_nodes(void **state)
     }
 }
 
-static void it_goes_to_servers_by_name_and_by_pid(void **state)
+static void traces_reach_servers_by_name_and_pid(void **state)
 {
     (void)state;
     start("b@test", "far");
@@ -180,10 +180,10 @@ static void each_message_has_one_span_while_shards_move(void **state)
     assert_int_equal(collect(), CASTS);
 }
 
-static void a_post_keeps_it_in_the_store(void **state)
+static void a_stored_post_keeps_its_trace(void **state)
 {
     (void)state;
-    pass("Keeper", "post", "far"); /* which nobody has */
+    pass("Keeper", "post", "far"); /* an unknown capability */
     mesh_trace_set(NULL);
     pass("Keeper", "post", "far");
     assert_int_equal(mesh_node_stop(here), MESH_OK);
@@ -195,19 +195,19 @@ static void a_post_keeps_it_in_the_store(void **state)
     must_be_a_chain(SPAN_POST);
 }
 
-static void it_ends_with_its_message(void **state)
+static void a_trace_ends_with_its_message(void **state)
 {
     (void)state;
     pass("Courier", "untraced", "near");
     assert_int_equal(collect(), 1);
     pass("Courier", "task", "near");
     assert_int_equal(collect(), 2);
-    mesh_trace_set(&(mesh_trace){.flags = MESH_TRACE_SAMPLED}); /* which is none */
+    mesh_trace_set(&(mesh_trace){.flags = MESH_TRACE_SAMPLED}); /* an invalid trace */
     assert_string_equal(pass("Courier", "call", "near"), "\"\"");
     assert_int_equal(collect(), 0);
 }
 
-static void without_a_span_it_goes_on_unchanged(void **state)
+static void a_trace_without_a_span_is_unchanged(void **state)
 {
     (void)state;
     start("b@test", "far");
@@ -228,8 +228,8 @@ static void note_trace(void *context, int error, const mesh_result *result)
     mesh_trace_get(context);
 }
 
-/* The first keeps the process for 60 ms; the time of the second is over by then. */
-static void a_span_tells_the_wait_and_a_caller_that_gave_up(void **state)
+/* The first call occupies the process for 60 ms, and the second times out meanwhile. */
+static void spans_record_waits_and_timeouts(void **state)
 {
     mesh_request to = request_to("near", "Courier", "first");
     mesh_trace in_completion = {.flags = 0};
@@ -250,7 +250,7 @@ static void a_span_tells_the_wait_and_a_caller_that_gave_up(void **state)
     assert_memory_equal(&in_completion, &sampled, sizeof sampled);
 }
 
-static void a_span_tells_crashes_failed_starts_and_repeats(void **state)
+static void spans_record_failures_and_duplicates(void **state)
 {
     const mesh_request to = request_to("near", "Keeper", "once");
     mesh_result result;
@@ -273,15 +273,15 @@ int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
     const struct CMUnitTest tests[] = {
-        TEST(it_goes_every_way_here_and_to_other_nodes),
-        TEST(it_goes_to_servers_by_name_and_by_pid),
+        TEST(traces_propagate_on_all_paths),
+        TEST(traces_reach_servers_by_name_and_pid),
         cmocka_unit_test(a_beam_node_is_sent_no_token),
         TEST(each_message_has_one_span_while_shards_move),
-        TEST(a_post_keeps_it_in_the_store),
-        TEST(it_ends_with_its_message),
-        TEST(without_a_span_it_goes_on_unchanged),
-        TEST(a_span_tells_the_wait_and_a_caller_that_gave_up),
-        TEST(a_span_tells_crashes_failed_starts_and_repeats),
+        TEST(a_stored_post_keeps_its_trace),
+        TEST(a_trace_ends_with_its_message),
+        TEST(a_trace_without_a_span_is_unchanged),
+        TEST(spans_record_waits_and_timeouts),
+        TEST(spans_record_failures_and_duplicates),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,4 +1,4 @@
-/* The watchdog's thread ends before the workers do. */
+/* Tests that a worker may still wake the watchdog after its thread has stopped. */
 #include <stdlib.h>
 
 #include "runtime/runtime.h"
