@@ -54,8 +54,7 @@ void call_batch_stamp(struct worker *w);
 /* Removes the unsent call of c, which was refused, timed out or was interrupted. */
 void call_batch_cancel(struct worker *w, struct coroutine *c);
 
-/* Sends the oldest call and runs its process on `self` if that is idle, or lets the batch grow. It must not be
- * empty. */
+/* Sends the oldest call and runs its process on `self` if that is idle, or grows the (non-empty) batch. */
 void call_batch_send_next(struct worker *w, struct coroutine *self);
 
 /* Takes the oldest call if it is for a, or returns NULL. The caller owns a, whose mailbox is empty. */

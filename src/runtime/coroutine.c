@@ -1,7 +1,6 @@
 /* Scheduling, suspending and resuming coroutines: see coroutine.h.
  *
- * A coroutine that finishes its work picks the next itself (coroutine_main), so most handovers cost one stack
- * switch. */
+ * A coroutine that finishes its work picks the next itself (coroutine_main), so most handovers cost one switch. */
 #include "runtime/coroutine.h"
 
 #include "base/alloc.h"

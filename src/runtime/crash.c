@@ -2,8 +2,7 @@
  *
  * The handlers call only async-signal-safe functions: write, sigaction, tgkill, futex, and backtrace once its library
  * is loaded. They read only runtime data that their own thread wrote. One caveat: if this library was loaded by dlopen,
- * a foreign thread's first access to the thread-local slot pointer may allocate, and so deadlock after a crash in
- * malloc. */
+ * a foreign thread's first access to the thread-local slot pointer may allocate, and deadlock if malloc crashed. */
 #include "runtime/crash.h"
 
 #include <dlfcn.h>

@@ -8,8 +8,7 @@
  * the previous disposition is restored and the signal recurs, so that the program ends as it would have.
  *
  * CRASH_TRACE_SIGNAL fetches the stack of a stuck handler. It uses SA_RESTART, so only system calls that never restart
- * (nanosleep, poll, …: signal(7)) see EINTR, once per report. If the program uses that signal, reports have no
- * stack. */
+ * (nanosleep, poll, …: signal(7)) see EINTR, once per report. If the program uses the signal, there is no trace. */
 #ifndef RUNTIME_CRASH_H
 #define RUNTIME_CRASH_H
 

@@ -1,8 +1,7 @@
 /* Incoming requests: calls and casts that upper layers inject, mostly from other nodes, to local processes or to their
  * own functions.
  *
- * The outcome of a call is reported once, by a callback that the replying thread runs immediately, possibly in a
- * handler. */
+ * The outcome of a call is reported once, by a callback that the replying thread runs at once, maybe in a handler. */
 #ifndef RUNTIME_INCOMING_H
 #define RUNTIME_INCOMING_H
 

@@ -1,7 +1,6 @@
 /* Stalling, resuming and superseding processes: see lease.h.
  *
- * ACTOR_STALLED is set and cleared under the shard's lock. The thread that clears it owns the actor, and enqueues
- * it. */
+ * ACTOR_STALLED is set and cleared under the shard's lock. The thread that clears it must enqueue the actor. */
 #include "runtime/lease.h"
 
 #include <assert.h>

@@ -1,8 +1,7 @@
 /* Eviction of the least recently used process, when a node reaches max_processes.
  *
  * Processes are listed by the tick of their last recorded use. Calls do not update the lists. Instead, eviction
- * examines the oldest entry and moves it to a later list if it has been used since, which takes amortized constant
- * time. */
+ * examines the oldest entry and moves it to a later list if it has been used since, in amortized constant time. */
 #ifndef RUNTIME_LRU_H
 #define RUNTIME_LRU_H
 

@@ -94,8 +94,7 @@ enum message_waiter {
 };
 
 /* Reports the outcome of a call to an upper layer, with the context and tags of its struct incoming_request. Runs on
- * any thread without a lock, possibly inside a handler, and must not block. result is valid only during the
- * callback. */
+ * any thread without a lock, possibly inside a handler, and must not block. result is borrowed. */
 typedef void (*peer_done_fn)(void *context, const uint64_t tags[2], int error, const mesh_result *result);
 
 enum { MESSAGE_INLINE = COPY_FEW_MAX, MESSAGE_CHAIN_MAX = 16 };

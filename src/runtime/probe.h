@@ -13,8 +13,7 @@
  * The last step removes the victim from its mailbox. All probes of a cycle pick the same victim, so only one call
  * fails. A task that a handler awaits counts as a process.
  *
- * This file is pure logic, without threads, clocks or locks. deadlock.h makes the observations and forwards the
- * probe. */
+ * This file is pure logic, without threads, clocks or locks. deadlock.h observes processes and forwards probes. */
 #ifndef RUNTIME_PROBE_H
 #define RUNTIME_PROBE_H
 

@@ -200,8 +200,7 @@ struct runtime {
     _Atomic uint64_t stuck;      /* handlers that were reported as stuck */
 };
 
-/* Initializes a runtime in the caller's memory. Call runtime_fini even after MESH_ENOMEM, MESH_ESYSTEM or
- * MESH_EINVAL. */
+/* Initializes a runtime in place. Call runtime_fini even after MESH_ENOMEM, MESH_ESYSTEM or MESH_EINVAL. */
 int runtime_init(struct runtime *rt, const mesh_node_options *options);
 
 /* Starts the workers and the watchdog. MESH_ESYSTEM: a thread could not be created. */

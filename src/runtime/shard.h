@@ -70,8 +70,7 @@ struct shard_scan {
 /* Starts a copy of the scan. */
 void shard_scan_start(struct runtime *rt, const struct shard_scan *scan);
 
-/* Sends a request to end to a visited process, as a pending item of `group` (may be NULL). False: the process is gone.
- */
+/* Sends a request to end to a visited process, as a pending item of `group` (may be NULL). False: it is gone. */
 bool shard_request_end(struct runtime *rt, struct worker *w, uint64_t number, struct signal request,
                        struct wait_group *group);
 

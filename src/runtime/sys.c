@@ -1,11 +1,11 @@
 /* System messages of OTP's sys module, {system, {Pid, Tag}, Request}, which a process answers in mailbox order.
  *
- *      get_state            {ok, Snapshot}, or {ok, no_snapshot} if the module has no snapshot function
- *      get_status           {status, Pid, {module, Module}, [[], running, Pid, [], Misc]}, Misc as for a gen_server
- *      {terminate, Reason}  ok, and the process stops with the reason (GenServer.stop)
- *      mesh_look            {ok, Snapshot, Since} for src/admin. Since: the activation's start in Unix ms if durable,
- * or 0 mesh_bonds           {ok, TrapsExits, Links, Watched, Watchers}: at most SYS_RELATIONS_MAX process numbers each
- *      anything else        {error, {unknown_system_msg, Request}}
+ *   get_state            {ok, Snapshot}, or {ok, no_snapshot} if the module has no snapshot function
+ *   get_status           {status, Pid, {module, Module}, [[], running, Pid, [], Misc]}, Misc as for a gen_server
+ *   {terminate, Reason}  ok, and the process stops with the reason (GenServer.stop)
+ *   mesh_look            {ok, Snapshot, Since}, for src/admin. Since: a durable activation's start in Unix ms, or 0
+ *   mesh_bonds           {ok, TrapsExits, Links, Watched, Watchers}: at most SYS_RELATIONS_MAX process numbers each
+ *   anything else        {error, {unknown_system_msg, Request}}
  *
  * A failed snapshot gives {error, {callback_failed, {Module, snapshot}, {error, Name}}}. Replacing the state and
  * suspending are not supported. A system message does not count as a use, so it does not delay passivation. */

@@ -4,8 +4,7 @@
  * message's address plus that number, so a second or stale reply finds a different number and is rejected.
  *
  * The thread that closes the ticket writes and delivers the outcome: a reply, an error, or a peer's answer. A caller
- * that times out does not close it, but only marks that it is gone. The eventual delivery then drops the caller's
- * reference. */
+ * that times out does not close it, but only marks that it is gone. The delivery then drops its reference. */
 #ifndef RUNTIME_TICKET_H
 #define RUNTIME_TICKET_H
 

@@ -183,7 +183,7 @@ static void each_message_has_one_span_while_shards_move(void **state)
 static void a_stored_post_keeps_its_trace(void **state)
 {
     (void)state;
-    pass("Keeper", "post", "far"); /* an unknown capability */
+    pass("Keeper", "post", "far"); /* no node has this capability yet */
     mesh_trace_set(NULL);
     pass("Keeper", "post", "far");
     assert_int_equal(mesh_node_stop(here), MESH_OK);
