@@ -3,9 +3,9 @@
  *    Elixir.Mesh.Actors.ActorOwner:call(Id, Payload, Module, Capability[, InitArg])  {ok, Pid, Reply} | {error, Reason}
  *    Elixir.Mesh.Actors.ActorOwner:cast(Id, Payload, Module, Capability[, InitArg])  ok
  *
- * The worker that read the request passes it to the process (served_send), or to the membership if it needs routing.
- * The process is activated on demand and replies directly. Module is looked up without "Elixir.". Errors have the forms
- * of that version:
+ * The worker that read the request passes it to the process (incoming_send_to_id), or to the membership if it needs
+ * routing. The process is activated on demand and replies directly. Module is looked up without "Elixir.". Errors have
+ * the forms of that version:
  *
  *    the process crashes    exit with the reason of two nested GenServer calls (to the owner, then to the process)
  *    init fails             {error, Reason}

@@ -26,7 +26,7 @@
 
 enum { ACTION_GATHER_NS = 2000000 }; /* how long idle processes' snapshots are batched */
 
-/* Context for the callbacks of shard_release. */
+/* Context for the callbacks of release_shard. */
 struct action_releasing {
     struct membership *m;
     struct capability *capability;

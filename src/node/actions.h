@@ -14,8 +14,8 @@ struct membership;
 struct node_link;
 struct saved_state;
 
-/* A shard in which a process starts only after a check with the cluster (shard_ask), because it may still be busy on
- * the shard's previous holder. */
+/* A shard in which a process starts only after a check with the cluster (shard_set_guarded), because it may still be
+ * busy on the shard's previous holder. */
 struct guarded_shard {
     struct capability *capability;
     uint32_t shard;
@@ -29,7 +29,7 @@ struct action_state {
     uint32_t guarded_count, guarded_capacity;
     bool cluster_ran; /* since action_settle, so the guarded shards need another check */
     struct log_limit adopt_limit;
-    uint64_t apart_ms; /* the cluster_apart_ms last passed to the runtime */
+    uint64_t apart_ms; /* the cluster_partitioned_ms last passed to the runtime */
 };
 
 /* Executes an action. link leads to the action's peer, or is NULL. Call without the lock. */

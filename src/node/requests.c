@@ -183,8 +183,8 @@ void request_end_all(struct membership *m, struct list *requests, int error)
 
 /* ---- requests that must not be overtaken ---- */
 
-/* Release: pairs with the acquire in request_any_waiting and elsewhere_has_any. A sender that reads 0 finds its earlier
- * requests in the mailbox. */
+/* Release: pairs with the acquire in request_any_waiting and routing_has_waiting. A sender that reads 0 finds its
+ * earlier requests in the mailbox. */
 void request_count_waiting(struct membership *m, uint32_t key, bool waits)
 {
     const uint32_t change = waits ? 1 : UINT32_MAX;

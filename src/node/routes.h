@@ -42,7 +42,7 @@ static inline void routes_close(struct routes *routes)
     atomic_store_explicit(&routes->state, 0, memory_order_relaxed);
 }
 
-/* invalidate: start a new generation. serves: this node may run processes (cluster_serves). Release: pairs with the
+/* invalidate: start a new generation. serves: this node may run processes (cluster_is_serving). Release: pairs with the
  * acquire in routes_state, and publishes the pending-call tables. Requires the lock. */
 static inline void routes_open(struct routes *routes, bool invalidate, bool serves)
 {

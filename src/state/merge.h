@@ -13,7 +13,7 @@ struct capability;
 /* ---- For the node ---- */
 
 /* Sends a state from the node `peer` to its process for a merge. The process starts if it is not running. Errors of
- * served_send. */
+ * incoming_send_to_id. */
 int merge_send(struct runtime *rt, const mesh_store_key *key, const struct saved_state *state, mesh_bytes peer);
 
 /* Whether a passivated process must be started for a merge with this state: its module has `conflict`, and a different

@@ -120,7 +120,7 @@ void snapshots_free(struct snapshots *s, struct snapshot_entry *taken)
     if (bytes <= SLAB_MAX_BYTES)
         slab_put(&s->cells, NULL, cell, bytes);
     else
-        free(cell); // NOLINT(clang-analyzer-unix.Malloc): snapshots_before is constant
+        free(cell); // NOLINT(clang-analyzer-unix.Malloc): snapshots_links_bytes is constant
 }
 
 static struct saved_state snapshots_view(const struct snapshot_entry *k)

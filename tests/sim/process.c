@@ -133,7 +133,7 @@ void sim_process_meet(struct sim *sim, const struct node *n, struct snapshot *mi
         *mine = (struct snapshot){mine->there, theirs->version, theirs->epoch, theirs->changed_ms};
 }
 
-/* As in state/process_meet.c. */
+/* As in state/merge.c. */
 void sim_process_meet_alive(struct sim *sim, const struct node *n, struct process *p, const struct snapshot *theirs)
 {
     const uint64_t epoch = p->state.epoch;

@@ -1095,7 +1095,7 @@ static struct pending_calls *pending_to(struct membership *m, const char *peer)
 
 static struct pending_calls *old_lane;
 
-/* In place of request_take: a thread that has found the route long ago, and goes on only now. */
+/* In place of request_route_message: a thread that has found the route long ago, and goes on only now. */
 static int take_late(void *context, struct worker *w, const struct route *r)
 {
     struct membership *m = context;

@@ -88,7 +88,7 @@ static void put_line(char *line, mesh_bytes peer, const struct control *c, mesh_
         put_who(line, c->message);
 }
 
-/* ---- The other side of struct abroad_ops ---- */
+/* ---- The other side of struct remote_ops ---- */
 
 /* What the other node will have read. */
 static void keep_whole(const struct control *message, mesh_term *whole)

@@ -45,7 +45,7 @@ void expect_nothing(void);
 /* The reference, or the id, of the line expected last. */
 mesh_ref last_ref(void);
 uint64_t last_id(void);
-/* What abroad_watch has told, in all; the number told last. */
+/* What remote_watch has told, in all; the number told last. */
 int gone_count(void);
 uint64_t gone_last(void);
 
