@@ -55,7 +55,7 @@ typedef struct mesh_erlang_hosts_options {
  * Kubernetes service. */
 typedef struct mesh_kubernetes_dns_options {
     /* DNS name of the service; the system's search list applies unless it ends in a dot; required */
-    const char *service;          /* name of the headless service; required */
+    const char *service;
     const char *application_name; /* the part of node names before the @: 1 to 63 letters, digits, - and _; required */
     uint32_t polling_interval_ms; /* interval in ms between DNS queries; default 5000 */
     const char *server;           /* DNS server as ADDRESS, ADDRESS:PORT or [ADDRESS]:PORT; default: the system's */

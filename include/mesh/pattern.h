@@ -128,7 +128,7 @@ struct mesh_pattern {
     uint8_t count;  /* number of holes that take an argument */
     uint8_t flags;
     const char *text;     /* the string literal that was compiled */
-    uint32_t flag_column; /* position in text of the construct that set flags */
+    uint32_t flag_column; /* for errors: the column in text of a hole in a map key, or else of a wildcard */
     struct {
         uint32_t at;     /* the hole's offset in code */
         uint32_t column; /* the hole's 1-based position in text */

@@ -1,4 +1,5 @@
-/* The scheduler of due work: a timer wheel of processes to wake, refilled by polling the store.
+/* Wakes durable processes that have a reminder to fire, a post to send or a key to expire. It is a timer wheel,
+ * refilled by polling the store.
  *
  * Worker 0 has an alarm for the next item or the next poll. A thread that adds an earlier time rearms the alarm through
  * a deferred callback. */

@@ -1,6 +1,7 @@
-/* Invariants of the gates (gate.h), which the test kit checks after every step.
+/* Invariants of the gates, which queue a durable process's output until its state is saved (gate.h).
  *
- * Gates are listed only on a node of the test kit. A check visits a bounded number of them, in rotation. */
+ * The test kit checks them after every step, and only its nodes keep a list of all gates. One check visits up to 64
+ * gates, in rotation. */
 #include "base/container_of.h"
 #include "durable/durable.h"
 #include "durable/gate.h"

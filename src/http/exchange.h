@@ -1,5 +1,4 @@
-/* Internal state of the HTTP server, its connections and its requests ("exchanges"). Shared by server.c, exchange.c and
- * dashboard.c. */
+/* Internal state of the HTTP server, its connections and its requests ("exchanges"). */
 #ifndef HTTP_EXCHANGE_H
 #define HTTP_EXCHANGE_H
 
