@@ -1,5 +1,5 @@
-/* Table and dispatch of the tool functions (tools.h). A function that runs on a helper thread receives its call as
- * bytes: struct tools_job_header, the peer's name and the arguments. */
+/* Table and dispatch of the tool functions, which BEAM monitoring tools call by rpc (tools.h). A function that runs on
+ * a helper thread receives its call as bytes: struct tools_job_header, the peer's name and the arguments. */
 #include "admin/tools_internal.h"
 
 #include <stdlib.h>

@@ -1,4 +1,4 @@
-/* File descriptor limit: see descriptors.h. */
+/* Reading and reporting the file descriptor limit, and creating libuv loops close to it: see descriptors.h. */
 #include "base/descriptors.h"
 
 #include <assert.h>

@@ -1,4 +1,5 @@
-/* Indexed set: see index_set.h. Small sets are searched linearly; larger ones have an index with linear probing. */
+/* Indexed set, a dense array of 64-bit numbers with constant-time lookup: see index_set.h. Small sets are searched
+ * linearly; larger ones have an index with linear probing. */
 #include "base/index_set.h"
 
 #include <stdlib.h>

@@ -1,4 +1,4 @@
-/* The calling thread's simulation, and its random generator: see simulation.h. */
+/* Per-thread state of a deterministic test simulation, and its random generator: see simulation.h. */
 #include "base/simulation.h"
 
 static _Thread_local struct simulation *simulation_of_thread;

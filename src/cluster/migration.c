@@ -1,4 +1,4 @@
-/* Migrating snapshots: conversion to and from a process's key and state. See migration.h. */
+/* Migrating snapshots (process states in transit between nodes): conversion to and from a process's key and state. */
 #include "cluster/migration.h"
 
 #include <string.h>

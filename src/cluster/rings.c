@@ -1,4 +1,4 @@
-/* LRU cache of placement rings. See rings.h. */
+/* LRU cache of placement rings, the tables that assign each shard to a node. See rings.h. */
 #include "cluster/rings.h"
 
 #include <mesh/error.h>

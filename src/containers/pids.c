@@ -1,4 +1,4 @@
-/* Pid table: see pids.h. */
+/* Pid table, which allocates pid numbers and maps them to actors: see pids.h. */
 #include "containers/pids.h"
 
 #include <stdlib.h>

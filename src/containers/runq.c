@@ -1,4 +1,4 @@
-/* Run queue as a growing ring buffer: see runq.h. */
+/* A worker's queue of runnable actors and tasks, as a growing ring buffer: see runq.h. */
 #include "containers/runq.h"
 
 #include <assert.h>

@@ -1,4 +1,4 @@
-/* Slab allocator: see slab.h.
+/* Slab allocator for actors and the arrays of their tables: see slab.h.
  *
  *      region   4 MiB, one mapping, aligned to its size: an array of chunks
  *      chunk    64 KiB, or four pages if that is more: struct slab_chunk, then cells of one size

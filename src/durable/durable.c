@@ -1,4 +1,5 @@
-/* The durable kind of state: the beginning and end of steps, and its operations table. See durable.h. */
+/* Durable processes, whose state is saved after each handler (a step): the beginning and end of steps, and the
+ * operations table that the runtime calls. See durable.h. */
 #include "durable/durable.h"
 
 #include <assert.h>

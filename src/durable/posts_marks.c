@@ -1,4 +1,4 @@
-/* Encoding of post numbers and marks in a process's rows. */
+/* Encoding of the sequence numbers of posts (exactly-once casts), and their high-water marks, in a process's rows. */
 #include "durable/posts_marks.h"
 
 #include <string.h>

@@ -1,4 +1,4 @@
-/* Per-receiver queues of a process's unacknowledged posts. */
+/* Per-receiver queues of a process's unacknowledged posts (exactly-once casts). */
 #include "durable/posts_queues.h"
 
 #include <stdlib.h>

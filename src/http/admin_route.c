@@ -1,3 +1,4 @@
+/* Routing table that maps HTTP paths under /admin/ to functions of mesh_admin and their arguments. */
 #include "http/admin_route.h"
 
 #include <stdlib.h>

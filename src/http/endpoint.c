@@ -1,3 +1,4 @@
+/* Parser for the HTTP server's listen address (IP address and port). */
 #include "http/endpoint.h"
 
 #include <arpa/inet.h>

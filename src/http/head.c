@@ -1,3 +1,4 @@
+/* Parsers for the path and headers of an HTTP request. */
 #include "http/head.h"
 
 #include <arpa/inet.h>

@@ -1,3 +1,4 @@
+/* Formatting of a node's statistics for /metrics (Prometheus) and /stats (JSON). */
 #include "http/metrics.h"
 
 #include <inttypes.h>

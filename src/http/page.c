@@ -1,3 +1,4 @@
+/* Lookup of the dashboard's embedded static files by request path. */
 #include "http/page.h"
 
 #include <string.h>

@@ -1,3 +1,4 @@
+/* HTTP status codes and JSON bodies for error responses. */
 #include "http/reply.h"
 
 #include <stdio.h>

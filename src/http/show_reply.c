@@ -1,3 +1,4 @@
+/* Conversion of the state and reminder messages in a mesh_admin:show reply to text, for the dashboard. */
 #include "http/show_reply.h"
 
 #include <stdlib.h>

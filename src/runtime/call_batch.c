@@ -1,4 +1,4 @@
-/* Batching of calls: see call_batch.h. */
+/* Batching of a worker's outgoing calls, which are collected and then sent together: see call_batch.h. */
 #include "runtime/call_batch.h"
 
 #include <assert.h>

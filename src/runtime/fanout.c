@@ -1,4 +1,5 @@
-/* Fan-out of an info: see fanout.h. A small term is copied into each message; a larger one is in a shared block. */
+/* Fan-out of one info message to many local processes. A small term is copied into each message; a larger one is in a
+ * shared block. */
 #include "runtime/fanout.h"
 
 #include <string.h>

@@ -1,4 +1,5 @@
-/* Fan-out: sends one info to many local processes, and copies a large payload only once. */
+/* Fan-out: sends one info (a plain message, for handle_info) to many local processes, and copies a large payload only
+ * once. */
 #ifndef RUNTIME_FANOUT_H
 #define RUNTIME_FANOUT_H
 

@@ -1,4 +1,4 @@
-/* Lists of monitors and links: see relations.h. */
+/* A process's lists of monitors and links: see relations.h. */
 #include "runtime/relations.h"
 
 #include <stdlib.h>

@@ -1,4 +1,4 @@
-/* Reading, tracking and releasing results: see result.h. */
+/* Reading, tracking and releasing the results of calls (mesh_result): see result.h. */
 #include "runtime/result.h"
 
 #include <string.h>

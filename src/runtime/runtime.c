@@ -1,4 +1,4 @@
-/* Initialization, start and stop of a runtime: see runtime.h. */
+/* Initialization, start and stop of a node's actor runtime: see runtime.h. */
 #include "runtime/runtime.h"
 #include "base/hot_path.h"
 

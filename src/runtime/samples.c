@@ -1,4 +1,4 @@
-/* The sampling profiler: see samples.h. */
+/* Sampling profiler that finds the processes that use the most CPU time: see samples.h. */
 #include "runtime/samples.h"
 
 #include <stdlib.h>

@@ -1,4 +1,4 @@
-/* Operations on a whole shard: see shard.h. */
+/* Operations on a whole shard: controls whether processes may start in it, and sends requests to all of them. */
 #include "runtime/shard.h"
 
 #include <stdlib.h>

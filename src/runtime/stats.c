@@ -1,4 +1,4 @@
-/* Counting and summing of statistics: see stats.h. */
+/* The runtime's per-worker counters and latency histograms, and their sums: see stats.h. */
 #include "runtime/stats.h"
 
 #include <stdlib.h>

@@ -1,4 +1,4 @@
-/* Acquiring and releasing thread slots: see thread_slot.h. */
+/* Acquiring and releasing thread slots, which bind an OS thread to the worker that it runs: see thread_slot.h. */
 #include "runtime/thread_slot.h"
 
 #include <errno.h>

@@ -1,4 +1,4 @@
-/* The current trace, and the spans of handlers: see tracing.h. */
+/* Distributed tracing in the runtime: tracks the current trace, and records the spans of handlers. See tracing.h. */
 #include "runtime/tracing.h"
 
 #include <string.h>

@@ -1,4 +1,4 @@
-/* Wait groups: see wait_group.h. */
+/* Wait groups, which count the processes that were asked to end until all have ended or refused: see wait_group.h. */
 #include "runtime/wait_group.h"
 
 #include <assert.h>

@@ -1,4 +1,4 @@
-/* Comparison and conversions of state versions: see version.h. */
+/* Comparison and conversion of state versions, which decide between two states of one process: see version.h. */
 #include "state/version.h"
 
 #include "base/clock.h"

@@ -1,4 +1,4 @@
-/* Decoding, sorting and formatting of the busiest processes. */
+/* Decoding, sorting and formatting of the nodes' reports of their busiest processes. */
 #include "cli/client/busy.h"
 
 #include <stdlib.h>

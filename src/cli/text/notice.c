@@ -1,4 +1,4 @@
-/* Program notices on stderr. */
+/* Printing of the `mesh` program's own notices to stderr, as text or JSON. */
 #include "cli/text/notice.h"
 
 #include <stdarg.h>

@@ -1,4 +1,4 @@
-/* Text utilities. */
+/* Text utilities for the `mesh` program: error messages, quoting, word wrapping and spelling suggestions. */
 #include "cli/text/text.h"
 
 #include <locale.h>
