@@ -388,7 +388,7 @@ static bool functions_needs_cluster(const struct spawn_function *f)
     return f->run == job_call || f->run == job_cast || f->run == job_drain || f->run == functions_undrain;
 }
 
-int functions_call_alone(struct mesh_node *node, const char *function, mesh_term args, mesh_buf *result)
+int functions_call_standalone(struct mesh_node *node, const char *function, mesh_term args, mesh_buf *result)
 {
     struct functions f = {.node = node};
     struct spawn_call call = {.args = args};

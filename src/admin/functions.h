@@ -87,6 +87,6 @@ void functions_destroy(struct functions *f);
 /* Runs a function of a standalone node on the calling thread, and may block. result must be empty; it receives the
  * reply, or the reason on MESH_ECRASHED. MESH_EINVAL: the function does not exist or needs a cluster. MESH_EBADTERM:
  * args is not a list. */
-int functions_call_alone(struct mesh_node *node, const char *function, mesh_term args, mesh_buf *result);
+int functions_call_standalone(struct mesh_node *node, const char *function, mesh_term args, mesh_buf *result);
 
 #endif

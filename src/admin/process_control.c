@@ -58,7 +58,7 @@ static enum spawn_outcome process_control_inspect(struct runtime *rt, const stru
     if (seen == NULL)
         return outcome_of(mesh_build(result, "{:ok, %{node: ~s, doing: nil}}", node), result);
     return outcome_of(mesh_build(result, "{:ok, %{node: ~s, doing: ~a, mailbox: ~u, max_mailbox: ~u}}", node,
-                                 doings[seen->look.activity], seen->look.messages, seen->look.class->max_mailbox),
+                                 doings[seen->info.activity], seen->info.messages, seen->info.class->max_mailbox),
                       result);
 }
 
@@ -111,12 +111,12 @@ enum spawn_outcome job_stop(void *context, const struct spawn_call *call, mesh_b
 static bool process_control_passivate(struct runtime *rt, uint64_t number)
 {
     const uint64_t until_ns = clock_now_ns() + PROCESS_EXIT_TIMEOUT_NS;
-    struct process_info look;
-    while (route_inspect(rt, number, &look, NULL)) {
+    struct process_info info;
+    while (route_inspect(rt, number, &info, NULL)) {
         if (clock_now_ns() >= until_ns)
             return false;
-        if (look.activity == ACTIVITY_IDLE)
-            (void)signal_send(rt, number, &(struct signal){.kind = MESSAGE_PASSIVATE, .ref = look.last_use});
+        if (info.activity == ACTIVITY_IDLE)
+            (void)signal_send(rt, number, &(struct signal){.kind = MESSAGE_PASSIVATE, .ref = info.last_use});
         wait_ns(PROCESS_POLL_NS);
     }
     return true;
@@ -127,7 +127,7 @@ static enum spawn_outcome process_control_sleep(struct runtime *rt, const struct
 {
     if (seen == NULL)
         return process_control_refuse(MESH_ENOPROCESS, "the process is not running", result);
-    if (seen->look.class->module->ops.snapshot == NULL)
+    if (seen->info.class->module->ops.snapshot == NULL)
         return process_control_refuse(MESH_EINVAL, "the process has no snapshot function, so its state would be lost",
                                       result);
     if (!process_control_passivate(rt, seen->number))

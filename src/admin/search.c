@@ -50,10 +50,10 @@ static void search_active(struct runtime *rt, mesh_bytes prefix, struct item_lis
     struct process_scan scan = {.runtime = rt};
     struct process_scan_entry p;
     while (found->count < FUNCTIONS_FOUND_MAX && process_scan_next(&scan, &p)) {
-        if (p.look.id_len <= prefix.len || memcmp(p.id, prefix.data, prefix.len) != 0 ||
-            p.look.class->capability->supervised)
+        if (p.info.id_len <= prefix.len || memcmp(p.id, prefix.data, prefix.len) != 0 ||
+            p.info.class->capability->supervised)
             continue;
-        const mesh_store_key key = search_key(p.look.class, (mesh_bytes){p.id, p.look.id_len});
+        const mesh_store_key key = search_key(p.info.class, (mesh_bytes){p.id, p.info.id_len});
         search_add(found, &key, true);
     }
 }
@@ -131,7 +131,7 @@ static bool search_measure_batch(struct process_scan *scan, bool measure, struct
     size_t count = 0;
     while (count < LIVE_MEASURE_MAX && process_scan_next(scan, &p)) {
         r->seen++;
-        if (measure && p.look.activity != ACTIVITY_SUSPENDED && p.look.class->module->ops.snapshot != NULL) {
+        if (measure && p.info.activity != ACTIVITY_SUSPENDED && p.info.class->module->ops.snapshot != NULL) {
             numbers[count] = p.number;
             own[count++] = process_scan_memory(&p);
         } else {
@@ -156,7 +156,7 @@ static int search_put_ranking(struct runtime *rt, const struct search_ranking *r
     for (uint32_t i = 0; i < r->count; i++) {
         if (!process_scan_inspect(rt, r->sizes[i].number, &p))
             continue;
-        const mesh_store_key key = search_key(p.look.class, (mesh_bytes){p.id, p.look.id_len});
+        const mesh_store_key key = search_key(p.info.class, (mesh_bytes){p.id, p.info.id_len});
         ITEMS_ADD(&largest, "%{capability: ~s, module: ~s, id: ~b, bytes: ~u}", key.capability, key.module, key.id,
                   r->sizes[i].bytes);
     }

@@ -19,7 +19,7 @@ struct tools {
     struct functions *functions;
     struct tools_sources sources;
     struct feeds feeds;
-    uint64_t last[TOOL_SINCES]; /* under the services' lock */
+    uint64_t last[TOOL_TOTAL_COUNT]; /* under the services' lock */
     size_t count;
     struct tools_entry *entries; /* `count` entries */
     struct spawn_function *rows; /* likewise */

@@ -184,9 +184,9 @@ static bool dashboard_matches(const struct dashboard_selection *c, const struct 
     if (c->search.data == NULL)
         return true;
     size_t len = (size_t)snprintf(text, MESH_NAME_SIZE + 32, "<0.%u.%u> %s ", (uint32_t)p->number,
-                                  (uint32_t)(p->number >> 32), p->look.class->module->ops.name);
-    memcpy(text + len, p->id, p->look.id_len);
-    len += p->look.id_len;
+                                  (uint32_t)(p->number >> 32), p->info.class->module->ops.name);
+    memcpy(text + len, p->id, p->info.id_len);
+    len += p->info.id_len;
     for (size_t i = 0; i < len; i++)
         text[i] = (char)dashboard_to_lower((uint8_t)text[i]);
     return memmem(text, len, c->search.data, c->search.len) != NULL;
@@ -194,10 +194,10 @@ static bool dashboard_matches(const struct dashboard_selection *c, const struct 
 
 static void dashboard_consider(struct dashboard_selection *c, const struct process_scan_entry *p)
 {
-    if (!tool_may_see(c->q, &p->look) || !dashboard_matches(c, p))
+    if (!tool_may_see(c->q, &p->info) || !dashboard_matches(c, p))
         return;
     uint64_t key = c->by == DASHBOARD_MEMORY     ? process_scan_memory(p)
-                   : c->by == DASHBOARD_MESSAGES ? p->look.messages
+                   : c->by == DASHBOARD_MESSAGES ? p->info.messages
                                                  : dashboard_work_of(c, p->number);
     c->found++;
     c->rows[c->count++] = (struct dashboard_row){p->number, c->ascending ? UINT64_MAX - key : key};
@@ -247,8 +247,8 @@ static void dashboard_add_process(const struct dashboard_selection *c, const str
     ITEMS_ADD(list,
               "[{:pid, ~p}, {:name_or_initial_call, ~s}, {:reductions_diff, ~u}, {:memory, ~u}, {:reductions, ~u}, "
               "{:message_queue_len, ~u}, {:current_function, {~a, ~a, 0}}]",
-              &pid, (const char *)label, work, process_scan_memory(p), work, p->look.messages,
-              tool_module_of(p, module), activity[p->look.activity]);
+              &pid, (const char *)label, work, process_scan_memory(p), work, p->info.messages,
+              tool_module_of(p, module), activity[p->info.activity]);
 }
 
 static int dashboard_put_processes(const struct dashboard_selection *c, mesh_buf *result)

@@ -41,7 +41,7 @@ extern const struct tool tools_fixed[], tools_code[], tools_statistics[], tools_
 bool tool_exists(const struct tool_call *q, mesh_bytes module, mesh_bytes function, uint32_t arity);
 
 /* Returns the increase of `total` since the previous call. Requires the services' lock. */
-enum tool_total { TOOL_SINCE_WALL, TOOL_SINCE_CPU, TOOL_SINCE_WORK, TOOL_SINCES };
+enum tool_total { TOOL_SINCE_WALL, TOOL_SINCE_CPU, TOOL_SINCE_WORK, TOOL_TOTAL_COUNT };
 uint64_t tool_since(const struct tool_call *q, enum tool_total which, uint64_t total);
 
 /* Appends text as an Erlang charlist. */
@@ -82,7 +82,7 @@ int tool_put_wall_time(const struct tool_call *q, mesh_buf *out);
 /* ---- processes (tools_processes.c) ---- */
 
 /* Returns whether the peer has the right to see the process. */
-bool tool_may_see(const struct tool_call *q, const struct process_info *look);
+bool tool_may_see(const struct tool_call *q, const struct process_info *info);
 
 /* Finds a live process by pid, if the peer has the right to see it. */
 bool tool_find_process(const struct tool_call *q, mesh_term pid, struct process_scan_entry *p);

@@ -111,12 +111,12 @@ enum { TOOLS_SERVICES = sizeof tools_services / sizeof *tools_services };
 /* Returns the pid number of a registered name, or 0. */
 static uint64_t tools_find_name(const struct tool_call *q, mesh_bytes name)
 {
-    struct process_info look;
+    struct process_info info;
     for (size_t i = 0; i < TOOLS_SERVICES; i++)
         if (bytes_equal(name, mesh_str(tools_services[i].name)))
             return tools_services[i].number;
     const uint64_t number = registered_find(&q->node->runtime, name);
-    return number != 0 && route_inspect(&q->node->runtime, number, &look, NULL) && tool_may_see(q, &look) ? number : 0;
+    return number != 0 && route_inspect(&q->node->runtime, number, &info, NULL) && tool_may_see(q, &info) ? number : 0;
 }
 
 static enum spawn_outcome tools_put_whereis(const struct tool_call *q, const char *missing, mesh_buf *result)
@@ -149,8 +149,8 @@ struct tools_registered {
 static void tools_add_name(void *context, mesh_bytes name, uint64_t number)
 {
     struct tools_registered *r = context;
-    struct process_info look;
-    if (route_inspect(&r->q->node->runtime, number, &look, NULL) && tool_may_see(r->q, &look))
+    struct process_info info;
+    if (route_inspect(&r->q->node->runtime, number, &info, NULL) && tool_may_see(r->q, &info))
         ITEMS_ADD(&r->list, "~a", name);
 }
 

@@ -119,12 +119,12 @@ static int observer_put_processes(const struct tool_call *q, mesh_buf *out, uint
     mesh_pid pid;
     items_init(&list);
     while (list.count < TOOLS_PROCESSES_MAX && process_scan_next(&scan, &p)) {
-        if (!tool_may_see(q, &p.look))
+        if (!tool_may_see(q, &p.info))
             continue;
         const mesh_bytes module = tool_module_of(&p, text);
         runtime_pid(&q->node->runtime, p.number, &pid);
         ITEMS_ADD(&list, "{:etop_proc_info, ~p, ~u, 0, {~a, :init, 1}, 0, {~a, ~a, 0}, ~u}", &pid,
-                  process_scan_memory(&p), module, module, activity[p.look.activity], p.look.messages);
+                  process_scan_memory(&p), module, module, activity[p.info.activity], p.info.messages);
     }
     *count = list.count;
     return items_finish(&list, out);

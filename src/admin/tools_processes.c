@@ -21,9 +21,9 @@
 
 /* ---- identity ---------------------------------------------------------------------------------------------------- */
 
-bool tool_may_see(const struct tool_call *q, const struct process_info *look)
+bool tool_may_see(const struct tool_call *q, const struct process_info *info)
 {
-    return rights_may_call(q->node->rights, q->peer, mesh_str(look->class->capability->name));
+    return rights_may_call(q->node->rights, q->peer, mesh_str(info->class->capability->name));
 }
 
 bool tool_find_process(const struct tool_call *q, mesh_term term, struct process_scan_entry *p)
@@ -32,12 +32,12 @@ bool tool_find_process(const struct tool_call *q, mesh_term term, struct process
     if (mesh_match(term, "~p", &pid) != MESH_OK)
         return false;
     const uint64_t number = runtime_number(&q->node->runtime, &pid);
-    return number != 0 && process_scan_inspect(&q->node->runtime, number, p) && tool_may_see(q, &p->look);
+    return number != 0 && process_scan_inspect(&q->node->runtime, number, p) && tool_may_see(q, &p->info);
 }
 
 mesh_bytes tool_module_of(const struct process_scan_entry *p, char text[TOOL_MODULE_SIZE])
 {
-    const char *name = p->look.class->module->ops.name;
+    const char *name = p->info.class->module->ops.name;
     snprintf(text, TOOL_MODULE_SIZE, "%s%s", name[0] >= 'A' && name[0] <= 'Z' ? "Elixir." : "", name);
     return mesh_str(text);
 }
@@ -45,9 +45,9 @@ mesh_bytes tool_module_of(const struct process_scan_entry *p, char text[TOOL_MOD
 void tool_label_of(const struct process_scan_entry *p, char text[TOOL_LABEL_SIZE])
 {
     mesh_buf id;
-    int len = snprintf(text, TOOL_LABEL_SIZE, "%s ", p->look.class->module->ops.name);
+    int len = snprintf(text, TOOL_LABEL_SIZE, "%s ", p->info.class->module->ops.name);
     mesh_buf_init(&id);
-    if (mesh_put_binary(&id, (mesh_bytes){p->id, p->look.id_len}) == MESH_OK)
+    if (mesh_put_binary(&id, (mesh_bytes){p->id, p->info.id_len}) == MESH_OK)
         mesh_inspect_text(mesh_buf_term(&id), text + len, TOOL_LABEL_SIZE - (size_t)len);
     mesh_buf_fini(&id);
 }
@@ -158,7 +158,7 @@ static const char *tool_activity(const struct process_scan_entry *p)
 {
     static const char *const activity[] = {
         [ACTIVITY_IDLE] = "idle", [ACTIVITY_RUNNING] = "running", [ACTIVITY_SUSPENDED] = "waiting"};
-    return activity[p->look.activity];
+    return activity[p->info.activity];
 }
 
 static int tool_put_name(const struct tool_call *q, const struct process_scan_entry *p, mesh_buf *out)
@@ -170,9 +170,9 @@ static int tool_put_name(const struct tool_call *q, const struct process_scan_en
 
 static int tool_put_dictionary(const struct process_scan_entry *p, mesh_bytes module, mesh_buf *out)
 {
-    const mesh_bytes id = {p->id, p->look.id_len};
+    const mesh_bytes id = {p->id, p->info.id_len};
     return mesh_build(out, "[{:\"$initial_call\", {~a, :init, 1}}, {:\"$process_label\", ~b}, {:mesh_capability, ~s}]",
-                      module, id, (const char *)p->look.class->capability->name);
+                      module, id, (const char *)p->info.class->capability->name);
 }
 
 static int tool_put_leader(const struct tool_call *q, mesh_buf *out)
@@ -192,9 +192,9 @@ static bool tool_put_own_item(const struct tool_call *q, const struct process_sc
     else if (mesh_match(item, ":heap_size") == MESH_OK || mesh_match(item, ":total_heap_size") == MESH_OK)
         *built = mesh_put_uint(out, process_scan_memory(p) / 8);
     else if (mesh_match(item, ":message_queue_len") == MESH_OK)
-        *built = mesh_put_uint(out, p->look.messages);
+        *built = mesh_put_uint(out, p->info.messages);
     else if (mesh_match(item, ":status") == MESH_OK)
-        *built = mesh_put_atom(out, mesh_str(p->look.activity == ACTIVITY_RUNNING ? "running" : "waiting"));
+        *built = mesh_put_atom(out, mesh_str(p->info.activity == ACTIVITY_RUNNING ? "running" : "waiting"));
     else if (mesh_match(item, ":initial_call") == MESH_OK ||
              mesh_match(item, "{:dictionary, :\"$initial_call\"}") == MESH_OK)
         *built = mesh_build(out, "{~a, :init, 1}", module);
@@ -209,7 +209,7 @@ static bool tool_put_own_item(const struct tool_call *q, const struct process_sc
     else if (mesh_match(item, ":dictionary") == MESH_OK)
         *built = tool_put_dictionary(p, module, out);
     else if (mesh_match(item, ":label") == MESH_OK || mesh_match(item, "{:dictionary, :\"$process_label\"}") == MESH_OK)
-        *built = mesh_put_binary(out, (mesh_bytes){p->id, p->look.id_len});
+        *built = mesh_put_binary(out, (mesh_bytes){p->id, p->info.id_len});
     else if (mesh_match(item, "{:dictionary, _}") == MESH_OK)
         *built = mesh_put_atom(out, mesh_str("undefined"));
     else if (mesh_match(item, ":group_leader") == MESH_OK)
@@ -283,7 +283,7 @@ static enum spawn_outcome tool_list_processes(const struct tool_call *q, mesh_bu
     mesh_pid pid;
     items_init(&list);
     while (list.count < TOOLS_PROCESSES_MAX && process_scan_next(&scan, &p))
-        if (tool_may_see(q, &p.look)) {
+        if (tool_may_see(q, &p.info)) {
             runtime_pid(&q->node->runtime, p.number, &pid);
             ITEMS_ADD(&list, "~p", &pid);
         }

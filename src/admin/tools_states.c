@@ -36,7 +36,7 @@ static bool states_find_process(const struct tool_call *q, mesh_term target, str
     if (mesh_match(target, "~a", &name) != MESH_OK)
         return tool_find_process(q, target, p);
     const uint64_t number = registered_find(&q->node->runtime, name);
-    return number != 0 && process_scan_inspect(&q->node->runtime, number, p) && tool_may_see(q, &p->look);
+    return number != 0 && process_scan_inspect(&q->node->runtime, number, p) && tool_may_see(q, &p->info);
 }
 
 /* Exits with {Why, {sys, Function, Args}}, as a failed sys call does. */

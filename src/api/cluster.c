@@ -179,7 +179,7 @@ static void api_cluster_run_rpc(void *arg)
 {
     struct api_cluster_wait *w = arg;
     if (join_of(w->node) == NULL)
-        w->rc = functions_call_alone(w->node, w->function, w->args, w->value);
+        w->rc = functions_call_standalone(w->node, w->function, w->args, w->value);
     else
         w->rc = join_rpc(join_of(w->node), w->name, w->module, w->function, w->args, w->timeout_ms, w->value);
 }

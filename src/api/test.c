@@ -20,7 +20,7 @@ void mesh_test_end(void)
 
 uint64_t mesh_test_now_ms(void)
 {
-    return world_now_ms(world_anywhere("mesh_test_now_ms"));
+    return world_now_ms(world_require("mesh_test_now_ms"));
 }
 
 void mesh_test_advance(uint64_t ms)

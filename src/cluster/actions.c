@@ -86,7 +86,7 @@ void action_send_set(struct cluster *c, uint16_t peer, enum op op, const struct 
     writer_bytes(&w, F_CAP, capability_name(cap));
     writer_number(&w, F_SHARDS, cap->record_count);
     writer_set(&w, F_SET, set, cap->record_count);
-    if (peer == NOBODY)
+    if (peer == NO_MEMBER)
         action_broadcast(c, &w);
     else
         action_send(c, peer, &w);

@@ -25,7 +25,7 @@ static struct backing *backing_of(struct cluster_cap *cap)
         cap->backing = must_calloc(1, sizeof *cap->backing);
         cap->backing->reported = must_calloc(cap->record_count, sizeof *cap->backing->reported);
         for (uint32_t s = 0; s < cap->record_count; s++)
-            cap->backing->reported[s] = NOBODY;
+            cap->backing->reported[s] = NO_MEMBER;
     }
     return cap->backing;
 }
@@ -54,15 +54,15 @@ static void backing_send(struct cluster *c, struct cluster_cap *cap, uint16_t sl
 void backing_report(struct cluster *c, struct cluster_cap *cap, uint16_t grantee)
 {
     uint64_t affected[CLUSTER_WORDS] = {0};
-    if (c->config.majority_of == 0 || cap->records == NULL || (!cap->promises_changed && grantee == NOBODY))
+    if (c->config.majority_of == 0 || cap->records == NULL || (!cap->promises_changed && grantee == NO_MEMBER))
         return;
     cap->promises_changed = false;
     uint16_t *reported = backing_of(cap)->reported;
     for (uint32_t s = 0; s < cap->record_count; s++) {
         const uint16_t promise = cap->records[s].promise;
-        if (reported[s] != promise && reported[s] != NOBODY)
+        if (reported[s] != promise && reported[s] != NO_MEMBER)
             bit_set(affected, reported[s]);
-        if (reported[s] != promise && promise != NOBODY)
+        if (reported[s] != promise && promise != NO_MEMBER)
             bit_set(affected, promise);
         reported[s] = promise;
     }
@@ -102,7 +102,7 @@ void backing_link_changed(struct cluster *c, uint16_t slot)
         free(b->backed[slot]);
         b->backed[slot] = NULL;
         for (uint32_t s = 0; s < cap->record_count; s++)
-            b->reported[s] = b->reported[s] == slot ? NOBODY : b->reported[s];
+            b->reported[s] = b->reported[s] == slot ? NO_MEMBER : b->reported[s];
         b->check_ms = 0;
     }
 }
@@ -175,5 +175,5 @@ void backing_run(struct cluster *c, struct cluster_cap *cap)
     if (c->now_ms >= b->check_ms)
         backing_check(c, cap, b);
     wake_by(c, b->check_ms);
-    backing_report(c, cap, NOBODY);
+    backing_report(c, cap, NO_MEMBER);
 }

@@ -37,7 +37,8 @@ void busy_add(struct cluster_cap *cap, const struct cluster_key *key, uint16_t s
     if (*at != NULL)
         return;
     struct busy *b = must_calloc(1, sizeof *b + key->module.len + key->id.len);
-    *b = (struct busy){.shard = key->shard, .source = source, .node = at_node, .second_source = NOBODY, .local = local};
+    *b = (struct busy){
+        .shard = key->shard, .source = source, .node = at_node, .second_source = NO_MEMBER, .local = local};
     b->module_len = (uint32_t)key->module.len;
     b->id_len = (uint32_t)key->id.len;
     memcpy(b->bytes, key->module.data, key->module.len);
@@ -80,9 +81,9 @@ void busy_clear(struct cluster_cap *cap)
 uint16_t busy_source(const struct cluster_cap *cap, const struct cluster_key *key)
 {
     if (cap->busy_remote + cap->busy_local == 0)
-        return NOBODY;
+        return NO_MEMBER;
     struct busy **at = busy_find(cap, key);
-    return *at == NULL ? NOBODY : (*at)->local ? SELF : (*at)->source;
+    return *at == NULL ? NO_MEMBER : (*at)->local ? SELF : (*at)->source;
 }
 
 static struct cluster_key busy_key_of(const struct cluster_cap *cap, const struct busy *b)
@@ -92,7 +93,7 @@ static struct cluster_key busy_key_of(const struct cluster_cap *cap, const struc
     return key;
 }
 
-/* Returns the first slot in the bitmap from `slot` on, or NOBODY. */
+/* Returns the first slot in the bitmap from `slot` on, or NO_MEMBER. */
 static uint16_t busy_next_slot(const uint64_t *members, uint32_t slot)
 {
     for (; slot < CLUSTER_MEMBERS_MAX; slot++) {
@@ -101,17 +102,17 @@ static uint16_t busy_next_slot(const uint64_t *members, uint32_t slot)
         else if (bit_get(members, slot))
             return (uint16_t)slot;
     }
-    return NOBODY;
+    return NO_MEMBER;
 }
 
 bool busy_forward(struct cluster *c, struct cluster_cap *cap, struct busy *b, const struct cluster_state *state)
 {
     const struct cluster_key key = busy_key_of(cap, b);
     uint16_t first = busy_next_slot(b->receivers, 0);
-    for (uint16_t slot = first; slot != NOBODY; slot = busy_next_slot(b->receivers, slot + 1U))
+    for (uint16_t slot = first; slot != NO_MEMBER; slot = busy_next_slot(b->receivers, slot + 1U))
         handoff_add_busy(c, cap, &key, state, slot);
     memset(b->receivers, 0, sizeof b->receivers);
-    return first != NOBODY;
+    return first != NO_MEMBER;
 }
 
 bool busy_ends_wait(struct busy *b, uint16_t slot, const struct cluster_state *state)
@@ -119,7 +120,7 @@ bool busy_ends_wait(struct busy *b, uint16_t slot, const struct cluster_state *s
     const bool handle = bit_get(b->senders, slot);
     bit_clear(b->senders, slot);
     const uint16_t other = busy_next_slot(b->senders, 0);
-    if (b->source == slot && state->epoch == 0 && other != NOBODY)
+    if (b->source == slot && state->epoch == 0 && other != NO_MEMBER)
         b->source = other;
     return b->source == slot || (handle && state->epoch != 0);
 }
@@ -135,7 +136,7 @@ static void busy_cancel(struct cluster *c, struct cluster_cap *cap, struct busy 
 
 static void busy_cancel_all(struct cluster *c, struct cluster_cap *cap, struct busy *b)
 {
-    for (uint16_t slot = busy_next_slot(b->receivers, 0); slot != NOBODY;
+    for (uint16_t slot = busy_next_slot(b->receivers, 0); slot != NO_MEMBER;
          slot = busy_next_slot(b->receivers, slot + 1U))
         busy_cancel(c, cap, b, slot);
 }
@@ -146,7 +147,7 @@ void busy_redirect(struct cluster *c, struct cluster_cap *cap, uint32_t shard, u
     if (cap->busy_local + cap->busy_remote == 0)
         return;
     for (struct busy *b = cap->busy[shard % BUSY_BUCKETS]; b != NULL; b = b->next)
-        if (b->shard == shard && is_ready(c, to) && busy_next_slot(b->receivers, 0) == NOBODY)
+        if (b->shard == shard && is_ready(c, to) && busy_next_slot(b->receivers, 0) == NO_MEMBER)
             bit_set(b->receivers, to);
 }
 
@@ -168,7 +169,7 @@ static void busy_put_one(struct cluster *c, struct writer *w, const struct clust
     writer_must(mesh_put_uint(&w->buf, key.shard));
     writer_must(mesh_put_binary(&w->buf, key.module));
     writer_must(mesh_put_binary(&w->buf, key.id));
-    writer_must(mesh_put_binary(&w->buf, b->node == NOBODY ? (mesh_bytes){NULL, 0} : member_name(c, b->node)));
+    writer_must(mesh_put_binary(&w->buf, b->node == NO_MEMBER ? (mesh_bytes){NULL, 0} : member_name(c, b->node)));
 }
 
 static bool busy_goes_to(const struct busy *b, const struct shards *set, uint16_t to)
@@ -249,7 +250,7 @@ void busy_supersede(struct cluster *c, struct cluster_cap *cap, uint16_t peer)
     uint64_t *superseded = must_calloc((cap->record_count + 63) / 64, sizeof *superseded);
     for (size_t i = 0; i < BUSY_BUCKETS; i++)
         for (const struct busy *b = cap->busy[i]; b != NULL; b = b->next) {
-            if (!b->local || (peer != NOBODY && !bit_get(b->receivers, peer)) ||
+            if (!b->local || (peer != NO_MEMBER && !bit_get(b->receivers, peer)) ||
                 cap->records[b->shard].state == SHARD_HELD || bit_get(superseded, b->shard))
                 continue;
             bit_set(superseded, b->shard);
@@ -270,7 +271,7 @@ void busy_link_down(struct cluster *c, struct cluster_cap *cap, uint16_t peer)
             bit_clear(b->receivers, peer);
             bit_clear(b->senders, peer);
             if (b->second_source == peer)
-                b->second_source = NOBODY;
+                b->second_source = NO_MEMBER;
             if (b->local || b->source != peer) {
                 at = &b->next;
                 continue;
@@ -313,9 +314,9 @@ static void busy_update_known(struct cluster *c, struct cluster_cap *cap, struct
         busy_cancel_all(c, cap, known);
     else /* the peer is returning the shard, and must not wait for this node */
         busy_cancel(c, cap, known, slot);
-    if (known->node == NOBODY) /* it was reported before its node was known here */
+    if (known->node == NO_MEMBER) /* it was reported before its node was known here */
         known->node = at;
-    if (at != known->node && at != NOBODY) {
+    if (at != known->node && at != NO_MEMBER) {
         known->second_source = slot;
         known->second_node = at;
     } else if (!known->local) {
@@ -335,7 +336,7 @@ bool busy_end(struct cluster *c, struct cluster_cap *cap, struct busy **at)
     b->local = false;
     b->source = b->second_source;
     b->node = b->second_node;
-    b->second_source = NOBODY;
+    b->second_source = NO_MEMBER;
     memset(b->receivers, 0, sizeof b->receivers);
     memset(b->senders, 0, sizeof b->senders);
     bit_set(b->senders, b->source);

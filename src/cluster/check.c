@@ -89,7 +89,8 @@ static const char *check_shards(const struct cluster *c, const struct cluster_ca
             INVARIANT(record->promise == SELF && record->epoch != 0,
                       "a held shard is promised to this node and has an epoch");
         else
-            INVARIANT(is_ready(c, record->promise) || (record->promise == NOBODY && !(record->flags & SHARD_DEFERRED)),
+            INVARIANT(is_ready(c, record->promise) ||
+                          (record->promise == NO_MEMBER && !(record->flags & SHARD_DEFERRED)),
                       "a promise names a ready peer");
         INVARIANT(!(record->flags & SHARD_PAUSED) || heal_awaits(cap, s),
                   "a shard is paused only while a heal awaits it");
@@ -196,7 +197,7 @@ static const char *check_duplicates(const struct cluster *c, const struct duplic
     for (size_t i = 0; i < DUPLICATE_BUCKETS; i++) {
         uint32_t count = 0;
         for (const struct duplicate *e = filter->first[i]; e != NULL; e = e->next, count++)
-            INVARIANT(e->from == NOBODY || is_ready(c, e->from), "duplicates are expected only from ready peers");
+            INVARIANT(e->from == NO_MEMBER || is_ready(c, e->from), "duplicates are expected only from ready peers");
         INVARIANT(count == filter->count[i], "the duplicate filter counts its entries");
     }
     return NULL;

@@ -222,7 +222,7 @@ static void claims_grant(struct cluster_cap *cap, struct claim *claim, struct cl
         return;
     struct shard_record *record = &cap->records[claim->set.at[i]];
     if (record->promise == request->peer && request->last_claim[i] >= record->seq && !(record->flags & SHARD_DEFERRED))
-        record_promise(cap, record, NOBODY);
+        record_promise(cap, record, NO_MEMBER);
     assert(claim->missing[i] > 0);
     request->answers[i] = ANSWER_GRANTED;
     claim->missing[i]--;
@@ -291,7 +291,7 @@ static int claims_read_promised(struct cluster *c, struct cluster_cap *cap, stru
             break;
         claims_record_answer(cap, claim, request, &set, ANSWER_PROMISED, (uint32_t)message_number(m, F_MINE));
         uint16_t other = member_find(c, name);
-        claims_promised_to(claim, request, &set, other == NOBODY ? NULL : claims_find_request(claim, other), seq);
+        claims_promised_to(claim, request, &set, other == NO_MEMBER ? NULL : claims_find_request(claim, other), seq);
     }
     shards_fini(&set);
     return error;
@@ -530,8 +530,8 @@ static void claims_finish(struct cluster *c, struct cluster_cap *cap, struct cla
             shards_push(&dropped, claim->set.at[i]);
         }
     }
-    action_send_set(c, NOBODY, OP_HOLD, cap, &held);
-    action_send_set(c, NOBODY, OP_YIELD, cap, &dropped);
+    action_send_set(c, NO_MEMBER, OP_HOLD, cap, &held);
+    action_send_set(c, NO_MEMBER, OP_YIELD, cap, &dropped);
     free(leaving);
     shards_fini(&held);
     shards_fini(&dropped);
@@ -642,18 +642,18 @@ void claims_extend_timeouts(struct cluster *c, uint64_t gap_ms)
 /* Prefers the holder, then a bridge that has promised the shard, then a bridge whose ring names another node. */
 static uint16_t claims_best_relay(const struct cluster *c, const struct claim *claim, uint32_t i, uint16_t holder)
 {
-    uint16_t promiser = NOBODY, refuser = NOBODY;
+    uint16_t promiser = NO_MEMBER, refuser = NO_MEMBER;
     for (uint32_t j = 0; j < claim->count; j++) {
         const struct claim_request *request = &claim->requests[j];
         if (request->answers[i] == ANSWER_MOVING)
-            return NOBODY;
+            return NO_MEMBER;
         if (request->peer == holder && request->answers[i] == ANSWER_REFUSED &&
             (c->partitioned || partial_differs(c, holder)))
             return holder;
         if (claims_is_blocked(request, i) && partial_is_bridge(c, request->peer))
             *(request->answers[i] == ANSWER_PROMISED ? &promiser : &refuser) = request->peer;
     }
-    return promiser != NOBODY ? promiser : refuser;
+    return promiser != NO_MEMBER ? promiser : refuser;
 }
 
 uint16_t claims_find_relay(const struct cluster *c, const struct cluster_cap *cap, uint32_t shard)
@@ -663,7 +663,7 @@ uint16_t claims_find_relay(const struct cluster *c, const struct cluster_cap *ca
         if (i >= 0 && claim->status[i] != CLAIM_ENDED)
             return claims_best_relay(c, claim, (uint32_t)i, cap->records[shard].promise);
     }
-    return NOBODY;
+    return NO_MEMBER;
 }
 
 bool claims_is_stuck(const struct cluster_cap *cap, uint32_t shard)

@@ -160,7 +160,7 @@ const struct ring *cluster_ring(struct cluster *c, mesh_bytes capability)
 mesh_bytes cluster_holder(const struct cluster *c, mesh_bytes capability, uint32_t shard)
 {
     const struct cluster_cap *cap = capability_find(c, capability);
-    if (cap == NULL || shard >= cap->record_count || cap->records[shard].promise == NOBODY)
+    if (cap == NULL || shard >= cap->record_count || cap->records[shard].promise == NO_MEMBER)
         return (mesh_bytes){NULL, 0};
     return member_name(c, cap->records[shard].promise);
 }
@@ -168,7 +168,7 @@ mesh_bytes cluster_holder(const struct cluster *c, mesh_bytes capability, uint32
 bool cluster_peer(const struct cluster *c, mesh_bytes name, uint16_t *peer)
 {
     uint16_t slot = member_find(c, name);
-    if (slot == NOBODY || (slot != SELF && !linked(c, slot)))
+    if (slot == NO_MEMBER || (slot != SELF && !linked(c, slot)))
         return false;
     *peer = slot;
     return true;

@@ -24,7 +24,7 @@ bool cluster_queue_conflict(struct cluster *c, const struct cluster_key *key, co
     p->next = cap->conflicts->of_shard[key->shard];
     cap->conflicts->of_shard[key->shard] = p;
     cap->conflicts->bytes += migration_cost(p);
-    duplicates_forget(cap, key, state, NOBODY); /* its later delivery is no duplicate */
+    duplicates_forget(cap, key, state, NO_MEMBER); /* its later delivery is no duplicate */
     handoff_flag_orphans(cap, key->shard);
     c->dirty = true;
     return true;
@@ -51,7 +51,7 @@ static void conflicts_deliver(struct cluster *c, struct cluster_cap *cap, uint32
     for (struct migration **at = &cap->conflicts->of_shard[shard]; *at != NULL;) {
         const struct cluster_key key = migration_key(*at);
         const struct cluster_state state = migration_state(c, *at);
-        if (busy_source(cap, &key) != NOBODY) {
+        if (busy_source(cap, &key) != NO_MEMBER) {
             at = &(*at)->next;
             continue;
         }

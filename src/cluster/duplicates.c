@@ -36,7 +36,7 @@ static bool duplicate_matches(const struct duplicate *e, const struct cluster_ke
 {
     if (e->from != from || !duplicate_has_key(e, key))
         return false;
-    if (from != NOBODY)
+    if (from != NO_MEMBER)
         return e->epoch == state->epoch || state->epoch == 0;
     return e->epoch == state->epoch && e->hash == duplicate_hash(state->snapshot);
 }
@@ -63,7 +63,7 @@ static void duplicate_drop(struct duplicates *duplicates, struct duplicate **at)
 
 bool duplicates_has(const struct cluster_cap *cap, const struct cluster_key *key, const struct cluster_state *state)
 {
-    struct duplicate **at = duplicate_find(cap, key, state, NOBODY);
+    struct duplicate **at = duplicate_find(cap, key, state, NO_MEMBER);
     return at != NULL && *at != NULL;
 }
 
@@ -72,7 +72,7 @@ uint64_t duplicates_epoch(const struct cluster_cap *cap, const struct cluster_ke
 {
     const struct duplicate *e = cap->duplicates != NULL ? cap->duplicates->first[key->shard % DUPLICATE_BUCKETS] : NULL;
     for (; e != NULL; e = e->next)
-        if (e->from == NOBODY && e->epoch < state->epoch && duplicate_has_key(e, key) &&
+        if (e->from == NO_MEMBER && e->epoch < state->epoch && duplicate_has_key(e, key) &&
             e->hash == duplicate_hash(state->snapshot))
             return e->epoch;
     return state->epoch;

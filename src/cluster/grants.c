@@ -54,7 +54,7 @@ static int grants_read_releases(struct cluster *c, const struct cluster_cap *cap
         release->seq = (uint32_t)items_number(&it, UINT32_MAX, &error);
         mesh_bytes bytes = items_bytes(&it, &error);
         items_close(&it, arity, 3, &error);
-        release->slot = error ? NOBODY : member_find(c, name);
+        release->slot = error ? NO_MEMBER : member_find(c, name);
         if (!error)
             error = shards_read(bytes, cap->record_count, &release->set);
     }
@@ -74,7 +74,7 @@ static bool grants_has_released(const struct grants_released_list *r, const stru
 static bool grants_view_names(struct cluster *c, struct cluster_cap *cap, uint32_t shard, uint16_t slot)
 {
     uint16_t owner = views_owner(c, cap, shard);
-    if (owner == NOBODY) /* a custom strategy that this node lacks */
+    if (owner == NO_MEMBER) /* a custom strategy that this node lacks */
         return cap->strategy == MESH_CUSTOM && bit_get(cap->active, slot);
     return owner == slot;
 }
@@ -82,7 +82,7 @@ static bool grants_view_names(struct cluster *c, struct cluster_cap *cap, uint32
 static bool grants_promised_elsewhere(const struct cluster *c, const struct shard_record *record, uint32_t shard,
                                       uint16_t slot, const struct grants_released_list *r)
 {
-    return record->promise != NOBODY && record->promise != slot && linked(c, record->promise) &&
+    return record->promise != NO_MEMBER && record->promise != slot && linked(c, record->promise) &&
            !grants_has_released(r, record, shard) && !rule_off(c, RULE_PROMISE);
 }
 
@@ -90,12 +90,12 @@ void grants_release(struct cluster *c, struct cluster_cap *cap, uint32_t shard, 
 {
     struct shard_record *record = &cap->records[shard];
     assert(record->state == SHARD_HELD ? cap->held > 0 : record->state == SHARD_FREE);
-    assert(to == NOBODY || is_ready(c, to));
+    assert(to == NO_MEMBER || is_ready(c, to));
     cap->held -= record->state == SHARD_HELD;
     cap->orphan_releases += record->state != SHARD_HELD;
     cap->releasing++;
     record->state = SHARD_RELEASING;
-    record->flags = (uint8_t)((record->flags & SHARD_MIXED) | (to != NOBODY ? SHARD_GIVEN : 0));
+    record->flags = (uint8_t)((record->flags & SHARD_MIXED) | (to != NO_MEMBER ? SHARD_GIVEN : 0));
     record_promise(cap, record, to);
     record->seq = seq;
     heal_forget(c, cap, shard, to);
@@ -105,8 +105,8 @@ void grants_release(struct cluster *c, struct cluster_cap *cap, uint32_t shard, 
 }
 
 /* leaving: the shard has snapshots in a hand-off queue. */
-static enum grants_verdict grants_judge(struct cluster *c, struct cluster_cap *cap, uint32_t shard, uint16_t slot,
-                                        uint32_t seq, const struct grants_released_list *r, bool leaving)
+static enum grants_verdict grants_decide(struct cluster *c, struct cluster_cap *cap, uint32_t shard, uint16_t slot,
+                                         uint32_t seq, const struct grants_released_list *r, bool leaving)
 {
     struct shard_record *record = &cap->records[shard];
     if (!grants_view_names(c, cap, shard, slot) || record->flags & SHARD_PAUSED)
@@ -116,7 +116,7 @@ static enum grants_verdict grants_judge(struct cluster *c, struct cluster_cap *c
         return VERDICT_MOVING;
     }
     if (record->state == SHARD_RELEASING || record->flags & SHARD_DEFERRED) {
-        if (record->promise == NOBODY)
+        if (record->promise == NO_MEMBER)
             record_promise(cap, record, slot);
         if (record->promise != slot)
             return VERDICT_PROMISED;
@@ -152,9 +152,9 @@ static bool grants_holds_all(const struct cluster_cap *cap, const struct shards 
 
 /* Sorts the shards of a claim by verdict. Snapshots sent without a claim, as in a heal, may be in flight to a node that
  * has already granted the shard, so the claimer gets copies. A grant never overtakes queued snapshots. */
-static void grants_judge_all(struct cluster *c, struct cluster_cap *cap, uint16_t slot, uint32_t seq,
-                             const struct shards *requested, const struct grants_released_list *r,
-                             struct shards *verdicts)
+static void grants_decide_all(struct cluster *c, struct cluster_cap *cap, uint16_t slot, uint32_t seq,
+                              const struct shards *requested, const struct grants_released_list *r,
+                              struct shards *verdicts)
 {
     uint8_t *verdict_of = must_calloc(requested->count + 1, sizeof *verdict_of);
     uint64_t *leaving = grants_holds_all(cap, requested) ? NULL : handoff_queued_shards(c, cap);
@@ -162,7 +162,7 @@ static void grants_judge_all(struct cluster *c, struct cluster_cap *cap, uint16_
     for (uint32_t i = 0; i < requested->count; i++) {
         const uint32_t shard = requested->at[i];
         const bool leaves = leaving != NULL && bit_get(leaving, shard), unsolicited = cap->records[shard].seq == 0;
-        verdict_of[i] = (uint8_t)grants_judge(c, cap, shard, slot, seq, r, leaves);
+        verdict_of[i] = (uint8_t)grants_decide(c, cap, shard, slot, seq, r, leaves);
         if (leaves && unsolicited && (verdict_of[i] == VERDICT_GRANTED || verdict_of[i] == VERDICT_MOVING))
             shards_push(&unclaimed, shard);
     }
@@ -269,7 +269,7 @@ int grants_receive_claim(struct cluster *c, uint16_t slot, const struct cluster_
         error = grants_read_releases(c, cap, m, &releases);
     }
     if (!error && cap != NULL)
-        grants_judge_all(c, cap, slot, (uint32_t)message_number(m, F_SEQ), &requested, &releases, verdicts);
+        grants_decide_all(c, cap, slot, (uint32_t)message_number(m, F_SEQ), &requested, &releases, verdicts);
     for (uint32_t i = 0; !error && cap == NULL && i < requested.count; i++)
         shards_push(&verdicts[VERDICT_REFUSED], requested.at[i]);
     if (!error) {
@@ -325,7 +325,7 @@ static void grants_end_promise(struct cluster_cap *cap, uint32_t shard, struct s
     struct shard_record *record = &cap->records[shard];
     if (record->flags & SHARD_GIVEN)
         shards_push(given, shard);
-    record_promise(cap, record, NOBODY);
+    record_promise(cap, record, NO_MEMBER);
     record->flags &= (uint8_t) ~(SHARD_DEFERRED | SHARD_GIVEN);
     cap->replan = cap->notify = true;
 }
@@ -336,7 +336,7 @@ static void grants_end_promises(struct cluster *c, struct cluster_cap *cap, uint
     for (uint32_t s = 0; s < cap->record_count; s++)
         if (cap->records[s].promise == slot)
             grants_end_promise(cap, s, &given);
-    action_send_set(c, NOBODY, OP_YIELD, cap, &given);
+    action_send_set(c, NO_MEMBER, OP_YIELD, cap, &given);
     shards_fini(&given);
     c->dirty = true;
 }
@@ -351,8 +351,8 @@ void grants_link_down(struct cluster *c, uint16_t slot)
 void grants_give_up(struct cluster *c, struct cluster_cap *cap, const struct shards *set)
 {
     for (uint32_t i = 0; i < set->count; i++)
-        grants_release(c, cap, set->at[i], NOBODY, 0);
-    action_send_set(c, NOBODY, OP_YIELD, cap, set);
+        grants_release(c, cap, set->at[i], NO_MEMBER, 0);
+    action_send_set(c, NO_MEMBER, OP_YIELD, cap, set);
 }
 
 int grants_receive_unclaimed(struct cluster *c, struct cluster_cap *cap, uint16_t slot, const struct cluster_message *m)
@@ -376,7 +376,7 @@ bool grants_accept_hold(struct cluster *c, struct cluster_cap *cap, struct shard
                         uint64_t clock)
 {
     bool mine = record->state == SHARD_HELD || record->state == SHARD_RELEASING || record->flags & SHARD_DEFERRED;
-    bool promised = record->promise != NOBODY && linked(c, record->promise);
+    bool promised = record->promise != NO_MEMBER && linked(c, record->promise);
     if (mine || (promised && clock < record->epoch))
         return false;
     if (record->promise != slot)
@@ -430,8 +430,8 @@ int grants_receive_yield(struct cluster *c, uint16_t slot, const struct cluster_
             continue;
         grants_end_promise(cap, set.at[i], &given);
     }
-    action_send_set(c, NOBODY, OP_HOLD, cap, &kept);
-    action_send_set(c, NOBODY, OP_YIELD, cap, &given);
+    action_send_set(c, NO_MEMBER, OP_HOLD, cap, &kept);
+    action_send_set(c, NO_MEMBER, OP_YIELD, cap, &given);
     if (cap != NULL)
         action_shard(c, CLUSTER_WAKE, cap, CLUSTER_ALL, 0);
     c->dirty = true;

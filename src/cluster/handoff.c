@@ -353,7 +353,7 @@ static bool handoff_pass_on(struct cluster *c, struct cluster_cap *cap, const st
 {
     struct busy **at = busy_find(cap, key);
     bool was_busy = at != NULL && *at != NULL && (*at)->local;
-    duplicates_forget(cap, key, state, NOBODY);
+    duplicates_forget(cap, key, state, NO_MEMBER);
     const struct shard_record *record = key->shard < cap->record_count ? &cap->records[key->shard] : NULL;
     bool passed = was_busy && busy_forward(c, cap, *at, state);
     if (record != NULL && record->state == SHARD_RELEASING && !was_busy)
@@ -435,7 +435,7 @@ void handoff_accept(struct cluster *c, struct cluster_cap *cap, uint16_t slot, c
     else
         handoff_store(c, cap, slot, key, state);
     if (away || held)
-        duplicates_add(c, cap, key, state, NOBODY);
+        duplicates_add(c, cap, key, state, NO_MEMBER);
 }
 
 /* Epoch 0 is a cancellation; a holder or claimer then fetches the snapshot from the node that runs the process. */
@@ -462,7 +462,7 @@ static void handoff_receive_item(struct cluster *c, struct cluster_cap *cap, uin
                 duplicates_add(c, cap, key, state, other);
         busy_end(c, cap, at);
     } else if (known && (*at)->second_source == slot) {
-        (*at)->second_source = NOBODY;
+        (*at)->second_source = NO_MEMBER;
         awaited = true;
     }
     if (!passed)
@@ -602,8 +602,8 @@ void handoff_offer(struct cluster *c, struct cluster_cap *cap, uint16_t slot)
 /* Elixir Mesh nodes take no snapshots. */
 static bool handoff_takes_snapshots(struct cluster *c, struct cluster_cap *cap, uint32_t shard)
 {
-    const uint16_t owner = cap->beam ? views_owner(c, cap, shard) : NOBODY;
-    return owner == NOBODY || c->members[owner].kind == CLUSTER_C;
+    const uint16_t owner = cap->beam ? views_owner(c, cap, shard) : NO_MEMBER;
+    return owner == NO_MEMBER || c->members[owner].kind == CLUSTER_C;
 }
 
 /* Returns whether orphans are stored here that another node could take. */

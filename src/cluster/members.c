@@ -47,14 +47,14 @@ static uint16_t *members_index_cell(const struct cluster *c, mesh_bytes name, ui
 {
     for (uint32_t i = (uint32_t)hash % INDEX_SIZE;; i = (i + 1) % INDEX_SIZE) {
         uint16_t slot = c->index[i];
-        if (slot == NOBODY || (c->members[slot].name_hash == hash && bytes_compare(member_name(c, slot), name) == 0))
+        if (slot == NO_MEMBER || (c->members[slot].name_hash == hash && bytes_compare(member_name(c, slot), name) == 0))
             return &c->index[i];
     }
 }
 
 uint16_t member_find(const struct cluster *c, mesh_bytes name)
 {
-    return name.len == 0 ? NOBODY : *members_index_cell(c, name, siphash24(member_no_key, name.data, name.len));
+    return name.len == 0 ? NO_MEMBER : *members_index_cell(c, name, siphash24(member_no_key, name.data, name.len));
 }
 
 /* Rebuilds the index after a slot was reused. */
@@ -65,15 +65,15 @@ static void members_reindex(struct cluster *c)
         *members_index_cell(c, member_name(c, slot), c->members[slot].name_hash) = slot;
 }
 
-/* Frees and returns the slot that has been down longest, or NOBODY if all are linked. */
+/* Frees and returns the slot that has been down longest, or NO_MEMBER if all are linked. */
 static uint16_t members_reuse_slot(struct cluster *c)
 {
-    uint16_t oldest = NOBODY;
+    uint16_t oldest = NO_MEMBER;
     for (uint16_t slot = 1; slot < c->member_count; slot++)
         if (c->members[slot].link == LINK_DOWN &&
-            (oldest == NOBODY || c->members[slot].down_ms < c->members[oldest].down_ms))
+            (oldest == NO_MEMBER || c->members[slot].down_ms < c->members[oldest].down_ms))
             oldest = slot;
-    if (oldest != NOBODY) {
+    if (oldest != NO_MEMBER) {
         c->lost -= c->members[oldest].lost;
         free(c->members[oldest].name);
         c->members[oldest] = (struct member){.name = NULL};
@@ -85,8 +85,8 @@ static uint16_t members_add_slot(struct cluster *c, mesh_bytes name)
 {
     bool reused = c->member_count == CLUSTER_MEMBERS_MAX;
     uint16_t slot = reused ? members_reuse_slot(c) : c->member_count;
-    if (slot == NOBODY)
-        return NOBODY;
+    if (slot == NO_MEMBER)
+        return NO_MEMBER;
     struct member *m = &c->members[slot];
     m->name = must_copy(name.data, name.len);
     m->len = (uint32_t)name.len;
@@ -223,7 +223,7 @@ static void members_send_digest(struct cluster *c, uint16_t slot, bool ask)
     origin_put(c, &w);
     if (ask)
         writer_number(&w, F_ASK, 1);
-    if (slot == NOBODY)
+    if (slot == NO_MEMBER)
         action_broadcast(c, &w);
     else
         action_send(c, slot, &w);
@@ -284,7 +284,7 @@ static bool members_identity_linked(const struct cluster *c, uint64_t identity)
 /* Uses the index, because scanning the slots for each entry of a list would be quadratic. */
 static bool members_hash_linked(const struct cluster *c, uint64_t hash, uint64_t identity)
 {
-    for (uint32_t i = (uint32_t)hash % INDEX_SIZE; c->index[i] != NOBODY; i = (i + 1) % INDEX_SIZE) {
+    for (uint32_t i = (uint32_t)hash % INDEX_SIZE; c->index[i] != NO_MEMBER; i = (i + 1) % INDEX_SIZE) {
         const uint16_t slot = c->index[i];
         if (c->members[slot].identity == identity)
             return slot == SELF || c->members[slot].link != LINK_DOWN;
@@ -505,7 +505,7 @@ static void members_check_quorum(struct cluster *c)
     for (uint32_t i = 0; i < c->capability_count; i++) {
         c->capabilities[i]->replan = true;
         if (!quorum)
-            busy_supersede(c, c->capabilities[i], NOBODY);
+            busy_supersede(c, c->capabilities[i], NO_MEMBER);
     }
 }
 
@@ -515,11 +515,11 @@ int cluster_link_up(struct cluster *c, mesh_bytes name, uint32_t creation, enum 
     if (name.len == 0 || name.len > RING_NAME_MAX_BYTES || !utf8_count(name.data, name.len, &characters))
         return MESH_EBADNAME;
     uint16_t slot = member_find(c, name);
-    if (slot == SELF || (slot != NOBODY && c->members[slot].link != LINK_DOWN))
+    if (slot == SELF || (slot != NO_MEMBER && c->members[slot].link != LINK_DOWN))
         return MESH_EEXISTS;
-    if (slot == NOBODY)
+    if (slot == NO_MEMBER)
         slot = members_add_slot(c, name);
-    if (slot == NOBODY)
+    if (slot == NO_MEMBER)
         return MESH_ELIMIT;
     struct member *m = &c->members[slot];
     m->creation = creation;
@@ -745,7 +745,7 @@ void members_run(struct cluster *c)
         c->announced_ms = c->now_ms;
         if (c->announced != c->digest) {
             c->announced = c->digest;
-            members_send_digest(c, NOBODY, false);
+            members_send_digest(c, NO_MEMBER, false);
         }
     }
     if (c->check_ms <= c->now_ms)

@@ -35,7 +35,7 @@ uint16_t partial_find_bridge(const struct cluster *c, uint16_t except)
     for (uint16_t slot = 1; c->unlinked_count > 0 && slot < c->member_count; slot++)
         if (slot != except && partial_is_bridge(c, slot))
             return slot;
-    return NOBODY;
+    return NO_MEMBER;
 }
 
 /* Whether some peer's links have differed from this node's for two thirds of join_ms, with no change on either side. */
@@ -54,7 +54,7 @@ void partial_run(struct cluster *c)
     if (partitioned != c->partitioned)
         action_note(c, partitioned ? CLUSTER_NOTE_PARTIAL : CLUSTER_NOTE_HEALED, 0, NULL, c->differing, "");
     c->partitioned = partitioned;
-    if (c->now_ms < c->reroute_ms || (!partitioned && partial_find_bridge(c, NOBODY) == NOBODY))
+    if (c->now_ms < c->reroute_ms || (!partitioned && partial_find_bridge(c, NO_MEMBER) == NO_MEMBER))
         return;
     c->reroute_ms = c->now_ms + PARTIAL_WAKE_MS; /* the cluster runs more often than that while digests differ */
     const bool settled = partitioned && c->now_ms >= c->topology_ms + c->config.join_ms;

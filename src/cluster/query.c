@@ -44,7 +44,7 @@ uint64_t cluster_start_epoch(const struct cluster *c, const struct cluster_key *
 {
     const struct cluster_cap *cap = capability_find(c, key->capability);
     const bool held = cap != NULL && key->shard < cap->record_count && cap->records[key->shard].state == SHARD_HELD;
-    return held && busy_source(cap, key) == NOBODY ? cap->records[key->shard].epoch : 0;
+    return held && busy_source(cap, key) == NO_MEMBER ? cap->records[key->shard].epoch : 0;
 }
 
 bool cluster_routes_uniformly(const struct cluster *c, mesh_bytes capability, uint32_t shard)

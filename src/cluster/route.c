@@ -16,17 +16,17 @@
 /* During a partial partition: how long a call waits at one node, and how long its origin keeps sending it again. */
 enum { ROUTE_WAIT_MAX_MS = 500, ROUTE_RETRIES_MS = 1000 };
 
-/* Returns the peer to ask, SELF, or NOBODY. */
+/* Returns the peer to ask, SELF, or NO_MEMBER. */
 static uint16_t cluster_route_target_of(struct cluster *c, struct cluster_cap *cap, uint32_t shard)
 {
     const struct shard_record *record = cap->records != NULL ? &cap->records[shard] : NULL;
     if (record != NULL && record->state == SHARD_CLAIMING)
         return SELF;
-    if (record != NULL && record->promise != NOBODY && linked(c, record->promise) &&
+    if (record != NULL && record->promise != NO_MEMBER && linked(c, record->promise) &&
         views_listed(c, cap, record->promise))
         return record->promise;
     uint16_t owner = views_owner(c, cap, shard);
-    if (owner == NOBODY && cap->node_count > 0) /* this node lacks the custom strategy, so ask one that has it */
+    if (owner == NO_MEMBER && cap->node_count > 0) /* this node lacks the custom strategy, so ask one that has it */
         owner = cap->nodes[0];
     return owner;
 }
@@ -37,7 +37,7 @@ static uint16_t cluster_route_relay(const struct cluster *c, const struct cluste
 {
     const bool claimed = cap->records != NULL && cap->records[r->key.shard].state == SHARD_CLAIMING;
     const uint16_t relay = claimed ? claims_find_relay(c, cap, r->key.shard) : partial_find_bridge(c, r->from);
-    return relay != NOBODY ? relay : SELF;
+    return relay != NO_MEMBER ? relay : SELF;
 }
 
 static enum cluster_decision cluster_route_forward(const struct cluster *c, const struct cluster_request *r,
@@ -88,7 +88,7 @@ static enum cluster_decision cluster_route_decide(struct cluster *c, const struc
         return CLUSTER_WAIT;
     const struct shard_record *record = cap->records != NULL ? &cap->records[r->key.shard] : NULL;
     uint16_t source = busy_source(cap, &r->key);
-    if (source != NOBODY)
+    if (source != NO_MEMBER)
         return cluster_route_follow_busy(c, r, source, peer);
     if (record != NULL && record->state == SHARD_HELD)
         return record->flags & SHARD_PAUSED ? CLUSTER_WAIT : CLUSTER_SERVE;
@@ -100,14 +100,15 @@ static enum cluster_decision cluster_route_decide(struct cluster *c, const struc
     const bool expected_here = target == SELF && record != NULL && record->state == SHARD_CLAIMING;
     if (r->from == SELF && r->hint != SELF && linked(c, r->hint) && !expected_here)
         target = r->hint;
-    if (target == SELF || target == NOBODY)
+    if (target == SELF || target == NO_MEMBER)
         return CLUSTER_WAIT;
     return cluster_route_forward(c, r, target, peer);
 }
 
 bool cluster_needs_relay(const struct cluster *c, mesh_bytes capability, uint32_t shard)
 {
-    const struct cluster_cap *cap = partial_find_bridge(c, NOBODY) != NOBODY ? capability_find(c, capability) : NULL;
+    const struct cluster_cap *cap =
+        partial_find_bridge(c, NO_MEMBER) != NO_MEMBER ? capability_find(c, capability) : NULL;
     return cap != NULL && (shard >= cap->record_count || !linked(c, cap->records[shard].promise));
 }
 

@@ -13,7 +13,7 @@
 
 enum {
     SELF = 0, /* this node's slot */
-    NOBODY = UINT16_MAX,
+    NO_MEMBER = UINT16_MAX,
     RULE_SYNCED = 3,
     RULE_PROMISE = 5,
     RULE_CONFLICT = 6,
@@ -145,7 +145,7 @@ struct duplicate {
     uint64_t epoch, until_ms;
     uint64_t hash; /* of the snapshot */
     uint32_t shard, module_len, id_len;
-    uint16_t from; /* NOBODY: any sender */
+    uint16_t from; /* NO_MEMBER: any sender */
     uint8_t bytes[];
 };
 
@@ -231,7 +231,7 @@ struct cluster {
 
     struct member *members; /* CLUSTER_MEMBERS_MAX slots */
     uint16_t member_count;  /* slots in use are below it */
-    uint16_t *index;        /* hash table of slots by name; NOBODY: empty */
+    uint16_t *index;        /* hash table of slots by name; NO_MEMBER: empty */
     uint32_t open, ready;   /* linked C peers before and after their hello */
     bool recount;           /* differing is out of date */
     uint32_t differing;     /* ready peers whose digest differs from ours */
@@ -325,7 +325,8 @@ void action_send(struct cluster *c, uint16_t peer, struct writer *w); /* ends an
 struct block *action_message(struct writer *w);                       /* ends and frees it; returns a reference */
 void action_send_block(struct cluster *c, uint16_t peer, struct block *block); /* consumes a reference */
 void action_broadcast(struct cluster *c, struct writer *w); /* to all linked C nodes, also before their hello */
-/* Sends a set of shards to a peer, or to all (NOBODY). An empty set is sent only as `backs`, where it has a meaning. */
+/* Sends a set of shards to a peer, or to all (NO_MEMBER). An empty set is sent only as `backs`, where it has a meaning.
+ */
 void action_send_set(struct cluster *c, uint16_t peer, enum op op, const struct cluster_cap *cap,
                      const struct shards *set);
 void action_shard(struct cluster *c, enum cluster_action_kind kind, const struct cluster_cap *cap, uint32_t shard,
@@ -338,7 +339,7 @@ void action_plain(struct cluster *c, enum cluster_action_kind kind, uint16_t pee
 void actions_fini(struct cluster *c);
 
 /* members.c */
-uint16_t member_find(const struct cluster *c, mesh_bytes name);                                /* or NOBODY */
+uint16_t member_find(const struct cluster *c, mesh_bytes name);                                /* or NO_MEMBER */
 const struct unlinked_node *members_find_unlinked(const struct cluster *c, uint64_t identity); /* or NULL */
 void members_run(struct cluster *c);
 void members_set_ready(struct cluster *c, uint16_t slot, uint32_t version, uint64_t digest, uint64_t downs);
@@ -370,7 +371,7 @@ void tables_fini(struct cluster *c);
 void views_refresh(struct cluster *c, struct cluster_cap *cap);
 struct ring *views_ring(struct cluster *c, struct cluster_cap *cap); /* builds it if needed; may return NULL */
 bool views_listed(const struct cluster *c, const struct cluster_cap *cap, uint16_t slot); /* even as leaving */
-uint16_t views_owner(struct cluster *c, struct cluster_cap *cap, uint32_t shard);         /* or NOBODY */
+uint16_t views_owner(struct cluster *c, struct cluster_cap *cap, uint32_t shard);         /* or NO_MEMBER */
 struct shard_record *views_records(struct cluster_cap *cap);                              /* allocates them if needed */
 void views_reset_records(struct cluster *c, struct cluster_cap *cap);
 void views_release_ring(struct cluster_cap *cap);
@@ -397,7 +398,7 @@ void claims_request_again(struct cluster *c, struct cluster_cap *cap, uint32_t s
 void claims_drop_one(struct cluster *c, struct cluster_cap *cap, uint32_t shard);
 /* Drops the shards that a peer has refused or promised elsewhere, from the claims opened up to since_ms. */
 void claims_drop_blocked(struct cluster *c, struct cluster_cap *cap, uint64_t since_ms);
-/* Returns the peer that blocks this shard's claim and can route towards its holder, or NOBODY. */
+/* Returns the peer that blocks this shard's claim and can route towards its holder, or NO_MEMBER. */
 uint16_t claims_find_relay(const struct cluster *c, const struct cluster_cap *cap, uint32_t shard);
 void claims_run(struct cluster *c, struct cluster_cap *cap);
 int claims_receive_grant(struct cluster *c, uint16_t slot, const struct cluster_message *m);
@@ -427,7 +428,7 @@ bool grants_accept_hold(struct cluster *c, struct cluster_cap *cap, struct shard
 void grants_give_up(struct cluster *c, struct cluster_cap *cap, const struct shards *set);
 
 /* backing.c */
-/* Reports to the peers whose promises have changed, and to the grantee (or NOBODY) in any case. */
+/* Reports to the peers whose promises have changed, and to the grantee (or NO_MEMBER) in any case. */
 void backing_report(struct cluster *c, struct cluster_cap *cap, uint16_t grantee);
 int backing_receive(struct cluster *c, uint16_t slot, const struct cluster_message *m);
 void backing_link_changed(struct cluster *c, uint16_t slot);
@@ -443,7 +444,7 @@ void fencing_run(struct cluster *c);
 /* partial.c */
 bool partial_differs(const struct cluster *c, uint16_t slot);   /* the peer has other links than this node */
 bool partial_is_bridge(const struct cluster *c, uint16_t slot); /* the peer reaches a node that this one cannot */
-uint16_t partial_find_bridge(const struct cluster *c, uint16_t except); /* or NOBODY */
+uint16_t partial_find_bridge(const struct cluster *c, uint16_t except); /* or NO_MEMBER */
 void partial_run(struct cluster *c);
 
 /* handoff.c */
@@ -481,14 +482,15 @@ void handoff_announce_orphans(struct cluster *c, struct cluster_cap *cap);
 void handoff_fini(struct cluster *c);
 
 /* duplicates.c */
-/* Records a received snapshot. from: the peer that will send a second copy; NOBODY: it stays here, so drop any copy. */
+/* Records a received snapshot. from: the peer that will send a second copy; NO_MEMBER: it stays here, so drop any copy.
+ */
 void duplicates_add(const struct cluster *c, struct cluster_cap *cap, const struct cluster_key *key,
                     const struct cluster_state *state, uint16_t from);
 /* Returns the epoch for an outgoing snapshot: the one that it arrived with, if it is unchanged. */
 uint64_t duplicates_epoch(const struct cluster_cap *cap, const struct cluster_key *key,
                           const struct cluster_state *state);
 bool duplicates_has(const struct cluster_cap *cap, const struct cluster_key *key, const struct cluster_state *state);
-/* Removes an entry, because the snapshot leaves unchanged (NOBODY) or its copy has arrived. Returns whether it
+/* Removes an entry, because the snapshot leaves unchanged (NO_MEMBER) or its copy has arrived. Returns whether it
  * existed. */
 bool duplicates_forget(struct cluster_cap *cap, const struct cluster_key *key, const struct cluster_state *state,
                        uint16_t from);
@@ -543,7 +545,7 @@ void orphans_fini(struct cluster_cap *cap);
 /* busy.c; see also busy.h */
 int busy_receive(struct cluster *c, uint16_t slot, const struct cluster_message *m); /* `fetch` and `still` */
 int busy_granted(struct cluster *c, struct cluster_cap *cap, uint16_t slot, const struct cluster_message *m);
-/* Returns the peer that owes a busy process's snapshot, SELF if it is busy here, or NOBODY if it is not busy. */
+/* Returns the peer that owes a busy process's snapshot, SELF if it is busy here, or NO_MEMBER if it is not busy. */
 uint16_t busy_source(const struct cluster_cap *cap, const struct cluster_key *key);
 /* Lists in a grant the busy processes of these shards whose snapshots the peer awaits. */
 void busy_put(struct cluster *c, struct writer *w, const struct cluster_cap *cap, const struct shards *set,
@@ -552,7 +554,7 @@ void busy_redirect(struct cluster *c, struct cluster_cap *cap, uint32_t shard, u
 /* Sends `still` to the holder or claimer of these shards, for local busy processes that it does not await yet. */
 void busy_offer(struct cluster *c, struct cluster_cap *cap, const struct shards *set, uint16_t slot);
 void busy_held(struct cluster *c, struct cluster_cap *cap, uint32_t shard);
-/* Supersedes the local busy processes that this peer awaits (NOBODY: all of them), as they may restart elsewhere. */
+/* Supersedes the local busy processes that this peer awaits (NO_MEMBER: all of them), as they may restart elsewhere. */
 void busy_supersede(struct cluster *c, struct cluster_cap *cap, uint16_t peer);
 void busy_clear(struct cluster_cap *cap);
 

@@ -268,7 +268,7 @@ void cluster_undrain(struct cluster *c)
 }
 
 /* A leaving capability is gone once no shard, busy process or snapshot for other nodes remains here. */
-static bool tables_has_left(struct cluster *c, struct cluster_cap *cap)
+static bool tables_is_drained(struct cluster *c, struct cluster_cap *cap)
 {
     return cap->held + cap->releasing + cap->claiming + cap->busy_local + cap->busy_remote + cap->queued == 0 &&
            !handoff_has_orphans(c, cap);
@@ -299,11 +299,11 @@ static void tables_end_leaving(struct cluster *c)
     bool ended = false, remains = false;
     for (uint32_t i = 0; i < c->capability_count; i++) {
         struct cluster_cap *cap = c->capabilities[i];
-        if (cap->registered && cap->leaving && tables_has_left(c, cap)) {
+        if (cap->registered && cap->leaving && tables_is_drained(c, cap)) {
             cap->registered = false;
             ended = true;
         }
-        remains = remains || cap->registered || cap->releasing > 0 || (c->draining && !tables_has_left(c, cap));
+        remains = remains || cap->registered || cap->releasing > 0 || (c->draining && !tables_is_drained(c, cap));
     }
     if (ended)
         tables_announce_own(c);
@@ -503,7 +503,7 @@ static enum tables_outcome tables_resolve_hold(struct cluster *c, struct cluster
         }
         return mine ? OUTCOME_KEPT : OUTCOME_LOST;
     }
-    if (record->state == SHARD_RELEASING && record->promise == NOBODY) { /* the remaining snapshots go to the peer */
+    if (record->state == SHARD_RELEASING && record->promise == NO_MEMBER) { /* the remaining snapshots go to the peer */
         record_promise(cap, record, slot);
         record->seq = 0;
         busy_redirect(c, cap, shard, slot);
@@ -519,7 +519,7 @@ static void tables_yield(struct cluster *c, struct cluster_cap *cap, const struc
         return;
     c->conflicts += lost->count;
     action_note(c, CLUSTER_NOTE_CONFLICT, slot, cap, lost->count, "");
-    action_send_set(c, NOBODY, OP_YIELD, cap, lost);
+    action_send_set(c, NO_MEMBER, OP_YIELD, cap, lost);
     for (uint32_t i = 0; i < lost->count; i++)
         grants_release(c, cap, lost->at[i], slot, 0);
 }
@@ -536,7 +536,7 @@ void tables_merge_holds(struct cluster *c, struct cluster_cap *cap, const struct
         if (outcome != OUTCOME_NONE)
             shards_push(lists[outcome], set->at[i]);
     }
-    action_send_set(c, NOBODY, OP_YIELD, cap, &given);
+    action_send_set(c, NO_MEMBER, OP_YIELD, cap, &given);
     tables_yield(c, cap, &lost, slot);
     action_send_set(c, slot, OP_KEEP, cap, &kept);
     shards_fini(&lost);

@@ -34,7 +34,7 @@ struct shard_record *views_records(struct cluster_cap *cap)
         cap->record_count = cap->shards;
         for (uint32_t s = 0; s < cap->record_count; s++)
             cap->records[s] =
-                (struct shard_record){.promise = NOBODY, .flags = cap->unmapped_orphans ? SHARD_ORPHANS : 0};
+                (struct shard_record){.promise = NO_MEMBER, .flags = cap->unmapped_orphans ? SHARD_ORPHANS : 0};
         cap->has_orphans = cap->unmapped_orphans;
         cap->unmapped_orphans = false;
     }
@@ -151,7 +151,7 @@ static void views_choose_store(const struct cluster *c, struct cluster_cap *cap)
 }
 
 /* Returns whether an excluded node differs only in its store. */
-static bool views_fits_but_store(const struct cluster *c, const struct cluster_cap *cap, uint16_t slot)
+static bool views_differs_only_in_store(const struct cluster *c, const struct cluster_cap *cap, uint16_t slot)
 {
     const struct cluster_entry *e = views_visible(c, cap, slot);
     return e != NULL && views_has_placement(cap, &c->members[slot], e);
@@ -160,11 +160,11 @@ static bool views_fits_but_store(const struct cluster *c, const struct cluster_c
 /* Returns the node with the lowest name among those with the chosen store. */
 static uint16_t views_store_owner(const struct cluster *c, const struct cluster_cap *cap)
 {
-    uint16_t lowest = NOBODY;
+    uint16_t lowest = NO_MEMBER;
     for (uint16_t slot = 0; slot < c->member_count; slot++) {
         const struct cluster_entry *e = views_visible(c, cap, slot);
         if (e != NULL && e->store != 0 && e->store == cap->store &&
-            (lowest == NOBODY || bytes_compare(member_name(c, slot), member_name(c, lowest)) < 0))
+            (lowest == NO_MEMBER || bytes_compare(member_name(c, slot), member_name(c, lowest)) < 0))
             lowest = slot;
     }
     return lowest;
@@ -175,8 +175,8 @@ static void views_describe_store(const struct cluster *c, const struct cluster_c
                                  size_t size)
 {
     const uint16_t first = views_store_owner(c, cap);
-    const mesh_bytes whose = first != NOBODY ? member_name(c, first) : (mesh_bytes){"", 0};
-    const char *is = c->members[outlier].store, *expected = first != NOBODY ? c->members[first].store : NULL;
+    const mesh_bytes whose = first != NO_MEMBER ? member_name(c, first) : (mesh_bytes){"", 0};
+    const char *is = c->members[outlier].store, *expected = first != NO_MEMBER ? c->members[first].store : NULL;
     int n = snprintf(text, size, "%s serves none of it: its durable processes are in ",
                      outlier == SELF ? "this node" : "a node");
     if (is != NULL && expected != NULL)
@@ -200,7 +200,7 @@ static void views_log_agreement(struct cluster *c, struct cluster_cap *cap, bool
                      "BEAM nodes place it in a way that C nodes cannot follow: in their config :mesh "
                      "remove hash_strategy, and keep shards at most %d; or give the C nodes a capability of their own",
                      RING_SHARDS_MAX);
-        else if (views_fits_but_store(c, cap, excluded ? SELF : outlier))
+        else if (views_differs_only_in_store(c, cap, excluded ? SELF : outlier))
             views_describe_store(c, cap, excluded ? SELF : outlier, text, sizeof text);
         else if (!excluded && c->members[outlier].kind == CLUSTER_BEAM)
             snprintf(text, sizeof text,
@@ -247,13 +247,13 @@ static bool views_choose_placement(struct cluster *c, struct cluster_cap *cap)
     cap->shards = shards;
     views_choose_store(c, cap);
     bool disagree = false;
-    uint16_t outlier = NOBODY;
+    uint16_t outlier = NO_MEMBER;
     for (uint16_t slot = 0; slot < c->member_count; slot++) {
         const struct cluster_entry *e = views_visible(c, cap, slot);
         if (e == NULL || views_fits(cap, &c->members[slot], e))
             continue;
         disagree = true;
-        if (outlier == NOBODY || bytes_compare(member_name(c, slot), member_name(c, outlier)) < 0)
+        if (outlier == NO_MEMBER || bytes_compare(member_name(c, slot), member_name(c, outlier)) < 0)
             outlier = slot;
     }
     if (!disagree && views_is_closed(cap) && best->nodes > 1) { /* it cannot even be called from here */
@@ -395,5 +395,5 @@ struct ring *views_ring(struct cluster *c, struct cluster_cap *cap)
 uint16_t views_owner(struct cluster *c, struct cluster_cap *cap, uint32_t shard)
 {
     struct ring *ring = views_ring(c, cap);
-    return ring != NULL && shard < cap->shards ? cap->nodes[ring_owner(ring, shard)] : NOBODY;
+    return ring != NULL && shard < cap->shards ? cap->nodes[ring_owner(ring, shard)] : NO_MEMBER;
 }

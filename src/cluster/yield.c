@@ -25,12 +25,12 @@ void cluster_yield(struct cluster *c, mesh_bytes capability, const uint64_t *bit
         if (!cluster_yield_is_named(bits, shards, s))
             continue;
         if (cap->records[s].state == SHARD_HELD) {
-            grants_release(c, cap, s, NOBODY, 0);
+            grants_release(c, cap, s, NO_MEMBER, 0);
             shards_push(&given, s);
         }
         cap->records[s].flags |= SHARD_YIELDED;
     }
-    action_send_set(c, NOBODY, OP_YIELD, cap, &given); /* peers must stop taking this node for the holder */
+    action_send_set(c, NO_MEMBER, OP_YIELD, cap, &given); /* peers must stop taking this node for the holder */
     shards_fini(&given);
     cap->yield_ms = until_ms;
     cap->replan = true;

@@ -63,7 +63,7 @@ static int pids_carve(struct pids *pids, uint32_t count, struct pids_cache *fres
     return MESH_OK;
 }
 
-int pids_take(struct pids *pids, struct pids_cache *cache, uint32_t *slot)
+int pids_acquire_slot(struct pids *pids, struct pids_cache *cache, uint32_t *slot)
 {
     enum { PIDS_BATCH = 64 };
     struct pids_cache one = {0, 0}, *fresh = cache != NULL ? cache : &one;
@@ -87,7 +87,7 @@ int pids_take(struct pids *pids, struct pids_cache *cache, uint32_t *slot)
     return rc;
 }
 
-void pids_give(struct pids *pids, uint32_t slot)
+void pids_release_slot(struct pids *pids, uint32_t slot)
 {
     struct pid_slot *s = pids_slot(pids, slot);
     spin_lock(&pids->lock);

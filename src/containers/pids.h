@@ -21,18 +21,18 @@ enum { PIDS_SEGMENT = 1 << 14, PIDS_SEGMENTS = 1 << 16 };
 
 /* Slots of pseudo-processes. The serial is 0 unless a use is given. */
 enum pids_reserved {
-    PIDS_CALLS = 8,      /* function calls that peers started here; the serial counts them */
-    PIDS_CALLERS = 9,    /* callers of functions on peers; the serial counts them */
-    PIDS_ANONYMOUS = 10, /* placeholder sender, where the protocol requires one */
-    PIDS_MESH = 11,      /* the registered name `mesh` */
-    PIDS_ELIXIR = 12,    /* requests to Elixir Mesh 0.1.4 nodes; the serial counts them */
-    PIDS_ASKS = 13,      /* function calls on a separate path; the serial is per link */
-    PIDS_REQUESTS = 14,  /* requests to processes on BEAM nodes */
-    PIDS_ASKING = 15,    /* calls to servers from outside a process */
-    PIDS_SERVICES = 16,  /* 16 to 31: the services of a visible node */
-    PIDS_GROUPS = 32,    /* process group scopes; the serial identifies the scope */
-    PIDS_TOPICS = 33,    /* this node's receiver of topic publications */
-    PIDS_RESERVED = 64,  /* the first slot for actors */
+    PIDS_CALLS = 8,       /* function calls that peers started here; the serial counts them */
+    PIDS_CALLERS = 9,     /* callers of functions on peers; the serial counts them */
+    PIDS_ANONYMOUS = 10,  /* placeholder sender, where the protocol requires one */
+    PIDS_MESH = 11,       /* the registered name `mesh` */
+    PIDS_ELIXIR = 12,     /* requests to Elixir Mesh 0.1.4 nodes; the serial counts them */
+    PIDS_FAST_CALLS = 13, /* erpc calls on the fast path (join/incoming_calls.h); the serial is per link */
+    PIDS_REQUESTS = 14,   /* requests to processes on BEAM nodes */
+    PIDS_CLIENT = 15,     /* sender of calls to servers from outside a process */
+    PIDS_SERVICES = 16,   /* 16 to 31: the services of a visible node */
+    PIDS_GROUPS = 32,     /* process group scopes; the serial identifies the scope */
+    PIDS_TOPICS = 33,     /* this node's receiver of topic publications */
+    PIDS_RESERVED = 64,   /* the first slot for actors */
 };
 
 #define PIDS_REMOTE (UINT64_C(1) << 31)
@@ -65,10 +65,10 @@ struct pids_cache {
 
 /* Allocates a slot whose serial no actor has had. cache is the running worker's, or NULL. Returns MESH_ENOMEM or
  * MESH_ELIMIT on failure. */
-int pids_take(struct pids *pids, struct pids_cache *cache, uint32_t *slot);
+int pids_acquire_slot(struct pids *pids, struct pids_cache *cache, uint32_t *slot);
 
 /* Frees a slot that has no actor. If it had one, the caller has already incremented the serial. */
-void pids_give(struct pids *pids, uint32_t slot);
+void pids_release_slot(struct pids *pids, uint32_t slot);
 
 /* Returns NULL if the slot's segment was never allocated. */
 struct pid_slot *pids_slot(const struct pids *pids, uint32_t slot);

@@ -21,7 +21,7 @@
 #include <sanitizer/lsan_interface.h>
 #endif
 
-enum { BATCH_MAX = 32, BATCH_BYTES = 8192, CHUNK_HEADER = 64, EMPTY_KEPT = 16, SMALL_CHUNKS = 8 };
+enum { BATCH_MAX = 32, BATCH_BYTES = 8192, CHUNK_HEADER = 64, EMPTY_CHUNKS_MAX = 16, SMALL_CHUNKS = 8 };
 enum { CHUNK_BYTES_MIN = 1 << 16, CHUNK_PAGES_MIN = 4 };
 
 struct slab_chunk {
@@ -208,12 +208,12 @@ static void *slab_take(struct slab_pool *pool, size_t bytes)
     return cell;
 }
 
-/* Handles a chunk whose cells are all free. Up to EMPTY_KEPT such chunks keep their pages; the others release all but
- * the first. */
+/* Handles a chunk whose cells are all free. Up to EMPTY_CHUNKS_MAX such chunks keep their pages; the others release all
+ * but the first. */
 static void slab_empty_chunk(struct slab_pool *pool, struct slab_chunk *chunk)
 {
     enum { SLAB_HUGE_PAGE = 2 << 20 };
-    chunk->kept = pool->empty < EMPTY_KEPT;
+    chunk->kept = pool->empty < EMPTY_CHUNKS_MAX;
     pool->empty += chunk->kept;
     if (chunk->kept)
         return;

@@ -484,7 +484,7 @@ static enum handshake_event handshake_refuse_tls(struct handshake *h)
 /* A Mesh node that requires TLS adds that reason after its not_allowed status. */
 static void handshake_read_reason(struct handshake *h, mesh_bytes rest)
 {
-    const mesh_bytes tls = {HANDSHAKE_WHY_TLS_BYTES, sizeof HANDSHAKE_WHY_TLS_BYTES - 1};
+    const mesh_bytes tls = {HANDSHAKE_TLS_REASON_BYTES, sizeof HANDSHAKE_TLS_REASON_BYTES - 1};
     if (h->why == REFUSAL_PEER_NOT_ALLOWED && rest.len == tls.len && memcmp(rest.data, tls.data, tls.len) == 0)
         h->why = REFUSAL_NO_OWN_TLS;
 }

@@ -42,8 +42,8 @@
 
 /* The reply to a peer that lacks the required TLS, sent without the terminating NUL: the standard status not_allowed,
  * then a status that gives Mesh nodes the reason. */
-#define HANDSHAKE_ONLY_TLS_BYTES "\0\014snot_allowed" HANDSHAKE_WHY_TLS_BYTES
-#define HANDSHAKE_WHY_TLS_BYTES "\0\004stls"
+#define HANDSHAKE_ONLY_TLS_BYTES "\0\014snot_allowed" HANDSHAKE_TLS_REASON_BYTES
+#define HANDSHAKE_TLS_REASON_BYTES "\0\004stls"
 
 /* First bytes of a TLS record. */
 enum { HANDSHAKE_TLS_ALERT = 21, HANDSHAKE_TLS_HELLO = 22, HANDSHAKE_TLS_VERSION = 3 };

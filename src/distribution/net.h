@@ -53,14 +53,14 @@ struct worker;
     X(HANDSHAKE, "the peer closed the handshake; maybe the cookies differ")                                            \
     X(TIMEOUT, "timed out")
 
-enum net_why {
-#define NET_WHY_ENUM(name, text) NET_##name,
-    NET_REASONS(NET_WHY_ENUM)
-#undef NET_WHY_ENUM
+enum net_end_reason {
+#define NET_REASON_ENUM(name, text) NET_##name,
+    NET_REASONS(NET_REASON_ENUM)
+#undef NET_REASON_ENUM
 };
 
 struct net_reason {
-    enum net_why why;
+    enum net_end_reason why;
     enum refusal refusal; /* details of NET_REFUSED and NET_HANDSHAKE; else REFUSAL_NONE */
 };
 

@@ -106,7 +106,7 @@ static void attempt_save_offer(struct attempt *s)
 }
 
 /* If `redials` is set, a dial request for the peer continues with another attempt. */
-static void attempt_close(struct attempt *s, bool redials, enum net_why why, enum refusal refusal)
+static void attempt_close(struct attempt *s, bool redials, enum net_end_reason why, enum refusal refusal)
 {
     struct net *net = s->net;
     attempt_detach(s);
@@ -119,7 +119,7 @@ static void attempt_close(struct attempt *s, bool redials, enum net_why why, enu
     attempt_release(s);
 }
 
-void attempt_end(struct attempt *s, enum net_why why, enum refusal refusal)
+void attempt_end(struct attempt *s, enum net_end_reason why, enum refusal refusal)
 {
     if (s->stage == ATTEMPT_ENDED)
         return;
@@ -130,7 +130,7 @@ void attempt_end(struct attempt *s, enum net_why why, enum refusal refusal)
     attempt_close(s, !s->dialling || s->resumes != 0, why, refusal);
 }
 
-void attempt_fail(struct attempt *s, int error, enum net_why why, enum refusal refusal)
+void attempt_fail(struct attempt *s, int error, enum net_end_reason why, enum refusal refusal)
 {
     const bool reset = error == -ECONNRESET || error == -ECONNABORTED || error == -EPIPE;
     if (reset)
@@ -251,7 +251,7 @@ static void attempt_accept_resume(struct attempt *s)
         socket_abort(s->channel.fd); /* the peer dials again */
 }
 
-static void attempt_come_up(struct attempt *s)
+static void attempt_establish(struct attempt *s)
 {
     struct net *net = s->net;
     peers_set_up(&net->peers, mesh_str(s->name), s->conn);
@@ -279,7 +279,7 @@ static void attempt_start_link(struct attempt *s, uint64_t old)
 {
     struct net *net = s->net;
     if (old == 0) {
-        attempt_come_up(s);
+        attempt_establish(s);
         return;
     }
     s->stage = ATTEMPT_AWAITS_OLD;
@@ -551,7 +551,7 @@ void attempt_on_link_ended(struct net *net, const char *name, uint64_t conn)
     while (s != NULL && (s->stage != ATTEMPT_AWAITS_OLD || strcmp(s->name, name) != 0))
         s = s->next;
     if (s != NULL)
-        attempt_come_up(s);
+        attempt_establish(s);
     else
         dial_continue(net, name, true, NET_BROKEN, REFUSAL_NONE);
 }

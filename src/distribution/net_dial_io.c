@@ -33,13 +33,13 @@ static void dial_remove(struct net *net, struct dial_request **at)
     free(request);
 }
 
-static void dial_report_failure(struct net *net, const char *name, enum net_why why, enum refusal refusal)
+static void dial_report_failure(struct net *net, const char *name, enum net_end_reason why, enum refusal refusal)
 {
     const struct net_reason reason = {why, refusal};
     net->ops->dial_failed(net->context, name, &reason);
 }
 
-static void dial_fail(struct net *net, struct dial_request **at, enum net_why why, enum refusal refusal)
+static void dial_fail(struct net *net, struct dial_request **at, enum net_end_reason why, enum refusal refusal)
 {
     struct dial_request *request = *at;
     *at = request->next;
@@ -50,7 +50,7 @@ static void dial_fail(struct net *net, struct dial_request **at, enum net_why wh
 
 static void dial_try(struct net *net, struct dial_request **at);
 
-void dial_continue(struct net *net, const char *name, bool retry, enum net_why why, enum refusal refusal)
+void dial_continue(struct net *net, const char *name, bool retry, enum net_end_reason why, enum refusal refusal)
 {
     struct dial_request **at = dial_find_entry(net, mesh_str(name));
     if (*at == NULL || peers_find(&net->peers, mesh_str(name)) != NULL)

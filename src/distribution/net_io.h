@@ -165,7 +165,7 @@ struct net_link {
     bool address_confirmed;            /* the peer has answered there; otherwise guessed from its connection */
     bool reached;                      /* a dial from here has connected, so a refusal means that the peer is down */
     bool broken;                       /* has no connection, and is being redialled */
-    enum net_why broken_why;
+    enum net_end_reason break_reason;
     uint64_t broken_at; /* bytes received before the break */
     uint64_t dialled_ms;
     bool retried;           /* the one immediate retry after this break is used */
@@ -183,9 +183,9 @@ struct net_link {
 
     struct read_delay read_delay;
 
-    _Atomic bool up;            /* between `up` and `down`; release by the link's worker, acquire in net_find */
-    _Atomic bool end_requested; /* the thread that sets it queues the `end` callback */
-    enum net_why end_why;       /* argument of that callback */
+    _Atomic bool up;                /* between `up` and `down`; release by the link's worker, acquire in net_find */
+    _Atomic bool end_requested;     /* the thread that sets it queues the `end` callback */
+    enum net_end_reason end_reason; /* argument of that callback */
 
     /* The link's worker only. */
     void *user;
@@ -246,11 +246,11 @@ void link_resume(struct net_link *link, struct channel channel, uint64_t conn, b
                  mesh_bytes early);
 
 /* Ends the link asynchronously, on its worker. Thread-safe. */
-void link_schedule_end(struct net_link *link, enum net_why why);
+void link_schedule_end(struct net_link *link, enum net_end_reason why);
 
 /* On the link's worker. link_end is idempotent. link_flush writes until the socket is full. link_read_some returns
  * whether it read anything. Without a connection, the last two do nothing. */
-void link_end(struct net_link *link, enum net_why why, enum refusal refusal);
+void link_end(struct net_link *link, enum net_end_reason why, enum refusal refusal);
 void link_flush(struct net_link *link);
 bool link_read_some(struct net_link *link);
 
@@ -287,10 +287,10 @@ void net_worker_init(struct net_worker *part, struct net *net, struct worker *w)
 struct attempt *attempt_create(struct net *net, uint32_t challenge);
 
 /* Closes an attempt, removes it from the peer table, and continues any dial request for its peer. May free s. */
-void attempt_end(struct attempt *s, enum net_why why, enum refusal refusal);
+void attempt_end(struct attempt *s, enum net_end_reason why, enum refusal refusal);
 
 /* Like attempt_end, after a system call failed with a negative errno. A dial that was reset is retried at once. */
-void attempt_fail(struct attempt *s, int error, enum net_why why, enum refusal refusal);
+void attempt_fail(struct attempt *s, int error, enum net_end_reason why, enum refusal refusal);
 
 /* Callback for a closed handle that s->handles counts; context is the attempt. */
 void attempt_on_handle_closed(void *context);
@@ -312,7 +312,7 @@ struct net_link *attempt_find_link(struct net *net, uint64_t conn);
 /* ---- net_resume_io.c ---- */
 
 /* Reports a broken connection to worker 0. Called on the link's worker; the following functions run on worker 0. */
-void resume_notify_broken(struct net_link *link, enum net_why why);
+void resume_notify_broken(struct net_link *link, enum net_end_reason why);
 
 /* Dials a resumable link's peer: to resume the link if it is broken, otherwise to probe reachability. */
 void resume_dial(struct net_link *link);
@@ -338,7 +338,7 @@ struct dial_request *dial_find(struct net *net, const char *name);
 
 /* Continues any request for name after an attempt or a link has ended. `retry` means that this end does not count as a
  * failure of this node's dial. */
-void dial_continue(struct net *net, const char *name, bool retry, enum net_why why, enum refusal refusal);
+void dial_continue(struct net *net, const char *name, bool retry, enum net_end_reason why, enum refusal refusal);
 
 void dial_check_deadlines(struct net *net, uint64_t now_ms);
 void dial_stop(struct net *net);

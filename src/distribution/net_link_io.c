@@ -185,14 +185,14 @@ static void net_link_close_channel(struct net_link *link)
 
 /* Sends the end packet, unless the peer has replaced the link or a packet is partly written. A peer that misses it gets
  * it when it redials. */
-static void net_link_send_end(struct net_link *link, enum net_why why)
+static void net_link_send_end(struct net_link *link, enum net_end_reason why)
 {
     const mesh_bytes end = {FRAME_END_BYTES, sizeof FRAME_END_BYTES - 1};
     if (link->resumable && link->poll != NULL && link->batch.at == link->batch.count && why != NET_REPLACED)
         (void)channel_write(&link->channel, &end, 1);
 }
 
-void link_end(struct net_link *link, enum net_why why, enum refusal refusal)
+void link_end(struct net_link *link, enum net_end_reason why, enum refusal refusal)
 {
     struct net *net = link->net;
     const struct net_reason reason = {why, refusal};
@@ -224,7 +224,7 @@ void link_end(struct net_link *link, enum net_why why, enum refusal refusal)
 
 /* Handles a lost connection. A resumable link survives, unless this node is stopping or the peer has been silent for
  * half its limit. In that case the peer has probably ended the link itself, and is unreachable from here. */
-static void net_link_break(struct net_link *link, enum net_why why)
+static void net_link_break(struct net_link *link, enum net_end_reason why)
 {
     const uint64_t silent_ms = uv_now(&link->part->worker->loop) - link->received_ms;
     if (!link->resumable || link->closing_ms != 0 || silent_ms >= net_worker_silence_ms(link) / 2) {
@@ -236,11 +236,11 @@ static void net_link_break(struct net_link *link, enum net_why why)
     resume_notify_broken(link, why);
 }
 
-void link_schedule_end(struct net_link *link, enum net_why why)
+void link_schedule_end(struct net_link *link, enum net_end_reason why)
 {
     if (atomic_exchange_explicit(&link->end_requested, true, memory_order_relaxed))
         return;
-    link->end_why = why; /* only the first requester writes; the deferred callback publishes it */
+    link->end_reason = why; /* only the first requester writes; the deferred callback publishes it */
     net_link_hold(link);
     worker_defer_to_poll(link->part->worker, &link->end);
 }
@@ -300,7 +300,7 @@ void link_flush(struct net_link *link)
             if (channel_flush(&link->channel) != 0)
                 break; /* the next read reports any error */
             if (link->closing_ms != 0)
-                link_end(link, link->end_why, REFUSAL_NONE);
+                link_end(link, link->end_reason, REFUSAL_NONE);
             else
                 net_link_set_polled(link, UV_READABLE);
             return;
@@ -312,7 +312,7 @@ void link_flush(struct net_link *link)
             net_link_break(link, NET_BROKEN);
             return;
         }
-        outbox_wrote(batch, (size_t)n);
+        outbox_advance(batch, (size_t)n);
         written += (size_t)n;
         link->wrote = true;
         net_count(&link->net->bytes_out, (uint64_t)n);
@@ -356,12 +356,12 @@ static void net_link_run_end(struct worker *w, struct poll_callback *e)
 {
     struct net_link *link = container_of(e, struct net_link, end);
     (void)w;
-    if (!link->ended && link->end_why != NET_REPLACED)
+    if (!link->ended && link->end_reason != NET_REPLACED)
         link_flush(link);
-    if (link->poll != NULL && link->end_why == NET_STOPPING && net_link_has_output(link))
+    if (link->poll != NULL && link->end_reason == NET_STOPPING && net_link_has_output(link))
         net_link_linger(link);
     else
-        link_end(link, link->end_why, REFUSAL_NONE);
+        link_end(link, link->end_reason, REFUSAL_NONE);
     net_link_release(link);
 }
 

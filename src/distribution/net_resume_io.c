@@ -24,14 +24,14 @@ struct resume_notice {
     struct poll_callback deferred;
     struct net_link *link; /* a counted reference */
     uint64_t connection, received;
-    enum net_why why;
+    enum net_end_reason why;
 };
 
 void resume_on_other_node(struct attempt *s)
 {
     struct net_link *link = s->resumes != 0 ? attempt_find_link(s->net, s->resumes) : NULL;
     if (link != NULL && link->broken && link->address_confirmed)
-        link_schedule_end(link, link->broken_why);
+        link_schedule_end(link, link->break_reason);
 }
 
 static void resume_on_connected(void *context, int fd, const union socket_address *address)
@@ -41,7 +41,7 @@ static void resume_on_connected(void *context, int fd, const union socket_addres
     s->connector = NULL;
     if (fd < 0) {
         if (fd == -ECONNREFUSED && link != NULL && link->broken && link->reached)
-            link_schedule_end(link, link->broken_why);
+            link_schedule_end(link, link->break_reason);
         attempt_end(s, NET_UNREACHED, REFUSAL_NONE);
         return;
     }
@@ -131,7 +131,7 @@ static void resume_on_notice(struct worker *w, struct poll_callback *e)
         attempt_find_link(link->net, link->conn) != NULL) { /* not a stale notice */
         link->broken = true;
         link->retried = false;
-        link->broken_why = notice->why;
+        link->break_reason = notice->why;
         link->broken_at = notice->received;
         resume_dial(link);
         net_start_deadline_timer(link->net);
@@ -140,7 +140,7 @@ static void resume_on_notice(struct worker *w, struct poll_callback *e)
     free(notice);
 }
 
-void resume_notify_broken(struct net_link *link, enum net_why why)
+void resume_notify_broken(struct net_link *link, enum net_end_reason why)
 {
     struct resume_notice *notice = must_calloc(1, sizeof *notice);
     notice->deferred.run = resume_on_notice;

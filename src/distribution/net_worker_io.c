@@ -90,7 +90,7 @@ static void net_worker_on_tick(uv_timer_t *timer)
         if (net_worker_link_is_silent(link, now_ms))
             link_end(link, NET_SILENT, REFUSAL_NONE);
         else if (link->closing_ms != 0 && now_ms - link->closing_ms >= NET_LINGER_MS)
-            link_end(link, link->end_why, REFUSAL_NONE);
+            link_end(link, link->end_reason, REFUSAL_NONE);
         else if (!link->ended)
             net_worker_tick_link(link, now_ms);
     }

@@ -462,7 +462,7 @@ void outbox_cache_atoms(struct outbox_batch *batch, struct atoms_out *atoms, uin
 
 /* ---- after writing ----------------------------------------------------------------------------------------------- */
 
-bool outbox_wrote(struct outbox_batch *batch, size_t n)
+bool outbox_advance(struct outbox_batch *batch, size_t n)
 {
     while (n > 0) {
         assert(batch->at < batch->count);

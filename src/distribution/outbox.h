@@ -134,7 +134,7 @@ static inline void outbox_begin(struct outbox_batch *batch, mesh_bytes bytes)
 void outbox_cache_atoms(struct outbox_batch *batch, struct atoms_out *atoms, uint8_t *scratch);
 
 /* Advances the batch by n written bytes. Returns true if it is complete; then call outbox_finish. */
-bool outbox_wrote(struct outbox_batch *batch, size_t n);
+bool outbox_advance(struct outbox_batch *batch, size_t n);
 
 /* Ends a batch, written or not, and frees its room in the queue. */
 void outbox_finish(struct outbox *o, struct outbox_batch *batch);

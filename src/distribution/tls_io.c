@@ -25,10 +25,10 @@
 #include "distribution/socket_io.h"
 
 enum {
-    TLS_RECORD_BYTES = 16384,                     /* maximum plaintext per record */
-    TLS_HEAD_BYTES = TLS_RECORD_BYTES + 2304,     /* exceeds the size of an encrypted record */
-    TLS_UNSENT_BYTES = 4 * TLS_RECORD_BYTES,      /* bytes encrypted per socket write */
-    TLS_OUT_KEPT_BYTES = TLS_RECORD_BYTES + 4096, /* a larger buffer is freed when it is empty */
+    TLS_RECORD_BYTES = 16384,                         /* maximum plaintext per record */
+    TLS_HEAD_BYTES = TLS_RECORD_BYTES + 2304,         /* exceeds the size of an encrypted record */
+    TLS_UNSENT_BYTES = 4 * TLS_RECORD_BYTES,          /* bytes encrypted per socket write */
+    TLS_OUT_RETAINED_BYTES = TLS_RECORD_BYTES + 4096, /* a larger buffer is freed when it is empty */
 };
 
 struct tls {
@@ -228,7 +228,7 @@ int tls_flush(struct tls *t, int fd)
     }
     t->out_at = 0;
     mesh_buf_clear(&t->out);
-    if (t->out.cap > TLS_OUT_KEPT_BYTES)
+    if (t->out.cap > TLS_OUT_RETAINED_BYTES)
         mesh_buf_fini(&t->out);
     return 0;
 }

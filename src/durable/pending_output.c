@@ -41,7 +41,7 @@ static void output_emit_cast(struct worker *w, struct pending_output *out, int o
 {
     struct output_cast_copy *cast = (struct output_cast_copy *)out;
     if (outcome == MESH_OK) /* the callee counts any error */
-        (void)call_cast_traced(w->runtime, w, &cast->request, tracing_kept(&cast->trace));
+        (void)call_cast_traced(w->runtime, w, &cast->request, tracing_from_copy(&cast->trace));
     free(cast);
 }
 
@@ -105,7 +105,7 @@ int output_server_cast(struct coroutine *c, const struct call_server *to)
     s->from = actor_number(c->self.actor);
     s->to = *to;
     s->trace = tracing_keep(to->trace);
-    s->to.trace = tracing_kept(&s->trace);
+    s->to.trace = tracing_from_copy(&s->trace);
     if (to->pid != NULL) {
         s->pid = *to->pid;
         s->to.pid = &s->pid;

@@ -26,7 +26,7 @@ bool retry_is_safe(const struct message *m, uint64_t effect_step)
 
 static bool retry_is_allowed(const struct gate *g, const struct message *m)
 {
-    return m->once == MESSAGE_ONCE_NOT && !m->by_pid && g->class != NULL &&
+    return m->once == MESSAGE_ONCE_NONE && !m->by_pid && g->class != NULL &&
            (m->deadline_ns == 0 || clock_now_ns() < m->deadline_ns);
 }
 
@@ -36,7 +36,7 @@ bool retry_call(struct gate *g, struct worker *w, struct message *m)
     if (!retry_is_allowed(g, m))
         return false;
     payload_drop(&m->reply);
-    m->once = MESSAGE_ONCE_AGAIN;
+    m->once = MESSAGE_ONCE_RETRIED;
     m->error = MESH_OK;
     m->pid = 0;
     m->local = false;

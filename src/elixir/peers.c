@@ -184,7 +184,7 @@ static void elixir_peer_end_announce(struct elixir *e, struct elixir_peer *p, bo
         return;
     }
     e->counts.announced++;
-    e->counts.again += p->announced == ANNOUNCED_WRONG;
+    e->counts.corrections += p->announced == ANNOUNCED_WRONG;
     for (const struct elixir_own *own = e->own; own != NULL && p->announced == ANNOUNCED_WRONG; own = own->next)
         if (own->count > 0)
             moves_plan_all(p, own);

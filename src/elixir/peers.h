@@ -58,11 +58,11 @@ struct elixir_note {
 };
 
 struct elixir_counts {
-    uint64_t announced; /* updates that peers have accepted */
-    uint64_t again;     /* of these, corrections of a wrong entry */
-    uint64_t rounds;    /* registrations of shared capabilities */
-    uint64_t failed;    /* failed steps, stops and updates */
-    uint64_t stale;     /* ignored updates */
+    uint64_t announced;   /* updates that peers have accepted */
+    uint64_t corrections; /* of these, corrections of a wrong entry */
+    uint64_t rounds;      /* registrations of shared capabilities */
+    uint64_t failed;      /* failed steps, stops and updates */
+    uint64_t stale;       /* ignored updates */
 };
 
 struct elixir;

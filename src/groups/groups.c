@@ -46,7 +46,7 @@ static void groups_on_exit(void *context, struct worker *w, uint64_t number)
     topics_remove_all(g->topics, number);
     pthread_mutex_lock(&g->lock);
     for (struct scope *s = g->scopes; s != NULL; s = s->next)
-        pg_gone(s->pg, number);
+        pg_process_exited(s->pg, number);
     pthread_mutex_unlock(&g->lock);
 }
 

@@ -15,7 +15,7 @@
 #include "runtime/runtime.h"
 #include "runtime/task.h"
 
-enum { TOPICS_STRIPES = 64, TOPICS_FEW = 64 };
+enum { TOPICS_STRIPES = 64, TOPICS_STACK_ARRAY_MAX = 64 };
 
 struct topics_stripe {
     pthread_mutex_t lock;
@@ -262,7 +262,7 @@ bool topics_has_subscriber(struct topics *t, uint64_t number)
 /* ---- delivery ---- */
 
 /* Copies a topic's subscribers into `few`, or into a new array that the caller frees. NULL if out of memory. */
-static uint64_t *topics_copy(struct topics *t, mesh_bytes name, uint64_t few[TOPICS_FEW], uint32_t *count)
+static uint64_t *topics_copy(struct topics *t, mesh_bytes name, uint64_t few[TOPICS_STACK_ARRAY_MAX], uint32_t *count)
 {
     const uint64_t hash = siphash13(t->rt->key, name.data, name.len);
     struct topics_stripe *stripe = topics_stripe_of(t->topics, hash);
@@ -272,7 +272,7 @@ static uint64_t *topics_copy(struct topics *t, mesh_bytes name, uint64_t few[TOP
     const struct topic *topic = topics_find(stripe, hash, name);
     if (topic != NULL) {
         *count = topic->subscribers.count;
-        if (*count > TOPICS_FEW)
+        if (*count > TOPICS_STACK_ARRAY_MAX)
             to = malloc(*count * sizeof *to);
         if (to != NULL)
             memcpy(to, topic->subscribers.numbers, *count * sizeof *to);
@@ -283,7 +283,7 @@ static uint64_t *topics_copy(struct topics *t, mesh_bytes name, uint64_t few[TOP
 
 int topics_send(struct topics *t, mesh_bytes topic, mesh_term message)
 {
-    uint64_t few[TOPICS_FEW];
+    uint64_t few[TOPICS_STACK_ARRAY_MAX];
     uint32_t count;
     uint64_t *to = topics_copy(t, topic, few, &count);
     if (to == NULL)
@@ -360,7 +360,7 @@ static bool topics_is_fanout_running(struct topics *t)
 
 void topics_deliver(struct topics *t, struct worker *w, mesh_bytes topic, mesh_term message)
 {
-    uint64_t few[TOPICS_FEW];
+    uint64_t few[TOPICS_STACK_ARRAY_MAX];
     uint32_t count;
     uint64_t *to = topics_copy(t, topic, few, &count);
     if (to == NULL || count == 0)

@@ -33,7 +33,7 @@ add_library(mesh_http STATIC
     dashboard.c
     endpoint.c
     exchange.c
-    fanout.c
+    gather.c
     head.c
     listener.c
     metrics.c

@@ -1,5 +1,5 @@
 /* Execution and caching of dashboard queries. Each query runs as a task of the node, on a blocking thread, because it
- * waits for other nodes and encodes terms recursively (fanout.c).
+ * waits for other nodes and encodes terms recursively (gather.c).
  *
  * The mutex protects the result list and all unfinished results. A finished result is immutable. No callback runs with
  * the mutex held. */
@@ -16,7 +16,7 @@
 #include <mesh/process.h>
 
 #include "http/exchange.h"
-#include "http/fanout.h"
+#include "http/gather.h"
 
 static const char query_cache_too_many[] = "too many concurrent dashboard queries";
 
@@ -214,12 +214,12 @@ static void query_run_blocking(void *arg)
 {
     struct query_result *f = arg;
     struct query_cache *s = f->cache;
-    struct fanout_job work = {.node = s->node, .route = f->route, .args = mesh_buf_term(&f->args)};
+    struct gather_job work = {.node = s->node, .route = f->route, .args = mesh_buf_term(&f->args)};
     struct http_refusal refusal = {.status = 0};
     pthread_mutex_lock(&s->lock);
     memcpy(work.target, s->target, sizeof work.target);
     pthread_mutex_unlock(&s->lock);
-    const int rc = fanout_run(&work, &f->json, &refusal);
+    const int rc = gather_run(&work, &f->json, &refusal);
     f->status = 200;
     if (rc != MESH_OK)
         query_fail(f, rc, refusal.message.text);

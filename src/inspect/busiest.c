@@ -167,7 +167,7 @@ static void busiest_merge(struct busiest_candidates *t)
 static bool busiest_describe(struct runtime *rt, const struct busiest_candidate *t, uint64_t since_ns, uint64_t now_ns,
                              mesh_busy_process *p)
 {
-    struct process_info look;
+    struct process_info info;
     uint64_t span_ns = now_ns > since_ns ? now_ns - since_ns : 1; /* a concurrent query may have ended a window */
     *p = (mesh_busy_process){.core_permille = (uint32_t)(1000 * t->used_ns / span_ns)};
     if (t->late_since_ns != 0 && now_ns > t->late_since_ns)
@@ -175,15 +175,15 @@ static bool busiest_describe(struct runtime *rt, const struct busiest_candidate 
     p->stuck = p->handler_ms >= rt->options.stuck_ms;
     if (t->number == 0)
         return true;
-    if (!route_inspect(rt, t->number, &look, NULL))
+    if (!route_inspect(rt, t->number, &info, NULL))
         return false;
     runtime_pid(rt, t->number, &p->pid);
-    p->capability = look.class->capability->name;
-    p->module = look.class->module->ops.name;
-    p->id.len = look.id_len;
+    p->capability = info.class->capability->name;
+    p->module = info.class->module->ops.name;
+    p->id.len = info.id_len;
     p->core_permille = p->core_permille < 1000 ? p->core_permille : 1000;
-    p->mailbox = look.messages;
-    p->max_mailbox = look.class->max_mailbox;
+    p->mailbox = info.messages;
+    p->max_mailbox = info.class->max_mailbox;
     return true;
 }
 
@@ -220,8 +220,8 @@ static int busiest_write_list(struct runtime *rt, const mesh_busy_process *from,
     list->process = (mesh_busy_process *)(list + 1);
     char *id = (char *)&list->process[count];
     for (size_t i = 0; i < count; i++) {
-        struct process_info look;
-        if (from[i].pid.number != 0 && !route_inspect(rt, from[i].pid.number, &look, id))
+        struct process_info info;
+        if (from[i].pid.number != 0 && !route_inspect(rt, from[i].pid.number, &info, id))
             continue;
         mesh_busy_process *to = &list->process[list->count++];
         *to = from[i];

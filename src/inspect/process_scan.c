@@ -33,7 +33,7 @@ static void process_scan_read_numbers(struct process_scan *c)
 bool process_scan_inspect(struct runtime *rt, uint64_t number, struct process_scan_entry *process)
 {
     process->number = number;
-    return route_inspect(rt, number, &process->look, process->id);
+    return route_inspect(rt, number, &process->info, process->id);
 }
 
 bool process_scan_next(struct process_scan *c, struct process_scan_entry *process)
@@ -51,6 +51,6 @@ bool process_scan_next(struct process_scan *c, struct process_scan_entry *proces
 
 uint64_t process_scan_memory(const struct process_scan_entry *process)
 {
-    return actor_bytes(process->look.class, process->look.id_len) +
-           process->look.messages * (uint64_t)sizeof(struct message);
+    return actor_bytes(process->info.class, process->info.id_len) +
+           process->info.messages * (uint64_t)sizeof(struct message);
 }

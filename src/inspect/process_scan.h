@@ -11,7 +11,7 @@ enum { PROCESS_SCAN_BATCH = 256 }; /* process numbers read from the pid table at
 /* A copy of a process's details at the time of the scan. */
 struct process_scan_entry {
     uint64_t number;
-    struct process_info look;
+    struct process_info info;
     char id[MESH_ID_MAX]; /* not NUL-terminated */
 };
 

@@ -114,7 +114,7 @@ static void join_discovery_poll_global(struct join *j)
     pthread_mutex_unlock(&j->services_lock);
     j->connected_ticks = whole ? j->connected_ticks + 1 : 0;
     if (j->connected_ticks == JOIN_CONNECTED_TICKS)
-        membership_introduced(j->node->membership);
+        membership_notify_all_linked(j->node->membership);
 }
 
 void join_discovery_tick(struct join *j)

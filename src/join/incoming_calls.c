@@ -119,7 +119,7 @@ static struct incoming_entry *incoming_find(const struct incoming_calls *incomin
 
 static uint64_t incoming_pid_of(uint64_t token)
 {
-    return token << 32 | PIDS_ASKS;
+    return token << 32 | PIDS_FAST_CALLS;
 }
 
 static int incoming_put_pid(const struct join_peer *p, mesh_buf *out, uint64_t token)
@@ -355,7 +355,7 @@ static bool incoming_handle_spawn(struct join_peer *p, struct worker *w, const s
 static bool incoming_handle_demonitor(struct join_peer *p, const struct control *c)
 {
     uint64_t number;
-    if (!service_is_own(&p->join->system.service, c->to, &number) || (uint32_t)number != PIDS_ASKS)
+    if (!service_is_own(&p->join->system.service, c->to, &number) || (uint32_t)number != PIDS_FAST_CALLS)
         return false;
     spin_lock(&p->incoming.lock);
     struct incoming_entry *a = incoming_at_slot(&p->incoming, number >> 32);

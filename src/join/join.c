@@ -321,7 +321,7 @@ void join_stats(struct join *j, mesh_cluster_stats *stats)
 {
     struct net_stats n;
     struct membership_stats m = {.links = 0};
-    struct elixir_counts counts = {.again = 0};
+    struct elixir_counts counts = {.corrections = 0};
     net_read_stats(j->net, &n);
     elixir_read_counts(j, &counts);
     if (j->node->membership != NULL)
@@ -343,7 +343,7 @@ void join_stats(struct join *j, mesh_cluster_stats *stats)
                                   .bytes_out = n.bytes_out,
                                   .connections = n.ups,
                                   .unheeded = counts.failed,
-                                  .retold = counts.again,
+                                  .retold = counts.corrections,
                                   .drained = m.drained ? 2 : m.draining};
     for (size_t i = 0; i < REFUSAL_KINDS; i++)
         stats->refused += n.refusals[i];

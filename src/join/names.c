@@ -87,7 +87,7 @@ static bool join_names_find(struct join *j, mesh_term name, mesh_pid *pid)
     const uint64_t number = runtime_number(&j->node->runtime, pid);
     if (number == 0 || remote_is_alive(j->node->remote, number))
         return true;
-    global_process_gone(j->system.global, number);
+    global_process_exited(j->system.global, number);
     return false;
 }
 

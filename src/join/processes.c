@@ -24,7 +24,7 @@ static void processes_on_connect(void *context, mesh_bytes peer)
 /* Called when a process with a global name exits. */
 static void processes_on_gone(void *context, uint64_t number)
 {
-    services_gone(context, number);
+    services_on_exit(context, number);
 }
 
 static bool processes_on_may_call(void *context, mesh_bytes peer, mesh_bytes capability)
@@ -82,5 +82,5 @@ bool processes_try_deliver(struct join *j, mesh_bytes peer, const struct control
 {
     uint64_t number;
     return message->kind == CONTROL_SEND && service_is_own(&j->system.service, message->to, &number) &&
-           ((uint32_t)number >= PIDS_GROUPS || number == PIDS_ASKING) && processes_deliver(j, peer, message);
+           ((uint32_t)number >= PIDS_GROUPS || number == PIDS_CLIENT) && processes_deliver(j, peer, message);
 }

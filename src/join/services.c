@@ -64,7 +64,7 @@ static bool services_on_deliver(void *context, mesh_bytes peer, const struct con
     return processes_deliver(j, peer, message);
 }
 
-/* Called when a process is given a name. Also arranges for services_gone when the process exits. */
+/* Called when a process is given a name. Also arranges for services_on_exit when the process exits. */
 static bool services_on_alive(void *context, uint64_t number)
 {
     const struct join *j = context;
@@ -264,9 +264,9 @@ void services_tick(struct join *j)
     elixir_log(j);
 }
 
-void services_gone(struct join *j, uint64_t number)
+void services_on_exit(struct join *j, uint64_t number)
 {
     pthread_mutex_lock(&j->services_lock);
-    global_process_gone(j->system.global, number);
+    global_process_exited(j->system.global, number);
     pthread_mutex_unlock(&j->services_lock);
 }

@@ -98,7 +98,7 @@ static _Noreturn void world_fail_with_waits(struct world *world, const char *mes
     abort();
 }
 
-struct world *world_anywhere(const char *function)
+struct world *world_require(const char *function)
 {
     struct world *world = (struct world *)simulation_here();
     if (world == NULL)
@@ -108,7 +108,7 @@ struct world *world_anywhere(const char *function)
 
 struct world *world_here(const char *function)
 {
-    struct world *world = world_anywhere(function);
+    struct world *world = world_require(function);
     if (thread_slot_current() != NULL)
         world_fail(world, function, "called in a handler; only the test itself may call it");
     return world;

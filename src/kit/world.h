@@ -23,7 +23,7 @@ struct world;
 struct world *world_here(const char *function);
 
 /* Like world_here, but allowed in a handler. */
-struct world *world_anywhere(const char *function);
+struct world *world_require(const char *function);
 
 /* Creates the calling thread's world. */
 void world_create(uint64_t seed);

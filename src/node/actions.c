@@ -152,11 +152,11 @@ static void action_renew(struct membership *m, const struct cluster_action *a)
  * is rounded up to the next tick, so that uses in the rest of the current tick count too. */
 static void action_update_partition(struct membership *m)
 {
-    const uint64_t apart_ms = cluster_partitioned_ms(m->cluster);
-    if (apart_ms == m->actions.apart_ms)
+    const uint64_t partitioned_ms = cluster_partitioned_ms(m->cluster);
+    if (partitioned_ms == m->actions.partitioned_ms)
         return;
-    m->actions.apart_ms = apart_ms;
-    atomic_store_explicit(&m->runtime->partition_tick, apart_ms != 0 ? tick_now() + 1 : 0, memory_order_relaxed);
+    m->actions.partitioned_ms = partitioned_ms;
+    atomic_store_explicit(&m->runtime->partition_tick, partitioned_ms != 0 ? tick_now() + 1 : 0, memory_order_relaxed);
 }
 
 static void action_unguard_shards(struct membership *m)

@@ -29,7 +29,7 @@ struct action_state {
     uint32_t guarded_count, guarded_capacity;
     bool cluster_ran; /* since action_settle, so the guarded shards need another check */
     struct log_limit adopt_limit;
-    uint64_t apart_ms; /* the cluster_partitioned_ms last passed to the runtime */
+    uint64_t partitioned_ms; /* the cluster_partitioned_ms last passed to the runtime */
 };
 
 /* Executes an action. link leads to the action's peer, or is NULL. Call without the lock. */

@@ -137,7 +137,7 @@ void membership_on_discovered(struct membership *m)
     pthread_mutex_unlock(&m->lock);
 }
 
-void membership_introduced(struct membership *m)
+void membership_notify_all_linked(struct membership *m)
 {
     pthread_mutex_lock(&m->lock);
     membership_refresh(m);

@@ -146,7 +146,7 @@ void membership_unregister(struct membership *m, const char *name, uint32_t time
 void membership_on_discovered(struct membership *m);
 
 /* Calls cluster_all_linked. Any thread. */
-void membership_introduced(struct membership *m);
+void membership_notify_all_linked(struct membership *m);
 
 /* Ends a drain by sending SYNC to every C peer, to confirm that it has seen the handover. Runner only, without the
  * lock. */

@@ -31,8 +31,9 @@ static struct node_link *probes_find_link(struct membership *m, const struct cla
     if (!m->closed && ring != NULL) {
         membership_refresh(m);
         r.key.shard = hash % ring_shards(ring);
-        const enum cluster_decision way = cluster_route(m->cluster, &r, &peer, &error);
-        if ((way == CLUSTER_TO || way == CLUSTER_FOLLOW) && cluster_supports_deadlock_probes(m->cluster, peer))
+        const enum cluster_decision decision = cluster_route(m->cluster, &r, &peer, &error);
+        if ((decision == CLUSTER_TO || decision == CLUSTER_FOLLOW) &&
+            cluster_supports_deadlock_probes(m->cluster, peer))
             link = m->links[peer];
     }
     if (link != NULL)

@@ -235,9 +235,9 @@ static void recall_end(struct membership *m, struct recall_shard *s, uint16_t pe
 
 /* ---- routing ---- */
 
-static bool recall_is_sent(enum cluster_decision way)
+static bool recall_is_sent(enum cluster_decision decision)
 {
-    return way == CLUSTER_TO || way == CLUSTER_FOLLOW;
+    return decision == CLUSTER_TO || decision == CLUSTER_FOLLOW;
 }
 
 static bool recall_is_supported(struct membership *m, uint16_t peer)
@@ -247,11 +247,11 @@ static bool recall_is_supported(struct membership *m, uint16_t peer)
 
 /* An override is valid while the process is on another node, and its peer still has the capability. */
 static enum cluster_decision recall_route_override(struct membership *m, struct recall_shard *s, uint16_t to,
-                                                   enum cluster_decision way, uint16_t *peer)
+                                                   enum cluster_decision decision, uint16_t *peer)
 {
-    if (way == CLUSTER_FOLLOW && *peer == to)
-        return way;
-    if (recall_is_sent(way) && cluster_peer_has(m->cluster, s->capability->name, to)) {
+    if (decision == CLUSTER_FOLLOW && *peer == to)
+        return decision;
+    if (recall_is_sent(decision) && cluster_peer_has(m->cluster, s->capability->name, to)) {
         *peer = to;
         return CLUSTER_TO;
     }
@@ -259,35 +259,36 @@ static enum cluster_decision recall_route_override(struct membership *m, struct 
     return CLUSTER_WAIT;
 }
 
-enum cluster_decision recalls_route(struct membership *m, const struct request *q, enum cluster_decision way,
+enum cluster_decision recalls_route(struct membership *m, const struct request *q, enum cluster_decision decision,
                                     uint16_t *peer, bool *cacheable)
 {
     const struct recall_route route = recall_route_of(m, q->capability, q->shard);
     const struct route_override *override = recall_find_override(route.changes, q);
-    const uint16_t to = recall_is_sent(way) ? *peer : 0;
+    const uint16_t to = recall_is_sent(decision) ? *peer : 0;
     *cacheable = route.changes == NULL || !route.changes->counted;
     if (route.changes != NULL && route.changes->suspended)
         return CLUSTER_WAIT;
-    if (way == CLUSTER_REFUSED)
-        return way;
+    if (decision == CLUSTER_REFUSED)
+        return decision;
     if (override != NULL)
-        return recall_route_override(m, route.changes, override->peer, way, peer);
+        return recall_route_override(m, route.changes, override->peer, decision, peer);
     /* Until the release has closed all mailboxes, the sender's next request could still enter one. */
-    if (way == CLUSTER_WAIT || (way == CLUSTER_TO && cluster_is_releasing(m->cluster, q->capability, q->shard)))
+    if (decision == CLUSTER_WAIT ||
+        (decision == CLUSTER_TO && cluster_is_releasing(m->cluster, q->capability, q->shard)))
         return CLUSTER_WAIT;
     /* A process that stayed behind gets its requests here, wherever its shard has moved. */
-    if (way == CLUSTER_SERVE && cluster_epoch(m->cluster, q->capability, q->shard) == 0)
-        return way;
-    if (way == CLUSTER_FOLLOW &&
+    if (decision == CLUSTER_SERVE && cluster_epoch(m->cluster, q->capability, q->shard) == 0)
+        return decision;
+    if (decision == CLUSTER_FOLLOW &&
         !(recall_is_supported(m, to) && recall_add_override(m, recall_get_shard(m, q->capability, q->shard), q, to)))
-        return way;
+        return decision;
     if (route.peer != 0 && route.peer != to) {
         recall_begin(m, recall_get_shard(m, q->capability, q->shard), route.peer);
         return CLUSTER_WAIT;
     }
-    if (way == CLUSTER_TO && route.peer == 0 && recall_is_supported(m, to))
+    if (decision == CLUSTER_TO && route.peer == 0 && recall_is_supported(m, to))
         recall_get_capability(m, q->capability, q->shard)->routes[q->shard].peer = to;
-    return way;
+    return decision;
 }
 
 void recalls_on_hold(struct membership *m, mesh_bytes capability, uint32_t shard)

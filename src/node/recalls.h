@@ -55,9 +55,10 @@ void recalls_init(struct recalls *recalls);
 /* Resumes all shards and frees everything. Returned requests go to the runner's queue. */
 void recalls_close(struct membership *m);
 
-/* Adjusts the cluster's route (`way` and *peer) for a local request: CLUSTER_WAIT while its shard is suspended, or its
- * override's peer. May start a recall. *cacheable is set if the result holds for all ids of the shard (routes.h). */
-enum cluster_decision recalls_route(struct membership *m, const struct request *q, enum cluster_decision way,
+/* Adjusts the cluster's route (`decision` and *peer) for a local request: CLUSTER_WAIT while its shard is suspended, or
+ * its override's peer. May start a recall. *cacheable is set if the result holds for all ids of the shard (routes.h).
+ */
+enum cluster_decision recalls_route(struct membership *m, const struct request *q, enum cluster_decision decision,
                                     uint16_t *peer, bool *cacheable);
 
 /* Recalls from the last peer of a shard that this node is about to hold, before local senders can reach its

@@ -37,7 +37,7 @@ static ON_PATH bool relay_is_stale(struct membership *m, uint64_t version)
  * does, since its processes are not durable. */
 static int relay_check_once(struct membership *m, const struct node_link *link, uint8_t once)
 {
-    if (once == MESSAGE_ONCE_NOT || once == MESSAGE_ONCE_AGAIN)
+    if (once == MESSAGE_ONCE_NONE || once == MESSAGE_ONCE_RETRIED)
         return MESH_OK;
     if (link->kind == CLUSTER_BEAM)
         return message_not_durable(once);
@@ -180,7 +180,7 @@ static ON_PATH size_t relay_write_compact(struct membership *m, struct worker *w
 {
     const struct message *message = r->message;
     const bool call = message->kind == MESSAGE_CALL;
-    if (message->once != MESSAGE_ONCE_NOT || message->traced || r->id.len > PENDING_ID_MAX)
+    if (message->once != MESSAGE_ONCE_NONE || message->traced || r->id.len > PENDING_ID_MAX)
         return 0;
     const struct compact_request request = {
         .call = call,
@@ -416,7 +416,7 @@ static OFF_PATH void relay_on_moved(struct node_link *from, struct worker *w, st
     }
     pthread_mutex_lock(&m->lock);
     if (q->hops == 0 && !q->relayed && recalls_take_back(from, q, e->node)) {
-        d.kind = DECISION_KEPT;
+        d.kind = DECISION_QUEUED;
     } else {
         q->hint = cluster_peer(m->cluster, e->node, &peer) ? peer : 0;
         q->woken = false;

@@ -82,7 +82,7 @@ static bool request_decide_behind(struct membership *m, struct request *q, struc
         return false;
     q->hint = before->hint;
     d->error = request_park(m, q, before->behind_release);
-    d->kind = d->error == MESH_OK ? DECISION_KEPT : DECISION_REFUSED;
+    d->kind = d->error == MESH_OK ? DECISION_QUEUED : DECISION_REFUSED;
     return true;
 }
 
@@ -100,7 +100,7 @@ static enum cluster_decision request_route_local(struct membership *m, struct re
 
 static void request_decide_send(struct membership *m, struct request *q, uint16_t peer, struct request_decision *d)
 {
-    d->kind = DECISION_KEPT;
+    d->kind = DECISION_QUEUED;
     if (m->links[peer] == NULL) {
         request_enlist(m, q, REQUEST_PARKED);
         return;
@@ -136,7 +136,7 @@ void request_decide(struct membership *m, struct request *q, struct request_deci
     if (q->ordered && q->from == NULL) {
         where = request_route_local(m, q, where, shards, &peer);
     } else if (q->ordered && (where == CLUSTER_MOVED || where == CLUSTER_FOLLOW)) {
-        d->kind = DECISION_KEPT;
+        d->kind = DECISION_QUEUED;
         recalls_redirect(m, q, peer);
         return;
     }
@@ -157,7 +157,7 @@ void request_decide(struct membership *m, struct request *q, struct request_deci
         request_decide_moved(m, peer, d);
         break;
     case CLUSTER_WAIT:
-        d->kind = DECISION_KEPT;
+        d->kind = DECISION_QUEUED;
         request_enlist(m, q, REQUEST_PARKED);
         break;
     case CLUSTER_REFUSED:
@@ -172,7 +172,7 @@ void request_submit(struct membership *m, struct request *q, struct request_deci
         d->kind = DECISION_REFUSED;
         d->error = MESH_ESTOPPING;
     } else if (m->runner.running) {
-        d->kind = DECISION_KEPT;
+        d->kind = DECISION_QUEUED;
         request_enlist(m, q, REQUEST_QUEUED);
     } else {
         request_decide(m, q, d);
@@ -215,7 +215,7 @@ static int request_serve_local(struct membership *m, struct worker *w, struct re
         q->class = r.class;
         r.message->class_index = r.class->index;
     }
-    if (q->once != MESSAGE_ONCE_NOT && !r.class->durable)
+    if (q->once != MESSAGE_ONCE_NONE && !r.class->durable)
         return message_not_durable(q->once);
     r.message->allowed = true;
     route_prepare(m->runtime, w, &r);
@@ -252,7 +252,7 @@ int request_execute(struct membership *m, struct worker *w, struct request *q, c
 {
     int rc = MESH_OK;
     switch (d->kind) {
-    case DECISION_KEPT:
+    case DECISION_QUEUED:
         return MESH_OK;
     case DECISION_REFUSED:
         return d->error;

@@ -24,7 +24,7 @@ struct route;
 struct worker;
 
 enum decision_kind {
-    DECISION_KEPT,    /* already queued or parked, and may have ended since */
+    DECISION_QUEUED,  /* already queued or parked, and may have ended since */
     DECISION_SERVE,   /* deliver to the local process, under `permit` */
     DECISION_SEND,    /* send to a peer, with the reservation `res` */
     DECISION_MOVED,   /* redirect the calling peer to the node `name` */

@@ -304,7 +304,7 @@ static bool global_change_names(struct global *g, const struct service_call *cal
     if (mesh_match(call->request, "{:register, ~t, ~t, ~t}", &name, &pid, &method) != MESH_OK &&
         mesh_match(call->request, "{:register_ext, ~t, ~t, ~t, _}", &name, &pid, &method) != MESH_OK)
         return false;
-    if (lock_still_set(g, call->from, (mesh_term){NULL, 0, NULL}))
+    if (lock_is_still_set(g, call->from, (mesh_term){NULL, 0, NULL}))
         name_insert(g, name, pid, method);
     else
         name_delete(g, name);

@@ -75,7 +75,7 @@ void global_monitor_down(struct global *g, mesh_bytes peer, const struct control
 void global_tick(struct global *g, uint64_t now_ms);
 
 /* Removes the names of a local process that exited. */
-void global_process_gone(struct global *g, uint64_t number);
+void global_process_exited(struct global *g, uint64_t number);
 
 /* Call before the node closes its connections. Afterwards nothing new starts, pending requests never complete, and lost
  * connections are not announced, since that would make the peers disconnect from each other. */

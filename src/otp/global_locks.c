@@ -256,7 +256,7 @@ bool lock_global_is_set(const struct global *g)
 
 /* Returns whether a name change is still covered by its lock; it may arrive after the nodedown of the locking node. The
  * lock is identified by the process `holder` or, if that is empty, by `requester`. */
-bool lock_still_set(const struct global *g, mesh_term holder, mesh_term requester)
+bool lock_is_still_set(const struct global *g, mesh_term holder, mesh_term requester)
 {
     const struct global_lock *lock = global_locks_main(g);
     if (!lock)

@@ -153,7 +153,7 @@ void name_node_down(struct global *g, mesh_bytes node)
     g->name_count = left;
 }
 
-void global_process_gone(struct global *g, uint64_t number)
+void global_process_exited(struct global *g, uint64_t number)
 {
     uint64_t own;
     size_t left = 0;
@@ -174,7 +174,7 @@ void names_apply(struct global *g, mesh_term ops, mesh_term requester)
     mesh_reader r = terms_open(ops);
     while (terms_next(&r, &op)) {
         if (mesh_match(op, "{:insert, {~t, ~t, ~t}}", &name, &pid, &method) == MESH_OK) {
-            if (lock_still_set(g, no_holder, requester))
+            if (lock_is_still_set(g, no_holder, requester))
                 name_insert(g, name, pid, method);
             else
                 name_delete(g, name);

@@ -417,7 +417,7 @@ static int pg_leave_batch(struct pg *pg, uint64_t number, mesh_buf *list)
     return rc;
 }
 
-void pg_gone(struct pg *pg, uint64_t number)
+void pg_process_exited(struct pg *pg, uint64_t number)
 {
     const mesh_pid self = pg_self(pg), pid = service_pid(pg->config.service, number);
     while (pg_is_member(pg, number)) {

@@ -55,7 +55,7 @@ int pg_join(struct pg *pg, mesh_term group, uint64_t number);
 void pg_leave(struct pg *pg, mesh_term group, uint64_t number);
 
 /* Removes an exited process from all groups. */
-void pg_gone(struct pg *pg, uint64_t number);
+void pg_process_exited(struct pg *pg, uint64_t number);
 
 /* Returns whether the process is in any group. */
 bool pg_is_member(const struct pg *pg, uint64_t number);

@@ -68,7 +68,7 @@ struct system {
 };
 
 /* Copies the config and its functions, which must be distinct; other referenced objects must outlive sys. sys must not
- * move afterwards. Call global_process_gone(sys->global, ...) whenever a user process exits. */
+ * move afterwards. Call global_process_exited(sys->global, ...) whenever a user process exits. */
 void system_init(struct system *sys, const struct system_config *config);
 void system_fini(struct system *sys);
 

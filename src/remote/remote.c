@@ -170,7 +170,7 @@ static bool remote_on_monitor_or_link(struct remote *f, struct worker *w, mesh_b
     mesh_reader r = mesh_reader_of(c->from);
     mesh_pid pid;
     uint64_t local = remote_local_number(f, c->to);
-    if (local == PIDS_MESH || local == PIDS_REQUESTS || local == PIDS_ASKING ||
+    if (local == PIDS_MESH || local == PIDS_REQUESTS || local == PIDS_CLIENT ||
         (c->kind == CONTROL_MONITOR && remote_is_mesh(c->to)))
         return true; /* these live as long as the node, and the peer sees its link end */
     mesh_term name = {NULL, 0, NULL};
@@ -363,14 +363,14 @@ static bool remote_is_denied(struct remote *f, mesh_bytes peer, const struct con
 {
     const bool is_signal = c->kind == CONTROL_SEND || c->kind == CONTROL_SEND_NAME || c->kind == CONTROL_EXIT2 ||
                            c->kind == CONTROL_MONITOR || c->kind == CONTROL_LINK;
-    struct process_info look;
+    struct process_info info;
     if (!is_signal || f->ops.may_call == NULL || f->ops.may_call(f->context, peer, (mesh_bytes){NULL, 0}))
         return false;
     uint64_t number = c->kind != CONTROL_SEND_NAME ? remote_local_number(f, c->to) : 0;
     if (number == 0)
         number = remote_named_number(f, c->to);
-    return number != 0 && route_inspect(f->runtime, number, &look, NULL) &&
-           !f->ops.may_call(f->context, peer, mesh_str(look.class->capability->name));
+    return number != 0 && route_inspect(f->runtime, number, &info, NULL) &&
+           !f->ops.may_call(f->context, peer, mesh_str(info.class->capability->name));
 }
 
 bool remote_deliver(struct remote *f, struct worker *w, mesh_bytes peer, const struct control *message)

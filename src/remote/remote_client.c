@@ -22,7 +22,7 @@
 struct outgoing_call {
     struct outgoing_call *next; /* list returned by remote_client_take */
     struct message *message;    /* the callee's reference to the call */
-    uint64_t from;              /* calling process; if 0, the server sees PIDS_ASKING */
+    uint64_t from;              /* calling process; if 0, the server sees PIDS_CLIENT */
     uint64_t number;
     size_t peer_len, to_len;
     uint8_t bytes[]; /* node name, then the server's pid or atom */
@@ -110,7 +110,7 @@ static void remote_client_complete(struct remote *f, struct worker *w, struct ou
 static int remote_encode_caller(struct remote *f, const struct outgoing_call *a, mesh_buf *from, mesh_buf *tag)
 {
     mesh_pid pid;
-    runtime_pid(f->runtime, a->from != 0 ? a->from : PIDS_ASKING, &pid);
+    runtime_pid(f->runtime, a->from != 0 ? a->from : PIDS_CLIENT, &pid);
     int rc = mesh_put_pid(from, &pid);
     return rc == MESH_OK ? ref_tag_put(tag, f->runtime, REF_TAG_CALL, remote_handle_to_tag(a->number)) : rc;
 }
@@ -259,7 +259,7 @@ static int remote_client_send_cast(struct remote *f, const struct call_server *t
     mesh_buf self, message;
     mesh_buf_init(&self);
     mesh_buf_init(&message);
-    runtime_pid(f->runtime, from != 0 ? from : PIDS_ASKING, &pid);
+    runtime_pid(f->runtime, from != 0 ? from : PIDS_CLIENT, &pid);
     int rc = mesh_put_pid(&self, &pid);
     const mesh_term payload = term_or_nil(to->message);
     rc = rc == MESH_OK ? mesh_build(&message, "{:\"$gen_cast\", ~t}", payload) : rc;

@@ -163,8 +163,8 @@ static void remote_on_process_reply(void *context, int error, const mesh_result 
 
 static bool remote_server_is_durable(struct remote *f, uint64_t number)
 {
-    struct process_info look;
-    return f->runtime->durable->store != NULL && route_inspect(f->runtime, number, &look, NULL) && look.class->durable;
+    struct process_info info;
+    return f->runtime->durable->store != NULL && route_inspect(f->runtime, number, &info, NULL) && info.class->durable;
 }
 
 static int remote_call_process(struct remote *f, struct worker *w, uint64_t number, enum message_kind kind,

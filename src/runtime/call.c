@@ -231,7 +231,7 @@ static ON_PATH int call_in_coroutine(struct runtime *rt, struct worker *w, struc
 
 /* ---- Calls from a handler to another node of the same program ---- */
 
-struct call_helped {
+struct call_helper_job {
     struct runtime *rt;
     const struct dispatch *dispatch;
     mesh_result *result;
@@ -241,14 +241,14 @@ struct call_helped {
 
 static void call_on_helper(void *arg)
 {
-    struct call_helped *call = arg;
+    struct call_helper_job *call = arg;
     call->rc = call_in_thread(call->rt, call->dispatch, call->deadline_ns, call->result);
 }
 
 __attribute__((noinline)) static int call_other_node(struct runtime *rt, struct worker *w, struct coroutine *c,
                                                      const struct dispatch *d, mesh_result *result)
 {
-    struct call_helped call = {.rt = rt, .dispatch = d, .result = result, .deadline_ns = c->deadline_ns};
+    struct call_helper_job call = {.rt = rt, .dispatch = d, .result = result, .deadline_ns = c->deadline_ns};
     if (call_must_stop(w->runtime, c))
         return MESH_ESTOPPING;
     int rc = task_block(w, c, call_on_helper, &call);

@@ -151,7 +151,7 @@ ON_PATH struct message *call_batch_take_for(struct worker *w, struct actor *a)
     const struct route *r = c->route;
     if (__builtin_expect(r->known != a, 1) || c->ready || routing_has_waiting(&w->runtime->routing) ||
         (atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_FRESH) != 0 || /* it would need the init_arg */
-        !route_is_wanted(&a->entry, &(struct route_wanted){r->class, r->id}))
+        !route_key_matches(&a->entry, &(struct route_key){r->class, r->id}))
         return NULL;
     call_batch_stamp(w);
     call_batch_drop_oldest(s);

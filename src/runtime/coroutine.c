@@ -25,7 +25,7 @@ static void coroutine_main(void *arg, void *data);
 static void coroutine_wait_expired(struct worker *w, struct deadline *d);
 
 /* Returns a new or recycled coroutine struct, whose index never changes, or NULL at the limit. */
-static struct coroutine *coroutine_take_struct(struct runtime *rt)
+static struct coroutine *coroutine_acquire_struct(struct runtime *rt)
 {
     spin_lock(&rt->coroutines_lock);
     struct coroutine *c = rt->coroutines_free;
@@ -42,7 +42,7 @@ static struct coroutine *coroutine_take_struct(struct runtime *rt)
     return c;
 }
 
-static void coroutine_give_struct(struct runtime *rt, struct coroutine *c)
+static void coroutine_release_struct(struct runtime *rt, struct coroutine *c)
 {
     spin_lock(&rt->coroutines_lock);
     c->next = rt->coroutines_free;
@@ -53,12 +53,12 @@ static void coroutine_give_struct(struct runtime *rt, struct coroutine *c)
 static OFF_PATH struct coroutine *coroutine_create(struct worker *w)
 {
     struct runtime *rt = w->runtime;
-    struct coroutine *c = coroutine_take_struct(rt);
+    struct coroutine *c = coroutine_acquire_struct(rt);
     if (c == NULL)
         return NULL;
     c->stack = stack_pool_get(&rt->stacks);
     if (c->stack == NULL) {
-        coroutine_give_struct(rt, c);
+        coroutine_release_struct(rt, c);
         return NULL;
     }
     c->worker = w;
@@ -74,7 +74,7 @@ static void coroutine_destroy(struct worker *w, struct coroutine *c)
     context_fini(&c->context);
     stack_pool_put(&w->runtime->stacks, c->stack);
     c->stack = NULL;
-    coroutine_give_struct(w->runtime, c);
+    coroutine_release_struct(w->runtime, c);
 }
 
 ON_PATH struct coroutine *coroutine_get(struct worker *w)

@@ -10,7 +10,7 @@
 #include "runtime/stats.h"
 #include "runtime/worker.h"
 
-enum { FANOUT_AT_ONCE = 64 }; /* receivers per entry into the runtime, between which the worker can be moved */
+enum { FANOUT_BATCH_MAX = 64 }; /* receivers per entry into the runtime, between which the worker can be moved */
 
 /* Copies a large term into a new block. False: no memory. */
 static bool fanout_begin(mesh_term message, struct block **block)
@@ -40,8 +40,8 @@ static int fanout_one(struct runtime *rt, struct worker *w, uint64_t to, mesh_te
     return MESH_OK;
 }
 
-static int fanout_some(struct runtime *rt, struct worker *w, const uint64_t *to, uint32_t count, mesh_term message,
-                       struct block *block)
+static int fanout_batch(struct runtime *rt, struct worker *w, const uint64_t *to, uint32_t count, mesh_term message,
+                        struct block *block)
 {
     int rc = MESH_OK;
     for (uint32_t i = 0; rc == MESH_OK && i < count; i++)
@@ -54,7 +54,7 @@ int fanout_push(struct runtime *rt, struct worker *w, const uint64_t *to, uint32
     struct block *block;
     if (!fanout_begin(message, &block))
         return MESH_ENOMEM;
-    const int rc = fanout_some(rt, w, to, count, message, block);
+    const int rc = fanout_batch(rt, w, to, count, message, block);
     if (block != NULL)
         block_release(block);
     return rc;
@@ -66,10 +66,10 @@ int fanout_send(struct runtime *rt, const uint64_t *to, uint32_t count, mesh_ter
     int rc = MESH_OK;
     if (!fanout_begin(message, &block))
         return MESH_ENOMEM;
-    for (uint32_t i = 0; rc == MESH_OK && i < count; i += FANOUT_AT_ONCE) {
+    for (uint32_t i = 0; rc == MESH_OK && i < count; i += FANOUT_BATCH_MAX) {
         struct worker *w = worker_enter();
-        const uint32_t left = count - i, some = left < FANOUT_AT_ONCE ? left : FANOUT_AT_ONCE;
-        rc = fanout_some(rt, w != NULL && w->runtime == rt ? w : NULL, to + i, some, message, block);
+        const uint32_t left = count - i, some = left < FANOUT_BATCH_MAX ? left : FANOUT_BATCH_MAX;
+        rc = fanout_batch(rt, w != NULL && w->runtime == rt ? w : NULL, to + i, some, message, block);
         if (w != NULL)
             worker_leave(w);
     }

@@ -104,7 +104,7 @@ int incoming_send_to_id(struct runtime *rt, struct worker *w, const struct incom
 {
     if (atomic_load_explicit(&rt->stopping, memory_order_relaxed))
         return MESH_ESTOPPING;
-    if (s->once != MESSAGE_ONCE_NOT && !s->class->durable && !s->class->absent)
+    if (s->once != MESSAGE_ONCE_NONE && !s->class->durable && !s->class->absent)
         return message_not_durable(s->once);
     struct route r;
     route_init(&r, s->class, s->id, s->init_arg, s->permit);

@@ -117,7 +117,7 @@ static ON_PATH void message_reset(struct message *m)
     m->deadline_ns = m->from = m->ref = 0;
     m->error = 0;
     m->conflict = m->allowed = m->gated = false;
-    m->once = MESSAGE_ONCE_NOT;
+    m->once = MESSAGE_ONCE_NONE;
     m->home = NULL;
     m->coroutine = NULL;
     atomic_store_explicit(&m->thread, 0, memory_order_relaxed);
@@ -216,7 +216,7 @@ void message_cache_flush(struct message_pool *pool, struct message_cache *cache)
 
 /* Returns a block that contains a long term and can be shared: its own, or that of the message being handled. NULL if
  * none is known, or the term is less than half of it. */
-static struct block *message_block_around(mesh_term term)
+static struct block *message_enclosing_block(mesh_term term)
 {
     struct block *block = term.owner != MESH_TERM_SOUND ? term.owner : NULL;
     if (term.len < SHARED_MIN_BYTES)
@@ -233,7 +233,7 @@ static struct block *message_block_around(mesh_term term)
 
 int payload_set_slow(struct payload *p, mesh_term term)
 {
-    struct block *around = message_block_around(term);
+    struct block *around = message_enclosing_block(term);
     if (around != NULL) {
         *p = (struct payload){.data = term.data, .len = term.len, .block = block_hold(around)};
         return MESH_OK;

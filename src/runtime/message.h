@@ -67,12 +67,12 @@ enum message_kind {
 
 /* How a call is protected against being handled twice. */
 enum message_once {
-    MESSAGE_ONCE_NOT,
+    MESSAGE_ONCE_NONE,
     MESSAGE_ONCE_POST,     /* posts.h */
     MESSAGE_ONCE_KEY,      /* keys.h */
     MESSAGE_ONCE_DEFERRED, /* a call with a key whose reply is deferred */
 
-    MESSAGE_ONCE_AGAIN, /* an ordinary call that is handled a second time: durable/retry.h */
+    MESSAGE_ONCE_RETRIED, /* an ordinary call that is handled a second time: durable/retry.h */
 };
 
 /* Returns the error for such a call to a process that is not durable. */

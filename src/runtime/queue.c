@@ -31,7 +31,7 @@ struct mesh_queue {
 /* A call in flight. */
 struct queue_arrival {
     struct mesh_queue *queue;
-    struct message *kept; /* the future completion; done_context is the tag */
+    struct message *completion_message; /* the future completion; done_context is the tag */
 };
 
 int queue_create(struct runtime *rt, struct mesh_queue **queue)
@@ -134,7 +134,7 @@ static void queue_arrived(void *context, int error, const mesh_result *result)
 {
     struct queue_arrival *arrival = context;
     struct mesh_queue *q = arrival->queue;
-    struct message *m = arrival->kept;
+    struct message *m = arrival->completion_message;
     free(arrival);
     m->error = error;
     m->pid = result->pid.number;
@@ -188,7 +188,7 @@ int queue_call(struct runtime *rt, const mesh_request *request, struct mesh_queu
         free(arrival);
         return MESH_ENOMEM;
     }
-    *arrival = (struct queue_arrival){.queue = q, .kept = m};
+    *arrival = (struct queue_arrival){.queue = q, .completion_message = m};
     m->waiter = WAITER_THREAD; /* released like the result of a call from a thread */
     m->done_context = tag;
     queue_add_call(q);

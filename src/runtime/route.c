@@ -18,10 +18,10 @@
 static ON_PATH bool route_acquire_known(struct runtime *rt, struct worker *w, const struct route *r)
 {
     struct actor *a = r->known;
-    const struct route_wanted want = {r->class, r->id};
+    const struct route_key want = {r->class, r->id};
     if (!actor_acquire(a))
         return false;
-    if (__builtin_expect(route_is_wanted(&a->entry, &want), 1))
+    if (__builtin_expect(route_key_matches(&a->entry, &want), 1))
         return true;
     if (!actor_rest(a))
         worker_queue(rt, w, (struct work){.actor = a});

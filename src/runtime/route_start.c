@@ -220,7 +220,7 @@ static int route_try_to_activate(struct runtime *rt, struct worker *w, struct ro
     if (rc == MESH_OK) {
         const uint32_t shard = (uint32_t)(route_shard(r) - r->class->capability->local_shards);
         a = route_create(rt, w, r->class, r->id, shard);
-        rc = a == NULL ? MESH_ENOMEM : pids_take(&rt->pids, w != NULL ? &w->slots : NULL, &a->slot);
+        rc = a == NULL ? MESH_ENOMEM : pids_acquire_slot(&rt->pids, w != NULL ? &w->slots : NULL, &a->slot);
     }
     if (rc != MESH_OK) {
         if (a != NULL)
@@ -241,7 +241,7 @@ static int route_try_to_activate(struct runtime *rt, struct worker *w, struct ro
     struct actor *queued = other != NULL ? other : a;
     table_unlock(stripe);
     if (!used) {
-        pids_give(&rt->pids, a->slot);
+        pids_release_slot(&rt->pids, a->slot);
         route_discard(rt, w, a);
     }
     if (queue)
@@ -296,7 +296,7 @@ bool route_remove(struct runtime *rt, struct worker *w, struct actor *a)
     table_unlock(stripe);
     if (closed != 0)
         route_reopen(rt, a);
-    pids_give(&rt->pids, a->slot);
+    pids_release_slot(&rt->pids, a->slot);
     route_discard(rt, w, a);
     if (!counted_out)
         route_return_capacity(rt);

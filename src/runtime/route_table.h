@@ -15,8 +15,8 @@
 #include "runtime/route.h"
 #include "runtime/runtime.h"
 
-/* The key for route_is_wanted. */
-struct route_wanted {
+/* The key for route_key_matches. */
+struct route_key {
     const struct class *class;
     mesh_bytes id;
 };
@@ -40,10 +40,10 @@ static ON_PATH bool route_same_id(const char *a, const char *b, size_t len)
     return x == y;
 }
 
-static inline bool route_is_wanted(const struct table_entry *entry, const void *key)
+static inline bool route_key_matches(const struct table_entry *entry, const void *key)
 {
     struct actor *a = (struct actor *)entry;
-    const struct route_wanted *want = key;
+    const struct route_key *want = key;
     return a->class == want->class && a->id_len == want->id.len && route_same_id(actor_id(a), want->id.data, a->id_len);
 }
 
@@ -66,8 +66,8 @@ static inline struct local_shard *route_shard(struct route *r)
 static inline struct actor *route_find(const struct table_stripe *stripe, uint64_t hash, const struct class *class,
                                        mesh_bytes id)
 {
-    const struct route_wanted want = {class, id};
-    return (struct actor *)table_find(stripe, hash, route_is_wanted, &want);
+    const struct route_key want = {class, id};
+    return (struct actor *)table_find(stripe, hash, route_key_matches, &want);
 }
 
 #endif

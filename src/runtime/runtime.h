@@ -181,23 +181,23 @@ struct runtime {
     struct spin thread_slots_lock;
     struct thread_slot *thread_slots; /* a list that only grows */
 
-    _Atomic uint64_t started;    /* processes that plain threads have started; workers count their own */
-    _Atomic uint64_t limited;    /* live processes, if there is a limit (max_processes) */
-    _Atomic uint64_t tasks;      /* that have not ended */
-    _Atomic uint64_t async;      /* asynchronous calls that are not complete */
-    _Atomic uint64_t blocking;   /* functions that block a helper thread */
-    _Atomic uint64_t callers;    /* plain threads that are in a call */
-    _Atomic uint32_t on_durable; /* coroutines that wait for a durable process to reply or start */
-    _Atomic uint32_t probes;     /* deadlock probes queued at workers */
-    _Atomic uint32_t polling;    /* index + 1 of the spinning worker; 0: none */
-    _Atomic uint32_t sleepers;   /* workers that sleep until they are woken */
-    _Atomic uint32_t nappers;    /* workers that sleep for at most NAP_NS */
-    _Atomic uint32_t next;       /* round-robin counter for work from plain threads */
-    _Atomic uint64_t refs;       /* the last number of a reference or timer */
-    _Atomic uint64_t epoch;      /* the latest that was returned or observed: epochs.h */
-    _Atomic uint64_t ahead_us;   /* the sum of the epoch clock's jumps */
-    _Atomic uint64_t min_token;  /* of all shards */
-    _Atomic uint64_t stuck;      /* handlers that were reported as stuck */
+    _Atomic uint64_t started;         /* processes that plain threads have started; workers count their own */
+    _Atomic uint64_t limited;         /* live processes, if there is a limit (max_processes) */
+    _Atomic uint64_t tasks;           /* that have not ended */
+    _Atomic uint64_t async;           /* asynchronous calls that are not complete */
+    _Atomic uint64_t blocking;        /* functions that block a helper thread */
+    _Atomic uint64_t callers;         /* plain threads that are in a call */
+    _Atomic uint32_t on_durable;      /* coroutines that wait for a durable process to reply or start */
+    _Atomic uint32_t probes;          /* deadlock probes queued at workers */
+    _Atomic uint32_t polling;         /* index + 1 of the spinning worker; 0: none */
+    _Atomic uint32_t sleepers;        /* workers that sleep until they are woken */
+    _Atomic uint32_t napping_workers; /* workers that sleep for at most NAP_NS */
+    _Atomic uint32_t next;            /* round-robin counter for work from plain threads */
+    _Atomic uint64_t refs;            /* the last number of a reference or timer */
+    _Atomic uint64_t epoch;           /* the latest that was returned or observed: epochs.h */
+    _Atomic uint64_t ahead_us;        /* the sum of the epoch clock's jumps */
+    _Atomic uint64_t min_token;       /* of all shards */
+    _Atomic uint64_t stuck;           /* handlers that were reported as stuck */
 };
 
 /* Initializes a runtime in place. Call runtime_fini even after MESH_ENOMEM, MESH_ESYSTEM or MESH_EINVAL. */

@@ -58,7 +58,7 @@ uint64_t samples_request(struct samples *s, uint64_t now_ns)
         samples_begin(&s->last, now_ns);
         samples_begin(&s->now, now_ns);
     }
-    atomic_store_explicit(&s->until_ns, now_ns + SAMPLES_KEPT_NS, memory_order_relaxed);
+    atomic_store_explicit(&s->until_ns, now_ns + SAMPLES_DURATION_NS, memory_order_relaxed);
     uint64_t since_ns = s->last.began_ns;
     pthread_mutex_unlock(&s->lock);
     return since_ns;

@@ -18,8 +18,8 @@ struct actor;
 struct thread_slot;
 
 #define SAMPLES_WINDOW_NS UINT64_C(1000000000)
-#define SAMPLES_MIN_NS UINT64_C(250000000)    /* the shortest meaningful period */
-#define SAMPLES_KEPT_NS UINT64_C(10000000000) /* how long sampling continues after a request */
+#define SAMPLES_MIN_NS UINT64_C(250000000)        /* the shortest meaningful period */
+#define SAMPLES_DURATION_NS UINT64_C(10000000000) /* how long sampling continues after a request */
 
 enum { SAMPLES_MAX = 8192 }; /* per window */
 

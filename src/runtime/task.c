@@ -97,7 +97,7 @@ void task_run(struct worker *w, struct coroutine *c, struct mesh_task *task)
     c->deadline_ns = 0;
     c->task = task->of_handler ? task : NULL;
     atomic_store_explicit(&task->where, waiting_at(w, c), memory_order_release);
-    tracing_set(c, tracing_kept(&task->trace));
+    tracing_set(c, tracing_from_copy(&task->trace));
     user_begin(w);
     task->value = task->fn(rt->owner, task->arg);
     w = user_end(c);
@@ -272,7 +272,7 @@ static void task_job_run(void *arg)
     const struct tracing_copy before = tracing_keep(tracing_here()); /* a test's thread may have a trace */
     tracing_set_here(tracing_of(job->coroutine));
     job->fn(job->arg);
-    tracing_set_here(tracing_kept(&before));
+    tracing_set_here(tracing_from_copy(&before));
     task_end(job);
 }
 

@@ -24,18 +24,18 @@ static void timers_close_ticket(struct message *m)
                           memory_order_relaxed);
 }
 
-static void timers_nothing_delivered(struct worker *w, struct deferred *p)
+static void timers_deliver_noop(struct worker *w, struct deferred *p)
 {
     message_unref(w->runtime, w, message_of_item(p));
 }
 
 /* Wakes a sleeping worker, so that it recomputes its wake-up time. */
-static void timers_nudge(struct runtime *rt, struct worker *w)
+static void timers_wake_worker(struct runtime *rt, struct worker *w)
 {
     struct message *m = message_get(&rt->messages, NULL);
     if (m == NULL)
         return;
-    m->item.deliver = timers_nothing_delivered;
+    m->item.deliver = timers_deliver_noop;
     worker_defer(w, &m->item);
 }
 
@@ -56,7 +56,7 @@ static void timers_start(struct runtime *rt, struct worker *w, uint64_t number, 
             .timer = m, .ticket = atomic_load_explicit(&m->ticket, memory_order_relaxed), .worker = at->index};
     spin_unlock(&at->timers_lock);
     if (earlier && at != w)
-        timers_nudge(rt, at);
+        timers_wake_worker(rt, at);
 }
 
 int timers_send_after(struct runtime *rt, uint64_t delay_ms, uint64_t number, mesh_term term, mesh_timer *timer)

@@ -15,7 +15,7 @@ const mesh_trace *tracing_here(void)
 {
     const struct thread_slot *thread = thread_slot_current();
     if (thread == NULL)
-        return tracing_kept(&tracing_of_thread);
+        return tracing_from_copy(&tracing_of_thread);
     return thread->running != NULL ? tracing_of(thread->running) : NULL;
 }
 

@@ -43,7 +43,7 @@ static inline struct tracing_copy tracing_keep(const mesh_trace *trace)
     return trace != NULL ? (struct tracing_copy){true, *trace} : (struct tracing_copy){.traced = false};
 }
 
-static inline const mesh_trace *tracing_kept(const struct tracing_copy *copy)
+static inline const mesh_trace *tracing_from_copy(const struct tracing_copy *copy)
 {
     return copy->traced ? &copy->trace : NULL;
 }

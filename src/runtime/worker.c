@@ -33,7 +33,7 @@
 #include "runtime/timers.h"
 #include "runtime/watchdog.h"
 
-enum { CACHE_KEPT = 32 };
+enum { CACHE_RETAINED_MAX = 32 };
 
 static bool worker_has_work(struct worker *w)
 {
@@ -54,7 +54,7 @@ static bool worker_has_runnable(struct worker *w)
 static uint32_t worker_cache_share(const struct runtime *rt)
 {
     const uint32_t share = 1 + rt->options.max_threads / rt->worker_count;
-    return share < CACHE_KEPT ? share : CACHE_KEPT;
+    return share < CACHE_RETAINED_MAX ? share : CACHE_RETAINED_MAX;
 }
 
 /* A worker that never sleeps keeps its surplus from a burst until three quarters of the limit are in use. */
@@ -241,7 +241,7 @@ static void worker_block(struct worker *w)
     struct runtime *rt = w->runtime;
     coroutine_cache_trim(w, worker_cache_share(rt));
     const bool naps = worker_others_have_work(w, false), in_loop = uv_loop_alive(&w->loop);
-    _Atomic uint32_t *sleepers = naps ? &rt->nappers : &rt->sleepers;
+    _Atomic uint32_t *sleepers = naps ? &rt->napping_workers : &rt->sleepers;
     atomic_store_explicit(&w->naps, naps, memory_order_relaxed);
     atomic_fetch_add_explicit(sleepers, 1, memory_order_seq_cst);
     atomic_store_explicit(&w->sleeping, in_loop ? WORKER_IN_LOOP : WORKER_ON_FUTEX, memory_order_seq_cst);

@@ -126,7 +126,7 @@ static struct worker *worker_choose(struct runtime *rt, struct work work)
     if (work.actor != NULL && polling != 0)
         return &rt->workers[polling - 1];
     if (work.actor != NULL && (atomic_load_explicit(&rt->sleepers, memory_order_relaxed) > 0 ||
-                               atomic_load_explicit(&rt->nappers, memory_order_relaxed) > 0))
+                               atomic_load_explicit(&rt->napping_workers, memory_order_relaxed) > 0))
         for (uint32_t i = 0; i < rt->worker_count; i++)
             if (atomic_load_explicit(&rt->workers[i].sleeping, memory_order_relaxed))
                 return &rt->workers[i];
@@ -157,7 +157,7 @@ void worker_queue(struct runtime *rt, struct worker *from, struct work work)
 /* ---- Taking work ---- */
 
 /* Whether a worker has queued work that may be stolen. */
-static bool worker_is_late(struct worker *w, uint64_t now_ns)
+static bool worker_has_stealable_work(struct worker *w, uint64_t now_ns)
 {
     return runq_count(&w->queue) > 0 && now_ns > atomic_load_explicit(&w->busy_ns, memory_order_relaxed);
 }
@@ -168,7 +168,7 @@ static bool worker_steal(struct worker *w, struct work *work)
     enum { WORKER_STEAL_MAX = 32 };
     for (uint32_t i = 1; i < rt->worker_count; i++) {
         struct worker *from = &rt->workers[(w->index + i) % rt->worker_count];
-        if (!worker_is_late(from, worker_clock(w)))
+        if (!worker_has_stealable_work(from, worker_clock(w)))
             continue;
         uint32_t count = runq_count(&from->queue);
         struct work taken[WORKER_STEAL_MAX];
@@ -197,7 +197,7 @@ bool worker_others_have_work(struct worker *w, bool late)
     struct runtime *rt = w->runtime;
     for (uint32_t i = 0; i < rt->worker_count; i++) {
         struct worker *other = &rt->workers[i];
-        if (other != w && (late ? worker_is_late(other, w->now_ns) : runq_count(&other->queue) > 0))
+        if (other != w && (late ? worker_has_stealable_work(other, w->now_ns) : runq_count(&other->queue) > 0))
             return true;
     }
     return false;

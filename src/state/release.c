@@ -113,17 +113,17 @@ static void release_visit(struct runtime *rt, struct worker *w, const struct sha
 {
     const struct release *r = scan->group->context;
     char id[MESH_ID_MAX];
-    struct process_info look;
-    if (!route_inspect(rt, p->number, &look, id))
+    struct process_info info;
+    if (!route_inspect(rt, p->number, &info, id))
         return;
     const mesh_store_key key = {
-        .capability = r->capability->name, .module = look.class->module->ops.name, .id = {id, look.id_len}};
+        .capability = r->capability->name, .module = info.class->module->ops.name, .id = {id, info.id_len}};
     const struct signal request = {.kind = MESSAGE_RELEASE, .term = {.data = (const uint8_t *)id, .len = key.id.len}};
     const bool busy = p->busy || p->has_deferred;
     if (busy)
         r->ops->busy(r->context, &key);
     if (!shard_request_end(rt, w, p->number, request, busy ? scan->group : scan->second) && busy)
-        release_emit(r, look.class, key.id, (struct saved_state){0});
+        release_emit(r, info.class, key.id, (struct saved_state){0});
 }
 
 /* The saved snapshot of a process that still runs stays until that process ends. */
@@ -142,7 +142,7 @@ static void release_emit_passivated(void *context, const mesh_store_key *key, co
 static void release_on_idle_ended(void *context)
 {
     const struct release *r = context;
-    const struct snapshots_taker taker = {release_is_passivated, release_emit_passivated, context};
+    const struct snapshots_visitor taker = {release_is_passivated, release_emit_passivated, context};
     snapshots_take_shard(&r->runtime->state->snapshots, r->capability->name, r->shard, r->capability->shards, &taker);
     if (r->ops->idle != NULL)
         r->ops->idle(r->context);

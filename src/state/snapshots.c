@@ -564,7 +564,7 @@ bool snapshots_next_key(const mesh_buf *keys, size_t *at, mesh_store_key *key)
     return true;
 }
 
-static void snapshots_take_listed(struct snapshots *s, const mesh_buf *keys, const struct snapshots_taker *taker)
+static void snapshots_take_listed(struct snapshots *s, const mesh_buf *keys, const struct snapshots_visitor *taker)
 {
     mesh_store_key key;
     for (size_t at = 0; snapshots_next_key(keys, &at, &key);) {
@@ -587,7 +587,7 @@ static uint32_t snapshots_common_divisor(uint32_t a, uint32_t b)
 }
 
 void snapshots_take_shard(struct snapshots *s, const char *capability, uint32_t shard, uint32_t shards,
-                          const struct snapshots_taker *taker)
+                          const struct snapshots_visitor *taker)
 {
     if (snapshots_empty(s))
         return;

@@ -93,7 +93,7 @@ void snapshots_list_prefix(struct snapshots *s, mesh_bytes prefix, size_t max, m
 /* ---- The snapshots of one shard ---- */
 
 /* The callbacks of snapshots_take_shard. Both are called without a lock. */
-struct snapshots_taker {
+struct snapshots_visitor {
     bool (*filter)(void *context, const mesh_store_key *key);
     void (*take)(void *context, const mesh_store_key *key, const struct saved_state *state);
     void *context;
@@ -102,7 +102,7 @@ struct snapshots_taker {
 /* Removes each snapshot of a shard that `filter` accepts, and then passes it to `take`, which may save it again.
  * `shards` is the capability's shard count. Snapshots that are saved concurrently may be missed. */
 void snapshots_take_shard(struct snapshots *s, const char *capability, uint32_t shard, uint32_t shards,
-                          const struct snapshots_taker *taker);
+                          const struct snapshots_visitor *taker);
 
 /* Sets the time of the last change of all changed snapshots of a shard. */
 void snapshots_set_changed(struct snapshots *s, const char *capability, uint32_t shard, uint32_t shards, uint32_t tick);

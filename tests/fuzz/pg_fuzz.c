@@ -47,7 +47,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
             pg_message(pg, peer, message);
     pg_peer_down(pg, peer);
     must(pg_count(pg).members == 0 && pg_has(pg, mesh_buf_term(&group)));
-    pg_gone(pg, 100);
+    pg_process_exited(pg, 100);
     must(!pg_has(pg, mesh_buf_term(&group)));
     pg_destroy(pg);
     mesh_buf_fini(&group);

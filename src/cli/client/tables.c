@@ -298,7 +298,7 @@ static bool cli_table_put_text(struct columns *t, mesh_term term)
 }
 
 enum {
-    TOGETHER_MS = 50,
+    WAIT_JITTER_MS = 50,
     CLI_TABLE_ON_ID_MAX = 64, /* nodes truncate the callee's id to this many bytes */
 };
 
@@ -382,14 +382,14 @@ static int cli_table_compare_ids(const void *a, const void *b)
     return order != 0 ? order : (x->id.len > y->id.len) - (x->id.len < y->id.len);
 }
 
-/* Sorts longest first. Start times jitter with reply latency, so waits that started within TOGETHER_MS are ordered by
- * node and id to keep the display stable. */
+/* Sorts longest first. Start times jitter with reply latency, so waits that started within WAIT_JITTER_MS are ordered
+ * by node and id to keep the display stable. */
 static void cli_table_sort_waits(struct cli_table_items *all)
 {
     if (all->count > 1)
         qsort(all->at, all->count, sizeof *all->at, cli_table_compare_begins);
     for (size_t from = 0, to; from < all->count; from = to) {
-        for (to = from + 1; to < all->count && all->at[to].began_ms - all->at[from].began_ms <= (double)TOGETHER_MS;)
+        for (to = from + 1; to < all->count && all->at[to].began_ms - all->at[from].began_ms <= (double)WAIT_JITTER_MS;)
             to++;
         qsort(&all->at[from], to - from, sizeof *all->at, cli_table_compare_ids);
     }

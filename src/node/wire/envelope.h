@@ -80,7 +80,7 @@ static ON_PATH void envelope_clear(struct envelope *e, enum envelope_op op)
     e->hops = e->chain_count = 0;
     e->followed = false;
     e->traceparent = NULL;
-    e->once = MESSAGE_ONCE_NOT;
+    e->once = MESSAGE_ONCE_NONE;
     e->way = ENVELOPE_DEFAULT;
     e->capability = (mesh_bytes){NULL, 0};
     e->module = (mesh_bytes){NULL, 0};

@@ -35,7 +35,7 @@ static inline void envelope_clear_for_op(struct envelope *e, enum envelope_op op
 {
     const bool once = op == ENVELOPE_POST || op == ENVELOPE_ONCE;
     envelope_clear(e, once ? ENVELOPE_CALL : op);
-    e->once = op == ENVELOPE_POST ? MESSAGE_ONCE_POST : once ? MESSAGE_ONCE_KEY : MESSAGE_ONCE_NOT;
+    e->once = op == ENVELOPE_POST ? MESSAGE_ONCE_POST : once ? MESSAGE_ONCE_KEY : MESSAGE_ONCE_NONE;
 }
 
 /* In encoding order. */

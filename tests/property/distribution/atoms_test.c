@@ -81,7 +81,7 @@ static void write_batch(struct wire *w)
                 fail_msg("%s", refusal_text(why));
             hear(w, frame.body);
         }
-        all = outbox_wrote(&w->batch, next.len);
+        all = outbox_advance(&w->batch, next.len);
     }
     outbox_finish(&w->box, &w->batch);
 }

@@ -142,7 +142,7 @@ static void a_new_shard_count_ends_copies(void **state)
     struct fixture *f = *state;
     const mesh_bytes game = mesh_str("game");
     uint16_t beam;
-    grants_release(f->a, f->a_cap, f->staying, NOBODY, 0);
+    grants_release(f->a, f->a_cap, f->staying, NO_MEMBER, 0);
     orphans_send(f->a, f->a_cap, f->staying, 1);
     CORRUPT(f->a, f->a_cap->copies->count, ++, "set of shards is counted");
     assert_int_equal(cluster_link_up(f->a, mesh_str("e@h"), 9, CLUSTER_BEAM, &beam), MESH_OK);

@@ -50,7 +50,7 @@ static void write_all(struct run *r)
         outbox_cache_atoms(&r->batch, r->atoms, scratch);
         for (uint32_t i = 0; i < r->batch.count; i++)
             hear(r, r->batch.segments[i]);
-        while (!outbox_wrote(&r->batch, r->batch.segments[r->batch.at].len))
+        while (!outbox_advance(&r->batch, r->batch.segments[r->batch.at].len))
             ;
         outbox_finish(&r->box, &r->batch);
     }

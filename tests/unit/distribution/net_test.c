@@ -19,7 +19,7 @@ static struct net_options on_port(uint16_t epmd_port)
     return (struct net_options){.epmd_port = epmd_port, .listen = "127.0.0.1"};
 }
 
-static bool says(struct party *p, enum net_why why, enum refusal refusal)
+static bool says(struct party *p, enum net_end_reason why, enum refusal refusal)
 {
     const struct net_reason reason = party_reason(p);
     return reason.why == why && reason.refusal == refusal;

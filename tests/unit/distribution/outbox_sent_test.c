@@ -100,7 +100,7 @@ static bool write_some(struct ends *e)
     if (chance(e, 4) == 0)
         next.len = 1 + chance(e, (uint32_t)next.len);
     hear(e, next);
-    outbox_wrote(&e->batch, next.len);
+    outbox_advance(&e->batch, next.len);
     return true;
 }
 

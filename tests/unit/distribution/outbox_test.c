@@ -62,7 +62,7 @@ static bool write_one(struct wire *w)
         if (next.len > 1 && w->random >> 30 != 0)
             next.len = 1 + w->random % (next.len - 1);
         hear(w, next);
-        all = outbox_wrote(&w->batch, next.len);
+        all = outbox_advance(&w->batch, next.len);
     }
     outbox_finish(&w->box, &w->batch);
     return true;
@@ -230,7 +230,7 @@ static void pending_messages_are_freed(void **state)
         put(&w, 's', 100, (uint64_t)(i % 3));
     }
     assert_true(outbox_fill(&w.box, &w.batch));
-    outbox_wrote(&w.batch, 5);
+    outbox_advance(&w.batch, 5);
     end(&w);
 }
 
@@ -333,7 +333,7 @@ static void a_peer_without_fragments_gets_whole_messages(void **state)
                 assert_true(outbox_fill(&w.box, &w.batch));
             }
             in = w.batch.segments[w.batch.at];
-            outbox_wrote(&w.batch, in.len);
+            outbox_advance(&w.batch, in.len);
         }
         assert_int_equal(why, REFUSAL_NONE);
     }

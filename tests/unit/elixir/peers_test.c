@@ -284,7 +284,7 @@ static void a_failed_audit_repeats_the_update(void **state)
     world_wait(&w, 1000);
     world_play(&w, "x@h", "nodes_for", "[:game]", "[:x@h]");
     world_play(&w, "x@h", TELL, "[:a@h, [:chat, :game]]", ":ok");
-    assert_int_equal(elixir_count(w.elixir)->again, 1);
+    assert_int_equal(elixir_count(w.elixir)->corrections, 1);
     world_own(&w, "chat: a@h");
     world_play(&w, "x@h", TELL, "[:a@h, [:chat]]", ":ok");
     world_wait(&w, 1000);

@@ -80,7 +80,7 @@ static void test_a_call(void **state)
 /* It is a call to those who know it, and nothing to others. */
 static void test_exactly_once_calls(void **state)
 {
-    static const enum message_once kinds[] = {MESSAGE_ONCE_NOT, MESSAGE_ONCE_POST, MESSAGE_ONCE_KEY};
+    static const enum message_once kinds[] = {MESSAGE_ONCE_NONE, MESSAGE_ONCE_POST, MESSAGE_ONCE_KEY};
     static const char *const names[] = {"call", "post", "once"};
     struct encoded_message encoded;
     struct envelope e = a_call((mesh_term){0}, (mesh_term){0});

@@ -87,7 +87,7 @@ static void two_nodes_synchronize(void **state)
     fabric_pass(&f, 3000);
     assert_int_equal(f.nodes[b].done, 2);
     assert_int_equal(f.nodes[b].done_yes, 1);
-    global_process_gone(global_of(&f, a), FABRIC_USER_PID);
+    global_process_exited(global_of(&f, a), FABRIC_USER_PID);
     assert_int_equal(counts(&f, a).names, 1);
     fabric_cut(&f, a, b);
     assert_int_equal(counts(&f, a).names, 0);

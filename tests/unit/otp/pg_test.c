@@ -171,7 +171,7 @@ static void connected_scopes_share_all_members(void **state)
         assert_string_equal(members(&nodes[i], ":g"), "a 1, c 3");
         assert_true(pg_has(nodes[i].pg, term("{:h, 1}")));
     }
-    pg_gone(nodes[2].pg, 3);
+    pg_process_exited(nodes[2].pg, 3);
     settle();
     for (size_t i = 0; i < NODES; i++) {
         assert_string_equal(members(&nodes[i], ":g"), "a 1");
@@ -200,7 +200,7 @@ static void a_large_scope_sends_all_members(void **state)
     assert_int_equal(pg_count(nodes[1].pg).members, 2 * MANY);
     assert_string_equal(members(&nodes[1], "10000"), "a 10000");
     for (uint64_t i = 1; i <= MANY; i++)
-        pg_gone(nodes[0].pg, i);
+        pg_process_exited(nodes[0].pg, i);
     settle();
     assert_int_equal(pg_count(nodes[1].pg).members, 0);
 }

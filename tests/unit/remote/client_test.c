@@ -51,7 +51,7 @@ static void expect_outcome(struct caller *c, int error, const char *value)
 static mesh_pid asking(void)
 {
     mesh_pid pid;
-    runtime_pid(&node->runtime, PIDS_ASKING, &pid);
+    runtime_pid(&node->runtime, PIDS_CLIENT, &pid);
     return pid;
 }
 

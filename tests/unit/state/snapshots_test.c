@@ -279,7 +279,7 @@ static void take(void *context, const mesh_store_key *key, const struct saved_st
 
 static void take_all(struct taking *t)
 {
-    const struct snapshots_taker taker = {.filter = filter, .take = take, .context = t};
+    const struct snapshots_visitor taker = {.filter = filter, .take = take, .context = t};
     for (t->shard = 0; t->shard < t->shards; t->shard++)
         snapshots_take_shard(&store, "c", t->shard, t->shards, &taker);
 }

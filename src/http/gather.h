@@ -1,13 +1,13 @@
 /* Runs one dashboard query: calls mesh_admin on the relevant nodes and encodes their replies as JSON. */
-#ifndef HTTP_FANOUT_H
-#define HTTP_FANOUT_H
+#ifndef HTTP_GATHER_H
+#define HTTP_GATHER_H
 
 #include "http/admin_route.h"
 #include "http/reply.h"
 
 #include <mesh/node.h>
 
-struct fanout_job {
+struct gather_job {
     mesh_node *node;
     char target[MESH_NAME_SIZE]; /* the node to query first; replaced if it is unreachable */
     const struct admin_route *route;
@@ -16,6 +16,6 @@ struct fanout_job {
 
 /* Appends the JSON described in query_cache.h. Blocks, so it must run on a blocking thread. On failure, out is unusable
  * and refusal describes the error; for a query to a single node, that is the node's own error. */
-int fanout_run(struct fanout_job *work, mesh_buf *out, struct http_refusal *refusal);
+int gather_run(struct gather_job *work, mesh_buf *out, struct http_refusal *refusal);
 
 #endif
