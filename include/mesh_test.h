@@ -88,7 +88,7 @@ MESH_API size_t mesh_test_mailbox(mesh_node *node, const char *capability, const
 
 /* ---- Clusters ----
  *
- * The nodes of a test can form a cluster, with in-memory links and a common clock. Placement, shard claims, hand-over
+ * The nodes of a test can form a cluster, with in-memory links and a common clock. Placement, shard claims, hand-off
  * and messaging use the production code. Discovery, BEAM nodes, mesh_rpc, mesh_connect and global names are not
  * available. Shards move to a new node only after a second without membership changes, so advance the clock after a
  * join. */

@@ -6,7 +6,7 @@
 
 #include <mesh/bytes.h>
 
-/* Returns at least 1. Thread-safe; reads files, so call it at start-up. */
+/* Returns at least 1. Thread-safe; reads files, so call it at startup. */
 unsigned cpus_usable(void);
 
 /* The functions below are exposed for tests. A quota of 0 means unlimited, and malformed text gives 0. Quotas are

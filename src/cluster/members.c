@@ -689,7 +689,7 @@ static void members_check_suspect(struct cluster *c)
     }
 }
 
-/* ---- start-up and the run ---- */
+/* ---- startup and the run ---- */
 
 /* Returns when rule 8 allows the first claim, as far as is known now, or UINT64_MAX. */
 static uint64_t members_boot_deadline(const struct cluster *c)

@@ -5,7 +5,7 @@
  * cache, and get an older packet format (frame.h). A peer with the cache but no fragments would need a third format,
  * and is rejected.
  *
- * The atom cache is used only with BEAM nodes, which must look up each atom that arrives in full. Mesh nodes need no
+ * The atom cache is used only with BEAM nodes, which must look up each atom that arrives in full. C nodes need no
  * such lookup, and disable it between themselves (flags_negotiate). */
 #ifndef DISTRIBUTION_FLAGS_H
 #define DISTRIBUTION_FLAGS_H
@@ -44,7 +44,7 @@
 #define DIST_ALTACT_SIG (UINT64_C(1) << 37)     /* OTP 28: replaces the alias send operation */
 #define DIST_NATIVE_RECORDS (UINT64_C(1) << 38) /* OTP 29 */
 
-/* Mesh extensions, which OTP ignores. This one identifies a Mesh node; it is the highest bit below the sign. */
+/* Mesh extensions, which OTP ignores. This one identifies a C node; it is the highest bit below the sign. */
 #define DIST_MESH (UINT64_C(1) << 62)
 
 /* A link can resume on a new connection (docs/wire.md, "A link and its connections"). */

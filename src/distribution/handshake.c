@@ -481,7 +481,7 @@ static enum handshake_event handshake_refuse_tls(struct handshake *h)
     return handshake_fail(h, REFUSAL_NO_OWN_TLS);
 }
 
-/* A Mesh node that requires TLS adds that reason after its not_allowed status. */
+/* A C node that requires TLS adds that reason after its not_allowed status. */
 static void handshake_read_reason(struct handshake *h, mesh_bytes rest)
 {
     const mesh_bytes tls = {HANDSHAKE_TLS_REASON_BYTES, sizeof HANDSHAKE_TLS_REASON_BYTES - 1};

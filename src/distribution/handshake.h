@@ -17,9 +17,9 @@
  * If only one node uses TLS, the first bytes reveal that, and each rejects the other in the other's protocol: with
  * HANDSHAKE_ONLY_TLS_BYTES, or the TLS alert `protocol version`.
  *
- * Names are UTF-8 between Mesh nodes and Latin-1 with a BEAM. The dialler cannot know which it has reached, and always
+ * Names are UTF-8 between C nodes and Latin-1 with a BEAM. The dialler cannot know which it has reached, and always
  * sends UTF-8. A node without a name (`erl -sname undefined`) sets NAME_ME, sends only its host, and is assigned a
- * random name by "named:". Mesh nodes never request one.
+ * random name by "named:". C nodes never request one.
  *
  * The state machine has no I/O, clock or allocation, and is not thread-safe. Decisions that depend on other connections
  * are left to the caller (peers.h): which status to send, and when the connection may come up. */
@@ -41,7 +41,7 @@
 #define HANDSHAKE_DIGEST_BYTES 16
 
 /* The reply to a peer that lacks the required TLS, sent without the terminating NUL: the standard status not_allowed,
- * then a status that gives Mesh nodes the reason. */
+ * then a status that gives C nodes the reason. */
 #define HANDSHAKE_ONLY_TLS_BYTES "\0\014snot_allowed" HANDSHAKE_TLS_REASON_BYTES
 #define HANDSHAKE_TLS_REASON_BYTES "\0\004stls"
 

@@ -110,7 +110,7 @@ struct net_options {
     const char *epmd_address; /* for an embedded epmd; NULL: ERL_EPMD_ADDRESS, else all addresses */
 
     uint32_t ticktime_ms;   /* silence limit, equal on all nodes; 0: NET_TICKTIME_MS; at least 1000 */
-    uint32_t probe_ms;      /* silence limit between Mesh nodes; 0: NET_PROBE_MS; at most ticktime_ms */
+    uint32_t probe_ms;      /* silence limit between C nodes; 0: NET_PROBE_MS; at most ticktime_ms */
     uint32_t half_open_max; /* concurrent handshakes; 0: PEERS_HALF_OPEN_MAX */
     const char *tls_cert;   /* set all three to require TLS (credentials_io.h), or none */
     const char *tls_key;

@@ -10,7 +10,7 @@
 #include "distribution/net_io.h"
 #include "runtime/worker.h"
 
-/* Mesh nodes have the shorter limit, because a failed node's shards are unavailable until the failure is detected. */
+/* C nodes have the shorter limit, because a failed node's shards are unavailable until the failure is detected. */
 uint32_t net_worker_silence_ms(const struct net_link *link)
 {
     const struct net_options *o = &link->net->options;

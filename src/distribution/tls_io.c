@@ -113,7 +113,7 @@ static enum refusal tls_classify_certificate_error(long verified)
 static enum refusal tls_classify_alert(int alert)
 {
     switch (alert) {
-    case SSL_AD_PROTOCOL_VERSION: /* sent by a Mesh node without TLS: handshake.c */
+    case SSL_AD_PROTOCOL_VERSION: /* sent by a C node without TLS: handshake.c */
         return REFUSAL_NO_TLS;
     case SSL_AD_BAD_CERTIFICATE:
     case SSL_AD_UNSUPPORTED_CERTIFICATE:

@@ -321,7 +321,7 @@ static void gather_locate(struct gather_job *w, char node[MESH_NAME_SIZE])
     gather_end_round(&round);
 }
 
-/* A process that blocks its shard's handover still runs on the old node, and is the one that an operator wants to
+/* A process that blocks its shard's hand-off still runs on the old node, and is the one that an operator wants to
  * inspect. So if the shard's owner does not run the process, all nodes are searched. */
 static int gather_do_home(struct gather_job *w, mesh_buf *out, struct http_refusal *refusal)
 {

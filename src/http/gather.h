@@ -14,7 +14,7 @@ struct gather_job {
     mesh_term args;
 };
 
-/* Appends the JSON described in query_cache.h. Blocks, so it must run on a blocking thread. On failure, out is unusable
+/* Appends the JSON described in query_cache.h. Blocks, so it must run on a helper thread. On failure, out is unusable
  * and refusal describes the error; for a query to a single node, that is the node's own error. */
 int gather_run(struct gather_job *work, mesh_buf *out, struct http_refusal *refusal);
 

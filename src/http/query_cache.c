@@ -1,4 +1,4 @@
-/* Execution and caching of dashboard queries. Each query runs as a task of the node, on a blocking thread, because it
+/* Execution and caching of dashboard queries. Each query runs as a task of the node, on a helper thread, because it
  * waits for other nodes and encodes terms recursively (gather.c).
  *
  * The mutex protects the result list and all unfinished results. A finished result is immutable. No callback runs with

@@ -18,7 +18,7 @@
 enum {
     QUERY_CACHE_TTL_MS = 1000,   /* lifetime of a finished result */
     QUERY_CACHE_MAX = 256,       /* running and cached results; more get MESH_EBUSY */
-    QUERY_MAX_RUNNING = 16,      /* the same for running queries, which use the node's threads */
+    QUERY_MAX_RUNNING = 16,      /* limit of running queries, which use the node's threads */
     QUERY_ALL_TIMEOUT_MS = 2000, /* per-node timeout when all nodes are queried */
     QUERY_ONE_TIMEOUT_MS = 6000, /* timeout for a single node, or for a process scan */
 };

@@ -1,4 +1,4 @@
-/* The ActorOwner functions, which Mesh 0.1.4 nodes call by rpc, with a 5 s timeout, on the node that owns an actor:
+/* The ActorOwner functions, which Elixir Mesh 0.1.4 calls by rpc, with a 5 s timeout, on the node that owns an actor:
  *
  *    Elixir.Mesh.Actors.ActorOwner:call(Id, Payload, Module, Capability[, InitArg])  {ok, Pid, Reply} | {error, Reason}
  *    Elixir.Mesh.Actors.ActorOwner:cast(Id, Payload, Module, Capability[, InitArg])  ok

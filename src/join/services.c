@@ -168,7 +168,7 @@ static struct spawn_function *services_merge_tables(struct join *j, size_t *coun
 void services_begin(struct join *j, uint32_t creation)
 {
     uint64_t seed = creation;
-    (void)random_bytes(&seed, sizeof seed); /* seeds backoff; the creation is an adequate fallback */
+    (void)random_bytes(&seed, sizeof seed); /* seeds back-off; the creation is an adequate fallback */
     size_t count = 0;
     const struct tools_sources sources = {j, services_on_nodes, services_on_traffic, services_on_self};
     j->functions = functions_create(j->node, services_on_outcome, j);

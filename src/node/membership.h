@@ -148,7 +148,7 @@ void membership_on_discovered(struct membership *m);
 /* Calls cluster_all_linked. Any thread. */
 void membership_notify_all_linked(struct membership *m);
 
-/* Ends a drain by sending SYNC to every C peer, to confirm that it has seen the handover. Runner only, without the
+/* Ends a drain by sending SYNC to every C peer, to confirm that it has seen the hand-off. Runner only, without the
  * lock. */
 void membership_send_syncs(struct membership *m);
 

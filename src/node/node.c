@@ -1,4 +1,4 @@
-/* Start-up and shutdown of a node: creates the runtime and its services, joins a cluster, drains and stops. */
+/* Startup and shutdown of a node: creates the runtime and its services, joins a cluster, drains and stops. */
 #include "node/node.h"
 
 #include <stdlib.h>

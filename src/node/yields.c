@@ -1,4 +1,4 @@
-/* Shard handovers to Elixir Mesh nodes: each completes when its shards have no local process, or times out. */
+/* Shard hand-offs to Elixir Mesh nodes: each completes when its shards have no local process, or times out. */
 #include "node/yields.h"
 
 #include <stdlib.h>

@@ -92,7 +92,7 @@ void global_shutdown(struct global *g);
  *
  * The registrar holds all local locks, on the nodes known when the lock was set. Each user needs a distinct requester,
  * because locks are reentrant per requester. retries is the maximum number of retries, or GLOBAL_FOREVER; the random
- * backoff grows to 8 s. */
+ * back-off grows to 8 s. */
 int global_register(struct global *g, mesh_term name, mesh_term pid, bool again, uint64_t token, uint64_t now_ms);
 int global_unregister(struct global *g, mesh_term name, uint64_t token, uint64_t now_ms);
 int global_set_lock(struct global *g, mesh_term resource, mesh_term requester, uint32_t retries, uint64_t token,

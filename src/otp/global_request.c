@@ -33,7 +33,7 @@ static void global_request_free(struct global_request *r)
     free(r);
 }
 
-/* Randomized exponential backoff as in OTP: at most 1/8 s at first, doubling up to 8 s. */
+/* Randomized exponential back-off as in OTP: at most 1/8 s at first, doubling up to 8 s. */
 static void global_request_retry(struct global *g, struct global_request *r)
 {
     const uint64_t max_ms = r->tries >= 6 ? 8000 : (UINT64_C(125) << r->tries);

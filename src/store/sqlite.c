@@ -274,7 +274,7 @@ int sqlite_check_wal(const char *path, mesh_reason *why)
     snprintf(name, sizeof name, "%s-wal", path);
     FILE *file = fopen(name, "re");
     if (file == NULL)
-        return MESH_OK; /* mostly there is none; SQLite will say what else is wrong */
+        return MESH_OK; /* usually there is none; SQLite reports any other problem */
     uint64_t offset;
     const bool damaged = wal_is_damaged(file, &offset);
     fclose(file);

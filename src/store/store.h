@@ -21,7 +21,7 @@ struct store;
 /* Identifies one saved state of a process. {0, 0}: no state. */
 struct store_version {
     uint64_t count;      /* increases with each save */
-    uint64_t activation; /* random; tells apart two nodes that write the same count. Its column is "life" */
+    uint64_t activation; /* random; distinguishes two nodes that write the same count. Its column is "life" */
 };
 
 static inline bool store_version_same(struct store_version a, struct store_version b)

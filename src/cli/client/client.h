@@ -64,7 +64,7 @@ int client_check_name(const struct client *c, const char *name);
 /* Sets the target from a --node value. On failure, returns false and sets `reason`. */
 bool client_set_target(struct client *c, const char *name, mesh_reason *reason);
 
-/* Starts the hidden node, connects to the target, and verifies that it is a Mesh node. */
+/* Starts the hidden node, connects to the target, and verifies that it is a C node. */
 int client_connect(struct client *c);
 
 /* ---- After client_connect ---- */
