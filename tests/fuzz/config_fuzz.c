@@ -16,7 +16,8 @@ static void check_value(const struct settings *s, enum setting which)
     settings_init(&again);
     if (v->origin != FROM_FILE || v->line == 0 || !settings_begin(&again, which, FROM_FILE, v->line, &reason))
         abort();
-    const bool otherwise = row->default_text != NULL && v->text == NULL && v->number == row->otherwise; /* "never" */
+    const bool otherwise =
+        row->default_text != NULL && v->text == NULL && v->number == row->default_value; /* "never" */
     if (row->kind == SETTING_KIND_TEXT && !otherwise &&
         (!v->text || !settings_put(&again, which, v->text, strlen(v->text), &reason)))
         abort();

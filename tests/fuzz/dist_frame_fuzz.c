@@ -38,7 +38,7 @@ static struct result read_all(const uint8_t *data, size_t size, size_t portion, 
         while ((event = frame_read(&reader, &in, &f, &r.why)) != FRAME_MORE && event != FRAME_REFUSED) {
             r.ticks += event == FRAME_TICK;
             if (event == FRAME_ACK)
-                r.hash = add(r.hash, (mesh_bytes){&f.taken, sizeof f.taken});
+                r.hash = add(r.hash, (mesh_bytes){&f.received, sizeof f.received});
             if (event == FRAME_SKIPPED) {
                 if (f.body.len > FRAME_PREFIX_BYTES || f.size <= f.body.len / 2)
                     abort();
@@ -52,7 +52,7 @@ static struct result read_all(const uint8_t *data, size_t size, size_t portion, 
             r.messages++;
             r.hash = add(r.hash, f.body);
         }
-        if (reader.taken > at + portion)
+        if (reader.received > at + portion)
             abort();
         if ((reader.packet && reader.packet->len > 2 * size + 4096) || reader.unfinished_bytes > size)
             abort();
