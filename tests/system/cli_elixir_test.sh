@@ -29,5 +29,5 @@ await grep -q 'is ready' "$dir/c.out"
 run 0 elixir --name e@127.0.0.1 --cookie secret --erl '-start_epmd false -kernel inet_dist_use_interface {127,0,0,1}' \
     "$(dirname "$0")/elixir/settings.exs"
 cp "$dir/c.err" "$dir/err"
-has_error 'disagree.*capability=usual .*set shards to 1001'
-has_error 'disagree.*capability=alike .*remove hash_strategy'
+has_error 'settings differ.*capability=usual .*set shards to 1001'
+has_error 'settings differ.*capability=alike .*remove hash_strategy'
