@@ -63,7 +63,8 @@ struct thread_slot *thread_slot_acquire(struct runtime *rt, struct worker *w)
     thread->returned = NULL;
     thread->errno_at = &errno;
     atomic_store_explicit(&thread->inside, SLOT_IN_RUNTIME, memory_order_relaxed);
-    atomic_store_explicit(&thread->tid, syscall(SYS_gettid), memory_order_relaxed);
+    if (rt->simulation == NULL) /* the test kit has no watchdog, and acquires a slot for every step */
+        atomic_store_explicit(&thread->tid, syscall(SYS_gettid), memory_order_relaxed);
     clockid_t cpu_clock = CLOCK_MONOTONIC;
     (void)!pthread_getcpuclockid(pthread_self(), &cpu_clock); /* fails only for threads that have ended */
     atomic_store_explicit(&thread->cpu_clock, cpu_clock, memory_order_relaxed);
