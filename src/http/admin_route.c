@@ -131,16 +131,16 @@ static int admin_route_put(const struct admin_route *q, const mesh_bytes *s, uin
     return admin_route_put_texts(s, count, args);
 }
 
-int admin_route_parse(const struct admin_route *q, const char *path, mesh_buf *args)
+int admin_route_parse(const struct admin_route *route, const char *path, mesh_buf *args)
 {
     mesh_bytes segments[ADMIN_ROUTE_SEGMENTS_MAX] = {{NULL, 0}};
     uint32_t count;
-    const char *rest = admin_route_rest(path, q->function);
+    const char *rest = admin_route_rest(path, route->function);
     uint8_t *bytes = malloc(strlen(rest) + 1);
     if (bytes == NULL)
         return MESH_ENOMEM;
-    int rc = admin_route_split(q, rest, bytes, segments, &count);
-    rc = rc ? rc : admin_route_put(q, segments, count, args);
+    int rc = admin_route_split(route, rest, bytes, segments, &count);
+    rc = rc ? rc : admin_route_put(route, segments, count, args);
     free(bytes);
     return rc;
 }

@@ -286,30 +286,30 @@ static void metrics_put_store(FILE *to, const mesh_store_stats *s)
     fprintf(to, "mesh_store_failing_since_seconds %.3f\n", (double)s->failing_since_ms / 1000);
 }
 
-void metrics_write_metrics(const struct metrics *n, const uint64_t requests[METRICS_STATUSES], uint64_t rejected,
+void metrics_write_metrics(const struct metrics *metrics, const uint64_t requests[METRICS_STATUSES], uint64_t rejected,
                            FILE *to)
 {
-    const mesh_stats *s = &n->all;
+    const mesh_stats *s = &metrics->all;
     const uint64_t handler[] = {s->handler_p50_ns, s->handler_p90_ns, s->handler_p99_ns, s->handler_p999_ns,
                                 s->handler_max_ns};
     const uint64_t call[] = {s->call_p50_ns, s->call_p90_ns, s->call_p99_ns, s->call_p999_ns, s->call_max_ns};
     metrics_put_head(to, "node_info", "The name of the node.", "gauge");
     fputs("mesh_node_info{node=\"", to);
-    metrics_put_label(to, n->node);
+    metrics_put_label(to, metrics->node);
     fputs("\"} 1\n", to);
-    metrics_put_state(to, n->state);
+    metrics_put_state(to, metrics->state);
     metrics_put_all(to, metrics_of_stats, METRICS_COUNT(metrics_of_stats), s);
     metrics_put_summary(to, "handler", "Handler duration, including suspensions, since the node started.", handler);
     metrics_put_summary(to, "call", "Call latency for callers on this node, since it started.", call);
-    metrics_put_histogram(to, "handler_seconds", "Handler duration, including suspensions.", &n->handlers);
-    metrics_put_histogram(to, "call_seconds", "Call latency for callers on this node.", &n->calls);
-    metrics_put_capabilities(to, n);
-    metrics_put_capability_times(to, n);
-    if (n->in_cluster)
-        metrics_put_all(to, metrics_of_cluster, METRICS_COUNT(metrics_of_cluster), &n->cluster);
-    if (n->has_store)
-        metrics_put_store(to, &n->store);
-    metrics_put_all(to, metrics_of_spans, METRICS_COUNT(metrics_of_spans), &n->spans);
+    metrics_put_histogram(to, "handler_seconds", "Handler duration, including suspensions.", &metrics->handlers);
+    metrics_put_histogram(to, "call_seconds", "Call latency for callers on this node.", &metrics->calls);
+    metrics_put_capabilities(to, metrics);
+    metrics_put_capability_times(to, metrics);
+    if (metrics->in_cluster)
+        metrics_put_all(to, metrics_of_cluster, METRICS_COUNT(metrics_of_cluster), &metrics->cluster);
+    if (metrics->has_store)
+        metrics_put_store(to, &metrics->store);
+    metrics_put_all(to, metrics_of_spans, METRICS_COUNT(metrics_of_spans), &metrics->spans);
     metrics_put_head(to, "http_requests_total", "HTTP responses, by status.", "counter");
     for (unsigned i = 0; i < METRICS_STATUSES; i++)
         if (requests[i] > 0)
@@ -339,32 +339,32 @@ static void metrics_put_object(FILE *to, const struct metrics_def *metrics, size
     fputc('}', to);
 }
 
-void metrics_write_json(const struct metrics *n, FILE *to)
+void metrics_write_json(const struct metrics *metrics, FILE *to)
 {
     bool first = true;
     fputs("{\"node\":", to);
-    metrics_put_text(to, n->node);
+    metrics_put_text(to, metrics->node);
     fputs(",\"stats\":", to);
-    metrics_put_object(to, metrics_of_stats, METRICS_COUNT(metrics_of_stats), &n->all);
+    metrics_put_object(to, metrics_of_stats, METRICS_COUNT(metrics_of_stats), &metrics->all);
     fputs(",\"capabilities\":{", to);
-    for (size_t i = 0; i < metrics_capability_count(n); i++) {
-        if (!n->known[i])
+    for (size_t i = 0; i < metrics_capability_count(metrics); i++) {
+        if (!metrics->known[i])
             continue;
         if (!first)
             fputc(',', to);
         first = false;
-        metrics_put_text(to, n->names->name[i]);
+        metrics_put_text(to, metrics->names->name[i]);
         fputc(':', to);
-        metrics_put_object(to, metrics_of_stats, METRICS_COUNT(metrics_of_stats), &n->capabilities[i]);
+        metrics_put_object(to, metrics_of_stats, METRICS_COUNT(metrics_of_stats), &metrics->capabilities[i]);
     }
     fputs("},\"cluster\":", to);
-    if (n->in_cluster)
-        metrics_put_object(to, metrics_of_cluster, METRICS_COUNT(metrics_of_cluster), &n->cluster);
+    if (metrics->in_cluster)
+        metrics_put_object(to, metrics_of_cluster, METRICS_COUNT(metrics_of_cluster), &metrics->cluster);
     else
         fputs("null", to);
     fputs(",\"store\":", to);
-    if (n->has_store)
-        metrics_put_object(to, metrics_of_store, METRICS_COUNT(metrics_of_store), &n->store);
+    if (metrics->has_store)
+        metrics_put_object(to, metrics_of_store, METRICS_COUNT(metrics_of_store), &metrics->store);
     else
         fputs("null", to);
     fputs("}\n", to);

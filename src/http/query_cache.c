@@ -67,24 +67,24 @@ void query_cache_destroy(struct query_cache *s)
 
 /* ---- Results ---- */
 
-unsigned query_result_status(const struct query_result *f)
+unsigned query_result_status(const struct query_result *result)
 {
-    return f->status;
+    return result->status;
 }
 
-mesh_bytes query_result_json(const struct query_result *f)
+mesh_bytes query_result_json(const struct query_result *result)
 {
-    return mesh_buf_bytes(&f->json);
+    return mesh_buf_bytes(&result->json);
 }
 
-void query_result_release(struct query_result *f)
+void query_result_release(struct query_result *result)
 {
     /* acq_rel: the thread that frees the result sees all accesses by the other owners. */
-    if (atomic_fetch_sub_explicit(&f->refs, 1, memory_order_acq_rel) > 1)
+    if (atomic_fetch_sub_explicit(&result->refs, 1, memory_order_acq_rel) > 1)
         return;
-    mesh_buf_fini(&f->args);
-    mesh_buf_fini(&f->json);
-    free(f);
+    mesh_buf_fini(&result->args);
+    mesh_buf_fini(&result->json);
+    free(result);
 }
 
 static struct query_result *query_result_retain(struct query_result *f)

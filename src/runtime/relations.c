@@ -41,7 +41,7 @@ static bool relations_have_chains(const struct relation_list *list)
 
 static size_t relations_bytes(uint32_t capacity)
 {
-    return capacity * sizeof(struct relation) + (capacity >= RELATIONS_CHAINED ? 2 * capacity * sizeof(uint32_t) : 0);
+    return capacity * sizeof(struct relation) + (capacity >= RELATIONS_CHAINED ? 2 * sizeof(uint32_t) * capacity : 0);
 }
 
 static uint32_t *relations_head(const struct relation_list *list, uint64_t pid, uint64_t ref)

@@ -228,7 +228,7 @@ static int kind_save_adopted(struct runtime *rt, const mesh_store_key *key, cons
 
 static int kind_adopt(struct runtime *rt, const mesh_store_key *key, const struct saved_state *state, bool *conflict)
 {
-    (void)conflict;
+    *conflict = false;  /* the store does not report that it had another state */
     if (state->awake) { /* a marker, until the process has started: awake.c */
         (void)snapshots_adopt(&rt->state->snapshots, key, state, &(bool){false});
         const struct module *module = runtime_module(rt, key->module);

@@ -58,7 +58,6 @@ int state_read(struct runtime *rt, const mesh_store_key *key, mesh_buf *out)
 
 int state_adopt(struct runtime *rt, const mesh_store_key *key, const struct saved_state *state, bool *conflict)
 {
-    *conflict = false;
     return rt->kinds.snapshots->adopt(rt, key, state, conflict);
 }
 
