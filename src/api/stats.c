@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "api/check.h"
+#include "base/limits.h"
 #include "inspect/busiest.h"
 #include "inspect/waiting.h"
 #include "node/node.h"
@@ -26,6 +27,17 @@ int mesh_stats_read(mesh_node *node, const char *capability, const char *module,
     if (rc == MESH_OK)
         memcpy(stats, &all, size);
     return rc;
+}
+
+int mesh_limit_read(mesh_node *node, size_t index, const char **name, uint64_t *reached)
+{
+    if (is_stopped(node))
+        return MESH_ESTOPPED;
+    if (node == NULL || index >= LIMITS_COUNT || name == NULL || reached == NULL)
+        return MESH_EINVAL;
+    *name = limit_name((enum limit)index);
+    *reached = limit_count(node->runtime.limits, (enum limit)index);
+    return MESH_OK;
 }
 
 int mesh_times_read(mesh_node *node, const char *capability, const char *module, mesh_times *handlers,

@@ -8,6 +8,7 @@ mesh_sources(
     hash_table.c
     histogram.c
     index_set.c
+    limits.c
     literals.c
     log.c
     log_format.c

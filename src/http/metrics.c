@@ -113,6 +113,15 @@ static uint64_t metrics_value_of(const void *of, const struct metrics_def *n)
     return value;
 }
 
+static void metrics_read_limits(mesh_node *node, struct metrics *out)
+{
+    for (; out->limit_count < METRICS_MAX_LIMITS; out->limit_count++) {
+        struct metrics_limit *limit = &out->limits[out->limit_count];
+        if (mesh_limit_read(node, out->limit_count, &limit->name, &limit->reached) != MESH_OK)
+            return;
+    }
+}
+
 int metrics_read(mesh_node *node, struct metrics *out)
 {
     *out = (struct metrics){.node = mesh_node_name(node), .all.size = sizeof(mesh_stats)};
@@ -124,6 +133,7 @@ int metrics_read(mesh_node *node, struct metrics *out)
     out->store.size = sizeof out->store;
     out->has_store = mesh_store_stats_read(node, &out->store) == MESH_OK;
     out->spans.size = sizeof out->spans;
+    metrics_read_limits(node, out);
     int rc = mesh_stats_read(node, NULL, NULL, &out->all);
     if (rc == MESH_OK)
         rc = mesh_trace_stats_read(node, &out->spans);
@@ -279,6 +289,14 @@ static void metrics_put_state(FILE *to, enum metrics_state state)
         fprintf(to, "mesh_node_state{state=\"%s\"} %d\n", names[i], i == state);
 }
 
+static void metrics_put_limits(FILE *to, const struct metrics *n)
+{
+    metrics_put_head(to, "limit_reached_total", "Refusals, drops and evictions, by the limit that caused them.",
+                     "counter");
+    for (size_t i = 0; i < n->limit_count; i++)
+        fprintf(to, "mesh_limit_reached_total{limit=\"%s\"} %" PRIu64 "\n", n->limits[i].name, n->limits[i].reached);
+}
+
 static void metrics_put_store(FILE *to, const mesh_store_stats *s)
 {
     metrics_put_all(to, metrics_of_store, METRICS_COUNT(metrics_of_store), s);
@@ -303,6 +321,7 @@ void metrics_write_metrics(const struct metrics *metrics, const uint64_t request
     metrics_put_summary(to, "call", "Call latency for callers on this node, since it started.", call);
     metrics_put_histogram(to, "handler_seconds", "Handler duration, including suspensions.", &metrics->handlers);
     metrics_put_histogram(to, "call_seconds", "Call latency for callers on this node.", &metrics->calls);
+    metrics_put_limits(to, metrics);
     metrics_put_capabilities(to, metrics);
     metrics_put_capability_times(to, metrics);
     if (metrics->in_cluster)

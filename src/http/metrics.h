@@ -12,13 +12,18 @@
 #include <mesh/store.h>
 #include <mesh/trace.h>
 
-enum { METRICS_MAX_CAPABILITIES = 64, METRICS_STATUSES = 600 };
+enum { METRICS_MAX_CAPABILITIES = 64, METRICS_MAX_LIMITS = 128, METRICS_STATUSES = 600 };
 
 enum metrics_state { METRICS_STARTING, METRICS_SERVING, METRICS_DRAINING, METRICS_DRAINED };
 
 struct metrics_times {
     bool known; /* this node has the capability or has called it */
     mesh_times handlers, calls;
+};
+
+struct metrics_limit {
+    const char *name;
+    uint64_t reached;
 };
 
 struct metrics {
@@ -31,6 +36,8 @@ struct metrics {
     mesh_store_stats store;
     bool has_store;
     mesh_trace_stats spans;
+    struct metrics_limit limits[METRICS_MAX_LIMITS];
+    size_t limit_count;
     mesh_names *names;                                 /* all capabilities in the cluster */
     mesh_stats capabilities[METRICS_MAX_CAPABILITIES]; /* indexed like names */
     bool known[METRICS_MAX_CAPABILITIES];              /* this node has or had the capability */

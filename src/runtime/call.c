@@ -13,6 +13,7 @@
 
 #include "base/half_quota.h"
 #include "base/hot_path.h"
+#include "base/limits.h"
 #include "containers/backoff.h"
 #include "runtime/actor.h"
 #include "runtime/call_batch.h"
@@ -128,13 +129,14 @@ static ON_PATH int call_make(struct runtime *rt, struct worker *w, struct corout
     if (__builtin_expect(c->gate != NULL, 0))
         coroutine_step_ops(c)->on_suspend(w, c, true);
     if (!coroutine_reserve(w))
-        return MESH_ESUSPENDED;
+        return limit_refuse(rt->limits, LIMIT_SUSPENDED, MESH_ESUSPENDED);
     const int rc = dispatch_make(rt, w, d, true, r);
     if (__builtin_expect(rc != MESH_OK, 0))
         return rc;
     struct message *m = r->message;
     if (__builtin_expect(call_is_durable(r), 0) && !half_quota_acquire(&rt->on_durable, rt->options.max_suspended)) {
         message_put(&rt->messages, worker_messages(w), m);
+        limit_reached(rt->limits, LIMIT_SUSPENDED);
         return stats_note_refused(rt, w, r->class, MESH_ESUSPENDED);
     }
     r->timeout_ms = d->timeout_ms;

@@ -9,6 +9,7 @@
 
 #include "base/alloc.h"
 #include "base/hot_path.h"
+#include "base/limits.h"
 #include "base/literals.h"
 #include "containers/slab.h"
 #include "runtime/actor.h"
@@ -203,7 +204,7 @@ static int class_make(struct runtime *rt, uint64_t hash, const char *module, con
         c = class_add(rt, rt->buckets, hash, m, cap);
     pthread_mutex_unlock(&rt->lock);
     *class = c;
-    return c != NULL ? MESH_OK : MESH_ELIMIT;
+    return c != NULL ? MESH_OK : limit_refuse(rt->limits, LIMIT_CLASSES, MESH_ELIMIT);
 }
 
 /* ---- Absent classes ----
@@ -277,7 +278,7 @@ static int class_find_or_make(struct runtime *rt, uint64_t hash, const char *mod
     if (!lacks || rt->routing.take == NULL || !class_may_be_name(module) || !class_may_be_name(capability))
         return rc;
     *class = class_make_absent(rt, hash, module, capability, known);
-    return *class != NULL ? MESH_OK : MESH_ELIMIT;
+    return *class != NULL ? MESH_OK : limit_refuse(rt->limits, LIMIT_CLASSES, MESH_ELIMIT);
 }
 
 int runtime_class_here(struct runtime *rt, const char *module, const char *capability, struct class **class)

@@ -6,6 +6,7 @@
 
 #include "base/alloc.h"
 #include "base/bytes.h"
+#include "base/limits.h"
 #include "runtime/route_pid.h"
 #include "runtime/runtime.h"
 
@@ -73,7 +74,7 @@ static int registered_put(struct runtime *rt, mesh_bytes name, uint64_t number)
     if (rt->registered.table.count == REGISTERED_MAX)
         registered_forget_dead(rt);
     if (rt->registered.table.count == REGISTERED_MAX)
-        return MESH_ELIMIT;
+        return limit_refuse(rt->limits, LIMIT_REGISTERED_NAMES, MESH_ELIMIT);
     struct registered_name *n = must_calloc(1, sizeof *n + name.len);
     n->number = number;
     n->len = name.len;

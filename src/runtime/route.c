@@ -6,6 +6,7 @@
 #include "runtime/route.h"
 
 #include "base/hot_path.h"
+#include "base/limits.h"
 #include "runtime/actor.h"
 #include "runtime/coroutine.h"
 #include "runtime/message.h"
@@ -77,7 +78,7 @@ int route_admit(struct runtime *rt, struct actor *a, const struct message *m)
     if ((atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_CLOSED) != 0 && route_is_closed_to(a, m))
         return MESH_EMOVED;
     if (m->kind <= MESSAGE_INFO && atomic_load_explicit(&a->queued, memory_order_relaxed) >= a->class->max_mailbox)
-        return MESH_EBUSY;
+        return limit_refuse(rt->limits, LIMIT_MAILBOX, MESH_EBUSY);
     return MESH_OK;
 }
 

@@ -6,6 +6,7 @@
 
 #include "base/clock.h"
 #include "base/hot_path.h"
+#include "base/limits.h"
 #include "containers/backoff.h"
 #include "containers/pids.h"
 #include "containers/slab.h"
@@ -75,7 +76,7 @@ static int route_shard_add(struct runtime *rt, struct actor *a, uint64_t permit)
     if (!local->held || (local->guarded && local->epoch != permit))
         rc = MESH_EMOVED;
     else if (local->count >= rt->options.max_shard)
-        rc = MESH_ELIMIT;
+        rc = limit_refuse(rt->limits, LIMIT_SHARD, MESH_ELIMIT);
     else if (local->count == local->capacity) {
         rc = route_shard_grow(rt, local);
     }
@@ -254,8 +255,10 @@ int route_activate(struct runtime *rt, struct worker *w, struct route *r)
     for (;;) {
         bool full = false;
         int rc = route_try_to_activate(rt, w, r, &full);
-        if (!full || !lru_evict(rt, w))
+        if (!full)
             return rc;
+        if (!lru_evict(rt, w))
+            return limit_refuse(rt->limits, LIMIT_PROCESSES, rc);
         r->direct = false;
     }
 }

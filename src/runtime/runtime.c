@@ -10,6 +10,7 @@
 #include "base/clock.h"
 #include "base/cpus.h"
 #include "base/descriptors.h"
+#include "base/limits.h"
 #include "base/log_tail.h"
 #include "base/random.h"
 #include "base/simulation.h"
@@ -185,6 +186,7 @@ int runtime_init(struct runtime *rt, const mesh_node_options *options)
     atomic_init(&rt->round_ns, 1000000000);
     rt->log.tail = log_tail_create();
     rt->log.trace = tracing_here;
+    rt->limits = limits_create(watchdog_on_limit, &rt->watchdog);
     rt->log_unanswered = (struct log_limit)LOG_LIMIT(10);
     rt->log_cycles = (struct log_limit)LOG_LIMIT(10);
     pthread_mutex_init(&rt->lock, NULL);
@@ -370,6 +372,9 @@ void runtime_fini(struct runtime *rt)
     slab_fini(&rt->cells);
     slab_fini(&rt->arrays);
     free(rt->class_by_index);
+    limits_report(rt->limits, &rt->log, UINT64_MAX);
+    free(rt->limits);
+    rt->limits = NULL;
     log_tail_destroy(rt->log.tail);
     rt->log.tail = NULL;
     pthread_mutex_destroy(&rt->lock);

@@ -38,6 +38,7 @@ struct call_server;
 struct coroutine;
 struct deadlock_probe;
 struct durable;
+struct limits;
 struct route;
 struct thread_slot;
 struct signal;
@@ -130,6 +131,7 @@ struct runtime {
     struct remote_hooks remote;
 
     struct logger log;
+    struct limits *limits;           /* counts refusals: base/limits.h */
     struct log_limit log_unanswered; /* for timeouts of handlers' calls */
     struct log_limit log_cycles;     /* for deadlocks */
     struct table table;              /* of processes, by class and id */

@@ -9,6 +9,7 @@
 #include "base/alloc.h"
 #include "base/clock.h"
 #include "base/container_of.h"
+#include "base/limits.h"
 #include "base/wait.h"
 #include "runtime/actor.h"
 #include "runtime/coroutine.h"
@@ -47,7 +48,7 @@ int task_spawn(struct runtime *rt, mesh_task_fn fn, void *arg, struct mesh_task 
         return MESH_ESTOPPING;
     if (atomic_fetch_add_explicit(&rt->tasks, 1, memory_order_relaxed) >= rt->options.max_suspended) {
         atomic_fetch_sub_explicit(&rt->tasks, 1, memory_order_relaxed);
-        return MESH_ESUSPENDED;
+        return limit_refuse(rt->limits, LIMIT_SUSPENDED, MESH_ESUSPENDED);
     }
     struct mesh_task *t = must_calloc(1, sizeof *t);
     t->fn = fn;
@@ -197,7 +198,7 @@ static int task_await_in_coroutine(struct worker *w, struct coroutine *c, struct
     if (c->gate != NULL)
         coroutine_step_ops(c)->on_suspend(w, c, false);
     if (!coroutine_reserve(w))
-        return MESH_ESUSPENDED;
+        return limit_refuse(w->runtime->limits, LIMIT_SUSPENDED, MESH_ESUSPENDED);
     atomic_store_explicit(&c->call_number, coroutine_next_number(w), memory_order_release);
     if (task_set_waiter(task, c))
         return MESH_OK;
@@ -284,7 +285,7 @@ static int task_job_init(struct task_job *job, struct worker *w, struct coroutin
     if (c->gate != NULL)
         coroutine_step_ops(c)->on_suspend(w, c, false);
     if (!coroutine_reserve(w))
-        return MESH_ESUSPENDED;
+        return limit_refuse(w->runtime->limits, LIMIT_SUSPENDED, MESH_ESUSPENDED);
     *job = (struct task_job){.item.deliver = task_job_done, .coroutine = c, .worker = w};
     coroutine_set_deadline(w, c, 0);
     atomic_fetch_add_explicit(&w->runtime->blocking, 1, memory_order_relaxed);

@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "base/limits.h"
 #include "base/wait.h"
 #include "runtime/actor.h"
 #include "runtime/coroutine.h"
@@ -147,8 +148,10 @@ static void *watchdog_run(void *arg)
     while (!dog->stop) {
         if (idle >= WATCHDOG_IDLE_TURNS) {
             atomic_store_explicit(&dog->parked, true, memory_order_seq_cst);
-            while (!dog->stop && atomic_load_explicit(&dog->parked, memory_order_relaxed))
+            while (!dog->stop && atomic_load_explicit(&dog->parked, memory_order_relaxed) &&
+                   !limits_are_unreported(dog->runtime->limits))
                 pthread_cond_wait(&dog->wake, &dog->lock);
+            atomic_store_explicit(&dog->parked, false, memory_order_relaxed);
             idle = 0;
             dog->turn_ns = clock_now_ns();
         }
@@ -156,6 +159,7 @@ static void *watchdog_run(void *arg)
         pthread_mutex_unlock(&dog->lock);
         crash_notice(dog->runtime);
         idle = watchdog_watch_all(dog->runtime) ? 0 : idle + 1;
+        limits_report(dog->runtime->limits, &dog->runtime->log, dog->turn_ns);
         pthread_mutex_lock(&dog->lock);
     }
     pthread_mutex_unlock(&dog->lock);
@@ -186,6 +190,14 @@ void watchdog_wake(struct watchdog *dog)
     atomic_store_explicit(&dog->parked, false, memory_order_relaxed);
     pthread_cond_signal(&dog->wake);
     pthread_mutex_unlock(&dog->lock);
+}
+
+void watchdog_on_limit(void *arg)
+{
+    struct watchdog *dog = arg;
+    /* Sequentially consistent: watchdog_run sets `parked`, and then looks for unreported limits. */
+    if (atomic_load_explicit(&dog->parked, memory_order_seq_cst))
+        watchdog_wake(dog);
 }
 
 void watchdog_stop(struct watchdog *dog)

@@ -3,7 +3,7 @@
  * It checks the thread slots every few milliseconds. After WATCHDOG_TAKE_NS, a handler loses its worker to another
  * thread (thread_slot.h). After stuck_ms, it is logged once with its module and id. Without membarrier, as in some
  * emulators and sandboxes, the watchdog warns at start and then only logs, without module and id. It parks while no
- * handlers run, and takes samples on request (samples.h). */
+ * handlers run, takes samples on request (samples.h), and logs the limits that were reached (base/limits.h). */
 #ifndef RUNTIME_WATCHDOG_H
 #define RUNTIME_WATCHDOG_H
 
@@ -40,6 +40,9 @@ void watchdog_fini(struct watchdog *dog);
 
 /* Wakes a parked watchdog. Thread-safe. */
 void watchdog_wake(struct watchdog *dog);
+
+/* The `wake` of limits_create. arg is a struct watchdog, which need not be started. */
+void watchdog_on_limit(void *arg);
 
 /* Called by a worker before it runs handlers. */
 static inline void watchdog_notice(struct watchdog *dog)

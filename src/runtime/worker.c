@@ -16,6 +16,7 @@
 #include "base/alloc.h"
 #include "base/container_of.h"
 #include "base/descriptors.h"
+#include "base/limits.h"
 #include "base/simulation.h"
 #include "base/threads.h"
 #include "containers/context.h"
@@ -327,6 +328,7 @@ enum worker_turn_result worker_turn(struct worker *w, uint64_t any)
         w->turns = POLL_TURNS - 1;
         worker_run_coroutines(w, thread);
     }
+    limits_report(w->runtime->limits, &w->runtime->log, w->now_ns); /* a simulation has no watchdog */
     bool user = atomic_load_explicit(&thread->turn, memory_order_relaxed) != before;
     thread_slot_release(thread);
     return user ? TURN_USER : busy ? TURN_INNER : TURN_IDLE;

@@ -55,4 +55,5 @@ mesh_add_test(docs snippets_selftest 1800 ${CMAKE_CURRENT_SOURCE_DIR}/snippets_t
 mesh_add_test(docs links 1800 ${CMAKE_CURRENT_SOURCE_DIR}/links_test.sh)
 mesh_add_test(docs reference 1800 ${CMAKE_CURRENT_SOURCE_DIR}/reference_test.sh)
 mesh_add_test(docs consistency 1800 ${CMAKE_CURRENT_SOURCE_DIR}/consistency_test.sh)
+mesh_add_test(docs limits 1800 ${CMAKE_CURRENT_SOURCE_DIR}/limits_test.sh)
 mesh_add_test(docs log_messages 1800 ${CMAKE_CURRENT_SOURCE_DIR}/log_test.sh)

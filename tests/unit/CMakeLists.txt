@@ -14,6 +14,7 @@ add_subdirectory(kit)
 
 mesh_test(unit base_error base/error_test.c ONE_THREAD)
 mesh_test(unit base_cpus base/cpus_test.c ONE_THREAD)
+mesh_test(unit base_limits base/limits_test.c ONE_THREAD)
 mesh_test(unit base_lock base/lock_test.c)
 mesh_test(unit base_index_set base/index_set_test.c ONE_THREAD)
 mesh_test(unit base_hash_table base/hash_table_test.c ONE_THREAD)

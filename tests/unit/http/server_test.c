@@ -697,7 +697,8 @@ static void check_line(const char *line, char family[128])
     if (line[used] == '{') {
         assert_int_equal(sscanf(line + used, "{%31[a-z]=\"", label), 1);
         assert_true(strcmp(label, "capability") == 0 || strcmp(label, "quantile") == 0 || strcmp(label, "code") == 0 ||
-                    strcmp(label, "node") == 0 || strcmp(label, "le") == 0 || strcmp(label, "state") == 0);
+                    strcmp(label, "node") == 0 || strcmp(label, "le") == 0 || strcmp(label, "state") == 0 ||
+                    strcmp(label, "limit") == 0);
         used = (int)(strrchr(line, '}') + 1 - line);
     }
     assert_int_equal(sscanf(line + used, " %lf", &value), 1);
@@ -713,6 +714,7 @@ static void metrics_are_prometheus(void **state)
     answers(w, "POST /call/lab/Probe/%22%0Aid", "{\"echo\":1}", 200, "1");
     answers(w, "GET /other", "", 404, "HTTP_PATH");
     answers(w, "GET /metrics", "", 200, "\nmesh_calls_total 1\n");
+    answers(w, "GET /metrics", "", 200, "\nmesh_limit_reached_total{limit=\"max_mailbox\"} 0\n");
     assert_non_null(strstr(w->answer, "Content-Type: text/plain; version=0.0.4; charset=utf-8\r\n"));
     assert_non_null(strstr(w->body, "mesh_capability_calls_total{capability=\"lab\"} 1\n"));
     assert_non_null(strstr(w->body, "mesh_capability_calls_total{capability=\"odd\\\"\\\\\\n\"} 0\n"));

@@ -1,0 +1,53 @@
+/* The limits of a node's tables and queues, and how often each was reached.
+ *
+ * An error such as MESH_EBUSY has many possible causes, so the code that refuses or drops something also calls
+ * limit_reached. That only counts, which keeps a refusal cheap and allows it under any lock. The watchdog later logs
+ * the limit's name, and /metrics has the counts.
+ *
+ * A new limit needs an entry in LIMITS and a row in the table of docs/errors.md. A test compares the two. */
+#ifndef BASE_LIMITS_H
+#define BASE_LIMITS_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+struct limits;
+struct logger;
+
+/* X(enumerator, name in the log and in metrics). A limit that has an option is named like it. */
+#define LIMITS(X)                                                                                                      \
+    X(LIMIT_MAILBOX, "max_mailbox")                                                                                    \
+    X(LIMIT_SUSPENDED, "max_suspended")                                                                                \
+    X(LIMIT_PROCESSES, "max_processes")                                                                                \
+    X(LIMIT_SHARD, "max_shard")                                                                                        \
+    X(LIMIT_CLASSES, "classes")                                                                                        \
+    X(LIMIT_REGISTERED_NAMES, "registered_names")                                                                      \
+    /* end of LIMITS */
+
+#define LIMITS_ENUMERATOR(limit, name) limit,
+enum limit { LIMITS(LIMITS_ENUMERATOR) LIMITS_COUNT };
+
+#define LIMITS_REPORT_NS UINT64_C(10000000000) /* the minimum time between two log lines about one limit */
+
+/* wake is called by limit_reached, possibly under a lock, when limits_report has new work. Release with free. */
+struct limits *limits_create(void (*wake)(void *context), void *context);
+
+/* Counts one refusal, drop or eviction. Any thread, under any lock. limits may be NULL, for a part without a node. */
+void limit_reached(struct limits *limits, enum limit limit);
+
+/* Calls limit_reached and returns error. */
+int limit_refuse(struct limits *limits, enum limit limit, int error);
+
+/* Returns how often a limit was reached. Thread-safe. */
+uint64_t limit_count(const struct limits *limits, enum limit limit);
+
+const char *limit_name(enum limit limit);
+
+/* Whether limits_report has something to log, now or later. Thread-safe. */
+bool limits_are_unreported(const struct limits *limits);
+
+/* Logs each limit that was reached since its last line, unless that line is recent. With UINT64_MAX as the time, it
+ * logs them all. One thread at a time, without a lock. */
+void limits_report(struct limits *limits, struct logger *log, uint64_t now_ns);
+
+#endif
