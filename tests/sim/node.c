@@ -257,6 +257,23 @@ static void answer(struct sim *sim, struct node *n, const struct packet *request
     node_send_back(sim, n, p);
 }
 
+/* Whether a request must wait at its origin behind an earlier one for its id, as in node/request_routing.c. A route can
+ * appear without CLUSTER_WAKE, and the request would otherwise overtake those that were parked before. */
+static bool waits_behind(const struct sim *sim, const struct node *n, const struct call *call,
+                         const struct cluster_request *r, enum cluster_decision where)
+{
+    const bool relayed = where == CLUSTER_TO && cluster_needs_relay(n->cluster, r->key.capability, r->key.shard);
+    if (call->origin != n->number || r->from != 0 || r->hops != 0 || where == CLUSTER_REFUSED || relayed)
+        return false;
+    for (const struct waiting *w = n->waiting; w != NULL; w = w->next) {
+        const struct call *before = &sim->calls[w->request.call % SIM_CALLS_KEPT];
+        if (before->serial == w->request.call && !before->done && !before->indirect && w->from == n->number &&
+            before->cap == call->cap && before->id == call->id)
+            return true;
+    }
+    return false;
+}
+
 /* Where a request goes from here. from: the node that sent it, or this one. */
 static void route(struct sim *sim, struct node *n, const struct packet *request, uint16_t from, uint16_t hint)
 {
@@ -281,6 +298,8 @@ static void route(struct sim *sim, struct node *n, const struct packet *request,
     uint16_t peer = 0;
     int error = MESH_OK;
     enum cluster_decision where = cluster_route(n->cluster, &r, &peer, &error);
+    if (waits_behind(sim, n, call, &r, where))
+        where = CLUSTER_WAIT;
     trace(sim, "%s: call %u to %u/%u, %u hops, from %s: route %d, %s", n->name, request->call, call->cap, call->id,
           request->hops, local ? "here" : "elsewhere", (int)where, sim->nodes[n->node_of[peer]].name);
     switch (where) {

@@ -455,6 +455,16 @@ static void a_claimer_finds_unsolicited_snapshots(void **state)
         fail_msg("%s", r.first);
 }
 
+/* A cast is parked while its node claims the shard. The claim is refused, and the peer's list of links then opens a
+ * route to the holder without waking it. The client's next cast must not take that route first. */
+static void a_cast_waits_behind_a_parked_one(void **state)
+{
+    (void)state;
+    const struct sim_result r = sim_play(sim_stormy(1153));
+    if (sim_broken(&r))
+        fail_msg("%s", r.first);
+}
+
 /* ---- the checks themselves ---- */
 
 static uint32_t doubled(uint32_t rules_off, uint32_t faults)
@@ -541,6 +551,7 @@ int main(void)
         cmocka_unit_test(a_claimer_finds_snapshots_in_flight),
         cmocka_unit_test(a_busy_process_follows_its_shard_in_a_circle),
         cmocka_unit_test(a_claimer_finds_unsolicited_snapshots),
+        cmocka_unit_test(a_cast_waits_behind_a_parked_one),
         cmocka_unit_test(without_rules_3_and_5_processes_are_doubled),
         cmocka_unit_test(without_rules_3_and_6_processes_are_doubled),
         cmocka_unit_test(without_rule_6_partitions_double_processes),
