@@ -220,7 +220,8 @@ static void offer(mesh_node *node)
 static int64_t random_skew_ms(void)
 {
     static const int64_t units_ms[] = {0, 0, 1000, 3600000, INT64_C(31536000000)};
-    return units_ms[below(5)] * ((int64_t)below(41) - 20);
+    const int64_t unit_ms = units_ms[below(5)];
+    return unit_ms * ((int64_t)below(41) - 20);
 }
 
 static void start(uint32_t i)
@@ -267,8 +268,10 @@ static void restart_all(void)
 /* The test's own clock steps too: a node reads it inside the functions that the test calls. */
 static void disturb_clocks(void)
 {
-    if (below(8) == 0)
-        world_set_skew(world_here(__func__), below(4) != 0 ? run.nodes[below(NODES)] : NULL, random_skew_ms());
+    if (below(8) == 0) {
+        const int64_t skew_ms = random_skew_ms();
+        world_set_skew(world_here(__func__), below(4) != 0 ? run.nodes[below(NODES)] : NULL, skew_ms);
+    }
     if (run.kind.changes == PEACE && run.kind.store != NULL && below(64) == 0)
         restart_all();
 }
