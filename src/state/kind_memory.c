@@ -18,10 +18,24 @@ static void memory_on_restored(struct runtime *rt, struct actor *a)
     snapshots_restored(&rt->state->snapshots, &key);
 }
 
-static int memory_put(struct runtime *rt, struct actor *a, struct saved_state *state)
+/* A snapshot that was adopted since the process started is not its ancestor, so it must still be merged. */
+static int memory_save(struct runtime *rt, struct actor *a, const struct saved_state *state)
 {
     const mesh_store_key key = state_key_of(a);
-    return snapshots_save(&rt->state->snapshots, &key, state);
+    struct snapshot_entry *replaced = NULL;
+    const int rc = snapshots_save(&rt->state->snapshots, &key, state, &replaced);
+    if (replaced == NULL)
+        return rc;
+    const struct saved_state old = snapshots_view(replaced);
+    if (old.adopted && a->class->module->ops.restore != NULL)
+        merge_defer(rt, a->class, key.id, state, &old);
+    snapshots_free(&rt->state->snapshots, replaced);
+    return rc;
+}
+
+static int memory_put(struct runtime *rt, struct actor *a, struct saved_state *state)
+{
+    return memory_save(rt, a, state);
 }
 
 static int memory_remove(struct runtime *rt, struct actor *a)
@@ -61,9 +75,8 @@ static bool memory_prepare_merge(struct runtime *rt, struct actor *a, struct sav
 /* A winning state is saved as if the process had started from it, so that a duplicate is recognized. */
 static void memory_on_merged(struct runtime *rt, struct actor *a, const struct saved_state *incoming, bool wins)
 {
-    const mesh_store_key key = state_key_of(a);
     if (wins)
-        (void)snapshots_save(&rt->state->snapshots, &key, incoming);
+        (void)memory_save(rt, a, incoming);
 }
 
 const struct state_ops state_memory_ops = {

@@ -122,6 +122,13 @@ void merge_requeue(struct runtime *rt, const struct class *class, mesh_bytes id,
         rt->state->requeue(rt->routing.context, class, id, &merge.incoming);
 }
 
+void merge_defer(struct runtime *rt, const struct class *class, mesh_bytes id, const struct saved_state *kept,
+                 const struct saved_state *other)
+{
+    if (other->version.changed != STATE_UNCHANGED && !saved_snapshots_equal(kept, other) && rt->state->requeue != NULL)
+        rt->state->requeue(rt->routing.context, class, id, other);
+}
+
 /* ---- The merge ---- */
 
 void merge_log(struct runtime *rt, const mesh_store_key *key, mesh_bytes peer, bool peer_wins)

@@ -45,6 +45,11 @@ uint64_t merge_hash(const struct runtime *rt, mesh_term snapshot);
 /* The running process's current snapshot with the time of its last change. Needs ownership of the process. */
 struct saved_state merge_describe(const struct runtime *rt, const struct actor *a, mesh_term snapshot);
 
+/* Returns `other` to the cluster for a later merge with `kept`, which has taken its place. Does nothing if `other` has
+ * no change of its own. */
+void merge_defer(struct runtime *rt, const struct class *class, mesh_bytes id, const struct saved_state *kept,
+                 const struct saved_state *other);
+
 /* Carries out a decided merge for the conflict message m. Returns a handler's result. */
 int merge_apply(struct coroutine *c, struct actor *a, struct message *m, const struct merge *merge);
 

@@ -13,6 +13,7 @@
 #include "runtime/route_pid.h"
 #include "runtime/runtime.h"
 #include "runtime/shard.h"
+#include "state/merge.h"
 #include "state/snapshots.h"
 #include "state/state.h"
 #include "term/nil.h"
@@ -56,9 +57,8 @@ static void release_emit(const struct release *r, const struct class *class, mes
     if (winner.awake && winner.snapshot.data == NULL)
         winner.snapshot = term_nil(); /* a module without `restore` never receives it */
     r->ops->snapshot(r->context, &key, &winner);
-    if (two && loser.version.changed != STATE_UNCHANGED && !saved_snapshots_equal(&winner, &loser) &&
-        rt->state->requeue != NULL)
-        rt->state->requeue(rt->routing.context, class, id, &loser);
+    if (two)
+        merge_defer(rt, class, id, &winner, &loser);
     snapshots_free(&rt->state->snapshots, entry);
 }
 

@@ -123,7 +123,7 @@ void snapshots_free(struct snapshots *s, struct snapshot_entry *taken)
         free(cell); // NOLINT(clang-analyzer-unix.Malloc): snapshots_links_bytes is constant
 }
 
-static struct saved_state snapshots_view(const struct snapshot_entry *k)
+struct saved_state snapshots_view(const struct snapshot_entry *k)
 {
     return (struct saved_state){.version = {.epoch = k->epoch, .changed = k->changed, .exact = k->exact},
                                 .snapshot = {.data = (const uint8_t *)k->bytes + snapshots_key_bytes(k), .len = k->len},
@@ -324,7 +324,7 @@ static bool snapshots_is_replaced(const struct snapshot_entry *old, const struct
 }
 
 static int snapshots_put(struct snapshots *s, const mesh_store_key *key, const struct saved_state *state,
-                         bool *conflict)
+                         bool *conflict, struct snapshot_entry **replaced)
 {
     struct flat_key flat;
     snapshots_flatten(s, key, &flat);
@@ -350,20 +350,24 @@ static int snapshots_put(struct snapshots *s, const mesh_store_key *key, const s
         snapshots_set_awake(s, old, true);
     }
     table_unlock(stripe);
-    snapshots_free(s, unused);
+    if (rc == MESH_OK && replaced != NULL)
+        *replaced = old;
+    else
+        snapshots_free(s, unused);
     snapshots_evict(s);
     return rc;
 }
 
-int snapshots_save(struct snapshots *s, const mesh_store_key *key, const struct saved_state *state)
+int snapshots_save(struct snapshots *s, const mesh_store_key *key, const struct saved_state *state,
+                   struct snapshot_entry **replaced)
 {
-    return snapshots_put(s, key, state, NULL);
+    return snapshots_put(s, key, state, NULL, replaced);
 }
 
 int snapshots_adopt(struct snapshots *s, const mesh_store_key *key, const struct saved_state *state, bool *conflict)
 {
     *conflict = false;
-    return snapshots_put(s, key, state, conflict);
+    return snapshots_put(s, key, state, conflict, NULL);
 }
 
 /* ---- Lookup ---- */

@@ -57,8 +57,10 @@ void snapshots_restored(struct snapshots *s, const mesh_store_key *key);
 int snapshots_forget(struct snapshots *s, const mesh_store_key *key, uint64_t epoch);
 
 /* Saves a local process's snapshot. MESH_EMOVED: the saved one has a higher epoch. MESH_ETOOBIG: it alone exceeds the
- * limit. MESH_ENOMEM, MESH_ELIMIT: as for table_insert. */
-int snapshots_save(struct snapshots *s, const mesh_store_key *key, const struct saved_state *state);
+ * limit. MESH_ENOMEM, MESH_ELIMIT: as for table_insert. If it replaces an entry and `replaced` is not NULL, *replaced
+ * receives that entry, for snapshots_free. */
+int snapshots_save(struct snapshots *s, const mesh_store_key *key, const struct saved_state *state,
+                   struct snapshot_entry **replaced);
 
 /* Saves a snapshot from another node, unless the saved one wins (MESH_EMOVED). *conflict: the two differ and both have
  * changes, so one change is lost. Other errors as for snapshots_save. */
@@ -76,6 +78,9 @@ uint64_t snapshots_epoch_of(struct snapshots *s, const mesh_store_key *key, mesh
 /* Removes and returns the key's entry, or NULL. *state is a view of it until snapshots_free. */
 struct snapshot_entry *snapshots_take(struct snapshots *s, const mesh_store_key *key, struct saved_state *state);
 void snapshots_free(struct snapshots *s, struct snapshot_entry *taken);
+
+/* The state in a removed entry, valid until snapshots_free. */
+struct saved_state snapshots_view(const struct snapshot_entry *k);
 
 /* Clears the awake marker after an attempt to start the process. Unless `keep`, a marked entry is also deleted. */
 void snapshots_clear_awake(struct snapshots *s, const mesh_store_key *key, bool keep);

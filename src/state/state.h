@@ -20,8 +20,8 @@ struct state {
     mesh_store store;           /* the program's; all zero if it has none */
     struct snapshots snapshots; /* with a store, only the markers of awake.c */
     struct log_limit log_conflicts;
-    /* Returns a conflicting state to the cluster, because its process has ended before the merge. The context is
-     * runtime->elsewhere.context. NULL: the node is in no cluster. */
+    /* Returns a conflicting state to the cluster, because its process cannot merge it now. The context is
+     * runtime->routing.context. NULL: the node is in no cluster. */
     void (*requeue)(void *context, const struct class *class, mesh_bytes id, const struct saved_state *state);
 };
 

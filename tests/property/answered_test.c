@@ -39,7 +39,7 @@ enum {
 struct kind {
     uint32_t changes;
     bool unites;             /* the module has `conflict` */
-    bool clocks;             /* wall clocks are wrong, and step */
+    bool clocks;             /* wall clocks are wrong and step, and some handlers make a checkpoint */
     const mesh_store *store; /* shared by the nodes; NULL: snapshots stay in memory */
 };
 
@@ -441,6 +441,7 @@ static void conflict_callback_receives_every_losing_version(void **state)
     (void)state;
     play_until_merged(random_seeds(10), (struct kind){.changes = BREAKS, .unites = true});
     play_until_merged(random_seeds(5), (struct kind){.changes = CUTS, .unites = true});
+    play_until_merged(random_seeds(3), (struct kind){.changes = CUTS, .unites = true, .clocks = true});
 }
 
 static void later_change_wins_without_a_conflict_callback(void **state)

@@ -11,7 +11,7 @@
 
 #include "rounds.h"
 
-enum { CUT_MS = 5000, MOVED_MS = 6000, IDS = 30 };
+enum { CUT_MS = 5000, MOVED_MS = 6000, SLOW_MS = 2000, IDS = 30 };
 
 static int count(mesh_process *self, void *state, mesh_from from, mesh_term message)
 {
@@ -237,6 +237,22 @@ static int never_answer(mesh_process *self, void *state, mesh_from from, mesh_te
     return MESH_OK;
 }
 
+static const mesh_module sink = {.size = sizeof sink, .name = "Sink", .handle_call = never_answer};
+
+static void offer_sink(mesh_node *node)
+{
+    assert_int_equal(mesh_register_module(node, &sink), MESH_OK);
+    assert_int_equal(mesh_register_capability(node, "sink", NULL), MESH_OK);
+}
+
+static void cast(mesh_node *node, int id)
+{
+    char name[16];
+    snprintf(name, sizeof name, "id%d", id);
+    const mesh_request request = {.module = "Counter", .capability = "math", .id = mesh_str(name)};
+    assert_int_equal(mesh_cast(node, &request), MESH_OK);
+}
+
 static int crash_later(mesh_process *self, void *state, mesh_term message)
 {
     const mesh_request request = {.module = "Sink", .capability = "sink", .id = mesh_str("s"), .timeout_ms = CUT_MS};
@@ -248,19 +264,14 @@ static int crash_later(mesh_process *self, void *state, mesh_term message)
 /* The other side's state waits in the mailbox of a process, whose handler then fails. */
 static void a_crash_does_not_lose_the_conflicting_state(void **state)
 {
-    const mesh_module sink = {.size = sizeof sink, .name = "Sink", .handle_call = never_answer};
     mesh_module fragile = counter;
     (void)state;
     fragile.handle_cast = crash_later;
     begin(&fragile);
-    assert_int_equal(mesh_register_module(nodes[0], &sink), MESH_OK);
-    assert_int_equal(mesh_register_capability(nodes[0], "sink", NULL), MESH_OK);
+    offer_sink(nodes[0]);
     cut();
     for (int id = 0; id < IDS; id++) {
-        char name[16];
-        snprintf(name, sizeof name, "id%d", id);
-        const mesh_request request = {.module = "Counter", .capability = "math", .id = mesh_str(name)};
-        assert_int_equal(mesh_cast(nodes[0], &request), MESH_OK);
+        cast(nodes[0], id);
         assert_int_equal(add(nodes[1], id, 5), 5);
     }
     heal();
@@ -273,6 +284,56 @@ static void take_away(mesh_node *node)
 {
     const char *name = "math";
     assert_int_equal(mesh_unregister_capabilities(node, &name, 1), MESH_OK);
+}
+
+static int add_and_checkpoint_later(mesh_process *self, void *state, mesh_term message)
+{
+    const mesh_request request = {.module = "Sink", .capability = "sink", .id = mesh_str("s"), .timeout_ms = SLOW_MS};
+    mesh_result result;
+    (void)message;
+    assert_int_equal(mesh_call(mesh_process_node(self), &request, &result), MESH_ETIMEOUT);
+    *(int64_t *)state += 3;
+    mesh_checkpoint(self);
+    return MESH_OK;
+}
+
+/* A process is busy on a when the cut heals, and its shard comes back to a with b's state, which is stored beside it.
+ * The process then makes a checkpoint and stays busy. leaves: the shard moves on to b before that checkpoint. */
+static void checkpoint_beside_a_conflicting_state(bool merges, bool leaves)
+{
+    enum { FEW_IDS = 8 }; /* below the rate limit of the log */
+    mesh_module slow = counter;
+    slow.handle_cast = add_and_checkpoint_later;
+    slow.conflict = merges ? conflict : NULL;
+    begin(&slow);
+    offer_sink(nodes[0]);
+    cut();
+    for (int id = 0; id < FEW_IDS; id++)
+        assert_int_equal(add(nodes[1], id, 40), 40);
+    mesh_test_advance(SLOW_MS);
+    for (int i = 0; i < 2 * FEW_IDS; i++)
+        cast(nodes[0], i / 2);
+    mesh_test_heal();
+    mesh_test_advance(SLOW_MS / 4);
+    take_away(nodes[1]);
+    mesh_test_advance(SLOW_MS / 4);
+    if (leaves) {
+        assert_int_equal(mesh_register_capability(nodes[1], "math", NULL), MESH_OK);
+        take_away(nodes[0]);
+    }
+    mesh_test_advance(SLOW_MS); /* into the second handler, for which the reads must wait */
+    for (int id = 0; id < FEW_IDS; id++)
+        assert_int_equal(add(nodes[1], id, 0), merges ? 46 : 6);
+    mesh_test_advance(MOVED_MS);
+    assert_int_equal(logged, merges ? 0 : FEW_IDS);
+    mesh_test_end();
+}
+
+static void a_checkpoint_does_not_lose_the_conflicting_state(void **state)
+{
+    (void)state;
+    for (int i = 0; i < 4; i++)
+        checkpoint_beside_a_conflicting_state(i % 2 == 0, i >= 2);
 }
 
 /* The link ends before the giver has heard that its states have arrived, and it sends them again. */
@@ -435,6 +496,7 @@ int main(void)
         cmocka_unit_test(an_old_state_does_not_replace_a_later_one),
         cmocka_unit_test(a_call_waits_for_the_conflicting_state),
         cmocka_unit_test(a_crash_does_not_lose_the_conflicting_state),
+        cmocka_unit_test(a_checkpoint_does_not_lose_the_conflicting_state),
         cmocka_unit_test(a_duplicate_snapshot_is_not_a_conflict),
         cmocka_unit_test(a_module_can_merge_both),
         cmocka_unit_test(the_later_change_wins_in_a_store),

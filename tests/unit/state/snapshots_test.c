@@ -34,7 +34,7 @@ static mesh_store_key key_of(const char *capability, const char *module, const c
 
 static int save_term(const mesh_store_key *key, uint64_t epoch, mesh_term term)
 {
-    return snapshots_save(&store, key, &(struct saved_state){{.epoch = epoch, .changed = 2}, .snapshot = term});
+    return snapshots_save(&store, key, &(struct saved_state){{.epoch = epoch, .changed = 2}, .snapshot = term}, NULL);
 }
 
 /* The snapshot of a number. */
@@ -274,7 +274,7 @@ static void take(void *context, const mesh_store_key *key, const struct saved_st
     t->taken++;
     t->sum += n;
     if (t->saves)
-        assert_int_equal(snapshots_save(&store, key, left), MESH_OK);
+        assert_int_equal(snapshots_save(&store, key, left, NULL), MESH_OK);
 }
 
 static void take_all(struct taking *t)
