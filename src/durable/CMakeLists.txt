@@ -1,9 +1,11 @@
 mesh_sources(
+    attempts.c
     due.c
     durable.c
     gate.c
     gate_check.c
     keys.c
+    letter_rows.c
     load.c
     pending_output.c
     posts.c

@@ -199,6 +199,11 @@ bool rows_are_empty(const struct rows *rows)
 
 /* ---- Saving ---- */
 
+void rows_discard_step(struct rows *rows)
+{
+    rows_release_all(&rows->current);
+}
+
 void rows_end_step(struct rows *rows)
 {
     rows_move(&rows->queued, &rows->current);

@@ -1,4 +1,5 @@
-/* The rows that a durable process stores beside its state: posts, marks, reminders and idempotency keys.
+/* The rows that a durable process stores beside its state: posts, marks, reminders, idempotency keys, attempts and dead
+ * letters.
  *
  * They are loaded with the process and stay in memory, except that marks are evicted if there are many. A step's
  * changes are saved atomically with its state, even if that is unchanged, or discarded if the step fails. The gate owns
@@ -16,7 +17,7 @@
 #include "base/siphash.h"
 #include "store/store.h"
 
-enum { ROWS_PARTS = STORE_KEY + 1 };
+enum { ROWS_PARTS = STORE_DEAD_LETTER + 1 };
 
 struct rows_entry;
 
@@ -65,6 +66,9 @@ int rows_add_loaded(struct rows *rows, const struct store_row *row);
 /* Whether the running step has changed a row; whether the process has no rows at all. rows may be NULL. */
 bool rows_are_changed(const struct rows *rows);
 bool rows_are_empty(const struct rows *rows);
+
+/* Discards the changes of a failed step. The table keeps them, so afterwards it is good only for rows_put. */
+void rows_discard_step(struct rows *rows);
 
 /* Moves the running step's changes to the queued save. Gate's lock held. */
 void rows_end_step(struct rows *rows);

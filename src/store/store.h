@@ -36,11 +36,13 @@ struct store_id {
 
 /* The kinds of rows that a process has in a store. */
 enum store_part {
-    STORE_STATE,    /* the state: one row with an empty name */
-    STORE_POST,     /* an outgoing post (exactly-once cast) that is not yet acknowledged */
-    STORE_MARK,     /* a sender's high-water mark: its highest post number received */
-    STORE_REMINDER, /* a scheduled message to the process itself */
-    STORE_KEY,      /* an idempotency key and its reply */
+    STORE_STATE,       /* the state: one row with an empty name */
+    STORE_POST,        /* an outgoing post (exactly-once cast) that is not yet acknowledged */
+    STORE_MARK,        /* a sender's high-water mark: its highest post number received */
+    STORE_REMINDER,    /* a scheduled message to the process itself */
+    STORE_KEY,         /* an idempotency key and its reply */
+    STORE_ATTEMPT,     /* the failed attempts of a post or reminder: durable/letter_rows.h */
+    STORE_DEAD_LETTER, /* a reminder or returned post that was given up */
     STORE_PART_MAX = 127,
     STORE_MORE_MARKS, /* pseudo-row from store_load: further marks exist, which store_find can fetch */
 };
