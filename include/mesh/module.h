@@ -100,6 +100,13 @@ typedef struct mesh_module {
     /* Minimum time in ms for which a durable process keeps the reply to a call with an idempotency key
      * (mesh_call_once); default: one day. */
     uint64_t key_ms;
+
+    /* How often a durable process's handler may fail on a post or a returned post before that is given up, and the
+     * delay in ms after the first failure. The delay doubles up to an hour. Defaults: 8 attempts, and 25 ms. */
+    uint32_t post_attempts, post_retry_ms;
+
+    /* The attempts and the first delay for a reminder. Defaults: 32 attempts, and 1,000 ms; in all, 20 hours. */
+    uint32_t reminder_attempts, reminder_retry_ms;
 } mesh_module;
 
 /* The identity of a process whose snapshot a mesh_store saves or loads. */

@@ -44,6 +44,11 @@ typedef struct mesh_stats {
     /* Snapshots kept in the node's memory; reported only for the whole node. */
     uint64_t snapshot_bytes;    /* bytes that in-memory snapshots currently occupy */
     uint64_t snapshots_dropped; /* snapshots evicted because of max_snapshot_bytes since the node started */
+
+    /* Counters of saved messages: posts, returned posts and reminders. */
+    uint64_t failed_attempts; /* handlers that failed on one */
+    uint64_t dead_letters;    /* reminders and returned posts that were given up */
+    uint64_t post_retries;    /* sends of a post that were not acknowledged */
 } mesh_stats;
 
 /* Reads a node's statistics, optionally filtered by capability, by module or by both; pass NULL for no filter. Set

@@ -89,8 +89,7 @@ static int api_node_check_durable(const mesh_node *node, const mesh_module *give
 
 int check_module(const mesh_node *node, const mesh_module *module)
 {
-    if (module == NULL || (module->size != sizeof *module && module->size != MODULE_SIZE_1) ||
-        module->state_size > STATE_MAX)
+    if (module == NULL || !runtime_accepts_module_size(module->size) || module->state_size > STATE_MAX)
         return MESH_EINVAL;
     int rc = check_module_name(module->name);
     if (rc == MESH_OK)

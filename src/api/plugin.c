@@ -129,7 +129,7 @@ static int plugin_reject_module(const mesh_plugin *p, size_t at, int error, cons
     const mesh_module *m = p->modules[at];
     if (m == NULL)
         plugin_reject(v, MESH_PLUGIN_BAD_MODULE, "module %zu of %" PRIu64 " is NULL", at + 1, p->count);
-    else if (m->size != sizeof *m && m->size != MODULE_SIZE_1)
+    else if (!runtime_accepts_module_size(m->size))
         plugin_reject(v, MESH_PLUGIN_BAD_MODULE,
                       "module %zu of %" PRIu64 " has a mesh_module of %zu bytes, this program's has %zu", at + 1,
                       p->count, m->size, sizeof *m);

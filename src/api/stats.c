@@ -16,8 +16,11 @@ int mesh_stats_read(mesh_node *node, const char *capability, const char *module,
 {
     if (is_stopped(node))
         return MESH_ESTOPPED;
-    const size_t first = offsetof(mesh_stats, snapshot_bytes); /* the struct's size in the first release */
-    if (node == NULL || stats == NULL || (stats->size != sizeof *stats && stats->size != first))
+    /* The struct's sizes in earlier releases. */
+    const size_t first = offsetof(mesh_stats, snapshot_bytes),
+                 second = offsetof(mesh_stats, snapshots_dropped) + sizeof(uint64_t);
+    if (node == NULL || stats == NULL ||
+        (stats->size != sizeof *stats && stats->size != first && stats->size != second))
         return MESH_EINVAL;
     const size_t size = stats->size;
     mesh_stats all = {.size = size};

@@ -22,6 +22,9 @@ struct logger;
     X(LIMIT_SHARD, "max_shard")                                                                                        \
     X(LIMIT_CLASSES, "classes")                                                                                        \
     X(LIMIT_REGISTERED_NAMES, "registered_names")                                                                      \
+    X(LIMIT_POSTS, "posts")                                                                                            \
+    X(LIMIT_REMINDERS, "reminders")                                                                                    \
+    X(LIMIT_DEAD_LETTERS, "dead_letters")                                                                              \
     /* end of LIMITS */
 
 #define LIMITS_ENUMERATOR(limit, name) limit,

@@ -303,7 +303,7 @@ int posts_add(struct coroutine *c, const mesh_request *request)
                                  .payload = request->payload.data != NULL ? request->payload : term_nil(),
                                  .init_arg = request->init_arg.data != NULL ? request->init_arg : term_nil()};
     if (p->count >= POSTS_MAX)
-        return MESH_ELIMIT;
+        return limit_refuse(c->self.runtime->limits, LIMIT_POSTS, MESH_ELIMIT);
     const uint64_t number = posts_mark_of(rows, (mesh_bytes){0}).number + 1;
     struct posts_queue *queue = posts_queue_of(c->self.runtime, p, &v);
     int rc = queue != NULL ? posts_put_mark(rows, (mesh_bytes){0}, (struct posts_mark){number, false}) : MESH_ENOMEM;

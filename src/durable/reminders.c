@@ -53,7 +53,7 @@ int reminders_set(struct coroutine *c, mesh_bytes name, uint64_t at_ms, uint64_t
 {
     struct rows *rows = gate_rows(c->gate);
     if (rows_count(rows, STORE_REMINDER) >= REMINDERS_MAX && rows_find(rows, STORE_REMINDER, name) == NULL)
-        return MESH_ELIMIT;
+        return limit_refuse(c->self.runtime->limits, LIMIT_REMINDERS, MESH_ELIMIT);
     c->gate->check_reminders = true;
     return reminders_put(rows, name, at_ms, every_ms, message.data != NULL ? message : term_nil());
 }

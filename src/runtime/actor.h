@@ -75,21 +75,22 @@ struct class
 };
 
 enum actor_flags {
-    ACTOR_FRESH = 1,         /* init has not run in this activation */
-    ACTOR_ENDING = 2,        /* an untrapped exit signal is in the inbox: calls return MESH_ESTOPPING */
-    ACTOR_TRAPS = 4,         /* exit signals become infos */
-    ACTOR_RESTARTED = 8,     /* fresh after an earlier activation: the conditions for a start are checked again */
-    ACTOR_ENDED = 16,        /* monitors and links have been notified of its end */
-    ACTOR_PAUSED = 32,       /* requests go to routing.take first: shard_pause */
-    ACTOR_DURABLE = 64,      /* each message is a step: state_ops.step */
-    ACTOR_SAVED = 128,       /* this activation has saved a snapshot */
-    ACTOR_EVICTING = 256,    /* chosen for eviction, and not counted against the limit: lru.h */
-    ACTOR_COMPARES = 512,    /* checks the store for a later state before its next message: state_ops.compare */
-    ACTOR_MEMBER = 1024,     /* a member of a group or topic (registered.h), so it is not passivated */
-    ACTOR_CLOSED = 2048,     /* a release is in its mailbox, so new requests wait outside: route_admit */
-    ACTOR_AWAITED = 4096,    /* a request waits outside: routing.reopened must be called */
-    ACTOR_STALLED = 8192,    /* waits for the lease, outside the run queues: lease.h */
-    ACTOR_SUPERSEDED = 16384 /* another node may run its id, so it runs no more handlers: lease.h */
+    ACTOR_FRESH = 1,          /* init has not run in this activation */
+    ACTOR_ENDING = 2,         /* an untrapped exit signal is in the inbox: calls return MESH_ESTOPPING */
+    ACTOR_TRAPS = 4,          /* exit signals become infos */
+    ACTOR_RESTARTED = 8,      /* fresh after an earlier activation: the conditions for a start are checked again */
+    ACTOR_ENDED = 16,         /* monitors and links have been notified of its end */
+    ACTOR_PAUSED = 32,        /* requests go to routing.take first: shard_pause */
+    ACTOR_DURABLE = 64,       /* each message is a step: state_ops.step */
+    ACTOR_SAVED = 128,        /* this activation has saved a snapshot */
+    ACTOR_EVICTING = 256,     /* chosen for eviction, and not counted against the limit: lru.h */
+    ACTOR_COMPARES = 512,     /* checks the store for a later state before its next message: state_ops.compare */
+    ACTOR_MEMBER = 1024,      /* a member of a group or topic (registered.h), so it is not passivated */
+    ACTOR_CLOSED = 2048,      /* a release is in its mailbox, so new requests wait outside: route_admit */
+    ACTOR_AWAITED = 4096,     /* a request waits outside: routing.reopened must be called */
+    ACTOR_STALLED = 8192,     /* waits for the lease, outside the run queues: lease.h */
+    ACTOR_SUPERSEDED = 16384, /* another node may run its id, so it runs no more handlers: lease.h */
+    ACTOR_DORMANT = 32768     /* loaded for housekeeping; its module has not started: durable/start.h */
 };
 
 struct relations;
@@ -150,6 +151,11 @@ static inline char *actor_id(struct actor *a)
 static inline bool actor_is_member(const struct actor *a)
 {
     return (atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_MEMBER) != 0;
+}
+
+static inline bool actor_is_dormant(const struct actor *a)
+{
+    return (atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_DORMANT) != 0;
 }
 
 static inline uint64_t actor_number(const struct actor *a)

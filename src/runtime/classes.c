@@ -57,7 +57,9 @@ static bool class_same_module(const mesh_module *one, const mesh_module *other)
            a.handle_cast == b.handle_cast && a.handle_info == b.handle_info && a.terminate == b.terminate &&
            a.snapshot == b.snapshot && a.restore == b.restore && a.conflict == b.conflict &&
            a.idle_timeout_ms == b.idle_timeout_ms && a.max_mailbox == b.max_mailbox && a.durable == b.durable &&
-           a.awake == b.awake && a.key_ms == b.key_ms;
+           a.awake == b.awake && a.key_ms == b.key_ms && a.post_attempts == b.post_attempts &&
+           a.post_retry_ms == b.post_retry_ms && a.reminder_attempts == b.reminder_attempts &&
+           a.reminder_retry_ms == b.reminder_retry_ms;
 }
 
 static void class_add_module(struct runtime *rt, const mesh_module *module)

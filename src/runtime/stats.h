@@ -26,7 +26,8 @@ struct runtime;
     X(COUNT_REPLIES, replies) X(COUNT_ACTIVATIONS, activations) X(COUNT_RESTORES, restores) \
     X(COUNT_PASSIVATIONS, passivations) X(COUNT_CRASHES, crashes) X(COUNT_STOPS, stops) \
     X(COUNT_TIMEOUTS, timeouts) X(COUNT_BUSY, busy) X(COUNT_REFUSED, refused) \
-    X(COUNT_DROPPED, dropped) X(COUNT_SAVE_FAILURES, save_failures) X(COUNT_STUCK, stuck)
+    X(COUNT_DROPPED, dropped) X(COUNT_SAVE_FAILURES, save_failures) X(COUNT_STUCK, stuck) \
+    X(COUNT_FAILED_ATTEMPTS, failed_attempts) X(COUNT_DEAD_LETTERS, dead_letters) X(COUNT_POST_RETRIES, post_retries)
 /* clang-format on */
 
 #define STATS_ENUMERATOR(counter, field) counter,

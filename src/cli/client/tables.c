@@ -220,6 +220,9 @@ static const struct cli_table_number cli_table_numbers[] = {
     {"call_max_ns", NULL, 1},
     {"snapshot_bytes", NULL, 1},
     {"snapshots_dropped", NULL, 1},
+    {"failed_attempts", NULL, 1},
+    {"dead_letters", NULL, 1},
+    {"post_retries", NULL, 1},
 };
 
 static bool cli_table_find_number(mesh_term map, const char *key, uint64_t *number)
