@@ -67,6 +67,9 @@ typedef struct mesh_node_options {
     /* Maximum bytes of snapshots kept in the node's memory; default: no limit. At the limit, the snapshots of running
      * processes are evicted first, then the oldest. */
     uint64_t max_snapshot_bytes;
+    /* Time in ms for which an id is quarantined after its handler has ended a node with a fatal signal; default 30,000.
+     * It doubles with each further signal, up to an hour. */
+    uint32_t quarantine_ms;
 } mesh_node_options;
 
 /* Starts a node and its worker threads.

@@ -49,6 +49,10 @@ typedef struct mesh_stats {
     uint64_t failed_attempts; /* handlers that failed on one */
     uint64_t dead_letters;    /* reminders and returned posts that were given up */
     uint64_t post_retries;    /* sends of a post that were not acknowledged */
+
+    /* Ids that ended a node with a fatal signal, as far as this node knows; reported only for the whole node. */
+    uint64_t quarantined; /* ids that are in quarantine now */
+    uint64_t quarantines; /* quarantines that the node has imposed or learned of since it started */
 } mesh_stats;
 
 /* Reads a node's statistics, optionally filtered by capability, by module or by both; pass NULL for no filter. Set

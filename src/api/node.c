@@ -38,7 +38,7 @@ static int api_node_check_options(const mesh_node_options *o)
 {
     if (o->size != sizeof *o || o->workers > 256 || (o->stack_bytes != 0 && o->stack_bytes < STACK_MIN_BYTES) ||
         o->stack_bytes > STACK_MAX_BYTES || o->max_suspended > (1 << 19) || o->max_threads > (1 << 15) ||
-        o->log_level > MESH_LOG_DEBUG || o->max_message > MESH_BUF_MAX_BYTES)
+        o->log_level > MESH_LOG_DEBUG || o->max_message > MESH_BUF_MAX_BYTES || o->quarantine_ms > MESH_NEVER)
         return MESH_EINVAL;
     if (o->store != NULL && !api_node_is_store(o->store))
         return MESH_EINVAL;
@@ -51,7 +51,8 @@ int mesh_node_start(const mesh_node_options *options, mesh_node **node)
     mesh_node_options o = {.size = sizeof o};
     if (node == NULL)
         return MESH_EINVAL;
-    if (options != NULL && options->size != sizeof o && options->size != first)
+    if (options != NULL && options->size != sizeof o && options->size != first &&
+        options->size != offsetof(mesh_node_options, quarantine_ms))
         return MESH_EINVAL;
     if (options != NULL)
         memcpy(&o, options, options->size);

@@ -9,6 +9,7 @@
 #include "inspect/busiest.h"
 #include "inspect/waiting.h"
 #include "node/node.h"
+#include "runtime/quarantine.h"
 #include "runtime/stats.h"
 #include "runtime/task.h"
 
@@ -25,8 +26,10 @@ int mesh_stats_read(mesh_node *node, const char *capability, const char *module,
     const size_t size = stats->size;
     mesh_stats all = {.size = size};
     const int rc = stats_read(&node->runtime, capability, module, &all);
-    if (capability == NULL && module == NULL)
+    if (capability == NULL && module == NULL) {
         state_read_stats(&node->runtime, &all);
+        quarantine_read_stats(&node->runtime, &all);
+    }
     if (rc == MESH_OK)
         memcpy(stats, &all, size);
     return rc;

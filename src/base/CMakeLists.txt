@@ -1,6 +1,7 @@
 # One file a line.
 mesh_sources(
     array.c
+    build_id.c
     clock.c
     cpus.c
     descriptors.c

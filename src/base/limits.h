@@ -25,6 +25,7 @@ struct logger;
     X(LIMIT_POSTS, "posts")                                                                                            \
     X(LIMIT_REMINDERS, "reminders")                                                                                    \
     X(LIMIT_DEAD_LETTERS, "dead_letters")                                                                              \
+    X(LIMIT_QUARANTINE, "quarantine")                                                                                  \
     /* end of LIMITS */
 
 #define LIMITS_ENUMERATOR(limit, name) limit,

@@ -20,6 +20,8 @@ mesh_sources(
     process.c
     process_activation.c
     process_signals.c
+    quarantine.c
+    quarantine_table.c
     queue.c
     registered.c
     relations.c

@@ -27,6 +27,7 @@ struct runtime;
 /* A registered module: a copy of the user's definition. */
 struct module {
     mesh_module ops; /* owns its name */
+    uint64_t build;  /* of the object that has its handlers: base/build_id.h */
     uint32_t index;
     struct module *next;
 };

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "base/alloc.h"
+#include "base/build_id.h"
 #include "base/hot_path.h"
 #include "base/limits.h"
 #include "base/literals.h"
@@ -62,11 +63,24 @@ static bool class_same_module(const mesh_module *one, const mesh_module *other)
            a.reminder_retry_ms == b.reminder_retry_ms;
 }
 
+/* Returns the address of one of a module's callbacks, or 0. */
+static uintptr_t class_code_of(const mesh_module *ops)
+{
+    const uintptr_t callbacks[] = {(uintptr_t)ops->handle_call, (uintptr_t)ops->handle_cast,
+                                   (uintptr_t)ops->handle_info, (uintptr_t)ops->init,
+                                   (uintptr_t)ops->restore,     (uintptr_t)ops->terminate};
+    for (size_t i = 0; i < sizeof callbacks / sizeof *callbacks; i++)
+        if (callbacks[i] != 0)
+            return callbacks[i];
+    return 0;
+}
+
 static void class_add_module(struct runtime *rt, const mesh_module *module)
 {
     struct module *m = must_calloc(1, sizeof *m);
     m->ops = runtime_read_module(module);
     m->ops.name = must_strdup(module->name);
+    m->build = build_id_at(class_code_of(&m->ops));
     m->index = rt->module_count++;
     m->next = rt->modules;
     rt->modules = m;

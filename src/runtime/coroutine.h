@@ -78,6 +78,7 @@ struct coroutine {
     bool load_failed;       /* the last start failed because the store could not be read */
     int refused;            /* the last return value of init or restore */
     struct mesh_task *task; /* the running task, if a handler may await it (deadlock.h), or NULL */
+    uint64_t saved_message; /* identifies, on every node, the post or reminder being delivered; 0: none */
     struct mesh_process self;
     struct coroutine *noted_next;
     struct coroutine *wait_prev, *wait_next; /* in worker->waiting */

@@ -14,6 +14,7 @@
 #include "runtime/coroutine.h"
 #include "runtime/deferred_reply.h"
 #include "runtime/process.h"
+#include "runtime/quarantine.h"
 #include "runtime/relations.h"
 #include "runtime/route.h"
 #include "runtime/runtime.h"
@@ -46,9 +47,12 @@ void process_log(struct runtime *rt, mesh_log_level level, const char *text, str
 
 /* ---- Starting ---- */
 
-/* A restarted actor repeats the checks that were made when it was created. */
-static int process_may_start(struct runtime *rt, struct worker *w, struct actor *a)
+/* A restarted actor repeats the checks that were made when it was created. The quarantine is always checked, because
+ * the actor may have been created for housekeeping. */
+static int process_may_start(struct runtime *rt, struct worker *w, struct actor *a, const struct message *m)
 {
+    if (quarantine_refusal(rt, a->class, (mesh_bytes){actor_id(a), a->id_len}, m) != NULL)
+        return MESH_EBACKOFF;
     if ((atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_RESTARTED) == 0)
         return MESH_OK;
     if (atomic_load_explicit(&rt->stopping, memory_order_relaxed))
@@ -73,7 +77,7 @@ __attribute__((noinline)) int process_start(struct runtime *rt, struct worker *w
                                             struct message *m)
 {
     const struct state_ops *kind = a->class->state_ops;
-    int rc = process_may_start(rt, w, a);
+    int rc = process_may_start(rt, w, a, m);
     if (rc != MESH_OK)
         return rc;
     const uint16_t closed_before = ACTOR_CLOSED | ACTOR_RESTARTED; /* by an earlier activation's release */
@@ -349,6 +353,9 @@ __attribute__((noinline, cold)) bool process_fail_start(struct runtime *rt, stru
     uint8_t space[MESSAGE_INLINE];
     struct process_ending e = {.error = rc, .counter = COUNT_REFUSED};
     e.reason = rc == MESH_EINIT ? process_reason_of(c, c->refused, space) : term_nil();
+    const char *signal = quarantine_refusal(rt, a->class, (mesh_bytes){actor_id(a), a->id_len}, m);
+    if (rc == MESH_EBACKOFF && signal != NULL)
+        e.reason = process_atom_term(signal, space);
     if (rc == MESH_EINIT) {
         e.counter = COUNT_CRASHES;
         process_note_failed_start(rt, w, c, a, e.reason);

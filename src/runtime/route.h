@@ -68,7 +68,8 @@ int route_to_cluster(struct runtime *rt, struct worker *w, struct route *r);
 uint64_t route_number(struct runtime *rt, const struct class *class, mesh_bytes id);
 
 /* Starts the process of r, which was not in the id table, and delivers the message. A failure has no visible effect:
- * MESH_EMOVED (it may not start here), MESH_ESTOPPING, MESH_EBACKOFF, MESH_ELIMIT, MESH_ENOMEM, or as route_deliver. */
+ * MESH_EMOVED (it may not start here), MESH_ESTOPPING, MESH_EBACKOFF, MESH_ELIMIT, MESH_ENOMEM, or as route_deliver.
+ * A call or cast to a quarantined id is consumed, and the call answered with MESH_EBACKOFF. */
 int route_activate(struct runtime *rt, struct worker *w, struct route *r);
 
 /* Removes an ending actor from all tables and frees it. If messages are queued, it instead gets a new pid, runs init

@@ -13,8 +13,12 @@
 #include "runtime/actor.h"
 #include "runtime/lru.h"
 #include "runtime/message.h"
+#include "runtime/process_activation.h"
+#include "runtime/quarantine.h"
 #include "runtime/route_table.h"
 #include "runtime/runtime.h"
+#include "runtime/stats.h"
+#include "runtime/ticket.h"
 #include "runtime/worker.h"
 
 /* ---- The memory of an actor ---- */
@@ -206,12 +210,30 @@ static bool route_may_start_here(struct runtime *rt, struct route *r)
     return may;
 }
 
+/* Refuses a message for a quarantined id. A call is answered here, because a returned error could not carry the reason.
+ * Its sender has not begun to wait yet, so the answer takes the path of one from another thread. */
+static OFF_PATH int route_refuse_quarantined(struct runtime *rt, struct worker *w, struct route *r, const char *signal)
+{
+    struct message *m = r->message;
+    uint8_t space[MESSAGE_INLINE];
+    if (m->kind > MESSAGE_CAST || m->conflict)
+        return MESH_EBACKOFF;
+    stats_note(rt, w, r->class->index, m->kind == MESSAGE_CALL ? COUNT_REFUSED : COUNT_DROPPED);
+    if (m->kind == MESSAGE_CALL)
+        ticket_fail(rt, NULL, m, MESH_EBACKOFF, process_atom_term(signal, space));
+    message_unref(rt, w, m);
+    return MESH_OK;
+}
+
 static int route_try_to_activate(struct runtime *rt, struct worker *w, struct route *r, bool *full)
 {
     if (atomic_load_explicit(&rt->stopping, memory_order_relaxed))
         return MESH_ESTOPPING;
     if (!route_may_start_here(rt, r))
         return MESH_EMOVED;
+    const char *signal = quarantine_refusal(rt, r->class, r->id, r->message);
+    if (signal != NULL)
+        return route_refuse_quarantined(rt, w, r, signal);
     if (backoff_refuses(&rt->backoff, r->class->index, r->id, w != NULL ? w->now_ns : clock_now_ns()))
         return MESH_EBACKOFF;
     int rc = MESH_OK;

@@ -27,6 +27,7 @@
 #include "runtime/crash_drain.h"
 #include "runtime/lru.h"
 #include "runtime/message.h"
+#include "runtime/quarantine.h"
 #include "runtime/registered.h"
 #include "runtime/samples.h"
 #include "runtime/shard.h"
@@ -126,6 +127,7 @@ static void runtime_set_defaults(mesh_node_options *o, struct logger *log)
     runtime_set_default(&o->max_message, MESH_TERM_MAX_BYTES);
     runtime_set_default(&o->drain_ms, 5000);
     runtime_set_default(&o->stuck_ms, 1000);
+    runtime_set_default(&o->quarantine_ms, 30000);
     runtime_set_default(&o->spin_us, cpus_usable() > 1 ? 50 : 0);
     if (o->no_spin)
         o->spin_us = 0;
@@ -204,6 +206,7 @@ int runtime_init(struct runtime *rt, const mesh_node_options *options)
     slab_init(&rt->arrays, 0, sizeof(void *));
     message_pool_init(&rt->messages, rt);
     backoff_init(&rt->backoff, rt->key);
+    quarantine_init(rt);
     registered_init(&rt->registered);
     pthread_mutex_init(&rt->supervised_lock, NULL);
     if (rc == MESH_OK)
@@ -364,6 +367,7 @@ void runtime_fini(struct runtime *rt)
     registered_fini(&rt->registered);
     pthread_mutex_destroy(&rt->supervised_lock);
     backoff_fini(&rt->backoff);
+    quarantine_fini(rt);
     if (rt->table.stripes != NULL)
         table_fini(&rt->table);
     pids_fini(&rt->pids);

@@ -39,6 +39,7 @@ struct coroutine;
 struct deadlock_probe;
 struct durable;
 struct limits;
+struct quarantine;
 struct route;
 struct thread_slot;
 struct signal;
@@ -142,6 +143,7 @@ struct runtime {
     struct stack_pool stacks;
     struct threads threads; /* run workers and blocking functions */
     struct backoff backoff;
+    struct quarantine *quarantine; /* opaque here: quarantine.h */
     struct lru lru;
     struct registered registered;
     struct capability *_Atomic supervised; /* of processes that supervisors start; created on first use */
@@ -168,10 +170,11 @@ struct runtime {
     /* Read by every call and rarely written, so kept apart from the counters below. */
     _Atomic bool stopping; /* new calls are refused */
     struct lease lease;
-    _Atomic bool ending;             /* threads leave their workers */
-    _Atomic uint32_t partition_tick; /* other nodes may change local states since this tick; 0: no partition */
-    _Atomic bool passivates;         /* some class has an idle timeout */
-    _Atomic uint64_t round_ns;       /* the period of the passivation scan */
+    _Atomic bool ending;                 /* threads leave their workers */
+    _Atomic uint32_t partition_tick;     /* other nodes may change local states since this tick; 0: no partition */
+    _Atomic uint32_t quarantine_records; /* while 0, no id is quarantined */
+    _Atomic bool passivates;             /* some class has an idle timeout */
+    _Atomic uint64_t round_ns;           /* the period of the passivation scan */
     _Atomic(struct class_stats *) *shared_stats; /* CLASSES_MAX; see stats.h */
     _Atomic(struct spans *) spans;               /* of handlers: tracing.h. Set once; NULL: none are recorded */
 

@@ -201,6 +201,8 @@ const struct setting_def setting_defs[SETTING_COUNT] = {
         SETTING_NUMBER("spin-us", 0, 1000000, 50, NULL, "US", "time that an idle worker polls before it sleeps"),
     [SETTING_STUCK_MS] =
         SETTING_NUMBER("stuck-ms", 1, SETTING_U31, 1000, NULL, "MS", "report handlers that run longer than this"),
+    [SETTING_QUARANTINE_MS] = SETTING_NUMBER("quarantine-ms", 1, SETTING_U31, 30000, NULL, "MS",
+                                             "time to refuse an id after its first fatal signal"),
     [SETTING_CRASH_REPORTS] =
         SETTING_SWITCH("crash-reports", 1, "on a fatal signal, report the location and drain before exiting"),
 };
