@@ -209,7 +209,7 @@ static int jobs_make_request(struct functions *f, const struct request_arguments
 static int jobs_call(struct functions *f, const mesh_request *request, mesh_result *answer)
 {
     struct runtime *rt = &f->node->runtime;
-    const bool durable = runtime_is_durable(rt, NULL, request->module, request->capability);
+    const bool durable = runtime_is_durable(rt, request->module, request->capability);
     int rc = MESH_ESTOPPING;
     if (durable && !half_quota_acquire(&f->store_jobs, FUNCTIONS_JOBS_MAX))
         return MESH_EBUSY;

@@ -26,6 +26,7 @@ struct logger;
     X(LIMIT_REMINDERS, "reminders")                                                                                    \
     X(LIMIT_DEAD_LETTERS, "dead_letters")                                                                              \
     X(LIMIT_QUARANTINE, "quarantine")                                                                                  \
+    X(LIMIT_REMOTE_CLASSES, "remote_classes")                                                                          \
     /* end of LIMITS */
 
 #define LIMITS_ENUMERATOR(limit, name) limit,

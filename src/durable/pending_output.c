@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "durable/gate.h"
+#include "runtime/absent.h"
 #include "runtime/actor.h"
 #include "runtime/call.h"
 #include "runtime/classes.h"
@@ -52,6 +53,7 @@ int output_cast(struct runtime *rt, struct worker *w, struct coroutine *c, const
     int rc = runtime_class(rt, w, request->module, request->capability, &class);
     if (rc != MESH_OK)
         return rc;
+    class_release(class);
     const size_t bytes = sizeof(struct output_cast_copy) + module + capability + request->id.len +
                          request->payload.len + request->init_arg.len;
     struct output_cast_copy *cast = malloc(bytes);

@@ -16,6 +16,7 @@
 #include "durable/posts_marks.h"
 #include "durable/posts_queues.h"
 #include "durable/rows.h"
+#include "runtime/absent.h"
 #include "runtime/actor.h"
 #include "runtime/classes.h"
 #include "runtime/coroutine.h"
@@ -166,6 +167,7 @@ static int posts_send_view(struct worker *w, struct actor *a, uint64_t number, c
         s.init_arg = v->init_arg;
     if (rc == MESH_OK)
         rc = incoming_send_to_id(rt, w, &s);
+    class_release(s.class);
     mesh_buf_fini(&payload);
     return rc;
 }

@@ -11,6 +11,7 @@
 #include "base/alloc.h"
 #include "base/clock.h"
 #include "base/wait.h"
+#include "runtime/absent.h"
 #include "runtime/actor.h"
 #include "runtime/coroutine.h"
 #include "runtime/message.h"
@@ -34,7 +35,7 @@ struct waiting_part {
 struct waiting_record {
     uint64_t number;
     const struct class *class;    /* NULL: a task */
-    const struct class *on_class; /* NULL: not a call */
+    const struct class *on_class; /* holds a reference; NULL: not a call */
     uint64_t since_ns;
     uint32_t queued; /* messages in the process's mailbox */
     uint16_t id_len, on_id_len;
@@ -73,6 +74,7 @@ static void waiting_record_coroutine(struct waiting_part *p, struct waiting_reco
     }
     if (c->wait == WAIT_CALL) {
         n->on_class = c->on_route->class;
+        class_hold(n->on_class);
         memcpy(p->bytes + p->len_bytes, c->on_route->id.data, n->on_id_len);
         p->len_bytes += n->on_id_len;
     }
@@ -105,6 +107,8 @@ static void waiting_unref(struct waiting_query *g)
     if (!last)
         return;
     for (uint32_t i = 0; i < g->count; i++) {
+        for (size_t k = 0; k < g->part[i].count; k++)
+            class_release(g->part[i].records[k].on_class);
         free(g->part[i].records);
         free(g->part[i].bytes);
     }

@@ -31,6 +31,7 @@
 #include "node/services/exports.h"
 #include "node/services/rights.h"
 #include "otp/spawn.h"
+#include "runtime/absent.h"
 #include "runtime/actor.h"
 #include "runtime/incoming.h"
 #include "runtime/stats.h"
@@ -88,6 +89,11 @@ static int owner_put_ok(mesh_buf *out, const mesh_pid *pid)
     return rc ? rc : mesh_put_pid(out, pid);
 }
 
+static const char *owner_module_of(const struct message *m)
+{
+    return (m->absent != NULL ? m->absent : m->runtime->class_by_index[m->class_index])->module->ops.name;
+}
+
 static void owner_on_done(void *context, const uint64_t tags[2], int error, const mesh_result *result)
 {
     struct spawn_requester *requester = context;
@@ -103,8 +109,7 @@ static void owner_on_done(void *context, const uint64_t tags[2], int error, cons
     else if (error == MESH_ECRASHED)
         rc = owner_put_crash(&value, m, (uint32_t)tags[1], result->value);
     else
-        rc =
-            owner_put_error(&value, error, m->runtime->class_by_index[m->class_index]->module->ops.name, result->value);
+        rc = owner_put_error(&value, error, owner_module_of(m), result->value);
     if (error == MESH_ECRASHED)
         outcome = SPAWN_EXIT;
     if (rc != MESH_OK) { /* out of memory */
@@ -121,7 +126,7 @@ static void owner_on_done(void *context, const uint64_t tags[2], int error, cons
 
 /* ---- requests ---------------------------------------------------------------------------------------------------- */
 
-/* A new module and capability pair costs memory until the node stops, so the capability must exist in the cluster. */
+/* Like runtime_class, but refuses a capability that no node has without waiting for the cluster. */
 static int owner_find_class(struct mesh_node *node, struct worker *w, const struct owner_arguments *a,
                             struct class **class)
 {
@@ -169,6 +174,7 @@ static int owner_serve(struct mesh_node *node, const struct spawn_call *call, co
             call->requester->limit(call->requester, call->token, s.deadline_ns);
     }
     rc = incoming_send_to_id(&node->runtime, w, &s);
+    class_release(s.class);
     if (rc != MESH_OK && durable)
         half_quota_release(&call->requester->durable);
     return rc;

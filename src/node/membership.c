@@ -12,6 +12,7 @@
 #include "node/beam.h"
 #include "node/events.h"
 #include "node/links.h"
+#include "node/membership_view.h"
 #include "node/node.h"
 #include "node/probes.h"
 #include "node/relay.h"
@@ -121,6 +122,7 @@ struct membership *membership_create(struct mesh_node *node, const struct member
                                          .send_server_probe = probes_send_to_server,
                                          .has_waiting = request_has_waiting,
                                          .reopened = request_on_reopened,
+                                         .has_capability = membership_has_capability,
                                          .hash = m->self_hash};
     pthread_mutex_lock(&m->lock);
     runner_wake(m);

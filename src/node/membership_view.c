@@ -74,6 +74,12 @@ int membership_shards(struct membership *m, const char *capability, uint32_t *sh
     return rc;
 }
 
+bool membership_has_capability(void *context, const char *name)
+{
+    uint32_t shards;
+    return membership_shards(context, name, &shards) == MESH_OK;
+}
+
 /* Returns the ring's owner or, without a ring (cluster_ring), the last known holder. Requires the lock. */
 static int membership_find_owner(struct membership *m, mesh_bytes capability, uint32_t shard, mesh_bytes *name)
 {

@@ -27,6 +27,9 @@ int membership_owner(struct membership *m, const char *capability, uint32_t shar
 /* Returns the shard count of a capability that any node has. Errors: MESH_ENOCAPABILITY. */
 int membership_shards(struct membership *m, const char *capability, uint32_t *shards);
 
+/* The `has_capability` hook of runtime->routing. */
+bool membership_has_capability(void *context, const char *name);
+
 /* Waits until at least `links` peers are connected and no shard is moving. Errors: MESH_ETIMEOUT, MESH_ESTOPPING. */
 int membership_await(struct membership *m, uint64_t links, uint32_t timeout_ms);
 

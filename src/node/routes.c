@@ -13,13 +13,13 @@ static uint64_t routes_entry(uint64_t state, const struct class *class, uint32_t
     return ((state >> 1) << ROUTES_TAG_BITS | tag) << ROUTES_SLOT_BITS;
 }
 
-_Static_assert(CLASSES_MAX << (ROUTES_SHARD_BITS - ROUTES_CELL_BITS) == 1 << ROUTES_TAG_BITS,
+_Static_assert(CLASS_INDEXES << (ROUTES_SHARD_BITS - ROUTES_CELL_BITS) == 1 << ROUTES_TAG_BITS,
                "the tag must fit every class and shard");
 
 void routes_store(struct routes *routes, const struct class *class, uint32_t shards, uint32_t shard, uint16_t slot)
 {
     uint64_t state = routes_state(routes);
-    if (state == 0)
+    if (state == 0 || class->index == CLASS_UNLISTED) /* that index stands for many capabilities */
         return;
     atomic_store_explicit(&routes->shards[class->index], (state >> 1) << ROUTES_SHARD_BITS | (shards - 1),
                           memory_order_relaxed);

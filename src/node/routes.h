@@ -23,7 +23,7 @@ enum {
     /* An entry consists of, from the lowest bit: peer slot, a tag that with the cell's index identifies class and
      * shard, and the generation. */
     ROUTES_SLOT_BITS = 10,
-    ROUTES_TAG_BITS = 14,
+    ROUTES_TAG_BITS = 15,
     ROUTES_CELL_BITS = 14,
     ROUTES_SHARD_BITS = 16,   /* holds a shard count - 1 */
     ROUTES_CLASS_STEP = 4133, /* offset between the cells of consecutive classes */
@@ -33,7 +33,7 @@ struct routes {
     _Atomic uint64_t state; /* 0 if closed; else 2 × generation, + 1 if this node may run processes */
     uint64_t generation;    /* the latest; guarded by membership->lock */
     _Atomic uint64_t cells[1 << ROUTES_CELL_BITS];
-    _Atomic uint64_t shards[CLASSES_MAX]; /* by class: generation, and shard count - 1 */
+    _Atomic uint64_t shards[CLASS_INDEXES]; /* by class: generation, and shard count - 1 */
 };
 
 /* Relaxed: a request that still sees the cache open is ordered before the close. Requires the lock. */

@@ -288,7 +288,7 @@ static int remote_call_mesh(struct remote *f, struct worker *w, mesh_bytes peer,
         rc = remote_authorize(f, peer, &parsed);
     if (rc != MESH_OK)
         return rc;
-    const bool durable = runtime_is_durable(f->runtime, w, parsed.module, parsed.capability);
+    const bool durable = runtime_is_durable(f->runtime, parsed.module, parsed.capability);
     struct incoming_call *a = remote_create_incoming(f, PIDS_MESH, durable, call);
     if (a == NULL)
         return MESH_EBUSY;

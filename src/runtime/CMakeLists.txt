@@ -1,4 +1,5 @@
 mesh_sources(
+    absent.c
     call.c
     call_async.c
     call_batch.c

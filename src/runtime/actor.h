@@ -68,8 +68,8 @@ struct class
     uint32_t max_mailbox;
     uint32_t idle_timeout_ms; /* or MESH_NEVER */
     bool durable;             /* calls to its processes wait for a store */
-    bool absent;              /* this node lacks the module or the capability: see classes.h */
-    _Atomic uint32_t known;   /* runtime->known when it was last found to be absent */
+    bool absent;              /* this node lacks the module or the capability: see absent.h */
+    uint32_t known;           /* runtime->known when it was found to be absent */
     const struct state_ops *state_ops;
     mesh_bytes module_name, capability_name; /* borrowed */
     struct class *next;

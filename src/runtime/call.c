@@ -15,6 +15,7 @@
 #include "base/hot_path.h"
 #include "base/limits.h"
 #include "containers/backoff.h"
+#include "runtime/absent.h"
 #include "runtime/actor.h"
 #include "runtime/call_batch.h"
 #include "runtime/call_thread.h"
@@ -139,6 +140,7 @@ static ON_PATH int call_make(struct runtime *rt, struct worker *w, struct corout
         limit_reached(rt->limits, LIMIT_SUSPENDED);
         return stats_note_refused(rt, w, r->class, MESH_ESUSPENDED);
     }
+    class_hold(r->class); /* after a timeout, the route may outlive the message */
     r->timeout_ms = d->timeout_ms;
     tracing_attach(m, tracing_of(c));
     m->waiter = WAITER_COROUTINE;
@@ -174,6 +176,7 @@ static OFF_PATH void call_end_unanswered(struct coroutine *c, const struct route
     if (rc == MESH_ETIMEOUT)
         call_note_timeout(rt, w, c->self.actor, r);
     dispatch_abandon(rt, w, r);
+    class_release(r->class);
 }
 
 static ON_PATH int call_end_answered(struct coroutine *c, const struct route *r, mesh_result *result)
@@ -185,6 +188,7 @@ static ON_PATH int call_end_answered(struct coroutine *c, const struct route *r,
         call_note_timeout(w->runtime, w, c->self.actor, r);
     if (r->class != NULL)
         stats_count_call(w, m);
+    class_release(r->class);
     result_read(w->runtime, m, result);
     result_track(c, m);
     return m->error;

@@ -76,10 +76,11 @@ static bool call_thread_wait(struct runtime *rt, struct message *m, bool spins)
 static int call_thread_finish(struct runtime *rt, const struct route *r, bool spins, mesh_result *result)
 {
     struct message *m = r->message;
+    const uint32_t class_index = r->class != NULL ? r->class->index : 0; /* an absent class goes with the message */
     bool answered = call_thread_wait(rt, m, spins);
     int rc = answered ? m->error : MESH_ETIMEOUT; /* the callee may notice the timeout first */
     if (rc == MESH_ETIMEOUT && r->class != NULL)
-        stats_note(rt, NULL, r->class->index, COUNT_TIMEOUTS);
+        stats_note(rt, NULL, class_index, COUNT_TIMEOUTS);
     if (!answered) {
         dispatch_abandon(rt, NULL, r);
         return rc;
@@ -110,8 +111,9 @@ static int call_thread_run(struct runtime *rt, const struct dispatch *d, uint64_
     bool spins = atomic_load_explicit(&rt->sleepers, memory_order_relaxed) < rt->worker_count;
     rc = dispatch_send(rt, NULL, NULL, &r);
     if (rc != MESH_OK) {
+        stats_note_refused(rt, NULL, r.class, rc);
         message_put(&rt->messages, NULL, m);
-        return stats_note_refused(rt, NULL, r.class, rc);
+        return rc;
     }
     return call_thread_finish(rt, &r, spins, result);
 }

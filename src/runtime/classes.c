@@ -13,6 +13,7 @@
 #include "base/limits.h"
 #include "base/literals.h"
 #include "containers/slab.h"
+#include "runtime/absent.h"
 #include "runtime/actor.h"
 #include "runtime/runtime.h"
 #include "runtime/worker.h"
@@ -33,12 +34,18 @@ const struct module *runtime_module(struct runtime *rt, const char *name)
     return m;
 }
 
-struct capability *runtime_capability(struct runtime *rt, const char *name)
+static struct capability *class_find_capability(struct runtime *rt, const char *name)
 {
-    pthread_mutex_lock(&rt->lock);
     struct capability *c = rt->capabilities;
     while (c != NULL && strcmp(c->name, name) != 0)
         c = c->next;
+    return c;
+}
+
+struct capability *runtime_capability(struct runtime *rt, const char *name)
+{
+    pthread_mutex_lock(&rt->lock);
+    struct capability *c = class_find_capability(rt, name);
     pthread_mutex_unlock(&rt->lock);
     return c;
 }
@@ -144,11 +151,10 @@ static ON_PATH bool class_is_of(const struct class *c, const char *module, const
     return strcmp(c->module->ops.name, module) == 0 && strcmp(c->capability->name, capability) == 0;
 }
 
-static struct class *class_find(_Atomic(struct class *) *buckets, uint64_t hash, const char *module,
-                                const char *capability)
+static struct class *class_find(struct runtime *rt, uint64_t hash, const char *module, const char *capability)
 {
     /* Acquire: pairs with the release in class_add. */
-    struct class *c = atomic_load_explicit(&buckets[hash % CLASS_BUCKETS], memory_order_acquire);
+    struct class *c = atomic_load_explicit(&rt->buckets[hash % CLASS_BUCKETS], memory_order_acquire);
     while (c != NULL && !class_is_of(c, module, capability))
         c = c->next;
     return c;
@@ -179,8 +185,7 @@ static const struct state_ops *class_state_ops(const struct runtime *rt, const m
 }
 
 /* Adds a new class, or returns NULL at CLASSES_MAX. The caller holds runtime->lock. */
-static struct class *class_add(struct runtime *rt, _Atomic(struct class *) *buckets, uint64_t hash,
-                               const struct module *m, struct capability *cap)
+static struct class *class_add(struct runtime *rt, uint64_t hash, const struct module *m, struct capability *cap)
 {
     uint32_t index = atomic_load_explicit(&rt->class_count, memory_order_relaxed);
     if (index == CLASSES_MAX)
@@ -192,41 +197,44 @@ static struct class *class_add(struct runtime *rt, _Atomic(struct class *) *buck
     c->capability_name = mesh_str(cap->name);
     c->index = index;
     c->salt = hash;
-    c->absent = buckets == rt->absent;
-    c->state_ops = c->absent || cap->supervised ? rt->kinds.none : class_state_ops(rt, &m->ops);
+    c->state_ops = cap->supervised ? rt->kinds.none : class_state_ops(rt, &m->ops);
     c->durable = c->state_ops->step != NULL;
     class_lay_out(c);
-    if (!c->absent)
-        class_set_limits(rt, c);
-    c->next = atomic_load_explicit(&buckets[hash % CLASS_BUCKETS], memory_order_relaxed);
+    class_set_limits(rt, c);
+    c->next = atomic_load_explicit(&rt->buckets[hash % CLASS_BUCKETS], memory_order_relaxed);
     rt->class_by_index[c->index] = c;
     atomic_store_explicit(&rt->class_count, c->index + 1, memory_order_release);
-    atomic_store_explicit(&buckets[hash % CLASS_BUCKETS], c, memory_order_release);
+    atomic_store_explicit(&rt->buckets[hash % CLASS_BUCKETS], c, memory_order_release);
     return c;
 }
 
-static int class_make(struct runtime *rt, uint64_t hash, const char *module, const char *capability,
-                      struct class **class)
+/* Finds or creates the class of two names, and records in *names which of them are registered. */
+static int class_make(struct runtime *rt, struct absent_names *names, struct class **class)
 {
-    const struct module *m = runtime_module(rt, module);
-    struct capability *cap = runtime_capability(rt, capability);
-    if (m == NULL)
-        return MESH_ENOMODULE;
-    if (cap == NULL)
-        return MESH_ENOCAPABILITY;
+    const uint64_t hash = class_hash_names(rt, names->module_name, names->capability_name);
+    *class = class_find(rt, hash, names->module_name, names->capability_name);
+    if (*class != NULL)
+        return MESH_OK;
     pthread_mutex_lock(&rt->lock);
-    struct class *c = class_find(rt->buckets, hash, module, capability);
-    if (c == NULL)
-        c = class_add(rt, rt->buckets, hash, m, cap);
+    names->module = class_find_module(rt, names->module_name);
+    names->capability = class_find_capability(rt, names->capability_name);
+    if (names->module != NULL && names->capability != NULL) {
+        *class = class_find(rt, hash, names->module_name, names->capability_name);
+        if (*class == NULL)
+            *class = class_add(rt, hash, names->module, names->capability);
+    }
     pthread_mutex_unlock(&rt->lock);
-    *class = c;
-    return c != NULL ? MESH_OK : limit_refuse(rt->limits, LIMIT_CLASSES, MESH_ELIMIT);
+    if (names->module == NULL)
+        return MESH_ENOMODULE;
+    if (names->capability == NULL)
+        return MESH_ENOCAPABILITY;
+    return *class != NULL ? MESH_OK : limit_refuse(rt->limits, LIMIT_CLASSES, MESH_ELIMIT);
 }
 
-/* ---- Absent classes ----
- *
- * A node may call modules and capabilities that only other nodes have. An absent class represents such a pair of names,
- * for the counters and mesh_waiting, until both are registered here and an ordinary class replaces it. */
+int runtime_class_here(struct runtime *rt, const char *module, const char *capability, struct class **class)
+{
+    return class_make(rt, &(struct absent_names){.module_name = module, .capability_name = capability}, class);
+}
 
 static bool class_may_be_name(const char *name)
 {
@@ -234,90 +242,33 @@ static bool class_may_be_name(const char *name)
     return len > 0 && len < MESH_NAME_SIZE;
 }
 
-/* Creates a placeholder that has only a name. The caller holds runtime->lock. */
-static const struct module *class_name_module(struct runtime *rt, const char *name)
-{
-    struct module *m = must_calloc(1, sizeof *m);
-    m->ops.name = must_strdup(name);
-    m->next = rt->absent_modules;
-    rt->absent_modules = m;
-    return m;
-}
-
-static struct capability *class_name_capability(struct runtime *rt, const char *name)
-{
-    struct capability *c = must_calloc(1, sizeof *c);
-    c->name = must_strdup(name);
-    c->next = rt->absent_capabilities;
-    rt->absent_capabilities = c;
-    return c;
-}
-
-static struct class *class_make_absent(struct runtime *rt, uint64_t hash, const char *module, const char *capability,
-                                       uint32_t known)
-{
-    const struct module *m = runtime_module(rt, module);
-    struct capability *cap = runtime_capability(rt, capability);
-    pthread_mutex_lock(&rt->lock);
-    struct class *c = class_find(rt->absent, hash, module, capability);
-    if (c == NULL && atomic_load_explicit(&rt->class_count, memory_order_relaxed) < CLASSES_MAX) {
-        if (m == NULL)
-            m = class_name_module(rt, module);
-        if (cap == NULL)
-            cap = class_name_capability(rt, capability);
-        c = class_add(rt, rt->absent, hash, m, cap);
-    }
-    if (c != NULL)
-        atomic_store_explicit(&c->known, known, memory_order_relaxed);
-    pthread_mutex_unlock(&rt->lock);
-    return c;
-}
-
-/* An absent class is valid only until the next module or capability is added. */
+/* A cached absent class is valid only until the next module or capability is added. */
 static ON_PATH bool class_is_current(struct runtime *rt, const struct class *class)
 {
-    return !class->absent || atomic_load_explicit(&class->known, memory_order_relaxed) ==
-                                 atomic_load_explicit(&rt->known, memory_order_acquire);
-}
-
-static int class_find_or_make(struct runtime *rt, uint64_t hash, const char *module, const char *capability,
-                              struct class **class)
-{
-    uint32_t known = atomic_load_explicit(&rt->known, memory_order_acquire);
-    struct class *c = class_find(rt->absent, hash, module, capability);
-    if (c != NULL && class_is_current(rt, c)) {
-        *class = c;
-        return MESH_OK;
-    }
-    int rc = class_make(rt, hash, module, capability, class);
-    bool lacks = rc == MESH_ENOMODULE || rc == MESH_ENOCAPABILITY;
-    if (!lacks || rt->routing.take == NULL || !class_may_be_name(module) || !class_may_be_name(capability))
-        return rc;
-    *class = class_make_absent(rt, hash, module, capability, known);
-    return *class != NULL ? MESH_OK : limit_refuse(rt->limits, LIMIT_CLASSES, MESH_ELIMIT);
-}
-
-int runtime_class_here(struct runtime *rt, const char *module, const char *capability, struct class **class)
-{
-    uint64_t hash = class_hash_names(rt, module, capability);
-    *class = class_find(rt->buckets, hash, module, capability);
-    return *class != NULL ? MESH_OK : class_make(rt, hash, module, capability, class);
+    return !class->absent || class->known == atomic_load_explicit(&rt->known, memory_order_acquire);
 }
 
 /* The slow path of runtime_class. cached: the cache entry to fill, or NULL. */
 __attribute__((noinline)) static int class_look_up(struct runtime *rt, struct class_cache_entry *cached,
                                                    const char *module, const char *capability, struct class **class)
 {
-    uint64_t hash = class_hash_names(rt, module, capability);
-    *class = class_find(rt->buckets, hash, module, capability);
-    if (*class == NULL) {
-        int rc = class_find_or_make(rt, hash, module, capability, class);
-        if (rc != MESH_OK)
+    const uint32_t known = atomic_load_explicit(&rt->known, memory_order_acquire);
+    struct absent_names names = {.module_name = module, .capability_name = capability};
+    const int rc = class_make(rt, &names, class);
+    if (rc != MESH_OK) {
+        if (rc == MESH_ELIMIT || rt->routing.take == NULL || !class_may_be_name(module) ||
+            !class_may_be_name(capability))
             return rc;
+        *class = absent_class(rt, &names);
+        (*class)->known = known;
     }
-    if (cached != NULL)
+    /* An unlisted class is looked up again each time, because its capability may appear. */
+    if (cached != NULL && (*class)->index != CLASS_UNLISTED) {
+        class_release(cached->class);
+        class_hold(*class);
         *cached = (struct class_cache_entry){module, capability, *class,
                                              literals_contain(module) && literals_contain(capability)};
+    }
     return MESH_OK;
 }
 
@@ -333,14 +284,22 @@ ON_PATH int runtime_class(struct runtime *rt, struct worker *w, const char *modu
                              !class_is_current(rt, cached->class),
                          0))
         return class_look_up(rt, cached, module, capability, class);
+    class_hold(cached->class);
     *class = cached->class;
     return MESH_OK;
 }
 
-bool runtime_is_durable(struct runtime *rt, struct worker *w, const char *module, const char *capability)
+bool runtime_is_durable(struct runtime *rt, const char *module, const char *capability)
 {
     struct class *class;
-    return runtime_class(rt, w, module, capability, &class) == MESH_OK && class->durable;
+    return runtime_class_here(rt, module, capability, &class) == MESH_OK && class->durable;
+}
+
+void classes_clear_cache(struct worker *w)
+{
+    for (size_t i = 0; i < CLASS_CACHE; i++)
+        class_release(w->classes[i].class);
+    memset(w->classes, 0, sizeof w->classes);
 }
 
 static void class_free_modules(struct module *m)
@@ -372,7 +331,6 @@ void classes_fini(struct runtime *rt)
     for (uint32_t i = 0; i < atomic_load_explicit(&rt->class_count, memory_order_relaxed); i++)
         free(rt->class_by_index[i]);
     class_free_modules(rt->modules);
-    class_free_modules(rt->absent_modules);
     class_free_capabilities(rt, rt->capabilities);
-    class_free_capabilities(rt, rt->absent_capabilities);
+    absent_destroy(rt->absent);
 }

@@ -1,7 +1,7 @@
 /* Registry of modules, capabilities and classes. A class is a pair of a module and a capability.
  *
  * Entries are added at registration or the first call and live as long as the node, so pointers to them stay valid. A
- * class is absent if this node lacks its module or capability; it then serves only to call other nodes. */
+ * class is absent if this node lacks its module or capability. It is then not registered here: see absent.h. */
 #ifndef RUNTIME_CLASSES_H
 #define RUNTIME_CLASSES_H
 
@@ -18,7 +18,9 @@ struct runtime;
 struct worker;
 
 enum {
-    CLASSES_MAX = 4096,  /* per node */
+    CLASSES_MAX = 4096,           /* per node */
+    CLASS_UNLISTED = CLASSES_MAX, /* the indexes from here on belong to absent classes */
+    CLASS_INDEXES = 2 * CLASSES_MAX,
     CLASS_BUCKETS = 256, /* of the hash table by names */
     CLASS_CACHE = 64,    /* entries of a worker's cache, which is keyed by the addresses of the names */
 };
@@ -26,8 +28,8 @@ enum {
 struct class_cache_entry {
     const char *module;
     const char *capability;
-    struct class *class;
-    bool literal; /* both names are string literals, so their text need not be compared */
+    struct class *class; /* holds a reference */
+    bool literal;        /* both names are string literals, so their text need not be compared */
 };
 
 /* Programs built with an earlier version pass a shorter mesh_module; the missing fields read as zero. */
@@ -48,19 +50,23 @@ int runtime_add_modules(struct runtime *rt, const mesh_module *const *modules, s
 int runtime_add_capability(struct runtime *rt, const char *name, uint32_t shards, struct capability **capability);
 
 /* Finds or creates a class. It may be absent if the node is in a cluster; otherwise that is MESH_ENOMODULE or
- * MESH_ENOCAPABILITY. MESH_ELIMIT: CLASSES_MAX is reached. w: the running worker or NULL. */
+ * MESH_ENOCAPABILITY. MESH_ELIMIT: CLASSES_MAX is reached. w: the running worker or NULL. The caller must hold no lock,
+ * and passes the class to class_release (absent.h). */
 int runtime_class(struct runtime *rt, struct worker *w, const char *module, const char *capability,
                   struct class **class);
 
-/* Like runtime_class, for names from a peer: never returns an absent class. */
+/* Like runtime_class, for names from a peer: never returns an absent class, so there is nothing to release. */
 int runtime_class_here(struct runtime *rt, const char *module, const char *capability, struct class **class);
 
-/* Whether the class is durable on this node. w: the running worker or NULL. */
-bool runtime_is_durable(struct runtime *rt, struct worker *w, const char *module, const char *capability);
+/* Whether the class is durable on this node. */
+bool runtime_is_durable(struct runtime *rt, const char *module, const char *capability);
 
 /* Lookups by name; NULL if there is none. */
 struct capability *runtime_capability(struct runtime *rt, const char *name);
 const struct module *runtime_module(struct runtime *rt, const char *name);
+
+/* Empties the class cache of a stopped worker. */
+void classes_clear_cache(struct worker *w);
 
 void classes_fini(struct runtime *rt);
 

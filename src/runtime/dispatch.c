@@ -5,6 +5,7 @@
 #include "runtime/dispatch.h"
 
 #include "base/hot_path.h"
+#include "runtime/absent.h"
 #include "runtime/actor.h"
 #include "runtime/call.h"
 #include "runtime/classes.h"
@@ -26,8 +27,12 @@ ON_PATH int dispatch_make_request(struct runtime *rt, struct worker *w, const me
         return rc;
     route_prepare(rt, w, r);
     struct message *m = message_get(&rt->messages, worker_messages(w));
-    if (m == NULL)
+    if (m == NULL) {
+        class_release(r->class);
         return MESH_ENOMEM;
+    }
+    if (__builtin_expect(r->class->absent, 0))
+        m->absent = r->class; /* takes over the reference */
     m->kind = (uint8_t)kind;
     m->class_index = r->class->index;
     if (__builtin_expect(request->reserved != 0, 0))

@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "runtime/absent.h"
 #include "runtime/actor.h"
 #include "runtime/message.h"
 #include "runtime/result.h"
@@ -70,6 +71,10 @@ __attribute__((noinline)) void incoming_on_reply(struct runtime *rt, struct work
 
 static int incoming_fill(struct message *m, const struct incoming_request *s)
 {
+    if (__builtin_expect(s->class->absent, 0)) {
+        absent_hold(s->class);
+        m->absent = s->class;
+    }
     m->class_index = s->class->index;
     m->deadline_ns = s->deadline_ns;
     m->conflict = s->conflict;

@@ -10,6 +10,7 @@
 
 #include "base/alloc.h"
 #include "base/hot_path.h"
+#include "runtime/absent.h"
 #include "runtime/coroutine.h"
 #include "runtime/runtime.h"
 #include "runtime/thread_slot.h"
@@ -151,13 +152,16 @@ ON_PATH struct message *message_get(struct message_pool *pool, struct message_ca
     return m;
 }
 
-static ON_PATH bool message_has_blocks(const struct message *m)
+static ON_PATH bool message_has_references(const struct message *m)
 {
-    return ((uintptr_t)m->body.block | (uintptr_t)m->init_arg.block | (uintptr_t)m->reply.block) != 0;
+    return ((uintptr_t)m->body.block | (uintptr_t)m->init_arg.block | (uintptr_t)m->reply.block |
+            (uintptr_t)m->absent) != 0;
 }
 
-static void message_drop_payloads(struct message *m)
+static void message_drop_references(struct message *m)
 {
+    class_release(m->absent);
+    m->absent = NULL;
     payload_drop(&m->body);
     payload_drop(&m->init_arg);
     payload_drop(&m->reply);
@@ -165,8 +169,8 @@ static void message_drop_payloads(struct message *m)
 
 static OFF_PATH void message_put_slow(struct message_pool *pool, struct message_cache *cache, struct message *m)
 {
-    if (message_has_blocks(m))
-        message_drop_payloads(m);
+    if (message_has_references(m))
+        message_drop_references(m);
     if (m->chain_count > 1)
         free(m->chain);
     m->chain_count = 0;
@@ -181,8 +185,8 @@ static OFF_PATH void message_put_slow(struct message_pool *pool, struct message_
 
 void message_put(struct message_pool *pool, struct message_cache *cache, struct message *m)
 {
-    if (__builtin_expect(cache == NULL || cache->count + 1 >= CACHE_MAX || m->chain_count > 1 || message_has_blocks(m),
-                         0)) {
+    if (__builtin_expect(
+            cache == NULL || cache->count + 1 >= CACHE_MAX || m->chain_count > 1 || message_has_references(m), 0)) {
         message_put_slow(pool, cache, m);
         return;
     }

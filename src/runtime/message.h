@@ -23,6 +23,7 @@
 #include "term/nil.h"
 
 struct actor;
+struct class;
 struct coroutine;
 struct gate;
 struct message;
@@ -163,6 +164,7 @@ struct message {
 
     /* Fields that only one side or few messages use. */
     struct payload init_arg;
+    const struct class *absent;  /* a reference to the class that it was addressed to, if that is absent */
     struct worker *home;         /* the worker on which the caller waits, or NULL */
     struct coroutine *coroutine; /* WAITER_COROUTINE; NULL once it has given up. Home worker only */
     uint64_t since_ns;           /* when the call was made */

@@ -20,6 +20,7 @@
 #include "containers/slab.h"
 #include "containers/stack.h"
 #include "containers/table.h"
+#include "runtime/absent.h"
 #include "runtime/actor.h"
 #include "runtime/classes.h"
 #include "runtime/coroutine.h"
@@ -200,7 +201,8 @@ int runtime_init(struct runtime *rt, const mesh_node_options *options)
     rt->creation |= 4; /* old nodes use creations below 4, and 0 means "any" */
     rt->key = siphash_key_of(key);
     rt->class_by_index = must_calloc(CLASSES_MAX, sizeof *rt->class_by_index);
-    rt->shared_stats = must_calloc(CLASSES_MAX, sizeof *rt->shared_stats);
+    rt->shared_stats = must_calloc(CLASS_INDEXES, sizeof *rt->shared_stats);
+    rt->absent = absent_create();
     pids_init(&rt->pids);
     slab_init(&rt->cells, offsetof(struct actor, inbox), offsetof(struct actor, pending));
     slab_init(&rt->arrays, 0, sizeof(void *));

@@ -34,6 +34,7 @@
 #include "runtime/state_ops.h"
 #include "runtime/watchdog.h"
 
+struct absent_table;
 struct call_server;
 struct coroutine;
 struct deadlock_probe;
@@ -66,6 +67,8 @@ struct routing_hooks {
     bool (*has_waiting)(void *context, const struct class *class, mesh_bytes id);
     /* Called when a closed mailbox that has refused a request is reopened or removed. */
     void (*reopened)(void *context, const struct class *class, uint32_t shard);
+    /* Whether any node of the cluster has a capability. Called without a lock. */
+    bool (*has_capability)(void *context, const char *name);
     uint64_t hash; /* identifies this node in deadlock probes */
     /* Decremented with release after a request was delivered; pairs with the acquire in routing_has_waiting. */
     _Atomic uint32_t waiting;
@@ -145,6 +148,7 @@ struct runtime {
     struct backoff backoff;
     struct quarantine *quarantine; /* opaque here: quarantine.h */
     struct lru lru;
+    struct absent_table *absent;
     struct registered registered;
     struct capability *_Atomic supervised; /* of processes that supervisors start; created on first use */
     pthread_mutex_t supervised_lock;       /* guards that creation and the next field */
@@ -158,14 +162,11 @@ struct runtime {
     pthread_mutex_t lock;
     struct module *modules;
     struct capability *capabilities;
-    struct module *absent_modules; /* placeholders that have only a name */
-    struct capability *absent_capabilities;
     uint32_t module_count, capability_count;
     _Atomic uint32_t class_count;
     struct class **class_by_index; /* CLASSES_MAX entries, each filled before class_count includes it */
     _Atomic(struct class *) buckets[CLASS_BUCKETS];
-    _Atomic(struct class *) absent[CLASS_BUCKETS]; /* absent classes */
-    _Atomic uint32_t known;                        /* the number of modules and capabilities added */
+    _Atomic uint32_t known; /* the number of modules and capabilities added */
 
     /* Read by every call and rarely written, so kept apart from the counters below. */
     _Atomic bool stopping; /* new calls are refused */
@@ -175,7 +176,7 @@ struct runtime {
     _Atomic uint32_t quarantine_records; /* while 0, no id is quarantined */
     _Atomic bool passivates;             /* some class has an idle timeout */
     _Atomic uint64_t round_ns;           /* the period of the passivation scan */
-    _Atomic(struct class_stats *) *shared_stats; /* CLASSES_MAX; see stats.h */
+    _Atomic(struct class_stats *) *shared_stats; /* CLASS_INDEXES; see stats.h */
     _Atomic(struct spans *) spans;               /* of handlers: tracing.h. Set once; NULL: none are recorded */
 
     struct spin coroutines_lock;

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/alloc.h"
+#include "runtime/absent.h"
 #include "runtime/actor.h"
 #include "runtime/classes.h"
 #include "runtime/runtime.h"
@@ -38,21 +39,57 @@ int stats_note_refused(struct runtime *rt, struct worker *w, const struct class 
     return error;
 }
 
-void stats_note_call(struct runtime *rt, uint32_t class_index, uint64_t ns)
+static void stats_raise_max(struct histogram *h, uint64_t ns)
 {
-    struct histogram *h = &stats_shared(rt, class_index)->call_ns;
-    /* Unlike histogram_add this has many writers. */
-    atomic_fetch_add_explicit(&h->counts[histogram_bucket(ns)], 1, memory_order_relaxed);
-    atomic_fetch_add_explicit(&h->sum_ns, ns, memory_order_relaxed);
     uint64_t max = atomic_load_explicit(&h->max_ns, memory_order_relaxed);
     while (ns > max &&
            !atomic_compare_exchange_weak_explicit(&h->max_ns, &max, ns, memory_order_relaxed, memory_order_relaxed))
         ;
 }
 
+void stats_note_call(struct runtime *rt, uint32_t class_index, uint64_t ns)
+{
+    struct histogram *h = &stats_shared(rt, class_index)->call_ns;
+    /* Unlike histogram_add this has many writers. */
+    atomic_fetch_add_explicit(&h->counts[histogram_bucket(ns)], 1, memory_order_relaxed);
+    atomic_fetch_add_explicit(&h->sum_ns, ns, memory_order_relaxed);
+    stats_raise_max(h, ns);
+}
+
+static void stats_move_number(_Atomic uint64_t *from, _Atomic uint64_t *to)
+{
+    atomic_fetch_add_explicit(to, atomic_exchange_explicit(from, 0, memory_order_relaxed), memory_order_relaxed);
+}
+
+static void stats_move_histogram(struct histogram *from, struct histogram *to)
+{
+    for (size_t i = 0; i < HISTOGRAM_BUCKETS; i++)
+        stats_move_number(&from->counts[i], &to->counts[i]);
+    stats_move_number(&from->sum_ns, &to->sum_ns);
+    stats_raise_max(to, atomic_exchange_explicit(&from->max_ns, 0, memory_order_relaxed));
+}
+
+static void stats_move_set(struct class_stats *from, struct class_stats *to)
+{
+    if (from == NULL)
+        return;
+    for (size_t i = 0; i < COUNTERS; i++)
+        stats_move_number(&from->count[i], &to->count[i]);
+    stats_move_histogram(&from->handler_ns, &to->handler_ns);
+    stats_move_histogram(&from->call_ns, &to->call_ns);
+}
+
+void stats_move(struct runtime *rt, uint32_t from, uint32_t to)
+{
+    struct class_stats *sum = stats_shared(rt, to);
+    stats_move_set(atomic_load_explicit(&rt->shared_stats[from], memory_order_acquire), sum);
+    for (uint32_t i = 0; i < rt->worker_count; i++)
+        stats_move_set(atomic_load_explicit(&rt->workers[i].stats[from], memory_order_acquire), sum);
+}
+
 void stats_fini(struct runtime *rt)
 {
-    for (uint32_t i = 0; i < CLASSES_MAX; i++)
+    for (uint32_t i = 0; i < CLASS_INDEXES; i++)
         free(atomic_load_explicit(&rt->shared_stats[i], memory_order_relaxed));
     free(rt->shared_stats);
 }
@@ -75,8 +112,9 @@ static void stats_add(struct stats_sums *sums, struct class_stats *s)
     histogram_merge(&sums->call_ns, &s->call_ns);
 }
 
-static void stats_add_class(struct runtime *rt, struct stats_sums *sums, uint32_t index)
+static void stats_add_class(struct runtime *rt, void *context, uint32_t index)
 {
+    struct stats_sums *sums = context;
     stats_add(sums, atomic_load_explicit(&rt->shared_stats[index], memory_order_acquire));
     for (uint32_t i = 0; i < rt->worker_count; i++)
         stats_add(sums, atomic_load_explicit(&rt->workers[i].stats[index], memory_order_acquire));
@@ -167,6 +205,7 @@ static struct stats_sums *stats_sum(struct runtime *rt, const struct stats_filte
         if ((q->cap == NULL || c->capability == q->cap) && (q->mod == NULL || c->module == q->mod))
             stats_add_class(rt, sums, i);
     }
+    absent_each_index(rt, q->cap != NULL ? q->cap->name : NULL, q->mod, stats_add_class, sums);
     return sums;
 }
 
@@ -183,16 +222,11 @@ struct stats_histograms *stats_read_histograms(struct runtime *rt)
 /* stats_sum for a capability that only other nodes have. NULL: this node never called it. */
 static struct stats_sums *stats_sum_absent(struct runtime *rt, const char *capability)
 {
-    struct stats_sums *sums = NULL;
-    const uint32_t classes = atomic_load_explicit(&rt->class_count, memory_order_acquire);
-    for (uint32_t i = 0; i < classes; i++) {
-        if (strcmp(rt->class_by_index[i]->capability->name, capability) != 0)
-            continue;
-        if (sums == NULL)
-            sums = must_calloc(1, sizeof *sums);
-        stats_add_class(rt, sums, i);
-    }
-    return sums;
+    struct stats_sums *sums = must_calloc(1, sizeof *sums);
+    if (absent_each_index(rt, capability, NULL, stats_add_class, sums) > 0)
+        return sums;
+    free(sums);
+    return NULL;
 }
 
 /* Exact, because the bounds are bucket boundaries. */

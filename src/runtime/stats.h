@@ -72,6 +72,9 @@ static ON_PATH void stats_count_call(struct worker *w, const struct message *m)
     histogram_add(&worker_stats(w, m->class_index)->call_ns, w->now_ns > m->since_ns ? w->now_ns - m->since_ns : 0);
 }
 
+/* Adds the statistics of a class index that no message uses to those of another, and clears them. Thread-safe. */
+void stats_move(struct runtime *rt, uint32_t from, uint32_t to);
+
 /* Reads the statistics of a capability and a module (NULL: all), and keeps stats->size. Briefly locks each shard, and
  * with a module visits each process. Any thread that holds no lock. MESH_ENOCAPABILITY, MESH_ENOMODULE. */
 int stats_read(struct runtime *rt, const char *capability, const char *module, mesh_stats *stats);

@@ -385,7 +385,7 @@ int worker_init(struct worker *w, struct runtime *rt, uint32_t index)
     w->ready_tail = &w->ready;
     w->completions_tail = &w->completions;
     w->poll_callbacks_tail = &w->poll_callbacks;
-    w->stats = must_calloc(CLASSES_MAX, sizeof *w->stats);
+    w->stats = must_calloc(CLASS_INDEXES, sizeof *w->stats);
     w->batch = simulation_here() == NULL ? ACTOR_BATCH : 1;
     w->batch_ns = simulation_here() == NULL ? ACTOR_BATCH_NS : 0;
     call_batch_init(&w->call_batch);
@@ -407,7 +407,7 @@ int worker_init(struct worker *w, struct runtime *rt, uint32_t index)
 
 static void worker_free_stats(struct worker *w)
 {
-    for (uint32_t i = 0; i < CLASSES_MAX; i++)
+    for (uint32_t i = 0; i < CLASS_INDEXES; i++)
         free(atomic_load_explicit(&w->stats[i], memory_order_relaxed));
     free(w->stats);
 }
@@ -421,6 +421,7 @@ void worker_fini(struct worker *w)
     worker_deliver(w); /* late replies, which still hold memory */
     worker_run_poll_callbacks(w);
     coroutine_cache_trim(w, 0);
+    classes_clear_cache(w);
     message_cache_flush(&w->runtime->messages, &w->messages);
     slab_cache_flush(&w->runtime->cells, &w->cells);
     threads_call(worker_close_loop, w);

@@ -120,7 +120,7 @@ struct worker {
     uint64_t call_counter;     /* numbers the calls of handlers */
     struct class_cache_entry classes[CLASS_CACHE];
     _Alignas(32) uint64_t hints[HINT_SETS][HINT_WAYS]; /* newest first: see route_hints.h */
-    _Atomic(struct class_stats *) *stats;              /* CLASSES_MAX, by class index; allocated on first use */
+    _Atomic(struct class_stats *) *stats;              /* CLASS_INDEXES, by class index; allocated on first use */
     struct sweep sweep;                                /* worker 0 */
     uint64_t sweep_ns;                                 /* the time of the next sweep_turn */
     struct reply_stream *streams;                      /* see worker_add_stream */

@@ -2,6 +2,7 @@
 mesh_test(unit kit_time time_test.c diary.c)
 mesh_test(unit kit_misuse misuse_test.c diary.c)
 mesh_test(unit kit_cluster cluster_test.c diary.c NOT_UNDER thread)
+mesh_test(unit kit_names names_test.c diary.c NOT_UNDER thread)
 mesh_test(unit kit_groups groups_test.c NOT_UNDER thread)
 mesh_test(unit kit_heal heal_test.c NOT_UNDER thread)
 mesh_test(unit kit_pause pause_test.c NOT_UNDER thread)

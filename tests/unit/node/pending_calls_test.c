@@ -291,7 +291,7 @@ static void test_routes(void **state)
 {
     (void)state;
     struct routes *routes = must_calloc(1, sizeof *routes);
-    struct class a = {.index = 0}, b = {.index = 3}, last = {.index = CLASSES_MAX - 1};
+    struct class a = {.index = 0}, b = {.index = 3}, last = {.index = CLASS_INDEXES - 1};
     routes_store(routes, &a, 10, 4, 1); /* no view is open */
     routes_open(routes, false, true);
     assert_int_equal(routes_find(routes, &a, 4), 0);

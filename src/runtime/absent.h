@@ -1,0 +1,55 @@
+/* Absent classes, through which a node calls modules and capabilities that only other nodes have.
+ *
+ * Their names come from callers and may be anything, so no table keeps them. An absent class is a reference-counted
+ * object that lives as long as a request or a worker's cache needs it.
+ *
+ * Only its index is shared, which selects the statistics and the cached routes. There is one for each capability that
+ * exists in the cluster, and for each local module that is called there. An index is reused once its capability has
+ * gone. All other names share CLASS_UNLISTED, whose routes are not cached. */
+#ifndef RUNTIME_ABSENT_H
+#define RUNTIME_ABSENT_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "runtime/actor.h"
+
+struct absent_table;
+struct runtime;
+
+struct absent_table *absent_create(void);
+/* Call it after the last absent class was released. NULL is allowed. */
+void absent_destroy(struct absent_table *table);
+
+/* What a request names. module and capability are the local ones of those names; at least one is NULL. */
+struct absent_names {
+    const char *module_name, *capability_name;
+    const struct module *module;
+    struct capability *capability;
+};
+
+/* Returns a new absent class with one reference. Thread-safe; the caller must hold no lock. */
+struct class *absent_class(struct runtime *rt, const struct absent_names *names);
+
+void absent_hold(const struct class *class);
+void absent_release(const struct class *class);
+
+/* Take and drop a reference to a class, which may be NULL. Only absent classes count them. Thread-safe. */
+static inline void class_hold(const struct class *class)
+{
+    if (__builtin_expect(class != NULL && class->absent, 0))
+        absent_hold(class);
+}
+
+static inline void class_release(const struct class *class)
+{
+    if (__builtin_expect(class != NULL && class->absent, 0))
+        absent_release(class);
+}
+
+/* Calls visit for each index of a capability and a module (NULL: any), under a lock that keeps the statistics of all
+ * indexes in place. Returns how many there were. */
+uint32_t absent_each_index(struct runtime *rt, const char *capability, const struct module *module,
+                           void (*visit)(struct runtime *rt, void *context, uint32_t index), void *context);
+
+#endif
