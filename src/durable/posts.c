@@ -11,6 +11,7 @@
 #include "base/alloc.h"
 #include "base/clock.h"
 #include "base/container_of.h"
+#include "base/limits.h"
 #include "durable/durable.h"
 #include "durable/pending_output.h"
 #include "durable/posts_marks.h"

@@ -6,6 +6,7 @@
 
 #include "base/alloc.h"
 #include "base/clock.h"
+#include "base/limits.h"
 #include "durable/due.h"
 #include "durable/durable.h"
 #include "durable/gate.h"
