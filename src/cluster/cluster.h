@@ -272,10 +272,11 @@ uint64_t cluster_partitioned_ms(const struct cluster *c);
 
 /* Optional protocol features, which a node announces in its hello. */
 enum cluster_feature {
-    CLUSTER_POSTS = 1,   /* durable/posts.h */
-    CLUSTER_KEYS = 2,    /* durable/keys.h */
-    CLUSTER_RECALLS = 4, /* node/recalls.h */
-    CLUSTER_BACKING = 8, /* has the policy `majority` and reports its promises */
+    CLUSTER_POSTS = 1,       /* durable/posts.h */
+    CLUSTER_KEYS = 2,        /* durable/keys.h */
+    CLUSTER_RECALLS = 4,     /* node/recalls.h */
+    CLUSTER_BACKING = 8,     /* has the policy `majority` and reports its promises */
+    CLUSTER_KEY_LOOKUP = 16, /* looks idempotency keys up in the store, and so can serve a process with many */
 };
 
 bool cluster_supports(const struct cluster *c, uint16_t peer, enum cluster_feature feature);

@@ -473,7 +473,8 @@ void tables_send_hello(struct cluster *c, uint16_t slot)
     writer_number(&w, F_NOW, c->now_ms);
     origin_put(c, &w);
     writer_number(&w, F_KNOWS,
-                  CLUSTER_POSTS | CLUSTER_KEYS | CLUSTER_RECALLS | (c->config.majority_of != 0 ? CLUSTER_BACKING : 0));
+                  CLUSTER_POSTS | CLUSTER_KEYS | CLUSTER_RECALLS | CLUSTER_KEY_LOOKUP |
+                      (c->config.majority_of != 0 ? CLUSTER_BACKING : 0));
     tables_put_entries(c, &w);
     tables_put_sets(c, &w, F_HOLDS);
     tables_put_sets(c, &w, F_LEFT);

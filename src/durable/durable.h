@@ -23,8 +23,19 @@ struct durable_loads {
     struct durable_load_waiter *first, *last;
 };
 
+/* Which other nodes have a capability. */
+enum durable_peers {
+    DURABLE_NO_PEERS,
+    DURABLE_CURRENT_PEERS,
+    DURABLE_OLDER_PEERS, /* at least one loads all idempotency keys of a process: keys.h */
+};
+
 /* The durable layer of one node. */
 struct durable {
+    /* Set when the node joins a cluster, else NULL. Any thread may call it, without a lock. */
+    enum durable_peers (*peers_of)(void *context, mesh_bytes capability);
+    void *peers_context;
+
     struct store *store; /* from mesh_store_open; NULL: the node cannot have durable processes. Constant */
     int64_t unsaved_max; /* a limit for `unsaved` in tests; 0: GATE_UNSAVED_MAX */
     struct due_scheduler *_Atomic scheduler; /* NULL until it is first needed */
