@@ -6,13 +6,16 @@ mesh_sources(
     file_copy.c
     file_list.c
     file_load.c
+    file_rows.c
     journal.c
     version_cache.c
+    page.c
     params.c
     postgres.c
     postgres_commit.c
     postgres_errors.c
     postgres_load.c
+    postgres_rows.c
     postgres_schema.c
     pq.c
     recent.c

@@ -5,12 +5,37 @@
 
 #include <signal.h>
 
+#include "base/bytes.h"
 #include "store/store.h"
+
+struct store_entry;
+struct store_page;
 
 /* Whether row is the state row, which also stores the version of the process. */
 static inline bool store_is_state(const struct store_row *row)
 {
     return row->part == STORE_STATE && row->name.len == 0;
+}
+
+/* A dead letter that is not due is stored with this due time, which never comes. The index of due rows then finds it,
+ * so no second index must be built in existing stores or maintained by commits. The front end hides this from users. */
+#define STORE_DUE_PARKED ((uint64_t)INT64_MAX)
+
+static inline uint64_t store_stored_due_ms(const struct store_row *row)
+{
+    return row->part == STORE_DEAD_LETTER && row->due_ms == 0 ? STORE_DUE_PARKED : row->due_ms;
+}
+
+/* Returns a stored row as it was saved. */
+static inline struct store_row store_unpark(const struct store_row *row)
+{
+    const bool parked = row->part == STORE_DEAD_LETTER && row->due_ms == STORE_DUE_PARKED;
+    return (struct store_row){row->part, row->name, row->value, parked ? 0 : row->due_ms};
+}
+
+static inline uint64_t store_before_parked(uint64_t until_ms)
+{
+    return until_ms < STORE_DUE_PARKED ? until_ms : STORE_DUE_PARKED - 1;
 }
 
 /* Arguments of store_list_due. */
@@ -33,6 +58,21 @@ struct store_ids_query {
     uint32_t limit;
 };
 
+/* A part of a listing of rows. Its times are stored ones, and the bounds are inclusive. */
+struct store_range {
+    struct store_id like; /* has a capability; module and id as in struct store_rows_query */
+    uint8_t part;
+    uint64_t from_ms, until_ms;
+    const struct store_entry *after; /* a row of this capability that is due at from_ms, or NULL */
+};
+
+static inline bool store_id_is_like(const struct store_id *of, const struct store_id *like)
+{
+    return bytes_equal(of->capability, like->capability) &&
+           (like->module.data == NULL || bytes_equal(of->module, like->module)) &&
+           (like->id.data == NULL || bytes_equal(of->id, like->id));
+}
+
 static inline bool store_has_shard(const uint64_t *shards, uint16_t shard)
 {
     return shards == NULL || (shards[shard / 64] >> shard % 64 & 1) != 0;
@@ -48,6 +88,8 @@ struct store_engine {
     bool shared; /* other nodes may write to it */
 
     int (*open)(const char *where, void **context, mesh_reason *why);
+    /* Optional: like open, but returns MESH_EINVAL instead of creating the store. */
+    int (*open_existing)(const char *where, void **context, mesh_reason *why);
     void (*close)(void *context);
 
     /* Optional: overrides the defaults in *info. */
@@ -70,6 +112,12 @@ struct store_engine {
                     mesh_reason *why);
     int (*list_ids)(void *context, const struct store_ids_query *query, store_id_fn id, void *id_context,
                     mesh_reason *why);
+
+    /* Optional, together: implement store_list_rows. list_rows appends to a page until it is full. next_capability
+     * replaces *capability (data NULL: none yet) with the next that may have due rows, which the caller frees. Its data
+     * is NULL at the end, and after an error. */
+    int (*list_rows)(void *context, const struct store_range *range, struct store_page *page, mesh_reason *why);
+    int (*next_capability)(void *context, mesh_bytes *capability, mesh_reason *why);
 
     /* Optional: implements store_copy. */
     int (*copy)(void *context, const char *to, mesh_reason *why);

@@ -17,7 +17,7 @@
  *      capability, module, id, part, name   the key, as in struct store_id and struct store_row
  *      count, life   the process's version in its state row (part 0, empty name), which always exists; otherwise 0
  *      value         NULL in a state row without a state
- *      due, shard    when the row is due, and the shard of its process; 0, 0: never
+ *      due, shard    when the row is due, and the shard of its process; 0, 0: never; see also STORE_DUE_PARKED
  *      sum           checksum of the other columns (states_checksum)
  *
  *  bank.db.journal   application_id "MesJ", user_version 2
@@ -310,6 +310,16 @@ static int file_open(const char *where, void **context, mesh_reason *why)
     return MESH_OK;
 }
 
+static int file_open_existing(const char *where, void **context, mesh_reason *why)
+{
+    struct stat s;
+    const bool found = stat(where, &s) == 0;
+    if (found && (s.st_size > 0 || !S_ISREG(s.st_mode)))
+        return file_open(where, context, why);
+    store_explain(why, "%s is not a store: %s", where, found ? "the file is empty" : strerror(errno));
+    return MESH_EINVAL;
+}
+
 static void file_close(void *context)
 {
     struct file *f = context;
@@ -322,11 +332,14 @@ static void file_close(void *context)
 }
 
 const struct store_engine file_engine = {.open = file_open,
+                                         .open_existing = file_open_existing,
                                          .close = file_close,
                                          .commit = file_commit,
                                          .load = file_load,
                                          .find = file_find,
                                          .list_due = file_list_due,
                                          .list_ids = file_list_ids,
+                                         .list_rows = file_list_rows,
+                                         .next_capability = file_next_capability,
                                          .copy = file_copy,
                                          .check = file_check};

@@ -198,7 +198,7 @@ static void postgres_close(void *context)
     free(p);
 }
 
-static int postgres_open(const char *where, void **context, mesh_reason *why)
+static int postgres_open_with(const char *where, bool may_create, void **context, mesh_reason *why)
 {
     if (pq_load(why) != MESH_OK)
         return MESH_ESYSTEM;
@@ -214,7 +214,7 @@ static int postgres_open(const char *where, void **context, mesh_reason *why)
     if (error == MESH_OK)
         error = postgres_connect(p, &p->writers[0].conn, why);
     if (error == MESH_OK)
-        error = postgres_prepare_tables(p, why);
+        error = postgres_prepare_tables(p, may_create, why);
     if (error == MESH_OK)
         error = postgres_find_risk(p, why);
     if (error == MESH_OK) {
@@ -223,6 +223,16 @@ static int postgres_open(const char *where, void **context, mesh_reason *why)
     }
     postgres_close(p);
     return error;
+}
+
+static int postgres_open(const char *where, void **context, mesh_reason *why)
+{
+    return postgres_open_with(where, true, context, why);
+}
+
+static int postgres_open_existing(const char *where, void **context, mesh_reason *why)
+{
+    return postgres_open_with(where, false, context, why);
 }
 
 static void postgres_describe(const void *context, struct store_info *info)
@@ -245,10 +255,13 @@ static const char *postgres_check(void *context, bool idle)
 
 const struct store_engine postgres_engine = {.shared = true,
                                              .open = postgres_open,
+                                             .open_existing = postgres_open_existing,
                                              .close = postgres_close,
                                              .describe = postgres_describe,
                                              .commit = postgres_commit,
                                              .load = postgres_load,
                                              .list_due = postgres_list_due,
                                              .list_ids = postgres_list_ids,
+                                             .list_rows = postgres_list_rows,
+                                             .next_capability = postgres_next_capability,
                                              .check = postgres_check};

@@ -60,8 +60,18 @@ int postgres_begin_run(const struct postgres *p, PGconn *conn, const char *state
                        mesh_reason *why);
 PGresult *postgres_end_run(const struct postgres *p, PGconn *conn, char state[6], mesh_reason *why);
 
-/* Creates or upgrades the schema if necessary. */
-int postgres_prepare_tables(struct postgres *p, mesh_reason *why);
+/* Creates or upgrades the schema if necessary. Unless may_create is set, that need is MESH_EINVAL. */
+int postgres_prepare_tables(struct postgres *p, bool may_create, mesh_reason *why);
+
+/* Runs a query on a pooled connection, calling `fill` for its parameters on each attempt. The caller owns the result;
+ * NULL on failure. Thread-safe. */
+typedef void (*postgres_fill_fn)(struct params *params, const void *context);
+PGresult *postgres_query(struct postgres *p, const char *query, postgres_fill_fn fill, const void *context,
+                         mesh_reason *why);
+
+/* Read a field of a result. data NULL: SQL NULL. */
+mesh_bytes postgres_bytes(const PGresult *result, int row, int column);
+uint64_t postgres_number(const PGresult *result, int row, int column);
 
 /* SHA-256 keys of a process and of a row. The names themselves may be too long for an index. */
 void postgres_key(const struct store_id *of, uint8_t key[POSTGRES_KEY_BYTES]);
@@ -83,6 +93,8 @@ int postgres_list_due(void *context, const struct store_due_query *query, store_
                       mesh_reason *why);
 int postgres_list_ids(void *context, const struct store_ids_query *query, store_id_fn id, void *id_context,
                       mesh_reason *why);
+int postgres_list_rows(void *context, const struct store_range *range, struct store_page *page, mesh_reason *why);
+int postgres_next_capability(void *context, mesh_bytes *capability, mesh_reason *why);
 
 /* Part of store_check. Thread-safe. */
 const char *postgres_check_loads(struct postgres *p);

@@ -198,7 +198,7 @@ static void postgres_put_field(struct params *params, enum postgres_column colum
                                const struct store_save *save, const struct store_row *row,
                                const uint8_t process[POSTGRES_KEY_BYTES])
 {
-    const bool is_due = row->due_ms != 0 && row->value.data != NULL;
+    const bool is_due = store_stored_due_ms(row) != 0 && row->value.data != NULL;
     uint8_t key[POSTGRES_KEY_BYTES];
     switch (column) {
     case POSTGRES_SAVE:
@@ -218,7 +218,7 @@ static void postgres_put_field(struct params *params, enum postgres_column colum
         params_add_bytes(params, (mesh_bytes){key, sizeof key});
         break;
     case POSTGRES_DUE:
-        params_add_number(params, is_due ? row->due_ms : 0);
+        params_add_number(params, is_due ? store_stored_due_ms(row) : 0);
         break;
     case POSTGRES_HOME:
         params_add_number(params, is_due ? postgres_home(save->of.capability) : 0);

@@ -34,10 +34,8 @@ static void postgres_put_reader(struct postgres *p, PGconn *conn)
     pthread_mutex_unlock(&p->lock);
 }
 
-/* Runs a query, calling `fill` for its parameters on each attempt. The caller owns the result; NULL on failure. */
-typedef void (*postgres_fill_fn)(struct params *params, const void *context);
-static PGresult *postgres_query(struct postgres *p, const char *query, postgres_fill_fn fill, const void *context,
-                                mesh_reason *why)
+PGresult *postgres_query(struct postgres *p, const char *query, postgres_fill_fn fill, const void *context,
+                         mesh_reason *why)
 {
     PGconn *conn;
     char state[6] = "";
@@ -61,14 +59,14 @@ static PGresult *postgres_query(struct postgres *p, const char *query, postgres_
     return result;
 }
 
-static mesh_bytes postgres_bytes(const PGresult *result, int row, int column)
+mesh_bytes postgres_bytes(const PGresult *result, int row, int column)
 {
     if (pq.getisnull(result, row, column) != 0)
         return (mesh_bytes){NULL, 0};
     return (mesh_bytes){pq.getvalue(result, row, column), (size_t)pq.getlength(result, row, column)};
 }
 
-static uint64_t postgres_number(const PGresult *result, int row, int column)
+uint64_t postgres_number(const PGresult *result, int row, int column)
 {
     return params_read_number(pq.getvalue(result, row, column));
 }

@@ -4,7 +4,8 @@
  * - mesh_states: a row per process. key is a hash of capability, module and id; count and life are its version; state
  *   may be NULL; note is the state row's due_ms.
  * - mesh_rows: all other rows. row is a hash of key, part and name. due is when the row needs processing, home a hash
- *   of the capability, and shard the process's; all three are 0 if the row is never due.
+ *   of the capability, and shard the process's; all three are 0 if the row is never due. See also
+ *   STORE_DUE_PARKED.
  * - mesh_writers: each committing connection's session and last committed batch.
  * - mesh_refused: the rejected saves of a writer's last batch, in case the response is lost.
  * - mesh_commit(): commits a batch. Planning costs more than a small batch. A function's plans are cached per server
@@ -183,12 +184,19 @@ static int postgres_read_format(struct postgres *p, bool *is_new, bool *is_curre
                          p->name, (unsigned long long)format, POSTGRES_FORMAT);
 }
 
-int postgres_prepare_tables(struct postgres *p, mesh_reason *why)
+int postgres_prepare_tables(struct postgres *p, bool may_create, mesh_reason *why)
 {
     bool is_new, is_current;
     int error = postgres_read_format(p, &is_new, &is_current, why);
     if (error != MESH_OK || is_current)
         return error;
+    if (!may_create) {
+        store_explain(why,
+                      is_new ? "%s is not a store: it has no tables of Mesh"
+                             : "%s: the tables are from an older version of Mesh: start a node once to upgrade them",
+                      p->name);
+        return MESH_EINVAL;
+    }
     error = postgres_create(p, is_new, why);
     return error ? error : postgres_read_format(p, &is_new, &is_current, why);
 }

@@ -4,12 +4,13 @@
 #include "base/bytes.h"
 #include "base/load.h"
 #include "base/siphash.h"
+#include "store/engine.h"
 
 enum { RECORD_DUE = 128 };
 
 static uint64_t record_due_of(const struct store_row *row)
 {
-    return row->value.data != NULL ? row->due_ms : 0;
+    return row->value.data != NULL ? store_stored_due_ms(row) : 0;
 }
 
 static size_t record_number_size(uint64_t n)
@@ -43,7 +44,7 @@ size_t record_size(const struct store_save *save)
         const struct store_row *row = &save->rows[i];
         size += 1 + record_number_size(row->name.len) + row->name.len;
         if (record_due_of(row) != 0)
-            size += record_number_size(row->due_ms) + record_number_size(save->shard);
+            size += record_number_size(record_due_of(row)) + record_number_size(save->shard);
         size += row->value.data == NULL ? 1 : record_number_size((uint64_t)row->value.len + 1) + row->value.len;
     }
     return size;
@@ -61,7 +62,7 @@ uint8_t *record_write(uint8_t *to, const struct store_save *save)
         const struct store_row *row = &save->rows[i];
         *to++ = (uint8_t)(row->part | (record_due_of(row) != 0 ? RECORD_DUE : 0));
         if (record_due_of(row) != 0)
-            to = record_put_number(record_put_number(to, row->due_ms), save->shard);
+            to = record_put_number(record_put_number(to, record_due_of(row)), save->shard);
         to = record_put_bytes(to, row->name);
         if (row->value.data == NULL)
             *to++ = 0;

@@ -86,6 +86,9 @@ struct store_save {
 /* Opens a file path or a PostgreSQL URL. MESH_EINVAL and MESH_ESYSTEM fill why with the problem and a remedy. */
 int store_open(const char *where, struct store **store, mesh_reason *why);
 
+/* Like store_open, but a store that does not exist is MESH_EINVAL. */
+int store_open_existing(const char *where, struct store **store, mesh_reason *why);
+
 /* Flushes the store as below, and frees it. No other thread may still use it. store may be NULL. */
 void store_close(struct store *store, uint32_t timeout_ms);
 

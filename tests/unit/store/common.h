@@ -18,6 +18,8 @@ void common_due_rows_are_listed(void **state);
 void common_due_rows_survive_a_restart(void **state);
 void common_due_listings_are_paginated(void **state);
 void common_ids_in_order(void **state);
+void common_rows_are_listed(void **state);
+void common_row_pages_are_bounded(void **state);
 void common_large_states(void **state);
 void common_many_in_one_commit(void **state);
 
@@ -36,5 +38,9 @@ void common_many_in_one_commit(void **state);
         cmocka_unit_test_setup_teardown(common_due_rows_survive_a_restart, setup, teardown),                           \
         cmocka_unit_test_setup_teardown(common_due_listings_are_paginated, setup, teardown),                           \
         cmocka_unit_test_setup_teardown(common_ids_in_order, setup, teardown)
+
+#define COMMON_ROW_TESTS(setup, teardown)                                                                              \
+    cmocka_unit_test_setup_teardown(common_rows_are_listed, setup, teardown),                                          \
+        cmocka_unit_test_setup_teardown(common_row_pages_are_bounded, setup, teardown)
 
 #endif

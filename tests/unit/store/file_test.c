@@ -549,6 +549,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         COMMON_TESTS(folder_make, folder_remove),
         COMMON_LIST_TESTS(folder_make, folder_remove),
+        COMMON_ROW_TESTS(folder_make, folder_remove),
         cmocka_unit_test_setup_teardown(acknowledged_saves_survive_a_kill, folder_make, folder_remove),
         cmocka_unit_test_setup_teardown(a_kill_at_any_moment_loses_nothing, folder_make, folder_remove),
         cmocka_unit_test_setup_teardown(a_backup_is_a_consistent_snapshot, folder_make, folder_remove),

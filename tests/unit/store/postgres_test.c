@@ -555,6 +555,7 @@ int main(void)
         cmocka_unit_test_setup(all_nodes_see_the_same_identity, clear),
         COMMON_TESTS(clear, NULL),
         COMMON_LIST_TESTS(clear, NULL),
+        COMMON_ROW_TESTS(clear, NULL),
         cmocka_unit_test_setup(a_database_of_format_1_is_upgraded, clear),
         cmocka_unit_test_setup(tables_of_another_role_are_left_alone, clear),
         cmocka_unit_test_setup(creation_and_migration_are_atomic, clear),

@@ -1,0 +1,103 @@
+/* The part of a listing of rows that all engines share: the page, and the walk over capabilities. See page.h. */
+#include "store/page.h"
+
+#include <assert.h>
+#include <stdlib.h>
+
+#include "base/alloc.h"
+#include "base/bytes.h"
+#include "store/engine.h"
+
+bool store_page_is_full(const struct store_page *page)
+{
+    return page->failed || page->count == page->limit || page->bytes >= STORE_PAGE_BYTES;
+}
+
+/* An entry's bytes are one allocation, which begins with the capability. */
+void store_page_add(struct store_page *page, const struct store_entry *entry)
+{
+    assert(!store_page_is_full(page));
+    const struct store_id *of = &entry->of;
+    const struct store_row *row = &entry->row;
+    uint8_t *to = malloc(of->capability.len + of->module.len + of->id.len + row->name.len + row->value.len + 1);
+    page->failed = to == NULL;
+    if (page->failed)
+        return;
+    struct store_entry *copy = &page->entries[page->count++];
+    copy->of.capability = bytes_pack(&to, of->capability);
+    copy->of.module = bytes_pack(&to, of->module);
+    copy->of.id = bytes_pack(&to, of->id);
+    copy->row = store_unpark(row);
+    copy->row.name = bytes_pack(&to, row->name);
+    if (row->value.data != NULL)
+        copy->row.value = bytes_pack(&to, row->value);
+    page->bytes += row->value.len;
+}
+
+void store_page_fini(struct store_page *page)
+{
+    for (uint32_t i = 0; i < page->count; i++)
+        free((void *)(uintptr_t)page->entries[i].of.capability.data);
+    free(page->entries);
+    *page = (struct store_page){0};
+}
+
+/* Lists the due rows of one capability, and then its parked ones. */
+static int store_page_fill_capability(const struct store_engine *engine, void *context,
+                                      const struct store_rows_query *query, mesh_bytes capability,
+                                      struct store_page *page, mesh_reason *why)
+{
+    const uint64_t ranges[][2] = {{STORE_DUE_AT_ONCE, store_before_parked(query->until_ms)},
+                                  {STORE_DUE_PARKED, STORE_DUE_PARKED}};
+    struct store_entry after = {.row.due_ms = 0};
+    int error = MESH_OK;
+    if (query->after != NULL && bytes_equal(query->after->of.capability, capability)) {
+        after = *query->after;
+        after.row.due_ms = store_stored_due_ms(&after.row);
+    }
+    for (int i = 0; i <= (query->part == STORE_DEAD_LETTER) && error == MESH_OK && !store_page_is_full(page); i++) {
+        const struct store_range range = {.like = {capability, query->like.module, query->like.id},
+                                          .part = query->part,
+                                          .from_ms = after.row.due_ms > ranges[i][0] ? after.row.due_ms : ranges[i][0],
+                                          .until_ms = ranges[i][1],
+                                          .after = after.row.due_ms >= ranges[i][0] ? &after : NULL};
+        if (range.from_ms <= range.until_ms)
+            error = engine->list_rows(context, &range, page, why);
+    }
+    return error;
+}
+
+static int store_page_fill_all(const struct store_engine *engine, void *context, const struct store_rows_query *query,
+                               struct store_page *page, mesh_reason *why)
+{
+    mesh_bytes capability = {NULL, 0};
+    int error = MESH_OK;
+    if (query->after != NULL) {
+        const mesh_bytes last = query->after->of.capability;
+        capability = (mesh_bytes){must_copy(last.data, last.len), last.len};
+        error = store_page_fill_capability(engine, context, query, capability, page, why);
+    }
+    while (error == MESH_OK && !store_page_is_full(page)) {
+        const mesh_bytes previous = capability;
+        error = engine->next_capability(context, &capability, why);
+        free((void *)(uintptr_t)previous.data);
+        if (capability.data == NULL)
+            break;
+        error = store_page_fill_capability(engine, context, query, capability, page, why);
+    }
+    free((void *)(uintptr_t)capability.data);
+    return error;
+}
+
+int store_page_fill(const struct store_engine *engine, void *context, const struct store_rows_query *query,
+                    struct store_page *page, mesh_reason *why)
+{
+    assert(query->limit > 0 && query->limit <= STORE_PAGE_ROWS && query->part != STORE_STATE);
+    *page = (struct store_page){.entries = must_calloc(query->limit, sizeof *page->entries), .limit = query->limit};
+    if (engine->list_rows == NULL)
+        return store_explain(why, "this store cannot list rows");
+    const int error = query->like.capability.data != NULL
+                          ? store_page_fill_capability(engine, context, query, query->like.capability, page, why)
+                          : store_page_fill_all(engine, context, query, page, why);
+    return error == MESH_OK && page->failed ? store_explain(why, "out of memory for a list of rows") : error;
+}
