@@ -1,8 +1,10 @@
 /* Reliable messages from durable processes: posts, which are handled exactly once, and persistent reminders.
  *
  * Call these functions only from a handler of the process self, in the thread that runs the handler. Their effect is
- * saved atomically with the state that the handler leaves, and is discarded if that save fails. docs/snapshots.md
- * describes durable processes. */
+ * saved atomically with the state that the handler leaves, and is discarded if that save fails.
+ *
+ * Posts, returned posts and reminders are saved messages. One whose handler fails is retried, as mesh_module sets.
+ * After the last attempt a post is returned, and the others become dead letters. docs/snapshots.md has the rules. */
 #ifndef MESH_DURABLE_H
 #define MESH_DURABLE_H
 
@@ -19,8 +21,8 @@ extern "C" {
  * a single step even if it makes calls, and its own casts and messages are sent after it returns.
  *
  * An undeliverable post is not handled, and comes back to the sender's handle_info as {:returned, reason, {capability,
- * module, id}, payload}. The reason is :crashed (it crashed the receiver 8 times), :not_durable (the receiver is not
- * durable) or :too_big (it is too large for a link).
+ * module, id}, payload}. The reason is :crashed (it has used up the receiver's post_attempts), :not_durable (the
+ * receiver is not durable), :too_big (it is too large for a link) or :dropped (by an operator).
  * request: copied; its timeout_ms is ignored.
  * Errors: MESH_EINVAL (NULL, or self is not durable), MESH_ECONTEXT (called from terminate), MESH_EBADNAME,
  * MESH_EBADID, MESH_EBADTERM, MESH_ETOOBIG, MESH_ENOMEM, MESH_ELIMIT (the process has 100,000 unacknowledged posts). */
@@ -42,6 +44,26 @@ MESH_API int mesh_remind(mesh_process *self, const char *name, uint64_t at_ms, u
  * Errors: MESH_EINVAL (NULL, or self is not durable), MESH_ECONTEXT (called from terminate), MESH_EBADNAME,
  * MESH_ENOMEM. */
 MESH_API int mesh_cancel_reminder(mesh_process *self, const char *name);
+
+/* Returns the number of the attempt, from 1, if the running handler has a saved message. Otherwise returns 0. An
+ * attempt counts if its handler failed, or if its node is known to have died during it. So 1 does not prove that the
+ * handler has not run before. */
+MESH_API uint32_t mesh_attempt(const mesh_process *self);
+
+#define MESH_ATTEMPT_KEY_SIZE 33 /* 32 hexadecimal digits and a NUL */
+
+/* Writes a key that is the same in every attempt of the running handler's saved message, on every node and in the retry
+ * of its dead letter. Every other message has another key, as has each occurrence of a repeating reminder. Use it as
+ * the idempotency key of an outside effect, such as a payment. It is no secret. Errors: MESH_EINVAL (NULL, or self is
+ * not durable), MESH_ECONTEXT (the handler has no saved message), MESH_ENOMEM. */
+MESH_API int mesh_attempt_key(mesh_process *self, char key[MESH_ATTEMPT_KEY_SIZE]);
+
+/* Asks for the running handler's saved message to be delivered again after delay_ms. This uses up no attempt, and the
+ * process keeps running. Return MESH_OK afterwards: the handler's changes and messages are saved as usual, so make only
+ * those that may be made again. Later posts between the same two processes wait; other reminders do not. Setting or
+ * cancelling the reminder in the same handler overrides the request.
+ * Errors: MESH_EINVAL (NULL, or self is not durable), MESH_ECONTEXT (the handler has no saved message). */
+MESH_API int mesh_retry_after(mesh_process *self, uint32_t delay_ms);
 
 #ifdef __cplusplus
 }

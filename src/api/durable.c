@@ -2,6 +2,8 @@
 #include <mesh/durable.h>
 
 #include "api/check.h"
+#include "base/quote.h"
+#include "durable/delivery.h"
 #include "durable/posts.h"
 #include "durable/reminders.h"
 #include "node/node.h"
@@ -49,4 +51,27 @@ int mesh_cancel_reminder(mesh_process *self, const char *name)
     if (rc == MESH_OK)
         rc = name != NULL ? check_name(name) : MESH_EINVAL;
     return rc == MESH_OK ? reminders_cancel(self->coroutine, mesh_str(name)) : rc;
+}
+
+uint32_t mesh_attempt(const mesh_process *self)
+{
+    return api_durable_check(self) == MESH_OK ? delivery_attempt(self->coroutine) : 0;
+}
+
+int mesh_attempt_key(mesh_process *self, char key[MESH_ATTEMPT_KEY_SIZE])
+{
+    uint8_t bytes[LETTER_KEY_BYTES];
+    _Static_assert(MESH_ATTEMPT_KEY_SIZE == 2 * sizeof bytes + 1, "two digits for each byte, and a NUL");
+    int rc = key != NULL ? api_durable_check(self) : MESH_EINVAL;
+    if (rc == MESH_OK)
+        rc = delivery_read_key(self->coroutine, bytes);
+    if (rc == MESH_OK)
+        key[quote_hex(bytes, sizeof bytes, key).len] = '\0';
+    return rc;
+}
+
+int mesh_retry_after(mesh_process *self, uint32_t delay_ms)
+{
+    const int rc = api_durable_check(self);
+    return rc == MESH_OK ? delivery_request_retry(self->coroutine, delay_ms) : rc;
 }

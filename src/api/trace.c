@@ -27,7 +27,7 @@ bool mesh_trace_get(mesh_trace *trace)
 bool mesh_trace_sample(mesh_node *node, mesh_trace *trace)
 {
     const struct exporter *exporter = node != NULL && !is_stopped(node) ? node_exporter(node) : NULL;
-    return exporter != NULL && trace != NULL && exporter_sample(exporter, trace);
+    return exporter != NULL && trace != NULL && spans_sample(exporter_spans(exporter), trace);
 }
 
 static int api_trace_check(const mesh_node *node, const mesh_trace_options *options)

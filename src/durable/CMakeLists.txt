@@ -1,5 +1,7 @@
 mesh_sources(
     attempts.c
+    dead_letters.c
+    delivery.c
     due.c
     durable.c
     gate.c
@@ -14,4 +16,5 @@ mesh_sources(
     posts_receive.c
     reminders.c
     retry.c
-    rows.c)
+    rows.c
+    start.c)

@@ -5,6 +5,8 @@
 #include <assert.h>
 
 #include "base/clock.h"
+#include "durable/dead_letters.h"
+#include "durable/delivery.h"
 #include "durable/due.h"
 #include "durable/gate.h"
 #include "durable/keys.h"
@@ -13,8 +15,10 @@
 #include "durable/reminders.h"
 #include "durable/retry.h"
 #include "durable/rows.h"
+#include "durable/start.h"
 #include "runtime/process.h"
 #include "runtime/process_activation.h"
+#include "runtime/quarantine.h"
 #include "runtime/relations.h"
 #include "runtime/runtime.h"
 #include "runtime/tracing.h"
@@ -52,19 +56,15 @@ static int durable_commit(struct coroutine *c, const struct gate_step *step)
 {
     posts_end_step(c);
     reminders_end_step(c);
+    if (!step->partial)
+        delivery_end_step(c->gate);
     return gate_save(c->gate, c->worker, step);
 }
 
 /* Saves a step that called mesh_forget: deletes the state and the reminders, but keeps posts, marks and keys. */
 static int durable_save_deletion(struct coroutine *c)
 {
-    struct rows *rows = c->gate->rows;
-    const struct store_row *next = rows_next(rows, STORE_REMINDER, NULL);
-    int rc = MESH_OK;
-    for (const struct store_row *row; rc == MESH_OK && (row = next) != NULL;) {
-        next = rows_next(rows, STORE_REMINDER, row);
-        rc = rows_drop(rows, STORE_REMINDER, row->name);
-    }
+    const int rc = reminders_forget(c->gate->rows);
     return rc == MESH_OK ? durable_commit(c, &(struct gate_step){.deletes = true}) : rc;
 }
 
@@ -76,6 +76,8 @@ static int durable_save(struct coroutine *c, struct actor *a, bool partial)
         c->self.forget = false;
         return durable_save_deletion(c);
     }
+    if (actor_is_dormant(a))
+        return durable_commit(c, &(struct gate_step){.partial = partial});
     mesh_buf_init(&state);
     int rc = state_take_snapshot(c, a, &state);
     if (rc == MESH_OK)
@@ -86,17 +88,19 @@ static int durable_save(struct coroutine *c, struct actor *a, bool partial)
     return rc;
 }
 
-/* Passes the step's changes to the store. ran: a handler has run, so the state may have changed. After an error of
- * `snapshot`, or MESH_ENOMEM, durable_abort follows. */
+/* Passes the step's changes to the store. ran: user code may have changed the state. After an error of `snapshot`, or
+ * MESH_ENOMEM, durable_abort follows. */
 static int durable_end(struct coroutine *c, struct actor *a, bool ran)
 {
     struct gate *g = c->gate;
     int rc = MESH_OK;
-    if (ran || g->indivisible || gate_has_output(g))
+    if (ran || g->indivisible)
         rc = durable_save(c, a, false);
-    else if (rows_are_changed(g->rows))
+    else if (rows_are_changed(g->rows) || g->handles_call || gate_has_output(g))
         rc = durable_commit(c, &(struct gate_step){0});
     if (rc == MESH_OK) {
+        delivery_free(g);
+        c->saved_message = 0;
         c->gate = NULL;
         gate_release(g);
     }
@@ -128,26 +132,73 @@ static bool durable_restart(struct coroutine *c, struct actor *a, struct message
     return !process_end(c->self.runtime, c->worker, c, a, &e);
 }
 
+/* Whether m needs the module of a dormant process, and does not start it itself. */
+static bool durable_needs_module(const struct message *m)
+{
+    if (durable_is_housekeeping(m))
+        return false;
+    return m->kind <= MESSAGE_DOWN || m->kind == MESSAGE_SYSTEM || m->kind == MESSAGE_START || m->kind == MESSAGE_WAKE;
+}
+
+/* Returns the error with which m is refused before its step, and sets *signal for a quarantine; or returns MESH_OK. */
+static int durable_admit(struct runtime *rt, struct actor *a, const struct message *m, const char **signal)
+{
+    if (m->kind <= MESSAGE_CAST && m->once != MESSAGE_ONCE_POST && gate_is_full(rt))
+        return MESH_EBUSY;
+    if (!actor_is_dormant(a) || (!durable_needs_module(m) && m->once != MESSAGE_ONCE_KEY))
+        return MESH_OK;
+    *signal = quarantine_refusal(rt, a->class, (mesh_bytes){actor_id(a), a->id_len}, m);
+    return durable_start_delay_ms(rt, a) > 0 ? MESH_EBACKOFF : MESH_OK;
+}
+
+/* Ends a dormant process that has nothing left to do. False: the actor is gone. */
+static bool durable_keep_or_end(struct coroutine *c, struct actor *a)
+{
+    if (!actor_is_dormant(a) || process_has_messages(a) || posts_are_pending(a->relations->gate->posts))
+        return true;
+    uint8_t space[MESSAGE_INLINE];
+    const struct process_ending e = {.counter = COUNT_PASSIVATIONS, .reason = process_atom_term("passivate", space)};
+    return !process_end(c->self.runtime, c->worker, c, a, &e);
+}
+
+static bool durable_refuse_step(struct coroutine *c, struct actor *a, struct message *m, int error, const char *signal)
+{
+    uint8_t space[MESSAGE_INLINE];
+    const mesh_term reason = signal != NULL ? process_atom_term(signal, space) : (mesh_term){0};
+    tracing_fail(c, error, reason);
+    process_refuse(c->self.runtime, c->worker, a->class, m, error, reason);
+    return process_keep_or_remove(c->self.runtime, c->worker, a) && durable_keep_or_end(c, a);
+}
+
+/* The step's snapshot or save has failed. False: the actor is gone. */
+static bool durable_fail_step(struct coroutine *c, struct actor *a, int rc)
+{
+    if (c->gate->delivery != NULL && c->gate->delivery->active)
+        return delivery_fail(c, NULL, rc, true);
+    return !process_crash(c->self.runtime, c->worker, c, a, NULL, rc);
+}
+
 static bool durable_step(struct coroutine *c, struct actor *a, struct message *m)
 {
     struct runtime *rt = c->self.runtime;
-    struct worker *w = c->worker;
-    const bool ran = m->kind <= MESSAGE_INFO || m->kind == MESSAGE_DOWN || m->kind == MESSAGE_EXIT;
-    if (m->kind <= MESSAGE_CAST && m->once != MESSAGE_ONCE_POST && gate_is_full(rt)) {
-        tracing_fail(c, MESH_EBUSY, (mesh_term){0});
-        process_refuse(rt, w, a->class, m, MESH_EBUSY, (mesh_term){0});
-        return process_keep_or_remove(rt, w, a);
-    }
-    int rc = durable_begin(w, c, a, m);
+    const bool housekeeping = durable_is_housekeeping(m), runs_handler = m->kind <= MESSAGE_DOWN && !housekeeping;
+    const char *signal = NULL;
+    int rc = durable_admit(rt, a, m, &signal);
+    if (rc != MESH_OK)
+        return durable_refuse_step(c, a, m, rc, signal);
+    rc = durable_begin(c->worker, c, a, m);
     if (rc == MESH_ENOTSAVED || rc == MESH_ELOST)
         return durable_restart(c, a, m);
+    if (rc == MESH_OK && actor_is_dormant(a) && durable_needs_module(m))
+        rc = durable_start(c, m);
     if (rc != MESH_OK)
-        return !process_fail_start(rt, w, c, a, m, rc);
-    const bool alive = process_handle(w, c, a, m);
+        return !process_fail_start(rt, c->worker, c, a, m, rc);
+    const bool alive = process_handle(c->worker, c, a, m);
     if (c->gate == NULL) /* the activation has ended */
         return alive;
-    rc = durable_end(c, a, ran);
-    return rc == MESH_OK || !process_crash(rt, c->worker, c, a, NULL, rc);
+    /* A handler that housekeeping has run has made the step indivisible. */
+    rc = durable_end(c, a, runs_handler || (!housekeeping && gate_has_output(c->gate)));
+    return rc == MESH_OK ? durable_keep_or_end(c, a) : durable_fail_step(c, a, rc);
 }
 
 static bool durable_handle(struct coroutine *c, struct actor *a, struct message *m)
@@ -160,7 +211,7 @@ static bool durable_handle(struct coroutine *c, struct actor *a, struct message 
         return keys_receive(rt, c, a, m);
     if (m->kind == MESSAGE_ANSWER)
         return keys_handle_reply(rt, c, a, m);
-    return m->kind == MESSAGE_POSTS ? posts_handle_event(rt, c, a, m) : reminders_handle_due(rt, c, a, m);
+    return m->kind == MESSAGE_POSTS ? posts_handle_event(rt, c, m) : reminders_handle_due(rt, c, a, m);
 }
 
 static void durable_on_suspend(struct worker *w, struct coroutine *c, bool flush)
@@ -177,26 +228,6 @@ static void durable_on_suspend(struct worker *w, struct coroutine *c, bool flush
 }
 
 /* ---- Start and end of a process ---- */
-
-/* With `discard` only the version is needed, and the state may be unreadable. */
-static int durable_restore(struct coroutine *c, struct actor *a, bool discard)
-{
-    mesh_buf saved;
-    mesh_buf_init(&saved);
-    atomic_fetch_or_explicit(&a->flags, ACTOR_DURABLE, memory_order_relaxed);
-    int rc = durable_load(c, &saved);
-    if (rc == MESH_OK && !discard) {
-        user_begin(c->worker);
-        rc = a->class->module->ops.restore(&c->self, actor_state(a), mesh_buf_term(&saved));
-        struct worker *w = process_after_user(c);
-        if (rc == MESH_OK)
-            stats_count(worker_stats(w, a->class->index), COUNT_RESTORES);
-        else
-            rc = MESH_EINIT;
-    }
-    mesh_buf_fini(&saved);
-    return rc;
-}
 
 /* mesh_stop deletes nothing. The reply to a request is sent when the deletion is saved. */
 static void durable_forget(struct coroutine *c, struct actor *a, struct message *request)
@@ -221,6 +252,7 @@ static void durable_flush(struct coroutine *c, struct actor *a)
         uint8_t space[MESSAGE_INLINE];
         const mesh_term reason = process_atom_term(mesh_error_name(rc), space);
         process_log(c->self.runtime, MESH_LOG_ERROR, "cannot save snapshot", a, reason);
+        delivery_record_failure(c, reason, true);
         durable_finish_abort(durable_abort(c, MESH_ECRASHED, reason), c->worker);
     }
     if (a->relations == NULL || a->relations->gate == NULL)

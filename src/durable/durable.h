@@ -39,7 +39,8 @@ struct durable {
     struct store *store; /* from mesh_store_open; NULL: the node cannot have durable processes. Constant */
     int64_t unsaved_max; /* a limit for `unsaved` in tests; 0: GATE_UNSAVED_MAX */
     struct due_scheduler *_Atomic scheduler; /* NULL until it is first needed */
-    struct log_limit log_posts;              /* for undeliverable posts */
+    struct log_limit log_posts;              /* for posts that wait or are given up */
+    _Atomic bool suspect_running;            /* a saved message that may have ended a node is being tried: attempts.h */
     struct durable_loads loads;
     _Atomic int64_t unsaved; /* bytes of output that wait for the store: gate.c */
 

@@ -13,6 +13,7 @@
 #include "base/clock.h"
 #include "base/container_of.h"
 #include "base/hot_path.h"
+#include "durable/delivery.h"
 #include "durable/durable.h"
 #include "durable/keys.h"
 #include "durable/posts.h"
@@ -322,7 +323,7 @@ int gate_save(struct gate *g, struct worker *w, const struct gate_step *step)
     const int refused = g->refused;
     const uint64_t effect_step = g->effect_step;
     if (refused == MESH_OK && changes)
-        s = gate_queue_changes(g, s, hash, step->deletes);
+        s = gate_queue_changes(g, s, hash, step->deletes || (hash == 0 && g->hash == 0));
     else if (refused == MESH_OK && gate_needs_version_check(g))
         s = gate_queue_save(g, s, false);
     struct gate_list *tail = refused == MESH_OK ? gate_tail_list(g) : NULL;
@@ -353,6 +354,7 @@ void gate_abort(struct gate *g, int error, mesh_term reason)
             gate_set_error(m, error);
             (void)payload_set(&m->reply, m->inline_reply, reason); /* nil if out of memory */
         }
+    gate_move(&g->aborted, &g->current);
     g->running = false;
     spin_unlock(&g->lock);
 }
@@ -362,7 +364,7 @@ void gate_finish_abort(struct gate *g, struct worker *w)
     struct gate_list aborted;
     gate_list_init(&aborted);
     spin_lock(&g->lock);
-    gate_move(&aborted, &g->current);
+    gate_move(&aborted, &g->aborted);
     spin_unlock(&g->lock);
     gate_discard_list(g, w, &aborted, MESH_OK, 0);
 }
@@ -463,6 +465,14 @@ bool gate_has_output(struct gate *g)
     bool has_output = g->current.first != NULL;
     spin_unlock(&g->lock);
     return has_output;
+}
+
+bool gate_is_stale(struct gate *g)
+{
+    spin_lock(&g->lock);
+    const bool stale = g->refused != MESH_OK;
+    spin_unlock(&g->lock);
+    return stale;
 }
 
 bool gate_is_busy(struct gate *g)
@@ -576,6 +586,7 @@ int gate_create(struct runtime *rt, const mesh_store_key *key, struct gate **gat
     gate_list_init(&g->in_flight);
     gate_list_init(&g->ready);
     gate_list_init(&g->failed);
+    gate_list_init(&g->aborted);
     g->callback.deliver = gate_on_ready;
     g->version.activation = gate_new_activation_id(rt);
     g->capability_len = (uint8_t)capability;
@@ -625,6 +636,8 @@ void gate_release(struct gate *g)
     assert(g->active_save == NULL && g->current.first == NULL && g->ready.first == NULL && g->failed.first == NULL);
     if (g->runtime->simulation != NULL)
         gate_set_listed(g, false);
+    delivery_free(g);
+    free((void *)g->dormant_state.data);
     rows_free(g->rows);
     posts_free(g->posts);
     keys_free(g->keys);

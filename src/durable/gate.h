@@ -29,6 +29,7 @@
 struct block;
 struct class;
 struct coroutine;
+struct delivery;
 struct keys;
 struct posts;
 struct rows;
@@ -67,6 +68,7 @@ struct gate {
     struct gate_list in_flight;         /* output that waits for active_save */
     struct gate_list ready;             /* output that is saved, but not yet emitted */
     struct gate_list failed;            /* output to discard after a refused save */
+    struct gate_list aborted;           /* output of a failed step, until gate_finish_abort */
     uint64_t step;                      /* the handler's number, from 1; partial saves do not advance it */
     uint64_t effect_step;               /* the last step with an effect that cannot be undone: retry.h */
     struct deferred callback;           /* emits `ready` and discards `failed`, on a worker */
@@ -79,6 +81,7 @@ struct gate {
     bool handles_call;                  /* the step handles a call. Owner only */
     bool loading;                       /* the step is suspended in a load. Owner only */
     bool check_reminders;               /* check the reminders after this step. Owner only */
+    bool retries_letters;               /* it may have a dead letter to retry. Owner only */
     bool indivisible;                   /* no partial save: it consumes a post, reminder or key. Owner only */
     uint8_t capability_len, module_len; /* constant, like `names` */
     uint16_t id_len, shard;
@@ -90,6 +93,8 @@ struct gate {
     struct rows *rows;                     /* NULL: none. rows.h has their locking rules */
     struct posts *posts;                   /* outgoing posts, or NULL. Owner only */
     struct keys *keys;                     /* idempotency keys, or NULL. Owner only */
+    struct delivery *delivery;             /* of the running step's saved message, or NULL. Owner only */
+    mesh_bytes dormant_state;              /* owned: the loaded state, until the module starts. Owner only */
     struct list in_node;                   /* in durable->gates, in the test kit */
     char names[];                          /* capability, module and id */
 };
@@ -97,7 +102,7 @@ struct gate {
 /* The result of a step. */
 struct gate_step {
     mesh_bytes state; /* data NULL: unchanged */
-    bool deletes;     /* delete the state, and the whole process if it has no other rows */
+    bool deletes;     /* delete the state. A process without a state is deleted with its last row */
     bool partial;     /* the handler continues, and its remainder is saved later */
 };
 
@@ -150,6 +155,9 @@ bool gate_is_full(const struct runtime *rt);
 
 /* Suspends the running coroutine until all output of finished steps is emitted or discarded. */
 void gate_wait(struct gate *g, struct worker *w, struct coroutine *c);
+
+/* Whether a save has been refused. */
+bool gate_is_stale(struct gate *g);
 
 /* Whether a save is in flight, or output is about to be emitted. */
 bool gate_is_busy(struct gate *g);

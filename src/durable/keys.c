@@ -9,10 +9,12 @@
 #include "base/load.h"
 #include "durable/gate.h"
 #include "durable/rows.h"
+#include "durable/start.h"
 #include "runtime/actor.h"
 #include "runtime/coroutine.h"
 #include "runtime/message.h"
 #include "runtime/process.h"
+#include "runtime/process_activation.h"
 #include "runtime/runtime.h"
 #include "runtime/signals.h"
 #include "runtime/ticket.h"
@@ -255,6 +257,8 @@ bool keys_receive(struct runtime *rt, struct coroutine *c, struct actor *a, stru
     m->pid = actor_number(a);
     if (!keys_begin(c->worker, c, a, m, &payload))
         return process_after_handler(rt, c, a, m, MESH_OK);
+    if (durable_start(c, m) != MESH_OK)
+        return !process_fail_start(rt, c->worker, c, a, m, MESH_EINIT);
     c->gate->indivisible = true;
     const int rc = process_run_handler(c->worker, c, a, m, payload);
     const int recorded = keys_end(c, m);

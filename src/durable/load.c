@@ -162,6 +162,7 @@ int durable_load(struct coroutine *c, mesh_buf *state)
     c->load_failed = rc != MESH_OK;
     if (rc != MESH_OK)
         return rc;
+    g->retries_letters = rows_count(g->rows, STORE_DEAD_LETTER) > 0;
     posts_resume(c->worker, c);
     const bool found = q.version.count > 0 && state->len > 0;
     gate_set_loaded(g, q.version, found ? mesh_buf_bytes(state) : (mesh_bytes){0});

@@ -2,9 +2,11 @@
  *
  * A post is a row, named by its number, with the value {Capability, Module, Id, Crashes, Payload, InitArg}. A traced
  * post has its mesh_trace as a seventh element. In memory, posts are queued per receiver in the order of their numbers,
- * and only the head of a queue is in flight. After a failure the queue backs off exponentially. */
+ * and only the head of a queue is in flight. After a failure the queue backs off exponentially, or for the time that
+ * the receiver names. */
 #include "durable/posts.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -12,20 +14,23 @@
 #include "base/clock.h"
 #include "base/container_of.h"
 #include "base/limits.h"
+#include "durable/dead_letters.h"
+#include "durable/delivery.h"
 #include "durable/durable.h"
 #include "durable/pending_output.h"
 #include "durable/posts_marks.h"
 #include "durable/posts_queues.h"
 #include "durable/rows.h"
+#include "durable/start.h"
 #include "runtime/absent.h"
 #include "runtime/actor.h"
 #include "runtime/classes.h"
 #include "runtime/coroutine.h"
 #include "runtime/incoming.h"
 #include "runtime/process.h"
-#include "runtime/process_activation.h"
 #include "runtime/runtime.h"
 #include "runtime/signals.h"
+#include "runtime/stats.h"
 #include "runtime/timers.h"
 #include "runtime/tracing.h"
 #include "runtime/worker.h"
@@ -36,16 +41,18 @@ enum {
     POSTS_DOUBLINGS = 9,       /* maximum doublings of the back-off */
     /* the maximum if the store may be the cause, so that posts resume soon after an outage */
     POSTS_DOUBLINGS_SHORT = 6,
+    POSTS_PAUSE_MS = 10,        /* the first back-off */
+    POSTS_PAUSE_MAX_MS = 30000, /* whatever the receiver names, since an operator may shorten its delay */
+    POSTS_WAITING_MS = 1000,    /* a post that pauses this long is reported as waiting */
 };
 
 #define POSTS_TIMEOUT_NS UINT64_C(30000000000) /* an unacknowledged post is then resent */
-#define POSTS_PAUSE_NS UINT64_C(10000000)
 
 /* The event in the `from` field of a MESSAGE_POSTS. Its `ref` is the number of a post or a step. */
 enum posts_event {
     POSTS_RETRY, /* a back-off has ended; must be 0, which timers_signal_at sends */
     POSTS_SAVED,
-    POSTS_REFUSED, /* the receiver has refused the post permanently */
+    POSTS_REFUSED, /* the receiver has refused the post permanently, or its return is being retried */
     POSTS_EVENT_END,
 };
 #define POSTS_COMPLETED ((uint64_t)POSTS_EVENT_END) /* plus the error code */
@@ -103,6 +110,25 @@ static const struct store_row *posts_row(const struct rows *rows, uint64_t numbe
     return rows_find(rows, STORE_POST, posts_number_name(number, name));
 }
 
+/* Returns why a post was returned, if the handler has not accepted that yet. Such a post is never sent again. */
+static uint8_t posts_saved_return(const struct rows *rows, uint64_t number)
+{
+    uint8_t name[POSTS_NUMBER_BYTES];
+    struct letter_attempt attempt;
+    if (rows_count(rows, STORE_ATTEMPT) == 0)
+        return LETTER_NOT_RETURNED;
+    (void)delivery_read_row(rows, LETTER_OUTGOING, posts_number_name(number, name), 0, &attempt);
+    return attempt.returned;
+}
+
+static int posts_drop(struct rows *rows, uint64_t number)
+{
+    uint8_t space[POSTS_NUMBER_BYTES];
+    const mesh_bytes name = posts_number_name(number, space);
+    const int rc = delivery_drop_row(rows, LETTER_OUTGOING, name);
+    return rc == MESH_OK ? rows_drop(rows, STORE_POST, name) : rc;
+}
+
 static struct posts *posts_of(struct gate *g)
 {
     if (g->posts == NULL)
@@ -128,7 +154,11 @@ static void posts_notify(struct runtime *rt, struct worker *w, uint64_t process,
 static void posts_on_completed(void *context, const uint64_t tags[2], int error, const mesh_result *result)
 {
     const bool refused = error == MESH_OK && mesh_match(result->value, ":refused") == MESH_OK;
-    posts_notify(context, NULL, tags[0], refused ? POSTS_REFUSED : POSTS_COMPLETED + (uint64_t)error, tags[1]);
+    const struct signal signal = {.kind = MESSAGE_POSTS,
+                                  .from = refused ? POSTS_REFUSED : POSTS_COMPLETED + (uint64_t)error,
+                                  .ref = tags[1],
+                                  .term = error == MESH_EBACKOFF ? result->value : (mesh_term){0}};
+    (void)signal_push_reliably(context, NULL, tags[0], signal);
 }
 
 /* Copies a name from a stored row, which may be too long for a module or capability. */
@@ -181,6 +211,10 @@ static void posts_send(struct coroutine *c, struct posts_queue *queue)
     const uint64_t number = queue->first->number;
     queue->state = POSTS_QUEUE_IN_FLIGHT;
     c->gate->posts->in_flight++;
+    if (posts_saved_return(c->gate->rows, number) != LETTER_NOT_RETURNED) {
+        posts_notify(w->runtime, w, actor_number(a), POSTS_REFUSED, number);
+        return;
+    }
     int rc = posts_read(posts_row(c->gate->rows, number), &v);
     if (rc == MESH_OK)
         rc = posts_send_view(w, a, number, &v);
@@ -222,14 +256,21 @@ static bool posts_is_persistent_error(uint64_t event)
            event == POSTS_COMPLETED + MESH_EDENIED || event == POSTS_COMPLETED + MESH_ECRASHED;
 }
 
-static void posts_pause(struct coroutine *c, struct posts_queue *queue, uint64_t event)
+/* Returns the back-off after a failure, and doubles the next one. */
+static uint64_t posts_back_off_ms(struct posts_queue *queue, uint64_t event)
 {
     const uint32_t max = posts_is_persistent_error(event) ? POSTS_DOUBLINGS : POSTS_DOUBLINGS_SHORT;
+    const uint64_t delay_ms = (uint64_t)POSTS_PAUSE_MS << (queue->failures < max ? queue->failures : max);
+    queue->failures += queue->failures < POSTS_DOUBLINGS;
+    return delay_ms;
+}
+
+static void posts_pause(struct coroutine *c, struct posts_queue *queue, uint64_t delay_ms)
+{
     struct posts *p = c->gate->posts;
     struct worker *w = c->worker;
     queue->state = POSTS_QUEUE_PAUSED;
-    queue->retry_ns = worker_clock(w) + (POSTS_PAUSE_NS << (queue->failures < max ? queue->failures : max));
-    queue->failures += queue->failures < POSTS_DOUBLINGS;
+    queue->retry_ns = worker_clock(w) + (delay_ms < POSTS_PAUSE_MAX_MS ? delay_ms : POSTS_PAUSE_MAX_MS) * 1000000;
     queue->next = p->paused;
     p->paused = queue;
     (void)timers_signal_at(w, queue->retry_ns, actor_number(c->self.actor), MESSAGE_POSTS);
@@ -360,72 +401,129 @@ static bool posts_is_final(uint64_t event)
            event == POSTS_COMPLETED + MESH_ETOOBIG || event == POSTS_COMPLETED + MESH_EBADNAME;
 }
 
-static int posts_build_return(uint64_t event, const struct posts_view *v, mesh_buf *info)
+static uint8_t posts_return_reason(const struct rows *rows, uint64_t number, uint64_t event, const struct posts_view *v)
 {
-    const char *reason = event == POSTS_REFUSED                    ? "crashed"
-                         : event == POSTS_COMPLETED + MESH_ETOOBIG ? "too_big"
-                                                                   : "not_durable";
-    return mesh_build(info, "{:returned, ~a, {~b, ~b, ~b}, ~t}", reason, v->capability, v->module, v->id, v->payload);
+    const uint8_t saved = posts_saved_return(rows, number);
+    if (saved != LETTER_NOT_RETURNED)
+        return saved;
+    if (event == POSTS_REFUSED)
+        return v->crashes == POSTS_DROPPED ? LETTER_DROPPED : LETTER_CRASHED;
+    return event == POSTS_COMPLETED + MESH_ETOOBIG ? LETTER_TOO_BIG : LETTER_NOT_DURABLE;
+}
+
+/* Delivers a returned post, or makes it a dead letter. Sets *done if that has happened; else the return must wait. */
+static int posts_deliver_return(struct coroutine *c, struct message *m, enum delivery_verdict verdict, mesh_term info,
+                                bool *done)
+{
+    int rc = MESH_OK;
+    if (verdict == DELIVERY_RUN) {
+        rc = delivery_run(c, m, info);
+        *done = !c->gate->delivery->retry_requested;
+    } else {
+        tracing_postpone(c);
+        *done = verdict == DELIVERY_GIVE_UP && dead_letters_add(c, info, (mesh_bytes){0}, 0);
+    }
+    return rc;
 }
 
 /* Returns the head of the queue to the sender's handler, as a {:returned, ...} info message. */
-static bool posts_return(struct runtime *rt, struct coroutine *c, struct actor *a, struct message *m,
-                         struct posts_queue *queue, const struct posts_view *v)
+static bool posts_return(struct coroutine *c, struct message *m, struct posts_queue *queue, const struct posts_view *v)
 {
     struct posts_item *item = queue->first;
-    mesh_buf info;
     uint8_t name[POSTS_NUMBER_BYTES];
+    const struct delivery_message message = {.kind = LETTER_OUTGOING,
+                                             .name = posts_number_name(item->number, name),
+                                             .returned = posts_return_reason(c->gate->rows, item->number, m->from, v),
+                                             .undeliverable = durable_is_forgotten(c) ? "the sender was forgotten"
+                                                              : c->self.actor->class->module->ops.handle_info == NULL
+                                                                  ? "the sender has no handle_info"
+                                                                  : NULL};
+    const enum delivery_verdict verdict = delivery_begin(c, m, &message);
+    if (verdict == DELIVERY_FAILED_START)
+        return delivery_fail(c, m, MESH_EINIT, false);
+    bool done = false;
+    mesh_buf info;
     mesh_buf_init(&info);
-    int rc = posts_build_return(m->from, v, &info);
-    if (a->class->module->ops.handle_info == NULL)
-        process_log(rt, MESH_LOG_ERROR, "rejected post dropped: sender has no handle_info", a, mesh_buf_term(&info));
-    c->gate->indivisible = true;
+    int rc = mesh_build(&info, "{:returned, ~a, {~b, ~b, ~b}, ~t}", letter_return_atom(message.returned), v->capability,
+                        v->module, v->id, v->payload);
     if (rc == MESH_OK)
-        rc = process_run_handler(c->worker, c, a, m, mesh_buf_term(&info));
+        rc = posts_deliver_return(c, m, verdict, mesh_buf_term(&info), &done);
     mesh_buf_fini(&info);
-    if (rc == MESH_OK || rc == MESH_EREPLIED)
-        rc = rows_drop(c->gate->rows, STORE_POST, posts_number_name(item->number, name));
+    if (rc == MESH_OK && done)
+        rc = posts_drop(c->gate->rows, item->number);
     if (rc != MESH_OK)
-        return !process_crash(rt, c->worker, c, a, m, rc);
-    item->returned = true;
-    posts_await_step(c->gate->posts, item);
-    return process_after_handler(rt, c, a, m, MESH_OK);
+        return delivery_fail(c, m, rc, true);
+    item->returned = done;
+    if (done)
+        posts_await_step(c->gate->posts, item);
+    else
+        posts_pause(c, queue, c->gate->delivery->wait_ms);
+    return process_after_handler(c->self.runtime, c, c->self.actor, m, MESH_OK);
 }
 
-/* Logs a post that has been failing for several seconds. */
-static void posts_log_undelivered(struct runtime *rt, const struct posts_view *v, uint64_t event)
+/* Not inlined: the span would enlarge the frame of every acknowledgement. */
+__attribute__((noinline)) static bool posts_return_traced(struct coroutine *c, struct message *m,
+                                                          struct posts_queue *queue, const struct posts_view *v)
 {
-    log_limited(&rt->log, &rt->durable->log_posts, clock_now_ns(), MESH_LOG_WARN, "cannot deliver post; retrying",
+    struct span span;
+    tracing_begin_saved(c, v->trace, SPAN_RETURNED, &span);
+    const bool alive = posts_return(c, m, queue, v);
+    tracing_end(c);
+    return alive;
+}
+
+/* Logs a post that keeps failing, and saves since when and why, for `mesh letters` and the metrics. */
+static void posts_report_waiting(struct coroutine *c, uint64_t number, const struct posts_view *v, const char *reason)
+{
+    struct runtime *rt = c->self.runtime;
+    uint8_t space[POSTS_NUMBER_BYTES];
+    const mesh_bytes name = posts_number_name(number, space);
+    struct letter_attempt attempt;
+    if (delivery_read_row(c->gate->rows, LETTER_OUTGOING, name, 0, &attempt) && strcmp(attempt.reason, reason) == 0)
+        return;
+    attempt.history.since_ms = attempt.history.since_ms != 0 ? attempt.history.since_ms : clock_wall_ms();
+    snprintf(attempt.reason, sizeof attempt.reason, "%s", reason);
+    (void)delivery_put_row(c->gate->rows, LETTER_OUTGOING, name, &attempt); /* without memory: after the next failure */
+    log_limited(&rt->log, &rt->durable->log_posts, clock_now_ns(), MESH_LOG_WARN, "a post waits for its receiver",
                 log_name("capability", v->capability), log_name("module", v->module), log_bytes("id", v->id),
-                log_name("error", mesh_str(mesh_error_name((int)(event - POSTS_COMPLETED)))));
+                log_bytes("error", mesh_str(reason)));
 }
 
-/* Backs off after an attempt that failed or has an unknown outcome. */
-static void posts_fail(struct coroutine *c, struct posts_queue *queue, uint64_t event, struct posts_view *v)
+/* Backs off after a send that failed or has an unknown outcome. */
+static void posts_fail(struct coroutine *c, const struct message *m, struct posts_queue *queue, struct posts_view *v)
 {
-    if (queue->failures == POSTS_DOUBLINGS - 1)
-        posts_log_undelivered(c->self.runtime, v, event);
-    if (event == POSTS_COMPLETED + MESH_ECRASHED && v->crashes < POSTS_CRASHES) {
+    const int error = m->from > POSTS_COMPLETED ? (int)(m->from - POSTS_COMPLETED) : MESH_ENOMEM;
+    const uint64_t number = queue->first->number;
+    char reason[LETTER_REASON_SIZE];
+    uint64_t delay_ms = posts_back_off_ms(queue, m->from);
+    mesh_bytes text;
+    if (mesh_match(payload_term(&m->body), "{:retry_in, ~u, ~b}", &delay_ms, &text) != MESH_OK || text.len == 0)
+        text = mesh_str(mesh_error_name(error));
+    snprintf(reason, sizeof reason, "%.*s", (int)(text.len < sizeof reason ? text.len : sizeof reason),
+             (const char *)text.data);
+    stats_count(worker_stats(c->worker, c->self.actor->class->index), COUNT_POST_RETRIES);
+    if (queue->failures == POSTS_DOUBLINGS || delay_ms >= POSTS_WAITING_MS)
+        posts_report_waiting(c, number, v, reason);
+    if (error == MESH_ECRASHED && v->crashes < POSTS_CRASHES) {
         v->crashes++;
-        (void)posts_write(c->gate->rows, queue->first->number, v); /* if out of memory, the crash is not counted */
+        (void)posts_write(c->gate->rows, number, v); /* if out of memory, the crash is not counted */
     }
-    posts_pause(c, queue, event);
+    posts_pause(c, queue, delay_ms);
 }
 
-static bool posts_handle_completion(struct runtime *rt, struct coroutine *c, struct actor *a, struct message *m)
+static bool posts_handle_completion(struct runtime *rt, struct coroutine *c, struct message *m)
 {
     struct posts *p = c->gate->posts;
     const struct store_row *row = posts_row(c->gate->rows, m->ref);
     struct posts_view v;
     struct posts_queue *queue = row != NULL && posts_read(row, &v) == MESH_OK ? posts_queue_of(rt, p, &v) : NULL;
     if (queue != NULL && queue->state == POSTS_QUEUE_IN_FLIGHT && queue->first->number == m->ref) {
-        uint8_t name[POSTS_NUMBER_BYTES];
         p->in_flight--;
         queue->state = POSTS_QUEUE_IDLE;
         if (posts_is_final(m->from))
-            return posts_return(rt, c, a, m, queue, &v);
-        if (m->from != POSTS_COMPLETED || rows_drop(c->gate->rows, STORE_POST, posts_number_name(m->ref, name))) {
-            posts_fail(c, queue, m->from, &v);
+            return posts_return_traced(c, m, queue, &v);
+        if (m->from != POSTS_COMPLETED || posts_drop(c->gate->rows, m->ref) != MESH_OK) {
+            posts_fail(c, m, queue, &v);
         } else {
             queue->failures = 0;
             posts_pop(p, queue);
@@ -436,10 +534,10 @@ static bool posts_handle_completion(struct runtime *rt, struct coroutine *c, str
     return true;
 }
 
-bool posts_handle_event(struct runtime *rt, struct coroutine *c, struct actor *a, struct message *m)
+bool posts_handle_event(struct runtime *rt, struct coroutine *c, struct message *m)
 {
     if (c->gate->posts != NULL && m->from >= POSTS_REFUSED)
-        return posts_handle_completion(rt, c, a, m);
+        return posts_handle_completion(rt, c, m);
     if (c->gate->posts != NULL && m->from == POSTS_SAVED)
         posts_handle_saved(c, m->ref);
     else if (c->gate->posts != NULL)

@@ -7,7 +7,7 @@
  * - A sender's numbers never restart, even after mesh_forget: the last one is in a row that is never deleted.
  * - Posts to one receiver are sent in order, each after the previous one is acknowledged. So a number up to the mark is
  *   always a duplicate, never an overtaken post.
- * - To take back a post that keeps crashing the receiver, the sender has the receiver record it as refused. Later posts
+ * - A post is given up or taken back only by the receiver recording it as refused. Later posts to that receiver
  *   wait until the sender has saved the return, because a higher mark would hide the refusal.
  *
  * The process sends its posts itself between handlers, driven by MESSAGE_POSTS. If it has ended, the scheduler of due
@@ -30,8 +30,9 @@ struct runtime;
 struct worker;
 
 enum {
-    POSTS_CRASHES = 8,  /* receiver crashes after which a post is returned */
-    POSTS_MAX = 100000, /* unacknowledged posts per process */
+    POSTS_CRASHES = 8,   /* after this many MESH_ECRASHED from an older receiver, the sender takes a post back */
+    POSTS_DROPPED = 255, /* in the place of that count: an operator has requested the take-back */
+    POSTS_MAX = 100000,  /* unacknowledged posts per process */
 };
 
 /* The number of marks at which a process evicts the saved ones from memory. Tests lower it. */
@@ -47,13 +48,15 @@ void posts_end_step(struct coroutine *c);
 void posts_resume(struct worker *w, struct coroutine *c);
 
 /* Handles and consumes a MESSAGE_POSTS. Returns false if the process has ended. */
-bool posts_handle_event(struct runtime *rt, struct coroutine *c, struct actor *a, struct message *m);
+bool posts_handle_event(struct runtime *rt, struct coroutine *c, struct message *m);
 
 /* Handles and consumes an incoming post. Returns false if the process has ended. */
 bool posts_receive(struct runtime *rt, struct coroutine *c, struct actor *a, struct message *m);
 
-/* Whether a post awaits its acknowledgement. This and posts_free accept NULL. */
+/* Whether a post has been sent and awaits its acknowledgement; whether there is any. These and posts_free accept NULL.
+ */
 bool posts_are_in_flight(const struct posts *posts);
+bool posts_are_pending(const struct posts *posts);
 
 void posts_free(struct posts *posts);
 

@@ -70,6 +70,11 @@ struct posts *posts_create(void)
     return p;
 }
 
+bool posts_are_pending(const struct posts *posts)
+{
+    return posts != NULL && posts->count > 0;
+}
+
 bool posts_are_in_flight(const struct posts *posts)
 {
     return posts != NULL && posts->in_flight > 0;

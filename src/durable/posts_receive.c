@@ -2,9 +2,14 @@
  *
  * A post travels as a call, to reuse routing and replies, but the handler sees a cast. The payload is {Capability,
  * Module, Id, Number, Withdrawn, Payload}: the sender, the post's number, and whether the sender is taking it back. The
- * acknowledgement is sent when the step is saved. It is :refused if the post will never be handled, else nil. */
+ * acknowledgement is sent when the step is saved. It is :refused if the post will never be handled, else nil.
+ *
+ * The receiver counts the attempts (delivery.h), because only it knows of its signals and its module's settings. After
+ * the last one it records the post as refused, exactly as if the sender had taken it back. */
 #include "durable/posts.h"
 
+#include "base/clock.h"
+#include "durable/delivery.h"
 #include "durable/durable.h"
 #include "durable/posts_marks.h"
 #include "durable/rows.h"
@@ -12,7 +17,6 @@
 #include "runtime/coroutine.h"
 #include "runtime/message.h"
 #include "runtime/process.h"
-#include "runtime/process_activation.h"
 #include "runtime/runtime.h"
 #include "runtime/ticket.h"
 #include "runtime/tracing.h"
@@ -38,16 +42,6 @@ static int posts_decode_incoming(mesh_term term, char key[POSTS_KEY_BYTES], stru
     return MESH_OK;
 }
 
-/* Runs the handler with the post as a cast. */
-static int posts_run(struct coroutine *c, struct actor *a, struct message *m, mesh_term payload)
-{
-    c->gate->indivisible = true;
-    m->kind = MESSAGE_CAST;
-    const int rc = process_run_handler(c->worker, c, a, m, payload);
-    m->kind = MESSAGE_CALL;
-    return rc == MESH_EREPLIED ? MESH_OK : rc;
-}
-
 static void posts_acknowledge(struct coroutine *c, struct message *m, bool refused)
 {
     static const uint8_t atom[] = {119, 7, 'r', 'e', 'f', 'u', 's', 'e', 'd'};
@@ -57,13 +51,73 @@ static void posts_acknowledge(struct coroutine *c, struct message *m, bool refus
     (void)user_end(c);
 }
 
-/* Handles a new post, or refuses a withdrawn one, and advances the sender's mark. */
-static int posts_apply(struct coroutine *c, struct actor *a, struct message *m, const struct posts_incoming *post)
+/* Advances the sender's mark, and acknowledges the post. */
+static int posts_accept(struct coroutine *c, struct message *m, const struct posts_incoming *post, bool refused)
 {
-    int rc = post->withdrawn ? MESH_OK : posts_run(c, a, m, post->payload);
+    int rc = posts_put_mark(gate_rows(c->gate), post->sender, (struct posts_mark){post->number, refused});
+    if (rc == MESH_OK && refused)
+        rc = delivery_drop_row(c->gate->rows, LETTER_INCOMING, post->sender);
     if (rc == MESH_OK)
-        rc = posts_put_mark(gate_rows(c->gate), post->sender, (struct posts_mark){post->number, post->withdrawn});
+        posts_acknowledge(c, m, refused);
     return rc;
+}
+
+/* Runs the handler with the post as a cast. */
+static int posts_run(struct coroutine *c, struct message *m, const struct posts_incoming *post)
+{
+    m->kind = MESSAGE_CAST;
+    const int rc = delivery_run(c, m, post->payload);
+    m->kind = MESSAGE_CALL;
+    if (rc != MESH_OK)
+        return rc;
+    if (!c->gate->delivery->retry_requested)
+        return posts_accept(c, m, post, false);
+    delivery_ask_to_resend(c, m);
+    return MESH_OK;
+}
+
+static void posts_log_given_up(struct runtime *rt, struct actor *a, const struct delivery *d)
+{
+    log_limited(
+        &rt->log, &rt->durable->log_posts, clock_now_ns(), MESH_LOG_WARN, "post given up; it returns to its sender",
+        log_name("module", a->class->module_name), log_name("capability", a->class->capability_name),
+        log_bytes("id", (mesh_bytes){actor_id(a), a->id_len}), log_bytes("reason", mesh_str(d->attempt.reason)));
+}
+
+/* Fails a post that was not handled, so that its sender retries. */
+static bool posts_reject(struct coroutine *c, struct message *m, int error)
+{
+    tracing_fail(c, error, (mesh_term){0});
+    ticket_fail(c->self.runtime, c->worker, m, error, (mesh_term){0});
+    return process_after_handler(c->self.runtime, c, c->self.actor, m, MESH_OK);
+}
+
+/* Handles a post that is no duplicate. Returns false if the process has ended. */
+static bool posts_receive_new(struct coroutine *c, struct message *m, const struct posts_incoming *post)
+{
+    struct runtime *rt = c->self.runtime;
+    const struct delivery_message message = {.kind = LETTER_INCOMING, .name = post->sender, .subject = post->number};
+    int rc = MESH_OK;
+    switch (post->withdrawn ? DELIVERY_GIVE_UP : delivery_begin(c, m, &message)) {
+    case DELIVERY_FAILED_START:
+        return delivery_fail(c, m, MESH_EINIT, false);
+    case DELIVERY_RUN:
+        rc = posts_run(c, m, post);
+        if (rc != MESH_OK)
+            return delivery_fail(c, m, rc, true);
+        break;
+    case DELIVERY_WAIT:
+        tracing_postpone(c);
+        delivery_ask_to_resend(c, m);
+        break;
+    case DELIVERY_GIVE_UP:
+        tracing_note_repeat(c);
+        if (!post->withdrawn)
+            posts_log_given_up(rt, c->self.actor, c->gate->delivery);
+        rc = posts_accept(c, m, post, true);
+        break;
+    }
+    return rc == MESH_OK ? process_after_handler(rt, c, c->self.actor, m, MESH_OK) : posts_reject(c, m, rc);
 }
 
 /* Gets a sender's mark, from the store if it was evicted from memory. */
@@ -89,19 +143,11 @@ bool posts_receive(struct runtime *rt, struct coroutine *c, struct actor *a, str
     int rc = posts_decode_incoming(payload_term(&m->body), key, &post);
     if (rc == MESH_OK)
         rc = posts_find_mark(c, post.sender, &mark);
-    if (rc != MESH_OK) { /* not handled; the sender retries */
-        tracing_fail(c, rc, (mesh_term){0});
-        ticket_fail(rt, c->worker, m, rc, (mesh_term){0});
-        return process_after_handler(rt, c, a, m, MESH_OK);
-    }
-    if (post.number <= mark.number || post.withdrawn)
-        tracing_note_repeat(c);
-    if (post.number > mark.number) {
-        rc = posts_apply(c, a, m, &post);
-        mark = (struct posts_mark){post.number, post.withdrawn};
-    }
     if (rc != MESH_OK)
-        return !process_crash(rt, c->worker, c, a, m, rc);
+        return posts_reject(c, m, rc);
+    if (post.number > mark.number)
+        return posts_receive_new(c, m, &post);
+    tracing_note_repeat(c);
     posts_acknowledge(c, m, mark.refused && mark.number == post.number);
     return process_after_handler(rt, c, a, m, MESH_OK);
 }

@@ -7,18 +7,22 @@
 #include "base/alloc.h"
 #include "base/clock.h"
 #include "base/limits.h"
+#include "durable/dead_letters.h"
+#include "durable/delivery.h"
 #include "durable/due.h"
 #include "durable/durable.h"
 #include "durable/gate.h"
 #include "durable/keys.h"
 #include "durable/pending_output.h"
 #include "durable/rows.h"
+#include "durable/start.h"
 #include "runtime/actor.h"
 #include "runtime/coroutine.h"
 #include "runtime/process.h"
 #include "runtime/process_activation.h"
 #include "runtime/runtime.h"
 #include "runtime/signals.h"
+#include "runtime/tracing.h"
 #include "runtime/worker.h"
 
 enum { REMINDERS_RETRY_MS = 1000 }; /* delay before a process that ended with work due is woken */
@@ -30,24 +34,12 @@ static int reminders_put(struct rows *rows, mesh_bytes name, uint64_t at_ms, uin
     mesh_buf value;
     mesh_buf_init(&value);
     int rc = mesh_build(&value, "{~u, ~t}", every_ms, message);
-    const struct store_row row = {.part = STORE_REMINDER,
-                                  .name = name,
-                                  .value = mesh_buf_bytes(&value),
-                                  .due_ms = at_ms != 0 ? at_ms : STORE_DUE_AT_ONCE};
+    const struct store_row row = {
+        .part = STORE_REMINDER, .name = name, .value = mesh_buf_bytes(&value), .due_ms = at_ms};
     if (rc == MESH_OK)
         rc = rows_put(rows, &row);
     mesh_buf_fini(&value);
     return rc;
-}
-
-/* Returns the earliest reminder, or NULL. */
-static const struct store_row *reminders_next(const struct rows *rows)
-{
-    const struct store_row *next = NULL;
-    for (const struct store_row *row = NULL; (row = rows_next(rows, STORE_REMINDER, row)) != NULL;)
-        if (next == NULL || row->due_ms < next->due_ms)
-            next = row;
-    return next;
 }
 
 int reminders_set(struct coroutine *c, mesh_bytes name, uint64_t at_ms, uint64_t every_ms, mesh_term message)
@@ -55,13 +47,73 @@ int reminders_set(struct coroutine *c, mesh_bytes name, uint64_t at_ms, uint64_t
     struct rows *rows = gate_rows(c->gate);
     if (rows_count(rows, STORE_REMINDER) >= REMINDERS_MAX && rows_find(rows, STORE_REMINDER, name) == NULL)
         return limit_refuse(c->self.runtime->limits, LIMIT_REMINDERS, MESH_ELIMIT);
+    const uint64_t due_ms = at_ms != 0 ? at_ms : STORE_DUE_AT_ONCE;
     c->gate->check_reminders = true;
-    return reminders_put(rows, name, at_ms, every_ms, message.data != NULL ? message : term_nil());
+    const int rc = reminders_put(rows, name, due_ms, every_ms, message.data != NULL ? message : term_nil());
+    return rc == MESH_OK ? delivery_reset_reminder(c->gate, name, due_ms) : rc;
 }
 
 int reminders_cancel(struct coroutine *c, mesh_bytes name)
 {
-    return rows_drop(c->gate->rows, STORE_REMINDER, name);
+    const int rc = rows_drop(c->gate->rows, STORE_REMINDER, name);
+    return rc == MESH_OK ? delivery_reset_reminder(c->gate, name, 0) : rc;
+}
+
+int reminders_resume(struct coroutine *c, mesh_term info, uint64_t every_ms)
+{
+    const uint64_t now_ms = clock_wall_ms();
+    mesh_bytes name;
+    uint64_t at_ms;
+    mesh_term message;
+    if (mesh_match(info, "{:reminder, ~b, ~u, _, ~t}", &name, &at_ms, &message) != MESH_OK ||
+        rows_find(c->gate->rows, STORE_REMINDER, name) != NULL)
+        return MESH_OK;
+    const uint64_t passed = now_ms > at_ms ? (now_ms - at_ms) / every_ms : 0;
+    return reminders_set(c, name, at_ms + (passed + 1) * every_ms, every_ms, message);
+}
+
+int reminders_forget(struct rows *rows)
+{
+    const struct store_row *next = rows_next(rows, STORE_REMINDER, NULL);
+    int rc = dead_letters_forget(rows);
+    for (const struct store_row *row; rc == MESH_OK && (row = next) != NULL;) {
+        next = rows_next(rows, STORE_REMINDER, row);
+        rc = delivery_drop_row(rows, LETTER_REMINDER, row->name);
+        if (rc == MESH_OK)
+            rc = rows_drop(rows, STORE_REMINDER, row->name);
+    }
+    return rc;
+}
+
+/* Returns the time at which a reminder fires: its due time, or the end of its delay after an attempt. */
+static uint64_t reminders_time_of(const struct rows *rows, const struct store_row *row, uint64_t now_ms)
+{
+    struct letter_attempt attempt;
+    if (rows_count(rows, STORE_ATTEMPT) == 0 ||
+        !delivery_read_row(rows, LETTER_REMINDER, row->name, row->due_ms, &attempt))
+        return row->due_ms;
+    const uint64_t remaining_ms = attempts_remaining_ms(&attempt.history, now_ms);
+    if (remaining_ms > 0)
+        return now_ms + remaining_ms > row->due_ms ? now_ms + remaining_ms : row->due_ms;
+    /* A retry takes its turn by the end of its delay, so that one without a delay cannot starve the others. */
+    const uint64_t ended_ms = attempt.history.last_ms + attempt.history.delay_ms;
+    return ended_ms > row->due_ms && ended_ms <= now_ms ? ended_ms : row->due_ms;
+}
+
+/* Returns the reminder or retried dead letter that is next, and sets *at_ms to its time; or returns NULL. */
+static const struct store_row *reminders_next(struct gate *g, uint64_t now_ms, uint64_t *at_ms)
+{
+    const struct store_row *next = dead_letters_next(g, now_ms, at_ms);
+    for (const struct store_row *row = NULL; (row = rows_next(g->rows, STORE_REMINDER, row)) != NULL;) {
+        if (next != NULL && row->due_ms >= *at_ms)
+            continue;
+        const uint64_t row_ms = reminders_time_of(g->rows, row, now_ms);
+        if (next == NULL || row_ms < *at_ms) {
+            next = row;
+            *at_ms = row_ms;
+        }
+    }
+    return next;
 }
 
 /* ---- Steps ---- */
@@ -126,79 +178,132 @@ static void reminders_watch_step(struct runtime *rt, struct coroutine *c, struct
 
 /* ---- Firing ---- */
 
-/* Builds the reminder's info message, and deletes its row or advances it to its next time. */
-static int reminders_consume(struct rows *rows, const struct store_row *row, uint64_t now_ms, mesh_buf *info)
+/* A reminder that is due. The views point into `info`, because the row is replaced. */
+struct reminders_occurrence {
+    mesh_buf info;
+    mesh_bytes name;
+    mesh_term message;
+    uint64_t at_ms, every_ms, missed;
+};
+
+static int reminders_read(const struct store_row *row, uint64_t now_ms, struct reminders_occurrence *o)
 {
     const mesh_term value = {.data = row->value.data, .len = row->value.len};
-    const uint64_t at_ms = row->due_ms;
-    uint64_t every_ms;
-    mesh_term message;
-    int rc = mesh_match(value, "{~u, ~t}", &every_ms, &message);
-    const uint64_t missed = rc == MESH_OK && every_ms > 0 ? (now_ms - at_ms) / every_ms : 0;
+    o->at_ms = row->due_ms;
+    int rc = mesh_match(value, "{~u, ~t}", &o->every_ms, &o->message);
+    o->missed = rc == MESH_OK && o->every_ms > 0 ? (now_ms - o->at_ms) / o->every_ms : 0;
     if (rc == MESH_OK)
-        rc = mesh_build(info, "{:reminder, ~b, ~u, ~u, ~t}", row->name, at_ms, missed, message);
-    if (rc != MESH_OK)
-        return rc;
-    if (every_ms == 0)
-        return rows_drop(rows, STORE_REMINDER, row->name);
-    return reminders_put(rows, row->name, at_ms + (missed + 1) * every_ms, every_ms, message);
+        rc = mesh_build(&o->info, "{:reminder, ~b, ~u, ~u, ~t}", row->name, o->at_ms, o->missed, o->message);
+    return rc == MESH_OK ? mesh_match(mesh_buf_term(&o->info), "{_, ~b, _, _, ~t}", &o->name, &o->message) : rc;
+}
+
+/* Deletes the reminder's row, or advances it to its next time. */
+static int reminders_consume(struct rows *rows, const struct reminders_occurrence *o)
+{
+    if (o->every_ms == 0)
+        return rows_drop(rows, STORE_REMINDER, o->name);
+    return reminders_put(rows, o->name, o->at_ms + (o->missed + 1) * o->every_ms, o->every_ms, o->message);
 }
 
 /* This is where a reminder fires: the handler gets it as an info message, in the step that updates its row. */
-static bool reminders_fire(struct runtime *rt, struct coroutine *c, struct actor *a, struct message *m,
-                           const struct store_row *row, uint64_t now_ms)
+static int reminders_fire(struct coroutine *c, struct message *m, const struct reminders_occurrence *o)
 {
-    mesh_buf info;
-    mesh_buf_init(&info);
-    int rc = reminders_consume(c->gate->rows, row, now_ms, &info);
-    c->gate->indivisible = true;
+    struct gate *g = c->gate;
+    int rc = reminders_consume(g->rows, o);
     if (rc == MESH_OK)
-        rc = process_run_handler(c->worker, c, a, m, mesh_buf_term(&info));
-    c->gate->check_reminders = rows_count(c->gate->rows, STORE_REMINDER) > 0; /* the next one fires after this save */
-    if (rc == MESH_OK)
-        reminders_watch_step(rt, c, a);
-    mesh_buf_fini(&info);
-    return process_after_handler(rt, c, a, m, rc);
+        rc = delivery_run(c, m, mesh_buf_term(&o->info));
+    if (rc == MESH_OK && g->delivery->retry_requested)
+        rc = reminders_put(g->rows, o->name, o->at_ms, o->every_ms, o->message);
+    return rc;
 }
 
-/* Whether the process was started only to check for due work, and has had none for its handlers. */
-static bool reminders_woke_idle(const struct actor *a, const struct gate *g)
+/* A repeating reminder continues with its next time, unless it has ended nodes: it would end more at each. */
+static int reminders_give_up(struct coroutine *c, struct reminders_occurrence *o)
 {
-    return atomic_load_explicit(&a->last_use, memory_order_relaxed) == 0 && rows_count(g->rows, STORE_POST) == 0 &&
-           !process_has_messages(a);
+    const bool stops = c->gate->delivery->attempt.history.signals >= ATTEMPTS_SIGNALS_MAX;
+    if (!dead_letters_add(c, mesh_buf_term(&o->info), o->every_ms > 0 ? o->name : (mesh_bytes){0},
+                          stops ? o->every_ms : 0))
+        return MESH_OK;
+    o->every_ms = stops ? 0 : o->every_ms;
+    return reminders_consume(c->gate->rows, o);
+}
+
+bool reminders_continue(struct coroutine *c, struct message *m)
+{
+    struct runtime *rt = c->self.runtime;
+    struct actor *a = c->self.actor;
+    struct gate *g = c->gate;
+    if (g->indivisible || rows_are_changed(g->rows)) /* the next one fires after this save */
+        g->check_reminders = rows_count(g->rows, STORE_REMINDER) > 0 || g->retries_letters;
+    else
+        due_add(rt, a->class, (mesh_bytes){actor_id(a), a->id_len}, clock_wall_ms() + g->delivery->wait_ms);
+    if (!g->indivisible)
+        tracing_postpone(c);
+    reminders_watch_step(rt, c, a);
+    return process_after_handler(rt, c, a, m, MESH_OK);
+}
+
+static bool reminders_deliver(struct coroutine *c, struct message *m, const struct store_row *row, uint64_t now_ms)
+{
+    const struct delivery_message message = {
+        .kind = LETTER_REMINDER, .name = row->name, .subject = row->due_ms, .content = row->value, .is_reminder = true};
+    const enum delivery_verdict verdict = delivery_begin(c, m, &message);
+    if (verdict == DELIVERY_FAILED_START)
+        return delivery_fail(c, m, MESH_EINIT, false);
+    if (verdict == DELIVERY_WAIT || c->gate->delivery->superseded) /* by restore, which has then freed the row */
+        return reminders_continue(c, m);
+    struct reminders_occurrence o;
+    mesh_buf_init(&o.info);
+    int rc = reminders_read(row, now_ms, &o);
+    if (rc == MESH_OK)
+        rc = verdict == DELIVERY_RUN ? reminders_fire(c, m, &o) : reminders_give_up(c, &o);
+    mesh_buf_fini(&o.info);
+    if (rc != MESH_OK && verdict == DELIVERY_RUN)
+        return delivery_fail(c, m, rc, true);
+    if (rc != MESH_OK)
+        delivery_postpone(c, mesh_strerror(rc));
+    return reminders_continue(c, m);
+}
+
+/* Not inlined: the span would enlarge the frame of all housekeeping. */
+__attribute__((noinline)) static bool reminders_deliver_traced(struct coroutine *c, struct message *m,
+                                                               const struct store_row *row, uint64_t now_ms)
+{
+    struct span span;
+    tracing_begin_saved(c, NULL, SPAN_REMINDER, &span);
+    const bool alive =
+        row->part == STORE_REMINDER ? reminders_deliver(c, m, row, now_ms) : dead_letters_deliver(c, m, row);
+    tracing_end(c);
+    return alive;
 }
 
 bool reminders_handle_due(struct runtime *rt, struct coroutine *c, struct actor *a, struct message *m)
 {
-    const struct store_row *next = reminders_next(c->gate->rows);
     const uint64_t now_ms = clock_wall_ms();
-    if (next != NULL && next->due_ms <= now_ms)
-        return reminders_fire(rt, c, a, m, next, now_ms);
+    uint64_t at_ms;
+    const struct store_row *next = reminders_next(c->gate, now_ms, &at_ms);
+    if (next != NULL && at_ms <= now_ms)
+        return reminders_deliver_traced(c, m, next, now_ms);
     keys_expire(c->gate);
-    if (!m->by_pid && store_is_shared(rt->durable->store)) { /* the store may have work that this activation lacks */
+    if (!m->by_pid) /* a shared store may have work that this activation lacks */
         reminders_watch_step(rt, c, a);
-        (void)gate_save(c->gate, c->worker, &(struct gate_step){.partial = true});
-    }
     if (next != NULL)
-        due_add(rt, a->class, (mesh_bytes){actor_id(a), a->id_len}, next->due_ms);
+        due_add(rt, a->class, (mesh_bytes){actor_id(a), a->id_len}, at_ms);
     message_unref(rt, c->worker, m);
-    if (!reminders_woke_idle(a, c->gate))
-        return true;
-    uint8_t space[MESSAGE_INLINE];
-    struct process_ending e = {.counter = COUNT_PASSIVATIONS, .started = true};
-    e.reason = process_atom_term("passivate", space);
-    return !process_end(rt, c->worker, c, a, &e);
+    return true;
 }
 
-void reminders_on_exit(struct runtime *rt, struct actor *a, const struct gate *g)
+void reminders_on_exit(struct runtime *rt, struct actor *a, struct gate *g)
 {
     if (g->rows == NULL || atomic_load_explicit(&rt->stopping, memory_order_relaxed))
         return;
-    const struct store_row *next = reminders_next(g->rows);
-    uint64_t at_ms = next != NULL ? next->due_ms : UINT64_MAX;
+    const uint64_t now_ms = clock_wall_ms();
+    uint64_t at_ms = UINT64_MAX;
+    if (reminders_next(g, now_ms, &at_ms) != NULL && at_ms <= now_ms)
+        at_ms = now_ms + durable_start_delay_ms(rt, a);
     /* After an aborted step the rows differ from the store's, so the next activation must check. */
-    if (rows_are_changed(g->rows) || rows_count(g->rows, STORE_POST) > 0)
-        at_ms = clock_wall_ms() + REMINDERS_RETRY_MS;
+    if ((rows_are_changed(g->rows) || rows_count(g->rows, STORE_POST) > 0) && at_ms > now_ms + REMINDERS_RETRY_MS)
+        at_ms = now_ms + REMINDERS_RETRY_MS;
     if (at_ms != UINT64_MAX)
         due_add(rt, a->class, (mesh_bytes){actor_id(a), a->id_len}, at_ms);
 }

@@ -125,7 +125,7 @@ int incoming_send_to_id(struct runtime *rt, struct worker *w, const struct incom
         rc = s->via_routing ? route_to_cluster(rt, w, &r) : route_to_id(rt, w, &r);
     if (rc == MESH_OK)
         return MESH_OK;
-    if (rc != MESH_EMOVED)
+    if (rc != MESH_EMOVED && s->once != MESSAGE_ONCE_POST && s->signal != MESSAGE_DUE) /* Mesh retries those */
         stats_note_refused(rt, w, s->class, rc);
     message_put(&rt->messages, worker_messages(w), m);
     return rc;

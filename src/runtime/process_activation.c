@@ -72,6 +72,19 @@ static int process_may_start(struct runtime *rt, struct worker *w, struct actor 
                : MESH_OK;
 }
 
+int process_run_init(struct coroutine *c, struct actor *a, const struct message *m)
+{
+    int rc = MESH_OK;
+    if (a->class->module->ops.init != NULL) {
+        user_begin(c->worker);
+        rc = a->class->module->ops.init(&c->self, actor_state(a), payload_term(&m->init_arg));
+        process_after_user(c);
+    }
+    if (rc == MESH_OK)
+        stats_count(worker_stats(c->worker, a->class->index), COUNT_ACTIVATIONS);
+    return rc;
+}
+
 /* Not inlined, like the other starts and ends: their buffers would enlarge the frame of every call. */
 __attribute__((noinline)) int process_start(struct runtime *rt, struct worker *w, struct coroutine *c, struct actor *a,
                                             struct message *m)
@@ -93,16 +106,8 @@ __attribute__((noinline)) int process_start(struct runtime *rt, struct worker *w
     c->current = m;
     c->deadline_ns = m->kind == MESSAGE_CALL ? m->deadline_ns : 0;
     rc = kind->restore != NULL ? kind->restore(c, a, false) : MESH_ENOPROCESS;
-    if (rc == MESH_ENOPROCESS) {
-        rc = MESH_OK;
-        if (a->class->module->ops.init != NULL) {
-            user_begin(c->worker);
-            rc = a->class->module->ops.init(&c->self, actor_state(a), payload_term(&m->init_arg));
-            process_after_user(c);
-        }
-        if (rc == MESH_OK)
-            stats_count(worker_stats(c->worker, a->class->index), COUNT_ACTIVATIONS);
-    }
+    if (rc == MESH_ENOPROCESS)
+        rc = process_run_init(c, a, m);
     c->current = NULL;
     c->refused = rc;
     return rc == MESH_OK ? MESH_OK : MESH_EINIT;
@@ -243,13 +248,14 @@ __attribute__((noinline)) bool process_end(struct runtime *rt, struct worker *w,
     const struct class *class = a->class;
     const mesh_module *ops = &class->module->ops;
     const struct state_ops *kind = class->state_ops;
+    const bool dormant = actor_is_dormant(a); /* its start was not counted, and it has nothing to terminate */
     c->self.ending = true;
     if (kind->flush != NULL)
         kind->flush(c, a);
     if (e->save && kind->save != NULL)
         kind->save(c, a);
     w = c->worker;
-    if (e->started && ops->terminate != NULL) {
+    if (e->started && !dormant && ops->terminate != NULL) {
         c->current = NULL;
         c->deadline_ns = 0;
         user_begin(w);
@@ -262,7 +268,8 @@ __attribute__((noinline)) bool process_end(struct runtime *rt, struct worker *w,
     deferred_reply_fail_all(rt, w, a);
     atomic_fetch_or_explicit(&a->flags, ACTOR_ENDED, memory_order_relaxed);
     process_notify_exit(rt, w, a, e->reason);
-    stats_count(worker_stats(w, class->index), e->counter);
+    if (!dormant)
+        stats_count(worker_stats(w, class->index), e->counter);
     if (e->before_removal != NULL)
         e->before_removal(e);
     mesh_bytes id = {NULL, a->id_len};
@@ -279,6 +286,7 @@ __attribute__((noinline)) bool process_end(struct runtime *rt, struct worker *w,
     free((void *)id.data);
     payload_drop(&c->self.reason);
     c->self.stop = c->self.checkpoint = c->self.ending = false;
+    c->saved_message = 0;
     return gone;
 }
 
@@ -311,7 +319,8 @@ static bool process_abort(struct runtime *rt, struct worker *w, struct coroutine
                           const struct process_ending *e)
 {
     const struct state_ops *kind = a->class->state_ops;
-    struct gate *aborted = c->gate != NULL ? kind->abort(c, e->error, e->reason) : NULL;
+    struct gate *aborted =
+        c->gate != NULL ? kind->abort(c, e->error != MESH_OK ? e->error : MESH_ECRASHED, e->reason) : NULL;
     c->self.forget = false;
     const bool gone = process_end(rt, w, c, a, e);
     if (aborted != NULL)
@@ -333,6 +342,19 @@ __attribute__((noinline, cold)) bool process_crash(struct runtime *rt, struct wo
     backoff_note(&rt->backoff, a->class->index, (mesh_bytes){actor_id(a), a->id_len}, w->now_ns);
     process_log(rt, MESH_LOG_WARN, "process crashed", a, e.reason);
     return process_abort(rt, w, c, a, &e);
+}
+
+__attribute__((noinline, cold)) bool process_crash_alone(struct coroutine *c, mesh_term reason, bool started)
+{
+    struct runtime *rt = c->self.runtime;
+    struct actor *a = c->self.actor;
+    const struct process_ending e = {.counter = COUNT_CRASHES, .reason = reason, .started = started};
+    tracing_fail(c, started ? MESH_ECRASHED : MESH_EINIT, reason);
+    if (started)
+        process_log(rt, MESH_LOG_WARN, "process crashed", a, reason);
+    else
+        process_log(rt, MESH_LOG_WARN, "process failed to start", a, reason);
+    return process_abort(rt, c->worker, c, a, &e);
 }
 
 static void process_note_failed_start(struct runtime *rt, struct worker *w, const struct coroutine *c, struct actor *a,

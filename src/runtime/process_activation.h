@@ -35,6 +35,9 @@ struct process_ending {
  * failed. Other errors: the process may not start here now. After an error, call process_fail_start. */
 int process_start(struct runtime *rt, struct worker *w, struct coroutine *c, struct actor *a, struct message *m);
 
+/* The part of process_start that runs init. Returns its result. */
+int process_run_init(struct coroutine *c, struct actor *a, const struct message *m);
+
 /* Ends the activation. Returns true if the actor is gone, and false if queued messages will start a new activation.
  * Callers are notified last, so that their next request finds the next activation. */
 bool process_end(struct runtime *rt, struct worker *w, struct coroutine *c, struct actor *a,
@@ -46,6 +49,10 @@ bool process_end_forgotten(struct runtime *rt, struct coroutine *c, struct actor
 /* process_end after the handler of m has returned the error rc. Consumes m, which may be NULL. */
 bool process_crash(struct runtime *rt, struct worker *w, struct coroutine *c, struct actor *a, struct message *m,
                    int rc);
+
+/* process_end after the handler of a saved message, or with `started` false its start, has failed. No other caller is
+ * affected: there is no back-off, and the queued messages wait for the next activation. */
+bool process_crash_alone(struct coroutine *c, mesh_term reason, bool started);
 
 /* process_end after a failed start. m and the queued messages fail with rc. */
 bool process_fail_start(struct runtime *rt, struct worker *w, struct coroutine *c, struct actor *a, struct message *m,

@@ -82,9 +82,16 @@ int route_admit(struct runtime *rt, struct actor *a, const struct message *m)
     return MESH_OK;
 }
 
+/* Whether the message must carry the request's init_arg to a process that exists. A queued message may start the next
+ * activation, and an idle durable process may be dormant or stale. */
+static ON_PATH bool route_needs_init_arg(const struct route *r)
+{
+    return r->init_arg.data != NULL && (!r->direct || r->class->durable);
+}
+
 int route_deliver(struct runtime *rt, struct actor *a, struct route *r, bool *queue)
 {
-    if (r->direct && actor_acquire(a)) {
+    if (r->direct && !route_needs_init_arg(r) && actor_acquire(a)) {
         r->actor = a;
         return MESH_OK;
     }
@@ -185,8 +192,7 @@ ON_PATH int route_to_id(struct runtime *rt, struct worker *w, struct route *r)
             return route_by_table(rt, w, r);
         return atomic_load_explicit(&rt->stopping, memory_order_relaxed) ? MESH_ESTOPPING : route_to_cluster(rt, w, r);
     }
-    /* A queued message may start a new activation, so with an init_arg it takes the slow path, which copies that. */
-    if ((r->direct || r->init_arg.data == NULL) && route_acquire_known(rt, w, r)) {
+    if (!route_needs_init_arg(r) && route_acquire_known(rt, w, r)) { /* the slow path copies an init_arg */
         if (r->direct)
             r->actor = r->known;
         else

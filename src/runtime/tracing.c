@@ -46,26 +46,41 @@ static enum span_kind tracing_kind_of(const struct message *m)
     return m->once == MESSAGE_ONCE_POST ? SPAN_POST : m->kind == MESSAGE_CALL ? SPAN_CALL : SPAN_CAST;
 }
 
-void tracing_begin(struct coroutine *c, const struct message *m, struct span *span)
+static void tracing_begin_span(struct coroutine *c, const mesh_trace *trace, enum span_kind kind, uint64_t wait_ns,
+                               struct span *span)
 {
     struct actor *a = c->self.actor;
     struct spans *spans = tracing_spans(c);
-    tracing_set(c, &m->trace);
-    if (spans == NULL || (m->trace.flags & MESH_TRACE_SAMPLED) == 0)
+    tracing_set(c, trace);
+    if (spans == NULL || (trace->flags & MESH_TRACE_SAMPLED) == 0)
         return;
     const uint64_t id = spans_random(spans);
-    *span = (struct span){.capability = a->class->capability->name,
-                          .module = a->class->module->ops.name,
-                          .start_ns = clock_wall_ns(),
-                          .wait_ns = clock_now_ns() - m->traced_ns,
-                          .kind = tracing_kind_of(m),
-                          .parent = m->trace,
-                          .started = (atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_FRESH) != 0,
-                          .id_len = (uint8_t)(a->id_len < SPAN_ID_BYTES ? a->id_len : SPAN_ID_BYTES)};
+    *span = (struct span){
+        .capability = a->class->capability->name,
+        .module = a->class->module->ops.name,
+        .start_ns = clock_wall_ns(),
+        .wait_ns = wait_ns,
+        .kind = kind,
+        .parent = *trace,
+        .started = (atomic_load_explicit(&a->flags, memory_order_relaxed) & (ACTOR_FRESH | ACTOR_DORMANT)) != 0,
+        .id_len = (uint8_t)(a->id_len < SPAN_ID_BYTES ? a->id_len : SPAN_ID_BYTES)};
     memcpy(span->id, actor_id(a), span->id_len);
     memcpy(span->span_id, &id, sizeof id);
     memcpy(c->trace.span_id, &id, sizeof id);
     c->span = span;
+}
+
+void tracing_begin(struct coroutine *c, const struct message *m, struct span *span)
+{
+    tracing_begin_span(c, &m->trace, tracing_kind_of(m), clock_now_ns() - m->traced_ns, span);
+}
+
+void tracing_begin_saved(struct coroutine *c, const mesh_trace *trace, enum span_kind kind, struct span *span)
+{
+    struct spans *spans = tracing_spans(c);
+    mesh_trace sampled;
+    if (trace != NULL || (spans != NULL && spans_sample(spans, &sampled)))
+        tracing_begin_span(c, trace != NULL ? trace : &sampled, kind, 0, span);
 }
 
 void tracing_end(struct coroutine *c)

@@ -68,6 +68,9 @@ static inline const mesh_trace *tracing_of_message(const struct message *m)
 
 /* Begins handling the traced message m. span must stay valid until tracing_end. */
 void tracing_begin(struct coroutine *c, const struct message *m, struct span *span);
+
+/* Begins handling a reminder or a returned post. Without a trace (NULL), it is sampled like a request. */
+void tracing_begin_saved(struct coroutine *c, const mesh_trace *trace, enum span_kind kind, struct span *span);
 void tracing_end(struct coroutine *c);
 
 /* Records an error; reason.data may be NULL. This and the next function do nothing without a span. */

@@ -99,7 +99,7 @@ bool release_process(struct coroutine *c, struct actor *a, const struct message 
         process_after_user(c);
     }
     /* A process whose snapshot has failed is not restarted: it would begin with an empty state. */
-    end.state.awake = module->awake && (taken || module->restore == NULL || kind->load == NULL);
+    end.state.awake = module->awake && !actor_is_dormant(a) && (taken || module->restore == NULL || kind->load == NULL);
     end.ending.before_removal = release_before_removal;
     const bool gone = process_end(c->self.runtime, c->worker, c, a, &end.ending);
     mesh_buf_fini(&snapshot);

@@ -20,7 +20,7 @@ struct exporter {
     /* Immutable. */
     char service[MESH_NAME_SIZE];
     const char *node;
-    uint32_t one_in, delay_ms;
+    uint32_t delay_ms;
     struct logger *log;
     struct spans *spans;
     struct collector *collector;
@@ -93,13 +93,15 @@ int exporter_start(const mesh_trace_options *options, const char *node, struct l
         return MESH_EINVAL;
     }
     struct exporter *e = must_calloc(1, sizeof *e);
-    *e = (struct exporter){.node = node, .one_in = o.one_in, .delay_ms = o.delay_ms, .log = log};
+    *e = (struct exporter){.node = node, .delay_ms = o.delay_ms, .log = log};
     snprintf(e->service, sizeof e->service, "%s", o.service);
     int rc = collector_create(&o, &e->collector, why);
     if (rc == MESH_OK)
         rc = spans_create(o.max_waiting, &e->spans);
-    if (rc == MESH_OK)
+    if (rc == MESH_OK) {
+        spans_set_rate(e->spans, o.one_in);
         rc = threads_init(&e->thread, &(struct threads_options){.name = "mesh-traces", .max = 1});
+    }
     if (rc == MESH_OK)
         rc = threads_run(&e->thread, exporter_run, e);
     if (rc == MESH_OK)
@@ -121,14 +123,4 @@ void exporter_stop(struct exporter *exporter)
 struct spans *exporter_spans(const struct exporter *exporter)
 {
     return exporter->spans;
-}
-
-bool exporter_sample(const struct exporter *exporter, mesh_trace *trace)
-{
-    if (exporter->one_in == 0 || spans_random(exporter->spans) % exporter->one_in != 0)
-        return false;
-    const uint64_t id[2] = {spans_random(exporter->spans), spans_random(exporter->spans)};
-    *trace = (mesh_trace){.flags = MESH_TRACE_SAMPLED};
-    memcpy(trace->trace_id, id, sizeof trace->trace_id);
-    return true;
 }

@@ -19,7 +19,4 @@ void exporter_stop(struct exporter *exporter);
 /* Returns the queue to which spans are added. Thread-safe. */
 struct spans *exporter_spans(const struct exporter *exporter);
 
-/* Implements mesh_trace_sample. Thread-safe. */
-bool exporter_sample(const struct exporter *exporter, mesh_trace *trace);
-
 #endif

@@ -70,7 +70,11 @@ static void otlp_put_attributes(struct otlp_writer *w, const struct otlp_source 
 
 static void otlp_put_span(struct otlp_writer *w, const struct otlp_source *source, const struct span *s)
 {
-    static const char *const kinds[] = {[SPAN_CALL] = "call", [SPAN_CAST] = "cast", [SPAN_POST] = "post"};
+    static const char *const kinds[] = {[SPAN_CALL] = "call",
+                                        [SPAN_CAST] = "cast",
+                                        [SPAN_POST] = "post",
+                                        [SPAN_REMINDER] = "reminder",
+                                        [SPAN_RETURNED] = "returned"};
     char name[OTLP_NAME_SIZE];
     snprintf(name, sizeof name, "%s %s/%s", kinds[s->kind], s->capability, s->module);
     otlp_put_id(w, "{\"traceId\":", s->parent.trace_id, sizeof s->parent.trace_id);

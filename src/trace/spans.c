@@ -4,6 +4,7 @@
 #include <pthread.h>
 #include <stdatomic.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "base/clock.h"
 #include "base/random.h"
@@ -14,6 +15,7 @@ struct spans {
     /* Immutable. */
     uint32_t capacity;
     uint32_t batch; /* at most half the capacity, so that the next batch fills while one is sent */
+    uint32_t one_in;
     struct siphash_key key;
 
     _Atomic uint64_t counter; /* input of spans_random; relaxed, as each call only needs a unique value */
@@ -55,6 +57,21 @@ uint64_t spans_random(struct spans *spans)
     const uint64_t counter = atomic_fetch_add_explicit(&spans->counter, 1, memory_order_relaxed);
     const uint64_t number = siphash24(spans->key, &counter, sizeof counter);
     return number != 0 ? number : 1;
+}
+
+void spans_set_rate(struct spans *spans, uint32_t one_in)
+{
+    spans->one_in = one_in;
+}
+
+bool spans_sample(struct spans *spans, mesh_trace *trace)
+{
+    if (spans->one_in == 0 || spans_random(spans) % spans->one_in != 0)
+        return false;
+    const uint64_t id[2] = {spans_random(spans), spans_random(spans)};
+    *trace = (mesh_trace){.flags = MESH_TRACE_SAMPLED};
+    memcpy(trace->trace_id, id, sizeof trace->trace_id);
+    return true;
 }
 
 void spans_add(struct spans *spans, const struct span *span)

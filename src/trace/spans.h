@@ -9,7 +9,7 @@
 
 enum { SPAN_ID_BYTES = 128, SPAN_REASON_BYTES = 128, SPANS_BATCH = 512 };
 
-enum span_kind { SPAN_CALL, SPAN_CAST, SPAN_POST };
+enum span_kind { SPAN_CALL, SPAN_CAST, SPAN_POST, SPAN_REMINDER, SPAN_RETURNED };
 
 /* The handling of one message by a process (actor). */
 struct span {
@@ -35,6 +35,12 @@ void spans_destroy(struct spans *spans);
 
 /* Returns a nonzero random number, for ids and sampling. Thread-safe. */
 uint64_t spans_random(struct spans *spans);
+
+/* Sets the rate of spans_sample, before the queue is shared. 0, the default: none. */
+void spans_set_rate(struct spans *spans, uint32_t one_in);
+
+/* Decides at random whether to trace work that has no trace, and if so, begins one. Thread-safe. */
+bool spans_sample(struct spans *spans, mesh_trace *trace);
 
 /* Enqueues a copy, or counts the span as dropped if the queue is full. Thread-safe. */
 void spans_add(struct spans *spans, const struct span *span);

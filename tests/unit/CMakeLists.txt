@@ -48,6 +48,7 @@ if(NOT CMAKE_CROSSCOMPILING) # it loads libcurl, which the root for qemu lacks
 endif()
 mesh_test(unit durable_posts durable/posts_test.c store/fake.c NOT_UNDER thread)
 mesh_test(unit durable_reminders durable/reminders_test.c store/fake.c NOT_UNDER thread)
+mesh_test(unit durable_retries durable/retries_test.c store/fake.c NOT_UNDER thread)
 mesh_test(unit durable_keys durable/keys_test.c api/agent.c store/fake.c)
 mesh_test(unit containers_backoff containers/backoff_test.c)
 mesh_test(unit runtime_relations runtime/relations_test.c ONE_THREAD)

@@ -130,6 +130,28 @@ class process
         check(mesh_cancel_reminder(self_, name), "cancelling a reminder");
     }
 
+    // The number of the attempt, from 1, in the handler of a post, a returned post or a reminder; otherwise 0.
+    std::uint32_t attempt() const noexcept
+    {
+        return mesh_attempt(self_);
+    }
+
+    // A key that is the same in every attempt of that message, for outside effects; see mesh_attempt_key.
+    std::string attempt_key()
+    {
+        char key[MESH_ATTEMPT_KEY_SIZE];
+        check(mesh_attempt_key(self_, key), "reading the attempt key");
+        return key;
+    }
+
+    // Asks for that message to be delivered again later, without using up an attempt; see mesh_retry_after.
+    void retry_after(std::chrono::milliseconds delay)
+    {
+        const auto ms = delay.count() < 0 ? 0 : delay.count();
+        check(mesh_retry_after(self_, ms < UINT32_MAX ? static_cast<std::uint32_t>(ms) : UINT32_MAX),
+              "requesting a retry");
+    }
+
     // ---- Monitors, links, topics and timers ----
 
     mesh_ref monitor(const mesh_pid &other)

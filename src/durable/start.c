@@ -1,0 +1,98 @@
+/* Start of a durable process: its load, and the later start of its module. See start.h. */
+#include "durable/start.h"
+
+#include <assert.h>
+#include <stdlib.h>
+
+#include "base/alloc.h"
+#include "base/clock.h"
+#include "containers/backoff.h"
+#include "durable/durable.h"
+#include "durable/gate.h"
+#include "runtime/actor.h"
+#include "runtime/coroutine.h"
+#include "runtime/process.h"
+#include "runtime/process_activation.h"
+#include "runtime/quarantine.h"
+#include "runtime/runtime.h"
+#include "runtime/stats.h"
+#include "runtime/worker.h"
+
+enum { DURABLE_QUARANTINE_POLL_MS = 5000, DURABLE_BACKOFF_POLL_MS = 1000 };
+
+bool durable_is_housekeeping(const struct message *m)
+{
+    return m->kind == MESSAGE_DUE || m->kind == MESSAGE_POSTS || m->once == MESSAGE_ONCE_POST ||
+           m->once == MESSAGE_ONCE_KEY;
+}
+
+static int durable_run_restore(struct coroutine *c, struct actor *a, mesh_term state)
+{
+    user_begin(c->worker);
+    const int rc = a->class->module->ops.restore(&c->self, actor_state(a), state);
+    struct worker *w = process_after_user(c);
+    if (rc != MESH_OK)
+        return MESH_EINIT;
+    stats_count(worker_stats(w, a->class->index), COUNT_RESTORES);
+    return MESH_OK;
+}
+
+static void durable_make_dormant(struct coroutine *c, struct actor *a, const mesh_buf *state)
+{
+    c->gate->dormant_state =
+        (mesh_bytes){state != NULL ? must_copy(state->data, state->len) : NULL, state != NULL ? state->len : 0};
+    atomic_store_explicit(&a->last_use, (uint32_t)(c->worker->now_ns >> TICK_SHIFT), memory_order_relaxed);
+    atomic_fetch_or_explicit(&a->flags, ACTOR_DORMANT, memory_order_relaxed);
+}
+
+/* With `discard` only the version is needed, and the state may be unreadable. */
+int durable_restore(struct coroutine *c, struct actor *a, bool discard)
+{
+    const bool dormant = !discard && durable_is_housekeeping(c->current);
+    mesh_buf saved;
+    mesh_buf_init(&saved);
+    atomic_fetch_or_explicit(&a->flags, ACTOR_DURABLE, memory_order_relaxed);
+    int rc = durable_load(c, &saved);
+    if (dormant && (rc == MESH_OK || rc == MESH_ENOPROCESS)) {
+        durable_make_dormant(c, a, rc == MESH_OK ? &saved : NULL);
+        rc = MESH_OK;
+    } else if (rc == MESH_OK && !discard) {
+        rc = durable_run_restore(c, a, mesh_buf_term(&saved));
+    }
+    mesh_buf_fini(&saved);
+    return rc;
+}
+
+int durable_start(struct coroutine *c, struct message *m)
+{
+    struct actor *a = c->self.actor;
+    if (!actor_is_dormant(a))
+        return MESH_OK;
+    const mesh_bytes state = c->gate->dormant_state;
+    atomic_fetch_and_explicit(&a->flags, (uint16_t)~ACTOR_DORMANT, memory_order_relaxed);
+    c->load_failed = false;
+    c->current = m;
+    c->deadline_ns = m->kind == MESSAGE_CALL ? m->deadline_ns : 0;
+    c->refused = state.data != NULL ? durable_run_restore(c, a, (mesh_term){.data = state.data, .len = state.len})
+                                    : process_run_init(c, a, m);
+    c->current = NULL;
+    c->gate->dormant_state = (mesh_bytes){0};
+    free((void *)state.data);
+    return c->refused == MESH_OK ? MESH_OK : MESH_EINIT;
+}
+
+bool durable_is_forgotten(const struct coroutine *c)
+{
+    return actor_is_dormant(c->self.actor) && c->gate->dormant_state.data == NULL;
+}
+
+uint32_t durable_start_delay_ms(struct runtime *rt, struct actor *a)
+{
+    const mesh_bytes id = {actor_id(a), a->id_len};
+    const uint64_t remaining_ms = quarantine_look_up(rt, a->class, id, 0).remaining_ms;
+    if (remaining_ms > 0)
+        return remaining_ms < DURABLE_QUARANTINE_POLL_MS ? (uint32_t)remaining_ms : DURABLE_QUARANTINE_POLL_MS;
+    if (!actor_is_dormant(a) || !backoff_refuses(&rt->backoff, a->class->index, id, clock_now_ns()))
+        return 0;
+    return DURABLE_BACKOFF_POLL_MS;
+}
