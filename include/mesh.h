@@ -16,6 +16,7 @@
 #include <mesh/placement.h>
 #include <mesh/plugin.h>
 #include <mesh/process.h>
+#include <mesh/quarantine.h>
 #include <mesh/stats.h>
 #include <mesh/store.h>
 #include <mesh/supervisor.h>

@@ -40,7 +40,8 @@ typedef struct mesh_request {
 /* The outcome of a call. Release it with mesh_result_release. */
 typedef struct mesh_result {
     /* The reply. After MESH_ECRASHED or MESH_EINIT: the exit reason. After MESH_ECYCLE: the deadlocked processes as
-     * [{Module, Id}, ...], or nil if the deadlock was detected immediately. After other errors: nil. */
+     * [{Module, Id}, ...], or nil if the deadlock was detected immediately. After MESH_EBACKOFF: the signal, such as
+     * :SIGSEGV, if the id is in quarantine. Otherwise nil. */
     mesh_term value;
     mesh_pid pid; /* the process that replied; pid.number is 0 after an error */
     void *held;   /* private to the library: keeps value alive */

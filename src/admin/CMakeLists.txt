@@ -9,6 +9,7 @@ mesh_sources(
     live_process.c
     persistence.c
     process_control.c
+    quarantined.c
     search.c
     tools.c
     tools_code.c

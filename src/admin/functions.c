@@ -328,6 +328,8 @@ static const struct spawn_function functions_all[] = {
     {.function = "history", .arity = 1, .run = job_history},
     {.function = "log", .arity = 1, .run = job_log},
     {.function = "crashing", .arity = 0, .run = job_crashing},
+    {.function = "quarantined", .arity = 0, .run = job_quarantined},
+    {.function = "lift", .arity = 3, .run = job_lift},
     {.function = "find", .arity = 1, .run = job_search},
     {.function = "largest", .arity = 1, .run = job_largest},
     {.function = "look", .arity = 3, .run = job_inspect},

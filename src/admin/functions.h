@@ -27,6 +27,9 @@
  *    history(Seconds)           statistics of up to the last hour: node/services/stats_history.h
  *    log(Seconds)               [%{number, at_ms, level, message, fields}]: base/log_tail.h. 0: all retained lines
  *    crashing()                 [%{capability, module, id, crashes, ago_ms, backs_off}]: recently crashed ids
+ *    quarantined()              [%{capability, module, id, build, signal, signals, remaining_ms}] for the whole
+ *                                 cluster, as in mesh_quarantine_list
+ *    lift(Capability, Module, Id)    :ok when the id's quarantine has ended everywhere, as by mesh_quarantine_lift
  *    find(Prefix)               %{processes: [%{capability, module, id, alive}], more, has_store}: local processes and
  *                                 in-memory snapshots. Use ids to search a store
  *    largest(Part)              %{processes: [%{capability, module, id, bytes}], seen, weighed, parts}: the largest

@@ -8,7 +8,7 @@
 #include "admin/functions.h"
 #include "node/node.h"
 
-enum { FUNCTIONS_COUNT = 28 };
+enum { FUNCTIONS_COUNT = 30 };
 
 struct functions {
     struct spawn_requester requester; /* for deferred unlocked functions; must be first */
@@ -52,6 +52,10 @@ enum spawn_outcome job_largest(void *context, const struct spawn_call *call, mes
 enum spawn_outcome job_inspect(void *context, const struct spawn_call *call, mesh_buf *result);  /* process_control.c */
 enum spawn_outcome job_stop(void *context, const struct spawn_call *call, mesh_buf *result);     /* process_control.c */
 enum spawn_outcome job_sleep(void *context, const struct spawn_call *call, mesh_buf *result);    /* process_control.c */
+
+/* quarantined.c */
+enum spawn_outcome job_quarantined(void *context, const struct spawn_call *call, mesh_buf *result);
+enum spawn_outcome job_lift(void *context, const struct spawn_call *call, mesh_buf *result);
 
 /* Runs an unlocked function in a task. Implements `defer` of struct spawn. */
 enum spawn_outcome job_defer(struct functions *f, const struct spawn_function *function, const struct spawn_call *call,

@@ -13,6 +13,7 @@ mesh_sources(
     node.c
     plugin.c
     process.c
+    quarantine.c
     stats.c
     store.c
     supervisor.c

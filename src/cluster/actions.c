@@ -100,6 +100,7 @@ void action_shard(struct cluster *c, enum cluster_action_kind kind, const struct
     struct action_queued *a = action_add(c, block);
     a->is = (struct cluster_action){
         .kind = kind, .capability = bytes_pack(&at, capability_name(cap)), .shard = shard, .epoch = epoch};
+    a->is.abandoned = kind == CLUSTER_HOLD && cap->abandoned;
 }
 
 void action_snapshot(struct cluster *c, enum cluster_action_kind kind, uint16_t peer, const struct cluster_key *key,

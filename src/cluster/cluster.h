@@ -219,6 +219,7 @@ struct cluster_action {
     mesh_bytes capability; /* HOLD, RENEW, RELEASE, WAKE, LOG */
     uint32_t shard;        /* HOLD, PAUSE, RELEASE, WAKE */
     uint64_t epoch;        /* HOLD, RENEW */
+    bool abandoned;        /* HOLD: the first since a peer was lost with shards of the capability */
     struct cluster_key key;
     struct cluster_state state; /* ADOPT, CONFLICT */
     enum cluster_note note;

@@ -333,9 +333,12 @@ static void grants_end_promise(struct cluster_cap *cap, uint32_t shard, struct s
 static void grants_end_promises(struct cluster *c, struct cluster_cap *cap, uint16_t slot)
 {
     struct shards given = {NULL, 0, 0};
-    for (uint32_t s = 0; s < cap->record_count; s++)
-        if (cap->records[s].promise == slot)
-            grants_end_promise(cap, s, &given);
+    for (uint32_t s = 0; s < cap->record_count; s++) {
+        if (cap->records[s].promise != slot)
+            continue;
+        cap->abandoned = cap->abandoned || (cap->registered && c->members[slot].lost);
+        grants_end_promise(cap, s, &given);
+    }
     action_send_set(c, NO_MEMBER, OP_YIELD, cap, &given);
     shards_fini(&given);
     c->dirty = true;

@@ -211,6 +211,7 @@ struct cluster_cap {
     uint32_t orphan_releases; /* releases of shards that were not held, to pass on orphans */
     bool unmapped_orphans;    /* orphans are here, but there are no records to flag */
     bool announce_orphans;    /* handoff_announce_orphans has work to do */
+    bool abandoned;           /* a peer was lost with shards, and this node has gained none since */
     bool has_orphans;         /* some record may have SHARD_ORPHANS */
 };
 

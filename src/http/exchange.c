@@ -114,7 +114,8 @@ static enum MHD_Result exchange_respond_json(struct exchange *x, unsigned status
 
 enum MHD_Result exchange_respond_refusal(struct exchange *x)
 {
-    const bool has_reason = x->error == MESH_ECRASHED || x->error == MESH_EINIT;
+    const bool has_reason = x->error == MESH_ECRASHED || x->error == MESH_EINIT ||
+                            (x->error == MESH_EBACKOFF && x->value.len > 0 && mesh_match(x->value, "nil") != MESH_OK);
     const mesh_term none = {NULL, 0, NULL};
     mesh_buf json;
     mesh_buf_init(&json);

@@ -59,6 +59,8 @@ static int owner_put_error(mesh_buf *out, int error, const char *module, mesh_te
         return owner_put_undef(out, module);
     if (error == MESH_EINIT)
         return mesh_build(out, "{:error, ~t}", reason);
+    if (error == MESH_EBACKOFF && reason.len > 0 && mesh_match(reason, "nil") != MESH_OK) /* a quarantine's signal */
+        return mesh_build(out, "{:error, {~a, ~t}}", service_error(error, name), reason);
     return mesh_build(out, "{:error, ~a}", service_error(error, name));
 }
 

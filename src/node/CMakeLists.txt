@@ -13,6 +13,9 @@ mesh_sources(
     node.c
     pending_calls.c
     probes.c
+    quarantine_rows.c
+    quarantine_spread.c
+    quarantine_store.c
     recalls.c
     relay.c
     relay_serve.c
@@ -31,4 +34,5 @@ mesh_sources(
     wire/compact.c
     wire/envelope.c
     wire/envelope_any.c
-    wire/probe_message.c)
+    wire/probe_message.c
+    wire/quarantine_message.c)

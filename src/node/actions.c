@@ -12,6 +12,8 @@
 #include "durable/due.h"
 #include "node/links.h"
 #include "node/membership.h"
+#include "node/node.h"
+#include "node/quarantine_store.h"
 #include "placement/phash2.h"
 #include "runtime/epochs.h"
 #include "runtime/runtime.h"
@@ -136,6 +138,7 @@ static void action_hold(struct membership *m, const struct cluster_action *a)
     struct capability *cap = action_capability(m, a->capability);
     if (cap == NULL || a->shard >= cap->shards)
         return; /* the nodes disagree about the shard count, which is already logged */
+    quarantine_store_on_hold(m->node->quarantine_store, cap, a->abandoned);
     shard_set_guarded(cap, a->shard, true);
     shard_hold(cap, a->shard, a->epoch);
     action_add_guarded(m, cap, a->shard);

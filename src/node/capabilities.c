@@ -11,6 +11,7 @@
 #include "durable/due.h"
 #include "node/membership.h"
 #include "node/node.h"
+#include "node/quarantine_store.h"
 #include "node/services/name_list.h"
 #include "node/services/rights.h"
 #include "runtime/epochs.h"
@@ -89,7 +90,9 @@ static int capabilities_insert(struct capabilities *caps, struct capability_entr
 
 static void capabilities_hold_all(struct capabilities *caps, struct capability *capability)
 {
+    const struct mesh_node *node = caps->runtime->owner;
     uint64_t epoch = epochs_next(caps->runtime);
+    quarantine_store_on_hold(node->quarantine_store, capability, false);
     for (uint32_t shard = 0; shard < capability->shards; shard++)
         shard_hold(capability, shard, epoch);
     due_poll_soon(caps->runtime);

@@ -10,6 +10,7 @@
 #include "node/membership.h"
 #include "node/node.h"
 #include "node/pending_calls.h"
+#include "node/quarantine_spread.h"
 #include "node/recalls.h"
 #include "node/relay.h"
 #include "node/services/rights.h"
@@ -171,6 +172,8 @@ void event_finish(struct membership *m, struct link_event *event)
         event_log_refused(m, event);
         m->transport.ops->close(link->peer);
     }
+    if (event->kind == EVENT_UP && event->error == MESH_OK)
+        quarantine_spread_on_link_up(link);
     if (event->kind == EVENT_SYNC) {         /* everything ahead of it in the queue has been executed */
         (void)link_await_reservations(link); /* the peer may stop once it has the reply */
         relay_send_sync(m, link, event->number, true);

@@ -14,6 +14,7 @@
 #include "node/membership.h"
 #include "node/node.h"
 #include "node/probes.h"
+#include "node/quarantine_spread.h"
 #include "node/recalls.h"
 #include "node/relay.h"
 #include "node/request_routing.h"
@@ -90,6 +91,7 @@ void node_link_up(struct mesh_node *node, mesh_bytes name, uint32_t creation, en
     up->place = result_encode_node(name, creation);
     up->self.creation = creation;
     memcpy(up->self.node, name.data, name.len < MESH_NAME_SIZE ? name.len : MESH_NAME_SIZE - 1);
+    up->hash = membership_hash_node(up->self.node, creation);
     atomic_init(&up->refs, 1);
     atomic_init(&up->calls, NULL);
     *link = up;
@@ -175,10 +177,14 @@ static void link_receive_sync(struct node_link *link, const struct envelope *e)
     struct membership *m = link->m;
     pthread_mutex_lock(&m->lock);
     membership_observe_clock(m, e->clock);
-    if (e->op == ENVELOPE_SYNCED)
-        link_end_sync(link);
-    else
+    if (e->op == ENVELOPE_SYNCED) {
+        link->synced = e->number > link->synced ? e->number : link->synced;
+        if (link->synced >= link->sync_number)
+            link_end_sync(link);
+        pthread_cond_broadcast(&m->changed);
+    } else {
         event_enqueue(link, EVENT_SYNC, NULL, e->number);
+    }
     pthread_mutex_unlock(&m->lock);
 }
 
@@ -202,6 +208,8 @@ static void link_receive_recall(struct node_link *link, const struct envelope *e
 static int link_receive_other(struct node_link *link, struct worker *w, mesh_bytes message)
 {
     int rc = probes_receive(link, w, message);
+    if (rc == MESH_ENOMATCH)
+        rc = quarantine_spread_receive(link, message);
     return rc == MESH_ENOMATCH ? link_queue_message(link, message) : rc;
 }
 

@@ -32,6 +32,7 @@ struct node_link {
     void *peer;          /* the transport's handle */
     struct block *place; /* the peer's name and creation, for ticket_end; NULL if out of memory */
     mesh_pid self;       /* only node and creation are set */
+    uint64_t hash;       /* of both: membership_hash_node */
     enum cluster_kind kind;
     bool compact; /* both ends support compact frames */
 
@@ -41,8 +42,10 @@ struct node_link {
     _Atomic uint32_t durable;              /* the peer's calls in flight to durable processes here */
 
     /* Guarded by membership->lock. */
-    uint16_t slot; /* the peer's number in the cluster; 0 before and after */
-    bool syncing;  /* this draining node awaits the peer's SYNCED (membership_send_syncs) */
+    uint16_t slot;        /* the peer's number in the cluster; 0 before and after */
+    bool syncing;         /* this draining node awaits the peer's SYNCED (membership_send_syncs) */
+    uint64_t sync_number; /* of that SYNC */
+    uint64_t synced;      /* the highest number that the peer has confirmed */
 
     struct class *class_cache[LINK_CLASSES];     /* classes of recent requests, by hash; link's thread only */
     struct link_share shares[PENDING_PARTS_MAX]; /* one per part of the pending-call table */

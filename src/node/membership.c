@@ -75,8 +75,7 @@ static void membership_init_lock(struct membership *m)
     pthread_mutex_init(&m->lock, NULL);
 }
 
-/* Identifies a node in call chains (docs/wire.md). Unkeyed, because all nodes must compute the same value. */
-static uint64_t membership_hash_node(const char *name, uint32_t creation)
+uint64_t membership_hash_node(const char *name, uint32_t creation)
 {
     const struct siphash_key no_key = {0, 0};
     const uint64_t both[2] = {siphash24(no_key, name, strlen(name)), creation};
@@ -165,27 +164,83 @@ void membership_notify_all_linked(struct membership *m)
     pthread_mutex_unlock(&m->lock);
 }
 
+/* ---- peers ---- */
+
+static bool membership_is_peer(const struct node_link *link)
+{
+    return link != NULL && link->kind == CLUSTER_C && !link->is_down;
+}
+
+struct node_link **membership_hold_peers(struct membership *m, size_t *count)
+{
+    struct node_link **links = must_calloc(CLUSTER_MEMBERS_MAX, sizeof *links);
+    *count = 0;
+    pthread_mutex_lock(&m->lock);
+    for (size_t i = 0; i < CLUSTER_MEMBERS_MAX; i++)
+        if (membership_is_peer(m->links[i]))
+            links[(*count)++] = link_hold(m->links[i]);
+    pthread_mutex_unlock(&m->lock);
+    return links;
+}
+
+void membership_drop_peers(struct node_link **links, size_t count)
+{
+    while (count > 0)
+        link_drop(links[--count]);
+    free(links);
+}
+
+bool membership_has_peer(struct membership *m, uint64_t hash)
+{
+    bool found = false;
+    pthread_mutex_lock(&m->lock);
+    for (size_t i = 0; i < CLUSTER_MEMBERS_MAX && !found; i++)
+        found = membership_is_peer(m->links[i]) && m->links[i]->hash == hash;
+    pthread_mutex_unlock(&m->lock);
+    return found;
+}
+
+bool membership_confirm(struct membership *m, uint64_t until_ns)
+{
+    size_t count, confirmed = 0;
+    struct node_link **links = membership_hold_peers(m, &count);
+    pthread_mutex_lock(&m->lock);
+    const uint64_t number = ++m->last_number;
+    pthread_mutex_unlock(&m->lock);
+    for (size_t i = 0; i < count; i++)
+        relay_send_sync(m, links[i], number, false);
+    pthread_mutex_lock(&m->lock);
+    do {
+        while (confirmed < count && (links[confirmed]->synced >= number || links[confirmed]->is_down))
+            confirmed++;
+    } while (confirmed < count && wait_for_change(&m->changed, &m->lock, until_ns) == 0);
+    pthread_mutex_unlock(&m->lock);
+    membership_drop_peers(links, count);
+    return confirmed == count;
+}
+
+/* ---- draining ---- */
+
 void membership_send_syncs(struct membership *m)
 {
     struct node_link **links = must_calloc(CLUSTER_MEMBERS_MAX, sizeof *links);
     size_t count = 0;
     pthread_mutex_lock(&m->lock);
+    const uint64_t number = ++m->last_number;
     m->drained = true;
     for (size_t i = 0; i < CLUSTER_MEMBERS_MAX; i++) {
         struct node_link *link = m->links[i];
-        if (link == NULL || link->kind != CLUSTER_C || link->is_down || link->syncing)
+        if (!membership_is_peer(link) || link->syncing)
             continue;
         link->syncing = true;
+        link->sync_number = number;
         m->syncs++;
         links[count++] = link_hold(link);
     }
-    uint64_t number = ++m->last_number;
     pthread_mutex_unlock(&m->lock);
-    while (count > 0) {
-        relay_send_sync(m, links[--count], number, false);
-        link_drop(links[count]);
-    }
-    free(links);
+    for (size_t i = 0; i < count; i++)
+        relay_send_sync(m, links[i], number, false);
+    membership_drop_peers(links, count);
 }
 
 static uint64_t membership_deadline_ns(uint32_t ms)

@@ -18,7 +18,8 @@
  *    routes, recalls               the lock-free route cache, and message order when a route changes
  *    pending_calls, reply_batch    calls that await a peer, and their replies' path to the calling worker
  *    relay, beam                   requests and replies exchanged with C nodes, and with Elixir Mesh nodes
- *    probes                        deadlock detection across nodes */
+ *    probes                        deadlock detection across nodes
+ *    quarantine_spread             quarantined ids, which all nodes know */
 #ifndef NODE_MEMBERSHIP_H
 #define NODE_MEMBERSHIP_H
 
@@ -147,6 +148,20 @@ void membership_on_discovered(struct membership *m);
 
 /* Calls cluster_all_linked. Any thread. */
 void membership_notify_all_linked(struct membership *m);
+
+/* Identifies one run of a node (docs/wire.md). Unkeyed, because all nodes must compute the same value. */
+uint64_t membership_hash_node(const char *name, uint32_t creation);
+
+/* Returns references to the links of all C peers, which the second function drops. Any thread, without the lock. */
+struct node_link **membership_hold_peers(struct membership *m, size_t *count);
+void membership_drop_peers(struct node_link **links, size_t count);
+
+/* Whether a C node with this hash is linked. Any thread, without the lock. */
+bool membership_has_peer(struct membership *m, uint64_t hash);
+
+/* Waits until each C peer has confirmed that the messages sent to it so far have taken effect, or its link has ended.
+ * False: until_ns has passed. Blocks; call it without the lock. */
+bool membership_confirm(struct membership *m, uint64_t until_ns);
 
 /* Ends a drain by sending SYNC to every C peer, to confirm that it has seen the hand-off. Runner only, without the
  * lock. */

@@ -9,6 +9,8 @@
 #include "base/wait.h"
 #include "groups/groups.h"
 #include "node/membership.h"
+#include "node/quarantine_spread.h"
+#include "node/quarantine_store.h"
 #include "node/services/exports.h"
 #include "node/services/live.h"
 #include "node/services/rights.h"
@@ -29,6 +31,7 @@ static void node_free(struct mesh_node *node)
     exporter_stop(node_exporter(node));
     state_close(&node->runtime);
     runtime_fini(&node->runtime);
+    quarantine_store_destroy(node->quarantine_store);
     durable_fini(&node->durable);
     state_fini(&node->state);
     stats_history_destroy(node->history);
@@ -61,12 +64,14 @@ int node_create(const mesh_node_options *options, struct mesh_node **node)
     n->groups = groups_create(&n->runtime);
     n->history = stats_history_create(&n->runtime);
     capabilities_init(&n->capabilities, &n->runtime);
+    quarantine_spread_init(n);
     if (rc == MESH_OK)
         rc = runtime_start(&n->runtime);
     if (rc != MESH_OK) {
         node_free(n);
         return rc == MESH_ENOMEM ? MESH_ESYSTEM : rc;
     }
+    quarantine_store_start(n->quarantine_store);
     live_add(n);
     pattern_set_error_callback(node_log_pattern_error);
     *node = n;
@@ -167,6 +172,7 @@ int node_destroy(struct mesh_node *node)
     if (rc != MESH_OK)
         return rc;
     exports_close(node->exports);
+    quarantine_store_stop(node->quarantine_store);
     /* The last handlers have sent their replies, and the workers, which the transport needs, still run. */
     if (transport.ops != NULL)
         transport.ops->stop(transport.context);

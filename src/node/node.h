@@ -18,6 +18,7 @@ struct remote;
 struct groups;
 struct membership;
 struct membership_options;
+struct quarantine_store;
 struct stats_history;
 
 struct mesh_node {
@@ -25,13 +26,14 @@ struct mesh_node {
     struct state state;
     struct durable durable;
     struct capabilities capabilities;
-    struct transport transport;          /* stopped and destroyed with the node */
-    struct membership *membership;       /* NULL on a standalone node; immutable from the first call on */
-    struct remote *remote;               /* may be NULL; set before the first process, and destroyed with the node */
-    struct groups *groups;               /* process groups and topics */
-    struct exports *exports;             /* functions that other nodes may call */
-    struct rights *rights;               /* NULL allows everything; immutable from the first link on */
-    struct stats_history *history;       /* statistics of the last hour */
+    struct transport transport;    /* stopped and destroyed with the node */
+    struct membership *membership; /* NULL on a standalone node; immutable from the first call on */
+    struct remote *remote;         /* may be NULL; set before the first process, and destroyed with the node */
+    struct groups *groups;         /* process groups and topics */
+    struct exports *exports;       /* functions that other nodes may call */
+    struct rights *rights;         /* NULL allows everything; immutable from the first link on */
+    struct stats_history *history; /* statistics of the last hour */
+    struct quarantine_store *quarantine_store;
     _Atomic(struct exporter *) exporter; /* of trace spans, or NULL; set once */
     _Atomic uint32_t rpc_calls;          /* between node_enter_rpc and node_leave_rpc */
     _Atomic bool refuses_rpc;            /* node_destroy has begun to wait for rpc_calls */

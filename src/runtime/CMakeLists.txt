@@ -22,6 +22,7 @@ mesh_sources(
     process_activation.c
     process_signals.c
     quarantine.c
+    quarantine_list.c
     quarantine_table.c
     queue.c
     registered.c

@@ -13,12 +13,13 @@
 #include "base/limits.h"
 #include "runtime/actor.h"
 #include "runtime/coroutine.h"
-#include "runtime/quarantine_table.h"
 #include "runtime/runtime.h"
 
 enum { QUARANTINE_FILTER_WORDS = 256, QUARANTINE_SIGNAL_NAMES = 16 };
 
 struct quarantine {
+    struct quarantine_hooks hooks; /* constant once the runtime runs; NULL in a runtime without a node */
+
     /* Written under the lock. Relaxed, like runtime->quarantine_records: a start that must see a record is ordered
      * after it by the handover of its shard. */
     _Atomic uint64_t filter[QUARANTINE_FILTER_WORDS];
@@ -43,9 +44,19 @@ void quarantine_fini(struct runtime *rt)
     free(rt->quarantine);
 }
 
+void quarantine_set_hooks(struct runtime *rt, struct quarantine_hooks hooks)
+{
+    rt->quarantine->hooks = hooks;
+}
+
 static int64_t quarantine_now_ms(void)
 {
     return (int64_t)(clock_now_ns() / 1000000);
+}
+
+struct quarantine_time quarantine_now(void)
+{
+    return (struct quarantine_time){quarantine_now_ms(), clock_wall_ms()};
 }
 
 static struct quarantine_key quarantine_key_of(const struct class *class, mesh_bytes id)
@@ -129,21 +140,116 @@ static void quarantine_update_filter(struct runtime *rt)
         limit_reached(rt->limits, LIMIT_QUARANTINE);
 }
 
+/* Requires the lock. */
+static void quarantine_prune(struct runtime *rt, int64_t now_ms)
+{
+    struct quarantine_table *table = &rt->quarantine->table;
+    const uint32_t before = table->count;
+    quarantine_table_prune(table, now_ms);
+    if (table->count < before)
+        quarantine_update_filter(rt);
+}
+
+/* Requires the lock. */
+static enum quarantine_change quarantine_merge(struct runtime *rt, const struct quarantine_record *r, int64_t now_ms)
+{
+    struct quarantine *q = rt->quarantine;
+    const enum quarantine_change change = quarantine_table_merge(&q->table, r, now_ms);
+    q->imposed += change == QUARANTINE_IMPOSED;
+    quarantine_update_filter(rt);
+    return change;
+}
+
+static void quarantine_log(struct runtime *rt, const struct quarantine_record *r, enum quarantine_change change,
+                           enum quarantine_source source, const char *from)
+{
+    const mesh_log_field capability = log_bytes("capability", r->key.capability),
+                         module = log_bytes("module", r->key.module), id = log_bytes("id", r->key.id),
+                         signal = log_name("signal", mesh_str(r->signal)), signals = log_number("signals", r->signals),
+                         remaining =
+                             log_number("remaining_ms", (int64_t)quarantine_remaining_ms(r, quarantine_now_ms()));
+    if (change == QUARANTINE_IMPOSED && source == QUARANTINE_HERE)
+        log_write(&rt->log, MESH_LOG_ERROR, "id quarantined", capability, module, id, signal, signals, remaining);
+    else if (change == QUARANTINE_IMPOSED)
+        log_write(&rt->log, MESH_LOG_WARN, "learned of a quarantined id", capability, module, id, signal, signals,
+                  remaining, log_name("from", mesh_str(from)));
+    else if (change == QUARANTINE_LIFTED || (source == QUARANTINE_HERE && r->signals == 0))
+        log_write(&rt->log, MESH_LOG_INFO, "quarantine lifted", capability, module, id,
+                  log_name("from", mesh_str(from)));
+}
+
+/* Follows a merge, without the lock. The log comes last, because a thread that has crashed may hold its lock. */
+static void quarantine_announce(struct runtime *rt, const struct quarantine_record *r, enum quarantine_change change,
+                                enum quarantine_source source, const char *from)
+{
+    const struct quarantine_hooks *hooks = &rt->quarantine->hooks;
+    if (change != QUARANTINE_UNCHANGED && hooks->changed != NULL)
+        hooks->changed(hooks->context, r, change, source);
+    quarantine_log(rt, r, change, source, from);
+}
+
+static bool quarantine_await(struct runtime *rt, uint32_t wait_ms)
+{
+    const struct quarantine_hooks *hooks = &rt->quarantine->hooks;
+    return hooks->await == NULL || hooks->await(hooks->context, clock_now_ns() + (uint64_t)wait_ms * 1000000);
+}
+
+void quarantine_learn(struct runtime *rt, const struct quarantine_record *r, const char *peer)
+{
+    struct quarantine *q = rt->quarantine;
+    pthread_mutex_lock(&q->lock);
+    const enum quarantine_change change = quarantine_merge(rt, r, quarantine_now_ms());
+    pthread_mutex_unlock(&q->lock);
+    quarantine_announce(rt, r, change, peer != NULL ? QUARANTINE_PEER : QUARANTINE_STORE,
+                        peer != NULL ? peer : "store");
+}
+
+int quarantine_lift(struct runtime *rt, const struct quarantine_key *key, uint32_t wait_ms)
+{
+    struct quarantine *q = rt->quarantine;
+    uint32_t lifted = 0;
+    for (; lifted < QUARANTINE_RECORDS_MAX; lifted++) {
+        struct quarantine_record lift;
+        pthread_mutex_lock(&q->lock);
+        const struct quarantine_time time = quarantine_now();
+        const bool found = quarantine_after_lift(&q->table, key, time, &lift);
+        const enum quarantine_change change = found ? quarantine_merge(rt, &lift, time.now_ms) : QUARANTINE_UNCHANGED;
+        pthread_mutex_unlock(&q->lock);
+        if (!found)
+            break;
+        quarantine_announce(rt, &lift, change, QUARANTINE_HERE, rt->name);
+    }
+    if (lifted == 0)
+        return MESH_ENOPROCESS;
+    return quarantine_await(rt, wait_ms) ? MESH_OK : MESH_ETIMEOUT;
+}
+
+void quarantine_copy(struct runtime *rt, struct quarantine_table *copy)
+{
+    struct quarantine *q = rt->quarantine;
+    pthread_mutex_lock(&q->lock);
+    quarantine_prune(rt, quarantine_now_ms());
+    quarantine_table_copy(copy, &q->table);
+    pthread_mutex_unlock(&q->lock);
+}
+
 void quarantine_blame(struct runtime *rt, const struct class *class, mesh_bytes id, uint64_t saved_message,
                       const char *signal, uint32_t wait_ms)
 {
     struct quarantine *q = rt->quarantine;
     const struct quarantine_key key = quarantine_key_of(class, id);
-    (void)wait_ms;
     if (class->capability->supervised)
         return;
     pthread_mutex_lock(&q->lock);
-    const struct quarantine_time time = {quarantine_now_ms(), clock_wall_ms()};
+    const struct quarantine_time time = quarantine_now();
     const struct quarantine_record r =
         quarantine_after_signal(&q->table, &key, signal, saved_message, rt->options.quarantine_ms, time);
-    q->imposed += quarantine_table_merge(&q->table, &r, time.now_ms) == QUARANTINE_IMPOSED;
-    quarantine_update_filter(rt);
+    const enum quarantine_change change = quarantine_merge(rt, &r, time.now_ms);
     pthread_mutex_unlock(&q->lock);
+    quarantine_announce(rt, &r, change, QUARANTINE_HERE, rt->name);
+    if (wait_ms > 0 && !quarantine_await(rt, wait_ms))
+        log_write(&rt->log, MESH_LOG_WARN, "quarantine is not yet confirmed by all peers and the store",
+                  log_number("waited_ms", wait_ms));
 }
 
 void quarantine_report(struct runtime *rt, const struct coroutine *c, const char *signal, uint32_t wait_ms)
@@ -172,6 +278,7 @@ void quarantine_read_stats(struct runtime *rt, mesh_stats *stats)
     struct quarantine *q = rt->quarantine;
     pthread_mutex_lock(&q->lock);
     const int64_t now_ms = quarantine_now_ms();
+    quarantine_prune(rt, now_ms);
     stats->quarantined = 0;
     for (uint32_t i = 0; i < q->table.count; i++)
         stats->quarantined += quarantine_remaining_ms(q->table.records[i], now_ms) > 0;

@@ -15,6 +15,8 @@
 #include <mesh/bytes.h>
 #include <mesh/stats.h>
 
+#include "runtime/quarantine_table.h"
+
 struct class;
 struct coroutine;
 struct message;
@@ -58,5 +60,35 @@ void quarantine_note_unclean(struct runtime *rt);
 
 /* Fills the quarantine's fields of the statistics. */
 void quarantine_read_stats(struct runtime *rt, mesh_stats *stats);
+
+/* ---- For the node, which spreads and stores the records ---- */
+
+enum quarantine_source { QUARANTINE_HERE, QUARANTINE_PEER, QUARANTINE_STORE };
+
+/* Called without a lock. */
+struct quarantine_hooks {
+    void *context;
+    /* A merge of r has changed the table. Must not block. */
+    void (*changed)(void *context, const struct quarantine_record *r, enum quarantine_change change,
+                    enum quarantine_source source);
+    /* Waits until the peers and the store have all changes so far. False: until_ns has passed. */
+    bool (*await)(void *context, uint64_t until_ns);
+};
+
+/* Call it before the runtime starts. */
+void quarantine_set_hooks(struct runtime *rt, struct quarantine_hooks hooks);
+
+/* Reads the clocks that a node's records use. */
+struct quarantine_time quarantine_now(void);
+
+/* Merges a record from the named peer, or from the store if that is NULL. */
+void quarantine_learn(struct runtime *rt, const struct quarantine_record *r, const char *peer);
+
+/* Lifts an id's quarantine in all builds, and waits like quarantine_report. MESH_ENOPROCESS: the id has no signals.
+ * MESH_ETIMEOUT. */
+int quarantine_lift(struct runtime *rt, const struct quarantine_key *key, uint32_t wait_ms);
+
+/* Copies the records. The caller ends the copy with quarantine_table_fini. */
+void quarantine_copy(struct runtime *rt, struct quarantine_table *copy);
 
 #endif

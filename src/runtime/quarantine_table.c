@@ -34,7 +34,7 @@ uint32_t quarantine_signals_of(const struct quarantine_record *r, uint64_t messa
     return 0;
 }
 
-bool quarantine_same_id(const struct quarantine_key *a, const struct quarantine_key *b)
+static bool quarantine_same_id(const struct quarantine_key *a, const struct quarantine_key *b)
 {
     return bytes_equal(a->id, b->id) && bytes_equal(a->module, b->module) && bytes_equal(a->capability, b->capability);
 }
@@ -129,6 +129,15 @@ void quarantine_table_fini(struct quarantine_table *t)
         quarantine_table_remove(t, 0);
 }
 
+void quarantine_table_copy(struct quarantine_table *to, const struct quarantine_table *from)
+{
+    *to = (struct quarantine_table){.count = from->count};
+    for (uint32_t at = 0; at < from->count; at++) {
+        to->records[at] = quarantine_create_record(&from->records[at]->key);
+        quarantine_join(to->records[at], from->records[at]);
+    }
+}
+
 void quarantine_table_prune(struct quarantine_table *t, int64_t now_ms)
 {
     for (uint32_t at = t->count; at-- > 0;)
@@ -219,12 +228,20 @@ struct quarantine_record quarantine_after_signal(const struct quarantine_table *
     return r;
 }
 
-struct quarantine_record quarantine_after_lift(const struct quarantine_record *r, struct quarantine_time time)
+bool quarantine_after_lift(const struct quarantine_table *t, const struct quarantine_key *key,
+                           struct quarantine_time time, struct quarantine_record *lift)
 {
-    /* A lift is remembered for as long as any copy of the record that it replaces. */
-    const int64_t end_ms = quarantine_end_ms(r);
-    return (struct quarantine_record){.key = r->key,
-                                      .era = quarantine_next_era(r->era, time.wall_ms),
-                                      .since_ms = time.now_ms,
-                                      .length_ms = end_ms > time.now_ms ? (uint32_t)(end_ms - time.now_ms) : 0};
+    for (uint32_t i = 0; i < t->count; i++) {
+        const struct quarantine_record *r = t->records[i];
+        if (r->signals == 0 || r->era == UINT64_MAX || quarantine_is_forgotten(r, time.now_ms) ||
+            !quarantine_same_id(&r->key, key))
+            continue;
+        /* With this length, the lift is remembered for as long as any copy of the record that it replaces. */
+        *lift = (struct quarantine_record){.key = {key->capability, key->module, key->id, r->key.build},
+                                           .era = quarantine_next_era(r->era, time.wall_ms),
+                                           .since_ms = time.now_ms,
+                                           .length_ms = (uint32_t)quarantine_remaining_ms(r, time.now_ms)};
+        return true;
+    }
+    return false;
 }

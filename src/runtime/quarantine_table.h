@@ -70,6 +70,9 @@ enum quarantine_change {
 
 void quarantine_table_fini(struct quarantine_table *t);
 
+/* Makes `to`, which need not be initialized, a deep copy of `from`. */
+void quarantine_table_copy(struct quarantine_table *to, const struct quarantine_table *from);
+
 /* Returns the record of a key, or NULL if there is none or it is forgotten. It is valid until the table changes. */
 const struct quarantine_record *quarantine_table_find(const struct quarantine_table *t,
                                                       const struct quarantine_key *key, int64_t now_ms);
@@ -81,20 +84,21 @@ enum quarantine_change quarantine_table_merge(struct quarantine_table *t, const 
 /* Frees the forgotten records. */
 void quarantine_table_prune(struct quarantine_table *t, int64_t now_ms);
 
-/* These return the record that follows an event, which the caller merges. It borrows the key.
+/* Returns the record that follows a signal, which the caller merges. It borrows the key.
  * message: the saved message that was being delivered, or 0. */
 struct quarantine_record quarantine_after_signal(const struct quarantine_table *t, const struct quarantine_key *key,
                                                  const char *signal, uint64_t message, uint32_t first_ms,
                                                  struct quarantine_time time);
-struct quarantine_record quarantine_after_lift(const struct quarantine_record *r, struct quarantine_time time);
+
+/* Likewise for a lift, in one of the builds in which the id has signals; key->build is ignored. False: there is none.
+ */
+bool quarantine_after_lift(const struct quarantine_table *t, const struct quarantine_key *key,
+                           struct quarantine_time time, struct quarantine_record *lift);
 
 /* Returns the time until the quarantine ends, or 0. */
 uint64_t quarantine_remaining_ms(const struct quarantine_record *r, int64_t now_ms);
 
 /* Returns how many signals a saved message was blamed for. */
 uint32_t quarantine_signals_of(const struct quarantine_record *r, uint64_t message);
-
-/* Whether two keys name the same id, in any builds. */
-bool quarantine_same_id(const struct quarantine_key *a, const struct quarantine_key *b);
 
 #endif

@@ -161,7 +161,7 @@ static mesh_term shell_function_or_nil(mesh_term term)
 }
 
 /* Encodes an error as Elixir Mesh 0.1.4 returns it, where a shard owner calls the process and both are GenServers.
- * Errors without an equivalent become {:error, name}. `why` is read for MESH_ECRASHED and MESH_EINIT. */
+ * Errors without an equivalent become {:error, name}. `why` is read for MESH_ECRASHED, MESH_EINIT and MESH_EBACKOFF. */
 static int shell_function_put_failure(mesh_buf *out, const struct shell_request *q, int error, const mesh_result *why)
 {
     const mesh_request *to = &q->request;
@@ -185,6 +185,8 @@ static int shell_function_put_failure(mesh_buf *out, const struct shell_request 
                           why->value, &why->pid, payload, mesh_shard_for(to->id), to->id, payload, (const char *)module,
                           to->capability, init_arg);
     default:
+        if (error == MESH_EBACKOFF && mesh_match(shell_function_or_nil(why->value), "nil") != MESH_OK)
+            return mesh_build(out, "{:error, {~a, ~t}}", shell_function_reason_of(error, name), why->value);
         return mesh_build(out, "{:error, ~a}", shell_function_reason_of(error, name));
     }
 }

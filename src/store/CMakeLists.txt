@@ -26,6 +26,7 @@ mesh_sources(
     states_load.c
     states_merge.c
     store.c
+    system_rows.c
     vfs.c
     wal.c)
 

@@ -85,7 +85,8 @@ struct store_info {
 };
 
 struct store_engine {
-    bool shared; /* other nodes may write to it */
+    bool shared;      /* other nodes may write to it */
+    bool is_database; /* it outlives the programs that use it, and cannot tell whether they closed it */
 
     int (*open)(const char *where, void **context, mesh_reason *why);
     /* Optional: like open, but returns MESH_EINVAL instead of creating the store. */
@@ -119,6 +120,8 @@ struct store_engine {
     int (*list_rows)(void *context, const struct store_range *range, struct store_page *page, mesh_reason *why);
     int (*next_capability)(void *context, mesh_bytes *capability, mesh_reason *why);
 
+    /* Optional: whether the previous user did not close the store. Called once, after open. */
+    bool (*was_left_open)(const void *context);
     /* Optional: implements store_copy. */
     int (*copy)(void *context, const char *to, mesh_reason *why);
     /* Optional: implements store_check. With `idle`, no commit runs during the call, so its state may be read too. */

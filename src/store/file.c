@@ -331,6 +331,12 @@ static void file_close(void *context)
     file_free(f);
 }
 
+static bool file_was_left_open(const void *context)
+{
+    const struct file *f = context;
+    return f->states.was_open;
+}
+
 const struct store_engine file_engine = {.open = file_open,
                                          .open_existing = file_open_existing,
                                          .close = file_close,
@@ -341,5 +347,6 @@ const struct store_engine file_engine = {.open = file_open,
                                          .list_ids = file_list_ids,
                                          .list_rows = file_list_rows,
                                          .next_capability = file_next_capability,
+                                         .was_left_open = file_was_left_open,
                                          .copy = file_copy,
                                          .check = file_check};

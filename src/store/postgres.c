@@ -254,6 +254,7 @@ static const char *postgres_check(void *context, bool idle)
 }
 
 const struct store_engine postgres_engine = {.shared = true,
+                                             .is_database = true,
                                              .open = postgres_open,
                                              .open_existing = postgres_open_existing,
                                              .close = postgres_close,

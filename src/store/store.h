@@ -36,13 +36,15 @@ struct store_id {
 
 /* The kinds of rows that a process has in a store. */
 enum store_part {
-    STORE_STATE,       /* the state: one row with an empty name */
-    STORE_POST,        /* an outgoing post (exactly-once cast) that is not yet acknowledged */
-    STORE_MARK,        /* a sender's high-water mark: its highest post number received */
-    STORE_REMINDER,    /* a scheduled message to the process itself */
-    STORE_KEY,         /* an idempotency key and its reply */
-    STORE_ATTEMPT,     /* the failed attempts of a post or reminder: durable/letter_rows.h */
-    STORE_DEAD_LETTER, /* a reminder or returned post that was given up */
+    STORE_STATE,          /* the state: one row with an empty name */
+    STORE_POST,           /* an outgoing post (exactly-once cast) that is not yet acknowledged */
+    STORE_MARK,           /* a sender's high-water mark: its highest post number received */
+    STORE_REMINDER,       /* a scheduled message to the process itself */
+    STORE_KEY,            /* an idempotency key and its reply */
+    STORE_ATTEMPT,        /* the failed attempts of a post or reminder: durable/letter_rows.h */
+    STORE_DEAD_LETTER,    /* a reminder or returned post that was given up */
+    STORE_QUARANTINE = 7, /* system rows: node/quarantine_rows.h */
+    STORE_HOLDER = 8,
     STORE_PART_MAX = 127,
     STORE_MORE_MARKS, /* pseudo-row from store_load: further marks exist, which store_find can fetch */
 };
@@ -183,6 +185,13 @@ uint64_t store_identity(const struct store *store);
 
 /* Returns the path, or the server and database without a password. Valid as long as the store. */
 const char *store_name(const struct store *store);
+
+/* Whether the store is a database server. */
+bool store_is_database(const struct store *store);
+
+/* Whether the previous program did not close the store, and no node has stopped cleanly since. A database cannot tell.
+ * Thread-safe. */
+bool store_was_left_open(struct store *store);
 
 /* Whether other nodes may write to the store. If so, a reply to a read must wait for a version check. */
 bool store_is_shared(const struct store *store);

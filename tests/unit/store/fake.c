@@ -301,10 +301,16 @@ struct store *fake_open(struct fake *f, bool shared)
     .open = fake_begin, .close = fake_end, .commit = fake_commit, .load = fake_load, .find = fake_find_one,            \
     .list_due = fake_list_due, .list_ids = fake_list_ids
     static const struct store_engine one = {FAKE_ENGINE},
-                                     many = {.shared = true, .describe = fake_describe, FAKE_ENGINE};
+                                     many = {.shared = true, .describe = fake_describe, FAKE_ENGINE},
+                                     database = {
+                                         .shared = true, .is_database = true, .describe = fake_describe, FAKE_ENGINE};
     struct store *store = NULL;
     mesh_reason why = {""};
-    assert_int_equal(store_open_as(shared ? &many : &one, (const char *)f, &store, &why), MESH_OK);
+    assert_int_equal(store_open_as(f->is_database ? &database
+                                   : shared       ? &many
+                                                  : &one,
+                                   (const char *)f, &store, &why),
+                     MESH_OK);
     return store;
 }
 

@@ -20,6 +20,7 @@ struct fake {
     bool dead;           /* its node was killed: saves have no effect */
     uint32_t marks;      /* maximum marks loaded with a process; 0: all */
     struct fake *at;     /* another fake whose states it shares, or NULL; set before opening */
+    bool is_database;    /* nodes leave holder rows in it; set before opening */
 
     /* Faults for simulated tests, whose code cannot run while a commit waits. These end by themselves. */
     uint64_t away_until_ns;            /* until this time of clock_now_ns, every commit, load and list fails */
