@@ -50,6 +50,7 @@ pkg_check_modules(JANSSON REQUIRED IMPORTED_TARGET jansson)
 mesh_fuzz(traceparent traceparent PkgConfig::JANSSON)
 mesh_fuzz(store_record store_record)
 mesh_fuzz(store_wal store_wal)
+mesh_fuzz(letter_rows letter_rows)
 
 # libei has no pkg-config file, and its header is in a folder of Erlang's.
 find_path(EI_INCLUDE ei.h PATHS /usr/lib/erlang/usr/include)

@@ -1,6 +1,6 @@
-/* Property test of exactly-once posts. A ring of accounts pay each other under every fault of testbed.h; receivers
- * also crash, and accounts are closed. At the end no payment may be missing or duplicated. An account records the
- * payments that it has received, and forwards that record with its balance when it is closed. */
+/* Property test of exactly-once posts. A ring of accounts pay each other under every fault of testbed.h; handlers
+ * also fail or ask for retries, and accounts are closed. At the end each payment is in one account or dead letter. An
+ * account records the payments that it has received, and forwards that record with its balance when it is closed. */
 #include "unit/check.h"
 
 #include <string.h>
@@ -8,12 +8,15 @@
 #include <mesh.h>
 #include <mesh_test.h>
 
+#include "durable/letter_rows.h"
+#include "node/node.h"
 #include "property/testbed.h"
+#include "runtime/quarantine.h"
 
 enum { SEEDS = 10, IDS = 5, OPS = 200, FUNDS = 1000, STEPS = 150, CALL_MS = 3000 };
 
 static uint32_t crash_in; /* a receiver crashes one time in so many; 0: never */
-static int returned;
+static int returned, dead_letters;
 
 /* ---- Accounts ---- */
 
@@ -65,7 +68,8 @@ static int account_take(struct account *a, mesh_term message)
 
 static int account_cast(mesh_process *self, void *state, mesh_term message)
 {
-    (void)self;
+    if (mesh_attempt(self) > 0 && testbed_random(10) == 0)
+        return mesh_retry_after(self, (uint32_t)testbed_random(2000));
     int rc = account_take(state, message);
     return crash_in != 0 && testbed_random(crash_in) == 0 ? MESH_EINVAL : rc;
 }
@@ -73,10 +77,9 @@ static int account_cast(mesh_process *self, void *state, mesh_term message)
 static int account_info(mesh_process *self, void *state, mesh_term message)
 {
     mesh_term post;
-    (void)self;
     returned++;
     int rc = mesh_match(message, "{:returned, :crashed, {_, _, _}, ~t}", &post);
-    return rc == MESH_OK ? account_take(state, post) : rc;
+    return rc == MESH_OK ? account_cast(self, state, post) : rc;
 }
 
 static int account_snapshot(mesh_process *self, const void *state, mesh_buf *out)
@@ -100,7 +103,8 @@ static const mesh_module account = {.size = sizeof account,
                                     .handle_info = account_info,
                                     .snapshot = account_snapshot,
                                     .restore = account_restore,
-                                    .durable = true};
+                                    .durable = true,
+                                    .post_attempts = 4};
 
 /* ---- A run ---- */
 
@@ -158,39 +162,70 @@ static void close_one(void)
 
 static void break_something(void)
 {
-    switch (testbed_random(10)) {
+    switch (testbed_random(11)) {
     case 0:
         close_one();
         break;
     case 1:
         crash_in = (uint32_t)testbed_random(4);
         break;
+    case 2: /* from now on, the node commits a note before each post */
+        quarantine_note_unclean(&testbed_random_node(&testbed)->node->runtime);
+        break;
     default:
         testbed_inject_fault(&testbed);
     }
 }
 
+struct totals {
+    int64_t sum;
+    uint32_t times[OPS + 1];
+};
+
+static void add_payments(struct totals *totals, mesh_term term)
+{
+    int64_t cents;
+    mesh_bytes had;
+    assert_int_equal(mesh_match(term, "{~i, ~b}", &cents, &had), MESH_OK);
+    totals->sum += cents;
+    for (size_t i = 0; i < had.len; i++)
+        totals->times[((const uint8_t *)had.data)[i]]++;
+}
+
+static void add_dead_letter(void *context, const struct store_row *row)
+{
+    struct letter_dead dead;
+    mesh_term post;
+    assert_int_not_equal(row->part, STORE_POST);
+    if (row->part != STORE_DEAD_LETTER)
+        return;
+    assert_int_equal(letter_decode_dead(row->value, &dead), MESH_OK);
+    assert_int_equal(mesh_match(dead.info, "{:returned, :crashed, _, ~t}", &post), MESH_OK);
+    add_payments(context, post);
+    dead_letters++;
+}
+
 static void expect_all(void)
 {
-    int64_t sum = 0;
-    uint32_t times[OPS + 1] = {0};
+    struct totals totals = {0};
+    const uint32_t *times = totals.times;
     for (int place = 0; place < IDS; place++) {
+        const char id = (char)('a' + place);
+        const struct store_id of = {mesh_str("bank"), mesh_str("Account"), {&id, 1}};
+        struct store_version version;
         mesh_result result;
-        int64_t cents;
-        mesh_bytes had;
-        testbed_query(&testbed, (char)('a' + place), &result);
-        assert_int_equal(mesh_match(result.value, "{~i, ~b}", &cents, &had), MESH_OK);
-        sum += cents;
-        for (size_t i = 0; i < had.len; i++)
-            times[((const uint8_t *)had.data)[i]]++;
+        testbed_query(&testbed, id, &result);
+        add_payments(&totals, result.value);
         mesh_result_release(&result);
+        assert_int_equal(store_load(testbed_random_node(&testbed)->store, &of, &version, add_dead_letter, &totals),
+                         MESH_OK);
     }
     for (int op = 1; op <= ops; op++)
         if (times[op] > 1 || (times[op] == 0 && fate[op] == FATE_DONE) || (times[op] == 1 && fate[op] == FATE_REFUSED))
             fail_msg("seed %d: payment %d has arrived %d times, and its fate is %d", (int)testbed.seed, op,
                      (int)times[op], (int)fate[op]);
-    if (sum != (int64_t)IDS * FUNDS)
-        fail_msg("seed %d: %d in all accounts, and not %d", (int)testbed.seed, (int)sum, IDS * FUNDS);
+    if (totals.sum != (int64_t)IDS * FUNDS)
+        fail_msg("seed %d: %d in all accounts, and not %d", (int)testbed.seed, (int)totals.sum, IDS * FUNDS);
 }
 
 static void play(uint64_t seed)
@@ -225,10 +260,10 @@ static void no_payment_is_lost_or_duplicated(void **state)
 {
     (void)state;
     const uint64_t seeds = testbed_run_seeds(SEEDS, play);
-    print_message("%d paid, %d refused, %d unknown, %d came back\n", (int)fates[FATE_DONE], (int)fates[FATE_REFUSED],
-                  (int)fates[FATE_UNKNOWN], returned);
+    print_message("%d paid, %d refused, %d unknown, %d came back, %d dead letters\n", (int)fates[FATE_DONE],
+                  (int)fates[FATE_REFUSED], (int)fates[FATE_UNKNOWN], returned, dead_letters);
     assert_true(seeds == 1 || fates[FATE_DONE] > fates[FATE_UNKNOWN]); /* it was not all in vain */
-    assert_true(seeds == 1 || returned > 0);
+    assert_true(seeds == 1 || (returned > 0 && dead_letters > 0));
 }
 
 int main(void)

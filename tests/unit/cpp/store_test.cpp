@@ -1,9 +1,11 @@
 // Tests of mesh::store: process state survives a node restart, and posts, reminders and idempotency keys work from C++.
 #include <chrono>
 #include <cstdlib>
+#include <stdexcept>
 #include <string>
 #include <string_view>
 #include <tuple>
+#include <utility>
 
 #include <unistd.h>
 
@@ -59,8 +61,20 @@ struct giver {
     {
         all += message.as<std::int64_t>();
     }
-    void handle_info(mesh::process &, mesh::term message)
+    // Throws in the first attempt, asks for a retry in the second, and then takes the message.
+    void handle_info(mesh::process &self, mesh::term message)
     {
+        static std::string first_key;
+        static bool asked;
+        if (self.attempt() == 1) {
+            first_key = self.attempt_key();
+            throw std::runtime_error("not yet");
+        }
+        CHECK(self.attempt() == 2 && self.attempt_key() == first_key && first_key.size() == 32);
+        if (!std::exchange(asked, true)) {
+            self.retry_after(std::chrono::milliseconds(1));
+            return;
+        }
         using reminder = std::tuple<mesh::atom, std::string_view, std::uint64_t, std::uint64_t, std::int64_t>;
         all += std::get<4>(message.as<reminder>());
     }
@@ -92,6 +106,7 @@ void post_and_remind(const std::string &path)
     mesh::node node(options);
     mesh::module<giver> module("Giver");
     module.durable = true;
+    module.reminder_retry_ms = 1;
     node.add(module);
     node.add_capability("sums");
     CHECK(node.call<std::int64_t>({"sums", "Giver", "a"}, 5) == 0);

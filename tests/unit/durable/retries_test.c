@@ -14,6 +14,7 @@
 #include "runtime/classes.h"
 #include "runtime/coroutine.h"
 #include "runtime/quarantine.h"
+#include "trace/spans.h"
 #include "unit/store/fake.h"
 
 enum { RUNS_MAX = 256, KEY_MS = 60000, QUARANTINE_MS = 30000 };
@@ -76,6 +77,8 @@ static int handle_saved(mesh_process *self, int64_t *count, mesh_term payload, b
         atomic_store(&self->runtime->stopping, true);
         return MESH_OK;
     }
+    if (is(payload, ":forward"))
+        return mesh_post(self, &(mesh_request){.capability = "c", .module = "Subject", .id = mesh_str("y")});
     t.snapshot_fails = is(payload, ":unsavable");
     if (is(payload, ":messy"))
         (void)mesh_cancel_reminder(self, "other");
@@ -448,6 +451,27 @@ static void the_key_of_a_message_never_changes(void **state)
     assert_string_equal(run_of(":posted", 0)->key, "cdff87f012acfeb2efe2604ce4a910f7");
 }
 
+static void a_reminder_and_its_post_are_sampled_like_a_request(void **state)
+{
+    struct spans *spans;
+    const struct span *batch;
+    (void)state;
+    start_node();
+    assert_int_equal(spans_create(2 * SPANS_BATCH, &spans), MESH_OK);
+    spans_close(spans); /* spans_await does not block */
+    t.node->runtime.spans = spans;
+    for (uint32_t one_in = 0; one_in < 2; one_in++) {
+        spans_set_rate(spans, one_in);
+        call("x", "{:remind, :r, 10, 0, :forward}");
+        mesh_test_advance(100);
+        assert_int_equal(spans_await(spans, 0, &batch), 2 * one_in);
+    }
+    assert_true(batch[0].kind == SPAN_REMINDER && batch[1].kind == SPAN_POST);
+    assert_memory_equal(batch[1].parent.span_id, batch[0].span_id, sizeof batch->span_id);
+    t.node->runtime.spans = NULL;
+    spans_destroy(spans);
+}
+
 /* ---- Posts ---- */
 
 static void failing_posts_do_not_lock_their_receiver(void **state)
@@ -650,6 +674,7 @@ int main(void)
         BOTH_STORES(a_requested_retry_is_no_attempt_and_no_crash),
         BOTH_STORES(equal_reminders_have_different_keys),
         BOTH_STORES(the_key_of_a_message_never_changes),
+        BOTH_STORES(a_reminder_and_its_post_are_sampled_like_a_request),
         BOTH_STORES(failing_posts_do_not_lock_their_receiver),
         BOTH_STORES(a_failing_return_becomes_a_dead_letter_that_can_be_retried),
         BOTH_STORES(a_waiting_post_is_reported_and_is_no_failed_call),
