@@ -65,7 +65,7 @@ typedef struct mesh_trace_options {
     const char *service; /* the spans' service.name, at most 255 bytes; default "mesh" */
     const char *const *headers; /* extra HTTP headers for the collector, each as "Name: value" */
     size_t header_count;        /* number of entries in headers, at most 16 */
-    uint32_t one_in;            /* mesh_trace_sample traces one in this many requests; default: none */
+    uint32_t one_in;            /* one in this many reminders and mesh_trace_sample calls is traced; default: none */
     /* maximum queued spans, beyond which new ones are dropped; default 8,192, at most 1,048,576 */
     uint32_t max_waiting;
     uint32_t delay_ms;   /* maximum time in ms that a span waits for its batch of 512 to fill; default 1,000 */
