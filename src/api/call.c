@@ -131,7 +131,7 @@ static OFF_PATH int api_call_reply(mesh_from from, const uint8_t *data, size_t l
 {
     const mesh_term value = {data, len, owner};
     const struct message *m = from.call;
-    const int rc = m == NULL ? MESH_EINVAL : check_term_argument(m->runtime, "mesh_reply", "value", value);
+    const int rc = m == NULL ? MESH_EINVAL : check_term_argument(message_runtime(m), "mesh_reply", "value", value);
     return rc == MESH_OK ? ticket_answer(from, value) : rc;
 }
 
@@ -139,7 +139,7 @@ int mesh_reply(mesh_from from, mesh_term value)
 {
     const struct message *m = from.call;
     const bool is_short = m != NULL && value.owner == MESH_TERM_SOUND && value.len - 1 < MESSAGE_INLINE &&
-                          value.len <= m->runtime->options.max_message;
+                          value.len <= message_runtime(m)->options.max_message;
     if (__builtin_expect(is_short && ticket_answer_fast(from, value.data, value.len) == MESH_OK, 1))
         return MESH_OK;
     return api_call_reply(from, value.data, value.len, value.owner);

@@ -3,11 +3,12 @@
 
 #include <stdlib.h>
 
+#include <mesh/process.h>
+
 #include "api/check.h"
 #include "groups/groups.h"
 #include "node/node.h"
 #include "runtime/coroutine.h"
-#include "runtime/signals.h"
 #include "term/nil.h"
 
 static struct groups *api_groups_of(const mesh_process *self)
@@ -94,23 +95,11 @@ int mesh_group_members(mesh_node *node, const char *scope, mesh_term group, mesh
 
 int mesh_group_send(mesh_node *node, const char *scope, mesh_term group, mesh_term message)
 {
-    struct pg_view *view;
     if (is_stopped(node))
         return MESH_ESTOPPED;
     if (node == NULL)
         return MESH_EINVAL;
     int rc = api_groups_check(&node->runtime, "mesh_group_send", &scope, group);
     rc = rc ? rc : check_term_argument(&node->runtime, "mesh_group_send", "message", message);
-    rc = rc ? rc : groups_members(node->groups, scope, group, &view);
-    if (rc != MESH_OK)
-        return rc;
-    for (uint32_t i = 0; i < view->count; i++) {
-        mesh_pid pid = view->parts[i].pid;
-        for (uint32_t k = 0; k < view->parts[i].count; k++) {
-            pid.number = view->parts[i].numbers[k];
-            (void)signal_info(&node->runtime, &pid, message);
-        }
-    }
-    free(view);
-    return MESH_OK;
+    return rc == MESH_OK ? groups_send(node->groups, scope, group, term_or_nil(message)) : rc;
 }

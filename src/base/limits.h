@@ -27,6 +27,9 @@ struct logger;
     X(LIMIT_DEAD_LETTERS, "dead_letters")                                                                              \
     X(LIMIT_QUARANTINE, "quarantine")                                                                                  \
     X(LIMIT_REMOTE_CLASSES, "remote_classes")                                                                          \
+    X(LIMIT_QUEUED_BYTES, "queued_bytes")                                                                              \
+    X(LIMIT_TIMERS, "timers")                                                                                          \
+    X(LIMIT_PUBLISH_QUEUE, "publish_queue")                                                                            \
     /* end of LIMITS */
 
 #define LIMITS_ENUMERATOR(limit, name) limit,

@@ -2,6 +2,7 @@ mesh_sources(
     backoff.c
     context.c
     pids.c
+    region.c
     runq.c
     stack.c
     table.c

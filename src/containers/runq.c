@@ -38,6 +38,18 @@ uint32_t runq_take(struct runq *q, struct work *work, uint32_t max)
     return n;
 }
 
+void runq_trim(struct runq *q)
+{
+    struct work *ring = NULL;
+    spin_lock(&q->lock);
+    if (q->head == q->tail) {
+        ring = q->ring;
+        q->ring = NULL;
+    }
+    spin_unlock(&q->lock);
+    free(ring);
+}
+
 uint32_t runq_mark(struct runq *q)
 {
     spin_lock(&q->lock);

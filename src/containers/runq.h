@@ -33,6 +33,9 @@ void runq_push(struct runq *q, struct work work);
 /* Dequeues up to max entries into work, and returns their number. */
 uint32_t runq_take(struct runq *q, struct work *work, uint32_t max);
 
+/* Frees the ring of an empty queue. */
+void runq_trim(struct runq *q);
+
 /* runq_mark returns the queue's current end; runq_has_passed tests whether all work before that mark has been
  * dequeued. */
 uint32_t runq_mark(struct runq *q);

@@ -15,10 +15,10 @@
 
 #include "base/pages.h"
 #include "containers/context.h"
+#include "containers/region.h"
 
 #if defined(CONTEXT_ASAN)
 #include <sanitizer/asan_interface.h>
-#include <sanitizer/lsan_interface.h>
 #endif
 
 enum { BATCH_MAX = 32, BATCH_BYTES = 8192, CHUNK_HEADER = 64, EMPTY_CHUNKS_MAX = 16, SMALL_CHUNKS = 8 };
@@ -100,7 +100,7 @@ void slab_init(struct slab_pool *pool, size_t word, size_t link)
     const size_t min_bytes = CHUNK_PAGES_MIN * pages_bytes();
     const uint32_t chunk_bytes = min_bytes > CHUNK_BYTES_MIN ? (uint32_t)min_bytes : CHUNK_BYTES_MIN;
     *pool = (struct slab_pool){
-        .word = word, .link = link, .chunk_bytes = chunk_bytes, .carved = SLAB_REGION_BYTES / chunk_bytes};
+        .word = word, .link = link, .chunk_bytes = chunk_bytes, .carved = REGION_BYTES / chunk_bytes};
 }
 
 void slab_fini(struct slab_pool *pool)
@@ -108,38 +108,24 @@ void slab_fini(struct slab_pool *pool)
     while (pool->regions != NULL) {
         struct slab_region *region = pool->regions;
         pool->regions = region->next;
-        slab_unpoison(region->base, SLAB_REGION_BYTES);
-#if defined(CONTEXT_ASAN)
-        __lsan_unregister_root_region(region->base, SLAB_REGION_BYTES);
-#endif
-        munmap(region->base, SLAB_REGION_BYTES);
+        slab_unpoison(region->base, REGION_BYTES);
+        region_unmap(region->base);
         free(region);
     }
 }
 
-/* Maps an aligned region by mapping twice its size and trimming the ends. */
 static bool slab_map_region(struct slab_pool *pool)
 {
-    size_t size = SLAB_REGION_BYTES;
     struct slab_region *region = malloc(sizeof *region);
-    if (region == NULL)
-        return false;
-    char *mapped = mmap(NULL, 2 * size, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
-    if (mapped == MAP_FAILED) {
+    char *base = region != NULL ? region_map() : NULL;
+    if (base == NULL) {
         free(region);
         return false;
     }
-    size_t before = (size - (uintptr_t)mapped % size) % size;
-    if (before > 0)
-        munmap(mapped, before);
-    munmap(mapped + before + size, size - before);
-    *region = (struct slab_region){pool->regions, mapped + before};
+    *region = (struct slab_region){pool->regions, base};
     /* Huge pages reduce faults and TLB misses. The first region goes without, to keep small nodes small. */
     if (region->next != NULL)
-        (void)madvise(region->base, size, MADV_HUGEPAGE);
-#if defined(CONTEXT_ASAN)
-    __lsan_register_root_region(region->base, size); /* actors' states may point to heap memory */
-#endif
+        (void)madvise(base, REGION_BYTES, MADV_HUGEPAGE);
     pool->regions = region;
     pool->carved = 0;
     return true;
@@ -171,7 +157,7 @@ static bool slab_ensure_cells(struct slab_pool *pool, size_t bytes)
 {
     if (pool->open[slab_size_index(bytes)] != NULL)
         return true;
-    if (pool->carved == SLAB_REGION_BYTES / pool->chunk_bytes && !slab_map_region(pool))
+    if (pool->carved == REGION_BYTES / pool->chunk_bytes && !slab_map_region(pool))
         return false;
     struct slab_chunk *chunk = (struct slab_chunk *)(pool->regions->base + (size_t)pool->carved++ * pool->chunk_bytes);
     bool small = pool->regions->next == NULL && pool->carved <= SMALL_CHUNKS;
@@ -336,7 +322,7 @@ size_t slab_chunk_bytes(struct slab_pool *pool)
     size_t bytes = 0;
     spin_lock(&pool->lock);
     for (struct slab_region *r = pool->regions; r != NULL; r = r->next)
-        bytes += r == pool->regions ? (size_t)pool->carved * pool->chunk_bytes : SLAB_REGION_BYTES;
+        bytes += r == pool->regions ? (size_t)pool->carved * pool->chunk_bytes : REGION_BYTES;
     spin_unlock(&pool->lock);
     return bytes;
 }

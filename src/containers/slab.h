@@ -22,7 +22,6 @@ enum {
     SLAB_FINE_MAX_BYTES = 512, /* up to here, each multiple of the grain is a size class */
     SLAB_MAX_BYTES = 8192,
     SLAB_SIZES = SLAB_FINE_MAX_BYTES / SLAB_GRAIN_BYTES + 1 + 8,
-    SLAB_REGION_BYTES = 1 << 22, /* size of one mapping */
 };
 
 struct slab_chunk;

@@ -84,6 +84,19 @@ bool wheel_remove(struct wheel *wheel, struct timer *timer)
     return true;
 }
 
+void wheel_remove_if(struct wheel *wheel, unsigned slot, bool (*matches)(void *context, const struct timer *timer),
+                     void *context, struct list *removed)
+{
+    struct list *head = &wheel->slots[slot];
+    for (struct list *link = head->next, *next; link != head; link = next) {
+        next = link->next;
+        if (matches(context, wheel_timer_of(link))) {
+            wheel_remove(wheel, wheel_timer_of(link));
+            list_append(removed, link);
+        }
+    }
+}
+
 /* Moves a slot's timers up to `tick` to the end of expired, and recomputes the slot's lowest tick. */
 static void wheel_expire(struct wheel *wheel, unsigned slot, uint64_t tick, struct list *expired)
 {

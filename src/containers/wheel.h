@@ -45,6 +45,10 @@ void wheel_add(struct wheel *wheel, struct timer *timer, uint64_t deadline_ns);
 /* Cancels a timer, even a due one. Returns whether it was pending. */
 bool wheel_remove(struct wheel *wheel, struct timer *timer);
 
+/* Cancels the timers of one of the WHEEL_SLOTS slots for which `matches` is true, and appends their links to a list. */
+void wheel_remove_if(struct wheel *wheel, unsigned slot, bool (*matches)(void *context, const struct timer *timer),
+                     void *context, struct list *removed);
+
 /* Makes the timers of all elapsed ticks due. Does nothing if time has not advanced. The cost depends on the number of
  * slots and timers, not on the elapsed time. */
 void wheel_advance(struct wheel *wheel, uint64_t now_ns);

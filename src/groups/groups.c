@@ -11,7 +11,9 @@
 #include "base/wait.h"
 #include "runtime/actor.h"
 #include "runtime/coroutine.h"
+#include "runtime/fanout.h"
 #include "runtime/runtime.h"
+#include "runtime/signals.h"
 #include "runtime/task.h"
 
 enum { GROUPS_REF_WORD = 2 }; /* third word of this service's references; see join.h and ref_tag.h */
@@ -302,4 +304,40 @@ int groups_members(struct groups *g, const char *scope, mesh_term group, struct 
     *view = pg_get_members(s->pg, group);
     pthread_mutex_unlock(&g->lock);
     return *view != NULL ? MESH_OK : MESH_ENOMEM;
+}
+
+/* ---- sending ---- */
+
+static bool groups_is_local(const struct groups *g, const struct pg_part *part)
+{
+    return strcmp(part->pid.node, g->rt->name) == 0;
+}
+
+/* The messages of a durable handler wait for its step, so they are sent one by one. */
+static int groups_send_to_part(struct groups *g, const struct pg_part *part, mesh_term message)
+{
+    const struct coroutine *c = coroutine_here();
+    if (groups_is_local(g, part) && (c == NULL || c->gate == NULL))
+        return fanout_send(g->rt, part->numbers, part->count, message);
+    mesh_pid pid = part->pid;
+    for (uint32_t i = 0; i < part->count; i++) {
+        pid.number = part->numbers[i];
+        (void)signal_info(g->rt, &pid, message);
+    }
+    return MESH_OK;
+}
+
+int groups_send(struct groups *g, const char *scope, mesh_term group, mesh_term message)
+{
+    struct pg_view *view;
+    int rc = groups_members(g, scope, group, &view);
+    if (rc != MESH_OK)
+        return rc;
+    for (uint32_t i = 0; rc == MESH_OK && i < view->count; i++)
+        if (groups_is_local(g, &view->parts[i]))
+            rc = fanout_admit(g->rt, view->parts[i].numbers, view->parts[i].count);
+    for (uint32_t i = 0; rc == MESH_OK && i < view->count; i++)
+        rc = groups_send_to_part(g, &view->parts[i], message);
+    free(view);
+    return rc;
 }

@@ -69,6 +69,9 @@ int groups_leave(struct groups *g, struct mesh_process *self, const char *scope,
  * the peers to report their members; a handler suspends meanwhile. Also returns the errors of task_blocking. */
 int groups_members(struct groups *g, const char *scope, mesh_term group, struct pg_view **view);
 
+/* Implements mesh_group_send. Errors: those of groups_members and fanout_admit. */
+int groups_send(struct groups *g, const char *scope, mesh_term group, mesh_term message);
+
 /* ---- Topics ---- */
 
 int groups_subscribe(struct groups *g, struct mesh_process *self, mesh_bytes topic);

@@ -240,9 +240,12 @@ int groups_publish(struct groups *g, mesh_bytes topic, mesh_term message)
     const struct thread_slot *thread = thread_slot_current();
     struct coroutine *c = thread != NULL ? thread->running : NULL;
     publish_start(g);
+    int rc = topics_admit(g->topics, topic);
+    if (rc != MESH_OK)
+        return rc;
     if (c != NULL && c->gate != NULL && c->self.runtime == g->rt)
         return publish_defer(g, c, topic, message);
-    const int rc = publish_to_peers(g, signal_running(g->rt), topic, message);
+    rc = publish_to_peers(g, signal_running(g->rt), topic, message);
     return rc == MESH_OK ? topics_send(g->topics, topic, message) : rc;
 }
 

@@ -7,9 +7,11 @@
 #include <string.h>
 
 #include "base/alloc.h"
+#include "base/bytes.h"
 #include "base/clock.h"
 #include "base/hash_table.h"
 #include "base/index_set.h"
+#include "base/limits.h"
 #include "base/log.h"
 #include "runtime/fanout.h"
 #include "runtime/runtime.h"
@@ -35,13 +37,11 @@ struct subscriber {
     struct index_set topics; /* addresses of struct topic; changed only by the process */
 };
 
-/* A message queued for the fan-out task. */
+/* A message queued for the fan-out task. It has no list of subscribers, which could be far larger than itself. */
 struct fanout {
     struct fanout *next;
-    uint64_t *to;
-    uint32_t count;
-    size_t len;
-    uint8_t message[];
+    size_t topic_len, message_len;
+    uint8_t bytes[];
 };
 
 struct topics {
@@ -51,6 +51,7 @@ struct topics {
     pthread_mutex_t queue_lock; /* guards the fields below */
     struct fanout *first, **last;
     uint32_t waiting;
+    size_t waiting_bytes;
     bool running; /* the fan-out task is running */
     struct log_limit log;
 };
@@ -281,6 +282,30 @@ static uint64_t *topics_copy(struct topics *t, mesh_bytes name, uint64_t few[TOP
     return to;
 }
 
+/* Returns the number of a topic's subscribers. Copies up to max of them, evenly spaced, and sets *copied. */
+static uint32_t topics_sample(struct topics *t, mesh_bytes name, uint64_t *samples, uint32_t max, uint32_t *copied)
+{
+    const uint64_t hash = siphash13(t->rt->key, name.data, name.len);
+    struct topics_stripe *stripe = topics_stripe_of(t->topics, hash);
+    pthread_mutex_lock(&stripe->lock);
+    const struct topic *topic = topics_find(stripe, hash, name);
+    const uint32_t count = topic != NULL ? topic->subscribers.count : 0;
+    *copied = count < max ? count : max;
+    for (uint32_t i = 0; i < *copied; i++)
+        samples[i] = topic->subscribers.numbers[(uint64_t)i * count / *copied];
+    pthread_mutex_unlock(&stripe->lock);
+    return count;
+}
+
+int topics_admit(struct topics *t, mesh_bytes topic)
+{
+    uint64_t samples[FANOUT_SAMPLES];
+    uint32_t copied = 0;
+    if (backlog_is_nearly_full(t->rt, NULL))
+        topics_sample(t, topic, samples, FANOUT_SAMPLES, &copied);
+    return copied > 0 ? fanout_admit(t->rt, samples, copied) : MESH_OK;
+}
+
 int topics_send(struct topics *t, mesh_bytes topic, mesh_term message)
 {
     uint64_t few[TOPICS_STACK_ARRAY_MAX];
@@ -301,6 +326,7 @@ static struct fanout *topics_dequeue(struct topics *t)
     if (l != NULL) {
         t->first = l->next;
         t->waiting--;
+        t->waiting_bytes -= l->topic_len + l->message_len;
     } else {
         t->running = false;
     }
@@ -316,38 +342,38 @@ static int topics_run_fanout(mesh_node *node, void *arg)
     struct topics *t = arg;
     (void)node;
     for (struct fanout *l; (l = topics_dequeue(t)) != NULL;) {
-        (void)fanout_send(t->rt, l->to, l->count, (mesh_term){l->message, l->len, MESH_TERM_SOUND});
-        free(l->to);
+        (void)topics_send(t, (mesh_bytes){l->bytes, l->topic_len},
+                          (mesh_term){l->bytes + l->topic_len, l->message_len, MESH_TERM_SOUND});
         free(l);
     }
     return MESH_OK;
 }
 
-/* Queues a message for the task, and starts the task if necessary. Takes ownership of `to`. */
-static void topics_enqueue(struct topics *t, struct worker *w, uint64_t *to, uint32_t count, mesh_term message)
+/* Queues a message for the task, and starts the task if necessary. False: the queue is full, or memory is. */
+static bool topics_enqueue(struct topics *t, struct worker *w, mesh_bytes topic, mesh_term message)
 {
-    struct fanout *l = malloc(sizeof *l + message.len);
-    bool begin = false;
+    struct fanout *l = malloc(sizeof *l + topic.len + message.len);
+    if (l == NULL)
+        return false;
+    *l = (struct fanout){.topic_len = topic.len, .message_len = message.len};
+    copy_bytes(l->bytes, topic.data, topic.len);
+    memcpy(l->bytes + topic.len, message.data, message.len);
     pthread_mutex_lock(&t->queue_lock);
-    const bool full = l == NULL || t->waiting == TOPICS_QUEUE_MAX;
+    const bool full = t->waiting == TOPICS_QUEUE_MAX || t->waiting_bytes >= TOPICS_QUEUE_MAX_BYTES;
+    const bool begin = !full && !t->running;
     if (!full) {
-        *l = (struct fanout){.to = to, .count = count, .len = message.len};
-        memcpy(l->message, message.data, message.len);
         *t->last = l;
         t->last = &l->next;
         t->waiting++;
-        begin = !t->running;
+        t->waiting_bytes += topic.len + message.len;
         t->running = true;
     }
     pthread_mutex_unlock(&t->queue_lock);
+    if (full)
+        free(l);
     if (begin)
         task_start_on(t->rt, w, topics_run_fanout, t);
-    if (!full)
-        return;
-    log_limited(&t->rt->log, &t->log, clock_now_ns(), MESH_LOG_WARN, "published message dropped: queue is full",
-                log_number("subscribers", count));
-    free(to);
-    free(l);
+    return !full;
 }
 
 static bool topics_is_fanout_running(struct topics *t)
@@ -361,21 +387,18 @@ static bool topics_is_fanout_running(struct topics *t)
 void topics_deliver(struct topics *t, struct worker *w, mesh_bytes topic, mesh_term message)
 {
     uint64_t few[TOPICS_STACK_ARRAY_MAX];
-    uint32_t count;
-    uint64_t *to = topics_copy(t, topic, few, &count);
-    if (to == NULL || count == 0)
+    uint32_t copied, count = topics_sample(t, topic, few, TOPICS_STACK_ARRAY_MAX, &copied);
+    if (count == 0)
         return;
     if (count <= TOPICS_INLINE_MAX && !topics_is_fanout_running(t)) {
-        (void)fanout_push(t->rt, w, to, count, message);
+        uint64_t *to = copied == count ? few : topics_copy(t, topic, few, &count);
+        if (to != NULL)
+            (void)fanout_push(t->rt, w, to, count, message);
         if (to != few)
             free(to);
-        return;
+    } else if (!topics_enqueue(t, w, topic, message)) {
+        limit_reached(t->rt->limits, LIMIT_PUBLISH_QUEUE);
+        log_limited(&t->rt->log, &t->log, clock_now_ns(), MESH_LOG_WARN, "published message dropped: queue is full",
+                    log_number("subscribers", count));
     }
-    if (to == few) {
-        to = malloc(count * sizeof *to);
-        if (to == NULL)
-            return;
-        memcpy(to, few, count * sizeof *to);
-    }
-    topics_enqueue(t, w, to, count, message);
 }

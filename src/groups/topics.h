@@ -16,8 +16,9 @@ struct topics;
 struct worker;
 
 enum {
-    TOPICS_INLINE_MAX = 512, /* a larger fan-out from another node goes to the task */
-    TOPICS_QUEUE_MAX = 65536 /* messages queued for the task; more are dropped and logged */
+    TOPICS_INLINE_MAX = 512,  /* a larger fan-out from another node goes to the task */
+    TOPICS_QUEUE_MAX = 65536, /* messages queued for the task; more are dropped and logged */
+    TOPICS_QUEUE_MAX_BYTES = 256 << 20,
 };
 
 struct topics *topics_create(struct runtime *rt);
@@ -32,6 +33,9 @@ void topics_remove(struct topics *t, mesh_bytes topic, uint64_t number);
 void topics_remove_all(struct topics *t, uint64_t number);
 
 bool topics_has_subscriber(struct topics *t, uint64_t number);
+
+/* fanout_admit for the local subscribers of a topic. Thread-safe. */
+int topics_admit(struct topics *t, mesh_bytes topic);
 
 /* Sends an info to all local subscribers. Call from user code, on any thread. Errors: MESH_ENOMEM. */
 int topics_send(struct topics *t, mesh_bytes topic, mesh_term message);

@@ -26,6 +26,9 @@ static bool mailbox_read_kind(const struct message *m, mesh_test_kind *kind)
         [MESSAGE_CALL] = MESH_TEST_CALL, [MESSAGE_CAST] = MESH_TEST_CAST, [MESSAGE_INFO] = MESH_TEST_INFO,
         [MESSAGE_EXIT] = MESH_TEST_EXIT, [MESSAGE_DOWN] = MESH_TEST_DOWN,
     };
+    *kind = MESH_TEST_INFO;
+    if (m->kind == MESSAGE_SHORT)
+        return true;
     if (m->kind >= sizeof kinds / sizeof kinds[0] || m->conflict)
         return false;
     *kind = kinds[m->kind];
@@ -46,7 +49,8 @@ static size_t mailbox_append(const struct message *chain, bool newest_first, siz
             continue;
         const size_t index = newest_first ? --next : next++;
         if (index < max)
-            messages[index] = (mesh_test_message){.kind = kind, .term = payload_term(&m->body)};
+            messages[index] = (mesh_test_message){
+                .kind = kind, .term = m->kind == MESSAGE_SHORT ? fanout_term(m) : payload_term(&m->body)};
     }
     return end;
 }

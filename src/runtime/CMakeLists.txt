@@ -1,5 +1,6 @@
 mesh_sources(
     absent.c
+    backlog.c
     call.c
     call_async.c
     call_batch.c
@@ -17,6 +18,7 @@ mesh_sources(
     lease.c
     lru.c
     message.c
+    message_pool.c
     probe.c
     process.c
     process_activation.c
@@ -43,6 +45,7 @@ mesh_sources(
     ticket.c
     timers.c
     tracing.c
+    trim.c
     wait_group.c
     watchdog.c
     worker.c

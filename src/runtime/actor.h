@@ -20,6 +20,7 @@
 
 #include "base/lock.h"
 #include "containers/table.h"
+#include "runtime/fanout.h"
 #include "runtime/message.h"
 #include "runtime/state_ops.h"
 
@@ -208,15 +209,23 @@ static inline bool actor_take(struct actor *a)
     return list != NULL;
 }
 
-/* Dequeues the oldest message, or returns NULL. Owner only. */
+/* Dequeues the oldest message, or returns NULL. Owner only. w: the running worker or NULL. */
+static inline struct message *actor_next_on(struct actor *a, struct worker *w)
+{
+    struct message *m = NULL;
+    while (m == NULL && (a->pending != NULL || actor_take(a))) {
+        m = a->pending;
+        a->pending = (struct message *)m->item.next;
+        atomic_fetch_sub_explicit(&a->queued, 1, memory_order_relaxed);
+        if (__builtin_expect(m->kind == MESSAGE_SHORT, 0))
+            m = fanout_expand(w, m);
+    }
+    return m;
+}
+
 static inline struct message *actor_next(struct actor *a)
 {
-    if (a->pending == NULL && !actor_take(a))
-        return NULL;
-    struct message *m = a->pending;
-    a->pending = (struct message *)m->item.next;
-    atomic_fetch_sub_explicit(&a->queued, 1, memory_order_relaxed);
-    return m;
+    return actor_next_on(a, NULL);
 }
 
 /* Gives up ownership; `pending` must be empty. Fails, keeping ownership, if a message has arrived. */

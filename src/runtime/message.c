@@ -1,4 +1,4 @@
-/* The message pool and its per-worker caches: see message.h.
+/* Allocation of messages from per-worker caches, and their payloads: see message.h.
  *
  * A worker uses its own cache without a lock. An empty cache takes a batch from the pool and a full one returns a
  * batch, so the lock is taken once per MESSAGE_BATCH messages, even if one worker allocates and another frees. */
@@ -8,7 +8,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/alloc.h"
 #include "base/hot_path.h"
 #include "runtime/absent.h"
 #include "runtime/coroutine.h"
@@ -16,55 +15,12 @@
 #include "runtime/thread_slot.h"
 #include "runtime/worker.h"
 
-enum { MESSAGE_BATCH = 64, CACHE_MAX = 4 * MESSAGE_BATCH, SHARED_MIN_BYTES = 16384 };
+enum { CACHE_MAX = 4 * MESSAGE_BATCH, SHARED_MIN_BYTES = 16384 };
 
-_Static_assert(offsetof(struct message, body) == 64 && offsetof(struct message, inline_body) == 128 &&
+_Static_assert(offsetof(struct message, body) == MESSAGE_SHORT_BYTES && offsetof(struct message, inline_body) == 128 &&
                    offsetof(struct message, init_arg) == 256,
                "what a call touches fills four cache lines");
 _Static_assert(sizeof(struct message) == 512, "what a waiting message takes");
-
-struct message_slab {
-    struct message_slab *next;
-    struct message message[MESSAGE_BATCH];
-};
-
-void message_pool_init(struct message_pool *pool, struct runtime *rt)
-{
-    *pool = (struct message_pool){.runtime = rt};
-}
-
-void message_pool_fini(struct message_pool *pool)
-{
-    while (pool->slabs != NULL) {
-        struct message_slab *slab = pool->slabs;
-        pool->slabs = slab->next;
-        free(slab);
-    }
-    pool->batches = NULL;
-    pool->loose = (struct message_cache){0};
-}
-
-/* Returns a list of MESSAGE_BATCH recycled or new messages, or NULL without memory. The caller holds the lock. */
-static struct message *message_take_batch(struct message_pool *pool)
-{
-    struct message *batch = pool->batches;
-    if (batch != NULL) {
-        pool->batches = batch->list_next;
-        batch->list_next = NULL;
-        return batch;
-    }
-    struct message_slab *slab = aligned_alloc(_Alignof(struct message_slab), sizeof *slab);
-    if (slab == NULL)
-        return NULL;
-    memset(slab, 0, sizeof *slab);
-    slab->next = pool->slabs;
-    pool->slabs = slab;
-    for (size_t i = 0; i < MESSAGE_BATCH; i++) {
-        slab->message[i].runtime = pool->runtime;
-        slab->message[i].item.next = i + 1 < MESSAGE_BATCH ? &slab->message[i + 1].item : NULL;
-    }
-    return &slab->message[0];
-}
 
 static struct message *message_pop(struct message_cache *cache)
 {
@@ -72,13 +28,6 @@ static struct message *message_pop(struct message_cache *cache)
     cache->free = (struct message *)m->item.next;
     cache->count--;
     return m;
-}
-
-static bool message_refill(struct message_pool *pool, struct message_cache *cache)
-{
-    cache->free = message_take_batch(pool);
-    cache->count = cache->free != NULL ? MESSAGE_BATCH : 0;
-    return cache->free != NULL;
 }
 
 static ON_PATH void message_keep(struct message_cache *cache, struct message *m)
@@ -102,8 +51,7 @@ static void message_push(struct message_pool *pool, struct message_cache *cache,
     bool shared = cache == &pool->loose;
     if (!shared)
         spin_lock(&pool->lock);
-    m->list_next = pool->batches;
-    pool->batches = m;
+    message_pool_put_batch(pool, m);
     if (!shared)
         spin_unlock(&pool->lock);
 }
@@ -134,7 +82,7 @@ ON_PATH struct message *message_get(struct message_pool *pool, struct message_ca
     if (cache != NULL) {
         if (cache->free == NULL) {
             spin_lock(&pool->lock);
-            bool filled = message_refill(pool, cache);
+            bool filled = message_pool_take_batch(pool, cache);
             spin_unlock(&pool->lock);
             if (!filled)
                 return NULL;
@@ -142,7 +90,7 @@ ON_PATH struct message *message_get(struct message_pool *pool, struct message_ca
         m = message_pop(cache);
     } else {
         spin_lock(&pool->lock);
-        if (pool->loose.free != NULL || message_refill(pool, &pool->loose))
+        if (pool->loose.free != NULL || message_pool_take_batch(pool, &pool->loose))
             m = message_pop(&pool->loose);
         spin_unlock(&pool->lock);
         if (m == NULL)
@@ -160,6 +108,9 @@ static ON_PATH bool message_has_references(const struct message *m)
 
 static void message_drop_references(struct message *m)
 {
+    if (m->charged_bytes != 0)
+        backlog_refund(m->runtime, m->charged_bytes);
+    m->charged_bytes = 0;
     class_release(m->absent);
     m->absent = NULL;
     payload_drop(&m->body);
@@ -206,16 +157,6 @@ ON_PATH void message_unref(struct runtime *rt, struct worker *w, struct message 
         return;
     }
     message_put(&rt->messages, worker_messages(w), m);
-}
-
-void message_cache_flush(struct message_pool *pool, struct message_cache *cache)
-{
-    spin_lock(&pool->lock);
-    while (cache->free != NULL) {
-        struct message *m = message_pop(cache);
-        message_push(pool, &pool->loose, m);
-    }
-    spin_unlock(&pool->lock);
 }
 
 /* Returns a block that contains a long term and can be shared: its own, or that of the message being handled. NULL if

@@ -1,7 +1,7 @@
 /* Messages: the unit that is queued in a mailbox and, for a call, also carries the reply back.
  *
- * One struct serves both directions, so a call costs one allocation. Messages come from slabs that live as long as the
- * runtime, so a stale mesh_from safely finds a ticket that does not match (ticket.h).
+ * One struct serves both directions, so a call costs one allocation. Messages keep their addresses as long as the
+ * runtime (message_pool.h), so a stale mesh_from safely finds a ticket that does not match (ticket.h).
  *
  * A message is reference-counted. One reference passes from the sender to the mailbox and then to the handler. A call
  * has a second one for the waiting caller, and a third while `arm` is in flight. The last one returns it to a cache. */
@@ -19,6 +19,7 @@
 #include "base/hot_path.h"
 #include "base/lock.h"
 #include "containers/wheel.h"
+#include "runtime/message_pool.h"
 #include "term/block.h"
 #include "term/nil.h"
 
@@ -63,6 +64,7 @@ enum message_kind {
     MESSAGE_ANSWER,         /* the deferred reply to a call with an idempotency key, which is done_context */
     MESSAGE_POSTS,          /* news about posts that the process has sent; `from` is its kind: posts.c */
     MESSAGE_DUE,            /* scheduled durable work of the process is due */
+    MESSAGE_SHORT,          /* an info in a mailbox, of which only MESSAGE_SHORT_BYTES exist: fanout.h */
     MESSAGE_ANSWERED,       /* a call that another node has answered; init_arg names that node (result_encode_node) */
 };
 
@@ -98,7 +100,7 @@ enum message_waiter {
  * any thread without a lock, possibly inside a handler, and must not block. result is borrowed. */
 typedef void (*peer_done_fn)(void *context, const uint64_t tags[2], int error, const mesh_result *result);
 
-enum { MESSAGE_INLINE = COPY_FEW_MAX, MESSAGE_CHAIN_MAX = 16 };
+enum { MESSAGE_INLINE = COPY_FEW_MAX, MESSAGE_CHAIN_MAX = 16, MESSAGE_SHORT_BYTES = 64 };
 
 /* The kind of a MESSAGE_EXIT, stored in its ref. */
 enum {
@@ -124,13 +126,16 @@ struct payload {
 struct message {
     /* A call touches only the first four cache lines, because its two sides are often on different cores. Line 1: */
     _Alignas(64) struct deferred item; /* must be first; `next` links mailboxes, inbound lists and caches */
-    struct runtime *runtime;           /* constant, because a stale mesh_from reads it */
+    struct runtime *runtime;           /* constant; a stale mesh_from uses message_runtime */
 
     /* Written by the sender before the push, read by the receiver. */
     uint8_t kind;
     uint8_t waiter; /* enum message_waiter */
     uint8_t chain_count;
-    uint8_t reply_lock;   /* index of the lock of a deferred reply */
+    union {
+        uint8_t reply_lock;  /* index of the lock of a deferred reply */
+        uint8_t chunk_place; /* MESSAGE_SHORT: its index in its chunk */
+    };
     uint32_t class_index; /* for statistics */
 
     /* Adjacent, so that one store clears them. */
@@ -139,7 +144,7 @@ struct message {
     bool local;      /* both sides run on one worker, so refs needs no atomic read-modify-write */
     bool handed;     /* WAITER_COROUTINE: the callee runs without a queue; home worker only */
     bool completing; /* WAITER_DONE: the callback is queued or has run: call_async.c */
-    bool expired;    /* … because the deadline has passed */
+    bool expired;    /* … because the deadline has passed. Also of a timer that has fired */
     bool answered;   /* … and the reply came before the callback ran */
     bool traced;     /* `trace` is valid */
 
@@ -193,33 +198,13 @@ struct message {
     struct actor *replier; /* the process that lists it, or NULL */
     struct message *reply_prev, *reply_next;
 
-    bool finished; /* if expired: the callback has run, and the reply is outstanding */
+    uint32_t charged_bytes; /* of the body, against the bound of backlog.h */
+    bool finished;          /* if expired: the callback has run, and the reply is outstanding */
 
     /* Valid if traced: see tracing.h. */
     mesh_trace trace;
     uint64_t traced_ns; /* when it began to wait on this node */
 };
-
-/* A free list for one thread at a time: a worker's, or the pool's own under its lock. */
-struct message_cache {
-    struct message *free;
-    uint32_t count;
-};
-
-struct message_slab;
-
-/* All messages of a runtime. */
-struct message_pool {
-    struct runtime *runtime; /* constant */
-    struct spin lock;        /* guards the fields below */
-    struct message_slab *slabs;
-    struct message *batches;    /* full batches, linked by list_next */
-    struct message_cache loose; /* for plain threads */
-};
-
-void message_pool_init(struct message_pool *pool, struct runtime *rt);
-/* Frees all slabs; no message may be in use, no mesh_from used afterwards. */
-void message_pool_fini(struct message_pool *pool);
 
 /* Returns a cleared message with one reference, or NULL without memory. cache: the running worker's, or NULL. */
 struct message *message_get(struct message_pool *pool, struct message_cache *cache);
@@ -229,9 +214,6 @@ void message_put(struct message_pool *pool, struct message_cache *cache, struct 
 
 /* Drops a reference; the last one frees the message. w: the running worker or NULL. */
 void message_unref(struct runtime *rt, struct worker *w, struct message *m);
-
-/* Returns all messages of a cache to the pool. */
-void message_cache_flush(struct message_pool *pool, struct message_cache *cache);
 
 /* Copies a term: up to MESSAGE_INLINE bytes into space, more into a block. MESH_ENOMEM; p is then nil. */
 int payload_set_slow(struct payload *p, mesh_term term);

@@ -328,7 +328,7 @@ static ON_PATH struct message *process_next(struct worker *w, struct actor *a, u
         /* Handle at least one message, so that a stolen process does not go straight back. */
         if (waits && count > 0 && process_yield(w, a, count, began_ns))
             return NULL;
-        struct message *m = waits ? actor_next(a) : call_batch_take_for(w, a);
+        struct message *m = waits ? actor_next_on(a, w) : call_batch_take_for(w, a);
         if (m != NULL || actor_rest(a))
             return m;
     }

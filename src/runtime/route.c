@@ -71,15 +71,18 @@ void route_reopen(struct runtime *rt, struct actor *a)
         rt->routing.reopened(rt->routing.context, a->class, a->shard);
 }
 
-int route_admit(struct runtime *rt, struct actor *a, const struct message *m)
+int route_admit(struct runtime *rt, struct actor *a, struct message *m)
 {
     if (m->chain_count > 0 && route_is_cycle(rt, a, m))
         return MESH_ECYCLE;
     if ((atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_CLOSED) != 0 && route_is_closed_to(a, m))
         return MESH_EMOVED;
-    if (m->kind <= MESSAGE_INFO && atomic_load_explicit(&a->queued, memory_order_relaxed) >= a->class->max_mailbox)
+    if (m->kind > MESSAGE_INFO && m->kind != MESSAGE_SHORT)
+        return MESH_OK;
+    const uint32_t queued = atomic_load_explicit(&a->queued, memory_order_relaxed);
+    if (queued >= a->class->max_mailbox)
         return limit_refuse(rt->limits, LIMIT_MAILBOX, MESH_EBUSY);
-    return MESH_OK;
+    return queued < BACKLOG_SHORT ? MESH_OK : backlog_admit(rt, a, m);
 }
 
 /* Whether the message must carry the request's init_arg to a process that exists. A queued message may start the next

@@ -82,7 +82,7 @@ bool route_remove(struct runtime *rt, struct worker *w, struct actor *a);
 void route_reopen(struct runtime *rt, struct actor *a);
 
 /* Checks whether m may be pushed to a: MESH_ECYCLE, MESH_EBUSY, or MESH_EMOVED if closed. Under the stripe lock. */
-int route_admit(struct runtime *rt, struct actor *a, const struct message *m);
+int route_admit(struct runtime *rt, struct actor *a, struct message *m);
 
 /* Acquires a found actor, or pushes the message. Sets *queue if the caller must enqueue the actor after unlocking.
  * Fails like route_admit. Under the stripe lock. */

@@ -37,6 +37,7 @@
 #include "runtime/thread_slot.h"
 #include "runtime/timers.h"
 #include "runtime/tracing.h"
+#include "runtime/trim.h"
 #include "runtime/watchdog.h"
 #include "runtime/worker.h"
 
@@ -207,6 +208,8 @@ int runtime_init(struct runtime *rt, const mesh_node_options *options)
     slab_init(&rt->cells, offsetof(struct actor, inbox), offsetof(struct actor, pending));
     slab_init(&rt->arrays, 0, sizeof(void *));
     message_pool_init(&rt->messages, rt);
+    rt->backlog.max_bytes = BACKLOG_MAX_BYTES;
+    rt->backlog.max_timers = TIMERS_MAX;
     backoff_init(&rt->backoff, rt->key);
     quarantine_init(rt);
     registered_init(&rt->registered);
@@ -221,6 +224,8 @@ int runtime_init(struct runtime *rt, const mesh_node_options *options)
         rc = runtime_init_threads(rt);
     if (rc == MESH_OK)
         rc = runtime_init_workers(rt);
+    if (rc == MESH_OK)
+        rt->trim = trim_create(rt);
     return rc;
 }
 
@@ -346,6 +351,7 @@ void runtime_end_threads(struct runtime *rt)
     watchdog_stop(&rt->watchdog);
     if (rt->threads.max != 0)
         threads_fini(&rt->threads);
+    trim_stop(rt->trim);
     watchdog_fini(&rt->watchdog); /* only now: a worker may have woken it in its last turn */
 }
 
@@ -359,6 +365,7 @@ void runtime_fini(struct runtime *rt)
         worker_fini(&rt->workers[i]);
     }
     free(rt->workers);
+    trim_destroy(rt->trim);
     thread_slots_fini(rt);
     samples_fini(&rt->samples);
     runtime_free_coroutines(rt);

@@ -23,6 +23,7 @@
 #include "containers/slab.h"
 #include "containers/stack.h"
 #include "containers/table.h"
+#include "runtime/backlog.h"
 #include "runtime/classes.h"
 #include "runtime/crash_drain.h"
 #include "runtime/deferred_reply.h"
@@ -47,6 +48,7 @@ struct signal;
 struct simulation;
 struct spans;
 struct state;
+struct trim;
 struct worker;
 
 /* Hooks into the cluster, for messages whose shard this node does not hold. Set before the first call. If take is NULL,
@@ -143,6 +145,8 @@ struct runtime {
     struct slab_pool cells;  /* of actors */
     struct slab_pool arrays; /* of the id table and the shard lists */
     struct message_pool messages;
+    struct backlog backlog;
+    struct trim *trim;
     struct stack_pool stacks;
     struct threads threads; /* run workers and blocking functions */
     struct backoff backoff;

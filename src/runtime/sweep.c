@@ -8,6 +8,7 @@
 #include "runtime/message.h"
 #include "runtime/runtime.h"
 #include "runtime/signals.h"
+#include "runtime/trim.h"
 #include "runtime/worker.h"
 
 enum {
@@ -236,7 +237,8 @@ uint64_t sweep_turn(struct worker *w)
     uint64_t jobs_ns = sweep_jobs(w);
     if (w->now_ns >= w->sweep.cursor_ns)
         w->sweep.cursor_ns = sweep_advance_cursor(w);
-    return jobs_ns < w->sweep.cursor_ns ? jobs_ns : w->sweep.cursor_ns;
+    const uint64_t trim_ns = trim_turn(w), next_ns = jobs_ns < trim_ns ? jobs_ns : trim_ns;
+    return next_ns < w->sweep.cursor_ns ? next_ns : w->sweep.cursor_ns;
 }
 
 bool sweep_is_needed(struct worker *w)

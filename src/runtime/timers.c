@@ -4,11 +4,13 @@
 
 #include "base/clock.h"
 #include "base/container_of.h"
+#include "base/limits.h"
 #include "containers/wheel.h"
 #include "runtime/coroutine.h"
 #include "runtime/message.h"
 #include "runtime/route_pid.h"
 #include "runtime/runtime.h"
+#include "runtime/stats.h"
 #include "runtime/worker.h"
 
 /* Advances the ticket, which is odd while the timer is pending. Under timers_lock. */
@@ -59,18 +61,41 @@ static void timers_start(struct runtime *rt, struct worker *w, uint64_t number, 
         timers_wake_worker(rt, at);
 }
 
-int timers_send_after(struct runtime *rt, uint64_t delay_ms, uint64_t number, mesh_term term, mesh_timer *timer)
+uint64_t timers_count(struct runtime *rt)
+{
+    uint64_t count = 0;
+    for (uint32_t i = 0; i < rt->worker_count; i++)
+        count += atomic_load_explicit(&rt->workers[i].timer_count, memory_order_relaxed);
+    return count;
+}
+
+/* Reads the counters of all workers only if the message pool is large enough to hold the maximum. */
+static int timers_admit(struct runtime *rt, mesh_term term)
 {
     if (atomic_load_explicit(&rt->stopping, memory_order_relaxed))
         return MESH_ESTOPPING;
+    if (term.len >= BACKLOG_LARGE_BYTES && backlog_is_full(rt))
+        return limit_refuse(rt->limits, LIMIT_QUEUED_BYTES, MESH_EBUSY);
+    if (atomic_load_explicit(&rt->messages.taken, memory_order_relaxed) >= rt->backlog.max_timers &&
+        timers_count(rt) >= rt->backlog.max_timers + TIMERS_PER_PROCESS * runtime_live(rt))
+        return limit_refuse(rt->limits, LIMIT_TIMERS, MESH_ELIMIT);
+    return MESH_OK;
+}
+
+int timers_send_after(struct runtime *rt, uint64_t delay_ms, uint64_t number, mesh_term term, mesh_timer *timer)
+{
+    int rc = timers_admit(rt, term);
+    if (rc != MESH_OK)
+        return rc;
     struct worker *w = worker_enter();
     coroutine_note_effect(coroutine_here());
     struct worker *own = w != NULL && w->runtime == rt ? w : NULL;
     struct message_cache *cache = own != NULL ? &own->messages : NULL;
     struct message *m = message_get(&rt->messages, cache);
-    int rc = m == NULL ? MESH_ENOMEM : payload_set(&m->body, m->inline_body, term);
+    rc = m == NULL ? MESH_ENOMEM : payload_set(&m->body, m->inline_body, term);
     if (rc == MESH_OK) {
         m->kind = MESSAGE_INFO;
+        backlog_charge_payload(rt, m);
         timers_start(rt, own, number, m, clock_now_ns() + delay_ms * 1000000, timer);
     } else if (m != NULL) {
         message_put(&rt->messages, cache, m);
@@ -129,9 +154,48 @@ void timers_fire(struct worker *w)
         spin_unlock(&w->timers_lock);
         if (m == NULL)
             return;
-        if (route_to_pid(w->runtime, w, m->pid, m) != MESH_OK)
-            message_unref(w->runtime, w, m); /* the process has ended, or its mailbox is full */
+        m->expired = true;
+        const int rc = route_to_pid(w->runtime, w, m->pid, m);
+        if (rc == MESH_EBUSY)
+            stats_note(w->runtime, w, m->class_index, COUNT_DROPPED);
+        if (rc != MESH_OK)
+            message_unref(w->runtime, w, m);
     }
+}
+
+/* Closes the ticket of an orphan. It needs no stripe lock: a slot's serial is set before its pid is known, and then
+ * only increases. */
+static bool timers_is_orphan(void *context, const struct timer *timer)
+{
+    const struct runtime *rt = context;
+    struct message *m = container_of(timer, struct message, deadline.timer);
+    const struct pid_slot *slot = pids_slot(&rt->pids, (uint32_t)m->pid);
+    if (slot != NULL && atomic_load_explicit(&slot->serial, memory_order_relaxed) == (uint32_t)(m->pid >> 32))
+        return false;
+    timers_close_ticket(m);
+    return true;
+}
+
+static void timers_drop_orphans_in(struct worker *w, unsigned slot)
+{
+    struct list orphans;
+    list_init(&orphans);
+    spin_lock(&w->timers_lock);
+    wheel_remove_if(&w->timers, slot, timers_is_orphan, w->runtime, &orphans);
+    atomic_store_explicit(&w->timer_count, (uint32_t)w->timers.count, memory_order_relaxed);
+    spin_unlock(&w->timers_lock);
+    while (!list_is_empty(&orphans)) {
+        struct list *link = orphans.next;
+        list_unlink(link);
+        message_put(&w->runtime->messages, NULL, container_of(link, struct message, deadline.timer.link));
+    }
+}
+
+void timers_drop_orphans(struct runtime *rt)
+{
+    for (uint32_t i = 0; i < rt->worker_count; i++)
+        for (unsigned slot = 0; slot < WHEEL_SLOTS; slot++)
+            timers_drop_orphans_in(&rt->workers[i], slot);
 }
 
 void timers_drop_all(struct worker *w)

@@ -12,8 +12,11 @@
 struct runtime;
 struct worker;
 
+/* A node may have this many timers, and more for each live process. */
+enum { TIMERS_MAX = 1 << 20, TIMERS_PER_PROCESS = 4 };
+
 /* Implement mesh_send_after (timer may be NULL) and mesh_cancel_timer, in user code on any thread. MESH_ENOMEM,
- * MESH_ESTOPPING; MESH_ENOPROCESS: the timer has fired, or never existed. */
+ * MESH_ESTOPPING, MESH_ELIMIT, MESH_EBUSY; MESH_ENOPROCESS: the timer has fired, or never existed. */
 int timers_send_after(struct runtime *rt, uint64_t delay_ms, uint64_t number, mesh_term term, mesh_timer *timer);
 int timers_cancel(struct runtime *rt, mesh_timer timer);
 
@@ -22,6 +25,12 @@ bool timers_signal_at(struct worker *w, uint64_t at_ns, uint64_t number, enum me
 
 /* Sends the messages that are due on the running worker. */
 void timers_fire(struct worker *w);
+
+/* Returns the number of pending timers. Thread-safe, under any lock. */
+uint64_t timers_count(struct runtime *rt);
+
+/* Drops the timers of processes that have ended. Thread-safe. */
+void timers_drop_orphans(struct runtime *rt);
 
 /* Drops all timers of a stopped worker. */
 void timers_drop_all(struct worker *w);

@@ -70,6 +70,14 @@ static OFF_PATH void worker_return_surplus(struct worker *w)
         coroutine_cache_trim(w, worker_cache_share(rt));
 }
 
+void worker_trim(struct worker *w)
+{
+    coroutine_cache_trim(w, worker_cache_share(w->runtime));
+    message_cache_flush(&w->runtime->messages, &w->messages);
+    slab_cache_flush(&w->runtime->cells, &w->cells);
+    runq_trim(&w->queue);
+}
+
 /* ---- Polling and sleeping ---- */
 
 static void worker_fire_deadlines(struct worker *w)

@@ -176,6 +176,9 @@ static inline struct coroutine *worker_running(struct worker *w)
 int worker_init(struct worker *w, struct runtime *rt, uint32_t index);
 void worker_fini(struct worker *w);
 
+/* Gives up the messages, cells and coroutines that a worker has cached. Only on its thread's own stack. */
+void worker_trim(struct worker *w);
+
 /* Runs a worker on the calling thread until the runtime ends or the worker is taken. arg is a struct worker. */
 void worker_run(void *arg);
 

@@ -37,6 +37,9 @@ mesh_test(unit base_descriptors base/descriptors_test.c STATIC RELEASE_ONLY) # s
 target_link_options(unit_base_descriptors PRIVATE
     -Wl,--wrap=sched_getaffinity -Wl,--wrap=uv_loop_init -Wl,--wrap=uv_run)
 mesh_test(unit runtime_poll_callback runtime/poll_callback_test.c api/agent.c)
+mesh_test(unit runtime_backlog runtime/backlog_test.c NOT_UNDER thread)
+mesh_test(unit runtime_message_pool runtime/message_pool_test.c ONE_THREAD)
+mesh_test(unit runtime_trim runtime/trim_test.c api/agent.c)
 mesh_test(unit runtime_caches runtime/caches_test.c api/agent.c)
 mesh_test(unit runtime_throttled runtime/throttled_test.c api/agent.c RELEASE_ONLY)
 mesh_test(unit durable_steps durable/durable_test.c api/agent.c store/fake.c)

@@ -1,0 +1,67 @@
+/* The bound on the memory of queued messages: see backlog.h. */
+#include "runtime/backlog.h"
+
+#include "base/limits.h"
+#include "runtime/actor.h"
+#include "runtime/runtime.h"
+#include "runtime/timers.h"
+
+void backlog_charge(struct runtime *rt, uint64_t bytes)
+{
+    const uint64_t now = atomic_fetch_add_explicit(&rt->backlog.bytes, bytes, memory_order_relaxed) + bytes;
+    if (now > atomic_load_explicit(&rt->backlog.peak_bytes, memory_order_relaxed))
+        atomic_store_explicit(&rt->backlog.peak_bytes, now, memory_order_relaxed);
+}
+
+void backlog_refund(struct runtime *rt, uint64_t bytes)
+{
+    atomic_fetch_sub_explicit(&rt->backlog.bytes, bytes, memory_order_relaxed);
+}
+
+/* Timers are messages too, but have their own limit. They are counted only when it matters. */
+static bool backlog_exceeds(struct runtime *rt, uint64_t max_bytes)
+{
+    const uint64_t bytes = atomic_load_explicit(&rt->backlog.bytes, memory_order_relaxed) +
+                           atomic_load_explicit(&rt->messages.taken, memory_order_relaxed) * sizeof(struct message);
+    return bytes > max_bytes && bytes > max_bytes + timers_count(rt) * sizeof(struct message);
+}
+
+bool backlog_is_full(struct runtime *rt)
+{
+    return backlog_exceeds(rt, rt->backlog.max_bytes);
+}
+
+/* A mailbox that is configured to hold more than the bound raises the bound for itself. */
+static uint64_t backlog_bound_of(const struct runtime *rt, const struct class *class)
+{
+    const uint64_t own_bytes = class != NULL ? 2 * (uint64_t) class->max_mailbox * sizeof(struct message) : 0;
+    return own_bytes > rt->backlog.max_bytes ? own_bytes : rt->backlog.max_bytes;
+}
+
+bool backlog_is_nearly_full(struct runtime *rt, const struct class *class)
+{
+    return backlog_exceeds(rt, backlog_bound_of(rt, class) / 8 * 7);
+}
+
+void backlog_charge_payload(struct runtime *rt, struct message *m)
+{
+    if (m->body.block == NULL || m->body.len < BACKLOG_LARGE_BYTES || m->charged_bytes != 0)
+        return;
+    m->charged_bytes = (uint32_t)m->body.len;
+    backlog_charge(rt, m->charged_bytes);
+}
+
+/* A timer's message and a state from another node are in memory already, and would only be lost. */
+static bool backlog_is_exempt(const struct message *m)
+{
+    return m->expired || (m->kind == MESSAGE_CAST && m->conflict);
+}
+
+int backlog_admit(struct runtime *rt, const struct actor *a, struct message *m)
+{
+    if (backlog_exceeds(rt, backlog_bound_of(rt, a->class)) && !backlog_is_exempt(m))
+        return limit_refuse(rt->limits, LIMIT_QUEUED_BYTES, MESH_EBUSY);
+    if (m->kind != MESSAGE_SHORT)
+        backlog_charge_payload(rt, m);
+    return MESH_OK;
+}
