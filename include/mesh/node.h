@@ -56,9 +56,9 @@ typedef struct mesh_node_options {
     bool no_spin;      /* idle workers sleep immediately instead of busy-polling, which saves power */
     uint32_t stuck_ms; /* run time in ms after which a handler is logged as stuck; default 1,000 */
     /* Installs signal handlers that print a report to standard error before a stack overflow, SIGSEGV, SIGBUS, SIGFPE,
-     * SIGILL or SIGABRT ends the program. If a handler of this node caused the fault, the node drains first
-     * (docs/modules.md). Also adds stack traces to reports of stuck handlers, using SIGRTMIN + 7 with SA_RESTART if the
-     * program does not use that signal. The last such node to stop restores the previous handlers. */
+     * SIGILL or SIGABRT ends the program. If user code on this node caused the fault, the node first hands its other
+     * processes over (docs/modules.md). Also adds stack traces to reports of stuck handlers, using SIGRTMIN + 7 with
+     * SA_RESTART if the program does not use that signal. The last such node to stop restores the previous handlers. */
     bool crash_reports;
     mesh_log_fn log;          /* log callback; default: text lines on standard error */
     void *log_context;        /* first argument of the log callback */
@@ -70,6 +70,10 @@ typedef struct mesh_node_options {
     /* Time in ms for which an id is quarantined after its handler has ended a node with a fatal signal; default 30,000.
      * It doubles with each further signal, up to an hour. */
     uint32_t quarantine_ms;
+    /* With crash_reports: called on another thread when the node has drained after a fatal signal, so that the program
+     * can send its last replies. The program ends when it returns, or when the drain's time is up. May be NULL. */
+    void (*crash_flush)(void *context);
+    void *crash_context; /* its argument */
 } mesh_node_options;
 
 /* Starts a node and its worker threads.

@@ -242,9 +242,14 @@ size_t http_await_calls(struct http_server *server, uint32_t timeout_ms)
     return http_await_zero(&server->waiting, timeout_ms);
 }
 
-bool http_stop(struct http_server *server, uint32_t timeout_ms)
+void http_await_responses(struct http_server *server, uint32_t timeout_ms)
 {
     (void)http_await_zero(&server->open, timeout_ms);
+}
+
+bool http_stop(struct http_server *server, uint32_t timeout_ms)
+{
+    http_await_responses(server, timeout_ms);
     if (atomic_load_explicit(&server->waiting, memory_order_acquire) > 0)
         return false;
     http_destroy(server);

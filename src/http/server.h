@@ -53,6 +53,9 @@ void http_close(struct http_server *server);
 /* After http_close, waits up to timeout_ms for pending calls to complete. Returns the number still pending. */
 size_t http_await_calls(struct http_server *server, uint32_t timeout_ms);
 
+/* After http_close, waits up to timeout_ms until no request is open. */
+void http_await_responses(struct http_server *server, uint32_t timeout_ms);
+
 /* Closes slow connections and evicts cached dashboard results. Call it about once a second until http_close. */
 void http_sweep(struct http_server *server);
 

@@ -6,6 +6,7 @@ mesh_sources(
     beam_requests.c
     beam_write.c
     capabilities.c
+    emergency.c
     events.c
     links.c
     membership.c

@@ -8,6 +8,7 @@
 #include "base/log.h"
 #include "base/wait.h"
 #include "groups/groups.h"
+#include "node/emergency.h"
 #include "node/membership.h"
 #include "node/quarantine_spread.h"
 #include "node/quarantine_store.h"
@@ -58,6 +59,7 @@ int node_create(const mesh_node_options *options, struct mesh_node **node)
     struct mesh_node *n = must_calloc(1, sizeof *n);
     int rc = runtime_init(&n->runtime, options);
     n->runtime.owner = n;
+    n->runtime.crash.drain = emergency_drain;
     state_init(&n->state, &n->runtime, options->store);
     durable_init(&n->durable, &n->runtime, options->store);
     n->exports = exports_create(&n->runtime);
@@ -131,8 +133,7 @@ void node_leave_rpc(struct mesh_node *node)
     atomic_fetch_sub_explicit(&node->rpc_calls, 1, memory_order_seq_cst);
 }
 
-/* Rejects new calls of remote clients, and waits for the pending ones. Returns false on timeout. */
-static bool node_await_rpc(struct mesh_node *node, uint32_t timeout_ms)
+bool node_await_rpc(struct mesh_node *node, uint32_t timeout_ms)
 {
     const uint64_t until_ns = clock_now_ns() + (uint64_t)timeout_ms * 1000000;
     atomic_store_explicit(&node->refuses_rpc, true, memory_order_seq_cst);
@@ -155,7 +156,8 @@ static void node_leave_cluster(struct mesh_node *node)
     if (!node_await_rpc(node, drain_ms))
         log_write(&node->runtime.log, MESH_LOG_WARN, "stopping with rpc calls still pending",
                   log_number("drain_ms", drain_ms));
-    if (drained) /* last: from here on the node ignores redirects, which a pending call may need */
+    crash_await_end(&node->runtime); /* the emergency drain closes the membership when it no longer needs it */
+    if (drained)                     /* last: from here on the node ignores redirects, which a pending call may need */
         membership_flush(node->membership, drain_ms);
     membership_close(node->membership);
 }
@@ -163,6 +165,7 @@ static void node_leave_cluster(struct mesh_node *node)
 int node_destroy(struct mesh_node *node)
 {
     struct transport transport = node->transport;
+    crash_await_end(&node->runtime);
     if (node->membership != NULL && !node->left) {
         node_leave_cluster(node);
         node->left = true;

@@ -67,6 +67,9 @@ static inline struct exporter *node_exporter(struct mesh_node *of)
 bool node_enter_rpc(struct mesh_node *node);
 void node_leave_rpc(struct mesh_node *node);
 
+/* Rejects new calls of remote clients, and waits for the pending ones. Returns false on timeout. */
+bool node_await_rpc(struct mesh_node *node, uint32_t timeout_ms);
+
 /* Stops and frees a node. On MESH_ESTUCK a handler has not returned: nothing is freed, and the call may be repeated. */
 int node_destroy(struct mesh_node *node);
 

@@ -9,6 +9,7 @@ mesh_sources(
     coroutine.c
     crash.c
     crash_drain.c
+    crash_process.c
     deadlock.c
     deferred_reply.c
     dispatch.c

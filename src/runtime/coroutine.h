@@ -20,6 +20,7 @@
 struct actor;
 struct class;
 struct gate;
+struct process_ending;
 struct route;
 struct runtime;
 struct span;
@@ -84,6 +85,7 @@ struct coroutine {
     struct coroutine *wait_prev, *wait_next; /* in worker->waiting */
     struct mesh_task *on_task;               /* WAIT_TASK: the awaited task */
     struct stack *stack;
+    const struct process_ending *ending; /* while the process ends, in case its callbacks crash; else NULL */
     struct deadline deadline;
     struct deferred back;         /* returns an overrunning coroutine to its worker */
     _Atomic uint64_t call_number; /* of its wait for a call or task, or 0. Read by any thread, to find cycles */

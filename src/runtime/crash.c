@@ -1,6 +1,6 @@
 /* Signal handlers for crash reports and for stack traces of stuck handlers: see crash.h.
  *
- * The handlers call only async-signal-safe functions: write, sigaction, tgkill, futex, and backtrace once its library
+ * Apart from waking the watchdog, the handlers call only async-signal-safe functions, and backtrace once its library
  * is loaded. They read only runtime data that their own thread wrote. One caveat: if this library was loaded by dlopen,
  * a foreign thread's first access to the thread-local slot pointer may allocate, and deadlock if malloc crashed. */
 #include "runtime/crash.h"
@@ -10,6 +10,7 @@
 #include <execinfo.h>
 #include <linux/futex.h>
 #include <pthread.h>
+#include <setjmp.h>
 #include <stdbool.h>
 #include <stdio.h>
 #include <string.h>
@@ -19,6 +20,7 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "base/wait.h"
 #include "containers/stack.h"
 #include "runtime/actor.h"
 #include "runtime/coroutine.h"
@@ -41,9 +43,13 @@ static struct {
     pthread_mutex_t lock;
     uint32_t users;
     struct sigaction before[CRASH_SIGNALS];
-    bool traces; /* our handler for CRASH_TRACE_SIGNAL is installed */
-    _Atomic bool crashed;
+    bool traces;          /* our handler for CRASH_TRACE_SIGNAL is installed */
+    _Atomic bool crashed; /* a thread has got a fatal signal, and will end the program */
+    _Atomic bool ending;  /* that thread has passed the signal on. Both are relaxed: they order no other data */
 } crash_installed = {.lock = PTHREAD_MUTEX_INITIALIZER};
+
+static _Thread_local struct coroutine *crash_blocked; /* whose blocking function this thread runs, or NULL */
+static _Thread_local sigjmp_buf *crash_escape;        /* from a fault while the stack is being walked, or NULL */
 
 /* ---- Writing without stdio ---- */
 
@@ -122,12 +128,12 @@ static void crash_put_actor(struct crash_line *line, struct actor *a)
 static void crash_put_thread(struct crash_line *line, const void *address)
 {
     struct thread_slot *thread = thread_slot_current();
-    if (thread == NULL) {
+    if (thread == NULL && crash_blocked == NULL) {
         crash_put(line, " in a thread that is not the node's");
         return;
     }
-    struct runtime *rt = thread->worker->runtime;
-    struct coroutine *c = thread->running;
+    struct coroutine *c = thread != NULL ? thread->running : crash_blocked;
+    struct runtime *rt = thread != NULL ? thread->worker->runtime : c->self.runtime;
     if (c != NULL && c->self.actor != NULL)
         crash_put_actor(line, c->self.actor);
     else if (c != NULL)
@@ -136,9 +142,33 @@ static void crash_put_thread(struct crash_line *line, const void *address)
         crash_put(line, " in the runtime");
     crash_put(line, " node=");
     crash_put_quoted(line, rt->name, rt->name_size - 1);
+    if (thread == NULL)
+        crash_put(line, ": in a blocking function");
     const struct stack *stack = address != NULL ? stack_guard_owner(&rt->stacks, address) : NULL;
     if (stack != NULL)
         crash_put(line, c != NULL && c->stack == stack ? ": stack overflow" : ": in the guard of another stack");
+}
+
+/* Walking a stack whose return addresses were overwritten can fault, which must not prevent the drain. */
+static void crash_write_stack(void)
+{
+    void *frames[CRASH_FRAMES + HANDLER_FRAMES] = {NULL};
+    sigjmp_buf escape;
+    sigset_t faults;
+    sigemptyset(&faults);
+    sigaddset(&faults, SIGSEGV);
+    sigaddset(&faults, SIGBUS);
+    if (sigsetjmp(escape, 1) == 0) {
+        crash_escape = &escape;
+        pthread_sigmask(SIG_UNBLOCK, &faults, NULL);
+        backtrace(frames, CRASH_FRAMES + HANDLER_FRAMES);
+        siglongjmp(escape, 1); /* restores the signal mask */
+    }
+    crash_escape = NULL;
+    int count = 0;
+    while (count < CRASH_FRAMES + HANDLER_FRAMES && frames[count] != NULL)
+        count++;
+    backtrace_symbols_fd(frames, count, STDERR_FILENO);
 }
 
 static void crash_report(int number, size_t index, const siginfo_t *info)
@@ -153,24 +183,57 @@ static void crash_report(int number, size_t index, const siginfo_t *info)
     }
     crash_put_thread(&line, has_address ? info->si_addr : NULL);
     crash_write_line(&line);
-    void *frames[CRASH_FRAMES + HANDLER_FRAMES];
-    int count = backtrace(frames, CRASH_FRAMES + HANDLER_FRAMES);
-    backtrace_symbols_fd(frames, count, STDERR_FILENO);
+    crash_write_stack();
+}
+
+/* Returns the coroutine whose user code has caused a signal, or NULL if the runtime itself may be broken.
+ *
+ * User code holds no lock of the runtime, so other threads can drain the node. A fault in a function that a handler has
+ * called is almost always due to a wild argument or to the end of the stack, so it counts too, unless the coroutine has
+ * begun to suspend: its worker could then resume it. */
+static struct coroutine *crash_culprit(const struct thread_slot *thread, int number, const siginfo_t *info)
+{
+    struct coroutine *c = thread != NULL ? thread->running : crash_blocked;
+    if (c == NULL || c->self.runtime->crash.crashes == NULL)
+        return NULL;
+    if (thread == NULL || atomic_load_explicit(&thread->inside, memory_order_relaxed) == SLOT_IN_HANDLER)
+        return c;
+    if ((number != SIGSEGV && number != SIGBUS) || info->si_code <= 0)
+        return NULL;
+    const struct stack *overflowed = stack_guard_owner(&c->self.runtime->stacks, info->si_addr);
+    const bool runs = c->current != NULL && c->wait == WAIT_NOT && c->call == NULL;
+    return runs && (overflowed == NULL || overflowed == c->stack) ? c : NULL;
+}
+
+/* The first crashed thread ends the program after its drain. Later ones must not cut that short, whatever they are. */
+static void crash_await_turn(const struct coroutine *culprit)
+{
+    const uint64_t until_ns = clock_now_ns() + (uint64_t)(CRASH_DRAIN_MS + 2 * CRASH_GRACE_MS) * 1000000;
+    if (!atomic_exchange_explicit(&crash_installed.crashed, true, memory_order_relaxed)) {
+        if (culprit != NULL)
+            crash_await_drain(culprit->self.runtime);
+        atomic_store_explicit(&crash_installed.ending, true, memory_order_relaxed);
+    } else if (!atomic_load_explicit(&crash_installed.ending, memory_order_relaxed)) {
+        for (uint64_t now_ns; (now_ns = clock_now_ns()) < until_ns;)
+            wait_ns(until_ns - now_ns);
+    }
 }
 
 static void crash_on_signal(int number, siginfo_t *info, void *context)
 {
     (void)context;
+    if (crash_escape != NULL)
+        siglongjmp(*crash_escape, 1);
     int saved = errno;
     size_t index = 0;
     while (index + 1 < CRASH_SIGNALS && crash_signals[index].number != number)
         index++;
     crash_report(number, index, info);
-    /* User code holds no runtime lock, so other threads can drain the node. A second crash ends the program at once. */
     struct thread_slot *thread = thread_slot_current();
-    if (!atomic_exchange_explicit(&crash_installed.crashed, true, memory_order_relaxed) && thread != NULL &&
-        thread->running != NULL && atomic_load_explicit(&thread->inside, memory_order_relaxed) == SLOT_IN_HANDLER)
-        crash_await_drain(thread, crash_signals[index].name);
+    struct coroutine *culprit = crash_culprit(thread, number, info);
+    if (culprit != NULL)
+        crash_request_drain(culprit, thread, crash_signals[index].name);
+    crash_await_turn(culprit);
     sigaction(number, &crash_installed.before[index], NULL);
     /* A fault recurs when its instruction is retried, with the right address for the next handler or the core dump. A
      * signal that was sent must be sent again; it stays blocked until we return. */
@@ -343,6 +406,18 @@ void crash_leave(struct thread_slot *thread)
         return;
     pthread_sigmask(SIG_SETMASK, &stack->masked, NULL);
     sigaltstack(&stack->before, NULL);
+}
+
+void crash_run_blocking(struct coroutine *c, void (*fn)(void *arg), void *arg)
+{
+    char memory[CRASH_STACK_BYTES]; /* above the frames of fn, so their overflow leaves it intact */
+    const stack_t ours = {.ss_sp = memory, .ss_size = sizeof memory};
+    stack_t before;
+    sigaltstack(&ours, &before);
+    crash_blocked = c;
+    fn(arg);
+    crash_blocked = NULL;
+    sigaltstack(&before, NULL);
 }
 
 void crash_thread_fini(struct thread_slot *thread)

@@ -22,6 +22,7 @@
 
 enum { CRASH_FRAMES = 32, CRASH_STACK_BYTES = 64 * 1024, CRASH_TRACE_MS = 100 };
 
+struct coroutine;
 struct thread_slot;
 
 /* The buffer for one stack trace, in each thread slot. */
@@ -48,6 +49,9 @@ void crash_uninstall(void);
 void crash_enter(struct thread_slot *thread);
 void crash_leave(struct thread_slot *thread);
 void crash_thread_fini(struct thread_slot *thread);
+
+/* Runs fn(arg), the blocking function of c, on a helper thread, so that a fatal signal in it counts as one of c. */
+void crash_run_blocking(struct coroutine *c, void (*fn)(void *arg), void *arg);
 
 /* Formats the stack of the handler that a slot's thread has run since `turn`, innermost first, as "name+0x12 <
  * name+0x34". Returns the length, or 0 if the handler has ended or CRASH_TRACE_MS have passed. Watchdog only. */

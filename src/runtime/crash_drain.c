@@ -1,103 +1,163 @@
-/* Emergency drain of a node after a fatal signal in a handler, between the report (crash.c) and the exit.
+/* The handover from crashed threads to the emergency drain: see crash_drain.h.
  *
- * Memory cannot be trusted, so the program must end soon, by the signal. Until then, callers are notified and the other
- * processes end in order. The crashed thread stays in its signal handler, and its worker moves to another thread. It
- * holds no runtime lock, but may hold the allocator's or one of the program's, so the drain can hang. That is why the
- * crashed thread decides when to exit: it waits on a futex for a limited time, then lets the signal recur.
- *
- * The order is: refuse new calls, fail the current call, move the worker, fail the process's other calls, and drain as
- * for a stop. A second crash ends the program at once. */
+ * Memory cannot be trusted, so the program must end soon, by the signal. A crashed thread stays in its signal handler,
+ * and its worker moves to another thread. It may hold the allocator's lock or one of the program's, so anything that
+ * the drain does can hang. That is why the first crashed thread decides when to exit: it waits on a futex for a limited
+ * time, then lets the signal recur. Later signals are handled like the first, within the same time. */
 #include "runtime/crash_drain.h"
 
 #include <linux/futex.h>
+#include <stdlib.h>
 #include <sys/syscall.h>
-#include <time.h>
 #include <unistd.h>
 
+#include "base/alloc.h"
 #include "base/clock.h"
-#include "runtime/actor.h"
+#include "base/wait.h"
 #include "runtime/coroutine.h"
-#include "runtime/message.h"
-#include "runtime/process_activation.h"
+#include "runtime/crash_process.h"
 #include "runtime/runtime.h"
 #include "runtime/thread_slot.h"
-#include "runtime/ticket.h"
+#include "runtime/watchdog.h"
 #include "runtime/worker.h"
 
-static uint32_t crash_drain_ms(const struct runtime *rt)
+void crash_state_init(struct runtime *rt)
 {
-    return rt->options.drain_ms < CRASH_DRAIN_MS ? rt->options.drain_ms : CRASH_DRAIN_MS;
+    /* For each signal: a worker, the crashed process, its log line and its report. The rest is for the steps. */
+    const struct threads_options options = {.name = "mesh", .max = 4 * CRASH_MAX + 16};
+    if (rt->options.crash_reports && threads_init(&rt->crash.threads, &options) == MESH_OK)
+        rt->crash.crashes = must_calloc(CRASH_MAX, sizeof *rt->crash.crashes);
 }
 
-void crash_await_drain(struct thread_slot *thread, const char *signal)
+void crash_state_fini(struct runtime *rt)
 {
-    struct runtime *rt = thread->worker->runtime;
-    struct crash_state *crash = &rt->crash;
-    uint64_t until = clock_now_ns() + (uint64_t)(crash_drain_ms(rt) + CRASH_GRACE_MS) * 1000000;
+    if (rt->crash.crashes != NULL)
+        threads_fini(&rt->crash.threads);
+    free(rt->crash.crashes);
+}
+
+/* ---- Waiting ---- */
+
+uint64_t crash_deadline_ns(struct runtime *rt, enum crash_deadline which)
+{
+    const uint64_t drain_ms = rt->options.drain_ms < CRASH_DRAIN_MS ? rt->options.drain_ms : CRASH_DRAIN_MS;
+    return atomic_load_explicit(&rt->crash.since_ns, memory_order_relaxed) + drain_ms * (uint64_t)which * 10000;
+}
+
+/* Release: pairs with crash_await_flag. */
+void crash_set_flag(_Atomic uint32_t *flag)
+{
+    atomic_store_explicit(flag, 1, memory_order_release);
+    syscall(SYS_futex, flag, FUTEX_WAKE_PRIVATE, INT32_MAX, NULL, NULL, 0);
+}
+
+bool crash_await_flag(_Atomic uint32_t *flag, uint64_t until_ns)
+{
+    while (atomic_load_explicit(flag, memory_order_acquire) == 0) {
+        if (clock_now_ns() >= until_ns)
+            return false;
+        wait_on_word(flag, 0, until_ns);
+    }
+    return true;
+}
+
+/* Never freed: the program is about to end. */
+struct crash_job {
+    void (*fn)(void *arg);
+    void *arg;
+    _Atomic uint32_t done;
+};
+
+static void crash_run_job(void *arg)
+{
+    struct crash_job *job = arg;
+    job->fn(job->arg);
+    crash_set_flag(&job->done);
+}
+
+bool crash_run_until(struct runtime *rt, void (*fn)(void *arg), void *arg, uint64_t until_ns)
+{
+    struct crash_job *job = must_calloc(1, sizeof *job);
+    job->fn = fn;
+    job->arg = arg;
+    if (threads_run(&rt->crash.threads, crash_run_job, job) != MESH_OK)
+        crash_run_job(job);
+    return crash_await_flag(&job->done, until_ns);
+}
+
+bool crash_has_happened(struct runtime *rt)
+{
+    return atomic_load_explicit(&rt->crash.since_ns, memory_order_relaxed) != 0;
+}
+
+void crash_await_end(struct runtime *rt)
+{
+    while (crash_has_happened(rt))
+        pause();
+}
+
+/* ---- The crashed thread ---- */
+
+void crash_request_drain(struct coroutine *c, struct thread_slot *thread, const char *signal)
+{
+    struct runtime *rt = c->self.runtime;
+    uint64_t none = 0;
+    atomic_compare_exchange_strong_explicit(&rt->crash.since_ns, &none, clock_now_ns(), memory_order_relaxed,
+                                            memory_order_relaxed);
+    const uint32_t index = atomic_fetch_add_explicit(&rt->crash.count, 1, memory_order_relaxed);
+    if (index >= CRASH_MAX)
+        return;
+    struct crash *crash = &rt->crash.crashes[index];
+    crash->coroutine = c;
+    crash->thread = thread;
     crash->signal = signal;
     /* Release: pairs with crash_notice, and publishes all of this thread's writes. */
-    atomic_store_explicit(&crash->thread, thread, memory_order_release);
-    for (uint64_t now; (now = clock_now_ns()) < until;) {
-        if (atomic_load_explicit(&crash->drained, memory_order_acquire) != 0)
-            return;
-        uint64_t wait = until - now;
-        const struct timespec max = {.tv_sec = (time_t)(wait / 1000000000), .tv_nsec = (long)(wait % 1000000000)};
-        syscall(SYS_futex, &crash->drained, FUTEX_WAIT_PRIVATE, 0, &max, NULL, 0);
-    }
+    atomic_store_explicit(&crash->filled, true, memory_order_release);
+    watchdog_wake(&rt->watchdog); /* safe in this signal handler: user code never holds the watchdog's lock */
 }
 
+void crash_await_drain(struct runtime *rt)
+{
+    (void)crash_await_flag(&rt->crash.drained,
+                           crash_deadline_ns(rt, CRASH_FLUSHED) + (uint64_t)CRASH_GRACE_MS * 1000000);
+}
+
+/* ---- The watchdog ---- */
+
 /* Moves the worker to another thread. No membarrier is needed, because the crashed thread never re-enters. */
-static void crash_drain_replace_thread(struct runtime *rt, struct thread_slot *thread)
+static void crash_replace_thread(struct runtime *rt, struct thread_slot *thread)
 {
     thread->watched_reported = true; /* do not report it as stuck */
     if (atomic_load_explicit(&thread->taken, memory_order_acquire) == SLOT_TAKEN)
         return; /* the watchdog has moved the worker already */
     atomic_store_explicit(&thread->taken, SLOT_TAKEN, memory_order_release);
-    if (threads_run(&rt->threads, worker_run, thread->worker) != MESH_OK)
+    if (threads_run(&rt->crash.threads, worker_run, thread->worker) != MESH_OK)
         log_text(&rt->log, MESH_LOG_ERROR, "cannot replace worker thread after handler crash");
 }
 
-static void crash_drain_log_crash(struct runtime *rt, const struct crash_state *crash, struct actor *a)
-{
-    log_write(&rt->log, MESH_LOG_ERROR, "handler crashed; draining node and exiting",
-              log_name("signal", mesh_str(crash->signal)),
-              log_name("module", mesh_str(a != NULL ? a->class->module->ops.name : "(task)")),
-              log_bytes("id", a != NULL ? (mesh_bytes){actor_id(a), a->id_len} : (mesh_bytes){NULL, 0}));
-}
-
-/* Runs on a pool thread. */
 static void crash_drain(void *arg)
 {
     struct runtime *rt = arg;
-    struct crash_state *crash = &rt->crash;
-    struct coroutine *c = atomic_load_explicit(&crash->thread, memory_order_acquire)->running;
-    uint8_t space[MESSAGE_INLINE];
-    process_lost(rt, c, process_atom_term(crash->signal, space));
-    crash_drain_log_crash(rt, crash, c->self.actor);
-    runtime_drain_except(rt, c, crash_drain_ms(rt));
-    atomic_store_explicit(&crash->drained, 1, memory_order_release);
-    syscall(SYS_futex, &crash->drained, FUTEX_WAKE_PRIVATE, 1, NULL, NULL, 0);
+    /* The report has the same deadline. The margin lets the caller have the signal's name before the next step. */
+    (void)crash_await_flag(&rt->crash.crashes[0].settled, crash_deadline_ns(rt, CRASH_BLAMED + 1));
+    rt->crash.drain(rt);
+    crash_set_flag(&rt->crash.drained);
 }
 
 void crash_notice(struct runtime *rt)
 {
-    struct crash_state *crash = &rt->crash;
-    struct thread_slot *thread = atomic_load_explicit(&crash->thread, memory_order_acquire);
-    if (thread == NULL || crash->noticed)
-        return;
-    uint8_t space[MESSAGE_INLINE];
-    struct message *m = thread->running->current;
-    crash->noticed = true;
-    atomic_store_explicit(&rt->stopping, true, memory_order_seq_cst);
-    if (m != NULL)
-        ticket_fail(rt, NULL, m, MESH_ECRASHED, process_atom_term(crash->signal, space));
-    crash_drain_replace_thread(rt, thread);
-    if (threads_run(&rt->threads, crash_drain, rt) != MESH_OK)
-        crash_drain(rt);
-}
-
-void crash_await_end(struct runtime *rt)
-{
-    while (atomic_load_explicit(&rt->crash.thread, memory_order_acquire) != NULL)
-        pause();
+    struct crash_state *state = &rt->crash;
+    while (crash_has_happened(rt) && state->noticed < CRASH_MAX &&
+           atomic_load_explicit(&state->crashes[state->noticed].filled, memory_order_acquire)) {
+        struct crash *crash = &state->crashes[state->noticed++];
+        if (rt->routing.take == NULL) /* a member of a cluster serves until it has handed its processes over */
+            atomic_store_explicit(&rt->stopping, true, memory_order_seq_cst);
+        crash_limit_repeats(rt, crash);
+        if (crash->thread != NULL)
+            crash_replace_thread(rt, crash->thread);
+        if (threads_run(&state->threads, crash_end_process, crash) != MESH_OK)
+            crash_set_flag(&crash->settled);
+        if (state->noticed == 1 && threads_run(&state->threads, crash_drain, rt) != MESH_OK)
+            crash_drain(rt);
+    }
 }

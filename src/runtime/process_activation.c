@@ -227,18 +227,14 @@ static struct message *process_take_mailbox(struct actor *a)
     return list;
 }
 
-void process_lost(struct runtime *rt, struct coroutine *c, mesh_term reason)
+void process_lost(struct runtime *rt, struct actor *a, mesh_term reason)
 {
-    struct actor *a = c->self.actor;
-    if (a == NULL)
-        return;
-    if (c->gate != NULL)
-        coroutine_step_ops(c)->finish_abort(coroutine_step_ops(c)->abort(c, MESH_ECRASHED, reason), NULL);
     deferred_reply_fail_all(rt, NULL, a);
     for (struct message *next, *m = process_take_mailbox(a); m != NULL; m = next) {
         next = (struct message *)m->item.next;
         process_refuse(rt, NULL, a->class, m, process_error_behind(m, MESH_ECRASHED), reason);
     }
+    atomic_fetch_or_explicit(&a->flags, ACTOR_ENDED, memory_order_relaxed);
     process_notify_exit(rt, NULL, a, reason);
 }
 
@@ -250,6 +246,7 @@ __attribute__((noinline)) bool process_end(struct runtime *rt, struct worker *w,
     const struct state_ops *kind = class->state_ops;
     const bool dormant = actor_is_dormant(a); /* its start was not counted, and it has nothing to terminate */
     c->self.ending = true;
+    c->ending = e;
     if (kind->flush != NULL)
         kind->flush(c, a);
     if (e->save && kind->save != NULL)
@@ -287,6 +284,7 @@ __attribute__((noinline)) bool process_end(struct runtime *rt, struct worker *w,
     payload_drop(&c->self.reason);
     c->self.stop = c->self.checkpoint = c->self.ending = false;
     c->saved_message = 0;
+    c->ending = NULL;
     return gone;
 }
 

@@ -17,6 +17,7 @@ struct actor;
 struct class;
 struct coroutine;
 struct runtime;
+struct wait_group;
 struct worker;
 
 /* How a process ends. */
@@ -28,7 +29,8 @@ struct process_ending {
     bool save;            /* take a snapshot */
     /* Called after monitors and links are notified, and before the actor leaves the id table. May be NULL. */
     void (*before_removal)(const struct process_ending *e);
-    struct message *failed; /* the message that failed, which is refused too; or NULL */
+    struct wait_group *group; /* of a release, which has the process as a pending item; or NULL */
+    struct message *failed;   /* the message that failed, which is refused too; or NULL */
 };
 
 /* Runs init or restore for the activation's first message m, unless it is a MESSAGE_FORGET. MESH_EINIT: the module
@@ -62,8 +64,8 @@ bool process_fail_start(struct runtime *rt, struct worker *w, struct coroutine *
 void process_refuse(struct runtime *rt, struct worker *w, const struct class *class, struct message *m, int error,
                     mesh_term reason);
 
-/* Notifies the callers, monitors and links of a process whose handler on c got a fatal signal and will never return. */
-void process_lost(struct runtime *rt, struct coroutine *c, mesh_term reason);
+/* Notifies the waiting callers, monitors and links of a process that got a fatal signal. Plain thread. */
+void process_lost(struct runtime *rt, struct actor *a, mesh_term reason);
 
 /* ---- Reasons ---- */
 

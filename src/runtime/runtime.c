@@ -180,6 +180,7 @@ int runtime_init(struct runtime *rt, const mesh_node_options *options)
         rt->options.log_level = MESH_LOG_INFO;
     log_init(&rt->log, rt->options.log_level, rt->options.log, rt->options.log_context);
     runtime_set_defaults(&rt->options, &rt->log);
+    crash_state_init(rt);
     if (rt->options.crash_reports)
         crash_install();
     snprintf(rt->name, sizeof rt->name, "%s", options->name);
@@ -261,7 +262,7 @@ static void runtime_interrupt_everything(struct runtime *rt)
     }
 }
 
-static void runtime_close_everything(struct runtime *rt)
+void runtime_close_shards(struct runtime *rt)
 {
     pthread_mutex_lock(&rt->lock);
     struct capability *cap = rt->capabilities;
@@ -271,25 +272,25 @@ static void runtime_close_everything(struct runtime *rt)
             shard_close(rt, cap, shard, NULL);
 }
 
-/* The work that never finishes after a crash. */
-struct runtime_remainder {
-    uint64_t live, tasks, async;
-};
-
-static bool runtime_is_quiet(struct runtime *rt, const struct runtime_remainder *rest)
+static bool runtime_has_calls(struct runtime *rt)
 {
-    return runtime_live(rt) <= rest->live && !sweep_has_jobs(&rt->workers[0].sweep) &&
-           atomic_load_explicit(&rt->tasks, memory_order_acquire) <= rest->tasks &&
-           atomic_load_explicit(&rt->blocking, memory_order_acquire) == 0 &&
-           atomic_load_explicit(&rt->callers, memory_order_seq_cst) == 0 &&
-           atomic_load_explicit(&rt->async, memory_order_acquire) <= rest->async;
+    return atomic_load_explicit(&rt->callers, memory_order_seq_cst) != 0 ||
+           atomic_load_explicit(&rt->async, memory_order_acquire) != 0;
+}
+
+static bool runtime_is_quiet(struct runtime *rt)
+{
+    const uint32_t lost = atomic_load_explicit(&rt->crash.lost, memory_order_acquire);
+    return runtime_live(rt) <= lost && !sweep_has_jobs(&rt->workers[0].sweep) &&
+           atomic_load_explicit(&rt->tasks, memory_order_acquire) == 0 &&
+           atomic_load_explicit(&rt->blocking, memory_order_acquire) == 0 && !runtime_has_calls(rt);
 }
 
 /* Waits until nothing runs. Interrupts suspended handlers repeatedly, to catch those that began to wait later. */
-static bool runtime_drain(struct runtime *rt, uint32_t timeout_ms, const struct runtime_remainder *rest)
+static bool runtime_drain(struct runtime *rt, uint32_t timeout_ms)
 {
     uint64_t until = clock_now_ns() + (uint64_t)timeout_ms * 1000000;
-    for (uint64_t turn = 0; !runtime_is_quiet(rt, rest); turn++) {
+    for (uint64_t turn = 0; !runtime_is_quiet(rt); turn++) {
         if (clock_now_ns() >= until)
             return false;
         if (turn % 64 == 0)
@@ -310,28 +311,33 @@ static void runtime_report_stuck(struct runtime *rt)
 int runtime_stop(struct runtime *rt)
 {
     atomic_store_explicit(&rt->stopping, true, memory_order_seq_cst);
-    runtime_close_everything(rt);
-    const struct runtime_remainder nothing = {0, 0, 0};
+    runtime_close_shards(rt);
     uint64_t live;
     bool quiet;
     do { /* repeat while processes keep ending */
         live = runtime_live(rt);
-        quiet = runtime_drain(rt, rt->options.drain_ms, &nothing);
+        quiet = runtime_drain(rt, rt->options.drain_ms);
     } while (!quiet && (runtime_live(rt) < live || rt->kinds.durable->abandon_saves(rt)));
+    crash_await_end(rt);
     if (!quiet) {
-        crash_await_end(rt);
         runtime_report_stuck(rt);
         return MESH_ESTUCK;
     }
     return MESH_OK;
 }
 
-void runtime_drain_except(struct runtime *rt, const struct coroutine *c, uint32_t timeout_ms)
+void runtime_finish_calls(struct runtime *rt, uint64_t until_ns)
 {
-    struct runtime_remainder rest = {.live = c->self.actor != NULL, .async = c->callback};
-    rest.tasks = c->self.actor == NULL && !c->callback;
-    runtime_close_everything(rt);
-    runtime_drain(rt, timeout_ms, &rest);
+    atomic_store_explicit(&rt->stopping, true, memory_order_seq_cst);
+    while (runtime_has_calls(rt) && clock_now_ns() < until_ns)
+        wait_ns(500000);
+}
+
+void runtime_end_processes(struct runtime *rt, uint32_t timeout_ms)
+{
+    atomic_store_explicit(&rt->stopping, true, memory_order_seq_cst);
+    runtime_close_shards(rt);
+    (void)runtime_drain(rt, timeout_ms);
 }
 
 static void runtime_free_coroutines(struct runtime *rt)
@@ -391,6 +397,7 @@ void runtime_fini(struct runtime *rt)
     log_tail_destroy(rt->log.tail);
     rt->log.tail = NULL;
     pthread_mutex_destroy(&rt->lock);
+    crash_state_fini(rt);
     if (rt->options.crash_reports)
         crash_uninstall();
 }

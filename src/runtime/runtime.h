@@ -220,8 +220,16 @@ int runtime_start(struct runtime *rt);
  * MESH_ESTUCK: no progress for drain_ms; it may be called again. */
 int runtime_stop(struct runtime *rt);
 
-/* Ends all processes and waits up to timeout_ms, except for the handler on c, which never returns. */
-void runtime_drain_except(struct runtime *rt, const struct coroutine *c, uint32_t timeout_ms);
+/* The parts of runtime_stop, for the emergency drain. */
+
+/* Ends the hold on every shard, and asks all processes to end. That interrupts their suspended handlers. */
+void runtime_close_shards(struct runtime *rt);
+
+/* Refuses new calls, and waits for the pending ones of plain threads and mesh_call_async, without interrupting any. */
+void runtime_finish_calls(struct runtime *rt, uint64_t until_ns);
+
+/* Like runtime_stop, but gives up after timeout_ms, and does not wait for processes that have crashed. */
+void runtime_end_processes(struct runtime *rt, uint32_t timeout_ms);
 
 /* Ends the threads of a stopped runtime. Call it at most once. */
 void runtime_end_threads(struct runtime *rt);

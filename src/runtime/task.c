@@ -13,6 +13,8 @@
 #include "base/wait.h"
 #include "runtime/actor.h"
 #include "runtime/coroutine.h"
+#include "runtime/crash.h"
+#include "runtime/crash_drain.h"
 #include "runtime/message.h"
 #include "runtime/result.h"
 #include "runtime/runtime.h"
@@ -245,6 +247,42 @@ int task_await(struct mesh_task *task, uint32_t timeout_ms, int *value)
     return MESH_OK;
 }
 
+/* ---- After a fatal signal ---- */
+
+struct task_freeze {
+    struct deferred item; /* must be first */
+    struct mesh_task *task;
+    struct coroutine *frozen;
+    _Atomic uint32_t done;
+};
+
+/* Marks the waiter as ready without queuing it, after which neither a timeout nor an interruption resumes it. */
+static void task_freeze_on_worker(struct worker *w, struct deferred *p)
+{
+    struct task_freeze *f = (struct task_freeze *)p;
+    spin_lock(&f->task->lock);
+    struct coroutine *c = f->task->waiter;
+    if (c != NULL && c->worker == w && c->wait != WAIT_NOT && !c->ready) {
+        c->ready = true;
+        f->frozen = c;
+    }
+    spin_unlock(&f->task->lock);
+    crash_set_flag(&f->done);
+}
+
+struct coroutine *task_freeze_waiter(struct mesh_task *task)
+{
+    struct task_freeze f = {.item.deliver = task_freeze_on_worker, .task = task};
+    spin_lock(&task->lock);
+    struct worker *home = task->waiter != NULL ? task->waiter->worker : NULL;
+    spin_unlock(&task->lock);
+    if (home == NULL)
+        return NULL;
+    worker_defer(home, &f.item);
+    (void)crash_await_flag(&f.done, UINT64_MAX); /* the end of the program is the deadline */
+    return f.frozen;
+}
+
 /* ---- Blocking functions ---- */
 
 struct task_job {
@@ -272,7 +310,10 @@ static void task_job_run(void *arg)
     struct task_job *job = arg;
     const struct tracing_copy before = tracing_keep(tracing_here()); /* a test's thread may have a trace */
     tracing_set_here(tracing_of(job->coroutine));
-    job->fn(job->arg);
+    if (job->worker->runtime->options.crash_reports)
+        crash_run_blocking(job->coroutine, job->fn, job->arg);
+    else
+        job->fn(job->arg);
     tracing_set_here(tracing_from_copy(&before));
     task_end(job);
 }

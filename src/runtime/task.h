@@ -38,6 +38,10 @@ uint32_t task_where(struct mesh_task *task);
 /* Whether the wait with this coroutine->call_number is for this task. Thread-safe. */
 bool task_is_awaited(struct mesh_task *task, uint64_t number);
 
+/* For a task that has crashed: makes sure that the coroutine that awaits it never resumes, and returns it. NULL: none
+ * awaits it now. Plain thread. */
+struct coroutine *task_freeze_waiter(struct mesh_task *task);
+
 /* Runs fn(arg) on a helper thread while the running coroutine c is suspended. Inside the runtime. MESH_ECONTEXT,
  * MESH_ESUSPENDED, MESH_ESYSTEM. */
 int task_block(struct worker *w, struct coroutine *c, void (*fn)(void *arg), void *arg);

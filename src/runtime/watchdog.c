@@ -146,7 +146,7 @@ static void *watchdog_run(void *arg)
     pthread_setname_np(pthread_self(), "mesh-watchdog");
     pthread_mutex_lock(&dog->lock);
     while (!dog->stop) {
-        if (idle >= WATCHDOG_IDLE_TURNS) {
+        if (idle >= WATCHDOG_IDLE_TURNS && !crash_has_happened(dog->runtime)) {
             atomic_store_explicit(&dog->parked, true, memory_order_seq_cst);
             while (!dog->stop && atomic_load_explicit(&dog->parked, memory_order_relaxed) &&
                    !limits_are_unreported(dog->runtime->limits))

@@ -5,6 +5,7 @@ mesh_sources(
     merge.c
     release.c
     snapshots.c
+    spares.c
     state.c
     store_adapter.c
     version.c)

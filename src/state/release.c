@@ -15,6 +15,7 @@
 #include "runtime/shard.h"
 #include "state/merge.h"
 #include "state/snapshots.h"
+#include "state/spares.h"
 #include "state/state.h"
 #include "term/nil.h"
 
@@ -80,7 +81,9 @@ struct release_ending {
 static void release_before_removal(const struct process_ending *ending)
 {
     const struct release_ending *e = container_of(ending, const struct release_ending, ending);
-    release_emit(release_of(e->request), e->class, (mesh_bytes){e->request->body.data, e->request->body.len}, e->state);
+    const mesh_bytes id = {e->request->body.data, e->request->body.len};
+    spares_keep(release_of(e->request)->runtime, e->class, id, &e->state);
+    release_emit(release_of(e->request), e->class, id, e->state);
 }
 
 bool release_process(struct coroutine *c, struct actor *a, const struct message *m, const struct process_ending *e)
@@ -90,7 +93,10 @@ bool release_process(struct coroutine *c, struct actor *a, const struct message 
     struct release_ending end = {.ending = *e, .class = a->class, .request = m};
     mesh_buf snapshot;
     mesh_buf_init(&snapshot);
+    end.ending.before_removal = release_before_removal;
+    end.ending.group = m->done_context;
     c->self.ending = true;
+    c->ending = &end.ending;
     const bool taken = state_take(c, a, &snapshot, &end.state);
     end.state.version.epoch = release_of(m)->epoch;
     if (taken && kind->prepare_move != NULL) {
@@ -100,7 +106,6 @@ bool release_process(struct coroutine *c, struct actor *a, const struct message 
     }
     /* A process whose snapshot has failed is not restarted: it would begin with an empty state. */
     end.state.awake = module->awake && !actor_is_dormant(a) && (taken || module->restore == NULL || kind->load == NULL);
-    end.ending.before_removal = release_before_removal;
     const bool gone = process_end(c->self.runtime, c->worker, c, a, &end.ending);
     mesh_buf_fini(&snapshot);
     return !gone;

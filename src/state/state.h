@@ -14,11 +14,13 @@
 #include "runtime/state_ops.h"
 #include "state/saved.h"
 #include "state/snapshots.h"
+#include "state/spares.h"
 
 /* The state layer of one node. */
 struct state {
     mesh_store store;           /* the program's; all zero if it has none */
     struct snapshots snapshots; /* with a store, only the markers of awake.c */
+    struct spares spares;
     struct log_limit log_conflicts;
     /* Returns a conflicting state to the cluster, because its process cannot merge it now. The context is
      * runtime->routing.context. NULL: the node is in no cluster. */

@@ -1,9 +1,11 @@
 #!/bin/sh
 # shellcheck disable=SC1091,SC2154 # lib.sh, which sets program and dir
-# mesh run answers the calls that are pending when a signal stops it, and resumes after a shortage of descriptors.
-#   cli_stop_test.sh MESH MODULE    MODULE: slow.c
+# mesh run answers the calls that are pending when a signal stops it or a handler segfaults, and resumes after a shortage
+# of descriptors.
+#   cli_stop_test.sh MESH MODULE FAULTY    MODULE: slow.c; FAULTY: faulty.c
 . "$(dirname "$0")/lib.sh"
 module="$2"
+faulty="$3"
 
 # Ports that nobody listens on: for epmd, and for HTTP.
 ports=$("$(dirname "$0")/../free_ports.pl" 2 $$)
@@ -63,6 +65,32 @@ kill -TERM "$node"
 await refuses_new_calls
 touch "$dir/forwarded"
 end_call forwarded '^":done"$'
+
+# A handler segfaults: its caller gets the signal's name, and a call to another node gets its reply.
+# crash_by_http: calls the faulty module.
+crash_by_http() {
+    run 0 curl -sS --max-time 100 -H 'Content-Type: application/json' -d 1 "http://$http/call/pit/Faulty/x"
+    has 'MESH_ECRASHED.*SIGSEGV'
+}
+await_segfault() {
+    code=0
+    wait "$node" || code=$?
+    [ "$code" = 139 ] || fail "the node that crashed ended with $code"
+}
+start crasher --name crasher@127.0.0.1 --cookie mesh --http "$http" --connect holder@127.0.0.1 --wait-for 1 \
+    --module "$faulty" --capability pit
+prlimit --pid "$node" --core=0
+await "$program" ring hall --node crasher@127.0.0.1 --cookie mesh
+begin_call crashed
+crash_by_http
+touch "$dir/crashed"
+wait "$caller" || fail "the caller of the other node ended with $?"
+grep -qx '":done"' "$dir/crashed.reply" || fail "$(cat "$dir/crashed.reply")"
+await_segfault
+start lone --http "$http" --module "$faulty" --capability pit
+prlimit --pid "$node" --core=0
+crash_by_http
+await_segfault
 
 # The call has come by rpc.
 start relay --name relay@127.0.0.1 --cookie mesh --connect holder@127.0.0.1 --wait-for 1

@@ -25,7 +25,8 @@ enum {
     FOREVER_MS = 60000,
     CLI_RUN_SWEEP_MS = 1000,
     CLI_RUN_QUIET_S = 60,
-    CLI_RUN_HTTP_STOP_MS = 2000
+    CLI_RUN_HTTP_STOP_MS = 2000,
+    CLI_RUN_HTTP_FLUSH_MS = 1000
 };
 
 static void cli_run_help(FILE *to)
@@ -269,6 +270,17 @@ static int cli_run_stop(mesh_node *node, const struct resolved *r, struct http_s
     return rc == MESH_OK ? code : cli_run_fail("cannot stop the node", mesh_strerror(rc));
 }
 
+/* After a fatal signal in a handler: sends the responses to the calls that the node has ended, before the program does.
+ */
+static void cli_run_flush_http(void *context)
+{
+    struct http_server *http = *(struct http_server **)context;
+    if (http == NULL)
+        return;
+    http_close(http);
+    http_await_responses(http, CLI_RUN_HTTP_FLUSH_MS);
+}
+
 static int cli_run_node(const struct resolved *r)
 {
     struct http_server *http = NULL;
@@ -280,7 +292,9 @@ static int cli_run_node(const struct resolved *r)
     int code = start_store(r, &command_run, &store);
     if (code != EXIT_DONE)
         return code;
-    const mesh_node_options options = start_options(r, store);
+    mesh_node_options options = start_options(r, store);
+    options.crash_flush = cli_run_flush_http;
+    options.crash_context = &http;
     int rc = mesh_node_start(&options, &node);
     if (rc != MESH_OK)
         return start_close_store(store, &command_run, cli_run_fail("cannot start the node", mesh_strerror(rc)));

@@ -10,10 +10,12 @@
 #include "base/clock.h"
 #include "runtime/crash_drain.h"
 #include "unit/runtime/child.h"
+#include "unit/store/folder.h"
 
 static volatile int *volatile nowhere;
 static volatile bool endless = true;
 static atomic_int parked;
+static atomic_bool printing;
 static mesh_from owed;
 static mesh_node *node;
 
@@ -89,10 +91,23 @@ static void terminate(mesh_process *self, void *state, mesh_term reason)
         *nowhere = 2;
 }
 
-static void start(uint32_t drain_ms)
+/* Gives the main thread the time to print its results. */
+static void await_main_thread(void *context)
 {
-    const mesh_node_options options = {
-        .size = sizeof options, .workers = 2, .drain_ms = drain_ms, .log_level = MESH_LOG_ERROR, .crash_reports = true};
+    (void)context;
+    say("flushed", mesh_str(""));
+    while (atomic_load(&printing))
+        sched_yield();
+}
+
+static void start(uint32_t workers, uint32_t drain_ms)
+{
+    const mesh_node_options options = {.size = sizeof options,
+                                       .workers = workers,
+                                       .drain_ms = drain_ms,
+                                       .log_level = MESH_LOG_ERROR,
+                                       .crash_reports = true,
+                                       .crash_flush = await_main_thread};
     const mesh_module module = {
         .size = sizeof module, .name = "Worker", .handle_call = handle_call, .terminate = terminate};
     assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
@@ -126,9 +141,11 @@ static void await_parked(int n)
 static void crash(const char *text)
 {
     mesh_result result;
+    atomic_store(&printing, true);
     told("the caller", call("crasher", text, &result), &result);
     mesh_result_release(&result);
     say("later calls:", mesh_str(mesh_error_name(call("other", ":echo", &result))));
+    atomic_store(&printing, false);
     mesh_node_stop(node); /* does not return */
 }
 
@@ -137,7 +154,7 @@ static void crash(const char *text)
 static void crash_among_others(const char *text)
 {
     mesh_result result;
-    start(0);
+    start(2, 0);
     assert_int_equal(call("idle", ":echo", &result), MESH_OK);
     mesh_result_release(&result);
     call_async("crasher", ":owe", "who is owed");
@@ -150,7 +167,7 @@ static void crash_among_others(const char *text)
 static void crash_with_a_mailbox(const char *text)
 {
     (void)text;
-    start(0);
+    start(2, 0);
     call_async("crasher", ":crash_when_two_wait", "the first");
     call_async("crasher", ":echo", "the second");
     atomic_store(&parked, 2);
@@ -160,23 +177,24 @@ static void crash_with_a_mailbox(const char *text)
 static void crash_beside_a_spinner(const char *text)
 {
     (void)text;
-    start(200);
+    start(2, 200);
     call_async("spinner", ":spin", "nobody");
     await_parked(1);
     crash(":crash");
 }
 
-/* The drain would run to its timeout, but a crash in terminate ends it. */
+/* The only worker crashes twice, and the remaining processes end all the same. */
 static void crash_twice(const char *text)
 {
+    static const char *const ids[] = {"second", "a", "b", "c", "d"};
     mesh_result result;
     (void)text;
-    start(60000);
-    call_async("spinner", ":spin", "nobody");
-    await_parked(1);
-    assert_int_equal(call("second", ":echo", &result), MESH_OK);
-    mesh_result_release(&result);
-    crash(":crash");
+    start(1, 0);
+    for (size_t i = 0; i < sizeof ids / sizeof ids[0]; i++) {
+        assert_int_equal(call(ids[i], ":echo", &result), MESH_OK);
+        mesh_result_release(&result);
+    }
+    crash(":abort");
 }
 
 static int crash_here(mesh_node *n, void *arg)
@@ -192,11 +210,62 @@ static void crash_in_a_task(const char *text)
     mesh_result result;
     mesh_task *task;
     (void)text;
-    start(0);
+    start(2, 0);
     assert_int_equal(call("idle", ":echo", &result), MESH_OK);
     mesh_result_release(&result);
     assert_int_equal(mesh_spawn(node, crash_here, NULL, &task), MESH_OK);
     mesh_await(task, 60000, NULL);
+}
+
+/* ---- A durable process that crashes with earlier steps in its gate ---- */
+
+enum { DEPOSITS = 50 };
+
+/* Replies before it crashes, so the reply is in the gate too. */
+static int deposit(mesh_process *self, void *state, mesh_from from, mesh_term message)
+{
+    (void)self;
+    while (atomic_load(&parked) == 0) /* until all calls are queued */
+        sched_yield();
+    const int rc = mesh_replyf(from, "~i", ++*(int64_t *)state);
+    if (mesh_match(message, ":crash") == MESH_OK)
+        *nowhere = 1;
+    return rc;
+}
+
+static int save_balance(mesh_process *self, const void *state, mesh_buf *out)
+{
+    (void)self;
+    return mesh_build(out, "~i", *(const int64_t *)state);
+}
+
+static int load_balance(mesh_process *self, void *state, mesh_term saved)
+{
+    (void)self;
+    return mesh_match(saved, "~i", (int64_t *)state);
+}
+
+static void crash_behind_deposits(const char *file)
+{
+    mesh_store *store;
+    assert_int_equal(mesh_store_open(file, &store, NULL), MESH_OK);
+    const mesh_node_options options = {.size = sizeof options, .workers = 1, .crash_reports = true, .store = store};
+    const mesh_module module = {.size = sizeof module,
+                                .name = "Worker",
+                                .state_size = sizeof(int64_t),
+                                .handle_call = deposit,
+                                .snapshot = save_balance,
+                                .restore = load_balance,
+                                .durable = true};
+    assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
+    assert_int_equal(mesh_register_module(node, &module), MESH_OK);
+    assert_int_equal(mesh_register_capability(node, "work", NULL), MESH_OK);
+    for (int i = 0; i < DEPOSITS; i++)
+        call_async("account", ":deposit", "a depositor");
+    call_async("account", ":crash", "the last");
+    atomic_store(&parked, 1);
+    for (;;)
+        pause();
 }
 
 /* ---- Expectations ---- */
@@ -239,6 +308,7 @@ static void callers_fail_and_other_processes_end(void **state)
         assert_says(&end, ":shutdown idle\n");
         assert_says(&end, ":shutdown waiter\n");
         assert_says(&end, "handler crashed; draining node");
+        assert_null(strstr(strstr(end.text, "flushed"), ":shutdown"));
         assert_null(strstr(end.text, ":shutdown crasher")); /* its state may be corrupt */
     }
 }
@@ -260,12 +330,15 @@ static void the_drain_is_bounded(void **state)
     assert_says(&end, "the caller was told MESH_ECRASHED");
 }
 
-static void a_second_crash_ends_it_at_once(void **state)
+static void a_second_crash_does_not_end_the_drain(void **state)
 {
     (void)state;
     skip_under_sanitizers();
-    run(crash_twice, "", SIGSEGV);
+    run(crash_twice, "", SIGABRT);
     assert_says(&end, ":shutdown second\n");
+    assert_says(&end, ":shutdown a\n");
+    assert_says(&end, ":shutdown d\n");
+    assert_says(&end, "flushed");
     assert_non_null(strstr(strstr(end.text, "mesh: crashed by") + 1, "mesh: crashed by SIGSEGV at 0x0"));
 }
 
@@ -278,13 +351,39 @@ static void a_task_that_crashes_drains_the_node_too(void **state)
     assert_says(&end, ":shutdown idle\n");
 }
 
+static void earlier_durable_steps_are_saved_and_answered(void **state)
+{
+    const mesh_store_key key = {.capability = "work", .module = "Worker", .id = mesh_str("account")};
+    mesh_store *store;
+    mesh_buf saved;
+    (void)state;
+    skip_under_sanitizers();
+    in_child(crash_behind_deposits, folder_path("accounts.db"), &end);
+    assert_killed(&end, SIGSEGV);
+    for (int i = 1; i <= DEPOSITS; i++) {
+        char line[64];
+        snprintf(line, sizeof line, "a depositor was told MESH_OK %d\n", i);
+        assert_says(&end, line);
+    }
+    assert_says(&end, "the last was told MESH_ECRASHED :SIGSEGV\n");
+    int64_t balance = 0;
+    mesh_buf_init(&saved);
+    assert_int_equal(mesh_store_open(folder_path("accounts.db"), &store, NULL), MESH_OK);
+    assert_int_equal(store->load(store->context, &key, &saved), MESH_OK);
+    assert_int_equal(mesh_match(mesh_buf_term(&saved), "~i", &balance), MESH_OK);
+    assert_int_equal(balance, DEPOSITS);
+    mesh_buf_fini(&saved);
+    assert_int_equal(mesh_store_close(store), MESH_OK);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(callers_fail_and_other_processes_end),
         cmocka_unit_test(queued_calls_fail),
         cmocka_unit_test(the_drain_is_bounded),
-        cmocka_unit_test(a_second_crash_ends_it_at_once),
+        cmocka_unit_test(a_second_crash_does_not_end_the_drain),
+        cmocka_unit_test_setup_teardown(earlier_durable_steps_are_saved_and_answered, folder_make, folder_remove),
         cmocka_unit_test(a_task_that_crashes_drains_the_node_too),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
