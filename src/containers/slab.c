@@ -257,8 +257,10 @@ void *slab_get(struct slab_pool *pool, struct slab_cache *cache, size_t bytes)
         cache->free[index] = *slab_link_of(pool, cell);
         cache->count[index]--;
     }
-    if (cell != NULL)
-        slab_unpoison(cell, slab_cell_bytes(bytes));
+    if (cell != NULL) {
+        slab_poison(pool, cell, slab_cell_bytes(bytes)); /* the slack stays poisoned */
+        slab_unpoison(cell, bytes);
+    }
     return cell;
 }
 

@@ -51,6 +51,6 @@ bool process_scan_next(struct process_scan *c, struct process_scan_entry *proces
 
 uint64_t process_scan_memory(const struct process_scan_entry *process)
 {
-    return actor_bytes(process->info.class, process->info.id_len) +
+    return actor_bytes(process->info.class, process->info.id_len) - process->info.class->guard_bytes +
            process->info.messages * (uint64_t)sizeof(struct message);
 }

@@ -15,6 +15,7 @@ mesh_sources(
     dispatch.c
     epochs.c
     fanout.c
+    guard.c
     incoming.c
     lease.c
     lru.c

@@ -27,8 +27,9 @@
 struct runtime;
 /* A registered module: a copy of the user's definition. */
 struct module {
-    mesh_module ops; /* owns its name */
-    uint64_t build;  /* of the object that has its handlers: base/build_id.h */
+    mesh_module ops;   /* owns its name */
+    mesh_module given; /* as it was registered; differs from ops if that checks guard bytes (guard.h) */
+    uint64_t build;    /* of the object that has its handlers: base/build_id.h */
     uint32_t index;
     struct module *next;
 };
@@ -65,6 +66,7 @@ struct class
     uint64_t salt;     /* mixed into the hash of an id */
     uint32_t state_at; /* offset of the state in an actor */
     uint32_t id_at;
+    uint32_t guard_bytes; /* between the state and the id: guard.h */
     uint32_t index;
     uint32_t max_mailbox;
     uint32_t idle_timeout_ms; /* or MESH_NEVER */
@@ -123,16 +125,6 @@ _Static_assert(sizeof(struct actor) == 72, "what an idle process takes: docs/per
 static inline bool inbox_is_empty(const struct message *inbox)
 {
     return (uintptr_t)inbox <= (uintptr_t)INBOX_IDLE;
-}
-
-/* An actor is laid out as struct, state, id. Only a type whose size is a multiple of 16 can need 16-byte alignment, so
- * only such states are preceded by padding. */
-static inline void class_lay_out(struct class *class)
-{
-    size_t size = class->module->ops.state_size;
-    class->state_at =
-        (uint32_t)(size % 16 != 0 || size == 0 ? sizeof(struct actor) : (sizeof(struct actor) + 15) / 16 * 16);
-    class->id_at = class->state_at + (uint32_t)size + class->state_ops->extra_bytes;
 }
 
 static inline void *actor_state(struct actor *a)

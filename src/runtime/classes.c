@@ -15,6 +15,7 @@
 #include "containers/slab.h"
 #include "runtime/absent.h"
 #include "runtime/actor.h"
+#include "runtime/guard.h"
 #include "runtime/runtime.h"
 #include "runtime/worker.h"
 
@@ -88,6 +89,9 @@ static void class_add_module(struct runtime *rt, const mesh_module *module)
     m->ops = runtime_read_module(module);
     m->ops.name = must_strdup(module->name);
     m->build = build_id_at(class_code_of(&m->ops));
+    m->given = m->ops;
+    if (rt->options.guard_states)
+        guard_wrap(&m->ops);
     m->index = rt->module_count++;
     m->next = rt->modules;
     rt->modules = m;
@@ -98,7 +102,7 @@ static void class_add_module(struct runtime *rt, const mesh_module *module)
 static bool class_clashes(struct runtime *rt, const mesh_module *const *modules, size_t at)
 {
     const struct module *m = class_find_module(rt, modules[at]->name);
-    bool clash = m != NULL && !class_same_module(&m->ops, modules[at]);
+    bool clash = m != NULL && !class_same_module(&m->given, modules[at]);
     for (size_t i = 0; i < at && !clash; i++)
         clash = strcmp(modules[i]->name, modules[at]->name) == 0 && !class_same_module(modules[i], modules[at]);
     return clash;
@@ -161,6 +165,17 @@ static struct class *class_find(struct runtime *rt, uint64_t hash, const char *m
 }
 
 /* Applies the node's defaults, and enables the passivation scan if the class has an idle timeout. */
+/* An actor is laid out as struct, state, id. Only a type whose size is a multiple of 16 can need 16-byte alignment, so
+ * only such states are preceded by padding. */
+static void class_lay_out(const struct runtime *rt, struct class *c)
+{
+    const uint32_t size = (uint32_t)c->module->ops.state_size;
+    c->state_at =
+        (uint32_t)(size % 16 != 0 || size == 0 ? sizeof(struct actor) : (sizeof(struct actor) + 15) / 16 * 16);
+    c->guard_bytes = guard_bytes_after(rt, c->state_at + size);
+    c->id_at = c->state_at + size + c->guard_bytes + c->state_ops->extra_bytes;
+}
+
 static void class_set_limits(struct runtime *rt, struct class *c)
 {
     const mesh_module *ops = &c->module->ops;
@@ -199,7 +214,7 @@ static struct class *class_add(struct runtime *rt, uint64_t hash, const struct m
     c->salt = hash;
     c->state_ops = cap->supervised ? rt->kinds.none : class_state_ops(rt, &m->ops);
     c->durable = c->state_ops->step != NULL;
-    class_lay_out(c);
+    class_lay_out(rt, c);
     class_set_limits(rt, c);
     c->next = atomic_load_explicit(&rt->buckets[hash % CLASS_BUCKETS], memory_order_relaxed);
     rt->class_by_index[c->index] = c;

@@ -11,6 +11,7 @@
 #include "containers/pids.h"
 #include "containers/slab.h"
 #include "runtime/actor.h"
+#include "runtime/guard.h"
 #include "runtime/lru.h"
 #include "runtime/message.h"
 #include "runtime/process_activation.h"
@@ -43,6 +44,8 @@ static struct actor *route_create(struct runtime *rt, struct worker *w, const st
     a->id_len = (uint16_t)id.len;
     atomic_store_explicit(&a->flags, ACTOR_FRESH, memory_order_relaxed);
     memcpy(actor_id(a), id.data, id.len);
+    if (__builtin_expect(class->guard_bytes != 0, 0))
+        guard_arm(a);
     return a;
 }
 

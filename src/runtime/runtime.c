@@ -137,6 +137,7 @@ static void runtime_set_defaults(mesh_node_options *o, struct logger *log)
         o->workers = 1;
         o->spin_us = 0;
         o->crash_reports = false; /* no other thread could drain */
+        o->guard_states = true;
     }
 }
 
