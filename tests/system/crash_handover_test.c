@@ -482,6 +482,11 @@ static void assert_nobody_noticed(void)
     }
 }
 
+static void assert_quarantined(const char *id)
+{
+    assert_int_equal(call(id, "0", NULL), MESH_EBACKOFF);
+}
+
 static int finish(void **state)
 {
     (void)state;
@@ -522,26 +527,27 @@ static void every_kind_of_crash_costs_one_process(void **state)
     static const struct {
         const char *trap, *how;
         int error, signal;
+        bool blamed;
     } cases[] = {
-        {NULL, "segfault", MESH_ECRASHED, SIGSEGV},
-        {NULL, "abort", MESH_ECRASHED, SIGABRT},
-        {NULL, "exception", MESH_ECRASHED, SIGABRT},
-        {NULL, "overflow", MESH_ECRASHED, SIGSEGV},
-        {NULL, "wild_argument", MESH_ECRASHED, SIGSEGV},
-        {NULL, "smash", MESH_ECRASHED, SIGSEGV},
-        {NULL, "overrun", MESH_ECRASHED, SIGSEGV},
-        {NULL, "blocking", MESH_ECRASHED, SIGSEGV},
-        {NULL, "blocking_overflow", MESH_ECRASHED, SIGSEGV},
-        {NULL, "task", MESH_ECRASHED, SIGSEGV},
-        {NULL, "log_lock", MESH_ECRASHED, SIGSEGV},
-        {NULL, "detached_task", MESH_OK, SIGSEGV},
-        {NULL, "completion", MESH_OK, SIGSEGV},
-        {"conflict", "conflict", MESH_OK, SIGSEGV},
-        {"snapshot", "restart", MESH_OK, SIGSEGV},
-        {"terminate", "restart", MESH_OK, SIGSEGV},
-        {"terminate", "error", MESH_ECRASHED, SIGSEGV},
-        {"snapshot", "node_stop", MESH_OK, SIGSEGV},
-        {"terminate", "node_stop", MESH_OK, SIGSEGV},
+        {NULL, "segfault", MESH_ECRASHED, SIGSEGV, true},
+        {NULL, "abort", MESH_ECRASHED, SIGABRT, true},
+        {NULL, "exception", MESH_ECRASHED, SIGABRT, true},
+        {NULL, "overflow", MESH_ECRASHED, SIGSEGV, true},
+        {NULL, "wild_argument", MESH_ECRASHED, SIGSEGV, true},
+        {NULL, "smash", MESH_ECRASHED, SIGSEGV, true},
+        {NULL, "overrun", MESH_ECRASHED, SIGSEGV, false},
+        {NULL, "blocking", MESH_ECRASHED, SIGSEGV, true},
+        {NULL, "blocking_overflow", MESH_ECRASHED, SIGSEGV, true},
+        {NULL, "task", MESH_ECRASHED, SIGSEGV, true},
+        {NULL, "log_lock", MESH_ECRASHED, SIGSEGV, false},
+        {NULL, "detached_task", MESH_OK, SIGSEGV, false},
+        {NULL, "completion", MESH_OK, SIGSEGV, false},
+        {"conflict", "conflict", MESH_OK, SIGSEGV, true},
+        {"snapshot", "restart", MESH_OK, SIGSEGV, true},
+        {"terminate", "restart", MESH_OK, SIGSEGV, true},
+        {"terminate", "error", MESH_ECRASHED, SIGSEGV, true},
+        {"snapshot", "node_stop", MESH_OK, SIGSEGV, true},
+        {"terminate", "node_stop", MESH_OK, SIGSEGV, true},
     };
     for (int round = 0; round < rounds_of(1, 6); round++)
         for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
@@ -552,6 +558,8 @@ static void every_kind_of_crash_costs_one_process(void **state)
             assert_int_equal(call(bad, text, NULL), MESH_OK);
             snprintf(text, sizeof text, "{:crash, :%s}", cases[i].how);
             crash_in_call(bad, text, cases[i].error, cases[i].signal);
+            if (cases[i].blamed)
+                assert_quarantined(bad);
             assert_int_equal(finish(state), MESH_OK);
         }
 }
@@ -562,6 +570,7 @@ static void a_crash_in_init_costs_one_process(void **state)
     (void)state;
     begin(&(struct setup){.workers = 1});
     crash_in_call(on_victim("init", id), "0", MESH_ECRASHED, SIGSEGV);
+    assert_quarantined(id);
 }
 
 static void a_crash_in_restore_costs_one_process(void **state)
@@ -571,6 +580,7 @@ static void a_crash_in_restore_costs_one_process(void **state)
     assert_int_equal(call(bad, "{:trap, :restore}", NULL), MESH_OK);
     assert_int_equal(call(bad, "{:crash, :restart}", NULL), MESH_OK);
     crash_in_call(bad, "0", MESH_ECRASHED, SIGSEGV);
+    assert_quarantined(bad);
 }
 
 /* The second process crashes when the drain of the first takes its snapshot. */
@@ -581,6 +591,8 @@ static void a_second_crash_is_blamed_and_the_drain_continues(void **state)
     assert_int_equal(call(second, "{:trap, :snapshot}", NULL), MESH_OK);
     crash_in_call(bad, "{:crash, :abort}", MESH_ECRASHED, SIGABRT);
     assert_says(&victim.end, "mesh: crashed by SIGSEGV");
+    assert_quarantined(bad);
+    assert_quarantined(second);
 }
 
 static void a_terminate_that_always_crashes_loses_no_state(void **state)
