@@ -12,6 +12,7 @@
 #include "node/membership.h"
 #include "node/membership_view.h"
 #include "node/node.h"
+#include "node/quarantine_store.h"
 #include "node/services/exports.h"
 #include "remote/remote.h"
 #include "runtime/crash_drain.h"
@@ -104,6 +105,8 @@ static void emergency_save(void *arg)
     struct mesh_node *node = arg;
     remote_close(node->remote);
     runtime_end_processes(&node->runtime, emergency_ms_until(node, CRASH_SAVED));
+    /* A slow store may still lack the blame, without which the next start would crash again. */
+    (void)quarantine_store_await(node->quarantine_store, crash_deadline_ns(&node->runtime, CRASH_SAVED));
 }
 
 static void emergency_flush_program(void *arg)
