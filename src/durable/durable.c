@@ -326,6 +326,7 @@ void durable_init(struct durable *durable, struct runtime *rt, const mesh_store 
 
 void durable_fini(struct durable *durable)
 {
+    assert(durable->gate_count == 0); /* counted in the test kit only */
     due_free(atomic_load_explicit(&durable->scheduler, memory_order_acquire));
 }
 

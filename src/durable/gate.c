@@ -389,6 +389,7 @@ int gate_begin(struct gate *g, struct worker *w)
 
 void gate_track_call(struct gate *g, struct message *m)
 {
+    assert(!m->gated);
     gate_hold(g);
     g->handles_call = true;
     m->gated = true;

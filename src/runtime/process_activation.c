@@ -175,6 +175,9 @@ __attribute__((noinline)) static void process_refuse_or_pass_on(struct runtime *
     }
     if (id.data != NULL && e->error == MESH_EMOVED && wanted && !m->by_pid) {
         const struct route r = {.class = (struct class *)class, .id = id, .message = m};
+        if (m->gated) /* by the step whose start was refused */
+            class->state_ops->release_gate(m->gate);
+        m->gated = false;
         error = rt->routing.take(rt->routing.context, w, &r);
         if (error == MESH_OK)
             return;
