@@ -77,6 +77,10 @@ static int handle_saved(mesh_process *self, int64_t *count, mesh_term payload, b
         atomic_store(&self->runtime->stopping, true);
         return MESH_OK;
     }
+    if (is(payload, ":interrupted")) {
+        atomic_store(&self->runtime->stopping, true);
+        return MESH_ESTOPPING;
+    }
     if (is(payload, ":forward"))
         return mesh_post(self, &(mesh_request){.capability = "c", .module = "Subject", .id = mesh_str("y")});
     t.snapshot_fails = is(payload, ":unsavable");
@@ -398,6 +402,20 @@ static void a_failed_snapshot_is_an_attempt_and_a_failed_start_is_not(void **sta
     expect_letters("x", 0, 1, ":MESH_ETOOBIG");
 }
 
+static void a_handler_that_a_stop_interrupts_is_no_attempt(void **state)
+{
+    (void)state;
+    t.module.reminder_attempts = 1;
+    start_node();
+    call("x", "{:remind, :r, 10, 0, :interrupted}");
+    mesh_test_advance(100);
+    t.fixed = true;
+    restart_node(false);
+    mesh_test_advance(2000);
+    assert_string_equal(call("x", "nil"), "1");
+    expect_letters("x", 0, 0, "");
+}
+
 static void a_requested_retry_is_no_attempt_and_no_crash(void **state)
 {
     (void)state;
@@ -671,6 +689,7 @@ int main(void)
         BOTH_STORES(a_failing_reminder_blocks_neither_callers_nor_other_reminders),
         BOTH_STORES(a_repeating_reminder_continues_and_keeps_one_dead_letter),
         BOTH_STORES(a_failed_snapshot_is_an_attempt_and_a_failed_start_is_not),
+        BOTH_STORES(a_handler_that_a_stop_interrupts_is_no_attempt),
         BOTH_STORES(a_requested_retry_is_no_attempt_and_no_crash),
         BOTH_STORES(equal_reminders_have_different_keys),
         BOTH_STORES(the_key_of_a_message_never_changes),
