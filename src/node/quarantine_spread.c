@@ -77,7 +77,7 @@ int quarantine_spread_receive(struct node_link *link, mesh_bytes message)
 
 /* ---- The runtime's hooks ---- */
 
-/* The saved messages of a durable process wait for the time at which the quarantine would have ended. */
+/* The saved messages of a durable process would notice the lift only at their next check. */
 static void quarantine_spread_wake(struct runtime *rt, const struct quarantine_key *key)
 {
     char capability[MESH_NAME_SIZE], module[MESH_NAME_SIZE];

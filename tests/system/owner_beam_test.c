@@ -2,6 +2,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "node/node.h"
+#include "runtime/quarantine.h"
 #include "system/distribution/beam.h"
 #include "unit/join/nodes.h"
 
@@ -194,6 +196,11 @@ static void errors_have_the_same_form_as_on_a_beam(void **state)
         "{MyApp.None, :start_link}");
     beam_expect(&s->beam, OWNER(":call", "[\"a\", 1, MyApp.Pricer, :nothing, nil]"), "{:error, :nocapability}");
     beam_expect(&s->beam, CALL("dropped", ":drop"), "{:error, :noreply}");
+    struct class *class;
+    assert_int_equal(runtime_class_here(&s->c->runtime, pricer.name, "pricing", &class), MESH_OK);
+    quarantine_blame(&s->c->runtime, class, mesh_str("faulty"), 0, "SIGSEGV", 0);
+    beam_expect(&s->beam, CALL("faulty", "1"), "{:error, {:backoff, :SIGSEGV}}");
+    assert_int_equal(mesh_quarantine_lift(s->c, "pricing", pricer.name, mesh_str("faulty")), MESH_OK);
     beam_expect(&s->beam,
                 "for id <- [5, :a, {:a, 1}, \"\"], do: ({:error, {:badid, ^id, <<_::binary>>}} = " OWNER(
                     ":call", "[id, 1, MyApp.Pricer, :pricing, nil]") "; :named)",

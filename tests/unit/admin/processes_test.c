@@ -4,6 +4,7 @@
 #include "unit/store/fake.h"
 
 #include "base/log_tail.h"
+#include "runtime/quarantine.h"
 
 enum { SHARDS = 64 };
 
@@ -423,6 +424,27 @@ static void crash(struct kept *k, const char *id)
     mesh_buf_fini(&message);
 }
 
+static void quarantined_ids_are_listed_and_lifted(void **state)
+{
+    struct kept k;
+    struct class *class;
+    (void)state;
+    kept_open(&k, false);
+    admin_call_expect(&k.client, "quarantined", "[]", "[]");
+    assert_int_equal(runtime_class_here(&k.node->runtime, "Agent", "test", &class), MESH_OK);
+    for (int i = 0; i < 8; i++) /* an hour */
+        quarantine_blame(&k.node->runtime, class, mesh_str("x"), 0, "SIGBUS", 0);
+    matches(&k, "quarantined", "[]",
+            "[%{capability: \"test\", module: \"Agent\", id: \"x\", signal: \"SIGBUS\", signals: 8, build: _, "
+            "remaining_ms: _}]");
+    matches(&k, "call", "[\"test\", \"Agent\", \"x\", nil, nil, 60000]",
+            "{:error, %{error: :MESH_EBACKOFF, reason: :SIGBUS}}");
+    admin_call_expect(&k.client, "lift", "[\"test\", :Agent, \"x\"]", ":ok");
+    admin_call_refused(&k.client, "lift", "[\"test\", :Agent, \"x\"]", "MESH_ENOPROCESS");
+    assert_int_equal(add(&k, "Agent", "x"), 1);
+    kept_close(&k);
+}
+
 static void crashes_are_listed_and_logged(void **state)
 {
     struct kept k;
@@ -500,6 +522,7 @@ int main(void)
         cmocka_unit_test(an_exact_id_is_found_among_prefix_matches),
         cmocka_unit_test(a_suspended_process_is_stopped),
         cmocka_unit_test(crashes_are_listed_and_logged),
+        cmocka_unit_test(quarantined_ids_are_listed_and_lifted),
         cmocka_unit_test(the_largest_state_comes_first),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -21,6 +21,7 @@
 #include "store/engine.h"
 #include "store/system_rows.h"
 #include "unit/store/fake.h"
+#include "unit/store/folder.h"
 
 enum { FIRST_MS = 30000, SETTLE_MS = 5000, HOUR_MS = 3600000, IDS = 12 };
 
@@ -484,6 +485,38 @@ static void a_bare_store_is_listed_and_lifted(void **state)
     assert_int_equal(stored_count(), 0);
 }
 
+static int timer_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
+{
+    (void)state;
+    const int rc = mesh_remind(self, "r", mesh_now_ms() + 1000, 0, message);
+    return rc == MESH_OK ? mesh_reply(from, message) : rc;
+}
+
+static void a_reminder_waits_and_a_lift_delivers_it_at_once(void **state)
+{
+    mesh_module timer = counter;
+    struct class *class;
+    (void)state;
+    timer.name = "Timer";
+    timer.handle_call = timer_call;
+    timer.handle_info = counter_cast;
+    timer.durable = true;
+    open_store(false);
+    mesh_node *node = start("a@host", &shelf, false);
+    assert_int_equal(mesh_register_module(node, &timer), MESH_OK);
+    assert_string_equal(mesh_test_call(node, "c", "Timer", "bad", "1"), "1");
+    assert_int_equal(mesh_passivate(node, "c", 0, NULL), MESH_OK);
+    assert_int_equal(runtime_class_here(&node->runtime, "Timer", "c", &class), MESH_OK);
+    quarantine_blame(&node->runtime, class, mesh_str("bad"), 0, "SIGSEGV", 0);
+    entries = 0;
+    mesh_test_advance(12345);
+    assert_string_equal(mesh_test_call(node, "c", "Timer", "bad", "1"), "MESH_EBACKOFF");
+    assert_int_equal(entries, 0);
+    assert_int_equal(mesh_quarantine_lift(node, "c", "Timer", mesh_str("bad")), MESH_OK);
+    mesh_test_advance(100);
+    assert_int_equal(entries, 2); /* restore and handle_info */
+}
+
 static void nodes_that_report_at_once_lose_no_record(void **state)
 {
     (void)state;
@@ -521,6 +554,34 @@ static void a_database_tells_the_first_node_of_an_unclean_end(void **state)
     assert_true(is_unclean(a));
     mesh_test_settle();
     assert_false(is_unclean(restart(a, 0)));
+}
+
+/* Starts and stops a node on a store, and returns whether it found an unclean end. */
+static bool visit(const mesh_store *store)
+{
+    mesh_node *node = start("a@host", store, false);
+    const bool unclean = is_unclean(node);
+    assert_int_equal(mesh_node_stop(node), MESH_OK);
+    return unclean;
+}
+
+static void a_file_store_tells_whether_it_was_closed(void **state)
+{
+    mesh_store *store;
+    (void)state;
+    assert_int_equal(mesh_store_open(folder_path("a"), &store, NULL), MESH_OK);
+    assert_false(visit(store));
+    folder_copy(folder_path("a"), folder_path("killed"));
+    folder_copy(folder_path("a-wal"), folder_path("killed-wal"));
+    folder_copy(folder_path("a.journal"), folder_path("killed.journal"));
+    folder_copy(folder_path("a.journal-wal"), folder_path("killed.journal-wal"));
+    assert_int_equal(mesh_store_close(store), MESH_OK);
+    for (int opened = 0; opened < 2; opened++) {
+        assert_int_equal(mesh_store_open(folder_path("killed"), &store, NULL), MESH_OK);
+        assert_int_equal(visit(store), opened == 0);
+        assert_false(visit(store));
+        assert_int_equal(mesh_store_close(store), MESH_OK);
+    }
 }
 
 /* With real threads, because the test kit neither polls nor retries. */
@@ -563,8 +624,10 @@ int main(void)
         STORE_TEST(a_store_keeps_it_across_restarts_and_then_forgets_it),
         STORE_TEST(a_clock_that_stepped_back_repeats_it_only_once),
         STORE_TEST(a_bare_store_is_listed_and_lifted),
+        STORE_TEST(a_reminder_waits_and_a_lift_delivers_it_at_once),
         STORE_TEST(nodes_that_report_at_once_lose_no_record),
         STORE_TEST(a_database_tells_the_first_node_of_an_unclean_end),
+        cmocka_unit_test_setup_teardown(a_file_store_tells_whether_it_was_closed, folder_make, folder_remove),
         cmocka_unit_test(running_nodes_retry_the_store_and_notice_a_lift_in_it),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
