@@ -19,14 +19,14 @@
 #define QUARANTINE_STORE_JITTER_NS UINT64_C(20000000)
 
 struct quarantine_store {
-    struct mesh_node *node; /* constant, like the next two */
-    uint64_t self;          /* the node's hash */
+    struct mesh_node *node; /* constant, like the next field */
     bool keeps_holders;     /* the store is a database */
 
     pthread_mutex_t lock; /* a leaf; guards the fields below */
     pthread_cond_t changed;
     uint64_t requested, completed; /* numbers of synchronizations */
     bool running, stopped;
+    uint64_t self;                    /* the node's hash; set at its first hold, because joining a cluster changes it */
     bool redates;                     /* the stored records are dated in the future, and are written again */
     struct quarantine_holders own;    /* the capabilities of which this node has held shards */
     struct quarantine_holders others; /* the holders at the node's start that have not linked since */
@@ -42,7 +42,6 @@ struct quarantine_store *quarantine_store_create(struct mesh_node *node)
 {
     struct quarantine_store *s = must_calloc(1, sizeof *s);
     s->node = node;
-    s->self = membership_hash_node(node->runtime.name, node->runtime.creation);
     s->keeps_holders = quarantine_store_of(s) != NULL && store_is_database(quarantine_store_of(s));
     pthread_mutex_init(&s->lock, NULL);
     wait_init_cond(&s->changed);
@@ -106,18 +105,19 @@ static void quarantine_store_compare_holders(struct quarantine_store *s, const s
     struct quarantine_holders own = {0};
     pthread_mutex_lock(&s->lock);
     const bool stopped = s->stopped;
+    const uint64_t self = s->self;
     for (uint32_t i = 0; i < s->own.count; i++)
-        quarantine_holders_add(&own, s->self, mesh_str(s->own.at[i].capability), false);
+        quarantine_holders_add(&own, self, mesh_str(s->own.at[i].capability), false);
     pthread_mutex_unlock(&s->lock);
     for (uint32_t i = 0; i < own.count && !stopped; i++)
-        if (!quarantine_store_lists(stored, own.at[i].capability, &s->self))
-            quarantine_holders_add(changed, s->self, mesh_str(own.at[i].capability), false);
+        if (!quarantine_store_lists(stored, own.at[i].capability, &self))
+            quarantine_holders_add(changed, self, mesh_str(own.at[i].capability), false);
     for (uint32_t i = 0; i < stored->count; i++) {
         const struct quarantine_holder *holder = &stored->at[i];
         if (!quarantine_store_lists(&own, holder->capability, NULL))
             continue;
         struct membership *m = s->node->membership; /* constant, since the node has held a shard */
-        if (holder->node == s->self ? stopped : !stopped && (m == NULL || !membership_has_peer(m, holder->node)))
+        if (holder->node == self ? stopped : !stopped && (m == NULL || !membership_has_peer(m, holder->node)))
             quarantine_holders_add(changed, holder->node, mesh_str(holder->capability), true);
     }
     free(own.at);
@@ -276,8 +276,10 @@ void quarantine_store_on_hold(struct quarantine_store *s, const struct capabilit
     if (s->keeps_holders) {
         pthread_mutex_lock(&s->lock);
         first = !quarantine_store_lists(&s->own, cap->name, NULL);
-        if (first)
+        if (first) {
+            s->self = membership_hash_node(s->node->runtime.name, s->node->runtime.creation);
             quarantine_holders_add(&s->own, s->self, mesh_str(cap->name), false);
+        }
         abandoned = abandoned || (first && quarantine_store_lists(&s->others, cap->name, NULL));
         pthread_mutex_unlock(&s->lock);
     }
