@@ -93,8 +93,9 @@ typedef struct mesh_module {
     bool durable;
 
     /* Restarts a running process on its new node as soon as its shard moves or its node drains, instead of at its next
-     * message. Use it for processes driven by timers; snapshot is not required. Processes of a killed node are not
-     * restarted. */
+     * message. Use it for processes driven by timers; snapshot is not required. If the module has snapshots and the
+     * node has a store from mesh_store_open, the process is also restarted after its node was killed or was the last to
+     * stop; otherwise it is not. Its start and its end then each cost a commit. */
     bool awake;
 
     /* Minimum time in ms for which a durable process keeps the reply to a call with an idempotency key

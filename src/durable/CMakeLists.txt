@@ -1,4 +1,5 @@
 mesh_sources(
+    awake_restart.c
     attempts.c
     dead_letters.c
     delivery.c

@@ -263,6 +263,7 @@ void due_poll_soon(struct runtime *rt)
     struct due_scheduler *s = due_scheduler_of(rt);
     if (s == NULL)
         return;
+    awake_request_scan(rt);
     spin_lock(&s->lock);
     s->scan_needed = true;
     spin_unlock(&s->lock);
@@ -286,7 +287,8 @@ void due_check_clock(struct runtime *rt)
 
 static void due_wake(struct runtime *rt, struct class *class, mesh_bytes id)
 {
-    const struct incoming_request s = {.class = class, .id = id, .signal = MESSAGE_DUE, .permit = 1};
+    const struct incoming_request s = {
+        .class = class, .id = id, .signal = class->durable ? MESSAGE_DUE : MESSAGE_WAKE, .permit = 1};
     const int rc = incoming_send_to_id(rt, NULL, &s);
     if (rc != MESH_OK && rc != MESH_EMOVED && rc != MESH_ESTOPPING)
         due_add(rt, class, id, clock_wall_ms() + DUE_LATER_MS);
@@ -505,12 +507,14 @@ static void due_poll_all(void *arg)
     struct due_poll o = {.until_ms = now_ms + DUE_HORIZON_MS, .next_ms = UINT64_MAX};
     for (struct capability *cap = NULL; !o.postponed && (cap = due_next_capability(s->runtime, cap)) != NULL;)
         due_poll_capability(s, cap, &o);
+    const uint64_t awake_ns = awake_scan(s->runtime);
     spin_lock(&s->lock);
     s->polling = false;
     if (!o.postponed)
         s->postpone_ns = 0;
     spin_unlock(&s->lock);
     due_poll_by(s, due_next_poll_ns(&o, now_ms));
+    due_poll_by(s, awake_ns);
     if (!o.postponed && !o.failed)
         due_scan_posts(s);
 }

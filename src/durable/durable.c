@@ -64,7 +64,9 @@ static int durable_commit(struct coroutine *c, const struct gate_step *step)
 /* Saves a step that called mesh_forget: deletes the state and the reminders, but keeps posts, marks and keys. */
 static int durable_save_deletion(struct coroutine *c)
 {
-    const int rc = reminders_forget(c->gate->rows);
+    int rc = reminders_forget(c->gate->rows);
+    if (rc == MESH_OK)
+        rc = rows_drop(c->gate->rows, STORE_AWAKE, mesh_str(""));
     return rc == MESH_OK ? durable_commit(c, &(struct gate_step){.deletes = true}) : rc;
 }
 
@@ -82,6 +84,8 @@ static int durable_save(struct coroutine *c, struct actor *a, bool partial)
     int rc = state_take_snapshot(c, a, &state);
     if (rc == MESH_OK)
         rc = mesh_term_check(state.data, state.len, NULL, NULL);
+    if (rc == MESH_OK && a->class->module->ops.awake)
+        rc = awake_end_step(c, a);
     if (rc == MESH_OK)
         rc = durable_commit(c, &(struct gate_step){.state = mesh_buf_bytes(&state), .partial = partial});
     mesh_buf_fini(&state);
@@ -211,6 +215,9 @@ static bool durable_handle(struct coroutine *c, struct actor *a, struct message 
         return keys_receive(rt, c, a, m);
     if (m->kind == MESSAGE_ANSWER)
         return keys_handle_reply(rt, c, a, m);
+    bool alive;
+    if (m->kind == MESSAGE_DUE && awake_restart(c, a, m, &alive))
+        return alive;
     return m->kind == MESSAGE_POSTS ? posts_handle_event(rt, c, m) : reminders_handle_due(rt, c, a, m);
 }
 

@@ -11,6 +11,7 @@
 #include "base/list.h"
 #include "base/lock.h"
 #include "base/log.h"
+#include "durable/awake_restart.h"
 #include "store/store.h"
 
 struct coroutine;
@@ -42,6 +43,7 @@ struct durable {
     struct log_limit log_posts;              /* for posts that wait or are given up */
     _Atomic bool suspect_running;            /* a saved message that may have ended a node is being tried: attempts.h */
     struct durable_loads loads;
+    struct awake_scans awake;
     _Atomic int64_t unsaved; /* bytes of output that wait for the store: gate.c */
 
     /* The gates, for durable_check. Empty outside the test kit. The lock is taken before that of a gate. */

@@ -17,7 +17,7 @@
 #include "base/siphash.h"
 #include "store/store.h"
 
-enum { ROWS_PARTS = STORE_DEAD_LETTER + 1 };
+enum { ROWS_PARTS = STORE_AWAKE + 1 };
 
 struct rows_entry;
 

@@ -339,6 +339,7 @@ void world_pause(struct world *world, const struct mesh_node *node, bool paused)
 void world_crash(struct world *world, struct mesh_node *node)
 {
     world_pause(world, node, true);
+    state_close(&node->runtime); /* the store is replaced, so the end of the test cannot detach it */
     node->state.store =
         (mesh_store){.size = sizeof(mesh_store), .save = world_save_nothing, .load = world_load_nothing};
     wires_crash(world->wires, node);

@@ -31,6 +31,7 @@ struct relations {
     struct message *deferred_replies; /* see deferred_reply.h */
     struct message *releases;  /* release requests that wait for those replies; same lock, linked by reply_next */
     bool check_pending;        /* a MESSAGE_EXPIRE_REPLIES is scheduled */
+    bool was_restarted;        /* its start was counted in its mark: state/awake_mark.h */
     uint32_t baseline_changed; /* the tick of its last change, if its snapshot still has baseline_hash */
     uint64_t baseline_hash;    /* 0: none */
     struct gate *gate;         /* of a durable process, or NULL */

@@ -1,5 +1,6 @@
 mesh_sources(
     awake.c
+    awake_mark.c
     kind_memory.c
     kind_store.c
     merge.c

@@ -15,6 +15,7 @@
 #include "runtime/sweep.h"
 #include "state/snapshots.h"
 #include "state/state.h"
+#include "term/nil.h"
 
 enum { AWAKE_CHUNK = 8 };
 
@@ -24,10 +25,11 @@ struct awake_job {
     size_t at;
 };
 
-/* Starts one process with a MESSAGE_WAKE. MESH_EMOVED: the shard has moved on, and so has the marker. */
+/* Starts one process with a MESSAGE_WAKE, whose body tells it from a restart (awake_mark.c). MESH_EMOVED: the shard has
+ * moved on, and so has the marker. */
 static void awake_start_one(struct runtime *rt, const mesh_store_key *key)
 {
-    struct incoming_request s = {.id = key->id, .signal = MESSAGE_WAKE, .permit = 1};
+    struct incoming_request s = {.id = key->id, .payload = term_nil(), .signal = MESSAGE_WAKE, .permit = 1};
     int rc = runtime_class_here(rt, key->module, key->capability, &s.class);
     if (rc == MESH_OK)
         rc = incoming_send_to_id(rt, NULL, &s);

@@ -12,6 +12,7 @@
 #include "runtime/process_activation.h"
 #include "runtime/runtime.h"
 #include "runtime/tracing.h"
+#include "state/awake_mark.h"
 #include "state/merge.h"
 #include "state/release.h"
 #include "state/state.h"
@@ -94,6 +95,13 @@ static int kind_load(struct runtime *rt, struct actor *a, mesh_buf *out, uint32_
     kind_set_ancestor(rt, a, rc == MESH_OK ? mesh_buf_term(out) : (mesh_term){0}, epoch);
     *changed = partitioned ? state_changed_of_epoch(rt, epoch) : STATE_LONG_AGO;
     return rc;
+}
+
+static int kind_restore(struct coroutine *c, struct actor *a, bool discard)
+{
+    if (!discard)
+        awake_mark_on_start(c, a);
+    return state_restore(c, a, discard);
 }
 
 static void kind_on_restored(struct runtime *rt, struct actor *a)
@@ -341,9 +349,10 @@ static bool kind_compare(struct coroutine *c, struct actor *a, struct message *m
 
 const struct state_ops state_store_ops = {
     .extra_bytes = sizeof(struct ancestor),
-    .restore = state_restore,
+    .restore = kind_restore,
     .save = state_save,
     .forget = state_forget,
+    .flush = awake_mark_on_end,
     .release = release_process,
     .refuse = release_refuse,
     .mark = merge_mark,

@@ -115,7 +115,7 @@ int state_restore(struct coroutine *c, struct actor *a, bool discard)
     return rc;
 }
 
-static void state_report_failure(struct coroutine *c, struct actor *a, const char *text, int rc)
+void state_report_failure(struct coroutine *c, struct actor *a, const char *text, int rc)
 {
     uint8_t space[MESSAGE_INLINE];
     stats_count(worker_stats(c->worker, a->class->index), COUNT_SAVE_FAILURES);

@@ -67,4 +67,7 @@ int state_restore(struct coroutine *c, struct actor *a, bool discard);
 void state_save(struct coroutine *c, struct actor *a);
 void state_forget(struct coroutine *c, struct actor *a, struct message *request);
 
+/* Logs and counts an error of the store, for the process that c runs. */
+void state_report_failure(struct coroutine *c, struct actor *a, const char *text, int rc);
+
 #endif

@@ -251,6 +251,67 @@ static int adapter_forget(void *context, const mesh_store_key *key, uint64_t epo
     return adapter_save(context, key, epoch, (mesh_term){0});
 }
 
+/* ---- Other rows ---- */
+
+struct adapter_row_query {
+    struct adapter_query query; /* must be first. `found` is whether there is a snapshot, and `out` gets the row */
+    uint8_t part;
+};
+
+static void adapter_on_other_row(void *context, const struct store_row *row)
+{
+    struct adapter_row_query *q = context;
+    q->query.found = q->query.found || row->part == STORE_STATE;
+    if (row->part == q->part && q->query.rc == MESH_OK)
+        q->query.rc = mesh_buf_append(q->query.out, row->value.data, row->value.len);
+}
+
+static void adapter_run_load_row(void *arg)
+{
+    struct adapter_query *q = arg;
+    const int rc = store_load(q->store, &q->of, &q->version, adapter_on_other_row, q);
+    q->rc = rc != MESH_OK ? rc : q->rc;
+}
+
+/* A process without a snapshot gets the count of epoch 0, which any snapshot replaces. It goes with its row. */
+static int adapter_save_row(const struct adapter_row_query *q, const mesh_buf *value)
+{
+    struct store_version next = {.count = q->query.version.count > 0 ? q->query.version.count : 1};
+    const int rc = random_bytes(&next.activation, sizeof next.activation);
+    struct adapter_saving *s =
+        rc == MESH_OK ? adapter_saving_create(&q->query.of, value->len > 0 ? mesh_buf_term(value) : (mesh_term){0})
+                      : NULL;
+    if (s == NULL)
+        return rc == MESH_OK ? MESH_ENOMEM : rc;
+    s->store = q->query.store;
+    s->row.part = q->part;
+    s->row.name = mesh_str("");
+    if (value->len == 0)
+        s->row.value = (mesh_bytes){NULL, 0};
+    s->save.expected = q->query.version;
+    s->save.row_count = value->len > 0 || q->query.found;
+    if (s->save.row_count > 0)
+        s->save.version = next;
+    return adapter_saving_run(s);
+}
+
+int store_adapter_edit_row(struct store *store, const mesh_store_key *key, uint8_t part, store_adapter_edit_fn edit)
+{
+    mesh_buf old, value;
+    int rc;
+    do {
+        struct adapter_row_query q = {{.store = store, .of = adapter_id_of(key), .out = &old}, part};
+        mesh_buf_init(&old);
+        mesh_buf_init(&value);
+        rc = adapter_run_query(&q.query, adapter_run_load_row);
+        if (rc == MESH_OK && edit(old.len > 0 ? mesh_buf_bytes(&old) : (mesh_bytes){NULL, 0}, &value))
+            rc = adapter_save_row(&q, &value);
+        mesh_buf_fini(&value);
+        mesh_buf_fini(&old);
+    } while (rc == MESH_ENOTSAVED); /* a concurrent save has changed the version */
+    return rc;
+}
+
 mesh_store store_adapter_of(struct store *store)
 {
     return (mesh_store){.size = sizeof(mesh_store),

@@ -21,15 +21,21 @@ static inline bool store_is_state(const struct store_row *row)
  * so no second index must be built in existing stores or maintained by commits. The front end hides this from users. */
 #define STORE_DUE_PARKED ((uint64_t)INT64_MAX)
 
+/* The mark of an `.awake` process is stored in the same way. */
+static inline bool store_parks_part(uint8_t part)
+{
+    return part == STORE_DEAD_LETTER || part == STORE_AWAKE;
+}
+
 static inline uint64_t store_stored_due_ms(const struct store_row *row)
 {
-    return row->part == STORE_DEAD_LETTER && row->due_ms == 0 ? STORE_DUE_PARKED : row->due_ms;
+    return store_parks_part(row->part) && row->due_ms == 0 ? STORE_DUE_PARKED : row->due_ms;
 }
 
 /* Returns a stored row as it was saved. */
 static inline struct store_row store_unpark(const struct store_row *row)
 {
-    const bool parked = row->part == STORE_DEAD_LETTER && row->due_ms == STORE_DUE_PARKED;
+    const bool parked = store_parks_part(row->part) && row->due_ms == STORE_DUE_PARKED;
     return (struct store_row){row->part, row->name, row->value, parked ? 0 : row->due_ms};
 }
 

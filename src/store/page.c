@@ -55,7 +55,7 @@ static int store_page_fill_capability(const struct store_engine *engine, void *c
         after = *query->after;
         after.row.due_ms = store_stored_due_ms(&after.row);
     }
-    for (int i = 0; i <= (query->part == STORE_DEAD_LETTER) && error == MESH_OK && !store_page_is_full(page); i++) {
+    for (int i = 0; i <= store_parks_part(query->part) && error == MESH_OK && !store_page_is_full(page); i++) {
         const struct store_range range = {.like = {capability, query->like.module, query->like.id},
                                           .part = query->part,
                                           .from_ms = after.row.due_ms > ranges[i][0] ? after.row.due_ms : ranges[i][0],

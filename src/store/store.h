@@ -45,6 +45,7 @@ enum store_part {
     STORE_DEAD_LETTER,    /* a reminder or returned post that was given up */
     STORE_QUARANTINE = 7, /* system rows: node/quarantine_rows.h */
     STORE_HOLDER = 8,
+    STORE_AWAKE = 9, /* the process is running, and is to be restarted: state/awake_mark.h */
     STORE_PART_MAX = 127,
     STORE_MORE_MARKS, /* pseudo-row from store_load: further marks exist, which store_find can fetch */
 };
