@@ -62,7 +62,7 @@ static struct message *fanout_make_info(struct runtime *rt, struct worker *w, me
     if (m == NULL)
         return NULL;
     m->kind = MESSAGE_INFO;
-    if (term.len > MESSAGE_INLINE)
+    if (block != NULL && block->len > MESSAGE_INLINE)
         m->body = (struct payload){.data = block->bytes, .len = block->len, .block = block_hold(block)};
     else
         (void)payload_set(&m->body, m->inline_body, term);
