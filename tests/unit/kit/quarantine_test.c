@@ -10,6 +10,7 @@
 #include <mesh_test.h>
 
 #include "base/clock.h"
+#include "base/limits.h"
 #include "base/wait.h"
 #include "kit/world.h"
 #include "node/node.h"
@@ -271,6 +272,50 @@ static void ids_are_listed_and_lifted(void **state)
     expect_refused(node, "one");
     blame(node, "two", 0);
     assert_int_equal(status_at(node, "two", 0).remaining_ms, FIRST_MS);
+}
+
+static void a_full_table_releases_the_oldest_id_and_counts_it(void **state)
+{
+    mesh_node *node = start("a@host", NULL, false);
+    char id[8];
+    (void)state;
+    for (int i = 0; i <= QUARANTINE_RECORDS_MAX; i++) {
+        snprintf(id, sizeof id, "%d", i);
+        blame(node, id, 0);
+        mesh_test_advance(1);
+    }
+    assert_int_equal(limit_count(node->runtime.limits, LIMIT_QUARANTINE), 1);
+    assert_string_equal(call(node, "0"), "1");
+    expect_refused(node, "1");
+    expect_refused(node, id);
+}
+
+static void a_supervised_process_is_not_quarantined(void **state)
+{
+    mesh_node *node = start("a@host", NULL, false);
+    (void)state;
+    class_at(node)->capability->supervised = true;
+    blame(node, "child", 0);
+    class_at(node)->capability->supervised = false;
+    assert_int_equal(stats_of(node).quarantines, 0);
+}
+
+static void the_option_sets_the_length_and_older_programs_get_the_default(void **state)
+{
+    mesh_node_options options = {.size = sizeof options, .quarantine_ms = 7, .log = count_line};
+    const size_t sizes[] = {sizeof options, offsetof(mesh_node_options, quarantine_ms)};
+    mesh_node *node;
+    (void)state;
+    for (size_t i = 0; i < 2; i++) {
+        options.size = sizes[i];
+        assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
+        assert_int_equal(mesh_register_module(node, &counter), MESH_OK);
+        assert_int_equal(mesh_register_capability(node, "c", NULL), MESH_OK);
+        blame(node, "bad", 0);
+        assert_int_equal(status_at(node, "bad", 0).remaining_ms, i == 0 ? 7 : FIRST_MS);
+    }
+    options = (mesh_node_options){.size = sizeof options, .quarantine_ms = UINT32_MAX};
+    assert_int_equal(mesh_node_start(&options, &node), MESH_EINVAL);
 }
 
 /* ---- Clusters ---- */
@@ -616,6 +661,9 @@ int main(void)
         TEST(a_call_that_waited_for_the_next_activation_is_refused),
         TEST(a_quarantined_id_can_be_forgotten),
         TEST(ids_are_listed_and_lifted),
+        TEST(a_full_table_releases_the_oldest_id_and_counts_it),
+        TEST(a_supervised_process_is_not_quarantined),
+        TEST(the_option_sets_the_length_and_older_programs_get_the_default),
         TEST(peers_know_before_they_get_the_shard),
         TEST(a_report_waits_until_the_peers_have_it),
         TEST(a_silent_peer_delays_a_report_only_until_its_deadline),
