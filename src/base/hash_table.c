@@ -52,6 +52,24 @@ void hash_table_must_add(struct hash_table *table, struct hash_node *node)
     (void)hash_table_insert(table, node, must_calloc);
 }
 
+uint32_t hash_table_fitting_size(const struct hash_table *table)
+{
+    enum { HASH_TABLE_KEPT_SIZE = 64 }; /* a smaller table is not worth shrinking */
+    uint32_t size = table->size;
+    if (table->count < size / 8)
+        while (size > HASH_TABLE_KEPT_SIZE && table->count < size / 4)
+            size /= 2;
+    return size;
+}
+
+void hash_table_shrink(struct hash_table *table)
+{
+    const uint32_t size = hash_table_fitting_size(table);
+    struct hash_node **buckets = size < table->size ? calloc(size, sizeof(struct hash_node *)) : NULL;
+    if (buckets != NULL)
+        free((void *)hash_table_rehash(table, buckets, size));
+}
+
 void hash_table_remove(struct hash_table *table, struct hash_node *node)
 {
     struct hash_node **at = hash_table_bucket(table, node->hash);

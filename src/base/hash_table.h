@@ -3,8 +3,8 @@
  *     for (struct hash_node *n = hash_table_find(table, hash); n != NULL; n = hash_table_find_next(n))
  *         if (… the element of n has the key …)
  *
- * The table doubles when it has as many elements as buckets, and never shrinks. A zeroed struct is an empty table. Not
- * thread-safe. */
+ * The table doubles when it has as many elements as buckets, and shrinks only on request. A zeroed struct is an empty
+ * table. Not thread-safe. */
 #ifndef BASE_HASH_TABLE_H
 #define BASE_HASH_TABLE_H
 
@@ -36,6 +36,12 @@ struct hash_node *hash_table_iterate(const struct hash_table *table, const struc
 /* Moves the nodes to `size` zeroed buckets from calloc, and returns the old buckets for the caller to free. For callers
  * that must not allocate under their lock. */
 struct hash_node **hash_table_rehash(struct hash_table *table, struct hash_node **buckets, uint32_t size);
+
+/* Returns the size that fits the table's nodes if it has far more buckets, and otherwise its current size. */
+uint32_t hash_table_fitting_size(const struct hash_table *table);
+
+/* Rehashes to that size, unless memory is exhausted. It ends an iteration. */
+void hash_table_shrink(struct hash_table *table);
 
 /* Passes each node to destroy, unless that is NULL, and leaves an empty table. */
 void hash_table_fini(struct hash_table *table, void (*destroy)(struct hash_node *node));

@@ -65,12 +65,28 @@ static void iteration_and_teardown_visit_each_node_once(void **state)
     assert_int_equal(table.count, 0);
 }
 
+static void a_sparse_table_shrinks_and_keeps_its_nodes(void **state)
+{
+    (void)state;
+    struct hash_table table = {0};
+    fill(&table);
+    hash_table_shrink(&table);
+    assert_int_equal(table.size, 512);
+    for (size_t i = 1; i < ITEMS; i++)
+        hash_table_remove(&table, &items[i].node);
+    hash_table_shrink(&table);
+    assert_int_equal(table.size, 64);
+    assert_ptr_equal(hash_table_find(&table, items[0].node.hash), &items[0].node);
+    hash_table_fini(&table, NULL);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(an_empty_table_has_no_nodes),
         cmocka_unit_test(lookups_return_exactly_the_nodes_with_the_hash),
         cmocka_unit_test(iteration_and_teardown_visit_each_node_once),
+        cmocka_unit_test(a_sparse_table_shrinks_and_keeps_its_nodes),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
