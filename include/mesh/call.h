@@ -41,7 +41,8 @@ typedef struct mesh_request {
 typedef struct mesh_result {
     /* The reply. After MESH_ECRASHED or MESH_EINIT: the exit reason. After MESH_ECYCLE: the deadlocked processes as
      * [{Module, Id}, ...], or nil if the deadlock was detected immediately. After MESH_EBACKOFF: the signal, such as
-     * :SIGSEGV, if the id is in quarantine. Otherwise nil. */
+     * :SIGSEGV, if the id is in quarantine. After MESH_EBUSY for a call with a key: the limit, if it is one of keys.
+     * Otherwise nil. */
     mesh_term value;
     mesh_pid pid; /* the process that replied; pid.number is 0 after an error */
     void *held;   /* private to the library: keeps value alive */
@@ -107,9 +108,10 @@ enum { MESH_KEY_MAX = 255 /* maximum length of an idempotency key, in bytes */ }
 /* Calls a durable process like mesh_call, with an idempotency key of 1 to MESH_KEY_MAX bytes. The process handles only
  * the first call with that key, and returns the saved reply to repeats, so retrying is always safe.
  * Errors: those of mesh_call, and also MESH_EINVAL (wrong key length, or the key was used with another payload),
- * MESH_EBUSY (the process has no room for another key; keys are never evicted early), MESH_ENOREPLY (the call was
- * handled but will never be answered), MESH_ENOTDURABLE (no effect: the module is not durable, or the serving node's
- * version does not support keys). */
+ * MESH_EBUSY (also at the limits :key_bytes and :key_waiters of docs/errors.md, which result->value then names; a key
+ * never expires early), MESH_ESYSTEM (not handled: the key could not be read from the store), MESH_ENOREPLY (the call
+ * was handled but will never be answered), MESH_ENOTDURABLE (no effect: the module is not durable, or the serving
+ * node's version does not support keys). */
 MESH_API int mesh_call_once(mesh_node *node, const mesh_request *request, mesh_bytes key, mesh_result *result);
 
 /* Calls a durable process with an idempotency key like mesh_call_once, but without waiting: done receives the outcome,

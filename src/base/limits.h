@@ -30,6 +30,12 @@ struct logger;
     X(LIMIT_QUEUED_BYTES, "queued_bytes")                                                                              \
     X(LIMIT_TIMERS, "timers")                                                                                          \
     X(LIMIT_PUBLISH_QUEUE, "publish_queue")                                                                            \
+    X(LIMIT_KEY_BYTES, "key_bytes")                                                                                    \
+    X(LIMIT_KEY_WAITERS, "key_waiters")                                                                                \
+    X(LIMIT_KEY_FILTER, "key_filter")                                                                                  \
+    X(LIMIT_DUE_ITEMS, "due_items")                                                                                    \
+    X(LIMIT_UNSAVED_BYTES, "unsaved_bytes")                                                                            \
+    X(LIMIT_STORE_LOADS, "store_loads")                                                                                \
     /* end of LIMITS */
 
 #define LIMITS_ENUMERATOR(limit, name) limit,

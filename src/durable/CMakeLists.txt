@@ -4,10 +4,15 @@ mesh_sources(
     dead_letters.c
     delivery.c
     due.c
+    due_unserved.c
     durable.c
     gate.c
     gate_check.c
     keys.c
+    keys_cache.c
+    keys_expiry.c
+    keys_filter.c
+    keys_waiters.c
     letter_rows.c
     load.c
     pending_output.c

@@ -12,8 +12,10 @@
 #include "base/clock.h"
 #include "base/container_of.h"
 #include "base/hash_table.h"
+#include "base/limits.h"
 #include "base/simulation.h"
 #include "containers/wheel.h"
+#include "durable/due_unserved.h"
 #include "durable/durable.h"
 #include "runtime/actor.h"
 #include "runtime/classes.h"
@@ -36,6 +38,8 @@ enum {
 
 #define DUE_NS_PER_MS UINT64_C(1000000)
 
+uint32_t due_items_max = 1 << 20;
+
 struct due_item {
     struct timer timer; /* first */
     struct hash_node hashed;
@@ -45,11 +49,12 @@ struct due_item {
 };
 
 struct due_scheduler {
-    struct runtime *runtime; /* constant */
-    struct deadline alarm;   /* used only by worker 0 */
-    struct deferred rearm;   /* makes worker 0 rearm the alarm */
-    struct sweep_job job;    /* wakes the processes that are due */
-    int64_t offset_ms;       /* wall clock minus monotonic clock; used only by worker 0 */
+    struct runtime *runtime;      /* constant */
+    struct deadline alarm;        /* used only by worker 0 */
+    struct deferred rearm;        /* makes worker 0 rearm the alarm */
+    struct sweep_job job;         /* wakes the processes that are due */
+    int64_t offset_ms;            /* wall clock minus monotonic clock; used only by worker 0 */
+    struct due_unserved unserved; /* used only by the running poll */
 
     struct spin lock; /* guards all fields below */
     struct wheel wheel;
@@ -183,6 +188,7 @@ void due_free(struct due_scheduler *s)
         free(container_of(n, struct due_item, hashed));
     }
     hash_table_fini(&s->items, NULL);
+    due_unserved_fini(&s->unserved);
     free(s);
 }
 
@@ -198,41 +204,64 @@ static struct due_item *due_create_item(struct runtime *rt, struct class *class,
     return item;
 }
 
-/* Inserts an item and returns NULL. If its process already has one, that keeps the earlier of both times, and `item` is
- * returned for the caller to free. Lock held. */
-static struct due_item *due_insert(struct due_scheduler *s, struct due_item *item, uint64_t at_ns)
+/* Inserts *item and sets it to NULL. If its process already has one, that keeps the earlier of both times. Returns
+ * false if the process has none, and there are `max` items. Lock held. */
+static bool due_insert(struct due_scheduler *s, struct due_item **item, uint64_t at_ns, uint32_t max)
 {
-    struct due_item *existing = due_find(s, item);
+    struct due_item *existing = due_find(s, *item);
     if (existing != NULL) {
         if (at_ns < existing->timer.deadline_ns)
             wheel_add(&s->wheel, &existing->timer, at_ns);
-        return item;
+        return true;
     }
-    hash_table_must_add(&s->items, &item->hashed);
-    wheel_add(&s->wheel, &item->timer, at_ns);
-    return NULL;
+    if (s->items.count >= max)
+        return false;
+    hash_table_must_add(&s->items, &(*item)->hashed);
+    wheel_add(&s->wheel, &(*item)->timer, at_ns);
+    *item = NULL;
+    return true;
 }
 
-static void due_schedule(struct due_scheduler *s, struct class *class, mesh_bytes id, uint64_t at_ns)
+static uint32_t due_wanted_size(const struct due_scheduler *s)
 {
-    struct due_item *item = due_create_item(s->runtime, class, id);
-    if (item == NULL)
-        return; /* the next poll finds the work */
+    const bool grows = s->items.count >= s->items.size && s->items.size < due_items_max;
+    return grows ? 2 * s->items.size : hash_table_fitting_size(&s->items);
+}
+
+/* Grows or shrinks the table if necessary. Its buckets are allocated outside the spin lock. */
+static void due_resize(struct due_scheduler *s)
+{
     spin_lock(&s->lock);
-    const uint32_t size = s->items.count >= s->items.size ? 2 * s->items.size : 0;
+    const uint32_t size = due_wanted_size(s), old_size = s->items.size;
     spin_unlock(&s->lock);
-    /* A large table is allocated outside the spin lock. */
-    struct hash_node **buckets = size > 0 ? must_calloc(size, sizeof(struct hash_node *)) : NULL;
+    if (size == old_size)
+        return;
+    struct hash_node **buckets = must_calloc(size, sizeof(struct hash_node *));
     spin_lock(&s->lock);
-    if (buckets != NULL && 2 * s->items.size == size)
+    if (due_wanted_size(s) == size)
         buckets = hash_table_rehash(&s->items, buckets, size);
-    item = due_insert(s, item, at_ns);
-    const bool rearm = due_needs_rearm(s, at_ns);
     spin_unlock(&s->lock);
     free((void *)buckets);
+}
+
+/* Returns false at due_items_max, or if out of memory. */
+static bool due_schedule(struct due_scheduler *s, struct class *class, mesh_bytes id, uint64_t delay_ms)
+{
+    const uint64_t at_ns = clock_now_ns() + delay_ms * DUE_NS_PER_MS;
+    struct due_item *item = due_create_item(s->runtime, class, id);
+    if (item == NULL)
+        return false;
+    due_resize(s);
+    spin_lock(&s->lock);
+    const bool scheduled = due_insert(s, &item, at_ns, delay_ms <= DUE_LATER_MS ? due_items_max : due_items_max / 2);
+    const bool rearm = scheduled && due_needs_rearm(s, at_ns);
+    spin_unlock(&s->lock);
     free(item);
     if (rearm)
         due_request_rearm(s);
+    if (!scheduled)
+        limit_reached(s->runtime->limits, LIMIT_DUE_ITEMS);
+    return scheduled;
 }
 
 /* Schedules a poll of the store for at_ns at the latest. */
@@ -246,16 +275,39 @@ static void due_poll_by(struct due_scheduler *s, uint64_t at_ns)
         due_request_rearm(s);
 }
 
+/* The same after a delay, which may be too long to ever pass. */
+static void due_poll_after(struct due_scheduler *s, uint64_t delay_ms)
+{
+    if (delay_ms < UINT64_MAX / DUE_NS_PER_MS / 2)
+        due_poll_by(s, clock_now_ns() + delay_ms * DUE_NS_PER_MS);
+}
+
+/* Schedules a wake-up, or a poll that will find the work in time. Returns false if the scheduler is full. */
+static bool due_add_or_poll(struct due_scheduler *s, struct class *class, mesh_bytes id, uint64_t at_ms)
+{
+    const uint64_t now_ms = clock_wall_ms(), delay_ms = at_ms > now_ms ? at_ms - now_ms : 0;
+    if (delay_ms > DUE_HORIZON_MS) {
+        due_poll_after(s, delay_ms - DUE_POLL_MS);
+        return true;
+    }
+    if (due_schedule(s, class, id, delay_ms))
+        return true;
+    due_poll_after(s, delay_ms / 2 > DUE_LATER_MS ? delay_ms / 2 : DUE_LATER_MS);
+    return false;
+}
+
 void due_add(struct runtime *rt, struct class *class, mesh_bytes id, uint64_t at_ms)
 {
     struct due_scheduler *s = due_scheduler_of(rt);
-    const uint64_t now_ms = clock_wall_ms(), delay_ms = at_ms > now_ms ? at_ms - now_ms : 0;
-    if (s == NULL)
-        return;
-    if (delay_ms <= DUE_HORIZON_MS)
-        due_schedule(s, class, id, clock_now_ns() + delay_ms * DUE_NS_PER_MS);
-    else if (delay_ms < UINT64_MAX / DUE_NS_PER_MS / 2)
-        due_poll_by(s, clock_now_ns() + (delay_ms - DUE_POLL_MS) * DUE_NS_PER_MS);
+    if (s != NULL)
+        (void)due_add_or_poll(s, class, id, at_ms);
+}
+
+void due_add_row(struct runtime *rt, struct class *class, mesh_bytes id, uint64_t at_ms)
+{
+    struct due_scheduler *s = due_scheduler_of(rt);
+    if (s != NULL && due_add_or_poll(s, class, id, at_ms) && at_ms <= clock_wall_ms() + DUE_HORIZON_MS)
+        due_poll_after(s, DUE_POLL_MS);
 }
 
 void due_poll_soon(struct runtime *rt)
@@ -312,8 +364,10 @@ static bool due_wake_batch(struct runtime *rt, struct worker *w, struct sweep_jo
         spin_unlock(&s->lock);
         if (rearm)
             due_request_rearm(s);
-        if (item == NULL)
+        if (item == NULL) {
+            due_resize(s);
             return true;
+        }
         due_wake(rt, item->class, (mesh_bytes){item->id, item->id_len});
         free(item);
     }
@@ -328,6 +382,7 @@ struct due_query {
     struct store_due last; /* the last result, as the cursor; its bytes are in `names` */
     uint32_t received;
     bool at_once;      /* ignore the stored times */
+    bool full;         /* the scheduler has refused an item, and arranged another poll */
     uint64_t later_ms; /* the earliest time beyond the horizon; 0: none */
     mesh_buf names;
 };
@@ -352,12 +407,22 @@ static void due_on_result(void *context, const struct store_due *due)
     struct class *class;
     q->received++;
     due_set_cursor(q, due);
-    if (due->of.module.len >= sizeof module)
+    if (due->of.module.len >= sizeof module || q->full)
         return;
     memcpy(module, due->of.module.data, due->of.module.len);
     module[due->of.module.len] = '\0';
-    if (runtime_class_here(rt, module, q->capability->name, &class) == MESH_OK && class->durable)
-        due_add(rt, class, due->of.id, q->at_once ? 0 : due->due_ms);
+    const int rc = runtime_class_here(rt, module, q->capability->name, &class);
+    if (rc == MESH_OK && class->durable)
+        q->full = !due_add_or_poll(q->scheduler, class, due->of.id, q->at_once ? 0 : due->due_ms);
+    else if (!q->at_once && (rc == MESH_OK || rc == MESH_ENOMODULE))
+        due_unserved_note(&q->scheduler->unserved, &due->of);
+}
+
+/* Whether a listing goes on to its next page. */
+static bool due_has_next_page(const struct due_query *q, int rc)
+{
+    return rc == MESH_OK && q->received == STORE_DUE_MAX && !q->full &&
+           !atomic_load_explicit(&q->scheduler->runtime->stopping, memory_order_relaxed);
 }
 
 static void due_on_later_result(void *context, const struct store_due *due)
@@ -428,12 +493,12 @@ static void due_poll_capability(struct due_scheduler *s, struct capability *cap,
     do {
         q.received = 0;
         rc = store_list_due(store, name, held, o->until_ms, q.last.due_ms != 0 ? &q.last : NULL, due_on_result, &q);
-        o->postponed = rc == MESH_OK && q.received == STORE_DUE_MAX && due_poll_is_postponed(s);
-    } while (rc == MESH_OK && q.received == STORE_DUE_MAX && !o->postponed);
+        o->postponed = due_has_next_page(&q, rc) && due_poll_is_postponed(s);
+    } while (due_has_next_page(&q, rc) && !o->postponed);
     if (q.last.due_ms != 0 || store_is_shared(store))
         q.later_ms = o->until_ms; /* a listed process hides its later rows, and other nodes may add some */
     else if (rc == MESH_OK)
-        rc = store_list_due(store, name, held, INT64_MAX, NULL, due_on_later_result, &q);
+        rc = store_find_next_due(store, name, held, due_on_later_result, &q);
     mesh_buf_fini(&q.names);
     o->failed = o->failed || rc != MESH_OK;
     if (q.later_ms != 0 && q.later_ms < o->next_ms)
@@ -465,10 +530,9 @@ static int due_wake_dated_posts(struct due_scheduler *s, struct capability *cap)
         q.received = 0;
         rc = store_list_dated_posts(s->runtime->durable->store, mesh_str(cap->name), held,
                                     q.last.due_ms != 0 ? &q.last : NULL, due_on_result, &q);
-    } while (rc == MESH_OK && q.received == STORE_DUE_MAX &&
-             !atomic_load_explicit(&s->runtime->stopping, memory_order_relaxed));
+    } while (due_has_next_page(&q, rc));
     mesh_buf_fini(&q.names);
-    return rc;
+    return q.full ? MESH_EBUSY : rc;
 }
 
 /* Runs due_wake_dated_posts for all capabilities, if shards have arrived since the last scan. The scan is slow in a
@@ -508,6 +572,7 @@ static void due_poll_all(void *arg)
     for (struct capability *cap = NULL; !o.postponed && (cap = due_next_capability(s->runtime, cap)) != NULL;)
         due_poll_capability(s, cap, &o);
     const uint64_t awake_ns = awake_scan(s->runtime);
+    const uint64_t report_ms = o.postponed || o.failed ? UINT64_MAX : due_unserved_report(&s->unserved, s->runtime);
     spin_lock(&s->lock);
     s->polling = false;
     if (!o.postponed)
@@ -515,6 +580,7 @@ static void due_poll_all(void *arg)
     spin_unlock(&s->lock);
     due_poll_by(s, due_next_poll_ns(&o, now_ms));
     due_poll_by(s, awake_ns);
+    due_poll_after(s, report_ms);
     if (!o.postponed && !o.failed)
         due_scan_posts(s);
 }
@@ -524,17 +590,6 @@ static int due_poll_task(mesh_node *node, void *arg)
     struct due_scheduler *s = arg;
     (void)node;
     return task_blocking(s->runtime, due_poll_all, s);
-}
-
-/* Starts a poll as a task, unless the node is stopping. This counts the task before it reads `stopping`, and shutdown
- * uses the opposite order, so no poll starts after shutdown has waited for the tasks. */
-static void due_start_poll(struct worker *w, struct due_scheduler *s)
-{
-    struct runtime *rt = w->runtime;
-    atomic_fetch_add_explicit(&rt->tasks, 1, memory_order_seq_cst);
-    if (!atomic_load_explicit(&rt->stopping, memory_order_seq_cst))
-        task_start_on(rt, w, due_poll_task, s);
-    atomic_fetch_sub_explicit(&rt->tasks, 1, memory_order_release);
 }
 
 /* Starts the waking job and the poll if they are due, and rearms the alarm. Runs on worker 0. */
@@ -567,5 +622,5 @@ static void due_run(struct worker *w, struct due_scheduler *s)
         sweep_start(w->runtime, &s->job);
     }
     if (poll)
-        due_start_poll(w, s);
+        (void)task_start_unless_stopping(w->runtime, w, due_poll_task, s);
 }

@@ -24,8 +24,16 @@ struct runtime;
 
 enum { DUE_POLL_MS = 30000, DUE_HORIZON_MS = 60000 };
 
+/* The limit on scheduled processes, of which half is kept for work that is due at once. A poll finds the work that does
+ * not fit. Tests lower it. */
+extern uint32_t due_items_max;
+
 /* Schedules a wake-up of a process. at_ms: Unix time; 0: now. Thread-safe. */
 void due_add(struct runtime *rt, struct class *class, mesh_bytes id, uint64_t at_ms);
+
+/* due_add for a row that has just been committed. The scheduler keeps one time per process, so this also schedules a
+ * poll, which finds the row if an earlier wake-up has taken its place. */
+void due_add_row(struct runtime *rt, struct class *class, mesh_bytes id, uint64_t at_ms);
 
 /* Schedules a poll, because shards or modules were added. Does nothing without a store. Thread-safe. */
 void due_poll_soon(struct runtime *rt);

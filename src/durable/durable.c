@@ -5,6 +5,7 @@
 #include <assert.h>
 
 #include "base/clock.h"
+#include "base/limits.h"
 #include "durable/dead_letters.h"
 #include "durable/delivery.h"
 #include "durable/due.h"
@@ -67,6 +68,7 @@ static int durable_save_deletion(struct coroutine *c)
     int rc = reminders_forget(c->gate->rows);
     if (rc == MESH_OK)
         rc = rows_drop(c->gate->rows, STORE_AWAKE, mesh_str(""));
+    keys_on_forget(c->gate);
     return rc == MESH_OK ? durable_commit(c, &(struct gate_step){.deletes = true}) : rc;
 }
 
@@ -148,7 +150,7 @@ static bool durable_needs_module(const struct message *m)
 static int durable_admit(struct runtime *rt, struct actor *a, const struct message *m, const char **signal)
 {
     if (m->kind <= MESSAGE_CAST && m->once != MESSAGE_ONCE_POST && gate_is_full(rt))
-        return MESH_EBUSY;
+        return limit_refuse(rt->limits, LIMIT_UNSAVED_BYTES, MESH_EBUSY);
     if (!actor_is_dormant(a) || (!durable_needs_module(m) && m->once != MESSAGE_ONCE_KEY))
         return MESH_OK;
     *signal = quarantine_refusal(rt, a->class, (mesh_bytes){actor_id(a), a->id_len}, m);
@@ -158,7 +160,8 @@ static int durable_admit(struct runtime *rt, struct actor *a, const struct messa
 /* Ends a dormant process that has nothing left to do. False: the actor is gone. */
 static bool durable_keep_or_end(struct coroutine *c, struct actor *a)
 {
-    if (!actor_is_dormant(a) || process_has_messages(a) || posts_are_pending(a->relations->gate->posts))
+    if (!actor_is_dormant(a) || process_has_messages(a) || posts_are_pending(a->relations->gate->posts) ||
+        keys_are_expiring(a->relations->gate))
         return true;
     uint8_t space[MESSAGE_INLINE];
     const struct process_ending e = {.counter = COUNT_PASSIVATIONS, .reason = process_atom_term("passivate", space)};

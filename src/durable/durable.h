@@ -44,6 +44,7 @@ struct durable {
     _Atomic bool suspect_running;            /* a saved message that may have ended a node is being tried: attempts.h */
     struct durable_loads loads;
     struct awake_scans awake;
+    _Atomic bool scans_keys; /* a task is building a filter of keys: keys_cache.c. Relaxed: it orders no other data */
     _Atomic int64_t unsaved; /* bytes of output that wait for the store: gate.c */
 
     /* The gates, for durable_check. Empty outside the test kit. The lock is taken before that of a gate. */
@@ -51,6 +52,11 @@ struct durable {
     struct list gates;
     uint32_t gate_count;
 };
+
+static inline enum durable_peers durable_peers_of(const struct durable *durable, mesh_bytes capability)
+{
+    return durable->peers_of != NULL ? durable->peers_of(durable->peers_context, capability) : DURABLE_NO_PEERS;
+}
 
 /* Attaches the layer to an initialized runtime. store may be NULL. durable_fini follows runtime_fini. */
 void durable_init(struct durable *durable, struct runtime *rt, const mesh_store *store);
@@ -68,6 +74,9 @@ bool durable_may_start(struct runtime *rt);
 
 /* Reads the state of the process that starts on c. MESH_ENOPROCESS: the store has none. */
 int durable_load(struct coroutine *c, mesh_buf *state);
+
+/* Runs query(arg), which reads the store, within the limit on concurrent loads. Runs in a step, and may suspend c. */
+void durable_read(struct coroutine *c, void (*query)(void *arg), void *arg);
 
 /* Loads a row of the process on c that may be in the store but not in memory. A missing row is no error. Runs in a
  * step, and may suspend c. MESH_ENOMEM, MESH_ESYSTEM. */

@@ -1,14 +1,14 @@
-/* Idempotency keys: detecting repeated calls, storing their replies, and expiring the keys. */
+/* Idempotency keys: detecting repeated calls, and storing their replies. */
 #include "durable/keys.h"
 
 #include <stdlib.h>
 
 #include "base/alloc.h"
-#include "base/array.h"
 #include "base/clock.h"
+#include "base/limits.h"
 #include "base/load.h"
 #include "durable/gate.h"
-#include "durable/rows.h"
+#include "durable/keys_state.h"
 #include "durable/start.h"
 #include "runtime/actor.h"
 #include "runtime/coroutine.h"
@@ -21,49 +21,22 @@
 #include "runtime/tracing.h"
 #include "term/nil.h"
 
-enum {
-    KEYS_HASH_BYTES = 8,
-    KEYS_EXPIRY_STEPS = 16,                    /* expiry is rounded up by 1/16 of the lifetime, to batch it */
-    KEYS_EXPIRY_ROUND_MAX_MS = 60 * 60 * 1000, /* the maximum of that rounding */
-};
+enum { KEYS_HASH_BYTES = 8 };
 
-/* A call that waits for a deferred reply: the first call with its key, or a repeat. */
-struct keys_waiter {
-    uint64_t name; /* a hash of the key */
-    mesh_from from;
-    bool first;
-};
-
-struct keys {
-    uint64_t lifetime_ms;
-    uint64_t bytes; /* size of all key rows, for KEYS_BYTES_MAX */
-    struct keys_waiter *waiters;
-    uint32_t count, capacity;
-};
+struct keys *keys_of(struct gate *g)
+{
+    if (g->keys == NULL)
+        g->keys = must_calloc(1, sizeof *g->keys);
+    return g->keys;
+}
 
 void keys_free(struct keys *keys)
 {
-    if (keys != NULL)
-        free(keys->waiters);
+    if (keys == NULL)
+        return;
+    keys_waiters_fini(&keys->waiters);
+    keys_free_uncached(keys);
     free(keys);
-}
-
-static uint64_t keys_cost(const struct store_row *row)
-{
-    return row != NULL ? KEYS_ROW_BYTES + row->name.len + row->value.len : 0;
-}
-
-/* Returns the process's keys, created by its first call with a key. */
-static struct keys *keys_of(struct gate *g, const struct actor *a)
-{
-    if (g->keys != NULL)
-        return g->keys;
-    struct keys *keys = must_calloc(1, sizeof *keys);
-    keys->lifetime_ms = a->class->module->ops.key_ms != 0 ? a->class->module->ops.key_ms : KEYS_DEFAULT_MS;
-    for (const struct store_row *row = NULL; (row = rows_next(g->rows, STORE_KEY, row)) != NULL;)
-        keys->bytes += keys_cost(row);
-    g->keys = keys;
-    return keys;
 }
 
 /* ---- The body of a call ---- */
@@ -94,67 +67,17 @@ static bool keys_decode(const struct message *m, struct keys_call *call)
     return true;
 }
 
-/* ---- Calls that wait for a deferred reply ---- */
+/* ---- Rows ---- */
 
+/* Identifies a key among the waiters. */
 static uint64_t keys_hash(const struct gate *g, mesh_bytes key)
 {
     return siphash13(g->runtime->key, key.data, key.len);
 }
 
-static bool keys_is_open(const struct keys_waiter *waiter)
-{
-    return ticket_value(waiter->from.call) == waiter->from.ticket;
-}
-
-static void keys_add_waiter(struct keys *keys, uint64_t name, struct message *m, bool first)
-{
-    uint32_t remaining = 0;
-    for (uint32_t i = 0; i < keys->count; i++) /* drop the callers that have timed out */
-        if (keys_is_open(&keys->waiters[i]))
-            keys->waiters[remaining++] = keys->waiters[i];
-    keys->count = remaining;
-    if (keys->count == keys->capacity)
-        ARRAY_MUST_GROW(keys->waiters, keys->capacity, 4);
-    keys->waiters[keys->count++] = (struct keys_waiter){name, {m, ticket_value(m)}, first};
-}
-
-/* Whether the first call with this key can still get a reply. */
-static bool keys_first_is_waiting(const struct keys *keys, uint64_t name)
-{
-    for (uint32_t i = 0; i < keys->count; i++)
-        if (keys->waiters[i].first && keys->waiters[i].name == name && keys_is_open(&keys->waiters[i]))
-            return true;
-    return false;
-}
-
-/* Sends the first call's reply to the waiting repeats. */
-static void keys_reply_to_repeats(struct runtime *rt, struct worker *w, struct keys *keys, uint64_t name,
-                                  mesh_term reply)
-{
-    uint32_t remaining = 0;
-    for (uint32_t i = 0; i < keys->count; i++) {
-        const struct keys_waiter waiter = keys->waiters[i];
-        if (waiter.name != name)
-            keys->waiters[remaining++] = waiter;
-        else if (!waiter.first)
-            ticket_answer_on(rt, w, waiter.from, reply);
-    }
-    keys->count = remaining;
-}
-
-/* ---- Rows ---- */
-
-static uint64_t keys_expiry_ms(const struct keys *keys)
-{
-    uint64_t step = keys->lifetime_ms / KEYS_EXPIRY_STEPS + 1;
-    step = step < KEYS_EXPIRY_ROUND_MAX_MS ? step : KEYS_EXPIRY_ROUND_MAX_MS;
-    return (clock_wall_ms() + keys->lifetime_ms + step - 1) / step * step;
-}
-
 /* Writes a key's row. reply.data NULL: there is no reply yet. */
 static int keys_put(struct gate *g, const struct keys_call *call, mesh_term reply)
 {
-    struct keys *keys = g->keys;
     uint8_t hash[KEYS_HASH_BYTES];
     mesh_buf value;
     store_le64(hash, call->hash);
@@ -163,75 +86,67 @@ static int keys_put(struct gate *g, const struct keys_call *call, mesh_term repl
     if (rc == MESH_OK && reply.data != NULL)
         rc = mesh_buf_append(&value, reply.data, reply.len);
     const struct store_row row = {
-        .part = STORE_KEY, .name = call->key, .value = mesh_buf_bytes(&value), .due_ms = keys_expiry_ms(keys)};
-    const uint64_t before = keys_cost(rows_find(g->rows, STORE_KEY, call->key));
+        .part = STORE_KEY, .name = call->key, .value = mesh_buf_bytes(&value), .due_ms = keys_expiry_ms(g)};
     if (rc == MESH_OK)
-        rc = rows_put(gate_rows(g), &row);
+        rc = keys_put_row(g, &row);
     if (rc == MESH_OK)
-        keys->bytes = keys->bytes - before + keys_cost(&row);
+        keys_schedule_expiry(g, row.due_ms);
     mesh_buf_fini(&value);
     return rc;
 }
 
-/* A key expires here, when its row is deleted. */
-void keys_expire(struct gate *g)
-{
-    const uint64_t now_ms = clock_wall_ms();
-    const struct store_row *next = rows_next(g->rows, STORE_KEY, NULL);
-    for (const struct store_row *row; (row = next) != NULL;) {
-        next = rows_next(g->rows, STORE_KEY, row);
-        const uint64_t cost = keys_cost(row);
-        if (row->due_ms <= now_ms && rows_drop(g->rows, STORE_KEY, row->name) == MESH_OK && g->keys != NULL)
-            g->keys->bytes -= cost; /* if out of memory, the key expires next time */
-    }
-}
-
-static bool keys_have_room(struct gate *g)
-{
-    if (g->keys->bytes >= KEYS_BYTES_MAX)
-        keys_expire(g);
-    return g->keys->bytes < KEYS_BYTES_MAX;
-}
-
 /* ---- Calls ---- */
 
-/* Handles m, a repeat of the call that `row` records. */
-static void keys_handle_repeat(struct gate *g, struct worker *w, struct message *m, const struct keys_call *call,
-                               const struct store_row *row)
+/* Fails m, whose handler has not run. With MESH_EBUSY, `limit` is counted and becomes the reason. */
+static void keys_fail(struct coroutine *c, struct message *m, int error, enum limit limit)
 {
-    const mesh_from from = {m, ticket_value(m)};
-    const uint8_t *value = row->value.data;
-    const uint64_t name = keys_hash(g, call->key);
-    const mesh_term reply = {.data = value + KEYS_HASH_BYTES, .len = row->value.len - KEYS_HASH_BYTES};
-    if (load_le64(value) != call->hash)
-        ticket_fail(g->runtime, w, m, MESH_EINVAL, (mesh_term){0});
-    else if (reply.len > 0)
-        ticket_answer_on(g->runtime, w, from, reply);
-    else if (keys_first_is_waiting(g->keys, name))
-        keys_add_waiter(g->keys, name, m, false);
-    else
-        ticket_fail(g->runtime, w, m, MESH_ENOREPLY, (mesh_term){0});
+    uint8_t space[MESSAGE_INLINE];
+    const mesh_term reason = error == MESH_EBUSY ? process_atom_term(limit_name(limit), space) : (mesh_term){0};
+    if (error == MESH_EBUSY)
+        limit_reached(c->gate->runtime->limits, limit);
+    tracing_fail(c, error, reason);
+    ticket_fail(c->gate->runtime, c->worker, m, error, reason);
 }
 
-/* Returns true and the payload if the handler must run. Otherwise m has been answered, or waits for the first call. */
-static bool keys_begin(struct worker *w, struct coroutine *c, struct actor *a, struct message *m, mesh_term *payload)
+/* Handles m, a repeat of the call that `row` records. */
+static void keys_handle_repeat(struct coroutine *c, struct message *m, const struct keys_call *call,
+                               const struct store_row *row)
 {
     struct gate *g = c->gate;
+    const uint8_t *value = row->value.data;
+    const mesh_term reply = {.data = value + KEYS_HASH_BYTES, .len = row->value.len - KEYS_HASH_BYTES};
+    int rc = MESH_OK;
+    tracing_note_repeat(c);
+    if (load_le64(value) != call->hash)
+        rc = MESH_EINVAL;
+    else if (reply.len > 0)
+        ticket_answer_on(g->runtime, c->worker, (mesh_from){m, ticket_value(m)}, reply);
+    else
+        rc = keys_waiters_add_repeat(&g->keys->waiters, c->worker, keys_hash(g, call->key), m);
+    if (rc != MESH_OK)
+        keys_fail(c, m, rc, LIMIT_KEY_WAITERS);
+}
+
+/* Returns true and the payload if the handler must run. Otherwise m has been answered, or waits for the first call. May
+ * suspend c. */
+static bool keys_begin(struct coroutine *c, struct message *m, mesh_term *payload)
+{
+    struct keys *keys = keys_of(c->gate);
     struct keys_call call;
-    (void)keys_of(g, a);
-    if (!keys_decode(m, &call)) {
-        ticket_fail(g->runtime, w, m, MESH_EINVAL, (mesh_term){0});
-        return false;
-    }
-    const struct store_row *row = rows_find(g->rows, STORE_KEY, call.key);
+    const struct store_row *row = NULL;
+    int rc = keys_decode(m, &call) ? keys_find(c, call.key, &row) : MESH_EINVAL;
     if (row != NULL && row->value.len >= KEYS_HASH_BYTES && row->due_ms > clock_wall_ms()) {
-        tracing_note_repeat(c);
-        keys_handle_repeat(g, w, m, &call, row);
+        keys_handle_repeat(c, m, &call, row);
         return false;
     }
-    if (!keys_have_room(g)) {
-        tracing_fail(c, MESH_EBUSY, (mesh_term){0});
-        ticket_fail(g->runtime, w, m, MESH_EBUSY, (mesh_term){0});
+    if (rc == MESH_OK)
+        rc = keys_check_room(c);
+    if (rc != MESH_OK) {
+        keys_fail(c, m, rc, LIMIT_KEY_BYTES);
+        return false;
+    }
+    if (!keys_waiters_have_room(&keys->waiters, c->worker)) {
+        keys_fail(c, m, MESH_EBUSY, LIMIT_KEY_WAITERS);
         return false;
     }
     *payload = call.payload;
@@ -247,7 +162,7 @@ static int keys_end(struct coroutine *c, struct message *m)
         return MESH_EINVAL;
     const bool has_reply = gate_has_reply(g, m);
     if (!has_reply)
-        keys_add_waiter(g->keys, keys_hash(g, call.key), m, true);
+        keys_waiters_add_first(&g->keys->waiters, c->worker, keys_hash(g, call.key), keys_expiry_ms(g), m);
     return keys_put(g, &call, has_reply && m->error == MESH_OK ? payload_term(&m->reply) : (mesh_term){0});
 }
 
@@ -255,7 +170,7 @@ bool keys_receive(struct runtime *rt, struct coroutine *c, struct actor *a, stru
 {
     mesh_term payload;
     m->pid = actor_number(a);
-    if (!keys_begin(c->worker, c, a, m, &payload))
+    if (!keys_begin(c, m, &payload))
         return process_after_handler(rt, c, a, m, MESH_OK);
     if (durable_start(c, m) != MESH_OK)
         return !process_fail_start(rt, c->worker, c, a, m, MESH_EINIT);
@@ -272,7 +187,7 @@ void keys_store_reply(struct gate *g, struct worker *w, struct message *m)
     struct keys_call call;
     const mesh_term reply = payload_term(&m->reply);
     if (keys_decode(m, &call) && keys_put(g, &call, reply) == MESH_OK) {
-        keys_reply_to_repeats(g->runtime, w, g->keys, keys_hash(g, call.key), reply);
+        keys_waiters_reply(&g->keys->waiters, g->runtime, w, keys_hash(g, call.key), reply);
         return;
     }
     payload_drop(&m->reply);

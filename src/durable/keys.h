@@ -11,6 +11,9 @@
  * reply is written to the row in a later step, and sent when that is saved. If it never comes, the key is still used
  * up, and repeats get MESH_ENOREPLY.
  *
+ * The store has all keys, and a process caches some (keys_cache.c), so their number is unlimited. But a node of an
+ * earlier release loads them all. While one has the capability, new keys are refused at KEYS_BYTES_MAX.
+ *
  * All functions run in a step, on the process's coroutine, unless noted. */
 #ifndef DURABLE_KEYS_H
 #define DURABLE_KEYS_H
@@ -33,6 +36,9 @@ enum {
     KEYS_ROW_BYTES = 128,
 };
 
+/* The number of saved keys at which a process evicts them. A quarter of it is a batch of deletions. Tests lower it. */
+extern uint32_t keys_cached;
+
 /* A request whose payload is wrapped with its key. */
 struct keys_request {
     mesh_request request;
@@ -42,7 +48,7 @@ struct keys_request {
 /* Wraps a request. The caller frees keyed->body, even after an error. Thread-safe. Errors: MESH_ENOMEM. */
 int keys_make_request(const mesh_request *request, mesh_bytes key, struct keys_request *keyed);
 
-/* The in-memory part of a process's keys: their total size, and the calls that wait for a reply. */
+/* The in-memory part of a process's keys: keys_state.h. */
 struct keys;
 
 /* Accepts NULL. Any thread may call it after the last use. */
@@ -64,8 +70,15 @@ void keys_forward_reply(struct runtime *rt, struct worker *w, struct message *m)
 /* Fails the call m with MESH_ENOREPLY, because its process has ended. w: the running worker or NULL. */
 void keys_refuse(struct runtime *rt, struct worker *w, struct message *m);
 
-/* This is where a key expires: deletes the rows of all keys past their time, which keys_begin already ignores. Runs
- * when the scheduler of due work wakes the process, and when its keys reach KEYS_BYTES_MAX. */
-void keys_expire(struct gate *g);
+/* This is where a key expires: deletes a batch of the keys past their time, which calls already ignore. Runs when the
+ * scheduler of due work wakes the process, and may suspend c. */
+void keys_expire(struct coroutine *c);
+
+/* Whether keys_expire will continue after a save. Needs ownership of the process, but no step. */
+bool keys_are_expiring(const struct gate *g);
+
+/* Call this in a step that deletes the state. If it turns out that the store has no keys, the process is deleted too.
+ */
+void keys_on_forget(struct gate *g);
 
 #endif

@@ -1,5 +1,6 @@
 /* Loading a durable process from the store, and the limit on concurrent loads. Runs on the process's coroutine. */
 #include "base/half_quota.h"
+#include "base/limits.h"
 #include "durable/durable.h"
 #include "durable/gate.h"
 #include "durable/posts.h"
@@ -35,7 +36,10 @@ bool durable_may_start(struct runtime *rt)
     spin_lock(&rt->durable->loads.lock);
     const bool has_slot = durable_has_load_slot(rt);
     spin_unlock(&rt->durable->loads.lock);
-    return has_slot || half_quota_has_room(&rt->on_durable, rt->options.max_suspended);
+    if (has_slot || half_quota_has_room(&rt->on_durable, rt->options.max_suspended))
+        return true;
+    limit_reached(rt->limits, LIMIT_STORE_LOADS);
+    return false;
 }
 
 static void durable_enqueue_waiter(void *arg, struct task_job *job)
@@ -132,33 +136,34 @@ static void durable_query_row(void *arg)
 
 /* Runs a query. The file store usually responds from memory, so it is queried in place; if it is slow, the worker gets
  * a new thread. A database is queried on another thread while the worker continues. */
-static int durable_run_query(struct coroutine *c, void (*query)(void *arg), struct durable_query *q)
+void durable_read(struct coroutine *c, void (*query)(void *arg), void *arg)
 {
     c->gate->loading = true;
     durable_acquire_load_slot(c);
     struct worker *w = c->worker;
-    int rc = store_is_shared(w->runtime->durable->store) ? task_block(w, c, query, q) : MESH_ESUSPENDED;
+    int rc = store_is_shared(w->runtime->durable->store) ? task_block(w, c, query, arg) : MESH_ESUSPENDED;
     if (rc != MESH_OK) {
         user_begin(w);
-        query(q);
+        query(arg);
         (void)user_end(c);
     }
     durable_release_load_slot(c->worker->runtime);
     c->gate->loading = false;
-    return q->rc;
 }
 
 int durable_find(struct coroutine *c, enum store_part part, mesh_bytes name)
 {
     struct durable_query q = {.gate = c->gate, .of = gate_id(c->gate), .part = part, .name = name};
-    return durable_run_query(c, durable_query_row, &q);
+    durable_read(c, durable_query_row, &q);
+    return q.rc;
 }
 
 int durable_load(struct coroutine *c, mesh_buf *state)
 {
     struct gate *g = c->gate;
     struct durable_query q = {.gate = g, .of = gate_id(g), .state = state};
-    const int rc = durable_run_query(c, durable_query_process, &q);
+    durable_read(c, durable_query_process, &q);
+    const int rc = q.rc;
     c->load_failed = rc != MESH_OK;
     if (rc != MESH_OK)
         return rc;

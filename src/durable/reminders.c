@@ -284,7 +284,7 @@ bool reminders_handle_due(struct runtime *rt, struct coroutine *c, struct actor 
     const struct store_row *next = reminders_next(c->gate, now_ms, &at_ms);
     if (next != NULL && at_ms <= now_ms)
         return reminders_deliver_traced(c, m, next, now_ms);
-    keys_expire(c->gate);
+    keys_expire(c);
     if (!m->by_pid) /* a shared store may have work that this activation lacks */
         reminders_watch_step(rt, c, a);
     if (next != NULL)

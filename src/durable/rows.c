@@ -68,9 +68,15 @@ static struct rows_entry *rows_lookup(const struct rows *rows, enum store_part p
     return NULL;
 }
 
+static uint64_t rows_key_bytes(const struct store_row *row)
+{
+    return row->part == STORE_KEY ? row->name.len + row->value.len : 0;
+}
+
 static void rows_remove(struct rows *rows, struct rows_entry *k)
 {
     hash_table_remove(&rows->table[k->row.part], &k->hashed);
+    rows->key_bytes -= rows_key_bytes(&k->row);
     rows_release(k);
 }
 
@@ -78,19 +84,28 @@ static void rows_remove(struct rows *rows, struct rows_entry *k)
 static struct rows_entry *rows_add(struct rows *rows, const struct store_row *row)
 {
     struct rows_entry *k = rows_copy(rows, row);
-    if (k == NULL || hash_table_add(&rows->table[row->part], &k->hashed))
-        return k;
-    free(k);
-    return NULL;
+    if (k == NULL || !hash_table_add(&rows->table[row->part], &k->hashed)) {
+        free(k);
+        return NULL;
+    }
+    rows->key_bytes += rows_key_bytes(row);
+    return k;
 }
 
 int rows_add_loaded(struct rows *rows, const struct store_row *row)
 {
-    if (row->part >= ROWS_PARTS) {
+    if (row->part < ROWS_PARTS)
+        return rows_add(rows, row) != NULL ? MESH_OK : MESH_ENOMEM;
+    if (row->part == STORE_MORE_KEYS)
+        rows->keys_incomplete = true;
+    else
         rows->incomplete = true;
-        return MESH_OK;
-    }
-    return rows_add(rows, row) != NULL ? MESH_OK : MESH_ENOMEM;
+    return MESH_OK;
+}
+
+void rows_shrink(struct rows *rows, enum store_part part)
+{
+    hash_table_shrink(&rows->table[part]);
 }
 
 const struct store_row *rows_find(const struct rows *rows, enum store_part part, mesh_bytes name)
@@ -147,6 +162,8 @@ static void rows_release_all(struct rows_changes *changes)
 
 int rows_put(struct rows *rows, const struct store_row *row)
 {
+    if (row->part == STORE_POST)
+        rows_shrink(rows, STORE_POST); /* after a backlog */
     struct rows_entry *old = rows_lookup(rows, row->part, row->name);
     struct rows_entry *k = rows_add(rows, row);
     if (k == NULL)
@@ -158,30 +175,49 @@ int rows_put(struct rows *rows, const struct store_row *row)
     return MESH_OK;
 }
 
-int rows_drop(struct rows *rows, enum store_part part, mesh_bytes name)
+int rows_drop_uncached(struct rows *rows, enum store_part part, mesh_bytes name)
 {
-    struct rows_entry *k = rows_lookup(rows, part, name);
-    if (k == NULL)
-        return MESH_OK;
     struct rows_entry *deletion = rows_copy(rows, &(struct store_row){.part = (uint8_t)part, .name = name});
     if (deletion == NULL)
         return MESH_ENOMEM;
-    rows_remove(rows, k);
     rows_append(&rows->current, deletion);
     return MESH_OK;
 }
 
-void rows_evict(struct rows *rows, enum store_part part)
+int rows_drop(struct rows *rows, enum store_part part, mesh_bytes name)
+{
+    struct rows_entry *k = rows_lookup(rows, part, name);
+    const int rc = k != NULL ? rows_drop_uncached(rows, part, name) : MESH_OK;
+    if (k != NULL && rc == MESH_OK)
+        rows_remove(rows, k);
+    return rc;
+}
+
+/* evicted may be NULL. */
+static void rows_evict_part(struct rows *rows, enum store_part part, store_row_fn evicted, void *context)
 {
     for (struct hash_node *next, *n = hash_table_iterate(&rows->table[part], NULL); n != NULL; n = next) {
         struct rows_entry *k = container_of(n, struct rows_entry, hashed);
         next = hash_table_iterate(&rows->table[part], n);
         /* Acquire: pairs with rows_release by the store's thread, which is done with the row. */
-        if (k->row.name.len > 0 && atomic_load_explicit(&k->refs, memory_order_acquire) == 1) {
-            rows_remove(rows, k);
-            rows->incomplete = true;
-        }
+        if (k->row.name.len == 0 || atomic_load_explicit(&k->refs, memory_order_acquire) > 1)
+            continue;
+        if (evicted != NULL)
+            evicted(context, &k->row);
+        rows_remove(rows, k);
+        *(part == STORE_KEY ? &rows->keys_incomplete : &rows->incomplete) = true;
     }
+    rows_shrink(rows, part);
+}
+
+void rows_evict(struct rows *rows, enum store_part part)
+{
+    rows_evict_part(rows, part, NULL, NULL);
+}
+
+void rows_evict_keys(struct rows *rows, store_row_fn evicted, void *context)
+{
+    rows_evict_part(rows, STORE_KEY, evicted, context);
 }
 
 bool rows_are_changed(const struct rows *rows)
@@ -194,7 +230,7 @@ bool rows_are_empty(const struct rows *rows)
     for (int part = 0; rows != NULL && part < ROWS_PARTS; part++)
         if (rows->table[part].count > 0)
             return false;
-    return rows == NULL || !rows->incomplete;
+    return rows == NULL || (!rows->incomplete && !rows->keys_incomplete);
 }
 
 /* ---- Saving ---- */

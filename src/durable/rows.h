@@ -1,7 +1,7 @@
 /* The rows that a durable process stores beside its state: posts, marks, reminders, idempotency keys, attempts and dead
  * letters.
  *
- * They are loaded with the process and stay in memory, except that marks are evicted if there are many. A step's
+ * They are loaded with the process and stay in memory, except marks and keys if there are many. A step's
  * changes are saved atomically with its state, even if that is unchanged, or discarded if the step fails. The gate owns
  * the rows (gate_rows), and has NULL if there are none.
  *
@@ -34,6 +34,8 @@ struct rows {
     struct rows_changes in_flight;       /* of the save in flight */
     struct store_row *list;              /* the same as an array, for the store */
     bool incomplete;                     /* the store has more rows: evicted marks, or parts unknown to this release */
+    bool keys_incomplete;                /* the store may have more keys */
+    uint64_t key_bytes;                  /* of the names and values of the keys in the table */
 };
 
 struct rows *rows_create(struct siphash_key key);
@@ -55,8 +57,17 @@ int rows_put(struct rows *rows, const struct store_row *row);
 /* Deletes a row, if it exists. MESH_ENOMEM: the row remains. */
 int rows_drop(struct rows *rows, enum store_part part, mesh_bytes name);
 
+/* Deletes a row that is in the store but not in memory. Errors: MESH_ENOMEM. */
+int rows_drop_uncached(struct rows *rows, enum store_part part, mesh_bytes name);
+
+/* Releases the memory that a part's table no longer needs. It ends an iteration. */
+void rows_shrink(struct rows *rows, enum store_part part);
+
 /* Evicts a part's saved rows from memory, except the one with an empty name. durable_find loads them again. */
 void rows_evict(struct rows *rows, enum store_part part);
+
+/* rows_evict for the keys, which passes each to `evicted` first. */
+void rows_evict_keys(struct rows *rows, store_row_fn evicted, void *context);
 
 /* ---- For durable.c and the gate ---- */
 

@@ -108,7 +108,7 @@ static OFF_PATH void relay_reply_as_term(struct node_link *to, const uint64_t ta
     relay_init_envelope(&e, ENVELOPE_REPLY, tags[0], tags[1]);
     e.error = error;
     if (error == MESH_OK || error == MESH_ECRASHED || error == MESH_EINIT || error == MESH_ECYCLE ||
-        error == MESH_EBACKOFF)
+        error == MESH_EBACKOFF || error == MESH_EBUSY)
         e.value = result->value;
     e.pid.number = result->pid.number;
     e.pid.creation = result->pid.creation;

@@ -81,6 +81,18 @@ void task_start_on(struct runtime *rt, struct worker *w, mesh_task_fn fn, void *
     worker_queue(rt, w, (struct work){.task = t});
 }
 
+/* This counts the task before it reads `stopping`, and shutdown uses the opposite order, so no task starts after
+ * shutdown has waited for the tasks. */
+bool task_start_unless_stopping(struct runtime *rt, struct worker *w, mesh_task_fn fn, void *arg)
+{
+    atomic_fetch_add_explicit(&rt->tasks, 1, memory_order_seq_cst);
+    const bool stopping = atomic_load_explicit(&rt->stopping, memory_order_seq_cst);
+    if (!stopping)
+        task_start_on(rt, w, fn, arg);
+    atomic_fetch_sub_explicit(&rt->tasks, 1, memory_order_release);
+    return !stopping;
+}
+
 void task_start(struct runtime *rt, mesh_task_fn fn, void *arg)
 {
     task_start_on(rt, NULL, fn, arg);

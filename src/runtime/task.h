@@ -21,6 +21,9 @@ void task_start(struct runtime *rt, mesh_task_fn fn, void *arg);
 /* task_start with the running worker, entered, or NULL. */
 void task_start_on(struct runtime *rt, struct worker *w, mesh_task_fn fn, void *arg);
 
+/* task_start_on, unless the node is stopping. Returns whether the task was started. */
+bool task_start_unless_stopping(struct runtime *rt, struct worker *w, mesh_task_fn fn, void *arg);
+
 /* Runs a task on c, the running coroutine. */
 void task_run(struct worker *w, struct coroutine *c, struct mesh_task *task);
 

@@ -183,7 +183,8 @@ void ticket_fail(struct runtime *rt, struct worker *w, struct message *m, int er
     if (!ticket_close(m, ticket_value(m), &deferred))
         return;
     struct payload value = {0};
-    if (error == MESH_ECRASHED || error == MESH_EINIT || error == MESH_ECYCLE || error == MESH_EBACKOFF)
+    if (error == MESH_ECRASHED || error == MESH_EINIT || error == MESH_ECYCLE || error == MESH_EBUSY ||
+        error == MESH_EBACKOFF)
         value = (struct payload){.data = reason.data, .len = reason.len};
     if (value.len > MESSAGE_INLINE)
         payload_set_slow(&value, reason); /* without memory the reason is nil */

@@ -4,16 +4,19 @@ mesh_sources(
     file.c
     file_commit.c
     file_copy.c
+    file_keys.c
     file_list.c
     file_load.c
     file_rows.c
     journal.c
     version_cache.c
+    loaded.c
     page.c
     params.c
     postgres.c
     postgres_commit.c
     postgres_errors.c
+    postgres_keys.c
     postgres_load.c
     postgres_rows.c
     postgres_schema.c
@@ -23,6 +26,7 @@ mesh_sources(
     rescue.c
     sqlite.c
     states.c
+    states_keys.c
     states_load.c
     states_merge.c
     store.c

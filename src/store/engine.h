@@ -44,19 +44,41 @@ static inline uint64_t store_before_parked(uint64_t until_ms)
     return until_ms < STORE_DUE_PARKED ? until_ms : STORE_DUE_PARKED - 1;
 }
 
+/* The marks and keys that a load has delivered. */
+struct store_loaded {
+    uint32_t marks, keys;
+    size_t key_bytes;
+    bool more_marks, more_keys;
+};
+
+/* Counts a row, and returns whether the load delivers it. If not, it can omit the rest of that part too. */
+bool store_admit_row(struct store_loaded *loaded, const struct store_row *row);
+
+/* Delivers the pseudo-rows for the parts that the load has cut short. */
+void store_report_omitted(const struct store_loaded *loaded, store_row_fn row, void *context);
+
 /* Arguments of store_list_due. */
 struct store_due_query {
     mesh_bytes capability;
     const uint64_t *shards;
     uint64_t until_ms;
     const struct store_due *after;
-    bool posts; /* match only STORE_POST rows */
+    uint32_t limit; /* of processes */
+    bool posts;     /* match only STORE_POST rows */
 };
 
 static inline bool store_query_has_part(const struct store_due_query *query, uint8_t part)
 {
     return !query->posts || part == STORE_POST;
 }
+
+/* Arguments of store_list_expired. */
+struct store_expired_query {
+    const struct store_id *of;
+    uint64_t until_ms;
+    uint32_t limit;
+    struct store_cursor *cursor;
+};
 
 /* Arguments of store_list_ids. */
 struct store_ids_query {
@@ -111,9 +133,18 @@ struct store_engine {
     int (*load)(void *context, const struct store_id *of, struct store_version *version, store_row_fn row,
                 void *row_context, mesh_reason *why);
 
-    /* Optional: implements store_find. Without it, load must deliver all marks. */
+    /* Optional, all three or none. Without them, load must deliver all rows. */
     int (*find)(void *context, const struct store_id *of, enum store_part part, mesh_bytes name, store_row_fn row,
                 void *row_context, mesh_reason *why);
+    int (*list_expired)(void *context, const struct store_expired_query *query, store_row_fn row, void *row_context,
+                        mesh_reason *why);
+    int (*measure_keys)(void *context, const struct store_id *of, uint32_t limit, struct store_size *size,
+                        mesh_reason *why);
+
+    /* Optional: implement store_digest_keys and store_list_capabilities. */
+    int (*digest_keys)(void *context, const struct store_id *of, uint32_t limit, store_digest_fn digest,
+                       void *digest_context, mesh_reason *why);
+    int (*list_capabilities)(void *context, store_name_fn name, void *name_context, mesh_reason *why);
 
     int (*list_due)(void *context, const struct store_due_query *query, store_due_fn due, void *due_context,
                     mesh_reason *why);

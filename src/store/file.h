@@ -51,6 +51,10 @@ void file_unpin(struct file *f, struct file_pinned *pinned);
 const struct store_row *file_find_pinned(const struct file_pinned *pinned, const struct store_id *of, uint8_t part,
                                          mesh_bytes name);
 
+/* Whether an unmerged change overrides this row of the table. Takes file->lock. */
+bool file_is_overridden(struct file *f, const struct file_pinned *pinned, const struct store_id *of,
+                        const struct store_row *row);
+
 extern size_t file_merge_bytes;
 
 /* Operations of struct store_engine. */
@@ -59,6 +63,11 @@ int file_load(void *context, const struct store_id *of, struct store_version *ve
               void *row_context, mesh_reason *why);
 int file_find(void *context, const struct store_id *of, enum store_part part, mesh_bytes name, store_row_fn row,
               void *row_context, mesh_reason *why);
+int file_list_expired(void *context, const struct store_expired_query *query, store_row_fn row, void *row_context,
+                      mesh_reason *why);
+int file_measure_keys(void *context, const struct store_id *of, uint32_t limit, struct store_size *size,
+                      mesh_reason *why);
+int file_list_capabilities(void *context, store_name_fn name, void *name_context, mesh_reason *why);
 int file_list_due(void *context, const struct store_due_query *query, store_due_fn due, void *due_context,
                   mesh_reason *why);
 int file_list_ids(void *context, const struct store_ids_query *query, store_id_fn id, void *id_context,

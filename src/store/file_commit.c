@@ -73,6 +73,15 @@ const struct store_row *file_find_pinned(const struct file_pinned *pinned, const
     return NULL;
 }
 
+bool file_is_overridden(struct file *f, const struct file_pinned *pinned, const struct store_id *of,
+                        const struct store_row *row)
+{
+    pthread_mutex_lock(&f->lock);
+    const bool overridden = file_find_pinned(pinned, of, row->part, row->name) != NULL;
+    pthread_mutex_unlock(&f->lock);
+    return overridden;
+}
+
 /* The merge thread. It merges until less than file_merge_bytes remain, and retries after failures. */
 static void file_merge(void *arg)
 {

@@ -1,10 +1,11 @@
-/* Listing queries of the file store: processes with due work, and process ids.
+/* Listing queries of the file store: processes with due work, process ids, and capabilities.
  *
  * The unmerged changes are scanned first, then the table in result order, skipping rows that have a newer unmerged
  * version. The lock is held for one row at a time, so that a listing never stalls commits. */
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/alloc.h"
 #include "base/array.h"
 #include "base/bytes.h"
 #include "store/engine.h"
@@ -87,6 +88,8 @@ static bool list_top_accepts(const struct list_top *p, const struct store_due *d
 
 static void list_top_add(struct list_top *p, const struct store_due *due)
 {
+    if (p->count > 0 && list_top_compare(&p->all[p->count - 1], due) == 0)
+        return; /* many keys of a process expire together */
     if (p->count == 2 * p->max)
         list_top_sort(p);
     const bool fits = p->count < p->capacity || ARRAY_GROW(p->all, p->capacity, 64);
@@ -94,6 +97,8 @@ static void list_top_add(struct list_top *p, const struct store_due *due)
         p->all[p->count] = list_top_copy(due);
     p->failed = !fits || p->all[p->count].of.capability.data == NULL;
     p->count += !p->failed;
+    if (p->max == 1)
+        list_top_sort(p); /* ends an ordered scan at once */
 }
 
 struct file_list {
@@ -146,10 +151,7 @@ static bool file_visit_due(void *context, const struct store_due *due, const str
     if (!store_query_has_part(list->due, row->part) || !store_has_shard(list->due->shards, shard) ||
         !list_top_accepts(&list->top, due))
         return true;
-    pthread_mutex_lock(&list->file->lock);
-    const bool is_newest = file_find_pinned(&list->pinned, &due->of, row->part, row->name) == NULL;
-    pthread_mutex_unlock(&list->file->lock);
-    if (is_newest)
+    if (!file_is_overridden(list->file, &list->pinned, &due->of, row))
         list_top_add(&list->top, due);
     return true;
 }
@@ -159,7 +161,7 @@ int file_list_due(void *context, const struct store_due_query *query, store_due_
 {
     struct file_list list = {.file = context, .due = query};
     const struct store_due first = {.of.capability = query->capability};
-    file_list_begin(&list, STORE_DUE_MAX, query->after);
+    file_list_begin(&list, query->limit, query->after);
     for (int i = 0; i < 2; i++)
         for (const struct recent_due *d = list.pinned.lists[i].dues; d != NULL; d = d->next) {
             const struct store_due one = {d->process->of, d->due_ms};
@@ -250,5 +252,43 @@ int file_list_ids(void *context, const struct store_ids_query *query, store_id_f
     for (size_t i = 0; i < list.top.count && error == MESH_OK; i++)
         id(id_context, &list.top.all[i].of);
     file_list_end(&list);
+    return error;
+}
+
+/* ---- Capabilities ---- */
+
+/* Replaces *next (data NULL: none) with a copy of the unmerged capability that comes first after `last`, if that
+ * precedes it. Names in the pinned lists need no lock. */
+static void file_next_recent_capability(const struct file_pinned *pinned, mesh_bytes last, mesh_bytes *next)
+{
+    mesh_bytes first = *next;
+    for (int i = 0; i < 2; i++)
+        for (const struct recent_process *p = pinned->lists[i].processes; p != NULL; p = p->older)
+            if (bytes_compare(p->of.capability, last) > 0 &&
+                (first.data == NULL || bytes_compare(p->of.capability, first) < 0))
+                first = p->of.capability;
+    if (first.data == next->data)
+        return;
+    free((void *)(uintptr_t)next->data);
+    *next = (mesh_bytes){must_copy(first.data, first.len), first.len};
+}
+
+int file_list_capabilities(void *context, store_name_fn name, void *name_context, mesh_reason *why)
+{
+    struct file *f = context;
+    struct file_pinned pinned;
+    mesh_bytes capability = {NULL, 0};
+    int error;
+    file_pin(f, &pinned);
+    do {
+        const mesh_bytes last = capability;
+        error = states_next_capability(&f->states, &capability, why);
+        if (error == MESH_OK)
+            file_next_recent_capability(&pinned, last, &capability);
+        free((void *)(uintptr_t)last.data);
+        if (capability.data != NULL)
+            name(name_context, capability);
+    } while (capability.data != NULL);
+    file_unpin(f, &pinned);
     return error;
 }

@@ -7,10 +7,13 @@
 
 /* The unmerged rows of one process. */
 struct file_view {
+    struct file *file;
+    const struct store_id *of;
     struct file_pinned pinned; /* keeps the rows' memory alive */
     bool found;
     struct store_version version;
-    struct store_row *rows; /* sorted */
+    struct store_loaded loaded;
+    struct store_row *rows; /* sorted; only some of the marks and keys */
     size_t row_count, capacity;
     bool replaces_table; /* the process was deleted since the last merge: ignore the table */
     store_row_fn callback;
@@ -22,22 +25,33 @@ static int file_compare_rows(const void *a, const void *b)
     return recent_compare_rows(a, b);
 }
 
-/* Adds the rows of p that newer_p does not override. file->lock must be held. Returns false if out of memory. */
-static bool file_view_add(struct file_view *view, const struct recent_process *p, const struct recent *newer,
-                          const struct recent_process *newer_p)
+/* Adds a row, unless newer_p (may be NULL) overrides it. file->lock must be held. Returns false if out of memory. */
+static bool file_view_add_row(struct file_view *view, const struct recent_process *newer_p, const struct store_row *row)
 {
+    if (newer_p != NULL && recent_row_of(view->pinned.of[0], newer_p, row->part, row->name) != NULL)
+        return true;
+    if (view->row_count == view->capacity && !ARRAY_GROW(view->rows, view->capacity, 8))
+        return false;
+    view->rows[view->row_count++] = *row;
+    return true;
+}
+
+/* The same for the rows of p, up to the limits of a load. */
+static bool file_view_add(struct file_view *view, const struct recent_process *p, const struct recent_process *newer_p)
+{
+    bool ok = true;
     if (!view->found)
         view->version = p->version;
     view->found = true;
     view->replaces_table = p->deleted;
-    for (const struct recent_row *row = p->rows; row != NULL; row = row->next) {
-        if (newer_p != NULL && recent_row_of(newer, newer_p, row->row.part, row->row.name) != NULL)
-            continue;
-        if (view->row_count == view->capacity && !ARRAY_GROW(view->rows, view->capacity, 8))
-            return false;
-        view->rows[view->row_count++] = row->row;
-    }
-    return true;
+    for (int kind = RECENT_OTHERS; kind <= RECENT_MARKS; kind++)
+        for (const struct recent_row *r = p->rows[kind]; ok && r != NULL && store_admit_row(&view->loaded, &r->row);
+             r = r->next)
+            ok = file_view_add_row(view, newer_p, &r->row);
+    for (const struct recent_row *r = NULL;
+         ok && (r = recent_next_key(p, r)) != NULL && store_admit_row(&view->loaded, &r->row);)
+        ok = file_view_add_row(view, newer_p, &r->row);
+    return ok;
 }
 
 static bool file_view_begin(struct file *f, const struct store_id *of, struct file_view *view)
@@ -49,7 +63,7 @@ static bool file_view_begin(struct file *f, const struct store_id *of, struct fi
     for (int i = 0; i < 2 && ok && !view->replaces_table; i++) {
         const struct recent *r = view->pinned.of[i];
         const struct recent_process *p = r != NULL ? recent_find(r, of) : NULL;
-        ok = p == NULL || file_view_add(view, p, view->pinned.of[0], newer);
+        ok = p == NULL || file_view_add(view, p, newer);
         newer = p;
     }
     pthread_mutex_unlock(&f->lock);
@@ -58,12 +72,23 @@ static bool file_view_begin(struct file *f, const struct store_id *of, struct fi
     return ok;
 }
 
-/* Delivers a row of the table, unless an unmerged row overrides it. */
+/* Whether an unmerged row overrides this row of the table. */
+static bool file_view_overrides(const struct file_view *view, const struct store_row *row)
+{
+    if (recent_kind_of(row) == RECENT_OTHERS)
+        return view->row_count > 0 &&
+               bsearch(row, view->rows, view->row_count, sizeof *view->rows, file_compare_rows) != NULL;
+    return view->found && file_is_overridden(view->file, &view->pinned, view->of, row);
+}
+
 static void file_deliver_row(void *context, const struct store_row *row)
 {
-    const struct file_view *view = context;
-    if (view->row_count == 0 ||
-        bsearch(row, view->rows, view->row_count, sizeof *view->rows, file_compare_rows) == NULL)
+    struct file_view *view = context;
+    if (row->part == STORE_MORE_MARKS)
+        view->loaded.more_marks = true;
+    else if (row->part == STORE_MORE_KEYS)
+        view->loaded.more_keys = true;
+    else if (!file_view_overrides(view, row))
         view->callback(view->context, row);
 }
 
@@ -71,7 +96,7 @@ int file_load(void *context, const struct store_id *of, struct store_version *ve
               void *row_context, mesh_reason *why)
 {
     struct file *f = context;
-    struct file_view view = {.callback = row, .context = row_context};
+    struct file_view view = {.file = f, .of = of, .callback = row, .context = row_context};
     int error = MESH_OK;
     if (!file_view_begin(f, of, &view))
         error = store_explain(why, "%s: out of memory for a state", f->states.path);
@@ -81,6 +106,7 @@ int file_load(void *context, const struct store_id *of, struct store_version *ve
     for (size_t i = 0; i < view.row_count && error == MESH_OK; i++)
         if (view.rows[i].value.data != NULL)
             row(row_context, &view.rows[i]);
+    store_report_omitted(&view.loaded, row, row_context);
     if (view.found)
         *version = view.version;
     file_unpin(f, &view.pinned);

@@ -82,11 +82,11 @@ static int file_rows_collect_merged(struct file_rows *list, mesh_reason *why)
     struct states *s = &list->file->states;
     struct states_reader *reader = states_get_reader(s);
     sqlite3_stmt *rows = NULL;
-    int rc = sqlite_prepare(reader->db,
-                            "SELECT module, id, name, due FROM states INDEXED BY states_due WHERE due>0 AND part>0"
-                            " AND capability=?1 AND (due, module, id)>=(?4, ?2, ?3) AND due<=?5 AND +part=?6"
-                            " ORDER BY due, module, id, shard, part, name",
-                            &rows);
+    int rc = sqlite_prepare(
+        reader->db,
+        "SELECT module, id, name, due FROM states INDEXED BY states_due WHERE +part=?6 AND " STATES_DUE_FROM
+        ", shard, part, name",
+        &rows);
     if (rc == SQLITE_OK) {
         states_bind_id(rows, range->after != NULL ? &range->after->of : &first);
         sql.bind_int64(rows, 4, (sqlite3_int64)range->from_ms);

@@ -85,10 +85,25 @@ uint64_t postgres_home(mesh_bytes capability);
 #define POSTGRES_ID_PREFIX "substr(id, 1, 1000)"
 enum { POSTGRES_ID_PREFIX_BYTES = 1000 };
 
+/* Selects the rows of the process whose key is the first element of $1. */
+#define POSTGRES_OF "key=($1::bytea[])[1]"
+
+/* The rows that the index mesh_rows_others contains: all but marks and keys. */
+#define POSTGRES_OTHER_PARTS "part<>2 AND part<>4"
+
 /* Operations of struct store_engine. */
 int postgres_commit(void *context, struct store_save *batch, bool retry, mesh_reason *why);
 int postgres_load(void *context, const struct store_id *of, struct store_version *version, store_row_fn row,
                   void *row_context, mesh_reason *why);
+int postgres_find(void *context, const struct store_id *of, enum store_part part, mesh_bytes name, store_row_fn row,
+                  void *row_context, mesh_reason *why);
+int postgres_list_expired(void *context, const struct store_expired_query *query, store_row_fn row, void *row_context,
+                          mesh_reason *why);
+int postgres_measure_keys(void *context, const struct store_id *of, uint32_t limit, struct store_size *size,
+                          mesh_reason *why);
+int postgres_digest_keys(void *context, const struct store_id *of, uint32_t limit, store_digest_fn digest,
+                         void *digest_context, mesh_reason *why);
+int postgres_list_capabilities(void *context, store_name_fn name, void *name_context, mesh_reason *why);
 int postgres_list_due(void *context, const struct store_due_query *query, store_due_fn due, void *due_context,
                       mesh_reason *why);
 int postgres_list_ids(void *context, const struct store_ids_query *query, store_id_fn id, void *id_context,

@@ -75,9 +75,13 @@ uint64_t postgres_number(const PGresult *result, int row, int column)
  *
  * A query costs the server more than its rows do, so loads are batched. They queue while POSTGRES_QUERIES_MAX queries
  * are in flight. The next free caller queries for the queued loads, and each load reads its rows from the shared
- * result. */
+ * result. A process with many rows is loaded again by a query of its own, which limits only its marks and keys. */
 
-enum { POSTGRES_QUERIES_MAX = 4, POSTGRES_LOADS_MAX = 64 };
+enum {
+    POSTGRES_QUERIES_MAX = 4,
+    POSTGRES_LOADS_MAX = 64,
+    POSTGRES_ROWS_MAX = STORE_KEYS_LOADED + 1, /* per process in a batch, without the state */
+};
 
 struct postgres_load_result {
     PGresult *result; /* NULL on failure, with why */
@@ -100,15 +104,50 @@ static void postgres_fill_loads(struct params *params, const void *context)
         postgres_key(load->of, key);
         params_add_bytes(params, (mesh_bytes){key, sizeof key});
     }
+    params_number(params, POSTGRES_ROWS_MAX);
+    params_number(params, STORE_KEY_BYTES_LOADED);
 }
+
+/* The first $2 rows that match a condition. Keys beyond $3 bytes have no value. The order keeps the planner on the
+ * index mesh_rows_process, and so does the subquery, which hides the limit's size. */
+#define POSTGRES_SOME_ROWS(condition)                                                                                  \
+    "(SELECT part, name, CASE WHEN part<>4 OR sum(CASE part WHEN 4 THEN length(value) ELSE 0 END)"                     \
+    "  OVER (ROWS UNBOUNDED PRECEDING)<=$3 THEN value END AS value, due"                                               \
+    " FROM (SELECT * FROM mesh_rows WHERE " condition " ORDER BY due LIMIT (SELECT $2)) f)"
 
 /* The lateral joins force a lookup by key, regardless of the planner's size estimates. */
 static const char postgres_rows[] =
-    "SELECT k.n, s.count, s.life, 0::int8, ''::bytea, s.state, s.note FROM unnest($1::bytea[]) WITH ORDINALITY k(key, "
-    "n)"
+    "SELECT k.n, s.count, s.life, 0::int8, ''::bytea, s.state, s.note"
+    " FROM unnest($1::bytea[]) WITH ORDINALITY k(key, n)"
     " CROSS JOIN LATERAL (SELECT * FROM mesh_states WHERE key=k.key LIMIT 1) s"
-    " UNION ALL SELECT k.n, 0, 0, r.part, r.name, r.value, r.due FROM unnest($1::bytea[]) WITH ORDINALITY k(key, n)"
-    " CROSS JOIN LATERAL (SELECT * FROM mesh_rows WHERE key=k.key OFFSET 0) r ORDER BY 1";
+    " UNION ALL SELECT k.n, 0, 0, r.* FROM unnest($1::bytea[]) WITH ORDINALITY k(key, n)"
+    " CROSS JOIN LATERAL " POSTGRES_SOME_ROWS("key=k.key") " r ORDER BY 1";
+
+/* $1 has the keys of the process and of its mark with an empty name. */
+static void postgres_fill_large_load(struct params *params, const void *context)
+{
+    uint8_t process[POSTGRES_KEY_BYTES], mark[POSTGRES_KEY_BYTES];
+    postgres_key(context, process);
+    postgres_row_key(process, &(struct store_row){.part = STORE_MARK}, mark);
+    params_array(params, PARAMS_BYTES);
+    params_add_bytes(params, (mesh_bytes){process, sizeof process});
+    params_add_bytes(params, (mesh_bytes){mark, sizeof mark});
+    params_number(params, POSTGRES_ROWS_MAX);
+    params_number(params, STORE_KEY_BYTES_LOADED);
+}
+
+_Static_assert(STORE_MARKS_LOADED + 1 == POSTGRES_ROWS_MAX, "a load reads one mark more than it admits");
+
+#define POSTGRES_SOME_MARKS POSTGRES_SOME_ROWS(POSTGRES_OF " AND due=0 AND part=2 AND name<>''")
+#define POSTGRES_SOME_KEYS POSTGRES_SOME_ROWS(POSTGRES_OF " AND due>0 AND part=4")
+
+/* The columns are those of postgres_rows. The second branch uses the index mesh_rows_others. */
+static const char postgres_large_rows[] =
+    "SELECT 1::int8, count, life, 0::int8, ''::bytea, state, note FROM mesh_states WHERE " POSTGRES_OF
+    " UNION ALL SELECT 1, 0, 0, part, name, value, due FROM mesh_rows WHERE " POSTGRES_OF " AND " POSTGRES_OTHER_PARTS
+    " UNION ALL SELECT 1, 0, 0, part, name, value, due FROM mesh_rows WHERE row=($1::bytea[])[2]"
+    " UNION ALL SELECT 1, 0, 0, m.* FROM " POSTGRES_SOME_MARKS " m"
+    " UNION ALL SELECT 1, 0, 0, k.* FROM " POSTGRES_SOME_KEYS " k";
 
 /* Dequeues up to POSTGRES_LOADS_MAX loads, and numbers them. The lock must be held. */
 static struct postgres_load_request *postgres_dequeue_loads(struct postgres *p)
@@ -176,31 +215,57 @@ static int postgres_find_rows(const PGresult *result, uint64_t n)
     return low;
 }
 
-int postgres_load(void *context, const struct store_id *of, struct store_version *version, store_row_fn row,
-                  void *row_context, mesh_reason *why)
+/* Delivers the rows of a result from `first` up to `end`. */
+static void postgres_deliver_rows(const PGresult *result, int first, int end, struct store_version *version,
+                                  store_row_fn row, void *context)
 {
-    struct postgres_load_request load = {.of = of};
-    postgres_await(context, &load);
-    const PGresult *result = load.shared->result;
-    const int error = result != NULL ? MESH_OK : MESH_ESYSTEM;
-    if (error)
-        *why = load.shared->why;
-    else
-        *version = (struct store_version){0};
-    const int count = error ? 0 : pq.ntuples(result);
-    for (int i = error ? 0 : postgres_find_rows(result, load.n); i < count && postgres_number(result, i, 0) == load.n;
-         i++) {
+    struct store_loaded loaded = {0};
+    bool omitted = false;
+    *version = (struct store_version){0};
+    for (int i = first; i < end; i++) {
         const struct store_row found = {.part = (uint8_t)postgres_number(result, i, 3),
                                         .name = postgres_bytes(result, i, 4),
                                         .value = postgres_bytes(result, i, 5),
                                         .due_ms = postgres_number(result, i, 6)};
         if (postgres_number(result, i, 1) != 0)
             *version = (struct store_version){postgres_number(result, i, 1), postgres_number(result, i, 2)};
-        if (found.value.data != NULL)
-            row(row_context, &found);
+        if (found.value.data == NULL)
+            omitted = omitted || found.part == STORE_KEY;
+        else if (store_admit_row(&loaded, &found))
+            row(context, &found);
     }
+    loaded.more_keys = loaded.more_keys || omitted;
+    store_report_omitted(&loaded, row, context);
+}
+
+static int postgres_load_large(struct postgres *p, const struct store_id *of, struct store_version *version,
+                               store_row_fn row, void *context, mesh_reason *why)
+{
+    PGresult *result = postgres_query(p, postgres_large_rows, postgres_fill_large_load, of, why);
+    if (result == NULL)
+        return MESH_ESYSTEM;
+    postgres_deliver_rows(result, 0, pq.ntuples(result), version, row, context);
+    pq.clear(result);
+    return MESH_OK;
+}
+
+int postgres_load(void *context, const struct store_id *of, struct store_version *version, store_row_fn row,
+                  void *row_context, mesh_reason *why)
+{
+    struct postgres_load_request load = {.of = of};
+    postgres_await(context, &load);
+    const PGresult *result = load.shared->result;
+    if (result == NULL) {
+        *why = load.shared->why;
+        postgres_release(context, load.shared);
+        return MESH_ESYSTEM;
+    }
+    const int first = postgres_find_rows(result, load.n), end = postgres_find_rows(result, load.n + 1);
+    const bool complete = end - first <= POSTGRES_ROWS_MAX; /* one of them is the state */
+    if (complete)
+        postgres_deliver_rows(result, first, end, version, row, row_context);
     postgres_release(context, load.shared);
-    return error;
+    return complete ? MESH_OK : postgres_load_large(context, of, version, row, row_context, why);
 }
 
 const char *postgres_check_loads(struct postgres *p)
@@ -231,7 +296,7 @@ static void postgres_fill_due(struct params *params, const void *context)
     params_number(params, postgres_home(query->capability));
     params_number(params, query->after != NULL ? query->after->due_ms : 1);
     params_number(params, query->until_ms < INT64_MAX ? query->until_ms : INT64_MAX);
-    params_number(params, STORE_DUE_MAX);
+    params_number(params, query->limit);
     params_array(params, PARAMS_BYTES);
     params_add_bytes(params, (mesh_bytes){key, sizeof key});
     params_add_bytes(params, (mesh_bytes){shards, sizeof shards});
@@ -364,4 +429,29 @@ int postgres_list_ids(void *context, const struct store_ids_query *query, store_
     }
     pq.clear(result);
     return error;
+}
+
+/* ---- Capabilities ---- */
+
+static void postgres_fill_nothing(struct params *params, const void *context)
+{
+    (void)params;
+    (void)context;
+}
+
+/* Seeks each next capability in the index mesh_states_names. */
+static const char postgres_capabilities[] =
+    "WITH RECURSIVE c(name) AS ((SELECT capability FROM mesh_states ORDER BY 1 LIMIT 1)"
+    " UNION ALL SELECT (SELECT capability FROM mesh_states WHERE capability>c.name ORDER BY 1 LIMIT 1)"
+    " FROM c WHERE name IS NOT NULL) SELECT name FROM c WHERE name IS NOT NULL ORDER BY 1";
+
+int postgres_list_capabilities(void *context, store_name_fn name, void *name_context, mesh_reason *why)
+{
+    PGresult *result = postgres_query(context, postgres_capabilities, postgres_fill_nothing, NULL, why);
+    if (result == NULL)
+        return MESH_ESYSTEM;
+    for (int i = 0; i < pq.ntuples(result); i++)
+        name(name_context, postgres_bytes(result, i, 0));
+    pq.clear(result);
+    return MESH_OK;
 }

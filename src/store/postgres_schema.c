@@ -6,6 +6,7 @@
  * - mesh_rows: all other rows. row is a hash of key, part and name. due is when the row needs processing, home a hash
  *   of the capability, and shard the process's; all three are 0 if the row is never due. See also
  *   STORE_DUE_PARKED.
+ *   A node adds the index mesh_rows_others to tables that lack it; the format is the same with and without.
  * - mesh_writers: each committing connection's session and last committed batch.
  * - mesh_refused: the rejected saves of a writer's last batch, in case the response is lost.
  * - mesh_commit(): commits a batch. Planning costs more than a small batch. A function's plans are cached per server
@@ -22,6 +23,11 @@
 #include "store/postgres.h"
 
 enum { POSTGRES_FORMAT = 2 };
+
+/* Lets a load skip the marks and keys of a process. Tables of format 2 may lack it, which only makes such loads slow.
+ */
+#define POSTGRES_OTHERS_INDEX                                                                                          \
+    "CREATE INDEX IF NOT EXISTS mesh_rows_others ON mesh_rows(key) WHERE " POSTGRES_OTHER_PARTS
 
 static const char postgres_tables[] =
     "BEGIN; SELECT pg_advisory_xact_lock(7810775);"
@@ -40,7 +46,8 @@ static const char postgres_tables[] =
     " ADD COLUMN IF NOT EXISTS home int8 NOT NULL DEFAULT 0, ADD COLUMN IF NOT EXISTS shard int4 NOT NULL DEFAULT 0;"
     "CREATE INDEX IF NOT EXISTS mesh_rows_due ON mesh_rows(home, due, key) INCLUDE(shard) WHERE due>0;"
     "CREATE INDEX IF NOT EXISTS mesh_rows_process ON mesh_rows(key, due);"
-    "CREATE INDEX IF NOT EXISTS mesh_states_names ON mesh_states(capability, module, " POSTGRES_ID_PREFIX ");"
+    "CREATE INDEX IF NOT EXISTS mesh_states_names ON mesh_states(capability, module, " POSTGRES_ID_PREFIX
+    ");" POSTGRES_OTHERS_INDEX ";"
     "DROP INDEX IF EXISTS mesh_rows_key;"
     "UPDATE mesh_store SET format=2 WHERE format<2;";
 
@@ -184,10 +191,21 @@ static int postgres_read_format(struct postgres *p, bool *is_new, bool *is_curre
                          p->name, (unsigned long long)format, POSTGRES_FORMAT);
 }
 
+/* Adds mesh_rows_others to existing tables. Commits wait while it is built. It is skipped if this role does not own the
+ * tables, or if another transaction keeps them locked; the next node that opens the store tries again. */
+static void postgres_add_index(struct postgres *p)
+{
+    pq.clear(pq.exec(p->writers[0].conn,
+                     "DO $$ BEGIN IF to_regclass('mesh_rows_others') IS NULL THEN SET LOCAL lock_timeout='1s';"
+                     " PERFORM pg_advisory_xact_lock(7810775); " POSTGRES_OTHERS_INDEX "; END IF; END $$"));
+}
+
 int postgres_prepare_tables(struct postgres *p, bool may_create, mesh_reason *why)
 {
     bool is_new, is_current;
     int error = postgres_read_format(p, &is_new, &is_current, why);
+    if (is_current && may_create)
+        postgres_add_index(p);
     if (error != MESH_OK || is_current)
         return error;
     if (!may_create) {

@@ -27,9 +27,22 @@ struct recent_named {
     const struct recent_process *of; /* NULL once the process was deleted */
 };
 
+/* The keys of a process that have one due time. A process has few such times, because they are rounded. */
+struct recent_expiry {
+    struct list in_process;
+    struct list keys; /* never empty */
+    uint64_t due_ms;
+};
+
+struct recent_key {
+    struct recent_named named; /* must be first */
+    struct list in_expiry;
+    struct recent_expiry *expiry; /* NULL if the key is deleted */
+};
+
 /* ---- Memory ---- */
 
-/* Allocates a small object from the arena. */
+/* Allocates a small, zeroed object from the arena. */
 static void *recent_alloc(struct recent *r, size_t size)
 {
     size = (size + sizeof(max_align_t) - 1) / sizeof(max_align_t) * sizeof(max_align_t);
@@ -119,11 +132,66 @@ static struct recent_process *recent_find_or_add(struct recent *r, const struct 
         return p;
     p = recent_alloc(r, sizeof *p);
     *p = (struct recent_process){.hashed.hash = hash, .older = r->lists.processes, .of = *of};
+    list_init(&p->expiries);
     hash_table_must_add(&r->processes, &p->hashed);
     return r->lists.processes = p;
 }
 
+/* ---- Keys by due time ---- */
+
+/* Searches from the latest time, which a new key normally has. */
+static struct recent_expiry *recent_find_or_add_expiry(struct recent *r, struct recent_process *p, uint64_t due_ms)
+{
+    struct list *at = p->expiries.prev;
+    for (; at != &p->expiries; at = at->prev) {
+        struct recent_expiry *expiry = container_of(at, struct recent_expiry, in_process);
+        if (expiry->due_ms == due_ms)
+            return expiry;
+        if (expiry->due_ms < due_ms)
+            break;
+    }
+    struct recent_expiry *expiry = recent_alloc(r, sizeof *expiry);
+    expiry->due_ms = due_ms;
+    list_init(&expiry->keys);
+    list_append(at->next, &expiry->in_process); /* inserts it after `at` */
+    return expiry;
+}
+
+/* Moves a key that has changed to the group of its due time, or to none if it is deleted. */
+static void recent_regroup_key(struct recent *r, struct recent_process *p, struct recent_key *key)
+{
+    const struct store_row *row = &key->named.base.row;
+    list_remove(&key->in_expiry);
+    if (key->expiry != NULL && list_is_empty(&key->expiry->keys))
+        list_unlink(&key->expiry->in_process);
+    key->expiry = row->value.data != NULL ? recent_find_or_add_expiry(r, p, row->due_ms) : NULL;
+    if (key->expiry != NULL)
+        list_append(&key->expiry->keys, &key->in_expiry);
+}
+
+const struct recent_row *recent_next_key(const struct recent_process *p, const struct recent_row *key)
+{
+    const struct recent_key *last = (const struct recent_key *)key;
+    if (last != NULL && last->in_expiry.next != &last->expiry->keys)
+        return &container_of(last->in_expiry.next, struct recent_key, in_expiry)->named.base;
+    const struct list *next = last != NULL ? last->expiry->in_process.next : p->expiries.next;
+    if (next == &p->expiries)
+        return NULL;
+    const struct recent_expiry *expiry = container_of(next, struct recent_expiry, in_process);
+    return &container_of(expiry->keys.next, struct recent_key, in_expiry)->named.base;
+}
+
 /* ---- Rows ---- */
+
+const struct recent_row *recent_next_row(const struct recent_process *p, const struct recent_row *row)
+{
+    if (row != NULL && row->next != NULL)
+        return row->next;
+    for (unsigned kind = row != NULL ? recent_kind_of(&row->row) + 1 : 0; kind < RECENT_KINDS; kind++)
+        if (p->rows[kind] != NULL)
+            return p->rows[kind];
+    return NULL;
+}
 
 static uint64_t recent_hash_row(const struct recent *r, const struct recent_process *p, uint8_t part, mesh_bytes name)
 {
@@ -150,9 +218,10 @@ const struct recent_row *recent_row_of(const struct recent *r, const struct rece
     return r->named.count > 0 ? recent_find_named(r, p, part, name, recent_hash_row(r, p, part, name)) : NULL;
 }
 
-static struct recent_row *recent_add_named(struct recent *r, const struct recent_process *p, uint64_t hash)
+static struct recent_row *recent_add_named(struct recent *r, const struct recent_process *p, uint8_t part,
+                                           uint64_t hash)
 {
-    struct recent_named *row = recent_alloc(r, sizeof *row);
+    struct recent_named *row = recent_alloc(r, part == STORE_KEY ? sizeof(struct recent_key) : sizeof *row);
     *row = (struct recent_named){.hashed.hash = hash, .of = p};
     hash_table_must_add(&r->named, &row->hashed);
     return &row->base;
@@ -170,12 +239,12 @@ static struct recent_row *recent_find_or_add_row(struct recent *r, struct recent
         entry = recent_find_named(r, p, row->part, row->name, hash);
         is_new = entry == NULL;
         if (is_new)
-            entry = recent_add_named(r, p, hash);
+            entry = recent_add_named(r, p, row->part, hash);
     }
     if (is_new) {
         entry->row = (struct store_row){0};
-        entry->next = p->rows;
-        p->rows = entry;
+        entry->next = p->rows[recent_kind_of(row)];
+        p->rows[recent_kind_of(row)] = entry;
     }
     return entry;
 }
@@ -192,17 +261,22 @@ static void recent_put_row(struct recent *r, struct recent_process *p, struct st
         }
     }
     entry->row = row;
+    if (row.part == STORE_KEY)
+        recent_regroup_key(r, p, (struct recent_key *)entry);
 }
 
 /* Deletes all rows of a process. */
 static void recent_clear(struct recent_process *p)
 {
-    for (struct recent_row *row = p->rows; row != NULL; row = row->next) {
-        row->row.due_ms = 0;
-        if (row != &p->state_row)
-            ((struct recent_named *)row)->of = NULL;
+    for (int kind = 0; kind < RECENT_KINDS; kind++) {
+        for (struct recent_row *row = p->rows[kind]; row != NULL; row = row->next) {
+            row->row.due_ms = 0;
+            if (row != &p->state_row)
+                ((struct recent_named *)row)->of = NULL;
+        }
+        p->rows[kind] = NULL;
     }
-    p->rows = NULL;
+    list_init(&p->expiries);
     p->has_state_row = false;
     p->deleted = true;
 }
@@ -285,13 +359,29 @@ struct recent_process **recent_sort(const struct recent *r)
 
 /* ---- Invariants ---- */
 
+static bool recent_keys_are_grouped(const struct recent_process *p)
+{
+    size_t live = 0, grouped = 0;
+    uint64_t due_ms = 0;
+    for (const struct recent_row *key = p->rows[RECENT_KEYS]; key != NULL; key = key->next)
+        live += key->row.value.data != NULL;
+    for (const struct recent_row *key = NULL; (key = recent_next_key(p, key)) != NULL; grouped++) {
+        if (key->row.value.data == NULL || key->row.due_ms < due_ms)
+            return false;
+        due_ms = key->row.due_ms;
+    }
+    return grouped == live;
+}
+
 static const char *recent_check_index(const struct recent *r)
 {
     size_t processes = 0, due_rows = 0, due_entries = 0;
     for (const struct recent_process *p = r->lists.processes; p != NULL; p = p->older, processes++) {
         if (recent_find(r, &p->of) != p)
             return "recent changes: every process is in the hash table";
-        for (const struct recent_row *row = p->rows; row != NULL; row = row->next) {
+        if (!recent_keys_are_grouped(p))
+            return "recent changes: the keys that are not deleted are grouped in order of due time";
+        for (const struct recent_row *row = NULL; (row = recent_next_row(p, row)) != NULL;) {
             if (recent_row_of(r, p, row->row.part, row->row.name) != row)
                 return "recent changes: every row is found by its part and name";
             due_rows += row != &p->state_row && row->row.due_ms != 0;

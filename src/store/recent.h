@@ -9,11 +9,22 @@
 #include <stdint.h>
 
 #include "base/hash_table.h"
+#include "base/list.h"
 #include "base/siphash.h"
 #include "store/store.h"
 
+/* A process has a list of rows for each of these, so that a load need not pass its marks and keys. */
+enum recent_kind { RECENT_OTHERS, RECENT_MARKS, RECENT_KEYS, RECENT_KINDS };
+
+static inline enum recent_kind recent_kind_of(const struct store_row *row)
+{
+    return row->part == STORE_KEY                         ? RECENT_KEYS
+           : row->part == STORE_MARK && row->name.len > 0 ? RECENT_MARKS
+                                                          : RECENT_OTHERS;
+}
+
 struct recent_row {
-    struct recent_row *next; /* of the same process */
+    struct recent_row *next; /* of the same process and kind */
     struct store_row row;
 };
 
@@ -22,11 +33,12 @@ struct recent_process {
     struct recent_process *older; /* in recent_lists.processes */
     struct store_id of;
     struct store_version version;
-    uint16_t shard;          /* valid if a row is due */
-    bool deleted;            /* the process was deleted: ignore its rows in the table */
-    bool has_state_row;      /* state_row is in `rows` */
-    struct recent_row *rows; /* the newest row for each part and name */
+    uint16_t shard;     /* valid if a row is due */
+    bool deleted;       /* the process was deleted: ignore its rows in the table */
+    bool has_state_row; /* state_row is in `rows` */
     struct recent_row state_row;
+    struct recent_row *rows[RECENT_KINDS]; /* the newest row for each part and name */
+    struct list expiries;                  /* the keys that are not deleted, grouped by due time, earliest first */
 };
 
 struct recent_commit {
@@ -86,6 +98,12 @@ struct recent_process **recent_sort(const struct recent *r);
 /* Returns NULL if the row has no change here. */
 const struct recent_row *recent_row_of(const struct recent *r, const struct recent_process *p, uint8_t part,
                                        mesh_bytes name);
+
+/* Iterates over all rows of a process. Starts with NULL, and returns NULL at the end. */
+const struct recent_row *recent_next_row(const struct recent_process *p, const struct recent_row *row);
+
+/* The same for its keys that are not deleted, earliest due time first. */
+const struct recent_row *recent_next_key(const struct recent_process *p, const struct recent_row *key);
 
 /* Comparisons in the table's key order. */
 int recent_compare_ids(const struct store_id *a, const struct store_id *b);

@@ -22,7 +22,7 @@ struct states_reader {
     struct states_reader *next;
     uint64_t merges; /* states.merges when its transaction began */
     struct sqlite3 *db;
-    struct sqlite3_stmt *load, *after_marks, *find, *version;
+    struct sqlite3_stmt *load, *find, *version;
 };
 
 struct states {
@@ -66,6 +66,17 @@ int states_load(struct states *s, const struct store_id *of, struct store_versio
 int states_find(struct states *s, const struct store_id *of, enum store_part part, mesh_bytes name, store_row_fn row,
                 void *context, mesh_reason *why);
 
+/* Visits the keys of a process in order of their names, until `key` returns false. Values have only their length. */
+typedef bool (*states_key_fn)(void *context, const struct store_row *key);
+int states_list_keys(struct states *s, const struct store_id *of, states_key_fn key, void *context, mesh_reason *why);
+
+/* The same for the keys that are due by until_ms, in the order of the cursor and starting at it. */
+int states_list_expired(struct states *s, const struct store_id *of, const struct store_cursor *from, uint64_t until_ms,
+                        states_key_fn key, void *context, mesh_reason *why);
+
+/* Replaces *capability with the next one, like states_next_module. */
+int states_next_capability(struct states *s, mesh_bytes *capability, mesh_reason *why);
+
 /* Visits the due rows in order, from `from` (time, then process) up to until_ms, until `row` returns false. */
 typedef bool (*states_due_fn)(void *context, const struct store_due *due, const struct store_row *row, uint16_t shard);
 int states_list_due(struct states *s, const struct store_due *from, uint64_t until_ms, states_due_fn row, void *context,
@@ -92,6 +103,14 @@ const char *states_check(struct states *s);
 /* ---- Internal to states*.c and rescue.c ---- */
 
 #define STATES_OF "capability=?1 AND module=?2 AND id=?3"
+
+/* The conditions of the partial index states_due. They must come last: SQLite seeks to the first lower bound of `due`
+ * that a query has, and applies the others as filters. */
+#define STATES_IS_DUE "due>0 AND part>0"
+
+/* The due rows of a capability from time ?4 and process ?2, ?3 up to time ?5. */
+#define STATES_DUE_FROM                                                                                                \
+    "capability=?1 AND (due, module, id)>=(?4, ?2, ?3) AND due<=?5 AND " STATES_IS_DUE " ORDER BY due, module, id"
 
 /* Decodes the columns part, name, value, count, life, sum, due and shard, which stay valid until the next step. Only a
  * state row has a nonzero version. Returns false if the checksum is wrong. */

@@ -69,7 +69,6 @@ int states_report_damage(const struct states *s, mesh_reason *why)
 void states_free_reader(struct states_reader *reader)
 {
     sql.finalize(reader->load);
-    sql.finalize(reader->after_marks);
     sql.finalize(reader->find);
     sql.finalize(reader->version);
     sql.close(reader->db);
@@ -91,8 +90,7 @@ int states_add_reader(struct states *s, mesh_reason *why)
     int error = sqlite_open(s->path, SQLITE_OPEN_READWRITE, &reader->db, why);
     if (error == MESH_OK &&
         (sqlite_run(reader->db, "PRAGMA busy_timeout=10000") != SQLITE_OK ||
-         sqlite_prepare(reader->db, STATES_ROWS, &reader->load) != SQLITE_OK ||
-         sqlite_prepare(reader->db, STATES_ROWS " AND part>2", &reader->after_marks) != SQLITE_OK ||
+         sqlite_prepare(reader->db, STATES_ROWS " AND part>=?4", &reader->load) != SQLITE_OK ||
          sqlite_prepare(reader->db, STATES_ROWS " AND part=?4 AND name=?5", &reader->find) != SQLITE_OK ||
          sqlite_prepare(reader->db, "SELECT count, life FROM states WHERE " STATES_OF " AND part=0 AND name=x''",
                         &reader->version) != SQLITE_OK))
@@ -193,16 +191,17 @@ struct states_query {
     struct states_reader *reader;
     const struct store_id *of;
     struct store_version version;
-    uint32_t marks; /* delivered so far */
+    struct store_loaded loaded;
+    uint8_t full_part; /* the part at which states_deliver_rows has stopped, or 0 */
     store_row_fn row;
     void *context;
 };
 
-/* Delivers the rows of a bound statement, stopping after more than STORE_MARKS_LOADED marks. */
+/* Delivers the rows of a bound statement, and stops at a mark or key that exceeds the limits of a load. */
 static int states_deliver_rows(struct states_query *q, sqlite3_stmt *rows, mesh_reason *why)
 {
     int rc = SQLITE_OK, error = MESH_OK;
-    while (error == MESH_OK && q->marks <= STORE_MARKS_LOADED && (rc = sql.step(rows)) == SQLITE_ROW) {
+    while (q->full_part == 0 && (rc = sql.step(rows)) == SQLITE_ROW) {
         struct store_row found;
         struct store_version its;
         uint16_t shard;
@@ -212,8 +211,9 @@ static int states_deliver_rows(struct states_query *q, sqlite3_stmt *rows, mesh_
         }
         if (store_is_state(&found))
             q->version = its;
-        q->marks += found.part == STORE_MARK;
-        if (found.value.data != NULL)
+        if (rows == q->reader->load && !store_admit_row(&q->loaded, &found))
+            q->full_part = found.part;
+        else if (found.value.data != NULL)
             q->row(q->context, &found);
     }
     if (error == MESH_OK && rc != SQLITE_DONE && rc != SQLITE_ROW)
@@ -225,15 +225,16 @@ static int states_deliver_rows(struct states_query *q, sqlite3_stmt *rows, mesh_
 int states_load(struct states *s, const struct store_id *of, struct store_version *version, store_row_fn row,
                 void *context, mesh_reason *why)
 {
-    struct states_query q = {s, states_get_reader(s), of, {0}, 0, row, context};
+    struct states_query q = {s, states_get_reader(s), of, .row = row, .context = context};
+    int error, first_part = STORE_STATE;
     states_bind_id(q.reader->load, of);
-    int error = states_deliver_rows(&q, q.reader->load, why);
-    if (error == MESH_OK && q.marks > STORE_MARKS_LOADED) {
-        q.marks = 0;
-        row(context, &(struct store_row){.part = STORE_MORE_MARKS, .value = {"", 0}});
-        states_bind_id(q.reader->after_marks, of);
-        error = states_deliver_rows(&q, q.reader->after_marks, why);
-    }
+    do {
+        q.full_part = 0;
+        sql.bind_int64(q.reader->load, 4, first_part);
+        error = states_deliver_rows(&q, q.reader->load, why);
+        first_part = q.full_part + 1;
+    } while (error == MESH_OK && q.full_part != 0);
+    store_report_omitted(&q.loaded, row, context);
     *version = q.version;
     states_put_reader(s, q.reader);
     return error;
@@ -242,7 +243,7 @@ int states_load(struct states *s, const struct store_id *of, struct store_versio
 int states_find(struct states *s, const struct store_id *of, enum store_part part, mesh_bytes name, store_row_fn row,
                 void *context, mesh_reason *why)
 {
-    struct states_query q = {s, states_get_reader(s), of, {0}, 0, row, context};
+    struct states_query q = {s, states_get_reader(s), of, .row = row, .context = context};
     states_bind_id(q.reader->find, of);
     sql.bind_int64(q.reader->find, 4, part);
     sqlite_bind(q.reader->find, 5, name);
@@ -260,9 +261,7 @@ int states_list_due(struct states *s, const struct store_due *from, uint64_t unt
     sqlite3_stmt *rows = NULL;
     int rc = sqlite_prepare(
         reader->db,
-        "SELECT module, id, due, shard, part, name FROM states INDEXED BY states_due WHERE due>0 AND part>0"
-        " AND capability=?1 AND (due, module, id)>=(?4, ?2, ?3) AND due<=?5 ORDER BY due, module, id",
-        &rows);
+        "SELECT module, id, due, shard, part, name FROM states INDEXED BY states_due WHERE " STATES_DUE_FROM, &rows);
     if (rc == SQLITE_OK) {
         states_bind_id(rows, &from->of);
         sql.bind_int64(rows, 4, (sqlite3_int64)from->due_ms);
@@ -299,6 +298,21 @@ int states_list_ids(struct states *s, const struct store_id *from, states_id_fn 
     return error;
 }
 
+/* Copies the first result of a query to *name, and releases the query and its reader. rc: the status so far. */
+static int states_read_name(struct states *s, struct states_reader *reader, sqlite3_stmt *rows, int rc,
+                            mesh_bytes *name, mesh_reason *why)
+{
+    *name = (mesh_bytes){NULL, 0};
+    if (rc == SQLITE_OK && (rc = sql.step(rows)) == SQLITE_ROW) {
+        const mesh_bytes found = sqlite_bytes(rows, 0);
+        *name = (mesh_bytes){must_copy(found.data, found.len), found.len};
+    }
+    const int error = rc == SQLITE_ROW || rc == SQLITE_DONE ? MESH_OK : sqlite_explain(reader->db, s->path, why);
+    sql.finalize(rows);
+    states_put_reader(s, reader);
+    return error;
+}
+
 int states_next_module(struct states *s, mesh_bytes capability, mesh_bytes *module, mesh_reason *why)
 {
     struct states_reader *reader = states_get_reader(s);
@@ -312,13 +326,15 @@ int states_next_module(struct states *s, mesh_bytes capability, mesh_bytes *modu
         rc = sqlite_bind(rows, 1, capability);
     if (rc == SQLITE_OK && module->data != NULL)
         rc = sqlite_bind(rows, 2, *module);
-    *module = (mesh_bytes){NULL, 0};
-    if (rc == SQLITE_OK && (rc = sql.step(rows)) == SQLITE_ROW) {
-        const mesh_bytes found = sqlite_bytes(rows, 0);
-        *module = (mesh_bytes){must_copy(found.data, found.len), found.len};
-    }
-    const int error = rc == SQLITE_ROW || rc == SQLITE_DONE ? MESH_OK : sqlite_explain(reader->db, s->path, why);
-    sql.finalize(rows);
-    states_put_reader(s, reader);
-    return error;
+    return states_read_name(s, reader, rows, rc, module, why);
+}
+
+int states_next_capability(struct states *s, mesh_bytes *capability, mesh_reason *why)
+{
+    struct states_reader *reader = states_get_reader(s);
+    sqlite3_stmt *rows = NULL;
+    int rc = sqlite_prepare(reader->db, "SELECT capability FROM states WHERE capability>?1 ORDER BY 1 LIMIT 1", &rows);
+    if (rc == SQLITE_OK)
+        rc = sqlite_bind(rows, 1, *capability);
+    return states_read_name(s, reader, rows, rc, capability, why);
 }

@@ -62,7 +62,7 @@ static int states_merge_process(struct states *s, const struct recent_process *p
     if (rc != SQLITE_OK || store_version_same(p->version, (struct store_version){0, 0}))
         return rc;
     bool has_state_row = false;
-    for (const struct recent_row *r = p->rows; r != NULL && rc == SQLITE_OK; r = r->next) {
+    for (const struct recent_row *r = NULL; rc == SQLITE_OK && (r = recent_next_row(p, r)) != NULL;) {
         const bool state_row = store_is_state(&r->row);
         has_state_row = has_state_row || state_row;
         if (state_row || r->row.value.data != NULL)

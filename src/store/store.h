@@ -47,10 +47,13 @@ enum store_part {
     STORE_HOLDER = 8,
     STORE_AWAKE = 9, /* the process is running, and is to be restarted: state/awake_mark.h */
     STORE_PART_MAX = 127,
-    STORE_MORE_MARKS, /* pseudo-row from store_load: further marks exist, which store_find can fetch */
+    STORE_MORE_MARKS, /* pseudo-rows from store_load: further marks or keys may exist, which store_find can fetch */
+    STORE_MORE_KEYS,
 };
 
-enum { STORE_MARKS_LOADED = 1000 }; /* minimum loaded per process, in order of their names */
+/* A process can have millions of marks and keys, so a load delivers about this many and no more. It always delivers the
+ * mark with an empty name, and all rows of other parts. A mark is never due, and a key always is. */
+enum { STORE_MARKS_LOADED = 1000, STORE_KEYS_LOADED = 1000, STORE_KEY_BYTES_LOADED = 4 << 20 };
 
 struct store_row {
     uint8_t part;     /* enum store_part */
@@ -102,18 +105,50 @@ void store_flush(struct store *store, uint32_t timeout_ms);
 /* Enqueues a save. Thread-safe, non-blocking, and callable with locks held. */
 void store_put(struct store *store, struct store_save *save);
 
-/* Calls `row` for each committed row of a process, and sets *version, which is {0, 0} if the process has none. A row is
+/* Calls `row` for the committed rows of a process, and sets *version, which is {0, 0} if the process has none. A row is
  * valid during the callback only. Thread-safe and blocking. MESH_ESYSTEM: a read error, which has been logged. */
 typedef void (*store_row_fn)(void *context, const struct store_row *row);
 int store_load(struct store *store, const struct store_id *of, struct store_version *version, store_row_fn row,
                void *context);
 
-/* Like store_load, for one row. It spares a process with a million senders from loading a million marks. */
+/* Whether store_find, store_list_expired and store_measure_keys are supported. If not, store_load delivers all rows. */
+bool store_can_find(const struct store *store);
+
+/* Like store_load, for one row. */
 int store_find(struct store *store, const struct store_id *of, enum store_part part, mesh_bytes name, store_row_fn row,
                void *context);
 
-/* Whether store_find is supported. If not, store_load delivers all marks. */
-bool store_can_find(const struct store *store);
+/* A position among the keys of a process, in order of expiry time and name. Zeroed, it is the beginning. */
+struct store_cursor {
+    uint64_t due_ms;
+    uint8_t name_len;
+    uint8_t name[UINT8_MAX];
+};
+
+/* Lists up to `limit` keys of a process that are due by until_ms, without their values and in no order. The cost does
+ * not depend on its other keys. The caller must delete the listed keys before it calls again, and asserts with *cursor
+ * that no key precedes it. The store may advance the cursor, to avoid reading deleted rows again. `row` must not call
+ * into the store. Threads and errors are as for store_load. */
+int store_list_expired(struct store *store, const struct store_id *of, uint64_t until_ms, uint32_t limit,
+                       struct store_cursor *cursor, store_row_fn row, void *context);
+
+struct store_size {
+    uint64_t count;
+    uint64_t bytes; /* of names and values */
+};
+
+/* Measures up to `limit` keys of a process. Threads and errors are as for store_load. */
+int store_measure_keys(struct store *store, const struct store_id *of, uint32_t limit, struct store_size *size);
+
+/* Passes the store_digest and the expiry time of up to `limit` keys of a process to `digest`, as of one moment. Only
+ * stores whose store_find is a round trip support it. Threads and errors are as for store_load. */
+typedef void (*store_digest_fn)(void *context, uint64_t digest, uint64_t due_ms);
+int store_digest_keys(struct store *store, const struct store_id *of, uint32_t limit, store_digest_fn digest,
+                      void *context);
+bool store_can_digest(const struct store *store);
+
+/* A hash that a database can compute too: the first 8 bytes of the name's SHA-256, little-endian. */
+uint64_t store_digest(mesh_bytes name);
 
 /* Lists up to STORE_DUE_MAX processes of a capability that have a row due by until_ms, soonest first, each once per
  * call. shards is a bitmap filter, lowest bit first, or NULL for all. `after` continues a listing from its last result.
@@ -129,6 +164,15 @@ enum { STORE_DUE_MAX = 4096, STORE_SHARD_WORDS = STORE_SHARDS / 64 };
 typedef void (*store_due_fn)(void *context, const struct store_due *due);
 int store_list_due(struct store *store, mesh_bytes capability, const uint64_t shards[STORE_SHARD_WORDS],
                    uint64_t until_ms, const struct store_due *after, store_due_fn due, void *context);
+
+/* Like store_list_due, for the first process only, and at any time. */
+int store_find_next_due(struct store *store, mesh_bytes capability, const uint64_t shards[STORE_SHARD_WORDS],
+                        store_due_fn due, void *context);
+
+/* Calls `name` for each capability that has a process, or had one recently, in byte order. `name` must not call into
+ * the store. Threads and errors are as for store_load. */
+typedef void (*store_name_fn)(void *context, mesh_bytes name);
+int store_list_capabilities(struct store *store, store_name_fn name, void *context);
 
 /* Like store_list_due, for posts that are due later than STORE_DUE_AT_ONCE. Older versions saved a post with the time
  * of their own clock, which may be far ahead. Slow: it reads all rows that are due in the future. */

@@ -1,6 +1,7 @@
 /* Property test of idempotency keys. Callers retry with the same key after every fault of testbed.h. Each key must be
  * handled once, and all its replies must be equal. A process records the keys that it has handled and replies with the
- * key's position; some replies are deferred until the next message. */
+ * key's position; some replies are deferred until the next message. In most seeds a process caches only a few keys, so
+ * the faults also meet evictions, lookups in the store and scans for a filter. */
 #include "unit/check.h"
 
 #include <stdio.h>
@@ -9,6 +10,7 @@
 #include <mesh.h>
 #include <mesh_test.h>
 
+#include "durable/keys.h"
 #include "property/testbed.h"
 
 enum { SEEDS = 20, IDS = 3, OPS = 120, OWED_MAX = 8, STEPS = 200, CALL_MS = 400 };
@@ -95,7 +97,7 @@ static void while_late(const struct testbed_node *late);
 static struct testbed testbed = {.module = &clerk, .capability = "desk", .on_unconfirmed_commit = while_late};
 static struct op op[OPS + 1];
 static int ops;
-static uint64_t repeated, unanswered; /* of all seeds */
+static uint64_t repeated, unanswered, lookups, scans; /* of all seeds */
 
 static void note(void *context, int error, const mesh_result *result)
 {
@@ -202,9 +204,14 @@ static void expect_all(void)
 
 static void play(uint64_t seed)
 {
+    static const uint32_t cached[] = {4096, 1, 4, 16}, loaded[] = {0, 1, 2, 8};
     ops = 0;
+    keys_cached = cached[seed % 4];
+    testbed.keys_loaded = loaded[seed % 4];
     testbed_start(&testbed, seed);
     for (int i = 0; i < STEPS; i++) {
+        if (testbed_random(25) == 0)
+            testbed_random_node(&testbed)->fake.find_fails++;
         if (testbed_random(10) < 6)
             call_something();
         else if (testbed_random(3) == 0)
@@ -214,6 +221,10 @@ static void play(uint64_t seed)
     }
     testbed_heal(&testbed, 60000);
     expect_all();
+    for (int i = 0; i < testbed.started; i++) {
+        lookups += testbed.members[i].fake.finds;
+        scans += testbed.members[i].fake.scans;
+    }
     testbed_stop(&testbed);
 }
 
@@ -223,6 +234,7 @@ static void each_key_is_handled_once(void **state)
     const uint64_t seeds = testbed_run_seeds(SEEDS, play);
     print_message("%d had their answer again, %d never had one\n", (int)repeated, (int)unanswered);
     assert_true(seeds == 1 || repeated > seeds); /* it was not all in vain */
+    assert_true(seeds == 1 || (lookups > 10 * seeds && scans > seeds));
     assert_true(seeds == 1 || unanswered < repeated / 10);
 }
 

@@ -72,6 +72,7 @@ static void start(struct testbed *all)
     fake_init(&b->fake);
     b->fake.at = &all->states;
     b->fake.away_until_ns = all->states.away_until_ns;
+    b->fake.keys = all->keys_loaded;
     b->fake.meanwhile = go_on_calling;
     b->store = fake_open(&b->fake, true);
     assert_int_equal(mesh_node_start(&options, &b->node), MESH_OK);
@@ -211,7 +212,7 @@ void testbed_heal(struct testbed *b, uint64_t ms)
 {
     mesh_test_heal();
     for (int i = 0; i < b->started; i++)
-        b->members[i].fake.fail = b->members[i].fake.lose = b->members[i].fake.late = 0;
+        b->members[i].fake.fail = b->members[i].fake.lose = b->members[i].fake.late = b->members[i].fake.find_fails = 0;
     mesh_test_advance(ms);
 }
 

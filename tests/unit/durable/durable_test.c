@@ -4,6 +4,7 @@
 
 #include <stdio.h>
 
+#include "base/limits.h"
 #include "base/wait.h"
 #include "node/node.h"
 #include "runtime/thread_slot.h"
@@ -323,6 +324,7 @@ static void unsaved_output_is_limited(void **state)
         assert_int_equal(call_other(d.node, "a", act_add), sent);
     }
     gate_await(&o.busy, 1);
+    assert_true(limit_count(d.node->runtime.limits, LIMIT_UNSAVED_BYTES) > 0);
     assert_int_equal(gate_count(&o.ok), 0);
     assert_in_range(sent, MOST / PIECE / 4, 2 * MOST / PIECE);
     assert_int_equal(call_other(d.node, "a", act_add), sent + 1);

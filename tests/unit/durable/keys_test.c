@@ -265,24 +265,22 @@ static int answer_a_lot(struct scene *s)
     return rc;
 }
 
-static void no_key_is_evicted_for_a_new_one(void **state)
+static void a_process_does_not_fill_up_with_keys(void **state)
 {
     struct keyed k;
     char key[16];
     (void)state;
     keyed_open(&k, 0);
-    int made = 0, rc = MESH_OK;
-    for (; rc == MESH_OK && made < 100; made += rc == MESH_OK) {
-        snprintf(key, sizeof key, "%d", made);
-        rc = once_fails(&k, key, answer_a_lot, NULL);
+    for (int i = 0; i < 10; i++) { /* 40 MiB */
+        snprintf(key, sizeof key, "%d", i);
+        assert_int_equal(once_fails(&k, key, answer_a_lot, NULL), MESH_OK);
     }
-    assert_int_equal(rc, MESH_EBUSY);
-    assert_in_range(made, 7, 9);
     assert_int_equal(once_fails(&k, "0", answer_a_lot, NULL), MESH_OK);
     assert_int_equal(once_fails(&k, "0", answer_a_lot, &k), MESH_EINVAL);
-    assert_int_equal(act_number(k.node, "a", act_add, NULL), 1); /* others are served */
+    assert_int_equal(act_number(k.node, "a", act_add, NULL), 1);
     agent_passivate(k.node, 1);
-    assert_int_equal(once_fails(&k, "new", answer_a_lot, NULL), MESH_EBUSY);
+    assert_int_equal(once_fails(&k, "5", answer_a_lot, &k), MESH_EINVAL);
+    assert_int_equal(once_fails(&k, "new", answer_a_lot, NULL), MESH_OK);
     keyed_close(&k);
 }
 
@@ -297,7 +295,7 @@ int main(void)
         cmocka_unit_test(an_unanswered_call_uses_up_its_key),
         cmocka_unit_test(a_call_that_crashed_was_not_handled),
         cmocka_unit_test(a_key_expires_after_its_lifetime),
-        cmocka_unit_test(no_key_is_evicted_for_a_new_one),
+        cmocka_unit_test(a_process_does_not_fill_up_with_keys),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -87,6 +87,8 @@ static void test_no_posts_to_unsupporting_node(void **state)
     for (int i = 0; i < 3; i++)
         ask(a, "nil"); /* by now the post was tried */
     assert_int_equal(memnet_posts(net), 0);
+    assert_int_equal(durable_peers_of(&a->durable, mesh_str("test")), DURABLE_OLDER_PEERS);
+    assert_int_equal(durable_peers_of(&a->durable, mesh_str("bank")), DURABLE_NO_PEERS);
     assert_int_equal(gate_count(&returned), 0);
 
     memnet_hide_knows(net, false);

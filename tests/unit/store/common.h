@@ -22,6 +22,17 @@ void common_rows_are_listed(void **state);
 void common_row_pages_are_bounded(void **state);
 void common_large_states(void **state);
 void common_many_in_one_commit(void **state);
+void common_loads_limit_only_marks_and_keys(void **state);
+void common_few_keys_are_loaded_completely(void **state);
+void common_expired_keys_are_listed_in_batches(void **state);
+void common_capabilities_and_their_next_work(void **state);
+void common_digests_match_the_keys(void **state); /* for engines with store_can_digest */
+
+#define COMMON_KEY_TESTS(setup, teardown)                                                                              \
+    cmocka_unit_test_setup_teardown(common_loads_limit_only_marks_and_keys, setup, teardown),                          \
+        cmocka_unit_test_setup_teardown(common_few_keys_are_loaded_completely, setup, teardown),                       \
+        cmocka_unit_test_setup_teardown(common_expired_keys_are_listed_in_batches, setup, teardown),                   \
+        cmocka_unit_test_setup_teardown(common_capabilities_and_their_next_work, setup, teardown)
 
 #define COMMON_TESTS(setup, teardown)                                                                                  \
     cmocka_unit_test_setup_teardown(common_saves_and_loads, setup, teardown),                                          \

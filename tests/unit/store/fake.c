@@ -138,6 +138,8 @@ static void fake_take(struct fake *f, struct store_save *save)
         fake_clear(s);
     s->version = save->version;
     s->shard = save->shard;
+    const uint32_t rows = save->row_count - (save->row_count > 0 && store_is_state(save->rows));
+    f->largest_save = rows > f->largest_save ? rows : f->largest_save;
     for (uint32_t i = 0; i < save->row_count; i++) {
         struct store_row row = save->rows[i];
         if (f->dates_posts && row.part == STORE_POST)
@@ -180,6 +182,16 @@ static int fake_commit(void *context, struct store_save *batch, bool again, mesh
     return MESH_ESYSTEM;
 }
 
+static void fake_deliver_rows(const struct fake *f, const struct fake_state *s, store_row_fn row, void *context)
+{
+    struct store_loaded loaded = {.marks = f->marks > 0 ? STORE_MARKS_LOADED - f->marks : 0,
+                                  .keys = f->keys > 0 ? STORE_KEYS_LOADED - f->keys : 0};
+    for (const struct fake_row *found = s->rows; found != NULL; found = found->next)
+        if (store_admit_row(&loaded, &found->row))
+            row(context, &found->row);
+    store_report_omitted(&loaded, row, context);
+}
+
 static int fake_load(void *context, const struct store_id *of, struct store_version *version, store_row_fn row,
                      void *row_context, mesh_reason *why)
 {
@@ -191,14 +203,8 @@ static int fake_load(void *context, const struct store_id *of, struct store_vers
     const struct fake_state *s = fake_find(f, of);
     if (!fails)
         *version = s->version;
-    uint32_t marks = 0;
-    for (const struct fake_row *found = s->rows; found != NULL && !fails; found = found->next) {
-        marks += found->row.part == STORE_MARK && found->row.name.len > 0;
-        if (found->row.part != STORE_MARK || found->row.name.len == 0 || f->marks == 0 || marks <= f->marks)
-            row(row_context, &found->row);
-    }
-    if (f->marks > 0 && marks > f->marks && !fails)
-        row(row_context, &(struct store_row){.part = STORE_MORE_MARKS, .value = {"", 0}});
+    if (!fails)
+        fake_deliver_rows(f, s, row, row_context);
     pthread_cond_broadcast(&f->changed);
     pthread_mutex_unlock(&f->lock);
     if (fails)
@@ -214,9 +220,73 @@ static int fake_find_one(void *context, const struct store_id *of, enum store_pa
         return store_explain(why, "unreachable");
     pthread_mutex_lock(&f->lock);
     f->finds++;
+    const bool fails = f->find_fails > 0;
+    f->find_fails -= fails;
     const struct fake_row *found = *fake_find_row(fake_find(f, of), (uint8_t)part, name);
-    if (found != NULL)
+    if (found != NULL && !fails)
         row(row_context, &found->row);
+    pthread_mutex_unlock(&f->lock);
+    return fails ? store_explain(why, "unreadable") : MESH_OK;
+}
+
+static int fake_list_expired(void *context, const struct store_expired_query *query, store_row_fn row,
+                             void *row_context, mesh_reason *why)
+{
+    struct fake *f = context;
+    uint32_t room = query->limit;
+    if (fake_is_away(f))
+        return store_explain(why, "unreachable");
+    pthread_mutex_lock(&f->lock);
+    f->scans++;
+    for (const struct fake_row *r = fake_find(f, query->of)->rows; r != NULL && room > 0; r = r->next)
+        if (r->row.part == STORE_KEY && r->row.due_ms >= query->cursor->due_ms && r->row.due_ms <= query->until_ms) {
+            room--;
+            row(row_context, &r->row);
+        }
+    pthread_mutex_unlock(&f->lock);
+    return MESH_OK;
+}
+
+static void fake_count_key(void *context, const struct store_row *key)
+{
+    struct store_size *size = context;
+    size->count++;
+    size->bytes += key->name.len + key->value.len;
+}
+
+static int fake_measure_keys(void *context, const struct store_id *of, uint32_t limit, struct store_size *size,
+                             mesh_reason *why)
+{
+    const struct store_expired_query all = {of, UINT64_MAX, limit, &(struct store_cursor){0}};
+    return fake_list_expired(context, &all, fake_count_key, size, why);
+}
+
+struct fake_digests {
+    store_digest_fn digest;
+    void *context;
+};
+
+static void fake_digest_key(void *context, const struct store_row *key)
+{
+    const struct fake_digests *to = context;
+    to->digest(to->context, store_digest(key->name), key->due_ms);
+}
+
+static int fake_digest_keys(void *context, const struct store_id *of, uint32_t limit, store_digest_fn digest,
+                            void *digest_context, mesh_reason *why)
+{
+    const struct store_expired_query all = {of, UINT64_MAX, limit, &(struct store_cursor){0}};
+    return fake_list_expired(context, &all, fake_digest_key, &(struct fake_digests){digest, digest_context}, why);
+}
+
+static int fake_list_capabilities(void *context, store_name_fn name, void *name_context, mesh_reason *why)
+{
+    struct fake *f = context;
+    (void)why;
+    pthread_mutex_lock(&f->lock);
+    for (const struct fake_state *s = *fake_states(f); s != NULL; s = s->next)
+        if (s->next == NULL || fake_compare(s->of.capability, s->next->of.capability) != 0)
+            name(name_context, s->of.capability);
     pthread_mutex_unlock(&f->lock);
     return MESH_OK;
 }
@@ -236,6 +306,7 @@ static int fake_list_due(void *context, const struct store_due_query *query, sto
     if (fake_is_away(f))
         return store_explain(why, "unreachable");
     pthread_mutex_lock(&f->lock);
+    f->polls++;
     for (const struct fake_state *s = *fake_states(f); s != NULL; s = s->next)
         states++;
     struct store_due *all = must_calloc(states + 1, sizeof *all);
@@ -247,7 +318,7 @@ static int fake_list_due(void *context, const struct store_due_query *query, sto
             all[count++] = one;
     }
     qsort(all, count, sizeof *all, fake_compare_due);
-    for (size_t i = 0; i < count && i < STORE_DUE_MAX; i++)
+    for (size_t i = 0; i < count && i < query->limit; i++)
         due(due_context, &all[i]);
     free(all);
     pthread_mutex_unlock(&f->lock);
@@ -299,11 +370,11 @@ struct store *fake_open(struct fake *f, bool shared)
 {
 #define FAKE_ENGINE                                                                                                    \
     .open = fake_begin, .close = fake_end, .commit = fake_commit, .load = fake_load, .find = fake_find_one,            \
+    .list_expired = fake_list_expired, .measure_keys = fake_measure_keys, .list_capabilities = fake_list_capabilities, \
     .list_due = fake_list_due, .list_ids = fake_list_ids
-    static const struct store_engine one = {FAKE_ENGINE},
-                                     many = {.shared = true, .describe = fake_describe, FAKE_ENGINE},
-                                     database = {
-                                         .shared = true, .is_database = true, .describe = fake_describe, FAKE_ENGINE};
+#define FAKE_SHARED .shared = true, .describe = fake_describe, .digest_keys = fake_digest_keys, FAKE_ENGINE
+    static const struct store_engine one = {FAKE_ENGINE}, many = {FAKE_SHARED},
+                                     database = {.is_database = true, FAKE_SHARED};
     struct store *store = NULL;
     mesh_reason why = {""};
     assert_int_equal(store_open_as(f->is_database ? &database

@@ -13,14 +13,15 @@ struct fake_state;
 
 /* Faults and counters. While the store is open, use fake_set and fake_await. */
 struct fake {
-    uint32_t fail;       /* number of commits that fail without effect; UINT32_MAX: all */
-    uint32_t lose;       /* number of commits that take effect but report failure */
-    uint32_t load_fails; /* number of loads that fail */
-    bool hold;           /* commits wait before they begin */
-    bool dead;           /* its node was killed: saves have no effect */
-    uint32_t marks;      /* maximum marks loaded with a process; 0: all */
-    struct fake *at;     /* another fake whose states it shares, or NULL; set before opening */
-    bool is_database;    /* nodes leave holder rows in it; set before opening */
+    uint32_t fail;        /* number of commits that fail without effect; UINT32_MAX: all */
+    uint32_t lose;        /* number of commits that take effect but report failure */
+    uint32_t load_fails;  /* number of loads that fail */
+    bool hold;            /* commits wait before they begin */
+    bool dead;            /* its node was killed: saves have no effect */
+    uint32_t find_fails;  /* number of lookups of one row that fail */
+    uint32_t marks, keys; /* maximum loaded with a process; 0: as in the real engines */
+    struct fake *at;      /* another fake whose states it shares, or NULL; set before opening */
+    bool is_database;     /* nodes leave holder rows in it; set before opening */
 
     /* Faults for simulated tests, whose code cannot run while a commit waits. These end by themselves. */
     uint64_t away_until_ns;            /* until this time of clock_now_ns, every commit, load and list fails */
@@ -28,10 +29,12 @@ struct fake {
     uint32_t late;                     /* number of commits that call `meanwhile` before their acknowledgement */
     void (*meanwhile)(struct fake *f); /* runs without the lock, and may wait */
 
-    uint32_t begun;   /* commits started */
-    uint32_t commits; /* commits acknowledged */
-    uint32_t largest; /* saves in the largest commit */
+    uint32_t begun;        /* commits started */
+    uint32_t commits;      /* commits acknowledged */
+    uint32_t largest;      /* saves in the largest commit */
+    uint32_t largest_save; /* rows in the largest save, without the state */
     uint32_t loads, finds;
+    uint32_t scans, polls; /* queries for the keys of a process; for due rows */
 
     pthread_mutex_t lock;
     pthread_cond_t changed;

@@ -548,6 +548,7 @@ int main(void)
     common_open = open_file;
     const struct CMUnitTest tests[] = {
         COMMON_TESTS(folder_make, folder_remove),
+        COMMON_KEY_TESTS(folder_make, folder_remove),
         COMMON_LIST_TESTS(folder_make, folder_remove),
         COMMON_ROW_TESTS(folder_make, folder_remove),
         cmocka_unit_test_setup_teardown(acknowledged_saves_survive_a_kill, folder_make, folder_remove),

@@ -115,6 +115,27 @@ static void tables_of_another_role_are_left_alone(void **state)
     server_ask("DROP OWNED BY clerk; DROP ROLE clerk");
 }
 
+/* Tables of format 2 from an earlier release lack this index. */
+static void the_index_of_other_rows_is_added_by_its_owner(void **state)
+{
+    static const char exists[] = "SELECT count(to_regclass('mesh_rows_others'))";
+    struct store *store = NULL;
+    mesh_reason why;
+    char address[512];
+    (void)state;
+    store_close(open_server(), LONG_MS);
+    server_ask("DROP INDEX mesh_rows_others; DROP ROLE IF EXISTS clerk; CREATE ROLE clerk LOGIN;"
+               "GRANT ALL ON mesh_store, mesh_states, mesh_rows, mesh_writers, mesh_refused TO clerk");
+    snprintf(address, sizeof address, "postgresql://clerk@/postgres%s", strchr(server_address(DATABASE_DIRECT), '?'));
+    assert_int_equal(store_open(address, &store, &why), MESH_OK);
+    assert_int_equal(step_do(store, "a", 0, "one"), MESH_OK);
+    store_close(store, LONG_MS);
+    assert_string_equal(server_ask(exists), "0");
+    store_close(open_server(), LONG_MS);
+    assert_string_equal(server_ask(exists), "1");
+    server_ask("DROP OWNED BY clerk; DROP ROLE clerk");
+}
+
 /* ---- A creation or migration that is interrupted ---- */
 
 static const char postgres_objects[] =
@@ -554,6 +575,9 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup(all_nodes_see_the_same_identity, clear),
         COMMON_TESTS(clear, NULL),
+        COMMON_KEY_TESTS(clear, NULL),
+        cmocka_unit_test_setup(common_digests_match_the_keys, clear),
+        cmocka_unit_test_setup(the_index_of_other_rows_is_added_by_its_owner, clear),
         COMMON_LIST_TESTS(clear, NULL),
         COMMON_ROW_TESTS(clear, NULL),
         cmocka_unit_test_setup(a_database_of_format_1_is_upgraded, clear),

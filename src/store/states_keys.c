@@ -1,0 +1,96 @@
+/* Queries for the idempotency keys of one process in the file store's table. Thread-safe. */
+#include "base/bytes.h"
+#include "store/sqlite.h"
+#include "store/states.h"
+
+int states_list_keys(struct states *s, const struct store_id *of, states_key_fn key, void *context, mesh_reason *why)
+{
+    struct states_reader *reader = states_get_reader(s);
+    sqlite3_stmt *rows = NULL;
+    int rc = sqlite_prepare(reader->db, "SELECT name, length(value) FROM states WHERE " STATES_OF " AND part=4", &rows);
+    if (rc == SQLITE_OK)
+        states_bind_id(rows, of);
+    for (bool more = true; rc == SQLITE_OK && more && (rc = sql.step(rows)) == SQLITE_ROW; rc = SQLITE_OK) {
+        const struct store_row row = {
+            .part = STORE_KEY, .name = sqlite_bytes(rows, 0), .value.len = (size_t)sql.column_int64(rows, 1)};
+        more = key(context, &row);
+    }
+    const int error = rc == SQLITE_OK || rc == SQLITE_DONE ? MESH_OK : sqlite_explain(reader->db, s->path, why);
+    sql.finalize(rows);
+    states_put_reader(s, reader);
+    return error;
+}
+
+/* ---- Expired keys ----
+ *
+ * The index of due rows is ordered by time, and only then by process. So the scan seeks the process once for each time
+ * that a row of the capability has, and skips the rows of other processes. Few such times lie in the past, because the
+ * scheduler processes the rows that are due. */
+
+static const char states_next_time[] =
+    "SELECT module, id, due, shard FROM states INDEXED BY states_due WHERE " STATES_DUE_FROM;
+
+static const char states_keys_at_time[] =
+    "SELECT name FROM states INDEXED BY states_due WHERE " STATES_OF
+    " AND due=?4 AND shard=?5 AND part=4 AND name>=?6 AND " STATES_IS_DUE " ORDER BY name";
+
+struct states_expired {
+    const struct store_id *of;
+    const struct store_cursor *from;
+    sqlite3_stmt *next_time, *keys;
+    states_key_fn key;
+    void *context;
+};
+
+/* Visits the process's keys with this time. Returns SQLITE_OK, SQLITE_DONE if the visitor has stopped, or an error. */
+static int states_visit_time(const struct states_expired *e, uint64_t due_ms, sqlite3_int64 shard)
+{
+    int rc;
+    sql.bind_int64(e->keys, 4, (sqlite3_int64)due_ms);
+    sql.bind_int64(e->keys, 5, shard);
+    sqlite_bind(e->keys, 6, (mesh_bytes){e->from->name, due_ms == e->from->due_ms ? e->from->name_len : 0});
+    while ((rc = sql.step(e->keys)) == SQLITE_ROW)
+        if (!e->key(e->context,
+                    &(struct store_row){.part = STORE_KEY, .name = sqlite_bytes(e->keys, 0), .due_ms = due_ms}))
+            break;
+    sql.reset(e->keys);
+    return rc == SQLITE_ROW ? SQLITE_DONE : rc == SQLITE_DONE ? SQLITE_OK : rc;
+}
+
+/* Seeks the process at *due_ms or later, visits its keys if it is found, and advances *due_ms. Returns as above, and
+ * SQLITE_DONE at the end. */
+static int states_seek_time(const struct states_expired *e, uint64_t *due_ms)
+{
+    sql.reset(e->next_time);
+    sql.bind_int64(e->next_time, 4, (sqlite3_int64)*due_ms);
+    const int rc = sql.step(e->next_time);
+    if (rc != SQLITE_ROW)
+        return rc;
+    const uint64_t found_ms = (uint64_t)sql.column_int64(e->next_time, 2);
+    const bool own = bytes_equal(sqlite_bytes(e->next_time, 0), e->of->module) &&
+                     bytes_equal(sqlite_bytes(e->next_time, 1), e->of->id);
+    *due_ms = own || found_ms == *due_ms ? found_ms + 1 : found_ms;
+    return own ? states_visit_time(e, found_ms, sql.column_int64(e->next_time, 3)) : SQLITE_OK;
+}
+
+int states_list_expired(struct states *s, const struct store_id *of, const struct store_cursor *from, uint64_t until_ms,
+                        states_key_fn key, void *context, mesh_reason *why)
+{
+    struct states_reader *reader = states_get_reader(s);
+    struct states_expired e = {of, from, .key = key, .context = context};
+    int rc = sqlite_prepare(reader->db, states_next_time, &e.next_time);
+    if (rc == SQLITE_OK)
+        rc = sqlite_prepare(reader->db, states_keys_at_time, &e.keys);
+    if (rc == SQLITE_OK) {
+        states_bind_id(e.next_time, of);
+        states_bind_id(e.keys, of);
+        sql.bind_int64(e.next_time, 5, (sqlite3_int64)until_ms);
+    }
+    for (uint64_t due_ms = from->due_ms; rc == SQLITE_OK && due_ms <= until_ms;)
+        rc = states_seek_time(&e, &due_ms);
+    const int error = rc == SQLITE_OK || rc == SQLITE_DONE ? MESH_OK : sqlite_explain(reader->db, s->path, why);
+    sql.finalize(e.next_time);
+    sql.finalize(e.keys);
+    states_put_reader(s, reader);
+    return error;
+}

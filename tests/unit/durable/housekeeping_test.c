@@ -1,0 +1,593 @@
+/* Processes with many idempotency keys, the deletion of expired keys, and the limits and warnings of the scheduler of
+ * due work. The tests run in the test kit, with a fake store and with a file store. */
+#include "unit/check.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include <mesh.h>
+#include <mesh_test.h>
+
+#include "base/clock.h"
+#include "base/limits.h"
+#include "durable/due.h"
+#include "durable/keys.h"
+#include "durable/keys_waiters.h"
+#include "kit/world.h"
+#include "node/node.h"
+#include "unit/store/fake.h"
+#include "unit/store/folder.h"
+
+enum { HOUR_MS = 3600000, KEY_MS = 240000, CACHED = 16, MANY = 200, DEFERRED_MAX = 8 };
+
+/* ---- The module: a counter that replies with its count ---- */
+
+static int starts, fired, deferred_count;
+static mesh_from deferred[DEFERRED_MAX];
+
+static int till_init(mesh_process *self, void *state, mesh_term arg)
+{
+    (void)self;
+    (void)state;
+    (void)arg;
+    starts++;
+    return MESH_OK;
+}
+
+static int till_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
+{
+    static const char large[4 << 20];
+    int64_t *count = state;
+    uint64_t in_ms;
+    if (mesh_match(message, ":defer") == MESH_OK) {
+        deferred[deferred_count++ % DEFERRED_MAX] = from;
+        return MESH_OK;
+    }
+    if (mesh_match(message, ":large") == MESH_OK)
+        return mesh_replyf(from, "~b", ((mesh_bytes){large, sizeof large}));
+    if (mesh_match(message, ":forget") == MESH_OK)
+        assert_int_equal(mesh_forget(self), MESH_OK);
+    if (mesh_match(message, "{:remind, ~u}", &in_ms) == MESH_OK)
+        assert_int_equal(mesh_remind(self, "r", clock_wall_ms() + in_ms, 0, (mesh_term){0}), MESH_OK);
+    return mesh_replyf(from, "~i", ++*count);
+}
+
+static int till_info(mesh_process *self, void *state, mesh_term message)
+{
+    (void)self;
+    (void)state;
+    (void)message;
+    fired++;
+    return MESH_OK;
+}
+
+static int till_snapshot(mesh_process *self, const void *state, mesh_buf *out)
+{
+    (void)self;
+    return mesh_build(out, "~i", *(const int64_t *)state);
+}
+
+static int till_restore(mesh_process *self, void *state, mesh_term saved)
+{
+    (void)self;
+    starts++;
+    return mesh_match(saved, "~i", (int64_t *)state);
+}
+
+static mesh_module till = {.size = sizeof till,
+                           .state_size = sizeof(int64_t),
+                           .init = till_init,
+                           .handle_call = till_call,
+                           .handle_info = till_info,
+                           .snapshot = till_snapshot,
+                           .restore = till_restore,
+                           .durable = true};
+
+/* ---- The fixture ---- */
+
+enum engine { FAKE_FILE, FAKE_SHARED, REAL_FILE, ENGINES };
+
+static struct fake fake;
+static struct store *store;
+static mesh_node *node;
+static const char *capability;
+static bool clustered;
+static int warnings, clock_steps;
+static char warned[64];
+
+static void note_log(void *context, const mesh_log_event *event)
+{
+    (void)context;
+    clock_steps += strncmp(event->message, "wall clock stepped", strlen("wall clock stepped")) == 0;
+    if (strstr(event->message, "mesh forget") == NULL)
+        return;
+    warnings++;
+    snprintf(warned, sizeof warned, "%.*s %.*s", (int)event->fields[0].bytes.len,
+             (const char *)event->fields[0].bytes.data, (int)event->fields[1].bytes.len,
+             (const char *)event->fields[1].bytes.data);
+}
+
+static void start_as(const char *name, const char *its_capability, const char *module)
+{
+    const mesh_node_options options = {
+        .size = sizeof options, .name = name, .log = note_log, .idle_timeout_ms = MESH_NEVER};
+    assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
+    node->durable.store = store;
+    if (clustered)
+        mesh_test_join(node);
+    till.name = module;
+    capability = its_capability;
+    assert_int_equal(mesh_register_module(node, &till), MESH_OK);
+    assert_int_equal(mesh_register_capability(node, capability, NULL), MESH_OK);
+    mesh_test_advance(1000); /* the first poll is over */
+}
+
+static void begin(enum engine engine, uint64_t key_ms)
+{
+    static int files;
+    char name[16];
+    mesh_reason why;
+    starts = fired = deferred_count = warnings = clock_steps = 0;
+    keys_cached = CACHED;
+    till.key_ms = key_ms;
+    mesh_test_begin(1);
+    fake_init(&fake);
+    fake.keys = CACHED / 2;
+    snprintf(name, sizeof name, "%d.db", files++);
+    if (engine == REAL_FILE)
+        assert_int_equal(store_open(folder_path(name), &store, &why), MESH_OK);
+    else
+        store = fake_open(&fake, engine == FAKE_SHARED);
+    start_as("a@test", "shop", "Till");
+}
+
+static void end(void)
+{
+    mesh_test_end();
+    store_close(store, 0);
+    fake_fini(&fake);
+    clustered = false;
+}
+
+static void passivate(void)
+{
+    uint64_t count;
+    assert_int_equal(mesh_passivate(node, capability, 0, &count), MESH_OK);
+}
+
+static mesh_stats read_stats(void)
+{
+    mesh_stats stats = {.size = sizeof stats};
+    assert_int_equal(mesh_stats_read(node, NULL, NULL, &stats), MESH_OK);
+    return stats;
+}
+
+static uint64_t reached(enum limit limit)
+{
+    return limit_count(node->runtime.limits, limit);
+}
+
+struct outcome {
+    bool done;
+    int error;
+    int64_t number;
+    char reason[16];
+};
+
+static void note_outcome(void *context, int error, const mesh_result *result)
+{
+    struct outcome *o = context;
+    *o = (struct outcome){.done = true, .error = error};
+    (void)mesh_match(result->value, "~i", &o->number);
+    if (mesh_match(result->value, ":key_bytes") == MESH_OK)
+        strcpy(o->reason, "key_bytes");
+    if (mesh_match(result->value, ":key_waiters") == MESH_OK)
+        strcpy(o->reason, "key_waiters");
+}
+
+/* Calls the process "a" with a numbered key. */
+static void send_call(int key, const char *message, struct outcome *o)
+{
+    char name[16];
+    mesh_buf payload;
+    snprintf(name, sizeof name, "%d", key);
+    mesh_buf_init(&payload);
+    assert_int_equal(mesh_parse(message, strlen(message), &payload, NULL), MESH_OK);
+    const mesh_request r = {.module = till.name,
+                            .capability = capability,
+                            .id = mesh_str("a"),
+                            .payload = mesh_buf_term(&payload),
+                            .timeout_ms = 5000};
+    *o = (struct outcome){0};
+    assert_int_equal(mesh_call_once_async(node, &r, mesh_str(name), note_outcome, o), MESH_OK);
+    mesh_buf_fini(&payload);
+}
+
+static void call_async(int key, const char *message, struct outcome *o)
+{
+    send_call(key, message, o);
+    mesh_test_settle();
+}
+
+static struct outcome call(int key, const char *message)
+{
+    struct outcome o;
+    call_async(key, message, &o);
+    assert_true(o.done);
+    return o;
+}
+
+/* Key n is the process's nth call, whether it is new or repeated. */
+static void call_keys(int first, int last)
+{
+    for (int key = first; key <= last; key++)
+        assert_int_equal(call(key, "nil").number, key);
+}
+
+static uint64_t stored_keys(void)
+{
+    const struct store_id of = {mesh_str("shop"), mesh_str("Till"), mesh_str("a")};
+    struct store_size size;
+    assert_int_equal(store_measure_keys(store, &of, UINT32_MAX, &size), MESH_OK);
+    return size.count;
+}
+
+static void skip_row(void *context, const struct store_row *row)
+{
+    (void)context;
+    (void)row;
+}
+
+static bool is_stored(void)
+{
+    const struct store_id of = {mesh_str("shop"), mesh_str("Till"), mesh_str("a")};
+    struct store_version version;
+    assert_int_equal(store_load(store, &of, &version, skip_row, NULL), MESH_OK);
+    return version.count > 0;
+}
+
+/* ---- Lookups ---- */
+
+static void few_keys_need_no_lookup(void **state)
+{
+    (void)state;
+    begin(FAKE_SHARED, KEY_MS);
+    for (int round = 0; round < 2; round++) {
+        call_keys(1, CACHED / 4 * (round + 1));
+        passivate();
+    }
+    assert_int_equal(fake.finds + fake.scans, 0);
+    end();
+}
+
+static void evicted_keys_are_found_and_new_ones_need_no_lookup(void **state)
+{
+    (void)state;
+    for (enum engine engine = FAKE_FILE; engine < ENGINES; engine++) {
+        begin(engine, KEY_MS);
+        call_keys(1, MANY);
+        assert_int_equal(fake.finds, 0);
+        call_keys(1, MANY);
+        assert_true(engine == REAL_FILE || fake.finds >= MANY - CACHED);
+        passivate();
+        call_keys(1, MANY + CACHED);
+        end();
+    }
+}
+
+static void a_restarted_process_builds_a_filter_from_a_database(void **state)
+{
+    (void)state;
+    begin(FAKE_SHARED, KEY_MS);
+    call_keys(1, MANY);
+    passivate();
+    call_keys(MANY + 1, 2 * MANY);
+    assert_in_range(fake.finds, 1, CACHED / 2);
+    assert_int_equal(fake.scans, 1);
+    call_keys(1, 2 * MANY);
+    end();
+}
+
+static void a_failed_lookup_does_not_run_the_handler(void **state)
+{
+    (void)state;
+    begin(FAKE_FILE, KEY_MS);
+    call_keys(1, MANY);
+    fake.find_fails = 1;
+    assert_int_equal(call(1, "nil").error, MESH_ESYSTEM);
+    call_keys(1, MANY + 1);
+    end();
+}
+
+static void unsaved_keys_are_not_evicted(void **state)
+{
+    static struct outcome outcomes[2 * MANY];
+    (void)state;
+    begin(FAKE_FILE, KEY_MS);
+    call_keys(1, 1);
+    fake.fail = 3;
+    for (int i = 0; i < 2 * MANY; i++)
+        send_call(1 + i % MANY, "nil", &outcomes[i]);
+    mesh_test_advance(2000);
+    for (int i = 0; i < 2 * MANY; i++)
+        assert_int_equal(outcomes[i].number, 1 + i % MANY);
+    end();
+}
+
+static void a_deferred_reply_reaches_an_evicted_key(void **state)
+{
+    struct outcome first, repeat;
+    (void)state;
+    begin(FAKE_SHARED, KEY_MS);
+    call_async(0, ":defer", &first);
+    call_keys(1, MANY);
+    call_async(0, ":defer", &repeat);
+    call_keys(MANY + 1, 2 * MANY);
+    assert_int_equal(deferred_count, 1);
+    assert_int_equal(mesh_replyf(deferred[0], "77"), MESH_OK);
+    mesh_test_settle();
+    assert_int_equal(first.number, 77);
+    assert_int_equal(repeat.number, 77);
+    passivate();
+    assert_int_equal(call(0, ":defer").number, 77);
+    end();
+}
+
+/* ---- Limits ---- */
+
+static enum durable_peers peers;
+
+static enum durable_peers report_peers(void *context, mesh_bytes name)
+{
+    (void)context;
+    (void)name;
+    return peers;
+}
+
+static void keys_are_limited_only_beside_an_older_node(void **state)
+{
+    (void)state;
+    begin(FAKE_SHARED, KEY_MS);
+    node->durable.peers_of = report_peers;
+    peers = DURABLE_OLDER_PEERS;
+    for (int key = 0; key < 8; key++)
+        assert_int_equal(call(key, ":large").error, MESH_OK);
+    const uint32_t reads = fake.scans + fake.finds;
+    for (int i = 0; i < 20; i++)
+        assert_string_equal(call(8, ":large").reason, "key_bytes");
+    assert_int_equal(fake.scans + fake.finds, reads);
+    assert_int_equal(reached(LIMIT_KEY_BYTES), 20);
+    assert_int_equal(call(0, ":large").error, MESH_OK);
+    passivate();
+    assert_int_equal(call(8, ":large").error, MESH_EBUSY);
+    peers = DURABLE_CURRENT_PEERS;
+    mesh_test_advance(1000);
+    assert_int_equal(call(8, ":large").error, MESH_OK);
+    peers = DURABLE_OLDER_PEERS;
+    mesh_test_advance(1000);
+    assert_int_equal(call(9, ":large").error, MESH_EBUSY);
+    mesh_test_advance(2 * (uint64_t)KEY_MS);
+    assert_int_equal(call(9, ":large").error, MESH_OK);
+    end();
+}
+
+static void waiting_calls_are_limited(void **state)
+{
+    struct outcome firsts[3], repeats[3];
+    const uint32_t usual = keys_waiters_max;
+    (void)state;
+    begin(FAKE_FILE, KEY_MS);
+    keys_waiters_max = 2;
+    for (int i = 0; i < 3; i++) {
+        call_async(i, ":defer", &firsts[i]);
+        call_async(0, ":defer", &repeats[i]);
+    }
+    assert_int_equal(deferred_count, 2);
+    assert_string_equal(firsts[2].reason, "key_waiters");
+    assert_string_equal(repeats[2].reason, "key_waiters");
+    assert_int_equal(reached(LIMIT_KEY_WAITERS), 2);
+    mesh_test_advance(6000); /* the repeats time out, which makes room */
+    call_async(0, ":defer", &repeats[2]);
+    assert_int_equal(mesh_replyf(deferred[0], "5"), MESH_OK);
+    mesh_test_settle();
+    assert_int_equal(repeats[2].number, 5);
+    assert_int_equal(call(2, "nil").error, MESH_OK);
+    keys_waiters_max = usual;
+    end();
+}
+
+/* ---- Expiry ---- */
+
+enum presence { RUNNING, PASSIVATED, FORGOTTEN, PRESENCES };
+
+static void expire(enum engine engine, enum presence presence, int count)
+{
+    begin(engine, KEY_MS);
+    call_keys(1, count);
+    mesh_test_advance(KEY_MS / 2);
+    call_keys(count + 1, count + 1);
+    if (presence == FORGOTTEN)
+        (void)mesh_test_call(node, "shop", "Till", "a", ":forget");
+    if (presence == PASSIVATED)
+        passivate();
+    mesh_test_advance(KEY_MS / 2 - 1000);
+    assert_int_equal(stored_keys(), count + 1);
+    mesh_test_advance(KEY_MS / 4);
+    assert_int_equal(stored_keys(), 1);
+    assert_true(engine == REAL_FILE || fake.largest_save <= CACHED / 4 + 1);
+    mesh_test_advance(KEY_MS / 2);
+    assert_int_equal(stored_keys(), 0);
+    assert_int_equal(is_stored(), presence != FORGOTTEN);
+    assert_int_equal(read_stats().processes, presence == RUNNING);
+    assert_int_equal(starts, 1);
+    end();
+}
+
+static void expired_keys_are_deleted_while_the_node_runs(void **state)
+{
+    (void)state;
+    for (enum engine engine = FAKE_FILE; engine < ENGINES; engine++)
+        for (enum presence presence = RUNNING; presence < PRESENCES; presence++) {
+            expire(engine, presence, 2);
+            expire(engine, presence, 3 * CACHED);
+        }
+}
+
+static void a_reminder_does_not_hide_an_expiry(void **state)
+{
+    (void)state;
+    begin(FAKE_FILE, 20000);
+    assert_int_equal(call(1, "{:remind, 5000}").error, MESH_OK);
+    mesh_test_advance(60000);
+    assert_int_equal(fired, 1);
+    assert_int_equal(stored_keys(), 0);
+    end();
+}
+
+static void a_key_that_is_used_again_survives_the_sweep(void **state)
+{
+    struct outcome again;
+    (void)state;
+    begin(FAKE_FILE, KEY_MS);
+    call_keys(1, MANY);
+    passivate();
+    keys_cached = 8 * MANY; /* one batch takes them all */
+    fake.fail = 6;          /* the new row stays unsaved, so the store lists the old one as expired */
+    send_call(1, "nil", &again);
+    world_set_skew(world_here(__func__), node, 2 * (int64_t)KEY_MS);
+    mesh_test_advance(2000);
+    assert_int_equal(again.number, MANY + 1);
+    assert_int_equal(stored_keys(), 1);
+    passivate();
+    assert_int_equal(call(1, "nil").number, MANY + 1);
+    end();
+}
+
+static void a_far_expiry_causes_no_work(void **state)
+{
+    (void)state;
+    begin(FAKE_FILE, 0);
+    call_keys(1, MANY);
+    passivate();
+    const uint32_t before = fake.loads + fake.polls + fake.scans;
+    mesh_test_advance(KEYS_DEFAULT_MS - HOUR_MS);
+    assert_int_equal(fake.loads + fake.polls + fake.scans, before);
+    mesh_test_advance(3 * (uint64_t)HOUR_MS);
+    assert_int_equal(stored_keys(), 0);
+    end();
+}
+
+static void forgetting_keeps_the_keys_that_are_not_loaded(void **state)
+{
+    (void)state;
+    begin(FAKE_SHARED, KEY_MS);
+    call_keys(1, MANY);
+    passivate();
+    (void)mesh_test_call(node, "shop", "Till", "a", ":forget");
+    mesh_test_advance(60000);
+    call_keys(1, MANY);
+    end();
+}
+
+/* ---- The scheduler ---- */
+
+static void a_step_back_of_the_clock_is_logged(void **state)
+{
+    (void)state;
+    begin(FAKE_FILE, KEY_MS);
+    (void)mesh_test_call(node, "shop", "Till", "a", "{:remind, 10000}");
+    world_set_skew(world_here(__func__), node, -HOUR_MS);
+    mesh_test_advance(HOUR_MS);
+    assert_int_equal(clock_steps, 1);
+    assert_int_equal(fired, 0);
+    mesh_test_advance(10000);
+    assert_int_equal(fired, 1);
+    end();
+}
+
+static void work_beyond_the_limit_of_the_scheduler_is_polled(void **state)
+{
+    const uint32_t usual = due_items_max;
+    char id[16];
+    (void)state;
+    begin(FAKE_FILE, KEY_MS);
+    due_items_max = 8;
+    for (int i = 0; i < 20; i++) {
+        snprintf(id, sizeof id, "%d", i);
+        (void)mesh_test_call(node, "shop", "Till", id, i < 19 ? "{:remind, 20000}" : "{:remind, 5000}");
+    }
+    mesh_test_advance(5000);
+    assert_true(reached(LIMIT_DUE_ITEMS) >= 16);
+    assert_int_equal(fired, 1); /* later work has not taken its room */
+    mesh_test_advance(20000);
+    assert_int_equal(fired, 20);
+    assert_true(fake.polls < 30);
+    due_items_max = usual;
+    end();
+}
+
+static void remove_and_expect_warning(const char *new_capability, const char *new_module)
+{
+    begin(FAKE_FILE, KEY_MS);
+    (void)mesh_test_call(node, "shop", "Till", "a", "{:remind, 3000}");
+    assert_int_equal(mesh_node_stop(node), MESH_OK);
+    start_as("a@test", new_capability, new_module);
+    (void)mesh_test_call(node, new_capability, new_module, "b", "{:remind, 100000}");
+    mesh_test_advance(3000);
+    assert_int_equal(warnings, 1);
+    assert_string_equal(warned, "shop Till");
+    const uint32_t polls = fake.polls;
+    mesh_test_advance(HOUR_MS - 10000);
+    assert_int_equal(fired, 1);
+    assert_int_equal(warnings, 6);
+    assert_true(fake.polls - polls < 2 * HOUR_MS / DUE_POLL_MS);
+    fake_write(&fake, &(struct store_id){mesh_str("shop"), mesh_str("Till"), mesh_str("a")}, (struct store_version){0},
+               (mesh_bytes){0});
+    mesh_test_advance(HOUR_MS);
+    assert_int_equal(warnings, 6);
+    end();
+}
+
+static void work_of_a_removed_module_or_capability_is_reported(void **state)
+{
+    (void)state;
+    remove_and_expect_warning("shop", "Renamed");
+    remove_and_expect_warning("renamed", "Till");
+}
+
+static void work_of_a_peer_is_not_reported(void **state)
+{
+    (void)state;
+    clustered = true;
+    begin(FAKE_SHARED, KEY_MS);
+    (void)mesh_test_call(node, "shop", "Till", "a", "{:remind, 30000}");
+    start_as("b@test", "other", "Other");
+    mesh_test_advance(20000);
+    assert_int_equal(durable_peers_of(&node->durable, mesh_str("shop")), DURABLE_CURRENT_PEERS);
+    assert_int_equal(warnings, 0);
+    end();
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(few_keys_need_no_lookup),
+        cmocka_unit_test(evicted_keys_are_found_and_new_ones_need_no_lookup),
+        cmocka_unit_test(a_restarted_process_builds_a_filter_from_a_database),
+        cmocka_unit_test(a_failed_lookup_does_not_run_the_handler),
+        cmocka_unit_test(unsaved_keys_are_not_evicted),
+        cmocka_unit_test(a_deferred_reply_reaches_an_evicted_key),
+        cmocka_unit_test(keys_are_limited_only_beside_an_older_node),
+        cmocka_unit_test(waiting_calls_are_limited),
+        cmocka_unit_test(expired_keys_are_deleted_while_the_node_runs),
+        cmocka_unit_test(a_reminder_does_not_hide_an_expiry),
+        cmocka_unit_test(a_key_that_is_used_again_survives_the_sweep),
+        cmocka_unit_test(a_far_expiry_causes_no_work),
+        cmocka_unit_test(forgetting_keeps_the_keys_that_are_not_loaded),
+        cmocka_unit_test(a_step_back_of_the_clock_is_logged),
+        cmocka_unit_test(work_beyond_the_limit_of_the_scheduler_is_polled),
+        cmocka_unit_test(work_of_a_removed_module_or_capability_is_reported),
+        cmocka_unit_test(work_of_a_peer_is_not_reported),
+    };
+    return cmocka_run_group_tests(tests, folder_make, folder_remove);
+}
