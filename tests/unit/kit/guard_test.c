@@ -187,9 +187,11 @@ static void the_address_sanitizer_sees_the_first_byte(void **state)
 {
     (void)state;
     in_child(without_the_option, "checked", &end);
-    assert_says(&end, "AddressSanitizer: use-after-poison");
+    assert_says(&end, "WRITE of size 1");
+    assert_says(&end, " in handle_call ");
     in_child(without_the_option, "slack", &end);
-    assert_says(&end, "AddressSanitizer: use-after-poison");
+    assert_says(&end, "WRITE of size 1");
+    assert_says(&end, " in handle_call ");
 }
 #endif
 
