@@ -71,6 +71,7 @@ spec:
         prometheus.io/port: "8080"
         prometheus.io/path: /metrics
     spec:
+      restartPolicy: Always               # a handler that segfaults ends its node; Kubernetes never gives up on it
       terminationGracePeriodSeconds: 90   # more than preStop and drain-ms together
       automountServiceAccountToken: false # DNS is all that is asked
       securityContext:

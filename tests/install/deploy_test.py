@@ -203,6 +203,9 @@ for name in os.listdir(f"{sources}/deploy/systemd"):
     for words in re.findall(r"^Exec\w+=/usr/bin/mesh (.*)$", units[name], re.M):
         check(words.split()[0] in ("check-config", "run", "epmd"), f"a command: {words}")
 check(sorted(units) == ["mesh-epmd.service", "mesh@.service"], f"the units: {sorted(units)}")
+unit_section, service_section = (part.splitlines() for part in units["mesh@.service"].split("[Service]"))
+check("StartLimitIntervalSec=0" in unit_section and "Restart=on-failure" in service_section,
+      "a node that crashes is restarted without a limit")
 if shutil.which("systemd-analyze"):
     with tempfile.TemporaryDirectory() as folder:
         paths = [f"{folder}/{name.replace('@', '@game')}" for name in units]
