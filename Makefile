@@ -24,7 +24,7 @@ dev: build ## Build, and start a session of mesh shell with a node name
 demo: ## Install missing packages, build, and run the word count demo
 	@scripts/demo.sh
 
-demo-cluster: ## Run the cluster demo: a node is killed, one is drained, one joins
+demo-cluster: ## Run the cluster demo: a node is killed, one is drained, one joins, a handler segfaults
 	@scripts/demo-cluster.sh
 
 demo-beam: ## Run the demo with two Elixir and two C nodes: one of each kind is killed

@@ -168,4 +168,16 @@ static const mesh_module account = {.size = sizeof account,
                                     .handle_cast = handle_cast,
                                     .handle_info = handle_info};
 
-MESH_PLUGIN(&account);
+static volatile int *volatile nowhere;
+
+/* For the demo: a module with a bug. */
+static int segfault(mesh_process *self, void *state, mesh_from from, mesh_term message)
+{
+    (void)self, (void)state;
+    *nowhere = 1;
+    return mesh_reply(from, message);
+}
+
+static const mesh_module faulty = {.size = sizeof faulty, .name = "Faulty", .handle_call = segfault};
+
+MESH_PLUGIN(&account, &faulty);

@@ -1,20 +1,23 @@
 /* Cluster demo: four nodes on one machine (game, chat, payment, and a node with all three capabilities) serve the calls
- * of a fifth. One node is killed, one is drained, and one joins. The final table is computed from the history of all
- * calls and activations (history.h).
+ * of a fifth. One node is killed, one is drained, one joins, and a handler segfaults on another. The final table is
+ * computed from the history of all calls and activations (history.h).
  *
  *    mesh_demo_cluster --mesh PROGRAM --module FILE --out FOLDER [--json]
  *
- * Exits with 0 if no process was duplicated, every call had an outcome, and only the kill failed calls; else with 1. */
+ * Exits with 0 if no process was duplicated, every call had an outcome, and only the kill failed calls or lost updates;
+ * else with 1. */
 #include <errno.h>
 #include <inttypes.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/resource.h>
 #include <sys/stat.h>
 
 #include "base/alloc.h"
 #include "base/clock.h"
+#include "base/wait.h"
 #include "cli/text/args.h"
 #include "cli/text/columns.h"
 #include "cli/text/text.h"
@@ -44,7 +47,7 @@ enum {
 struct phase {
     const char *what;
     struct change change; /* CHANGE_SPLIT: nothing is done */
-    uint64_t calls, failed, doubled;
+    uint64_t calls, failed, lost, doubled;
     struct moves moves;
     double outage_ms;
 };
@@ -52,10 +55,10 @@ struct phase {
 static const char *const game[] = {"game", NULL}, *const chat[] = {"chat", NULL}, *const payment[] = {"payment", NULL},
                          *const all[] = {"game", "chat", "payment", NULL};
 
-enum { STEADY, KILLED, DRAINED, JOINED, PHASES };
+enum { STEADY, KILLED, DRAINED, JOINED, CRASHED, PHASES };
 
 static const char *const titles[PHASES] = {"four nodes, undisturbed", "chat is killed (-9)", "payment is drained",
-                                           "a node joins, with all three"};
+                                           "a node joins, with all three", "a handler on game segfaults"};
 
 /* ---- playing ----------------------------------------------------------------------------------------------------- */
 
@@ -88,6 +91,32 @@ static void next_phase(struct run *r)
     r->title = titles[r->step++];
 }
 
+/* Calls a process with a bug on the node `game`, and waits until that node has died. */
+static bool crash_game(struct run *r)
+{
+    mesh_node *caller = r->load.nodes[0];
+    char id[16], owner[MESH_NAME_SIZE] = "";
+    for (int n = 0; n < IDS && strcmp(owner, r->fleet.nodes[GAME].name) != 0; n++) {
+        snprintf(id, sizeof id, "bug%d", n);
+        (void)mesh_owner_node(caller, mesh_shard_for(mesh_str(id)), "game", owner, sizeof owner);
+    }
+    const mesh_request request = {.module = "Faulty", .capability = "game", .id = mesh_str(id), .timeout_ms = WARM_MS};
+    mesh_result result;
+    const int first = mesh_call(caller, &request, &result);
+    mesh_result_release(&result);
+    bool died = false;
+    for (const uint64_t until_ns = clock_now_ns() + WARM_MS * UINT64_C(1000000); !died && clock_now_ns() < until_ns;) {
+        wait_ns(1000000);
+        died = fleet_has_crashed(&r->fleet, GAME);
+    }
+    const int second = mesh_call(caller, &request, &result);
+    mesh_result_release(&result);
+    progress_clear(&r->progress);
+    fprintf(stderr, "The call that segfaulted got %s, and its repeat on another node %s.\n", mesh_error_name(first),
+            mesh_error_name(second));
+    return died && first == MESH_ECRASHED && second == MESH_EBACKOFF;
+}
+
 static bool play(struct run *r)
 {
     bool done = true;
@@ -105,6 +134,10 @@ static bool play(struct run *r)
     run_change(r, CHANGE_JOIN, MORE);
     done &= fleet_start(&r->fleet, MORE);
     run_wait(r, PHASE_MS);
+    next_phase(r);
+    run_change(r, CHANGE_LEAVE, GAME);
+    done &= crash_game(r);
+    run_wait(r, STEADY_MS);
     run_settled(r);
     load_end(&r->load);
     return done;
@@ -115,6 +148,24 @@ static bool play(struct run *r)
 static bool is_in(const struct phase *p, uint64_t ns)
 {
     return ns >= p->change.from_ns && ns < p->change.until_ns;
+}
+
+/* Counts the answered updates that a later answer in the phase lacks. */
+static uint64_t count_lost(const struct phase *p, const struct history *h)
+{
+    const struct call_record **latest = must_calloc(h->ids, sizeof *latest);
+    uint64_t lost = 0;
+    for (const struct call_record *c = h->calls; c < h->calls + h->call_count; c++) {
+        if (!call_succeeded(c))
+            continue;
+        const struct call_record *before = latest[c->id];
+        const int64_t found = c->value - call_adds(c);
+        if (before != NULL && call_end_ns(before) <= c->start_ns && found < before->value && is_in(p, call_end_ns(c)))
+            lost += (uint64_t)(before->value - found);
+        latest[c->id] = c;
+    }
+    free(latest);
+    return lost;
 }
 
 /* A call counts where it began, a failure where it ended: what is on its way when a node is killed fails by that. */
@@ -128,6 +179,7 @@ static void count_phase(struct phase *p, const struct run *r)
         p->calls += is_in(p, c->start_ns);
         p->failed += is_in(p, end_ns) && c->error != MESH_OK;
     }
+    p->lost = count_lost(p, h);
     p->doubled = history_doubled(h, p->change.from_ns, p->change.until_ns);
     history_moves(h, &p->change, &p->moves);
     const size_t count = history_outages(h, &p->change, r->load.watch_ids, r->load.watch_count, outages);
@@ -138,13 +190,15 @@ static void count_phase(struct phase *p, const struct run *r)
 
 static struct columns *tabulate(const struct phase *phases, size_t count)
 {
-    static const char *const headings[] = {"what", "calls", "failed", "moved", "moved_least", "doubled", "outage_ms"};
+    static const char *const headings[] = {"what",  "calls",       "failed",  "lost",
+                                           "moved", "moved_least", "doubled", "outage_ms"};
     struct columns *table = columns_create(headings, sizeof headings / sizeof headings[0]);
     for (size_t i = 0; i < count; i++) {
         const struct phase *p = &phases[i];
         columns_text(table, mesh_str(p->what));
         columns_number(table, (int64_t)p->calls);
         columns_number(table, (int64_t)p->failed);
+        columns_number(table, (int64_t)p->lost);
         columns_number(table, (int64_t)p->moves.moved);
         columns_number(table, (int64_t)p->moves.least);
         columns_number(table, (int64_t)p->doubled);
@@ -185,6 +239,7 @@ static bool judge(const struct phase *phases, const struct run *r)
     for (size_t i = 0; i < PHASES; i++) {
         good &= expect_none(phases[i].doubled, "processes were active twice");
         good &= i == KILLED || expect_none(phases[i].failed, "calls failed, and not by the kill");
+        good &= i == KILLED || expect_none(phases[i].lost, "updates were lost, and not by the kill");
     }
     if (!good && (double)r->load.stall_ns / 1e6 >= (double)STOOD_STILL_MS)
         fprintf(stderr, "demo: the machine stood still for %.0f ms meanwhile\n", (double)r->load.stall_ns / 1e6);
@@ -209,8 +264,11 @@ static bool tell(struct run *r, bool json)
     } else {
         columns_print(table, stdout, terminal_colours(stdout));
         print_kinds(h);
-        puts("moved: processes that went to another node; doubled: active twice at a time; outage: the longest time\n"
-             "without an answer of a process that was moved or lost, or of any where nothing was done");
+        puts("lost: answered updates; moved: processes that went to another node; doubled: active twice at a time;\n"
+             "outage: the longest time without an answer of a process that was moved or lost, or of any where nothing\n"
+             "was done");
+        if (phases[CRASHED].failed + phases[CRASHED].lost == 0)
+            puts("Nobody else noticed the segfault: no other call failed, and no update was lost.");
     }
     columns_destroy(table);
     return judge(phases, r);
@@ -248,6 +306,7 @@ int main(int argc, char **argv)
         return 2;
     }
     signal(SIGPIPE, SIG_IGN);
+    setrlimit(RLIMIT_CORE, &(struct rlimit){0});
     if (mkdir(options.folder, 0755) != 0 && errno != EEXIST) {
         perror(options.folder);
         return 1;
@@ -258,7 +317,8 @@ int main(int argc, char **argv)
         fprintf(
             stderr,
             "Four nodes start: game, chat, payment, and one that can do all three. A fifth calls 3,000 processes of\n"
-            "theirs. Then one node is killed, one drained, and one joins. Workers per node: %" PRIu32 ".\n",
+            "theirs. Then one node is killed, one drained, one joins, and a handler segfaults. Workers per node: "
+            "%" PRIu32 ".\n",
             r->fleet.workers);
     good = good && begin(r) && play(r);
     progress_clear(&r->progress);

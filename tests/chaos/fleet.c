@@ -19,7 +19,7 @@
 
 #include "wall_clock.h"
 
-enum { READY_MS = 100000, END_MS = 100000, LOOK_MS = 2, WORDS_MAX = 40 + 2 * FLEET_MAX, PATH_SIZE = 512 };
+enum { READY_MS = 100000, END_MS = 100000, LOOK_MS = 2, WORDS_MAX = 48 + 2 * FLEET_MAX, PATH_SIZE = 512 };
 
 static const char cookie[] = "chaos";
 
@@ -127,6 +127,8 @@ static void make_words(const struct fleet *f, const struct fleet_node *n, struct
         words[count++] = "--capability";
         words[count++] = *c;
     }
+    for (const char *const *flag = f->flags; flag != NULL && *flag != NULL; flag++)
+        words[count++] = *flag;
     if (f->store != NULL) {
         words[count++] = "--store";
         words[count++] = f->store;
@@ -204,6 +206,14 @@ bool fleet_await(struct fleet *f, size_t node, uint32_t timeout_ms)
     return false;
 }
 
+void fleet_poll_ready(struct fleet *f, size_t node)
+{
+    struct fleet_node *n = &f->nodes[node];
+    struct pollfd fd = {.fd = n->out, .events = POLLIN};
+    if (!atomic_load(&n->serves) && poll(&fd, 1, 0) > 0 && (fd.revents & POLLIN) != 0) /* it prints nothing else */
+        (void)fleet_await(f, node, READY_MS);
+}
+
 bool fleet_start(struct fleet *f, size_t node)
 {
     return fleet_launch(f, node) && fleet_await(f, node, READY_MS);
@@ -235,6 +245,21 @@ bool fleet_has_exited(struct fleet *f, size_t node)
     if (!WIFEXITED(status) || WEXITSTATUS(status) != 0) {
         fprintf(stderr, "chaos: %s has ended with the status %#x: see %s/%s.log\n", n->name, (unsigned)status,
                 f->folder, n->alias);
+        f->faults++;
+    }
+    reap(f, n, clock_now_ns());
+    return true;
+}
+
+bool fleet_has_crashed(struct fleet *f, size_t node)
+{
+    struct fleet_node *n = &f->nodes[node];
+    int status;
+    if (n->pid == 0 || waitpid(n->pid, &status, WNOHANG) == 0)
+        return false;
+    if (!WIFSIGNALED(status)) {
+        fprintf(stderr, "chaos: %s has exited with %d: see %s/%s.log\n", n->name, WEXITSTATUS(status), f->folder,
+                n->alias);
         f->faults++;
     }
     reap(f, n, clock_now_ns());

@@ -36,6 +36,7 @@ struct fleet {
     const char *program, *module, *folder; /* not copied, as `store` */
     const char *store;                     /* of all nodes; NULL: they have none */
     const char *clock;                     /* the library of wall_clock.h; NULL: no clock can be stepped */
+    const char *const *flags;              /* further words for every node, at most 8; NULL ends them. May be NULL */
     uint32_t workers;                      /* of every node, also of those of this program */
     struct fleet_node nodes[FLEET_MAX];
     size_t count;
@@ -63,6 +64,12 @@ bool fleet_start(struct fleet *f, size_t node);
 /* Only the first half, and whether it has said that it serves, without waiting for longer than timeout_ms. */
 bool fleet_launch(struct fleet *f, size_t node);
 bool fleet_await(struct fleet *f, size_t node, uint32_t timeout_ms);
+
+/* Sets `serves` if a launched node has said so by now. */
+void fleet_poll_ready(struct fleet *f, size_t node);
+
+/* Whether a running node has ended since. That counts as a fault unless a signal has ended it. */
+bool fleet_has_crashed(struct fleet *f, size_t node);
 
 /* SIGTERM, until it has ended. False: not within the time, or not with 0. */
 bool fleet_drain(struct fleet *f, size_t node);

@@ -14,13 +14,15 @@ cp "$dir/out.json" "$dir/out"
 [ "$code" = 0 ] || fail "exit code $code"
 perl -MJSON::PP -0777 -e '
     my $rows = decode_json(<>);
-    die "not four rows\n" if @$rows != 4;
+    die "not five rows\n" if @$rows != 5;
     for my $row (@$rows) {
         die "$row->{what}: doubled\n" if $row->{doubled} != 0;
         die "$row->{what}: too few calls\n" if $row->{calls} < 1000;
     }
+    die "the kill lost nothing\n" if $rows->[1]{lost} == 0;
+    die "the segfault was noticed\n" if $rows->[4]{failed} + $rows->[4]{lost} != 0;
     die "nothing was undisturbed\n" if $rows->[0]{moved} != 0;
-    for my $i (1 .. 3) { die "$rows->[$i]{what}: nothing moved\n" if $rows->[$i]{moved_least} == 0 }
+    for my $i (1 .. 4) { die "$rows->[$i]{what}: nothing moved\n" if $rows->[$i]{moved_least} == 0 }
 ' "$dir/out.json" || fail "the table"
 run 2 "$program" --mesh "$2"
 has_error '^usage: '
