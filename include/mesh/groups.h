@@ -30,7 +30,7 @@ enum { MESH_TOPIC_MAX = 4096 };
 
 /* Subscribes the calling process to a topic: its handle_info receives every message published from now on, including
  * its own. Subscribing twice has no further effect. A node that has only just connected may miss the first messages.
- * Errors: MESH_EINVAL (NULL, or a topic over MESH_TOPIC_MAX bytes), MESH_ENOMEM.
+ * Errors: MESH_EINVAL (NULL, or a topic over MESH_TOPIC_MAX bytes), MESH_ENOMEM, MESH_ELIMIT (a million topics).
  * In Elixir: Phoenix.PubSub.subscribe/2. */
 MESH_API int mesh_subscribe(mesh_process *self, mesh_bytes topic);
 
@@ -58,7 +58,7 @@ MESH_API int mesh_publish(mesh_node *node, mesh_bytes topic, mesh_term message);
 
 /* Adds the calling process to a group in a scope (NULL for the default scope). Joining twice has no further effect.
  * Errors: MESH_EINVAL (self or group.data is NULL), MESH_EBADNAME (scope), MESH_EBADTERM, MESH_ETOOBIG, MESH_ELIMIT
- * (the node has 1,024 scopes), MESH_ENOMEM.
+ * (the node has 1,024 scopes, or the process a million groups in this one), MESH_ENOMEM.
  * In Elixir: :pg.join/3. */
 MESH_API int mesh_group_join(mesh_process *self, const char *scope, mesh_term group);
 

@@ -79,7 +79,7 @@ MESH_API int mesh_forget(mesh_process *self);
  * the reason, as in OTP. Later casts and infos are dropped and counted, and monitors and links receive the reason.
  * Unlike with mesh_stop, no message is passed on to a new process with the same id.
  * Errors: MESH_EINVAL (NULL, including reason.data), MESH_EBADTERM, MESH_ETOOBIG, MESH_ENOPROCESS, MESH_ENOMEM,
- * MESH_EBUSY (the queue for the process's node is full).
+ * MESH_EBUSY (as for mesh_monitor; locally only for a signal that the process would trap).
  * In Elixir: Process.exit/2. */
 MESH_API int mesh_exit(mesh_node *node, const mesh_pid *pid, mesh_term reason);
 
@@ -100,8 +100,9 @@ MESH_API int mesh_send(mesh_node *node, const mesh_pid *pid, mesh_term message);
 /* Monitors the process pid, and writes the monitor's reference to *ref. When that process ends, the calling process's
  * handle_info receives {:DOWN, ref, :process, pid, reason}, once. If the process does not exist, the message arrives
  * immediately with the reason :noproc.
- * Errors: MESH_EINVAL, MESH_ENOMEM; for a remote process also MESH_EBUSY, and MESH_ELIMIT (this node has a million
- * remote monitors and links).
+ * Errors: MESH_EINVAL, MESH_ENOMEM, MESH_ELIMIT (this process has a million monitors, or this node a million remote
+ * monitors and links), MESH_EBUSY (the queue for the other node is full; or the process's mailbox is, and so is the
+ * node's memory for queued messages).
  * In Elixir: Process.monitor/1. */
 MESH_API int mesh_monitor(mesh_process *self, const mesh_pid *pid, mesh_ref *ref);
 

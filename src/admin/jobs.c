@@ -11,6 +11,7 @@
 #include "admin/view.h"
 #include "base/alloc.h"
 #include "base/half_quota.h"
+#include "base/limits.h"
 #include "durable/keys.h"
 #include "inspect/busiest.h"
 #include "inspect/waiting.h"
@@ -164,6 +165,8 @@ static enum spawn_outcome jobs_start(struct functions *f, const struct spawn_cal
     /* Relaxed: only a counter. */
     uint32_t jobs = atomic_fetch_add_explicit(&f->jobs, 1, memory_order_relaxed);
     struct jobs_job *job = jobs < FUNCTIONS_JOBS_MAX ? jobs_make(f, call, work_fn) : NULL;
+    if (jobs >= FUNCTIONS_JOBS_MAX)
+        limit_reached(f->node->runtime.limits, LIMIT_INCOMING_CALLS);
     if (job != NULL)
         job->uses_store = uses_store;
     enum spawn_outcome outcome =
@@ -183,7 +186,7 @@ enum spawn_outcome job_start_with_store(struct functions *f, const struct spawn_
                                         mesh_buf *result)
 {
     if (!half_quota_acquire(&f->store_jobs, FUNCTIONS_JOBS_MAX))
-        return jobs_failed(MESH_EBUSY, result);
+        return jobs_failed(limit_refuse(f->node->runtime.limits, LIMIT_INCOMING_CALLS, MESH_EBUSY), result);
     const enum spawn_outcome outcome = jobs_start(f, call, true, true, work_fn, result);
     if (outcome != SPAWN_LATER)
         half_quota_release(&f->store_jobs);
@@ -212,7 +215,7 @@ static int jobs_call(struct functions *f, const mesh_request *request, mesh_resu
     const bool durable = runtime_is_durable(rt, request->module, request->capability);
     int rc = MESH_ESTOPPING;
     if (durable && !half_quota_acquire(&f->store_jobs, FUNCTIONS_JOBS_MAX))
-        return MESH_EBUSY;
+        return limit_refuse(rt->limits, LIMIT_INCOMING_CALLS, MESH_EBUSY);
     if (node_enter_rpc(f->node)) {
         rc = call_run(rt, request, answer);
         node_leave_rpc(f->node);

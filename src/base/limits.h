@@ -36,6 +36,24 @@ struct logger;
     X(LIMIT_DUE_ITEMS, "due_items")                                                                                    \
     X(LIMIT_UNSAVED_BYTES, "unsaved_bytes")                                                                            \
     X(LIMIT_STORE_LOADS, "store_loads")                                                                                \
+    X(LIMIT_THREADS, "max_threads")                                                                                    \
+    X(LIMIT_SNAPSHOT_BYTES, "max_snapshot_bytes")                                                                      \
+    X(LIMIT_ASYNC_CALLS, "async_calls")                                                                                \
+    X(LIMIT_MONITORS, "monitors")                                                                                      \
+    X(LIMIT_SUBSCRIPTIONS, "subscriptions")                                                                            \
+    X(LIMIT_SCOPES, "scopes")                                                                                          \
+    X(LIMIT_GROUP_MEMBERS, "group_members")                                                                            \
+    X(LIMIT_GLOBAL, "global")                                                                                          \
+    X(LIMIT_CAPABILITIES, "capabilities")                                                                              \
+    X(LIMIT_WAITING_REQUESTS, "waiting_requests")                                                                      \
+    X(LIMIT_PEER_CALLS, "peer_calls")                                                                                  \
+    X(LIMIT_INCOMING_CALLS, "incoming_calls")                                                                          \
+    X(LIMIT_SEND_QUEUE, "send_queue")                                                                                  \
+    X(LIMIT_CONNECT_QUEUE, "connect_queue")                                                                            \
+    X(LIMIT_CONNECTING, "connecting")                                                                                  \
+    X(LIMIT_REMOTE_RELATIONS, "remote_relations")                                                                      \
+    X(LIMIT_EXPORTS, "exports")                                                                                        \
+    X(LIMIT_DEADLOCK_PROBES, "deadlock_probes")                                                                        \
     /* end of LIMITS */
 
 #define LIMITS_ENUMERATOR(limit, name) limit,

@@ -11,6 +11,7 @@
 
 #include "base/alloc.h"
 #include "base/clock.h"
+#include "base/limits.h"
 #include "base/random.h"
 #include "distribution/flags.h"
 #include "distribution/net_io.h"
@@ -494,6 +495,7 @@ void attempt_accept(struct net *net, int fd)
     net_count(&net->accepted, 1);
     if (!peers_admit(&net->peers)) {
         net_count(&net->rejected, 1);
+        limit_reached(net->runtime->limits, LIMIT_CONNECTING);
         log_limited(&net->runtime->log, &net->log_accept, clock_now_ns(), MESH_LOG_WARN,
                     "connection rejected: too many handshakes in progress",
                     log_number("under_way", net->peers.half_open));

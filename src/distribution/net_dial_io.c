@@ -5,6 +5,7 @@
 
 #include "base/alloc.h"
 #include "base/descriptors.h"
+#include "base/limits.h"
 #include "base/random.h"
 #include "distribution/net_io.h"
 
@@ -204,6 +205,7 @@ void dial_add(struct net *net, const char *name)
     if (*dial_find_entry(net, bytes) != NULL)
         return;
     if (net->dial_count == NET_DIALS_MAX) {
+        limit_reached(net->runtime->limits, LIMIT_CONNECTING);
         dial_report_failure(net, name, NET_FULL, REFUSAL_NONE);
         return;
     }

@@ -5,6 +5,7 @@
 #include "base/clock.h"
 #include "base/container_of.h"
 #include "base/hot_path.h"
+#include "base/limits.h"
 #include "base/wait.h"
 #include "distribution/net_io.h"
 #include "runtime/task.h"
@@ -61,6 +62,8 @@ static int net_link_put(struct net_link *link, const struct outbox_message *m)
     spin_unlock(&link->lock);
     if (enqueue)
         net_link_queue_flush(link);
+    else if (error == MESH_EBUSY)
+        limit_reached(link->net->runtime->limits, LIMIT_SEND_QUEUE);
     return error;
 }
 

@@ -8,6 +8,7 @@
 #include "base/alloc.h"
 #include "base/bytes.h"
 #include "base/clock.h"
+#include "base/limits.h"
 #include "base/wait.h"
 #include "runtime/actor.h"
 #include "runtime/coroutine.h"
@@ -15,6 +16,7 @@
 #include "runtime/runtime.h"
 #include "runtime/signals.h"
 #include "runtime/task.h"
+#include "runtime/trim.h"
 
 enum { GROUPS_REF_WORD = 2 }; /* third word of this service's references; see join.h and ref_tag.h */
 
@@ -47,14 +49,17 @@ static void groups_on_exit(void *context, struct worker *w, uint64_t number)
     (void)w;
     topics_remove_all(g->topics, number);
     pthread_mutex_lock(&g->lock);
-    for (struct scope *s = g->scopes; s != NULL; s = s->next)
+    for (struct scope *s = g->scopes; s != NULL; s = s->next) {
+        trim_note_freed(g->rt, pg_count_groups_of(s->pg, number));
         pg_process_exited(s->pg, number);
+    }
     pthread_mutex_unlock(&g->lock);
 }
 
 static void groups_init_service(struct groups *g)
 {
-    g->service = (struct service){.actions = &groups_actions, .context = g, .creation = g->rt->creation};
+    g->service = (struct service){
+        .actions = &groups_actions, .context = g, .creation = g->rt->creation, .limits = g->rt->limits};
     memcpy(g->service.self, g->rt->name, g->rt->name_size);
 }
 
@@ -111,6 +116,7 @@ static struct scope *groups_create_scope(struct groups *g, const char *name)
                                      .name = s->name,
                                      .number = (uint64_t)s->index << 32 | PIDS_GROUPS,
                                      .ref_word = GROUPS_REF_WORD,
+                                     .max_own_groups = g->rt->max_relations,
                                      .key = g->key};
     s->pg = pg_create(&config);
     s->next = g->scopes;
@@ -131,7 +137,12 @@ static struct scope *groups_find_scope(const struct groups *g, mesh_bytes name)
 struct scope *scope_get(struct groups *g, const char *name)
 {
     struct scope *s = groups_find_scope(g, mesh_str(name));
-    return s != NULL || g->scope_count == GROUPS_SCOPES_MAX ? s : groups_create_scope(g, name);
+    if (s != NULL)
+        return s;
+    if (g->scope_count < GROUPS_SCOPES_MAX || strcmp(name, GROUPS_PUBSUB) == 0) /* topics need theirs */
+        return groups_create_scope(g, name);
+    limit_reached(g->rt->limits, LIMIT_SCOPES);
+    return NULL;
 }
 
 /* ---- peers ---- */
@@ -162,8 +173,11 @@ void groups_peer_down(struct groups *g, mesh_bytes peer)
     struct groups_peer *p = *at;
     if (p != NULL) {
         *at = p->next;
-        for (struct scope *s = g->scopes; s != NULL; s = s->next)
+        for (struct scope *s = g->scopes; s != NULL; s = s->next) {
+            const uint64_t members = pg_count(s->pg).members;
             pg_peer_down(s->pg, peer);
+            trim_note_freed(g->rt, members - pg_count(s->pg).members);
+        }
         publish_refresh(g);
         pthread_cond_broadcast(&g->changed);
     }

@@ -16,6 +16,7 @@
 #include "runtime/fanout.h"
 #include "runtime/runtime.h"
 #include "runtime/task.h"
+#include "runtime/trim.h"
 
 enum { TOPICS_STRIPES = 64, TOPICS_STACK_ARRAY_MAX = 64 };
 
@@ -129,6 +130,7 @@ static void topics_trim(struct topics_stripe *stripe, struct topic *topic)
     if (topic->subscribers.count > 0)
         return;
     hash_table_remove(&stripe->table, &topic->hashed);
+    hash_table_shrink(&stripe->table);
     free(topic);
 }
 
@@ -198,6 +200,7 @@ static void topics_trim_subscriber(struct topics_stripe *stripe, struct subscrib
     if (s->topics.count > 0)
         return;
     hash_table_remove(&stripe->table, &s->hashed);
+    hash_table_shrink(&stripe->table);
     free(s);
 }
 
@@ -211,12 +214,15 @@ int topics_add(struct topics *t, mesh_bytes topic, uint64_t number)
     struct topics_stripe *stripe = topics_lock_subscriber(t, number, &s);
     if (s == NULL)
         s = topics_insert_subscriber(t, stripe, number);
-    const bool recorded = s != NULL && index_set_add(&s->topics, (uintptr_t)entered);
+    const bool full = s != NULL && s->topics.count >= t->rt->max_relations;
+    const bool recorded = s != NULL && !full && index_set_add(&s->topics, (uintptr_t)entered);
     if (s != NULL)
         topics_trim_subscriber(stripe, s);
     pthread_mutex_unlock(&stripe->lock);
     if (!recorded)
         topics_leave(t, entered, number);
+    if (full)
+        return limit_refuse(t->rt->limits, LIMIT_SUBSCRIPTIONS, MESH_ELIMIT);
     return recorded ? MESH_OK : MESH_ENOMEM;
 }
 
@@ -244,11 +250,13 @@ void topics_remove_all(struct topics *t, uint64_t number)
     struct topics_stripe *stripe = topics_lock_subscriber(t, number, &s);
     if (s != NULL)
         hash_table_remove(&stripe->table, &s->hashed);
+    hash_table_shrink(&stripe->table);
     pthread_mutex_unlock(&stripe->lock);
     if (s == NULL)
         return;
     for (uint32_t i = 0; i < s->topics.count; i++)
         topics_leave(t, (struct topic *)(uintptr_t)s->topics.numbers[i], number);
+    trim_note_freed(t->rt, s->topics.count);
     topics_drop_subscriber(&s->hashed);
 }
 

@@ -26,7 +26,7 @@ struct topics *topics_create(struct runtime *rt);
 /* Call after all processes and tasks have ended. */
 void topics_destroy(struct topics *t);
 
-/* Subscribe and unsubscribe. Idempotent; only the process itself may call them. Errors: MESH_ENOMEM. */
+/* Subscribe and unsubscribe. Idempotent; only the process itself may call them. Errors: MESH_ENOMEM, MESH_ELIMIT. */
 int topics_add(struct topics *t, mesh_bytes topic, uint64_t number);
 void topics_remove(struct topics *t, mesh_bytes topic, uint64_t number);
 

@@ -24,6 +24,7 @@
 #include "admin/arguments.h"
 #include "base/clock.h"
 #include "base/half_quota.h"
+#include "base/limits.h"
 #include "join/join.h"
 #include "node/membership_view.h"
 #include "node/node.h"
@@ -164,8 +165,10 @@ static int owner_serve(struct mesh_node *node, const struct spawn_call *call, co
     if (rc != MESH_OK)
         return rc;
     const bool durable = !cast && s.class->durable;
-    if (durable && !half_quota_acquire(&call->requester->durable, call->requester->max_calls))
+    if (durable && !half_quota_acquire(&call->requester->durable, call->requester->max_calls)) {
+        limit_reached(node->runtime.limits, LIMIT_INCOMING_CALLS);
         return stats_note_refused(&node->runtime, w, s.class, MESH_EBUSY);
+    }
     if (!cast) {
         s.deadline_ns = now_ns + (uint64_t)CALL_MS * 1000000;
         s.done = owner_on_done;

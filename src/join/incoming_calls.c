@@ -10,6 +10,7 @@
 #include "base/array.h"
 #include "base/bytes.h"
 #include "base/container_of.h"
+#include "base/limits.h"
 #include "distribution/frame.h"
 #include "join/join.h"
 #include "node/services/exports.h"
@@ -316,6 +317,8 @@ static void incoming_begin(struct join_peer *p, struct worker *w, const struct c
     struct incoming_entry *a = incoming_create(request, call, f);
     mesh_buf pid;
     if (a == NULL || !incoming_insert(&p->incoming, a)) {
+        if (a != NULL)
+            limit_reached(p->join->node->runtime.limits, LIMIT_INCOMING_CALLS);
         free(a);
         incoming_refuse(p, request);
         return;

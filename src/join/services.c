@@ -180,6 +180,7 @@ void services_begin(struct join *j, uint32_t creation)
         owner_begin(j->node);
     const struct system_config config = {.self = mesh_str(j->node->runtime.name),
                                          .creation = creation,
+                                         .limits = j->node->runtime.limits,
                                          .first_pid = PIDS_SERVICES,
                                          .ref_word = JOIN_REF_SERVICES,
                                          .seed = seed,

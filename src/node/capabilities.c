@@ -7,6 +7,7 @@
 #include <mesh/cluster.h>
 
 #include "base/alloc.h"
+#include "base/limits.h"
 #include "base/log.h"
 #include "durable/due.h"
 #include "node/membership.h"
@@ -151,7 +152,7 @@ static int capabilities_have_room(struct capabilities *caps, const char *const *
     log_write(&caps->runtime->log, MESH_LOG_ERROR, "too many capabilities for a cluster node",
               log_name("capability", mesh_str(names[count - 1])), log_number("capabilities", (int64_t)all),
               log_number("limit", MESH_CLUSTER_CAPABILITIES_MAX));
-    return MESH_ELIMIT;
+    return limit_refuse(caps->runtime->limits, LIMIT_CAPABILITIES, MESH_ELIMIT);
 }
 
 int capabilities_add(struct capabilities *caps, const char *const *names, size_t count,

@@ -7,14 +7,16 @@
 #include "base/array.h"
 #include "base/bytes.h"
 #include "base/hot_path.h"
+#include "base/limits.h"
 #include "node/links.h"
 #include "node/membership.h"
 #include "node/requests.h"
 #include "placement/phash2.h"
 #include "runtime/coroutine.h"
 #include "runtime/route.h"
+#include "runtime/runtime.h"
 
-enum { PENDING_ENTRIES_FIRST = 16 };
+enum { PENDING_ENTRIES_FIRST = 16, PENDING_ENTRIES_KEPT = 1024 };
 
 struct pending_calls *pending_create(uint16_t slot, uint32_t workers)
 {
@@ -69,6 +71,16 @@ static OFF_PATH bool pending_grow(struct pending_part *t)
     for (uint32_t i = old; i < t->entry_count; i++) /* t->free equals the old count, which is the first new entry */
         t->entries[i] = (struct pending_entry){.next_free = i + 1};
     return true;
+}
+
+/* Frees the entries that a burst has left. Serials continue, so a late reply still matches no later call. */
+static void pending_shrink(struct pending_part *t)
+{
+    if (t->entry_count <= PENDING_ENTRIES_KEPT || atomic_load_explicit(&t->count, memory_order_relaxed) > 0)
+        return;
+    free(t->entries);
+    t->entries = NULL;
+    t->entry_count = t->free = 0;
 }
 
 static struct pending_part *pending_part_of(struct pending_calls *calls, uint64_t number)
@@ -156,6 +168,7 @@ static struct node_link *pending_close_part(struct pending_part *t, struct list 
         if (q != NULL)
             list_append(out, &q->item.in);
     }
+    pending_shrink(t);
     spin_unlock(&t->lock);
     return link;
 }
@@ -192,6 +205,11 @@ static ON_PATH bool pending_is_full(const struct pending_calls *calls, const str
     return count >= max;
 }
 
+static OFF_PATH int pending_refuse(const struct pending_part *t)
+{
+    return limit_refuse(t->link->m->runtime->limits, LIMIT_PEER_CALLS, MESH_EBUSY);
+}
+
 /* Requires t->lock. */
 static ON_PATH int pending_check_room(const struct pending_calls *calls, struct pending_part *t, bool call,
                                       uint32_t max)
@@ -199,9 +217,9 @@ static ON_PATH int pending_check_room(const struct pending_calls *calls, struct 
     if (t->link == NULL)
         return MESH_EMOVED;
     if (call && pending_is_full(calls, t, max))
-        return MESH_EBUSY;
+        return pending_refuse(t);
     if (call && t->free == t->entry_count && !pending_grow(t))
-        return t->entry_count == PENDING_CALLS_MAX ? MESH_EBUSY : MESH_ENOMEM;
+        return t->entry_count == PENDING_CALLS_MAX ? pending_refuse(t) : MESH_ENOMEM;
     return MESH_OK;
 }
 
@@ -376,6 +394,7 @@ static void pending_collect_part(struct pending_part *t, uint64_t now_ns, struct
             due_ns = deadline_ns;
     }
     t->due_ns = due_ns < now_ns + PENDING_SCAN_NS ? now_ns + PENDING_SCAN_NS : due_ns;
+    pending_shrink(t);
 }
 
 void pending_collect_expired(struct pending_calls *calls, uint64_t now_ns, struct list *out)

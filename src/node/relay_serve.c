@@ -4,6 +4,7 @@
 #include "base/bytes.h"
 #include "base/half_quota.h"
 #include "base/hot_path.h"
+#include "base/limits.h"
 #include "node/links.h"
 #include "node/membership.h"
 #include "node/relay.h"
@@ -160,8 +161,10 @@ static ON_PATH int relay_serve_message(struct membership *m, struct worker *w, s
 {
     struct chain_entry own[MESSAGE_CHAIN_MAX];
     const bool durable = s->class->durable && sender->number != 0;
-    if (durable && !half_quota_acquire(&sender->from->durable, m->max_requests))
+    if (durable && !half_quota_acquire(&sender->from->durable, m->max_requests)) {
+        limit_reached(m->runtime->limits, LIMIT_INCOMING_CALLS);
         return stats_note_refused(m->runtime, w, s->class, MESH_EBUSY);
+    }
     relay_copy_chain(m->self_hash, chain, s->chain_count, own);
     s->chain = own;
     if (sender->number != 0) {

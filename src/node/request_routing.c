@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "base/limits.h"
 #include "node/links.h"
 #include "node/membership.h"
 #include "node/node.h"
@@ -66,7 +67,7 @@ static int request_park(struct membership *m, struct request *q, bool behind_rel
     if (q->class != NULL && !q->class->absent && q->class->max_mailbox < places)
         places = q->class->max_mailbox;
     if (behind_release && m->requests.parked_by_hash[q->hash % REQUEST_CELLS] >= places)
-        return MESH_EBUSY;
+        return limit_refuse(m->runtime->limits, LIMIT_MAILBOX, MESH_EBUSY);
     q->behind_release = behind_release;
     if (behind_release && q->cast)
         q->deadline_ns = 0;
@@ -198,6 +199,8 @@ static void request_submit_new(struct membership *m, struct request *q, struct r
     if (!m->closed && (m->requests.count >= m->max_requests || !request_may_wait(m, q))) {
         d->kind = DECISION_REFUSED;
         d->error = MESH_EBUSY;
+        limit_reached(m->runtime->limits,
+                      m->requests.count >= m->max_requests ? LIMIT_WAITING_REQUESTS : LIMIT_SEND_QUEUE);
     } else {
         request_submit(m, q, d);
     }

@@ -5,6 +5,7 @@
 
 #include "base/alloc.h"
 #include "base/bytes.h"
+#include "base/limits.h"
 
 /* ---- lists of terms ---------------------------------------------------------------------------------------------- */
 
@@ -139,6 +140,7 @@ struct peer_state *peer_get(struct global *g, mesh_bytes name)
         return p;
     if (g->peer_count >= GLOBAL_PEERS_MAX) {
         g->counts.refused++;
+        limit_reached(g->service->limits, LIMIT_GLOBAL);
         return NULL;
     }
     p = must_calloc(1, sizeof *p);

@@ -6,6 +6,7 @@
 
 #include "base/alloc.h"
 #include "base/bytes.h"
+#include "base/limits.h"
 
 struct lock_holder {
     struct lock_holder *next;
@@ -152,6 +153,7 @@ static bool global_locks_holder_add(struct global *g, struct global_lock *lock, 
     mesh_term copy;
     if (count >= GLOBAL_HOLDERS_MAX || mesh_term_keep(pid, &copy) != MESH_OK) {
         g->counts.refused++;
+        limit_reached(g->service->limits, LIMIT_GLOBAL);
         return false;
     }
     struct lock_holder *holder = must_calloc(1, sizeof *holder);
@@ -172,6 +174,7 @@ bool lock_set(struct global *g, mesh_term id, mesh_term pid)
     lock = global_lock_make(g, resource, requester);
     if (!lock) {
         g->counts.refused++;
+        limit_reached(g->service->limits, LIMIT_GLOBAL);
         return false;
     }
     if (global_locks_holder_add(g, lock, pid))

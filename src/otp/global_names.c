@@ -7,6 +7,7 @@
 #include "base/alloc.h"
 #include "base/array.h"
 #include "base/bytes.h"
+#include "base/limits.h"
 
 struct global_name {
     mesh_term name, pid, method; /* owned */
@@ -92,6 +93,7 @@ void name_insert(struct global *g, mesh_term name, mesh_term pid, mesh_term meth
     struct global_name *n = g->name_count < GLOBAL_NAMES_MAX ? global_name_make(name, pid, method) : NULL;
     if (!n) {
         g->counts.refused++;
+        limit_reached(g->service->limits, LIMIT_GLOBAL);
         return;
     }
     global_names_monitor(g, n);
@@ -261,6 +263,8 @@ static void global_names_queue_signal(struct global *g, enum control_kind kind, 
         count++;
     if (!p || count >= QUEUED_SIGNALS_MAX || g->closing) {
         g->counts.refused++;
+        if (!g->closing)
+            limit_reached(g->service->limits, LIMIT_GLOBAL);
         return;
     }
     struct global_queued_signal *queued = must_calloc(1, sizeof *queued);

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "base/alloc.h"
+#include "base/limits.h"
 
 enum request_kind { REQUEST_REGISTER, REQUEST_MOVE, REQUEST_UNREGISTER, REQUEST_LOCK };
 
@@ -205,8 +206,10 @@ static int global_request_add(struct global *g, enum request_kind kind, mesh_ter
                               uint64_t token, uint64_t now_ms)
 {
     global_begin(g, now_ms);
-    if (g->closing || g->counts.requests >= GLOBAL_REQUESTS_MAX)
+    if (g->closing)
         return MESH_EBUSY;
+    if (g->counts.requests >= GLOBAL_REQUESTS_MAX)
+        return limit_refuse(g->service->limits, LIMIT_GLOBAL, MESH_EBUSY);
     struct global_request *r = must_calloc(1, sizeof *r);
     r->kind = kind;
     r->token = token;

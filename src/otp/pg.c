@@ -6,6 +6,7 @@
 #include "base/alloc.h"
 #include "base/bytes.h"
 #include "base/container_of.h"
+#include "base/limits.h"
 
 enum {
     PG_BATCH_MAX = 4096,      /* maximum pids per group in one message */
@@ -281,6 +282,12 @@ static bool pg_read_element(mesh_reader *r, mesh_buf *space, mesh_term *out)
     return true;
 }
 
+static void pg_count_refusal(struct pg *pg)
+{
+    pg->counts.refused++;
+    limit_reached(pg->config.service->limits, LIMIT_GROUP_MEMBERS);
+}
+
 static void pg_change(struct pg *pg, struct pg_peer *p, mesh_term group, mesh_term pid, bool joins)
 {
     mesh_reader r = mesh_reader_of(pid);
@@ -290,7 +297,7 @@ static void pg_change(struct pg *pg, struct pg_peer *p, mesh_term group, mesh_te
     else if (!joins)
         pg_remove(pg, p, group, member.number);
     else if (pg->counts.members >= PG_MEMBERS_MAX || !pg_add(pg, p, group, member.number))
-        pg->counts.refused++;
+        pg_count_refusal(pg);
 }
 
 /* pids is a pid or a list of pids. */

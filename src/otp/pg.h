@@ -28,6 +28,7 @@ struct pg_config {
     const char *name;              /* must outlive the scope */
     uint64_t number;               /* reserved pid number of the scope process */
     uint32_t ref_word;             /* reserved third word of the scope's references */
+    uint32_t max_own_groups;       /* of one local process; 0: no limit */
     struct siphash_key key;        /* random */
 };
 
@@ -50,15 +51,16 @@ void pg_down(struct pg *pg, mesh_bytes peer, const struct control *down);
 
 /* ---- Local processes, by pid number ---- */
 
-/* Idempotent. Returns MESH_OK or MESH_ENOMEM. */
+/* Idempotent. Errors: MESH_ENOMEM, MESH_ELIMIT. */
 int pg_join(struct pg *pg, mesh_term group, uint64_t number);
 void pg_leave(struct pg *pg, mesh_term group, uint64_t number);
 
 /* Removes an exited process from all groups. */
 void pg_process_exited(struct pg *pg, uint64_t number);
 
-/* Returns whether the process is in any group. */
+/* Returns whether the process is in any group, and in how many. */
 bool pg_is_member(const struct pg *pg, uint64_t number);
+uint32_t pg_count_groups_of(const struct pg *pg, uint64_t number);
 
 /* ---- Queries ---- */
 

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "base/container_of.h"
+#include "base/limits.h"
 #include "term/hash.h"
 
 struct pg_group *pg_group_find(const struct pg *pg, mesh_term name)
@@ -68,6 +69,7 @@ static void pg_member_set_trim(struct pg *pg, struct pg_member_set *s)
     if (g->sets != NULL)
         return;
     hash_table_remove(&pg->groups, &g->hashed);
+    hash_table_shrink(&pg->groups);
     free(g);
 }
 
@@ -149,6 +151,7 @@ static void pg_own_trim(struct pg *pg, struct pg_own *o)
     if (o->groups.count > 0)
         return;
     hash_table_remove(&pg->own, &o->hashed);
+    hash_table_shrink(&pg->own);
     free(o);
 }
 
@@ -157,12 +160,20 @@ bool pg_is_member(const struct pg *pg, uint64_t number)
     return pg_own_find(pg, number) != NULL;
 }
 
+uint32_t pg_count_groups_of(const struct pg *pg, uint64_t number)
+{
+    const struct pg_own *o = pg_own_find(pg, number);
+    return o != NULL ? o->groups.count : 0;
+}
+
 int pg_add_local(struct pg *pg, mesh_term group, uint64_t number)
 {
     struct pg_own *o = pg_own_find(pg, number);
     struct pg_group *g = pg_group_find(pg, group);
     if (o != NULL && g != NULL && index_set_contains(&o->groups, (uintptr_t)g))
         return MESH_EEXISTS;
+    if (o != NULL && o->groups.count == pg->config.max_own_groups)
+        return limit_refuse(pg->config.service->limits, LIMIT_SUBSCRIPTIONS, MESH_ELIMIT);
     if (o == NULL)
         o = pg_own_make(pg, number);
     if (o == NULL)

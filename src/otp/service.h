@@ -14,6 +14,8 @@
 #include "distribution/control.h"
 #include "distribution/names.h"
 
+struct limits;
+
 /* Callbacks invoked by the services. They must only queue the work and not reenter a service; results arrive later as
  * events. */
 struct service_actions {
@@ -33,6 +35,7 @@ struct service {
     void *context; /* passed to the actions */
     uint32_t creation;
     char self[NAME_MAX_BYTES + 1];
+    struct limits *limits; /* counts refusals; may be NULL */
 };
 
 static inline mesh_bytes service_self(const struct service *s)

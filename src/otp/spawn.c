@@ -1,6 +1,7 @@
 /* Remote function calls from other nodes. A request is parsed into a struct spawn_job, whose form determines how the
  * outcome is encoded. */
 #include "base/bytes.h"
+#include "base/limits.h"
 #include "otp/erpc.h"
 #include "otp/spawn_job.h"
 #include "term/wire.h"
@@ -274,6 +275,7 @@ void spawn_request(struct spawn *spawn, mesh_bytes peer, const struct control *r
         return;
     }
     if (job_at_limit(spawn, peer)) {
+        limit_reached(spawn->service->limits, LIMIT_INCOMING_CALLS);
         spawn_refuse(spawn, peer, request, "system_limit");
         return;
     }
@@ -300,6 +302,7 @@ static void spawn_rex_run(struct spawn *spawn, struct spawn_job *job)
         spawn_job_run(spawn, job);
         return;
     }
+    limit_reached(spawn->service->limits, LIMIT_INCOMING_CALLS);
     spawn->refused++;
     if (job->form == FORM_CAST)
         return;

@@ -48,7 +48,7 @@ void system_init(struct system *sys, const struct system_config *config)
 {
     const struct spawn_function resolve = {"global", "resolve_it", 4, system_resolve_it, sys};
     *sys = (struct system){.config = *config};
-    sys->service = (struct service){config->actions, config->context, config->creation, ""};
+    sys->service = (struct service){config->actions, config->context, config->creation, "", config->limits};
     memcpy(sys->service.self, config->self.data, config->self.len);
     spawn_init(&sys->spawn, &sys->service, config->unlocked_table, config->next_pid, config->context);
     sys->spawn.defer = config->defer;

@@ -49,7 +49,8 @@ struct system_config {
 
     /* Called when a request to global completes; see global.h. */
     void (*done)(void *context, uint64_t token, bool yes);
-    void *context; /* passed to the callbacks and the actions */
+    void *context;         /* passed to the callbacks and the actions */
+    struct limits *limits; /* as in struct service */
 };
 
 struct system_counts {

@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "base/bytes.h"
+#include "base/limits.h"
 #include "remote/ref_tag.h"
 #include "remote/remote_state.h"
 #include "runtime/call.h"
@@ -59,7 +60,7 @@ static int remote_client_add(struct remote *f, struct outgoing_call *a, uint64_t
     if (f->outgoing.closed)
         rc = MESH_ESTOPPING;
     else if (f->outgoing.count >= f->limits.calls)
-        rc = MESH_EBUSY;
+        rc = limit_refuse(f->runtime->limits, LIMIT_PEER_CALLS, MESH_EBUSY);
     if (rc == MESH_OK) {
         *number = a->number = handle_table_add(&f->outgoing.numbers, a);
         rc = a->number != 0 ? MESH_OK : MESH_ENOMEM;

@@ -9,6 +9,7 @@
 
 #include "base/array.h"
 #include "base/bytes.h"
+#include "base/limits.h"
 #include "remote/remote_state.h"
 
 /* ---- handles ---- */
@@ -177,7 +178,7 @@ static int remote_proxy_create(struct remote *f, mesh_term pid, const char *node
 {
     /* Proxies can outnumber relations, because some only wait for their last signal to be handled. */
     if (f->proxy_count / 2 >= f->limits.relations)
-        return MESH_ELIMIT;
+        return limit_refuse(f->runtime->limits, LIMIT_REMOTE_RELATIONS, MESH_ELIMIT);
     struct proxy *s = calloc(1, sizeof *s);
     if (s == NULL)
         return MESH_ENOMEM;
@@ -287,7 +288,7 @@ static bool remote_has_handle(const struct remote_relation *rel)
 int remote_relation_add(struct remote *f, const struct remote_relation *key, struct remote_relation **rel)
 {
     if (f->relation_count >= f->limits.relations)
-        return MESH_ELIMIT;
+        return limit_refuse(f->runtime->limits, LIMIT_REMOTE_RELATIONS, MESH_ELIMIT);
     struct remote_relation *t = malloc(sizeof *t + key->remote_ref.len + key->name.len);
     if (t == NULL)
         return MESH_ENOMEM;

@@ -9,6 +9,7 @@
 #include "remote/remote_state.h"
 #include "term/nil.h"
 
+#include "base/limits.h"
 #include "runtime/signals.h"
 
 static int remote_put_local_pid(const struct remote *f, mesh_buf *out, uint64_t number)
@@ -46,7 +47,7 @@ static int remote_enqueue(struct remote *f, struct remote_peer *peer, const stru
     uint32_t waiting = atomic_load_explicit(&f->waiting, memory_order_relaxed);
     if (!force && (waiting >= f->limits.waiting || len > f->limits.waiting_bytes ||
                    f->waiting_bytes > f->limits.waiting_bytes - len))
-        return MESH_EBUSY;
+        return limit_refuse(f->runtime->limits, LIMIT_CONNECT_QUEUE, MESH_EBUSY);
     struct queued_control *w = malloc(sizeof *w + len);
     if (w == NULL)
         return MESH_ENOMEM;

@@ -13,6 +13,7 @@
 #include "remote/remote_state.h"
 
 #include "base/half_quota.h"
+#include "base/limits.h"
 #include "durable/durable.h"
 #include "runtime/actor.h"
 #include "runtime/call.h"
@@ -84,10 +85,14 @@ static struct incoming_call *remote_create_incoming(struct remote *f, uint64_t n
                                                     const struct service_call *call)
 {
     struct incoming_call *a = NULL;
-    if (durable && !half_quota_acquire(&f->durable, f->limits.calls))
+    if (durable && !half_quota_acquire(&f->durable, f->limits.calls)) {
+        limit_reached(f->runtime->limits, LIMIT_INCOMING_CALLS);
         return NULL;
+    }
     if (atomic_fetch_add_explicit(&f->calls, 1, memory_order_relaxed) < f->limits.calls)
         a = malloc(sizeof *a + call->from.len + call->tag.len);
+    else
+        limit_reached(f->runtime->limits, LIMIT_INCOMING_CALLS);
     if (a == NULL) {
         remote_uncount_incoming(f, durable);
         return NULL;

@@ -65,3 +65,19 @@ int backlog_admit(struct runtime *rt, const struct actor *a, struct message *m)
         backlog_charge_payload(rt, m);
     return MESH_OK;
 }
+
+static bool backlog_is_repeatable(const struct actor *a, const struct message *m)
+{
+    if (m->kind != MESSAGE_EXIT)
+        return m->kind == MESSAGE_MONITOR || m->kind == MESSAGE_LINK;
+    const bool traps = (atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_TRAPS) != 0;
+    return !m->by_link && (m->ref == EXIT_NORMAL || (m->ref == EXIT_PLAIN && traps));
+}
+
+int backlog_admit_signal(struct runtime *rt, const struct actor *a, const struct message *m)
+{
+    if (atomic_load_explicit(&a->queued, memory_order_relaxed) >= a->class->max_mailbox &&
+        backlog_is_repeatable(a, m) && backlog_exceeds(rt, backlog_bound_of(rt, a->class)))
+        return limit_refuse(rt->limits, LIMIT_QUEUED_BYTES, MESH_EBUSY);
+    return MESH_OK;
+}

@@ -48,4 +48,8 @@ void backlog_charge_payload(struct runtime *rt, struct message *m);
 /* Decides on a message to a mailbox that is not short. MESH_EBUSY: the node is full. */
 int backlog_admit(struct runtime *rt, const struct actor *a, struct message *m);
 
+/* Decides on any other message. Those that a sender can repeat without end are refused like infos, but only if both the
+ * mailbox and the node are full: monitors, links, and exit signals that will be trapped. */
+int backlog_admit_signal(struct runtime *rt, const struct actor *a, const struct message *m);
+
 #endif

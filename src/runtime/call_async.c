@@ -10,6 +10,7 @@
 
 #include "base/clock.h"
 #include "base/container_of.h"
+#include "base/limits.h"
 #include "containers/wheel.h"
 #include "runtime/coroutine.h"
 #include "runtime/dispatch.h"
@@ -84,6 +85,8 @@ int call_async_on(struct runtime *rt, struct worker *w, const mesh_request *requ
     struct route r;
     if (atomic_load_explicit(&rt->stopping, memory_order_relaxed))
         return MESH_ESTOPPING;
+    if (atomic_load_explicit(&rt->async, memory_order_relaxed) >= CALL_ASYNC_MAX)
+        return limit_refuse(rt->limits, LIMIT_ASYNC_CALLS, MESH_EBUSY);
     int rc = dispatch_make_request(rt, w, request, MESSAGE_CALL, false, &r);
     if (rc != MESH_OK)
         return rc;

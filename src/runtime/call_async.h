@@ -10,6 +10,9 @@ struct message;
 struct runtime;
 struct worker;
 
+/* A mailbox does not bound these calls, because a process may defer its replies. */
+enum { CALL_ASYNC_MAX = 1 << 22 };
+
 /* Implements mesh_call_async for validated arguments. After an error, done is not called. */
 int call_async(struct runtime *rt, const mesh_request *request, mesh_done_fn done, void *context);
 /* call_async from inside the runtime. w: the running worker, entered, or NULL. */

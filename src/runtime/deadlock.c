@@ -8,6 +8,7 @@
 #include <mesh/term.h>
 
 #include "base/alloc.h"
+#include "base/limits.h"
 #include "runtime/actor.h"
 #include "runtime/call.h"
 #include "runtime/coroutine.h"
@@ -302,8 +303,10 @@ uint64_t deadlock_first_ns(const struct coroutine *c)
 uint64_t deadlock_start_probe(struct worker *w, struct coroutine *c)
 {
     struct runtime *rt = w->runtime;
-    if (atomic_load_explicit(&rt->probes, memory_order_relaxed) >= DEADLOCK_PROBES_MAX)
+    if (atomic_load_explicit(&rt->probes, memory_order_relaxed) >= DEADLOCK_PROBES_MAX) {
+        limit_reached(rt->limits, LIMIT_DEADLOCK_PROBES);
         return w->now_ns + deadlock_ms(DEADLOCK_BUSY_MS);
+    }
     struct deadlock_probe *q = must_calloc(1, sizeof *q);
     const struct probe_wait wait = deadlock_wait_of(rt, c);
     probe_begin(&q->probe, &wait, rt->routing.hash, deadlock_age_us(w, c));

@@ -6,9 +6,12 @@
 
 #include "base/alloc.h"
 #include "base/bytes.h"
+#include "base/clock.h"
 #include "base/limits.h"
 #include "runtime/route_pid.h"
 #include "runtime/runtime.h"
+
+enum { REGISTERED_PURGE_MIN = 512, REGISTERED_PURGES_PER_SECOND = 8 };
 
 struct registered_name {
     struct hash_node hashed; /* must be first */
@@ -20,6 +23,7 @@ struct registered_name {
 void registered_init(struct registered *names)
 {
     memset(names, 0, sizeof *names);
+    names->purges = (struct log_limit)LOG_LIMIT(REGISTERED_PURGES_PER_SECOND);
     pthread_mutex_init(&names->lock, NULL);
 }
 
@@ -59,6 +63,15 @@ static void registered_forget_dead(struct runtime *rt)
         if (!route_is_alive(rt, ((struct registered_name *)n)->number))
             registered_delete(rt, (struct registered_name *)n);
     }
+    hash_table_shrink(&rt->registered.table);
+    rt->registered.purged_count = rt->registered.table.count;
+}
+
+static bool registered_is_purge_due(struct registered *names)
+{
+    if (names->table.count == REGISTERED_MAX)
+        return log_limit_pass(&names->purges, clock_now_ns(), &(uint32_t){0});
+    return names->table.count >= REGISTERED_PURGE_MIN && names->table.count >= 2 * names->purged_count;
 }
 
 /* The caller holds the lock. */
@@ -71,7 +84,7 @@ static int registered_put(struct runtime *rt, mesh_bytes name, uint64_t number)
         registered_delete(rt, old);
     if (!route_is_alive(rt, number))
         return MESH_ENOPROCESS;
-    if (rt->registered.table.count == REGISTERED_MAX)
+    if (registered_is_purge_due(&rt->registered))
         registered_forget_dead(rt);
     if (rt->registered.table.count == REGISTERED_MAX)
         return limit_refuse(rt->limits, LIMIT_REGISTERED_NAMES, MESH_ELIMIT);

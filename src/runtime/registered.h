@@ -1,6 +1,7 @@
 /* Registered names of local processes, and the hook that removes ended processes from groups and topics.
  *
- * Names are removed lazily: a lookup checks that the process is alive, and a full table purges the dead ones. */
+ * Names are removed lazily: a lookup checks that the process is alive, and the dead ones are purged when the
+ * table has doubled or is full. */
 #ifndef RUNTIME_REGISTERED_H
 #define RUNTIME_REGISTERED_H
 
@@ -10,6 +11,7 @@
 #include <mesh/bytes.h>
 
 #include "base/hash_table.h"
+#include "base/log.h"
 
 struct runtime;
 struct worker;
@@ -26,6 +28,8 @@ struct registered {
     struct registered_watcher watcher; /* set before any process has ACTOR_MEMBER */
     pthread_mutex_t lock;              /* guards the fields below; taken before a stripe lock */
     struct hash_table table;
+    uint32_t purged_count;   /* of the table, after the last purge */
+    struct log_limit purges; /* of a full table, so that a refusal is cheap */
 };
 
 void registered_init(struct registered *names);

@@ -91,10 +91,10 @@ static uint32_t relations_find(const struct relation_list *list, uint64_t pid, u
 
 /* ---- Lists ---- */
 
-static void relations_grow(struct relation_list *list)
+static void relations_resize(struct relation_list *list, uint32_t capacity)
 {
     const struct relation_list old = *list;
-    list->capacity = old.capacity == 0 ? 4 : old.capacity * 2;
+    list->capacity = capacity;
     list->relation = must_calloc(1, relations_bytes(list->capacity));
     if (old.count > 0)
         memcpy(list->relation, old.relation, old.count * sizeof *old.relation);
@@ -106,7 +106,7 @@ static void relations_grow(struct relation_list *list)
 void relation_add(struct relation_list *list, uint64_t pid, uint64_t ref)
 {
     if (list->count == list->capacity)
-        relations_grow(list);
+        relations_resize(list, list->capacity == 0 ? 4 : list->capacity * 2);
     list->relation[list->count++] = (struct relation){.pid = pid, .ref = ref};
     if (relations_have_chains(list))
         relations_chain(list, list->count - 1);
@@ -138,5 +138,7 @@ bool relation_remove(struct relation_list *list, uint64_t pid, uint64_t ref)
     list->count = last;
     if (relations_have_chains(list) && i != last)
         relations_chain(list, i);
+    if (list->capacity > RELATIONS_CHAINED && list->count < list->capacity / 4)
+        relations_resize(list, list->capacity / 2);
     return true;
 }

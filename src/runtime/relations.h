@@ -13,6 +13,10 @@ struct block;
 struct gate;
 struct message;
 
+/* The limit for each of a process's subscriptions, groups in a scope, and monitors. Links need none, because there is
+ * at most one to each process. */
+enum { RELATIONS_MAX = 1 << 20 };
+
 struct relation {
     uint64_t pid; /* the other process; 0 if it does not exist */
     uint64_t ref; /* of a monitor; 0 for a link */

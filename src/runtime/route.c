@@ -78,7 +78,7 @@ int route_admit(struct runtime *rt, struct actor *a, struct message *m)
     if ((atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_CLOSED) != 0 && route_is_closed_to(a, m))
         return MESH_EMOVED;
     if (m->kind > MESSAGE_INFO && m->kind != MESSAGE_SHORT)
-        return MESH_OK;
+        return backlog_admit_signal(rt, a, m);
     const uint32_t queued = atomic_load_explicit(&a->queued, memory_order_relaxed);
     if (queued >= a->class->max_mailbox)
         return limit_refuse(rt->limits, LIMIT_MAILBOX, MESH_EBUSY);

@@ -30,6 +30,7 @@
 #include "runtime/message.h"
 #include "runtime/quarantine.h"
 #include "runtime/registered.h"
+#include "runtime/relations.h"
 #include "runtime/samples.h"
 #include "runtime/shard.h"
 #include "runtime/stats.h"
@@ -212,6 +213,7 @@ int runtime_init(struct runtime *rt, const mesh_node_options *options)
     message_pool_init(&rt->messages, rt);
     rt->backlog.max_bytes = BACKLOG_MAX_BYTES;
     rt->backlog.max_timers = TIMERS_MAX;
+    rt->max_relations = RELATIONS_MAX;
     backoff_init(&rt->backoff, rt->key);
     quarantine_init(rt);
     registered_init(&rt->registered);

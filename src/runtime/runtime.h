@@ -124,6 +124,7 @@ struct runtime {
     size_t name_size;       /* with its NUL */
     uint32_t creation;      /* of the pids */
     struct siphash_key key; /* of the id table */
+    uint32_t max_relations; /* RELATIONS_MAX, except in tests */
     struct worker *workers;
     uint32_t worker_count;
     struct state_kinds kinds;

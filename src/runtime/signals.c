@@ -6,6 +6,7 @@
 
 #include <string.h>
 
+#include "base/limits.h"
 #include "containers/pids.h"
 #include "runtime/actor.h"
 #include "runtime/coroutine.h"
@@ -173,6 +174,9 @@ int signal_monitor(struct mesh_process *self, const mesh_pid *pid, mesh_ref *ref
 {
     struct runtime *rt = self->runtime;
     uint64_t number = 0;
+    const uint32_t count = self->actor->relations != NULL ? self->actor->relations->watching.count : 0;
+    if (count >= rt->max_relations && count >= rt->max_relations + runtime_live(rt))
+        return limit_refuse(rt->limits, LIMIT_MONITORS, MESH_ELIMIT);
     const struct signal signal = {.kind = MESSAGE_MONITOR, .from = actor_number(self->actor), .ref = runtime_ref(rt)};
     int rc = signal_relate(rt, pid, &signal, &number);
     if (rc == MESH_ENOPROCESS)

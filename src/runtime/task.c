@@ -366,7 +366,7 @@ int task_block(struct worker *w, struct coroutine *c, void (*fn)(void *arg), voi
     job.arg = arg;
     if (threads_run(&w->runtime->threads, task_job_run, &job) != MESH_OK) {
         atomic_fetch_sub_explicit(&w->runtime->blocking, 1, memory_order_relaxed);
-        return MESH_ESYSTEM;
+        return limit_refuse(w->runtime->limits, LIMIT_THREADS, MESH_ESYSTEM);
     }
     task_job_wait(w, c);
     return MESH_OK;

@@ -13,7 +13,7 @@
 #include "runtime/worker.h"
 
 /* The amounts below which a trim is not worth its time. */
-enum { TRIM_MESSAGES_MIN = 4096, TRIM_BYTES_MIN = 2 << 20, TRIM_PROCESSES_MIN = 4096, TRIM_TIMERS_MIN = 4096 };
+enum { TRIM_BYTES_MIN = 2 << 20, TRIM_OBJECTS_MIN = 4096 };
 
 #define TRIM_TURN_NS UINT64_C(1000000000)
 #define TRIM_RETRY_NS UINT64_C(10000000000) /* while messages in use keep the pages of free ones */
@@ -30,6 +30,7 @@ struct trim_request {
 struct trim {
     struct runtime *rt;
     struct threads thread;
+    _Atomic bool requested; /* by trim_note_freed; relaxed */
     /* Release by the thread at its end, acquire in trim_turn. Worker 0 writes the fields below only while it is false.
      */
     _Atomic bool running;
@@ -70,6 +71,12 @@ void trim_destroy(struct trim *trim)
     free(trim);
 }
 
+void trim_note_freed(struct runtime *rt, uint64_t objects)
+{
+    if (objects >= TRIM_OBJECTS_MIN)
+        atomic_store_explicit(&rt->trim->requested, true, memory_order_relaxed);
+}
+
 /* ---- On the thread ---- */
 
 static void trim_run(void *arg)
@@ -101,7 +108,7 @@ static bool trim_has_fallen(uint64_t *peak, uint64_t now, uint64_t min)
 static bool trim_has_unused_messages(struct trim *trim, uint64_t now_ns)
 {
     const struct message_pool_usage usage = message_pool_read_usage(&trim->rt->messages);
-    if (usage.unused < TRIM_MESSAGES_MIN || (usage.resident == trim->resident && now_ns < trim->retry_ns))
+    if (usage.unused < TRIM_OBJECTS_MIN || (usage.resident == trim->resident && now_ns < trim->retry_ns))
         return false;
     trim->resident = usage.resident;
     trim->retry_ns = now_ns + TRIM_RETRY_NS;
@@ -123,13 +130,13 @@ static bool trim_has_fewer_processes(struct trim *trim)
     trim->ended = 0;
     for (uint32_t i = 0; i < trim->rt->worker_count; i++)
         trim->ended += atomic_load_explicit(&trim->rt->workers[i].ended, memory_order_relaxed);
-    return trim_has_fallen(&trim->peak_processes, runtime_live(trim->rt) + trim->ended - before, TRIM_PROCESSES_MIN);
+    return trim_has_fallen(&trim->peak_processes, runtime_live(trim->rt) + trim->ended - before, TRIM_OBJECTS_MIN);
 }
 
 static bool trim_may_have_orphans(struct trim *trim, uint64_t now_ns)
 {
     const uint64_t timers = timers_count(trim->rt);
-    if (timers < TRIM_TIMERS_MIN || now_ns < trim->timers_due_ns ||
+    if (timers < TRIM_OBJECTS_MIN || now_ns < trim->timers_due_ns ||
         (timers == trim->timers && trim->ended == trim->timers_ended))
         return false;
     trim->timers = timers;
@@ -159,7 +166,8 @@ uint64_t trim_turn(struct worker *w)
     if (atomic_load_explicit(&trim->running, memory_order_acquire))
         return trim->turn_ns;
     const bool messages = trim_has_unused_messages(trim, w->now_ns), bytes = trim_has_fewer_bytes(trim);
-    trim->frees_memory = trim_has_fewer_processes(trim) || messages || bytes;
+    const bool requested = atomic_exchange_explicit(&trim->requested, false, memory_order_relaxed);
+    trim->frees_memory = trim_has_fewer_processes(trim) || messages || bytes || requested;
     trim->frees_timers = trim_may_have_orphans(trim, w->now_ns);
     if (trim->frees_memory || trim->frees_timers)
         trim_start(trim);

@@ -22,6 +22,9 @@ void trim_stop(struct trim *trim);
 /* Call it after worker_fini. NULL is allowed. */
 void trim_destroy(struct trim *trim);
 
+/* Reports that many small objects were freed that no gauge covers, such as subscriptions. Thread-safe. */
+void trim_note_freed(struct runtime *rt, uint64_t objects);
+
 /* Starts a trim if one is due, and returns when to be called again. Worker 0 only. */
 uint64_t trim_turn(struct worker *w);
 

@@ -6,6 +6,7 @@
 
 #include "base/alloc.h"
 #include "base/clock.h"
+#include "base/limits.h"
 #include "base/log.h"
 #include "placement/phash2.h"
 
@@ -300,6 +301,7 @@ static void snapshots_evict(struct snapshots *s)
         snapshots_count_removal(s, oldest);
         snapshots_free(s, oldest);
         atomic_fetch_add_explicit(&s->dropped, 1, memory_order_relaxed);
+        limit_reached(s->limits, LIMIT_SNAPSHOT_BYTES);
         snapshots_log_eviction(s);
     }
 }

@@ -26,10 +26,13 @@
 struct logger;
 struct snapshot_entry;
 
+struct limits;
+
 struct snapshots {
-    struct siphash_key key; /* this and the next two are constant after the first save */
+    struct siphash_key key; /* this and the next three are constant after the first save */
     uint64_t max_bytes;     /* 0: no limit */
     struct logger *log;
+    struct limits *limits; /* may be NULL */
     _Atomic uint64_t count, bytes;
     _Atomic uint64_t awake;     /* entries with the awake marker */
     _Atomic uint64_t dropped;   /* total number of evictions */

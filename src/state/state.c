@@ -21,6 +21,7 @@ void state_init(struct state *state, struct runtime *rt, const mesh_store *store
     *state = (struct state){.log_conflicts = LOG_LIMIT(10)};
     snapshots_init(&state->snapshots, rt->key);
     snapshots_limit(&state->snapshots, rt->options.max_snapshot_bytes, &rt->log);
+    state->snapshots.limits = rt->limits;
     if (store != NULL)
         memcpy(&state->store, store, store->size); /* the struct of an older release is shorter */
     if (store_of(store) != NULL)

@@ -38,6 +38,7 @@ target_link_options(unit_base_descriptors PRIVATE
     -Wl,--wrap=sched_getaffinity -Wl,--wrap=uv_loop_init -Wl,--wrap=uv_run)
 mesh_test(unit runtime_poll_callback runtime/poll_callback_test.c api/agent.c)
 mesh_test(unit runtime_backlog runtime/backlog_test.c NOT_UNDER thread)
+mesh_test(unit runtime_limits runtime/limits_test.c NOT_UNDER thread)
 mesh_test(unit runtime_message_pool runtime/message_pool_test.c ONE_THREAD)
 mesh_test(unit runtime_trim runtime/trim_test.c api/agent.c)
 mesh_test(unit runtime_caches runtime/caches_test.c api/agent.c)

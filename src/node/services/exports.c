@@ -7,6 +7,7 @@
 
 #include "base/alloc.h"
 #include "base/clock.h"
+#include "base/limits.h"
 #include "base/list.h"
 #include "base/wait.h"
 #include "otp/spawn.h"
@@ -136,10 +137,12 @@ static enum spawn_outcome exports_begin(struct exports_entry *x, struct exports_
     struct exports *e = x->exports;
     enum spawn_outcome outcome = SPAWN_LATER;
     pthread_mutex_lock(&e->lock);
-    if (x->fn == NULL)
+    if (x->fn == NULL) {
         outcome = SPAWN_UNDEF;
-    else if (e->open_count >= EXPORTS_OPEN_MAX)
+    } else if (e->open_count >= EXPORTS_OPEN_MAX) {
         outcome = SPAWN_ERROR;
+        limit_reached(e->runtime->limits, LIMIT_INCOMING_CALLS);
+    }
     if (outcome == SPAWN_LATER) {
         o->fn = x->fn;
         o->context = x->context;
@@ -205,7 +208,7 @@ static int exports_insert(struct exports *e, const char *module, const char *fun
                           struct exports_entry **export)
 {
     if (e->count >= EXPORTS_MAX)
-        return MESH_ELIMIT;
+        return limit_refuse(e->runtime->limits, LIMIT_EXPORTS, MESH_ELIMIT);
     struct exports_entry *x = must_calloc(1, sizeof *x);
     x->exports = e;
     x->module = must_strdup(module);

@@ -4,12 +4,14 @@
 #include <stdlib.h>
 
 #include "base/alloc.h"
+#include "base/limits.h"
 #include "node/links.h"
 #include "node/membership.h"
 #include "node/pending_calls.h"
 #include "node/requests.h"
 #include "placement/phash2.h"
 #include "runtime/route.h"
+#include "runtime/runtime.h"
 
 enum { SLOT = 7, MOST = 1000 };
 
@@ -30,10 +32,17 @@ struct fixture {
     struct pending_calls *table;
 };
 
+static void ignore_wake(void *context)
+{
+    (void)context;
+}
+
 static struct fixture begin(void)
 {
     struct fixture f = {must_calloc(1, sizeof *f.m), must_calloc(1, sizeof *f.link), pending_create(SLOT, 2)};
     f.m->transport.ops = &ops;
+    f.m->runtime = must_calloc(1, sizeof *f.m->runtime);
+    f.m->runtime->limits = limits_create(ignore_wake, NULL);
     f.link->m = f.m;
     f.link->compact = true;
     atomic_init(&f.link->refs, 1);
@@ -50,7 +59,11 @@ static void end(struct fixture *f)
     link_drop(f->link);
     assert_true(list_is_empty(&rest));
     assert_int_equal(released, 1);
+    for (uint32_t i = 0; i < f->table->part_count; i++) /* a burst leaves nothing behind */
+        assert_true(f->table->parts[i].entry_count <= 1024);
     pending_destroy(f->table);
+    free(f->m->runtime->limits);
+    free(f->m->runtime);
     free(f->m);
 }
 
@@ -131,6 +144,7 @@ static void test_the_limit(void **state)
     for (int i = 0; i < MOST; i++)
         passes[i] = enter(&f, true);
     assert_int_equal(pending_reserve(f.table, NULL, true, MOST, &more), MESH_EBUSY);
+    assert_int_equal(limit_count(f.m->runtime->limits, LIMIT_PEER_CALLS), 1);
     (void)enter(&f, false); /* casts do not wait */
     for (int i = 0; i < MOST; i++)
         pending_cancel(&passes[i]);

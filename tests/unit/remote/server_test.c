@@ -1,4 +1,5 @@
 /* Tests of incoming gen_server calls and casts from other nodes, to processes and to the registered name `mesh`. */
+#include "base/limits.h"
 #include "remote/remote.h"
 #include "runtime/worker.h"
 #include "unit/remote/fake_peers.h"
@@ -314,6 +315,7 @@ static void test_durable_call_limit(void **state)
     assert_true(come_monitor(&b, &x, 1));
     assert_true(come_act_call(&b, &x, act_add, NULL));
     expect("beam@host down keeper b ref1 :system_limit");
+    assert_int_equal(limit_count(node->runtime.limits, LIMIT_INCOMING_CALLS), 1);
     expect_counts(0, 0);
     static const char request[] = "{:call, :test, :Keeper, \"other\", :hi}";
     mesh_buf to_id;

@@ -1,0 +1,204 @@
+/* Tests of the limits on what one process or caller can accumulate: each refuses, is counted, and makes room again. */
+#include "unit/check.h"
+
+#include <stdio.h>
+
+#include <mesh.h>
+#include <mesh_test.h>
+
+#include "base/limits.h"
+#include "groups/groups.h"
+#include "node/node.h"
+#include "runtime/call_async.h"
+#include "runtime/coroutine.h"
+#include "runtime/relations.h"
+
+enum { MAX = 300, MAILBOX = 20 };
+
+static mesh_node *node;
+static void (*act)(mesh_process *self);
+static mesh_pid other;
+
+static int performer_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
+{
+    (void)state;
+    act(self);
+    return mesh_reply(from, message);
+}
+
+static void perform(const char *id, void (*fn)(mesh_process *self))
+{
+    act = fn;
+    assert_string_equal(mesh_test_call(node, "test", "Performer", id, "1"), "1");
+}
+
+static void become_other(mesh_process *self)
+{
+    mesh_self(self, &other);
+    mesh_trap_exits(self, true);
+}
+
+static int set_up(void **state)
+{
+    (void)state;
+    static const mesh_module module = {
+        .size = sizeof module, .name = "Performer", .max_mailbox = MAILBOX, .handle_call = performer_call};
+    const mesh_node_options options = {.size = sizeof options, .log_level = MESH_LOG_ERROR};
+    mesh_test_begin(0);
+    assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
+    node->runtime.max_relations = MAX;
+    assert_int_equal(mesh_register_module(node, &module), MESH_OK);
+    assert_int_equal(mesh_register_capability(node, "test", NULL), MESH_OK);
+    perform("other", become_other);
+    return 0;
+}
+
+static int tear_down(void **state)
+{
+    (void)state;
+    mesh_test_end();
+    return 0;
+}
+
+static uint64_t reached(enum limit limit)
+{
+    return limit_count(node->runtime.limits, limit);
+}
+
+/* Returns a name that is valid until the next call. */
+static const char *name_of(int number)
+{
+    static char name[16];
+    snprintf(name, sizeof name, "name_%d", number);
+    return name;
+}
+
+/* Returns a term that is valid until the next call. */
+static mesh_term term_of(int number)
+{
+    static uint8_t integer[5] = {98};
+    integer[3] = (uint8_t)(number >> 8);
+    integer[4] = (uint8_t)number;
+    return (mesh_term){.data = integer, .len = sizeof integer};
+}
+
+static void monitor_too_often(mesh_process *self)
+{
+    static mesh_ref refs[MAX + 3];
+    int count = 0;
+    while (count < MAX + 3 && mesh_monitor(self, &other, &refs[count]) == MESH_OK)
+        count++;
+    assert_int_equal(count, MAX + 2);
+    while (count > 0)
+        assert_int_equal(mesh_demonitor(self, &refs[--count]), MESH_OK);
+    assert_true(self->actor->relations->watching.capacity < MAX / 4);
+    assert_int_equal(mesh_monitor(self, &other, &refs[0]), MESH_OK);
+}
+
+static void monitors_are_limited(void **state)
+{
+    (void)state;
+    perform("a", monitor_too_often);
+    assert_int_equal(reached(LIMIT_MONITORS), 1);
+}
+
+static void subscribe_too_often(mesh_process *self)
+{
+    for (int i = 0; i <= MAX; i++) {
+        assert_int_equal(mesh_subscribe(self, mesh_str(name_of(i))), i < MAX ? MESH_OK : MESH_ELIMIT);
+        assert_int_equal(mesh_group_join(self, NULL, term_of(i)), i < MAX ? MESH_OK : MESH_ELIMIT);
+    }
+    assert_int_equal(mesh_subscribe(self, mesh_str(name_of(0))), MESH_OK);
+    assert_int_equal(mesh_group_join(self, NULL, term_of(0)), MESH_OK);
+    assert_int_equal(mesh_unsubscribe(self, mesh_str(name_of(0))), MESH_OK);
+    assert_int_equal(mesh_group_leave(self, NULL, term_of(0)), MESH_OK);
+    assert_int_equal(mesh_subscribe(self, mesh_str(name_of(MAX))), MESH_OK);
+    assert_int_equal(mesh_group_join(self, NULL, term_of(MAX)), MESH_OK);
+}
+
+static void subscriptions_and_groups_are_limited_for_each_process(void **state)
+{
+    (void)state;
+    perform("a", subscribe_too_often);
+    perform("b", subscribe_too_often);
+    assert_int_equal(reached(LIMIT_SUBSCRIPTIONS), 4);
+}
+
+static void the_scope_of_topics_is_beyond_the_limit(void **state)
+{
+    (void)state;
+    size_t count;
+    for (int i = 0; i <= GROUPS_SCOPES_MAX; i++)
+        assert_int_equal(mesh_group_members(node, name_of(i), term_of(0), NULL, 0, &count),
+                         i < GROUPS_SCOPES_MAX ? MESH_OK : MESH_ELIMIT);
+    assert_int_equal(reached(LIMIT_SCOPES), 1);
+    assert_int_equal(mesh_group_members(node, "Elixir.Phoenix.PubSub", term_of(0), NULL, 0, &count), MESH_OK);
+}
+
+static void flood_with_signals(mesh_process *self)
+{
+    mesh_ref ref;
+    for (int i = 0; i < 2 * MAILBOX; i++)
+        assert_int_equal(mesh_exit(node, &other, term_of(i)), MESH_OK);
+    node->runtime.backlog.bytes += BACKLOG_MAX_BYTES;
+    assert_int_equal(mesh_exit(node, &other, term_of(0)), MESH_EBUSY);
+    assert_int_equal(mesh_monitor(self, &other, &ref), MESH_EBUSY);
+    assert_int_equal(mesh_link(self, &other), MESH_EBUSY);
+    assert_int_equal(mesh_exit(node, &other, (mesh_term){.data = (const uint8_t *)"w\4kill", .len = 6}), MESH_OK);
+    node->runtime.backlog.bytes -= BACKLOG_MAX_BYTES;
+}
+
+static void a_full_node_refuses_signals_to_a_full_mailbox_except_a_kill(void **state)
+{
+    (void)state;
+    perform("a", flood_with_signals);
+    assert_int_equal(reached(LIMIT_QUEUED_BYTES), 3);
+}
+
+static void never_called(void *context, int error, const mesh_result *result)
+{
+    (void)context, (void)error, (void)result;
+    fail();
+}
+
+static void asynchronous_calls_are_limited(void **state)
+{
+    (void)state;
+    const mesh_request request = {.capability = "test", .module = "Performer", .id = mesh_str("a")};
+    node->runtime.async += CALL_ASYNC_MAX;
+    assert_int_equal(mesh_call_async(node, &request, never_called, NULL), MESH_EBUSY);
+    node->runtime.async -= CALL_ASYNC_MAX;
+    assert_int_equal(reached(LIMIT_ASYNC_CALLS), 1);
+}
+
+static void stop(mesh_process *self)
+{
+    assert_int_equal(mesh_stop(self, (mesh_term){0}), MESH_OK);
+}
+
+static void the_names_of_ended_processes_are_purged_long_before_the_limit(void **state)
+{
+    (void)state;
+    for (int i = 0; i < 4000; i++) {
+        if (i % 100 == 0) {
+            perform("other", stop);
+            perform("other", become_other);
+        }
+        assert_int_equal(mesh_register_name(node, name_of(i), &other), MESH_OK);
+    }
+    assert_true(node->runtime.registered.table.count < 1000);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(monitors_are_limited, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(subscriptions_and_groups_are_limited_for_each_process, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(the_scope_of_topics_is_beyond_the_limit, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_full_node_refuses_signals_to_a_full_mailbox_except_a_kill, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(asynchronous_calls_are_limited, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(the_names_of_ended_processes_are_purged_long_before_the_limit, set_up,
+                                        tear_down),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
