@@ -57,6 +57,9 @@ bool file_is_overridden(struct file *f, const struct file_pinned *pinned, const 
 
 extern size_t file_merge_bytes;
 
+/* So many deleted keys trigger a merge too, because queries of the table must skip them until then. */
+enum { FILE_MERGE_DELETIONS = 65536 };
+
 /* Operations of struct store_engine. */
 int file_commit(void *context, struct store_save *batch, bool retry, mesh_reason *why);
 int file_load(void *context, const struct store_id *of, struct store_version *version, store_row_fn row,

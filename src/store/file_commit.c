@@ -82,12 +82,18 @@ bool file_is_overridden(struct file *f, const struct file_pinned *pinned, const 
     return overridden;
 }
 
-/* The merge thread. It merges until less than file_merge_bytes remain, and retries after failures. */
+/* Whether enough commits have accumulated. file->lock must be held. */
+static bool file_needs_merge(const struct file *f)
+{
+    return f->active->bytes >= file_merge_bytes || f->active->deleted_keys >= FILE_MERGE_DELETIONS;
+}
+
+/* The merge thread. It merges while that is needed, and retries after failures. */
 static void file_merge(void *arg)
 {
     struct file *f = arg;
     pthread_mutex_lock(&f->lock);
-    while (!f->closing && (f->merging != NULL || f->active->bytes >= file_merge_bytes)) {
+    while (!f->closing && (f->merging != NULL || file_needs_merge(f))) {
         if (f->merging == NULL) {
             f->merging = f->active;
             f->active = file_new_recent(f);
@@ -122,7 +128,7 @@ static void file_merge(void *arg)
 void file_begin_merge(struct file *f)
 {
     pthread_mutex_lock(&f->lock);
-    const bool begin = !f->busy && f->active->bytes >= file_merge_bytes;
+    const bool begin = !f->busy && file_needs_merge(f);
     f->busy = f->busy || begin;
     pthread_mutex_unlock(&f->lock);
     if (!begin || threads_run(&f->threads, file_merge, f) == MESH_OK)

@@ -83,13 +83,13 @@ static bool list_top_ends_before(const struct list_top *p, const struct store_du
 /* Whether the entry can be part of the result. False is final. */
 static bool list_top_accepts(const struct list_top *p, const struct store_due *due)
 {
+    if (p->count > 0 && list_top_compare(&p->all[p->count - 1], due) == 0)
+        return false; /* just added: many keys of a process expire together */
     return !list_top_ends_before(p, due) && (p->after == NULL || list_top_compare(due, p->after) > 0);
 }
 
 static void list_top_add(struct list_top *p, const struct store_due *due)
 {
-    if (p->count > 0 && list_top_compare(&p->all[p->count - 1], due) == 0)
-        return; /* many keys of a process expire together */
     if (p->count == 2 * p->max)
         list_top_sort(p);
     const bool fits = p->count < p->capacity || ARRAY_GROW(p->all, p->capacity, 64);

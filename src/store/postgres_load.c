@@ -303,13 +303,13 @@ static void postgres_fill_due(struct params *params, const void *context)
 }
 
 /* Only the earliest row of a process counts, and ties are ordered by key. The subquery's LIMIT stops PostgreSQL from
- * scanning all other processes' rows first. */
+ * scanning all other processes' rows first. It runs after the grouping, because a million keys may expire together. */
 static const char postgres_due[] =
     "SELECT d.due, s.module, s.id FROM (SELECT r.due, r.key FROM mesh_rows r"
     "  WHERE r.home=$1 AND r.due>0 AND (r.due, r.key)>($2, ($5::bytea[])[1]) AND r.due<=$3"
-    "  AND get_bit(($5::bytea[])[2], r.shard)=1 AND r.due="
+    "  AND get_bit(($5::bytea[])[2], r.shard)=1 GROUP BY r.due, r.key HAVING r.due="
     "  (SELECT e.due FROM mesh_rows e WHERE e.key=r.key AND e.due>0 ORDER BY e.due LIMIT 1)"
-    "  GROUP BY r.due, r.key ORDER BY r.due, r.key LIMIT $4) d"
+    "  ORDER BY r.due, r.key LIMIT $4) d"
     " JOIN mesh_states s ON s.key=d.key ORDER BY d.due, d.key";
 
 /* Like postgres_due, for posts (part 1) only. */

@@ -161,6 +161,7 @@ static struct recent_expiry *recent_find_or_add_expiry(struct recent *r, struct 
 static void recent_regroup_key(struct recent *r, struct recent_process *p, struct recent_key *key)
 {
     const struct store_row *row = &key->named.base.row;
+    r->deleted_keys += row->value.data == NULL;
     list_remove(&key->in_expiry);
     if (key->expiry != NULL && list_is_empty(&key->expiry->keys))
         list_unlink(&key->expiry->in_process);

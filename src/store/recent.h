@@ -72,9 +72,10 @@ struct recent {
     struct hash_table named;     /* all rows but state rows */
     struct recent_chunk *chunks; /* the arena */
     struct recent_lists lists;
-    size_t bytes;  /* total size of the commits */
-    uint64_t last; /* number of the newest commit; 0 if empty */
-    unsigned refs; /* maintained by the caller */
+    size_t deleted_keys; /* deletions of keys in the commits */
+    size_t bytes;        /* total size of the commits */
+    uint64_t last;       /* number of the newest commit; 0 if empty */
+    unsigned refs;       /* maintained by the caller */
 };
 
 struct recent *recent_create(struct siphash_key key);

@@ -317,6 +317,26 @@ static void not_all_marks_are_loaded_and_each_is_found(void **state)
     store_close(store, LONG_MS);
 }
 
+static void many_deleted_keys_trigger_a_merge(void **state)
+{
+    static struct store_row rows[FILE_MERGE_DELETIONS];
+    struct store_save save = {
+        .of = step_id("a"), .version = step_version(1), .rows = rows, .row_count = FILE_MERGE_DELETIONS};
+    mesh_reason why;
+    void *context;
+    (void)state;
+    for (int i = 0; i < FILE_MERGE_DELETIONS; i++)
+        rows[i] = (struct store_row){.part = STORE_KEY, .name = mesh_str("key")};
+    assert_int_equal(file_engine.open(folder_path("a.db"), &context, &why), MESH_OK);
+    assert_int_equal(file_engine.commit(context, &save, false, &why), MESH_OK);
+    struct file *f = context;
+    pthread_mutex_lock(&f->lock);
+    const bool merges = f->busy || f->active->last == 0;
+    pthread_mutex_unlock(&f->lock);
+    file_engine.close(context);
+    assert_true(merges);
+}
+
 /* ---- Where it cannot be opened ---- */
 
 static void write_file(const char *path, const char *text)
@@ -548,6 +568,7 @@ int main(void)
     common_open = open_file;
     const struct CMUnitTest tests[] = {
         COMMON_TESTS(folder_make, folder_remove),
+        cmocka_unit_test_setup_teardown(many_deleted_keys_trigger_a_merge, folder_make, folder_remove),
         COMMON_KEY_TESTS(folder_make, folder_remove),
         COMMON_LIST_TESTS(folder_make, folder_remove),
         COMMON_ROW_TESTS(folder_make, folder_remove),
