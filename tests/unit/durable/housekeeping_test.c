@@ -489,6 +489,32 @@ static void forgetting_keeps_the_keys_that_are_not_loaded(void **state)
     end();
 }
 
+/* Until its next merge, a file store reports further keys although all were deleted. */
+static void forgetting_leaves_nothing_after_many_keys_have_expired(void **state)
+{
+    static struct outcome outcomes[STORE_KEYS_LOADED + 1];
+    mesh_reason why;
+    char path[256];
+    (void)state;
+    begin(REAL_FILE, KEY_MS);
+    keys_cached = 4096;
+    for (int key = 0; key <= STORE_KEYS_LOADED; key++)
+        send_call(key, "nil", &outcomes[key]);
+    mesh_test_settle();
+    assert_int_equal(mesh_node_stop(node), MESH_OK);
+    snprintf(path, sizeof path, "%s", store_name(store));
+    store_close(store, 0);
+    assert_int_equal(store_open(path, &store, &why), MESH_OK);
+    start_as("a@test", "shop", "Till");
+    assert_int_equal(stored_keys(), STORE_KEYS_LOADED + 1);
+    mesh_test_advance(2 * (uint64_t)KEY_MS);
+    assert_int_equal(stored_keys(), 0);
+    (void)mesh_test_call(node, "shop", "Till", "a", ":forget");
+    mesh_test_advance(1000);
+    assert_false(is_stored());
+    end();
+}
+
 /* ---- The scheduler ---- */
 
 static void a_step_back_of_the_clock_is_logged(void **state)
@@ -584,6 +610,7 @@ int main(void)
         cmocka_unit_test(a_key_that_is_used_again_survives_the_sweep),
         cmocka_unit_test(a_far_expiry_causes_no_work),
         cmocka_unit_test(forgetting_keeps_the_keys_that_are_not_loaded),
+        cmocka_unit_test(forgetting_leaves_nothing_after_many_keys_have_expired),
         cmocka_unit_test(a_step_back_of_the_clock_is_logged),
         cmocka_unit_test(work_beyond_the_limit_of_the_scheduler_is_polled),
         cmocka_unit_test(work_of_a_removed_module_or_capability_is_reported),
