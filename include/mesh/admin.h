@@ -1,14 +1,18 @@
-/* Access to epmd, the Erlang port mapper, for administration tools such as the `mesh` program. */
+/* Functions for administration tools such as the `mesh` program: epmd, the Erlang port mapper; access to a store
+ * without a node; and the counts of saved messages that are stuck. */
 #ifndef MESH_ADMIN_H
 #define MESH_ADMIN_H
 
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
 #include <mesh/error.h>
 #include <mesh/export.h>
 #include <mesh/log.h>
+#include <mesh/module.h>
 #include <mesh/node.h>
+#include <mesh/term.h>
 
 #ifdef __cplusplus
 extern "C" {
@@ -45,6 +49,78 @@ MESH_API int mesh_epmd_run(const mesh_epmd_options *options, mesh_reason *reason
  * Errors: MESH_EINVAL (names is NULL, or ERL_EPMD_PORT is not a port number), MESH_ESYSTEM (no valid reply from epmd).
  * In Elixir: :net_adm.names/1. */
 MESH_API int mesh_epmd_names(const char *host, uint16_t port, mesh_names **names, mesh_reason *reason);
+
+/* Like mesh_store_open, but never creates a store, and does not upgrade the tables of a PostgreSQL one.
+ * Errors: those of mesh_store_open. MESH_EINVAL also means that there is no such store. */
+MESH_API int mesh_store_open_existing(const char *where, mesh_store **store, mesh_reason *why);
+
+/* Inspects or repairs a store without a node and without the modules. Blocks; one thread at a time. Each change is a
+ * versioned save, so nodes may be running on a PostgreSQL store. They notice it with the process's next message, or
+ * within 30 s if it has work due.
+ *
+ * A running node offers the same functions in its module mesh_admin, for mesh_rpc. It makes a change in a step of the
+ * process, which runs no code of the module. Names and ids are binaries. A result is {:ok, %{node: Name, ...}} with the
+ * keys below, or {:error, %{error: :MESH_E..., text: Text}}. Later versions may add keys. The first Cursor is nil, and
+ * each further one is the `next` of the previous result, which is nil at the end.
+ *
+ *     store(), store(Capability, Module)
+ *         store: as in mesh_letter_stats, or "" if the node has none; has_module
+ *     letters(%{capability, module, id, kind, in_transit}, Cursor)
+ *         letters: a page of the waiting posts, overdue reminders and dead letters, possibly empty; next.
+ *         nil matches any name or kind. Without a node, or with in_transit, all unacknowledged posts are listed.
+ *         A Letter is %{kind: :post | :reminder | :dead, capability, module, id, name, status, age_ms, attempts,
+ *         reason, to, payload, ref, receiver_ref}. age_ms, to and receiver_ref may be nil.
+ *     edit(Capability, Module, Id, {:retry | :drop | :delete, [Ref]}, Here, TimeoutMs)
+ *         outcomes: :done, :gone, :returning or :unreadable, for each of at most 1,000 refs of that process.
+ *         :drop has a post taken back and returned; :delete removes it, although it may have been handled. To retry a
+ *         post, also retry its receiver_ref at the process `to`. A result without outcomes is a redirect to the node
+ *         that runs the process. With Here true, the node edits the stored rows instead of redirecting.
+ *     show(Capability, Module, Id)
+ *         states: [State] or []; saved_ms; reminders: [%{name, at_ms, every_ms, message}]
+ *     ids(Capability, Prefix, nil | {Module, Id})
+ *         ids: the next page of {Module, Id} that have a state, or [] at the end
+ *     saved(Capability, Module, nil | Id)
+ *         ids: likewise, of one module
+ *     forget(Capability, Module, Id, TimeoutMs)
+ *         existed, unless a node has run it. Deletes what mesh_forget deletes.
+ *     purge(Capability, Module, Cursor, TimeoutMs)
+ *         processes, keys, next. Forgets a page of the module's processes, and at last deletes their idempotency keys.
+ *         A node that has the module refuses it.
+ *     quarantined(), lift(Capability, Module, Id)
+ *         return a list of maps like mesh_quarantined_id, and :ok, without the {:ok, ...}
+ *
+ * store: from mesh_store_open or mesh_store_open_existing. No node of this program may use it.
+ * args: the list of arguments.
+ * value: is initialized and receives the result. Free it with mesh_buf_fini, even on failure.
+ * why: may be NULL; receives the store's latest error during the call, or "".
+ * Errors: MESH_EINVAL (NULL, another kind of store, a node uses it, or no such function), MESH_EBADTERM (args is not a
+ * list), MESH_ECRASHED (*value is :badarg for invalid arguments, or :system_limit). */
+MESH_API int mesh_store_admin(const mesh_store *store, const char *function, mesh_term args, mesh_buf *value,
+                              mesh_reason *why);
+
+#define MESH_STORE_LABEL_SIZE 17
+
+/* The letters of one kind in a store. */
+typedef struct mesh_letter_count {
+    uint64_t count;
+    uint64_t oldest_ms; /* the highest known age among those counted, at the time of the count; else 0 */
+    bool more;          /* counting ended at its limit, about 10,000 */
+} mesh_letter_count;
+
+/* The saved messages that are stuck in a node's store. Set size to sizeof(mesh_letter_stats). */
+typedef struct mesh_letter_stats {
+    size_t size;
+    char store[MESH_STORE_LABEL_SIZE]; /* equal on nodes that share a store, and so count the same letters */
+    uint64_t counted_ms;               /* time of the count, in ms since 1970; 0 if there has been none yet */
+    mesh_letter_count posts;           /* that have been failing for seconds, or wait behind one that has */
+    mesh_letter_count reminders;       /* that are overdue by seconds */
+    mesh_letter_count dead;            /* reminders and returned posts that were given up */
+} mesh_letter_stats;
+
+/* Reads the latest count, and starts a new one in the background if that is some seconds old. So it never waits for the
+ * store, and the first call gets no count. Set stats->size first. Thread-safe.
+ * Errors: MESH_EINVAL (NULL, or wrong size field), MESH_ENOSTORE (the node has no store from mesh_store_open). */
+MESH_API int mesh_letter_stats_read(mesh_node *node, mesh_letter_stats *stats);
 
 #ifdef __cplusplus
 }

@@ -6,9 +6,11 @@ mesh_sources(
     items.c
     jobs.c
     leave_plan.c
+    letters.c
     live_process.c
     persistence.c
     process_control.c
+    purge.c
     quarantined.c
     search.c
     tools.c

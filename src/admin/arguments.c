@@ -18,7 +18,7 @@ static bool arguments_copy_name(mesh_bytes text, struct name_argument *name)
     return true;
 }
 
-static bool arguments_read_name(mesh_term term, struct name_argument *name)
+bool arguments_read_name(mesh_term term, struct name_argument *name)
 {
     mesh_bytes text;
     return arguments_read_text(term, &text) && arguments_copy_name(text, name);
@@ -90,7 +90,7 @@ bool arguments_path(mesh_term args, struct path_argument *path)
     return true;
 }
 
-static bool arguments_is_timeout(uint32_t ms)
+bool arguments_is_timeout(uint32_t ms)
 {
     return ms > 0 && ms <= ARGUMENTS_TIMEOUT_MAX_MS;
 }
@@ -102,6 +102,20 @@ bool arguments_process_timeout(mesh_term args, struct process_argument *process,
     if (mesh_match(args, "[~t, ~t, ~t, ~u]", &capability, &module, &id, &ms) != MESH_OK || !arguments_is_timeout(ms) ||
         !arguments_read_process(capability, module, id, process))
         return false;
+    *timeout_ms = ms;
+    return true;
+}
+
+bool arguments_edit(mesh_term args, struct process_argument *process, mesh_term *edit, bool *here, uint32_t *timeout_ms)
+{
+    mesh_term capability, module, id, term;
+    bool is_here;
+    uint32_t ms;
+    if (mesh_match(args, "[~t, ~t, ~t, ~t, ~o, ~u]", &capability, &module, &id, &term, &is_here, &ms) != MESH_OK ||
+        !arguments_is_timeout(ms) || !arguments_read_process(capability, module, id, process))
+        return false;
+    *edit = term;
+    *here = is_here;
     *timeout_ms = ms;
     return true;
 }

@@ -13,6 +13,10 @@ struct name_argument {
     char text[MESH_NAME_SIZE];
 };
 
+/* Check one argument, as the lists below do. */
+bool arguments_read_name(mesh_term term, struct name_argument *name);
+bool arguments_is_timeout(uint32_t ms);
+
 /* [Name]: 1 to 255 bytes without NUL. */
 bool arguments_name(mesh_term args, struct name_argument *name);
 
@@ -28,6 +32,10 @@ bool arguments_process(mesh_term args, struct process_argument *process);
 
 /* [Capability, Module, Id, TimeoutMs]. */
 bool arguments_process_timeout(mesh_term args, struct process_argument *process, uint32_t *timeout_ms);
+
+/* [Capability, Module, Id, Edit, Here, TimeoutMs]. The edit is an unchecked view of args. */
+bool arguments_edit(mesh_term args, struct process_argument *process, mesh_term *edit, bool *here,
+                    uint32_t *timeout_ms);
 
 /* [Capability, Prefix, After]: a possibly empty id prefix, and nil or {Module, Id}. The ids are views of args. */
 struct ids_argument {

@@ -325,6 +325,13 @@ static const struct spawn_function functions_all[] = {
     {.function = "show", .arity = 3, .run = job_show},
     {.function = "forget", .arity = 4, .run = job_forget},
     {.function = "ids", .arity = 3, .run = job_ids},
+    {.function = "store", .arity = 0, .run = job_store},
+    {.function = "store", .arity = 2, .run = job_store},
+    {.function = "letters", .arity = 2, .run = job_letters},
+    {.function = "letter_counts", .arity = 0, .run = job_letter_counts},
+    {.function = "edit", .arity = 6, .run = job_edit},
+    {.function = "saved", .arity = 3, .run = job_saved},
+    {.function = "purge", .arity = 4, .run = job_purge},
     {.function = "history", .arity = 1, .run = job_history},
     {.function = "log", .arity = 1, .run = job_log},
     {.function = "crashing", .arity = 0, .run = job_crashing},
@@ -361,6 +368,7 @@ struct functions *functions_create(struct mesh_node *node,
 {
     struct functions *f = must_calloc(1, sizeof *f);
     f->node = node;
+    f->store = node->durable.store;
     f->requester = (struct spawn_requester){.answer = functions_on_answer, .max_calls = SPAWN_PER_PEER_MAX};
     f->answer = answer;
     f->context = context;
@@ -385,22 +393,46 @@ void functions_destroy(struct functions *f)
 
 /* ---- without a cluster ------------------------------------------------------------------------------------------- */
 
-static bool functions_needs_cluster(const struct spawn_function *f)
+const char *functions_name(const struct functions *f)
 {
-    return f->run == job_call || f->run == job_cast || f->run == job_drain || f->run == functions_undrain;
+    return f->node != NULL ? f->node->runtime.name : store_name(f->store);
 }
 
-int functions_call_standalone(struct mesh_node *node, const char *function, mesh_term args, mesh_buf *result)
+static bool functions_needs_no_cluster(const struct spawn_function *f)
 {
-    struct functions f = {.node = node};
+    return f->run != job_call && f->run != job_cast && f->run != job_drain && f->run != functions_undrain;
+}
+
+static bool functions_needs_no_node(const struct spawn_function *f)
+{
+    return f->run == job_show || f->run == job_forget || f->run == job_ids || f->run == job_store ||
+           f->run == job_letters || f->run == job_edit || f->run == job_saved || f->run == job_purge ||
+           f->run == job_quarantined || f->run == job_lift;
+}
+
+static int functions_call(struct functions *f, bool (*is_available)(const struct spawn_function *f),
+                          const char *function, mesh_term args, mesh_buf *result)
+{
     struct spawn_call call = {.args = args};
     mesh_reader r = mesh_reader_of(args);
     if (mesh_read_list(&r, &call.arity) != MESH_OK)
         return MESH_EBADTERM;
     for (size_t i = 0; i < FUNCTIONS_COUNT; i++) {
         const struct spawn_function *entry = &functions_all[i];
-        if (entry->arity == call.arity && strcmp(entry->function, function) == 0 && !functions_needs_cluster(entry))
-            return entry->run(&f, &call, result) == SPAWN_RETURN ? MESH_OK : MESH_ECRASHED;
+        if (entry->arity == call.arity && strcmp(entry->function, function) == 0 && is_available(entry))
+            return entry->run(f, &call, result) == SPAWN_RETURN ? MESH_OK : MESH_ECRASHED;
     }
     return MESH_EINVAL;
+}
+
+int functions_call_standalone(struct mesh_node *node, const char *function, mesh_term args, mesh_buf *result)
+{
+    struct functions f = {.node = node, .store = node->durable.store};
+    return functions_call(&f, functions_needs_no_cluster, function, args, result);
+}
+
+int functions_call_offline(const mesh_store *store, const char *function, mesh_term args, mesh_buf *result)
+{
+    struct functions f = {.store = store_of(store)};
+    return functions_call(&f, functions_needs_no_node, function, args, result);
 }

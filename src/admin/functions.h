@@ -30,6 +30,8 @@
  *    quarantined()              [%{capability, module, id, build, signal, signals, remaining_ms}] for the whole
  *                                 cluster, as in mesh_quarantine_list
  *    lift(Capability, Module, Id)    :ok when the id's quarantine has ended everywhere, as by mesh_quarantine_lift
+ *    letter_counts()            %{store, census}: the label of the node's store, and durable/letter_census.h or nil
+ *    store, letters, edit, saved, purge    see mesh_store_admin in mesh/admin.h
  *    find(Prefix)               %{processes: [%{capability, module, id, alive}], more, has_store}: local processes and
  *                                 in-memory snapshots. Use ids to search a store
  *    largest(Part)              %{processes: [%{capability, module, id, bytes}], seen, weighed, parts}: the largest
@@ -38,7 +40,8 @@
  *
  * The following functions run on the node that serves the process and return {:ok, %{node, ...}}. Any other node
  * returns {:ok, %{node}} as a redirect. The first four also run on a node where the process is still alive while its
- * shard moves. They do not activate the process.
+ * shard moves. They do not activate the process. If no node has the capability, show, forget and ids use the
+ * store of the node that is asked, provided that it has such data.
  *
  *    show(Capability, Module, Id)    alive, busy, since_ms, saved_ms, states: [State],
  *                                      reminders: [%{name, at_ms, every_ms, message}]. State is the current state of a
@@ -58,6 +61,8 @@
  * time; more fail with system_limit. Later versions may add keys, so callers must ignore unknown keys. */
 #ifndef ADMIN_FUNCTIONS_H
 #define ADMIN_FUNCTIONS_H
+
+#include <mesh/module.h>
 
 #include "otp/spawn.h"
 
@@ -91,5 +96,8 @@ void functions_destroy(struct functions *f);
  * reply, or the reason on MESH_ECRASHED. MESH_EINVAL: the function does not exist or needs a cluster. MESH_EBADTERM:
  * args is not a list. */
 int functions_call_standalone(struct mesh_node *node, const char *function, mesh_term args, mesh_buf *result);
+
+/* Like functions_call_standalone, for the functions of mesh_store_admin. store: from mesh_store_open. */
+int functions_call_offline(const mesh_store *store, const char *function, mesh_term args, mesh_buf *result);
 
 #endif

@@ -8,11 +8,12 @@
 #include "admin/functions.h"
 #include "node/node.h"
 
-enum { FUNCTIONS_COUNT = 30 };
+enum { FUNCTIONS_COUNT = 37 };
 
 struct functions {
     struct spawn_requester requester; /* for deferred unlocked functions; must be first */
-    struct mesh_node *node;
+    struct mesh_node *node;           /* NULL in functions_call_offline */
+    struct store *store;              /* NULL: the node has none */
     /* If NULL, jobs run on the calling thread, which may block. */
     void (*answer)(void *context, uint64_t token, enum spawn_outcome outcome, mesh_term result);
     void *context;
@@ -20,6 +21,9 @@ struct functions {
     _Atomic uint32_t store_jobs; /* the subset that waits for the store, which has a separate quota */
     struct spawn_function table[FUNCTIONS_COUNT];
 };
+
+/* Returns the `node` of a reply: the name of the node, or without one that of the store. */
+const char *functions_name(const struct functions *f);
 
 /* The body of a job. Writes the reply into the empty buffer. */
 typedef enum spawn_outcome (*job_work_fn)(struct functions *f, mesh_term args, mesh_buf *result);
@@ -31,6 +35,9 @@ enum spawn_outcome job_start(struct functions *f, const struct spawn_call *call,
 /* Starts a blocking job that uses the store. At most half of the job slots are available for these. */
 enum spawn_outcome job_start_with_store(struct functions *f, const struct spawn_call *call, job_work_fn work,
                                         mesh_buf *result);
+
+/* Runs work on a helper thread. A stopping node waits for it. Errors: MESH_ESTOPPING, and those of threads_run. */
+int job_run_in_background(struct mesh_node *node, void (*work)(struct mesh_node *node));
 
 /* The `run` callbacks of struct spawn_function. context is the struct functions. */
 enum spawn_outcome job_call(void *context, const struct spawn_call *call, mesh_buf *result);
@@ -57,6 +64,16 @@ enum spawn_outcome job_sleep(void *context, const struct spawn_call *call, mesh_
 enum spawn_outcome job_quarantined(void *context, const struct spawn_call *call, mesh_buf *result);
 enum spawn_outcome job_lift(void *context, const struct spawn_call *call, mesh_buf *result);
 
+/* letters.c */
+enum spawn_outcome job_store(void *context, const struct spawn_call *call, mesh_buf *result);
+enum spawn_outcome job_letters(void *context, const struct spawn_call *call, mesh_buf *result);
+enum spawn_outcome job_letter_counts(void *context, const struct spawn_call *call, mesh_buf *result);
+enum spawn_outcome job_edit(void *context, const struct spawn_call *call, mesh_buf *result);
+
+/* purge.c */
+enum spawn_outcome job_saved(void *context, const struct spawn_call *call, mesh_buf *result);
+enum spawn_outcome job_purge(void *context, const struct spawn_call *call, mesh_buf *result);
+
 /* Runs an unlocked function in a task. Implements `defer` of struct spawn. */
 enum spawn_outcome job_defer(struct functions *f, const struct spawn_function *function, const struct spawn_call *call,
                              mesh_buf *result);
@@ -69,5 +86,9 @@ enum spawn_outcome outcome_badarg(mesh_buf *result);
 
 /* Returns {:error, %{error, text, reason}}. A NULL text means mesh_strerror, and an empty reason means nil. */
 enum spawn_outcome outcome_failed(int error, const char *text, mesh_term reason, mesh_buf *result);
+
+/* Like outcome_failed, for a node without a store, and for an error of a read or an edit of the store. */
+enum spawn_outcome outcome_no_store(mesh_buf *result);
+enum spawn_outcome outcome_of_store(int error, mesh_buf *result);
 
 #endif

@@ -1,4 +1,5 @@
-/* The mesh_admin functions backup, show, forget and ids, which access saved state and may block on the store. */
+/* The mesh_admin functions backup, show, forget and ids, which access saved state and may block on the store. All
+ * but backup also run without a node, and need no module. */
 #include <string.h>
 
 #include "admin/arguments.h"
@@ -9,6 +10,7 @@
 #include "base/clock.h"
 #include "base/wait.h"
 #include "durable/durable.h"
+#include "durable/stored_edits.h"
 #include "runtime/call.h"
 #include "state/state.h"
 #include "store/store.h"
@@ -16,11 +18,6 @@
 static enum spawn_outcome persistence_refuse(int error, const char *text, mesh_buf *result)
 {
     return outcome_failed(error, text, (mesh_term){NULL, 0, NULL}, result);
-}
-
-static enum spawn_outcome persistence_refuse_no_store(mesh_buf *result)
-{
-    return persistence_refuse(MESH_ENOSTORE, "this node was started without a store", result);
 }
 
 /* ---- backup ---- */
@@ -33,7 +30,7 @@ static enum spawn_outcome persistence_do_backup(struct functions *f, mesh_term a
     if (!arguments_path(args, &to))
         return outcome_badarg(result);
     if (store == NULL)
-        return persistence_refuse_no_store(result);
+        return outcome_no_store(result);
     const int rc = store_copy(store, to.text, &why);
     return rc == MESH_OK ? outcome_of(mesh_build(result, ":ok"), result) : persistence_refuse(rc, why.text, result);
 }
@@ -80,16 +77,16 @@ static void persistence_on_row(void *context, const struct store_row *row)
 }
 
 /* Loads a process's saved state from the node's store, or from its in-memory snapshots. */
-static int persistence_load(struct runtime *rt, const struct process_argument *p, struct persistence_state *s)
+static int persistence_load(struct functions *f, const struct process_argument *p, struct persistence_state *s)
 {
-    if (rt->durable->store == NULL) {
+    if (f->store == NULL) {
         const mesh_store_key key = {p->capability.text, p->module.text, p->id};
-        const int rc = state_read(rt, &key, &s->term);
+        const int rc = state_read(&f->node->runtime, &key, &s->term);
         return rc == MESH_ENOPROCESS ? MESH_OK : rc;
     }
     const struct store_id of = {mesh_str(p->capability.text), mesh_str(p->module.text), p->id};
     struct store_version version;
-    const int rc = store_load(rt->durable->store, &of, &version, persistence_on_row, s);
+    const int rc = store_load(f->store, &of, &version, persistence_on_row, s);
     return rc == MESH_OK ? s->rc : rc;
 }
 
@@ -126,18 +123,23 @@ static int persistence_build_show(const char *node, const struct live_process *l
     return rc;
 }
 
-static enum spawn_outcome persistence_show(struct runtime *rt, const struct process_argument *p, mesh_buf *result)
+/* if_absent: the error for a process without a saved state, or MESH_OK. */
+static enum spawn_outcome persistence_show(struct functions *f, const struct process_argument *p, int if_absent,
+                                           mesh_buf *result)
 {
     struct persistence_state s = {.rc = MESH_OK};
-    struct live_process live;
+    struct live_process live = {.alive = false};
+    mesh_buf_init(&live.state);
     mesh_buf_init(&s.term);
     mesh_buf_init(&s.reminders);
     mesh_buf_init(&s.item);
-    live_inspect(rt, p, &live);
-    const int rc = live.state.len > 0 && rt->durable->store == NULL ? MESH_OK : persistence_load(rt, p, &s);
-    const enum spawn_outcome outcome = rc == MESH_OK
-                                           ? outcome_of(persistence_build_show(rt->name, &live, &s, result), result)
-                                           : persistence_refuse(rc, NULL, result);
+    if (f->node != NULL)
+        live_inspect(&f->node->runtime, p, &live);
+    int rc = live.state.len > 0 && f->store == NULL ? MESH_OK : persistence_load(f, p, &s);
+    rc = rc == MESH_OK && s.term.len == 0 ? if_absent : rc;
+    const enum spawn_outcome outcome =
+        rc == MESH_OK ? outcome_of(persistence_build_show(functions_name(f), &live, &s, result), result)
+                      : persistence_refuse(rc, NULL, result);
     mesh_buf_fini(&live.state);
     mesh_buf_fini(&s.item);
     mesh_buf_fini(&s.reminders);
@@ -152,12 +154,14 @@ static enum spawn_outcome persistence_do_show(struct functions *f, mesh_term arg
     char owner[MESH_NAME_SIZE];
     if (!arguments_process(args, &p))
         return outcome_badarg(result);
-    const int rc = view_home(f->node, &p, owner);
+    const int rc = f->node != NULL ? view_home(f->node, &p, owner) : MESH_OK;
+    if (f->node == NULL || (rc == MESH_ENOCAPABILITY && f->store != NULL))
+        return persistence_show(f, &p, rc, result);
     if (rc != MESH_OK)
         return persistence_refuse(rc, NULL, result);
     if (strcmp(owner, f->node->runtime.name) != 0)
         return outcome_of(mesh_build(result, "{:ok, %{node: ~s}}", owner), result);
-    return persistence_show(&f->node->runtime, &p, result);
+    return persistence_show(f, &p, MESH_OK, result);
 }
 
 enum spawn_outcome job_show(void *context, const struct spawn_call *call, mesh_buf *result)
@@ -193,6 +197,21 @@ static int persistence_forget(struct functions *f, const struct process_argument
     }
 }
 
+/* Forgets a process that this node cannot run. if_absent: the error if the store has no state of it, or MESH_OK. */
+static enum spawn_outcome persistence_forget_stored(struct functions *f, const struct process_argument *p,
+                                                    uint32_t timeout_ms, int if_absent, mesh_buf *result)
+{
+    struct stored_edit edit = {.of = {mesh_str(p->capability.text), mesh_str(p->module.text), p->id}};
+    const int rc = stored_edits_run(f->store, &edit, 1, clock_now_ns() + (uint64_t)timeout_ms * 1000000);
+    if (rc != MESH_OK)
+        return outcome_of_store(rc, result);
+    if (!edit.had_state && if_absent != MESH_OK)
+        return persistence_refuse(if_absent, NULL, result);
+    if (f->node != NULL)
+        live_log_end(&f->node->runtime, p, "forget");
+    return outcome_of(mesh_build(result, "{:ok, %{node: ~s, existed: ~o}}", functions_name(f), edit.had_state), result);
+}
+
 static enum spawn_outcome persistence_do_forget(struct functions *f, mesh_term args, mesh_buf *result)
 {
     struct process_argument p;
@@ -200,7 +219,9 @@ static enum spawn_outcome persistence_do_forget(struct functions *f, mesh_term a
     uint32_t timeout_ms;
     if (!arguments_process_timeout(args, &p, &timeout_ms))
         return outcome_badarg(result);
-    const int rc = persistence_forget(f, &p, timeout_ms, owner);
+    const int rc = f->node != NULL ? persistence_forget(f, &p, timeout_ms, owner) : MESH_OK;
+    if (f->node == NULL || ((rc == MESH_ENOMODULE || rc == MESH_ENOCAPABILITY) && f->store != NULL))
+        return persistence_forget_stored(f, &p, timeout_ms, rc, result);
     if (rc == MESH_EINVAL)
         return persistence_refuse(rc, "processes of this module save no state", result);
     return rc == MESH_OK ? outcome_of(mesh_build(result, "{:ok, %{node: ~s}}", owner), result)
@@ -220,37 +241,52 @@ static void persistence_on_id(void *context, const struct store_id *of)
     ITEMS_ADD(ids, "{~b, ~b}", of->module, of->id);
 }
 
-static enum spawn_outcome persistence_list(struct runtime *rt, const struct ids_argument *a, mesh_buf *result)
+static enum spawn_outcome persistence_list(struct functions *f, const struct ids_argument *a, mesh_buf *result)
 {
     const struct store_id like = {.capability = mesh_str(a->capability.text), .id = a->prefix};
     const struct store_id after = {like.capability, mesh_str(a->module.text), a->id};
     struct item_list ids;
     mesh_term list;
     items_init(&ids);
-    int rc = store_list_ids(rt->durable->store, &like, after.module.len > 0 ? &after : NULL, FUNCTIONS_IDS_MAX,
-                            persistence_on_id, &ids);
+    int rc = store_list_ids(f->store, &like, after.module.len > 0 ? &after : NULL, FUNCTIONS_IDS_MAX, persistence_on_id,
+                            &ids);
     rc = rc ? rc : items_list(&ids, &list);
     const enum spawn_outcome outcome =
-        rc == MESH_OK
-            ? outcome_of(mesh_build(result, "{:ok, %{node: ~s, ids: ~t}}", (const char *)rt->name, list), result)
-            : persistence_refuse(rc, NULL, result);
+        rc == MESH_OK ? outcome_of(mesh_build(result, "{:ok, %{node: ~s, ids: ~t}}", functions_name(f), list), result)
+                      : persistence_refuse(rc, NULL, result);
     items_fini(&ids);
     return outcome;
 }
 
+static void persistence_on_any_id(void *context, const struct store_id *of)
+{
+    (void)of;
+    *(bool *)context = true;
+}
+
+/* Whether the store has a state of a capability. After a read error it is assumed to, so that the listing reports it.
+ */
+static bool persistence_has_capability(struct store *store, const char *capability)
+{
+    const struct store_id like = {.capability = mesh_str(capability)};
+    bool found = false;
+    return store != NULL && (store_list_ids(store, &like, NULL, 1, persistence_on_any_id, &found) != MESH_OK || found);
+}
+
 static enum spawn_outcome persistence_do_ids(struct functions *f, mesh_term args, mesh_buf *result)
 {
-    struct runtime *rt = &f->node->runtime;
     struct ids_argument a;
     char owner[MESH_NAME_SIZE];
     if (!arguments_ids(args, &a))
         return outcome_badarg(result);
-    const int rc = view_owner(f->node, a.capability.text, (mesh_bytes){NULL, 0}, owner);
+    const int rc = f->node != NULL ? view_owner(f->node, a.capability.text, (mesh_bytes){NULL, 0}, owner) : MESH_OK;
+    if (f->node == NULL || (rc == MESH_ENOCAPABILITY && persistence_has_capability(f->store, a.capability.text)))
+        return persistence_list(f, &a, result);
     if (rc != MESH_OK)
         return persistence_refuse(rc, NULL, result);
-    if (strcmp(owner, rt->name) != 0)
+    if (strcmp(owner, f->node->runtime.name) != 0)
         return outcome_of(mesh_build(result, "{:ok, %{node: ~s}}", owner), result);
-    return rt->durable->store != NULL ? persistence_list(rt, &a, result) : persistence_refuse_no_store(result);
+    return f->store != NULL ? persistence_list(f, &a, result) : outcome_no_store(result);
 }
 
 enum spawn_outcome job_ids(void *context, const struct spawn_call *call, mesh_buf *result)

@@ -4,17 +4,20 @@
 #include "admin/arguments.h"
 #include "admin/items.h"
 #include "admin/jobs.h"
+#include "node/quarantine_rows.h"
 #include "node/quarantine_spread.h"
 #include "runtime/quarantine_list.h"
+
+enum { QUARANTINED_STORE_MS = 5000 }; /* for a lift without a node */
 
 static enum spawn_outcome quarantined_do_list(struct functions *f, mesh_term args, mesh_buf *result)
 {
     mesh_quarantined_ids *ids;
     struct item_list items;
     (void)args;
-    const int rc = quarantine_list(&f->node->runtime, &ids);
+    const int rc = f->node != NULL ? quarantine_list(&f->node->runtime, &ids) : quarantine_rows_list(f->store, &ids);
     if (rc != MESH_OK)
-        return outcome_of(rc, result);
+        return outcome_of_store(rc, result);
     items_init(&items);
     for (const mesh_quarantined_id *q = ids->id; q < ids->id + ids->count; q++)
         ITEMS_ADD(&items, "%{capability: ~s, module: ~s, id: ~b, build: ~u, signal: ~s, signals: ~u, remaining_ms: ~u}",
@@ -35,12 +38,14 @@ static enum spawn_outcome quarantined_do_lift(struct functions *f, mesh_term arg
         return outcome_badarg(result);
     const struct quarantine_key key = {
         .capability = mesh_str(p.capability.text), .module = mesh_str(p.module.text), .id = p.id};
-    const int rc = quarantine_spread_lift(f->node, &key);
+    const int rc = f->node != NULL ? quarantine_spread_lift(f->node, &key)
+                                   : quarantine_rows_lift(f->store, &key, QUARANTINED_STORE_MS);
     if (rc == MESH_OK)
         return outcome_of(mesh_build(result, ":ok"), result);
     const char *text = rc == MESH_ENOPROCESS ? "this id is not in quarantine"
-                       : rc == MESH_ETIMEOUT ? "lifted on this node; another node or the store has yet to confirm it"
-                                             : NULL;
+                       : rc == MESH_ETIMEOUT && f->node != NULL
+                           ? "lifted on this node; another node or the store has yet to confirm it"
+                           : NULL;
     return outcome_failed(rc, text, (mesh_term){NULL, 0, NULL}, result);
 }
 

@@ -5,6 +5,7 @@
 
 #include "admin/live_process.h"
 #include "node/membership.h"
+#include "runtime/classes.h"
 
 int view_names(struct mesh_node *node, mesh_names **names)
 {
@@ -46,6 +47,12 @@ int view_home(struct mesh_node *node, const struct process_argument *p, char hom
     if (rc == MESH_OK && live_number(&node->runtime, &(mesh_store_key){p->capability.text, p->module.text, p->id}) != 0)
         snprintf(home, MESH_NAME_SIZE, "%s", node->runtime.name);
     return rc;
+}
+
+const struct class *view_class(struct mesh_node *node, const char *capability, const char *module)
+{
+    struct class *class;
+    return node != NULL && runtime_class_here(&node->runtime, module, capability, &class) == MESH_OK ? class : NULL;
 }
 
 void view_stats(struct mesh_node *node, struct membership_stats *stats)

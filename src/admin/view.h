@@ -20,6 +20,9 @@ int view_owner(struct mesh_node *node, const char *capability, mesh_bytes id, ch
 /* Like view_owner, but returns this node if the process is alive here: a busy process stays while its shard moves. */
 int view_home(struct mesh_node *node, const struct process_argument *p, char home[MESH_NAME_SIZE]);
 
+/* Returns the class if the node has its capability and its module, else NULL. node may be NULL. */
+const struct class *view_class(struct mesh_node *node, const char *capability, const char *module);
+
 /* All fields are zero on a standalone node. */
 void view_stats(struct mesh_node *node, struct membership_stats *stats);
 

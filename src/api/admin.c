@@ -1,5 +1,5 @@
-/* The functions of mesh/admin.h: running an epmd (Erlang port mapper), and querying one for its node names. Each runs
- * its own libuv loop on a library thread while the caller waits. */
+/* The epmd functions of mesh/admin.h: running an epmd (Erlang port mapper), and querying one for its node names. Each
+ * runs its own libuv loop on a library thread while the caller waits. */
 #include <mesh/admin.h>
 
 #include <signal.h>

@@ -13,14 +13,19 @@ mesh_sources(
     keys_expiry.c
     keys_filter.c
     keys_waiters.c
+    letter_census.c
+    letter_edits.c
     letter_rows.c
+    letters.c
     load.c
     pending_output.c
     posts.c
     posts_marks.c
     posts_queues.c
     posts_receive.c
+    posts_rows.c
     reminders.c
     retry.c
     rows.c
-    start.c)
+    start.c
+    stored_edits.c)

@@ -11,6 +11,7 @@
 #include "durable/due.h"
 #include "durable/gate.h"
 #include "durable/keys.h"
+#include "durable/letter_edits.h"
 #include "durable/pending_output.h"
 #include "durable/posts.h"
 #include "durable/reminders.h"
@@ -62,12 +63,16 @@ static int durable_commit(struct coroutine *c, const struct gate_step *step)
     return gate_save(c->gate, c->worker, step);
 }
 
+int durable_forget_rows(struct rows *rows)
+{
+    const int rc = reminders_forget(rows);
+    return rc == MESH_OK ? rows_drop(rows, STORE_AWAKE, mesh_str("")) : rc;
+}
+
 /* Saves a step that called mesh_forget: deletes the state and the reminders, but keeps posts, marks and keys. */
 static int durable_save_deletion(struct coroutine *c)
 {
-    int rc = reminders_forget(c->gate->rows);
-    if (rc == MESH_OK)
-        rc = rows_drop(c->gate->rows, STORE_AWAKE, mesh_str(""));
+    const int rc = durable_forget_rows(c->gate->rows);
     keys_on_forget(c->gate);
     return rc == MESH_OK ? durable_commit(c, &(struct gate_step){.deletes = true}) : rc;
 }
@@ -216,6 +221,8 @@ static bool durable_handle(struct coroutine *c, struct actor *a, struct message 
         return posts_receive(rt, c, a, m);
     if (m->once == MESSAGE_ONCE_KEY)
         return keys_receive(rt, c, a, m);
+    if (m->kind == MESSAGE_EDIT)
+        return letter_edits_handle(c, m);
     if (m->kind == MESSAGE_ANSWER)
         return keys_handle_reply(rt, c, a, m);
     bool alive;

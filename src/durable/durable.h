@@ -15,6 +15,7 @@
 #include "store/store.h"
 
 struct coroutine;
+struct rows;
 struct runtime;
 
 /* The loads in progress, and the queue of coroutines that wait to start one: load.c. */
@@ -81,5 +82,8 @@ void durable_read(struct coroutine *c, void (*query)(void *arg), void *arg);
 /* Loads a row of the process on c that may be in the store but not in memory. A missing row is no error. Runs in a
  * step, and may suspend c. MESH_ENOMEM, MESH_ESYSTEM. */
 int durable_find(struct coroutine *c, enum store_part part, mesh_bytes name);
+
+/* Deletes the rows that a forgotten process loses with its state. rows may be NULL. Errors: MESH_ENOMEM. */
+int durable_forget_rows(struct rows *rows);
 
 #endif

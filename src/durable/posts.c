@@ -1,9 +1,8 @@
 /* The sending side of posts (exactly-once casts between durable processes). posts_receive.c is the receiving side.
  *
- * A post is a row, named by its number, with the value {Capability, Module, Id, Crashes, Payload, InitArg}. A traced
- * post has its mesh_trace as a seventh element. In memory, posts are queued per receiver in the order of their numbers,
- * and only the head of a queue is in flight. After a failure the queue backs off exponentially, or for the time that
- * the receiver names. */
+ * A post is a row (posts_rows.h). In memory, posts are queued per receiver in the order of their numbers, and only the
+ * head of a queue is in flight. After a failure the queue backs off exponentially, or for the time that the receiver
+ * names. */
 #include "durable/posts.h"
 
 #include <stdio.h>
@@ -20,6 +19,7 @@
 #include "durable/pending_output.h"
 #include "durable/posts_marks.h"
 #include "durable/posts_queues.h"
+#include "durable/posts_rows.h"
 #include "durable/rows.h"
 #include "durable/start.h"
 #include "runtime/absent.h"
@@ -34,7 +34,6 @@
 #include "runtime/timers.h"
 #include "runtime/tracing.h"
 #include "runtime/worker.h"
-#include "trace/traceparent.h"
 
 enum {
     POSTS_IN_FLIGHT_MAX = 256, /* per process, each to a different receiver */
@@ -58,51 +57,6 @@ enum posts_event {
 #define POSTS_COMPLETED ((uint64_t)POSTS_EVENT_END) /* plus the error code */
 
 /* ---- Rows ---- */
-
-struct posts_view {
-    mesh_bytes capability, module, id;
-    uint32_t crashes;
-    mesh_term payload, init_arg; /* init_arg: nil if there is none */
-    const mesh_trace *trace;     /* NULL: none */
-};
-
-static int posts_read(const struct store_row *row, struct posts_view *v)
-{
-    const mesh_term term = {.data = row->value.data, .len = row->value.len};
-    mesh_bytes trace = {NULL, 0};
-    int rc = mesh_match(term, "{~b, ~b, ~b, ~u, ~t, ~t}", &v->capability, &v->module, &v->id, &v->crashes, &v->payload,
-                        &v->init_arg);
-    if (rc != MESH_OK)
-        rc = mesh_match(term, "{~b, ~b, ~b, ~u, ~t, ~t, ~b}", &v->capability, &v->module, &v->id, &v->crashes,
-                        &v->payload, &v->init_arg, &trace);
-    v->trace = traceparent_view(trace);
-    return rc;
-}
-
-static int posts_build(const struct posts_view *v, mesh_buf *value)
-{
-    if (v->trace == NULL)
-        return mesh_build(value, "{~b, ~b, ~b, ~u, ~t, ~t}", v->capability, v->module, v->id, v->crashes, v->payload,
-                          v->init_arg);
-    return mesh_build(value, "{~b, ~b, ~b, ~u, ~t, ~t, ~b}", v->capability, v->module, v->id, v->crashes, v->payload,
-                      v->init_arg, traceparent_bytes(v->trace));
-}
-
-static int posts_write(struct rows *rows, uint64_t number, const struct posts_view *v)
-{
-    uint8_t name[POSTS_NUMBER_BYTES];
-    mesh_buf value;
-    mesh_buf_init(&value);
-    int rc = posts_build(v, &value);
-    const struct store_row row = {.part = STORE_POST,
-                                  .name = posts_number_name(number, name),
-                                  .value = mesh_buf_bytes(&value),
-                                  .due_ms = STORE_DUE_AT_ONCE};
-    if (rc == MESH_OK)
-        rc = rows_put(rows, &row);
-    mesh_buf_fini(&value);
-    return rc;
-}
 
 static const struct store_row *posts_row(const struct rows *rows, uint64_t number)
 {
@@ -390,6 +344,20 @@ void posts_resume(struct worker *w, struct coroutine *c)
     for (struct hash_node *node = NULL; (node = hash_table_iterate(&p->queues, node)) != NULL;)
         posts_advance(c, container_of(node, struct posts_queue, hashed));
     free(numbers);
+}
+
+/* The steps keep their numbers, because a POSTS_SAVED may be in the mailbox. The completion of an earlier send is as
+ * good as that of the new one. */
+void posts_reload(struct coroutine *c)
+{
+    struct posts *old = c->gate->posts;
+    if (old == NULL)
+        return;
+    c->gate->posts = posts_create();
+    c->gate->posts->step = old->step;
+    c->gate->posts->saved = old->saved;
+    posts_free(old);
+    posts_resume(c->worker, c);
 }
 
 /* ---- Acknowledgements and failures ---- */

@@ -47,6 +47,9 @@ void posts_end_step(struct coroutine *c);
 /* Queues and sends the posts in the rows of a process that was just loaded. */
 void posts_resume(struct worker *w, struct coroutine *c);
 
+/* Rebuilds the queues from rows that were edited, and ends all pauses. Every step must be saved. */
+void posts_reload(struct coroutine *c);
+
 /* Handles and consumes a MESSAGE_POSTS. Returns false if the process has ended. */
 bool posts_handle_event(struct runtime *rt, struct coroutine *c, struct message *m);
 

@@ -7,6 +7,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/wait.h"
+#include "durable/letter_census.h"
 #include "groups/groups.h"
 #include "node/emergency.h"
 #include "node/membership.h"
@@ -35,6 +36,7 @@ static void node_free(struct mesh_node *node)
     quarantine_store_destroy(node->quarantine_store);
     durable_fini(&node->durable);
     state_fini(&node->state);
+    letter_census_destroy(node->census);
     stats_history_destroy(node->history);
     capabilities_fini(&node->capabilities);
     if (node->membership != NULL)
@@ -64,6 +66,7 @@ int node_create(const mesh_node_options *options, struct mesh_node **node)
     durable_init(&n->durable, &n->runtime, options->store);
     n->exports = exports_create(&n->runtime);
     n->groups = groups_create(&n->runtime);
+    n->census = letter_census_create();
     n->history = stats_history_create(&n->runtime);
     capabilities_init(&n->capabilities, &n->runtime);
     quarantine_spread_init(n);

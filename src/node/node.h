@@ -16,6 +16,7 @@ struct exporter;
 struct exports;
 struct remote;
 struct groups;
+struct letter_census;
 struct membership;
 struct membership_options;
 struct quarantine_store;
@@ -33,6 +34,7 @@ struct mesh_node {
     struct exports *exports;       /* functions that other nodes may call */
     struct rights *rights;         /* NULL allows everything; immutable from the first link on */
     struct stats_history *history; /* statistics of the last hour */
+    struct letter_census *census;  /* of the store's letters */
     struct quarantine_store *quarantine_store;
     _Atomic(struct exporter *) exporter; /* of trace spans, or NULL; set once */
     _Atomic uint32_t rpc_calls;          /* between node_enter_rpc and node_leave_rpc */

@@ -298,14 +298,18 @@ ON_PATH int call_run_inline(struct runtime *rt, const mesh_request *request, mes
 
 int call_start(struct runtime *rt, const mesh_request *request, uint64_t permit, uint64_t parent, mesh_result *result)
 {
-    const struct dispatch d = {
-        .request = request, .timeout_ms = request->timeout_ms, .permit = permit, .parent = parent};
+    const struct dispatch d = {.request = request,
+                               .timeout_ms = request->timeout_ms,
+                               .permit = permit,
+                               .kind = MESSAGE_START,
+                               .parent = parent};
     return call_wait(rt, &d, result);
 }
 
 int call_forget(struct runtime *rt, const mesh_request *request)
 {
-    const struct dispatch d = {.request = request, .timeout_ms = request->timeout_ms, .permit = 1, .forgets = true};
+    const struct dispatch d = {
+        .request = request, .timeout_ms = request->timeout_ms, .permit = 1, .kind = MESSAGE_FORGET};
     struct class *class;
     mesh_result result;
     int rc = runtime_class_here(rt, request->module, request->capability, &class);
@@ -317,6 +321,20 @@ int call_forget(struct runtime *rt, const mesh_request *request)
     rc = call_wait(rt, &d, &result);
     result_release(&result);
     return rc;
+}
+
+int call_edit(struct runtime *rt, const mesh_request *request, mesh_result *result)
+{
+    const struct dispatch d = {
+        .request = request, .timeout_ms = request->timeout_ms, .permit = 1, .kind = MESSAGE_EDIT};
+    struct class *class;
+    int rc = runtime_class_here(rt, request->module, request->capability, &class);
+    if (rc == MESH_OK && !class->durable)
+        rc = MESH_ENOTDURABLE;
+    if (rc != MESH_OK)
+        return rc;
+    backoff_forget(&rt->backoff, class->index, request->id); /* it would refuse the load */
+    return call_wait(rt, &d, result);
 }
 
 int call_server_run(struct runtime *rt, const struct call_server *to, uint32_t timeout_ms, mesh_result *result)

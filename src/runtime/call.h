@@ -35,6 +35,10 @@ int call_start(struct runtime *rt, const mesh_request *request, uint64_t permit,
  * retry at another node; MESH_ENOTSAVED: the state changed meanwhile; MESH_EINVAL: the module saves no state. */
 int call_forget(struct runtime *rt, const mesh_request *request);
 
+/* Has a durable process of this node apply the edit in the payload (durable/letter_edits.h), without starting its
+ * module. Errors as for call_forget, and MESH_ENOTDURABLE. *result must be empty, and is released by the caller. */
+int call_edit(struct runtime *rt, const mesh_request *request, mesh_result *result);
+
 /* Like call_run, to a server. timeout_ms: as in a request. */
 int call_server_run(struct runtime *rt, const struct call_server *to, uint32_t timeout_ms, mesh_result *result);
 

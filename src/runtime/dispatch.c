@@ -67,7 +67,7 @@ ON_PATH int dispatch_make(struct runtime *rt, struct worker *w, const struct dis
         return dispatch_make_to_server(rt, w, d->server, r);
     if (__builtin_expect(d->permit == 0, 1))
         return dispatch_make_request(rt, w, d->request, MESSAGE_CALL, direct, r);
-    int rc = dispatch_make_request(rt, w, d->request, d->forgets ? MESSAGE_FORGET : MESSAGE_START, direct, r);
+    int rc = dispatch_make_request(rt, w, d->request, d->kind, direct, r);
     if (rc == MESH_OK) {
         r->permit = d->permit;
         r->message->from = d->parent;

@@ -22,16 +22,16 @@ struct dispatch {
     const mesh_request *request; /* NULL: call `server` */
     const struct call_server *server;
     uint32_t timeout_ms;
-    uint64_t permit; /* if not 0, the request only starts the process under this permit (struct route), … */
-    uint64_t parent; /* … and links it to this process (0: none), … */
-    bool forgets;    /* … or only deletes the state of the id */
+    uint64_t permit; /* if not 0, the request is no call, and starts the process under this permit (struct route) */
+    enum message_kind kind; /* with a permit: MESSAGE_START, MESSAGE_FORGET or MESSAGE_EDIT */
+    uint64_t parent;        /* for MESSAGE_START: the process to link to; 0: none */
 };
 
 /* Creates the message and its route. w: the running worker or NULL. direct: see struct route. Fails like runtime_class,
  * or with MESH_ENOMEM, and then leaves no message. */
 int dispatch_make(struct runtime *rt, struct worker *w, const struct dispatch *d, bool direct, struct route *r);
 
-/* dispatch_make for a request of kind MESSAGE_CALL, MESSAGE_CAST, MESSAGE_START or MESSAGE_FORGET. request->reserved is
+/* dispatch_make for a request of kind MESSAGE_CALL, MESSAGE_CAST, or one of struct dispatch. request->reserved is
  * an enum message_once; MESH_ENOTDURABLE if it needs a durable module. */
 int dispatch_make_request(struct runtime *rt, struct worker *w, const mesh_request *request, enum message_kind kind,
                           bool direct, struct route *r);

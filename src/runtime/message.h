@@ -61,6 +61,7 @@ enum message_kind {
     MESSAGE_START,          /* a call that only starts a process, and links it to `from` */
     MESSAGE_WAKE,           /* only starts the process: awake.h */
     MESSAGE_FORGET,         /* delete all state of the id: process_end_forgotten */
+    MESSAGE_EDIT,           /* a call with an operator's edit of saved messages: durable/letter_edits.h */
     MESSAGE_ANSWER,         /* the deferred reply to a call with an idempotency key, which is done_context */
     MESSAGE_POSTS,          /* news about posts that the process has sent; `from` is its kind: posts.c */
     MESSAGE_DUE,            /* scheduled durable work of the process is due */

@@ -123,6 +123,7 @@ __attribute__((noinline)) void process_refuse(struct runtime *rt, struct worker 
     case MESSAGE_SYSTEM:
     case MESSAGE_START:
     case MESSAGE_FORGET:
+    case MESSAGE_EDIT:
         ticket_fail(rt, w, m, error, reason);
         break;
     case MESSAGE_MONITOR:

@@ -255,6 +255,7 @@ __attribute__((noinline)) bool process_handle_signal(struct runtime *rt, struct 
         return process_run_start(rt, w, c, a, m);
     case MESSAGE_FORGET:
         return !process_end_forgotten(rt, c, a, m);
+    case MESSAGE_EDIT:
     case MESSAGE_ANSWER:
     case MESSAGE_POSTS:
     case MESSAGE_DUE:

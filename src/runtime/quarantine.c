@@ -112,7 +112,7 @@ struct quarantine_status quarantine_look_up(struct runtime *rt, const struct cla
 
 static bool quarantine_is_housekeeping(const struct class *class, const struct message *m)
 {
-    return m->kind == MESSAGE_FORGET ||
+    return m->kind == MESSAGE_FORGET || m->kind == MESSAGE_EDIT ||
            (class->durable && (m->kind == MESSAGE_DUE || m->kind == MESSAGE_POSTS || m->once == MESSAGE_ONCE_POST));
 }
 

@@ -72,7 +72,8 @@ struct state_ops {
 
     /* Handles m as a step: sets c->gate, calls process_handle, and saves. False: the actor is gone. */
     bool (*step)(struct coroutine *c, struct actor *a, struct message *m);
-    /* Handles a post, a call with a key, a MESSAGE_ANSWER, MESSAGE_POSTS or MESSAGE_DUE. False: the actor is gone. */
+    /* Handles a post, a call with a key, a MESSAGE_EDIT, MESSAGE_ANSWER, MESSAGE_POSTS or MESSAGE_DUE. False: the actor
+     * is gone. */
     bool (*handle)(struct coroutine *c, struct actor *a, struct message *m);
     /* Discards the step's output. Its callers get the error from finish_abort, after the process has ended, so that
      * their next request finds the next activation. */

@@ -151,11 +151,8 @@ struct store_engine {
     int (*list_ids)(void *context, const struct store_ids_query *query, store_id_fn id, void *id_context,
                     mesh_reason *why);
 
-    /* Optional, together: implement store_list_rows. list_rows appends to a page until it is full. next_capability
-     * replaces *capability (data NULL: none yet) with the next that may have due rows, which the caller frees. Its data
-     * is NULL at the end, and after an error. */
+    /* Optional: implements store_list_rows. Appends to a page until it is full. */
     int (*list_rows)(void *context, const struct store_range *range, struct store_page *page, mesh_reason *why);
-    int (*next_capability)(void *context, mesh_bytes *capability, mesh_reason *why);
 
     /* Optional: whether the previous user did not close the store. Called once, after open. */
     bool (*was_left_open)(const void *context);

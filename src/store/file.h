@@ -76,7 +76,6 @@ int file_list_due(void *context, const struct store_due_query *query, store_due_
 int file_list_ids(void *context, const struct store_ids_query *query, store_id_fn id, void *id_context,
                   mesh_reason *why);
 int file_list_rows(void *context, const struct store_range *range, struct store_page *page, mesh_reason *why);
-int file_next_capability(void *context, mesh_bytes *capability, mesh_reason *why);
 int file_copy(void *context, const char *to, mesh_reason *why);
 const char *file_check(void *context, bool idle);
 

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "base/alloc.h"
+#include "base/array.h"
 #include "base/bytes.h"
 #include "store/engine.h"
 
@@ -67,25 +68,34 @@ static int store_page_fill_capability(const struct store_engine *engine, void *c
     return error;
 }
 
+/* The capabilities that a listing has yet to visit. */
+struct store_page_names {
+    const struct store_entry *after;
+    mesh_bytes *all; /* owned */
+    size_t count, capacity;
+};
+
+static void store_page_on_capability(void *context, mesh_bytes name)
+{
+    struct store_page_names *names = context;
+    if (names->after != NULL && bytes_compare(name, names->after->of.capability) < 0)
+        return;
+    if (names->count == names->capacity)
+        ARRAY_MUST_GROW(names->all, names->capacity, 8);
+    names->all[names->count++] = (mesh_bytes){must_copy(name.data, name.len), name.len};
+}
+
 static int store_page_fill_all(const struct store_engine *engine, void *context, const struct store_rows_query *query,
                                struct store_page *page, mesh_reason *why)
 {
-    mesh_bytes capability = {NULL, 0};
-    int error = MESH_OK;
-    if (query->after != NULL) {
-        const mesh_bytes last = query->after->of.capability;
-        capability = (mesh_bytes){must_copy(last.data, last.len), last.len};
-        error = store_page_fill_capability(engine, context, query, capability, page, why);
+    struct store_page_names names = {.after = query->after};
+    int error = engine->list_capabilities(context, store_page_on_capability, &names, why);
+    for (size_t i = 0; i < names.count; i++) {
+        if (error == MESH_OK)
+            error = store_page_fill_capability(engine, context, query, names.all[i], page, why);
+        free((void *)(uintptr_t)names.all[i].data);
     }
-    while (error == MESH_OK && !store_page_is_full(page)) {
-        const mesh_bytes previous = capability;
-        error = engine->next_capability(context, &capability, why);
-        free((void *)(uintptr_t)previous.data);
-        if (capability.data == NULL)
-            break;
-        error = store_page_fill_capability(engine, context, query, capability, page, why);
-    }
-    free((void *)(uintptr_t)capability.data);
+    free(names.all);
     return error;
 }
 
@@ -94,7 +104,7 @@ int store_page_fill(const struct store_engine *engine, void *context, const stru
 {
     assert(query->limit > 0 && query->limit <= STORE_PAGE_ROWS && query->part != STORE_STATE);
     *page = (struct store_page){.entries = must_calloc(query->limit, sizeof *page->entries), .limit = query->limit};
-    if (engine->list_rows == NULL)
+    if (engine->list_rows == NULL || (query->like.capability.data == NULL && engine->list_capabilities == NULL))
         return store_explain(why, "this store cannot list rows");
     const int error = query->like.capability.data != NULL
                           ? store_page_fill_capability(engine, context, query, query->like.capability, page, why)

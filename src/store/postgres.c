@@ -269,5 +269,4 @@ const struct store_engine postgres_engine = {.shared = true,
                                              .list_due = postgres_list_due,
                                              .list_ids = postgres_list_ids,
                                              .list_rows = postgres_list_rows,
-                                             .next_capability = postgres_next_capability,
                                              .check = postgres_check};

@@ -109,7 +109,6 @@ int postgres_list_due(void *context, const struct store_due_query *query, store_
 int postgres_list_ids(void *context, const struct store_ids_query *query, store_id_fn id, void *id_context,
                       mesh_reason *why);
 int postgres_list_rows(void *context, const struct store_range *range, struct store_page *page, mesh_reason *why);
-int postgres_next_capability(void *context, mesh_bytes *capability, mesh_reason *why);
 
 /* Part of store_check. Thread-safe. */
 const char *postgres_check_loads(struct postgres *p);

@@ -1,5 +1,4 @@
 /* The PostgreSQL store's listing of rows (page.h). Each query runs on the caller's thread. */
-#include "base/alloc.h"
 #include "store/page.h"
 #include "store/postgres.h"
 
@@ -29,17 +28,18 @@ static void postgres_rows_fill(struct params *params, const void *context)
     params_add_bytes(params, range->like.id);
 }
 
-/* $7 has the key and the name of the last row, and then the required module and id. The lateral join forces
+/* $7 has the key and the name of the last row, and then the required module and id. The subqueries with a LIMIT force
  * a lookup by key. `before` is the size of the earlier values, which `length` knows without reading them. */
 static const char postgres_rows_page[] =
     "SELECT module, id, name, value, due FROM (SELECT *, sum(length(value)) OVER"
     "  (ORDER BY due, key, name ROWS BETWEEN UNBOUNDED PRECEDING AND 1 PRECEDING) AS before FROM"
-    "  (SELECT s.module, s.id, r.name, r.value, r.due, r.key FROM mesh_rows r CROSS JOIN LATERAL"
-    "    (SELECT module, id FROM mesh_states WHERE key=r.key LIMIT 1) s"
-    "   WHERE r.home=$1 AND r.due>0 AND r.due BETWEEN $2 AND $3 AND (r.due, r.key)>=($2, ($7::bytea[])[1])"
-    "   AND r.part=$4 AND (r.due, r.key, r.name)>($2, ($7::bytea[])[1], ($7::bytea[])[2])"
-    "   AND coalesce(s.module=($7::bytea[])[3], true) AND coalesce(s.id=($7::bytea[])[4], true)"
-    "   ORDER BY r.due, r.key, r.name LIMIT $5) l) p"
+    "  (SELECT name, value, due, key FROM mesh_rows r"
+    "   WHERE home=$1 AND due>0 AND due BETWEEN $2 AND $3 AND (due, key)>=($2, ($7::bytea[])[1])"
+    "   AND part=$4 AND (due, key, name)>($2, ($7::bytea[])[1], ($7::bytea[])[2])"
+    "   AND (coalesce(($7::bytea[])[3], ($7::bytea[])[4]) IS NULL OR (SELECT coalesce(module=($7::bytea[])[3], true)"
+    "    AND coalesce(id=($7::bytea[])[4], true) FROM mesh_states WHERE key=r.key LIMIT 1))"
+    "   ORDER BY due, key, name LIMIT $5) l) p"
+    " CROSS JOIN LATERAL (SELECT module, id FROM mesh_states WHERE key=p.key LIMIT 1) s"
     " WHERE coalesce(before, 0)<$6 ORDER BY due, key, name";
 
 int postgres_list_rows(void *context, const struct store_range *range, struct store_page *page, mesh_reason *why)
@@ -53,29 +53,6 @@ int postgres_list_rows(void *context, const struct store_range *range, struct st
             {range->like.capability, postgres_bytes(result, i, 0), postgres_bytes(result, i, 1)},
             {range->part, postgres_bytes(result, i, 2), postgres_bytes(result, i, 3), postgres_number(result, i, 4)}};
         store_page_add(page, &entry);
-    }
-    pq.clear(result);
-    return MESH_OK;
-}
-
-static void postgres_rows_fill_capability(struct params *params, const void *context)
-{
-    params_array(params, PARAMS_BYTES);
-    params_add_bytes(params, *(const mesh_bytes *)context);
-}
-
-int postgres_next_capability(void *context, mesh_bytes *capability, mesh_reason *why)
-{
-    PGresult *result = postgres_query(context,
-                                      "SELECT capability FROM mesh_states WHERE ($1::bytea[])[1] IS NULL"
-                                      " OR capability>($1::bytea[])[1] ORDER BY capability LIMIT 1",
-                                      postgres_rows_fill_capability, capability, why);
-    *capability = (mesh_bytes){NULL, 0};
-    if (result == NULL)
-        return MESH_ESYSTEM;
-    if (pq.ntuples(result) > 0) {
-        const mesh_bytes found = postgres_bytes(result, 0, 0);
-        *capability = (mesh_bytes){must_copy(found.data, found.len), found.len};
     }
     pq.clear(result);
     return MESH_OK;

@@ -79,6 +79,7 @@ struct store_save {
     struct store_version expected; /* the save is accepted only if this is the stored version */
     struct store_version version;  /* the new version; {0, 0} with row_count 0 deletes the process and all its rows */
     uint16_t shard;                /* of the process, below STORE_SHARDS */
+    uint16_t group;                /* 0, or from store_new_group */
     const struct store_row *rows;  /* with no rows and an unchanged version, the save is only a version check */
     uint32_t row_count;
     const void *prefetch; /* 256 bytes that `done` will write, to prefetch; or NULL */
@@ -104,6 +105,10 @@ void store_flush(struct store *store, uint32_t timeout_ms);
 
 /* Enqueues a save. Thread-safe, non-blocking, and callable with locks held. */
 void store_put(struct store *store, struct store_save *save);
+
+/* Returns a group for the saves of a writer that is not the process itself. Saves of different groups never share a
+ * commit, so the process may have one in flight in each. Thread-safe. */
+uint16_t store_new_group(struct store *store);
 
 /* Calls `row` for the committed rows of a process, and sets *version, which is {0, 0} if the process has none. A row is
  * valid during the callback only. Thread-safe and blocking. MESH_ESYSTEM: a read error, which has been logged. */

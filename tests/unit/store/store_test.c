@@ -48,6 +48,33 @@ static void queued_saves_form_the_next_commit(void **state)
     fake_fini(&f);
 }
 
+/* The engines compare versions before a commit, so two saves of a process in one would both be accepted. */
+static void groups_share_no_commit(void **state)
+{
+    (void)state;
+    struct fake f;
+    fake_init(&f);
+    struct store *store = fake_open(&f, false);
+    fake_hold(&f, true);
+    struct step first, own, edits[3];
+    step_begin(store, &first, "first", 0, "a");
+    fake_await(&f, &f.begun, 1);
+    step_begin(store, &own, "x", 0, "own");
+    const uint16_t one = store_new_group(store), groups[] = {one, one, store_new_group(store)};
+    for (int i = 0; i < 3; i++) {
+        edits[i].save = (struct store_save){.of = step_id(i == 1 ? "y" : "x"), .group = groups[i]};
+        step_begin_save(store, &edits[i]);
+    }
+    fake_hold(&f, false);
+    assert_int_equal(step_end(&first), MESH_OK);
+    assert_int_equal(step_end(&own), MESH_OK);
+    for (int i = 0; i < 3; i++)
+        assert_int_equal(step_end(&edits[i]), i == 1 ? MESH_OK : MESH_ENOTSAVED);
+    assert_int_equal(f.begun, 4);
+    store_close(store, 1000);
+    fake_fini(&f);
+}
+
 static void saves_are_accepted_or_rejected_individually(void **state)
 {
     (void)state;
@@ -313,6 +340,7 @@ int main(void)
     common_open = open_fake;
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(queued_saves_form_the_next_commit),
+        cmocka_unit_test(groups_share_no_commit),
         cmocka_unit_test(saves_are_accepted_or_rejected_individually),
         cmocka_unit_test(a_failed_commit_is_retried_and_logged),
         cmocka_unit_test(a_lost_acknowledgement_is_retried),

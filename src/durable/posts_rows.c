@@ -1,0 +1,46 @@
+/* Encoding and decoding of the rows of posts. posts_rows.h has their format. */
+#include "durable/posts_rows.h"
+
+#include <mesh/pattern.h>
+
+#include "durable/posts_marks.h"
+#include "durable/rows.h"
+#include "trace/traceparent.h"
+
+int posts_read(const struct store_row *row, struct posts_view *v)
+{
+    const mesh_term term = {.data = row->value.data, .len = row->value.len};
+    mesh_bytes trace = {NULL, 0};
+    int rc = mesh_match(term, "{~b, ~b, ~b, ~u, ~t, ~t}", &v->capability, &v->module, &v->id, &v->crashes, &v->payload,
+                        &v->init_arg);
+    if (rc != MESH_OK)
+        rc = mesh_match(term, "{~b, ~b, ~b, ~u, ~t, ~t, ~b}", &v->capability, &v->module, &v->id, &v->crashes,
+                        &v->payload, &v->init_arg, &trace);
+    v->trace = traceparent_view(trace);
+    return rc;
+}
+
+static int posts_build(const struct posts_view *v, mesh_buf *value)
+{
+    if (v->trace == NULL)
+        return mesh_build(value, "{~b, ~b, ~b, ~u, ~t, ~t}", v->capability, v->module, v->id, v->crashes, v->payload,
+                          v->init_arg);
+    return mesh_build(value, "{~b, ~b, ~b, ~u, ~t, ~t, ~b}", v->capability, v->module, v->id, v->crashes, v->payload,
+                      v->init_arg, traceparent_bytes(v->trace));
+}
+
+int posts_write(struct rows *rows, uint64_t number, const struct posts_view *v)
+{
+    uint8_t name[POSTS_NUMBER_BYTES];
+    mesh_buf value;
+    mesh_buf_init(&value);
+    int rc = posts_build(v, &value);
+    const struct store_row row = {.part = STORE_POST,
+                                  .name = posts_number_name(number, name),
+                                  .value = mesh_buf_bytes(&value),
+                                  .due_ms = STORE_DUE_AT_ONCE};
+    if (rc == MESH_OK)
+        rc = rows_put(rows, &row);
+    mesh_buf_fini(&value);
+    return rc;
+}
