@@ -77,6 +77,28 @@ groups:
           summary: Snapshots were not saved, or were dropped
           runbook: docs/monitoring.md#meshstatelost
 
+      - alert: MeshLettersStuck
+        expr: max by (job, kind) (mesh_letters_oldest_seconds{kind!="dead"}) > 300
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: A post or reminder has been waiting for over 5 minutes
+          runbook: docs/monitoring.md#meshlettersstuck
+
+      - alert: MeshDeadLetters
+        expr: sum by (job) (max by (job, store) (mesh_letters{kind="dead"})) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: Reminders or returned posts were given up
+          runbook: docs/monitoring.md#meshdeadletters
+
+      - alert: MeshIdQuarantined
+        expr: max by (job) (max_over_time(mesh_quarantined_ids[15m])) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: A handler has ended a node with a fatal signal
+          runbook: docs/monitoring.md#meshidquarantined
+
       - alert: MeshFilesRunningOut
         expr: process_open_fds / process_max_fds > 0.8 and on (job, instance) mesh_node_info
         for: 5m

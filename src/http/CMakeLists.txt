@@ -22,6 +22,7 @@ mesh_embed(${CMAKE_CURRENT_BINARY_DIR}/page_files.c http/page.h
     page_waiting=${page}/waiting.js
     page_search=${page}/search.js
     page_graph=${page}/graph.js
+    page_letters=${page}/letters.js
     page_log=${page}/log.js
     page_explain=${page}/explain.js
     page_errors=${PROJECT_SOURCE_DIR}/docs/errors.md)

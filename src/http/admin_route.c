@@ -22,6 +22,8 @@ static const struct admin_route admin_routes[] = {
     {"history", "/admin/history/SECONDS, 1 to 3600", "s", 1, ADMIN_ROUTE_ALL, false},
     {"log", "/admin/log/SECONDS, or 0 for all", "u", 1, ADMIN_ROUTE_ALL, false},
     {"crashing", "/admin/crashing", "", 0, ADMIN_ROUTE_ALL, false},
+    {"letter_counts", "/admin/letter_counts", "", 0, ADMIN_ROUTE_WALK, false},
+    {"quarantined", "/admin/quarantined", "", 0, ADMIN_ROUTE_ALL, false},
     {"find", "/admin/find/PREFIX", "p", 1, ADMIN_ROUTE_WALK, false},
     {"largest", "/admin/largest/PART, from 0", "u", 1, ADMIN_ROUTE_WALK, false},
     {"capabilities", "/admin/capabilities", "", 0, ADMIN_ROUTE_ONE, false},

@@ -52,6 +52,8 @@ static const struct metrics_def metrics_of_stats[] = {
                  "Handlers that failed on a post, returned post or reminder."),
     METRICS_STAT(dead_letters, "dead_letters_total", "Reminders and returned posts that were given up."),
     METRICS_STAT(post_retries, "post_retries_total", "Sends of a post that were not acknowledged."),
+    METRICS_STAT(quarantined, "quarantined_ids", "Ids of the whole cluster that are in quarantine."),
+    METRICS_STAT(quarantines, "quarantines_total", "Quarantines that this node has imposed or learned of."),
     METRICS_STAT(handler_p50_ns, NULL, NULL),
     METRICS_STAT(handler_p90_ns, NULL, NULL),
     METRICS_STAT(handler_p99_ns, NULL, NULL),
@@ -136,6 +138,8 @@ int metrics_read(mesh_node *node, struct metrics *out)
                                              : METRICS_DRAINED;
     out->store.size = sizeof out->store;
     out->has_store = mesh_store_stats_read(node, &out->store) == MESH_OK;
+    out->letters.size = sizeof out->letters;
+    (void)mesh_letter_stats_read(node, &out->letters);
     out->spans.size = sizeof out->spans;
     metrics_read_limits(node, out);
     int rc = mesh_stats_read(node, NULL, NULL, &out->all);
@@ -308,6 +312,22 @@ static void metrics_put_store(FILE *to, const mesh_store_stats *s)
     fprintf(to, "mesh_store_failing_since_seconds %.3f\n", (double)s->failing_since_ms / 1000);
 }
 
+/* Nodes that share a store report the same letters, under the same label. */
+static void metrics_put_letters(FILE *to, const mesh_letter_stats *s)
+{
+    static const char *const names[] = {"post", "reminder", "dead"};
+    const mesh_letter_count kinds[] = {s->posts, s->reminders, s->dead};
+    metrics_put_head(to, "letters", "Waiting posts, overdue reminders and dead letters in the store.", "gauge");
+    for (size_t i = 0; i < METRICS_COUNT(kinds); i++)
+        fprintf(to, "mesh_letters{store=\"%s\",kind=\"%s\"} %" PRIu64 "\n", s->store, names[i], kinds[i].count);
+    metrics_put_head(to, "letters_oldest_seconds", "Age of the oldest of these letters, or 0.", "gauge");
+    for (size_t i = 0; i < METRICS_COUNT(kinds); i++)
+        fprintf(to, "mesh_letters_oldest_seconds{store=\"%s\",kind=\"%s\"} %.3f\n", s->store, names[i],
+                (double)kinds[i].oldest_ms / 1000);
+    metrics_put_head(to, "letters_counted_timestamp_seconds", "Unix time at which the letters were counted.", "gauge");
+    fprintf(to, "mesh_letters_counted_timestamp_seconds %.3f\n", (double)s->counted_ms / 1000);
+}
+
 void metrics_write_metrics(const struct metrics *metrics, const uint64_t requests[METRICS_STATUSES], uint64_t rejected,
                            FILE *to)
 {
@@ -332,6 +352,8 @@ void metrics_write_metrics(const struct metrics *metrics, const uint64_t request
         metrics_put_all(to, metrics_of_cluster, METRICS_COUNT(metrics_of_cluster), &metrics->cluster);
     if (metrics->has_store)
         metrics_put_store(to, &metrics->store);
+    if (metrics->letters.counted_ms != 0)
+        metrics_put_letters(to, &metrics->letters);
     metrics_put_all(to, metrics_of_spans, METRICS_COUNT(metrics_of_spans), &metrics->spans);
     metrics_put_head(to, "http_requests_total", "HTTP responses, by status.", "counter");
     for (unsigned i = 0; i < METRICS_STATUSES; i++)

@@ -7,6 +7,7 @@
 #include <stdint.h>
 #include <stdio.h>
 
+#include <mesh/admin.h>
 #include <mesh/cluster.h>
 #include <mesh/stats.h>
 #include <mesh/store.h>
@@ -35,6 +36,7 @@ struct metrics {
     bool in_cluster;
     mesh_store_stats store;
     bool has_store;
+    mesh_letter_stats letters; /* counted_ms 0: unknown */
     mesh_trace_stats spans;
     struct metrics_limit limits[METRICS_MAX_LIMITS];
     size_t limit_count;

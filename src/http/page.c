@@ -22,6 +22,7 @@ static const struct page_file page_files[] = {
     {"/page/waiting.js", PAGE_SCRIPT, &page_waiting},
     {"/page/search.js", PAGE_SCRIPT, &page_search},
     {"/page/graph.js", PAGE_SCRIPT, &page_graph},
+    {"/page/letters.js", PAGE_SCRIPT, &page_letters},
     {"/page/log.js", PAGE_SCRIPT, &page_log},
     {"/page/explain.js", PAGE_SCRIPT, &page_explain},
     {"/page/errors.md", "text/plain; charset=utf-8", &page_errors},

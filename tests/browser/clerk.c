@@ -5,7 +5,9 @@
  *    {:fail, Reason}        crashes                       {:think, Rounds}      uses CPU time
  *    {:file, Bytes}         grows its state by Bytes      {:round, From, To}    calls the clerks with these numbers
  *    :dawdle                never finishes a snapshot     {:hire, From, To}     starts them by casts
- *    :remind                sets a reminder; only with CLERK_DURABLE, which builds the module Teller */
+ *    :remind                sets a reminder; only with CLERK_DURABLE, which builds the module Teller
+ *    {:post, Id}            posts to a capability that no node has; likewise
+ *    :doom                  sets a reminder that fails, and so becomes a dead letter; likewise */
 #include <errno.h>
 #include <poll.h>
 #include <stdio.h>
@@ -70,6 +72,13 @@ static int nod(mesh_process *self, void *state, mesh_term message)
     return MESH_OK;
 }
 
+static int remind(mesh_process *self, void *state, mesh_term message)
+{
+    mesh_term doom;
+    (void)state;
+    return mesh_match(message, "{:reminder, \"audit\", _, _, ~t}", &doom) == MESH_OK ? mesh_crash(self, doom) : MESH_OK;
+}
+
 static int work(mesh_process *self, struct clerk *clerk, mesh_term message)
 {
     mesh_node *node = mesh_process_node(self);
@@ -90,6 +99,11 @@ static int work(mesh_process *self, struct clerk *clerk, mesh_term message)
         return mesh_blocking(node, rest, &(int){REST_MS});
     if (mesh_match(message, ":remind") == MESH_OK)
         return mesh_remind(self, "interest", UINT64_C(4102444800000), DAY_MS, message);
+    if (mesh_match(message, "{:post, ~b}", &id) == MESH_OK)
+        return mesh_post(self,
+                         &(mesh_request){.module = "Teller", .capability = "abroad", .id = id, .payload = message});
+    if (mesh_match(message, ":doom") == MESH_OK)
+        return mesh_remind(self, "audit", 0, 0, message);
     if (mesh_match(message, ":dawdle") == MESH_OK)
         clerk->dawdles = true;
     if (mesh_match(message, ":hang") == MESH_OK)
@@ -136,8 +150,10 @@ static const mesh_module module = {.size = sizeof module,
                                    .state_size = sizeof(struct clerk),
                                    .handle_call = answer,
                                    .handle_cast = nod,
+                                   .handle_info = remind,
                                    .snapshot = keep,
                                    .restore = restore,
-                                   .durable = CLERK_DURABLE};
+                                   .durable = CLERK_DURABLE,
+                                   .reminder_attempts = CLERK_DURABLE};
 
 MESH_PLUGIN(&module);

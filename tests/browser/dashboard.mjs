@@ -172,6 +172,34 @@ await test("the log, by level and node, and explained", async (page) => {
     assert.equal(await page.getByLabel("Down to level").inputValue(), "warn");
 });
 
+await test("letters: a waiting post and a dead letter", async (page) => {
+    await page.keyboard.press("6");
+    await sees(page, "No post is waiting.", "No reminder is overdue.", "No id is in quarantine.");
+    await post("bank/Teller/exports", tuple(":post", MARKUP));
+    await post("bank/Teller/ledger", ":doom");
+    await sees(card(page, "Waiting posts"), "exports", MARKUP, /^MESH_ENO/, /^[\d.]+ m?s$/);
+    await sees(card(page, "Dead letters"), "ledger", /^:doom$/, '{:reminder, "audit"');
+    await click(page, "ledger");
+    await sees(page, "Teller in bank");
+});
+
+await test("letters: once for nodes that share a store, in a made-up answer", async (page) => {
+    /** @type {Answer<ClusterQueries["letter_counts"]>[]} */
+    const answers = (await admin("letter_counts")).nodes;
+    const value = answers.find((answer) => answer.value?.census)?.value;
+    const id = {capability: "bank", module: "Teller", id: "forger", signal: "SIGSEGV", signals: 1, remaining_ms: 30000};
+    const counts = [value, value, {...value, store: "another"}].map((v, i) => ({node: `n${i}`, value: v}));
+    await page.route("**/admin/letter_counts", (route) => route.fulfill({json: {nodes: counts}}));
+    await page.route("**/admin/quarantined", (route) =>
+        route.fulfill({json: {nodes: counts.map(({node}) => ({node, value: [id]}))}}),
+    );
+    await click(page, "Letters");
+    await sees(card(page, "Quarantined ids"), "forger", "SIGSEGV", "30 s");
+    assert.equal(await card(page, "Quarantined ids").locator("tbody tr").count(), 1);
+    assert.equal(await card(page, "Dead letters").locator("tbody tr").count(), 2);
+    await sees(page.locator("dl div").filter({hasText: "dead letters"}), /^2$/);
+});
+
 await test("by keyboard", async (page) => {
     await page.keyboard.press("2");
     await sees(page, "4,096 shards");
@@ -194,6 +222,7 @@ await test("on a phone, in the dark", async (page) => {
         Ring: "4,096 shards",
         Waiting: "holds up",
         Log: "crashed",
+        Letters: "ledger",
         Processes: "printer",
         printer: "too busy",
     };

@@ -100,3 +100,36 @@ tests:
       - expr: count by (alertname) (ALERTS{alertstate="firing"})
         eval_time: 60m
         exp_samples: [{labels: '{alertname="MeshFilesRunningOut"}', value: 1}]
+
+  - interval: 1m
+    input_series:
+      - {series: 'mesh_letters_oldest_seconds{instance="a",store="1",kind="post"}', values: '300x29 301x30'}
+      - {series: 'mesh_letters_oldest_seconds{instance="b",store="1",kind="post"}', values: '300x29 301x30'}
+      - {series: 'mesh_letters_oldest_seconds{instance="a",store="1",kind="dead"}', values: '900x60'}
+    promql_expr_test:
+      - {expr: ALERTS, eval_time: 25m, exp_samples: []}
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 60m
+        exp_samples: [{labels: '{alertname="MeshLettersStuck"}', value: 1}]
+
+  - interval: 1m
+    input_series:
+      - {series: 'mesh_letters{instance="a",store="1",kind="dead"}', values: '0x29 1x30'}
+      - {series: 'mesh_letters{instance="b",store="1",kind="dead"}', values: '0x29 1x30'}
+      - {series: 'mesh_letters{instance="c",store="2",kind="dead"}', values: '0x29 1x30'}
+      - {series: 'mesh_letters{instance="a",store="1",kind="post"}', values: '5x60'}
+    promql_expr_test:
+      - {expr: ALERTS, eval_time: 25m, exp_samples: []}
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 60m
+        exp_samples: [{labels: '{alertname="MeshDeadLetters"}', value: 1}]
+
+  - interval: 1m
+    input_series:
+      - {series: 'mesh_quarantined_ids{instance="a"}', values: '0x54 1 0x4'}
+      - {series: 'mesh_quarantined_ids{instance="b"}', values: '0x54 1 0x4'}
+    promql_expr_test:
+      - {expr: ALERTS, eval_time: 25m, exp_samples: []}
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 60m
+        exp_samples: [{labels: '{alertname="MeshIdQuarantined"}', value: 1}]

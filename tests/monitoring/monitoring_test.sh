@@ -37,6 +37,7 @@ await curl -fsS "http://$gateway/call/hall/Echo/1" -H 'Content-Type: application
 scrape "$gateway"
 has '^mesh_capability_call_seconds_bucket\{capability="hall",le="\+Inf"\} [1-9]'
 await sh -c "curl -s http://$server/metrics | grep '^mesh_capability_handler_seconds_count{capability=\"hall\"} [1-9]'"
+await sh -c "curl -s http://$server/metrics | grep '^mesh_letters{'"
 scrape "$server"
 has_line 'mesh_node_state{state="serving"} 1'
 has '^mesh_call_duration_seconds\{quantile="0.99"\} '

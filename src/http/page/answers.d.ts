@@ -43,6 +43,18 @@ type Wait = {
     on_id: Binary;
     since_ms: number;
 };
+type Letter = Identity &
+    Record<"kind" | "name" | "status" | "reason" | "payload", Binary> & {
+        age_ms: number | null;
+        attempts: number;
+        to: Identity | null;
+    };
+type Census = Record<"post" | "reminder" | "dead", {count: number; more: boolean; oldest_ms: number}> & {
+    counted_ms: number;
+    failing: boolean;
+    letters: Letter[];
+};
+type Quarantined = Identity & {signal: Binary; signals: number; remaining_ms: number};
 
 /** Queries that go to every node. */
 interface ClusterQueries {
@@ -55,6 +67,8 @@ interface ClusterQueries {
     waits: {count: number; waits: Wait[]};
     moves: Move[];
     log: Line[];
+    letter_counts: {store: Binary; census: Census | null};
+    quarantined: Quarantined[];
 }
 
 /** Queries that go to one node. */

@@ -3,6 +3,7 @@
 import {ApiError, describeFailures, messageOf, promptForToken, storeToken} from "./api.js";
 import {setText} from "./dom.js";
 import {Explanation} from "./explain.js";
+import {Letters} from "./letters.js";
 import {Log} from "./log.js";
 import {Overview} from "./overview.js";
 import {Process} from "./process.js";
@@ -24,6 +25,7 @@ const SCREENS = {
     waiting: {tab: "Waiting", Screen: Waiting},
     log: {tab: "Log", Screen: Log},
     explain: {tab: "Log", Screen: Explanation},
+    letters: {tab: "Letters", Screen: Letters},
 };
 
 const [place, trouble, updated, pause] = ["screen", "trouble", "updated", "pause"].map(
