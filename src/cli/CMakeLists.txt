@@ -22,6 +22,8 @@ mesh_embed(${CMAKE_CURRENT_BINARY_DIR}/templates.c cli/commands/templates.h
 add_library(mesh_cli STATIC
     client/busy.c
     client/client.c
+    client/letter_list.c
+    client/stores.c
     client/tables.c
     client/top_render.c
     client/view.c
@@ -35,6 +37,8 @@ add_library(mesh_cli STATIC
     commands/epmd.c
     commands/forget.c
     commands/ids.c
+    commands/letters.c
+    commands/letters_edit.c
     commands/new.c
     commands/nodes.c
     commands/ps.c

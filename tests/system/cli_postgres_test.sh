@@ -1,26 +1,12 @@
 #!/bin/sh
-# shellcheck disable=SC1091,SC2154 # lib.sh, which sets program and dir
+# shellcheck disable=SC1091,SC2154 # lib.sh and postgres.sh, which set program, dir and postgres_url
 # Tests two nodes that store accounts in one PostgreSQL database. After one is killed, the other has every acknowledged
 # balance, and transfers that were in flight arrive exactly once.
 #   cli_postgres_test.sh MESH MODULE    MODULE: the account of examples/bank
 # Exits with 77 if PostgreSQL is not installed.
 . "$(dirname "$0")/lib.sh"
+. "$(dirname "$0")/postgres.sh"
 module="$2"
-
-server=""
-for bin in /usr/lib/postgresql/*/bin; do
-    [ ! -x "$bin/initdb" ] || server="$bin"
-done
-[ -n "$server" ] || skip "there is no PostgreSQL"
-# Its programs refuse to run as root.
-as_user() {
-    if [ "$(id -u)" = 0 ]; then runuser -u postgres -- "$@"; else "$@"; fi
-}
-base="$dir/pg"
-mkdir "$base"
-chmod 755 "$dir"
-[ "$(id -u)" != 0 ] || chown postgres "$base"
-as_user "$server/initdb" -D "$base/data" -A trust -U mesh >"$dir/initdb" 2>&1 || fail "initdb: $(cat "$dir/initdb")"
 
 ports=$("$(dirname "$0")/../free_ports.pl" 1 $$)
 ERL_EPMD_PORT="$ports"
@@ -30,16 +16,15 @@ export ERL_EPMD_PORT ERL_EPMD_ADDRESS HOME
 pids=""
 finish() {
     for pid in $pids; do kill "$pid" 2>/dev/null || true; done
-    as_user "$server/pg_ctl" -D "$base/data" -m immediate -s stop || true
+    stop_postgres
     rm -rf "$dir"
 }
 trap finish EXIT
-as_user "$server/pg_ctl" -D "$base/data" -l "$base/log" -s -w -o "-k $base -c listen_addresses=''" start ||
-    fail "the server does not start: $(cat "$base/log")"
+start_postgres
 
 start() {
     "$program" run --cookie mesh --name "$1@127.0.0.1" --listen 127.0.0.1 --connect a@127.0.0.1 --connect b@127.0.0.1 \
-        --wait-for 1 --module "$module" --capability accounts --store "postgresql:///postgres?host=$base&user=mesh" \
+        --wait-for 1 --module "$module" --capability accounts --store "$postgres_url" \
         >"$dir/$1.out" 2>"$dir/$1.err" &
     pid=$!
     pids="$pids $pid"

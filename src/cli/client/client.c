@@ -2,6 +2,7 @@
  * callback and builds its error messages from the captured fields. */
 #include "cli/client/client.h"
 
+#include <assert.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -39,6 +40,7 @@ void client_init(struct client *c, const struct command *command)
 int client_finish(struct client *c, int code)
 {
     (void)mesh_node_stop(c->node);
+    (void)mesh_store_close(c->store);
     resolved_fini(&c->resolved);
     return command_finish(c->command, code);
 }
@@ -65,10 +67,27 @@ void client_help(FILE *to)
           to);
 }
 
+void client_help_store(FILE *to)
+{
+    fputs("  --store FILE                       work on this store, or postgresql:// URL, without a node or the\n"
+          "                                     module. A file store must not be in use\n",
+          to);
+}
+
 int client_check_name(const struct client *c, const char *name)
 {
     const bool good = name[0] != '\0' && strlen(name) < MESH_NAME_SIZE;
     return good ? EXIT_DONE : command_usage_error(c->command, "%s", mesh_strerror(MESH_EBADNAME));
+}
+
+int client_check_process(const struct client *c, const char *capability, const char *module, const char *id)
+{
+    int code = capability != NULL ? client_check_name(c, capability) : EXIT_DONE;
+    if (code == EXIT_DONE && module != NULL)
+        code = client_check_name(c, module);
+    if (code == EXIT_DONE && id != NULL && (id[0] == '\0' || strlen(id) > MESH_ID_MAX))
+        code = command_usage_error(c->command, "%s", mesh_strerror(MESH_EBADID));
+    return code;
 }
 
 bool client_set_target(struct client *c, const char *name, mesh_reason *reason)
@@ -80,14 +99,14 @@ bool client_set_target(struct client *c, const char *name, mesh_reason *reason)
            settings_put(&c->resolved.settings, which, name, strlen(name), reason);
 }
 
-static bool client_read_timeout(const char *text, uint32_t *ms)
+bool client_read_number(const char *text, uint32_t max, uint32_t *number)
 {
     unsigned long n = 0;
     if (text[0] != '\0' && text[strspn(text, "0123456789")] == '\0' && strlen(text) <= 7)
         n = strtoul(text, NULL, 10);
-    if (n == 0 || n > TIMEOUT_MAX_MS)
+    if (n == 0 || n > max)
         return false;
-    *ms = (uint32_t)n;
+    *number = (uint32_t)n;
     return true;
 }
 
@@ -101,16 +120,26 @@ static bool client_is_own_setting(const char *flag)
     return false;
 }
 
+static int client_parse_option(struct client *c, struct client_option *option, struct args *args, const struct arg *arg)
+{
+    if (option->value != NULL)
+        return command_usage_error(c->command, "--%s: given twice", option->flag);
+    if (!option->has_value && arg->value != NULL)
+        return command_usage_error(c->command, "--%s: takes no value", option->flag);
+    option->value = option->has_value ? args_value(args, arg) : "";
+    return option->value != NULL ? EXIT_DONE : command_usage_error(c->command, "--%s: expected a value", option->flag);
+}
+
 static int client_parse_value(struct client *c, const struct arg *arg, const char *value)
 {
     mesh_reason reason;
     char quote[QUOTE_SIZE];
     if (value == NULL)
         return command_usage_error(c->command, "--%s: expected a value", arg->flag);
-    if (c->flag != NULL && strcmp(arg->flag, c->flag) == 0) {
-        if (c->value != NULL)
-            return command_usage_error(c->command, "--%s: given twice", c->flag);
-        c->value = value;
+    if (strcmp(arg->flag, "store") == 0) {
+        if (c->store_name != NULL)
+            return command_usage_error(c->command, "--store: given twice");
+        c->store_name = value;
     } else if (strcmp(arg->flag, "config") == 0) {
         if (c->resolved.file != NULL)
             return command_usage_error(c->command, "--config: given twice");
@@ -118,7 +147,7 @@ static int client_parse_value(struct client *c, const struct arg *arg, const cha
     } else if (strcmp(arg->flag, "node") == 0) {
         if (!client_set_target(c, value, &reason))
             return command_usage_error(c->command, "--node: %s", reason.text);
-    } else if (!client_read_timeout(value, &c->timeout_ms)) {
+    } else if (!client_read_number(value, TIMEOUT_MAX_MS, &c->timeout_ms)) {
         return command_usage_error(c->command, "--timeout-ms: expected a number from 1 to %d, got %s", TIMEOUT_MAX_MS,
                                    text_quote(value, strlen(value), quote, sizeof quote));
     }
@@ -128,11 +157,16 @@ static int client_parse_value(struct client *c, const struct arg *arg, const cha
 bool client_parse_flag(struct client *c, struct args *args, const struct arg *arg, int *code)
 {
     mesh_reason reason;
+    size_t i = 0;
+    while (i < c->option_count && strcmp(arg->flag, c->options[i].flag) != 0)
+        i++;
     *code = EXIT_DONE;
-    if (strcmp(arg->word, "--json") == 0) {
+    if (i < c->option_count) {
+        *code = client_parse_option(c, &c->options[i], args, arg);
+    } else if (strcmp(arg->word, "--json") == 0) {
         c->json = true;
     } else if (strcmp(arg->flag, "node") == 0 || strcmp(arg->flag, "config") == 0 ||
-               strcmp(arg->flag, "timeout-ms") == 0 || (c->flag != NULL && strcmp(arg->flag, c->flag) == 0)) {
+               strcmp(arg->flag, "timeout-ms") == 0 || (c->takes_store && strcmp(arg->flag, "store") == 0)) {
         *code = client_parse_value(c, arg, args_value(args, arg));
     } else if (client_is_own_setting(arg->flag)) {
         if (flags_parse(&c->resolved.settings, args, arg, &reason) == FLAGS_INVALID)
@@ -143,10 +177,21 @@ bool client_parse_flag(struct client *c, struct args *args, const struct arg *ar
     return true;
 }
 
+static int client_unknown_flag(const struct client *c, const struct arg *arg)
+{
+    static const char *const common[] = {CLIENT_FLAGS};
+    const char *flags[ARRAY_LENGTH(common) + CLIENT_OPTIONS_MAX + 2] = {CLIENT_FLAGS};
+    size_t count = ARRAY_LENGTH(common);
+    assert(c->option_count <= CLIENT_OPTIONS_MAX);
+    for (size_t i = 0; i < c->option_count; i++)
+        flags[count++] = c->options[i].flag;
+    flags[count] = c->takes_store ? "store" : NULL;
+    return command_unknown_flag(c->command, arg, flags, false);
+}
+
 int client_parse_args(struct client *c, struct args *args, const char **words, size_t min, size_t max,
                       const char *const *named)
 {
-    const char *const flags[] = {CLIENT_FLAGS, c->flag, NULL};
     struct arg arg;
     size_t count = 0;
     int code = EXIT_DONE;
@@ -156,7 +201,7 @@ int client_parse_args(struct client *c, struct args *args, const char **words, s
     while (code == EXIT_DONE && args_next(args, &arg)) {
         if (arg.flag[0] != '\0') {
             if (!client_parse_flag(c, args, &arg, &code))
-                return command_unknown_flag(c->command, &arg, flags, false);
+                return client_unknown_flag(c, &arg);
         } else if (count == max) {
             return command_usage_error(c->command, "unexpected argument %s",
                                        text_quote(arg.word, strlen(arg.word), quote, sizeof quote));
@@ -166,23 +211,6 @@ int client_parse_args(struct client *c, struct args *args, const char **words, s
     }
     if (code == EXIT_DONE && count < min)
         return command_usage_error(c->command, "expected %s", named[count]);
-    return code;
-}
-
-/* Parses a command line with CAPABILITY MODULE ID into the RPC argument list [Capability, Module, Id]. */
-static int client_parse_process(struct client *c, struct args *args, mesh_buf *process)
-{
-    static const char *const named[] = {"a capability", "a module", "an id"};
-    const char *words[3];
-    int code = client_parse_args(c, args, words, 3, 3, named);
-    if (code != EXIT_DONE || words[0] == NULL || words[1] == NULL || words[2] == NULL)
-        return code;
-    for (size_t i = 0; i < 2 && code == EXIT_DONE; i++)
-        code = client_check_name(c, words[i]);
-    if (code == EXIT_DONE && (words[2][0] == '\0' || strlen(words[2]) > MESH_ID_MAX))
-        code = command_usage_error(c->command, "%s", mesh_strerror(MESH_EBADID));
-    if (code == EXIT_DONE && mesh_build(process, "[~s, ~s, ~s]", words[0], words[1], words[2]) != MESH_OK)
-        code = client_fail(c, mesh_strerror(MESH_ENOMEM));
     return code;
 }
 
@@ -337,13 +365,17 @@ bool client_try_call(struct client *c, const char *node, const char *function, m
     mesh_term why;
     mesh_bytes name, words;
     char shown[256];
-    int rc = mesh_rpc(c->node, node, client_admin, function, args, timeout_ms, value);
+    mesh_reason cause = {""};
+    const int rc = c->store != NULL ? mesh_store_admin(c->store, function, args, value, &cause)
+                                    : mesh_rpc(c->node, node, client_admin, function, args, timeout_ms, value);
     if (rc != MESH_OK)
         return client_explain(c, node, function, rc, timeout_ms, mesh_buf_term(value), reason);
     if (mesh_match(mesh_buf_term(value), "{:error, %{error: ~a, text: ~b, reason: ~t}}", &name, &words, &why) !=
         MESH_OK)
         return true;
     int cut = words.len < 256 ? (int)words.len : 256;
+    if (cause.text[0] != '\0')
+        return text_fail(reason, "%.*s: %s", cut, (const char *)words.data, cause.text);
     if (mesh_match(why, "nil") == MESH_OK)
         return text_fail(reason, "%.*s: %.*s", (int)name.len, (const char *)name.data, cut, (const char *)words.data);
     return text_fail(reason, "%.*s: %.*s: %s", (int)name.len, (const char *)name.data, cut, (const char *)words.data,
@@ -358,6 +390,19 @@ int client_call(struct client *c, const char *function, mesh_term args, uint32_t
                                                                                      : client_fail(c, reason.text);
 }
 
+int client_call_node(struct client *c, const char *node, const char *function, mesh_term args, mesh_buf *value)
+{
+    mesh_reason reason;
+    mesh_buf_init(value);
+    return client_try_call(c, node, function, args, c->timeout_ms, value, &reason) ? EXIT_DONE
+                                                                                   : client_fail(c, reason.text);
+}
+
+uint32_t client_work_ms(const struct client *c)
+{
+    return c->timeout_ms - c->timeout_ms / 10;
+}
+
 /* If the reply redirects to another node than `at`, stores that node in `at` and returns true. */
 static bool client_follow_redirect(mesh_term reply, char at[MESH_NAME_SIZE])
 {
@@ -370,21 +415,20 @@ static bool client_follow_redirect(mesh_term reply, char at[MESH_NAME_SIZE])
     return true;
 }
 
-int client_call_holder(struct client *c, const char *function, mesh_term args, mesh_buf *value)
+bool client_try_holder(struct client *c, const char *node, const char *function, mesh_term args, mesh_buf *value,
+                       mesh_reason *reason)
 {
-    char node[MESH_NAME_SIZE];
-    mesh_reason reason;
-    memcpy(node, c->target, sizeof node);
-    mesh_buf_init(value);
+    char at[MESH_NAME_SIZE];
+    snprintf(at, sizeof at, "%s", node);
     for (int i = 0; i < HOPS_MAX; i++) {
         mesh_buf_fini(value);
         mesh_buf_init(value);
-        if (!client_try_call(c, node, function, args, c->timeout_ms, value, &reason))
-            return client_fail(c, reason.text);
-        if (!client_follow_redirect(mesh_buf_term(value), node))
-            return EXIT_DONE;
+        if (!client_try_call(c, at, function, args, c->timeout_ms, value, reason))
+            return false;
+        if (c->store != NULL || !client_follow_redirect(mesh_buf_term(value), at))
+            return true;
     }
-    return client_fail(c, "too many redirects: the shard is moving between nodes; try again");
+    return text_fail(reason, "too many redirects: the shard is moving between nodes; try again");
 }
 
 int client_bad_reply(const struct client *c, const char *function)
@@ -527,8 +571,24 @@ static int client_check_target(struct client *c)
     return responds ? EXIT_DONE : client_fail(c, reason.text);
 }
 
+static int client_open_store(struct client *c)
+{
+    mesh_reason reason;
+    if (c->targeted || c->resolved.file != NULL)
+        return command_usage_error(c->command, "--store works without a node, so it excludes --node and --config");
+    snprintf(c->target, sizeof c->target, "the store");
+    if (mesh_store_open_existing(c->store_name, &c->store, &reason) == MESH_OK)
+        return EXIT_DONE;
+    (void)client_fail(c, reason.text);
+    if (strstr(reason.text, "is already open") != NULL)
+        fputs("If a node has it open, leave out --store to ask that node, or stop it.\n", stderr);
+    return EXIT_FAILED;
+}
+
 int client_connect(struct client *c)
 {
+    if (c->store_name != NULL)
+        return client_open_store(c);
     int code = resolve(&c->resolved, c->command);
     if (code != EXIT_DONE)
         return code;
@@ -562,20 +622,4 @@ int client_run(const struct command *command, struct args *args, int (*run)(stru
     if (code == EXIT_DONE)
         code = client_connect(&c);
     return client_finish(&c, code == EXIT_DONE ? run(&c) : code);
-}
-
-int client_run_on_process(const struct command *command, struct args *args,
-                          int (*run)(struct client *c, mesh_term process))
-{
-    struct client c;
-    mesh_buf process;
-    client_init(&c, command);
-    mesh_buf_init(&process);
-    int code = client_parse_process(&c, args, &process);
-    if (code == EXIT_DONE)
-        code = client_connect(&c);
-    if (code == EXIT_DONE)
-        code = run(&c, mesh_buf_term(&process));
-    mesh_buf_fini(&process);
-    return client_finish(&c, code);
 }

@@ -4,6 +4,7 @@
  *    mesh-PID-RANDOM@HOST  ->  target  ->  (cluster-wide subcommands only)  the target's peers
  *
  * The target is --node, else the node named in the --config file, else the first node in the local epmd that responds.
+ * With --store there is no node: the target is that store, and the same functions run in this program.
  * Unless noted, functions print errors to stderr, prefixed with the subcommand, and return an exit code. */
 #ifndef CLI_CLIENT_CLIENT_H
 #define CLI_CLIENT_CLIENT_H
@@ -25,13 +26,26 @@ struct failure {
 
 enum { CLIENT_TIMEOUT_MS = 5000 };
 
+/* A flag of one subcommand. */
+struct client_option {
+    const char *flag; /* without dashes */
+    bool has_value;
+    const char *value; /* NULL if it is not given; "" for a flag without a value */
+};
+
+enum { CLIENT_OPTIONS_MAX = 8 };
+
 struct client {
     const struct command *command;
     struct resolved resolved;
     bool json;
-    bool targeted;            /* --node was given */
-    const char *flag, *value; /* the subcommand's extra flag, without dashes, and its value; or NULL */
-    uint32_t timeout_ms;      /* per request */
+    bool targeted;                 /* --node was given */
+    struct client_option *options; /* set before client_parse_args, which fills in the values */
+    size_t option_count;
+    bool takes_store;       /* the subcommand has --store */
+    const char *store_name; /* its value, or NULL */
+    mesh_store *store;      /* opened by client_connect */
+    uint32_t timeout_ms;    /* per request */
     char target[MESH_NAME_SIZE];
     mesh_node *node; /* the hidden node; NULL until client_connect */
     struct failure failure;
@@ -47,24 +61,31 @@ void client_init(struct client *c, const struct command *command);
 /* Stops the hidden node and frees the client. Returns `code`, or EXIT_FAILED if writing to stdout failed. */
 int client_finish(struct client *c, int code);
 
-/* Prints the help for the common flags. */
+/* Prints the help for the common flags, and for --store. */
 void client_help(FILE *to);
+void client_help_store(FILE *to);
 
 /* Parses a common flag. Returns false for any other flag. Sets *code to EXIT_USAGE if the value is invalid. */
 bool client_parse_flag(struct client *c, struct args *args, const struct arg *arg, int *code);
 
-/* Parses a command line with the common flags, c->flag, and `min` to `max` positional arguments. These go to words[],
- * with NULL for absent ones. named[i] describes argument i in the error if it is missing. */
+/* Parses a command line with the common flags, c->options, and `min` to `max` positional arguments. These go to
+ * words[], with NULL for absent ones. named[i] describes argument i in the error if it is missing. */
 int client_parse_args(struct client *c, struct args *args, const char **words, size_t min, size_t max,
                       const char *const *named);
 
 /* Validates a capability or module name. */
 int client_check_name(const struct client *c, const char *name);
 
+/* Validates the names of a process. Each may be NULL. */
+int client_check_process(const struct client *c, const char *capability, const char *module, const char *id);
+
+/* Reads a number from 1 to max, which has at most seven digits. */
+bool client_read_number(const char *text, uint32_t max, uint32_t *number);
+
 /* Sets the target from a --node value. On failure, returns false and sets `reason`. */
 bool client_set_target(struct client *c, const char *name, mesh_reason *reason);
 
-/* Starts the hidden node, connects to the target, and verifies that it is a C node. */
+/* Starts the hidden node, connects to the target, and verifies that it is a C node. Or opens the store. */
 int client_connect(struct client *c);
 
 /* ---- After client_connect ---- */
@@ -73,14 +94,21 @@ int client_connect(struct client *c);
  * mesh_buf_fini even on failure. */
 int client_call(struct client *c, const char *function, mesh_term args, uint32_t timeout_ms, mesh_buf *value);
 
-/* Like client_call, for a function that only the shard's holder can execute. Other nodes return {:ok, %{node: Holder}},
- * and the call follows these redirects. */
-int client_call_holder(struct client *c, const char *function, mesh_term args, mesh_buf *value);
+/* Like client_call, to any node and with the client's timeout. */
+int client_call_node(struct client *c, const char *node, const char *function, mesh_term args, mesh_buf *value);
+
+/* Returns the time that a function may take, so that its error arrives before the client's timeout. */
+uint32_t client_work_ms(const struct client *c);
 
 /* Like client_call, but to any node, with *value already initialized. Prints nothing: on failure, returns false and
  * sets `reason`. Callable from any thread and from tasks of the hidden node. */
 bool client_try_call(struct client *c, const char *node, const char *function, mesh_term args, uint32_t timeout_ms,
                      mesh_buf *value, mesh_reason *reason);
+
+/* Like client_try_call, for a function that only the shard's holder can execute. Other nodes return {:ok, %{node:
+ * Holder}}, and the call follows these redirects. */
+bool client_try_holder(struct client *c, const char *node, const char *function, mesh_term args, mesh_buf *value,
+                       mesh_reason *reason);
 
 /* Prints a table as text or JSON and destroys it. */
 void client_print(const struct client *c, struct columns *table);
@@ -99,9 +127,5 @@ int client_bad_reply(const struct client *c, const char *function);
 
 /* Runs a subcommand without arguments: parses the flags, connects, and calls `run`. Returns the exit code. */
 int client_run(const struct command *command, struct args *args, int (*run)(struct client *c));
-
-/* Like client_run, for the arguments CAPABILITY MODULE ID, which `run` gets as an RPC argument list. */
-int client_run_on_process(const struct command *command, struct args *args,
-                          int (*run)(struct client *c, mesh_term process));
 
 #endif

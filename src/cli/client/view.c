@@ -56,6 +56,12 @@ int view_begin(struct view *view, struct client *c)
 {
     mesh_buf info;
     *view = (struct view){.nodes = NULL};
+    if (c->store != NULL) {
+        view->nodes = text_check_alloc(calloc(1, sizeof *view->nodes));
+        view_add(view, mesh_str(c->target), false);
+        mesh_buf_init(&view->nodes[0].value);
+        return EXIT_DONE;
+    }
     int code = client_call(c, "info", client_no_args(), c->timeout_ms, &info);
     if (code == EXIT_DONE && !view_read(view, mesh_buf_term(&info)))
         code = client_bad_reply(c, "info");
@@ -147,7 +153,7 @@ void view_query(struct view *view, struct client *c, const char *function, mesh_
     struct view_job job = {.view = view, .client = c, .function = function, .args = args};
     mesh_task *tasks[VIEW_CONCURRENCY];
     size_t count = 0;
-    while (count < VIEW_CONCURRENCY && count < view->count &&
+    while (c->store == NULL && count < VIEW_CONCURRENCY && count < view->count &&
            mesh_spawn(c->node, view_work, &job, &tasks[count]) == MESH_OK)
         count++;
     if (count == 0)

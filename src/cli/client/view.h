@@ -22,7 +22,7 @@ struct view {
     size_t count;
 };
 
-/* Lists the target and its peers. Returns an exit code. Call view_fini even on failure. */
+/* Lists the target and its peers, or only the --store. Returns an exit code. Call view_fini even on failure. */
 int view_begin(struct view *view, struct client *c);
 void view_fini(struct view *view);
 

@@ -62,7 +62,8 @@ static int cli_call_parse_args(struct client *c, struct args *args, struct cli_c
 {
     static const char *const named[] = {"a capability", "a module", "an id"};
     int code = client_parse_args(c, args, m->words, 3, CLI_CALL_WORDS, named);
-    if (code == EXIT_DONE && c->value != NULL && (c->value[0] == '\0' || strlen(c->value) > MESH_KEY_MAX))
+    if (code == EXIT_DONE && c->options->value != NULL &&
+        (c->options->value[0] == '\0' || strlen(c->options->value) > MESH_KEY_MAX))
         code = command_usage_error(c->command, "--key: expected 1 to %d bytes", MESH_KEY_MAX);
     if (code == EXIT_DONE)
         code = cli_call_parse(c, m->words[CLI_CALL_PAYLOAD], "PAYLOAD", &m->payload);
@@ -102,7 +103,7 @@ static int cli_call_print_reply(const struct client *c, mesh_term reply)
 /* Prints a hint for errors whose text does not name the usual cause. */
 static void cli_call_print_hint(const struct client *c, mesh_term reply)
 {
-    if (c->value != NULL && mesh_match(reply, "{:error, %{error: :MESH_EINVAL}}") == MESH_OK)
+    if (c->options->value != NULL && mesh_match(reply, "{:error, %{error: :MESH_EINVAL}}") == MESH_OK)
         fputs("A key cannot be reused with a different payload.\n", stderr);
     else if (mesh_match(reply, "{:error, %{error: :MESH_ENOCAPABILITY}}") == MESH_OK)
         fputs("See mesh capabilities. A node has none while it waits for its peers (--wait-for).\n", stderr);
@@ -116,10 +117,10 @@ static int cli_call(struct client *c, const struct cli_call_args *m)
     mesh_buf_init(&args);
     int rc = mesh_build(&args, "[~s, ~s, ~s, ~t, ~t, ~u]", m->words[CLI_CALL_CAPABILITY], m->words[CLI_CALL_MODULE],
                         m->words[CLI_CALL_ID], mesh_buf_term(&m->payload), mesh_buf_term(&m->init_arg), c->timeout_ms);
-    if (rc == MESH_OK && c->value != NULL) /* a separate arity, which nodes without key support lack */
+    if (rc == MESH_OK && c->options->value != NULL) /* a separate arity, which nodes without key support lack */
         rc = mesh_build(&args, "[~s, ~s, ~s, ~t, ~t, ~u, ~s]", m->words[CLI_CALL_CAPABILITY], m->words[CLI_CALL_MODULE],
                         m->words[CLI_CALL_ID], mesh_buf_term(&m->payload), mesh_buf_term(&m->init_arg), c->timeout_ms,
-                        c->value);
+                        c->options->value);
     if (rc != MESH_OK)
         return client_fail(c, mesh_strerror(rc));
     /* The target enforces the timeout; the extra second lets its error arrive. */
@@ -154,8 +155,10 @@ static int cli_call_command(struct args *args, const struct command *command,
 {
     struct client c;
     struct cli_call_args m;
+    struct client_option key = {.flag = "key", .has_value = true};
     client_init(&c, command);
-    c.flag = command == &command_call ? "key" : NULL;
+    c.options = &key;
+    c.option_count = command == &command_call;
     mesh_buf_init(&m.payload);
     mesh_buf_init(&m.init_arg);
     int code = cli_call_parse_args(&c, args, &m);

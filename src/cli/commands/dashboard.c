@@ -40,7 +40,8 @@ static void cli_dashboard_print_url(const struct client *c, const struct http_se
     static const char *const headings[] = {"node", "address"};
     char where[64], address[256];
     snprintf(where, sizeof where, "127.0.0.1:%u", (unsigned)http_port(server));
-    snprintf(address, sizeof address, "http://%s/#token=%s", c->value != NULL ? c->value : where, token);
+    snprintf(address, sizeof address, "http://%s/#token=%s", c->options->value != NULL ? c->options->value : where,
+             token);
     if (c->json) {
         struct columns *table = columns_create(headings, 2);
         columns_text(table, mesh_str(c->target));
@@ -79,10 +80,13 @@ static int cli_dashboard_run(struct args *args)
 {
     struct client c;
     struct endpoint at = {.address.v4 = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)}};
+    struct client_option http = {.flag = "http", .has_value = true};
     client_init(&c, &command_dashboard);
-    c.flag = "http";
+    c.options = &http;
+    c.option_count = 1;
     int code = client_parse_args(&c, args, NULL, 0, 0, NULL);
-    if (code == EXIT_DONE && c.value != NULL && (!endpoint_parse(c.value, strlen(c.value), &at) || !at.loopback))
+    if (code == EXIT_DONE && http.value != NULL &&
+        (!endpoint_parse(http.value, strlen(http.value), &at) || !at.loopback))
         code = command_usage_error(&command_dashboard,
                                    "--http: expected a loopback address and a port, such as 127.0.0.1:8080");
     shutdown_block_signals();

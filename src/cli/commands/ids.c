@@ -2,15 +2,17 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "cli/client/client.h"
+#include "cli/client/stores.h"
 #include "cli/client/tables.h"
 
 static void cli_ids_help(FILE *to)
 {
     fputs("\nLists the module and id of each process of CAPABILITY that has state in the store, including passivated\n"
           "ones. For a durable module, that is every process that has replied and was not forgotten; for other\n"
-          "modules, every process that stopped with a snapshot. PREFIX selects the ids that begin with it.\n",
+          "modules, every process that stopped with a snapshot. PREFIX selects the ids that begin with it.\n"
+          "The modules need not be loaded.\n\n",
           to);
+    client_help_store(to);
     client_help(to);
 }
 
@@ -88,7 +90,7 @@ static int cli_ids_list(struct client *c, const char *capability, const char *pr
             code = client_fail(c, mesh_strerror(MESH_ENOMEM));
             break;
         }
-        code = client_call_holder(c, "ids", mesh_buf_term(&args), &reply);
+        code = stores_call_holder(c, "ids", mesh_buf_term(&args), &reply);
         if (code == EXIT_DONE)
             code = cli_ids_page(&ids, mesh_buf_term(&reply), &more);
         mesh_buf_fini(&reply);
@@ -106,6 +108,7 @@ static int cli_ids_run(struct args *args)
     const char *words[2];
     struct client c;
     client_init(&c, &command_ids);
+    c.takes_store = true;
     int code = client_parse_args(&c, args, words, 1, 2, named);
     if (code == EXIT_DONE)
         code = client_check_name(&c, words[0]);

@@ -4,7 +4,7 @@
 #include <string.h>
 #include <time.h>
 
-#include "cli/client/client.h"
+#include "cli/client/stores.h"
 #include "cli/client/tables.h"
 
 static void cli_show_help(FILE *to)
@@ -13,9 +13,11 @@ static void cli_show_help(FILE *to)
           "affecting the process. PROCESS is one of:\n\n"
           "  alive                              in memory; the state is current\n"
           "  busy                               in memory and running a handler; the state is the last one saved\n"
-          "  asleep                             passivated; the next message restores the state shown\n\n"
-          "Only durable processes have SINCE (start time), SAVED (time of the last save) and reminders.\n",
+          "  asleep                             passivated; the next message restores the state shown\n"
+          "  stored                             read with --store; the state is the last one saved\n\n"
+          "Only durable processes have SINCE (start time), SAVED (time of the last save) and reminders.\n\n",
           to);
+    client_help_store(to);
     client_help(to);
 }
 
@@ -95,8 +97,14 @@ static int cli_show_print(const struct client *c, const struct cli_show_process 
     int rc = known ? mesh_inspect(state, &text) : MESH_OK;
     if (rc == MESH_OK) {
         struct columns *t = columns_create(headings, sizeof headings / sizeof headings[0]);
-        columns_text(t, process->node);
-        columns_text(t, mesh_str(process->busy ? "busy" : process->alive ? "alive" : "asleep"));
+        if (c->store != NULL)
+            columns_none(t);
+        else
+            columns_text(t, process->node);
+        columns_text(t, mesh_str(process->busy      ? "busy"
+                                 : process->alive   ? "alive"
+                                 : c->store != NULL ? "stored"
+                                                    : "asleep"));
         cli_show_put_time(t, process->since_ms);
         cli_show_put_time(t, process->saved_ms);
         rc = cli_show_put_reminders(t, process->reminders);
@@ -119,23 +127,37 @@ static int cli_show_handle_reply(const struct client *c, mesh_term reply)
                    &process.reminders) != MESH_OK)
         return client_bad_reply(c, "show");
     if (!process.alive && mesh_match(process.states, "[]") == MESH_OK)
-        return client_fail(c, "the process is not running and has no saved state");
+        return client_fail(c, c->store != NULL ? "the store has no state of this process"
+                                               : "the process is not running and has no saved state");
     return cli_show_print(c, &process);
 }
 
-static int cli_show_request(struct client *c, mesh_term args)
+static int cli_show_request(struct client *c, const char *const words[3])
 {
-    mesh_buf reply;
-    int code = client_call_holder(c, "show", args, &reply);
+    mesh_buf args, reply;
+    mesh_buf_init(&args);
+    mesh_buf_init(&reply);
+    const int rc = mesh_build(&args, "[~s, ~s, ~s]", words[0], words[1], words[2]);
+    int code =
+        rc == MESH_OK ? stores_call_holder(c, "show", mesh_buf_term(&args), &reply) : client_fail(c, mesh_strerror(rc));
     if (code == EXIT_DONE)
         code = cli_show_handle_reply(c, mesh_buf_term(&reply));
     mesh_buf_fini(&reply);
+    mesh_buf_fini(&args);
     return code;
 }
 
 static int cli_show_run(struct args *args)
 {
-    return client_run_on_process(&command_show, args, cli_show_request);
+    static const char *const named[] = {"a capability", "a module", "an id"};
+    const char *words[3];
+    struct client c;
+    client_init(&c, &command_show);
+    c.takes_store = true;
+    int code = client_parse_args(&c, args, words, 3, 3, named);
+    code = code == EXIT_DONE ? client_check_process(&c, words[0], words[1], words[2]) : code;
+    code = code == EXIT_DONE ? client_connect(&c) : code;
+    return client_finish(&c, code == EXIT_DONE ? cli_show_request(&c, words) : code);
 }
 
 const struct command command_show = {"show", "CAPABILITY MODULE ID [FLAGS]",

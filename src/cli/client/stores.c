@@ -1,0 +1,168 @@
+/* Finding the stores of a cluster, and paging through their letters: see stores.h. */
+#include "cli/client/stores.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "cli/client/tables.h"
+#include "cli/text/text.h"
+
+static bool stores_same(mesh_bytes a, mesh_bytes b)
+{
+    return a.len == b.len && memcmp(a.data, b.data, a.len) == 0;
+}
+
+static bool stores_read_reply(const struct view_node *node, mesh_bytes *label, bool *has_module)
+{
+    return node->answered &&
+           mesh_match(mesh_buf_term(&node->value), "{:ok, %{store: ~b, has_module: ~o}}", label, has_module) == MESH_OK;
+}
+
+static bool stores_is_older(const struct view_node *node)
+{
+    return node->value.len > 0 && mesh_match(mesh_buf_term(&node->value), "{:EXIT, {:undef, _}}") == MESH_OK;
+}
+
+static void stores_add(struct stores *stores, const struct view_node *node)
+{
+    struct stores_store found = {.node = node->name}, *store = stores->all;
+    if (!stores_read_reply(node, &found.label, &found.has_module)) {
+        stores->older += stores_is_older(node);
+        stores->silent += !node->beam && !stores_is_older(node);
+        return;
+    }
+    stores->any_node = stores->any_node != NULL ? stores->any_node : node->name;
+    if (found.label.len == 0)
+        return;
+    while (store < stores->all + stores->count && !stores_same(store->label, found.label))
+        store++;
+    if (store == stores->all + stores->count)
+        stores->all[stores->count++] = found;
+    else if (found.has_module && !store->has_module)
+        *store = found;
+}
+
+int stores_find(struct stores *stores, struct client *c, const char *capability, const char *module)
+{
+    mesh_buf args;
+    *stores = (struct stores){.all = NULL};
+    mesh_buf_init(&args);
+    const int rc = module != NULL ? mesh_build(&args, "[~s, ~s]", capability, module) : mesh_build(&args, "[]");
+    int code = rc == MESH_OK ? view_begin(&stores->view, c) : client_fail(c, mesh_strerror(rc));
+    if (code == EXIT_DONE) {
+        view_query(&stores->view, c, "store", mesh_buf_term(&args));
+        stores->all = text_check_alloc(calloc(stores->view.count, sizeof *stores->all));
+        for (size_t i = 0; i < stores->view.count; i++)
+            stores_add(stores, &stores->view.nodes[i]);
+    }
+    mesh_buf_fini(&args);
+    if (code != EXIT_DONE || stores->any_node != NULL)
+        return code;
+    (void)stores_report(stores, c);
+    return client_fail(c, "no node can read the store for this command; use --store");
+}
+
+void stores_fini(struct stores *stores)
+{
+    view_fini(&stores->view);
+    free(stores->all);
+}
+
+int stores_report(const struct stores *stores, const struct client *c)
+{
+    for (const struct view_node *n = stores->view.nodes; n < stores->view.nodes + stores->view.count; n++) {
+        mesh_reason why = n->why;
+        if (stores_is_older(n))
+            text_fail(&why, "%s has an older version: its store is left out, unless a newer node shares it", n->name);
+        if (!n->beam && !n->answered)
+            (void)client_fail(c, why.text);
+    }
+    return stores->silent > 0 ? EXIT_FAILED : EXIT_DONE;
+}
+
+const char *stores_member(const struct stores *stores, const struct stores_store *store, mesh_bytes node)
+{
+    mesh_bytes label;
+    bool has_module;
+    for (const struct view_node *n = stores->view.nodes; n < stores->view.nodes + stores->view.count; n++)
+        if (stores_same(mesh_str(n->name), node) && stores_read_reply(n, &label, &has_module) &&
+            stores_same(label, store->label))
+            return n->name;
+    return NULL;
+}
+
+static bool stores_lacks_capability(const mesh_buf *value)
+{
+    return value->len > 0 && mesh_match(mesh_buf_term(value), "{:error, %{error: :MESH_ENOCAPABILITY}}") == MESH_OK;
+}
+
+/* The node that replies becomes the target, for the next page. */
+int stores_call_holder(struct client *c, const char *function, mesh_term args, mesh_buf *value)
+{
+    struct view view = {.nodes = NULL};
+    mesh_reason reason;
+    mesh_buf_init(value);
+    bool done = client_try_holder(c, c->target, function, args, value, &reason);
+    const int code = done || !stores_lacks_capability(value) ? EXIT_DONE : view_begin(&view, c);
+    for (size_t i = 0; code == EXIT_DONE && i < view.count && !done; i++) {
+        const struct view_node *n = &view.nodes[i];
+        mesh_reason other;
+        if (n->beam || strcmp(n->name, c->target) == 0)
+            continue;
+        done = client_try_holder(c, n->name, function, args, value, &other);
+        if (done)
+            memcpy(c->target, n->name, sizeof c->target);
+        else if (!stores_lacks_capability(value))
+            reason = other;
+    }
+    view_fini(&view);
+    return done || code != EXIT_DONE ? code : client_fail(c, reason.text);
+}
+
+/* ---- Letters ---- */
+
+static int stores_build_filter(const struct stores_filter *filter, mesh_buf *out)
+{
+    const char *const keys[] = {"capability", "module", "id", "kind"};
+    const char *const values[] = {filter->capability, filter->module, filter->id, filter->kind};
+    int rc = mesh_put_map(out, ARRAY_LENGTH(keys) + 1);
+    for (size_t i = 0; i < ARRAY_LENGTH(keys) && rc == MESH_OK; i++) {
+        rc = mesh_put_atom(out, mesh_str(keys[i]));
+        if (rc == MESH_OK && values[i] == NULL)
+            rc = mesh_put_nil(out);
+        else if (rc == MESH_OK)
+            rc = (strcmp(keys[i], "kind") == 0 ? mesh_put_atom : mesh_put_binary)(out, mesh_str(values[i]));
+    }
+    rc = rc ? rc : mesh_put_atom(out, mesh_str("in_transit"));
+    return rc ? rc : mesh_put_bool(out, filter->in_transit);
+}
+
+int stores_list_letters(struct client *c, const struct stores_store *store, const struct stores_filter *filter,
+                        bool (*found)(void *context, mesh_term letter), void *context)
+{
+    mesh_buf like, args, reply;
+    mesh_term list, next, letter;
+    mesh_reader at;
+    uint32_t left;
+    mesh_buf_init(&like);
+    mesh_buf_init(&args);
+    int rc = stores_build_filter(filter, &like), code = EXIT_DONE;
+    rc = rc ? rc : mesh_build(&args, "[~t, nil]", mesh_buf_term(&like));
+    for (bool more = true; more && rc == MESH_OK && code == EXIT_DONE; mesh_buf_fini(&reply)) {
+        code = client_call_node(c, store->node, "letters", mesh_buf_term(&args), &reply);
+        if (code != EXIT_DONE)
+            continue;
+        if (mesh_match(mesh_buf_term(&reply), "{:ok, %{letters: ~t, next: ~t}}", &list, &next) != MESH_OK ||
+            !table_list_begin(list, &at, &left)) {
+            code = client_bad_reply(c, "letters");
+            continue;
+        }
+        while (more && table_list_next(&at, &left, &letter))
+            more = found(context, letter);
+        more = more && mesh_match(next, "nil") != MESH_OK;
+        rc = mesh_build(&args, "[~t, ~t]", mesh_buf_term(&like), next);
+    }
+    mesh_buf_fini(&args);
+    mesh_buf_fini(&like);
+    return rc == MESH_OK ? code : client_fail(c, mesh_strerror(rc));
+}
