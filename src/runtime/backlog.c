@@ -1,6 +1,7 @@
 /* The bound on the memory of queued messages: see backlog.h. */
 #include "runtime/backlog.h"
 
+#include "base/hot_path.h"
 #include "base/limits.h"
 #include "runtime/actor.h"
 #include "runtime/runtime.h"
@@ -18,11 +19,16 @@ void backlog_refund(struct runtime *rt, uint64_t bytes)
     atomic_fetch_sub_explicit(&rt->backlog.bytes, bytes, memory_order_relaxed);
 }
 
+static ON_PATH uint64_t backlog_bytes(struct runtime *rt)
+{
+    return atomic_load_explicit(&rt->backlog.bytes, memory_order_relaxed) +
+           atomic_load_explicit(&rt->messages.taken, memory_order_relaxed) * sizeof(struct message);
+}
+
 /* Timers are messages too, but have their own limit. They are counted only when it matters. */
 static bool backlog_exceeds(struct runtime *rt, uint64_t max_bytes)
 {
-    const uint64_t bytes = atomic_load_explicit(&rt->backlog.bytes, memory_order_relaxed) +
-                           atomic_load_explicit(&rt->messages.taken, memory_order_relaxed) * sizeof(struct message);
+    const uint64_t bytes = backlog_bytes(rt);
     return bytes > max_bytes && bytes > max_bytes + timers_count(rt) * sizeof(struct message);
 }
 
@@ -57,13 +63,19 @@ static bool backlog_is_exempt(const struct message *m)
     return m->expired || (m->kind == MESSAGE_CAST && m->conflict);
 }
 
-int backlog_admit(struct runtime *rt, const struct actor *a, struct message *m)
+static OFF_PATH int backlog_admit_slow(struct runtime *rt, const struct actor *a, struct message *m)
 {
     if (backlog_exceeds(rt, backlog_bound_of(rt, a->class)) && !backlog_is_exempt(m))
         return limit_refuse(rt->limits, LIMIT_QUEUED_BYTES, MESH_EBUSY);
     if (m->kind != MESSAGE_SHORT)
         backlog_charge_payload(rt, m);
     return MESH_OK;
+}
+
+ON_PATH int backlog_admit(struct runtime *rt, const struct actor *a, struct message *m)
+{
+    const bool is_small = m->kind == MESSAGE_SHORT || m->body.block == NULL;
+    return is_small && backlog_bytes(rt) <= rt->backlog.max_bytes ? MESH_OK : backlog_admit_slow(rt, a, m);
 }
 
 static bool backlog_is_repeatable(const struct actor *a, const struct message *m)
