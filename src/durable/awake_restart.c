@@ -155,7 +155,7 @@ bool awake_restart(struct coroutine *c, struct actor *a, struct message *m, bool
     const struct store_row *row = actor_is_dormant(a) ? awake_find_row(c->gate) : NULL;
     if (row == NULL)
         return false;
-    if (durable_is_forgotten(c) || !a->class->module->ops.awake) {
+    if (durable_is_forgotten(a) || !a->class->module->ops.awake) {
         (void)rows_drop(c->gate->rows, STORE_AWAKE, mesh_str("")); /* or else the next scan does */
         return false;
     }

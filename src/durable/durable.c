@@ -143,12 +143,13 @@ static bool durable_restart(struct coroutine *c, struct actor *a, struct message
     return !process_end(c->self.runtime, c->worker, c, a, &e);
 }
 
-/* Whether m needs the module of a dormant process, and does not start it itself. */
+/* Whether m needs the module of a dormant process, and does not start it itself. A dormant process traps no exits and
+ * monitors nobody. */
 static bool durable_needs_module(const struct message *m)
 {
     if (durable_is_housekeeping(m))
         return false;
-    return m->kind <= MESSAGE_DOWN || m->kind == MESSAGE_SYSTEM || m->kind == MESSAGE_START || m->kind == MESSAGE_WAKE;
+    return m->kind <= MESSAGE_INFO || m->kind == MESSAGE_SYSTEM || m->kind == MESSAGE_START || m->kind == MESSAGE_WAKE;
 }
 
 /* Returns the error with which m is refused before its step, and sets *signal for a quarantine; or returns MESH_OK. */
@@ -158,6 +159,8 @@ static int durable_admit(struct runtime *rt, struct actor *a, const struct messa
         return limit_refuse(rt->limits, LIMIT_UNSAVED_BYTES, MESH_EBUSY);
     if (!actor_is_dormant(a) || (!durable_needs_module(m) && m->once != MESSAGE_ONCE_KEY))
         return MESH_OK;
+    if (m->by_pid && durable_is_forgotten(a)) /* only a message to its id creates a process */
+        return MESH_ENOPROCESS;
     *signal = quarantine_refusal(rt, a->class, (mesh_bytes){actor_id(a), a->id_len}, m);
     return durable_start_delay_ms(rt, a) > 0 ? MESH_EBACKOFF : MESH_OK;
 }

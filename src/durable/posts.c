@@ -399,13 +399,13 @@ static bool posts_return(struct coroutine *c, struct message *m, struct posts_qu
 {
     struct posts_item *item = queue->first;
     uint8_t name[POSTS_NUMBER_BYTES];
-    const struct delivery_message message = {.kind = LETTER_OUTGOING,
-                                             .name = posts_number_name(item->number, name),
-                                             .returned = posts_return_reason(c->gate->rows, item->number, m->from, v),
-                                             .undeliverable = durable_is_forgotten(c) ? "the sender was forgotten"
-                                                              : c->self.actor->class->module->ops.handle_info == NULL
-                                                                  ? "the sender has no handle_info"
-                                                                  : NULL};
+    const struct delivery_message message = {
+        .kind = LETTER_OUTGOING,
+        .name = posts_number_name(item->number, name),
+        .returned = posts_return_reason(c->gate->rows, item->number, m->from, v),
+        .undeliverable = durable_is_forgotten(c->self.actor)                     ? "the sender was forgotten"
+                         : c->self.actor->class->module->ops.handle_info == NULL ? "the sender has no handle_info"
+                                                                                 : NULL};
     const enum delivery_verdict verdict = delivery_begin(c, m, &message);
     if (verdict == DELIVERY_FAILED_START)
         return delivery_fail(c, m, MESH_EINIT, false);

@@ -14,6 +14,7 @@
 #include "runtime/process.h"
 #include "runtime/process_activation.h"
 #include "runtime/quarantine.h"
+#include "runtime/relations.h"
 #include "runtime/runtime.h"
 #include "runtime/stats.h"
 #include "runtime/worker.h"
@@ -81,9 +82,9 @@ int durable_start(struct coroutine *c, struct message *m)
     return c->refused == MESH_OK ? MESH_OK : MESH_EINIT;
 }
 
-bool durable_is_forgotten(const struct coroutine *c)
+bool durable_is_forgotten(const struct actor *a)
 {
-    return actor_is_dormant(c->self.actor) && c->gate->dormant_state.data == NULL;
+    return actor_is_dormant(a) && a->relations->gate->dormant_state.data == NULL;
 }
 
 uint32_t durable_start_delay_ms(struct runtime *rt, struct actor *a)

@@ -28,7 +28,7 @@ int durable_restore(struct coroutine *c, struct actor *a, bool discard);
 int durable_start(struct coroutine *c, struct message *m);
 
 /* Whether the process is dormant and has no saved state. */
-bool durable_is_forgotten(const struct coroutine *c);
+bool durable_is_forgotten(const struct actor *a);
 
 /* Returns how long to wait before the module of a process is started, because of a quarantine or a back-off; 0 if it
  * may start. The time is short, since a quarantine can be lifted. */

@@ -13,7 +13,10 @@
 #include "node/node.h"
 #include "runtime/classes.h"
 #include "runtime/coroutine.h"
+#include "runtime/incoming.h"
 #include "runtime/quarantine.h"
+#include "runtime/route.h"
+#include "runtime/signals.h"
 #include "trace/spans.h"
 #include "unit/store/fake.h"
 
@@ -602,6 +605,45 @@ static void posts_do_not_revive_a_forgotten_sender(void **state)
     assert_string_equal(fake_state(&t.fake, &of, &version), "");
 }
 
+static void on_system_reply(void *context, int error, const mesh_result *result)
+{
+    (void)result;
+    *(int *)context = error;
+}
+
+/* The dashboard and `mesh show` find the pid of a dormant process, and send it a system message. */
+static void its_pid_does_not_revive_a_forgotten_sender(void **state)
+{
+    static const uint8_t get_state[] = {119, 9, 'g', 'e', 't', '_', 's', 't', 'a', 't', 'e'};
+    const mesh_term term = {.data = get_state, .len = sizeof get_state};
+    struct class *class;
+    mesh_pid pid;
+    int error = MESH_OK;
+    (void)state;
+    start_node();
+    struct runtime *rt = &t.node->runtime;
+    call("a", "{:post, :gone, \"b\", :good}");
+    call("a", ":forget");
+    mesh_test_advance(3000);
+    t.callbacks = 0;
+    assert_int_equal(runtime_class_here(rt, "Subject", "c", &class), MESH_OK);
+    const uint64_t number = route_number(rt, class, mesh_str("a"));
+    const struct signal request = {.kind = MESSAGE_SYSTEM, .context = &error, .term = term};
+    runtime_pid(rt, number, &pid);
+    assert_int_equal(incoming_send_to_pid(rt, NULL, number, &request, on_system_reply), MESH_OK);
+    mesh_test_settle();
+    assert_int_equal(error, MESH_ENOPROCESS);
+    assert_int_equal(mesh_send(t.node, &pid, term), MESH_OK);
+    mesh_test_settle();
+    assert_int_equal(mesh_exit(t.node, &pid, term), MESH_OK);
+    mesh_test_advance(3000);
+    assert_int_equal(t.callbacks, 0);
+    assert_int_equal(stored("a").count[STORE_STATE], 0);
+    assert_int_equal(mesh_register_capability(t.node, "gone", NULL), MESH_OK);
+    mesh_test_advance(10000);
+    expect_attempts(":good", 1);
+}
+
 static void call_with_init_arg(mesh_node *node)
 {
     static const uint8_t seven[] = {97, 7};
@@ -699,6 +741,7 @@ int main(void)
         BOTH_STORES(a_waiting_post_is_reported_and_is_no_failed_call),
         BOTH_STORES(keys_do_not_revive_a_forgotten_process),
         BOTH_STORES(posts_do_not_revive_a_forgotten_sender),
+        BOTH_STORES(its_pid_does_not_revive_a_forgotten_sender),
         BOTH_STORES(a_dormant_process_starts_with_its_init_arg),
         BOTH_STORES(a_second_signal_gives_a_message_up),
         BOTH_STORES(notes_find_a_message_that_kills_its_node),
