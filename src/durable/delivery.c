@@ -121,6 +121,11 @@ static bool delivery_is_of_reminder(const struct delivery *d, mesh_bytes name)
            bytes_equal((mesh_bytes){d->name_space + 1, d->name.len - 1}, name);
 }
 
+bool delivery_handles_reminder(const struct gate *g, mesh_bytes name)
+{
+    return delivery_is_of_reminder(g->delivery, name) && g->delivery->in_handler;
+}
+
 int delivery_reset_reminder(struct gate *g, mesh_bytes name, uint64_t at_ms)
 {
     if (delivery_is_of_reminder(g->delivery, name))

@@ -100,6 +100,9 @@ bool delivery_read_row(const struct rows *rows, enum letter_kind kind, mesh_byte
 int delivery_put_row(struct rows *rows, enum letter_kind kind, mesh_bytes name, const struct letter_attempt *attempt);
 int delivery_drop_row(struct rows *rows, enum letter_kind kind, mesh_bytes name);
 
+/* Whether the handler of the reminder with this name is running. */
+bool delivery_handles_reminder(const struct gate *g, mesh_bytes name);
+
 /* The running step has set a reminder for at_ms, or with 0 cancelled it: it is a new message. Errors: MESH_ENOMEM. */
 int delivery_reset_reminder(struct gate *g, mesh_bytes name, uint64_t at_ms);
 

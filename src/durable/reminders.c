@@ -42,14 +42,30 @@ static int reminders_put(struct rows *rows, mesh_bytes name, uint64_t at_ms, uin
     return rc;
 }
 
+static bool reminders_row_equals(const struct store_row *row, uint64_t at_ms, uint64_t every_ms, mesh_term message)
+{
+    const mesh_term value = {.data = row->value.data, .len = row->value.len};
+    uint64_t row_every_ms;
+    mesh_term row_message;
+    return row->due_ms == at_ms && mesh_match(value, "{~u, ~t}", &row_every_ms, &row_message) == MESH_OK &&
+           row_every_ms == every_ms && mesh_term_equal(row_message, message);
+}
+
 int reminders_set(struct coroutine *c, mesh_bytes name, uint64_t at_ms, uint64_t every_ms, mesh_term message)
 {
     struct rows *rows = gate_rows(c->gate);
-    if (rows_count(rows, STORE_REMINDER) >= REMINDERS_MAX && rows_find(rows, STORE_REMINDER, name) == NULL)
+    const struct store_row *pending = rows_find(rows, STORE_REMINDER, name);
+    if (pending == NULL && rows_count(rows, STORE_REMINDER) >= REMINDERS_MAX)
         return limit_refuse(c->self.runtime->limits, LIMIT_REMINDERS, MESH_ELIMIT);
     const uint64_t due_ms = at_ms != 0 ? at_ms : STORE_DUE_AT_ONCE;
     c->gate->check_reminders = true;
-    const int rc = reminders_put(rows, name, due_ms, every_ms, message.data != NULL ? message : term_nil());
+    if (message.data == NULL)
+        message = term_nil();
+    /* Otherwise a `restore` that sets the reminder would reset its attempts, and change its key, after each failure. */
+    if (pending != NULL && !delivery_handles_reminder(c->gate, name) &&
+        reminders_row_equals(pending, due_ms, every_ms, message))
+        return MESH_OK;
+    const int rc = reminders_put(rows, name, due_ms, every_ms, message);
     return rc == MESH_OK ? delivery_reset_reminder(c->gate, name, due_ms) : rc;
 }
 

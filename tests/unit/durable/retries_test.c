@@ -44,6 +44,7 @@ static struct {
     int repeats_left; /* for the payload :again */
     bool fixed;       /* no handler fails */
     bool restore_fails, snapshot_fails;
+    bool restore_reminds; /* sets the reminder "r" with the payload :bad */
     char init_arg[16];
 } t;
 
@@ -140,8 +141,10 @@ static int subject_init(mesh_process *self, void *state, mesh_term arg)
 
 static int subject_restore(mesh_process *self, void *state, mesh_term saved)
 {
-    (void)self;
+    static const uint8_t bad[] = {119, 3, 'b', 'a', 'd'};
     t.callbacks++;
+    if (t.restore_reminds)
+        assert_int_equal(mesh_remind(self, "r", 0, 0, (mesh_term){.data = bad, .len = sizeof bad}), MESH_OK);
     return t.restore_fails ? MESH_EINVAL : mesh_match(saved, "~i", (int64_t *)state);
 }
 
@@ -403,6 +406,20 @@ static void a_failed_snapshot_is_an_attempt_and_a_failed_start_is_not(void **sta
     mesh_test_advance(60000);
     expect_attempts(":unsavable", 3);
     expect_letters("x", 0, 1, ":MESH_ETOOBIG");
+}
+
+static void setting_a_pending_reminder_again_keeps_its_attempts_and_key(void **state)
+{
+    (void)state;
+    t.module.reminder_attempts = 4;
+    t.restore_reminds = true;
+    start_node();
+    call("x", "{:remind, :r, 0, 0, :bad}");
+    mesh_test_advance(1500);
+    call("x", "{:remind, :r, 0, 0, :bad}");
+    mesh_test_advance(60000);
+    expect_attempts(":bad", 4);
+    expect_letters("x", 0, 1, ":MESH_EINVAL");
 }
 
 static void a_handler_that_a_stop_interrupts_is_no_attempt(void **state)
@@ -731,6 +748,7 @@ int main(void)
         BOTH_STORES(a_failing_reminder_blocks_neither_callers_nor_other_reminders),
         BOTH_STORES(a_repeating_reminder_continues_and_keeps_one_dead_letter),
         BOTH_STORES(a_failed_snapshot_is_an_attempt_and_a_failed_start_is_not),
+        BOTH_STORES(setting_a_pending_reminder_again_keeps_its_attempts_and_key),
         BOTH_STORES(a_handler_that_a_stop_interrupts_is_no_attempt),
         BOTH_STORES(a_requested_retry_is_no_attempt_and_no_crash),
         BOTH_STORES(equal_reminders_have_different_keys),
