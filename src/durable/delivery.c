@@ -312,6 +312,10 @@ enum delivery_verdict delivery_begin(struct coroutine *c, struct message *m, con
     }
     const struct attempts_decision decision = delivery_decide(c, d);
     d->wait_ms = decision.verdict == ATTEMPTS_WAIT ? decision.wait_ms : DELIVERY_NO_MEMORY_MS;
+    /* An attempt that ended its node may have read the key. An equal reminder must not inherit that, nor the blame. */
+    if (message->kind == LETTER_REMINDER && d->attempt.history.signals > 0 && !delivery_reads_keys(g->rows) &&
+        delivery_note_reads_keys(gate_rows(g)) != MESH_OK)
+        return DELIVERY_WAIT;
     if (decision.verdict == ATTEMPTS_GIVE_UP)
         return DELIVERY_GIVE_UP;
     if ((decision.changed && delivery_save_attempt(g) != MESH_OK) || decision.verdict == ATTEMPTS_WAIT)

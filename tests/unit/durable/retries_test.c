@@ -737,6 +737,21 @@ static void notes_find_a_message_that_kills_its_node(void **state)
     expect_letters("x", 0, 1, "its node died during an attempt");
 }
 
+/* The node dies before it can save that the handler has read the key. */
+static void a_reminder_does_not_inherit_the_key_of_one_that_killed_its_node(void **state)
+{
+    (void)state;
+    start_node();
+    call("x", "{:remind, :r, 0, 0, :kill}");
+    advance_with_restarts(4 * QUARANTINE_MS);
+    expect_letters("x", 0, 1, "its node died during an attempt");
+    t.fixed = true;
+    call("x", "{:remind, :r, 0, 0, :kill}");
+    mesh_test_advance(1000);
+    assert_int_equal(runs_of(":kill"), 4);
+    assert_string_not_equal(run_of(":kill", 3)->key, run_of(":kill", 0)->key);
+}
+
 #define BOTH_STORES(test)                                                                                              \
     cmocka_unit_test_prestate_setup_teardown(test, set_up, tear_down, NULL),                                           \
         cmocka_unit_test_prestate_setup_teardown(test, set_up, tear_down, &t)
@@ -763,6 +778,7 @@ int main(void)
         BOTH_STORES(a_dormant_process_starts_with_its_init_arg),
         BOTH_STORES(a_second_signal_gives_a_message_up),
         BOTH_STORES(notes_find_a_message_that_kills_its_node),
+        BOTH_STORES(a_reminder_does_not_inherit_the_key_of_one_that_killed_its_node),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
