@@ -130,11 +130,16 @@ const struct store_row *dead_letters_next(struct gate *g, uint64_t now_ms, uint6
     return next;
 }
 
-/* Deletes a dead letter that its handler has accepted, and resumes a repeating reminder that was stopped with it. */
-static int dead_letters_finish(struct coroutine *c, mesh_bytes name, const struct letter_dead *dead)
+/* Runs the handler, and deletes the dead letter if that accepts it. A repeating reminder that was stopped with the
+ * letter resumes first, so that the handler can cancel it. */
+static int dead_letters_run(struct coroutine *c, struct message *m, mesh_bytes name, const struct letter_dead *dead)
 {
-    const int rc = dead->every_ms > 0 ? reminders_resume(c, dead->info, dead->every_ms) : MESH_OK;
-    return rc == MESH_OK ? rows_drop(c->gate->rows, STORE_DEAD_LETTER, name) : rc;
+    int rc = dead->every_ms > 0 ? reminders_resume(c, dead->info, dead->every_ms) : MESH_OK;
+    if (rc == MESH_OK)
+        rc = delivery_run(c, m, dead->info);
+    if (rc != MESH_OK || c->gate->delivery->retry_requested)
+        return rc;
+    return rows_drop(c->gate->rows, STORE_DEAD_LETTER, name);
 }
 
 bool dead_letters_deliver(struct coroutine *c, struct message *m, const struct store_row *row)
@@ -150,12 +155,9 @@ bool dead_letters_deliver(struct coroutine *c, struct message *m, const struct s
     const enum delivery_verdict verdict = delivery_begin(c, m, &message);
     if (verdict == DELIVERY_FAILED_START)
         return delivery_fail(c, m, MESH_EINIT, false);
-    if (verdict == DELIVERY_GIVE_UP) {
+    if (verdict == DELIVERY_GIVE_UP)
         (void)dead_letters_put(c, row->name, dead.info, dead.every_ms);
-    } else if (verdict == DELIVERY_RUN) {
-        rc = delivery_run(c, m, dead.info);
-        if (rc == MESH_OK && !c->gate->delivery->retry_requested)
-            rc = dead_letters_finish(c, row->name, &dead);
-    }
+    else if (verdict == DELIVERY_RUN)
+        rc = dead_letters_run(c, m, row->name, &dead);
     return rc == MESH_OK ? reminders_continue(c, m) : delivery_fail(c, m, rc, true);
 }

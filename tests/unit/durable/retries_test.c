@@ -43,6 +43,7 @@ static struct {
     int retries_left; /* for the payload :later */
     int repeats_left; /* for the payload :again */
     bool fixed;       /* no handler fails */
+    bool cancels;     /* a fixed handler cancels the reminder "r" */
     bool restore_fails, snapshot_fails;
     bool restore_reminds; /* sets the reminder "r" with the payload :bad */
     char init_arg[16];
@@ -66,7 +67,7 @@ static int handle_saved(mesh_process *self, int64_t *count, mesh_term payload, b
     assert_int_equal(mesh_attempt_key(self, run->key), MESH_OK);
     (*count)++;
     if (t.fixed)
-        return MESH_OK;
+        return t.cancels ? mesh_cancel_reminder(self, "r") : MESH_OK;
     if (is(payload, ":later") && t.retries_left-- > 0)
         return mesh_retry_after(self, 7000);
     if (is(payload, ":again") && t.repeats_left-- > 0)
@@ -713,6 +714,20 @@ static void a_second_signal_gives_a_message_up(void **state)
     assert_int_equal(stored("x").count[STORE_REMINDER], 1); /* it repeats again */
 }
 
+static void the_retry_of_a_stopped_reminder_can_cancel_it(void **state)
+{
+    (void)state;
+    start_node();
+    call("x", "{:remind, :r, 10, 20000, :signal}");
+    mesh_test_advance(10 * QUARANTINE_MS);
+    t.fixed = t.cancels = true;
+    retry_dead_letter("x");
+    mesh_test_advance(10 * QUARANTINE_MS);
+    assert_int_equal(runs_of(":signal"), 3);
+    assert_int_equal(stored("x").count[STORE_REMINDER], 0);
+    expect_letters("x", 0, 0, "");
+}
+
 /* Restarts the node as soon as a handler has "killed" it. */
 static void advance_with_restarts(uint64_t ms)
 {
@@ -777,6 +792,7 @@ int main(void)
         BOTH_STORES(its_pid_does_not_revive_a_forgotten_sender),
         BOTH_STORES(a_dormant_process_starts_with_its_init_arg),
         BOTH_STORES(a_second_signal_gives_a_message_up),
+        BOTH_STORES(the_retry_of_a_stopped_reminder_can_cancel_it),
         BOTH_STORES(notes_find_a_message_that_kills_its_node),
         BOTH_STORES(a_reminder_does_not_inherit_the_key_of_one_that_killed_its_node),
     };
