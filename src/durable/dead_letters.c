@@ -147,10 +147,12 @@ bool dead_letters_deliver(struct coroutine *c, struct message *m, const struct s
     struct letter_dead dead;
     int rc = letter_decode_dead(row->value, &dead); /* no handler changes this row, so the views stay valid */
     assert(rc == MESH_OK);
+    const bool has_handler = c->self.actor->class->module->ops.handle_info != NULL;
     const struct delivery_message message = {.kind = LETTER_DEAD,
                                              .name = row->name,
                                              .subject = dead.died_ms,
                                              .key = dead.key.data,
+                                             .undeliverable = has_handler ? NULL : "the sender has no handle_info",
                                              .is_reminder = dead_letters_is_reminder(&dead)};
     const enum delivery_verdict verdict = delivery_begin(c, m, &message);
     if (verdict == DELIVERY_FAILED_START)

@@ -558,6 +558,23 @@ static void a_failing_return_becomes_a_dead_letter_that_can_be_retried(void **st
     expect_letters("a", 0, 0, "");
 }
 
+static void a_retry_without_handle_info_keeps_the_dead_letter(void **state)
+{
+    (void)state;
+    t.module.handle_info = NULL;
+    start_node();
+    call("a", "{:post, :c, \"b\", :poison}");
+    mesh_test_advance(20000);
+    retry_dead_letter("a");
+    mesh_test_advance(20000);
+    expect_letters("a", 0, 1, "the sender has no handle_info");
+    t.module.handle_info = subject_info;
+    retry_dead_letter("a");
+    mesh_test_advance(20000);
+    expect_attempts("returned :poison", 1);
+    expect_letters("a", 0, 0, "");
+}
+
 static void a_waiting_post_is_reported_and_is_no_failed_call(void **state)
 {
     (void)state;
@@ -786,6 +803,7 @@ int main(void)
         BOTH_STORES(a_reminder_and_its_post_are_sampled_like_a_request),
         BOTH_STORES(failing_posts_do_not_lock_their_receiver),
         BOTH_STORES(a_failing_return_becomes_a_dead_letter_that_can_be_retried),
+        BOTH_STORES(a_retry_without_handle_info_keeps_the_dead_letter),
         BOTH_STORES(a_waiting_post_is_reported_and_is_no_failed_call),
         BOTH_STORES(keys_do_not_revive_a_forgotten_process),
         BOTH_STORES(posts_do_not_revive_a_forgotten_sender),
