@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "durable/keys.h"
 #include "node/node.h"
 #include "runtime/call.h"
 #include "unit/store/fake.h"
@@ -284,6 +285,35 @@ static void a_process_does_not_fill_up_with_keys(void **state)
     keyed_close(&k);
 }
 
+/* With real threads, so that ThreadSanitizer sees evictions and the scan for a filter beside commits. */
+static void keys_are_evicted_while_they_are_saved(void **state)
+{
+    enum { KEYS = 200 };
+    static struct answer answers[KEYS];
+    const uint32_t usual = keys_cached;
+    struct keyed k;
+    char key[16];
+    (void)state;
+    keys_cached = 8;
+    fake_init(&k.fake);
+    k.fake.keys = 4;
+    k.store = fake_open(&k.fake, true);
+    keyed_start(&k, 0);
+    for (int count = KEYS / 4; count <= KEYS; count *= 2) {
+        for (int i = 0; i < count; i++) {
+            snprintf(key, sizeof key, "%d", i);
+            once_async(&k, key, act_add, NULL, PATIENCE_MS, &answers[i]);
+        }
+        for (int i = 0; i < count; i++) {
+            gate_await(&answers[i].gate, 1);
+            assert_int_equal(answers[i].n, i + 1);
+        }
+        agent_passivate(k.node, 1);
+    }
+    keyed_close(&k);
+    keys_cached = usual;
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -296,6 +326,7 @@ int main(void)
         cmocka_unit_test(a_call_that_crashed_was_not_handled),
         cmocka_unit_test(a_key_expires_after_its_lifetime),
         cmocka_unit_test(a_process_does_not_fill_up_with_keys),
+        cmocka_unit_test(keys_are_evicted_while_they_are_saved),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
