@@ -24,6 +24,7 @@ void common_large_states(void **state);
 void common_many_in_one_commit(void **state);
 void common_loads_limit_only_marks_and_keys(void **state);
 void common_few_keys_are_loaded_completely(void **state);
+void common_loads_limit_the_bytes_of_keys(void **state);
 void common_expired_keys_are_listed_in_batches(void **state);
 void common_capabilities_and_their_next_work(void **state);
 void common_digests_match_the_keys(void **state); /* for engines with store_can_digest */
@@ -31,6 +32,7 @@ void common_digests_match_the_keys(void **state); /* for engines with store_can_
 #define COMMON_KEY_TESTS(setup, teardown)                                                                              \
     cmocka_unit_test_setup_teardown(common_loads_limit_only_marks_and_keys, setup, teardown),                          \
         cmocka_unit_test_setup_teardown(common_few_keys_are_loaded_completely, setup, teardown),                       \
+        cmocka_unit_test_setup_teardown(common_loads_limit_the_bytes_of_keys, setup, teardown),                        \
         cmocka_unit_test_setup_teardown(common_expired_keys_are_listed_in_batches, setup, teardown),                   \
         cmocka_unit_test_setup_teardown(common_capabilities_and_their_next_work, setup, teardown)
 

@@ -133,21 +133,32 @@ void common_loads_limit_only_marks_and_keys(void **state)
 /* A load that reports no further keys must have delivered all. */
 void common_few_keys_are_loaded_completely(void **state)
 {
-    static const char large[STORE_KEY_BYTES_LOADED / 2];
-    uint64_t few = 0, more = 0, heavy = 0;
+    uint64_t few = 0, more = 0;
     (void)state;
     struct store *store = common_open();
     keys_save(store, "few", &few, STORE_KEY, 0, STORE_KEYS_LOADED, mesh_str("x"));
     keys_save(store, "few", &few, STORE_MARK, 0, STORE_MARKS_LOADED, mesh_str("x"));
     keys_save(store, "more", &more, STORE_KEY, 0, STORE_KEYS_LOADED + 1, mesh_str("x"));
-    keys_save(store, "heavy", &heavy, STORE_KEY, 0, 3, (mesh_bytes){large, sizeof large});
     for (int round = 0; round < 2; round++) {
-        struct keys_loaded loaded = keys_load(store, "few", few);
+        const struct keys_loaded loaded = keys_load(store, "few", few);
         assert_int_equal(loaded.parts[STORE_KEY], STORE_KEYS_LOADED);
         assert_int_equal(loaded.parts[STORE_MARK], STORE_MARKS_LOADED);
         assert_int_equal(loaded.parts[STORE_MORE_KEYS] + loaded.parts[STORE_MORE_MARKS], 0);
         assert_int_equal(keys_load(store, "more", more).parts[STORE_MORE_KEYS], 1);
-        loaded = keys_load(store, "heavy", heavy);
+        store = keys_reopen(store);
+    }
+    store_close(store, KEYS_CLOSE_MS);
+}
+
+void common_loads_limit_the_bytes_of_keys(void **state)
+{
+    static const char large[STORE_KEY_BYTES_LOADED / 2];
+    uint64_t count = 0;
+    (void)state;
+    struct store *store = common_open();
+    keys_save(store, "a", &count, STORE_KEY, 0, 3, (mesh_bytes){large, sizeof large});
+    for (int round = 0; round < 2; round++) {
+        const struct keys_loaded loaded = keys_load(store, "a", count);
         assert_int_equal(loaded.parts[STORE_KEY], 2);
         assert_int_equal(loaded.parts[STORE_MORE_KEYS], 1);
         store = keys_reopen(store);
