@@ -9,7 +9,8 @@
  *
  * A crash report names the message. A node that is killed names none, so for a while after an unclean end a "started"
  * note is committed before each handler, and a note that was never cleared counts as a signal. Many innocent messages
- * are in progress at such a time. So a suspect runs only when no node has died for a while, and only alone. */
+ * are in progress at such a time. So a suspect runs only when no node has died for a while, and only alone,
+ * unless the previous one has run for as long. */
 #ifndef DURABLE_ATTEMPTS_H
 #define DURABLE_ATTEMPTS_H
 

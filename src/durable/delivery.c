@@ -186,43 +186,54 @@ int delivery_request_retry(struct coroutine *c, uint32_t delay_ms)
 
 /* ---- One suspect at a time ---- */
 
-/* Relaxed, here and below: the flag orders no data. */
-static bool delivery_try_to_run_alone(struct durable *durable)
+/* Returns the end of a new turn, or 0 if another suspect has one. A turn is limited, because its handler may never
+ * return. Relaxed, here and below: the time orders no data. */
+static uint64_t delivery_begin_turn(struct durable *durable, uint32_t turn_ms)
 {
-    return !atomic_exchange_explicit(&durable->suspect_running, true, memory_order_relaxed);
+    const uint64_t now_ns = clock_now_ns(), until_ns = now_ns + turn_ms * UINT64_C(1000000);
+    uint64_t other_ns = atomic_load_explicit(&durable->suspect_until_ns, memory_order_relaxed);
+    const bool begun =
+        other_ns <= now_ns && atomic_compare_exchange_strong_explicit(&durable->suspect_until_ns, &other_ns, until_ns,
+                                                                      memory_order_relaxed, memory_order_relaxed);
+    return begun ? until_ns : 0;
 }
 
-static void delivery_admit_next_suspect(struct durable *durable)
+/* Does nothing if another turn has begun since. */
+static void delivery_end_turn(struct durable *durable, uint64_t until_ns)
 {
-    atomic_store_explicit(&durable->suspect_running, false, memory_order_relaxed);
+    (void)atomic_compare_exchange_strong_explicit(&durable->suspect_until_ns, &until_ns, 0, memory_order_relaxed,
+                                                  memory_order_relaxed);
 }
 
 struct delivery_suspect_step {
     struct pending_output output; /* first */
     struct durable *durable;
+    uint64_t turn_ns;
 };
 
 static void delivery_on_suspect_saved(struct worker *w, struct pending_output *out, int outcome)
 {
+    const struct delivery_suspect_step *step = (struct delivery_suspect_step *)out;
     (void)w, (void)outcome;
-    delivery_admit_next_suspect(((struct delivery_suspect_step *)out)->durable);
+    delivery_end_turn(step->durable, step->turn_ns);
     free(out);
 }
 
 void delivery_end_step(struct gate *g)
 {
-    if (g->delivery == NULL || !g->delivery->runs_alone)
+    if (g->delivery == NULL || g->delivery->turn_ns == 0)
         return;
     struct delivery_suspect_step *step = must_calloc(1, sizeof *step);
-    *step = (struct delivery_suspect_step){{.emit = delivery_on_suspect_saved}, g->runtime->durable};
-    g->delivery->runs_alone = false;
+    *step =
+        (struct delivery_suspect_step){{.emit = delivery_on_suspect_saved}, g->runtime->durable, g->delivery->turn_ns};
+    g->delivery->turn_ns = 0;
     gate_add_output(g, &step->output, sizeof *step);
 }
 
 void delivery_free(struct gate *g)
 {
-    if (g->delivery != NULL && g->delivery->runs_alone)
-        delivery_admit_next_suspect(g->runtime->durable);
+    if (g->delivery != NULL && g->delivery->turn_ns != 0)
+        delivery_end_turn(g->runtime->durable, g->delivery->turn_ns);
     free(g->delivery);
     g->delivery = NULL;
 }
@@ -270,20 +281,20 @@ static struct attempts_decision delivery_decide(struct coroutine *c, struct deli
     const struct quarantine_status blame =
         quarantine_look_up(rt, a->class, (mesh_bytes){actor_id(a), a->id_len}, delivery_identity(d));
     const bool suspect = signals > 0 || history->started || blame.signals > 0;
-    d->runs_alone = suspect && delivery_try_to_run_alone(rt->durable);
+    d->turn_ns = suspect ? delivery_begin_turn(rt->durable, d->policy.suspect_ms) : 0;
     const struct attempts_situation situation = {
         .now_ms = clock_wall_ms(),
         .blocked_ms = durable_start_delay_ms(rt, a),
         .since_unclean_ms = quarantine_since_unclean_ms(rt),
         .blamed = blame.signals,
         .random = (uint32_t)((c->gate->version.activation + c->gate->step) * UINT64_C(0x9e3779b97f4a7c15) >> 32),
-        .suspect_running = suspect && !d->runs_alone};
+        .suspect_running = suspect && d->turn_ns == 0};
     const struct attempts_decision decision = attempts_decide(history, &d->policy, &situation);
     if (history->signals > signals)
         delivery_set_reason(d, blame.signals > signals ? blame.signal : "its node died during an attempt");
-    if (d->runs_alone && decision.verdict != ATTEMPTS_RUN_NOTED) {
-        d->runs_alone = false;
-        delivery_admit_next_suspect(rt->durable);
+    if (d->turn_ns != 0 && decision.verdict != ATTEMPTS_RUN_NOTED) {
+        delivery_end_turn(rt->durable, d->turn_ns);
+        d->turn_ns = 0;
     }
     return decision;
 }

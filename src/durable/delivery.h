@@ -43,13 +43,13 @@ struct delivery {
     struct letter_attempt attempt;
     struct attempts_policy policy;
     uint64_t wait_ms; /* until the message should be offered again */
+    uint64_t turn_ns; /* its value of durable->suspect_until_ns; 0: it has no turn */
     uint8_t key[LETTER_KEY_BYTES];
     bool active;          /* an attempt has begun: a failure of the step is recorded */
     bool in_handler;      /* as opposed to restore or init */
     bool key_read;        /* by the handler */
     bool retry_requested; /* by the handler, after wait_ms */
     bool superseded;      /* the process has set or cancelled this reminder during the attempt */
-    bool runs_alone;      /* it holds durable->suspect_running */
     mesh_bytes name;      /* of the attempt row */
     char name_space[];
 };

@@ -42,7 +42,7 @@ struct durable {
     int64_t unsaved_max; /* a limit for `unsaved` in tests; 0: GATE_UNSAVED_MAX */
     struct due_scheduler *_Atomic scheduler; /* NULL until it is first needed */
     struct log_limit log_posts;              /* for posts that wait or are given up */
-    _Atomic bool suspect_running;            /* a saved message that may have ended a node is being tried: attempts.h */
+    _Atomic uint64_t suspect_until_ns;       /* the end of the running suspect's turn (attempts.h); 0: none runs */
     struct durable_loads loads;
     struct awake_scans awake;
     _Atomic bool scans_keys; /* a task is building a filter of keys: keys_cache.c. Relaxed: it orders no other data */

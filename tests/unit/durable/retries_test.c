@@ -8,6 +8,7 @@
 #include <mesh.h>
 #include <mesh_test.h>
 
+#include "base/bytes.h"
 #include "base/clock.h"
 #include "durable/letter_rows.h"
 #include "node/node.h"
@@ -72,7 +73,15 @@ static int handle_saved(mesh_process *self, int64_t *count, mesh_term payload, b
         return mesh_retry_after(self, 7000);
     if (is(payload, ":again") && t.repeats_left-- > 0)
         return mesh_remind(self, "r", 0, 0, payload);
-    if (is(payload, ":signal")) { /* as the crash report of a node that dies */
+    if (is(payload, ":hang") && run->attempt > 1) {
+        const mesh_request silent = {
+            .capability = "c", .module = "Subject", .id = mesh_str("silent"), .timeout_ms = 20 * QUARANTINE_MS};
+        mesh_result result;
+        const int rc = mesh_call(t.node, &silent, &result);
+        mesh_result_release(&result);
+        return rc;
+    }
+    if (is(payload, ":signal") || is(payload, ":hang")) { /* as the crash report of a node that dies */
         quarantine_blame(self->runtime, self->actor->class, mesh_id(self), self->coroutine->saved_message, "SIGSEGV",
                          0);
         return mesh_retry_after(self, 0);
@@ -117,6 +126,8 @@ static int subject_call(mesh_process *self, void *state, mesh_from from, mesh_te
     mesh_bytes text;
     uint64_t in_ms, every_ms;
     int rc = MESH_OK;
+    if (bytes_equal(mesh_id(self), mesh_str("silent")))
+        return MESH_OK;
     assert_int_equal(mesh_attempt(self), 0);
     assert_int_equal(mesh_attempt_key(self, key), MESH_ECONTEXT);
     assert_int_equal(mesh_retry_after(self, 1), MESH_ECONTEXT);
@@ -745,6 +756,20 @@ static void the_retry_of_a_stopped_reminder_can_cancel_it(void **state)
     expect_letters("x", 0, 0, "");
 }
 
+static void a_suspect_that_hangs_delays_the_others_for_a_limited_time(void **state)
+{
+    (void)state;
+    start_node();
+    call("x", "{:remind, :r, 10, 0, :hang}");
+    call("y", "{:remind, :r, 10000, 0, :signal}");
+    mesh_test_advance(4 * QUARANTINE_MS);
+    assert_int_equal(runs_of(":hang"), 2);
+    assert_int_equal(runs_of(":signal"), 2);
+    assert_true(run_of(":signal", 1)->now_ms >= run_of(":hang", 1)->now_ms + QUARANTINE_MS);
+    t.fixed = true;
+    mesh_test_advance(20 * QUARANTINE_MS);
+}
+
 /* Restarts the node as soon as a handler has "killed" it. */
 static void advance_with_restarts(uint64_t ms)
 {
@@ -810,6 +835,7 @@ int main(void)
         BOTH_STORES(its_pid_does_not_revive_a_forgotten_sender),
         BOTH_STORES(a_dormant_process_starts_with_its_init_arg),
         BOTH_STORES(a_second_signal_gives_a_message_up),
+        BOTH_STORES(a_suspect_that_hangs_delays_the_others_for_a_limited_time),
         BOTH_STORES(the_retry_of_a_stopped_reminder_can_cancel_it),
         BOTH_STORES(notes_find_a_message_that_kills_its_node),
         BOTH_STORES(a_reminder_does_not_inherit_the_key_of_one_that_killed_its_node),
