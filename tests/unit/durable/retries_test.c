@@ -624,7 +624,7 @@ static void keys_do_not_revive_a_forgotten_process(void **state)
     restart_node(false);
     t.callbacks = 0;
     assert_string_equal(call_once("x", "k"), "0");
-    mesh_test_advance(3 * KEY_MS);
+    mesh_test_advance(UINT64_C(3) * KEY_MS);
     assert_int_equal(t.callbacks, 0);
     assert_int_equal(read_stats().processes, 0);
     assert_int_equal(stored("x").version.count, 0);
@@ -728,7 +728,7 @@ static void a_second_signal_gives_a_message_up(void **state)
     start_node();
     call("x", "{:remind, :r, 10, 20000, :signal}");
     call("a", "{:post, :c, \"y\", :signal}");
-    mesh_test_advance(10 * QUARANTINE_MS);
+    mesh_test_advance(UINT64_C(10) * QUARANTINE_MS);
     assert_int_equal(runs_of(":signal"), 4);
     assert_true(run_of(":signal", 2)->now_ms >= QUARANTINE_MS);
     assert_int_equal(run_of(":signal", 3)->attempt, 2);
@@ -737,7 +737,7 @@ static void a_second_signal_gives_a_message_up(void **state)
     assert_int_equal(stored("x").count[STORE_REMINDER], 0);
     t.fixed = true;
     retry_dead_letter("x");
-    mesh_test_advance(10 * QUARANTINE_MS);
+    mesh_test_advance(UINT64_C(10) * QUARANTINE_MS);
     expect_letters("x", 0, 0, "");
     assert_int_equal(stored("x").count[STORE_REMINDER], 1); /* it repeats again */
 }
@@ -747,10 +747,10 @@ static void the_retry_of_a_stopped_reminder_can_cancel_it(void **state)
     (void)state;
     start_node();
     call("x", "{:remind, :r, 10, 20000, :signal}");
-    mesh_test_advance(10 * QUARANTINE_MS);
+    mesh_test_advance(UINT64_C(10) * QUARANTINE_MS);
     t.fixed = t.cancels = true;
     retry_dead_letter("x");
-    mesh_test_advance(10 * QUARANTINE_MS);
+    mesh_test_advance(UINT64_C(10) * QUARANTINE_MS);
     assert_int_equal(runs_of(":signal"), 3);
     assert_int_equal(stored("x").count[STORE_REMINDER], 0);
     expect_letters("x", 0, 0, "");
@@ -762,12 +762,12 @@ static void a_suspect_that_hangs_delays_the_others_for_a_limited_time(void **sta
     start_node();
     call("x", "{:remind, :r, 10, 0, :hang}");
     call("y", "{:remind, :r, 10000, 0, :signal}");
-    mesh_test_advance(4 * QUARANTINE_MS);
+    mesh_test_advance(UINT64_C(4) * QUARANTINE_MS);
     assert_int_equal(runs_of(":hang"), 2);
     assert_int_equal(runs_of(":signal"), 2);
     assert_true(run_of(":signal", 1)->now_ms >= run_of(":hang", 1)->now_ms + QUARANTINE_MS);
     t.fixed = true;
-    mesh_test_advance(20 * QUARANTINE_MS);
+    mesh_test_advance(UINT64_C(20) * QUARANTINE_MS);
 }
 
 /* Restarts the node as soon as a handler has "killed" it. */
@@ -786,7 +786,7 @@ static void notes_find_a_message_that_kills_its_node(void **state)
     start_node();
     call("x", "{:remind, :r, 50, 0, :kill}");
     call("x", "{:remind, :other, 5000, 0, :good}");
-    advance_with_restarts(4 * QUARANTINE_MS);
+    advance_with_restarts(UINT64_C(4) * QUARANTINE_MS);
     assert_int_equal(runs_of(":kill"), 3);
     assert_true(run_of(":kill", 2)->now_ms - run_of(":kill", 1)->now_ms >= QUARANTINE_MS);
     assert_string_equal(run_of(":kill", 2)->key, run_of(":kill", 0)->key);
@@ -800,7 +800,7 @@ static void a_reminder_does_not_inherit_the_key_of_one_that_killed_its_node(void
     (void)state;
     start_node();
     call("x", "{:remind, :r, 0, 0, :kill}");
-    advance_with_restarts(4 * QUARANTINE_MS);
+    advance_with_restarts(UINT64_C(4) * QUARANTINE_MS);
     expect_letters("x", 0, 1, "its node died during an attempt");
     t.fixed = true;
     call("x", "{:remind, :r, 0, 0, :kill}");
