@@ -7,7 +7,7 @@
 #include <mesh_test.h>
 
 #include "base/limits.h"
-#include "groups/groups.h"
+#include "groups/groups_state.h"
 #include "node/node.h"
 #include "runtime/call_async.h"
 #include "runtime/coroutine.h"
@@ -135,6 +135,36 @@ static void the_scope_of_topics_is_beyond_the_limit(void **state)
     assert_int_equal(mesh_group_members(node, "Elixir.Phoenix.PubSub", term_of(0), NULL, 0, &count), MESH_OK);
 }
 
+static void subscribe(mesh_process *self)
+{
+    assert_int_equal(mesh_subscribe(self, mesh_str("news")), MESH_OK);
+}
+
+static void unsubscribe(mesh_process *self)
+{
+    assert_int_equal(mesh_unsubscribe(self, mesh_str("news")), MESH_OK);
+}
+
+/* Unsubscribes afterwards, because delivering all that would take long. */
+static void receive_too_many_publications(mesh_process *self)
+{
+    subscribe(self);
+    for (int i = 0; i < TOPICS_QUEUE_MAX + 2; i++)
+        topics_deliver(node->groups->topics, NULL, mesh_str("news"), term_of(i));
+    unsubscribe(self);
+    for (uint64_t number = 1; number <= TOPICS_INLINE_MAX; number++)
+        topics_remove_all(node->groups->topics, number << 32);
+}
+
+static void publications_from_other_nodes_have_a_bounded_queue(void **state)
+{
+    (void)state;
+    for (uint64_t number = 1; number <= TOPICS_INLINE_MAX; number++) /* pids without a process */
+        assert_int_equal(topics_add(node->groups->topics, mesh_str("news"), number << 32), MESH_OK);
+    perform("a", receive_too_many_publications);
+    assert_int_equal(reached(LIMIT_PUBLISH_QUEUE), 2);
+}
+
 static void flood_with_signals(mesh_process *self)
 {
     mesh_ref ref;
@@ -196,6 +226,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(subscriptions_and_groups_are_limited_for_each_process, set_up, tear_down),
         cmocka_unit_test_setup_teardown(the_scope_of_topics_is_beyond_the_limit, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_full_node_refuses_signals_to_a_full_mailbox_except_a_kill, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(publications_from_other_nodes_have_a_bounded_queue, set_up, tear_down),
         cmocka_unit_test_setup_teardown(asynchronous_calls_are_limited, set_up, tear_down),
         cmocka_unit_test_setup_teardown(the_names_of_ended_processes_are_purged_long_before_the_limit, set_up,
                                         tear_down),

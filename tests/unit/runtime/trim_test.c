@@ -74,10 +74,10 @@ static void the_memory_of_a_long_mailbox_returns(void **state)
     mesh_buf_fini(&message);
     reply_late(parked.from[0]);
     const int64_t peak = resident_bytes();
-    assert_true(peak > before + MESSAGES_BYTES / 4 * 3);
+    assert_true(peak > before + (int64_t)MESSAGES_BYTES / 4 * 3);
 
     gate_add(&released);
-    await_resident_below(peak - MESSAGES_BYTES / 4 * 3);
+    await_resident_below(peak - (int64_t)MESSAGES_BYTES / 4 * 3);
     assert_int_equal(reply_number(parked.from[0], 1), MESH_EREPLIED);
     assert_int_equal(act_number(node, "a", act_add, NULL), 1);
     agent_stop(node);
@@ -100,7 +100,7 @@ static void the_timers_of_an_ended_process_return_with_their_payloads(void **sta
     const int64_t peak = resident_bytes();
 
     assert_int_equal(act_call(node, "a", act_stop, NULL, NULL), MESH_OK);
-    await_resident_below(peak - (MESSAGES_BYTES + (measures_heap ? MESSAGES * PAYLOAD_BYTES : 0)) / 4 * 3);
+    await_resident_below(peak - (int64_t)(MESSAGES_BYTES + (measures_heap ? MESSAGES * PAYLOAD_BYTES : 0)) / 4 * 3);
     free(top);
     agent_stop(node);
 }
