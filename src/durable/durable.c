@@ -149,7 +149,7 @@ static bool durable_needs_module(const struct message *m)
 {
     if (durable_is_housekeeping(m))
         return false;
-    return m->kind <= MESSAGE_INFO || m->kind == MESSAGE_SYSTEM || m->kind == MESSAGE_START || m->kind == MESSAGE_WAKE;
+    return m->kind <= MESSAGE_INFO || m->kind == MESSAGE_START || m->kind == MESSAGE_WAKE;
 }
 
 /* Returns the error with which m is refused before its step, and sets *signal for a quarantine; or returns MESH_OK. */
@@ -157,6 +157,8 @@ static int durable_admit(struct runtime *rt, struct actor *a, const struct messa
 {
     if (m->kind <= MESSAGE_CAST && m->once != MESSAGE_ONCE_POST && gate_is_full(rt))
         return limit_refuse(rt->limits, LIMIT_UNSAVED_BYTES, MESH_EBUSY);
+    if (m->kind == MESSAGE_SYSTEM && actor_is_dormant(a))
+        return MESH_ENOPROCESS; /* an inspection must not start the module */
     if (!actor_is_dormant(a) || (!durable_needs_module(m) && m->once != MESSAGE_ONCE_KEY))
         return MESH_OK;
     if (m->by_pid && durable_is_forgotten(a)) /* only a message to its id creates a process */

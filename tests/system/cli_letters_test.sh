@@ -149,13 +149,16 @@ if [ "$engine" = postgres ]; then # beside a running activation
     replies receiver :count 0 || fail "a node serves a state that was deleted from its store"
 fi
 
-# ---- An edit runs no code of the module, and works in a quarantine ----
+# ---- Neither an edit nor `show` runs code of the module, and an edit works in a quarantine ----
 stop_both
 touch "$MAILER_NO_RESTORE"
 start_both "$mailer" --capability mail
 run 0 online letters mail Mailer dead-2 --drop
 has '^deleted +dead '
 lists 0 mail Mailer dead-2 || fail "the letter is still there"
+run 0 online letters mail Mailer lost 3 --retry
+run 0 online show mail Mailer lost # it is loaded to send its posts
+has ' asleep .* \{0, 0\}$'
 rm "$MAILER_NO_RESTORE"
 stop_both
 start a --module "$mailer" --capability mail --store "$store"
