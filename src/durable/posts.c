@@ -304,7 +304,7 @@ int posts_add(struct coroutine *c, const mesh_request *request)
         return limit_refuse(c->self.runtime->limits, LIMIT_POSTS, MESH_ELIMIT);
     const uint64_t number = posts_mark_of(rows, (mesh_bytes){0}).number + 1;
     struct posts_queue *queue = posts_queue_of(c->self.runtime, p, &v);
-    int rc = queue != NULL ? posts_put_mark(rows, (mesh_bytes){0}, (struct posts_mark){number, false}) : MESH_ENOMEM;
+    int rc = posts_put_mark(rows, (mesh_bytes){0}, (struct posts_mark){number, false});
     if (rc == MESH_OK)
         rc = posts_write(rows, number, &v);
     if (rc != MESH_OK)
@@ -325,21 +325,19 @@ void posts_resume(struct worker *w, struct coroutine *c)
 {
     const struct rows *rows = c->gate->rows;
     const uint32_t count = rows_count(rows, STORE_POST);
-    uint64_t *numbers = count > 0 ? calloc(count, sizeof *numbers) : NULL;
+    if (count == 0)
+        return;
+    /* This must not fail: a post that is left out would be overtaken, and then dropped as a duplicate. */
+    uint64_t *numbers = must_calloc(count, sizeof *numbers);
     uint32_t n = 0;
-    if (numbers == NULL)
-        return; /* out of memory: the scheduler of due work retries */
     for (const struct store_row *row = NULL; (row = rows_next(rows, STORE_POST, row)) != NULL;)
         numbers[n++] = posts_number_of(row->name);
     qsort(numbers, count, sizeof *numbers, posts_compare);
     struct posts *p = posts_of(c->gate);
     for (uint32_t i = 0; i < count; i++) {
         struct posts_view v;
-        struct posts_queue *queue = NULL;
         if (posts_read(posts_row(rows, numbers[i]), &v) == MESH_OK)
-            queue = posts_queue_of(w->runtime, p, &v);
-        if (queue != NULL)
-            (void)posts_append(p, queue, numbers[i]);
+            (void)posts_append(p, posts_queue_of(w->runtime, p, &v), numbers[i]);
     }
     for (struct hash_node *node = NULL; (node = hash_table_iterate(&p->queues, node)) != NULL;)
         posts_advance(c, container_of(node, struct posts_queue, hashed));

@@ -17,9 +17,7 @@ struct posts_queue *posts_get_queue(struct posts *p, struct siphash_key hash_key
         if (bytes_equal((mesh_bytes){queue->key, queue->key_len}, key))
             return queue;
     }
-    struct posts_queue *queue = malloc(sizeof *queue + key.len);
-    if (queue == NULL)
-        return NULL;
+    struct posts_queue *queue = must_calloc(1, sizeof *queue + key.len);
     *queue = (struct posts_queue){.hashed.hash = hash, .last = &queue->first, .key_len = key.len};
     memcpy(queue->key, key.data, key.len);
     hash_table_must_add(&p->queues, &queue->hashed);

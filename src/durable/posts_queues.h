@@ -47,7 +47,7 @@ struct posts {
 
 struct posts *posts_create(void);
 
-/* Finds or creates the queue of a receiver. key: from posts_key. Returns NULL if out of memory. */
+/* Finds or creates the queue of a receiver. key: from posts_key.  */
 struct posts_queue *posts_get_queue(struct posts *p, struct siphash_key hash_key, mesh_bytes key);
 
 /* Frees an empty queue. */
