@@ -1,11 +1,14 @@
 /* Durability demo: a program with accounts is repeatedly killed under load, and no acknowledged deposit is lost.
  *
- *      bank [--kills N] [--ms MILLISECONDS] FILE
+ *      bank [--kills N] [--ms MILLISECONDS] [--quarantine-ms MILLISECONDS] FILE
  *
  * This program starts a child that keeps the accounts in the store FILE. There, 200 customers deposit one cent at a
  * time, and count their acknowledged deposits in shared memory. Other customers, the savers, start with 100 euros each
  * and transfer money to each other. After a while the child is killed with -9 and restarted. At the end each account
- * must hold every acknowledged cent and no cent that was never deposited, and the savers' total must be unchanged. */
+ * must hold every acknowledged cent and no cent that was never deposited, and the savers' total must be unchanged.
+ *
+ * A transfer that was being credited during a kill is suspected of having caused it, and waits for the quarantine time
+ * (30 s by default). None of them may be given up, because all are innocent. */
 #include <errno.h>
 #include <inttypes.h>
 #include <signal.h>
@@ -19,6 +22,8 @@
 #include <time.h>
 #include <unistd.h>
 
+#include <mesh/admin.h>
+
 #include "account.h"
 
 enum { ACCOUNTS = 2000, CUSTOMERS = 200, SAVERS = 200, TRANSFERERS = 50, SAVINGS = 10000 };
@@ -29,7 +34,11 @@ struct books {
     _Atomic uint64_t total;                               /* acknowledged deposits of all customers */
     _Atomic uint64_t transfers;                           /* acknowledged transfers between savers */
     _Atomic uint64_t failed;                              /* calls that failed unexpectedly */
+    _Atomic uint64_t returned;                            /* posts that came back to their senders */
 };
+
+static struct books *shared_books;
+static uint32_t quarantine_ms = 30000;
 
 static uint64_t now_us(void)
 {
@@ -100,6 +109,14 @@ static int transfer(mesh_node *node, void *arg)
     return error;
 }
 
+/* An account refunds a returned post, so the balances would not show it. */
+static int count_returned(mesh_process *self, void *state, mesh_term message)
+{
+    if (mesh_match(message, "{:returned, _, _, _}") == MESH_OK)
+        atomic_fetch_add(&shared_books->returned, 1);
+    return account.handle_info(self, state, message);
+}
+
 static mesh_node *open_bank(const char *file, mesh_store **store)
 {
     mesh_reason why;
@@ -108,9 +125,12 @@ static mesh_node *open_bank(const char *file, mesh_store **store)
         fprintf(stderr, "bank: %s\n", why.text);
         return NULL;
     }
-    const mesh_node_options options = {.size = sizeof options, .store = *store};
+    const mesh_node_options options = {
+        .size = sizeof options, .store = *store, .quarantine_ms = quarantine_ms, .log_level = MESH_LOG_ERROR};
+    mesh_module counting = account;
+    counting.handle_info = count_returned;
     int error = mesh_node_start(&options, &node);
-    error = error ? error : mesh_register_module(node, &account);
+    error = error ? error : mesh_register_module(node, &counting);
     error = error ? error : mesh_register_capability(node, "accounts", NULL);
     if (error == MESH_OK)
         return node;
@@ -178,11 +198,11 @@ static bool found(const char *file)
     return close_bank(node, store);
 }
 
-/* Returns the savers' total balance. Transfers that were in flight at the last kill arrive shortly after the
- * restart. */
+/* Returns the savers' total balance. Transfers that were in flight at the last kill arrive after the restart, or
+ * after the quarantine time. */
 static int64_t sum_up(mesh_node *node)
 {
-    const uint64_t start_us = now_us();
+    const uint64_t start_us = now_us(), limit_us = (60000 + 2 * (uint64_t)quarantine_ms) * 1000;
     int64_t sum;
     do {
         sum = 0;
@@ -192,12 +212,43 @@ static int64_t sum_up(mesh_node *node)
                 return -1;
             sum += balance;
         }
-    } while (sum < (int64_t)SAVERS * SAVINGS && now_us() - start_us < 60000000);
+    } while (sum < (int64_t)SAVERS * SAVINGS && now_us() - start_us < limit_us && usleep(50000) == 0);
     return sum;
 }
 
-/* Counts the acknowledged cents that are missing, and the surplus cents that were never deposited. */
-static bool audit(const char *file, const struct books *books, uint64_t *missing, uint64_t *surplus, int64_t *savings)
+/* Returns the number of dead letters in a store that no node uses, or -1. */
+static int64_t count_dead_letters(const mesh_store *store)
+{
+    mesh_buf args, page;
+    int64_t count = 0;
+    mesh_buf_init(&page);
+    int error = mesh_build(&page, "nil");
+    mesh_term letters, next = mesh_buf_term(&page);
+    do {
+        mesh_buf_init(&args);
+        error =
+            error ? error
+                  : mesh_build(&args, "[%{capability: nil, module: nil, id: nil, kind: :dead, in_transit: false}, ~t]",
+                               next);
+        mesh_buf_fini(&page);
+        mesh_buf_init(&page);
+        error = error ? error : mesh_store_admin(store, "letters", mesh_buf_term(&args), &page, NULL);
+        error = error ? error : mesh_match(mesh_buf_term(&page), "{:ok, %{letters: ~t, next: ~t}}", &letters, &next);
+        while (error == MESH_OK && mesh_match(letters, "[_ | ~t]", &letters) == MESH_OK)
+            count++;
+        mesh_buf_fini(&args);
+    } while (error == MESH_OK && mesh_match(next, "nil") != MESH_OK);
+    mesh_buf_fini(&page);
+    return error == MESH_OK ? count : -1;
+}
+
+struct findings {
+    uint64_t missing; /* acknowledged cents */
+    uint64_t surplus; /* cents that were never deposited */
+    int64_t savings, dead_letters;
+};
+
+static bool audit(const char *file, const struct books *books, struct findings *seen)
 {
     mesh_store *store;
     mesh_node *node = open_bank(file, &store);
@@ -206,11 +257,16 @@ static bool audit(const char *file, const struct books *books, uint64_t *missing
         const int64_t least = (int64_t)atomic_load(&books->answered[i]), most = (int64_t)atomic_load(&books->begun[i]);
         if (ask(node, "customer", i, ":balance", &balance) != MESH_OK)
             return false;
-        *missing += balance < least ? (uint64_t)(least - balance) : 0;
-        *surplus += balance > most ? (uint64_t)(balance - most) : 0;
+        seen->missing += balance < least ? (uint64_t)(least - balance) : 0;
+        seen->surplus += balance > most ? (uint64_t)(balance - most) : 0;
     }
-    *savings = node != NULL ? sum_up(node) : 0;
-    return close_bank(node, store);
+    if (node == NULL)
+        return false;
+    seen->savings = sum_up(node);
+    if (mesh_node_stop(node) != MESH_OK)
+        return false;
+    seen->dead_letters = count_dead_letters(store);
+    return mesh_store_close(store) == MESH_OK && seen->dead_letters >= 0;
 }
 
 int main(int argc, char **argv)
@@ -222,11 +278,13 @@ int main(int argc, char **argv)
             kills = (unsigned)strtoul(argv[++i], NULL, 10);
         else if (strcmp(argv[i], "--ms") == 0 && i + 1 < argc)
             ms = (unsigned)strtoul(argv[++i], NULL, 10);
+        else if (strcmp(argv[i], "--quarantine-ms") == 0 && i + 1 < argc)
+            quarantine_ms = (uint32_t)strtoul(argv[++i], NULL, 10);
         else
             file = argv[i];
     }
     if (file == NULL || file[0] == '-') {
-        fprintf(stderr, "usage: bank [--kills N] [--ms MILLISECONDS] FILE\n");
+        fprintf(stderr, "usage: bank [--kills N] [--ms MILLISECONDS] [--quarantine-ms MILLISECONDS] FILE\n");
         return 2;
     }
     if (access(file, F_OK) == 0) {
@@ -238,21 +296,24 @@ int main(int argc, char **argv)
         fprintf(stderr, "bank: %s\n", strerror(errno));
         return 1;
     }
-    uint64_t missing = 0, surplus = 0;
-    int64_t savings = 0;
+    struct findings seen = {0};
+    shared_books = books;
     if (!found(file))
         return 1;
     printf("%6s  %8s  %13s  %15s\n", "KILLED", "ANSWERED", "ANSWERS A S", "FIRST AFTER MS");
     for (unsigned i = 1; i <= kills; i++)
         if (!kill_once(file, books, i, ms))
             return 1;
-    if (!audit(file, books, &missing, &surplus, &savings)) {
+    if (!audit(file, books, &seen)) {
         fprintf(stderr, "bank: the accounts do not answer\n");
         return 1;
     }
     printf("\n%" PRIu64 " deposits were answered; %" PRIu64 " are missing, %" PRIu64 " too many are there.\n",
-           atomic_load(&books->total), missing, surplus);
+           atomic_load(&books->total), seen.missing, seen.surplus);
     printf("%" PRIu64 " transfers were answered; the savers had %d cents, and have %" PRId64 ".\n",
-           atomic_load(&books->transfers), SAVERS * SAVINGS, savings);
-    return missing + surplus + atomic_load(&books->failed) > 0 || savings != (int64_t)SAVERS * SAVINGS;
+           atomic_load(&books->transfers), SAVERS * SAVINGS, seen.savings);
+    const uint64_t given_up = atomic_load(&books->returned) + (uint64_t)seen.dead_letters;
+    printf("%" PRIu64 " transfers were returned or became dead letters.\n", given_up);
+    return seen.missing + seen.surplus + given_up + atomic_load(&books->failed) > 0 ||
+           seen.savings != (int64_t)SAVERS * SAVINGS;
 }

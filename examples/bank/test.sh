@@ -3,4 +3,4 @@
 set -eu
 dir=$(mktemp -d)
 trap 'rm -rf "$dir"' EXIT
-"$1" --kills 5 --ms 100 "$dir/bank.db"
+"$1" --kills 5 --ms 100 --quarantine-ms 5000 "$dir/bank.db"
