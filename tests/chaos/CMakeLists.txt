@@ -9,6 +9,11 @@ foreach(account account durable_account)
 endforeach()
 target_compile_definitions(chaos_durable_account PRIVATE CHAOS_DURABLE)
 
+add_library(chaos_poison MODULE poison_module.cpp)
+target_include_directories(chaos_poison PRIVATE ${PROJECT_SOURCE_DIR}/include)
+target_link_libraries(chaos_poison PRIVATE mesh_flags)
+set_target_properties(chaos_poison PROPERTIES OUTPUT_NAME poison PREFIX "" LIBRARY_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/chaos)
+
 add_library(chaos_wall_clock MODULE wall_clock.c)
 target_link_libraries(chaos_wall_clock PRIVATE mesh_flags)
 set_target_properties(chaos_wall_clock PROPERTIES OUTPUT_NAME wall_clock PREFIX ""
@@ -28,6 +33,8 @@ endfunction()
 
 mesh_chaos_program(mesh_chaos main.c report.c scenarios.c plays.c play_network.c play_nodes.c play_planned.c play_store.c)
 add_dependencies(mesh_chaos chaos_wall_clock)
+mesh_chaos_program(mesh_poison poison.c poison_cluster.c)
+add_dependencies(mesh_poison chaos_poison)
 mesh_chaos_program(with_database with_database.c)
 mesh_chaos_program(mesh_demo_cluster demo.c)
 mesh_chaos_program(mesh_demo_beam demo_beam.c)
@@ -45,6 +52,8 @@ if(MESH_TESTS)
                 --module $<TARGET_FILE:chaos_account> --durable $<TARGET_FILE:chaos_durable_account>
                 --out ${CMAKE_BINARY_DIR}/chaos/brief_${part})
         endforeach()
+        mesh_add_test(chaos brief_poison 1800 mesh_poison --brief --mesh $<TARGET_FILE:mesh>
+            --module $<TARGET_FILE:chaos_poison> --out ${CMAKE_BINARY_DIR}/chaos/brief_poison)
         mesh_add_test(chaos demo_cluster 1800 ${PROJECT_SOURCE_DIR}/tests/system/demo_cluster_test.sh
             $<TARGET_FILE:mesh_demo_cluster> $<TARGET_FILE:mesh> $<TARGET_FILE:chaos_account>)
         mesh_add_test(layers elixir 1800 ${CMAKE_CURRENT_SOURCE_DIR}/mixed/check.sh ${CMAKE_BINARY_DIR}/chaos/checked)

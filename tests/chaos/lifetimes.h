@@ -5,6 +5,7 @@
 #ifndef CHAOS_LIFETIMES_H
 #define CHAOS_LIFETIMES_H
 
+#include <assert.h>
 #include <stdint.h>
 
 #define LIFETIMES_VARIABLE "MESH_CHAOS_LIVES" /* in the environment of a node: the path of its file */
@@ -21,6 +22,6 @@ struct lifetime_event {
     char id[LIFETIME_ID_MAX];
 };
 
-_Static_assert(sizeof(struct lifetime_event) == 64, "a record has no padding");
+static_assert(sizeof(struct lifetime_event) == 64, "a record has no padding");
 
 #endif
