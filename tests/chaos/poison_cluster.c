@@ -8,7 +8,7 @@
 #include "base/clock.h"
 #include "base/wait.h"
 
-enum { CALLER, TICK_NS = 4000000, STOOD_STILL_NS = 1000000000, RPC_MS = 500, ID_SIZE = 24 };
+enum { CALLER, TICK_NS = 8000000, STOOD_STILL_NS = 1000000000, RPC_MS = 500, ID_SIZE = 24 };
 
 static const char *const work[] = {"work", NULL}, *const served[] = {"work,shards=256", NULL};
 
@@ -262,8 +262,9 @@ bool poison_cluster_begin(struct poison_cluster *c, const struct run_options *op
         return false;
     snprintf(c->quarantine_ms, sizeof c->quarantine_ms, "%" PRIu32, setup->quarantine_ms);
     c->flags[0] = setup->crash_reports ? "--crash-reports=true" : "--crash-reports=false";
-    c->flags[1] = setup->quarantine_ms != 0 ? "--quarantine-ms" : NULL;
-    c->flags[2] = c->quarantine_ms;
+    c->flags[1] = "--spin-us=0"; /* the groups share the machine */
+    c->flags[2] = setup->quarantine_ms != 0 ? "--quarantine-ms" : NULL;
+    c->flags[3] = c->quarantine_ms;
     f->flags = c->flags;
     fleet_add(f, "caller", CALLER, NULL);
     for (size_t i = 0; i < setup->nodes && i < sizeof aliases / sizeof aliases[0]; i++)

@@ -40,7 +40,7 @@ struct poison_cluster {
     struct run run; /* its load only lends the calling node */
     struct poison_setup setup;
     char store[RUN_FOLDER_SIZE + 16], quarantine_ms[16];
-    const char *flags[4];
+    const char *flags[5];
     uint64_t restart_ns[FLEET_MAX];   /* of a node that has died */
     uint32_t dead[POISON_DEATHS_MAX]; /* pids of the nodes that have died by a signal */
     size_t death_count;
