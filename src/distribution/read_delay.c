@@ -24,7 +24,7 @@ void read_delay_note_reply(struct read_delay *p, mesh_term alias)
 {
     uint64_t next = SAMPLE_NEXT;
     if (atomic_load_explicit(&p->sample, memory_order_relaxed) != next ||
-        !atomic_compare_exchange_strong_explicit(&p->sample, &next, SAMPLE_CLAIMED, memory_order_relaxed,
+        !atomic_compare_exchange_strong_explicit(&p->sample, &next, SAMPLE_CLAIMED, memory_order_acquire,
                                                  memory_order_relaxed))
         return;
     p->replied_ns = clock_now_ns();
@@ -48,7 +48,8 @@ static void read_delay_start_sample(struct read_delay *p, uint64_t now_ms)
         p->sampled_ms = now_ms;
     } else if (sample == SAMPLE_NONE || now_ms - p->sampled_ms >= READ_DELAY_SAMPLE_TIMEOUT_MS) {
         p->sample_was_slow = p->sample_was_slow && sample == SAMPLE_NONE;
-        atomic_store_explicit(&p->sample, SAMPLE_NEXT, memory_order_relaxed);
+        /* Release: pairs with read_delay_note_reply, which overwrites the replied_ns that this thread has read. */
+        atomic_store_explicit(&p->sample, SAMPLE_NEXT, memory_order_release);
         p->sampled_ms = now_ms;
     }
 }
