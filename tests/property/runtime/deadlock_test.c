@@ -63,7 +63,7 @@ static void call_another(struct scene *s, int self, intptr_t depth)
 static int act_work(struct scene *s)
 {
     const intptr_t depth = (intptr_t)s->arg;
-    const int self = atoi((const char *)mesh_id(s->self).data + 1);
+    const int self = agent_number_in_id(s->self);
     world.begun++;
     take_time(s->node);
     for (size_t n = random_below(&world.random, 3); n > 0 && depth > 0 && self + 1 < PROCESSES; n--)

@@ -414,3 +414,12 @@ void act_abandon(mesh_node *node, const char *id, struct parked *p)
     }
     mesh_buf_fini(&message);
 }
+
+int agent_number_in_id(mesh_process *self)
+{
+    const mesh_bytes id = mesh_id(self);
+    int number = 0;
+    for (size_t i = 1; i < id.len; i++)
+        number = 10 * number + (((const char *)id.data)[i] - '0');
+    return number;
+}

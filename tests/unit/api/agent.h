@@ -140,4 +140,7 @@ int act_park(struct scene *s); /* arg: a struct parked */
  * agent's mailbox is never handled. */
 void act_abandon(mesh_node *node, const char *id, struct parked *p);
 
+/* Returns the number after the first character of a process's id, which is not NUL-terminated. */
+int agent_number_in_id(mesh_process *self);
+
 #endif

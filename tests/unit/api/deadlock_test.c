@@ -74,7 +74,7 @@ static int call_next(mesh_node *node, void *arg)
 static int act_in_ring(struct scene *s)
 {
     mesh_task *task;
-    const int i = atoi((const char *)mesh_id(s->self).data + 1) % ring.count;
+    const int i = agent_number_in_id(s->self) % ring.count;
     be_inside(s->node);
     if (ring.tasks == 0 || i % ring.tasks != 0)
         return call_next(s->node, (void *)(intptr_t)i);

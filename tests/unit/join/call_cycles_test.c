@@ -34,7 +34,7 @@ static void await_all(void *arg)
 static int act_in_ring(struct scene *s)
 {
     struct ring *ring = s->arg;
-    const int i = atoi((const char *)mesh_id(s->self).data + 1);
+    const int i = agent_number_in_id(s->self);
     char id[16];
     gate_add(&ring->inside);
     mesh_blocking(s->node, await_all, ring);
