@@ -164,7 +164,6 @@ static struct class *class_find(struct runtime *rt, uint64_t hash, const char *m
     return c;
 }
 
-/* Applies the node's defaults, and enables the passivation scan if the class has an idle timeout. */
 /* An actor is laid out as struct, state, id. Only a type whose size is a multiple of 16 can need 16-byte alignment, so
  * only such states are preceded by padding. */
 static void class_lay_out(const struct runtime *rt, struct class *c)
@@ -176,6 +175,7 @@ static void class_lay_out(const struct runtime *rt, struct class *c)
     c->id_at = c->state_at + size + c->guard_bytes + c->state_ops->extra_bytes;
 }
 
+/* Applies the node's defaults, and enables the passivation scan if the class has an idle timeout. */
 static void class_set_limits(struct runtime *rt, struct class *c)
 {
     const mesh_module *ops = &c->module->ops;
