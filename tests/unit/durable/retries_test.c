@@ -21,7 +21,10 @@
 #include "trace/spans.h"
 #include "unit/store/fake.h"
 
-enum { RUNS_MAX = 256, KEY_MS = 60000, QUARANTINE_MS = 30000 };
+enum { RUNS_MAX = 256 };
+
+#define KEY_MS UINT64_C(60000)
+#define QUARANTINE_MS UINT64_C(30000)
 
 /* One run of a handler for a saved message. */
 struct run {
