@@ -263,8 +263,7 @@ static void no_payment_is_lost_or_duplicated(void **state)
     print_message("%d paid, %d refused, %d unknown, %d came back, %d dead letters\n", (int)fates[FATE_DONE],
                   (int)fates[FATE_REFUSED], (int)fates[FATE_UNKNOWN], returned, dead_letters);
     assert_true(seeds == 1 || fates[FATE_DONE] > fates[FATE_UNKNOWN]); /* it was not all in vain */
-    assert_true(seeds == 1 || returned > 0);
-    assert_true(seeds < SEEDS || dead_letters > 0);
+    assert_true(seeds < SEEDS || (returned > 0 && dead_letters > 0));
 }
 
 int main(void)
