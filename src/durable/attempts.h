@@ -45,7 +45,7 @@ struct attempts {
     uint32_t delay_ms;
 };
 
-/* What the node knows when a message is about to be delivered. */
+/* The inputs of attempts_decide, read just before a message is delivered. */
 struct attempts_situation {
     uint64_t now_ms;
     uint64_t blocked_ms;       /* the process may not run user code for this long, as in a quarantine */

@@ -24,7 +24,7 @@ struct stored_save {
     int outcome;
 };
 
-/* The saves of one round. Whoever is last frees it: the caller, or after a timeout the store's thread. */
+/* The saves of one round. The last reference frees it: the caller's, or after a timeout the store thread's. */
 struct stored_batch {
     pthread_mutex_t lock; /* guards refs and the outcomes; a leaf lock */
     pthread_cond_t changed;

@@ -21,7 +21,7 @@ struct absent_table *absent_create(void);
 /* Call it after the last absent class was released. NULL is allowed. */
 void absent_destroy(struct absent_table *table);
 
-/* What a request names. module and capability are the local ones of those names; at least one is NULL. */
+/* The names in a request. module and capability are their local definitions; at least one is NULL. */
 struct absent_names {
     const char *module_name, *capability_name;
     const struct module *module;

@@ -41,7 +41,7 @@ struct quarantine_record {
     struct quarantine_key key;
     uint64_t era;
     int64_t since_ms;   /* the time of the latest signal, or of the lift; it may precede the clock's origin */
-    uint32_t length_ms; /* of the quarantine; if lifted, what was left of it */
+    uint32_t length_ms; /* of the quarantine; if lifted, its remaining time */
     uint32_t signals;   /* in this era; 0 if lifted */
     char signal[QUARANTINE_SIGNAL_SIZE];
     uint32_t blame_count;
@@ -60,7 +60,7 @@ struct quarantine_time {
     uint64_t wall_ms; /* Unix time; may be wrong */
 };
 
-/* What a merge has changed. */
+/* The effect of merging a record into the table. */
 enum quarantine_change {
     QUARANTINE_UNCHANGED,
     QUARANTINE_UPDATED, /* something that does not begin or end a quarantine */

@@ -34,7 +34,7 @@ struct trim {
     /* Release by the thread at its end, acquire in trim_turn. Worker 0 writes the fields below only while it is false.
      */
     _Atomic bool running;
-    bool frees_memory, frees_timers; /* what the thread does */
+    bool frees_memory, frees_timers; /* the tasks of the thread */
 
     uint64_t turn_ns;
     uint64_t ended; /* processes, up to the last turn */
