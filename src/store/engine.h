@@ -121,6 +121,9 @@ struct store_engine {
     int (*open_existing)(const char *where, void **context, mesh_reason *why);
     void (*close)(void *context);
 
+    /* Optional: passes the front end, for the hooks below. Called once, after open and before any other operation. The
+     * hooks may be used until close returns. */
+    void (*bind)(void *context, struct store *store);
     /* Optional: overrides the defaults in *info. */
     void (*describe)(const void *context, struct store_info *info);
     /* Commits a list of saves, each for a different process, and sets each outcome to MESH_OK or MESH_ENOTSAVED. On an
@@ -163,6 +166,20 @@ struct store_engine {
 };
 
 extern const struct store_engine file_engine, postgres_engine;
+
+/* Hooks for an engine. They are thread-safe. Only store_give_up_ns may be called with a lock of the engine held. */
+
+/* Returns the time of clock_now_ns at which a stop ends the engine's waits with an error, or UINT64_MAX. It can change
+ * during a wait, so read it again at least every STORE_GIVE_UP_POLL_MS. */
+uint64_t store_give_up_ns(const struct store *store);
+enum { STORE_GIVE_UP_POLL_MS = 100 };
+
+/* Returns the logger, which stays valid until store_log_end. After NULL, do not call store_log_end. */
+struct logger *store_log_begin(struct store *store);
+void store_log_end(struct store *store);
+
+/* Counts in store_health.reconnects that the engine has connected anew, possibly to another server. */
+void store_count_reconnect(struct store *store);
 
 /* Formats an error message into why: the object, the problem and the remedy. Returns MESH_ESYSTEM. */
 int store_explain(mesh_reason *why, const char *format, ...) __attribute__((format(printf, 2, 3)));
