@@ -30,6 +30,9 @@ mesh_sources(
     states_load.c
     states_merge.c
     store.c
+    store_health.c
+    store_open.c
+    store_queries.c
     system_rows.c
     vfs.c
     wal.c)

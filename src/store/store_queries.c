@@ -1,0 +1,172 @@
+/* Loads, listings and backups of a store. Each runs the engine on the calling thread, and logs its errors. */
+#include "base/clock.h"
+#include "store/front.h"
+#include "store/page.h"
+
+/* Logs a read error. Unknown fields of `of` are empty. */
+static void store_log_read_error(struct store *store, const struct store_id *of, const mesh_reason *why)
+{
+    struct logger *logger = store_log_begin(store);
+    if (logger == NULL)
+        return;
+    log_limited(logger, &store->read_errors, clock_now_ns(), MESH_LOG_ERROR, "store read failed",
+                log_name("module", of->module), log_bytes("id", of->id), log_bytes("why", mesh_str(why->text)));
+    store_log_end(store);
+}
+
+struct store_reader {
+    store_row_fn row;
+    void *context;
+};
+
+static void store_deliver_row(void *context, const struct store_row *stored)
+{
+    const struct store_reader *reader = context;
+    const struct store_row row = store_unpark(stored);
+    reader->row(reader->context, &row);
+}
+
+int store_load(struct store *store, const struct store_id *of, struct store_version *version, store_row_fn row,
+               void *context)
+{
+    mesh_reason why = {""};
+    struct store_reader reader = {row, context};
+    const int error = store->engine->load(store->context, of, version, store_deliver_row, &reader, &why);
+    if (error)
+        store_log_read_error(store, of, &why);
+    return error;
+}
+
+int store_find(struct store *store, const struct store_id *of, enum store_part part, mesh_bytes name, store_row_fn row,
+               void *context)
+{
+    mesh_reason why = {""};
+    struct store_reader reader = {row, context};
+    const int error = store_can_find(store)
+                          ? store->engine->find(store->context, of, part, name, store_deliver_row, &reader, &why)
+                          : MESH_OK;
+    if (error)
+        store_log_read_error(store, of, &why);
+    return error;
+}
+
+bool store_can_find(const struct store *store)
+{
+    return store->engine->find != NULL;
+}
+
+int store_list_expired(struct store *store, const struct store_id *of, uint64_t until_ms, uint32_t limit,
+                       struct store_cursor *cursor, store_row_fn row, void *context)
+{
+    const struct store_expired_query query = {of, until_ms < INT64_MAX ? until_ms : INT64_MAX, limit, cursor};
+    mesh_reason why = {""};
+    const int error = store->engine->list_expired(store->context, &query, row, context, &why);
+    if (error)
+        store_log_read_error(store, of, &why);
+    return error;
+}
+
+int store_measure_keys(struct store *store, const struct store_id *of, uint32_t limit, struct store_size *size)
+{
+    struct store_size found = {0};
+    mesh_reason why = {""};
+    const int error = store->engine->measure_keys(store->context, of, limit, &found, &why);
+    if (error)
+        store_log_read_error(store, of, &why);
+    else
+        *size = found;
+    return error;
+}
+
+int store_digest_keys(struct store *store, const struct store_id *of, uint32_t limit, store_digest_fn digest,
+                      void *context)
+{
+    mesh_reason why = {""};
+    const int error = store->engine->digest_keys(store->context, of, limit, digest, context, &why);
+    if (error)
+        store_log_read_error(store, of, &why);
+    return error;
+}
+
+bool store_can_digest(const struct store *store)
+{
+    return store->engine->digest_keys != NULL;
+}
+
+int store_list_capabilities(struct store *store, store_name_fn name, void *context)
+{
+    mesh_reason why = {""};
+    if (store->engine->list_capabilities == NULL)
+        return MESH_OK;
+    const int error = store->engine->list_capabilities(store->context, name, context, &why);
+    if (error)
+        store_log_read_error(store, &(struct store_id){0}, &why);
+    return error;
+}
+
+static int store_query_due(struct store *store, const struct store_due_query *query, store_due_fn due, void *context)
+{
+    mesh_reason why = {""};
+    const int error = store->engine->list_due(store->context, query, due, context, &why);
+    const bool logged = atomic_exchange_explicit(&store->list_failed, error != MESH_OK, memory_order_relaxed);
+    if (error && !logged)
+        store_log_read_error(store, &(struct store_id){.capability = query->capability}, &why);
+    return error;
+}
+
+int store_list_due(struct store *store, mesh_bytes capability, const uint64_t shards[STORE_SHARD_WORDS],
+                   uint64_t until_ms, const struct store_due *after, store_due_fn due, void *context)
+{
+    const struct store_due_query query = {capability, shards, store_before_parked(until_ms), after,
+                                          .limit = STORE_DUE_MAX};
+    return store_query_due(store, &query, due, context);
+}
+
+int store_find_next_due(struct store *store, mesh_bytes capability, const uint64_t shards[STORE_SHARD_WORDS],
+                        store_due_fn due, void *context)
+{
+    const struct store_due_query query = {capability, shards, store_before_parked(UINT64_MAX), .limit = 1};
+    return store_query_due(store, &query, due, context);
+}
+
+int store_list_dated_posts(struct store *store, mesh_bytes capability, const uint64_t shards[STORE_SHARD_WORDS],
+                           const struct store_due *after, store_due_fn due, void *context)
+{
+    const struct store_due first = {{capability, mesh_str(""), mesh_str("")}, STORE_DUE_AT_ONCE + 1};
+    const struct store_due_query query = {
+        capability, shards, INT64_MAX, after != NULL ? after : &first, .limit = STORE_DUE_MAX, .posts = true};
+    return store_query_due(store, &query, due, context);
+}
+
+int store_list_ids(struct store *store, const struct store_id *like, const struct store_id *after, uint32_t limit,
+                   store_id_fn id, void *context)
+{
+    const struct store_ids_query query = {like, after, limit};
+    mesh_reason why = {""};
+    const int error = store->engine->list_ids(store->context, &query, id, context, &why);
+    if (error)
+        store_log_read_error(store, like, &why);
+    return error;
+}
+
+int store_list_rows(struct store *store, const struct store_rows_query *query, struct store_page *page)
+{
+    mesh_reason why = {""};
+    const int error = store_page_fill(store->engine, store->context, query, page, &why);
+    if (error)
+        store_log_read_error(store, &query->like, &why);
+    return error;
+}
+
+int store_copy(struct store *store, const char *to, mesh_reason *why)
+{
+    if (store->engine->copy != NULL) {
+        sigset_t before;
+        store_block_sigxfsz(&before);
+        const int error = store->engine->copy(store->context, to, why);
+        store_restore_sigxfsz(&before);
+        return error;
+    }
+    store_explain(why, "back up a database with its own tools, such as pg_dump");
+    return MESH_EINVAL;
+}
