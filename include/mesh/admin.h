@@ -54,6 +54,12 @@ MESH_API int mesh_epmd_names(const char *host, uint16_t port, mesh_names **names
  * Errors: those of mesh_store_open. MESH_EINVAL also means that there is no such store. */
 MESH_API int mesh_store_open_existing(const char *where, mesh_store **store, mesh_reason *why);
 
+/* Validates the address of a store as mesh_store_open would, without opening or creating it. Thread-safe.
+ * shown: the address is appended to it, with "(not shown)" for each password, and no NUL.
+ * why: may be NULL; receives the problem with an invalid address, never with a password.
+ * Errors: MESH_EINVAL (NULL, or an invalid address), MESH_ENOMEM. */
+MESH_API int mesh_store_check_address(const char *where, mesh_buf *shown, mesh_reason *why);
+
 /* Inspects or repairs a store without a node and without the modules. Blocks; one thread at a time. Each change is a
  * versioned save, so nodes may be running on a PostgreSQL store. They notice it with the process's next message, or
  * within 30 s if it has work due.

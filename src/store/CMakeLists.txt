@@ -1,5 +1,6 @@
 # One file a line.
 mesh_sources(
+    address.c
     directory.c
     file.c
     file_commit.c

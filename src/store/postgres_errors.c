@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "store/address.h"
 #include "store/engine.h"
 #include "store/postgres.h"
 
@@ -13,26 +14,40 @@ static const char *postgres_option(const PQconninfoOption *options, const char *
     return "";
 }
 
-/* Detects an unescaped password. libpq would parse part of it as host, port or database, and print it in errors. */
-static bool postgres_is_well_formed(const PQconninfoOption *options)
+/* Detects a password that libpq would take for part of another option, and print in errors: one that is not escaped in
+ * a URL, or follows an empty value as in "user= password=x". */
+static bool postgres_is_well_formed(const PQconninfoOption *options, bool is_url)
 {
+    for (const PQconninfoOption *o = options; o->keyword != NULL; o++)
+        if (o->val != NULL && o->dispchar[0] != '*' && strcmp(o->keyword, "options") != 0 &&
+            address_mentions_secret(o->val))
+            return false;
+    const char *host = postgres_option(options, "host"), *database = postgres_option(options, "dbname");
     const char *port = postgres_option(options, "port");
-    return strchr(postgres_option(options, "host"), '@') == NULL &&
-           strchr(postgres_option(options, "dbname"), '@') == NULL && port[strspn(port, "0123456789,")] == '\0';
+    if (port[strspn(port, "0123456789,")] != '\0')
+        return false;
+    if (is_url)
+        return strchr(host, '@') == NULL && strchr(database, '@') == NULL;
+    return strstr(host, "://") == NULL && strstr(database, "://") == NULL;
 }
 
 int postgres_read_address(struct postgres *p, mesh_reason *why)
 {
     char *wrong = NULL;
     PQconninfoOption *options = pq.conninfoParse(p->where, &wrong);
-    const bool ok = options != NULL && postgres_is_well_formed(options);
+    const bool is_url = strncmp(p->where, "postgres", strlen("postgres")) == 0;
+    const bool ok = options != NULL && postgres_is_well_formed(options, is_url);
     if (ok) {
         const char *host = postgres_option(options, "host"), *port = postgres_option(options, "port");
         const char *database = postgres_option(options, "dbname");
         snprintf(p->name, sizeof p->name, "PostgreSQL%s%.60s%s%.80s%s%.12s", database[0] != '\0' ? " database " : "",
                  database, host[0] != '\0' ? " at " : "", host, port[0] != '\0' ? ":" : "", port);
-    } else if (wrong != NULL && strchr(p->where, '@') == NULL && strstr(p->where, "pass") == NULL) {
-        postgres_explain(p, "", wrong, why);
+    } else if (wrong != NULL && strchr(p->where, '@') == NULL && strstr(p->where, "pass") == NULL &&
+               !address_mentions_secret(p->where)) {
+        store_explain(why, "invalid store address: %.*s", (int)strcspn(wrong, "\n"), wrong);
+    } else if (!is_url) {
+        store_explain(why, "invalid store address: expected libpq's keywords, as in host=HOST dbname=DATABASE "
+                           "user=USER, with single quotes around a value that is empty or has a space");
     } else {
         store_explain(why, "invalid store URL: expected "
                            "postgresql://USER:PASSWORD@HOST:PORT/DATABASE?OPTION=VALUE, with @ escaped as %%40, : as "

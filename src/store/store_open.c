@@ -134,13 +134,10 @@ int store_open_as(const struct store_engine *engine, const char *where, struct s
 
 static int store_open_named(const char *where, bool existing, struct store **store, mesh_reason *why)
 {
-    if (strstr(where, "://") == NULL)
-        return store_open_with(&file_engine, where, existing, store, why);
-    if (strncmp(where, "postgres", strlen("postgres")) == 0)
-        return store_open_with(&postgres_engine, where, existing, store, why);
-    store_explain(why, "%.*s: unknown kind of store: expected a path or a postgresql:// URL",
-                  (int)(strstr(where, "://") - where), where);
-    return MESH_EINVAL;
+    const enum address_kind kind = address_classify(where, why);
+    if (kind == ADDRESS_INVALID)
+        return MESH_EINVAL;
+    return store_open_with(kind == ADDRESS_FILE ? &file_engine : &postgres_engine, where, existing, store, why);
 }
 
 int store_open(const char *where, struct store **store, mesh_reason *why)

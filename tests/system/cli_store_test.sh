@@ -23,7 +23,10 @@ start() {
 }
 call() { "$program" call accounts Account alice "$1" --cookie mesh; }
 
-start --store "$dir/bank.db" --http "$http"
+# A relative path may have missed the real store, so a new one is reported.
+cd "$dir" || exit
+start --store bank.db --http "$http"
+grep -qF "warning: created a new, empty store at $(pwd -P)/bank.db;" "$dir/err" || fail "no warning of a new store"
 [ "$(call '{:deposit, 100}')" = 100 ] || fail "the first deposit"
 [ "$(call '{:deposit, 50}')" = 150 ] || fail "the second deposit"
 
@@ -47,9 +50,10 @@ grep -qx 'mesh_store_saved_total 4' "$dir/metrics" || fail "saved: $(grep store 
 kill -KILL "$pid"
 wait "$pid" 2>/dev/null || true
 cat >"$dir/bank.yml" <<END
-store: $dir/bank.db
+store: bank.db
 END
-start --config "$dir/bank.yml"
+start --config bank.yml
+! grep -q 'created a new' "$dir/err" || fail "a warning of an existing store"
 [ "$(call '{:withdraw, 30}')" = 120 ] || fail "after a kill"
 [ "$(pay july)" = 7 ] || fail "the first payment again, after a kill"
 [ "$(pay september)" = 21 ] || fail "a payment after a kill"

@@ -83,6 +83,10 @@ has '^ \{"setting": "crash-reports", "value": true, "from": "default"\}\]$'
 printf 'sname: a\ncookie: mesh\nstore: postgresql://me:s3cret@db/bank?password=s3cret&connect_timeout=2\n' >store.yml
 run 0 "$program" check-config store.yml
 has '^store +postgresql://me:\(not shown\)@db/bank\?password=\(not shown\)&connect_timeout=2 +store\.yml:3$'
+printf 'store: host=db password=s3cret dbname=bank\n' >store.yml
+run 0 "$program" check-config store.yml --cookie mesh
+has '^store +host=db password=\(not shown\) dbname=bank +store\.yml:1$'
+refused "$program" check-config store.yml --cookie mesh --store postgresql:bank
 
 # The environment stands between flags and the file, which may name its variables.
 printf 'cookie: ${SECRET}\nport: 1\nworkers: 3\nmodules: [here.so]\n' >"sub.yml"

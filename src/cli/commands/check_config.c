@@ -4,6 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include <mesh/admin.h>
+
 #include "cli/config/command.h"
 #include "cli/config/env.h"
 #include "cli/config/flags.h"
@@ -91,16 +93,21 @@ static bool check_config_is_automatic(const struct settings *s, enum setting whi
     return def->default_text != NULL && (def->kind == SETTING_KIND_NUMBER ? v->number == 0 : v->text == NULL);
 }
 
-/* Prints a value, hiding a database URL's password: between the first : and the last @, or in `password=`. */
-static void check_config_put_redacted(const char *text, FILE *to)
+/* Prints the address of a store, which is valid, without its passwords. */
+static void check_config_put_store(const char *where, FILE *to)
 {
-    const char *user = strstr(text, "://"), *at = strrchr(text, '@'), *option = strstr(text, "password=");
-    const char *colon = user != NULL ? strchr(user + 3, ':') : NULL;
-    if (user != NULL && colon != NULL && at != NULL && colon < at) {
-        fprintf(to, "%.*s:(not shown)", (int)(colon - text), text);
-        text = at;
-    }
-    if (user != NULL && option != NULL && option > text) {
+    mesh_buf shown;
+    mesh_buf_init(&shown);
+    if (mesh_store_check_address(where, &shown, NULL) == MESH_OK)
+        fwrite(shown.data, 1, shown.len, to);
+    mesh_buf_fini(&shown);
+}
+
+/* Prints a value, hiding the option `password=` of a URL. */
+static void check_config_put_text(const char *text, FILE *to)
+{
+    const char *option = strstr(text, "://") != NULL ? strstr(text, "password=") : NULL;
+    if (option != NULL) {
         fprintf(to, "%.*spassword=(not shown)", (int)(option - text), text);
         text = option + strcspn(option, "&");
     }
@@ -123,8 +130,10 @@ static void check_config_put_value(const struct settings *s, enum setting which,
         fputs(def->words[settings_number(s, which) - 1], to);
     else if (v->text && def->secret)
         fputs("(not shown)", to);
+    else if (v->text && which == SETTING_STORE)
+        check_config_put_store(v->text, to);
     else if (v->text)
-        check_config_put_redacted(v->text, to);
+        check_config_put_text(v->text, to);
 }
 
 /* Prints a value with its JSON type. A default that has only a description becomes null. */
@@ -199,20 +208,33 @@ static bool check_config_is_shown(const struct settings *s, enum setting which)
     return !nothing && (def->section == NULL || settings_on(s, setting_by_key(NULL, def->section)));
 }
 
-/* Checks the syntax of a store URL without connecting. */
+/* Returns a common mistake in a store's URL, which needs no libpq to find, or NULL. */
+static const char *check_config_url_mistake(const char *where)
+{
+    const char *rest = where + strcspn(where, ":="), *at = strchr(rest, '@');
+    if (strncmp(rest, "://", 3) != 0)
+        return NULL;
+    if (strncmp(where, "postgresql://", 13) != 0 && strncmp(where, "postgres://", 11) != 0)
+        return "expected a file path or a postgresql:// URL";
+    return at != NULL && strchr(at + 1, '@') != NULL ? "an @ in the password must be written as %40" : NULL;
+}
+
+/* Checks the address of the store without connecting. */
 static int check_config_validate_store(const struct settings *s)
 {
-    const char *text = settings_text(s, SETTING_STORE), *address = text != NULL ? strstr(text, "://") : NULL;
-    if (address == NULL)
+    const char *where = settings_text(s, SETTING_STORE);
+    if (where == NULL)
         return EXIT_DONE;
-    const char *first = strchr(address, '@'), *second = first != NULL ? strchr(first + 1, '@') : NULL;
-    if (strncmp(text, "postgresql://", 13) != 0 && strncmp(text, "postgres://", 11) != 0)
-        fprintf(stderr, "mesh check-config: store: expected a file path or a postgresql:// URL\n");
-    else if (second != NULL)
-        fprintf(stderr, "mesh check-config: store: an @ in the password must be written as %%40\n");
-    else
-        return EXIT_DONE;
-    return EXIT_USAGE;
+    const char *mistake = check_config_url_mistake(where);
+    mesh_reason why = {"out of memory"};
+    mesh_buf shown;
+    mesh_buf_init(&shown);
+    if (mistake == NULL && mesh_store_check_address(where, &shown, &why) != MESH_OK)
+        mistake = why.text;
+    mesh_buf_fini(&shown);
+    if (mistake != NULL)
+        fprintf(stderr, "mesh check-config: store: %s\n", mistake);
+    return mistake == NULL ? EXIT_DONE : EXIT_USAGE;
 }
 
 struct check_config_result {

@@ -1,5 +1,6 @@
 mesh_test(unit store store_test.c common.c common_lists.c fake.c steps.c)
 mesh_test(unit store_file file_test.c common.c common_keys.c common_lists.c common_rows.c folder.c steps.c)
+mesh_test(unit store_address address_test.c folder.c steps.c NOT_UNDER thread)
 mesh_test(unit store_check check_test.c fake.c folder.c steps.c)
 mesh_test(unit store_size size_test.c folder.c steps.c RELEASE_ONLY) # sanitizers have memory of their own
 mesh_test(unit store_damage damage_test.c folder.c steps.c NOT_UNDER thread)

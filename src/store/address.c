@@ -1,0 +1,223 @@
+/* Tells a database's address from a file's path, and hides its secrets. See address.h.
+ *
+ * Almost any text is a valid path, and a missing file is created. So an address that is mistaken for a path starts an
+ * empty store, which looks like the loss of all data. Whatever resembles an address is therefore given to libpq or
+ * refused, unless such a file or directory exists. */
+#include "store/address.h"
+
+#include <limits.h>
+#include <stdio.h>
+#include <string.h>
+#include <strings.h>
+#include <sys/stat.h>
+
+#include "store/engine.h"
+#include "store/postgres.h"
+
+#define ADDRESS_BLANKS " \t\n\r\f\v"
+#define ADDRESS_WORD "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_"
+#define ADDRESS_HIDDEN "(not shown)"
+
+static bool address_starts_with(const char *text, const char *prefix)
+{
+    return strncmp(text, prefix, strlen(prefix)) == 0;
+}
+
+/* Whether the first len bytes of text equal one of the words, in any case. */
+static bool address_is_one_of(const char *text, size_t len, const char *const *words)
+{
+    while (*words != NULL && (strlen(*words) != len || strncasecmp(text, *words, len) != 0))
+        words++;
+    return *words != NULL;
+}
+
+/* ---- Kinds ---- */
+
+/* Whether the path is absolute, or its first component exists. */
+static bool address_is_on_disk(const char *where)
+{
+    char first[NAME_MAX + 1];
+    struct stat s;
+    const size_t len = strcspn(where, "/");
+    if (len == 0 || len > NAME_MAX)
+        return len == 0;
+    snprintf(first, sizeof first, "%.*s", (int)len, where);
+    return lstat(first, &s) == 0;
+}
+
+/* Whether any word is a keyword followed by "=". The list includes those of other drivers, which libpq then rejects. */
+static bool address_has_keyword(const char *where)
+{
+    static const char *const keywords[] = {"host",
+                                           "hostaddr",
+                                           "port",
+                                           "dbname",
+                                           "user",
+                                           "password",
+                                           "passfile",
+                                           "service",
+                                           "sslmode",
+                                           "application_name",
+                                           "connect_timeout",
+                                           "target_session_attrs",
+                                           "options",
+                                           "server",
+                                           "database",
+                                           "pwd",
+                                           NULL};
+    for (const char *at = where; *at != '\0'; at += strcspn(at, ADDRESS_BLANKS ";")) {
+        at += strspn(at, ADDRESS_BLANKS ";\"'");
+        const size_t len = strspn(at, ADDRESS_WORD);
+        if (at[len + strspn(at + len, ADDRESS_BLANKS)] == '=' && address_is_one_of(at, len, keywords))
+            return true;
+    }
+    return false;
+}
+
+/* Whether it is a URL with a slip in its "://", or one that lacks the scheme but has USER:PASSWORD@. */
+static bool address_resembles_url(const char *where)
+{
+    static const char *const schemes[] = {"postgres", "postgresql", "postgre", "pg", "pgsql", "psql", "jdbc", NULL};
+    where += strspn(where, ADDRESS_BLANKS "\"'");
+    const char *end = where + strspn(where, ADDRESS_WORD), *rest = *end == '+' ? end + 1 : end;
+    rest += strspn(rest, ADDRESS_WORD); /* a driver, as in postgresql+psycopg */
+    const bool separated = *rest == ':' || *rest == ';' || address_starts_with(rest, "//");
+    if (separated && address_is_one_of(where, (size_t)(end - where), schemes))
+        return true;
+    const char *colon = where + strcspn(where, ":/");
+    return *colon == ':' && strchr(colon, '@') != NULL;
+}
+
+static enum address_kind address_refuse(const char *where, mesh_reason *why)
+{
+    const size_t scheme = strspn(where, ADDRESS_WORD "+.:-"); /* no more is shown, since a password may follow */
+    if (scheme > 1 && address_starts_with(where + scheme - 1, "://"))
+        store_explain(why, "%.*s: unknown kind of store: expected a path or a postgresql:// URL", (int)scheme - 1,
+                      where);
+    else
+        store_explain(
+            why,
+            "invalid store address: expected a path or a postgresql:// URL, such as postgresql://USER@HOST/DATABASE%s",
+            strstr(where, "://") == NULL ? "; to create a file with this name, put ./ before it" : "");
+    return ADDRESS_INVALID;
+}
+
+enum address_kind address_classify(const char *where, mesh_reason *why)
+{
+    const bool has_scheme = strstr(where, "://") != NULL;
+    if (address_starts_with(where, "postgresql://") || address_starts_with(where, "postgres://"))
+        return ADDRESS_URL;
+    if (!has_scheme && address_is_on_disk(where))
+        return ADDRESS_FILE;
+    const size_t first = strcspn(where, "=:"); /* a value may contain "://", and a URL "=" */
+    if (where[first] == '=' && address_has_keyword(where))
+        return ADDRESS_KEYWORDS;
+    if (has_scheme || address_resembles_url(where) || address_has_keyword(where))
+        return address_refuse(where, why);
+    return ADDRESS_FILE;
+}
+
+/* ---- Secrets ---- */
+
+/* Matches parts of keywords, so that it finds sslpassword and scram_client_key, and misspelt or encoded ones too. */
+static bool address_is_secret_keyword(const char *keyword, size_t len)
+{
+    static const char *const parts[] = {"pas", "pwd", "secret", "_key", "%"};
+    static const char *const harmless[] = {"passfile", "?passfile", "&passfile", NULL};
+    if (address_is_one_of(keyword, len, harmless))
+        return false;
+    for (size_t i = 0; i < sizeof parts / sizeof *parts; i++)
+        for (size_t at = 0; at + strlen(parts[i]) <= len; at++)
+            if (strncasecmp(keyword + at, parts[i], strlen(parts[i])) == 0)
+                return true;
+    return false;
+}
+
+bool address_mentions_secret(const char *text)
+{
+    for (const char *at = text; *at != '\0';) {
+        const size_t len = strspn(at, ADDRESS_WORD "%");
+        if (at[len + strspn(at + len, ADDRESS_BLANKS)] == '=' && address_is_secret_keyword(at, len))
+            return true;
+        at += len > 0 ? len : 1;
+    }
+    return false;
+}
+
+/* Appends the text from `from` to `to`, and then `hidden`. */
+static int address_put(mesh_buf *shown, const char *from, const char *to, const char *hidden)
+{
+    const int rc = mesh_buf_append(shown, from, (size_t)(to - from));
+    return rc == MESH_OK ? mesh_buf_append(shown, hidden, strlen(hidden)) : rc;
+}
+
+/* Appends a keyword, its "=" and its value, which ends at `end`. An empty value makes libpq take the next pair for the
+ * value, so one that mentions a secret is hidden too. */
+static int address_put_pair(mesh_buf *shown, const char *keyword, const char *value, const char *end)
+{
+    const char *equals = memrchr(value, '=', (size_t)(end - value));
+    const bool secret = address_is_secret_keyword(keyword, strcspn(keyword, "=" ADDRESS_BLANKS)) ||
+                        (equals != NULL && address_is_secret_keyword(value, (size_t)(equals - value)));
+    return address_put(shown, keyword, secret ? value : end, secret ? ADDRESS_HIDDEN : "");
+}
+
+/* The password may be unescaped, so it extends to the last "@". If that is among the options, the rest goes too. */
+static int address_show_url(const char *where, mesh_buf *shown)
+{
+    const char *colon = strchr(strstr(where, "://") + 3, ':'), *last = strrchr(where, '@'), *at = where;
+    int rc = MESH_OK;
+    if (colon != NULL && last != NULL && colon < last) {
+        const char *options = strchr(where, '?');
+        if (options != NULL && options < last)
+            return address_put(shown, where, (options < colon ? options : colon) + 1, ADDRESS_HIDDEN);
+        rc = address_put(shown, where, colon + 1, ADDRESS_HIDDEN);
+        at = last;
+    }
+    for (const char *end = at + strcspn(at, "?"); rc == MESH_OK; end = at + 1 + strcspn(at + 1, "&")) {
+        const char *equals = *at == '?' || *at == '&' ? memchr(at, '=', (size_t)(end - at)) : NULL;
+        rc = equals != NULL ? address_put_pair(shown, at, equals + 1, end) : address_put(shown, at, end, "");
+        at = end;
+        if (*at == '\0')
+            break;
+    }
+    return rc;
+}
+
+/* Returns the end of a value in libpq's syntax: 'quoted' or up to a blank, and a backslash escapes. */
+static const char *address_skip_value(const char *at)
+{
+    const bool quoted = *at == '\'';
+    for (at += quoted; *at != '\0' && strchr(quoted ? "'" : ADDRESS_BLANKS, *at) == NULL; at++)
+        at += at[0] == '\\' && at[1] != '\0';
+    return at + (quoted && *at == '\'');
+}
+
+static int address_show_keywords(const char *at, mesh_buf *shown)
+{
+    int rc = MESH_OK;
+    while (rc == MESH_OK && *at != '\0') {
+        const char *keyword = at + strspn(at, ADDRESS_BLANKS), *value = keyword + strspn(keyword, ADDRESS_WORD);
+        value += strspn(value, ADDRESS_BLANKS);
+        if (*value != '=') /* perhaps the rest of a password that lacks its quotes */
+            return address_put(shown, at, keyword, *keyword != '\0' ? ADDRESS_HIDDEN : "");
+        value += 1 + strspn(value + 1, ADDRESS_BLANKS);
+        rc = address_put(shown, at, keyword, "");
+        at = address_skip_value(value);
+        if (rc == MESH_OK)
+            rc = address_put_pair(shown, keyword, value, at);
+    }
+    return rc;
+}
+
+int address_check(const char *where, mesh_buf *shown, mesh_reason *why)
+{
+    const enum address_kind kind = address_classify(where, why);
+    if (kind == ADDRESS_INVALID)
+        return MESH_EINVAL;
+    if (kind == ADDRESS_FILE)
+        return mesh_buf_append(shown, where, strlen(where));
+    struct postgres p = {.where = (char *)(uintptr_t)where};
+    if (pq_load(why) == MESH_OK && postgres_read_address(&p, why) != MESH_OK)
+        return MESH_EINVAL;
+    return kind == ADDRESS_URL ? address_show_url(where, shown) : address_show_keywords(where, shown);
+}

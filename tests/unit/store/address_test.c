@@ -1,0 +1,179 @@
+/* Tests which addresses select a file or PostgreSQL, and that no password is shown. Nothing connects. */
+#include "store/address.h"
+
+#include <dirent.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <mesh/admin.h>
+
+#include "store/pq.h"
+#include "unit/check.h"
+#include "unit/store/folder.h"
+#include "unit/store/steps.h"
+
+static int enter_folder(void **state)
+{
+    return folder_make(state) == 0 ? chdir(folder_path("")) : -1;
+}
+
+static void assert_kind(const char *const *addresses, enum address_kind kind)
+{
+    for (; *addresses != NULL; addresses++)
+        if (address_classify(*addresses, &(mesh_reason){""}) != kind)
+            fail_msg("\"%s\" is not of kind %d", *addresses, (int)kind);
+}
+
+static void keywords_select_postgresql(void **state)
+{
+    static const char *const addresses[] = {"host=db dbname=bank",
+                                            "dbname=bank",
+                                            " host = db",
+                                            "host=/run/postgresql",
+                                            "service=bank",
+                                            "hots=db dbname=bank",
+                                            "password='a://b' x=y",
+                                            "Host=db;Database=bank",
+                                            "sslcert=/a/b host=db2",
+                                            NULL};
+    (void)state;
+    assert_kind(addresses, ADDRESS_KEYWORDS);
+}
+
+static void other_names_are_files(void **state)
+{
+    static const char *const addresses[] = {
+        "bank.db",   "postgres",    "postgres.db",   "postgresql/bank.db", "env=prod.db",
+        "./host=db", "/a/b host=c", "bank-12:30.db", "me@example.db",      "./postgres:x",
+        "",          NULL};
+    (void)state;
+    assert_kind(addresses, ADDRESS_FILE);
+}
+
+static void a_misspelt_address_creates_no_file(void **state)
+{
+    static const char *const addresses[] = {"postgres:/x",
+                                            "postgresql:host",
+                                            "postgresql:",
+                                            "postgresql//me:hunter2@db/bank",
+                                            "Postgres:bank",
+                                            "POSTGRES://me:hunter2@db/bank",
+                                            "jdbc:postgresql://db/bank?password=hunter2",
+                                            "jdbc:postgresql:bank",
+                                            "postgresql+psycopg://db",
+                                            "pgsql:host=db;password=hunter2",
+                                            "\"postgresql://me:hunter2@db\"",
+                                            " postgresql:bank",
+                                            "me:hunter2@db",
+                                            "me:hunter2@db://bank"};
+    (void)state;
+    for (size_t i = 0; i < sizeof addresses / sizeof *addresses; i++) {
+        struct store *store = NULL;
+        mesh_reason why = {""};
+        if (store_open(addresses[i], &store, &why) != MESH_EINVAL || strstr(why.text, "postgresql:// URL") == NULL ||
+            strstr(why.text, "hunter") != NULL)
+            fail_msg("%s: \"%s\"", addresses[i], why.text);
+    }
+    DIR *folder = opendir(".");
+    assert_non_null(folder);
+    for (const struct dirent *entry; (entry = readdir(folder)) != NULL;)
+        assert_int_equal(entry->d_name[0], '.');
+    closedir(folder);
+}
+
+static void an_existing_file_may_have_any_name(void **state)
+{
+    static const char *const paths[] = {"./host=db dbname=bank", "./postgresql:bank", "./user=7/bank.db"};
+    (void)state;
+    assert_int_equal(mkdir("user=7", 0700), 0);
+    for (size_t i = 0; i < sizeof paths / sizeof *paths; i++) {
+        struct store *store = NULL;
+        assert_int_equal(store_open(paths[i], &store, &(mesh_reason){""}), MESH_OK);
+        assert_int_equal(step_do(store, "a", 0, "one"), MESH_OK);
+        store_close(store, 60000);
+        assert_int_equal(store_open(paths[i] + strlen("./"), &store, &(mesh_reason){""}), MESH_OK);
+        step_assert(store, "a", 1, "one");
+        store_close(store, 60000);
+    }
+    assert_int_equal(unlink("user=7/bank.db"), 0);
+    assert_int_equal(unlink("user=7/bank.db.journal"), 0);
+    assert_int_equal(rmdir("user=7"), 0);
+}
+
+/* Returns the address as it is shown, or the error's text. */
+static const char *check(const char *where, int *error)
+{
+    static mesh_reason text;
+    mesh_buf shown;
+    mesh_buf_init(&shown);
+    *error = mesh_store_check_address(where, &shown, &text);
+    if (*error == MESH_OK)
+        snprintf(text.text, sizeof text.text, "%.*s", (int)shown.len, (const char *)shown.data);
+    mesh_buf_fini(&shown);
+    return text.text;
+}
+
+static void only_secrets_are_hidden(void **state)
+{
+    static const char *const cases[][2] = {
+        {"a b/bank.db", "a b/bank.db"},
+        {"postgresql://me@db:5432/bank?passfile=/a", "postgresql://me@db:5432/bank?passfile=/a"},
+        {"postgres://me:x@db/bank", "postgres://me:(not shown)@db/bank"},
+        {"postgresql://db?sslpassword=x&password=y&port=1",
+         "postgresql://db?sslpassword=(not shown)&password=(not shown)&port=1"},
+        {"host=db password=x\\ y user=me@db", "host=db password=(not shown) user=me@db"},
+        {"password = 'x \\' y' dbname='a b' ", "password = (not shown) dbname='a b' "}};
+    (void)state;
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        int error;
+        assert_string_equal(check(cases[i][0], &error), cases[i][1]);
+        assert_int_equal(error, MESH_OK);
+    }
+}
+
+static void no_mistake_reveals_a_password(void **state)
+{
+    static const char *const addresses[] = {"host=db password=hun ter2",
+                                            "host=db password='hun ter2",
+                                            "host=db pasword=hunter2",
+                                            "host=db PASSWORD=hun ter2",
+                                            "host= password=hunter2",
+                                            "host=db user= password=hunter2",
+                                            "host=db port= password=hunter2",
+                                            "host=db;user=me;password=hunter2",
+                                            "Server=db;Pwd=hun ter2",
+                                            "dbname=postgresql://me:hunter2@db",
+                                            "postgresql://db?%70assword=hunter2",
+                                            "postgresql://db:1/bank?password=hun@ter2",
+                                            "postgresql://db/bank?password=hun@ter2:x",
+                                            "postgresql://db/bank&password=hunter2",
+                                            "postgresql://db/bank?user=me;password=hunter2",
+                                            "postgresql://db/bank?password=hun&ter2"};
+    (void)state;
+    if (pq_load(&(mesh_reason){""}) != MESH_OK)
+        skip();
+    for (size_t i = 0; i < sizeof addresses / sizeof *addresses; i++) {
+        int error;
+        const char *text = check(addresses[i], &error);
+        if (strstr(text, "hun") != NULL || strstr(text, "ter2") != NULL)
+            fail_msg("%s: \"%s\"", addresses[i], text);
+    }
+    int error;
+    assert_non_null(strstr(check("hots=db dbname=bank", &error), "\"hots\""));
+    assert_int_equal(error, MESH_EINVAL);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(keywords_select_postgresql, enter_folder, folder_remove),
+        cmocka_unit_test_setup_teardown(other_names_are_files, enter_folder, folder_remove),
+        cmocka_unit_test_setup_teardown(a_misspelt_address_creates_no_file, enter_folder, folder_remove),
+        cmocka_unit_test_setup_teardown(an_existing_file_may_have_any_name, enter_folder, folder_remove),
+        cmocka_unit_test_setup_teardown(only_secrets_are_hidden, enter_folder, folder_remove),
+        cmocka_unit_test_setup_teardown(no_mistake_reveals_a_password, enter_folder, folder_remove),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
