@@ -7,6 +7,7 @@
 #include "base/random.h"
 #include "base/simulation.h"
 #include "base/wait.h"
+#include "store/address.h"
 #include "store/front.h"
 
 /* ---- Properties ---- */
