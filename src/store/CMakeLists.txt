@@ -9,6 +9,7 @@ mesh_sources(
     file_list.c
     file_load.c
     file_rows.c
+    file_scan.c
     journal.c
     version_cache.c
     loaded.c
@@ -20,11 +21,13 @@ mesh_sources(
     postgres_keys.c
     postgres_load.c
     postgres_rows.c
+    postgres_scan.c
     postgres_schema.c
     pq.c
     recent.c
     record.c
     rescue.c
+    scan.c
     sqlite.c
     states.c
     states_keys.c

@@ -6,6 +6,7 @@
 #include <signal.h>
 
 #include "base/bytes.h"
+#include "store/scan.h"
 #include "store/store.h"
 
 struct store_entry;
@@ -156,6 +157,12 @@ struct store_engine {
 
     /* Optional: implements store_list_rows. Appends to a page until it is full. */
     int (*list_rows)(void *context, const struct store_range *range, struct store_page *page, mesh_reason *why);
+
+    /* Optional: implement store_scan, store_settle and store_count_clients. */
+    int (*scan)(void *context, const struct store_scan_query *query, store_scan_fn visit, void *visit_context,
+                mesh_reason *why);
+    int (*settle)(void *context, mesh_reason *why);
+    int (*count_clients)(void *context, struct store_clients *clients, mesh_reason *why);
 
     /* Optional: whether the previous user did not close the store. Called once, after open. */
     bool (*was_left_open)(const void *context);

@@ -349,6 +349,8 @@ const struct store_engine file_engine = {.open = file_open,
                                          .list_due = file_list_due,
                                          .list_ids = file_list_ids,
                                          .list_rows = file_list_rows,
+                                         .scan = file_scan,
+                                         .settle = file_settle,
                                          .was_left_open = file_was_left_open,
                                          .copy = file_copy,
                                          .check = file_check};

@@ -32,6 +32,7 @@ struct file {
     struct recent *active;  /* receives new commits */
     struct recent *merging; /* the older commits that are being merged, or NULL */
     uint64_t merged;        /* number of the last merged commit */
+    uint64_t wanted;        /* commits up to this number are merged without delay: file_settle */
     bool busy;              /* the merge thread is running or starting */
     bool closing;
     mesh_reason why; /* error of the last merge, or "" */

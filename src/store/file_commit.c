@@ -85,7 +85,8 @@ bool file_is_overridden(struct file *f, const struct file_pinned *pinned, const 
 /* Whether enough commits have accumulated. file->lock must be held. */
 static bool file_needs_merge(const struct file *f)
 {
-    return f->active->bytes >= file_merge_bytes || f->active->deleted_keys >= FILE_MERGE_DELETIONS;
+    return f->active->bytes >= file_merge_bytes || f->active->deleted_keys >= FILE_MERGE_DELETIONS ||
+           (f->active->last != 0 && f->merged < f->wanted);
 }
 
 /* The merge thread. It merges while that is needed, and retries after failures. */

@@ -269,4 +269,6 @@ const struct store_engine postgres_engine = {.shared = true,
                                              .list_due = postgres_list_due,
                                              .list_ids = postgres_list_ids,
                                              .list_rows = postgres_list_rows,
+                                             .scan = postgres_scan,
+                                             .count_clients = postgres_count_clients,
                                              .check = postgres_check};

@@ -21,6 +21,7 @@ void PQconninfoFree(PQconninfoOption *options);
 void PQfreemem(void *text);
 PGconn *PQconnectdbParams(const char *const *keys, const char *const *values, int expand);
 int PQstatus(const PGconn *conn);
+int PQbackendPID(const PGconn *conn);
 void PQfinish(PGconn *conn);
 char *PQerrorMessage(const PGconn *conn);
 void *PQsetNoticeProcessor(PGconn *conn, void (*callback)(void *arg, const char *text), void *arg);
@@ -43,6 +44,7 @@ void PQclear(PGresult *result);
     X(freemem)                                                                                                         \
     X(connectdbParams)                                                                                                 \
     X(status)                                                                                                          \
+    X(backendPID)                                                                                                      \
     X(finish)                                                                                                          \
     X(errorMessage)                                                                                                    \
     X(setNoticeProcessor)                                                                                              \

@@ -17,12 +17,14 @@ static void store_log_read_error(struct store *store, const struct store_id *of,
 struct store_reader {
     store_row_fn row;
     void *context;
+    bool importing; /* the state is STORE_IMPORTING */
 };
 
 static void store_deliver_row(void *context, const struct store_row *stored)
 {
-    const struct store_reader *reader = context;
+    struct store_reader *reader = context;
     const struct store_row row = store_unpark(stored);
+    reader->importing |= store_is_state(&row) && bytes_equal(row.value, store_importing_state());
     reader->row(reader->context, &row);
 }
 
@@ -30,8 +32,10 @@ int store_load(struct store *store, const struct store_id *of, struct store_vers
                void *context)
 {
     mesh_reason why = {""};
-    struct store_reader reader = {row, context};
-    const int error = store->engine->load(store->context, of, version, store_deliver_row, &reader, &why);
+    struct store_reader reader = {.row = row, .context = context};
+    int error = store->engine->load(store->context, of, version, store_deliver_row, &reader, &why);
+    if (error == MESH_OK && reader.importing)
+        error = store_explain(&why, "the import of this process was interrupted: run `mesh import` again");
     if (error)
         store_log_read_error(store, of, &why);
     return error;
@@ -41,7 +45,7 @@ int store_find(struct store *store, const struct store_id *of, enum store_part p
                void *context)
 {
     mesh_reason why = {""};
-    struct store_reader reader = {row, context};
+    struct store_reader reader = {.row = row, .context = context};
     const int error = store_can_find(store)
                           ? store->engine->find(store->context, of, part, name, store_deliver_row, &reader, &why)
                           : MESH_OK;

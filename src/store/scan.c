@@ -1,0 +1,61 @@
+/* Front end of the operations for exports and imports: see scan.h. They run on the caller's thread. */
+#include "store/scan.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/alloc.h"
+#include "store/front.h"
+
+struct scan_visitor {
+    store_scan_fn visit;
+    void *context;
+};
+
+static int scan_deliver(void *context, const struct store_scanned *stored)
+{
+    const struct scan_visitor *visitor = context;
+    const struct store_scanned found = {stored->of, stored->index, stored->version, store_unpark(&stored->row)};
+    return visitor->visit(visitor->context, &found);
+}
+
+int store_scan(struct store *store, const struct store_scan_query *query, store_scan_fn visit, void *context,
+               mesh_reason *why)
+{
+    struct scan_visitor visitor = {visit, context};
+    const struct store_engine *engine = store->engine;
+    if (engine->scan == NULL)
+        return store_explain(why, "%s: this kind of store cannot be scanned", store_name(store));
+    return engine->scan(store->context, query, scan_deliver, &visitor, why);
+}
+
+int store_settle(struct store *store, mesh_reason *why)
+{
+    const struct store_engine *engine = store->engine;
+    return engine->settle != NULL ? engine->settle(store->context, why) : MESH_OK;
+}
+
+int store_count_clients(struct store *store, struct store_clients *clients, mesh_reason *why)
+{
+    const struct store_engine *engine = store->engine;
+    *clients = (struct store_clients){0};
+    return engine->count_clients != NULL ? engine->count_clients(store->context, clients, why) : MESH_OK;
+}
+
+/* In an address, libpq takes the last value of a parameter. */
+int store_open_for_transfer(const char *where, bool existing, struct store **store, mesh_reason *why)
+{
+    static const char parameter[] = "application_name=" STORE_TRANSFER_NAME;
+    const size_t len = strlen(where), size = len + 1 + sizeof parameter;
+    char *named = must_calloc(1, size);
+    if (strstr(where, "://") == NULL)
+        snprintf(named, size, "%s", where);
+    else if (where[len - 1] == '?' || where[len - 1] == '&')
+        snprintf(named, size, "%s%s", where, parameter);
+    else
+        snprintf(named, size, "%s%c%s", where, strchr(where, '?') != NULL ? '&' : '?', parameter);
+    const int error = (existing ? store_open_existing : store_open)(named, store, why);
+    free(named);
+    return error;
+}
