@@ -188,6 +188,9 @@ void store_log_end(struct store *store);
 /* Counts in store_health.reconnects that the engine has connected anew, possibly to another server. */
 void store_count_reconnect(struct store *store);
 
+/* Counts in store_setbacks that the database lacks a commit that it has confirmed. */
+void store_count_setback(struct store *store);
+
 /* Formats an error message into why: the object, the problem and the remedy. Returns MESH_ESYSTEM. */
 int store_explain(mesh_reason *why, const char *format, ...) __attribute__((format(printf, 2, 3)));
 

@@ -48,6 +48,9 @@ struct store {
     struct logger *logger;
     unsigned logging; /* threads that are writing to the logger */
     struct store_health health;
+
+    /* See store_session and store_setbacks. Relaxed: whatever hands a new connection to another thread orders them. */
+    _Atomic uint64_t session, setbacks;
 };
 
 /* The store thread. */

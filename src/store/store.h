@@ -45,7 +45,8 @@ enum store_part {
     STORE_DEAD_LETTER,    /* a reminder or returned post that was given up */
     STORE_QUARANTINE = 7, /* system rows: node/quarantine_rows.h */
     STORE_HOLDER = 8,
-    STORE_AWAKE = 9, /* the process is running, and is to be restarted: state/awake_mark.h */
+    STORE_AWAKE = 9,  /* the process is running, and is to be restarted: state/awake_mark.h */
+    STORE_STAMP = 10, /* system rows: node/stamp_rows.h */
     STORE_PART_MAX = 127,
     STORE_MORE_MARKS, /* pseudo-rows from store_load: further marks or keys may exist, which store_find can fetch */
     STORE_MORE_KEYS,
@@ -233,6 +234,12 @@ void store_read_health(struct store *store, struct store_health *health);
 
 /* Returns a nonzero number that is equal for all users of one database, and unique for each open file. */
 uint64_t store_identity(const struct store *store);
+
+/* Returns a nonzero number that differs between two opened databases, and changes with each reconnect. Thread-safe. */
+uint64_t store_session(const struct store *store);
+
+/* Returns how often a reconnect has found a database without this store's earlier commits. Thread-safe. */
+uint64_t store_setbacks(const struct store *store);
 
 /* Returns the path, or the server and database without a password. Valid as long as the store. */
 const char *store_name(const struct store *store);

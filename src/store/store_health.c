@@ -80,7 +80,23 @@ void store_count_reconnect(struct store *store)
 {
     pthread_mutex_lock(&store->lock);
     store->health.reconnects++;
+    atomic_fetch_add_explicit(&store->session, 1, memory_order_relaxed);
     pthread_mutex_unlock(&store->lock);
+}
+
+void store_count_setback(struct store *store)
+{
+    atomic_fetch_add_explicit(&store->setbacks, 1, memory_order_relaxed);
+}
+
+uint64_t store_session(const struct store *store)
+{
+    return atomic_load_explicit(&store->session, memory_order_relaxed);
+}
+
+uint64_t store_setbacks(const struct store *store)
+{
+    return atomic_load_explicit(&store->setbacks, memory_order_relaxed);
 }
 
 uint64_t store_give_up_ns(const struct store *store)

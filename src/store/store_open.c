@@ -77,6 +77,15 @@ void store_restore_sigxfsz(const sigset_t *before)
     pthread_sigmask(SIG_SETMASK, before, NULL);
 }
 
+/* Random, and too small to wrap around to 0. */
+static uint64_t store_first_session(void)
+{
+    uint64_t session;
+    if (random_bytes(&session, sizeof session) != MESH_OK)
+        session = clock_now_ns();
+    return session >> 1 | 1;
+}
+
 static int store_create(const struct store_engine *engine, const char *where, bool existing, struct store **result,
                         mesh_reason *why)
 {
@@ -101,6 +110,7 @@ static int store_create(const struct store_engine *engine, const char *where, bo
                             .give_up_ns = UINT64_MAX};
     store->last = &store->first;
     store->left_open = engine->was_left_open != NULL && engine->was_left_open(context);
+    atomic_init(&store->session, engine->is_database ? store_first_session() : 1);
     system_rows_init(&store->system_rows);
     wait_init_cond(&store->work);
     wait_init_cond(&store->idle);
