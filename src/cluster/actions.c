@@ -109,7 +109,7 @@ void action_snapshot(struct cluster *c, enum cluster_action_kind kind, uint16_t 
     struct block *block = action_block_of(key->capability.len + key->module.len + key->id.len + state->snapshot.len);
     uint8_t *at = block->bytes;
     struct action_queued *a = action_add(c, block);
-    a->is = (struct cluster_action){.kind = kind, .peer = peer, .shard = key->shard, .state = *state};
+    a->is = (struct cluster_action){.kind = kind, .peer = peer, .block = block, .shard = key->shard, .state = *state};
     a->is.key.shard = key->shard;
     a->is.capability = a->is.key.capability = bytes_pack(&at, key->capability);
     a->is.key.module = bytes_pack(&at, key->module);
@@ -163,6 +163,27 @@ bool cluster_next(struct cluster *c, struct cluster_action *action)
         c->last = NULL;
     *action = c->current->is;
     return true;
+}
+
+uint32_t cluster_take_adoptions(struct cluster *c, uint16_t peer, struct cluster_action *actions, uint32_t max)
+{
+    struct action_queued **at = &c->first, *before = NULL;
+    uint32_t count = 0;
+    while (*at != NULL && count < max) {
+        struct action_queued *a = *at;
+        if (a->is.kind != CLUSTER_ADOPT || a->is.peer != peer) {
+            before = a;
+            at = &a->next;
+            continue;
+        }
+        *at = a->next;
+        actions[count++] = a->is;
+        a->block = NULL;
+        action_drop(c, a);
+    }
+    if (*at == NULL)
+        c->last = before;
+    return count;
 }
 
 void actions_fini(struct cluster *c)

@@ -215,7 +215,7 @@ struct cluster_action {
     enum cluster_action_kind kind;
     uint16_t peer;         /* SEND, CLOSE, LOG, ADOPT, CONFLICT (0: none) */
     mesh_bytes message;    /* SEND: a term without its version byte */
-    struct block *block;   /* SEND: owns message; take a reference to keep it */
+    struct block *block;   /* SEND, ADOPT, CONFLICT: owns the bytes; take a reference to keep them */
     mesh_bytes capability; /* HOLD, RENEW, RELEASE, WAKE, LOG */
     uint32_t shard;        /* HOLD, PAUSE, RELEASE, WAKE */
     uint64_t epoch;        /* HOLD, RENEW */
@@ -229,6 +229,11 @@ struct cluster_action {
 
 /* Takes the next action. Returns false if there is none. */
 bool cluster_next(struct cluster *c, struct cluster_action *action);
+
+/* Takes up to max of a peer's CLUSTER_ADOPT actions ahead of the others, and returns their number. The caller must
+ * execute them before the next action, and release their blocks. Only a node with a store may do so: there an adoption
+ * does nothing but write under an epoch, which is safe at any time. */
+uint32_t cluster_take_adoptions(struct cluster *c, uint16_t peer, struct cluster_action *actions, uint32_t max);
 
 /* ---- routing ---- */
 

@@ -1,6 +1,7 @@
 # One file a line.
 mesh_sources(
     actions.c
+    adoption.c
     beam.c
     beam_receive.c
     beam_requests.c

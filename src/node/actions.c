@@ -1,5 +1,5 @@
-/* Handlers for the actions of the cluster state machine: they apply shard moves and migrating snapshots to the runtime,
- * and report the runtime's progress back to the cluster. Actions run on the runner task. */
+/* Handlers for the actions of the cluster state machine: they apply shard moves to the runtime, and report the
+ * runtime's progress back to the cluster. Actions run on the runner task. */
 #include "node/actions.h"
 
 #include <assert.h>
@@ -10,6 +10,7 @@
 #include "base/array.h"
 #include "base/clock.h"
 #include "durable/due.h"
+#include "node/adoption.h"
 #include "node/links.h"
 #include "node/membership.h"
 #include "node/node.h"
@@ -88,7 +89,7 @@ static void action_on_released(void *context)
 static const struct release_ops action_releasing_ops = {
     .snapshot = action_on_snapshot, .busy = action_on_busy, .idle = action_on_released, .finished = free};
 
-static struct capability *action_capability(struct membership *m, mesh_bytes name)
+struct capability *action_capability(struct membership *m, mesh_bytes name)
 {
     char text[MESH_NAME_SIZE];
     struct capability *last = m->actions.last;
@@ -188,95 +189,7 @@ void action_settle(struct membership *m)
     membership_update_lease(m, true);
 }
 
-/* ---- snapshots ---- */
-
-struct action_names {
-    char capability[MESH_NAME_SIZE], module[MESH_NAME_SIZE];
-};
-
-static bool action_store_key(const struct cluster_key *key, struct action_names *names, mesh_store_key *out)
-{
-    if (key->capability.len >= MESH_NAME_SIZE || key->module.len >= MESH_NAME_SIZE)
-        return false;
-    memset(names, 0, sizeof *names);
-    memcpy(names->capability, key->capability.data, key->capability.len);
-    memcpy(names->module, key->module.data, key->module.len);
-    *out = (mesh_store_key){.capability = names->capability, .module = names->module, .id = key->id};
-    return true;
-}
-
-static struct saved_state action_saved_state(const struct cluster_action *a)
-{
-    return (struct saved_state){
-        .version = {.epoch = a->state.epoch, .changed = state_changed_of_age(a->state.age_ms), .exact = a->state.exact},
-        .snapshot = {.data = a->state.snapshot.data, .len = a->state.snapshot.len},
-        .awake = a->state.awake};
-}
-
-/* Stores a migrated snapshot, unless the store has a newer one. */
-static void action_store_snapshot(struct membership *m, const struct cluster_action *a, mesh_bytes peer)
-{
-    struct action_names names;
-    mesh_store_key key;
-    bool both;
-    if (!action_store_key(&a->key, &names, &key))
-        return;
-    const struct saved_state saved = action_saved_state(a);
-    int rc = state_adopt(m->runtime, &key, &saved, &both);
-    if (both)
-        merge_log(m->runtime, &key, peer, rc == MESH_OK);
-    else if (rc != MESH_OK)
-        log_limited(&m->runtime->log, &m->actions.adopt_limit, clock_now_ns(), MESH_LOG_WARN,
-                    "cannot store migrated snapshot", log_name("capability", a->key.capability),
-                    log_bytes("module", a->key.module), log_bytes("id", a->key.id),
-                    log_name("error", mesh_str(mesh_error_name(rc))));
-    struct capability *cap = saved.awake ? action_capability(m, a->capability) : NULL;
-    if (cap != NULL && a->shard < cap->shards)
-        awake_start(m->runtime, cap, a->shard); /* it was busy when the shard moved, so it arrives late */
-}
-
-/* Whether a process must merge the received state itself: it is active, or passivated and has a conflict callback. */
-static bool action_needs_merge(struct membership *m, const struct cluster_action *a, const mesh_store_key *key,
-                               const struct saved_state *saved)
-{
-    struct capability *cap = action_capability(m, a->capability);
-    struct class *class;
-    if (cap == NULL || a->shard >= cap->shards ||
-        runtime_class_here(m->runtime, key->module, key->capability, &class) != MESH_OK)
-        return false;
-    return shard_has_process(cap, a->shard, key) || merge_needs_process(m->runtime, class, key, saved);
-}
-
-static void action_conflict(struct membership *m, const struct cluster_action *a, mesh_bytes peer)
-{
-    struct action_names names;
-    mesh_store_key key;
-    pthread_mutex_lock(&m->lock);
-    m->stats.conflicts++;
-    pthread_mutex_unlock(&m->lock);
-    if (!action_store_key(&a->key, &names, &key))
-        return;
-    const struct saved_state saved = action_saved_state(a);
-    if (!action_needs_merge(m, a, &key, &saved) || merge_send(m->runtime, &key, &saved, peer) != MESH_OK)
-        action_store_snapshot(m, a, peer);
-}
-
-static void action_adopt(struct membership *m, const struct cluster_action *a, mesh_bytes peer)
-{
-    struct action_names names;
-    mesh_store_key key;
-    if (!action_store_key(&a->key, &names, &key))
-        return;
-    const struct saved_state saved = action_saved_state(a);
-    bool waits = false;
-    if (merge_is_required(m->runtime, &key, &saved)) {
-        pthread_mutex_lock(&m->lock);
-        waits = cluster_queue_conflict(m->cluster, &a->key, &a->state);
-        pthread_mutex_unlock(&m->lock);
-    }
-    if (!waits)
-        action_store_snapshot(m, a, peer);
-}
+/* ---- snapshots and conflicts ---- */
 
 void action_on_unmerged(void *context, const struct class *class, mesh_bytes id, const struct saved_state *saved)
 {
@@ -314,6 +227,17 @@ static void action_outdate(struct membership *m, const struct cluster_action *a)
     struct capability *cap = action_capability(m, a->capability);
     if (cap != NULL && a->shard < cap->shards)
         merge_outdate(m->runtime, cap, a->shard);
+}
+
+bool action_store_key(const struct cluster_key *key, struct action_names *names, mesh_store_key *out)
+{
+    if (key->capability.len >= MESH_NAME_SIZE || key->module.len >= MESH_NAME_SIZE)
+        return false;
+    memset(names, 0, sizeof *names);
+    memcpy(names->capability, key->capability.data, key->capability.len);
+    memcpy(names->module, key->module.data, key->module.len);
+    *out = (mesh_store_key){.capability = names->capability, .module = names->module, .id = key->id};
+    return true;
 }
 
 /* Guards the shard before checking for the process, so that it cannot start unnoticed in between. */
@@ -368,7 +292,6 @@ static void action_log(struct membership *m, const struct cluster_action *a, con
 
 void action_perform(struct membership *m, const struct cluster_action *a, struct node_link *link)
 {
-    const mesh_bytes peer = mesh_str(link != NULL ? link->self.node : m->runtime->name);
     switch (a->kind) {
     case CLUSTER_SEND:
         if (link != NULL &&
@@ -394,10 +317,10 @@ void action_perform(struct membership *m, const struct cluster_action *a, struct
         action_release(m, a);
         break;
     case CLUSTER_ADOPT:
-        action_adopt(m, a, peer);
+        adoption_perform(m, a, link);
         break;
     case CLUSTER_CONFLICT:
-        action_conflict(m, a, peer);
+        adoption_resolve_conflict(m, a, link);
         break;
     case CLUSTER_BUSY_ELSEWHERE:
         action_absent(m, a);

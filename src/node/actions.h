@@ -1,9 +1,11 @@
 /* Execution of the cluster state machine's actions (struct cluster_action) on this node: holding and releasing shards,
- * storing migrated snapshots, sending messages and logging. Runs on the runner task (runner.h). */
+ * sending messages and logging. Snapshots that arrive go to adoption.h. Runs on the runner task (runner.h). */
 #ifndef NODE_ACTIONS_H
 #define NODE_ACTIONS_H
 
 #include <stdint.h>
+
+#include <mesh/module.h>
 
 #include "base/log.h"
 #include "cluster/cluster.h"
@@ -34,6 +36,16 @@ struct action_state {
 
 /* Executes an action. link leads to the action's peer, or is NULL. Call without the lock. */
 void action_perform(struct membership *m, const struct cluster_action *a, struct node_link *link);
+
+/* Returns the local capability with this name, or NULL. Runner only. */
+struct capability *action_capability(struct membership *m, mesh_bytes name);
+
+struct action_names {
+    char capability[MESH_NAME_SIZE], module[MESH_NAME_SIZE];
+};
+
+/* Converts a key; *out points into it and into names. Returns false if a name is too long. */
+bool action_store_key(const struct cluster_key *key, struct action_names *names, mesh_store_key *out);
 
 /* The runtime's callback for a conflicting snapshot that was not merged. context is the membership. Takes the lock. */
 void action_on_unmerged(void *context, const struct class *class, mesh_bytes id, const struct saved_state *saved);

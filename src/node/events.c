@@ -13,6 +13,7 @@
 #include "node/quarantine_spread.h"
 #include "node/recalls.h"
 #include "node/relay.h"
+#include "node/requests.h"
 #include "node/services/rights.h"
 #include "runtime/runtime.h"
 
@@ -152,6 +153,24 @@ void event_apply_all(struct membership *m, struct list *applied)
     }
 }
 
+void event_apply_messages(struct membership *m, const struct node_link *link, uint32_t max, struct list *applied)
+{
+    for (struct list *at = m->runner.queue.next, *next; at != &m->runner.queue && max > 0; at = next, max--) {
+        const bool is_event = ((struct runner_item *)at)->kind == RUNNER_EVENT;
+        struct link_event *event = is_event ? (struct link_event *)at : NULL;
+        next = at->next;
+        if (is_event ? event->link != link || event->kind >= EVENT_SYNC : ((struct request *)at)->from != link)
+            continue;
+        if (!is_event || event->kind != EVENT_MESSAGE)
+            return;
+        list_remove(at);
+        event_apply(m, event);
+        list_append(applied, at);
+        if (event->error != MESH_OK)
+            return;
+    }
+}
+
 /* ---- finishing; without the lock ---- */
 
 static void event_log_refused(struct membership *m, const struct link_event *event)
@@ -189,4 +208,13 @@ void event_finish(struct membership *m, struct link_event *event)
     if (event->drops_link)
         link_drop(link);
     event_free(event);
+}
+
+void event_finish_all(struct membership *m, struct list *applied)
+{
+    for (struct list *at = applied->next, *next; at != applied; at = next) {
+        next = at->next;
+        event_finish(m, (struct link_event *)at);
+    }
+    list_init(applied);
 }

@@ -422,11 +422,7 @@ int membership_register(struct membership *m, const char *name, const mesh_capab
     int rc = cluster_register(m->cluster, mesh_str(name), &capability);
     runner_wake_for_cluster(m);
     pthread_mutex_unlock(&m->lock);
-    while (!list_is_empty(&applied)) {
-        struct link_event *event = (struct link_event *)applied.next;
-        list_remove(&event->item.in);
-        event_finish(m, event);
-    }
+    event_finish_all(m, &applied);
     return rc;
 }
 

@@ -1,0 +1,136 @@
+/* Tests that a node with a store saves the snapshots of a handover in batches, before their shards serve. */
+#include "unit/check.h"
+
+#include <stdio.h>
+
+#include <mesh.h>
+#include <mesh_test.h>
+
+#include "base/clock.h"
+#include "base/wait.h"
+#include "state/store_adapter.h"
+#include "unit/store/fake.h"
+
+enum { COUNTERS = 600, SETTLE_MS = 8000, COMMIT_NS = 2000000 };
+
+static int counter_start(mesh_process *self, void *state, mesh_term saved)
+{
+    (void)self;
+    return mesh_match(saved, "~i", (int *)state);
+}
+
+static int counter_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
+{
+    (void)self, (void)message;
+    return mesh_replyf(from, "~i", ++*(int *)state);
+}
+
+static int counter_snapshot(mesh_process *self, const void *state, mesh_buf *out)
+{
+    (void)self;
+    return mesh_build(out, "~i", *(const int *)state);
+}
+
+static const mesh_module counter = {.size = sizeof counter,
+                                    .name = "Counter",
+                                    .state_size = sizeof(int),
+                                    .restore = counter_start,
+                                    .handle_call = counter_call,
+                                    .snapshot = counter_snapshot};
+
+struct member {
+    struct fake fake;
+    mesh_store store;
+    mesh_node *node;
+};
+
+static void take_time(struct fake *f)
+{
+    (void)f;
+    for (const uint64_t until_ns = clock_now_ns() + COMMIT_NS; clock_now_ns() < until_ns;)
+        wait_ns(until_ns - clock_now_ns());
+}
+
+static void start(struct member *m, const char *name, struct fake *database, uint32_t shards, uint32_t max_suspended)
+{
+    fake_init(&m->fake);
+    m->fake.at = database;
+    m->fake.late = UINT32_MAX;
+    m->fake.meanwhile = take_time;
+    m->store = store_adapter_of(fake_open(&m->fake, true));
+    const mesh_node_options options = {.size = sizeof options,
+                                       .name = name,
+                                       .log_level = MESH_LOG_ERROR,
+                                       .store = &m->store,
+                                       .max_suspended = max_suspended};
+    const mesh_capability_options capability = {.size = sizeof capability, .shards = shards};
+    assert_int_equal(mesh_node_start(&options, &m->node), MESH_OK);
+    mesh_test_join(m->node);
+    assert_int_equal(mesh_register_module(m->node, &counter), MESH_OK);
+    assert_int_equal(mesh_register_capability(m->node, "c", &capability), MESH_OK);
+    mesh_test_advance(SETTLE_MS);
+}
+
+static void stop(struct member *m)
+{
+    assert_int_equal(mesh_node_stop(m->node), MESH_OK);
+    store_close(store_of(&m->store), 0);
+    fake_fini(&m->fake);
+}
+
+static void count_all(mesh_node *node, const char *expected)
+{
+    for (int i = 0; i < COUNTERS; i++) {
+        char id[16];
+        snprintf(id, sizeof id, "%d", i);
+        assert_string_equal(mesh_test_call(node, "c", "Counter", id, ":next"), expected);
+    }
+}
+
+/* Returns the commits that the remaining node needs for about half of the counters. */
+static uint32_t commits_of_a_handover(uint32_t shards, uint32_t max_suspended)
+{
+    struct fake database;
+    struct member a, b;
+    mesh_test_begin(1);
+    fake_init(&database);
+    start(&a, "a@host", &database, shards, 0);
+    start(&b, "b@host", &database, shards, max_suspended);
+    count_all(b.node, "1");
+    const uint32_t before = b.fake.commits;
+    stop(&a);
+    const uint32_t commits = b.fake.commits - before;
+    count_all(b.node, "2");
+    stop(&b);
+    mesh_test_end();
+    fake_fini(&database);
+    return commits;
+}
+
+static void snapshots_of_many_shards_share_commits(void **state)
+{
+    (void)state;
+    assert_in_range(commits_of_a_handover(1024, 0), 1, COUNTERS / 10);
+}
+
+static void snapshots_of_one_shard_share_commits(void **state)
+{
+    (void)state;
+    assert_in_range(commits_of_a_handover(2, 0), 1, COUNTERS / 10);
+}
+
+static void a_low_limit_of_suspended_handlers_loses_no_snapshot(void **state)
+{
+    (void)state;
+    assert_in_range(commits_of_a_handover(64, 4), 1, COUNTERS);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(snapshots_of_many_shards_share_commits),
+        cmocka_unit_test(snapshots_of_one_shard_share_commits),
+        cmocka_unit_test(a_low_limit_of_suspended_handlers_loses_no_snapshot),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
