@@ -46,17 +46,18 @@ static const char *const path_names[PATHS] = {"call", "post", "returned", "remin
 
 struct group {
     struct poison_setup setup;
-    uint32_t paths; /* with the default quarantine: a bit for each path that gets a segfault */
+    uint32_t paths; /* a bit for each path that gets only a segfault; 0: each path gets every kind */
 };
 
 static const struct group groups[] = {
-    {{"cluster", 3, true, 500, 100}, 0},
-    {{"cluster_silent", 3, false, 500, 100}, 0},
-    {{"single", 1, true, 500, 100}, 0},
-    {{"single_silent", 1, false, 500, 100}, 0},
-    {{"default", 3, true, 0, 2000}, 1 << BY_CALL | 1 << BY_POST},
-    {{"default_silent", 3, false, 0, 2000}, 1 << BY_REMINDER},
-    {{"default_single", 1, true, 0, 2000}, 1 << BY_RETURN},
+    {{"cluster", 3, true, 500, 100, 0}, 0},
+    {{"cluster_silent", 3, false, 500, 100, 0}, 0},
+    {{"single", 1, true, 500, 100, 0}, 0},
+    {{"single_silent", 1, false, 500, 100, 0}, 0},
+    {{"crowded", 3, true, 500, 100, 15000}, 1 << BY_REMINDER},
+    {{"default", 3, true, 0, 2000, 0}, 1 << BY_CALL | 1 << BY_POST},
+    {{"default_silent", 3, false, 0, 2000, 0}, 1 << BY_REMINDER},
+    {{"default_single", 1, true, 0, 2000, 0}, 1 << BY_RETURN},
 };
 enum { GROUPS = sizeof groups / sizeof groups[0] };
 
@@ -239,8 +240,10 @@ static bool call_poison(struct poison_cluster *c, const struct outcome *o)
 static void play_case(struct poison_cluster *c, struct outcome *o)
 {
     c->counts = (struct poison_counts){0};
+    poison_cluster_call_crowd(c);
     o->ended = o->path == BY_CALL ? call_poison(c, o) : await(c, is_armed, o) && await(c, is_given_up, o);
     o->recovered = await(c, deaths_are_noticed, o) && poison_cluster_settle(c);
+    poison_cluster_call_crowd(c);
     o->counts = c->counts;
 }
 

@@ -165,6 +165,30 @@ bool poison_cluster_settle(struct poison_cluster *c)
     return false;
 }
 
+void poison_cluster_call_crowd(struct poison_cluster *c)
+{
+    enum { WINDOW = 500 };
+    struct poison_counter window[WINDOW];
+    c->crowd_value++;
+    for (uint32_t first = 0; first < c->setup.crowd; first += WINDOW) {
+        const uint32_t count = c->setup.crowd - first < WINDOW ? c->setup.crowd - first : WINDOW;
+        for (uint32_t i = 0; i < count; i++) {
+            char id[ID_SIZE];
+            snprintf(id, sizeof id, "crowd%" PRIu32, first + i);
+            window[i] = (struct poison_counter){.busy = true};
+            begin_call(c, &(mesh_request){.module = "Plain", .id = mesh_str(id)}, ":add", on_reply, &window[i]);
+        }
+        for (const struct poison_counter *counter = window; counter < window + count; counter++) {
+            while (atomic_load(&counter->busy)) /* each call has a timeout */
+                poison_cluster_tick(c);
+            c->counts.calls++;
+            c->counts.failed += counter->error != MESH_OK;
+            c->counts.lost_plain += counter->error == MESH_OK && counter->value < c->crowd_value;
+            c->counts.repeated += counter->error == MESH_OK && counter->value > c->crowd_value;
+        }
+    }
+}
+
 int poison_cluster_call(struct poison_cluster *c, const char *id, const char *message, int64_t *value)
 {
     struct poison_counter outcome = {.busy = true};
@@ -228,7 +252,7 @@ bool poison_cluster_was_slow(const struct poison_cluster *c)
         snprintf(path, sizeof path, "%s/%s.log", c->run.folder, c->run.fleet.nodes[node].alias);
         FILE *in = fopen(path, "re");
         while (in != NULL && !slow && fgets(line, sizeof line, in) != NULL)
-            slow = strstr(line, "claim timed out") != NULL || strstr(line, "node was paused") != NULL;
+            slow = strstr(line, "node was paused") != NULL;
         if (in != NULL)
             fclose(in);
     }

@@ -17,6 +17,7 @@ struct poison_setup {
     bool crash_reports;
     uint32_t quarantine_ms; /* 0: the default */
     uint32_t restart_ms;
+    uint32_t crowd; /* idle processes with snapshots, which a crashed node has to hand over too */
 };
 
 /* What the load has seen. */
@@ -45,6 +46,7 @@ struct poison_cluster {
     uint32_t dead[POISON_DEATHS_MAX]; /* pids of the nodes that have died by a signal */
     size_t death_count;
     struct poison_counter counters[POISON_COUNTERS];
+    int64_t crowd_value; /* of each of its counters */
     uint64_t turn, tick_ns;
     uint64_t stall_ns; /* the longest time between two ticks */
     struct poison_counts counts;
@@ -60,6 +62,9 @@ void poison_cluster_tick(struct poison_cluster *c);
 
 /* Ticks until all nodes serve, and every counter has answered since. False: not within POISON_PATIENCE_MS. */
 bool poison_cluster_settle(struct poison_cluster *c);
+
+/* Calls each process of the crowd once, and counts the outcomes with those of the load. */
+void poison_cluster_call_crowd(struct poison_cluster *c);
 
 /* Calls a Poison process, and ticks until the outcome. Returns the error, and sets *value to the reply. */
 int poison_cluster_call(struct poison_cluster *c, const char *id, const char *message, int64_t *value);
