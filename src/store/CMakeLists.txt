@@ -17,12 +17,20 @@ mesh_sources(
     params.c
     postgres.c
     postgres_commit.c
+    postgres_connection.c
     postgres_errors.c
+    postgres_hosts.c
     postgres_keys.c
     postgres_load.c
+    postgres_pool.c
+    postgres_primary.c
+    postgres_probe.c
+    postgres_risk.c
     postgres_rows.c
     postgres_scan.c
     postgres_schema.c
+    postgres_search.c
+    postgres_session.c
     pq.c
     recent.c
     record.c

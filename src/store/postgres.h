@@ -5,36 +5,51 @@
 #include <pthread.h>
 #include <stdbool.h>
 #include <stdint.h>
+#include <string.h>
 
 #include "store/engine.h"
 #include "store/params.h"
+#include "store/postgres_connection.h"
+#include "store/postgres_pool.h"
+#include "store/postgres_primary.h"
 #include "store/pq.h"
 #include "store/store.h"
 
-enum { POSTGRES_KEY_BYTES = 32, POSTGRES_WRITERS = 2, POSTGRES_READERS = 8 };
+enum { POSTGRES_KEY_BYTES = 32 };
 
-/* A connection that commits, and its fencing state (see postgres_commit.c). Used by the store thread only. */
+/* The fencing state of a sequence of commits (see postgres_session.c). Only the store thread changes it. */
 struct postgres_writer {
-    PGconn *conn;     /* NULL if disconnected */
     uint64_t number;  /* random; its key in mesh_writers */
     uint64_t session; /* 0 if none is open */
-    uint64_t batch;   /* number of the last batch known to be committed */
-    bool in_doubt;    /* batch + 1 was sent, and may have been committed */
-    bool done;        /* its part of the current commit has its outcomes */
+    /* The number of the last confirmed batch. The monitor reads it, relaxed: any earlier value was confirmed too. */
+    _Atomic uint64_t batch;
+    bool in_doubt; /* batch + 1 was sent, and may have been committed */
+    bool done;     /* its part of the current commit has its outcomes */
 };
 
 struct postgres {
+    /* The front end, for its hooks; NULL during open. Set with release, for the monitor. */
+    struct store *_Atomic store;
     char *where;
     char name[200];   /* server and database, for messages */
     uint64_t id;      /* random number that identifies the database */
     mesh_reason risk; /* why acknowledged saves can be lost, or "" */
 
-    struct postgres_writer writers[POSTGRES_WRITERS]; /* the first connects when the store is opened */
+    struct postgres_times times;
+
+    /* Used by open and close, and in between by the store thread only. */
+    struct postgres_conn *conn; /* for commits; NULL if disconnected */
+    struct postgres_writer writers[POSTGRES_WRITERS];
+    bool replicated;       /* commits wait for a synchronous standby, according to the last response */
+    mesh_reason last_risk; /* like risk, as of the last reconnect */
+
+    /* When the default deadline of a wait last passed, and how often it is doubled. Relaxed: they order nothing. */
+    _Atomic uint64_t expired_ms;
+    _Atomic unsigned doublings;
 
     pthread_mutex_t lock; /* guards the fields below; a leaf lock */
-    pthread_cond_t freed;
-    PGconn *readers[POSTGRES_READERS]; /* the first free_count are idle connections */
-    unsigned free_count, used_count;
+    struct postgres_primary primary;
+    struct postgres_pool pool;
     struct postgres_load_request *loads, **loads_tail; /* queue of loads not yet sent */
     unsigned queries;                                  /* load queries in flight */
     pthread_cond_t query_done;
@@ -47,27 +62,25 @@ int postgres_read_address(struct postgres *p, mesh_reason *why);
  * message means that the connection broke. Returns MESH_ESYSTEM. */
 int postgres_explain(const struct postgres *p, const char *state, const char *message, mesh_reason *why);
 
-/* On MESH_ESYSTEM, *conn is NULL. */
-int postgres_connect(const struct postgres *p, PGconn **conn, mesh_reason *why);
+#define POSTGRES_OTHER_STORE "has another store than the one that this node opened"
+#define POSTGRES_SILENT "did not respond within connect_timeout"
 
-/* Runs a statement, and frees params. Returns a binary result that the caller owns, or NULL on failure. state (may be
- * NULL) receives the SQLSTATE, or "" if the connection is lost. */
-PGresult *postgres_run(const struct postgres *p, PGconn *conn, const char *statement, struct params *params,
-                       char state[6], mesh_reason *why);
+/* An expression that is 'off', and fails in a read-only transaction with a state that postgres_is_read_only accepts. */
+#define POSTGRES_REQUIRE_WRITABLE "set_config('transaction_read_only', 'off', true)"
 
-/* The two halves of postgres_run: send, and wait for the result. After MESH_ESYSTEM, skip the second. */
-int postgres_begin_run(const struct postgres *p, PGconn *conn, const char *statement, struct params *params,
-                       mesh_reason *why);
-PGresult *postgres_end_run(const struct postgres *p, PGconn *conn, char state[6], mesh_reason *why);
+static inline bool postgres_is_read_only(const char state[6])
+{
+    return strcmp(state, "25006") == 0 || strcmp(state, "25001") == 0;
+}
+
+/* Sets *risk to the server's settings that can lose acknowledged saves, or to "". Uses p->conn. */
+int postgres_find_risk(struct postgres *p, mesh_reason *risk, mesh_reason *why);
+
+/* Like postgres_find_risk, after a reconnect. Logs the risk if it has changed. */
+int postgres_review_risk(struct postgres *p, mesh_reason *why);
 
 /* Creates or upgrades the schema if necessary. Unless may_create is set, that need is MESH_EINVAL. */
 int postgres_prepare_tables(struct postgres *p, bool may_create, mesh_reason *why);
-
-/* Runs a query on a pooled connection, calling `fill` for its parameters on each attempt. The caller owns the result;
- * NULL on failure. Thread-safe. */
-typedef void (*postgres_fill_fn)(struct params *params, const void *context);
-PGresult *postgres_query(struct postgres *p, const char *query, postgres_fill_fn fill, const void *context,
-                         mesh_reason *why);
 
 /* Read a field of a result. data NULL: SQL NULL. */
 mesh_bytes postgres_bytes(const PGresult *result, int row, int column);

@@ -1,9 +1,8 @@
-/* Write path of the PostgreSQL store, run by the store thread.
+/* Write path of the PostgreSQL store, run by the store thread. postgres_session.c makes its retries idempotent.
  *
- * Retries must be idempotent, although a commit can succeed while its response is lost, and an old attempt can arrive
- * late. So each writer has a session, and each batch carries the session and a sequence number that is committed with
- * it. After a lost connection the writer opens a new session. That fences off all older batches, and the server reports
- * the last committed batch and which of its saves were rejected.
+ * A commit whose wait for the synchronous standby was cut short is visible on the primary, but a failover can lose it.
+ * The log is sequential, so any later commit that has waited confirms it too. Therefore, on a server with such a
+ * standby, even a batch of only version checks writes, and no outcome is reported unless its wait has completed.
  *
  * A batch is limited by server CPU, and a connection uses one core there. So a large commit is split over several
  * writers, which is safe because each save is accepted or rejected on its own. */
@@ -13,96 +12,13 @@
 
 #include "base/alloc.h"
 #include "store/postgres.h"
+#include "store/postgres_session.h"
 
+/* The second column tells whether version checks must write. One that does not write would succeed on a demoted server,
+ * which the last column prevents. */
 static const char postgres_commit_sql[] =
-    "SELECT * FROM mesh_commit($1,$2,$3,$4,$5,$6,$7,$8,$9,$10,$11,$12,$13,$14,$15,$16,$17,$18,$19,$20,$21,$22,$23)";
-
-/* The saves that one writer commits, and the keys of their processes. */
-struct postgres_batch {
-    struct store_save **saves;
-    uint32_t count;
-    uint8_t (*keys)[POSTGRES_KEY_BYTES];
-};
-
-/* ---- The session ---- */
-
-/* Rejects the saves whose 1-based positions are in the result's first column, and accepts all others. */
-static void postgres_set_outcomes(const PGresult *result, const struct postgres_batch *batch)
-{
-    for (uint32_t i = 0; i < batch->count; i++)
-        batch->saves[i]->outcome = MESH_OK;
-    for (int i = 0; i < pq.ntuples(result); i++) {
-        const uint64_t n = params_read_number(pq.getvalue(result, i, 0));
-        if (n > 0 && n <= batch->count)
-            batch->saves[n - 1]->outcome = MESH_ENOTSAVED;
-    }
-}
-
-static void postgres_disconnect(struct postgres_writer *w)
-{
-    if (w->conn != NULL)
-        pq.finish(w->conn);
-    w->conn = NULL;
-    w->session = 0;
-}
-
-/* Opens a new session, which fences off the batches of older ones. */
-static int postgres_open_session(const struct postgres *p, struct postgres_writer *w, mesh_reason *why)
-{
-    int error = w->conn != NULL ? MESH_OK : postgres_connect(p, &w->conn, why);
-    if (error)
-        return error;
-    struct params params;
-    params_init(&params);
-    params_number(&params, w->number);
-    PGresult *result = postgres_run(p, w->conn,
-                                    "INSERT INTO mesh_writers AS w(writer, session, batch) VALUES($1, 1, 0)"
-                                    " ON CONFLICT(writer) DO UPDATE SET session=w.session+1, seen=now()"
-                                    " RETURNING session, batch",
-                                    &params, NULL, why);
-    if (result == NULL)
-        return MESH_ESYSTEM;
-    w->session = params_read_number(pq.getvalue(result, 0, 0));
-    w->batch = params_read_number(pq.getvalue(result, 0, 1));
-    pq.clear(result);
-    return MESH_OK;
-}
-
-/* Reads the outcomes of a batch that was committed although its response was lost. */
-static int postgres_fetch_outcomes(const struct postgres *p, struct postgres_writer *w,
-                                   const struct postgres_batch *batch, mesh_reason *why)
-{
-    struct params params;
-    params_init(&params);
-    params_number(&params, w->number);
-    params_number(&params, w->batch);
-    PGresult *result =
-        postgres_run(p, w->conn, "SELECT save FROM mesh_refused WHERE writer=$1 AND batch=$2", &params, NULL, why);
-    if (result == NULL)
-        return MESH_ESYSTEM;
-    postgres_set_outcomes(result, batch);
-    pq.clear(result);
-    return MESH_OK;
-}
-
-/* Opens a session, and sets w->done if the retried batch turns out to be committed. */
-static int postgres_resume(const struct postgres *p, struct postgres_writer *w, const struct postgres_batch *batch,
-                           bool retry, mesh_reason *why)
-{
-    const uint64_t before = w->batch;
-    int error = postgres_open_session(p, w, why);
-    const bool committed = error == MESH_OK && retry && w->in_doubt && w->batch == before + 1;
-    if (committed)
-        error = postgres_fetch_outcomes(p, w, batch, why);
-    if (error == MESH_OK) {
-        w->in_doubt = false;
-        w->done = committed;
-        return MESH_OK;
-    }
-    postgres_disconnect(w);
-    w->batch = before;
-    return error;
-}
+    "SELECT *, " POSTGRES_IS_REPLICATED ", " POSTGRES_SHOW_WARNINGS ", " POSTGRES_REQUIRE_WRITABLE
+    " FROM mesh_commit($1,$2,$3,$4,$5,$6,$7,$8,$9,$10,$11,$12,$13,$14,$15,$16,$17,$18,$19,$20,$21,$22,$23)";
 
 /* ---- The batch ---- */
 
@@ -167,6 +83,8 @@ static void postgres_put_states(struct params *params, const struct postgres_bat
     for (uint32_t i = 0; i < batch->count; i++)
         params_add_number(params,
                           postgres_is_version_check(batch->saves[i]) ? 2 : postgres_state_of(batch->saves[i]) != NULL);
+    if (batch->writes) /* a kind without a save matches no row, but makes mesh_commit write the batch's number */
+        params_add_number(params, 0);
     params_array(params, PARAMS_BYTES);
     for (uint32_t i = 0; i < batch->count; i++) {
         const struct store_row *row = postgres_state_of(batch->saves[i]);
@@ -269,89 +187,127 @@ static bool postgres_writes(const struct postgres_batch *batch)
 
 /* ---- Sending ---- */
 
-/* Whether an error proves that the batch was rolled back. SQLSTATE classes 08 (connection) and 57 (shutdown), which
- * poolers also report, and 40003 leave the outcome unknown. */
-static bool postgres_is_rolled_back(const struct postgres_writer *w, const char state[6])
+static void postgres_close_connection(struct postgres *p)
 {
-    return pq.status(w->conn) == PQ_CONNECTION_OK && state[0] != '\0' && strncmp(state, "08", 2) != 0 &&
-           strncmp(state, "57", 2) != 0 && strcmp(state, "40003") != 0;
+    postgres_disconnect(p->conn);
+    p->conn = NULL;
+    for (int i = 0; i < POSTGRES_WRITERS; i++)
+        p->writers[i].session = 0;
 }
 
-/* Sends a batch, unless an earlier attempt committed it. */
-static int postgres_send(const struct postgres *p, struct postgres_writer *w, const struct postgres_batch *batch,
-                         bool retry, mesh_reason *why)
+/* Makes p->conn a connection to the primary. If that fails, the pool may be holding the server's last connections. */
+static int postgres_reconnect(struct postgres *p, mesh_reason *why)
+{
+    if (p->conn != NULL && postgres_is_current(p, p->conn))
+        return MESH_OK;
+    const bool has_moved = p->conn != NULL;
+    postgres_close_connection(p);
+    if ((has_moved ? postgres_connect : postgres_connect_anew)(p, &p->conn, why) != MESH_OK) {
+        postgres_pool_shrink(p);
+        return MESH_ESYSTEM;
+    }
+    if (p->store != NULL)
+        store_count_reconnect(p->store);
+    return postgres_review_risk(p, why);
+}
+
+static int postgres_send(struct postgres *p, struct postgres_conn *conn, struct postgres_writer *w,
+                         struct postgres_batch *batch, mesh_reason *why)
 {
     struct params params;
-    int error = w->session == 0 ? postgres_resume(p, w, batch, retry, why) : MESH_OK;
-    if (error || w->done)
-        return error;
-    assert(w->conn != NULL && !w->in_doubt); /* a new batch number must not follow an unknown outcome */
+    assert(w->session != 0 && !w->in_doubt); /* a new batch number must not follow an unknown outcome */
+    batch->writes = p->replicated || postgres_writes(batch);
     params_init(&params);
     params_number(&params, w->number);
     params_number(&params, w->session);
     params_number(&params, w->batch + 1);
     postgres_put_batch(&params, batch);
-    error = postgres_begin_run(p, w->conn, postgres_commit_sql, &params, why);
-    if (error) {
-        postgres_disconnect(w);
-        w->in_doubt = true;
-    }
+    const int error = postgres_begin_run(p, conn, postgres_commit_sql, &params, NULL, why);
+    if (error)
+        postgres_doubt(w);
     return error;
 }
 
 /* Waits for the batch's result. MESH_EMOVED: it was certainly not committed, and should be sent again at once. */
-static int postgres_receive(const struct postgres *p, struct postgres_writer *w, const struct postgres_batch *batch,
-                            mesh_reason *why)
+static int postgres_receive(struct postgres *p, struct postgres_conn *conn, struct postgres_writer *w,
+                            const struct postgres_batch *batch, mesh_reason *why)
 {
     char state[6];
-    PGresult *result = postgres_end_run(p, w->conn, state, why);
-    if (result == NULL && postgres_is_rolled_back(w, state)) {
-        if (strcmp(state, "25006") == 0)
-            postgres_disconnect(w); /* read-only: the server was demoted in a failover */
+    PGresult *result = postgres_end_commit(p, conn, state, why);
+    if (result == NULL && state[0] != '\0')
         return strncmp(state, "40", 2) == 0 ? MESH_EMOVED : MESH_ESYSTEM; /* deadlock or serialization failure */
-    }
     if (result == NULL) {
-        postgres_disconnect(w);
-        w->in_doubt = true;
+        postgres_doubt(w);
         return MESH_ESYSTEM;
     }
-    w->done = pq.ntuples(result) > 0;
+    if (pq.ntuples(result) > 0) {
+        p->replicated = postgres_number(result, 0, 1) != 0;
+        w->done = batch->writes || !p->replicated;
+    } else {
+        w->session = 0; /* the session's row was deleted or has gone back */
+        store_explain(why, "%s: the server does not keep this node's row in mesh_writers", p->name);
+    }
     if (w->done) {
         postgres_set_outcomes(result, batch);
-        w->batch += postgres_writes(batch);
-    } else {
-        w->session = 0; /* the session's row was deleted */
+        w->batch += batch->writes;
     }
     pq.clear(result);
     return w->done ? MESH_OK : MESH_EMOVED;
 }
 
-/* Makes one attempt, in which all writers commit their parts in parallel. */
-static int postgres_try(struct postgres *p, const struct postgres_batch *batches, bool retry, mesh_reason *why)
+static bool postgres_is_due(const struct postgres_writer *w, const struct postgres_batch *batch)
 {
-    int errors[POSTGRES_WRITERS] = {MESH_OK}, worst = MESH_OK;
-    bool sent[POSTGRES_WRITERS] = {false};
-    for (int i = 0; i < POSTGRES_WRITERS; i++) {
+    return batch->count > 0 && !w->done;
+}
+
+/* Commits the parts of both writers: in parallel if the pool has a connection to spare, or else in turn. */
+static int postgres_commit_both(struct postgres *p, struct postgres_batch *batches, mesh_reason *why)
+{
+    _Static_assert(POSTGRES_WRITERS == 2, "one writer has the store's connection, and one borrows");
+    struct postgres_writer *first = &p->writers[0], *second = &p->writers[1];
+    struct postgres_conn *borrowed = postgres_pool_borrow(p), *conn = borrowed != NULL ? borrowed : p->conn;
+    int error = postgres_send(p, p->conn, first, &batches[0], why);
+    if (error == MESH_OK && borrowed == NULL)
+        error = postgres_receive(p, p->conn, first, &batches[0], why);
+    if (error == MESH_OK) {
+        int other = postgres_send(p, conn, second, &batches[1], why);
+        if (borrowed != NULL)
+            error = postgres_receive(p, p->conn, first, &batches[0], why);
+        if (other == MESH_OK)
+            other = postgres_receive(p, conn, second, &batches[1], why);
+        error = error == MESH_ESYSTEM || other == MESH_OK ? error : other;
+    }
+    if (borrowed != NULL)
+        postgres_pool_return(p, borrowed);
+    return error;
+}
+
+/* Makes one attempt. A writer without saves resumes too, because that reveals whether the server has lost its commits.
+ */
+static int postgres_try(struct postgres *p, struct postgres_batch *batches, mesh_reason *why)
+{
+    int error = postgres_reconnect(p, why);
+    for (int i = 0; i < POSTGRES_WRITERS && error == MESH_OK; i++) {
         struct postgres_writer *w = &p->writers[i];
-        if (batches[i].count == 0 || w->done)
-            continue;
-        errors[i] = postgres_send(p, w, &batches[i], retry, why);
-        sent[i] = errors[i] == MESH_OK && !w->done;
+        if (w->session == 0 && (batches[i].count > 0 || w->batch > 0))
+            error = postgres_resume(p, w, &batches[i], why);
     }
-    for (int i = 0; i < POSTGRES_WRITERS; i++) {
-        if (sent[i])
-            errors[i] = postgres_receive(p, &p->writers[i], &batches[i], why);
-        if (errors[i] != MESH_OK && worst != MESH_ESYSTEM)
-            worst = errors[i];
-    }
-    return worst;
+    if (error)
+        return error;
+    const int i = postgres_is_due(&p->writers[0], &batches[0]) ? 0 : 1;
+    if (i == 0 && postgres_is_due(&p->writers[1], &batches[1]))
+        return postgres_commit_both(p, batches, why);
+    if (!postgres_is_due(&p->writers[i], &batches[i]))
+        return MESH_OK;
+    error = postgres_send(p, p->conn, &p->writers[i], &batches[i], why);
+    return error ? error : postgres_receive(p, p->conn, &p->writers[i], &batches[i], why);
 }
 
 int postgres_commit(void *context, struct store_save *batch, bool retry, mesh_reason *why)
 {
     enum { POSTGRES_ATTEMPTS = 20, POSTGRES_SPLIT_SAVES = 32 }; /* fewer saves are not worth another statement */
     struct postgres *p = context;
-    struct postgres_batch batches[POSTGRES_WRITERS] = {{NULL, 0, NULL}};
+    struct postgres_batch batches[POSTGRES_WRITERS] = {{0}};
     uint32_t count = 0, taken = 0;
     for (const struct store_save *save = batch; save != NULL; save = save->next)
         count++;
@@ -366,12 +322,15 @@ int postgres_commit(void *context, struct store_save *batch, bool retry, mesh_re
     const uint32_t parts = max > 0 ? max : 1;
     for (uint32_t i = 0; i < POSTGRES_WRITERS; i++) {
         const uint32_t from = i < parts ? count * i / parts : 0, to = i < parts ? count * (i + 1) / parts : 0;
-        batches[i] = (struct postgres_batch){saves + from, to - from, keys + from};
+        batches[i] = (struct postgres_batch){saves + from, to - from, keys + from, false};
         p->writers[i].done &= retry;
+        p->writers[i].in_doubt &= retry; /* the outcome of an abandoned batch says nothing about this one */
     }
     int error = MESH_EMOVED;
     for (int i = 0; i < POSTGRES_ATTEMPTS && error == MESH_EMOVED; i++)
-        error = postgres_try(p, batches, retry, why);
+        error = postgres_try(p, batches, why);
+    if (p->conn != NULL && p->conn->lost)
+        postgres_close_connection(p);
     free(keys);
     free(saves);
     return error;

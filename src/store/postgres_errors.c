@@ -6,14 +6,6 @@
 #include "store/engine.h"
 #include "store/postgres.h"
 
-static const char *postgres_option(const PQconninfoOption *options, const char *keyword)
-{
-    for (; options->keyword != NULL; options++)
-        if (strcmp(options->keyword, keyword) == 0 && options->val != NULL)
-            return options->val;
-    return "";
-}
-
 /* Detects a password that libpq would take for part of another option, and print in errors: one that is not escaped in
  * a URL, or follows an empty value as in "user= password=x". */
 static bool postgres_is_well_formed(const PQconninfoOption *options, bool is_url)
@@ -22,8 +14,8 @@ static bool postgres_is_well_formed(const PQconninfoOption *options, bool is_url
         if (o->val != NULL && o->dispchar[0] != '*' && strcmp(o->keyword, "options") != 0 &&
             address_mentions_secret(o->val))
             return false;
-    const char *host = postgres_option(options, "host"), *database = postgres_option(options, "dbname");
-    const char *port = postgres_option(options, "port");
+    const char *host = pq_value(options, "host"), *database = pq_value(options, "dbname");
+    const char *port = pq_value(options, "port");
     if (port[strspn(port, "0123456789,")] != '\0')
         return false;
     if (is_url)
@@ -38,8 +30,8 @@ int postgres_read_address(struct postgres *p, mesh_reason *why)
     const bool is_url = strncmp(p->where, "postgres", strlen("postgres")) == 0;
     const bool ok = options != NULL && postgres_is_well_formed(options, is_url);
     if (ok) {
-        const char *host = postgres_option(options, "host"), *port = postgres_option(options, "port");
-        const char *database = postgres_option(options, "dbname");
+        const char *host = pq_value(options, "host"), *port = pq_value(options, "port");
+        const char *database = pq_value(options, "dbname");
         snprintf(p->name, sizeof p->name, "PostgreSQL%s%.60s%s%.80s%s%.12s", database[0] != '\0' ? " database " : "",
                  database, host[0] != '\0' ? " at " : "", host, port[0] != '\0' ? ":" : "", port);
     } else if (wrong != NULL && strchr(p->where, '@') == NULL && strstr(p->where, "pass") == NULL &&
@@ -60,7 +52,7 @@ int postgres_read_address(struct postgres *p, mesh_reason *why)
     return ok ? MESH_OK : MESH_EINVAL;
 }
 
-#define POSTGRES_TOO_MANY "raise max_connections, or use a pooler such as pgbouncer: a node opens up to ten connections"
+#define POSTGRES_TOO_MANY "raise max_connections, or use a pooler such as pgbouncer: a node needs two connections"
 
 /* Remedies, matched by SQLSTATE or by message text: connection failures have no SQLSTATE, and poolers use 08P01 for
  * everything. */
@@ -70,11 +62,13 @@ static const struct postgres_advice {
     {"42501", "permission denied",
      "grant this node's role all privileges on the mesh_* tables, or the privilege to create them"},
     {"25006", "read-only", "this server is read-only, like a standby: use the primary's address, or list all servers"},
+    {"55P03", "lock timeout", "look for a transaction that holds a lock, or that waits for a synchronous standby"},
+    {"", POSTGRES_OTHER_STORE, "correct the address, or restart the node to use that store"},
     {"53100", "No space left", "free disk space on the server"},
     {"53300", "too many clients", POSTGRES_TOO_MANY},
     {"53300", "connection slots", POSTGRES_TOO_MANY},
     {"08P01", "query_wait_timeout",
-     "the pooler has no free connection: a node needs ten with pool_mode session, and one with transaction"},
+     "the pooler has no free connection: a node needs two with pool_mode session, and one with transaction"},
     {"08P01", "statement pooling", "set pool_mode to transaction"},
     {"28P01", "password", "set the password in the URL, in PGPASSWORD or in ~/.pgpass"},
     {"3D000", "database", "create it with createdb, or use another database"},

@@ -1,63 +1,11 @@
 /* Read path of the PostgreSQL store: loads and listings. Each query runs on the caller's thread, with a connection from
  * a small pool. */
-#include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/alloc.h"
 #include "base/bytes.h"
 #include "store/postgres.h"
-
-/* ---- Connections ---- */
-
-/* Takes a connection from the pool, waiting while all are in use. postgres_put_reader must follow, even on failure. */
-static int postgres_get_reader(struct postgres *p, PGconn **conn, mesh_reason *why)
-{
-    pthread_mutex_lock(&p->lock);
-    while (p->free_count == 0 && p->used_count == POSTGRES_READERS)
-        pthread_cond_wait(&p->freed, &p->lock);
-    *conn = p->free_count > 0 ? p->readers[--p->free_count] : NULL;
-    p->used_count++;
-    pthread_mutex_unlock(&p->lock);
-    return *conn != NULL ? MESH_OK : postgres_connect(p, conn, why);
-}
-
-/* conn is NULL if the connection was closed. */
-static void postgres_put_reader(struct postgres *p, PGconn *conn)
-{
-    pthread_mutex_lock(&p->lock);
-    assert(p->used_count > 0 && p->free_count < POSTGRES_READERS);
-    p->used_count--;
-    if (conn != NULL)
-        p->readers[p->free_count++] = conn;
-    pthread_cond_signal(&p->freed);
-    pthread_mutex_unlock(&p->lock);
-}
-
-PGresult *postgres_query(struct postgres *p, const char *query, postgres_fill_fn fill, const void *context,
-                         mesh_reason *why)
-{
-    PGconn *conn;
-    char state[6] = "";
-    PGresult *result = NULL;
-    /* Idle connections may have been cut, so retry through the whole pool and then with a new one. */
-    for (int i = 0; i <= POSTGRES_READERS && result == NULL && state[0] == '\0'; i++) {
-        if (postgres_get_reader(p, &conn, why) == MESH_OK) {
-            struct params params;
-            params_init(&params);
-            fill(&params, context);
-            result = postgres_run(p, conn, query, &params, state, why);
-        } else {
-            i = POSTGRES_READERS;
-        }
-        if (result == NULL && conn != NULL) {
-            pq.finish(conn);
-            conn = NULL;
-        }
-        postgres_put_reader(p, conn);
-    }
-    return result;
-}
 
 mesh_bytes postgres_bytes(const PGresult *result, int row, int column)
 {
@@ -92,7 +40,7 @@ struct postgres_load_result {
 struct postgres_load_request {
     struct postgres_load_request *next;
     const struct store_id *of;
-    uint64_t n; /* 1-based position in the query */
+    uint64_t n; /* 1-based position in the query; 0 while it is queued */
     struct postgres_load_result *shared;
 };
 
@@ -177,17 +125,37 @@ static void postgres_run_loads(struct postgres *p)
     pthread_cond_broadcast(&p->query_done);
 }
 
-static void postgres_await(struct postgres *p, struct postgres_load_request *load)
+/* Removes a load that no query has taken. The lock must be held. */
+static void postgres_unqueue_load(struct postgres *p, const struct postgres_load_request *load)
 {
+    struct postgres_load_request **link = &p->loads;
+    while (*link != load)
+        link = &(*link)->next;
+    *link = load->next;
+    if (load->next == NULL)
+        p->loads_tail = link;
+}
+
+/* Waits until the load has a result. It fails if it stays in the queue for too long; a query has its own deadline. */
+static int postgres_await(struct postgres *p, struct postgres_load_request *load, mesh_reason *why)
+{
+    const struct postgres_wait wait = postgres_wait_begin(0);
+    int error = MESH_OK;
     pthread_mutex_lock(&p->lock);
     *p->loads_tail = load;
     p->loads_tail = &load->next;
-    while (load->shared == NULL)
+    while (load->shared == NULL && error == MESH_OK) {
         if (p->loads != NULL && p->queries < POSTGRES_QUERIES_MAX)
             postgres_run_loads(p);
         else
-            pthread_cond_wait(&p->query_done, &p->lock);
+            postgres_sleep(&p->query_done, &p->lock, postgres_now_ms() + STORE_GIVE_UP_POLL_MS);
+        if (load->n == 0)
+            error = postgres_wait_check(p, &wait, why);
+    }
+    if (error)
+        postgres_unqueue_load(p, load);
     pthread_mutex_unlock(&p->lock);
+    return error;
 }
 
 static void postgres_release(struct postgres *p, struct postgres_load_result *shared)
@@ -253,7 +221,8 @@ int postgres_load(void *context, const struct store_id *of, struct store_version
                   void *row_context, mesh_reason *why)
 {
     struct postgres_load_request load = {.of = of};
-    postgres_await(context, &load);
+    if (postgres_await(context, &load, why) != MESH_OK)
+        return MESH_ESYSTEM;
     const PGresult *result = load.shared->result;
     if (result == NULL) {
         *why = load.shared->why;
@@ -275,7 +244,8 @@ const char *postgres_check_loads(struct postgres *p)
     while (*link != NULL && (*link)->shared == NULL)
         link = &(*link)->next;
     const bool queue_ok = *link == NULL && link == p->loads_tail && p->queries <= POSTGRES_QUERIES_MAX;
-    const bool pool_ok = p->free_count <= POSTGRES_READERS && p->used_count <= POSTGRES_READERS - p->free_count;
+    const bool pool_ok =
+        p->pool.idle_count <= POSTGRES_POOL_MAX && p->pool.used_count <= POSTGRES_POOL_MAX - p->pool.idle_count;
     pthread_mutex_unlock(&p->lock);
     if (!queue_ok)
         return "PostgreSQL: the queue holds the unsent loads, and queries stay within their limit";

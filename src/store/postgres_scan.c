@@ -47,7 +47,7 @@ static const char postgres_scan_listed[] =
 
 struct postgres_scanner {
     struct postgres *p;
-    PGconn *conn;
+    struct postgres_conn *conn;
     store_scan_fn visit;
     void *context;
     mesh_reason *why;
@@ -136,6 +136,7 @@ int postgres_scan(void *context, const struct store_scan_query *query, store_sca
     int error = postgres_connect(scan.p, &scan.conn, why);
     if (error)
         return error;
+    scan.conn->limit_ms = scan.p->times.silent_ms * POSTGRES_LONG_FACTOR; /* a fetch may pass over many rows */
     error = postgres_scan_begin(&scan, query);
     for (int count = 1; error == MESH_OK && count > 0;) {
         PGresult *result = postgres_scan_run(&scan, POSTGRES_SCAN_FETCH, NULL);
@@ -147,7 +148,7 @@ int postgres_scan(void *context, const struct store_scan_query *query, store_sca
     }
     if (error == MESH_OK) /* so that a pooler can reuse its connection */
         error = postgres_scan_execute(&scan, "COMMIT", NULL);
-    pq.finish(scan.conn);
+    postgres_disconnect(scan.conn);
     return error;
 }
 
@@ -175,9 +176,9 @@ static int postgres_scan_detect_pooler(struct postgres *p, bool *pooled, mesh_re
         return MESH_ESYSTEM;
     PGresult *result = postgres_scan_run(&scan, "SELECT pg_backend_pid()::int8", NULL);
     if (result != NULL)
-        *pooled = postgres_number(result, 0, 0) != (uint64_t)pq.backendPID(scan.conn);
+        *pooled = postgres_number(result, 0, 0) != (uint64_t)pq.backendPID(scan.conn->pq);
     pq.clear(result);
-    pq.finish(scan.conn);
+    postgres_disconnect(scan.conn);
     return result != NULL ? MESH_OK : MESH_ESYSTEM;
 }
 

@@ -148,19 +148,16 @@ static int postgres_create(struct postgres *p, bool is_new, mesh_reason *why)
     const size_t size = sizeof postgres_tables + sizeof postgres_function_of_rows + sizeof postgres_function;
     char *statements = must_calloc(1, size);
     snprintf(statements, size, "%s%s%s", postgres_tables, postgres_function_of_rows, postgres_function);
-    PGresult *result = pq.exec(p->writers[0].conn, statements);
+    char state[6];
+    PGresult *result = postgres_run_script(p, p->conn, statements, state, why);
     free(statements);
-    const bool ok = pq.resultStatus(result) == PQ_COMMAND_OK;
-    const char *state = pq.resultErrorField(result, PQ_SQLSTATE), *message = pq.resultErrorMessage(result);
-    if (!ok && !is_new && state != NULL && strcmp(state, "42501") == 0)
+    if (result == NULL && !is_new && strcmp(state, "42501") == 0)
         store_explain(why,
                       "%s: the tables are from an older version of Mesh, and this role cannot upgrade them: start a "
-                      "node once as the role that owns them (%.*s)",
-                      p->name, (int)strcspn(message, "\n"), message);
-    else if (!ok)
-        postgres_explain(p, state != NULL ? state : "", message, why);
+                      "node once as the role that owns them",
+                      p->name);
     pq.clear(result);
-    return ok ? MESH_OK : MESH_ESYSTEM;
+    return result != NULL ? MESH_OK : MESH_ESYSTEM;
 }
 
 /* Reads the format and id. Sets *is_new if there are no tables, and *is_current if the schema is up to date. */
@@ -170,8 +167,8 @@ static int postgres_read_format(struct postgres *p, bool *is_new, bool *is_curre
     char state[6];
     params_init(&none);
     PGresult *result = postgres_run(
-        p, p->writers[0].conn, "SELECT format, id, (to_regproc('mesh_commit') IS NOT NULL)::int::int8 FROM mesh_store",
-        &none, state, why);
+        p, p->conn, "SELECT format, id, (to_regproc('mesh_commit') IS NOT NULL)::int::int8 FROM mesh_store", &none,
+        state, why);
     *is_new = strcmp(state, "42P01") == 0 || (result != NULL && pq.ntuples(result) == 0);
     *is_current = false;
     if (result == NULL)
@@ -195,9 +192,12 @@ static int postgres_read_format(struct postgres *p, bool *is_new, bool *is_curre
  * tables, or if another transaction keeps them locked; the next node that opens the store tries again. */
 static void postgres_add_index(struct postgres *p)
 {
-    pq.clear(pq.exec(p->writers[0].conn,
-                     "DO $$ BEGIN IF to_regclass('mesh_rows_others') IS NULL THEN SET LOCAL lock_timeout='1s';"
-                     " PERFORM pg_advisory_xact_lock(7810775); " POSTGRES_OTHERS_INDEX "; END IF; END $$"));
+    mesh_reason why;
+    pq.clear(
+        postgres_run_script(p, p->conn,
+                            "DO $$ BEGIN IF to_regclass('mesh_rows_others') IS NULL THEN SET LOCAL lock_timeout='1s';"
+                            " PERFORM pg_advisory_xact_lock(7810775); " POSTGRES_OTHERS_INDEX "; END IF; END $$",
+                            NULL, &why));
 }
 
 int postgres_prepare_tables(struct postgres *p, bool may_create, mesh_reason *why)

@@ -41,3 +41,11 @@ int pq_load(mesh_reason *why)
     *why = pq_missing;
     return MESH_ESYSTEM;
 }
+
+const char *pq_value(const PQconninfoOption *options, const char *keyword)
+{
+    for (; options->keyword != NULL; options++)
+        if (strcmp(options->keyword, keyword) == 0 && options->val != NULL)
+            return options->val;
+    return "";
+}

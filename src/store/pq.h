@@ -14,7 +14,11 @@ typedef struct pq_option {
     int dispsize;
 } PQconninfoOption;
 
-enum { PQ_CONNECTION_OK = 0, PQ_COMMAND_OK = 1, PQ_TUPLES_OK = 2, PQ_SQLSTATE = 'C' };
+enum { PQ_CONNECTION_OK = 0, PQ_CONNECTION_BAD = 1 };
+enum { PQ_POLLING_READING = 1, PQ_POLLING_WRITING = 2, PQ_POLLING_OK = 3 };
+enum { PQ_COMMAND_OK = 1, PQ_TUPLES_OK = 2 };
+enum { PQ_TRANSACTION_ACTIVE = 1 };
+enum { PQ_SQLSTATE = 'C', PQ_SEVERITY = 'V', PQ_SOURCE = 'F' }; /* fields of a message; none is translated */
 
 PQconninfoOption *PQconninfoParse(const char *address, char **wrong);
 void PQconninfoFree(PQconninfoOption *options);
@@ -37,6 +41,17 @@ char *PQgetvalue(const PGresult *result, int row, int column);
 int PQgetlength(const PGresult *result, int row, int column);
 int PQgetisnull(const PGresult *result, int row, int column);
 void PQclear(PGresult *result);
+PGconn *PQconnectStartParams(const char *const *keys, const char *const *values, int expand);
+int PQconnectPoll(PGconn *conn);
+PQconninfoOption *PQconninfo(PGconn *conn);
+void *PQsetNoticeReceiver(PGconn *conn, void (*callback)(void *arg, const PGresult *notice), void *arg);
+int PQsetnonblocking(PGconn *conn, int on);
+int PQsocket(const PGconn *conn);
+int PQsendQuery(PGconn *conn, const char *statements);
+int PQflush(PGconn *conn);
+int PQconsumeInput(PGconn *conn);
+int PQisBusy(PGconn *conn);
+int PQtransactionStatus(const PGconn *conn);
 
 #define PQ_FUNCTIONS(X)                                                                                                \
     X(conninfoParse)                                                                                                   \
@@ -58,7 +73,18 @@ void PQclear(PGresult *result);
     X(getvalue)                                                                                                        \
     X(getlength)                                                                                                       \
     X(getisnull)                                                                                                       \
-    X(clear)
+    X(clear)                                                                                                           \
+    X(connectStartParams)                                                                                              \
+    X(connectPoll)                                                                                                     \
+    X(conninfo)                                                                                                        \
+    X(setNoticeReceiver)                                                                                               \
+    X(setnonblocking)                                                                                                  \
+    X(socket)                                                                                                          \
+    X(sendQuery)                                                                                                       \
+    X(flush)                                                                                                           \
+    X(consumeInput)                                                                                                    \
+    X(isBusy)                                                                                                          \
+    X(transactionStatus)
 
 /* pq.exec is PQexec, and so on. */
 struct pq_functions {
@@ -72,5 +98,8 @@ extern struct pq_functions pq;
 
 /* Thread-safe. MESH_ESYSTEM: the library is missing. */
 int pq_load(mesh_reason *why);
+
+/* Returns the value of an option, or "" if it is not set. */
+const char *pq_value(const PQconninfoOption *options, const char *keyword);
 
 #endif

@@ -141,13 +141,13 @@ static void wrong_bookkeeping_of_a_file_store_is_caught(void **state)
 static void wrong_bookkeeping_of_a_postgres_store_is_caught(void **state)
 {
     (void)state;
-    struct postgres p = {.lock = PTHREAD_MUTEX_INITIALIZER, .free_count = 1};
+    struct postgres p = {.lock = PTHREAD_MUTEX_INITIALIZER, .pool.idle_count = 1};
     p.loads_tail = &p.loads;
     p.writers[0].done = true;
     ASSERT_CAUGHT(postgres_engine.check(&p, true), p.writers[1].session, 1, "ends with its connection");
     ASSERT_CAUGHT(postgres_engine.check(&p, true), p.writers[0].in_doubt, true, "in doubt");
     ASSERT_CAUGHT(postgres_engine.check(&p, true), p.loads_tail, NULL, "unsent loads");
-    ASSERT_CAUGHT(postgres_engine.check(&p, true), p.used_count, POSTGRES_READERS, "fit the pool");
+    ASSERT_CAUGHT(postgres_engine.check(&p, true), p.pool.used_count, POSTGRES_POOL_MAX, "fit the pool");
 }
 
 int main(void)

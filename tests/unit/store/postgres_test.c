@@ -427,8 +427,8 @@ static void a_lost_response_is_recovered(void **state)
     struct store *other = open_server();
     assert_int_equal(step_do(other, "a", 1, "theirs"), MESH_OK);
     struct postgres_writer *w = &p->writers[0];
-    pq.finish(w->conn); /* as if nothing had come back */
-    w->conn = NULL;
+    postgres_disconnect(p->conn); /* as if nothing had come back */
+    p->conn = NULL;
     w->session = 0;
     w->batch--;
     w->in_doubt = true;

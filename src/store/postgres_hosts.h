@@ -1,0 +1,41 @@
+/* The addresses that a PostgreSQL store's URL leads to, and connecting to one of them. */
+#ifndef STORE_POSTGRES_HOSTS_H
+#define STORE_POSTGRES_HOSTS_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "store/pq.h"
+
+enum { POSTGRES_ADDRESSES_MAX = 64 };
+
+/* Values of libpq's options. If all are empty, libpq chooses. */
+struct postgres_address {
+    char host[256];    /* a name, an IP address or the folder of a socket */
+    char hostaddr[64]; /* the IP address; "" for a socket */
+    char port[16];
+    bool has_gap; /* one of them is empty, although the URL has a list for it */
+};
+
+/* What target_session_attrs asks for. */
+enum postgres_target { POSTGRES_WRITABLE, POSTGRES_ANY, POSTGRES_PREFER_STANDBY };
+
+struct postgres_hosts {
+    struct postgres_address addresses[POSTGRES_ADDRESSES_MAX]; /* in the order of the URL; further ones are ignored */
+    unsigned count;
+    unsigned listed; /* hosts in the URL, each of which may have several addresses, or none */
+    enum postgres_target target;
+    uint32_t connect_ms;
+    char error[256]; /* about the last host without an address, or "" */
+};
+
+/* Lists the addresses of `where`, with the defaults from the environment and the service file. Blocks while names are
+ * resolved. */
+void postgres_list_hosts(const char *where, struct postgres_hosts *hosts);
+
+/* Starts to connect to one address without blocking. NULL: out of memory. */
+PGconn *postgres_dial(const char *where, const struct postgres_address *address, enum postgres_target target);
+
+bool postgres_is_same_address(const struct postgres_address *a, const struct postgres_address *b);
+
+#endif
