@@ -31,6 +31,7 @@ mesh_sources(
     postgres_schema.c
     postgres_search.c
     postgres_session.c
+    postgres_start.c
     pq.c
     recent.c
     record.c

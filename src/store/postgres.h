@@ -3,6 +3,7 @@
 #define STORE_POSTGRES_H
 
 #include <pthread.h>
+#include <stdatomic.h>
 #include <stdbool.h>
 #include <stdint.h>
 #include <string.h>
@@ -27,6 +28,13 @@ struct postgres_writer {
     bool done;     /* its part of the current commit has its outcomes */
 };
 
+/* What opening the store has found. No node has attached its logger by then. */
+struct postgres_findings {
+    mesh_reason other_store, no_index; /* "": nothing */
+    uint64_t index_ms;                 /* how long mesh_rows_others took to build; 0: it was not built */
+    _Atomic bool logged;               /* relaxed: the other fields are constant after open */
+};
+
 struct postgres {
     /* The front end, for its hooks; NULL during open. Set with release, for the monitor. */
     struct store *_Atomic store;
@@ -36,6 +44,7 @@ struct postgres {
     mesh_reason risk; /* why acknowledged saves can be lost, or "" */
 
     struct postgres_times times;
+    struct postgres_findings findings;
 
     /* Used by open and close, and in between by the store thread only. */
     struct postgres_conn *conn; /* for commits; NULL if disconnected */
@@ -55,7 +64,7 @@ struct postgres {
     pthread_cond_t query_done;
 };
 
-/* Validates the URL, and sets p->name without the password. May return MESH_EINVAL. */
+/* Validates the address, and sets p->name without the password. May return MESH_EINVAL. */
 int postgres_read_address(struct postgres *p, mesh_reason *why);
 
 /* Formats a server or libpq message on one line, with a remedy if one is known. state is the SQLSTATE or "". An empty
@@ -81,6 +90,9 @@ int postgres_review_risk(struct postgres *p, mesh_reason *why);
 
 /* Creates or upgrades the schema if necessary. Unless may_create is set, that need is MESH_EINVAL. */
 int postgres_prepare_tables(struct postgres *p, bool may_create, mesh_reason *why);
+
+/* Logs the findings of postgres_prepare_tables, the first time that there is a logger. Thread-safe. */
+void postgres_log_findings(struct postgres *p);
 
 /* Read a field of a result. data NULL: SQL NULL. */
 mesh_bytes postgres_bytes(const PGresult *result, int row, int column);

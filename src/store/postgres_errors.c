@@ -60,7 +60,9 @@ static const struct postgres_advice {
     const char *state, *words, *remedy;
 } postgres_advices[] = {
     {"42501", "permission denied",
-     "grant this node's role all privileges on the mesh_* tables, or the privilege to create them"},
+     "grant this node's role all privileges on the mesh_* tables, or the privilege to create them: GRANT CREATE ON "
+     "SCHEMA public TO ROLE, or CREATE SCHEMA AUTHORIZATION ROLE"},
+    {"3F000", "no schema has been selected", "create a schema that the search_path names, and let this role use it"},
     {"25006", "read-only", "this server is read-only, like a standby: use the primary's address, or list all servers"},
     {"55P03", "lock timeout", "look for a transaction that holds a lock, or that waits for a synchronous standby"},
     {"", POSTGRES_OTHER_STORE, "correct the address, or restart the node to use that store"},
@@ -72,8 +74,9 @@ static const struct postgres_advice {
     {"08P01", "statement pooling", "set pool_mode to transaction"},
     {"28P01", "password", "set the password in the URL, in PGPASSWORD or in ~/.pgpass"},
     {"3D000", "database", "create it with createdb, or use another database"},
-    {"42P01", "relation \"mesh_", "the store's tables were dropped: restart the node to create new ones"},
-    {"42883", "function mesh_", "a function of the store was dropped: restart the node to recreate it"},
+    {"42P01", "relation \"mesh_", "the store's tables were dropped, or the search_path has changed: undo that"},
+    {"42883", "function mesh_",
+     "a function of the store was dropped, or the search_path has changed: restart the node"},
 };
 
 static const char *postgres_advise(const char *state, const char *line)
@@ -92,6 +95,8 @@ int postgres_explain(const struct postgres *p, const char *state, const char *me
     char line[250];
     size_t len = 0;
     const char *statement = message != NULL ? strstr(message, "\nLINE ") : NULL; /* omit the SQL excerpt */
+    if (message != NULL && statement == NULL)
+        statement = strstr(message, "\nCONTEXT: ");
     for (; message != NULL && *message != '\0' && message != statement && len + 1 < sizeof line; message++)
         if (*message != '\n' && *message != '\t')
             line[len++] = *message;

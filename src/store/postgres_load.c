@@ -221,6 +221,7 @@ int postgres_load(void *context, const struct store_id *of, struct store_version
                   void *row_context, mesh_reason *why)
 {
     struct postgres_load_request load = {.of = of};
+    postgres_log_findings(context); /* a node's start loads its system rows */
     if (postgres_await(context, &load, why) != MESH_OK)
         return MESH_ESYSTEM;
     const PGresult *result = load.shared->result;

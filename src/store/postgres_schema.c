@@ -1,4 +1,4 @@
-/* Stored format of the PostgreSQL store: its tables and commit function, and their creation and upgrade.
+/* Stored format of the PostgreSQL store: its tables and commit function, and the statements that create them.
  *
  * - mesh_store: one row with the format (2) and a random id.
  * - mesh_states: a row per process. key is a hash of capability, module and id; count and life are its version; state
@@ -14,42 +14,62 @@
  *
  * Format 1 had no due rows, and is upgraded on open. Older nodes that have it open keep working, but cannot reopen
  * it. */
+#include "store/postgres_schema.h"
+
 #include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
 
 #include "base/alloc.h"
-#include "store/engine.h"
-#include "store/postgres.h"
 
-enum { POSTGRES_FORMAT = 2 };
+/* The role's defaults are replaced. Its timeouts would end a long upgrade, or the wait for another node's; and with a
+ * stricter isolation level, the snapshot would predate that wait. PostgreSQL 12 restarts its statement timer only at
+ * BEGIN. Running nodes queue behind a request for a table's lock, so that wait is short. */
+static const char postgres_preamble[] =
+    "SET LOCAL statement_timeout='10min'; SET LOCAL lock_timeout=0; BEGIN ISOLATION LEVEL READ COMMITTED;"
+    "SELECT set_config(name, '0', true) FROM pg_settings WHERE name='transaction_timeout';"
+    "SELECT " POSTGRES_SCHEMA_LOCK "; SET LOCAL lock_timeout='10s';";
 
-/* Lets a load skip the marks and keys of a process. Tables of format 2 may lack it, which only makes such loads slow.
- */
-#define POSTGRES_OTHERS_INDEX                                                                                          \
-    "CREATE INDEX IF NOT EXISTS mesh_rows_others ON mesh_rows(key) WHERE " POSTGRES_OTHER_PARTS
-
+/* Creates the tables of format 1 that the search_path does not find. IF NOT EXISTS would look only in its first schema,
+ * and hide the tables in a later one. What is missing is created beside the others. The query of pg_class comes first,
+ * because it makes the session notice what another node has just created. */
 static const char postgres_tables[] =
-    "BEGIN; SELECT pg_advisory_xact_lock(7810775);"
-    "CREATE TABLE IF NOT EXISTS mesh_store(format int8 NOT NULL, id int8 NOT NULL);"
-    "CREATE TABLE IF NOT EXISTS mesh_states(key bytea PRIMARY KEY, capability bytea NOT NULL, module bytea NOT NULL,"
-    " id bytea NOT NULL, count int8 NOT NULL, life int8 NOT NULL, state bytea);"
-    "CREATE TABLE IF NOT EXISTS mesh_rows(row bytea PRIMARY KEY, key bytea NOT NULL, part int8 NOT NULL,"
-    " name bytea NOT NULL, value bytea NOT NULL);"
-    "CREATE TABLE IF NOT EXISTS mesh_writers(writer int8 PRIMARY KEY, session int8 NOT NULL, batch int8 NOT NULL,"
-    " seen timestamptz NOT NULL DEFAULT now());"
-    "CREATE TABLE IF NOT EXISTS mesh_refused(writer int8, batch int8, save int8, PRIMARY KEY(writer, batch, save));"
-    "INSERT INTO mesh_store SELECT 1, (random() * 9e18)::int8 WHERE NOT EXISTS(SELECT FROM mesh_store);"
-    "ALTER TABLE mesh_states ADD COLUMN IF NOT EXISTS note int8 NOT NULL DEFAULT 0;"
-    "ALTER TABLE mesh_states SET (fillfactor=70);" /* keeps an updated row on its page */
-    "ALTER TABLE mesh_rows ADD COLUMN IF NOT EXISTS due int8 NOT NULL DEFAULT 0,"
-    " ADD COLUMN IF NOT EXISTS home int8 NOT NULL DEFAULT 0, ADD COLUMN IF NOT EXISTS shard int4 NOT NULL DEFAULT 0;"
-    "CREATE INDEX IF NOT EXISTS mesh_rows_due ON mesh_rows(home, due, key) INCLUDE(shard) WHERE due>0;"
-    "CREATE INDEX IF NOT EXISTS mesh_rows_process ON mesh_rows(key, due);"
-    "CREATE INDEX IF NOT EXISTS mesh_states_names ON mesh_states(capability, module, " POSTGRES_ID_PREFIX
-    ");" POSTGRES_OTHERS_INDEX ";"
-    "DROP INDEX IF EXISTS mesh_rows_key;"
-    "UPDATE mesh_store SET format=2 WHERE format<2;";
+    "DO $$ DECLARE home regnamespace; BEGIN\n"
+    " SELECT relnamespace INTO home FROM pg_class WHERE relname IN ('mesh_store', 'mesh_states')"
+    "  AND pg_table_is_visible(oid) ORDER BY relname LIMIT 1;\n"
+    " IF has_schema_privilege(home, 'CREATE') THEN"
+    "  PERFORM set_config('search_path', home::text || ',' || current_setting('search_path'), true); END IF;\n"
+    " IF to_regclass('mesh_store') IS NULL THEN CREATE TABLE mesh_store(format int8 NOT NULL, id int8 NOT NULL);\n"
+    " ELSIF to_regclass('mesh_states') IS NULL OR to_regclass('mesh_rows') IS NULL THEN"
+    "  RAISE 'mesh_states or mesh_rows is missing: restore it, or drop all mesh_* tables to start empty'; END IF;\n"
+    " IF to_regclass('mesh_states') IS NULL THEN CREATE TABLE mesh_states(key bytea PRIMARY KEY,"
+    "  capability bytea NOT NULL, module bytea NOT NULL, id bytea NOT NULL, count int8 NOT NULL, life int8 NOT NULL,"
+    "  state bytea); END IF;\n"
+    " IF to_regclass('mesh_rows') IS NULL THEN CREATE TABLE mesh_rows(row bytea PRIMARY KEY, key bytea NOT NULL,"
+    "  part int8 NOT NULL, name bytea NOT NULL, value bytea NOT NULL); END IF;\n"
+    " IF to_regclass('mesh_writers') IS NULL THEN CREATE TABLE mesh_writers(writer int8 PRIMARY KEY,"
+    "  session int8 NOT NULL, batch int8 NOT NULL, seen timestamptz NOT NULL DEFAULT now()); END IF;\n"
+    " IF to_regclass('mesh_refused') IS NULL THEN"
+    "  CREATE TABLE mesh_refused(writer int8, batch int8, save int8, PRIMARY KEY(writer, batch, save)); END IF;\n"
+    " INSERT INTO mesh_store SELECT 1, (random() * 9e18)::int8 WHERE NOT EXISTS(SELECT FROM mesh_store);\n"
+    "END $$;";
+
+/* Upgrades format 1 to 2. A node that has waited for another's upgrade locks no table. mesh_store has no primary key,
+ * so a publication allows its update only with a replica identity. It is locked last, since starting nodes read it. */
+static const char postgres_upgrade[] =
+    "DO $$ BEGIN\n"
+    " IF NOT EXISTS(SELECT FROM mesh_store WHERE format<2) THEN RETURN; END IF;\n"
+    " ALTER TABLE mesh_states ADD COLUMN IF NOT EXISTS note int8 NOT NULL DEFAULT 0;\n"
+    " ALTER TABLE mesh_states SET (fillfactor=70);\n" /* keeps an updated row on its page */
+    " ALTER TABLE mesh_rows ADD COLUMN IF NOT EXISTS due int8 NOT NULL DEFAULT 0,"
+    "  ADD COLUMN IF NOT EXISTS home int8 NOT NULL DEFAULT 0, ADD COLUMN IF NOT EXISTS shard int4 NOT NULL DEFAULT 0;\n"
+    " CREATE INDEX IF NOT EXISTS mesh_rows_due ON mesh_rows(home, due, key) INCLUDE(shard) WHERE due>0;\n"
+    " CREATE INDEX IF NOT EXISTS mesh_rows_process ON mesh_rows(key, due);\n"
+    " CREATE INDEX IF NOT EXISTS mesh_states_names ON mesh_states(capability, module, " POSTGRES_ID_PREFIX ");\n"
+    " CREATE INDEX IF NOT EXISTS " POSTGRES_OTHERS_INDEX ";\n"
+    " PERFORM FROM pg_index WHERE indexrelid=to_regclass('mesh_rows_key') AND indrelid='mesh_rows'::regclass;\n"
+    " IF FOUND THEN DROP INDEX mesh_rows_key; END IF;\n"
+    " ALTER TABLE mesh_store REPLICA IDENTITY FULL;\n"
+    " UPDATE mesh_store SET format=2 WHERE format<2;\n"
+    "END $$;";
 
 /* Writes the non-state rows of a batch's accepted saves. A NULL value deletes the row. */
 static const char postgres_function_of_rows[] =
@@ -139,82 +159,14 @@ static const char postgres_function[] =
     " END IF;\n"
     " RETURN NEXT 0;\n"
     " RETURN QUERY SELECT unnest(refused);\n"
-    "END $$; COMMIT";
+    "END $$;";
 
-/* Creates or upgrades the schema under an advisory lock. It is one transaction in one message, so that the server never
- * holds locks while waiting for a node that has lost power. */
-static int postgres_create(struct postgres *p, bool is_new, mesh_reason *why)
+char *postgres_schema_statements(void)
 {
-    const size_t size = sizeof postgres_tables + sizeof postgres_function_of_rows + sizeof postgres_function;
+    const size_t size = sizeof postgres_preamble + sizeof postgres_tables + sizeof postgres_upgrade +
+                        sizeof postgres_function_of_rows + sizeof postgres_function + sizeof "COMMIT";
     char *statements = must_calloc(1, size);
-    snprintf(statements, size, "%s%s%s", postgres_tables, postgres_function_of_rows, postgres_function);
-    char state[6];
-    PGresult *result = postgres_run_script(p, p->conn, statements, state, why);
-    free(statements);
-    if (result == NULL && !is_new && strcmp(state, "42501") == 0)
-        store_explain(why,
-                      "%s: the tables are from an older version of Mesh, and this role cannot upgrade them: start a "
-                      "node once as the role that owns them",
-                      p->name);
-    pq.clear(result);
-    return result != NULL ? MESH_OK : MESH_ESYSTEM;
-}
-
-/* Reads the format and id. Sets *is_new if there are no tables, and *is_current if the schema is up to date. */
-static int postgres_read_format(struct postgres *p, bool *is_new, bool *is_current, mesh_reason *why)
-{
-    struct params none;
-    char state[6];
-    params_init(&none);
-    PGresult *result = postgres_run(
-        p, p->conn, "SELECT format, id, (to_regproc('mesh_commit') IS NOT NULL)::int::int8 FROM mesh_store", &none,
-        state, why);
-    *is_new = strcmp(state, "42P01") == 0 || (result != NULL && pq.ntuples(result) == 0);
-    *is_current = false;
-    if (result == NULL)
-        return *is_new ? MESH_OK : MESH_ESYSTEM;
-    uint64_t format = 0;
-    if (!*is_new) {
-        format = params_read_number(pq.getvalue(result, 0, 0));
-        p->id = params_read_number(pq.getvalue(result, 0, 1));
-        *is_current = format == POSTGRES_FORMAT && params_read_number(pq.getvalue(result, 0, 2)) != 0;
-    }
-    pq.clear(result);
-    if (format <= POSTGRES_FORMAT)
-        return MESH_OK;
-    return store_explain(why,
-                         "%s: the tables are from a newer version of Mesh (format %llu; this version supports %d): "
-                         "use that version, or another database",
-                         p->name, (unsigned long long)format, POSTGRES_FORMAT);
-}
-
-/* Adds mesh_rows_others to existing tables. Commits wait while it is built. It is skipped if this role does not own the
- * tables, or if another transaction keeps them locked; the next node that opens the store tries again. */
-static void postgres_add_index(struct postgres *p)
-{
-    mesh_reason why;
-    pq.clear(
-        postgres_run_script(p, p->conn,
-                            "DO $$ BEGIN IF to_regclass('mesh_rows_others') IS NULL THEN SET LOCAL lock_timeout='1s';"
-                            " PERFORM pg_advisory_xact_lock(7810775); " POSTGRES_OTHERS_INDEX "; END IF; END $$",
-                            NULL, &why));
-}
-
-int postgres_prepare_tables(struct postgres *p, bool may_create, mesh_reason *why)
-{
-    bool is_new, is_current;
-    int error = postgres_read_format(p, &is_new, &is_current, why);
-    if (is_current && may_create)
-        postgres_add_index(p);
-    if (error != MESH_OK || is_current)
-        return error;
-    if (!may_create) {
-        store_explain(why,
-                      is_new ? "%s is not a store: it has no tables of Mesh"
-                             : "%s: the tables are from an older version of Mesh: start a node once to upgrade them",
-                      p->name);
-        return MESH_EINVAL;
-    }
-    error = postgres_create(p, is_new, why);
-    return error ? error : postgres_read_format(p, &is_new, &is_current, why);
+    snprintf(statements, size, "%s%s%s%s%sCOMMIT", postgres_preamble, postgres_tables, postgres_upgrade,
+             postgres_function_of_rows, postgres_function);
+    return statements;
 }
