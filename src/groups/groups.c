@@ -106,16 +106,27 @@ void groups_connect(struct groups *g, const struct groups_transport *transport, 
 
 /* ---- scopes; with the lock ---- */
 
+static struct scope *groups_find_index(const struct groups *g, uint32_t index)
+{
+    struct scope *s = g->scopes;
+    while (s != NULL && s->index != index)
+        s = s->next;
+    return s;
+}
+
 static struct scope *groups_create_scope(struct groups *g, const char *name)
 {
     const size_t size = strlen(name) + 1;
     struct scope *s = must_calloc(1, sizeof *s + size);
     memcpy(s->name, name, size);
-    s->index = ++g->scope_count;
+    while (s->index == 0 || groups_find_index(g, s->index) != NULL) /* the numbers may have wrapped around */
+        s->index = ++g->last_index;
+    g->scope_count++;
     const struct pg_config config = {.service = &g->service,
                                      .name = s->name,
                                      .number = (uint64_t)s->index << 32 | PIDS_GROUPS,
                                      .ref_word = GROUPS_REF_WORD,
+                                     .last_ref = &g->last_ref,
                                      .max_own_groups = g->rt->max_relations,
                                      .key = g->key};
     s->pg = pg_create(&config);
@@ -134,15 +145,40 @@ static struct scope *groups_find_scope(const struct groups *g, mesh_bytes name)
     return s;
 }
 
+/* Ends the least recently used scope that has no local member or query. Returns false if there is none. */
+static bool groups_evict_scope(struct groups *g)
+{
+    struct scope **oldest = NULL;
+    for (struct scope **at = &g->scopes; *at != NULL; at = &(*at)->next)
+        if (*at != g->pubsub && (*at)->queries == 0 && !pg_has_local_members((*at)->pg))
+            oldest = at;
+    if (oldest == NULL)
+        return false;
+    struct scope *s = *oldest;
+    *oldest = s->next;
+    g->scope_count--;
+    trim_note_freed(g->rt, pg_count(s->pg).members);
+    pg_exit(s->pg);
+    pg_destroy(s->pg);
+    free(s);
+    return true;
+}
+
 struct scope *scope_get(struct groups *g, const char *name)
 {
-    struct scope *s = groups_find_scope(g, mesh_str(name));
-    if (s != NULL)
-        return s;
+    struct scope **at = &g->scopes;
+    while (*at != NULL && strcmp((*at)->name, name) != 0)
+        at = &(*at)->next;
+    struct scope *s = *at;
+    if (s != NULL) {
+        *at = s->next;
+        s->next = g->scopes;
+        return g->scopes = s;
+    }
     if (g->scope_count < GROUPS_SCOPES_MAX || strcmp(name, GROUPS_PUBSUB) == 0) /* topics need theirs */
         return groups_create_scope(g, name);
     limit_reached(g->rt->limits, LIMIT_SCOPES);
-    return NULL;
+    return groups_evict_scope(g) ? groups_create_scope(g, name) : NULL;
 }
 
 /* ---- peers ---- */
@@ -195,15 +231,12 @@ static bool groups_is_message(const struct control *c)
 /* Finds a scope by its pid's number or, if that is 0, by name. */
 static struct scope *groups_find_target(const struct groups *g, uint64_t number, mesh_bytes name)
 {
-    struct scope *s = g->scopes;
     if (number == 0)
         return name.len > 0 ? groups_find_scope(g, name) : NULL;
-    while (s != NULL && ((uint32_t)number != PIDS_GROUPS || s->index != number >> 32))
-        s = s->next;
-    return s;
+    return (uint32_t)number == PIDS_GROUPS ? groups_find_index(g, (uint32_t)(number >> 32)) : NULL;
 }
 
-/* Scopes and the topics pid live as long as the node, so monitors and links to them need no record. */
+/* Links and monitors are accepted without a record, except for the monitors that the pg protocol needs. */
 bool groups_deliver(struct groups *g, struct worker *w, mesh_bytes peer, uint64_t number, const struct control *c)
 {
     mesh_bytes name = {NULL, 0};
@@ -221,6 +254,8 @@ bool groups_deliver(struct groups *g, struct worker *w, mesh_bytes peer, uint64_
         pg_message(s->pg, peer, c->message);
     else if (s != NULL && c->kind == CONTROL_DOWN)
         pg_down(s->pg, peer, c);
+    else if (s != NULL && c->kind == CONTROL_MONITOR)
+        pg_monitored(s->pg, peer, c);
     if (s != NULL && s == g->pubsub)
         publish_refresh(g);
     if (s != NULL)
@@ -304,20 +339,19 @@ int groups_members(struct groups *g, const char *scope, mesh_term group, struct 
 {
     pthread_mutex_lock(&g->lock);
     struct scope *s = scope_get(g, scope);
-    const bool waits = s != NULL && !s->settled && !pg_is_settled(s->pg);
-    pthread_mutex_unlock(&g->lock);
-    if (s == NULL)
-        return MESH_ELIMIT;
-    if (waits) {
+    int rc = s != NULL ? MESH_OK : MESH_ELIMIT;
+    if (s != NULL && !s->settled && !pg_is_settled(s->pg)) {
         struct groups_first_query q = {g, s};
-        const int rc = task_blocking(g->rt, groups_settle, &q);
-        if (rc != MESH_OK)
-            return rc;
+        s->queries++;
+        pthread_mutex_unlock(&g->lock);
+        rc = task_blocking(g->rt, groups_settle, &q);
+        pthread_mutex_lock(&g->lock);
+        s->queries--;
     }
-    pthread_mutex_lock(&g->lock);
-    *view = pg_get_members(s->pg, group);
+    if (rc == MESH_OK && (*view = pg_get_members(s->pg, group)) == NULL)
+        rc = MESH_ENOMEM;
     pthread_mutex_unlock(&g->lock);
-    return *view != NULL ? MESH_OK : MESH_ENOMEM;
+    return rc;
 }
 
 /* ---- sending ---- */

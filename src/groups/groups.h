@@ -1,8 +1,9 @@
 /* Cluster-wide process groups (Erlang's pg) and publish/subscribe topics (Phoenix.PubSub).
  *
- * A pg *scope* (otp/pg.h) starts on first use and lives as long as the node. Peers see it as a process with a name and
- * a pid, but no local process exists: its messages go to groups_deliver, on the link's worker. One lock guards all
- * scopes.
+ * A pg *scope* (otp/pg.h) starts on its first local use, never at a peer's request. Without local members it only
+ * caches those of the peers, so at GROUPS_SCOPES_MAX the least recently used of these is evicted. Peers see a scope as
+ * a process with a name and a pid, but no local process exists: its messages go to groups_deliver, on the link's
+ * worker. One lock guards all scopes.
  *
  * For topics, one pid per node receives {forward_to_local, Topic, Message, Dispatcher} and delivers it to the local
  * subscribers, so a message crosses to each node once. Here that pid is PIDS_TOPICS. It has the name of the PubSub's

@@ -29,8 +29,9 @@ struct subscriber_nodes {
 struct scope {
     struct scope *next;
     struct pg *pg;
-    uint32_t index;
-    bool settled; /* the first query has finished waiting */
+    uint32_t index;   /* the serial of its pid */
+    uint32_t queries; /* that wait for the peers, and so keep it from being evicted */
+    bool settled;     /* the first query has finished waiting */
     char name[];
 };
 
@@ -47,8 +48,9 @@ struct groups {
 
     pthread_mutex_t lock; /* guards the fields below and the scopes */
     pthread_cond_t changed;
-    struct scope *scopes;
-    uint32_t scope_count;
+    struct scope *scopes; /* most recently used first */
+    uint32_t scope_count, last_index;
+    uint64_t last_ref;
     struct groups_peer *peers;
     struct scope *pubsub; /* Phoenix.PubSub; NULL until the topics are first used */
     uint32_t pool;        /* number of adapter groups that the topics pid has joined */
@@ -60,7 +62,8 @@ struct groups {
 
 #define GROUPS_PUBSUB "Elixir.Phoenix.PubSub"
 
-/* Finds or starts a scope. Returns NULL if there are too many. Requires the lock. */
+/* Finds or starts a scope. Returns NULL if there are too many in use. Requires the lock, and may evict another scope.
+ */
 struct scope *scope_get(struct groups *g, const char *name);
 
 void publish_init(struct groups *g);

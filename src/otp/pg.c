@@ -1,6 +1,7 @@
 /* The pg protocol between the scope processes of different nodes. pg.h describes the messages. */
 #include "otp/pg_state.h"
 
+#include <assert.h>
 #include <stdlib.h>
 
 #include "base/alloc.h"
@@ -26,6 +27,7 @@ struct pg *pg_create(const struct pg_config *config)
 
 static void pg_drop_peer(struct hash_node *b)
 {
+    mesh_buf_fini(&((struct pg_peer *)b)->watcher);
     free(b);
 }
 
@@ -101,11 +103,11 @@ static void pg_discover(const struct pg *pg, const struct pg_peer *p)
     mesh_buf_fini(&message);
 }
 
-/* Monitors the peer's scope process, by pid if known, otherwise by name. Returns the reference number. */
-static uint64_t pg_monitor(struct pg *pg, const struct pg_peer *p)
+/* Sends a CONTROL_MONITOR or CONTROL_DEMONITOR with a reference number to the peer's scope process. */
+static void pg_send_monitor(const struct pg *pg, const struct pg_peer *p, enum control_kind kind, uint64_t number,
+                            bool by_pid)
 {
     const struct service *s = pg->config.service;
-    const uint64_t number = ++pg->last_ref;
     mesh_ref ref = {.creation = s->creation,
                     .count = 3,
                     .words = {(uint32_t)number & 0x3ffff, (uint32_t)(number >> 18), pg->config.ref_word}};
@@ -116,12 +118,12 @@ static uint64_t pg_monitor(struct pg *pg, const struct pg_peer *p)
     memcpy(ref.node, s->self, sizeof s->self);
     int built = service_put_pid(s, &from, pg->config.number);
     built = built ? built : mesh_put_ref(&r, &ref);
-    if (built == MESH_OK && p->process.number != 0)
+    if (built == MESH_OK && by_pid)
         built = mesh_put_pid(&to, &p->process);
     else if (built == MESH_OK)
         built = mesh_put_atom(&to, mesh_str(pg->config.name));
     const struct control c = {
-        .kind = CONTROL_MONITOR, .from = mesh_buf_term(&from), .to = mesh_buf_term(&to), .ref = mesh_buf_term(&r)};
+        .kind = kind, .from = mesh_buf_term(&from), .to = mesh_buf_term(&to), .ref = mesh_buf_term(&r)};
     if (built == MESH_OK)
         s->actions->send(s->context, mesh_str(p->name), &c);
     else
@@ -129,7 +131,47 @@ static uint64_t pg_monitor(struct pg *pg, const struct pg_peer *p)
     mesh_buf_fini(&from);
     mesh_buf_fini(&to);
     mesh_buf_fini(&r);
+}
+
+/* Monitors the peer's scope process, by pid if known, otherwise by name. Returns the reference number. */
+static uint64_t pg_monitor(struct pg *pg, const struct pg_peer *p)
+{
+    const uint64_t number = ++*pg->config.last_ref;
+    pg_send_monitor(pg, p, CONTROL_MONITOR, number, p->process.number != 0);
     return number;
+}
+
+/* Fires the monitor that the peer's scope process has on this scope. */
+static void pg_send_down(const struct pg *pg, const struct pg_peer *p)
+{
+    const struct service *s = pg->config.service;
+    mesh_buf own, watcher;
+    mesh_buf_init(&own);
+    mesh_buf_init(&watcher);
+    if (service_put_pid(s, &own, pg->config.number) == MESH_OK && mesh_put_pid(&watcher, &p->process) == MESH_OK)
+        service_noproc(s, mesh_str(p->name),
+                       &(struct control){.kind = CONTROL_MONITOR,
+                                         .from = mesh_buf_term(&watcher),
+                                         .to = mesh_buf_term(&own),
+                                         .ref = mesh_buf_term(&p->watcher)});
+    else
+        s->actions->disconnect(s->context, mesh_str(p->name));
+    mesh_buf_fini(&own);
+    mesh_buf_fini(&watcher);
+}
+
+void pg_exit(struct pg *pg)
+{
+    assert(!pg_has_local_members(pg));
+    for (struct list *at = pg->peers.next; at != &pg->peers; at = at->next) {
+        const struct pg_peer *p = container_of(at, struct pg_peer, in);
+        if (p->name_monitor != 0 && !p->is_mesh)
+            pg_send_monitor(pg, p, CONTROL_DEMONITOR, p->name_monitor, false);
+        if (p->pid_monitor != 0)
+            pg_send_monitor(pg, p, CONTROL_DEMONITOR, p->pid_monitor, true);
+        if (p->watcher.len > 0)
+            pg_send_down(pg, p);
+    }
 }
 
 /* Appends a list of local pids. */
@@ -220,6 +262,7 @@ void pg_peer_up(struct pg *pg, mesh_bytes peer, bool is_mesh)
     p->hashed.hash = pg_hash_name(pg, peer);
     p->is_mesh = is_mesh;
     list_init(&p->sets);
+    mesh_buf_init(&p->watcher);
     memcpy(p->name, peer.data, peer.len);
     if (!hash_table_add(&pg->by_name, &p->hashed)) {
         free(p);
@@ -238,13 +281,14 @@ void pg_peer_down(struct pg *pg, mesh_bytes peer)
     pg_clear(pg, p);
     list_remove(&p->in);
     hash_table_remove(&pg->by_name, &p->hashed);
-    free(p);
+    pg_drop_peer(&p->hashed);
 }
 
 /* Resets the peer's state for a new scope process. */
 static void pg_reset_peer(struct pg *pg, struct pg_peer *p, const mesh_pid *process)
 {
     pg_clear(pg, p);
+    mesh_buf_clear(&p->watcher);
     p->process = *process;
     p->sync_sent = false;
     p->pid_monitor = p->is_mesh ? 0 : pg_monitor(pg, p);
@@ -258,13 +302,28 @@ void pg_down(struct pg *pg, mesh_bytes peer, const struct control *down)
     if (p == NULL || mesh_read_ref(&r, &ref) != MESH_OK || ref.count != 3)
         return;
     const uint64_t number = (uint64_t)ref.words[1] << 18 | ref.words[0];
-    if (number == p->name_monitor)
+    if (number == p->name_monitor && number != 0) {
         p->settled = true;
+        p->name_monitor = 0;
+    }
     if (number != p->pid_monitor || number == 0)
         return;
     pg_clear(pg, p);
+    mesh_buf_clear(&p->watcher);
     p->process.number = p->pid_monitor = 0;
     p->sync_sent = false;
+}
+
+void pg_monitored(struct pg *pg, mesh_bytes peer, const struct control *monitor)
+{
+    struct pg_peer *p = pg_peer_find(pg, peer);
+    mesh_pid from;
+    if (p == NULL || p->is_mesh || p->process.number == 0 || mesh_match(monitor->from, "~p", &from) != MESH_OK ||
+        !mesh_pid_equal(&from, &p->process))
+        return;
+    mesh_buf_clear(&p->watcher);
+    if (mesh_put_term(&p->watcher, monitor->ref) != MESH_OK)
+        pg->counts.dropped++;
 }
 
 /* ---- incoming messages ------------------------------------------------------------------------------------------- */
@@ -446,6 +505,11 @@ bool pg_is_settled(const struct pg *pg)
         if (!container_of(at, struct pg_peer, in)->settled)
             return false;
     return true;
+}
+
+bool pg_has_local_members(const struct pg *pg)
+{
+    return pg->own.count > 0;
 }
 
 bool pg_has(const struct pg *pg, mesh_term group)

@@ -11,10 +11,10 @@
  * This is the protocol of OTP 24 to 28. OTP 29 announces a newer one with {discover, Scope, 1} and falls back to this
  * one for peers that send no version.
  *
- * struct pg is the state machine of one scope process. It lives as long as its node, so monitors on it need not be
- * tracked; a BEAM's scope process can exit earlier and is monitored. A peer receives changes only after the sync,
- * because pg crashes on a leave for an unknown group. See service.h for events, actions, threading and send
- * failures. */
+ * struct pg is the state machine of one scope process. It exits before its node only without local members, so C nodes
+ * need not monitor each other's; a BEAM's scope process can exit at any time and is monitored. A peer receives changes
+ * only after the sync, because pg crashes on a leave for an unknown group. See service.h for events, actions, threading
+ * and send failures. */
 #ifndef OTP_PG_H
 #define OTP_PG_H
 
@@ -28,6 +28,7 @@ struct pg_config {
     const char *name;              /* must outlive the scope */
     uint64_t number;               /* reserved pid number of the scope process */
     uint32_t ref_word;             /* reserved third word of the scope's references */
+    uint64_t *last_ref;            /* shared by a node's scopes: a BEAM finds a monitor on a name by its reference */
     uint32_t max_own_groups;       /* of one local process; 0: no limit */
     struct siphash_key key;        /* random */
 };
@@ -36,6 +37,10 @@ struct pg;
 
 struct pg *pg_create(const struct pg_config *config);
 void pg_destroy(struct pg *pg);
+
+/* Ends the monitors between the scope and BEAM nodes, which would otherwise keep records of it. The scope must have no
+ * local members. Only pg_destroy may follow, and a later scope of this name needs another pid. */
+void pg_exit(struct pg *pg);
 
 /* ---- Events ---- */
 
@@ -48,6 +53,9 @@ void pg_message(struct pg *pg, mesh_bytes peer, mesh_term message);
 
 /* Handles a CONTROL_DOWN addressed to the scope. */
 void pg_down(struct pg *pg, mesh_bytes peer, const struct control *down);
+
+/* Handles a CONTROL_MONITOR addressed to the scope. Only that of the peer's scope process is recorded. */
+void pg_monitored(struct pg *pg, mesh_bytes peer, const struct control *monitor);
 
 /* ---- Local processes, by pid number ---- */
 
@@ -66,6 +74,8 @@ uint32_t pg_count_groups_of(const struct pg *pg, uint64_t number);
 
 /* Returns whether every peer has sent its members or is known to lack the scope. */
 bool pg_is_settled(const struct pg *pg);
+
+bool pg_has_local_members(const struct pg *pg);
 
 /* Returns whether a group has members. */
 bool pg_has(const struct pg *pg, mesh_term group);

@@ -15,8 +15,9 @@ struct pg_peer {
     bool is_mesh;
     bool settled;          /* has sent its members, or lacks the scope */
     bool sync_sent;        /* has been sent the local members */
-    uint64_t name_monitor; /* monitor on the scope's name; fires if the name is unregistered */
+    uint64_t name_monitor; /* monitor on the scope's name; fires if the name is unregistered, and is then 0 */
     uint64_t pid_monitor;  /* monitor on the scope's pid, or 0 */
+    mesh_buf watcher;      /* the reference of the scope process's monitor on this scope; empty if it has none */
     mesh_pid process;      /* the scope process; number is 0 if unknown */
     char name[NAME_MAX_BYTES + 1];
 };
@@ -50,7 +51,6 @@ struct pg {
     struct hash_table groups, own, by_name;
     struct list peers; /* without `self` */
     struct pg_peer self;
-    uint64_t last_ref;
     struct pg_counts counts;
 };
 

@@ -4,8 +4,10 @@
  * joins the group of that name, delivers incoming messages to local subscribers, and forwards broadcasts to the other
  * members. */
 #include <sched.h>
+#include <stdio.h>
 #include <string.h>
 
+#include "groups/groups.h"
 #include "system/distribution/pair.h"
 
 #define C_NODE "c@127.0.0.1"
@@ -129,6 +131,34 @@ static void scopes_have_separate_members(void **state)
     mesh_buf_fini(&group);
 }
 
+static size_t count_members(struct pair *p, const char *scope)
+{
+    const mesh_term room = {.data = (const uint8_t *)"w\4room", .len = 6};
+    size_t count = 0;
+    assert_int_equal(mesh_group_members(p->node, scope, room, NULL, 0, &count), MESH_OK);
+    return count;
+}
+
+/* Each first query is a round trip to the BEAM, so its earlier signals have arrived when the query returns. */
+static void an_evicted_scope_leaves_no_monitors_on_the_beam(void **state)
+{
+    static const char monitors[] =
+        "sys:get_state(brief), [{_, Out}, {_, In}] = process_info(whereis(brief), "
+        "[monitors, monitored_by]), {length([P || {process, P} <- Out, node(P) =/= node()]), length(In)}";
+    struct pair *p = pair_of(state);
+    char scope[16];
+    expect(p, "{ok, _} = pg:start(brief), pg:join(brief, room, self())", "ok");
+    assert_int_equal(count_members(p, "brief"), 1);
+    assert_int_equal(count_members(p, "unknown"), 0);
+    expect(p, monitors, "{1,2}");
+    for (int i = 0; i <= GROUPS_SCOPES_MAX; i++) {
+        snprintf(scope, sizeof scope, "scope_%d", i);
+        assert_int_equal(count_members(p, scope), 0);
+    }
+    expect(p, monitors, "{0,0}");
+    assert_int_equal(count_members(p, "brief"), 1);
+}
+
 static void topics_interoperate_with_phoenix_pubsub(void **state)
 {
     struct pair *p = pair_of(state);
@@ -174,6 +204,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(c_and_beam_processes_share_a_group),
                                        cmocka_unit_test(scopes_have_separate_members),
+                                       cmocka_unit_test(an_evicted_scope_leaves_no_monitors_on_the_beam),
                                        cmocka_unit_test(topics_interoperate_with_phoenix_pubsub),
                                        cmocka_unit_test(members_of_a_killed_node_are_removed)};
     return cmocka_run_group_tests(tests, start, pair_stop);

@@ -7,6 +7,7 @@
 
 #include <mesh_test.h>
 
+#include "base/limits.h"
 #include "node/node.h"
 #include "rounds.h"
 #include "unit/check.h"
@@ -216,6 +217,30 @@ static void groups_are_known_on_all_nodes(void **state)
     assert_int_equal(members(nodes[1], "{:room, 1}"), 8 - heard[3]);
 }
 
+static void an_evicted_scope_learns_its_members_again(void **state)
+{
+    const mesh_term group = {.data = (const uint8_t *)"w\1g", .len = 3};
+    char scope[16];
+    size_t count;
+    (void)state;
+    assert_int_equal(mesh_unregister_capabilities(nodes[0], (const char *[]){"listeners"}, 1), MESH_OK);
+    ask(nodes[0], "a", "{:join, :g}");
+    mesh_test_settle();
+    assert_int_equal(members(nodes[0], ":g"), 1);
+    for (int i = 0; i < GROUPS_SCOPES_MAX; i++) {
+        snprintf(scope, sizeof scope, "scope_%d", i);
+        assert_int_equal(mesh_group_members(nodes[0], scope, group, NULL, 0, &count), MESH_OK);
+    }
+    assert_int_equal(limit_count(nodes[0]->runtime.limits, LIMIT_SCOPES), 1);
+    assert_true(nodes[1]->groups->scope_count <= 1); /* a peer's queries start no scope */
+    ask(nodes[0], "b", "{:join, :g}");
+    mesh_test_settle();
+    assert_int_equal(members(nodes[0], ":g"), 2);
+    ask(nodes[0], "a", "{:leave, :g}");
+    mesh_test_settle();
+    assert_int_equal(members(nodes[0], ":g"), 1);
+}
+
 static void invalid_arguments_are_rejected(void **state)
 {
     size_t count;
@@ -238,8 +263,9 @@ static void invalid_arguments_are_rejected(void **state)
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
-    const struct CMUnitTest tests[] = {TEST(a_published_message_crosses_to_each_node_once),
-                                       TEST(a_subscription_lasts_as_long_as_its_process),
-                                       TEST(groups_are_known_on_all_nodes), TEST(invalid_arguments_are_rejected)};
+    const struct CMUnitTest tests[] = {
+        TEST(a_published_message_crosses_to_each_node_once), TEST(a_subscription_lasts_as_long_as_its_process),
+        TEST(groups_are_known_on_all_nodes), TEST(an_evicted_scope_learns_its_members_again),
+        TEST(invalid_arguments_are_rejected)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

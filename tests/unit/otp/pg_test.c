@@ -14,7 +14,7 @@ enum { NODES = 3, SCOPE = 32, QUEUE = 1 << 14 };
 struct node {
     struct service service;
     struct pg *pg; /* NULL: it has no such scope */
-    uint64_t lives;
+    uint64_t lives, last_ref;
 };
 
 struct letter {
@@ -57,8 +57,12 @@ static const struct service_actions actions = {.send = on_send};
 
 static void start(struct node *n)
 {
-    const struct pg_config config = {
-        .service = &n->service, .name = "pg", .number = ++n->lives << 32 | SCOPE, .ref_word = 2, .key = {1, 2}};
+    const struct pg_config config = {.service = &n->service,
+                                     .name = "pg",
+                                     .number = ++n->lives << 32 | SCOPE,
+                                     .ref_word = 2,
+                                     .last_ref = &n->last_ref,
+                                     .key = {1, 2}};
     n->pg = pg_create(&config);
     for (size_t i = 0; i < NODES; i++)
         if (&nodes[i] != n)

@@ -124,15 +124,42 @@ static void subscriptions_and_groups_are_limited_for_each_process(void **state)
     assert_int_equal(reached(LIMIT_SUBSCRIPTIONS), 4);
 }
 
+static void join_too_many_scopes(mesh_process *self)
+{
+    for (int i = 0; i <= GROUPS_SCOPES_MAX; i++)
+        assert_int_equal(mesh_group_join(self, name_of(i), term_of(0)), i < GROUPS_SCOPES_MAX ? MESH_OK : MESH_ELIMIT);
+}
+
+static void leave_one_scope(mesh_process *self)
+{
+    assert_int_equal(mesh_group_leave(self, name_of(7), term_of(0)), MESH_OK);
+}
+
+static size_t members_in(const char *scope)
+{
+    size_t count;
+    assert_int_equal(mesh_group_members(node, scope, term_of(0), NULL, 0, &count), MESH_OK);
+    return count;
+}
+
+static void only_scopes_with_local_members_use_up_the_limit(void **state)
+{
+    (void)state;
+    perform("a", join_too_many_scopes);
+    assert_int_equal(reached(LIMIT_SCOPES), 1);
+    perform("a", leave_one_scope);
+    for (int i = 1; i <= 10; i++)
+        assert_int_equal(members_in(name_of(GROUPS_SCOPES_MAX + i)), 0);
+    assert_int_equal(node->groups->scope_count, GROUPS_SCOPES_MAX);
+    assert_int_equal(reached(LIMIT_SCOPES), 11);
+    assert_int_equal(members_in(name_of(0)), 1);
+}
+
 static void the_scope_of_topics_is_beyond_the_limit(void **state)
 {
     (void)state;
-    size_t count;
-    for (int i = 0; i <= GROUPS_SCOPES_MAX; i++)
-        assert_int_equal(mesh_group_members(node, name_of(i), term_of(0), NULL, 0, &count),
-                         i < GROUPS_SCOPES_MAX ? MESH_OK : MESH_ELIMIT);
-    assert_int_equal(reached(LIMIT_SCOPES), 1);
-    assert_int_equal(mesh_group_members(node, "Elixir.Phoenix.PubSub", term_of(0), NULL, 0, &count), MESH_OK);
+    perform("a", join_too_many_scopes);
+    assert_int_equal(members_in("Elixir.Phoenix.PubSub"), 0);
 }
 
 static void subscribe(mesh_process *self)
@@ -224,6 +251,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(monitors_are_limited, set_up, tear_down),
         cmocka_unit_test_setup_teardown(subscriptions_and_groups_are_limited_for_each_process, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(only_scopes_with_local_members_use_up_the_limit, set_up, tear_down),
         cmocka_unit_test_setup_teardown(the_scope_of_topics_is_beyond_the_limit, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_full_node_refuses_signals_to_a_full_mailbox_except_a_kill, set_up, tear_down),
         cmocka_unit_test_setup_teardown(publications_from_other_nodes_have_a_bounded_queue, set_up, tear_down),
