@@ -65,7 +65,9 @@ static enum spawn_outcome diagnostics_do_crashing(struct functions *f, mesh_term
     (void)args;
     items_init(&crashes);
     for (size_t i = 0; backoff_culprit_at(&rt->backoff, i, &culprit, id); i++) {
-        const struct class *class = rt->class_by_index[culprit.class_index];
+        const struct class *class = runtime_class_at(rt, culprit.class_index);
+        if (class == NULL)
+            continue;
         const mesh_bytes name = {id, culprit.id_len};
         const uint64_t ago_ms = now_ns > culprit.last_ns ? (now_ns - culprit.last_ns) / 1000000 : 0;
         ITEMS_ADD(&crashes, "%{capability: ~s, module: ~s, id: ~b, crashes: ~u, ago_ms: ~u, backs_off: ~o}",

@@ -33,8 +33,8 @@ static void search_exact(struct runtime *rt, mesh_bytes id, struct item_list *fo
     mesh_buf snapshot;
     mesh_buf_init(&snapshot);
     for (uint32_t i = 0; i < classes && id.len > 0 && found->count < FUNCTIONS_FOUND_MAX; i++) {
-        const struct class *class = rt->class_by_index[i];
-        if (class->absent || class->capability->supervised)
+        const struct class *class = runtime_class_at(rt, i);
+        if (class == NULL || class->capability->supervised)
             continue;
         const mesh_store_key key = search_key(class, id);
         const bool alive = route_number(rt, class, id) != 0;

@@ -212,7 +212,8 @@ static void dashboard_consider_by_id(struct dashboard_selection *c, uint32_t fro
     struct process_scan_entry p;
     const uint32_t classes = atomic_load_explicit(&rt->class_count, memory_order_acquire);
     for (uint32_t i = 0; c->search.data != NULL && i < classes; i++) {
-        const uint64_t number = route_number(rt, rt->class_by_index[i], c->search);
+        const struct class *class = runtime_class_at(rt, i);
+        const uint64_t number = class != NULL ? route_number(rt, class, c->search) : 0;
         if (number != 0 && (uint32_t)number >= from_slot && process_scan_inspect(rt, number, &p))
             dashboard_consider(c, &p);
     }

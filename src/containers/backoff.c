@@ -76,7 +76,7 @@ static void backoff_count(struct backoff *b, uint32_t class_index, mesh_bytes id
             e = &set[i];
     }
     if (e->hash != hash)
-        *e = (struct backoff_entry){.hash = hash};
+        *e = (struct backoff_entry){.hash = hash, .class_index = class_index};
     /* A crash long after the last delay has ended restarts the count. Workers' clocks can differ by one handler's
      * duration, so the time is clamped to be monotonic. */
     uint64_t window = BACKOFF_WINDOW_NS + (e->crashes > BACKOFF_FREE ? BACKOFF_MAX_NS : 0);
@@ -131,5 +131,23 @@ void backoff_forget(struct backoff *b, uint32_t class_index, mesh_bytes id)
     for (int i = 0; i < BACKOFF_WAYS; i++)
         if (set[i].hash == hash)
             set[i] = (struct backoff_entry){0};
+    spin_unlock(&b->lock);
+}
+
+void backoff_forget_class(struct backoff *b, uint32_t class_index)
+{
+    if (atomic_load_explicit(&b->noted, memory_order_relaxed) == 0)
+        return;
+    spin_lock(&b->lock);
+    for (size_t i = 0; i < BACKOFF_ENTRIES; i++)
+        if (b->entries[i].hash != 0 && b->entries[i].class_index == class_index)
+            b->entries[i] = (struct backoff_entry){0};
+    size_t kept = 0; /* the used entries must stay in front */
+    for (size_t i = 0; i < BACKOFF_CULPRITS; i++)
+        if (b->culprits[i].crashes > 0 && b->culprits[i].class_index != class_index) {
+            memmove(b->culprit_ids[kept], b->culprit_ids[i], b->culprits[i].id_len);
+            b->culprits[kept++] = b->culprits[i];
+        }
+    memset(b->culprits + kept, 0, (BACKOFF_CULPRITS - kept) * sizeof *b->culprits);
     spin_unlock(&b->lock);
 }

@@ -25,6 +25,7 @@ struct backoff_entry {
     uint64_t hash;    /* of class and id; 0 if unused */
     uint64_t last_ns; /* time of the last crash */
     uint32_t crashes; /* consecutive */
+    uint32_t class_index;
 };
 
 /* One of the last BACKOFF_CULPRITS ids to crash, whose text is kept for operators. */
@@ -59,6 +60,9 @@ bool backoff_refuses(struct backoff *b, uint32_t class_index, mesh_bytes id, uin
 
 /* Clears the id's delay and crash count. */
 void backoff_forget(struct backoff *b, uint32_t class_index, mesh_bytes id);
+
+/* Forgets all crashes of a class, whose index may then be reused. */
+void backoff_forget_class(struct backoff *b, uint32_t class_index);
 
 /* Copies an entry of the unordered list of recent crashes, and its id. Returns false if index is past the end. */
 bool backoff_culprit_at(struct backoff *b, size_t index, struct backoff_culprit *culprit, char id[MESH_ID_MAX]);

@@ -75,7 +75,7 @@ static void awake_scan_capability(struct awake_pass *pass, struct capability *ca
     pass->incomplete = pass->incomplete || rc != MESH_OK;
 }
 
-/* Returns the list of capabilities, which only grows in front, or NULL if no module has marks. */
+/* Returns the list of capabilities, or NULL if no module has marks. */
 static struct capability *awake_capabilities(struct runtime *rt)
 {
     pthread_mutex_lock(&rt->lock);

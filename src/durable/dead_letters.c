@@ -33,7 +33,7 @@ static void dead_letters_report(struct coroutine *c, const struct letter_dead *d
 {
     struct actor *a = c->self.actor;
     char printed[256];
-    stats_count(worker_stats(c->worker, a->class->index), COUNT_DEAD_LETTERS);
+    stats_count(worker_stats(c->worker, class_index_of(a->class)), COUNT_DEAD_LETTERS);
     log_write(&c->self.runtime->log, MESH_LOG_ERROR, "message given up; kept as a dead letter",
               log_name("module", a->class->module_name), log_name("capability", a->class->capability_name),
               log_bytes("id", (mesh_bytes){actor_id(a), a->id_len}),

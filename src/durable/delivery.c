@@ -374,7 +374,7 @@ void delivery_record_failure(struct coroutine *c, mesh_term reason, bool started
     /* A stopping node fails the handler's calls, which is not the fault of the message. */
     if (started && !atomic_load_explicit(&c->self.runtime->stopping, memory_order_relaxed)) {
         attempts_on_failure(&d->attempt.history, &d->policy, clock_wall_ms());
-        stats_count(worker_stats(c->worker, a->class->index), COUNT_FAILED_ATTEMPTS);
+        stats_count(worker_stats(c->worker, class_index_of(a->class)), COUNT_FAILED_ATTEMPTS);
     } else {
         attempts_on_failed_start(&d->attempt.history, &d->policy, clock_wall_ms());
     }

@@ -21,6 +21,7 @@
 #include "runtime/classes.h"
 #include "runtime/incoming.h"
 #include "runtime/runtime.h"
+#include "runtime/shard_table.h"
 #include "runtime/sweep.h"
 #include "runtime/task.h"
 #include "runtime/worker.h"
@@ -432,7 +433,7 @@ static void due_on_later_result(void *context, const struct store_due *due)
 }
 
 /* Sets a bitmap of the store's shards that match the capability's shards held here. Returns false if none is held. */
-static bool due_held_shards(const struct capability *cap, uint64_t held[STORE_SHARD_WORDS])
+static bool due_held_shards(struct capability *cap, uint64_t held[STORE_SHARD_WORDS])
 {
     const uint32_t count = cap->shards > STORE_SHARDS ? cap->shards : STORE_SHARDS;
     /* else the two numberings do not map to each other */
@@ -440,8 +441,7 @@ static bool due_held_shards(const struct capability *cap, uint64_t held[STORE_SH
     bool any = false;
     memset(held, 0, STORE_SHARD_WORDS * sizeof *held);
     for (uint32_t i = 0; i < count; i++) {
-        struct local_shard *row = &cap->local_shards[i % cap->shards];
-        spin_lock(&row->lock);
+        struct local_shard *row = shard_lock(cap, i % cap->shards);
         const bool is = row->held;
         spin_unlock(&row->lock);
         held[i % STORE_SHARDS / 64] |= (uint64_t)is << i % 64;

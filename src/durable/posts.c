@@ -467,7 +467,7 @@ static void posts_fail(struct coroutine *c, const struct message *m, struct post
         text = mesh_str(mesh_error_name(error));
     snprintf(reason, sizeof reason, "%.*s", (int)(text.len < sizeof reason ? text.len : sizeof reason),
              (const char *)text.data);
-    stats_count(worker_stats(c->worker, c->self.actor->class->index), COUNT_POST_RETRIES);
+    stats_count(worker_stats(c->worker, class_index_of(c->self.actor->class)), COUNT_POST_RETRIES);
     if (queue->failures == POSTS_DOUBLINGS || delay_ms >= POSTS_WAITING_MS)
         posts_report_waiting(c, number, v, reason);
     if (error == MESH_ECRASHED && v->crashes < POSTS_CRASHES) {

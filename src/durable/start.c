@@ -34,7 +34,7 @@ static int durable_run_restore(struct coroutine *c, struct actor *a, mesh_term s
     struct worker *w = process_after_user(c);
     if (rc != MESH_OK)
         return MESH_EINIT;
-    stats_count(worker_stats(w, a->class->index), COUNT_RESTORES);
+    stats_count(worker_stats(w, class_index_of(a->class)), COUNT_RESTORES);
     return MESH_OK;
 }
 
@@ -93,7 +93,7 @@ uint32_t durable_start_delay_ms(struct runtime *rt, struct actor *a)
     const uint64_t remaining_ms = quarantine_look_up(rt, a->class, id, 0).remaining_ms;
     if (remaining_ms > 0)
         return remaining_ms < DURABLE_QUARANTINE_POLL_MS ? (uint32_t)remaining_ms : DURABLE_QUARANTINE_POLL_MS;
-    if (!actor_is_dormant(a) || !backoff_refuses(&rt->backoff, a->class->index, id, clock_now_ns()))
+    if (!actor_is_dormant(a) || !backoff_refuses(&rt->backoff, class_index_of(a->class), id, clock_now_ns()))
         return 0;
     return DURABLE_BACKOFF_POLL_MS;
 }

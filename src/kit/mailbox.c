@@ -6,11 +6,12 @@
 #include "placement/phash2.h"
 #include "runtime/actor.h"
 #include "runtime/runtime.h"
+#include "runtime/shard_table.h"
 
 static struct actor *mailbox_find(const struct class *class, mesh_bytes id)
 {
-    const struct capability *cap = class->capability;
-    const struct local_shard *local = &cap->local_shards[phash2_range(id, cap->shards)];
+    struct capability *cap = class->capability;
+    const struct local_shard *local = shard_at(cap, phash2_range(id, cap->shards));
     for (uint32_t i = 0; i < local->count; i++) {
         struct actor *a = local->actors[i];
         if (a->class == class && a->id_len == id.len && memcmp(actor_id(a), id.data, id.len) == 0)

@@ -11,6 +11,7 @@
 #include "base/log.h"
 #include "durable/due.h"
 #include "node/membership.h"
+#include "node/membership_view.h"
 #include "node/node.h"
 #include "node/quarantine_store.h"
 #include "node/services/name_list.h"
@@ -23,6 +24,7 @@ struct capability_entry {
     struct capability *capability;
     mesh_capability_options options;
     struct ring *ring; /* NULL after the capability was removed */
+    uint64_t removal;  /* the value of caps->removals after that */
 };
 
 void capabilities_init(struct capabilities *caps, struct runtime *rt)
@@ -129,11 +131,27 @@ static int capabilities_may_add(struct capabilities *caps, const char *name, con
     if (caps->membership != NULL && !rights_may_serve_here(caps->membership->node->rights, mesh_str(name)))
         return MESH_EDENIED;
     struct capability_entry **at = capabilities_find(caps, name, &found);
-    if (!found)
-        return MESH_OK;
-    bool fits = (*at)->ring == NULL ? (*at)->capability->shards == options->shards /* its shard lists outlive removal */
-                                    : keep || capabilities_same_options(&(*at)->options, options);
-    return fits ? MESH_OK : MESH_EEXISTS;
+    if (found && (*at)->ring != NULL)
+        return keep || capabilities_same_options(&(*at)->options, options) ? MESH_OK : MESH_EEXISTS;
+    const struct capability *earlier = runtime_capability(caps->runtime, name);
+    return earlier == NULL || earlier->shards == options->shards ? MESH_OK : MESH_EEXISTS;
+}
+
+/* Retires the removed capabilities that are old, or all if classes are scarce. One that still has processes, or that
+ * another node has, is left to a later call. Requires the lock. */
+static void capabilities_retire_removed(struct capabilities *caps)
+{
+    const uint64_t kept = runtime_classes_listed(caps->runtime) <= CLASSES_MAX / 2 ? CAPABILITIES_REMOVED_KEPT : 0;
+    for (struct capability_entry *e, **at = &caps->entries; (e = *at) != NULL;) {
+        if (e->ring == NULL && caps->removals - e->removal >= kept &&
+            (caps->membership == NULL || !membership_has_capability(caps->membership, e->capability->name)) &&
+            runtime_retire_capability(caps->runtime, e->capability)) {
+            *at = e->next;
+            free(e);
+        } else {
+            at = &e->next;
+        }
+    }
 }
 
 /* A node announces all its capabilities in one cluster message, which limits their number. Requires the lock. */
@@ -162,6 +180,7 @@ int capabilities_add(struct capabilities *caps, const char *const *names, size_t
     struct ring *ring = NULL;
     int rc = capabilities_make_ring(caps, options, &ring);
     pthread_mutex_lock(&caps->lock);
+    capabilities_retire_removed(caps);
     for (size_t i = 0; i < count && rc == MESH_OK; i++)
         rc = capabilities_may_add(caps, names[i], options, keep);
     rc = rc == MESH_OK ? capabilities_have_room(caps, names, count) : rc;
@@ -181,6 +200,20 @@ void capabilities_announce_store(struct capabilities *caps)
     pthread_mutex_unlock(&caps->lock);
 }
 
+/* Ends the holds on a removed capability's shards, and waits for its idle processes to end. */
+static void capabilities_close(struct capabilities *caps, struct capability *capability)
+{
+    if (caps->membership != NULL) {
+        membership_unregister(caps->membership, capability->name, caps->runtime->options.drain_ms);
+        return;
+    }
+    struct wait_group *idle = wait_group_create();
+    for (uint32_t shard = 0; shard < capability->shards; shard++)
+        shard_close(caps->runtime, capability, shard, idle);
+    wait_group_wait(idle, caps->runtime->options.drain_ms);
+    wait_group_unref(idle);
+}
+
 int capabilities_remove(struct capabilities *caps, const char *name)
 {
     struct capability *capability = NULL;
@@ -190,19 +223,15 @@ int capabilities_remove(struct capabilities *caps, const char *name)
         capability = e->capability;
         ring_release(e->ring);
         e->ring = NULL;
+        e->removal = ++caps->removals;
     }
     pthread_mutex_unlock(&caps->lock);
     if (capability == NULL)
         return MESH_OK;
-    if (caps->membership != NULL) {
-        membership_unregister(caps->membership, name, caps->runtime->options.drain_ms);
-        return MESH_OK;
-    }
-    struct wait_group *idle = wait_group_create();
-    for (uint32_t shard = 0; shard < capability->shards; shard++)
-        shard_close(caps->runtime, capability, shard, idle);
-    wait_group_wait(idle, caps->runtime->options.drain_ms);
-    wait_group_unref(idle);
+    capabilities_close(caps, capability);
+    pthread_mutex_lock(&caps->lock);
+    capabilities_retire_removed(caps);
+    pthread_mutex_unlock(&caps->lock);
     return MESH_OK;
 }
 
@@ -281,19 +310,19 @@ static uint64_t capabilities_live(struct capability *capability)
 int capabilities_passivate(struct capabilities *caps, const char *name, uint32_t idle_ms, uint64_t *count)
 {
     pthread_mutex_lock(&caps->lock);
-    struct capability_entry *e = capabilities_find_live(caps, name);
+    const struct capability_entry *e = capabilities_find_live(caps, name);
+    struct capability *capability = e != NULL ? e->capability : NULL;
     pthread_mutex_unlock(&caps->lock);
-    if (e == NULL)
+    if (capability == NULL)
         return MESH_ENOCAPABILITY;
     struct wait_group *d = wait_group_create();
-    for (uint32_t shard = 0; shard < e->capability->shards; shard++)
-        shard_passivate(caps->runtime, e->capability, shard, idle_ms, d);
+    for (uint32_t shard = 0; shard < capability->shards; shard++)
+        shard_passivate(caps->runtime, capability, shard, idle_ms, d);
     const bool stuck = !wait_group_wait(d, caps->runtime->options.drain_ms) && wait_group_is_stuck(d);
     *count = d->ended;
     if (stuck)
         log_write(&caps->runtime->log, MESH_LOG_WARN, "passivation timed out", log_name("capability", mesh_str(name)),
-                  log_number("asleep", (int64_t)d->ended),
-                  log_number("left", (int64_t)capabilities_live(e->capability)),
+                  log_number("asleep", (int64_t)d->ended), log_number("left", (int64_t)capabilities_live(capability)),
                   log_number("drain_ms", caps->runtime->options.drain_ms));
     wait_group_unref(d);
     return stuck ? MESH_ETIMEOUT : MESH_OK;

@@ -16,11 +16,15 @@
 struct capability_entry;
 struct membership;
 
+/* The latest removed capabilities keep their statistics and memory. Older ones are retired (runtime/classes.h). */
+enum { CAPABILITIES_REMOVED_KEPT = 16 };
+
 struct capabilities {
     struct runtime *runtime;
     struct membership *membership;    /* NULL on a standalone node */
     pthread_mutex_t lock;             /* guards entries; taken before runtime->lock */
-    struct capability_entry *entries; /* current and removed capabilities, sorted by name */
+    struct capability_entry *entries; /* current capabilities and removed ones that are not retired, sorted by name */
+    uint64_t removals;
 };
 
 void capabilities_init(struct capabilities *caps, struct runtime *rt);
@@ -28,8 +32,8 @@ void capabilities_fini(struct capabilities *caps);
 
 /* Adds capabilities with the same options, whose defaults are filled in. One that exists with other options is
  * MESH_EEXISTS, or is left unchanged with `keep`. MESH_EINVAL: the strategy rejects the options. MESH_EDENIED: this
- * node may not serve one. MESH_ELIMIT: too many for a cluster. After these none is added; after MESH_ENOMEM, earlier
- * ones stay. */
+ * node may not serve one. MESH_ELIMIT: too many for a cluster. After these none is added; after the errors of
+ * runtime_add_capability, earlier ones stay. */
 int capabilities_add(struct capabilities *caps, const char *const *names, size_t count,
                      const mesh_capability_options *options, bool keep);
 

@@ -20,6 +20,7 @@
 #include "node/yields.h"
 #include "runtime/epochs.h"
 #include "runtime/runtime.h"
+#include "runtime/shard.h"
 
 enum {
     MEMBERSHIP_FRESH_MS = 10,  /* fresh_ns, capped at half of suspect_ms */
@@ -431,12 +432,8 @@ static bool membership_holds_any(struct membership *m, const char *name)
 {
     struct capability *cap = runtime_capability(m->runtime, name);
     bool held = m->actions.releasing > 0;
-    for (uint32_t s = 0; cap != NULL && s < cap->shards && !held; s++) {
-        struct local_shard *local = &cap->local_shards[s];
-        spin_lock(&local->lock);
-        held = local->held;
-        spin_unlock(&local->lock);
-    }
+    for (uint32_t s = 0; cap != NULL && s < cap->shards && !held; s++)
+        held = shard_is_held(cap, s);
     return held;
 }
 

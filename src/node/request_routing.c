@@ -216,7 +216,7 @@ static int request_serve_local(struct membership *m, struct worker *w, struct re
         if (rc != MESH_OK)
             return rc;
         q->class = r.class;
-        r.message->class_index = r.class->index;
+        r.message->class_index = class_index_of(r.class);
     }
     if (q->once != MESSAGE_ONCE_NONE && !r.class->durable)
         return message_not_durable(q->once);

@@ -163,7 +163,7 @@ void request_end(struct membership *m, struct worker *w, struct request *q, int 
     if (q->cast) {
         request_count_dropped(m);
         if (q->message != NULL)
-            stats_note(m->runtime, w, q->class->index, COUNT_DROPPED);
+            stats_note(m->runtime, w, class_index_of(q->class), COUNT_DROPPED);
     } else if (q->from != NULL) {
         relay_reject(m, q->from, q->from_number, q->trace, error);
     }

@@ -38,6 +38,7 @@ mesh_sources(
     runtime.c
     samples.c
     shard.c
+    shard_table.c
     signals.c
     stats.c
     sweep.c

@@ -164,7 +164,7 @@ struct class *absent_class(struct runtime *rt, const struct absent_names *names)
     c->capability = names->capability != NULL ? names->capability : &o->capability;
     c->module_name = (mesh_bytes){o->module.ops.name, module_len};
     c->capability_name = (mesh_bytes){o->capability.name, capability_len};
-    c->index = o->slot != NULL ? o->slot->index : CLASS_UNLISTED;
+    atomic_init(&c->index, o->slot != NULL ? o->slot->index : CLASS_UNLISTED);
     c->absent = true;
     c->state_ops = rt->kinds.none;
     return c;

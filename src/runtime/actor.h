@@ -18,6 +18,7 @@
 
 #include <mesh/module.h>
 
+#include "base/hash_table.h"
 #include "base/lock.h"
 #include "containers/table.h"
 #include "runtime/fanout.h"
@@ -25,6 +26,8 @@
 #include "runtime/state_ops.h"
 
 struct runtime;
+struct shard_table;
+
 /* A registered module: a copy of the user's definition. */
 struct module {
     mesh_module ops;   /* owns its name */
@@ -50,12 +53,14 @@ struct local_shard {
 
 /* A capability that this node has or had. */
 struct capability {
+    struct hash_node hashed; /* in runtime->capabilities_by_name; must be first */
     char *name;
-    uint32_t index;
     uint32_t shards;
-    struct local_shard *local_shards; /* `shards` elements */
-    bool supervised;                  /* only supervisors start its processes: no passivation, snapshots or restarts */
-    struct capability *next;
+    bool supervised; /* only supervisors start its processes: no passivation, snapshots or restarts */
+    _Atomic(struct shard_table *) table; /* NULL while it is retired: classes.h */
+    struct local_shard vacant;           /* stands for each shard then, and is never held */
+    struct class *classes;               /* under runtime->lock */
+    _Atomic(struct capability *) next;
 };
 
 /* A module in a capability: the settings that all its processes share. */
@@ -66,8 +71,8 @@ struct class
     uint64_t salt;     /* mixed into the hash of an id */
     uint32_t state_at; /* offset of the state in an actor */
     uint32_t id_at;
-    uint32_t guard_bytes; /* between the state and the id: guard.h */
-    uint32_t index;
+    uint32_t guard_bytes;   /* between the state and the id: guard.h */
+    _Atomic uint32_t index; /* see class_index_of */
     uint32_t max_mailbox;
     uint32_t idle_timeout_ms; /* or MESH_NEVER */
     bool durable;             /* calls to its processes wait for a store */
@@ -75,8 +80,16 @@ struct class
     uint32_t known;           /* runtime->known when it was found to be absent */
     const struct state_ops *state_ops;
     mesh_bytes module_name, capability_name; /* borrowed */
-    struct class *next;
+    _Atomic(struct class *) next;            /* in its bucket */
+    struct class *sibling;                   /* in capability->classes */
 };
+
+/* Selects a class's statistics, back-off and cached routes. Relaxed: it changes only while the class has no processes,
+ * to or from CLASS_UNLISTED (classes.h). */
+static inline uint32_t class_index_of(const struct class *class)
+{
+    return atomic_load_explicit(&class->index, memory_order_relaxed);
+}
 
 enum actor_flags {
     ACTOR_FRESH = 1,          /* init has not run in this activation */
@@ -155,11 +168,6 @@ static inline bool actor_is_dormant(const struct actor *a)
 static inline uint64_t actor_number(const struct actor *a)
 {
     return (uint64_t)atomic_load_explicit(&a->serial, memory_order_relaxed) << 32 | a->slot;
-}
-
-static inline struct local_shard *actor_shard(const struct actor *a)
-{
-    return &a->class->capability->local_shards[a->shard];
 }
 
 /* Takes ownership of an idle actor. Acquire: pairs with actor_rest, to see the previous handler's writes. */

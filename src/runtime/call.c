@@ -110,7 +110,7 @@ __attribute__((noinline, cold)) static void call_note_timeout(struct runtime *rt
 {
     if (r->class == NULL)
         return;
-    stats_count(worker_stats(w, r->class->index), COUNT_TIMEOUTS);
+    stats_count(worker_stats(w, class_index_of(r->class)), COUNT_TIMEOUTS);
     if (a != NULL)
         log_limited(&rt->log, &rt->log_unanswered, w->now_ns, MESH_LOG_WARN, "call from handler timed out",
                     log_name("module", mesh_str(a->class->module->ops.name)),
@@ -317,7 +317,8 @@ int call_forget(struct runtime *rt, const mesh_request *request)
         rc = MESH_EINVAL;
     if (rc != MESH_OK)
         return rc;
-    backoff_forget(&rt->backoff, class->index, request->id); /* the state that caused the crashes is being deleted */
+    backoff_forget(&rt->backoff, class_index_of(class),
+                   request->id); /* the state that caused the crashes is being deleted */
     rc = call_wait(rt, &d, &result);
     result_release(&result);
     return rc;
@@ -333,7 +334,7 @@ int call_edit(struct runtime *rt, const mesh_request *request, mesh_result *resu
         rc = MESH_ENOTDURABLE;
     if (rc != MESH_OK)
         return rc;
-    backoff_forget(&rt->backoff, class->index, request->id); /* it would refuse the load */
+    backoff_forget(&rt->backoff, class_index_of(class), request->id); /* it would refuse the load */
     return call_wait(rt, &d, result);
 }
 

@@ -76,7 +76,8 @@ static bool call_thread_wait(struct runtime *rt, struct message *m, bool spins)
 static int call_thread_finish(struct runtime *rt, const struct route *r, bool spins, mesh_result *result)
 {
     struct message *m = r->message;
-    const uint32_t class_index = r->class != NULL ? r->class->index : 0; /* an absent class goes with the message */
+    const uint32_t class_index =
+        r->class != NULL ? class_index_of(r->class) : 0; /* an absent class goes with the message */
     bool answered = call_thread_wait(rt, m, spins);
     int rc = answered ? m->error : MESH_ETIMEOUT; /* the callee may notice the timeout first */
     if (rc == MESH_ETIMEOUT && r->class != NULL)

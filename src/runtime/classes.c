@@ -4,6 +4,7 @@
  * caches classes by the addresses of their names. */
 #include "runtime/classes.h"
 
+#include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -17,6 +18,9 @@
 #include "runtime/actor.h"
 #include "runtime/guard.h"
 #include "runtime/runtime.h"
+#include "runtime/shard_table.h"
+#include "runtime/stats.h"
+#include "runtime/trim.h"
 #include "runtime/worker.h"
 
 static struct module *class_find_module(struct runtime *rt, const char *name)
@@ -37,10 +41,15 @@ const struct module *runtime_module(struct runtime *rt, const char *name)
 
 static struct capability *class_find_capability(struct runtime *rt, const char *name)
 {
-    struct capability *c = rt->capabilities;
-    while (c != NULL && strcmp(c->name, name) != 0)
-        c = c->next;
-    return c;
+    struct hash_node *n = hash_table_find(&rt->capabilities_by_name, siphash13(rt->key, name, strlen(name)));
+    while (n != NULL && strcmp(((struct capability *)n)->name, name) != 0)
+        n = hash_table_find_next(n);
+    return (struct capability *)n;
+}
+
+static bool class_is_retired(const struct capability *cap)
+{
+    return atomic_load_explicit(&cap->table, memory_order_relaxed) == NULL;
 }
 
 struct capability *runtime_capability(struct runtime *rt, const char *name)
@@ -124,23 +133,114 @@ int runtime_add_modules(struct runtime *rt, const mesh_module *const *modules, s
     return ok ? MESH_OK : MESH_EEXISTS;
 }
 
+/* ---- The indexes and buckets of classes ---- */
+
+const struct class *runtime_class_at(struct runtime *rt, uint32_t index)
+{
+    /* Acquire: pairs with the release in class_list. */
+    return index < CLASSES_MAX ? atomic_load_explicit(&rt->class_by_index[index], memory_order_acquire) : NULL;
+}
+
+uint32_t runtime_classes_listed(struct runtime *rt)
+{
+    pthread_mutex_lock(&rt->lock);
+    const uint32_t listed = rt->classes_listed;
+    pthread_mutex_unlock(&rt->lock);
+    return listed;
+}
+
+/* Gives a class the lowest free index, and makes it visible to lookups. The caller holds runtime->lock. */
+static void class_list(struct runtime *rt, struct class *c)
+{
+    _Atomic(struct class *) *bucket = &rt->buckets[c->salt % CLASS_BUCKETS];
+    const uint32_t count = atomic_load_explicit(&rt->class_count, memory_order_relaxed);
+    uint32_t index = rt->classes_listed++ == count ? count : 0;
+    while (runtime_class_at(rt, index) != NULL)
+        index++;
+    assert(index < CLASSES_MAX);
+    atomic_store_explicit(&c->index, index, memory_order_relaxed);
+    atomic_store_explicit(&c->next, atomic_load_explicit(bucket, memory_order_relaxed), memory_order_release);
+    atomic_store_explicit(&rt->class_by_index[index], c, memory_order_release);
+    atomic_store_explicit(&rt->class_count, index < count ? count : index + 1, memory_order_release);
+    atomic_store_explicit(bucket, c, memory_order_release);
+}
+
+/* Undoes class_list. The class keeps its link, for a lookup that has reached it. */
+static void class_unlist(struct runtime *rt, struct class *c)
+{
+    _Atomic(struct class *) *at = &rt->buckets[c->salt % CLASS_BUCKETS];
+    while (*at != c)
+        at = &atomic_load(at)->next;
+    *at = atomic_load(&c->next);
+    const uint32_t index = atomic_exchange_explicit(&c->index, CLASS_UNLISTED, memory_order_relaxed);
+    atomic_store_explicit(&rt->class_by_index[index], NULL, memory_order_relaxed);
+    rt->classes_listed--;
+    stats_move(rt, index, CLASS_UNLISTED);
+    backoff_forget_class(&rt->backoff, index);
+}
+
+/* ---- Capabilities ---- */
+
+/* Returns a new capability in the retired state. The caller holds runtime->lock. */
+static struct capability *class_create_capability(struct runtime *rt, const char *name, uint32_t shards)
+{
+    struct capability *cap = must_calloc(1, sizeof *cap);
+    cap->name = must_strdup(name);
+    cap->shards = shards;
+    cap->hashed.hash = siphash13(rt->key, name, strlen(name));
+    hash_table_must_add(&rt->capabilities_by_name, &cap->hashed);
+    return cap;
+}
+
+/* The caller holds runtime->lock. */
+static int class_revive_capability(struct runtime *rt, struct capability *cap)
+{
+    uint32_t classes = rt->classes_listed;
+    for (const struct class *c = cap->classes; c != NULL; c = c->sibling)
+        classes++;
+    if (classes > CLASSES_MAX)
+        return limit_refuse(rt->limits, LIMIT_CLASSES, MESH_ELIMIT);
+    const int rc = shard_table_attach(&rt->shard_tables, cap);
+    if (rc != MESH_OK)
+        return rc;
+    for (struct class *c = cap->classes; c != NULL; c = c->sibling)
+        class_list(rt, c);
+    cap->next = atomic_load(&rt->capabilities);
+    rt->capabilities = cap;
+    atomic_fetch_add_explicit(&rt->known, 1, memory_order_release);
+    return MESH_OK;
+}
+
 int runtime_add_capability(struct runtime *rt, const char *name, uint32_t shards, struct capability **capability)
 {
-    struct local_shard *local_shards = calloc(shards, sizeof *local_shards);
-    if (local_shards == NULL)
-        return MESH_ENOMEM;
-    struct capability *c = must_calloc(1, sizeof *c);
-    c->name = must_strdup(name);
-    c->shards = shards;
-    c->local_shards = local_shards;
     pthread_mutex_lock(&rt->lock);
-    c->index = rt->capability_count++;
-    c->next = rt->capabilities;
-    rt->capabilities = c;
-    atomic_fetch_add_explicit(&rt->known, 1, memory_order_release);
+    struct capability *cap = class_find_capability(rt, name);
+    if (cap == NULL)
+        cap = class_create_capability(rt, name, shards);
+    assert(class_is_retired(cap) && cap->shards == shards);
+    const int rc = class_revive_capability(rt, cap);
     pthread_mutex_unlock(&rt->lock);
-    *capability = c;
-    return MESH_OK;
+    if (rc == MESH_OK)
+        *capability = cap;
+    return rc;
+}
+
+bool runtime_retire_capability(struct runtime *rt, struct capability *capability)
+{
+    pthread_mutex_lock(&rt->lock);
+    const bool retired = shard_table_detach(&rt->shard_tables, capability);
+    if (retired) {
+        _Atomic(struct capability *) *at = &rt->capabilities;
+        while (*at != capability)
+            at = &atomic_load(at)->next;
+        *at = atomic_load(&capability->next); /* it keeps its link, for a walk that has reached it */
+        for (struct class *c = capability->classes; c != NULL; c = c->sibling)
+            class_unlist(rt, c);
+    }
+    pthread_mutex_unlock(&rt->lock);
+    if (retired)
+        trim_request(rt); /* empties the workers' caches, so that they cache routes if a peer adds the capability */
+    return retired;
 }
 
 /* ---- Classes ---- */
@@ -157,10 +257,10 @@ static ON_PATH bool class_is_of(const struct class *c, const char *module, const
 
 static struct class *class_find(struct runtime *rt, uint64_t hash, const char *module, const char *capability)
 {
-    /* Acquire: pairs with the release in class_add. */
+    /* Acquire: pairs with the release in class_list. */
     struct class *c = atomic_load_explicit(&rt->buckets[hash % CLASS_BUCKETS], memory_order_acquire);
     while (c != NULL && !class_is_of(c, module, capability))
-        c = c->next;
+        c = atomic_load_explicit(&c->next, memory_order_acquire);
     return c;
 }
 
@@ -202,24 +302,21 @@ static const struct state_ops *class_state_ops(const struct runtime *rt, const m
 /* Adds a new class, or returns NULL at CLASSES_MAX. The caller holds runtime->lock. */
 static struct class *class_add(struct runtime *rt, uint64_t hash, const struct module *m, struct capability *cap)
 {
-    uint32_t index = atomic_load_explicit(&rt->class_count, memory_order_relaxed);
-    if (index == CLASSES_MAX)
+    if (rt->classes_listed == CLASSES_MAX)
         return NULL;
     struct class *c = must_calloc(1, sizeof *c);
     c->capability = cap;
     c->module = m;
     c->module_name = mesh_str(m->ops.name);
     c->capability_name = mesh_str(cap->name);
-    c->index = index;
     c->salt = hash;
     c->state_ops = cap->supervised ? rt->kinds.none : class_state_ops(rt, &m->ops);
     c->durable = c->state_ops->step != NULL;
     class_lay_out(rt, c);
     class_set_limits(rt, c);
-    c->next = atomic_load_explicit(&rt->buckets[hash % CLASS_BUCKETS], memory_order_relaxed);
-    rt->class_by_index[c->index] = c;
-    atomic_store_explicit(&rt->class_count, c->index + 1, memory_order_release);
-    atomic_store_explicit(&rt->buckets[hash % CLASS_BUCKETS], c, memory_order_release);
+    c->sibling = cap->classes;
+    cap->classes = c;
+    class_list(rt, c);
     return c;
 }
 
@@ -233,6 +330,8 @@ static int class_make(struct runtime *rt, struct absent_names *names, struct cla
     pthread_mutex_lock(&rt->lock);
     names->module = class_find_module(rt, names->module_name);
     names->capability = class_find_capability(rt, names->capability_name);
+    if (names->capability != NULL && class_is_retired(names->capability))
+        names->capability = NULL;
     if (names->module != NULL && names->capability != NULL) {
         *class = class_find(rt, hash, names->module_name, names->capability_name);
         if (*class == NULL)
@@ -278,7 +377,7 @@ __attribute__((noinline)) static int class_look_up(struct runtime *rt, struct cl
         (*class)->known = known;
     }
     /* An unlisted class is looked up again each time, because its capability may appear. */
-    if (cached != NULL && (*class)->index != CLASS_UNLISTED) {
+    if (cached != NULL && class_index_of(*class) != CLASS_UNLISTED) {
         class_release(cached->class);
         class_hold(*class);
         *cached = (struct class_cache_entry){module, capability, *class,
@@ -327,25 +426,27 @@ static void class_free_modules(struct module *m)
     }
 }
 
-static void class_free_capabilities(struct runtime *rt, struct capability *c)
+static void class_free_capability(struct hash_node *hashed)
 {
-    while (c != NULL) {
-        struct capability *next = c->next;
-        for (uint32_t i = 0; i < c->shards; i++)
-            slab_array_put(&rt->arrays, c->local_shards[i].actors,
-                           c->local_shards[i].capacity * sizeof *c->local_shards[i].actors);
-        free(c->local_shards);
-        free(c->name);
+    struct capability *cap = (struct capability *)hashed;
+    for (struct class *next, *c = cap->classes; c != NULL; c = next) {
+        next = c->sibling;
         free(c);
-        c = next;
     }
+    free(cap->table);
+    free(cap->name);
+    free(cap);
 }
 
 void classes_fini(struct runtime *rt)
 {
-    for (uint32_t i = 0; i < atomic_load_explicit(&rt->class_count, memory_order_relaxed); i++)
-        free(rt->class_by_index[i]);
+    for (struct capability *cap = rt->capabilities; cap != NULL; cap = cap->next)
+        for (uint32_t i = 0; i < cap->shards; i++) {
+            const struct local_shard *local = shard_at(cap, i);
+            slab_array_put(&rt->arrays, local->actors, local->capacity * sizeof *local->actors);
+        }
+    hash_table_fini(&rt->capabilities_by_name, class_free_capability);
+    shard_table_pool_fini(&rt->shard_tables);
     class_free_modules(rt->modules);
-    class_free_capabilities(rt, rt->capabilities);
     absent_destroy(rt->absent);
 }

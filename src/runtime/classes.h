@@ -1,7 +1,12 @@
 /* Registry of modules, capabilities and classes. A class is a pair of a module and a capability.
  *
  * Entries are added at registration or the first call and live as long as the node, so pointers to them stay valid. A
- * class is absent if this node lacks its module or capability. It is then not registered here: see absent.h. */
+ * class is absent if this node lacks its module or capability. It is then not registered here: see absent.h.
+ *
+ * Calls count no references, so a capability that was removed cannot be freed. It is retired instead: it leaves the
+ * lists, and gives up its shard table and the indexes of its classes, which are the scarce parts. A stale pointer then
+ * finds shards that are not held, and classes with the index CLASS_UNLISTED. Adding the name again revives the same
+ * objects. A walk of runtime->capabilities needs no lock, and may meet a retired capability, or one twice. */
 #ifndef RUNTIME_CLASSES_H
 #define RUNTIME_CLASSES_H
 
@@ -46,8 +51,19 @@ mesh_module runtime_read_module(const mesh_module *given);
 /* Adds all modules or none. MESH_EEXISTS: modules[*clash] has the name of another definition; clash may be NULL. */
 int runtime_add_modules(struct runtime *rt, const mesh_module *const *modules, size_t count, size_t *clash);
 
-/* Adds a capability whose name is new. MESH_ENOMEM. */
+/* Adds a capability whose name is new, or revives a retired one with the same shard count. MESH_ENOMEM. MESH_ELIMIT:
+ * there are no indexes for its classes. */
 int runtime_add_capability(struct runtime *rt, const char *name, uint32_t shards, struct capability **capability);
+
+/* Retires a capability, unless a shard is held or has a process. Its statistics pass to CLASS_UNLISTED. No route to it
+ * may be cached, so no other node may have it. */
+bool runtime_retire_capability(struct runtime *rt, struct capability *capability);
+
+/* The number of classes that count towards CLASSES_MAX. */
+uint32_t runtime_classes_listed(struct runtime *rt);
+
+/* Returns the class that has an index, or NULL. Also allowed under runtime->lock. */
+const struct class *runtime_class_at(struct runtime *rt, uint32_t index);
 
 /* Finds or creates a class. It may be absent if the node is in a cluster; otherwise that is MESH_ENOMODULE or
  * MESH_ENOCAPABILITY. MESH_ELIMIT: CLASSES_MAX is reached. w: the running worker or NULL. The caller must hold no lock,
@@ -61,11 +77,11 @@ int runtime_class_here(struct runtime *rt, const char *module, const char *capab
 /* Whether the class is durable on this node. */
 bool runtime_is_durable(struct runtime *rt, const char *module, const char *capability);
 
-/* Lookups by name; NULL if there is none. */
+/* Lookups by name; NULL if there is none. A capability may be retired. */
 struct capability *runtime_capability(struct runtime *rt, const char *name);
 const struct module *runtime_module(struct runtime *rt, const char *name);
 
-/* Empties the class cache of a stopped worker. */
+/* Empties the class cache of the running worker, or of a stopped one. */
 void classes_clear_cache(struct worker *w);
 
 void classes_fini(struct runtime *rt);

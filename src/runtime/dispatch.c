@@ -34,7 +34,7 @@ ON_PATH int dispatch_make_request(struct runtime *rt, struct worker *w, const me
     if (__builtin_expect(r->class->absent, 0))
         m->absent = r->class; /* takes over the reference */
     m->kind = (uint8_t)kind;
-    m->class_index = r->class->index;
+    m->class_index = class_index_of(r->class);
     if (__builtin_expect(request->reserved != 0, 0))
         m->once = (uint8_t)request->reserved;
     rc = payload_set(&m->body, m->inline_body, request->payload);

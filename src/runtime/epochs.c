@@ -9,6 +9,7 @@
 #include "base/log.h"
 #include "runtime/actor.h"
 #include "runtime/runtime.h"
+#include "runtime/shard_table.h"
 
 enum { EPOCHS_LOGGED_MS = 1000 };
 
@@ -95,8 +96,7 @@ void epochs_raise_token(struct runtime *rt, const struct actor *a, uint64_t toke
 void epochs_renew_tokens(struct capability *cap, uint64_t token)
 {
     for (uint32_t shard = 0; shard < cap->shards; shard++) {
-        struct local_shard *local = &cap->local_shards[shard];
-        spin_lock(&local->lock);
+        struct local_shard *local = shard_lock(cap, shard);
         if (local->held && !local->paused && local->token < token)
             local->token = token;
         spin_unlock(&local->lock);

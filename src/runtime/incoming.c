@@ -75,7 +75,7 @@ static int incoming_fill(struct message *m, const struct incoming_request *s)
         absent_hold(s->class);
         m->absent = s->class;
     }
-    m->class_index = s->class->index;
+    m->class_index = class_index_of(s->class);
     m->deadline_ns = s->deadline_ns;
     m->conflict = s->conflict;
     m->allowed = s->permit != 0;

@@ -8,6 +8,7 @@
 #include "base/clock.h"
 #include "runtime/actor.h"
 #include "runtime/runtime.h"
+#include "runtime/shard_table.h"
 #include "runtime/worker.h"
 
 bool lease_has_lapsed(struct lease *lease, uint64_t since_ns, uint64_t now_ns)
@@ -70,13 +71,9 @@ void lease_renew(struct runtime *rt, uint64_t until_ns)
     if (!atomic_load_explicit(&rt->lease.stalls, memory_order_seq_cst))
         return;
     atomic_store_explicit(&rt->lease.stalls, false, memory_order_seq_cst);
-    pthread_mutex_lock(&rt->lock);
-    struct capability *cap = rt->capabilities; /* the list grows only at its head */
-    pthread_mutex_unlock(&rt->lock);
-    for (; cap != NULL; cap = cap->next)
+    for (struct capability *cap = rt->capabilities; cap != NULL; cap = cap->next)
         for (uint32_t shard = 0; shard < cap->shards; shard++) {
-            struct local_shard *local = &cap->local_shards[shard];
-            spin_lock(&local->lock);
+            struct local_shard *local = shard_lock(cap, shard);
             lease_resume_shard(rt, local);
             spin_unlock(&local->lock);
         }

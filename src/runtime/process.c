@@ -43,7 +43,7 @@ static ON_PATH int process_run_call(struct worker *w, struct coroutine *c, struc
                                     mesh_term term)
 {
     const mesh_module *ops = &a->class->module->ops;
-    struct class_stats *stats = worker_stats(w, a->class->index);
+    struct class_stats *stats = worker_stats(w, class_index_of(a->class));
     const uint64_t began_ns = w->now_ns;
     const mesh_from from = {m, atomic_load_explicit(&m->ticket, memory_order_relaxed)};
     void *state = actor_state(a);
@@ -65,7 +65,7 @@ int process_run_handler(struct worker *w, struct coroutine *c, struct actor *a, 
     if (m->kind == MESSAGE_CALL)
         return process_run_call(w, c, a, m, term);
     const mesh_module *ops = &a->class->module->ops;
-    struct class_stats *stats = worker_stats(w, a->class->index);
+    struct class_stats *stats = worker_stats(w, class_index_of(a->class));
     const uint64_t began_ns = w->now_ns;
     int (*handle)(mesh_process *, void *, mesh_term) = ops->conflict;
     c->interrupted = false;

@@ -19,6 +19,7 @@
 #include "runtime/route.h"
 #include "runtime/runtime.h"
 #include "runtime/shard.h"
+#include "runtime/shard_table.h"
 #include "runtime/signals.h"
 #include "runtime/stats.h"
 #include "runtime/ticket.h"
@@ -67,7 +68,7 @@ static int process_may_start(struct runtime *rt, struct worker *w, struct actor 
         return MESH_EMOVED;
     if (a->class->state_ops->may_start != NULL && !a->class->state_ops->may_start(rt))
         return MESH_EBUSY;
-    return backoff_refuses(&rt->backoff, a->class->index, (mesh_bytes){actor_id(a), a->id_len}, w->now_ns)
+    return backoff_refuses(&rt->backoff, class_index_of(a->class), (mesh_bytes){actor_id(a), a->id_len}, w->now_ns)
                ? MESH_EBACKOFF
                : MESH_OK;
 }
@@ -81,7 +82,7 @@ int process_run_init(struct coroutine *c, struct actor *a, const struct message 
         process_after_user(c);
     }
     if (rc == MESH_OK)
-        stats_count(worker_stats(c->worker, a->class->index), COUNT_ACTIVATIONS);
+        stats_count(worker_stats(c->worker, class_index_of(a->class)), COUNT_ACTIVATIONS);
     return rc;
 }
 
@@ -136,7 +137,7 @@ __attribute__((noinline)) void process_refuse(struct runtime *rt, struct worker 
         break;
     case MESSAGE_CAST:
     case MESSAGE_INFO:
-        stats_note(rt, w, class->index, COUNT_DROPPED);
+        stats_note(rt, w, class_index_of(class), COUNT_DROPPED);
         break;
     case MESSAGE_RELEASE:
     case MESSAGE_ANSWER:
@@ -270,7 +271,7 @@ __attribute__((noinline)) bool process_end(struct runtime *rt, struct worker *w,
     atomic_fetch_or_explicit(&a->flags, ACTOR_ENDED, memory_order_relaxed);
     process_notify_exit(rt, w, a, e->reason);
     if (!dormant)
-        stats_count(worker_stats(w, class->index), e->counter);
+        stats_count(worker_stats(w, class_index_of(class)), e->counter);
     if (e->before_removal != NULL)
         e->before_removal(e);
     mesh_bytes id = {NULL, a->id_len};
@@ -341,7 +342,7 @@ __attribute__((noinline, cold)) bool process_crash(struct runtime *rt, struct wo
         message_unref(rt, w, m);
     e.reason = process_reason_of(c, rc, space);
     tracing_fail(c, MESH_ECRASHED, e.reason);
-    backoff_note(&rt->backoff, a->class->index, (mesh_bytes){actor_id(a), a->id_len}, w->now_ns);
+    backoff_note(&rt->backoff, class_index_of(a->class), (mesh_bytes){actor_id(a), a->id_len}, w->now_ns);
     process_log(rt, MESH_LOG_WARN, "process crashed", a, e.reason);
     return process_abort(rt, w, c, a, &e);
 }
@@ -364,10 +365,10 @@ static void process_note_failed_start(struct runtime *rt, struct worker *w, cons
 {
     const mesh_bytes id = {actor_id(a), a->id_len};
     if (c->load_failed) { /* the store has logged it, at a bounded rate */
-        backoff_note_unloaded(&rt->backoff, a->class->index, id, w->now_ns);
+        backoff_note_unloaded(&rt->backoff, class_index_of(a->class), id, w->now_ns);
         return;
     }
-    backoff_note(&rt->backoff, a->class->index, id, w->now_ns);
+    backoff_note(&rt->backoff, class_index_of(a->class), id, w->now_ns);
     process_log(rt, MESH_LOG_WARN, "process failed to start", a, reason);
 }
 

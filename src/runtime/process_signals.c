@@ -217,7 +217,7 @@ static bool process_run_system(struct runtime *rt, struct worker *w, struct coro
                                struct message *m)
 {
     const mesh_from from = {m, atomic_load_explicit(&m->ticket, memory_order_relaxed)};
-    stats_count(worker_stats(w, a->class->index), COUNT_CALLS);
+    stats_count(worker_stats(w, class_index_of(a->class)), COUNT_CALLS);
     m->pid = actor_number(a);
     c->deadline_ns = 0;
     c->callback = true;

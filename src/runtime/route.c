@@ -126,8 +126,10 @@ ON_PATH void route_prepare(struct runtime *rt, struct worker *w, struct route *r
     }
     if (r->known == NULL) {
         route_prepare_lookup(rt, r);
-        if (w != NULL && w->starts)
-            path_fetch(route_shard(r));
+        if (w != NULL && w->starts) {
+            route_shard(r);
+            path_fetch(r->local);
+        }
     } else if (r->known != w->fetched) { /* a second prefetch would take the lines from the core that runs it */
         w->fetched = r->known;
         path_fetch(r->known);

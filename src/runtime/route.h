@@ -32,7 +32,8 @@ struct route {
     /* Set by route_prepare. */
     uint64_t hash, hint;       /* hash is 0 until the id table is needed */
     struct actor *known;       /* the hinted actor, or NULL */
-    struct local_shard *local; /* cached by route_shard, or NULL */
+    struct local_shard *local; /* cached by route_shard, or NULL; only for prefetching */
+    uint32_t shard;            /* valid if `local` is set */
 
     const struct call_server *server; /* if not NULL, the destination; class is NULL then */
     uint64_t remote_call;             /* the number from remote.call, or 0 */

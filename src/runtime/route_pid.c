@@ -96,7 +96,7 @@ int route_to_pid(struct runtime *rt, struct worker *w, uint64_t number, struct m
     bool queue = false;
     m->by_pid = true;
     m->pid = number;
-    m->class_index = a->class->index;
+    m->class_index = class_index_of(a->class);
     int rc = route_admit(rt, a, m);
     if (rc == MESH_OK) {
         if (m->kind == MESSAGE_RELEASE && rt->routing.reopened != NULL)

@@ -18,6 +18,7 @@
 #include "runtime/quarantine.h"
 #include "runtime/route_table.h"
 #include "runtime/runtime.h"
+#include "runtime/shard_table.h"
 #include "runtime/stats.h"
 #include "runtime/ticket.h"
 #include "runtime/worker.h"
@@ -77,9 +78,8 @@ static int route_shard_grow(struct runtime *rt, struct local_shard *local)
 
 static int route_shard_add(struct runtime *rt, struct actor *a, uint64_t permit)
 {
-    struct local_shard *local = actor_shard(a);
+    struct local_shard *local = shard_lock(a->class->capability, a->shard);
     int rc = MESH_OK;
-    spin_lock(&local->lock);
     if (!local->held || (local->guarded && local->epoch != permit))
         rc = MESH_EMOVED;
     else if (local->count >= rt->options.max_shard)
@@ -206,8 +206,7 @@ static bool route_may_start_here(struct runtime *rt, struct route *r)
         return true;
     if (r->permit == 0 && atomic_load_explicit(&rt->lease.until_ns, memory_order_relaxed) == LEASE_REVOKED)
         return false;
-    struct local_shard *local = route_shard(r);
-    spin_lock(&local->lock);
+    struct local_shard *local = shard_lock(r->class->capability, route_shard(r));
     bool may = local->held && (!local->guarded || local->epoch == r->permit);
     spin_unlock(&local->lock);
     return may;
@@ -221,7 +220,7 @@ static OFF_PATH int route_refuse_quarantined(struct runtime *rt, struct worker *
     uint8_t space[MESSAGE_INLINE];
     if (m->kind > MESSAGE_CAST || m->conflict)
         return MESH_EBACKOFF;
-    stats_note(rt, w, r->class->index, m->kind == MESSAGE_CALL ? COUNT_REFUSED : COUNT_DROPPED);
+    stats_note(rt, w, class_index_of(r->class), m->kind == MESSAGE_CALL ? COUNT_REFUSED : COUNT_DROPPED);
     if (m->kind == MESSAGE_CALL)
         ticket_fail(rt, NULL, m, MESH_EBACKOFF, process_atom_term(signal, space));
     message_unref(rt, w, m);
@@ -237,15 +236,14 @@ static int route_try_to_activate(struct runtime *rt, struct worker *w, struct ro
     const char *signal = quarantine_refusal(rt, r->class, r->id, r->message);
     if (signal != NULL)
         return route_refuse_quarantined(rt, w, r, signal);
-    if (backoff_refuses(&rt->backoff, r->class->index, r->id, w != NULL ? w->now_ns : clock_now_ns()))
+    if (backoff_refuses(&rt->backoff, class_index_of(r->class), r->id, w != NULL ? w->now_ns : clock_now_ns()))
         return MESH_EBACKOFF;
     int rc = MESH_OK;
     if (r->init_arg.data != NULL && r->message->init_arg.data == NULL) /* otherwise route_to_cluster has copied it */
         rc = payload_set_slow(&r->message->init_arg, r->init_arg);
     struct actor *a = NULL;
     if (rc == MESH_OK) {
-        const uint32_t shard = (uint32_t)(route_shard(r) - r->class->capability->local_shards);
-        a = route_create(rt, w, r->class, r->id, shard);
+        a = route_create(rt, w, r->class, r->id, route_shard(r));
         rc = a == NULL ? MESH_ENOMEM : pids_acquire_slot(&rt->pids, w != NULL ? &w->slots : NULL, &a->slot);
     }
     if (rc != MESH_OK) {

@@ -14,6 +14,7 @@
 #include "runtime/actor.h"
 #include "runtime/route.h"
 #include "runtime/runtime.h"
+#include "runtime/shard_table.h"
 
 /* The key for route_key_matches. */
 struct route_key {
@@ -54,12 +55,14 @@ static inline uint64_t route_hash_of(const struct runtime *rt, const struct clas
     return siphash13(key, id.data, id.len);
 }
 
-/* Returns the route's shard, and caches it. */
-static inline struct local_shard *route_shard(struct route *r)
+/* Returns the number of the route's shard, and caches it. */
+static inline uint32_t route_shard(struct route *r)
 {
-    if (r->local == NULL)
-        r->local = &r->class->capability->local_shards[phash2_range(r->id, r->class->capability->shards)];
-    return r->local;
+    if (r->local == NULL) {
+        r->shard = phash2_range(r->id, r->class->capability->shards);
+        r->local = shard_at(r->class->capability, r->shard);
+    }
+    return r->shard;
 }
 
 /* Returns the process of an id, or NULL. Under the stripe lock. */

@@ -267,10 +267,7 @@ static void runtime_interrupt_everything(struct runtime *rt)
 
 void runtime_close_shards(struct runtime *rt)
 {
-    pthread_mutex_lock(&rt->lock);
-    struct capability *cap = rt->capabilities;
-    pthread_mutex_unlock(&rt->lock);
-    for (; cap != NULL; cap = cap->next)
+    for (struct capability *cap = rt->capabilities; cap != NULL; cap = cap->next)
         for (uint32_t shard = 0; shard < cap->shards; shard++)
             shard_close(rt, cap, shard, NULL);
 }

@@ -32,6 +32,7 @@
 #include "runtime/message.h"
 #include "runtime/registered.h"
 #include "runtime/samples.h"
+#include "runtime/shard_table.h"
 #include "runtime/state_ops.h"
 #include "runtime/watchdog.h"
 
@@ -163,13 +164,16 @@ struct runtime {
     struct crash_state crash;
     struct spin deferred_replies[DEFERRED_REPLY_LOCKS];
 
-    /* See classes.h. Append-only and written under the lock, so the buckets are read without it. */
+    /* See classes.h. Written under the lock. Nothing is freed, so the atomic links are followed without it. */
     pthread_mutex_t lock;
     struct module *modules;
-    struct capability *capabilities;
-    uint32_t module_count, capability_count;
-    _Atomic uint32_t class_count;
-    struct class **class_by_index; /* CLASSES_MAX entries, each filled before class_count includes it */
+    _Atomic(struct capability *) capabilities; /* without the retired ones */
+    struct hash_table capabilities_by_name;    /* with them */
+    struct shard_table_pool shard_tables;
+    uint32_t module_count;
+    uint32_t classes_listed;                 /* that have an index */
+    _Atomic uint32_t class_count;            /* of the indexes that were ever used */
+    _Atomic(struct class *) *class_by_index; /* CLASSES_MAX entries: see runtime_class_at */
     _Atomic(struct class *) buckets[CLASS_BUCKETS];
     _Atomic uint32_t known; /* the number of modules and capabilities added */
 

@@ -7,16 +7,17 @@
 #include "base/alloc.h"
 #include "base/clock.h"
 #include "runtime/runtime.h"
+#include "runtime/shard_table.h"
 #include "runtime/worker.h"
 
 enum { SHARD_CHUNK = 8 };
 
 /* Reads up to SHARD_CHUNK processes below *place. Scans run backwards: a process that ends between two chunks is
  * replaced by the last one, so none is missed. */
-static uint32_t shard_read_members(struct local_shard *local, uint32_t *place, struct shard_member *seen)
+static uint32_t shard_read_members(struct capability *cap, uint32_t shard, uint32_t *place, struct shard_member *seen)
 {
     uint32_t n = 0;
-    spin_lock(&local->lock);
+    struct local_shard *local = shard_lock(cap, shard);
     if (*place > local->count)
         *place = local->count;
     for (; *place > 0 && n < SHARD_CHUNK; n++) {
@@ -32,9 +33,8 @@ static uint32_t shard_read_members(struct local_shard *local, uint32_t *place, s
 
 void shard_hold(struct capability *cap, uint32_t shard, uint64_t epoch)
 {
-    struct local_shard *local = &cap->local_shards[shard];
-    spin_lock(&local->lock);
-    local->held = true;
+    struct local_shard *local = shard_lock(cap, shard);
+    local->held = local != &cap->vacant; /* a hold may come late, for a capability that was removed */
     local->epoch = epoch;
     for (uint32_t i = 0; local->paused && i < local->count; i++) /* another node has held it, too */
         if (local->actors[i]->class->state_ops->compare != NULL)
@@ -44,8 +44,7 @@ void shard_hold(struct capability *cap, uint32_t shard, uint64_t epoch)
 
 void shard_set_guarded(struct capability *cap, uint32_t shard, bool guarded)
 {
-    struct local_shard *local = &cap->local_shards[shard];
-    spin_lock(&local->lock);
+    struct local_shard *local = shard_lock(cap, shard);
     local->guarded = guarded;
     for (uint32_t i = 0; !guarded && local->paused && i < local->count; i++)
         atomic_fetch_and_explicit(&local->actors[i]->flags, (uint16_t)~ACTOR_PAUSED, memory_order_relaxed);
@@ -55,8 +54,7 @@ void shard_set_guarded(struct capability *cap, uint32_t shard, bool guarded)
 
 void shard_pause(struct capability *cap, uint32_t shard)
 {
-    struct local_shard *local = &cap->local_shards[shard];
-    spin_lock(&local->lock);
+    struct local_shard *local = shard_lock(cap, shard);
     local->guarded = local->paused = true;
     for (uint32_t i = 0; i < local->count; i++)
         atomic_fetch_or_explicit(&local->actors[i]->flags, ACTOR_PAUSED, memory_order_relaxed);
@@ -65,8 +63,7 @@ void shard_pause(struct capability *cap, uint32_t shard)
 
 uint32_t shard_count(struct capability *cap, uint32_t shard)
 {
-    struct local_shard *local = &cap->local_shards[shard];
-    spin_lock(&local->lock);
+    struct local_shard *local = shard_lock(cap, shard);
     uint32_t count = local->count;
     spin_unlock(&local->lock);
     return count;
@@ -74,8 +71,7 @@ uint32_t shard_count(struct capability *cap, uint32_t shard)
 
 bool shard_is_held(struct capability *cap, uint32_t shard)
 {
-    struct local_shard *local = &cap->local_shards[shard];
-    spin_lock(&local->lock);
+    struct local_shard *local = shard_lock(cap, shard);
     const bool held = local->held;
     spin_unlock(&local->lock);
     return held;
@@ -83,9 +79,8 @@ bool shard_is_held(struct capability *cap, uint32_t shard)
 
 bool shard_has_process(struct capability *cap, uint32_t shard, const mesh_store_key *key)
 {
-    struct local_shard *local = &cap->local_shards[shard];
+    struct local_shard *local = shard_lock(cap, shard);
     bool found = false;
-    spin_lock(&local->lock);
     for (uint32_t i = 0; i < local->count && !found; i++) {
         struct actor *a = local->actors[i];
         found = a->id_len == key->id.len && memcmp(actor_id(a), key->id.data, a->id_len) == 0 &&
@@ -97,8 +92,7 @@ bool shard_has_process(struct capability *cap, uint32_t shard, const mesh_store_
 
 uint64_t shard_end_hold(struct runtime *rt, struct capability *cap, uint32_t shard)
 {
-    struct local_shard *local = &cap->local_shards[shard];
-    spin_lock(&local->lock);
+    struct local_shard *local = shard_lock(cap, shard);
     local->held = false;
     if (local->count > 0 && lease_has_expired(&rt->lease, clock_now_ns()))
         lease_supersede(rt, local);
@@ -109,14 +103,13 @@ uint64_t shard_end_hold(struct runtime *rt, struct capability *cap, uint32_t sha
 
 void shard_supersede(struct runtime *rt, struct capability *cap, uint32_t shard)
 {
-    struct local_shard *local = &cap->local_shards[shard];
     struct shard_member seen[SHARD_CHUNK];
-    spin_lock(&local->lock);
+    struct local_shard *local = shard_lock(cap, shard);
     const bool held = local->held;
     if (!held)
         lease_supersede(rt, local);
     spin_unlock(&local->lock);
-    for (uint32_t place = UINT32_MAX, n; !held && (n = shard_read_members(local, &place, seen)) > 0;)
+    for (uint32_t place = UINT32_MAX, n; !held && (n = shard_read_members(cap, shard, &place, seen)) > 0;)
         for (uint32_t i = 0; i < n; i++)
             if (seen[i].has_deferred) /* its release waits for deferred replies that will never be sent */
                 (void)signal_send(rt, seen[i].number, &(struct signal){.kind = MESSAGE_EXPIRE_REPLIES});
@@ -128,7 +121,7 @@ static bool shard_scan_step(struct runtime *rt, struct worker *w, struct sweep_j
 {
     struct shard_scan *scan = (struct shard_scan *)job;
     struct shard_member members[SHARD_CHUNK];
-    const uint32_t n = shard_read_members(&scan->capability->local_shards[scan->shard], &scan->place, members);
+    const uint32_t n = shard_read_members(scan->capability, scan->shard, &scan->place, members);
     for (uint32_t i = 0; i < n; i++)
         scan->visit(rt, w, scan, &members[i]);
     if (n == SHARD_CHUNK)

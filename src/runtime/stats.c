@@ -9,6 +9,7 @@
 #include "runtime/actor.h"
 #include "runtime/classes.h"
 #include "runtime/runtime.h"
+#include "runtime/shard_table.h"
 
 /* ---- Counting without a worker ---- */
 
@@ -35,7 +36,7 @@ void stats_note_shared(struct runtime *rt, uint32_t class_index, enum counter co
 int stats_note_refused(struct runtime *rt, struct worker *w, const struct class *class, int error)
 {
     if (class != NULL)
-        stats_note(rt, w, class->index, error == MESH_EBUSY ? COUNT_BUSY : COUNT_REFUSED);
+        stats_note(rt, w, class_index_of(class), error == MESH_EBUSY ? COUNT_BUSY : COUNT_REFUSED);
     return error;
 }
 
@@ -155,8 +156,7 @@ static uint64_t stats_count_of_module(const struct local_shard *local, const str
 static void stats_add_capability(struct capability *cap, const struct module *module, mesh_stats *out)
 {
     for (uint32_t shard = 0; shard < cap->shards; shard++) {
-        struct local_shard *local = &cap->local_shards[shard];
-        spin_lock(&local->lock);
+        struct local_shard *local = shard_lock(cap, shard);
         if (module != NULL)
             out->processes += stats_count_of_module(local, module);
         else
@@ -168,9 +168,7 @@ static void stats_add_capability(struct capability *cap, const struct module *mo
 
 static void stats_read_now(struct runtime *rt, struct capability *only, const struct module *module, mesh_stats *out)
 {
-    pthread_mutex_lock(&rt->lock);
-    struct capability *cap = only != NULL ? only : rt->capabilities; /* capabilities are only added, in front */
-    pthread_mutex_unlock(&rt->lock);
+    struct capability *cap = only != NULL ? only : rt->capabilities;
     for (; cap != NULL; cap = only != NULL ? NULL : cap->next)
         stats_add_capability(cap, module, out);
     if (only != NULL || module != NULL)
@@ -199,13 +197,15 @@ static int stats_resolve_filter(struct runtime *rt, const char *capability, cons
 static struct stats_sums *stats_sum(struct runtime *rt, const struct stats_filter *q)
 {
     struct stats_sums *sums = must_calloc(1, sizeof *sums);
-    uint32_t classes = atomic_load_explicit(&rt->class_count, memory_order_acquire);
+    pthread_mutex_lock(&rt->lock); /* so that no counts move to CLASS_UNLISTED meanwhile */
+    const uint32_t classes = atomic_load_explicit(&rt->class_count, memory_order_relaxed);
     for (uint32_t i = 0; i < classes; i++) {
-        const struct class *c = rt->class_by_index[i];
-        if ((q->cap == NULL || c->capability == q->cap) && (q->mod == NULL || c->module == q->mod))
+        const struct class *c = runtime_class_at(rt, i);
+        if (c != NULL && (q->cap == NULL || c->capability == q->cap) && (q->mod == NULL || c->module == q->mod))
             stats_add_class(rt, sums, i);
     }
     absent_each_index(rt, q->cap != NULL ? q->cap->name : NULL, q->mod, stats_add_class, sums);
+    pthread_mutex_unlock(&rt->lock);
     return sums;
 }
 

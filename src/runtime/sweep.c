@@ -7,6 +7,7 @@
 #include "runtime/actor.h"
 #include "runtime/message.h"
 #include "runtime/runtime.h"
+#include "runtime/shard_table.h"
 #include "runtime/signals.h"
 #include "runtime/trim.h"
 #include "runtime/worker.h"
@@ -151,11 +152,11 @@ struct sweep_candidate {
 };
 
 /* Collects the processes from *place on that have been idle for their timeout. */
-static uint32_t sweep_collect(struct local_shard *local, uint32_t *place, uint32_t now_tick,
+static uint32_t sweep_collect(struct capability *cap, uint32_t shard, uint32_t *place, uint32_t now_tick,
                               struct sweep_candidate *found)
 {
     uint32_t n = 0;
-    spin_lock(&local->lock);
+    struct local_shard *local = shard_lock(cap, shard);
     for (; *place < local->count && n < SWEEP_CHUNK; (*place)++) {
         struct actor *a = local->actors[*place];
         uint32_t used = atomic_load_explicit(&a->last_use, memory_order_relaxed);
@@ -171,14 +172,14 @@ static uint32_t sweep_collect(struct local_shard *local, uint32_t *place, uint32
 }
 
 /* False: the run queue is full, and the cursor stays in this shard. */
-static bool sweep_shard(struct runtime *rt, struct worker *w, struct local_shard *local, uint32_t now_tick)
+static bool sweep_shard(struct runtime *rt, struct worker *w, uint32_t now_tick)
 {
     struct sweep_candidate found[SWEEP_CHUNK];
     uint32_t n;
     do {
         if (!sweep_has_room_here(w))
             return false;
-        n = sweep_collect(local, &w->sweep.place, now_tick, found);
+        n = sweep_collect(w->sweep.capability, w->sweep.shard, &w->sweep.place, now_tick, found);
         for (uint32_t i = 0; i < n; i++) {
             struct signal signal = {.kind = MESSAGE_PASSIVATE, .ref = found[i].last_use};
             signal_push(rt, w, found[i].number, &signal);
@@ -187,15 +188,6 @@ static bool sweep_shard(struct runtime *rt, struct worker *w, struct local_shard
             w->sweep.queue_mark = runq_mark(&w->queue);
     } while (n == SWEEP_CHUNK);
     return true;
-}
-
-/* Returns the capability after cap, or the first if cap is NULL. */
-static struct capability *sweep_next_capability(struct runtime *rt, struct capability *cap)
-{
-    pthread_mutex_lock(&rt->lock);
-    struct capability *next = cap == NULL ? rt->capabilities : cap->next;
-    pthread_mutex_unlock(&rt->lock);
-    return next;
 }
 
 static void sweep_go_to(struct worker *w, struct capability *cap, uint32_t shard)
@@ -212,18 +204,18 @@ static uint64_t sweep_advance_cursor(struct worker *w)
         return w->now_ns + ROUND_NS;
     uint32_t now_tick = (uint32_t)(w->now_ns >> TICK_SHIFT);
     if (w->sweep.capability == NULL)
-        sweep_go_to(w, sweep_next_capability(rt, NULL), 0);
+        sweep_go_to(w, rt->capabilities, 0);
     for (int local_shards = 0; local_shards < SWEEP_SHARDS; local_shards++) {
         struct capability *cap = w->sweep.capability;
         if (cap == NULL)
             return w->now_ns + ROUND_NS;
         if (w->sweep.shard == cap->shards || cap->supervised) {
-            sweep_go_to(w, sweep_next_capability(rt, cap), 0);
+            sweep_go_to(w, cap->next, 0);
             if (w->sweep.capability == NULL)
                 return w->now_ns + atomic_load_explicit(&rt->round_ns, memory_order_relaxed);
             continue;
         }
-        if (!sweep_shard(rt, w, &cap->local_shards[w->sweep.shard], now_tick)) {
+        if (!sweep_shard(rt, w, now_tick)) {
             sweep_wake(w);
             return w->now_ns;
         }

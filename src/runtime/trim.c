@@ -22,7 +22,7 @@ enum { TRIM_BYTES_MIN = 2 << 20, TRIM_OBJECTS_MIN = 4096 };
                      */
 
 /* Makes one worker empty its caches. */
-struct trim_request {
+struct trim_callback {
     struct poll_callback callback; /* must be first */
     _Atomic bool pending;          /* release by the worker, acquire before it is sent again */
 };
@@ -30,7 +30,7 @@ struct trim_request {
 struct trim {
     struct runtime *rt;
     struct threads thread;
-    _Atomic bool requested; /* by trim_note_freed; relaxed */
+    _Atomic bool requested; /* by trim_request; relaxed */
     /* Release by the thread at its end, acquire in trim_turn. Worker 0 writes the fields below only while it is false.
      */
     _Atomic bool running;
@@ -41,22 +41,22 @@ struct trim {
     uint64_t peak_bytes, peak_processes;
     uint64_t resident, retry_ns;                  /* of the message pool, before it was last trimmed */
     uint64_t timers, timers_ended, timers_due_ns; /* at the last pass over the timers */
-    struct trim_request requests[];
+    struct trim_callback callbacks[];
 };
 
 static void trim_on_request(struct worker *w, struct poll_callback *callback)
 {
     worker_trim(w);
-    atomic_store_explicit(&((struct trim_request *)callback)->pending, false, memory_order_release);
+    atomic_store_explicit(&((struct trim_callback *)callback)->pending, false, memory_order_release);
 }
 
 struct trim *trim_create(struct runtime *rt)
 {
-    struct trim *trim = must_calloc(1, sizeof *trim + rt->worker_count * sizeof *trim->requests);
+    struct trim *trim = must_calloc(1, sizeof *trim + rt->worker_count * sizeof *trim->callbacks);
     trim->rt = rt;
     (void)threads_init(&trim->thread, &(struct threads_options){.name = "mesh-trim", .max = 1}); /* they are valid */
     for (uint32_t i = 0; i < rt->worker_count; i++)
-        trim->requests[i].callback.run = trim_on_request;
+        trim->callbacks[i].callback.run = trim_on_request;
     return trim;
 }
 
@@ -71,10 +71,15 @@ void trim_destroy(struct trim *trim)
     free(trim);
 }
 
+void trim_request(struct runtime *rt)
+{
+    atomic_store_explicit(&rt->trim->requested, true, memory_order_relaxed);
+}
+
 void trim_note_freed(struct runtime *rt, uint64_t objects)
 {
     if (objects >= TRIM_OBJECTS_MIN)
-        atomic_store_explicit(&rt->trim->requested, true, memory_order_relaxed);
+        trim_request(rt);
 }
 
 /* ---- On the thread ---- */
@@ -148,8 +153,8 @@ static bool trim_may_have_orphans(struct trim *trim, uint64_t now_ns)
 static void trim_start(struct trim *trim)
 {
     for (uint32_t i = 0; trim->frees_memory && i < trim->rt->worker_count; i++)
-        if (!atomic_exchange_explicit(&trim->requests[i].pending, true, memory_order_acquire))
-            worker_defer_to_poll(&trim->rt->workers[i], &trim->requests[i].callback);
+        if (!atomic_exchange_explicit(&trim->callbacks[i].pending, true, memory_order_acquire))
+            worker_defer_to_poll(&trim->rt->workers[i], &trim->callbacks[i].callback);
     atomic_store_explicit(&trim->running, true, memory_order_relaxed);
     if (threads_run(&trim->thread, trim_run, trim) != MESH_OK)
         trim_run(trim);

@@ -22,6 +22,9 @@ void trim_stop(struct trim *trim);
 /* Call it after worker_fini. NULL is allowed. */
 void trim_destroy(struct trim *trim);
 
+/* Asks for a trim at the next turn. Thread-safe. */
+void trim_request(struct runtime *rt);
+
 /* Reports that many small objects were freed that no gauge covers, such as subscriptions. Thread-safe. */
 void trim_note_freed(struct runtime *rt, uint64_t objects);
 

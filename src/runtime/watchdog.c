@@ -36,7 +36,7 @@ static void watchdog_note_handler(struct thread_slot *thread)
     atomic_store_explicit(&thread->late_number, a != NULL ? actor_number(a) : 0, memory_order_relaxed);
     atomic_store_explicit(&thread->late_since_ns, thread->watched_since_ns, memory_order_relaxed);
     thread->stuck_module = a != NULL ? a->class->module->ops.name : NULL;
-    thread->stuck_class = a != NULL ? a->class->index : 0;
+    thread->stuck_class = a != NULL ? class_index_of(a->class) : 0;
     thread->stuck_id_len = 0;
     if (a != NULL) {
         thread->stuck_id_len = (uint8_t)(a->id_len < sizeof thread->stuck_id ? a->id_len : sizeof thread->stuck_id);

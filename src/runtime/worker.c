@@ -76,6 +76,7 @@ void worker_trim(struct worker *w)
     message_cache_flush(&w->runtime->messages, &w->messages);
     slab_cache_flush(&w->runtime->cells, &w->cells);
     runq_trim(&w->queue);
+    classes_clear_cache(w);
 }
 
 /* ---- Polling and sleeping ---- */

@@ -12,6 +12,7 @@
 #include "runtime/actor.h"
 #include "runtime/incoming.h"
 #include "runtime/runtime.h"
+#include "runtime/shard_table.h"
 #include "runtime/sweep.h"
 #include "state/snapshots.h"
 #include "state/state.h"
@@ -57,10 +58,9 @@ static bool awake_step(struct runtime *rt, struct worker *w, struct sweep_job *a
 
 void awake_start(struct runtime *rt, struct capability *cap, uint32_t shard)
 {
-    struct local_shard *local = &cap->local_shards[shard];
     if (atomic_load_explicit(&rt->state->snapshots.awake, memory_order_acquire) == 0)
         return;
-    spin_lock(&local->lock);
+    struct local_shard *local = shard_lock(cap, shard);
     const bool ready = local->held && !local->guarded;
     spin_unlock(&local->lock);
     if (!ready)

@@ -246,7 +246,7 @@ static int kind_adopt(struct runtime *rt, const mesh_store_key *key, const struc
     const int rc = kind_save_adopted(rt, key, state);
     struct class *class;
     if (rc != MESH_OK && runtime_class_here(rt, key->module, key->capability, &class) == MESH_OK)
-        stats_note_shared(rt, class->index, COUNT_SAVE_FAILURES);
+        stats_note_shared(rt, class_index_of(class), COUNT_SAVE_FAILURES);
     return rc;
 }
 

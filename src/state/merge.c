@@ -14,6 +14,7 @@
 #include "runtime/process_activation.h"
 #include "runtime/relations.h"
 #include "runtime/runtime.h"
+#include "runtime/shard_table.h"
 #include "state/snapshots.h"
 #include "state/state.h"
 
@@ -49,8 +50,7 @@ void merge_mark(struct coroutine *c, struct actor *a)
 
 void merge_outdate(struct runtime *rt, struct capability *cap, uint32_t shard)
 {
-    struct local_shard *local = &cap->local_shards[shard];
-    spin_lock(&local->lock);
+    struct local_shard *local = shard_lock(cap, shard);
     for (uint32_t i = 0; i < local->count; i++)
         atomic_store_explicit(&local->actors[i]->last_use, STATE_LONG_AGO, memory_order_relaxed);
     spin_unlock(&local->lock);
@@ -78,8 +78,7 @@ bool merge_is_required(struct runtime *rt, const mesh_store_key *key, const stru
 /* The shard may be waiting for this very state, so the message is permitted to start the process. */
 static uint64_t merge_permit(const struct class *class, mesh_bytes id)
 {
-    struct local_shard *local = &class->capability->local_shards[phash2_range(id, class->capability->shards)];
-    spin_lock(&local->lock);
+    struct local_shard *local = shard_lock(class->capability, phash2_range(id, class->capability->shards));
     const uint64_t epoch = local->held ? local->epoch : 0;
     spin_unlock(&local->lock);
     return epoch != 0 ? epoch : 1;

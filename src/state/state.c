@@ -6,6 +6,7 @@
 #include "runtime/process.h"
 #include "runtime/process_activation.h"
 #include "runtime/runtime.h"
+#include "runtime/shard_table.h"
 #include "runtime/stats.h"
 #include "state/merge.h"
 #include "state/release.h"
@@ -111,7 +112,7 @@ int state_restore(struct coroutine *c, struct actor *a, bool discard)
     mesh_buf_fini(&saved);
     if (rc == MESH_OK) {
         atomic_store_explicit(&a->last_use, changed, memory_order_relaxed);
-        stats_count(worker_stats(w, a->class->index), COUNT_RESTORES);
+        stats_count(worker_stats(w, class_index_of(a->class)), COUNT_RESTORES);
     }
     return rc;
 }
@@ -119,7 +120,7 @@ int state_restore(struct coroutine *c, struct actor *a, bool discard)
 void state_report_failure(struct coroutine *c, struct actor *a, const char *text, int rc)
 {
     uint8_t space[MESSAGE_INLINE];
-    stats_count(worker_stats(c->worker, a->class->index), COUNT_SAVE_FAILURES);
+    stats_count(worker_stats(c->worker, class_index_of(a->class)), COUNT_SAVE_FAILURES);
     process_log(c->self.runtime, MESH_LOG_ERROR, text, a, process_atom_term(mesh_error_name(rc), space));
 }
 

@@ -72,7 +72,7 @@ int supervisor_start_process(struct runtime *rt, const char *id, const char *mod
                                   .timeout_ms = MESH_NEVER};
     if (runtime_module(rt, module) == NULL) /* another node may have the module, but children run locally */
         return MESH_ENOMODULE;
-    return call_start(rt, &request, cap->local_shards[0].epoch, parent, result);
+    return call_start(rt, &request, shard_at(cap, 0)->epoch, parent, result);
 }
 
 /* Tells a new supervisor to start its children, and waits for the outcome. */

@@ -1,7 +1,10 @@
 /* Tests of registering, unregistering and querying modules and capabilities. */
 #include "unit/api/fixture.h"
 
+#include <stdatomic.h>
 #include <stdio.h>
+
+#include "rounds.h"
 
 static void check_all(const char *expected)
 {
@@ -103,6 +106,53 @@ static void test_unregister_in_a_handler(void **state)
     assert_int_equal(act_number(node, "x", unregister_own, NULL), MESH_OK);
     script_await(&script.terminates, 6);
     check_all("");
+}
+
+enum { PASSING_NAMES = 40 /* more than keep their memory after their removal */ };
+
+struct passing {
+    _Atomic bool done;
+    _Atomic int unexpected;
+};
+
+static const char *passing_name(int number, char name[16])
+{
+    snprintf(name, 16, "passing_%d", number % PASSING_NAMES);
+    return name;
+}
+
+static void *call_passing_names(void *arg)
+{
+    struct passing *p = arg;
+    mesh_stats stats = {.size = sizeof stats};
+    char name[16];
+    for (int i = 0; !p->done; i++) {
+        const int rc = call_on(passing_name(i, name));
+        p->unexpected += rc != MESH_OK && rc != MESH_ENOCAPABILITY && rc != MESH_ESTOPPING;
+        p->unexpected += i % PASSING_NAMES == 0 && mesh_stats_read(node, NULL, NULL, &stats) != MESH_OK;
+    }
+    return NULL;
+}
+
+static void test_calls_race_with_retirement(void **state)
+{
+    (void)state;
+    const mesh_capability_options options = {.size = sizeof options, .shards = 256};
+    struct passing passing = {false, 0};
+    pthread_t caller;
+    char name[16];
+    int failed = 0;
+    assert_int_equal(pthread_create(&caller, NULL, call_passing_names, &passing), 0);
+    for (int i = 0; i < rounds_of(3 * PASSING_NAMES, 5000); i++) {
+        failed += mesh_register_capability(node, passing_name(i, name), &options) != MESH_OK;
+        const int rc = call_on(name);
+        failed += rc != MESH_OK && rc != MESH_ESTOPPING; /* a process of the earlier round may still be ending */
+        failed += mesh_unregister_capabilities(node, (const char *[]){name}, 1) != MESH_OK;
+    }
+    passing.done = true;
+    assert_int_equal(pthread_join(caller, NULL), 0);
+    assert_int_equal(failed, 0);
+    assert_int_equal(passing.unexpected, 0);
 }
 
 static void test_set(void **state)
@@ -261,6 +311,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_register_rejects_invalid_input, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_unregister, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_unregister_in_a_handler, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(test_calls_race_with_retirement, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_set, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_set_keeps_options, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_nodes_for, set_up, tear_down),

@@ -6,6 +6,8 @@
 
 #include <mesh.h>
 
+#include "node/node.h"
+
 enum { NAMES = 4200 /* more than a node has classes */, MOVED_MS = 6000 };
 
 static mesh_node *server, *client;
@@ -106,6 +108,15 @@ static void capabilities_that_have_gone_pass_on_their_statistics(void **state)
     assert_int_equal(calls_timed(client, "passing_0"), UINT64_MAX);
     assert_int_equal(calls_timed(client, "diary"), 1);
     assert_int_equal(calls_timed(client, NULL), 1 + PASSING);
+    assert_in_range(server->runtime.class_count, 1, CAPABILITIES_REMOVED_KEPT + 2);
+
+    assert_int_equal(mesh_register_capability(client, "passing_0", &options), MESH_OK);
+    diary_register(client);
+    mesh_test_advance(MOVED_MS);
+    assert_int_equal(call(server, "passing_0", "Diary"), MESH_OK);
+    assert_int_equal(mesh_register_capability(server, "passing_1", &options), MESH_OK);
+    mesh_test_advance(MOVED_MS);
+    assert_int_equal(call(client, "passing_1", "Diary"), MESH_OK);
 }
 
 int main(void)

@@ -7,11 +7,13 @@
 #include <mesh_test.h>
 
 #include "base/limits.h"
+#include "base/pages.h"
 #include "groups/groups_state.h"
 #include "node/node.h"
 #include "runtime/call_async.h"
 #include "runtime/coroutine.h"
 #include "runtime/relations.h"
+#include "unit/limits.h"
 
 enum { MAX = 300, MAILBOX = 20 };
 
@@ -246,6 +248,117 @@ static void the_names_of_ended_processes_are_purged_long_before_the_limit(void *
     assert_true(node->runtime.registered.table.count < 1000);
 }
 
+/* ---- Capabilities ---- */
+
+enum { MODULES = 64, FULL_CAPABILITIES = CLASSES_MAX / MODULES };
+
+static int fragile_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
+{
+    (void)self, (void)state;
+    return mesh_match(message, "1") == MESH_OK ? MESH_EINVAL : mesh_reply(from, message);
+}
+
+/* With `crash`, the handler fails. */
+static int call_module(const char *capability, int module, bool crash)
+{
+    char name[16];
+    snprintf(name, sizeof name, "Fragile%d", module);
+    const mesh_module fragile = {.size = sizeof fragile, .name = name, .handle_call = fragile_call};
+    const mesh_request request = {
+        .capability = capability, .module = name, .id = mesh_str("a"), .payload = term_of(crash)};
+    mesh_result result;
+    assert_int_equal(mesh_register_module(node, &fragile), MESH_OK);
+    const int rc = mesh_call(node, &request, &result);
+    mesh_result_release(&result);
+    return rc;
+}
+
+static int register_small(const char *name)
+{
+    return mesh_register_capability(node, name,
+                                    &(mesh_capability_options){sizeof(mesh_capability_options), .shards = 2});
+}
+
+static void unregister(const char *name)
+{
+    assert_int_equal(mesh_unregister_capabilities(node, &name, 1), MESH_OK);
+}
+
+/* Removes so many other capabilities that those removed earlier are retired. */
+static void remove_others(void)
+{
+    static int removed = 1000;
+    for (int i = 0; i < CAPABILITIES_REMOVED_KEPT; i++) {
+        assert_int_equal(register_small(name_of(++removed)), MESH_OK);
+        unregister(name_of(removed));
+    }
+}
+
+static uint64_t calls_of(const char *capability)
+{
+    mesh_stats stats = {.size = sizeof stats};
+    assert_int_equal(mesh_stats_read(node, capability, NULL, &stats), MESH_OK);
+    return stats.calls;
+}
+
+static void removed_capabilities_make_room_for_classes(void **state)
+{
+    (void)state;
+    unregister("test");
+    for (int i = 0; i < FULL_CAPABILITIES; i++) {
+        assert_int_equal(register_small(name_of(i)), MESH_OK);
+        for (int module = 0; module < MODULES; module++)
+            assert_int_equal(call_module(name_of(i), module, false), MESH_OK);
+    }
+    assert_int_equal(register_small("more"), MESH_OK);
+    assert_int_equal(call_module("more", 0, false), MESH_ELIMIT);
+    assert_int_equal(times_reached(node, "classes"), 1);
+    unregister(name_of(0));
+    assert_int_equal(call_module("more", 0, false), MESH_OK);
+    assert_int_equal(calls_of("more"), 1);
+    assert_int_equal(calls_of(NULL), 1 + CLASSES_MAX + 1);
+
+    assert_int_equal(register_small(name_of(0)), MESH_ELIMIT); /* it needs all its classes again */
+    assert_int_equal(times_reached(node, "classes"), 2);
+    unregister("more");
+    assert_int_equal(register_small(name_of(0)), MESH_OK);
+    assert_int_equal(call_module(name_of(0), 0, false), MESH_OK);
+}
+
+static void a_retired_capability_passes_on_its_memory(void **state)
+{
+    (void)state;
+    struct capability *cap = runtime_capability(&node->runtime, "test");
+    const struct local_shard *middle = shard_at(cap, cap->shards / 2);
+    unsigned char resident = 0;
+    unregister("test");
+    assert_int_equal(calls_of("test"), 1);
+    remove_others();
+    assert_int_equal(mincore((char *)middle - (uintptr_t)middle % pages_bytes(), 1, &resident), 0);
+    assert_int_equal(resident & 1, 0);
+    assert_int_equal(mesh_register_capability(node, "next", NULL), MESH_OK);
+    assert_ptr_equal(shard_at(runtime_capability(&node->runtime, "next"), cap->shards / 2), middle);
+    assert_int_equal(call_module("next", 0, false), MESH_OK);
+    assert_int_equal(call_module("test", 0, false), MESH_ENOCAPABILITY);
+    assert_int_equal(register_small("test"), MESH_EEXISTS);
+    assert_int_equal(mesh_register_capability(node, "test", NULL), MESH_OK);
+    perform("other", become_other);
+}
+
+static void a_reused_class_inherits_no_back_off(void **state)
+{
+    (void)state;
+    assert_int_equal(register_small("first"), MESH_OK);
+    for (int i = 0; i <= BACKOFF_FREE; i++)
+        assert_int_equal(call_module("first", 0, true), MESH_ECRASHED);
+    assert_int_equal(call_module("first", 0, false), MESH_EBACKOFF);
+    unregister("first");
+    remove_others();
+    assert_int_equal(register_small("second"), MESH_OK);
+    assert_int_equal(call_module("second", 0, false), MESH_OK);
+    assert_int_equal(node->runtime.class_count, 2);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -258,6 +371,9 @@ int main(void)
         cmocka_unit_test_setup_teardown(asynchronous_calls_are_limited, set_up, tear_down),
         cmocka_unit_test_setup_teardown(the_names_of_ended_processes_are_purged_long_before_the_limit, set_up,
                                         tear_down),
+        cmocka_unit_test_setup_teardown(removed_capabilities_make_room_for_classes, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_retired_capability_passes_on_its_memory, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_reused_class_inherits_no_back_off, set_up, tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
