@@ -70,6 +70,7 @@ static pid_t database_launch(const struct database *d, const char *program, cons
         (initgroups(user->pw_name, user->pw_gid) != 0 || setgid(user->pw_gid) != 0 || setuid(user->pw_uid) != 0))
         _exit(126);
     prctl(PR_SET_PDEATHSIG, SIGQUIT);
+    setpgid(0, 0); /* if this program dies, the kernel then continues a frozen server, which gets that signal */
     if (chdir(d->folder) != 0)
         _exit(126);
     const int out = open("out", O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
@@ -96,9 +97,17 @@ static void database_kill(pid_t *pid, int signal)
 {
     if (*pid > 0) {
         kill(*pid, signal);
+        kill(*pid, SIGCONT); /* it may be frozen */
         waitpid(*pid, NULL, 0);
     }
     *pid = 0;
+}
+
+/* Waits for a launched program, and returns whether it succeeded. */
+static bool database_join(pid_t pid)
+{
+    int status = -1;
+    return pid > 0 && waitpid(pid, &status, 0) == pid && status == 0;
 }
 
 static bool database_fail(const struct database *d, const char *what)
@@ -109,11 +118,12 @@ static bool database_fail(const struct database *d, const char *what)
 
 /* ---- Statements ---- */
 
-static const char *database_name(struct database *d, enum database_route way)
+/* folders: of one server, or of several with commas between them. */
+static const char *database_name(const char *folders, enum database_route way)
 {
     static char address[256];
     static const char *const names[] = {"postgres", "by_session", "by_transaction"};
-    snprintf(address, sizeof address, "postgresql://postgres@/%s?host=%s&port=%d", names[way], d->folder,
+    snprintf(address, sizeof address, "postgresql://postgres@/%s?host=%s&port=%d", names[way], folders,
              way == DATABASE_DIRECT ? DATABASE_PORT : DATABASE_POOL_PORT);
     return address;
 }
@@ -121,7 +131,7 @@ static const char *database_name(struct database *d, enum database_route way)
 /* NULL: there is no connection; `loud` says why. */
 static PGconn *database_connect(struct database *d, enum database_route way, bool loud)
 {
-    const char *const keys[] = {"dbname", NULL}, *const values[] = {database_name(d, way), NULL};
+    const char *const keys[] = {"dbname", NULL}, *const values[] = {database_name(d->folder, way), NULL};
     PGconn *conn = pq.connectdbParams(keys, values, 1);
     if (pq.status(conn) == PQ_CONNECTION_OK)
         return conn;
@@ -188,14 +198,11 @@ void database_stop(struct database *d, int signal)
     database_kill(&d->itself, signal);
 }
 
-bool database_create(struct database *d, bool synced)
+static bool database_make_folder(struct database *d, bool synced)
 {
     const struct passwd *user = database_user();
-    const char *const words[] = {"initdb",   "-D",        "data",       "-A", "trust", "-U",
-                                 "postgres", "--no-sync", "--locale=C", "-E", "UTF8",  NULL};
     *d = (struct database){.synced = synced};
     snprintf(d->folder, sizeof d->folder, "%s/mesh-postgres-XXXXXX", synced ? "/var/tmp" : "/tmp");
-    int status = -1;
     if (!database_is_installed() || !database_find(d->programs)) {
         fputs("PostgreSQL is not installed: Debian's packages are postgresql and libpq5\n", stderr);
         return false;
@@ -204,16 +211,24 @@ bool database_create(struct database *d, bool synced)
         fprintf(stderr, "%s: %s\n", d->folder, strerror(errno));
         return false;
     }
-    if (waitpid(database_launch_own(d, words), &status, 0) < 0 || status != 0)
-        return database_fail(d, "initdb fails");
-    return database_start(d);
+    return true;
+}
+
+bool database_create(struct database *d, bool synced)
+{
+    const char *const segments = synced ? NULL : "--wal-segsize=1"; /* less to write, and to copy to a standby */
+    const char *const words[] = {"initdb",    "-D",         "data", "-A",   "trust",  "-U", "postgres",
+                                 "--no-sync", "--locale=C", "-E",   "UTF8", segments, NULL};
+    if (!database_make_folder(d, synced))
+        return false;
+    return database_join(database_launch_own(d, words)) ? database_start(d) : database_fail(d, "initdb fails");
 }
 
 void database_remove(struct database *d)
 {
     database_kill(&d->follower, SIGINT);
     database_kill(&d->pool, SIGKILL); /* by the others it waits for clients that are still there */
-    database_kill(&d->itself, SIGQUIT);
+    database_crash(d);
     const pid_t pid = d->folder[0] != '\0' ? fork() : -1;
     if (pid == 0) {
         execl("/bin/rm", "rm", "-rf", d->folder, (char *)NULL);
@@ -223,7 +238,110 @@ void database_remove(struct database *d)
         waitpid(pid, NULL, 0);
 }
 
-/* ---- What stands before it, and behind it ---- */
+/* Repeats a query until it returns `value`, for at least 100 s. */
+static bool database_await_value(struct database *d, const char *query, const char *value)
+{
+    enum { DATABASE_POLLS = 5000 };
+    const struct timespec pause = {0, 20000000};
+    for (int i = 0; i < DATABASE_POLLS && database_query(d, query) != NULL; i++) {
+        if (strcmp(d->answer, value) == 0)
+            return true;
+        nanosleep(&pause, NULL);
+    }
+    fprintf(stderr, "%s does not return '%s': see %s/out\n", query, value, d->folder);
+    return false;
+}
+
+bool database_set(struct database *d, const char *name, const char *value)
+{
+    char statement[256];
+    snprintf(statement, sizeof statement, "ALTER SYSTEM SET %s='%s'", name, value);
+    if (database_query(d, statement) == NULL)
+        return false;
+    kill(d->itself, SIGHUP);
+    snprintf(statement, sizeof statement, "SHOW %s", name);
+    return database_await_value(d, statement, value);
+}
+
+/* ---- Freezing ---- */
+
+/* Returns the parent of the process with this entry in /proc, or 0. */
+static pid_t database_parent_of(const char *entry)
+{
+    char path[300], line[512];
+    snprintf(path, sizeof path, "/proc/%s/stat", entry);
+    FILE *file = fopen(path, "re");
+    if (file == NULL)
+        return 0;
+    const char *name_end = fgets(line, sizeof line, file) != NULL ? strrchr(line, ')') : NULL;
+    fclose(file);
+    return name_end != NULL ? atoi(name_end + strlen(") S ")) : 0;
+}
+
+/* Signals the children of a stopped server, and returns their number. Each has a process group of its own. */
+static int database_signal_children(const struct database *d, int signal)
+{
+    int count = 0;
+    assert(d->itself > 0);
+    DIR *processes = opendir("/proc");
+    for (struct dirent *entry; processes != NULL && (entry = readdir(processes)) != NULL;)
+        if (atoi(entry->d_name) > 0 && database_parent_of(entry->d_name) == d->itself)
+            count += kill(atoi(entry->d_name), signal) == 0;
+    if (processes != NULL)
+        closedir(processes);
+    return count;
+}
+
+/* The server stops first. It then neither starts nor reaps a child, so their pids stay theirs. */
+int database_freeze(struct database *d)
+{
+    siginfo_t info;
+    if (d->itself <= 0 || kill(d->itself, SIGSTOP) != 0 ||
+        waitid(P_PID, (id_t)d->itself, &info, WSTOPPED | WEXITED | WNOWAIT) != 0)
+        return 0;
+    return 1 + database_signal_children(d, SIGSTOP);
+}
+
+void database_thaw(struct database *d)
+{
+    database_signal_children(d, SIGCONT);
+    kill(d->itself, SIGCONT);
+}
+
+/* The server itself gets SIGQUIT, because after SIGKILL its shared memory would stay until the machine restarts. */
+void database_crash(struct database *d)
+{
+    if (database_freeze(d) > 0)
+        database_signal_children(d, SIGKILL);
+    database_kill(&d->itself, SIGQUIT);
+}
+
+/* ---- Standbys and pools ---- */
+
+bool database_replicate(struct database *d, struct database *primary)
+{
+    char source[160];
+    snprintf(source, sizeof source, "host=%s user=postgres application_name=standby", primary->folder);
+    const char *const remove[] = {"rm", "-rf", "data", NULL};
+    /* The log is fetched, since a stream of it would count as the standby. */
+    const char *const copy[] = {"pg_basebackup", "-d", source,  "-D",        "data",          "-R", "-c",
+                                "fast",          "-X", "fetch", "--no-sync", "--no-manifest", NULL};
+    if (d->folder[0] == '\0' &&
+        (!database_make_folder(d, primary->synced) || !database_set(primary, "wal_keep_size", "256MB") ||
+         !database_set(primary, "wal_retrieve_retry_interval", "100ms")))
+        return false;
+    database_crash(d);
+    if (!database_join(database_launch(d, "/bin/rm", remove)) || !database_join(database_launch_own(d, copy)))
+        return database_fail(d, "pg_basebackup fails");
+    return database_start(d);
+}
+
+/* pg_promote does not wait here, because the snapshot of a waiting query can block the recovery. */
+bool database_promote(struct database *d)
+{
+    return database_query(d, "SELECT pg_promote(false)") != NULL &&
+           database_await_value(d, "SELECT pg_is_in_recovery()", "f");
+}
 
 static bool database_begin_pool(struct database *d)
 {
@@ -250,7 +368,16 @@ const char *database_address(struct database *d, enum database_route way)
 {
     if (way != DATABASE_DIRECT && d->pool == 0 && !database_begin_pool(d))
         return NULL;
-    return database_name(d, way);
+    return database_name(d->folder, way);
+}
+
+const char *database_address_of_both(struct database *first, struct database *second, enum database_route way)
+{
+    char folders[2 * sizeof first->folder];
+    if (database_address(first, way) == NULL || database_address(second, way) == NULL)
+        return NULL;
+    snprintf(folders, sizeof folders, "%s,%s", first->folder, second->folder);
+    return database_name(folders, way);
 }
 
 const char *database_listen(struct database *d, const char *host)

@@ -41,6 +41,27 @@ const char *database_listen(struct database *d, const char *host);
 bool database_start_standby(struct database *d);
 void database_stop_standby(struct database *d);
 
+/* Stops the server and all its processes with SIGSTOP, and returns their number. A pool keeps running. */
+int database_freeze(struct database *d);
+void database_thaw(struct database *d);
+
+/* Ends the server, frozen or not, without a word to its clients, as the loss of its host does. */
+void database_crash(struct database *d);
+
+/* Changes a setting for good, and waits until new connections have it. False: stderr says why. */
+bool database_set(struct database *d, const char *name, const char *value);
+
+/* Makes d a real standby of `primary`, named "standby", from a new base backup, and starts it. d is zeroed, or else an
+ * earlier server, which is ended and loses its data; its pool stays. False: stderr says why; database_remove all the
+ * same. The standby is synchronous if the primary's synchronous_standby_names names it, and inherits that setting. */
+bool database_replicate(struct database *d, struct database *primary);
+
+/* Promotes a standby, and waits until it has left recovery. False: stderr says why. */
+bool database_promote(struct database *d);
+
+/* Like database_address, for a store that is on either of two servers. Each gets its own pool. */
+const char *database_address_of_both(struct database *first, struct database *second, enum database_route way);
+
 /* The address of a store there; it stays until the next one is asked for. A pool is started when it is needed. NULL:
  * stderr says why. */
 const char *database_address(struct database *d, enum database_route way);
