@@ -54,7 +54,7 @@ test-fresh: ## Run the README's commands in a minimal Debian 12 and 13; RELEASES
 test-browser: ## Test every screen of the dashboard in a browser
 	@scripts/test-browser.sh
 
-chaos: ## Inject faults into real clusters for half an hour, and check the guarantees
+chaos: ## Inject faults into real clusters for 45 minutes, and check the guarantees
 	@scripts/chaos.sh
 	@scripts/seeds.sh
 

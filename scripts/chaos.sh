@@ -4,9 +4,10 @@
 # MESH_TEST_WORKERS=n gives every node n workers; MESH_TEST_SEED=n picks another assignment of 1, 2, 3, 8 and 32.
 # The scenario `durable` kills examples/bank under load 200 times with a SQLite store, and 200 times with PostgreSQL.
 # `mixed` has Elixir and C nodes: tests/chaos/mixed/. `poison` has handlers that fail: tests/chaos/poison.c.
+# `failover` and `failover_pooled` mostly wait, so they run side by side.
 set -eu
 cd "$(dirname "$0")/.."
-kills=200 quarantine_ms=30000 brief="" durable="" mixed="" poison="" others="" flags=""
+kills=200 quarantine_ms=30000 brief="" durable="" mixed="" poison="" failovers="" others="" flags=""
 for arg in "$@"; do
     case "$arg" in
     --brief) kills=20 quarantine_ms=5000 brief=--brief flags="$flags $arg" ;;
@@ -15,10 +16,12 @@ for arg in "$@"; do
     durable) durable=yes ;;
     mixed) mixed=yes ;;
     poison) poison=yes ;;
+    failover | failover_pooled) failovers="$failovers $arg" ;;
     *) others=yes ;;
     esac
 done
-[ -n "$durable$mixed$poison$others" ] || durable=yes mixed=yes poison=yes others=yes
+[ -n "$durable$mixed$poison$failovers$others" ] ||
+    durable=yes mixed=yes poison=yes failovers="failover failover_pooled" others=yes
 
 mkdir -p build/chaos
 scripts/deps.sh chaos
@@ -27,6 +30,11 @@ if ! TARGET=programs scripts/build.sh release >"$log" 2>&1; then
     cat "$log" >&2
     exit 1
 fi
+
+play() { # FOLDER [FLAG | SCENARIO]...
+    build/release/chaos/mesh_chaos --mesh build/release/mesh --module build/release/chaos/account.so \
+        --durable build/release/chaos/durable_account.so --clock build/release/chaos/wall_clock.so --out "$@"
+}
 
 code=0
 if [ -n "$durable" ]; then
@@ -46,12 +54,26 @@ if [ -n "$poison" ]; then
     build/release/chaos/mesh_poison --mesh build/release/mesh --module build/release/chaos/poison.so \
         --out build/chaos/poison ${brief:+"$brief"} || code=1
 fi
+pids=""
+for name in $failovers; do
+    echo "$name: its events are logged in build/chaos/$name/$name/events.log" >&2
+    # shellcheck disable=SC2086 # a list of words
+    play "build/chaos/$name" $flags "$name" >"build/chaos/$name.txt" 2>&1 &
+    pids="$pids $!"
+done
+for pid in $pids; do
+    wait "$pid" || code=1
+done
+for name in $failovers; do
+    cat "build/chaos/$name.txt"
+done
 [ -n "$others" ] || exit "$code"
 for arg in "$@"; do # without these names
     shift
-    [ "$arg" = durable ] || [ "$arg" = mixed ] || [ "$arg" = poison ] || set -- "$@" "$arg"
+    case "$arg" in
+    durable | mixed | poison | failover | failover_pooled) ;;
+    *) set -- "$@" "$arg" ;;
+    esac
 done
-build/release/chaos/mesh_chaos --mesh build/release/mesh --module build/release/chaos/account.so \
-    --durable build/release/chaos/durable_account.so --clock build/release/chaos/wall_clock.so \
-    --out build/chaos "$@" || code=1
+play build/chaos "$@" || code=1
 exit "$code"

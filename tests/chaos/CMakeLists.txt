@@ -8,6 +8,7 @@ foreach(account account durable_account)
         LIBRARY_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/chaos)
 endforeach()
 target_compile_definitions(chaos_durable_account PRIVATE CHAOS_DURABLE)
+target_sources(chaos_durable_account PRIVATE tally.c)
 
 add_library(chaos_poison MODULE poison_module.cpp)
 target_include_directories(chaos_poison PRIVATE ${PROJECT_SOURCE_DIR}/include)
@@ -19,7 +20,8 @@ target_link_libraries(chaos_wall_clock PRIVATE mesh_flags)
 set_target_properties(chaos_wall_clock PROPERTIES OUTPUT_NAME wall_clock PREFIX ""
     LIBRARY_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/chaos)
 
-add_library(chaos_kit STATIC direct.c fleet.c history.c history_order.c load.c router.c run.c stage.c ../database.c)
+add_library(chaos_kit STATIC direct.c fleet.c history.c history_durable.c history_order.c load.c load_durable.c router.c
+    run.c stage.c ../database.c)
 target_include_directories(chaos_kit PUBLIC ${PROJECT_SOURCE_DIR}/src ${PROJECT_SOURCE_DIR}/tests)
 target_link_libraries(chaos_kit PUBLIC mesh_cli mesh_static PRIVATE mesh_flags)
 
@@ -31,7 +33,8 @@ function(mesh_chaos_program name)
     add_dependencies(programs ${name})
 endfunction()
 
-mesh_chaos_program(mesh_chaos main.c report.c scenarios.c plays.c play_network.c play_nodes.c play_planned.c play_store.c)
+mesh_chaos_program(mesh_chaos main.c report.c scenarios.c plays.c play_failover.c play_network.c play_nodes.c
+    play_planned.c play_store.c)
 add_dependencies(mesh_chaos chaos_wall_clock)
 mesh_chaos_program(mesh_poison poison.c poison_cluster.c)
 add_dependencies(mesh_poison chaos_poison)
@@ -45,7 +48,7 @@ foreach(script demo_beam.exs ../system/elixir/mesh_peer.exs)
 endforeach()
 
 if(MESH_TESTS)
-    mesh_test(unit chaos_history history_test.c history.c history_order.c ONE_THREAD)
+    mesh_test(unit chaos_history history_test.c history.c history_durable.c history_order.c ONE_THREAD)
     if(MESH_PRESET STREQUAL "release")
         foreach(part 1 2 3 4) # side by side, since scenarios mostly wait
             mesh_add_test(chaos brief_${part} 1800 mesh_chaos --brief --untimed --part ${part}/4 --mesh $<TARGET_FILE:mesh>

@@ -4,6 +4,7 @@
  *    {:add, Token}            adds 1
  *    {:add_saved, Token}      adds 1 and makes a checkpoint
  *    {:add_deferred, Token}   adds 1 and replies from a timer
+ *    {:add_posted, Token}     adds 1 and posts that to its tally (tally.c); durable accounts only
  *
  * The reply is {:ok, Value, Activation, Epoch, Node, Token, Previous}. Previous is the token of the last update before
  * the call. Activation is a unique number, made from the program's pid and a counter. A cast is a sequence number. Each
@@ -21,6 +22,7 @@
 #include <mesh.h>
 
 #include "lifetimes.h"
+#include "tally.h"
 
 enum { DEFERRED_MS = 200 };
 
@@ -122,6 +124,19 @@ static int handle_info(mesh_process *self, void *state, mesh_term message)
     return error == MESH_EREPLIED ? MESH_OK : error;
 }
 
+static int post_update(mesh_process *self, const struct account *a, uint32_t previous)
+{
+    char id[TALLY_ID_SIZE];
+    mesh_request request = tally_request(mesh_id(self), id);
+    mesh_buf message;
+    mesh_buf_init(&message);
+    int error = mesh_build(&message, "{~i, ~u, ~u}", a->value, a->last_token, previous);
+    request.payload = mesh_buf_term(&message);
+    error = error ? error : mesh_post(self, &request);
+    mesh_buf_fini(&message);
+    return error;
+}
+
 static int handle_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
 {
     struct account *a = state;
@@ -140,6 +155,8 @@ static int handle_call(mesh_process *self, void *state, mesh_from from, mesh_ter
                            mesh_node_name(mesh_process_node(self)), token, previous);
     if (error == MESH_OK && is(operation, "add_saved"))
         error = mesh_checkpoint(self);
+    if (error == MESH_OK && is(operation, "add_posted"))
+        error = post_update(self, a, previous);
     if (error == MESH_OK)
         error = is(operation, "add_deferred") ? defer(self, from, mesh_buf_term(&reply))
                                               : mesh_reply(from, mesh_buf_term(&reply));
@@ -180,4 +197,8 @@ static int segfault(mesh_process *self, void *state, mesh_from from, mesh_term m
 
 static const mesh_module faulty = {.size = sizeof faulty, .name = "Faulty", .handle_call = segfault};
 
+#ifdef CHAOS_DURABLE
+MESH_PLUGIN(&account, &faulty, &tally_module);
+#else
 MESH_PLUGIN(&account, &faulty);
+#endif

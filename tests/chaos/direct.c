@@ -154,16 +154,18 @@ static void connect_client(const struct fleet *f, struct direct_client *c)
 
 static bool send_call(const struct load *l, const struct direct_client *c)
 {
-    const struct load_id *id = &l->ids[c->id];
-    char name[3 * sizeof id->name] = "", body[64], request[512];
+    const struct load_id *id = &l->ids[c->call->id];
+    char name[3 * sizeof id->name] = "", key[40] = "", body[64], request[512];
     for (size_t i = 0; id->name[i] != '\0'; i++)
         snprintf(name + 3 * i, sizeof name - 3 * i, "%%%02X", (unsigned char)id->name[i]);
-    const int body_len = snprintf(body, sizeof body, "{\"$tuple\":[\":%s\",%" PRIu32 "]}",
-                                  load_operation(c->call->kind), history_token(&l->history, c->call));
+    if (call_has_key(c->call))
+        snprintf(key, sizeof key, "Idempotency-Key: %" PRIu32 "\r\n", history_token(&l->history, c->call));
+    const int body_len = snprintf(body, sizeof body, "{\"$tuple\":[\":%s\",%" PRIu32 "]}", load_operation(l, c->call),
+                                  history_token(&l->history, c->call));
     const int len = snprintf(request, sizeof request,
-                             "POST /call/%s/Account/%s HTTP/1.1\r\nHost: 127.0.0.1\r\nMesh-Timeout-Ms: %d\r\n"
+                             "POST /call/%s/Account/%s HTTP/1.1\r\nHost: 127.0.0.1\r\nMesh-Timeout-Ms: %d\r\n%s"
                              "Content-Type: application/json\r\nContent-Length: %d\r\n\r\n%s",
-                             id->capability, name, LOAD_TIMEOUT_MS, body_len, body);
+                             id->capability, name, LOAD_TIMEOUT_MS, key, body_len, body);
     return send(c->fd, request, (size_t)len, MSG_NOSIGNAL) == len;
 }
 

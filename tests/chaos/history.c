@@ -12,12 +12,14 @@ void history_init(struct history *h, uint32_t ids, size_t calls_max)
 {
     *h = (struct history){.ids = ids, .calls_max = calls_max};
     h->calls = must_calloc(calls_max, sizeof *h->calls);
+    h->tallies = must_calloc(ids, sizeof *h->tallies);
     h->first = must_calloc((size_t)ids + 1, sizeof *h->first);
 }
 
 void history_fini(struct history *h)
 {
     free(h->calls);
+    free(h->tallies);
     free(h->casts);
     free(h->lifetimes);
     free(h->first);

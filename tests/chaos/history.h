@@ -23,6 +23,8 @@ enum call_kind {
     CALL_ADD,
     CALL_ADD_SAVED,    /* with a checkpoint */
     CALL_ADD_DEFERRED, /* answered in a later step of the process */
+    CALL_ADD_KEYED,    /* with its token as an idempotency key */
+    CALL_REPEAT,       /* of a CALL_ADD_KEYED. The checks see it only through history_merge_repeats */
     CALL_READ,
     CALL_AUDIT, /* a read after all other calls have ended */
 };
@@ -33,6 +35,7 @@ struct call_record {
     uint64_t activation, epoch;
     int64_t value;
     uint32_t previous; /* the token of the last update that the process had before this call; 0: none */
+    uint32_t repeats;  /* CALL_REPEAT: the token of the first call with the key */
     uint32_t id;
     uint16_t error;
     uint16_t watch; /* the watch whose call it is; NO_WATCH */
@@ -51,12 +54,17 @@ static inline uint64_t call_end_ns(const struct call_record *r)
 
 static inline bool call_succeeded(const struct call_record *r)
 {
-    return call_end_ns(r) != 0 && r->error == MESH_OK;
+    return call_end_ns(r) != 0 && r->error == MESH_OK && r->kind != CALL_REPEAT;
 }
 
 static inline bool call_adds(const struct call_record *r)
 {
-    return r->kind != CALL_READ && r->kind != CALL_AUDIT;
+    return r->kind != CALL_READ && r->kind != CALL_AUDIT && r->kind != CALL_REPEAT;
+}
+
+static inline bool call_has_key(const struct call_record *r)
+{
+    return r->kind == CALL_ADD_KEYED || r->kind == CALL_REPEAT;
 }
 
 /* Whether it failed with an error which, by docs/errors.md, means that it was not handled. */
@@ -83,11 +91,22 @@ struct death {
     uint64_t asked_ns, gone_ns;
 };
 
+/* What the tally of an account (tally.c) has counted when the load has ended. */
+struct tally_record {
+    bool read;
+    int64_t updates;                 /* of the account, if it posts them */
+    int64_t posts, misplaced;        /* all, and those that did not follow the last one */
+    int64_t repeated;                /* posts with the token of an earlier one */
+    int64_t reminders, reminder_sum; /* the n-th post sets a reminder that carries n */
+};
+
 struct history {
     uint32_t ids; /* named 0 to ids - 1 */
 
     struct call_record *calls;
     size_t call_count, calls_max;
+
+    struct tally_record *tallies; /* of each id */
 
     struct cast_record *casts;
     size_t cast_count, casts_max;
@@ -107,10 +126,10 @@ void history_fini(struct history *h);
 /* A new call that starts now, and not before the last one; NULL: no room. */
 struct call_record *history_call(struct history *h, uint64_t now_ns);
 
-/* The number by which a process knows a call; never 0. */
+/* The number by which a process knows a call; never 0. A repeat is sent with that of the first call. */
 static inline uint32_t history_token(const struct history *h, const struct call_record *r)
 {
-    return (uint32_t)(r - h->calls) + 1;
+    return r->kind == CALL_REPEAT ? r->repeats : (uint32_t)(r - h->calls) + 1;
 }
 
 /* The name of an id: PREFIX/INDEX and what follows a further slash. Returns the index, or UINT32_MAX. */
@@ -121,6 +140,10 @@ void history_add_lifetimes(struct history *h, uint8_t node, const struct lifetim
 
 /* Completes the lives: from here on the checks can be asked. */
 void history_close(struct history *h, const struct death *deaths, size_t count);
+
+/* Makes the calls with one key a single call: the first one gets the earliest answer of any, and stays refused only if
+ * all were. Returns the repeats that got another answer than the rest. */
+uint64_t history_merge_repeats(struct history *h);
 
 /* The life of an activation, after history_close; NULL: there is none. */
 const struct lifetime *history_find_lifetime(const struct history *h, uint64_t activation);
@@ -156,6 +179,10 @@ uint64_t history_failed_audits(const struct history *h);
 /* Updates that were acknowledged and are not in the value of the last audit; ids without one are skipped. */
 uint64_t history_missing(const struct history *h);
 
+/* Updates that were acknowledged, although another answer shows a different update in their place. Unlike
+ * history_missing, this also finds a loss that updates with an unknown outcome make up for. */
+uint64_t history_replaced(const struct history *h);
+
 /* Updates that are in it although nobody made them: one has run twice. */
 uint64_t history_excess(const struct history *h);
 
@@ -177,6 +204,14 @@ uint64_t history_false_refusals(const struct history *h);
 
 /* Casts that were handled twice, or after a later one to the same id. Sorts the casts. */
 uint64_t history_overtaken(struct history *h);
+
+struct tally_faults {
+    uint64_t unread;           /* tallies */
+    uint64_t updates_twice;    /* that were posted under two values */
+    uint64_t posts, reminders; /* that were lost or handled twice; posts also if out of order */
+};
+
+struct tally_faults history_tally_faults(const struct history *h);
 
 /* ---- what is measured -------------------------------------------------------------------------------------------- */
 

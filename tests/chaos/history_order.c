@@ -121,6 +121,26 @@ uint64_t history_unlinearizable(const struct history *h)
     return count_below(h, (struct bound){value_after, value_before}) + count_repeated_values(h);
 }
 
+uint64_t history_replaced(const struct history *h)
+{
+    size_t count;
+    uint64_t replaced = 0;
+    const struct call_record **by_value = sort_answers(h, compare_values, &count);
+    for (size_t i = 0; i < count; i++) {
+        const struct call_record *update = by_value[i];
+        bool found = false;
+        for (size_t k = i + 1; k < count && call_adds(update) && !found; k++) {
+            const struct call_record *r = by_value[k];
+            if (r->id != update->id || r->value > update->value + 1)
+                break;
+            found = value_before(h, r) == value_after(h, update) && r->previous != history_token(h, update);
+        }
+        replaced += found;
+    }
+    free(by_value);
+    return replaced;
+}
+
 /* ---- refusals ---------------------------------------------------------------------------------------------------- */
 
 uint64_t history_false_refusals(const struct history *h)
@@ -131,7 +151,7 @@ uint64_t history_false_refusals(const struct history *h)
         if (call_succeeded(&h->calls[i]) && h->calls[i].previous <= h->call_count)
             seen[h->calls[i].previous] = true;
     for (size_t i = 0; i < h->call_count; i++)
-        count += seen[history_token(h, &h->calls[i])] && call_was_refused(&h->calls[i]);
+        count += seen[history_token(h, &h->calls[i])] && call_adds(&h->calls[i]) && call_was_refused(&h->calls[i]);
     free(seen);
     return count;
 }

@@ -423,6 +423,102 @@ static void an_outage_is_the_longest_time_without_an_answer(void **state)
     history_fini(&h);
 }
 
+/* ---- keys, posts and reminders ---- */
+
+/* A call of account 0 that takes 10 ms, and its answer if error is MESH_OK. */
+static struct call_record *add_outcome(struct history *h, enum call_kind kind, int error, int64_t value,
+                                       uint32_t previous)
+{
+    const uint32_t from_ms = 20 * (uint32_t)h->call_count;
+    struct call_record *r = add_call(h, from_ms, from_ms + 10, error);
+    r->kind = (uint8_t)kind;
+    r->repeats = kind == CALL_REPEAT; /* the first call */
+    r->value = value;
+    r->previous = previous;
+    return r;
+}
+
+static void a_loss_behind_an_unknown_update_is_detected(void **state)
+{
+    struct history h;
+    (void)state;
+    history_init(&h, IDS, 8);
+    add_outcome(&h, CALL_ADD, MESH_OK, 1, 0);
+    add_outcome(&h, CALL_ADD, MESH_ETIMEOUT, 0, 0);
+    struct call_record *next = add_outcome(&h, CALL_ADD, MESH_OK, 2, 1);
+    struct call_record *audit = add_outcome(&h, CALL_AUDIT, MESH_OK, 2, 3);
+    assert_int_equal(history_replaced(&h), 0);
+    next->previous = 2;
+    assert_int_equal(history_missing(&h) + history_unlinearizable(&h), 0);
+    assert_int_equal(history_replaced(&h), 1);
+    audit->previous = 2;
+    assert_int_equal(history_replaced(&h), 2);
+    history_fini(&h);
+}
+
+static void a_repeat_answers_for_its_first_call(void **state)
+{
+    struct history h;
+    (void)state;
+    history_init(&h, IDS, 8);
+    add_outcome(&h, CALL_ADD_KEYED, MESH_ENOTSAVED, 0, 0);
+    add_outcome(&h, CALL_REPEAT, MESH_OK, 1, 0);
+    add_outcome(&h, CALL_ADD, MESH_OK, 2, 1);
+    add_outcome(&h, CALL_REPEAT, MESH_OK, 1, 0); /* an old reply, but no read that goes back */
+    add_outcome(&h, CALL_REPEAT, MESH_EBUSY, 0, 0);
+    struct call_record *audit = add_outcome(&h, CALL_AUDIT, MESH_OK, 2, 3);
+    assert_int_equal(history_merge_repeats(&h), 0);
+    assert_int_equal(call_end_ns(&h.calls[0]), MS(30));
+    assert_int_equal(history_missing(&h) + history_excess(&h) + history_replaced(&h), 0);
+    assert_int_equal(history_unlinearizable(&h) + history_false_refusals(&h), 0);
+    audit->value = 1;
+    assert_int_equal(history_missing(&h), 1);
+    add_outcome(&h, CALL_REPEAT, MESH_OK, 3, 3);
+    assert_int_equal(history_merge_repeats(&h), 1);
+    history_fini(&h);
+}
+
+static void a_key_may_take_effect_once_unless_all_its_calls_were_refused(void **state)
+{
+    struct history h;
+    (void)state;
+    history_init(&h, IDS, 8);
+    add_outcome(&h, CALL_ADD_KEYED, MESH_ENOTSAVED, 0, 0);
+    struct call_record *repeat = add_outcome(&h, CALL_REPEAT, MESH_EBUSY, 0, 0);
+    struct call_record *audit = add_outcome(&h, CALL_AUDIT, MESH_OK, 1, 1);
+    assert_int_equal(history_merge_repeats(&h), 0);
+    assert_int_equal(history_false_refusals(&h), 1);
+    repeat->error = MESH_ETIMEOUT;
+    add_outcome(&h, CALL_REPEAT, MESH_ETIMEOUT, 0, 0);
+    assert_int_equal(history_merge_repeats(&h), 0);
+    assert_int_equal(history_false_refusals(&h) + history_excess(&h), 0);
+    audit->value = 2;
+    assert_int_equal(history_excess(&h), 1);
+    history_fini(&h);
+}
+
+static void wrong_posts_and_reminders_are_detected(void **state)
+{
+    const struct tally_record right = {.read = true, .updates = 3, .posts = 3, .reminders = 3, .reminder_sum = 6};
+    struct history h;
+    (void)state;
+    history_init(&h, IDS, 8);
+    h.tallies[0] = h.tallies[1] = h.tallies[2] = right;
+    struct tally_faults faults = history_tally_faults(&h);
+    assert_int_equal(faults.unread, 1);
+    assert_int_equal(faults.updates_twice + faults.posts + faults.reminders, 0);
+    h.tallies[0].updates = 5;
+    h.tallies[0].reminders = 1;
+    h.tallies[1].misplaced = 1;
+    h.tallies[1].reminder_sum = 5; /* one was lost, and another fired twice */
+    h.tallies[2].repeated = 1;
+    faults = history_tally_faults(&h);
+    assert_int_equal(faults.posts, 3);
+    assert_int_equal(faults.reminders, 3);
+    assert_int_equal(faults.updates_twice, 1);
+    history_fini(&h);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -446,6 +542,10 @@ int main(void)
         cmocka_unit_test(reordered_casts_are_detected_across_nodes),
         cmocka_unit_test(moves_are_compared_with_the_minimum),
         cmocka_unit_test(an_outage_is_the_longest_time_without_an_answer),
+        cmocka_unit_test(a_loss_behind_an_unknown_update_is_detected),
+        cmocka_unit_test(a_repeat_answers_for_its_first_call),
+        cmocka_unit_test(a_key_may_take_effect_once_unless_all_its_calls_were_refused),
+        cmocka_unit_test(wrong_posts_and_reminders_are_detected),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -16,6 +16,8 @@ enum {
     READS_OPEN_MAX = 256, /* when all values are read */
     CAST_IDS = 32,        /* so few that each gets casts all through a move */
     OUTCOME_MS = LOAD_TIMEOUT_MS + 5000,
+    URGENT_PAUSE_MS = 20, /* between the calls of a probe */
+    TALLIES_MS = 70000,   /* two of a node's polls for due work */
 };
 
 /* A call under way. */
@@ -168,18 +170,19 @@ bool load_join(struct load *l, size_t member)
 
 /* ---- calls ------------------------------------------------------------------------------------------------------- */
 
-const char *load_operation(enum call_kind kind)
+const char *load_operation(const struct load *l, const struct call_record *r)
 {
-    static const char *const operations[] = {[CALL_ADD] = "add",
-                                             [CALL_ADD_SAVED] = "add_saved",
-                                             [CALL_ADD_DEFERRED] = "add_deferred",
-                                             [CALL_READ] = "read",
-                                             [CALL_AUDIT] = "read"};
-    return operations[kind];
+    if (r == NULL || r->kind == CALL_READ || r->kind == CALL_AUDIT)
+        return "read";
+    if (r->kind == CALL_ADD_SAVED || r->kind == CALL_ADD_DEFERRED)
+        return r->kind == CALL_ADD_SAVED ? "add_saved" : "add_deferred";
+    return load_is_posting(l, r->id) ? "add_posted" : "add";
 }
 
 enum call_kind load_choose_kind(struct load *l)
 {
+    if (l->options.posts)
+        return load_choose_durable_kind(l);
     if (atomic_load(&l->checkpoints))
         return CALL_ADD_SAVED;
     if (load_random(l) % 100 < l->options.read_percent)
@@ -195,6 +198,7 @@ struct call_record *load_record_start(struct load *l, uint32_t id, uint8_t from,
     r->id = id;
     r->from = from;
     r->kind = (uint8_t)kind;
+    load_assign_key(l, r);
     atomic_fetch_add(&l->open, 1);
     return r;
 }
@@ -204,6 +208,10 @@ void load_record_outcome(struct load *l, struct call_record *r, int error)
 {
     if (r != NULL) {
         r->error = (uint16_t)error;
+        if (error == MESH_OK && r->kind != CALL_REPEAT && r->node != NO_NODE)
+            atomic_store(&l->ids[r->id].node, r->node);
+        if (error == MESH_OK && call_adds(r))
+            atomic_store(&l->ids[r->id].updated_ns, r->start_ns);
         /* Release: pairs with the acquire in call_end_ns. */
         atomic_store_explicit(&r->end_ns, clock_now_ns(), memory_order_release);
     }
@@ -233,7 +241,7 @@ static void finish(struct pending *p, int error, const mesh_result *result)
     free(p);
     load_record_outcome(l, r, error);
     if (watch != NULL) { /* afterwards: the calls of a watch follow each other in the history */
-        atomic_store(&watch->due_ns, clock_now_ns() + (uint64_t)l->options.pause_ms * 1000000);
+        atomic_store(&watch->ended_ns, clock_now_ns());
         atomic_store(&watch->busy, false);
     }
 }
@@ -243,7 +251,7 @@ static void on_done(void *context, int error, const mesh_result *result)
     finish(context, error, result);
 }
 
-static mesh_request request_for(const struct load *l, uint32_t id)
+mesh_request load_request(const struct load *l, uint32_t id)
 {
     return (mesh_request){.module = "Account",
                           .capability = l->ids[id].capability,
@@ -259,10 +267,14 @@ static void call(struct load *l, struct call_record *r, uint32_t id, uint8_t fro
     *p = (struct pending){.load = l, .record = r, .watch = watch};
     p->token = r != NULL ? history_token(&l->history, r) : 0;
     mesh_buf_init(&message);
-    int error = mesh_build(&message, "{~a, ~u}", load_operation(r != NULL ? r->kind : CALL_READ), p->token);
-    mesh_request request = request_for(l, id);
+    int error = mesh_build(&message, "{~a, ~u}", load_operation(l, r), p->token);
+    mesh_request request = load_request(l, id);
     request.payload = mesh_buf_term(&message);
-    error = error ? error : mesh_call_async(l->nodes[from], &request, on_done, p);
+    char key[12];
+    snprintf(key, sizeof key, "%u", p->token);
+    if (error == MESH_OK)
+        error = r != NULL && call_has_key(r) ? mesh_call_once_async(l->nodes[from], &request, mesh_str(key), on_done, p)
+                                             : mesh_call_async(l->nodes[from], &request, on_done, p);
     mesh_buf_fini(&message);
     if (error)
         finish(p, error, NULL);
@@ -275,21 +287,31 @@ static bool recorded(struct load *l, uint32_t id, uint8_t from, enum call_kind k
     if (r == NULL)
         return false;
     r->watch = watch != NULL ? (uint16_t)(watch - l->watches) : NO_WATCH;
-    call(l, r, id, from, watch);
+    call(l, r, r->id, from, watch);
     return true;
 }
 
 /* ---- the generator ----------------------------------------------------------------------------------------------- */
 
+static enum call_kind choose_watch_kind(struct load *l, const struct watch *w)
+{
+    const enum call_kind kind = load_choose_urgent_kind(l, w->id, load_choose_kind(l));
+    if (kind == CALL_REPEAT) /* it would go to another id */
+        return CALL_READ;
+    return kind == CALL_ADD_DEFERRED ? CALL_ADD : kind; /* a deferred reply would count as an outage */
+}
+
 static bool call_watched(struct load *l)
 {
     for (size_t i = 0; i < l->watch_count; i++) {
         struct watch *w = &l->watches[i];
-        if (atomic_load(&w->busy) || atomic_load(&w->due_ns) > clock_now_ns())
+        if (atomic_load(&w->busy))
+            continue;
+        const uint64_t pause_ms = load_is_urgent(l, w->id) ? URGENT_PAUSE_MS : l->options.pause_ms;
+        if (atomic_load(&w->ended_ns) + pause_ms * 1000000 > clock_now_ns())
             continue;
         atomic_store(&w->busy, true);
-        const enum call_kind kind = load_choose_kind(l); /* a deferred reply would count as an outage */
-        if (!recorded(l, w->id, w->from, kind == CALL_ADD_DEFERRED ? CALL_ADD : kind, w))
+        if (!recorded(l, w->id, w->from, choose_watch_kind(l, w), w))
             return false;
     }
     return true;
@@ -307,7 +329,7 @@ static bool is_due(uint64_t *due_ns, uint32_t rate, uint64_t now_ns)
 /* A cast that is refused leaves a gap in the numbers, which breaks no order. */
 static void cast(struct load *l)
 {
-    const mesh_request to = request_for(l, l->order[l->casts % CAST_IDS % l->id_count]);
+    const mesh_request to = load_request(l, l->order[l->casts % CAST_IDS % l->id_count]);
     l->casts++;
     (void)mesh_castf(l->nodes[0], &to, "~u", l->casts);
 }
@@ -408,6 +430,8 @@ void load_end(struct load *l)
          atomic_load(&l->open) > 0 && clock_now_ns() < until_ns;)
         direct_receive(l, TURN_MS);
     read_all(l, true);
+    if (l->options.posts)
+        load_audit_tallies(l, TALLIES_MS);
 }
 
 void load_fini(struct load *l)

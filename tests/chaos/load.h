@@ -4,7 +4,10 @@
  * There are two kinds of calls. The round iterates over all ids in a fixed order at `rate` calls per second, so each
  * process is called every few seconds. A watched id is called again after each reply, so an outage is measured to a few
  * milliseconds. The same thread makes the direct calls (direct.h), and casts increasing numbers to a few ids from the
- * first node. Every call is recorded in the history. */
+ * first node. Every call is recorded in the history.
+ *
+ * With the option `posts`, each update of an odd id also causes a post and a reminder (tally.c). Half of the updates
+ * have a key, and any caller may repeat one of the latest. */
 #ifndef CHAOS_LOAD_H
 #define CHAOS_LOAD_H
 
@@ -20,11 +23,15 @@
 #include "fleet.h"
 #include "history.h"
 
-enum { LOAD_NODES_MAX = 2, LOAD_TIMEOUT_MS = 5000, LOAD_WATCHES_MAX = 256 };
+enum { LOAD_NODES_MAX = 2, LOAD_TIMEOUT_MS = 5000, LOAD_WATCHES_MAX = 256, LOAD_KEYS_MAX = 32 };
 
 struct load_id {
     char name[LIFETIME_ID_MAX + 1];
     const char *capability;
+    /* Any thread reads and writes these. */
+    _Atomic uint8_t node;        /* that has answered last */
+    _Atomic uint64_t updated_ns; /* when the update began that was answered last */
+    _Atomic bool wants_update;   /* its watch is to make one update with a key, at once */
 };
 
 struct load_options {
@@ -37,6 +44,7 @@ struct load_options {
     uint32_t cast_rate;              /* casts a second */
     uint32_t read_percent;           /* of all calls */
     uint32_t deferred_percent;       /* of the updates */
+    bool posts;                      /* updates have posts and keys; all ids must be watched */
     size_t calls_max;                /* in the history; the load ends there */
 };
 
@@ -44,7 +52,7 @@ struct load_options {
 struct watch {
     uint32_t id;
     uint8_t from;
-    _Atomic uint64_t due_ns;
+    _Atomic uint64_t ended_ns; /* its last call */
     _Atomic bool busy;
 };
 
@@ -69,6 +77,10 @@ struct load {
     uint32_t casts;           /* sent */
     _Atomic bool checkpoints; /* updates are CALL_ADD_SAVED; any thread sets it */
 
+    uint32_t keys[LOAD_KEYS_MAX], key_count; /* the latest, in a ring; the generator's */
+    _Atomic bool quiet;        /* with `posts`: only reads, and repeats of the last key. Any thread sets it */
+    _Atomic uint64_t probe_ns; /* see load_probe */
+
     pthread_t thread;
     bool running;
     _Atomic bool ends;
@@ -85,25 +97,52 @@ bool load_join(struct load *l, size_t member);
 /* Waits until each id has answered every node in one go, outside of the history. False: not within timeout_ms. */
 bool load_warm(struct load *l, uint32_t timeout_ms);
 
+static inline bool load_is_posting(const struct load *l, uint32_t id)
+{
+    return l->options.posts && id % 2 == 1;
+}
+
 /* Starts calling. */
 void load_begin(struct load *l);
 
-/* Ends that, waits for the outcomes, and reads every value once more from every node. */
+/* Has the watches update their ids without a pause, until each has answered an update that began from now on.
+ * load_is_served tells whether all have. Only with `posts`. */
+void load_probe(struct load *l);
+bool load_is_served(struct load *l);
+
+/* Ends the calling, waits for the outcomes, and reads every value once more from every node, and any tallies. */
 void load_end(struct load *l);
 
 /* Stops the nodes and frees all. */
 void load_fini(struct load *l);
 
-/* ---- for direct.c, on the generator's thread --------------------------------------------------------------------- */
+/* ---- for direct.c and load_durable.c, on the generator's thread -------------------------------------------------- */
 
 uint32_t load_random(struct load *l);
 enum call_kind load_choose_kind(struct load *l);
 
-/* The atom that asks an account for a kind of call. */
-const char *load_operation(enum call_kind kind);
+mesh_request load_request(const struct load *l, uint32_t id);
 
-/* Records a call that starts now; NULL: the history is full. load_record_outcome, on any thread, ends it. */
+/* The atom that asks an account for a call. r: NULL for a read. */
+const char *load_operation(const struct load *l, const struct call_record *r);
+
+/* Records a call that starts now; NULL: the history is full. A repeat gets the id of its key instead of `id`.
+ * load_record_outcome, on any thread, ends it. */
 struct call_record *load_record_start(struct load *l, uint32_t id, uint8_t from, enum call_kind kind);
 void load_record_outcome(struct load *l, struct call_record *r, int error);
+
+/* ---- load_durable.c, for load.c ---------------------------------------------------------------------------------- */
+
+enum call_kind load_choose_durable_kind(struct load *l);
+
+/* Whether a probe or wants_update asks for a call to this id, and the kind of that call. */
+bool load_is_urgent(struct load *l, uint32_t id);
+enum call_kind load_choose_urgent_kind(struct load *l, uint32_t id, enum call_kind otherwise);
+
+/* Remembers the key of a new call, or chooses one for a repeat. */
+void load_assign_key(struct load *l, struct call_record *r);
+
+/* Reads the tallies into the history, when their posts and reminders are handled or timeout_ms has passed. */
+void load_audit_tallies(struct load *l, uint32_t timeout_ms);
 
 #endif

@@ -3,7 +3,7 @@
  *    mesh_chaos --mesh PROGRAM --module FILE [--durable FILE] [--clock FILE] --out FOLDER [--brief] [--untimed]
  *               [--part N/M] [SCENARIO...]
  *
- * Without names it runs all scenarios; with --part, every M-th scenario, starting with the N-th.
+ * Without names it runs all scenarios that need not be named; with --part, every M-th scenario, starting with the N-th.
  *
  * The modules are built from account.c, and the clock from wall_clock.c. A scenario is skipped if it needs a missing
  * module, the clock or PostgreSQL. MESH_TEST_WORKERS sets the workers of every node; by default their number depends on
@@ -62,7 +62,7 @@ static bool choose_part(struct wishes *w, const char *part)
         return misuse("no such part", part);
     int position = 0;
     for (size_t i = 0; i < scenario_count; i++) {
-        if (w->options.brief && scenarios[i].brief.nodes == 0)
+        if (w->options.brief ? scenarios[i].brief.nodes == 0 : scenarios[i].by_name)
             continue;
         if (position++ % (part[2] - '0') == part[0] - '1')
             w->chosen[w->count++] = &scenarios[i];
@@ -113,18 +113,20 @@ static void play_once(const struct scenario *s, const struct run_options *option
 {
     struct run *r = must_calloc(1, sizeof *r);
     const bool played = scenario_play(s, options, r);
+    report_write_calls(r);
     report_make(report, s, r, played);
     report_write_timeline(r);
     run_fini(r);
     free(r);
 }
 
-/* A machine that stands still stops all nodes at once, for which nothing is promised: then it is played again. */
+/* A machine that stands still stops all nodes at once, for which nothing is promised: then it is played again. That
+ * is no excuse for wrong data of durable processes. */
 static void play(const struct scenario *s, const struct run_options *options, struct report *report)
 {
     for (int turn = 1; turn <= TURNS_MAX; turn++) {
         play_once(s, options, report);
-        if (report->broken[0] == '\0' || report->stall_ms < (double)DISTURBED_MS)
+        if (report->broken[0] == '\0' || report->stall_ms < (double)DISTURBED_MS || report->wrong_data)
             return;
         fprintf(stderr, "chaos: %s; but the machine stood still for %.0f ms meanwhile%s\n", report->broken,
                 report->stall_ms, turn < TURNS_MAX ? ": once more" : "");
@@ -138,6 +140,8 @@ static const char *lack_of(const struct scenario *s, const struct run_options *o
         return s->network == STAGE_ROUTED ? "root and /dev/net/tun" : "root, for network namespaces";
     if (s->store != SCENARIO_IN_MEMORY && !database_is_installed())
         return "PostgreSQL";
+    if (s->pooled && !database_can_pool())
+        return "pgbouncer";
     if (s->store == SCENARIO_DURABLE && options->durable == NULL)
         return "--durable";
     return s->steps_clock && options->clock == NULL ? "--clock" : NULL;

@@ -81,4 +81,9 @@ bool play_store_slow(struct run *r);
 bool play_snapshot_faults(struct run *r);
 bool play_snapshot_majority(struct run *r);
 
+/* ---- play_failover.c ---- */
+
+/* A step is one event of each kind. */
+bool play_failover(struct run *r);
+
 #endif

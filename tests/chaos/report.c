@@ -22,6 +22,7 @@ static void count_calls(struct report *p, const struct run *run)
     for (size_t i = 0; i < h->call_count; i++) {
         const struct call_record *r = &h->calls[i];
         p->direct += call_succeeded(r) && !run->fleet.nodes[r->from].here;
+        p->repeats += r->kind == CALL_REPEAT && call_end_ns(r) != 0 && r->error == MESH_OK;
         if (call_end_ns(r) == 0 || r->error == MESH_OK || r->node_left)
             continue;
         p->failed[r->error < REPORT_ERRORS ? r->error : 0]++; /* MESH_OK's place: one that is not known */
@@ -50,11 +51,25 @@ static void count_promised(struct report *p, struct history *h)
 {
     const struct guarantees *guarantees = &p->scenario->guarantees;
     p->missing = guarantees->none_failed || guarantees->none_missing ? history_missing(h) : 0;
+    const uint64_t replaced = guarantees->none_missing ? history_replaced(h) : 0;
+    p->missing = replaced > p->missing ? replaced : p->missing; /* most losses show in both ways */
     p->unlinearizable = guarantees->linearizable ? history_unlinearizable(h) : 0;
     p->overtaken = guarantees->casts_in_order ? history_overtaken(h) : 0;
     p->below_saved = guarantees->checkpoints_stay ? history_below_saved(h) : 0;
     p->superseded = guarantees->never_superseded ? history_superseded(h) : 0;
     p->stuck += guarantees->prompt ? history_failed_audits(h) : 0;
+}
+
+static void count_replicated(struct report *p, const struct run *r)
+{
+    const struct history *h = &r->load.history;
+    p->failed_audits = history_failed_audits(h);
+    p->tallies = history_tally_faults(h);
+    p->excess = p->tallies.updates_twice > p->excess ? p->tallies.updates_twice : p->excess;
+    for (uint32_t id = 0; id < h->ids; id++)
+        p->posts += (uint64_t)h->tallies[id].posts;
+    p->event_kinds = r->event_kinds;
+    memcpy(p->events, r->events, sizeof p->events);
 }
 
 static int compare_times(const void *a, const void *b)
@@ -110,6 +125,22 @@ static double moved_ratio(const struct report *p)
     return p->moves.least > 0 ? (double)p->moves.moved / (double)p->moves.least : 0;
 }
 
+static void judge_replicated(struct report *p, bool timed)
+{
+    expect_none(p, p->changed_replies, "repeats of a key with another reply");
+    expect_none(p, p->tallies.posts, "posts lost, doubled, out of order or from a lost state");
+    expect_none(p, p->tallies.reminders, "reminders lost or doubled");
+    expect_none(p, p->failed_audits + p->tallies.unread, "processes that cannot be read at the end");
+    if (p->repeats == 0 || p->posts == 0)
+        break_promise(p, "no repeat of a key was answered, or no post handled");
+    for (const struct event_count *e = p->events; e < p->events + p->event_kinds; e++) {
+        if (e->effective == 0 && p->played)
+            break_promise(p, "%s never took effect", e->name);
+        if (e->unserved > 0 || (timed && e->service_ms_max > p->scenario->guarantees.service_ms_max))
+            break_promise(p, "no service for %" PRIu32 " ms after %s", e->service_ms_max, e->name);
+    }
+}
+
 static void judge(struct report *p, bool timed)
 {
     const struct guarantees *guarantees = &p->scenario->guarantees;
@@ -137,6 +168,8 @@ static void judge(struct report *p, bool timed)
         expect_none(p, p->failed_all, "calls failed");
     if (guarantees->minority_refuses && p->failed[MESH_ENOQUORUM] == 0)
         break_promise(p, "no call was refused for want of a majority");
+    if (p->scenario->replicated)
+        judge_replicated(p, timed);
     if (!timed)
         return;
     expect_none(p, p->late, "outcomes later than the deadline + 100 ms");
@@ -158,6 +191,8 @@ void report_make(struct report *p, const struct scenario *s, struct run *r, bool
         p->played = false;
     history_close(h, r->fleet.deaths, r->fleet.death_count);
     count_calls(p, r);
+    p->late = history_late(h, LOAD_TIMEOUT_MS);
+    p->changed_replies = history_merge_repeats(h); /* after the counts of single calls */
     if (h->call_count == h->calls_max)
         p->played = false; /* the load has ended before the scenario */
     count_in_calms(p, r);
@@ -166,7 +201,11 @@ void report_make(struct report *p, const struct scenario *s, struct run *r, bool
     p->excess = history_excess(h);
     p->contradictions = history_contradictions(h);
     p->disagreements = history_disagreements(h);
-    p->late = history_late(h, LOAD_TIMEOUT_MS);
+    if (s->replicated)
+        count_replicated(p, r);
+    const uint64_t wrong = p->missing + p->excess + p->unlinearizable + p->false_refusals + p->changed_replies +
+                           p->tallies.posts + p->tallies.reminders;
+    p->wrong_data = s->guarantees.none_missing && wrong > 0;
     p->faults = r->fleet.faults;
     p->stall_ms = (double)r->load.stall_ns / 1e6;
     measure(p, r);
@@ -193,6 +232,16 @@ static void write_failed(const struct report *p, FILE *to)
     fputc('}', to);
 }
 
+static void write_events(const struct report *p, FILE *to)
+{
+    fprintf(to, ",\"seed\":%" PRIu32 ",\"repeats\":%" PRIu64 ",\"posts\":%" PRIu64 ",\"events\":{", run_seed(),
+            p->repeats, p->posts);
+    for (const struct event_count *e = p->events; e < p->events + p->event_kinds; e++)
+        fprintf(to, "%s\"%s\":{\"played\":%" PRIu32 ",\"effective\":%" PRIu32 ",\"service_ms_max\":%" PRIu32 "}",
+                e > p->events ? "," : "", e->name, e->played, e->effective, e->service_ms_max);
+    fputc('}', to);
+}
+
 void report_json(const struct report *p, FILE *to)
 {
     fprintf(to,
@@ -200,6 +249,8 @@ void report_json(const struct report *p, FILE *to)
             ",\"casts\":%" PRIu64 ",\"failed\":",
             p->scenario->name, p->workers, p->calls, p->direct, p->casts);
     write_failed(p, to);
+    if (p->event_kinds > 0)
+        write_events(p, to);
     fprintf(to,
             ",\"false_refusals\":%" PRIu64 ",\"unlinearizable\":%" PRIu64 ",\"overtaken\":%" PRIu64
             ",\"below_saved\":%" PRIu64 ",\"superseded\":%" PRIu64 ",\"stuck\":%" PRIu64,
@@ -251,6 +302,27 @@ void report_write_timeline(const struct run *r)
     fclose(to);
 }
 
+void report_write_calls(const struct run *r)
+{
+    const struct history *h = &r->load.history;
+    char path[RUN_FOLDER_SIZE + 16];
+    snprintf(path, sizeof path, "%s/calls.tsv", r->folder);
+    FILE *to = r->load.options.posts ? fopen(path, "we") : NULL;
+    if (to == NULL)
+        return;
+    fputs("id\tfrom_s\tuntil_s\twho\twhat\ttoken\toutcome\tvalue\tprevious\tnode\n", to);
+    for (const struct call_record *c = h->calls; c < h->calls + h->call_count; c++) {
+        if (call_end_ns(c) == 0)
+            continue;
+        const char *keyed = c->kind == CALL_REPEAT ? "repeat" : "add_keyed";
+        fprintf(to, "%s\t%.3f\t%.3f\t%s\t%s\t%" PRIu32 "\t%s\t%" PRId64 "\t%" PRIu32 "\t%s\n", r->load.ids[c->id].name,
+                since(r, c->start_ns), since(r, call_end_ns(c)), r->fleet.nodes[c->from].alias,
+                call_has_key(c) ? keyed : load_operation(&r->load, c), history_token(h, c), mesh_error_name(c->error),
+                c->value, c->previous, c->node != NO_NODE ? r->fleet.nodes[c->node].alias : "");
+    }
+    fclose(to);
+}
+
 static void put_ms(struct columns *table, double ms)
 {
     columns_number(table, (int64_t)(ms + 0.5));
@@ -264,6 +336,27 @@ static void put_ratio(struct columns *table, const struct report *p)
         columns_text(table, mesh_str(text));
     else
         columns_none(table);
+}
+
+static void print_events(const struct report *p, FILE *to)
+{
+    static const char *const headings[] = {"event", "played", "took_effect", "service_max_ms"};
+    struct columns *table = columns_create(headings, sizeof headings / sizeof headings[0]);
+    for (const struct event_count *e = p->events; e < p->events + p->event_kinds; e++) {
+        columns_text(table, mesh_str(e->name));
+        columns_number(table, e->played);
+        columns_number(table, e->effective);
+        if (e->promotions > 0)
+            columns_number(table, e->service_ms_max);
+        else
+            columns_none(table);
+    }
+    fprintf(to,
+            "\n%s (MESH_TEST_SEED=%" PRIu32 "): %" PRIu64 " posts, each with a reminder; %" PRIu64
+            " repeats of a key\n",
+            p->scenario->name, run_seed(), p->posts, p->repeats);
+    columns_print(table, to, terminal_colours(to));
+    columns_destroy(table);
 }
 
 void report_table(const struct report *reports, size_t count, FILE *to)
@@ -289,6 +382,9 @@ void report_table(const struct report *reports, size_t count, FILE *to)
     }
     columns_print(table, to, terminal_colours(to));
     columns_destroy(table);
+    for (size_t i = 0; i < count; i++)
+        if (reports[i].event_kinds > 0)
+            print_events(&reports[i], to);
     for (size_t i = 0; i < count; i++)
         if (reports[i].broken[0] != '\0')
             fprintf(to, "%s (MESH_TEST_WORKERS=%" PRIu32 "): %s\n", reports[i].scenario->name, reports[i].workers,

@@ -10,7 +10,7 @@
 
 #include "scenarios.h"
 
-enum { REPORT_BROKEN_SIZE = 512 };
+enum { REPORT_BROKEN_SIZE = 1024 };
 
 /* As enum mesh_error, and behind them how many they are. */
 enum report_error {
@@ -31,8 +31,14 @@ struct report {
     uint64_t doubled, stale, excess, contradictions, disagreements, late;
     uint64_t false_refusals;
     uint64_t unlinearizable, overtaken, below_saved, superseded, stuck; /* counted where none may be */
-    uint64_t casts, direct; /* that were handled; direct calls that were answered */
-    uint64_t faults;        /* programs that ended by themselves */
+    uint64_t casts, direct;            /* that were handled; direct calls that were answered */
+    uint64_t faults;                   /* programs that ended by themselves */
+    uint64_t repeats, changed_replies; /* of a key: that were answered, and with another reply than before */
+    uint64_t posts, failed_audits;
+    struct tally_faults tallies;
+    bool wrong_data; /* a durable process has lost, doubled or gone back on an update */
+    struct event_count events[RUN_EVENT_KINDS_MAX];
+    size_t event_kinds;
     struct moves moves;
     size_t outages;                      /* how many were measured */
     double outage_ms_p50, outage_ms_p99; /* 0: none */
@@ -48,10 +54,14 @@ void report_make(struct report *p, const struct scenario *s, struct run *r, bool
  */
 void report_write_timeline(const struct run *r);
 
+/* If the load has keys and posts: every call with its answer, into FOLDER/calls.tsv. Call it before report_make, which
+ * merges the repeats of a key. */
+void report_write_calls(const struct run *r);
+
 /* One object on one line. */
 void report_json(const struct report *p, FILE *to);
 
-/* A table of all, and what was not kept. */
+/* A table of all, one of the events of each that has any, and what was not kept. */
 void report_table(const struct report *reports, size_t count, FILE *to);
 
 #endif

@@ -71,6 +71,28 @@ bool run_database(struct run *r)
     return r->fleet.store != NULL;
 }
 
+/* They are two thirds of each base backup. */
+static bool drop_templates(struct database *d)
+{
+    return database_query(d, "UPDATE pg_database SET datistemplate=false") != NULL &&
+           database_query(d, "DROP DATABASE template0") != NULL && database_query(d, "DROP DATABASE template1") != NULL;
+}
+
+bool run_replicated_database(struct run *r, enum database_route way)
+{
+    struct database *primary = &r->database;
+    if (!database_create(primary, false) || !drop_templates(primary) ||
+        !database_set(primary, "synchronous_commit", "local") ||
+        !database_set(primary, "synchronous_standby_names", "standby") || !database_replicate(&r->standby, primary))
+        return false;
+    const char *address = database_address_of_both(primary, &r->standby, way);
+    if (address == NULL)
+        return false;
+    snprintf(r->store, sizeof r->store, "%s", address); /* the next query overwrites it */
+    r->fleet.store = r->store;
+    return true;
+}
+
 bool run_load(struct run *r, const struct load_options *load)
 {
     load_init(&r->load, load, &r->fleet);
@@ -80,12 +102,30 @@ bool run_load(struct run *r, const struct load_options *load)
     return true;
 }
 
+/* Copies the output of its programs to the run's folder first. */
+static void remove_database(const struct run *r, struct database *d, const char *log)
+{
+    char path[RUN_FOLDER_SIZE + 32], block[4096];
+    snprintf(path, sizeof path, "%s/out", d->folder);
+    FILE *from = d->folder[0] != '\0' ? fopen(path, "re") : NULL;
+    snprintf(path, sizeof path, "%s/%s", r->folder, log);
+    FILE *to = from != NULL ? fopen(path, "we") : NULL;
+    for (size_t len; to != NULL && (len = fread(block, 1, sizeof block, from)) > 0;)
+        fwrite(block, 1, len, to);
+    if (to != NULL)
+        fclose(to);
+    if (from != NULL)
+        fclose(from);
+    database_remove(d);
+}
+
 void run_fini(struct run *r)
 {
     progress_clear(&r->progress);
     load_fini(&r->load);
     fleet_fini(&r->fleet);
-    database_remove(&r->database);
+    remove_database(r, &r->database, "database.log");
+    remove_database(r, &r->standby, "standby.log");
     stage_fini(&r->stage);
 }
 

@@ -10,7 +10,7 @@
 #include "load.h"
 #include "stage.h"
 
-enum { RUN_CHANGES_MAX = 256, RUN_FOLDER_SIZE = 256 };
+enum { RUN_CHANGES_MAX = 256, RUN_FOLDER_SIZE = 256, RUN_EVENT_KINDS_MAX = 16 };
 
 struct run_options {
     const char *program, *module; /* of `mesh`, and of the shared object with accounts */
@@ -27,12 +27,22 @@ struct stable_period {
     bool may_double; /* nodes that cannot reach each other may both serve */
 };
 
+/* The events of one kind, in a scenario that plays random ones. */
+struct event_count {
+    const char *name;
+    uint32_t played, effective;
+    uint32_t promotions, unserved; /* of a standby; those after which the scenario gave up waiting for service */
+    uint32_t service_ms_max;       /* from a promotion until every id has answered an update */
+};
+
 struct run {
     const struct run_options *options;
     char folder[RUN_FOLDER_SIZE];
     struct stage stage;
     struct fleet fleet;
     struct database database; /* the nodes' store; folder "": there is none */
+    struct database standby;  /* its standby at the start; likewise */
+    char store[256];          /* the address of both */
     struct load load;
     struct progress progress;
     const char *title;
@@ -44,6 +54,8 @@ struct run {
     bool changing; /* the last one has not been settled */
     struct stable_period stable_periods[RUN_CHANGES_MAX];
     size_t stable_period_count;
+    struct event_count events[RUN_EVENT_KINDS_MAX];
+    size_t event_kinds;
 };
 
 /* MESH_TEST_SEED, or 0. */
@@ -53,11 +65,12 @@ uint32_t run_seed(void);
  */
 uint32_t run_workers(size_t variant);
 
-/* The beginnings: of all; of a database; of the folder, when all nodes are known; of the callers,
- * which join. False: stderr says why; run_fini all the same. */
+/* The beginnings: of all; of a database, or one with a synchronous standby; of the folder, when all nodes are known; of
+ * the callers, which join. False: stderr says why; run_fini all the same. */
 bool run_init(struct run *r, const struct run_options *options, const char *title, enum stage_network network,
               size_t machines, uint32_t workers);
 bool run_database(struct run *r);
+bool run_replicated_database(struct run *r, enum database_route way);
 bool run_folder(struct run *r);
 bool run_load(struct run *r, const struct load_options *load);
 void run_fini(struct run *r);

@@ -253,6 +253,27 @@ const struct scenario scenarios[] = {
      .brief = {3, 3, 1},
      .guarantees = {DURABLE},
      .play = play_store_storm},
+    {.name = "failover",
+     .about = "PostgreSQL and its synchronous standby fail and change roles",
+     .store = SCENARIO_DURABLE,
+     .replicated = true,
+     .by_name = true,
+     .quick = true,
+     .callers = 1,
+     .whole = {3, 3, 7},
+     .guarantees = {DURABLE, .service_ms_max = 15000},
+     .play = play_failover},
+    {.name = "failover_pooled",
+     .about = "as failover, with a pgbouncer on each host",
+     .store = SCENARIO_DURABLE,
+     .replicated = true,
+     .pooled = true,
+     .by_name = true,
+     .quick = true,
+     .callers = 1,
+     .whole = {3, 3, 7},
+     .guarantees = {DURABLE, .service_ms_max = 15000},
+     .play = play_failover},
 };
 const size_t scenario_count = sizeof scenarios / sizeof scenarios[0];
 
@@ -311,7 +332,24 @@ static struct load_options load_of(const struct scenario *s, bool quick)
         load.direct_rate = 50;
         load.cast_rate /= 5;
     }
+    if (s->replicated) {
+        load.posts = true;
+        load.ids = load.watches = 24;
+        load.pause_ms = 1500;
+        load.rate = 12;
+        load.direct_rate = 24;
+        load.read_percent = 40;
+    }
     return load;
+}
+
+static bool start_store(struct run *r, const struct scenario *s)
+{
+    static const char *const short_lives[] = {"--idle-timeout-ms", "700", NULL}; /* many calls need a load */
+    if (!s->replicated)
+        return s->store == SCENARIO_IN_MEMORY || run_database(r);
+    r->fleet.flags = short_lives;
+    return run_replicated_database(r, s->pooled ? DATABASE_TRANSACTION_POOL : DATABASE_DIRECT);
 }
 
 bool scenario_play(const struct scenario *s, const struct run_options *options, struct run *r)
@@ -324,7 +362,7 @@ bool scenario_play(const struct scenario *s, const struct run_options *options, 
     add_nodes(r, s, extent->nodes);
     if (s->store == SCENARIO_DURABLE)
         r->fleet.module = options->durable;
-    if ((s->store != SCENARIO_IN_MEMORY && !run_database(r)) || !run_folder(r))
+    if (!start_store(r, s) || !run_folder(r))
         return false;
     if (s->steps_clock && !fleet_set_clock(&r->fleet, play_first_node(r), 0))
         return false;

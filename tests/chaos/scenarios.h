@@ -15,9 +15,10 @@ struct guarantees {
     bool checkpoints_stay; /* no answer falls behind a checkpoint */
     bool never_superseded; /* no process answers after its successor has answered an update */
     bool prompt; /* from 5 s after a fault on, every call is served or refused within 2 s, and at the end served */
-    bool minority_refuses;  /* while nodes are cut from each other, those that are too few refuse */
-    double moved_ratio_max; /* 0: not promised */
-    double outage_ms_max;   /* of 99 in 100; 0: not promised */
+    bool minority_refuses;   /* while nodes are cut from each other, those that are too few refuse */
+    double moved_ratio_max;  /* 0: not promised */
+    double outage_ms_max;    /* of 99 in 100; 0: not promised */
+    uint32_t service_ms_max; /* after the promotion of a standby */
 };
 
 /* How much of it. */
@@ -35,9 +36,12 @@ struct scenario {
     const char *about;
     enum stage_network network;
     enum scenario_store store;
+    bool replicated;  /* PostgreSQL has a synchronous standby, and the load has keys, posts and reminders */
+    bool pooled;      /* each of these two servers has a pgbouncer */
     bool quick;       /* it has the short phases and the light load of --brief in any case */
     bool hot;         /* the load mostly reads a few ids, and the first side of a partition shares a machine */
     bool steps_clock; /* of the first node */
+    bool by_name;     /* the whole form is played only when it is named */
     bool majority;    /* the policy is `majority` of all nodes, not `available` */
     size_t callers;   /* nodes that call: 1 or 2 */
     struct extent whole, brief; /* brief without nodes: it is played whole, and only when it is asked for */
