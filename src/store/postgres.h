@@ -64,7 +64,7 @@ struct postgres {
     pthread_cond_t query_done;
 };
 
-/* Validates the address, and sets p->name without the password. May return MESH_EINVAL. */
+/* Validates the address, and sets p->name without the password. May return MESH_EINVAL or MESH_ESYSTEM. */
 int postgres_read_address(struct postgres *p, mesh_reason *why);
 
 /* Formats a server or libpq message on one line, with a remedy if one is known. state is the SQLSTATE or "". An empty

@@ -27,6 +27,8 @@ int postgres_read_address(struct postgres *p, mesh_reason *why)
 {
     char *wrong = NULL;
     PQconninfoOption *options = pq.conninfoParse(p->where, &wrong);
+    if (options == NULL && wrong == NULL)
+        return store_explain(why, "PostgreSQL: out of memory");
     const bool is_url = strncmp(p->where, "postgres", strlen("postgres")) == 0;
     const bool ok = options != NULL && postgres_is_well_formed(options, is_url);
     if (ok) {
