@@ -38,11 +38,18 @@ static int memory_put(struct runtime *rt, struct actor *a, struct saved_state *s
     return memory_save(rt, a, state);
 }
 
+/* The deletion is the later change. A snapshot that was adopted since the process started loses to it, as a conflict.
+ */
 static int memory_remove(struct runtime *rt, struct actor *a)
 {
     const mesh_store_key key = state_key_of(a);
     const uint64_t hold = state_hold_epoch(a), next = epochs_next(rt);
-    return snapshots_forget(&rt->state->snapshots, &key, hold > next ? hold : next);
+    const bool has_started = (atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_FRESH) == 0;
+    const bool is_conflict = has_started && snapshots_is_unmerged(&rt->state->snapshots, &key);
+    const int rc = snapshots_forget(&rt->state->snapshots, &key, hold > next ? hold : next);
+    if (rc == MESH_OK && is_conflict)
+        merge_log(rt, &key, mesh_str("another node"), false);
+    return rc;
 }
 
 static int memory_adopt(struct runtime *rt, const mesh_store_key *key, const struct saved_state *state, bool *conflict)

@@ -427,6 +427,18 @@ bool snapshots_has_other(struct snapshots *s, const mesh_store_key *key, const s
     return other;
 }
 
+bool snapshots_is_unmerged(struct snapshots *s, const mesh_store_key *key)
+{
+    struct flat_key flat;
+    struct table_stripe *stripe;
+    const struct snapshot_entry *k = snapshots_lock(s, key, &flat, &stripe);
+    if (k == NULL)
+        return false;
+    const bool unmerged = k->adopted && k->changed != STATE_UNCHANGED;
+    table_unlock(stripe);
+    return unmerged;
+}
+
 uint64_t snapshots_epoch_of(struct snapshots *s, const mesh_store_key *key, mesh_term snapshot)
 {
     struct flat_key flat;

@@ -75,6 +75,9 @@ int snapshots_load(struct snapshots *s, const mesh_store_key *key, mesh_buf *out
 /* Whether the key has a snapshot other than `state`, which a peer may send again after a broken link. */
 bool snapshots_has_other(struct snapshots *s, const mesh_store_key *key, const struct saved_state *state);
 
+/* Whether the key's snapshot has a change from another node, and no process has started from it. */
+bool snapshots_is_unmerged(struct snapshots *s, const mesh_store_key *key);
+
 /* Returns the epoch of the key's snapshot if it equals this term, else 0. */
 uint64_t snapshots_epoch_of(struct snapshots *s, const mesh_store_key *key, mesh_term snapshot);
 
