@@ -62,6 +62,13 @@ groups:
           summary: A handler has kept its thread for longer than stuck-ms
           runbook: docs/monitoring.md#meshhandlerstuck
 
+      - alert: MeshStoreStalled
+        expr: mesh_store_oldest_unsaved_seconds > 10 or mesh_store_oldest_load_seconds > 5
+        labels: {severity: warning}
+        annotations:
+          summary: A change has been unsaved for over 10 seconds, or a load has been running for over 5
+          runbook: docs/monitoring.md#meshstorestalled
+
       - alert: MeshStoreFailing
         expr: mesh_store_failing_since_seconds > 0
         for: 1m

@@ -128,8 +128,8 @@ typedef struct mesh_store {
     size_t size;   /* the caller sets this to sizeof(mesh_store) */
     void *context; /* first argument of each callback */
     /* Saves the snapshot of key, at a checkpoint or when the process ends. Required. Returns MESH_EMOVED if the stored
-     * snapshot has a higher epoch; the save may then be retried. A failure is logged and counted, and does not keep a
-     * process from ending. */
+     * snapshot has a higher epoch; the save may then be retried. After any other error the node keeps the snapshot,
+     * and calls save again from a task until it succeeds. That does not keep a process from ending. */
     int (*save)(void *context, const mesh_store_key *key, uint64_t epoch, mesh_term snapshot);
     /* Writes the snapshot of key into out. Required. Returns MESH_OK, or MESH_ENOPROCESS if there is none. Any other
      * error aborts the start of the process, and its caller gets MESH_EINIT. */

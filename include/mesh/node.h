@@ -92,12 +92,25 @@ MESH_API int mesh_node_start(const mesh_node_options *options, mesh_node **node)
  * cluster the node first drains (mesh_drain), and waits up to drain_ms for the calls it is making on behalf of `mesh
  * call`.
  *
+ * If a store from mesh_store_open makes no progress for drain_ms, or another one fails for that long, the changes that
+ * wait for it are given up and logged. The stop still succeeds; mesh_node_finish_stop reports their number.
+ *
  * Release all results of calls to this node first. If a handler of a node with crash_reports has caused a fatal signal,
  * this function waits for the program to end. NULL is ignored.
  * Errors: MESH_ECONTEXT (called from a handler or callback of this node); MESH_ESTUCK (handlers are still running and
  * nothing has ended for drain_ms: they are logged, the node is not freed, and the stop may be retried); MESH_ESTOPPED
  * (already stopped, which can be detected only until a new node reuses the address). */
 MESH_API int mesh_node_stop(mesh_node *node);
+
+/* Starts the drain_ms that a stop allows a stalled store, for a program that waits for other things before it stops the
+ * node, such as mesh_drain or pending calls. The node keeps serving, but must be stopped next. Thread-safe.
+ * Errors: MESH_EINVAL (NULL), MESH_ESTOPPED. */
+MESH_API int mesh_node_begin_stop(mesh_node *node);
+
+/* Like mesh_node_stop, with or without mesh_node_begin_stop.
+ * unsaved: after MESH_OK or MESH_ESTUCK, receives the number of changes of processes that the store has not confirmed.
+ * Errors: MESH_EINVAL (NULL), and those of mesh_node_stop. */
+MESH_API int mesh_node_finish_stop(mesh_node *node, uint64_t *unsaved);
 
 /* Returns the node's full name (name@host), valid until the node stops. Returns NULL if node is NULL or stopped. */
 MESH_API const char *mesh_node_name(const mesh_node *node);

@@ -33,7 +33,7 @@ typedef struct mesh_stats {
     uint64_t busy;         /* messages rejected because a mailbox was full */
     uint64_t refused;      /* messages rejected because of a limit, crash back-off or a deadlock */
     uint64_t dropped;      /* casts and infos discarded without an error to the sender, as when the process had ended */
-    uint64_t save_failures; /* snapshots that the store failed to save */
+    uint64_t save_failures; /* snapshots that were given up without being saved */
     uint64_t stuck;         /* handlers reported as stuck */
 
     /* Percentiles and maximum of handler duration in ns, including time spent suspended. */
@@ -53,6 +53,9 @@ typedef struct mesh_stats {
     /* Ids that ended a node with a fatal signal, as far as this node knows; reported only for the whole node. */
     uint64_t quarantined; /* ids that are in quarantine now */
     uint64_t quarantines; /* quarantines that the node has imposed or learned of since it started */
+
+    /* Snapshots that the store has failed to save, which are kept for a retry; reported only for the whole node. */
+    uint64_t unsaved_snapshots;
 } mesh_stats;
 
 /* Reads a node's statistics, optionally filtered by capability, by module or by both; pass NULL for no filter. Set

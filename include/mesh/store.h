@@ -15,6 +15,7 @@
 #include <mesh/export.h>
 #include <mesh/module.h>
 #include <mesh/node.h>
+#include <mesh/stats.h>
 
 #ifdef __cplusplus
 extern "C" {
@@ -39,7 +40,8 @@ MESH_API int mesh_store_open(const char *where, mesh_store **store, mesh_reason 
 
 /* Closes and frees a store opened by mesh_store_open. NULL is ignored.
  * Errors: MESH_ESTUCK (a node that uses the store has not stopped; the store stays open), MESH_EINVAL (the store is not
- * from mesh_store_open). */
+ * from mesh_store_open), MESH_ETIMEOUT (the disk or database made no progress for the drain_ms of the last node, and at
+ * least a second; the store is freed and its files are released in the background, and no confirmed save is lost). */
 MESH_API int mesh_store_close(mesh_store *store);
 
 /* Backs up a SQLite store, which may be in use, to a new self-contained file at the path `to`. The copy is consistent
@@ -65,11 +67,17 @@ typedef struct mesh_store_stats {
     uint64_t not_saved;        /* states rejected because another node had changed the process */
     uint64_t commits;          /* commits; each saves all states that were queued when it began */
     uint64_t failures;         /* failed commits, which are retried */
-    uint64_t failing_since_ms; /* time since which commits have been failing, in ms since 1970; 0 if healthy */
-    mesh_reason why;           /* why commits are failing, if failing_since_ms is not 0 */
+    uint64_t failing_since_ms; /* time since which the store has been failing or stalled, in ms since 1970; or 0 */
+    mesh_reason why;           /* the failure or stall, if failing_since_ms is not 0 */
+
+    /* A store is stalled when saves have waited 3 s without a successful commit, or a load has run for 3 s. */
+    uint64_t oldest_unsaved_ms; /* age of the oldest change that is queued, being committed or kept for a retry; or 0 */
+    uint64_t oldest_load_ms;    /* age of the oldest load that is running; or 0 */
+    mesh_times commit_times;    /* durations of successful commits, including their failed attempts */
 } mesh_store_stats;
 
-/* Reads the statistics of a node's store. Set stats->size first. Thread-safe.
+/* Reads the statistics of a node's store. Set stats->size first; with the size of an earlier version of the struct,
+ * only that version's fields are written. Thread-safe, and never waits for the store.
  * Errors: MESH_EINVAL (NULL, or wrong size field), MESH_ENOSTORE (the node has no store from mesh_store_open). */
 MESH_API int mesh_store_stats_read(mesh_node *node, mesh_store_stats *stats);
 

@@ -208,14 +208,17 @@ static int functions_put_times(mesh_buf *out, const char *key, const struct hist
 }
 
 /* Builds the store's health, or nil without a store. */
-static int functions_build_store(mesh_buf *out, struct store *store)
+static int functions_build_store(mesh_buf *out, struct mesh_node *node)
 {
     struct store_health health;
-    if (store == NULL)
+    if (node->durable.store == NULL)
         return mesh_put_nil(out);
-    store_read_health(store, &health);
-    return mesh_build(out, "%{waiting: ~u, saved: ~u, failing_since_ms: ~u, why: ~s}", health.waiting, health.saved,
-                      health.failing_since_ms, (const char *)health.why.text);
+    state_read_health(&node->runtime, node->durable.store, &health);
+    return mesh_build(out,
+                      "%{waiting: ~u, saved: ~u, failing_since_ms: ~u, why: ~s, oldest_unsaved_ms: ~u, "
+                      "oldest_load_ms: ~u}",
+                      health.waiting, health.saved, health.failing_since_ms, (const char *)health.why.text,
+                      health.oldest_unsaved_ms, health.oldest_load_ms);
 }
 
 static int functions_put_health(mesh_buf *out, struct mesh_node *node)
@@ -225,7 +228,7 @@ static int functions_put_health(mesh_buf *out, struct mesh_node *node)
     view_stats(node, &s);
     mesh_buf_init(&store);
     mesh_buf_init(&health);
-    int rc = functions_build_store(&store, node->durable.store);
+    int rc = functions_build_store(&store, node);
     rc = rc ? rc
             : mesh_build(&health, "%{uptime_ms: ~u, memory_bytes: ~u, draining: ~o, drained: ~o, store: ~t}",
                          (clock_now_ns() - node->runtime.started_ns) / 1000000, stats_history_read_memory(), s.draining,

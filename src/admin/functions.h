@@ -12,7 +12,8 @@
  *    stats(), stats(Capability) the fields of mesh_stats as a map. stats() adds cluster: %{...}, the histograms
  *                                 call_times and handler_times: [{Ns, Count}], and
  *                                 health: %{uptime_ms, memory_bytes, draining, drained,
- *                                           store: nil | %{waiting, saved, failing_since_ms, why}}
+ *                                           store: nil | %{waiting, saved, failing_since_ms, why,
+ *                                                          oldest_unsaved_ms, oldest_load_ms}}
  *    waits()                    %{count, waits: [%{capability, module, id, on, on_capability, on_module, on_id,
  *                                 since_ms}]}, longest first
  *    busy()                     [%{capability, module, id, core_permille, mailbox, max_mailbox, handler_ms, stuck}] as

@@ -63,16 +63,31 @@ int mesh_node_start(const mesh_node_options *options, mesh_node **node)
     return rc == MESH_OK ? node_create(&o, node) : rc;
 }
 
-int mesh_node_stop(mesh_node *node)
+int mesh_node_begin_stop(mesh_node *node)
 {
     if (node == NULL)
-        return MESH_OK;
+        return MESH_EINVAL;
+    if (is_stopped(node))
+        return MESH_ESTOPPED;
+    state_begin_stop(&node->runtime);
+    return MESH_OK;
+}
+
+int mesh_node_stop(mesh_node *node)
+{
+    return node != NULL ? mesh_node_finish_stop(node, &(uint64_t){0}) : MESH_OK;
+}
+
+int mesh_node_finish_stop(mesh_node *node, uint64_t *unsaved)
+{
+    if (node == NULL || unsaved == NULL)
+        return MESH_EINVAL;
     if (is_stopped(node))
         return MESH_ESTOPPED;
     struct thread_slot *thread = thread_slot_current();
     if (thread != NULL && thread->worker->runtime == &node->runtime)
         return MESH_ECONTEXT;
-    return node_destroy(node);
+    return node_destroy(node, unsaved);
 }
 
 const char *mesh_node_name(const mesh_node *node)

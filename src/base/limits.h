@@ -35,6 +35,7 @@ struct logger;
     X(LIMIT_KEY_FILTER, "key_filter")                                                                                  \
     X(LIMIT_DUE_ITEMS, "due_items")                                                                                    \
     X(LIMIT_UNSAVED_BYTES, "unsaved_bytes")                                                                            \
+    X(LIMIT_UNSAVED_SNAPSHOTS, "unsaved_snapshots")                                                                    \
     X(LIMIT_STORE_LOADS, "store_loads")                                                                                \
     X(LIMIT_THREADS, "max_threads")                                                                                    \
     X(LIMIT_SNAPSHOT_BYTES, "max_snapshot_bytes")                                                                      \

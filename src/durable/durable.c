@@ -261,8 +261,9 @@ static void durable_forget(struct coroutine *c, struct actor *a, struct message 
     gate_track_call(c->gate, request);
 }
 
-static bool durable_is_busy(const struct actor *a)
+static bool durable_is_busy(struct runtime *rt, const struct actor *a)
 {
+    (void)rt;
     struct gate *g = a->relations != NULL ? a->relations->gate : NULL;
     return g != NULL && (gate_is_busy(g) || posts_are_in_flight(g->posts));
 }
@@ -302,17 +303,6 @@ static void durable_refuse(struct runtime *rt, struct worker *w, const struct cl
 
 /* ---- The node ---- */
 
-/* The waiting processes learn that the outcome of their saves is unknown, and end. */
-static bool durable_abandon_saves(struct runtime *rt)
-{
-    struct store_health health = {0};
-    if (rt->durable->store != NULL)
-        store_read_health(rt->durable->store, &health);
-    if (health.waiting > 0)
-        store_flush(rt->durable->store, 0);
-    return health.waiting > 0;
-}
-
 static const struct state_ops durable_ops = {
     .may_start = durable_may_start,
     .restore = durable_restore,
@@ -320,7 +310,6 @@ static const struct state_ops durable_ops = {
     .is_busy = durable_is_busy,
     .flush = durable_flush,
     .on_dropped = durable_on_dropped,
-    .abandon_saves = durable_abandon_saves,
     .release = release_process,
     .refuse = durable_refuse,
     .merge = merge_handle,

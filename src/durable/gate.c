@@ -25,6 +25,7 @@
 #include "runtime/runtime.h"
 #include "runtime/ticket.h"
 #include "runtime/worker.h"
+#include "state/state.h"
 
 /* Identifies a state; never 0. The hash has the node's secret key, so that collisions cannot be crafted. */
 static uint64_t gate_hash(const struct gate *g, mesh_bytes state)
@@ -224,6 +225,13 @@ static void gate_submit(struct gate *g)
     store_put(g->runtime->durable->store, save);
 }
 
+/* Reports a change that the store has given up. */
+__attribute__((cold)) static void gate_report_lost(const struct gate *g)
+{
+    const mesh_store_key key = {g->class->capability->name, g->class->module->ops.name, gate_id(g).id};
+    state_report_lost(g->runtime, &key);
+}
+
 /* Completes the save in flight. Runs on the store's thread. */
 static void gate_on_saved(struct store_save *save, int outcome)
 {
@@ -235,6 +243,7 @@ static void gate_on_saved(struct store_save *save, int outcome)
     spin_lock(&g->lock);
     assert(g->active_save == s);
     g->active_save = NULL;
+    const bool loses = outcome == MESH_ELOST && (g->changes || !store_version_same(save->version, save->expected));
     if (outcome == MESH_OK) {
         gate_move(&g->ready, &g->in_flight);
     } else {
@@ -253,6 +262,8 @@ static void gate_on_saved(struct store_save *save, int outcome)
     spin_unlock(&g->lock);
     free(s);
     free(lost);
+    if (loses)
+        gate_report_lost(g);
     if (more)
         gate_submit(g);
     if (schedule)

@@ -167,18 +167,19 @@ static enum MHD_Result exchange_respond_status(struct exchange *x, unsigned stat
                           "application/json");
 }
 
-/* Health response of a serving node whose store is failing, so that calls to durable processes wait. */
+/* Health response of a serving node whose store is failing or stalled, so that calls to durable processes wait. */
 static enum MHD_Result exchange_respond_store(struct exchange *x, const mesh_store_stats *stats)
 {
-    char text[128 + 6 * sizeof stats->why.text]; /* a JSON escape takes up to 6 bytes */
+    char text[256 + 6 * sizeof stats->why.text]; /* a JSON escape takes up to 6 bytes */
     mesh_buf why;
     mesh_buf_init(&why);
     if (convert_text(mesh_str(stats->why.text), &why) != MESH_OK)
         mesh_buf_clear(&why);
     snprintf(text, sizeof text,
-             "{\"status\":\"ok\",\"store\":{\"failing_since_ms\":%" PRIu64 ",\"waiting\":%" PRIu64 ",\"why\":%.*s}}\n",
+             "{\"status\":\"ok\",\"store\":{\"failing_since_ms\":%" PRIu64 ",\"waiting\":%" PRIu64 ",\"why\":%.*s,"
+             "\"oldest_unsaved_ms\":%" PRIu64 ",\"oldest_load_ms\":%" PRIu64 "}}\n",
              stats->failing_since_ms, stats->waiting, why.len > 0 ? (int)why.len : 2,
-             why.len > 0 ? (const char *)why.data : "\"\"");
+             why.len > 0 ? (const char *)why.data : "\"\"", stats->oldest_unsaved_ms, stats->oldest_load_ms);
     mesh_buf_fini(&why);
     return exchange_respond_status(x, 200, text);
 }

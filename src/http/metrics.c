@@ -33,6 +33,7 @@ static const struct metrics_def metrics_of_stats[] = {
     METRICS_STAT(snapshots, "snapshots", "Snapshots in the node's memory."),
     METRICS_STAT(snapshot_bytes, "snapshot_bytes", "Memory used by these snapshots."),
     METRICS_STAT(snapshots_dropped, "snapshots_dropped_total", "Snapshots dropped because their limit was reached."),
+    METRICS_STAT(unsaved_snapshots, "unsaved_snapshots", "Snapshots that are kept until the store can save them."),
     METRICS_STAT(calls, "calls_total", "Calls delivered to a process."),
     METRICS_STAT(casts, "casts_total", "Casts delivered to a process."),
     METRICS_STAT(infos, "infos_total", "Info messages delivered to a process."),
@@ -104,6 +105,8 @@ static const struct metrics_def metrics_of_store[] = {
     METRICS_STORE(commits, "store_commits_total", "Commits of the store."),
     METRICS_STORE(failures, "store_failures_total", "Commits that failed and were retried."),
     METRICS_STORE(failing_since_ms, NULL, NULL),
+    METRICS_STORE(oldest_unsaved_ms, NULL, NULL),
+    METRICS_STORE(oldest_load_ms, NULL, NULL),
 };
 
 static const struct metrics_def metrics_of_spans[] = {
@@ -308,8 +311,14 @@ static void metrics_put_limits(FILE *to, const struct metrics *n)
 static void metrics_put_store(FILE *to, const mesh_store_stats *s)
 {
     metrics_put_all(to, metrics_of_store, METRICS_COUNT(metrics_of_store), s);
-    metrics_put_head(to, "store_failing_since_seconds", "Unix time at which the store began to fail, or 0.", "gauge");
+    metrics_put_head(to, "store_failing_since_seconds", "Unix time at which the store began to fail or stall, or 0.",
+                     "gauge");
     fprintf(to, "mesh_store_failing_since_seconds %.3f\n", (double)s->failing_since_ms / 1000);
+    metrics_put_head(to, "store_oldest_unsaved_seconds", "Age of the oldest change that is not saved, or 0.", "gauge");
+    fprintf(to, "mesh_store_oldest_unsaved_seconds %.3f\n", (double)s->oldest_unsaved_ms / 1000);
+    metrics_put_head(to, "store_oldest_load_seconds", "Age of the oldest load that is running, or 0.", "gauge");
+    fprintf(to, "mesh_store_oldest_load_seconds %.3f\n", (double)s->oldest_load_ms / 1000);
+    metrics_put_histogram(to, "store_commit_seconds", "Commit duration, including failed attempts.", &s->commit_times);
 }
 
 /* Nodes that share a store report the same letters, under the same label. */

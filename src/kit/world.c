@@ -293,7 +293,7 @@ void world_destroy(struct world *world)
     wires_end(world->wires);
     while (world->members != NULL) {
         world->members->frozen = false;
-        if (node_destroy(world->members->runtime->owner) != MESH_OK)
+        if (node_destroy(world->members->runtime->owner, &(uint64_t){0}) != MESH_OK)
             world_fail(world, "mesh_test_end", "a node does not stop: the log lists its running handlers");
     }
     wires_destroy(world->wires);

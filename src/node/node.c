@@ -165,20 +165,24 @@ static void node_leave_cluster(struct mesh_node *node)
     membership_close(node->membership);
 }
 
-int node_destroy(struct mesh_node *node)
+int node_destroy(struct mesh_node *node, uint64_t *unsaved)
 {
     struct transport transport = node->transport;
     crash_await_end(&node->runtime);
+    state_begin_stop(&node->runtime);
     if (node->membership != NULL && !node->left) {
         node_leave_cluster(node);
         node->left = true;
     }
     remote_close(node->remote);
     int rc = runtime_stop(&node->runtime);
+    if (rc == MESH_OK) {
+        exports_close(node->exports);
+        quarantine_store_stop(node->quarantine_store);
+    }
+    *unsaved = state_end_stop(&node->runtime, rc == MESH_OK);
     if (rc != MESH_OK)
         return rc;
-    exports_close(node->exports);
-    quarantine_store_stop(node->quarantine_store);
     /* The last handlers have sent their replies, and the workers, which the transport needs, still run. */
     if (transport.ops != NULL)
         transport.ops->stop(transport.context);

@@ -72,7 +72,8 @@ void node_leave_rpc(struct mesh_node *node);
 /* Rejects new calls of remote clients, and waits for the pending ones. Returns false on timeout. */
 bool node_await_rpc(struct mesh_node *node, uint32_t timeout_ms);
 
-/* Stops and frees a node. On MESH_ESTUCK a handler has not returned: nothing is freed, and the call may be repeated. */
-int node_destroy(struct mesh_node *node);
+/* Stops and frees a node. On MESH_ESTUCK a handler has not returned: nothing is freed, and the call may be repeated.
+ * *unsaved is set in both cases: see mesh_node_finish_stop. */
+int node_destroy(struct mesh_node *node, uint64_t *unsaved);
 
 #endif

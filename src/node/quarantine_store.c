@@ -252,13 +252,13 @@ void quarantine_store_stop(struct quarantine_store *s)
     pthread_mutex_lock(&s->lock);
     s->stopped = true;
     pthread_cond_broadcast(&s->changed);
-    while (s->running) /* for one attempt at most */
+    while (s->running) /* for one attempt at most, whose load has the deadline of the stop */
         wait_for_change(&s->changed, &s->lock, UINT64_MAX);
     const bool has_work = s->own.count > 0 || s->completed < s->requested;
     pthread_mutex_unlock(&s->lock);
     struct store *store = quarantine_store_of(s);
     struct store_health health;
-    if (!has_work || store == NULL)
+    if (!has_work || store == NULL || store_has_timed_out(store))
         return;
     store_read_health(store, &health);
     const uint64_t until_ns = clock_now_ns() + QUARANTINE_STORE_PERIOD_NS;

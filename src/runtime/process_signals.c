@@ -30,7 +30,8 @@ static bool process_passivate(struct runtime *rt, struct worker *w, struct corou
     bool used = atomic_load_explicit(&a->last_use, memory_order_relaxed) != (uint32_t)m->ref;
     message_unref(rt, w, m);
     if (used || process_has_messages(a) || actor_is_member(a) ||
-        atomic_load_explicit(&a->unreplied, memory_order_acquire) > 0 || (kind->is_busy != NULL && kind->is_busy(a))) {
+        atomic_load_explicit(&a->unreplied, memory_order_acquire) > 0 ||
+        (kind->is_busy != NULL && kind->is_busy(rt, a))) {
         if ((atomic_fetch_and_explicit(&a->flags, (uint16_t)~ACTOR_EVICTING, memory_order_relaxed) & ACTOR_EVICTING) !=
             0)
             lru_cancel_eviction(rt);

@@ -312,12 +312,15 @@ int runtime_stop(struct runtime *rt)
 {
     atomic_store_explicit(&rt->stopping, true, memory_order_seq_cst);
     runtime_close_shards(rt);
-    uint64_t live;
-    bool quiet;
-    do { /* repeat while processes keep ending */
-        live = runtime_live(rt);
-        quiet = runtime_drain(rt, rt->options.drain_ms);
-    } while (!quiet && (runtime_live(rt) < live || rt->kinds.durable->abandon_saves(rt)));
+    enum { RUNTIME_STORE_POLL_MS = 250 };
+    bool quiet, ending = true, waits = false, waited;
+    do { /* repeat while processes keep ending or wait for the store, and once more for those that it has released */
+        const uint64_t live = runtime_live(rt);
+        quiet = runtime_drain(rt, ending ? rt->options.drain_ms : RUNTIME_STORE_POLL_MS);
+        ending = runtime_live(rt) < live;
+        waited = waits;
+        waits = !quiet && rt->kinds.delays_stop(rt);
+    } while (!quiet && (ending || waits || waited));
     crash_await_end(rt);
     if (!quiet) {
         runtime_report_stuck(rt);

@@ -43,15 +43,13 @@ struct state_ops {
     void (*save)(struct coroutine *c, struct actor *a);
     /* Deletes the saved state. request: the MESSAGE_FORGET, or NULL for mesh_stop. */
     void (*forget)(struct coroutine *c, struct actor *a, struct message *request);
-    /* Whether a save is in flight, so that the process must not be passivated. */
-    bool (*is_busy)(const struct actor *a);
+    /* Whether the process must not be passivated: a save is in flight, or its snapshot could not be kept. */
+    bool (*is_busy)(struct runtime *rt, const struct actor *a);
     /* Runs first when a process ends, and waits until its pending output is sent. */
     void (*flush)(struct coroutine *c, struct actor *a);
     /* An ending process is about to refuse `failed` (may be NULL) and the list `refused`. */
     void (*on_dropped)(struct runtime *rt, struct actor *a, const struct message *failed,
                        const struct message *refused);
-    /* Fails the saves that block a stopping node. False: there are none. */
-    bool (*abandon_saves)(struct runtime *rt);
 
     /* ---- Moves and merges. A bool result is false if the actor is gone ---- */
 
@@ -116,6 +114,8 @@ struct state_kinds {
     const struct state_ops *none;
     const struct state_ops *snapshots; /* memory or store */
     const struct state_ops *durable;
+    /* Whether a stopping node waits for its store, which has a deadline of its own. */
+    bool (*delays_stop)(struct runtime *rt);
 };
 
 #endif

@@ -9,4 +9,5 @@ mesh_sources(
     spares.c
     state.c
     store_adapter.c
+    unsaved.c
     version.c)

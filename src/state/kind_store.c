@@ -3,10 +3,13 @@
  * The store refuses a snapshot whose epoch is lower than the one it has, and version.h chooses the epoch. For that,
  * each process records its ancestor: the hash and the epoch of the snapshot that it loaded or saved last. A store
  * without epoch_of only reports that it refuses. If it still has the ancestor then, no other process has saved, and
- * higher epochs are tried until it accepts one. */
+ * higher epochs are tried until it accepts one.
+ *
+ * A write that fails in any other way is kept for a retry (unsaved.h), and from then on counts as saved. */
 #include <string.h>
 
 #include "base/clock.h"
+#include "base/limits.h"
 #include "runtime/epochs.h"
 #include "runtime/process.h"
 #include "runtime/process_activation.h"
@@ -16,6 +19,8 @@
 #include "state/merge.h"
 #include "state/release.h"
 #include "state/state.h"
+#include "state/store_adapter.h"
+#include "store/store.h"
 
 enum {
     KIND_RAISE_MS = 250,    /* the first step above the clock for an unknown epoch */
@@ -63,6 +68,11 @@ static void kind_add_ancestor(const struct runtime *rt, struct actor *a, struct 
 
 /* ---- Loading ---- */
 
+static int kind_read(struct runtime *rt, const mesh_store_key *key, mesh_buf *out)
+{
+    return rt->state->store.load(rt->state->store.context, key, out);
+}
+
 /* Whether the store has the snapshot with this hash. */
 static bool kind_store_has(struct runtime *rt, const mesh_store_key *key, uint64_t hash)
 {
@@ -70,7 +80,7 @@ static bool kind_store_has(struct runtime *rt, const mesh_store_key *key, uint64
     if (hash == 0)
         return false;
     mesh_buf_init(&stored);
-    const bool same = state_read(rt, key, &stored) == MESH_OK && merge_hash(rt, mesh_buf_term(&stored)) == hash;
+    const bool same = kind_read(rt, key, &stored) == MESH_OK && merge_hash(rt, mesh_buf_term(&stored)) == hash;
     mesh_buf_fini(&stored);
     return same;
 }
@@ -86,11 +96,17 @@ static uint64_t kind_stored_epoch(struct runtime *rt, const mesh_store_key *key)
     return epoch;
 }
 
+/* A kept snapshot is offered to the store first, which may have a later one from another node. After a kept deletion,
+ * its epoch stays that of the ancestor, so that the next state replaces it. */
 static int kind_load(struct runtime *rt, struct actor *a, mesh_buf *out, uint32_t *changed)
 {
     const mesh_store_key key = state_key_of(a);
-    const int rc = state_read(rt, &key, out);
-    const uint64_t epoch = rc == MESH_OK ? kind_stored_epoch(rt, &key) : 0;
+    uint64_t epoch;
+    int rc;
+    if (unsaved_settle(rt, &key) == MESH_OK || !unsaved_read(rt, &key, out, &epoch, &rc)) {
+        rc = kind_read(rt, &key, out);
+        epoch = rc == MESH_OK ? kind_stored_epoch(rt, &key) : 0;
+    }
     const bool partitioned = atomic_load_explicit(&rt->partition_tick, memory_order_relaxed) != 0;
     kind_set_ancestor(rt, a, rc == MESH_OK ? mesh_buf_term(out) : (mesh_term){0}, epoch);
     *changed = partitioned ? state_changed_of_epoch(rt, epoch) : STATE_LONG_AGO;
@@ -114,41 +130,89 @@ static void kind_on_restored(struct runtime *rt, struct actor *a)
 
 /* ---- Saving ---- */
 
-/* Without a snapshot, deletes the stored one. */
-static int kind_write(struct runtime *rt, const mesh_store_key *key, uint64_t epoch, mesh_term snapshot)
+/* A way to write to the store. */
+typedef int (*kind_write_fn)(struct runtime *rt, const mesh_store_key *key, const struct unsaved_write *write);
+
+static int kind_write_through(struct runtime *rt, const mesh_store_key *key, const struct unsaved_write *write)
 {
     const mesh_store *store = &rt->state->store;
-    return snapshot.data != NULL ? store->save(store->context, key, epoch, snapshot)
-                                 : store->forget(store->context, key, epoch);
+    if (write->snapshot.data != NULL)
+        return store->save(store->context, key, write->epoch, write->snapshot);
+    const int rc = store->forget != NULL ? store->forget(store->context, key, write->epoch) : MESH_OK;
+    return rc == MESH_ENOPROCESS ? MESH_OK : rc;
 }
 
-/* Tries ever higher epochs while the store has the ancestor, about 65 at most. The steps grow by only a half, because
- * the clocks of all nodes follow the accepted epoch, and each restart has to exceed it again. */
-static int kind_write_higher(struct runtime *rt, struct actor *a, uint64_t *epoch, mesh_term snapshot)
+/* The process may be saving its awake mark meanwhile, so a retry has a group of its own. */
+static int kind_write_again(struct runtime *rt, const mesh_store_key *key, const struct unsaved_write *write)
 {
-    const mesh_store_key key = state_key_of(a);
+    struct store *store = store_of(&rt->state->store);
+    return store != NULL ? store_adapter_save(store, rt->state->retry_group, key, write->epoch, write->snapshot)
+                         : kind_write_through(rt, key, write);
+}
+
+static bool kind_is_stalled(struct runtime *rt)
+{
+    struct store *store = store_of(&rt->state->store);
+    return store != NULL && store_is_stalled(store);
+}
+
+/* MESH_OK: the store has the write, or it is kept. */
+static int kind_write_or_keep(struct runtime *rt, const mesh_store_key *key, const struct unsaved_write *write)
+{
+    int rc = unsaved_replace(rt, key, write);
+    if (rc != MESH_ENOPROCESS)
+        return rc;
+    const uint64_t began_ns = clock_now_ns();
+    rc = kind_is_stalled(rt) ? MESH_ETIMEOUT : kind_write_through(rt, key, write);
+    return rc == MESH_OK || rc == MESH_EMOVED ? rc : unsaved_keep(rt, key, write, rc, began_ns);
+}
+
+/* After a refusal, tries ever higher epochs while the store has the ancestor, about 65 at most. The steps grow by only
+ * a half, because the clocks of all nodes follow the accepted epoch, and each restart has to exceed it again. */
+static int kind_write_higher(struct runtime *rt, const mesh_store_key *key, struct unsaved_write *write,
+                             kind_write_fn how)
+{
+    (void)kind_stored_epoch(rt, key); /* the clock catches up, so that later changes are accepted */
     const uint64_t from = epochs_next(rt);
     int rc = MESH_EMOVED;
     for (uint64_t ahead = 0; rc == MESH_EMOVED && from + ahead < EPOCH_LIMIT;
          ahead += ahead / 2 + (KIND_RAISE_MS << EPOCH_COUNTER_BITS)) {
-        if (!kind_store_has(rt, &key, kind_ancestor(a).hash))
+        if (!kind_store_has(rt, key, write->ancestor_hash))
             break;
-        *epoch = kind_max(from + ahead, epochs_next(rt)); /* another process may have raised the clock meanwhile */
-        rc = kind_write(rt, &key, *epoch, snapshot);
+        write->epoch = kind_max(from + ahead, epochs_next(rt)); /* another process may have raised the clock */
+        rc = how(rt, key, write);
     }
     return rc;
 }
 
-/* Replaces the ancestor in the store, raising *epoch as far as that takes. MESH_EMOVED: the store has a later state of
- * another activation. */
+int state_store_retry(struct runtime *rt, const mesh_store_key *key, const struct unsaved_write *write)
+{
+    struct unsaved_write raised = *write;
+    int rc = kind_write_again(rt, key, &raised);
+    if (rc == MESH_EMOVED && write->epoch > STATE_LOWEST_EPOCH)
+        rc = kind_write_higher(rt, key, &raised, kind_write_again);
+    if (rc == MESH_OK)
+        epochs_observe_stored(rt, raised.epoch);
+    if (rc != MESH_EMOVED || write->epoch <= STATE_LOWEST_EPOCH ||
+        kind_store_has(rt, key, merge_hash(rt, write->snapshot)))
+        return rc;
+    state_count_failure(rt, key);
+    log_limited(&rt->log, &rt->state->log_failures, clock_now_ns(), MESH_LOG_ERROR,
+                "dropping a kept snapshot; the store has a later one", log_name("module", mesh_str(key->module)),
+                log_name("capability", mesh_str(key->capability)), log_bytes("id", key->id));
+    return rc;
+}
+
+/* Replaces the ancestor in the store, raising *epoch as far as that takes. Without a snapshot, deletes it. MESH_EMOVED:
+ * there is a later state of another activation. */
 static int kind_replace(struct runtime *rt, struct actor *a, uint64_t *epoch, mesh_term snapshot)
 {
     const mesh_store_key key = state_key_of(a);
-    int rc = kind_write(rt, &key, *epoch, snapshot);
-    if (rc == MESH_EMOVED) {
-        (void)kind_stored_epoch(rt, &key); /* the clock catches up, so that later changes are accepted */
-        rc = kind_write_higher(rt, a, epoch, snapshot);
-    }
+    struct unsaved_write write = {*epoch, kind_ancestor(a).hash, snapshot};
+    int rc = kind_write_or_keep(rt, &key, &write);
+    if (rc == MESH_EMOVED && !unsaved_has(rt, &key))
+        rc = kind_write_higher(rt, &key, &write, kind_write_or_keep);
+    *epoch = write.epoch;
     if (rc == MESH_OK) {
         epochs_observe_stored(rt, *epoch);
         kind_set_ancestor(rt, a, snapshot, *epoch);
@@ -164,10 +228,30 @@ static int kind_put(struct runtime *rt, struct actor *a, struct saved_state *sta
     const struct state_version *v = &state->version;
     kind_add_ancestor(rt, a, state);
     uint64_t epoch = state_version_store_epoch(rt, v);
-    const int rc = v->equals_ancestor ? kind_write(rt, &key, epoch, state->snapshot)
-                                      : kind_replace(rt, a, &epoch, state->snapshot);
-    const bool has_change = !v->equals_ancestor && v->changed != STATE_UNCHANGED;
-    return rc == MESH_EMOVED && !has_change ? MESH_OK : rc;
+    if (v->equals_ancestor) { /* it is saved or kept already, so a failure loses nothing */
+        if (!unsaved_has(rt, &key) && !kind_is_stalled(rt))
+            (void)kind_write_through(rt, &key, &(struct unsaved_write){.epoch = epoch, .snapshot = state->snapshot});
+        return MESH_OK;
+    }
+    const int rc = kind_replace(rt, a, &epoch, state->snapshot);
+    return rc == MESH_EMOVED && v->changed == STATE_UNCHANGED ? MESH_OK : rc;
+}
+
+/* Whether no more snapshots can be kept. A process that need not end then remains the keeper of its state. */
+static bool kind_is_full(struct runtime *rt, const struct actor *a)
+{
+    const bool full = a->class->module->ops.snapshot != NULL && unsaved_is_full(&rt->state->unsaved);
+    if (full)
+        limit_reached(rt->limits, LIMIT_UNSAVED_SNAPSHOTS);
+    return full;
+}
+
+static void kind_save(struct coroutine *c, struct actor *a)
+{
+    if (!c->self.ending && kind_is_full(c->self.runtime, a))
+        state_report_failure(c, a, "cannot save snapshot", MESH_ELIMIT);
+    else
+        state_save(c, a);
 }
 
 static int kind_remove(struct runtime *rt, struct actor *a)
@@ -217,13 +301,14 @@ static int kind_replace_future(struct runtime *rt, const mesh_store_key *key, co
     const uint64_t sender_ms = (state->version.epoch >> EPOCH_COUNTER_BITS) + state_age_ms(state->version.changed);
     const uint64_t future_ms = kind_max(sender_ms, clock_wall_ms()) + KIND_FUTURE_MS;
     *epoch = kind_stored_epoch(rt, key) + 1;
-    return *epoch >> EPOCH_COUNTER_BITS > future_ms ? kind_write(rt, key, *epoch, state->snapshot) : MESH_EMOVED;
+    const struct unsaved_write write = {.epoch = *epoch, .snapshot = state->snapshot};
+    return *epoch >> EPOCH_COUNTER_BITS > future_ms ? kind_write_or_keep(rt, key, &write) : MESH_EMOVED;
 }
 
 static int kind_save_adopted(struct runtime *rt, const mesh_store_key *key, const struct saved_state *state)
 {
     uint64_t epoch = state_version_store_epoch(rt, &state->version);
-    int rc = kind_write(rt, key, epoch, state->snapshot);
+    int rc = kind_write_or_keep(rt, key, &(struct unsaved_write){.epoch = epoch, .snapshot = state->snapshot});
     if (rc == MESH_EMOVED && !state->version.exact && epoch != STATE_LOWEST_EPOCH)
         rc = kind_replace_future(rt, key, state, &epoch);
     if (rc == MESH_OK)
@@ -244,9 +329,8 @@ static int kind_adopt(struct runtime *rt, const mesh_store_key *key, const struc
             return MESH_OK;
     }
     const int rc = kind_save_adopted(rt, key, state);
-    struct class *class;
-    if (rc != MESH_OK && runtime_class_here(rt, key->module, key->capability, &class) == MESH_OK)
-        stats_note_shared(rt, class_index_of(class), COUNT_SAVE_FAILURES);
+    if (rc != MESH_OK)
+        state_count_failure(rt, key);
     return rc;
 }
 
@@ -277,13 +361,16 @@ static int kind_let_store_decide(struct runtime *rt, struct actor *a, mesh_buf *
 {
     const mesh_store_key key = state_key_of(a);
     struct saved_state *own = &merge->own;
-    int rc = state_read(rt, &key, stored);
+    int rc = unsaved_settle(rt, &key);
+    if (rc != MESH_OK)
+        return rc == MESH_ENOPROCESS ? MESH_ESYSTEM : rc;
+    rc = kind_read(rt, &key, stored);
     const mesh_term other = mesh_buf_term(stored);
     if (rc != MESH_OK || kind_is_ancestor(rt, a, other))
         return rc == MESH_OK ? MESH_ENOPROCESS : rc;
     kind_add_ancestor(rt, a, own); /* without the epoch of the hold, which was renewed when the partition healed */
     const uint64_t other_epoch = kind_stored_epoch(rt, &key), epoch = state_version_store_epoch(rt, &own->version);
-    rc = kind_write(rt, &key, epoch, own->snapshot);
+    rc = kind_write_through(rt, &key, &(struct unsaved_write){.epoch = epoch, .snapshot = own->snapshot});
     if (rc != MESH_OK && rc != MESH_EMOVED)
         return rc;
     const bool refused = rc == MESH_EMOVED;
@@ -350,8 +437,9 @@ static bool kind_compare(struct coroutine *c, struct actor *a, struct message *m
 const struct state_ops state_store_ops = {
     .extra_bytes = sizeof(struct ancestor),
     .restore = kind_restore,
-    .save = state_save,
+    .save = kind_save,
     .forget = state_forget,
+    .is_busy = kind_is_full,
     .flush = awake_mark_on_end,
     .release = release_process,
     .refuse = release_refuse,

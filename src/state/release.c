@@ -42,8 +42,14 @@ static void release_emit(const struct release *r, const struct class *class, mes
 {
     struct runtime *rt = r->runtime;
     const mesh_store_key key = {.capability = class->capability->name, .module = class->module->ops.name, .id = id};
-    const bool has_own = own.snapshot.data != NULL;
     struct saved_state saved = {0};
+    mesh_buf kept;
+    mesh_buf_init(&kept);
+    if (own.snapshot.data != NULL)
+        unsaved_discard(rt, &key);
+    else if (!shard_is_held(r->capability, r->shard))
+        (void)unsaved_take(rt, &key, &kept, &own);
+    const bool has_own = own.snapshot.data != NULL;
     if (!own.version.exact)
         own.version.epoch = r->epoch;
     /* If the shard has come back, the next activation may be about to start from the saved snapshot. */
@@ -61,6 +67,7 @@ static void release_emit(const struct release *r, const struct class *class, mes
     if (two)
         merge_defer(rt, class, id, &winner, &loser);
     snapshots_free(&rt->state->snapshots, entry);
+    mesh_buf_fini(&kept);
 }
 
 void release_refuse(struct runtime *rt, struct worker *w, const struct class *class, struct message *m)
@@ -149,6 +156,7 @@ static void release_on_idle_ended(void *context)
     const struct release *r = context;
     const struct snapshots_visitor taker = {release_is_passivated, release_emit_passivated, context};
     snapshots_take_shard(&r->runtime->state->snapshots, r->capability->name, r->shard, r->capability->shards, &taker);
+    unsaved_take_shard(r->runtime, r->capability->name, r->shard, r->capability->shards, &taker);
     if (r->ops->idle != NULL)
         r->ops->idle(r->context);
     wait_group_done(r->all, false);

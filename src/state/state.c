@@ -1,8 +1,11 @@
 /* Saving and restoring snapshots, independent of where they are kept: see state.h. */
 #include "state/state.h"
 
+#include <inttypes.h>
+#include <stdio.h>
 #include <string.h>
 
+#include "base/clock.h"
 #include "runtime/process.h"
 #include "runtime/process_activation.h"
 #include "runtime/runtime.h"
@@ -14,20 +17,30 @@
 
 /* ---- The node ---- */
 
+static bool state_delays_stop(struct runtime *rt)
+{
+    struct store *store = store_of(&rt->state->store);
+    return unsaved_delays_stop(rt) || (store != NULL && store_delays_stop(store));
+}
+
 static const struct state_ops state_none_ops = {
     .release = release_process, .refuse = release_refuse, .merge = merge_handle, .requeue = merge_requeue};
 
 void state_init(struct state *state, struct runtime *rt, const mesh_store *store)
 {
-    *state = (struct state){.log_conflicts = LOG_LIMIT(10)};
+    *state = (struct state){.log_conflicts = LOG_LIMIT(10), .log_failures = LOG_LIMIT(10), .log_lost = LOG_LIMIT(1000)};
+    unsaved_init(&state->unsaved);
     snapshots_init(&state->snapshots, rt->key);
     snapshots_limit(&state->snapshots, rt->options.max_snapshot_bytes, &rt->log);
     state->snapshots.limits = rt->limits;
     if (store != NULL)
         memcpy(&state->store, store, store->size); /* the struct of an older release is shorter */
-    if (store_of(store) != NULL)
+    if (store_of(store) != NULL) {
         store_attach(store_of(store), &rt->log);
+        state->retry_group = store_new_group(store_of(store));
+    }
     rt->state = state;
+    rt->kinds.delays_stop = state_delays_stop;
     rt->kinds.none = &state_none_ops;
     rt->kinds.snapshots = store != NULL ? &state_store_ops : &state_memory_ops;
 }
@@ -41,6 +54,7 @@ void state_close(struct runtime *rt)
 void state_fini(struct state *state)
 {
     snapshots_fini(&state->snapshots);
+    unsaved_fini(&state->unsaved);
 }
 
 void state_read_stats(const struct runtime *rt, mesh_stats *stats)
@@ -49,18 +63,84 @@ void state_read_stats(const struct runtime *rt, mesh_stats *stats)
     stats->snapshots = atomic_load_explicit(&s->count, memory_order_relaxed);
     stats->snapshot_bytes = atomic_load_explicit(&s->bytes, memory_order_relaxed);
     stats->snapshots_dropped = atomic_load_explicit(&s->dropped, memory_order_relaxed);
+    stats->unsaved_snapshots = atomic_load_explicit(&rt->state->unsaved.count, memory_order_relaxed);
+}
+
+void state_read_health(struct runtime *rt, struct store *store, struct store_health *health)
+{
+    int error = MESH_OK;
+    store_read_health(store, health);
+    const uint64_t kept_ms = unsaved_oldest_ms(rt, &error);
+    if (kept_ms > health->oldest_unsaved_ms)
+        health->oldest_unsaved_ms = kept_ms;
+    if (kept_ms != 0 && health->failing_since_ms == 0) {
+        health->failing_since_ms = clock_wall_ms() - kept_ms;
+        snprintf(health->why.text, sizeof health->why.text, "%" PRIu64 " snapshots are kept for a retry after %s",
+                 atomic_load_explicit(&rt->state->unsaved.count, memory_order_relaxed), mesh_error_name(error));
+    }
 }
 
 int state_read(struct runtime *rt, const mesh_store_key *key, mesh_buf *out)
 {
     const mesh_store *store = &rt->state->store;
-    return rt->kinds.snapshots->in_memory ? snapshots_load(&rt->state->snapshots, key, out, &(uint32_t){0})
-                                          : store->load(store->context, key, out);
+    int rc;
+    if (rt->kinds.snapshots->in_memory)
+        return snapshots_load(&rt->state->snapshots, key, out, &(uint32_t){0});
+    return unsaved_read(rt, key, out, &(uint64_t){0}, &rc) ? rc : store->load(store->context, key, out);
 }
 
 int state_adopt(struct runtime *rt, const mesh_store_key *key, const struct saved_state *state, bool *conflict)
 {
     return rt->kinds.snapshots->adopt(rt, key, state, conflict);
+}
+
+void state_count_failure(struct runtime *rt, const mesh_store_key *key)
+{
+    struct class *class;
+    if (runtime_class_here(rt, key->module, key->capability, &class) == MESH_OK)
+        stats_note_shared(rt, class_index_of(class), COUNT_SAVE_FAILURES);
+}
+
+/* ---- The stop ---- */
+
+uint64_t state_stop_began_ns(const struct runtime *rt)
+{
+    return atomic_load_explicit(&rt->state->stop_ns, memory_order_relaxed);
+}
+
+void state_begin_stop(struct runtime *rt)
+{
+    struct store *store = store_of(&rt->state->store);
+    uint64_t none = 0;
+    if (atomic_compare_exchange_strong_explicit(&rt->state->stop_ns, &none, clock_now_ns() | 1, memory_order_relaxed,
+                                                memory_order_relaxed) &&
+        store != NULL)
+        store_begin_stop(store, rt->options.drain_ms);
+}
+
+void state_report_lost(struct runtime *rt, const mesh_store_key *key)
+{
+    atomic_fetch_add_explicit(&rt->state->lost, 1, memory_order_relaxed);
+    log_limited(&rt->log, &rt->state->log_lost, clock_now_ns(), MESH_LOG_ERROR, "giving up an unsaved change",
+                log_name("module", mesh_str(key->module)), log_name("capability", mesh_str(key->capability)),
+                log_bytes("id", key->id));
+}
+
+uint64_t state_end_stop(struct runtime *rt, bool stopped)
+{
+    struct store *store = store_of(&rt->state->store);
+    struct store_health health = {0};
+    if (store != NULL)
+        store_end_stop(store, stopped);
+    if (store != NULL && !stopped)
+        store_read_health(store, &health);
+    atomic_store_explicit(&rt->state->stop_ns, 0, memory_order_relaxed);
+    const uint64_t unsaved = atomic_load_explicit(&rt->state->lost, memory_order_relaxed) + health.waiting +
+                             atomic_load_explicit(&rt->state->unsaved.count, memory_order_relaxed);
+    if (unsaved > 0)
+        log_write(&rt->log, MESH_LOG_ERROR, "stopping with unsaved changes", log_number("changes", (int64_t)unsaved),
+                  log_number("drain_ms", rt->options.drain_ms));
+    return unsaved;
 }
 
 /* ---- A process ---- */
@@ -124,6 +204,15 @@ void state_report_failure(struct coroutine *c, struct actor *a, const char *text
     process_log(c->self.runtime, MESH_LOG_ERROR, text, a, process_atom_term(mesh_error_name(rc), space));
 }
 
+/* Reports a failed save. An ending process has no later chance, so a stop counts it, unless a later state has won. */
+static void state_report_unsaved(struct coroutine *c, struct actor *a, int rc)
+{
+    struct runtime *rt = c->self.runtime;
+    state_report_failure(c, a, "cannot save snapshot", rc);
+    if (c->self.ending && rc != MESH_EMOVED && !a->class->state_ops->in_memory && state_stop_began_ns(rt) != 0)
+        atomic_fetch_add_explicit(&rt->state->lost, 1, memory_order_relaxed);
+}
+
 bool state_take(struct coroutine *c, struct actor *a, mesh_buf *out, struct saved_state *state)
 {
     if (a->class->state_ops->put == NULL || a->class->module->ops.snapshot == NULL)
@@ -132,7 +221,7 @@ bool state_take(struct coroutine *c, struct actor *a, mesh_buf *out, struct save
     if (rc == MESH_OK)
         rc = mesh_term_check(out->data, out->len, NULL, NULL);
     if (rc != MESH_OK) {
-        state_report_failure(c, a, "cannot save snapshot", rc);
+        state_report_unsaved(c, a, rc);
         return false;
     }
     *state = merge_describe(c->self.runtime, a, mesh_buf_term(out));
@@ -152,7 +241,7 @@ void state_save(struct coroutine *c, struct actor *a)
         if (rc == MESH_OK)
             atomic_fetch_or_explicit(&a->flags, ACTOR_SAVED, memory_order_relaxed);
         else
-            state_report_failure(c, a, "cannot save snapshot", rc);
+            state_report_unsaved(c, a, rc);
     }
     mesh_buf_fini(&out);
 }

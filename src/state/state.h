@@ -15,13 +15,21 @@
 #include "state/saved.h"
 #include "state/snapshots.h"
 #include "state/spares.h"
+#include "state/unsaved.h"
+
+struct store;
+struct store_health;
 
 /* The state layer of one node. */
 struct state {
     mesh_store store;           /* the program's; all zero if it has none */
     struct snapshots snapshots; /* with a store, only the markers of awake.c */
     struct spares spares;
-    struct log_limit log_conflicts;
+    struct unsaved unsaved;
+    uint16_t retry_group; /* of the built-in store, for the retries of `unsaved`. Constant */
+    /* The beginning of the node's stop, or 0, and the changes that it has not saved. Relaxed: they order nothing. */
+    _Atomic uint64_t stop_ns, lost;
+    struct log_limit log_conflicts, log_failures, log_lost;
     /* Returns a conflicting state to the cluster, because its process cannot merge it now. The context is
      * runtime->routing.context. NULL: the node is in no cluster. */
     void (*requeue)(void *context, const struct class *class, mesh_bytes id, const struct saved_state *state);
@@ -36,6 +44,22 @@ void state_fini(struct state *state);
 
 /* Sets the snapshot counters in the statistics of a whole node. */
 void state_read_stats(const struct runtime *rt, mesh_stats *stats);
+
+/* Reads the health of the node's built-in store, with the snapshots that wait for it. */
+void state_read_health(struct runtime *rt, struct store *store, struct store_health *health);
+
+/* Starts the time that a stop allows the store, unless it is running. From then on, every wait for the store ends after
+ * drain_ms without progress. */
+void state_begin_stop(struct runtime *rt);
+
+/* Ends that time, and returns and logs the number of changes that are not saved. stopped: nothing runs any more. */
+uint64_t state_end_stop(struct runtime *rt, bool stopped);
+
+/* Returns the time of state_begin_stop, or 0 outside a stop. */
+uint64_t state_stop_began_ns(const struct runtime *rt);
+
+/* Logs and counts a change of a process that the stop has given up. */
+void state_report_lost(struct runtime *rt, const mesh_store_key *key);
 
 /* Reads a saved snapshot for inspection. MESH_ENOPROCESS: there is none. */
 int state_read(struct runtime *rt, const mesh_store_key *key, mesh_buf *out);
@@ -66,6 +90,13 @@ uint64_t state_hold_epoch(const struct actor *a);
 int state_restore(struct coroutine *c, struct actor *a, bool discard);
 void state_save(struct coroutine *c, struct actor *a);
 void state_forget(struct coroutine *c, struct actor *a, struct message *request);
+
+/* Writes an entry of unsaved.h to the store, and reports it if a change is lost. MESH_EMOVED: the store has a later
+ * state. */
+int state_store_retry(struct runtime *rt, const mesh_store_key *key, const struct unsaved_write *write);
+
+/* Counts a snapshot that was not saved. */
+void state_count_failure(struct runtime *rt, const mesh_store_key *key);
 
 /* Logs and counts an error of the store, for the process that c runs. */
 void state_report_failure(struct coroutine *c, struct actor *a, const char *text, int rc);

@@ -11,57 +11,70 @@
 
 #include "base/alloc.h"
 #include "base/bytes.h"
-#include "base/clock.h"
 #include "base/random.h"
 #include "base/siphash.h"
 #include "base/wait.h"
 #include "runtime/task.h"
 #include "store/store.h"
 
-enum { ADAPTER_SAVE_MS = 5000 };
+enum { ADAPTER_ATTEMPTS = 32 }; /* of a save that finds the version changed by a concurrent one */
 
 /* ---- Saving ---- */
 
-/* A save in flight. A process suspends until it completes. A plain thread waits with a timeout, after which the save is
- * detached and frees itself. */
+/* A save in flight. Its caller waits until it completes or, if it is watched, until the store stalls. */
 struct adapter_saving {
-    struct store_save save; /* first */
+    struct store_watched_save watched; /* first */
     struct store_row row;
-    uint8_t *bytes;       /* backs the views in `save` and `row` */
-    struct store *store;  /* constant */
+    uint8_t *bytes;      /* backs the views in the save and in `row` */
+    struct store *store; /* constant, like the next two fields */
+    bool is_watched;
     struct task_job *job; /* resumes the process; NULL: a thread waits */
 
     pthread_mutex_t lock; /* guards the fields below; a leaf lock */
     pthread_cond_t ended;
-    bool has_ended, is_detached;
+    unsigned refs; /* the caller's and the store's */
+    bool has_ended;
     int outcome;
 };
 
-static void adapter_saving_free(struct adapter_saving *s)
+static void adapter_saving_release(struct adapter_saving *s)
 {
+    pthread_mutex_lock(&s->lock);
+    const bool last = --s->refs == 0;
+    pthread_mutex_unlock(&s->lock);
+    if (!last)
+        return;
     pthread_cond_destroy(&s->ended);
     pthread_mutex_destroy(&s->lock);
     free(s->bytes);
     free(s);
 }
 
-/* Runs on the store's thread. */
-static void adapter_saving_end(struct store_save *save, int outcome)
+/* Ends the caller's wait, once. */
+static void adapter_saving_resume(struct adapter_saving *s, int outcome)
 {
-    struct adapter_saving *s = (struct adapter_saving *)save;
-    if (s->job != NULL) {
-        s->outcome = outcome;
-        task_end(s->job);
-        return;
-    }
+    struct task_job *job = s->job;
     pthread_mutex_lock(&s->lock);
     s->has_ended = true;
     s->outcome = outcome;
-    const bool detached = s->is_detached;
     pthread_cond_signal(&s->ended);
     pthread_mutex_unlock(&s->lock);
-    if (detached)
-        adapter_saving_free(s);
+    if (job != NULL)
+        task_end(job);
+}
+
+/* This and the next function run on a thread of the store. */
+static void adapter_saving_on_stall(struct store_watched_save *save)
+{
+    adapter_saving_resume((struct adapter_saving *)save, MESH_ETIMEOUT);
+}
+
+static void adapter_saving_end(struct store_save *save, int outcome)
+{
+    struct adapter_saving *s = (struct adapter_saving *)save;
+    if (!s->is_watched || store_unwatch(s->store, &s->watched))
+        adapter_saving_resume(s, outcome);
+    adapter_saving_release(s);
 }
 
 /* snapshot.data NULL: a deletion. Returns NULL if out of memory. */
@@ -73,45 +86,48 @@ static struct adapter_saving *adapter_saving_create(const struct store_id *of, m
         return NULL;
     struct adapter_saving *s = must_calloc(1, sizeof *s);
     s->bytes = bytes;
-    s->save.of.capability = bytes_pack(&to, of->capability);
-    s->save.of.module = bytes_pack(&to, of->module);
-    s->save.of.id = bytes_pack(&to, of->id);
-    s->row =
-        (struct store_row){.part = STORE_STATE, .value = bytes_pack(&to, (mesh_bytes){snapshot.data, snapshot.len})};
-    s->save.rows = &s->row;
-    s->save.row_count = snapshot.data != NULL;
-    s->save.done = adapter_saving_end;
+    s->refs = 2;
+    s->row.part = STORE_STATE;
+    struct store_save *save = &s->watched.save;
+    save->of.capability = bytes_pack(&to, of->capability);
+    save->of.module = bytes_pack(&to, of->module);
+    save->of.id = bytes_pack(&to, of->id);
+    s->row.value = bytes_pack(&to, (mesh_bytes){snapshot.data, snapshot.len});
+    save->rows = &s->row;
+    save->row_count = snapshot.data != NULL;
+    save->done = adapter_saving_end;
+    s->watched.on_stall = adapter_saving_on_stall;
     wait_init_cond(&s->ended);
     pthread_mutex_init(&s->lock, NULL);
     return s;
 }
 
+/* job is NULL on a plain thread, whose save is always watched. */
 static void adapter_saving_begin(void *arg, struct task_job *job)
 {
     struct adapter_saving *s = arg;
     s->job = job;
-    store_put(s->store, &s->save);
+    s->is_watched = s->is_watched || job == NULL;
+    if (!s->is_watched) {
+        store_put(s->store, &s->watched.save);
+    } else if (!store_put_watched(s->store, &s->watched)) {
+        s->refs--; /* no other thread knows the save */
+        adapter_saving_resume(s, MESH_ETIMEOUT);
+    }
 }
 
-static int adapter_saving_wait(struct adapter_saving *s)
-{
-    const uint64_t until = clock_now_ns() + (uint64_t)ADAPTER_SAVE_MS * 1000000;
-    store_put(s->store, &s->save);
-    pthread_mutex_lock(&s->lock);
-    while (!s->has_ended && clock_now_ns() < until)
-        wait_for_change(&s->ended, &s->lock, until);
-    s->is_detached = !s->has_ended;
-    const int outcome = s->is_detached ? MESH_ETIMEOUT : s->outcome;
-    pthread_mutex_unlock(&s->lock);
-    return outcome;
-}
-
-/* Submits the save, waits for it and frees it. MESH_ETIMEOUT: it is still pending, and commits when the store can. */
+/* Submits the save, waits for it and releases it. MESH_ETIMEOUT: the store is stalled. The save may still be committed,
+ * but not after a later one of the process. */
 static int adapter_saving_run(struct adapter_saving *s)
 {
-    const int outcome = task_suspend(adapter_saving_begin, s) == MESH_OK ? s->outcome : adapter_saving_wait(s);
-    if (outcome != MESH_ETIMEOUT)
-        adapter_saving_free(s);
+    if (task_suspend(adapter_saving_begin, s) != MESH_OK)
+        adapter_saving_begin(s, NULL);
+    pthread_mutex_lock(&s->lock);
+    while (!s->has_ended) /* the store's monitor is the deadline */
+        wait_for_change(&s->ended, &s->lock, UINT64_MAX);
+    const int outcome = s->outcome;
+    pthread_mutex_unlock(&s->lock);
+    adapter_saving_release(s);
     return outcome;
 }
 
@@ -172,12 +188,13 @@ static struct store_id adapter_id_of(const mesh_store_key *key)
     return (struct store_id){mesh_str(key->capability), mesh_str(key->module), key->id};
 }
 
-static int adapter_save(void *context, const mesh_store_key *key, uint64_t epoch, mesh_term snapshot)
+int store_adapter_save(struct store *store, uint16_t group, const mesh_store_key *key, uint64_t epoch,
+                       mesh_term snapshot)
 {
-    struct adapter_query q = {.store = context, .of = adapter_id_of(key)};
+    struct adapter_query q = {.store = store, .of = adapter_id_of(key)};
     struct store_version next = {.count = epoch + 1};
-    int rc;
-    do {
+    int rc = MESH_ENOTSAVED;
+    for (int i = 0; i < ADAPTER_ATTEMPTS && rc == MESH_ENOTSAVED; i++) {
         rc = adapter_run_query(&q, adapter_run_version);
         if (rc == MESH_OK && q.version.count > next.count)
             rc = MESH_EMOVED;
@@ -187,12 +204,19 @@ static int adapter_save(void *context, const mesh_store_key *key, uint64_t epoch
         if (s == NULL)
             return rc == MESH_OK ? MESH_ENOMEM : rc;
         s->store = q.store;
-        s->save.expected = q.version;
+        s->is_watched = true;
+        s->watched.save.group = group;
+        s->watched.save.expected = q.version;
         if (snapshot.data != NULL)
-            s->save.version = next; /* a deletion leaves no version */
+            s->watched.save.version = next; /* a deletion leaves no version */
         rc = adapter_saving_run(s);
-    } while (rc == MESH_ENOTSAVED); /* a concurrent save has changed the version */
+    }
     return rc;
+}
+
+static int adapter_save(void *context, const mesh_store_key *key, uint64_t epoch, mesh_term snapshot)
+{
+    return store_adapter_save(context, 0, key, epoch, snapshot);
 }
 
 /* The version that this thread loaded last, which saves a query in the epoch_of that follows a load. Its accessors are
@@ -288,18 +312,18 @@ static int adapter_save_row(const struct adapter_row_query *q, const mesh_buf *v
     s->row.name = mesh_str("");
     if (value->len == 0)
         s->row.value = (mesh_bytes){NULL, 0};
-    s->save.expected = q->query.version;
-    s->save.row_count = value->len > 0 || q->query.found;
-    if (s->save.row_count > 0)
-        s->save.version = next;
+    s->watched.save.expected = q->query.version;
+    s->watched.save.row_count = value->len > 0 || q->query.found;
+    if (s->watched.save.row_count > 0)
+        s->watched.save.version = next;
     return adapter_saving_run(s);
 }
 
 int store_adapter_edit_row(struct store *store, const mesh_store_key *key, uint8_t part, store_adapter_edit_fn edit)
 {
     mesh_buf old, value;
-    int rc;
-    do {
+    int rc = MESH_ENOTSAVED;
+    for (int i = 0; i < ADAPTER_ATTEMPTS && rc == MESH_ENOTSAVED; i++) {
         struct adapter_row_query q = {{.store = store, .of = adapter_id_of(key), .out = &old}, part};
         mesh_buf_init(&old);
         mesh_buf_init(&value);
@@ -308,7 +332,7 @@ int store_adapter_edit_row(struct store *store, const mesh_store_key *key, uint8
             rc = adapter_save_row(&q, &value);
         mesh_buf_fini(&value);
         mesh_buf_fini(&old);
-    } while (rc == MESH_ENOTSAVED); /* a concurrent save has changed the version */
+    }
     return rc;
 }
 

@@ -9,12 +9,17 @@ struct store;
 /* The result borrows the store, and store_of returns it again. */
 mesh_store store_adapter_of(struct store *store);
 
+/* The `save` of that mesh_store, or its `forget` if snapshot.data is NULL. group: see store_new_group. MESH_ETIMEOUT:
+ * the store is stalled. MESH_ENOTSAVED: the version was different at every attempt. */
+int store_adapter_save(struct store *store, uint16_t group, const mesh_store_key *key, uint64_t epoch,
+                       mesh_term snapshot);
+
 /* Decides on a row's new value. old.data is NULL if there is no row. Returns whether to save; an empty value deletes.
  */
 typedef bool (*store_adapter_edit_fn)(mesh_bytes old, mesh_buf *value);
 
-/* Changes the row of a part that has an empty name, and keeps the snapshot and its epoch. Waits like a save of the
- * mesh_store, and may call `edit` repeatedly. */
+/* Changes the row of a part that has an empty name, and keeps the snapshot and its epoch. May call `edit` repeatedly.
+ * Nothing retries the change later, so a process waits for it through a stall, until a stop gives it up. */
 int store_adapter_edit_row(struct store *store, const mesh_store_key *key, uint8_t part, store_adapter_edit_fn edit);
 
 #endif

@@ -46,6 +46,7 @@ mesh_sources(
     store_health.c
     store_open.c
     store_queries.c
+    store_stop.c
     system_rows.c
     vfs.c
     wal.c)

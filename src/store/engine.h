@@ -181,6 +181,15 @@ extern const struct store_engine file_engine, postgres_engine;
 uint64_t store_give_up_ns(const struct store *store);
 enum { STORE_GIVE_UP_POLL_MS = 100 };
 
+/* Bracket a part of `commit` that cannot be interrupted, such as a sync, and that does not access the batch. A stop may
+ * complete and free the saves meanwhile. store_reclaim_batch then returns false, and `commit` must return an error
+ * without accessing them. */
+void store_release_batch(struct store *store);
+bool store_reclaim_batch(struct store *store);
+
+/* Reports that long work advances, so that a close keeps waiting for it. Takes no lock. */
+void store_note_progress(struct store *store);
+
 /* Returns the logger, which stays valid until store_log_end. After NULL, do not call store_log_end. */
 struct logger *store_log_begin(struct store *store);
 void store_log_end(struct store *store);

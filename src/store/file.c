@@ -340,6 +340,7 @@ static bool file_was_left_open(const void *context)
 const struct store_engine file_engine = {.open = file_open,
                                          .open_existing = file_open_existing,
                                          .close = file_close,
+                                         .bind = file_bind,
                                          .commit = file_commit,
                                          .load = file_load,
                                          .find = file_find,

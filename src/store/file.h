@@ -62,6 +62,7 @@ extern size_t file_merge_bytes;
 enum { FILE_MERGE_DELETIONS = 65536 };
 
 /* Operations of struct store_engine. */
+void file_bind(void *context, struct store *store);
 int file_commit(void *context, struct store_save *batch, bool retry, mesh_reason *why);
 int file_load(void *context, const struct store_id *of, struct store_version *version, store_row_fn row,
               void *row_context, mesh_reason *why);

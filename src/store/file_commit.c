@@ -1,6 +1,7 @@
 /* Write path of the file store. The store thread checks the versions of a batch, appends it to the journal and indexes
  * it in memory. The merge thread moves accumulated commits into the table. */
 #include <assert.h>
+#include <stdatomic.h>
 #include <stdlib.h>
 
 #include "base/array.h"
@@ -242,6 +243,30 @@ static int file_encode(struct file *f, const struct store_save *batch, uint8_t *
     return MESH_OK;
 }
 
+/* Writes and syncs an encoded commit. That cannot be interrupted, so a stop may abandon it. It then counts as a failed
+ * attempt, which the next commit replaces. */
+static int file_append(struct file *f, mesh_bytes commit, mesh_reason *why)
+{
+    struct store *front = atomic_load_explicit(&f->states.front, memory_order_acquire);
+    pthread_mutex_lock(&f->lock);
+    const uint64_t merged = f->merged;
+    pthread_mutex_unlock(&f->lock);
+    if (front != NULL)
+        store_release_batch(front);
+    int error = journal_put(&f->journal, f->next, commit, merged, why);
+    if (error == MESH_OK)
+        error = file_verify_paths(f, why);
+    if (front != NULL && !store_reclaim_batch(front))
+        error = store_explain(why, "%s: the commit was abandoned", f->states.path);
+    return error;
+}
+
+void file_bind(void *context, struct store *store)
+{
+    struct file *f = context;
+    atomic_store_explicit(&f->states.front, store, memory_order_release);
+}
+
 int file_commit(void *context, struct store_save *batch, bool retry, mesh_reason *why)
 {
     (void)retry; /* a retry reuses the commit number, and so replaces the failed attempt */
@@ -255,12 +280,7 @@ int file_commit(void *context, struct store_save *batch, bool retry, mesh_reason
         error = file_encode(f, batch, &commit, &len, why);
     if (error || len == 0)
         return error;
-    pthread_mutex_lock(&f->lock);
-    const uint64_t merged = f->merged;
-    pthread_mutex_unlock(&f->lock);
-    error = journal_put(&f->journal, f->next, (mesh_bytes){commit, len}, merged, why);
-    if (error == MESH_OK)
-        error = file_verify_paths(f, why);
+    error = file_append(f, (mesh_bytes){commit, len}, why);
     if (error) {
         free(commit);
         return error;

@@ -2,7 +2,8 @@
  *
  *   store.c           the queue of saves, and commits
  *   store_queries.c   loads and listings
- *   store_health.c    counters and the log
+ *   store_health.c    counters, stalls and the log
+ *   store_stop.c      the deadlines of a stop
  *   store_open.c      opening and closing */
 #ifndef STORE_FRONT_H
 #define STORE_FRONT_H
@@ -10,24 +11,49 @@
 #include <pthread.h>
 #include <stdatomic.h>
 
+#include "base/list.h"
 #include "base/log.h"
 #include "base/threads.h"
 #include "store/engine.h"
 #include "store/system_rows.h"
 
+#define STORE_NS_PER_MS UINT64_C(1000000)
+
+/* A query in progress. It lives on the stack of the thread that runs it. */
+struct store_query {
+    struct list link; /* in store->loads or store->listings */
+    uint64_t began_ns;
+    uint64_t since_ns; /* began_ns, or that of the first in a row of failed loads which this one continues */
+    bool is_load;      /* it reads one process, and so must be quick */
+};
+
+/* The deadlines of stopping nodes. Engines read the atomic fields without the lock; they order no other data. */
+struct store_stop {
+    _Atomic uint64_t give_up_ns;                         /* saves without an outcome by this time get MESH_ELOST */
+    _Atomic uint64_t began_ns;                           /* of the latest stop; 0: no node is stopping */
+    _Atomic uint64_t patience_ns;                        /* of the latest stop, also after its end */
+    unsigned nodes;                                      /* that are stopping */
+    uint64_t flush_ns;                                   /* the deadline of store_flush, or UINT64_MAX */
+    uint64_t expired_ns;                                 /* when an operation last ended at its deadline; 0: none has */
+    bool saves_expired, loads_expired, listings_expired; /* further ones fail at once */
+};
+
 struct store {
-    const struct store_engine *engine; /* immutable, like the next five fields */
+    const struct store_engine *engine; /* immutable, like the next six fields */
     void *context;
     uint64_t identity;
     char *name;
     const char *warning;
-    bool simulated;
+    bool simulated, has_thread;
     struct threads threads; /* runs the store thread */
+    struct threads monitor; /* runs store_monitor */
     /* users > 1. Written under the lock, and read relaxed: a node that just attached has not changed any state yet. */
     _Atomic bool has_several_users;
     _Atomic uint32_t groups;      /* calls of store_new_group; relaxed */
     struct log_limit read_errors; /* rate limit for logging read errors */
     _Atomic bool list_failed;     /* the last due listing failed, so retries are not logged; relaxed */
+
+    _Atomic uint64_t progress; /* calls of store_note_progress; relaxed */
 
     struct system_rows system_rows;
 
@@ -35,13 +61,28 @@ struct store {
 
     pthread_mutex_t lock; /* guards the fields below; a leaf lock, except in store_check */
     pthread_cond_t work;  /* signaled on a new save, a new give_up_ns, or closing */
-    pthread_cond_t idle;  /* signaled when health.waiting or `logging` reaches 0 */
+    pthread_cond_t idle;  /* signaled when health.waiting or `logging` reaches 0, and on `closed` */
     struct store_save *first, **last;
-    uint64_t in_flight; /* saves taken from the queue and not yet completed */
-    bool committing;    /* the store thread is in engine->commit */
-    /* Saves without an outcome by this time get MESH_ELOST. Engines poll it without the lock; it orders nothing. */
-    _Atomic uint64_t give_up_ns;
-    bool working; /* simulation: a commit job is running or scheduled */
+    uint64_t in_flight;              /* saves taken from the queue and not yet completed */
+    struct store_save *batch, *rest; /* the saves of the running commit, and those that were taken with them */
+    bool committing;                 /* the store thread is in engine->commit */
+    bool batch_released;             /* … and does not access the batch: store_release_batch */
+    bool batch_abandoned;            /* … which a stop has completed meanwhile */
+    uint64_t queued_ns, taken_ns;    /* when the oldest queued save, and the oldest taken one, was enqueued */
+    uint64_t progress_ns;            /* the last successful commit, or the first save since none was waiting */
+    struct list watches;             /* of struct store_watched_save */
+    struct list loads, listings;     /* of struct store_query, oldest first */
+    uint64_t loaded_ns;              /* when the latest successful load began */
+    uint64_t failing_ns, failed_ns;  /* since_ns and the end of the last load, if it failed; else 0 */
+    struct store_stall {
+        uint64_t since_ns, logged_ns; /* 0: no stall has been logged */
+    } save_stall, load_stall;
+    struct store_stop stop;
+    pthread_cond_t watch; /* wakes the monitor */
+    bool active;          /* a save or load has begun since the monitor's last turn */
+    bool parked;          /* the monitor waits without a deadline */
+    bool closed;          /* the store thread has closed the engine */
+    bool working;         /* simulation: a commit job is running or scheduled */
     bool closing;
     bool left_open; /* see store_was_left_open */
     unsigned users; /* attached nodes */
@@ -53,14 +94,55 @@ struct store {
     _Atomic uint64_t session, setbacks;
 };
 
-/* The store thread. */
+/* ---- store.c ---- */
+
+/* The store thread. It closes the engine when it ends. */
 void store_run(void *arg);
+
+/* Fails the watched saves that are queued, and notifies the others. */
+void store_expire_watches(struct store *store);
+
+/* After the deadline of a stop, fails the saves that wait for a commit that cannot be interrupted. */
+void store_abandon_commit(struct store *store);
+
+/* ---- store_health.c ---- */
+
+/* The monitor thread, and one of its turns. A simulation has no thread, and takes a turn after each failed commit. */
+void store_monitor(void *arg);
+void store_inspect(struct store *store);
+
+/* Keeps the monitor running. The lock must be held. */
+static inline void store_note_activity(struct store *store)
+{
+    store->active = true;
+    if (store->parked)
+        pthread_cond_signal(&store->watch);
+}
+
+/* Whether saves have waited for store_stall_ms without a successful commit. The lock must be held. */
+bool store_saves_are_stalled(const struct store *store, uint64_t now_ns);
+
+/* Returns the oldest query of a list, or NULL. The lock must be held. */
+const struct store_query *store_oldest_query(const struct list *queries);
 
 /* Records and logs a failed attempt to commit. */
 void store_record_failure(struct store *store, const mesh_reason *why);
 
-/* Clears the failure state after a commit succeeded or was abandoned, and logs a recovery. This must precede the
- * callbacks, after which a stopping node detaches its logger. */
-void store_clear_failure(struct store *store, bool saves);
+/* Records the end of a commit that succeeded or was given up, and logs a recovery. This must precede the callbacks,
+ * after which a stopping node detaches its logger. */
+void store_record_commit(struct store *store, int error, uint64_t began_ns);
+
+/* Logs the recovery from a stall of loads, after a successful query. */
+void store_record_load_recovery(struct store *store);
+
+/* ---- store_stop.c ---- */
+
+/* Recomputes stop.give_up_ns. The lock must be held. */
+void store_update_deadline(struct store *store);
+
+/* Bracket a query. After MESH_ESYSTEM, with why filled, the query must not run and needs no end. The end
+ * returns `error`. */
+int store_begin_query(struct store *store, struct store_query *query, mesh_reason *why);
+int store_end_query(struct store *store, struct store_query *query, int error);
 
 #endif

@@ -30,6 +30,8 @@ struct states {
     uint64_t store;  /* store id, shared with the journal */
     uint64_t merged; /* number of the last merged commit; written by the merge thread */
     bool was_open;   /* not closed cleanly, so the journal is required */
+    /* The front end, or NULL. Set with release and read with acquire, because a merge may be running by then. */
+    struct store *_Atomic front;
 
     struct sqlite3 *db; /* the merge thread's connection and statements */
     struct sqlite3_stmt *put, *drop, *drop_all, *find, *set_merged;

@@ -1,5 +1,6 @@
 /* Merge of recent commits into the file store's table, in key order and in one transaction. Runs on the merge
  * thread. */
+#include <stdatomic.h>
 #include <stdlib.h>
 
 #include "base/hot_path.h"
@@ -61,10 +62,13 @@ static int states_merge_process(struct states *s, const struct recent_process *p
     }
     if (rc != SQLITE_OK || store_version_same(p->version, (struct store_version){0, 0}))
         return rc;
+    struct store *front = atomic_load_explicit(&s->front, memory_order_acquire);
     bool has_state_row = false;
     for (const struct recent_row *r = NULL; rc == SQLITE_OK && (r = recent_next_row(p, r)) != NULL;) {
         const bool state_row = store_is_state(&r->row);
         has_state_row = has_state_row || state_row;
+        if (front != NULL)
+            store_note_progress(front);
         if (state_row || r->row.value.data != NULL)
             rc = states_put_row(s, p, state_row ? p->version : (struct store_version){0, 0}, &r->row);
         else

@@ -14,6 +14,9 @@
 #include <mesh/bytes.h>
 #include <mesh/error.h>
 #include <mesh/module.h>
+#include <mesh/stats.h>
+
+#include "base/list.h"
 
 struct logger;
 struct store;
@@ -81,13 +84,14 @@ struct store_save {
     struct store_version version;  /* the new version; {0, 0} with row_count 0 deletes the process and all its rows */
     uint16_t shard;                /* of the process, below STORE_SHARDS */
     uint16_t group;                /* 0, or from store_new_group */
+    bool is_watched;               /* private to the store */
     const struct store_row *rows;  /* with no rows and an unchanged version, the save is only a version check */
     uint32_t row_count;
     const void *prefetch; /* 256 bytes that `done` will write, to prefetch; or NULL */
     int outcome;          /* set by the store */
     /* Completion callback. MESH_OK: the save is durable. MESH_ENOTSAVED: it was rejected, because the stored version
-     * differs. MESH_ELOST: the store gave up, and the outcome is unknown. It runs on the store thread and delays the
-     * next commit, so it must not block. It may call store_put. */
+     * differs. MESH_ELOST: the store gave up, and the outcome is unknown. It runs on a thread of the store and delays
+     * the next commit, so it must not block. It may call store_put. */
     void (*done)(struct store_save *save, int outcome);
 };
 
@@ -97,15 +101,58 @@ int store_open(const char *where, struct store **store, mesh_reason *why);
 /* Like store_open, but a store that does not exist is MESH_EINVAL. */
 int store_open_existing(const char *where, struct store **store, mesh_reason *why);
 
-/* Flushes the store as below, and frees it. No other thread may still use it. store may be NULL. */
+/* Flushes the store as below, closes it however long that takes, and frees it. No other thread may still use it. store
+ * may be NULL. */
 void store_close(struct store *store, uint32_t timeout_ms);
 
-/* Waits until the callbacks of all saves have returned. After timeout_ms no commit is started, and the remaining saves
- * get MESH_ELOST. Used by a stopping node; one thread at a time. */
+/* Like store_close, with the patience of the last stop or else timeout_ms. MESH_ETIMEOUT: the engine has made no
+ * progress for that long, and at least a second. The store then closes and frees itself in the background. */
+int store_close_or_abandon(struct store *store, uint32_t timeout_ms);
+
+/* Waits until the callbacks of all saves have returned. After timeout_ms the remaining saves get MESH_ELOST. If the
+ * engine cannot be interrupted, this returns STORE_GRACE_MS later without them. One thread at a time. */
 void store_flush(struct store *store, uint32_t timeout_ms);
+enum { STORE_GRACE_MS = 1000 };
+
+/* Bracket the stop of a node. Meanwhile the store gives up its saves once no commit has succeeded for patience_ms, and
+ * a query once it, or a row of failing loads, has taken that long. Further operations of the same kind then fail at
+ * once. With `waits`, the end first waits for the remaining saves, unless other nodes are attached. Thread-safe. */
+void store_begin_stop(struct store *store, uint32_t patience_ms);
+void store_end_stop(struct store *store, bool waits);
+
+/* Whether the current stop has given up saves or loads, so that no snapshot can be saved. Thread-safe. */
+bool store_has_given_up(struct store *store);
+
+/* Whether an operation has reached its deadline in the current stop, even if only a listing. Thread-safe. */
+bool store_has_timed_out(struct store *store);
+
+/* Whether the stop has a deadline ahead or just behind, which ends a wait for the store. Thread-safe. */
+bool store_delays_stop(struct store *store);
 
 /* Enqueues a save. Thread-safe, non-blocking, and callable with locks held. */
 void store_put(struct store *store, struct store_save *save);
+
+/* A store is stalled while saves have waited this long without a successful commit, or a load has run this long.
+ * Tests lower it before they open a store. */
+extern uint32_t store_stall_ms;
+
+/* A save whose owner does not wait through a stall. */
+struct store_watched_save {
+    struct store_save save; /* `done` gets MESH_ETIMEOUT if a stall finds it in the queue; it is then not written */
+    struct list watch;      /* private to the store */
+    /* Called once at a stall, on a thread of the store, unless store_unwatch has returned true. It may run during or
+     * after `done`, which is still called. */
+    void (*on_stall)(struct store_watched_save *save);
+};
+
+/* Like store_put. False: saves are stalled, and this one was not enqueued. */
+bool store_put_watched(struct store *store, struct store_watched_save *save);
+
+/* Cancels on_stall; `done` must call it. False: on_stall has been or will be called. */
+bool store_unwatch(struct store *store, struct store_watched_save *save);
+
+/* Whether saves are stalled, or no query has succeeded since loads were. Thread-safe. */
+bool store_is_stalled(struct store *store);
 
 /* Returns a group for the saves of a writer that is not the process itself. Saves of different groups never share a
  * commit, so the process may have one in flight in each. Thread-safe. */
@@ -225,8 +272,11 @@ struct store_health {
     uint64_t saved, not_saved;  /* since the store was opened */
     uint64_t commits, failures; /* every failed attempt counts */
     uint64_t reconnects;        /* to a database, after which it may be another server */
-    uint64_t failing_since_ms;  /* Unix time of the current commit's first failure, or 0 */
-    mesh_reason why;            /* the current commit's last error, or "" */
+    uint64_t failing_since_ms;  /* Unix time of the current commit's first failure or of a stall's beginning, or 0 */
+    mesh_reason why;            /* the current commit's last error, or the kind of stall, or "" */
+    uint64_t oldest_unsaved_ms; /* the age of the oldest waiting save, or 0 */
+    uint64_t oldest_load_ms;    /* the age of the oldest running load, or 0 */
+    mesh_times commit_times;    /* of successful commits, including their failed attempts */
 };
 
 /* Reads a consistent set of counters. Thread-safe. */

@@ -1,13 +1,25 @@
-/* The health of a store: its counters, its attached nodes, and what it logs to them. Runs on any thread. */
+/* The health of a store: its counters, its stalls, its attached nodes, and what it logs to them.
+ *
+ * A thread that is stuck in the engine cannot report that. So the front end records when operations begin, readers
+ * derive a stall from those times, and a monitor thread logs it. The monitor sleeps while the store is idle. A store
+ * that completes commits is not stalled, however long its queue is. */
 #include <assert.h>
 #include <stdarg.h>
 #include <stdio.h>
 
 #include "base/clock.h"
+#include "base/container_of.h"
 #include "base/wait.h"
 #include "store/front.h"
 
-enum { STORE_LOG_INTERVAL_MS = 60000 }; /* a continuing failure is logged at this interval */
+enum {
+    STORE_LOG_INTERVAL_MS = 60000, /* a continuing failure or stall is logged at this interval */
+    STORE_MONITOR_MS = 100,        /* between two turns of the monitor */
+};
+
+uint32_t store_stall_ms = 3000;
+
+/* ---- Attached nodes and their log ---- */
 
 int store_explain(mesh_reason *why, const char *format, ...)
 {
@@ -41,6 +53,8 @@ void store_attach(struct store *store, struct logger *logger)
     store->users++;
     atomic_store_explicit(&store->has_several_users, store->users > 1, memory_order_relaxed);
     store->logger = logger;
+    if (store->stop.nodes == 0)
+        store->stop.expired_ns = 0;
     pthread_mutex_unlock(&store->lock);
     if (store->warning[0] != '\0')
         log_write(logger, MESH_LOG_WARN, "store may lose acknowledged commits",
@@ -69,11 +83,119 @@ bool store_is_used(struct store *store)
     return used;
 }
 
+/* ---- Stalls ---- */
+
+static uint64_t store_age_ms(uint64_t since_ns, uint64_t now_ns)
+{
+    return now_ns > since_ns ? (now_ns - since_ns) / STORE_NS_PER_MS : 0;
+}
+
+/* The next three functions need the lock. */
+
+static uint64_t store_oldest_unsaved_ms(const struct store *store, uint64_t now_ns)
+{
+    if (store->health.waiting == 0)
+        return 0;
+    return store_age_ms(store->in_flight > 0 ? store->taken_ns : store->queued_ns, now_ns);
+}
+
+static uint64_t store_oldest_load_ms(const struct store *store, uint64_t now_ns)
+{
+    const struct store_query *oldest = store_oldest_query(&store->loads);
+    return oldest != NULL ? store_age_ms(oldest->began_ns, now_ns) : 0;
+}
+
+/* Records a stall that has lasted age_ms. Returns whether to log it. */
+static bool store_note_stall(struct store_stall *stall, uint64_t age_ms, uint64_t now_ns)
+{
+    if (age_ms < store_stall_ms)
+        return false;
+    if (stall->logged_ns == 0)
+        stall->since_ns = now_ns - age_ms * STORE_NS_PER_MS;
+    else if (store_age_ms(stall->logged_ns, now_ns) < STORE_LOG_INTERVAL_MS)
+        return false;
+    stall->logged_ns = now_ns;
+    return true;
+}
+
+/* Returns for how long saves have waited without a successful commit. The lock must be held. */
+static uint64_t store_standstill_ms(const struct store *store, uint64_t now_ns)
+{
+    return store->health.waiting > 0 ? store_age_ms(store->progress_ns, now_ns) : 0;
+}
+
+const struct store_query *store_oldest_query(const struct list *queries)
+{
+    return list_is_empty(queries) ? NULL : container_of(queries->next, struct store_query, link);
+}
+
+bool store_saves_are_stalled(const struct store *store, uint64_t now_ns)
+{
+    return store_standstill_ms(store, now_ns) >= store_stall_ms;
+}
+
+bool store_is_stalled(struct store *store)
+{
+    pthread_mutex_lock(&store->lock);
+    const bool stalled = store->load_stall.logged_ns != 0 || store_saves_are_stalled(store, clock_now_ns());
+    pthread_mutex_unlock(&store->lock);
+    return stalled;
+}
+
+void store_inspect(struct store *store)
+{
+    pthread_mutex_lock(&store->lock);
+    const uint64_t now_ns = clock_now_ns(), waiting = store->health.waiting;
+    const uint64_t unsaved_ms = store_oldest_unsaved_ms(store, now_ns), load_ms = store_oldest_load_ms(store, now_ns);
+    const bool saves = store_note_stall(&store->save_stall, store_standstill_ms(store, now_ns), now_ns);
+    const bool loads = store_note_stall(&store->load_stall, load_ms, now_ns);
+    pthread_mutex_unlock(&store->lock);
+    struct logger *logger = saves || loads ? store_log_begin(store) : NULL;
+    if (logger != NULL) {
+        if (saves)
+            log_write(logger, MESH_LOG_ERROR, "store writes are stalled",
+                      log_number("oldest_unsaved_ms", (int64_t)unsaved_ms), log_number("waiting", (int64_t)waiting));
+        if (loads)
+            log_write(logger, MESH_LOG_ERROR, "store reads are stalled",
+                      log_number("oldest_load_ms", (int64_t)load_ms));
+        store_log_end(store);
+    }
+    store_expire_watches(store);
+    store_abandon_commit(store);
+}
+
+void store_monitor(void *arg)
+{
+    struct store *store = arg;
+    pthread_mutex_lock(&store->lock);
+    while (!store->closing) {
+        store->parked = !store->active && store->health.waiting == 0 && list_is_empty(&store->loads);
+        store->active = false;
+        wait_for_change(&store->watch, &store->lock,
+                        store->parked ? UINT64_MAX : clock_now_ns() + STORE_MONITOR_MS * STORE_NS_PER_MS);
+        store->parked = false;
+        pthread_mutex_unlock(&store->lock);
+        store_inspect(store);
+        pthread_mutex_lock(&store->lock);
+    }
+    pthread_mutex_unlock(&store->lock);
+}
+
+/* ---- Counters, failures and recoveries ---- */
+
 void store_read_health(struct store *store, struct store_health *health)
 {
     pthread_mutex_lock(&store->lock);
+    const uint64_t now_ns = clock_now_ns(), standstill_ms = store_standstill_ms(store, now_ns);
     *health = store->health;
+    health->oldest_unsaved_ms = store_oldest_unsaved_ms(store, now_ns);
+    health->oldest_load_ms = store_oldest_load_ms(store, now_ns);
     pthread_mutex_unlock(&store->lock);
+    const bool saves = standstill_ms >= store_stall_ms;
+    if (health->failing_since_ms != 0 || (!saves && health->oldest_load_ms < store_stall_ms))
+        return;
+    health->failing_since_ms = clock_wall_ms() - (saves ? standstill_ms : health->oldest_load_ms);
+    store_explain(&health->why, "%s has not returned", saves ? "a commit" : "a load");
 }
 
 void store_count_reconnect(struct store *store)
@@ -99,24 +221,18 @@ uint64_t store_setbacks(const struct store *store)
     return atomic_load_explicit(&store->setbacks, memory_order_relaxed);
 }
 
-uint64_t store_give_up_ns(const struct store *store)
-{
-    return atomic_load_explicit(&store->give_up_ns, memory_order_relaxed);
-}
-
 void store_record_failure(struct store *store, const mesh_reason *why)
 {
     pthread_mutex_lock(&store->lock);
     const bool first = store->health.failing_since_ms == 0;
     if (first)
         store->health.failing_since_ms = clock_wall_ms();
-    store->committing = false;
     store->health.failures++;
     store->health.why = *why;
-    const uint64_t waiting = store->health.waiting;
+    const uint64_t now = clock_now_ns(), waiting = store->health.waiting;
+    const uint64_t unsaved_ms = store_oldest_unsaved_ms(store, now);
     pthread_mutex_unlock(&store->lock);
 
-    const uint64_t now = clock_now_ns();
     if (!first && now - store->logged_ns < (uint64_t)STORE_LOG_INTERVAL_MS * 1000000)
         return;
     store->logged_ns = now;
@@ -124,23 +240,58 @@ void store_record_failure(struct store *store, const mesh_reason *why)
     if (logger == NULL)
         return;
     log_write(logger, MESH_LOG_ERROR, "store write failed; retrying", log_bytes("why", mesh_str(why->text)),
-              log_number("waiting", (int64_t)waiting));
+              log_number("waiting", (int64_t)waiting), log_number("oldest_unsaved_ms", (int64_t)unsaved_ms));
     store_log_end(store);
 }
 
-void store_clear_failure(struct store *store, bool saves)
+static void store_log_recovery(struct store *store, uint64_t after_ms)
 {
-    pthread_mutex_lock(&store->lock);
-    const uint64_t since_ms = store->health.failing_since_ms;
-    store->committing = false;
-    store->health.failing_since_ms = 0;
-    store->health.why = (mesh_reason){""};
-    pthread_mutex_unlock(&store->lock);
-    struct logger *logger = saves && since_ms != 0 ? store_log_begin(store) : NULL;
+    struct logger *logger = store_log_begin(store);
     if (logger == NULL)
         return;
-    const uint64_t now = clock_wall_ms();
-    log_write(logger, MESH_LOG_INFO, "store recovered",
-              log_number("after_ms", now > since_ms ? (int64_t)(now - since_ms) : 0));
+    log_write(logger, MESH_LOG_INFO, "store recovered", log_number("after_ms", (int64_t)after_ms));
     store_log_end(store);
+}
+
+static void store_add_time(mesh_times *times, uint64_t ns)
+{
+    times->count++;
+    times->sum_ns += ns;
+    for (unsigned i = 0; i < MESH_TIMES_BOUNDS; i++)
+        times->under[i] += ns < mesh_times_bound_ns(i);
+}
+
+void store_record_commit(struct store *store, int error, uint64_t began_ns)
+{
+    pthread_mutex_lock(&store->lock);
+    const uint64_t now_ns = clock_now_ns(), standstill_ms = store_standstill_ms(store, now_ns);
+    const bool recovers = error == MESH_OK && (store->health.failing_since_ms != 0 || store->save_stall.logged_ns != 0);
+    if (error == MESH_OK) {
+        assert(!store->batch_released && !store->batch_abandoned);
+        store->committing = false;
+        store->progress_ns = now_ns;
+        store->save_stall = (struct store_stall){0};
+        store_add_time(&store->health.commit_times, now_ns - began_ns);
+    } else if (store->stop.nodes > 0) {
+        store->stop.saves_expired = true;
+        store->stop.expired_ns = now_ns;
+    }
+    store->health.failing_since_ms = 0;
+    store->health.why.text[0] = '\0';
+    store_update_deadline(store);
+    pthread_mutex_unlock(&store->lock);
+    if (recovers)
+        store_log_recovery(store, standstill_ms);
+}
+
+void store_record_load_recovery(struct store *store)
+{
+    pthread_mutex_lock(&store->lock);
+    const uint64_t now_ns = clock_now_ns(), since_ns = store->load_stall.since_ns;
+    const bool recovers = store->load_stall.logged_ns != 0 && store_oldest_load_ms(store, now_ns) < store_stall_ms;
+    if (recovers)
+        store->load_stall = (struct store_stall){0};
+    pthread_mutex_unlock(&store->lock);
+    if (recovers)
+        store_log_recovery(store, store_age_ms(since_ns, now_ns));
 }

@@ -56,7 +56,7 @@ void store_restored(void *context, const mesh_store_key *key)
     (void)key;
 }
 
-/* ---- Opening and closing ---- */
+/* ---- Opening ---- */
 
 void store_block_sigxfsz(sigset_t *before)
 {
@@ -86,6 +86,19 @@ static uint64_t store_first_session(void)
     return session >> 1 | 1;
 }
 
+static int store_start_threads(struct store *store)
+{
+    threads_init(&store->threads, &(struct threads_options){.name = "mesh-store", .max = 1});
+    threads_init(&store->monitor, &(struct threads_options){.name = "mesh-stalls", .max = 1});
+    if (store->simulated)
+        return MESH_OK;
+    int error = threads_run(&store->monitor, store_monitor, store);
+    if (error == MESH_OK)
+        error = threads_run(&store->threads, store_run, store);
+    store->has_thread = error == MESH_OK;
+    return error;
+}
+
 static int store_create(const struct store_engine *engine, const char *where, bool existing, struct store **result,
                         mesh_reason *why)
 {
@@ -107,19 +120,21 @@ static int store_create(const struct store_engine *engine, const char *where, bo
                             .warning = info.warning,
                             .simulated = simulation_here() != NULL,
                             .read_errors = LOG_LIMIT(5),
-                            .give_up_ns = UINT64_MAX};
+                            .stop = {.give_up_ns = UINT64_MAX, .flush_ns = UINT64_MAX}};
     store->last = &store->first;
+    list_init(&store->watches);
+    list_init(&store->loads);
+    list_init(&store->listings);
     store->left_open = engine->was_left_open != NULL && engine->was_left_open(context);
     atomic_init(&store->session, engine->is_database ? store_first_session() : 1);
     system_rows_init(&store->system_rows);
     wait_init_cond(&store->work);
     wait_init_cond(&store->idle);
+    wait_init_cond(&store->watch);
     pthread_mutex_init(&store->lock, NULL);
     if (engine->bind != NULL)
         engine->bind(context, store);
-    const struct threads_options one = {.name = "mesh-store", .max = 1};
-    threads_init(&store->threads, &one);
-    if (!store->simulated && threads_run(&store->threads, store_run, store) != MESH_OK) {
+    if (store_start_threads(store) != MESH_OK) {
         store_explain(why, "cannot start the store thread");
         store_close(store, 0);
         return MESH_ESYSTEM;
@@ -161,24 +176,102 @@ int store_open_existing(const char *where, struct store **store, mesh_reason *wh
     return store_open_named(where, true, store, why);
 }
 
+/* ---- Closing ---- */
+
+void store_note_progress(struct store *store)
+{
+    atomic_fetch_add_explicit(&store->progress, 1, memory_order_relaxed);
+}
+
+/* Makes the threads end, and waits for the monitor. The engine's waits end at give_up_ns. */
+static void store_begin_close(struct store *store, uint64_t give_up_ns)
+{
+    pthread_mutex_lock(&store->lock);
+    store->closing = true;
+    store->stop.flush_ns = give_up_ns;
+    store_update_deadline(store);
+    pthread_cond_signal(&store->work);
+    pthread_cond_signal(&store->watch);
+    pthread_mutex_unlock(&store->lock);
+    threads_fini(&store->monitor);
+}
+
+/* Waits for the store thread, and frees the store. */
+static void *store_finish_close(void *arg)
+{
+    struct store *store = arg;
+    threads_fini(&store->threads);
+    if (!store->has_thread) {
+        sigset_t before;
+        store_block_sigxfsz(&before);
+        store->engine->close(store->context);
+        store_restore_sigxfsz(&before);
+    }
+    system_rows_fini(&store->system_rows);
+    pthread_mutex_destroy(&store->lock);
+    pthread_cond_destroy(&store->work);
+    pthread_cond_destroy(&store->idle);
+    pthread_cond_destroy(&store->watch);
+    free(store->name);
+    free(store);
+    return NULL;
+}
+
 void store_close(struct store *store, uint32_t timeout_ms)
 {
     if (store == NULL)
         return;
     store_flush(store, timeout_ms);
+    store_begin_close(store, UINT64_MAX);
+    store_finish_close(store);
+}
+
+/* Waits while the engine's close makes progress. False: it has made none for patience_ns, or a commit is still stuck.
+ */
+static bool store_await_close(struct store *store, uint64_t patience_ns)
+{
+    uint64_t seen = 0, until_ns = clock_now_ns() + patience_ns;
     pthread_mutex_lock(&store->lock);
-    store->closing = true;
-    pthread_cond_signal(&store->work);
+    while (!store->closed && !store->committing && clock_now_ns() < until_ns) {
+        wait_for_change(&store->idle, &store->lock, clock_now_ns() + STORE_GIVE_UP_POLL_MS * STORE_NS_PER_MS);
+        const uint64_t progress = atomic_load_explicit(&store->progress, memory_order_relaxed);
+        if (progress != seen)
+            until_ns = clock_now_ns() + patience_ns;
+        seen = progress;
+    }
+    const bool closed = store->closed;
     pthread_mutex_unlock(&store->lock);
-    threads_fini(&store->threads);
-    sigset_t before;
-    store_block_sigxfsz(&before);
-    store->engine->close(store->context);
-    store_restore_sigxfsz(&before);
-    system_rows_fini(&store->system_rows);
-    pthread_mutex_destroy(&store->lock);
-    pthread_cond_destroy(&store->work);
-    pthread_cond_destroy(&store->idle);
-    free(store->name);
-    free(store);
+    return closed;
+}
+
+/* Leaves the store to a detached thread, which takes no signals. If there is none, its memory is never freed. */
+static void store_abandon(struct store *store)
+{
+    sigset_t all, before;
+    pthread_t thread;
+    sigfillset(&all);
+    pthread_sigmask(SIG_SETMASK, &all, &before);
+    if (pthread_create(&thread, NULL, store_finish_close, store) == 0)
+        pthread_detach(thread);
+    pthread_sigmask(SIG_SETMASK, &before, NULL);
+}
+
+int store_close_or_abandon(struct store *store, uint32_t timeout_ms)
+{
+    const uint64_t grace_ns = STORE_GRACE_MS * STORE_NS_PER_MS;
+    pthread_mutex_lock(&store->lock);
+    uint64_t patience_ns = atomic_load_explicit(&store->stop.patience_ns, memory_order_relaxed);
+    if (store->stop.expired_ns != 0) /* the stop has waited already */
+        patience_ns = 0;
+    else if (patience_ns == 0)
+        patience_ns = timeout_ms * STORE_NS_PER_MS;
+    pthread_mutex_unlock(&store->lock);
+    store_flush(store, (uint32_t)(patience_ns / STORE_NS_PER_MS));
+    store_begin_close(store, clock_now_ns() + patience_ns / 2); /* an engine that gives up needs time to end */
+    if (store->has_thread && !store_await_close(store, patience_ns > grace_ns ? patience_ns : grace_ns)) {
+        store_abandon(store);
+        return MESH_ETIMEOUT;
+    }
+    store_finish_close(store);
+    return MESH_OK;
 }

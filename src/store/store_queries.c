@@ -1,4 +1,5 @@
-/* Loads, listings and backups of a store. Each runs the engine on the calling thread, and logs its errors. */
+/* Loads, listings and backups of a store. Each runs the engine on the calling thread, and logs its errors.
+ * All but a backup have a deadline in a stop (store_stop.c). */
 #include "base/clock.h"
 #include "store/front.h"
 #include "store/page.h"
@@ -33,7 +34,11 @@ int store_load(struct store *store, const struct store_id *of, struct store_vers
 {
     mesh_reason why = {""};
     struct store_reader reader = {.row = row, .context = context};
-    int error = store->engine->load(store->context, of, version, store_deliver_row, &reader, &why);
+    struct store_query running = {.is_load = true};
+    int error = store_begin_query(store, &running, &why);
+    if (error == MESH_OK)
+        error = store_end_query(store, &running,
+                                store->engine->load(store->context, of, version, store_deliver_row, &reader, &why));
     if (error == MESH_OK && reader.importing)
         error = store_explain(&why, "the import of this process was interrupted: run `mesh import` again");
     if (error)
@@ -46,9 +51,13 @@ int store_find(struct store *store, const struct store_id *of, enum store_part p
 {
     mesh_reason why = {""};
     struct store_reader reader = {.row = row, .context = context};
-    const int error = store_can_find(store)
-                          ? store->engine->find(store->context, of, part, name, store_deliver_row, &reader, &why)
-                          : MESH_OK;
+    if (!store_can_find(store))
+        return MESH_OK;
+    struct store_query running = {.is_load = true};
+    int error = store_begin_query(store, &running, &why);
+    if (error == MESH_OK)
+        error = store_end_query(store, &running,
+                                store->engine->find(store->context, of, part, name, store_deliver_row, &reader, &why));
     if (error)
         store_log_read_error(store, of, &why);
     return error;
@@ -64,7 +73,11 @@ int store_list_expired(struct store *store, const struct store_id *of, uint64_t 
 {
     const struct store_expired_query query = {of, until_ms < INT64_MAX ? until_ms : INT64_MAX, limit, cursor};
     mesh_reason why = {""};
-    const int error = store->engine->list_expired(store->context, &query, row, context, &why);
+    struct store_query running = {.is_load = false};
+    int error = store_begin_query(store, &running, &why);
+    if (error == MESH_OK)
+        error =
+            store_end_query(store, &running, store->engine->list_expired(store->context, &query, row, context, &why));
     if (error)
         store_log_read_error(store, of, &why);
     return error;
@@ -74,7 +87,10 @@ int store_measure_keys(struct store *store, const struct store_id *of, uint32_t 
 {
     struct store_size found = {0};
     mesh_reason why = {""};
-    const int error = store->engine->measure_keys(store->context, of, limit, &found, &why);
+    struct store_query running = {.is_load = false};
+    int error = store_begin_query(store, &running, &why);
+    if (error == MESH_OK)
+        error = store_end_query(store, &running, store->engine->measure_keys(store->context, of, limit, &found, &why));
     if (error)
         store_log_read_error(store, of, &why);
     else
@@ -86,7 +102,11 @@ int store_digest_keys(struct store *store, const struct store_id *of, uint32_t l
                       void *context)
 {
     mesh_reason why = {""};
-    const int error = store->engine->digest_keys(store->context, of, limit, digest, context, &why);
+    struct store_query running = {.is_load = false};
+    int error = store_begin_query(store, &running, &why);
+    if (error == MESH_OK)
+        error = store_end_query(store, &running,
+                                store->engine->digest_keys(store->context, of, limit, digest, context, &why));
     if (error)
         store_log_read_error(store, of, &why);
     return error;
@@ -102,7 +122,10 @@ int store_list_capabilities(struct store *store, store_name_fn name, void *conte
     mesh_reason why = {""};
     if (store->engine->list_capabilities == NULL)
         return MESH_OK;
-    const int error = store->engine->list_capabilities(store->context, name, context, &why);
+    struct store_query running = {.is_load = false};
+    int error = store_begin_query(store, &running, &why);
+    if (error == MESH_OK)
+        error = store_end_query(store, &running, store->engine->list_capabilities(store->context, name, context, &why));
     if (error)
         store_log_read_error(store, &(struct store_id){0}, &why);
     return error;
@@ -111,7 +134,10 @@ int store_list_capabilities(struct store *store, store_name_fn name, void *conte
 static int store_query_due(struct store *store, const struct store_due_query *query, store_due_fn due, void *context)
 {
     mesh_reason why = {""};
-    const int error = store->engine->list_due(store->context, query, due, context, &why);
+    struct store_query running = {.is_load = false};
+    int error = store_begin_query(store, &running, &why);
+    if (error == MESH_OK)
+        error = store_end_query(store, &running, store->engine->list_due(store->context, query, due, context, &why));
     const bool logged = atomic_exchange_explicit(&store->list_failed, error != MESH_OK, memory_order_relaxed);
     if (error && !logged)
         store_log_read_error(store, &(struct store_id){.capability = query->capability}, &why);
@@ -147,7 +173,10 @@ int store_list_ids(struct store *store, const struct store_id *like, const struc
 {
     const struct store_ids_query query = {like, after, limit};
     mesh_reason why = {""};
-    const int error = store->engine->list_ids(store->context, &query, id, context, &why);
+    struct store_query running = {.is_load = false};
+    int error = store_begin_query(store, &running, &why);
+    if (error == MESH_OK)
+        error = store_end_query(store, &running, store->engine->list_ids(store->context, &query, id, context, &why));
     if (error)
         store_log_read_error(store, like, &why);
     return error;
@@ -156,7 +185,11 @@ int store_list_ids(struct store *store, const struct store_id *like, const struc
 int store_list_rows(struct store *store, const struct store_rows_query *query, struct store_page *page)
 {
     mesh_reason why = {""};
-    const int error = store_page_fill(store->engine, store->context, query, page, &why);
+    *page = (struct store_page){0};
+    struct store_query running = {.is_load = false};
+    int error = store_begin_query(store, &running, &why);
+    if (error == MESH_OK)
+        error = store_end_query(store, &running, store_page_fill(store->engine, store->context, query, page, &why));
     if (error)
         store_log_read_error(store, &query->like, &why);
     return error;

@@ -73,6 +73,36 @@ tests:
 
   - interval: 1m
     input_series:
+      - {series: 'mesh_store_oldest_unsaved_seconds', values: '9.9x29 10.1x30'}
+      - {series: 'mesh_store_oldest_load_seconds', values: '0x60'}
+    promql_expr_test:
+      - {expr: ALERTS, eval_time: 25m, exp_samples: []}
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 60m
+        exp_samples: [{labels: '{alertname="MeshStoreStalled"}', value: 1}]
+
+  - interval: 1m
+    input_series:
+      - {series: 'mesh_store_oldest_unsaved_seconds', values: '0x60'}
+      - {series: 'mesh_store_oldest_load_seconds', values: '4.9x29 5.1x30'}
+    promql_expr_test:
+      - {expr: ALERTS, eval_time: 25m, exp_samples: []}
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 60m
+        exp_samples: [{labels: '{alertname="MeshStoreStalled"}', value: 1}]
+
+  - interval: 1m
+    input_series:
+      - {series: 'mesh_store_oldest_unsaved_seconds', values: '0x29 20x30'}
+      - {series: 'mesh_store_oldest_load_seconds', values: '0x29 20x30'}
+    promql_expr_test:
+      - {expr: ALERTS, eval_time: 25m, exp_samples: []}
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 60m
+        exp_samples: [{labels: '{alertname="MeshStoreStalled"}', value: 1}]
+
+  - interval: 1m
+    input_series:
       - {series: 'mesh_store_failing_since_seconds', values: '0x29 1800x30'}
     promql_expr_test:
       - {expr: ALERTS, eval_time: 25m, exp_samples: []}

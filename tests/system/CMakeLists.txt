@@ -28,6 +28,10 @@ mesh_add_test(system cli_store 1800 ${CMAKE_CURRENT_SOURCE_DIR}/cli_store_test.s
 mesh_add_test(system cli_two_stores 1800 ${CMAKE_CURRENT_SOURCE_DIR}/cli_two_stores_test.sh $<TARGET_FILE:mesh> $<TARGET_FILE:account>)
 mesh_add_test(system cli_postgres 1800 ${CMAKE_CURRENT_SOURCE_DIR}/cli_postgres_test.sh $<TARGET_FILE:mesh> $<TARGET_FILE:account>)
 set_tests_properties(${MESH_PRESET}.system.cli_postgres PROPERTIES SKIP_RETURN_CODE 77)
+if(MESH_PRESET STREQUAL "release") # it mostly waits
+    mesh_add_test(system cli_stall 1800 ${CMAKE_CURRENT_SOURCE_DIR}/cli_stall_test.sh $<TARGET_FILE:mesh> $<TARGET_FILE:account>)
+    set_tests_properties(${MESH_PRESET}.system.cli_stall PROPERTIES SKIP_RETURN_CODE 77)
+endif()
 add_library(mailer MODULE mailer.c)
 target_include_directories(mailer PRIVATE ${PROJECT_SOURCE_DIR}/include)
 target_link_libraries(mailer PRIVATE mesh_flags)

@@ -262,12 +262,18 @@ static int cli_run_stop(mesh_node *node, const struct resolved *r, struct http_s
 {
     cli_run_notify_systemd("STOPPING=1");
     shutdown_unblock_signals();
+    (void)mesh_node_begin_stop(node);
     if (http != NULL)
         cli_run_end_http(node, r, http, code);
-    int rc = mesh_node_stop(node);
+    uint64_t unsaved = 0;
+    int rc = mesh_node_finish_stop(node, &unsaved);
     if (http != NULL && !http_stop(http, CLI_RUN_HTTP_STOP_MS) && rc == MESH_OK)
         rc = MESH_ESTUCK;
-    return rc == MESH_OK ? code : cli_run_fail("cannot stop the node", mesh_strerror(rc));
+    if (rc != MESH_OK)
+        return cli_run_fail("cannot stop the node", mesh_strerror(rc));
+    char text[96];
+    snprintf(text, sizeof text, "changes that the store has not confirmed: %" PRIu64 "; the log names them", unsaved);
+    return unsaved == 0 ? code : cli_run_fail("stopped without saving", text);
 }
 
 /* After a fatal signal in a handler: sends the responses to the calls that the node has ended, before the program does.

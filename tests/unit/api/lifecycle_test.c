@@ -611,7 +611,7 @@ static void test_checkpoint_outlives_a_crash(void **state)
 struct store {
     mesh_buf saved;
     bool full;
-    int saves, loads, restored, load_error, save_error;
+    int saves, loads, restored, load_error;
     int elsewhere; /* calls that did not find their node */
     uint64_t epoch;
 };
@@ -624,8 +624,6 @@ static int store_save(void *context, const mesh_store_key *key, uint64_t epoch, 
     store->saves++;
     store->elsewhere += mesh_node_here() != node;
     store->epoch = epoch;
-    if (store->save_error != MESH_OK)
-        return store->save_error;
     store->full = true;
     mesh_buf_clear(&store->saved);
     return mesh_buf_append(&store->saved, snapshot.data, snapshot.len);
@@ -678,13 +676,8 @@ static void test_store(void **state)
     store.load_error = MESH_OK;
     assert_int_equal(keeper_number("x", act_add), 2);
     assert_int_equal(store.restored, 1);
-    store.save_error = MESH_ESYSTEM; /* the process ends anyway, with what was saved before */
-    agent_passivate(node, 1);
+    agent_stop(node); /* saves too; state/unsaved_test.c has the saves that fail */
     assert_int_equal(store.saves, 2);
-    assert_int_equal(keeper_number("x", act_add), 2);
-    store.save_error = MESH_OK;
-    agent_stop(node); /* saves too */
-    assert_int_equal(store.saves, 3);
     assert_int_equal(store.elsewhere, 0);
     assert_null(mesh_node_here());
     mesh_buf_fini(&store.saved);

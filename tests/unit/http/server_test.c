@@ -281,7 +281,9 @@ static void a_failing_store_is_reported(void **state)
     store_put(store, &save);
     fake_await(&fake, &fake.begun, 2);
     answers(w, "GET /health", "", 200, "\"waiting\":1,\"why\":\"the test says so\"");
+    answers(w, "GET /health", "", 200, ",\"oldest_unsaved_ms\":");
     answers(w, "GET /metrics", "", 200, "mesh_store_waiting 1\n");
+    answers(w, "GET /metrics", "", 200, "mesh_store_commit_seconds_count 0\n");
     fake_set(&fake, &fake.fail, 0);
     fake_await(&fake, &fake.commits, 1);
     w->node->durable.store = NULL;

@@ -20,6 +20,7 @@ struct disk disk;
 struct disk_file {
     sqlite3_file base;  /* first */
     unsigned file;      /* in the history; 0: it is not recorded */
+    bool is_journal;    /* or its -wal file */
     sqlite3_file *real; /* behind this struct */
 };
 
@@ -269,6 +270,16 @@ static void record_change(sqlite3_file *file, enum history_kind kind, sqlite3_in
         record(step, bytes);
 }
 
+static void hang_while(const _Atomic bool *hangs)
+{
+    if (!*hangs)
+        return;
+    disk.hanging++;
+    while (*hangs)
+        usleep(1000);
+    disk.hanging--;
+}
+
 static int disk_close(sqlite3_file *file)
 {
     return real_of(file)->pMethods->xClose(real_of(file));
@@ -299,6 +310,7 @@ static int disk_truncate(sqlite3_file *file, sqlite3_int64 size)
 
 static int disk_sync(sqlite3_file *file, int flags)
 {
+    hang_while(((struct disk_file *)file)->is_journal ? &disk.journal_hangs : &disk.table_hangs);
     const bool fails = fails_now(&disk.sync_fails);
     record_change(file, fails ? HISTORY_FAILED_SYNC : HISTORY_SYNC, 0, NULL, 0);
     return fails ? SQLITE_IOERR_FSYNC : real_of(file)->pMethods->xSync(real_of(file), flags);
@@ -369,6 +381,7 @@ static int disk_open(sqlite3_vfs *self, const char *name, sqlite3_file *file, in
     sqlite3_vfs *below = self->pAppData;
     struct disk_file *own = (struct disk_file *)file;
     own->base.pMethods = NULL;
+    own->is_journal = name != NULL && strstr(name, ".journal") != NULL;
     own->real = (sqlite3_file *)(own + 1);
     if (disk.read_only && (flags & SQLITE_OPEN_READWRITE) != 0 && access(name, F_OK) != 0)
         return SQLITE_CANTOPEN;

@@ -1,4 +1,4 @@
-/* Fault-injecting disk between SQLite and a test's files: disk full, failed sync, kill and power cut.
+/* Fault-injecting disk between SQLite and a test's files: disk full, failed or hanging sync, kill and power cut.
  *
  * The files are real, in the test's directory (folder.h). Changes to those whose names begin with "a" are recorded
  * (history.h). The disk observes writes and syncs as SQLite's VFS, names by listing the directory, and directory syncs
@@ -18,6 +18,9 @@ extern struct disk {
     _Atomic uint32_t sync_fails;  /* number of syncs that fail */
     _Atomic uint32_t write_fails; /* number of writes that fail without effect */
     _Atomic uint32_t spared;      /* number that succeed before the failures begin */
+    _Atomic bool journal_hangs;   /* syncs of the journal do not return while this is set */
+    _Atomic bool table_hangs;     /* likewise for the table, which a merge writes */
+    _Atomic uint32_t hanging;     /* threads that are waiting for one of these */
 } disk;
 
 /* Installs the disk as SQLite's default VFS. Call it before opening any store. */

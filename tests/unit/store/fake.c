@@ -198,7 +198,10 @@ static int fake_load(void *context, const struct store_id *of, struct store_vers
     struct fake *f = context;
     pthread_mutex_lock(&f->lock);
     f->loads++;
-    const bool fails = f->load_fails > 0 || fake_is_away(f);
+    pthread_cond_broadcast(&f->changed);
+    while (f->hold_loads && clock_now_ns() < store_give_up_ns(f->front))
+        wait_for_change(&f->changed, &f->lock, clock_now_ns() + 10000000);
+    const bool fails = f->load_fails > 0 || f->hold_loads || fake_is_away(f);
     f->load_fails -= f->load_fails > 0;
     const struct fake_state *s = fake_find(f, of);
     if (!fails)
@@ -354,6 +357,11 @@ static int fake_begin(const char *where, void **context, mesh_reason *why)
     return MESH_OK;
 }
 
+static void fake_bind(void *context, struct store *store)
+{
+    ((struct fake *)context)->front = store;
+}
+
 static void fake_end(void *context)
 {
     (void)context;
@@ -369,9 +377,9 @@ static void fake_describe(const void *context, struct store_info *info)
 struct store *fake_open(struct fake *f, bool shared)
 {
 #define FAKE_ENGINE                                                                                                    \
-    .open = fake_begin, .close = fake_end, .commit = fake_commit, .load = fake_load, .find = fake_find_one,            \
-    .list_expired = fake_list_expired, .measure_keys = fake_measure_keys, .list_capabilities = fake_list_capabilities, \
-    .list_due = fake_list_due, .list_ids = fake_list_ids
+    .open = fake_begin, .bind = fake_bind, .close = fake_end, .commit = fake_commit, .load = fake_load,                \
+    .find = fake_find_one, .list_expired = fake_list_expired, .measure_keys = fake_measure_keys,                       \
+    .list_capabilities = fake_list_capabilities, .list_due = fake_list_due, .list_ids = fake_list_ids
 #define FAKE_SHARED .shared = true, .describe = fake_describe, .digest_keys = fake_digest_keys, FAKE_ENGINE
     static const struct store_engine one = {FAKE_ENGINE}, many = {FAKE_SHARED},
                                      database = {.is_database = true, FAKE_SHARED};
@@ -421,6 +429,14 @@ void fake_hold(struct fake *f, bool hold)
 {
     pthread_mutex_lock(&f->lock);
     f->hold = hold;
+    pthread_cond_broadcast(&f->changed);
+    pthread_mutex_unlock(&f->lock);
+}
+
+void fake_hold_loads(struct fake *f, bool hold)
+{
+    pthread_mutex_lock(&f->lock);
+    f->hold_loads = hold;
     pthread_cond_broadcast(&f->changed);
     pthread_mutex_unlock(&f->lock);
 }

@@ -17,6 +17,7 @@ struct fake {
     uint32_t lose;        /* number of commits that take effect but report failure */
     uint32_t load_fails;  /* number of loads that fail */
     bool hold;            /* commits wait before they begin */
+    bool hold_loads;      /* loads wait until a stop gives them up, as in a frozen database */
     bool dead;            /* its node was killed: saves have no effect */
     uint32_t find_fails;  /* number of lookups of one row that fail */
     uint32_t marks, keys; /* maximum loaded with a process; 0: as in the real engines */
@@ -38,6 +39,7 @@ struct fake {
 
     pthread_mutex_t lock;
     pthread_cond_t changed;
+    struct store *front;
     struct fake_state *states;
     struct fake_state *before; /* predecessor of the state last looked up, or NULL */
     bool landed;               /* the batch being retried was already saved */
@@ -51,6 +53,7 @@ void fake_fini(struct fake *f);
 /* Sets a fault counter under the lock. */
 void fake_set(struct fake *f, uint32_t *number, uint32_t to);
 void fake_hold(struct fake *f, bool hold);
+void fake_hold_loads(struct fake *f, bool hold);
 
 /* Waits until a counter reaches `least`. */
 void fake_await(struct fake *f, const uint32_t *number, uint32_t least);

@@ -1,0 +1,383 @@
+/* Tests of a node whose store hangs: the stall is reported, snapshots are kept, and the stop has a deadline. The
+ * threads are real, because a simulation has none that could be stuck. */
+#include "unit/check.h"
+
+#include <stdatomic.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include <mesh.h>
+
+#include "base/clock.h"
+#include "state/store_adapter.h"
+#include "store/file.h"
+#include "unit/store/disk.h"
+#include "unit/store/fake.h"
+#include "unit/store/folder.h"
+#include "unit/store/steps.h"
+
+/* A node has LONG_MS for its stop, unless the test expects it to give up. */
+enum { STALL_MS = 50, SHORT_MS = 200, LONG_MS = 60000 };
+
+#define AWAIT(condition)                                                                                               \
+    for (const uint64_t until_ns = clock_now_ns() + LONG_MS * UINT64_C(1000000); !(condition); usleep(1000))           \
+    assert_true(clock_now_ns() < until_ns)
+
+/* ---- A node with two counters, and its log ---- */
+
+static struct {
+    pthread_mutex_t lock;
+    char text[65536];
+} lines = {.lock = PTHREAD_MUTEX_INITIALIZER};
+
+static mesh_node *node;
+static mesh_store *store;
+
+/* Keeps each message with its `id` field, and the key of its first field. */
+static void keep_line(void *context, const mesh_log_event *event)
+{
+    mesh_bytes id = mesh_str("");
+    (void)context;
+    for (size_t i = 0; i < event->count; i++)
+        if (strcmp(event->fields[i].key, "id") == 0)
+            id = event->fields[i].bytes;
+    pthread_mutex_lock(&lines.lock);
+    const size_t used = strlen(lines.text);
+    snprintf(lines.text + used, sizeof lines.text - used, "%s [%.*s] %s\n", event->message, (int)id.len,
+             (const char *)id.data, event->count > 0 ? event->fields[0].key : "");
+    pthread_mutex_unlock(&lines.lock);
+}
+
+static bool logged(const char *text)
+{
+    pthread_mutex_lock(&lines.lock);
+    const bool found = strstr(lines.text, text) != NULL;
+    pthread_mutex_unlock(&lines.lock);
+    return found;
+}
+
+static void clear_log(void)
+{
+    pthread_mutex_lock(&lines.lock);
+    lines.text[0] = '\0';
+    pthread_mutex_unlock(&lines.lock);
+}
+
+static int handle_cast(mesh_process *self, void *state, mesh_term message)
+{
+    int64_t n = 0;
+    (void)self;
+    const int rc = mesh_match(message, "~i", &n);
+    *(int64_t *)state += n;
+    return rc;
+}
+
+static int handle_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
+{
+    const int rc = handle_cast(self, state, message);
+    return rc == MESH_OK ? mesh_replyf(from, "~i", *(int64_t *)state) : rc;
+}
+
+static int snapshot(mesh_process *self, const void *state, mesh_buf *out)
+{
+    (void)self;
+    return mesh_build(out, "~i", *(const int64_t *)state);
+}
+
+static int restore(mesh_process *self, void *state, mesh_term saved)
+{
+    (void)self;
+    return mesh_match(saved, "~i", (int64_t *)state);
+}
+
+static void start_on(const mesh_store *given, uint32_t drain_ms)
+{
+    mesh_module module = {.size = sizeof module,
+                          .name = "Plain",
+                          .state_size = sizeof(int64_t),
+                          .handle_call = handle_call,
+                          .handle_cast = handle_cast,
+                          .snapshot = snapshot,
+                          .restore = restore};
+    const mesh_node_options options = {
+        .size = sizeof options, .workers = 2, .log = keep_line, .store = given, .drain_ms = drain_ms};
+    assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
+    assert_int_equal(mesh_register_module(node, &module), MESH_OK);
+    module.name = "Durable";
+    module.durable = true;
+    assert_int_equal(mesh_register_module(node, &module), MESH_OK);
+    assert_int_equal(mesh_register_capability(node, "math", NULL), MESH_OK);
+}
+
+/* An abandoned store releases its files in the background. */
+static void start(uint32_t drain_ms)
+{
+    AWAIT(mesh_store_open(folder_path("a.db"), &store, NULL) == MESH_OK);
+    start_on(store, drain_ms);
+}
+
+static uint64_t stop(void)
+{
+    uint64_t unsaved = UINT64_MAX;
+    assert_int_equal(mesh_node_finish_stop(node, &unsaved), MESH_OK);
+    return unsaved;
+}
+
+static void stop_cleanly(void)
+{
+    assert_int_equal(stop(), 0);
+    assert_int_equal(mesh_store_close(store), MESH_OK);
+}
+
+static int64_t add(const char *module, const char *id, int64_t n)
+{
+    const mesh_request to = {.module = module, .capability = "math", .id = mesh_str(id), .timeout_ms = LONG_MS};
+    mesh_result result;
+    int64_t sum = 0;
+    assert_int_equal(mesh_callf(node, &to, &result, "~i", n), MESH_OK);
+    assert_int_equal(mesh_match(result.value, "~i", &sum), MESH_OK);
+    mesh_result_release(&result);
+    return sum;
+}
+
+static void cast(const char *module, const char *id, int64_t n)
+{
+    const mesh_request to = {.module = module, .capability = "math", .id = mesh_str(id)};
+    assert_int_equal(mesh_castf(node, &to, "~i", n), MESH_OK);
+}
+
+static mesh_store_stats health(void)
+{
+    mesh_store_stats stats = {.size = sizeof stats};
+    assert_int_equal(mesh_store_stats_read(node, &stats), MESH_OK);
+    return stats;
+}
+
+static mesh_stats counters(void)
+{
+    mesh_stats stats = {.size = sizeof stats};
+    assert_int_equal(mesh_stats_read(node, NULL, NULL, &stats), MESH_OK);
+    return stats;
+}
+
+static int set_up(void **state)
+{
+    store_stall_ms = STALL_MS;
+    file_merge_bytes = 64 << 20;
+    clear_log();
+    const int error = folder_make(state);
+    disk_reset();
+    return error;
+}
+
+/* ---- Visibility ---- */
+
+static void a_hanging_commit_is_reported_until_it_returns(void **state)
+{
+    (void)state;
+    start(LONG_MS);
+    disk.journal_hangs = true;
+    cast("Durable", "x", 1);
+    AWAIT(disk.hanging > 0 && logged("store writes are stalled [] oldest_unsaved_ms"));
+    AWAIT(health().oldest_unsaved_ms > 2 * (uint64_t)STALL_MS);
+    mesh_store_stats stats = health();
+    assert_int_not_equal(stats.failing_since_ms, 0);
+    assert_string_equal(stats.why.text, "a commit has not returned");
+    assert_int_equal(stats.commit_times.count, 0);
+    clear_log();
+    disk.journal_hangs = false;
+    AWAIT(health().waiting == 0);
+    assert_true(logged("store recovered"));
+    stats = health();
+    assert_int_equal(stats.failing_since_ms + stats.oldest_unsaved_ms, 0);
+    assert_int_equal(stats.commit_times.count, 1);
+    assert_true(stats.commit_times.sum_ns >= STALL_MS * UINT64_C(1000000));
+    assert_int_equal(stats.commit_times.under[7], 0); /* 17 ms */
+    assert_int_equal(stats.commit_times.under[MESH_TIMES_BOUNDS - 1], 1);
+
+    mesh_store_stats released = {.size = offsetof(mesh_store_stats, oldest_unsaved_ms), .oldest_unsaved_ms = 7};
+    assert_int_equal(mesh_store_stats_read(node, &released), MESH_OK);
+    assert_int_equal(released.saved, 1);
+    assert_int_equal(released.oldest_unsaved_ms, 7);
+    stop_cleanly();
+}
+
+static void a_hanging_load_is_reported_until_it_returns(void **state)
+{
+    (void)state;
+    struct fake f;
+    fake_init(&f);
+    const mesh_store database = store_adapter_of(fake_open(&f, true));
+    start_on(&database, LONG_MS);
+    fake_hold_loads(&f, true);
+    cast("Durable", "x", 1);
+    AWAIT(logged("store reads are stalled [] oldest_load_ms") && health().oldest_load_ms >= STALL_MS);
+    assert_string_equal(health().why.text, "a load has not returned");
+    clear_log();
+    fake_hold_loads(&f, false);
+    assert_int_equal(add("Durable", "x", 0), 1);
+    assert_true(logged("store recovered"));
+    assert_int_equal(stop(), 0);
+    store_close(store_of(&database), LONG_MS);
+    fake_fini(&f);
+}
+
+/* ---- Snapshots ---- */
+
+/* The first snapshot is in the commit that hangs, and the second is queued behind it. */
+static void snapshots_are_kept_through_a_stall(void **state)
+{
+    (void)state;
+    start(LONG_MS);
+    assert_int_equal(add("Plain", "x", 1), 1);
+    assert_int_equal(add("Plain", "y", 2), 2);
+    disk.journal_hangs = true;
+    assert_int_equal(mesh_passivate(node, "math", 0, NULL), MESH_OK);
+    assert_int_equal(counters().unsaved_snapshots, 2);
+    assert_int_equal(add("Plain", "x", 10), 11);
+    assert_int_equal(mesh_passivate(node, "math", 0, NULL), MESH_OK);
+    disk.journal_hangs = false;
+    AWAIT(counters().unsaved_snapshots == 0);
+    assert_int_equal(counters().save_failures, 0);
+    stop_cleanly();
+    start(LONG_MS);
+    assert_int_equal(add("Plain", "x", 0), 11);
+    assert_int_equal(add("Plain", "y", 0), 2);
+    stop_cleanly();
+}
+
+static void a_save_that_times_out_leaves_the_queue(void **state)
+{
+    (void)state;
+    struct fake f;
+    struct step first;
+    mesh_buf one;
+    fake_init(&f);
+    mesh_buf_init(&one);
+    assert_int_equal(mesh_build(&one, "1"), MESH_OK);
+    store_stall_ms = SHORT_MS; /* so that the save is usually enqueued, and not refused */
+    struct store *opened = fake_open(&f, false);
+    const mesh_store adapter = store_adapter_of(opened);
+    const mesh_store_key key = {"cap", "Mod", mesh_str("x")};
+    fake_hold(&f, true);
+    step_begin(opened, &first, "first", 0, "a");
+    fake_await(&f, &f.begun, 1);
+    assert_int_equal(adapter.save(adapter.context, &key, 5, mesh_buf_term(&one)), MESH_ETIMEOUT);
+    step_check(opened);
+    fake_hold(&f, false);
+    assert_int_equal(step_end(&first), MESH_OK);
+    store_close(opened, LONG_MS);
+    assert_int_equal(f.begun, 1);
+    mesh_buf_fini(&one);
+    fake_fini(&f);
+}
+
+/* ---- Stops ---- */
+
+static void a_stop_abandons_a_hanging_commit(void **state)
+{
+    (void)state;
+    start(SHORT_MS);
+    assert_int_equal(add("Durable", "stuck", 1), 1);
+    assert_int_equal(add("Durable", "queued", 1), 1);
+    assert_int_equal(add("Plain", "plain", 1), 1);
+    disk.journal_hangs = true;
+    cast("Durable", "stuck", 1);
+    AWAIT(disk.hanging > 0);
+    cast("Durable", "queued", 1);
+    AWAIT(health().waiting == 2);
+    assert_int_equal(stop(), 3);
+    assert_true(logged("giving up an unsaved change [stuck]"));
+    assert_true(logged("giving up an unsaved change [queued]"));
+    assert_true(logged("giving up an unsaved change [plain]"));
+    assert_true(logged("stopping with unsaved changes"));
+    assert_null(store_check(store_of(store)));
+    assert_int_equal(mesh_store_close(store), MESH_ETIMEOUT);
+    assert_int_equal(disk.hanging, 1);
+
+    disk.journal_hangs = false; /* the thread continues without its saves */
+    start(LONG_MS);
+    assert_in_range(add("Durable", "stuck", 0), 1, 2);
+    assert_int_equal(add("Durable", "queued", 0), 1);
+    stop_cleanly();
+}
+
+static void a_store_serves_the_next_node_after_an_abandoned_commit(void **state)
+{
+    (void)state;
+    start(SHORT_MS);
+    disk.journal_hangs = true;
+    cast("Durable", "x", 1);
+    AWAIT(disk.hanging > 0);
+    assert_int_equal(stop(), 1);
+    start_on(store, LONG_MS);
+    cast("Durable", "x", 10);
+    AWAIT(health().waiting == 1);
+    disk.journal_hangs = false;
+    assert_int_equal(add("Durable", "x", 0), 10);
+    disk_copy_crashed(1);
+    stop_cleanly();
+    assert_int_equal(mesh_store_open(folder_path("b.db"), &store, NULL), MESH_OK);
+    start_on(store, LONG_MS);
+    assert_int_equal(add("Durable", "x", 0), 10);
+    stop_cleanly();
+}
+
+/* Commits go to the journal, so a merge that hangs delays none. */
+static void a_close_abandons_a_hanging_merge(void **state)
+{
+    (void)state;
+    file_merge_bytes = 1;
+    start(SHORT_MS);
+    disk.table_hangs = true;
+    assert_int_equal(add("Durable", "x", 1), 1);
+    AWAIT(disk.hanging > 0);
+    assert_int_equal(add("Durable", "x", 1), 2);
+    assert_int_equal(stop(), 0);
+    assert_int_equal(mesh_store_close(store), MESH_ETIMEOUT);
+    disk.table_hangs = false;
+    start(LONG_MS);
+    assert_int_equal(add("Durable", "x", 0), 2);
+    stop_cleanly();
+}
+
+/* More processes wait than may load at a time, and only the first of them wait for the deadline. */
+static void a_stop_ends_hanging_loads(void **state)
+{
+    (void)state;
+    enum { IDS = 1000 };
+    struct fake f;
+    fake_init(&f);
+    f.is_database = true;
+    const mesh_store database = store_adapter_of(fake_open(&f, true));
+    start_on(&database, SHORT_MS);
+    assert_int_equal(add("Plain", "plain", 1), 1);
+    fake_hold_loads(&f, true);
+    for (int i = 0; i < IDS; i++) {
+        char id[16];
+        snprintf(id, sizeof id, "%d", i);
+        cast("Durable", id, 1);
+    }
+    AWAIT(logged("store reads are stalled"));
+    assert_int_equal(stop(), 1);
+    assert_in_range(f.loads, 1, IDS - 1);
+    assert_int_equal(store_close_or_abandon(store_of(&database), LONG_MS), MESH_OK);
+    fake_fini(&f);
+}
+
+int main(void)
+{
+    disk_install();
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(a_hanging_commit_is_reported_until_it_returns, set_up, folder_remove),
+        cmocka_unit_test_setup_teardown(a_hanging_load_is_reported_until_it_returns, set_up, folder_remove),
+        cmocka_unit_test_setup_teardown(snapshots_are_kept_through_a_stall, set_up, folder_remove),
+        cmocka_unit_test_setup_teardown(a_save_that_times_out_leaves_the_queue, set_up, folder_remove),
+        cmocka_unit_test_setup_teardown(a_stop_abandons_a_hanging_commit, set_up, folder_remove),
+        cmocka_unit_test_setup_teardown(a_store_serves_the_next_node_after_an_abandoned_commit, set_up, folder_remove),
+        cmocka_unit_test_setup_teardown(a_close_abandons_a_hanging_merge, set_up, folder_remove),
+        cmocka_unit_test_setup_teardown(a_stop_ends_hanging_loads, set_up, folder_remove),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
