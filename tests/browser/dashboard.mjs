@@ -200,6 +200,24 @@ await test("letters: once for nodes that share a store, in a made-up answer", as
     await sees(page.locator("dl div").filter({hasText: "dead letters"}), /^2$/);
 });
 
+await test("overview: a stalled store, in a made-up answer", async (page) => {
+    /** @type {Answer<Stats>[]} */
+    const nodes = (await admin("stats")).nodes;
+    const store = nodes.find((answer) => answer.value?.health?.store)?.value?.health?.store;
+    assert.ok(store);
+    assert.equal(typeof store.oldest_unsaved_ms, "number");
+    await page.route("**/admin/stats", (route) => route.fulfill({json: {nodes}}));
+    const stall = {waiting: 3, failing_since_ms: Date.now() - 42000, why: "a commit has not returned"};
+    Object.assign(store, stall, {oldest_unsaved_ms: 42000, oldest_load_ms: 0});
+    await sees(page.getByRole("alert"), /a commit has not returned\. The oldest unsaved change is 42 s old\./);
+    await sees(card(page, "Nodes"), "unsaved for 42 s");
+    Object.assign(store, {why: "a load has not returned", oldest_unsaved_ms: 0, oldest_load_ms: 7000});
+    await sees(card(page, "Nodes"), "loading for 7 s");
+    Object.assign(store, {failing_since_ms: 0, why: "", oldest_unsaved_ms: 1500, oldest_load_ms: 0});
+    await sees(card(page, "Nodes"), "3 to save, oldest 1.5 s");
+    assert.equal(await page.getByText("has not returned").count(), 0);
+});
+
 await test("by keyboard", async (page) => {
     await page.keyboard.press("2");
     await sees(page, "4,096 shards");

@@ -18,7 +18,13 @@ type Stats = Record<"calls" | "timeouts" | "busy" | "refused" | "crashes" | "pro
         memory_bytes: number;
         draining: boolean;
         drained: boolean;
-        store: {waiting: number; failing_since_ms: number; why: Binary} | null;
+        store: {
+            waiting: number;
+            failing_since_ms: number;
+            why: Binary;
+            oldest_unsaved_ms?: number;
+            oldest_load_ms?: number;
+        } | null;
     };
 };
 type Measure = "calls" | "errors" | "call_p99_ns" | "handler_p99_ns" | "processes" | "memory_bytes" | "unsaved";

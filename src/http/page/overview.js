@@ -59,16 +59,21 @@ function stateOf({beam, value, message}) {
 function storeOf({value}) {
     const store = value?.health?.store;
     if (!store) return NONE;
-    if (store.failing_since_ms > 0) return {text: "failing", look: "badge error"};
-    return store.waiting > 0 ? `${count(store.waiting)} to save` : "all saved";
+    const {oldest_unsaved_ms: unsavedMs = 0, oldest_load_ms: loadMs = 0} = store;
+    if (store.failing_since_ms > 0) {
+        const loading = loadMs > 0 ? `loading for ${millis(loadMs)}` : "failing";
+        return {text: unsavedMs > 0 ? `unsaved for ${millis(unsavedMs)}` : loading, look: "badge error"};
+    }
+    if (store.waiting === 0) return "all saved";
+    return `${count(store.waiting)} to save${unsavedMs >= 1000 ? `, oldest ${millis(unsavedMs)}` : ""}`;
 }
 
 /** @param {Row} row */
 function storeError({node, value}) {
     const store = value?.health?.store;
-    return store?.failing_since_ms
-        ? `${node} has saved nothing since ${timestamp(store.failing_since_ms)}: ${text(store.why)}`
-        : "";
+    if (!store?.failing_since_ms) return "";
+    const age = store.oldest_unsaved_ms ? ` The oldest unsaved change is ${millis(store.oldest_unsaved_ms)} old.` : "";
+    return `The store of ${node} has been failing since ${timestamp(store.failing_since_ms)}: ${text(store.why)}.${age}`;
 }
 
 /** @param {number} errors */
