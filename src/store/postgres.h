@@ -116,6 +116,14 @@ enum { POSTGRES_ID_PREFIX_BYTES = 1000 };
 /* The rows that the index mesh_rows_others contains: all but marks and keys. */
 #define POSTGRES_OTHER_PARTS "part<>2 AND part<>4"
 
+/* Selects the rows of the capability $1 that are due from $2 to $3. The subqueries hide the values from the planner: by
+ * statistics of an hour ago, rows that have since been deleted are due, and it would read the whole table. */
+#define POSTGRES_DUE_RANGE "home=(SELECT $1) AND due>0 AND due BETWEEN (SELECT $2) AND (SELECT $3)"
+
+/* Follows an ORDER BY, and limits nothing. The planner expects a tenth of the rows to be needed, so it reads an index
+ * in order, and it moves no outer condition into the query. */
+#define POSTGRES_IN_INDEX_ORDER " LIMIT (SELECT NULL::int8)"
+
 /* Operations of struct store_engine. */
 int postgres_commit(void *context, struct store_save *batch, bool retry, mesh_reason *why);
 int postgres_load(void *context, const struct store_id *of, struct store_version *version, store_row_fn row,

@@ -273,22 +273,26 @@ static void postgres_fill_due(struct params *params, const void *context)
     params_add_bytes(params, (mesh_bytes){shards, sizeof shards});
 }
 
+/* Adds the names to the result d. */
+#define POSTGRES_NAMED(d)                                                                                              \
+    "SELECT d.due, s.module, s.id FROM (" d ") d"                                                                      \
+    " CROSS JOIN LATERAL (SELECT module, id FROM mesh_states WHERE key=d.key LIMIT 1) s ORDER BY d.due, d.key"
+
 /* Only the earliest row of a process counts, and ties are ordered by key. The subquery's LIMIT stops PostgreSQL from
  * scanning all other processes' rows first. It runs after the grouping, because a million keys may expire together. */
 static const char postgres_due[] =
-    "SELECT d.due, s.module, s.id FROM (SELECT r.due, r.key FROM mesh_rows r"
-    "  WHERE r.home=$1 AND r.due>0 AND (r.due, r.key)>($2, ($5::bytea[])[1]) AND r.due<=$3"
-    "  AND get_bit(($5::bytea[])[2], r.shard)=1 GROUP BY r.due, r.key HAVING r.due="
-    "  (SELECT e.due FROM mesh_rows e WHERE e.key=r.key AND e.due>0 ORDER BY e.due LIMIT 1)"
-    "  ORDER BY r.due, r.key LIMIT $4) d"
-    " JOIN mesh_states s ON s.key=d.key ORDER BY d.due, d.key";
+    POSTGRES_NAMED("SELECT due, key FROM (SELECT due, key, shard FROM mesh_rows WHERE " POSTGRES_DUE_RANGE
+                   "   AND (due, key)>((SELECT $2), ($5::bytea[])[1]) ORDER BY due, key" POSTGRES_IN_INDEX_ORDER ") r"
+                   " WHERE get_bit(($5::bytea[])[2], shard)=1 GROUP BY due, key HAVING due="
+                   "  (SELECT e.due FROM mesh_rows e WHERE e.key=r.key AND e.due>0 ORDER BY e.due LIMIT 1)"
+                   " ORDER BY due, key LIMIT $4");
 
-/* Like postgres_due, for posts (part 1) only. */
-static const char postgres_posts[] =
-    "SELECT d.due, s.module, s.id FROM (SELECT min(r.due) AS due, r.key FROM mesh_rows r"
-    "  WHERE r.home=$1 AND r.due>0 AND (r.due, r.key)>($2, ($5::bytea[])[1]) AND r.due<=$3"
-    "  AND get_bit(($5::bytea[])[2], r.shard)=1 AND r.part=1 GROUP BY r.key ORDER BY 1, 2 LIMIT $4) d"
-    " JOIN mesh_states s ON s.key=d.key ORDER BY d.due, d.key";
+/* Like postgres_due, for posts (part 1) only. Their times span those of all keys, so it reads mesh_rows_others. */
+static const char postgres_posts[] = POSTGRES_NAMED(
+    "SELECT min(due) AS due, key FROM"
+    "  (SELECT home, due, key, shard FROM mesh_rows WHERE part=1 ORDER BY key" POSTGRES_IN_INDEX_ORDER ") r"
+    " WHERE home=$1 AND (due, key)>($2, ($5::bytea[])[1]) AND due<=$3 AND get_bit(($5::bytea[])[2], shard)=1"
+    " GROUP BY key ORDER BY 1, 2 LIMIT $4");
 
 int postgres_list_due(void *context, const struct store_due_query *query, store_due_fn due, void *due_context,
                       mesh_reason *why)

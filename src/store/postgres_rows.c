@@ -34,11 +34,11 @@ static const char postgres_rows_page[] =
     "SELECT module, id, name, value, due FROM (SELECT *, sum(length(value)) OVER"
     "  (ORDER BY due, key, name ROWS BETWEEN UNBOUNDED PRECEDING AND 1 PRECEDING) AS before FROM"
     "  (SELECT name, value, due, key FROM mesh_rows r"
-    "   WHERE home=$1 AND due>0 AND due BETWEEN $2 AND $3 AND (due, key)>=($2, ($7::bytea[])[1])"
-    "   AND part=$4 AND (due, key, name)>($2, ($7::bytea[])[1], ($7::bytea[])[2])"
+    "   WHERE " POSTGRES_DUE_RANGE " AND (due, key)>=((SELECT $2), ($7::bytea[])[1])"
+    "   AND part=$4 AND (due, key, name)>((SELECT $2), ($7::bytea[])[1], ($7::bytea[])[2])"
     "   AND (coalesce(($7::bytea[])[3], ($7::bytea[])[4]) IS NULL OR (SELECT coalesce(module=($7::bytea[])[3], true)"
     "    AND coalesce(id=($7::bytea[])[4], true) FROM mesh_states WHERE key=r.key LIMIT 1))"
-    "   ORDER BY due, key, name LIMIT $5) l) p"
+    "   ORDER BY due, key, name LIMIT (SELECT $5)) l) p"
     " CROSS JOIN LATERAL (SELECT module, id FROM mesh_states WHERE key=p.key LIMIT 1) s"
     " WHERE coalesce(before, 0)<$6 ORDER BY due, key, name";
 

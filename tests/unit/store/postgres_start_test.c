@@ -7,6 +7,7 @@
 
 #include "base/clock.h"
 #include "base/log.h"
+#include "store/page.h"
 #include "store/postgres_schema.h"
 #include "unit/check.h"
 #include "unit/store/server.h"
@@ -288,6 +289,53 @@ static void a_missing_index_is_built_or_reported(void **state)
     assert_string_equal(log_of_a_start(), "");
 }
 
+/* ---- Due work ---- */
+
+static void count_due(void *context, const struct store_due *due)
+{
+    (void)due;
+    ++*(int *)context;
+}
+
+/* Returns how many rows of mesh_rows the server reads for the queries of an idle node. */
+static long rows_read_while_idle(void)
+{
+    static const char ended[] = "SELECT count(*) FROM pg_stat_activity WHERE usename='app'";
+    const struct store_rows_query reminders = {{.capability = mesh_str("cap")}, STORE_REMINDER, 1500, NULL, 100};
+    struct store_page page;
+    int found = 0;
+    server_ask("SELECT pg_stat_reset()");
+    struct store *store = open_store();
+    assert_int_equal(store_list_due(store, mesh_str("cap"), NULL, 1500, NULL, count_due, &found), MESH_OK);
+    assert_int_equal(store_list_dated_posts(store, mesh_str("cap"), NULL, NULL, count_due, &found), MESH_OK);
+    assert_int_equal(store_list_rows(store, &reminders, &page), MESH_OK);
+    assert_int_equal(found + (int)page.count, 0);
+    store_page_fini(&page);
+    store_close(store, LONG_MS);
+    await_answer(ended, "0"); /* a backend reports its counts when it ends */
+    await_answer("SELECT seq_scan+idx_scan>=3 FROM pg_stat_user_tables WHERE relname='mesh_rows'", "t");
+    return atol(server_ask("SELECT seq_tup_read+(SELECT sum(idx_tup_read) FROM pg_stat_user_indexes i"
+                           " WHERE i.relid=t.relid) FROM pg_stat_user_tables t WHERE relname='mesh_rows'"));
+}
+
+/* The planner has no statistics at first. Later it has old ones, according to which all keys are due by now. */
+static void an_idle_node_reads_no_keys(void **state)
+{
+    char keys[512];
+    (void)state;
+    store_close(open_store(), LONG_MS);
+    snprintf(keys, sizeof keys,
+             "ALTER TABLE mesh_rows SET (autovacuum_enabled=off); INSERT INTO mesh_rows SELECT sha256(int4send(i)),"
+             " sha256(int4send(i%%100)), 4, int4send(i), 'reply', 2000+i%%24, %llu, i%%100"
+             " FROM generate_series(1, 5000) i",
+             (unsigned long long)postgres_home(mesh_str("cap")));
+    server_ask(keys);
+    assert_in_range(rows_read_while_idle(), 0, 10);
+    server_ask("BEGIN; UPDATE mesh_rows SET due=due-1000; ANALYZE mesh_rows; UPDATE mesh_rows SET due=due+1000; END");
+    server_ask("VACUUM mesh_rows");
+    assert_in_range(rows_read_while_idle(), 0, 10);
+}
+
 int main(void)
 {
     if (!server_start()) {
@@ -307,6 +355,7 @@ int main(void)
         cmocka_unit_test_setup(a_role_without_create_is_told_what_it_needs, reset),
         cmocka_unit_test_setup(a_ready_store_needs_no_ddl, reset),
         cmocka_unit_test_setup(a_missing_index_is_built_or_reported, reset),
+        cmocka_unit_test_setup(an_idle_node_reads_no_keys, reset),
         cmocka_unit_test_setup(the_lock_timeout_of_the_role_does_not_end_a_start, reset),
     };
     const int failed = cmocka_run_group_tests(tests, NULL, NULL);
