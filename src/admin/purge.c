@@ -114,8 +114,8 @@ static int purge_delete_page(struct store *store, struct purge *p, uint64_t unti
     qsort(p->page.entries, p->page.count, sizeof *p->page.entries, purge_compare_ids);
     for (const struct store_entry *e = p->page.entries; e < p->page.entries + p->page.count; e++) {
         if (count == 0 || !bytes_equal(edits[count - 1].of.id, e->of.id))
-            edits[count++] = (struct stored_edit){.of = e->of, .keys = e};
-        edits[count - 1].key_count += p->keys;
+            edits[count++] = (struct stored_edit){.of = e->of, .deleted = e};
+        edits[count - 1].deleted_count += p->keys;
     }
     const int rc = stored_edits_run(store, edits, count, until_ns);
     for (size_t i = 0; i < count; i++)

@@ -77,6 +77,38 @@ int delivery_drop_row(struct rows *rows, enum letter_kind kind, mesh_bytes name)
     return rows_drop(rows, STORE_ATTEMPT, letter_name(kind, name, space));
 }
 
+/* Whether the message of an attempt row is gone. That of an incoming post is known only if its mark is in memory. */
+static bool delivery_is_stale(const struct rows *rows, const struct store_row *row)
+{
+    struct letter_attempt attempt;
+    if (row->name.len == 0)
+        return false;
+    const mesh_bytes name = {(const char *)row->name.data + 1, row->name.len - 1};
+    switch (*(const char *)row->name.data) {
+    case LETTER_REMINDER:
+        return rows_find(rows, STORE_REMINDER, name) == NULL;
+    case LETTER_OUTGOING:
+        return rows_find(rows, STORE_POST, name) == NULL;
+    case LETTER_INCOMING:
+        return letter_decode_attempt(row->value, &attempt) == MESH_OK &&
+               posts_mark_of(rows, name).number >= attempt.subject;
+    default:
+        return false;
+    }
+}
+
+int delivery_drop_stale_rows(struct rows *rows)
+{
+    const struct store_row *next = rows_next(rows, STORE_ATTEMPT, NULL);
+    int rc = MESH_OK;
+    for (const struct store_row *row; rc == MESH_OK && (row = next) != NULL;) {
+        next = rows_next(rows, STORE_ATTEMPT, row);
+        if (delivery_is_stale(rows, row))
+            rc = rows_drop(rows, STORE_ATTEMPT, row->name);
+    }
+    return rc;
+}
+
 static int delivery_save_attempt(struct gate *g)
 {
     return delivery_put_named(gate_rows(g), g->delivery->name, &g->delivery->attempt);

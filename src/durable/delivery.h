@@ -100,6 +100,10 @@ bool delivery_read_row(const struct rows *rows, enum letter_kind kind, mesh_byte
 int delivery_put_row(struct rows *rows, enum letter_kind kind, mesh_bytes name, const struct letter_attempt *attempt);
 int delivery_drop_row(struct rows *rows, enum letter_kind kind, mesh_bytes name);
 
+/* Deletes the attempt rows of messages that an earlier release has completed, in rows that were just loaded. rows may
+ * be NULL. Errors: MESH_ENOMEM. */
+int delivery_drop_stale_rows(struct rows *rows);
+
 /* Whether the handler of the reminder with this name is running. */
 bool delivery_handles_reminder(const struct gate *g, mesh_bytes name);
 

@@ -1,6 +1,7 @@
 /* Loading a durable process from the store, and the limit on concurrent loads. Runs on the process's coroutine. */
 #include "base/half_quota.h"
 #include "base/limits.h"
+#include "durable/delivery.h"
 #include "durable/durable.h"
 #include "durable/gate.h"
 #include "durable/posts.h"
@@ -168,6 +169,7 @@ int durable_load(struct coroutine *c, mesh_buf *state)
     if (rc != MESH_OK)
         return rc;
     g->retries_letters = rows_count(g->rows, STORE_DEAD_LETTER) > 0;
+    (void)delivery_drop_stale_rows(g->rows); /* without memory: at the next load */
     posts_resume(c->worker, c);
     const bool found = q.version.count > 0 && state->len > 0;
     gate_set_loaded(g, q.version, found ? mesh_buf_bytes(state) : (mesh_bytes){0});

@@ -9,6 +9,7 @@
 #include "base/clock.h"
 #include "base/random.h"
 #include "base/wait.h"
+#include "durable/delivery.h"
 #include "durable/durable.h"
 #include "durable/letter_edits.h"
 #include "durable/rows.h"
@@ -72,12 +73,22 @@ static void stored_on_row(void *context, const struct store_row *row)
         load->rc = rows_add_loaded(load->rows, row);
 }
 
+static bool stored_forgets(const struct stored_edit *edit)
+{
+    return edit->letters.len == 0 && !edit->keeps_state;
+}
+
 static int stored_apply(const struct stored_edit *edit, struct rows *rows)
 {
-    int rc = edit->letters.len > 0 ? letter_edits_apply(rows, edit->letters, edit->result) : durable_forget_rows(rows);
-    for (size_t i = 0; i < edit->key_count && rc == MESH_OK; i++) {
-        const mesh_bytes name = edit->keys[i].row.name;
-        rc = (rows_find(rows, STORE_KEY, name) != NULL ? rows_drop : rows_drop_uncached)(rows, STORE_KEY, name);
+    int rc = delivery_drop_stale_rows(rows);
+    if (rc == MESH_OK && edit->letters.len > 0)
+        rc = letter_edits_apply(rows, edit->letters, edit->result);
+    if (rc == MESH_OK && stored_forgets(edit))
+        rc = durable_forget_rows(rows);
+    for (size_t i = 0; i < edit->deleted_count && rc == MESH_OK; i++) {
+        const struct store_row *row = &edit->deleted[i].row;
+        rc = (rows_find(rows, row->part, row->name) != NULL ? rows_drop : rows_drop_uncached)(rows, row->part,
+                                                                                              row->name);
     }
     return rc;
 }
@@ -95,7 +106,7 @@ static int stored_prepare(struct store *store, struct stored_edit *edit, struct 
     rc = rc == MESH_OK ? load.rc : rc;
     rc = rc == MESH_OK ? stored_apply(edit, s->rows) : rc;
     edit->had_state = load.has_state;
-    const bool deletes_state = load.has_state && edit->letters.len == 0;
+    const bool deletes_state = load.has_state && stored_forgets(edit);
     if (rc != MESH_OK || save->expected.count == 0 || (!deletes_state && !rows_are_changed(s->rows)))
         return rc;
     uint8_t *to = s->names = must_calloc(edit->of.capability.len + edit->of.module.len + edit->of.id.len + 1, 1);

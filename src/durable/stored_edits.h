@@ -15,11 +15,13 @@
 
 struct stored_edit {
     struct store_id of;
-    /* A valid edit of letters (letter_edits.h), and its result. Without one (len 0), the process is forgotten. */
+    /* A valid edit of letters (letter_edits.h), and its result. Without one (len 0), the process is forgotten, unless
+     * keeps_state is set. */
     mesh_term letters;
     mesh_buf *result;
-    const struct store_entry *keys; /* idempotency keys to delete as well */
-    size_t key_count;
+    bool keeps_state;
+    const struct store_entry *deleted; /* rows to delete as well, by part and name */
+    size_t deleted_count;
     bool had_state; /* set by stored_edits_run */
 };
 

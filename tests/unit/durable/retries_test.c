@@ -11,6 +11,7 @@
 #include "base/bytes.h"
 #include "base/clock.h"
 #include "durable/letter_rows.h"
+#include "durable/stored_edits.h"
 #include "node/node.h"
 #include "runtime/classes.h"
 #include "runtime/coroutine.h"
@@ -618,6 +619,43 @@ static const char *call_once(const char *id, const char *key)
     return printed;
 }
 
+/* Deletes the reminder of "x" as an earlier release completes it: without its attempt row. */
+static void complete_reminder_as_an_earlier_release(void)
+{
+    call("x", "{:remind, :r, 500, 0, :bad}");
+    mesh_test_advance(1000);
+    const struct stored s = stored("x");
+    const struct store_row row = {.part = STORE_REMINDER, .name = mesh_str("r")};
+    struct store_save save = {.of = id_of("x"),
+                              .expected = s.version,
+                              .version = {s.version.count + 1, 1},
+                              .rows = &row,
+                              .row_count = 1,
+                              .done = on_saved};
+    mesh_test_crash(t.node);
+    store_put(t.store, &save);
+    mesh_test_settle();
+    start_node();
+    assert_int_equal(stored("x").count[STORE_REMINDER], 0);
+    assert_int_equal(stored("x").count[STORE_ATTEMPT], 1);
+}
+
+static void an_attempt_does_not_outlive_its_reminder(void **state)
+{
+    (void)state;
+    start_node();
+    complete_reminder_as_an_earlier_release();
+    assert_string_equal(call("x", "nil"), "0");
+    assert_int_equal(stored("x").count[STORE_ATTEMPT], 0);
+    complete_reminder_as_an_earlier_release();
+    call("x", ":forget");
+    assert_int_equal(stored("x").count[STORE_ATTEMPT], 0);
+    complete_reminder_as_an_earlier_release();
+    struct stored_edit forget = {.of = id_of("x")};
+    assert_int_equal(stored_edits_run(t.store, &forget, 1, UINT64_MAX), MESH_OK);
+    assert_int_equal(stored("x").count[STORE_ATTEMPT], 0);
+}
+
 static void keys_do_not_revive_a_forgotten_process(void **state)
 {
     (void)state;
@@ -833,6 +871,7 @@ int main(void)
         BOTH_STORES(a_failing_return_becomes_a_dead_letter_that_can_be_retried),
         BOTH_STORES(a_retry_without_handle_info_keeps_the_dead_letter),
         BOTH_STORES(a_waiting_post_is_reported_and_is_no_failed_call),
+        BOTH_STORES(an_attempt_does_not_outlive_its_reminder),
         BOTH_STORES(keys_do_not_revive_a_forgotten_process),
         BOTH_STORES(posts_do_not_revive_a_forgotten_sender),
         BOTH_STORES(its_pid_does_not_revive_a_forgotten_sender),
