@@ -60,6 +60,27 @@ MESH_API int mesh_store_open_existing(const char *where, mesh_store **store, mes
  * Errors: MESH_EINVAL (NULL, or an invalid address), MESH_ENOMEM. */
 MESH_API int mesh_store_check_address(const char *where, mesh_buf *shown, mesh_reason *why);
 
+/* The request and the result of mesh_store_reclaim. Set size to sizeof(mesh_reclaim). */
+typedef struct mesh_reclaim {
+    size_t size;
+    const char *capability, *module; /* of the senders */
+    bool deletes;                    /* false: only count */
+    /* Also delete the senders' own records. If such an id posts again, its attempt keys repeat, and a receiver in
+     * another store takes its posts for duplicates. */
+    bool ids_are_retired;
+    uint64_t marks;   /* receives the number of marks */
+    uint64_t senders; /* receives the number of senders that have a record */
+} mesh_reclaim;
+
+/* Deletes the marks with which receivers detect duplicate posts, for the forgotten senders of a module that have no
+ * undelivered post. Reads the whole store, and blocks. Every node of the store must have ended, even one that is frozen
+ * or cut off: it could resend a post, which would be handled twice. After a failure, the call can be repeated.
+ * where: as for mesh_store_open_existing.
+ * why: may be NULL; receives an explanation of a failure, or "".
+ * Errors: those of mesh_store_open_existing, MESH_ESTUCK (a node is connected, or a pooler hides that), MESH_ETIMEOUT,
+ * MESH_ELOST, MESH_ENOTSAVED, MESH_ENOMEM. */
+MESH_API int mesh_store_reclaim(const char *where, mesh_reclaim *reclaim, mesh_reason *why);
+
 /* Inspects or repairs a store without a node and without the modules. Blocks; one thread at a time. Each change is a
  * versioned save, so nodes may be running on a PostgreSQL store. They notice it with the process's next message, or
  * within 30 s if it has work due.

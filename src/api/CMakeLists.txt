@@ -15,6 +15,7 @@ mesh_sources(
     plugin.c
     process.c
     quarantine.c
+    reclaim.c
     stats.c
     store.c
     supervisor.c

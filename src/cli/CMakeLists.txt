@@ -42,6 +42,7 @@ add_library(mesh_cli STATIC
     commands/new.c
     commands/nodes.c
     commands/ps.c
+    commands/reclaim.c
     commands/rescue.c
     commands/ring.c
     commands/run.c

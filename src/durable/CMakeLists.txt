@@ -23,6 +23,7 @@ mesh_sources(
     posts_marks.c
     posts_queues.c
     posts_receive.c
+    posts_reclaim.c
     posts_rows.c
     reminders.c
     retry.c

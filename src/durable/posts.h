@@ -4,7 +4,8 @@
  * receiver saves a mark, the highest number from that sender, with the step that handles the post. Three rules keep
  * this correct despite stale owners, lost acknowledgements and delayed duplicates:
  *
- * - A sender's numbers never restart, even after mesh_forget: the last one is in a row that is never deleted.
+ * - A sender's numbers never restart, even after mesh_forget: the last one is in a row that only
+ *   posts_reclaim.h deletes.
  * - Posts to one receiver are sent in order, each after the previous one is acknowledged. So a number up to the mark is
  *   always a duplicate, never an overtaken post.
  * - A post is given up or taken back only by the receiver recording it as refused. Later posts to that receiver

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/alloc.h"
+#include "store/address.h"
 #include "store/front.h"
 
 struct scan_visitor {
@@ -49,7 +50,10 @@ int store_open_for_transfer(const char *where, bool existing, struct store **sto
     static const char parameter[] = "application_name=" STORE_TRANSFER_NAME;
     const size_t len = strlen(where), size = len + 1 + sizeof parameter;
     char *named = must_calloc(1, size);
-    if (strstr(where, "://") == NULL)
+    const enum address_kind kind = address_classify(where, why);
+    if (kind == ADDRESS_KEYWORDS)
+        snprintf(named, size, "%s %s", where, parameter);
+    else if (kind != ADDRESS_URL)
         snprintf(named, size, "%s", where);
     else if (where[len - 1] == '?' || where[len - 1] == '&')
         snprintf(named, size, "%s%s", where, parameter);

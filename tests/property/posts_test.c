@@ -1,6 +1,7 @@
 /* Property test of exactly-once posts. A ring of accounts pay each other under every fault of testbed.h; handlers
  * also fail or ask for retries, and accounts are closed. At the end each payment is in one account or dead letter. An
- * account records the payments that it has received, and forwards that record with its balance when it is closed. */
+ * account records the payments that it has received, and forwards that record with its balance when it is closed.
+ * Now and then all nodes die, and the rows of closed accounts are reclaimed; their ids are then used again. */
 #include "unit/check.h"
 
 #include <string.h>
@@ -9,6 +10,7 @@
 #include <mesh_test.h>
 
 #include "durable/letter_rows.h"
+#include "durable/posts_reclaim.h"
 #include "node/node.h"
 #include "property/testbed.h"
 #include "runtime/quarantine.h"
@@ -17,6 +19,7 @@ enum { SEEDS = 10, IDS = 5, OPS = 200, FUNDS = 1000, STEPS = 150, CALL_MS = 3000
 
 static uint32_t crash_in; /* a receiver crashes one time in so many; 0: never */
 static int returned, dead_letters;
+static uint64_t reclaimed_marks, reclaimed_numbers;
 
 /* ---- Accounts ---- */
 
@@ -160,6 +163,37 @@ static void close_one(void)
     mesh_result_release(&result);
 }
 
+static void reclaim(struct store *store)
+{
+    struct posts_reclaim_request r = {mesh_str("bank"), mesh_str("Account"), testbed_random(3) > 0, .deletes = true};
+    assert_int_equal(posts_reclaim(store, &r, &(mesh_reason){""}), MESH_OK);
+    reclaimed_marks += r.marks;
+    reclaimed_numbers += r.with_numbers ? r.numbers : 0;
+    const uint64_t numbers_left = r.with_numbers ? 0 : r.numbers;
+    r.deletes = false;
+    assert_int_equal(posts_reclaim(store, &r, &(mesh_reason){""}), MESH_OK);
+    assert_int_equal(r.marks, 0);
+    assert_int_equal(r.numbers, numbers_left);
+}
+
+/* The last post of each closed account may be unsent, handled but not acknowledged, or done. */
+static void close_and_reclaim(void)
+{
+    crash_in = 0;
+    testbed_heal(&testbed, testbed_random(8000));
+    for (int place = (int)testbed_random(IDS), left = IDS - 1; left > 0; left--, place++) {
+        const char id = (char)('a' + place % IDS);
+        const mesh_request r = {.module = "Account", .capability = "bank", .id = {&id, 1}, .timeout_ms = CALL_MS};
+        mesh_result result;
+        mesh_test_advance(testbed_random(4000));
+        testbed_random_node(&testbed)->fake.fail += (uint32_t)testbed_random(3);
+        (void)mesh_callf(testbed_random_node(&testbed)->node, &r, &result, ":close");
+        mesh_result_release(&result);
+    }
+    mesh_test_advance(testbed_random(20));
+    testbed_restart_all(&testbed, reclaim);
+}
+
 static void break_something(void)
 {
     switch (testbed_random(11)) {
@@ -241,6 +275,8 @@ static void play(uint64_t seed)
         mesh_result_release(&result);
     }
     for (int i = 0; i < STEPS; i++) {
+        if (seed % 2 == 0 && i % (STEPS / 3) == STEPS / 6)
+            close_and_reclaim();
         if (testbed_random(10) < 6)
             pay();
         else if (testbed_random(2) == 0)
@@ -263,6 +299,8 @@ static void no_payment_is_lost_or_duplicated(void **state)
     print_message("%d paid, %d refused, %d unknown, %d came back, %d dead letters\n", (int)fates[FATE_DONE],
                   (int)fates[FATE_REFUSED], (int)fates[FATE_UNKNOWN], returned, dead_letters);
     assert_true(seeds == 1 || fates[FATE_DONE] > fates[FATE_UNKNOWN]); /* it was not all in vain */
+    print_message("%d marks and %d numbers reclaimed\n", (int)reclaimed_marks, (int)reclaimed_numbers);
+    assert_true(seeds < SEEDS || (reclaimed_marks > 0 && reclaimed_numbers > 0));
     assert_true(seeds < SEEDS || (returned > 0 && dead_letters > 0));
 }
 

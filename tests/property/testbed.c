@@ -138,6 +138,31 @@ void testbed_kill(struct testbed *b, struct testbed_node *some)
     some->node = NULL;
 }
 
+void testbed_restart_all(struct testbed *b, void (*meanwhile)(struct store *store))
+{
+    if (b->started + LIVING > TESTBED_NODES_MAX)
+        return;
+    for (struct testbed_node *one = b->members; one < b->members + b->started; one++)
+        one->fake.dead = true;
+    for (struct testbed_node *one = b->members; one < b->members + b->started; one++) {
+        mesh_node *node = one->node;
+        one->fake.late = 0;
+        one->node = NULL;
+        if (node != NULL)
+            mesh_test_crash(node);
+    }
+    struct fake tool;
+    fake_init(&tool);
+    tool.at = &b->states;
+    struct store *store = fake_open(&tool, true);
+    meanwhile(store);
+    store_close(store, 0);
+    fake_fini(&tool);
+    while (living(b) < LIVING)
+        start(b);
+    mesh_test_advance(FOUND_MS);
+}
+
 void testbed_lose_store(struct testbed *b, uint64_t ms)
 {
     b->states.away_until_ns = clock_now_ns() + ms * MS; /* for nodes that start meanwhile */

@@ -59,6 +59,9 @@ void testbed_replace(struct testbed *b);
 /* Kills a node, unless it is the last or none could replace it. */
 void testbed_kill(struct testbed *b, struct testbed_node *some);
 
+/* Kills all nodes at once, calls `meanwhile` with the store, and starts others. Does nothing if too few are left. */
+void testbed_restart_all(struct testbed *b, void (*meanwhile)(struct store *store));
+
 /* Steps the wall clock of a node, to at most an hour from the true time. */
 void testbed_step_clock(const struct testbed_node *one);
 

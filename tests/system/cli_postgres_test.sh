@@ -1,7 +1,7 @@
 #!/bin/sh
 # shellcheck disable=SC1091,SC2154 # lib.sh and postgres.sh, which set program, dir and postgres_url
 # Tests two nodes that store accounts in one PostgreSQL database. After one is killed, the other has every acknowledged
-# balance, and transfers that were in flight arrive exactly once.
+# balance, and transfers that were in flight arrive exactly once. Then mesh reclaim.
 #   cli_postgres_test.sh MESH MODULE    MODULE: the account of examples/bank
 # Exits with 77 if PostgreSQL is not installed.
 . "$(dirname "$0")/lib.sh"
@@ -34,6 +34,7 @@ call() { "$program" call accounts Account "$2" "$3" --cookie mesh --node "$1@127
 balance_is() { [ "$(call a "$1" :balance)" = "$2" ]; }
 
 start a
+node_a=$pid
 start b
 node_b=$pid
 await grep -q 'is ready' "$dir/a.out"
@@ -52,3 +53,23 @@ kill -KILL "$node_b"
 for id in 1 2 3 4 5 6 7 8; do
     await balance_is "$id" $((100 + id))
 done
+
+# What a forgotten sender leaves is reclaimed only while no node runs, and its id can post again.
+no_letters() { [ "$("$program" letters --all --json --cookie mesh --node a@127.0.0.1)" = '[]' ]; }
+reclaims() { "$program" reclaim "$postgres_url" accounts Account --retired-ids --yes >"$dir/out" 2>"$dir/err"; }
+await no_letters
+run 0 "$program" forget accounts Account 1 --cookie mesh --node a@127.0.0.1
+run 1 "$program" reclaim "$postgres_url" accounts Account
+has '^marks kept: 1; forgotten senders kept: 1$'
+if reclaims; then fail "rows are reclaimed beside a node"; fi
+grep -q 'stop them all first' "$dir/err" || fail "no reason for the refusal"
+kill "$node_a"
+wait "$node_a"
+await reclaims
+has '^marks deleted: 1; forgotten senders deleted: 1$'
+start a
+start b
+await balance_is 2 102
+run 0 call a 1 '{:deposit, 5}'
+run 0 call a 1 '{:transfer, "2", 5}'
+await balance_is 2 107

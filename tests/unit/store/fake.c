@@ -6,6 +6,7 @@
 #include <time.h>
 
 #include "base/alloc.h"
+#include "base/array.h"
 #include "base/clock.h"
 #include "base/wait.h"
 #include "store/engine.h"
@@ -350,6 +351,49 @@ static int fake_list_ids(void *context, const struct store_ids_query *query, sto
     return MESH_OK;
 }
 
+static int fake_compare_scanned(const void *one, const void *other)
+{
+    const struct store_scanned *a = one, *b = other;
+    const int order = fake_compare_ids(&a->of, &b->of);
+    return order != 0                   ? order
+           : a->row.part != b->row.part ? a->row.part - b->row.part
+                                        : fake_compare(a->row.name, b->row.name);
+}
+
+/* Copies the rows first, because `visit` may save. Supports no list of processes. */
+static int fake_scan(void *context, const struct store_scan_query *query, store_scan_fn visit, void *visit_context,
+                     mesh_reason *why)
+{
+    (void)why;
+    struct fake *f = context;
+    struct store_scanned *all = NULL;
+    size_t count = 0, capacity = 0;
+    assert_null(query->listed);
+    pthread_mutex_lock(&f->lock);
+    for (struct fake_state *s = *fake_states(f); s != NULL; s = s->next) {
+        const struct fake_row no_state = {.next = s->rows, .row.part = STORE_STATE};
+        const struct fake_row *row = *fake_find_row(s, STORE_STATE, (mesh_bytes){0}) != NULL ? s->rows : &no_state;
+        for (; row != NULL && s->version.count > 0 && store_id_matches(&s->of, &query->like); row = row->next) {
+            const mesh_bytes value = row != &no_state ? fake_keep(row->row.value) : (mesh_bytes){0};
+            if (count == capacity)
+                ARRAY_MUST_GROW(all, capacity, 16);
+            all[count++] = (struct store_scanned){
+                s->of, 0, s->version, {row->row.part, fake_keep(row->row.name), value, row->row.due_ms}};
+        }
+    }
+    pthread_mutex_unlock(&f->lock);
+    if (count > 0)
+        qsort(all, count, sizeof *all, fake_compare_scanned);
+    int rc = MESH_OK;
+    for (size_t i = 0; i < count; i++) {
+        rc = rc == MESH_OK ? visit(visit_context, &all[i]) : rc;
+        fake_free_bytes(all[i].row.name);
+        fake_free_bytes(all[i].row.value);
+    }
+    free(all);
+    return rc;
+}
+
 static int fake_begin(const char *where, void **context, mesh_reason *why)
 {
     (void)why;
@@ -379,7 +423,8 @@ struct store *fake_open(struct fake *f, bool shared)
 #define FAKE_ENGINE                                                                                                    \
     .open = fake_begin, .bind = fake_bind, .close = fake_end, .commit = fake_commit, .load = fake_load,                \
     .find = fake_find_one, .list_expired = fake_list_expired, .measure_keys = fake_measure_keys,                       \
-    .list_capabilities = fake_list_capabilities, .list_due = fake_list_due, .list_ids = fake_list_ids
+    .list_capabilities = fake_list_capabilities, .list_due = fake_list_due, .list_ids = fake_list_ids,                 \
+    .scan = fake_scan
 #define FAKE_SHARED .shared = true, .describe = fake_describe, .digest_keys = fake_digest_keys, FAKE_ENGINE
     static const struct store_engine one = {FAKE_ENGINE}, many = {FAKE_SHARED},
                                      database = {.is_database = true, FAKE_SHARED};
