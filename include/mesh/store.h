@@ -51,12 +51,14 @@ MESH_API int mesh_store_close(mesh_store *store);
  * pg_dump exists), MESH_ESYSTEM (no file was created). */
 MESH_API int mesh_store_copy(const mesh_store *store, const char *to, mesh_reason *why);
 
-/* Copies all intact data from the corrupt SQLite store at the path `from` into a new store at `to`. The source is not
- * modified and must not be open. If a process's newest state is corrupt, the previous one is used if it exists. Blocks.
+/* Copies all intact data from the SQLite store at the path `from`, which is corrupt or lacks matching files, into a new
+ * store at `to` with the same permissions. The source is not modified. If a process's newest state is corrupt, the
+ * previous one is used if it exists. Blocks.
  * whole: may be NULL; receives the number of intact states and commits.
- * damaged: may be NULL; receives the number of corrupt ones.
- * why: may be NULL; receives an explanation if the rescue fails.
- * Errors: MESH_EINVAL (NULL, the source does not exist, or the destination does), MESH_ESYSTEM. */
+ * damaged: may be NULL; receives the number of corrupt ones, at least one for each unreadable page or for a missing,
+ * stale or foreign file. It is 0 only if nothing was lost.
+ * why: may be NULL; receives an explanation if the rescue fails. Otherwise it names a file that does not fit, or is "".
+ * Errors: MESH_EINVAL (NULL, the source does not exist, or the destination does), MESH_ESYSTEM (also: it is open). */
 MESH_API int mesh_store_rescue(const char *from, const char *to, uint64_t *whole, uint64_t *damaged, mesh_reason *why);
 
 /* The health and counters of a store, since it was opened. Set size to sizeof(mesh_store_stats). */

@@ -1,6 +1,7 @@
 # One file a line.
 mesh_sources(
     address.c
+    btree.c
     directory.c
     file.c
     file_commit.c
@@ -10,6 +11,9 @@ mesh_sources(
     file_load.c
     file_rows.c
     file_scan.c
+    file_set.c
+    file_verify.c
+    image.c
     journal.c
     version_cache.c
     loaded.c
@@ -37,6 +41,7 @@ mesh_sources(
     record.c
     rescue.c
     scan.c
+    salvage.c
     sqlite.c
     states.c
     states_keys.c

@@ -28,13 +28,35 @@ int directory_sync(const char *path, mesh_reason *why)
     return error;
 }
 
-int directory_create_file(const char *path, mesh_reason *why)
+/* Without the right group, the permissions for it would go to other users. */
+static void directory_copy_owner(int fd, const struct stat *like)
 {
-    const int fd = open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0600); /* SQLite later copies the database's mode */
+    struct stat s;
+    if (fchown(fd, like->st_uid, like->st_gid) != 0 && fchown(fd, (uid_t)-1, like->st_gid) != 0 && fstat(fd, &s) == 0)
+        fchmod(fd, (s.st_mode & 0606) | (s.st_mode & s.st_mode << 3 & 0060));
+}
+
+/* An existing file is not opened, because closing it would drop this program's locks on it. */
+int directory_create_file(const char *path, const struct stat *like, mesh_reason *why)
+{
+    const int fd =
+        open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600 | (like != NULL ? like->st_mode & 0066 : 0));
+    if (fd < 0 && errno == EEXIST)
+        return MESH_OK;
     if (fd < 0)
-        return store_explain(why, "%s cannot be created: %s", path, strerror(errno));
+        return store_explain(why, "%s cannot be created: %s: check that its directory exists and is writable", path,
+                             strerror(errno));
+    if (like != NULL)
+        directory_copy_owner(fd, like);
     close(fd);
-    return directory_sync(path, why);
+    return MESH_OK;
+}
+
+void directory_restrict_file(const char *path, const struct stat *like)
+{
+    struct stat s;
+    if (stat(path, &s) == 0 && (s.st_mode & ~like->st_mode & 0077) != 0)
+        chmod(path, s.st_mode & (like->st_mode | 0700) & 0777);
 }
 
 /* Removes the log files that SQLite would replay into a database of this name. Returns whether there were any. */
@@ -56,15 +78,20 @@ void directory_remove_database(const char *path)
     directory_remove_logs(path);
 }
 
-/* Renames without replacing. Tries both methods: NFS lacks RENAME_NOREPLACE, and FAT lacks hard links. */
+/* Renames without replacing. NFS lacks RENAME_NOREPLACE, FAT lacks hard links, and some FUSE file systems lack both. */
 static bool directory_rename(const char *from, const char *to)
 {
     if (renameat2(AT_FDCWD, from, AT_FDCWD, to, RENAME_NOREPLACE) == 0)
         return true;
-    if (errno == EEXIST || link(from, to) != 0)
-        return false;
-    unlink(from);
-    return true;
+    if (errno != EEXIST && link(from, to) == 0) {
+        unlink(from);
+        return true;
+    }
+    struct stat s;
+    if (errno != EEXIST && lstat(to, &s) != 0)
+        return rename(from, to) == 0;
+    errno = EEXIST;
+    return false;
 }
 
 int directory_publish_database(const char *from, const char *to, mesh_reason *why)

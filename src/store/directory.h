@@ -3,13 +3,19 @@
 #ifndef STORE_DIRECTORY_H
 #define STORE_DIRECTORY_H
 
+#include <sys/stat.h>
+
 #include <mesh/error.h>
 
 /* Syncs the directory that contains `path`. May return MESH_ESYSTEM. */
 int directory_sync(const char *path, mesh_reason *why);
 
-/* Creates an empty file unless it exists, and syncs its directory. May return MESH_ESYSTEM. */
-int directory_create_file(const char *path, mesh_reason *why);
+/* Creates an empty file unless it exists. It gets the permissions of `like`, less the umask, and its owner and group as
+ * far as this program may set them. If `like` is NULL, it is private. Does not sync. May return MESH_ESYSTEM. */
+int directory_create_file(const char *path, const struct stat *like, mesh_reason *why);
+
+/* Takes from a file the permissions for group and others that `like` lacks, if it exists and this program may. */
+void directory_restrict_file(const char *path, const struct stat *like);
 
 /* Removes a database and its SQLite side files, if they exist. */
 void directory_remove_database(const char *path);

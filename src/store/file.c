@@ -12,7 +12,10 @@
  *    store           one row:
  *      id            a random number
  *      merged        number of the last merged commit; it starts at random, so that two stores' journals differ
- *      open          1: the journal may have unmerged commits
+ *      open          not 0: the journal may have unmerged commits; 2 if the last program wrote stamps, otherwise 1
+ *      run           a random number of the last program that opened the store
+ *      stamp         a random number, new with every transaction
+ *      parent        stamp + merged before that transaction
  *    states          the rows of all processes:
  *      capability, module, id, part, name   the key, as in struct store_id and struct store_row
  *      count, life   the process's version in its state row (part 0, empty name), which always exists; otherwise 0
@@ -21,18 +24,26 @@
  *      sum           checksum of the other columns (states_checksum)
  *
  *  bank.db.journal   application_id "MesJ", user_version 2
- *    store           one row: id, as above
+ *    store           one row, which changes at each start and with the first commit of each -wal file:
+ *      id, merged    the table's at that time
+ *      next_run      the run that the table is about to get, until the first commit of that run; otherwise 0
+ *      run, stamp, parent   as above
  *    commits         n, consecutive commit numbers; saves, encoded as in record.h
  *
  * Every page also has a checksum (vfs.h). Format 1 had no due rows, and is upgraded on open. A new format takes the
  * next number, and must read this one.
  *
+ * Runs tie the two databases together, and stamps tie each to its -wal file (file_set.h). Their columns are added on
+ * open. Earlier versions of Mesh ignore them, so they need no format of their own.
+ *
  * Opening follows this order, so that a crash at any step leaves a store that opens:
  *
- * 1. Lock the journal. For a new one, this writes a page without tables.
- * 2. Create the table if necessary, in one transaction.
- * 3. Create the journal's tables with the table's id, likewise. From now on the journal requires the table.
- * 4. Set `open`. From now on the table requires the journal.
+ * 1. Verify that the files belong together, without changing any.
+ * 2. Lock the journal. For a new one, this writes a page without tables.
+ * 3. Create the table if necessary, in one transaction.
+ * 4. Create the journal's tables with the table's id, likewise. From now on the journal requires the table.
+ * 5. Set the journal's `next_run`. It now matches the table both before and after the next step.
+ * 6. Set the table's `run` and `open`, and checkpoint. From now on the table requires the journal.
  *
  * Each database is synced once it has its tables, even if they already existed. A killed program's unsynced commits are
  * still readable from the page cache; without the sync, replies and journal trimming would depend on them. */
@@ -49,7 +60,9 @@
 #include "base/clock.h"
 #include "base/random.h"
 #include "base/wait.h"
+#include "store/directory.h"
 #include "store/engine.h"
+#include "store/file_set.h"
 #include "store/record.h"
 #include "store/sqlite.h"
 
@@ -88,8 +101,7 @@ static bool file_resolve_new(const char *name, char path[PATH_MAX])
     return snprintf(path, PATH_MAX, "%s/%s", found, last) < PATH_MAX;
 }
 
-/* Resolves symbolic links, so that a file has only one journal name. The file need not exist. */
-static int file_resolve(const char *where, char path[PATH_MAX], mesh_reason *why)
+int file_resolve(const char *where, char path[PATH_MAX], mesh_reason *why)
 {
     char name[PATH_MAX];
     struct stat s;
@@ -120,44 +132,36 @@ static int file_resolve(const char *where, char path[PATH_MAX], mesh_reason *why
     return MESH_EINVAL;
 }
 
-static bool file_exists(const char *path)
+/* Refuses files that do not belong together. Sets *marked_open if the table's main file has the `open` flag. */
+static int file_inspect(const char *path, bool *marked_open, mesh_reason *why)
 {
-    struct stat s;
-    return stat(path, &s) == 0 && s.st_size > 0;
-}
-
-static int file_report_missing_table(const char *path, const char *journal, mesh_reason *why)
-{
-    return store_explain(why, "%s is missing, but its journal %s exists: restore the file, or remove the journal", path,
-                         journal);
-}
-
-static int file_report_missing_journal(const char *path, const char *missing, mesh_reason *why)
-{
-    return store_explain(
-        why,
-        "%s was not closed cleanly, and %s is missing: restore it, or run `mesh rescue` to create a store without it",
-        path, missing);
-}
-
-/* Rejects a store that has lost a file, before opening the journal would create an empty replacement. A journal that is
- * not in WAL mode may be half created, which file_open_table decides. */
-static int file_require_both(struct file *f, const char *path, const char *journal, mesh_reason *why)
-{
-    char wal[PATH_MAX + 24];
-    snprintf(wal, sizeof wal, "%s-wal", journal);
-    const bool has_journal = file_exists(journal), needs_wal = has_journal && sqlite_uses_wal(journal);
-    if (!file_exists(path))
-        return needs_wal ? file_report_missing_table(path, journal, why) : MESH_OK;
-    if (has_journal && (!needs_wal || access(wal, F_OK) == 0))
-        return MESH_OK;
-    int error = states_open(&f->states, path, why);
+    struct file_set *set = NULL;
+    int error = file_set_open(path, &set, why);
     if (error)
         return error;
-    if (f->states.was_open)
-        error = file_report_missing_journal(path, has_journal ? wal : journal, why);
-    states_close(&f->states);
+    mesh_reason problem;
+    const char *remedy = file_set_verify(set, &problem);
+    if (remedy != NULL)
+        error = store_explain(why, "%s%s", problem.text, remedy);
+    *marked_open = set->table.in_main.open != 0;
+    file_set_close(set);
     return error;
+}
+
+/* All files hold states, so none may be more accessible than the table. SQLite sees to that for the side files that it
+ * creates, but not for the journal, or after a chmod. */
+static int file_protect(const char *path, mesh_reason *why)
+{
+    static const char *const suffixes[] = {"-wal", "-shm", JOURNAL_SUFFIX "-wal", JOURNAL_SUFFIX};
+    char name[PATH_MAX + 16];
+    struct stat table;
+    if (stat(path, &table) != 0)
+        return MESH_OK;
+    for (size_t i = 0; i < sizeof suffixes / sizeof *suffixes; i++) {
+        snprintf(name, sizeof name, "%s%s", path, suffixes[i]);
+        directory_restrict_file(name, &table);
+    }
+    return directory_create_file(name, &table, why);
 }
 
 /* ---- Recovery ---- */
@@ -183,36 +187,64 @@ static int file_replay_commit(void *context, uint64_t number, mesh_bytes commit,
     return MESH_OK;
 }
 
-/* Opens the table and replays the journal, which is open and has the store id `store` (0 if it is new). */
-static int file_open_table(struct file *f, const char *path, uint64_t store, mesh_reason *why)
+/* Replays the journal, which has the store id `store`, or creates it if that is 0. The inspection cannot see into a
+ * database that needs a rollback, so the essentials are compared again. */
+static int file_replay(struct file *f, uint64_t store, mesh_reason *why)
 {
-    if (store != 0 && !file_exists(path))
-        return file_report_missing_table(path, f->journal.path, why);
-    int error = states_open(&f->states, path, why);
-    if (error)
-        return error;
-    if (store == 0)
-        error = f->states.was_open ? file_report_missing_journal(path, f->journal.path, why)
-                                   : journal_create(&f->journal, f->states.store, why);
-    if (error == MESH_OK && store != 0 && store != f->states.store)
-        error = store_explain(why, "%s is the journal of another store, not of %s: restore the matching journal",
-                              f->journal.path, path);
+    uint64_t last = 0;
     f->merged = f->states.merged;
     f->next = f->merged + 1;
-    uint64_t last = 0;
-    if (error == MESH_OK)
-        error = journal_last(&f->journal, &last, why);
-    if (error == MESH_OK && last != 0 && last < f->merged)
-        error = store_explain(why,
-                              "%s or its -wal file is older than %s, or belongs to another store: restore the matching "
-                              "files, or run `mesh rescue` to create a store without them",
-                              f->journal.path, path);
-    if (error == MESH_OK)
-        error = journal_read(&f->journal, f->merged, file_replay_commit, f, why);
-    if (error == MESH_OK)
-        error = states_set_open(&f->states, true, why);
+    if (store == 0 && !f->states.was_open)
+        return journal_create(&f->journal, &f->states, why);
+    const int error = store != 0 ? journal_last(&f->journal, &last, why) : MESH_OK;
     if (error)
-        states_close(&f->states);
+        return error;
+    if (store != f->states.store || (last != 0 && last < f->merged))
+        return store_explain(why,
+                             "%s is empty, stale or from another store: restore the journal of %s, or run `mesh "
+                             "rescue` to recover the intact data",
+                             f->journal.path, f->states.path);
+    return journal_read(&f->journal, f->merged, file_replay_commit, f, why);
+}
+
+/* Steps 5 and 6. Until `open` is in the main file, a copy of that file alone would pass for a closed store. */
+static int file_begin_run(struct file *f, mesh_reason *why)
+{
+    uint64_t run;
+    if (random_bytes(&run, sizeof run) != MESH_OK)
+        return store_explain(why, "%s: the system has no random numbers", f->states.path);
+    run = run >> 2 | UINT64_C(1) << 61;
+    int error = journal_announce_run(&f->journal, run, f->merged, why);
+    if (error == MESH_OK)
+        error = states_set_open(&f->states, run, why);
+    if (error)
+        return error;
+    journal_confirm_run(&f->journal);
+    const int rc = states_checkpoint(&f->states);
+    return rc == SQLITE_OK || rc == SQLITE_BUSY ? MESH_OK : sqlite_explain(f->states.db, f->states.path, why);
+}
+
+static int file_recover(struct file *f, const char *path, mesh_reason *why)
+{
+    uint64_t store = 0;
+    bool marked_open = false;
+    int error = file_inspect(path, &marked_open, why);
+    if (error == MESH_OK)
+        error = file_protect(path, why);
+    if (error == MESH_OK)
+        error = journal_open(&f->journal, path, &store, why);
+    if (error == MESH_OK)
+        error = states_open(&f->states, path, why);
+    if (error)
+        return error;
+    error = file_replay(f, store, why);
+    if (error == MESH_OK)
+        error = journal_start(&f->journal, &f->states, why);
+    /* After a crash the old run can continue, so that the store opens on a full disk. */
+    if (error == MESH_OK && file_begin_run(f, why) != MESH_OK && !(marked_open && f->states.was_open))
+        error = MESH_ESYSTEM;
+    if (error)
+        states_abandon(&f->states);
     return error;
 }
 
@@ -282,28 +314,20 @@ static struct file *file_create(void)
 
 static int file_open(const char *where, void **context, mesh_reason *why)
 {
-    char path[PATH_MAX], journal[PATH_MAX + 16];
+    char path[PATH_MAX];
     int error = sqlite_load(why);
     if (error == MESH_OK)
         error = file_resolve(where, path, why);
     if (error)
         return error;
-    snprintf(journal, sizeof journal, "%s" JOURNAL_SUFFIX, path);
     struct file *f = file_create();
-    uint64_t store = 0;
-    error = file_require_both(f, path, journal, why);
-    if (error == MESH_OK)
-        error = journal_open(&f->journal, path, &store, why);
-    if (error == MESH_OK)
-        error = file_open_table(f, path, store, why);
+    error = file_recover(f, path, why);
     if (error) {
         journal_close(&f->journal, false);
         file_free(f);
         return error;
     }
     assert(f->active->last == 0 || f->active->last + 1 == f->next);
-    journal_reset_wal(&f->journal);
-    states_checkpoint(&f->states);
     file_record_paths(f);
     file_begin_merge(f);
     *context = f;
@@ -325,7 +349,7 @@ static void file_close(void *context)
     struct file *f = context;
     mesh_reason why;
     /* If the final merge fails, the next open replays the journal. */
-    const bool clean = file_end_merge(f, &why) == MESH_OK && states_set_open(&f->states, false, &why) == MESH_OK;
+    const bool clean = file_end_merge(f, &why) == MESH_OK && states_set_closed(&f->states, &why) == MESH_OK;
     states_close(&f->states);
     journal_close(&f->journal, clean);
     file_free(f);

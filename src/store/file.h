@@ -44,6 +44,10 @@ struct file_pinned {
     struct recent_lists lists[2];
 };
 
+/* Resolves symbolic links, so that a file has only one journal name. The file need not exist. May return MESH_EINVAL.
+ */
+int file_resolve(const char *where, char path[PATH_MAX], mesh_reason *why);
+
 void file_pin(struct file *f, struct file_pinned *pinned);
 void file_unpin(struct file *f, struct file_pinned *pinned);
 

@@ -46,7 +46,7 @@ static int file_complete(const struct file *f, const struct file_pinned *h, cons
     if (error == MESH_OK && rest->last != 0)
         error = states_merge(&copy, rest, why);
     if (error == MESH_OK)
-        error = states_set_open(&copy, false, why);
+        error = states_set_closed(&copy, why);
     if (error == MESH_OK)
         error = states_flush(&copy, why);
     recent_free(rest);
@@ -63,9 +63,12 @@ int file_copy(void *context, const char *to, mesh_reason *why)
         return MESH_EINVAL;
     }
     directory_remove_database(part); /* left by an interrupted backup */
+    struct stat now;
     struct file_pinned pinned;
     file_pin(f, &pinned);
-    int error = states_copy(&f->states, part, why);
+    int error = directory_create_file(part, stat(f->states.path, &now) == 0 ? &now : &f->paths[0], why);
+    if (error == MESH_OK)
+        error = states_copy(&f->states, part, why);
     if (error == MESH_OK)
         error = file_complete(f, &pinned, part, why);
     file_unpin(f, &pinned);

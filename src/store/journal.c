@@ -1,37 +1,90 @@
-/* The file store's journal: appending, trimming and replaying commits. file.c describes the stored format. */
+/* The file store's journal: appending, trimming and replaying commits. file.c describes the stored format.
+ *
+ * After a crash, a missing -wal file has either been lost, or been checkpointed and removed by a program such as
+ * sqlite3. The checksum of the `store` row's page in the main file tells which: the -wal file is required if the page
+ * has one. Each -wal file has that page, and other programs write it without a checksum. While a -wal file begins anew
+ * it has no pages at all, so the checksum is removed until its first commit. That needs syncs only if the file is
+ * truncated. Otherwise it keeps a header, which is all that the next open requires of it. */
 #include "store/journal.h"
 
+#include <assert.h>
+#include <errno.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "store/engine.h"
 #include "store/sqlite.h"
+#include "store/states.h"
 #include "store/vfs.h"
 
 enum {
-    JOURNAL_APPLICATION = 0x4d65734a, /* "MesJ" */
-    JOURNAL_FORMAT = 2,
-    JOURNAL_TRIM_MAX = 4, /* maximum rows trimmed per commit: the journal shrinks, and no commit is slow */
+    JOURNAL_TRIM_MAX = 4,      /* maximum rows trimmed per commit: the journal shrinks, and no commit is slow */
+    JOURNAL_WAL_FRAMES = 1000, /* as SQLite's own checkpoint threshold */
 };
 
 /* Debian's SQLite defaults to secure_delete, which would zero each trimmed commit just before its space is reused. */
 #define JOURNAL_SETTINGS "PRAGMA locking_mode=EXCLUSIVE; PRAGMA synchronous=FULL; PRAGMA secure_delete=FAST;"
+
+int journal_report_open(const char *path, mesh_reason *why)
+{
+    return store_explain(why, "%.*s is already open: only one program at a time can use a file store",
+                         (int)(strlen(path) - strlen(JOURNAL_SUFFIX)), path);
+}
 
 /* Fills why from SQLite's last error, and closes the journal. */
 static int journal_fail(struct journal *j, mesh_reason *why)
 {
     const int code = sql.extended_errcode(j->db) & 0xff;
     if (code == SQLITE_BUSY || code == SQLITE_LOCKED)
-        store_explain(why, "%.*s is already open: only one program at a time can use a file store",
-                      (int)(strlen(j->path) - strlen(JOURNAL_SUFFIX)), j->path);
+        journal_report_open(j->path, why);
     else
         sqlite_explain(j->db, j->path, why);
     journal_close(j, false);
     return MESH_ESYSTEM;
 }
 
-/* SQLite's checkpoint threshold, after which it reuses the file: 1,000 pages with their headers. */
-size_t journal_preallocate_bytes = 32 + 1000 * (24 + VFS_PAGE_BYTES);
+int journal_checkpoint_frames = JOURNAL_WAL_FRAMES;
+size_t journal_preallocate_bytes = 32 + JOURNAL_WAL_FRAMES * (24 + VFS_PAGE_BYTES); /* with the headers */
+
+/* Returns an SQLite code. */
+static int journal_checkpoint(struct journal *j)
+{
+    int frames = 0, moved = 0;
+    const int rc = sql.wal_checkpoint_v2(j->db, NULL, SQLITE_CHECKPOINT_PASSIVE, &frames, &moved);
+    j->is_checkpointed = rc == SQLITE_OK && moved == frames;
+    return rc;
+}
+
+/* Replaces SQLite's automatic checkpoint, to learn when the -wal file begins anew. If it fails, the next commit repeats
+ * it. */
+static int journal_after_commit(void *context, sqlite3 *db, const char *name, int frames)
+{
+    (void)db;
+    (void)name;
+    if (frames >= journal_checkpoint_frames)
+        journal_checkpoint(context);
+    return SQLITE_OK;
+}
+
+/* Records whether the -wal file is required. */
+static int journal_require_wal(const struct journal *j, bool required, bool sync, mesh_reason *why)
+{
+    sqlite3_file *file = sqlite_main_file(j->db);
+    errno = 0;
+    int rc = vfs_set_checked(file, SQLITE_STORE_PAGE, required);
+    if (rc == SQLITE_OK && sync)
+        rc = file->pMethods->xSync(file, SQLITE_SYNC_NORMAL);
+    return rc == SQLITE_OK ? MESH_OK : sqlite_describe(j->path, rc, errno, sql.errstr(rc), why);
+}
+
+static int journal_empty_wal(struct journal *j, mesh_reason *why)
+{
+    if (journal_checkpoint(j) != SQLITE_OK)
+        return sqlite_explain(j->db, j->path, why);
+    assert(j->is_checkpointed); /* the lock excludes readers */
+    const int error = journal_require_wal(j, false, true, why);
+    return error || sqlite_empty_wal(j->db) == SQLITE_OK ? error : sqlite_explain(j->db, j->path, why);
+}
 
 /* Preallocates the -wal file with zeros, which SQLite ignores. On a full disk the file keeps its size. An earlier
  * truncation is synced first: if a power cut undid it, the zeros would land in the middle of old commits. */
@@ -51,17 +104,11 @@ static void journal_preallocate(const struct journal *j)
         wal->pMethods->xTruncate(wal, size);
 }
 
-/* Discards the frames of an interrupted commit. After those of a second one, they would look like damage (wal.h). */
-void journal_reset_wal(struct journal *j)
-{
-    sqlite_empty_wal(j->db);
-    journal_preallocate(j);
-}
-
 /* Syncs a journal whose tables exist, upgrades it from `format`, and prepares the statements. */
 static int journal_prepare(struct journal *j, uint32_t format, mesh_reason *why)
 {
-    if (sqlite_make_durable(j->db, j->path, why) != MESH_OK) {
+    if ((!sqlite_uses_wal(j->db) && journal_require_wal(j, false, true, why) != MESH_OK) ||
+        sqlite_make_durable(j->db, j->path, why) != MESH_OK) {
         journal_close(j, false);
         return MESH_ESYSTEM;
     }
@@ -88,8 +135,6 @@ int journal_open(struct journal *j, const char *path, uint64_t *store, mesh_reas
                              sqlite_run(j->db, JOURNAL_SETTINGS "BEGIN EXCLUSIVE; COMMIT") != SQLITE_OK ||
                              sqlite_query_number(j->db, "SELECT count(*) FROM sqlite_schema", &tables) != SQLITE_OK))
         return journal_fail(j, why);
-    if (error == MESH_OK)
-        error = sqlite_check_wal(j->path, why);
     if (error) {
         journal_close(j, false);
         return error;
@@ -101,16 +146,76 @@ int journal_open(struct journal *j, const char *path, uint64_t *store, mesh_reas
                                                                                   : journal_fail(j, why);
 }
 
-int journal_create(struct journal *j, uint64_t store, mesh_reason *why)
+int journal_create(struct journal *j, const struct states *table, mesh_reason *why)
 {
-    char schema[512];
+    char schema[640];
     snprintf(schema, sizeof schema,
              "BEGIN; PRAGMA application_id=%d; PRAGMA user_version=%d;"
-             "CREATE TABLE store(id INTEGER NOT NULL);"
+             "CREATE TABLE store(id INTEGER NOT NULL, merged INTEGER NOT NULL, next_run INTEGER NOT NULL,"
+             " run INTEGER NOT NULL, stamp INTEGER NOT NULL, parent INTEGER NOT NULL);"
              "CREATE TABLE commits(n INTEGER PRIMARY KEY, saves BLOB NOT NULL);"
-             "INSERT INTO store VALUES(%lld); COMMIT",
-             JOURNAL_APPLICATION, JOURNAL_FORMAT, (long long)store);
+             "INSERT INTO store VALUES(%lld, %lld, 0, %lld, " SQLITE_NEW_STAMP ", 0); COMMIT",
+             JOURNAL_APPLICATION, JOURNAL_FORMAT, (long long)table->store, (long long)table->merged,
+             (long long)table->run);
     return sqlite_run(j->db, schema) == SQLITE_OK ? journal_prepare(j, JOURNAL_FORMAT, why) : journal_fail(j, why);
+}
+
+/* Makes a new version of the `store` row. Returns an SQLite code. */
+static int journal_stamp(struct journal *j, uint64_t merged)
+{
+    sql.bind_int64(j->stamp, 1, (sqlite3_int64)merged);
+    sql.bind_int64(j->stamp, 2, (sqlite3_int64)j->run);
+    sql.bind_int64(j->stamp, 3, (sqlite3_int64)j->next_run);
+    return sqlite_finish(j->stamp);
+}
+
+/* Adds the first stamp to a journal of an earlier version, and moves it to the main file. */
+static int journal_add_stamps(struct journal *j, const struct states *table, mesh_reason *why)
+{
+    static const char columns[] = SQLITE_ADD_COLUMN("merged") SQLITE_ADD_COLUMN("next_run") SQLITE_ADD_STAMPS;
+    char statements[sizeof columns + 256];
+    snprintf(statements, sizeof statements,
+             "BEGIN; %s UPDATE store SET merged=%lld, run=%lld, " SQLITE_STAMP "; COMMIT", columns,
+             (long long)table->merged, (long long)table->run);
+    return sqlite_run(j->db, statements) == SQLITE_OK ? journal_empty_wal(j, why) : sqlite_explain(j->db, j->path, why);
+}
+
+/* Emptying the -wal file discards the frames of an interrupted commit. After those of a second one, they would look
+ * like damage (wal.h). If it fails, as on a full disk, it is repeated before the next write. */
+int journal_start(struct journal *j, const struct states *table, mesh_reason *why)
+{
+    bool has_stamps;
+    if (sqlite_has_stamps(j->db, &has_stamps) != SQLITE_OK)
+        return sqlite_explain(j->db, j->path, why);
+    j->failed = journal_empty_wal(j, why) != MESH_OK;
+    if (!has_stamps && (j->failed || journal_add_stamps(j, table, why) != MESH_OK))
+        return MESH_ESYSTEM;
+    journal_preallocate(j);
+    if (sqlite_prepare(j->db, "UPDATE store SET merged=?1, run=?2, next_run=?3, " SQLITE_STAMP, &j->stamp) != SQLITE_OK)
+        return sqlite_explain(j->db, j->path, why);
+    sql.wal_hook(j->db, journal_after_commit, j);
+    j->run = table->run;
+    return MESH_OK;
+}
+
+int journal_announce_run(struct journal *j, uint64_t run, uint64_t merged, mesh_reason *why)
+{
+    int error = j->failed ? journal_empty_wal(j, why) : MESH_OK;
+    j->next_run = run;
+    j->is_checkpointed = false;
+    if (error == MESH_OK && journal_stamp(j, merged) != SQLITE_OK)
+        error = sqlite_explain(j->db, j->path, why);
+    if (error == MESH_OK)
+        error = journal_require_wal(j, true, true, why);
+    j->failed = error != MESH_OK;
+    return error;
+}
+
+void journal_confirm_run(struct journal *j)
+{
+    j->run = j->next_run;
+    j->next_run = 0;
+    j->is_new_run = true;
 }
 
 void journal_close(struct journal *j, bool clean)
@@ -120,6 +225,7 @@ void journal_close(struct journal *j, bool clean)
     sql.db_config(j->db, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, !clean, NULL);
     sql.finalize(j->put);
     sql.finalize(j->drop);
+    sql.finalize(j->stamp);
     sql.close(j->db);
     j->db = NULL;
 }
@@ -147,19 +253,14 @@ int journal_read(struct journal *j, uint64_t after, journal_commit_fn commit, vo
     return error;
 }
 
-/* After a failed commit the -wal file's content on disk is unknown, because Linux marks pages clean when a sync fails.
- * So it is checkpointed and truncated before the next commit. Returns an SQLite code. */
-static int journal_recover_wal(struct journal *j)
-{
-    const int rc = j->failed ? sqlite_empty_wal(j->db) : SQLITE_OK;
-    j->failed = rc != SQLITE_OK;
-    return rc;
-}
-
 /* Appends a commit and trims old ones in one transaction. Returns an SQLite code. */
-static int journal_write(struct journal *j, uint64_t number, mesh_bytes commit, uint64_t drop_below)
+static int journal_write(struct journal *j, uint64_t number, mesh_bytes commit, uint64_t merged, uint64_t drop_below)
 {
-    int rc = drop_below > j->first ? sqlite_run(j->db, "BEGIN") : SQLITE_OK;
+    const bool stamps = j->is_new_run || j->is_checkpointed, has_parts = stamps || drop_below > j->first;
+    j->is_checkpointed = false;
+    int rc = has_parts ? sqlite_run(j->db, "BEGIN") : SQLITE_OK;
+    if (rc == SQLITE_OK && stamps)
+        rc = journal_stamp(j, merged);
     if (rc == SQLITE_OK && drop_below > j->first) {
         sql.bind_int64(j->drop, 1, (sqlite3_int64)drop_below);
         rc = sqlite_finish(j->drop);
@@ -170,20 +271,30 @@ static int journal_write(struct journal *j, uint64_t number, mesh_bytes commit, 
     }
     if (rc == SQLITE_OK)
         rc = sqlite_finish(j->put);
-    if (rc == SQLITE_OK && drop_below > j->first)
+    if (rc == SQLITE_OK && has_parts)
         rc = sqlite_run(j->db, "COMMIT");
     return rc;
 }
 
+/* After a failed commit the -wal file's content on disk is unknown, because Linux marks pages clean when a sync fails.
+ * So it is checkpointed and truncated before the next commit. */
 int journal_put(struct journal *j, uint64_t number, mesh_bytes commit, uint64_t merged, mesh_reason *why)
 {
     const uint64_t some = j->first + JOURNAL_TRIM_MAX, drop_below = merged < some ? merged : some;
-    if (journal_recover_wal(j) != SQLITE_OK || journal_write(j, number, commit, drop_below) != SQLITE_OK) {
-        j->failed = true;
-        sqlite_explain(j->db, j->path, why);
+    const bool begins_wal = j->failed || j->is_checkpointed;
+    int error = j->failed    ? journal_empty_wal(j, why)
+                : begins_wal ? journal_require_wal(j, false, false, why)
+                             : MESH_OK;
+    if (error == MESH_OK && journal_write(j, number, commit, merged, drop_below) != SQLITE_OK) {
+        error = sqlite_explain(j->db, j->path, why);
         sqlite_run(j->db, "ROLLBACK"); /* fails harmlessly if SQLite has rolled back */
-        return MESH_ESYSTEM;
     }
+    if (error == MESH_OK && begins_wal)
+        error = journal_require_wal(j, true, j->failed, why);
+    j->failed = error != MESH_OK;
+    if (error)
+        return error;
+    j->is_new_run = false;
     if (j->first == 0)
         j->first = number;
     if (drop_below > j->first)

@@ -13,28 +13,47 @@
 
 #define JOURNAL_SUFFIX ".journal" /* appended to the store's path */
 
+enum {
+    JOURNAL_APPLICATION = 0x4d65734a, /* "MesJ" */
+    JOURNAL_FORMAT = 2,
+};
+
 struct sqlite3;
 struct sqlite3_stmt;
+struct states;
 
 struct journal {
     struct sqlite3 *db;
-    struct sqlite3_stmt *put, *drop;
-    uint64_t first; /* number of the oldest row; 0 if there is none */
-    bool failed;    /* a commit has failed since the -wal file was last emptied */
+    struct sqlite3_stmt *put, *drop, *stamp;
+    uint64_t run, next_run; /* for the `store` row */
+    uint64_t first;         /* number of the oldest row; 0 if there is none */
+    bool failed;            /* the last write has failed */
+    bool is_new_run;        /* the `store` row lacks `run` */
+    bool is_checkpointed;   /* the main file has all commits, so the next one begins the -wal file anew */
     char path[PATH_MAX + 16];
 };
 
 /* Bytes preallocated in the -wal file. A sync is twice as fast if the file does not grow. Tests lower it. */
 extern size_t journal_preallocate_bytes;
 
+/* Frames in the -wal file after which it is checkpointed and reused. Tests lower it. */
+extern int journal_checkpoint_frames;
+
+/* Fills why for a journal that another program has locked. Returns MESH_ESYSTEM. */
+int journal_report_open(const char *path, mesh_reason *why);
+
 /* Opens, locks and syncs the journal of the store at path, and sets *store to its store id. If that is 0, the journal
  * is new or half created, and journal_create must follow. After MESH_ESYSTEM from either, it is closed. */
 int journal_open(struct journal *j, const char *path, uint64_t *store, mesh_reason *why);
-int journal_create(struct journal *j, uint64_t store, mesh_reason *why);
+int journal_create(struct journal *j, const struct states *table, mesh_reason *why);
 
-/* Empties and preallocates the -wal file, once the journal is known to match the table. After a failure, such as a full
- * disk, the file is still usable. */
-void journal_reset_wal(struct journal *j);
+/* Prepares for commits, once the journal is known to match the table. May return MESH_ESYSTEM. */
+int journal_start(struct journal *j, const struct states *table, mesh_reason *why);
+
+/* Records the run that the table is about to get. The journal then matches a table with the old run or the new one,
+ * until the first commit after journal_confirm_run. After MESH_ESYSTEM it is still usable. */
+int journal_announce_run(struct journal *j, uint64_t run, uint64_t merged, mesh_reason *why);
+void journal_confirm_run(struct journal *j);
 
 /* clean: all commits are merged. Otherwise the -wal file is kept, so that the next open can tell that it was not
  * lost. */

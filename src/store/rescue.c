@@ -1,272 +1,294 @@
-/* `mesh rescue`: recovers the intact data of a damaged file store into a new one.
+/* `mesh rescue`: recovers the intact data of a damaged or refused file store into a new one.
  *
  * A store refuses to read a page with a bad checksum, but most of such a page is usually intact, and each row and
- * commit has its own checksum. So copies of the files are read without page checksums, the table from both ends, and
- * every row and commit that verifies is saved. The new store is renamed into place when it is complete. */
-#include <limits.h>
-#include <stdio.h>
+ * commit has its own checksum. So the files are searched without SQLite (salvage.h). Every row of the table that
+ * verifies is saved, and then every commit of the journal is applied. A file of another store is left out. The new
+ * store is renamed into place when it is complete. */
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
+#include "base/array.h"
 #include "store/directory.h"
 #include "store/engine.h"
-#include "store/journal.h"
-#include "store/recent.h"
-#include "store/record.h"
+#include "store/file.h"
+#include "store/file_set.h"
+#include "store/salvage.h"
 #include "store/sqlite.h"
-#include "store/states.h"
-#include "store/wal.h"
 
 enum { RESCUE_MERGE_BYTES = 16 << 20 };
 
+/* A commit that is further ahead of the table is from another store, whose numbers began elsewhere. */
+#define RESCUE_AHEAD_MAX (UINT64_C(1) << 32)
+
+/* An intact commit, which is read again when its turn comes. */
+struct rescue_commit {
+    struct salvage_place place;
+    bool skips_wal;
+    size_t order; /* of discovery */
+};
+
 struct rescue {
+    struct file_set *from;
+    struct file_row table; /* the `store` row of the table that is read; zeros if it is damaged */
     struct states to;
-    struct recent *rows; /* recovered, and not yet merged into `to` */
-    uint64_t number;     /* last commit number used in `rows` */
+    sqlite3_stmt *put;
+    struct rescue_commit *commits;
+    size_t commit_count, commit_capacity;
     struct store_rescued *found;
+    mesh_reason *why;
 };
 
-/* The table's `store` row; zeros if it is unreadable. */
-struct rescue_header {
-    uint64_t merged;
-    bool was_open;
-};
-
-static const char *const rescue_suffixes[] = {
-    "", "-wal", "-journal", JOURNAL_SUFFIX, JOURNAL_SUFFIX "-wal", JOURNAL_SUFFIX "-journal"};
-
-static void rescue_remove(const char *path)
+static int rescue_report_error(struct rescue *r, int error)
 {
-    char journal[PATH_MAX + 16];
-    snprintf(journal, sizeof journal, "%s" JOURNAL_SUFFIX, path);
-    directory_remove_database(path);
-    directory_remove_database(journal);
+    return error == MESH_ENOMEM ? store_explain(r->why, "%s: out of memory", r->to.path) : error;
 }
 
-/* Whether the journal or its -wal file is missing. Call it before opening the journal, which creates the latter. */
-static bool rescue_lacks_journal(const char *path)
+/* ---- The table ---- */
+
+/* A row that is found twice keeps its first version, unless it is a state with a higher count. A stand-in for a lost
+ * state row has no value and the version {1, 1}. */
+static const char rescue_put_text[] =
+    STATES_PUT " WHERE excluded.count>count OR (excluded.value IS NOT NULL AND value IS NULL AND count=1 AND life=1)";
+
+static int rescue_take_row(void *context, struct salvage_place place, mesh_bytes record)
 {
-    char journal[PATH_MAX + 16], wal[PATH_MAX + 32];
-    snprintf(journal, sizeof journal, "%s" JOURNAL_SUFFIX, path);
-    snprintf(wal, sizeof wal, "%s-wal", journal);
-    return access(journal, F_OK) != 0 || (sqlite_uses_wal(journal) && access(wal, F_OK) != 0);
+    (void)place;
+    struct rescue *r = context;
+    struct btree_value v[11]; /* format 1 lacks the last two columns */
+    if (btree_read_record(record, v, 11) < 9)
+        return MESH_EINVAL;
+    const struct store_id of = {v[0].bytes, v[1].bytes, v[2].bytes};
+    const struct store_row row = {(uint8_t)v[3].number, v[4].bytes, v[7].bytes, v[9].number};
+    const struct store_version version = {v[5].number, v[6].number};
+    const uint16_t shard = (uint16_t)v[10].number;
+    if ((int64_t)v[8].number != states_checksum(&of, version, &row, shard))
+        return MESH_EINVAL;
+    r->found->rows++;
+    int rc = states_put_row(r->put, &of, version, &row, shard);
+    if (rc == SQLITE_OK && !store_is_state(&row))
+        rc = states_put_row(r->put, &of, (struct store_version){1, 1}, &(struct store_row){.part = STORE_STATE}, 0);
+    return rc == SQLITE_OK ? MESH_OK : sqlite_explain(r->to.db, r->to.path, r->why);
 }
 
-static bool rescue_copy_bytes(FILE *from, FILE *to)
+static bool rescue_wal_fits(const struct file_database *d)
 {
-    char bytes[16384];
-    size_t n;
-    bool ok = true;
-    rewind(from);
-    while (ok && (n = fread(bytes, 1, sizeof bytes, from)) > 0)
-        ok = fwrite(bytes, 1, n, to) == n;
-    return ok && ferror(from) == 0;
+    return d->fault != FILE_WAL_FOREIGN && d->fault != FILE_WAL_OLDER && d->fault != FILE_WAL_UNRELATED;
 }
 
-/* Copies one file if it exists, repairing the checksums of a damaged -wal file. */
-static bool rescue_copy_file(const char *from, const char *to, const char *end)
+/* Whether pages of the database are, or may be, newer or older than the others. */
+static bool rescue_is_mixed(const struct file_database *d)
 {
-    char source[PATH_MAX + 32], target[PATH_MAX + 32];
-    snprintf(source, sizeof source, "%s%s", from, end);
-    snprintf(target, sizeof target, "%s%s", to, end);
-    FILE *in = fopen(source, "re");
-    if (in == NULL)
-        return access(source, F_OK) != 0;
-    FILE *out = fopen(target, "we");
-    uint64_t offset;
-    const bool repair = strstr(end, "-wal") != NULL && wal_is_damaged(in, &offset);
-    rewind(in);
-    bool ok = out != NULL && (repair ? wal_repair(in, out) : rescue_copy_bytes(in, out));
-    if (out != NULL)
-        ok = fclose(out) == 0 && ok;
-    fclose(in);
-    return ok;
+    return d->fault == FILE_WAL_LOST || d->fault == FILE_MAIN_MISSING || d->is_in_transaction;
 }
 
-static int rescue_merge(struct rescue *r, mesh_reason *why)
+static int rescue_table(struct rescue *r)
 {
-    const struct siphash_key key = r->rows->key;
-    const int error = r->rows->last != 0 ? states_merge(&r->to, r->rows, why) : MESH_OK;
-    recent_free(r->rows);
-    r->rows = recent_create(key);
+    struct file_database *d = &r->from->table;
+    d->image.skips_wal = !rescue_wal_fits(d);
+    r->table = d->image.skips_wal ? d->in_main : d->row;
+    if (d->is_blank && d->fault == FILE_CONSISTENT)
+        return MESH_OK;
+    const struct salvage_tree tree = {&d->image, SQLITE_DATA_PAGE, true, rescue_is_mixed(d), rescue_take_row, r};
+    int error = MESH_OK;
+    if (sqlite_prepare(r->to.db, rescue_put_text, &r->put) != SQLITE_OK || sqlite_run(r->to.db, "BEGIN") != SQLITE_OK)
+        error = sqlite_explain(r->to.db, r->to.path, r->why);
+    if (error == MESH_OK)
+        error = salvage_run(&tree, &r->found->damaged_rows);
+    if (error == MESH_OK && sqlite_run(r->to.db, "COMMIT") != SQLITE_OK)
+        error = sqlite_explain(r->to.db, r->to.path, r->why);
+    sql.finalize(r->put);
     return error;
 }
 
-/* Adds a malloc'ed commit, and takes ownership. NULL reports a failed allocation. */
-static int rescue_add_commit(struct rescue *r, void *commit, size_t len, mesh_reason *why)
+/* ---- The journal ---- */
+
+static int rescue_note_commit(void *context, struct salvage_place place, mesh_bytes record)
 {
-    if (commit == NULL)
-        return store_explain(why, "%s: out of memory for a state", r->to.path);
-    recent_add(r->rows, commit, len, ++r->number, NULL);
+    struct rescue *r = context;
+    if (file_set_read_commit(record, place.rowid).len == 0)
+        return MESH_EINVAL;
+    if (r->table.id != 0 && place.rowid > r->table.merged + RESCUE_AHEAD_MAX)
+        return MESH_EINVAL;
+    if (r->commit_count == r->commit_capacity && !ARRAY_GROW(r->commits, r->commit_capacity, 256))
+        return MESH_ENOMEM;
+    r->commits[r->commit_count] = (struct rescue_commit){place, r->from->journal.image.skips_wal, r->commit_count};
+    r->commit_count++;
     return MESH_OK;
 }
 
-/* Adds one row. Only a state row has a version: other rows reuse their process's, or a placeholder. */
-static int rescue_put(struct rescue *r, struct store_save *save, mesh_reason *why)
+static int rescue_compare_commits(const void *left, const void *right)
 {
-    const bool first = store_is_state(save->rows);
-    if (first && r->rows->bytes >= RESCUE_MERGE_BYTES) {
-        const int error = rescue_merge(r, why);
-        if (error)
-            return error;
-    }
-    const struct recent_process *p = first ? NULL : recent_find(r->rows, &save->of);
-    if (!first)
-        save->version = p != NULL ? p->version : (struct store_version){1, 1};
-    const size_t len = RECORD_HEAD_BYTES + record_size(save);
-    uint8_t *commit = malloc(len);
-    if (commit != NULL)
-        record_write(commit + RECORD_HEAD_BYTES, save);
-    return rescue_add_commit(r, commit, len, why);
+    const struct rescue_commit *a = left, *b = right;
+    if (a->place.rowid != b->place.rowid)
+        return a->place.rowid < b->place.rowid ? -1 : 1;
+    return (a->order > b->order) - (a->order < b->order);
 }
 
-/* Reads rows in the given order until SQLite fails. Sets *whole if it reached the end. */
-static int rescue_rows(struct rescue *r, sqlite3 *db, const char *order, bool *whole, mesh_reason *why)
+/* Searches the journal with or without its -wal file, unless that makes it the journal of another store. */
+static int rescue_search_journal(struct rescue *r, bool skips_wal, uint64_t *damaged)
 {
-    char query[256];
-    sqlite3_stmt *rows = NULL;
-    static const char *const dues[] = {"due, shard", "0, 0"}; /* format 1 lacks these columns */
-    int error = MESH_OK, rc = SQLITE_ERROR;
-    for (int i = 0; i < 2 && rc != SQLITE_OK; i++) {
-        snprintf(query, sizeof query,
-                 "SELECT part, name, value, count, life, sum, %s, capability, module, id FROM states NOT INDEXED %s",
-                 dues[i], order);
-        rc = sqlite_prepare(db, query, &rows);
-    }
-    while (rc == SQLITE_OK && error == MESH_OK && (rc = sql.step(rows)) == SQLITE_ROW) {
-        struct store_row row;
-        struct store_save save = {
-            .of = {sqlite_bytes(rows, 8), sqlite_bytes(rows, 9), sqlite_bytes(rows, 10)}, .rows = &row, .row_count = 1};
-        if (states_read_row(rows, &save.of, &save.version, &row, &save.shard)) {
-            r->found->rows++;
-            error = rescue_put(r, &save, why);
-        } else {
-            r->found->damaged_rows++;
-        }
-        rc = SQLITE_OK;
-    }
-    *whole = rc == SQLITE_DONE;
-    sql.finalize(rows);
-    return error;
-}
-
-/* Opens a copied database without page checksums. Returns NULL on failure. */
-static sqlite3 *rescue_open(const char *path, const char *end)
-{
-    char name[PATH_MAX + 32];
-    sqlite3 *db = NULL;
-    snprintf(name, sizeof name, "%s%s", path, end);
-    if (access(name, F_OK) == 0 &&
-        sql.open_v2(name, &db, SQLITE_OPEN_READWRITE | SQLITE_OPEN_NOMUTEX, NULL) == SQLITE_OK)
-        return db;
-    sql.close(db);
-    return NULL;
-}
-
-static int rescue_table(struct rescue *r, const char *path, struct rescue_header *header, mesh_reason *why)
-{
-    sqlite3 *db = rescue_open(path, "");
-    sqlite3_stmt *row = NULL;
-    *header = (struct rescue_header){0};
-    if (db == NULL)
+    struct file_database *d = &r->from->journal;
+    const uint64_t id = skips_wal ? d->in_main.id : d->row.id;
+    if (id != 0 && r->table.id != 0 && id != r->table.id)
         return MESH_OK;
-    if (sqlite_prepare(db, "SELECT merged, open FROM store", &row) == SQLITE_OK && sql.step(row) == SQLITE_ROW)
-        *header = (struct rescue_header){(uint64_t)sql.column_int64(row, 0), sql.column_int64(row, 1) != 0};
-    sql.finalize(row);
-    bool whole = false;
-    int error = rescue_rows(r, db, "ORDER BY capability, module, id, part, name", &whole, why);
-    if (error == MESH_OK && !whole)
-        error = rescue_rows(r, db, "ORDER BY capability DESC, module DESC, id DESC, part DESC, name DESC", &whole, why);
-    r->found->damaged_rows += !whole; /* at least one */
-    sql.close(db);
-    return error;
+    d->image.skips_wal = skips_wal;
+    const struct salvage_tree tree = {
+        &d->image, SQLITE_DATA_PAGE, false, d->fault != FILE_CONSISTENT || d->is_in_transaction, rescue_note_commit, r};
+    return salvage_run(&tree, damaged);
 }
 
-/* Whether the journal ends before the table's last merged commit, and so has lost its tail. */
-static bool rescue_is_behind(sqlite3 *db, uint64_t merged)
+/* Leaves r->commits sorted, and each number once. */
+static int rescue_find_commits(struct rescue *r, uint64_t *damaged)
 {
-    uint64_t number;
-    sqlite_query_number(db, "SELECT max(n) FROM commits", &number);
-    return number != 0 && number < merged;
-}
-
-/* Recovers the unmerged commits. Each missing commit counts as damaged, and a lost tail counts as one. */
-static int rescue_journal(struct rescue *r, const char *path, struct rescue_header table, mesh_reason *why)
-{
-    const bool incomplete = rescue_lacks_journal(path);
-    sqlite3 *db = rescue_open(path, JOURNAL_SUFFIX);
-    sqlite3_stmt *rows = NULL;
-    int error = MESH_OK, rc = SQLITE_ERROR;
-    uint64_t last = table.merged; /* 0 if unknown */
-    r->found->damaged_commits += table.was_open && (incomplete || db == NULL || rescue_is_behind(db, table.merged));
-    if (db == NULL)
+    const struct file_database *d = &r->from->journal;
+    if (d->is_blank && d->fault == FILE_CONSISTENT)
         return MESH_OK;
-    if (sqlite_prepare(db, "SELECT n, saves FROM commits WHERE n>? ORDER BY n", &rows) == SQLITE_OK)
-        rc = sql.bind_int64(rows, 1, (sqlite3_int64)table.merged);
-    while (rc == SQLITE_OK && error == MESH_OK && (rc = sql.step(rows)) == SQLITE_ROW) {
-        const mesh_bytes commit = sqlite_bytes(rows, 1);
-        const uint64_t number = (uint64_t)sql.column_int64(rows, 0);
-        if (record_verify_checksum(commit, number) && record_check(commit)) {
-            r->found->damaged_commits += last != 0 && number > last ? number - last - 1 : 0;
-            last = number;
-            void *own = malloc(commit.len);
-            r->found->commits++;
-            error = rescue_add_commit(r, own != NULL ? memcpy(own, commit.data, commit.len) : NULL, commit.len, why);
-        } else {
-            r->found->damaged_commits++;
-            last += last != 0;
-        }
-        rc = SQLITE_OK;
+    int error = rescue_wal_fits(d) ? MESH_OK : rescue_search_journal(r, true, damaged);
+    if (error == MESH_OK)
+        error = rescue_search_journal(r, false, damaged);
+    if (error || r->commit_count == 0)
+        return error;
+    qsort(r->commits, r->commit_count, sizeof *r->commits, rescue_compare_commits);
+    size_t kept = 1;
+    for (size_t i = 1; i < r->commit_count; i++)
+        if (r->commits[i].place.rowid != r->commits[kept - 1].place.rowid)
+            r->commits[kept++] = r->commits[i];
+    r->commit_count = kept;
+    return MESH_OK;
+}
+
+/* Returns the index of the first commit to apply. Merged commits are applied again, as they may have rows that the
+ * table has lost. That is safe as far back as they lead to the table's last one without a gap. */
+static size_t rescue_find_start(const struct rescue *r)
+{
+    size_t start = 0;
+    while (start < r->commit_count && r->commits[start].place.rowid <= r->table.merged)
+        start++;
+    if (r->found->damaged_rows == 0 && !rescue_is_mixed(&r->from->table))
+        return start;
+    for (uint64_t number = r->table.merged; start > 0 && r->commits[start - 1].place.rowid == number; number--)
+        start--;
+    return start;
+}
+
+static int rescue_add_commit(struct rescue *r, const struct rescue_commit *c, struct recent *changes)
+{
+    struct image *image = &r->from->journal.image;
+    uint8_t bytes[VFS_PAGE_BYTES], *record = NULL;
+    struct btree_page page;
+    struct btree_cell cell = {0};
+    image->skips_wal = c->skips_wal;
+    image_read(image, c->place.page, bytes);
+    if (btree_read_page(bytes, &page) && c->place.cell < page.cell_count &&
+        btree_read_cell(&page, c->place.cell, &cell) && image_read_record(image, &cell, &record) == MESH_ENOMEM)
+        return MESH_ENOMEM;
+    const mesh_bytes commit =
+        file_set_read_commit((mesh_bytes){record, record != NULL ? (size_t)cell.len : 0}, c->place.rowid);
+    if (record == NULL || commit.len == 0) {
+        free(record);
+        return store_explain(r->why, "%s reads differently each time: copy the files to a sound disk", image->path);
     }
-    r->found->damaged_commits += rc != SQLITE_DONE && error == MESH_OK;
-    sql.finalize(rows);
-    sql.close(db);
+    recent_add(changes, memmove(record, commit.data, commit.len), commit.len, changes->last + 1, NULL);
+    return MESH_OK;
+}
+
+/* Merges commits from *next on into the new store, as many as fit in memory, and advances *next. */
+static int rescue_merge_commits(struct rescue *r, size_t *next)
+{
+    struct recent *changes = recent_create((struct siphash_key){r->to.store, 0});
+    int error = MESH_OK;
+    while (error == MESH_OK && *next < r->commit_count && changes->bytes < RESCUE_MERGE_BYTES)
+        error = rescue_add_commit(r, &r->commits[(*next)++], changes);
+    changes->last = r->to.merged + 1; /* the new store keeps its own random numbering */
+    if (error == MESH_OK)
+        error = states_merge(&r->to, changes, r->why);
+    recent_free(changes);
     return error;
 }
 
-static int rescue_run(struct rescue *r, const char *copies, mesh_reason *why)
+/* Each unmerged commit that is missing counts as damaged. Other damage may hide the newest ones, and counts too. */
+static int rescue_journal(struct rescue *r)
 {
-    struct rescue_header header;
-    int error = rescue_table(r, copies, &header, why);
+    uint64_t damaged = 0, missing = 0, last = r->table.merged; /* 0 if unknown */
+    int error = rescue_find_commits(r, &damaged);
+    for (size_t i = 0; i < r->commit_count; i++) {
+        const uint64_t number = r->commits[i].place.rowid;
+        if (number <= last)
+            continue;
+        missing += last != 0 ? number - last - 1 : 0;
+        last = number;
+        r->found->commits++;
+    }
+    const bool is_needed = r->table.id == 0 || r->table.open != 0;
+    r->found->damaged_commits = missing > 0 ? missing : is_needed && damaged > 0;
+    for (size_t next = rescue_find_start(r); error == MESH_OK && next < r->commit_count;)
+        error = rescue_merge_commits(r, &next);
+    free(r->commits);
+    return error;
+}
+
+/* ---- The new store ---- */
+
+static int rescue_write(struct rescue *r, const char *path)
+{
+    const struct image *model = &(r->from->table.image.main != NULL ? &r->from->table : &r->from->journal)->image;
+    struct stat s;
+    int error = directory_create_file(path, stat(model->path, &s) == 0 ? &s : NULL, r->why);
     if (error == MESH_OK)
-        error = rescue_merge(r, why);
+        error = states_open(&r->to, path, r->why);
+    if (error)
+        return error;
+    error = rescue_table(r);
     if (error == MESH_OK)
-        error = rescue_journal(r, copies, header, why);
-    if (error == MESH_OK)
-        error = rescue_merge(r, why);
-    return error == MESH_OK ? states_flush(&r->to, why) : error;
+        error = rescue_journal(r);
+    error = error == MESH_OK ? states_flush(&r->to, r->why) : rescue_report_error(r, error);
+    states_close(&r->to);
+    return error;
+}
+
+/* Nobody can tell how much a missing or stale file had, so a set that is refused, or that cannot be verified, counts as
+ * at least one loss. */
+static void rescue_count_refusal(const struct rescue *r)
+{
+    r->why->text[0] = '\0';
+    const bool is_sure = file_set_verify(r->from, r->why) == NULL && r->table.id != 0;
+    if (!is_sure && r->found->damaged_rows + r->found->damaged_commits == 0)
+        r->found->damaged_commits = 1;
+}
+
+static bool rescue_has_files(const struct file_set *set)
+{
+    return set->table.image.main != NULL || set->table.image.wal != NULL || set->journal.image.main != NULL ||
+           set->journal.image.wal != NULL;
 }
 
 int store_rescue(const char *from, const char *to, struct store_rescued *found, mesh_reason *why)
 {
-    char copies[PATH_MAX], part[PATH_MAX];
+    char path[PATH_MAX], part[PATH_MAX];
+    struct rescue r = {.found = found, .why = why};
     *found = (struct store_rescued){0};
-    if (access(from, R_OK) != 0 || access(to, F_OK) == 0 ||
-        (size_t)snprintf(copies, sizeof copies, "%s.part.old", to) >= sizeof copies ||
+    int error = sqlite_load(why);
+    if (error == MESH_OK)
+        error = file_resolve(from, path, why);
+    if (error == MESH_OK)
+        error = file_set_open(path, &r.from, why);
+    if (error == MESH_ESYSTEM)
+        return error;
+    if (error || !rescue_has_files(r.from) || access(to, F_OK) == 0 ||
         (size_t)snprintf(part, sizeof part, "%s.part", to) >= sizeof part) {
         store_explain(why, "%s is unreadable, or %s already exists: name an existing store and a new file", from, to);
-        return MESH_EINVAL;
+        error = MESH_EINVAL;
+    } else {
+        directory_remove_database(part); /* left by an interrupted rescue */
+        error = rescue_write(&r, part);
+        if (error == MESH_OK)
+            error = directory_publish_database(part, to, why);
+        if (error == MESH_OK)
+            rescue_count_refusal(&r);
+        directory_remove_database(part);
     }
-    int error = sqlite_load(why);
-    rescue_remove(copies); /* left by an interrupted rescue */
-    directory_remove_database(part);
-    for (size_t i = 0; i < sizeof rescue_suffixes / sizeof *rescue_suffixes && error == MESH_OK; i++)
-        if (!rescue_copy_file(from, copies, rescue_suffixes[i]))
-            error = store_explain(why, "%s%s cannot be copied: check its permissions and the free disk space", from,
-                                  rescue_suffixes[i]);
-    struct rescue r = {.found = found};
-    if (error == MESH_OK)
-        error = states_open(&r.to, part, why);
-    if (error == MESH_OK) {
-        r.rows = recent_create((struct siphash_key){r.to.store, 0});
-        error = rescue_run(&r, copies, why);
-        recent_free(r.rows);
-        states_close(&r.to);
-    }
-    if (error == MESH_OK)
-        error = directory_publish_database(part, to, why);
-    directory_remove_database(part);
-    rescue_remove(copies);
+    if (r.from != NULL)
+        file_set_close(r.from);
     return error;
 }

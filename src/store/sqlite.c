@@ -13,7 +13,6 @@
 #include "store/directory.h"
 #include "store/engine.h"
 #include "store/vfs.h"
-#include "store/wal.h"
 
 #define SQLITE_MAGIC "SQLite format 3"
 #define SQLITE_RESCUE "; run `mesh rescue` to recover the intact data"
@@ -65,8 +64,7 @@ int sqlite_load(mesh_reason *why)
     return MESH_ESYSTEM;
 }
 
-/* Fills why from SQLite's code and text, and from errno (`error`, or 0). */
-static int sqlite_describe(const char *path, int code, int error, const char *text, mesh_reason *why)
+int sqlite_describe(const char *path, int code, int error, const char *text, mesh_reason *why)
 {
     const char *message = NULL;
     switch (code & 0xff) {
@@ -139,17 +137,24 @@ enum {
 };
 
 /* Reads the header without locking or recovery. A short file is padded with zeros. */
-static bool sqlite_read_head(sqlite3 *db, uint8_t head[SQLITE_HEAD_BYTES])
+static bool sqlite_read_head(sqlite3_file *file, uint8_t head[SQLITE_HEAD_BYTES])
 {
-    sqlite3_file *file = NULL;
-    int rc = sql.file_control(db, "main", SQLITE_FCNTL_FILE_POINTER, &file);
-    if (rc == SQLITE_OK)
-        rc = file->pMethods->xRead(file, head, SQLITE_HEAD_BYTES, 0);
+    const int rc = file != NULL ? file->pMethods->xRead(file, head, SQLITE_HEAD_BYTES, 0) : SQLITE_ERROR;
     return rc == SQLITE_OK || rc == SQLITE_IOERR_SHORT_READ;
 }
 
-/* Whether the file is empty, or has only the page that SQLite writes when a new journal is locked. */
-static bool sqlite_is_blank(const uint8_t head[SQLITE_HEAD_BYTES])
+sqlite3_file *sqlite_main_file(sqlite3 *db)
+{
+    sqlite3_file *file = NULL;
+    return sql.file_control(db, "main", SQLITE_FCNTL_FILE_POINTER, &file) == SQLITE_OK ? file : NULL;
+}
+
+bool sqlite_head_uses_wal(const uint8_t *head)
+{
+    return head[SQLITE_HEAD_LOG] > 1;
+}
+
+bool sqlite_head_is_blank(const uint8_t *head)
 {
     static const uint8_t nothing[SQLITE_HEAD_BYTES] = {0};
     return memcmp(head, nothing, sizeof nothing) == 0 ||
@@ -160,10 +165,15 @@ static bool sqlite_is_blank(const uint8_t head[SQLITE_HEAD_BYTES])
 
 int sqlite_identify(sqlite3 *db, const char *path, uint32_t application, uint32_t *format, mesh_reason *why)
 {
+    return sqlite_identify_file(sqlite_main_file(db), path, application, format, why);
+}
+
+int sqlite_identify_file(sqlite3_file *file, const char *path, uint32_t application, uint32_t *format, mesh_reason *why)
+{
     uint8_t head[SQLITE_HEAD_BYTES] = {0};
-    if (!sqlite_read_head(db, head))
+    if (!sqlite_read_head(file, head))
         return store_explain(why, "%s: cannot read the file", path);
-    if (sqlite_is_blank(head))
+    if (sqlite_head_is_blank(head))
         return MESH_OK;
     if (memcmp(head, SQLITE_MAGIC, sizeof SQLITE_MAGIC) != 0 ||
         load_be32(head + SQLITE_HEAD_APPLICATION) != application)
@@ -178,25 +188,22 @@ int sqlite_identify(sqlite3 *db, const char *path, uint32_t application, uint32_
         found, *format);
 }
 
-bool sqlite_uses_wal(const char *path)
+bool sqlite_uses_wal(sqlite3 *db)
 {
     uint8_t head[SQLITE_HEAD_BYTES] = {0};
-    sqlite3 *db = NULL;
-    const bool read = sql.open_v2(path, &db, SQLITE_OPEN_READONLY | SQLITE_OPEN_NOMUTEX, VFS_NAME) == SQLITE_OK &&
-                      sqlite_read_head(db, head);
-    sql.close(db);
-    return !read || head[SQLITE_HEAD_LOG] > 1;
+    return !sqlite_read_head(sqlite_main_file(db), head) || sqlite_head_uses_wal(head);
 }
 
 /* Creates the -wal file durably before the header refers to it, because an open store without one is rejected. */
 static int sqlite_enter_wal_mode(sqlite3 *db, const char *path, mesh_reason *why)
 {
-    uint8_t head[SQLITE_HEAD_BYTES] = {0};
-    if (sqlite_read_head(db, head) && head[SQLITE_HEAD_LOG] > 1)
+    if (sqlite_uses_wal(db))
         return MESH_OK;
     char name[PATH_MAX + 32];
     snprintf(name, sizeof name, "%s-wal", path);
-    const int error = directory_create_file(name, why);
+    int error = directory_create_file(name, NULL, why); /* SQLite gives an empty one the database's permissions */
+    if (error == MESH_OK)
+        error = directory_sync(name, why);
     if (error)
         return error;
     return sqlite_run(db, "PRAGMA journal_mode=WAL") == SQLITE_OK ? MESH_OK : sqlite_explain(db, path, why);
@@ -222,9 +229,9 @@ static int sqlite_rewrite(sqlite3_file *file)
  * write lock. Returns an SQLite code. */
 static int sqlite_sync_files(sqlite3 *db)
 {
-    sqlite3_file *file = NULL, *wal = NULL;
-    if (sql.file_control(db, "main", SQLITE_FCNTL_FILE_POINTER, &file) != SQLITE_OK ||
-        sql.file_control(db, "main", SQLITE_FCNTL_JOURNAL_POINTER, &wal) != SQLITE_OK || wal->pMethods == NULL)
+    sqlite3_file *file = sqlite_main_file(db), *wal = NULL;
+    if (file == NULL || sql.file_control(db, "main", SQLITE_FCNTL_JOURNAL_POINTER, &wal) != SQLITE_OK ||
+        wal->pMethods == NULL)
         return SQLITE_CANTOPEN;
     int rc = sqlite_rewrite(wal);
     if (rc == SQLITE_OK)
@@ -268,20 +275,13 @@ int sqlite_migrate(sqlite3 *db, uint32_t to, const char *statements)
     return rc == SQLITE_OK ? sqlite_empty_wal(db) : rc;
 }
 
-int sqlite_check_wal(const char *path, mesh_reason *why)
+int sqlite_has_stamps(sqlite3 *db, bool *found)
 {
-    char name[PATH_MAX + 8];
-    snprintf(name, sizeof name, "%s-wal", path);
-    FILE *file = fopen(name, "re");
-    if (file == NULL)
-        return MESH_OK; /* usually there is none; SQLite reports any other problem */
-    uint64_t offset;
-    const bool damaged = wal_is_damaged(file, &offset);
-    fclose(file);
-    if (!damaged)
-        return MESH_OK;
-    return store_explain(why, "%s: the file is damaged at byte %llu, which affects saved states" SQLITE_RESCUE, name,
-                         (unsigned long long)offset);
+    sqlite3_stmt *query = NULL;
+    const int rc = sqlite_prepare(db, "SELECT stamp FROM store", &query);
+    sql.finalize(query);
+    *found = rc == SQLITE_OK;
+    return rc == SQLITE_ERROR ? SQLITE_OK : rc;
 }
 
 int sqlite_run(sqlite3 *db, const char *statements)

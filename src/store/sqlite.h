@@ -40,7 +40,8 @@
     X(system_errno)                                                                                                    \
     X(vfs_find)                                                                                                        \
     X(vfs_register)                                                                                                    \
-    X(wal_checkpoint_v2)
+    X(wal_checkpoint_v2)                                                                                               \
+    X(wal_hook)
 
 /* sql.open_v2 is sqlite3_open_v2, and so on. */
 struct sqlite {
@@ -58,13 +59,23 @@ int sqlite_load(mesh_reason *why);
 /* Opens a database for writing, with page checksums (vfs.h). flags are those of sqlite3_open_v2. */
 int sqlite_open(const char *path, int flags, sqlite3 **db, mesh_reason *why);
 
+sqlite3_file *sqlite_main_file(sqlite3 *db);
+
 /* Checks the application id in the main file's header, and that its format is at most *format. Stores that format in
  * *format. A blank database passes unchanged. Neither writes nor locks. */
 int sqlite_identify(sqlite3 *db, const char *path, uint32_t application, uint32_t *format, mesh_reason *why);
 
-/* Whether the database's header says WAL mode, or is unreadable. Changes no file, and preserves this program's
- * locks. */
-bool sqlite_uses_wal(const char *path);
+/* The same for a main file that no connection has open. */
+int sqlite_identify_file(sqlite3_file *file, const char *path, uint32_t application, uint32_t *format,
+                         mesh_reason *why);
+
+/* What the first page of a database says. A blank one is all zeros, or is the page that SQLite writes when a new
+ * journal is locked. */
+bool sqlite_head_is_blank(const uint8_t *head);
+bool sqlite_head_uses_wal(const uint8_t *head);
+
+/* Whether the main file's header says WAL mode, or is unreadable. */
+bool sqlite_uses_wal(sqlite3 *db);
 
 /* Puts a database in WAL mode, and syncs its files and directory. A killed program leaves commits that are readable but
  * not durable, so call this before relying on anything read. */
@@ -78,8 +89,18 @@ int sqlite_empty_wal(sqlite3 *db);
  * because older versions of Mesh read the format from the main file only. */
 int sqlite_migrate(sqlite3 *db, uint32_t to, const char *statements);
 
-/* Fails if the database's -wal file has damage that would lose acknowledged commits (wal.h). */
-int sqlite_check_wal(const char *path, mesh_reason *why);
+/* Both databases create `store` first and their other table second, and SQLite does not move a root page. */
+enum { SQLITE_STORE_PAGE = 2, SQLITE_DATA_PAGE = 3 };
+
+/* The columns of the `store` row that link each version of it to the previous one (file.c), and the assignments that
+ * make a new version. A stamp always takes eight bytes, so the layout of its page stays the same. */
+#define SQLITE_NEW_STAMP "(abs(random() / 4) | (1 << 61))"
+#define SQLITE_STAMP "parent=stamp+merged, stamp=" SQLITE_NEW_STAMP
+#define SQLITE_ADD_COLUMN(name) "ALTER TABLE store ADD COLUMN " name " INTEGER NOT NULL DEFAULT 0;"
+#define SQLITE_ADD_STAMPS SQLITE_ADD_COLUMN("run") SQLITE_ADD_COLUMN("stamp") SQLITE_ADD_COLUMN("parent")
+
+/* Sets *found to whether the `store` row has these columns. */
+int sqlite_has_stamps(sqlite3 *db, bool *found);
 
 int sqlite_run(sqlite3 *db, const char *statements);
 
@@ -97,5 +118,8 @@ mesh_bytes sqlite_bytes(sqlite3_stmt *statement, int column);
 
 /* Fills why with db's last error and a remedy. Returns MESH_ESYSTEM. */
 int sqlite_explain(sqlite3 *db, const char *path, mesh_reason *why);
+
+/* The same from SQLite's code and text, and from errno (`error`, or 0). */
+int sqlite_describe(const char *path, int code, int error, const char *text, mesh_reason *why);
 
 #endif

@@ -6,11 +6,7 @@
 #include "base/random.h"
 #include "base/wait.h"
 #include "store/sqlite.h"
-
-enum {
-    STATES_APPLICATION = 0x4d657368, /* "Mesh" */
-    STATES_FORMAT = 2,
-};
+#include "store/vfs.h"
 
 /* The first commit number is random, and below this. */
 #define STATES_NUMBERS (INT64_C(1) << 40)
@@ -26,12 +22,13 @@ static int states_create(struct states *s)
     char schema[1280];
     snprintf(schema, sizeof schema,
              "BEGIN IMMEDIATE; PRAGMA application_id=%d; PRAGMA user_version=%d;"
-             "CREATE TABLE store(id INTEGER NOT NULL, merged INTEGER NOT NULL, open INTEGER NOT NULL);"
+             "CREATE TABLE store(id INTEGER NOT NULL, merged INTEGER NOT NULL, open INTEGER NOT NULL,"
+             " run INTEGER NOT NULL DEFAULT 0, stamp INTEGER NOT NULL DEFAULT 0, parent INTEGER NOT NULL DEFAULT 0);"
              "CREATE TABLE states(capability BLOB NOT NULL, module BLOB NOT NULL, id BLOB NOT NULL,"
              " part INTEGER NOT NULL, name BLOB NOT NULL, count INTEGER NOT NULL, life INTEGER NOT NULL, value BLOB,"
              " sum INTEGER NOT NULL, due INTEGER NOT NULL DEFAULT 0, shard INTEGER NOT NULL DEFAULT 0,"
              " PRIMARY KEY(capability, module, id, part, name)) WITHOUT ROWID;" STATES_DUE
-             "INSERT INTO store VALUES(%lld, %lld, 0); COMMIT",
+             "INSERT INTO store VALUES(%lld, %lld, 0, 0, " SQLITE_NEW_STAMP ", 0); COMMIT",
              STATES_APPLICATION, STATES_FORMAT, (long long)(store >> 1 | 1), (long long)(store % STATES_NUMBERS));
     return sqlite_run(s->db, schema);
 }
@@ -54,14 +51,20 @@ static int states_create_if_blank(struct states *s)
 static int states_read_store(struct states *s, uint32_t format)
 {
     sqlite3_stmt *header = NULL;
+    bool has_stamps = false;
     int rc = format < STATES_FORMAT ? states_migrate(s) : SQLITE_OK;
     if (rc == SQLITE_OK)
-        rc = sqlite_prepare(s->db, "SELECT id, merged, open FROM store", &header);
+        rc = sqlite_has_stamps(s->db, &has_stamps);
+    if (rc == SQLITE_OK && !has_stamps)
+        rc = sqlite_run(s->db, "BEGIN IMMEDIATE;" SQLITE_ADD_STAMPS "COMMIT");
+    if (rc == SQLITE_OK)
+        rc = sqlite_prepare(s->db, "SELECT id, merged, open, run FROM store", &header);
     rc = rc == SQLITE_OK ? sql.step(header) : rc;
     if (rc == SQLITE_ROW) {
         s->store = (uint64_t)sql.column_int64(header, 0);
         s->merged = (uint64_t)sql.column_int64(header, 1);
         s->was_open = sql.column_int64(header, 2) != 0;
+        s->run = (uint64_t)sql.column_int64(header, 3);
     }
     sql.finalize(header);
     return rc == SQLITE_ROW ? SQLITE_OK : rc == SQLITE_DONE ? SQLITE_CORRUPT : rc;
@@ -73,15 +76,12 @@ static int states_prepare(struct states *s)
         sqlite3_stmt **statement;
         const char *text;
     } all[] = {
-        {&s->put,
-         "INSERT INTO states(capability, module, id, part, name, count, life, value, sum, due, shard)"
-         " VALUES(?1,?2,?3,?4,?5,?6,?7,?8,?9,?10,?11) ON CONFLICT DO UPDATE SET count=excluded.count,"
-         " life=excluded.life, value=excluded.value, sum=excluded.sum, due=excluded.due, shard=excluded.shard"},
+        {&s->put, STATES_PUT},
         {&s->drop, "DELETE FROM states WHERE " STATES_OF " AND part=?4 AND name=?5"},
         {&s->drop_all, "DELETE FROM states WHERE " STATES_OF},
         {&s->find, "SELECT part, name, value, count, life, sum, due, shard FROM states WHERE " STATES_OF
                    " AND part=0 AND name=x''"},
-        {&s->set_merged, "UPDATE store SET merged=?1"},
+        {&s->set_merged, "UPDATE store SET merged=?1, " SQLITE_STAMP},
     };
     int rc = SQLITE_OK;
     for (size_t i = 0; i < sizeof all / sizeof *all && rc == SQLITE_OK; i++)
@@ -97,11 +97,11 @@ int states_open(struct states *s, const char *path, mesh_reason *why)
     wait_init_cond(&s->renewed);
     snprintf(s->path, sizeof s->path, "%s", path);
     uint32_t format = STATES_FORMAT;
-    int error = sqlite_check_wal(path, why);
-    if (error == MESH_OK)
-        error = sqlite_open(path, SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE, &s->db, why);
-    if (error == MESH_OK)
+    int error = sqlite_open(path, SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE, &s->db, why);
+    if (error == MESH_OK) {
+        vfs_mark_checkpoints(sqlite_main_file(s->db));
         error = sqlite_identify(s->db, path, STATES_APPLICATION, &format, why);
+    }
     if (error == MESH_OK &&
         (sqlite_run(s->db, "PRAGMA busy_timeout=10000; PRAGMA synchronous=FULL; PRAGMA cache_size=-16000;"
                            "PRAGMA wal_autocheckpoint=0;"
@@ -115,14 +115,26 @@ int states_open(struct states *s, const char *path, mesh_reason *why)
     for (int i = 0; i < STATES_READERS && error == MESH_OK; i++)
         error = states_add_reader(s, why);
     if (error)
-        states_close(s);
+        states_abandon(s);
     return error;
 }
 
-int states_set_open(struct states *s, bool is_open, mesh_reason *why)
+int states_set_open(struct states *s, uint64_t run, mesh_reason *why)
 {
-    const char *statement = is_open ? "UPDATE store SET open=1" : "UPDATE store SET open=0";
-    return sqlite_run(s->db, statement) == SQLITE_OK ? MESH_OK : sqlite_explain(s->db, s->path, why);
+    char statement[160];
+    snprintf(statement, sizeof statement, "UPDATE store SET open=%d, run=%lld, " SQLITE_STAMP, STATES_OPEN_WITH_STAMPS,
+             (long long)run);
+    if (sqlite_run(s->db, statement) != SQLITE_OK)
+        return sqlite_explain(s->db, s->path, why);
+    s->run = run;
+    return MESH_OK;
+}
+
+int states_set_closed(struct states *s, mesh_reason *why)
+{
+    return sqlite_run(s->db, "UPDATE store SET open=0, " SQLITE_STAMP) == SQLITE_OK
+               ? MESH_OK
+               : sqlite_explain(s->db, s->path, why);
 }
 
 int states_flush(struct states *s, mesh_reason *why)
@@ -143,6 +155,13 @@ void states_close(struct states *s)
     pthread_mutex_destroy(&s->lock);
     pthread_cond_destroy(&s->freed);
     pthread_cond_destroy(&s->renewed);
+}
+
+void states_abandon(struct states *s)
+{
+    if (s->db != NULL)
+        sql.db_config(s->db, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 1, NULL);
+    states_close(s);
 }
 
 int states_copy(struct states *s, const char *to, mesh_reason *why)

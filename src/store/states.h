@@ -16,7 +16,12 @@ struct recent;
 struct sqlite3;
 struct sqlite3_stmt;
 
-enum { STATES_READERS = 4 };
+enum {
+    STATES_APPLICATION = 0x4d657368, /* "Mesh" */
+    STATES_FORMAT = 2,
+    STATES_OPEN_WITH_STAMPS = 2, /* a value of `open` */
+    STATES_READERS = 4,
+};
 
 struct states_reader {
     struct states_reader *next;
@@ -29,6 +34,7 @@ struct states {
     char path[PATH_MAX];
     uint64_t store;  /* store id, shared with the journal */
     uint64_t merged; /* number of the last merged commit; written by the merge thread */
+    uint64_t run;    /* of the program that opened the store last */
     bool was_open;   /* not closed cleanly, so the journal is required */
     /* The front end, or NULL. Set with release and read with acquire, because a merge may be running by then. */
     struct store *_Atomic front;
@@ -48,8 +54,12 @@ struct states {
 int states_open(struct states *s, const char *path, mesh_reason *why);
 void states_close(struct states *s);
 
-/* Persists the `open` flag: whether the journal may have unmerged commits. */
-int states_set_open(struct states *s, bool is_open, mesh_reason *why);
+/* Closes without a checkpoint, which leaves the files as they are. */
+void states_abandon(struct states *s);
+
+/* Persist the `open` flag: whether the journal may have unmerged commits. May return MESH_ESYSTEM. */
+int states_set_open(struct states *s, uint64_t run, mesh_reason *why);
+int states_set_closed(struct states *s, mesh_reason *why);
 
 /* Checkpoints fully, so that the main file is usable alone. No load may be running. May return MESH_ESYSTEM. */
 int states_flush(struct states *s, mesh_reason *why);
@@ -93,8 +103,8 @@ int states_list_ids(struct states *s, const struct store_id *from, states_id_fn 
 int states_next_module(struct states *s, mesh_bytes capability, mesh_bytes *module, mesh_reason *why);
 
 /* Checkpoints and empties the -wal file. If a reader or an error prevents that, the next merge retries. Merge thread
- * only. */
-void states_checkpoint(struct states *s);
+ * only. Returns the SQLite code of the checkpoint. */
+int states_checkpoint(struct states *s);
 
 /* Merges all changes in r in one transaction. After MESH_ESYSTEM, retry. */
 int states_merge(struct states *s, const struct recent *r, mesh_reason *why);
@@ -105,6 +115,15 @@ const char *states_check(struct states *s);
 /* ---- Internal to states*.c and rescue.c ---- */
 
 #define STATES_OF "capability=?1 AND module=?2 AND id=?3"
+
+#define STATES_PUT                                                                                                     \
+    "INSERT INTO states(capability, module, id, part, name, count, life, value, sum, due, shard)"                      \
+    " VALUES(?1,?2,?3,?4,?5,?6,?7,?8,?9,?10,?11) ON CONFLICT DO UPDATE SET count=excluded.count,"                      \
+    " life=excluded.life, value=excluded.value, sum=excluded.sum, due=excluded.due, shard=excluded.shard"
+
+/* Executes a statement that begins with STATES_PUT. Returns an SQLite code. */
+int states_put_row(struct sqlite3_stmt *put, const struct store_id *of, struct store_version version,
+                   const struct store_row *row, uint16_t shard);
 
 /* The conditions of the partial index states_due. They must come last: SQLite seeks to the first lower bound of `due`
  * that a query has, and applies the others as filters. */

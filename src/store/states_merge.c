@@ -9,12 +9,11 @@
 #include "store/sqlite.h"
 #include "store/states.h"
 
-static int states_put_row(struct states *s, const struct recent_process *p, struct store_version version,
-                          const struct store_row *row)
+int states_put_row(sqlite3_stmt *put, const struct store_id *of, struct store_version version,
+                   const struct store_row *row, uint16_t shard)
 {
-    const uint16_t shard = row->due_ms != 0 ? p->shard : 0;
-    sqlite3_stmt *put = s->put;
-    states_bind_id(put, &p->of);
+    shard = row->due_ms != 0 ? shard : 0;
+    states_bind_id(put, of);
     sql.bind_int64(put, 4, row->part);
     sqlite_bind(put, 5, row->name);
     sql.bind_int64(put, 6, (sqlite3_int64)version.count);
@@ -23,7 +22,7 @@ static int states_put_row(struct states *s, const struct recent_process *p, stru
         sqlite_bind(put, 8, row->value);
     else
         sql.bind_null(put, 8);
-    sql.bind_int64(put, 9, states_checksum(&p->of, version, row, shard));
+    sql.bind_int64(put, 9, states_checksum(of, version, row, shard));
     sql.bind_int64(put, 10, (sqlite3_int64)row->due_ms);
     sql.bind_int64(put, 11, shard);
     return sqlite_finish(put);
@@ -48,7 +47,7 @@ static int states_put_version(struct states *s, const struct recent_process *p)
     if (rc == SQLITE_ROW && !states_read_row(s->find, &p->of, &before, &row, &shard))
         rc = SQLITE_CORRUPT;
     if (rc == SQLITE_ROW || rc == SQLITE_DONE)
-        rc = states_put_row(s, p, p->version, &row);
+        rc = states_put_row(s->put, &p->of, p->version, &row, p->shard);
     sql.reset(s->find);
     return rc;
 }
@@ -70,7 +69,8 @@ static int states_merge_process(struct states *s, const struct recent_process *p
         if (front != NULL)
             store_note_progress(front);
         if (state_row || r->row.value.data != NULL)
-            rc = states_put_row(s, p, state_row ? p->version : (struct store_version){0, 0}, &r->row);
+            rc = states_put_row(s->put, &p->of, state_row ? p->version : (struct store_version){0, 0}, &r->row,
+                                p->shard);
         else
             rc = states_drop_row(s, &p->of, &r->row);
     }
@@ -80,13 +80,15 @@ static int states_merge_process(struct states *s, const struct recent_process *p
 /* A stale reader would cause a partial checkpoint. SQLite neither syncs that part nor rewrites it if the sync of the
  * rest fails, so the checkpoint is all or nothing. The -wal file is then truncated, because a torn write over an older
  * version of the same page can look like a flipped bit (wal.h). */
-void states_checkpoint(struct states *s)
+int states_checkpoint(struct states *s)
 {
     int frames = 0, moved = 0;
-    if (states_renew_readers(s) &&
-        sql.wal_checkpoint_v2(s->db, NULL, SQLITE_CHECKPOINT_PASSIVE, &frames, &moved) == SQLITE_OK &&
-        moved == frames && states_renew_readers(s))
+    const int rc = states_renew_readers(s)
+                       ? sql.wal_checkpoint_v2(s->db, NULL, SQLITE_CHECKPOINT_PASSIVE, &frames, &moved)
+                       : SQLITE_BUSY;
+    if (rc == SQLITE_OK && moved == frames && states_renew_readers(s))
         sqlite_empty_wal(s->db);
+    return rc;
 }
 
 /* Sorted order is random in memory, so prefetch the next process's bytes and the process after it. */

@@ -249,9 +249,10 @@ struct store_rescued {
     uint64_t commits, damaged_commits; /* unmerged, in the journal */
 };
 
-/* Copies the intact data of a damaged file store, which must not be open, to a new store. The source is unchanged. A
- * process whose newest save is damaged gets its previous one. MESH_EINVAL: `from` is unreadable, or `to` exists. May
- * also return MESH_ESYSTEM. */
+/* Copies the intact data of a damaged or refused file store to a new store. The source is unchanged. A process whose
+ * newest save is damaged gets its previous one. If nothing counts as damaged, nothing was lost. On success, why names
+ * the file that is missing, stale or foreign, or is "". MESH_EINVAL: `from` has no files, or `to` exists. MESH_ESYSTEM:
+ * it is open or unreadable, or a write failed. */
 int store_rescue(const char *from, const char *to, struct store_rescued *found, mesh_reason *why);
 
 /* Attach and detach a node. A store in use must not be closed. Several nodes of one program may attach, which makes the

@@ -12,6 +12,10 @@
 struct vfs_file {
     sqlite3_file base;  /* must be first */
     sqlite3_file *real; /* stored after this struct */
+    bool uses_marks;
+    bool in_checkpoint; /* SQLite is copying pages from the -wal file */
+    unsigned marks;     /* a bit for each page that is marked */
+    bool marks_synced;
 };
 
 static sqlite3_vfs vfs;
@@ -33,6 +37,15 @@ static uint64_t vfs_sum(const uint8_t *page, sqlite3_int64 offset)
     return sum != 0 ? sum : 1;
 }
 
+enum vfs_page vfs_verify_page(const uint8_t page[VFS_PAGE_BYTES], int64_t offset)
+{
+    const uint64_t stored = load_le64(page + VFS_PAGE_BYTES - VFS_SUM_BYTES);
+    if (stored == 0)
+        return VFS_PAGE_UNCHECKED;
+    const uint64_t sum = vfs_sum(page, offset);
+    return stored == sum ? VFS_PAGE_INTACT : stored == ~sum ? VFS_PAGE_UNFINISHED : VFS_PAGE_DAMAGED;
+}
+
 static bool vfs_is_page(int len, sqlite3_int64 offset)
 {
     return len == VFS_PAGE_BYTES && offset % VFS_PAGE_BYTES == 0;
@@ -46,21 +59,72 @@ static int vfs_read(sqlite3_file *file, void *to, int len, sqlite3_int64 offset)
     const int rc = real->pMethods->xRead(real, to, len, offset);
     if (rc != SQLITE_OK || !vfs_is_page(len, offset))
         return rc;
-    uint8_t *end = (uint8_t *)to + VFS_PAGE_BYTES - VFS_SUM_BYTES;
-    const uint64_t sum = load_le64(end);
-    memset(end, 0, VFS_SUM_BYTES);
-    return sum == 0 || sum == vfs_sum(to, offset) ? SQLITE_OK : SQLITE_IOERR_DATA;
+    const enum vfs_page found = vfs_verify_page(to, offset);
+    memset((uint8_t *)to + VFS_PAGE_BYTES - VFS_SUM_BYTES, 0, VFS_SUM_BYTES);
+    return found != VFS_PAGE_DAMAGED ? SQLITE_OK : SQLITE_IOERR_DATA;
 }
 
+/* A checkpoint writes its pages in ascending order, so the marked ones come first. */
 static int vfs_write(sqlite3_file *file, const void *from, int len, sqlite3_int64 offset)
 {
-    sqlite3_file *real = vfs_real(file);
+    struct vfs_file *own = (struct vfs_file *)file;
+    sqlite3_file *real = own->real;
     if (!vfs_is_page(len, offset))
         return real->pMethods->xWrite(real, from, len, offset);
+    const bool mark = own->uses_marks && own->in_checkpoint && offset / VFS_PAGE_BYTES < VFS_MARKED_PAGES;
+    if (!mark && own->marks != 0 && !own->marks_synced) {
+        const int rc = real->pMethods->xSync(real, SQLITE_SYNC_NORMAL);
+        if (rc != SQLITE_OK)
+            return rc;
+    }
+    if (mark)
+        own->marks |= 1U << offset / VFS_PAGE_BYTES;
+    own->marks_synced = !mark;
     uint8_t page[VFS_PAGE_BYTES];
     memcpy(page, from, VFS_PAGE_BYTES - VFS_SUM_BYTES);
-    store_le64(page + VFS_PAGE_BYTES - VFS_SUM_BYTES, vfs_sum(page, offset));
+    const uint64_t sum = vfs_sum(page, offset);
+    store_le64(page + VFS_PAGE_BYTES - VFS_SUM_BYTES, mark ? ~sum : sum);
     return real->pMethods->xWrite(real, page, len, offset);
+}
+
+void vfs_mark_checkpoints(sqlite3_file *file)
+{
+    ((struct vfs_file *)file)->uses_marks = true;
+}
+
+/* Rewrites an undamaged page with its checksum, or with none. It does so even if nothing changes, because an earlier
+ * write may have been lost to a failed sync. */
+static int vfs_change_sum(sqlite3_file *real, sqlite3_int64 offset, bool checked)
+{
+    uint8_t page[VFS_PAGE_BYTES];
+    const int rc = real->pMethods->xRead(real, page, sizeof page, offset);
+    if (rc != SQLITE_OK || vfs_verify_page(page, offset) == VFS_PAGE_DAMAGED)
+        return rc;
+    store_le64(page + VFS_PAGE_BYTES - VFS_SUM_BYTES, checked ? vfs_sum(page, offset) : 0);
+    return real->pMethods->xWrite(real, page, sizeof page, offset);
+}
+
+int vfs_set_checked(sqlite3_file *file, uint32_t number, bool checked)
+{
+    return vfs_change_sum(vfs_real(file), ((sqlite3_int64)number - 1) * VFS_PAGE_BYTES, checked);
+}
+
+/* SQLite syncs at the end of a complete checkpoint, and reuses the -wal file only if that succeeds. */
+static int vfs_sync(sqlite3_file *file, int flags)
+{
+    struct vfs_file *own = (struct vfs_file *)file;
+    sqlite3_file *real = own->real;
+    int rc = real->pMethods->xSync(real, flags);
+    if (own->marks == 0)
+        return rc;
+    for (sqlite3_int64 i = 0; i < VFS_MARKED_PAGES && rc == SQLITE_OK; i++)
+        if ((own->marks >> i & 1) != 0)
+            rc = vfs_change_sum(real, i * VFS_PAGE_BYTES, true);
+    if (rc == SQLITE_OK)
+        rc = real->pMethods->xSync(real, flags);
+    if (rc == SQLITE_OK)
+        own->marks = 0;
+    return rc;
 }
 
 static int vfs_close(sqlite3_file *file)
@@ -71,11 +135,6 @@ static int vfs_close(sqlite3_file *file)
 static int vfs_truncate(sqlite3_file *file, sqlite3_int64 size)
 {
     return vfs_real(file)->pMethods->xTruncate(vfs_real(file), size);
-}
-
-static int vfs_sync(sqlite3_file *file, int flags)
-{
-    return vfs_real(file)->pMethods->xSync(vfs_real(file), flags);
 }
 
 static int vfs_size(sqlite3_file *file, sqlite3_int64 *size)
@@ -100,6 +159,8 @@ static int vfs_is_reserved(sqlite3_file *file, int *result)
 
 static int vfs_control(sqlite3_file *file, int operation, void *arg)
 {
+    if (operation == SQLITE_FCNTL_CKPT_START || operation == SQLITE_FCNTL_CKPT_DONE)
+        ((struct vfs_file *)file)->in_checkpoint = operation == SQLITE_FCNTL_CKPT_START;
     return vfs_real(file)->pMethods->xFileControl(vfs_real(file), operation, arg);
 }
 
@@ -145,8 +206,7 @@ static int vfs_open(sqlite3_vfs *self, const char *name, sqlite3_file *file, int
     if ((flags & SQLITE_OPEN_MAIN_DB) == 0)
         return below->xOpen(below, name, file, flags, out_flags);
     struct vfs_file *own = (struct vfs_file *)file;
-    own->base.pMethods = NULL;
-    own->real = (sqlite3_file *)(own + 1);
+    *own = (struct vfs_file){.real = (sqlite3_file *)(own + 1)};
     const int rc = below->xOpen(below, name, own->real, flags, out_flags);
     if (own->real->pMethods != NULL)
         own->base.pMethods = &methods; /* SQLite then closes it, even after an error */

@@ -1,4 +1,4 @@
-/* Detection and repair of damage in SQLite's write-ahead log (see wal.h).
+/* Reader of SQLite's write-ahead log, which detects damage (see wal.h).
  *
  * Frame checksums are cumulative, so SQLite rejects every frame after a damaged one. But each frame's stored checksum
  * seeds the next, so later frames can still be verified, and distinguished from stale frames and a torn commit. */
@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "base/alloc.h"
+#include "base/array.h"
 #include "base/load.h"
 #include "store/vfs.h"
 
@@ -116,20 +117,12 @@ static bool wal_has_lost_head(struct wal_walk *w)
     return any;
 }
 
-/* Rebuilds the header from the salts of the first frame, which has just been read. */
-static void wal_make_head(struct wal_walk *w)
+/* Replaces a lost header, given the salts of the first frame, which has just been read. */
+static void wal_assume_head(struct wal_walk *w)
 {
-    static const uint32_t words[] = {0x377f0682, 3007000, VFS_PAGE_BYTES, 0};
-    for (size_t i = 0; i < 4; i++)
-        store_be32(w->head + 4 * i, words[i]);
-    memcpy(w->head + 16, w->frame + 8, sizeof w->salts);
-    const struct wal_sum sum = wal_add((struct wal_sum){0, 0}, false, w->head, 24);
-    store_be32(w->head + 24, sum.a);
-    store_be32(w->head + 28, sum.b);
     w->page_bytes = VFS_PAGE_BYTES;
     w->big_endian = false;
-    memcpy(w->salts, w->head + 16, sizeof w->salts);
-    w->sum = sum;
+    memcpy(w->salts, w->frame + 8, sizeof w->salts);
 }
 
 /* Whether flipping one bit of a word with this weight in the checksum produces the difference. */
@@ -187,27 +180,67 @@ bool wal_is_damaged(FILE *file, uint64_t *offset)
     return commits >= needed;
 }
 
-bool wal_repair(FILE *file, FILE *to)
+/* ---- The index ---- */
+
+static int wal_compare_frames(const void *left, const void *right)
 {
-    struct wal_walk *w = must_calloc(1, sizeof *w);
-    w->file = file;
-    bool ours, ok = wal_begin(w);
-    if (!ok && wal_has_lost_head(w)) {
-        wal_make_head(w);
-        ok = true;
-    }
-    ok = ok && fseek(file, WAL_HEAD_BYTES, SEEK_SET) == 0 && fwrite(w->head, sizeof w->head, 1, to) == 1;
-    struct wal_sum sum = w->sum;
-    while (ok && wal_next(w, &ours) != WAL_END) {
+    const struct wal_frame *a = left, *b = right;
+    if (a->page != b->page)
+        return a->page < b->page ? -1 : 1;
+    return (a->offset > b->offset) - (a->offset < b->offset);
+}
+
+/* Lists the frames in the order of the file, up to the last commit. */
+static bool wal_list_frames(struct wal_walk *w, struct wal_index *index)
+{
+    size_t committed = 0;
+    bool ours;
+    for (uint64_t offset = WAL_HEAD_BYTES;; offset += WAL_FRAME_BYTES + VFS_PAGE_BYTES) {
+        const enum wal_kind kind = wal_next(w, &ours);
+        if (kind == WAL_END || (kind == WAL_OTHER && !index->is_damaged))
+            break;
         if (!ours)
             continue;
-        memcpy(w->frame + 8, w->salts, sizeof w->salts);
-        sum = wal_add(sum, w->big_endian, w->frame, 8);
-        sum = wal_add(sum, w->big_endian, w->frame + WAL_FRAME_BYTES, w->page_bytes);
-        store_be32(w->frame + 16, sum.a);
-        store_be32(w->frame + 20, sum.b);
-        ok = fwrite(w->frame, WAL_FRAME_BYTES + w->page_bytes, 1, to) == 1;
+        if (index->count == index->capacity && !ARRAY_GROW(index->items, index->capacity, 64))
+            return false;
+        index->items[index->count++] =
+            (struct wal_frame){load_be32(w->frame), kind != WAL_OTHER, offset + WAL_FRAME_BYTES};
+        if (load_be32(w->frame + 4) != 0 || kind == WAL_OTHER) /* the damage may have erased the end of a commit */
+            committed = index->count;
     }
+    index->count = committed;
+    return true;
+}
+
+bool wal_read_index(FILE *file, struct wal_index *index)
+{
+    *index = (struct wal_index){0};
+    index->is_damaged = wal_is_damaged(file, &index->damage_offset);
+    struct wal_walk *w = must_calloc(1, sizeof *w);
+    w->file = file;
+    rewind(file);
+    bool has_head = wal_begin(w);
+    if (!has_head && wal_has_lost_head(w)) {
+        wal_assume_head(w);
+        has_head = fseek(file, WAL_HEAD_BYTES, SEEK_SET) == 0;
+    }
+    index->has_head = has_head;
+    const bool ok = !has_head || w->page_bytes != VFS_PAGE_BYTES || wal_list_frames(w, index);
     free(w);
+    if (index->count > 0)
+        qsort(index->items, index->count, sizeof *index->items, wal_compare_frames);
     return ok;
+}
+
+size_t wal_count_up_to(const struct wal_index *index, uint32_t page)
+{
+    size_t low = 0, high = index->count;
+    while (low < high) {
+        const size_t middle = low + (high - low) / 2;
+        if (index->items[middle].page <= page)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return low;
 }

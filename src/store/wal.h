@@ -1,4 +1,4 @@
-/* Damage check of an SQLite write-ahead log (-wal file), run before SQLite opens it.
+/* Damage check and index of an SQLite write-ahead log (-wal file), run before SQLite opens it.
  *
  * SQLite recovers up to the last valid commit and silently drops the rest. That is correct for a commit torn by a power
  * cut, which was never acknowledged. But a flipped bit would drop acknowledged commits (all of them, if it is in the
@@ -9,6 +9,7 @@
 #define STORE_WAL_H
 
 #include <stdbool.h>
+#include <stddef.h>
 #include <stdint.h>
 #include <stdio.h>
 
@@ -17,8 +18,25 @@
  * that lacks only a one-bit write is indistinguishable from damage, and counts as damage. */
 bool wal_is_damaged(FILE *file, uint64_t *offset);
 
-/* Copies a damaged file with recomputed checksums, so that SQLite reads all its frames, including the damaged ones. The
- * caller must verify the data by other means. Returns false on failure. */
-bool wal_repair(FILE *file, FILE *to);
+struct wal_frame {
+    uint32_t page;
+    bool is_valid;
+    uint64_t offset; /* of the page's bytes in the file */
+};
+
+struct wal_index {
+    struct wal_frame *items; /* malloc'ed; sorted by page, and oldest first */
+    size_t count, capacity;
+    bool has_head;
+    bool is_damaged; /* the result of wal_is_damaged, and its offset */
+    uint64_t damage_offset;
+};
+
+/* Lists the frames of the commits that SQLite would recover. In a damaged file it lists all frames that belong to the
+ * file's header, and the caller must verify the data by other means. Returns false if memory is exhausted. */
+bool wal_read_index(FILE *file, struct wal_index *index);
+
+/* Returns the number of frames of the pages up to and including `page`. */
+size_t wal_count_up_to(const struct wal_index *index, uint32_t page);
 
 #endif

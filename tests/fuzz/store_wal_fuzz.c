@@ -1,9 +1,11 @@
-/* Fuzz target for the check of a store's SQLite -wal file. Corruption may be reported only where the file has data. */
+/* Fuzz target for the reader of a store's SQLite -wal file. Frames and corruption may be reported only where the file
+ * has data. */
 #include "fuzz.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "store/vfs.h"
 #include "store/wal.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
@@ -11,9 +13,13 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     FILE *file = size > 0 ? fmemopen((void *)(uintptr_t)data, size, "rb") : NULL;
     if (file == NULL)
         return 0;
-    uint64_t offset = 0;
-    if (wal_is_damaged(file, &offset) && offset >= size)
+    struct wal_index index;
+    if (wal_read_index(file, &index) && index.is_damaged && index.damage_offset >= size)
         abort();
+    for (size_t i = 0; i < index.count; i++)
+        if (index.items[i].offset + VFS_PAGE_BYTES > size || wal_count_up_to(&index, index.items[i].page) <= i)
+            abort();
+    free(index.items);
     fclose(file);
     return 0;
 }

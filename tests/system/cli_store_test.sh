@@ -101,6 +101,15 @@ if show alice >"$dir/show" 2>&1; then fail "alice is not forgotten: $(cat "$dir/
 [ "$("$program" forget accounts Account alice --cookie mesh --json)" = '{"node": "bank@127.0.0.1"}' ] || fail "by --json"
 kill -KILL "$pid"
 wait "$pid" 2>/dev/null || true
+
+# The exit code of a rescue tells whether data may be lost.
+"$program" rescue "$dir/copy.db" "$dir/whole.db" >"$dir/rescue" || fail "a rescue without loss: $(cat "$dir/rescue")"
+cp "$dir/copy.db" "$dir/part.db"
+cp "$dir/copy.db.journal" "$dir/part.db.journal"
+code=0
+"$program" rescue "$dir/part.db" "$dir/rest.db" >"$dir/rescue" 2>&1 || code=$?
+[ "$code" = 3 ] || fail "exit code $code of a rescue with loss"
+grep -q '^mesh rescue: .*part.db.journal-wal is missing$' "$dir/rescue" || fail "rescue says: $(cat "$dir/rescue")"
 start --store "$dir/copy.db"
 [ "$(call :balance)" = 0 ] || fail "what is forgotten is back after a restart"
 kill -TERM "$pid"

@@ -6,13 +6,18 @@
 
 #include "cli/config/command.h"
 
+enum { CLI_RESCUE_EXIT_LOSS = 3 };
+
 static void cli_rescue_help(FILE *to)
 {
-    fputs("\nReads the store FILE, its journal FILE.journal and any files left by a crash, and copies every intact\n"
-          "state to the new store NEW. If the latest state of a process is damaged, the previous one is used if\n"
-          "available. FILE is not modified, and no node may have it open.\n\n"
-          "Prints the numbers of intact (\"whole\") and of damaged or missing states. NEW appears only once it is\n"
-          "complete.\n",
+    fputs("\nReads the store FILE, its journal FILE.journal and their -wal files, and copies every intact state to\n"
+          "the new store NEW. If the latest state of a process is damaged, the previous one is used if available.\n"
+          "Files may be missing or stale; those of another store are left out. FILE is not modified, and no node\n"
+          "may have it open.\n\n"
+          "Prints the numbers of intact (\"whole\") and of damaged or missing rows and commits. A damaged page or a\n"
+          "missing file counts as at least one. NEW appears only once it is complete.\n\n"
+          "The exit code is 0 if nothing was lost, 3 if NEW was created but may lack data, and 1 if it was not "
+          "created.\n",
           to);
 }
 
@@ -38,7 +43,13 @@ static int cli_rescue_run(struct args *args)
         return EXIT_FAILED;
     }
     printf("%" PRIu64 " whole, %" PRIu64 " damaged: %s\n", whole, damaged, files[1]);
-    return command_finish(&command_rescue, EXIT_DONE);
+    const int code = command_finish(&command_rescue, damaged > 0 ? CLI_RESCUE_EXIT_LOSS : EXIT_DONE);
+    if (why.text[0] != '\0')
+        fprintf(stderr, "mesh rescue: %s\n", why.text);
+    if (damaged > 0)
+        fprintf(stderr, "mesh rescue: %s may lack answered changes: keep the old files, and compare it with a backup\n",
+                files[1]);
+    return code;
 }
 
 const struct command command_rescue = {"rescue", "FILE NEW", "Recover the intact data from a damaged store",

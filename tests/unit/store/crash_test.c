@@ -1,9 +1,8 @@
 /* A store in a file survives a kill or a power cut at each step of its creation, merges and migration, and a second
  * crash during the next run. It then opens with every save that was confirmed or that a load has returned.
  *
- * Each run is recorded once, and the crashes are computed from its history. The tests drive the engine directly and
- * wait for each merge, so that the order of steps is the same each time. Kills are tried at every step; power cuts and
- * second crashes are a sample, which SEED=n changes. */
+ * Each run is recorded once, and the crashes are computed from its history. Kills are tried at every step; power cuts
+ * and second crashes are a sample, which SEED=n changes. */
 #include <inttypes.h>
 #include <malloc.h>
 #include <stdio.h>
@@ -18,134 +17,7 @@
 #include "unit/store/disk.h"
 #include "unit/store/folder.h"
 #include "unit/store/steps.h"
-
-enum { IDS = 3, VALUE_BYTES = 700, SAVES_PER_MERGE = 4, TRIES = 3 };
-
-static uint64_t seed;
-static char story[256];    /* the faults so far, for messages */
-static bool has_old_saves; /* the store began as the one of format 1 in tests/vectors */
-
-static int set_up(void **state)
-{
-    file_merge_bytes = (size_t)SAVES_PER_MERGE * VALUE_BYTES;
-    journal_preallocate_bytes = 1; /* one write */
-    const char *given = getenv("SEED");
-    seed = given != NULL ? strtoull(given, NULL, 10) : 1;
-    story[0] = '\0';
-    has_old_saves = false;
-    const int error = folder_make(state);
-    disk_reset();
-    return error;
-}
-
-static uint64_t draw(void)
-{
-    seed = seed * 6364136223846793005 + 1442695040888963407;
-    return seed >> 33;
-}
-
-/* ---- One run of a program ---- */
-
-/* Each operation is tried again if an injected fault makes it fail. */
-static struct file *open_store(const char *name)
-{
-    void *f = NULL;
-    mesh_reason why = {""};
-    const bool may_fail = disk.sync_fails + disk.write_fails > 0;
-    int error = file_engine.open(folder_path(name), &f, &why);
-    if (error && may_fail)
-        error = file_engine.open(folder_path(name), &f, &why);
-    if (error)
-        fail_msg("%s%s", story, why.text);
-    return f;
-}
-
-static void fill_value(char value[VALUE_BYTES], size_t n)
-{
-    for (size_t i = 0; i < VALUE_BYTES; i++)
-        value[i] = (char)((n + 1) * (i + 7));
-}
-
-static void await_merge(struct file *f)
-{
-    pthread_mutex_lock(&f->lock);
-    while (f->busy && f->why.text[0] == '\0')
-        pthread_cond_wait(&f->changed, &f->lock);
-    pthread_mutex_unlock(&f->lock);
-}
-
-static void save_nth(struct file *f, size_t n)
-{
-    char id[] = {(char)('0' + n % IDS), '\0'}, value[VALUE_BYTES];
-    fill_value(value, n);
-    const struct store_row row = {.part = STORE_STATE, .value = {value, sizeof value}};
-    struct store_save save = {.of = step_id(id),
-                              .expected = step_version(n / IDS),
-                              .version = step_version(n / IDS + 1),
-                              .rows = &row,
-                              .row_count = 1};
-    mesh_reason why = {""};
-    for (int tries = 1; file_commit(f, &save, tries > 1, &why) != MESH_OK; tries++)
-        if (tries == TRIES)
-            fail_msg("%s%s", story, why.text);
-    assert_int_equal(save.outcome, MESH_OK);
-    await_merge(f);
-    disk_promise(n + 1);
-}
-
-static void keep_value(void *context, const struct store_row *row)
-{
-    assert_in_range(row->value.len, 1, VALUE_BYTES);
-    memcpy(context, row->value.data, row->value.len);
-}
-
-/* Returns the count of the version. */
-static size_t load(struct file *f, const char *id, char value[VALUE_BYTES])
-{
-    const struct store_id of = step_id(id);
-    struct store_version version;
-    mesh_reason why = {""};
-    if (file_load(f, &of, &version, keep_value, value, &why) != MESH_OK)
-        fail_msg("%s%s", story, why.text);
-    return version.count;
-}
-
-/* Checks that the store has the first saves without a gap, at least as many as promised. Returns how many. */
-static size_t count_saves(struct file *f, size_t promised)
-{
-    char value[VALUE_BYTES], expected[VALUE_BYTES];
-    size_t counts[IDS], all = 0;
-    for (size_t i = 0; i < IDS; i++) {
-        all += counts[i] = load(f, (char[]){(char)('0' + i), '\0'}, value);
-        fill_value(expected, (counts[i] - 1) * IDS + i);
-        if (counts[i] > 0)
-            assert_memory_equal(value, expected, VALUE_BYTES);
-    }
-    if (all < promised)
-        fail_msg("%s%zu of %zu saves are left", story, all, promised);
-    for (size_t i = 0; i < IDS; i++)
-        assert_int_equal(counts[i], (all + IDS - 1 - i) / IDS);
-    if (has_old_saves) {
-        assert_int_equal(load(f, "table", value), 1);
-        assert_int_equal(load(f, "both", value), 2);
-        assert_int_equal(load(f, "journal", value), 1);
-        assert_int_equal(load(f, "gone", value), 0);
-    }
-    return all;
-}
-
-/* Opens the store, reads it, adds saves, and closes it. */
-static struct history run(size_t promised, size_t saves)
-{
-    struct file *f = open_store("a.db");
-    await_merge(f);
-    const size_t found = count_saves(f, promised);
-    disk_promise(found);
-    for (size_t n = found; n < found + saves; n++)
-        save_nth(f, n);
-    file_engine.close(f);
-    return disk_take_history();
-}
+#include "unit/store/workload.h"
 
 /* ---- Crashes ---- */
 
@@ -277,6 +149,7 @@ static struct history save_large(const char *id, uint8_t byte, size_t len)
     const struct store_row row = {.part = STORE_STATE, .value = {memset(value, byte, len), len}};
     struct store_save save = {.of = step_id(id), .version = {1, 1}, .rows = &row, .row_count = 1};
     file_merge_bytes = journal_preallocate_bytes = 2 * sizeof value;
+    journal_checkpoint_frames = INT_MAX;
     struct file *f = open_store("a.db");
     save_nth(f, count_saves(f, 0));
     assert_int_equal(file_commit(f, &save, false, &(mesh_reason){""}), MESH_OK);
@@ -338,6 +211,38 @@ static void a_store_in_rollback_mode_survives_crashes(void **state)
     disk_reset();
     disk_promise(1);
     crash_at_each_step(run(1, 0));
+}
+
+/* sqlite3 checkpoints and removes each -wal file. */
+static void inspect_at_each_step(const struct history *h)
+{
+    for (size_t step = h->first + 1; step <= h->count; step++) {
+        if (!changes_files(&h->steps[step - 1]) || !is_tried(3, 1))
+            continue;
+        const size_t len = restart(h, step, HISTORY_KILL);
+        const uint64_t which = 1 + draw() % 3;
+        if ((which & 1) != 0)
+            check_integrity("a.db");
+        if ((which & 2) != 0)
+            check_integrity("a.db.journal");
+        struct history next = run_after(h, step, 1);
+        if (is_tried(10, 1))
+            crash_once(&next, next.first + draw() % (next.count - next.first), draw_crash());
+        history_fini(&next);
+        story[len] = '\0';
+    }
+}
+
+static void a_killed_store_opens_after_sqlite3_has_read_it(void **state)
+{
+    (void)state;
+    struct history first = run(0, SAVES_PER_MERGE + 2);
+    inspect_at_each_step(&first);
+    disk_restart(&first, last_promise(&first), HISTORY_KILL);
+    struct history second = run(SAVES_PER_MERGE + 2, 1);
+    inspect_at_each_step(&second);
+    history_fini(&first);
+    history_fini(&second);
 }
 
 /* As when a backup is restored with cp. */
@@ -542,6 +447,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_kill_within_a_large_commit_is_no_damage, set_up, folder_remove),
         cmocka_unit_test_setup_teardown(two_torn_commits_are_no_damage, set_up, folder_remove),
         cmocka_unit_test_setup_teardown(a_store_in_rollback_mode_survives_crashes, set_up, folder_remove),
+        cmocka_unit_test_setup_teardown(a_killed_store_opens_after_sqlite3_has_read_it, set_up, folder_remove),
         cmocka_unit_test_setup_teardown(an_unsynced_copy_is_synced_before_it_is_used, set_up, folder_remove),
         cmocka_unit_test_setup_teardown(a_failed_sync_survives_crashes, set_up, folder_remove),
         cmocka_unit_test_setup_teardown(a_failed_sync_after_a_slow_reader_loses_nothing, set_up, folder_remove),

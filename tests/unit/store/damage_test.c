@@ -166,10 +166,13 @@ static void a_bit_in_the_journal_is_found(void **state)
 /* Some end of the journal is missing, as after a crash: so is some end of what was saved, and nothing else. */
 static void a_truncated_journal_opens(void **state)
 {
+    enum { START_BYTES = 32 + 24 + 4096 }; /* the header, and the frame that is synced before the store is open */
     (void)state;
     make_store(0);
     const uint64_t size = size_of(folder_path("a.db.journal-wal"));
-    for (uint64_t left = 0; left <= size; left += size / (uint64_t)rounds_of(11, 97) + 1) {
+    assert_int_equal(truncate(folder_path("a.db.journal-wal"), 0), 0); /* no crash does that */
+    assert_int_equal(try_open(&(struct store *){NULL}), MESH_ESYSTEM);
+    for (uint64_t left = START_BYTES; left <= size; left += size / (uint64_t)rounds_of(11, 97) + 1) {
         bring_back();
         assert_int_equal(truncate(folder_path("a.db.journal-wal"), (off_t)left), 0);
         struct store *store;

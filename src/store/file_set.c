@@ -1,0 +1,192 @@
+/* Reads what a file store's files say about each other (see file_set.h), and compares each main file with its side
+ * files. file_verify.c compares the two databases, and words the refusals. */
+#include "store/file_set.h"
+
+#include <stdlib.h>
+
+#include "base/alloc.h"
+#include "store/journal.h"
+#include "store/record.h"
+#include "store/sqlite.h"
+#include "store/states.h"
+
+enum { FILE_SET_DEPTH_MAX = 20 }; /* of a b-tree, as in SQLite */
+
+/* ---- The `store` row ---- */
+
+static struct file_row file_set_decode_row(const uint8_t *bytes)
+{
+    struct btree_page page;
+    struct btree_cell cell;
+    struct btree_value v[6];
+    if (!btree_read_page(bytes, &page) || !page.is_leaf || page.is_index || page.cell_count != 1 ||
+        !btree_read_cell(&page, 0, &cell) || btree_read_record(cell.local, v, 6) == 0)
+        return (struct file_row){0};
+    return (struct file_row){v[0].number, v[1].number, v[2].number, v[2].number, v[3].number, v[4].number, v[5].number};
+}
+
+static struct file_row file_set_read_row(const struct image *image)
+{
+    uint8_t page[VFS_PAGE_BYTES];
+    return image_read(image, SQLITE_STORE_PAGE, page) != VFS_PAGE_DAMAGED ? file_set_decode_row(page)
+                                                                          : (struct file_row){0};
+}
+
+/* Whether the main file's row is the parent of the -wal file's first version, or is one of its versions, as after a
+ * checkpoint. Versions of Mesh without stamps keep the stamp as it is, so their commits always pass. */
+static bool file_set_wal_continues(const struct file_database *d)
+{
+    const struct wal_index *frames = &d->image.frames;
+    const size_t first = wal_count_up_to(frames, SQLITE_STORE_PAGE - 1);
+    const size_t end = wal_count_up_to(frames, SQLITE_STORE_PAGE);
+    uint8_t page[VFS_PAGE_BYTES];
+    for (size_t i = first; i < end; i++) {
+        image_read_frame(&d->image, i, page);
+        const struct file_row row = file_set_decode_row(page);
+        if (row.stamp == d->in_main.stamp || (i == first && row.parent == d->in_main.stamp + d->in_main.merged))
+            return true;
+    }
+    return first == end;
+}
+
+/* ---- A main file and its side files ---- */
+
+/* Whether the main file has a page of an interrupted checkpoint (vfs.h) that the -wal file lacks. */
+static bool file_set_lacks_checkpoint(const struct image *image)
+{
+    uint8_t page[VFS_PAGE_BYTES];
+    for (uint32_t number = 1; number <= VFS_MARKED_PAGES; number++)
+        if (image_read(image, number, page) == VFS_PAGE_UNFINISHED)
+            return true;
+    return false;
+}
+
+static enum file_fault file_set_find_fault(struct file_database *d)
+{
+    struct image *image = &d->image;
+    /* The only rollback journal of a database in WAL mode is that of the change to it, which keeps the size. */
+    if (d->uses_wal && image->pages_after_rollback >= 0 && image->pages_after_rollback != image->main_pages)
+        return FILE_ROLLBACK_FOREIGN;
+    if (d->is_blank)
+        return image->frames.count > 0 ? FILE_MAIN_MISSING : FILE_CONSISTENT;
+    if (image->frames.is_damaged)
+        return FILE_WAL_DAMAGED;
+    if (d->in_main.id != 0 && d->row.id != 0) {
+        if (d->in_main.id != d->row.id)
+            return FILE_WAL_FOREIGN;
+        if (d->in_main.merged > d->row.merged)
+            return FILE_WAL_OLDER;
+        if (!file_set_wal_continues(d))
+            return FILE_WAL_UNRELATED;
+    }
+    return file_set_lacks_checkpoint(image) ? FILE_WAL_LOST : FILE_CONSISTENT;
+}
+
+static int file_set_read_database(struct file_database *d, const char *path, mesh_reason *why)
+{
+    struct image *image = &d->image;
+    const int error = image_open(image, path, why);
+    if (error)
+        return error;
+    uint8_t head[VFS_PAGE_BYTES];
+    image->skips_wal = true;
+    image_read(image, 1, head);
+    d->uses_wal = sqlite_head_uses_wal(head);
+    const bool rolls_back = !d->uses_wal && image->pages_after_rollback >= 0;
+    d->is_blank = rolls_back ? image->pages_after_rollback <= 1 : image->main_pages <= 1 && sqlite_head_is_blank(head);
+    d->is_in_transaction = rolls_back && !d->is_blank && image->rollback_pages > 1;
+    if (!d->is_blank && !d->is_in_transaction)
+        d->in_main = file_set_read_row(image);
+    image->skips_wal = false;
+    if (image->frames.count > 0)
+        d->row = file_set_read_row(image);
+    else
+        d->row = d->in_main;
+    d->fault = file_set_find_fault(d);
+    return MESH_OK;
+}
+
+/* ---- The ends of the journal ---- */
+
+mesh_bytes file_set_read_commit(mesh_bytes record, uint64_t number)
+{
+    struct btree_value values[2];
+    const bool intact = btree_read_record(record, values, 2) == 2 && record_verify_checksum(values[1].bytes, number) &&
+                        record_check(values[1].bytes);
+    return intact ? values[1].bytes : (mesh_bytes){NULL, 0};
+}
+
+struct file_end {
+    uint64_t number;   /* 0 if the commit is damaged */
+    bool is_empty;     /* the journal has no commits */
+    enum vfs_page sum; /* of the page that has the commit */
+};
+
+static struct file_end file_set_find_end(const struct image *image, bool last)
+{
+    uint8_t bytes[VFS_PAGE_BYTES], *record = NULL;
+    struct btree_page page = {.right = SQLITE_DATA_PAGE};
+    struct btree_cell cell = {.child = SQLITE_DATA_PAGE};
+    struct file_end end = {0};
+    for (int depth = 0; !page.is_leaf; depth++) {
+        end.sum = image_read(image, last ? page.right : cell.child, bytes);
+        if (depth == FILE_SET_DEPTH_MAX || end.sum == VFS_PAGE_DAMAGED || !btree_read_page(bytes, &page))
+            return (struct file_end){.sum = VFS_PAGE_DAMAGED};
+        end.is_empty = page.cell_count == 0;
+        if (end.is_empty || !btree_read_cell(&page, last ? page.cell_count - 1 : 0, &cell))
+            return end;
+    }
+    if (image_read_record(image, &cell, &record) == MESH_OK &&
+        file_set_read_commit((mesh_bytes){record, (size_t)cell.len}, cell.rowid).len > 0)
+        end.number = cell.rowid;
+    free(record);
+    return end;
+}
+
+static void file_set_read_commits(struct file_set *set)
+{
+    struct file_database *d = &set->journal;
+    const struct file_end last = file_set_find_end(&d->image, true);
+    set->has_no_commits = last.is_empty;
+    set->last = last.number;
+    set->first = file_set_find_end(&d->image, false).number;
+    uint8_t page[VFS_PAGE_BYTES];
+    d->image.skips_wal = true;
+    const struct file_end in_main = file_set_find_end(&d->image, true);
+    const bool released = d->in_main.stamp != 0 && image_read(&d->image, SQLITE_STORE_PAGE, page) == VFS_PAGE_UNCHECKED;
+    d->image.skips_wal = false;
+    /* The only page in every -wal file of an earlier version is that of the newest commit. */
+    const bool stamps = set->table.row.open == STATES_OPEN_WITH_STAMPS;
+    set->needs_wal = d->uses_wal && !released && (stamps || in_main.sum != VFS_PAGE_UNCHECKED);
+    if (d->fault == FILE_CONSISTENT && (last.number != 0 || last.is_empty) && in_main.number > last.number)
+        d->fault = FILE_WAL_OLDER;
+}
+
+/* ---- Opening ---- */
+
+int file_set_open(const char *path, struct file_set **result, mesh_reason *why)
+{
+    char journal[PATH_MAX + 16];
+    snprintf(journal, sizeof journal, "%s" JOURNAL_SUFFIX, path);
+    struct file_set *set = must_calloc(1, sizeof *set);
+    int error = file_set_read_database(&set->journal, journal, why); /* first, because it has the store's lock */
+    if (set->journal.image.is_locked)
+        journal_report_open(journal, why);
+    if (error == MESH_OK)
+        error = file_set_read_database(&set->table, path, why);
+    if (error) {
+        file_set_close(set);
+        return error;
+    }
+    if (!set->journal.is_blank && !set->journal.is_in_transaction)
+        file_set_read_commits(set);
+    *result = set;
+    return MESH_OK;
+}
+
+void file_set_close(struct file_set *set)
+{
+    image_close(&set->table.image);
+    image_close(&set->journal.image);
+    free(set);
+}

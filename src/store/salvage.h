@@ -1,0 +1,31 @@
+/* Finds the records of a b-tree in a database that may have any number of damaged pages. */
+#ifndef STORE_SALVAGE_H
+#define STORE_SALVAGE_H
+
+#include "store/image.h"
+
+/* Where a record is. */
+struct salvage_place {
+    uint32_t page, cell;
+    uint64_t rowid;
+};
+
+/* Verifies and uses a record, which is valid during the call. Returns MESH_OK, MESH_EINVAL if the record is damaged, or
+ * another error to end the search. */
+typedef int (*salvage_record_fn)(void *context, struct salvage_place place, mesh_bytes record);
+
+struct salvage_tree {
+    const struct image *image;
+    uint32_t root;
+    bool is_index; /* as in struct btree_page */
+    bool is_mixed; /* the pages are of different moments, so the tree may not lead to all of them */
+    salvage_record_fn record;
+    void *context;
+};
+
+/* Visits each record once, in no particular order. Those that the tree leads to come first; later ones may be older
+ * versions of them. Adds the damaged records to *damaged, and at least one for each damaged page of the tree. Returns
+ * MESH_ENOMEM, or the visitor's error. */
+int salvage_run(const struct salvage_tree *tree, uint64_t *damaged);
+
+#endif
