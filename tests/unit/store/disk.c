@@ -232,6 +232,7 @@ static bool take_one(_Atomic uint32_t *count)
 
 static bool fails_now(_Atomic uint32_t *failures)
 {
+    failures = disk.any_fails > 0 ? &disk.any_fails : failures;
     return *failures > 0 && !take_one(&disk.spared) && take_one(failures);
 }
 
@@ -304,6 +305,8 @@ static int disk_write(sqlite3_file *file, const void *from, int len, sqlite3_int
 
 static int disk_truncate(sqlite3_file *file, sqlite3_int64 size)
 {
+    if (fails_now(&disk.any_fails))
+        return SQLITE_IOERR_TRUNCATE;
     record_change(file, HISTORY_TRUNCATE, size, NULL, 0);
     return real_of(file)->pMethods->xTruncate(real_of(file), size);
 }

@@ -17,6 +17,7 @@ extern struct disk {
     _Atomic bool read_only;       /* files cannot be written or created */
     _Atomic uint32_t sync_fails;  /* number of syncs that fail */
     _Atomic uint32_t write_fails; /* number of writes that fail without effect */
+    _Atomic uint32_t any_fails;   /* number of writes, truncations and syncs that fail */
     _Atomic uint32_t spared;      /* number that succeed before the failures begin */
     _Atomic bool journal_hangs;   /* syncs of the journal do not return while this is set */
     _Atomic bool table_hangs;     /* likewise for the table, which a merge writes */
