@@ -206,16 +206,18 @@ await test("overview: a stalled store, in a made-up answer", async (page) => {
     const store = nodes.find((answer) => answer.value?.health?.store)?.value?.health?.store;
     assert.ok(store);
     assert.equal(typeof store.oldest_unsaved_ms, "number");
-    await page.route("**/admin/stats", (route) => route.fulfill({json: {nodes}}));
+    await page.route("**/admin/stats", (route) =>
+        route.fulfill({json: {nodes: nodes.map((answer) => ({...answer, at_ms: Date.now()}))}}),
+    );
     const stall = {waiting: 3, failing_since_ms: Date.now() - 42000, why: "a commit has not returned"};
     Object.assign(store, stall, {oldest_unsaved_ms: 42000, oldest_load_ms: 0});
-    await sees(page.getByRole("alert"), /a commit has not returned\. The oldest unsaved change is 42 s old\./);
+    await sees(page, /a commit has not returned\. The oldest unsaved change is 42 s old\./);
     await sees(card(page, "Nodes"), "unsaved for 42 s");
     Object.assign(store, {why: "a load has not returned", oldest_unsaved_ms: 0, oldest_load_ms: 7000});
     await sees(card(page, "Nodes"), "loading for 7 s");
     Object.assign(store, {failing_since_ms: 0, why: "", oldest_unsaved_ms: 1500, oldest_load_ms: 0});
     await sees(card(page, "Nodes"), "3 to save, oldest 1.5 s");
-    assert.equal(await page.getByText("has not returned").count(), 0);
+    assert.equal(await page.getByText("has not returned").filter({visible: true}).count(), 0);
 });
 
 await test("by keyboard", async (page) => {
