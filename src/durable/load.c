@@ -34,13 +34,14 @@ static bool durable_has_load_slot(const struct runtime *rt)
 
 bool durable_may_start(struct runtime *rt)
 {
+    if (half_quota_has_room(&rt->on_durable, rt->options.max_suspended))
+        return true;
     spin_lock(&rt->durable->loads.lock);
     const bool has_slot = durable_has_load_slot(rt);
     spin_unlock(&rt->durable->loads.lock);
-    if (has_slot || half_quota_has_room(&rt->on_durable, rt->options.max_suspended))
-        return true;
-    limit_reached(rt->limits, LIMIT_STORE_LOADS);
-    return false;
+    if (!has_slot)
+        limit_reached(rt->limits, LIMIT_STORE_LOADS);
+    return has_slot;
 }
 
 static void durable_enqueue_waiter(void *arg, struct task_job *job)

@@ -206,6 +206,8 @@ static void deadlock_end(struct deadlock_probe *q)
 static void deadlock_send(struct runtime *rt, uint32_t where, struct deadlock_probe *q)
 {
     if (where == 0 || atomic_load_explicit(&rt->probes, memory_order_relaxed) >= DEADLOCK_PROBES_MAX) {
+        if (where != 0)
+            limit_reached(rt->limits, LIMIT_DEADLOCK_PROBES);
         deadlock_end(q);
         return;
     }

@@ -34,7 +34,7 @@ struct state_ops {
 
     /* ---- Start and end of a process ---- */
 
-    /* Whether there is capacity to restart a process. */
+    /* Whether there is capacity to restart a process, or to start one for a call. */
     bool (*may_start)(struct runtime *rt);
     /* Loads the saved state into the process, or only prepares its deletion if `discard` is set. MESH_ENOPROCESS: there
      * is none. */

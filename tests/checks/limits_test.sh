@@ -1,5 +1,6 @@
 #!/bin/sh
-# Checks that docs/errors.md lists exactly the limits of src/base/limits.h, and that the sources count each one.
+# Checks that docs/errors.md lists exactly the limits of src/base/limits.h, that the sources count each one, and that
+# a test asserts its counter by name (tests/unit/limits.h).
 set -eu
 cd "$(dirname "$0")/../.."
 export LC_ALL=C
@@ -13,4 +14,8 @@ if [ -z "$defined" ] || [ "$defined" != "$documented" ]; then
 fi
 sed -nE 's/^ *X\((LIMIT_[A-Z_]+),.*/\1/p' src/base/limits.h | while read -r limit; do
     grep -rqw --include='*.c' "$limit" src || { echo "$limit is never counted"; exit 1; }
+done
+for limit in $defined; do
+    grep -rqE --include='*.c' "assert_.*times_reached(_in)?\([^\"]*\"$limit\"\)" tests ||
+        { echo "no test asserts times_reached for the limit $limit"; exit 1; }
 done

@@ -11,12 +11,12 @@
 #include "base/limits.h"
 #include "unit/check.h"
 
-static inline uint64_t times_reached(mesh_node *node, const char *limit)
+static inline uint64_t times_reached(mesh_node *at, const char *limit)
 {
     const char *name = "";
     uint64_t count = 0;
     for (size_t i = 0; strcmp(name, limit) != 0; i++)
-        assert_int_equal(mesh_limit_read(node, i, &name, &count), MESH_OK);
+        assert_int_equal(mesh_limit_read(at, i, &name, &count), MESH_OK);
     return count;
 }
 

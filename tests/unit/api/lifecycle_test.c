@@ -5,6 +5,8 @@
 #include <stdio.h>
 #include <time.h>
 
+#include "unit/limits.h"
+
 /* ---- Activation ---- */
 
 enum { CALLERS = 6, ROUNDS = 40 };
@@ -285,6 +287,7 @@ static void test_max_processes(void **state)
         assert_int_equal(act_call(node, "another", act_add, NULL, NULL), MESH_OK); /* one was still on its way out */
     assert_int_equal(rc, MESH_ELIMIT);
     assert_int_equal(act_cast(node, "one more", act_add, NULL), MESH_ELIMIT);
+    assert_true(times_reached(node, "max_processes") >= 2);
     for (int i = 0; i < WAITING; i++)
         assert_int_equal(reply_number(parked.from[i], 0), MESH_OK);
     while ((rc = act_call(node, "one more", act_add, NULL, NULL)) == MESH_ELIMIT)
@@ -350,6 +353,7 @@ static void test_max_shard(void **state)
         mesh_result_release(&result);
     }
     assert_int_equal(script_count(&script.inits), 2);
+    assert_int_equal(times_reached(node, "max_shard"), 1);
     mesh_buf_fini(&message);
 }
 
@@ -444,6 +448,7 @@ static void test_too_many_handlers_suspended(void **state)
     } while (suspended + refused < ASKED && now_ms() < until);
     assert_int_equal(suspended + refused, ASKED);
     assert_in_range(suspended, MOST - 1, BOUND);
+    assert_int_equal(times_reached(node, "max_suspended"), refused);
     for (int i = 0; i < suspended; i++)
         assert_int_equal(reply_number(parked.from[i], 0), MESH_OK);
     gate_await(&outcomes[0], suspended);
@@ -781,6 +786,8 @@ static void test_snapshots_have_a_limit(void **state)
     }
     assert_int_equal(mesh_stats_read(node, NULL, NULL, &stats), MESH_OK);
     assert_int_equal(stats.snapshots + stats.snapshots_dropped, IDS);
+    assert_int_equal(times_reached(node, "max_snapshot_bytes"), stats.snapshots_dropped);
+    assert_true(stats.snapshots_dropped > 0);
     assert_in_range(stats.snapshot_bytes, BYTES / 2, BYTES);
     assert_int_equal(mesh_stats_read(node, NULL, NULL, &old), MESH_OK);
     assert_int_equal(old.snapshots, stats.snapshots);

@@ -1,5 +1,6 @@
 /* Tests of mesh_spawn, mesh_await and mesh_blocking. */
 #include "unit/api/fixture.h"
+#include "unit/limits.h"
 
 static int forty_two(mesh_node *n, void *arg)
 {
@@ -336,6 +337,7 @@ static void test_no_thread_left_to_block(void **state)
         refused = act_number(node, "probe", block_and_report, &free_work);
     }
     assert_int_equal(refused, MESH_ESYSTEM);
+    assert_true(times_reached(node, "max_threads") > 0);
     assert_int_equal(act_number(node, "x", act_add, NULL), 1);
     for (int i = 0; i < blocked; i++)
         gate_add(&work[i].leave);

@@ -16,6 +16,7 @@
 #include "system/distribution/link.h"
 #include "unit/check.h"
 #include "unit/distribution/party.h"
+#include "unit/limits.h"
 
 #ifdef MESH_PERTURB /* with a sanitizer a byte takes longer */
 enum { LARGE_BYTES = 20 << 20, NUMBERS = 5000 };
@@ -337,6 +338,7 @@ static void a_peer_that_does_not_read_fills_its_queue_only(void **state)
     uint64_t sent = fill(link);
     assert_true(sent >= 1000);
     sent += wait_in_vain(link);
+    assert_true(times_reached(a.node, "send_queue") >= 2);
     assert_int_equal(party_send(&a, to_b, 1, 1, 0), MESH_OK); /* others are not concerned */
     party_await_messages(&b, 1);
     assert_int_equal(mesh_spawn(a.node, wait_for_room, link, &task), MESH_OK);
@@ -650,6 +652,7 @@ static void idle_unauthenticated_connections_are_harmless(void **state)
     assert_int_equal(recv(fds[0], &byte, 1, 0), 0);
     assert_true(party_now_ms() - begin >= HANDSHAKE_TIMEOUT_MS - 1);
     assert_true(stats_of(&a).refusals[REFUSAL_TIMEOUT] > 0);
+    assert_int_equal(times_reached(a.node, "connecting"), stats_of(&a).rejected);
     echo(to_b, to_a, ++number);
     for (int i = 0; i < STRANGERS; i++)
         close(fds[i]);

@@ -4,10 +4,10 @@
 
 #include <stdio.h>
 
-#include "base/limits.h"
 #include "base/wait.h"
 #include "node/node.h"
 #include "runtime/thread_slot.h"
+#include "unit/limits.h"
 #include "unit/runtime/hold.h"
 #include "unit/store/fake.h"
 
@@ -293,6 +293,36 @@ static void note_busy(void *context, int error, const mesh_result *result)
     gate_add(error == MESH_EBUSY ? &o->busy : &o->ok);
 }
 
+static void calls_that_wait_for_a_load_leave_stacks_for_others(void **state)
+{
+    enum { MOST = 16, CALLS = 4 * MOST };
+    struct fixture d;
+    struct outcomes o = {GATE_INIT, GATE_INIT};
+    mesh_module other = agent_module(false);
+    mesh_buf message;
+    char id[16];
+    (void)state;
+    durable_open(&d, true);
+    d.node->runtime.options.max_suspended = MOST;
+    other.name = "Other";
+    assert_int_equal(mesh_register_module(d.node, &other), MESH_OK);
+    act_message(&message, act_add, NULL);
+    pthread_mutex_lock(&d.fake.lock); /* stalls the loads */
+    for (int i = 0; i < CALLS; i++) {
+        snprintf(id, sizeof id, "%d", i);
+        const mesh_request r = act_request(id, &message);
+        assert_int_equal(mesh_call_async(d.node, &r, note_busy, &o), MESH_OK);
+    }
+    mesh_buf_fini(&message);
+    gate_await(&o.busy, CALLS - MOST);
+    assert_true(times_reached(d.node, "store_loads") >= CALLS - MOST);
+    assert_int_equal(call_other(d.node, "a", act_add), 1);
+    pthread_mutex_unlock(&d.fake.lock);
+    gate_await(&o.ok, MOST / 2);
+    assert_int_equal(act_number(d.node, "later", act_add, NULL), 1);
+    durable_close(&d);
+}
+
 /* What waits for the disk has so much memory at most. Then durable processes take no more calls, and others do. */
 static void unsaved_output_is_limited(void **state)
 {
@@ -324,7 +354,7 @@ static void unsaved_output_is_limited(void **state)
         assert_int_equal(call_other(d.node, "a", act_add), sent);
     }
     gate_await(&o.busy, 1);
-    assert_true(limit_count(d.node->runtime.limits, LIMIT_UNSAVED_BYTES) > 0);
+    assert_true(times_reached(d.node, "unsaved_bytes") > 0);
     assert_int_equal(gate_count(&o.ok), 0);
     assert_in_range(sent, MOST / PIECE / 4, 2 * MOST / PIECE);
     assert_int_equal(call_other(d.node, "a", act_add), sent + 1);
@@ -749,6 +779,7 @@ int main(void)
         cmocka_unit_test(durable_callers_leave_capacity_for_other_calls),
         cmocka_unit_test(stalled_file_loads_block_no_other_process),
         cmocka_unit_test(stalled_database_loads_block_no_other_process),
+        cmocka_unit_test(calls_that_wait_for_a_load_leave_stacks_for_others),
         cmocka_unit_test(unsaved_output_is_limited),
         cmocka_unit_test(a_read_only_step_is_not_saved),
         cmocka_unit_test(a_read_checks_its_version_in_a_shared_store),

@@ -9,12 +9,21 @@
 #include <mesh_test.h>
 
 #include "base/clock.h"
-#include "base/limits.h"
+#include "durable/dead_letters.h"
 #include "durable/due.h"
+#include "durable/gate.h"
 #include "durable/keys.h"
+#include "durable/keys_state.h"
 #include "durable/keys_waiters.h"
+#include "durable/letter_rows.h"
+#include "durable/posts.h"
+#include "durable/posts_queues.h"
+#include "durable/reminders.h"
+#include "durable/rows.h"
 #include "kit/world.h"
 #include "node/node.h"
+#include "runtime/coroutine.h"
+#include "unit/limits.h"
 #include "unit/store/fake.h"
 #include "unit/store/folder.h"
 
@@ -24,6 +33,8 @@ enum { HOUR_MS = 3600000, KEY_MS = 240000, CACHED = 16, MANY = 200, DEFERRED_MAX
 
 static int starts, fired, deferred_count;
 static mesh_from deferred[DEFERRED_MAX];
+static void (*act)(mesh_process *self); /* for the message :act */
+static bool reminders_fail;
 
 static int till_init(mesh_process *self, void *state, mesh_term arg)
 {
@@ -45,6 +56,8 @@ static int till_call(mesh_process *self, void *state, mesh_from from, mesh_term 
     }
     if (mesh_match(message, ":large") == MESH_OK)
         return mesh_replyf(from, "~b", ((mesh_bytes){large, sizeof large}));
+    if (mesh_match(message, ":act") == MESH_OK)
+        act(self);
     if (mesh_match(message, ":forget") == MESH_OK)
         assert_int_equal(mesh_forget(self), MESH_OK);
     if (mesh_match(message, "{:remind, ~u}", &in_ms) == MESH_OK)
@@ -58,7 +71,7 @@ static int till_info(mesh_process *self, void *state, mesh_term message)
     (void)state;
     (void)message;
     fired++;
-    return MESH_OK;
+    return reminders_fail ? MESH_EINVAL : MESH_OK;
 }
 
 static int till_snapshot(mesh_process *self, const void *state, mesh_buf *out)
@@ -128,6 +141,7 @@ static void begin(enum engine engine, uint64_t key_ms)
     char name[16];
     mesh_reason why;
     starts = fired = deferred_count = warnings = clock_steps = 0;
+    reminders_fail = false;
     keys_cached = CACHED;
     till.key_ms = key_ms;
     mesh_test_begin(1);
@@ -160,11 +174,6 @@ static mesh_stats read_stats(void)
     mesh_stats stats = {.size = sizeof stats};
     assert_int_equal(mesh_stats_read(node, NULL, NULL, &stats), MESH_OK);
     return stats;
-}
-
-static uint64_t reached(enum limit limit)
-{
-    return limit_count(node->runtime.limits, limit);
 }
 
 struct outcome {
@@ -356,7 +365,7 @@ static void keys_are_limited_only_beside_an_older_node(void **state)
     for (int i = 0; i < 20; i++)
         assert_string_equal(call(8, ":large").reason, "key_bytes");
     assert_int_equal(fake.scans + fake.finds, reads);
-    assert_int_equal(reached(LIMIT_KEY_BYTES), 20);
+    assert_int_equal(times_reached(node, "key_bytes"), 20);
     assert_int_equal(call(0, ":large").error, MESH_OK);
     passivate();
     assert_int_equal(call(8, ":large").error, MESH_EBUSY);
@@ -368,6 +377,88 @@ static void keys_are_limited_only_beside_an_older_node(void **state)
     assert_int_equal(call(9, ":large").error, MESH_EBUSY);
     mesh_test_advance(2 * (uint64_t)KEY_MS);
     assert_int_equal(call(9, ":large").error, MESH_OK);
+    end();
+}
+
+static void fill_the_filter(mesh_process *self)
+{
+    keys_uncached_of(self->coroutine->gate)->filter.capacity = KEYS_FILTER_MAX;
+}
+
+static void keys_beyond_a_full_filter_are_looked_up(void **state)
+{
+    (void)state;
+    begin(FAKE_FILE, KEY_MS);
+    act = fill_the_filter;
+    assert_int_equal(call(1, ":act").number, 1);
+    call_keys(2, 2 * CACHED);
+    assert_int_equal(times_reached(node, "key_filter"), 1);
+    assert_true(fake.finds > 0);
+    call_keys(2, 2 * CACHED);
+    end();
+}
+
+static void set_too_many_reminders(mesh_process *self)
+{
+    const uint64_t at_ms = clock_wall_ms() + HOUR_MS;
+    char name[16];
+    for (int i = 0; i <= REMINDERS_MAX; i++) {
+        snprintf(name, sizeof name, "%d", i);
+        assert_int_equal(mesh_remind(self, name, at_ms, 0, (mesh_term){0}), i < REMINDERS_MAX ? MESH_OK : MESH_ELIMIT);
+    }
+    assert_int_equal(mesh_remind(self, "0", at_ms + 1, 0, (mesh_term){0}), MESH_OK);
+    assert_int_equal(mesh_cancel_reminder(self, "0"), MESH_OK);
+    assert_int_equal(mesh_remind(self, name, at_ms, 0, (mesh_term){0}), MESH_OK);
+}
+
+static void post_too_often(mesh_process *self)
+{
+    const mesh_request request = {.capability = capability, .module = till.name, .id = mesh_str("b")};
+    assert_int_equal(mesh_post(self, &request), MESH_OK);
+    struct posts *posts = self->coroutine->gate->posts;
+    posts->count += POSTS_MAX - 2;
+    assert_int_equal(mesh_post(self, &request), MESH_OK);
+    assert_int_equal(mesh_post(self, &request), MESH_ELIMIT);
+    posts->count -= POSTS_MAX - 2;
+}
+
+static void reminders_and_posts_are_limited(void **state)
+{
+    (void)state;
+    begin(FAKE_FILE, KEY_MS);
+    act = set_too_many_reminders;
+    assert_int_equal(call(1, ":act").error, MESH_OK);
+    assert_int_equal(times_reached(node, "reminders"), 1);
+    act = post_too_often;
+    assert_int_equal(call(2, ":act").error, MESH_OK);
+    assert_int_equal(times_reached(node, "posts"), 1);
+    end();
+}
+
+static void add_dead_letters(mesh_process *self)
+{
+    char name[16];
+    for (int i = 0; i < DEAD_LETTERS_MAX; i++) {
+        snprintf(name, sizeof name, "%c%08d", LETTER_DEAD, i);
+        const struct store_row row = {.part = STORE_DEAD_LETTER, .name = mesh_str(name), .value = mesh_str("-")};
+        assert_int_equal(rows_put(gate_rows(self->coroutine->gate), &row), MESH_OK);
+    }
+}
+
+static void a_message_waits_if_dead_letters_are_at_their_limit(void **state)
+{
+    (void)state;
+    till.reminder_attempts = 1;
+    begin(REAL_FILE, KEY_MS);
+    till.reminder_attempts = 0;
+    reminders_fail = true;
+    act = add_dead_letters;
+    assert_int_equal(call(1, ":act").error, MESH_OK);
+    assert_int_equal(call(2, "{:remind, 10}").error, MESH_OK);
+    mesh_test_advance(100);
+    assert_int_equal(fired, 1);
+    assert_true(times_reached(node, "dead_letters") > 0);
+    assert_int_equal(read_stats().dead_letters, 0);
     end();
 }
 
@@ -385,7 +476,7 @@ static void waiting_calls_are_limited(void **state)
     assert_int_equal(deferred_count, 2);
     assert_string_equal(firsts[2].reason, "key_waiters");
     assert_string_equal(repeats[2].reason, "key_waiters");
-    assert_int_equal(reached(LIMIT_KEY_WAITERS), 2);
+    assert_int_equal(times_reached(node, "key_waiters"), 2);
     mesh_test_advance(6000); /* the repeats time out, which makes room */
     call_async(0, ":defer", &repeats[2]);
     assert_int_equal(mesh_replyf(deferred[0], "5"), MESH_OK);
@@ -543,7 +634,7 @@ static void work_beyond_the_limit_of_the_scheduler_is_polled(void **state)
         (void)mesh_test_call(node, "shop", "Till", id, i < 19 ? "{:remind, 20000}" : "{:remind, 5000}");
     }
     mesh_test_advance(5000);
-    assert_true(reached(LIMIT_DUE_ITEMS) >= 16);
+    assert_true(times_reached(node, "due_items") >= 16);
     assert_int_equal(fired, 1); /* later work has not taken its room */
     mesh_test_advance(20000);
     assert_int_equal(fired, 20);
@@ -604,6 +695,9 @@ int main(void)
         cmocka_unit_test(unsaved_keys_are_not_evicted),
         cmocka_unit_test(a_deferred_reply_reaches_an_evicted_key),
         cmocka_unit_test(keys_are_limited_only_beside_an_older_node),
+        cmocka_unit_test(keys_beyond_a_full_filter_are_looked_up),
+        cmocka_unit_test(reminders_and_posts_are_limited),
+        cmocka_unit_test(a_message_waits_if_dead_letters_are_at_their_limit),
         cmocka_unit_test(waiting_calls_are_limited),
         cmocka_unit_test(expired_keys_are_deleted_while_the_node_runs),
         cmocka_unit_test(a_reminder_does_not_hide_an_expiry),

@@ -6,6 +6,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "unit/limits.h"
 #include "unit/port.h"
 
 enum { IDS = 200 };
@@ -272,6 +273,7 @@ static void capabilities_per_node_are_bounded(void **state)
     for (int i = 0; i < MOST; i++)
         assert_int_equal(mesh_register_capability(a, names[i], &small), MESH_OK);
     assert_int_equal(mesh_register_capability(a, names[MOST], &small), MESH_ELIMIT);
+    assert_int_equal(times_reached(a, "capabilities"), 2);
     assert_int_equal(mesh_register_capability(a, names[0], &small), MESH_OK); /* it has that */
     agent_stop(a);
 }

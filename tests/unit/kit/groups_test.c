@@ -7,10 +7,10 @@
 
 #include <mesh_test.h>
 
-#include "base/limits.h"
 #include "node/node.h"
 #include "rounds.h"
 #include "unit/check.h"
+#include "unit/limits.h"
 
 enum { NODES = 4, LINKED_MS = 6000 };
 
@@ -231,7 +231,7 @@ static void an_evicted_scope_learns_its_members_again(void **state)
         snprintf(scope, sizeof scope, "scope_%d", i);
         assert_int_equal(mesh_group_members(nodes[0], scope, group, NULL, 0, &count), MESH_OK);
     }
-    assert_int_equal(limit_count(nodes[0]->runtime.limits, LIMIT_SCOPES), 1);
+    assert_int_equal(times_reached(nodes[0], "scopes"), 1);
     assert_true(nodes[1]->groups->scope_count <= 1); /* a peer's queries start no scope */
     ask(nodes[0], "b", "{:join, :g}");
     mesh_test_settle();

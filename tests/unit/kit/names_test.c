@@ -7,6 +7,8 @@
 #include <mesh.h>
 
 #include "node/node.h"
+#include "runtime/absent.h"
+#include "unit/limits.h"
 
 enum { NAMES = 4200 /* more than a node has classes */, MOVED_MS = 6000 };
 
@@ -119,12 +121,44 @@ static void capabilities_that_have_gone_pass_on_their_statistics(void **state)
     assert_int_equal(call(client, "passing_1", "Diary"), MESH_OK);
 }
 
+static uint32_t index_at_client(int module, int capability)
+{
+    char module_name[16], capability_name[16];
+    struct class *class;
+    snprintf(module_name, sizeof module_name, "M%d", module);
+    snprintf(capability_name, sizeof capability_name, "c%d", capability);
+    assert_int_equal(runtime_class(&client->runtime, NULL, module_name, capability_name, &class), MESH_OK);
+    const uint32_t index = class_index_of(class);
+    class_release(class);
+    return index;
+}
+
+static void remote_classes_beyond_the_limit_share_an_index(void **state)
+{
+    enum { EACH = 64 };
+    (void)state;
+    const mesh_capability_options options = {.size = sizeof options, .shards = 1};
+    char name[16];
+    for (int i = 0; i < EACH; i++) {
+        snprintf(name, sizeof name, "M%d", i);
+        assert_int_equal(mesh_register_module(client, &(mesh_module){sizeof(mesh_module), .name = name}), MESH_OK);
+        snprintf(name, sizeof name, "c%d", i);
+        assert_int_equal(mesh_register_capability(server, name, &options), MESH_OK);
+    }
+    mesh_test_advance(1000);
+    for (int i = 0; i < EACH * EACH; i++)
+        assert_int_equal(index_at_client(i / EACH, i % EACH) == CLASS_UNLISTED, i == EACH * EACH - 1);
+    assert_int_equal(times_reached(client, "remote_classes"), 1);
+    assert_int_equal(call(client, "diary", "Diary"), MESH_OK);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(unknown_names_do_not_lock_out_a_local_module, set_up, tear_down),
         cmocka_unit_test_setup_teardown(unknown_names_do_not_lock_out_a_remote_module, set_up, tear_down),
         cmocka_unit_test_setup_teardown(capabilities_that_have_gone_pass_on_their_statistics, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(remote_classes_beyond_the_limit_share_an_index, set_up, tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

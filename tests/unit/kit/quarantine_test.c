@@ -10,7 +10,6 @@
 #include <mesh_test.h>
 
 #include "base/clock.h"
-#include "base/limits.h"
 #include "base/wait.h"
 #include "kit/world.h"
 #include "node/node.h"
@@ -21,6 +20,7 @@
 #include "state/store_adapter.h"
 #include "store/engine.h"
 #include "store/system_rows.h"
+#include "unit/limits.h"
 #include "unit/store/fake.h"
 #include "unit/store/folder.h"
 
@@ -284,7 +284,7 @@ static void a_full_table_releases_the_oldest_id_and_counts_it(void **state)
         blame(node, id, 0);
         mesh_test_advance(1);
     }
-    assert_int_equal(limit_count(node->runtime.limits, LIMIT_QUARANTINE), 1);
+    assert_int_equal(times_reached(node, "quarantine"), 1);
     assert_string_equal(call(node, "0"), "1");
     expect_refused(node, "1");
     expect_refused(node, id);

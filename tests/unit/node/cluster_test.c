@@ -9,6 +9,7 @@
 #include "node/relay.h"
 #include "placement/phash2.h"
 #include "runtime/route.h"
+#include "unit/limits.h"
 
 enum { SHARDS = 64, IDS = 40 };
 
@@ -172,11 +173,17 @@ static void test_accepted_casts_are_sent(void **state)
     memnet_await_held(a, SHARDS);
     memnet_await_linked(b, 1);
     assert_int_equal(add(b, "x"), 1);
+    const uint32_t usual = b->membership->max_requests;
     hold_runner(b, true);
     for (int i = 0; i < 3; i++)
         assert_int_equal(cast_add(b, "x"), MESH_OK);
     memnet_limit(net, 0);
     assert_int_equal(cast_add(b, "x"), MESH_EBUSY);
+    assert_int_equal(times_reached(b, "send_queue"), 1);
+    b->membership->max_requests = 3;
+    assert_int_equal(cast_add(b, "x"), MESH_EBUSY);
+    assert_int_equal(times_reached(b, "waiting_requests"), 1);
+    b->membership->max_requests = usual;
     hold_runner(b, false);
     hold_runner(b, true); /* it has sent them */
     hold_runner(b, false);
@@ -220,6 +227,7 @@ static void test_requests_are_limited(void **state)
     assert_int_equal(pthread_create(&caller, NULL, call_parked, &scene), 0);
     gate_await(&parked.gate, 1);
     assert_int_equal(call(b, "y", act_add, NULL, &result, PATIENCE_MS), MESH_EBUSY);
+    assert_int_equal(times_reached(b, "peer_calls"), 1);
     assert_int_equal(reply_number(parked.from[0], 0), MESH_OK);
     pthread_join(caller, &rc);
     assert_int_equal((intptr_t)rc, MESH_OK);

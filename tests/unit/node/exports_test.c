@@ -6,6 +6,7 @@
 #include "node/node.h"
 #include "otp/spawn.h"
 #include "unit/api/agent.h"
+#include "unit/limits.h"
 
 /* ---- who asks ---- */
 
@@ -186,6 +187,7 @@ static void test_export_limit(void **state)
     assert_int_equal(mesh_unexport(node, "m", "f7", 1, 0), MESH_OK);
     assert_int_equal(mesh_export(node, "m", "more", 1, echo, &one), MESH_ELIMIT);
     assert_int_equal(mesh_export(node, "m", "f7", 1, echo, &one), MESH_OK);
+    assert_int_equal(times_reached(node, "exports"), 2);
     agent_stop(node);
 }
 

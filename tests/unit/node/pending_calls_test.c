@@ -4,7 +4,6 @@
 #include <stdlib.h>
 
 #include "base/alloc.h"
-#include "base/limits.h"
 #include "node/links.h"
 #include "node/membership.h"
 #include "node/pending_calls.h"
@@ -12,6 +11,7 @@
 #include "placement/phash2.h"
 #include "runtime/route.h"
 #include "runtime/runtime.h"
+#include "unit/limits.h"
 
 enum { SLOT = 7, MOST = 1000 };
 
@@ -144,7 +144,7 @@ static void test_the_limit(void **state)
     for (int i = 0; i < MOST; i++)
         passes[i] = enter(&f, true);
     assert_int_equal(pending_reserve(f.table, NULL, true, MOST, &more), MESH_EBUSY);
-    assert_int_equal(limit_count(f.m->runtime->limits, LIMIT_PEER_CALLS), 1);
+    assert_int_equal(times_reached_in(f.m->runtime->limits, "peer_calls"), 1);
     (void)enter(&f, false); /* casts do not wait */
     for (int i = 0; i < MOST; i++)
         pending_cancel(&passes[i]);

@@ -5,6 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "unit/limits.h"
+
 static size_t index_of(const struct fabric *f, mesh_bytes name)
 {
     for (size_t i = 0; i < f->count; i++)
@@ -170,6 +172,7 @@ void fabric_init(struct fabric *f, uint64_t seed)
     memset(f, 0, sizeof *f);
     f->random = seed;
     f->now_ms = 1000;
+    f->limits = limits_create(limits_ignore_wake, NULL);
 }
 
 size_t fabric_start(struct fabric *f, const char *name, bool scripted)
@@ -194,6 +197,7 @@ size_t fabric_start(struct fabric *f, const char *name, bool scripted)
                                          .ref_word = 7,
                                          .seed = random_below(f, UINT32_MAX),
                                          .overlapping = f->overlapping,
+                                         .limits = f->limits,
                                          .actions = &actions,
                                          .functions = functions,
                                          .function_count = 2,
@@ -275,6 +279,7 @@ void fabric_fini(struct fabric *f)
     for (size_t i = 0; i < f->count; i++)
         if (f->nodes[i].alive)
             fabric_stop(f, i, false);
+    free(f->limits);
 }
 
 /* ---- time -------------------------------------------------------------------------------------------------------- */

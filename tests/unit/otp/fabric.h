@@ -47,7 +47,8 @@ struct fabric {
     uint64_t random;
     struct fabric_node nodes[FABRIC_NODES_MAX];
     size_t count;
-    bool overlapping; /* of nodes that start from now on: system_config */
+    struct limits *limits; /* of all nodes together */
+    bool overlapping;      /* of nodes that start from now on: system_config */
 };
 
 void fabric_init(struct fabric *f, uint64_t seed);

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "unit/limits.h"
 #include "unit/otp/fabric.h"
 
 static const char *const names[] = {"a@h", "b@h", "c@h", "d@h", "e@h"};
@@ -350,6 +351,7 @@ static void requests_are_bounded(void **state)
     assert_int_equal(counts(&f, 0).locks, GLOBAL_REQUESTS_MAX);
     assert_int_equal(global_set_lock(global_of(&f, 0), parsed(&what, ":x"), parsed(&who, ":me"), 0, 1, f.now_ms),
                      MESH_EBUSY);
+    assert_int_equal(times_reached_in(f.limits, "global"), 1);
     mesh_buf_fini(&what);
     mesh_buf_fini(&who);
     fabric_fini(&f);
@@ -690,6 +692,7 @@ static void tables_are_bounded(void **state)
     cast(&p, mesh_build(&m, "{:new_nodes, :\"a@h\", ~t, [], [], []}", mesh_buf_term(&ops)), &m);
     assert_int_equal(counts(&p.f, p.us).names, GLOBAL_NAMES_MAX);
     assert_int_equal(counts(&p.f, p.us).refused, 6);
+    assert_int_equal(times_reached_in(p.f.limits, "global"), 6);
     mesh_buf_fini(&ops);
     mesh_buf_fini(&op);
     mesh_buf_fini(&pid);
@@ -707,6 +710,7 @@ static void tables_are_bounded(void **state)
         answered(&p, i < GLOBAL_HOLDERS_MAX ? "true" : "false");
         mesh_buf_fini(&pid);
     }
+    assert_int_equal(times_reached_in(p.f.limits, "global"), 7);
     mesh_buf_fini(&ref);
     pair_stop(&p);
 }

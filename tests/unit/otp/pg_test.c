@@ -7,7 +7,9 @@
 #include <string.h>
 
 #include "base/bytes.h"
+#include "otp/pg_state.h"
 #include "unit/check.h"
+#include "unit/limits.h"
 
 enum { NODES = 3, SCOPE = 32, QUEUE = 1 << 14 };
 
@@ -269,6 +271,23 @@ static void a_restarted_scope_is_empty(void **state)
     assert_string_equal(members(&nodes[0], ":g"), "");
 }
 
+static void members_of_peers_are_limited(void **state)
+{
+    (void)state;
+    struct limits *limits = nodes[0].service.limits = limits_create(limits_ignore_wake, NULL);
+    start(&nodes[0]);
+    nodes[0].pg->counts.members = PG_MEMBERS_MAX - 1;
+    say(5, "{:\"$gen_cast\", {:sync, ~p, [{:g, [~p]}]}}");
+    say(5, "{:join, ~p, :h, ~p}");
+    assert_string_equal(members(&nodes[0], ":h"), "");
+    assert_int_equal(times_reached_in(limits, "group_members"), 1);
+    say(5, "{:leave, ~p, ~p, [:g]}");
+    say(5, "{:join, ~p, :h, ~p}");
+    assert_string_equal(members(&nodes[0], ":h"), "b 1");
+    nodes[0].service.limits = NULL;
+    free(limits);
+}
+
 static void invalid_messages_are_dropped(void **state)
 {
     (void)state;
@@ -294,7 +313,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(connected_scopes_share_all_members), TEST(a_large_scope_sends_all_members),
         TEST(group_names_ignore_their_encoding),  TEST(a_restarted_scope_is_empty),
-        TEST(invalid_messages_are_dropped),
+        TEST(members_of_peers_are_limited),       TEST(invalid_messages_are_dropped),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -5,9 +5,9 @@
 
 #include <stdio.h>
 
-#include "base/limits.h"
 #include "base/perturb.h"
 #include "remote/remote.h"
+#include "unit/limits.h"
 
 /* ---- Nodes without a link ---- */
 
@@ -164,8 +164,8 @@ static void test_bounds(void **state)
     static const uint8_t large[1100] = {109, 0, 0, 4, 71};
     far_down();
     assert_int_equal(mesh_send(node, &f.pid, (mesh_term){.data = large, .len = sizeof large}), MESH_EBUSY);
-    assert_int_equal(limit_count(node->runtime.limits, LIMIT_CONNECT_QUEUE), 4);
-    assert_int_equal(limit_count(node->runtime.limits, LIMIT_REMOTE_RELATIONS), 5);
+    assert_int_equal(times_reached(node, "connect_queue"), 4);
+    assert_int_equal(times_reached(node, "remote_relations"), 5);
     assert_int_equal(connects(), 1);
     expect_nothing();
 }

@@ -1,11 +1,12 @@
 /* Tests of incoming gen_server calls and casts from other nodes, to processes and to the registered name `mesh`. */
-#include "base/limits.h"
 #include "remote/remote.h"
 #include "runtime/worker.h"
 #include "unit/remote/fake_peers.h"
 #include "unit/store/fake.h"
 
 #include <stdio.h>
+
+#include "unit/limits.h"
 
 /* A request as GenServer.call makes it. */
 enum tag { TAG_PLAIN, TAG_ALIAS, TAG_ALIAS_AND_MORE };
@@ -315,7 +316,7 @@ static void test_durable_call_limit(void **state)
     assert_true(come_monitor(&b, &x, 1));
     assert_true(come_act_call(&b, &x, act_add, NULL));
     expect("beam@host down keeper b ref1 :system_limit");
-    assert_int_equal(limit_count(node->runtime.limits, LIMIT_INCOMING_CALLS), 1);
+    assert_int_equal(times_reached(node, "incoming_calls"), 1);
     expect_counts(0, 0);
     static const char request[] = "{:call, :test, :Keeper, \"other\", :hi}";
     mesh_buf to_id;

@@ -8,9 +8,9 @@
 #include <mesh.h>
 #include <mesh_test.h>
 
-#include "base/limits.h"
 #include "node/node.h"
 #include "runtime/timers.h"
+#include "unit/limits.h"
 
 enum { RECEIVERS = 100, MAILBOX = 200, BOUND_BYTES = 1 << 20 };
 
@@ -80,14 +80,6 @@ static int tear_down(void **state)
     return 0;
 }
 
-static uint64_t reached(enum limit limit)
-{
-    const char *name;
-    uint64_t count;
-    assert_int_equal(mesh_limit_read(node, limit, &name, &count), MESH_OK);
-    return count;
-}
-
 static uint64_t dropped(void)
 {
     mesh_stats stats = {.size = sizeof stats};
@@ -127,7 +119,7 @@ static void fill_node(int (*send)(mesh_term message))
         sent++;
     assert_int_equal(rc, MESH_EBUSY);
     assert_true(sent * RECEIVERS > BOUND_BYTES / 100);
-    assert_int_equal(reached(LIMIT_QUEUED_BYTES), 1);
+    assert_int_equal(times_reached(node, "queued_bytes"), 1);
 
     assert_int_equal(mesh_publish(node, mesh_str("other"), numbered(0, 0)), MESH_OK);
     mesh_test_settle();
@@ -179,7 +171,7 @@ static void large_messages_count_with_their_size(void **state)
     while (mesh_send(node, &pids[0], numbered(sent, LARGE)) == MESH_OK)
         sent++;
     assert_true(sent > BACKLOG_SHORT && sent <= BACKLOG_SHORT + BOUND_BYTES / LARGE + 1);
-    assert_int_equal(reached(LIMIT_QUEUED_BYTES), 1);
+    assert_int_equal(times_reached(node, "queued_bytes"), 1);
     assert_int_equal(mesh_send(node, &pids[1], numbered(0, LARGE)), MESH_OK);
     assert_int_equal(mesh_send_later(node, 1, &pids[1], numbered(0, LARGE), NULL), MESH_EBUSY);
     assert_int_equal(mesh_send_later(node, 1, &pids[1], numbered(0, 0), NULL), MESH_OK);
@@ -192,8 +184,8 @@ static void many_mailboxes_together_are_bounded(void **state)
     while (mesh_send(node, &pids[sent % RECEIVERS], numbered(sent, 0)) == MESH_OK)
         sent++;
     assert_true(sent >= RECEIVERS * BACKLOG_SHORT && sent <= BOUND_BYTES / (int)sizeof(struct message));
-    assert_int_equal(reached(LIMIT_QUEUED_BYTES), 1);
-    assert_int_equal(reached(LIMIT_MAILBOX), 0);
+    assert_int_equal(times_reached(node, "queued_bytes"), 1);
+    assert_int_equal(times_reached(node, "max_mailbox"), 0);
 }
 
 static void a_timer_that_meets_a_full_mailbox_is_counted(void **state)
@@ -204,7 +196,7 @@ static void a_timer_that_meets_a_full_mailbox_is_counted(void **state)
     mesh_test_advance(5);
     assert_int_equal(heard, MAILBOX);
     assert_int_equal(dropped(), 3);
-    assert_int_equal(reached(LIMIT_MAILBOX), 3);
+    assert_int_equal(times_reached(node, "max_mailbox"), 3);
 }
 
 static void timers_are_limited_and_go_with_their_process(void **state)
@@ -217,7 +209,7 @@ static void timers_are_limited_and_go_with_their_process(void **state)
     for (int i = 1; i < MAX + TIMERS_PER_PROCESS * (RECEIVERS + 1); i++)
         assert_int_equal(mesh_send_later(node, HOUR_MS + (uint64_t)i, &pids[0], numbered(i, 0), &orphan), MESH_OK);
     assert_int_equal(mesh_send_later(node, HOUR_MS, &pids[0], numbered(0, 0), NULL), MESH_ELIMIT);
-    assert_int_equal(reached(LIMIT_TIMERS), 1);
+    assert_int_equal(times_reached(node, "timers"), 1);
     assert_false(backlog_is_full(&node->runtime));
 
     mesh_test_call(node, "test", "Receiver", "0", ":stop");

@@ -6,12 +6,12 @@
 #include <mesh.h>
 #include <mesh_test.h>
 
-#include "base/limits.h"
 #include "base/pages.h"
 #include "groups/groups_state.h"
 #include "node/node.h"
 #include "runtime/call_async.h"
 #include "runtime/coroutine.h"
+#include "runtime/deadlock.h"
 #include "runtime/relations.h"
 #include "unit/limits.h"
 
@@ -62,11 +62,6 @@ static int tear_down(void **state)
     return 0;
 }
 
-static uint64_t reached(enum limit limit)
-{
-    return limit_count(node->runtime.limits, limit);
-}
-
 /* Returns a name that is valid until the next call. */
 static const char *name_of(int number)
 {
@@ -101,7 +96,7 @@ static void monitors_are_limited(void **state)
 {
     (void)state;
     perform("a", monitor_too_often);
-    assert_int_equal(reached(LIMIT_MONITORS), 1);
+    assert_int_equal(times_reached(node, "monitors"), 1);
 }
 
 static void subscribe_too_often(mesh_process *self)
@@ -123,7 +118,7 @@ static void subscriptions_and_groups_are_limited_for_each_process(void **state)
     (void)state;
     perform("a", subscribe_too_often);
     perform("b", subscribe_too_often);
-    assert_int_equal(reached(LIMIT_SUBSCRIPTIONS), 4);
+    assert_int_equal(times_reached(node, "subscriptions"), 4);
 }
 
 static void join_too_many_scopes(mesh_process *self)
@@ -148,12 +143,12 @@ static void only_scopes_with_local_members_use_up_the_limit(void **state)
 {
     (void)state;
     perform("a", join_too_many_scopes);
-    assert_int_equal(reached(LIMIT_SCOPES), 1);
+    assert_int_equal(times_reached(node, "scopes"), 1);
     perform("a", leave_one_scope);
     for (int i = 1; i <= 10; i++)
         assert_int_equal(members_in(name_of(GROUPS_SCOPES_MAX + i)), 0);
     assert_int_equal(node->groups->scope_count, GROUPS_SCOPES_MAX);
-    assert_int_equal(reached(LIMIT_SCOPES), 11);
+    assert_int_equal(times_reached(node, "scopes"), 11);
     assert_int_equal(members_in(name_of(0)), 1);
 }
 
@@ -191,7 +186,7 @@ static void publications_from_other_nodes_have_a_bounded_queue(void **state)
     for (uint64_t number = 1; number <= TOPICS_INLINE_MAX; number++) /* pids without a process */
         assert_int_equal(topics_add(node->groups->topics, mesh_str("news"), number << 32), MESH_OK);
     perform("a", receive_too_many_publications);
-    assert_int_equal(reached(LIMIT_PUBLISH_QUEUE), 2);
+    assert_int_equal(times_reached(node, "publish_queue"), 2);
 }
 
 static void flood_with_signals(mesh_process *self)
@@ -211,7 +206,7 @@ static void a_full_node_refuses_signals_to_a_full_mailbox_except_a_kill(void **s
 {
     (void)state;
     perform("a", flood_with_signals);
-    assert_int_equal(reached(LIMIT_QUEUED_BYTES), 3);
+    assert_int_equal(times_reached(node, "queued_bytes"), 3);
 }
 
 static void never_called(void *context, int error, const mesh_result *result)
@@ -227,7 +222,7 @@ static void asynchronous_calls_are_limited(void **state)
     node->runtime.async += CALL_ASYNC_MAX;
     assert_int_equal(mesh_call_async(node, &request, never_called, NULL), MESH_EBUSY);
     node->runtime.async -= CALL_ASYNC_MAX;
-    assert_int_equal(reached(LIMIT_ASYNC_CALLS), 1);
+    assert_int_equal(times_reached(node, "async_calls"), 1);
 }
 
 static void stop(mesh_process *self)
@@ -246,6 +241,44 @@ static void the_names_of_ended_processes_are_purged_long_before_the_limit(void *
         assert_int_equal(mesh_register_name(node, name_of(i), &other), MESH_OK);
     }
     assert_true(node->runtime.registered.table.count < 1000);
+}
+
+static void registered_names_are_limited(void **state)
+{
+    (void)state;
+    for (int i = 0; i <= REGISTERED_MAX; i++)
+        assert_int_equal(mesh_register_name(node, name_of(i), &other), i < REGISTERED_MAX ? MESH_OK : MESH_ELIMIT);
+    assert_int_equal(times_reached(node, "registered_names"), 1);
+    assert_int_equal(mesh_unregister_name(node, name_of(0)), MESH_OK);
+    assert_int_equal(mesh_register_name(node, name_of(REGISTERED_MAX), &other), MESH_OK);
+}
+
+static int silent_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
+{
+    (void)self, (void)state, (void)from, (void)message;
+    return MESH_OK;
+}
+
+static void wait_until_a_probe_is_due(mesh_process *self)
+{
+    const mesh_request request = {
+        .capability = "test", .module = "Silent", .id = mesh_str("a"), .timeout_ms = 2 * DEADLOCK_PROBE_MS};
+    mesh_result result;
+    assert_int_equal(mesh_call(mesh_process_node(self), &request, &result), MESH_ETIMEOUT);
+    mesh_result_release(&result);
+}
+
+static void deadlock_probes_are_limited(void **state)
+{
+    (void)state;
+    static const mesh_module silent = {.size = sizeof silent, .name = "Silent", .handle_call = silent_call};
+    assert_int_equal(mesh_register_module(node, &silent), MESH_OK);
+    perform("a", wait_until_a_probe_is_due);
+    assert_int_equal(times_reached(node, "deadlock_probes"), 0);
+    node->runtime.probes += DEADLOCK_PROBES_MAX;
+    perform("a", wait_until_a_probe_is_due);
+    node->runtime.probes -= DEADLOCK_PROBES_MAX;
+    assert_true(times_reached(node, "deadlock_probes") > 0);
 }
 
 /* ---- Capabilities ---- */
@@ -371,6 +404,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(asynchronous_calls_are_limited, set_up, tear_down),
         cmocka_unit_test_setup_teardown(the_names_of_ended_processes_are_purged_long_before_the_limit, set_up,
                                         tear_down),
+        cmocka_unit_test_setup_teardown(registered_names_are_limited, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(deadlock_probes_are_limited, set_up, tear_down),
         cmocka_unit_test_setup_teardown(removed_capabilities_make_room_for_classes, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_retired_capability_passes_on_its_memory, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_reused_class_inherits_no_back_off, set_up, tear_down),

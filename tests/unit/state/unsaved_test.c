@@ -10,11 +10,11 @@
 #include <mesh_test.h>
 
 #include "base/clock.h"
-#include "base/limits.h"
 #include "base/wait.h"
 #include "node/node.h"
 #include "runtime/epochs.h"
 #include "state/store_adapter.h"
+#include "unit/limits.h"
 #include "unit/store/fake.h"
 
 enum { IDS = 8, SHARDS = 12, SETTLE_MS = 6000, DRAIN_MS = 5000 };
@@ -339,7 +339,7 @@ static void at_the_limit_processes_keep_running(void **state)
     passivate(node);
     assert_int_equal(counters(node).unsaved_snapshots, 1);
     assert_int_equal(counters(node).processes, IDS - 1);
-    assert_int_equal(limit_count(node->runtime.limits, LIMIT_UNSAVED_SNAPSHOTS), IDS - 1);
+    assert_int_equal(times_reached(node, "unsaved_snapshots"), IDS - 1);
     expect_all(node, ":save", "1");
     assert_int_equal(counters(node).unsaved_snapshots, 1);
     writes_fail_until_ms = mesh_test_now_ms() + 1000;
