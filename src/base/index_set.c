@@ -28,9 +28,8 @@ static void index_set_index(struct index_set *set, uint32_t position)
     set->index[slot] = position + 1;
 }
 
-static bool index_set_grow(struct index_set *set)
+static bool index_set_resize(struct index_set *set, uint32_t capacity)
 {
-    const uint32_t capacity = set->capacity == 0 ? INDEX_SET_MIN_CAPACITY : 2 * set->capacity;
     uint32_t *index = capacity > INDEX_SET_LINEAR_MAX ? calloc(2 * (size_t)capacity, sizeof *index) : NULL;
     uint64_t *numbers =
         index != NULL || capacity <= INDEX_SET_LINEAR_MAX ? realloc(set->numbers, capacity * sizeof *numbers) : NULL;
@@ -49,7 +48,8 @@ static bool index_set_grow(struct index_set *set)
 
 bool index_set_add(struct index_set *set, uint64_t number)
 {
-    if (set->count == set->capacity && !index_set_grow(set))
+    if (set->count == set->capacity &&
+        !index_set_resize(set, set->capacity == 0 ? INDEX_SET_MIN_CAPACITY : 2 * set->capacity))
         return false;
     set->numbers[set->count++] = number;
     if (set->index != NULL)
@@ -114,6 +114,8 @@ bool index_set_remove(struct index_set *set, uint64_t number)
     set->count = last;
     if (last == 0)
         index_set_fini(set);
+    else if (set->capacity > INDEX_SET_LINEAR_MAX && last <= set->capacity / 8)
+        (void)index_set_resize(set, set->capacity / 4); /* shrinking is optional */
     return true;
 }
 

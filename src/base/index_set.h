@@ -17,7 +17,7 @@ bool index_set_add(struct index_set *set, uint64_t number);
 
 bool index_set_contains(const struct index_set *set, uint64_t number);
 
-/* Removes one occurrence. Returns whether there was one. */
+/* Removes one occurrence. Returns whether there was one. A set that is mostly empty shrinks. */
 bool index_set_remove(struct index_set *set, uint64_t number);
 
 /* Frees the memory and leaves an empty set. */

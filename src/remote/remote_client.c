@@ -179,7 +179,7 @@ struct outgoing_call *remote_client_take(struct remote *f, mesh_bytes peer)
 {
     struct outgoing_call *taken = NULL, **tail = &taken;
     spin_lock(&f->outgoing.lock);
-    for (uint32_t i = 0; i < f->outgoing.numbers.count; i++) {
+    for (uint32_t i = 0; i < f->outgoing.numbers.capacity; i++) {
         struct outgoing_call *a = f->outgoing.numbers.slots[i].item;
         if (a == NULL || (peer.len > 0 && !bytes_equal(peer, remote_call_peer(a))))
             continue;
@@ -369,7 +369,7 @@ void remote_client_init(struct remote *f)
 void remote_client_fini(struct remote *f)
 {
     remote_client_fail(f, NULL, remote_client_take(f, (mesh_bytes){NULL, 0}), MESH_ESTOPPING);
-    free(f->outgoing.numbers.slots);
+    handle_table_fini(&f->outgoing.numbers);
 }
 
 void remote_close(struct remote *f)

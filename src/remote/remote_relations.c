@@ -7,45 +7,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/array.h"
 #include "base/bytes.h"
 #include "base/limits.h"
 #include "remote/remote_state.h"
-
-/* ---- handles ---- */
-
-uint64_t handle_table_add(struct handle_table *n, void *item)
-{
-    if (n->free == 0) {
-        const uint32_t old = n->count;
-        if (!ARRAY_GROW(n->slots, n->count, 64))
-            return 0;
-        for (uint32_t i = n->count - 1; i >= old && i > 0; i--) { /* slot 0 stays unused */
-            n->slots[i].next = n->free;
-            n->free = i;
-        }
-    }
-    uint32_t index = n->free;
-    struct handle_slot *slot = &n->slots[index];
-    n->free = slot->next;
-    slot->item = item;
-    return (uint64_t)++slot->serial << 32 | index;
-}
-
-void *handle_table_at(const struct handle_table *n, uint64_t number)
-{
-    uint32_t index = (uint32_t)(number & (PIDS_REMOTE - 1));
-    return index < n->count && n->slots[index].serial == number >> 32 ? n->slots[index].item : NULL;
-}
-
-void handle_table_remove(struct handle_table *n, uint64_t number)
-{
-    uint32_t index = (uint32_t)(number & (PIDS_REMOTE - 1));
-    assert(index < n->count && n->slots[index].item != NULL);
-    n->slots[index].item = NULL;
-    n->slots[index].next = n->free;
-    n->free = index;
-}
+#include "runtime/trim.h"
 
 static int remote_table_insert(struct table *table, uint64_t hash, struct table_entry *entry)
 {
@@ -316,6 +281,7 @@ int remote_relation_add(struct remote *f, const struct remote_relation *key, str
         list_append(&t->proxy->relations, &t->in);
     }
     f->relation_count++;
+    f->relation_peak = f->relation_count > f->relation_peak ? f->relation_count : f->relation_peak;
     *rel = t;
     return MESH_OK;
 }
@@ -329,7 +295,10 @@ void remote_relation_remove(struct remote *f, struct remote_relation *rel)
         list_remove(&rel->in);
         remote_proxy_release(f, rel->proxy);
     }
-    f->relation_count--;
+    if (--f->relation_count <= f->relation_peak / 2) {
+        trim_note_freed(f->runtime, f->relation_peak - f->relation_count);
+        f->relation_peak = f->relation_count;
+    }
     free(rel);
 }
 
@@ -369,8 +338,8 @@ void remote_relations_fini(struct remote *f)
         }
     table_fini(&f->relations);
     table_fini(&f->proxies);
-    free(f->proxy_handles.slots);
-    free(f->relation_handles.slots);
+    handle_table_fini(&f->proxy_handles);
+    handle_table_fini(&f->relation_handles);
 }
 
 bool remote_pid_of(struct remote *f, uint64_t number, mesh_pid *pid)

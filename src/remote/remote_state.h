@@ -4,6 +4,7 @@
 #define REMOTE_REMOTE_STATE_H
 
 #include "base/list.h"
+#include "containers/handle_table.h"
 #include "otp/service.h"
 #include "remote/remote.h"
 
@@ -61,16 +62,6 @@ struct remote_relation {
     uint8_t bytes[];
 };
 
-/* Maps handles to pointers. A handle is an index (low 31 bits, from 1) and a serial (high 32) that detects reuse. */
-struct handle_table {
-    struct handle_slot {
-        void *item;
-        uint32_t serial;
-        uint32_t next; /* free list */
-    } * slots;
-    uint32_t count, free;
-};
-
 /* Outgoing calls that await their replies. */
 struct outgoing_calls {
     struct spin lock; /* leaf lock; guards this struct */
@@ -94,6 +85,7 @@ struct remote {
     struct handle_table relation_handles; /* RELATION_MONITOR_IN and RELATION_WATCH */
     struct remote_peer *peers[PEER_BUCKETS];
     uint32_t relation_count, proxy_count;
+    uint32_t relation_peak; /* since freed relations were last reported to trim.h */
     uint64_t unlink_id;
     size_t waiting_bytes;
 
@@ -109,11 +101,6 @@ struct remote {
 
 void remote_relations_init(struct remote *f);
 void remote_relations_fini(struct remote *f);
-
-/* Returns a handle for item, or 0 if out of memory. The caller keeps the number of items far below 2^31. */
-uint64_t handle_table_add(struct handle_table *n, void *item);
-void *handle_table_at(const struct handle_table *n, uint64_t number);
-void handle_table_remove(struct handle_table *n, uint64_t number);
 
 /* Look up a peer by name. _get creates a missing one, and returns NULL if out of memory. */
 struct remote_peer *remote_peer_find(struct remote *f, mesh_bytes name);

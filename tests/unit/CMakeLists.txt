@@ -57,6 +57,7 @@ mesh_test(unit durable_housekeeping durable/housekeeping_test.c store/fake.c sto
 mesh_test(unit durable_keys_filter durable/keys_filter_test.c ONE_THREAD)
 mesh_test(unit durable_keys durable/keys_test.c api/agent.c store/fake.c)
 mesh_test(unit containers_backoff containers/backoff_test.c)
+mesh_test(unit containers_handle_table containers/handle_table_test.c ONE_THREAD)
 mesh_test(unit runtime_relations runtime/relations_test.c ONE_THREAD)
 mesh_test(unit supervisor_supervise supervisor/supervise_test.c ONE_THREAD)
 mesh_test(unit runtime_watchdog runtime/watchdog_test.c)

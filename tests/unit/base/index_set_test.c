@@ -39,6 +39,7 @@ static void random_operations_match_a_plain_array(void **state)
             times[number] -= times[number] > 0;
         }
         assert_int_equal(c.count, total);
+        assert_true(c.capacity <= 8 * total);
         assert_int_equal(index_set_contains(&c, number << 32 | 7), times[number] > 0);
     }
     for (uint64_t i = 0; i < RANGE; i++)
@@ -47,8 +48,23 @@ static void random_operations_match_a_plain_array(void **state)
     assert_false(index_set_contains(&c, 7));
 }
 
+static void a_mostly_empty_set_shrinks(void **state)
+{
+    enum { PEAK = 10000, LEFT = 3 };
+    struct index_set c = {0};
+    (void)state;
+    for (uint64_t i = 0; i < PEAK; i++)
+        assert_true(index_set_add(&c, i));
+    for (uint64_t i = 0; i < PEAK - LEFT; i++)
+        assert_true(index_set_remove(&c, i));
+    assert_in_range(c.capacity, LEFT, 8 * LEFT);
+    assert_true(index_set_contains(&c, PEAK - 1));
+    index_set_fini(&c);
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(random_operations_match_a_plain_array)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(random_operations_match_a_plain_array),
+                                       cmocka_unit_test(a_mostly_empty_set_shrinks)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
