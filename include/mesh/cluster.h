@@ -164,7 +164,7 @@ typedef int (*mesh_export_fn)(void *context, mesh_node *node, mesh_from from, me
  * valid until mesh_unexport succeeds. Thread-safe; allowed before and after joining a cluster.
  * Errors: MESH_EINVAL (NULL, or an arity over 255), MESH_EBADNAME (a name is not a valid atom), MESH_EEXISTS (the
  * function is already exported, or the library implements the module itself: mesh, mesh_admin, global, Elixir.Mesh and
- * its submodules, …), MESH_ELIMIT (4,096 distinct functions have been exported). */
+ * its submodules, …), MESH_ELIMIT (4,096 functions are exported). */
 MESH_API int mesh_export(mesh_node *node, const char *module, const char *function, uint32_t arity, mesh_export_fn fn,
                          void *context);
 

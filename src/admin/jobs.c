@@ -10,6 +10,7 @@
 #include "admin/leave_plan.h"
 #include "admin/view.h"
 #include "base/alloc.h"
+#include "base/bytes.h"
 #include "base/half_quota.h"
 #include "base/limits.h"
 #include "durable/keys.h"
@@ -28,7 +29,8 @@
 struct jobs_job {
     struct functions *f;
     uint64_t token;
-    struct spawn_function function; /* used if work is NULL */
+    struct spawn_function function; /* used if work is NULL; its names may have been freed */
+    mesh_bytes module, name;        /* copies of them, after the arguments */
     job_work_fn work;
     bool uses_store; /* counted in f->store_jobs */
     enum spawn_outcome outcome;
@@ -141,7 +143,7 @@ static int jobs_run_on_thread(struct runtime *rt, void (*run)(void *job), void *
 
 static struct jobs_job *jobs_make(struct functions *f, const struct spawn_call *call, job_work_fn work_fn)
 {
-    struct jobs_job *job = malloc(sizeof *job + call->args.len);
+    struct jobs_job *job = malloc(sizeof *job + call->args.len + call->module.len + call->function.len);
     if (job == NULL)
         return NULL;
     job->f = f;
@@ -151,6 +153,9 @@ static struct jobs_job *jobs_make(struct functions *f, const struct spawn_call *
     mesh_buf_init(&job->result);
     job->args_len = call->args.len;
     memcpy(job->args, call->args.data, call->args.len);
+    uint8_t *names = job->args + job->args_len;
+    job->module = bytes_pack(&names, call->module);
+    job->name = bytes_pack(&names, call->function);
     return job;
 }
 
@@ -312,8 +317,8 @@ static enum spawn_outcome jobs_do_cast(struct functions *f, mesh_term args, mesh
 static int jobs_run_unlocked(mesh_node *node, void *arg)
 {
     struct jobs_job *job = arg;
-    const struct spawn_call call = {.module = mesh_str(job->function.module),
-                                    .function = mesh_str(job->function.function),
+    const struct spawn_call call = {.module = job->module,
+                                    .function = job->name,
                                     .args = {.data = job->args, .len = job->args_len},
                                     .arity = job->function.arity,
                                     .token = job->token,

@@ -28,10 +28,10 @@ struct incoming_entry {
     struct join_peer *peer; /* a counted reference, set when the call expires */
     uint64_t token;
     uint32_t arity;
-    const char *module, *function; /* borrowed from the function table */
+    mesh_bytes module, function; /* in `bytes` */
     uint16_t from_len, ref_len;
     uint32_t res_len;
-    uint8_t bytes[]; /* From, ReqId, Res */
+    uint8_t bytes[]; /* From, ReqId, Res, and the names */
 };
 
 static mesh_term incoming_from_of(const struct incoming_entry *a)
@@ -185,7 +185,7 @@ static int incoming_encode_return(mesh_buf *out, struct block **block, const str
 static int incoming_encode_failure(mesh_buf *out, const struct incoming_entry *a, const struct incoming_outcome *o)
 {
     static const uint8_t undef[] = {119, 5, 'u', 'n', 'd', 'e', 'f'};
-    const mesh_bytes module = mesh_str(a->module), function = mesh_str(a->function);
+    const mesh_bytes module = a->module, function = a->function;
     mesh_term result = o->result;
     mesh_buf stack;
     mesh_buf_init(&stack);
@@ -250,18 +250,15 @@ static void incoming_on_outcome(struct spawn_requester *requester, uint64_t toke
     peer_release(p);
 }
 
-static struct incoming_entry *incoming_create(const struct control *request, const struct erpc_call *call,
-                                              const struct spawn_function *f)
+static struct incoming_entry *incoming_create(const struct control *request, const struct erpc_call *call)
 {
     const size_t len = request->from.len + request->ref.len + call->res.len;
-    struct incoming_entry *a = malloc(sizeof *a + len);
+    struct incoming_entry *a = malloc(sizeof *a + len + call->module.len + call->function.len);
     if (a == NULL || call->res.len > UINT32_MAX) {
         free(a);
         return NULL;
     }
-    *a = (struct incoming_entry){.module = f->module,
-                                 .function = f->function,
-                                 .arity = f->arity,
+    *a = (struct incoming_entry){.arity = call->arity,
                                  .from_len = (uint16_t)request->from.len, /* pids and references are short */
                                  .ref_len = (uint16_t)request->ref.len,
                                  .res_len = (uint32_t)call->res.len};
@@ -269,6 +266,9 @@ static struct incoming_entry *incoming_create(const struct control *request, con
     memcpy(a->bytes + a->from_len, request->ref.data, request->ref.len);
     if (call->res.len > 0)
         memcpy(a->bytes + a->from_len + a->ref_len, call->res.data, call->res.len);
+    uint8_t *names = a->bytes + len;
+    a->module = bytes_pack(&names, call->module);
+    a->function = bytes_pack(&names, call->function);
     return a;
 }
 
@@ -314,7 +314,7 @@ static void incoming_run(struct join_peer *p, struct worker *w, const struct spa
 static void incoming_begin(struct join_peer *p, struct worker *w, const struct control *request,
                            const struct erpc_call *call, const struct spawn_function *f)
 {
-    struct incoming_entry *a = incoming_create(request, call, f);
+    struct incoming_entry *a = incoming_create(request, call);
     mesh_buf pid;
     if (a == NULL || !incoming_insert(&p->incoming, a)) {
         if (a != NULL)
@@ -402,8 +402,7 @@ static void incoming_send_timeout(const struct incoming_entry *a)
 {
     mesh_buf reason;
     mesh_buf_init(&reason);
-    if (mesh_build(&reason, "{:timeout, {~a, ~a, ~u}}", mesh_str(a->module), mesh_str(a->function), a->arity) ==
-        MESH_OK)
+    if (mesh_build(&reason, "{:timeout, {~a, ~a, ~u}}", a->module, a->function, a->arity) == MESH_OK)
         incoming_send_outcome(a->peer, a,
                               &(struct incoming_outcome){.kind = SPAWN_EXIT, .result = mesh_buf_term(&reason)});
     mesh_buf_fini(&reason);

@@ -77,6 +77,16 @@ int spawn_table_add(struct spawn_table *t, const struct spawn_function *function
     return rc;
 }
 
+void spawn_table_remove(struct spawn_table *t, mesh_bytes module, mesh_bytes function, uint32_t arity)
+{
+    const uint32_t hash = spawn_table_hash_of(module, function, arity);
+    spin_lock(&t->lock);
+    struct spawn_entry *e = spawn_table_look_up(t, hash, module, function, arity);
+    hash_table_remove(&t->entries, &e->hashed);
+    spin_unlock(&t->lock);
+    free(e);
+}
+
 bool spawn_table_find(struct spawn_table *t, mesh_bytes module, mesh_bytes function, uint32_t arity,
                       struct spawn_function *out)
 {

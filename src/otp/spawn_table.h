@@ -1,5 +1,5 @@
-/* Table of the functions that other nodes may call, keyed by module, name and arity. Entries are never removed; a
- * withdrawn function returns SPAWN_UNDEF. Thread-safe: the table has its own leaf lock. */
+/* Table of the functions that other nodes may call, keyed by module, name and arity. A function may still be
+ * run after its removal, by a thread that has found it before. Thread-safe: the table has its own leaf lock. */
 #ifndef OTP_SPAWN_TABLE_H
 #define OTP_SPAWN_TABLE_H
 
@@ -24,7 +24,10 @@ void spawn_table_fini(struct spawn_table *table);
 /* Adds all functions or none. Copies the structs but not their strings. MESH_EEXISTS: a function is a duplicate. */
 int spawn_table_add(struct spawn_table *table, const struct spawn_function *functions, size_t count);
 
-/* Returns false and leaves out unchanged if there is no such function. */
+/* The function must be in the table. Its strings may be freed afterwards. */
+void spawn_table_remove(struct spawn_table *table, mesh_bytes module, mesh_bytes function, uint32_t arity);
+
+/* Returns false and leaves out unchanged if there is no such function. The names in *out last until its removal. */
 bool spawn_table_find(struct spawn_table *table, mesh_bytes module, mesh_bytes function, uint32_t arity,
                       struct spawn_function *out);
 

@@ -20,9 +20,9 @@
 struct exports_entry {
     struct exports *exports;
     struct exports_entry *next;
+    /* Guarded by exports->lock. */
     char *module, *function;
     uint32_t arity;
-    /* Guarded by exports->lock. */
     mesh_export_fn fn; /* NULL if currently unexported */
     void *context;
     uint32_t running; /* calls that have not returned */
@@ -72,6 +72,11 @@ static struct exports_entry *exports_find(const struct exports *e, const char *m
     while (x != NULL && (x->arity != arity || strcmp(x->function, function) != 0 || strcmp(x->module, module) != 0))
         x = x->next;
     return x;
+}
+
+static bool exports_name_equals(const char *name, mesh_bytes text)
+{
+    return strlen(name) == text.len && memcmp(name, text.data, text.len) == 0;
 }
 
 /* ---- calls ---- */
@@ -132,13 +137,14 @@ static int exports_run_task(mesh_node *node, void *arg)
 }
 
 /* Binds a call to the currently exported function and counts it. Returns SPAWN_LATER, or why the call cannot run. */
-static enum spawn_outcome exports_begin(struct exports_entry *x, struct exports_call *o)
+static enum spawn_outcome exports_begin(struct exports_entry *x, const struct spawn_call *call, struct exports_call *o)
 {
     struct exports *e = x->exports;
     enum spawn_outcome outcome = SPAWN_LATER;
     pthread_mutex_lock(&e->lock);
-    if (x->fn == NULL) {
-        outcome = SPAWN_UNDEF;
+    if (x->fn == NULL || x->arity != call->arity || !exports_name_equals(x->function, call->function) ||
+        !exports_name_equals(x->module, call->module)) {
+        outcome = SPAWN_UNDEF; /* the entry may have been reused since it was found */
     } else if (e->open_count >= EXPORTS_OPEN_MAX) {
         outcome = SPAWN_ERROR;
         limit_reached(e->runtime->limits, LIMIT_INCOMING_CALLS);
@@ -174,7 +180,7 @@ static enum spawn_outcome exports_start(struct exports_entry *x, const struct sp
     struct exports_call *o = exports_create_call(x, call);
     if (o == NULL)
         return SPAWN_ERROR;
-    enum spawn_outcome outcome = exports_begin(x, o);
+    enum spawn_outcome outcome = exports_begin(x, call, o);
     if (outcome == SPAWN_LATER) {
         task_start_on(x->exports->runtime, call->worker, exports_run_task, o);
     } else {
@@ -203,28 +209,46 @@ static enum spawn_outcome exports_run(void *context, const struct spawn_call *ca
 
 /* ---- adding and removing ---- */
 
+/* Returns an entry that is neither exported nor running, or NULL. Requires the lock. */
+static struct exports_entry *exports_find_unused(const struct exports *e)
+{
+    struct exports_entry *x = e->all;
+    while (x != NULL && (x->fn != NULL || x->running > 0))
+        x = x->next;
+    return x;
+}
+
 /* Requires the lock. */
 static int exports_insert(struct exports *e, const char *module, const char *function, uint32_t arity,
                           struct exports_entry **export)
 {
-    if (e->count >= EXPORTS_MAX)
+    const bool reuses = e->count >= EXPORTS_MAX;
+    struct exports_entry *x = reuses ? exports_find_unused(e) : must_calloc(1, sizeof *x);
+    if (x == NULL)
         return limit_refuse(e->runtime->limits, LIMIT_EXPORTS, MESH_ELIMIT);
-    struct exports_entry *x = must_calloc(1, sizeof *x);
-    x->exports = e;
-    x->module = must_strdup(module);
-    x->function = must_strdup(function);
-    x->arity = arity;
-    const struct spawn_function f = {x->module, x->function, arity, exports_run, x};
-    int rc = spawn_table_add(&e->table, &f, 1);
+    if (!reuses)
+        x->exports = e; /* before the table publishes it */
+    char *own_module = must_strdup(module), *own_function = must_strdup(function);
+    const int rc =
+        spawn_table_add(&e->table, &(struct spawn_function){own_module, own_function, arity, exports_run, x}, 1);
     if (rc != MESH_OK) {
-        free(x->module);
-        free(x->function);
-        free(x);
+        free(own_module);
+        free(own_function);
+        free(reuses ? NULL : x);
         return rc;
     }
-    x->next = e->all;
-    e->all = x;
-    e->count++;
+    if (reuses) {
+        spawn_table_remove(&e->table, mesh_str(x->module), mesh_str(x->function), x->arity);
+        free(x->module);
+        free(x->function);
+    } else {
+        x->next = e->all;
+        e->all = x;
+        e->count++;
+    }
+    x->module = own_module;
+    x->function = own_function;
+    x->arity = arity;
     *export = x;
     return MESH_OK;
 }
@@ -263,11 +287,6 @@ int exports_remove(struct exports *e, const char *module, const char *function, 
             rc = MESH_ETIMEOUT;
     pthread_mutex_unlock(&e->lock);
     return rc;
-}
-
-static bool exports_name_equals(const char *name, mesh_bytes text)
-{
-    return strlen(name) == text.len && memcmp(name, text.data, text.len) == 0;
 }
 
 bool exports_has(struct exports *e, mesh_bytes module, mesh_bytes function, uint32_t arity)

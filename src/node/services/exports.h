@@ -1,8 +1,8 @@
 /* Exported functions: C functions that other nodes may call by rpc (mesh_export in mesh/cluster.h).
  *
  * Each call runs in its own task, so the function may call and wait like a handler. It replies through a mesh_from,
- * before or after it returns. A name stays in the table until the node stops, so calls in flight never lose their
- * entry; while it is unexported, callers get undef. Thread-safe unless noted. */
+ * before or after it returns. An entry lasts until the node stops, so calls in flight never lose it; while its name is
+ * unexported, callers get undef. At EXPORTS_MAX, such an entry is reused for a new name. Thread-safe unless noted. */
 #ifndef NODE_SERVICES_EXPORTS_H
 #define NODE_SERVICES_EXPORTS_H
 

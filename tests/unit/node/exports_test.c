@@ -185,8 +185,20 @@ static void test_export_limit(void **state)
     }
     assert_int_equal(mesh_export(node, "m", "more", 1, echo, &one), MESH_ELIMIT);
     assert_int_equal(mesh_unexport(node, "m", "f7", 1, 0), MESH_OK);
-    assert_int_equal(mesh_export(node, "m", "more", 1, echo, &one), MESH_ELIMIT);
     assert_int_equal(mesh_export(node, "m", "f7", 1, echo, &one), MESH_OK);
+
+    struct spawn_function found;
+    const struct spawn_call late = {.module = mesh_str("m"),
+                                    .function = mesh_str("f7"),
+                                    .args = {.data = (const uint8_t *)"j", .len = 1},
+                                    .arity = 1};
+    assert_true(spawn_table_find(exports_table(node->exports), late.module, late.function, 1, &found));
+    assert_int_equal(mesh_unexport(node, "m", "f7", 1, 0), MESH_OK);
+    assert_int_equal(mesh_export(node, "m", "more", 1, echo, &one), MESH_OK);
+    assert_int_equal(found.run(found.context, &late, NULL), SPAWN_UNDEF);
+    assert_false(spawn_table_find(exports_table(node->exports), late.module, late.function, 1, &found));
+    assert_true(spawn_table_find(exports_table(node->exports), late.module, mesh_str("more"), 1, &found));
+    assert_int_equal(mesh_export(node, "m", "f7", 1, echo, &one), MESH_ELIMIT);
     assert_int_equal(times_reached(node, "exports"), 2);
     agent_stop(node);
 }
