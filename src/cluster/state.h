@@ -370,6 +370,7 @@ void tables_fini(struct cluster *c);
 
 /* views.c */
 void views_refresh(struct cluster *c, struct cluster_cap *cap);
+void views_free_departed(struct cluster *c); /* the records that locate nothing, of capabilities that no node has */
 struct ring *views_ring(struct cluster *c, struct cluster_cap *cap); /* builds it if needed; may return NULL */
 bool views_listed(const struct cluster *c, const struct cluster_cap *cap, uint16_t slot); /* even as leaving */
 uint16_t views_owner(struct cluster *c, struct cluster_cap *cap, uint32_t shard);         /* or NO_MEMBER */

@@ -221,6 +221,7 @@ int cluster_register(struct cluster *c, mesh_bytes name, const struct cluster_ca
     cap->own = *own;
     cap->registered = true;
     cap->leaving = false;
+    views_free_departed(c);
     tables_announce_own(c);
     return MESH_OK;
 }

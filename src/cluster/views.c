@@ -301,6 +301,25 @@ static uint64_t views_collect(struct cluster *c, struct cluster_cap *cap)
     return view != 0 ? view : 1;
 }
 
+/* Whether the records still locate snapshots or moves here, or are needed after a drain. */
+static bool views_needs_records(const struct cluster_cap *cap)
+{
+    bool needed = cap->registered || cap->drained || cap->has_orphans || cap->conflicts != NULL ||
+                  cap->held + cap->claiming + cap->releasing + cap->queued + cap->busy_local + cap->busy_remote > 0;
+    for (uint32_t s = 0; s < cap->record_count && !needed; s++)
+        needed = cap->records[s].flags != 0;
+    return needed;
+}
+
+void views_free_departed(struct cluster *c)
+{
+    for (uint32_t i = 0; i < c->capability_count; i++) {
+        struct cluster_cap *cap = c->capabilities[i];
+        if (cap->records != NULL && cap->entries == 0 && !cap->any && !views_needs_records(cap))
+            views_reset_records(c, cap);
+    }
+}
+
 /* No node has the capability any more. A node that once registered it keeps its records, which locate its orphans. */
 static void views_clear(struct cluster *c, struct cluster_cap *cap)
 {
@@ -310,6 +329,8 @@ static void views_clear(struct cluster *c, struct cluster_cap *cap)
     views_release_ring(cap);
     if (cap->own.shards == 0)
         views_reset_records(c, cap);
+    free(cap->nodes);
+    cap->nodes = NULL;
     cap->node_count = cap->shards = 0;
     cap->view = 0;
     memset(cap->active, 0, sizeof cap->active);

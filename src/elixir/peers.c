@@ -492,6 +492,28 @@ static bool elixir_peer_is_among(const struct elixir_own *own, const struct elix
     return false;
 }
 
+static bool elixir_peer_refers_to(const struct elixir *e, const struct elixir_own *own)
+{
+    bool refers = own->round;
+    for (const struct elixir_peer *p = e->peers; p != NULL && !refers; p = p->next)
+        refers = p->audited == own || p->checkup.own == own;
+    return refers;
+}
+
+static void elixir_peer_forget_oldest(struct elixir *e)
+{
+    size_t former = 0;
+    for (struct elixir_own *own, **at = &e->own; (own = *at) != NULL;) {
+        if (own->count > 0 || ++former <= ELIXIR_CAPABILITIES_MAX || elixir_peer_refers_to(e, own)) {
+            at = &own->next;
+            continue;
+        }
+        *at = own->next;
+        free(own->name);
+        free(own);
+    }
+}
+
 void elixir_set_own(struct elixir *e, const struct elixir_view *views, size_t count, uint64_t now_ms)
 {
     bool changed = false;
@@ -508,6 +530,7 @@ void elixir_set_own(struct elixir *e, const struct elixir_view *views, size_t co
         if (views[i].count > 0 && !elixir_peer_same_nodes(own, &views[i]))
             elixir_peer_set_nodes(e, own, &views[i], now_ms);
     }
+    elixir_peer_forget_oldest(e);
     e->version += changed;
     e->present = 0;
     for (const struct elixir_own *own = e->own; own != NULL; own = own->next)

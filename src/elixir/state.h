@@ -24,7 +24,7 @@ enum {
 #define ANNOUNCED_NOTHING 0u
 #define ANNOUNCED_WRONG UINT64_MAX /* an audit has found a wrong entry for this node */
 
-/* A capability that this node has or once had. As in the runtime, the record lasts until the node stops. */
+/* A capability that this node has or once had. Audits cover up to ELIXIR_CAPABILITIES_MAX former ones. */
 struct elixir_own {
     struct elixir_own *next; /* the newest first */
     char *name;

@@ -52,13 +52,15 @@ struct recall_capability {
     struct recall_capability *next;
     struct recall_route *routes; /* by shard */
     uint32_t count;
-    mesh_bytes name; /* owned copy */
+    uint32_t changing; /* routes that have `changes` */
+    bool gone;         /* the last pruning found it in no node, and it has not been used since */
+    mesh_bytes name;   /* owned copy */
 };
 
 void recalls_init(struct recalls *recalls)
 {
     list_init(&recalls->shards);
-    recalls->due_ns = UINT64_MAX;
+    recalls->due_ns = recalls->prune_ns = UINT64_MAX;
     recalls->log_limit = (struct log_limit)LOG_LIMIT(1);
 }
 
@@ -75,8 +77,48 @@ static struct recall_capability **recall_find_capability(struct membership *m, m
 /* Returns all zeros if no request was sent for the shard. */
 static struct recall_route recall_route_of(struct membership *m, mesh_bytes capability, uint32_t shard)
 {
-    const struct recall_capability *cap = *recall_find_capability(m, capability);
+    struct recall_capability *cap = *recall_find_capability(m, capability);
+    if (cap != NULL)
+        cap->gone = false;
     return cap != NULL && shard < cap->count ? cap->routes[shard] : (struct recall_route){0, NULL};
+}
+
+static void recall_free_capability(struct recall_capability **at)
+{
+    struct recall_capability *cap = *at;
+    *at = cap->next;
+    free((void *)cap->name.data);
+    free(cap->routes);
+    free(cap);
+}
+
+static void recall_schedule_pruning(struct membership *m)
+{
+    struct recalls *recalls = &m->recalls;
+    if (recalls->prune_ns != UINT64_MAX)
+        return;
+    recalls->prune_ns = clock_now_ns() + RECALL_WAIT_MS * UINT64_C(1000000);
+    recalls->due_ns = recalls->prune_ns < recalls->due_ns ? recalls->prune_ns : recalls->due_ns;
+    runner_wake_at(m, recalls->prune_ns);
+}
+
+/* Frees the routes of capabilities that no node had in two passes. A peer may redirect a request in between. */
+static void recall_prune(struct membership *m)
+{
+    m->recalls.prune_ns = UINT64_MAX;
+    for (size_t i = 0; i < RECALL_BUCKETS; i++)
+        for (struct recall_capability *cap, **at = &m->recalls.capabilities[i]; (cap = *at) != NULL;) {
+            struct cluster_view view;
+            const bool gone = !cluster_get_view(m->cluster, cap->name, &view) || view.nodes == 0;
+            if (gone && cap->gone && cap->changing == 0) {
+                recall_free_capability(at);
+                continue;
+            }
+            cap->gone = gone;
+            if (gone)
+                recall_schedule_pruning(m);
+            at = &cap->next;
+        }
 }
 
 /* Finds or creates a capability's entry, and grows its routes to include `shard`. */
@@ -87,6 +129,7 @@ static struct recall_capability *recall_get_capability(struct membership *m, mes
     if (*at == NULL) {
         *at = must_calloc(1, sizeof **at);
         (*at)->name = (mesh_bytes){must_copy(name.data, name.len), name.len};
+        recall_schedule_pruning(m);
     }
     struct recall_capability *cap = *at;
     if (shard < cap->count)
@@ -113,6 +156,7 @@ static struct recall_shard *recall_get_shard(struct membership *m, mesh_bytes ca
     if (cap->routes[shard].changes != NULL)
         return cap->routes[shard].changes;
     struct recall_shard *s = cap->routes[shard].changes = must_calloc(1, sizeof *s);
+    cap->changing++;
     s->capability = cap;
     s->shard = shard;
     s->first_number = m->last_number + 1;
@@ -126,6 +170,7 @@ static void recall_free_shard(struct recall_shard *s)
 {
     assert(!s->counted && list_is_empty(&s->returned));
     s->capability->routes[s->shard].changes = NULL;
+    s->capability->changing--;
     list_remove(&s->in);
     free(s);
 }
@@ -402,6 +447,9 @@ uint32_t recalls_run(struct membership *m, uint64_t now_ns)
             recall_begin(m, s, s->overrides->peer);
         due_ns = s->due_ns < due_ns ? s->due_ns : due_ns;
     }
+    if (now_ns >= recalls->prune_ns)
+        recall_prune(m);
+    due_ns = recalls->prune_ns < due_ns ? recalls->prune_ns : due_ns;
     recalls->due_ns = due_ns > soonest_ns ? due_ns : soonest_ns;
     return missing;
 }
@@ -418,12 +466,8 @@ void recalls_close(struct membership *m)
         recall_free_shard(s);
     }
     for (size_t i = 0; i < RECALL_BUCKETS; i++)
-        for (struct recall_capability *cap; (cap = m->recalls.capabilities[i]) != NULL;) {
-            m->recalls.capabilities[i] = cap->next;
-            free((void *)cap->name.data);
-            free(cap->routes);
-            free(cap);
-        }
+        while (m->recalls.capabilities[i] != NULL)
+            recall_free_capability(&m->recalls.capabilities[i]);
 }
 
 /* ---- at the receiver of a request ---- */

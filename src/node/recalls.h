@@ -45,8 +45,9 @@ struct recalls {
     struct list shards;                                     /* of struct recall_shard */
     uint32_t suspended;                                     /* number of shards */
     uint32_t overrides;
-    uint64_t due_ns; /* earliest work for recalls_run, or UINT64_MAX */
-    bool leaving;    /* the node is stopping: only a changed route starts a recall */
+    uint64_t due_ns;   /* earliest work for recalls_run, or UINT64_MAX */
+    uint64_t prune_ns; /* when the entries of departed capabilities are looked for, or UINT64_MAX */
+    bool leaving;      /* the node is stopping: only a changed route starts a recall */
     struct log_limit log_limit;
 };
 

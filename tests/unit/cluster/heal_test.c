@@ -1,4 +1,5 @@
 /* Tests of the partition heal: a shard's holder waits for the snapshots that other nodes have of it. */
+#include "cluster/state.h"
 #include "unit/cluster/pair.h"
 
 static enum cluster_decision route(struct pair *p, uint32_t shard)
@@ -142,6 +143,25 @@ static void snapshots_of_a_vanished_capability_are_kept(void **state)
     pair_fini(&p);
 }
 
+static void a_vanished_capability_keeps_its_records_only_for_orphans(void **state)
+{
+    (void)state;
+    const struct cluster_capability next = {.strategy = MESH_CAPPED, .shards = PAIR_SHARDS, .weight = 1};
+    struct pair p;
+    pair_init(&p, 2);
+    keep_alone(&p, 1, 3);
+    pair_register(&p, 0);
+    assert_int_equal(cluster_unregister(p.node[0].cluster, mesh_str("game")), MESH_OK);
+    pair_wait(&p, 20);
+    for (uint32_t i = 0; i < 2; i++) {
+        assert_int_equal(cluster_register(p.node[i].cluster, mesh_str("next"), &next), MESH_OK);
+        assert_int_equal(capability_find(p.node[i].cluster, mesh_str("game"))->records != NULL, i == 1);
+    }
+    pair_register(&p, 0);
+    assert_int_equal(route(&p, 3), CLUSTER_SERVE);
+    pair_fini(&p);
+}
+
 static void a_drain_waits_until_its_orphans_are_delivered(void **state)
 {
     (void)state;
@@ -249,6 +269,7 @@ int main(void)
         cmocka_unit_test(a_lost_node_is_not_waited_for),
         cmocka_unit_test(a_holder_waits_for_announced_orphans),
         cmocka_unit_test(snapshots_of_a_vanished_capability_are_kept),
+        cmocka_unit_test(a_vanished_capability_keeps_its_records_only_for_orphans),
         cmocka_unit_test(a_drain_waits_until_its_orphans_are_delivered),
         cmocka_unit_test(a_yielding_holder_forwards_awaited_snapshots),
         cmocka_unit_test(a_queued_grant_includes_late_snapshots),

@@ -1,8 +1,11 @@
 /* Tests of the capability exchange with Elixir Mesh nodes, which replay each of its races on a logical clock. */
 #include "unit/elixir/world.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+
+#include "elixir/state.h"
 
 #define TELL "update_capabilities_from_remote"
 
@@ -20,6 +23,23 @@ static void a_node_without_capabilities_sends_no_probes(void **state)
     assert_int_equal(w.made, 0);
     world_own(&w, "game: a@h");
     world_expect(&w, "x@h", "whereis", "[Mesh.Cluster.Capabilities]");
+    world_end(&w);
+}
+
+static void former_capabilities_are_bounded(void **state)
+{
+    struct world w;
+    char views[32];
+    size_t records = 0;
+    (void)state;
+    world_begin(&w);
+    for (int i = 0; i < 2 * ELIXIR_CAPABILITIES_MAX; i++) {
+        snprintf(views, sizeof views, "c%d: a@h", i);
+        world_own(&w, views);
+    }
+    for (const struct elixir_own *own = w.elixir->own; own != NULL; own = own->next)
+        records++;
+    assert_int_equal(records, 1 + ELIXIR_CAPABILITIES_MAX);
     world_end(&w);
 }
 
@@ -684,6 +704,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_node_without_capabilities_sends_no_probes),
+        cmocka_unit_test(former_capabilities_are_bounded),
         cmocka_unit_test(probes_back_off),
         cmocka_unit_test(mesh_may_start_long_after_the_connection),
         cmocka_unit_test(a_peer_that_sends_an_update_gets_ours_at_once),
