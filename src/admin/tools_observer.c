@@ -7,6 +7,7 @@
 #include "admin/tools_feed.h"
 #include "admin/tools_internal.h"
 #include "base/clock.h"
+#include "base/limits.h"
 #include "inspect/process_scan.h"
 #include "runtime/signals.h"
 
@@ -203,13 +204,20 @@ static bool observer_parse_feed(const struct tool_call *q, mesh_pid *to, uint32_
     return mesh_match(q->args, "[~p, ~u]", to, ms) == MESH_OK && *ms >= OBSERVER_MIN_MS && *ms <= OBSERVER_MAX_MS;
 }
 
+static enum spawn_outcome observer_open_feed(const struct tool_call *q, mesh_buf *result)
+{
+    if (feed_open(q->feeds, q->self, q->peer))
+        return SPAWN_LATER;
+    return outcome_of(limit_refuse(q->node->runtime.limits, LIMIT_INCOMING_CALLS, MESH_ELIMIT), result);
+}
+
 static enum spawn_outcome observer_begin_stats(const struct tool_call *q, mesh_buf *result)
 {
     mesh_pid to;
     uint32_t ms;
     if (!observer_parse_feed(q, &to, &ms))
         return outcome_badarg(result);
-    return feed_open(q->feeds, q->self, q->peer) ? SPAWN_LATER : outcome_of(MESH_ELIMIT, result);
+    return observer_open_feed(q, result);
 }
 
 static int observer_put_stats(const struct tool_call *q, mesh_buf *out)
@@ -256,7 +264,7 @@ static enum spawn_outcome observer_begin_relay(const struct tool_call *q, mesh_b
     mesh_pid to;
     if (!observer_parse_collector(q, &to))
         return outcome_badarg(result);
-    return feed_open(q->feeds, q->self, q->peer) ? SPAWN_LATER : outcome_of(MESH_ELIMIT, result);
+    return observer_open_feed(q, result);
 }
 
 static enum spawn_outcome observer_relay(const struct tool_call *q, mesh_buf *result)

@@ -55,6 +55,9 @@ struct logger;
     X(LIMIT_REMOTE_RELATIONS, "remote_relations")                                                                      \
     X(LIMIT_EXPORTS, "exports")                                                                                        \
     X(LIMIT_DEADLOCK_PROBES, "deadlock_probes")                                                                        \
+    X(LIMIT_NODES, "nodes")                                                                                            \
+    X(LIMIT_BUSY_PROCESSES, "busy_processes")                                                                          \
+    X(LIMIT_CONFLICT_BYTES, "conflict_bytes")                                                                          \
     /* end of LIMITS */
 
 #define LIMITS_ENUMERATOR(limit, name) limit,

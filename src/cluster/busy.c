@@ -10,6 +10,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/limits.h"
+
 const struct cluster_state busy_cancelled = {.epoch = 0};
 
 static bool busy_has_key(const struct busy *b, const struct cluster_key *key)
@@ -414,7 +416,7 @@ static int busy_read_list(struct cluster *c, struct cluster_cap *cap, uint16_t s
         mesh_bytes at_node = items_bytes(&it, &error);
         items_close(&it, arity, 4, &error);
         if (!error && cap->busy_remote >= BUSY_MAX)
-            error = MESH_ETOOBIG;
+            error = limit_refuse(c->config.limits, LIMIT_BUSY_PROCESSES, MESH_ETOOBIG);
         if (error)
             break;
         handle(c, cap, &key, slot, member_find(c, at_node));

@@ -41,6 +41,7 @@
 #define CLUSTER_WINDOW_BYTES 262144
 
 struct cluster;
+struct limits;
 
 struct cluster_config {
     mesh_bytes name; /* the full node name */
@@ -55,6 +56,7 @@ struct cluster_config {
     uint32_t window_bytes; /* maximum of unacknowledged snapshots per peer */
     struct rings *rings;   /* a ring cache shared with other clusters, or NULL */
     uint32_t rules_off;    /* tests only: bit n disables rule n */
+    struct limits *limits; /* counts refusals; may be NULL */
 };
 
 struct cluster *cluster_create(const struct cluster_config *config, uint64_t now_ms, uint64_t wall_ms);

@@ -6,6 +6,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
+#include "base/limits.h"
 #include "cluster/migration.h"
 #include "cluster/state.h"
 
@@ -18,8 +19,10 @@ bool cluster_queue_conflict(struct cluster *c, const struct cluster_key *key, co
         return false;
     if (cap->conflicts == NULL)
         cap->conflicts = must_calloc(1, sizeof *cap->conflicts + cap->record_count * sizeof(struct migration *));
-    if (cap->conflicts->bytes >= CONFLICTS_MAX_BYTES)
+    if (cap->conflicts->bytes >= CONFLICTS_MAX_BYTES) {
+        limit_reached(c->config.limits, LIMIT_CONFLICT_BYTES);
         return false;
+    }
     struct migration *p = migration_create(c, cap, key, state);
     p->next = cap->conflicts->of_shard[key->shard];
     cap->conflicts->of_shard[key->shard] = p;

@@ -14,6 +14,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/limits.h"
 #include "cluster/busy.h"
 #include "cluster/migration.h"
 #include "cluster/state.h"
@@ -340,8 +341,12 @@ void handoff_outdate(struct cluster *c)
 void cluster_busy(struct cluster *c, const struct cluster_key *key)
 {
     struct cluster_cap *cap = capability_find(c, key->capability);
-    if (cap == NULL || key->shard >= cap->record_count || cap->busy_local >= BUSY_MAX)
+    if (cap == NULL || key->shard >= cap->record_count)
         return;
+    if (cap->busy_local >= BUSY_MAX) {
+        limit_reached(c->config.limits, LIMIT_BUSY_PROCESSES);
+        return;
+    }
     busy_add(cap, key, SELF, SELF, true);
     busy_make_local(cap, *busy_find(cap, key));
     busy_redirect(c, cap, key->shard, cap->records[key->shard].promise);

@@ -14,6 +14,7 @@
 #include <string.h>
 
 #include "base/bytes.h"
+#include "base/limits.h"
 #include "base/siphash.h"
 #include "base/utf8.h"
 #include "cluster/state.h"
@@ -520,7 +521,7 @@ int cluster_link_up(struct cluster *c, mesh_bytes name, uint32_t creation, enum 
     if (slot == NO_MEMBER)
         slot = members_add_slot(c, name);
     if (slot == NO_MEMBER)
-        return MESH_ELIMIT;
+        return limit_refuse(c->config.limits, LIMIT_NODES, MESH_ELIMIT);
     struct member *m = &c->members[slot];
     m->creation = creation;
     m->identity = members_identity_of(m->name_hash, creation);

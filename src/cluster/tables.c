@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "base/bytes.h"
+#include "base/limits.h"
 #include "base/siphash.h"
 #include "base/utf8.h"
 #include "cluster/state.h"
@@ -110,8 +111,10 @@ static struct cluster_cap *tables_capability_get(struct cluster *c, mesh_bytes n
     uint32_t place = 0;
     while (place < c->capability_count && !tables_is_unused(c->capabilities[place]))
         place++;
-    if (place == c->capability_count)
+    if (place == c->capability_count) {
+        limit_reached(c->config.limits, LIMIT_CAPABILITIES);
         return NULL;
+    }
     tables_free_capability(c->capabilities[place]);
     c->capabilities[place] = cap = tables_make_capability(name);
     tables_reindex(c);
@@ -413,7 +416,11 @@ void cluster_beam_capabilities(struct cluster *c, uint16_t peer, const mesh_byte
     const uint8_t strategy = shards != 0 ? MESH_MODULO : MESH_CUSTOM;
     struct cluster_entry *entries = must_calloc(CLUSTER_ENTRIES_MAX, sizeof *entries);
     uint32_t kept = 0;
-    for (size_t i = 0; i < count && kept < CLUSTER_ENTRIES_MAX; i++) {
+    for (size_t i = 0; i < count; i++) {
+        if (kept == CLUSTER_ENTRIES_MAX) {
+            limit_reached(c->config.limits, LIMIT_CAPABILITIES);
+            break;
+        }
         struct cluster_cap *cap = tables_valid_name(names[i]) ? tables_capability_get(c, names[i]) : NULL;
         if (cap == NULL)
             continue;

@@ -111,7 +111,8 @@ struct membership *membership_create(struct mesh_node *node, const struct member
                                           .boot_ms = options->boot_ms,
                                           .suspect_ms = options->suspect_ms,
                                           .quiet_ms = options->quiet_ms,
-                                          .majority_of = options->majority_of};
+                                          .majority_of = options->majority_of,
+                                          .limits = rt->limits};
     m->node = node;
     m->runtime = rt;
     m->transport = *transport;
