@@ -107,7 +107,7 @@ static int durable_end(struct coroutine *c, struct actor *a, bool ran)
     int rc = MESH_OK;
     if (ran || g->indivisible)
         rc = durable_save(c, a, false);
-    else if (rows_are_changed(g->rows) || g->handles_call || gate_has_output(g))
+    else if (rows_are_changed(g->rows) || g->handles_call || posts_are_fresh(g->posts) || gate_has_output(g))
         rc = durable_commit(c, &(struct gate_step){0});
     if (rc == MESH_OK) {
         delivery_free(g);

@@ -205,7 +205,7 @@ static void gate_start_save(struct gate *g)
         rows_begin_save(g->rows);
     s->save.of = gate_id(g);
     s->save.shard = g->shard;
-    s->save.expected = g->stored;
+    s->save.expected = g->superseded ? (struct store_version){.count = INT64_MAX} : g->stored; /* never stored */
     if (g->changes)
         g->stored = g->deletes ? (struct store_version){0} : g->version;
     s->save.version = g->stored;
@@ -631,9 +631,18 @@ struct rows *gate_rows(struct gate *g)
 void gate_set_loaded(struct gate *g, struct store_version version, mesh_bytes state)
 {
     assert(g->active_save == NULL);
-    g->stored = version;
+    g->stored = g->loaded = version;
     g->version.count = version.count;
     g->hash = state.data != NULL ? gate_hash(g, state) : 0;
+}
+
+void gate_note_lookup(struct gate *g, struct store_version version)
+{
+    if (version.count == 0 || version.activation == g->version.activation || store_version_same(version, g->loaded))
+        return;
+    spin_lock(&g->lock);
+    g->superseded = true;
+    spin_unlock(&g->lock);
 }
 
 void gate_hold(struct gate *g)

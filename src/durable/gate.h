@@ -78,6 +78,7 @@ struct gate {
     bool emit_scheduled;                /* `callback` is pending on a worker */
     bool deletes, deletes_state;        /* the queued save deletes the whole process; only its state */
     bool changes;                       /* the queued save is a new version, not a version check */
+    bool superseded;                    /* a lookup has seen another activation's save */
     bool handles_call;                  /* the step handles a call. Owner only */
     bool loading;                       /* the step is suspended in a load. Owner only */
     bool check_reminders;               /* check the reminders after this step. Owner only */
@@ -95,6 +96,7 @@ struct gate {
     struct keys *keys;                     /* idempotency keys, or NULL. Owner only */
     struct delivery *delivery;             /* of the running step's saved message, or NULL. Owner only */
     mesh_bytes dormant_state;              /* owned: the loaded state, until the module starts. Owner only */
+    struct store_version loaded;           /* when the activation began. Owner only */
     struct list in_node;                   /* in durable->gates, in the test kit */
     char names[];                          /* capability, module and id */
 };
@@ -114,6 +116,11 @@ struct store_id gate_id(const struct gate *g);
 
 /* Records the version and the state (data NULL: none) that were loaded from the store. */
 void gate_set_loaded(struct gate *g, struct store_version version, mesh_bytes state);
+
+/* Records the stored version at the time of a lookup, or {0, 0}. If another activation has written it, all further
+ * saves and version checks are refused, even if a failover undoes that write. */
+void gate_note_lookup(struct gate *g, struct store_version version);
+
 void gate_hold(struct gate *g);
 void gate_release(struct gate *g);
 

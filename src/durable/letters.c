@@ -60,8 +60,8 @@ static bool letters_find_attempt(struct letters_scan *s, const struct store_id *
     *attempt = (struct letter_attempt){.subject = ref->subject};
     s->lookups++;
     if (s->rc == MESH_OK && ref->name.len < sizeof space)
-        s->rc =
-            store_find(s->store, of, STORE_ATTEMPT, letter_name(kind, ref->name, space), letters_on_attempt, attempt);
+        s->rc = store_find(s->store, of, STORE_ATTEMPT, letter_name(kind, ref->name, space), NULL, letters_on_attempt,
+                           attempt);
     return attempt->history.since_ms != 0;
 }
 

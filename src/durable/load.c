@@ -131,7 +131,7 @@ static void durable_query_process(void *arg)
 static void durable_query_row(void *arg)
 {
     struct durable_query *q = arg;
-    int rc = store_find(q->gate->runtime->durable->store, &q->of, q->part, q->name, durable_on_row, q);
+    int rc = store_find(q->gate->runtime->durable->store, &q->of, q->part, q->name, &q->version, durable_on_row, q);
     if (rc != MESH_OK)
         q->rc = rc;
 }
@@ -157,6 +157,7 @@ int durable_find(struct coroutine *c, enum store_part part, mesh_bytes name)
 {
     struct durable_query q = {.gate = c->gate, .of = gate_id(c->gate), .part = part, .name = name};
     durable_read(c, durable_query_row, &q);
+    gate_note_lookup(c->gate, q.version);
     return q.rc;
 }
 
@@ -171,7 +172,7 @@ int durable_load(struct coroutine *c, mesh_buf *state)
         return rc;
     g->retries_letters = rows_count(g->rows, STORE_DEAD_LETTER) > 0;
     (void)delivery_drop_stale_rows(g->rows); /* without memory: at the next load */
-    posts_resume(c->worker, c);
+    posts_resume(c);
     const bool found = q.version.count > 0 && state->len > 0;
     gate_set_loaded(g, q.version, found ? mesh_buf_bytes(state) : (mesh_bytes){0});
     return found ? MESH_OK : MESH_ENOPROCESS;

@@ -321,7 +321,8 @@ static int posts_compare(const void *a, const void *b)
     return (x > y) - (x < y);
 }
 
-void posts_resume(struct worker *w, struct coroutine *c)
+/* Queues the posts in the rows. confirmed: they need not wait for the running step. */
+static void posts_queue_rows(struct coroutine *c, bool confirmed)
 {
     const struct rows *rows = c->gate->rows;
     const uint32_t count = rows_count(rows, STORE_POST);
@@ -336,12 +337,20 @@ void posts_resume(struct worker *w, struct coroutine *c)
     struct posts *p = posts_of(c->gate);
     for (uint32_t i = 0; i < count; i++) {
         struct posts_view v;
-        if (posts_read(posts_row(rows, numbers[i]), &v) == MESH_OK)
-            (void)posts_append(p, posts_queue_of(w->runtime, p, &v), numbers[i]);
+        if (posts_read(posts_row(rows, numbers[i]), &v) != MESH_OK)
+            continue;
+        struct posts_item *item = posts_append(p, posts_queue_of(c->worker->runtime, p, &v), numbers[i]);
+        if (!confirmed)
+            posts_await_step(p, item);
     }
     for (struct hash_node *node = NULL; (node = hash_table_iterate(&p->queues, node)) != NULL;)
         posts_advance(c, container_of(node, struct posts_queue, hashed));
     free(numbers);
+}
+
+void posts_resume(struct coroutine *c)
+{
+    posts_queue_rows(c, !store_is_shared(c->worker->runtime->durable->store));
 }
 
 /* The steps keep their numbers, because a POSTS_SAVED may be in the mailbox. The completion of an earlier send is as
@@ -355,7 +364,7 @@ void posts_reload(struct coroutine *c)
     c->gate->posts->step = old->step;
     c->gate->posts->saved = old->saved;
     posts_free(old);
-    posts_resume(c->worker, c);
+    posts_queue_rows(c, true);
 }
 
 /* ---- Acknowledgements and failures ---- */

@@ -45,8 +45,9 @@ int posts_add(struct coroutine *c, const mesh_request *request);
 /* Arranges for the running step's posts to be sent once it is saved. Call it before gate_save. */
 void posts_end_step(struct coroutine *c);
 
-/* Queues and sends the posts in the rows of a process that was just loaded. */
-void posts_resume(struct worker *w, struct coroutine *c);
+/* Queues the posts in the rows of a process that was just loaded. With a shared store they are sent after the running
+ * step's save or version check, because a failover can undo what a load has seen. Otherwise they are sent at once. */
+void posts_resume(struct coroutine *c);
 
 /* Rebuilds the queues from rows that were edited, and ends all pauses. Every step must be saved. */
 void posts_reload(struct coroutine *c);
@@ -57,10 +58,11 @@ bool posts_handle_event(struct runtime *rt, struct coroutine *c, struct message 
 /* Handles and consumes an incoming post. Returns false if the process has ended. */
 bool posts_receive(struct runtime *rt, struct coroutine *c, struct actor *a, struct message *m);
 
-/* Whether a post has been sent and awaits its acknowledgement; whether there is any. These and posts_free accept NULL.
- */
+/* Whether a post has been sent and awaits its acknowledgement; whether there is any; whether one waits for the running
+ * step. These and posts_free accept NULL. */
 bool posts_are_in_flight(const struct posts *posts);
 bool posts_are_pending(const struct posts *posts);
+bool posts_are_fresh(const struct posts *posts);
 
 void posts_free(struct posts *posts);
 

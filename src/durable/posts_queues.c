@@ -78,6 +78,11 @@ bool posts_are_in_flight(const struct posts *posts)
     return posts != NULL && posts->in_flight > 0;
 }
 
+bool posts_are_fresh(const struct posts *posts)
+{
+    return posts != NULL && posts->fresh;
+}
+
 static void posts_free_queue(struct hash_node *node)
 {
     struct posts_queue *queue = container_of(node, struct posts_queue, hashed);

@@ -38,7 +38,7 @@ struct posts_queue {
 struct posts {
     struct hash_table queues;
     uint32_t count, in_flight;
-    uint64_t step, saved; /* the running step and the last saved step; loaded posts have step 0 */
+    uint64_t step, saved; /* the running step and the last saved step; a post that need not wait has step 0 */
     bool fresh;           /* the running step has added items */
     struct posts_item *steps, **steps_last;
     struct posts_queue *ready, **ready_last;

@@ -93,7 +93,8 @@ static int stored_apply(const struct stored_edit *edit, struct rows *rows)
     return rc;
 }
 
-/* Loads and edits a process, and fills s->save. Its `done` stays NULL if there is nothing to save. */
+/* Loads and edits a process, and fills s->save. If there is nothing to save, its `done` stays NULL or, with a shared
+ * store, it is a version check: the edit may have found its own earlier attempt, which a failover can still undo. */
 static int stored_prepare(struct store *store, struct stored_edit *edit, struct stored_save *s)
 {
     static const struct store_row no_state = {.part = STORE_STATE};
@@ -107,7 +108,8 @@ static int stored_prepare(struct store *store, struct stored_edit *edit, struct 
     rc = rc == MESH_OK ? stored_apply(edit, s->rows) : rc;
     edit->had_state = load.has_state;
     const bool deletes_state = load.has_state && stored_forgets(edit);
-    if (rc != MESH_OK || save->expected.count == 0 || (!deletes_state && !rows_are_changed(s->rows)))
+    const bool changes = save->expected.count != 0 && (deletes_state || rows_are_changed(s->rows));
+    if (rc != MESH_OK || (!changes && !store_is_shared(store)))
         return rc;
     uint8_t *to = s->names = must_calloc(edit->of.capability.len + edit->of.module.len + edit->of.id.len + 1, 1);
     save->of.capability = bytes_pack(&to, edit->of.capability);
@@ -115,6 +117,10 @@ static int stored_prepare(struct store *store, struct stored_edit *edit, struct 
     save->of.id = bytes_pack(&to, edit->of.id);
     save->shard = (uint16_t)(phash2_binary(edit->of.id) % STORE_SHARDS);
     save->done = stored_on_saved;
+    if (!changes) {
+        save->version = save->expected;
+        return MESH_OK;
+    }
     if ((deletes_state || !load.has_state) && rows_are_empty(s->rows))
         return MESH_OK; /* the version {0, 0} deletes the process */
     save->version = (struct store_version){save->expected.count + 1, random.k0 | 1};

@@ -138,8 +138,8 @@ struct store_engine {
                 void *row_context, mesh_reason *why);
 
     /* Optional, all three or none. Without them, load must deliver all rows. */
-    int (*find)(void *context, const struct store_id *of, enum store_part part, mesh_bytes name, store_row_fn row,
-                void *row_context, mesh_reason *why);
+    int (*find)(void *context, const struct store_id *of, enum store_part part, mesh_bytes name,
+                struct store_version *version, store_row_fn row, void *row_context, mesh_reason *why);
     int (*list_expired)(void *context, const struct store_expired_query *query, store_row_fn row, void *row_context,
                         mesh_reason *why);
     int (*measure_keys)(void *context, const struct store_id *of, uint32_t limit, struct store_size *size,

@@ -114,12 +114,13 @@ int file_load(void *context, const struct store_id *of, struct store_version *ve
     return error;
 }
 
-int file_find(void *context, const struct store_id *of, enum store_part part, mesh_bytes name, store_row_fn row,
-              void *row_context, mesh_reason *why)
+int file_find(void *context, const struct store_id *of, enum store_part part, mesh_bytes name,
+              struct store_version *version, store_row_fn row, void *row_context, mesh_reason *why)
 {
     struct file *f = context;
     struct file_pinned pinned;
     struct store_row found = {0};
+    (void)version;
     file_pin(f, &pinned);
     pthread_mutex_lock(&f->lock);
     const struct store_row *newer = file_find_pinned(&pinned, of, (uint8_t)part, name);

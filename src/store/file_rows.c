@@ -124,7 +124,7 @@ static void file_rows_on_value(void *context, const struct store_row *row)
 static int file_rows_read_value(struct file *f, struct store_entry key, struct store_page *page, mesh_reason *why)
 {
     struct file_rows_read read = {&key, page, false};
-    const int error = file_find(f, &key.of, key.row.part, key.row.name, file_rows_on_value, &read, why);
+    const int error = file_find(f, &key.of, key.row.part, key.row.name, NULL, file_rows_on_value, &read, why);
     key.row.value = (mesh_bytes){NULL, 0};
     if (error == MESH_OK && !read.found)
         store_page_add(page, &key);

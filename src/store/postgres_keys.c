@@ -14,19 +14,31 @@ static void postgres_fill_key(struct params *params, const void *context)
     params_add_bytes(params, (mesh_bytes){context, POSTGRES_KEY_BYTES});
 }
 
-int postgres_find(void *context, const struct store_id *of, enum store_part part, mesh_bytes name, store_row_fn row,
-                  void *row_context, mesh_reason *why)
+/* context: the keys of a process and of its row. */
+static void postgres_fill_row(struct params *params, const void *context)
+{
+    postgres_fill_key(params, context);
+    params_add_bytes(params, (mesh_bytes){(const uint8_t *)context + POSTGRES_KEY_BYTES, POSTGRES_KEY_BYTES});
+}
+
+int postgres_find(void *context, const struct store_id *of, enum store_part part, mesh_bytes name,
+                  struct store_version *version, store_row_fn row, void *row_context, mesh_reason *why)
 {
     struct store_row found = {.part = (uint8_t)part, .name = name};
-    uint8_t process[POSTGRES_KEY_BYTES], key[POSTGRES_KEY_BYTES];
-    postgres_key(of, process);
-    postgres_row_key(process, &found, key);
-    PGresult *result = postgres_query(context, "SELECT value, due FROM mesh_rows WHERE row=($1::bytea[])[1]",
-                                      postgres_fill_key, key, why);
+    static const char query[] = "SELECT value, due, count, life FROM mesh_states s"
+                                " LEFT JOIN mesh_rows ON row=($1::bytea[])[2] WHERE s." POSTGRES_OF;
+    uint8_t keys[2][POSTGRES_KEY_BYTES];
+    postgres_key(of, keys[0]);
+    postgres_row_key(keys[0], &found, keys[1]);
+    PGresult *result = postgres_query(context, query, postgres_fill_row, keys, why);
     if (result == NULL)
         return MESH_ESYSTEM;
+    *version = (struct store_version){0};
     if (pq.ntuples(result) > 0) {
+        *version = (struct store_version){postgres_number(result, 0, 2), postgres_number(result, 0, 3)};
         found.value = postgres_bytes(result, 0, 0);
+    }
+    if (found.value.data != NULL) {
         found.due_ms = postgres_number(result, 0, 1);
         row(row_context, &found);
     }

@@ -167,9 +167,10 @@ int store_load(struct store *store, const struct store_id *of, struct store_vers
 /* Whether store_find, store_list_expired and store_measure_keys are supported. If not, store_load delivers all rows. */
 bool store_can_find(const struct store *store);
 
-/* Like store_load, for one row. */
-int store_find(struct store *store, const struct store_id *of, enum store_part part, mesh_bytes name, store_row_fn row,
-               void *context);
+/* Like store_load, for one row. A database also sets *version as of the same moment, and a file store does not. version
+ * may be NULL. */
+int store_find(struct store *store, const struct store_id *of, enum store_part part, mesh_bytes name,
+               struct store_version *version, store_row_fn row, void *context);
 
 /* A position among the keys of a process, in order of expiry time and name. Zeroed, it is the beginning. */
 struct store_cursor {

@@ -46,18 +46,21 @@ int store_load(struct store *store, const struct store_id *of, struct store_vers
     return error;
 }
 
-int store_find(struct store *store, const struct store_id *of, enum store_part part, mesh_bytes name, store_row_fn row,
-               void *context)
+int store_find(struct store *store, const struct store_id *of, enum store_part part, mesh_bytes name,
+               struct store_version *version, store_row_fn row, void *context)
 {
     mesh_reason why = {""};
     struct store_reader reader = {.row = row, .context = context};
+    struct store_version unused;
+    version = version != NULL ? version : &unused;
     if (!store_can_find(store))
         return MESH_OK;
     struct store_query running = {.is_load = true};
     int error = store_begin_query(store, &running, &why);
     if (error == MESH_OK)
-        error = store_end_query(store, &running,
-                                store->engine->find(store->context, of, part, name, store_deliver_row, &reader, &why));
+        error = store_end_query(
+            store, &running,
+            store->engine->find(store->context, of, part, name, version, store_deliver_row, &reader, &why));
     if (error)
         store_log_read_error(store, of, &why);
     return error;

@@ -86,7 +86,7 @@ static void keys_assert_found(struct store *store, enum store_part part, const c
 {
     const struct store_id of = step_id("a");
     char value[8] = "";
-    assert_int_equal(store_find(store, &of, part, mesh_str(name), keys_keep_value, value), MESH_OK);
+    assert_int_equal(store_find(store, &of, part, mesh_str(name), NULL, keys_keep_value, value), MESH_OK);
     assert_string_equal(value, expected);
 }
 

@@ -162,6 +162,11 @@ static int fake_commit(void *context, struct store_save *batch, bool again, mesh
     pthread_cond_broadcast(&f->changed);
     while (f->hold)
         wait_for_change(&f->changed, &f->lock, UINT64_MAX);
+    if (f->next_at != NULL) {
+        f->at = f->next_at;
+        f->next_at = NULL;
+        f->before = NULL;
+    }
     const bool fails = f->fail > 0 || fake_is_away(f), loses = !fails && f->lose > 0, late = !fails && f->late > 0;
     f->fail -= f->fail > 0 && f->fail != UINT32_MAX;
     f->late -= late;
@@ -217,7 +222,7 @@ static int fake_load(void *context, const struct store_id *of, struct store_vers
 }
 
 static int fake_find_one(void *context, const struct store_id *of, enum store_part part, mesh_bytes name,
-                         store_row_fn row, void *row_context, mesh_reason *why)
+                         struct store_version *version, store_row_fn row, void *row_context, mesh_reason *why)
 {
     struct fake *f = context;
     if (fake_is_away(f))
@@ -227,6 +232,8 @@ static int fake_find_one(void *context, const struct store_id *of, enum store_pa
     const bool fails = f->find_fails > 0;
     f->find_fails -= fails;
     const struct fake_row *found = *fake_find_row(fake_find(f, of), (uint8_t)part, name);
+    if (!fails)
+        *version = fake_find(f, of)->version;
     if (found != NULL && !fails)
         row(row_context, &found->row);
     pthread_mutex_unlock(&f->lock);

@@ -22,6 +22,7 @@ struct fake {
     uint32_t find_fails;  /* number of lookups of one row that fail */
     uint32_t marks, keys; /* maximum loaded with a process; 0: as in the real engines */
     struct fake *at;      /* another fake whose states it shares, or NULL; set before opening */
+    struct fake *next_at; /* replaces `at` before the next commit, as in a failover; or NULL */
     bool is_database;     /* nodes leave holder rows in it; set before opening */
 
     /* Faults for simulated tests, whose code cannot run while a commit waits. These end by themselves. */

@@ -311,7 +311,7 @@ static void not_all_marks_are_loaded_and_each_is_found(void **state)
     for (int i = 0; i <= MARKS; i++) {
         const mesh_bytes name = mesh_str(i < MARKS ? names[i] : "nobody");
         char value[8] = "";
-        assert_int_equal(store_find(store, &of, STORE_MARK, name, keep_text, value), MESH_OK);
+        assert_int_equal(store_find(store, &of, STORE_MARK, name, NULL, keep_text, value), MESH_OK);
         assert_string_equal(value, i < MARKS / 2 ? "two" : i < MARKS ? "one" : "");
     }
     store_close(store, LONG_MS);

@@ -256,7 +256,7 @@ static void list_keys(void)
     struct store_cursor cursor = {0};
     struct store_size size = {0};
     uint64_t n = 0;
-    expect_listed("find", store_find(store, &of, STORE_KEY, mesh_str("1"), count_row, &n), &n, 1);
+    expect_listed("find", store_find(store, &of, STORE_KEY, mesh_str("1"), NULL, count_row, &n), &n, 1);
     expect_listed("expired keys", store_list_expired(store, &of, KEY_DUE_MS, 100, &cursor, count_row, &n), &n, keys);
     expect_listed("digests", store_digest_keys(store, &of, 100, count_digest, &n), &n, keys);
     expect_listed("measuring keys", store_measure_keys(store, &of, 100, &size), &size.count, keys);
