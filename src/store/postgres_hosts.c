@@ -89,8 +89,11 @@ static bool postgres_copy_item(const char *list, unsigned n, char *item, size_t 
     return item[0] == '\0' && list[0] != '\0';
 }
 
-static void postgres_add_address(struct postgres_hosts *hosts, const struct postgres_address *address)
+void postgres_add_address(struct postgres_hosts *hosts, const struct postgres_address *address)
 {
+    for (unsigned i = 0; i < hosts->count; i++)
+        if (postgres_is_same_address(&hosts->addresses[i], address))
+            return;
     if (hosts->count < POSTGRES_ADDRESSES_MAX)
         hosts->addresses[hosts->count++] = *address;
 }

@@ -33,6 +33,9 @@ struct postgres_hosts {
  * resolved. */
 void postgres_list_hosts(const char *where, struct postgres_hosts *hosts);
 
+/* Appends an address unless it is listed. */
+void postgres_add_address(struct postgres_hosts *hosts, const struct postgres_address *address);
+
 /* Starts to connect to one address without blocking. NULL: out of memory. */
 PGconn *postgres_dial(const char *where, const struct postgres_address *address, enum postgres_target target);
 

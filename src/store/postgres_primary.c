@@ -118,12 +118,17 @@ static void postgres_report_move(struct postgres *p, const struct postgres_serve
     store_log_end(store);
 }
 
-static void postgres_run_search(struct postgres *p, struct postgres_expected *expected, struct postgres_hosts *hosts)
+/* has_failed: a connection has failed. If none has, the address in use stays a candidate even if its name has dropped
+ * it, so that a name with rotating addresses does not interrupt every slow statement. */
+static void postgres_run_search(struct postgres *p, struct postgres_expected *expected, bool has_failed,
+                                struct postgres_hosts *hosts)
 {
     struct postgres_primary *primary = &p->primary;
     struct postgres_server found;
     mesh_reason why = {""};
     postgres_list_hosts(p->where, hosts);
+    if (!has_failed && hosts->listed > 0 && expected->current.started_us != 0)
+        postgres_add_address(hosts, &expected->current.address);
     expected->target = hosts->target;
     for (int i = 0; i < POSTGRES_WRITERS; i++)
         expected->batches[i] = atomic_load_explicit(&p->writers[i].batch, memory_order_relaxed);
@@ -154,11 +159,12 @@ static void postgres_monitor(void *arg)
         pthread_mutex_lock(&p->lock);
         const bool is_due = postgres_await_request(p);
         struct postgres_expected expected = p->primary.expected;
+        const bool has_failed = p->primary.seekers > 0;
         p->primary.begun++;
         pthread_mutex_unlock(&p->lock);
         if (!is_due)
             break;
-        postgres_run_search(p, &expected, hosts);
+        postgres_run_search(p, &expected, has_failed, hosts);
     }
     free(hosts);
 }
