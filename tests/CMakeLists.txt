@@ -20,7 +20,7 @@ set(MESH_TEST_ENVIRONMENT ${MESH_TEST_ENVIRONMENT} PARENT_SCOPE) # for the tests
 
 # Tests that take long in wall time. In a fresh build ctest knows no durations, and would start them too late.
 set(MESH_TESTS_FIRST "^(chaos|stress|install|sim)\\.|^layers\\.(tidy|headers|format|cpp_refused)$|^property\\.answered$"
-    "^docs\\.(snippets_selftest|docs_cpp|docs_elixir)$|^system\\.(.*_beam|mesh_peer)$|^unit\\.store_(postgres|size)$")
+    "^docs\\.(snippets_selftest|docs_cpp|docs_elixir)$|^system\\.(.*_beam|mesh_peer)$|^unit\\.store_(failover|postgres|size)$")
 list(JOIN MESH_TESTS_FIRST "|" MESH_TESTS_FIRST)
 set(MESH_TESTS_FIRST ${MESH_TESTS_FIRST} PARENT_SCOPE)
 

@@ -6,6 +6,7 @@ mesh_test(unit store_size size_test.c folder.c steps.c RELEASE_ONLY) # sanitizer
 mesh_test(unit store_damage damage_test.c folder.c steps.c NOT_UNDER thread)
 mesh_test(unit store_postgres postgres_test.c common.c common_keys.c common_lists.c common_rows.c server.c ../../database.c steps.c NOT_UNDER address)
 mesh_test(unit store_postgres_faults postgres_faults_test.c pq_faults.c server.c ../../database.c steps.c NOT_UNDER thread)
+mesh_test(unit store_failover failover_test.c ../../database.c steps.c NOT_UNDER address)
 mesh_test(unit store_postgres_start postgres_start_test.c server.c ../../database.c steps.c NOT_UNDER thread)
 mesh_test(unit store_rescue rescue_test.c folder.c steps.c NOT_UNDER thread)
 mesh_test(unit store_formats formats_test.c folder.c steps.c)
