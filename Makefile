@@ -37,7 +37,7 @@ check: ## Run the pre-commit checks: format, names, clang-tidy on new code, unit
 	@scripts/deps.sh test
 	@scripts/check.sh
 
-test: ## Install missing packages, build, and run every test
+test: ## Install missing packages, build, and run the tests
 	@scripts/test.sh $(PRESETS)
 
 test-aarch64: ## Build for aarch64 and run the unit tests under qemu

@@ -1,7 +1,7 @@
 #!/bin/sh
 # Installs missing packages, builds the presets that are named, and runs the tests of all of them in one ctest run.
 # Then lists the skipped tests and cases, which print a line "skipped: REASON". The exit status is ctest's.
-#   TESTS=REGEX    runs only the tests whose names match
+#   TESTS=REGEX    runs only the tests whose names match, also those labelled `slow` (tests/slow.cmake)
 set -eu
 cd "$(dirname "$0")/.."
 scripts/deps.sh test
@@ -12,8 +12,9 @@ scripts/build.sh "$@"
     for preset in "$@"; do echo "subdirs($preset)"; done
 } >build/CTestTestfile.cmake
 # Four times as many at a time as there are processors: most tests wait longer than they compute.
+[ -n "${TESTS:-}" ] && omitted="^$" || omitted="^slow$"
 status=0
 ctest --test-dir build --output-on-failure --parallel "$((4 * ${JOBS:-$(nproc)}))" --no-tests=error \
-    --tests-regex "${TESTS:-.}" || status=$?
+    --tests-regex "${TESTS:-.}" --label-exclude "$omitted" || status=$?
 awk -f scripts/skipped.awk build/Testing/Temporary/LastTest.log
 exit "$status"

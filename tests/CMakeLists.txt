@@ -24,7 +24,8 @@ set(MESH_TESTS_FIRST "^(chaos|stress|install|sim)\\.|^layers\\.(tidy|headers|for
 list(JOIN MESH_TESTS_FIRST "|" MESH_TESTS_FIRST)
 set(MESH_TESTS_FIRST ${MESH_TESTS_FIRST} PARENT_SCOPE)
 
-add_custom_target(long_tests) # the programs of scripts/seeds.sh
+include(slow.cmake)
+set(MESH_TESTS_SLOW ${MESH_TESTS_SLOW} PARENT_SCOPE)
 
 # mesh_add_test(LABEL NAME TIMEOUT COMMAND…): any command as a test. The timeout is for what hangs: half an hour, however
 # little a test takes when nothing else runs.
@@ -49,6 +50,9 @@ function(mesh_add_test label name timeout command)
         ENVIRONMENT "${MESH_TEST_ENVIRONMENT}")
     if("${label}.${name}" MATCHES "${MESH_TESTS_FIRST}")
         set_tests_properties(${test} PROPERTIES COST 30)
+    endif()
+    if(test MATCHES "${MESH_TESTS_SLOW}")
+        set_property(TEST ${test} APPEND PROPERTY LABELS slow)
     endif()
 endfunction()
 
@@ -127,7 +131,6 @@ function(mesh_test label name file)
     file(STRINGS ${file} repeats REGEX "(rounds_of|rounds_scaled|random_seeds|testbed_run_seeds)\\(")
     if(repeats)
         set_property(TEST ${MESH_PRESET}.${label}.${name} APPEND PROPERTY LABELS long)
-        add_dependencies(long_tests ${target})
     endif()
 endfunction()
 

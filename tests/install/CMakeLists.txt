@@ -5,7 +5,6 @@ endfunction()
 
 mesh_install_test(install ${CMAKE_BINARY_DIR} ${CMAKE_BINARY_DIR}/install-test)
 set_property(TEST ${MESH_PRESET}.install.install APPEND PROPERTY LABELS long)
-add_dependencies(long_tests programs)
 mesh_install_test(within ${CMAKE_BINARY_DIR}/within-test)
 mesh_install_test(man $<TARGET_FILE:mesh> ${CMAKE_BINARY_DIR}/installed/man)
 mesh_install_test(completion $<TARGET_FILE:mesh>)
