@@ -174,7 +174,7 @@ struct store_engine {
 
 extern const struct store_engine file_engine, postgres_engine;
 
-/* Hooks for an engine. They are thread-safe. Only store_give_up_ns may be called with a lock of the engine held. */
+/* Hooks for an engine. They are thread-safe. Those that log must not be called with a lock of the engine held. */
 
 /* Returns the time of clock_now_ns at which a stop ends the engine's waits with an error, or UINT64_MAX. It can change
  * during a wait, so read it again at least every STORE_GIVE_UP_POLL_MS. */
@@ -194,10 +194,10 @@ void store_note_progress(struct store *store);
 struct logger *store_log_begin(struct store *store);
 void store_log_end(struct store *store);
 
-/* Counts in store_health.reconnects that the engine has connected anew, possibly to another server. */
+/* Changes store_session. Call it after connecting anew, possibly to another server, and before the first commit. */
 void store_count_reconnect(struct store *store);
 
-/* Counts in store_setbacks that the database lacks a commit that it has confirmed. */
+/* Counts in store_setbacks that the database lacks a commit that it has confirmed, and changes store_session. */
 void store_count_setback(struct store *store);
 
 /* Formats an error message into why: the object, the problem and the remedy. Returns MESH_ESYSTEM. */

@@ -108,7 +108,6 @@ static void postgres_report_move(struct postgres *p, const struct postgres_serve
     struct store *store = atomic_load_explicit(&p->store, memory_order_acquire);
     if (store == NULL)
         return;
-    store_count_reconnect(store);
     struct logger *logger = store_log_begin(store);
     if (logger == NULL)
         return;
@@ -143,6 +142,9 @@ static void postgres_run_search(struct postgres *p, struct postgres_expected *ex
         primary->why = why;
     }
     const bool moved = conn != NULL && postgres_record_found(primary, &found, &conn);
+    struct store *store = atomic_load_explicit(&p->store, memory_order_acquire);
+    if (moved && store != NULL)
+        store_count_reconnect(store); /* under the lock, so that no commit to the new server precedes it */
     primary->ended = primary->begun;
     pthread_cond_broadcast(&primary->searched);
     pthread_mutex_unlock(&p->lock);

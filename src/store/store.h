@@ -273,7 +273,6 @@ struct store_health {
     uint64_t waiting;           /* saves that are queued or in flight */
     uint64_t saved, not_saved;  /* since the store was opened */
     uint64_t commits, failures; /* every failed attempt counts */
-    uint64_t reconnects;        /* to a database, after which it may be another server */
     uint64_t failing_since_ms;  /* Unix time of the current commit's first failure or of a stall's beginning, or 0 */
     mesh_reason why;            /* the current commit's last error, or the kind of stall, or "" */
     uint64_t oldest_unsaved_ms; /* the age of the oldest waiting save, or 0 */

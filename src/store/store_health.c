@@ -200,15 +200,13 @@ void store_read_health(struct store *store, struct store_health *health)
 
 void store_count_reconnect(struct store *store)
 {
-    pthread_mutex_lock(&store->lock);
-    store->health.reconnects++;
     atomic_fetch_add_explicit(&store->session, 1, memory_order_relaxed);
-    pthread_mutex_unlock(&store->lock);
 }
 
 void store_count_setback(struct store *store)
 {
     atomic_fetch_add_explicit(&store->setbacks, 1, memory_order_relaxed);
+    store_count_reconnect(store); /* a pooler can change the server behind a connection */
 }
 
 uint64_t store_session(const struct store *store)
