@@ -23,6 +23,8 @@ mesh_sources(
     rings.c
     route.c
     shards.c
+    stamps.c
+    standings.c
     tables.c
     views.c
     yield.c)

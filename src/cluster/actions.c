@@ -136,6 +136,11 @@ void action_plain(struct cluster *c, enum cluster_action_kind kind, uint16_t pee
     a->is = (struct cluster_action){.kind = kind, .peer = peer};
 }
 
+void action_stamp(struct cluster *c, uint64_t stamp)
+{
+    action_add(c, NULL)->is = (struct cluster_action){.kind = CLUSTER_STAMP, .number = stamp};
+}
+
 /* Keeps the entry for reuse, since a broadcast needs one for each peer. */
 static void action_drop(struct cluster *c, struct action_queued *a)
 {

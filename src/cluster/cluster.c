@@ -92,7 +92,9 @@ void cluster_run(struct cluster *c)
         members_run(c);
         fencing_run(c);
         partial_run(c);
+        standings_run(c);
         tables_run(c); /* a changed table is sent before the claims that it causes */
+        stamps_run(c);
         for (uint32_t i = 0; i < c->capability_count; i++)
             cluster_run_capability(c, c->capabilities[i]);
         for (uint16_t slot = 1; slot < c->member_count; slot++)
@@ -116,7 +118,8 @@ static int (*const cluster_handlers[OP_COUNT])(struct cluster *c, uint16_t peer,
     [OP_AGAIN] = claims_receive_again, [OP_HOLD] = grants_receive_hold,    [OP_YIELD] = grants_receive_yield,
     [OP_BACKS] = backing_receive,      [OP_KEEP] = tables_receive_keep,    [OP_LEFT] = orphans_receive,
     [OP_PARCEL] = handoff_receive,     [OP_FETCH] = busy_receive,          [OP_STILL] = busy_receive,
-    [OP_ACK] = handoff_receive_ack,    [OP_PROBE] = members_receive_probe,
+    [OP_ACK] = handoff_receive_ack,    [OP_PROBE] = members_receive_probe, [OP_PROVE] = stamps_receive_prove,
+    [OP_PROOF] = stamps_receive_proof,
 };
 
 int cluster_receive(struct cluster *c, uint16_t peer, mesh_bytes bytes)

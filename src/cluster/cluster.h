@@ -101,15 +101,37 @@ struct cluster_capability {
     mesh_place_fn place;
     void *context;
     uint64_t store; /* identity of the store of its durable processes; 0: none */
+    bool durable;   /* it is known to have durable processes, which BEAM nodes cannot serve */
 };
 
 /* Sets the store's path or server (without a password; "" for none), which peers with a different store show in their
  * error. Call it before the first registration with a store. */
 void cluster_set_store_name(struct cluster *c, mesh_bytes name);
 
+/* Reports the connection to the database, before the first registration with a store and whenever it changes. A session
+ * is nonzero, and equal only on nodes that share the connection. went_back: the database lacks an earlier commit of
+ * this node. Without this call, equal identities count as the same store. */
+void cluster_store_connected(struct cluster *c, uint64_t session, bool went_back);
+
+/* Commits fail or are slow, so the node should find out whether it can still write. */
+void cluster_store_troubled(struct cluster *c);
+
+/* The last stamp that a node has written to the database. */
+struct cluster_stamp {
+    mesh_bytes node;
+    uint64_t stamp;
+};
+
+/* Answers CLUSTER_STAMP with the stamps that were read. Report a new session first. */
+void cluster_stamps_read(struct cluster *c, const struct cluster_stamp *stamps, size_t count);
+void cluster_stamps_failed(struct cluster *c);
+
 /* Registers a capability, or reactivates a leaving one. Returns MESH_EINVAL, MESH_EBADNAME, MESH_ELIMIT, MESH_EEXISTS
  * if it is registered with other options, or MESH_ESTOPPING during a drain. */
 int cluster_register(struct cluster *c, mesh_bytes name, const struct cluster_capability *capability);
+
+/* A capability has turned out to have durable processes. Returns whether that is news. */
+bool cluster_mark_durable(struct cluster *c, mesh_bytes name);
 
 /* The capability is announced as leaving until its last process has moved or stopped. May return MESH_ENOCAPABILITY. */
 int cluster_unregister(struct cluster *c, mesh_bytes name);
@@ -120,8 +142,8 @@ void cluster_beam_capabilities(struct cluster *c, uint16_t peer, const mesh_byte
                                uint32_t shards);
 
 /* Releases shards to a BEAM node, which starts processes without claiming and announces its capabilities afterwards.
- * bits is a bitmap of `shards` bits; the call is ignored if the shard count differs. The shards are not claimed again,
- * and their requests wait, until the view changes or until_ms. */
+ * bits is a bitmap of `shards` bits; the call is ignored if the shard count differs or BEAM nodes are excluded. The
+ * shards are not claimed again, and their requests wait, until the view changes or until_ms. */
 void cluster_yield(struct cluster *c, mesh_bytes capability, const uint64_t *bits, uint32_t shards, uint64_t until_ms);
 
 /* Moves the deadline of cluster_yield, unless the view has changed since. */
@@ -189,6 +211,8 @@ enum cluster_action_kind {
     CLUSTER_OUTDATE,        /* mark shard's local states as older than any other */
     CLUSTER_BUSY_ELSEWHERE, /* key is busy at another node; call cluster_report_local if it runs here too */
     CLUSTER_WAKE,           /* route the requests parked in shard (or CLUSTER_ALL) again */
+    CLUSTER_STAMP,          /* read all nodes' stamps; unless number is 0, atomically make it this node's stamp */
+    CLUSTER_TRUST,          /* a result of cluster_trust_of has changed */
     CLUSTER_CLOSE,          /* close the link to peer */
     CLUSTER_LOG,            /* log note, about peer, capability or both */
     CLUSTER_DRAINED,        /* the drain is complete; requests in flight may still be forwarded */
@@ -210,6 +234,9 @@ enum cluster_note {
     CLUSTER_NOTE_UNBACKED, /* `number` shards were released for lack of a backing majority */
     CLUSTER_NOTE_PARTIAL,  /* `number` peers have had other links than this node for some time */
     CLUSTER_NOTE_HEALED,   /* all peers have the same links again */
+    CLUSTER_NOTE_UNPROVEN, /* peer is too old to prove that it shares the store */
+    CLUSTER_NOTE_PROVING,  /* capability has waited `number` ms for the proof of its store */
+    CLUSTER_NOTE_PROVEN,   /* that wait has ended, or a refuted store was proven */
 };
 
 /* The bytes in an action are valid until the next call of cluster_next. */
@@ -278,6 +305,21 @@ bool cluster_is_serving(const struct cluster *c);
  * capabilities until claim_ms after its return; both sides may change the same process meanwhile. */
 uint64_t cluster_partitioned_ms(const struct cluster *c);
 
+/* Whether the outcomes of saves in the current session may be used for a capability. */
+enum cluster_trust {
+    CLUSTER_TRUSTED,
+    CLUSTER_PENDING, /* not before the store is proven to be that of the other nodes */
+    CLUSTER_REFUTED, /* never: it is another one */
+};
+
+enum cluster_trust cluster_trust_of(struct cluster *c, mesh_bytes capability);
+
+/* Returns whether all capabilities were trusted at the last run, and the session has not changed since. */
+bool cluster_trusts_all(const struct cluster *c);
+
+/* Returns whether this run of a node has been linked, and is down now. */
+bool cluster_has_lost(const struct cluster *c, mesh_bytes name, uint32_t creation);
+
 /* Optional protocol features, which a node announces in its hello. */
 enum cluster_feature {
     CLUSTER_POSTS = 1,       /* durable/posts.h */
@@ -285,6 +327,7 @@ enum cluster_feature {
     CLUSTER_RECALLS = 4,     /* node/recalls.h */
     CLUSTER_BACKING = 8,     /* has the policy `majority` and reports its promises */
     CLUSTER_KEY_LOOKUP = 16, /* looks idempotency keys up in the store, and so can serve a process with many */
+    CLUSTER_DURABLE = 32,    /* excludes BEAM nodes from a capability with durable processes */
 };
 
 bool cluster_supports(const struct cluster *c, uint16_t peer, enum cluster_feature feature);

@@ -50,6 +50,8 @@ static const uint32_t message_required[OP_COUNT] = {
     [OP_STILL] = REQUIRE(CAP) | REQUIRE(SHARDS) | REQUIRE(BUSY),
     [OP_ACK] = REQUIRE(SEQ),
     [OP_PROBE] = REQUIRE(ASK) | REQUIRE(NONCE),
+    [OP_PROVE] = REQUIRE(STAMP),
+    [OP_PROOF] = REQUIRE(NONCE) | REQUIRE(STAMP) | REQUIRE(SAW),
 };
 
 static enum cluster_field message_field_of(mesh_bytes name)

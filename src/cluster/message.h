@@ -33,7 +33,9 @@
     X(FETCH, "fetch")   /* requests snapshots of busy processes whose forwarder is lost */                             \
     X(STILL, "still")   /* these processes of the receiver's shards are busy at the sender */                          \
     X(ACK, "ack")       /* snapshots have been stored */                                                               \
-    X(PROBE, "probe")   /* liveness check after a pause, or its answer */
+    X(PROBE, "probe")   /* liveness check after a pause, or its answer */                                              \
+    X(PROVE, "prove")   /* the sender has written a stamp to its store, and requests one of the receiver */            \
+    X(PROOF, "proof")   /* the answer */
 
 #define MESSAGE_FIELDS(X)                                                                                              \
     X(CLOCK, "clock", NUMBER)     /* the sender's hybrid clock */                                                      \
@@ -61,8 +63,12 @@
     X(ITEMS, "items", LIST)       /* [{Shard, Module, Id, Epoch} or {Shard, Module, Id, Epoch, Snapshot, Age}] */      \
     X(ASK, "ask", NUMBER)         /* 1: a request; 0: an answer */                                                     \
     X(NONCE, "nonce", NUMBER)                                                                                          \
-    X(NOW, "now", NUMBER)     /* the sender's monotonic clock, in ms */                                                \
-    X(KNOWS, "knows", NUMBER) /* enum cluster_feature */
+    X(NOW, "now", NUMBER)         /* the sender's monotonic clock, in ms */                                            \
+    X(KNOWS, "knows", NUMBER)     /* enum cluster_feature */                                                           \
+    X(SESSION, "session", NUMBER) /* the sender's connection to its database */                                        \
+    X(TROUBLE, "trouble", NUMBER) /* enum store_trouble */                                                             \
+    X(STAMP, "stamp", NUMBER)     /* what the sender has written to its database */                                    \
+    X(SAW, "saw", NUMBER)         /* 1: the sender has read the receiver's stamp */
 
 enum op {
 #define MESSAGE_OP_ENUM(name, text) OP_##name,
@@ -77,6 +83,8 @@ enum cluster_field {
 #undef MESSAGE_FIELD_ENUM
         F_COUNT
 };
+
+_Static_assert(F_COUNT <= 32, "a set of fields is a uint32_t");
 
 /* A decoded message. An absent number is 0; absent bytes and lists are empty. */
 struct cluster_message {

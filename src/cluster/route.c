@@ -78,6 +78,8 @@ static enum cluster_decision cluster_route_decide(struct cluster *c, const struc
         return cluster_route_refuse(MESH_ENOQUORUM, error);
     if (cap != NULL)
         views_refresh(c, cap);
+    if (cap != NULL && cap->any && cap->node_count == 0 && cap->held == 0 && cap->awaits_proof)
+        return CLUSTER_WAIT;
     if (cap == NULL || !cap->any || (cap->node_count == 0 && cap->held == 0))
         return c->open > 0 && r->from == SELF ? CLUSTER_WAIT : cluster_route_refuse(MESH_ENOCAPABILITY, error);
     if (views_is_closed(cap) && cap->node_count > 1) /* only the BEAM nodes know the owner */
@@ -102,6 +104,8 @@ static enum cluster_decision cluster_route_decide(struct cluster *c, const struc
         target = r->hint;
     if (target == SELF || target == NO_MEMBER)
         return CLUSTER_WAIT;
+    if (cap->durable_beam != DURABLE_BEAM_NONE && c->members[target].kind == CLUSTER_BEAM)
+        return cluster_route_refuse(MESH_ENOCAPABILITY, error);
     return cluster_route_forward(c, r, target, peer);
 }
 

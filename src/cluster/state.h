@@ -30,6 +30,19 @@ enum member_link {
     LINK_READY,
 };
 
+enum standing_state {
+    STANDING_PROVEN,
+    STANDING_UNPROVEN, /* the node keeps its shards, but uses no outcome of a save */
+    STANDING_REFUTED,  /* the node is excluded */
+};
+
+/* What a node has proven about its database, for one capability: see standings.c. */
+struct standing {
+    uint64_t group; /* shared by the nodes that have proven to each other; 0: the node takes no part in proofs */
+    uint32_t term;  /* elections that the group has held */
+    uint8_t state;  /* enum standing_state */
+};
+
 /* A capability in a node's table. */
 struct cluster_entry {
     struct cluster_cap *capability;
@@ -37,6 +50,8 @@ struct cluster_entry {
     uint8_t strategy, weight;
     bool leaving;
     uint64_t store, since_ms; /* the durable store (0: none), and the Unix time of its first use */
+    struct standing standing;
+    bool durable; /* the capability is known to have durable processes */
 };
 
 /* since_ms of a refused store. It stays refused until the node restarts: if it took over after the other nodes had
@@ -57,6 +72,54 @@ struct handoff {
     uint32_t run; /* sequence number of the last `parcel` message */
 };
 
+enum store_trouble {
+    TROUBLE_STALLED = 1,   /* the node has tried in vain to write its stamp */
+    TROUBLE_WENT_BACK = 2, /* its database lacks one of its earlier commits */
+};
+
+/* The steps of this node's request for a proof, and of its answer to the peer's. */
+enum stamps_ask { ASK_NONE, ASK_WANTED, ASK_WRITING, ASK_SENDING, ASK_SENT, ASK_ANSWERED, ASK_READING };
+enum stamps_reply { REPLY_NONE, REPLY_WANTED, REPLY_WRITING, REPLY_SENDING };
+
+enum stamps_result { STAMPS_UNKNOWN, STAMPS_SAME, STAMPS_DIFFERENT };
+
+/* A member's database, and the proofs between it and this node: see stamps.c. Zeroed when its link ends. */
+struct member_proof {
+    uint64_t session; /* 0: none */
+    uint8_t trouble;  /* enum store_trouble */
+    bool met;         /* its link is new, and the standings have not been compared */
+    bool logged;      /* CLUSTER_NOTE_UNPROVEN */
+
+    enum stamps_ask ask;
+    uint64_t asked, answer; /* this node's stamp in `prove`, and the peer's in `proof` */
+    bool answer_saw;
+    enum stamps_result result; /* for the current sessions of both nodes */
+    uint8_t misses;            /* consecutive proofs that have failed */
+    uint64_t retry_ms;         /* no new request before this time */
+
+    enum stamps_reply reply;
+    uint64_t request; /* the peer's stamp in `prove` */
+    bool request_saw;
+};
+
+/* This node's use of its database for proofs. */
+struct proofs {
+    uint64_t stamp;       /* the last one passed to CLUSTER_STAMP */
+    bool busy;            /* a CLUSTER_STAMP is unanswered */
+    bool writes;          /* it has a stamp to write */
+    bool outdated;        /* the session has changed since it began */
+    bool must_write;      /* even if no peer needs a stamp */
+    bool has_written;     /* in this session */
+    uint32_t failures;    /* consecutive */
+    uint64_t retry_ms;    /* after a failure */
+    uint64_t stall_ms;    /* when the node counts as stalled unless the database has answered; 0: it has */
+    uint64_t troubled_ms; /* reports of trouble are ignored before this time */
+    bool stamps_changed;  /* stamps_run has work */
+    uint64_t review_ms;   /* when standings_run has work */
+    bool notifies;        /* CLUSTER_TRUST is due, even if `trust` is unchanged */
+    bool doubts;          /* some capability is not trusted */
+};
+
 struct member {
     char *name; /* NULL: an empty slot */
     uint32_t len;
@@ -71,6 +134,7 @@ struct member {
     struct cluster_entry *entries;
     uint32_t entry_count;
     char *store; /* its store's name for error messages, or NULL */
+    struct member_proof proof;
 
     uint64_t digest;    /* of its links, as last announced */
     uint64_t digest_ms; /* when that last changed */
@@ -160,6 +224,13 @@ struct conflicts {
     struct migration *of_shard[];
 };
 
+/* What becomes of the BEAM nodes that have a capability with durable processes. */
+enum durable_beam {
+    DURABLE_BEAM_NONE,     /* there are no such nodes */
+    DURABLE_BEAM_EXCLUDED, /* C nodes serve all shards */
+    DURABLE_BEAM_REFUSED,  /* an older C node keeps them in the ring, so requests for their shards are refused */
+};
+
 struct cluster_cap {
     char *name;
     uint64_t name_hash;
@@ -170,15 +241,25 @@ struct cluster_cap {
     bool drained; /* leaving because of a drain, and restored by cluster_undrain */
     struct cluster_capability own;
     uint64_t store_since_ms; /* since_ms of this node's entry */
+    bool was_durable;        /* cluster_mark_durable */
+    struct standing standing;
+    bool outside;             /* announced as `proving`, because the view has another group */
+    enum cluster_trust trust; /* as of the last CLUSTER_TRUST */
+    uint64_t pending_ms;      /* since when `trust` is not CLUSTER_TRUSTED */
+    uint64_t election_ms;     /* since when the group has no witness; 0: it has */
+    bool pending_logged;
 
     /* The view, set by views_refresh. */
-    bool stale;    /* a table has changed since */
-    bool any;      /* some node has it, even as leaving */
-    bool disagree; /* some nodes have other options, and are excluded */
-    bool excluded; /* this node is excluded */
-    bool beam;     /* a BEAM node has it too */
+    bool stale;        /* a table has changed since */
+    bool any;          /* some node has it, even as leaving */
+    bool disagree;     /* some nodes have other options, and are excluded */
+    bool excluded;     /* this node is excluded */
+    bool awaits_proof; /* some nodes are not active only because they are of another group */
+    bool beam;         /* a BEAM node has it too, and takes part */
+    enum durable_beam durable_beam;
     enum mesh_strategy strategy;
     uint64_t store;  /* nodes with another store are excluded; 0: no node has one */
+    uint64_t group;  /* nodes of another group are not active; 0: no node has one */
     uint32_t shards; /* 0: no node has it */
     uint64_t view;   /* hash of the ring's inputs; 0: no ring */
     uint16_t *nodes; /* active members, sorted by name once the ring is built */
@@ -269,6 +350,8 @@ struct cluster {
     bool expects_peers; /* it had some before the pause */
     bool quorum;
 
+    struct proofs proofs;
+
     bool table_changed; /* and not announced yet */
     bool draining, drained;
     struct cluster_cap **capabilities;
@@ -337,6 +420,7 @@ void action_snapshot(struct cluster *c, enum cluster_action_kind kind, uint16_t 
 void action_note(struct cluster *c, enum cluster_note note, uint16_t peer, const struct cluster_cap *cap,
                  uint64_t number, const char *text);
 void action_plain(struct cluster *c, enum cluster_action_kind kind, uint16_t peer);
+void action_stamp(struct cluster *c, uint64_t stamp);
 void actions_fini(struct cluster *c);
 
 /* members.c */
@@ -365,6 +449,7 @@ void tables_merge_holds(struct cluster *c, struct cluster_cap *cap, const struct
                         uint64_t clock);
 int tables_receive_keep(struct cluster *c, uint16_t slot, const struct cluster_message *m);
 void tables_forget(struct cluster *c, uint16_t slot); /* when its link is down */
+void tables_announce_own(struct cluster *c); /* rebuilds this node's entries, and schedules their announcement */
 void tables_run(struct cluster *c);
 void tables_fini(struct cluster *c);
 
@@ -372,16 +457,41 @@ void tables_fini(struct cluster *c);
 void views_refresh(struct cluster *c, struct cluster_cap *cap);
 void views_free_departed(struct cluster *c); /* the records that locate nothing, of capabilities that no node has */
 struct ring *views_ring(struct cluster *c, struct cluster_cap *cap); /* builds it if needed; may return NULL */
+/* Returns the entry of this node or a ready peer, or NULL. */
+const struct cluster_entry *views_visible(const struct cluster *c, const struct cluster_cap *cap, uint16_t slot);
 bool views_listed(const struct cluster *c, const struct cluster_cap *cap, uint16_t slot); /* even as leaving */
 uint16_t views_owner(struct cluster *c, struct cluster_cap *cap, uint32_t shard);         /* or NO_MEMBER */
 struct shard_record *views_records(struct cluster_cap *cap);                              /* allocates them if needed */
 void views_reset_records(struct cluster *c, struct cluster_cap *cap);
+/* Returns whether the capability has durable processes, and all C nodes would exclude a BEAM node from it. */
+bool views_excludes_beam(const struct cluster *c, const struct cluster_cap *cap);
+void views_peers_changed(struct cluster *c); /* a C peer has become ready, or is down */
 void views_release_ring(struct cluster_cap *cap);
 
 /* Returns whether BEAM nodes use a custom strategy, which excludes all C nodes. */
 static inline bool views_is_closed(const struct cluster_cap *cap)
 {
     return cap->beam && cap->strategy == MESH_CUSTOM;
+}
+
+/* stamps.c */
+void stamps_request(struct cluster *c, uint16_t slot); /* starts a proof, unless one is running or was just refuted */
+enum stamps_result stamps_result_of(const struct cluster *c, uint16_t slot);
+void stamps_put_session(const struct cluster *c, struct writer *w); /* in a table */
+void stamps_receive_session(struct cluster *c, uint16_t slot, const struct cluster_message *m);
+int stamps_receive_prove(struct cluster *c, uint16_t slot, const struct cluster_message *m);
+int stamps_receive_proof(struct cluster *c, uint16_t slot, const struct cluster_message *m);
+void stamps_run(struct cluster *c); /* after tables_run, so that a proof follows the table with its session */
+
+/* standings.c */
+void standings_reconnected(struct cluster *c);
+void standings_run(struct cluster *c); /* before tables_run */
+
+/* Schedules standings_run, after a change of a table or of a proof's result. */
+static inline void standings_touch(struct cluster *c)
+{
+    c->proofs.review_ms = 0;
+    c->dirty = true;
 }
 
 /* plan.c */

@@ -153,6 +153,7 @@ static void tables_set_entries(struct cluster *c, struct member *m, struct clust
     tables_drop_entries(c, m->entries, m->entry_count);
     m->entries = entries;
     m->entry_count = count;
+    standings_touch(c);
 }
 
 static void tables_set_store(struct member *m, mesh_bytes name)
@@ -163,14 +164,30 @@ static void tables_set_store(struct member *m, mesh_bytes name)
 
 void tables_forget(struct cluster *c, uint16_t slot)
 {
+    c->members[slot].proof = (struct member_proof){0};
+    views_peers_changed(c);
     tables_set_store(&c->members[slot], (mesh_bytes){NULL, 0});
     tables_set_entries(c, &c->members[slot], NULL, 0);
 }
 
 /* ---- this node's own table ---- */
 
-/* Rebuilds this node's entries from its registrations, and schedules their announcement. */
-static void tables_announce_own(struct cluster *c)
+/* A refuted store is announced under another identity, so that older nodes exclude it too. */
+static struct cluster_entry tables_own_entry(struct cluster_cap *cap)
+{
+    const bool refuted = cap->standing.state == STANDING_REFUTED;
+    return (struct cluster_entry){.capability = cap,
+                                  .shards = cap->own.shards,
+                                  .strategy = (uint8_t)cap->own.strategy,
+                                  .weight = (uint8_t)cap->own.weight,
+                                  .leaving = cap->leaving,
+                                  .store = refuted ? ~cap->own.store | 1 : cap->own.store,
+                                  .since_ms = refuted ? STORE_REFUSED : cap->store_since_ms,
+                                  .standing = cap->standing,
+                                  .durable = cap->own.durable || cap->was_durable};
+}
+
+void tables_announce_own(struct cluster *c)
 {
     uint32_t count = 0;
     struct cluster_entry *entries = must_calloc(CLUSTER_ENTRIES_MAX, sizeof *entries);
@@ -179,9 +196,7 @@ static void tables_announce_own(struct cluster *c)
         if (!cap->registered)
             continue;
         cap->entries++;
-        entries[count++] =
-            (struct cluster_entry){cap,          cap->own.shards, (uint8_t)cap->own.strategy, (uint8_t)cap->own.weight,
-                                   cap->leaving, cap->own.store,  cap->store_since_ms};
+        entries[count++] = tables_own_entry(cap);
     }
     tables_set_entries(c, &c->members[SELF], entries, count);
     c->members[SELF].counter++;
@@ -217,16 +232,30 @@ int cluster_register(struct cluster *c, mesh_bytes name, const struct cluster_ca
         return MESH_ELIMIT;
     if (cap->registered && (cap->own.shards != own->shards || cap->own.strategy != own->strategy))
         return MESH_EEXISTS;
-    if (cap->registered && !cap->leaving && cap->own.weight == own->weight && cap->own.store == own->store)
+    if (cap->registered && !cap->leaving && cap->own.weight == own->weight && cap->own.store == own->store &&
+        cap->own.durable == own->durable)
         return MESH_OK;
-    if (cap->own.store != own->store)
+    if (cap->own.store != own->store) {
         cap->store_since_ms = c->wall_ms;
+        cap->standing = (struct standing){.group = own->store != 0 ? c->members[SELF].proof.session : 0};
+    }
     cap->own = *own;
     cap->registered = true;
     cap->leaving = false;
     views_free_departed(c);
     tables_announce_own(c);
     return MESH_OK;
+}
+
+bool cluster_mark_durable(struct cluster *c, mesh_bytes name)
+{
+    struct cluster_cap *cap = capability_find(c, name);
+    if (cap == NULL || cap->was_durable)
+        return false;
+    cap->was_durable = true;
+    if (!cap->own.durable)
+        tables_announce_own(c);
+    return !cap->own.durable;
 }
 
 int cluster_unregister(struct cluster *c, mesh_bytes name)
@@ -281,7 +310,8 @@ static bool tables_is_drained(struct cluster *c, struct cluster_cap *cap)
 /* Returns whether this node is excluded because its durable store differs from the cluster's. */
 static bool tables_is_refused(const struct cluster_cap *cap)
 {
-    return cap->registered && cap->excluded && cap->own.store != 0 && cap->store != cap->own.store;
+    return cap->registered && cap->excluded && cap->own.store != 0 && cap->store != cap->own.store &&
+           cap->standing.state != STANDING_REFUTED;
 }
 
 static void tables_note_refusals(struct cluster *c)
@@ -319,24 +349,38 @@ static void tables_end_leaving(struct cluster *c)
 
 /* ---- on the wire ---- */
 
+/* The arities of an entry. */
+enum { ENTRY_PLAIN = 5, ENTRY_WITH_STORE = 7, ENTRY_WITH_STANDING = 11 };
+
+/* Receivers treat `proving` like `leaving`, so that older nodes also keep this node out of the ring. */
+static const char *tables_state_name(const struct cluster_entry *e)
+{
+    return e->leaving ? "leaving" : e->capability->outside ? "proving" : "active";
+}
+
 static void tables_put_entries(struct cluster *c, struct writer *w)
 {
     const struct member *self = &c->members[SELF];
     writer_number(w, F_COUNTER, self->counter);
     if (self->store != NULL)
         writer_bytes(w, F_STORE, mesh_str(self->store));
+    stamps_put_session(c, w);
     writer_list(w, F_ENTRIES, self->entry_count);
     for (uint32_t i = 0; i < self->entry_count; i++) {
         const struct cluster_entry *e = &self->entries[i];
-        writer_must(mesh_put_tuple(&w->buf, e->store != 0 ? 7 : 5));
+        writer_must(mesh_put_tuple(&w->buf, e->store != 0 ? ENTRY_WITH_STANDING : ENTRY_PLAIN));
         writer_must(mesh_put_binary(&w->buf, capability_name(e->capability)));
         writer_must(mesh_put_atom(&w->buf, mesh_str(strategy_of((enum mesh_strategy)e->strategy)->name)));
         writer_must(mesh_put_uint(&w->buf, e->shards));
         writer_must(mesh_put_uint(&w->buf, e->weight));
-        writer_must(mesh_put_atom(&w->buf, mesh_str(e->leaving ? "leaving" : "active")));
+        writer_must(mesh_put_atom(&w->buf, mesh_str(tables_state_name(e))));
         if (e->store != 0) {
             writer_must(mesh_put_uint(&w->buf, e->store));
             writer_must(mesh_put_uint(&w->buf, e->since_ms));
+            writer_must(mesh_put_uint(&w->buf, e->standing.group));
+            writer_must(mesh_put_uint(&w->buf, e->standing.term));
+            writer_must(mesh_put_uint(&w->buf, e->standing.state));
+            writer_must(mesh_put_uint(&w->buf, e->durable));
         }
     }
     if (self->entry_count > 0)
@@ -352,6 +396,23 @@ static enum mesh_strategy tables_strategy_named(mesh_bytes name)
     return MESH_CUSTOM;
 }
 
+/* Reads the optional elements of an entry. Returns the number of elements read, including the first five. */
+static uint32_t tables_read_store(struct items *it, uint32_t arity, struct cluster_entry *entry, int *error)
+{
+    *entry = (struct cluster_entry){0};
+    if (arity < ENTRY_WITH_STORE)
+        return ENTRY_PLAIN;
+    entry->store = items_number(it, UINT64_MAX, error);
+    entry->since_ms = items_number(it, UINT64_MAX, error);
+    if (arity < ENTRY_WITH_STANDING)
+        return ENTRY_WITH_STORE;
+    entry->standing.group = items_number(it, UINT64_MAX, error);
+    entry->standing.term = (uint32_t)items_number(it, UINT32_MAX, error);
+    entry->standing.state = (uint8_t)items_number(it, STANDING_REFUTED, error);
+    entry->durable = items_number(it, 1, error) == 1;
+    return ENTRY_WITH_STANDING;
+}
+
 static int tables_read_entry(struct cluster *c, struct items *it, uint32_t arity, struct cluster_entry *entry)
 {
     int error = MESH_OK;
@@ -359,19 +420,18 @@ static int tables_read_entry(struct cluster *c, struct items *it, uint32_t arity
     uint32_t shards = (uint32_t)items_number(it, RING_SHARDS_MAX, &error);
     uint32_t weight = (uint32_t)items_number(it, RING_WEIGHT_MAX, &error);
     mesh_bytes state = items_atom(it, &error);
-    const bool stores = arity >= 7;
-    const uint64_t store = stores ? items_number(it, UINT64_MAX, &error) : 0;
-    const uint64_t since_ms = stores ? items_number(it, UINT64_MAX, &error) : 0;
-    items_close(it, arity, stores ? 7 : 5, &error);
+    items_close(it, arity, tables_read_store(it, arity, entry, &error), &error);
     if (error || !tables_valid_name(name) || shards == 0 || weight == 0)
         return MESH_EBADTERM;
     struct cluster_cap *cap = tables_capability_get(c, name);
     if (cap == NULL)
         return MESH_ELIMIT;
     cap->entries++;
-    *entry = (struct cluster_entry){
-        cap,   shards,  (uint8_t)tables_strategy_named(strategy), (uint8_t)weight, !bytes_equal_text(state, "active"),
-        store, since_ms};
+    entry->capability = cap;
+    entry->shards = shards;
+    entry->strategy = (uint8_t)tables_strategy_named(strategy);
+    entry->weight = (uint8_t)weight;
+    entry->leaving = !bytes_equal_text(state, "active");
     return MESH_OK;
 }
 
@@ -394,7 +454,7 @@ int tables_receive_table(struct cluster *c, uint16_t slot, const struct cluster_
     if (it.remaining > CLUSTER_ENTRIES_MAX)
         return MESH_EBADTERM;
     struct cluster_entry *entries = must_calloc(it.remaining + 1, sizeof *entries);
-    while (items_next(&it, 5, &arity, &error)) {
+    while (items_next(&it, ENTRY_PLAIN, &arity, &error)) {
         error = tables_read_entry(c, &it, arity, &entries[count]);
         if (error == MESH_OK && tables_has_duplicate(entries, ++count))
             error = MESH_EBADTERM;
@@ -407,6 +467,7 @@ int tables_receive_table(struct cluster *c, uint16_t slot, const struct cluster_
     }
     c->members[slot].counter = message_number(m, F_COUNTER);
     tables_set_store(&c->members[slot], message_bytes(m, F_STORE));
+    stamps_receive_session(c, slot, m);
     tables_set_entries(c, &c->members[slot], entries, count);
     return MESH_OK;
 }
@@ -424,7 +485,8 @@ void cluster_beam_capabilities(struct cluster *c, uint16_t peer, const mesh_byte
         struct cluster_cap *cap = tables_valid_name(names[i]) ? tables_capability_get(c, names[i]) : NULL;
         if (cap == NULL)
             continue;
-        entries[kept++] = (struct cluster_entry){cap, shards != 0 ? shards : BEAM_SHARDS, strategy, 1, false, 0, 0};
+        entries[kept++] = (struct cluster_entry){
+            .capability = cap, .shards = shards != 0 ? shards : BEAM_SHARDS, .strategy = strategy, .weight = 1};
         if (tables_has_duplicate(entries, kept))
             kept--;
         else
@@ -481,7 +543,7 @@ void tables_send_hello(struct cluster *c, uint16_t slot)
     writer_number(&w, F_NOW, c->now_ms);
     origin_put(c, &w);
     writer_number(&w, F_KNOWS,
-                  CLUSTER_POSTS | CLUSTER_KEYS | CLUSTER_RECALLS | CLUSTER_KEY_LOOKUP |
+                  CLUSTER_POSTS | CLUSTER_KEYS | CLUSTER_RECALLS | CLUSTER_KEY_LOOKUP | CLUSTER_DURABLE |
                       (c->config.majority_of != 0 ? CLUSTER_BACKING : 0));
     tables_put_entries(c, &w);
     tables_put_sets(c, &w, F_HOLDS);
@@ -649,9 +711,11 @@ int tables_receive_hello(struct cluster *c, uint16_t slot, const struct cluster_
     if (error)
         return error;
     members_set_ready(c, slot, version, message_number(m, F_DIGEST), message_number(m, F_DOWNS));
+    c->members[slot].proof.met = true;
     c->members[slot].merges = message_has(m, F_LEFT);
     origin_receive(c, slot, m);
     c->members[slot].features = message_number(m, F_KNOWS);
+    views_peers_changed(c);
     error = tables_read_sets(c, slot, m, F_HOLDS);
     error = error ? error : tables_read_sets(c, slot, m, F_LEFT);
     claims_peer_ready(c);

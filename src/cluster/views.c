@@ -6,7 +6,10 @@
  * there excludes all C nodes.
  *
  * Durable processes need a shared store, so of nodes with different stores only those with the earliest one are active.
- * A node without a store takes part, since it starts no durable process.
+ * A node without a store takes part, since it starts no durable process. A copy of a database has the same identity, so
+ * of the nodes with that store only the earliest group is active; standings.c lets the others join it.
+ *
+ * A BEAM node would start durable processes from nothing, so it is excluded from a capability that has any.
  *
  * Views and rings are computed lazily. plan.c acts on a changed view. */
 #include <stdio.h>
@@ -80,7 +83,7 @@ static const struct cluster_entry *views_entry_of(const struct member *m, const 
     return NULL;
 }
 
-static const struct cluster_entry *views_visible(const struct cluster *c, const struct cluster_cap *cap, uint16_t slot)
+const struct cluster_entry *views_visible(const struct cluster *c, const struct cluster_cap *cap, uint16_t slot)
 {
     return slot == SELF || c->members[slot].link == LINK_READY ? views_entry_of(&c->members[slot], cap) : NULL;
 }
@@ -120,9 +123,52 @@ static const struct views_group *views_largest(const struct cluster *c, const st
     return best;
 }
 
+/* Returns the first BEAM node that has the capability, or NO_MEMBER. */
+static uint16_t views_find_beam(const struct cluster *c, const struct cluster_cap *cap)
+{
+    for (uint16_t slot = 1; slot < c->member_count; slot++)
+        if (c->members[slot].kind == CLUSTER_BEAM && views_listed(c, cap, slot))
+            return slot;
+    return NO_MEMBER;
+}
+
+static bool views_is_durable(const struct cluster *c, const struct cluster_cap *cap)
+{
+    for (uint16_t slot = 0; slot < c->member_count; slot++) {
+        const struct cluster_entry *e = views_visible(c, cap, slot);
+        if (e != NULL && e->durable)
+            return true;
+    }
+    return false;
+}
+
+/* Every C node grants by its own view, so one that keeps the BEAM node in the ring would block the others' claims. */
+bool views_excludes_beam(const struct cluster *c, const struct cluster_cap *cap)
+{
+    for (uint16_t slot = 1; slot < c->member_count; slot++)
+        if (is_ready(c, slot) && !cluster_supports(c, slot, CLUSTER_DURABLE))
+            return false;
+    return views_is_durable(c, cap);
+}
+
+void views_peers_changed(struct cluster *c)
+{
+    for (uint32_t i = 0; i < c->capability_count; i++)
+        c->capabilities[i]->stale |= c->capabilities[i]->durable_beam != DURABLE_BEAM_NONE;
+}
+
+static enum durable_beam views_choose_durable_beam(const struct cluster *c, const struct cluster_cap *cap)
+{
+    if (views_find_beam(c, cap) == NO_MEMBER || !views_is_durable(c, cap))
+        return DURABLE_BEAM_NONE;
+    return views_excludes_beam(c, cap) ? DURABLE_BEAM_EXCLUDED : DURABLE_BEAM_REFUSED;
+}
+
 /* Returns whether a node's entry has the chosen strategy and shard count. */
 static bool views_has_placement(const struct cluster_cap *cap, const struct member *m, const struct cluster_entry *e)
 {
+    if (m->kind == CLUSTER_BEAM && cap->durable_beam == DURABLE_BEAM_EXCLUDED)
+        return false;
     const bool follows = cap->beam && m->kind != CLUSTER_BEAM;
     return e->shards == cap->shards && (follows ? !views_is_closed(cap) : e->strategy == cap->strategy);
 }
@@ -130,6 +176,27 @@ static bool views_has_placement(const struct cluster_cap *cap, const struct memb
 static bool views_fits(const struct cluster_cap *cap, const struct member *m, const struct cluster_entry *e)
 {
     return views_has_placement(cap, m, e) && (e->store == 0 || e->store == cap->store);
+}
+
+static bool views_in_group(const struct cluster_cap *cap, const struct cluster_entry *e)
+{
+    return e->standing.group == 0 || e->standing.group == cap->group;
+}
+
+/* Chooses the earliest group among the nodes with the chosen store. */
+static void views_choose_group(const struct cluster *c, struct cluster_cap *cap)
+{
+    uint64_t first_ms = STORE_REFUSED;
+    cap->group = 0;
+    for (uint16_t slot = 0; cap->store != 0 && slot < c->member_count; slot++) {
+        const struct cluster_entry *e = views_visible(c, cap, slot);
+        if (e == NULL || e->standing.group == 0 || !views_fits(cap, &c->members[slot], e))
+            continue;
+        if (cap->group == 0 || e->since_ms < first_ms || (e->since_ms == first_ms && e->standing.group < cap->group)) {
+            first_ms = e->since_ms;
+            cap->group = e->standing.group;
+        }
+    }
 }
 
 /* Chooses the earliest store among the nodes with the chosen placement. */
@@ -179,7 +246,13 @@ static void views_describe_store(const struct cluster *c, const struct cluster_c
     const char *is = c->members[outlier].store, *expected = first != NO_MEMBER ? c->members[first].store : NULL;
     int n = snprintf(text, size, "%s serves none of it: its durable processes are in ",
                      outlier == SELF ? "this node" : "a node");
-    if (is != NULL && expected != NULL)
+    if (views_visible(c, cap, outlier)->standing.state == STANDING_REFUTED)
+        snprintf(text + n, size - (size_t)n,
+                 "%s, and those of %.*s, which was there first, in %s; one is a copy of the other, because neither "
+                 "shows the other's writes",
+                 is != NULL ? is : "one database", (int)whose.len, (const char *)whose.data,
+                 expected != NULL ? expected : "another");
+    else if (is != NULL && expected != NULL)
         snprintf(text + n, size - (size_t)n,
                  "%s, and those of %.*s, which was there first, in %s; only a database can be shared (postgresql://)",
                  is, (int)whose.len, (const char *)whose.data, expected);
@@ -195,7 +268,14 @@ static void views_log_agreement(struct cluster *c, struct cluster_cap *cap, bool
     char text[800];
     if (disagree) {
         const char *strategy = strategy_of(cap->strategy)->name;
-        if (views_is_closed(cap))
+        if (cap->durable_beam != DURABLE_BEAM_NONE && !excluded && c->members[outlier].kind == CLUSTER_BEAM)
+            snprintf(text, sizeof text,
+                     "it has durable processes, whose saved states a BEAM node cannot read: %s, and calls made on BEAM "
+                     "nodes may start them from nothing; remove it from Mesh.register_capabilities there",
+                     cap->durable_beam == DURABLE_BEAM_EXCLUDED
+                         ? "C nodes serve all of it"
+                         : "C nodes refuse that node's ids until all are upgraded");
+        else if (views_is_closed(cap))
             snprintf(text, sizeof text,
                      "BEAM nodes place it in a way that C nodes cannot follow: in their config :mesh "
                      "remove hash_strategy, and keep shards at most %d; or give the C nodes a capability of their own",
@@ -220,16 +300,46 @@ static void views_log_agreement(struct cluster *c, struct cluster_cap *cap, bool
     cap->excluded = excluded;
 }
 
+/* Finds the excluded nodes, and logs a change. beam_changed: cap->durable_beam has. */
+static void views_check_agreement(struct cluster *c, struct cluster_cap *cap, const struct views_group *best,
+                                  bool beam_changed)
+{
+    bool disagree = false;
+    uint16_t outlier = NO_MEMBER;
+    for (uint16_t slot = 0; slot < c->member_count; slot++) {
+        const struct cluster_entry *e = views_visible(c, cap, slot);
+        if (e == NULL || views_fits(cap, &c->members[slot], e))
+            continue;
+        disagree = true;
+        if (outlier == NO_MEMBER || bytes_compare(member_name(c, slot), member_name(c, outlier)) < 0)
+            outlier = slot;
+    }
+    if (!disagree && views_is_closed(cap) && best->nodes > 1) { /* it cannot even be called from here */
+        disagree = true;
+        outlier = best->lowest;
+    }
+    if (cap->durable_beam != DURABLE_BEAM_NONE && (!disagree || beam_changed)) {
+        disagree = true;
+        outlier = views_find_beam(c, cap);
+    }
+    const struct cluster_entry *own = views_visible(c, cap, SELF);
+    bool excluded = own != NULL && !views_fits(cap, &c->members[SELF], own);
+    if (disagree != cap->disagree || excluded != cap->excluded || beam_changed)
+        views_log_agreement(c, cap, disagree, excluded, outlier);
+}
+
 /* Chooses the capability's strategy, shard count and store. Returns false if no node has it. */
 static bool views_choose_placement(struct cluster *c, struct cluster_cap *cap)
 {
     struct views_group groups[VIEW_GROUPS_MAX];
     uint32_t count = 0;
     bool beam = false;
+    const enum durable_beam durable_before = cap->durable_beam;
+    cap->durable_beam = views_choose_durable_beam(c, cap);
     for (uint16_t slot = 0; slot < c->member_count; slot++) {
         const struct cluster_entry *e = views_visible(c, cap, slot);
         const bool is_beam = c->members[slot].kind == CLUSTER_BEAM;
-        if (e == NULL || (beam && !is_beam))
+        if (e == NULL || (beam && !is_beam) || (is_beam && cap->durable_beam == DURABLE_BEAM_EXCLUDED))
             continue;
         if (is_beam && !beam)
             count = 0; /* the groups of C nodes do not count */
@@ -246,24 +356,8 @@ static bool views_choose_placement(struct cluster *c, struct cluster_cap *cap)
         views_reset_records(c, cap);
     cap->shards = shards;
     views_choose_store(c, cap);
-    bool disagree = false;
-    uint16_t outlier = NO_MEMBER;
-    for (uint16_t slot = 0; slot < c->member_count; slot++) {
-        const struct cluster_entry *e = views_visible(c, cap, slot);
-        if (e == NULL || views_fits(cap, &c->members[slot], e))
-            continue;
-        disagree = true;
-        if (outlier == NO_MEMBER || bytes_compare(member_name(c, slot), member_name(c, outlier)) < 0)
-            outlier = slot;
-    }
-    if (!disagree && views_is_closed(cap) && best->nodes > 1) { /* it cannot even be called from here */
-        disagree = true;
-        outlier = best->lowest;
-    }
-    const struct cluster_entry *own = views_visible(c, cap, SELF);
-    bool excluded = own != NULL && !views_fits(cap, &c->members[SELF], own);
-    if (disagree != cap->disagree || excluded != cap->excluded)
-        views_log_agreement(c, cap, disagree, excluded, outlier);
+    views_choose_group(c, cap);
+    views_check_agreement(c, cap, best, cap->durable_beam != durable_before);
     return true;
 }
 
@@ -285,9 +379,13 @@ static uint64_t views_collect(struct cluster *c, struct cluster_cap *cap)
     memset(cap->active, 0, sizeof cap->active);
     cap->node_count = 0;
     cap->damped_ms = 0;
+    cap->awaits_proof = false;
     for (uint16_t slot = 0; slot < c->member_count; slot++) {
         const struct cluster_entry *e = views_visible(c, cap, slot);
-        if (e == NULL || e->leaving || !views_fits(cap, &c->members[slot], e))
+        if (e == NULL || !views_fits(cap, &c->members[slot], e))
+            continue;
+        cap->awaits_proof = cap->awaits_proof || !views_in_group(cap, e);
+        if (e->leaving || !views_in_group(cap, e))
             continue;
         cap->nodes[cap->node_count++] = slot;
         bit_set(cap->active, slot);
@@ -326,6 +424,7 @@ static void views_clear(struct cluster *c, struct cluster_cap *cap)
     if (!cap->any)
         return;
     cap->any = cap->disagree = cap->excluded = false;
+    cap->store = cap->group = 0;
     views_release_ring(cap);
     if (cap->own.shards == 0)
         views_reset_records(c, cap);

@@ -12,14 +12,20 @@ static bool cluster_yield_is_named(const uint64_t *bits, uint32_t shards, uint32
     return shard < shards && bit_get(bits, shard);
 }
 
+/* A BEAM node gets no shards if it has another shard count, or the capability has durable processes. */
+static bool cluster_yield_applies(const struct cluster *c, const struct cluster_cap *cap, uint32_t shards)
+{
+    return cap != NULL && cap->shards == shards && !views_excludes_beam(c, cap);
+}
+
 void cluster_yield(struct cluster *c, mesh_bytes capability, const uint64_t *bits, uint32_t shards, uint64_t until_ms)
 {
     struct cluster_cap *cap = capability_find(c, capability);
     struct shards given = {NULL, 0, 0};
     if (cap != NULL)
         views_refresh(c, cap);
-    if (cap == NULL || cap->shards != shards)
-        return; /* the BEAM node has another shard count */
+    if (!cluster_yield_applies(c, cap, shards))
+        return;
     views_records(cap);
     for (uint32_t s = 0; s < cap->record_count; s++) {
         if (!cluster_yield_is_named(bits, shards, s))
@@ -49,7 +55,7 @@ void cluster_yield_until(struct cluster *c, mesh_bytes capability, uint64_t unti
 bool cluster_is_vacant(const struct cluster *c, mesh_bytes capability, const uint64_t *bits, uint32_t shards)
 {
     const struct cluster_cap *cap = capability_find(c, capability);
-    if (cap == NULL || cap->shards != shards)
+    if (!cluster_yield_applies(c, cap, shards))
         return true; /* nothing was yielded */
     for (uint32_t s = 0; s < cap->record_count; s++)
         if (cluster_yield_is_named(bits, shards, s) &&

@@ -12,6 +12,7 @@
 #include "base/lock.h"
 #include "base/log.h"
 #include "durable/awake_restart.h"
+#include "runtime/classes.h"
 #include "store/store.h"
 
 struct coroutine;
@@ -34,8 +35,11 @@ enum durable_peers {
 
 /* The durable layer of one node. */
 struct durable {
-    /* Set when the node joins a cluster, else NULL. Any thread may call it, without a lock. */
+    /* Set when the node joins a cluster, else NULL. Any thread may call them, without a lock. */
     enum durable_peers (*peers_of)(void *context, mesh_bytes capability);
+    /* May turn the outcome of a save into MESH_ELOST. True: it has taken the save, and calls its `done` again later. */
+    bool (*withholds)(void *context, struct store_save *save, int *outcome);
+    void (*on_first_load)(void *context, mesh_bytes capability); /* of each class */
     void *peers_context;
 
     struct store *store; /* from mesh_store_open; NULL: the node cannot have durable processes. Constant */
@@ -44,6 +48,7 @@ struct durable {
     struct log_limit log_posts;              /* for posts that wait or are given up */
     _Atomic uint64_t suspect_until_ns;       /* the end of the running suspect's turn (attempts.h); 0: none runs */
     struct durable_loads loads;
+    _Atomic bool loaded[CLASSES_MAX]; /* by class: on_first_load was called. Relaxed: it orders no other data */
     struct awake_scans awake;
     _Atomic bool scans_keys; /* a task is building a filter of keys: keys_cache.c. Relaxed: it orders no other data */
     _Atomic int64_t unsaved; /* bytes of output that wait for the store: gate.c */

@@ -232,12 +232,15 @@ __attribute__((cold)) static void gate_report_lost(const struct gate *g)
     state_report_lost(g->runtime, &key);
 }
 
-/* Completes the save in flight. Runs on the store's thread. */
+/* Completes the save in flight. Runs on the store's thread, or on any other if the outcome was withheld. */
 static void gate_on_saved(struct store_save *save, int outcome)
 {
     struct gate_save_request *s = container_of(save, struct gate_save_request, save), *lost = NULL;
     struct gate *g = s->gate;
     struct runtime *rt = g->runtime;
+    if (outcome != MESH_ELOST && rt->durable->withholds != NULL &&
+        rt->durable->withholds(rt->durable->peers_context, save, &outcome))
+        return;
     if (save->rows != &s->row)
         rows_end_save(g->rows);
     spin_lock(&g->lock);

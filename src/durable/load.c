@@ -161,10 +161,21 @@ int durable_find(struct coroutine *c, enum store_part part, mesh_bytes name)
     return q.rc;
 }
 
+static void durable_note_load(struct gate *g)
+{
+    struct durable *durable = g->runtime->durable;
+    _Atomic bool *loaded = &durable->loaded[g->class->index];
+    if (durable->on_first_load == NULL || atomic_load_explicit(loaded, memory_order_relaxed))
+        return;
+    atomic_store_explicit(loaded, true, memory_order_relaxed);
+    durable->on_first_load(durable->peers_context, g->class->capability_name);
+}
+
 int durable_load(struct coroutine *c, mesh_buf *state)
 {
     struct gate *g = c->gate;
     struct durable_query q = {.gate = g, .of = gate_id(g), .state = state};
+    durable_note_load(g);
     durable_read(c, durable_query_process, &q);
     const int rc = q.rc;
     c->load_failed = rc != MESH_OK;

@@ -7,6 +7,7 @@ mesh_sources(
     beam_requests.c
     beam_write.c
     capabilities.c
+    durable_capabilities.c
     emergency.c
     events.c
     links.c
@@ -26,6 +27,8 @@ mesh_sources(
     requests.c
     routes.c
     runner.c
+    stamp_rows.c
+    store_proof.c
     yields.c
     services/exports.c
     services/live.c

@@ -277,6 +277,9 @@ static const struct {
     [CLUSTER_NOTE_PARTIAL] = {MESH_LOG_WARN, "partial partition detected"},
     [CLUSTER_NOTE_HEALED] = {MESH_LOG_INFO, "partial partition healed"},
     [CLUSTER_NOTE_SERVING] = {MESH_LOG_INFO, "node resumed serving"},
+    [CLUSTER_NOTE_UNPROVEN] = {MESH_LOG_WARN, "peer's store is unproven; accepted by its identity"},
+    [CLUSTER_NOTE_PROVING] = {MESH_LOG_ERROR, "store is not proven to be shared; durable processes wait"},
+    [CLUSTER_NOTE_PROVEN] = {MESH_LOG_INFO, "store is proven to be shared"},
 };
 
 static void action_log(struct membership *m, const struct cluster_action *a, const struct node_link *link)
@@ -324,6 +327,12 @@ void action_perform(struct membership *m, const struct cluster_action *a, struct
         break;
     case CLUSTER_BUSY_ELSEWHERE:
         action_absent(m, a);
+        break;
+    case CLUSTER_STAMP:
+        store_proof_access(m, a->number);
+        break;
+    case CLUSTER_TRUST:
+        store_proof_release(m);
         break;
     case CLUSTER_CLOSE:
         if (link != NULL)

@@ -133,6 +133,8 @@ struct membership *membership_create(struct mesh_node *node, const struct member
     node->membership = m;
     node->durable.peers_context = m;
     node->durable.peers_of = membership_durable_peers;
+    store_proof_init(m);
+    durable_capabilities_init(m);
     node->state.requeue = action_on_unmerged;
     rt->routing = (struct routing_hooks){.context = m,
                                          .take = request_route_message,
@@ -370,6 +372,7 @@ void membership_close(struct membership *m)
     yields_collect(m, true, &yields);
     pthread_mutex_unlock(&m->lock);
     yields_end(m, &yields);
+    store_proof_release(m);
     membership_end_sent(m, &sent);
     request_end_all(m, &waiting, MESH_ESTOPPING);
     while (!list_is_empty(&events)) {
@@ -412,7 +415,8 @@ int membership_register(struct membership *m, const char *name, const mesh_capab
                                                   .weight = o->weight,
                                                   .place = o->place,
                                                   .context = o->place_context,
-                                                  .store = durable_store_identity(m->runtime, &store)};
+                                                  .store = durable_store_identity(m->runtime, &store),
+                                                  .durable = durable_capabilities_is_all(m->runtime)};
     struct list applied;
     list_init(&applied);
     pthread_mutex_lock(&m->lock);
@@ -425,6 +429,8 @@ int membership_register(struct membership *m, const char *name, const mesh_capab
     runner_wake_for_cluster(m);
     pthread_mutex_unlock(&m->lock);
     event_finish_all(m, &applied);
+    if (rc == MESH_OK && capability.store != 0 && !capability.durable)
+        durable_capabilities_search(m, name);
     return rc;
 }
 

@@ -19,7 +19,9 @@
  *    pending_calls, reply_batch    calls that await a peer, and their replies' path to the calling worker
  *    relay, beam                   requests and replies exchanged with C nodes, and with Elixir Mesh nodes
  *    probes                        deadlock detection across nodes
- *    quarantine_spread             quarantined ids, which all nodes know */
+ *    quarantine_spread             quarantined ids, which all nodes know
+ *    store_proof, stamp_rows       the proof that nodes share a database
+ *    durable_capabilities          the capabilities that Elixir Mesh nodes must not serve */
 #ifndef NODE_MEMBERSHIP_H
 #define NODE_MEMBERSHIP_H
 
@@ -33,12 +35,14 @@
 #include "base/list.h"
 #include "cluster/cluster.h"
 #include "node/actions.h"
+#include "node/durable_capabilities.h"
 #include "node/pending_calls.h"
 #include "node/recalls.h"
 #include "node/reply_batch.h"
 #include "node/requests.h"
 #include "node/routes.h"
 #include "node/runner.h"
+#include "node/store_proof.h"
 #include "node/transport.h"
 
 struct beams;
@@ -108,6 +112,8 @@ struct membership {
     struct requests requests;
     struct recalls recalls;
     struct action_state actions;
+    struct store_proof proof;
+    struct durable_searches searches;
     struct list yields;            /* see yields.c */
     struct membership_stats stats; /* partial: membership_read_stats adds the rest */
 };

@@ -94,7 +94,9 @@ static void runner_run_cluster(struct membership *m)
     m->runner.changed = true;
     m->actions.cluster_ran = true;
     membership_refresh(m);
+    store_proof_before_run(m);
     cluster_run(m->cluster);
+    store_proof_after_run(m);
     membership_update_lease(m, false); /* before the actions, which may release shards */
     membership_observe_clock(m, cluster_clock(m->cluster));
     epochs_observe(m->runtime, membership_clock(m));

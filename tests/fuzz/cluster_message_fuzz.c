@@ -28,6 +28,8 @@ static void drain(struct cluster *c, uint64_t now_ms)
             abort();
         if (a.kind == CLUSTER_RELEASE)
             cluster_released(c, a.capability, a.shard);
+        if (a.kind == CLUSTER_STAMP)
+            cluster_stamps_read(c, &(struct cluster_stamp){mesh_str("b@h"), 1}, 1);
     }
     check(c);
 }
@@ -35,10 +37,11 @@ static void drain(struct cluster *c, uint64_t now_ms)
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     const struct cluster_config config = {.name = mesh_str("a@h"), .creation = 1};
-    const struct cluster_capability own = {.strategy = MESH_CAPPED, .shards = 16, .weight = 1};
+    const struct cluster_capability own = {.strategy = MESH_CAPPED, .shards = 16, .weight = 1, .store = 1};
     struct cluster *c = cluster_create(&config, 1000, 1000);
     uint16_t peer = 0;
     uint64_t now_ms = 1000;
+    cluster_store_connected(c, 1, false);
     if (cluster_register(c, mesh_str("game"), &own) != MESH_OK ||
         cluster_link_up(c, mesh_str("b@h"), 2, CLUSTER_C, &peer) != MESH_OK)
         abort();

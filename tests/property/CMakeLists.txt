@@ -11,6 +11,7 @@ mesh_test(property distribution_atoms distribution/atoms_test.c term/random_term
 mesh_test(property runtime_deadlock_probe runtime/deadlock_probe_test.c ONE_THREAD RELEASE_TOO)
 mesh_test(property runtime_quarantine runtime/quarantine_test.c ONE_THREAD)
 mesh_test(property attempts attempts_test.c ONE_THREAD)
+mesh_test(property proof proof_test.c proof_world.c ONE_THREAD)
 mesh_test(property durable durable_test.c testbed.c ../unit/store/fake.c NOT_UNDER thread)
 mesh_test(property posts posts_test.c testbed.c ../unit/store/fake.c NOT_UNDER thread)
 mesh_test(property keys keys_test.c testbed.c ../unit/store/fake.c NOT_UNDER thread)

@@ -5,10 +5,11 @@
 
 static void cli_capabilities_help(FILE *to)
 {
-    fputs("\nPrints one row per capability, as seen by the queried node. STATE is \"ok\", \"leaving\" (all nodes are\n"
-          "giving it up) or \"nodes disagree\" (nodes with a different strategy or shard count are excluded; their\n"
-          "logs name the setting to change).\n",
-          to);
+    fputs(
+        "\nPrints one row per capability, as seen by the queried node. STATE is \"ok\", \"leaving\" (all nodes are\n"
+        "giving it up) or \"nodes disagree\" (nodes with a different strategy, shard count or store are excluded, as\n"
+        "are Elixir nodes if it has durable processes; the logs say what to change).\n",
+        to);
     client_help(to);
 }
 
