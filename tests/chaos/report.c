@@ -192,7 +192,8 @@ void report_make(struct report *p, const struct scenario *s, struct run *r, bool
     history_close(h, r->fleet.deaths, r->fleet.death_count);
     count_calls(p, r);
     p->late = history_late(h, LOAD_TIMEOUT_MS);
-    p->changed_replies = history_merge_repeats(h); /* after the counts of single calls */
+    measure(p, r);
+    p->changed_replies = history_merge_repeats(h); /* after the figures of single calls */
     if (h->call_count == h->calls_max)
         p->played = false; /* the load has ended before the scenario */
     count_in_calms(p, r);
@@ -208,7 +209,6 @@ void report_make(struct report *p, const struct scenario *s, struct run *r, bool
     p->wrong_data = s->guarantees.none_missing && wrong > 0;
     p->faults = r->fleet.faults;
     p->stall_ms = (double)r->load.stall_ns / 1e6;
-    measure(p, r);
     judge(p, r->options->timed);
 }
 
