@@ -55,6 +55,9 @@ if(MESH_TESTS)
                 --module $<TARGET_FILE:chaos_account> --durable $<TARGET_FILE:chaos_durable_account>
                 --out ${CMAKE_BINARY_DIR}/chaos/brief_${part})
         endforeach()
+        mesh_add_test(chaos brief_failover 1800 mesh_chaos --brief --untimed --mesh $<TARGET_FILE:mesh>
+            --module $<TARGET_FILE:chaos_account> --durable $<TARGET_FILE:chaos_durable_account>
+            --out ${CMAKE_BINARY_DIR}/chaos/brief_failover failover_pooled)
         mesh_add_test(chaos brief_poison 1800 mesh_poison --brief --mesh $<TARGET_FILE:mesh>
             --module $<TARGET_FILE:chaos_poison> --out ${CMAKE_BINARY_DIR}/chaos/brief_poison)
         mesh_add_test(chaos demo_cluster 1800 ${PROJECT_SOURCE_DIR}/tests/system/demo_cluster_test.sh

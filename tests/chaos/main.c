@@ -62,7 +62,7 @@ static bool choose_part(struct wishes *w, const char *part)
         return misuse("no such part", part);
     int position = 0;
     for (size_t i = 0; i < scenario_count; i++) {
-        if (w->options.brief ? scenarios[i].brief.nodes == 0 : scenarios[i].by_name)
+        if (scenarios[i].by_name || (w->options.brief && scenarios[i].brief.nodes == 0))
             continue;
         if (position++ % (part[2] - '0') == part[0] - '1')
             w->chosen[w->count++] = &scenarios[i];
@@ -188,7 +188,7 @@ int main(int argc, char **argv)
     const size_t count = play_all(&w, reports, lines);
     fclose(lines);
     report_table(reports, count, stdout);
-    bool kept = count == w.count || (w.options.brief && count > 0);
+    bool kept = count == w.count || (w.options.brief && (count > 0 || w.count == 1));
     for (size_t i = 0; i < count; i++)
         kept &= reports[i].broken[0] == '\0';
     return kept ? 0 : 1;

@@ -261,6 +261,7 @@ const struct scenario scenarios[] = {
      .quick = true,
      .callers = 1,
      .whole = {3, 3, 7},
+     .brief = {3, 3, 1},
      .guarantees = {DURABLE, .service_ms_max = 15000},
      .play = play_failover},
     {.name = "failover_pooled",
@@ -272,6 +273,7 @@ const struct scenario scenarios[] = {
      .quick = true,
      .callers = 1,
      .whole = {3, 3, 7},
+     .brief = {3, 3, 1},
      .guarantees = {DURABLE, .service_ms_max = 15000},
      .play = play_failover},
 };

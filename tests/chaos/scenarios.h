@@ -41,7 +41,7 @@ struct scenario {
     bool quick;       /* it has the short phases and the light load of --brief in any case */
     bool hot;         /* the load mostly reads a few ids, and the first side of a partition shares a machine */
     bool steps_clock; /* of the first node */
-    bool by_name;     /* the whole form is played only when it is named */
+    bool by_name;     /* it is played only when it is named */
     bool majority;    /* the policy is `majority` of all nodes, not `available` */
     size_t callers;   /* nodes that call: 1 or 2 */
     struct extent whole, brief; /* brief without nodes: it is played whole, and only when it is asked for */
