@@ -11,8 +11,8 @@ scripts/build.sh "$@"
     echo "# Written by scripts/test.sh: one ctest run over these presets."
     for preset in "$@"; do echo "subdirs($preset)"; done
 } >build/CTestTestfile.cmake
-# Four times as many at a time as there are processors: most tests wait longer than they compute.
 [ -n "${TESTS:-}" ] && omitted="^$" || omitted="^slow$"
+# Four times as many at a time as there are processors: most tests wait longer than they compute.
 status=0
 ctest --test-dir build --output-on-failure --parallel "$((4 * ${JOBS:-$(nproc)}))" --no-tests=error \
     --tests-regex "${TESTS:-.}" --label-exclude "$omitted" || status=$?

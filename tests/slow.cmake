@@ -18,4 +18,3 @@ set(MESH_TESTS_SLOW
 
     # Tests of the build and test scripts. `make test` runs those scripts, and includes_selftest and deps.
     "^release\\.(docs\\.snippets_selftest|layers\\.(folder|toolchain))$")
-list(JOIN MESH_TESTS_SLOW "|" MESH_TESTS_SLOW)
