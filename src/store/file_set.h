@@ -43,7 +43,7 @@ struct file_set {
 
 /* Reads the store at `path`, and keeps it from being opened until file_set_close. MESH_ESYSTEM: it is open, or a file
  * is unreadable. */
-int file_set_open(const char *path, struct file_set **set, mesh_reason *why);
+int file_set_open(const char *path, struct file_set **result, mesh_reason *why);
 void file_set_close(struct file_set *set);
 
 /* Returns NULL if the files belong together, or if there are none. If one is missing, stale or foreign, fills `problem`

@@ -245,6 +245,18 @@ static void a_journal_is_rescued_without_its_table(void **state)
     assert_true(assert_rescued("killed.db", (bool[ROWS]){false}) > 0);
 }
 
+static void the_source_is_not_overwritten(void **state)
+{
+    (void)state;
+    struct store_rescued counts;
+    mesh_reason why;
+    copy_store("killed.db", "b.db.part");
+    assert_int_equal(store_rescue(folder_path("b.db.part"), folder_path("b.db"), &counts, &why), MESH_EINVAL);
+    assert_int_equal(assert_rescued("b.db.part", (bool[ROWS]){false}), 0);
+    assert_int_equal(unlink(folder_path("killed.db")), 0);
+    assert_int_equal(store_rescue(folder_path("killed.db"), folder_path("killed.db"), &counts, &why), MESH_EINVAL);
+}
+
 static void an_open_store_is_not_rescued(void **state)
 {
     (void)state;
@@ -264,6 +276,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(deleted_rows_do_not_return, make_stores, folder_remove),
         cmocka_unit_test_setup_teardown(symbolic_links_are_followed, make_stores, folder_remove),
         cmocka_unit_test_setup_teardown(a_journal_is_rescued_without_its_table, make_stores, folder_remove),
+        cmocka_unit_test_setup_teardown(the_source_is_not_overwritten, make_stores, folder_remove),
         cmocka_unit_test_setup_teardown(an_open_store_is_not_rescued, make_stores, folder_remove),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
