@@ -315,7 +315,7 @@ enum cluster_decision recalls_route(struct membership *m, const struct request *
         return CLUSTER_WAIT;
     if (decision == CLUSTER_REFUSED)
         return decision;
-    if (override != NULL)
+    if (route.changes != NULL && override != NULL)
         return recall_route_override(m, route.changes, override->peer, decision, peer);
     /* Until the release has closed all mailboxes, the sender's next request could still enter one. */
     if (decision == CLUSTER_WAIT ||

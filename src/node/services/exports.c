@@ -224,8 +224,10 @@ static int exports_insert(struct exports *e, const char *module, const char *fun
 {
     const bool reuses = e->count >= EXPORTS_MAX;
     struct exports_entry *x = reuses ? exports_find_unused(e) : must_calloc(1, sizeof *x);
-    if (x == NULL)
-        return limit_refuse(e->runtime->limits, LIMIT_EXPORTS, MESH_ELIMIT);
+    if (x == NULL) {
+        limit_reached(e->runtime->limits, LIMIT_EXPORTS);
+        return MESH_ELIMIT;
+    }
     if (!reuses)
         x->exports = e; /* before the table publishes it */
     char *own_module = must_strdup(module), *own_function = must_strdup(function);

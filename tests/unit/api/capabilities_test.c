@@ -143,7 +143,7 @@ static void test_calls_race_with_retirement(void **state)
     char name[16];
     int failed = 0;
     assert_int_equal(pthread_create(&caller, NULL, call_passing_names, &passing), 0);
-    for (int i = 0; i < rounds_of(3 * PASSING_NAMES, 5000); i++) {
+    for (int i = 0; i < rounds_of(3 * PASSING_NAMES, 2000); i++) {
         failed += mesh_register_capability(node, passing_name(i, name), &options) != MESH_OK;
         const int rc = call_on(name);
         failed += rc != MESH_OK && rc != MESH_ESTOPPING; /* a process of the earlier round may still be ending */

@@ -112,7 +112,7 @@ static void capabilities_that_have_gone_pass_on_their_statistics(void **state)
     assert_int_equal(calls_timed(client, "diary"), 1);
     assert_int_equal(calls_timed(client, NULL), 1 + PASSING);
     assert_in_range(server->runtime.class_count, 1, CAPABILITIES_REMOVED_KEPT + 2);
-    mesh_test_advance(3 * RECALL_WAIT_MS);
+    mesh_test_advance(3 * (uint64_t)RECALL_WAIT_MS);
     int routed = 0;
     for (size_t i = 0; i < RECALL_BUCKETS; i++)
         routed += client->membership->recalls.capabilities[i] != NULL;
