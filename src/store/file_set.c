@@ -33,7 +33,8 @@ static struct file_row file_set_read_row(const struct image *image)
 }
 
 /* Whether the main file's row is the parent of the -wal file's first version, or is one of its versions, as after a
- * checkpoint. Versions of Mesh without stamps keep the stamp as it is, so their commits always pass. */
+ * checkpoint. An interrupted checkpoint needs its own -wal file, not the next one. Versions of Mesh without stamps keep
+ * the stamp as it is, so their commits always pass. */
 static bool file_set_wal_continues(const struct file_database *d)
 {
     const struct wal_index *frames = &d->image.frames;
@@ -43,7 +44,8 @@ static bool file_set_wal_continues(const struct file_database *d)
     for (size_t i = first; i < end; i++) {
         image_read_frame(&d->image, i, page);
         const struct file_row row = file_set_decode_row(page);
-        if (row.stamp == d->in_main.stamp || (i == first && row.parent == d->in_main.stamp + d->in_main.merged))
+        if (row.stamp == d->in_main.stamp ||
+            (i == first && !d->is_unfinished && row.parent == d->in_main.stamp + d->in_main.merged))
             return true;
     }
     return first == end;
@@ -97,6 +99,7 @@ static int file_set_read_database(struct file_database *d, const char *path, mes
     d->is_in_transaction = rolls_back && !d->is_blank && image->rollback_pages > 1;
     if (!d->is_blank && !d->is_in_transaction)
         d->in_main = file_set_read_row(image);
+    d->is_unfinished = image_read(image, SQLITE_STORE_PAGE, head) == VFS_PAGE_UNFINISHED;
     image->skips_wal = false;
     if (image->frames.count > 0)
         d->row = file_set_read_row(image);

@@ -28,6 +28,7 @@ struct file_database {
     struct image image;
     bool is_blank;           /* missing, empty or half created */
     bool is_in_transaction;  /* its pages mean nothing until SQLite has rolled back */
+    bool is_unfinished;      /* a checkpoint that has not ended wrote the main file's `store` row */
     bool uses_wal;           /* according to its header */
     struct file_row in_main; /* in the main file alone */
     struct file_row row;     /* the newest version */

@@ -79,7 +79,8 @@ static bool rescue_wal_fits(const struct file_database *d)
 /* Whether pages of the database are, or may be, newer or older than the others. */
 static bool rescue_is_mixed(const struct file_database *d)
 {
-    return d->fault == FILE_WAL_LOST || d->fault == FILE_MAIN_MISSING || d->is_in_transaction;
+    return d->fault == FILE_WAL_LOST || (d->is_unfinished && !rescue_wal_fits(d)) || d->fault == FILE_MAIN_MISSING ||
+           d->is_in_transaction;
 }
 
 static int rescue_table(struct rescue *r)

@@ -259,6 +259,11 @@ static void every_combination_is_complete_or_refused(void **state)
     make_moments();
     for (size_t i = 0; i < moment_count; i += (size_t)rounds_of(5, 1))
         assert_true(judge(&moments[i], false));
+    for (size_t i = 0; i < moment_count; i++) { /* the table's next -wal file continues its half-written main file */
+        struct moment m = moments[i];
+        m.of[1] = (m.of[1] + 1) % version_counts[1];
+        judge(&m, false);
+    }
     /* Most combinations are wrong in several ways, so those that are close to a real moment get their own sample. */
     for (int i = 0; i < rounds_scaled(300, 8000, 3); i++) {
         struct moment m = moments[draw() % moment_count];
