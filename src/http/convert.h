@@ -16,7 +16,16 @@
  * Encoding is lossy in two cases: a tuple becomes an array, and a map with only binary keys becomes an object. Terms
  * without a JSON form are encoded as $term: integers beyond 64 bits, bitstrings, improper lists, maps with other or
  * mixed key types, and atoms that begin with ':'. Pids, ports, references and funs are encoded as $term too, but cannot
- * be decoded. All functions are thread-safe. */
+ * be decoded.
+ *
+ * The *exact* mapping, for `mesh export`, reproduces the bytes of every term, also after a tool such as jq has read the
+ * numbers as doubles. It writes tuples as $tuple, integers beyond 2^53 and whole floats as $term, and has two more
+ * forms, which HTTP does not accept:
+ *
+ *    {"$map": [["a", 1]]}          a map with any keys, in this order
+ *    {"$etf": "awACAQI="}          any term, in the external term format without its version byte, as base64
+ *
+ * All functions are thread-safe. */
 #ifndef HTTP_CONVERT_H
 #define HTTP_CONVERT_H
 
@@ -26,6 +35,8 @@ enum {
     CONVERT_MAX_BYTES = 1 << 20,    /* of the JSON text */
     CONVERT_MAX_ELEMENTS = 1 << 16, /* values and keys */
     CONVERT_MAX_DEPTH = MESH_TERM_MAX_DEPTH,
+    CONVERT_EXACT_MAX_BYTES = 64 << 20,
+    CONVERT_EXACT_MAX_ELEMENTS = 1 << 18,
 };
 
 /* Parses JSON and replaces the content of out with the term. Size, depth and element count are checked before any
@@ -37,6 +48,18 @@ int convert_read(mesh_bytes json, mesh_buf *out, mesh_reason *reason);
 /* Appends a valid term as compact JSON. Recurses to the depth of the term, so do not call it on a handler's stack.
  * Returns the errors of mesh_inspect; out then contains partial output. */
 int convert_write(mesh_term term, mesh_buf *out);
+
+/* Like convert_read and convert_write, with the exact mapping and its limits. Whatever is written can be read: if the
+ * text would exceed a limit, the elements of the term are written as $etf, or else the result is MESH_ETOOBIG. */
+int convert_read_exact(mesh_bytes json, mesh_buf *out, mesh_reason *reason);
+int convert_write_exact(mesh_term term, mesh_buf *out);
+
+/* Whether convert_read_exact's limits admit this text. */
+bool convert_fits_exact(mesh_bytes json);
+
+/* Append prefix and text as one JSON string, with the errors of convert_text; and {"FORM":"BASE64"}. */
+int convert_put_prefixed(mesh_buf *out, const char *prefix, mesh_bytes text);
+int convert_put_base64(mesh_buf *out, const char *form, mesh_bytes bytes);
 
 /* Appends a JSON string. Returns MESH_EINVAL, with out unchanged, if text is not UTF-8, or MESH_ENOMEM. */
 int convert_text(mesh_bytes text, mesh_buf *out);

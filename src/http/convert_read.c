@@ -12,6 +12,12 @@
 #include <stdlib.h>
 #include <string.h>
 
+struct convert_reader {
+    mesh_buf *out;
+    mesh_reason *reason;
+    bool exact;
+};
+
 static int convert_read_fail(int error, mesh_reason *reason, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 
@@ -35,12 +41,14 @@ static size_t convert_read_skip_string(const char *text, size_t len, size_t at)
     return at < len ? at + 1 : len;
 }
 
-static int convert_read_check_bounds(mesh_bytes json, mesh_reason *reason)
+static int convert_read_check_bounds(mesh_bytes json, bool exact, mesh_reason *reason)
 {
     const char *text = json.data;
+    const size_t max_bytes = exact ? CONVERT_EXACT_MAX_BYTES : CONVERT_MAX_BYTES;
+    const size_t max_elements = exact ? CONVERT_EXACT_MAX_ELEMENTS : CONVERT_MAX_ELEMENTS;
     size_t elements = 1, depth = 0;
-    if (json.len > CONVERT_MAX_BYTES)
-        return convert_read_fail(MESH_ETOOBIG, reason, "expected at most %d bytes of JSON, got %zu", CONVERT_MAX_BYTES,
+    if (json.len > max_bytes)
+        return convert_read_fail(MESH_ETOOBIG, reason, "expected at most %zu bytes of JSON, got %zu", max_bytes,
                                  json.len);
     for (size_t at = 0; at < json.len;) {
         char c = text[at];
@@ -51,16 +59,22 @@ static int convert_read_check_bounds(mesh_bytes json, mesh_reason *reason)
         elements += c == '[' || c == '{' || c == ',' || c == ':';
         if (depth > CONVERT_MAX_DEPTH)
             return convert_read_fail(MESH_ETOOBIG, reason, "byte %zu: deeper than %d levels", at, CONVERT_MAX_DEPTH);
-        if (elements > CONVERT_MAX_ELEMENTS)
-            return convert_read_fail(MESH_ETOOBIG, reason, "byte %zu: more than %d elements", at, CONVERT_MAX_ELEMENTS);
+        if (elements > max_elements)
+            return convert_read_fail(MESH_ETOOBIG, reason, "byte %zu: more than %zu elements", at, max_elements);
         at = c == '"' ? convert_read_skip_string(text, json.len, at) : at + 1;
     }
     return MESH_OK;
 }
 
+bool convert_fits_exact(mesh_bytes json)
+{
+    mesh_reason reason;
+    return convert_read_check_bounds(json, true, &reason) == MESH_OK;
+}
+
 /* ---- Special objects ---- */
 
-static int convert_read_value(json_t *json, mesh_buf *out, mesh_reason *reason);
+static int convert_read_value(json_t *json, const struct convert_reader *r);
 
 static mesh_bytes convert_read_text_of(const json_t *json)
 {
@@ -100,138 +114,177 @@ static bool convert_read_decode_64(mesh_bytes text, uint8_t *out, size_t *len)
     return true;
 }
 
-static int convert_read_base64(json_t *json, mesh_buf *out, mesh_reason *reason)
+/* Decodes the text of a form, and passes the bytes to `put`. */
+static int convert_read_encoded(json_t *json, const char *form, int (*put)(mesh_buf *out, mesh_bytes bytes),
+                                const struct convert_reader *r)
 {
     mesh_bytes text = convert_read_text_of(json);
     uint8_t *bytes = malloc(text.len + 1);
     size_t len;
     if (bytes == NULL)
-        return convert_read_fail(MESH_ENOMEM, reason, "%s", mesh_strerror(MESH_ENOMEM));
+        return convert_read_fail(MESH_ENOMEM, r->reason, "%s", mesh_strerror(MESH_ENOMEM));
     int rc = convert_read_decode_64(text, bytes, &len)
-                 ? mesh_put_binary(out, (mesh_bytes){bytes, len})
-                 : convert_read_fail(MESH_EBADTERM, reason, "$base64: expected base64 of RFC 4648");
+                 ? put(r->out, (mesh_bytes){bytes, len})
+                 : convert_read_fail(MESH_EBADTERM, r->reason, "%s: expected base64 of RFC 4648", form);
     free(bytes);
     return rc;
 }
 
-static int convert_read_parsed(json_t *json, mesh_buf *out, mesh_reason *reason)
+static int convert_read_base64(json_t *json, const struct convert_reader *r)
+{
+    return convert_read_encoded(json, "$base64", mesh_put_binary, r);
+}
+
+static int convert_read_put_checked(mesh_buf *out, mesh_bytes term)
+{
+    const mesh_limits limits = {.bytes = CONVERT_EXACT_MAX_BYTES, .elements = CONVERT_EXACT_MAX_BYTES};
+    const int rc = mesh_term_check(term.data, term.len, &limits, NULL);
+    return rc == MESH_OK ? mesh_buf_append(out, term.data, term.len) : rc;
+}
+
+static int convert_read_etf(json_t *json, const struct convert_reader *r)
+{
+    const int rc = convert_read_encoded(json, "$etf", convert_read_put_checked, r);
+    if (rc == MESH_EBADTERM && r->reason->text[0] == '\0')
+        return convert_read_fail(rc, r->reason, "$etf: expected one term in the external format, without the byte 131");
+    return rc;
+}
+
+static int convert_read_parsed(json_t *json, const struct convert_reader *r)
 {
     size_t column = 0;
     mesh_buf term;
     mesh_buf_init(&term);
     int rc = mesh_parse(json_string_value(json), json_string_length(json), &term, &column);
     if (rc == MESH_OK)
-        rc = mesh_put_term(out, mesh_buf_term(&term));
+        rc = mesh_put_term(r->out, mesh_buf_term(&term));
     else if (rc == MESH_EINVAL)
-        rc = convert_read_fail(MESH_EBADTERM, reason, "$term: expected a term in Elixir syntax; error in column %zu",
+        rc = convert_read_fail(MESH_EBADTERM, r->reason, "$term: expected a term in Elixir syntax; error in column %zu",
                                column);
     mesh_buf_fini(&term);
     return rc;
 }
 
-static int convert_read_elements(json_t *array, mesh_buf *out, mesh_reason *reason)
+static int convert_read_elements(json_t *array, const struct convert_reader *r)
 {
     size_t i;
     json_t *item;
     int rc = MESH_OK;
-    json_array_foreach(array, i, item) if (rc == MESH_OK) rc = convert_read_value(item, out, reason);
+    json_array_foreach(array, i, item) if (rc == MESH_OK) rc = convert_read_value(item, r);
     return rc;
 }
 
-static int convert_read_tuple(json_t *json, mesh_buf *out, mesh_reason *reason)
+static int convert_read_tuple(json_t *json, const struct convert_reader *r)
 {
-    int rc = mesh_put_tuple(out, (uint32_t)json_array_size(json));
-    return rc == MESH_OK ? convert_read_elements(json, out, reason) : rc;
+    int rc = mesh_put_tuple(r->out, (uint32_t)json_array_size(json));
+    return rc == MESH_OK ? convert_read_elements(json, r) : rc;
 }
 
-/* Decodes a $base64, $term or $tuple object. */
-static int convert_read_special(json_t *object, mesh_buf *out, mesh_reason *reason)
+static int convert_read_pairs(json_t *json, const struct convert_reader *r)
+{
+    int rc = mesh_put_map(r->out, (uint32_t)json_array_size(json));
+    for (size_t i = 0; i < json_array_size(json) && rc == MESH_OK; i++) {
+        json_t *pair = json_array_get(json, i);
+        rc = json_array_size(pair) == 2
+                 ? convert_read_elements(pair, r)
+                 : convert_read_fail(MESH_EBADTERM, r->reason, "$map: expected an array of [key, value] pairs");
+    }
+    return rc;
+}
+
+/* Decodes an object with a key that begins with $. */
+static int convert_read_special(json_t *object, const struct convert_reader *r)
 {
     static const struct {
         const char *key;
+        int (*put)(json_t *json, const struct convert_reader *r);
         json_type type;
-        int (*put)(json_t *json, mesh_buf *out, mesh_reason *reason);
-    } forms[] = {{"$base64", JSON_STRING, convert_read_base64},
-                 {"$term", JSON_STRING, convert_read_parsed},
-                 {"$tuple", JSON_ARRAY, convert_read_tuple}};
+        bool exact_only;
+    } forms[] = {{"$base64", convert_read_base64, JSON_STRING, false},
+                 {"$term", convert_read_parsed, JSON_STRING, false},
+                 {"$tuple", convert_read_tuple, JSON_ARRAY, false},
+                 {"$map", convert_read_pairs, JSON_ARRAY, true},
+                 {"$etf", convert_read_etf, JSON_STRING, true}};
     for (size_t i = 0; i < sizeof forms / sizeof forms[0]; i++) {
         json_t *json = json_object_get(object, forms[i].key);
-        if (json != NULL && json_object_size(object) == 1 && json_typeof(json) == forms[i].type)
-            return forms[i].put(json, out, reason);
+        if (json != NULL && json_object_size(object) == 1 && json_typeof(json) == forms[i].type &&
+            (r->exact || !forms[i].exact_only))
+            return forms[i].put(json, r);
     }
     return convert_read_fail(
-        MESH_EBADTERM, reason,
-        "a key begins with $: expected {\"$base64\": \"...\"}, {\"$tuple\": [...]} or {\"$term\": \"...\"}; $$ "
-        "escapes a literal $ in a key");
+        MESH_EBADTERM, r->reason,
+        "a key begins with $: expected {\"$base64\": \"...\"}, %s{\"$tuple\": [...]} or {\"$term\": \"...\"}; $$ "
+        "escapes a literal $ in a key",
+        r->exact ? "{\"$etf\": \"...\"}, {\"$map\": [...]}, " : "");
 }
 
 /* ---- Values ---- */
 
-static int convert_read_atom(mesh_bytes name, mesh_buf *out, mesh_reason *reason)
+static int convert_read_atom(mesh_bytes name, const struct convert_reader *r)
 {
-    int rc = mesh_put_atom(out, name);
+    int rc = mesh_put_atom(r->out, name);
     return rc == MESH_EINVAL
-               ? convert_read_fail(MESH_EBADTERM, reason, "expected an atom or a key of at most %u characters",
+               ? convert_read_fail(MESH_EBADTERM, r->reason, "expected an atom or a key of at most %u characters",
                                    MESH_ATOM_MAX_CHARS)
                : rc;
 }
 
-static int convert_read_string(mesh_bytes text, mesh_buf *out, mesh_reason *reason)
+static int convert_read_string(mesh_bytes text, const struct convert_reader *r)
 {
     const char *at = text.data;
     if (text.len == 0 || at[0] != ':')
-        return mesh_put_binary(out, text);
+        return mesh_put_binary(r->out, text);
     const mesh_bytes rest = {at + 1, text.len - 1};
     if (text.len > 1 && at[1] == ':')
-        return mesh_put_binary(out, rest);
-    return convert_read_atom(rest, out, reason);
+        return mesh_put_binary(r->out, rest);
+    return convert_read_atom(rest, r);
 }
 
-static int convert_read_list(json_t *array, mesh_buf *out, mesh_reason *reason)
+static int convert_read_list(json_t *array, const struct convert_reader *r)
 {
-    int rc = mesh_put_list(out, (uint32_t)json_array_size(array));
+    int rc = mesh_put_list(r->out, (uint32_t)json_array_size(array));
     if (rc == MESH_OK)
-        rc = convert_read_elements(array, out, reason);
-    return rc == MESH_OK ? mesh_put_empty(out) : rc;
+        rc = convert_read_elements(array, r);
+    return rc == MESH_OK ? mesh_put_empty(r->out) : rc;
 }
 
-static int convert_read_map(json_t *object, mesh_buf *out, mesh_reason *reason)
+static int convert_read_map(json_t *object, const struct convert_reader *r)
 {
     const char *key;
     json_t *item;
     bool is_special = false;
     json_object_foreach(object, key, item) is_special = is_special || (key[0] == '$' && key[1] != '$');
     if (is_special)
-        return convert_read_special(object, out, reason);
-    int rc = mesh_put_map(out, (uint32_t)json_object_size(object));
+        return convert_read_special(object, r);
+    int rc = mesh_put_map(r->out, (uint32_t)json_object_size(object));
     json_object_foreach(object, key, item)
     {
         if (rc == MESH_OK)
-            rc = convert_read_atom(mesh_str(key + (key[0] == '$')), out, reason);
+            rc = convert_read_atom(mesh_str(key + (key[0] == '$')), r);
         if (rc == MESH_OK)
-            rc = convert_read_value(item, out, reason);
+            rc = convert_read_value(item, r);
     }
     return rc;
 }
 
-static int convert_read_value(json_t *json, mesh_buf *out, mesh_reason *reason)
+static int convert_read_value(json_t *json, const struct convert_reader *r)
 {
     switch (json_typeof(json)) {
     case JSON_OBJECT:
-        return convert_read_map(json, out, reason);
+        return convert_read_map(json, r);
     case JSON_ARRAY:
-        return convert_read_list(json, out, reason);
+        return convert_read_list(json, r);
     case JSON_STRING:
-        return convert_read_string(convert_read_text_of(json), out, reason);
+        return convert_read_string(convert_read_text_of(json), r);
     case JSON_INTEGER:
-        return mesh_put_int(out, json_integer_value(json));
+        return mesh_put_int(r->out, json_integer_value(json));
     case JSON_REAL:
-        return mesh_put_float(out, json_real_value(json));
+        return mesh_put_float(r->out, json_real_value(json));
     case JSON_TRUE:
     case JSON_FALSE:
-        return mesh_put_bool(out, json_is_true(json));
+        return mesh_put_bool(r->out, json_is_true(json));
     default:
-        return mesh_put_nil(out);
+        return mesh_put_nil(r->out);
     }
 }
 
@@ -321,12 +374,12 @@ static bool convert_read_is_utf16(mesh_bytes json)
            ((at[0] == 0) != (at[1] == 0) || memcmp(at, "\xff\xfe", 2) == 0 || memcmp(at, "\xfe\xff", 2) == 0);
 }
 
-int convert_read(mesh_bytes json, mesh_buf *out, mesh_reason *reason)
+static int convert_read_with(mesh_bytes json, bool exact, mesh_buf *out, mesh_reason *reason)
 {
     json_error_t error;
     reason->text[0] = '\0';
     mesh_buf_clear(out);
-    int rc = convert_read_check_bounds(json, reason);
+    int rc = convert_read_check_bounds(json, exact, reason);
     if (rc != MESH_OK)
         return rc;
     if (convert_read_is_utf16(json))
@@ -337,7 +390,7 @@ int convert_read(mesh_bytes json, mesh_buf *out, mesh_reason *reason)
                               JSON_REJECT_DUPLICATES | JSON_DECODE_ANY | JSON_ALLOW_NUL, &error);
     if (tree == NULL)
         return convert_read_report(&error, reason);
-    rc = convert_read_value(tree, out, reason);
+    rc = convert_read_value(tree, &(struct convert_reader){out, reason, exact});
     json_decref(tree);
     if (rc != MESH_OK) {
         mesh_buf_clear(out);
@@ -345,4 +398,14 @@ int convert_read(mesh_bytes json, mesh_buf *out, mesh_reason *reason)
             convert_read_fail(rc, reason, "%s", mesh_strerror(rc));
     }
     return rc;
+}
+
+int convert_read(mesh_bytes json, mesh_buf *out, mesh_reason *reason)
+{
+    return convert_read_with(json, false, out, reason);
+}
+
+int convert_read_exact(mesh_bytes json, mesh_buf *out, mesh_reason *reason)
+{
+    return convert_read_with(json, true, out, reason);
 }

@@ -7,6 +7,7 @@
 
 #include <jansson.h>
 #include <stdbool.h>
+#include <stdio.h>
 #include <string.h>
 
 enum { CONVERT_WRITE_MAX_SCANS = 64 }; /* look-ahead budget, in scans per input byte */
@@ -36,8 +37,7 @@ int convert_text(mesh_bytes text, mesh_buf *out)
     return rc == 0 ? MESH_OK : MESH_ENOMEM;
 }
 
-/* Appends prefix and text as one JSON string. */
-static int convert_write_put_prefixed(mesh_buf *out, const char *prefix, mesh_bytes text)
+int convert_put_prefixed(mesh_buf *out, const char *prefix, mesh_bytes text)
 {
     size_t begin = out->len;
     int rc = convert_put_raw(out, "\"");
@@ -57,11 +57,13 @@ static int convert_write_put_prefixed(mesh_buf *out, const char *prefix, mesh_by
     return MESH_OK;
 }
 
-static int convert_write_put_base64(mesh_buf *out, mesh_bytes bytes)
+int convert_put_base64(mesh_buf *out, const char *form, mesh_bytes bytes)
 {
     static const char digits[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
     const uint8_t *at = bytes.data;
-    int rc = convert_put_raw(out, "{\"$base64\":\"");
+    char head[32];
+    snprintf(head, sizeof head, "{\"%s\":\"", form);
+    int rc = convert_put_raw(out, head);
     if (rc == MESH_OK)
         rc = mesh_buf_reserve(out, bytes.len / 3 * 4 + 8);
     for (size_t i = 0; i < bytes.len && rc == MESH_OK; i += 3) {
@@ -138,7 +140,7 @@ static int convert_write_atom(mesh_buf *out, mesh_reader *r)
         return convert_put_raw(out, "null");
     if (convert_write_is(name, "true") || convert_write_is(name, "false"))
         return mesh_buf_append(out, name.data, name.len);
-    return convert_write_put_prefixed(out, ":", name);
+    return convert_put_prefixed(out, ":", name);
 }
 
 static int convert_write_binary(mesh_buf *out, mesh_reader *r)
@@ -147,8 +149,8 @@ static int convert_write_binary(mesh_buf *out, mesh_reader *r)
     int rc = mesh_read_binary(r, &bytes);
     if (rc != MESH_OK)
         return rc;
-    rc = convert_write_put_prefixed(out, convert_write_starts(bytes, ':') ? ":" : "", bytes);
-    return rc == MESH_EINVAL ? convert_write_put_base64(out, bytes) : rc;
+    rc = convert_put_prefixed(out, convert_write_starts(bytes, ':') ? ":" : "", bytes);
+    return rc == MESH_EINVAL ? convert_put_base64(out, "$base64", bytes) : rc;
 }
 
 /* ---- Containers ---- */
@@ -266,7 +268,7 @@ static int convert_write_map(struct convert_writer *writer, mesh_reader *r)
         if (rc == MESH_OK)
             rc = convert_write_read_key(r, atoms, &key);
         if (rc == MESH_OK)
-            rc = convert_write_put_prefixed(writer->out, convert_write_starts(key, '$') ? "$" : "", key);
+            rc = convert_put_prefixed(writer->out, convert_write_starts(key, '$') ? "$" : "", key);
         if (rc == MESH_OK)
             rc = convert_put_raw(writer->out, ":");
         if (rc == MESH_OK)

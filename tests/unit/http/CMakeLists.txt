@@ -5,5 +5,6 @@ function(http_test name)
 endfunction()
 
 http_test(convert ../../property/term/random_term.c ONE_THREAD)
+http_test(convert_exact ../../property/term/random_term.c ONE_THREAD)
 http_test(head ONE_THREAD)
 http_test(server ../store/fake.c)
