@@ -14,8 +14,8 @@ build_libs="libuv libcrypto libcares yaml-0.1 libedit libmicrohttpd jansson sqli
 # universal-ctags: the names of the sources (check_names.sh)
 # postgresql, pgbouncer: servers that the tests of stores start for themselves
 tests="clang libclang-rt-dev llvm lld clang-format clang-tidy universal-ctags shellcheck libcmocka-dev dnsmasq-base
-    mypy pyflakes3 python3-yaml erlang-base erlang-crypto erlang-dev elixir curl libcurl4 postgresql libpq5 pgbouncer"
-test_tools="mypy pyflakes3 curl gcc g++ clang clang++ clang-format clang-tidy ctags shellcheck erl elixir dnsmasq"
+    mypy pyflakes3 python3-yaml erlang-base erlang-crypto erlang-dev elixir curl jq libcurl4 postgresql libpq5 pgbouncer"
+test_tools="mypy pyflakes3 curl jq gcc g++ clang clang++ clang-format clang-tidy ctags shellcheck erl elixir dnsmasq"
 test_libs="cmocka"
 # libboost-context-dev: the switch of bench/floor.c
 benchmark="libcaf-dev libboost-context-dev"

@@ -18,6 +18,8 @@ mesh_sources(
     reclaim.c
     stats.c
     store.c
+    store_errors.c
     supervisor.c
     test.c
-    trace.c)
+    trace.c
+    transfer.c)

@@ -22,10 +22,12 @@ mesh_embed(${CMAKE_CURRENT_BINARY_DIR}/templates.c cli/commands/templates.h
 add_library(mesh_cli STATIC
     client/busy.c
     client/client.c
+    client/export_file.c
     client/letter_list.c
     client/stores.c
     client/tables.c
     client/top_render.c
+    client/transfer.c
     client/view.c
     commands/backup.c
     commands/call.c
@@ -35,8 +37,10 @@ add_library(mesh_cli STATIC
     commands/dashboard.c
     commands/drain.c
     commands/epmd.c
+    commands/export.c
     commands/forget.c
     commands/ids.c
+    commands/import.c
     commands/letters.c
     commands/letters_edit.c
     commands/new.c

@@ -44,21 +44,25 @@ int store_count_clients(struct store *store, struct store_clients *clients, mesh
     return engine->count_clients != NULL ? engine->count_clients(store->context, clients, why) : MESH_OK;
 }
 
+/* Returns what precedes a further parameter of a URL. A password may contain a question mark. */
+static const char *scan_separator(const char *url)
+{
+    const char *host = strstr(url, "://") + strlen("://"), last = url[strlen(url) - 1];
+    const char *at = host + strcspn(host, "@/");
+    return last == '?' || last == '&' ? "" : strchr(*at == '@' ? at : host, '?') != NULL ? "&" : "?";
+}
+
 /* In an address, libpq takes the last value of a parameter. */
 int store_open_for_transfer(const char *where, bool existing, struct store **store, mesh_reason *why)
 {
     static const char parameter[] = "application_name=" STORE_TRANSFER_NAME;
     const size_t len = strlen(where), size = len + 1 + sizeof parameter;
-    char *named = must_calloc(1, size);
     const enum address_kind kind = address_classify(where, why);
-    if (kind == ADDRESS_KEYWORDS)
-        snprintf(named, size, "%s %s", where, parameter);
-    else if (kind != ADDRESS_URL)
-        snprintf(named, size, "%s", where);
-    else if (where[len - 1] == '?' || where[len - 1] == '&')
-        snprintf(named, size, "%s%s", where, parameter);
+    char *named = must_calloc(1, size);
+    if (kind == ADDRESS_URL || kind == ADDRESS_KEYWORDS)
+        snprintf(named, size, "%s%s%s", where, kind == ADDRESS_URL ? scan_separator(where) : " ", parameter);
     else
-        snprintf(named, size, "%s%c%s", where, strchr(where, '?') != NULL ? '&' : '?', parameter);
+        snprintf(named, size, "%s", where);
     const int error = (existing ? store_open_existing : store_open)(named, store, why);
     free(named);
     return error;

@@ -10,6 +10,7 @@ add_subdirectory(api)
 add_subdirectory(distribution)
 add_subdirectory(otp)
 add_subdirectory(store)
+add_subdirectory(transfer)
 add_subdirectory(kit)
 
 mesh_test(unit base_error base/error_test.c ONE_THREAD)

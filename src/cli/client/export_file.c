@@ -1,0 +1,219 @@
+/* Writes and reads the lines of an export: see export_file.h. */
+#include "cli/client/export_file.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <string.h>
+
+#include <mesh/transfer.h>
+
+#include "cli/text/text.h"
+#include "http/convert.h"
+
+#define EXPORT_FILE_FORMAT "mesh-export"
+#define EXPORT_FILE_IF_EDITED "; if you have filtered or edited it, add --edited"
+
+/* ---- Writing ---- */
+
+void export_file_write_header(FILE *to)
+{
+    fprintf(to, "{\"kind\":\"header\",\"format\":\"" EXPORT_FILE_FORMAT "\",\"version\":%d}\n", MESH_RECORD_VERSION);
+}
+
+void export_file_write_end(FILE *to, uint64_t records)
+{
+    fprintf(to, "{\"kind\":\"end\",\"records\":%" PRIu64 "}\n", records);
+}
+
+int export_file_write_record(FILE *to, mesh_term record, mesh_buf *line)
+{
+    mesh_buf_clear(line);
+    int rc = convert_write_exact(record, line);
+    rc = rc == MESH_OK ? convert_put_raw(line, "\n") : rc;
+    if (rc == MESH_OK)
+        fwrite(line->data, 1, line->len, to);
+    return rc;
+}
+
+/* ---- Lines ---- */
+
+void export_reader_init(struct export_reader *r, FILE *from, bool edited)
+{
+    *r = (struct export_reader){.from = from, .edited = edited};
+    mesh_buf_init(&r->text);
+    mesh_buf_init(&r->term);
+}
+
+void export_reader_fini(struct export_reader *r)
+{
+    mesh_buf_fini(&r->text);
+    mesh_buf_fini(&r->term);
+}
+
+static bool export_reader_fail(struct export_reader *r, const char *text)
+{
+    return text_fail(&r->why, "line %" PRIu64 ": %s", r->line, text);
+}
+
+static bool export_reader_starts(const mesh_buf *text, const char *prefix, size_t len)
+{
+    return text->len >= len && memcmp(text->data, prefix, len) == 0;
+}
+
+/* Recognizes the files that are mistaken for an export. Returns NULL for any other. */
+static const char *export_reader_identify(const mesh_buf *text)
+{
+    static const struct {
+        const char *magic, *what;
+    } known[] = {
+        {"\x1f\x8b", "it is compressed with gzip: use gzip -dc FILE | mesh import"},
+        {"\x28\xb5\x2f\xfd", "it is compressed with zstd: use zstd -dc FILE | mesh import"},
+        {"\xfd"
+         "7zXZ",
+         "it is compressed with xz: use xz -dc FILE | mesh import"},
+        {"BZh", "it is compressed with bzip2: use bzip2 -dc FILE | mesh import"},
+        {"PK\x03\x04", "it is a zip archive: unpack it first"},
+        {"SQLite format 3", "it is a store or a backup, not an export: use mesh export --store FILE | mesh import"},
+        {"PGDMP", "it is from pg_dump, not an export: use pg_restore"},
+    };
+    for (size_t i = 0; i < sizeof known / sizeof *known; i++)
+        if (export_reader_starts(text, known[i].magic, strlen(known[i].magic)))
+            return known[i].what;
+    const bool is_utf16 = export_reader_starts(text, "\xff\xfe", 2) || export_reader_starts(text, "\xfe\xff", 2) ||
+                          export_reader_starts(text, "{\0", 2) || export_reader_starts(text, "\0{", 2);
+    return is_utf16 ? "it is in UTF-16: save it as UTF-8, or use iconv -f UTF-16 -t UTF-8" : NULL;
+}
+
+/* Reads a line without its line feed. *last is what has ended it: a line feed or EOF. */
+static bool export_reader_read_line(struct export_reader *r, int *last)
+{
+    mesh_buf *text = &r->text;
+    bool fits = true;
+    mesh_buf_clear(text);
+    r->line++;
+    while (fits && (*last = getc_unlocked(r->from)) != EOF && *last != '\n') {
+        fits = text->len <= CONVERT_EXACT_MAX_BYTES && (text->len < text->cap || mesh_buf_reserve(text, 1) == MESH_OK);
+        if (fits)
+            text->data[text->len++] = (uint8_t)*last;
+    }
+    r->bytes += text->len + 1;
+    if (ferror(r->from))
+        return text_fail(&r->why, "%s", strerror(errno));
+    const char *what = r->line == 1 ? export_reader_identify(text) : NULL;
+    if (what != NULL)
+        return text_fail(&r->why, "%s", what);
+    return fits || text_fail(&r->why, "line %" PRIu64 ": longer than %d MiB, or out of memory", r->line,
+                             CONVERT_EXACT_MAX_BYTES >> 20);
+}
+
+/* Returns the line without a byte order mark, and without the blanks at its end. */
+static mesh_bytes export_reader_trim(const mesh_buf *text)
+{
+    const size_t begin = export_reader_starts(text, "\xef\xbb\xbf", 3) ? 3 : 0;
+    size_t end = text->len;
+    while (end > begin && (text->data[end - 1] == ' ' || text->data[end - 1] == '\t' || text->data[end - 1] == '\r'))
+        end--;
+    return (mesh_bytes){text->data + begin, end - begin};
+}
+
+static bool export_reader_parse(struct export_reader *r, mesh_bytes json, bool is_last)
+{
+    static const char position[] = "line 1, ";
+    const char *text = json.data;
+    mesh_reason why;
+    if (text[0] == '[' || (json.len == 1 && text[0] == '{' && !is_last))
+        return export_reader_fail(r, "expected JSON Lines, with one whole object on each line, as from jq -c");
+    if (convert_read_exact(json, &r->term, &why) == MESH_OK)
+        return true;
+    const bool has_column = strncmp(why.text, position, strlen(position)) == 0;
+    return text_fail(&r->why, "line %" PRIu64 "%s %s%s", r->line, has_column ? "," : ":",
+                     why.text + (has_column ? strlen(position) : 0),
+                     is_last && text[json.len - 1] != '}' ? "; the input seems to be cut short" : "");
+}
+
+/* ---- The frame ---- */
+
+static bool export_reader_has_size(mesh_term map, uint32_t size)
+{
+    mesh_reader reader = mesh_reader_of(map);
+    uint32_t pairs;
+    return mesh_read_map(&reader, &pairs) == MESH_OK && pairs == size;
+}
+
+/* The version is judged first, because a newer header may have other members. */
+static bool export_reader_on_header(struct export_reader *r, mesh_term header)
+{
+    uint64_t version = 0;
+    const bool ours = mesh_match(header, "%{format: \"" EXPORT_FILE_FORMAT "\", version: ~u}", &version) == MESH_OK;
+    if (ours && version > MESH_RECORD_VERSION)
+        return text_fail(&r->why,
+                         "line %" PRIu64 ": the export has version %" PRIu64
+                         ", and this program reads version %d: use a newer Mesh",
+                         r->line, version, MESH_RECORD_VERSION);
+    if (!ours || version == 0 || !export_reader_has_size(header, 3))
+        return export_reader_fail(r, "expected a header with only \"kind\", \"format\":\"" EXPORT_FILE_FORMAT
+                                     "\" and \"version\"");
+    if (r->in_frame && !r->edited)
+        return export_reader_fail(r, "the export before this header is cut short" EXPORT_FILE_IF_EDITED);
+    r->in_frame = true;
+    r->records = 0;
+    return true;
+}
+
+static bool export_reader_on_end(struct export_reader *r, mesh_term end)
+{
+    uint64_t records;
+    if (mesh_match(end, "%{records: ~u}", &records) != MESH_OK || !export_reader_has_size(end, 2))
+        return export_reader_fail(r, "expected an end with only \"kind\" and the number of \"records\"");
+    r->in_frame = false;
+    return r->edited || records == r->records ||
+           text_fail(&r->why,
+                     "line %" PRIu64 ": the export had %" PRIu64 " records, but the input has %" PRIu64
+                     "" EXPORT_FILE_IF_EDITED,
+                     r->line, records, r->records);
+}
+
+/* Sets *record unless the line belongs to the frame. */
+static bool export_reader_on_line(struct export_reader *r, mesh_term *record)
+{
+    const mesh_term term = mesh_buf_term(&r->term);
+    if (mesh_match(term, "%{kind: \"header\"}") == MESH_OK)
+        return export_reader_on_header(r, term);
+    if (!r->in_frame && !r->edited)
+        return export_reader_fail(r, "expected the header of an export" EXPORT_FILE_IF_EDITED);
+    if (mesh_match(term, "%{kind: \"end\"}") == MESH_OK)
+        return export_reader_on_end(r, term);
+    r->records++;
+    *record = term;
+    return true;
+}
+
+static bool export_reader_on_eof(struct export_reader *r, uint64_t last_line)
+{
+    if (!r->has_content)
+        return text_fail(&r->why, "the input is empty");
+    return !r->in_frame || r->edited ||
+           text_fail(&r->why,
+                     "line %" PRIu64 ": the input is cut short: its \"end\" line is missing" EXPORT_FILE_IF_EDITED,
+                     last_line);
+}
+
+int export_reader_next(void *context, mesh_term *record, uint64_t *line)
+{
+    struct export_reader *r = context;
+    const uint64_t last_line = r->line;
+    bool ok = true;
+    *record = (mesh_term){0};
+    while (ok && record->len == 0 && !feof(r->from)) {
+        int last = EOF;
+        ok = export_reader_read_line(r, &last);
+        const mesh_bytes json = export_reader_trim(&r->text);
+        if (ok && json.len > 0) {
+            r->has_content = true;
+            ok = export_reader_parse(r, json, last == EOF) && export_reader_on_line(r, record);
+        }
+    }
+    *line = r->line;
+    ok = ok && (record->len > 0 || export_reader_on_eof(r, last_line > 0 ? last_line : 1));
+    return ok ? MESH_OK : MESH_EBADTERM;
+}

@@ -1,0 +1,9 @@
+# One file a line.
+mesh_sources(
+    export.c
+    fingerprints.c
+    import.c
+    import_saves.c
+    records.c
+    records_kinds.c
+    serving.c)

@@ -1,0 +1,98 @@
+#!/bin/sh
+# shellcheck disable=SC1091,SC2154 # lib.sh, which sets program and dir
+# Tests mesh export and mesh import on what a node has saved, with file stores. tests/unit/transfer and the procedures
+# in docs/operating.md cover PostgreSQL.
+#   cli_transfer_test.sh MESH MODULE    MODULE: mailer.c
+. "$(dirname "$0")/lib.sh"
+module="$2"
+
+ERL_EPMD_PORT=$("$(dirname "$0")/../free_ports.pl" 1 $$)
+ERL_EPMD_ADDRESS=127.0.0.1
+HOME="$dir"
+MAILER_BROKEN="$dir/broken"
+export ERL_EPMD_PORT ERL_EPMD_ADDRESS HOME MAILER_BROKEN
+pid=""
+trap 'kill "$pid" 2>/dev/null || true; rm -rf "$dir"' EXIT
+cd "$dir" || exit
+
+start() {
+    : >node
+    "$program" run --cookie mesh --name a@127.0.0.1 --listen 127.0.0.1 --module "$module" --capability mail "$@" >node 2>&1 &
+    pid=$!
+    await grep -q 'is ready' node
+}
+call() { "$program" call mail Mailer "$@" --cookie mesh; }
+count_is() { [ "$("$program" call "$1" Mailer "$2" :count --cookie mesh)" = "$3" ]; }
+has_dead_letter() { "$program" letters --kind dead --cookie mesh | grep -q fragile; }
+
+# Bob has got one post, and another waits for a capability that no node has.
+: >broken
+start --store old.db
+run 0 call alice '{:post, "mail", "bob", 1}' --key first
+run 0 call alice '{:post, "later", "carol", {1.0, 18446744073709551615}}'
+run 0 call alice '{:remind, "soon", :stubborn}'
+run 0 call bob '{:remind, "once", :fragile}'
+await count_is mail bob 1
+await has_dead_letter
+run 1 "$program" export --store old.db
+has_error 'run .mesh backup. and export the copy'
+kill -KILL "$pid"
+wait "$pid" 2>/dev/null || true
+
+run 0 "$program" export all.jsonl --store old.db
+has_error '^exported 2 processes'
+[ "$(stat -c %a all.jsonl)" = 600 ] || fail "others can read the export"
+kinds=$(jq -r .kind all.jsonl | sort -u | tr '\n' ' ')
+[ "$kinds" = 'attempt dead_letter end header key mark post reminder sent state ' ] || fail "kinds: $kinds"
+
+# It survives a pipe and jq, and a node goes on where the first has ended.
+"$program" export --store old.db --quiet | jq -c . | "$program" import --store new.db >out || fail "the pipe"
+has ': 2 added$'
+run 0 "$program" export --store new.db
+cmp -s out all.jsonl || fail "the stores differ"
+start --store new.db --capability later
+await count_is later carol 1
+run 0 call alice '{:post, "mail", "bob", 1}' --key first
+run 0 call alice '{:post, "mail", "bob", 2}'
+await count_is mail bob 2
+has_dead_letter || fail "the dead letter is gone"
+run 1 "$program" import all.jsonl --store new.db --overwrite
+has_error 'is already open'
+kill "$pid"
+wait "$pid"
+
+# Overwriting and editing.
+run 1 "$program" import all.jsonl --store new.db
+has_error '^mesh import: all.jsonl: line 2: the store already has the process "alice"'
+has_error '^Nothing was imported'
+jq -c 'select(.id == "bob") | if .kind == "state" then .state["$tuple"][0] = 40 else . end' all.jsonl >bob.jsonl
+run 1 "$program" import bob.jsonl --store new.db --overwrite
+has_error 'line 1: .* add --edited$'
+run 0 sh -c "cat bob.jsonl | '$program' import --store new.db --overwrite --edited"
+has ': 1 replaced$'
+run 0 "$program" show mail Mailer bob --store new.db
+has '\{40, 0\}$'
+
+# A bad file changes nothing.
+sed '$d' all.jsonl >cut.jsonl
+run 1 "$program" import cut.jsonl --store cut.db
+has_error 'the input is cut short'
+sed '3s/"id"/"ident"/' all.jsonl >bad.jsonl
+run 1 "$program" import bad.jsonl --store cut.db
+has_error '^mesh import: bad.jsonl: line 3: unknown member "ident"'
+run 1 sh -c "gzip -c all.jsonl | '$program' import --store cut.db"
+has_error 'it is compressed with gzip'
+[ ! -e cut.db ] || fail "a bad file has created a store"
+run 0 "$program" import cut.jsonl --store cut.db --edited --dry-run
+has_error '^warning: the input has a header but no "end" line'
+
+# A failed export is an error, and leaves no file.
+run 1 "$program" export all.jsonl --store old.db
+has_error 'already exists'
+run 1 "$program" export none.jsonl --store old.db --id nobody
+has_error 'no process matches'
+run 1 sh -c "'$program' export --store old.db >/dev/full"
+has_error 'No space left on device'
+run 1 perl -e 'pipe(R, W); close R; open(STDOUT, ">&W"); exec @ARGV' "$program" export --store old.db
+has_error 'Broken pipe'
+[ -z "$(find . -name 'none.jsonl*' -o -name '*.part-*')" ] || fail "a file is left"

@@ -1,0 +1,185 @@
+/* Tests of the conversion between rows and records. The rows come from the code that writes them in a node, where that
+ * can be called, so a changed format fails here. cli_transfer_test.sh covers the others. */
+#include "unit/check.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "base/bytes.h"
+#include "durable/letter_rows.h"
+#include "durable/posts_rows.h"
+#include "durable/rows.h"
+#include "property/random.h"
+#include "state/awake_mark.h"
+#include "transfer/records.h"
+
+#define OF "capability: \"c\", module: \"M\", id: \"i\""
+
+/* Asserts that the row survives, and that its record matches the pattern unless that is NULL. */
+static void converts(const struct store_row *row, const char *members)
+{
+    const struct records_row given = {{mesh_str("c"), mesh_str("M"), mesh_str("i")}, *row, 7, false};
+    struct records_space space;
+    struct records_row read;
+    mesh_reason why;
+    mesh_buf record, wanted;
+    char text[1024];
+    records_space_init(&space);
+    mesh_buf_init(&record);
+    mesh_buf_init(&wanted);
+    assert_int_equal(records_encode(&given, &space, &record), MESH_OK);
+    if (members != NULL) {
+        snprintf(text, sizeof text, "%%{" OF ", %s}", members);
+        assert_int_equal(mesh_parse(text, strlen(text), &wanted, NULL), MESH_OK);
+        if (!mesh_term_equal(mesh_buf_term(&record), mesh_buf_term(&wanted)))
+            fail_msg("%s", mesh_inspect_text(mesh_buf_term(&record), text, sizeof text));
+    }
+    assert_int_equal(records_decode(mesh_buf_term(&record), &space, &read, &why), MESH_OK);
+    assert_true(read.row.part == row->part && read.row.due_ms == row->due_ms);
+    assert_true(bytes_equal(read.row.name, row->name) && bytes_equal(read.row.value, row->value));
+    assert_int_equal(read.row.value.data == NULL, row->value.data == NULL);
+    mesh_buf_fini(&wanted);
+    mesh_buf_fini(&record);
+    records_space_fini(&space);
+}
+
+static const mesh_term five = {(const uint8_t *)"a\5", 2, NULL};
+
+static void states_are_terms_or_bytes(void **state)
+{
+    (void)state;
+    converts(&(struct store_row){.value = mesh_str("a\5"), .due_ms = 9},
+             "kind: \"state\", version: 7, saved_ms: 9, state: 5");
+    converts(&(struct store_row){.value = mesh_str("text")}, "kind: \"raw_state\", version: 7, value: \"text\"");
+    converts(&(struct store_row){.value = mesh_str("a\5a\5")},
+             "kind: \"raw_state\", version: 7, value: \"a\\x05a\\x05\"");
+    converts(&(struct store_row){.value = mesh_str("")}, "kind: \"raw_state\", version: 7, value: \"\"");
+    converts(&(struct store_row){.part = STORE_STATE}, "kind: \"stateless\", version: 7");
+}
+
+static void posts_and_marks_have_named_members(void **state)
+{
+    (void)state;
+    struct rows *rows = rows_create((struct siphash_key){1, 2});
+    const mesh_trace trace = {.trace_id = {1}};
+    struct posts_view post = {mesh_str("d"), mesh_str("N"), mesh_str("j"), 2, five, five, NULL};
+    char key[POSTS_KEY_BYTES];
+    const mesh_bytes sender = {key, posts_key(key, mesh_str("d"), mesh_str("N"), (mesh_bytes){"j\0k", 3})};
+    assert_int_equal(posts_write(rows, 300, &post), MESH_OK);
+    converts(rows_next(rows, STORE_POST, NULL), "kind: \"post\", number: 300, to_capability: \"d\", to_module: \"N\", "
+                                                "to_id: \"j\", crashes: 2, payload: 5, init_arg: 5");
+    post.trace = &trace;
+    assert_int_equal(posts_write(rows, 300, &post), MESH_OK);
+    converts(rows_next(rows, STORE_POST, NULL), NULL);
+    assert_int_equal(posts_put_mark(rows, sender, (struct posts_mark){UINT64_MAX, true}), MESH_OK);
+    converts(rows_find(rows, STORE_MARK, sender),
+             "kind: \"mark\", from_capability: \"d\", from_module: \"N\", from_id: "
+             "\"j\\0k\", number: 18446744073709551615, refused: true");
+    assert_int_equal(posts_put_mark(rows, mesh_str(""), (struct posts_mark){300, false}), MESH_OK);
+    converts(rows_find(rows, STORE_MARK, mesh_str("")), "kind: \"sent\", number: 300, refused: false");
+    rows_free(rows);
+}
+
+static void letters_and_awake_marks_have_named_members(void **state)
+{
+    (void)state;
+    const struct letter_attempt attempt = {1, 2, {3, 4, 5, true, 6, 7, 8}, LETTER_TOO_BIG, "why"};
+    const struct letter_dead dead = {five, mesh_str("0123456789abcdef"), 1, 2, 3, mesh_str("why")};
+    mesh_buf value;
+    mesh_buf_init(&value);
+    assert_int_equal(letter_encode_attempt(&attempt, &value), MESH_OK);
+    converts(&(struct store_row){STORE_ATTEMPT, mesh_str("rtick"), mesh_buf_bytes(&value), 0},
+             "kind: \"attempt\", name: \"rtick\", subject: 1, nonce: 2, failures: 3, signals: 4, failed_starts: 5, "
+             "started: true, since_ms: 6, last_ms: 7, delay_ms: 8, returned: 3, reason: \"why\"");
+    converts(&(struct store_row){STORE_ATTEMPT, mesh_str(""), mesh_str(""), 0}, "kind: \"uses_attempt_keys\"");
+    assert_int_equal(letter_encode_dead(&dead, &value), MESH_OK);
+    converts(&(struct store_row){STORE_DEAD_LETTER, mesh_str("rtick"), mesh_buf_bytes(&value), 4},
+             "kind: \"dead_letter\", name: \"rtick\", message: 5, attempt_key: \"0123456789abcdef\", every_ms: 1, "
+             "attempts: 2, died_ms: 3, reason: \"why\", retry_ms: 4");
+    assert_int_equal(awake_mark_write((struct awake_mark){1, 2}, &value), MESH_OK);
+    converts(&(struct store_row){STORE_AWAKE, mesh_str(""), mesh_buf_bytes(&value), 0},
+             "kind: \"awake\", restarts: 1, restarted_ms: 2");
+    mesh_buf_fini(&value);
+}
+
+static void a_key_may_lack_its_reply(void **state)
+{
+    (void)state;
+    converts(&(struct store_row){STORE_KEY, mesh_str("k"), mesh_str("12345678a\5"), 9},
+             "kind: \"key\", key: \"k\", expires_ms: 9, payload_hash: \"12345678\", reply: 5");
+    converts(&(struct store_row){STORE_KEY, mesh_str("k"), mesh_str("12345678"), 9},
+             "kind: \"key\", key: \"k\", expires_ms: 9, payload_hash: \"12345678\"");
+}
+
+static void rows_of_an_unknown_part_or_form_are_raw(void **state)
+{
+    (void)state;
+    converts(&(struct store_row){99, mesh_str("n"), mesh_str("v"), 3},
+             "kind: \"row\", part: 99, name: \"n\", value: \"v\", due_ms: 3");
+    converts(&(struct store_row){STORE_REMINDER, mesh_str("n"), mesh_str("h\3a\1a\2a\3"), 3},
+             "kind: \"row\", part: 3, name: \"n\", value: \"h\\x03a\\x01a\\x02a\\x03\", due_ms: 3");
+    static const char alphabet[] = {'h', 2, 'a', 0, 1, 'm', 'j'};
+    uint64_t seed = 1;
+    for (int i = 0; i < 5000; i++) {
+        char bytes[24];
+        for (size_t n = 0; n < sizeof bytes; n++)
+            bytes[n] = alphabet[random_below(&seed, sizeof alphabet)];
+        const uint8_t part = (uint8_t)(1 + random_below(&seed, 10));
+        const uint64_t due_ms = part == STORE_MARK ? 0 : random_below(&seed, 2) + (part == STORE_KEY);
+        converts(
+            &(struct store_row){part, {bytes, random_below(&seed, 10)}, {bytes + 10, random_below(&seed, 14)}, due_ms},
+            NULL);
+    }
+}
+
+static void invalid_records_are_explained(void **state)
+{
+    (void)state;
+    static const char *const cases[][2] = {
+        {"[]", "expected a record"},
+        {"%{" OF "}", "\"kind\" is missing"},
+        {"%{kind: \"sate\"}", "unknown kind \"sate\": expected one of stateless, state,"},
+        {"%{kind: \"state\", " OF "}", "\"state\" is missing"},
+        {"%{kind: \"state\", state: 1, sate: 2, " OF "}",
+         "unknown member \"sate\": the kind \"state\" has capability,"},
+        {"%{kind: \"stateless\", capability: \"c\", module: \"M\", id: 1}", "\"id\": expected a string"},
+        {"%{kind: \"stateless\", capability: \"c\", module: \"M\", id: \"\"}", "\"id\" is empty"},
+        {"%{kind: \"stateless\", capability: \"\\0mesh\", module: \"M\", id: \"i\"}", "cannot contain a NUL"},
+        {"%{kind: \"stateless\", version: 0, " OF "}", "\"version\": expected a whole number from 1 to"},
+        {"%{kind: \"reminder\", name: \"n\", at_ms: 1.5, " OF "}", "\"at_ms\": expected a whole number"},
+        {"%{kind: \"reminder\", name: \"n\", at_ms: 9223372036854775808, " OF "}", "\"at_ms\": expected a whole"},
+        {"%{kind: \"sent\", number: 1, refused: 0, " OF "}", "\"refused\": expected true or false"},
+        {"%{kind: \"key\", key: \"k\", expires_ms: 1, payload_hash: \"\", " OF "}", "expected 8 bytes, got 0"},
+        {"%{kind: \"row\", part: 128, name: \"\", value: \"\", " OF "}", "from 0 to 127"},
+        {"%{kind: \"row\", part: 0, name: \"\", value: \"\", " OF "}", "is a state"},
+        {"%{kind: \"row\", part: 2, name: \"\", value: \"\", due_ms: 1, " OF "}", "is a mark"},
+        {"%{kind: \"row\", part: 4, name: \"k\", value: \"\", " OF "}", "is a key"},
+    };
+    struct records_space space;
+    struct records_row row;
+    mesh_reason why;
+    mesh_buf record;
+    records_space_init(&space);
+    mesh_buf_init(&record);
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        assert_int_equal(mesh_parse(cases[i][0], strlen(cases[i][0]), &record, NULL), MESH_OK);
+        assert_int_equal(records_decode(mesh_buf_term(&record), &space, &row, &why), MESH_EBADTERM);
+        if (strstr(why.text, cases[i][1]) == NULL)
+            fail_msg("%s: %s", cases[i][0], why.text);
+    }
+    mesh_buf_fini(&record);
+    records_space_fini(&space);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(states_are_terms_or_bytes),
+        cmocka_unit_test(posts_and_marks_have_named_members),
+        cmocka_unit_test(letters_and_awake_marks_have_named_members),
+        cmocka_unit_test(a_key_may_lack_its_reply),
+        cmocka_unit_test(rows_of_an_unknown_part_or_form_are_raw),
+        cmocka_unit_test(invalid_records_are_explained),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
