@@ -183,6 +183,30 @@ static void the_lock_timeout_of_the_role_does_not_end_a_start(void **state)
     start_together("100ms");
 }
 
+static void a_direct_connection_has_its_own_isolation_level_and_may_be_idle(void **state)
+{
+    (void)state;
+    store_close(open_store(), LONG_MS);
+    server_ask("ALTER ROLE app SET default_transaction_isolation='serializable';"
+               "ALTER ROLE app SET idle_session_timeout='1h'; ALTER TABLE mesh_states ADD COLUMN settings text"
+               " DEFAULT current_setting('transaction_isolation') || ', ' || current_setting('idle_session_timeout')");
+    assert_works(0);
+    assert_string_equal(server_ask("SELECT settings FROM mesh_states"), "read committed, 0");
+}
+
+/* Behind a pooler the role's level applies, and a serializable read can be the victim of two writers. */
+static void a_read_is_repeated_after_a_serialization_failure(void **state)
+{
+    (void)state;
+    assert_works(0);
+    server_ask("CREATE SEQUENCE reads; GRANT ALL ON reads TO app;"
+               "CREATE FUNCTION conflict() RETURNS bool LANGUAGE plpgsql AS $$ BEGIN"
+               " IF nextval('reads')=1 THEN RAISE serialization_failure; END IF; RETURN true; END $$;"
+               "CREATE POLICY conflict ON mesh_states USING (conflict());"
+               "ALTER TABLE mesh_states ENABLE ROW LEVEL SECURITY, FORCE ROW LEVEL SECURITY");
+    assert_works(1);
+}
+
 /* ---- Schemas ---- */
 
 static void tables_are_upgraded_where_they_are(void **state)
@@ -347,6 +371,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup(a_publication_may_include_all_tables, reset),
         cmocka_unit_test_setup(nodes_start_together_at_any_isolation_level, reset),
+        cmocka_unit_test_setup(a_direct_connection_has_its_own_isolation_level_and_may_be_idle, reset),
+        cmocka_unit_test_setup(a_read_is_repeated_after_a_serialization_failure, reset),
         cmocka_unit_test_setup(tables_are_upgraded_where_they_are, reset),
         cmocka_unit_test_setup(tables_and_functions_may_be_in_different_schemas, reset),
         cmocka_unit_test_setup(a_database_may_have_two_stores, reset),
