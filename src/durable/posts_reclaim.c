@@ -15,7 +15,7 @@
 #include "store/engine.h"
 #include "store/scan.h"
 
-/* With fewer rows than a load delivers, the edit that deletes the last ones of a process knows that it is empty. */
+/* An edit deletes an emptied process only if its load was complete, so a page has fewer rows than a load. */
 enum { RECLAIM_PAGE_ROWS = STORE_MARKS_LOADED / 2, RECLAIM_TIMEOUT_MS = 60000 };
 
 struct reclaim {
