@@ -12,6 +12,7 @@
 #include "durable/durable.h"
 #include "runtime/runtime.h"
 #include "runtime/stats.h"
+#include "state/state.h"
 #include "store/store.h"
 
 /* The sampled values. Each name is also its key in the reply. */
@@ -74,7 +75,7 @@ static uint64_t stats_history_read_unsaved(const struct runtime *rt)
     struct store_health health = {.waiting = 0};
     if (rt->durable->store != NULL)
         store_read_health(rt->durable->store, &health);
-    return health.waiting;
+    return health.waiting + atomic_load_explicit(&rt->state->unsaved.count, memory_order_relaxed);
 }
 
 /* Turns the cumulative histogram *times into the difference from *last, and updates *last. */
