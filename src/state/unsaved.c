@@ -199,6 +199,7 @@ static int unsaved_run_writer(mesh_node *node, void *arg)
     while (!list_is_empty(&u->queue)) {
         struct unsaved_entry *e = container_of(u->queue.next, struct unsaved_entry, queued);
         list_unlink(&e->queued);
+        assert(u->queue.next != &e->queued && !e->moved);
         if (unsaved_write_entry(rt, e) != MESH_OK)
             break;
         if (list_is_empty(&u->queue) || u->writers >= UNSAVED_WRITERS || u->writers > rt->options.max_suspended / 4)
