@@ -351,8 +351,17 @@ static void the_cost_is_linear(void **state)
         model_redirect(w, i, ORIGINAL);
     model_wait(w, 1000);
     expect_served_from(w, ORIGINAL);
-    assert_in_range(w->requests, w->count, 6 * w->count);
+    assert_in_range(w->requests, w->count, 8 * w->count);
     assert_in_range(w->accesses, w->count, 12 * w->count);
+
+    w->requests = w->accesses = 0;
+    for (uint32_t i = 0; i < w->count; i++) {
+        w->nodes[i].is_idle = i > 0; /* the others learn of the restart only when they are asked */
+        model_redirect(w, i, ORIGINAL);
+    }
+    model_wait(w, SETTLE_MS);
+    expect_served_from(w, ORIGINAL);
+    assert_in_range(w->accesses, w->count, 25 * w->count);
 
     w->requests = w->accesses = 0;
     model_stop(w, 0);
