@@ -125,6 +125,8 @@ static bool export_reader_parse(struct export_reader *r, mesh_bytes json, bool i
         return export_reader_fail(r, "expected JSON Lines, with one whole object on each line, as from jq -c");
     if (convert_read_exact(json, &r->term, &why) == MESH_OK)
         return true;
+    if (memmem(text, json.len, "}\r{", 3) != NULL)
+        return export_reader_fail(r, "the lines end with a carriage return alone: convert them with tr '\\r' '\\n'");
     const bool has_column = strncmp(why.text, position, strlen(position)) == 0;
     return text_fail(&r->why, "line %" PRIu64 "%s %s%s", r->line, has_column ? "," : ":",
                      why.text + (has_column ? strlen(position) : 0),
@@ -152,7 +154,7 @@ static bool export_reader_on_header(struct export_reader *r, mesh_term header)
                          r->line, version, MESH_RECORD_VERSION);
     if (!ours || version == 0 || !export_reader_has_size(header, 3))
         return export_reader_fail(r, "expected a header with only \"kind\", \"format\":\"" EXPORT_FILE_FORMAT
-                                     "\" and \"version\"");
+                                     "\" and a whole number as \"version\"");
     if (r->in_frame && !r->edited)
         return export_reader_fail(r, "the export before this header is cut short" EXPORT_FILE_IF_EDITED);
     r->in_frame = true;

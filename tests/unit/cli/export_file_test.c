@@ -86,6 +86,7 @@ static void other_input_is_refused_with_its_cause(void **state)
     refuses(HEADER "\n{\"a\":{\"$base64\":\"*\"}}\n", false, "line 2: $base64: expected base64");
     refuses("{\n  \"kind\": \"state\"\n}\n", true, "line 1: expected JSON Lines");
     refuses("[" RECORD "]\n", true, "line 1: expected JSON Lines");
+    refuses(HEADER "\r" RECORD "\r", false, "line 1: the lines end with a carriage return");
     refuses("\x1f\x8b\x08", true, "it is compressed with gzip");
     refuses("\xff\xfe{", true, "it is in UTF-16");
     refuses("SQLite format 3", false, "it is a store or a backup");
