@@ -9,6 +9,7 @@
 #include "base/clock.h"
 #include "node/quarantine_rows.h"
 #include "placement/phash2.h"
+#include "rounds.h"
 #include "store/scan.h"
 #include "transfer/import.h"
 #include "unit/store/folder.h"
@@ -285,7 +286,7 @@ static void an_interrupted_import_serves_no_half_process_and_resumes(void **stat
     struct store_version version;
     int unfinished = 0;
     import_batch_rows = 4;
-    for (int at = 2; at <= 11; at += 3) {
+    for (int at = 2; at <= 11; at += rounds_of(6, 3)) {
         const mesh_existing existing = at == 2 ? MESH_EXISTING_REFUSE : MESH_EXISTING_OVERWRITE;
         add_three_processes(100 * at, at);
         input.fail_at = at == 2 ? 9 : (uint64_t)at;
@@ -300,7 +301,7 @@ static void an_interrupted_import_serves_no_half_process_and_resumes(void **stat
         assert_int_equal(import(existing), MESH_OK);
         assert_store_has_input();
     }
-    assert_int_equal(unfinished, 3);
+    assert_int_equal(unfinished, rounds_of(2, 3));
     assert_int_equal(import(MESH_EXISTING_REFUSE), MESH_OK);
     assert_int_equal(result.unchanged, 3);
     add_three_processes(1, 50);
