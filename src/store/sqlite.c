@@ -7,8 +7,11 @@
 #include <limits.h>
 #include <pthread.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
+#include "base/alloc.h"
 #include "base/load.h"
 #include "store/directory.h"
 #include "store/engine.h"
@@ -194,21 +197,6 @@ bool sqlite_uses_wal(sqlite3 *db)
     return !sqlite_read_head(sqlite_main_file(db), head) || sqlite_head_uses_wal(head);
 }
 
-/* Creates the -wal file durably before the header refers to it, because an open store without one is rejected. */
-static int sqlite_enter_wal_mode(sqlite3 *db, const char *path, mesh_reason *why)
-{
-    if (sqlite_uses_wal(db))
-        return MESH_OK;
-    char name[PATH_MAX + 32];
-    snprintf(name, sizeof name, "%s-wal", path);
-    int error = directory_create_file(name, NULL, why); /* SQLite gives an empty one the database's permissions */
-    if (error == MESH_OK)
-        error = directory_sync(name, why);
-    if (error)
-        return error;
-    return sqlite_run(db, "PRAGMA journal_mode=WAL") == SQLITE_OK ? MESH_OK : sqlite_explain(db, path, why);
-}
-
 /* Rewrites every byte of a file. After a failed sync, Linux marks the cached pages clean, and later syncs skip them,
  * even in another program. Returns an SQLite code. */
 static int sqlite_rewrite(sqlite3_file *file)
@@ -223,6 +211,46 @@ static int sqlite_rewrite(sqlite3_file *file)
             rc = file->pMethods->xWrite(file, bytes, len, at);
     }
     return rc;
+}
+
+/* With an exclusive lock, SQLite commits by zeroing the header of the -journal file, and reuses that file. If a killed
+ * program has not synced those zeros, a power cut could leave the old header in front of new pages. */
+static int sqlite_sync_rollback_file(const char *path, mesh_reason *why)
+{
+    char name[PATH_MAX + 32] = "";
+    snprintf(name, sizeof name, "%s-journal", path);
+    if (access(name, F_OK) != 0)
+        return MESH_OK;
+    sqlite3_vfs *plain = sql.vfs_find(NULL);
+    sqlite3_file *file = must_calloc(1, (size_t)plain->szOsFile);
+    errno = 0;
+    int rc = plain->xOpen(plain, name, file, SQLITE_OPEN_MAIN_JOURNAL | SQLITE_OPEN_READWRITE, &(int){0});
+    if (rc == SQLITE_OK)
+        rc = sqlite_rewrite(file);
+    if (rc == SQLITE_OK)
+        rc = file->pMethods->xSync(file, SQLITE_SYNC_NORMAL);
+    const int error = rc == SQLITE_OK ? MESH_OK : sqlite_describe(name, rc, errno, sql.errstr(rc), why);
+    if (file->pMethods != NULL)
+        file->pMethods->xClose(file);
+    free(file);
+    return error;
+}
+
+/* Creates the -wal file durably before the header refers to it, because an open store without one is rejected. */
+static int sqlite_enter_wal_mode(sqlite3 *db, const char *path, mesh_reason *why)
+{
+    if (sqlite_uses_wal(db))
+        return MESH_OK;
+    char name[PATH_MAX + 32];
+    snprintf(name, sizeof name, "%s-wal", path);
+    int error = directory_create_file(name, NULL, why); /* SQLite gives an empty one the database's permissions */
+    if (error == MESH_OK)
+        error = directory_sync(name, why);
+    if (error == MESH_OK)
+        error = sqlite_sync_rollback_file(path, why);
+    if (error)
+        return error;
+    return sqlite_run(db, "PRAGMA journal_mode=WAL") == SQLITE_OK ? MESH_OK : sqlite_explain(db, path, why);
 }
 
 /* Only the -wal file needs rewriting: it keeps the database's pages until a checkpoint is synced. The caller holds the

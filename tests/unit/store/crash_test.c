@@ -116,6 +116,24 @@ static void creation_survives_crashes(void **state)
     crash_at_each_step(run(0, 1));
 }
 
+/* The journal's tables are committed by zeroing the header of its -journal file, which the next start reuses. */
+static void an_unsynced_end_of_the_creation_survives_a_power_cut(void **state)
+{
+    enum { ZEROED_BYTES = 28, REUSE_STEPS = 16 };
+    (void)state;
+    struct history h = run(0, 0);
+    size_t step = h.count;
+    while (h.steps[step - 1].kind != HISTORY_WRITE || h.steps[step - 1].len != ZEROED_BYTES)
+        step--;
+    restart(&h, step, HISTORY_KILL);
+    struct history next = run_after(&h, step, 0);
+    for (size_t second = step; second < step + REUSE_STEPS; second++)
+        for (int i = 0; i < rounds_of(20, 200) && next.steps[second].kind == HISTORY_SYNC; i++)
+            crash_once(&next, second, draw() + 1);
+    history_fini(&next);
+    history_fini(&h);
+}
+
 static void merges_survive_crashes(void **state)
 {
     (void)state;
@@ -442,6 +460,7 @@ int main(void)
     disk_install();
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(creation_survives_crashes, set_up, folder_remove),
+        cmocka_unit_test_setup_teardown(an_unsynced_end_of_the_creation_survives_a_power_cut, set_up, folder_remove),
         cmocka_unit_test_setup_teardown(merges_survive_crashes, set_up, folder_remove),
         cmocka_unit_test_setup_teardown(migration_survives_crashes, set_up, folder_remove),
         cmocka_unit_test_setup_teardown(a_kill_within_a_large_commit_is_no_damage, set_up, folder_remove),
