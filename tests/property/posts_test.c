@@ -163,10 +163,33 @@ static void close_one(void)
     mesh_result_release(&result);
 }
 
+static void count_by_part(void *context, const struct store_row *row)
+{
+    int *counts = context;
+    if (row->part == STORE_POST || (row->part == STORE_MARK && row->name.len > 0))
+        counts[row->part]++;
+}
+
+/* Counts the marks of senders that have a post, which they may send again. */
+static int count_needed_marks(struct store *store)
+{
+    int counts[IDS][STORE_MARK + 1] = {{0}}, needed = 0;
+    for (int place = 0; place < IDS; place++) {
+        const char id = (char)('a' + place);
+        const struct store_id of = {mesh_str("bank"), mesh_str("Account"), {&id, 1}};
+        assert_int_equal(store_load(store, &of, &(struct store_version){0}, count_by_part, counts[place]), MESH_OK);
+    }
+    for (int place = 0; place < IDS; place++)
+        needed += counts[place][STORE_POST] > 0 ? counts[(place + 1) % IDS][STORE_MARK] : 0;
+    return needed;
+}
+
 static void reclaim(struct store *store)
 {
+    const int needed = count_needed_marks(store);
     struct posts_reclaim_request r = {mesh_str("bank"), mesh_str("Account"), testbed_random(3) > 0, .deletes = true};
     assert_int_equal(posts_reclaim(store, &r, &(mesh_reason){""}), MESH_OK);
+    assert_int_equal(count_needed_marks(store), needed);
     reclaimed_marks += r.marks;
     reclaimed_numbers += r.with_numbers ? r.numbers : 0;
     const uint64_t numbers_left = r.with_numbers ? 0 : r.numbers;
@@ -190,7 +213,10 @@ static void close_and_reclaim(void)
         (void)mesh_callf(testbed_random_node(&testbed)->node, &r, &result, ":close");
         mesh_result_release(&result);
     }
-    mesh_test_advance(testbed_random(20));
+    const uint32_t lost = testbed_random(2) == 0 ? 12 : 0; /* posts then stay unacknowledged */
+    for (int i = 0; i < testbed.started; i++)
+        testbed.members[i].fake.lose = lost;
+    mesh_test_advance(testbed_random(3000));
     testbed_restart_all(&testbed, reclaim);
 }
 

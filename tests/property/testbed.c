@@ -142,11 +142,12 @@ void testbed_restart_all(struct testbed *b, void (*meanwhile)(struct store *stor
 {
     if (b->started + LIVING > TESTBED_NODES_MAX)
         return;
-    for (struct testbed_node *one = b->members; one < b->members + b->started; one++)
+    for (struct testbed_node *one = b->members; one < b->members + b->started; one++) {
         one->fake.dead = true;
+        one->fake.lose = one->fake.late = 0;
+    }
     for (struct testbed_node *one = b->members; one < b->members + b->started; one++) {
         mesh_node *node = one->node;
-        one->fake.late = 0;
         one->node = NULL;
         if (node != NULL)
             mesh_test_crash(node);
