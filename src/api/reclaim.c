@@ -53,8 +53,9 @@ int mesh_store_reclaim(const char *where, mesh_reclaim *reclaim, mesh_reason *wh
     if (rc != MESH_OK)
         return rc;
     struct posts_reclaim_request request = {mesh_str(reclaim->capability), mesh_str(reclaim->module),
-                                            .with_numbers = reclaim->ids_are_retired, .deletes = reclaim->deletes};
-    if (reclaim->deletes)
+                                            .with_numbers = reclaim->ids_are_retired, .deletes = reclaim->deletes,
+                                            .require_no_nodes = api_reclaim_require_no_nodes};
+    if (reclaim->deletes) /* refuses before the long scan */
         rc = api_reclaim_require_no_nodes(store, why);
     if (rc == MESH_OK)
         rc = posts_reclaim(store, &request, why);

@@ -21,8 +21,11 @@ enum { RECLAIM_PAGE_ROWS = STORE_MARKS_LOADED / 2, RECLAIM_TIMEOUT_MS = 60000 };
 struct reclaim {
     struct store *store;
     struct posts_reclaim_request *request;
-    struct store_page doomed; /* rows to delete; those of one process are adjacent */
-    bool is_finished;         /* second pass: the current process has neither a state nor a post */
+    mesh_reason *why;
+    struct store_page doomed;                         /* rows to delete; those of one process are adjacent */
+    struct store_version versions[RECLAIM_PAGE_ROWS]; /* of the process of each doomed row */
+    struct store_version version; /* of the current process: as scanned, or as this run has saved it */
+    bool is_finished;             /* second pass: the current process has neither a state nor a post */
 };
 
 static void reclaim_begin_page(struct reclaim *r)
@@ -32,18 +35,34 @@ static void reclaim_begin_page(struct reclaim *r)
 }
 
 /* Deletes the collected rows, with one edit for each process. */
-static int reclaim_flush(struct reclaim *r)
+static int reclaim_save(struct reclaim *r)
 {
-    struct stored_edit *edits = must_calloc(RECLAIM_PAGE_ROWS, sizeof *edits);
+    struct stored_edit *edits = must_calloc(r->doomed.count, sizeof *edits);
     size_t count = 0;
-    for (const struct store_entry *e = r->doomed.entries; e < r->doomed.entries + r->doomed.count; e++) {
+    for (size_t i = 0; i < r->doomed.count; i++) {
+        const struct store_entry *e = &r->doomed.entries[i];
         if (count == 0 || !store_id_matches(&e->of, &edits[count - 1].of))
-            edits[count++] = (struct stored_edit){.of = e->of, .keeps_state = true, .deleted = e};
+            edits[count++] =
+                (struct stored_edit){.of = e->of, .keeps_state = true, .deleted = e, .version = &r->versions[i]};
         edits[count - 1].deleted_count++;
     }
     const uint64_t until_ns = clock_now_ns() + RECLAIM_TIMEOUT_MS * UINT64_C(1000000);
-    const int rc = r->doomed.failed ? MESH_ENOMEM : stored_edits_run(r->store, edits, count, until_ns);
+    const int rc = stored_edits_run(r->store, edits, count, until_ns);
+    r->version = *edits[count - 1].version; /* the rows of the last process may continue on the next page */
     free(edits);
+    if (rc == MESH_ESTUCK)
+        store_explain(r->why, "%s: a process has changed meanwhile, so nodes may be running: stop them all first",
+                      store_name(r->store));
+    return rc;
+}
+
+static int reclaim_flush(struct reclaim *r)
+{
+    int rc = r->doomed.failed ? MESH_ENOMEM : MESH_OK;
+    if (rc == MESH_OK && r->doomed.count > 0 && r->request->require_no_nodes != NULL)
+        rc = r->request->require_no_nodes(r->store, r->why);
+    if (rc == MESH_OK && r->doomed.count > 0)
+        rc = reclaim_save(r);
     store_page_fini(&r->doomed);
     reclaim_begin_page(r);
     return rc;
@@ -53,6 +72,7 @@ static int reclaim_delete(struct reclaim *r, const struct store_id *of, enum sto
 {
     if (!r->request->deletes)
         return MESH_OK;
+    r->versions[r->doomed.count] = r->version;
     store_page_add(&r->doomed, &(struct store_entry){*of, {.part = (uint8_t)part, .name = name}});
     return store_page_is_full(&r->doomed) ? reclaim_flush(r) : MESH_OK;
 }
@@ -87,6 +107,8 @@ static int reclaim_on_receiver_row(void *context, const struct store_scanned *fo
     struct reclaim *r = context;
     const struct store_row *row = &found->row;
     mesh_bytes sender = row->name;
+    if (store_is_state(row))
+        r->version = found->version;
     if (row->part == STORE_ATTEMPT && sender.len > 0 && *(const char *)sender.data == LETTER_INCOMING)
         sender = (mesh_bytes){(const char *)sender.data + 1, sender.len - 1};
     else if (row->part != STORE_MARK)
@@ -107,6 +129,8 @@ static int reclaim_on_own_row(void *context, const struct store_scanned *found)
 {
     struct reclaim *r = context;
     const struct store_row *row = &found->row;
+    if (store_is_state(row))
+        r->version = found->version;
     if (row->part == STORE_STATE || row->part == STORE_POST)
         r->is_finished = store_is_state(row) && row->value.data == NULL;
     const bool is_number = row->part == STORE_MARK && row->name.len == 0;
@@ -116,21 +140,21 @@ static int reclaim_on_own_row(void *context, const struct store_scanned *found)
     return r->request->with_numbers ? reclaim_delete(r, &found->of, row->part, mesh_str("")) : MESH_OK;
 }
 
-static int reclaim_run_pass(struct reclaim *r, const struct store_id *like, store_scan_fn visit, mesh_reason *why)
+static int reclaim_run_pass(struct reclaim *r, const struct store_id *like, store_scan_fn visit)
 {
-    const int rc = store_scan(r->store, &(struct store_scan_query){.like = *like}, visit, r, why);
+    const int rc = store_scan(r->store, &(struct store_scan_query){.like = *like}, visit, r, r->why);
     return rc == MESH_OK ? reclaim_flush(r) : rc;
 }
 
 int posts_reclaim(struct store *store, struct posts_reclaim_request *request, mesh_reason *why)
 {
     const struct store_id anyone = {.id.data = NULL}, senders = {request->capability, request->module, {NULL, 0}};
-    struct reclaim r = {.store = store, .request = request};
+    struct reclaim r = {.store = store, .request = request, .why = why};
     request->marks = request->numbers = 0;
     reclaim_begin_page(&r);
-    int rc = reclaim_run_pass(&r, &anyone, reclaim_on_receiver_row, why);
+    int rc = reclaim_run_pass(&r, &anyone, reclaim_on_receiver_row);
     if (rc == MESH_OK)
-        rc = reclaim_run_pass(&r, &senders, reclaim_on_own_row, why);
+        rc = reclaim_run_pass(&r, &senders, reclaim_on_own_row);
     store_page_fini(&r.doomed);
     return rc;
 }

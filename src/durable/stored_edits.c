@@ -105,6 +105,8 @@ static int stored_prepare(struct store *store, struct stored_edit *edit, struct 
     struct stored_load load = {.rows = s->rows = rows_create(random)};
     int rc = store_load(store, &edit->of, &save->expected, stored_on_row, &load);
     rc = rc == MESH_OK ? load.rc : rc;
+    if (rc == MESH_OK && edit->version != NULL && !store_version_same(save->expected, *edit->version))
+        return MESH_ESTUCK;
     rc = rc == MESH_OK ? stored_apply(edit, s->rows) : rc;
     edit->had_state = load.has_state;
     const bool deletes_state = load.has_state && stored_forgets(edit);
@@ -156,6 +158,8 @@ static int stored_run_round(struct store *store, struct stored_edit *edits, bool
     for (size_t i = 0; i < count && (rc == MESH_OK || rc == MESH_ENOTSAVED); i++) {
         done[i] = b->saves[i].outcome == MESH_OK;
         rc = done[i] ? rc : b->saves[i].outcome;
+        if (done[i] && edits[i].version != NULL && b->saves[i].save.done != NULL)
+            *edits[i].version = b->saves[i].save.version;
     }
     stored_release(b);
     return rc;

@@ -22,12 +22,15 @@ struct stored_edit {
     bool keeps_state;
     const struct store_entry *deleted; /* rows to delete as well, by part and name */
     size_t deleted_count;
+    /* NULL, or the version that the process must have. It receives the version after the edit. */
+    struct store_version *version;
     bool had_state; /* set by stored_edits_run */
 };
 
 /* Applies edits of different processes, many in one commit. Blocks. After an error, some may be applied:
  * MESH_ENOTSAVED (a process kept changing until until_ns), MESH_ETIMEOUT and MESH_ELOST (a save may still be
- * committed), MESH_ESYSTEM (a read error, which has been logged), MESH_ENOMEM. */
+ * committed), MESH_ESTUCK (a process lacks the required version), MESH_ESYSTEM (a read error, which has been logged),
+ * MESH_ENOMEM. */
 int stored_edits_run(struct store *store, struct stored_edit *edits, size_t count, uint64_t until_ns);
 
 #endif
