@@ -31,13 +31,12 @@ static bool postgres_is_true(const PGresult *result, int row, int column)
 
 enum postgres_condition { POSTGRES_ABSENT, POSTGRES_OUTDATED, POSTGRES_CURRENT };
 
-/* Reads only the catalogs, so it works with any rights and on servers that are too old. */
+/* Reads no table, so it works on servers that are too old, and with any rights: some databases hide pg_proc. */
 static const char postgres_objects[] = POSTGRES_PATIENT
     "SELECT current_setting('server_version_num'), current_setting('server_version'),"
     " to_regclass('mesh_store') IS NOT NULL,"
     " (SELECT count(to_regclass(t)) FROM unnest('{mesh_states,mesh_rows,mesh_writers,mesh_refused}'::text[]) t)=4 AND"
-    " (SELECT count(DISTINCT proname) FROM pg_proc"
-    "  WHERE proname IN ('mesh_commit', 'mesh_commit_rows') AND pg_function_is_visible(oid))=2";
+    " to_regproc('mesh_commit') IS NOT NULL AND to_regproc('mesh_commit_rows') IS NOT NULL";
 
 /* Reads the row of mesh_store, and sets p->id. complete: all tables and functions exist. */
 static int postgres_read_format(struct postgres *p, bool complete, enum postgres_condition *condition, mesh_reason *why)
@@ -109,7 +108,7 @@ static int postgres_create(struct postgres *p, enum postgres_condition before, m
 static const char postgres_other_stores[] = POSTGRES_PATIENT
     "SELECT (SELECT relnamespace::regnamespace FROM pg_class WHERE oid='mesh_states'::regclass), n.oid::regnamespace,"
     " nspname=ANY(current_schemas(false)),"
-    " EXISTS(SELECT FROM pg_proc WHERE proname='mesh_commit' AND pronamespace=n.oid)"
+    " to_regproc(quote_ident(nspname) || '.mesh_commit') IS NOT NULL"
     " FROM pg_namespace n WHERE has_schema_privilege(n.oid, 'USAGE') AND n.oid IN (SELECT relnamespace FROM pg_class"
     "  WHERE relname IN ('mesh_store', 'mesh_states') AND CASE WHEN relkind IN ('r', 'p') THEN"
     "   has_table_privilege(oid, 'SELECT') AND NOT pg_table_is_visible(oid) END GROUP BY 1 HAVING count(*)=2)"

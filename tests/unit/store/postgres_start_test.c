@@ -35,7 +35,7 @@ static int reset(void **state)
     (void)state;
     server_ask("SET client_min_messages=error; DROP PUBLICATION IF EXISTS everything; DROP OWNED BY app CASCADE;"
                "ALTER ROLE app RESET ALL; DROP SCHEMA public CASCADE; CREATE SCHEMA public;"
-               "GRANT ALL ON SCHEMA public TO app");
+               "GRANT ALL ON SCHEMA public TO app; GRANT SELECT ON pg_proc TO PUBLIC");
     return 0;
 }
 
@@ -282,6 +282,14 @@ static void a_role_without_create_is_told_what_it_needs(void **state)
     assert_works(0);
 }
 
+static void the_sources_of_functions_may_be_hidden(void **state)
+{
+    (void)state;
+    server_ask("REVOKE SELECT ON pg_proc FROM PUBLIC");
+    assert_works(0);
+    assert_works(1);
+}
+
 static void a_ready_store_needs_no_ddl(void **state)
 {
     (void)state;
@@ -379,6 +387,7 @@ int main(void)
         cmocka_unit_test_setup(empty_tables_that_hide_a_store_are_refused, reset),
         cmocka_unit_test_setup(a_missing_table_is_created_unless_it_had_data, reset),
         cmocka_unit_test_setup(a_role_without_create_is_told_what_it_needs, reset),
+        cmocka_unit_test_setup(the_sources_of_functions_may_be_hidden, reset),
         cmocka_unit_test_setup(a_ready_store_needs_no_ddl, reset),
         cmocka_unit_test_setup(a_missing_index_is_built_or_reported, reset),
         cmocka_unit_test_setup(an_idle_node_reads_no_keys, reset),
