@@ -148,8 +148,7 @@ static bool file_visit_due(void *context, const struct store_due *due, const str
     struct file_list *list = context;
     if (list_top_ends_before(&list->top, due))
         return false;
-    if (!store_query_has_part(list->due, row->part) || !store_has_shard(list->due->shards, shard) ||
-        !list_top_accepts(&list->top, due))
+    if (!store_has_shard(list->due->shards, shard) || !list_top_accepts(&list->top, due))
         return true;
     if (!file_is_overridden(list->file, &list->pinned, &due->of, row))
         list_top_add(&list->top, due);
@@ -170,7 +169,7 @@ int file_list_due(void *context, const struct store_due_query *query, store_due_
                 list_top_add(&list.top, &one);
         }
     int error = states_list_due(&list.file->states, query->after != NULL ? query->after : &first, query->until_ms,
-                                file_visit_due, &list, why);
+                                query->posts, file_visit_due, &list, why);
     error = file_list_order(&list, error, why);
     for (size_t i = 0; i < list.top.count && error == MESH_OK; i++)
         due(due_context, &list.top.all[i]);

@@ -89,10 +89,11 @@ int states_list_expired(struct states *s, const struct store_id *of, const struc
 /* Replaces *capability with the next one, like states_next_module. */
 int states_next_capability(struct states *s, mesh_bytes *capability, mesh_reason *why);
 
-/* Visits the due rows in order, from `from` (time, then process) up to until_ms, until `row` returns false. */
+/* Visits the due rows in order, from `from` (time, then process) up to until_ms, until `row` returns false.
+ * With only_posts, SQLite skips the other rows in the index, which costs far less than visiting them. */
 typedef bool (*states_due_fn)(void *context, const struct store_due *due, const struct store_row *row, uint16_t shard);
-int states_list_due(struct states *s, const struct store_due *from, uint64_t until_ms, states_due_fn row, void *context,
-                    mesh_reason *why);
+int states_list_due(struct states *s, const struct store_due *from, uint64_t until_ms, bool only_posts,
+                    states_due_fn row, void *context, mesh_reason *why);
 
 /* Visits a module's processes that have a state, starting at from->id, until `id` returns false. */
 typedef bool (*states_id_fn)(void *context, const struct store_id *of);

@@ -254,18 +254,21 @@ int states_find(struct states *s, const struct store_id *of, enum store_part par
 
 /* ---- Lists ---- */
 
-int states_list_due(struct states *s, const struct store_due *from, uint64_t until_ms, states_due_fn row, void *context,
-                    mesh_reason *why)
+int states_list_due(struct states *s, const struct store_due *from, uint64_t until_ms, bool only_posts,
+                    states_due_fn row, void *context, mesh_reason *why)
 {
     struct states_reader *reader = states_get_reader(s);
     sqlite3_stmt *rows = NULL;
-    int rc = sqlite_prepare(
-        reader->db,
-        "SELECT module, id, due, shard, part, name FROM states INDEXED BY states_due WHERE " STATES_DUE_FROM, &rows);
+    int rc = sqlite_prepare(reader->db,
+                            "SELECT module, id, due, shard, part, name FROM states INDEXED BY states_due"
+                            " WHERE (?6 IS NULL OR +part=?6) AND " STATES_DUE_FROM,
+                            &rows);
     if (rc == SQLITE_OK) {
         states_bind_id(rows, &from->of);
         sql.bind_int64(rows, 4, (sqlite3_int64)from->due_ms);
         sql.bind_int64(rows, 5, (sqlite3_int64)(until_ms < INT64_MAX ? until_ms : INT64_MAX));
+        if (only_posts)
+            sql.bind_int64(rows, 6, STORE_POST);
     }
     for (bool more = true; rc == SQLITE_OK && more && (rc = sql.step(rows)) == SQLITE_ROW; rc = SQLITE_OK) {
         const struct store_due due = {{from->of.capability, sqlite_bytes(rows, 0), sqlite_bytes(rows, 1)},
