@@ -39,11 +39,12 @@ struct store_stop {
 };
 
 struct store {
-    const struct store_engine *engine; /* immutable, like the next six fields */
+    const struct store_engine *engine; /* immutable, like the next seven fields */
     void *context;
     uint64_t identity;
     char *name;
     const char *warning;
+    char *created_path; /* the absolute path of a file store that this open created at a relative one, or NULL */
     bool simulated, has_thread;
     struct threads threads; /* runs the store thread */
     struct threads monitor; /* runs store_monitor */

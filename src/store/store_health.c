@@ -59,6 +59,9 @@ void store_attach(struct store *store, struct logger *logger)
     if (store->warning[0] != '\0')
         log_write(logger, MESH_LOG_WARN, "store may lose acknowledged commits",
                   log_bytes("why", mesh_str(store->warning)));
+    if (store->created_path != NULL)
+        log_write(logger, MESH_LOG_WARN, "created a new, empty store; to use an existing one, give its absolute path",
+                  log_bytes("path", mesh_str(store->created_path)));
 }
 
 void store_detach(struct store *store, struct logger *logger)

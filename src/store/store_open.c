@@ -1,6 +1,7 @@
 /* Opening and closing a store, the choice of its engine, and its fixed properties. */
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 
 #include "base/alloc.h"
 #include "base/clock.h"
@@ -158,12 +159,24 @@ int store_open_as(const struct store_engine *engine, const char *where, struct s
     return store_open_with(engine, where, false, result, why);
 }
 
+/* A relative path depends on the working directory, so a new file may mean that the intended store was missed. */
+static int store_open_file(const char *where, bool existing, struct store **store, mesh_reason *why)
+{
+    struct stat file;
+    const bool is_suspect = where[0] != '/' && (stat(where, &file) != 0 || file.st_size == 0);
+    const int error = store_open_with(&file_engine, where, existing, store, why);
+    if (error == MESH_OK && is_suspect)
+        (*store)->created_path = realpath(where, NULL);
+    return error;
+}
+
 static int store_open_named(const char *where, bool existing, struct store **store, mesh_reason *why)
 {
     const enum address_kind kind = address_classify(where, why);
     if (kind == ADDRESS_INVALID)
         return MESH_EINVAL;
-    return store_open_with(kind == ADDRESS_FILE ? &file_engine : &postgres_engine, where, existing, store, why);
+    return kind == ADDRESS_FILE ? store_open_file(where, existing, store, why)
+                                : store_open_with(&postgres_engine, where, existing, store, why);
 }
 
 int store_open(const char *where, struct store **store, mesh_reason *why)
@@ -213,6 +226,7 @@ static void *store_finish_close(void *arg)
     pthread_cond_destroy(&store->idle);
     pthread_cond_destroy(&store->watch);
     free(store->name);
+    free(store->created_path);
     free(store);
     return NULL;
 }

@@ -26,7 +26,7 @@ call() { "$program" call accounts Account alice "$1" --cookie mesh; }
 # A relative path may have missed the real store, so a new one is reported.
 cd "$dir" || exit
 start --store bank.db --http "$http"
-grep -qF "warning: created a new, empty store at $(pwd -P)/bank.db;" "$dir/err" || fail "no warning of a new store"
+grep 'created a new, empty store' "$dir/err" | grep -qF "$(pwd -P)/bank.db" || fail "no warning of a new store"
 [ "$(call '{:deposit, 100}')" = 100 ] || fail "the first deposit"
 [ "$(call '{:deposit, 50}')" = 150 ] || fail "the second deposit"
 

@@ -22,7 +22,7 @@
 #include "shell/eval.h"
 #include "shell/modules.h"
 
-enum { LEVEL_ERROR = 1, SHOWN_BYTES = 4096 };
+enum { SHOWN_BYTES = 4096 };
 
 static void cli_shell_help(FILE *to)
 {
@@ -465,9 +465,10 @@ static int cli_shell_run(const struct resolved *r)
     if (code != EXIT_DONE)
         return command_finish(&command_shell, code);
     mesh_node_options options = start_options(r, store);
+    /* The log must not bury the results, but a store's warnings are about data. */
     if (r->settings.values[SETTING_LOG_LEVEL].origin == FROM_DEFAULT)
-        options.log_level = (mesh_log_level)LEVEL_ERROR; /* keep the log from burying the results */
-    signal(SIGPIPE, SIG_IGN);                            /* stdout may be a closed pipe */
+        options.log_level = store != NULL ? MESH_LOG_WARN : MESH_LOG_ERROR;
+    signal(SIGPIPE, SIG_IGN); /* stdout may be a closed pipe */
     int rc = mesh_node_start(&options, &node);
     if (rc != MESH_OK)
         return start_close_store(store, &command_shell, cli_shell_fail("cannot start the node", mesh_strerror(rc)));

@@ -2,12 +2,10 @@
 #include "cli/commands/start.h"
 
 #include <inttypes.h>
-#include <limits.h>
 #include <spawn.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/stat.h>
 #include <sys/wait.h>
 #include <time.h>
 #include <unistd.h>
@@ -86,30 +84,14 @@ int start_command(struct args *args, const struct command *command, int (*begin)
 
 /* ---- Options ---- */
 
-/* Where a relative path leads depends on the working directory, so a new file may mean that the real one was missed. */
-static void cli_start_warn_new_store(const struct command *command, const char *where)
-{
-    char path[PATH_MAX];
-    if (realpath(where, path) != NULL) /* a database has no file */
-        notice_print(MESH_LOG_WARN, command->name,
-                     "warning: created a new, empty store at %s; if you meant an existing one, give its absolute path",
-                     path);
-}
-
 int start_store(const struct resolved *r, const struct command *command, mesh_store **store)
 {
     const char *where = settings_text(&r->settings, SETTING_STORE);
     mesh_reason reason;
-    struct stat file;
     *store = NULL;
-    if (where == NULL)
-        return EXIT_DONE;
-    const bool is_new = stat(where, &file) != 0 || file.st_size == 0;
-    if (mesh_store_open(where, store, &reason) != MESH_OK)
-        return start_fail(command, "--store", reason.text);
-    if (is_new && where[0] != '/')
-        cli_start_warn_new_store(command, where);
-    return EXIT_DONE;
+    return where == NULL || mesh_store_open(where, store, &reason) == MESH_OK
+               ? EXIT_DONE
+               : start_fail(command, "--store", reason.text);
 }
 
 int start_close_store(mesh_store *store, const struct command *command, int code)

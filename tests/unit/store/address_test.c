@@ -2,13 +2,16 @@
 #include "store/address.h"
 
 #include <dirent.h>
+#include <limits.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include <mesh/admin.h>
 
+#include "base/log.h"
 #include "store/pq.h"
 #include "unit/check.h"
 #include "unit/store/folder.h"
@@ -102,6 +105,38 @@ static void an_existing_file_may_have_any_name(void **state)
     assert_int_equal(rmdir("user=7"), 0);
 }
 
+static void copy_first_field(void *context, const mesh_log_event *event)
+{
+    const mesh_bytes field = event->fields[0].bytes;
+    snprintf(context, PATH_MAX, "%.*s", (int)field.len, (const char *)field.data);
+}
+
+/* Returns the first field of what a node logs when it attaches to the store, or "". */
+static const char *warning_of(const char *where)
+{
+    static char text[PATH_MAX];
+    struct store *store = NULL;
+    struct logger logger;
+    text[0] = '\0';
+    log_init(&logger, MESH_LOG_WARN, copy_first_field, text);
+    assert_int_equal(store_open(where, &store, &(mesh_reason){""}), MESH_OK);
+    store_attach(store, &logger);
+    store_detach(store, &logger);
+    store_close(store, 60000);
+    return text;
+}
+
+static void a_new_store_at_a_relative_path_is_reported(void **state)
+{
+    char path[PATH_MAX];
+    (void)state;
+    const char *warning = warning_of("new.db");
+    assert_non_null(realpath("new.db", path));
+    assert_string_equal(warning, path);
+    assert_string_equal(warning_of("new.db"), "");
+    assert_string_equal(warning_of(folder_path("absolute.db")), "");
+}
+
 /* Returns the address as it is shown, or the error's text. */
 static const char *check(const char *where, int *error)
 {
@@ -172,6 +207,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(other_names_are_files, enter_folder, folder_remove),
         cmocka_unit_test_setup_teardown(a_misspelt_address_creates_no_file, enter_folder, folder_remove),
         cmocka_unit_test_setup_teardown(an_existing_file_may_have_any_name, enter_folder, folder_remove),
+        cmocka_unit_test_setup_teardown(a_new_store_at_a_relative_path_is_reported, enter_folder, folder_remove),
         cmocka_unit_test_setup_teardown(only_secrets_are_hidden, enter_folder, folder_remove),
         cmocka_unit_test_setup_teardown(no_mistake_reveals_a_password, enter_folder, folder_remove),
     };
