@@ -1,4 +1,7 @@
 /* Loading a durable process from the store, and the limit on concurrent loads. Runs on the process's coroutine. */
+#include "durable/load.h"
+
+#include "base/clock.h"
 #include "base/half_quota.h"
 #include "base/limits.h"
 #include "durable/delivery.h"
@@ -11,6 +14,8 @@
 #include "runtime/task.h"
 #include "runtime/worker.h"
 
+uint32_t durable_load_stall_ms = 250;
+
 /* ---- Load slots ---- */
 
 /* A coroutine that waits for a load slot. Each load can block a thread while the store is stalled, so their number is
@@ -19,6 +24,7 @@ struct durable_load_waiter {
     struct durable_load_waiter *next;
     struct runtime *runtime;
     struct task_job *job;
+    uint64_t first_ns; /* when it became the first in the queue */
 };
 
 /* Whether another load may start. The file store has a lower limit: its loads need extra threads only when it stalls,
@@ -32,16 +38,18 @@ static bool durable_has_load_slot(const struct runtime *rt)
     return rt->durable->loads.count < rt->worker_count + max;
 }
 
+/* A burst of first calls also fills the queue, but a working store serves all of them. */
 bool durable_may_start(struct runtime *rt)
 {
     if (half_quota_has_room(&rt->on_durable, rt->options.max_suspended))
         return true;
     spin_lock(&rt->durable->loads.lock);
-    const bool has_slot = durable_has_load_slot(rt);
+    const struct durable_load_waiter *first = rt->durable->loads.first;
+    const bool stalled = first != NULL && clock_now_ns() - first->first_ns >= durable_load_stall_ms * UINT64_C(1000000);
     spin_unlock(&rt->durable->loads.lock);
-    if (!has_slot)
+    if (stalled)
         limit_reached(rt->limits, LIMIT_STORE_LOADS);
-    return has_slot;
+    return !stalled;
 }
 
 static void durable_enqueue_waiter(void *arg, struct task_job *job)
@@ -49,6 +57,7 @@ static void durable_enqueue_waiter(void *arg, struct task_job *job)
     struct durable_load_waiter *waiter = arg;
     struct durable_loads *loads = &waiter->runtime->durable->loads;
     waiter->job = job;
+    waiter->first_ns = clock_now_ns();
     spin_lock(&loads->lock);
     const bool has_slot = durable_has_load_slot(waiter->runtime);
     loads->count += has_slot;
@@ -92,6 +101,8 @@ static void durable_release_load_slot(struct runtime *rt)
         rt->durable->loads.first = next->next;
     else
         rt->durable->loads.count--;
+    if (next != NULL && next->next != NULL)
+        next->next->first_ns = clock_now_ns();
     spin_unlock(&rt->durable->loads.lock);
     if (next != NULL)
         task_end(next->job);

@@ -54,9 +54,8 @@ static int process_may_start(struct runtime *rt, struct worker *w, struct actor 
 {
     if (quarantine_refusal(rt, a->class, (mesh_bytes){actor_id(a), a->id_len}, m) != NULL)
         return MESH_EBACKOFF;
-    const struct state_ops *kind = a->class->state_ops;
-    if ((atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_RESTARTED) == 0) /* a cast would be lost */
-        return kind->may_start == NULL || m->kind != MESSAGE_CALL || kind->may_start(rt) ? MESH_OK : MESH_EBUSY;
+    if ((atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_RESTARTED) == 0)
+        return MESH_OK;
     if (atomic_load_explicit(&rt->stopping, memory_order_relaxed))
         return MESH_ESTOPPING;
     if (a->class->capability->supervised)
@@ -67,8 +66,6 @@ static int process_may_start(struct runtime *rt, struct worker *w, struct actor 
     spin_unlock(&local->lock);
     if (!free_to_start)
         return MESH_EMOVED;
-    if (kind->may_start != NULL && !kind->may_start(rt))
-        return MESH_EBUSY;
     return backoff_refuses(&rt->backoff, class_index_of(a->class), (mesh_bytes){actor_id(a), a->id_len}, w->now_ns)
                ? MESH_EBACKOFF
                : MESH_OK;

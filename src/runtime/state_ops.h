@@ -34,7 +34,7 @@ struct state_ops {
 
     /* ---- Start and end of a process ---- */
 
-    /* Whether there is capacity to restart a process, or to start one for a call. */
+    /* Whether there is capacity to start a process for a call. Only the durable kind has it. */
     bool (*may_start)(struct runtime *rt);
     /* Loads the saved state into the process, or only prepares its deletion if `discard` is set. MESH_ENOPROCESS: there
      * is none. */

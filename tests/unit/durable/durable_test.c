@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "base/wait.h"
+#include "durable/load.h"
 #include "node/node.h"
 #include "runtime/thread_slot.h"
 #include "unit/limits.h"
@@ -302,6 +303,8 @@ static void calls_that_wait_for_a_load_leave_stacks_for_others(void **state)
     mesh_buf message;
     char id[16];
     (void)state;
+    const uint32_t stall_ms = durable_load_stall_ms;
+    durable_load_stall_ms = 0;
     durable_open(&d, true);
     d.node->runtime.options.max_suspended = MOST;
     other.name = "Other";
@@ -321,6 +324,94 @@ static void calls_that_wait_for_a_load_leave_stacks_for_others(void **state)
     gate_await(&o.ok, MOST / 2);
     assert_int_equal(act_number(d.node, "later", act_add, NULL), 1);
     durable_close(&d);
+    durable_load_stall_ms = stall_ms;
+}
+
+/* Blocks the store, and makes first calls until they occupy all load slots and one waits. Returns their number. */
+static int fill_load_slots(struct fixture *d, struct outcomes *o)
+{
+    const int calls = (int)(d->node->runtime.worker_count + d->node->runtime.options.max_threads / 2) + 1;
+    mesh_buf message;
+    char id[16];
+    act_message(&message, act_add, NULL);
+    pthread_mutex_lock(&d->fake.lock);
+    for (int i = 0; i < calls; i++) {
+        snprintf(id, sizeof id, "%d", i);
+        const mesh_request r = act_request(id, &message);
+        assert_int_equal(mesh_call_async(d->node, &r, note_busy, o), MESH_OK);
+    }
+    mesh_buf_fini(&message);
+    return calls;
+}
+
+static void await_load_waiters(struct fixture *d, uint32_t on_durable)
+{
+    const uint64_t until_ns = clock_now_ns() + PATIENCE_MS * UINT64_C(1000000);
+    for (bool queued = false; !queued || d->node->runtime.on_durable < on_durable; wait_ns(100000)) {
+        assert_true(clock_now_ns() < until_ns);
+        spin_lock(&d->node->durable.loads.lock);
+        queued = d->node->durable.loads.first != NULL;
+        spin_unlock(&d->node->durable.loads.lock);
+    }
+}
+
+static int act_call_then_cast(struct scene *s)
+{
+    mesh_buf message;
+    act_message(&message, act_add, NULL);
+    const mesh_request r = act_request("new", &message);
+    int rc = mesh_call_async(s->node, &r, note_busy, s->arg);
+    rc = rc ? rc : mesh_cast(s->node, &r);
+    mesh_buf_fini(&message);
+    return reply_number(s->from, rc);
+}
+
+/* Sends a call and a cast to a new process while half of the stacks wait for the store. Returns the refused calls. */
+static int call_and_cast_at_the_load_limit(uint32_t stall_ms)
+{
+    struct fixture d;
+    struct outcomes o = {GATE_INIT, GATE_INIT};
+    mesh_module other = agent_module(false);
+    mesh_buf message;
+    mesh_result result;
+    const uint32_t usual_ms = durable_load_stall_ms;
+    durable_load_stall_ms = stall_ms;
+    durable_open(&d, true);
+    other.name = "Other";
+    assert_int_equal(mesh_register_module(d.node, &other), MESH_OK);
+    const int calls = fill_load_slots(&d, &o);
+    await_load_waiters(&d, 1);
+    const uint32_t half = d.node->runtime.options.max_suspended / 2;
+    d.node->runtime.on_durable += half;
+    act_message(&message, act_call_then_cast, &o);
+    mesh_request r = act_request("a", &message);
+    r.module = "Other";
+    assert_int_equal(mesh_call(d.node, &r, &result), MESH_OK);
+    assert_int_equal(mesh_match(result.value, "0"), MESH_OK);
+    mesh_result_release(&result);
+    mesh_buf_fini(&message);
+    await_load_waiters(&d, half + 2); /* the new process waits, too */
+    d.node->runtime.on_durable -= half;
+    const int refused = (int)times_reached(d.node, "store_loads");
+    pthread_mutex_unlock(&d.fake.lock);
+    gate_await(&o.busy, refused);
+    gate_await(&o.ok, calls + 1 - refused);
+    assert_int_equal(act_number(d.node, "new", act_add, NULL), 3 - refused);
+    durable_close(&d);
+    durable_load_stall_ms = usual_ms;
+    return refused;
+}
+
+static void a_cast_behind_a_refused_first_call_is_handled(void **state)
+{
+    (void)state;
+    assert_int_equal(call_and_cast_at_the_load_limit(0), 1);
+}
+
+static void first_calls_wait_while_loads_make_progress(void **state)
+{
+    (void)state;
+    assert_int_equal(call_and_cast_at_the_load_limit(UINT32_MAX), 0);
 }
 
 /* What waits for the disk has so much memory at most. Then durable processes take no more calls, and others do. */
@@ -780,6 +871,8 @@ int main(void)
         cmocka_unit_test(stalled_file_loads_block_no_other_process),
         cmocka_unit_test(stalled_database_loads_block_no_other_process),
         cmocka_unit_test(calls_that_wait_for_a_load_leave_stacks_for_others),
+        cmocka_unit_test(a_cast_behind_a_refused_first_call_is_handled),
+        cmocka_unit_test(first_calls_wait_while_loads_make_progress),
         cmocka_unit_test(unsaved_output_is_limited),
         cmocka_unit_test(a_read_only_step_is_not_saved),
         cmocka_unit_test(a_read_checks_its_version_in_a_shared_store),
