@@ -141,11 +141,13 @@ static int capabilities_may_add(struct capabilities *caps, const char *name, con
  * another node has, is left to a later call. Requires the lock. */
 static void capabilities_retire_removed(struct capabilities *caps)
 {
+    const struct mesh_node *node = caps->runtime->owner;
     const uint64_t kept = runtime_classes_listed(caps->runtime) <= CLASSES_MAX / 2 ? CAPABILITIES_REMOVED_KEPT : 0;
     for (struct capability_entry *e, **at = &caps->entries; (e = *at) != NULL;) {
         if (e->ring == NULL && caps->removals - e->removal >= kept &&
             (caps->membership == NULL || !membership_has_capability(caps->membership, e->capability->name)) &&
             runtime_retire_capability(caps->runtime, e->capability)) {
+            quarantine_store_on_retire(node->quarantine_store, e->capability);
             *at = e->next;
             free(e);
         } else {

@@ -28,7 +28,7 @@ struct quarantine_store {
     bool running, stopped;
     uint64_t self;                    /* the node's hash; set at its first hold, because joining a cluster changes it */
     bool redates;                     /* the stored records are dated in the future, and are written again */
-    struct quarantine_holders own;    /* the capabilities of which this node has held shards */
+    struct quarantine_holders own;    /* the capabilities of which this node has held shards; is_deleted: retired */
     struct quarantine_holders others; /* the holders at the node's start that have not linked since */
 };
 
@@ -89,13 +89,14 @@ static bool quarantine_store_is_behind(const struct quarantine_rows *rows, const
     return behind;
 }
 
-/* Whether a list has a holder of a capability. node: NULL for any. */
-static bool quarantine_store_lists(const struct quarantine_holders *list, const char *capability, const uint64_t *node)
+/* Returns a holder of a capability, or NULL. node: NULL for any. */
+static struct quarantine_holder *quarantine_store_find(const struct quarantine_holders *list, const char *capability,
+                                                       const uint64_t *node)
 {
     for (uint32_t i = 0; i < list->count; i++)
         if ((node == NULL || list->at[i].node == *node) && strcmp(list->at[i].capability, capability) == 0)
-            return true;
-    return false;
+            return &list->at[i];
+    return NULL;
 }
 
 /* Lists the holder rows to add and to delete. Those of other capabilities are left to the nodes that serve them. */
@@ -106,18 +107,25 @@ static void quarantine_store_compare_holders(struct quarantine_store *s, const s
     pthread_mutex_lock(&s->lock);
     const bool stopped = s->stopped;
     const uint64_t self = s->self;
-    for (uint32_t i = 0; i < s->own.count; i++)
-        quarantine_holders_add(&own, self, mesh_str(s->own.at[i].capability), false);
+    for (uint32_t i = s->own.count; i-- > 0;) {
+        struct quarantine_holder *at = &s->own.at[i];
+        if (at->is_deleted && quarantine_store_find(stored, at->capability, &self) == NULL)
+            *at = s->own.at[--s->own.count];
+        else
+            quarantine_holders_add(&own, self, mesh_str(at->capability), at->is_deleted);
+    }
     pthread_mutex_unlock(&s->lock);
     for (uint32_t i = 0; i < own.count && !stopped; i++)
-        if (!quarantine_store_lists(stored, own.at[i].capability, &self))
+        if (quarantine_store_find(stored, own.at[i].capability, &self) == NULL)
             quarantine_holders_add(changed, self, mesh_str(own.at[i].capability), false);
     for (uint32_t i = 0; i < stored->count; i++) {
         const struct quarantine_holder *holder = &stored->at[i];
-        if (!quarantine_store_lists(&own, holder->capability, NULL))
+        const struct quarantine_holder *here = quarantine_store_find(&own, holder->capability, NULL);
+        if (here == NULL)
             continue;
+        const bool has_left = stopped || here->is_deleted;
         struct membership *m = s->node->membership; /* constant, since the node has held a shard */
-        if (holder->node == self ? stopped : !stopped && (m == NULL || !membership_has_peer(m, holder->node)))
+        if (holder->node == self ? has_left : !has_left && (m == NULL || !membership_has_peer(m, holder->node)))
             quarantine_holders_add(changed, holder->node, mesh_str(holder->capability), true);
     }
     free(own.at);
@@ -275,17 +283,31 @@ void quarantine_store_on_hold(struct quarantine_store *s, const struct capabilit
     bool first = false;
     if (s->keeps_holders) {
         pthread_mutex_lock(&s->lock);
-        first = !quarantine_store_lists(&s->own, cap->name, NULL);
-        if (first) {
+        struct quarantine_holder *own = quarantine_store_find(&s->own, cap->name, NULL);
+        first = own == NULL || own->is_deleted;
+        if (own != NULL) {
+            own->is_deleted = false;
+        } else {
             s->self = membership_hash_node(s->node->runtime.name, s->node->runtime.creation);
             quarantine_holders_add(&s->own, s->self, mesh_str(cap->name), false);
         }
-        abandoned = abandoned || (first && quarantine_store_lists(&s->others, cap->name, NULL));
+        abandoned = abandoned || (first && quarantine_store_find(&s->others, cap->name, NULL) != NULL);
         pthread_mutex_unlock(&s->lock);
     }
     if (abandoned)
         quarantine_note_unclean(&s->node->runtime);
     if (s->keeps_holders && (first || abandoned))
+        quarantine_store_request(s);
+}
+
+void quarantine_store_on_retire(struct quarantine_store *s, const struct capability *cap)
+{
+    pthread_mutex_lock(&s->lock);
+    struct quarantine_holder *own = quarantine_store_find(&s->own, cap->name, NULL);
+    if (own != NULL)
+        own->is_deleted = true;
+    pthread_mutex_unlock(&s->lock);
+    if (own != NULL)
         quarantine_store_request(s);
 }
 

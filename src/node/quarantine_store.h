@@ -40,6 +40,9 @@ bool quarantine_store_await(struct quarantine_store *s, uint64_t until_ns);
  * block. */
 void quarantine_store_on_hold(struct quarantine_store *s, const struct capability *cap, bool abandoned);
 
+/* The node has retired a capability, whose holder row is then deleted. Does not block. */
+void quarantine_store_on_retire(struct quarantine_store *s, const struct capability *cap);
+
 /* A C node with this hash (membership_hash_node) has linked. Does not block. */
 void quarantine_store_on_peer(struct quarantine_store *s, uint64_t peer);
 

@@ -532,6 +532,28 @@ static void a_bare_store_is_listed_and_lifted(void **state)
     assert_int_equal(stored_count(), 0);
 }
 
+static void a_retired_capability_leaves_no_holder_row(void **state)
+{
+    char name[8];
+    const char *const names[] = {name};
+    (void)state;
+    open_store(true);
+    mesh_node *node = start("a@host", &shelf, false);
+    for (int i = 0; i < 3 * CAPABILITIES_REMOVED_KEPT; i++) {
+        snprintf(name, sizeof name, "c%d", i);
+        assert_int_equal(mesh_register_capability(node, name, NULL), MESH_OK);
+        mesh_test_settle();
+        assert_int_equal(mesh_unregister_capabilities(node, names, 1), MESH_OK);
+    }
+    mesh_test_settle();
+    assert_int_equal(stored_rows(), 1 + CAPABILITIES_REMOVED_KEPT);
+    assert_int_equal(mesh_register_capability(node, "c0", NULL), MESH_OK);
+    mesh_test_settle();
+    assert_int_equal(stored_rows(), 2 + CAPABILITIES_REMOVED_KEPT);
+    assert_int_equal(mesh_node_stop(node), MESH_OK);
+    assert_int_equal(stored_rows(), 0);
+}
+
 static int timer_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
 {
     (void)state;
@@ -674,6 +696,7 @@ int main(void)
         STORE_TEST(a_store_keeps_it_across_restarts_and_then_forgets_it),
         STORE_TEST(a_clock_that_stepped_back_repeats_it_only_once),
         STORE_TEST(a_bare_store_is_listed_and_lifted),
+        STORE_TEST(a_retired_capability_leaves_no_holder_row),
         STORE_TEST(a_reminder_waits_and_a_lift_delivers_it_at_once),
         STORE_TEST(nodes_that_report_at_once_lose_no_record),
         STORE_TEST(a_database_tells_the_first_node_of_an_unclean_end),
