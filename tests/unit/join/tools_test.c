@@ -3,8 +3,10 @@
 #include <string.h>
 
 #include "admin/tools.h"
+#include "admin/tools_feed.h"
 #include "join/join.h"
 #include "unit/join/nodes.h"
+#include "unit/limits.h"
 
 static mesh_node *a, *b;
 
@@ -133,8 +135,8 @@ static void invalid_arguments_are_harmless(void **state)
     mesh_buf_fini(&args);
 }
 
-/* It holds a thread of the node, which stops all the same. */
-static void feeds_end_with_the_node(void **state)
+/* Each feed holds a thread of the node, which must still be able to stop. */
+static void feeds_are_limited_and_end_with_the_node(void **state)
 {
     mesh_result result;
     mesh_buf args, value;
@@ -144,7 +146,11 @@ static void feeds_end_with_the_node(void **state)
     mesh_buf_init(&value);
     assert_int_equal(mesh_build(&args, "[~p, 3600000]", &result.pid), MESH_OK);
     mesh_result_release(&result);
-    assert_int_equal(ask("observer_backend", "fetch_stats", mesh_buf_term(&args), 1, &value), MESH_ETIMEOUT);
+    const uint64_t refused = times_reached(a, "incoming_calls");
+    for (int i = 0; i < FEEDS_MAX; i++)
+        assert_int_equal(ask("observer_backend", "fetch_stats", mesh_buf_term(&args), 1, &value), MESH_ETIMEOUT);
+    assert_int_equal(ask("observer_backend", "fetch_stats", mesh_buf_term(&args), PATIENCE_MS, &value), MESH_ECRASHED);
+    assert_int_equal(times_reached(a, "incoming_calls"), refused + 1);
     mesh_buf_fini(&value);
     mesh_buf_fini(&args);
 }
@@ -153,6 +159,6 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(tools_report_node_data), cmocka_unit_test(every_process_is_found),
-        cmocka_unit_test(invalid_arguments_are_harmless), cmocka_unit_test(feeds_end_with_the_node)};
+        cmocka_unit_test(invalid_arguments_are_harmless), cmocka_unit_test(feeds_are_limited_and_end_with_the_node)};
     return cmocka_run_group_tests(tests, start, stop);
 }
