@@ -163,7 +163,7 @@ bool awake_restart(struct coroutine *c, struct actor *a, struct message *m, bool
     if (awake_mark_delay_ms(mark, clock_wall_ms()) > 0 || durable_start_delay_ms(rt, a) > 0 ||
         !awake_commit_restart(c, mark))
         return false;
-    c->gate->indivisible = true; /* the step saves what restore has changed */
+    c->gate->indivisible = true; /* the step saves the changes that restore makes */
     const int rc = durable_start(c, m);
     if (rc == MESH_OK)
         process_put_back(c, a, m); /* for the reminders, in a step of their own */

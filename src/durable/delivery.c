@@ -419,7 +419,7 @@ void delivery_record_failure(struct coroutine *c, mesh_term reason, bool started
     /* Without memory, the attempt is not counted. */
     if ((!d->key_read || delivery_note_reads_keys(g->rows) == MESH_OK) && delivery_save_attempt(g) == MESH_OK)
         (void)gate_save(g, c->worker, &(struct gate_step){0});
-    if (has_work) /* the rows in memory are wrong now, so the next activation finds out what is due */
+    if (has_work) /* the rows in memory are wrong now, so the next activation reloads the due work */
         due_add(c->self.runtime, a->class, (mesh_bytes){actor_id(a), a->id_len}, 0);
 }
 

@@ -26,7 +26,7 @@ struct letter_census;
 struct letter_census *letter_census_create(void);
 void letter_census_destroy(struct letter_census *census);
 
-/* Returns true if a new count is needed and nobody else makes it. The caller must then call letter_census_count or
+/* Returns true if a new count is needed and none is running. The caller must then call letter_census_count or
  * letter_census_cancel. */
 bool letter_census_claim(struct letter_census *census);
 void letter_census_cancel(struct letter_census *census);

@@ -69,7 +69,7 @@ int quarantine_spread_receive(struct node_link *link, mesh_bytes message)
     struct mesh_node *node = link->m->node;
     struct quarantine_record r;
     const int rc = quarantine_message_read(message, quarantine_now().now_ms, &r);
-    /* A peer that may only call passes on what it has learned, which is no violation. */
+    /* A peer that may only call also forwards records, which is no violation. */
     if (rc == MESH_OK && rights_may_serve(node->rights, mesh_str(link->self.node), r.key.capability))
         quarantine_learn(&node->runtime, &r, link->self.node);
     return rc;

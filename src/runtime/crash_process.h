@@ -5,8 +5,8 @@
 struct crash;
 struct runtime;
 
-/* Blames the process, does what its coroutine would have done to end it, and refuses its messages until the program
- * ends. arg: a struct crash. Needs a thread of its own. */
+/* Blames the process, ends it in place of its coroutine, and refuses its messages until the program ends.
+ * arg: a struct crash. Needs a thread of its own. */
 void crash_end_process(void *arg);
 
 /* Stops calling a module's `terminate` or `snapshot` once it has crashed in several ending processes. Otherwise a

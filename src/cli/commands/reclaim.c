@@ -1,4 +1,4 @@
-/* mesh reclaim: deletes what forgotten senders of posts have left in a store that no node uses. */
+/* mesh reclaim: deletes the rows that forgotten senders of posts have left in a store that no node uses. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
