@@ -232,7 +232,7 @@ MESH_API bool mesh_queue_take(mesh_queue *queue, mesh_completion *completion);
 /* Calls a process without waiting, like mesh_call_async, and appends the outcome to a completion queue together with
  * tag. Thread-safe, and allowed in handlers.
  * Errors, after which no completion is queued: those of mesh_cast; MESH_EINVAL also if queue is NULL or belongs to
- * another node. */
+ * another node, and MESH_EBUSY if mesh_queue_waiting has reached 4,194,304. */
 MESH_API int mesh_call_queued(mesh_node *node, const mesh_request *request, mesh_queue *queue, void *tag);
 
 #ifdef __cplusplus

@@ -58,7 +58,7 @@ MESH_API int mesh_publish(mesh_node *node, mesh_bytes topic, mesh_term message);
 
 /* Adds the calling process to a group in a scope (NULL for the default scope). Joining twice has no further effect.
  * Errors: MESH_EINVAL (self or group.data is NULL), MESH_EBADNAME (scope), MESH_EBADTERM, MESH_ETOOBIG, MESH_ELIMIT
- * (1,024 other scopes have local members, or the process has a million groups in this one), MESH_ENOMEM.
+ * (1,024 other scopes have local members, the process is in a million groups, or all names take 1 GiB), MESH_ENOMEM.
  * In Elixir: :pg.join/3. */
 MESH_API int mesh_group_join(mesh_process *self, const char *scope, mesh_term group);
 

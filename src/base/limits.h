@@ -58,6 +58,9 @@ struct logger;
     X(LIMIT_NODES, "nodes")                                                                                            \
     X(LIMIT_BUSY_PROCESSES, "busy_processes")                                                                          \
     X(LIMIT_CONFLICT_BYTES, "conflict_bytes")                                                                          \
+    X(LIMIT_CAPABILITY_NAMES, "capability_names")                                                                      \
+    X(LIMIT_GROUP_BYTES, "group_bytes")                                                                                \
+    X(LIMIT_PEER_EVENTS, "peer_events")                                                                                \
     /* end of LIMITS */
 
 #define LIMITS_ENUMERATOR(limit, name) limit,

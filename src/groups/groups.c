@@ -126,7 +126,7 @@ static struct scope *groups_create_scope(struct groups *g, const char *name)
                                      .name = s->name,
                                      .number = (uint64_t)s->index << 32 | PIDS_GROUPS,
                                      .ref_word = GROUPS_REF_WORD,
-                                     .last_ref = &g->last_ref,
+                                     .shared = &g->shared,
                                      .max_own_groups = g->rt->max_relations,
                                      .key = g->key};
     s->pg = pg_create(&config);

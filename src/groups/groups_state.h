@@ -50,7 +50,7 @@ struct groups {
     pthread_cond_t changed;
     struct scope *scopes; /* most recently used first */
     uint32_t scope_count, last_index;
-    uint64_t last_ref;
+    struct pg_shared shared;
     struct groups_peer *peers;
     struct scope *pubsub; /* Phoenix.PubSub; NULL until the topics are first used */
     uint32_t pool;        /* number of adapter groups that the topics pid has joined */

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/alloc.h"
+#include "base/limits.h"
 #include "base/log.h"
 #include "node/links.h"
 #include "node/membership.h"
@@ -17,13 +18,30 @@
 #include "node/services/rights.h"
 #include "runtime/runtime.h"
 
-static struct link_event *event_queue(struct node_link *link, enum event_kind kind, uint64_t number, size_t room)
+static size_t event_size(const struct link_event *event)
 {
-    struct link_event *event = must_calloc(1, sizeof *event + room);
+    return sizeof *event + event->capability_len + (event->block != NULL ? event->block->len : 0);
+}
+
+int event_check_room(const struct node_link *link)
+{
+    const struct runtime *rt = link->m->runtime;
+    if (link->event_bytes < (uint64_t)EVENT_BYTES_MAX + rt->options.max_message)
+        return MESH_OK;
+    return limit_refuse(rt->limits, LIMIT_PEER_EVENTS, MESH_ELIMIT);
+}
+
+static struct link_event *event_queue(struct node_link *link, enum event_kind kind, struct block *block,
+                                      uint64_t number, size_t capability_len)
+{
+    struct link_event *event = must_calloc(1, sizeof *event + capability_len);
     event->item.kind = RUNNER_EVENT;
     event->kind = kind;
     event->link = link_hold(link);
+    event->block = block;
     event->number = number;
+    event->capability_len = (uint32_t)capability_len;
+    link->event_bytes += event_size(event);
     list_init(&event->returned);
     list_append(&link->m->runner.queue, &event->item.in);
     runner_wake(link->m);
@@ -33,7 +51,7 @@ static struct link_event *event_queue(struct node_link *link, enum event_kind ki
 void event_enqueue(struct node_link *link, enum event_kind kind, struct block *block, uint64_t number)
 {
     if (!link->m->closed)
-        event_queue(link, kind, number, 0)->block = block;
+        event_queue(link, kind, block, number, 0);
     else if (block != NULL)
         block_release(block);
 }
@@ -43,9 +61,8 @@ void event_enqueue_shard(struct node_link *link, enum event_kind kind, mesh_byte
 {
     if (link->m->closed)
         return;
-    struct link_event *event = event_queue(link, kind, number, capability.len);
+    struct link_event *event = event_queue(link, kind, NULL, number, capability.len);
     event->shard = shard;
-    event->capability_len = (uint32_t)capability.len;
     memcpy(event->capability, capability.data, capability.len);
 }
 
@@ -121,6 +138,7 @@ void event_apply(struct membership *m, struct link_event *event)
 {
     struct node_link *link = event->link;
     int rc = MESH_OK;
+    link->event_bytes -= event_size(event);
     if (event->kind == EVENT_RECALL)
         recalls_collect(m, event);
     if (event->kind >= EVENT_RECALL)

@@ -159,22 +159,32 @@ void node_link_down(struct node_link *link, struct worker *w)
 
 /* ---- incoming messages ---- */
 
+/* Always takes ownership of block. */
+static int link_queue_block(struct node_link *link, enum event_kind kind, struct block *block, uint64_t number)
+{
+    pthread_mutex_lock(&link->m->lock);
+    const int rc = event_check_room(link);
+    if (rc == MESH_OK)
+        event_enqueue(link, kind, block, number);
+    pthread_mutex_unlock(&link->m->lock);
+    if (rc != MESH_OK)
+        block_release(block);
+    return rc;
+}
+
 static int link_queue_message(struct node_link *link, mesh_bytes message)
 {
-    struct membership *m = link->m;
     struct block *block = block_create(message.len);
     if (block == NULL)
         return MESH_ENOMEM;
     memcpy(block->bytes, message.data, message.len);
-    pthread_mutex_lock(&m->lock);
-    event_enqueue(link, EVENT_MESSAGE, block, 0);
-    pthread_mutex_unlock(&m->lock);
-    return MESH_OK;
+    return link_queue_block(link, EVENT_MESSAGE, block, 0);
 }
 
-static void link_receive_sync(struct node_link *link, const struct envelope *e)
+static int link_receive_sync(struct node_link *link, const struct envelope *e)
 {
     struct membership *m = link->m;
+    int rc = MESH_OK;
     pthread_mutex_lock(&m->lock);
     membership_observe_clock(m, e->clock);
     if (e->op == ENVELOPE_SYNCED) {
@@ -182,27 +192,30 @@ static void link_receive_sync(struct node_link *link, const struct envelope *e)
         if (link->synced >= link->sync_number)
             link_end_sync(link);
         pthread_cond_broadcast(&m->changed);
-    } else {
+    } else if ((rc = event_check_room(link)) == MESH_OK) {
         event_enqueue(link, EVENT_SYNC, NULL, e->number);
     }
     pthread_mutex_unlock(&m->lock);
+    return rc;
 }
 
-static void link_receive_recall(struct node_link *link, const struct envelope *e)
+static int link_receive_recall(struct node_link *link, const struct envelope *e)
 {
     struct membership *m = link->m;
     pthread_mutex_lock(&m->lock);
     const bool closed = m->closed;
     membership_observe_clock(m, e->clock);
-    if (e->op == ENVELOPE_RECALL)
+    const int rc = closed || e->op == ENVELOPE_RECALLED ? MESH_OK : event_check_room(link);
+    if (rc == MESH_OK && e->op == ENVELOPE_RECALL)
         event_enqueue_shard(link, EVENT_RECALL, e->capability, e->shard, e->number);
     else if (e->op == ENVELOPE_RECALLED)
         recalls_on_recalled(link, e);
-    else if (rights_may_serve(m->node->rights, mesh_str(link->self.node), e->capability))
+    else if (rc == MESH_OK && rights_may_serve(m->node->rights, mesh_str(link->self.node), e->capability))
         recalls_on_redirect(link, e);
     pthread_mutex_unlock(&m->lock);
     if (closed && e->op == ENVELOPE_RECALL) /* nothing is parked, but a slow handler may keep the link open */
         relay_send_recall_op(link, ENVELOPE_RECALLED, e->capability, e->shard, e->number);
+    return rc;
 }
 
 static int link_receive_other(struct node_link *link, struct worker *w, mesh_bytes message)
@@ -226,9 +239,9 @@ static int link_receive(struct node_link *link, struct worker *w, mesh_bytes mes
     else if (rc == MESH_OK && e.op <= ENVELOPE_CAST)
         request_receive(link, w, message, &e);
     else if (rc == MESH_OK && e.op >= ENVELOPE_REDIRECT)
-        link_receive_recall(link, &e);
+        rc = link_receive_recall(link, &e);
     else if (rc == MESH_OK && e.op >= ENVELOPE_SYNC)
-        link_receive_sync(link, &e);
+        rc = link_receive_sync(link, &e);
     else if (rc == MESH_OK)
         relay_handle_reply(link, w, &e);
     if (rc == MESH_EBADTERM || rc == MESH_ETOOBIG) {
@@ -265,7 +278,6 @@ void node_link_control(struct node_link *link, struct worker *w, const struct co
 
 int node_link_capabilities(struct node_link *link, const mesh_bytes *names, size_t count, uint32_t shards)
 {
-    struct membership *m = link->m;
     size_t bytes = 0;
     for (size_t i = 0; i < count; i++)
         bytes += names[i].len + 1;
@@ -278,8 +290,5 @@ int node_link_capabilities(struct node_link *link, const mesh_bytes *names, size
         at[names[i].len] = '\0';
         at += names[i].len + 1;
     }
-    pthread_mutex_lock(&m->lock);
-    event_enqueue(link, EVENT_CAPABILITIES, block, shards);
-    pthread_mutex_unlock(&m->lock);
-    return MESH_OK;
+    return link_queue_block(link, EVENT_CAPABILITIES, block, shards);
 }

@@ -46,6 +46,7 @@ struct node_link {
     bool syncing;         /* this draining node awaits the peer's SYNCED (membership_send_syncs) */
     uint64_t sync_number; /* of that SYNC */
     uint64_t synced;      /* the highest number that the peer has confirmed */
+    uint64_t event_bytes; /* of its events in the runner's queue */
 
     struct class *class_cache[LINK_CLASSES];     /* classes of recent requests, by hash; link's thread only */
     struct link_share shares[PENDING_PARTS_MAX]; /* one per part of the pending-call table */

@@ -136,7 +136,7 @@ static void pg_send_monitor(const struct pg *pg, const struct pg_peer *p, enum c
 /* Monitors the peer's scope process, by pid if known, otherwise by name. Returns the reference number. */
 static uint64_t pg_monitor(struct pg *pg, const struct pg_peer *p)
 {
-    const uint64_t number = ++*pg->config.last_ref;
+    const uint64_t number = ++pg->config.shared->last_ref;
     pg_send_monitor(pg, p, CONTROL_MONITOR, number, p->process.number != 0);
     return number;
 }
@@ -341,10 +341,11 @@ static bool pg_read_element(mesh_reader *r, mesh_buf *space, mesh_term *out)
     return true;
 }
 
-static void pg_count_refusal(struct pg *pg)
+static int pg_add_remote(struct pg *pg, struct pg_peer *p, mesh_term group, uint64_t number)
 {
-    pg->counts.refused++;
-    limit_reached(pg->config.service->limits, LIMIT_GROUP_MEMBERS);
+    if (pg->counts.members >= PG_MEMBERS_MAX)
+        return limit_refuse(pg->config.service->limits, LIMIT_GROUP_MEMBERS, MESH_ELIMIT);
+    return pg_add(pg, p, group, number);
 }
 
 static void pg_change(struct pg *pg, struct pg_peer *p, mesh_term group, mesh_term pid, bool joins)
@@ -355,8 +356,8 @@ static void pg_change(struct pg *pg, struct pg_peer *p, mesh_term group, mesh_te
         pg->counts.dropped++;
     else if (!joins)
         pg_remove(pg, p, group, member.number);
-    else if (pg->counts.members >= PG_MEMBERS_MAX || !pg_add(pg, p, group, member.number))
-        pg_count_refusal(pg);
+    else if (pg_add_remote(pg, p, group, member.number) != MESH_OK)
+        pg->counts.refused++;
 }
 
 /* pids is a pid or a list of pids. */

@@ -23,12 +23,20 @@
 
 enum { PG_MEMBERS_MAX = 1 << 24 }; /* remote members per scope; more are rejected and counted */
 
+enum { PG_NAME_BYTES_MAX = 1 << 30 }; /* of all groups of a node; a further group is rejected and counted */
+
+/* The state that all scopes of a node share. A zeroed struct is the initial one. */
+struct pg_shared {
+    uint64_t last_ref; /* a BEAM finds a monitor on a name by its reference alone */
+    uint64_t name_bytes;
+};
+
 struct pg_config {
     const struct service *service; /* must outlive the scope */
     const char *name;              /* must outlive the scope */
     uint64_t number;               /* reserved pid number of the scope process */
     uint32_t ref_word;             /* reserved third word of the scope's references */
-    uint64_t *last_ref;            /* shared by a node's scopes: a BEAM finds a monitor on a name by its reference */
+    struct pg_shared *shared;      /* must outlive the scope */
     uint32_t max_own_groups;       /* of one local process; 0: no limit */
     struct siphash_key key;        /* random */
 };
@@ -101,7 +109,7 @@ struct pg_view *pg_get_members(const struct pg *pg, mesh_term group);
 
 struct pg_counts {
     uint64_t members; /* remote members */
-    uint64_t refused; /* over PG_MEMBERS_MAX, or out of memory */
+    uint64_t refused; /* over a limit, or out of memory */
     uint64_t dropped; /* invalid messages */
 };
 struct pg_counts pg_count(const struct pg *pg);

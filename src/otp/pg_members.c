@@ -23,10 +23,20 @@ static struct pg_group *pg_group_make(struct pg *pg, mesh_term name)
         return NULL;
     *g = (struct pg_group){.hashed = {.hash = term_hash(pg->config.key, name)}, .len = name.len};
     memcpy(g->bytes, name.data, name.len);
-    if (hash_table_add(&pg->groups, &g->hashed))
-        return g;
+    if (!hash_table_add(&pg->groups, &g->hashed)) {
+        free(g);
+        return NULL;
+    }
+    pg->config.shared->name_bytes += name.len;
+    return g;
+}
+
+static void pg_group_free(struct pg *pg, struct pg_group *g)
+{
+    pg->config.shared->name_bytes -= g->len;
+    hash_table_remove(&pg->groups, &g->hashed);
+    hash_table_shrink(&pg->groups);
     free(g);
-    return NULL;
 }
 
 static struct pg_member_set *pg_member_set_find(struct pg_group *g, const struct pg_peer *peer)
@@ -66,11 +76,8 @@ static void pg_member_set_trim(struct pg *pg, struct pg_member_set *s)
     g->sets = s->next;
     list_remove(&s->in);
     free(s);
-    if (g->sets != NULL)
-        return;
-    hash_table_remove(&pg->groups, &g->hashed);
-    hash_table_shrink(&pg->groups);
-    free(g);
+    if (g->sets == NULL)
+        pg_group_free(pg, g);
 }
 
 static void pg_count_members(struct pg *pg, const struct pg_peer *peer, int64_t more)
@@ -79,27 +86,27 @@ static void pg_count_members(struct pg *pg, const struct pg_peer *peer, int64_t 
         pg->counts.members += (uint64_t)more;
 }
 
-bool pg_add(struct pg *pg, struct pg_peer *peer, mesh_term group, uint64_t number)
+int pg_add(struct pg *pg, struct pg_peer *peer, mesh_term group, uint64_t number)
 {
     struct pg_group *g = pg_group_find(pg, group);
+    if (g == NULL && pg->config.shared->name_bytes + group.len > PG_NAME_BYTES_MAX)
+        return limit_refuse(pg->config.service->limits, LIMIT_GROUP_BYTES, MESH_ELIMIT);
     if (g == NULL)
         g = pg_group_make(pg, group);
     if (g == NULL)
-        return false;
+        return MESH_ENOMEM;
     struct pg_member_set *s = pg_member_set_find(g, peer);
     if (s == NULL)
         s = pg_member_set_make(g, peer);
     if (s != NULL && index_set_add(&s->numbers, number)) {
         pg_count_members(pg, peer, 1);
-        return true;
+        return MESH_OK;
     }
-    if (s != NULL) {
+    if (s != NULL)
         pg_member_set_trim(pg, s);
-    } else if (g->sets == NULL) {
-        hash_table_remove(&pg->groups, &g->hashed);
-        free(g);
-    }
-    return false;
+    else if (g->sets == NULL)
+        pg_group_free(pg, g);
+    return MESH_ENOMEM;
 }
 
 void pg_remove(struct pg *pg, struct pg_peer *peer, mesh_term group, uint64_t number)
@@ -178,13 +185,13 @@ int pg_add_local(struct pg *pg, mesh_term group, uint64_t number)
         o = pg_own_make(pg, number);
     if (o == NULL)
         return MESH_ENOMEM;
-    if (pg_add(pg, &pg->self, group, number)) {
-        if (index_set_add(&o->groups, (uintptr_t)pg_group_find(pg, group)))
-            return MESH_OK;
+    int rc = pg_add(pg, &pg->self, group, number);
+    if (rc == MESH_OK && !index_set_add(&o->groups, (uintptr_t)pg_group_find(pg, group))) {
         pg_remove(pg, &pg->self, group, number);
+        rc = MESH_ENOMEM;
     }
     pg_own_trim(pg, o);
-    return MESH_ENOMEM;
+    return rc;
 }
 
 bool pg_remove_local(struct pg *pg, mesh_term group, uint64_t number)

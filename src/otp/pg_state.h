@@ -63,8 +63,8 @@ static inline mesh_term pg_group_term(const struct pg_group *g)
 
 struct pg_group *pg_group_find(const struct pg *pg, mesh_term name);
 
-/* Adds a process of that node to a group. Returns false if out of memory. */
-bool pg_add(struct pg *pg, struct pg_peer *peer, mesh_term group, uint64_t number);
+/* Adds a process of that node to a group. MESH_ENOMEM. MESH_ELIMIT: its name exceeds PG_NAME_BYTES_MAX. */
+int pg_add(struct pg *pg, struct pg_peer *peer, mesh_term group, uint64_t number);
 
 /* Removes one membership, if present. */
 void pg_remove(struct pg *pg, struct pg_peer *peer, mesh_term group, uint64_t number);
@@ -72,7 +72,7 @@ void pg_remove(struct pg *pg, struct pg_peer *peer, mesh_term group, uint64_t nu
 /* Removes all members of a node. */
 void pg_clear(struct pg *pg, struct pg_peer *peer);
 
-/* Adds a local process to a group (MESH_EEXISTS, MESH_ENOMEM), or removes it (false if it was not a member). */
+/* Adds a local process to a group (MESH_EEXISTS, or as pg_add), or removes it (false if it was not a member). */
 int pg_add_local(struct pg *pg, mesh_term group, uint64_t number);
 bool pg_remove_local(struct pg *pg, mesh_term group, uint64_t number);
 

@@ -23,6 +23,8 @@
 #include "runtime/trim.h"
 #include "runtime/worker.h"
 
+enum { CLASS_CAPABILITY_NAMES_MAX = 1 << 20 }; /* including those of retired capabilities, which are never freed */
+
 static struct module *class_find_module(struct runtime *rt, const char *name)
 {
     struct module *m = rt->modules;
@@ -215,10 +217,11 @@ int runtime_add_capability(struct runtime *rt, const char *name, uint32_t shards
 {
     pthread_mutex_lock(&rt->lock);
     struct capability *cap = class_find_capability(rt, name);
-    if (cap == NULL)
+    if (cap == NULL && rt->capabilities_by_name.count < CLASS_CAPABILITY_NAMES_MAX)
         cap = class_create_capability(rt, name, shards);
-    assert(class_is_retired(cap) && cap->shards == shards);
-    const int rc = class_revive_capability(rt, cap);
+    assert(cap == NULL || (class_is_retired(cap) && cap->shards == shards));
+    const int rc =
+        cap != NULL ? class_revive_capability(rt, cap) : limit_refuse(rt->limits, LIMIT_CAPABILITY_NAMES, MESH_ELIMIT);
     pthread_mutex_unlock(&rt->lock);
     if (rc == MESH_OK)
         *capability = cap;

@@ -13,10 +13,13 @@
 #include <unistd.h>
 
 #include "base/alloc.h"
+#include "base/limits.h"
 #include "runtime/call_async.h"
 #include "runtime/message.h"
 #include "runtime/result.h"
 #include "runtime/runtime.h"
+
+uint32_t queue_waiting_max = CALL_ASYNC_MAX;
 
 struct mesh_queue {
     struct runtime *runtime; /* constant, as is fd */
@@ -170,18 +173,19 @@ size_t queue_waiting(struct mesh_queue *q)
     return waiting;
 }
 
-static void queue_add_call(struct mesh_queue *q)
+/* Counts a call in flight. False: the queue is full. */
+static bool queue_add_call(struct mesh_queue *q)
 {
     pthread_mutex_lock(&q->lock);
-    q->refs++;
-    q->waiting++;
+    const bool has_room = q->waiting < queue_waiting_max;
+    q->refs += has_room;
+    q->waiting += has_room;
     pthread_mutex_unlock(&q->lock);
+    return has_room;
 }
 
-int queue_call(struct runtime *rt, const mesh_request *request, struct mesh_queue *q, void *tag)
+static int queue_start_call(struct runtime *rt, const mesh_request *request, struct mesh_queue *q, void *tag)
 {
-    if (q->runtime != rt)
-        return MESH_EINVAL;
     struct queue_arrival *arrival = malloc(sizeof *arrival);
     struct message *m = arrival != NULL ? message_get(&rt->messages, NULL) : NULL;
     if (m == NULL) {
@@ -191,11 +195,22 @@ int queue_call(struct runtime *rt, const mesh_request *request, struct mesh_queu
     *arrival = (struct queue_arrival){.queue = q, .completion_message = m};
     m->waiter = WAITER_THREAD; /* released like the result of a call from a thread */
     m->done_context = tag;
-    queue_add_call(q);
-    int rc = call_async(rt, request, queue_arrived, arrival);
+    const int rc = call_async(rt, request, queue_arrived, arrival);
     if (rc != MESH_OK) {
         message_put(&rt->messages, NULL, m);
         free(arrival);
+    }
+    return rc;
+}
+
+int queue_call(struct runtime *rt, const mesh_request *request, struct mesh_queue *q, void *tag)
+{
+    if (q->runtime != rt)
+        return MESH_EINVAL;
+    if (!queue_add_call(q))
+        return limit_refuse(rt->limits, LIMIT_ASYNC_CALLS, MESH_EBUSY);
+    const int rc = queue_start_call(rt, request, q, tag);
+    if (rc != MESH_OK) {
         pthread_mutex_lock(&q->lock);
         q->waiting--;
         queue_unref_locked(q);

@@ -10,6 +10,9 @@
 
 struct runtime;
 
+/* The limit on queue_waiting. Tests lower it. */
+extern uint32_t queue_waiting_max;
+
 /* MESH_ESYSTEM: no descriptor. */
 int queue_create(struct runtime *rt, struct mesh_queue **queue);
 
@@ -24,8 +27,9 @@ size_t queue_waiting(struct mesh_queue *queue);
 /* Takes the oldest completion, whose result the caller must release. False: there is none. Thread-safe. */
 bool queue_take(struct mesh_queue *queue, mesh_completion *completion);
 
-/* Makes a call that completes on the queue. Fails like call_async, or with MESH_EINVAL for another node's queue. If
- * there is no memory for a reply of more than 64 bytes, the call completes with MESH_ENOREPLY. */
+/* Makes a call that completes on the queue. Fails like call_async, with MESH_EBUSY at queue_waiting_max, or with
+ * MESH_EINVAL for another node's queue. If there is no memory for a reply of more than 64 bytes, the call completes
+ * with MESH_ENOREPLY. */
 int queue_call(struct runtime *rt, const mesh_request *request, struct mesh_queue *queue, void *tag);
 
 #endif

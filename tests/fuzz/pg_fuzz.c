@@ -32,9 +32,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     static const struct service_actions actions = {.send = on_send, .disconnect = on_disconnect};
     const struct service service = {.actions = &actions, .creation = 1, .self = "c@127.0.0.1"};
-    uint64_t last_ref = 0;
+    struct pg_shared shared = {0};
     const struct pg_config config = {
-        .service = &service, .name = "pg", .number = 32, .ref_word = 2, .last_ref = &last_ref, .key = {1, 2}};
+        .service = &service, .name = "pg", .number = 32, .ref_word = 2, .shared = &shared, .key = {1, 2}};
     const mesh_bytes peer = mesh_str("va@127.0.0.1");
     mesh_reader r = {data, data + size, 0};
     mesh_term message;

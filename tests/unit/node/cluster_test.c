@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 
+#include "node/events.h"
 #include "node/links.h"
 #include "node/membership.h"
 #include "node/membership_view.h"
@@ -190,6 +191,50 @@ static void test_accepted_casts_are_sent(void **state)
     memnet_limit(net, SIZE_MAX);
     assert_int_equal(add(b, "x"), 5);
     assert_int_equal(memnet_read_stats(b).dropped, 0);
+    stop(b);
+    stop(a);
+    memnet_destroy(net);
+}
+
+/* Adds to the bytes that the events of a node's links take, and returns the sum. */
+static uint64_t add_event_bytes(mesh_node *node, int64_t more)
+{
+    struct membership *m = node->membership;
+    uint64_t sum = 0;
+    pthread_mutex_lock(&m->lock);
+    for (size_t i = 0; i < CLUSTER_MEMBERS_MAX; i++)
+        if (m->links[i] != NULL)
+            sum += m->links[i]->event_bytes += (uint64_t)more;
+    pthread_mutex_unlock(&m->lock);
+    return sum;
+}
+
+static void test_queued_events_are_limited(void **state)
+{
+    (void)state;
+    struct memnet *net = memnet_create();
+    mesh_node *a = memnet_node(net, 0, "test", SHARDS), *b = memnet_node(net, 1, NULL, 0);
+    const int64_t max = EVENT_BYTES_MAX + (int64_t)a->runtime.options.max_message;
+    mesh_buf message;
+    memnet_link(net, a, b);
+    memnet_await_held(a, SHARDS);
+    memnet_await_linked(a, 1);
+    mesh_buf_init(&message);
+    assert_int_equal(mesh_build(&message, "{:mesh, 1, :sometime, %{}}"), MESH_OK);
+    hold_runner(a, true);
+    assert_int_equal(memnet_inject(net, b, a, mesh_buf_bytes(&message)), MESH_OK);
+    memnet_hold(net, true);
+    struct node_link *link = a->membership->links[1];
+    assert_true(add_event_bytes(a, max - 1) > (uint64_t)max);
+    assert_int_equal(node_link_message(link, NULL, mesh_buf_bytes(&message)), MESH_ELIMIT);
+    assert_true(times_reached(a, "peer_events") > 0);
+    add_event_bytes(a, 1 - max);
+    hold_runner(a, false);
+    hold_runner(a, true);
+    assert_int_equal(add_event_bytes(a, 0), 0);
+    hold_runner(a, false);
+    memnet_hold(net, false);
+    mesh_buf_fini(&message);
     stop(b);
     stop(a);
     memnet_destroy(net);
@@ -1224,6 +1269,7 @@ int main(void)
         cmocka_unit_test(test_errors_come_back),
         cmocka_unit_test(test_a_full_queue_is_busy),
         cmocka_unit_test(test_accepted_casts_are_sent),
+        cmocka_unit_test(test_queued_events_are_limited),
         cmocka_unit_test(test_requests_are_limited),
         cmocka_unit_test(test_expired_calls_are_removed),
         cmocka_unit_test(test_link_loss_fails_calls),

@@ -16,7 +16,8 @@ enum { NODES = 3, SCOPE = 32, QUEUE = 1 << 14 };
 struct node {
     struct service service;
     struct pg *pg; /* NULL: it has no such scope */
-    uint64_t lives, last_ref;
+    uint64_t lives;
+    struct pg_shared shared;
 };
 
 struct letter {
@@ -63,7 +64,7 @@ static void start(struct node *n)
                                      .name = "pg",
                                      .number = ++n->lives << 32 | SCOPE,
                                      .ref_word = 2,
-                                     .last_ref = &n->last_ref,
+                                     .shared = &n->shared,
                                      .key = {1, 2}};
     n->pg = pg_create(&config);
     for (size_t i = 0; i < NODES; i++)
@@ -288,6 +289,27 @@ static void members_of_peers_are_limited(void **state)
     free(limits);
 }
 
+static void the_bytes_of_names_are_limited(void **state)
+{
+    (void)state;
+    struct limits *limits = nodes[0].service.limits = limits_create(limits_ignore_wake, NULL);
+    start(&nodes[0]);
+    nodes[0].shared.name_bytes = PG_NAME_BYTES_MAX - term(":g").len;
+    say(5, "{:\"$gen_cast\", {:sync, ~p, [{:g, [~p]}]}}");
+    say(5, "{:join, ~p, :h, ~p}");
+    assert_string_equal(members(&nodes[0], ":h"), "");
+    assert_int_equal(pg_join(nodes[0].pg, term(":h"), 1), MESH_ELIMIT);
+    assert_false(pg_has_local_members(nodes[0].pg));
+    assert_int_equal(times_reached_in(limits, "group_bytes"), 2);
+    assert_int_equal(pg_join(nodes[0].pg, term(":g"), 1), MESH_OK);
+    pg_leave(nodes[0].pg, term(":g"), 1);
+    say(5, "{:leave, ~p, ~p, [:g]}");
+    say(5, "{:join, ~p, :h, ~p}");
+    assert_string_equal(members(&nodes[0], ":h"), "b 1");
+    nodes[0].service.limits = NULL;
+    free(limits);
+}
+
 static void invalid_messages_are_dropped(void **state)
 {
     (void)state;
@@ -313,7 +335,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(connected_scopes_share_all_members), TEST(a_large_scope_sends_all_members),
         TEST(group_names_ignore_their_encoding),  TEST(a_restarted_scope_is_empty),
-        TEST(members_of_peers_are_limited),       TEST(invalid_messages_are_dropped),
+        TEST(members_of_peers_are_limited),       TEST(the_bytes_of_names_are_limited),
+        TEST(invalid_messages_are_dropped),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -12,6 +12,7 @@
 #include "runtime/call_async.h"
 #include "runtime/coroutine.h"
 #include "runtime/deadlock.h"
+#include "runtime/queue.h"
 #include "runtime/relations.h"
 #include "unit/limits.h"
 
@@ -225,6 +226,26 @@ static void asynchronous_calls_are_limited(void **state)
     assert_int_equal(times_reached(node, "async_calls"), 1);
 }
 
+static void uncollected_completions_are_limited(void **state)
+{
+    (void)state;
+    const mesh_request request = {.capability = "test", .module = "Performer", .id = mesh_str("other")};
+    mesh_queue *queue;
+    mesh_completion completion;
+    queue_waiting_max = 1;
+    assert_int_equal(mesh_queue_create(node, &queue), MESH_OK);
+    for (uint64_t round = 1; round <= 2; round++) {
+        assert_int_equal(mesh_call_queued(node, &request, queue, NULL), MESH_OK);
+        mesh_test_advance(1);
+        assert_int_equal(mesh_call_queued(node, &request, queue, NULL), MESH_EBUSY);
+        assert_int_equal(times_reached(node, "async_calls"), round);
+        assert_true(mesh_queue_take(queue, &completion));
+        mesh_result_release(&completion.result);
+    }
+    mesh_queue_destroy(queue);
+    queue_waiting_max = CALL_ASYNC_MAX;
+}
+
 static void stop(mesh_process *self)
 {
     assert_int_equal(mesh_stop(self, (mesh_term){0}), MESH_OK);
@@ -392,6 +413,19 @@ static void a_reused_class_inherits_no_back_off(void **state)
     assert_int_equal(node->runtime.class_count, 2);
 }
 
+static void capability_names_are_limited(void **state)
+{
+    (void)state;
+    const uint32_t others = (1 << 20) - (uint32_t)node->runtime.capabilities_by_name.count - CAPABILITIES_REMOVED_KEPT;
+    unregister("test");
+    remove_others();
+    node->runtime.capabilities_by_name.count += others;
+    assert_int_equal(register_small("new"), MESH_ELIMIT);
+    assert_int_equal(times_reached(node, "capability_names"), 1);
+    assert_int_equal(mesh_register_capability(node, "test", NULL), MESH_OK);
+    node->runtime.capabilities_by_name.count -= others;
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -402,6 +436,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_full_node_refuses_signals_to_a_full_mailbox_except_a_kill, set_up, tear_down),
         cmocka_unit_test_setup_teardown(publications_from_other_nodes_have_a_bounded_queue, set_up, tear_down),
         cmocka_unit_test_setup_teardown(asynchronous_calls_are_limited, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(uncollected_completions_are_limited, set_up, tear_down),
         cmocka_unit_test_setup_teardown(the_names_of_ended_processes_are_purged_long_before_the_limit, set_up,
                                         tear_down),
         cmocka_unit_test_setup_teardown(registered_names_are_limited, set_up, tear_down),
@@ -409,6 +444,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(removed_capabilities_make_room_for_classes, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_retired_capability_passes_on_its_memory, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_reused_class_inherits_no_back_off, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(capability_names_are_limited, set_up, tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
