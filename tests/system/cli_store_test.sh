@@ -120,3 +120,7 @@ if "$program" run --module "$module" >"$dir/none" 2>&1; then fail "a durable mod
 grep -q 'module Account: a durable module needs a store' "$dir/none" || fail "without a store: $(cat "$dir/none")"
 if "$program" run --store "$dir/nowhere/bank.db" >"$dir/none" 2>&1; then fail "a store in no folder"; fi
 grep -q "^mesh run: --store: .*$dir/nowhere" "$dir/none" || fail "in no folder: $(cat "$dir/none")"
+
+# A shell hides most of the log, but not the warning of a new store.
+"$program" shell --store shell.db </dev/null >"$dir/none" 2>&1 || fail "a shell with a store: $(cat "$dir/none")"
+grep -q 'created a new, empty store' "$dir/none" || fail "no warning of a new store in a shell"
