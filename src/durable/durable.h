@@ -48,7 +48,8 @@ struct durable {
     struct log_limit log_posts;              /* for posts that wait or are given up */
     _Atomic uint64_t suspect_until_ns;       /* the end of the running suspect's turn (attempts.h); 0: none runs */
     struct durable_loads loads;
-    _Atomic bool loaded[CLASSES_MAX]; /* by class: on_first_load was called. Relaxed: it orders no other data */
+    /* By index, which classes reuse: the class for which on_first_load was called. Relaxed: it is only compared. */
+    _Atomic(const struct class *) loaded[CLASSES_MAX];
     struct awake_scans awake;
     _Atomic bool scans_keys; /* a task is building a filter of keys: keys_cache.c. Relaxed: it orders no other data */
     _Atomic int64_t unsaved; /* bytes of output that wait for the store: gate.c */

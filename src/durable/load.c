@@ -175,10 +175,10 @@ int durable_find(struct coroutine *c, enum store_part part, mesh_bytes name)
 static void durable_note_load(struct gate *g)
 {
     struct durable *durable = g->runtime->durable;
-    _Atomic bool *loaded = &durable->loaded[g->class->index];
-    if (durable->on_first_load == NULL || atomic_load_explicit(loaded, memory_order_relaxed))
+    _Atomic(const struct class *) *loaded = &durable->loaded[class_index_of(g->class) % CLASSES_MAX];
+    if (durable->on_first_load == NULL || atomic_load_explicit(loaded, memory_order_relaxed) == g->class)
         return;
-    atomic_store_explicit(loaded, true, memory_order_relaxed);
+    atomic_store_explicit(loaded, g->class, memory_order_relaxed);
     durable->on_first_load(durable->peers_context, g->class->capability_name);
 }
 

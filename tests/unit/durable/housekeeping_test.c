@@ -685,6 +685,35 @@ static void work_of_a_peer_is_not_reported(void **state)
     end();
 }
 
+static int first_loads;
+
+static void count_first_load(void *context, mesh_bytes name)
+{
+    (void)context;
+    (void)name;
+    first_loads++;
+}
+
+/* The cluster excludes BEAM nodes from the capabilities that are reported. */
+static void the_first_load_is_reported_when_a_class_index_is_reused(void **state)
+{
+    enum { NAMES = 40 /* more than keep their indexes after their removal */ };
+    char name[16];
+    (void)state;
+    begin(FAKE_FILE, KEY_MS);
+    node->durable.on_first_load = count_first_load;
+    for (int i = 0; i < NAMES; i++) {
+        snprintf(name, sizeof name, "shop%d", i);
+        assert_int_equal(mesh_register_capability(node, name, NULL), MESH_OK);
+        (void)mesh_test_call(node, name, "Till", "a", ":count");
+        (void)mesh_test_call(node, name, "Till", "b", ":count");
+        assert_int_equal(mesh_unregister_capabilities(node, (const char *[]){name}, 1), MESH_OK);
+        assert_int_equal(first_loads, i + 1);
+    }
+    assert_in_range(runtime_classes_listed(&node->runtime), 1, NAMES - 1);
+    end();
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -709,6 +738,7 @@ int main(void)
         cmocka_unit_test(work_beyond_the_limit_of_the_scheduler_is_polled),
         cmocka_unit_test(work_of_a_removed_module_or_capability_is_reported),
         cmocka_unit_test(work_of_a_peer_is_not_reported),
+        cmocka_unit_test(the_first_load_is_reported_when_a_class_index_is_reused),
     };
     return cmocka_run_group_tests(tests, folder_make, folder_remove);
 }
