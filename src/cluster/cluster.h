@@ -108,10 +108,17 @@ struct cluster_capability {
  * error. Call it before the first registration with a store. */
 void cluster_set_store_name(struct cluster *c, mesh_bytes name);
 
+/* What a node knows about the database of a new session, compared with that of the previous one. */
+enum cluster_database {
+    CLUSTER_CONTINUED, /* it is the same one, or its standby */
+    CLUSTER_REPLACED,  /* it may be any copy */
+    CLUSTER_WENT_BACK, /* it lacks an earlier commit of this node */
+};
+
 /* Reports the connection to the database, before the first registration with a store and whenever it changes. A session
- * is nonzero, and equal only on nodes that share the connection. went_back: the database lacks an earlier commit of
- * this node. Without this call, equal identities count as the same store. */
-void cluster_store_connected(struct cluster *c, uint64_t session, bool went_back);
+ * is nonzero, and equal only on nodes that share the connection. Without this call, equal identities count as the
+ * same store. */
+void cluster_store_connected(struct cluster *c, uint64_t session, enum cluster_database database);
 
 /* Commits fail or are slow, so the node should find out whether it can still write. */
 void cluster_store_troubled(struct cluster *c);

@@ -23,6 +23,7 @@ enum {
     STAMPS_RETRY_MS = 100,   /* after a failed access; grows likewise */
     STAMPS_RETRY_TIMES = 10,
     STAMPS_STALL_MS = 3000,     /* without an answer of the database */
+    STAMPS_OVERDUE_MS = 4000,   /* without an answer of a peer, which is too frozen to report a stall */
     STAMPS_TROUBLED_MS = 10000, /* between two writes that only check the connection */
 };
 
@@ -71,18 +72,19 @@ static void stamps_begin_session(struct cluster *c)
     standings_reconnected(c);
 }
 
-void cluster_store_connected(struct cluster *c, uint64_t session, bool went_back)
+void cluster_store_connected(struct cluster *c, uint64_t session, enum cluster_database database)
 {
     struct member_proof *own = &c->members[SELF].proof;
     const uint64_t before = own->session;
     assert(session != 0);
-    if (session == before && !went_back)
+    if (session == before)
         return;
     own->session = session;
-    own->trouble |= went_back ? TROUBLE_WENT_BACK : 0;
+    own->trouble |= database == CLUSTER_WENT_BACK ? TROUBLE_WENT_BACK : 0;
+    c->proofs.is_replaced |= database != CLUSTER_CONTINUED;
     if (before == 0)
         c->proofs.stamp = (session ^ c->members[SELF].identity) >> 1; /* far from wrapping around to 0 */
-    else if (session != before)
+    else
         stamps_begin_session(c);
     tables_announce_own(c);
 }
@@ -130,6 +132,12 @@ enum stamps_result stamps_result_of(const struct cluster *c, uint16_t slot)
     return p->session == c->members[SELF].proof.session ? STAMPS_SAME : p->result;
 }
 
+bool stamps_is_stalled(const struct cluster *c, uint16_t slot)
+{
+    const struct member_proof *p = &c->members[slot].proof;
+    return (p->trouble & TROUBLE_STALLED) != 0 || (p->overdue_ms != 0 && p->overdue_ms <= c->now_ms);
+}
+
 void stamps_request(struct cluster *c, uint16_t slot)
 {
     struct member_proof *p = &c->members[slot].proof;
@@ -154,7 +162,11 @@ int stamps_receive_prove(struct cluster *c, uint16_t slot, const struct cluster_
 int stamps_receive_proof(struct cluster *c, uint16_t slot, const struct cluster_message *m)
 {
     struct member_proof *p = &c->members[slot].proof;
-    if (p->ask != ASK_SENT || message_number(m, F_NONCE) != p->asked)
+    const bool answers = p->ask == ASK_SENT && message_number(m, F_NONCE) == p->asked;
+    if (stamps_is_stalled(c, slot))
+        standings_touch(c);
+    p->overdue_ms = p->ask == ASK_SENT && !answers ? c->now_ms + STAMPS_OVERDUE_MS : 0;
+    if (!answers)
         return MESH_OK;
     p->answer = message_number(m, F_STAMP);
     p->answer_saw = message_number(m, F_SAW) == 1;
@@ -170,6 +182,7 @@ static void stamps_send(struct cluster *c, uint16_t slot)
     if (p->ask == ASK_SENDING) {
         p->ask = ASK_SENT;
         p->asked = c->proofs.stamp;
+        p->overdue_ms = p->overdue_ms != 0 ? p->overdue_ms : c->now_ms + STAMPS_OVERDUE_MS;
         writer_begin(&w, MESSAGE_VERSION, OP_PROVE);
         writer_number(&w, F_STAMP, p->asked);
         action_send(c, slot, &w);

@@ -13,8 +13,10 @@
  *
  * After a failover no witness is left, or only stalled ones. The group then holds an election: a node becomes the first
  * witness of a new term if it shares its database with more than half of the group. Nodes whose database has gone back
- * only break ties. Without such a majority all wait, since either database may be the copy. When two terms meet, the
- * earlier one wins, because its nodes have not changed their database; but a stalled node has been outvoted. */
+ * only break ties. Without such a majority all wait, since either database may be the copy. A node that has found its
+ * previous database or that one's standby, with all its commits, does not count stalled peers: otherwise one node that
+ * cannot reach the database would stop a healthy one at its next reconnect. When two terms meet, the earlier one wins,
+ * because its nodes have not changed their database; but a stalled node has been outvoted. */
 #include "base/bytes.h"
 #include "cluster/state.h"
 
@@ -24,11 +26,6 @@ enum {
     STANDINGS_LOG_MS = 5000, /* a longer wait is logged */
     STANDINGS_VOTE = CLUSTER_MEMBERS_MAX, /* outweighs all nodes that have gone back, which have one vote each */
 };
-
-static bool standings_has_trouble(const struct cluster *c, uint16_t slot, enum store_trouble trouble)
-{
-    return (c->members[slot].proof.trouble & trouble) != 0;
-}
 
 /* Returns the entry of a peer in the chosen group, or NULL. A refuted one has another store. */
 static const struct cluster_entry *standings_peer(const struct cluster *c, const struct cluster_cap *cap, uint16_t slot)
@@ -63,7 +60,7 @@ static struct standings_witness standings_first_witness(const struct cluster *c,
         const struct cluster_entry *e = standings_peer(c, cap, slot);
         if (e == NULL || e->standing.state != STANDING_PROVEN)
             continue;
-        const struct standings_witness w = {slot, e->standing.term, standings_has_trouble(c, slot, TROUBLE_STALLED)};
+        const struct standings_witness w = {slot, e->standing.term, stamps_is_stalled(c, slot)};
         if (first.slot == NO_MEMBER || (w.stalled != first.stalled ? first.stalled
                                         : w.term != first.term     ? w.term < first.term
                                                                    : standings_name_precedes(c, slot, first.slot)))
@@ -78,7 +75,7 @@ static bool standings_must_defer(const struct cluster *c, const struct cluster_c
     if (first.stalled)
         return false;
     if (first.term != cap->standing.term)
-        return first.term < cap->standing.term || standings_has_trouble(c, SELF, TROUBLE_STALLED);
+        return first.term < cap->standing.term || stamps_is_stalled(c, SELF);
     return c->members[first.slot].proof.met && standings_name_precedes(c, first.slot, SELF);
 }
 
@@ -100,7 +97,7 @@ static void standings_consult(struct cluster *c, struct cluster_cap *cap, struct
             cap->store_since_ms = e->since_ms < cap->store_since_ms ? e->since_ms : cap->store_since_ms;
             return;
         }
-        if (result == STAMPS_DIFFERENT && !standings_has_trouble(c, slot, TROUBLE_STALLED))
+        if (result == STAMPS_DIFFERENT && !stamps_is_stalled(c, slot))
             cap->standing.state = STANDING_REFUTED;
         if (slot != first.slot && more > 0 && cap->standing.state != STANDING_REFUTED) {
             more--;
@@ -114,7 +111,7 @@ static void standings_consult(struct cluster *c, struct cluster_cap *cap, struct
 
 static int64_t standings_votes(const struct cluster *c, uint16_t slot)
 {
-    return standings_has_trouble(c, slot, TROUBLE_WENT_BACK) ? 1 : STANDINGS_VOTE;
+    return c->members[slot].proof.trouble & TROUBLE_WENT_BACK ? 1 : STANDINGS_VOTE;
 }
 
 /* Returns how many nodes stand for election before this one. If all stood at once, the cost would be quadratic. */
@@ -122,9 +119,17 @@ static uint32_t standings_rank(const struct cluster *c, const struct cluster_cap
 {
     uint32_t rank = 0;
     for (uint16_t slot = 1; slot < c->member_count; slot++)
-        rank += standings_peer(c, cap, slot) != NULL && !standings_has_trouble(c, slot, TROUBLE_STALLED) &&
+        rank += standings_peer(c, cap, slot) != NULL && !stamps_is_stalled(c, slot) &&
                 standings_name_precedes(c, slot, SELF);
     return rank;
+}
+
+/* Returns whether an election can do without a peer's vote. A peer of a later term has outvoted this node. */
+static bool standings_may_skip(const struct cluster *c, const struct cluster_cap *cap, uint16_t slot)
+{
+    return !c->proofs.is_replaced && c->proofs.has_written && !stamps_is_stalled(c, SELF) &&
+           stamps_is_stalled(c, slot) && stamps_result_of(c, slot) == STAMPS_UNKNOWN &&
+           standings_peer(c, cap, slot)->standing.term <= cap->standing.term;
 }
 
 /* A node learns only by a write whether its database has gone back, so it cannot outvote a peer before that. */
@@ -135,7 +140,10 @@ static void standings_elect(struct cluster *c, struct cluster_cap *cap)
     for (uint16_t slot = 1; slot < c->member_count; slot++) {
         if (standings_peer(c, cap, slot) == NULL)
             continue;
-        *(stamps_result_of(c, slot) == STAMPS_SAME ? &own : &others) += standings_votes(c, slot);
+        if (stamps_result_of(c, slot) == STAMPS_SAME)
+            own += standings_votes(c, slot);
+        else if (!standings_may_skip(c, cap, slot))
+            others += standings_votes(c, slot);
         if (stands)
             stamps_request(c, slot);
     }
@@ -208,9 +216,9 @@ static void standings_log_wait(struct cluster *c, struct cluster_cap *cap, enum 
         if (standings_peer(c, cap, slot) != NULL && stamps_result_of(c, slot) != STAMPS_SAME &&
             (peer == SELF || stamps_result_of(c, slot) == STAMPS_DIFFERENT))
             peer = slot;
-    const char *text = "the peer cannot write to its database, or is not proven itself";
-    if (standings_has_trouble(c, SELF, TROUBLE_STALLED))
-        text = "this node cannot write to its database";
+    const char *text = "the peer cannot write to its database, or is not proven itself: restore its access, or stop it";
+    if (stamps_is_stalled(c, SELF))
+        text = "this node cannot write to its database: restore its access";
     else if (peer != SELF && stamps_result_of(c, peer) == STAMPS_DIFFERENT)
         text =
             "the peer uses another copy of the database, and neither has a majority: stop the nodes on the wrong one";
@@ -252,7 +260,7 @@ static bool standings_review(struct cluster *c, struct cluster_cap *cap)
 static void standings_end_meetings(struct cluster *c)
 {
     for (uint16_t slot = 1; slot < c->member_count; slot++)
-        c->members[slot].proof.met = c->members[slot].proof.met && standings_has_trouble(c, slot, TROUBLE_STALLED);
+        c->members[slot].proof.met = c->members[slot].proof.met && stamps_is_stalled(c, slot);
 }
 
 static void standings_review_all(struct cluster *c)
@@ -272,6 +280,7 @@ static void standings_review_all(struct cluster *c)
         pending |= trust == CLUSTER_PENDING;
         c->proofs.doubts |= trust != CLUSTER_TRUSTED;
     }
+    c->proofs.is_replaced = c->proofs.is_replaced && pending;
     if (!pending && own->trouble & TROUBLE_WENT_BACK) {
         own->trouble ^= TROUBLE_WENT_BACK;
         announces = true;

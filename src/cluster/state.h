@@ -93,6 +93,7 @@ struct member_proof {
     enum stamps_ask ask;
     uint64_t asked, answer; /* this node's stamp in `prove`, and the peer's in `proof` */
     bool answer_saw;
+    uint64_t overdue_ms;       /* when the peer counts as stalled, unless it answers `prove`; 0: it has answered */
     enum stamps_result result; /* for the current sessions of both nodes */
     uint8_t misses;            /* consecutive proofs that have failed */
     uint64_t retry_ms;         /* no new request before this time */
@@ -110,6 +111,7 @@ struct proofs {
     bool outdated;        /* the session has changed since it began */
     bool must_write;      /* even if no peer needs a stamp */
     bool has_written;     /* in this session */
+    bool is_replaced;     /* CLUSTER_REPLACED was reported, and is not proven or refuted yet */
     uint32_t failures;    /* consecutive */
     uint64_t retry_ms;    /* after a failure */
     uint64_t stall_ms;    /* when the node counts as stalled unless the database has answered; 0: it has */
@@ -477,6 +479,7 @@ static inline bool views_is_closed(const struct cluster_cap *cap)
 /* stamps.c */
 void stamps_request(struct cluster *c, uint16_t slot); /* starts a proof, unless one is running or was just refuted */
 enum stamps_result stamps_result_of(const struct cluster *c, uint16_t slot);
+bool stamps_is_stalled(const struct cluster *c, uint16_t slot);     /* it cannot write, or its answer is overdue */
 void stamps_put_session(const struct cluster *c, struct writer *w); /* in a table */
 void stamps_receive_session(struct cluster *c, uint16_t slot, const struct cluster_message *m);
 int stamps_receive_prove(struct cluster *c, uint16_t slot, const struct cluster_message *m);

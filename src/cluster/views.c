@@ -249,7 +249,7 @@ static void views_describe_store(const struct cluster *c, const struct cluster_c
     if (views_visible(c, cap, outlier)->standing.state == STANDING_REFUTED)
         snprintf(text + n, size - (size_t)n,
                  "%s, and those of %.*s, which was there first, in %s; one is a copy of the other, because neither "
-                 "shows the other's writes",
+                 "shows the other's writes: give all nodes the same database",
                  is != NULL ? is : "one database", (int)whose.len, (const char *)whose.data,
                  expected != NULL ? expected : "another");
     else if (is != NULL && expected != NULL)
@@ -271,7 +271,8 @@ static void views_log_agreement(struct cluster *c, struct cluster_cap *cap, bool
         if (cap->durable_beam != DURABLE_BEAM_NONE && !excluded && c->members[outlier].kind == CLUSTER_BEAM)
             snprintf(text, sizeof text,
                      "it has durable processes, whose saved states a BEAM node cannot read: %s, and calls made on BEAM "
-                     "nodes may start them from nothing; remove it from Mesh.register_capabilities there",
+                     "nodes may start them from nothing; remove it from Mesh.register_capabilities there, and share "
+                     "only capabilities without durable processes",
                      cap->durable_beam == DURABLE_BEAM_EXCLUDED
                          ? "C nodes serve all of it"
                          : "C nodes refuse that node's ids until all are upgraded");

@@ -15,7 +15,7 @@
 enum {
     STORE_PROOF_JITTER_NS = 2000000, /* the maximum delay after another node has saved first; it doubles each time */
     STORE_PROOF_DOUBLINGS = 8,
-    STORE_PROOF_STALL_MS = 3000, /* saves that are withheld for longer make the store count as failing */
+    STORE_PROOF_STALL_MS = 3000, /* a store that is unproven for longer counts as failing */
     STORE_PROOF_ROW_MS = 60000,  /* the row of an unknown node may belong to a proof for this long */
 };
 
@@ -35,14 +35,18 @@ static void store_proof_lose_withheld(struct store_proof *p)
 static bool store_proof_poll(struct membership *m)
 {
     struct store_proof *p = &m->proof;
-    const uint64_t setbacks = store_setbacks(p->store), session = store_session(p->store);
-    if (session == p->session && setbacks == p->setbacks)
+    const uint64_t session = store_session(p->store);
+    if (session == p->session)
         return false;
-    if (session != p->session)
-        store_proof_lose_withheld(p);
-    cluster_store_connected(m->cluster, session, setbacks != p->setbacks);
+    const uint64_t setbacks = store_setbacks(p->store), replacements = store_replacements(p->store);
+    store_proof_lose_withheld(p);
+    cluster_store_connected(m->cluster, session,
+                            setbacks != p->setbacks           ? CLUSTER_WENT_BACK
+                            : replacements != p->replacements ? CLUSTER_REPLACED
+                                                              : CLUSTER_CONTINUED);
     p->session = session;
     p->setbacks = setbacks;
+    p->replacements = replacements;
     return true;
 }
 
@@ -59,9 +63,13 @@ void store_proof_before_run(struct membership *m)
 
 void store_proof_after_run(struct membership *m)
 {
-    const uint64_t trusted = cluster_trusts_all(m->cluster) ? m->proof.session : 0;
-    if (atomic_load_explicit(&m->proof.trusted_session, memory_order_relaxed) != trusted)
-        atomic_store_explicit(&m->proof.trusted_session, trusted, memory_order_relaxed);
+    struct store_proof *p = &m->proof;
+    const bool trusts = cluster_trusts_all(m->cluster);
+    const uint64_t trusted = trusts ? p->session : 0;
+    if (atomic_load_explicit(&p->trusted_session, memory_order_relaxed) != trusted)
+        atomic_store_explicit(&p->trusted_session, trusted, memory_order_relaxed);
+    if (trusts != (atomic_load_explicit(&p->doubted_ns, memory_order_relaxed) == 0))
+        atomic_store_explicit(&p->doubted_ns, trusts ? 0 : clock_now_ns(), memory_order_relaxed);
 }
 
 /* ---- withheld saves ---- */
@@ -128,15 +136,22 @@ void store_proof_release(struct membership *m)
     pthread_mutex_unlock(&m->lock);
 }
 
+static uint64_t store_proof_age_ms(const _Atomic uint64_t *time_ns)
+{
+    const uint64_t since_ns = atomic_load_explicit(time_ns, memory_order_relaxed);
+    return since_ns != 0 ? (clock_now_ns() - since_ns) / 1000000 : 0;
+}
+
 void store_proof_add_health(struct membership *m, struct store_health *health)
 {
-    const uint64_t since_ns = atomic_load_explicit(&m->proof.since_ns, memory_order_relaxed);
-    const uint64_t age_ms = since_ns != 0 ? (clock_now_ns() - since_ns) / 1000000 : 0;
-    health->oldest_unsaved_ms = age_ms > health->oldest_unsaved_ms ? age_ms : health->oldest_unsaved_ms;
+    const uint64_t unsaved_ms = store_proof_age_ms(&m->proof.since_ns);
+    const uint64_t age_ms = store_proof_age_ms(&m->proof.doubted_ns);
+    health->oldest_unsaved_ms = unsaved_ms > health->oldest_unsaved_ms ? unsaved_ms : health->oldest_unsaved_ms;
     if (age_ms < STORE_PROOF_STALL_MS || health->failing_since_ms != 0)
         return;
     health->failing_since_ms = clock_wall_ms() - age_ms;
-    health->why = (mesh_reason){"the database is not proven to be that of the other nodes: see the log"};
+    health->why = (mesh_reason){"the database is not proven to be that of the other nodes: give all nodes "
+                                "access to the same database, or stop those without it; the log names one"};
 }
 
 /* ---- stamps ---- */
@@ -220,6 +235,7 @@ void store_proof_init(struct membership *m)
         return;
     m->proof.store = durable->store;
     m->proof.setbacks = store_setbacks(durable->store);
+    m->proof.replacements = store_replacements(durable->store);
     (void)store_proof_poll(m);
     durable->withholds = store_proof_withholds;
 }

@@ -23,11 +23,12 @@ struct store_proof {
     struct store *store; /* constant; NULL: the node has no database */
     /* The session if all capabilities are trusted, otherwise 0. Read without the lock; it publishes no other data. */
     _Atomic uint64_t trusted_session;
-    uint64_t session, setbacks;  /* of the store, as last reported */
-    struct store_save *withheld; /* saves of that session, linked by `next` */
-    struct store_save *lost;     /* saves of earlier sessions */
+    uint64_t session, setbacks, replacements; /* of the store, as last reported */
+    struct store_save *withheld;              /* saves of that session, linked by `next` */
+    struct store_save *lost;                  /* saves of earlier sessions */
     _Atomic uint64_t since_ns; /* since when saves are withheld, or 0; also read without the lock, and orders nothing */
-    uint64_t stamp;            /* for the running job; 0: it only reads */
+    _Atomic uint64_t doubted_ns; /* like since_ns: since when some capability is not trusted */
+    uint64_t stamp;              /* for the running job; 0: it only reads */
 };
 
 /* Call while the membership is created, after its cluster. */
@@ -44,7 +45,7 @@ void store_proof_access(struct membership *m, uint64_t stamp);
  * lock. */
 void store_proof_release(struct membership *m);
 
-/* Adds the withheld saves to the store's health: a long wait counts as a stall. Any thread. */
+/* Adds the withheld saves to the store's health. A long wait for a proof counts as a stall. Any thread. */
 void store_proof_add_health(struct membership *m, struct store_health *health);
 
 #endif

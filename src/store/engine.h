@@ -200,6 +200,9 @@ void store_count_reconnect(struct store *store);
 /* Counts in store_setbacks that the database lacks a commit that it has confirmed, and changes store_session. */
 void store_count_setback(struct store *store);
 
+/* Like store_count_reconnect, and also counts in store_replacements. */
+void store_count_replacement(struct store *store);
+
 /* Formats an error message into why: the object, the problem and the remedy. Returns MESH_ESYSTEM. */
 int store_explain(mesh_reason *why, const char *format, ...) __attribute__((format(printf, 2, 3)));
 

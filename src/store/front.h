@@ -91,8 +91,8 @@ struct store {
     unsigned logging; /* threads that are writing to the logger */
     struct store_health health;
 
-    /* See store_session and store_setbacks. Relaxed: whatever hands a new connection to another thread orders them. */
-    _Atomic uint64_t session, setbacks;
+    /* See store_session. Its increment releases the two counters, and store_session acquires them. */
+    _Atomic uint64_t session, setbacks, replacements;
 };
 
 /* ---- store.c ---- */

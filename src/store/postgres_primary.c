@@ -103,6 +103,14 @@ static bool postgres_record_found(struct postgres_primary *primary, const struct
     return moves;
 }
 
+/* Whether `now` may have a logical copy of the database of `before`, such as a restored dump. */
+static bool postgres_is_replaced(const struct postgres_server *before, const struct postgres_server *now)
+{
+    if (before->system == 0 || now->system == 0)
+        return before->started_us != now->started_us;
+    return before->system != now->system || before->database != now->database;
+}
+
 static void postgres_report_move(struct postgres *p, const struct postgres_server *to)
 {
     struct store *store = atomic_load_explicit(&p->store, memory_order_acquire);
@@ -143,8 +151,11 @@ static void postgres_run_search(struct postgres *p, struct postgres_expected *ex
     }
     const bool moved = conn != NULL && postgres_record_found(primary, &found, &conn);
     struct store *store = atomic_load_explicit(&p->store, memory_order_acquire);
-    if (moved && store != NULL)
-        store_count_reconnect(store); /* under the lock, so that no commit to the new server precedes it */
+    /* Counted under the lock, so that no commit to the new server precedes it. */
+    if (store != NULL && postgres_is_replaced(&expected->current, &primary->expected.current))
+        store_count_replacement(store);
+    else if (store != NULL && moved)
+        store_count_reconnect(store);
     primary->ended = primary->begun;
     pthread_cond_broadcast(&primary->searched);
     pthread_mutex_unlock(&p->lock);

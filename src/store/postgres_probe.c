@@ -88,7 +88,8 @@ static void postgres_ask_history(struct postgres_probe *probe)
 {
     postgres_probe_ask(probe, POSTGRES_ASKING_HISTORY,
                        "SELECT system_identifier, CASE WHEN pg_is_in_recovery() THEN 0"
-                       " ELSE ('x' || substr(pg_walfile_name(pg_current_wal_lsn()), 1, 8))::bit(32)::int8 END"
+                       " ELSE ('x' || substr(pg_walfile_name(pg_current_wal_lsn()), 1, 8))::bit(32)::int8 END,"
+                       " (SELECT datid::int8 FROM pg_stat_get_activity(pg_backend_pid()))"
                        " FROM pg_control_system()");
 }
 
@@ -137,6 +138,7 @@ static void postgres_on_history(struct postgres_probe *probe, bool answered)
     if (answered) {
         server->system = postgres_probe_answer(probe, 0);
         server->timeline = postgres_probe_answer(probe, 1);
+        server->database = postgres_probe_answer(probe, 2);
     }
     if (server->timeline != 0 && server->system == current->system && server->timeline < current->timeline)
         postgres_probe_fail(probe, "is a former primary, on an earlier timeline: restart the node if it is to be used");

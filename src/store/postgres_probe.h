@@ -12,6 +12,7 @@ struct postgres_server {
     struct postgres_address address;
     uint64_t started_us; /* identifies one run of one server; 0: there is no server */
     uint64_t system;     /* equal for a primary and its standbys; 0 if unknown */
+    uint64_t database;   /* its oid, which standbys share too; 0 if `system` is unknown */
     uint64_t timeline;   /* increases with each promotion; 0 if unknown */
     bool writable;
     bool behind; /* it lacks a commit that was confirmed to this store */

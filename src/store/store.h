@@ -292,6 +292,10 @@ uint64_t store_session(const struct store *store);
 /* Returns how often a reconnect has found a database without this store's earlier commits. Thread-safe. */
 uint64_t store_setbacks(const struct store *store);
 
+/* Returns how often a reconnect has found a database that may be a restored dump or another logical copy, and not the
+ * previous one or its standby. Thread-safe. */
+uint64_t store_replacements(const struct store *store);
+
 /* Returns the path, or the server and database without a password. Valid as long as the store. */
 const char *store_name(const struct store *store);
 

@@ -203,7 +203,7 @@ void store_read_health(struct store *store, struct store_health *health)
 
 void store_count_reconnect(struct store *store)
 {
-    atomic_fetch_add_explicit(&store->session, 1, memory_order_relaxed);
+    atomic_fetch_add_explicit(&store->session, 1, memory_order_release);
 }
 
 void store_count_setback(struct store *store)
@@ -212,14 +212,25 @@ void store_count_setback(struct store *store)
     store_count_reconnect(store); /* a pooler can change the server behind a connection */
 }
 
+void store_count_replacement(struct store *store)
+{
+    atomic_fetch_add_explicit(&store->replacements, 1, memory_order_relaxed);
+    store_count_reconnect(store);
+}
+
 uint64_t store_session(const struct store *store)
 {
-    return atomic_load_explicit(&store->session, memory_order_relaxed);
+    return atomic_load_explicit(&store->session, memory_order_acquire);
 }
 
 uint64_t store_setbacks(const struct store *store)
 {
     return atomic_load_explicit(&store->setbacks, memory_order_relaxed);
+}
+
+uint64_t store_replacements(const struct store *store)
+{
+    return atomic_load_explicit(&store->replacements, memory_order_relaxed);
 }
 
 void store_record_failure(struct store *store, const mesh_reason *why)

@@ -41,7 +41,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct cluster *c = cluster_create(&config, 1000, 1000);
     uint16_t peer = 0;
     uint64_t now_ms = 1000;
-    cluster_store_connected(c, 1, false);
+    cluster_store_connected(c, 1, CLUSTER_CONTINUED);
     if (cluster_register(c, mesh_str("game"), &own) != MESH_OK ||
         cluster_link_up(c, mesh_str("b@h"), 2, CLUSTER_C, &peer) != MESH_OK)
         abort();

@@ -240,6 +240,98 @@ static void only_a_majority_goes_on_without_a_stalled_node(void **state)
     play(fail_over_without_one_node);
 }
 
+/* All nodes but the first lose their route to the database, or freeze. */
+static void disable_peers(struct model *w)
+{
+    for (uint32_t i = 1; i < w->count; i++) {
+        w->nodes[i].is_idle = model_random(w, 2) == 0;
+        if (model_random(w, 2) == 0)
+            w->nodes[i].is_frozen = true;
+        else
+            model_redirect(w, i, DISCONNECTED);
+    }
+}
+
+static void enable_peers(struct model *w, enum model_database_name database)
+{
+    for (uint32_t i = 1; i < w->count; i++) {
+        w->nodes[i].is_frozen = false;
+        model_redirect(w, i, database);
+    }
+}
+
+static void reconnect_among_disabled_peers(struct model *w)
+{
+    start_and_copy(w, w->count);
+    w->is_standby = model_random(w, 2) == 0;
+    const enum model_database_name database = w->is_standby ? COPY : ORIGINAL;
+    disable_peers(w);
+    model_wait(w, model_random(w, 2) * 5000);
+    w->databases[COPY] = w->databases[ORIGINAL];
+    model_redirect(w, 0, database);
+    model_wait(w, 6500);
+    EXPECT(w, model_trust(w, 0) == CLUSTER_TRUSTED);
+    model_redirect(w, 0, database);
+    model_wait(w, 600);
+    EXPECT(w, model_trust(w, 0) == CLUSTER_TRUSTED);
+    enable_peers(w, database);
+    model_wait(w, SETTLE_MS);
+    expect_served_from(w, database);
+    expect_no_shard_moved(w);
+}
+
+static void disabled_peers_do_not_stop_a_node_that_finds_its_database_again(void **state)
+{
+    (void)state;
+    play(reconnect_among_disabled_peers);
+}
+
+/* The copy is a dump that has all commits of the node, or a physical copy that lacks some. */
+static void find_a_copy_among_disabled_peers(struct model *w)
+{
+    start_and_copy(w, w->count);
+    w->is_standby = model_random(w, 2) == 0;
+    disable_peers(w);
+    if (!w->is_standby)
+        w->databases[COPY] = w->databases[ORIGINAL];
+    for (int n = 0; n < 2; n++) {
+        model_redirect(w, 0, COPY);
+        model_wait(w, 6500);
+        EXPECT(w, model_trust(w, 0) == CLUSTER_PENDING);
+    }
+    EXPECT(w, w->answers[COPY] == 0 && w->nodes[0].notes[CLUSTER_NOTE_PROVING] == 1);
+}
+
+static void a_node_that_may_have_found_a_copy_waits_for_disabled_peers(void **state)
+{
+    (void)state;
+    play(find_a_copy_among_disabled_peers);
+}
+
+/* The former primary recovers just when the nodes that have failed over cannot write. */
+static void recover_after_being_outvoted(struct model *w)
+{
+    start_and_copy(w, w->count);
+    w->is_standby = true;
+    w->databases[COPY] = w->databases[ORIGINAL];
+    w->databases[ORIGINAL].is_frozen = true;
+    enable_peers(w, COPY);
+    model_wait(w, 6000);
+    EXPECT(w, model_trust(w, 1) == CLUSTER_TRUSTED);
+    w->databases[COPY].is_frozen = true;
+    model_wait(w, 14000);
+    w->databases[ORIGINAL].is_frozen = false;
+    w->answers[ORIGINAL] = 0;
+    model_wait(w, SETTLE_MS);
+    EXPECT(w, w->answers[ORIGINAL] == 0);
+}
+
+static void an_outvoted_node_does_not_go_on_alone(void **state)
+{
+    (void)state;
+    play(recover_after_being_outvoted);
+}
+
 static void split_evenly(struct model *w)
 {
     start_and_copy(w, 2);
@@ -381,6 +473,9 @@ int main(void)
         cmocka_unit_test(an_outdated_copy_does_not_win_while_the_original_is_down),
         cmocka_unit_test(a_failover_ends_with_all_nodes_proven),
         cmocka_unit_test(only_a_majority_goes_on_without_a_stalled_node),
+        cmocka_unit_test(disabled_peers_do_not_stop_a_node_that_finds_its_database_again),
+        cmocka_unit_test(a_node_that_may_have_found_a_copy_waits_for_disabled_peers),
+        cmocka_unit_test(an_outvoted_node_does_not_go_on_alone),
         cmocka_unit_test(a_tie_waits_until_one_side_stops),
         cmocka_unit_test(random_faults_end_with_one_database),
         cmocka_unit_test(an_older_node_is_accepted_and_logged),

@@ -58,11 +58,11 @@ void model_start(struct model *w, uint32_t i, enum model_database_name address, 
         .strategy = MESH_MODULO, .shards = MODEL_SHARDS, .weight = 1, .store = MODEL_IDENTITY};
     n->cluster = cluster_create(&config, w->now_ms, w->now_ms);
     n->last = &n->first;
-    n->address = n->database = address;
+    n->address = n->database = n->previous = address;
     n->session = random_next(&w->random) >> 1;
     n->commits = n->access_ms = 0;
     if (!n->is_old)
-        cluster_store_connected(n->cluster, n->session, false);
+        cluster_store_connected(n->cluster, n->session, CLUSTER_CONTINUED);
     assert_int_equal(cluster_register(n->cluster, mesh_str("bank"), &bank), MESH_OK);
 }
 
@@ -133,6 +133,8 @@ void model_redirect(struct model *w, uint32_t i, enum model_database_name addres
 static struct model_database *model_connect(struct model *w, uint32_t i)
 {
     struct model_node *n = &w->nodes[i];
+    if (n->address == DISCONNECTED)
+        return NULL;
     if (n->database != DISCONNECTED && !w->databases[n->database].is_down)
         return &w->databases[n->database];
     struct model_database *db = &w->databases[n->address];
@@ -140,7 +142,11 @@ static struct model_database *model_connect(struct model *w, uint32_t i)
     if (db->is_down)
         return NULL;
     if (!n->is_old)
-        cluster_store_connected(n->cluster, ++n->session, db->commits[i] < n->commits);
+        cluster_store_connected(n->cluster, ++n->session,
+                                db->commits[i] < n->commits                   ? CLUSTER_WENT_BACK
+                                : n->database == n->previous || w->is_standby ? CLUSTER_CONTINUED
+                                                                              : CLUSTER_REPLACED);
+    n->previous = n->database;
     n->commits = db->commits[i];
     return db;
 }
@@ -281,7 +287,7 @@ void model_wait(struct model *w, uint32_t ms)
     for (const uint64_t until_ms = w->now_ms + ms; w->now_ms < until_ms;) {
         w->now_ms += MODEL_STEP_MS;
         for (uint32_t i = 0; i < w->count; i++)
-            if (w->nodes[i].cluster != NULL)
+            if (w->nodes[i].cluster != NULL && !w->nodes[i].is_frozen)
                 model_step(w, i);
     }
 }

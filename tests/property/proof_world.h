@@ -30,7 +30,9 @@ struct model_node {
     uint16_t peers[MODEL_NODES]; /* its numbers for the linked nodes */
     struct model_message *first, **last;
     enum model_database_name address, database; /* where it would connect, and where it is connected */
+    enum model_database_name previous;          /* where it was last connected */
     uint64_t session, commits;
+    bool is_frozen;            /* it does nothing, but keeps its links */
     bool is_old;               /* it reports no session, and so takes no part in proofs */
     bool is_idle;              /* it commits nothing but stamps */
     uint64_t access_ms, stamp; /* when the running CLUSTER_STAMP ends, or 0; its number */
@@ -43,6 +45,7 @@ struct model_node {
 struct model {
     uint64_t seed, random, now_ms;
     uint32_t count;
+    bool is_standby; /* the copy is a physical one */
     bool replicates; /* the copy receives the original's writes */
     struct model_node nodes[MODEL_NODES];
     struct model_database databases[MODEL_DATABASES];
@@ -63,7 +66,7 @@ void model_link(struct model *w, uint32_t i, uint32_t j);
 void model_link_to_all(struct model *w, uint32_t i);
 void model_unlink(struct model *w, uint32_t i, uint32_t j);
 
-/* Breaks a node's connection, and sets where the next one leads. */
+/* Breaks a node's connection, and sets where the next one leads. DISCONNECTED: nowhere. */
 void model_redirect(struct model *w, uint32_t i, enum model_database_name address);
 
 void model_wait(struct model *w, uint32_t ms);

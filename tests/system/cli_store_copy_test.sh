@@ -1,7 +1,8 @@
 #!/bin/sh
 # shellcheck disable=SC1091,SC2154 # lib.sh and postgres.sh, which set program, dir and the postgres_ variables
 # Tests that a node whose database is a copy of its peer's answers nothing from it, whether it joins with the copy or
-# reconnects to it, and that it serves again once it has the original.
+# reconnects to it, and that it serves again once it has the original. Also tests that a peer without access to the
+# database does not stop a node that reconnects to the original.
 #   cli_store_copy_test.sh MESH MODULE    MODULE: the account of examples/bank
 # Exits with 77 if PostgreSQL is not installed.
 . "$(dirname "$0")/lib.sh"
@@ -13,6 +14,7 @@ ERL_EPMD_ADDRESS=127.0.0.1
 HOME="$dir"
 MESH_COOKIE=mesh
 export ERL_EPMD_PORT ERL_EPMD_ADDRESS HOME MESH_COOKIE
+http="127.0.0.1:$("$(dirname "$0")/../free_ports.pl" 1 $$)"
 original="$postgres_base"
 copy="$postgres_base/copy"
 pids=""
@@ -32,12 +34,16 @@ connect() {
     ln -sfn "$2" "$dir/$1.socket"
     sql "$before" "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE application_name='$1'" >/dev/null
 }
+# start NODE SERVER [OPTION...]
 start() {
-    connect "$1" "$2"
-    "$program" run --name "$1@127.0.0.1" --connect b@127.0.0.1 --module "$module" --capability accounts \
-        --store "postgresql:///postgres?host=$dir/$1.socket&user=mesh&application_name=$1" >"$dir/$1.out" 2>"$dir/$1.err" &
+    node="$1"
+    connect "$node" "$2"
+    shift 2
+    "$program" run --name "$node@127.0.0.1" --connect b@127.0.0.1 --module "$module" --capability accounts "$@" \
+        --store "postgresql:///postgres?host=$dir/$node.socket&user=mesh&application_name=$node" \
+        >"$dir/$node.out" 2>"$dir/$node.err" &
     pids="$pids $!"
-    await grep -q 'is ready' "$dir/$1.out"
+    await grep -q 'is ready' "$dir/$node.out"
 }
 call() { "$program" call accounts Account "$1" "$2" --node b@127.0.0.1; }
 deposit() {
@@ -56,6 +62,8 @@ read_all() {
     done
 }
 logged() { [ "$(grep -c "$2" "$dir/$1.err")" = "$3" ]; }
+health_has() { curl -sS "http://$http/health" | grep -q "$1"; }
+# Sets id to one that the node serves.
 serves_some() {
     for id in 1 2 3 4 5 6; do
         "$program" show accounts Account "$id" --node b@127.0.0.1 | grep -q "$1@127.0.0.1" && return
@@ -69,17 +77,25 @@ as_postgres "$postgres_bin/pg_basebackup" -h "$original" -U mesh -D "$copy" -N -
 as_postgres "$postgres_bin/pg_ctl" -D "$copy" -l "$copy/log" -s -w -o "-k $copy -c listen_addresses=''" start
 deposit 50 150
 
-start a "$copy"
+start a "$copy" --http "$http"
 await logged a 'ERROR.*one is a copy of the other' 1
 await logged b 'ERROR.*one is a copy of the other' 1
 run 0 "$program" capabilities --node b@127.0.0.1
 has 'nodes disagree'
 deposit 1 151
+await health_has '"why":"the database is not proven.*or stop'
 
 connect a "$original"
 await logged a 'store is proven to be shared' 1
 await serves_some a
+await health_has '^{"status":"ok"}$'
 deposit 1 152
+
+await serves_some a
+connect b "$dir/nowhere"
+connect a "$original"
+await call "$id" :balance
+ln -sfn "$original" "$dir/b.socket"
 
 connect a "$original"
 connect b "$original"

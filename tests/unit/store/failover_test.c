@@ -369,6 +369,29 @@ static void lost_commits_are_reported(void **state)
     store_close(store, LONG_MS);
 }
 
+static void a_copy_in_the_same_server_counts_as_a_replacement(void **state)
+{
+    char address[256];
+    (void)state;
+    ask("CREATE DATABASE bank OWNER app");
+    snprintf(address, sizeof address, "postgresql://app@/bank?host=%s", primary->folder);
+    struct store *store = open_at(address);
+    const uint64_t session = store_session(store);
+    cut_connections();
+    assert_int_equal(step_do(store, "a", 0, "one"), MESH_OK);
+    assert_int_not_equal(store_session(store), session);
+    assert_int_equal(store_replacements(store), 0);
+
+    cut_connections();
+    ask("CREATE DATABASE copy TEMPLATE bank OWNER app");
+    ask("DROP DATABASE bank");
+    ask("ALTER DATABASE copy RENAME TO bank");
+    assert_int_equal(step_do(store, "a", 1, "two"), MESH_OK);
+    assert_int_equal(store_replacements(store), 1);
+    assert_int_equal(store_setbacks(store), 0);
+    store_close(store, LONG_MS);
+}
+
 static int count_warnings(struct store *store)
 {
     struct listener listener;
@@ -494,6 +517,7 @@ static void assert_commit_follows(enum database_route way, bool freezes)
     assert_int_equal(step_end(&step), MESH_OK);
     step_assert(store, "a", 2, "two");
     assert_int_equal(store_setbacks(store), 0);
+    assert_int_equal(store_replacements(store), 0);
     store_close(store, LONG_MS);
     database_crash(standby);
 }
@@ -569,6 +593,7 @@ int main(void)
         cmocka_unit_test_setup(two_connections_are_enough, reset),
         cmocka_unit_test_setup(another_store_is_refused, reset),
         cmocka_unit_test_setup(lost_commits_are_reported, reset),
+        cmocka_unit_test_setup(a_copy_in_the_same_server_counts_as_a_replacement, reset),
         cmocka_unit_test_setup(an_asynchronous_standby_beside_a_synchronous_one_causes_a_warning, reset),
         cmocka_unit_test_setup(a_demoted_server_serves_no_load_or_check, reset),
         cmocka_unit_test_setup(an_idle_store_leaves_a_writable_old_primary_for_good, reset),
