@@ -84,10 +84,10 @@ static enum file_fault file_set_find_fault(struct file_database *d)
     return file_set_lacks_checkpoint(image) ? FILE_WAL_LOST : FILE_CONSISTENT;
 }
 
-static int file_set_read_database(struct file_database *d, const char *path, mesh_reason *why)
+static int file_set_read_database(struct file_database *d, const char *path, int wait_ms, mesh_reason *why)
 {
     struct image *image = &d->image;
-    const int error = image_open(image, path, why);
+    const int error = image_open(image, path, wait_ms, why);
     if (error)
         return error;
     uint8_t head[VFS_PAGE_BYTES];
@@ -172,11 +172,11 @@ int file_set_open(const char *path, struct file_set **result, mesh_reason *why)
     char journal[PATH_MAX + 16];
     snprintf(journal, sizeof journal, "%s" JOURNAL_SUFFIX, path);
     struct file_set *set = must_calloc(1, sizeof *set);
-    int error = file_set_read_database(&set->journal, journal, why); /* first, because it has the store's lock */
+    int error = file_set_read_database(&set->journal, journal, 0, why); /* first, because it has the store's lock */
     if (set->journal.image.is_locked)
         journal_report_open(journal, why);
     if (error == MESH_OK)
-        error = file_set_read_database(&set->table, path, why);
+        error = file_set_read_database(&set->table, path, STATES_BUSY_MS, why);
     if (error) {
         file_set_close(set);
         return error;

@@ -15,6 +15,8 @@
 #include "store/engine.h"
 #include "store/sqlite.h"
 
+enum { IMAGE_RETRY_MS = 20 };
+
 static int image_report_unreadable(const char *path, mesh_reason *why)
 {
     return store_explain(why, "%s cannot be read: %s: check the permissions of the file and its directory", path,
@@ -31,7 +33,7 @@ static int image_find_file(const char *path, bool *exists, mesh_reason *why)
     return errno == ENOENT ? MESH_OK : image_report_unreadable(path, why);
 }
 
-static int image_open_main(struct image *image, mesh_reason *why)
+static int image_open_main(struct image *image, int wait_ms, mesh_reason *why)
 {
     bool exists;
     const int error = image_find_file(image->path, &exists, why);
@@ -43,6 +45,10 @@ static int image_open_main(struct image *image, mesh_reason *why)
     int rc = plain->xOpen(plain, image->path, file, SQLITE_OPEN_MAIN_DB | SQLITE_OPEN_READONLY, &(int){0});
     if (rc == SQLITE_OK)
         rc = file->pMethods->xLock(file, SQLITE_LOCK_SHARED);
+    for (; rc == SQLITE_BUSY && wait_ms > 0; wait_ms -= IMAGE_RETRY_MS) {
+        plain->xSleep(plain, IMAGE_RETRY_MS * 1000);
+        rc = file->pMethods->xLock(file, SQLITE_LOCK_SHARED);
+    }
     if (rc == SQLITE_OK)
         rc = file->pMethods->xFileSize(file, &size);
     image->is_locked = rc == SQLITE_BUSY;
@@ -83,12 +89,12 @@ static int image_read_rollback(struct image *image, mesh_reason *why)
     return MESH_OK;
 }
 
-int image_open(struct image *image, const char *path, mesh_reason *why)
+int image_open(struct image *image, const char *path, int wait_ms, mesh_reason *why)
 {
     *image = (struct image){.pages_after_rollback = -1};
     if (realpath(path, image->path) == NULL)
         snprintf(image->path, sizeof image->path, "%s", path);
-    int error = image_open_main(image, why);
+    int error = image_open_main(image, wait_ms, why);
     if (error == MESH_OK)
         error = image_read_rollback(image, why);
     if (error == MESH_OK)

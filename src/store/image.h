@@ -28,9 +28,9 @@ struct image {
     int64_t pages_after_rollback; /* the size to which that would cut the main file; -1 without such a file */
 };
 
-/* Opens the files that exist, and holds a shared lock. MESH_ESYSTEM: the database is locked, or a file is unreadable.
- * Call image_close in any case. A zeroed image may be closed too. */
-int image_open(struct image *image, const char *path, mesh_reason *why);
+/* Opens the files that exist, and holds a shared lock. MESH_ESYSTEM: the database is still locked after wait_ms, or a
+ * file is unreadable. Call image_close in any case. A zeroed image may be closed too. */
+int image_open(struct image *image, const char *path, int wait_ms, mesh_reason *why);
 void image_close(struct image *image);
 
 /* Reads the newest version of a page, numbered from 1. A page that cannot be read is zeros, and VFS_PAGE_DAMAGED. */

@@ -40,6 +40,16 @@ static int states_migrate(struct states *s)
                           "ALTER TABLE states ADD COLUMN shard INTEGER NOT NULL DEFAULT 0;" STATES_DUE);
 }
 
+static int states_configure(struct states *s)
+{
+    char settings[192];
+    snprintf(settings, sizeof settings,
+             "PRAGMA busy_timeout=%d; PRAGMA synchronous=FULL; PRAGMA cache_size=-16000; PRAGMA wal_autocheckpoint=0;"
+             "PRAGMA journal_size_limit=16777216",
+             STATES_BUSY_MS);
+    return sqlite_run(s->db, settings);
+}
+
 static int states_create_if_blank(struct states *s)
 {
     uint64_t tables;
@@ -102,11 +112,7 @@ int states_open(struct states *s, const char *path, mesh_reason *why)
         vfs_mark_checkpoints(sqlite_main_file(s->db));
         error = sqlite_identify(s->db, path, STATES_APPLICATION, &format, why);
     }
-    if (error == MESH_OK &&
-        (sqlite_run(s->db, "PRAGMA busy_timeout=10000; PRAGMA synchronous=FULL; PRAGMA cache_size=-16000;"
-                           "PRAGMA wal_autocheckpoint=0;"
-                           "PRAGMA journal_size_limit=16777216") != SQLITE_OK ||
-         states_create_if_blank(s) != SQLITE_OK))
+    if (error == MESH_OK && (states_configure(s) != SQLITE_OK || states_create_if_blank(s) != SQLITE_OK))
         error = sqlite_explain(s->db, path, why);
     if (error == MESH_OK)
         error = sqlite_make_durable(s->db, path, why);

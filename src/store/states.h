@@ -21,6 +21,7 @@ enum {
     STATES_FORMAT = 2,
     STATES_OPEN_WITH_STAMPS = 2, /* a value of `open` */
     STATES_READERS = 4,
+    STATES_BUSY_MS = 10000, /* the longest wait for another program's lock */
 };
 
 struct states_reader {

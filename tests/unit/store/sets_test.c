@@ -5,6 +5,7 @@
  * was written. A refusal changes nothing, and `mesh rescue` gets past it. The long form tries every combination. */
 #include <dirent.h>
 #include <malloc.h>
+#include <sqlite3.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -390,6 +391,41 @@ static void a_store_without_stamps_is_verified_too(void **state)
     assert_refused("a.db.journal-wal is missing");
 }
 
+/* Runs statements as the sqlite3 program does, and returns the open connection. */
+static sqlite3 *run_sql(const char *name, const char *statements)
+{
+    sqlite3 *db = NULL;
+    assert_int_equal(sqlite3_open(folder_path(name), &db), SQLITE_OK);
+    assert_int_equal(sqlite3_exec(db, statements, NULL, NULL, NULL), SQLITE_OK);
+    return db;
+}
+
+static sqlite3 *lock_holder;
+
+static int unlock_instead_of_sleeping(sqlite3_vfs *vfs, int us)
+{
+    (void)vfs;
+    sqlite3_close(lock_holder);
+    lock_holder = NULL;
+    return us;
+}
+
+/* Any reader has an exclusive lock while it closes the database. */
+static void a_start_waits_for_a_reader_of_the_table(void **state)
+{
+    (void)state;
+    make_killed_store(1);
+    lock_holder = run_sql("a.db", "PRAGMA locking_mode=EXCLUSIVE; SELECT id FROM store");
+    sqlite3_vfs *vfs = sqlite3_vfs_find(NULL);
+    const sqlite3_vfs before = *vfs;
+    vfs->xSleep = unlock_instead_of_sleeping;
+    struct file *f = open_store("a.db");
+    vfs->xSleep = before.xSleep;
+    assert_null(lock_holder);
+    count_saves(f, FIRST_RUN + 1);
+    file_engine.close(f);
+}
+
 /* ---- Permissions ---- */
 
 static void assert_mode(const char *name, mode_t mode)
@@ -432,6 +468,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_backup_beside_an_interrupted_first_start_is_not_erased, set_up,
                                         folder_remove),
         cmocka_unit_test_setup_teardown(a_store_without_stamps_is_verified_too, set_up, folder_remove),
+        cmocka_unit_test_setup_teardown(a_start_waits_for_a_reader_of_the_table, set_up, folder_remove),
         cmocka_unit_test_setup_teardown(no_file_is_more_accessible_than_the_table, set_up, folder_remove),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
