@@ -146,6 +146,26 @@ static struct file_end file_set_find_end(const struct image *image, bool last)
     return end;
 }
 
+/* Whether another program has checkpointed the journal's -wal file (journal.c). `in_main` is the main file's newest
+ * commit, and `row` the state of its `store` row's page. */
+static bool file_set_is_checkpointed(const struct file_set *set, struct file_end in_main, enum vfs_page row)
+{
+    if (set->journal.in_main.stamp != 0 && row == VFS_PAGE_UNCHECKED)
+        return true;
+    /* The only page in every -wal file of an earlier version is that of the newest commit. VACUUM removes all
+     * checksums, but leaves no unmerged commit if it ran after a clean stop. */
+    return set->table.row.open != STATES_OPEN_WITH_STAMPS && in_main.sum == VFS_PAGE_UNCHECKED &&
+           (row != VFS_PAGE_UNCHECKED || in_main.number > set->table.row.merged);
+}
+
+/* A version of Mesh with stamps writes the `store` row to each -wal file of the journal. */
+static bool file_set_wal_lacks_row(const struct file_set *set)
+{
+    const struct wal_index *frames = &set->journal.image.frames;
+    return set->table.row.open == STATES_OPEN_WITH_STAMPS && frames->count > 0 &&
+           wal_count_up_to(frames, SQLITE_STORE_PAGE) == wal_count_up_to(frames, SQLITE_STORE_PAGE - 1);
+}
+
 static void file_set_read_commits(struct file_set *set)
 {
     struct file_database *d = &set->journal;
@@ -156,13 +176,13 @@ static void file_set_read_commits(struct file_set *set)
     uint8_t page[VFS_PAGE_BYTES];
     d->image.skips_wal = true;
     const struct file_end in_main = file_set_find_end(&d->image, true);
-    const bool released = d->in_main.stamp != 0 && image_read(&d->image, SQLITE_STORE_PAGE, page) == VFS_PAGE_UNCHECKED;
+    const enum vfs_page row = image_read(&d->image, SQLITE_STORE_PAGE, page);
     d->image.skips_wal = false;
-    /* The only page in every -wal file of an earlier version is that of the newest commit. */
-    const bool stamps = set->table.row.open == STATES_OPEN_WITH_STAMPS;
-    set->needs_wal = d->uses_wal && !released && (stamps || in_main.sum != VFS_PAGE_UNCHECKED);
+    set->needs_wal = d->uses_wal && !file_set_is_checkpointed(set, in_main, row);
     if (d->fault == FILE_CONSISTENT && (last.number != 0 || last.is_empty) && in_main.number > last.number)
         d->fault = FILE_WAL_OLDER;
+    if (d->fault == FILE_CONSISTENT && set->needs_wal && file_set_wal_lacks_row(set))
+        d->fault = FILE_WAL_UNRELATED;
 }
 
 /* ---- Opening ---- */

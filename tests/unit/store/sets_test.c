@@ -400,6 +400,33 @@ static sqlite3 *run_sql(const char *name, const char *statements)
     return db;
 }
 
+/* VACUUM removes all page checksums, so their absence does not prove that sqlite3 has checkpointed the -wal file. */
+static void a_vacuum_does_not_hide_a_lost_wal_file(void **state)
+{
+    (void)state;
+    stop_recording();
+    has_old_saves = true;
+    lay_out_vector();
+    sqlite3_close(run_sql("a.db.journal", "VACUUM"));
+    assert_opens(0);
+    lay_out_vector();
+    assert_int_equal(unlink(folder_path("a.db.journal-wal")), 0);
+    sqlite3_close(run_sql("a.db.journal", "VACUUM"));
+    assert_refused("a.db.journal-wal is missing");
+}
+
+/* Such a -wal file, as from an earlier version of Mesh, has neither a store id nor a stamp to compare. */
+static void a_wal_file_without_the_store_row_is_refused(void **state)
+{
+    (void)state;
+    make_killed_store(SAVES_PER_MERGE + 2); /* after a checkpoint of the journal */
+    assert_int_equal(unlink(folder_path("a.db.journal-wal")), 0);
+    sqlite3 *db = run_sql("a.db.journal", "PRAGMA user_version=2");
+    assert_int_equal(sqlite3_db_config(db, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 1, NULL), SQLITE_OK);
+    sqlite3_close(db);
+    assert_refused("a.db.journal-wal is from another moment");
+}
+
 static sqlite3 *lock_holder;
 
 static int unlock_instead_of_sleeping(sqlite3_vfs *vfs, int us)
@@ -468,6 +495,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_backup_beside_an_interrupted_first_start_is_not_erased, set_up,
                                         folder_remove),
         cmocka_unit_test_setup_teardown(a_store_without_stamps_is_verified_too, set_up, folder_remove),
+        cmocka_unit_test_setup_teardown(a_vacuum_does_not_hide_a_lost_wal_file, set_up, folder_remove),
+        cmocka_unit_test_setup_teardown(a_wal_file_without_the_store_row_is_refused, set_up, folder_remove),
         cmocka_unit_test_setup_teardown(a_start_waits_for_a_reader_of_the_table, set_up, folder_remove),
         cmocka_unit_test_setup_teardown(no_file_is_more_accessible_than_the_table, set_up, folder_remove),
     };
