@@ -132,6 +132,12 @@ int file_resolve(const char *where, char path[PATH_MAX], mesh_reason *why)
     return MESH_EINVAL;
 }
 
+bool file_is_source(const char *name, const char *source)
+{
+    char path[PATH_MAX];
+    return file_resolve(name, path, &(mesh_reason){""}) == MESH_OK && strcmp(path, source) == 0;
+}
+
 /* Refuses files that do not belong together. Sets *marked_open if the table's main file has the `open` flag. */
 static int file_inspect(const char *path, bool *marked_open, mesh_reason *why)
 {
@@ -148,8 +154,8 @@ static int file_inspect(const char *path, bool *marked_open, mesh_reason *why)
     return error;
 }
 
-/* All files hold states, so none may be more accessible than the table. SQLite sees to that for the side files that it
- * creates, but not for the journal, or after a chmod. */
+/* All files hold states, so none may be more accessible than the table. SQLite gives a database's permissions to
+ * the side files that it creates, but not to the journal, and does not follow a later chmod. */
 static int file_protect(const char *path, mesh_reason *why)
 {
     static const char *const suffixes[] = {"-wal", "-shm", JOURNAL_SUFFIX "-wal", JOURNAL_SUFFIX};

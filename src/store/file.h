@@ -48,6 +48,10 @@ struct file_pinned {
  */
 int file_resolve(const char *where, char path[PATH_MAX], mesh_reason *why);
 
+/* Whether `name` resolves to the path `source`. A copy must not use such a name, because creating a database removes
+ * the files of its name. */
+bool file_is_source(const char *name, const char *source);
+
 void file_pin(struct file *f, struct file_pinned *pinned);
 void file_unpin(struct file *f, struct file_pinned *pinned);
 

@@ -62,6 +62,10 @@ int file_copy(void *context, const char *to, mesh_reason *why)
         store_explain(why, "%s already exists, or its name is too long: choose a new file", to);
         return MESH_EINVAL;
     }
+    if (file_is_source(part, f->states.path)) {
+        store_explain(why, "%s is the store itself, and would be the temporary file: choose another name", part);
+        return MESH_EINVAL;
+    }
     directory_remove_database(part); /* left by an interrupted backup */
     struct stat now;
     struct file_pinned pinned;

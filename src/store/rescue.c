@@ -248,7 +248,7 @@ static int rescue_write(struct rescue *r, const char *path)
     return error;
 }
 
-/* Nobody can tell how much a missing or stale file had, so a set that is refused, or that cannot be verified, counts as
+/* The contents of a missing or stale file are unknown, so a set that is refused, or that cannot be verified, counts as
  * at least one loss. */
 static void rescue_count_refusal(const struct rescue *r)
 {
@@ -264,13 +264,6 @@ static bool rescue_has_files(const struct file_set *set)
            set->journal.image.wal != NULL;
 }
 
-/* Creating a database removes the side files of its name, which must not be those of the source. */
-static bool rescue_is_source(const char *name, const char *source)
-{
-    char path[PATH_MAX];
-    return file_resolve(name, path, &(mesh_reason){""}) == MESH_OK && strcmp(path, source) == 0;
-}
-
 int store_rescue(const char *from, const char *to, struct store_rescued *found, mesh_reason *why)
 {
     char path[PATH_MAX], part[PATH_MAX];
@@ -284,8 +277,8 @@ int store_rescue(const char *from, const char *to, struct store_rescued *found, 
     if (error == MESH_ESYSTEM)
         return error;
     if (error || !rescue_has_files(r.from) || access(to, F_OK) == 0 ||
-        (size_t)snprintf(part, sizeof part, "%s.part", to) >= sizeof part || rescue_is_source(to, path) ||
-        rescue_is_source(part, path)) {
+        (size_t)snprintf(part, sizeof part, "%s.part", to) >= sizeof part || file_is_source(to, path) ||
+        file_is_source(part, path)) {
         store_explain(why, "%s is unreadable, or %s already exists: name an existing store and a new file", from, to);
         error = MESH_EINVAL;
     } else {

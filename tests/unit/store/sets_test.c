@@ -335,6 +335,20 @@ static void a_backup_opens_only_without_the_old_files(void **state)
     assert_opens(FIRST_RUN);
 }
 
+/* A backup begins by removing its temporary file. */
+static void a_backup_does_not_remove_its_source(void **state)
+{
+    (void)state;
+    stop_recording();
+    struct file *f = open_store("b.part");
+    save_nth(f, 0);
+    assert_int_equal(file_copy(f, folder_path("b"), &(mesh_reason){""}), MESH_EINVAL);
+    file_engine.close(f);
+    f = open_store("b.part");
+    count_saves(f, 1);
+    file_engine.close(f);
+}
+
 /* SQLite would undo the first start, and so cut the backup to nothing. */
 static void a_backup_beside_an_interrupted_first_start_is_not_erased(void **state)
 {
@@ -492,6 +506,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(every_combination_is_complete_or_refused, set_up, folder_remove),
         cmocka_unit_test_setup_teardown(the_two_databases_alone_are_refused, set_up, folder_remove),
         cmocka_unit_test_setup_teardown(a_backup_opens_only_without_the_old_files, set_up, folder_remove),
+        cmocka_unit_test_setup_teardown(a_backup_does_not_remove_its_source, set_up, folder_remove),
         cmocka_unit_test_setup_teardown(a_backup_beside_an_interrupted_first_start_is_not_erased, set_up,
                                         folder_remove),
         cmocka_unit_test_setup_teardown(a_store_without_stamps_is_verified_too, set_up, folder_remove),
