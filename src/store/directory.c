@@ -28,7 +28,7 @@ int directory_sync(const char *path, mesh_reason *why)
     return error;
 }
 
-/* Without the right group, the permissions for it would go to other users. */
+/* If the group cannot be set, the file's own group gets no more permissions than other users. */
 static void directory_copy_owner(int fd, const struct stat *like)
 {
     struct stat s;

@@ -70,14 +70,14 @@ static const char *file_verify_database(const struct file_database *d, const str
 
 /* ---- The table and the journal ---- */
 
-/* Earlier versions of Mesh leave the file empty until the first commit. */
+/* An empty -wal file is accepted from earlier versions of Mesh, which write no header until the first commit. */
 static bool file_lacks_journal_wal(const struct file_set *set)
 {
     const struct file_row *table = &set->table.row;
     const struct image *journal = &set->journal.image;
     if (table->open == STATES_OPEN_WITH_STAMPS)
         return set->needs_wal && !journal->frames.has_head;
-    /* The flag may have been lost with the table's -wal file. A closed store can have one commit more, which failed. */
+    /* The `open` flag may have been lost with the table's -wal file. A closed store can have one failed commit. */
     const bool was_open = table->open != 0 || (table->id != 0 && set->last > table->merged + 1);
     return was_open && set->needs_wal && journal->wal == NULL;
 }

@@ -161,7 +161,7 @@ static bool wal_has_one_wrong_bit(const struct wal_walk *w, bool *in_mark)
 /* A commit interrupted by a power cut may lack any of its frames, so one commit that ends at or after the invalid frame
  * is no evidence of damage. Two are, and so is one with a single flipped bit. A flipped bit without a commit is not: a
  * kill can leave a new frame header in front of an older, nearly identical page. */
-bool wal_is_damaged(FILE *file, uint64_t *offset)
+static bool wal_is_damaged(FILE *file, uint64_t *offset)
 {
     struct wal_walk *w = must_calloc(1, sizeof *w);
     w->file = file;

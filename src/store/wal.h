@@ -13,11 +13,6 @@
 #include <stdint.h>
 #include <stdio.h>
 
-/* Reads the file from its start. Returns true if the header or the frame at *offset is invalid in a way that an
- * interrupted write cannot explain: a complete commit has one flipped bit, or complete commits follow it. A last commit
- * that lacks only a one-bit write is indistinguishable from damage, and counts as damage. */
-bool wal_is_damaged(FILE *file, uint64_t *offset);
-
 struct wal_frame {
     uint32_t page;
     bool is_valid;
@@ -28,7 +23,10 @@ struct wal_index {
     struct wal_frame *items; /* malloc'ed; sorted by page, and oldest first */
     size_t count, capacity;
     bool has_head;
-    bool is_damaged; /* the result of wal_is_damaged, and its offset */
+    /* The header or the frame at damage_offset is invalid in a way that an interrupted write cannot explain: a complete
+     * commit has one flipped bit, or complete commits follow it. A last commit that lacks only a one-bit write is
+     * indistinguishable from damage, and counts as damage. */
+    bool is_damaged;
     uint64_t damage_offset;
 };
 
