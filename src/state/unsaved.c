@@ -154,6 +154,25 @@ static bool unsaved_is_empty(const struct unsaved *u)
     return atomic_load_explicit(&u->count, memory_order_relaxed) == 0;
 }
 
+/* Returns since when a stop has waited without progress; 0 outside a stop. The lock must be held. */
+static uint64_t unsaved_waiting_since_ns(const struct runtime *rt)
+{
+    const uint64_t stop_ns = state_stop_began_ns(rt), progress_ns = rt->state->unsaved.progress_ns;
+    return stop_ns == 0 || stop_ns > progress_ns ? stop_ns : progress_ns;
+}
+
+/* The lock must be held. */
+static void unsaved_record_progress(struct runtime *rt)
+{
+    struct unsaved *u = &rt->state->unsaved;
+    const uint64_t since_ns = unsaved_waiting_since_ns(rt), now_ns = clock_now_ns();
+    if (u->failing && since_ns != 0 && now_ns > since_ns)
+        u->failed_ns += now_ns - since_ns;
+    u->failing = false;
+    u->progress_ns = now_ns;
+    u->delay_ns = u->retry_ns = 0;
+}
+
 /* Writes an entry that the caller has taken from the queue. The lock is held, and released meanwhile. */
 static int unsaved_write_entry(struct runtime *rt, struct unsaved_entry *e)
 {
@@ -173,10 +192,10 @@ static int unsaved_write_entry(struct runtime *rt, struct unsaved_entry *e)
     pthread_mutex_lock(&u->lock);
     const bool answered = rc == MESH_OK || rc == MESH_EMOVED;
     if (answered) {
-        u->progress_ns = clock_now_ns();
-        u->delay_ns = u->retry_ns = 0;
+        unsaved_record_progress(rt);
         u->saved += rc == MESH_OK;
     } else {
+        u->failing = true;
         u->error = rc;
     }
     if (rc == MESH_OK)
@@ -218,13 +237,14 @@ static int unsaved_run_writer(mesh_node *node, void *arg)
     return MESH_OK;
 }
 
-/* The time at which a stop gives up, or UINT64_MAX. The lock must be held. */
+/* The time at which a stop gives up, or UINT64_MAX. Its earlier failures count towards this one. The lock must be held.
+ */
 static uint64_t unsaved_deadline_ns(const struct runtime *rt)
 {
-    const uint64_t stop_ns = state_stop_began_ns(rt), progress_ns = rt->state->unsaved.progress_ns;
-    if (stop_ns == 0)
-        return UINT64_MAX;
-    return (stop_ns > progress_ns ? stop_ns : progress_ns) + rt->options.drain_ms * UNSAVED_NS_PER_MS;
+    const struct unsaved *u = &rt->state->unsaved;
+    const uint64_t since_ns = unsaved_waiting_since_ns(rt), patience_ns = rt->options.drain_ms * UNSAVED_NS_PER_MS;
+    const uint64_t spent_ns = u->failing ? u->failed_ns : 0;
+    return since_ns == 0 ? UINT64_MAX : since_ns + (spent_ns < patience_ns ? patience_ns - spent_ns : 0);
 }
 
 /* Drops and reports the queued entries if the stop has given up. While the node still drains, they may move. */
@@ -395,6 +415,7 @@ int unsaved_keep(struct runtime *rt, const mesh_store_key *key, const struct uns
     const int rc = unsaved_set(rt, unsaved_find(rt, key), key, write, began_ns);
     const bool activates = rc == MESH_OK && !u->active;
     u->error = error;
+    u->failing = true;
     if (activates) {
         u->active = true;
         u->began_ns = u->progress_ns = began_ns;

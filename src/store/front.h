@@ -29,12 +29,13 @@ struct store_query {
 
 /* The deadlines of stopping nodes. Engines read the atomic fields without the lock; they order no other data. */
 struct store_stop {
-    _Atomic uint64_t give_up_ns;                         /* saves without an outcome by this time get MESH_ELOST */
-    _Atomic uint64_t began_ns;                           /* of the latest stop; 0: no node is stopping */
-    _Atomic uint64_t patience_ns;                        /* of the latest stop, also after its end */
-    unsigned nodes;                                      /* that are stopping */
-    uint64_t flush_ns;                                   /* the deadline of store_flush, or UINT64_MAX */
-    uint64_t expired_ns;                                 /* when an operation last ended at its deadline; 0: none has */
+    _Atomic uint64_t give_up_ns;      /* saves without an outcome by this time get MESH_ELOST */
+    _Atomic uint64_t began_ns;        /* of the latest stop; 0: no node is stopping */
+    _Atomic uint64_t patience_ns;     /* of the latest stop, also after its end */
+    unsigned nodes;                   /* that are stopping */
+    uint64_t flush_ns;                /* the deadline of store_flush, or UINT64_MAX */
+    uint64_t expired_ns;              /* when an operation last ended at its deadline; 0: none has */
+    uint64_t troubled_ns, counted_ns; /* the total time of the latest stop's failures and stalls, up to counted_ns */
     bool saves_expired, loads_expired, listings_expired; /* further ones fail at once */
 };
 
@@ -74,6 +75,7 @@ struct store {
     struct list watches;             /* of struct store_watched_save */
     struct list loads, listings;     /* of struct store_query, oldest first */
     uint64_t loaded_ns;              /* when the latest successful load began */
+    uint64_t answered_ns;            /* when a load last succeeded */
     uint64_t failing_ns, failed_ns;  /* since_ns and the end of the last load, if it failed; else 0 */
     struct store_stall {
         uint64_t since_ns, logged_ns; /* 0: no stall has been logged */
@@ -140,6 +142,10 @@ void store_record_load_recovery(struct store *store);
 
 /* Recomputes stop.give_up_ns. The lock must be held. */
 void store_update_deadline(struct store *store);
+
+/* In a stop, counts the time for which commits have been failing or stalled, and gives up the saves once all such
+ * times exceed its patience. The lock must be held. */
+void store_count_commit_trouble(struct store *store, uint64_t now_ns);
 
 /* Bracket a query. After MESH_ESYSTEM, with why filled, the query must not run and needs no end. The end
  * returns `error`. */

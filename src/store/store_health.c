@@ -152,6 +152,7 @@ void store_inspect(struct store *store)
     const uint64_t unsaved_ms = store_oldest_unsaved_ms(store, now_ns), load_ms = store_oldest_load_ms(store, now_ns);
     const bool saves = store_note_stall(&store->save_stall, store_standstill_ms(store, now_ns), now_ns);
     const bool loads = store_note_stall(&store->load_stall, load_ms, now_ns);
+    store_count_commit_trouble(store, now_ns);
     pthread_mutex_unlock(&store->lock);
     struct logger *logger = saves || loads ? store_log_begin(store) : NULL;
     if (logger != NULL) {
@@ -245,7 +246,7 @@ void store_record_failure(struct store *store, const mesh_reason *why)
     const uint64_t unsaved_ms = store_oldest_unsaved_ms(store, now);
     pthread_mutex_unlock(&store->lock);
 
-    if (!first && now - store->logged_ns < (uint64_t)STORE_LOG_INTERVAL_MS * 1000000)
+    if (!first && now - store->logged_ns < STORE_LOG_INTERVAL_MS * STORE_NS_PER_MS)
         return;
     store->logged_ns = now;
     struct logger *logger = store_log_begin(store);
@@ -280,6 +281,7 @@ void store_record_commit(struct store *store, int error, uint64_t began_ns)
     const bool recovers = error == MESH_OK && (store->health.failing_since_ms != 0 || store->save_stall.logged_ns != 0);
     if (error == MESH_OK) {
         assert(!store->batch_released && !store->batch_abandoned);
+        store_count_commit_trouble(store, now_ns);
         store->committing = false;
         store->progress_ns = now_ns;
         store->save_stall = (struct store_stall){0};

@@ -1,7 +1,8 @@
 /* The deadlines that end every wait for a store when a node stops.
  *
  * While a node runs, a save waits as long as the store needs, because giving it up would lose it. A stop bounds the
- * time without progress and not the total time, so a healthy store can still save any number of snapshots. Once an
+ * time without progress and not the total time, so a healthy store can still save any number of snapshots. It also
+ * bounds the sum of all failures and stalls, or a store that keeps recovering would prolong it without end. Once an
  * operation has reached its deadline, later ones of its kind fail at once; otherwise each would wait as long again.
  *
  * Commits and queries have separate deadlines, so that a slow listing never costs a save. An engine asks for the one
@@ -22,14 +23,18 @@ static uint64_t store_earlier(uint64_t a_ns, uint64_t b_ns)
     return a_ns < b_ns ? a_ns : b_ns;
 }
 
+static uint64_t store_later(uint64_t a_ns, uint64_t b_ns)
+{
+    return a_ns > b_ns ? a_ns : b_ns;
+}
+
 /* The deadline of a wait that began at since_ns; UINT64_MAX outside a stop. */
 static uint64_t store_deadline_of(const struct store *store, uint64_t since_ns)
 {
     const uint64_t stop_ns = atomic_load_explicit(&store->stop.began_ns, memory_order_relaxed);
     if (stop_ns == 0)
         return UINT64_MAX;
-    return (since_ns > stop_ns ? since_ns : stop_ns) +
-           atomic_load_explicit(&store->stop.patience_ns, memory_order_relaxed);
+    return store_later(since_ns, stop_ns) + atomic_load_explicit(&store->stop.patience_ns, memory_order_relaxed);
 }
 
 uint64_t store_give_up_ns(const struct store *store)
@@ -48,6 +53,46 @@ void store_update_deadline(struct store *store)
     else if (store->health.waiting > 0)
         ns = store_deadline_of(store, store->progress_ns);
     atomic_store_explicit(&stop->give_up_ns, store_earlier(ns, stop->flush_ns), memory_order_relaxed);
+}
+
+/* ---- Failures and stalls; the lock is held ---- */
+
+/* Adds a period to the stop's total, without counting any time twice. Returns whether the total exceeds the patience.
+ */
+static bool store_count_trouble(struct store *store, uint64_t since_ns, uint64_t now_ns)
+{
+    struct store_stop *stop = &store->stop;
+    if (stop->nodes == 0)
+        return false;
+    stop->troubled_ns += now_ns - store_earlier(store_later(since_ns, stop->counted_ns), now_ns);
+    stop->counted_ns = now_ns;
+    return stop->troubled_ns >= atomic_load_explicit(&stop->patience_ns, memory_order_relaxed);
+}
+
+void store_count_commit_trouble(struct store *store, uint64_t now_ns)
+{
+    const bool is_troubled = store->health.failing_since_ms != 0 || store_saves_are_stalled(store, now_ns);
+    if (!is_troubled || store->stop.saves_expired || !store_count_trouble(store, store->progress_ns, now_ns))
+        return;
+    store->stop.saves_expired = true;
+    store->stop.expired_ns = now_ns;
+    store_update_deadline(store);
+    pthread_cond_signal(&store->work);
+}
+
+/* Records the end of a load, and returns whether the stop gives up loads. The time until another load last succeeded
+ * does not count: the store was busy then, or only this load's connection was at fault. */
+static bool store_record_load(struct store *store, const struct store_query *load, int error, uint64_t now_ns)
+{
+    const uint64_t since_ns = store_later(load->since_ns, store->answered_ns);
+    const bool is_troubled = error != MESH_OK || now_ns - since_ns >= store_stall_ms * STORE_NS_PER_MS;
+    if (error == MESH_OK) {
+        store->loaded_ns = store_later(store->loaded_ns, load->began_ns);
+        store->answered_ns = now_ns;
+    }
+    store->failing_ns = error != MESH_OK ? load->since_ns : 0;
+    store->failed_ns = error != MESH_OK ? now_ns : 0;
+    return is_troubled && store_count_trouble(store, since_ns, now_ns);
 }
 
 /* ---- Queries ---- */
@@ -78,17 +123,13 @@ int store_end_query(struct store *store, struct store_query *query, int error)
     store_running_query = NULL;
     pthread_mutex_lock(&store->lock);
     list_unlink(&query->link);
-    if (error == MESH_OK && query->is_load && query->began_ns > store->loaded_ns)
-        store->loaded_ns = query->began_ns;
-    if (query->is_load) {
-        store->failing_ns = error != MESH_OK ? query->since_ns : 0;
-        store->failed_ns = error != MESH_OK ? clock_now_ns() : 0;
-    }
-    if (error != MESH_OK && clock_now_ns() >= store_deadline_of(store, query->since_ns)) {
-        stop->expired_ns = clock_now_ns();
+    const uint64_t now_ns = clock_now_ns();
+    const bool gives_up_loads = query->is_load && store_record_load(store, query, error, now_ns);
+    if (gives_up_loads || (error != MESH_OK && now_ns >= store_deadline_of(store, query->since_ns))) {
+        stop->expired_ns = now_ns;
         stop->listings_expired = true;
         /* If a later load has succeeded, only this one's connection was at fault. */
-        stop->loads_expired = stop->loads_expired || (query->is_load && store->loaded_ns <= query->began_ns);
+        stop->loads_expired |= gives_up_loads || (query->is_load && store->loaded_ns <= query->began_ns);
     }
     const bool may_recover = error == MESH_OK && store->load_stall.logged_ns != 0;
     pthread_mutex_unlock(&store->lock);
@@ -129,8 +170,10 @@ void store_begin_stop(struct store *store, uint32_t patience_ms)
     pthread_mutex_lock(&store->lock);
     if (store->stop.nodes++ == 0)
         store->stop.expired_ns = 0;
+    store->stop.troubled_ns = 0;
+    store->stop.counted_ns = clock_now_ns();
     atomic_store_explicit(&store->stop.patience_ns, patience_ms * STORE_NS_PER_MS, memory_order_relaxed);
-    atomic_store_explicit(&store->stop.began_ns, clock_now_ns(), memory_order_relaxed);
+    atomic_store_explicit(&store->stop.began_ns, store->stop.counted_ns, memory_order_relaxed);
     store_update_deadline(store);
     pthread_cond_signal(&store->work);
     pthread_mutex_unlock(&store->lock);

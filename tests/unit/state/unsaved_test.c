@@ -58,6 +58,7 @@ static struct shelf {
 } shelves[IDS];
 
 static uint64_t writes_fail_until_ms;
+static uint64_t outage_ms; /* writes fail for this long after each one that succeeds */
 static bool loads_fail;
 
 static struct shelf *shelf_of(const mesh_store_key *key)
@@ -79,6 +80,8 @@ static int shelf_save(void *context, const mesh_store_key *key, uint64_t epoch, 
     (void)context;
     if (rc != MESH_OK)
         return rc;
+    if (outage_ms > 0)
+        writes_fail_until_ms = mesh_test_now_ms() + outage_ms;
     s->epoch = epoch;
     return restore(NULL, &s->sum, saved);
 }
@@ -137,6 +140,7 @@ static int begin(void **state)
     (void)state;
     memset(shelves, 0, sizeof shelves);
     lines[0] = '\0';
+    outage_ms = 0;
     set_down(false);
     mesh_test_begin(0);
     return 0;
@@ -374,6 +378,17 @@ static void a_stop_gives_up_after_drain_ms(void **state)
     assert_int_equal(logged("stopping with unsaved changes"), 1);
 }
 
+static void a_store_that_keeps_recovering_does_not_prolong_a_stop(void **state)
+{
+    (void)state;
+    mesh_node *node = start_with_kept_snapshots(NULL);
+    const uint64_t began_ms = mesh_test_now_ms();
+    outage_ms = 2000;
+    writes_fail_until_ms = began_ms + outage_ms;
+    assert_int_equal(stop(node), IDS - 2);
+    assert_in_range(mesh_test_now_ms() - began_ms, DRAIN_MS, DRAIN_MS + 500);
+}
+
 /* ---- Moves ---- */
 
 static void kept_snapshots_move_with_their_shard(void **state)
@@ -468,12 +483,17 @@ static void a_save_that_is_always_rejected_ends(void **state)
 
 static uint64_t longest_unsaved_ms;
 
+static void pass_time(uint64_t ms)
+{
+    const uint64_t until_ns = clock_now_ns() + ms * NS_PER_MS;
+    while (clock_now_ns() < until_ns)
+        wait_ns(until_ns - clock_now_ns());
+}
+
 static void commit_slowly(struct fake *f)
 {
     struct store_health health;
-    const uint64_t until_ns = clock_now_ns() + 2000 * NS_PER_MS;
-    while (clock_now_ns() < until_ns)
-        wait_ns(until_ns - clock_now_ns());
+    pass_time(2000);
     store_read_health(f->front, &health);
     assert_int_equal(health.failing_since_ms, 0);
     if (health.oldest_unsaved_ms > longest_unsaved_ms)
@@ -495,6 +515,65 @@ static void a_slow_store_is_neither_stalled_nor_given_up(void **state)
     stop_on_fake(idle);
 }
 
+static void go_away(struct fake *f)
+{
+    f->away_until_ns = clock_now_ns() + 2000 * NS_PER_MS;
+}
+
+static void stall(struct fake *f)
+{
+    (void)f;
+    pass_time(4000);
+}
+
+/* Each save has a commit of its own. The simulation cannot interrupt one that stalls. */
+static void assert_stop_gives_up(void (*after_commit)(struct fake *f), uint64_t limit_ms)
+{
+    mesh_node *node = start_on_fake(), *idle = start(NULL, &built_in);
+    expect_all(node, "1", "1");
+    fake.late = IDS;
+    fake.meanwhile = after_commit;
+    const uint64_t began_ms = mesh_test_now_ms();
+    assert_in_range(stop(node), 1, IDS - 2);
+    assert_in_range(mesh_test_now_ms() - began_ms, DRAIN_MS, limit_ms);
+    stop_on_fake(idle);
+}
+
+static void the_failures_of_a_stop_add_up(void **state)
+{
+    (void)state;
+    assert_stop_gives_up(go_away, DRAIN_MS + 1500);
+}
+
+static void the_stalls_of_a_stop_add_up(void **state)
+{
+    (void)state;
+    assert_stop_gives_up(stall, 2 * 4000 + 500);
+}
+
+static void load_slowly(void *context, const struct store_row *row)
+{
+    (void)context, (void)row;
+    pass_time(4000);
+}
+
+static void the_stalls_of_loads_add_up(void **state)
+{
+    (void)state;
+    const struct store_id of = {mesh_str("math"), mesh_str("Counter"), mesh_str("0")};
+    struct store_version version;
+    mesh_node *node = start_on_fake();
+    struct store *store = store_of(&built_in);
+    expect_all(node, ":save", "0");
+    assert_int_equal(stop(node), 0);
+    store_begin_stop(store, DRAIN_MS);
+    for (int i = 0; i < 3; i++)
+        assert_int_equal(store_load(store, &of, &version, load_slowly, NULL), i < 2 ? MESH_OK : MESH_ESYSTEM);
+    store_end_stop(store, true);
+    store_close(store, 0);
+    fake_fini(&fake);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -509,11 +588,15 @@ int main(void)
         cmocka_unit_test_setup_teardown(at_the_limit_processes_keep_running, begin, end),
         cmocka_unit_test_setup_teardown(a_stop_waits_for_the_store, begin, end),
         cmocka_unit_test_setup_teardown(a_stop_gives_up_after_drain_ms, begin, end),
+        cmocka_unit_test_setup_teardown(a_store_that_keeps_recovering_does_not_prolong_a_stop, begin, end),
         cmocka_unit_test_setup_teardown(kept_snapshots_move_with_their_shard, begin, end),
         cmocka_unit_test_setup_teardown(a_deleted_unmerged_snapshot_is_logged, begin, end),
         cmocka_unit_test_setup_teardown(snapshots_wait_for_a_database_that_restarts, begin, end),
         cmocka_unit_test_setup_teardown(a_save_that_is_always_rejected_ends, begin, end),
         cmocka_unit_test_setup_teardown(a_slow_store_is_neither_stalled_nor_given_up, begin, end),
+        cmocka_unit_test_setup_teardown(the_failures_of_a_stop_add_up, begin, end),
+        cmocka_unit_test_setup_teardown(the_stalls_of_a_stop_add_up, begin, end),
+        cmocka_unit_test_setup_teardown(the_stalls_of_loads_add_up, begin, end),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
