@@ -13,6 +13,7 @@
 #include "durable/stored_edits.h"
 #include "runtime/call.h"
 #include "state/state.h"
+#include "state/store_adapter.h"
 #include "store/store.h"
 
 static enum spawn_outcome persistence_refuse(int error, const char *text, mesh_buf *result)
@@ -41,6 +42,8 @@ enum spawn_outcome job_backup(void *context, const struct spawn_call *call, mesh
 }
 
 /* ---- show ---- */
+
+#define PERSISTENCE_UNCONFIRMED "the store has not confirmed the state: try again, or read it unconfirmed with --store"
 
 struct persistence_state {
     mesh_buf term; /* empty if there is no saved state */
@@ -76,18 +79,24 @@ static void persistence_on_row(void *context, const struct store_row *row)
     s->rc = mesh_buf_append(&s->term, row->value.data, row->value.len);
 }
 
-/* Loads a process's saved state from the node's store, or from its in-memory snapshots. */
-static int persistence_load(struct functions *f, const struct process_argument *p, struct persistence_state *s)
+/* Loads a process's saved state from the node's store, or from the snapshots in its memory. With `confirms`, a state in
+ * a database is returned only if a failover cannot undo it. */
+static int persistence_load(struct functions *f, const struct process_argument *p, bool confirms,
+                            struct persistence_state *s)
 {
-    if (f->store == NULL) {
-        const mesh_store_key key = {p->capability.text, p->module.text, p->id};
+    const mesh_store_key key = {p->capability.text, p->module.text, p->id};
+    if (f->store == NULL || (f->node != NULL && unsaved_has(&f->node->runtime, &key))) {
         const int rc = state_read(&f->node->runtime, &key, &s->term);
         return rc == MESH_ENOPROCESS ? MESH_OK : rc;
     }
     const struct store_id of = {mesh_str(p->capability.text), mesh_str(p->module.text), p->id};
+    const uint64_t session = store_session(f->store);
     struct store_version version;
-    const int rc = store_load(f->store, &of, &version, persistence_on_row, s);
-    return rc == MESH_OK ? s->rc : rc;
+    int rc = store_load(f->store, &of, &version, persistence_on_row, s);
+    rc = rc == MESH_OK ? s->rc : rc;
+    if (rc != MESH_OK || !confirms || !store_is_database(f->store))
+        return rc;
+    return store_adapter_confirm(f->store, &of, version, session) == MESH_OK ? MESH_OK : MESH_ETIMEOUT;
 }
 
 static int persistence_put_items(mesh_buf *out, uint32_t count, const mesh_buf *items)
@@ -135,11 +144,13 @@ static enum spawn_outcome persistence_show(struct functions *f, const struct pro
     mesh_buf_init(&s.item);
     if (f->node != NULL)
         live_inspect(&f->node->runtime, p, &live);
-    int rc = live.state.len > 0 && f->store == NULL ? MESH_OK : persistence_load(f, p, &s);
+    const bool is_in_memory = live.state.len > 0 && live.since_ms == 0; /* the process is not durable */
+    int rc =
+        live.state.len > 0 && f->store == NULL ? MESH_OK : persistence_load(f, p, f->node != NULL && !is_in_memory, &s);
     rc = rc == MESH_OK && s.term.len == 0 ? if_absent : rc;
     const enum spawn_outcome outcome =
         rc == MESH_OK ? outcome_of(persistence_build_show(functions_name(f), &live, &s, result), result)
-                      : persistence_refuse(rc, NULL, result);
+                      : persistence_refuse(rc, rc == MESH_ETIMEOUT ? PERSISTENCE_UNCONFIRMED : NULL, result);
     mesh_buf_fini(&live.state);
     mesh_buf_fini(&s.item);
     mesh_buf_fini(&s.reminders);
@@ -222,6 +233,8 @@ static enum spawn_outcome persistence_do_forget(struct functions *f, mesh_term a
     const int rc = f->node != NULL ? persistence_forget(f, &p, timeout_ms, owner) : MESH_OK;
     if (f->node == NULL || ((rc == MESH_ENOMODULE || rc == MESH_ENOCAPABILITY) && f->store != NULL))
         return persistence_forget_stored(f, &p, timeout_ms, rc, result);
+    if (rc == MESH_OK && unsaved_has(&f->node->runtime, &(mesh_store_key){p.capability.text, p.module.text, p.id}))
+        return outcome_of_store(MESH_ETIMEOUT, result); /* the deletion is only kept for a retry */
     if (rc == MESH_EINVAL)
         return persistence_refuse(rc, "processes of this module save no state", result);
     return rc == MESH_OK ? outcome_of(mesh_build(result, "{:ok, %{node: ~s}}", owner), result)

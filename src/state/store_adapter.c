@@ -214,6 +214,20 @@ int store_adapter_save(struct store *store, uint16_t group, const mesh_store_key
     return rc;
 }
 
+int store_adapter_confirm(struct store *store, const struct store_id *of, struct store_version loaded, uint64_t session)
+{
+    struct adapter_saving *s = adapter_saving_create(of, (mesh_term){0});
+    if (s == NULL)
+        return MESH_ENOMEM;
+    s->store = store;
+    s->is_watched = true;
+    s->watched.save.group = store_new_group(store);
+    s->watched.save.expected = s->watched.save.version = loaded;
+    const int rc = adapter_saving_run(s);
+    /* On the same server, another version is a later one, and the commit confirms both. */
+    return rc == MESH_ENOTSAVED && store_session(store) == session ? MESH_OK : rc;
+}
+
 static int adapter_save(void *context, const mesh_store_key *key, uint64_t epoch, mesh_term snapshot)
 {
     return store_adapter_save(context, 0, key, epoch, snapshot);

@@ -4,7 +4,7 @@
 
 #include <mesh/module.h>
 
-struct store;
+#include "store/store.h"
 
 /* The result borrows the store, and store_of returns it again. */
 mesh_store store_adapter_of(struct store *store);
@@ -13,6 +13,12 @@ mesh_store store_adapter_of(struct store *store);
  * the store is stalled. MESH_ENOTSAVED: the version was different at every attempt. */
 int store_adapter_save(struct store *store, uint16_t group, const mesh_store_key *key, uint64_t epoch,
                        mesh_term snapshot);
+
+/* Returns once a commit has confirmed a load of a process, so that a failover cannot undo what it has read. `session`
+ * is the store_session from before the load. MESH_ETIMEOUT: the store is stalled. MESH_ENOTSAVED: the store has
+ * reconnected, and has another version. */
+int store_adapter_confirm(struct store *store, const struct store_id *of, struct store_version loaded,
+                          uint64_t session);
 
 /* Decides on a row's new value. old.data is NULL if there is no row. Returns whether to save; an empty value deletes.
  */

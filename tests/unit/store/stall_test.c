@@ -161,6 +161,12 @@ static mesh_stats counters(void)
     return stats;
 }
 
+/* A process that has just replied may not be idle yet. */
+static void passivate(void)
+{
+    AWAIT(mesh_passivate(node, "math", 0, NULL) == MESH_OK && counters().processes == 0);
+}
+
 static int set_up(void **state)
 {
     store_stall_ms = STALL_MS;
@@ -180,7 +186,8 @@ static void a_hanging_commit_is_reported_until_it_returns(void **state)
     disk.journal_hangs = true;
     cast("Durable", "x", 1);
     AWAIT(disk.hanging > 0 && logged("store writes are stalled [] oldest_unsaved_ms"));
-    AWAIT(health().oldest_unsaved_ms > 2 * (uint64_t)STALL_MS);
+    const uint64_t age_ms = health().oldest_unsaved_ms; /* the commit may have begun only just now */
+    AWAIT(health().oldest_unsaved_ms > age_ms + STALL_MS);
     mesh_store_stats stats = health();
     assert_int_not_equal(stats.failing_since_ms, 0);
     assert_string_equal(stats.why.text, "a commit has not returned");
@@ -233,10 +240,10 @@ static void snapshots_are_kept_through_a_stall(void **state)
     assert_int_equal(add("Plain", "x", 1), 1);
     assert_int_equal(add("Plain", "y", 2), 2);
     disk.journal_hangs = true;
-    assert_int_equal(mesh_passivate(node, "math", 0, NULL), MESH_OK);
+    passivate();
     assert_int_equal(counters().unsaved_snapshots, 2);
     assert_int_equal(add("Plain", "x", 10), 11);
-    assert_int_equal(mesh_passivate(node, "math", 0, NULL), MESH_OK);
+    passivate();
     disk.journal_hangs = false;
     AWAIT(counters().unsaved_snapshots == 0);
     assert_int_equal(counters().save_failures, 0);
@@ -271,6 +278,72 @@ static void a_save_that_times_out_leaves_the_queue(void **state)
     assert_int_equal(f.begun, 1);
     mesh_buf_fini(&one);
     fake_fini(&f);
+}
+
+/* ---- An operator ---- */
+
+#define PROCESS "\"math\", \"Plain\", \"x\""
+#define UNCONFIRMED "{:error, %{error: :MESH_ETIMEOUT}}"
+
+static bool admin_replies(const char *function, const char *text, const char *pattern)
+{
+    mesh_buf args, reply;
+    mesh_buf_init(&args);
+    assert_int_equal(mesh_parse(text, strlen(text), &args, NULL), MESH_OK);
+    assert_int_equal(
+        mesh_rpc(node, mesh_node_name(node), "mesh_admin", function, mesh_buf_term(&args), LONG_MS, &reply), MESH_OK);
+    const bool matches = mesh_match(mesh_buf_term(&reply), pattern) == MESH_OK;
+    mesh_buf_fini(&reply);
+    mesh_buf_fini(&args);
+    return matches;
+}
+
+/* Plain "x" has saved 1. Loads then succeed and commits wait, as when a synchronous standby is away. */
+static void start_without_standby(struct fake *f, mesh_store *database)
+{
+    fake_init(f);
+    f->is_database = true;
+    *database = store_adapter_of(fake_open(f, true));
+    start_on(database, LONG_MS);
+    assert_int_equal(add("Plain", "x", 1), 1);
+    passivate();
+    AWAIT(counters().unsaved_snapshots == 0 && admin_replies("show", "[" PROCESS "]", "{:ok, %{states: [1]}}"));
+    fake_hold(f, true);
+}
+
+static void stop_with_standby(struct fake *f, mesh_store *database)
+{
+    fake_hold(f, false);
+    assert_int_equal(stop(), 0);
+    store_close(store_of(database), LONG_MS);
+    fake_fini(f);
+}
+
+static void show_returns_only_a_confirmed_or_kept_state(void **state)
+{
+    (void)state;
+    struct fake f;
+    mesh_store database;
+    start_without_standby(&f, &database);
+    assert_true(admin_replies("show", "[" PROCESS "]", UNCONFIRMED));
+    assert_int_equal(add("Plain", "x", 1), 2);
+    AWAIT(admin_replies("show", "[" PROCESS "]", "{:ok, %{alive: true, states: [2]}}"));
+    passivate();
+    assert_true(admin_replies("show", "[" PROCESS "]", "{:ok, %{alive: false, states: [2]}}"));
+    stop_with_standby(&f, &database);
+}
+
+static void forget_does_not_succeed_while_the_deletion_is_kept(void **state)
+{
+    (void)state;
+    struct fake f;
+    mesh_store database;
+    start_without_standby(&f, &database);
+    assert_true(admin_replies("forget", "[" PROCESS ", 60000]", UNCONFIRMED));
+    fake_hold(&f, false);
+    AWAIT(counters().unsaved_snapshots == 0 && admin_replies("show", "[" PROCESS "]", "{:ok, %{states: []}}"));
+    AWAIT(admin_replies("forget", "[" PROCESS ", 60000]", "{:ok, _}"));
+    stop_with_standby(&f, &database);
 }
 
 /* ---- Stops ---- */
@@ -329,12 +402,14 @@ static void a_close_abandons_a_hanging_merge(void **state)
 {
     (void)state;
     file_merge_bytes = 1;
-    start(SHORT_MS);
+    start(LONG_MS);
     disk.table_hangs = true;
     assert_int_equal(add("Durable", "x", 1), 1);
     AWAIT(disk.hanging > 0);
     assert_int_equal(add("Durable", "x", 1), 2);
     assert_int_equal(stop(), 0);
+    store_begin_stop(store_of(store), SHORT_MS); /* a close has the patience of the last stop */
+    store_end_stop(store_of(store), true);
     assert_int_equal(mesh_store_close(store), MESH_ETIMEOUT);
     disk.table_hangs = false;
     start(LONG_MS);
@@ -374,6 +449,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_hanging_load_is_reported_until_it_returns, set_up, folder_remove),
         cmocka_unit_test_setup_teardown(snapshots_are_kept_through_a_stall, set_up, folder_remove),
         cmocka_unit_test_setup_teardown(a_save_that_times_out_leaves_the_queue, set_up, folder_remove),
+        cmocka_unit_test_setup_teardown(show_returns_only_a_confirmed_or_kept_state, set_up, folder_remove),
+        cmocka_unit_test_setup_teardown(forget_does_not_succeed_while_the_deletion_is_kept, set_up, folder_remove),
         cmocka_unit_test_setup_teardown(a_stop_abandons_a_hanging_commit, set_up, folder_remove),
         cmocka_unit_test_setup_teardown(a_store_serves_the_next_node_after_an_abandoned_commit, set_up, folder_remove),
         cmocka_unit_test_setup_teardown(a_close_abandons_a_hanging_merge, set_up, folder_remove),
