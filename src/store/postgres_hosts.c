@@ -11,6 +11,8 @@
 #include <string.h>
 #include <sys/socket.h>
 
+#include "base/random.h"
+
 enum {
     POSTGRES_OVERRIDES_MAX = 4,
     POSTGRES_CONNECT_MIN_S = 2,   /* as in libpq */
@@ -138,6 +140,20 @@ static void postgres_add_hosts(struct postgres_hosts *hosts, const char *names, 
     }
 }
 
+/* Among equal servers a search takes the one in use, or else the first. So the order only spreads the nodes. */
+static void postgres_shuffle(struct postgres_hosts *hosts)
+{
+    uint32_t draws[POSTGRES_ADDRESSES_MAX];
+    if (random_bytes(draws, sizeof draws) != MESH_OK)
+        return;
+    for (unsigned left = hosts->count; left > 1; left--) {
+        struct postgres_address *drawn = &hosts->addresses[draws[left - 1] % left];
+        const struct postgres_address last = hosts->addresses[left - 1];
+        hosts->addresses[left - 1] = *drawn;
+        *drawn = last;
+    }
+}
+
 void postgres_list_hosts(const char *where, struct postgres_hosts *hosts)
 {
     hosts->count = hosts->listed = 0;
@@ -159,5 +175,7 @@ void postgres_list_hosts(const char *where, struct postgres_hosts *hosts)
         snprintf(hosts->error, sizeof hosts->error, "connect_timeout must be a number of seconds");
     else
         postgres_add_hosts(hosts, pq_value(options, "host"), pq_value(options, "hostaddr"), pq_value(options, "port"));
+    if (strcmp(pq_value(options, "load_balance_hosts"), "random") == 0)
+        postgres_shuffle(hosts);
     pq.conninfoFree(options);
 }

@@ -21,7 +21,8 @@ struct postgres_address {
 enum postgres_target { POSTGRES_WRITABLE, POSTGRES_ANY, POSTGRES_PREFER_STANDBY };
 
 struct postgres_hosts {
-    struct postgres_address addresses[POSTGRES_ADDRESSES_MAX]; /* in the order of the URL; further ones are ignored */
+    /* In the order of the URL, or a random one with load_balance_hosts. Further ones are ignored. */
+    struct postgres_address addresses[POSTGRES_ADDRESSES_MAX];
     unsigned count;
     unsigned listed; /* hosts in the URL, each of which may have several addresses, or none */
     enum postgres_target target;

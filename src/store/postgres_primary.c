@@ -232,6 +232,9 @@ int postgres_connect_current(struct postgres *p, uint32_t limit_ms, struct postg
     if (*conn != NULL)
         return MESH_OK;
     postgres_disconnect(probe.conn);
+    /* A pooler keeps the open connections through a restart of its server, so nothing else may ever start a search. */
+    if (probe.server.started_us != 0 && !postgres_is_same_server(&probe.server, &expected.current))
+        postgres_request_search(p);
     return error ? MESH_ESYSTEM : postgres_explain(p, probe.state, probe.error, why);
 }
 

@@ -13,6 +13,8 @@
 #include "base/log.h"
 #include "base/wait.h"
 #include "database.h"
+#include "rounds.h"
+#include "store/front.h"
 #include "store/postgres.h"
 #include "unit/check.h"
 #include "unit/store/steps.h"
@@ -34,12 +36,14 @@ static const char *ask(const char *statements)
     return answer;
 }
 
+/* A busy machine may exceed connect_timeout. */
 static struct store *open_at(const char *address)
 {
     struct store *store = NULL;
     mesh_reason why = {""};
     assert_non_null(address);
-    if (store_open(address, &store, &why) != MESH_OK)
+    AWAIT(store_open(address, &store, &why) == MESH_OK || strstr(why.text, POSTGRES_SILENT) == NULL);
+    if (store == NULL)
         fail_msg("%s", why.text);
     return store;
 }
@@ -330,6 +334,23 @@ static void two_connections_are_enough(void **state)
     store_close(store, LONG_MS);
 }
 
+/* The restart breaks no connection of the store, and nothing stalls. */
+static void the_pool_grows_after_a_restart_behind_a_pooler(void **state)
+{
+    struct postgres_conn *conn;
+    (void)state;
+    if (!database_can_pool())
+        skip();
+    postgres_default_times.stall_ms = 10 * LONG_MS;
+    struct store *store = open_at(database_address(primary, DATABASE_TRANSACTION_POOL));
+    database_stop(primary, SIGINT);
+    assert_true(database_start(primary));
+    AWAIT((conn = postgres_pool_borrow(store->context)) != NULL);
+    postgres_pool_return(store->context, conn);
+    assert_int_equal(step_do(store, "a", 0, "one"), MESH_OK);
+    store_close(store, LONG_MS);
+}
+
 /* ---- What a reconnect finds ---- */
 
 static void another_store_is_refused(void **state)
@@ -575,6 +596,38 @@ static void hosts_come_from_the_url_the_environment_or_a_service(void **state)
     assert_non_null(strstr(why.text, "3 port numbers to 2 hosts"));
 }
 
+/* The options of libpq 16, whichever version is installed. */
+static PQconninfoOption *balanced_options(PGconn *conn)
+{
+    static char keys[][24] = {"host", "load_balance_hosts"}, values[][24] = {"/one,/two,/three", "random"};
+    static PQconninfoOption options[] = {
+        {.keyword = keys[0], .val = values[0]}, {.keyword = keys[1], .val = values[1]}, {.keyword = NULL}};
+    (void)conn;
+    return options;
+}
+
+static void keep_options(PQconninfoOption *options)
+{
+    (void)options;
+}
+
+static void load_balance_hosts_shuffles_the_addresses(void **state)
+{
+    static struct postgres_hosts hosts;
+    const struct pq_functions real = pq;
+    char firsts[2048] = "";
+    (void)state;
+    pq.conninfo = balanced_options;
+    pq.conninfoFree = keep_options;
+    for (int i = 0; i < 100; i++) {
+        postgres_list_hosts("postgresql:///db", &hosts);
+        strncat(firsts, hosts.addresses[0].host, 8);
+    }
+    pq = real;
+    assert_int_equal(hosts.count, 3);
+    assert_true(strstr(firsts, "/one") != NULL && strstr(firsts, "/two") != NULL && strstr(firsts, "/three") != NULL);
+}
+
 int main(void)
 {
     if (!database_is_installed()) {
@@ -584,6 +637,7 @@ int main(void)
     usual_times = postgres_default_times;
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup(hosts_come_from_the_url_the_environment_or_a_service, reset),
+        cmocka_unit_test(load_balance_hosts_shuffles_the_addresses),
         cmocka_unit_test_setup(a_wait_that_is_cut_short_confirms_nothing, reset),
         cmocka_unit_test_setup(other_warnings_do_not_fail_a_commit, reset),
         cmocka_unit_test_setup(a_version_check_waits_for_the_standby_if_there_is_one, reset),
@@ -591,19 +645,25 @@ int main(void)
         cmocka_unit_test_setup(an_abandoned_batch_is_not_taken_for_the_next, reset),
         cmocka_unit_test_setup(a_commit_has_a_deadline_and_leaves_one_backend, reset),
         cmocka_unit_test_setup(two_connections_are_enough, reset),
+        cmocka_unit_test_setup(the_pool_grows_after_a_restart_behind_a_pooler, reset),
         cmocka_unit_test_setup(another_store_is_refused, reset),
         cmocka_unit_test_setup(lost_commits_are_reported, reset),
         cmocka_unit_test_setup(a_copy_in_the_same_server_counts_as_a_replacement, reset),
         cmocka_unit_test_setup(an_asynchronous_standby_beside_a_synchronous_one_causes_a_warning, reset),
         cmocka_unit_test_setup(a_demoted_server_serves_no_load_or_check, reset),
-        cmocka_unit_test_setup(an_idle_store_leaves_a_writable_old_primary_for_good, reset),
         cmocka_unit_test_setup(a_commit_leaves_a_frozen_primary, reset),
+    };
+    /* Each needs another standby. In `make test`, the scenario failover_pooled has a failover behind poolers. */
+    const struct CMUnitTest long_tests[] = {
+        cmocka_unit_test_setup(an_idle_store_leaves_a_writable_old_primary_for_good, reset),
         cmocka_unit_test_setup(a_commit_leaves_the_pooler_of_a_dead_primary, reset),
     };
     const bool ready = database_create(primary, false) && database_set(primary, "synchronous_commit", "off") &&
                        database_query(primary, "CREATE ROLE app; GRANT ALL ON SCHEMA public TO app;"
                                                "ALTER ROLE app SET client_min_messages=error") != NULL;
-    const int failed = ready ? cmocka_run_group_tests(tests, NULL, NULL) : 1;
+    int failed = ready ? cmocka_run_group_tests(tests, NULL, NULL) : 1;
+    if (ready && rounds_of(0, 1) > 0)
+        failed += cmocka_run_group_tests(long_tests, NULL, NULL);
     database_remove(standby);
     database_remove(primary);
     return failed;
