@@ -148,11 +148,14 @@ bool node_await_rpc(struct mesh_node *node, uint32_t timeout_ms)
     return true;
 }
 
-/* Drains while still serving, then fails the remaining requests. */
+/* Drains while still serving, then fails the remaining requests. Peers save the states that they receive, so a handover
+ * cannot complete while the database hangs. */
 static void node_leave_cluster(struct mesh_node *node)
 {
     uint32_t drain_ms = node->runtime.options.drain_ms;
-    const bool drained = membership_drain(node->membership, drain_ms);
+    enum { NODE_OVERDUE_DRAIN_MS = 500 };
+    const bool hurries = drain_ms > NODE_OVERDUE_DRAIN_MS && state_stop_is_overdue(&node->runtime);
+    const bool drained = membership_drain(node->membership, hurries ? NODE_OVERDUE_DRAIN_MS : drain_ms);
     if (!drained)
         log_write(&node->runtime.log, MESH_LOG_WARN, "stopping before handover is complete",
                   log_number("drain_ms", drain_ms));

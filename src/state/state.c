@@ -11,6 +11,7 @@
 #include "runtime/runtime.h"
 #include "runtime/shard_table.h"
 #include "runtime/stats.h"
+#include "runtime/task.h"
 #include "state/merge.h"
 #include "state/release.h"
 #include "store/store.h"
@@ -108,14 +109,39 @@ uint64_t state_stop_began_ns(const struct runtime *rt)
     return atomic_load_explicit(&rt->state->stop_ns, memory_order_relaxed);
 }
 
+static int state_probe_store(mesh_node *node, void *arg)
+{
+    const mesh_store *store = arg;
+    const mesh_store_key absent = {.capability = "", .module = "system", .id = mesh_str("stop")};
+    mesh_buf unused;
+    (void)node;
+    mesh_buf_init(&unused);
+    (void)store->load(store->context, &absent, &unused);
+    mesh_buf_fini(&unused);
+    return MESH_OK;
+}
+
 void state_begin_stop(struct runtime *rt)
 {
     struct store *store = store_of(&rt->state->store);
     uint64_t none = 0;
-    if (atomic_compare_exchange_strong_explicit(&rt->state->stop_ns, &none, clock_now_ns() | 1, memory_order_relaxed,
-                                                memory_order_relaxed) &&
-        store != NULL)
-        store_begin_stop(store, rt->options.drain_ms);
+    if (!atomic_compare_exchange_strong_explicit(&rt->state->stop_ns, &none, clock_now_ns() | 1, memory_order_relaxed,
+                                                 memory_order_relaxed) ||
+        store == NULL)
+        return;
+    store_begin_stop(store, rt->options.drain_ms);
+    /* A load starts the deadline of a hanging database now, so that it runs during the handover and not after it. */
+    if (store_is_database(store) && rt->simulation == NULL)
+        task_start(rt, state_probe_store, &rt->state->store);
+}
+
+bool state_stop_is_overdue(struct runtime *rt)
+{
+    struct store *store = store_of(&rt->state->store);
+    const uint64_t began_ns = state_stop_began_ns(rt);
+    return store != NULL && store_is_database(store) && began_ns != 0 &&
+           clock_now_ns() >= began_ns + rt->options.drain_ms * UINT64_C(1000000) &&
+           (store_is_stalled(store) || store_has_given_up(store));
 }
 
 void state_report_lost(struct runtime *rt, const mesh_store_key *key)

@@ -52,6 +52,9 @@ void state_read_health(struct runtime *rt, struct store *store, struct store_hea
  * drain_ms without progress. */
 void state_begin_stop(struct runtime *rt);
 
+/* Whether that time has passed, and the node's database is stalled or has been given up. */
+bool state_stop_is_overdue(struct runtime *rt);
+
 /* Ends that time, and returns and logs the number of changes that are not saved. stopped: nothing runs any more. */
 uint64_t state_end_stop(struct runtime *rt, bool stopped);
 

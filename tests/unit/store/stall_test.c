@@ -10,6 +10,8 @@
 #include <mesh.h>
 
 #include "base/clock.h"
+#include "node/node.h"
+#include "node/quarantine_store.h"
 #include "state/store_adapter.h"
 #include "store/file.h"
 #include "unit/store/disk.h"
@@ -441,6 +443,28 @@ static void a_stop_ends_hanging_loads(void **state)
     fake_fini(&f);
 }
 
+/* No process needs the store while the program waits for a handover or for pending calls. */
+static void the_deadline_of_a_hanging_database_starts_with_the_stop(void **state)
+{
+    (void)state;
+    struct fake f;
+    fake_init(&f);
+    f.is_database = true;
+    const mesh_store database = store_adapter_of(fake_open(&f, true));
+    start_on(&database, SHORT_MS);
+    assert_int_equal(add("Plain", "plain", 1), 1);
+    assert_true(quarantine_store_await(node->quarantine_store, UINT64_MAX));
+    fake_hold_loads(&f, true);
+    assert_int_equal(mesh_node_begin_stop(node), MESH_OK);
+    AWAIT(store_has_given_up(store_of(&database)));
+    assert_true(state_stop_is_overdue(&node->runtime));
+    const uint32_t loads = f.loads;
+    assert_int_equal(stop(), 1);
+    assert_int_equal(f.loads, loads);
+    store_close(store_of(&database), LONG_MS);
+    fake_fini(&f);
+}
+
 int main(void)
 {
     disk_install();
@@ -455,6 +479,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_store_serves_the_next_node_after_an_abandoned_commit, set_up, folder_remove),
         cmocka_unit_test_setup_teardown(a_close_abandons_a_hanging_merge, set_up, folder_remove),
         cmocka_unit_test_setup_teardown(a_stop_ends_hanging_loads, set_up, folder_remove),
+        cmocka_unit_test_setup_teardown(the_deadline_of_a_hanging_database_starts_with_the_stop, set_up, folder_remove),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
