@@ -48,8 +48,12 @@ void state_init(struct state *state, struct runtime *rt, const mesh_store *store
 
 void state_close(struct runtime *rt)
 {
-    if (store_of(&rt->state->store) != NULL)
-        store_detach(store_of(&rt->state->store), &rt->log);
+    struct store *store = store_of(&rt->state->store);
+    if (store == NULL)
+        return;
+    if (state_stop_began_ns(rt) != 0)
+        store_end_stop(store);
+    store_detach(store, &rt->log);
 }
 
 void state_fini(struct state *state)
@@ -156,11 +160,14 @@ uint64_t state_end_stop(struct runtime *rt, bool stopped)
 {
     struct store *store = store_of(&rt->state->store);
     struct store_health health = {0};
-    if (store != NULL)
-        store_end_stop(store, stopped);
-    if (store != NULL && !stopped)
+    if (store != NULL && stopped) {
+        store_await_stop(store);
+    } else if (store != NULL) {
+        store_end_stop(store);
         store_read_health(store, &health);
-    atomic_store_explicit(&rt->state->stop_ns, 0, memory_order_relaxed);
+    }
+    if (!stopped)
+        atomic_store_explicit(&rt->state->stop_ns, 0, memory_order_relaxed);
     const uint64_t unsaved = atomic_load_explicit(&rt->state->lost, memory_order_relaxed) + health.waiting +
                              atomic_load_explicit(&rt->state->unsaved.count, memory_order_relaxed);
     if (unsaved > 0)

@@ -55,7 +55,8 @@ void state_begin_stop(struct runtime *rt);
 /* Whether that time has passed, and the node's database is stalled or has been given up. */
 bool state_stop_is_overdue(struct runtime *rt);
 
-/* Ends that time, and returns and logs the number of changes that are not saved. stopped: nothing runs any more. */
+/* Returns and logs the number of changes that are not saved. stopped: no process runs any more. The deadlines then last
+ * until state_close, because background jobs may still wait for the store. Otherwise they end now. */
 uint64_t state_end_stop(struct runtime *rt, bool stopped);
 
 /* Returns the time of state_begin_stop, or 0 outside a stop. */

@@ -116,10 +116,12 @@ enum { STORE_GRACE_MS = 1000 };
 
 /* Bracket the stop of a node. Meanwhile the store gives up its saves once no commit has succeeded for patience_ms, and
  * a query once it, or a row of failing loads, has taken that long. It also gives up when its failures and stalls add up
- * to that time. Further operations of the same kind then fail at once. With `waits`, the end first waits for the
- * remaining saves, unless other nodes are attached. Thread-safe. */
+ * to that time. Further operations of the same kind then fail at once. Thread-safe. */
 void store_begin_stop(struct store *store, uint32_t patience_ms);
-void store_end_stop(struct store *store, bool waits);
+void store_end_stop(struct store *store);
+
+/* In a stop, waits for the remaining saves, unless other nodes are attached. Thread-safe. */
+void store_await_stop(struct store *store);
 
 /* Whether the current stop has given up saves or loads, so that no snapshot can be saved. Thread-safe. */
 bool store_has_given_up(struct store *store);

@@ -179,13 +179,20 @@ void store_begin_stop(struct store *store, uint32_t patience_ms)
     pthread_mutex_unlock(&store->lock);
 }
 
-void store_end_stop(struct store *store, bool waits)
+void store_await_stop(struct store *store)
+{
+    pthread_mutex_lock(&store->lock);
+    assert(store->stop.nodes > 0);
+    if (store->users == 1)
+        store_await_saves(store);
+    pthread_mutex_unlock(&store->lock);
+}
+
+void store_end_stop(struct store *store)
 {
     struct store_stop *stop = &store->stop;
     pthread_mutex_lock(&store->lock);
     assert(stop->nodes > 0);
-    if (waits && store->users == 1)
-        store_await_saves(store);
     if (--stop->nodes == 0) {
         atomic_store_explicit(&stop->began_ns, 0, memory_order_relaxed);
         stop->saves_expired = stop->loads_expired = stop->listings_expired = false;

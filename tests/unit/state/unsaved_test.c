@@ -569,7 +569,7 @@ static void the_stalls_of_loads_add_up(void **state)
     store_begin_stop(store, DRAIN_MS);
     for (int i = 0; i < 3; i++)
         assert_int_equal(store_load(store, &of, &version, load_slowly, NULL), i < 2 ? MESH_OK : MESH_ESYSTEM);
-    store_end_stop(store, true);
+    store_end_stop(store);
     store_close(store, 0);
     fake_fini(&fake);
 }

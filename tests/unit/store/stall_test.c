@@ -411,7 +411,7 @@ static void a_close_abandons_a_hanging_merge(void **state)
     assert_int_equal(add("Durable", "x", 1), 2);
     assert_int_equal(stop(), 0);
     store_begin_stop(store_of(store), SHORT_MS); /* a close has the patience of the last stop */
-    store_end_stop(store_of(store), true);
+    store_end_stop(store_of(store));
     assert_int_equal(mesh_store_close(store), MESH_ETIMEOUT);
     disk.table_hangs = false;
     start(LONG_MS);
@@ -465,6 +465,28 @@ static void the_deadline_of_a_hanging_database_starts_with_the_stop(void **state
     fake_fini(&f);
 }
 
+static void load_in_background(void *database)
+{
+    const mesh_store *given = database;
+    (void)given->epoch_of(given->context, &(mesh_store_key){"math", "Plain", mesh_str("x")}, &(uint64_t){0});
+}
+
+/* The node waits for such a job last, after its processes have ended. */
+static void a_stop_ends_the_load_of_a_background_job(void **state)
+{
+    (void)state;
+    struct fake f;
+    fake_init(&f);
+    mesh_store database = store_adapter_of(fake_open(&f, false));
+    start_on(&database, SHORT_MS);
+    fake_hold_loads(&f, true);
+    assert_int_equal(threads_run(&node->runtime.threads, load_in_background, &database), MESH_OK);
+    AWAIT(health().oldest_load_ms > 0);
+    assert_int_equal(stop(), 0);
+    store_close(store_of(&database), LONG_MS);
+    fake_fini(&f);
+}
+
 int main(void)
 {
     disk_install();
@@ -479,6 +501,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_store_serves_the_next_node_after_an_abandoned_commit, set_up, folder_remove),
         cmocka_unit_test_setup_teardown(a_close_abandons_a_hanging_merge, set_up, folder_remove),
         cmocka_unit_test_setup_teardown(a_stop_ends_hanging_loads, set_up, folder_remove),
+        cmocka_unit_test_setup_teardown(a_stop_ends_the_load_of_a_background_job, set_up, folder_remove),
         cmocka_unit_test_setup_teardown(the_deadline_of_a_hanging_database_starts_with_the_stop, set_up, folder_remove),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
