@@ -208,6 +208,7 @@ static void an_unwritable_store_does_not_open(void **state)
 
 int main(void)
 {
+    store_stall_ms = UINT32_MAX; /* a slow commit must not pass for the failure that a test waits for */
     disk_install();
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(acknowledged_saves_survive_a_power_cut, make_disk, folder_remove),

@@ -565,6 +565,7 @@ static void a_store_cannot_be_opened_twice(void **state)
 int main(void)
 {
     file_verify_ms = 0;
+    store_stall_ms = UINT32_MAX; /* a slow commit must not pass for the failure that a test waits for */
     common_open = open_file;
     const struct CMUnitTest tests[] = {
         COMMON_TESTS(folder_make, folder_remove),
