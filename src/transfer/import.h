@@ -30,10 +30,10 @@ struct import_rows {
     size_t bytes;
 };
 
-/* What the store or the input has of a process, in brief. */
+/* A summary of a process's stored or given rows, for comparing the two. */
 struct import_summary {
     uint64_t digest; /* of all rows but the count of posts, in any order */
-    uint64_t sent;   /* that count */
+    uint64_t sent;   /* the count of posts */
 };
 
 enum import_action { IMPORT_UNDECIDED, IMPORT_ADD, IMPORT_REPLACE, IMPORT_SKIP };
@@ -42,14 +42,14 @@ struct import_process {
     struct store_save save; /* save.of.capability.data is the block that has the names */
     uint64_t line;          /* of its first record */
     uint64_t version;
-    struct import_rows rows;  /* those that are not yet written */
+    struct import_rows rows;  /* the rows that are not yet written */
     struct import_rows last;  /* the state, and the count of posts if there is one */
     uint64_t post, post_line; /* the highest number of its posts */
     struct import_summary given, stored;
     struct store_version stored_version;
     bool is_placeholder; /* the stored state is STORE_IMPORTING */
     bool in_steps;
-    uint32_t given_count; /* `rows` begins with so many given rows, in order; deletions follow */
+    uint32_t given_count; /* `rows` begins with this many given rows, sorted; deletions follow */
     enum import_action action;
 };
 
@@ -73,7 +73,7 @@ struct import {
 int import_rows_add(struct import_rows *rows, const struct store_row *row);
 void import_rows_fini(struct import_rows *rows);
 
-/* Whether so many rows and bytes reach the limits of a batch. */
+/* Whether these numbers of rows and bytes reach the limits of a batch. */
 static inline bool import_is_full(size_t rows, size_t bytes)
 {
     return rows >= import_batch_rows || bytes >= IMPORT_BATCH_BYTES;
@@ -87,7 +87,7 @@ static inline bool import_is_sent(const struct store_row *row)
 
 void import_summarize(const struct import *im, const struct store_row *row, struct import_summary *summary);
 
-/* Writes complete processes, and counts them. One that has had an import_save_step must come alone. */
+/* Writes complete processes, and counts them. After import_save_step, a process must be passed alone. */
 int import_save_complete(struct import *im, struct import_process *processes, uint32_t count);
 
 /* Writes and frees the rows so far of an incomplete process, which is in steps from then on. */

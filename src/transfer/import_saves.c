@@ -17,7 +17,7 @@ static int import_compare_rows(const void *left, const void *right)
     return a->part != b->part ? a->part - b->part : bytes_compare(a->name, b->name);
 }
 
-/* Whether a stored row goes when its process is replaced, unless the input has it too. */
+/* Whether a stored row is deleted when its process is replaced, unless the input has it too. */
 static bool import_is_deletable(const struct store_row *row)
 {
     return !store_is_state(row) && !import_is_sent(row);
@@ -48,7 +48,7 @@ static int import_on_stored(void *context, const struct store_scanned *found)
     return p->in_steps ? MESH_OK : import_rows_add(&p->rows, &(struct store_row){.part = row->part, .name = row->name});
 }
 
-/* Checks that no node serves the processes, and reads what the store has of them. */
+/* Checks that no node serves the processes, and summarizes their stored rows. */
 static int import_inspect(struct import *im, struct import_process *processes, uint32_t count)
 {
     if (im->store == NULL)
@@ -116,8 +116,8 @@ static void import_on_saved(struct store_save *save, int outcome)
     (void)outcome;
 }
 
-/* Enqueues a save. Its activation is new, which makes any activation of the process stale. The count exceeds the one
- * that is replaced, because for a snapshot it is the epoch, which must not go back. */
+/* Enqueues a save. Its activation is new, which makes any activation of the process stale. The version's count
+ * exceeds the stored count, because for a snapshot it is the epoch, which must not go back. */
 static void import_put(struct import *im, struct import_process *p, const struct store_row *rows, uint32_t count)
 {
     const uint64_t stored = p->stored_version.count, number = ++im->saves;
@@ -131,8 +131,8 @@ static void import_put(struct import *im, struct import_process *p, const struct
     store_put(im->store, &p->save);
 }
 
-/* At the deadline the store gives up the saves. But a write to a disk cannot be interrupted, and it reads the rows, so
- * it has to return first. */
+/* At the deadline the store gives up the saves. But a write to a disk cannot be interrupted, and still reads the
+ * rows, so the import waits until that write returns. */
 static void import_await(struct import *im)
 {
     struct store_health health;
@@ -236,7 +236,7 @@ int import_save_step(struct import *im, struct import_process *p)
 
 /* ---- Complete processes ---- */
 
-/* Leaves each process with its action, and if that writes, ready for its last save. */
+/* Decides the action of each process, and prepares the last save of those that are written. */
 static int import_prepare(struct import *im, struct import_process *processes, uint32_t count)
 {
     const bool has_begun = processes[0].action != IMPORT_UNDECIDED;

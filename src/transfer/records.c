@@ -17,7 +17,7 @@
 static const mesh_limits records_limits = {.bytes = 4 * (size_t)MESH_TERM_MAX_BYTES,
                                            .elements = 4 * MESH_TERM_MAX_ELEMENTS};
 
-/* Every record has these, in this order. */
+/* The members that every record has, in their order. */
 enum { RECORDS_KIND, RECORDS_CAPABILITY, RECORDS_MODULE, RECORDS_ID, RECORDS_COMMON };
 
 static const struct records_member records_common[RECORDS_COMMON] = {
@@ -291,7 +291,7 @@ int records_decode(mesh_term record, struct records_space *space, struct records
 
 /* ---- Rows to records ----
  *
- * These cut a row up without judging it. Decoding the result then shows whether the kind fits. */
+ * These functions split a row into members without validating it. Decoding the result shows whether the kind fits. */
 
 /* The unread parts of a row. */
 struct records_cursor {

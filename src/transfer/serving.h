@@ -18,12 +18,12 @@
 
 struct serving {
     struct store *store;   /* NULL: there is nothing to check */
-    mesh_buf capabilities; /* those that the store had at the start, as binaries */
-    bool is_incomplete;    /* some did not fit */
+    mesh_buf capabilities; /* the store's capabilities at the start, as binaries */
+    bool is_incomplete;    /* `capabilities` lacks some, for want of memory */
 };
 
-/* How often serving_check looks before it refuses, because the server lists the connections of a node for a moment
- * after its end. Tests lower it. */
+/* How many times serving_check queries before it refuses, because the server lists the connections of a node for a
+ * moment after its end. Tests lower it. */
 extern int serving_attempts;
 
 /* store may be NULL. Call serving_fini even on failure. */

@@ -153,7 +153,7 @@ static int cli_export_write(struct cli_export *e)
     return code;
 }
 
-/* On standard error, because standard output may have the export. */
+/* Prints the summary on standard error, because standard output may have the export. */
 static void cli_export_report(struct transfer *t)
 {
     mesh_reason count;
@@ -180,7 +180,7 @@ static int cli_export_run(struct args *args)
     e.shows_progress = !terminal_is(e.to);
     code = cli_export_write(&e);
     if (t->file != NULL) {
-        fclose(e.to); /* after the sync it has nothing to report */
+        fclose(e.to); /* the sync has reported any write error */
         code = code == EXIT_DONE ? cli_export_publish(t) : code;
         unlink(cli_export_part);
     }
