@@ -27,6 +27,8 @@ struct list_of_records {
     mesh_buf terms;
     mesh_reader next;
     uint64_t line, fail_at; /* the source fails instead of giving the record with this number; 0: never */
+    uint64_t act_at;        /* it calls `act` before giving the record with this number; 0: never */
+    void (*act)(void);
 };
 
 static struct list_of_records input, output;
@@ -34,7 +36,7 @@ static struct list_of_records input, output;
 static void begin(struct list_of_records *list)
 {
     mesh_buf_clear(&list->terms);
-    list->fail_at = 0;
+    list->fail_at = list->act_at = 0;
 }
 
 /* Appends a record of a process of step_id. */
@@ -67,6 +69,8 @@ static int next_record(void *context, mesh_term *record, uint64_t *line)
     *line = ++list->line;
     if (list->line == list->fail_at)
         return MESH_ELOST;
+    if (list->line == list->act_at)
+        list->act();
     (void)mesh_read_term(&list->next, record);
     return MESH_OK;
 }
@@ -111,7 +115,15 @@ static void assert_why(const char *text)
         fail_msg("%s", why.text);
 }
 
+/* The server lists a closed connection for a while, so an import must not count this store as a node. */
 static struct store *open_store(void)
+{
+    struct store *store;
+    assert_int_equal(store_open_for_transfer(where, false, &store, &why), MESH_OK);
+    return store;
+}
+
+static struct store *open_store_as_node(void)
 {
     struct store *store;
     assert_int_equal(store_open(where, &store, &why), MESH_OK);
@@ -436,7 +448,7 @@ static void add_holder(struct store *store, const char *capability)
 static void an_import_refuses_while_nodes_may_serve(void **state)
 {
     (void)state;
-    struct store *node = open_store();
+    struct store *node = open_store_as_node();
     add("state", "a", "version: 1, state: 1");
     assert_int_equal(import(MESH_EXISTING_REFUSE), MESH_ESTUCK);
     assert_why("nodes may serve the capability \"cap\"");
@@ -459,6 +471,44 @@ static void an_import_refuses_while_nodes_may_serve(void **state)
         assert_int_equal(import(MESH_EXISTING_OVERWRITE), MESH_ESTUCK);
         assert_why("or was killed while it did");
     }
+}
+
+static struct store *late_node;
+
+static void start_late_node(void)
+{
+    late_node = open_store_as_node();
+    add_holder(late_node, "cap");
+}
+
+/* The node starts between two steps of b. */
+static void a_node_that_starts_during_an_import_ends_it(void **state)
+{
+    (void)state;
+    import_batch_rows = 4;
+    add_three_processes(1, 0);
+    input.act_at = 9;
+    input.act = start_late_node;
+    assert_int_equal(import(MESH_EXISTING_REFUSE), MESH_ESTUCK);
+    assert_int_equal(result.added, 1);
+    store_close(late_node, 0);
+}
+
+static void change_all_versions(void)
+{
+    server_ask("UPDATE mesh_states SET count=count+1");
+}
+
+static void a_save_by_another_program_ends_the_import(void **state)
+{
+    (void)state;
+    import_batch_rows = 4;
+    add_three_processes(1, 0);
+    input.act_at = 9;
+    input.act = change_all_versions;
+    assert_int_equal(import_with((mesh_transfer_options){.assume_stopped = true}), MESH_ENOTSAVED);
+    assert_why("has changed the process \"b\"");
+    assert_int_equal(result.added, 1);
 }
 
 /* ---- Setup ---- */
@@ -506,6 +556,8 @@ int main(void)
     const struct CMUnitTest database_tests[] = {
         BOTH_ENGINES(use_database, NULL),
         cmocka_unit_test_setup(a_failing_commit_ends_the_import, use_database),
+        cmocka_unit_test_setup(a_save_by_another_program_ends_the_import, use_database),
+        cmocka_unit_test_setup(a_node_that_starts_during_an_import_ends_it, use_database),
         cmocka_unit_test_setup(an_import_refuses_while_nodes_may_serve, use_database),
         cmocka_unit_test_setup(an_export_of_a_database_is_one_moment, use_database),
     };
