@@ -2,7 +2,6 @@
 #include <mesh/transfer.h>
 
 #include "api/store_errors.h"
-#include "store/address.h"
 #include "store/engine.h"
 #include "store/scan.h"
 #include "transfer/transfer.h"
@@ -60,8 +59,9 @@ int mesh_store_import(const mesh_transfer_options *options, mesh_record_source s
     int rc = api_transfer_begin(options, source != NULL, result, why);
     if (rc != MESH_OK)
         return rc;
-    if (address_classify(options->store, why) == ADDRESS_INVALID)
-        return MESH_EINVAL;
+    rc = store_check_location(options->store, why);
+    if (rc != MESH_OK)
+        return rc;
     rc = store_open_for_transfer(options->store, options->dry_run, &store, why);
     if (rc == MESH_OK) {
         rc = api_transfer_import(store, options, source, context, result, why);

@@ -1,13 +1,16 @@
 /* Front end of the operations for exports and imports: see scan.h. They run on the caller's thread. */
 #include "store/scan.h"
 
+#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/alloc.h"
 #include "store/address.h"
+#include "store/file.h"
 #include "store/front.h"
+#include "store/sqlite.h"
 
 struct scan_visitor {
     store_scan_fn visit;
@@ -44,7 +47,17 @@ int store_count_clients(struct store *store, struct store_clients *clients, mesh
     return engine->count_clients != NULL ? engine->count_clients(store->context, clients, why) : MESH_OK;
 }
 
-/* Returns what precedes a further parameter of a URL. A password may contain a question mark. */
+int store_check_location(const char *where, mesh_reason *why)
+{
+    char path[PATH_MAX];
+    const enum address_kind kind = address_classify(where, why);
+    if (kind != ADDRESS_FILE)
+        return kind == ADDRESS_INVALID ? MESH_EINVAL : MESH_OK;
+    const int error = sqlite_load(why);
+    return error == MESH_OK ? file_resolve(where, path, why) : error;
+}
+
+/* Returns the separator for appending a parameter to a URL. A password may contain a question mark. */
 static const char *scan_separator(const char *url)
 {
     const char *host = strstr(url, "://") + strlen("://"), last = url[strlen(url) - 1];

@@ -1,5 +1,5 @@
-/* What an export and an import need from a store beyond loads and saves: scans of all rows, and whether nodes are
- * connected. All functions block, and are for a store that no node of this program uses. */
+/* Store operations for exports and imports: scans of all rows, and the count of connected clients. All functions block,
+ * and are for a store that no node of this program uses. */
 #ifndef STORE_SCAN_H
 #define STORE_SCAN_H
 
@@ -53,11 +53,15 @@ int store_settle(struct store *store, mesh_reason *why);
 /* The connections to a database, without those from store_open_for_transfer. A file store has none. */
 struct store_clients {
     uint64_t all;
-    uint64_t nodes; /* those that are recognizably of Mesh */
+    uint64_t nodes; /* the connections that are recognizably from Mesh */
     bool pooled;    /* this program is behind a pooler, which may hide other clients */
 };
 
 int store_count_clients(struct store *store, struct store_clients *clients, mesh_reason *why);
+
+/* Refuses an invalid address, and a path at which no store can be created, with the error and the explanation of
+ * store_open. It changes nothing. */
+int store_check_location(const char *where, mesh_reason *why);
 
 /* Like store_open, or with `existing` store_open_existing, but store_count_clients omits its connections. */
 int store_open_for_transfer(const char *where, bool existing, struct store **store, mesh_reason *why);
