@@ -84,7 +84,28 @@ run 1 sh -c "gzip -c all.jsonl | '$program' import --store cut.db"
 has_error 'it is compressed with gzip'
 [ ! -e cut.db ] || fail "a bad file has created a store"
 run 0 "$program" import cut.jsonl --store cut.db --edited --dry-run
-has_error '^warning: the input has a header but no "end" line'
+has_error '^warning: cut.jsonl: line [0-9]+: an export lacks its "end" line'
+run 0 sh -c "head -n 1 all.jsonl | cat - all.jsonl | '$program' import --store cut.db --edited --dry-run"
+has_error '^warning: standard input: line 2: an export lacks its "end" line'
+run 1 sh -c "head -n 2 all.jsonl | '$program' import --store new.db --edited --overwrite"
+has_error 'line 2: an export lacks its "end" line'
+has_error '^Nothing was imported'
+run 1 "$program" import all.jsonl --store missing/new.db --dry-run
+has_error 'its directory does not exist'
+
+# A pipe saves its first batch of 4,096 processes before it notices a misplaced or missing line.
+jq -nc '{kind: "header", format: "mesh-export", version: 1},
+    ({kind: "state", id: "a", state: 1}, {kind: "sent", id: "a", number: 1}, {kind: "stateless", id: "\(range(4096))"}
+        | . + {capability: "c", module: "M"}),
+    {kind: "end", records: 4098}' >many.jsonl
+run 1 sh -c "sed '3{h;d};4099G' many.jsonl | '$program' import --store pipe.db"
+has_error 'line 4099: the records of the process "a" .* must be together'
+has_error 'saved without its misplaced or missing lines'
+run 1 sh -c "sed 3d many.jsonl | '$program' import --store pipe.db"
+has_error 'the export had 4098 records'
+has_error 'saved without its misplaced or missing lines'
+run 0 "$program" import many.jsonl --store pipe.db --id a --overwrite
+has '\(2 records\): 1 replaced$'
 
 # A failed export is an error, and leaves no file.
 run 1 "$program" export all.jsonl --store old.db

@@ -84,7 +84,7 @@ static const char *export_reader_identify(const mesh_buf *text)
     return is_utf16 ? "it is in UTF-16: save it as UTF-8, or use iconv -f UTF-16 -t UTF-8" : NULL;
 }
 
-/* Reads a line without its line feed. *last is what has ended it: a line feed or EOF. */
+/* Reads a line without its line feed. *last receives the terminator: a line feed or EOF. */
 static bool export_reader_read_line(struct export_reader *r, int *last)
 {
     mesh_buf *text = &r->text;
@@ -157,6 +157,8 @@ static bool export_reader_on_header(struct export_reader *r, mesh_term header)
                                      "\" and a whole number as \"version\"");
     if (r->in_frame && !r->edited)
         return export_reader_fail(r, "the export before this header is cut short" EXPORT_FILE_IF_EDITED);
+    if (r->in_frame)
+        r->cut_line = r->line;
     r->in_frame = true;
     r->records = 0;
     return true;
@@ -168,11 +170,11 @@ static bool export_reader_on_end(struct export_reader *r, mesh_term end)
     if (mesh_match(end, "%{records: ~u}", &records) != MESH_OK || !export_reader_has_size(end, 2))
         return export_reader_fail(r, "expected an end with only \"kind\" and the number of \"records\"");
     r->in_frame = false;
-    return r->edited || records == r->records ||
-           text_fail(&r->why,
-                     "line %" PRIu64 ": the export had %" PRIu64 " records, but the input has %" PRIu64
-                     "" EXPORT_FILE_IF_EDITED,
-                     r->line, records, r->records);
+    r->miscounted = !r->edited && records != r->records;
+    return !r->miscounted || text_fail(&r->why,
+                                       "line %" PRIu64 ": the export had %" PRIu64
+                                       " records, but the input has %" PRIu64 "" EXPORT_FILE_IF_EDITED,
+                                       r->line, records, r->records);
 }
 
 /* Sets *record unless the line belongs to the frame. */
@@ -194,6 +196,8 @@ static bool export_reader_on_eof(struct export_reader *r, uint64_t last_line)
 {
     if (!r->has_content)
         return text_fail(&r->why, "the input is empty");
+    if (r->in_frame)
+        r->cut_line = last_line;
     return !r->in_frame || r->edited ||
            text_fail(&r->why,
                      "line %" PRIu64 ": the input is cut short: its \"end\" line is missing" EXPORT_FILE_IF_EDITED,

@@ -27,12 +27,14 @@ int export_file_write_record(FILE *to, mesh_term record, mesh_buf *line);
 
 struct export_reader {
     FILE *from;
-    bool edited;      /* the frame may be missing, and its count wrong */
-    uint64_t line;    /* the number of the last line read */
-    uint64_t bytes;   /* read so far */
-    uint64_t records; /* since the last header */
-    bool has_content; /* a line was not blank */
-    bool in_frame;    /* a header has been read, and its end has not */
+    bool edited;       /* the frame may be missing, and its count wrong */
+    uint64_t line;     /* the number of the last line read */
+    uint64_t bytes;    /* read so far */
+    uint64_t records;  /* since the last header */
+    bool has_content;  /* a line was not blank */
+    bool in_frame;     /* a header has been read, and its end has not */
+    bool miscounted;   /* an end has been refused for its count */
+    uint64_t cut_line; /* with `edited`: where an end was last found missing; 0: nowhere */
     mesh_buf text, term;
     mesh_reason why; /* of an error, beginning with its line if it has one; else "" */
 };

@@ -1,8 +1,8 @@
 /* mesh import: writes the processes of an export to a store.
  *
  * A file is read twice: a dry run finds bad lines and conflicts before anything is written. A pipe is imported as it
- * arrives, since what is added can be completed later. But what is overwritten is gone, so with --overwrite a pipe is
- * first copied to a temporary file. */
+ * arrives, since an added process can be corrected later. Overwritten rows cannot be recovered, so with --overwrite a
+ * pipe is first copied to a temporary file. */
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
@@ -99,7 +99,7 @@ static int cli_import_open(struct cli_import *im)
     return EXIT_DONE;
 }
 
-/* Replaces a pipe with a nameless copy. */
+/* Replaces a pipe with a copy in an unlinked temporary file. */
 static int cli_import_spool(struct cli_import *im)
 {
     const char *directory = getenv("TMPDIR");
@@ -162,6 +162,31 @@ static int cli_import_report_error(struct cli_import *im, int rc, const mesh_rea
                 t->result.added + t->result.replaced);
     else
         fputs("Nothing was imported.\n", stderr);
+    if (wrote && im->begin < 0 && t->result.added + t->result.unchanged > 0 &&
+        (im->reader.miscounted || (rc == MESH_EBADTERM && t->result.line > 0)))
+        fputs("A pipe is imported as it arrives, so a process may have been saved without its misplaced or missing "
+              "lines.\nIf the corrected input conflicts with it, replace it with --id ID --overwrite.\n",
+              stderr);
+    return EXIT_FAILED;
+}
+
+/* --edited admits a header without an end, which a failed export also leaves. Overwriting with such input would delete
+ * the stored rows that were cut off. */
+static int cli_import_judge_cut(struct cli_import *im)
+{
+    char text[sizeof(mesh_reason)];
+    if (im->reader.cut_line == 0)
+        return EXIT_DONE;
+    snprintf(text, sizeof text,
+             "line %" PRIu64
+             ": an export lacks its \"end\" line; if it was cut short, its last process may lack records",
+             im->reader.cut_line);
+    if (im->transfer.options.existing != MESH_EXISTING_OVERWRITE) {
+        fprintf(stderr, "warning: %s: %s\n", im->name, text);
+        return EXIT_DONE;
+    }
+    transfer_fail(&im->transfer, "%s: %s", im->name, text);
+    fputs("To overwrite with it anyway, remove its header too.\nNothing was imported.\n", stderr);
     return EXIT_FAILED;
 }
 
@@ -221,14 +246,11 @@ static int cli_import_run(struct args *args)
     code = code == EXIT_DONE ? cli_import_open(&im) : code;
     if (code == EXIT_DONE && writes && im.begin < 0 && options->existing == MESH_EXISTING_OVERWRITE)
         code = cli_import_spool(&im);
-    if (code == EXIT_DONE && (!writes || im.begin >= 0))
-        code = cli_import_pass(&im, true);
-    if (code == EXIT_DONE && writes)
+    const bool checks = !writes || im.begin >= 0;
+    code = code == EXIT_DONE ? cli_import_pass(&im, checks) : code;
+    code = code == EXIT_DONE ? cli_import_judge_cut(&im) : code;
+    if (code == EXIT_DONE && checks && writes)
         code = cli_import_pass(&im, false);
-    if (code == EXIT_DONE && im.reader.in_frame)
-        fputs("warning: the input has a header but no \"end\" line; if it was cut short, its last process may lack "
-              "records\n",
-              stderr);
     if (code == EXIT_DONE && !im.transfer.quiet)
         cli_import_report(&im.transfer);
     if (im.from != NULL)
