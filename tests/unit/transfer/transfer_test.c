@@ -362,6 +362,25 @@ static void duplicate_and_misplaced_records_are_refused(void **state)
     assert_refused(2, "no \"sent\" record with at least that number");
 }
 
+static void add_reminding_sender(int sent, int at_ms)
+{
+    begin(&input);
+    add("state", "a", "state: 1");
+    add("sent", "a", "number: %d", sent);
+    add("reminder", "a", "name: \"tick\", at_ms: %d", at_ms);
+}
+
+static void a_higher_count_of_posts_or_another_due_time_is_a_difference(void **state)
+{
+    (void)state;
+    add_reminding_sender(1, 7);
+    assert_int_equal(import(MESH_EXISTING_REFUSE), MESH_OK);
+    add_reminding_sender(2, 7);
+    assert_int_equal(import(MESH_EXISTING_REFUSE), MESH_EEXISTS);
+    add_reminding_sender(1, 8);
+    assert_int_equal(import(MESH_EXISTING_REFUSE), MESH_EEXISTS);
+}
+
 static void a_file_store_must_be_closed_and_is_not_created_needlessly(void **state)
 {
     (void)state;
@@ -462,6 +481,13 @@ static void an_import_refuses_while_nodes_may_serve(void **state)
     assert_store_has_input();
     assert_true(result.nodes_connected);
 
+    begin(&input); /* the served capability is not the first of its batch */
+    assert_int_equal(mesh_build(&input.terms, "%{kind: \"stateless\", capability: \"new\", module: \"M\", id: \"a\"}"),
+                     MESH_OK);
+    add("state", "b", "state: 1");
+    assert_int_equal(import(MESH_EXISTING_REFUSE), MESH_ESTUCK);
+    assert_why("nodes serve the capability \"cap\"");
+
     store_close(node, 1000); /* like a killed node, it leaves its holder rows */
     const uint64_t until_ns = clock_now_ns() + UINT64_C(100000000000);
     while (import(MESH_EXISTING_OVERWRITE) != MESH_OK) /* until the server has noticed */
@@ -550,6 +576,8 @@ int main(void)
         BOTH_ENGINES(use_file, folder_remove),
         cmocka_unit_test_setup_teardown(duplicate_and_misplaced_records_are_refused, use_file, folder_remove),
         cmocka_unit_test_setup_teardown(a_file_store_must_be_closed_and_is_not_created_needlessly, use_file,
+                                        folder_remove),
+        cmocka_unit_test_setup_teardown(a_higher_count_of_posts_or_another_due_time_is_a_difference, use_file,
                                         folder_remove),
         cmocka_unit_test_setup_teardown(a_scan_sees_the_commits_in_the_journal, use_file, folder_remove),
     };
