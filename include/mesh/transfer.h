@@ -25,7 +25,7 @@ extern "C" {
 /* The version of the records' format. A later one may have kinds and members that this one refuses. */
 #define MESH_RECORD_VERSION 1
 
-/* What an import does with a process that the store already has, with other contents. */
+/* The import's policy for a process that the store already has, with other contents. */
 typedef enum mesh_existing {
     MESH_EXISTING_REFUSE, /* end with MESH_EEXISTS */
     MESH_EXISTING_KEEP,   /* leave it as it is */

@@ -108,7 +108,7 @@ struct cluster_capability {
  * error. Call it before the first registration with a store. */
 void cluster_set_store_name(struct cluster *c, mesh_bytes name);
 
-/* What a node knows about the database of a new session, compared with that of the previous one. */
+/* The relation of a new session's database to that of the previous session. */
 enum cluster_database {
     CLUSTER_CONTINUED, /* it is the same one, or its standby */
     CLUSTER_REPLACED,  /* it may be any copy */

@@ -67,7 +67,7 @@
     X(KNOWS, "knows", NUMBER)     /* enum cluster_feature */                                                           \
     X(SESSION, "session", NUMBER) /* the sender's connection to its database */                                        \
     X(TROUBLE, "trouble", NUMBER) /* enum store_trouble */                                                             \
-    X(STAMP, "stamp", NUMBER)     /* what the sender has written to its database */                                    \
+    X(STAMP, "stamp", NUMBER)     /* the value that the sender has last written */                                     \
     X(SAW, "saw", NUMBER)         /* 1: the sender has read the receiver's stamp */
 
 enum op {

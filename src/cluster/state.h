@@ -36,7 +36,7 @@ enum standing_state {
     STANDING_REFUTED,  /* the node is excluded */
 };
 
-/* What a node has proven about its database, for one capability: see standings.c. */
+/* The state of a node's proof that it shares the database, for one capability: see standings.c. */
 struct standing {
     uint64_t group; /* shared by the nodes that have proven to each other; 0: the node takes no part in proofs */
     uint32_t term;  /* elections that the group has held */
@@ -226,7 +226,7 @@ struct conflicts {
     struct migration *of_shard[];
 };
 
-/* What becomes of the BEAM nodes that have a capability with durable processes. */
+/* The treatment of BEAM nodes that have a capability with durable processes. */
 enum durable_beam {
     DURABLE_BEAM_NONE,     /* there are no such nodes */
     DURABLE_BEAM_EXCLUDED, /* C nodes serve all shards */

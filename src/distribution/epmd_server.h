@@ -32,7 +32,7 @@ struct epmd_conn {
     uint8_t request[2 + EPMD_REQUEST_MAX_BYTES];
 };
 
-/* What the owner of the socket does next. */
+/* The next step for the socket's owner. */
 enum epmd_action {
     EPMD_WAIT,  /* keep reading */
     EPMD_CLOSE, /* write out, then close; *why is set if the request was refused */

@@ -12,7 +12,7 @@ struct file_row {
     uint64_t run, stamp, parent;
 };
 
-/* What is wrong between a main file and its side files. */
+/* The kinds of mismatch between a main file and its side files. */
 enum file_fault {
     FILE_CONSISTENT,
     FILE_MAIN_MISSING,

@@ -28,7 +28,7 @@ struct postgres_writer {
     bool done;     /* its part of the current commit has its outcomes */
 };
 
-/* What opening the store has found. No node has attached its logger by then. */
+/* Warnings from opening the store, kept until a node attaches its logger. */
 struct postgres_findings {
     mesh_reason other_store, no_index; /* "": nothing */
     uint64_t index_ms;                 /* how long mesh_rows_others took to build; 0: it was not built */

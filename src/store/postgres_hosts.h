@@ -17,7 +17,7 @@ struct postgres_address {
     bool has_gap; /* one of them is empty, although the URL has a list for it */
 };
 
-/* What target_session_attrs asks for. */
+/* The kind of server that target_session_attrs requests. */
 enum postgres_target { POSTGRES_WRITABLE, POSTGRES_ANY, POSTGRES_PREFER_STANDBY };
 
 struct postgres_hosts {

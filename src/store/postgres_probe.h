@@ -18,7 +18,7 @@ struct postgres_server {
     bool behind; /* it lacks a commit that was confirmed to this store */
 };
 
-/* What a server is compared with. */
+/* The values that a probe expects from a server. */
 struct postgres_expected {
     struct postgres_server current; /* the server in use */
     enum postgres_target target;

@@ -69,7 +69,7 @@ int sqlite_identify(sqlite3 *db, const char *path, uint32_t application, uint32_
 int sqlite_identify_file(sqlite3_file *file, const char *path, uint32_t application, uint32_t *format,
                          mesh_reason *why);
 
-/* What the first page of a database says. A blank one is all zeros, or is the page that SQLite writes when a new
+/* The header fields of a database's first page. A blank one is all zeros, or is the page that SQLite writes when a new
  * journal is locked. */
 bool sqlite_head_is_blank(const uint8_t *head);
 bool sqlite_head_uses_wal(const uint8_t *head);

@@ -1,4 +1,4 @@
-/* What `mesh export` and `mesh import` share: the flags that select a store and its processes, and the display of
+/* Common parts of `mesh export` and `mesh import`: the flags that select a store and its processes, and the display of
  * progress. Functions that return an exit code print their errors. */
 #ifndef CLI_CLIENT_TRANSFER_H
 #define CLI_CLIENT_TRANSFER_H
