@@ -9,7 +9,7 @@
 #include "store/engine.h"
 #include "store/scan.h"
 
-/* A file store is locked by whoever has it open. In a database, a node shows by the name of its connections. If it has
+/* The program that opens a file store locks it. In a database, a node shows by the name of its connections. If it has
  * renamed them, it shows by its holder rows, which a killed node leaves too. */
 static int api_reclaim_require_no_nodes(struct store *store, mesh_reason *why)
 {

@@ -110,7 +110,7 @@ struct proofs {
     bool writes;          /* it has a stamp to write */
     bool outdated;        /* the session has changed since it began */
     bool must_write;      /* even if no peer needs a stamp */
-    bool has_written;     /* in this session */
+    bool has_written;     /* on the current database connection */
     bool is_replaced;     /* CLUSTER_REPLACED was reported, and is not proven or refuted yet */
     uint32_t failures;    /* consecutive */
     uint64_t retry_ms;    /* after a failure */

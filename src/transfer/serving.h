@@ -1,6 +1,6 @@
 /* Finds out whether nodes serve the processes that an import is about to write.
  *
- * A file store is locked by whoever has it open, so only a database needs this. A node keeps a holder row there for
+ * The program that opens a file store locks it, so only a database needs this. A node keeps a holder row there for
  * each capability that it serves (node/quarantine_store.h). But a killed node leaves its rows behind, and earlier
  * releases write none, so the database's connections count too:
  *
