@@ -11,6 +11,17 @@ scripts/build.sh "$@"
     echo "# Written by scripts/test.sh: one ctest run over these presets."
     for preset in "$@"; do echo "subdirs($preset)"; done
 } >build/CTestTestfile.cmake
+# Every test requires the fixture `signals`, so its cleanup runs last: it checks what all of them have recorded.
+export MESH_TEST_SIGNALS="$PWD/build/signals.tsv"
+: >"$MESH_TEST_SIGNALS"
+case "${TESTS:+some} $*" in
+" release asan tsan"*) ;;
+*) printf 'skipped\tonly some tests were selected\n' >"$MESH_TEST_SIGNALS" ;;
+esac
+cat >>build/CTestTestfile.cmake <<'END'
+add_test(all.docs.signals sh -c "../tests/signals/check.sh signals.tsv || true")
+set_tests_properties(all.docs.signals PROPERTIES LABELS docs FIXTURES_CLEANUP signals SKIP_RETURN_CODE 77)
+END
 [ -n "${TESTS:-}" ] && omitted="^$" || omitted="^slow$"
 # Four times as many at a time as there are processors: most tests wait longer than they compute.
 status=0

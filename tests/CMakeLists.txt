@@ -47,7 +47,7 @@ function(mesh_add_test label name timeout command)
     endif()
     add_test(NAME ${test} COMMAND ${command} ${ARGN})
     set_tests_properties(${test} PROPERTIES LABELS ${label} TIMEOUT ${timeout}
-        ENVIRONMENT "${MESH_TEST_ENVIRONMENT}")
+        ENVIRONMENT "${MESH_TEST_ENVIRONMENT}" FIXTURES_REQUIRED signals) # scripts/test.sh
     if("${label}.${name}" MATCHES "${MESH_TESTS_FIRST}")
         set_tests_properties(${test} PROPERTIES COST 30)
     endif()
@@ -141,6 +141,7 @@ if(MESH_FUZZ)
     return()
 endif()
 
+add_subdirectory(signals)
 add_subdirectory(unit)
 add_subdirectory(sim)
 add_subdirectory(property)

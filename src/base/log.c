@@ -75,11 +75,19 @@ void log_trace_add(mesh_log_event *event, const mesh_trace *trace, struct log_tr
     event->count = count;
 }
 
+#ifdef MESH_LOG_OBSERVED
+/* Defined by tests/signals/observer.c, in builds that only tests use. */
+void log_observe(const mesh_log_event *event);
+#endif
+
 void log_emit(struct logger *logger, mesh_log_level level, const char *message, const mesh_log_field *fields,
               size_t count)
 {
     mesh_log_event event = {level, clock_wall_ms(), message, fields, count};
     struct log_trace_space space;
+#ifdef MESH_LOG_OBSERVED
+    log_observe(&event);
+#endif
     if (logger->trace != NULL)
         log_trace_add(&event, logger->trace(), &space);
     if (logger->tail != NULL)

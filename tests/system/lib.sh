@@ -21,9 +21,15 @@ fail() {
     exit 1
 }
 
+# record KIND TEXT: records a signal that the test has received and asserted (tests/signals/check.sh).
+record() {
+    printf '%s\t%s\n' "$1" "$2" >>"${MESH_TEST_SIGNALS:-/dev/null}"
+}
+
 # skip REASON: ends the test with the code that ctest takes as skipped.
 skip() {
     echo "skipped: $*"
+    record skipped "$*"
     exit 77
 }
 

@@ -1,0 +1,34 @@
+# Prints the signals that docs/errors.md, docs/http.md and alerts.yml document, as lines "KIND<tab>TEXT".
+
+# Prints each code span of a table cell.
+function spans(kind, cell,    parts, n, i)
+{
+    n = split(cell, parts, "`")
+    for (i = 2; i < n; i += 2)
+        print kind "\t" parts[i]
+}
+
+BEGIN { FS = " *[|] *" }
+FNR == 1 || !/^[|]/ { header = "" }
+FNR == 1 { section = "" }
+/^## / { section = $0 }
+/^[|]/ && header == "" { header = $2 "," $3; next }
+
+FILENAME ~ /errors[.]md$/ {
+    if (header == "error,cause and remedy")
+        spans("error", $2)
+    else if (header == "message,level")
+        spans("log " $3, $2)
+    else if (header == "why,remedy")
+        spans("reason", $2)
+    else if (header ~ /^message,/ && section == "## Export and import")
+        spans("transfer", $2)
+    else if (match($0, /The line `log messages [^`]*`/))
+        spans("log warn", substr($0, RSTART, RLENGTH))
+    else if (/^[|] `/ && section == "## Log messages") {
+        print FILENAME ":" FNR ": unknown kind of table" >"/dev/stderr"
+        exit 1
+    }
+}
+FILENAME ~ /http[.]md$/ && header ~ /^`?(state|status)`?,/ && $2 ~ /^`[a-z_]+`/ { spans("health", $2) }
+FILENAME ~ /alerts[.]yml$/ && sub(/^ *- alert: */, "") { print "alert\t" $0 }
