@@ -148,23 +148,20 @@ bool node_await_rpc(struct mesh_node *node, uint32_t timeout_ms)
     return true;
 }
 
-/* Drains while still serving, then fails the remaining requests. Peers save the states that they receive, so a handover
- * cannot complete while the database hangs. */
+/* Drains while still serving, then fails the remaining requests. */
 static void node_leave_cluster(struct mesh_node *node)
 {
-    uint32_t drain_ms = node->runtime.options.drain_ms;
-    enum { NODE_OVERDUE_DRAIN_MS = 500 };
-    const bool hurries = drain_ms > NODE_OVERDUE_DRAIN_MS && state_stop_is_overdue(&node->runtime);
-    const bool drained = membership_drain(node->membership, hurries ? NODE_OVERDUE_DRAIN_MS : drain_ms);
+    const uint32_t drain_ms = node->runtime.options.drain_ms;
+    const bool drained = membership_drain(node->membership, state_stop_wait_ms(&node->runtime));
     if (!drained)
         log_write(&node->runtime.log, MESH_LOG_WARN, "stopping before handover is complete",
                   log_number("drain_ms", drain_ms));
-    if (!node_await_rpc(node, drain_ms))
+    if (!node_await_rpc(node, state_stop_wait_ms(&node->runtime)))
         log_write(&node->runtime.log, MESH_LOG_WARN, "stopping with rpc calls still pending",
                   log_number("drain_ms", drain_ms));
     crash_await_end(&node->runtime); /* the emergency drain closes the membership when it no longer needs it */
     if (drained)                     /* last: from here on the node ignores redirects, which a pending call may need */
-        membership_flush(node->membership, drain_ms);
+        membership_flush(node->membership, state_stop_wait_ms(&node->runtime));
     membership_close(node->membership);
 }
 

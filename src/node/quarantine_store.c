@@ -266,7 +266,7 @@ void quarantine_store_stop(struct quarantine_store *s)
     pthread_mutex_unlock(&s->lock);
     struct store *store = quarantine_store_of(s);
     struct store_health health;
-    if (!has_work || store == NULL || store_has_timed_out(store))
+    if (!has_work || store == NULL)
         return;
     store_read_health(store, &health);
     const uint64_t until_ns = clock_now_ns() + QUARANTINE_STORE_PERIOD_NS;

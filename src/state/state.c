@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "base/wait.h"
 #include "runtime/process.h"
 #include "runtime/process_activation.h"
 #include "runtime/runtime.h"
@@ -14,7 +15,9 @@
 #include "runtime/task.h"
 #include "state/merge.h"
 #include "state/release.h"
+#include "state/store_adapter.h"
 #include "store/store.h"
+#include "store/system_rows.h"
 
 /* ---- The node ---- */
 
@@ -113,16 +116,26 @@ uint64_t state_stop_began_ns(const struct runtime *rt)
     return atomic_load_explicit(&rt->state->stop_ns, memory_order_relaxed);
 }
 
-static int state_probe_store(mesh_node *node, void *arg)
+/* Uses the database as a save would, so that the deadline of one that hangs or fails runs during the handover and not
+ * after it. Runs on a helper thread. */
+static void state_probe_store(void *arg)
 {
-    const mesh_store *store = arg;
-    const mesh_store_key absent = {.capability = "", .module = "system", .id = mesh_str("stop")};
-    mesh_buf unused;
+    enum { STATE_PROBE_RETRY_NS = 100000000 };
+    struct runtime *rt = arg;
+    struct store *store = store_of(&rt->state->store);
+    int rc;
+    while ((rc = system_rows_load(store, &(struct store_version){0}, NULL, NULL)) != MESH_OK &&
+           !store_has_given_up(store) && !atomic_load_explicit(&rt->stopping, memory_order_relaxed))
+        wait_ns(STATE_PROBE_RETRY_NS);
+    const struct store_id absent = {mesh_str(""), mesh_str("system"), mesh_str("stop")};
+    if (rc == MESH_OK && runtime_live(rt) > 0 && !atomic_load_explicit(&rt->stopping, memory_order_relaxed))
+        (void)store_adapter_confirm(store, &absent, (struct store_version){0}, 0);
+}
+
+static int state_run_probe(mesh_node *node, void *arg)
+{
     (void)node;
-    mesh_buf_init(&unused);
-    (void)store->load(store->context, &absent, &unused);
-    mesh_buf_fini(&unused);
-    return MESH_OK;
+    return task_blocking(arg, state_probe_store, arg);
 }
 
 void state_begin_stop(struct runtime *rt)
@@ -134,18 +147,19 @@ void state_begin_stop(struct runtime *rt)
         store == NULL)
         return;
     store_begin_stop(store, rt->options.drain_ms);
-    /* A load starts the deadline of a hanging database now, so that it runs during the handover and not after it. */
     if (store_is_database(store) && rt->simulation == NULL)
-        task_start(rt, state_probe_store, &rt->state->store);
+        task_start(rt, state_run_probe, rt);
 }
 
-bool state_stop_is_overdue(struct runtime *rt)
+uint32_t state_stop_wait_ms(const struct runtime *rt)
 {
-    struct store *store = store_of(&rt->state->store);
-    const uint64_t began_ns = state_stop_began_ns(rt);
-    return store != NULL && store_is_database(store) && began_ns != 0 &&
-           clock_now_ns() >= began_ns + rt->options.drain_ms * UINT64_C(1000000) &&
-           (store_is_stalled(store) || store_has_given_up(store));
+    enum { STATE_OVERDUE_WAIT_MS = 250 };
+    const struct store *store = store_of(&rt->state->store);
+    if (store == NULL || !store_is_database(store))
+        return rt->options.drain_ms;
+    const uint64_t now_ns = clock_now_ns(), give_up_ns = store_give_up_ns(store);
+    const uint64_t ms = (give_up_ns > now_ns ? (give_up_ns - now_ns) / 1000000 : 0) + STATE_OVERDUE_WAIT_MS;
+    return ms < rt->options.drain_ms ? (uint32_t)ms : rt->options.drain_ms;
 }
 
 void state_report_lost(struct runtime *rt, const mesh_store_key *key)

@@ -52,11 +52,12 @@ void state_read_health(struct runtime *rt, struct store *store, struct store_hea
  * drain_ms without progress. */
 void state_begin_stop(struct runtime *rt);
 
-/* Whether that time has passed, and the node's database is stalled or has been given up. */
-bool state_stop_is_overdue(struct runtime *rt);
+/* Returns how long the stop may wait for other nodes: drain_ms, or until just after the deadline of a database that
+ * does not respond, since they probably wait for it too. */
+uint32_t state_stop_wait_ms(const struct runtime *rt);
 
-/* Returns and logs the number of changes that are not saved. stopped: no process runs any more. The deadlines then last
- * until state_close, because background jobs may still wait for the store. Otherwise they end now. */
+/* Returns and logs the number of changes that are not saved. stopped: no process runs any more. The deadline then lasts
+ * until state_close, because background jobs may still wait for the store. Otherwise it ends now. */
 uint64_t state_end_stop(struct runtime *rt, bool stopped);
 
 /* Returns the time of state_begin_stop, or 0 outside a stop. */

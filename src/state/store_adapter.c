@@ -142,17 +142,11 @@ struct adapter_query {
     int rc;
 };
 
-static void adapter_skip(void *context, const struct store_row *row)
-{
-    (void)context;
-    (void)row;
-}
-
 /* Loads only the stored version. */
 static void adapter_run_version(void *arg)
 {
     struct adapter_query *q = arg;
-    q->rc = store_load(q->store, &q->of, &q->version, adapter_skip, NULL);
+    q->rc = store_load(q->store, &q->of, &q->version, NULL, NULL);
 }
 
 static void adapter_on_row(void *context, const struct store_row *row)

@@ -176,9 +176,7 @@ extern const struct store_engine file_engine, postgres_engine;
 
 /* Hooks for an engine. They are thread-safe. Those that log must not be called with a lock of the engine held. */
 
-/* Returns the time of clock_now_ns at which a stop ends the engine's waits with an error, or UINT64_MAX. It can change
- * during a wait, so read it again at least every STORE_GIVE_UP_POLL_MS. */
-uint64_t store_give_up_ns(const struct store *store);
+/* An engine ends its waits with an error at store_give_up_ns. That can change, so read it again at this interval. */
 enum { STORE_GIVE_UP_POLL_MS = 100 };
 
 /* Bracket a part of `commit` that cannot be interrupted, such as a sync, and that does not access the batch. A stop may

@@ -3,7 +3,7 @@
  *   store.c           the queue of saves, and commits
  *   store_queries.c   loads and listings
  *   store_health.c    counters, stalls and the log
- *   store_stop.c      the deadlines of a stop
+ *   store_stop.c      the deadline of a stop
  *   store_open.c      opening and closing */
 #ifndef STORE_FRONT_H
 #define STORE_FRONT_H
@@ -23,20 +23,18 @@
 struct store_query {
     struct list link; /* in store->loads or store->listings */
     uint64_t began_ns;
-    uint64_t since_ns; /* began_ns, or that of the first in a row of failed loads which this one continues */
-    bool is_load;      /* it reads one process, and so must be quick */
+    bool is_load; /* it reads one process, and so must be quick */
 };
 
-/* The deadlines of stopping nodes. Engines read the atomic fields without the lock; they order no other data. */
+/* The deadline of stopping nodes. Engines read the atomic fields without the lock; they order no other data. */
 struct store_stop {
-    _Atomic uint64_t give_up_ns;      /* saves without an outcome by this time get MESH_ELOST */
-    _Atomic uint64_t began_ns;        /* of the latest stop; 0: no node is stopping */
-    _Atomic uint64_t patience_ns;     /* of the latest stop, also after its end */
-    unsigned nodes;                   /* that are stopping */
-    uint64_t flush_ns;                /* the deadline of store_flush, or UINT64_MAX */
-    uint64_t expired_ns;              /* when an operation last ended at its deadline; 0: none has */
-    uint64_t troubled_ns, counted_ns; /* the total time of the latest stop's failures and stalls, up to counted_ns */
-    bool saves_expired, loads_expired, listings_expired; /* further ones fail at once */
+    _Atomic uint64_t give_up_ns;   /* queries then fail, and saves without an outcome get MESH_ELOST */
+    _Atomic uint64_t began_ns;     /* of the latest stop; 0: no node is stopping */
+    _Atomic uint64_t patience_ns;  /* of the latest stop, also after its end */
+    unsigned nodes;                /* that are stopping */
+    uint64_t flush_ns;             /* the deadline of store_flush, or UINT64_MAX */
+    uint64_t spent_ns, counted_ns; /* the total time of the latest stop's failures and stalls, up to counted_ns */
+    uint64_t expired_ns;           /* when that reached the patience; 0: it has not, or no node is stopping */
 };
 
 struct store {
@@ -74,9 +72,8 @@ struct store {
     uint64_t progress_ns;            /* the last successful commit, or the first save since none was waiting */
     struct list watches;             /* of struct store_watched_save */
     struct list loads, listings;     /* of struct store_query, oldest first */
-    uint64_t loaded_ns;              /* when the latest successful load began */
-    uint64_t answered_ns;            /* when a load last succeeded */
-    uint64_t failing_ns, failed_ns;  /* since_ns and the end of the last load, if it failed; else 0 */
+    uint64_t load_progress_ns;       /* like progress_ns, for loads */
+    uint64_t load_failed_ns;         /* the end of the last load, if it failed; else 0 */
     struct store_stall {
         uint64_t since_ns, logged_ns; /* 0: no stall has been logged */
     } save_stall, load_stall;
@@ -143,9 +140,12 @@ void store_record_load_recovery(struct store *store);
 /* Recomputes stop.give_up_ns. The lock must be held. */
 void store_update_deadline(struct store *store);
 
-/* In a stop, counts the time for which commits have been failing or stalled, and gives up the saves once all such
- * times exceed its patience. The lock must be held. */
-void store_count_commit_trouble(struct store *store, uint64_t now_ns);
+/* In a stop, counts the time for which the store has not responded, and gives up if that spends the patience. The lock
+ * must be held. */
+void store_spend_patience(struct store *store, uint64_t now_ns);
+
+/* Returns what the latest stop has not spent. The lock must be held. */
+uint64_t store_remaining_patience_ns(const struct store *store);
 
 /* Bracket a query. After MESH_ESYSTEM, with why filled, the query must not run and needs no end. The end
  * returns `error`. */

@@ -105,8 +105,8 @@ int store_open_existing(const char *where, struct store **store, mesh_reason *wh
  * may be NULL. */
 void store_close(struct store *store, uint32_t timeout_ms);
 
-/* Like store_close, with the patience of the last stop or else timeout_ms. MESH_ETIMEOUT: the engine has made no
- * progress for that long, and at least a second. The store then closes and frees itself in the background. */
+/* Like store_close, with the patience that the last stop has left, or else timeout_ms. MESH_ETIMEOUT: the engine has
+ * made no progress for that long, and at least a second. The store then closes and frees itself in the background. */
 int store_close_or_abandon(struct store *store, uint32_t timeout_ms);
 
 /* Waits until the callbacks of all saves have returned. After timeout_ms the remaining saves get MESH_ELOST. If the
@@ -114,20 +114,20 @@ int store_close_or_abandon(struct store *store, uint32_t timeout_ms);
 void store_flush(struct store *store, uint32_t timeout_ms);
 enum { STORE_GRACE_MS = 1000 };
 
-/* Bracket the stop of a node. Meanwhile the store gives up its saves once no commit has succeeded for patience_ms, and
- * a query once it, or a row of failing loads, has taken that long. It also gives up when its failures and stalls add up
- * to that time. Further operations of the same kind then fail at once. Thread-safe. */
+/* Bracket the stop of a node. Meanwhile the store gives up all saves and queries once its failures, its stalls and the
+ * current wait for a response add up to patience_ms. Further ones then fail at once. Thread-safe. */
 void store_begin_stop(struct store *store, uint32_t patience_ms);
 void store_end_stop(struct store *store);
 
 /* In a stop, waits for the remaining saves, unless other nodes are attached. Thread-safe. */
 void store_await_stop(struct store *store);
 
-/* Whether the current stop has given up saves or loads, so that no snapshot can be saved. Thread-safe. */
+/* Whether the current stop has given up. Thread-safe. */
 bool store_has_given_up(struct store *store);
 
-/* Whether an operation has reached its deadline in the current stop, even if only a listing. Thread-safe. */
-bool store_has_timed_out(struct store *store);
+/* Returns the time of clock_now_ns at which a stop gives up unless the store responds, or UINT64_MAX. In a query, it is
+ * that query's deadline. Thread-safe. */
+uint64_t store_give_up_ns(const struct store *store);
 
 /* Whether the stop has a deadline ahead or just behind, which ends a wait for the store. Thread-safe. */
 bool store_delays_stop(struct store *store);
@@ -162,7 +162,8 @@ bool store_is_stalled(struct store *store);
 uint16_t store_new_group(struct store *store);
 
 /* Calls `row` for the committed rows of a process, and sets *version, which is {0, 0} if the process has none. A row is
- * valid during the callback only. Thread-safe and blocking. MESH_ESYSTEM: a read error, which has been logged. */
+ * valid during the callback only, and `row` may be NULL. Thread-safe and blocking. MESH_ESYSTEM: a read error, which
+ * has been logged. */
 typedef void (*store_row_fn)(void *context, const struct store_row *row);
 int store_load(struct store *store, const struct store_id *of, struct store_version *version, store_row_fn row,
                void *context);

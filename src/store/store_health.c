@@ -54,7 +54,7 @@ void store_attach(struct store *store, struct logger *logger)
     atomic_store_explicit(&store->has_several_users, store->users > 1, memory_order_relaxed);
     store->logger = logger;
     if (store->stop.nodes == 0)
-        store->stop.expired_ns = 0;
+        store->stop.spent_ns = 0;
     pthread_mutex_unlock(&store->lock);
     if (store->warning[0] != '\0')
         log_write(logger, MESH_LOG_WARN, "store may lose acknowledged commits",
@@ -152,7 +152,8 @@ void store_inspect(struct store *store)
     const uint64_t unsaved_ms = store_oldest_unsaved_ms(store, now_ns), load_ms = store_oldest_load_ms(store, now_ns);
     const bool saves = store_note_stall(&store->save_stall, store_standstill_ms(store, now_ns), now_ns);
     const bool loads = store_note_stall(&store->load_stall, load_ms, now_ns);
-    store_count_commit_trouble(store, now_ns);
+    if (now_ns >= store_give_up_ns(store))
+        store_spend_patience(store, now_ns);
     pthread_mutex_unlock(&store->lock);
     struct logger *logger = saves || loads ? store_log_begin(store) : NULL;
     if (logger != NULL) {
@@ -194,7 +195,12 @@ void store_read_health(struct store *store, struct store_health *health)
     *health = store->health;
     health->oldest_unsaved_ms = store_oldest_unsaved_ms(store, now_ns);
     health->oldest_load_ms = store_oldest_load_ms(store, now_ns);
+    const uint64_t expired_ns = store->stop.expired_ns;
     pthread_mutex_unlock(&store->lock);
+    if (health->failing_since_ms == 0 && expired_ns != 0) {
+        health->failing_since_ms = clock_wall_ms() - store_age_ms(expired_ns, now_ns);
+        store_explain(&health->why, "the stop has given up waiting for the store");
+    }
     const bool saves = standstill_ms >= store_stall_ms;
     if (health->failing_since_ms != 0 || (!saves && health->oldest_load_ms < store_stall_ms))
         return;
@@ -279,16 +285,14 @@ void store_record_commit(struct store *store, int error, uint64_t began_ns)
     pthread_mutex_lock(&store->lock);
     const uint64_t now_ns = clock_now_ns(), standstill_ms = store_standstill_ms(store, now_ns);
     const bool recovers = error == MESH_OK && (store->health.failing_since_ms != 0 || store->save_stall.logged_ns != 0);
+    if (error != MESH_OK || store->health.failing_since_ms != 0 || standstill_ms >= store_stall_ms)
+        store_spend_patience(store, now_ns);
     if (error == MESH_OK) {
         assert(!store->batch_released && !store->batch_abandoned);
-        store_count_commit_trouble(store, now_ns);
         store->committing = false;
         store->progress_ns = now_ns;
         store->save_stall = (struct store_stall){0};
         store_add_time(&store->health.commit_times, now_ns - began_ns);
-    } else if (store->stop.nodes > 0) {
-        store->stop.saves_expired = true;
-        store->stop.expired_ns = now_ns;
     }
     store->health.failing_since_ms = 0;
     store->health.why.text[0] = '\0';

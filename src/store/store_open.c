@@ -274,11 +274,8 @@ int store_close_or_abandon(struct store *store, uint32_t timeout_ms)
 {
     const uint64_t grace_ns = STORE_GRACE_MS * STORE_NS_PER_MS;
     pthread_mutex_lock(&store->lock);
-    uint64_t patience_ns = atomic_load_explicit(&store->stop.patience_ns, memory_order_relaxed);
-    if (store->stop.expired_ns != 0) /* the stop has waited already */
-        patience_ns = 0;
-    else if (patience_ns == 0)
-        patience_ns = timeout_ms * STORE_NS_PER_MS;
+    const bool has_stopped = atomic_load_explicit(&store->stop.patience_ns, memory_order_relaxed) != 0;
+    const uint64_t patience_ns = has_stopped ? store_remaining_patience_ns(store) : timeout_ms * STORE_NS_PER_MS;
     pthread_mutex_unlock(&store->lock);
     store_flush(store, (uint32_t)(patience_ns / STORE_NS_PER_MS));
     store_begin_close(store, clock_now_ns() + patience_ns / 2); /* an engine that gives up needs time to end */

@@ -26,7 +26,8 @@ static void store_deliver_row(void *context, const struct store_row *stored)
     struct store_reader *reader = context;
     const struct store_row row = store_unpark(stored);
     reader->importing |= store_is_state(&row) && bytes_equal(row.value, store_importing_state());
-    reader->row(reader->context, &row);
+    if (reader->row != NULL)
+        reader->row(reader->context, &row);
 }
 
 int store_load(struct store *store, const struct store_id *of, struct store_version *version, store_row_fn row,

@@ -1,12 +1,12 @@
-/* The deadlines that end every wait for a store when a node stops.
+/* The deadline that ends every wait for a store when a node stops.
  *
- * While a node runs, a save waits as long as the store needs, because giving it up would lose it. A stop bounds the
- * time without progress and not the total time, so a healthy store can still save any number of snapshots. It also
- * bounds the sum of all failures and stalls, or a store that keeps recovering would prolong it without end. Once an
- * operation has reached its deadline, later ones of its kind fail at once; otherwise each would wait as long again.
+ * While a node runs, a save waits as long as the store needs, because giving it up would lose it. A stop has one
+ * budget, its patience, for the time in which the store does not respond: saves wait without a commit, or loads without
+ * one that succeeds. A response that comes before a stall or a failure costs nothing, so a healthy store can save any
+ * number of snapshots. Everything else adds up, or a store that keeps recovering would prolong the stop without end.
+ * When the budget is spent, all operations end, whenever they began, and further ones fail at once.
  *
- * Commits and queries have separate deadlines, so that a slow listing never costs a save. An engine asks for the one
- * that applies to the calling thread. */
+ * A listing may be slow in a healthy store, so it spends nothing. No query lasts longer than the patience. */
 #include <assert.h>
 
 #include "base/clock.h"
@@ -28,86 +28,100 @@ static uint64_t store_later(uint64_t a_ns, uint64_t b_ns)
     return a_ns > b_ns ? a_ns : b_ns;
 }
 
-/* The deadline of a wait that began at since_ns; UINT64_MAX outside a stop. */
-static uint64_t store_deadline_of(const struct store *store, uint64_t since_ns)
+/* The time at which a stop ends a query even if the store responds to others; UINT64_MAX outside a stop. */
+static uint64_t store_query_deadline_ns(const struct store *store, const struct store_query *query)
 {
     const uint64_t stop_ns = atomic_load_explicit(&store->stop.began_ns, memory_order_relaxed);
+    const uint64_t patience_ns = atomic_load_explicit(&store->stop.patience_ns, memory_order_relaxed);
     if (stop_ns == 0)
         return UINT64_MAX;
-    return store_later(since_ns, stop_ns) + atomic_load_explicit(&store->stop.patience_ns, memory_order_relaxed);
+    if (query->is_load) /* a save may depend on it */
+        return store_later(query->began_ns, stop_ns) + patience_ns;
+    return store_later(stop_ns + patience_ns, query->began_ns + store_earlier(patience_ns, STORE_GRACE_NS));
 }
 
 uint64_t store_give_up_ns(const struct store *store)
 {
-    const uint64_t saves_ns = atomic_load_explicit(&store->stop.give_up_ns, memory_order_relaxed);
+    const uint64_t ns = atomic_load_explicit(&store->stop.give_up_ns, memory_order_relaxed);
     const struct store_query *query = store_running_query;
-    return query != NULL ? store_earlier(saves_ns, store_deadline_of(store, query->since_ns)) : saves_ns;
+    return query != NULL ? store_earlier(ns, store_query_deadline_ns(store, query)) : ns;
+}
+
+/* ---- The budget; the lock is held ---- */
+
+/* The beginning of the time without a response that is not yet spent. UINT64_MAX: nothing waits, or no node stops. */
+static uint64_t store_silent_since_ns(const struct store *store)
+{
+    const uint64_t saves_ns = store->health.waiting > 0 ? store->progress_ns : UINT64_MAX;
+    const uint64_t loads_ns = !list_is_empty(&store->loads) ? store->load_progress_ns : UINT64_MAX;
+    return store->stop.nodes > 0 ? store_later(store_earlier(saves_ns, loads_ns), store->stop.counted_ns) : UINT64_MAX;
+}
+
+uint64_t store_remaining_patience_ns(const struct store *store)
+{
+    const uint64_t patience_ns = atomic_load_explicit(&store->stop.patience_ns, memory_order_relaxed);
+    return patience_ns - store_earlier(store->stop.spent_ns, patience_ns);
 }
 
 void store_update_deadline(struct store *store)
 {
     struct store_stop *stop = &store->stop;
-    uint64_t ns = UINT64_MAX;
-    if (stop->saves_expired)
+    const uint64_t since_ns = store_silent_since_ns(store);
+    uint64_t ns = since_ns != UINT64_MAX ? since_ns + store_remaining_patience_ns(store) : UINT64_MAX;
+    if (stop->expired_ns != 0)
         ns = stop->expired_ns;
-    else if (store->health.waiting > 0)
-        ns = store_deadline_of(store, store->progress_ns);
     atomic_store_explicit(&stop->give_up_ns, store_earlier(ns, stop->flush_ns), memory_order_relaxed);
 }
 
-/* ---- Failures and stalls; the lock is held ---- */
-
-/* Adds a period to the stop's total, without counting any time twice. Returns whether the total exceeds the patience.
- */
-static bool store_count_trouble(struct store *store, uint64_t since_ns, uint64_t now_ns)
+void store_spend_patience(struct store *store, uint64_t now_ns)
 {
     struct store_stop *stop = &store->stop;
-    if (stop->nodes == 0)
-        return false;
-    stop->troubled_ns += now_ns - store_earlier(store_later(since_ns, stop->counted_ns), now_ns);
-    stop->counted_ns = now_ns;
-    return stop->troubled_ns >= atomic_load_explicit(&stop->patience_ns, memory_order_relaxed);
-}
-
-void store_count_commit_trouble(struct store *store, uint64_t now_ns)
-{
-    const bool is_troubled = store->health.failing_since_ms != 0 || store_saves_are_stalled(store, now_ns);
-    if (!is_troubled || store->stop.saves_expired || !store_count_trouble(store, store->progress_ns, now_ns))
+    const uint64_t since_ns = store_silent_since_ns(store);
+    if (since_ns > now_ns || stop->expired_ns != 0)
         return;
-    store->stop.saves_expired = true;
-    store->stop.expired_ns = now_ns;
+    stop->spent_ns += now_ns - since_ns;
+    stop->counted_ns = now_ns;
+    if (store_remaining_patience_ns(store) > 0)
+        return;
+    stop->expired_ns = now_ns;
     store_update_deadline(store);
     pthread_cond_signal(&store->work);
 }
 
-/* Records the end of a load, and returns whether the stop gives up loads. The time until another load last succeeded
- * does not count: the store was busy then, or only this load's connection was at fault. */
-static bool store_record_load(struct store *store, const struct store_query *load, int error, uint64_t now_ns)
+/* ---- Queries ---- */
+
+/* Loads that fail one after the other count as one wait. The lock must be held. */
+static void store_begin_load(struct store *store, struct store_query *load)
 {
-    const uint64_t since_ns = store_later(load->since_ns, store->answered_ns);
-    const bool is_troubled = error != MESH_OK || now_ns - since_ns >= store_stall_ms * STORE_NS_PER_MS;
-    if (error == MESH_OK) {
-        store->loaded_ns = store_later(store->loaded_ns, load->began_ns);
-        store->answered_ns = now_ns;
-    }
-    store->failing_ns = error != MESH_OK ? load->since_ns : 0;
-    store->failed_ns = error != MESH_OK ? now_ns : 0;
-    return is_troubled && store_count_trouble(store, since_ns, now_ns);
+    const bool continues = store->load_failed_ns != 0 && load->began_ns < store->load_failed_ns + STORE_GRACE_NS;
+    if (list_is_empty(&store->loads) && !continues)
+        store->load_progress_ns = load->began_ns;
+    list_append(&store->loads, &load->link);
+    store_update_deadline(store);
 }
 
-/* ---- Queries ---- */
+static void store_end_load(struct store *store, struct store_query *load, int error)
+{
+    const uint64_t now_ns = clock_now_ns();
+    if (error != MESH_OK || now_ns - store->load_progress_ns >= store_stall_ms * STORE_NS_PER_MS)
+        store_spend_patience(store, now_ns);
+    if (error == MESH_OK)
+        store->load_progress_ns = now_ns;
+    store->load_failed_ns = error != MESH_OK ? now_ns : 0;
+    list_unlink(&load->link);
+    store_update_deadline(store);
+}
 
 int store_begin_query(struct store *store, struct store_query *query, mesh_reason *why)
 {
-    const struct store_stop *stop = &store->stop;
     pthread_mutex_lock(&store->lock);
-    const bool refused = stop->saves_expired || (query->is_load ? stop->loads_expired : stop->listings_expired);
+    const bool refused = store->stop.expired_ns != 0;
     if (!refused) {
-        query->began_ns = query->since_ns = clock_now_ns();
-        /* Loads that fail one after the other, each within the deadline, must not add up. */
-        if (query->is_load && store->failed_ns != 0 && query->began_ns < store->failed_ns + STORE_GRACE_NS)
-            query->since_ns = store->failing_ns;
-        list_append(query->is_load ? &store->loads : &store->listings, &query->link);
+        query->began_ns = clock_now_ns();
+        if (query->is_load)
+            store_begin_load(store, query);
+        else
+            list_append(&store->listings, &query->link);
         store_note_activity(store);
     }
     pthread_mutex_unlock(&store->lock);
@@ -119,18 +133,12 @@ int store_begin_query(struct store *store, struct store_query *query, mesh_reaso
 
 int store_end_query(struct store *store, struct store_query *query, int error)
 {
-    struct store_stop *stop = &store->stop;
     store_running_query = NULL;
     pthread_mutex_lock(&store->lock);
-    list_unlink(&query->link);
-    const uint64_t now_ns = clock_now_ns();
-    const bool gives_up_loads = query->is_load && store_record_load(store, query, error, now_ns);
-    if (gives_up_loads || (error != MESH_OK && now_ns >= store_deadline_of(store, query->since_ns))) {
-        stop->expired_ns = now_ns;
-        stop->listings_expired = true;
-        /* If a later load has succeeded, only this one's connection was at fault. */
-        stop->loads_expired |= gives_up_loads || (query->is_load && store->loaded_ns <= query->began_ns);
-    }
+    if (query->is_load)
+        store_end_load(store, query, error);
+    else
+        list_unlink(&query->link);
     const bool may_recover = error == MESH_OK && store->load_stall.logged_ns != 0;
     pthread_mutex_unlock(&store->lock);
     if (may_recover)
@@ -168,9 +176,8 @@ void store_flush(struct store *store, uint32_t timeout_ms)
 void store_begin_stop(struct store *store, uint32_t patience_ms)
 {
     pthread_mutex_lock(&store->lock);
-    if (store->stop.nodes++ == 0)
-        store->stop.expired_ns = 0;
-    store->stop.troubled_ns = 0;
+    store->stop.nodes++;
+    store->stop.spent_ns = 0;
     store->stop.counted_ns = clock_now_ns();
     atomic_store_explicit(&store->stop.patience_ns, patience_ms * STORE_NS_PER_MS, memory_order_relaxed);
     atomic_store_explicit(&store->stop.began_ns, store->stop.counted_ns, memory_order_relaxed);
@@ -195,7 +202,7 @@ void store_end_stop(struct store *store)
     assert(stop->nodes > 0);
     if (--stop->nodes == 0) {
         atomic_store_explicit(&stop->began_ns, 0, memory_order_relaxed);
-        stop->saves_expired = stop->loads_expired = stop->listings_expired = false;
+        stop->expired_ns = 0;
         store_update_deadline(store);
     }
     pthread_mutex_unlock(&store->lock);
@@ -204,17 +211,9 @@ void store_end_stop(struct store *store)
 bool store_has_given_up(struct store *store)
 {
     pthread_mutex_lock(&store->lock);
-    const bool given_up = store->stop.saves_expired || store->stop.loads_expired;
+    const bool given_up = store->stop.expired_ns != 0;
     pthread_mutex_unlock(&store->lock);
     return given_up;
-}
-
-bool store_has_timed_out(struct store *store)
-{
-    pthread_mutex_lock(&store->lock);
-    const bool timed_out = store->stop.nodes > 0 && store->stop.expired_ns != 0;
-    pthread_mutex_unlock(&store->lock);
-    return timed_out;
 }
 
 static bool store_is_in_grace(uint64_t deadline_ns)
@@ -222,19 +221,12 @@ static bool store_is_in_grace(uint64_t deadline_ns)
     return deadline_ns != UINT64_MAX && clock_now_ns() < deadline_ns + STORE_GRACE_NS;
 }
 
-static bool store_query_is_in_grace(const struct store *store, const struct list *queries)
-{
-    const struct store_query *oldest = store_oldest_query(queries);
-    return oldest != NULL && store_is_in_grace(store_deadline_of(store, oldest->since_ns));
-}
-
 bool store_delays_stop(struct store *store)
 {
     pthread_mutex_lock(&store->lock);
-    const bool delays = (store->health.waiting > 0 && store_is_in_grace(store_give_up_ns(store))) ||
-                        (store->stop.expired_ns != 0 && store_is_in_grace(store->stop.expired_ns)) ||
-                        store_query_is_in_grace(store, &store->loads) ||
-                        store_query_is_in_grace(store, &store->listings);
+    const struct store_query *listing = store_oldest_query(&store->listings);
+    const bool delays = store_is_in_grace(store_give_up_ns(store)) ||
+                        (listing != NULL && store_is_in_grace(store_query_deadline_ns(store, listing)));
     pthread_mutex_unlock(&store->lock);
     return delays;
 }

@@ -18,6 +18,7 @@
 #include "cli/config/flags.h"
 #include "cli/text/notice.h"
 #include "cli/text/shutdown.h"
+#include "cli/text/terminal.h"
 #include "http/server.h"
 
 enum {
@@ -244,15 +245,34 @@ static int cli_run_serve(mesh_node *node, const struct resolved *r, struct http_
     return EXIT_DONE;
 }
 
+static bool cli_run_store_is_failing(mesh_node *node)
+{
+    mesh_store_stats stats = {.size = sizeof stats};
+    return mesh_store_stats_read(node, &stats) == MESH_OK && stats.failing_since_ms != 0;
+}
+
+/* Waits for the pending calls, and returns their number. While the store fails, other nodes may never reply, so the
+ * wait then ends drain_ms after the signal. */
+static size_t cli_run_await_calls(mesh_node *node, struct http_server *http, uint64_t signal_ns, uint32_t drain_ms)
+{
+    const uint64_t began_ns = terminal_now_ns(), drain_ns = drain_ms * UINT64_C(1000000);
+    for (;;) {
+        const size_t pending = http_await_calls(http, drain_ms < CLI_RUN_POLL_MS ? drain_ms : CLI_RUN_POLL_MS);
+        if (pending == 0 || terminal_now_ns() >= (cli_run_store_is_failing(node) ? signal_ns : began_ns) + drain_ns)
+            return pending;
+    }
+}
+
 /* Keeps serving HTTP during the drain, then rejects new calls and waits for the pending ones. */
 static void cli_run_end_http(mesh_node *node, const struct resolved *r, struct http_server *http, int code)
 {
     const uint32_t drain_ms = settings_u32(&r->settings, SETTING_DRAIN_MS);
+    const uint64_t signal_ns = terminal_now_ns();
     http_drain(http);
     if (code == EXIT_DONE && r->node[0] != '\0')
         mesh_drain(node, drain_ms);
     http_close(http);
-    const size_t pending = http_await_calls(http, drain_ms);
+    const size_t pending = cli_run_await_calls(node, http, signal_ns, drain_ms);
     if (pending > 0)
         notice_print(MESH_LOG_WARN, command_run.name, "%zu HTTP calls have no reply after %" PRIu32 " ms (--drain-ms)",
                      pending, drain_ms);

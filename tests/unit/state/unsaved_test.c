@@ -14,6 +14,7 @@
 #include "node/node.h"
 #include "runtime/epochs.h"
 #include "state/store_adapter.h"
+#include "store/engine.h"
 #include "unit/limits.h"
 #include "unit/store/fake.h"
 
@@ -557,21 +558,71 @@ static void load_slowly(void *context, const struct store_row *row)
     pass_time(4000);
 }
 
-static void the_stalls_of_loads_add_up(void **state)
+static const struct store_id first = {{"math", 4}, {"Counter", 7}, {"0", 1}};
+
+static struct store *begin_stop_of_fake(void)
 {
-    (void)state;
-    const struct store_id of = {mesh_str("math"), mesh_str("Counter"), mesh_str("0")};
-    struct store_version version;
     mesh_node *node = start_on_fake();
-    struct store *store = store_of(&built_in);
     expect_all(node, ":save", "0");
     assert_int_equal(stop(node), 0);
-    store_begin_stop(store, DRAIN_MS);
-    for (int i = 0; i < 3; i++)
-        assert_int_equal(store_load(store, &of, &version, load_slowly, NULL), i < 2 ? MESH_OK : MESH_ESYSTEM);
+    store_begin_stop(store_of(&built_in), DRAIN_MS);
+    return store_of(&built_in);
+}
+
+static void end_stop_of_fake(struct store *store)
+{
     store_end_stop(store);
     store_close(store, 0);
     fake_fini(&fake);
+}
+
+static void the_stalls_of_loads_add_up(void **state)
+{
+    (void)state;
+    struct store_version version;
+    struct store *store = begin_stop_of_fake();
+    for (int i = 0; i < 3; i++)
+        assert_int_equal(store_load(store, &first, &version, load_slowly, NULL), i < 2 ? MESH_OK : MESH_ESYSTEM);
+    end_stop_of_fake(store);
+}
+
+/* ---- One deadline ---- */
+
+static void ignore_outcome(struct store_save *save, int outcome)
+{
+    (void)save, (void)outcome;
+}
+
+static uint64_t deadline_ns;
+
+static void expect_deadline(void *store, const struct store_id *of)
+{
+    (void)of;
+    assert_int_equal(store_give_up_ns(store), deadline_ns);
+}
+
+/* Makes a load slow, and meanwhile begins a listing and a save. */
+static void begin_others_later(void *store, const struct store_row *row)
+{
+    static struct store_save check;
+    const struct store_id all = {.capability = first.capability, .id = mesh_str("")};
+    (void)row;
+    pass_time(DRAIN_MS / 2);
+    pthread_mutex_unlock(&fake.lock);
+    assert_int_equal(store_list_ids(store, &all, NULL, 1, expect_deadline, store), MESH_OK);
+    pthread_mutex_lock(&fake.lock);
+    check = (struct store_save){.of = first, .done = ignore_outcome};
+    store_put(store, &check);
+    expect_deadline(store, NULL);
+}
+
+static void operations_that_begin_later_have_the_same_deadline(void **state)
+{
+    (void)state;
+    struct store *store = begin_stop_of_fake();
+    deadline_ns = clock_now_ns() + DRAIN_MS * NS_PER_MS;
+    assert_int_equal(store_load(store, &first, &(struct store_version){0}, begin_others_later, store), MESH_OK);
+    end_stop_of_fake(store);
 }
 
 int main(void)
@@ -597,6 +648,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(the_failures_of_a_stop_add_up, begin, end),
         cmocka_unit_test_setup_teardown(the_stalls_of_a_stop_add_up, begin, end),
         cmocka_unit_test_setup_teardown(the_stalls_of_loads_add_up, begin, end),
+        cmocka_unit_test_setup_teardown(operations_that_begin_later_have_the_same_deadline, begin, end),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

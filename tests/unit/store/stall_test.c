@@ -457,12 +457,38 @@ static void the_deadline_of_a_hanging_database_starts_with_the_stop(void **state
     fake_hold_loads(&f, true);
     assert_int_equal(mesh_node_begin_stop(node), MESH_OK);
     AWAIT(store_has_given_up(store_of(&database)));
-    assert_true(state_stop_is_overdue(&node->runtime));
     const uint32_t loads = f.loads;
     assert_int_equal(stop(), 1);
     assert_int_equal(f.loads, loads);
     store_close(store_of(&database), LONG_MS);
     fake_fini(&f);
+}
+
+/* Waits for the store to give up, although no process needs it. */
+static void expect_the_stop_to_notice(struct fake *f, uint32_t *fault)
+{
+    f->is_database = true;
+    const mesh_store database = store_adapter_of(fake_open(f, true));
+    start_on(&database, SHORT_MS);
+    assert_int_equal(add("Plain", "plain", 1), 1);
+    assert_true(quarantine_store_await(node->quarantine_store, UINT64_MAX));
+    fake_set(f, fault, UINT32_MAX);
+    assert_int_equal(mesh_node_begin_stop(node), MESH_OK);
+    AWAIT(store_has_given_up(store_of(&database)));
+    assert_int_not_equal(health().failing_since_ms, 0);
+    assert_int_equal(stop(), 1);
+    store_close(store_of(&database), LONG_MS);
+    fake_fini(f);
+}
+
+static void the_deadline_of_a_failing_database_starts_with_the_stop(void **state)
+{
+    (void)state;
+    struct fake f;
+    fake_init(&f);
+    expect_the_stop_to_notice(&f, &f.fail);
+    fake_init(&f);
+    expect_the_stop_to_notice(&f, &f.load_fails);
 }
 
 static void load_in_background(void *database)
@@ -503,6 +529,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_stop_ends_hanging_loads, set_up, folder_remove),
         cmocka_unit_test_setup_teardown(a_stop_ends_the_load_of_a_background_job, set_up, folder_remove),
         cmocka_unit_test_setup_teardown(the_deadline_of_a_hanging_database_starts_with_the_stop, set_up, folder_remove),
+        cmocka_unit_test_setup_teardown(the_deadline_of_a_failing_database_starts_with_the_stop, set_up, folder_remove),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
