@@ -1,5 +1,5 @@
 /* Functions for administration tools such as the `mesh` program: epmd, the Erlang port mapper; access to a store
- * without a node; and the counts of saved messages that are stuck. */
+ * without a node; checks of a node's files; and the counts of saved messages that are stuck. */
 #ifndef MESH_ADMIN_H
 #define MESH_ADMIN_H
 
@@ -59,6 +59,21 @@ MESH_API int mesh_store_open_existing(const char *where, mesh_store **store, mes
  * why: may be NULL; receives the problem with an invalid address, never with a password.
  * Errors: MESH_EINVAL (NULL, or an invalid address), MESH_ENOMEM. */
 MESH_API int mesh_store_check_address(const char *where, mesh_buf *shown, mesh_reason *why);
+
+/* These three functions check a node's files without starting it. They change nothing, and block on file I/O.
+ * why: may be NULL. Receives the error or, with MESH_OK, either "" or a warning about something that does not prevent
+ * the start. It never contains a secret.
+ * Errors: MESH_EINVAL (NULL, or a node would not start with these files). */
+
+/* Checks that a file store can be opened or created. For PostgreSQL, checks the files that its address names. */
+MESH_API int mesh_check_store_files(const char *where, mesh_reason *why);
+
+/* Checks that a plugin is a complete shared object for this machine, without loading it. */
+MESH_API int mesh_check_plugin_file(const char *path, mesh_reason *why);
+
+/* Checks the TLS files of mesh_cluster_options for the node with the given name@host. */
+MESH_API int mesh_check_tls_files(const char *node, const char *cert, const char *key, const char *ca,
+                                  mesh_reason *why);
 
 /* The request and the result of mesh_store_reclaim. Set size to sizeof(mesh_reclaim). */
 typedef struct mesh_reclaim {

@@ -55,7 +55,7 @@ typedef struct mesh_cluster_options {
     uint32_t suspect_ms;
 
     /* PEM files for TLS between nodes, compatible with -proto_dist inet_tls on BEAM nodes. Set all three paths or none.
-     * The files are reloaded when they change. See docs/security.md. */
+     * Changed files are reloaded once they pass a trial handshake. See docs/security.md. */
     const char *tls_cert; /* path of this node's certificate, issued for the host in the node's name */
     const char *tls_key;  /* path of the certificate's private key, which must not have a password */
     const char *tls_ca;   /* path of the CA certificate that signs the cluster's certificates */
@@ -203,6 +203,12 @@ typedef struct mesh_cluster_stats {
     uint64_t retold;      /* times this node resent its capabilities to Elixir Mesh nodes that had a different list */
 
     uint64_t drained; /* drain state (see mesh_drain): 0 serving, 1 draining, 2 fully drained */
+
+    /* When the TLS certificates in use expire, in ms since 1970; 0 if there is no such certificate. */
+    uint64_t certificate_expires_ms; /* this node's */
+    uint64_t chain_expires_ms;       /* the first of its intermediate certificates to expire */
+    uint64_t ca_expires_ms;          /* that of the CA which signs it */
+    uint64_t tls_files_refused;      /* 1 while changed TLS files are refused and the old ones stay in use, else 0 */
 } mesh_cluster_stats;
 
 /* Reads a node's cluster statistics. Set stats->size first; with the size of an earlier version of the struct, only

@@ -21,5 +21,6 @@ mesh_sources(
     store_errors.c
     supervisor.c
     test.c
+    tls.c
     trace.c
     transfer.c)

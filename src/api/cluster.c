@@ -267,8 +267,9 @@ int mesh_cluster_stats_read(mesh_node *node, mesh_cluster_stats *stats)
     if (is_stopped(node))
         return MESH_ESTOPPED;
     struct join *j = node != NULL ? join_of(node) : NULL;
-    const size_t first = offsetof(mesh_cluster_stats, drained); /* the struct's size in the first release */
-    if (j == NULL || stats == NULL || (stats->size != sizeof *stats && stats->size != first))
+    const size_t first = offsetof(mesh_cluster_stats, drained); /* the struct's sizes in earlier releases */
+    const size_t second = offsetof(mesh_cluster_stats, certificate_expires_ms);
+    if (j == NULL || stats == NULL || (stats->size != sizeof *stats && stats->size != first && stats->size != second))
         return MESH_EINVAL;
     const size_t size = stats->size;
     mesh_cluster_stats all;

@@ -12,6 +12,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include <mesh/admin.h>
+
 #include "api/check.h"
 #include "api/elf.h"
 #include "node/node.h"
@@ -102,6 +104,13 @@ static int plugin_check_file(const char *path, const struct plugin_report *v)
     default:
         return plugin_reject(v, problem, "not a shared object for this kind of machine");
     }
+}
+
+int mesh_check_plugin_file(const char *path, mesh_reason *why)
+{
+    const struct plugin_report v = {NULL, why};
+    plugin_reject(&v, MESH_PLUGIN_FINE, "%s", "");
+    return path != NULL && plugin_check_file(path, &v) == MESH_OK ? MESH_OK : MESH_EINVAL;
 }
 
 /* ---- Loading and registering ---- */

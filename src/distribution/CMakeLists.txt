@@ -13,6 +13,7 @@ mesh_sources(
     epmd_register_io.c
     epmd_server.c
     epmd_server_io.c
+    expiry_io.c
     frame.c
     handshake.c
     link_request.c
@@ -30,4 +31,5 @@ mesh_sources(
     read_delay.c
     socket_io.c
     tls_io.c
+    trial_io.c
     truncated.c)

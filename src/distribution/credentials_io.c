@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -10,12 +11,14 @@
 #include <unistd.h>
 
 #include <openssl/err.h>
+#include <openssl/pem.h>
 #include <openssl/x509v3.h>
 
 #include <mesh/error.h>
 
 #include "base/alloc.h"
 #include "distribution/names.h"
+#include "distribution/trial_io.h"
 
 enum { CREDENTIALS_CERT, CREDENTIALS_KEY, CREDENTIALS_CA, CREDENTIALS_FILES };
 
@@ -30,8 +33,17 @@ struct credentials_stamp {
 struct credentials {
     char *paths[CREDENTIALS_FILES];
     char host[NAME_MAX_BYTES + 1];
-    struct credentials_stamp stamps[CREDENTIALS_FILES];
+    struct logger *logger;
+    struct credentials_stamp stamps[CREDENTIALS_FILES]; /* at the last attempt */
+    int64_t tried_s;                                    /* time of the last attempt */
     SSL_CTX *context;
+    struct expiry expiry[EXPIRY_PARTS];
+    struct credentials_error refusal; /* as last logged, at refusal_logged_s */
+    int64_t refusal_logged_s;
+
+    /* For credentials_read_status; relaxed, since they order nothing. */
+    _Atomic int64_t expires_s[EXPIRY_PARTS];
+    _Atomic bool refused;
 };
 
 static int credentials_fail(struct credentials_error *error, const char *path, const char *why)
@@ -41,11 +53,12 @@ static int credentials_fail(struct credentials_error *error, const char *path, c
 }
 
 /* Reports OpenSSL's first queued error, which is closest to the cause. */
-static int credentials_fail_openssl(struct credentials_error *error, const char *path, const char *fallback)
+static int credentials_fail_openssl(struct credentials_error *error, const char *path, const char *what)
 {
     const char *why = ERR_reason_error_string(ERR_peek_error());
     ERR_clear_error();
-    return credentials_fail(error, path, why != NULL ? why : fallback);
+    snprintf(error->text, sizeof error->text, "%s: %s: %s", path, what, why != NULL ? why : "unknown error");
+    return MESH_EINVAL;
 }
 
 bool credentials_match_host(X509 *certificate, mesh_bytes host)
@@ -61,23 +74,14 @@ bool credentials_match_host(X509 *certificate, mesh_bytes host)
                                                                    X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS, NULL) == 1);
 }
 
-static int credentials_check(const struct credentials *c, SSL_CTX *context, struct credentials_error *error)
-{
-    const char *path = c->paths[CREDENTIALS_CERT];
-    X509 *certificate = SSL_CTX_get0_certificate(context);
-    char why[NAME_MAX_BYTES + 64];
-    if (X509_cmp_current_time(X509_get0_notAfter(certificate)) < 0)
-        return credentials_fail(error, path, "the certificate has expired");
-    if (credentials_match_host(certificate, mesh_str(c->host)))
-        return MESH_OK;
-    snprintf(why, sizeof why, "the certificate is not for %s, the host in the node's name", c->host);
-    return credentials_fail(error, path, why);
-}
+/* ---- Loading ---- */
 
-/* Keeps OpenSSL from prompting on the terminal for a key's password. */
-static int credentials_no_password(char *into, int size, int writing, void *context) // NOLINT: OpenSSL's form
+/* Keeps OpenSSL from prompting on the terminal for a password, and notes the request in the bool *asked. */
+static int credentials_no_password(char *into, int size, int writing, void *asked) // NOLINT: OpenSSL's form
 {
-    (void)into, (void)size, (void)writing, (void)context;
+    (void)into, (void)size, (void)writing;
+    if (asked != NULL)
+        *(bool *)asked = true;
     return -1;
 }
 
@@ -97,17 +101,65 @@ static SSL_CTX *credentials_make_context(void)
     return context;
 }
 
-static int credentials_load(const struct credentials *c, SSL_CTX *context, struct credentials_error *error)
+static int credentials_load_certificate(const struct credentials *c, SSL_CTX *context, int64_t now_s,
+                                        struct credentials_error *error)
 {
-    char *const *paths = c->paths;
-    if (SSL_CTX_use_certificate_chain_file(context, paths[CREDENTIALS_CERT]) != 1)
-        return credentials_fail_openssl(error, paths[CREDENTIALS_CERT], "no certificate found");
-    if (SSL_CTX_use_PrivateKey_file(context, paths[CREDENTIALS_KEY], SSL_FILETYPE_PEM) != 1)
-        return credentials_fail_openssl(error, paths[CREDENTIALS_KEY], "no private key found");
-    if (SSL_CTX_load_verify_locations(context, paths[CREDENTIALS_CA], NULL) != 1)
-        return credentials_fail_openssl(error, paths[CREDENTIALS_CA], "no certificate found");
-    return credentials_check(c, context, error);
+    const char *path = c->paths[CREDENTIALS_CERT];
+    char why[NAME_MAX_BYTES + 64];
+    if (SSL_CTX_use_certificate_chain_file(context, path) != 1) {
+        const unsigned long first = ERR_peek_error();
+        if (ERR_GET_LIB(first) != ERR_LIB_SSL || ERR_GET_REASON(first) != SSL_R_EE_KEY_TOO_SMALL)
+            return credentials_fail_openssl(error, path, "cannot load the certificate");
+        ERR_clear_error();
+        return credentials_fail(error, path, "the certificate's key is too weak");
+    }
+    X509 *certificate = SSL_CTX_get0_certificate(context);
+    if (trial_seconds(X509_get0_notAfter(certificate)) <= now_s)
+        return credentials_fail(error, path, "the certificate has expired");
+    if (credentials_match_host(certificate, mesh_str(c->host)))
+        return MESH_OK;
+    snprintf(why, sizeof why, "the certificate is not for %s, the host in the node's name", c->host);
+    return credentials_fail(error, path, why);
 }
+
+/* OpenSSL keeps a certificate and a key for each type of key. It would accept a key of another type without comparing
+ * it, and then have no certificate for it. */
+static int credentials_load_key(const struct credentials *c, SSL_CTX *context, struct credentials_error *error)
+{
+    const char *path = c->paths[CREDENTIALS_KEY], *why = NULL;
+    bool encrypted = false;
+    BIO *file = BIO_new_file(path, "re");
+    EVP_PKEY *key = file != NULL ? PEM_read_bio_PrivateKey(file, NULL, credentials_no_password, &encrypted) : NULL;
+    if (key == NULL)
+        why = encrypted ? "the key is encrypted; remove its password with openssl pkey"
+                        : "no complete private key found in PEM format";
+    else if (X509_check_private_key(SSL_CTX_get0_certificate(context), key) != 1 ||
+             SSL_CTX_use_PrivateKey(context, key) != 1)
+        why = "the key does not match the certificate";
+    EVP_PKEY_free(key);
+    BIO_free(file);
+    ERR_clear_error();
+    return why == NULL ? MESH_OK : credentials_fail(error, path, why);
+}
+
+/* Returns a new context with the contents of the files, or NULL. */
+static SSL_CTX *credentials_load(const struct credentials *c, int64_t now_s, struct credentials_error *error)
+{
+    ERR_clear_error();
+    SSL_CTX *context = credentials_make_context();
+    int rc = context != NULL ? credentials_load_certificate(c, context, now_s, error)
+                             : credentials_fail_openssl(error, "OpenSSL", "cannot create a context");
+    if (rc == MESH_OK)
+        rc = credentials_load_key(c, context, error);
+    if (rc == MESH_OK && SSL_CTX_load_verify_locations(context, c->paths[CREDENTIALS_CA], NULL) != 1)
+        rc = credentials_fail_openssl(error, c->paths[CREDENTIALS_CA], "cannot load the CA certificates");
+    if (rc == MESH_OK)
+        return context;
+    SSL_CTX_free(context);
+    return NULL;
+}
+
+/* ---- Changes of the files ---- */
 
 /* Reads the stamps of all files. Also reports why a file cannot be opened, which OpenSSL does not. */
 static int credentials_read_stamps(const struct credentials *c, struct credentials_stamp *stamps,
@@ -146,40 +198,112 @@ static bool credentials_have_changed(const struct credentials *c, const struct c
     return false;
 }
 
-enum credentials_result credentials_reload(struct credentials *c, struct credentials_error *error)
+/* ---- Replacing the credentials ---- */
+
+static void credentials_warn(const struct credentials *c, int file, const char *why)
 {
-    struct credentials_stamp stamps[CREDENTIALS_FILES];
-    int rc = credentials_read_stamps(c, stamps, error);
-    if (c->context != NULL && !credentials_have_changed(c, stamps))
-        return CREDENTIALS_UNCHANGED;
-    memcpy(c->stamps, stamps, sizeof stamps);
-    SSL_CTX *context = rc == MESH_OK ? credentials_make_context() : NULL;
-    if (rc == MESH_OK)
-        rc = context != NULL ? credentials_load(c, context, error)
-                             : credentials_fail_openssl(error, "OpenSSL", "no memory");
-    if (rc != MESH_OK) {
-        SSL_CTX_free(context);
-        return CREDENTIALS_INVALID;
-    }
-    SSL_CTX_free(c->context);
-    c->context = context;
-    return CREDENTIALS_RELOADED;
+    struct credentials_error warning;
+    credentials_fail(&warning, c->paths[file], why);
+    log_write(c->logger, MESH_LOG_WARN, "peers may reject this node's TLS certificate",
+              log_bytes("why", mesh_str(warning.text)));
 }
 
-int credentials_create(const struct credentials_files *files, mesh_bytes host, struct credentials **out,
-                       struct credentials_error *error)
+/* Takes ownership of a context that has had the trial t, and uses it from now on. */
+static void credentials_adopt(struct credentials *c, SSL_CTX *context, const struct trial *t)
+{
+    SSL_CTX_free(c->context);
+    c->context = context;
+    for (int i = 0; i < EXPIRY_PARTS; i++) {
+        c->expiry[i] = t->expiry[i];
+        atomic_store_explicit(&c->expires_s[i], t->expiry[i].at_s, memory_order_relaxed);
+    }
+    atomic_store_explicit(&c->refused, false, memory_order_relaxed);
+    if (t->faults != 0)
+        credentials_warn(c, CREDENTIALS_CERT, t->why);
+}
+
+/* Whether peers that still have the CA file in use would accept the certificate of the context. */
+static bool credentials_old_ca_trusts(const struct credentials *c, SSL_CTX *context, int64_t now_s)
+{
+    struct trial t = {.now_s = now_s, .trusted = SSL_CTX_get_cert_store(c->context)};
+    trial_run(&t, context);
+    return (t.faults & TRIAL_UNTRUSTED) == 0;
+}
+
+static int credentials_reload(struct credentials *c, int64_t now_s, struct credentials_error *error)
+{
+    SSL_CTX *context = credentials_load(c, now_s, error);
+    if (context == NULL)
+        return MESH_EINVAL;
+    struct trial t = {.now_s = now_s}, old = t;
+    trial_run(&t, context);
+    if (t.faults != 0)
+        trial_run(&old, c->context);
+    if (old.faults != 0) {
+        t.tolerated = old.faults;
+        trial_run(&t, context);
+    }
+    if ((t.faults & ~t.tolerated) != 0) {
+        SSL_CTX_free(context);
+        return credentials_fail(error, c->paths[CREDENTIALS_CERT], t.why);
+    }
+    if (t.faults == 0 && !credentials_old_ca_trusts(c, context, now_s))
+        credentials_warn(c, CREDENTIALS_CA, "the previous CA file, which peers may still have, lacks the new CA");
+    credentials_adopt(c, context, &t);
+    log_write(c->logger, MESH_LOG_INFO, "TLS certificates reloaded",
+              log_number("days", (t.expiry[EXPIRY_CERTIFICATE].at_s - now_s) / EXPIRY_DAY_S));
+    return MESH_OK;
+}
+
+/* Logs a refusal when the files or the reason have changed, and otherwise once an hour. */
+static void credentials_refuse(struct credentials *c, const struct credentials_error *error, bool changed,
+                               int64_t now_s)
+{
+    atomic_store_explicit(&c->refused, true, memory_order_relaxed);
+    if (!changed && strcmp(error->text, c->refusal.text) == 0 && llabs(now_s - c->refusal_logged_s) < EXPIRY_HOUR_S)
+        return;
+    c->refusal = *error;
+    c->refusal_logged_s = now_s;
+    log_write(c->logger, MESH_LOG_ERROR, "cannot reload TLS certificates; keeping the old ones",
+              log_bytes("why", mesh_str(error->text)));
+}
+
+void credentials_refresh(struct credentials *c, int64_t now_s)
+{
+    struct credentials_stamp stamps[CREDENTIALS_FILES];
+    struct credentials_error error;
+    const int rc = credentials_read_stamps(c, stamps, &error);
+    const bool changed = credentials_have_changed(c, stamps);
+    if (changed || (atomic_load_explicit(&c->refused, memory_order_relaxed) && now_s != c->tried_s)) {
+        memcpy(c->stamps, stamps, sizeof stamps);
+        c->tried_s = now_s;
+        if (rc != MESH_OK || credentials_reload(c, now_s, &error) != MESH_OK)
+            credentials_refuse(c, &error, changed, now_s);
+    }
+    expiry_announce(c->expiry, c->logger, now_s);
+}
+
+int credentials_create(const struct credentials_files *files, mesh_bytes host, struct logger *logger, int64_t now_s,
+                       struct credentials **out, struct credentials_error *error)
 {
     const char *const paths[CREDENTIALS_FILES] = {files->cert, files->key, files->ca};
     struct credentials *c = must_calloc(1, sizeof *c);
+    c->logger = logger;
     memcpy(c->host, host.data, host.len < NAME_MAX_BYTES ? host.len : NAME_MAX_BYTES);
     for (int i = 0; i < CREDENTIALS_FILES; i++)
         c->paths[i] = must_copy(paths[i], strlen(paths[i]));
-    if (credentials_reload(c, error) == CREDENTIALS_RELOADED) {
-        *out = c;
-        return MESH_OK;
+    SSL_CTX *context =
+        credentials_read_stamps(c, c->stamps, error) == MESH_OK ? credentials_load(c, now_s, error) : NULL;
+    if (context == NULL) {
+        credentials_destroy(c);
+        return MESH_EINVAL;
     }
-    credentials_destroy(c);
-    return MESH_EINVAL;
+    struct trial t = {.now_s = now_s};
+    trial_run(&t, context);
+    credentials_adopt(c, context, &t);
+    expiry_announce(c->expiry, logger, now_s);
+    *out = c;
+    return MESH_OK;
 }
 
 void credentials_destroy(struct credentials *c)
@@ -202,9 +326,10 @@ X509 *credentials_certificate(const struct credentials *c)
     return SSL_CTX_get0_certificate(c->context);
 }
 
-int64_t credentials_days_left(const struct credentials *c)
+struct credentials_status credentials_read_status(const struct credentials *c)
 {
-    int days = 0, seconds = 0;
-    ASN1_TIME_diff(&days, &seconds, NULL, X509_get0_notAfter(SSL_CTX_get0_certificate(c->context)));
-    return days;
+    struct credentials_status status = {.refused = atomic_load_explicit(&c->refused, memory_order_relaxed)};
+    for (int i = 0; i < EXPIRY_PARTS; i++)
+        status.expires_s[i] = atomic_load_explicit(&c->expires_s[i], memory_order_relaxed);
+    return status;
 }

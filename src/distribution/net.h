@@ -23,6 +23,7 @@
 #include <mesh/term.h>
 
 #include "distribution/control.h"
+#include "distribution/expiry_io.h"
 #include "distribution/outbox.h"
 
 struct net;
@@ -115,6 +116,7 @@ struct net_options {
     const char *tls_cert;   /* set all three to require TLS (credentials_io.h), or none */
     const char *tls_key;
     const char *tls_ca;
+    uint32_t tls_reload_ms;      /* interval of checks of these files; 0: NET_RELOAD_MS */
     struct frame_limits receive; /* per peer */
     struct outbox_limits send;   /* per peer */
     const mesh_limits *terms;    /* for received terms; NULL: the defaults, with receive.max_message as size */
@@ -212,8 +214,10 @@ struct net_stats {
     uint64_t ups, downs;
     uint64_t resumptions; /* connections that replaced a broken one */
     uint64_t bytes_in, bytes_out, messages_in;
-    uint64_t skipped;                 /* messages over a limit */
-    uint64_t refusals[REFUSAL_KINDS]; /* by kind, in handshakes and on links */
+    uint64_t skipped;                  /* messages over a limit */
+    uint64_t refusals[REFUSAL_KINDS];  /* by kind, in handshakes and on links */
+    uint64_t expires_ms[EXPIRY_PARTS]; /* of the TLS certificates, since 1970; 0: there is none */
+    bool tls_files_refused;
 };
 
 /* Thread-safe. The counters are read one by one, not as a consistent snapshot. */

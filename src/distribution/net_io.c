@@ -67,21 +67,14 @@ void net_start_deadline_timer(struct net *net)
 
 /* ---- worker 0: credentials --------------------------------------------------------------------------------------- */
 
+static int64_t net_wall_s(void)
+{
+    return (int64_t)(clock_wall_ms() / 1000);
+}
+
 void net_reload_credentials(struct net *net)
 {
-    struct credentials_error detail;
-    switch (credentials_reload(net->credentials, &detail)) {
-    case CREDENTIALS_RELOADED:
-        log_write(&net->runtime->log, MESH_LOG_INFO, "TLS certificates reloaded",
-                  log_number("days", credentials_days_left(net->credentials)));
-        break;
-    case CREDENTIALS_INVALID:
-        log_write(&net->runtime->log, MESH_LOG_ERROR, "cannot reload TLS certificates; keeping the old ones",
-                  log_bytes("why", mesh_str(detail.text)));
-        break;
-    default:
-        break;
-    }
+    credentials_refresh(net->credentials, net_wall_s());
 }
 
 static void net_on_reload_timer(uv_timer_t *timer)
@@ -176,8 +169,9 @@ static void net_run_start(struct worker *w, struct poll_callback *e)
     uv_timer_init(&w->loop, &net->reload_timer);
     net->deadline_timer.data = net->reload_timer.data = net;
     net->open_count = 2;
+    const uint32_t reload_ms = o->tls_reload_ms != 0 ? o->tls_reload_ms : NET_RELOAD_MS;
     if (net->credentials != NULL)
-        uv_timer_start(&net->reload_timer, net_on_reload_timer, NET_RELOAD_MS, NET_RELOAD_MS);
+        uv_timer_start(&net->reload_timer, net_on_reload_timer, reload_ms, reload_ms);
     if (o->no_epmd || o->unregistered) {
         uint32_t creation = net_random_creation();
         if (creation == 0)
@@ -309,7 +303,8 @@ static int net_open_listener(const struct net_options *o, int *fd, struct net_er
     return net_fail(detail, MESH_ESYSTEM, subject, descriptors_explain(*fd).text);
 }
 
-static int net_read_credentials(const struct net_options *o, struct credentials **out, struct net_error *detail)
+static int net_read_credentials(const struct net_options *o, struct logger *logger, struct credentials **out,
+                                struct net_error *detail)
 {
     const struct credentials_files files = {o->tls_cert, o->tls_key, o->tls_ca};
     struct credentials_error why;
@@ -318,7 +313,7 @@ static int net_read_credentials(const struct net_options *o, struct credentials 
         return MESH_OK;
     if (files.cert == NULL || files.key == NULL || files.ca == NULL)
         return net_fail(detail, MESH_EINVAL, "TLS", "expected a certificate, its key and a CA certificate");
-    const int error = credentials_create(&files, names_host(mesh_str(o->name)), out, &why);
+    const int error = credentials_create(&files, names_host(mesh_str(o->name)), logger, net_wall_s(), out, &why);
     return error == MESH_OK ? MESH_OK : net_fail(detail, error, "TLS", why.text);
 }
 
@@ -393,7 +388,7 @@ int net_create(struct runtime *rt, const struct net_options *options, const stru
         return MESH_ECONTEXT;
     int error = net_resolve_options(&filled, detail);
     if (error == MESH_OK)
-        error = net_read_credentials(&filled, &credentials, detail);
+        error = net_read_credentials(&filled, &rt->log, &credentials, detail);
     if (error != MESH_OK)
         return error;
     error = net_open_listener(&filled, &listener, detail);
@@ -540,4 +535,10 @@ void net_read_stats(struct net *net, struct net_stats *out)
                               .skipped = net_load_counter(&net->skipped)};
     for (size_t i = 0; i < REFUSAL_KINDS; i++)
         out->refusals[i] = net_load_counter(&net->refusals[i]);
+    if (net->credentials == NULL)
+        return;
+    const struct credentials_status tls = credentials_read_status(net->credentials);
+    for (int i = 0; i < EXPIRY_PARTS; i++)
+        out->expires_ms[i] = (uint64_t)tls.expires_s[i] * 1000;
+    out->tls_files_refused = tls.refused;
 }

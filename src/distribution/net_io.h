@@ -345,7 +345,7 @@ void dial_stop(struct net *net);
 
 /* ---- net_io.c, on worker 0 ---- */
 
-/* Reloads the credentials if their files have changed. */
+/* Reloads the credentials if their files have changed, and announces their expiry. */
 void net_reload_credentials(struct net *net);
 
 /* Idempotent. The timer stops itself when nothing has a deadline. */

@@ -96,6 +96,10 @@ static const struct metrics_def metrics_of_cluster[] = {
     METRICS_CLUSTER(refused, "cluster_connections_refused_total", "Connections rejected, or closed for invalid data."),
     METRICS_CLUSTER(unheeded, "cluster_unheeded_total", "Requests that Elixir Mesh nodes did not carry out."),
     METRICS_CLUSTER(retold, "cluster_retold_total", "Capability lists resent to Elixir Mesh nodes."),
+    METRICS_CLUSTER(certificate_expires_ms, NULL, NULL),
+    METRICS_CLUSTER(chain_expires_ms, NULL, NULL),
+    METRICS_CLUSTER(ca_expires_ms, NULL, NULL),
+    METRICS_CLUSTER(tls_files_refused, NULL, NULL),
 };
 
 static const struct metrics_def metrics_of_store[] = {
@@ -321,6 +325,19 @@ static void metrics_put_store(FILE *to, const mesh_store_stats *s)
     metrics_put_histogram(to, "store_commit_seconds", "Commit duration, including failed attempts.", &s->commit_times);
 }
 
+static void metrics_put_tls(FILE *to, const mesh_cluster_stats *s)
+{
+    static const char *const parts[] = {"certificate", "chain", "ca"};
+    const uint64_t expires_ms[] = {s->certificate_expires_ms, s->chain_expires_ms, s->ca_expires_ms};
+    metrics_put_head(to, "tls_expiry_timestamp_seconds", "Unix time at which a TLS certificate in use expires.",
+                     "gauge");
+    for (size_t i = 0; i < METRICS_COUNT(parts); i++)
+        if (expires_ms[i] != 0)
+            fprintf(to, "mesh_tls_expiry_timestamp_seconds{part=\"%s\"} %" PRIu64 "\n", parts[i], expires_ms[i] / 1000);
+    metrics_put_head(to, "tls_files_refused", "1 while changed TLS files are refused, else 0.", "gauge");
+    fprintf(to, "mesh_tls_files_refused %" PRIu64 "\n", s->tls_files_refused);
+}
+
 /* Nodes that share a store report the same letters, under the same label. */
 static void metrics_put_letters(FILE *to, const mesh_letter_stats *s)
 {
@@ -359,6 +376,8 @@ void metrics_write_metrics(const struct metrics *metrics, const uint64_t request
     metrics_put_capability_times(to, metrics);
     if (metrics->in_cluster)
         metrics_put_all(to, metrics_of_cluster, METRICS_COUNT(metrics_of_cluster), &metrics->cluster);
+    if (metrics->cluster.certificate_expires_ms != 0)
+        metrics_put_tls(to, &metrics->cluster);
     if (metrics->has_store)
         metrics_put_store(to, &metrics->store);
     if (metrics->letters.counted_ms != 0)

@@ -344,7 +344,11 @@ void join_stats(struct join *j, mesh_cluster_stats *stats)
                                   .connections = n.ups,
                                   .unheeded = counts.failed,
                                   .retold = counts.corrections,
-                                  .drained = m.drained ? 2 : m.draining};
+                                  .drained = m.drained ? 2 : m.draining,
+                                  .certificate_expires_ms = n.expires_ms[EXPIRY_CERTIFICATE],
+                                  .chain_expires_ms = n.expires_ms[EXPIRY_CHAIN],
+                                  .ca_expires_ms = n.expires_ms[EXPIRY_CA],
+                                  .tls_files_refused = n.tls_files_refused};
     for (size_t i = 0; i < REFUSAL_KINDS; i++)
         stats->refused += n.refusals[i];
 }

@@ -1,6 +1,7 @@
 # One file a line.
 mesh_sources(
     address.c
+    address_files.c
     btree.c
     directory.c
     file.c

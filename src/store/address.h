@@ -24,4 +24,8 @@ bool address_mentions_secret(const char *text);
  * if libpq is installed. Errors: MESH_EINVAL, which fills why, and MESH_ENOMEM. */
 int address_check(const char *where, mesh_buf *shown, mesh_reason *why);
 
+/* Checks the files of a store without opening it. Errors: MESH_EINVAL, which fills why. After MESH_OK, why has a
+ * warning or is unchanged. */
+int address_check_files(const char *where, mesh_reason *why);
+
 #endif

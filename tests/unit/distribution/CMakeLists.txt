@@ -14,6 +14,7 @@ mesh_refuses(unit_distribution_atoms_memory)
 mesh_test(unit distribution_control control_test.c ONE_THREAD)
 mesh_test(unit distribution_read_delay read_delay_test.c ONE_THREAD)
 mesh_test(unit distribution_buffer_pool buffer_pool_test.c ONE_THREAD)
+mesh_test(unit distribution_credentials credentials_test.c certificates.c ONE_THREAD)
 
 # The net: several nodes in one program, on loopback.
 set(peers ../../system/distribution)

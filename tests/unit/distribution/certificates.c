@@ -10,6 +10,7 @@
 
 #include <openssl/ec.h>
 #include <openssl/pem.h>
+#include <openssl/rsa.h>
 #include <openssl/x509v3.h>
 
 #include "unit/check.h"
@@ -77,27 +78,70 @@ static X509 *make(const char *name, EVP_PKEY *key, int from_days, int until_days
     return certificate;
 }
 
-static void sign_and_write(const char *name, X509 *certificate, EVP_PKEY *key, X509 *issuer, EVP_PKEY *by)
+static EVP_PKEY *read_key(const char *name)
 {
-    X509_set_issuer_name(certificate, X509_get_subject_name(issuer));
-    assert_true(X509_sign(certificate, by, EVP_sha256()) > 0);
-    FILE *f = open_file(name, "pem", "w");
+    FILE *f = open_file(name, "key", "r");
+    EVP_PKEY *key = PEM_read_PrivateKey(f, NULL, NULL, NULL);
+    fclose(f);
+    return key;
+}
+
+static X509 *read_certificate(const char *name)
+{
+    FILE *f = open_file(name, "pem", "r");
+    X509 *certificate = PEM_read_X509(f, NULL, NULL, NULL);
+    fclose(f);
+    return certificate;
+}
+
+static void add_extensions(const struct certificates_spec *spec, X509 *certificate, X509 *issuer)
+{
+    char names[300];
+    unsigned char address[16];
+    if (spec->key_usage != NULL)
+        add_extension(certificate, issuer, NID_key_usage, spec->key_usage);
+    if (spec->extended_key_usage != NULL)
+        add_extension(certificate, issuer, NID_ext_key_usage, spec->extended_key_usage);
+    if (spec->host == NULL) {
+        add_extension(certificate, issuer, NID_basic_constraints, "critical,CA:TRUE");
+        add_extension(certificate, issuer, NID_subject_key_identifier, "hash");
+        return;
+    }
+    /* OTP looks for an address among the names. */
+    const bool is_address = inet_pton(AF_INET, spec->host, address) == 1, has_other = spec->other != NULL;
+    snprintf(names, sizeof names, "DNS:%s%s%s%s%s", spec->host, is_address ? ",IP:" : "", is_address ? spec->host : "",
+             has_other ? ",DNS:" : "", has_other ? spec->other : "");
+    add_extension(certificate, issuer, NID_subject_alt_name, names);
+}
+
+void certificates_make(const struct certificates_spec *spec)
+{
+    static char password[] = "password";
+    EVP_PKEY *key = spec->key_of != NULL  ? read_key(spec->key_of)
+                    : spec->rsa_bits != 0 ? EVP_RSA_gen(spec->rsa_bits)
+                                          : EVP_EC_gen(spec->curve != NULL ? spec->curve : "P-256");
+    X509 *certificate = make(spec->key_of != NULL ? spec->key_of : spec->name, key, spec->from_days, spec->until_days);
+    X509 *issuer = spec->issuer != NULL ? read_certificate(spec->issuer) : NULL;
+    EVP_PKEY *by = spec->issuer != NULL ? read_key(spec->issuer) : NULL;
+    add_extensions(spec, certificate, issuer != NULL ? issuer : certificate);
+    X509_set_issuer_name(certificate, X509_get_subject_name(issuer != NULL ? issuer : certificate));
+    assert_true(X509_sign(certificate, by != NULL ? by : key, EVP_sha256()) > 0);
+    FILE *f = open_file(spec->name, "pem", "w");
     assert_int_equal(PEM_write_X509(f, certificate), 1);
     fclose(f);
-    f = open_file(name, "key", "w");
-    assert_int_equal(PEM_write_PrivateKey(f, key, NULL, NULL, 0, NULL, NULL), 1);
+    f = open_file(spec->name, "key", "w");
+    assert_int_equal(PEM_write_PrivateKey(f, key, spec->encrypted ? EVP_aes_128_cbc() : NULL, NULL, 0, NULL, password),
+                     1);
     fclose(f);
+    X509_free(certificate);
+    X509_free(issuer);
+    EVP_PKEY_free(key);
+    EVP_PKEY_free(by);
 }
 
 void certificates_authority(const char *name)
 {
-    EVP_PKEY *key = EVP_EC_gen("P-256");
-    X509 *certificate = make(name, key, -1, 10);
-    add_extension(certificate, certificate, NID_basic_constraints, "critical,CA:TRUE");
-    add_extension(certificate, certificate, NID_subject_key_identifier, "hash");
-    sign_and_write(name, certificate, key, certificate, key);
-    X509_free(certificate);
-    EVP_PKEY_free(key);
+    certificates_make(&(struct certificates_spec){.name = name, .from_days = -1, .until_days = 1000});
 }
 
 void certificates_host(const char *name, const char *host, const char *authority, int from_days, int until_days)
@@ -108,39 +152,39 @@ void certificates_host(const char *name, const char *host, const char *authority
 void certificates_named(const char *name, const char *host, const char *other, const char *authority, int from_days,
                         int until_days)
 {
-    char names[300];
-    unsigned char address[16];
-    FILE *f = open_file(authority, "pem", "r");
-    X509 *issuer = PEM_read_X509(f, NULL, NULL, NULL);
-    fclose(f);
-    f = open_file(authority, "key", "r");
-    EVP_PKEY *by = PEM_read_PrivateKey(f, NULL, NULL, NULL);
-    fclose(f);
-    EVP_PKEY *key = EVP_EC_gen("P-256");
-    X509 *certificate = make(name, key, from_days, until_days);
-    /* OTP looks for an address among the names. */
-    const bool is_address = inet_pton(AF_INET, host, address) == 1;
-    snprintf(names, sizeof names, "DNS:%s%s%s%s%s", host, is_address ? ",IP:" : "", is_address ? host : "",
-             other != NULL ? ",DNS:" : "", other != NULL ? other : "");
-    add_extension(certificate, issuer, NID_subject_alt_name, names);
-    sign_and_write(name, certificate, key, issuer, by);
-    X509_free(certificate);
-    X509_free(issuer);
-    EVP_PKEY_free(key);
-    EVP_PKEY_free(by);
+    certificates_make(&(struct certificates_spec){.name = name,
+                                                  .host = host,
+                                                  .other = other,
+                                                  .issuer = authority,
+                                                  .from_days = from_days,
+                                                  .until_days = until_days});
+}
+
+static void append_file(FILE *to, const char *file)
+{
+    char path[CERTIFICATES_PATH], content[8192];
+    FILE *from = fopen(certificates_path(file, path), "r");
+    assert_non_null(from);
+    const size_t len = fread(content, 1, sizeof content, from);
+    assert_int_equal(fwrite(content, 1, len, to), len);
+    fclose(from);
+}
+
+void certificates_join(const char *file, const char *first, const char *second)
+{
+    char path[CERTIFICATES_PATH], fresh[CERTIFICATES_PATH];
+    FILE *to = fopen(certificates_path("fresh", fresh), "w");
+    assert_non_null(to);
+    append_file(to, first);
+    if (second != NULL)
+        append_file(to, second);
+    fclose(to);
+    assert_int_equal(rename(fresh, certificates_path(file, path)), 0);
 }
 
 void certificates_replace(const char *file, const char *by)
 {
-    char path[CERTIFICATES_PATH], fresh[CERTIFICATES_PATH], content[8192];
-    FILE *from = fopen(certificates_path(by, path), "r"), *to = fopen(certificates_path("fresh", fresh), "w");
-    assert_non_null(from);
-    assert_non_null(to);
-    const size_t len = fread(content, 1, sizeof content, from);
-    assert_int_equal(fwrite(content, 1, len, to), len);
-    fclose(from);
-    fclose(to);
-    assert_int_equal(rename(fresh, certificates_path(file, path)), 0);
+    certificates_join(file, by, NULL);
 }
 
 void certificates_use(struct net_options *options, const char *name, const char *authority)

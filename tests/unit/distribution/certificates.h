@@ -19,6 +19,25 @@ void certificates_host(const char *name, const char *host, const char *authority
 void certificates_named(const char *name, const char *host, const char *other, const char *authority, int from_days,
                         int until_days);
 
+/* A certificate with unusual properties. A field left 0 or NULL gives the usual one. */
+struct certificates_spec {
+    const char *name;
+    const char *host;   /* NULL: a CA */
+    const char *other;  /* a second name */
+    const char *issuer; /* NULL: signed by itself */
+    int from_days, until_days;
+    const char *key_of; /* the name of a certificate whose key is used again */
+    const char *curve;  /* default: P-256 */
+    unsigned rsa_bits;
+    const char *key_usage, *extended_key_usage; /* in OpenSSL's syntax */
+    bool encrypted;
+};
+
+void certificates_make(const struct certificates_spec *spec);
+
+/* Writes the concatenation of two files of the folder to a third. */
+void certificates_join(const char *file, const char *first, const char *second);
+
 /* The path of a file in the folder, such as "a.pem". */
 const char *certificates_path(const char *file, char path[CERTIFICATES_PATH]);
 

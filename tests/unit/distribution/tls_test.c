@@ -202,32 +202,38 @@ static void client_certificates_are_verified(void **state)
 
 /* ---- files ------------------------------------------------------------------------------------------------------- */
 
-static void assert_no_start(const char *cert, const char *key, const char *ca, const char *why)
-{
-    char paths[3][CERTIFICATES_PATH];
-    const struct credentials_files files = {certificates_path(cert, paths[0]), certificates_path(key, paths[1]),
-                                            certificates_path(ca, paths[2])};
-    struct credentials_error trouble;
-    struct credentials *c;
-    assert_int_equal(credentials_create(&files, mesh_str("127.0.0.1"), &c, &trouble), MESH_EINVAL);
-    if (strstr(trouble.text, why) == NULL)
-        fail_msg("expected \"%s\" in: %s", why, trouble.text);
-}
-
-static void errors_name_the_invalid_file(void **state)
+static void all_three_files_are_required(void **state)
 {
     (void)state;
-    assert_no_start("none.pem", "one.key", "ca.pem", "none.pem: No such file");
-    assert_no_start("one.pem", "one.key", "", "/: not a regular file");
-    assert_no_start("one.pem", "other.key", "ca.pem", "other.key: key values mismatch");
-    assert_no_start("one.key", "one.key", "ca.pem", "one.key: no start line");
-    assert_no_start("one.pem", "one.pem", "ca.pem", "one.pem: ");
-    assert_no_start("one.pem", "one.key", "one.key", "one.key: no certificate");
-    assert_no_start("late.pem", "late.key", "ca.pem", "late.pem: the certificate has expired");
-    assert_no_start("local.pem", "local.key", "ca.pem", "is not for 127.0.0.1");
     struct net_options options = with("one", "ca");
     options.tls_ca = NULL;
     assert_int_equal(party_try(&a, "a@127.0.0.1", &options), MESH_EINVAL);
+}
+
+static struct net_stats stats_of(struct party *p)
+{
+    struct net_stats stats;
+    net_read_stats(p->net, &stats);
+    return stats;
+}
+
+static void an_idle_node_checks_its_files(void **state)
+{
+    (void)state;
+    certificates_host("idle", "127.0.0.1", "ca", -1, 100);
+    struct net_options options = with("idle", "ca");
+    options.tls_reload_ms = 5;
+    party_start(&a, "a@127.0.0.1", &options);
+    const struct net_stats before = stats_of(&a);
+    assert_false(before.tls_files_refused);
+    certificates_replace("idle.pem", "one.pem");
+    party_await(&a, &a.unusable, 1);
+    assert_true(stats_of(&a).tls_files_refused);
+    certificates_replace("idle.key", "one.key");
+    party_await(&a, &a.renewed, 1);
+    assert_false(stats_of(&a).tls_files_refused);
+    assert_true(stats_of(&a).expires_ms[EXPIRY_CERTIFICATE] < before.expires_ms[EXPIRY_CERTIFICATE]);
+    party_stop(&a);
 }
 
 /* All certificates of a cluster are exchanged while it runs, and once by broken ones. */
@@ -258,7 +264,8 @@ int main(void)
         cmocka_unit_test(untrusted_certificates_are_refused),
         cmocka_unit_test(another_host_is_refused),
         cmocka_unit_test(client_certificates_are_verified),
-        cmocka_unit_test(errors_name_the_invalid_file),
+        cmocka_unit_test(all_three_files_are_required),
+        cmocka_unit_test(an_idle_node_checks_its_files),
         cmocka_unit_test(changed_files_are_reloaded),
     };
     certificates_begin();

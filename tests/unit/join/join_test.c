@@ -65,6 +65,11 @@ static void two_nodes_share_shards(void **state)
     assert_int_equal(stats.served, here);
     assert_int_equal(stats.connections, 1);
     assert_true(stats.bytes_in > 0 && stats.bytes_out > 0);
+    assert_int_equal(stats.certificate_expires_ms, 0);
+    stats = (mesh_cluster_stats){.size = offsetof(mesh_cluster_stats, certificate_expires_ms), .ca_expires_ms = 7};
+    assert_int_equal(mesh_cluster_stats_read(nodes[0], &stats), MESH_OK); /* a released size */
+    assert_int_equal(stats.nodes, 1);
+    assert_int_equal(stats.ca_expires_ms, 7);
 
     /* One goes: what its processes knew is at the other. */
     agent_stop(nodes[1]);
