@@ -40,6 +40,10 @@ check: ## Run the pre-commit checks: format, names, clang-tidy on new code, unit
 test: ## Install missing packages, build, and run the tests
 	@scripts/test.sh $(PRESETS)
 
+.PHONY: coverage
+coverage: ## Run the tests once, and report the lines of src/ that none of them reaches
+	@scripts/coverage.sh
+
 test-aarch64: ## Build for aarch64 and run the unit tests under qemu
 	@scripts/test-aarch64.sh
 

@@ -71,6 +71,18 @@ endif()
 target_compile_options(mesh_flags INTERFACE ${sanitize})
 target_link_options(mesh_flags INTERFACE ${sanitize})
 
+# Line counts for scripts/coverage.sh. The counters are in a mapped file (%c), so a program that crashes or is killed loses
+# none. All processes of a program or library share one file (%m). Updates are atomic because the count of an `else` is
+# computed as a difference, and a lost update would make it look reached. With __STRICT_ANSI__, glibc's assert has a form
+# after which clang 14 reports the next line as unreached.
+if(MESH_COVERAGE)
+    set(CMAKE_C_FLAGS_DEBUG -g1)
+    set(count -fprofile-instr-generate=${CMAKE_BINARY_DIR}/counts/%c%m.profraw)
+    target_compile_options(mesh_flags INTERFACE ${count} -fcoverage-mapping -fprofile-update=atomic -U__STRICT_ANSI__
+        "SHELL:-mllvm -runtime-counter-relocation")
+    target_link_options(mesh_flags INTERFACE ${count})
+endif()
+
 # Programs that do not ship are linked by lld, where it is there: a third of the time, 600 times in `make test`.
 find_program(MESH_LLD ld.lld)
 mark_as_advanced(MESH_LLD)

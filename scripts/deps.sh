@@ -8,7 +8,7 @@ build="build-essential cmake ninja-build pkg-config libuv1-dev libssl-dev libc-a
     libedit-dev libmicrohttpd-dev libjansson-dev libsqlite3-dev valgrind"
 build_tools="cc c++ cmake ninja pkg-config"
 build_libs="libuv libcrypto libcares yaml-0.1 libedit libmicrohttpd jansson sqlite3"
-# llvm: names in the reports of clang's sanitizers
+# llvm: names in the reports of clang's sanitizers, and the tools of coverage.sh
 # lld: links the tests, where it is there, in a third of the time
 # dnsmasq-base: a DNS server for tests of discovery; it brings no service
 # universal-ctags: the names of the sources (check_names.sh)

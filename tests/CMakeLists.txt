@@ -83,8 +83,8 @@ endfunction()
 
 # mesh_test(LABEL NAME FILE [HELPER…] [OPTION…]): one cmocka program and its ctest entry. By default it runs in release,
 # asan and tsan. Of the unit tests, release runs only those whose code is sensitive to the optimiser (atomics, stack
-# switching); its system and chaos tests cover the layers above. The preset debug runs every program, and aarch64 all but
-# the RELEASE_ONLY ones.
+# switching); its system and chaos tests cover the layers above. The presets debug and coverage run every program, and
+# aarch64 all but the RELEASE_ONLY ones.
 #   ONE_THREAD      It starts no thread, so it runs in asan only. one_thread.c aborts it if it does start one.
 #   RELEASE_TOO     With ONE_THREAD: it runs in release as well, which plays more seeds in the same time.
 #   RELEASE_ONLY    It needs a real BEAM, or cannot run under a sanitizer or an emulator. Such system tests also get the
@@ -136,8 +136,10 @@ function(mesh_test label name file)
     endif()
 endfunction()
 
-if(MESH_FUZZ)
+if(MESH_FUZZ OR MESH_COVERAGE)
     add_subdirectory(fuzz)
+endif()
+if(MESH_FUZZ)
     return()
 endif()
 

@@ -49,7 +49,7 @@ endforeach()
 
 if(MESH_TESTS)
     mesh_test(unit chaos_history history_test.c history.c history_durable.c history_order.c ONE_THREAD)
-    if(MESH_PRESET STREQUAL "release")
+    if(MESH_PRESET MATCHES "^(release|coverage)$")
         foreach(part 1 2 3 4) # side by side, since scenarios mostly wait
             mesh_add_test(chaos brief_${part} 1800 mesh_chaos --brief --untimed --part ${part}/4 --mesh $<TARGET_FILE:mesh>
                 --module $<TARGET_FILE:chaos_account> --durable $<TARGET_FILE:chaos_durable_account>

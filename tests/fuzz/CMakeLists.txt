@@ -10,6 +10,8 @@ function(mesh_fuzz name corpus)
     add_executable(${target} ${name}_fuzz.c)
     target_include_directories(${target} PRIVATE ${PROJECT_SOURCE_DIR}/src ${PROJECT_SOURCE_DIR}/tests)
     target_link_libraries(${target} PRIVATE ${ARGN} mesh_static mesh_flags)
+    target_compile_options(${target} PRIVATE -fsanitize=fuzzer-no-link) # the preset coverage has it nowhere else
+    target_link_libraries(${target} PRIVATE mesh_quick_link)
     target_link_options(${target} PRIVATE -fsanitize=fuzzer -Wl,--gc-sections) # cmake/flags.cmake
     set_target_properties(${target} PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests)
     set(corpus ${CMAKE_CURRENT_SOURCE_DIR}/corpus/${corpus})
