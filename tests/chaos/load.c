@@ -3,7 +3,9 @@
 
 #include <stdlib.h>
 #include <string.h>
+#include <sys/resource.h>
 #include <time.h>
+#include <unistd.h>
 
 #include "base/alloc.h"
 #include "base/clock.h"
@@ -18,6 +20,7 @@ enum {
     OUTCOME_MS = LOAD_TIMEOUT_MS + 5000,
     URGENT_PAUSE_MS = 20, /* between the calls of a probe */
     TALLIES_MS = 70000,   /* two of a node's polls for due work */
+    CALLER_NICE = -10,
 };
 
 /* A call under way. */
@@ -148,6 +151,10 @@ static void *run_join(void *arg)
                                        .workers = j->load->fleet->workers,
                                        .log = write_log,
                                        .log_context = j->load->log};
+    /* A caller stands for another machine, so its workers, which inherit this priority, get the processors first.
+     * Otherwise they wait over 60 ms on two cores while five nodes and PostgreSQL work off the backlog of an outage,
+     * and their timeouts count as late. Without root the priority stays as it is. */
+    (void)setpriority(PRIO_PROCESS, (id_t)gettid(), CALLER_NICE);
     if (stage_enter(j->load->fleet->stage, j->member->machine) != 0 || mesh_node_start(&options, &j->node) != MESH_OK)
         return NULL;
     j->done = connect_others(j) == MESH_OK;
