@@ -10,7 +10,7 @@ mkdir -p build/long
 echo "# Written by scripts/seeds.sh: one ctest run over these presets." >build/long/CTestTestfile.cmake
 for preset in release asan tsan; do
     cmake --preset "$preset" -D MESH_TESTS=ON >/dev/null
-    cmake --build "build/$preset" --parallel "$jobs"
+    cmake --build "build/$preset" --parallel "$jobs" --target all slow_tests
     echo "subdirs(../$preset)" >>build/long/CTestTestfile.cmake
 done
 status=0

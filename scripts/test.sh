@@ -7,6 +7,9 @@ cd "$(dirname "$0")/.."
 scripts/deps.sh test
 scripts/nginx.sh
 scripts/build.sh "$@"
+for preset in ${TESTS:+"$@"}; do
+    cmake --build "build/$preset" --parallel "${JOBS:-$(nproc)}" --target slow_tests
+done
 {
     echo "# Written by scripts/test.sh: one ctest run over these presets."
     for preset in "$@"; do echo "subdirs($preset)"; done

@@ -25,7 +25,7 @@ list(JOIN MESH_TESTS_FIRST "|" MESH_TESTS_FIRST)
 set(MESH_TESTS_FIRST ${MESH_TESTS_FIRST} PARENT_SCOPE)
 
 include(slow.cmake)
-set(MESH_TESTS_SLOW ${MESH_TESTS_SLOW} PARENT_SCOPE)
+add_custom_target(slow_tests) # the programs of the slow tests, which `all` omits
 
 # mesh_add_test(LABEL NAME TIMEOUT COMMAND…): any command as a test. The timeout is for what hangs: half an hour, however
 # little a test takes when nothing else runs.
@@ -51,11 +51,10 @@ function(mesh_add_test label name timeout command)
     if("${label}.${name}" MATCHES "${MESH_TESTS_FIRST}")
         set_tests_properties(${test} PROPERTIES COST 30)
     endif()
-    foreach(pattern IN LISTS MESH_TESTS_SLOW)
-        if(test MATCHES "${pattern}")
-            set_property(TEST ${test} APPEND PROPERTY LABELS slow)
-        endif()
-    endforeach()
+    mesh_is_slow(slow ${test})
+    if(slow)
+        set_property(TEST ${test} APPEND PROPERTY LABELS slow)
+    endif()
 endfunction()
 
 # mesh_compile_test(TARGET): the compiler options of test code.
@@ -125,7 +124,12 @@ function(mesh_test label name file)
     if(MESH_PRESET IN_LIST skipping)
         return()
     endif()
-    set_target_properties(${target} PROPERTIES EXCLUDE_FROM_ALL OFF)
+    mesh_is_slow(slow ${MESH_PRESET}.${label}.${name})
+    if(slow)
+        add_dependencies(slow_tests ${target})
+    else()
+        set_target_properties(${target} PROPERTIES EXCLUDE_FROM_ALL OFF)
+    endif()
     mesh_add_test(${label} ${name} 1800 ${target})
     if(arg_RELEASE_ONLY AND label STREQUAL "system")
         set_property(TEST ${MESH_PRESET}.${label}.${name} APPEND PROPERTY LABELS beam)
