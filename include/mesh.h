@@ -9,6 +9,7 @@
 #include <mesh/durable.h>
 #include <mesh/error.h>
 #include <mesh/groups.h>
+#include <mesh/health.h>
 #include <mesh/log.h>
 #include <mesh/messages.h>
 #include <mesh/module.h>

@@ -32,7 +32,7 @@ metadata:
   labels: {app: mesh}
 spec:
   clusterIP: None                 # headless: DNS names the pods
-  publishNotReadyAddresses: true  # nodes find each other before they serve, and while they drain
+  publishNotReadyAddresses: true  # nodes find each other while they are not ready, as without a majority
   selector: {app: mesh}
   ports:
     - name: dist
@@ -120,10 +120,10 @@ spec:
           ports:
             - {name: dist, containerPort: 4370}
             - {name: http, containerPort: 8080}
-          # /health is 200 when the node serves, 503 while it starts and once it is drained; /live is 200 as long as the
-          # program answers, so that a pod which was drained by hand is left alone.
+          # /health is 200 only while the node serves, so it decides about traffic. It must never decide about restarts:
+          # a database outage or a partition fails it on many pods at once. /live is 200 as long as the program answers.
           startupProbe:
-            httpGet: {path: /health, port: http}
+            httpGet: {path: /live, port: http}
             periodSeconds: 2
             timeoutSeconds: 5
             failureThreshold: 30

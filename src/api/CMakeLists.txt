@@ -8,6 +8,7 @@ mesh_sources(
     elf.c
     epmd_daemon.c
     groups.c
+    health.c
     letters.c
     log.c
     messages.c

@@ -423,6 +423,17 @@ struct cluster_stats {
 
 void cluster_read_stats(const struct cluster *c, struct cluster_stats *stats);
 
+/* What keeps this node from serving, as of the last run. */
+struct cluster_health {
+    bool boots; /* as in cluster_stats */
+    bool quorum;
+    uint32_t nodes, majority_of; /* this node and its C peers; the setting */
+    mesh_bytes excluded;         /* a capability that it may not serve, valid until the next event; or empty */
+    bool for_store;              /* the reason is its store, and not its placement options */
+};
+
+void cluster_read_health(const struct cluster *c, struct cluster_health *health);
+
 /* Verifies the internal invariants, between any two calls. Returns the text of a violated one, or NULL. For tests. */
 const char *cluster_check(const struct cluster *c);
 

@@ -143,3 +143,19 @@ uint32_t cluster_moves(const struct cluster *c, struct cluster_move *moves, uint
     free(sums);
     return count;
 }
+
+void cluster_read_health(const struct cluster *c, struct cluster_health *health)
+{
+    *health = (struct cluster_health){.boots = members_is_booting(c),
+                                      .quorum = c->quorum,
+                                      .nodes = c->ready + 1,
+                                      .majority_of = c->config.majority_of};
+    for (uint32_t i = 0; i < c->capability_count && health->excluded.len == 0; i++) {
+        const struct cluster_cap *cap = c->capabilities[i];
+        const bool is_refuted = cap->standing.state == STANDING_REFUTED;
+        if (!cap->registered || cap->leaving || !(cap->excluded || is_refuted))
+            continue;
+        health->excluded = capability_name(cap);
+        health->for_store = is_refuted || views_differs_only_in_store(c, cap, SELF);
+    }
+}

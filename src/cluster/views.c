@@ -217,8 +217,7 @@ static void views_choose_store(const struct cluster *c, struct cluster_cap *cap)
     cap->store = store;
 }
 
-/* Returns whether an excluded node differs only in its store. */
-static bool views_differs_only_in_store(const struct cluster *c, const struct cluster_cap *cap, uint16_t slot)
+bool views_differs_only_in_store(const struct cluster *c, const struct cluster_cap *cap, uint16_t slot)
 {
     const struct cluster_entry *e = views_visible(c, cap, slot);
     return e != NULL && views_has_placement(cap, &c->members[slot], e);

@@ -37,6 +37,7 @@ add_library(mesh_http STATIC
     exchange.c
     gather.c
     head.c
+    health_reply.c
     listener.c
     metrics.c
     metrics_process.c

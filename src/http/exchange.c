@@ -15,6 +15,7 @@
 #include <string.h>
 
 #include "http/convert.h"
+#include "http/health_reply.h"
 
 /* An oversized body is read and discarded up to this size; beyond it, the connection is closed. */
 enum { DROP_BYTES = 8 * CONVERT_MAX_BYTES };
@@ -167,40 +168,24 @@ static enum MHD_Result exchange_respond_status(struct exchange *x, unsigned stat
                           "application/json");
 }
 
-/* Health response of a serving node whose store is failing or stalled, so that calls to durable processes wait. */
-static enum MHD_Result exchange_respond_store(struct exchange *x, const mesh_store_stats *stats)
-{
-    char text[256 + 6 * sizeof stats->why.text]; /* a JSON escape takes up to 6 bytes */
-    mesh_buf why;
-    mesh_buf_init(&why);
-    if (convert_text(mesh_str(stats->why.text), &why) != MESH_OK)
-        mesh_buf_clear(&why);
-    snprintf(text, sizeof text,
-             "{\"status\":\"ok\",\"store\":{\"failing_since_ms\":%" PRIu64 ",\"waiting\":%" PRIu64 ",\"why\":%.*s,"
-             "\"oldest_unsaved_ms\":%" PRIu64 ",\"oldest_load_ms\":%" PRIu64 "}}\n",
-             stats->failing_since_ms, stats->waiting, why.len > 0 ? (int)why.len : 2,
-             why.len > 0 ? (const char *)why.data : "\"\"", stats->oldest_unsaved_ms, stats->oldest_load_ms);
-    mesh_buf_fini(&why);
-    return exchange_respond_status(x, 200, text);
-}
-
 static enum MHD_Result exchange_respond_health(struct exchange *x)
 {
-    static const struct {
-        unsigned status;
-        char text[32];
-    } states[] = {[HTTP_STARTING] = {503, "{\"status\":\"starting\"}\n"},
-                  [HTTP_READY] = {200, "{\"status\":\"ok\"}\n"},
-                  [HTTP_DRAINING] = {503, "{\"status\":\"draining\"}\n"},
-                  [HTTP_CLOSED] = {503, "{\"status\":\"draining\"}\n"}};
-    enum http_state state = exchange_state_of(x->server);
-    mesh_cluster_stats stats = {.size = sizeof stats};
-    if (state == HTTP_READY && mesh_cluster_stats_read(x->server->node, &stats) == MESH_OK && stats.drained != 0)
-        state = HTTP_DRAINING; /* after `mesh drain`, clients should use another node */
+    struct http_server *server = x->server;
     mesh_store_stats store = {.size = sizeof store};
-    if (state == HTTP_READY && mesh_store_stats_read(x->server->node, &store) == MESH_OK && store.failing_since_ms != 0)
-        return exchange_respond_store(x, &store);
-    return exchange_respond_status(x, states[state].status, states[state].text);
+    mesh_health health;
+    pthread_mutex_lock(&server->lock);
+    http_read_health(server, &health);
+    if (server->state == HTTP_READY && health.state != MESH_HEALTH_SERVING && health.state != MESH_HEALTH_CRASHED)
+        (void)mesh_store_stats_read(server->node, &store);
+    pthread_mutex_unlock(&server->lock);
+    mesh_buf json;
+    mesh_buf_init(&json);
+    const int rc = health_reply_write(&health, &store, &json);
+    const enum MHD_Result ok = rc == MESH_OK
+                                   ? exchange_respond_json(x, health.state == MESH_HEALTH_SERVING ? 200 : 503, &json)
+                                   : exchange_respond_error(x, rc, NULL);
+    mesh_buf_fini(&json);
+    return ok;
 }
 
 static enum MHD_Result exchange_respond_metrics(struct exchange *x)
@@ -214,8 +199,8 @@ static enum MHD_Result exchange_respond_metrics(struct exchange *x)
     pthread_mutex_lock(&server->lock);
     if (metrics != NULL && to != NULL)
         rc = server->state == HTTP_CLOSED ? MESH_ESTOPPING : metrics_read(server->node, metrics);
-    if (rc == MESH_OK && server->state != HTTP_READY)
-        metrics->state = server->state == HTTP_STARTING ? METRICS_STARTING : METRICS_DRAINING;
+    if (rc == MESH_OK)
+        http_read_health(server, &metrics->health);
     if (rc == MESH_OK && x->target.kind == TARGET_METRICS)
         metrics_write_metrics(metrics, server->responses, http_rejected_connections(server), to);
     else if (rc == MESH_OK)

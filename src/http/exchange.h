@@ -87,6 +87,9 @@ enum MHD_Result exchange_run(void *server, struct MHD_Connection *connection, co
 void exchange_end(void *server, struct MHD_Connection *connection, void **exchange,
                   enum MHD_RequestTerminationCode how);
 
+/* Defined in server.c: reads the node's health, or the server's own start or stop. Requires server->lock. */
+void http_read_health(struct http_server *server, mesh_health *health);
+
 /* ---- For dashboard.c; daemon thread only ---- */
 
 /* Returns a request header, or NULL. */

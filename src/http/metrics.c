@@ -140,9 +140,6 @@ int metrics_read(mesh_node *node, struct metrics *out)
     *out = (struct metrics){.node = mesh_node_name(node), .all.size = sizeof(mesh_stats)};
     out->cluster.size = sizeof out->cluster;
     out->in_cluster = mesh_cluster_stats_read(node, &out->cluster) == MESH_OK;
-    out->state = out->cluster.drained == 0   ? METRICS_SERVING
-                 : out->cluster.drained == 1 ? METRICS_DRAINING
-                                             : METRICS_DRAINED;
     out->store.size = sizeof out->store;
     out->has_store = mesh_store_stats_read(node, &out->store) == MESH_OK;
     out->letters.size = sizeof out->letters;
@@ -293,15 +290,11 @@ static void metrics_put_capability_times(FILE *to, const struct metrics *n)
             metrics_put_buckets(to, calls, n->names->name[c], &n->times[c].calls);
 }
 
-static void metrics_put_state(FILE *to, enum metrics_state state)
+static void metrics_put_state(FILE *to, enum mesh_health_state current)
 {
-    static const char *const names[] = {[METRICS_STARTING] = "starting",
-                                        [METRICS_SERVING] = "serving",
-                                        [METRICS_DRAINING] = "draining",
-                                        [METRICS_DRAINED] = "drained"};
     metrics_put_head(to, "node_state", "1 for the state that the node is in, 0 for the others.", "gauge");
-    for (size_t i = 0; i < METRICS_COUNT(names); i++)
-        fprintf(to, "mesh_node_state{state=\"%s\"} %d\n", names[i], i == state);
+    for (enum mesh_health_state state = MESH_HEALTH_SERVING; mesh_health_name(state) != NULL; state++)
+        fprintf(to, "mesh_node_state{state=\"%s\"} %d\n", mesh_health_name(state), state == current);
 }
 
 static void metrics_put_limits(FILE *to, const struct metrics *n)
@@ -365,7 +358,7 @@ void metrics_write_metrics(const struct metrics *metrics, const uint64_t request
     fputs("mesh_node_info{node=\"", to);
     metrics_put_label(to, metrics->node);
     fputs("\"} 1\n", to);
-    metrics_put_state(to, metrics->state);
+    metrics_put_state(to, metrics->health.state);
     metrics_put_all(to, metrics_of_stats, METRICS_COUNT(metrics_of_stats), s);
     metrics_put_summary(to, "handler", "Handler duration, including suspensions, since the node started.", handler);
     metrics_put_summary(to, "call", "Call latency for callers on this node, since it started.", call);

@@ -9,13 +9,12 @@
 
 #include <mesh/admin.h>
 #include <mesh/cluster.h>
+#include <mesh/health.h>
 #include <mesh/stats.h>
 #include <mesh/store.h>
 #include <mesh/trace.h>
 
 enum { METRICS_MAX_CAPABILITIES = 64, METRICS_MAX_LIMITS = 128, METRICS_STATUSES = 600 };
-
-enum metrics_state { METRICS_STARTING, METRICS_SERVING, METRICS_DRAINING, METRICS_DRAINED };
 
 struct metrics_times {
     bool known; /* this node has the capability or has called it */
@@ -28,7 +27,7 @@ struct metrics_limit {
 };
 
 struct metrics {
-    enum metrics_state state; /* the HTTP server overrides it during startup and shutdown */
+    mesh_health health; /* set by the HTTP server */
     const char *node;
     mesh_stats all;
     mesh_times handlers, calls;

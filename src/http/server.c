@@ -86,6 +86,15 @@ static void http_admit(void *context, int fd, const struct sockaddr *address, so
     pthread_mutex_unlock(&server->lock);
 }
 
+void http_read_health(struct http_server *server, mesh_health *health)
+{
+    *health = (mesh_health){.size = sizeof *health};
+    if (server->state == HTTP_CLOSED || mesh_health_read(server->node, health) != MESH_OK)
+        health->state = MESH_HEALTH_DRAINING;
+    else if (server->state != HTTP_READY && health->state != MESH_HEALTH_CRASHED)
+        health->state = server->state == HTTP_STARTING ? MESH_HEALTH_STARTING : MESH_HEALTH_DRAINING;
+}
+
 void http_sweep(struct http_server *server)
 {
     const uint64_t now = http_now_ms(), idle_ms = (uint64_t)server->idle_s * 1000;
@@ -94,6 +103,8 @@ void http_sweep(struct http_server *server)
         if (!client->suspended && now > client->since_ms + server->slow_ms + (client->idle ? idle_ms : 0))
             shutdown(client->fd, SHUT_RDWR);
     const bool ready = server->state == HTTP_READY;
+    if (ready) /* keeps the probe of an idle database current, however rarely /health is requested */
+        http_read_health(server, &(mesh_health){0});
     pthread_mutex_unlock(&server->lock);
     if (ready)
         query_cache_sweep(server->queries);

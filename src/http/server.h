@@ -56,7 +56,8 @@ size_t http_await_calls(struct http_server *server, uint32_t timeout_ms);
 /* After http_close, waits up to timeout_ms until no request is open. */
 void http_await_responses(struct http_server *server, uint32_t timeout_ms);
 
-/* Closes slow connections and evicts cached dashboard results. Call it about once a second until http_close. */
+/* Closes slow connections, evicts cached dashboard results and probes the store. Call it about once a second until
+ * http_close. */
 void http_sweep(struct http_server *server);
 
 /* Returns the total number of connections rejected for exceeding the limit. */

@@ -10,6 +10,7 @@ mesh_sources(
     durable_capabilities.c
     emergency.c
     events.c
+    health.c
     links.c
     membership.c
     membership_view.c

@@ -16,6 +16,7 @@ mesh_sources(
     file_verify.c
     image.c
     journal.c
+    trouble.c
     version_cache.c
     loaded.c
     page.c

@@ -4,6 +4,7 @@
  *   store_queries.c   loads and listings
  *   store_health.c    counters, stalls and the log
  *   store_stop.c      the deadline of a stop
+ *   trouble.c         the kind of a failure, and the probe of a database
  *   store_open.c      opening and closing */
 #ifndef STORE_FRONT_H
 #define STORE_FRONT_H
@@ -77,6 +78,11 @@ struct store {
     struct store_stall {
         uint64_t since_ns, logged_ns; /* 0: no stall has been logged */
     } save_stall, load_stall;
+    struct store_probe {
+        bool running, failed; /* `failed` and the rest describe the last one that has ended */
+        uint64_t ended_ns;
+        mesh_reason why;
+    } probe;
     struct store_stop stop;
     pthread_cond_t watch; /* wakes the monitor */
     bool active;          /* a save or load has begun since the monitor's last turn */
@@ -104,6 +110,11 @@ void store_expire_watches(struct store *store);
 
 /* After the deadline of a stop, fails the saves that wait for a commit that cannot be interrupted. */
 void store_abandon_commit(struct store *store);
+
+/* ---- store_queries.c ---- */
+
+/* Logs a read error. Unknown fields of `of` are empty. */
+void store_log_read_error(struct store *store, const struct store_id *of, const mesh_reason *why);
 
 /* ---- store_health.c ---- */
 

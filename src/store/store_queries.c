@@ -4,8 +4,7 @@
 #include "store/front.h"
 #include "store/page.h"
 
-/* Logs a read error. Unknown fields of `of` are empty. */
-static void store_log_read_error(struct store *store, const struct store_id *of, const mesh_reason *why)
+void store_log_read_error(struct store *store, const struct store_id *of, const mesh_reason *why)
 {
     struct logger *logger = store_log_begin(store);
     if (logger == NULL)

@@ -73,6 +73,10 @@ check(notes["prometheus.io/port"] == str(ports["http"]) and notes["prometheus.io
 for rule in by_kind["NetworkPolicy"]["spec"]["ingress"]:
     check(all(p["port"] in ports for p in rule["ports"]), "NetworkPolicy: its ports are the container's")
 
+probes = {kind: container[f"{kind}Probe"]["httpGet"]["path"] for kind in ("startup", "liveness", "readiness")}
+check(probes == {"startup": "/live", "liveness": "/live", "readiness": "/health"},
+      f"an outage of the database or the majority stops traffic, and restarts no pod: {probes}")
+
 volumes = {v["name"]: v for v in pod["volumes"]}
 for c in pod["initContainers"] + pod["containers"]:
     mounts = {m["name"]: m["mountPath"] for m in c["volumeMounts"]}
@@ -171,13 +175,13 @@ with open(f"{work}/log", "w", encoding="utf-8") as log:
     node = subprocess.Popen([here(w) for w in container["command"] + arguments], env=environment, stdout=log,
                             stderr=log)
 try:
-    seen = {probe("startupProbe")}
+    seen = {probe("readinessProbe")}
     late = time.monotonic() + 100
     while 200 not in seen and node.poll() is None and time.monotonic() < late:
         time.sleep(0.05)
-        seen.add(probe("startupProbe"))
-    check(200 in seen and seen <= {0, 503, 200}, f"startupProbe: {seen}")
-    check(probe("readinessProbe") == 200 and probe("livenessProbe") == 200, "the other probes")
+        seen.add(probe("readinessProbe"))
+    check(200 in seen and seen <= {0, 503, 200}, f"readinessProbe: {seen}")
+    check(probe("startupProbe") == 200 and probe("livenessProbe") == 200, "the other probes")
     drained = run(drain)
     check(drained.returncode == 0 and re.search(r"^mesh@127.0.0.1 has handed over \d+ shard", drained.stdout),
           f"preStop: {drained.stdout}{drained.stderr}")

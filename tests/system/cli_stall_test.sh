@@ -34,12 +34,21 @@ await grep -q 'is ready' "$dir/node.out"
 deposit 100000
 has_line 1
 
+# The node is idle, so only its probe can notice the outage.
+health_has() { curl -sS "http://$http/health" | grep -q "$1"; }
+stop_postgres
+await health_has '"status":"store_unreachable"'
+run_postgres
+await health_has '"status":"ok"'
+
 sql 'BEGIN; LOCK mesh_states IN EXCLUSIVE MODE; SELECT pg_sleep(600)' >/dev/null 2>&1 &
 await is_locked
 deposit 1000
 has MESH_ETIMEOUT
 await grep -qE 'store writes are stalled.*oldest_unsaved_ms=[0-9]{4}' "$dir/node.err"
-run 0 curl -sS "http://$http/health"
+run 0 curl -sS -w '%{http_code}' "http://$http/health"
+has_line 503
+has '"status":"store_stalled"'
 has '"failing_since_ms":[1-9].*"oldest_unsaved_ms":[0-9]{4}'
 run 0 curl -sS "http://$http/metrics"
 has '^mesh_store_oldest_unsaved_seconds ([3-9]|[0-9]{2,})\.'

@@ -83,6 +83,7 @@ await logged b 'ERROR.*one is a copy of the other' 1
 run 0 "$program" capabilities --node b@127.0.0.1
 has 'nodes disagree'
 deposit 1 151
+await health_has '"status":"excluded"'
 await health_has '"why":"the database is not proven.*or stop'
 
 connect a "$original"

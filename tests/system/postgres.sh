@@ -11,6 +11,12 @@ as_postgres() {
     if [ "$(id -u)" = 0 ]; then runuser -u postgres -- "$@"; else "$@"; fi
 }
 
+# Starts the server that start_postgres has made.
+run_postgres() {
+    as_postgres "$postgres_bin/pg_ctl" -D "$postgres_base/data" -l "$postgres_base/log" -s -w \
+        -o "-k $postgres_base -c listen_addresses=''" start || fail "the server does not start: $(cat "$postgres_base/log")"
+}
+
 start_postgres() {
     for bin in /usr/lib/postgresql/*/bin; do
         [ ! -x "$bin/initdb" ] || postgres_bin="$bin"
@@ -21,8 +27,7 @@ start_postgres() {
     [ "$(id -u)" != 0 ] || chown postgres "$postgres_base"
     as_postgres "$postgres_bin/initdb" -D "$postgres_base/data" -A trust -U mesh --no-sync >"$dir/initdb" 2>&1 ||
         fail "initdb: $(cat "$dir/initdb")"
-    as_postgres "$postgres_bin/pg_ctl" -D "$postgres_base/data" -l "$postgres_base/log" -s -w \
-        -o "-k $postgres_base -c listen_addresses=''" start || fail "the server does not start: $(cat "$postgres_base/log")"
+    run_postgres
     # shellcheck disable=SC2034 # for the test
     postgres_url="postgresql:///postgres?host=$postgres_base&user=mesh"
 }

@@ -2,6 +2,7 @@
 #include "unit/check.h"
 
 #include <arpa/inet.h>
+#include <errno.h>
 #include <poll.h>
 #include <pthread.h>
 #include <stdio.h>
@@ -12,8 +13,12 @@
 
 #include <mesh.h>
 
+#include "base/clock.h"
+#include "base/wait.h"
 #include "http/server.h"
 #include "node/node.h"
+#include "store/postgres.h"
+#include "store/sqlite.h"
 #include "unit/store/fake.h"
 
 enum { HELD_MAX = 200, ANSWER_MS = 60000 };
@@ -265,27 +270,87 @@ static void saved_or_not(struct store_save *save, int outcome)
     (void)outcome;
 }
 
-/* With a full disk, the node reports since when its store has been failing. */
-static void a_failing_store_is_reported(void **state)
+static void await_health(struct world *w, int status, const char *wanted)
+{
+    const uint64_t until_ns = clock_now_ns() + (uint64_t)ANSWER_MS * 1000000;
+    while (ask(w, "GET /health", LOCAL, "") != status || strstr(w->body, wanted) == NULL) {
+        if (clock_now_ns() > until_ns)
+            fail_msg("/health: '%s' has not '%s'", w->body, wanted);
+        wait_ns(2000000);
+    }
+}
+
+/* Commits fail with `why`, or hang if it is NULL. /health is 503 and names `state` until the store recovers. */
+static void store_trouble_is_reported(const char *why, const char *state)
 {
     static const struct store_id of = {{"c", 1}, {"M", 1}, {"a", 1}};
     struct store_save save = {.of = of, .version = {1, 1}, .done = saved_or_not};
     struct fake fake;
-    (void)state;
+    char text[512];
     struct world *w = begin(NULL, 0);
     fake_init(&fake);
+    fake.why = why;
     struct store *store = fake_open(&fake, false);
     w->node->durable.store = store;
     answers(w, "GET /health", "", 200, "{\"status\":\"ok\"}");
+    fake_hold(&fake, why == NULL);
     fake_set(&fake, &fake.fail, UINT32_MAX);
     store_put(store, &save);
-    fake_await(&fake, &fake.begun, 2);
-    answers(w, "GET /health", "", 200, "\"waiting\":1,\"why\":\"the test says so\"");
-    answers(w, "GET /health", "", 200, ",\"oldest_unsaved_ms\":");
+    snprintf(text, sizeof text, "{\"status\":\"%s\",\"why\":\"", state);
+    await_health(w, 503, text);
+    snprintf(text, sizeof text,
+             "\"waiting\":1,\"why\":\"%s\",\"oldest_unsaved_ms\":", why != NULL ? why : "a commit has not returned");
+    answers(w, "GET /health", "", 503, text);
+    answers(w, "GET /health", "", 503, "\"store\":{\"failing_since_ms\":1");
+    answers(w, "GET /live", "", 200, "");
+    snprintf(text, sizeof text, "mesh_node_state{state=\"%s\"} 1\n", state);
+    answers(w, "GET /metrics", "", 200, text);
     answers(w, "GET /metrics", "", 200, "mesh_store_waiting 1\n");
     answers(w, "GET /metrics", "", 200, "mesh_store_commit_seconds_count 0\n");
     fake_set(&fake, &fake.fail, 0);
-    fake_await(&fake, &fake.commits, 1);
+    fake_hold(&fake, false);
+    await_health(w, 200, "{\"status\":\"ok\"}");
+    w->node->durable.store = NULL;
+    end(w);
+    store_close(store, 60000);
+    fake_fini(&fake);
+}
+
+static void a_failing_store_is_reported(void **state)
+{
+    static struct postgres server = {.name = "PostgreSQL"};
+    mesh_reason why;
+    (void)state;
+    store_trouble_is_reported("the test says so", "store_failing");
+    sqlite_describe("a.db", SQLITE_FULL, 0, "", &why);
+    store_trouble_is_reported(why.text, "store_full");
+    sqlite_describe("a.db", SQLITE_IOERR, EFBIG, "", &why);
+    store_trouble_is_reported(why.text, "store_full");
+    postgres_explain(&server, "53100", "could not extend file", &why);
+    store_trouble_is_reported(why.text, "store_full");
+    const uint32_t usual_ms = store_stall_ms;
+    store_stall_ms = 20;
+    store_trouble_is_reported(NULL, "store_stalled");
+    store_stall_ms = usual_ms;
+}
+
+/* Nobody calls the node, and only the server's sweeps look at its health. */
+static void an_unreachable_database_is_reported(void **state)
+{
+    struct fake fake;
+    (void)state;
+    struct world *w = begin(NULL, 0);
+    fake_init(&fake);
+    fake.is_database = true;
+    fake.load_fails = UINT32_MAX;
+    struct store *store = fake_open(&fake, true);
+    w->node->durable.store = store;
+    http_sweep(w->http);
+    fake_await(&fake, &fake.loads, 1);
+    await_health(w, 503, "{\"status\":\"store_unreachable\",\"why\":\"unreadable\"}\n");
+    answers(w, "GET /metrics", "", 200, "mesh_node_state{state=\"store_unreachable\"} 1\n");
+    fake_set(&fake, &fake.load_fails, 0);
+    await_health(w, 200, "{\"status\":\"ok\"}");
     w->node->durable.store = NULL;
     end(w);
     store_close(store, 60000);
@@ -742,6 +807,7 @@ int main(void)
         cmocka_unit_test(errors_have_statuses),
         cmocka_unit_test(invalid_requests_have_statuses),
         cmocka_unit_test(a_failing_store_is_reported),
+        cmocka_unit_test(an_unreachable_database_is_reported),
         cmocka_unit_test(an_idempotency_key_repeats_the_reply),
         cmocka_unit_test(tokens_are_required),
         cmocka_unit_test(named_hosts_and_read_tokens_are_accepted),

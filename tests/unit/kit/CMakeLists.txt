@@ -12,3 +12,4 @@ mesh_test(unit kit_awake_stored awake_stored_test.c ../store/folder.c NOT_UNDER 
 mesh_test(unit kit_adoption adoption_test.c ../store/fake.c NOT_UNDER thread)
 mesh_test(unit kit_clocks clocks_test.c NOT_UNDER thread)
 mesh_test(unit kit_quarantine quarantine_test.c ../store/fake.c ../store/folder.c)
+mesh_test(unit kit_health health_test.c ../store/fake.c NOT_UNDER thread)

@@ -144,6 +144,9 @@ static void crash(const char *text)
     atomic_store(&printing, true);
     told("the caller", call("crasher", text, &result), &result);
     mesh_result_release(&result);
+    mesh_health health = {.size = sizeof health};
+    assert_int_equal(mesh_health_read(node, &health), MESH_OK);
+    say("health:", mesh_str(mesh_health_name(health.state)));
     say("later calls:", mesh_str(mesh_error_name(call("other", ":echo", &result))));
     atomic_store(&printing, false);
     mesh_node_stop(node); /* does not return */
@@ -299,6 +302,7 @@ static void callers_fail_and_other_processes_end(void **state)
         assert_says(&end, line);
         snprintf(line, sizeof line, "the caller was told MESH_ECRASHED :%s\n", names[i]);
         assert_says(&end, line);
+        assert_says(&end, "health: crashed\n");
         assert_says(&end, "later calls: MESH_ESTOPPING\n");
         assert_says(&end, "who is owed was told MESH_ENOREPLY");
         /* The error of its pending call depends on which process was asked to end first. */

@@ -151,8 +151,8 @@ static void fake_take(struct fake *f, struct store_save *save)
 
 static int fake_commit(void *context, struct store_save *batch, bool again, mesh_reason *why)
 {
-    static const char reason[] = "the test says so";
     struct fake *f = context;
+    const char *reason = f->why != NULL ? f->why : "the test says so";
     uint32_t count = 0;
     for (const struct store_save *save = batch; save != NULL; save = save->next)
         count++;
@@ -184,7 +184,7 @@ static int fake_commit(void *context, struct store_save *batch, bool again, mesh
         f->meanwhile(f);
     if (!fails && !loses)
         return MESH_OK;
-    memcpy(why->text, reason, sizeof reason);
+    memcpy(why->text, reason, strlen(reason) + 1);
     return MESH_ESYSTEM;
 }
 

@@ -14,6 +14,7 @@ struct fake_state;
 /* Faults and counters. While the store is open, use fake_set and fake_await. */
 struct fake {
     uint32_t fail;        /* number of commits that fail without effect; UINT32_MAX: all */
+    const char *why;      /* their reason, or NULL; set while no commit runs */
     uint32_t lose;        /* number of commits that take effect but report failure */
     uint32_t load_fails;  /* number of loads that fail */
     bool hold;            /* commits wait before they begin */

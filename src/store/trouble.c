@@ -1,0 +1,81 @@
+/* The kinds of a store's trouble, and its probe: see trouble.h. */
+#include "store/trouble.h"
+
+#include <string.h>
+
+#include "base/clock.h"
+#include "store/front.h"
+
+#define STORE_PROBE_INTERVAL_NS (1000 * STORE_NS_PER_MS)
+
+/* Engines report a failure only as text, so this goes by the words of sqlite.c and postgres_errors.c. */
+static bool store_lacks_space(const mesh_reason *why)
+{
+    static const char *const phrases[] = {"free some space", "free disk space", "raise `ulimit -f`", "No space left"};
+    for (size_t i = 0; i < sizeof phrases / sizeof *phrases; i++)
+        if (strstr(why->text, phrases[i]) != NULL)
+            return true;
+    return false;
+}
+
+enum store_condition store_read_condition(struct store *store, mesh_reason *why)
+{
+    enum store_condition trouble = STORE_UNTROUBLED;
+    pthread_mutex_lock(&store->lock);
+    if (store->probe.failed && store->load_failed_ns != 0) {
+        trouble = STORE_UNREACHABLE;
+        *why = store->probe.why;
+    } else if (store->health.failing_since_ms != 0) {
+        trouble = store_lacks_space(&store->health.why) ? STORE_FULL : STORE_FAILING;
+        *why = store->health.why;
+    }
+    pthread_mutex_unlock(&store->lock);
+    if (trouble != STORE_UNTROUBLED)
+        return trouble;
+    struct store_health health;
+    store_read_health(store, &health);
+    if (health.failing_since_ms == 0)
+        return STORE_UNTROUBLED;
+    *why = health.why;
+    return STORE_STALLED;
+}
+
+static void store_ignore_row(void *context, const struct store_row *row)
+{
+    (void)context;
+    (void)row;
+}
+
+static void store_run_probe(void *arg)
+{
+    struct store *store = arg;
+    const struct store_id absent = {mesh_str(""), mesh_str("system"), mesh_str("probe")};
+    struct store_query running = {.is_load = true};
+    struct store_version version;
+    mesh_reason why = {""};
+    int error = store_begin_query(store, &running, &why);
+    if (error == MESH_OK)
+        error = store_end_query(store, &running,
+                                store->engine->load(store->context, &absent, &version, store_ignore_row, NULL, &why));
+    pthread_mutex_lock(&store->lock);
+    const bool is_news = error != MESH_OK && !store->probe.failed;
+    store->probe = (struct store_probe){.failed = error != MESH_OK, .ended_ns = clock_now_ns(), .why = why};
+    pthread_mutex_unlock(&store->lock);
+    if (is_news)
+        store_log_read_error(store, &(struct store_id){0}, &why);
+}
+
+void store_start_probe(struct store *store, struct threads *threads)
+{
+    if (!store_is_database(store))
+        return;
+    pthread_mutex_lock(&store->lock);
+    const bool is_due = !store->probe.running && clock_now_ns() >= store->probe.ended_ns + STORE_PROBE_INTERVAL_NS;
+    store->probe.running |= is_due;
+    pthread_mutex_unlock(&store->lock);
+    if (!is_due || threads_run(threads, store_run_probe, store) == MESH_OK)
+        return;
+    pthread_mutex_lock(&store->lock);
+    store->probe.running = false; /* no thread is free, so the next call tries again */
+    pthread_mutex_unlock(&store->lock);
+}
