@@ -93,6 +93,35 @@ static inline uint64_t mesh_times_bound_ns(unsigned i)
 MESH_API int mesh_times_read(mesh_node *node, const char *capability, const char *module, mesh_times *handlers,
                              mesh_times *calls);
 
+/* An upper bound of the error codes, also of later versions. */
+enum { MESH_ERROR_SLOTS = 64 };
+
+/* The counters of one module in one capability, since the node started. */
+typedef struct mesh_module_stats {
+    /* Both are NULL in the entry for the rest: removed capabilities, names that no node has, and modules of other nodes
+     * beyond the first 256. They are valid until the node is stopped. */
+    const char *capability, *module;
+    uint64_t calls, casts, infos, crashes, dropped, failed_attempts; /* as in mesh_stats */
+    mesh_times handlers;                                             /* as from mesh_times_read */
+    /* errors[MESH_EBUSY], for example, counts the calls and casts that failed with that error, wherever the process
+     * runs. Each is counted once: by the node that made it or, for a call from a BEAM node, that received it. */
+    uint64_t errors[MESH_ERROR_SLOTS];
+} mesh_module_stats;
+
+/* A list of a node's counters by capability and module, in a single allocation. */
+typedef struct mesh_module_stats_list {
+    size_t count;
+    mesh_module_stats *entry; /* array of count entries */
+} mesh_module_stats_list;
+
+/* Lists each pair of a capability and a module whose counters are not all zero. It visits no process. Free the list
+ * with mesh_module_stats_free. Thread-safe, and allowed in handlers.
+ * Errors: MESH_EINVAL (NULL), MESH_ENOMEM. */
+MESH_API int mesh_module_stats_read(mesh_node *node, mesh_module_stats_list **list);
+
+/* Frees a list returned by mesh_module_stats_read. NULL is ignored. */
+MESH_API void mesh_module_stats_free(mesh_module_stats_list *list);
+
 /* A suspended handler or task, and the operation that it waits for. */
 typedef struct mesh_wait {
     mesh_pid pid;          /* the waiting process; pid.number is 0 for a task */

@@ -1,6 +1,7 @@
 # One file a line.
 mesh_sources(
     arguments.c
+    culprits.c
     diagnostics.c
     functions.c
     items.c

@@ -28,6 +28,15 @@
  *    history(Seconds)           statistics of up to the last hour: node/services/stats_history.h
  *    log(Seconds)               [%{number, at_ms, level, message, fields}]: base/log_tail.h. 0: all retained lines
  *    crashing()                 [%{capability, module, id, crashes, ago_ms, backs_off}]: recently crashed ids
+ *    crashes()                  [%{module, pattern, crashes, capability, id, reason, ago_ms}]: crashes since the start,
+ *                                 by module and pattern (runtime/crash_groups.h). The last four are of the latest one
+ *    hot_ids()                  %{window_ms, messages, most_called: [Hot], slowest: [Hot]}: see inspect/hot_ids.h. Hot
+ *                                 is %{capability, module, id, truncated, messages, mean_ns, max_ns}
+ *    modules()                  %{count, modules: [%{capability, module, calls, casts, infos, crashes, dropped,
+ *                                 failed_attempts, errors: [{:MESH_E..., Count}], handler_ns, handler_times:
+ *                                 [{BelowNs, Count}]}]} as in mesh_module_stats, most active first; "" for NULL
+ *    builds()                   %{version, build, file, modules: [%{name, build, file}]}: the build ids and paths of
+ *                                 the library and of the modules (base/build_id.h)
  *    quarantined()              [%{capability, module, id, build, signal, signals, remaining_ms}] for the whole
  *                                 cluster, as in mesh_quarantine_list
  *    lift(Capability, Module, Id)    :ok when the id's quarantine has ended everywhere, as by mesh_quarantine_lift
@@ -74,6 +83,7 @@ enum {
     FUNCTIONS_JOBS_MAX = 256,
     FUNCTIONS_WAITS_MAX = 1000,
     FUNCTIONS_IDS_MAX = 1000,
+    FUNCTIONS_MODULES_MAX = 512,
     FUNCTIONS_FOUND_MAX = 100,
     FUNCTIONS_LARGEST_MAX = 20,
     FUNCTIONS_PART_SLOTS = 16384, /* maximum processes in one part of `largest` */

@@ -8,7 +8,7 @@
 #include "admin/functions.h"
 #include "node/node.h"
 
-enum { FUNCTIONS_COUNT = 37 };
+enum { FUNCTIONS_COUNT = 41 };
 
 struct functions {
     struct spawn_requester requester; /* for deferred unlocked functions; must be first */
@@ -59,6 +59,12 @@ enum spawn_outcome job_largest(void *context, const struct spawn_call *call, mes
 enum spawn_outcome job_inspect(void *context, const struct spawn_call *call, mesh_buf *result);  /* process_control.c */
 enum spawn_outcome job_stop(void *context, const struct spawn_call *call, mesh_buf *result);     /* process_control.c */
 enum spawn_outcome job_sleep(void *context, const struct spawn_call *call, mesh_buf *result);    /* process_control.c */
+
+/* In culprits.c. */
+enum spawn_outcome job_hot_ids(void *context, const struct spawn_call *call, mesh_buf *result);
+enum spawn_outcome job_modules(void *context, const struct spawn_call *call, mesh_buf *result);
+enum spawn_outcome job_crashes(void *context, const struct spawn_call *call, mesh_buf *result);
+enum spawn_outcome job_builds(void *context, const struct spawn_call *call, mesh_buf *result);
 
 /* quarantined.c */
 enum spawn_outcome job_quarantined(void *context, const struct spawn_call *call, mesh_buf *result);

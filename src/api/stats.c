@@ -7,6 +7,7 @@
 #include "api/check.h"
 #include "base/limits.h"
 #include "inspect/busiest.h"
+#include "inspect/module_stats.h"
 #include "inspect/waiting.h"
 #include "node/node.h"
 #include "runtime/quarantine.h"
@@ -54,6 +55,20 @@ int mesh_times_read(mesh_node *node, const char *capability, const char *module,
     if (node == NULL || handlers == NULL || calls == NULL)
         return MESH_EINVAL;
     return stats_read_times(&node->runtime, capability, module, handlers, calls);
+}
+
+int mesh_module_stats_read(mesh_node *node, mesh_module_stats_list **list)
+{
+    if (is_stopped(node))
+        return MESH_ESTOPPED;
+    if (node == NULL || list == NULL)
+        return MESH_EINVAL;
+    return module_stats_list(&node->runtime, list);
+}
+
+void mesh_module_stats_free(mesh_module_stats_list *list)
+{
+    free(list);
 }
 
 /* A query of all workers. It blocks, so a handler runs it on a helper thread. */

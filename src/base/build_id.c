@@ -1,16 +1,23 @@
 /* Finds an object's build id in its loaded segments: see build_id.h. Source: the ELF specification, "Note Section". */
 #include "base/build_id.h"
 
+#include <inttypes.h>
+#include <limits.h>
 #include <link.h>
 #include <stdbool.h>
+#include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
+
+#include "base/alloc.h"
 
 #define BUILD_ID_FNV_BASIS UINT64_C(0xcbf29ce484222325)
 #define BUILD_ID_FNV_PRIME UINT64_C(0x100000001b3)
 
 struct build_id_search {
     uintptr_t address;
-    uint64_t hash;
+    struct build *build;
 };
 
 /* FNV-1a. Not instrumented, because a segment includes the red zones between constants. */
@@ -34,8 +41,8 @@ static bool build_id_contains(const struct dl_phdr_info *object, uintptr_t addre
     return false;
 }
 
-/* Hashes the build id among the notes of a segment. False: it has none. */
-static bool build_id_hash_note(const struct dl_phdr_info *object, const Elf64_Phdr *h, uint64_t *hash)
+/* Reads the build id among the notes of a segment. False: it has none. */
+static bool build_id_read_note(const struct dl_phdr_info *object, const Elf64_Phdr *h, struct build *build)
 {
     const uint8_t *notes = build_id_segment(object, h);
     const size_t mask = h->p_align == 8 ? 7 : 3;
@@ -46,7 +53,9 @@ static bool build_id_hash_note(const struct dl_phdr_info *object, const Elf64_Ph
         if (value_at + note.n_descsz > h->p_filesz)
             return false;
         if (note.n_type == NT_GNU_BUILD_ID && note.n_namesz == 4 && memcmp(notes + name_at, "GNU", 4) == 0) {
-            *hash = build_id_hash(BUILD_ID_FNV_BASIS, notes + value_at, note.n_descsz);
+            build->hash = build_id_hash(BUILD_ID_FNV_BASIS, notes + value_at, note.n_descsz);
+            for (size_t i = 0; i < note.n_descsz && i < BUILD_ID_MAX; i++)
+                snprintf(build->id + 2 * i, 3, "%02x", notes[value_at + i]);
             return true;
         }
         at = (value_at + note.n_descsz + mask) & ~mask;
@@ -54,26 +63,46 @@ static bool build_id_hash_note(const struct dl_phdr_info *object, const Elf64_Ph
     return false;
 }
 
+/* The loader has no name for the program itself. */
+static char *build_id_copy_path(const struct dl_phdr_info *object)
+{
+    if (object->dlpi_name[0] != '\0')
+        return must_strdup(object->dlpi_name);
+    char *path = must_calloc(PATH_MAX, 1);
+    const ssize_t len = readlink("/proc/self/exe", path, PATH_MAX);
+    char *copy = must_copy(path, len > 0 ? (size_t)len : 0);
+    free(path);
+    return copy;
+}
+
 static int build_id_visit(struct dl_phdr_info *object, size_t size, void *context)
 {
-    struct build_id_search *search = context;
+    const struct build_id_search *search = context;
+    struct build *build = search->build;
     const Elf64_Phdr *end = object->dlpi_phdr + object->dlpi_phnum;
     (void)size;
     if (!build_id_contains(object, search->address))
         return 0;
+    build->file = build_id_copy_path(object);
     for (const Elf64_Phdr *h = object->dlpi_phdr; h < end; h++)
-        if (h->p_type == PT_NOTE && build_id_hash_note(object, h, &search->hash))
+        if (h->p_type == PT_NOTE && build_id_read_note(object, h, build))
             return 1;
-    search->hash = BUILD_ID_FNV_BASIS;
+    build->hash = BUILD_ID_FNV_BASIS;
     for (const Elf64_Phdr *h = object->dlpi_phdr; h < end; h++)
         if (h->p_type == PT_LOAD && (h->p_flags & (PF_R | PF_W)) == PF_R)
-            search->hash = build_id_hash(search->hash, build_id_segment(object, h), h->p_filesz);
+            build->hash = build_id_hash(build->hash, build_id_segment(object, h), h->p_filesz);
+    snprintf(build->id, sizeof build->id, "%016" PRIx64, build->hash);
     return 1;
 }
 
-uint64_t build_id_at(uintptr_t address)
+void build_init(struct build *build, uintptr_t address)
 {
-    struct build_id_search search = {.address = address};
-    dl_iterate_phdr(build_id_visit, &search);
-    return search.hash;
+    *build = (struct build){.hash = 0};
+    if (dl_iterate_phdr(build_id_visit, &(struct build_id_search){address, build}) == 0)
+        build->file = must_strdup("");
+}
+
+void build_fini(struct build *build)
+{
+    free(build->file);
 }

@@ -4,9 +4,18 @@
 
 #include <stdint.h>
 
-/* Returns a hash of the GNU build id of the loaded object that contains address. If it was linked without one, its code
- * and constants are hashed instead, which takes about a millisecond per megabyte. The result is the same in every
- * program that loads the object, and 0 if there is no such object. Thread-safe. */
-uint64_t build_id_at(uintptr_t address);
+enum { BUILD_ID_MAX = 32 }; /* bytes of a build id that are printed */
+
+/* hash and id are the same in every program that loads the object. */
+struct build {
+    uint64_t hash;                 /* of the GNU build id; if it was linked without one, of its code and constants */
+    char id[2 * BUILD_ID_MAX + 1]; /* in hexadecimal: the build id as `readelf -n` prints it, or else the hash */
+    char *file;                    /* the path by which it was loaded */
+};
+
+/* Describes the loaded object that contains address. If there is none, hash is 0 and both texts are empty. Hashing an
+ * object without a build id takes about a millisecond per megabyte. Thread-safe. */
+void build_init(struct build *build, uintptr_t address);
+void build_fini(struct build *build);
 
 #endif

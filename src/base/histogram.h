@@ -50,13 +50,15 @@ static inline void histogram_increase(_Atomic uint64_t *number, uint64_t by)
     atomic_store_explicit(number, atomic_load_explicit(number, memory_order_relaxed) + by, memory_order_relaxed);
 }
 
-/* Records a value. Only the histogram's writer may call it. */
-static ON_PATH void histogram_add(struct histogram *h, uint64_t ns)
+/* Records a value, and returns its bucket. Only the histogram's writer may call it. */
+static ON_PATH size_t histogram_add(struct histogram *h, uint64_t ns)
 {
-    histogram_increase(&h->counts[histogram_bucket(ns)], 1);
+    const size_t bucket = histogram_bucket(ns);
+    histogram_increase(&h->counts[bucket], 1);
     histogram_increase(&h->sum_ns, ns);
     if (ns > atomic_load_explicit(&h->max_ns, memory_order_relaxed))
         atomic_store_explicit(&h->max_ns, ns, memory_order_relaxed);
+    return bucket;
 }
 
 /* Adds h to s. Safe while h is being written. */

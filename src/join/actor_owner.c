@@ -105,6 +105,8 @@ static void owner_on_done(void *context, const uint64_t tags[2], int error, cons
     enum spawn_outcome outcome = SPAWN_RETURN;
     if ((tags[1] & OWNER_DURABLE) != 0)
         half_quota_release(&requester->durable);
+    if (error != MESH_OK)
+        stats_note_error_of(m->runtime, NULL, m, error);
     mesh_buf value;
     int rc;
     mesh_buf_init(&value);
@@ -168,7 +170,7 @@ static int owner_serve(struct mesh_node *node, const struct spawn_call *call, co
     const bool durable = !cast && s.class->durable;
     if (durable && !half_quota_acquire(&call->requester->durable, call->requester->max_calls)) {
         limit_reached(node->runtime.limits, LIMIT_INCOMING_CALLS);
-        return stats_note_refused(&node->runtime, w, s.class, MESH_EBUSY);
+        return stats_note_error(&node->runtime, w, s.class, stats_note_refused(&node->runtime, w, s.class, MESH_EBUSY));
     }
     if (!cast) {
         s.deadline_ns = now_ns + (uint64_t)CALL_MS * 1000000;
@@ -180,6 +182,8 @@ static int owner_serve(struct mesh_node *node, const struct spawn_call *call, co
             call->requester->limit(call->requester, call->token, s.deadline_ns);
     }
     rc = incoming_send_to_id(&node->runtime, w, &s);
+    if (rc != MESH_OK)
+        stats_note_error(&node->runtime, w, s.class, rc);
     class_release(s.class);
     if (rc != MESH_OK && durable)
         half_quota_release(&call->requester->durable);

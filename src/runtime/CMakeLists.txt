@@ -9,6 +9,7 @@ mesh_sources(
     coroutine.c
     crash.c
     crash_drain.c
+    crash_groups.c
     crash_process.c
     deadlock.c
     deferred_reply.c
@@ -16,6 +17,7 @@ mesh_sources(
     epochs.c
     fanout.c
     guard.c
+    handler_samples.c
     incoming.c
     lease.c
     lru.c

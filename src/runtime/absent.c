@@ -2,6 +2,7 @@
 #include "runtime/absent.h"
 
 #include <pthread.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -27,11 +28,17 @@ struct absent_slot {
     char capability[MESH_NAME_SIZE];
 };
 
+struct absent_errors {
+    char capability[MESH_NAME_SIZE], module[MESH_NAME_SIZE];
+    uint64_t counts[MESH_ERROR_SLOTS];
+};
+
 struct absent_table {
     pthread_mutex_t lock; /* a leaf lock; guards the table and its slots */
     struct hash_table by_name;
     uint32_t count, cursor;
     struct absent_slot *slots[ABSENT_SLOTS_MAX];
+    struct absent_errors *errors[ABSENT_ERRORS_MAX]; /* filled from the start, and never removed */
 };
 
 struct absent_object {
@@ -56,6 +63,8 @@ void absent_destroy(struct absent_table *table)
         return;
     for (uint32_t i = 0; i < table->count; i++)
         free(table->slots[i]);
+    for (uint32_t i = 0; i < ABSENT_ERRORS_MAX; i++)
+        free(table->errors[i]);
     hash_table_fini(&table->by_name, NULL);
     pthread_mutex_destroy(&table->lock);
     free(table);
@@ -204,4 +213,47 @@ uint32_t absent_each_index(struct runtime *rt, const char *capability, const str
     }
     pthread_mutex_unlock(&table->lock);
     return count;
+}
+
+/* ---- Errors ---- */
+
+/* Finds or adds the counts of a class's names. NULL: the table is full. */
+static struct absent_errors *absent_errors_of(struct absent_table *table, const struct class *class)
+{
+    const char *capability = class->capability->name, *module = class->module->ops.name;
+    for (uint32_t i = 0; i < ABSENT_ERRORS_MAX; i++) {
+        struct absent_errors *e = table->errors[i];
+        if (e == NULL) {
+            e = table->errors[i] = must_calloc(1, sizeof *e);
+            snprintf(e->capability, sizeof e->capability, "%s", capability);
+            snprintf(e->module, sizeof e->module, "%s", module);
+        }
+        if (strcmp(e->capability, capability) == 0 && strcmp(e->module, module) == 0)
+            return e;
+    }
+    return NULL;
+}
+
+bool absent_count_error(struct runtime *rt, const struct class *class, int error)
+{
+    if (class_index_of(class) == CLASS_UNLISTED || error == MESH_ENOMODULE)
+        return false;
+    pthread_mutex_lock(&rt->absent->lock);
+    struct absent_errors *e = absent_errors_of(rt->absent, class);
+    if (e != NULL)
+        e->counts[error]++;
+    pthread_mutex_unlock(&rt->absent->lock);
+    return e != NULL;
+}
+
+void absent_each_errors(struct runtime *rt,
+                        void (*visit)(void *context, const char *capability, const char *module,
+                                      const uint64_t *errors),
+                        void *context)
+{
+    struct absent_table *table = rt->absent;
+    pthread_mutex_lock(&table->lock);
+    for (uint32_t i = 0; i < ABSENT_ERRORS_MAX && table->errors[i] != NULL; i++)
+        visit(context, table->errors[i]->capability, table->errors[i]->module, table->errors[i]->counts);
+    pthread_mutex_unlock(&table->lock);
 }

@@ -52,4 +52,16 @@ static inline void class_release(const struct class *class)
 uint32_t absent_each_index(struct runtime *rt, const char *capability, const struct module *module,
                            void (*visit)(struct runtime *rt, void *context, uint32_t index), void *context);
 
+enum { ABSENT_ERRORS_MAX = 256 }; /* pairs of names whose errors are counted apart */
+
+/* Counts an error under the names of an absent class, since its index does not tell modules apart. False, without
+ * counting: no node has these names, or the table is full. Thread-safe; takes a leaf lock. */
+bool absent_count_error(struct runtime *rt, const struct class *class, int error);
+
+/* Calls visit, under a leaf lock, with the MESH_ERROR_SLOTS counts of each pair. The names live as long as rt. */
+void absent_each_errors(struct runtime *rt,
+                        void (*visit)(void *context, const char *capability, const char *module,
+                                      const uint64_t *errors),
+                        void *context);
+
 #endif

@@ -18,6 +18,7 @@
 
 #include <mesh/module.h>
 
+#include "base/build_id.h"
 #include "base/hash_table.h"
 #include "base/lock.h"
 #include "containers/table.h"
@@ -30,9 +31,9 @@ struct shard_table;
 
 /* A registered module: a copy of the user's definition. */
 struct module {
-    mesh_module ops;   /* owns its name */
-    mesh_module given; /* as it was registered; differs from ops if that checks guard bytes (guard.h) */
-    uint64_t build;    /* of the object that has its handlers: base/build_id.h */
+    mesh_module ops;    /* owns its name */
+    mesh_module given;  /* as it was registered; differs from ops if that checks guard bytes (guard.h) */
+    struct build build; /* of the object that has its handlers */
     uint32_t index;
     struct module *next;
 };

@@ -104,11 +104,13 @@ static ON_PATH bool call_must_stop(struct runtime *rt, struct coroutine *c)
            (a != NULL && (atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_ENDING) != 0);
 }
 
-/* Counts and logs a timeout. Cycles through deferred replies or a BEAM node show only in this log message. */
-__attribute__((noinline, cold)) static void call_note_timeout(struct runtime *rt, struct worker *w, struct actor *a,
-                                                              const struct route *r)
+/* Counts an error, and logs a timeout. Cycles through deferred replies or a BEAM node show only in this log message. */
+__attribute__((noinline, cold)) static void call_note_error(struct runtime *rt, struct worker *w, struct actor *a,
+                                                            const struct route *r, int error)
 {
-    if (r->class == NULL)
+    if (r->permit == 0) /* otherwise it is no call: see struct dispatch */
+        stats_note_error(rt, w, r->class, error);
+    if (r->class == NULL || error != MESH_ETIMEOUT)
         return;
     stats_count(worker_stats(w, class_index_of(r->class)), COUNT_TIMEOUTS);
     if (a != NULL)
@@ -138,7 +140,7 @@ static ON_PATH int call_make(struct runtime *rt, struct worker *w, struct corout
     if (__builtin_expect(call_is_durable(r), 0) && !half_quota_acquire(&rt->on_durable, rt->options.max_suspended)) {
         message_put(&rt->messages, worker_messages(w), m);
         limit_reached(rt->limits, LIMIT_SUSPENDED);
-        return stats_note_refused(rt, w, r->class, MESH_ESUSPENDED);
+        return stats_note_error(rt, w, r->class, stats_note_refused(rt, w, r->class, MESH_ESUSPENDED));
     }
     class_hold(r->class); /* after a timeout, the route may outlive the message */
     r->timeout_ms = d->timeout_ms;
@@ -173,8 +175,7 @@ static OFF_PATH void call_end_unanswered(struct coroutine *c, const struct route
         stats_note_refused(rt, w, r->class, rc);
     }
     call_leave(c, r);
-    if (rc == MESH_ETIMEOUT)
-        call_note_timeout(rt, w, c->self.actor, r);
+    call_note_error(rt, w, c->self.actor, r, rc);
     dispatch_abandon(rt, w, r);
     class_release(r->class);
 }
@@ -184,8 +185,8 @@ static ON_PATH int call_end_answered(struct coroutine *c, const struct route *r,
     struct worker *w = c->worker;
     struct message *m = r->message;
     call_leave(c, r);
-    if (__builtin_expect(m->error == MESH_ETIMEOUT, 0)) /* the callee may notice the timeout first */
-        call_note_timeout(w->runtime, w, c->self.actor, r);
+    if (__builtin_expect(m->error != MESH_OK, 0)) /* even a timeout, which the callee may notice first */
+        call_note_error(w->runtime, w, c->self.actor, r, m->error);
     if (r->class != NULL)
         stats_count_call(w, m);
     class_release(r->class);
@@ -357,7 +358,7 @@ int call_cast_traced(struct runtime *rt, struct worker *w, const mesh_request *r
     tracing_attach(r.message, trace);
     rc = route_to_id(rt, w, &r);
     if (rc != MESH_OK) {
-        stats_note_refused(rt, w, r.class, rc);
+        stats_note_error(rt, w, r.class, stats_note_refused(rt, w, r.class, rc));
         message_put(&rt->messages, worker_messages(w), r.message);
     }
     return rc;

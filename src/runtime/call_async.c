@@ -105,7 +105,7 @@ int call_async_on(struct runtime *rt, struct worker *w, const mesh_request *requ
     } else if (rc != MESH_OK) {
         if (w != NULL)
             wheel_remove(&w->deadlines, &m->deadline.timer);
-        stats_note_refused(rt, w, r.class, rc);
+        stats_note_error(rt, w, r.class, stats_note_refused(rt, w, r.class, rc));
         atomic_fetch_sub_explicit(&rt->async, 1, memory_order_release);
         message_put(&rt->messages, worker_messages(w), m);
     }
@@ -145,6 +145,8 @@ static int call_async_outcome(struct worker *w, struct message *m, mesh_result *
     result->held = NULL;
     result->fault_at = 0;
     result->fault_in_init_arg = false;
+    if (error != MESH_OK)
+        stats_note_error_of(w->runtime, w, m, error);
     if (error == MESH_ETIMEOUT)
         stats_count(worker_stats(w, m->class_index), COUNT_TIMEOUTS);
     if (!m->expired)

@@ -11,6 +11,7 @@
 
 #include "base/clock.h"
 #include "base/wait.h"
+#include "runtime/absent.h"
 #include "runtime/actor.h"
 #include "runtime/dispatch.h"
 #include "runtime/message.h"
@@ -76,12 +77,10 @@ static bool call_thread_wait(struct runtime *rt, struct message *m, bool spins)
 static int call_thread_finish(struct runtime *rt, const struct route *r, bool spins, mesh_result *result)
 {
     struct message *m = r->message;
-    const uint32_t class_index =
-        r->class != NULL ? class_index_of(r->class) : 0; /* an absent class goes with the message */
     bool answered = call_thread_wait(rt, m, spins);
     int rc = answered ? m->error : MESH_ETIMEOUT; /* the callee may notice the timeout first */
     if (rc == MESH_ETIMEOUT && r->class != NULL)
-        stats_note(rt, NULL, class_index, COUNT_TIMEOUTS);
+        stats_note(rt, NULL, class_index_of(r->class), COUNT_TIMEOUTS);
     if (!answered) {
         dispatch_abandon(rt, NULL, r);
         return rc;
@@ -110,13 +109,18 @@ static int call_thread_run(struct runtime *rt, const struct dispatch *d, uint64_
     ticket_open(m);
     /* Do not spin if all workers sleep: the one that is woken may need this core. */
     bool spins = atomic_load_explicit(&rt->sleepers, memory_order_relaxed) < rt->worker_count;
+    class_hold(r.class); /* the route may outlive the message */
     rc = dispatch_send(rt, NULL, NULL, &r);
-    if (rc != MESH_OK) {
+    if (rc == MESH_OK) {
+        rc = call_thread_finish(rt, &r, spins, result);
+    } else {
         stats_note_refused(rt, NULL, r.class, rc);
         message_put(&rt->messages, NULL, m);
-        return rc;
     }
-    return call_thread_finish(rt, &r, spins, result);
+    if (rc != MESH_OK && d->permit == 0)
+        stats_note_error(rt, NULL, r.class, rc);
+    class_release(r.class);
+    return rc;
 }
 
 /* rt->callers keeps the node alive meanwhile, because the reply is in the node's memory. */

@@ -99,7 +99,7 @@ static void class_add_module(struct runtime *rt, const mesh_module *module)
     struct module *m = must_calloc(1, sizeof *m);
     m->ops = runtime_read_module(module);
     m->ops.name = must_strdup(module->name);
-    m->build = build_id_at(class_code_of(&m->ops));
+    build_init(&m->build, class_code_of(&m->ops));
     m->given = m->ops;
     if (rt->options.guard_states)
         guard_wrap(&m->ops);
@@ -423,6 +423,7 @@ static void class_free_modules(struct module *m)
 {
     while (m != NULL) {
         struct module *next = m->next;
+        build_fini(&m->build);
         free((char *)m->ops.name);
         free(m);
         m = next;

@@ -12,6 +12,7 @@
 #include "containers/backoff.h"
 #include "runtime/actor.h"
 #include "runtime/coroutine.h"
+#include "runtime/crash_groups.h"
 #include "runtime/deferred_reply.h"
 #include "runtime/process.h"
 #include "runtime/quarantine.h"
@@ -315,11 +316,20 @@ mesh_term process_reason_of(struct coroutine *c, int rc, uint8_t space[MESSAGE_I
     return process_atom_term(rc == MESH_OK ? "normal" : mesh_error_name(rc), space);
 }
 
+static OFF_PATH void process_group_crash(struct runtime *rt, struct worker *w, struct actor *a, mesh_term reason)
+{
+    char printed[CRASH_REASON_SIZE];
+    crash_groups_note(rt->crash_groups, a->class, (mesh_bytes){actor_id(a), a->id_len},
+                      mesh_inspect_text(reason, printed, sizeof printed), w->now_ns);
+}
+
 /* process_end after a failure: a durable step is discarded. */
 static bool process_abort(struct runtime *rt, struct worker *w, struct coroutine *c, struct actor *a,
                           const struct process_ending *e)
 {
     const struct state_ops *kind = a->class->state_ops;
+    if (e->counter == COUNT_CRASHES)
+        process_group_crash(rt, w, a, e->reason);
     struct gate *aborted =
         c->gate != NULL ? kind->abort(c, e->error != MESH_OK ? e->error : MESH_ECRASHED, e->reason) : NULL;
     c->self.forget = false;

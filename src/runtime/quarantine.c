@@ -61,7 +61,7 @@ struct quarantine_time quarantine_now(void)
 
 static struct quarantine_key quarantine_key_of(const struct class *class, mesh_bytes id)
 {
-    return (struct quarantine_key){class->capability_name, class->module_name, id, class->module->build};
+    return (struct quarantine_key){class->capability_name, class->module_name, id, class->module->build.hash};
 }
 
 static uint32_t quarantine_filter_bit(const struct runtime *rt, mesh_bytes id)

@@ -26,6 +26,7 @@
 #include "runtime/coroutine.h"
 #include "runtime/crash.h"
 #include "runtime/crash_drain.h"
+#include "runtime/crash_groups.h"
 #include "runtime/lru.h"
 #include "runtime/message.h"
 #include "runtime/quarantine.h"
@@ -215,6 +216,7 @@ int runtime_init(struct runtime *rt, const mesh_node_options *options)
     rt->backlog.max_timers = TIMERS_MAX;
     rt->max_relations = RELATIONS_MAX;
     backoff_init(&rt->backoff, rt->key);
+    rt->crash_groups = crash_groups_create();
     quarantine_init(rt);
     registered_init(&rt->registered);
     pthread_mutex_init(&rt->supervised_lock, NULL);
@@ -377,6 +379,7 @@ void runtime_fini(struct runtime *rt)
     trim_destroy(rt->trim);
     thread_slots_fini(rt);
     samples_fini(&rt->samples);
+    crash_groups_destroy(rt->crash_groups);
     runtime_free_coroutines(rt);
     if (rt->stacks.chunks != NULL)
         stack_pool_fini(&rt->stacks);

@@ -39,6 +39,7 @@
 struct absent_table;
 struct call_server;
 struct coroutine;
+struct crash_groups;
 struct deadlock_probe;
 struct durable;
 struct limits;
@@ -152,6 +153,7 @@ struct runtime {
     struct stack_pool stacks;
     struct threads threads; /* run workers and blocking functions */
     struct backoff backoff;
+    struct crash_groups *crash_groups;
     struct quarantine *quarantine; /* opaque here: quarantine.h */
     struct lru lru;
     struct absent_table *absent;

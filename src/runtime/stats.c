@@ -1,6 +1,7 @@
 /* The runtime's per-worker counters and latency histograms, and their sums: see stats.h. */
 #include "runtime/stats.h"
 
+#include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -40,6 +41,29 @@ int stats_note_refused(struct runtime *rt, struct worker *w, const struct class 
     return error;
 }
 
+#define STATS_ERROR_FITS(name, text) &&(int)MESH_##name < MESH_ERROR_SLOTS
+_Static_assert(1 MESH_ERRORS(STATS_ERROR_FITS), "error codes are indexes of class_stats.errors");
+
+OFF_PATH int stats_note_error(struct runtime *rt, struct worker *w, const struct class *class, int error)
+{
+    assert(error != MESH_OK);
+    if (class == NULL || error < 0 || error >= MESH_ERROR_SLOTS)
+        return error;
+    if (class->absent && absent_count_error(rt, class, error))
+        return error;
+    const uint32_t index = class->absent ? CLASS_UNLISTED : class_index_of(class);
+    if (w != NULL)
+        histogram_increase(&worker_stats(w, index)->errors[error], 1);
+    else
+        atomic_fetch_add_explicit(&stats_shared(rt, index)->errors[error], 1, memory_order_relaxed);
+    return error;
+}
+
+OFF_PATH void stats_note_error_of(struct runtime *rt, struct worker *w, const struct message *m, int error)
+{
+    stats_note_error(rt, w, m->absent != NULL ? m->absent : runtime_class_at(rt, m->class_index), error);
+}
+
 static void stats_raise_max(struct histogram *h, uint64_t ns)
 {
     uint64_t max = atomic_load_explicit(&h->max_ns, memory_order_relaxed);
@@ -76,6 +100,8 @@ static void stats_move_set(struct class_stats *from, struct class_stats *to)
         return;
     for (size_t i = 0; i < COUNTERS; i++)
         stats_move_number(&from->count[i], &to->count[i]);
+    for (size_t i = 0; i < MESH_ERROR_SLOTS; i++)
+        stats_move_number(&from->errors[i], &to->errors[i]);
     stats_move_histogram(&from->handler_ns, &to->handler_ns);
     stats_move_histogram(&from->call_ns, &to->call_ns);
 }
@@ -101,6 +127,7 @@ struct stats_sums {
     uint64_t count[COUNTERS];
     struct histogram_snapshot handler_ns;
     struct histogram_snapshot call_ns;
+    uint64_t errors[MESH_ERROR_SLOTS];
 };
 
 static void stats_add(struct stats_sums *sums, struct class_stats *s)
@@ -109,6 +136,8 @@ static void stats_add(struct stats_sums *sums, struct class_stats *s)
         return;
     for (size_t i = 0; i < COUNTERS; i++)
         sums->count[i] += atomic_load_explicit(&s->count[i], memory_order_relaxed);
+    for (size_t i = 0; i < MESH_ERROR_SLOTS; i++)
+        sums->errors[i] += atomic_load_explicit(&s->errors[i], memory_order_relaxed);
     histogram_merge(&sums->handler_ns, &s->handler_ns);
     histogram_merge(&sums->call_ns, &s->call_ns);
 }
@@ -236,6 +265,21 @@ static void stats_write_times(const struct histogram_snapshot *s, mesh_times *ou
     for (unsigned i = 0; i < MESH_TIMES_BOUNDS; i++)
         for (size_t b = 0; b < HISTOGRAM_BUCKETS && histogram_floor_ns(b) < mesh_times_bound_ns(i); b++)
             out->under[i] += s->counts[b];
+}
+
+void stats_read_class(struct runtime *rt, uint32_t index, mesh_module_stats *out)
+{
+    struct stats_sums *sums = must_calloc(1, sizeof *sums);
+    stats_add_class(rt, sums, index);
+    *out = (mesh_module_stats){.calls = sums->count[COUNT_CALLS],
+                               .casts = sums->count[COUNT_CASTS],
+                               .infos = sums->count[COUNT_INFOS],
+                               .crashes = sums->count[COUNT_CRASHES],
+                               .dropped = sums->count[COUNT_DROPPED],
+                               .failed_attempts = sums->count[COUNT_FAILED_ATTEMPTS]};
+    stats_write_times(&sums->handler_ns, &out->handlers);
+    memcpy(out->errors, sums->errors, sizeof out->errors);
+    free(sums);
 }
 
 int stats_read_times(struct runtime *rt, const char *capability, const char *module, mesh_times *handlers,

@@ -38,6 +38,7 @@ struct class_stats {
     _Atomic uint64_t count[COUNTERS];
     struct histogram handler_ns;
     struct histogram call_ns;
+    _Atomic uint64_t errors[MESH_ERROR_SLOTS]; /* by code: stats_note_error */
 };
 
 /* Increments a counter of the running worker, its only writer. */
@@ -63,6 +64,13 @@ static ON_PATH void stats_note(struct runtime *rt, struct worker *w, uint32_t cl
  * is not counted. */
 int stats_note_refused(struct runtime *rt, struct worker *w, const struct class *class, int error);
 
+/* Counts the error that the sender of a call or cast gets, and returns it. Only the node where the request entered the
+ * cluster calls this. class may be absent, or NULL for a server, which is not counted. */
+int stats_note_error(struct runtime *rt, struct worker *w, const struct class *class, int error);
+
+/* stats_note_error for the class of a message to an id. */
+void stats_note_error_of(struct runtime *rt, struct worker *w, const struct message *m, int error);
+
 /* Records the duration of a plain thread's call. */
 void stats_note_call(struct runtime *rt, uint32_t class_index, uint64_t ns);
 
@@ -82,6 +90,9 @@ int stats_read(struct runtime *rt, const char *capability, const char *module, m
 /* Like stats_read, for the durations of handlers and calls. Also works for a capability that this node only calls. */
 int stats_read_times(struct runtime *rt, const char *capability, const char *module, mesh_times *handlers,
                      mesh_times *calls);
+
+/* Reads the statistics of one class index, without the names. The caller holds runtime->lock. */
+void stats_read_class(struct runtime *rt, uint32_t index, mesh_module_stats *out);
 
 struct stats_histograms {
     struct histogram_snapshot handlers, calls;

@@ -120,6 +120,8 @@ static void worker_poll_once(struct worker *w)
         coroutine_arm_waits(w);
         worker_return_surplus(w);
     }
+    if (w->now_ns >= w->sampler.period_end_ns)
+        handler_sampler_begin_period(&w->sampler, w->now_ns);
     worker_fire_deadlines(w);
     if (atomic_load_explicit(&w->timer_count, memory_order_relaxed) > 0)
         timers_fire(w);
@@ -403,6 +405,7 @@ int worker_init(struct worker *w, struct runtime *rt, uint32_t index)
     wheel_init(&w->deadlines, w->now_ns);
     wheel_init(&w->timers, w->now_ns);
     sweep_init(&w->sweep);
+    handler_sampler_init(&w->sampler, siphash13(rt->key, &index, sizeof index), w->now_ns);
     struct worker_opening opening = {.worker = w};
     threads_call(worker_open_loop, &opening);
     if (opening.error != 0) {
@@ -435,6 +438,7 @@ void worker_fini(struct worker *w)
     slab_cache_flush(&w->runtime->cells, &w->cells);
     threads_call(worker_close_loop, w);
     runq_fini(&w->queue);
+    handler_sampler_fini(&w->sampler);
     worker_free_stats(w);
 }
 

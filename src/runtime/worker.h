@@ -27,6 +27,7 @@
 #include "containers/wheel.h"
 #include "runtime/call_batch.h"
 #include "runtime/classes.h"
+#include "runtime/handler_samples.h"
 #include "runtime/message.h"
 #include "runtime/thread_slot.h"
 
@@ -131,6 +132,7 @@ struct worker {
     uint32_t batch; /* ACTOR_BATCH and ACTOR_BATCH_NS, but in a simulation one message */
     uint64_t batch_ns;
     bool ready_to_fini; /* worker_init has opened the loop */
+    struct handler_sampler sampler;
 
     /* Also written by other threads, so on separate cache lines from the hot fields above. */
     _Alignas(64) struct runq queue;

@@ -399,7 +399,7 @@ static void another_build_is_not_bound_but_passes_it_on(void **state)
 {
     mesh_node *a = join("a@host", NULL), *fixed = join("fixed@host", NULL);
     (void)state;
-    ((struct module *)class_at(fixed)->module)->build++;
+    ((struct module *)class_at(fixed)->module)->build.hash++;
     blame(a, "bad", 0);
     assert_int_equal(mesh_node_stop(a), MESH_OK);
     assert_string_equal(call(fixed, "bad"), "1");

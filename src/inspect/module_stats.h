@@ -1,0 +1,13 @@
+/* Report of a node's messages, errors and handler times by capability and module. */
+#ifndef INSPECT_MODULE_STATS_H
+#define INSPECT_MODULE_STATS_H
+
+#include <mesh/stats.h>
+
+struct runtime;
+
+/* Returns the report of mesh_module_stats_read in one allocation, which the caller frees. Any thread that holds no lock
+ * of the runtime. Errors: MESH_ENOMEM. */
+int module_stats_list(struct runtime *rt, mesh_module_stats_list **list);
+
+#endif
