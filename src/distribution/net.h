@@ -43,7 +43,7 @@ struct worker;
     X(BROKEN, "the connection broke")                                                                                  \
     X(SILENT, "the peer was silent for too long")                                                                      \
     X(REPLACED, "the peer reconnected with a new link")                                                                \
-    X(REFUSED, "the peer violated the protocol")                                                                       \
+    X(REFUSED, "the peer violated the protocol") /* not logged: the text of the refusal is */                          \
     /* dialling */                                                                                                     \
     X(NAME, "invalid, local or disallowed node name")                                                                  \
     X(FULL, "too many handshakes in progress")                                                                         \

@@ -17,10 +17,10 @@
     X(FORBIDDEN, "the configuration does not allow this name")                                                         \
     X(FLAGS, "the peer lacks mandatory distribution flags")                                                            \
     X(STATUS, "unknown handshake status")                                                                              \
-    X(PEER_NOK, "superseded by the peer's connection attempt")                                                         \
+    X(PEER_NOK, "superseded by the peer's connection attempt") /* not logged */                                        \
     X(PEER_NOT_ALLOWED, "the peer does not allow this node")                                                           \
     X(PEER_GAVE_UP, "the peer abandoned this attempt")                                                                 \
-    X(SUPERSEDED, "superseded by another connection to this peer")                                                     \
+    X(SUPERSEDED, "superseded by another connection to this peer") /* not logged */                                    \
     X(REFLECTED, "the peer reflected this node's challenge")                                                           \
     X(DIGEST, "the cookies differ")                                                                                    \
     X(NO_MD5, "the handshake needs MD5, which OpenSSL does not provide")                                               \

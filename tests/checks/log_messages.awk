@@ -33,5 +33,5 @@ reading {
     }
 }
 /\{MESH_LOG_[A-Z]+, "/ { print message($0) }
-/^    X\([A-Z_0-9]+, ".*"\)/ && FILENAME ~ /distribution\/(net|refusal)\.h$/ { print message($0) }
+/^    X\([A-Z_0-9]+, ".*"\)/ && !/not logged/ && FILENAME ~ /distribution\/(net|refusal)\.h$/ { print message($0) }
 END { exit failed }
