@@ -19,7 +19,7 @@ trap 'rm -f "$documented"' EXIT
 awk -f "$here/documented.awk" "$root/docs/errors.md" "$root/docs/http.md" "$root/deploy/prometheus/alerts.yml" \
     >"$documented"
 # A table that is no longer recognized must not pass as having nothing to check.
-for kind in log reason error transfer alert; do
+for kind in log reason error transfer health alert; do
     grep -q "^$kind" "$documented" || {
         echo "documented.awk finds no signal of the kind $kind"
         exit 1

@@ -30,5 +30,5 @@ FILENAME ~ /errors[.]md$/ {
         exit 1
     }
 }
-FILENAME ~ /http[.]md$/ && header ~ /^`?(state|status)`?,/ && $2 ~ /^`[a-z_]+`/ { spans("health", $2) }
+FILENAME ~ /http[.]md$/ && header ~ /^state,/ { spans("health", $2) }
 FILENAME ~ /alerts[.]yml$/ && sub(/^ *- alert: */, "") { print "alert\t" $0 }

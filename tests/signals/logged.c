@@ -19,12 +19,25 @@ static struct {
     char lines[LOGGED_LINES][LOG_LINE_MAX_BYTES];
 } logged = {.lock = PTHREAD_MUTEX_INITIALIZER, .added = PTHREAD_COND_INITIALIZER};
 
+static int logged_records_fd;
+
+__attribute__((constructor)) static void logged_init(void)
+{
+    logged_records_fd = signal_open(getenv("MESH_TEST_SIGNALS"));
+}
+
+/* The library records nothing in the preset release, or when it is out of descriptors. */
+static void logged_record(const char *kind, const char *text)
+{
+    signal_write(logged_records_fd, kind, text);
+}
+
 void logged_sink(void *context, const mesh_log_event *event)
 {
     char line[LOG_LINE_MAX_BYTES];
     (void)context;
     line[log_line(event, false, line, sizeof line) - 1] = '\0';
-    observer_each_signal(event, signal_record); /* the library of the preset release records nothing */
+    observer_each_signal(event, logged_record);
     pthread_mutex_lock(&logged.lock);
     snprintf(logged.lines[logged.count++ % LOGGED_LINES], LOG_LINE_MAX_BYTES, "%s", strchr(line, ' ') + 1);
     pthread_cond_broadcast(&logged.added);

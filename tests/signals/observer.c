@@ -35,8 +35,13 @@ static void observer_record_once(const char *kind, const char *text)
 {
     const uint64_t hash = observer_hash(observer_hash(0xcbf29ce484222325U, kind), text);
     _Atomic uint64_t *slot = &observer_seen[hash % OBSERVER_SEEN_SLOTS];
-    if (atomic_load_explicit(slot, memory_order_relaxed) != hash && signal_append(observer_path, kind, text))
-        atomic_store_explicit(slot, hash, memory_order_relaxed);
+    /* The file is opened each time, because tests count and close descriptors. */
+    const int fd = atomic_load_explicit(slot, memory_order_relaxed) != hash ? signal_open(observer_path) : -1;
+    if (fd < 0)
+        return;
+    signal_write(fd, kind, text);
+    close(fd);
+    atomic_store_explicit(slot, hash, memory_order_relaxed);
 }
 
 void log_observe(const mesh_log_event *event)

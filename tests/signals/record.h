@@ -3,7 +3,6 @@
 #define TESTS_SIGNALS_RECORD_H
 
 #include <fcntl.h>
-#include <stdbool.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/uio.h>
@@ -11,23 +10,28 @@
 
 #include <mesh/error.h>
 
-/* Appends "KIND<tab>TEXT" to the file with a single write, so that the records of concurrent tests do not interleave
- * and a killed process loses none. Returns whether it was written. path may be NULL. Async-signal-safe. */
-static inline bool signal_append(const char *path, const char *kind, const char *text)
+/* Opens the file of the records; returns -1 if there is none. path may be NULL. Async-signal-safe. */
+static inline int signal_open(const char *path)
+{
+    return path != NULL ? open(path, O_WRONLY | O_APPEND | O_CLOEXEC) : -1;
+}
+
+/* Appends "KIND<tab>TEXT" with a single write, so that the records of concurrent tests do not interleave and a killed
+ * process loses none. Async-signal-safe. */
+static inline void signal_write(int fd, const char *kind, const char *text)
 {
     const struct iovec parts[] = {{(void *)kind, strlen(kind)}, {"\t", 1}, {(void *)text, strlen(text)}, {"\n", 1}};
-    const int fd = path != NULL ? open(path, O_WRONLY | O_APPEND | O_CLOEXEC) : -1;
-    if (fd < 0)
-        return false;
-    const bool written = writev(fd, parts, 4) > 0;
-    close(fd);
-    return written;
+    const ssize_t written = fd >= 0 ? writev(fd, parts, 4) : 0;
+    (void)written; /* the check reports a lost record as missing */
 }
 
 /* Records a signal that the test has received and asserted. check.sh lists the kinds. */
 static inline void signal_record(const char *kind, const char *text)
 {
-    signal_append(getenv("MESH_TEST_SIGNALS"), kind, text);
+    const int fd = signal_open(getenv("MESH_TEST_SIGNALS"));
+    signal_write(fd, kind, text);
+    if (fd >= 0)
+        close(fd);
 }
 
 /* Asserts that a function of the public API has given its caller this error, and records it. */

@@ -23,6 +23,7 @@ health_is() { curl -sS -w '%{http_code}' "http://$http/health" | tr -d '\n' | gr
 call() { curl -sS "http://$http/call/hall/Echo/1" -H 'Content-Type: application/json' -d 7; }
 lacks_majority() {
     await health_is '{"status":"no_majority","why":".* 1 of 3 nodes, and a majority is 2"}503'
+    record health no_majority
     run 0 call
     has MESH_ENOQUORUM
     run 0 curl -fsS "http://$http/live"

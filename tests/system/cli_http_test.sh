@@ -46,6 +46,7 @@ node_a=$pid
 await curl -s -o "$dir/answer" "http://$a/health"
 get 503 "http://$a/health"
 has_line '{"status":"starting"}'
+record health starting
 post 503 "http://$a/call/hall/Greeter/door" -d 1
 has '"error":"HTTP_STARTING"'
 start b --http "$b" --http-token-file "$dir/token" --wait-for 1

@@ -23,6 +23,11 @@ start() {
 }
 call() { "$program" call mail Mailer "$@" --cookie mesh; }
 count_is() { [ "$("$program" call "$1" Mailer "$2" :count --cookie mesh)" = "$3" ]; }
+# says PATTERN: like has_error, for a message that docs/errors.md lists.
+says() {
+    has_error "$1"
+    record transfer "$(grep -E -m 1 -e "$1" "$dir/err")"
+}
 has_dead_letter() { "$program" letters --kind dead --cookie mesh | grep -q fragile; }
 
 # Bob has got one post, and another waits for a capability that no node has.
@@ -57,13 +62,13 @@ run 0 call alice '{:post, "mail", "bob", 2}'
 await count_is mail bob 2
 has_dead_letter || fail "the dead letter is gone"
 run 1 "$program" import all.jsonl --store new.db --overwrite
-has_error 'is already open'
+says 'is already open'
 kill "$pid"
 wait "$pid"
 
 # Overwriting and editing.
 run 1 "$program" import all.jsonl --store new.db
-has_error '^mesh import: all.jsonl: line 2: the store already has the process "alice"'
+says '^mesh import: all.jsonl: line 2: the store already has the process "alice"'
 has_error '^Nothing was imported'
 jq -c 'select(.id == "bob") | if .kind == "state" then .state["$tuple"][0] = 40 else . end' all.jsonl >bob.jsonl
 run 1 "$program" import bob.jsonl --store new.db --overwrite
@@ -76,10 +81,21 @@ has '\{40, 0\}$'
 # A bad file changes nothing.
 sed '$d' all.jsonl >cut.jsonl
 run 1 "$program" import cut.jsonl --store cut.db
-has_error 'the input is cut short'
+says 'the input is cut short'
 sed '3s/"id"/"ident"/' all.jsonl >bad.jsonl
 run 1 "$program" import bad.jsonl --store cut.db
-has_error '^mesh import: bad.jsonl: line 3: unknown member "ident"'
+says '^mesh import: bad.jsonl: line 3: unknown member "ident"'
+sed '3s/"kind":"[a-z_]*"/"kind":"stat"/' all.jsonl >bad.jsonl
+run 1 "$program" import bad.jsonl --store cut.db
+says 'line 3: unknown kind "stat"'
+sed '3s/"module":"Mailer"/"module":1/' all.jsonl >bad.jsonl
+run 1 "$program" import bad.jsonl --store cut.db
+says 'line 3: "module": expected '
+sed '1s/"version":1/"version":2/' all.jsonl >bad.jsonl
+run 1 "$program" import bad.jsonl --store cut.db
+says 'line 1: the export has version 2'
+run 1 sh -c "cat all.jsonl | TMPDIR=missing '$program' import --store cut.db --overwrite"
+says 'cannot write a temporary file in missing: No such file'
 run 1 sh -c "gzip -c all.jsonl | '$program' import --store cut.db"
 has_error 'it is compressed with gzip'
 [ ! -e cut.db ] || fail "a bad file has created a store"
@@ -88,7 +104,7 @@ has_error '^warning: cut.jsonl: line [0-9]+: an export lacks its "end" line'
 run 0 sh -c "head -n 1 all.jsonl | cat - all.jsonl | '$program' import --store cut.db --edited --dry-run"
 has_error '^warning: standard input: line 2: an export lacks its "end" line'
 run 1 sh -c "head -n 2 all.jsonl | '$program' import --store new.db --edited --overwrite"
-has_error 'line 2: an export lacks its "end" line'
+says 'line 2: an export lacks its "end" line'
 has_error '^Nothing was imported'
 run 1 "$program" import all.jsonl --store missing/new.db --dry-run
 has_error 'its directory does not exist'
@@ -99,10 +115,10 @@ jq -nc '{kind: "header", format: "mesh-export", version: 1},
         | . + {capability: "c", module: "M"}),
     {kind: "end", records: 4098}' >many.jsonl
 run 1 sh -c "sed '3{h;d};4099G' many.jsonl | '$program' import --store pipe.db"
-has_error 'line 4099: the records of the process "a" .* must be together'
+says 'line 4099: the records of the process "a" .* must be together'
 has_error 'saved without its misplaced or missing lines'
 run 1 sh -c "sed 3d many.jsonl | '$program' import --store pipe.db"
-has_error 'the export had 4098 records'
+says 'the export had 4098 records'
 has_error 'saved without its misplaced or missing lines'
 run 0 "$program" import many.jsonl --store pipe.db --id a --overwrite
 has '\(2 records\): 1 replaced$'

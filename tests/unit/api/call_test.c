@@ -1,5 +1,6 @@
 /* Tests of calls and casts from plain threads: ids, payloads, init_arg, results, asynchronous calls, deadlines, and
  * every error that leaves no effect. */
+#include "signals/record.h"
 #include "unit/api/fixture.h"
 
 /* A request to an id of any bytes, with the payload 7: the agent answers with the payload. */
@@ -246,7 +247,7 @@ static void test_null_arguments(void **state)
     mesh_result result;
     act_message(&message, act_ok, NULL);
     mesh_request r = act_request("x", &message);
-    assert_int_equal(mesh_call(NULL, &r, &result), MESH_EINVAL);
+    assert_error(mesh_call(NULL, &r, &result), MESH_EINVAL);
     assert_int_equal(mesh_call(node, NULL, &result), MESH_EINVAL);
     assert_int_equal(mesh_call(node, &r, NULL), MESH_EINVAL);
     assert_int_equal(mesh_cast(NULL, &r), MESH_EINVAL);
@@ -321,7 +322,7 @@ static void test_dropped_call(void **state)
     (void)state;
     mesh_result result;
     uint64_t before = now_ms();
-    assert_int_equal(act_call(node, "x", drop, NULL, &result), MESH_ENOREPLY);
+    assert_error(act_call(node, "x", drop, NULL, &result), MESH_ENOREPLY);
     assert_true(now_ms() - before < PATIENCE_MS); /* not when its time is over */
     assert_true(is_nil(result.value));
     mesh_result_release(&result);
@@ -472,9 +473,9 @@ static void test_async_failures(void **state)
     act_message(&message, act_ok, NULL);
     mesh_request r = act_request("x", &message);
     r.capability = "nothing";
-    assert_int_equal(mesh_call_async(node, &r, done, &o), MESH_ENOCAPABILITY);
+    assert_error(mesh_call_async(node, &r, done, &o), MESH_ENOCAPABILITY);
     r = act_request("", &message);
-    assert_int_equal(mesh_call_async(node, &r, done, &o), MESH_EBADID);
+    assert_error(mesh_call_async(node, &r, done, &o), MESH_EBADID);
     assert_int_equal(o.gate.count, ends);
     mesh_buf_fini(&message);
 }

@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "rounds.h"
+#include "signals/record.h"
 
 static void check_all(const char *expected)
 {
@@ -51,9 +52,9 @@ static void test_register_rejects_invalid_input(void **state)
     mesh_capability_options few = {.size = sizeof few, .shards = 16}, bad = few;
     static const char *const conflict[] = {"new", "few"}, *const malformed[] = {"new", ""};
     assert_int_equal(mesh_register_capability(node, "few", &few), MESH_OK);
-    assert_int_equal(mesh_register_capability(node, "few", NULL), MESH_EEXISTS);
+    assert_error(mesh_register_capability(node, "few", NULL), MESH_EEXISTS);
     assert_int_equal(mesh_register_capabilities(node, conflict, 2), MESH_EEXISTS);
-    assert_int_equal(mesh_register_capabilities(node, malformed, 2), MESH_EBADNAME);
+    assert_error(mesh_register_capabilities(node, malformed, 2), MESH_EBADNAME);
     bad.size = 3;
     assert_int_equal(mesh_register_capability(node, "bad", &bad), MESH_EINVAL);
     bad = (mesh_capability_options){.size = sizeof bad, .shards = 65537};

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <time.h>
 
+#include "signals/record.h"
 #include "unit/limits.h"
 
 /* ---- Activation ---- */
@@ -370,7 +371,7 @@ static void test_full_mailbox(void **state)
     for (int i = 0; i < 10; i++)
         assert_int_equal(act_cast(node, "x", act_add, NULL), MESH_OK);
     assert_int_equal(act_cast(node, "x", act_add, NULL), MESH_EBUSY);
-    assert_int_equal(act_call(node, "x", act_add, NULL, NULL), MESH_EBUSY);
+    assert_error(act_call(node, "x", act_add, NULL, NULL), MESH_EBUSY);
     assert_int_equal(act_send(node, &x, act_add, NULL), MESH_EBUSY);
     assert_int_equal(act_call(node, "y", act_add, NULL, NULL), MESH_OK); /* others have mailboxes of their own */
     assert_int_equal(reply_number(parked.from[0], 0), MESH_OK);
@@ -397,7 +398,7 @@ static void test_too_many_suspended(void **state)
     restart(&o);
     while (spawned <= BOUND && (rc = mesh_spawn(node, suspend_in_task, &parked, &tasks[spawned])) == MESH_OK)
         spawned++;
-    assert_int_equal(rc, MESH_ESUSPENDED);
+    assert_error(rc, MESH_ESUSPENDED);
     assert_int_equal(spawned, MOST);
     gate_await(&parked.gate, MOST);
     /* Handlers may still run. */

@@ -2,6 +2,7 @@
  * calling thread. The function must return MESH_ENOMEM without any effect or loss, and the next call must succeed. */
 #include "unit/api/agent.h"
 
+#include "signals/record.h"
 #include "unit/refuse.h"
 
 /* ---- From threads ---- */
@@ -148,7 +149,7 @@ static bool refuse_nth(const struct operation *o, int n)
     int rc = o->run();
     bool all = refuse_end();
     if (!all) {
-        assert_int_equal(rc, MESH_ENOMEM);
+        assert_error(rc, MESH_ENOMEM);
         assert_int_equal(processes(), before);
         assert_int_equal(script_count(&script.inits), !o->alone);
         assert_int_equal(script_count(&script.infos) + script_count(&script.terminates), 0);

@@ -5,6 +5,8 @@
 #include <errno.h>
 #include <stdio.h>
 
+#include "signals/record.h"
+
 /* An act that calls the first agent of a path, which calls the next, and so on; the last one runs fn(arg). Answers
  * with what it was answered, or with minus the error. */
 struct path {
@@ -54,7 +56,7 @@ static void test_self_call_is_a_cycle(void **state)
 {
     (void)state;
     struct path p = {.ids = IDS("a"), .fn = act_add};
-    assert_int_equal(act_number(node, "a", follow, &p), -MESH_ECYCLE);
+    assert_error(-act_number(node, "a", follow, &p), MESH_ECYCLE);
     assert_int_equal(act_number(node, "a", act_add, NULL), 1); /* it had no effect */
 }
 

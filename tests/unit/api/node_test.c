@@ -11,6 +11,10 @@
 
 #include "base/cpus.h"
 #include "node/node.h"
+#include "runtime/quarantine.h"
+#include "signals/logged.h"
+#include "signals/record.h"
+#include "unit/store/folder.h"
 
 static int start(const mesh_node_options *options)
 {
@@ -95,12 +99,6 @@ static void test_smallest_and_largest_values(void **state)
     assert_int_equal(start(&o), MESH_OK);
 }
 
-static void count_line(void *context, const mesh_log_event *event)
-{
-    (void)event;
-    ++*(int *)context;
-}
-
 static void test_workers_from_the_environment(void **state)
 {
     const uint32_t cores = cpus_usable() < 256 ? cpus_usable() : 256;
@@ -112,16 +110,17 @@ static void test_workers_from_the_environment(void **state)
                  {"0", 0, cores, 1}, {"257", 0, cores, 1}, {"5x", 0, cores, 1}};
     (void)state;
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
-        int lines = 0;
-        const mesh_node_options o = {
-            .size = sizeof o, .workers = cases[i].option, .log = count_line, .log_context = &lines};
+        logged_clear();
+        const mesh_node_options o = {.size = sizeof o, .workers = cases[i].option, .log = logged_sink};
         mesh_node *node;
         setenv("MESH_WORKERS", cases[i].variable, 1);
         assert_int_equal(mesh_node_start(&o, &node), MESH_OK);
         unsetenv("MESH_WORKERS");
         assert_int_equal(node->runtime.worker_count, cases[i].workers);
         assert_int_equal(mesh_node_stop(node), MESH_OK);
-        assert_int_equal(lines, cases[i].warnings);
+        assert_int_equal(logged_count("*"), cases[i].warnings);
+        if (cases[i].warnings > 0)
+            assert_logged("WARN ignoring MESH_WORKERS: expected 1 to 256 value=\"%s\"", cases[i].variable);
     }
 }
 
@@ -221,11 +220,51 @@ static int stop_own_node(struct scene *s)
     return reply_number(s->from, mesh_node_stop(s->node));
 }
 
+struct blocker {
+    struct gate entered, released;
+};
+
+static void block(void *arg)
+{
+    struct blocker *b = arg;
+    gate_add(&b->entered);
+    gate_await(&b->released, 1);
+}
+
+static int block_a_thread(struct scene *s)
+{
+    return mesh_blocking(s->node, block, s->arg);
+}
+
+static void test_no_thread_for_the_quarantine(void **state)
+{
+    static struct blocker blocker = {GATE_INIT, GATE_INIT};
+    mesh_store *store;
+    struct class *class;
+    (void)state;
+    assert_int_equal(mesh_store_open(folder_path("a.db"), &store, NULL), MESH_OK);
+    mesh_node *node =
+        agent_node(&(mesh_node_options){.workers = 1, .max_threads = 1, .store = store, .log = logged_sink});
+    assert_int_equal(act_cast(node, "x", block_a_thread, &blocker), MESH_OK);
+    gate_await(&blocker.entered, 1);
+    assert_int_equal(runtime_class_here(&node->runtime, "Agent", "test", &class), MESH_OK);
+    quarantine_blame(&node->runtime, class, mesh_str("bad"), 0, "SIGSEGV", 0);
+    assert_logged("ERROR no thread is free to save the quarantine");
+    gate_add(&blocker.released);
+    agent_stop(node);
+
+    mesh_quarantined_ids *ids;
+    assert_int_equal(mesh_store_quarantine_list(store, &ids), MESH_OK);
+    assert_int_equal(ids->count, 1); /* the stop has saved it */
+    mesh_quarantine_free(ids);
+    assert_int_equal(mesh_store_close(store), MESH_OK);
+}
+
 static void test_stop_in_a_handler(void **state)
 {
     (void)state;
     mesh_node *node = agent_node(NULL);
-    assert_int_equal(act_number(node, "x", stop_own_node, NULL), MESH_ECONTEXT);
+    assert_error(act_number(node, "x", stop_own_node, NULL), MESH_ECONTEXT);
     assert_int_equal(act_number(node, "x", act_add, NULL), 1);
     agent_stop(node);
 }
@@ -249,17 +288,18 @@ static void test_stuck_handler(void **state)
 {
     (void)state;
     static struct stuck stuck = {.in = GATE_INIT};
-    mesh_node_options o = {.drain_ms = 50};
+    mesh_node_options o = {.drain_ms = 50, .log = logged_sink};
     mesh_node *node = agent_node(&o);
     mesh_buf message;
     mesh_result result;
     assert_int_equal(act_number(node, "x", act_add, NULL), 1);
     assert_int_equal(act_cast(node, "y", stay, &stuck), MESH_OK);
     gate_await(&stuck.in, 1);
-    assert_int_equal(mesh_node_stop(node), MESH_ESTUCK);
+    assert_error(mesh_node_stop(node), MESH_ESTUCK);
+    assert_logged("ERROR cannot stop node: handlers or tasks are still running processes=[12] tasks=0 drain_ms=50");
     act_message(&message, act_add, NULL);
     mesh_request r = act_request("z", &message);
-    assert_int_equal(mesh_call(node, &r, &result), MESH_ESTOPPING);
+    assert_error(mesh_call(node, &r, &result), MESH_ESTOPPING);
     assert_int_equal(mesh_cast(node, &r), MESH_ESTOPPING);
     assert_int_equal(mesh_node_stop(node), MESH_ESTUCK);
     script_await(&script.terminates, 1); /* x has ended */
@@ -386,7 +426,7 @@ static void test_a_stopped_node(void **state)
     const mesh_server to = mesh_server_pid(&pid);
     assert_int_equal(mesh_node_start(NULL, &node), MESH_OK);
     assert_int_equal(mesh_node_stop(node), MESH_OK);
-    assert_int_equal(mesh_node_stop(node), MESH_ESTOPPED);
+    assert_error(mesh_node_stop(node), MESH_ESTOPPED);
     assert_null(mesh_node_name(node));
     assert_int_equal(mesh_call(node, &request, &result), MESH_ESTOPPED);
     assert_int_equal(mesh_match(result.value, "nil"), MESH_OK);
@@ -433,6 +473,7 @@ int main(void)
         cmocka_unit_test(test_a_stopped_node),
         cmocka_unit_test(test_a_forked_child_has_no_node),
         cmocka_unit_test(test_no_descriptors),
+        cmocka_unit_test_setup_teardown(test_no_thread_for_the_quarantine, folder_make, folder_remove),
         cmocka_unit_test(test_stop_in_a_handler),
         cmocka_unit_test(test_stuck_handler),
         cmocka_unit_test(test_stop_answers_waiting_threads),

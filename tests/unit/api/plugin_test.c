@@ -10,6 +10,8 @@
 
 #include <mesh.h>
 
+#include "signals/record.h"
+
 static char dir[] = "/tmp/mesh-plugin-XXXXXX";
 
 /* ---- Files ---- */
@@ -91,7 +93,7 @@ static void refused(mesh_node *node, const char *path, int error, mesh_plugin_pr
 {
     mesh_plugin_problem problem = MESH_PLUGIN_FINE;
     mesh_reason reason = {""};
-    assert_int_equal(mesh_load_modules(node, path, &problem, &reason), error);
+    assert_error(mesh_load_modules(node, path, &problem, &reason), error);
     assert_int_equal(problem, wanted);
     if (strstr(reason.text, words) == NULL)
         fail_msg("'%s' is not in '%s'", words, reason.text);

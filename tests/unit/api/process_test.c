@@ -3,6 +3,8 @@
 
 #include <stdio.h>
 
+#include "signals/record.h"
+
 static const uint8_t boom[] = {119, 4, 'b', 'o', 'o', 'm'}, kill[] = {119, 4, 'k', 'i', 'l', 'l'},
                      normal[] = {119, 6, 'n', 'o', 'r', 'm', 'a', 'l'};
 
@@ -157,7 +159,7 @@ static void test_exit(void **state)
     assert_int_equal(mesh_exit(node, &x, (mesh_term){.data = boom, .len = 2}), MESH_EBADTERM);
     mesh_pid nobody = x;
     nobody.number = UINT64_C(77) << 32 | 999999;
-    assert_int_equal(mesh_exit(node, &nobody, ATOM(boom)), MESH_ENOPROCESS);
+    assert_error(mesh_exit(node, &nobody, ATOM(boom)), MESH_ENOPROCESS);
     nobody.number = 0;
     assert_int_equal(mesh_exit(node, &nobody, ATOM(boom)), MESH_ENOPROCESS);
     nobody.number = UINT64_MAX;

@@ -3,6 +3,7 @@
 #include <poll.h>
 #include <pthread.h>
 
+#include "signals/record.h"
 #include "unit/api/probe.h"
 
 static int tags[64];
@@ -57,7 +58,7 @@ static void invalid_arguments_are_rejected(void **state)
     assert_int_equal(call_queued(NULL, "a", "1", 0, NULL), MESH_EINVAL);
     mesh_request request = probe_request("a");
     request.module = "Nothing";
-    assert_int_equal(mesh_call_queued(probe.node, &request, queue, NULL), MESH_ENOMODULE);
+    assert_error(mesh_call_queued(probe.node, &request, queue, NULL), MESH_ENOMODULE);
     assert_false(readable(queue, 0));
     mesh_queue_destroy(queue);
     mesh_queue_destroy(NULL);

@@ -3,6 +3,7 @@
 #include "unit/api/fixture.h"
 
 #include "base/perturb.h"
+#include "signals/record.h"
 
 /* A call in a thread of its own. */
 struct caller {
@@ -49,7 +50,7 @@ static void test_reply_from_a_thread(void **state)
     assert_int_equal(c.rc, MESH_OK);
     assert_int_equal(c.value, 17);
     assert_int_equal(reply_number(parked.from[0], 18), MESH_EREPLIED);
-    assert_int_equal(mesh_from_drop(parked.from[0]), MESH_EREPLIED);
+    assert_error(mesh_from_drop(parked.from[0]), MESH_EREPLIED);
 }
 
 static int answer_parked(struct scene *s)

@@ -15,16 +15,17 @@
 #include <mesh.h>
 #include <mesh/admin.h>
 
-#include "base/cpus.h"
 #include "base/descriptors.h"
 #include "node/node.h"
+#include "signals/logged.h"
 #include "unit/port.h"
 
 static pthread_t test_thread;
 static atomic_int loop_calls, loop_calls_here;
-static char logged[256]; /* the last message, with its fields of text */
 
 int __wrap_sched_getaffinity(pid_t pid, size_t size, cpu_set_t *set);
+int __real_open(const char *path, int flags, ...);
+int __wrap_open(const char *path, int flags, mode_t mode);
 int __real_uv_loop_init(uv_loop_t *loop);
 int __wrap_uv_loop_init(uv_loop_t *loop);
 int __real_uv_run(uv_loop_t *loop, uv_run_mode mode);
@@ -37,6 +38,12 @@ int __wrap_sched_getaffinity(pid_t pid, size_t size, cpu_set_t *set)
     for (size_t i = 0; i < 256; i++)
         CPU_SET_S(i, size, set);
     return 0;
+}
+
+/* Hides the machine's CPU quota. */
+int __wrap_open(const char *path, int flags, mode_t mode)
+{
+    return strstr(path, "/cgroup") != NULL ? -1 : __real_open(path, flags, mode);
 }
 
 static void count_loop_call(void)
@@ -57,15 +64,6 @@ int __wrap_uv_run(uv_loop_t *loop, uv_run_mode mode)
     return __real_uv_run(loop, mode);
 }
 
-static void note(void *context, const mesh_log_event *event)
-{
-    const mesh_log_field *last = event->count > 0 ? &event->fields[event->count - 1] : NULL;
-    const mesh_bytes why = last != NULL && strcmp(last->key, "why") == 0 ? last->bytes : mesh_str("");
-    (void)context;
-    if (strstr(event->message, "membarrier") == NULL)
-        snprintf(logged, sizeof logged, "%s: %.*s", event->message, (int)why.len, (const char *)why.data);
-}
-
 static uint32_t count_open(void)
 {
     uint32_t count = 0;
@@ -84,9 +82,9 @@ static void set_limit(uint32_t limit)
 
 static int start_with_limit(uint32_t limit, uint32_t workers, mesh_node **node)
 {
-    const mesh_node_options options = {.size = sizeof options, .workers = workers, .log = note};
+    const mesh_node_options options = {.size = sizeof options, .workers = workers, .log = logged_sink};
     const uint32_t usual = descriptors_limit();
-    logged[0] = '\0';
+    logged_clear();
     set_limit(limit);
     const int rc = mesh_node_start(&options, node);
     set_limit(usual);
@@ -111,7 +109,8 @@ static void a_start_fails_cleanly_at_every_limit(void **state)
     int rc;
     (void)state;
     while ((rc = start_with_limit(limit, WORKERS, &node)) == MESH_ESYSTEM) {
-        assert_names_limit(logged, limit);
+        assert_logged("ERROR cannot create worker event loop workers=3 why=\"too many open files: the limit is %u *",
+                      limit);
         assert_true(count_open() <= open + KEPT_BY_LIBUV);
         assert_true(++limit <= open + (WORKERS + 1) * DESCRIPTORS_PER_LOOP);
     }
@@ -129,8 +128,7 @@ static void default_workers_leave_half_of_the_descriptors(void **state)
     unsetenv("MESH_WORKERS");
     assert_int_equal(start_with_limit(LIMIT, 0, &node), MESH_OK);
     assert_true(count_open() <= open + LIMIT / 2);
-    if (node->runtime.worker_count < cpus_usable()) /* unless a quota has lowered the number already */
-        assert_non_null(strstr(logged, "fewer workers than cores"));
+    assert_logged("WARN open file limit allows fewer workers than cores limit=64 workers=6 cores=256");
     assert_int_equal(mesh_node_stop(node), MESH_OK);
 }
 

@@ -19,8 +19,8 @@ mesh_test(unit distribution_credentials credentials_test.c certificates.c ONE_TH
 # The net: several nodes in one program, on loopback.
 set(peers ../../system/distribution)
 mesh_test(unit distribution_epmd_register_io epmd_register_io_test.c ${peers}/beam.c)
-mesh_test(unit distribution_net net_test.c party.c ${peers}/beam.c ${peers}/epmd_loop.c ${peers}/link.c)
+mesh_test(unit distribution_net net_test.c party.c ../../signals/logged.c ${peers}/beam.c ${peers}/epmd_loop.c ${peers}/link.c)
 mesh_test(unit distribution_net_resume net_resume_test.c party.c ${peers}/beam.c ${peers}/link.c)
 mesh_test(unit distribution_net_reset net_reset_test.c party.c relay.c ${peers}/beam.c ${peers}/link.c)
 mesh_test(unit distribution_net_flow net_flow_test.c party.c ${peers}/beam.c ${peers}/link.c)
-mesh_test(unit distribution_tls tls_test.c party.c certificates.c)
+mesh_test(unit distribution_tls tls_test.c party.c certificates.c ../../signals/logged.c)

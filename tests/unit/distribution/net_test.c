@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "base/perturb.h"
+#include "signals/logged.h"
 #include "system/distribution/beam.h"
 #include "system/distribution/epmd_loop.h"
 #include "system/distribution/link.h"
@@ -235,6 +236,7 @@ static void an_unregistered_client_adopts_the_actual_name(void **state)
         assert_true(says(&tool, NET_HANDSHAKE, REFUSAL_OTHER_NAME));
         party_await(&tool, &tool.ups, 1);
     }
+    assert_logged("WARN node name differs from the name dialled peer=a@127.0.0.1 name=a@nowhere.invalid");
     struct net_link *link = party_link(&tool, a.name);
     net_link_release(link);
     assert_int_equal(net_dial(b.net, "a@127.0.0.1"), MESH_OK); /* to others a name is a name */
@@ -441,5 +443,6 @@ int main(void)
         cmocka_unit_test(pending_dials_fail_when_the_node_stops),
         cmocka_unit_test(a_node_stops_beside_a_forked_process),
     };
+    party_log = logged_sink;
     return cmocka_run_group_tests(tests, warm_up, NULL);
 }

@@ -37,6 +37,7 @@ int party_descriptors(void)
 
 const char *party_expects;
 uint32_t party_workers;
+mesh_log_fn party_log;
 
 static void note(struct party *p, char event)
 {
@@ -139,6 +140,8 @@ static const struct net_ops ops = {
 static void log_noted(void *context, const mesh_log_event *event)
 {
     struct party *p = context;
+    if (party_log != NULL)
+        party_log(NULL, event);
     pthread_mutex_lock(&p->lock);
     p->registered_again += strcmp(event->message, "re-registered with epmd") == 0;
     p->renewed += strcmp(event->message, "TLS certificates reloaded") == 0;

@@ -45,6 +45,9 @@ extern const char *party_expects;
 /* The number of workers of nodes that start from here on; 0: as tests/workers.h says. */
 extern uint32_t party_workers;
 
+/* Also receives the log messages of all nodes, unless it is NULL. Set it before the first node starts. */
+extern mesh_log_fn party_log;
+
 /* Starts a node. options: name, cookie ("mesh") and epmd_address ("127.0.0.1") are filled in. What net_create says. */
 int party_try(struct party *p, const char *name, const struct net_options *options);
 void party_start(struct party *p, const char *name, const struct net_options *options);

@@ -12,6 +12,7 @@
 #include "distribution/channel_io.h"
 #include "distribution/flags.h"
 #include "node/node.h"
+#include "signals/logged.h"
 #include "unit/check.h"
 #include "unit/cut.h"
 #include "unit/distribution/certificates.h"
@@ -80,6 +81,7 @@ static void everything_arrives(void **state)
     struct net_stats stats;
     net_read_stats(b.net, &stats);
     assert_true(stats.resumptions > 0);
+    assert_logged("INFO link resumed on a new connection peer=?@127.0.0.1 *ms=[0-9]*");
     assert_int_equal(party_count(&a, &a.downs) + party_count(&b, &b.downs), 0);
     stop_both();
     assert_int_equal(a.disorder + b.disorder, 0);
@@ -93,6 +95,7 @@ static void await_refusals(struct party *p, enum refusal why, uint64_t count)
     while (refusals_of(p, why) < count && party_now_ms() < until)
         usleep(1000);
     assert_int_equal(refusals_of(p, why), count);
+    assert_logged("WARN peer rejected peer=\"?*\" why=\"%s\"", refusal_text(why));
 }
 
 /* b dials a in vain, and both say why. */
@@ -200,6 +203,37 @@ static void client_certificates_are_verified(void **state)
     party_stop(&a);
 }
 
+/* Sends bytes to a, and closes the connection. */
+static void send_and_close(const char *bytes, size_t len)
+{
+    union socket_address to;
+    const int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    assert_true(socket_parse("127.0.0.1", net_port(a.net), &to));
+    assert_int_equal(connect(fd, &to.any, sizeof to.v4), 0);
+    assert_int_equal(send(fd, bytes, len, MSG_NOSIGNAL), len);
+    close(fd);
+}
+
+static void other_failures_of_a_handshake_are_told_apart(void **state)
+{
+    (void)state;
+    const struct net_options options = with("one", "ca");
+    party_start(&a, "a@127.0.0.1", &options);
+    certificates_make(&(struct certificates_spec){.name = "mail",
+                                                  .host = "127.0.0.1",
+                                                  .issuer = "ca",
+                                                  .from_days = -1,
+                                                  .until_days = 1,
+                                                  .extended_key_usage = "emailProtection"});
+    assert_true(is_turned_away("mail", "c@127.0.0.1"));
+    await_refusals(&a, REFUSAL_CERTIFICATE, 1);
+    send_and_close("\x16\3\1", 3); /* the start of a record */
+    await_refusals(&a, REFUSAL_TLS_ENDED, 1);
+    send_and_close("\x16\3\1\0\4\xff\0\0\0", 9); /* a message of an unknown type */
+    await_refusals(&a, REFUSAL_TLS, 1);
+    party_stop(&a);
+}
+
 /* ---- files ------------------------------------------------------------------------------------------------------- */
 
 static void all_three_files_are_required(void **state)
@@ -264,10 +298,12 @@ int main(void)
         cmocka_unit_test(untrusted_certificates_are_refused),
         cmocka_unit_test(another_host_is_refused),
         cmocka_unit_test(client_certificates_are_verified),
+        cmocka_unit_test(other_failures_of_a_handshake_are_told_apart),
         cmocka_unit_test(all_three_files_are_required),
         cmocka_unit_test(an_idle_node_checks_its_files),
         cmocka_unit_test(changed_files_are_reloaded),
     };
+    party_log = logged_sink;
     certificates_begin();
     certificates_authority("ca");
     certificates_authority("other_ca");

@@ -8,6 +8,7 @@
 #include "durable/load.h"
 #include "node/node.h"
 #include "runtime/thread_slot.h"
+#include "signals/record.h"
 #include "unit/limits.h"
 #include "unit/runtime/hold.h"
 #include "unit/store/fake.h"
@@ -26,7 +27,7 @@ static mesh_node *durable_node(struct store *store)
     module.durable = true;
     script_reset();
     assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
-    assert_int_equal(mesh_register_module(node, &module), MESH_ENOSTORE);
+    assert_error(mesh_register_module(node, &module), MESH_ENOSTORE);
     node->durable.store = store;
     assert_int_equal(mesh_register_module(node, &module), MESH_OK);
     assert_int_equal(mesh_register_capability(node, "test", NULL), MESH_OK);
@@ -546,7 +547,7 @@ static void a_call_that_is_discarded_twice_has_had_no_effect(void **state)
     const int zero = 0;
     (void)state;
     durable_open(&d, true);
-    assert_int_equal(act_call(d.node, "a", add_and_lose, &d, NULL), MESH_ENOTSAVED);
+    assert_error(act_call(d.node, "a", add_and_lose, &d, NULL), MESH_ENOTSAVED);
     assert_int_equal(act_number(d.node, "a", act_add, &zero), 110);
     durable_close(&d);
 }

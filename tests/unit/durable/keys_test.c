@@ -7,6 +7,7 @@
 #include "durable/keys.h"
 #include "node/node.h"
 #include "runtime/call.h"
+#include "signals/record.h"
 #include "unit/store/fake.h"
 
 struct keyed {
@@ -124,7 +125,7 @@ static void a_process_that_is_not_durable_refuses_keys(void **state)
     assert_int_equal(mesh_call_once(k.node, &r, mesh_str(long_key), &result), MESH_EINVAL);
     assert_int_equal(mesh_call_once(k.node, &r, mesh_str(""), &result), MESH_EINVAL);
     r.module = "Plain";
-    assert_int_equal(mesh_call_once(k.node, &r, mesh_str("k"), &result), MESH_ENOTDURABLE);
+    assert_error(mesh_call_once(k.node, &r, mesh_str("k"), &result), MESH_ENOTDURABLE);
     r.module = "Nobody";
     assert_int_equal(mesh_call_once(k.node, &r, mesh_str("k"), &result), MESH_ENOMODULE);
     assert_int_equal(script_count(&script.inits), 0);

@@ -17,6 +17,7 @@
 #include "base/wait.h"
 #include "http/server.h"
 #include "node/node.h"
+#include "signals/record.h"
 #include "store/postgres.h"
 #include "store/sqlite.h"
 #include "unit/store/fake.h"
@@ -298,6 +299,7 @@ static void store_trouble_is_reported(const char *why, const char *state)
     store_put(store, &save);
     snprintf(text, sizeof text, "{\"status\":\"%s\",\"why\":\"", state);
     await_health(w, 503, text);
+    signal_record("health", state);
     snprintf(text, sizeof text,
              "\"waiting\":1,\"why\":\"%s\",\"oldest_unsaved_ms\":", why != NULL ? why : "a commit has not returned");
     answers(w, "GET /health", "", 503, text);

@@ -6,6 +6,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "signals/record.h"
 #include "unit/limits.h"
 #include "unit/port.h"
 
@@ -209,7 +210,7 @@ static void a_failed_join_leaves_the_node_unchanged(void **state)
                                         .dial_port = 4,
                                         .discovery = &gossip,
                                         .discovery_count = 1};
-    assert_int_equal(mesh_cluster_join(b, &fails, &reason), MESH_ESYSTEM);
+    assert_error(mesh_cluster_join(b, &fails, &reason), MESH_ESYSTEM);
     assert_non_null(strstr(reason.text, "gossip"));
     const mesh_cluster_options no_cookie = {.size = sizeof no_cookie};
     assert_int_equal(mesh_cluster_join(b, &no_cookie, &reason), MESH_EINVAL);
@@ -218,7 +219,7 @@ static void a_failed_join_leaves_the_node_unchanged(void **state)
     agent_stop(b);
 
     mesh_node *c = nodes_start("c@127.0.0.1", &(mesh_cluster_options){.size = sizeof late, .cookie = "other"}, NULL);
-    assert_int_equal(mesh_connect(c, "a@127.0.0.1", PATIENCE_MS), MESH_ELOST);
+    assert_error(mesh_connect(c, "a@127.0.0.1", PATIENCE_MS), MESH_ELOST);
     assert_int_equal(mesh_connect(c, "nobody@127.0.0.1", PATIENCE_MS), MESH_ELOST);
     assert_int_equal(mesh_connect(c, "nobody", PATIENCE_MS), MESH_EBADNAME);
     assert_int_equal(mesh_disconnect(c, "a@127.0.0.1"), MESH_ENOPROCESS);

@@ -9,6 +9,8 @@
 #include "unit/port.h"
 #include "workers.h"
 
+mesh_log_fn nodes_log;
+
 static uint16_t epmd_port;
 static uint32_t max_message = 64 << 20;
 
@@ -63,7 +65,7 @@ mesh_node *nodes_start(const char *name, const mesh_cluster_options *options, in
     const mesh_node_options n = {.size = sizeof n,
                                  .name = name,
                                  .workers = workers_or(2),
-                                 .log = quiet,
+                                 .log = nodes_log != NULL ? nodes_log : quiet,
                                  .no_spin = true,
                                  .max_message = max_message,
                                  .drain_ms = PATIENCE_MS};

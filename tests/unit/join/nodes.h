@@ -6,6 +6,9 @@
 
 #define COOKIE "mesh"
 
+/* The log sink of nodes that are started from here on; NULL: they are quiet. */
+extern mesh_log_fn nodes_log;
+
 /* Chooses an epmd port for the nodes that are started from here on; one of them will serve it. */
 void nodes_begin(void);
 

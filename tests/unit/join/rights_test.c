@@ -1,4 +1,6 @@
 /* Tests of certificate-based rights to call and to serve a capability, on every route to a process. */
+#include "signals/logged.h"
+#include "signals/record.h"
 #include "unit/distribution/certificates.h"
 #include "unit/join/nodes.h"
 
@@ -70,7 +72,7 @@ static void unauthorized_peers_cannot_call(void **state)
     await_server(nodes[STRANGER]);
     assert_int_equal(act_number(nodes[FRIEND], "a", act_add, NULL), 1);
     assert_int_equal(act_call(nodes[FRIEND], "a", act_self, &pid, NULL), MESH_OK);
-    assert_int_equal(act_call(nodes[STRANGER], "a", act_add, NULL, NULL), MESH_EDENIED);
+    assert_error(act_call(nodes[STRANGER], "a", act_add, NULL, NULL), MESH_EDENIED);
 
     /* By its pid there is no such process, nor is it called for somebody else. */
     const mesh_server to = mesh_server_pid(&pid);
@@ -93,6 +95,8 @@ static void unauthorized_servers_are_ignored(void **state)
     assert_int_equal(mesh_register_capability(nodes[FRIEND], "test", NULL), MESH_EDENIED);
     assert_int_equal(mesh_register_capability(nodes[STRANGER], "test", NULL), MESH_OK);
     nodes_await(nodes[SERVER], 1);
+    assert_logged("ERROR peer is not authorized to serve its capability; disconnecting peer=%s",
+                  mesh_node_name(nodes[STRANGER]));
     nodes_await(nodes[FRIEND], 1);
     assert_int_equal(act_number(nodes[FRIEND], "a", act_add, NULL), 3);
 }
@@ -137,5 +141,6 @@ int main(void)
     certificates_named("bank", "127.0.0.1", "bank", "ca", -1, 1);
     certificates_named("web", "127.0.0.1", "web", "ca", -1, 1);
     certificates_host("plain", "127.0.0.1", "ca", -1, 1);
+    nodes_log = logged_sink;
     return cmocka_run_group_tests(tests, start_all, stop_all);
 }

@@ -8,6 +8,7 @@
 #include <mesh_test.h>
 
 #include "kit/world.h"
+#include "signals/record.h"
 #include "state/store_adapter.h"
 #include "unit/store/fake.h"
 
@@ -93,6 +94,7 @@ static void expect(const struct member *m, const char *state, const char *why)
     assert_int_equal(health.why.text[0] == '\0', health.state == MESH_HEALTH_SERVING);
     if (strstr(health.why.text, why) == NULL)
         fail_msg("'%s' lacks '%s'", health.why.text, why);
+    signal_record("health", state);
 }
 
 static void arguments_are_checked(void **state)

@@ -8,7 +8,9 @@
 #include <mesh.h>
 
 #include "base/clock.h"
+#include "node/node.h"
 #include "runtime/crash_drain.h"
+#include "signals/record.h"
 #include "unit/runtime/child.h"
 #include "unit/store/folder.h"
 
@@ -200,6 +202,16 @@ static void crash_twice(const char *text)
     crash(":abort");
 }
 
+/* As if the system refused further threads. */
+static void crash_without_threads(const char *text)
+{
+    start(2, 200);
+    node->runtime.crash.threads.max = 0;
+    call_async("crasher", text, "nobody");
+    for (;;)
+        pause();
+}
+
 static int crash_here(mesh_node *n, void *arg)
 {
     (void)n;
@@ -289,6 +301,14 @@ static void run(void (*fn)(const char *), const char *text, int signal)
     assert_true(took_ns < CRASH_DRAIN_MS * UINT64_C(1000000));
 }
 
+static void assert_error_logged(const char *message, const char *fields)
+{
+    char line[160];
+    snprintf(line, sizeof line, " ERROR %s%s%s\n", message, fields[0] != '\0' ? " " : "", fields);
+    assert_says(&end, line);
+    signal_record("log error", message);
+}
+
 static void callers_fail_and_other_processes_end(void **state)
 {
     (void)state;
@@ -303,6 +323,7 @@ static void callers_fail_and_other_processes_end(void **state)
         snprintf(line, sizeof line, "the caller was told MESH_ECRASHED :%s\n", names[i]);
         assert_says(&end, line);
         assert_says(&end, "health: crashed\n");
+        signal_record("health", "crashed");
         assert_says(&end, "later calls: MESH_ESTOPPING\n");
         assert_says(&end, "who is owed was told MESH_ENOREPLY");
         /* The error of its pending call depends on which process was asked to end first. */
@@ -311,7 +332,8 @@ static void callers_fail_and_other_processes_end(void **state)
         assert_says(&end, "who called the waiter was told MESH_E");
         assert_says(&end, ":shutdown idle\n");
         assert_says(&end, ":shutdown waiter\n");
-        assert_says(&end, "handler crashed; draining node");
+        snprintf(line, sizeof line, "signal=%s module=Worker id=\"crasher\"", names[i]);
+        assert_error_logged("handler crashed; draining node and exiting", line);
         assert_null(strstr(strstr(end.text, "flushed"), ":shutdown"));
         assert_null(strstr(end.text, ":shutdown crasher")); /* its state may be corrupt */
     }
@@ -344,6 +366,15 @@ static void a_second_crash_does_not_end_the_drain(void **state)
     assert_says(&end, ":shutdown d\n");
     assert_says(&end, "flushed");
     assert_non_null(strstr(strstr(end.text, "mesh: crashed by") + 1, "mesh: crashed by SIGSEGV at 0x0"));
+}
+
+static void a_crash_without_spare_threads_is_logged_and_ends_the_program(void **state)
+{
+    (void)state;
+    skip_under_sanitizers();
+    in_child(crash_without_threads, ":crash", &end);
+    assert_killed(&end, SIGSEGV);
+    assert_error_logged("cannot replace worker thread after handler crash", "");
 }
 
 static void a_task_that_crashes_drains_the_node_too(void **state)
@@ -388,6 +419,7 @@ int main(void)
         cmocka_unit_test(the_drain_is_bounded),
         cmocka_unit_test(a_second_crash_does_not_end_the_drain),
         cmocka_unit_test_setup_teardown(earlier_durable_steps_are_saved_and_answered, folder_make, folder_remove),
+        cmocka_unit_test(a_crash_without_spare_threads_is_logged_and_ends_the_program),
         cmocka_unit_test(a_task_that_crashes_drains_the_node_too),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -14,6 +14,7 @@
 #include "runtime/deadlock.h"
 #include "runtime/queue.h"
 #include "runtime/relations.h"
+#include "signals/logged.h"
 #include "unit/limits.h"
 
 enum { MAX = 300, MAILBOX = 20 };
@@ -46,7 +47,7 @@ static int set_up(void **state)
     (void)state;
     static const mesh_module module = {
         .size = sizeof module, .name = "Performer", .max_mailbox = MAILBOX, .handle_call = performer_call};
-    const mesh_node_options options = {.size = sizeof options, .log_level = MESH_LOG_ERROR};
+    const mesh_node_options options = {.size = sizeof options, .log = logged_sink};
     mesh_test_begin(0);
     assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
     node->runtime.max_relations = MAX;
@@ -188,6 +189,7 @@ static void publications_from_other_nodes_have_a_bounded_queue(void **state)
         assert_int_equal(topics_add(node->groups->topics, mesh_str("news"), number << 32), MESH_OK);
     perform("a", receive_too_many_publications);
     assert_int_equal(times_reached(node, "publish_queue"), 2);
+    assert_logged("WARN published message dropped: queue is full subscribers=%d", TOPICS_INLINE_MAX + 1);
 }
 
 static void flood_with_signals(mesh_process *self)

@@ -1,6 +1,7 @@
 /* Tests of term validation: malformed input, error offsets, limits and bounded cost. */
 #include <stdlib.h>
 
+#include "signals/record.h"
 #include "unit/term/help.h"
 
 struct bad {
@@ -174,7 +175,7 @@ static void limits_are_enforced(void **state)
     const uint8_t nested[] = {104, 1, 104, 1, 104, 1, 97, 1};
     size_t offset = 0;
     assert_int_equal(mesh_term_check(nested, sizeof nested, &(mesh_limits){.depth = 3}, NULL), MESH_OK);
-    assert_int_equal(mesh_term_check(nested, sizeof nested, &(mesh_limits){.depth = 2}, &offset), MESH_ETOOBIG);
+    assert_error(mesh_term_check(nested, sizeof nested, &(mesh_limits){.depth = 2}, &offset), MESH_ETOOBIG);
     assert_int_equal(offset, 4);
     assert_int_equal(mesh_term_check(nested, sizeof nested, &(mesh_limits){.elements = 4}, NULL), MESH_OK);
     assert_int_equal(mesh_term_check(nested, sizeof nested, &(mesh_limits){.elements = 3}, &offset), MESH_ETOOBIG);

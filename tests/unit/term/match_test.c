@@ -1,4 +1,5 @@
 /* Tests of mesh_match: matching rules, and that a failed match writes no output. */
+#include "signals/record.h"
 #include "unit/term/help.h"
 
 static mesh_buf held;
@@ -61,7 +62,7 @@ static void every_hole_fills_its_types(void **state)
     assert_true(f == 21);
     assert_int_equal(mesh_match(given("-9007199254740992"), "~f", &f), MESH_OK);
     assert_true(f == -9007199254740992.0);
-    assert_int_equal(mesh_match(given("9007199254740993"), "~f", &f), MESH_ENOMATCH);
+    assert_error(mesh_match(given("9007199254740993"), "~f", &f), MESH_ENOMATCH);
     assert_int_equal(mesh_match(given("99999999999999999999"), "~f", &f), MESH_ENOMATCH);
     assert_bytes(binary, "bin");
     assert_bytes(atom, "atom");

@@ -10,6 +10,7 @@
 #include "node/quarantine_rows.h"
 #include "placement/phash2.h"
 #include "rounds.h"
+#include "signals/record.h"
 #include "store/scan.h"
 #include "transfer/import.h"
 #include "unit/store/folder.h"
@@ -113,6 +114,7 @@ static void assert_why(const char *text)
 {
     if (strstr(why.text, text) == NULL)
         fail_msg("%s", why.text);
+    signal_record("transfer", why.text);
 }
 
 /* The server lists a closed connection for a while, so an import must not count this store as a node. */
