@@ -24,6 +24,7 @@
 #include "runtime/relations.h"
 #include "runtime/runtime.h"
 #include "runtime/tracing.h"
+#include "state/load_slots.h"
 #include "state/merge.h"
 #include "state/release.h"
 #include "state/state.h"
@@ -304,7 +305,8 @@ static void durable_refuse(struct runtime *rt, struct worker *w, const struct cl
 /* ---- The node ---- */
 
 static const struct state_ops durable_ops = {
-    .may_start = durable_may_start,
+    .may_start = load_slots_may_start,
+    .defer_start = load_slots_defer_start,
     .restore = durable_restore,
     .forget = durable_forget,
     .is_busy = durable_is_busy,

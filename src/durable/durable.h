@@ -19,13 +19,6 @@ struct coroutine;
 struct rows;
 struct runtime;
 
-/* The loads in progress, and the queue of coroutines that wait to start one: load.c. */
-struct durable_loads {
-    struct spin lock;
-    uint32_t count; /* loads in progress, each of which may block a thread */
-    struct durable_load_waiter *first, *last;
-};
-
 /* Which other nodes have a capability. */
 enum durable_peers {
     DURABLE_NO_PEERS,
@@ -47,7 +40,6 @@ struct durable {
     struct due_scheduler *_Atomic scheduler; /* NULL until it is first needed */
     struct log_limit log_posts;              /* for posts that wait or are given up */
     _Atomic uint64_t suspect_until_ns;       /* the end of the running suspect's turn (attempts.h); 0: none runs */
-    struct durable_loads loads;
     /* By index, which classes reuse: the class for which on_first_load was called. Relaxed: it is only compared. */
     _Atomic(const struct class *) loaded[CLASSES_MAX];
     struct awake_scans awake;
@@ -74,10 +66,6 @@ const char *durable_check(struct durable *durable);
 
 /* The identity and the display name of the store. Returns 0 if the node has no durable module. Thread-safe. */
 uint64_t durable_store_identity(struct runtime *rt, const char **name);
-
-/* Whether another durable process may start. It may not while loads are stalled and calls to durable processes occupy
- * their share of the stacks. */
-bool durable_may_start(struct runtime *rt);
 
 /* Reads the state of the process that starts on c. MESH_ENOPROCESS: the store has none. */
 int durable_load(struct coroutine *c, mesh_buf *state);

@@ -143,21 +143,24 @@ __attribute__((noinline)) static bool process_reject_expired(struct runtime *rt,
     return process_keep_or_remove(rt, w, a);
 }
 
-/* Begins a durable step, or refuses a call that would start the process while there is no capacity for that. The
- * messages behind it stay: a cast has been accepted, and its sender could not learn of a refusal. */
-static OFF_PATH bool process_step_unstarted(struct worker *w, struct coroutine *c, struct actor *a, struct message *m)
-{
-    struct runtime *rt = w->runtime;
-    if (m->kind != MESSAGE_CALL || a->class->state_ops->may_start(rt))
-        return a->class->state_ops->step(c, a, m);
-    tracing_fail(c, MESH_EBUSY, (mesh_term){0});
-    process_refuse(rt, w, a->class, m, stats_note_refused(rt, w, a->class, MESH_EBUSY), (mesh_term){0});
-    return process_keep_or_remove(rt, w, a);
-}
-
 static bool process_is_routable(const struct message *m)
 {
     return (m->kind == MESSAGE_CALL || m->kind == MESSAGE_CAST) && !m->by_pid && !m->conflict;
+}
+
+/* Refuses or defers a request that would start the process while there is no capacity for its load. Only a call is
+ * refused: a cast has been accepted, and its sender could not learn of it. False: the process starts now. */
+static OFF_PATH bool process_delay_start(struct worker *w, struct coroutine *c, struct actor *a, struct message *m,
+                                         bool *owned)
+{
+    struct runtime *rt = w->runtime;
+    const struct state_ops *kind = a->class->state_ops;
+    if (m->kind != MESSAGE_CALL || kind->may_start == NULL || kind->may_start(rt))
+        return kind->defer_start != NULL && process_is_routable(m) && kind->defer_start(c, a, m, owned);
+    tracing_fail(c, MESH_EBUSY, (mesh_term){0});
+    process_refuse(rt, w, a->class, m, stats_note_refused(rt, w, a->class, MESH_EBUSY), (mesh_term){0});
+    *owned = process_keep_or_remove(rt, w, a);
+    return true;
 }
 
 /* Gives a request back to the cluster, which routes it again. */
@@ -251,8 +254,11 @@ bool process_handle(struct worker *w, struct coroutine *c, struct actor *a, stru
             return process_keep_or_remove(rt, w, a);
         if ((flags & ACTOR_COMPARES) != 0)
             return a->class->state_ops->compare(c, a, m);
+        bool owned;
+        if ((flags & ACTOR_FRESH) != 0 && c->gate == NULL && process_delay_start(w, c, a, m, &owned))
+            return owned;
         if (a->class->durable && c->gate == NULL)
-            return (flags & ACTOR_FRESH) != 0 ? process_step_unstarted(w, c, a, m) : a->class->state_ops->step(c, a, m);
+            return a->class->state_ops->step(c, a, m);
         int rc = (flags & ACTOR_FRESH) != 0 ? process_start(rt, w, c, a, m) : MESH_OK;
         w = c->worker;
         if (rc != MESH_OK)

@@ -36,6 +36,9 @@ struct state_ops {
 
     /* Whether there is capacity to start a process for a call. Only the durable kind has it. */
     bool (*may_start)(struct runtime *rt);
+    /* Whether the start for m has to wait for capacity. If so, m is back in the mailbox, and unless *owned is set, the
+     * kind owns the actor and schedules it later. */
+    bool (*defer_start)(struct coroutine *c, struct actor *a, struct message *m, bool *owned);
     /* Loads the saved state into the process, or only prepares its deletion if `discard` is set. MESH_ENOPROCESS: there
      * is none. */
     int (*restore)(struct coroutine *c, struct actor *a, bool discard);

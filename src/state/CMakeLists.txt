@@ -3,6 +3,7 @@ mesh_sources(
     awake_mark.c
     kind_memory.c
     kind_store.c
+    load_slots.c
     merge.c
     release.c
     snapshots.c

@@ -436,6 +436,7 @@ static bool kind_compare(struct coroutine *c, struct actor *a, struct message *m
 
 const struct state_ops state_store_ops = {
     .extra_bytes = sizeof(struct ancestor),
+    .defer_start = load_slots_defer_start,
     .restore = kind_restore,
     .save = kind_save,
     .forget = state_forget,

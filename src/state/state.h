@@ -12,6 +12,7 @@
 
 #include "base/log.h"
 #include "runtime/state_ops.h"
+#include "state/load_slots.h"
 #include "state/saved.h"
 #include "state/snapshots.h"
 #include "state/spares.h"
@@ -26,6 +27,7 @@ struct state {
     struct snapshots snapshots; /* with a store, only the markers of awake.c */
     struct spares spares;
     struct unsaved unsaved;
+    struct load_slots loads;
     uint16_t retry_group; /* of the built-in store, for the retries of `unsaved`. Constant */
     /* The beginning of the node's stop, or 0, and the changes that it has not saved. Relaxed: they order nothing. */
     _Atomic uint64_t stop_ns, lost;

@@ -14,7 +14,10 @@
 #include "base/random.h"
 #include "base/siphash.h"
 #include "base/wait.h"
+#include "runtime/coroutine.h"
 #include "runtime/task.h"
+#include "runtime/worker.h"
+#include "state/load_slots.h"
 #include "store/store.h"
 
 enum { ADAPTER_ATTEMPTS = 32 }; /* of a save that finds the version changed by a concurrent one */
@@ -172,8 +175,18 @@ static void adapter_run_load(void *arg)
  * another thread while the process is suspended, or in place if no thread is available. */
 static int adapter_run_query(struct adapter_query *q, void (*run)(void *arg))
 {
-    if (!store_is_shared(q->store) || task_blocking(NULL, run, q) != MESH_OK)
+    struct worker *w = store_is_shared(q->store) ? coroutine_enter() : NULL;
+    if (w == NULL) {
         run(q);
+        return q->rc;
+    }
+    struct runtime *rt = w->runtime;
+    user_begin(w);
+    if (!load_slots_try(rt, q->store))
+        load_slots_await(rt, q->store);
+    if (task_blocking(rt, run, q) != MESH_OK)
+        run(q);
+    load_slots_release(rt);
     return q->rc;
 }
 

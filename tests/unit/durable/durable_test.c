@@ -5,7 +5,6 @@
 #include <stdio.h>
 
 #include "base/wait.h"
-#include "durable/load.h"
 #include "node/node.h"
 #include "runtime/thread_slot.h"
 #include "signals/record.h"
@@ -268,7 +267,7 @@ static void who_waits_to_start_leaves_threads_for_others(bool shared)
     assert_int_equal(gate_count(&answered), 0);
     pthread_mutex_unlock(&d.fake.lock);
     gate_await(&answered, IDS);
-    assert_int_equal(d.node->durable.loads.count, 0);
+    assert_int_equal(d.node->state.loads.count, 0);
     durable_close(&d);
 }
 
@@ -304,8 +303,8 @@ static void calls_that_wait_for_a_load_leave_stacks_for_others(void **state)
     mesh_buf message;
     char id[16];
     (void)state;
-    const uint32_t stall_ms = durable_load_stall_ms;
-    durable_load_stall_ms = 0;
+    const uint32_t stall_ms = load_slots_stall_ms;
+    load_slots_stall_ms = 0;
     durable_open(&d, true);
     d.node->runtime.options.max_suspended = MOST;
     other.name = "Other";
@@ -325,7 +324,7 @@ static void calls_that_wait_for_a_load_leave_stacks_for_others(void **state)
     gate_await(&o.ok, MOST / 2);
     assert_int_equal(act_number(d.node, "later", act_add, NULL), 1);
     durable_close(&d);
-    durable_load_stall_ms = stall_ms;
+    load_slots_stall_ms = stall_ms;
 }
 
 /* Blocks the store, and makes first calls until they occupy all load slots and one waits. Returns their number. */
@@ -345,14 +344,14 @@ static int fill_load_slots(struct fixture *d, struct outcomes *o)
     return calls;
 }
 
-static void await_load_waiters(struct fixture *d, uint32_t on_durable)
+static void await_load_waiters(struct fixture *d, bool deferred)
 {
     const uint64_t until_ns = clock_now_ns() + PATIENCE_MS * UINT64_C(1000000);
-    for (bool queued = false; !queued || d->node->runtime.on_durable < on_durable; wait_ns(100000)) {
+    for (bool queued = false; !queued; wait_ns(100000)) {
         assert_true(clock_now_ns() < until_ns);
-        spin_lock(&d->node->durable.loads.lock);
-        queued = d->node->durable.loads.first != NULL;
-        spin_unlock(&d->node->durable.loads.lock);
+        spin_lock(&d->node->state.loads.lock);
+        queued = deferred ? d->node->state.loads.first_deferred != NULL : d->node->state.loads.first != NULL;
+        spin_unlock(&d->node->state.loads.lock);
     }
 }
 
@@ -375,13 +374,13 @@ static int call_and_cast_at_the_load_limit(uint32_t stall_ms)
     mesh_module other = agent_module(false);
     mesh_buf message;
     mesh_result result;
-    const uint32_t usual_ms = durable_load_stall_ms;
-    durable_load_stall_ms = stall_ms;
+    const uint32_t usual_ms = load_slots_stall_ms;
+    load_slots_stall_ms = stall_ms;
     durable_open(&d, true);
     other.name = "Other";
     assert_int_equal(mesh_register_module(d.node, &other), MESH_OK);
     const int calls = fill_load_slots(&d, &o);
-    await_load_waiters(&d, 1);
+    await_load_waiters(&d, false);
     const uint32_t half = d.node->runtime.options.max_suspended / 2;
     d.node->runtime.on_durable += half;
     act_message(&message, act_call_then_cast, &o);
@@ -391,15 +390,15 @@ static int call_and_cast_at_the_load_limit(uint32_t stall_ms)
     assert_int_equal(mesh_match(result.value, "0"), MESH_OK);
     mesh_result_release(&result);
     mesh_buf_fini(&message);
-    await_load_waiters(&d, half + 2); /* the new process waits, too */
+    await_load_waiters(&d, true); /* the new process waits, too */
     d.node->runtime.on_durable -= half;
-    const int refused = (int)times_reached(d.node, "store_loads");
+    const int refused = (int)times_reached(d.node, "store_loads") - 1;
     pthread_mutex_unlock(&d.fake.lock);
     gate_await(&o.busy, refused);
     gate_await(&o.ok, calls + 1 - refused);
     assert_int_equal(act_number(d.node, "new", act_add, NULL), 3 - refused);
     durable_close(&d);
-    durable_load_stall_ms = usual_ms;
+    load_slots_stall_ms = usual_ms;
     return refused;
 }
 

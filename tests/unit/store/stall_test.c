@@ -14,6 +14,7 @@
 #include "node/quarantine_store.h"
 #include "state/store_adapter.h"
 #include "store/file.h"
+#include "unit/limits.h"
 #include "unit/store/disk.h"
 #include "unit/store/fake.h"
 #include "unit/store/folder.h"
@@ -35,6 +36,7 @@ static struct {
 
 static mesh_node *node;
 static mesh_store *store;
+static uint32_t max_suspended, max_threads; /* 0: the defaults */
 
 /* Keeps each message with its `id` field, and the key of its first field. */
 static void keep_line(void *context, const mesh_log_event *event)
@@ -102,8 +104,13 @@ static void start_on(const mesh_store *given, uint32_t drain_ms)
                           .handle_cast = handle_cast,
                           .snapshot = snapshot,
                           .restore = restore};
-    const mesh_node_options options = {
-        .size = sizeof options, .workers = 2, .log = keep_line, .store = given, .drain_ms = drain_ms};
+    const mesh_node_options options = {.size = sizeof options,
+                                       .workers = 2,
+                                       .log = keep_line,
+                                       .store = given,
+                                       .drain_ms = drain_ms,
+                                       .max_suspended = max_suspended,
+                                       .max_threads = max_threads};
     assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
     assert_int_equal(mesh_register_module(node, &module), MESH_OK);
     module.name = "Durable";
@@ -173,6 +180,7 @@ static int set_up(void **state)
 {
     store_stall_ms = STALL_MS;
     file_merge_bytes = 64 << 20;
+    max_suspended = max_threads = 0;
     clear_log();
     const int error = folder_make(state);
     disk_reset();
@@ -230,6 +238,46 @@ static void a_hanging_load_is_reported_until_it_returns(void **state)
     assert_int_equal(stop(), 0);
     store_close(store_of(&database), LONG_MS);
     fake_fini(&f);
+}
+
+/* ---- Processes that need no store ---- */
+
+static void expect_stacks_during_casts_to(const char *module)
+{
+    enum { IDS = 200 };
+    struct fake f;
+    char id[16];
+    max_suspended = 32;
+    max_threads = 8;
+    fake_init(&f);
+    const mesh_store database = store_adapter_of(fake_open(&f, true));
+    const mesh_module stateless = {
+        .size = sizeof stateless, .name = "Stateless", .state_size = sizeof(int64_t), .handle_call = handle_call};
+    start_on(&database, LONG_MS);
+    assert_int_equal(mesh_register_module(node, &stateless), MESH_OK);
+    fake_hold_loads(&f, true);
+    for (int i = 0; i < IDS; i++) {
+        snprintf(id, sizeof id, "%d", i);
+        cast(module, id, 1);
+    }
+    AWAIT(times_reached(node, "store_loads") >= IDS - max_suspended);
+    assert_int_equal(add("Stateless", "x", 1), 1);
+    fake_hold_loads(&f, false);
+    AWAIT(counters().activations > IDS); /* so that no call is refused */
+    for (int i = 0; i < IDS; i++) {
+        snprintf(id, sizeof id, "%d", i);
+        assert_int_equal(add(module, id, 0), 1);
+    }
+    assert_int_equal(stop(), 0);
+    store_close(store_of(&database), LONG_MS);
+    fake_fini(&f);
+}
+
+static void casts_that_wait_for_a_load_leave_stacks_for_others(void **state)
+{
+    (void)state;
+    expect_stacks_during_casts_to("Durable");
+    expect_stacks_during_casts_to("Plain");
 }
 
 /* ---- Snapshots ---- */
@@ -530,6 +578,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_stop_ends_the_load_of_a_background_job, set_up, folder_remove),
         cmocka_unit_test_setup_teardown(the_deadline_of_a_hanging_database_starts_with_the_stop, set_up, folder_remove),
         cmocka_unit_test_setup_teardown(the_deadline_of_a_failing_database_starts_with_the_stop, set_up, folder_remove),
+        cmocka_unit_test_setup_teardown(casts_that_wait_for_a_load_leave_stacks_for_others, set_up, folder_remove),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
