@@ -65,6 +65,12 @@ void action_send(struct cluster *c, uint16_t peer, struct writer *w)
     action_send_block(c, peer, action_message(w));
 }
 
+void action_send_ack(struct cluster *c, uint16_t peer, struct writer *w)
+{
+    action_send(c, peer, w);
+    c->last->is.acknowledges = true;
+}
+
 void action_broadcast(struct cluster *c, struct writer *w)
 {
     struct block *block = action_message(w);
@@ -168,27 +174,6 @@ bool cluster_next(struct cluster *c, struct cluster_action *action)
         c->last = NULL;
     *action = c->current->is;
     return true;
-}
-
-uint32_t cluster_take_adoptions(struct cluster *c, uint16_t peer, struct cluster_action *actions, uint32_t max)
-{
-    struct action_queued **at = &c->first, *before = NULL;
-    uint32_t count = 0;
-    while (*at != NULL && count < max) {
-        struct action_queued *a = *at;
-        if (a->is.kind != CLUSTER_ADOPT || a->is.peer != peer) {
-            before = a;
-            at = &a->next;
-            continue;
-        }
-        *at = a->next;
-        actions[count++] = a->is;
-        a->block = NULL;
-        action_drop(c, a);
-    }
-    if (*at == NULL)
-        c->last = before;
-    return count;
 }
 
 void actions_fini(struct cluster *c)

@@ -256,6 +256,7 @@ struct cluster_action {
     uint32_t shard;        /* HOLD, PAUSE, RELEASE, WAKE */
     uint64_t epoch;        /* HOLD, RENEW */
     bool abandoned;        /* HOLD: the first since a peer was lost with shards of the capability */
+    bool acknowledges;     /* SEND: it must wait until the earlier states are saved, and others may overtake it */
     struct cluster_key key;
     struct cluster_state state; /* ADOPT, CONFLICT */
     enum cluster_note note;
@@ -265,11 +266,6 @@ struct cluster_action {
 
 /* Takes the next action. Returns false if there is none. */
 bool cluster_next(struct cluster *c, struct cluster_action *action);
-
-/* Takes up to max of a peer's CLUSTER_ADOPT actions ahead of the others, and returns their number. The caller must
- * execute them before the next action, and release their blocks. Only a node with a store may do so: there an adoption
- * does nothing but write under an epoch, which is safe at any time. */
-uint32_t cluster_take_adoptions(struct cluster *c, uint16_t peer, struct cluster_action *actions, uint32_t max);
 
 /* ---- routing ---- */
 

@@ -555,7 +555,7 @@ int handoff_receive(struct cluster *c, uint16_t slot, const struct cluster_messa
     struct writer w;
     writer_begin(&w, MESSAGE_VERSION, OP_ACK);
     writer_number(&w, F_SEQ, message_number(m, F_SEQ));
-    action_send(c, slot, &w);
+    action_send_ack(c, slot, &w);
     return MESH_OK;
 }
 

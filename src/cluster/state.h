@@ -407,8 +407,9 @@ static inline void wake_by(struct cluster *c, uint64_t ms)
 }
 
 /* actions.c: each function enqueues an action, with a copy of its arguments */
-void action_send(struct cluster *c, uint16_t peer, struct writer *w); /* ends and frees the writer */
-struct block *action_message(struct writer *w);                       /* ends and frees it; returns a reference */
+void action_send(struct cluster *c, uint16_t peer, struct writer *w);     /* ends and frees the writer */
+void action_send_ack(struct cluster *c, uint16_t peer, struct writer *w); /* likewise; sets `acknowledges` */
+struct block *action_message(struct writer *w);                           /* ends and frees it; returns a reference */
 void action_send_block(struct cluster *c, uint16_t peer, struct block *block); /* consumes a reference */
 void action_broadcast(struct cluster *c, struct writer *w); /* to all linked C nodes, also before their hello */
 /* Sends a set of shards to a peer, or to all (NO_MEMBER). An empty set is sent only as `backs`, where it has a meaning.

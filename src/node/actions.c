@@ -293,13 +293,22 @@ static void action_log(struct membership *m, const struct cluster_action *a, con
               log_name("capability", a->capability), log_number("number", (int64_t)a->number), log_bytes("text", text));
 }
 
+void action_send_message(const struct node_link *link, struct block *block)
+{
+    const struct transport_ops *ops = link->m->transport.ops;
+    if (ops->send(link->peer, (mesh_bytes){block->bytes, block->len}, block, (struct send_options){.force = true}) !=
+        MESH_OK)
+        ops->close(link->peer);
+}
+
 void action_perform(struct membership *m, const struct cluster_action *a, struct node_link *link)
 {
     switch (a->kind) {
     case CLUSTER_SEND:
-        if (link != NULL &&
-            m->transport.ops->send(link->peer, a->message, a->block, (struct send_options){.force = true}) != MESH_OK)
-            m->transport.ops->close(link->peer);
+        if (link != NULL && a->acknowledges)
+            adoption_acknowledge(m, a, link);
+        else if (link != NULL)
+            action_send_message(link, a->block);
         break;
     case CLUSTER_HOLD:
         action_hold(m, a);

@@ -37,6 +37,9 @@ struct action_state {
 /* Executes an action. link leads to the action's peer, or is NULL. Call without the lock. */
 void action_perform(struct membership *m, const struct cluster_action *a, struct node_link *link);
 
+/* Sends the block of a CLUSTER_SEND, or else closes the link. Thread-safe; call without the lock. */
+void action_send_message(const struct node_link *link, struct block *block);
+
 /* Returns the local capability with this name, or NULL. Runner only. */
 struct capability *action_capability(struct membership *m, mesh_bytes name);
 

@@ -171,24 +171,6 @@ void event_apply_all(struct membership *m, struct list *applied)
     }
 }
 
-void event_apply_messages(struct membership *m, const struct node_link *link, uint32_t max, struct list *applied)
-{
-    for (struct list *at = m->runner.queue.next, *next; at != &m->runner.queue && max > 0; at = next, max--) {
-        const bool is_event = ((struct runner_item *)at)->kind == RUNNER_EVENT;
-        struct link_event *event = is_event ? (struct link_event *)at : NULL;
-        next = at->next;
-        if (is_event ? event->link != link || event->kind >= EVENT_SYNC : ((struct request *)at)->from != link)
-            continue;
-        if (!is_event || event->kind != EVENT_MESSAGE)
-            return;
-        list_remove(at);
-        event_apply(m, event);
-        list_append(applied, at);
-        if (event->error != MESH_OK)
-            return;
-    }
-}
-
 /* ---- finishing; without the lock ---- */
 
 static void event_log_refused(struct membership *m, const struct link_event *event)

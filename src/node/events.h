@@ -72,10 +72,6 @@ void event_apply(struct membership *m, struct link_event *event);
  * the requests ahead of them. Requires the lock. */
 void event_apply_all(struct membership *m, struct list *applied);
 
-/* The same for a link's cluster messages among the first `max` queued items. Stops at a request from that link, when
- * the link goes down, and after a message that is refused. */
-void event_apply_messages(struct membership *m, const struct node_link *link, uint32_t max, struct list *applied);
-
 /* Make the transport calls for applied events, and free them. Call without the lock. */
 void event_finish(struct membership *m, struct link_event *event);
 void event_finish_all(struct membership *m, struct list *applied);

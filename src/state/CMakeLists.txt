@@ -1,4 +1,5 @@
 mesh_sources(
+    arrivals.c
     awake.c
     awake_mark.c
     kind_memory.c

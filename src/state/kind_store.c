@@ -115,6 +115,13 @@ static int kind_load(struct runtime *rt, struct actor *a, mesh_buf *out, uint32_
 
 static int kind_restore(struct coroutine *c, struct actor *a, bool discard)
 {
+    struct runtime *rt = c->self.runtime;
+    if (a->class->module->ops.snapshot != NULL && arrivals_are_pending(&rt->state->arrivals)) {
+        const mesh_store_key key = state_key_of(a);
+        user_begin(c->worker);
+        (void)arrivals_await(rt, &key, UINT64_MAX);
+        process_after_user(c);
+    }
     if (!discard)
         awake_mark_on_start(c, a);
     return state_restore(c, a, discard);
@@ -319,19 +326,27 @@ static int kind_save_adopted(struct runtime *rt, const mesh_store_key *key, cons
     return rc;
 }
 
-static int kind_adopt(struct runtime *rt, const mesh_store_key *key, const struct saved_state *state, bool *conflict)
+int state_store_adopt(struct runtime *rt, const mesh_store_key *key, const struct saved_state *state)
 {
-    *conflict = false;  /* the store does not report that it had another state */
-    if (state->awake) { /* a marker, until the process has started: awake.c */
-        (void)snapshots_adopt(&rt->state->snapshots, key, state, &(bool){false});
-        const struct module *module = runtime_module(rt, key->module);
-        if (module == NULL || module->ops.restore == NULL || module->ops.durable)
-            return MESH_OK;
-    }
     const int rc = kind_save_adopted(rt, key, state);
     if (rc != MESH_OK)
         state_count_failure(rt, key);
     return rc;
+}
+
+bool state_store_mark(struct runtime *rt, const mesh_store_key *key, const struct saved_state *state)
+{
+    if (!state->awake)
+        return true;
+    (void)snapshots_adopt(&rt->state->snapshots, key, state, &(bool){false}); /* a marker until the start: awake.c */
+    const struct module *module = runtime_module(rt, key->module);
+    return module != NULL && module->ops.restore != NULL && !module->ops.durable;
+}
+
+static int kind_adopt(struct runtime *rt, const mesh_store_key *key, const struct saved_state *state, bool *conflict)
+{
+    *conflict = false; /* the store does not report that it had another state */
+    return state_store_mark(rt, key, state) ? state_store_adopt(rt, key, state) : MESH_OK;
 }
 
 /* ---- Merging ---- */

@@ -169,6 +169,11 @@ static void release_on_all_ended(void *context)
     free(r);
 }
 
+static void release_on_arrivals_saved(void *idle)
+{
+    wait_group_done(idle, false);
+}
+
 void release_shard(struct runtime *rt, struct capability *cap, uint32_t shard, const struct release_ops *ops,
                    void *context)
 {
@@ -180,6 +185,8 @@ void release_shard(struct runtime *rt, struct capability *cap, uint32_t shard, c
     idle->on_empty = release_on_idle_ended;
     wait_group_add(all);  /* until the idle processes have ended */
     wait_group_add(idle); /* until the scan has ended */
+    wait_group_add(idle); /* until the store has the snapshots that arrived for the shard, or they are kept */
+    arrivals_call_after(rt, cap->name, release_on_arrivals_saved, idle);
     const struct shard_scan scan = {
         .job.urgent = true, .capability = cap, .shard = shard, .group = all, .visit = release_visit, .second = idle};
     shard_scan_start(rt, &scan);

@@ -34,6 +34,7 @@ void state_init(struct state *state, struct runtime *rt, const mesh_store *store
 {
     *state = (struct state){.log_conflicts = LOG_LIMIT(10), .log_failures = LOG_LIMIT(10), .log_lost = LOG_LIMIT(1000)};
     unsaved_init(&state->unsaved);
+    arrivals_init(&state->arrivals);
     snapshots_init(&state->snapshots, rt->key);
     snapshots_limit(&state->snapshots, rt->options.max_snapshot_bytes, &rt->log);
     state->snapshots.limits = rt->limits;
@@ -63,6 +64,7 @@ void state_fini(struct state *state)
 {
     snapshots_fini(&state->snapshots);
     unsaved_fini(&state->unsaved);
+    arrivals_fini(&state->arrivals);
 }
 
 void state_read_stats(const struct runtime *rt, mesh_stats *stats)

@@ -12,6 +12,7 @@
 
 #include "base/log.h"
 #include "runtime/state_ops.h"
+#include "state/arrivals.h"
 #include "state/load_slots.h"
 #include "state/saved.h"
 #include "state/snapshots.h"
@@ -27,6 +28,7 @@ struct state {
     struct snapshots snapshots; /* with a store, only the markers of awake.c */
     struct spares spares;
     struct unsaved unsaved;
+    struct arrivals arrivals;
     struct load_slots loads;
     uint16_t retry_group; /* of the built-in store, for the retries of `unsaved`. Constant */
     /* The beginning of the node's stop, or 0, and the changes that it has not saved. Relaxed: they order nothing. */
@@ -101,6 +103,10 @@ void state_forget(struct coroutine *c, struct actor *a, struct message *request)
 /* Writes an entry of unsaved.h to the store, and reports it if a change is lost. MESH_EMOVED: the store has a later
  * state. */
 int state_store_retry(struct runtime *rt, const mesh_store_key *key, const struct unsaved_write *write);
+
+/* The two halves of state_adopt with a store. The first never blocks, and returns whether the second has to follow. */
+bool state_store_mark(struct runtime *rt, const mesh_store_key *key, const struct saved_state *state);
+int state_store_adopt(struct runtime *rt, const mesh_store_key *key, const struct saved_state *state);
 
 /* Counts a snapshot that was not saved. */
 void state_count_failure(struct runtime *rt, const mesh_store_key *key);

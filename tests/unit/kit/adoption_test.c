@@ -1,4 +1,5 @@
-/* Tests that a node with a store saves the snapshots of a handover in batches, before their shards serve. */
+/* Tests that a node with a store saves the snapshots of a handover in batches, and that only what depends on them waits
+ * for the store. */
 #include "unit/check.h"
 
 #include <stdio.h>
@@ -8,6 +9,8 @@
 
 #include "base/clock.h"
 #include "base/wait.h"
+#include "node/membership.h"
+#include "node/node.h"
 #include "state/store_adapter.h"
 #include "unit/store/fake.h"
 
@@ -125,12 +128,106 @@ static void a_low_limit_of_suspended_handlers_loses_no_snapshot(void **state)
     assert_in_range(commits_of_a_handover(64, 4), 1, COUNTERS);
 }
 
+/* ---- A commit that takes long ---- */
+
+static struct member sender, receiver, third;
+static uint32_t answered;
+
+static void expect_two(void *context, int error, const mesh_result *result)
+{
+    (void)context;
+    assert_int_equal(error, MESH_OK);
+    assert_int_equal(mesh_match(result->value, "2"), MESH_OK);
+    answered++;
+}
+
+static void call_all_later(mesh_node *node)
+{
+    for (int i = 0; i < COUNTERS; i++) {
+        char id[16];
+        snprintf(id, sizeof id, "%d", i);
+        const mesh_request r = {.module = "Counter", .capability = "c", .id = mesh_str(id)};
+        assert_int_equal(mesh_call_async(node, &r, expect_two, NULL), MESH_OK);
+    }
+}
+
+/* The sender hands all counters to the receiver, whose first commit lasts until `meanwhile` returns. */
+static void hand_over_during(void (*meanwhile)(struct fake *f))
+{
+    const mesh_module stateless = {
+        .size = sizeof stateless, .name = "Stateless", .state_size = sizeof(int), .handle_call = counter_call};
+    const mesh_capability_options few = {.size = sizeof few, .shards = 8};
+    struct member *all[] = {&sender, &receiver, &third};
+    struct fake database;
+    mesh_test_begin(1);
+    fake_init(&database);
+    start(&sender, "a@host", &database, 8, 0);
+    start(&receiver, "b@host", &database, 8, 0);
+    start(&third, "c@host", &database, 8, 0);
+    assert_int_equal(mesh_unregister_capabilities(third.node, (const char *[]){"c"}, 1), MESH_OK);
+    for (int i = 0; i < 3; i++) {
+        assert_int_equal(mesh_register_module(all[i]->node, &stateless), MESH_OK);
+        assert_int_equal(mesh_register_capability(all[i]->node, "free", &few), MESH_OK);
+    }
+    mesh_test_advance(SETTLE_MS);
+    count_all(sender.node, "1");
+    answered = 0;
+    receiver.fake.late = 1;
+    receiver.fake.meanwhile = meanwhile;
+    assert_int_equal(mesh_unregister_capabilities(sender.node, (const char *[]){"c"}, 1), MESH_OK);
+    mesh_test_advance(SETTLE_MS);
+    assert_int_equal(answered, COUNTERS);
+    for (int i = 0; i < 3; i++)
+        stop(all[i]);
+    mesh_test_end();
+    fake_fini(&database);
+}
+
+static void call_both_capabilities(struct fake *f)
+{
+    struct cluster_stats stats;
+    (void)f;
+    call_all_later(receiver.node);
+    for (char id[] = "a"; id[0] <= 'z'; id[0]++) {
+        assert_string_equal(mesh_test_call(receiver.node, "free", "Stateless", id, ":next"), "1");
+        assert_string_equal(mesh_test_call(third.node, "free", "Stateless", id, ":next"), "2");
+    }
+    mesh_test_advance(500);
+    cluster_read_stats(sender.node->membership->cluster, &stats);
+    assert_true(stats.handoffs_queued > 0); /* not acknowledged */
+}
+
+static void only_the_moved_processes_wait_for_the_store(void **state)
+{
+    (void)state;
+    hand_over_during(call_both_capabilities);
+}
+
+static void move_on(struct fake *f)
+{
+    const mesh_capability_options capability = {.size = sizeof capability, .shards = 8};
+    (void)f;
+    mesh_test_advance(100);
+    assert_int_equal(mesh_register_capability(third.node, "c", &capability), MESH_OK);
+    mesh_test_advance(1500);
+    call_all_later(third.node);
+    mesh_test_advance(100);
+}
+
+static void a_shard_moves_on_only_after_its_snapshots_are_saved(void **state)
+{
+    (void)state;
+    hand_over_during(move_on);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(snapshots_of_many_shards_share_commits),
         cmocka_unit_test(snapshots_of_one_shard_share_commits),
         cmocka_unit_test(a_low_limit_of_suspended_handlers_loses_no_snapshot),
+        cmocka_unit_test(only_the_moved_processes_wait_for_the_store),
+        cmocka_unit_test(a_shard_moves_on_only_after_its_snapshots_are_saved),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
