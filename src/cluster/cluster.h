@@ -181,6 +181,7 @@ struct cluster_state {
     mesh_bytes snapshot; /* a validated term; empty if there is no state */
     bool awake;          /* start it at the next holder; implies a snapshot */
     bool exact;          /* a store must save it under exactly this epoch */
+    bool deleted;        /* a store must delete the state; implies `exact` and an unused snapshot */
 };
 
 #define CLUSTER_UNCHANGED INT64_MAX

@@ -18,6 +18,7 @@
 #include "cluster/busy.h"
 #include "cluster/migration.h"
 #include "cluster/state.h"
+#include "term/nil.h"
 
 enum {
     HANDOFF_CHUNK_BYTES = 64 << 10, /* per message, unless a single snapshot is larger */
@@ -93,18 +94,20 @@ static void handoff_drop_first(struct handoff *out)
 static void handoff_put_item(const struct cluster *c, struct writer *w, const struct migration *p)
 {
     const struct cluster_state state = migration_state(c, p);
-    writer_must(mesh_put_tuple(&w->buf, p->snapshot_len == 0 ? 4 : p->exact ? 8 : p->awake ? 7 : 6));
+    writer_must(mesh_put_tuple(&w->buf, p->snapshot_len == 0 ? 4 : p->deleted ? 9 : p->exact ? 8 : p->awake ? 7 : 6));
     writer_must(mesh_put_uint(&w->buf, p->shard));
     writer_must(mesh_put_binary(&w->buf, (mesh_bytes){p->bytes, p->module_len}));
     writer_must(mesh_put_binary(&w->buf, (mesh_bytes){p->bytes + p->module_len, p->id_len}));
     writer_must(mesh_put_uint(&w->buf, p->epoch));
     if (p->snapshot_len == 0)
         return;
-    writer_must(mesh_put_binary(&w->buf, state.snapshot));
+    writer_must(mesh_put_binary(&w->buf, p->deleted ? mesh_str("") : state.snapshot)); /* older nodes skip it */
     writer_must(mesh_put_uint(&w->buf, state.age_ms));
     if (p->awake || p->exact)
         writer_must(mesh_put_uint(&w->buf, p->awake));
     if (p->exact)
+        writer_must(mesh_put_uint(&w->buf, 1));
+    if (p->deleted)
         writer_must(mesh_put_uint(&w->buf, 1));
 }
 
@@ -494,7 +497,13 @@ static int handoff_read_state(const struct cluster *c, uint64_t late_ms, struct 
         state->age_ms += late_ms;
     state->awake = arity > 6 && items_number(it, INT64_MAX, &error) == 1;
     state->exact = arity > 7 && items_number(it, INT64_MAX, &error) == 1;
-    items_close(it, arity, arity > 7 ? 8 : arity, &error);
+    if (arity > 8 && items_number(it, INT64_MAX, &error) == 1 && state->exact) {
+        const mesh_term nil = term_nil();
+        state->snapshot = (mesh_bytes){nil.data, nil.len};
+        state->deleted = true;
+        state->awake = false;
+    }
+    items_close(it, arity, arity > 8 ? 9 : arity, &error);
     if (!error && state->snapshot.len > 0)
         error = mesh_term_check(state->snapshot.data, state->snapshot.len, NULL, NULL);
     return error;

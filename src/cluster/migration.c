@@ -20,6 +20,7 @@ struct migration *migration_create(const struct cluster *c, struct cluster_cap *
     p->snapshot_len = (uint32_t)snapshot.len;
     p->awake = state->awake;
     p->exact = state->exact;
+    p->deleted = state->deleted;
     memcpy(p->bytes, key->module.data, key->module.len);
     memcpy(p->bytes + p->module_len, key->id.data, key->id.len);
     if (snapshot.len > 0)
@@ -41,7 +42,8 @@ struct cluster_state migration_state(const struct cluster *c, const struct migra
                                                 : (uint64_t)((int64_t)c->now_ms - p->changed_ms),
                                   .snapshot = {p->bytes + p->module_len + p->id_len, p->snapshot_len},
                                   .awake = p->awake,
-                                  .exact = p->exact};
+                                  .exact = p->exact,
+                                  .deleted = p->deleted};
 }
 
 size_t migration_cost(const struct migration *p)

@@ -58,7 +58,8 @@ static struct cluster_state action_state_of(const struct saved_state *saved)
                                   .age_ms = state_age_ms(saved->version.changed),
                                   .snapshot = {saved->snapshot.data, saved->snapshot.len},
                                   .awake = saved->awake,
-                                  .exact = saved->version.exact};
+                                  .exact = saved->version.exact,
+                                  .deleted = saved->deleted};
 }
 
 static void action_on_snapshot(void *context, const mesh_store_key *key, const struct saved_state *saved)

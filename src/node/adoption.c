@@ -27,7 +27,8 @@ static struct saved_state adoption_state(const struct cluster_action *a)
     return (struct saved_state){
         .version = {.epoch = a->state.epoch, .changed = state_changed_of_age(a->state.age_ms), .exact = a->state.exact},
         .snapshot = {.data = a->state.snapshot.data, .len = a->state.snapshot.len},
-        .awake = a->state.awake};
+        .awake = a->state.awake,
+        .deleted = a->state.deleted};
 }
 
 static void adoption_log_failure(struct membership *m, const mesh_store_key *key, int rc)
@@ -111,10 +112,10 @@ static void adoption_save_in_memory(struct membership *m, const struct cluster_a
 /* Saves the snapshot, unless a newer one is saved, and restarts an `.awake` process. */
 static void adoption_save(struct membership *m, const struct cluster_action *a, const struct node_link *link)
 {
-    if (m->runtime->kinds.snapshots->in_memory)
-        adoption_save_in_memory(m, a, link);
-    else
+    if (!m->runtime->kinds.snapshots->in_memory)
         adoption_save_in_store(m, a);
+    else if (!a->state.deleted) /* a deletion is meant for the sender's store */
+        adoption_save_in_memory(m, a, link);
     struct capability *cap = a->state.awake ? action_capability(m, a->capability) : NULL;
     if (cap != NULL && a->shard < cap->shards)
         awake_start(m->runtime, cap, a->shard); /* it was busy when the shard moved, so it arrives late */
@@ -136,7 +137,7 @@ static bool adoption_queue_merge(struct membership *m, const struct cluster_acti
 
 void adoption_perform(struct membership *m, const struct cluster_action *a, const struct node_link *link)
 {
-    if (!adoption_queue_merge(m, a))
+    if (a->state.deleted || !adoption_queue_merge(m, a))
         adoption_save(m, a, link);
 }
 
@@ -149,7 +150,8 @@ static bool adoption_needs_process(struct membership *m, const struct cluster_ac
     if (cap == NULL || a->shard >= cap->shards ||
         runtime_class_here(m->runtime, key->module, key->capability, &class) != MESH_OK)
         return false;
-    return shard_has_process(cap, a->shard, key) || merge_needs_process(m->runtime, class, key, saved);
+    return shard_has_process(cap, a->shard, key) ||
+           (!saved->deleted && merge_needs_process(m->runtime, class, key, saved));
 }
 
 void adoption_resolve_conflict(struct membership *m, const struct cluster_action *a, const struct node_link *link)
@@ -162,7 +164,8 @@ void adoption_resolve_conflict(struct membership *m, const struct cluster_action
     pthread_mutex_unlock(&m->lock);
     if (!action_store_key(&a->key, &names, &key))
         return;
+    /* A running process outlives a deletion. */
     if (!adoption_needs_process(m, a, &key, &saved) ||
-        merge_send(m->runtime, &key, &saved, adoption_sender(m, link)) != MESH_OK)
+        (!saved.deleted && merge_send(m->runtime, &key, &saved, adoption_sender(m, link)) != MESH_OK))
         adoption_save(m, a, link);
 }

@@ -200,7 +200,8 @@ int state_store_retry(struct runtime *rt, const mesh_store_key *key, const struc
         rc = kind_write_higher(rt, key, &raised, kind_write_again);
     if (rc == MESH_OK)
         epochs_observe_stored(rt, raised.epoch);
-    if (rc != MESH_EMOVED || write->epoch <= STATE_LOWEST_EPOCH ||
+    const bool is_moved_deletion = write->snapshot.data == NULL && write->ancestor_hash == 0;
+    if (rc != MESH_EMOVED || write->epoch <= STATE_LOWEST_EPOCH || is_moved_deletion ||
         kind_store_has(rt, key, merge_hash(rt, write->snapshot)))
         return rc;
     state_count_failure(rt, key);
@@ -315,13 +316,14 @@ static int kind_replace_future(struct runtime *rt, const mesh_store_key *key, co
 static int kind_save_adopted(struct runtime *rt, const mesh_store_key *key, const struct saved_state *state)
 {
     uint64_t epoch = state_version_store_epoch(rt, &state->version);
-    int rc = kind_write_or_keep(rt, key, &(struct unsaved_write){.epoch = epoch, .snapshot = state->snapshot});
+    const struct unsaved_write write = {.epoch = epoch, .snapshot = state->deleted ? (mesh_term){0} : state->snapshot};
+    int rc = kind_write_or_keep(rt, key, &write);
     if (rc == MESH_EMOVED && !state->version.exact && epoch != STATE_LOWEST_EPOCH)
         rc = kind_replace_future(rt, key, state, &epoch);
     if (rc == MESH_OK)
         epochs_observe(rt, epoch);
-    if (rc == MESH_EMOVED &&
-        (state->version.changed == STATE_UNCHANGED || kind_store_has(rt, key, merge_hash(rt, state->snapshot))))
+    if (rc == MESH_EMOVED && (state->deleted || state->version.changed == STATE_UNCHANGED ||
+                              kind_store_has(rt, key, merge_hash(rt, state->snapshot))))
         return MESH_OK; /* no change is lost */
     return rc;
 }

@@ -21,6 +21,7 @@
 #include "state/merge.h"
 #include "state/state.h"
 #include "store/store.h"
+#include "term/nil.h"
 
 #define UNSAVED_NS_PER_MS UINT64_C(1000000)
 #define UNSAVED_TICK_NS (100 * UNSAVED_NS_PER_MS)  /* of the alarm; also the first delay, and that of a stop */
@@ -42,7 +43,8 @@ struct unsaved_entry {
     struct unsaved_write write; /* owns its snapshot */
     bool rewritten;             /* `write` was replaced while it was being written */
     bool moved;                 /* it was removed while it was being written, and only keeps later writes in order */
-    mesh_store_key key;         /* constant views of `names` */
+    bool sent;          /* a deletion that has moved to another node: it is retried, but not read or moved again */
+    mesh_store_key key; /* constant views of `names` */
     uint8_t names[];
 };
 
@@ -389,7 +391,7 @@ static int unsaved_set(struct runtime *rt, struct unsaved_entry *e, const mesh_s
     uint8_t *copy = snapshot.data != NULL ? malloc(snapshot.len) : NULL;
     if (snapshot.data != NULL && copy == NULL)
         return MESH_ENOMEM;
-    const uint64_t ancestor_hash = e == NULL || e->moved ? write->ancestor_hash : e->write.ancestor_hash;
+    const uint64_t ancestor_hash = e == NULL || e->moved || e->sent ? write->ancestor_hash : e->write.ancestor_hash;
     const int rc = e == NULL ? unsaved_insert(rt, key, since_ns, &e) : MESH_OK;
     if (rc != MESH_OK) {
         free(copy);
@@ -402,7 +404,7 @@ static int unsaved_set(struct runtime *rt, struct unsaved_entry *e, const mesh_s
     free((void *)(uintptr_t)e->write.snapshot.data);
     e->write = (struct unsaved_write){write->epoch, ancestor_hash, {.data = copy, .len = snapshot.len}};
     e->rewritten = true;
-    e->moved = false;
+    e->moved = e->sent = false;
     return MESH_OK;
 }
 
@@ -451,7 +453,7 @@ static struct unsaved_entry *unsaved_lock_entry(struct runtime *rt, const mesh_s
         return NULL;
     pthread_mutex_lock(&u->lock);
     struct unsaved_entry *e = unsaved_find(rt, key);
-    if (e != NULL && !e->moved)
+    if (e != NULL && !e->moved && !e->sent)
         return e;
     pthread_mutex_unlock(&u->lock);
     return NULL;
@@ -500,17 +502,23 @@ bool unsaved_take(struct runtime *rt, const mesh_store_key *key, mesh_buf *out, 
     if (e == NULL)
         return false;
     const struct unsaved_write write = e->write;
-    const bool taken =
-        write.snapshot.data != NULL && mesh_buf_append(out, write.snapshot.data, write.snapshot.len) == MESH_OK;
-    if (taken)
+    const bool deleted = write.snapshot.data == NULL;
+    const mesh_term snapshot = deleted ? term_nil() : write.snapshot;
+    const bool taken = mesh_buf_append(out, snapshot.data, snapshot.len) == MESH_OK;
+    if (taken && deleted) {
+        e->sent = true;
+        e->write.ancestor_hash = 0; /* the next holder may save an equal state, which a retry must not delete */
+    } else if (taken) {
         unsaved_remove(u, e);
+    }
     pthread_mutex_unlock(&u->lock);
     if (!taken)
         return false;
     const uint32_t changed =
         write.epoch > STATE_LOWEST_EPOCH ? state_changed_of_epoch(rt, write.epoch) : STATE_UNCHANGED;
     *state = (struct saved_state){.version = {.epoch = write.epoch, .changed = changed, .exact = true},
-                                  .snapshot = mesh_buf_term(out)};
+                                  .snapshot = mesh_buf_term(out),
+                                  .deleted = deleted};
     return true;
 }
 
@@ -523,7 +531,7 @@ void unsaved_discard(struct runtime *rt, const mesh_store_key *key)
     pthread_mutex_unlock(&rt->state->unsaved.lock);
 }
 
-/* Appends entries that have only the keys of a shard's snapshots to `keys`. */
+/* Appends entries that have only the keys of a shard's entries to `keys`. */
 static void unsaved_list_shard(struct unsaved *u, const char *capability, uint32_t shard, uint32_t shards,
                                struct list *keys)
 {

@@ -410,6 +410,22 @@ static void kept_snapshots_move_with_their_shard(void **state)
     expect_shelves(4);
 }
 
+static void kept_deletions_move_with_their_shard(void **state)
+{
+    (void)state;
+    mesh_node *a = start_with_kept_snapshots("a@test");
+    expect_all(a, ":stop", "2");
+    loads_fail = false; /* the deleted state is readable */
+    mesh_node *b = start("b@test", &own);
+    assert_in_range(counters(b).unsaved_snapshots, 1, IDS - 1);
+    expect_all(b, "1", "1"); /* which equals the deleted state */
+    passivate(a);
+    passivate(b);
+    recover(b);
+    recover(a);
+    expect_shelves(1);
+}
+
 /* mesh_stop deletes a state that arrived from another node while the process was running. */
 static void a_deleted_unmerged_snapshot_is_logged(void **state)
 {
@@ -641,6 +657,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_stop_gives_up_after_drain_ms, begin, end),
         cmocka_unit_test_setup_teardown(a_store_that_keeps_recovering_does_not_prolong_a_stop, begin, end),
         cmocka_unit_test_setup_teardown(kept_snapshots_move_with_their_shard, begin, end),
+        cmocka_unit_test_setup_teardown(kept_deletions_move_with_their_shard, begin, end),
         cmocka_unit_test_setup_teardown(a_deleted_unmerged_snapshot_is_logged, begin, end),
         cmocka_unit_test_setup_teardown(snapshots_wait_for_a_database_that_restarts, begin, end),
         cmocka_unit_test_setup_teardown(a_save_that_is_always_rejected_ends, begin, end),
