@@ -208,12 +208,29 @@ static int persistence_forget(struct functions *f, const struct process_argument
     }
 }
 
+/* Saves a snapshot of the process that is on its way into the store, since it would undo a deletion there. False: it is
+ * still unsaved at until_ns. */
+static bool persistence_settle(struct runtime *rt, const struct process_argument *p, uint64_t until_ns)
+{
+    const mesh_store_key key = {p->capability.text, p->module.text, p->id};
+    if (!arrivals_await(rt, &key, until_ns))
+        return false;
+    while (unsaved_settle(rt, &key) != MESH_OK) {
+        if (clock_now_ns() + 2 * PERSISTENCE_RETRY_NS > until_ns)
+            return false;
+        wait_ns(PERSISTENCE_RETRY_NS);
+    }
+    return true;
+}
+
 /* Forgets a process that this node cannot run. if_absent: the error if the store has no state of it, or MESH_OK. */
 static enum spawn_outcome persistence_forget_stored(struct functions *f, const struct process_argument *p,
                                                     uint32_t timeout_ms, int if_absent, mesh_buf *result)
 {
     struct stored_edit edit = {.of = {mesh_str(p->capability.text), mesh_str(p->module.text), p->id}};
-    const int rc = stored_edits_run(f->store, &edit, 1, clock_now_ns() + (uint64_t)timeout_ms * 1000000);
+    const uint64_t until_ns = clock_now_ns() + (uint64_t)timeout_ms * 1000000;
+    const bool settled = f->node == NULL || persistence_settle(&f->node->runtime, p, until_ns);
+    const int rc = settled ? stored_edits_run(f->store, &edit, 1, until_ns) : MESH_ETIMEOUT;
     if (rc != MESH_OK)
         return outcome_of_store(rc, result);
     if (!edit.had_state && if_absent != MESH_OK)

@@ -14,6 +14,7 @@
 #include "node/quarantine_store.h"
 #include "state/store_adapter.h"
 #include "store/file.h"
+#include "term/nil.h"
 #include "unit/limits.h"
 #include "unit/store/disk.h"
 #include "unit/store/fake.h"
@@ -396,6 +397,24 @@ static void forget_does_not_succeed_while_the_deletion_is_kept(void **state)
     stop_with_standby(&f, &database);
 }
 
+/* The snapshot has come from a node that has the module. */
+static void forget_of_an_unknown_module_outlasts_a_kept_snapshot(void **state)
+{
+    (void)state;
+    struct fake f;
+    mesh_store database;
+    start_without_standby(&f, &database);
+    fake_hold(&f, false);
+    const mesh_store_key key = {"math", "Unknown", mesh_str("x")};
+    const struct unsaved_write write = {.epoch = 100, .snapshot = term_nil()};
+    assert_int_equal(database.save(database.context, &key, 50, term_nil()), MESH_OK);
+    assert_int_equal(unsaved_keep(&node->runtime, &key, &write, MESH_ESYSTEM, clock_now_ns()), MESH_OK);
+    assert_true(admin_replies("forget", "[\"math\", \"Unknown\", \"x\", 60000]", "{:ok, _}"));
+    AWAIT(counters().unsaved_snapshots == 0);
+    assert_int_equal(database.epoch_of(database.context, &key, &(uint64_t){0}), MESH_ENOPROCESS);
+    stop_with_standby(&f, &database);
+}
+
 /* ---- Stops ---- */
 
 static void a_stop_abandons_a_hanging_commit(void **state)
@@ -571,6 +590,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_save_that_times_out_leaves_the_queue, set_up, folder_remove),
         cmocka_unit_test_setup_teardown(show_returns_only_a_confirmed_or_kept_state, set_up, folder_remove),
         cmocka_unit_test_setup_teardown(forget_does_not_succeed_while_the_deletion_is_kept, set_up, folder_remove),
+        cmocka_unit_test_setup_teardown(forget_of_an_unknown_module_outlasts_a_kept_snapshot, set_up, folder_remove),
         cmocka_unit_test_setup_teardown(a_stop_abandons_a_hanging_commit, set_up, folder_remove),
         cmocka_unit_test_setup_teardown(a_store_serves_the_next_node_after_an_abandoned_commit, set_up, folder_remove),
         cmocka_unit_test_setup_teardown(a_close_abandons_a_hanging_merge, set_up, folder_remove),
