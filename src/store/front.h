@@ -83,6 +83,7 @@ struct store {
         uint64_t ended_ns;
         mesh_reason why;
     } probe;
+    uint64_t unreadable_logged_ns; /* when a failed load of the system rows was logged; 0 after a successful one */
     struct store_stop stop;
     pthread_cond_t watch; /* wakes the monitor */
     bool active;          /* a save or load has begun since the monitor's last turn */
@@ -138,6 +139,9 @@ const struct store_query *store_oldest_query(const struct list *queries);
 
 /* Records and logs a failed attempt to commit. */
 void store_record_failure(struct store *store, const mesh_reason *why);
+
+/* Records the outcome of a load of the system rows, and logs a failure. */
+void store_record_system_load(struct store *store, int error, const mesh_reason *why);
 
 /* Records the end of a commit that succeeded or was given up, and logs a recovery. This must precede the callbacks,
  * after which a stopping node detaches its logger. */

@@ -263,6 +263,21 @@ void store_record_failure(struct store *store, const mesh_reason *why)
     store_log_end(store);
 }
 
+void store_record_system_load(struct store *store, int error, const mesh_reason *why)
+{
+    pthread_mutex_lock(&store->lock);
+    const uint64_t now_ns = clock_now_ns(), logged_ns = store->unreadable_logged_ns;
+    const bool logs = error != MESH_OK && (logged_ns == 0 || store_age_ms(logged_ns, now_ns) >= STORE_LOG_INTERVAL_MS);
+    if (logs || error == MESH_OK)
+        store->unreadable_logged_ns = logs ? now_ns : 0;
+    pthread_mutex_unlock(&store->lock);
+    struct logger *logger = logs ? store_log_begin(store) : NULL;
+    if (logger == NULL)
+        return;
+    log_write(logger, MESH_LOG_ERROR, "cannot read the store; retrying", log_bytes("why", mesh_str(why->text)));
+    store_log_end(store);
+}
+
 static void store_log_recovery(struct store *store, uint64_t after_ms)
 {
     struct logger *logger = store_log_begin(store);

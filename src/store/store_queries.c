@@ -29,20 +29,35 @@ static void store_deliver_row(void *context, const struct store_row *stored)
         reader->row(reader->context, &row);
 }
 
+static int store_run_load(struct store *store, const struct store_id *of, struct store_version *version,
+                          struct store_reader *reader, mesh_reason *why)
+{
+    struct store_query running = {.is_load = true};
+    int error = store_begin_query(store, &running, why);
+    if (error == MESH_OK)
+        error = store_end_query(store, &running,
+                                store->engine->load(store->context, of, version, store_deliver_row, reader, why));
+    if (error == MESH_OK && reader->importing)
+        error = store_explain(why, "the import of this process was interrupted: run `mesh import` again");
+    return error;
+}
+
 int store_load(struct store *store, const struct store_id *of, struct store_version *version, store_row_fn row,
                void *context)
 {
     mesh_reason why = {""};
-    struct store_reader reader = {.row = row, .context = context};
-    struct store_query running = {.is_load = true};
-    int error = store_begin_query(store, &running, &why);
-    if (error == MESH_OK)
-        error = store_end_query(store, &running,
-                                store->engine->load(store->context, of, version, store_deliver_row, &reader, &why));
-    if (error == MESH_OK && reader.importing)
-        error = store_explain(&why, "the import of this process was interrupted: run `mesh import` again");
+    const int error = store_run_load(store, of, version, &(struct store_reader){.row = row, .context = context}, &why);
     if (error)
         store_log_read_error(store, of, &why);
+    return error;
+}
+
+int system_rows_load(struct store *store, struct store_version *version, store_row_fn row, void *context)
+{
+    mesh_reason why = {""};
+    const int error =
+        store_run_load(store, &system_rows_id, version, &(struct store_reader){.row = row, .context = context}, &why);
+    store_record_system_load(store, error, &why);
     return error;
 }
 

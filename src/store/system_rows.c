@@ -1,4 +1,4 @@
-/* Loads and saves of the reserved process that has the system rows: see system_rows.h. */
+/* Saves of the reserved process that has the system rows: see system_rows.h. */
 #include "store/system_rows.h"
 
 #include <assert.h>
@@ -9,7 +9,7 @@
 #include "base/random.h"
 #include "base/wait.h"
 
-static const struct store_id system_rows_id = {{"\0mesh", 5}, {"system", 6}, {"rows", 4}};
+const struct store_id system_rows_id = {{"\0mesh", 5}, {"system", 6}, {"rows", 4}};
 
 /* A save with its rows and their bytes. It outlives a caller that has timed out, and is freed when it ends. */
 struct system_rows_commit {
@@ -31,11 +31,6 @@ void system_rows_fini(struct system_rows *s)
     assert(s->commit == NULL);
     pthread_cond_destroy(&s->ended);
     pthread_mutex_destroy(&s->lock);
-}
-
-int system_rows_load(struct store *store, struct store_version *version, store_row_fn row, void *context)
-{
-    return store_load(store, &system_rows_id, version, row, context);
 }
 
 static void system_rows_on_done(struct store_save *save, int outcome)

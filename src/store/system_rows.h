@@ -17,12 +17,14 @@ struct system_rows {
     struct system_rows_commit *commit; /* in flight, or NULL */
 };
 
-/* For store.c. No save may be in flight at the end. */
+extern const struct store_id system_rows_id;
+
+/* For store_open.c. No save may be in flight at the end. */
 void system_rows_init(struct system_rows *s);
 void system_rows_fini(struct system_rows *s);
 struct system_rows *store_system_rows(struct store *store);
 
-/* Like store_load. */
+/* Like store_load. Callers retry, so a continuing failure is logged only once a minute. */
 int system_rows_load(struct store *store, struct store_version *version, store_row_fn row, void *context);
 
 /* Saves copies of rows, and waits for the commit. MESH_ENOTSAVED: the stored version is not the expected one.

@@ -15,6 +15,7 @@
 #include "runtime/epochs.h"
 #include "state/store_adapter.h"
 #include "store/engine.h"
+#include "store/system_rows.h"
 #include "unit/limits.h"
 #include "unit/store/fake.h"
 
@@ -498,6 +499,20 @@ static void a_save_that_is_always_rejected_ends(void **state)
     stop_on_fake(node);
 }
 
+static void an_unreadable_store_is_logged_once_a_minute(void **state)
+{
+    (void)state;
+    mesh_node *node = start_on_fake();
+    for (int outage = 1; outage <= 2; outage++) {
+        fake.away_until_ns = clock_now_ns() + 90000 * NS_PER_MS;
+        while (system_rows_load(store_of(&built_in), &(struct store_version){0}, NULL, NULL) != MESH_OK)
+            mesh_test_advance(1000);
+        assert_int_equal(logged("cannot read the store; retrying"), 2 * outage);
+    }
+    assert_in_range(logged("store read failed"), 0, 2); /* the listing of due work, once in each outage */
+    stop_on_fake(node);
+}
+
 static uint64_t longest_unsaved_ms;
 
 static void pass_time(uint64_t ms)
@@ -661,6 +676,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_deleted_unmerged_snapshot_is_logged, begin, end),
         cmocka_unit_test_setup_teardown(snapshots_wait_for_a_database_that_restarts, begin, end),
         cmocka_unit_test_setup_teardown(a_save_that_is_always_rejected_ends, begin, end),
+        cmocka_unit_test_setup_teardown(an_unreadable_store_is_logged_once_a_minute, begin, end),
         cmocka_unit_test_setup_teardown(a_slow_store_is_neither_stalled_nor_given_up, begin, end),
         cmocka_unit_test_setup_teardown(the_failures_of_a_stop_add_up, begin, end),
         cmocka_unit_test_setup_teardown(the_stalls_of_a_stop_add_up, begin, end),
