@@ -4,6 +4,7 @@ mesh_sources(
     dns_io.c
     dns_query_io.c
     dns_reply_io.c
+    dns_search.c
     driver_io.c
     epmd_list.c
     epmd_list_io.c

@@ -166,11 +166,6 @@ void dns_answer(struct source *s, size_t index, mesh_bytes hosts, bool complete,
         poller_list(&d->poller, index, mesh_str(d->base), host + at, now_ms, ROSTER_FOREVER);
 }
 
-void dns_note_maybe_absent(struct source *s, size_t index)
-{
-    ((struct dns *)s)->queries[index].answered = true;
-}
-
 void dns_failed(struct source *s, size_t index, uint64_t now_ms)
 {
     struct dns *d = (struct dns *)s;

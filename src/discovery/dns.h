@@ -47,7 +47,4 @@ enum dns_type dns_type_of(const struct source *s, size_t index);
 void dns_answer(struct source *s, size_t index, mesh_bytes hosts, bool complete, uint64_t now_ms);
 void dns_failed(struct source *s, size_t index, uint64_t now_ms);
 
-/* Call before dns_failed if the name may not exist. Unlists nothing, but counts as an answer for source_is_ready. */
-void dns_note_maybe_absent(struct source *s, size_t index);
-
 #endif

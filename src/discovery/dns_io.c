@@ -20,6 +20,7 @@ struct dns_io_slot {
     struct dns_question question;
     struct dns_query *query;   /* in flight, or NULL */
     enum dns_io_health health; /* as last logged */
+    bool empty;                /* the last answer had no records */
 };
 
 struct dns_io {
@@ -27,6 +28,7 @@ struct dns_io {
     char name[DNS_NAME_MAX_BYTES + 2];
     char server[SERVER_MAX_BYTES + 1];
     size_t count;
+    bool empty; /* all slots are, and that was logged */
     struct dns_io_slot slots[DNS_TYPES_MAX];
 };
 
@@ -37,16 +39,30 @@ static void dns_io_log_health(struct dns_io_slot *slot, enum dns_io_health healt
 {
     struct logger *logger = slot->io->base.env.logger;
     const mesh_bytes name = mesh_str(slot->io->name);
+    const enum dns_type type = slot->question.type;
+    const mesh_log_field record = log_name("type", mesh_str(type == DNS_A ? "A" : type == DNS_AAAA ? "AAAA" : "SRV"));
     bool changed = slot->health != health;
     slot->health = health;
     if (!changed || logger == NULL)
         return;
     if (health == HEALTH_FAILING)
-        log_write(logger, MESH_LOG_WARN, "DNS query failed", log_name("name", name), log_bytes("why", mesh_str(why)));
+        log_write(logger, MESH_LOG_WARN, "DNS query failed", log_name("name", name), record,
+                  log_bytes("why", mesh_str(why)));
     else if (health == HEALTH_TRUNCATED)
         log_write(logger, MESH_LOG_WARN, "DNS reply truncated; some nodes are not discovered", log_name("name", name));
     else
-        log_write(logger, MESH_LOG_INFO, "DNS recovered", log_name("name", name));
+        log_write(logger, MESH_LOG_INFO, "DNS recovered", log_name("name", name), record);
+}
+
+/* A name usually has addresses of only one family, so only the absence of all records is logged. */
+static void dns_io_log_absence(struct dns_io *io)
+{
+    bool empty = true;
+    for (size_t i = 0; i < io->count; i++)
+        empty &= io->slots[i].empty;
+    if (empty && !io->empty && io->base.env.logger != NULL)
+        log_write(io->base.env.logger, MESH_LOG_INFO, "DNS name has no records", log_name("name", mesh_str(io->name)));
+    io->empty = empty;
 }
 
 static void dns_io_answered(void *context, const char *error, mesh_bytes hosts, bool complete)
@@ -54,13 +70,18 @@ static void dns_io_answered(void *context, const char *error, mesh_bytes hosts, 
     struct dns_io_slot *slot = context;
     struct discovery *d = &slot->io->base;
     slot->query = NULL;
-    if (error == NULL)
+    if (error == NULL || hosts.len > 0) {
         dns_answer(d->source, slot->index, hosts, complete, driver_now_ms(d));
-    if (error != NULL && complete)
-        dns_note_maybe_absent(d->source, slot->index);
-    if (error != NULL)
+        slot->empty = hosts.len == 0;
+    } else {
         dns_failed(d->source, slot->index, driver_now_ms(d));
-    dns_io_log_health(slot, error != NULL ? HEALTH_FAILING : complete ? HEALTH_GOOD : HEALTH_TRUNCATED, error);
+    }
+    dns_io_log_health(slot,
+                      error != NULL                ? HEALTH_FAILING
+                      : complete || hosts.len == 0 ? HEALTH_GOOD
+                                                   : HEALTH_TRUNCATED,
+                      error);
+    dns_io_log_absence(slot->io);
     driver_schedule(d);
 }
 

@@ -1,19 +1,42 @@
 /* Asynchronous DNS query with c-ares. Each c-ares socket has a poll handle, and one timer drives retries and the
  * deadline. c-ares invokes its callbacks synchronously, where its channel must not be destroyed, so the result is
- * stored and reported afterwards by dns_query_settle. */
+ * stored and reported afterwards by dns_query_settle.
+ *
+ * The search list is applied here, because the search of c-ares waits for a silent server again in each domain, and
+ * does not tell a failure in one domain from a missing name. The names are asked in turn while the answers are prompt,
+ * and otherwise all at once. The first name that has records decides. */
 #include "discovery/dns_query_io.h"
 
 #include <assert.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include <ares.h>
 #include <mesh/error.h>
 
 #include "base/alloc.h"
 #include "discovery/dns_reply_io.h"
+#include "discovery/dns_search.h"
 
-enum { TRY_MS = 1500, DNS_QUERY_TRIES = 2, CLASS_IN = 1 };
+enum {
+    TRY_MS = 1500,
+    DNS_QUERY_TRIES = 2,
+    DNS_QUERY_IN_TURN_MS = 500, /* leaves time for two silent servers before the deadline */
+    DNS_QUERY_FILE_MAX_BYTES = 65536,
+    CLASS_IN = 1,
+};
+
+/* The question for one name of the search. */
+struct dns_lookup {
+    struct dns_query *query;
+    bool finished; /* the following fields are set */
+    bool truncated;
+    bool exists; /* the name, with records of any type */
+    const char *error;
+    mesh_buf hosts;
+};
 
 struct dns_socket {
     uv_poll_t poll;
@@ -27,16 +50,15 @@ struct dns_query {
     const struct dns_query_fns *fns;
     void *context;
     uv_timer_t timer;
-    uint64_t deadline_ms;
+    uint64_t in_turn_until_ms, deadline_ms;
     ares_channel channel;
     struct dns_socket *sockets;
     unsigned handles;
     bool has_channel; /* `channel` is initialized */
     bool done;        /* no further result will be reported */
-    bool has_reply;   /* the following fields are set */
-    bool complete;
-    const char *error;
-    mesh_buf hosts;
+    struct dns_search_names search;
+    struct dns_lookup lookups[DNS_SEARCH_DOMAINS_MAX + 1]; /* one for each name */
+    size_t asked;                                          /* the number of lookups that have started */
 };
 
 static void dns_query_release(struct dns_query *q)
@@ -44,7 +66,8 @@ static void dns_query_release(struct dns_query *q)
     assert(q->handles > 0);
     if (--q->handles > 0)
         return;
-    mesh_buf_fini(&q->hosts);
+    for (size_t i = 0; i < q->asked; i++)
+        mesh_buf_fini(&q->lookups[i].hosts);
     const struct dns_query_fns *fns = q->fns;
     void *context = q->context;
     free(q);
@@ -74,41 +97,62 @@ static void dns_query_close(struct dns_query *q)
     uv_close((uv_handle_t *)&q->timer, dns_query_on_timer_closed);
 }
 
-static void dns_query_finish(struct dns_query *q, const char *error)
+/* Whether the failure of a lookup is to be expected, after earlier names had no records: one of them exists, with the
+ * other address family, or this one has no dot, which many resolvers refuse. */
+static bool dns_query_is_excused(const struct dns_query *q, size_t failed)
 {
-    dns_query_close(q);
-    q->fns->answered(q->context, error, mesh_buf_bytes(&q->hosts), q->complete);
+    for (size_t i = 0; i < failed; i++)
+        if (q->lookups[i].exists)
+            return true;
+    return failed > 0 && strchr(q->search.names[failed], '.') == NULL;
 }
 
-static bool dns_query_uses_search_list(const struct dns_question *q)
+/* Reports the first lookup with records, and the first failure before it. Unfinished lookups have timed out. */
+static void dns_query_finish(struct dns_query *q)
 {
-    size_t len = strlen(q->name);
-    return q->search && len > 0 && q->name[len - 1] != '.';
+    const size_t count = q->search.count;
+    char error[DNS_NAME_MAX_BYTES + 128];
+    size_t found = 0, failed = 0;
+    dns_query_close(q);
+    while (found < count && q->lookups[found].hosts.len == 0)
+        found++;
+    while (failed < found && q->lookups[failed].finished && q->lookups[failed].error == NULL)
+        failed++;
+    const bool has_error = failed < found && (found < count || !dns_query_is_excused(q, failed));
+    if (has_error)
+        snprintf(error, sizeof error, "%s%s%s", count > 1 ? q->search.names[failed] : "", count > 1 ? ": " : "",
+                 q->lookups[failed].finished ? q->lookups[failed].error : ares_strerror(ARES_ETIMEOUT));
+    const mesh_bytes hosts = found < count ? mesh_buf_bytes(&q->lookups[found].hosts) : mesh_str("");
+    const bool complete = failed == found && (found == count || !q->lookups[found].truncated);
+    q->fns->answered(q->context, has_error ? error : NULL, hosts, complete);
+}
+
+/* Takes the records from a reply. Returns an error, or NULL if the reply tells which records exist. */
+static const char *dns_query_read_reply(struct dns_lookup *l, int status, mesh_bytes reply)
+{
+    if (status != ARES_SUCCESS && status != ARES_ENOTFOUND && status != ARES_ENODATA)
+        return ares_strerror(status);
+    const enum dns_reply_kind kind =
+        status == ARES_SUCCESS ? dns_reply_read(reply, l->query->question->type, &l->hosts) : DNS_REPLY_EMPTY;
+    l->exists = status != ARES_ENOTFOUND;
+    l->truncated = kind == DNS_REPLY_TRUNCATED;
+    if (kind != DNS_REPLY_EMPTY)
+        return kind == DNS_REPLY_BAD ? "Malformed DNS reply" : NULL;
+    if (dns_reply_is_truncated(reply)) /* c-ares has tried TCP already, and ignores the flag there */
+        return "The answer is truncated and has no records";
+    return status != ARES_ENOTFOUND && dns_reply_is_referral(reply) ? "The server refers to others instead of answering"
+                                                                    : NULL;
 }
 
 // NOLINTNEXTLINE(readability-non-const-parameter): its type is c-ares's
 static void dns_query_on_reply(void *context, int status, int timeouts, unsigned char *reply, int len)
 {
-    struct dns_query *q = context;
+    struct dns_lookup *l = context;
     (void)timeouts;
-    if (q->done) /* the channel is being destroyed */
+    if (l->query->done) /* the channel is being destroyed */
         return;
-    q->has_reply = true;
-    const mesh_bytes message = {reply, reply != NULL ? (size_t)len : 0};
-    const bool none = status == ARES_ENOTFOUND || status == ARES_ENODATA;
-    if (none && dns_reply_is_truncated(message)) { /* c-ares has tried TCP already, and ignores the flag there */
-        q->error = "The answer is truncated and has no records";
-        return;
-    }
-    q->complete = none;
-    if (status != ARES_SUCCESS && !(none && !dns_query_uses_search_list(q->question)))
-        q->error = ares_strerror(status);
-    if (status != ARES_SUCCESS)
-        return;
-    enum dns_reply_kind kind = dns_reply_read(message, q->question->type, &q->hosts);
-    q->complete = kind != DNS_REPLY_TRUNCATED;
-    if (kind == DNS_REPLY_BAD)
-        q->error = "Malformed DNS reply";
+    l->finished = true;
+    l->error = dns_query_read_reply(l, status, (mesh_bytes){reply, reply != NULL ? (size_t)len : 0});
 }
 
 static struct dns_socket **dns_query_find(struct dns_query *q, ares_socket_t fd)
@@ -156,14 +200,33 @@ static void dns_query_on_socket(void *context, ares_socket_t fd, int readable, i
 
 static void dns_query_on_timer(uv_timer_t *timer);
 
-/* After each call into c-ares: reports the result if there is one, or else arms the timer for the next timeout. */
+/* Returns the index of the first lookup that has records or is unfinished, or else their number. */
+static size_t dns_query_decisive(const struct dns_query *q)
+{
+    size_t i = 0;
+    while (i < q->asked && q->lookups[i].finished && q->lookups[i].hosts.len == 0)
+        i++;
+    return i;
+}
+
+/* After each call into c-ares: starts the lookups that are due, and reports the result if there is one, or else arms
+ * the timer for the next timeout. */
 static void dns_query_settle(struct dns_query *q)
 {
-    if (q->has_reply) {
-        dns_query_finish(q, q->error);
+    const uint64_t now_ms = uv_now(q->timer.loop);
+    size_t decisive;
+    while ((decisive = dns_query_decisive(q)) < q->search.count && !q->lookups[decisive].finished &&
+           q->asked < q->search.count && (decisive == q->asked || now_ms >= q->in_turn_until_ms)) {
+        struct dns_lookup *l = &q->lookups[q->asked];
+        l->query = q;
+        mesh_buf_init(&l->hosts);
+        ares_query(q->channel, q->search.names[q->asked++], CLASS_IN, (int)q->question->type, dns_query_on_reply, l);
+    }
+    if (decisive == q->search.count || q->lookups[decisive].finished || now_ms >= q->deadline_ms) {
+        dns_query_finish(q);
         return;
     }
-    uint64_t now_ms = uv_now(q->timer.loop), left_ms = q->deadline_ms > now_ms ? q->deadline_ms - now_ms : 0;
+    const uint64_t left_ms = (q->asked < q->search.count ? q->in_turn_until_ms : q->deadline_ms) - now_ms;
     struct timeval max = {.tv_sec = (time_t)(left_ms / 1000), .tv_usec = (suseconds_t)(left_ms % 1000 * 1000)}, wait;
     const struct timeval *t = ares_timeout(q->channel, &max, &wait);
     uv_timer_start(&q->timer, dns_query_on_timer, (uint64_t)t->tv_sec * 1000 + ((uint64_t)t->tv_usec + 999) / 1000, 0);
@@ -203,27 +266,45 @@ static int dns_query_open_channel(struct dns_query *q)
     return status;
 }
 
-/* The first call sends the query; later calls handle retries and the deadline. */
+/* Returns the contents of resolv.conf, which the caller frees, or NULL. */
+static char *dns_query_read_settings(void)
+{
+    FILE *file = fopen("/etc/resolv.conf", "re");
+    if (file == NULL)
+        return NULL;
+    char *text = must_calloc(1, DNS_QUERY_FILE_MAX_BYTES + 1);
+    text[fread(text, 1, DNS_QUERY_FILE_MAX_BYTES, file)] = '\0';
+    fclose(file);
+    return text;
+}
+
+static void dns_query_list_names(struct dns_query *q)
+{
+    struct dns_search_sources sources = {.file = NULL};
+    char host[256] = "", *file = NULL;
+    if (q->question->search) {
+        file = dns_query_read_settings();
+        (void)gethostname(host, sizeof host - 1);
+        sources = (struct dns_search_sources){file, getenv("LOCALDOMAIN"), getenv("RES_OPTIONS"), host};
+    }
+    dns_search_expand(&sources, q->question->name, &q->search);
+    free(file);
+}
+
+/* The first call starts the search; later calls handle retries and the deadline. */
 static void dns_query_on_timer(uv_timer_t *timer)
 {
     struct dns_query *q = timer->data;
-    const struct dns_question *question = q->question;
-    if (q->has_channel && uv_now(timer->loop) >= q->deadline_ms) {
-        dns_query_finish(q, ares_strerror(ARES_ETIMEOUT));
-        return;
-    }
     if (q->has_channel) {
         ares_process_fd(q->channel, ARES_SOCKET_BAD, ARES_SOCKET_BAD);
     } else {
-        int status = dns_query_open_channel(q);
+        const int status = dns_query_open_channel(q);
         if (status != ARES_SUCCESS) {
-            dns_query_finish(q, ares_strerror(status));
+            dns_query_close(q);
+            q->fns->answered(q->context, ares_strerror(status), mesh_str(""), false);
             return;
         }
-        if (dns_query_uses_search_list(question))
-            ares_search(q->channel, question->name, CLASS_IN, (int)question->type, dns_query_on_reply, q);
-        else
-            ares_query(q->channel, question->name, CLASS_IN, (int)question->type, dns_query_on_reply, q);
+        dns_query_list_names(q);
     }
     dns_query_settle(q);
 }
@@ -236,9 +317,9 @@ struct dns_query *dns_query_start(uv_loop_t *loop, const struct dns_question *qu
     q->fns = fns;
     q->context = context;
     q->timer.data = q;
-    mesh_buf_init(&q->hosts);
     uv_timer_init(loop, &q->timer);
     uv_update_time(loop);
+    q->in_turn_until_ms = uv_now(loop) + DNS_QUERY_IN_TURN_MS;
     q->deadline_ms = uv_now(loop) + DNS_QUERY_MS;
     uv_timer_start(&q->timer, dns_query_on_timer, 0, 0);
     q->handles = 1;

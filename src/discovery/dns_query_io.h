@@ -1,4 +1,4 @@
-/* A single DNS query with c-ares on a libuv loop, over UDP with fallback to TCP. Time and size are bounded. Each query
+/* A DNS query with c-ares on a libuv loop, over UDP with fallback to TCP. Time and size are bounded. Each query
  * has its own channel, so a change to /etc/resolv.conf applies to the next query. Runs on the loop's thread. */
 #ifndef DISCOVERY_DNS_QUERY_IO_H
 #define DISCOVERY_DNS_QUERY_IO_H
@@ -20,11 +20,10 @@ struct dns_question {
 };
 
 struct dns_query_fns {
-    /* Called once from uv_run, unless cancelled. On success error is NULL, and hosts (valid during the call) and
-     * complete are as for dns_answer. A missing name or record gives an empty answer, unless the reply is truncated.
-     *
-     * With a search list, a missing name is an error with `complete` set, because c-ares cannot distinguish it from a
-     * server failure in one of the domains. */
+    /* Called once from uv_run, unless cancelled. hosts and complete are as for dns_answer. A missing name or record
+     * gives an empty answer, which is not complete if a search domain is in doubt. error is NULL on success. With an
+     * error, hosts is empty unless a later domain of the search list has records, and the answer is not complete. Both
+     * are valid during the call. */
     void (*answered)(void *context, const char *error, mesh_bytes hosts, bool complete);
 
     /* Always called last, after the query has been freed. */

@@ -10,7 +10,8 @@
 enum dns_reply_kind {
     DNS_REPLY_COMPLETE,
     DNS_REPLY_TRUNCATED, /* the records exceed one message (64 KiB, about 4,000 records) */
-    DNS_REPLY_BAD,       /* malformed, without a record of this type, or out of memory */
+    DNS_REPLY_EMPTY,     /* no record of this type; there may be an alias (RFC 2308, 2.2) */
+    DNS_REPLY_BAD,       /* malformed, or out of memory */
 };
 
 /* Appends a NUL-terminated string to hosts for each record of this type, in message order: a numeric address, or a host
@@ -20,5 +21,9 @@ enum dns_reply_kind dns_reply_read(mesh_bytes reply, enum dns_type type, mesh_bu
 
 /* Whether the header's truncation flag is set. reply may be empty or malformed. */
 bool dns_reply_is_truncated(mesh_bytes reply);
+
+/* Whether a reply without records only names other servers, and so says nothing about the name: its server neither
+ * has authority nor recurses. reply may be empty or malformed. */
+bool dns_reply_is_referral(mesh_bytes reply);
 
 #endif

@@ -26,7 +26,8 @@ static void check(mesh_bytes reply, enum dns_type type)
     for (size_t at = 0; at < hosts.len; at += strlen((const char *)hosts.data + at) + 1)
         count++;
     if (strcmp((const char *)hosts.data, before) != 0 || hosts.data[hosts.len - 1] != 0 ||
-        count > 1 + reply.len / LEAST_BYTES_A_RECORD || (kind == DNS_REPLY_BAD && count != 1))
+        count > 1 + reply.len / LEAST_BYTES_A_RECORD ||
+        (kind == DNS_REPLY_BAD || kind == DNS_REPLY_EMPTY) != (count == 1))
         abort();
     if (kind == DNS_REPLY_BAD)
         dns_failed(s, 0, 0);

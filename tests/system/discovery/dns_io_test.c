@@ -6,6 +6,7 @@
 
 #include <mesh/error.h>
 
+#include "base/log.h"
 #include "discovery/dns.h"
 #include "discovery/dns_query_io.h"
 #include "system/discovery/dnsmasq.h"
@@ -28,9 +29,28 @@ struct scene {
     struct discovery *running;
 };
 
+static struct logger logger;
+static char logged[8192]; /* since the scene was opened */
+
+static void on_log(void *context, const mesh_log_event *event)
+{
+    (void)context;
+    const size_t len = strlen(logged);
+    assert_true(len + LOG_LINE_MAX_BYTES < sizeof logged);
+    logged[len + log_line(event, false, logged + len, LOG_LINE_MAX_BYTES)] = '\0';
+}
+
+static void assert_logged_once(const char *text)
+{
+    const char *first = strstr(logged, text);
+    if (first == NULL || strstr(first + 1, text) != NULL)
+        fail_msg("expected \"%s\" once in: %s", text, logged);
+}
+
 static void open_scene(struct scene *c)
 {
     memset(c, 0, sizeof *c);
+    logged[0] = '\0';
     stage_open(&c->stage);
     dnsmasq_open(&c->dns);
     world_watch(&c->stage.world, 0, FIRST);
@@ -42,6 +62,7 @@ static void begin(struct scene *c, const struct discovery_strategy *strategy, co
 {
     struct discovery_env env = stage_env(&c->stage, own);
     struct discovery_reason reason = {""};
+    env.logger = &logger;
     c->strategy = strategy;
     if (strategy->start(&env, options, &c->running, &reason) != MESH_OK)
         fail_msg("%s", reason.text);
@@ -130,24 +151,139 @@ static void connected_node_without_a_record_stays_connected(void **state)
     close_scene(&c);
 }
 
-/* A search list hides which of its domains failed, so that a name that it completes is never said to be absent. */
-static void nxdomain_for_a_search_domain_name_removes_nothing(void **state)
+static uint16_t bind_udp(struct stage *s, uv_udp_t *udp)
+{
+    struct sockaddr_in address;
+    int len = sizeof address;
+    assert_int_equal(uv_udp_init(&s->loop, udp), 0);
+    assert_int_equal(uv_ip4_addr("127.0.0.1", 0, &address), 0);
+    assert_int_equal(uv_udp_bind(udp, (struct sockaddr *)&address, 0), 0);
+    assert_int_equal(uv_udp_getsockname(udp, (struct sockaddr *)&address, &len), 0);
+    return ntohs(address.sin_port);
+}
+
+/* ---- The search list, which main sets ---- */
+
+static void begin_search(struct scene *c, const char *own)
+{
+    begin(c, &discovery_kubernetes_dns, own,
+          &(mesh_kubernetes_dns_options){
+              .service = "game", .application_name = "game", .polling_interval_ms = 20, .server = c->dns.server});
+}
+
+static const char *const searched[] = {"--local=/test/", "--local=/game/", NULL};
+
+static void the_first_domain_with_records_decides(void **state)
 {
     (void)state;
     struct scene c;
     open_scene(&c);
-    dnsmasq_hosts(&c.dns, FIRST_LINE);
-    dnsmasq_start(&c.dns, local);
-    begin(&c, &discovery_kubernetes_dns, OWN,
-          &(mesh_kubernetes_dns_options){
-              .service = "game.test", .application_name = "game", .polling_interval_ms = 20, .server = c.dns.server});
+    dnsmasq_hosts(&c.dns, "127.0.0.2 game.b.test\n127.0.0.3 game.c.test\n");
+    dnsmasq_start(&c.dns, searched);
+    begin_search(&c, OWN);
     await_seen(&c, 0);
+    assert_int_equal(c.stage.world.seen[1], 0);
+    dnsmasq_hosts(&c.dns, "127.0.0.3 game.c.test\n");
+    await_gone(&c, 0);
+    assert_null(strstr(logged, "DNS name has no records"));
     dnsmasq_hosts(&c.dns, "");
-    await(&c, "questions_failed", 3);
+    await_gone(&c, 1);
+    await(&c, "answers_good", 2);
+    assert_logged_once("INFO DNS name has no records name=game\n");
+    close_scene(&c);
+}
+
+static void a_failing_domain_removes_nothing_and_hides_nothing(void **state)
+{
+    static const char *const refusing[] = {"--local=/b.test/", "--local=/c.test/", "--local=/game/", NULL};
+    (void)state;
+    struct scene c;
+    open_scene(&c);
+    dnsmasq_hosts(&c.dns, "127.0.0.2 game.a.test\n");
+    dnsmasq_start(&c.dns, refusing);
+    begin_search(&c, OWN);
+    await_seen(&c, 0);
+    logged[0] = '\0';
+    dnsmasq_hosts(&c.dns, "");
+    await(&c, "questions_failed", 2);
+    dnsmasq_hosts(&c.dns, "127.0.0.3 game.c.test\n");
+    await_seen(&c, 1);
     await_seen(&c, 0);
     assert_int_equal(c.stage.world.all_gone, 0);
-    dnsmasq_hosts(&c.dns, SECOND_LINE);
+    assert_logged_once("WARN DNS query failed name=game type=A why=\"game.a.test: ");
+    dnsmasq_hosts(&c.dns, "127.0.0.3 game.a.test\n");
     await_gone(&c, 0);
+    assert_logged_once("INFO DNS recovered name=game type=A\n");
+    close_scene(&c);
+}
+
+/* dnsmasq refuses what is not local to it. With an alias, the reply for the missing family is not empty. */
+static void a_missing_address_family_is_no_failure(void **state)
+{
+    static const char *const first[] = {"--local=/a.test/", NULL};
+    static const char *const alias[] = {"--local=/test/", "--cname=game.a.test,target.test", NULL};
+    static const char *const *const options[] = {searched, local, first, alias};
+    static const char *const hosts[] = {"127.0.0.2 game.c.test\n", "fd00::2 game.c.test\n", "127.0.0.2 game.a.test\n",
+                                        "127.0.0.2 target.test\n"};
+    (void)state;
+    for (size_t i = 0; i < sizeof hosts / sizeof *hosts; i++) {
+        struct scene c;
+        open_scene(&c);
+        dnsmasq_hosts(&c.dns, hosts[i]);
+        dnsmasq_start(&c.dns, options[i]);
+        begin_search(&c, "game@somewhere.test");
+        while (c.stage.world.all_seen == 0)
+            stage_step(&c.stage);
+        await(&c, "questions_asked", 4); /* the server has started, and earlier queries have ended */
+        const uint64_t failed = count(&c, "questions_failed");
+        await(&c, "questions_asked", 8);
+        assert_int_equal(count(&c, "questions_failed"), failed);
+        assert_int_equal(strstr(logged, "DNS query failed") != NULL, strstr(logged, "DNS recovered") != NULL);
+        assert_null(strstr(logged, "no records"));
+        close_scene(&c);
+    }
+}
+
+struct outcome {
+    char text[512]; /* the error, or the first host */
+    bool closed;
+};
+
+static void on_answered(void *context, const char *error, mesh_bytes hosts, bool complete)
+{
+    struct outcome *o = context;
+    snprintf(o->text, sizeof o->text, "%s",
+             error != NULL               ? error
+             : complete && hosts.len > 0 ? (const char *)hosts.data
+                                         : "");
+}
+
+static void on_closed(void *context)
+{
+    ((struct outcome *)context)->closed = true;
+}
+
+static void a_silent_first_server_does_not_use_up_the_time(void **state)
+{
+    static const struct dns_query_fns fns = {.answered = on_answered, .closed = on_closed};
+    (void)state;
+    struct scene c;
+    uv_udp_t silent;
+    struct outcome outcome = {.closed = false};
+    char servers[2 * sizeof c.dns.server];
+    open_scene(&c);
+    const int port = bind_udp(&c.stage, &silent);
+    dnsmasq_hosts(&c.dns, FIRST_LINE "127.0.0.3 game\n");
+    dnsmasq_start(&c.dns, searched);
+    begin_poll(&c, "game.test");
+    await_seen(&c, 0);
+    snprintf(servers, sizeof servers, "127.0.0.1:%d,%s", port, c.dns.server);
+    const struct dns_question question = {.name = "game", .type = DNS_A, .search = true, .server = servers};
+    dns_query_start(&c.stage.loop, &question, &fns, &outcome);
+    while (!outcome.closed)
+        stage_step(&c.stage);
+    assert_string_equal(outcome.text, "127.0.0.3");
+    uv_close((uv_handle_t *)&silent, NULL);
     close_scene(&c);
 }
 
@@ -175,14 +311,9 @@ static void give_buffer(uv_handle_t *udp, size_t suggested, uv_buf_t *buf)
 
 static uint16_t listen_and_fail(struct stage *s, uv_udp_t *udp)
 {
-    struct sockaddr_in address;
-    int len = sizeof address;
-    assert_int_equal(uv_udp_init(&s->loop, udp), 0);
-    assert_int_equal(uv_ip4_addr("127.0.0.1", 0, &address), 0);
-    assert_int_equal(uv_udp_bind(udp, (struct sockaddr *)&address, 0), 0);
-    assert_int_equal(uv_udp_getsockname(udp, (struct sockaddr *)&address, &len), 0);
+    const uint16_t port = bind_udp(s, udp);
     assert_int_equal(uv_udp_recv_start(udp, give_buffer, refuse_all), 0);
-    return (uint16_t)((uint8_t)address.sin_port << 8 | (uint8_t)((uint16_t)address.sin_port >> 8));
+    return port;
 }
 
 static void servfail_removes_nothing(void **state)
@@ -405,6 +536,8 @@ static void a_truncated_answer_adds_its_records_and_removes_nothing(void **state
     const struct truncating_dns_answer full = {
         .first = 0x7F010000, .records = TRUNCATING_DNS_MAX_RECORDS, .truncated = true};
     assert_true(survive_truncation(full, "answers_cut") >= 2 * (uint64_t)TRUNCATING_DNS_MAX_RECORDS);
+    assert_logged_once("WARN DNS reply truncated; some nodes are not discovered name=game.test\n");
+    assert_logged_once("INFO DNS recovered");
 }
 
 static void a_truncated_answer_without_records_removes_nothing(void **state)
@@ -414,12 +547,22 @@ static void a_truncated_answer_without_records_removes_nothing(void **state)
     survive_truncation((struct truncating_dns_answer){.truncated = true, .no_such_name = true}, "questions_failed");
 }
 
+static void a_referral_removes_nothing(void **state)
+{
+    (void)state;
+    survive_truncation((struct truncating_dns_answer){.referral = true}, "questions_failed");
+    assert_logged_once("The server refers to others instead of answering");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(added_and_removed_records_are_followed),
         cmocka_unit_test(connected_node_without_a_record_stays_connected),
-        cmocka_unit_test(nxdomain_for_a_search_domain_name_removes_nothing),
+        cmocka_unit_test(the_first_domain_with_records_decides),
+        cmocka_unit_test(a_failing_domain_removes_nothing_and_hides_nothing),
+        cmocka_unit_test(a_missing_address_family_is_no_failure),
+        cmocka_unit_test(a_silent_first_server_does_not_use_up_the_time),
         cmocka_unit_test(servfail_removes_nothing),
         cmocka_unit_test(a_silent_server_removes_nothing),
         cmocka_unit_test(unanswered_query_can_be_cancelled),
@@ -430,6 +573,10 @@ int main(void)
         cmocka_unit_test(a_thousand_records_come_by_tcp),
         cmocka_unit_test(a_truncated_answer_adds_its_records_and_removes_nothing),
         cmocka_unit_test(a_truncated_answer_without_records_removes_nothing),
+        cmocka_unit_test(a_referral_removes_nothing),
     };
+    log_init(&logger, MESH_LOG_INFO, on_log, NULL);
+    setenv("LOCALDOMAIN", "a.test b.test c.test", 1);
+    setenv("RES_OPTIONS", "ndots:5", 1);
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -28,6 +28,14 @@ static size_t make_answer(uint8_t *message, const struct truncating_dns_answer *
     message[6] = (uint8_t)(a->records >> 8);
     message[7] = (uint8_t)a->records;
     memset(message + 8, 0, 4);
+    if (a->referral) {
+        static const uint8_t server[] = {0xC0, HEADER_BYTES, 0, 2, 0, 1, 0, 0, 0, 0, 0, 2, 0xC0, HEADER_BYTES}; /* NS */
+        message[2] = 0x81;
+        message[3] = 0;
+        message[9] = 1;
+        memcpy(message + len, server, sizeof server);
+        return len + sizeof server;
+    }
     for (unsigned i = 0; i < a->records; i++, len += RECORD_BYTES) {
         const uint32_t address = htonl(a->first + i);
         memcpy(message + len, record, sizeof record);

@@ -16,6 +16,7 @@ struct truncating_dns_answer {
     unsigned records;
     bool truncated;
     bool no_such_name;
+    bool referral; /* names another server instead of records */
 };
 
 struct truncating_dns {

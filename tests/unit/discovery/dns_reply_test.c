@@ -62,10 +62,12 @@ static void ignores_records_of_another_type(void **state)
 {
     (void)state;
     struct reply a = recorded("a"), none = recorded("none"), nodata = recorded("nodata");
-    reads(&a, DNS_AAAA, DNS_REPLY_BAD, "");
-    reads(&a, DNS_SRV, DNS_REPLY_BAD, "");
-    reads(&none, DNS_A, DNS_REPLY_BAD, "");
-    reads(&nodata, DNS_SRV, DNS_REPLY_BAD, "");
+    struct reply alias = recorded("alias");
+    reads(&a, DNS_AAAA, DNS_REPLY_EMPTY, "");
+    reads(&a, DNS_SRV, DNS_REPLY_EMPTY, "");
+    reads(&alias, DNS_AAAA, DNS_REPLY_EMPTY, "");
+    reads(&none, DNS_A, DNS_REPLY_EMPTY, "");
+    reads(&nodata, DNS_SRV, DNS_REPLY_EMPTY, "");
 }
 
 /* Every prefix of a sound reply is refused, and no byte that is changed does harm. */
