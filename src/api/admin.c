@@ -12,6 +12,7 @@
 #include "base/threads.h"
 #include "distribution/epmd_query_io.h"
 #include "distribution/epmd_server_io.h"
+#include "distribution/loopback_io.h"
 #include "distribution/names.h"
 #include "node/services/name_list.h"
 
@@ -169,12 +170,14 @@ static int api_epmd_collect_names(mesh_bytes text, mesh_names **names)
 
 int mesh_epmd_names(const char *host, uint16_t port, mesh_names **names, mesh_reason *reason)
 {
-    struct api_epmd_query q = {.host = host != NULL ? host : "127.0.0.1"};
+    struct api_epmd_query q = {.host = host != NULL ? host : loopback_address()};
     const char *wrong;
     mesh_bytes text;
     enum refusal why;
     if (names == NULL || !epmd_port(port, &q.port, &wrong))
         return api_epmd_fail(reason, MESH_EINVAL, "ERL_EPMD_PORT: expected 1 to 65535");
+    if (q.host == NULL)
+        return api_epmd_fail(reason, MESH_ESYSTEM, "this machine has no loopback address");
     mesh_buf_init(&q.reply);
     threads_call(api_epmd_run_query, &q);
     int rc = MESH_OK;

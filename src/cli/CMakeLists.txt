@@ -24,6 +24,7 @@ add_library(mesh_cli STATIC
     client/client.c
     client/export_file.c
     client/letter_list.c
+    client/search.c
     client/stores.c
     client/tables.c
     client/top_render.c

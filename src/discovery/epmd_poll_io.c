@@ -1,5 +1,5 @@
 /* I/O of the LocalEpmd and ErlangHosts discovery strategies, with at most one epmd query per host in flight. LocalEpmd
- * queries 127.0.0.1, and names the nodes with this node's host. ErlangHosts queries each host in .hosts.erlang, which
+ * queries loopback, and names the nodes with this node's host. ErlangHosts queries each host in .hosts.erlang, which
  * is read once at the start. */
 #include <errno.h>
 #include <fcntl.h>
@@ -16,8 +16,7 @@
 #include "discovery/epmd_poll.h"
 #include "discovery/node_name.h"
 #include "distribution/epmd_query_io.h"
-
-#define LOCAL_ADDRESS "127.0.0.1"
+#include "distribution/loopback_io.h"
 
 struct epmd_poll_io_slot {
     struct epmd_poll_io *io;
@@ -29,7 +28,7 @@ struct epmd_poll_io_slot {
 struct epmd_poll_io {
     struct discovery base;
     uint16_t port;
-    bool local; /* query LOCAL_ADDRESS instead of the host */
+    bool local; /* query the loopback address instead of the host */
     size_t count;
     struct epmd_poll_io_slot slots[]; /* one per host */
 };
@@ -78,7 +77,8 @@ static void epmd_poll_io_perform(struct discovery *d, const struct source_action
     struct epmd_poll_io *io = (struct epmd_poll_io *)d;
     struct epmd_poll_io_slot *slot = &io->slots[action->host];
     driver_hold(d);
-    slot->query = epmd_query_start(d->env.loop, io->local ? LOCAL_ADDRESS : epmd_poll_host(d->source, action->host),
+    const char *loopback = io->local ? loopback_address() : NULL;
+    slot->query = epmd_query_start(d->env.loop, loopback != NULL ? loopback : epmd_poll_host(d->source, action->host),
                                    io->port, (mesh_bytes){NULL, 0}, &epmd_poll_io_query_fns, slot);
 }
 

@@ -17,6 +17,7 @@ mesh_sources(
     frame.c
     handshake.c
     link_request.c
+    loopback_io.c
     names.c
     net_attempt_io.c
     net_dial_io.c

@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "base/alloc.h"
+#include "distribution/loopback_io.h"
 
 enum { ADDRESSES_MAX = 8 };
 
@@ -130,7 +131,7 @@ static void connect_try_later(struct connector *c)
     uv_timer_start(&c->start_timer, connect_on_timer, 0, 0);
 }
 
-/* Whether host is this machine's name. 127.0.0.1 is then tried last, because the name may have no address, or one
+/* Whether host is this machine's name. Loopback is then tried last, because the name may have no address, or one
  * where local nodes do not listen: Debian gives it 127.0.1.1. */
 static bool connect_is_self(const char *host)
 {
@@ -159,7 +160,8 @@ static void connect_on_resolved(uv_getaddrinfo_t *resolve, int error, struct add
     connect_add_family(c, found, AF_INET, ADDRESSES_MAX / 2); /* first, because BEAM nodes listen on IPv4 */
     connect_add_family(c, found, AF_INET6, ADDRESSES_MAX - 1);
     uv_freeaddrinfo(found);
-    if (c->is_self && socket_parse("127.0.0.1", c->port, &c->addresses[c->count]))
+    const char *loopback = c->is_self ? loopback_address() : NULL;
+    if (loopback != NULL && socket_parse(loopback, c->port, &c->addresses[c->count]))
         c->count++;
     if (!c->done) {
         c->error = error != 0 ? error : UV_EAI_NONAME;

@@ -9,6 +9,7 @@
 #include "distribution/connect_io.h"
 #include "distribution/epmd_query_io.h"
 #include "distribution/epmd_server_io.h"
+#include "distribution/loopback_io.h"
 
 /* The first registration is retried, because a node that just exited may still be listed, or another node may be
  * starting an epmd. */
@@ -223,12 +224,29 @@ static void epmd_register_on_connected(void *context, int fd, const union socket
 static const struct connect_fns epmd_register_connect_fns = {.connected = epmd_register_on_connected,
                                                              .closed = epmd_register_on_connect_closed};
 
+/* Without a loopback address no other epmd can be reached, so the node registers with its own. */
+static void epmd_register_on_no_loopback(uv_timer_t *timer)
+{
+    struct epmd_registration *r = timer->data;
+    const int error = r->server != NULL ? 0 : epmd_register_serve(r);
+    uv_timer_start(timer, epmd_register_on_timeout, EPMD_QUERY_MS, 0);
+    if (error == 0)
+        epmd_register_on_connected(r, epmd_io_connect(r->server), NULL);
+    else
+        epmd_register_fail(r, error == -EADDRINUSE || error == -ECONNREFUSED ? -ENETDOWN : error);
+}
+
 static void epmd_register_attempt(struct epmd_registration *r)
 {
+    const char *loopback = loopback_address();
     uv_update_time(r->loop);
+    if (loopback == NULL) {
+        uv_timer_start(&r->timer, epmd_register_on_no_loopback, 0, 0);
+        return;
+    }
     uv_timer_start(&r->timer, epmd_register_on_timeout, EPMD_QUERY_MS, 0);
     r->handles++;
-    r->connector = connect_start(r->loop, "127.0.0.1", r->epmd_port, &epmd_register_connect_fns, r);
+    r->connector = connect_start(r->loop, loopback, r->epmd_port, &epmd_register_connect_fns, r);
 }
 
 struct epmd_registration *epmd_register_start(uv_loop_t *loop, const struct epmd_register_options *options,

@@ -16,6 +16,7 @@
 #include "base/descriptors.h"
 #include "base/random.h"
 #include "distribution/acceptor_io.h"
+#include "distribution/loopback_io.h"
 #include "distribution/socket_io.h"
 
 enum { EPMD_IO_SWEEP_MS = 500, WARNINGS_PER_SECOND = 5, TEXT_MAX_BYTES = 512 };
@@ -215,11 +216,11 @@ static void epmd_io_on_sweep(uv_timer_t *timer)
         uv_timer_stop(timer);
 }
 
-static void epmd_io_on_accepted(void *context, int fd)
+/* Takes ownership of fd. */
+static void epmd_io_add_client(struct epmd_io *io, int fd, bool is_local)
 {
-    struct epmd_io *io = context;
     struct epmd_io_client *client = must_calloc(1, sizeof *client);
-    bool open = epmd_conn_open(&io->server, &client->conn, socket_is_local(fd), epmd_io_now_ms());
+    bool open = epmd_conn_open(&io->server, &client->conn, is_local, epmd_io_now_ms());
     if (!open || uv_poll_init(io->loop, &client->poll, fd) != 0) {
         if (open)
             epmd_conn_closed(&io->server, &client->conn);
@@ -245,6 +246,20 @@ static void epmd_io_on_accepted(void *context, int fd)
     }
 }
 
+static void epmd_io_on_accepted(void *context, int fd)
+{
+    epmd_io_add_client(context, fd, socket_is_local(fd));
+}
+
+int epmd_io_connect(struct epmd_io *io)
+{
+    int ends[2];
+    if (socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0, ends) != 0)
+        return -errno;
+    epmd_io_add_client(io, ends[0], true);
+    return ends[1];
+}
+
 static void epmd_io_on_paused(void *context, int error)
 {
     struct epmd_io *io = context;
@@ -255,21 +270,23 @@ static void epmd_io_on_paused(void *context, int error)
 static const struct acceptor_fns epmd_io_acceptor_fns = {
     .accepted = epmd_io_on_accepted, .paused = epmd_io_on_paused, .closed = epmd_io_release};
 
-/* Parses the address list. at[0] is 127.0.0.1 or 0.0.0.0: binding it decides which server is this machine's epmd. */
+/* Parses the address list. at[0] is the loopback address, if there is one, or the wildcard that includes it: binding it
+ * decides which server is this machine's epmd. */
 static int epmd_io_parse(const char *text, union socket_address *at, unsigned *count)
 {
-    char copy[TEXT_MAX_BYTES], *rest = NULL;
+    const char *loopback = loopback_address();
+    char copy[TEXT_MAX_BYTES], normal[SOCKET_TEXT_BYTES], *rest = NULL;
     union socket_address a;
     if ((size_t)snprintf(copy, sizeof copy, "%s", text) >= sizeof copy)
         return UV_EINVAL;
-    socket_parse("127.0.0.1", 0, &at[0]);
-    *count = 1;
+    *count = loopback != NULL && socket_parse(loopback, 0, &at[0]);
     for (const char *word = strtok_r(copy, ", ", &rest); word != NULL; word = strtok_r(NULL, ", ", &rest)) {
         if (!socket_parse(word, 0, &a))
             return UV_EINVAL;
-        if (a.any.sa_family == AF_INET && a.v4.sin_addr.s_addr == htonl(INADDR_ANY))
+        socket_text(&a, normal);
+        if (loopback != NULL && strcmp(normal, at[0].any.sa_family == AF_INET ? "0.0.0.0" : "::") == 0)
             at[0] = a;
-        else if (a.any.sa_family == AF_INET && a.v4.sin_addr.s_addr == htonl(INADDR_LOOPBACK))
+        else if (loopback != NULL && (strcmp(normal, loopback) == 0 || strcmp(normal, "127.0.0.1") == 0))
             continue;
         else if (*count == EPMD_ADDRESSES_MAX)
             return UV_EINVAL;

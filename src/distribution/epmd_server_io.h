@@ -14,8 +14,8 @@
 struct epmd_io;
 
 struct epmd_io_options {
-    /* Listening addresses in the format of ERL_EPMD_ADDRESS, such as "10.0.0.1,fd00::1". 127.0.0.1 is always added,
-     * because local nodes register there. NULL or empty: all addresses. */
+    /* Listening addresses in the format of ERL_EPMD_ADDRESS, such as "10.0.0.1,fd00::1". The loopback address is always
+     * added, because local nodes register there. NULL or empty: all addresses. */
     const char *addresses;
     uint16_t port;         /* 0: any free port */
     struct logger *logger; /* outlives the server */
@@ -30,6 +30,9 @@ struct epmd_io_options {
 int epmd_io_start(uv_loop_t *loop, const struct epmd_io_options *options, struct epmd_io **out);
 
 uint16_t epmd_io_port(const struct epmd_io *io);
+
+/* Opens a local connection to the server without TCP. Returns a non-blocking socket, or a negative errno. */
+int epmd_io_connect(struct epmd_io *io);
 
 /* Immediately closes the listeners and all connections, which ends all registrations. The next loop iteration frees the
  * server and then calls stopped (may be NULL). Call once. */

@@ -374,6 +374,9 @@ static int net_explain(const struct net *net, int error, struct net_error *detai
         return net_fail(detail, MESH_EEXISTS, subject, "already registered with epmd by another node");
     }
     snprintf(subject, sizeof subject, "cannot register with epmd, port %u", (unsigned)net->options.epmd_port);
+    if (error == -ENETDOWN)
+        return net_fail(detail, MESH_ESYSTEM, subject,
+                        "this machine has no loopback address, and the node cannot run an epmd of its own");
     return net_fail(detail, MESH_ESYSTEM, subject, descriptors_explain(error).text);
 }
 

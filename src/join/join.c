@@ -21,7 +21,8 @@
 
 enum {
     DIAL_LOGS_PER_SECOND = 2,
-    JOIN_POLL_MS = 100 /* interval at which waiters check for shutdown */
+    TOOL_DIAL_LOGS_PER_SECOND = 4096, /* a tool dials only on request, and learns from the log why that fails */
+    JOIN_POLL_MS = 100                /* interval at which waiters check for shutdown */
 };
 
 /* The arguments of mesh_cluster_join, valid while it waits. */
@@ -259,7 +260,8 @@ int join_begin(struct mesh_node *node, const mesh_cluster_options *options, mesh
     j->startup = &b;
     j->close.run = join_run_close;
     j->log_elixir = (struct log_limit)LOG_LIMIT(DIAL_LOGS_PER_SECOND);
-    j->log_dial = (struct log_limit)LOG_LIMIT(DIAL_LOGS_PER_SECOND);
+    const bool is_tool = options->hidden && options->unregistered && options->discovery_count == 0;
+    j->log_dial = (struct log_limit)LOG_LIMIT(is_tool ? TOOL_DIAL_LOGS_PER_SECOND : DIAL_LOGS_PER_SECOND);
     mesh_buf_init(&j->to_mesh);
     join_init_lock(j);
     rc = net_create(&node->runtime, &net, &join_net_ops, j, &j->net, &net_error);

@@ -18,6 +18,7 @@ mesh_test(system distribution_services distribution/services_test.c distribution
 mesh_test(system distribution_epmd_io distribution/epmd_io_test.c distribution/beam.c distribution/link.c)
 mesh_system_test(cli_usage mesh cli_usage_test.sh)
 mesh_system_test(cli_shell mesh cli_shell_test.sh)
+mesh_system_test(cli_loopback mesh cli_loopback_test.sh)
 mesh_system_test(cli_tls mesh cli_tls_test.sh)
 add_library(silent MODULE silent.c)
 target_include_directories(silent PRIVATE ${PROJECT_SOURCE_DIR}/include)

@@ -27,7 +27,7 @@ has_error '^mesh nodes: no node is running on this machine \(epmd: connection re
 pids=$!
 await grep -q 'epmd listening' "$dir/epmd.err"
 run 1 "$program" nodes
-has_error '^mesh nodes: no local Mesh C node accepts this cookie; epmd lists no nodes; use --node to select a node$'
+has_error '^mesh nodes: no local Mesh C node can be queried; epmd lists no nodes; use --node to select a node$'
 
 
 # One that hangs says nothing; a node can be asked all the same, by its port.

@@ -13,20 +13,14 @@
 
 #include <mesh/admin.h>
 
+#include "cli/client/search.h"
 #include "cli/config/certificate.h"
 #include "cli/config/flags.h"
 #include "cli/text/screen.h"
 #include "cli/text/terminal.h"
 #include "cli/text/text.h"
 
-enum {
-    TIMEOUT_MAX_MS = 3600000,
-    CANDIDATES_MAX = 64,
-    CANDIDATE_MS = 2000,
-    HOPS_MAX = 5,
-    EPMD_TRIES = 5,
-    EPMD_PAUSE_MS = 50
-};
+enum { TIMEOUT_MAX_MS = 3600000, HOPS_MAX = 5, EPMD_TRIES = 5, EPMD_PAUSE_MS = 50 };
 
 static const char client_admin[] = "mesh_admin";
 
@@ -307,7 +301,7 @@ static int client_start_node(struct client *c)
                                           .cookie = c->resolved.cookie,
                                           .hidden = true,
                                           .unregistered = true, /* otherwise nodes that poll epmd would connect to it */
-                                          .listen = "127.0.0.1",
+                                          .listen = hosts_loopback(),
                                           .no_epmd = settings_on(s, SETTING_NO_EPMD),
                                           .dial_port = port,
                                           .epmd_port = (uint16_t)settings_number(s, SETTING_EPMD_PORT),
@@ -446,18 +440,7 @@ mesh_term client_no_args(void)
 
 /* ---- Target selection ---- */
 
-static bool client_probe_target(struct client *c, mesh_reason *reason)
-{
-    const uint32_t each_ms = c->timeout_ms < CANDIDATE_MS ? c->timeout_ms : CANDIDATE_MS;
-    mesh_buf value;
-    mesh_buf_init(&value);
-    const bool responds = client_try_call(c, c->target, "info", client_no_args(), each_ms, &value, reason);
-    mesh_buf_fini(&value);
-    return responds;
-}
-
-/* If the node at the dialed address reported another name, makes that name the target and returns true. */
-static bool client_adopt_peer_name(struct client *c)
+bool client_adopt_peer_name(struct client *c)
 {
     struct failure *t = &c->failure;
     pthread_mutex_lock(&t->lock);
@@ -468,33 +451,15 @@ static bool client_adopt_peer_name(struct client *c)
     return is;
 }
 
-/* Selects the first listed node that responds. epmd lists names without hosts, so each name is tried at every local
- * address; the handshake reveals the full name. */
-static bool client_find(struct client *c, const mesh_names *names, mesh_reason *reason)
-{
-    char hosts[HOSTS_LOCAL_MAX][MESH_NAME_SIZE];
-    bool found = false;
-    const size_t count = hosts_list_local(hosts);
-    for (size_t i = 0; i < names->count && i < CANDIDATES_MAX && !found; i++) {
-        bool renamed = false;
-        for (size_t h = 0; h < count && !found && !renamed; h++) {
-            int len = snprintf(c->target, sizeof c->target, "%s@%s", names->name[i], hosts[h]);
-            if (len >= (int)sizeof c->target)
-                continue;
-            found = client_probe_target(c, reason);
-            renamed = !found && client_adopt_peer_name(c);
-            found = found || (renamed && client_probe_target(c, reason));
-        }
-    }
-    return found;
-}
-
 /* Reports a failed epmd query. A refused connection means that no node is running. A timeout can mean that the node
  * which hosts epmd is hung, which hides all other local nodes. */
 static int client_report_epmd_error(const struct client *c, const mesh_reason *reason)
 {
     if (strstr(reason->text, "refused") != NULL)
         fprintf(stderr, "mesh %s: no node is running on this machine (epmd: %s); use --node for a remote node\n",
+                c->command->name, reason->text);
+    else if (strstr(reason->text, "loopback") != NULL)
+        fprintf(stderr, "mesh %s: %s, so its nodes cannot be reached from it; use --node for a remote node\n",
                 c->command->name, reason->text);
     else
         fprintf(stderr,
@@ -524,15 +489,8 @@ static int client_find_target(struct client *c)
         client_pause();
     }
     int code = client_start_node(c);
-    if (code == EXIT_DONE && !client_find(c, names, &reason)) {
-        fprintf(stderr, "mesh %s: no local Mesh C node accepts this cookie;", c->command->name);
-        fputs(names->count > 0 ? " epmd lists" : " epmd lists no nodes", stderr);
-        for (size_t i = 0; i < names->count && i < CANDIDATES_MAX; i++)
-            fprintf(stderr, " %s", names->name[i]);
-        fputs("; use --node to select a node\n", stderr);
-        fputs(names->count > 0 ? "Check --cookie.\n" : "Start one with mesh run --name.\n", stderr);
-        code = EXIT_FAILED;
-    }
+    if (code == EXIT_DONE)
+        code = search_any(c, names);
     mesh_names_free(names);
     return code;
 }
@@ -567,6 +525,11 @@ static int client_check_target(struct client *c)
             client_pause();
             i--;
         }
+    }
+    if (!responds && !client_has_host(c) && strstr(reason.text, "unreachable") != NULL) {
+        char name[MESH_NAME_SIZE];
+        snprintf(name, sizeof name, "%.*s", (int)strcspn(c->target, "@"), c->target);
+        responds = search_named(c, name, &reason);
     }
     return responds ? EXIT_DONE : client_fail(c, reason.text);
 }

@@ -56,6 +56,9 @@ struct client {
     "node", "config", "cookie", "cookie-file", "epmd-port", "no-epmd", "port", "tls-cert", "tls-key", "tls-ca",        \
         "timeout-ms", "json", "help"
 
+/* If the node at the dialed address reported another name, makes that name the target and returns true. */
+bool client_adopt_peer_name(struct client *c);
+
 void client_init(struct client *c, const struct command *command);
 
 /* Stops the hidden node and frees the client. Returns `code`, or EXIT_FAILED if writing to stdout failed. */

@@ -35,11 +35,17 @@ static bool cli_dashboard_make_token(char token[2 * CLI_DASHBOARD_TOKEN_BYTES + 
     return true;
 }
 
+static const char *cli_dashboard_default_host(void)
+{
+    const char *loopback = hosts_loopback();
+    return loopback != NULL && strchr(loopback, ':') != NULL ? "[::1]" : "127.0.0.1";
+}
+
 static void cli_dashboard_print_url(const struct client *c, const struct http_server *server, const char *token)
 {
     static const char *const headings[] = {"node", "address"};
     char where[64], address[256];
-    snprintf(where, sizeof where, "127.0.0.1:%u", (unsigned)http_port(server));
+    snprintf(where, sizeof where, "%s:%u", cli_dashboard_default_host(), (unsigned)http_port(server));
     snprintf(address, sizeof address, "http://%s/#token=%s", c->options->value != NULL ? c->options->value : where,
              token);
     if (c->json) {
@@ -80,6 +86,8 @@ static int cli_dashboard_run(struct args *args)
 {
     struct client c;
     struct endpoint at = {.address.v4 = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)}};
+    if (cli_dashboard_default_host()[0] == '[')
+        at.address.v6 = (struct sockaddr_in6){.sin6_family = AF_INET6, .sin6_addr = in6addr_loopback};
     struct client_option http = {.flag = "http", .has_value = true};
     client_init(&c, &command_dashboard);
     c.options = &http;

@@ -18,7 +18,7 @@ static void cli_epmd_help(FILE *to)
         "any host can look up names. Registrations are logged to stderr. Stops on SIGTERM, on SIGINT, or on\n"
         "`epmd -kill` if no node is registered.\n\n"
         "  --port PORT        port to listen on (default: ERL_EPMD_PORT, else 4369)\n"
-        "  --address ADDRESS  IPv4 or IPv6 address to listen on in addition to 127.0.0.1 (default: all)\n"
+        "  --address ADDRESS  IPv4 or IPv6 address to listen on in addition to loopback (default: all)\n"
         "  --while-used       run in the background without a log, and exit 2 s after the last node leaves;\n"
         "                     `mesh run` uses this if no epmd is running\n",
         to);

@@ -1,6 +1,7 @@
 /* Node names and cookies. The rules are from OTP's net_kernel.erl (create_name) and auth.erl (read_cookie). */
 #include "cli/config/identity.h"
 
+#include <arpa/inet.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <ifaddrs.h>
@@ -57,17 +58,58 @@ static size_t identity_add_host(char hosts[HOSTS_LOCAL_MAX][MESH_NAME_SIZE], siz
     return count + 1;
 }
 
+static bool identity_can_bind(const char *host)
+{
+    const struct addrinfo hints = {.ai_flags = AI_NUMERICHOST, .ai_socktype = SOCK_STREAM};
+    struct addrinfo *found = NULL;
+    if (getaddrinfo(host, NULL, &hints, &found) != 0)
+        return false;
+    const int fd = socket(found->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    const bool bound = fd >= 0 && bind(fd, found->ai_addr, found->ai_addrlen) == 0;
+    if (fd >= 0)
+        close(fd);
+    freeaddrinfo(found);
+    return bound;
+}
+
+const char *hosts_loopback(void)
+{
+    return identity_can_bind("127.0.0.1") ? "127.0.0.1" : identity_can_bind("::1") ? "::1" : NULL;
+}
+
+/* Adds the addresses in 127.0.0.0/8 at which a program listens, since no interface lists them. The kernel prints a
+ * listener as "N: ADDRESS:PORT 00000000:0000 0A", and prints all listeners before the connections. */
+static size_t identity_add_listeners(char hosts[HOSTS_LOCAL_MAX][MESH_NAME_SIZE], size_t count)
+{
+    char line[256], text[INET_ADDRSTRLEN];
+    FILE *file = fopen("/proc/net/tcp", "re");
+    if (file == NULL)
+        return count;
+    for (const char *colon; fgets(line, sizeof line, file) != NULL;) {
+        if ((colon = strchr(line, ':')) == NULL) /* the heading */
+            continue;
+        if (strstr(colon, " 00000000:0000 0A ") == NULL)
+            break;
+        const struct in_addr address = {(in_addr_t)strtoul(colon + 1, NULL, 16)};
+        if (ntohl(address.s_addr) >> 24 == IN_LOOPBACKNET && inet_ntop(AF_INET, &address, text, sizeof text) != NULL)
+            count = identity_add_host(hosts, count, text);
+    }
+    fclose(file);
+    return count;
+}
+
 size_t hosts_list_local(char hosts[HOSTS_LOCAL_MAX][MESH_NAME_SIZE])
 {
     struct host host;
     struct ifaddrs *all = NULL;
     host_read(&host, false);
-    size_t count = identity_add_host(hosts, 0, "127.0.0.1"); /* needs no DNS lookup */
+    const char *loopback = hosts_loopback();
+    size_t count = identity_add_host(hosts, 0, loopback != NULL ? loopback : ""); /* needs no DNS lookup */
     count = identity_add_host(hosts, count, host.short_name);
     count = identity_add_host(hosts, count, host.full);
     count = identity_add_host(hosts, count, "localhost");
     if (getifaddrs(&all) != 0)
-        return count;
+        return identity_add_listeners(hosts, count);
     for (const struct ifaddrs *a = all; a != NULL; a = a->ifa_next) {
         char text[NI_MAXHOST];
         const int family = a->ifa_addr != NULL ? a->ifa_addr->sa_family : AF_UNSPEC;
@@ -77,7 +119,7 @@ size_t hosts_list_local(char hosts[HOSTS_LOCAL_MAX][MESH_NAME_SIZE])
             count = identity_add_host(hosts, count, text);
     }
     freeifaddrs(all);
-    return count;
+    return identity_add_listeners(hosts, count);
 }
 
 bool identity_name(const struct settings *s, const struct host *host, char name[MESH_NAME_SIZE], enum setting *which,
