@@ -63,6 +63,7 @@ add_library(mesh_cli STATIC
     config/command.c
     config/config.c
     config/env.c
+    config/files.c
     config/flags.c
     config/identity.c
     config/items.c
@@ -76,6 +77,7 @@ add_library(mesh_cli STATIC
     text/notice.c
     text/scalar.c
     text/screen.c
+    text/secrets.c
     text/shutdown.c
     text/signals.c
     text/syntax.c

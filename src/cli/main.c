@@ -6,6 +6,7 @@
 
 #include "cli/config/command.h"
 #include "cli/text/screen.h"
+#include "cli/text/secrets.h"
 #include "cli/text/terminal.h"
 #include "cli/text/text.h"
 
@@ -63,7 +64,7 @@ static int main_unknown(const char *word)
     for (size_t i = 0; i < MAIN_COMMANDS; i++)
         suggestion_consider(&suggestion, main_commands[i]->name);
     fprintf(stderr, "mesh: unknown %s %s", word[0] == '-' ? "flag" : "command",
-            text_quote(word, strlen(word), quote, sizeof quote));
+            secrets_quote(word, strlen(word), quote, sizeof quote));
     if (suggestion.best)
         fprintf(stderr, "; did you mean %s?", suggestion.best);
     fputs("\nSee 'mesh --help' for a list of commands.\n", stderr);

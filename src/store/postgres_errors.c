@@ -74,6 +74,7 @@ static const struct postgres_advice {
     {"08P01", "query_wait_timeout",
      "the pooler has no free connection: a node needs two with pool_mode session, and one with transaction"},
     {"08P01", "statement pooling", "set pool_mode to transaction"},
+    {"", "could not load private key file", "if the key is encrypted, set sslpassword or remove its password"},
     {"28P01", "password", "set the password in the URL, in PGPASSWORD or in ~/.pgpass"},
     {"3D000", "database", "create it with createdb, or use another database"},
     {"42P01", "relation \"mesh_", "the store's tables were dropped, or the search_path has changed: undo that"},

@@ -210,6 +210,8 @@ check(sorted(units) == ["mesh-epmd.service", "mesh@.service"], f"the units: {sor
 unit_section, service_section = (part.splitlines() for part in units["mesh@.service"].split("[Service]"))
 check("StartLimitIntervalSec=0" in unit_section and "Restart=on-failure" in service_section,
       "a node that crashes is restarted without a limit")
+check("ExecStartPre=/usr/bin/mesh check-config --strict /etc/mesh/%i.yml" in service_section,
+      "a node is not started with unusable files")
 if shutil.which("systemd-analyze"):
     with tempfile.TemporaryDirectory() as folder:
         paths = [f"{folder}/{name.replace('@', '@game')}" for name in units]

@@ -17,6 +17,7 @@
 #include "cli/config/certificate.h"
 #include "cli/config/flags.h"
 #include "cli/text/screen.h"
+#include "cli/text/secrets.h"
 #include "cli/text/terminal.h"
 #include "cli/text/text.h"
 
@@ -198,7 +199,7 @@ int client_parse_args(struct client *c, struct args *args, const char **words, s
                 return client_unknown_flag(c, &arg);
         } else if (count == max) {
             return command_usage_error(c->command, "unexpected argument %s",
-                                       text_quote(arg.word, strlen(arg.word), quote, sizeof quote));
+                                       secrets_quote(arg.word, strlen(arg.word), quote, sizeof quote));
         } else {
             words[count++] = arg.word;
         }

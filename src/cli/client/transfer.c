@@ -6,6 +6,7 @@
 #include <stdarg.h>
 #include <string.h>
 
+#include "cli/text/secrets.h"
 #include "cli/text/text.h"
 
 enum { TRANSFER_BAR_MS = 100, TRANSFER_LINE_MS = 5000, TRANSFER_FLAGS_MAX = 12 };
@@ -46,7 +47,7 @@ static int transfer_parse_words(struct transfer *t, struct args *args)
         else if (t->file != NULL)
             code = command_usage_error(t->client.command,
                                        "unexpected argument %s: select processes with --capability, --module and --id",
-                                       text_quote(arg.word, strlen(arg.word), quote, sizeof quote));
+                                       secrets_quote(arg.word, strlen(arg.word), quote, sizeof quote));
         else if (arg.word[0] == '\0')
             code = command_usage_error(t->client.command, "expected the name of a file, got an empty string");
         else

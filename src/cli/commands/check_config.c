@@ -8,24 +8,28 @@
 
 #include "cli/config/command.h"
 #include "cli/config/env.h"
+#include "cli/config/files.h"
 #include "cli/config/flags.h"
 #include "cli/config/items.h"
 #include "cli/config/resolve.h"
 #include "cli/text/columns.h"
+#include "cli/text/secrets.h"
 #include "cli/text/terminal.h"
 
-static const char *const check_config_flags[] = {"json", "help", NULL};
+static const char *const check_config_flags[] = {"json", "strict", "help", NULL};
 
 static void check_config_help(FILE *to)
 {
     fputs(
         "\nReads FILE (YAML), applies overrides from flags and the environment, and prints each setting with its\n"
         "value and source. Secrets are hidden. The first error is printed to stderr with FILE:LINE, and the exit\n"
-        "code is 2.\n\n"
+        "code is 2. Modules, TLS files and other files that the settings name are checked too, with the rights of the\n"
+        "current user. Their problems are warnings, since the node may run on another machine.\n\n"
         "Keys in FILE are named like the flags. Discovery strategies (gossip, epmd, local-epmd, erlang-hosts,\n"
         "kubernetes-dns, kubernetes-dns-srv, dns-poll) take true or a mapping of options. ${NAME} in a value expands\n"
         "an environment variable. Each setting also has its own variable, such as MESH_MAX_MAILBOX for max-mailbox.\n\n"
-        "  --json                             print JSON\n\n",
+        "  --json                             print JSON\n"
+        "  --strict                           exit with 2 if a file would keep the node from starting\n\n",
         to);
     flags_help(to, true);
 }
@@ -55,12 +59,40 @@ static void check_config_put_object(const struct capability_setting *c, FILE *to
     fputc('}', to);
 }
 
+/* Prints a text of a setting, without secrets. */
+static void check_config_put_text(enum setting which, const char *text, FILE *to)
+{
+    const size_t len = strlen(text), visible = setting_defs[which].secret ? 0 : secrets_visible_in_url(text, len);
+    fprintf(to, "%.*s%s", (int)visible, text, visible < len ? SECRETS_HIDDEN : "");
+}
+
+static FILE *check_config_open(char **text, size_t *size)
+{
+    FILE *to = open_memstream(text, size);
+    if (to == NULL)
+        abort();
+    return to;
+}
+
+static void check_config_put_json_text(enum setting which, const char *text, FILE *to)
+{
+    char *shown = NULL;
+    size_t size = 0;
+    FILE *memory = check_config_open(&shown, &size);
+    check_config_put_text(which, text, memory);
+    fclose(memory);
+    columns_json_string(to, mesh_str(shown));
+    free(shown);
+}
+
 static void check_config_put_list(const struct settings *s, enum setting which, FILE *to)
 {
     const struct setting_value *v = &s->values[which];
     const size_t count = setting_defs[which].kind == SETTING_KIND_CAPABILITIES ? s->capability_count : 0;
-    for (size_t i = 0; i < v->count; i++)
-        fprintf(to, "%s%s", i > 0 ? " " : "", v->list[i]);
+    for (size_t i = 0; i < v->count; i++) {
+        fputs(i > 0 ? " " : "", to);
+        check_config_put_text(which, v->list[i], to);
+    }
     for (size_t i = 0; i < count; i++) {
         fputs(i > 0 ? " " : "", to);
         check_config_put_capability(&s->capabilities[i], to);
@@ -76,7 +108,7 @@ static void check_config_put_array(const struct settings *s, enum setting which,
     fputc('[', to);
     for (size_t i = 0; i < v->count; i++) {
         fputs(i > 0 ? ", " : "", to);
-        columns_json_string(to, mesh_str(v->list[i]));
+        check_config_put_json_text(which, v->list[i], to);
     }
     for (size_t i = 0; i < count; i++) {
         fputs(i > 0 ? ", " : "", to);
@@ -103,17 +135,6 @@ static void check_config_put_store(const char *where, FILE *to)
     mesh_buf_fini(&shown);
 }
 
-/* Prints a value, hiding the option `password=` of a URL. */
-static void check_config_put_text(const char *text, FILE *to)
-{
-    const char *option = strstr(text, "://") != NULL ? strstr(text, "password=") : NULL;
-    if (option != NULL) {
-        fprintf(to, "%.*spassword=(not shown)", (int)(option - text), text);
-        text = option + strcspn(option, "&");
-    }
-    fputs(text, to);
-}
-
 static void check_config_put_value(const struct settings *s, enum setting which, FILE *to)
 {
     const struct setting_def *def = &setting_defs[which];
@@ -128,12 +149,10 @@ static void check_config_put_value(const struct settings *s, enum setting which,
         fprintf(to, "%" PRIu64, settings_number(s, which));
     else if (def->kind == SETTING_KIND_WORD)
         fputs(def->words[settings_number(s, which) - 1], to);
-    else if (v->text && def->secret)
-        fputs("(not shown)", to);
     else if (v->text && which == SETTING_STORE)
         check_config_put_store(v->text, to);
     else if (v->text)
-        check_config_put_text(v->text, to);
+        check_config_put_text(which, v->text, to);
 }
 
 /* Prints a value with its JSON type. A default that has only a description becomes null. */
@@ -169,14 +188,6 @@ static const char *check_config_origin(const struct settings *s, enum setting wh
         snprintf(out, size, "%s%s", v->origin == FROM_FLAG ? "--" : "default",
                  v->origin == FROM_FLAG ? setting_defs[which].flag : "");
     return out;
-}
-
-static FILE *check_config_open(char **text, size_t *size)
-{
-    FILE *to = open_memstream(text, size);
-    if (to == NULL)
-        abort();
-    return to;
 }
 
 static void check_config_add_setting(struct columns *table, const struct settings *s, enum setting which,
@@ -239,7 +250,7 @@ static int check_config_validate_store(const struct settings *s)
 
 struct check_config_result {
     struct resolved resolved;
-    bool json;
+    bool json, strict;
 };
 
 static int check_config_print(const struct check_config_result *c)
@@ -277,6 +288,10 @@ static int check_config_parse_args(struct check_config_result *c, struct args *a
             c->json = true;
             continue;
         }
+        if (strcmp(arg.word, "--strict") == 0) {
+            c->strict = true;
+            continue;
+        }
         switch (flags_parse(&c->resolved.settings, args, &arg, &reason)) {
         case FLAGS_OK:
             break;
@@ -300,6 +315,10 @@ static int check_config_run(struct args *args)
     items_warn_atoms(&c.resolved.settings, command_check_config.name, stderr);
     if (code == EXIT_DONE)
         code = check_config_validate_store(&c.resolved.settings);
+    if (code == EXIT_DONE && c.strict)
+        code = resolve_start(&c.resolved, &command_check_config);
+    if (code == EXIT_DONE && !files_check(&c.resolved, &command_check_config, c.strict) && c.strict)
+        code = EXIT_USAGE;
     if (code == EXIT_DONE)
         code = check_config_print(&c);
     resolved_fini(&c.resolved);

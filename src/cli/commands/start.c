@@ -16,6 +16,7 @@
 #include "cli/config/flags.h"
 #include "cli/config/items.h"
 #include "cli/text/notice.h"
+#include "cli/text/secrets.h"
 #include "cli/text/text.h"
 #include "shell/functions.h"
 
@@ -33,12 +34,15 @@ static int cli_start_parse_args(struct resolved *r, struct args *args, const str
 {
     static const char *const flags[] = {"config", "help", NULL};
     mesh_reason reason;
-    struct arg arg;
+    struct arg arg, previous = {.word = ""};
     char quote[QUOTE_SIZE];
     while (args_next(args, &arg)) {
+        if (arg.flag[0] == '\0' && flags_has_secret(&previous))
+            return command_usage_error(command, "--%s: expected one value; put quotes around it", previous.flag);
+        previous = arg;
         if (arg.flag[0] == '\0')
             return command_usage_error(command, "expected flags, got %s",
-                                       text_quote(arg.word, strlen(arg.word), quote, sizeof quote));
+                                       secrets_quote(arg.word, strlen(arg.word), quote, sizeof quote));
         if (strcmp(arg.flag, "config") == 0) {
             if (r->file != NULL)
                 return command_usage_error(command, "--config: given twice");

@@ -34,11 +34,18 @@ static X509 *certificate_read(const char *path)
     return certificate;
 }
 
-static EVP_PKEY *certificate_read_key(const char *path)
+/* Refuses to prompt for a password, and notes the request in the bool *asked. */
+static int certificate_no_password(char *into, int size, int writing, void *asked) // NOLINT: OpenSSL's form
 {
-    static char none[] = "";
+    (void)into, (void)size, (void)writing;
+    *(bool *)asked = true;
+    return -1;
+}
+
+static EVP_PKEY *certificate_read_key(const char *path, bool *encrypted)
+{
     FILE *f = fopen(path, "re");
-    EVP_PKEY *key = f != NULL ? PEM_read_PrivateKey(f, NULL, NULL, none) : NULL;
+    EVP_PKEY *key = f != NULL ? PEM_read_PrivateKey(f, NULL, certificate_no_password, encrypted) : NULL;
     if (f != NULL)
         fclose(f);
     return key;
@@ -169,10 +176,13 @@ bool certificate_make(const struct certificate_request *request, const char *cer
                       mesh_reason *reason)
 {
     X509 *issuer = certificate_read(request->authority_cert), *certificate = NULL;
-    EVP_PKEY *issuer_key = certificate_read_key(request->authority_key), *key = EVP_EC_gen("P-256");
+    bool encrypted = false;
+    EVP_PKEY *issuer_key = certificate_read_key(request->authority_key, &encrypted), *key = EVP_EC_gen("P-256");
     bool made = false;
     if (issuer == NULL)
         certificate_fail(reason, request->authority_cert, "cannot read a certificate from this file");
+    else if (encrypted)
+        certificate_fail(reason, request->authority_key, "the key is encrypted; remove its password with openssl pkey");
     else if (issuer_key == NULL || X509_check_private_key(issuer, issuer_key) != 1)
         certificate_fail(reason, request->authority_key, "not the private key of the CA");
     else if (key == NULL || (certificate = certificate_of_hosts(request, key, issuer, issuer_key)) == NULL)
@@ -192,7 +202,7 @@ static bool certificate_is_for(X509 *certificate, const char *host)
     return X509_check_ip_asc(certificate, host, 0) == 1 || X509_check_host(certificate, host, 0, 0, NULL) == 1;
 }
 
-/* Finds the first IPv4 address or DNS name that is not a wildcard. */
+/* Finds the first IP address or DNS name that is not a wildcard. */
 static bool certificate_first_name(const GENERAL_NAMES *names, char *host, size_t size)
 {
     for (int i = 0; i < sk_GENERAL_NAME_num(names); i++) {
@@ -201,8 +211,8 @@ static bool certificate_first_name(const GENERAL_NAMES *names, char *host, size_
         const int len = ASN1_STRING_length(name->d.ia5);
         if (name->type == GEN_DNS && len > 0 && text[0] != '*')
             return snprintf(host, size, "%.*s", len, (const char *)text) < (int)size;
-        if (name->type == GEN_IPADD && len == 4)
-            return snprintf(host, size, "%d.%d.%d.%d", text[0], text[1], text[2], text[3]) < (int)size;
+        if (name->type == GEN_IPADD && (len == 4 || len == 16))
+            return inet_ntop(len == 4 ? AF_INET : AF_INET6, text, host, (socklen_t)size) != NULL;
     }
     return false;
 }

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "cli/config/settings.h"
+#include "cli/text/secrets.h"
 #include "cli/text/text.h"
 
 int command_usage_error(const struct command *command, const char *format, ...)
@@ -30,7 +31,7 @@ int command_unknown_flag(const struct command *command, const struct arg *arg, c
         suggestion_consider(&suggestion, flags[i]);
     for (enum setting i = 0; settings && i < SETTING_COUNT; i++)
         suggestion_consider(&suggestion, setting_defs[i].flag);
-    text_quote(arg->word, strcspn(arg->word, "="), quote, sizeof quote);
+    secrets_quote(arg->word, strcspn(arg->word, "="), quote, sizeof quote);
     if (suggestion.best)
         return command_usage_error(command, "unknown flag %s; did you mean --%s?", quote, suggestion.best);
     return command_usage_error(command, "unknown flag %s", quote);

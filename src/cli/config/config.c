@@ -13,6 +13,7 @@
 
 #include "cli/config/env.h"
 #include "cli/config/items.h"
+#include "cli/text/secrets.h"
 #include "cli/text/text.h"
 
 struct config_reader {
@@ -52,7 +53,7 @@ static const char *config_describe(const struct config_reader *r, char *out, siz
 {
     switch (r->event.type) {
     case YAML_SCALAR_EVENT:
-        return text_quote((const char *)r->event.data.scalar.value, r->event.data.scalar.length, out, size);
+        return secrets_quote((const char *)r->event.data.scalar.value, r->event.data.scalar.length, out, size);
     case YAML_MAPPING_START_EVENT:
         return "a mapping";
     case YAML_SEQUENCE_START_EVENT:
@@ -98,7 +99,7 @@ static bool config_fail_text(struct config_reader *r, size_t line)
     while (at < next && *at == ' ')
         at++;
     return config_fail_in(r, line + 1, "expected KEY: VALUE or - VALUE, with a space after the : or -, got %s",
-                          text_quote(at, (size_t)(next - at), got, sizeof got));
+                          secrets_quote(at, (size_t)(next - at), got, sizeof got));
 }
 
 /* libyaml locates reader errors by byte offset and all other errors by line. */

@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "cli/config/items.h"
+#include "cli/text/secrets.h"
 #include "cli/text/text.h"
 
 const char *env_name(enum setting which, char *out, size_t size)
@@ -90,7 +91,7 @@ static const char *env_value_of(char *inside, mesh_reason *reason)
         n++;
     if (n == 0 || inside[n] != '\0' || isdigit((unsigned char)inside[0])) {
         text_fail(reason, "expected a variable name in ${...}, got %s; write $${ for a literal ${",
-                  text_quote(inside, strlen(inside), quote, sizeof quote));
+                  secrets_quote(inside, strlen(inside), quote, sizeof quote));
         return NULL;
     }
     const char *value = getenv(inside);

@@ -35,6 +35,12 @@ enum flags_result flags_parse(struct settings *s, struct args *args, const struc
     return FLAGS_INVALID;
 }
 
+bool flags_has_secret(const struct arg *arg)
+{
+    const enum setting which = setting_by_flag(arg->flag);
+    return which != SETTING_COUNT && (setting_defs[which].secret || which == SETTING_STORE);
+}
+
 void flags_help(FILE *to, bool http)
 {
     for (enum setting i = 0; i < SETTING_COUNT; i++) {

@@ -19,4 +19,7 @@ enum flags_result flags_parse(struct settings *s, struct args *args, const struc
 /* Prints one help entry per setting. Omits the HTTP settings unless `http` is true. */
 void flags_help(FILE *to, bool http);
 
+/* Whether the flag's value may contain a secret. A stray word after it may be the rest, and must not be printed. */
+bool flags_has_secret(const struct arg *arg);
+
 #endif

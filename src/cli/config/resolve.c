@@ -26,9 +26,8 @@ void resolved_fini(struct resolved *r)
     explicit_bzero(r->http_read_token, sizeof r->http_read_token);
 }
 
-/* Prints an error with the source of the setting: file and line, variable, or flag. */
-static int resolve_report(const struct resolved *r, const struct command *command, enum setting which,
-                          const mesh_reason *reason)
+int resolve_report(const struct resolved *r, const struct command *command, enum setting which,
+                   const mesh_reason *reason)
 {
     const struct setting_def *def = &setting_defs[which];
     const struct setting_value *v = &r->settings.values[which];

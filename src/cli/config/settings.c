@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cli/text/secrets.h"
 #include "cli/text/text.h"
 #include "http/endpoint.h"
 
@@ -114,9 +115,10 @@ static bool settings_unexpected(enum setting which, const char *text, size_t len
 {
     char expected[128], quote[QUOTE_SIZE];
     setting_expected(which, expected, sizeof expected);
-    if (setting_defs[which].secret)
+    const bool is_address = setting_defs[which].syntax == SYNTAX_URL || which == SETTING_STORE;
+    if (setting_defs[which].secret || (is_address && memchr(text, '@', len) != NULL))
         return text_fail(reason, "expected %s", expected);
-    return text_fail(reason, "expected %s, got %s", expected, text_quote(text, len, quote, sizeof quote));
+    return text_fail(reason, "expected %s, got %s", expected, secrets_quote(text, len, quote, sizeof quote));
 }
 
 static bool settings_put_word(struct setting_value *v, enum setting which, const char *text, size_t len,
@@ -143,7 +145,8 @@ static bool settings_put_item(struct setting_value *v, enum setting which, const
         return text_fail(reason, "expected at most %u", SETTING_LIST_MAX);
     for (size_t i = 0; i < v->count; i++)
         if (strlen(v->list[i]) == len && memcmp(text, v->list[i], len) == 0)
-            return text_fail(reason, "%s is given twice", text_quote(text, len, quote, sizeof quote));
+            return text_fail(reason, "%s is given twice",
+                             setting_defs[which].secret ? "a value" : secrets_quote(text, len, quote, sizeof quote));
     if ((v->count & (v->count + 1)) == 0) /* the capacity is 0, 1, 3, 7, ... */
         v->list = text_check_alloc(realloc(v->list, (2 * v->count + 1) * sizeof *v->list));
     v->list[v->count++] = settings_copy(text, len);

@@ -1,0 +1,60 @@
+/* Finds where a secret may begin in a user's text. See secrets.h. */
+#include "cli/text/secrets.h"
+
+#include <ctype.h>
+#include <stdbool.h>
+#include <stdio.h>
+#include <string.h>
+#include <strings.h>
+
+#include "cli/text/text.h"
+
+size_t secrets_visible_in_url(const char *text, size_t len)
+{
+    const char *scheme = memmem(text, len, "://", 3), *end = text + len;
+    if (scheme == NULL)
+        return len;
+    const char *at = scheme + 3;
+    if (memchr(at, '@', (size_t)(end - at)) != NULL)
+        return (size_t)(at - text);
+    while (at < end && *at != '?' && *at != '#')
+        at++;
+    return (size_t)(at - text) + (at < end);
+}
+
+static bool secrets_is_in_word(char c)
+{
+    return isalnum((unsigned char)c) || c == '_' || c == '-' || c == '%';
+}
+
+/* Parts of words are matched, to find sslpassword and x-api-key. A percent sign may encode any letter. */
+static bool secrets_is_keyword(const char *word, size_t len)
+{
+    static const char *const parts[] = {"pass", "pwd", "secret", "cookie", "token", "header", "key", "auth", "bearer"};
+    for (size_t at = 0; at < len; at++) {
+        if (word[at] == '%' && at + 2 < len)
+            return true;
+        for (size_t i = 0; i < sizeof parts / sizeof *parts; i++)
+            if (strlen(parts[i]) <= len - at && strncasecmp(word + at, parts[i], strlen(parts[i])) == 0)
+                return true;
+    }
+    return false;
+}
+
+const char *secrets_quote(const char *text, size_t len, char *out, size_t size)
+{
+    size_t visible = secrets_visible_in_url(text, len);
+    for (size_t at = 0, word = 0; at < visible; at++) {
+        if (secrets_is_in_word(text[at]))
+            continue;
+        if (text[at] != '.' && text[at] != '/' && secrets_is_keyword(text + word, at - word))
+            visible = at + 1;
+        word = at + 1;
+    }
+    if (visible == len)
+        return text_quote(text, len, out, size);
+    text_quote(text, visible, out, size - strlen(SECRETS_HIDDEN));
+    const size_t end = strlen(out) - 1; /* the closing quote */
+    snprintf(out + end, size - end, SECRETS_HIDDEN "\"");
+    return out;
+}

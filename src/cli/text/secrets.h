@@ -1,0 +1,17 @@
+/* Keeps secrets out of messages that repeat what the user wrote. Such text is often malformed, so its syntax cannot
+ * tell where a secret ends: everything from the first sign of one is hidden. Pure functions. */
+#ifndef CLI_TEXT_SECRETS_H
+#define CLI_TEXT_SECRETS_H
+
+#include <stddef.h>
+
+#define SECRETS_HIDDEN "(not shown)"
+
+/* Returns the number of leading bytes that may be shown of a URL or a path: it stops before credentials and a query. */
+size_t secrets_visible_in_url(const char *text, size_t len);
+
+/* Like text_quote. Hides what secrets_visible_in_url does, and all that follows a word such as "password" or
+ * "cookie". */
+const char *secrets_quote(const char *text, size_t len, char *out, size_t size);
+
+#endif
