@@ -18,7 +18,7 @@ extern "C" {
 #endif
 
 /* Options for mesh_cluster_join. Set size to sizeof(mesh_cluster_options). A field left 0 or NULL takes its default.
- * All nodes of a cluster must use the same cookie, net_ticktime_ms, no_epmd and majority_of. */
+ * All nodes of a cluster must share a cookie, and use the same net_ticktime_ms, no_epmd and majority_of. */
 typedef struct mesh_cluster_options {
     size_t size;
     const char *cookie; /* the shared secret that authenticates nodes; required */
@@ -76,6 +76,17 @@ typedef struct mesh_cluster_options {
     /* Name of the Phoenix.PubSub whose topics this node shares (mesh/groups.h), such as "Shop.PubSub"; default
      * "Mesh.PubSub". C nodes share their topics with each other regardless of this name. */
     const char *pubsub;
+
+    /* A second cookie, while the cookie is being changed (docs/security.md). Peers may use either, and this node dials
+     * with old_cookie when a peer refuses cookie. NULL or "": none. */
+    const char *old_cookie;
+    /* With TLS: also connects to peers that have none, while TLS is being turned on or off. Such links are neither
+     * encrypted nor authenticated by certificates, and the node logs a warning every minute. */
+    bool allow_plain;
+    /* Begins to serve even if peers refuse this node's cookie or its use of TLS. By default a refused node waits, and
+     * its calls fail with MESH_ENOQUORUM, because it would start second copies of the cluster's processes. Only peers
+     * from the "epmd" list and from DNS count, and a node that already serves is never stopped. */
+    bool serve_when_refused;
 } mesh_cluster_options;
 
 /* The maximum number of capabilities of one node in a cluster. Registering another fails with MESH_ELIMIT and is
@@ -209,6 +220,15 @@ typedef struct mesh_cluster_stats {
     uint64_t chain_expires_ms;       /* the first of its intermediate certificates to expire */
     uint64_t ca_expires_ms;          /* that of the CA which signs it */
     uint64_t tls_files_refused;      /* 1 while changed TLS files are refused and the old ones stay in use, else 0 */
+
+    /* The number of peers whose refusal keeps this node from serving (see serve_when_refused), or 0. */
+    uint64_t refusing_peers;
+
+    /* For changing the cookie and TLS. Links to hidden nodes count too. */
+    uint64_t old_cookie_links;       /* current links that were made with old_cookie */
+    uint64_t old_cookie_connections; /* links made with old_cookie since the node joined */
+    uint64_t plain_links;            /* current links without TLS */
+    uint64_t plain_allowed;          /* 1 if allow_plain is set, else 0 */
 } mesh_cluster_stats;
 
 /* Reads a node's cluster statistics. Set stats->size first; with the size of an earlier version of the struct, only

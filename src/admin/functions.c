@@ -56,25 +56,46 @@ static int functions_put_links(mesh_buf *out, struct mesh_node *node)
     return rc == MESH_OK ? mesh_put_empty(out) : rc;
 }
 
+/* Writes the peers whose links have a trait, or nil if the node is not changing that secret. */
+static int functions_put_peers_with(mesh_buf *out, const struct mesh_node *node, enum transport_trait trait)
+{
+    const struct transport *t = &node->transport;
+    mesh_names *names = NULL;
+    int rc =
+        t->ops != NULL && t->ops->list_peers != NULL ? t->ops->list_peers(t->context, trait, &names) : MESH_ENOMATCH;
+    if (rc == MESH_ENOMATCH)
+        return mesh_put_atom(out, mesh_str("nil"));
+    rc = rc ? rc : functions_put_names(out, names);
+    free(names);
+    return rc;
+}
+
 static enum spawn_outcome functions_info(void *context, const struct spawn_call *call, mesh_buf *result)
 {
     const struct functions *f = context;
     struct runtime *rt = &f->node->runtime;
     struct membership_stats stats;
-    mesh_buf own, links;
+    mesh_buf own, links, plain, old_cookie;
     (void)call;
     mesh_buf_init(&own);
     mesh_buf_init(&links);
+    mesh_buf_init(&plain);
+    mesh_buf_init(&old_cookie);
     view_stats(f->node, &stats);
     int rc = functions_put_own(&own, f->node);
     rc = rc ? rc : functions_put_links(&links, f->node);
-    rc = rc ? rc
-            : mesh_build(result,
-                         "%{name: ~s, creation: ~u, version: ~s, uptime_ms: ~u, workers: ~u, processes: ~u, "
-                         "draining: ~o, drained: ~o, capabilities: ~t, links: ~t}",
-                         (const char *)rt->name, rt->creation, MESH_VERSION,
-                         (clock_now_ns() - rt->started_ns) / 1000000, rt->worker_count, runtime_live(rt),
-                         stats.draining, stats.drained, mesh_buf_term(&own), mesh_buf_term(&links));
+    rc = rc ? rc : functions_put_peers_with(&plain, f->node, TRANSPORT_PLAIN);
+    rc = rc ? rc : functions_put_peers_with(&old_cookie, f->node, TRANSPORT_OLD_COOKIE);
+    rc =
+        rc ? rc
+           : mesh_build(result,
+                        "%{name: ~s, creation: ~u, version: ~s, uptime_ms: ~u, workers: ~u, processes: ~u, "
+                        "draining: ~o, drained: ~o, capabilities: ~t, links: ~t, plain: ~t, old_cookie: ~t}",
+                        (const char *)rt->name, rt->creation, MESH_VERSION, (clock_now_ns() - rt->started_ns) / 1000000,
+                        rt->worker_count, runtime_live(rt), stats.draining, stats.drained, mesh_buf_term(&own),
+                        mesh_buf_term(&links), mesh_buf_term(&plain), mesh_buf_term(&old_cookie));
+    mesh_buf_fini(&old_cookie);
+    mesh_buf_fini(&plain);
     mesh_buf_fini(&links);
     mesh_buf_fini(&own);
     return outcome_of(rc, result);

@@ -38,6 +38,8 @@ static int api_cluster_check_options(mesh_node *node, const mesh_cluster_options
 {
     if (o->cookie == NULL || o->cookie[0] == '\0')
         return api_cluster_reject(reason, MESH_EINVAL, "cookie: expected the secret that all nodes share");
+    if (o->allow_plain && o->tls_cert == NULL)
+        return api_cluster_reject(reason, MESH_EINVAL, "allow_plain: expected tls_cert as well");
     if (o->net_ticktime_ms != 0 && o->net_ticktime_ms < API_CLUSTER_TICKTIME_MIN_MS)
         return api_cluster_reject(reason, MESH_EINVAL, "net_ticktime_ms: expected 1000 or more");
     if (o->no_epmd && o->dial_port == 0 && o->port == 0)
@@ -57,7 +59,8 @@ static int api_cluster_check_options(mesh_node *node, const mesh_cluster_options
 static bool api_cluster_copy_options(const mesh_cluster_options *given, mesh_cluster_options *all)
 {
     const size_t first = offsetof(mesh_cluster_options, tls_cert); /* the struct's size in the first release */
-    if (given == NULL || (given->size != sizeof *given && given->size != first))
+    const size_t second = offsetof(mesh_cluster_options, old_cookie);
+    if (given == NULL || (given->size != sizeof *given && given->size != first && given->size != second))
         return false;
     *all = (mesh_cluster_options){.size = 0};
     memcpy(all, given, given->size);

@@ -31,6 +31,7 @@ const char *mesh_health_name(enum mesh_health_state state)
         [MESH_HEALTH_STORE_UNREACHABLE] = "store_unreachable",
         [MESH_HEALTH_STORE_FULL] = "store_full",
         [MESH_HEALTH_STORE_FAILING] = "store_failing",
+        [MESH_HEALTH_REFUSED] = "refused",
     };
     return (size_t)state < sizeof names / sizeof *names ? names[state] : NULL;
 }

@@ -2,6 +2,7 @@
 mesh_sources(
     actions.c
     backing.c
+    boot.c
     busy.c
     check.c
     claims.c

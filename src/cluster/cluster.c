@@ -139,6 +139,8 @@ int cluster_receive(struct cluster *c, uint16_t peer, mesh_bytes bytes)
     /* Only a probe may precede the hello. Lower versions are valid: the sender may not have had our hello yet. */
     if (m.op != OP_HELLO && m.op != OP_PROBE && (!is_ready(c, peer) || m.version > c->members[peer].version))
         return MESH_EBADTERM;
+    if (!c->peer_claims && (m.op == OP_CLAIM || m.op == OP_HOLD))
+        c->peer_claims = c->dirty = true;
     return cluster_handlers[m.op](c, peer, &m);
 }
 
@@ -192,7 +194,7 @@ void cluster_read_stats(const struct cluster *c, struct cluster_stats *stats)
     *stats = (struct cluster_stats){.linked = c->ready,
                                     .synced = c->synced,
                                     .joins = origin_is_joining(c),
-                                    .boots = members_is_booting(c),
+                                    .boots = boot_delays_service(c),
                                     .claims = c->claims,
                                     .claims_forced = c->claims_forced,
                                     .conflicts = c->conflicts};

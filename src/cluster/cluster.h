@@ -78,6 +78,23 @@ void cluster_discovered(struct cluster *c);
  * at once (rule 8). */
 void cluster_all_linked(struct cluster *c);
 
+/* Whether peers that the settings name refuse this node. It matters only until the node may first claim (rule 8). */
+enum cluster_refusal {
+    CLUSTER_NOT_REFUSED,
+    CLUSTER_REFUSED_BY_NODE,    /* claim nothing without a link */
+    CLUSTER_REFUSED_BY_CLUSTER, /* claim nothing until a linked peer does */
+};
+
+enum cluster_admission {
+    CLUSTER_BOOTING,
+    CLUSTER_BARRED,      /* it is booting, a refusal holds it up, and requests fail */
+    CLUSTER_FOUNDER,     /* it has booted, and has never been linked to a C node */
+    CLUSTER_ESTABLISHED, /* it has booted and has been linked; this is final */
+};
+
+void cluster_set_refusal(struct cluster *c, enum cluster_refusal refusal);
+enum cluster_admission cluster_admission_of(const struct cluster *c);
+
 enum cluster_kind {
     CLUSTER_C,      /* speaks the protocol of docs/wire.md */
     CLUSTER_BEAM,   /* may run Elixir Mesh: see cluster_beam_capabilities */
@@ -411,7 +428,7 @@ struct cluster_stats {
     uint32_t capabilities;
     uint32_t held, claiming, releasing; /* shards */
     bool synced;                        /* rule 3 */
-    bool boots;                         /* it has capabilities, and rule 8 delays their claims */
+    bool boots;                         /* rule 8 delays the claims of its capabilities, or it is barred */
     uint64_t claims, claims_forced;     /* shards, since the start */
     uint64_t conflicts;                 /* shards that had two holders and were released here */
     uint64_t handoffs_queued;           /* entries of the hand-off queues */

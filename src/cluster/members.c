@@ -23,7 +23,6 @@ enum {
     ANNOUNCE_MS = 20,     /* minimum batching delay for link changes */
     ANNOUNCE_PEER_MS = 8, /* under churn it grows up to this per peer */
     ANNOUNCE_MAX_MS = 640,
-    BOOT_SETTLE_MS = 100,  /* the first links have settled when none is new for this time */
     CHECK_MS = 50,         /* between checks of rule 3 while digests differ */
     LIST_DELAY_MS = 100,   /* digests may differ this long before a list is requested */
     LIST_RETRY_MS = 500,   /* between two requests for a peer's list */
@@ -690,57 +689,16 @@ static void members_check_suspect(struct cluster *c)
     }
 }
 
-/* ---- startup and the run ---- */
-
-/* Returns when rule 8 allows the first claim, as far as is known now, or UINT64_MAX. */
-static uint64_t members_boot_deadline(const struct cluster *c)
-{
-    const uint64_t settled_ms = c->last_link_ms + BOOT_SETTLE_MS, late_ms = c->first_link_ms + c->config.boot_ms;
-    if (c->ever_linked)
-        return settled_ms < late_ms ? settled_ms : late_ms;
-    return c->discovered ? c->discovered_ms + c->config.boot_ms : UINT64_MAX;
-}
-
-static bool members_has_booted(const struct cluster *c)
-{
-    return !c->config.discovery || c->booted;
-}
-
-static void members_check_boot(struct cluster *c)
-{
-    const uint64_t boots_ms = members_boot_deadline(c);
-    if (members_has_booted(c))
-        return;
-    c->booted = c->now_ms >= boots_ms;
-    if (!c->booted)
-        wake_by(c, boots_ms);
-}
-
-void cluster_all_linked(struct cluster *c)
-{
-    c->booted |= !c->ever_linked;
-    c->dirty = true;
-}
-
-void cluster_discovered(struct cluster *c)
-{
-    c->discovered_ms = c->discovered ? c->discovered_ms : c->now_ms;
-    c->discovered = c->dirty = true;
-}
-
-bool members_is_booting(const struct cluster *c)
-{
-    return !members_has_booted(c) && c->members[SELF].entry_count > 0;
-}
+/* ---- the run ---- */
 
 bool members_may_claim(const struct cluster *c)
 {
-    return c->synced && members_has_booted(c) && c->quorum && !c->suspect && !c->draining;
+    return c->synced && boot_is_done(c) && c->quorum && !c->suspect && !c->draining;
 }
 
 void members_run(struct cluster *c)
 {
-    members_check_boot(c);
+    boot_run(c);
     if (c->announce_ms <= c->now_ms) {
         c->announce_ms = UINT64_MAX;
         c->announced_ms = c->now_ms;

@@ -146,7 +146,7 @@ uint32_t cluster_moves(const struct cluster *c, struct cluster_move *moves, uint
 
 void cluster_read_health(const struct cluster *c, struct cluster_health *health)
 {
-    *health = (struct cluster_health){.boots = members_is_booting(c),
+    *health = (struct cluster_health){.boots = boot_delays_service(c),
                                       .quorum = c->quorum,
                                       .nodes = c->ready + 1,
                                       .majority_of = c->config.majority_of};

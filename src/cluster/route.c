@@ -74,7 +74,7 @@ static enum cluster_decision cluster_route_decide(struct cluster *c, const struc
                                                   int *error)
 {
     struct cluster_cap *cap = capability_find(c, r->key.capability);
-    if (!c->quorum)
+    if (!c->quorum || c->barred)
         return cluster_route_refuse(MESH_ENOQUORUM, error);
     if (cap != NULL)
         views_refresh(c, cap);

@@ -330,6 +330,10 @@ struct cluster {
     bool booted;                          /* rule 8 is satisfied */
     bool discovered;                      /* discovery has delivered a result */
     uint64_t discovered_ms;
+    enum cluster_refusal refusal;
+    bool peer_claims;            /* a peer has claimed or announced a shard */
+    uint64_t barred_ms;          /* when the refusal that delays the boot makes requests fail; 0: there is none */
+    bool barred;                 /* that time has come */
     uint32_t lost;               /* members with `lost` set */
     uint64_t lost_ms, healed_ms; /* the latest loss; until when a returned peer's snapshots are expected */
     struct block *links;         /* cached `list` message, which many peers may request */
@@ -426,6 +430,11 @@ void action_plain(struct cluster *c, enum cluster_action_kind kind, uint16_t pee
 void action_stamp(struct cluster *c, uint64_t stamp);
 void actions_fini(struct cluster *c);
 
+/* boot.c: rule 8 */
+void boot_run(struct cluster *c);
+bool boot_is_done(const struct cluster *c);
+bool boot_delays_service(const struct cluster *c);
+
 /* members.c */
 uint16_t member_find(const struct cluster *c, mesh_bytes name);                                /* or NO_MEMBER */
 const struct unlinked_node *members_find_unlinked(const struct cluster *c, uint64_t identity); /* or NULL */
@@ -438,8 +447,7 @@ int members_receive_list(struct cluster *c, uint16_t slot, const struct cluster_
 int members_receive_probe(struct cluster *c, uint16_t slot, const struct cluster_message *m);
 void members_suspect(struct cluster *c, uint64_t gap_ms);
 void members_update_delay(struct cluster *c, uint16_t slot, uint64_t sent_ms, uint64_t clock);
-bool members_is_booting(const struct cluster *c); /* rule 8 delays this node's claims */
-bool members_may_claim(const struct cluster *c);  /* rules 3 and 8, quorum, not suspect, not draining */
+bool members_may_claim(const struct cluster *c); /* rules 3 and 8, quorum, not suspect, not draining */
 void members_init(struct cluster *c, mesh_bytes name, uint32_t creation);
 void members_fini(struct cluster *c);
 

@@ -14,6 +14,7 @@ mesh_sources(
     epmd_server.c
     epmd_server_io.c
     expiry_io.c
+    fallback.c
     frame.c
     handshake.c
     link_request.c

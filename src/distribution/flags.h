@@ -54,6 +54,12 @@
 #define DIST_COMPACT (UINT64_C(1) << 60)
 #define DIST_COMPACT_END 4u
 
+/* Not negotiated: the sender has a certificate, and dials without TLS only in case the peer has none. */
+#define DIST_HAS_TLS (UINT64_C(1) << 59)
+
+/* Not negotiated: two bits hold the sender's enum handshake_standing. */
+#define DIST_STANDING_SHIFT 57
+
 /* The flags that OTP 25 requires of its peers, and those that OTP 26 adds. */
 #define DIST_MANDATORY_25                                                                                              \
     (DIST_EXTENDED_REFERENCES | DIST_FUN_TAGS | DIST_NEW_FUN_TAGS | DIST_EXTENDED_PIDS_PORTS | DIST_EXPORT_PTR_TAG |   \

@@ -20,6 +20,9 @@ static const char *const handshake_statuses[] = {
     [HANDSHAKE_ALIVE] = "alive", [HANDSHAKE_NOT_ALLOWED] = "not_allowed",
 };
 
+/* The message that ends a rejection, without its last byte, which is the standing. */
+static const uint8_t handshake_standing_head[] = {0, 2, 'm'};
+
 static enum handshake_event handshake_fail(struct handshake *h, enum refusal why)
 {
     h->state = HANDSHAKE_BROKEN;
@@ -39,9 +42,10 @@ static bool handshake_make_digest(const struct handshake *h, uint32_t challenge,
     char text[16];
     unsigned len = 0;
     int digits = snprintf(text, sizeof text, "%lu", (unsigned long)challenge);
+    const mesh_bytes cookie = h->old_cookie ? h->config->old_cookie : h->config->cookie;
+    assert(!h->old_cookie || cookie.len > 0);
     EVP_MD_CTX *md = EVP_MD_CTX_new();
-    bool ok = md && EVP_DigestInit_ex(md, EVP_md5(), NULL) == 1 &&
-              EVP_DigestUpdate(md, h->config->cookie.data, h->config->cookie.len) == 1 &&
+    bool ok = md && EVP_DigestInit_ex(md, EVP_md5(), NULL) == 1 && EVP_DigestUpdate(md, cookie.data, cookie.len) == 1 &&
               EVP_DigestUpdate(md, text, (size_t)digits) == 1 && EVP_DigestFinal_ex(md, digest, &len) == 1;
     EVP_MD_CTX_free(md);
     return ok && len == HANDSHAKE_DIGEST_BYTES;
@@ -60,7 +64,7 @@ static enum refusal handshake_verify_digest(const struct handshake *h, const uin
 
 static size_t handshake_length_bytes(const struct handshake *h)
 {
-    return h->config->tls ? 4 : 2;
+    return h->config->transport == HANDSHAKE_TLS ? 4 : 2;
 }
 
 /* Appends a length field to the output, and returns space for the len bytes of the message. */
@@ -69,7 +73,7 @@ static uint8_t *handshake_put_message(struct handshake *h, size_t len)
     const size_t head = handshake_length_bytes(h);
     assert(h->out_len + head + len <= sizeof h->out);
     uint8_t *p = h->out + h->out_len;
-    if (h->config->tls)
+    if (head == 4)
         store_be32(p, (uint32_t)len);
     else
         store_be16(p, (uint16_t)len);
@@ -100,7 +104,9 @@ static void handshake_put_assigned_name(struct handshake *h)
 /* The flags to offer. A peer that requests a name accepts it only from a node that also sets DIST_NAME_ME. */
 static uint64_t handshake_offer(const struct handshake *h)
 {
-    return h->assigns_name ? (h->config->flags & ~DIST_PUBLISHED) | DIST_NAME_ME : h->config->flags;
+    const uint64_t flags = h->config->flags | (uint64_t)h->config->standing << DIST_STANDING_SHIFT |
+                           (h->dialling && h->config->transport == HANDSHAKE_PLAIN_OR_TLS ? DIST_HAS_TLS : 0);
+    return h->assigns_name ? (flags & ~DIST_PUBLISHED) | DIST_NAME_ME : flags;
 }
 
 /* 'N': flags, the challenge when accepting, creation, name. */
@@ -120,6 +126,23 @@ static void handshake_put_name(struct handshake *h)
     memcpy(p + 15 + extra, name.data, name.len);
 }
 
+/* Appends bytes that have their own framing. */
+static void handshake_put_raw(struct handshake *h, const void *bytes, size_t len)
+{
+    assert(h->out_len + len <= sizeof h->out);
+    memcpy(h->out + h->out_len, bytes, len);
+    h->out_len += len;
+}
+
+static void handshake_put_standing(struct handshake *h)
+{
+    const uint8_t standing = (uint8_t)h->config->standing;
+    if (standing == HANDSHAKE_UNSTATED)
+        return;
+    handshake_put_raw(h, handshake_standing_head, sizeof handshake_standing_head);
+    handshake_put_raw(h, &standing, 1);
+}
+
 mesh_bytes handshake_output(struct handshake *h)
 {
     mesh_bytes b = {h->out, h->out_len};
@@ -135,7 +158,9 @@ static void handshake_start(struct handshake *h, const struct handshake_config *
     assert(names_valid_node(config->name));
     h->config = config;
     h->why = REFUSAL_NONE;
-    h->assigns_name = h->any_name = false;
+    h->assigns_name = h->any_name = h->old_cookie = false;
+    h->old_cookie_creation = 0;
+    h->peer_standing = HANDSHAKE_UNSTATED;
     h->challenge = challenge;
     h->deadline_ms = now_ms + HANDSHAKE_TIMEOUT_MS;
     h->peer[0] = '\0';
@@ -155,8 +180,25 @@ static void handshake_set_peer(struct handshake *h, mesh_bytes name)
     h->peer[name.len] = '\0';
 }
 
+static enum handshake_standing handshake_standing_of(uint64_t flags)
+{
+    return flags & DIST_MESH ? (enum handshake_standing)(flags >> DIST_STANDING_SHIFT & 3) : HANDSHAKE_UNSTATED;
+}
+
+enum handshake_standing handshake_read_standing(mesh_bytes rejection)
+{
+    const size_t head = sizeof handshake_standing_head;
+    if (rejection.len <= head)
+        return HANDSHAKE_UNSTATED;
+    const uint8_t *last = (const uint8_t *)rejection.data + rejection.len - 1;
+    return memcmp(last - head, handshake_standing_head, head) == 0 && *last <= HANDSHAKE_ESTABLISHED
+               ? (enum handshake_standing)last[0]
+               : HANDSHAKE_UNSTATED;
+}
+
 static void handshake_set_flags(struct handshake *h, uint64_t flags)
 {
+    h->peer_standing = handshake_standing_of(flags);
     h->peer_flags = flags;
     h->flags = flags_negotiate(h->config->flags, flags);
 }
@@ -180,6 +222,25 @@ static enum handshake_event handshake_not_allowed(struct handshake *h, enum refu
 {
     handshake_put_status(h, handshake_statuses[HANDSHAKE_NOT_ALLOWED]);
     return handshake_fail(h, why);
+}
+
+/* Tells a plain peer to use TLS. An older C node recognizes the reason only if nothing follows it. */
+static enum handshake_event handshake_demand_tls(struct handshake *h, uint64_t flags)
+{
+    h->peer_flags = flags;
+    handshake_put_raw(h, HANDSHAKE_ONLY_TLS_BYTES, sizeof HANDSHAKE_ONLY_TLS_BYTES - 1);
+    if (handshake_standing_of(flags) != HANDSHAKE_UNSTATED)
+        handshake_put_standing(h);
+    return handshake_fail(h, REFUSAL_NO_TLS);
+}
+
+/* Rejects the first bytes of a peer that has no TLS, whatever they are. */
+static enum handshake_event handshake_refuse_plain(struct handshake *h, mesh_bytes first)
+{
+    struct cursor c = cursor_of(first);
+    (void)cursor_u16(&c);
+    const uint64_t flags = cursor_u8(&c) == 'N' ? cursor_u64(&c) : 0;
+    return handshake_demand_tls(h, c.failed ? 0 : flags);
 }
 
 /* Reads the peer's name, and converts a BEAM's from Latin-1. */
@@ -221,6 +282,8 @@ static enum handshake_event handshake_on_name(struct handshake *h, struct cursor
     mesh_bytes name = handshake_read_name(&c, flags, space); /* trailing bytes are reserved for later versions */
     if (c.failed)
         return handshake_fail(h, REFUSAL_MALFORMED);
+    if (h->config->transport == HANDSHAKE_PLAIN_OR_TLS && flags & DIST_MESH && flags & DIST_HAS_TLS)
+        return handshake_demand_tls(h, flags);
     if (flags & DIST_NAME_ME) {
         const enum refusal why = handshake_assign_name(h, name);
         if (why != REFUSAL_NONE)
@@ -291,6 +354,10 @@ static enum handshake_event handshake_on_reply(struct handshake *h, struct curso
     if (handshake_reflected(h, challenge))
         return handshake_fail(h, REFUSAL_REFLECTED);
     enum refusal why = handshake_verify_digest(h, digest);
+    if (why == REFUSAL_DIGEST && h->config->old_cookie.len > 0) {
+        h->old_cookie = true;
+        why = handshake_verify_digest(h, digest);
+    }
     if (!why && !handshake_make_digest(h, challenge, h->ack))
         why = REFUSAL_NO_MD5;
     if (why)
@@ -319,6 +386,9 @@ static enum handshake_event handshake_on_status(struct handshake *h, struct curs
     mesh_bytes text = handshake_status_text(c);
     if (!text.data)
         return handshake_fail(h, REFUSAL_UNEXPECTED);
+    if (h->config->transport == HANDSHAKE_NOT_PLAIN &&
+        !bytes_equal_text(text, handshake_statuses[HANDSHAKE_NOT_ALLOWED]))
+        return handshake_fail(h, REFUSAL_NO_TLS);
     if (bytes_equal_text(text, handshake_statuses[HANDSHAKE_OK]) ||
         bytes_equal_text(text, handshake_statuses[HANDSHAKE_OK_SIMULTANEOUS]))
         return handshake_await(h, HANDSHAKE_AWAITS_CHALLENGE, HANDSHAKE_MORE);
@@ -369,6 +439,8 @@ static enum handshake_event handshake_on_challenge(struct handshake *h, struct c
         return handshake_fail(h, REFUSAL_REFLECTED);
     handshake_set_flags(h, flags);
     h->peer_creation = creation;
+    if (h->old_cookie_creation != 0 && h->old_cookie_creation != creation)
+        h->old_cookie = false;
     uint8_t digest[HANDSHAKE_DIGEST_BYTES];
     if (!handshake_make_digest(h, challenge, digest))
         return handshake_fail(h, REFUSAL_NO_MD5);
@@ -467,16 +539,17 @@ static bool handshake_fill(struct handshake *h, mesh_bytes *in, size_t until)
 /* Detects a TLS record. As a message length, its first two bytes would exceed the maximum. */
 static bool handshake_detect_tls(const struct handshake *h)
 {
-    return !h->config->tls && (h->in[0] == HANDSHAKE_TLS_HELLO || h->in[0] == HANDSHAKE_TLS_ALERT) &&
-           h->in[1] == HANDSHAKE_TLS_VERSION;
+    return h->config->transport != HANDSHAKE_TLS &&
+           (h->in[0] == HANDSHAKE_TLS_HELLO || h->in[0] == HANDSHAKE_TLS_ALERT) && h->in[1] == HANDSHAKE_TLS_VERSION;
 }
 
 static enum handshake_event handshake_refuse_tls(struct handshake *h)
 {
     static const uint8_t protocol_version[] = {HANDSHAKE_TLS_ALERT, HANDSHAKE_TLS_VERSION, 3, 0, 2, 2, 70};
     if (!h->dialling) {
-        memcpy(h->out, protocol_version, sizeof protocol_version);
-        h->out_len = sizeof protocol_version;
+        h->out_len = 0;
+        handshake_put_raw(h, protocol_version, sizeof protocol_version);
+        handshake_put_standing(h);
     }
     return handshake_fail(h, REFUSAL_NO_OWN_TLS);
 }
@@ -485,8 +558,10 @@ static enum handshake_event handshake_refuse_tls(struct handshake *h)
 static void handshake_read_reason(struct handshake *h, mesh_bytes rest)
 {
     const mesh_bytes tls = {HANDSHAKE_TLS_REASON_BYTES, sizeof HANDSHAKE_TLS_REASON_BYTES - 1};
-    if (h->why == REFUSAL_PEER_NOT_ALLOWED && rest.len == tls.len && memcmp(rest.data, tls.data, tls.len) == 0)
-        h->why = REFUSAL_NO_OWN_TLS;
+    if (h->why != REFUSAL_PEER_NOT_ALLOWED || rest.len < tls.len || memcmp(rest.data, tls.data, tls.len) != 0)
+        return;
+    h->why = REFUSAL_NO_OWN_TLS;
+    h->peer_standing = handshake_read_standing(rest);
 }
 
 enum handshake_event handshake_feed(struct handshake *h, mesh_bytes *in, uint64_t now_ms)
@@ -497,11 +572,13 @@ enum handshake_event handshake_feed(struct handshake *h, mesh_bytes *in, uint64_
     enum handshake_event event = handshake_pending_event(h);
     if (event != HANDSHAKE_MORE || in->len == 0)
         return event;
+    if (h->config->transport == HANDSHAKE_NOT_PLAIN && !h->dialling)
+        return handshake_refuse_plain(h, *in);
     if (h->in_len < head && !handshake_fill(h, in, head))
         return HANDSHAKE_MORE;
     if (handshake_detect_tls(h))
         return handshake_refuse_tls(h);
-    const size_t len = h->config->tls ? load_be32(h->in) : load_be16(h->in);
+    const size_t len = head == 4 ? load_be32(h->in) : load_be16(h->in);
     if (len == 0 || len > HANDSHAKE_MESSAGE_MAX_BYTES)
         return handshake_fail(h, REFUSAL_LENGTH);
     if (!handshake_fill(h, in, head + len))

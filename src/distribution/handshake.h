@@ -14,8 +14,11 @@
  * Later traffic is not authenticated: without TLS, the network must be trusted. Inside TLS (tls_io.h) the only
  * difference is that the lengths are u32.
  *
+ * A proves first, and B closes the connection without a word if the digest is wrong. While the cookie is being changed,
+ * B accepts a digest of either cookie and answers with the same one. A can offer only one per connection.
+ *
  * If only one node uses TLS, the first bytes reveal that, and each rejects the other in the other's protocol: with
- * HANDSHAKE_ONLY_TLS_BYTES, or the TLS alert `protocol version`.
+ * HANDSHAKE_ONLY_TLS_BYTES, or the TLS alert `protocol version`. The message 'm' u8 standing may follow either.
  *
  * Names are UTF-8 between C nodes and Latin-1 with a BEAM. The dialler cannot know which it has reached, and always
  * sends UTF-8. A node without a name (`erl -sname undefined`) sets NAME_ME, sends only its host, and is assigned a
@@ -48,12 +51,28 @@
 /* First bytes of a TLS record. */
 enum { HANDSHAKE_TLS_ALERT = 21, HANDSHAKE_TLS_HELLO = 22, HANDSHAKE_TLS_VERSION = 3 };
 
+/* What a node says about itself before it is authenticated, so that a peer can judge a refusal (join/admission.c). */
+enum handshake_standing {
+    HANDSHAKE_UNSTATED,    /* a BEAM node, or an older C node */
+    HANDSHAKE_NEWCOMER,    /* it is starting, or has only served alone */
+    HANDSHAKE_OUTCAST,     /* it does not serve, because its own peers refuse it */
+    HANDSHAKE_ESTABLISHED, /* it serves, and has had peers */
+};
+
+enum handshake_transport {
+    HANDSHAKE_PLAIN,        /* this node has no certificate */
+    HANDSHAKE_TLS,          /* inside TLS */
+    HANDSHAKE_PLAIN_OR_TLS, /* plain, which this node allows only with a peer that has no certificate */
+    HANDSHAKE_NOT_PLAIN,    /* plain, which this node does not allow: the peer's first message is rejected */
+};
+
 /* Shared by all handshakes of a node, and must outlive them. */
 struct handshake_config {
     mesh_bytes name; /* this node's alive@host; must satisfy names_valid_node */
     mesh_bytes cookie;
-    uint64_t flags;    /* offered to peers */
-    uint32_t creation; /* of this incarnation, never 0 */
+    mesh_bytes old_cookie; /* also accepted; empty if there is none */
+    uint64_t flags;        /* offered to peers */
+    uint32_t creation;     /* of this incarnation, never 0 */
 
     /* Whether the configuration allows a connection to this peer. */
     bool (*allowed)(void *context, mesh_bytes peer);
@@ -63,7 +82,8 @@ struct handshake_config {
     bool (*outstanding)(void *context, uint32_t challenge);
     void *context;
 
-    bool tls; /* the handshake runs inside TLS */
+    enum handshake_transport transport;
+    enum handshake_standing standing;
 };
 
 enum handshake_status {
@@ -102,9 +122,11 @@ struct handshake {
     enum handshake_state state;
     enum refusal why; /* after HANDSHAKE_FAILED */
     bool dialling;
-    bool assigns_name;  /* accepting: this node assigns the peer's name */
-    bool any_name;      /* dialling: accept a peer with any name; set after handshake_dial */
-    uint32_t challenge; /* issued by this side */
+    bool assigns_name;            /* accepting: this node assigns the peer's name */
+    bool any_name;                /* dialling: accept a peer with any name; set after handshake_dial */
+    bool old_cookie;              /* the digests use the old cookie; when dialling, set it after handshake_dial */
+    uint32_t old_cookie_creation; /* dialling: if not 0, old_cookie applies only to a peer with this creation */
+    uint32_t challenge;           /* issued by this side */
     uint64_t deadline_ms;
 
     /* The peer's name is valid after dialling or HANDSHAKE_NAMED; the other fields after HANDSHAKE_AUTHENTICATED. */
@@ -112,6 +134,7 @@ struct handshake {
     uint64_t peer_flags;           /* as received */
     uint64_t flags;                /* negotiated */
     uint32_t peer_creation;
+    enum handshake_standing peer_standing; /* also after a refusal, if the peer has stated it */
 
     uint8_t ack[HANDSHAKE_DIGEST_BYTES]; /* accepting: the answer to the peer's challenge */
     size_t in_len;
@@ -142,6 +165,9 @@ enum handshake_event handshake_finish(struct handshake *h);
 
 /* Returns HANDSHAKE_FAILED (REFUSAL_TIMEOUT) if an unfinished handshake is past its deadline, else HANDSHAKE_MORE. */
 enum handshake_event handshake_tick(struct handshake *h, uint64_t now_ms);
+
+/* Returns the standing at the end of a rejection for using or lacking TLS, which may be any bytes. */
+enum handshake_standing handshake_read_standing(mesh_bytes rejection);
 
 /* Takes the pending output. The view is valid until the next call on this handshake. */
 mesh_bytes handshake_output(struct handshake *h);

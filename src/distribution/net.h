@@ -24,6 +24,7 @@
 
 #include "distribution/control.h"
 #include "distribution/expiry_io.h"
+#include "distribution/handshake.h"
 #include "distribution/outbox.h"
 
 struct net;
@@ -63,6 +64,9 @@ enum net_end_reason {
 struct net_reason {
     enum net_end_reason why;
     enum refusal refusal; /* details of NET_REFUSED and NET_HANDSHAKE; else REFUSAL_NONE */
+    /* For a failed dial: the peer is running, but has another cookie or does not agree on TLS. */
+    bool mismatch;
+    enum handshake_standing standing; /* of such a peer */
 };
 
 /* Returns the text of the refusal, if any, or else of `why`: a static string without a full stop. */
@@ -97,11 +101,12 @@ struct net_ops {
 };
 
 struct net_options {
-    const char *name;   /* this node's alive@host; peers look it up on that host */
-    mesh_bytes cookie;  /* 1 byte or more */
-    bool hidden;        /* not listed by nodes() on BEAM nodes */
-    uint16_t port;      /* to listen on; 0: any */
-    const char *listen; /* an address to listen on; NULL: all, IPv6 and IPv4 */
+    const char *name;      /* this node's alive@host; peers look it up on that host */
+    mesh_bytes cookie;     /* 1 byte or more */
+    mesh_bytes old_cookie; /* also accepted, and tried when a peer refuses `cookie`; may be empty */
+    bool hidden;           /* not listed by nodes() on BEAM nodes */
+    uint16_t port;         /* to listen on; 0: any */
+    const char *listen;    /* an address to listen on; NULL: all, IPv6 and IPv4 */
 
     bool no_epmd;             /* no registration and no lookups: peers are dialled at dial_port */
     uint16_t dial_port;       /* 0: this node's port */
@@ -117,6 +122,7 @@ struct net_options {
     const char *tls_key;
     const char *tls_ca;
     uint32_t tls_reload_ms;      /* interval of checks of these files; 0: NET_RELOAD_MS */
+    bool allow_plain;            /* with TLS: also link to peers that have none */
     struct frame_limits receive; /* per peer */
     struct outbox_limits send;   /* per peer */
     const mesh_limits *terms;    /* for received terms; NULL: the defaults, with receive.max_message as size */
@@ -157,6 +163,9 @@ uint16_t net_port(const struct net *net);
 /* Whether this node's certificate is valid for the host `name`. Call on worker 0. */
 bool net_certificate_matches(const struct net *net, mesh_bytes name);
 
+/* Sets what handshakes say about this node, initially HANDSHAKE_NEWCOMER. Call on worker 0. */
+void net_set_standing(struct net *net, enum handshake_standing standing);
+
 /* Requests a link to a node. After MESH_OK, the link is already up, or `up` or `dial_failed` follows within 15 s.
  * Returns MESH_ESTOPPED after net_stop. Thread-safe. */
 int net_dial(struct net *net, const char *name);
@@ -172,6 +181,15 @@ void net_disconnect(struct net_link *link);
 const char *net_link_peer(const struct net_link *link);
 uint32_t net_link_creation(const struct net_link *link);
 uint64_t net_link_flags(const struct net_link *link); /* negotiated; for control_put */
+
+/* How a link was made, which never changes. */
+struct net_link_origin {
+    bool plain; /* without TLS; all its connections are alike in this */
+    bool old_cookie;
+    enum handshake_standing standing; /* the peer's, at that time */
+};
+
+struct net_link_origin net_link_origin_of(const struct net_link *link);
 
 /* Whether the certificate that the peer connected with is valid for the host `name`. Thread-safe. */
 bool net_link_certificate_matches(const struct net_link *link, mesh_bytes name);

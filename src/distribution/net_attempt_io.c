@@ -26,6 +26,7 @@ struct attempt *attempt_create(struct net *net, uint32_t challenge)
     s->net = net;
     s->conn = net->last_conn;
     s->challenge = challenge;
+    s->config = net->config;
     s->deadline_ms = net_now_ms() + HANDSHAKE_TIMEOUT_MS;
     s->channel = CHANNEL_NONE;
     s->handles = 1;
@@ -107,28 +108,55 @@ static void attempt_save_offer(struct attempt *s)
 }
 
 /* If `redials` is set, a dial request for the peer continues with another attempt. */
-static void attempt_close(struct attempt *s, bool redials, enum net_end_reason why, enum refusal refusal)
+static void attempt_close(struct attempt *s, bool redials, struct net_reason reason)
 {
     struct net *net = s->net;
     attempt_detach(s);
     channel_close(&s->channel);
     peers_closed(&net->peers, mesh_str(s->name), s->conn);
     if (s->name[0] != '\0')
-        dial_continue(net, s->name, redials, why, refusal);
+        dial_continue(net, s->name, redials, reason);
     if (s->resumes != 0)
         resume_on_attempt_ended(net, s->resumes);
     attempt_release(s);
 }
 
+/* Whether the peer has merely asked if this node can do without TLS, and will dial again with it. */
+static bool attempt_is_upgraded(const struct attempt *s, enum refusal refusal)
+{
+    return !s->dialling && refusal == REFUSAL_NO_TLS && s->handshake.peer_flags & DIST_HAS_TLS;
+}
+
+/* An attempt to resume a link has found the peer restarted, and perhaps with other settings. Ends that link, and
+ * requests a new one. */
+static void attempt_give_up_link(struct attempt *s)
+{
+    struct net_link *link = attempt_find_link(s->net, s->resumed_first);
+    if (link == NULL || !link->broken || !link->address_confirmed)
+        return;
+    link_schedule_end(link, link->break_reason);
+    dial_add(s->net, s->name);
+}
+
 void attempt_end(struct attempt *s, enum net_end_reason why, enum refusal refusal)
 {
+    struct net_reason reason = {.why = why, .refusal = refusal};
     if (s->stage == ATTEMPT_ENDED)
         return;
-    if (refusal == REFUSAL_SUPERSEDED)
+    const bool resuming = s->resumes != 0 || s->resumed_first != 0;
+    bool falls_back = false;
+    if (refusal == REFUSAL_SUPERSEDED) {
         attempt_save_offer(s);
-    else if (refusal != REFUSAL_NONE && refusal != REFUSAL_PEER_NOK)
-        attempt_log_refusal(s, refusal);
-    attempt_close(s, !s->dialling || s->resumes != 0, why, refusal);
+    } else if (s->dialling && s->stage == ATTEMPT_HANDSHAKE && why != NET_STOPPING) {
+        if (!resuming)
+            falls_back = dial_fall_back(s, &reason);
+        else if (s->resumes == 0 || refusal == REFUSAL_NO_TLS || refusal == REFUSAL_NO_OWN_TLS)
+            attempt_give_up_link(s);
+    }
+    if (!falls_back && reason.refusal != REFUSAL_NONE && reason.refusal != REFUSAL_SUPERSEDED &&
+        reason.refusal != REFUSAL_PEER_NOK && !attempt_is_upgraded(s, refusal))
+        attempt_log_refusal(s, reason.refusal);
+    attempt_close(s, !s->dialling || resuming || falls_back, reason);
 }
 
 void attempt_fail(struct attempt *s, int error, enum net_end_reason why, enum refusal refusal)
@@ -138,7 +166,7 @@ void attempt_fail(struct attempt *s, int error, enum net_end_reason why, enum re
         attempt_save_offer(s);
     struct dial_request *request = reset && s->dialling ? dial_find(s->net, s->name) : NULL;
     if (request != NULL && request->redials++ < NET_REDIALS_MAX)
-        attempt_close(s, true, why, REFUSAL_NONE);
+        attempt_close(s, true, (struct net_reason){.why = why});
     else
         attempt_end(s, why, refusal);
 }
@@ -315,8 +343,8 @@ static void attempt_on_link_request(struct attempt *s)
         memmove(s->in.data, in.data, in.len);
     s->in.len = in.len;
     struct net_link *link = attempt_find_link(net, old);
-    const bool known =
-        link != NULL && link->number == s->link_request.link && link->creation == s->handshake.peer_creation;
+    const bool known = link != NULL && link->number == s->link_request.link &&
+                       link->creation == s->handshake.peer_creation && link->origin.plain == (s->channel.tls == NULL);
     if (!known && (s->link_request.is_new || attempt_resumes_offer(s))) {
         attempt_start_link(s, old);
         return;
@@ -393,7 +421,7 @@ static bool attempt_adopt_name(struct attempt *s)
         return false;
     memcpy(s->name, s->handshake.peer, sizeof s->name);
     peers_closed(&net->peers, mesh_str(dialled), s->conn);
-    dial_continue(net, dialled, false, NET_HANDSHAKE, REFUSAL_OTHER_NAME);
+    dial_continue(net, dialled, false, (struct net_reason){.why = NET_HANDSHAKE, .refusal = REFUSAL_OTHER_NAME});
     return true;
 }
 
@@ -440,11 +468,39 @@ static void attempt_retry_output(struct attempt *s)
         attempt_fail(s, error, NET_HANDSHAKE, REFUSAL_NONE);
 }
 
+/* Sets the transport. host is the dialled host, or has NULL data when accepting. Returns false if out of memory. */
+static bool attempt_set_transport(struct attempt *s, enum handshake_transport transport, mesh_bytes host)
+{
+    s->stage = ATTEMPT_HANDSHAKE;
+    s->config.transport = transport;
+    if (transport != HANDSHAKE_TLS)
+        return true;
+    net_reload_credentials(s->net);
+    s->channel.tls = tls_create(s->net->credentials, host);
+    return s->channel.tls != NULL;
+}
+
+/* Chooses the transport of an accepted connection by its first byte. Returns false if the attempt cannot read yet. */
+static bool attempt_detect_transport(struct attempt *s)
+{
+    const enum handshake_transport plain = s->net->options.allow_plain ? HANDSHAKE_PLAIN_OR_TLS : HANDSHAKE_NOT_PLAIN;
+    uint8_t first = 0;
+    const ssize_t n = socket_peek(s->channel.fd, &first);
+    const bool tls = first == HANDSHAKE_TLS_HELLO || first == HANDSHAKE_TLS_ALERT;
+    if (n > 0 && attempt_set_transport(s, tls ? HANDSHAKE_TLS : plain, (mesh_bytes){NULL, 0}))
+        return true;
+    if (n != -EAGAIN)
+        attempt_end(s, NET_HANDSHAKE, REFUSAL_NONE);
+    return false;
+}
+
 static void attempt_on_ready(uv_poll_t *poll, int status, int events)
 {
     struct attempt *s = poll->data;
     uint8_t *buffer = s->net->parts[0].buffer;
     (void)status; /* the read reports any error */
+    if (s->stage == ATTEMPT_DETECTING && !attempt_detect_transport(s))
+        return;
     const int error = events & UV_WRITABLE ? attempt_write_out(s) : 0;
     if (error != 0) {
         attempt_fail(s, error, NET_HANDSHAKE, channel_refusal(&s->channel));
@@ -463,29 +519,24 @@ static void attempt_on_ready(uv_poll_t *poll, int status, int events)
         attempt_end(s, NET_HANDSHAKE, REFUSAL_MEMORY);
         return;
     }
+    s->heard = true;
     net_count(&s->net->bytes_in, (uint64_t)n);
     if (s->resumes != 0)
         s->deadline_ms = net_now_ms() + NET_RESUME_STEP_MS;
     attempt_process_input(s);
 }
 
-/* Takes ownership of fd and adds it to the loop. host is the dialled host, or has NULL data when accepting. */
-static bool attempt_watch(struct attempt *s, int fd, mesh_bytes host)
+/* Takes ownership of fd and adds it to the loop. */
+static bool attempt_watch(struct attempt *s, int fd)
 {
     struct net *net = s->net;
     s->channel.fd = fd;
     socket_tune(fd, net->options.ticktime_ms);
-    if (net->credentials != NULL) {
-        net_reload_credentials(net);
-        s->channel.tls = tls_create(net->credentials, host);
-    }
-    if ((net->credentials != NULL && s->channel.tls == NULL) ||
-        uv_poll_init(net->deadline_timer.loop, &s->poll, fd) != 0)
+    if (uv_poll_init(net->deadline_timer.loop, &s->poll, fd) != 0)
         return false;
     s->poll.data = s;
     s->polls = true;
     s->handles++;
-    s->stage = ATTEMPT_HANDSHAKE;
     return uv_poll_start(&s->poll, UV_READABLE, attempt_on_ready) == 0;
 }
 
@@ -509,9 +560,10 @@ void attempt_accept(struct net *net, int fd)
     }
     net->last_conn++;
     struct attempt *s = attempt_create(net, challenge);
-    handshake_accept(&s->handshake, &net->config, challenge, net_now_ms());
+    handshake_accept(&s->handshake, &s->config, challenge, net_now_ms());
+    s->stage = net->credentials != NULL ? ATTEMPT_DETECTING : ATTEMPT_HANDSHAKE;
     /* The address is read now: a socket that has been reset has none. */
-    if (!attempt_watch(s, fd, (mesh_bytes){NULL, 0}) || !socket_peer(fd, &s->address))
+    if (!attempt_watch(s, fd) || !socket_peer(fd, &s->address))
         attempt_end(s, NET_HANDSHAKE, REFUSAL_NONE);
 }
 
@@ -519,9 +571,15 @@ void attempt_start_handshake(struct attempt *s, int fd)
 {
     struct net *net = s->net;
     s->deadline_ms = net_now_ms() + (s->resumes != 0 ? NET_RESUME_STEP_MS : HANDSHAKE_TIMEOUT_MS);
-    const bool watched = attempt_watch(s, fd, names_host(mesh_str(s->name)));
+    if (s->plan.transport == HANDSHAKE_NOT_PLAIN)
+        s->deadline_ms = net_now_ms() + NET_PROBE_STEP_MS;
+    s->resumed_first = s->resumes;
+    const bool watched =
+        attempt_watch(s, fd) && attempt_set_transport(s, s->plan.transport, names_host(mesh_str(s->name)));
     enum handshake_event event =
-        handshake_dial(&s->handshake, &net->config, mesh_str(s->name), s->challenge, net_now_ms());
+        handshake_dial(&s->handshake, &s->config, mesh_str(s->name), s->challenge, net_now_ms());
+    s->handshake.old_cookie = s->plan.old_cookie;
+    s->handshake.old_cookie_creation = s->resumes != 0 ? s->creation : 0;
     s->handshake.any_name = net->options.unregistered && s->resumes == 0; /* a client; epmd does not store hosts */
     if (event == HANDSHAKE_FAILED) {
         attempt_end(s, NET_HANDSHAKE, s->handshake.why);
@@ -555,7 +613,7 @@ void attempt_on_link_ended(struct net *net, const char *name, uint64_t conn)
     if (s != NULL)
         attempt_establish(s);
     else
-        dial_continue(net, name, true, NET_BROKEN, REFUSAL_NONE);
+        dial_continue(net, name, true, (struct net_reason){.why = NET_BROKEN});
 }
 
 /* Returns the first expired attempt. Ending one can end others, so each search starts from the head. */

@@ -1,6 +1,7 @@
 /* Outgoing connections, on worker 0. A *dial request* lasts from net_dial until a link to that name is up or no attempt
  * is left. It waits if its attempt loses to the peer's own, or if an old link is still ending. It also survives a few
- * attempts that are reset, and remembers the link number that they offered. */
+ * attempts that are reset, remembers the link number that they offered, and holds the next transport and cookie to try
+ * (fallback.h). */
 #include <stdlib.h>
 
 #include "base/alloc.h"
@@ -34,38 +35,71 @@ static void dial_remove(struct net *net, struct dial_request **at)
     free(request);
 }
 
-static void dial_report_failure(struct net *net, const char *name, enum net_end_reason why, enum refusal refusal)
+static void dial_report_failure(struct net *net, const char *name, enum net_end_reason why)
 {
-    const struct net_reason reason = {why, refusal};
+    const struct net_reason reason = {.why = why};
     net->ops->dial_failed(net->context, name, &reason);
 }
 
-static void dial_fail(struct net *net, struct dial_request **at, enum net_end_reason why, enum refusal refusal)
+static void dial_fail_for(struct net *net, struct dial_request **at, const struct net_reason *reason)
 {
     struct dial_request *request = *at;
     *at = request->next;
     net->dial_count--;
-    dial_report_failure(net, request->name, why, refusal);
+    net->ops->dial_failed(net->context, request->name, reason);
     free(request);
+}
+
+static void dial_fail(struct net *net, struct dial_request **at, enum net_end_reason why)
+{
+    dial_fail_for(net, at, &(struct net_reason){.why = why});
+}
+
+static struct fallback_options dial_options_of(const struct net *net)
+{
+    return (struct fallback_options){.tls = net->credentials != NULL,
+                                     .allow_plain = net->options.allow_plain,
+                                     .old_cookie = net->options.old_cookie.len > 0};
+}
+
+bool dial_fall_back(struct attempt *s, struct net_reason *reason)
+{
+    const struct tls *tls = s->channel.tls;
+    const struct fallback_failure failure = {.refusal = reason->refusal,
+                                             .heard = tls != NULL ? tls_has_heard(tls) : s->heard,
+                                             .timed_out = reason->why == NET_TIMEOUT,
+                                             .proved = s->handshake.state == HANDSHAKE_AWAITS_ACK};
+    struct dial_request *request = dial_find(s->net, s->name);
+    if (request == NULL)
+        return false;
+    request->plan = s->plan;
+    const enum fallback_verdict verdict = fallback_next(&request->plan, dial_options_of(s->net), failure);
+    if (s->plan.transport != HANDSHAKE_NOT_PLAIN)
+        request->before_probe = *reason;
+    else if (verdict == FALLBACK_FAILED)
+        *reason = request->before_probe;
+    reason->mismatch = verdict == FALLBACK_MISMATCH;
+    reason->standing = tls != NULL && !s->heard ? tls_peer_standing(tls) : s->handshake.peer_standing;
+    return verdict == FALLBACK_RETRY;
 }
 
 static void dial_try(struct net *net, struct dial_request **at);
 
-void dial_continue(struct net *net, const char *name, bool retry, enum net_end_reason why, enum refusal refusal)
+void dial_continue(struct net *net, const char *name, bool retry, struct net_reason reason)
 {
     struct dial_request **at = dial_find_entry(net, mesh_str(name));
     if (*at == NULL || peers_find(&net->peers, mesh_str(name)) != NULL)
         return; /* another attempt is in progress, and its end calls this again */
     if (net_is_stopping(net)) {
-        dial_fail(net, at, NET_STOPPING, REFUSAL_NONE);
+        dial_fail(net, at, NET_STOPPING);
     } else if (retry) {
         dial_try(net, at);
-    } else if (refusal == REFUSAL_PEER_NOK) {
+    } else if (reason.refusal == REFUSAL_PEER_NOK) {
         uint64_t until = net_now_ms() + HANDSHAKE_TIMEOUT_MS; /* the peer's own attempt is in progress */
         (*at)->deadline_ms = until < (*at)->deadline_ms ? until : (*at)->deadline_ms;
         (*at)->redial_ms = net_now_ms() + DIAL_YIELD_MS;
     } else {
-        dial_fail(net, at, why, refusal);
+        dial_fail_for(net, at, &reason);
     }
 }
 
@@ -78,7 +112,7 @@ void dial_check_deadlines(struct net *net, uint64_t now_ms)
 {
     for (struct dial_request **at = &net->dials; *at != NULL;) {
         if ((*at)->deadline_ms <= now_ms) {
-            dial_fail(net, at, NET_TIMEOUT, REFUSAL_NONE);
+            dial_fail(net, at, NET_TIMEOUT);
         } else if ((*at)->redial_ms != 0 && (*at)->redial_ms <= now_ms) {
             (*at)->redial_ms = 0;
             dial_try(net, at);
@@ -91,7 +125,7 @@ void dial_check_deadlines(struct net *net, uint64_t now_ms)
 void dial_stop(struct net *net)
 {
     while (net->dials != NULL)
-        dial_fail(net, &net->dials, NET_STOPPING, REFUSAL_NONE);
+        dial_fail(net, &net->dials, NET_STOPPING);
 }
 
 static void dial_on_connected(void *context, int fd, const union socket_address *address)
@@ -138,13 +172,15 @@ static void dial_on_answered(void *context, int error, mesh_bytes reply, const u
 
 static const struct epmd_query_fns dial_query_fns = {.answered = dial_on_answered, .closed = attempt_on_handle_closed};
 
-static void dial_begin(struct net *net, const char *name, uint32_t challenge)
+static void dial_begin(struct net *net, const struct dial_request *request, uint32_t challenge)
 {
+    const char *name = request->name;
     struct attempt *s = attempt_create(net, challenge);
     const struct net_options *o = &net->options;
     const size_t at = strcspn(name, "@");
     uv_loop_t *loop = net->deadline_timer.loop;
     s->dialling = true;
+    s->plan = request->plan;
     memcpy(s->name, name, strlen(name));
     s->handles++;
     net_count(&net->dialled, 1);
@@ -169,12 +205,12 @@ static void dial_try(struct net *net, struct dial_request **at)
     const char *name = (*at)->name;
     uint32_t challenge;
     if (random_bytes(&challenge, sizeof challenge) != MESH_OK) {
-        dial_fail(net, at, NET_BROKEN, REFUSAL_NONE);
+        dial_fail(net, at, NET_BROKEN);
         return;
     }
     switch (peers_dial(&net->peers, mesh_str(name), ++net->last_conn, challenge)) {
     case PEERS_GO:
-        dial_begin(net, name, challenge);
+        dial_begin(net, *at, challenge);
         return;
     case PEERS_IS_PENDING:
         return;
@@ -183,10 +219,10 @@ static void dial_try(struct net *net, struct dial_request **at)
             dial_remove(net, at);
         return; /* otherwise the end of the old link triggers a retry */
     case PEERS_FULL:
-        dial_fail(net, at, NET_FULL, REFUSAL_NONE);
+        dial_fail(net, at, NET_FULL);
         return;
     case PEERS_IS_SELF:
-        dial_fail(net, at, NET_NAME, REFUSAL_NONE);
+        dial_fail(net, at, NET_NAME);
         return;
     }
 }
@@ -195,23 +231,24 @@ void dial_add(struct net *net, const char *name)
 {
     const mesh_bytes bytes = mesh_str(name);
     if (net_is_stopping(net)) {
-        dial_report_failure(net, name, NET_STOPPING, REFUSAL_NONE);
+        dial_report_failure(net, name, NET_STOPPING);
         return;
     }
     if (!names_valid_node(bytes) || !net->config.allowed(net, bytes)) {
-        dial_report_failure(net, name, NET_NAME, REFUSAL_NONE);
+        dial_report_failure(net, name, NET_NAME);
         return;
     }
     if (*dial_find_entry(net, bytes) != NULL)
         return;
     if (net->dial_count == NET_DIALS_MAX) {
         limit_reached(net->runtime->limits, LIMIT_CONNECTING);
-        dial_report_failure(net, name, NET_FULL, REFUSAL_NONE);
+        dial_report_failure(net, name, NET_FULL);
         return;
     }
     struct dial_request *request = must_calloc(1, sizeof *request);
     memcpy(request->name, bytes.data, bytes.len);
     request->deadline_ms = net_now_ms() + NET_DIAL_MS;
+    request->plan = fallback_first(dial_options_of(net));
     request->next = net->dials;
     net->dials = request;
     net->dial_count++;

@@ -325,6 +325,7 @@ static struct net *net_make(struct runtime *rt, const struct net_options *o, con
     net->options = *o;
     net->options.name = must_strdup(o->name);
     net->options.cookie.data = must_copy(o->cookie.data, o->cookie.len);
+    net->options.old_cookie.data = o->old_cookie.len > 0 ? must_copy(o->old_cookie.data, o->old_cookie.len) : NULL;
     net->options.listen = NULL; /* not needed after the start */
     net->options.epmd_address = must_strdup(o->epmd_address);
     net->options.terms = NULL; /* copied to net->terms */
@@ -343,9 +344,10 @@ static struct net *net_make(struct runtime *rt, const struct net_options *o, con
     net->config =
         (struct handshake_config){.name = mesh_str(net->options.name),
                                   .cookie = net->options.cookie,
+                                  .old_cookie = net->options.old_cookie,
                                   .flags = (o->hidden ? DIST_OFFERED & ~DIST_PUBLISHED : DIST_OFFERED) | DIST_NEWER |
                                            DIST_HDR_ATOM_CACHE | DIST_MESH | DIST_RESUME | DIST_COMPACT,
-                                  .tls = credentials != NULL,
+                                  .standing = HANDSHAKE_NEWCOMER,
                                   .allowed = net_is_allowed,
                                   .outstanding = net_is_outstanding,
                                   .context = net};
@@ -444,6 +446,7 @@ void net_destroy(struct net *net)
     pthread_cond_destroy(&net->changed);
     free((void *)(uintptr_t)net->options.name);
     free((void *)(uintptr_t)net->options.cookie.data);
+    free((void *)(uintptr_t)net->options.old_cookie.data);
     free((void *)(uintptr_t)net->options.epmd_address);
     free(net);
 }
@@ -463,6 +466,11 @@ uint32_t net_creation(const struct net *net)
 bool net_certificate_matches(const struct net *net, mesh_bytes name)
 {
     return net->credentials != NULL && credentials_match_host(credentials_certificate(net->credentials), name);
+}
+
+void net_set_standing(struct net *net, enum handshake_standing standing)
+{
+    net->config.standing = standing;
 }
 
 uint16_t net_port(const struct net *net)

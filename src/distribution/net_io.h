@@ -15,6 +15,7 @@
 #include "distribution/connect_io.h"
 #include "distribution/epmd_query_io.h"
 #include "distribution/epmd_register_io.h"
+#include "distribution/fallback.h"
 #include "distribution/link_request.h"
 #include "distribution/net.h"
 #include "distribution/peers.h"
@@ -30,6 +31,7 @@ enum {
     NET_DIAL_MS = 15000,
     NET_REDIALS_MAX = 4,       /* per dial request, after resets */
     NET_RESUME_STEP_MS = 1000, /* per step of a resuming handshake; shorter than the link's timeout */
+    NET_PROBE_STEP_MS = 1000,  /* for the answer to a plain probe (fallback.h) */
     NET_LINGER_MS = 2000,      /* for flushing output when the node stops */
     NET_DIALS_MAX = 512
 };
@@ -53,7 +55,9 @@ struct dial_request {
     uint64_t deadline_ms;
     uint64_t redial_ms; /* set after losing to the peer's dial, which may fail; 0: none */
     uint32_t redials;
-    bool offered; /* an attempt ended after its link request, so the peer may have link `number` */
+    struct fallback plan;           /* for the next attempt */
+    struct net_reason before_probe; /* why the attempt before a probe failed */
+    bool offered;                   /* an attempt ended after its link request, so the peer may have link `number` */
     uint32_t number;
     char name[NAME_MAX_BYTES + 1];
 };
@@ -61,6 +65,7 @@ struct dial_request {
 enum attempt_stage {
     ATTEMPT_LOOKUP, /* querying the peer's epmd */
     ATTEMPT_CONNECTING,
+    ATTEMPT_DETECTING, /* accepted by a node with TLS; the first byte tells whether the peer uses it */
     ATTEMPT_HANDSHAKE,
     ATTEMPT_AWAITS_REQUEST, /* accepted and authenticated; waiting for the link request */
     ATTEMPT_AWAITS_OLD,     /* waiting for an older link to the same peer to end */
@@ -76,10 +81,14 @@ struct attempt {
     bool dialling;
     char name[NAME_MAX_BYTES + 1]; /* the peer's; empty if not yet known */
     uint32_t challenge;
+    struct fallback plan;             /* dialling: the transport and the cookie */
+    struct handshake_config config;   /* the net's, with this connection's transport */
     uint64_t resumes;                 /* `conn` of the broken link to resume; 0 for a new link */
+    uint64_t resumed_first;           /* `resumes` when the handshake began; that becomes 0 if the peer has restarted */
     uint32_t creation;                /* of that link's peer */
     struct link_request link_request; /* sent by the dialler */
     bool request_sent;
+    bool heard;                   /* handshake bytes have arrived */
     union socket_address address; /* the remote address */
     struct epmd_query *query;
     struct connector *connector;
@@ -102,7 +111,7 @@ struct net {
     struct net_worker *parts; /* one per worker */
     uint32_t part_count;
     uint16_t port;
-    struct handshake_config config;
+    struct handshake_config config; /* except for `standing`, which belongs to worker 0 */
     mesh_limits terms;
 
     pthread_mutex_t lock; /* a leaf lock; guards the next seven fields */
@@ -155,6 +164,7 @@ struct net_link {
     uint32_t hash;   /* of the peer's name */
     uint32_t number; /* identifies a resumable link at both ends */
     bool resumable;
+    struct net_link_origin origin;
     char peer[NAME_MAX_BYTES + 1];
     struct net_link *next;    /* in net->links, under its lock */
     struct net_pack *packs;   /* one per worker, used only by that worker */
@@ -336,9 +346,13 @@ void dial_complete(struct net *net, const char *name);
 /* Returns NULL if there is no request for the name. */
 struct dial_request *dial_find(struct net *net, const char *name);
 
+/* Judges a dial's attempt that has connected and failed. Returns whether its request has another transport or cookie to
+ * try; otherwise completes *reason. */
+bool dial_fall_back(struct attempt *s, struct net_reason *reason);
+
 /* Continues any request for name after an attempt or a link has ended. `retry` means that this end does not count as a
  * failure of this node's dial. */
-void dial_continue(struct net *net, const char *name, bool retry, enum net_end_reason why, enum refusal refusal);
+void dial_continue(struct net *net, const char *name, bool retry, struct net_reason reason);
 
 void dial_check_deadlines(struct net *net, uint64_t now_ms);
 void dial_stop(struct net *net);

@@ -44,6 +44,7 @@ struct net_link *link_create(struct net *net, struct channel channel, const stru
     link->conn = link->assigned_conn = link->connection = conn;
     link->flags = h->flags;
     link->resumable = (h->flags & DIST_RESUME) != 0;
+    link->origin = (struct net_link_origin){channel.tls == NULL, h->old_cookie, h->peer_standing};
     link->creation = h->peer_creation;
     link->hash = net_hash(name);
     link->part = &net->parts[link->hash % net->part_count];
@@ -117,6 +118,11 @@ const char *net_link_peer(const struct net_link *link)
 bool net_link_certificate_matches(const struct net_link *link, mesh_bytes name)
 {
     return link->certificate != NULL && credentials_match_host(link->certificate, name);
+}
+
+struct net_link_origin net_link_origin_of(const struct net_link *link)
+{
+    return link->origin;
 }
 
 uint32_t net_link_creation(const struct net_link *link)
@@ -195,7 +201,7 @@ static void net_link_send_end(struct net_link *link, enum net_end_reason why)
 void link_end(struct net_link *link, enum net_end_reason why, enum refusal refusal)
 {
     struct net *net = link->net;
-    const struct net_reason reason = {why, refusal};
+    const struct net_reason reason = {.why = why, .refusal = refusal};
     if (link->ended)
         return;
     link->ended = true;

@@ -34,6 +34,13 @@ void resume_on_other_node(struct attempt *s)
         link_schedule_end(link, link->break_reason);
 }
 
+/* A link resumes the way it was made. */
+static struct fallback resume_plan_of(const struct net_link *link)
+{
+    const enum handshake_transport plain = link->net->credentials != NULL ? HANDSHAKE_PLAIN_OR_TLS : HANDSHAKE_PLAIN;
+    return (struct fallback){link->origin.plain ? plain : HANDSHAKE_TLS, link->origin.old_cookie};
+}
+
 static void resume_on_connected(void *context, int fd, const union socket_address *address)
 {
     struct attempt *s = context;
@@ -52,6 +59,7 @@ static void resume_on_connected(void *context, int fd, const union socket_addres
         s->link_request =
             (struct link_request){.link = link->number, .received = link->broken_at, .port = s->net->port};
         s->creation = link->creation;
+        s->plan = resume_plan_of(link);
         s->address = *address;
         attempt_start_handshake(s, fd);
     } else {

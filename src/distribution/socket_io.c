@@ -189,3 +189,12 @@ ssize_t socket_read(int fd, void *into, size_t size)
     } while (n < 0 && errno == EINTR);
     return n < 0 ? -errno : n;
 }
+
+ssize_t socket_peek(int fd, uint8_t *byte)
+{
+    ssize_t n;
+    do
+        n = recv(fd, byte, 1, MSG_PEEK | MSG_DONTWAIT);
+    while (n < 0 && errno == EINTR);
+    return n < 0 ? -errno : n;
+}

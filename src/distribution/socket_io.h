@@ -60,4 +60,7 @@ void socket_close(int fd);
 ssize_t socket_write(int fd, const mesh_bytes *segments, uint32_t count);
 ssize_t socket_read(int fd, void *into, size_t size);
 
+/* Like socket_read of one byte, which stays in the socket. */
+ssize_t socket_peek(int fd, uint8_t *byte);
+
 #endif

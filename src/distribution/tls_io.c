@@ -21,7 +21,6 @@
 #include <mesh/term.h>
 
 #include "base/alloc.h"
-#include "distribution/handshake.h"
 #include "distribution/socket_io.h"
 
 enum {
@@ -42,6 +41,7 @@ struct tls {
     bool more;
     bool ended; /* closed by the peer, or failed: nothing more is read */
     enum refusal refusal;
+    enum handshake_standing standing;
 };
 
 /* ---- BIO --------------------------------------------------------------------------------------------------------- */
@@ -293,17 +293,17 @@ ssize_t tls_write(struct tls *t, int fd, const mesh_bytes *segments, uint32_t co
 
 /* ---- reading ----------------------------------------------------------------------------------------------------- */
 
-/* Detects TLS from the peer's first byte. An accepted peer without TLS is rejected in the plain handshake protocol. */
-static bool tls_check_first_byte(struct tls *t, uint8_t first)
+/* Returns whether the peer's first bytes are TLS. */
+static bool tls_check_first_bytes(struct tls *t, mesh_bytes in)
 {
-    const bool accepted = SSL_is_server(t->ssl);
+    const uint8_t first = *(const uint8_t *)in.data;
     t->got_bytes = true;
+    if (first == HANDSHAKE_TLS_ALERT)
+        t->standing = handshake_read_standing(in);
     if (first == HANDSHAKE_TLS_HELLO || first == HANDSHAKE_TLS_ALERT)
         return true;
     t->ended = true;
     t->refusal = REFUSAL_NO_TLS;
-    if (accepted)
-        (void)mesh_buf_append(&t->out, HANDSHAKE_ONLY_TLS_BYTES, sizeof HANDSHAKE_ONLY_TLS_BYTES - 1);
     return false;
 }
 
@@ -336,7 +336,7 @@ ssize_t tls_read(struct tls *t, int fd, void *into, size_t size)
             t->refusal = REFUSAL_TLS_ENDED;
         return n;
     }
-    if (t->got_bytes || tls_check_first_byte(t, at[0])) {
+    if (t->got_bytes || tls_check_first_bytes(t, (mesh_bytes){at, (size_t)n})) {
         t->in = (mesh_bytes){at, (size_t)n};
         len = tls_decrypt(t, into, size);
     }
@@ -355,6 +355,16 @@ bool tls_has_more(const struct tls *t)
 enum refusal tls_refusal(const struct tls *t)
 {
     return t->refusal;
+}
+
+enum handshake_standing tls_peer_standing(const struct tls *t)
+{
+    return t->standing;
+}
+
+bool tls_has_heard(const struct tls *t)
+{
+    return t->got_bytes;
 }
 
 bool tls_matches_host(const struct tls *t, mesh_bytes host)

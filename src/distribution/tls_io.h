@@ -15,6 +15,7 @@
 #include <mesh/bytes.h>
 
 #include "distribution/credentials_io.h"
+#include "distribution/handshake.h"
 #include "distribution/refusal.h"
 
 #define TLS_READ_MIN_BYTES 49152u /* minimum buffer size for tls_read */
@@ -44,6 +45,12 @@ bool tls_has_more(const struct tls *t);
 
 /* Why TLS failed, or REFUSAL_TLS_ENDED if the connection closed before any application data; else REFUSAL_NONE. */
 enum refusal tls_refusal(const struct tls *t);
+
+/* The standing that a peer without TLS has appended to its alert. */
+enum handshake_standing tls_peer_standing(const struct tls *t);
+
+/* Whether any bytes have arrived. */
+bool tls_has_heard(const struct tls *t);
 
 /* Whether the peer's certificate is valid for this host. Call after the handshake. */
 bool tls_matches_host(const struct tls *t, mesh_bytes host);

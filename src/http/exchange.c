@@ -161,6 +161,19 @@ static enum http_state exchange_state_of(struct http_server *server)
     return state;
 }
 
+/* Rejects a call that arrives before the node is ready. */
+static void exchange_reject_early(struct exchange *x)
+{
+    mesh_health health;
+    pthread_mutex_lock(&x->server->lock);
+    http_read_health(x->server, &health);
+    pthread_mutex_unlock(&x->server->lock);
+    if (health.state == MESH_HEALTH_REFUSED)
+        refusal_set(&x->refusal, MESH_ENOQUORUM, health.why.text);
+    else
+        exchange_reject(x, 503, "HTTP_STARTING", "the node is starting: calls are served when /health is 200");
+}
+
 static enum MHD_Result exchange_respond_status(struct exchange *x, unsigned status, const char *text)
 {
     return exchange_queue(x, status,
@@ -350,7 +363,7 @@ static void exchange_check_method(struct exchange *x, const char *method)
         else if (!exchange_read_key(x))
             exchange_reject(x, 400, "HTTP_KEY", "Idempotency-Key: expected 1 to 255 bytes; only calls accept it");
         else if (exchange_state_of(x->server) == HTTP_STARTING)
-            exchange_reject(x, 503, "HTTP_STARTING", "the node is starting: calls are served when /health is 200");
+            exchange_reject_early(x);
         break;
     default:
         if (!is_get)

@@ -91,7 +91,8 @@ void http_read_health(struct http_server *server, mesh_health *health)
     *health = (mesh_health){.size = sizeof *health};
     if (server->state == HTTP_CLOSED || mesh_health_read(server->node, health) != MESH_OK)
         health->state = MESH_HEALTH_DRAINING;
-    else if (server->state != HTTP_READY && health->state != MESH_HEALTH_CRASHED)
+    else if (server->state != HTTP_READY && health->state != MESH_HEALTH_CRASHED &&
+             (server->state != HTTP_STARTING || health->state != MESH_HEALTH_REFUSED))
         health->state = server->state == HTTP_STARTING ? MESH_HEALTH_STARTING : MESH_HEALTH_DRAINING;
 }
 

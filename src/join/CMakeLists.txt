@@ -1,6 +1,7 @@
 # One file a line.
 mesh_sources(
     actor_owner.c
+    admission.c
     children.c
     discovery.c
     elixir.c
@@ -10,5 +11,6 @@ mesh_sources(
     names.c
     oversized.c
     processes.c
+    rotation.c
     rpc.c
     services.c)

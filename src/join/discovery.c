@@ -147,6 +147,24 @@ static void join_discovery_on_seen(void *context, const char *node)
     (void)net_dial(j->net, node); /* fails only while the node stops */
 }
 
+static void join_discovery_on_configured(void *context, const char *node)
+{
+    admission_add_peer(context, node);
+    join_discovery_on_seen(context, node);
+}
+
+static void join_discovery_on_gone(void *context, const char *node)
+{
+    admission_remove_peer(context, node);
+}
+
+/* Whether all nodes that a strategy reports are meant to be in this cluster. */
+static bool join_discovery_is_configured(const struct discovery_strategy *s)
+{
+    return s == &discovery_epmd || s == &discovery_kubernetes_dns || s == &discovery_kubernetes_dns_srv ||
+           s == &discovery_dns_poll;
+}
+
 static void join_discovery_on_ready(void *context)
 {
     struct join *j = context;
@@ -173,14 +191,16 @@ static int join_discovery_start_one(struct join *j, const mesh_discovery *d, mes
     struct join_strategy *s = &j->strategies[j->strategy_count];
     struct discovery_reason why = {""};
     struct worker *w = &j->node->runtime.workers[0];
+    s->ops = discovery_strategy_of(d->strategy);
+    const bool configured = join_discovery_is_configured(s->ops);
     const struct discovery_env env = {.loop = &w->loop,
                                       .logger = &j->node->runtime.log,
                                       .node = j->node->runtime.name,
                                       .context = j,
                                       .connected = join_discovery_on_connected,
-                                      .seen = join_discovery_on_seen,
+                                      .seen = configured ? join_discovery_on_configured : join_discovery_on_seen,
+                                      .gone = configured ? join_discovery_on_gone : NULL,
                                       .ready = join_discovery_on_ready};
-    s->ops = discovery_strategy_of(d->strategy);
     int rc = s->ops->start(&env, join_discovery_options(d), &s->running, &why);
     if (rc != MESH_OK) {
         snprintf(reason->text, sizeof reason->text, "%s", why.text);

@@ -60,7 +60,9 @@ static void join_on_tick(uv_timer_t *timer)
     const struct join *j = timer->data;
     const uint64_t now_ns = clock_now_ns();
     services_tick(timer->data);
+    admission_tick(timer->data);
     join_discovery_tick(timer->data);
+    rotation_tick(timer->data, now_ns / 1000000);
     incoming_expire(timer->data, now_ns);
     stats_history_tick(j->node->history, now_ns);
 }
@@ -200,11 +202,17 @@ static const char *join_listen_of(const mesh_node *node, const mesh_cluster_opti
     return o->listen != NULL ? o->listen : loopback ? at + 1 : NULL;
 }
 
+static bool join_has_old_cookie(const mesh_cluster_options *o)
+{
+    return o->old_cookie != NULL && o->old_cookie[0] != '\0' && strcmp(o->old_cookie, o->cookie) != 0;
+}
+
 static struct net_options join_net_options_of(const mesh_node *node, const mesh_cluster_options *o)
 {
     const uint32_t max_message = node->runtime.options.max_message + ENVELOPE_OVERHEAD_BYTES;
     return (struct net_options){.name = node->runtime.name,
                                 .cookie = mesh_str(o->cookie),
+                                .old_cookie = mesh_str(join_has_old_cookie(o) ? o->old_cookie : ""),
                                 .hidden = o->hidden,
                                 .port = o->port,
                                 .listen = join_listen_of(node, o),
@@ -217,6 +225,7 @@ static struct net_options join_net_options_of(const mesh_node *node, const mesh_
                                 .tls_cert = o->tls_cert,
                                 .tls_key = o->tls_key,
                                 .tls_ca = o->tls_ca,
+                                .allow_plain = o->allow_plain,
                                 .receive = {.max_message = max_message},
                                 .send = {.max_message = max_message}};
 }
@@ -257,9 +266,12 @@ int join_begin(struct mesh_node *node, const mesh_cluster_options *options, mesh
     j->node = node;
     j->hidden = options->hidden;
     j->overlapping = options->overlapping_partitions;
+    j->allow_plain = options->allow_plain;
+    j->has_old_cookie = join_has_old_cookie(options);
+    admission_init(&j->admission, options);
     j->startup = &b;
     j->close.run = join_run_close;
-    j->log_elixir = (struct log_limit)LOG_LIMIT(DIAL_LOGS_PER_SECOND);
+    j->log_elixir = j->log_old_cookie = (struct log_limit)LOG_LIMIT(DIAL_LOGS_PER_SECOND);
     const bool is_tool = options->hidden && options->unregistered && options->discovery_count == 0;
     j->log_dial = (struct log_limit)LOG_LIMIT(is_tool ? TOOL_DIAL_LOGS_PER_SECOND : DIAL_LOGS_PER_SECOND);
     mesh_buf_init(&j->to_mesh);
@@ -310,6 +322,7 @@ void join_destroy(void *context)
         net_destroy(j->net);
     }
     assert(j->peers == NULL && j->calls == NULL);
+    admission_fini(&j->admission);
     mesh_buf_fini(&j->to_mesh);
     pthread_mutex_destroy(&j->lock);
     pthread_mutex_destroy(&j->services_lock);
@@ -353,4 +366,7 @@ void join_stats(struct join *j, mesh_cluster_stats *stats)
                                   .tls_files_refused = n.tls_files_refused};
     for (size_t i = 0; i < REFUSAL_KINDS; i++)
         stats->refused += n.refusals[i];
+    if (j->node->membership != NULL)
+        stats->refusing_peers = membership_read_refusal(j->node->membership).peers;
+    rotation_read_stats(j, stats);
 }

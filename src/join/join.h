@@ -23,6 +23,7 @@
 #include "discovery/strategy.h"
 #include "distribution/flags.h"
 #include "distribution/net.h"
+#include "join/admission.h"
 #include "join/incoming_calls.h"
 #include "node/node.h"
 #include "otp/system.h"
@@ -75,7 +76,8 @@ struct join {
     struct mesh_node *node;
     struct net *net;
     bool hidden;
-    bool overlapping;             /* the option overlapping_partitions */
+    bool overlapping; /* the option overlapping_partitions */
+    bool allow_plain, has_old_cookie;
     struct join_startup *startup; /* set only during join_begin */
     mesh_buf to_mesh;             /* the control tuple of all membership messages */
 
@@ -104,6 +106,8 @@ struct join {
     size_t ready_count; /* strategies that have reported at least once */
     size_t strategy_count;
     struct discovered_node *names; /* discovery.c */
+    struct admission admission;
+    uint64_t plain_warning_ms; /* when allow_plain is next logged */
     uint64_t began_ns;
     bool discovered, wait_logged; /* initial discovery is complete; the wait has been logged */
     uint32_t connected_ticks;     /* consecutive ticks connected to all nodes that the peers know */
@@ -114,7 +118,9 @@ struct join {
 
     _Atomic bool has_deadlines; /* incoming calls with a deadline may exist */
 
-    struct log_limit log_dial, log_elixir;
+    _Atomic uint64_t old_cookie_connections; /* a counter: relaxed */
+
+    struct log_limit log_dial, log_elixir, log_old_cookie;
 };
 
 /* Implements mesh_cluster_join. The caller validates the options, except those of net_create and the strategies. */
@@ -231,6 +237,12 @@ void join_discovery_failed(struct join *j, const char *name); /* a connection at
 void join_discovery_tick(struct join *j);                     /* every JOIN_TICK_MS */
 void join_discovery_stop(struct join *j);                     /* calls join_part_closed for each strategy */
 void join_part_closed(void *context);
+
+/* rotation.c */
+void rotation_on_link_up(struct join *j, const struct net_link *link);
+void rotation_tick(struct join *j, uint64_t now_ms); /* every JOIN_TICK_MS */
+void rotation_read_stats(struct join *j, mesh_cluster_stats *stats);
+int rotation_list_peers(void *context, enum transport_trait trait, mesh_names **names); /* for transport_ops */
 
 /* rpc.c. Handle a message to a PIDS_CALLERS pid; fail the pending calls to a peer (NULL: to all peers). */
 void rpc_on_reply(struct join *j, uint64_t number, mesh_term message);

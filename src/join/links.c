@@ -81,10 +81,12 @@ static void join_link_on_up(void *context, struct net_link *link)
     net_link_set_user(link, p);
     log_write(&j->node->runtime.log, p->visible ? MESH_LOG_INFO : MESH_LOG_DEBUG, "connected",
               log_name("peer", mesh_str(net_link_peer(link))));
+    rotation_on_link_up(j, link);
     rights_peer_up(j->node->rights, mesh_str(net_link_peer(link)), join_link_is_named, link);
     services_up(p);
     remote_peer_up(j->node->remote, join_link_running_worker(), mesh_str(net_link_peer(link)));
     if (p->visible && !j->hidden) {
+        admission_on_link_up(j, link);
         node_link_up(j->node, mesh_str(net_link_peer(link)), net_link_creation(link), p->kind, peer_hold(p),
                      &p->member);
         if (p->kind == CLUSTER_C)
@@ -194,6 +196,7 @@ static void join_link_on_dial_failed(void *context, const char *name, const stru
     if (reason->why != NET_STOPPING)
         log_limited(&j->node->runtime.log, &j->log_dial, clock_now_ns(), MESH_LOG_WARN, "cannot connect to node",
                     log_name("peer", mesh_str(name)), log_bytes("why", mesh_str(net_reason_text(reason))));
+    admission_on_dial_failed(j, name, reason);
     join_discovery_failed(j, name);
     services_down(j, name);
     remote_peer_down(j->node->remote, join_link_running_worker(), mesh_str(name));
@@ -341,6 +344,7 @@ const struct transport_ops join_transport_ops = {.send = join_link_transport_sen
                                                  .waited_long = join_link_transport_on_slow_reply,
                                                  .close = join_link_transport_close,
                                                  .release = join_link_transport_release,
+                                                 .list_peers = rotation_list_peers,
                                                  .stop = join_stop,
                                                  .destroy = join_destroy};
 

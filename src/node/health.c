@@ -42,6 +42,14 @@ static enum mesh_health_state health_check_drain(struct mesh_node *node, mesh_re
     return draining ? health_explain(MESH_HEALTH_DRAINING, why, "the node drains or stops") : MESH_HEALTH_SERVING;
 }
 
+static enum mesh_health_state health_check_refusal(struct mesh_node *node, mesh_reason *why)
+{
+    if (node->membership == NULL)
+        return MESH_HEALTH_SERVING;
+    const struct membership_refusal refusal = membership_read_refusal(node->membership);
+    return refusal.peers > 0 ? health_explain(MESH_HEALTH_REFUSED, why, refusal.why.text) : MESH_HEALTH_SERVING;
+}
+
 /* Requires the lock. */
 static enum mesh_health_state health_judge_cluster(const struct cluster_health *c, mesh_reason *why)
 {
@@ -118,8 +126,8 @@ static enum mesh_health_state health_check_proof(struct mesh_node *node, mesh_re
 enum mesh_health_state health_decide(struct mesh_node *node, mesh_reason *why)
 {
     static enum mesh_health_state (*const checks[])(struct mesh_node *, mesh_reason *) = {
-        health_check_crash, health_check_drain,     health_check_cluster, health_check_lease,
-        health_check_store, health_check_snapshots, health_check_proof,
+        health_check_crash, health_check_drain, health_check_refusal,   health_check_cluster,
+        health_check_lease, health_check_store, health_check_snapshots, health_check_proof,
     };
     enum mesh_health_state state = MESH_HEALTH_SERVING;
     for (size_t i = 0; i < sizeof checks / sizeof *checks && state == MESH_HEALTH_SERVING; i++)

@@ -168,6 +168,32 @@ void membership_notify_all_linked(struct membership *m)
     pthread_mutex_unlock(&m->lock);
 }
 
+enum cluster_admission membership_set_refusal(struct membership *m, enum cluster_refusal refusal,
+                                              const struct membership_refusal *cause)
+{
+    pthread_mutex_lock(&m->lock);
+    const enum cluster_admission admission = cluster_admission_of(m->cluster);
+    if (admission == CLUSTER_BOOTING || admission == CLUSTER_BARRED) {
+        membership_refresh(m);
+        cluster_set_refusal(m->cluster, refusal);
+        if (cause != NULL)
+            m->refusal = *cause;
+        runner_wake_for_cluster(m);
+    }
+    pthread_mutex_unlock(&m->lock);
+    return admission;
+}
+
+struct membership_refusal membership_read_refusal(struct membership *m)
+{
+    struct membership_refusal refusal = {0};
+    pthread_mutex_lock(&m->lock);
+    if (cluster_admission_of(m->cluster) == CLUSTER_BARRED)
+        refusal = m->refusal;
+    pthread_mutex_unlock(&m->lock);
+    return refusal;
+}
+
 /* ---- peers ---- */
 
 static bool membership_is_peer(const struct node_link *link)

@@ -80,6 +80,12 @@ struct membership_stats {
     uint64_t malformed; /* messages that violated the protocol */
 };
 
+/* The configured peers that refuse this node. */
+struct membership_refusal {
+    uint64_t peers;
+    mesh_reason why; /* names one of them and its reason */
+};
+
 struct membership {
     /* Immutable after membership_create. */
     struct mesh_node *node;
@@ -104,6 +110,7 @@ struct membership {
     struct node_link *links[CLUSTER_MEMBERS_MAX]; /* by slot; each holds a reference */
     bool closed;                                  /* accepts no more events or requests */
     bool draining;
+    struct membership_refusal refusal;
     _Atomic bool drained; /* the drain is complete; also read without the lock */
     uint64_t updated_ns;  /* last update of the cluster's clock */
     uint32_t syncs;       /* links with `syncing` */
@@ -154,6 +161,14 @@ void membership_on_discovered(struct membership *m);
 
 /* Calls cluster_all_linked. Any thread. */
 void membership_notify_all_linked(struct membership *m);
+
+/* Calls cluster_set_refusal, and returns the admission before its effect. Any thread. cause may be NULL, to keep the
+ * last one. */
+enum cluster_admission membership_set_refusal(struct membership *m, enum cluster_refusal refusal,
+                                              const struct membership_refusal *cause);
+
+/* Returns the cause while it keeps the node from serving, and otherwise zeros. Any thread. */
+struct membership_refusal membership_read_refusal(struct membership *m);
 
 /* Identifies one run of a node (docs/wire.md). Unkeyed, because all nodes must compute the same value. */
 uint64_t membership_hash_node(const char *name, uint32_t creation);

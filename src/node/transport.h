@@ -12,6 +12,7 @@
 #include <stdint.h>
 
 #include <mesh/bytes.h>
+#include <mesh/node.h>
 
 #include "cluster/cluster.h"
 #include "distribution/control.h"
@@ -32,6 +33,9 @@ struct send_options {
      * that worker from inside the runtime, whose caller sends nothing more before the reply. */
     struct worker *batch;
 };
+
+/* Kinds of link that a node allows only while its secrets are being changed. */
+enum transport_trait { TRANSPORT_PLAIN, TRANSPORT_OLD_COOKIE };
 
 /* Implemented by the transport. Called concurrently, on any thread. Only `stop` may block. */
 struct transport_ops {
@@ -55,6 +59,9 @@ struct transport_ops {
     void (*close)(void *peer);
     /* Frees the handle. Called once, after node_link_down. */
     void (*release)(void *peer);
+    /* Lists the peers, hidden ones too, whose links have the trait. The caller frees *names. Errors: MESH_ENOMATCH (the
+     * node is not changing that secret), MESH_ENOMEM. May be NULL. */
+    int (*list_peers)(void *context, enum transport_trait trait, mesh_names **names);
     /* Closes every link, and returns once no node_link_ function is running or will be called. Called on a plain
      * thread, while the workers still run. */
     void (*stop)(void *context);
@@ -64,7 +71,7 @@ struct transport_ops {
 
 struct transport {
     const struct transport_ops *ops; /* NULL if there is no transport */
-    void *context;                   /* passed to stop and destroy */
+    void *context;                   /* passed to list_peers, stop and destroy */
 };
 
 /* Called by the transport when a link is up, after node_link_down for any earlier link to that name. peer is the

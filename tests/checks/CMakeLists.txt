@@ -17,7 +17,8 @@ mesh_check(cpp_refused ${CMAKE_CURRENT_SOURCE_DIR}/cpp_refused_test.sh)
 mesh_check(exports ${scripts}/exports.sh check $<TARGET_FILE:mesh_shared>)
 mesh_check(format ${scripts}/format.sh --check)
 mesh_check(shellcheck ${scripts}/shellcheck.sh)
-set(typed_python docs/site/hooks.py tests/system/collector.py tests/system/cli_traces_test.py)
+set(typed_python docs/site/hooks.py tests/system/collector.py tests/system/cli_secrets_test.py
+    tests/system/cli_traces_test.py)
 list(TRANSFORM typed_python PREPEND ${PROJECT_SOURCE_DIR}/)
 mesh_check(python_types ${scripts}/mypy.sh --cache-dir ${CMAKE_BINARY_DIR}/mypy ${typed_python})
 mesh_check(python_lint pyflakes3 ${typed_python})
@@ -31,7 +32,8 @@ foreach(checker tidy format shellcheck python_types) # skipped with an untested 
 endforeach()
 
 # One test for each document that may hold code. Guides are played in a folder of their own, as their readers would.
-set(guides README.md docs/elixir.md docs/http.md docs/operating.md docs/snapshots.md docs/start.md docs/tutorial.md)
+set(guides README.md docs/elixir.md docs/http.md docs/operating.md docs/security.md docs/snapshots.md docs/start.md
+    docs/tutorial.md)
 foreach(library UV SSL CARES)
     get_target_property(of_library PkgConfig::${library} INTERFACE_LINK_LIBRARIES)
     list(APPEND needed_libraries ${of_library})

@@ -36,13 +36,18 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     if (size < 2)
         return 0;
+    static const enum handshake_transport transports[] = {HANDSHAKE_PLAIN, HANDSHAKE_TLS, HANDSHAKE_PLAIN_OR_TLS,
+                                                          HANDSHAKE_NOT_PLAIN};
+    (void)handshake_read_standing((mesh_bytes){data, size});
     const struct handshake_config config = {.name = {"n@127.0.0.1", 11},
                                             .cookie = {"mesh", 4},
                                             .flags = DIST_OFFERED,
                                             .creation = 1795550583,
                                             .allowed = allowed,
                                             .outstanding = outstanding,
-                                            .tls = (data[0] & 32) != 0};
+                                            .old_cookie = {"old", 3},
+                                            .standing = HANDSHAKE_NEWCOMER,
+                                            .transport = transports[data[0] >> 5 & 3]};
     uint8_t choice = data[0];
     size_t first = data[1] < size - 2 ? data[1] : size - 2;
     const mesh_bytes portions[2] = {{data + 2, first}, {data + 2 + first, size - 2 - first}};

@@ -126,6 +126,7 @@ mesh_test(unit join_call_cycles join/call_cycles_test.c join/nodes.c api/agent.c
 mesh_test(unit join_names join/names_test.c join/nodes.c api/agent.c)
 mesh_test(unit join_children join/children_test.c join/nodes.c api/agent.c)
 mesh_test(unit join_rights join/rights_test.c ../signals/logged.c join/nodes.c api/agent.c distribution/certificates.c)
+mesh_test(unit join_admission join/admission_test.c join/nodes.c api/agent.c distribution/certificates.c)
 mesh_test(unit join_tools join/tools_test.c join/nodes.c api/agent.c)
 mesh_test(unit admin_functions admin/functions_test.c admin/client.c node/memnet.c api/agent.c)
 mesh_test(unit admin_culprits admin/culprits_test.c admin/client.c node/memnet.c api/agent.c)
@@ -153,4 +154,5 @@ mesh_test(unit remote_memory remote/memory_test.c remote/fake_peers.c api/agent.
 mesh_refuses(unit_remote_memory)
 mesh_test(unit elixir_peers elixir/peers_test.c elixir/world.c ONE_THREAD)
 mesh_test(unit elixir_read elixir/read_test.c ONE_THREAD)
+mesh_test(unit cluster_boot cluster/boot_test.c ONE_THREAD)
 mesh_test(unit cluster_yield cluster/yield_test.c ONE_THREAD)

@@ -51,12 +51,15 @@ void client_help(FILE *to)
           "  --config FILE                      read the node's name, cookie and connection settings from FILE\n"
           "  --cookie COOKIE                    cluster cookie (visible to other users in `ps`)\n"
           "  --cookie-file FILE                 read the cookie from FILE (default: ~/.erlang.cookie)\n"
+          "  --old-cookie COOKIE                second cookie, for nodes that have not changed yet\n"
+          "  --old-cookie-file FILE             read the old cookie from FILE\n"
           "  --epmd-port PORT                   epmd port on all machines (default: ERL_EPMD_PORT, else 4369)\n"
           "  --no-epmd                          connect to --port directly, without epmd\n"
           "  --port PORT                        port of the nodes, with --no-epmd\n"
           "  --tls-cert FILE                    host certificate, if the cluster uses TLS\n"
           "  --tls-key FILE                     private key for --tls-cert\n"
           "  --tls-ca FILE                      certificate of the cluster's CA\n"
+          "  --allow-plain                      with TLS, also connect to nodes that have none\n"
           "  --timeout-ms N                     time to wait for a reply (default: 5000)\n"
           "  --json                             print JSON\n",
           to);
@@ -107,8 +110,10 @@ bool client_read_number(const char *text, uint32_t max, uint32_t *number)
 
 static bool client_is_own_setting(const char *flag)
 {
-    static const enum setting own[] = {SETTING_COOKIE, SETTING_COOKIE_FILE, SETTING_EPMD_PORT, SETTING_NO_EPMD,
-                                       SETTING_PORT,   SETTING_TLS_CERT,    SETTING_TLS_KEY,   SETTING_TLS_CA};
+    static const enum setting own[] = {SETTING_COOKIE,          SETTING_COOKIE_FILE, SETTING_OLD_COOKIE,
+                                       SETTING_OLD_COOKIE_FILE, SETTING_ALLOW_PLAIN, SETTING_EPMD_PORT,
+                                       SETTING_NO_EPMD,         SETTING_PORT,        SETTING_TLS_CERT,
+                                       SETTING_TLS_KEY,         SETTING_TLS_CA};
     for (size_t i = 0; i < sizeof own / sizeof own[0]; i++)
         if (strcmp(setting_defs[own[i]].flag, flag) == 0)
             return true;
@@ -300,6 +305,7 @@ static int client_start_node(struct client *c)
     const uint16_t port = (uint16_t)settings_number(s, SETTING_PORT);
     const mesh_cluster_options cluster = {.size = sizeof cluster,
                                           .cookie = c->resolved.cookie,
+                                          .old_cookie = c->resolved.old_cookie,
                                           .hidden = true,
                                           .unregistered = true, /* otherwise nodes that poll epmd would connect to it */
                                           .listen = hosts_loopback(),
@@ -308,7 +314,8 @@ static int client_start_node(struct client *c)
                                           .epmd_port = (uint16_t)settings_number(s, SETTING_EPMD_PORT),
                                           .tls_cert = settings_text(s, SETTING_TLS_CERT),
                                           .tls_key = settings_text(s, SETTING_TLS_KEY),
-                                          .tls_ca = settings_text(s, SETTING_TLS_CA)};
+                                          .tls_ca = settings_text(s, SETTING_TLS_CA),
+                                          .allow_plain = settings_on(s, SETTING_ALLOW_PLAIN)};
     int rc = mesh_node_start(&options, &c->node);
     if (rc != MESH_OK)
         return client_fail(c, mesh_strerror(rc));

@@ -53,8 +53,8 @@ struct client {
 
 /* The flags common to all client subcommands, for "did you mean" suggestions. */
 #define CLIENT_FLAGS                                                                                                   \
-    "node", "config", "cookie", "cookie-file", "epmd-port", "no-epmd", "port", "tls-cert", "tls-key", "tls-ca",        \
-        "timeout-ms", "json", "help"
+    "node", "config", "cookie", "cookie-file", "old-cookie", "old-cookie-file", "allow-plain", "epmd-port", "no-epmd", \
+        "port", "tls-cert", "tls-key", "tls-ca", "timeout-ms", "json", "help"
 
 /* If the node at the dialed address reported another name, makes that name the target and returns true. */
 bool client_adopt_peer_name(struct client *c);

@@ -34,7 +34,7 @@ static const char *cli_table_state_of(bool draining, bool drained)
     return drained ? "drained" : draining ? "draining" : "up";
 }
 
-enum { TEXTS_MAX = 256 }; /* maximum number of capabilities per node */
+enum { TEXTS_MAX = 2048 }; /* more than the capabilities or the peers of a node */
 
 /* Appends a list of binaries as one cell. Returns false for any other term. */
 static bool cli_table_put_texts(struct columns *t, mesh_term list)
@@ -75,21 +75,59 @@ static bool cli_table_put_info(struct columns *t, mesh_term info)
     return cli_table_put_texts(t, capabilities);
 }
 
+/* Columns that appear only while a node is changing a secret. Each lists the peers whose links have not changed yet. */
+static const struct {
+    const char *heading, *pattern;
+} cli_table_rotations[] = {{"plain", "%{plain: ~t}"}, {"old_cookie", "%{old_cookie: ~t}"}};
+
+static bool cli_table_find_rotation(const struct view_node *s, size_t which, mesh_term *peers)
+{
+    return s->answered && mesh_match(mesh_buf_term(&s->value), cli_table_rotations[which].pattern, peers) == MESH_OK &&
+           mesh_match(*peers, "nil") != MESH_OK;
+}
+
+static bool cli_table_put_rotation(struct columns *t, const struct view_node *s, size_t which)
+{
+    mesh_term peers;
+    if (!cli_table_find_rotation(s, which, &peers)) {
+        columns_none(t);
+        return true;
+    }
+    if (mesh_match(peers, "[]") != MESH_OK)
+        return cli_table_put_texts(t, peers);
+    columns_text(t, mesh_str("none"));
+    columns_json(t, "[]");
+    return true;
+}
+
 struct columns *table_nodes(const struct view *view)
 {
-    static const char *const headings[] = {"node",     "kind",      "state", "version",
-                                           "uptime_s", "processes", "links", "capabilities"};
-    struct columns *t = columns_create(headings, ARRAY_LENGTH(headings));
+    enum { FIXED = 8, ROTATIONS = ARRAY_LENGTH(cli_table_rotations) };
+    const char *headings[FIXED + ROTATIONS] = {"node",     "kind",      "state", "version",
+                                               "uptime_s", "processes", "links", "capabilities"};
+    bool shown[ROTATIONS] = {false};
+    size_t count = FIXED;
+    mesh_term peers;
+    for (size_t which = 0; which < ROTATIONS; which++) {
+        for (size_t i = 0; i < view->count; i++)
+            shown[which] |= cli_table_find_rotation(&view->nodes[i], which, &peers);
+        if (shown[which])
+            headings[count++] = cli_table_rotations[which].heading;
+    }
+    struct columns *t = columns_create(headings, count);
     for (size_t i = 0; i < view->count; i++) {
         const struct view_node *s = &view->nodes[i];
         columns_text(t, mesh_str(s->name));
         columns_text(t, mesh_str(s->beam ? "beam" : "c"));
         if (s->answered && !cli_table_put_info(t, mesh_buf_term(&s->value)))
             return cli_table_discard(t);
-        if (s->answered)
-            continue;
-        columns_text(t, mesh_str(s->beam ? "connected" : "no answer"));
-        cli_table_put_rest(t, ARRAY_LENGTH(headings) - 3);
+        if (!s->answered) {
+            columns_text(t, mesh_str(s->beam ? "connected" : "no answer"));
+            cli_table_put_rest(t, FIXED - 3);
+        }
+        for (size_t which = 0; which < ROTATIONS; which++)
+            if (shown[which] && !cli_table_put_rotation(t, s, which))
+                return cli_table_discard(t);
     }
     return t;
 }

@@ -6,7 +6,9 @@
 static void cli_nodes_help(FILE *to)
 {
     fputs("\nQueries the selected node and each of its peers, and prints one row per node. BEAM nodes are shown as\n"
-          "\"connected\". If a node does not respond, it is shown as \"no answer\" and the exit code is 1.\n",
+          "\"connected\". If a node does not respond, it is shown as \"no answer\" and the exit code is 1.\n"
+          "While nodes run with --allow-plain or --old-cookie, the columns plain and old_cookie list the peers whose\n"
+          "links have no TLS, or were made with the old cookie.\n",
           to);
     client_help(to);
 }

@@ -46,7 +46,7 @@ struct cli_shell {
     bool named;                       /* the node has a name and can join a cluster */
     struct editor *editor;            /* NULL without line editing */
     char history[4096];               /* path of the history file; "" to disable it */
-    const char *cookie;               /* the node's cookie, or "" */
+    const char *cookie, *old_cookie;  /* the node's cookies, or "" */
     struct completer completer;       /* names for completion */
     bool failed;                      /* an expression has failed */
     unsigned line, expression, first; /* lines read, expressions evaluated, first line of this expression */
@@ -311,7 +311,7 @@ static void cli_shell_save_history(struct cli_shell *s)
     if (line != NULL && history_join_lines(s->text + blank, s->len - blank, line) > 0) {
         editor_add_history(s->editor, line);
         if (s->history[0] != '\0' && strstr(line, "cookie") == NULL && !cli_shell_has_word(line, s->cookie) &&
-            !history_add(s->history, line, &reason)) {
+            !cli_shell_has_word(line, s->old_cookie) && !history_add(s->history, line, &reason)) {
             cli_shell_fail("history", reason.text);
             s->history[0] = '\0';
         }
@@ -411,6 +411,7 @@ static int cli_shell_run_session(mesh_node *node, const struct resolved *r)
     } else {
         shell_session_init(&s->session, node);
         s->cookie = r->cookie;
+        s->old_cookie = r->old_cookie;
         s->named = r->node[0] != '\0';
         s->interactive = terminal_is(stdin) && terminal_is(stdout);
         completer_init(&s->completer, node, r);

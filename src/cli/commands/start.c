@@ -299,6 +299,8 @@ int start_join(mesh_node *node, const struct resolved *r, const struct command *
     cli_start_init_discovery(&discovery, s);
     const mesh_cluster_options options = {.size = sizeof options,
                                           .cookie = r->cookie,
+                                          .old_cookie = r->old_cookie,
+                                          .serve_when_refused = settings_on(s, SETTING_SERVE_WHEN_REFUSED),
                                           .port = (uint16_t)settings_u32(s, SETTING_PORT),
                                           .listen = settings_text(s, SETTING_LISTEN),
                                           .no_epmd = settings_on(s, SETTING_NO_EPMD),
@@ -311,6 +313,7 @@ int start_join(mesh_node *node, const struct resolved *r, const struct command *
                                           .tls_cert = settings_text(s, SETTING_TLS_CERT),
                                           .tls_key = settings_text(s, SETTING_TLS_KEY),
                                           .tls_ca = settings_text(s, SETTING_TLS_CA),
+                                          .allow_plain = settings_on(s, SETTING_ALLOW_PLAIN),
                                           .may_call = (const char *const *)s->values[SETTING_MAY_CALL].list,
                                           .may_call_count = s->values[SETTING_MAY_CALL].count,
                                           .may_serve = (const char *const *)s->values[SETTING_MAY_SERVE].list,

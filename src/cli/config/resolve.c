@@ -22,6 +22,7 @@ void resolved_fini(struct resolved *r)
 {
     settings_fini(&r->settings);
     explicit_bzero(r->cookie, sizeof r->cookie);
+    explicit_bzero(r->old_cookie, sizeof r->old_cookie);
     explicit_bzero(r->http_token, sizeof r->http_token);
     explicit_bzero(r->http_read_token, sizeof r->http_read_token);
 }
@@ -125,11 +126,22 @@ static bool resolve_find_cookie(struct resolved *r, mesh_reason *reason)
     return true;
 }
 
+static int resolve_old_cookie(struct resolved *r, const struct command *command)
+{
+    const char *given = settings_text(&r->settings, SETTING_OLD_COOKIE);
+    const char *path = settings_text(&r->settings, SETTING_OLD_COOKIE_FILE);
+    mesh_reason reason;
+    snprintf(r->old_cookie, sizeof r->old_cookie, "%s", given != NULL ? given : "");
+    return path == NULL || cookie_read(path, r->old_cookie, &reason)
+               ? EXIT_DONE
+               : resolve_report(r, command, SETTING_OLD_COOKIE_FILE, &reason);
+}
+
 int resolve_cookie(struct resolved *r, const struct command *command)
 {
     mesh_reason reason;
     if (resolve_find_cookie(r, &reason))
-        return EXIT_DONE;
+        return resolve_old_cookie(r, command);
     if (r->settings.values[SETTING_COOKIE_FILE].origin != FROM_DEFAULT)
         return resolve_report(r, command, SETTING_COOKIE_FILE, &reason);
     fprintf(stderr, "mesh %s: without --cookie or --cookie-file: %s\n", command->name, reason.text);

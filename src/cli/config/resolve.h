@@ -11,6 +11,7 @@ struct resolved {
     char node[MESH_NAME_SIZE]; /* full name; "" for an unnamed node, which needs no cookie */
     char cookie_file[4096];    /* "" if the cookie is set directly */
     char cookie[COOKIE_SIZE];
+    char old_cookie[COOKIE_SIZE];                               /* "" if there is none */
     char http_token[COOKIE_SIZE], http_read_token[COOKIE_SIZE]; /* "" if not configured */
 };
 
@@ -22,7 +23,7 @@ void resolved_fini(struct resolved *r);
  * tokens. Prints errors to stderr. Returns EXIT_DONE or EXIT_USAGE. */
 int resolve(struct resolved *r, const struct command *command);
 
-/* Determines only the cookie, for a client that was given no node name. */
+/* Determines only the cookies, for a client that was given no node name. */
 int resolve_cookie(struct resolved *r, const struct command *command);
 
 /* Rejects cluster settings on an unnamed node, which would otherwise silently run alone. */

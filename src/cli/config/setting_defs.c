@@ -46,6 +46,10 @@ const struct setting_def setting_defs[SETTING_COUNT] = {
         SETTING_TEXT("cookie", SYNTAX_COOKIE, "COOKIE", "cluster cookie (visible to other users in `ps`)", 2, true),
     [SETTING_COOKIE_FILE] = SETTING_TEXT("cookie-file", SYNTAX_PATH, "FILE",
                                          "read the cookie from FILE (default: ~/.erlang.cookie)", 2, false),
+    [SETTING_OLD_COOKIE] = SETTING_TEXT("old-cookie", SYNTAX_COOKIE, "COOKIE",
+                                        "second cookie, for peers that have not changed yet", 3, true),
+    [SETTING_OLD_COOKIE_FILE] =
+        SETTING_TEXT("old-cookie-file", SYNTAX_PATH, "FILE", "read the old cookie from FILE", 3, false),
     [SETTING_MODULES] = SETTING_LIST(NULL, "modules", "module", SETTING_KIND_LIST, SYNTAX_PATH, "FILE",
                                      "shared object to load modules from"),
     [SETTING_CAPABILITIES] =
@@ -57,6 +61,8 @@ const struct setting_def setting_defs[SETTING_COUNT] = {
         SETTING_LIST(NULL, "connect", "connect", SETTING_KIND_LIST, SYNTAX_FULL_NODE, "NODE", "node to connect to"),
     [SETTING_WAIT_FOR] =
         SETTING_NUMBER("wait-for", 0, SETTING_U16, 0, NULL, "N", "number of peers to wait for before serving"),
+    [SETTING_SERVE_WHEN_REFUSED] =
+        SETTING_SWITCH("serve-when-refused", 0, "start to serve even if configured peers refuse this node"),
     [SETTING_LISTEN] =
         SETTING_TEXT("listen", SYNTAX_ADDRESS, "ADDRESS",
                      "address to listen on for peers (default: all, or loopback if the name's host is)", 0, false),
@@ -76,6 +82,7 @@ const struct setting_def setting_defs[SETTING_COUNT] = {
         SETTING_TEXT("tls-cert", SYNTAX_PATH, "FILE", "node certificate; enables TLS for all peers", 0, false),
     [SETTING_TLS_KEY] = SETTING_TEXT("tls-key", SYNTAX_PATH, "FILE", "private key for --tls-cert", 0, false),
     [SETTING_TLS_CA] = SETTING_TEXT("tls-ca", SYNTAX_PATH, "FILE", "certificate of the cluster's CA", 0, false),
+    [SETTING_ALLOW_PLAIN] = SETTING_SWITCH("allow-plain", 0, "with TLS, also connect to peers that have none"),
     [SETTING_MAY_CALL] = SETTING_LIST(NULL, "may-call", "may-call", SETTING_KIND_LIST, SYNTAX_PERMISSION,
                                       "CAPABILITY=NAME", "allow calls from nodes with NAME in their certificate"),
     [SETTING_MAY_SERVE] = SETTING_LIST(NULL, "may-serve", "may-serve", SETTING_KIND_LIST, SYNTAX_PERMISSION,

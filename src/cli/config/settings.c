@@ -407,6 +407,7 @@ bool settings_check(const struct settings *s, enum setting *which, mesh_reason *
     /* Pairs of a boolean setting and a setting that it requires. */
     static const enum setting needs[][2] = {
         {SETTING_NO_EPMD, SETTING_PORT},
+        {SETTING_ALLOW_PLAIN, SETTING_TLS_CERT},
         {SETTING_EPMD, SETTING_EPMD_HOSTS},
         {SETTING_KUBERNETES_DNS, SETTING_KUBERNETES_DNS_SERVICE},
         {SETTING_KUBERNETES_DNS, SETTING_KUBERNETES_DNS_APPLICATION_NAME},

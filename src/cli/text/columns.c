@@ -21,7 +21,7 @@ struct columns_cell {
 };
 
 struct columns {
-    const char *const *headings;
+    const char **headings;
     size_t columns;
     struct columns_cell *cells;
     size_t count, capacity;
@@ -31,7 +31,8 @@ struct columns *columns_create(const char *const *headings, size_t count)
 {
     assert(count > 0);
     struct columns *t = text_check_alloc(calloc(1, sizeof *t));
-    t->headings = headings;
+    t->headings = text_check_alloc(malloc(count * sizeof *headings));
+    memcpy(t->headings, headings, count * sizeof *headings);
     t->columns = count;
     return t;
 }
@@ -46,6 +47,7 @@ void columns_destroy(struct columns *t)
         free(t->cells[i].json);
     }
     free(t->cells);
+    free(t->headings);
     free(t);
 }
 

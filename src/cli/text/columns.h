@@ -16,7 +16,7 @@
 
 struct columns;
 
-/* Creates an empty table with `count` (at least 1) columns. The headings must outlive it. They are the JSON keys
+/* Creates an empty table with `count` (at least 1) columns. The headings' texts must outlive it. They are the JSON keys
  * ("last_seen"), and are printed in upper case with spaces ("LAST SEEN"). */
 struct columns *columns_create(const char *const *headings, size_t count);
 

@@ -23,4 +23,5 @@ mesh_test(unit distribution_net net_test.c party.c ../../signals/logged.c ${peer
 mesh_test(unit distribution_net_resume net_resume_test.c party.c ${peers}/beam.c ${peers}/link.c)
 mesh_test(unit distribution_net_reset net_reset_test.c party.c relay.c ${peers}/beam.c ${peers}/link.c)
 mesh_test(unit distribution_net_flow net_flow_test.c party.c ${peers}/beam.c ${peers}/link.c)
+mesh_test(unit distribution_net_secrets net_secrets_test.c party.c certificates.c)
 mesh_test(unit distribution_tls tls_test.c party.c certificates.c ../../signals/logged.c)

@@ -193,7 +193,7 @@ static void setup_within(bool tls, struct pair *p, const char *cookie_a, const c
     taken_count = 0;
     p->a_config = config_of("a@h", cookie_a, 5);
     p->b_config = config_of("b@h", cookie_b, 6);
-    p->a_config.tls = p->b_config.tls = tls;
+    p->a_config.transport = p->b_config.transport = tls ? HANDSHAKE_TLS : HANDSHAKE_PLAIN;
     handshake_accept(&p->b, &p->b_config, 222, 0);
     assert_int_equal(handshake_dial(&p->a, &p->a_config, mesh_str("b@h"), 111, 0), HANDSHAKE_MORE);
 }
