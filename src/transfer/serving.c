@@ -2,6 +2,7 @@
 #include "transfer/serving.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 #include <time.h>
 
 #include "base/quote.h"
@@ -41,24 +42,36 @@ static bool serving_was_stored(const struct serving *s, mesh_bytes capability)
     return s->is_incomplete;
 }
 
-static int serving_judge(const struct serving *s, mesh_bytes capability, const struct store_clients *clients,
-                         const struct quarantine_holders *holders, mesh_reason *why)
+/* What a database shows of the nodes that use it. */
+struct serving_evidence {
+    struct store_clients clients;
+    struct quarantine_rows rows;
+};
+
+/* capability: data NULL for any. */
+static int serving_judge(const struct serving *s, mesh_bytes capability, const struct serving_evidence *e,
+                         mesh_reason *why)
 {
-    char name[QUOTE_JSON_SIZE(16)];
+    const struct store_clients *clients = &e->clients;
+    const struct quarantine_holders *holders = &e->rows.holders;
+    const char *store = store_name(s->store);
+    const bool is_any = capability.data == NULL;
+    char quoted[QUOTE_JSON_SIZE(16)], what[sizeof quoted + 32] = "a capability";
     bool is_held = false;
     for (uint32_t i = 0; i < holders->count; i++)
-        is_held = is_held || bytes_equal_text(capability, holders->at[i].capability);
-    const int len = (int)quote_json(capability, name, sizeof name);
-    if (is_held && clients->nodes > 0)
-        store_explain(why, "%s: nodes serve the capability %.*s: stop them first", store_name(s->store), len, name);
+        is_held = is_held || is_any || bytes_equal_text(capability, holders->at[i].capability);
+    if (!is_any)
+        snprintf(what, sizeof what, "the capability %.*s", (int)quote_json(capability, quoted, sizeof quoted), quoted);
+    if (is_any && clients->pooled)
+        store_explain(why, "%s: a pooler hides whether nodes are connected: use the server's own address", store);
+    else if (is_held && clients->nodes > 0)
+        store_explain(why, "%s: nodes serve %s: stop them first", store, what);
     else if (is_held && (clients->all > 0 || clients->pooled))
-        store_explain(why, "%s: a node serves the capability %.*s, or was killed while it did: stop it first",
-                      store_name(s->store), len, name);
+        store_explain(why, "%s: a node serves %s, or was killed while it did: stop it first", store, what);
     else if (clients->nodes > 0 && (holders->count == 0 || serving_was_stored(s, capability)))
-        store_explain(why,
-                      "%s: nodes may serve the capability %.*s, since Mesh has connections to the database (%" PRIu64
-                      "): stop them first",
-                      store_name(s->store), len, name, clients->nodes);
+        store_explain(
+            why, "%s: nodes may serve %s, since Mesh has connections to the database (%" PRIu64 "): stop them first",
+            store, what, clients->nodes);
     else
         return MESH_OK;
     return MESH_ESTUCK;
@@ -67,16 +80,15 @@ static int serving_judge(const struct serving *s, mesh_bytes capability, const s
 static int serving_check_once(const struct serving *s, const struct store_id *processes, uint32_t count,
                               mesh_reason *why)
 {
-    struct store_clients clients;
-    struct quarantine_rows rows;
-    int rc = store_count_clients(s->store, &clients, why);
+    struct serving_evidence e;
+    int rc = store_count_clients(s->store, &e.clients, why);
     if (rc != MESH_OK)
         return rc;
-    rc = quarantine_rows_load(s->store, &rows);
+    rc = quarantine_rows_load(s->store, &e.rows);
     for (uint32_t i = 0; i < count && rc == MESH_OK; i++)
         if (i == 0 || !bytes_equal(processes[i].capability, processes[i - 1].capability))
-            rc = serving_judge(s, processes[i].capability, &clients, &rows.holders, why);
-    quarantine_rows_fini(&rows);
+            rc = serving_judge(s, processes[i].capability, &e, why);
+    quarantine_rows_fini(&e.rows);
     return rc;
 }
 
@@ -89,4 +101,10 @@ int serving_check(const struct serving *s, const struct store_id *processes, uin
         rc = serving_check_once(s, processes, count, why);
     }
     return rc;
+}
+
+int serving_require_none(struct store *store, mesh_reason *why)
+{
+    const struct serving s = {.store = store_is_database(store) ? store : NULL};
+    return serving_check(&s, &(struct store_id){.capability.data = NULL}, 1, why);
 }

@@ -1,4 +1,4 @@
-/* Finds out whether nodes serve the processes that an import is about to write.
+/* Finds out whether nodes serve the processes that an import is about to write, or any at all.
  *
  * The program that opens a file store locks it, so only a database needs this. A node keeps a holder row there for
  * each capability that it serves (node/quarantine_store.h). But a killed node leaves its rows behind, and earlier
@@ -32,5 +32,8 @@ void serving_fini(struct serving *s);
 
 /* MESH_ESTUCK: nodes serve, or may serve, the capability of one of these processes. */
 int serving_check(const struct serving *s, const struct store_id *processes, uint32_t count, mesh_reason *why);
+
+/* MESH_ESTUCK: nodes serve, or may serve, any capability, or a pooler may hide them. */
+int serving_require_none(struct store *store, mesh_reason *why);
 
 #endif

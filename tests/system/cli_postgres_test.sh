@@ -62,7 +62,7 @@ run 0 "$program" forget accounts Account 1 --cookie mesh --node a@127.0.0.1
 run 1 "$program" reclaim "$postgres_url" accounts Account
 has '^marks kept: 1; forgotten senders kept: 1$'
 if reclaims; then fail "rows are reclaimed beside a node"; fi
-grep -q 'stop them all first' "$dir/err" || fail "no reason for the refusal"
+grep -q 'nodes serve a capability: stop them first' "$dir/err" || fail "no reason for the refusal"
 kill "$node_a"
 wait "$node_a"
 await reclaims

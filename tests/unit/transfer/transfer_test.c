@@ -465,6 +465,14 @@ static void add_holder(struct store *store, const char *capability)
     free(added.at);
 }
 
+static void assert_a_node_may_run(const char *reason)
+{
+    struct store *store = open_store();
+    assert_int_equal(serving_require_none(store, &why), MESH_ESTUCK);
+    assert_why(reason);
+    store_close(store, 0);
+}
+
 /* An open store without a holder row is what a node of an earlier release looks like. */
 static void an_import_refuses_while_nodes_may_serve(void **state)
 {
@@ -473,7 +481,9 @@ static void an_import_refuses_while_nodes_may_serve(void **state)
     add("state", "a", "version: 1, state: 1");
     assert_int_equal(import(MESH_EXISTING_REFUSE), MESH_ESTUCK);
     assert_why("nodes may serve the capability \"cap\"");
+    assert_a_node_may_run("nodes may serve a capability");
     add_holder(node, "other");
+    assert_a_node_may_run("nodes serve a capability");
     assert_int_equal(import(MESH_EXISTING_REFUSE), MESH_OK);
     assert_int_equal(import(MESH_EXISTING_OVERWRITE), MESH_ESTUCK);
     add_holder(node, "cap");
@@ -498,6 +508,7 @@ static void an_import_refuses_while_nodes_may_serve(void **state)
         snprintf(where, sizeof where, "%s", server_address(DATABASE_TRANSACTION_POOL));
         assert_int_equal(import(MESH_EXISTING_OVERWRITE), MESH_ESTUCK);
         assert_why("or was killed while it did");
+        assert_a_node_may_run("a pooler hides");
     }
 }
 
