@@ -108,6 +108,11 @@ typedef struct mesh_module {
 
     /* The attempts and the first delay for a reminder. Defaults: 32 attempts, and 1,000 ms; in all, 20 hours. */
     uint32_t reminder_attempts, reminder_retry_ms;
+
+    /* For durable processes that post and are then forgotten, such as one per order: their posts leave no rows in the
+     * store, neither here nor at the receivers. Each post then costs two more commits. Nodes of earlier releases
+     * neither send nor handle such posts, which wait for a current node (docs/snapshots.md). */
+    bool short_lived;
 } mesh_module;
 
 /* The identity of a process whose snapshot a mesh_store saves or loads. */

@@ -8,6 +8,9 @@
  *
  *     {Subject, Nonce, Failures, Signals, FailedStarts, Started, Since, Last, Delay, Returned, Reason}
  *
+ * The reservation of a post (posts.h) is such a row too. Its kind is LETTER_INCOMING, with posts_reservation_name, and
+ * its subject is the post's tag. It exists before the first attempt, and Returned is set once the post is refused.
+ *
  * The row with an empty name and value records that a handler of the process has read an attempt key (delivery.h).
  *
  * STORE_DEAD_LETTER, due only while an operator has requested a retry. The name is LETTER_REMINDER and the name of a
@@ -41,9 +44,9 @@ enum { LETTER_NAME_BYTES = 1 + POSTS_KEY_BYTES, LETTER_KEY_BYTES = 16, LETTER_RE
 
 struct letter_attempt {
     uint64_t subject; /* the row is stale unless this matches the message */
-    uint64_t nonce;   /* tells a reminder from an earlier one with the same name and time; 0: none */
+    uint64_t nonce;   /* tells a reminder or a reservation from an earlier one with the same name; 0: none */
     struct attempts history;
-    uint8_t returned;                /* enum letter_return, for LETTER_OUTGOING */
+    uint8_t returned;                /* enum letter_return, for LETTER_OUTGOING and a reservation */
     char reason[LETTER_REASON_SIZE]; /* of the last delay, for people; NUL-terminated */
 };
 

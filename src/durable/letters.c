@@ -113,9 +113,10 @@ static uint64_t letters_hash_id(const struct store_id *of)
 }
 
 /* Reports a delayed post. Its failed attempts are counted at the receiver, until it is returned. */
-static void letters_report_delayed_post(struct letters_scan *s, struct letter letter, const struct letter_attempt *own)
+static void letters_report_delayed_post(struct letters_scan *s, struct letter letter, uint64_t tag,
+                                        const struct letter_attempt *own)
 {
-    char key[POSTS_KEY_BYTES];
+    char key[POSTS_KEY_BYTES], reservation[POSTS_KEY_BYTES];
     struct letter_attempt received;
     const struct store_id *of = &letter.of;
     letter.since_ms = own->history.since_ms;
@@ -123,8 +124,10 @@ static void letters_report_delayed_post(struct letters_scan *s, struct letter le
     if (own->returned != LETTER_NOT_RETURNED) {
         letter.status = "returning";
     } else if (!s->query->brief && of->capability.len + of->module.len + of->id.len + 2 <= sizeof key) {
-        const struct letter_ref ref = {
+        struct letter_ref ref = {
             STORE_ATTEMPT, {key, posts_key(key, of->capability, of->module, of->id)}, posts_number_of(letter.ref.name)};
+        if (tag != 0)
+            ref = (struct letter_ref){STORE_ATTEMPT, posts_reservation_name(reservation, ref.name, tag), tag};
         if (letters_find_attempt(s, &letter.to, LETTER_INCOMING, &ref, &received)) {
             letter.attempts = attempts_next_number(&received.history) - 1;
             letter.at_receiver = ref;
@@ -153,7 +156,7 @@ static void letters_visit_post(struct letters_scan *s, const struct store_row *r
     if (receiver != s->last_blocked && letters_find_attempt(s, &letter.of, LETTER_OUTGOING, &letter.ref, &attempt)) {
         *byte |= bit;
         s->last_blocked = receiver;
-        letters_report_delayed_post(s, letter, &attempt);
+        letters_report_delayed_post(s, letter, post.tag, &attempt);
     } else if ((*byte & bit) != 0) {
         letter.reason = mesh_str("behind an earlier post");
         letters_report(s, &letter);

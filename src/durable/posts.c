@@ -47,15 +47,6 @@ enum {
 
 #define POSTS_TIMEOUT_NS UINT64_C(30000000000) /* an unacknowledged post is then resent */
 
-/* The event in the `from` field of a MESSAGE_POSTS. Its `ref` is the number of a post or a step. */
-enum posts_event {
-    POSTS_RETRY, /* a back-off has ended; must be 0, which timers_signal_at sends */
-    POSTS_SAVED,
-    POSTS_REFUSED, /* the receiver has refused the post permanently, or its return is being retried */
-    POSTS_EVENT_END,
-};
-#define POSTS_COMPLETED ((uint64_t)POSTS_EVENT_END) /* plus the error code */
-
 /* ---- Rows ---- */
 
 static const struct store_row *posts_row(const struct rows *rows, uint64_t number)
@@ -107,11 +98,13 @@ static void posts_notify(struct runtime *rt, struct worker *w, uint64_t process,
 /* Completion callback of a post's call. tags: the sender's process number and the post's number. */
 static void posts_on_completed(void *context, const uint64_t tags[2], int error, const mesh_result *result)
 {
-    const bool refused = error == MESH_OK && mesh_match(result->value, ":refused") == MESH_OK;
-    const struct signal signal = {.kind = MESSAGE_POSTS,
-                                  .from = refused ? POSTS_REFUSED : POSTS_COMPLETED + (uint64_t)error,
-                                  .ref = tags[1],
-                                  .term = error == MESH_EBACKOFF ? result->value : (mesh_term){0}};
+    struct signal signal = {.kind = MESSAGE_POSTS, .from = POSTS_COMPLETED + (uint64_t)error, .ref = tags[1]};
+    if (error == MESH_OK && mesh_match(result->value, ":refused") == MESH_OK)
+        signal.from = POSTS_REFUSED;
+    else if (error == MESH_OK && mesh_match(result->value, "{:reserved, _}") == MESH_OK)
+        signal.from = POSTS_NONCE;
+    if (error == MESH_EBACKOFF || signal.from == POSTS_NONCE)
+        signal.term = result->value;
     (void)signal_push_reliably(context, NULL, tags[0], signal);
 }
 
@@ -125,13 +118,29 @@ static int posts_copy_name(char to[MESH_NAME_SIZE], mesh_bytes name)
     return MESH_OK;
 }
 
+/* posts_receive.c has the forms of the message. */
+static int posts_build_message(struct actor *a, uint64_t number, const struct posts_view *v, mesh_buf *out)
+{
+    const char *capability = a->class->capability->name, *module = a->class->module->ops.name;
+    const mesh_bytes id = {actor_id(a), a->id_len};
+    const bool withdrawn = v->crashes >= POSTS_CRASHES;
+    if (v->tag == 0)
+        return mesh_build(out, "{~s, ~s, ~b, ~u, ~o, ~t}", capability, module, id, number, withdrawn, v->payload);
+    if (posts_phase_of(v) == POSTS_DELIVERING)
+        return mesh_build(out, "{~s, ~s, ~b, ~u, ~o, ~t, ~u}", capability, module, id, v->tag, withdrawn, v->payload,
+                          v->nonce);
+    return mesh_build(out, "{~s, ~s, ~b, ~u, false, nil, ~a}", capability, module, id, v->tag,
+                      posts_phase_of(v) == POSTS_RESERVING ? "reserve" : "release");
+}
+
 static int posts_send_view(struct worker *w, struct actor *a, uint64_t number, const struct posts_view *v)
 {
     char module[MESH_NAME_SIZE], capability[MESH_NAME_SIZE];
     struct runtime *rt = w->runtime;
+    const bool delivers = posts_phase_of(v) == POSTS_DELIVERING;
     struct incoming_request s = {.id = v->id,
                                  .once = MESSAGE_ONCE_POST,
-                                 .trace = v->trace,
+                                 .trace = delivers ? v->trace : NULL,
                                  .done = posts_on_completed,
                                  .context = rt,
                                  .deadline_ns = worker_clock(w) + POSTS_TIMEOUT_NS,
@@ -145,10 +154,9 @@ static int posts_send_view(struct worker *w, struct actor *a, uint64_t number, c
     if (rc != MESH_OK)
         return rc;
     mesh_buf_init(&payload);
-    rc = mesh_build(&payload, "{~s, ~s, ~b, ~u, ~o, ~t}", a->class->capability->name, a->class->module->ops.name,
-                    ((mesh_bytes){actor_id(a), a->id_len}), number, v->crashes >= POSTS_CRASHES, v->payload);
+    rc = posts_build_message(a, number, v, &payload);
     s.payload = mesh_buf_term(&payload);
-    if (mesh_match(v->init_arg, "nil") != MESH_OK)
+    if (delivers && mesh_match(v->init_arg, "nil") != MESH_OK)
         s.init_arg = v->init_arg;
     if (rc == MESH_OK)
         rc = incoming_send_to_id(rt, w, &s);
@@ -290,21 +298,36 @@ static void posts_handle_saved(struct coroutine *c, uint64_t step)
     }
 }
 
+/* Gives a new post its number, and a reserved one its tag. After a reserved post all are reserved, even if the module
+ * does not ask for it, because a lower number would overtake it at the next load. Errors: MESH_ENOMEM. */
+static int posts_assign_number(struct coroutine *c, struct posts_view *v, uint64_t *number)
+{
+    struct gate *g = c->gate;
+    struct posts *p = g->posts;
+    if (!g->class->module->ops.short_lived && p->reserved == 0) {
+        *number = posts_mark_of(g->rows, (mesh_bytes){0}).number + 1;
+        return posts_put_mark(g->rows, (mesh_bytes){0}, (struct posts_mark){*number, false});
+    }
+    *number = p->reserved = (p->reserved != 0 ? p->reserved : POSTS_RESERVED) + 1;
+    v->tag = posts_random_id(g->version.activation + *number);
+    return MESH_OK;
+}
+
 int posts_add(struct coroutine *c, const mesh_request *request)
 {
     struct posts *p = posts_of(c->gate);
     struct rows *rows = gate_rows(c->gate);
-    const struct posts_view v = {.capability = mesh_str(request->capability),
-                                 .module = mesh_str(request->module),
-                                 .id = request->id,
-                                 .trace = tracing_of(c),
-                                 .payload = request->payload.data != NULL ? request->payload : term_nil(),
-                                 .init_arg = request->init_arg.data != NULL ? request->init_arg : term_nil()};
+    struct posts_view v = {.capability = mesh_str(request->capability),
+                           .module = mesh_str(request->module),
+                           .id = request->id,
+                           .trace = tracing_of(c),
+                           .payload = request->payload.data != NULL ? request->payload : term_nil(),
+                           .init_arg = request->init_arg.data != NULL ? request->init_arg : term_nil()};
     if (p->count >= POSTS_MAX)
         return limit_refuse(c->self.runtime->limits, LIMIT_POSTS, MESH_ELIMIT);
-    const uint64_t number = posts_mark_of(rows, (mesh_bytes){0}).number + 1;
+    uint64_t number;
     struct posts_queue *queue = posts_queue_of(c->self.runtime, p, &v);
-    int rc = posts_put_mark(rows, (mesh_bytes){0}, (struct posts_mark){number, false});
+    int rc = posts_assign_number(c, &v, &number);
     if (rc == MESH_OK)
         rc = posts_write(rows, number, &v);
     if (rc != MESH_OK)
@@ -335,6 +358,8 @@ static void posts_queue_rows(struct coroutine *c, bool confirmed)
         numbers[n++] = posts_number_of(row->name);
     qsort(numbers, count, sizeof *numbers, posts_compare);
     struct posts *p = posts_of(c->gate);
+    if (numbers[count - 1] > POSTS_RESERVED && numbers[count - 1] > p->reserved)
+        p->reserved = numbers[count - 1];
     for (uint32_t i = 0; i < count; i++) {
         struct posts_view v;
         if (posts_read(posts_row(rows, numbers[i]), &v) != MESH_OK)
@@ -354,7 +379,7 @@ void posts_resume(struct coroutine *c)
 }
 
 /* The steps keep their numbers, because a POSTS_SAVED may be in the mailbox. The completion of an earlier send is as
- * good as that of the new one. */
+ * good as that of the new one, if it is of the same phase. */
 void posts_reload(struct coroutine *c)
 {
     struct posts *old = c->gate->posts;
@@ -363,6 +388,7 @@ void posts_reload(struct coroutine *c)
     c->gate->posts = posts_create();
     c->gate->posts->step = old->step;
     c->gate->posts->saved = old->saved;
+    c->gate->posts->reserved = old->reserved;
     posts_free(old);
     posts_queue_rows(c, true);
 }
@@ -378,7 +404,7 @@ static bool posts_is_final(uint64_t event)
 
 static uint8_t posts_return_reason(const struct rows *rows, uint64_t number, uint64_t event, const struct posts_view *v)
 {
-    const uint8_t saved = posts_saved_return(rows, number);
+    const uint8_t saved = v->returned != LETTER_NOT_RETURNED ? v->returned : posts_saved_return(rows, number);
     if (saved != LETTER_NOT_RETURNED)
         return saved;
     if (event == POSTS_REFUSED)
@@ -486,24 +512,63 @@ static void posts_fail(struct coroutine *c, const struct message *m, struct post
     posts_pause(c, queue, delay_ms);
 }
 
+/* Whether a reply answers an earlier phase of its post. The reply to the current one is then still to come. */
+static bool posts_is_outdated(uint64_t event, enum posts_phase phase)
+{
+    return (event == POSTS_NONCE && phase != POSTS_RESERVING) ||
+           (event == POSTS_COMPLETED && phase != POSTS_DELIVERING);
+}
+
+/* Moves a reserved post to its next phase, which is sent when the running step is saved. */
+static int posts_end_phase(struct coroutine *c, const struct message *m, struct posts_queue *queue, struct posts_view v)
+{
+    const uint64_t number = queue->first->number;
+    int rc = MESH_OK;
+    if (m->from == POSTS_NONCE)
+        rc = mesh_match(payload_term(&m->body), "{_, ~u}", &v.nonce);
+    else
+        v.returned = posts_return_reason(c->gate->rows, number, m->from, &v);
+    if (rc == MESH_OK)
+        rc = posts_write(c->gate->rows, number, &v);
+    if (rc == MESH_OK) {
+        queue->failures = 0;
+        posts_await_step(c->gate->posts, queue->first);
+    }
+    return rc;
+}
+
+static int posts_end_delivery(struct coroutine *c, struct posts_queue *queue)
+{
+    const int rc = posts_drop(c->gate->rows, queue->first->number);
+    if (rc == MESH_OK) {
+        queue->failures = 0;
+        posts_pop(c->gate->posts, queue);
+        posts_advance(c, queue);
+    }
+    return rc;
+}
+
 static bool posts_handle_completion(struct runtime *rt, struct coroutine *c, struct message *m)
 {
     struct posts *p = c->gate->posts;
     const struct store_row *row = posts_row(c->gate->rows, m->ref);
     struct posts_view v;
     struct posts_queue *queue = row != NULL && posts_read(row, &v) == MESH_OK ? posts_queue_of(rt, p, &v) : NULL;
-    if (queue != NULL && queue->state == POSTS_QUEUE_IN_FLIGHT && queue->first->number == m->ref) {
+    if (queue != NULL && queue->state == POSTS_QUEUE_IN_FLIGHT && queue->first->number == m->ref &&
+        !posts_is_outdated(m->from, posts_phase_of(&v))) {
+        const bool is_final = posts_is_final(m->from);
+        const bool must_release = is_final && v.tag != 0 && posts_phase_of(&v) == POSTS_DELIVERING;
+        bool advanced = false;
         p->in_flight--;
         queue->state = POSTS_QUEUE_IDLE;
-        if (posts_is_final(m->from))
+        if (m->from == POSTS_NONCE || must_release)
+            advanced = posts_end_phase(c, m, queue, v) == MESH_OK;
+        else if (is_final)
             return posts_return_traced(c, m, queue, &v);
-        if (m->from != POSTS_COMPLETED || posts_drop(c->gate->rows, m->ref) != MESH_OK) {
+        else if (m->from == POSTS_COMPLETED)
+            advanced = posts_end_delivery(c, queue) == MESH_OK;
+        if (!advanced)
             posts_fail(c, m, queue, &v);
-        } else {
-            queue->failures = 0;
-            posts_pop(p, queue);
-            posts_advance(c, queue);
-        }
     }
     message_unref(rt, c->worker, m);
     return true;

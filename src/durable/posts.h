@@ -11,6 +11,10 @@
  * - A post is given up or taken back only by the receiver recording it as refused. Later posts to that receiver
  *   wait until the sender has saved the return, because a higher mark would hide the refusal.
  *
+ * Those rows stay for ever. So the posts of a `.short_lived` module are *reserved* instead: the receiver keeps a row
+ * from before the first copy is sent until the post is handled, and handles no post without one. docs/architecture.md
+ * has the phases, and says why they are safe.
+ *
  * The process sends its posts itself between handlers, driven by MESSAGE_POSTS. If it has ended, the scheduler of due
  * work (due.h) restarts it. All functions except posts_free need ownership of the process. */
 #ifndef DURABLE_POSTS_H
@@ -36,8 +40,21 @@ enum {
     POSTS_MAX = 100000,  /* unacknowledged posts per process */
 };
 
+/* The event in the `from` field of a MESSAGE_POSTS. Its `ref` is the number of a post or a step. */
+enum posts_event {
+    POSTS_RETRY, /* a back-off has ended; must be 0, which timers_signal_at sends */
+    POSTS_SAVED,
+    POSTS_REFUSED, /* the receiver has refused the post permanently, or its return is being retried */
+    POSTS_NONCE,   /* the receiver has a reservation; the term is {:reserved, Nonce} */
+    POSTS_EVENT_END,
+};
+#define POSTS_COMPLETED ((uint64_t)POSTS_EVENT_END) /* plus the error code */
+
 /* The number of marks at which a process evicts the saved ones from memory. Tests lower it. */
 extern uint32_t posts_marks_cached;
+
+/* The limit on a receiver's reservations and other attempt rows. Tests lower it. */
+extern uint32_t posts_reservations_max;
 
 /* Implements mesh_post with validated arguments, in the handler on c. Errors: MESH_ELIMIT, MESH_ENOMEM. */
 int posts_add(struct coroutine *c, const mesh_request *request);

@@ -20,6 +20,16 @@ size_t posts_key(char key[POSTS_KEY_BYTES], mesh_bytes capability, mesh_bytes mo
     return len;
 }
 
+mesh_bytes posts_reservation_name(char name[POSTS_KEY_BYTES], mesh_bytes sender, uint64_t tag)
+{
+    const size_t head = 1 + POSTS_NUMBER_BYTES, room = POSTS_KEY_BYTES - head;
+    const size_t len = sender.len < room ? sender.len : room;
+    name[0] = '\0';
+    (void)posts_number_name(tag, (uint8_t *)name + 1);
+    memcpy(name + head, sender.data, len);
+    return (mesh_bytes){name, head + len};
+}
+
 /* Big-endian, so that a store that sorts by name has the oldest post first. */
 mesh_bytes posts_number_name(uint64_t number, uint8_t name[POSTS_NUMBER_BYTES])
 {

@@ -40,6 +40,7 @@ struct posts {
     uint32_t count, in_flight;
     uint64_t step, saved; /* the running step and the last saved step; a post that need not wait has step 0 */
     bool fresh;           /* the running step has added items */
+    uint64_t reserved;    /* the highest number of a reserved post in this activation; 0: none */
     struct posts_item *steps, **steps_last;
     struct posts_queue *ready, **ready_last;
     struct posts_queue *paused;

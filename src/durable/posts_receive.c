@@ -4,11 +4,15 @@
  * Module, Id, Number, Withdrawn, Payload}: the sender, the post's number, and whether the sender is taking it back. The
  * acknowledgement is sent when the step is saved. It is :refused if the post will never be handled, else nil.
  *
+ * A reserved post has its tag for a number, and a seventh element: :reserve, which is answered with {:reserved, Nonce};
+ * that nonce, to deliver it; or :release, which is answered with :refused.
+ *
  * The receiver counts the attempts (delivery.h), because only it knows of its signals and its module's settings. After
  * the last one it records the post as refused, exactly as if the sender had taken it back. */
 #include "durable/posts.h"
 
 #include "base/clock.h"
+#include "base/limits.h"
 #include "durable/delivery.h"
 #include "durable/durable.h"
 #include "durable/posts_marks.h"
@@ -23,40 +27,68 @@
 #include "runtime/worker.h"
 
 uint32_t posts_marks_cached = 4096;
+uint32_t posts_reservations_max = POSTS_MAX;
 
 struct posts_incoming {
-    mesh_bytes sender; /* posts_key */
+    mesh_bytes sender; /* posts_key, or the name of its reservation */
     uint64_t number;
     bool withdrawn;
     mesh_term payload;
+    mesh_term phase; /* of a reserved post; otherwise data is NULL */
 };
 
 static int posts_decode_incoming(mesh_term term, char key[POSTS_KEY_BYTES], struct posts_incoming *post)
 {
     mesh_bytes capability, module, id;
+    post->phase = (mesh_term){0};
     int rc = mesh_match(term, "{~b, ~b, ~b, ~u, ~o, ~t}", &capability, &module, &id, &post->number, &post->withdrawn,
                         &post->payload);
+    if (rc != MESH_OK)
+        rc = mesh_match(term, "{~b, ~b, ~b, ~u, ~o, ~t, ~t}", &capability, &module, &id, &post->number,
+                        &post->withdrawn, &post->payload, &post->phase);
     if (rc != MESH_OK || capability.len > 255 || module.len > 255 || id.len > MESH_ID_MAX)
         return MESH_EBADTERM;
     post->sender = (mesh_bytes){key, posts_key(key, capability, module, id)};
     return MESH_OK;
 }
 
-static void posts_acknowledge(struct coroutine *c, struct message *m, bool refused)
+static void posts_reply(struct coroutine *c, struct message *m, mesh_term reply)
 {
-    static const uint8_t atom[] = {119, 7, 'r', 'e', 'f', 'u', 's', 'e', 'd'};
     const mesh_from from = {m, atomic_load_explicit(&m->ticket, memory_order_relaxed)};
     user_begin(c->worker);
-    (void)ticket_answer(from, refused ? (mesh_term){.data = atom, .len = sizeof atom} : (mesh_term){0});
+    (void)ticket_answer(from, reply);
     (void)user_end(c);
 }
 
-/* Advances the sender's mark, and acknowledges the post. */
+static void posts_acknowledge(struct coroutine *c, struct message *m, bool refused)
+{
+    static const uint8_t atom[] = {119, 7, 'r', 'e', 'f', 'u', 's', 'e', 'd'};
+    posts_reply(c, m, refused ? (mesh_term){.data = atom, .len = sizeof atom} : (mesh_term){0});
+}
+
+static int posts_advance_mark(struct rows *rows, const struct posts_incoming *post, bool refused)
+{
+    const int rc = posts_put_mark(rows, post->sender, (struct posts_mark){post->number, refused});
+    return rc == MESH_OK && refused ? delivery_drop_row(rows, LETTER_INCOMING, post->sender) : rc;
+}
+
+static int posts_refuse_reservation(struct rows *rows, const struct posts_incoming *post)
+{
+    struct letter_attempt reservation;
+    (void)delivery_read_row(rows, LETTER_INCOMING, post->sender, post->number, &reservation);
+    reservation.returned = LETTER_CRASHED;
+    return delivery_put_row(rows, LETTER_INCOMING, post->sender, &reservation);
+}
+
+/* Records the outcome of a post, and acknowledges it. If a reserved one was handled, delivery_run has deleted its
+ * reservation. */
 static int posts_accept(struct coroutine *c, struct message *m, const struct posts_incoming *post, bool refused)
 {
-    int rc = posts_put_mark(gate_rows(c->gate), post->sender, (struct posts_mark){post->number, refused});
-    if (rc == MESH_OK && refused)
-        rc = delivery_drop_row(c->gate->rows, LETTER_INCOMING, post->sender);
+    int rc = MESH_OK;
+    if (post->phase.data == NULL)
+        rc = posts_advance_mark(gate_rows(c->gate), post, refused);
+    else if (refused)
+        rc = posts_refuse_reservation(c->gate->rows, post);
     if (rc == MESH_OK)
         posts_acknowledge(c, m, refused);
     return rc;
@@ -120,6 +152,58 @@ static bool posts_receive_new(struct coroutine *c, struct message *m, const stru
     return rc == MESH_OK ? process_after_handler(rt, c, c->self.actor, m, MESH_OK) : posts_reject(c, m, rc);
 }
 
+/* ---- Reserved posts ---- */
+
+static int posts_reserve(struct coroutine *c, struct message *m, mesh_bytes name, struct letter_attempt *reservation)
+{
+    struct gate *g = c->gate;
+    int rc = MESH_OK;
+    if (reservation->nonce == 0) {
+        if (rows_count(g->rows, STORE_ATTEMPT) >= posts_reservations_max)
+            return limit_refuse(c->self.runtime->limits, LIMIT_POSTS, MESH_EBUSY);
+        reservation->nonce = posts_random_id(g->version.activation + g->step);
+        rc = delivery_put_row(gate_rows(g), LETTER_INCOMING, name, reservation);
+    }
+    mesh_buf reply;
+    mesh_buf_init(&reply);
+    if (rc == MESH_OK)
+        rc = mesh_build(&reply, "{:reserved, ~u}", reservation->nonce);
+    if (rc == MESH_OK)
+        posts_reply(c, m, mesh_buf_term(&reply));
+    mesh_buf_fini(&reply);
+    return rc;
+}
+
+/* Not inlined: the name would enlarge the frame of every other post. */
+__attribute__((noinline)) static bool posts_receive_reserved(struct coroutine *c, struct message *m,
+                                                             struct posts_incoming post)
+{
+    char name[POSTS_KEY_BYTES];
+    struct letter_attempt reservation;
+    uint64_t nonce;
+    int rc = MESH_OK;
+    post.sender = posts_reservation_name(name, post.sender, post.number);
+    (void)delivery_read_row(c->gate->rows, LETTER_INCOMING, post.sender, post.number, &reservation);
+    if (mesh_match(post.phase, ":reserve") == MESH_OK) {
+        rc = posts_reserve(c, m, post.sender, &reservation);
+    } else if (mesh_match(post.phase, ":release") == MESH_OK) {
+        rc = delivery_drop_row(c->gate->rows, LETTER_INCOMING, post.sender);
+        if (rc == MESH_OK)
+            posts_acknowledge(c, m, true);
+    } else if (mesh_match(post.phase, "~u", &nonce) != MESH_OK || nonce == 0) {
+        rc = MESH_EBADTERM;
+    } else if (nonce == reservation.nonce && reservation.returned == LETTER_NOT_RETURNED) {
+        return posts_receive_new(c, m, &post);
+    } else {
+        tracing_note_repeat(c);
+        posts_acknowledge(c, m, nonce == reservation.nonce);
+    }
+    return rc == MESH_OK ? process_after_handler(c->self.runtime, c, c->self.actor, m, MESH_OK)
+                         : posts_reject(c, m, rc);
+}
+
+/* ---- Marked posts ---- */
+
 /* Gets a sender's mark, from the store if it was evicted from memory. */
 static int posts_find_mark(struct coroutine *c, mesh_bytes sender, struct posts_mark *mark)
 {
@@ -141,6 +225,8 @@ bool posts_receive(struct runtime *rt, struct coroutine *c, struct actor *a, str
     struct posts_incoming post;
     struct posts_mark mark;
     int rc = posts_decode_incoming(payload_term(&m->body), key, &post);
+    if (rc == MESH_OK && post.phase.data != NULL)
+        return posts_receive_reserved(c, m, post);
     if (rc == MESH_OK)
         rc = posts_find_mark(c, post.sender, &mark);
     if (rc != MESH_OK)

@@ -2,7 +2,11 @@
  *
  *     {Capability, Module, Id, Crashes, Payload, InitArg}
  *
- * A traced post has its mesh_trace as a seventh element. */
+ * A traced post has its mesh_trace as a seventh element. A reserved post has a form that earlier releases skip:
+ *
+ *     {Capability, Module, Id, Crashes, Payload, InitArg, Tag, Nonce, Returned}
+ *
+ * with the trace as a tenth element. Its number is above POSTS_RESERVED, and only orders it among the pending posts. */
 #ifndef DURABLE_POSTS_ROWS_H
 #define DURABLE_POSTS_ROWS_H
 
@@ -14,13 +18,26 @@
 struct rows;
 struct store_row;
 
+#define POSTS_RESERVED (UINT64_C(1) << 52)
+
 /* The views point into the row. */
 struct posts_view {
     mesh_bytes capability, module, id;
     uint32_t crashes;
     mesh_term payload, init_arg; /* init_arg: nil if there is none */
     const mesh_trace *trace;     /* NULL: none */
+    uint64_t tag;                /* names its reservation; 0: the post is not a reserved one */
+    uint64_t nonce;              /* of its reservation; 0: not known yet */
+    uint8_t returned;            /* enum letter_return; if set, its reservation is being released */
 };
+
+/* What the sender of a post does next. A post that is not reserved has only the second phase. */
+enum posts_phase { POSTS_RESERVING, POSTS_DELIVERING, POSTS_RELEASING };
+
+static inline enum posts_phase posts_phase_of(const struct posts_view *v)
+{
+    return v->returned != 0 ? POSTS_RELEASING : v->tag != 0 && v->nonce == 0 ? POSTS_RESERVING : POSTS_DELIVERING;
+}
 
 /* Errors: those of mesh_match. */
 int posts_read(const struct store_row *row, struct posts_view *v);

@@ -9,6 +9,7 @@
 #include "base/array.h"
 #include "base/random.h"
 #include "durable/posts_marks.h"
+#include "durable/posts_rows.h"
 #include "placement/phash2.h"
 #include "store/engine.h"
 
@@ -123,8 +124,9 @@ static int import_add_row(struct import *im, const struct records_row *r, uint64
 {
     struct import_process *p = &im->batch[im->count - 1];
     const struct store_row *row = &r->row;
-    if (row->part == STORE_POST && !r->is_raw && posts_number_of(row->name) > p->post) {
-        p->post = posts_number_of(row->name);
+    const uint64_t post = row->part == STORE_POST && !r->is_raw ? posts_number_of(row->name) : 0;
+    if (post > p->post && post <= POSTS_RESERVED) { /* a reserved post needs no "sent" record */
+        p->post = post;
         p->post_line = line;
     }
     import_summarize(im, row, &p->given);

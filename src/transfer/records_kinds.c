@@ -4,6 +4,7 @@
 #include <mesh/trace.h>
 
 #include "durable/letter_rows.h"
+#include "durable/posts_rows.h"
 #include "transfer/records.h"
 
 #define RECORDS_VERSION                                                                                                \
@@ -33,13 +34,26 @@ const struct records_kind records_kinds[] = {
 
     /* durable/posts_rows.h */
     {"post", STORE_POST,
-     .members = {{"number", RECORDS_NUMBER, RECORDS_IN_NAME, .min = 1},
+     .members = {{"number", RECORDS_NUMBER, RECORDS_IN_NAME, .min = 1, .max = POSTS_RESERVED},
                  {"to_capability", RECORDS_BYTES, RECORDS_IN_TUPLE, .min = 1, .max = RECORDS_NAME_MAX, .is_text = true},
                  {"to_module", RECORDS_BYTES, RECORDS_IN_TUPLE, .min = 1, .max = RECORDS_NAME_MAX, .is_text = true},
                  {"to_id", RECORDS_BYTES, RECORDS_IN_TUPLE, .min = 1, .max = MESH_ID_MAX},
                  RECORDS_COUNT("crashes", UINT32_MAX),
                  {"payload", RECORDS_TERM, .place = RECORDS_IN_TUPLE},
                  {"init_arg", RECORDS_TERM, RECORDS_IN_TUPLE, .presence = RECORDS_DEFAULTED},
+                 {"trace", RECORDS_BYTES, RECORDS_IN_TUPLE, RECORDS_OPTIONAL, .len = sizeof(mesh_trace)},
+                 RECORDS_DUE("due_ms", RECORDS_DEFAULTED, STORE_DUE_AT_ONCE)}},
+    {"reserved_post", STORE_POST,
+     .members = {{"number", RECORDS_NUMBER, RECORDS_IN_NAME, .min = POSTS_RESERVED + 1},
+                 {"to_capability", RECORDS_BYTES, RECORDS_IN_TUPLE, .min = 1, .max = RECORDS_NAME_MAX, .is_text = true},
+                 {"to_module", RECORDS_BYTES, RECORDS_IN_TUPLE, .min = 1, .max = RECORDS_NAME_MAX, .is_text = true},
+                 {"to_id", RECORDS_BYTES, RECORDS_IN_TUPLE, .min = 1, .max = MESH_ID_MAX},
+                 RECORDS_COUNT("crashes", UINT32_MAX),
+                 {"payload", RECORDS_TERM, .place = RECORDS_IN_TUPLE},
+                 {"init_arg", RECORDS_TERM, RECORDS_IN_TUPLE, .presence = RECORDS_DEFAULTED},
+                 {"tag", RECORDS_NUMBER, RECORDS_IN_TUPLE, .min = 1},
+                 RECORDS_COUNT("nonce", 0),
+                 RECORDS_COUNT("returned", LETTER_DROPPED),
                  {"trace", RECORDS_BYTES, RECORDS_IN_TUPLE, RECORDS_OPTIONAL, .len = sizeof(mesh_trace)},
                  RECORDS_DUE("due_ms", RECORDS_DEFAULTED, STORE_DUE_AT_ONCE)}},
 

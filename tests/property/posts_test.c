@@ -1,7 +1,10 @@
 /* Property test of exactly-once posts. A ring of accounts pay each other under every fault of testbed.h; handlers
  * also fail or ask for retries, and accounts are closed. At the end each payment is in one account or dead letter. An
  * account records the payments that it has received, and forwards that record with its balance when it is closed.
- * Now and then all nodes die, and the rows of closed accounts are reclaimed; their ids are then used again. */
+ * Now and then all nodes die, and the rows of closed accounts are reclaimed; their ids are then used again.
+ *
+ * The test also plays frozen nodes: it copies posts from the store in each of their phases, and sends the copies at any
+ * later time. By seed, the module is `.short_lived` on no node, on all, or on some. */
 #include "unit/check.h"
 
 #include <string.h>
@@ -9,13 +12,19 @@
 #include <mesh.h>
 #include <mesh_test.h>
 
+#include "base/clock.h"
 #include "durable/letter_rows.h"
 #include "durable/posts_reclaim.h"
+#include "durable/posts_rows.h"
 #include "node/node.h"
 #include "property/testbed.h"
+#include "runtime/absent.h"
+#include "runtime/incoming.h"
 #include "runtime/quarantine.h"
 
-enum { SEEDS = 10, IDS = 5, OPS = 200, FUNDS = 1000, STEPS = 150, CALL_MS = 3000 };
+enum { SEEDS = 14, IDS = 5, OPS = 200, FUNDS = 1000, STEPS = 150, CALL_MS = 3000, COPIES = 1024 };
+
+enum { ALL_SHORT_LIVED = 1, SOME_SHORT_LIVED = 2 }; /* the seed modulo 7; with any other, no node's module is */
 
 static uint32_t crash_in; /* a receiver crashes one time in so many; 0: never */
 static int returned, dead_letters;
@@ -98,16 +107,16 @@ static int account_restore(mesh_process *self, void *state, mesh_term saved)
     return account_take(state, saved);
 }
 
-static const mesh_module account = {.size = sizeof account,
-                                    .name = "Account",
-                                    .state_size = sizeof(struct account),
-                                    .handle_call = account_call,
-                                    .handle_cast = account_cast,
-                                    .handle_info = account_info,
-                                    .snapshot = account_snapshot,
-                                    .restore = account_restore,
-                                    .durable = true,
-                                    .post_attempts = 4};
+static mesh_module account = {.size = sizeof account,
+                              .name = "Account",
+                              .state_size = sizeof(struct account),
+                              .handle_call = account_call,
+                              .handle_cast = account_cast,
+                              .handle_info = account_info,
+                              .snapshot = account_snapshot,
+                              .restore = account_restore,
+                              .durable = true,
+                              .post_attempts = 4};
 
 /* ---- A run ---- */
 
@@ -151,6 +160,105 @@ static void while_late(const struct testbed_node *late)
     pay();
 }
 
+/* ---- Delayed copies ---- */
+
+static struct copy {
+    char to; /* NUL: the copy is gone */
+    bool is_reserved;
+    mesh_buf message;
+} copies[COPIES];
+static size_t copy_count;
+static struct fake frozen; /* the frozen nodes' connection, which has no faults */
+static struct store *frozen_store;
+static uint64_t reserved_copies[POSTS_RELEASING + 1]; /* by phase, of all seeds */
+
+static void copy_post(void *context, const struct store_row *row)
+{
+    const char from[] = {*(const char *)context, '\0'};
+    struct posts_view v;
+    if (row->part != STORE_POST || copy_count == COPIES)
+        return;
+    assert_int_equal(posts_read(row, &v), MESH_OK);
+    struct copy *copy = &copies[copy_count++];
+    copy->to = *(const char *)v.id.data;
+    copy->is_reserved = v.tag != 0;
+    mesh_buf_init(&copy->message);
+    int rc;
+    if (v.tag == 0)
+        rc = mesh_build(&copy->message, "{~s, ~s, ~s, ~u, false, ~t}", "bank", "Account", from,
+                        posts_number_of(row->name), v.payload);
+    else if (posts_phase_of(&v) == POSTS_DELIVERING)
+        rc = mesh_build(&copy->message, "{~s, ~s, ~s, ~u, false, ~t, ~u}", "bank", "Account", from, v.tag, v.payload,
+                        v.nonce);
+    else
+        rc = mesh_build(&copy->message, "{~s, ~s, ~s, ~u, false, nil, ~a}", "bank", "Account", from, v.tag,
+                        v.returned == 0 ? "reserve" : "release");
+    assert_int_equal(rc, MESH_OK);
+    reserved_copies[posts_phase_of(&v)] += copy->is_reserved;
+}
+
+/* The fake's rows stay valid until they change. */
+static void find_first_post(void *context, const struct store_row *row)
+{
+    struct store_row *first = context;
+    if (row->part == STORE_POST &&
+        (first->part != STORE_POST || posts_number_of(row->name) < posts_number_of(first->name)))
+        *first = *row;
+}
+
+/* Copies the message that a node which loads each account now would send first, unless it is the last one copied. */
+static void copy_first_posts(void)
+{
+    static uint64_t copied[IDS];
+    for (int place = 0; place < IDS; place++) {
+        char id = (char)('a' + place);
+        const struct store_id of = {mesh_str("bank"), mesh_str("Account"), {&id, 1}};
+        struct store_row first = {.part = STORE_STATE};
+        struct store_version version;
+        assert_int_equal(store_load(frozen_store, &of, &version, find_first_post, &first), MESH_OK);
+        if (copied[place] != version.count + version.activation)
+            copy_post(&id, &first);
+        copied[place] = version.count + version.activation;
+    }
+}
+
+static void ignore_reply(void *context, const uint64_t tags[2], int error, const mesh_result *result)
+{
+    (void)context, (void)tags, (void)error, (void)result;
+}
+
+static void send_copy(const struct copy *copy)
+{
+    if (copy->to == '\0')
+        return;
+    struct runtime *rt = &testbed_random_node(&testbed)->node->runtime;
+    struct incoming_request request = {.id = {&copy->to, 1},
+                                       .payload = mesh_buf_term(&copy->message),
+                                       .once = MESSAGE_ONCE_POST,
+                                       .done = ignore_reply,
+                                       .deadline_ns = clock_now_ns() + CALL_MS * UINT64_C(1000000)};
+    assert_int_equal(runtime_class(rt, NULL, "Account", "bank", &request.class), MESH_OK);
+    (void)incoming_send_to_id(rt, NULL, &request);
+    class_release(request.class);
+}
+
+static void send_some_copies(void)
+{
+    for (size_t steps = testbed_random(20); steps > 0; steps--)
+        (void)mesh_test_step();
+    for (size_t count = copy_count > 0 ? testbed_random(3) : 0; count > 0; count--)
+        send_copy(&copies[testbed_random(copy_count)]);
+}
+
+/* Reclaiming requires that no node is left, not even a frozen one. Reserved posts have no such condition. */
+static void drop_marked_copies(void)
+{
+    for (size_t i = 0; i < copy_count; i++)
+        copies[i].to = copies[i].is_reserved ? copies[i].to : '\0';
+}
+
+/* ---- Faults ---- */
+
 static void close_one(void)
 {
     const char id = (char)('a' + testbed_random(IDS));
@@ -187,6 +295,7 @@ static int count_needed_marks(struct store *store)
 static void reclaim(struct store *store)
 {
     const int needed = count_needed_marks(store);
+    drop_marked_copies();
     struct posts_reclaim_request r = {mesh_str("bank"), mesh_str("Account"), testbed_random(3) > 0, .deletes = true};
     assert_int_equal(posts_reclaim(store, &r, &(mesh_reason){""}), MESH_OK);
     assert_int_equal(count_needed_marks(store), needed);
@@ -257,6 +366,7 @@ static void add_dead_letter(void *context, const struct store_row *row)
     struct letter_dead dead;
     mesh_term post;
     assert_int_not_equal(row->part, STORE_POST);
+    assert_false(row->part == STORE_MARK && testbed.seed % 7 == ALL_SHORT_LIVED);
     if (row->part != STORE_DEAD_LETTER)
         return;
     assert_int_equal(letter_decode_dead(row->value, &dead), MESH_OK);
@@ -292,7 +402,12 @@ static void play(uint64_t seed)
 {
     ops = 0;
     crash_in = 0;
+    account.short_lived = seed % 7 == ALL_SHORT_LIVED;
     testbed_start(&testbed, seed);
+    fake_init(&frozen);
+    frozen.at = &testbed.states;
+    frozen_store = fake_open(&frozen, true);
+    testbed.states.on_commit = copy_first_posts;
     for (int place = 0; place < IDS; place++) {
         const char id = (char)('a' + place);
         const mesh_request r = {.module = "Account", .capability = "bank", .id = {&id, 1}};
@@ -301,6 +416,9 @@ static void play(uint64_t seed)
         mesh_result_release(&result);
     }
     for (int i = 0; i < STEPS; i++) {
+        if (seed % 7 == SOME_SHORT_LIVED) /* for the next node that starts */
+            account.short_lived = testbed_random(2) == 0;
+        send_some_copies();
         if (seed % 2 == 0 && i % (STEPS / 3) == STEPS / 6)
             close_and_reclaim();
         if (testbed_random(10) < 6)
@@ -312,9 +430,17 @@ static void play(uint64_t seed)
     }
     crash_in = 0;
     testbed_heal(&testbed, 300000);
+    testbed.states.on_commit = NULL;
+    for (size_t i = 0; i < 2 * copy_count; i++) /* each post then follows its own :reserve */
+        send_copy(&copies[i % copy_count]);
+    mesh_test_advance(CALL_MS);
+    for (; copy_count > 0; copy_count--)
+        mesh_buf_fini(&copies[copy_count - 1].message);
     expect_all();
     for (int op = 1; op <= ops; op++)
         fates[fate[op]]++;
+    store_close(frozen_store, 0);
+    fake_fini(&frozen);
     testbed_stop(&testbed);
 }
 
@@ -327,6 +453,11 @@ static void no_payment_is_lost_or_duplicated(void **state)
     assert_true(seeds == 1 || fates[FATE_DONE] > fates[FATE_UNKNOWN]); /* it was not all in vain */
     print_message("%d marks and %d numbers reclaimed\n", (int)reclaimed_marks, (int)reclaimed_numbers);
     assert_true(seeds < SEEDS || (reclaimed_marks > 0 && reclaimed_numbers > 0));
+    print_message("copies of reserved posts: %d reserving, %d delivering, %d releasing\n",
+                  (int)reserved_copies[POSTS_RESERVING], (int)reserved_copies[POSTS_DELIVERING],
+                  (int)reserved_copies[POSTS_RELEASING]);
+    for (int phase = POSTS_RESERVING; phase <= POSTS_RELEASING; phase++)
+        assert_true(seeds < SEEDS || reserved_copies[phase] > 0);
     assert_true(seeds < SEEDS || (returned > 0 && dead_letters > 0));
 }
 

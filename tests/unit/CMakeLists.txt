@@ -54,6 +54,7 @@ if(NOT CMAKE_CROSSCOMPILING) # it loads libcurl, which the root for qemu lacks
     mesh_test(unit trace_exporter trace/exporter_test.c trace/courier.c)
 endif()
 mesh_test(unit durable_posts durable/posts_test.c store/fake.c NOT_UNDER thread)
+mesh_test(unit durable_reservations durable/reservations_test.c store/fake.c store/folder.c NOT_UNDER thread)
 mesh_test(unit durable_reclaim durable/reclaim_test.c store/folder.c store/steps.c NOT_UNDER thread)
 mesh_test(unit durable_failover durable/failover_test.c store/fake.c NOT_UNDER thread)
 mesh_test(unit durable_reminders durable/reminders_test.c store/fake.c NOT_UNDER thread)

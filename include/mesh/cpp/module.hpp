@@ -256,8 +256,8 @@ template <class T> constexpr void check_module()
 } // namespace detail
 
 // The mesh_module for the class T: use node.add(mesh::module<counter>("Counter")), or a static instance for
-// MESH_PLUGIN. You may set the fields idle_timeout_ms, max_mailbox, durable, awake, key_ms and those for retries.
-// node.add copies the name.
+// MESH_PLUGIN. You may set the fields idle_timeout_ms, max_mailbox, durable, awake, short_lived, key_ms and those for
+// retries. node.add copies the name.
 template <class T> struct module : mesh_module {
     constexpr explicit module(const char *name_) noexcept : mesh_module{}
     {

@@ -11,7 +11,8 @@ static void cli_reclaim_help(FILE *to)
 {
     fputs("\nA forgotten process that has sent posts leaves a mark at each receiver, which detects duplicates, and a\n"
           "record of its last number. This counts them for one module, and reads the whole store to do so. STORE is\n"
-          "a file or the address of a database. Senders with undelivered posts are left out.\n\n"
+          "a file or the address of a database. Senders with undelivered posts are left out. A module with\n"
+          "`.short_lived` leaves no such rows.\n\n"
           "Stop every node of the store before deleting, even one that is frozen or cut off: it could send a post\n"
           "again, which would then be handled twice.\n\n"
           "  --yes                              confirm that no node runs, and delete the marks\n"

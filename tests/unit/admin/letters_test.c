@@ -56,15 +56,15 @@ static int account_restore(mesh_process *self, void *state, mesh_term saved)
     return mesh_match(saved, "~i", (int64_t *)state);
 }
 
-static const mesh_module account = {.size = sizeof account,
-                                    .name = "Account",
-                                    .state_size = sizeof(int64_t),
-                                    .handle_call = account_call,
-                                    .handle_cast = account_receive,
-                                    .handle_info = account_receive,
-                                    .snapshot = account_snapshot,
-                                    .restore = account_restore,
-                                    .durable = true};
+static mesh_module account = {.size = sizeof account,
+                              .name = "Account",
+                              .state_size = sizeof(int64_t),
+                              .handle_call = account_call,
+                              .handle_cast = account_receive,
+                              .handle_info = account_receive,
+                              .snapshot = account_snapshot,
+                              .restore = account_restore,
+                              .durable = true};
 
 /* ---- Fixture ---- */
 
@@ -86,12 +86,19 @@ static int bank_open(void **state)
     return 0;
 }
 
+static int bank_open_short_lived(void **state)
+{
+    account.short_lived = true;
+    return bank_open(state);
+}
+
 static int bank_close(void **state)
 {
     mesh_buf_fini(&reply);
     assert_int_equal(mesh_node_stop(node), MESH_OK);
     assert_int_equal(mesh_store_close(store), MESH_OK);
     mesh_test_end();
+    account.short_lived = false;
     return folder_remove(state);
 }
 
@@ -136,7 +143,7 @@ static bool edit(const char *action, const char *ref)
 static bool edit_post(const char *action, int number)
 {
     char ref[64];
-    snprintf(ref, sizeof ref, "{1, <<0, 0, 0, 0, 0, 0, 0, %d>>, 0}", number);
+    snprintf(ref, sizeof ref, "{1, <<0, %d, 0, 0, 0, 0, 0, %d>>, 0}", account.short_lived ? 16 : 0, number);
     return edit(action, ref);
 }
 
@@ -285,7 +292,11 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_post_is_listed_once_it_waits, bank_open, bank_close),
         cmocka_unit_test_setup_teardown(a_count_is_bounded_and_reused, bank_open, bank_close),
         cmocka_unit_test_setup_teardown(a_dropped_post_is_either_handled_or_returned, bank_open, bank_close),
+        cmocka_unit_test_setup_teardown(a_dropped_post_is_either_handled_or_returned, bank_open_short_lived,
+                                        bank_close),
         cmocka_unit_test_setup_teardown(the_posts_behind_a_deleted_one_are_delivered, bank_open, bank_close),
+        cmocka_unit_test_setup_teardown(the_posts_behind_a_deleted_one_are_delivered, bank_open_short_lived,
+                                        bank_close),
         cmocka_unit_test_setup_teardown(an_edit_spares_a_later_reminder_of_the_same_name, bank_open, bank_close),
         cmocka_unit_test_setup_teardown(invalid_arguments_are_refused, bank_open, bank_close),
     };

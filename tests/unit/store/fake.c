@@ -180,6 +180,9 @@ static int fake_commit(void *context, struct store_save *batch, bool again, mesh
     f->commits += !fails && !loses;
     pthread_cond_broadcast(&f->changed);
     pthread_mutex_unlock(&f->lock);
+    void (*const on_commit)(void) = f->at != NULL ? f->at->on_commit : f->on_commit;
+    if (on_commit != NULL && !fails)
+        on_commit();
     if (late)
         f->meanwhile(f);
     if (!fails && !loses)

@@ -31,6 +31,7 @@ struct fake {
     bool dates_posts;                  /* a post is saved under the wall clock's time, as by older versions */
     uint32_t late;                     /* number of commits that call `meanwhile` before their acknowledgement */
     void (*meanwhile)(struct fake *f); /* runs without the lock, and may wait */
+    void (*on_commit)(void);           /* runs without the lock after each commit to these states, by any fake */
 
     uint32_t begun;        /* commits started */
     uint32_t commits;      /* commits acknowledged */

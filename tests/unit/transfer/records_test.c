@@ -62,7 +62,7 @@ static void posts_and_marks_have_named_members(void **state)
     (void)state;
     struct rows *rows = rows_create((struct siphash_key){1, 2});
     const mesh_trace trace = {.trace_id = {1}};
-    struct posts_view post = {mesh_str("d"), mesh_str("N"), mesh_str("j"), 2, five, five, NULL};
+    struct posts_view post = {mesh_str("d"), mesh_str("N"), mesh_str("j"), 2, five, five, .trace = NULL};
     char key[POSTS_KEY_BYTES];
     const mesh_bytes sender = {key, posts_key(key, mesh_str("d"), mesh_str("N"), (mesh_bytes){"j\0k", 3})};
     assert_int_equal(posts_write(rows, 300, &post), MESH_OK);
@@ -71,6 +71,17 @@ static void posts_and_marks_have_named_members(void **state)
     post.trace = &trace;
     assert_int_equal(posts_write(rows, 300, &post), MESH_OK);
     converts(rows_next(rows, STORE_POST, NULL), NULL);
+    post.tag = 3;
+    post.nonce = 4;
+    post.returned = LETTER_CRASHED;
+    assert_int_equal(rows_drop(rows, STORE_POST, rows_next(rows, STORE_POST, NULL)->name), MESH_OK);
+    assert_int_equal(posts_write(rows, POSTS_RESERVED + 1, &post), MESH_OK);
+    converts(rows_next(rows, STORE_POST, NULL), NULL);
+    post.trace = NULL;
+    assert_int_equal(posts_write(rows, POSTS_RESERVED + 1, &post), MESH_OK);
+    converts(rows_next(rows, STORE_POST, NULL),
+             "kind: \"reserved_post\", number: 4503599627370497, to_capability: \"d\", to_module: \"N\", to_id: \"j\", "
+             "crashes: 2, payload: 5, init_arg: 5, tag: 3, nonce: 4, returned: 1");
     assert_int_equal(posts_put_mark(rows, sender, (struct posts_mark){UINT64_MAX, true}), MESH_OK);
     converts(rows_find(rows, STORE_MARK, sender),
              "kind: \"mark\", from_capability: \"d\", from_module: \"N\", from_id: "
