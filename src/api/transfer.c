@@ -29,7 +29,7 @@ int mesh_store_export(const mesh_transfer_options *options, mesh_record_sink sin
     struct store *store;
     why = why != NULL ? why : &own;
     int rc = api_transfer_begin(options, sink != NULL, result, why);
-    rc = rc == MESH_OK ? store_open_for_transfer(options->store, true, &store, why) : rc;
+    rc = rc == MESH_OK ? store_open_for_export(options->store, &store, why) : rc;
     if (rc != MESH_OK)
         return rc;
     why->text[0] = '\0';

@@ -5,6 +5,7 @@ mesh_sources(
     btree.c
     directory.c
     file.c
+    file_closed.c
     file_commit.c
     file_copy.c
     file_keys.c

@@ -34,7 +34,7 @@ int file_settle(void *context, mesh_reason *why)
 
 struct file_scanner {
     struct states *states;
-    struct states_reader *reader;
+    sqlite3 *db;
     store_scan_fn visit;
     void *context;
     mesh_reason *why;
@@ -64,7 +64,7 @@ static int file_scan_rows(const struct file_scanner *scan, sqlite3_stmt *rows, c
                     : states_report_damage(scan->states, scan->why);
     }
     if (error == MESH_OK && rc != SQLITE_DONE)
-        error = sqlite_explain(scan->reader->db, scan->states->path, scan->why);
+        error = sqlite_explain(scan->db, scan->states->path, scan->why);
     sql.reset(rows);
     return error;
 }
@@ -78,8 +78,8 @@ static int file_scan_table(const struct file_scanner *scan, const struct store_s
     while (given < 3 && (query->listed != NULL || names[given].data != NULL))
         given++;
     sqlite3_stmt *rows = NULL;
-    if (sqlite_prepare(scan->reader->db, file_scan_queries[given], &rows) != SQLITE_OK)
-        error = sqlite_explain(scan->reader->db, scan->states->path, scan->why);
+    if (sqlite_prepare(scan->db, file_scan_queries[given], &rows) != SQLITE_OK)
+        error = sqlite_explain(scan->db, scan->states->path, scan->why);
     for (uint32_t i = 0; i < count && error == MESH_OK; i++) {
         const mesh_bytes bound[] = {likes[i].capability, likes[i].module, likes[i].id};
         for (int n = 0; n < given; n++)
@@ -90,6 +90,12 @@ static int file_scan_table(const struct file_scanner *scan, const struct store_s
     return error;
 }
 
+int file_scan_connection(struct states *states, sqlite3 *db, const struct store_scan_query *query, store_scan_fn visit,
+                         void *visit_context, mesh_reason *why)
+{
+    return file_scan_table(&(struct file_scanner){states, db, visit, visit_context, why}, query);
+}
+
 int file_scan(void *context, const struct store_scan_query *query, store_scan_fn visit, void *visit_context,
               mesh_reason *why)
 {
@@ -97,8 +103,8 @@ int file_scan(void *context, const struct store_scan_query *query, store_scan_fn
     int error = file_settle(f, why);
     if (error)
         return error;
-    const struct file_scanner scan = {&f->states, states_get_reader(&f->states), visit, visit_context, why};
-    error = file_scan_table(&scan, query);
-    states_put_reader(&f->states, scan.reader);
+    struct states_reader *reader = states_get_reader(&f->states);
+    error = file_scan_connection(&f->states, reader->db, query, visit, visit_context, why);
+    states_put_reader(&f->states, reader);
     return error;
 }

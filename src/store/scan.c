@@ -80,3 +80,11 @@ int store_open_for_transfer(const char *where, bool existing, struct store **sto
     free(named);
     return error;
 }
+
+int store_open_for_export(const char *where, struct store **store, mesh_reason *why)
+{
+    if (address_classify(where, why) == ADDRESS_FILE &&
+        store_open_as(&file_closed_engine, where, store, why) == MESH_OK)
+        return MESH_OK;
+    return store_open_for_transfer(where, true, store, why);
+}

@@ -66,13 +66,26 @@ int store_check_location(const char *where, mesh_reason *why);
 /* Like store_open, or with `existing` store_open_existing, but store_count_clients omits its connections. */
 int store_open_for_transfer(const char *where, bool existing, struct store **store, mesh_reason *why);
 
+/* Opens an existing store for store_scan and store_count_clients only. It does not write to a file store that was
+ * closed cleanly and has the current format. Any other is opened as by store_open_for_transfer. */
+int store_open_for_export(const char *where, struct store **store, mesh_reason *why);
+
 /* ---- For the engines ---- */
+
+struct sqlite3;
+struct states;
+struct store_engine;
+
+/* Its `open` returns MESH_EINVAL, without why, for a store that needs recovery or an upgrade. */
+extern const struct store_engine file_closed_engine;
 
 /* The application_name of a transfer's connections. */
 #define STORE_TRANSFER_NAME "mesh-transfer"
 
 int file_scan(void *context, const struct store_scan_query *query, store_scan_fn visit, void *visit_context,
               mesh_reason *why);
+int file_scan_connection(struct states *states, struct sqlite3 *db, const struct store_scan_query *query,
+                         store_scan_fn visit, void *visit_context, mesh_reason *why);
 int file_settle(void *context, mesh_reason *why);
 int postgres_scan(void *context, const struct store_scan_query *query, store_scan_fn visit, void *visit_context,
                   mesh_reason *why);

@@ -5,6 +5,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
 
 #include "base/clock.h"
 #include "node/quarantine_rows.h"
@@ -424,6 +426,49 @@ static int delete_all_and_keep(void *context, mesh_term record)
     return keep_record(context, record);
 }
 
+static void a_reserved_post_needs_no_sent_record(void **state)
+{
+    (void)state;
+    add("stateless", "a", "version: 1");
+    add("reserved_post", "a",
+        "number: 4503599627370497, to_capability: \"d\", to_module: \"N\", to_id: \"j\", crashes: 0, payload: 5, "
+        "init_arg: nil, tag: 3, nonce: 4, returned: 0");
+    assert_int_equal(import(MESH_EXISTING_REFUSE), MESH_OK);
+    assert_store_has_input();
+}
+
+static int open_store_and_keep(void *context, mesh_term record)
+{
+    store_close(open_store(), 1000);
+    return keep_record(context, record);
+}
+
+/* Root can write to a read-only file, so this looks at what the export has changed. */
+static void an_export_does_not_write_to_a_backup(void **state)
+{
+    (void)state;
+    struct stat before, after;
+    char journal[sizeof where + 16];
+    add("state", "a", "version: 1, state: 1");
+    assert_int_equal(import(MESH_EXISTING_REFUSE), MESH_OK);
+    struct store *store = open_store();
+    snprintf(where, sizeof where, "%s", folder_path("50% of #1?.db"));
+    snprintf(journal, sizeof journal, "%s.journal", where);
+    assert_int_equal(store_copy(store, where, &why), MESH_OK);
+    store_close(store, 1000);
+    assert_int_equal(chmod(where, 0400), 0);
+    assert_int_equal(stat(where, &before), 0);
+    assert_store_has_input();
+    assert_int_equal(stat(where, &after), 0);
+    assert_memory_equal(&after.st_mtim, &before.st_mtim, sizeof after.st_mtim);
+    assert_int_not_equal(access(journal, F_OK), 0);
+
+    assert_int_equal(chmod(where, 0600), 0);
+    const mesh_transfer_options options = {.size = sizeof options, .store = where};
+    assert_int_equal(mesh_store_export(&options, open_store_and_keep, &output, &result, &why), MESH_ESYSTEM);
+    assert_why("was opened by another program meanwhile");
+}
+
 /* It takes several fetches, and goes through a pooler if there is one. */
 static void an_export_of_a_database_is_one_moment(void **state)
 {
@@ -592,6 +637,8 @@ int main(void)
                                         folder_remove),
         cmocka_unit_test_setup_teardown(a_higher_count_of_posts_or_another_due_time_is_a_difference, use_file,
                                         folder_remove),
+        cmocka_unit_test_setup_teardown(an_export_does_not_write_to_a_backup, use_file, folder_remove),
+        cmocka_unit_test_setup_teardown(a_reserved_post_needs_no_sent_record, use_file, folder_remove),
         cmocka_unit_test_setup_teardown(a_scan_sees_the_commits_in_the_journal, use_file, folder_remove),
     };
     const struct CMUnitTest database_tests[] = {
