@@ -106,6 +106,28 @@ groups:
           summary: A handler has ended a node with a fatal signal
           runbook: docs/monitoring.md#meshidquarantined
 
+      - alert: MeshCertificateExpiring
+        expr: (mesh_tls_expiry_timestamp_seconds - time() > 0) < 28 * 86400
+        labels: {severity: warning}
+        annotations:
+          summary: A TLS certificate, an intermediate or the CA expires within 28 days
+          runbook: docs/monitoring.md#meshcertificateexpiring
+
+      - alert: MeshCertificateExpired
+        expr: mesh_tls_expiry_timestamp_seconds <= time()
+        labels: {severity: critical}
+        annotations:
+          summary: A TLS certificate, an intermediate or the CA has expired
+          runbook: docs/monitoring.md#meshcertificateexpired
+
+      - alert: MeshCertificateRefused
+        expr: mesh_tls_files_refused > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: A node refuses its changed TLS files, and uses the old ones
+          runbook: docs/monitoring.md#meshcertificaterefused
+
       - alert: MeshFilesRunningOut
         expr: process_open_fds / process_max_fds > 0.8 and on (job, instance) mesh_node_info
         for: 5m

@@ -154,6 +154,36 @@ tests:
         eval_time: 60m
         exp_samples: [{labels: '{alertname="MeshDeadLetters"}', value: 1}]
 
+  # The time starts at 0, so these expire after 28 days and 30 minutes, and after 30 minutes.
+  - interval: 1m
+    input_series:
+      - {series: 'mesh_tls_expiry_timestamp_seconds{part="ca"}', values: '2421000x60'}
+    promql_expr_test:
+      - {expr: ALERTS, eval_time: 29m, exp_samples: []}
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 31m
+        exp_samples: [{labels: '{alertname="MeshCertificateExpiring"}', value: 1}]
+
+  - interval: 1m
+    input_series:
+      - {series: 'mesh_tls_expiry_timestamp_seconds{part="certificate"}', values: '1800x60'}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 29m
+        exp_samples: [{labels: '{alertname="MeshCertificateExpiring"}', value: 1}]
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 30m
+        exp_samples: [{labels: '{alertname="MeshCertificateExpired"}', value: 1}]
+
+  - interval: 1m
+    input_series:
+      - {series: mesh_tls_files_refused, values: '0x29 1x30'}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 39m, exp_samples: []}
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 40m
+        exp_samples: [{labels: '{alertname="MeshCertificateRefused"}', value: 1}]
+
   - interval: 1m
     input_series:
       - {series: 'mesh_quarantined_ids{instance="a"}', values: '0x54 1 0x4'}

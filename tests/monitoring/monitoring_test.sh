@@ -28,6 +28,8 @@ scrape() {
     run 0 cat "$dir/metrics"
 }
 
+run 0 "$program" certificates 127.0.0.1 --folder "$dir" --days 100
+export MESH_TLS_CERT="$dir/127.0.0.1.pem" MESH_TLS_KEY="$dir/127.0.0.1.key" MESH_TLS_CA="$dir/ca.pem"
 start server --http "$server" --module "$module" --capability hall --store "$dir/store.db"
 scrape "$server"
 has_line 'mesh_node_state{state="starting"} 1'
@@ -41,6 +43,17 @@ await sh -c "curl -s http://$server/metrics | grep '^mesh_letters{'"
 scrape "$server"
 has_line 'mesh_node_state{state="serving"} 1'
 has '^mesh_call_duration_seconds\{quantile="0.99"\} '
+
+# days_left PART: until it expires, by the last scrape.
+days_left() {
+    echo $((($(sed -n "s/^mesh_tls_expiry_timestamp_seconds{part=\"$1\"} //p" "$dir/metrics") - $(date +%s) - 1) / 86400))
+}
+[ "$(days_left certificate) $(days_left ca)" = "99 3649" ] || fail "the times of expiry are wrong"
+has_line 'mesh_tls_files_refused 0'
+cp "$dir/ca.key" "$dir/127.0.0.1.key"
+run 1 env -u MESH_TLS_CERT -u MESH_TLS_KEY -u MESH_TLS_CA "$program" nodes --cookie mesh --node server@127.0.0.1
+scrape "$server" # the connection has made the node check its files
+has_line 'mesh_tls_files_refused 1'
 
 # What the alerts and Grafana ask for is there.
 grep -ohE '\b(mesh|process)_[a-z_]+' "$alerts" "$grafana" | sort -u >"$dir/asked"
