@@ -23,7 +23,7 @@ data:
     capabilities: [game]
     drain-ms: 15000
     http: 0.0.0.0:8080            # for the probes; for who shows the token calls and numbers, too (docs/http.md)
-    http-token-file: /run/mesh/http-token
+    http-token-file: /secret/http-token # read again when the secret changes
 ---
 apiVersion: v1
 kind: Service
@@ -87,11 +87,11 @@ spec:
           labelSelector:
             matchLabels: {app: mesh}
       initContainers:
-        # A node takes its secrets only from files that nobody but their owner can read; those of a volume belong to root
+        # A node takes its cookie only from a file that nobody but its owner can read; those of a volume belong to root
         # and are read through the group.
         - name: secrets
           image: game:1
-          command: [install, -m, "0400", -t, /run/mesh, /secret/cookie, /secret/http-token]
+          command: [install, -m, "0400", -t, /run/mesh, /secret/cookie]
           securityContext: &restricted
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
@@ -152,6 +152,7 @@ spec:
           volumeMounts:
             - {name: config, mountPath: /etc/mesh, readOnly: true}
             - {name: run, mountPath: /run/mesh, readOnly: true}
+            - {name: secret, mountPath: /secret, readOnly: true}
       volumes:
         - name: config
           configMap: {name: mesh}

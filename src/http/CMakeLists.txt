@@ -46,6 +46,7 @@ add_library(mesh_http STATIC
     reply.c
     server.c
     show_reply.c
+    tokens.c
     ${CMAKE_CURRENT_BINARY_DIR}/page_files.c)
 mesh_unit(mesh_http)
 target_include_directories(mesh_http PUBLIC ${PROJECT_SOURCE_DIR}/include PRIVATE ${PROJECT_SOURCE_DIR}/src)

@@ -17,7 +17,7 @@ void dashboard_check(struct exchange *x, bool is_get, bool is_post)
         return;
     else if (site != NULL && strcmp(site, "same-origin") != 0 && strcmp(site, "none") != 0)
         exchange_reject(x, 403, "HTTP_ORIGIN", "cross-site requests are not allowed");
-    else if (mutates && x->server->token == NULL && !head_is_json(exchange_header(x, MHD_HTTP_HEADER_CONTENT_TYPE)))
+    else if (mutates && x->server->tokens == NULL && !head_is_json(exchange_header(x, MHD_HTTP_HEADER_CONTENT_TYPE)))
         exchange_reject(x, 415, "HTTP_TYPE", "expected Content-Type: application/json");
 }
 

@@ -378,8 +378,8 @@ static bool exchange_is_authorized(const struct exchange *x)
     const char *authorization = exchange_header(x, MHD_HTTP_HEADER_AUTHORIZATION);
     const bool reads =
         x->target.kind == TARGET_METRICS || x->target.kind == TARGET_STATS || (x->route != NULL && !x->route->mutates);
-    return server->token == NULL || head_has_token(authorization, server->token) ||
-           (reads && server->read_token != NULL && head_has_token(authorization, server->read_token));
+    return server->tokens == NULL || tokens_accept(server->tokens, authorization) ||
+           (reads && server->read_tokens != NULL && tokens_accept(server->read_tokens, authorization));
 }
 
 static bool exchange_is_expected_host(const struct exchange *x)

@@ -32,8 +32,8 @@ struct http_server {
     mesh_node *node;
     struct query_cache *queries;
     bool dashboard_only;
-    char *token, *read_token; /* NULL if not configured */
-    bool local_hosts;         /* no token is required, so the Host header is checked instead */
+    struct tokens *tokens, *read_tokens; /* NULL if not configured */
+    bool local_hosts;                    /* no token is required, so the Host header is checked instead */
     const char *const *hosts;
     size_t host_count;
     uint32_t idle_s, slow_ms;

@@ -121,19 +121,6 @@ bool head_is_plain(const char *value)
     return value == NULL || value[0] == '\0' || strcasecmp(value, "identity") == 0;
 }
 
-bool head_has_token(const char *value, const char *token)
-{
-    static const char scheme[] = "Bearer ";
-    if (value == NULL || strncasecmp(value, scheme, sizeof scheme - 1) != 0)
-        return false;
-    const char *given = value + sizeof scheme - 1;
-    const size_t len = strlen(given), wanted = strlen(token);
-    unsigned differs = len != wanted;
-    for (size_t i = 0; i < len; i++) /* the duration depends only on the client's input */
-        differs |= (unsigned char)given[i] ^ (unsigned char)token[i < wanted ? i : wanted];
-    return differs == 0;
-}
-
 bool head_is_local(const char *host)
 {
     char name[INET6_ADDRSTRLEN + 1];

@@ -50,9 +50,6 @@ bool head_is_json(const char *value);
 /* Returns true if Content-Encoding is absent, empty or "identity". */
 bool head_is_plain(const char *value);
 
-/* Returns true if Authorization is "Bearer " followed by the token. Compares in constant time. */
-bool head_has_token(const char *value, const char *token);
-
 /* Returns true if Host, ignoring the port, is "localhost" or an IP address. DNS rebinding cannot produce these. */
 bool head_is_local(const char *host);
 

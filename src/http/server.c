@@ -151,21 +151,6 @@ static struct MHD_Daemon *http_start_daemon(struct http_server *server)
                             MHD_OPTION_END);
 }
 
-static char *http_copy_secret(const char *secret)
-{
-    char *copy = secret != NULL ? strdup(secret) : NULL;
-    if (secret != NULL && copy == NULL)
-        abort();
-    return copy;
-}
-
-static void http_free_secret(char *secret)
-{
-    if (secret != NULL)
-        explicit_bzero(secret, strlen(secret));
-    free(secret);
-}
-
 static void http_destroy(struct http_server *server)
 {
     listener_close(&server->listener);
@@ -173,8 +158,6 @@ static void http_destroy(struct http_server *server)
         MHD_stop_daemon(server->daemon);
     query_cache_destroy(server->queries);
     pthread_mutex_destroy(&server->lock);
-    http_free_secret(server->token);
-    http_free_secret(server->read_token);
     free(server);
 }
 
@@ -192,13 +175,13 @@ int http_start(const struct http_options *options, mesh_node *node, struct http_
     s->queries = query_cache_create(node, options->dashboard_of);
     s->dashboard_only = options->dashboard_of != NULL;
     s->state = HTTP_STARTING;
-    s->local_hosts = options->token == NULL;
+    s->local_hosts = options->tokens == NULL;
     s->slow_ms = options->slow_ms != 0 ? options->slow_ms : HTTP_SLOW_MS;
     s->idle_s = options->idle_s != 0 ? options->idle_s : HTTP_IDLE_S;
     s->hosts = options->hosts;
     s->host_count = options->host_count;
-    s->token = http_copy_secret(options->token);
-    s->read_token = http_copy_secret(options->read_token);
+    s->tokens = options->tokens;
+    s->read_tokens = options->read_tokens;
     s->max_connections = options->max_connections != 0 ? options->max_connections : http_default_max_connections();
     pthread_mutex_init(&s->lock, NULL);
     s->daemon = http_start_daemon(s);

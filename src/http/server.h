@@ -13,6 +13,7 @@
 #include <mesh/node.h>
 
 #include "http/endpoint.h"
+#include "http/tokens.h"
 
 enum {
     HTTP_MAX_CONNECTIONS = 1024,      /* further limited to half of RLIMIT_NOFILE */
@@ -27,9 +28,9 @@ struct http_server;
 
 struct http_options {
     struct endpoint endpoint;
-    const char *token;        /* required except for /health, /live and static files; NULL: none; copied */
-    const char *read_token;   /* grants read-only access; NULL: none; copied */
-    const char *const *hosts; /* accepted Host names in addition to localhost; not copied */
+    struct tokens *tokens;      /* one is required except for /health, /live and static files; NULL: none; not copied */
+    struct tokens *read_tokens; /* grant read-only access; NULL: none; not copied */
+    const char *const *hosts;   /* accepted Host names in addition to localhost; not copied */
     size_t host_count;
     const char *dashboard_of; /* if set, serves only the dashboard, for the cluster of this node; copied */
     uint32_t max_connections; /* 0: HTTP_MAX_CONNECTIONS */

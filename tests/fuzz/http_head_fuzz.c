@@ -5,6 +5,7 @@
 #include "http/admin_route.h"
 #include "http/endpoint.h"
 #include "http/head.h"
+#include "http/tokens.h"
 
 /* The arguments of an admin route must be a short, valid list. */
 static void ask(const char *path)
@@ -24,6 +25,22 @@ static void ask(const char *path)
     mesh_buf_fini(&args);
 }
 
+/* Uses the input as a header, and as a token file. */
+static void check_tokens(const char *text, size_t size)
+{
+    mesh_reason reason;
+    struct tokens *tokens = tokens_parse(mesh_str("token"), &reason);
+    const size_t len = strlen("Bearer token");
+    if (tokens_accept(tokens, text) &&
+        (strncmp(text + len - 5, "token", 5) != 0 || text[len + strspn(text + len, " \t")] != '\0'))
+        abort();
+    tokens_destroy(tokens);
+    tokens = tokens_parse((mesh_bytes){text, size}, &reason);
+    if (tokens != NULL && (tokens_count(tokens) == 0 || tokens_accept(tokens, "Bearer ")))
+        abort();
+    tokens_destroy(tokens);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     static struct target target;
@@ -41,8 +58,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         abort();
     if (head_timeout(text, &ms) && (ms == 0 || ms > HEAD_MAX_TIMEOUT_MS))
         abort();
-    if (head_has_token(text, "token") && strlen(text) != strlen("Bearer token"))
-        abort();
+    check_tokens(text, size);
     ask(text);
     head_is_json(text);
     head_is_local(text);

@@ -89,7 +89,8 @@ secret = volumes["secret"]["secret"]
 check(f"create secret generic {secret['secretName']} --from-literal=cookie=" in text, "it says how to make the secret")
 copy = pod["initContainers"][0]["command"]
 check(copy[:5] == ["install", "-m", "0400", "-t", "/run/mesh"], f"secrets are copied for their owner alone: {copy}")
-for path in copy[5:]:
+secrets = [*copy[5:], "/secret/http-token"]
+for path in secrets:
     check(f"--from-literal={os.path.basename(path)}=" in text, f"the secret has {path}")
 
 # ---- What the pod runs
@@ -117,8 +118,9 @@ settings = config["data"]["mesh.yml"]
 parsed = yaml.load(settings, Loader)
 check(parsed["port"] == ports["dist"], "the node's port is the container's")
 check(parsed["http"] == f"0.0.0.0:{ports['http']}", "HTTP is where the probes ask")
-for setting in "cookie-file", "http-token-file":
-    check(parsed[setting] in [f"/run/mesh/{os.path.basename(p)}" for p in copy[5:]], f"{setting}: where the copy is")
+check(parsed["cookie-file"] in [f"/run/mesh/{os.path.basename(p)}" for p in copy[5:]], "cookie-file: where the copy is")
+check(parsed["http-token-file"] == secrets[-1], "the tokens are read from the volume, which Kubernetes updates")
+check({"name": "secret", "mountPath": "/secret", "readOnly": True} in container["volumeMounts"], "the node mounts it")
 grace = pod["terminationGracePeriodSeconds"] * 1000
 drain = container["lifecycle"]["preStop"]["exec"]["command"]
 check(grace > parsed["drain-ms"] + int(re.search(r"--timeout-ms (\d+)", drain[-1])[1]), "time for both drains")
@@ -127,7 +129,7 @@ check(grace > parsed["drain-ms"] + int(re.search(r"--timeout-ms (\d+)", drain[-1
 def here(words):
     """The same with the paths, the node and the port of this test."""
     for a, b in ((f"port: {ports['dist']}", f"port: {port}"), (f":{ports['http']}", f":{http_port}"),
-                 ("/run/mesh", work), ("/etc/mesh", work), ("/modules/game.so", module),
+                 ("/run/mesh", work), ("/secret/", f"{work}/"), ("/etc/mesh", work), ("/modules/game.so", module),
                  (env["NODE"], "mesh@127.0.0.1")):
         words = words.replace(a, b)
     return words
@@ -135,7 +137,7 @@ def here(words):
 
 with open(f"{work}/mesh.yml", "w", encoding="utf-8") as file:
     file.write(here(settings))
-for path in copy[5:]:
+for path in secrets:
     with open(f"{work}/{os.path.basename(path)}", "w", encoding="utf-8",
               opener=lambda p, f: os.open(p, f, 0o400)) as file:
         file.write("0123456789abcdef")

@@ -1,6 +1,7 @@
-"""Changes the cookie and TLS node by node, on three nodes under load. No call may fail, and no state may be lost.
+"""Changes the cookie, TLS and the HTTP token of three nodes under load. No call may fail, and no state may be lost.
 
-The states are only in the nodes' memory. The long form (LONG_TESTS) changes each secret alone; the short one together.
+The states are only in the nodes' memory. The short form changes cookie and TLS together, the long one (LONG_TESTS)
+separately.
 
 cli_secrets_test.py MESH MODULE    MODULE: tally.c as a shared object
 """
@@ -20,8 +21,8 @@ from typing import Any
 
 MESH, MODULE = (str(Path(word).resolve()) for word in sys.argv[1:3])
 PATIENCE_S, IDS = 100, 24
-OLD, NEW, FIRST = "cookie-before", "cookie-after", "token-before"
-SECRETS = [OLD, NEW, FIRST]
+OLD, NEW, FIRST, SECOND = "cookie-before", "cookie-after", "token-before", "token-after"
+SECRETS = [OLD, NEW, FIRST, SECOND]
 TLS = ["--tls-cert", "127.0.0.1.pem", "--tls-key", "127.0.0.1.key", "--tls-ca", "ca.pem"]
 
 
@@ -193,6 +194,23 @@ def change_cookie_and_tls(load: Load, nodes: list[Node]) -> None:
     assert "INFO peer uses the old cookie peer=b@127.0.0.1" in a.log.read_text()
 
 
+def change_token(load: Load, nodes: list[Node]) -> None:
+    a = nodes[0]
+    Path(a.tokens).write_text("")
+    wait_until(lambda: "--http-token-file: keeping the previous tokens: a.tokens:1: " in a.log.read_text())
+    assert a.ask("/stats", token="")[0] == 401
+    for node in nodes:
+        save(node.tokens, f"\ufeff{FIRST} \r\n{SECOND} ")
+    wait_until(lambda: all(node.ask("/stats", token=SECOND)[0] == 200 for node in nodes))
+    load.check()
+    with load.lock:
+        load.token = SECOND
+    for node in nodes:
+        Path(node.tokens).write_text(SECOND + "\n")
+    wait_until(lambda: all(node.ask("/stats")[0] == 401 for node in nodes))
+    wait_until(lambda: "--http-token-file: reloaded; tokens in use: 1" in a.log.read_text())
+
+
 def check_secrecy(nodes: list[Node]) -> None:
     http = "http: 127.0.0.1:1\nhttp-token-file: a.tokens"
     save("mesh.yml", f"name: a@127.0.0.1\ncookie: {NEW}\nold-cookie: {OLD}\n{http}\n")
@@ -218,6 +236,7 @@ def main() -> None:
             load.start()
             load.check()
             change_cookie_and_tls(load, nodes)
+            change_token(load, nodes)
             load.check()
             check_secrecy(nodes)
             print(f"{load.calls} calls, none failed")

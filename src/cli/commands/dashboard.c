@@ -62,12 +62,14 @@ static void cli_dashboard_print_url(const struct client *c, const struct http_se
 static int cli_dashboard_serve(struct client *c, const struct endpoint *at)
 {
     char token[2 * CLI_DASHBOARD_TOKEN_BYTES + 1];
-    const struct http_options options = {.endpoint = *at, .token = token, .dashboard_of = c->target};
+    struct http_options options = {.endpoint = *at, .dashboard_of = c->target};
     struct http_server *server;
     mesh_reason reason;
     if (!cli_dashboard_make_token(token))
         return client_fail(c, "cannot generate a token: getrandom failed");
-    if (http_start(&options, c->node, &server, &reason) != MESH_OK)
+    tokens_destroy(c->resolved.http_tokens); /* those of a node's --config */
+    options.tokens = c->resolved.http_tokens = tokens_parse(mesh_str(token), &reason);
+    if (options.tokens == NULL || http_start(&options, c->node, &server, &reason) != MESH_OK)
         return client_fail(c, reason.text);
     http_ready(server);
     cli_dashboard_print_url(c, server, token);

@@ -10,6 +10,7 @@
 #include <sys/resource.h>
 #include <sys/socket.h>
 #include <sys/un.h>
+#include <time.h>
 #include <unistd.h>
 
 #include <mesh.h>
@@ -45,29 +46,56 @@ static int cli_run_fail(const char *what, const char *why)
     return start_fail(&command_run, what, why);
 }
 
-/* Waits for `others` peers, with a notice because the log stays silent meanwhile. Returns false on a signal. */
-static bool cli_run_await_peers(mesh_node *node, uint32_t others, struct http_server *http)
+/* Reloads the tokens of a setting, which may be NULL, and reports a change. */
+static void cli_run_refresh_tokens(struct tokens *tokens, enum setting which)
 {
+    const char *flag = setting_defs[which].flag;
+    struct timespec now;
+    mesh_reason reason;
+    if (tokens == NULL)
+        return;
+    clock_gettime(CLOCK_MONOTONIC, &now);
+    const uint64_t now_ms = (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
+    const enum tokens_change change = tokens_refresh(tokens, now_ms, &reason);
+    if (change == TOKENS_RELOADED)
+        notice_print(MESH_LOG_INFO, command_run.name, "--%s: reloaded; tokens in use: %zu", flag, tokens_count(tokens));
+    else if (change == TOKENS_KEPT)
+        notice_print(MESH_LOG_ERROR, command_run.name, "--%s: keeping the previous tokens: %s", flag, reason.text);
+}
+
+/* The periodic work for the HTTP server, which may be NULL. */
+static void cli_run_sweep(const struct resolved *r, struct http_server *http)
+{
+    if (http == NULL)
+        return;
+    http_sweep(http);
+    cli_run_refresh_tokens(r->http_tokens, SETTING_HTTP_TOKEN_FILE);
+    cli_run_refresh_tokens(r->http_read_tokens, SETTING_HTTP_READ_TOKEN_FILE);
+}
+
+/* Waits for the peers of --wait-for, with a notice because the log stays silent meanwhile. Returns false on a signal.
+ */
+static bool cli_run_await_peers(mesh_node *node, const struct resolved *r, struct http_server *http)
+{
+    const uint32_t others = settings_u32(&r->settings, SETTING_WAIT_FOR);
     if (others > 0 && mesh_wait_for(node, others + 1, CLI_RUN_POLL_MS) == MESH_ETIMEOUT)
         notice_print(MESH_LOG_INFO, command_run.name, "waiting for a connection to %" PRIu32 " nodes (--wait-for)",
                      others);
     while (others > 0 && mesh_wait_for(node, others + 1, CLI_RUN_POLL_MS) == MESH_ETIMEOUT) {
         if (shutdown_await(0))
             return false;
-        if (http != NULL)
-            http_sweep(http);
+        cli_run_sweep(r, http);
     }
     return true;
 }
 
 /* Waits until the node serves calls, which requires knowing whether it has peers. Returns false on a signal. */
-static bool cli_run_await_shards(mesh_node *node, struct http_server *http)
+static bool cli_run_await_shards(mesh_node *node, const struct resolved *r, struct http_server *http)
 {
     while (mesh_wait_for(node, 1, CLI_RUN_POLL_MS) == MESH_ETIMEOUT) {
         if (shutdown_await(0))
             return false;
-        if (http != NULL)
-            http_sweep(http);
+        cli_run_sweep(r, http);
     }
     return true;
 }
@@ -152,8 +180,8 @@ static int cli_run_start_http(mesh_node *node, const struct resolved *r, struct 
 {
     const char *at = settings_text(&r->settings, SETTING_HTTP);
     const struct setting_value *hosts = &r->settings.values[SETTING_HTTP_HOSTS];
-    struct http_options options = {.token = r->http_token[0] != '\0' ? r->http_token : NULL,
-                                   .read_token = r->http_read_token[0] != '\0' ? r->http_read_token : NULL,
+    struct http_options options = {.tokens = r->http_tokens,
+                                   .read_tokens = r->http_read_tokens,
                                    .hosts = (const char *const *)hosts->list,
                                    .host_count = hosts->count,
                                    .idle_s = settings_u32(&r->settings, SETTING_HTTP_IDLE)};
@@ -194,13 +222,13 @@ static void cli_run_report_shortage(struct http_server *http, unsigned *quiet_s)
     *quiet_s = CLI_RUN_QUIET_S;
 }
 
-static void cli_run_await_end(struct http_server *http)
+static void cli_run_await_end(const struct resolved *r, struct http_server *http)
 {
     uint64_t reported = 0;
     unsigned quiet_s = 0, shortage_quiet_s = 0;
     while (!shutdown_await(http != NULL ? CLI_RUN_SWEEP_MS : FOREVER_MS))
         if (http != NULL) {
-            http_sweep(http);
+            cli_run_sweep(r, http);
             cli_run_report_rejected(http, &reported, &quiet_s);
             cli_run_report_shortage(http, &shortage_quiet_s);
         }
@@ -230,18 +258,18 @@ static int cli_run_serve(mesh_node *node, const struct resolved *r, struct http_
         cli_run_check_host(r->node);
     if (code != EXIT_DONE)
         return code;
-    if (r->node[0] != '\0' && !cli_run_await_peers(node, settings_u32(s, SETTING_WAIT_FOR), *http))
+    if (r->node[0] != '\0' && !cli_run_await_peers(node, r, *http))
         return EXIT_DONE;
     code = start_capabilities(node, s, &command_run);
     if (code != EXIT_DONE)
         return code;
-    if (r->node[0] != '\0' && !cli_run_await_shards(node, *http))
+    if (r->node[0] != '\0' && !cli_run_await_shards(node, r, *http))
         return EXIT_DONE;
     if (*http != NULL)
         http_ready(*http);
     cli_run_print_ready(node);
     cli_run_notify_systemd("READY=1");
-    cli_run_await_end(*http);
+    cli_run_await_end(r, *http);
     return EXIT_DONE;
 }
 

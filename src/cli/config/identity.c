@@ -176,31 +176,25 @@ bool identity_cookie_file(const struct settings *s, const char *home, char *path
     return (size_t)len < size || text_fail(reason, "the path of the cookie file is too long");
 }
 
-static bool identity_parse_secret(const char *text, size_t len, const char *what, char secret[COOKIE_SIZE],
-                                  mesh_reason *reason)
+bool cookie_parse(const char *text, size_t len, char cookie[COOKIE_SIZE], mesh_reason *reason)
 {
     size_t n = 0;
     while (n < len && text[n] >= ' ' && text[n] <= '~')
         n++;
     if (len >= 3 && memcmp(text, "\xef\xbb\xbf", 3) == 0)
-        return text_fail(reason, "expected one line of printable ASCII as the %s, got a byte order mark", what);
+        return text_fail(reason, "expected one line of printable ASCII as the cookie, got a byte order mark");
     for (size_t i = n; i < len; i++)
         if (text[i] != '\n' && text[i] != '\r' && text[i] != ' ')
             return text_fail(reason,
-                             "expected one line of printable ASCII as the %s, got an invalid character at byte %zu",
-                             what, i + 1);
+                             "expected one line of printable ASCII as the cookie, got an invalid character at byte %zu",
+                             i + 1);
     if (n == 0)
-        return text_fail(reason, "expected a %s, got an empty line", what);
+        return text_fail(reason, "expected a cookie, got an empty line");
     if (n >= COOKIE_SIZE)
-        return text_fail(reason, "expected a %s of at most %d characters, got %zu", what, COOKIE_SIZE - 1, n);
-    memcpy(secret, text, n);
-    secret[n] = '\0';
+        return text_fail(reason, "expected a cookie of at most %d characters, got %zu", COOKIE_SIZE - 1, n);
+    memcpy(cookie, text, n);
+    cookie[n] = '\0';
     return true;
-}
-
-bool cookie_parse(const char *text, size_t len, char cookie[COOKIE_SIZE], mesh_reason *reason)
-{
-    return identity_parse_secret(text, len, "cookie", cookie, reason);
 }
 
 /* Checks the descriptor rather than the path, so that the file cannot be swapped before it is read. */
@@ -217,7 +211,7 @@ static bool identity_check_mode(int fd, const char *path, mesh_reason *reason)
     return true;
 }
 
-static bool identity_read_secret(const char *path, const char *what, char secret[COOKIE_SIZE], mesh_reason *reason)
+bool cookie_read(const char *path, char cookie[COOKIE_SIZE], mesh_reason *reason)
 {
     char text[4096];
     mesh_reason why;
@@ -229,18 +223,8 @@ static bool identity_read_secret(const char *path, const char *what, char secret
     if (len < 0)
         ok = text_fail(reason, "%s: %s", path, strerror(errno));
     close(fd);
-    if (ok && !identity_parse_secret(text, (size_t)len, what, secret, &why))
+    if (ok && !cookie_parse(text, (size_t)len, cookie, &why))
         ok = text_fail(reason, "%.300s:1: %.200s", path, why.text);
     explicit_bzero(text, sizeof text);
     return ok;
-}
-
-bool cookie_read(const char *path, char cookie[COOKIE_SIZE], mesh_reason *reason)
-{
-    return identity_read_secret(path, "cookie", cookie, reason);
-}
-
-bool identity_read_token(const char *path, char token[COOKIE_SIZE], mesh_reason *reason)
-{
-    return identity_read_secret(path, "token", token, reason);
 }

@@ -23,8 +23,8 @@ void resolved_fini(struct resolved *r)
     settings_fini(&r->settings);
     explicit_bzero(r->cookie, sizeof r->cookie);
     explicit_bzero(r->old_cookie, sizeof r->old_cookie);
-    explicit_bzero(r->http_token, sizeof r->http_token);
-    explicit_bzero(r->http_read_token, sizeof r->http_read_token);
+    tokens_destroy(r->http_tokens);
+    tokens_destroy(r->http_read_tokens);
 }
 
 int resolve_report(const struct resolved *r, const struct command *command, enum setting which,
@@ -148,10 +148,11 @@ int resolve_cookie(struct resolved *r, const struct command *command)
     return EXIT_USAGE;
 }
 
-static bool resolve_token(const struct resolved *r, enum setting which, char token[COOKIE_SIZE], mesh_reason *reason)
+static bool resolve_tokens(const struct resolved *r, enum setting which, struct tokens **tokens, mesh_reason *reason)
 {
     const char *path = settings_text(&r->settings, which);
-    return path == NULL || identity_read_token(path, token, reason);
+    *tokens = path != NULL ? tokens_open(path, reason) : NULL;
+    return path == NULL || *tokens != NULL;
 }
 
 int resolve(struct resolved *r, const struct command *command)
@@ -165,9 +166,9 @@ int resolve(struct resolved *r, const struct command *command)
     const char *name = settings_text(&r->settings, SETTING_NAME);
     if (!settings_check(&r->settings, &which, &reason))
         return resolve_report(r, command, which, &reason);
-    if (!resolve_token(r, SETTING_HTTP_TOKEN_FILE, r->http_token, &reason))
+    if (!resolve_tokens(r, SETTING_HTTP_TOKEN_FILE, &r->http_tokens, &reason))
         return resolve_report(r, command, SETTING_HTTP_TOKEN_FILE, &reason);
-    if (!resolve_token(r, SETTING_HTTP_READ_TOKEN_FILE, r->http_read_token, &reason))
+    if (!resolve_tokens(r, SETTING_HTTP_READ_TOKEN_FILE, &r->http_read_tokens, &reason))
         return resolve_report(r, command, SETTING_HTTP_READ_TOKEN_FILE, &reason);
     host_read(&host, name && !strchr(name, '@'));
     if (!identity_name(&r->settings, &host, r->node, &which, &reason))

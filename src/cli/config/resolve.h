@@ -4,6 +4,7 @@
 
 #include "cli/config/command.h"
 #include "cli/config/identity.h"
+#include "http/tokens.h"
 
 struct resolved {
     struct settings settings;
@@ -11,8 +12,8 @@ struct resolved {
     char node[MESH_NAME_SIZE]; /* full name; "" for an unnamed node, which needs no cookie */
     char cookie_file[4096];    /* "" if the cookie is set directly */
     char cookie[COOKIE_SIZE];
-    char old_cookie[COOKIE_SIZE];                               /* "" if there is none */
-    char http_token[COOKIE_SIZE], http_read_token[COOKIE_SIZE]; /* "" if not configured */
+    char old_cookie[COOKIE_SIZE];                  /* "" if there is none */
+    struct tokens *http_tokens, *http_read_tokens; /* NULL if not configured */
 };
 
 /* resolved_fini frees the settings and wipes the cookie and tokens. */

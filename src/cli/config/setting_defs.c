@@ -163,11 +163,11 @@ const struct setting_def setting_defs[SETTING_COUNT] = {
 
     [SETTING_HTTP] =
         SETTING_TEXT("http", SYNTAX_ENDPOINT, "ADDRESS:PORT", "serve calls, /metrics and /health over HTTP", 0, false),
-    [SETTING_HTTP_TOKEN_FILE] = SETTING_TEXT("http-token-file", SYNTAX_PATH, "FILE",
-                                             "file with the bearer token; required except on loopback", 0, false),
-    [SETTING_HTTP_READ_TOKEN_FILE] =
-        SETTING_TEXT("http-read-token-file", SYNTAX_PATH, "FILE",
-                     "file with a read-only token for metrics and the dashboard", 0, false),
+    [SETTING_HTTP_TOKEN_FILE] =
+        SETTING_TEXT("http-token-file", SYNTAX_PATH, "FILE",
+                     "file with bearer tokens, one per line; required except on loopback", 0, false),
+    [SETTING_HTTP_READ_TOKEN_FILE] = SETTING_TEXT("http-read-token-file", SYNTAX_PATH, "FILE",
+                                                  "file with read-only tokens for metrics and the dashboard", 0, false),
     [SETTING_HTTP_HOSTS] = SETTING_LIST(NULL, "http-hosts", "http-host", SETTING_KIND_LIST, SYNTAX_DOMAIN, "NAME",
                                         "Host header to accept, for use behind a proxy"),
     [SETTING_HTTP_IDLE] =

@@ -117,11 +117,7 @@ static void a_cookie_file_must_be_private(void **state)
     assert_int_equal(fchmod(fd, 0400), 0);
     assert_true(cookie_read(path, out, &reason));
     assert_string_equal(out, "mesh");
-    assert_true(identity_read_token(path, out, &reason));
-    assert_string_equal(out, "mesh");
     assert_int_equal(write(fd, "x", 1), 1);
-    assert_false(identity_read_token(path, out, &reason));
-    assert_non_null(strstr(reason.text, "as the token"));
     assert_false(cookie_read(path, out, &reason));
     snprintf(wanted, sizeof wanted,
              "%s:1: expected one line of printable ASCII as the cookie, got an invalid character at byte 6", path);

@@ -103,13 +103,20 @@ static const mesh_module modules[] = {
 struct world {
     mesh_node *node;
     struct http_server *http;
+    struct tokens *tokens, *read_tokens;
     char answer[1 << 16];
     size_t len;
     int status;
     const char *body;
 };
 
-/* Port 0 selects any free port. */
+static struct tokens *tokens_of(const char *text)
+{
+    mesh_reason reason;
+    return text != NULL ? tokens_parse(mesh_str(text), &reason) : NULL;
+}
+
+/* Port 0 selects any free port. Takes ownership of the tokens. */
 static struct world *begin_with(uint16_t port, struct http_options http)
 {
     struct world *w = calloc(1, sizeof *w);
@@ -123,6 +130,8 @@ static struct world *begin_with(uint16_t port, struct http_options http)
     assert_int_equal(mesh_register_capability(w->node, "lab", NULL), MESH_OK);
     assert_true(endpoint_parse("127.0.0.1:1", 11, &http.endpoint));
     http.endpoint.address.v4.sin_port = htons(port);
+    w->tokens = http.tokens;
+    w->read_tokens = http.read_tokens;
     assert_int_equal(http_start(&http, w->node, &w->http, &reason), MESH_OK);
     http_ready(w->http);
     return w;
@@ -130,7 +139,7 @@ static struct world *begin_with(uint16_t port, struct http_options http)
 
 static struct world *begin(const char *token, uint32_t slow_ms)
 {
-    return begin_with(0, (struct http_options){.token = token, .slow_ms = slow_ms});
+    return begin_with(0, (struct http_options){.tokens = tokens_of(token), .slow_ms = slow_ms});
 }
 
 static void end(struct world *w)
@@ -139,6 +148,8 @@ static void end(struct world *w)
     http_close(w->http);
     assert_int_equal(mesh_node_stop(w->node), MESH_OK);
     assert_true(http_stop(w->http, ANSWER_MS));
+    tokens_destroy(w->tokens);
+    tokens_destroy(w->read_tokens);
     free(w);
 }
 
@@ -443,7 +454,7 @@ static void named_hosts_and_read_tokens_are_accepted(void **state)
     assert_non_null(strstr(w->answer, "Keep-Alive: timeout=85\r\n"));
     assert_int_equal(ask(w, "GET /health", "Host: api.example.com.evil\r\n", ""), 421);
     end(w);
-    w = begin_with(0, (struct http_options){.token = "secret", .read_token = "looks"});
+    w = begin_with(0, (struct http_options){.tokens = tokens_of("secret"), .read_tokens = tokens_of("looks")});
     assert_int_equal(ask(w, "GET /metrics", LOCAL "Authorization: Bearer looks\r\n", ""), 200);
     assert_non_null(strstr(w->body, "\nprocess_open_fds "));
     assert_int_equal(ask(w, "POST /call/lab/Probe/1", JSON "Authorization: Bearer looks\r\n", "1"), 401);
@@ -491,7 +502,7 @@ static void the_dashboard_is_guarded(void **state)
     assert_int_equal(ask(w, "GET /", LOCAL "Sec-Fetch-Site: cross-site\r\n", ""), 200);
     assert_int_equal(ask(w, "GET /admin/info", "Host: rebound.example\r\n", ""), 421);
     end(w);
-    w = begin_with(0, (struct http_options){.token = "secret", .read_token = "looks"});
+    w = begin_with(0, (struct http_options){.tokens = tokens_of("secret"), .read_tokens = tokens_of("looks")});
     assert_int_equal(ask(w, "GET /", LOCAL, ""), 200);
     assert_int_equal(ask(w, "GET /admin/info", LOCAL, ""), 401);
     assert_int_equal(ask(w, "GET /admin/info", LOCAL "Authorization: Bearer looks\r\n", ""), 200);
@@ -729,7 +740,7 @@ static void a_port_is_reusable_at_once(void **state)
     const uint16_t port = http_port(w->http);
     answers(w, "GET /health", "", 200, "ok"); /* the server closes first, so its side enters TIME_WAIT */
     end(w);
-    w = begin_with(port, (struct http_options){.token = NULL});
+    w = begin_with(port, (struct http_options){.tokens = NULL});
     answers(w, "GET /health", "", 200, "ok");
     end(w);
 }
