@@ -81,10 +81,9 @@ static void attempt_detach(struct attempt *s)
 static void attempt_log_refusal(struct attempt *s, enum refusal refusal)
 {
     const char *name = s->name[0] != '\0' ? s->name : s->handshake.peer;
-    union socket_address address;
     char text[SOCKET_TEXT_BYTES] = "";
-    if (name[0] == '\0' && socket_peer(s->channel.fd, &address))
-        socket_text(&address, text);
+    if (name[0] == '\0')
+        socket_text(&s->address, text);
     net_refused(s->net, mesh_str(name[0] != '\0' ? name : text), refusal);
 }
 

@@ -18,7 +18,7 @@
 enum { LARGE_BYTES = 2000 };
 
 static atomic_int skipped_s;
-static atomic_bool starved, disguised;
+static atomic_bool starved, disguised, resets, was_reset;
 static struct link peer;
 
 /* NOLINTBEGIN(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp): the linker's names */
@@ -42,9 +42,13 @@ void *__wrap_malloc(size_t size)
     return starved && size >= LARGE_BYTES ? NULL : __real_malloc(size);
 }
 
-/* Makes a loopback client look like one from another machine. */
+/* Makes a loopback client look like one from another machine, or like one that resets its connection once accepted. */
 int __wrap_getpeername(int fd, struct sockaddr *address, socklen_t *len)
 {
+    if (resets && atomic_exchange(&was_reset, true)) {
+        errno = ENOTCONN;
+        return -1;
+    }
     const int rc = __real_getpeername(fd, address, len);
     if (rc == 0 && disguised)
         ((struct sockaddr_in *)address)->sin_addr.s_addr = inet_addr("192.0.2.1");
@@ -80,6 +84,19 @@ static int connect_socket(int fd, uint16_t port)
         .sin_family = AF_INET, .sin_port = htons(port), .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
     assert_int_equal(connect(fd, (const struct sockaddr *)&to, sizeof to), 0);
     return fd;
+}
+
+static void a_rejected_peer_is_named_after_it_has_reset_the_connection(void **state)
+{
+    (void)state;
+    node_start((mesh_cluster_options){0});
+    resets = true;
+    link_connect(&peer, node_port);
+    peer_send(&peer, "\0\0", 2);
+    assert_logged("WARN peer rejected peer=\"127.0.0.1\" why=\"length out of range\"");
+    resets = false;
+    link_close(&peer);
+    node_stop();
 }
 
 /* ---- epmd ---- */
@@ -310,6 +327,7 @@ static void a_wait_for_discovery_is_logged_and_ends(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_rejected_peer_is_named_after_it_has_reset_the_connection),
         cmocka_unit_test(the_embedded_epmd_logs_its_clients),
         cmocka_unit_test(a_full_epmd_logs_its_refusal),
         cmocka_unit_test(an_outage_of_epmd_and_its_end_are_logged),
