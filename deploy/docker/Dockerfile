@@ -16,7 +16,7 @@ RUN apt-get update && apt-get install -y --no-install-recommends make && make de
 FROM debian:bookworm-slim
 COPY --from=build /src/build/deb/libmesh0_*.deb /src/build/deb/mesh_*.deb /tmp/packages/
 RUN apt-get update \
-    && apt-get install -y --no-install-recommends /tmp/packages/*.deb libsqlite3-0 libpq5 libcurl4 \
+    && apt-get install -y --no-install-recommends /tmp/packages/*.deb libsqlite3-0 libpq5 libcurl4 ca-certificates \
     && rm -rf /tmp/packages /var/lib/apt/lists/*
 USER 10001:10001
 EXPOSE 4370 8080

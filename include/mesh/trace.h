@@ -6,8 +6,8 @@
  * is recorded as a span. Traces do not propagate through infos, topics, timers, reminders or mesh_rpc, nor to BEAM
  * nodes.
  *
- * All functions except mesh_trace_export may be called from any thread or handler.
- * Sources: W3C Trace Context, and OpenTelemetry's OTLP/HTTP with JSON. */
+ * All functions except mesh_trace_export and mesh_trace_check may be called from any thread or handler.
+ * Sources: W3C Trace Context, and OpenTelemetry's OTLP/HTTP and environment variables. */
 #ifndef MESH_TRACE_H
 #define MESH_TRACE_H
 
@@ -16,6 +16,7 @@
 #include <stdint.h>
 
 #include <mesh/node.h>
+#include <mesh/term.h>
 
 #ifdef __cplusplus
 extern "C" {
@@ -58,39 +59,74 @@ MESH_API bool mesh_trace_sample(mesh_node *node, mesh_trace *trace);
 
 /* ---- Exporting ---- */
 
-/* Options for mesh_trace_export. Set size to sizeof(mesh_trace_options). A field left 0 or NULL takes its default. */
+/* In both, 0 leaves the choice to the environment. The first value is the default. */
+enum mesh_trace_protocol { MESH_TRACE_JSON = 1, MESH_TRACE_PROTOBUF };
+enum mesh_trace_compression { MESH_TRACE_UNCOMPRESSED = 1, MESH_TRACE_GZIP };
+
+/* Options for mesh_trace_export. Set size to sizeof(mesh_trace_options). A field left 0 or NULL takes its value from
+ * OpenTelemetry's environment variable for it, which docs/monitoring.md names, or else its default. */
 typedef struct mesh_trace_options {
     size_t size;
-    const char *url;     /* the collector's http:// or https:// URL, with the default path /v1/traces; required */
+    const char *url;     /* the collector's http:// or https:// URL, with the default path /v1/traces; no default */
     const char *service; /* the spans' service.name, at most 255 bytes; default "mesh" */
-    const char *const *headers; /* extra HTTP headers for the collector, each as "Name: value" */
-    size_t header_count;        /* number of entries in headers, at most 16 */
-    uint32_t one_in;            /* one in this many reminders and mesh_trace_sample calls is traced; default: none */
+    /* Extra HTTP headers for the collector, each as "Name: value". The environment adds those with other names. */
+    const char *const *headers;
+    size_t header_count; /* number of entries in headers, at most 32 */
+    /* One in this many reminders and mesh_trace_sample calls is traced; MESH_NEVER: none; default: default_one_in. */
+    uint32_t one_in;
     /* maximum queued spans, beyond which new ones are dropped; default 8,192, at most 1,048,576 */
     uint32_t max_waiting;
-    uint32_t delay_ms;   /* maximum time in ms that a span waits for its batch of 512 to fill; default 1,000 */
-    uint32_t timeout_ms; /* time in ms that the collector may take to accept a batch; default 10,000 */
+    uint32_t delay_ms;   /* maximum time in ms that a span waits for its batch to fill; default 1,000 */
+    uint32_t timeout_ms; /* time in ms that the collector may take to answer one request; default 10,000 */
+
+    /* PEM files for an https:// URL. */
+    const char *ca_file;   /* the CAs that may sign the collector's certificate; default: those of the system */
+    const char *cert_file; /* a client certificate, with its intermediates */
+    const char *key_file;  /* its private key, without a password; default: the key in cert_file */
+    /* Attributes of the resource, each as "key=value". The environment adds those with other keys. */
+    const char *const *attributes;
+    size_t attribute_count; /* number of entries in attributes, at most 128 */
+    enum mesh_trace_protocol protocol;
+    enum mesh_trace_compression compression;
+    uint32_t max_batch; /* maximum spans in one request; default 512, at most 8,192 and half of max_waiting */
+    uint32_t retry_ms;  /* time in ms for which a batch is retried; default 30,000, or timeout_ms if that is more */
+    uint32_t default_one_in; /* like one_in, but OTEL_TRACES_SAMPLER overrides it; default: none */
+    bool optional;           /* without a URL here or in the environment, export nothing instead of failing */
 } mesh_trace_options;
 
 /* Starts recording a node's spans and sending them to an OpenTelemetry collector from a background thread. Handlers
- * never wait for the collector: spans that it does not accept are dropped and counted. mesh_node_stop flushes the
- * remaining spans, for up to 3 s. This function loads libcurl.so.4.
- * options: copied.
- * why: may be NULL; receives an explanation on failure.
- * Errors: MESH_EINVAL, MESH_EEXISTS (the node already exports), MESH_ECONTEXT (in a handler or task, or on a node of
- * the test kit), MESH_ENOMEM, MESH_ESYSTEM (libcurl is missing, or no thread is available). */
+ * never wait for the collector. A batch is retried after a transient failure, and spans that the collector does not
+ * accept are dropped and counted. mesh_node_stop flushes the remaining spans, for up to 3 s. This function loads
+ * libcurl.so.4.
+ *
+ * An invalid environment variable is logged and ignored. If url is NULL, OTEL_SDK_DISABLED and OTEL_TRACES_EXPORTER can
+ * turn the export off; the function then succeeds, and nothing is recorded.
+ * options: copied. If size is that of an earlier version of the struct, the newer fields are taken as 0.
+ * why: may be NULL; receives an explanation on failure, never with a header's value.
+ * Errors: MESH_EINVAL (also: a file is not readable), MESH_EEXISTS (the node already exports), MESH_ECONTEXT (in a
+ * handler or task, or on a node of the test kit), MESH_ENOMEM, MESH_ESYSTEM (libcurl is missing, or no thread is
+ * available). */
 MESH_API int mesh_trace_export(mesh_node *node, const mesh_trace_options *options, mesh_reason *why);
 
-/* Statistics of span export; each recorded span is counted in exactly one field. Set size to
+/* Validates the options and the environment as mesh_trace_export would, without a node, libcurl or a connection.
+ * warnings: a line "VARIABLE: problem" is appended to it for each variable that would be ignored, with no NUL.
+ * why: as for mesh_trace_export.
+ * Errors: MESH_EINVAL (NULL, or an invalid option), MESH_ENOMEM. */
+MESH_API int mesh_trace_check(const mesh_trace_options *options, mesh_buf *warnings, mesh_reason *why);
+
+/* Statistics of span export; each recorded span is counted in exactly one of waiting, sent and dropped. Set size to
  * sizeof(mesh_trace_stats). */
 typedef struct mesh_trace_stats {
     size_t size;
-    uint64_t waiting; /* spans currently queued, including the batch in flight */
-    uint64_t sent;    /* spans that the collector accepted with a 2xx status */
-    uint64_t dropped; /* spans lost because their batch failed or the queue was full */
+    uint64_t waiting;  /* spans currently queued, including the batch in flight */
+    uint64_t sent;     /* spans that the collector accepted */
+    uint64_t dropped;  /* spans lost because their batch failed, the collector rejected them, or the queue was full */
+    uint64_t rejected; /* those of the dropped spans that the collector rejected in a partial success */
+    uint64_t retries;  /* requests that repeated a batch */
 } mesh_trace_stats;
 
-/* Reads a node's span export statistics, which are all 0 if it does not export. Set stats->size first.
+/* Reads a node's span export statistics, which are all 0 if it does not export. Set stats->size first; with the size
+ * of an earlier version of the struct, only that version's fields are written.
  * Errors: MESH_EINVAL (NULL, or wrong size field). */
 MESH_API int mesh_trace_stats_read(mesh_node *node, mesh_trace_stats *stats);
 

@@ -3,10 +3,12 @@
 #include <mesh/trace.h>
 
 #include <stdio.h>
+#include <string.h>
 
 #include "api/check.h"
 #include "node/node.h"
 #include "runtime/tracing.h"
+#include "trace/config.h"
 #include "trace/exporter.h"
 #include "trace/traceparent.h"
 
@@ -30,33 +32,77 @@ bool mesh_trace_sample(mesh_node *node, mesh_trace *trace)
     return exporter != NULL && trace != NULL && spans_sample(exporter_spans(exporter), trace);
 }
 
-static int api_trace_check(const mesh_node *node, const mesh_trace_options *options)
+/* Copies options of any released size into the current struct. */
+static bool api_trace_widen(const mesh_trace_options *given, mesh_trace_options *options)
 {
+    if (given == NULL || (given->size != sizeof *given && given->size != offsetof(mesh_trace_options, ca_file)))
+        return false;
+    *options = (mesh_trace_options){0};
+    memcpy(options, given, given->size);
+    return true;
+}
+
+static int api_trace_explain(int rc, const mesh_reason *reason, mesh_reason *why)
+{
+    if (rc != MESH_OK && why != NULL)
+        snprintf(why->text, sizeof why->text, "%s", reason->text[0] != '\0' ? reason->text : mesh_strerror(rc));
+    return rc;
+}
+
+static int api_trace_export(mesh_node *node, const mesh_trace_options *given, mesh_reason *reason)
+{
+    mesh_trace_options options;
     if (is_stopped(node))
         return MESH_ESTOPPED;
-    if (node == NULL || options == NULL || options->size != sizeof *options)
+    if (node == NULL || !api_trace_widen(given, &options))
         return MESH_EINVAL;
-    return node->runtime.simulation != NULL || thread_slot_current() != NULL ? MESH_ECONTEXT : MESH_OK;
+    if (node->runtime.simulation != NULL || thread_slot_current() != NULL)
+        return MESH_ECONTEXT;
+    return node_export(node, &options, reason);
 }
 
 int mesh_trace_export(mesh_node *node, const mesh_trace_options *options, mesh_reason *why)
 {
     mesh_reason reason = {""};
-    int rc = api_trace_check(node, options);
-    if (rc == MESH_OK)
-        rc = node_export(node, options, &reason);
-    if (rc != MESH_OK && why != NULL)
-        snprintf(why->text, sizeof why->text, "%s", reason.text[0] != '\0' ? reason.text : mesh_strerror(rc));
-    return rc;
+    return api_trace_explain(api_trace_export(node, options, &reason), &reason, why);
+}
+
+struct api_trace_lines {
+    mesh_buf *text;
+    int rc;
+};
+
+static void api_trace_add_line(void *context, const char *variable, const char *why)
+{
+    struct api_trace_lines *lines = context;
+    const char *const parts[] = {variable, ": ", why, "\n"};
+    for (size_t i = 0; i < sizeof parts / sizeof *parts && lines->rc == MESH_OK; i++)
+        lines->rc = mesh_buf_append(lines->text, parts[i], strlen(parts[i]));
+}
+
+int mesh_trace_check(const mesh_trace_options *options, mesh_buf *warnings, mesh_reason *why)
+{
+    struct api_trace_lines lines = {warnings, MESH_OK};
+    struct trace_config config;
+    mesh_trace_options wide;
+    mesh_reason reason = {""};
+    if (warnings == NULL || !api_trace_widen(options, &wide))
+        return api_trace_explain(MESH_EINVAL, &reason, why);
+    const int rc = trace_config_read(&wide, "", &(struct trace_warnings){api_trace_add_line, &lines}, &config, &reason);
+    trace_config_fini(&config);
+    return api_trace_explain(rc != MESH_OK ? rc : lines.rc, &reason, why);
 }
 
 int mesh_trace_stats_read(mesh_node *node, mesh_trace_stats *stats)
 {
     if (is_stopped(node))
         return MESH_ESTOPPED;
-    if (node == NULL || stats == NULL || stats->size != sizeof *stats)
+    const size_t first = offsetof(mesh_trace_stats, rejected); /* the struct's size in earlier releases */
+    if (node == NULL || stats == NULL || (stats->size != sizeof *stats && stats->size != first))
         return MESH_EINVAL;
     const struct exporter *exporter = node_exporter(node);
-    *stats = exporter != NULL ? spans_stats(exporter_spans(exporter)) : (mesh_trace_stats){.size = sizeof *stats};
+    mesh_trace_stats all = exporter != NULL ? spans_stats(exporter_spans(exporter)) : (mesh_trace_stats){0};
+    all.size = stats->size;
+    memcpy(stats, &all, all.size);
     return MESH_OK;
 }

@@ -70,6 +70,7 @@ add_library(mesh_cli STATIC
     config/resolve.c
     config/setting_defs.c
     config/settings.c
+    config/traces.c
     text/args.c
     text/columns.c
     text/editor.c

@@ -122,7 +122,9 @@ static const struct metrics_def metrics_of_store[] = {
 static const struct metrics_def metrics_of_spans[] = {
     METRICS_SPANS(waiting, "trace_spans_waiting", "Spans that are not sent yet."),
     METRICS_SPANS(sent, "trace_spans_sent_total", "Spans accepted by the collector."),
-    METRICS_SPANS(dropped, "trace_spans_dropped_total", "Spans dropped on export failure or overflow."),
+    METRICS_SPANS(dropped, "trace_spans_dropped_total", "Spans dropped on export failure, rejection or overflow."),
+    METRICS_SPANS(rejected, "trace_spans_rejected_total", "Dropped spans that the collector rejected individually."),
+    METRICS_SPANS(retries, "trace_retries_total", "Requests that repeated a batch of spans."),
 };
 
 static uint64_t metrics_value_of(const void *of, const struct metrics_def *n)

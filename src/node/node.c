@@ -110,7 +110,7 @@ int node_export(struct mesh_node *node, const mesh_trace_options *options, mesh_
 {
     struct exporter *exporter, *none = NULL;
     const int rc = exporter_start(options, node->runtime.name, &node->runtime.log, &exporter, why);
-    if (rc != MESH_OK)
+    if (rc != MESH_OK || exporter == NULL)
         return rc;
     if (!atomic_compare_exchange_strong_explicit(&node->exporter, &none, exporter, memory_order_release,
                                                  memory_order_relaxed)) {

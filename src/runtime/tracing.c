@@ -52,8 +52,13 @@ static void tracing_begin_span(struct coroutine *c, const mesh_trace *trace, enu
     struct actor *a = c->self.actor;
     struct spans *spans = tracing_spans(c);
     tracing_set(c, trace);
-    if (spans == NULL || (trace->flags & MESH_TRACE_SAMPLED) == 0)
+    if (spans == NULL)
         return;
+    if (!spans_records(spans, trace)) {
+        c->trace.flags &= (uint8_t)~MESH_TRACE_SAMPLED;
+        return;
+    }
+    c->trace.flags |= MESH_TRACE_SAMPLED;
     const uint64_t id = spans_random(spans);
     *span = (struct span){
         .capability = a->class->capability->name,

@@ -2,20 +2,33 @@
 #ifndef TRACE_COLLECTOR_H
 #define TRACE_COLLECTOR_H
 
-#include <mesh/trace.h>
+#include "trace/config.h"
+#include "trace/otlp.h"
 
 struct collector;
 
-/* Validates and copies url, headers and timeout_ms, without connecting. MESH_EINVAL and MESH_ESYSTEM fill why;
+/* Prepares the requests, without connecting. MESH_EINVAL (the URL) and MESH_ESYSTEM (a library is missing) fill why;
  * MESH_ENOMEM does not. */
-int collector_create(const mesh_trace_options *options, struct collector **collector, mesh_reason *why);
+int collector_create(const struct trace_config *config, struct collector **collector, mesh_reason *why);
 void collector_destroy(struct collector *collector);
 
-/* Posts a JSON body and waits for the response. Returns false and fills why unless the status is 2xx. */
-bool collector_post(struct collector *collector, mesh_bytes body, mesh_reason *why);
+struct collector_result {
+    enum {
+        COLLECTOR_ACCEPTED,
+        COLLECTOR_TRANSIENT, /* the protocol asks for a retry */
+        COLLECTOR_PERMANENT, /* it forbids one */
+    } outcome;
+    struct otlp_response response; /* if accepted */
+    uint64_t retry_after_ms;       /* if transient: the collector's Retry-After, or 0 */
+    mesh_reason why;               /* unless accepted; it has no text from the collector or the settings */
+};
 
-/* Sets the clock_now_ns time at which posts fail. A post in flight notices within a second. Thread-safe. */
+/* Posts a body, encoded and compressed as configured, and waits for the response. */
+void collector_post(struct collector *collector, mesh_bytes body, struct collector_result *result);
+
+/* The clock_now_ns time at which posts fail; at first UINT64_MAX. A post in flight notices within a second.
+ * Thread-safe. */
 void collector_set_deadline(struct collector *collector, uint64_t deadline_ns);
-bool collector_is_expired(struct collector *collector);
+uint64_t collector_deadline_ns(struct collector *collector);
 
 #endif

@@ -1,6 +1,7 @@
 /* Ring buffer of trace spans awaiting export. The exporter is woken twice per batch: by its first and last span. */
 #include "trace/spans.h"
 
+#include <assert.h>
 #include <pthread.h>
 #include <stdatomic.h>
 #include <stdlib.h>
@@ -15,7 +16,7 @@ struct spans {
     /* Immutable. */
     uint32_t capacity;
     uint32_t batch; /* at most half the capacity, so that the next batch fills while one is sent */
-    uint32_t one_in;
+    struct spans_sampler sampler;
     struct siphash_key key;
 
     _Atomic uint64_t counter; /* input of spans_random; relaxed, as each call only needs a unique value */
@@ -24,7 +25,7 @@ struct spans {
     pthread_cond_t changed;
     bool closed;
     uint32_t first, count;
-    uint64_t sent, dropped;
+    uint64_t sent, dropped, rejected, retries;
     struct span ring[];
 };
 
@@ -37,7 +38,7 @@ int spans_create(uint32_t capacity, struct spans **spans)
     if (s == NULL)
         return MESH_ENOMEM;
     s->capacity = capacity;
-    s->batch = capacity < 2 * SPANS_BATCH ? (capacity + 1) / 2 : SPANS_BATCH;
+    spans_configure(s, SPANS_BATCH, spans_one_in(0));
     s->key = siphash_key_of(key);
     pthread_mutex_init(&s->lock, NULL);
     wait_init_cond(&s->changed);
@@ -59,18 +60,43 @@ uint64_t spans_random(struct spans *spans)
     return number != 0 ? number : 1;
 }
 
-void spans_set_rate(struct spans *spans, uint32_t one_in)
+struct spans_sampler spans_one_in(uint32_t n)
 {
-    spans->one_in = one_in;
+    return (struct spans_sampler){.share = n != 0 && n != MESH_NEVER ? SPANS_ALL / n : 0};
+}
+
+void spans_configure(struct spans *spans, uint32_t max_batch, struct spans_sampler sampler)
+{
+    spans->batch = spans->capacity < 2 * max_batch ? (spans->capacity + 1) / 2 : max_batch;
+    spans->sampler = sampler;
+}
+
+/* The high values are selected, as in OpenTelemetry's consistent probability sampling. */
+static bool spans_selects(const struct spans *spans, const mesh_trace *trace)
+{
+    uint64_t value = 0;
+    for (size_t i = sizeof trace->trace_id - 7; i < sizeof trace->trace_id; i++)
+        value = value << 8 | trace->trace_id[i];
+    return value >= SPANS_ALL - spans->sampler.share;
+}
+
+bool spans_records(const struct spans *spans, const mesh_trace *trace)
+{
+    return spans->sampler.ignores_parent ? spans_selects(spans, trace) : (trace->flags & MESH_TRACE_SAMPLED) != 0;
 }
 
 bool spans_sample(struct spans *spans, mesh_trace *trace)
 {
-    if (spans->one_in == 0 || spans_random(spans) % spans->one_in != 0)
+    mesh_trace begun = {.flags = MESH_TRACE_SAMPLED};
+    if (spans->sampler.share == 0)
         return false;
-    const uint64_t id[2] = {spans_random(spans), spans_random(spans)};
-    *trace = (mesh_trace){.flags = MESH_TRACE_SAMPLED};
-    memcpy(trace->trace_id, id, sizeof trace->trace_id);
+    const uint64_t last = spans_random(spans);
+    memcpy(begun.trace_id + sizeof last, &last, sizeof last);
+    if (!spans_selects(spans, &begun))
+        return false;
+    const uint64_t first = spans_random(spans);
+    memcpy(begun.trace_id, &first, sizeof first);
+    *trace = begun;
     return true;
 }
 
@@ -107,23 +133,30 @@ uint32_t spans_await(struct spans *spans, uint32_t delay_ms, const struct span *
     return count < contiguous ? count : contiguous;
 }
 
-void spans_done(struct spans *spans, uint32_t count, bool sent)
+void spans_done(struct spans *spans, uint32_t count, uint32_t sent, uint32_t rejected)
 {
+    assert(sent + rejected <= count);
     pthread_mutex_lock(&spans->lock);
     spans->count -= count;
     /* Restart an empty ring at 0, so that a node with few spans never touches most of its pages. */
     spans->first = spans->count > 0 ? (spans->first + count) % spans->capacity : 0;
-    if (sent)
-        spans->sent += count;
-    else
-        spans->dropped += count;
+    spans->sent += sent;
+    spans->dropped += count - sent;
+    spans->rejected += rejected;
     pthread_mutex_unlock(&spans->lock);
 }
 
-void spans_pause(struct spans *spans, uint32_t ms)
+void spans_count_retry(struct spans *spans)
 {
     pthread_mutex_lock(&spans->lock);
-    spans_wait_for(spans, UINT32_MAX, clock_now_ns() + (uint64_t)ms * 1000000);
+    spans->retries++;
+    pthread_mutex_unlock(&spans->lock);
+}
+
+void spans_pause(struct spans *spans, uint64_t until_ns)
+{
+    pthread_mutex_lock(&spans->lock);
+    spans_wait_for(spans, UINT32_MAX, until_ns);
     pthread_mutex_unlock(&spans->lock);
 }
 
@@ -138,8 +171,12 @@ void spans_close(struct spans *spans)
 mesh_trace_stats spans_stats(struct spans *spans)
 {
     pthread_mutex_lock(&spans->lock);
-    const mesh_trace_stats stats = {
-        .size = sizeof stats, .waiting = spans->count, .sent = spans->sent, .dropped = spans->dropped};
+    const mesh_trace_stats stats = {.size = sizeof stats,
+                                    .waiting = spans->count,
+                                    .sent = spans->sent,
+                                    .dropped = spans->dropped,
+                                    .rejected = spans->rejected,
+                                    .retries = spans->retries};
     pthread_mutex_unlock(&spans->lock);
     return stats;
 }

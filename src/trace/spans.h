@@ -36,8 +36,22 @@ void spans_destroy(struct spans *spans);
 /* Returns a nonzero random number, for ids and sampling. Thread-safe. */
 uint64_t spans_random(struct spans *spans);
 
-/* Sets the rate of spans_sample, before the queue is shared. 0, the default: none. */
-void spans_set_rate(struct spans *spans, uint32_t one_in);
+#define SPANS_ALL (UINT64_C(1) << 56)
+
+/* Selects traces by the last seven bytes of their ids, which W3C Trace Context makes random, so all nodes agree. */
+struct spans_sampler {
+    uint64_t share;      /* of SPANS_ALL */
+    bool ignores_parent; /* it also decides for traces that began elsewhere */
+};
+
+/* Returns the sampler that begins one in n traces; none for 0 or MESH_NEVER. */
+struct spans_sampler spans_one_in(uint32_t n);
+
+/* Call before the queue is shared. The defaults are SPANS_BATCH, and a sampler that begins no trace. */
+void spans_configure(struct spans *spans, uint32_t max_batch, struct spans_sampler sampler);
+
+/* Returns whether spans of this trace are recorded. Thread-safe. */
+bool spans_records(const struct spans *spans, const mesh_trace *trace);
 
 /* Decides at random whether to trace work that has no trace, and if so, begins one. Thread-safe. */
 bool spans_sample(struct spans *spans, mesh_trace *trace);
@@ -49,11 +63,13 @@ void spans_add(struct spans *spans, const struct span *span);
  * until spans_done, or 0 if the queue is closed and empty. */
 uint32_t spans_await(struct spans *spans, uint32_t delay_ms, const struct span **batch);
 
-/* Dequeues the batch, and counts its spans as sent or dropped. */
-void spans_done(struct spans *spans, uint32_t count, bool sent);
+/* Dequeues the batch. The spans that were not sent count as dropped, including the rejected ones. */
+void spans_done(struct spans *spans, uint32_t count, uint32_t sent, uint32_t rejected);
 
-/* Sleeps for ms, or until spans_close. */
-void spans_pause(struct spans *spans, uint32_t ms);
+void spans_count_retry(struct spans *spans);
+
+/* Sleeps until a time of clock_now_ns, or until spans_close. */
+void spans_pause(struct spans *spans, uint64_t until_ns);
 
 /* Stops spans_await and spans_pause from blocking. Thread-safe. */
 void spans_close(struct spans *spans);

@@ -18,7 +18,7 @@ mesh_check(exports ${scripts}/exports.sh check $<TARGET_FILE:mesh_shared>)
 mesh_check(format ${scripts}/format.sh --check)
 mesh_check(shellcheck ${scripts}/shellcheck.sh)
 set(typed_python docs/site/hooks.py tests/system/collector.py tests/system/cli_secrets_test.py
-    tests/system/cli_traces_test.py)
+    tests/system/cli_traces_test.py tests/system/cli_otlp_test.py tests/system/traced_node.py tests/system/protobuf.py)
 list(TRANSFORM typed_python PREPEND ${PROJECT_SOURCE_DIR}/)
 mesh_check(python_types ${scripts}/mypy.sh --cache-dir ${CMAKE_BINARY_DIR}/mypy ${typed_python})
 mesh_check(python_lint pyflakes3 ${typed_python})

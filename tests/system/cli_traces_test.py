@@ -3,72 +3,23 @@
 cli_traces_test.py MESH MODULE    MODULE: tests/unit/trace/courier.c as a shared object
 """
 
-import json
 import os
-import re
 import subprocess
-import sys
 import tempfile
-import time
-from collections.abc import Callable
 from contextlib import ExitStack, closing
-from http.client import HTTPConnection
 from pathlib import Path
-from typing import Any
 
-from collector import PATIENCE_S, Collector
-
-TRACE, PARENT = "0123456789abcdef0123456789abcdef", "fedcba9876543210"
-SAMPLED, UNSAMPLED = f"00-{TRACE}-{PARENT}-01", f"00-{TRACE}-{PARENT}-00"
+from collector import Collector, Response
+from traced_node import PARENT, SAMPLED, TRACE, UNSAMPLED, Node, wait_until
 
 
-def wait_until(condition: Callable[[], object]) -> None:
-    late = time.monotonic() + PATIENCE_S
-    while not condition():
-        assert time.monotonic() < late, "waited in vain"
-        time.sleep(0.05)
-
-
-class Node:
+def member(name: str, port: str, flags: str) -> Node:
     """A node with one capability, which has its name."""
-
-    def __init__(self, name: str, port: int, flags: list[str], variables: dict[str, str]) -> None:
-        self.port = port
-        self.log_file = Path(f"{name}.log")
-        usual = (
-            f"--name {name}@127.0.0.1 --cookie mesh --listen 127.0.0.1 --capability {name},shards=8 --store {name}.db "
-            f"--http 127.0.0.1:{port} --connect a@127.0.0.1 --connect b@127.0.0.1 --wait-for 1 --log-format json"
-        )
-        with self.log_file.open("w") as log:
-            command = [sys.argv[1], "run", "--module", sys.argv[2], *usual.split(), *flags]
-            self.process = subprocess.Popen(command, env=os.environ | variables, stdout=subprocess.PIPE, stderr=log)
-
-    def await_ready(self) -> None:
-        assert self.process.stdout and b"is ready" in self.process.stdout.readline()
-
-    def close(self) -> None:
-        self.process.terminate()
-        assert self.process.wait(PATIENCE_S) == 0, self.log_file.read_text()
-
-    def ask(self, method: str, path: str, body: str | None, headers: dict[str, str]) -> str:
-        with closing(HTTPConnection("127.0.0.1", self.port, timeout=PATIENCE_S)) as connection:
-            connection.request(method, path, body, headers)
-            return connection.getresponse().read().decode()
-
-    def post(self, path: str, message: object, traceparent: str | None) -> Any:
-        headers = {"Content-Type": "application/json", "Mesh-Timeout-Ms": str(PATIENCE_S * 1000)}
-        if traceparent is not None:
-            headers["TraceParent"] = traceparent
-        return json.loads(self.ask("POST", path, json.dumps(message), headers))
-
-    def await_metric(self, line: str) -> None:
-        wait_until(lambda: line in self.ask("GET", "/metrics", None, {}).splitlines())
-
-    def logged(self, message: str) -> list[dict[str, Any]]:
-        """The lines with this message, without it and their time. All lines have to be JSON."""
-        lines = [json.loads(line) for line in self.log_file.read_text("utf-8").split("\n")[:-1]]
-        assert all(re.fullmatch(r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z", line.pop("time")) for line in lines)
-        return [line for line in lines if line.pop("msg") == message]
+    usual = (
+        f"--name {name}@127.0.0.1 --cookie mesh --listen 127.0.0.1 --capability {name},shards=8 "
+        "--connect a@127.0.0.1 --connect b@127.0.0.1 --wait-for 1"
+    )
+    return Node(name, int(port), f"{usual} {flags}".split(), {"MESH_OTLP_HEADER": "Key: open, sesame"})
 
 
 def a_trace_goes_through_both_nodes(a: Node, collector: Collector) -> None:
@@ -111,12 +62,11 @@ def the_client_decides_and_else_the_node(a: Node, b: Node, collector: Collector)
 
 def rejected_spans_are_counted_and_the_rest_is_flushed_at_exit(a: Node, collector: Collector) -> None:
     a.await_metric("mesh_trace_spans_sent_total 3")
-    collector.status = 503
+    collector.script = [Response(400)]
     a.post("/call/a/Courier/1", None, SAMPLED)
-    wait_until(lambda: a.logged("span export failed") == [{"level": "warn", "why": "status 503"}])
+    wait_until(lambda: a.logged("span export failed") == [{"level": "warn", "why": "status 400"}])
     a.await_metric("mesh_trace_spans_dropped_total 1")
     a.await_metric("mesh_trace_spans_waiting 0")
-    collector.status = 200
     a.post("/call/a/Courier/" + "x" * 1000, None, SAMPLED)
     a.close()
     assert collector.take(1)[0].process == "x" * 128
@@ -128,11 +78,10 @@ def main(stack: ExitStack) -> None:
     epmd, port_a, port_b = subprocess.check_output([free_ports, "3", str(os.getpid())], text=True).split()
     os.chdir(stack.enter_context(tempfile.TemporaryDirectory()))
     os.environ.update(ERL_EPMD_PORT=epmd, ERL_EPMD_ADDRESS="127.0.0.1", HOME=os.getcwd(), no_proxy="127.0.0.1")
-    collector = Collector(key="sesame")
+    collector = Collector()
     Path("b.yml").write_text(f'otlp: {collector.url}/v1/traces\notlp-one-in: 1\notlp-service: the "shop"\n')
-    header = {"MESH_OTLP_HEADER": "Key: sesame"}
-    a = stack.enter_context(closing(Node("a", int(port_a), ["--otlp", collector.url, "--otlp-one-in", "0"], header)))
-    b = stack.enter_context(closing(Node("b", int(port_b), ["--config", "b.yml"], header)))
+    a = stack.enter_context(closing(member("a", port_a, f"--otlp {collector.url} --otlp-one-in 0")))
+    b = stack.enter_context(closing(member("b", port_b, "--config b.yml")))
     a.await_ready()
     b.await_ready()
     wait_until(lambda: a.post("/call/b/Courier/0", None, None) == "")
@@ -141,6 +90,8 @@ def main(stack: ExitStack) -> None:
     a_crash_is_in_its_span_and_in_the_log(a, b, collector)
     the_client_decides_and_else_the_node(a, b, collector)
     rejected_spans_are_counted_and_the_rest_is_flushed_at_exit(a, collector)
+    requests = {(r.path, r.headers["Content-Type"], r.headers["Key"]) for r in collector.requests}
+    assert requests == {("/v1/traces", "application/json", "open, sesame")}
 
 
 if __name__ == "__main__":

@@ -1,18 +1,26 @@
-"""OTLP/HTTP JSON collector for tests. It validates every field that it receives, and rejects unknown fields."""
+"""OTLP/HTTP collector for tests. It validates every field that it receives, and rejects unknown fields."""
 
+import gzip
 import json
 import re
+import socket
+import ssl
 import threading
 import time
-from dataclasses import dataclass
+from contextlib import suppress
+from dataclasses import dataclass, field
+from email.message import Message
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from typing import Any
+
+import protobuf
 
 PATIENCE_S = 100
 BEGAN_NS = time.time_ns()
 TYPES = {
     "service.name": "stringValue",
     "service.instance.id": "stringValue",
+    "zone": "stringValue",
     "mesh.capability": "stringValue",
     "mesh.module": "stringValue",
     "mesh.id": "stringValue",
@@ -27,6 +35,7 @@ TYPES = {
 @dataclass
 class Span:
     service: str
+    zone: str | None
     node: str
     trace_id: str
     span_id: str
@@ -74,7 +83,7 @@ def read_error(kind: str | None, status: dict[str, Any] | None) -> tuple[str, st
     return kind, message
 
 
-def read_span(span: dict[str, Any], service: str, instance: str) -> Span:
+def read_span(span: dict[str, Any], service: str, instance: str, zone: str | None) -> Span:
     trace_id, span_id, name, kind, start, end, attributes, parent_id, status = fields(
         span, "traceId spanId name kind startTimeUnixNano endTimeUnixNano attributes", "parentSpanId status"
     )
@@ -90,6 +99,7 @@ def read_span(span: dict[str, Any], service: str, instance: str) -> Span:
     assert read_number(wait) <= time.time_ns() - BEGAN_NS, span
     return Span(
         service=service,
+        zone=zone,
         node=node,
         trace_id=read_id(trace_id, 32),
         span_id=read_id(span_id, 16),
@@ -102,29 +112,59 @@ def read_span(span: dict[str, Any], service: str, instance: str) -> Span:
     )
 
 
-def read_batch(body: bytes, agent: str) -> list[Span]:
-    ((of_resource,),) = fields(json.loads(body.decode("utf-8")), "resourceSpans")
+@dataclass
+class Request:
+    time: float
+    path: str
+    headers: Message
+    body: bytes
+
+
+@dataclass
+class Response:
+    status: int | None  # None: the connection is closed instead
+    headers: dict[str, str] = field(default_factory=dict)
+    body: bytes = b""
+    delay_s: float = 0
+
+
+def read_batch(request: Request) -> list[Span]:
+    body = gzip.decompress(request.body) if request.headers["Content-Encoding"] == "gzip" else request.body
+    is_binary = {"application/x-protobuf": True, "application/json": False}[request.headers["Content-Type"]]
+    ((of_resource,),) = fields(protobuf.decode(body) if is_binary else json.loads(body.decode()), "resourceSpans")
     resource, (of_scope,) = fields(of_resource, "resource scopeSpans")
     (attributes,) = fields(resource, "attributes")
-    service, instance = fields(read_attributes(attributes), "service.name service.instance.id")
+    service, instance, zone = fields(read_attributes(attributes), "service.name service.instance.id", "zone")
     scope, spans = fields(of_scope, "scope spans")
-    assert "/".join(fields(scope, "name version")) == agent and re.fullmatch(r"mesh/\d+\.\d+\.\d+", agent), scope
+    name, version = fields(scope, "name version")
+    assert name == "mesh" and re.fullmatch(r"\d+\.\d+\.\d+", version), scope
+    assert request.headers["User-Agent"] == f"mesh/{version} OTel-OTLP-Exporter-C/{version}"
     assert 1 <= len(spans) <= 512
-    return [read_span(span, service, instance) for span in spans]
+    return [read_span(span, service, instance, zone) for span in spans]
 
 
 class Collector(ThreadingHTTPServer):
-    """Listens on loopback from the start. It answers with `status`, and keeps spans only while that is 200."""
+    """Listens on loopback from the start. It gives the responses in `script`, and then accepts and keeps spans."""
 
-    def __init__(self, key: str) -> None:
-        super().__init__(("127.0.0.1", 0), Handler)
-        self.url = f"http://127.0.0.1:{self.server_port}"
-        self.key = key
-        self.status = 200
+    def __init__(self, port: int = 0, tls: ssl.SSLContext | None = None) -> None:
+        super().__init__(("127.0.0.1", port), Handler)
+        if tls is not None:
+            self.socket = tls.wrap_socket(self.socket, server_side=True)
+        self.url = f"http{'s' if tls else ''}://127.0.0.1:{self.server_port}"
+        self.script: list[Response] = []
+        self.requests: list[Request] = []
+        self.connections: list[socket.socket] = []
         self.spans: list[Span] = []
         self.faults: list[Exception] = []
         self.changed = threading.Condition()
         threading.Thread(target=self.serve_forever, daemon=True).start()
+
+    def close(self) -> None:
+        self.shutdown()
+        self.socket.close()
+        for connection in self.connections:
+            with suppress(OSError):
+                connection.shutdown(socket.SHUT_RDWR)
 
     def take(self, count: int) -> list[Span]:
         """Waits for exactly so many spans, and gives them in the order in which they began."""
@@ -141,23 +181,31 @@ class Handler(BaseHTTPRequestHandler):
     protocol_version = "HTTP/1.1"
     server: Collector
 
-    def read_request(self) -> list[Span]:
-        body = self.rfile.read(int(self.headers["Content-Length"]))
-        assert self.path == "/v1/traces", self.path
-        assert self.headers["Content-Type"] == "application/json" and self.headers["Key"] == self.server.key
-        return read_batch(body, self.headers["User-Agent"])
-
-    def do_POST(self) -> None:
+    def record(self, request: Request) -> Response:
         with self.server.changed:
-            status = self.server.status
+            self.server.requests.append(request)
+            self.server.connections.append(self.connection)
             try:
-                spans = self.read_request()
-                self.server.spans += spans if status == 200 else []
-            except (AssertionError, KeyError, TypeError, ValueError) as fault:
+                spans = read_batch(request)
+                self.server.spans += [] if self.server.script else spans
+            except (AssertionError, KeyError, TypeError, ValueError, OSError, StopIteration) as fault:
                 self.server.faults.append(fault)
             self.server.changed.notify_all()
-        self.send_response_only(status)
-        self.send_header("Content-Type", "application/json")
-        self.send_header("Content-Length", "2")
+            return self.server.script.pop(0) if self.server.script else Response(200)
+
+    def do_POST(self) -> None:
+        body = self.rfile.read(int(self.headers["Content-Length"]))
+        response = self.record(Request(time.time(), self.path, self.headers, body))
+        time.sleep(response.delay_s)
+        if response.status is None:
+            self.close_connection = True
+            return
+        self.send_response_only(response.status)
+        for name, value in (response.headers | {"Content-Length": str(len(response.body))}).items():
+            self.send_header(name, value)
         self.end_headers()
-        self.wfile.write(b"{}")
+        self.wfile.write(response.body)
+
+    def handle(self) -> None:
+        with suppress(ConnectionError):  # a node does not read a long response to its end
+            super().handle()

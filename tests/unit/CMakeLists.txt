@@ -49,6 +49,8 @@ mesh_test(unit runtime_throttled runtime/throttled_test.c api/agent.c RELEASE_ON
 mesh_test(unit durable_steps durable/durable_test.c api/agent.c store/fake.c)
 mesh_test(unit durable_rows durable/rows_test.c api/agent.c durable/own_rows.c store/fake.c)
 mesh_test(unit runtime_tracing runtime/tracing_test.c trace/courier.c store/fake.c NOT_UNDER thread)
+mesh_test(unit trace_config trace/config_test.c ONE_THREAD)
+mesh_test(unit trace_response trace/response_test.c ONE_THREAD)
 mesh_test(unit trace_traceparent trace/traceparent_test.c ONE_THREAD)
 if(NOT CMAKE_CROSSCOMPILING) # it loads libcurl, which the root for qemu lacks
     mesh_test(unit trace_exporter trace/exporter_test.c trace/courier.c)

@@ -12,6 +12,7 @@
 #include "cli/config/flags.h"
 #include "cli/config/items.h"
 #include "cli/config/resolve.h"
+#include "cli/config/traces.h"
 #include "cli/text/columns.h"
 #include "cli/text/secrets.h"
 #include "cli/text/terminal.h"
@@ -317,7 +318,9 @@ static int check_config_run(struct args *args)
         code = check_config_validate_store(&c.resolved.settings);
     if (code == EXIT_DONE && c.strict)
         code = resolve_start(&c.resolved, &command_check_config);
-    if (code == EXIT_DONE && !files_check(&c.resolved, &command_check_config, c.strict) && c.strict)
+    const bool can_start = code == EXIT_DONE && files_check(&c.resolved, &command_check_config, c.strict) &&
+                           traces_check(&c.resolved.settings, command_check_config.name, stderr);
+    if (code == EXIT_DONE && !can_start && c.strict)
         code = EXIT_USAGE;
     if (code == EXIT_DONE)
         code = check_config_print(&c);

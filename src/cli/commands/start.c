@@ -15,6 +15,7 @@
 #include "cli/config/env.h"
 #include "cli/config/flags.h"
 #include "cli/config/items.h"
+#include "cli/config/traces.h"
 #include "cli/text/notice.h"
 #include "cli/text/secrets.h"
 #include "cli/text/text.h"
@@ -225,15 +226,9 @@ static void cli_start_init_discovery(struct cli_start_discovery *f, const struct
 
 int start_traces(mesh_node *node, const struct settings *s, const struct command *command)
 {
-    const char *header = settings_text(s, SETTING_OTLP_HEADER);
-    const mesh_trace_options options = {.size = sizeof options,
-                                        .url = settings_text(s, SETTING_OTLP),
-                                        .service = settings_text(s, SETTING_OTLP_SERVICE),
-                                        .headers = &header,
-                                        .header_count = header != NULL,
-                                        .one_in = settings_u32(s, SETTING_OTLP_ONE_IN)};
+    const mesh_trace_options options = traces_options(s);
     mesh_reason reason;
-    if (options.url == NULL || mesh_trace_export(node, &options, &reason) == MESH_OK)
+    if (mesh_trace_export(node, &options, &reason) == MESH_OK)
         return EXIT_DONE;
     return start_fail(command, "--otlp", reason.text);
 }

@@ -23,7 +23,7 @@ int start_close_store(mesh_store *store, const struct command *command, int code
 /* Builds the node options. `r` must outlive mesh_node_start, and `store` must outlive the node. */
 mesh_node_options start_options(const struct resolved *r, const mesh_store *store);
 
-/* Starts the trace exporter if a collector is configured. */
+/* Starts the trace exporter if the settings or OpenTelemetry's variables name a collector. */
 int start_traces(mesh_node *node, const struct settings *s, const struct command *command);
 
 /* Loads the configured shared objects. */

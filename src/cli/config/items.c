@@ -54,7 +54,7 @@ bool items_put_capability(struct settings *s, const char *text, size_t len, mesh
 /* Returns the length of the first item, including a capability's options. */
 static size_t items_length(enum setting which, const char *text, size_t len)
 {
-    size_t end = items_span(text, len, " ,\t\r\n");
+    size_t end = items_span(text, len, setting_defs[which].syntax == SYNTAX_HEADER ? "\r\n" : " ,\t\r\n");
     while (setting_defs[which].kind == SETTING_KIND_CAPABILITIES && end < len && text[end] == ',') {
         const size_t next = items_span(text + end + 1, len - end - 1, " ,\t\r\n");
         if (memchr(text + end + 1, '=', next) == NULL)

@@ -10,6 +10,9 @@
 
 static const char *const setting_levels[] = {"error", "warn", "info", "debug", NULL};
 static const char *const setting_formats[] = {"text", "json", NULL};
+/* In the order of enum mesh_trace_protocol and enum mesh_trace_compression. */
+static const char *const setting_protocols[] = {"http/json", "http/protobuf", NULL};
+static const char *const setting_compressions[] = {"none", "gzip", NULL};
 
 #define SETTING_TEXT(key, syntax, value, help, ...)                                                                    \
     {                                                                                                                  \
@@ -178,8 +181,19 @@ const struct setting_def setting_defs[SETTING_COUNT] = {
                                            "trace one in N requests that have no traceparent"),
     [SETTING_OTLP_SERVICE] =
         SUB_TEXT(NULL, "otlp-service", "otlp-service", SYNTAX_COOKIE, "mesh", "NAME", "service name in traces", false),
-    [SETTING_OTLP_HEADER] = SETTING_TEXT("otlp-header", SYNTAX_HEADER, "NAME:VALUE",
-                                         "HTTP header for the collector, such as an API key", 0, true),
+    [SETTING_OTLP_HEADER] = {NULL, "otlp-header", "otlp-header", SETTING_KIND_LIST, SYNTAX_HEADER, 0, 0, 0, "none",
+                             NULL, "NAME:VALUE", "HTTP header for the collector, such as an API key", 0, true},
+    [SETTING_OTLP_CA] = SETTING_TEXT("otlp-ca", SYNTAX_PATH, "FILE",
+                                     "CA certificates for the collector (default: the system's)", 0, false),
+    [SETTING_OTLP_CERT] =
+        SETTING_TEXT("otlp-cert", SYNTAX_PATH, "FILE", "client certificate for the collector", 0, false),
+    [SETTING_OTLP_KEY] = SETTING_TEXT("otlp-key", SYNTAX_PATH, "FILE", "private key of that certificate", 0, false),
+    [SETTING_OTLP_PROTOCOL] = {NULL, "otlp-protocol", "otlp-protocol", SETTING_KIND_WORD, SYNTAX_ANY, 0, 0, 1, NULL,
+                               setting_protocols, "PROTOCOL", "http/json or http/protobuf", 0, false},
+    [SETTING_OTLP_COMPRESSION] = {NULL, "otlp-compression", "otlp-compression", SETTING_KIND_WORD, SYNTAX_ANY, 0, 0, 1,
+                                  NULL, setting_compressions, "METHOD", "none or gzip", 0, false},
+    [SETTING_OTLP_TIMEOUT_MS] = SETTING_NUMBER("otlp-timeout-ms", 1, SETTING_U31, 10000, NULL, "MS",
+                                               "time that the collector may take for a request"),
 
     [SETTING_LOG_LEVEL] = {NULL, "log-level", "log-level", SETTING_KIND_WORD, SYNTAX_ANY, 0, 0, 3, NULL, setting_levels,
                            "LEVEL", "error, warn, info or debug", 0, false},

@@ -426,5 +426,8 @@ bool settings_check(const struct settings *s, enum setting *which, mesh_reason *
             return text_fail(reason, "requires hosts, a list of node names");
         return text_fail(reason, "requires %s", setting_defs[needs[i][1]].key);
     }
+    *which = SETTING_OTLP_KEY;
+    if (settings_text(s, *which) != NULL && settings_text(s, SETTING_OTLP_CERT) == NULL)
+        return text_fail(reason, "requires otlp-cert");
     return settings_check_tls(s, which, reason) && settings_check_http(s, which, reason);
 }

@@ -70,7 +70,7 @@ static uint32_t collect(void)
     mesh_test_advance(100);
     seen_count = spans_await(spans, 0, &batch);
     memcpy(seen, batch, seen_count * sizeof *seen);
-    spans_done(spans, seen_count, true);
+    spans_done(spans, seen_count, seen_count, 0);
     return seen_count;
 }
 

@@ -1,5 +1,5 @@
 /* Tests of mesh_trace_export: invalid options, sampling, and unreachable or silent collectors.
- * tests/system/cli_traces_test.py checks the data that a collector receives. */
+ * tests/system/cli_traces_test.py checks the data that a collector receives, and cli_otlp_test.py the protocol. */
 #include "unit/port.h"
 
 #include <stdio.h>
@@ -9,6 +9,7 @@
 
 #include "base/clock.h"
 #include "base/wait.h"
+#include "trace/exporter.h"
 #include "trace/spans.h"
 #include "unit/trace/courier.h"
 
@@ -69,6 +70,11 @@ static void bad_options_are_refused_with_a_reason(void **state)
         {.url = "http://127.0.0.1:99999"},
         {.url = url, .service = ""},
         {.url = url, .max_waiting = UINT32_MAX},
+        {.url = url, .max_batch = 8193},
+        {.url = url, .protocol = (enum mesh_trace_protocol)3},
+        {.url = url, .ca_file = "/nonexistent"},
+        {.url = url, .key_file = "/dev/null"},
+        {.url = url, .attributes = &no_name, .attribute_count = 1},
         {.url = url, .header_count = 1},
         {.url = url, .headers = &two_lines, .header_count = 1},
         {.url = url, .headers = &no_name, .header_count = 1},
@@ -82,6 +88,48 @@ static void bad_options_are_refused_with_a_reason(void **state)
     assert_int_equal(mesh_trace_export(node, &(mesh_trace_options){.url = url}, NULL), MESH_EINVAL);
     assert_int_equal(begin_export((mesh_trace_options){.url = url}, NULL), MESH_OK);
     assert_int_equal(begin_export((mesh_trace_options){.url = url}, NULL), MESH_EEXISTS);
+}
+
+static void without_a_url_an_optional_export_does_nothing(void **state)
+{
+    (void)state;
+    assert_int_equal(begin_export((mesh_trace_options){.optional = true, .one_in = 1}, NULL), MESH_OK);
+    assert_false(mesh_trace_sample(node, &(mesh_trace){.flags = 0}));
+}
+
+static void released_sizes_are_accepted(void **state)
+{
+    const mesh_trace_options options = {
+        .size = offsetof(mesh_trace_options, ca_file), .url = url, .ca_file = "/beyond/its/size"};
+    mesh_trace_stats stats = {.size = offsetof(mesh_trace_stats, rejected), .sent = 1, .rejected = 7};
+    (void)state;
+    assert_int_equal(mesh_trace_export(node, &options, NULL), MESH_OK);
+    assert_int_equal(mesh_trace_stats_read(node, &stats), MESH_OK);
+    assert_true(stats.size == offsetof(mesh_trace_stats, rejected) && stats.sent == 0 && stats.rejected == 7);
+}
+
+static void the_back_off_doubles_up_to_a_limit_and_has_jitter(void **state)
+{
+    static const uint64_t means_ms[] = {500, 1000, 2000, 4000, 8000, 8000};
+    (void)state;
+    for (unsigned i = 0; i < sizeof means_ms / sizeof *means_ms; i++) {
+        assert_int_equal(exporter_backoff_ms(i + 1, 0), means_ms[i] / 2);
+        assert_int_equal(exporter_backoff_ms(i + 1, 7999), means_ms[i] * 3 / 2 - 1);
+    }
+    assert_int_equal(exporter_backoff_ms(UINT32_MAX, 0), 4000);
+}
+
+static void a_sampler_without_parents_goes_by_the_trace_id(void **state)
+{
+    const mesh_trace low = {.trace_id = {[0] = 0xff, [9] = 0xbf}, .flags = MESH_TRACE_SAMPLED};
+    const mesh_trace high = {.trace_id = {[9] = 0xc0}};
+    struct spans *spans;
+    (void)state;
+    assert_int_equal(spans_create(1, &spans), MESH_OK);
+    assert_true(spans_records(spans, &low) && !spans_records(spans, &high));
+    spans_configure(spans, 1, (struct spans_sampler){.share = SPANS_ALL / 4, .ignores_parent = true});
+    assert_true(!spans_records(spans, &low) && spans_records(spans, &high));
+    spans_destroy(spans);
 }
 
 static void one_trace_in_n_is_sampled(void **state)
@@ -104,7 +152,8 @@ static void one_trace_in_n_is_sampled(void **state)
 static void without_a_collector_all_are_dropped_and_counted(void **state)
 {
     (void)state;
-    assert_int_equal(begin_export((mesh_trace_options){.url = url, .delay_ms = 1, .max_waiting = 7}, NULL), MESH_OK);
+    assert_int_equal(
+        begin_export((mesh_trace_options){.url = url, .delay_ms = 1, .max_waiting = 2, .retry_ms = 1}, NULL), MESH_OK);
     make_spans(100);
     assert_int_equal(await_dropped(100).waiting, 0);
 }
@@ -141,7 +190,7 @@ static void batches_keep_the_order_around_the_ring(void **state)
         assert_in_range(count, 1, 4);
         for (uint32_t i = 0; i < count; i++)
             assert_int_equal(batch[i].wait_ns, taken + i);
-        spans_done(spans, count, true);
+        spans_done(spans, count, count, 0);
         taken += count;
     }
     assert_int_equal(spans_stats(spans).sent, taken);
@@ -153,6 +202,10 @@ int main(void)
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
     const struct CMUnitTest tests[] = {
         TEST(bad_options_are_refused_with_a_reason),
+        TEST(without_a_url_an_optional_export_does_nothing),
+        TEST(released_sizes_are_accepted),
+        cmocka_unit_test(the_back_off_doubles_up_to_a_limit_and_has_jitter),
+        cmocka_unit_test(a_sampler_without_parents_goes_by_the_trace_id),
         TEST(one_trace_in_n_is_sampled),
         TEST(without_a_collector_all_are_dropped_and_counted),
         TEST(a_silent_collector_blocks_neither_handlers_nor_shutdown),
