@@ -21,8 +21,8 @@ extern "C" {
 /* Options for mesh_epmd_run. Set size to sizeof(mesh_epmd_options). A field left 0 or NULL takes its default. */
 typedef struct mesh_epmd_options {
     size_t size;
-    /* Comma-separated IPv4 or IPv6 addresses to listen on. 127.0.0.1, where nodes register, is always added. Default:
-     * all of this machine's addresses. */
+    /* Comma-separated IPv4 or IPv6 addresses to listen on. The loopback address, where nodes register, is always
+     * added. Default: all of this machine's addresses. */
     const char *address;
     uint16_t port;            /* TCP port to listen on; default 4369 */
     mesh_log_fn log;          /* log callback; default: text lines on standard error */

@@ -230,6 +230,25 @@ static bool credentials_old_ca_trusts(const struct credentials *c, SSL_CTX *cont
     return (t.faults & TRIAL_UNTRUSTED) == 0;
 }
 
+/* Access rules match the DNS names of a certificate, and so do BEAM nodes. Dropping one may be intended. */
+static void credentials_warn_of_lost_names(const struct credentials *c, SSL_CTX *context)
+{
+    GENERAL_NAMES *names = X509_get_ext_d2i(credentials_certificate(c), NID_subject_alt_name, NULL, NULL);
+    for (int i = 0; i < sk_GENERAL_NAME_num(names); i++) {
+        const GENERAL_NAME *name = sk_GENERAL_NAME_value(names, i);
+        char why[NAME_MAX_BYTES + 64];
+        if (name->type != GEN_DNS)
+            continue;
+        const char *text = (const char *)ASN1_STRING_get0_data(name->d.dNSName);
+        const int len = ASN1_STRING_length(name->d.dNSName);
+        if (len == 0 || X509_check_host(SSL_CTX_get0_certificate(context), text, (size_t)len, 0, NULL) != 0)
+            continue;
+        snprintf(why, sizeof why, "the certificate lacks the DNS name %.*s, which the previous one had", len, text);
+        credentials_warn(c, CREDENTIALS_CERT, why);
+    }
+    GENERAL_NAMES_free(names);
+}
+
 static int credentials_reload(struct credentials *c, int64_t now_s, struct credentials_error *error)
 {
     SSL_CTX *context = credentials_load(c, now_s, error);
@@ -249,6 +268,7 @@ static int credentials_reload(struct credentials *c, int64_t now_s, struct crede
     }
     if (t.faults == 0 && !credentials_old_ca_trusts(c, context, now_s))
         credentials_warn(c, CREDENTIALS_CA, "the previous CA file, which peers may still have, lacks the new CA");
+    credentials_warn_of_lost_names(c, context);
     credentials_adopt(c, context, &t);
     log_write(c->logger, MESH_LOG_INFO, "TLS certificates reloaded",
               log_number("days", (t.expiry[EXPIRY_CERTIFICATE].at_s - now_s) / EXPIRY_DAY_S));

@@ -284,6 +284,19 @@ static void a_renewal_may_keep_a_fault_but_not_add_one(void **state)
     assert_contains(logged, RELOADED);
 }
 
+static void a_renewal_that_drops_a_name_warns(void **state)
+{
+    (void)state;
+    certificates_named("wild", HOST, "*.bank.test", "ca", -1, 200);
+    certificates_named("wild_again", HOST, "*.bank.test", "ca", -1, 200);
+    start((struct files){"wild.pem", "wild.key", "ca.pem"});
+    assert_reloaded((struct files){"wild_again.pem", "wild_again.key", NULL});
+    install(good);
+    refresh_at(now_s);
+    assert_contains(logged, "lacks the DNS name *.bank.test, which the previous one had");
+    assert_contains(logged, RELOADED);
+}
+
 /* ---- Expiry ---- */
 
 static void assert_announced(enum expiry_part part, const char *fields)
@@ -390,6 +403,7 @@ int main(void)
         cmocka_unit_test(the_ca_rotates_through_a_bundle),
         cmocka_unit_test(a_refusal_is_repeated_hourly_and_ends_when_the_files_become_valid),
         cmocka_unit_test(a_renewal_may_keep_a_fault_but_not_add_one),
+        cmocka_unit_test(a_renewal_that_drops_a_name_warns),
         cmocka_unit_test(each_expiry_is_announced),
         cmocka_unit_test(a_start_announces_a_near_expiry),
     };
