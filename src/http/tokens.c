@@ -336,6 +336,7 @@ bool tokens_accept(struct tokens *tokens, const char *authorization)
     if (len > TOKENS_LENGTH_MAX)
         return false;
     memcpy(given, token, len);
+    given[len] = '\0';
     pthread_mutex_lock(&tokens->lock);
     for (size_t i = 0; i < tokens->current.count; i++) {
         const struct tokens_entry *entry = &tokens->current.entries[i];

@@ -155,7 +155,7 @@ void admission_tick(struct join *j)
     if (state == CLUSTER_BARRED)
         admission_on_barred(j, s, now_ms);
     else if (a->state == CLUSTER_BARRED)
-        log_write(&j->node->runtime.log, MESH_LOG_INFO, "refusal ended; starting to serve");
+        log_text(&j->node->runtime.log, MESH_LOG_INFO, "refusal ended; starting to serve");
     a->state = state;
     net_set_standing(j->net, admission_standing_of(a, now_ms));
     if (!admission_is_pending(a))
