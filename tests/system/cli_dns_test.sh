@@ -12,7 +12,7 @@ dns_port="${ports% *}"
 mesh_port="${ports#* }"
 HOME="$dir"
 export HOME
-pids=""
+pids="" cookie=mesh
 trap 'for pid in $pids; do kill "$pid" 2>/dev/null || true; done; rm -rf "$dir"' EXIT
 
 serve() {
@@ -27,7 +27,7 @@ serve() {
 start() {
     address="$1"
     shift
-    "$program" run --name "game@$address" --cookie mesh --listen "$address" --no-epmd --port "$mesh_port" \
+    "$program" run --name "game@$address" --cookie "$cookie" --listen "$address" --no-epmd --port "$mesh_port" \
         --module "$module" --capability hall "$@" >"$dir/$address.out" 2>"$dir/$address.err" &
     pids="$pids $!"
 }
@@ -72,6 +72,18 @@ kill -HUP $dns
 start 127.0.0.4 --kubernetes-dns-service game.test. --kubernetes-dns-application-name game \
     --kubernetes-dns-polling-interval 50 --kubernetes-dns-server "127.0.0.1:$dns_port"
 await nodes 3
+
+# A node with another cookie does not serve while DNS names a peer that refuses it.
+printf '127.0.0.2 game.test other.test\n127.0.0.3 game.test\n127.0.0.4 game.test\n' >"$dir/hosts"
+kill -HUP $dns
+cookie=other
+start 127.0.0.6 --dns-poll-query other.test --dns-poll-node-basename game --dns-poll-poll-interval 50 \
+    --dns-poll-server "127.0.0.1:$dns_port"
+await grep -q 'ERROR refused by a configured peer; not serving peer=game@127.0.0.2' "$dir/127.0.0.6.err"
+[ ! -s "$dir/127.0.0.6.out" ] || fail "the refused node is ready"
+printf '127.0.0.2 game.test\n127.0.0.3 game.test\n127.0.0.4 game.test\n127.0.0.6 other.test\n' >"$dir/hosts"
+kill -HUP $dns
+await grep -q 'INFO refusal ended; starting to serve' "$dir/127.0.0.6.err"
 
 # Its record goes, and then the server: whoever is connected stays.
 printf '127.0.0.2 game.test\n' >"$dir/hosts"
