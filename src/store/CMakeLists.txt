@@ -26,6 +26,7 @@ mesh_sources(
     postgres_commit.c
     postgres_connection.c
     postgres_errors.c
+    postgres_fence.c
     postgres_hosts.c
     postgres_keys.c
     postgres_load.c
@@ -37,7 +38,6 @@ mesh_sources(
     postgres_scan.c
     postgres_schema.c
     postgres_search.c
-    postgres_session.c
     postgres_start.c
     pq.c
     recent.c

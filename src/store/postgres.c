@@ -14,7 +14,7 @@
 #include "base/siphash.h"
 #include "base/wait.h"
 #include "store/engine.h"
-#include "store/postgres_session.h"
+#include "store/postgres_fence.h"
 
 void postgres_key(const struct store_id *of, uint8_t key[POSTGRES_KEY_BYTES])
 {
@@ -47,7 +47,7 @@ uint64_t postgres_home(mesh_bytes capability)
 static void postgres_close(void *context)
 {
     struct postgres *p = context;
-    postgres_end_sessions(p);
+    postgres_delete_writers(p);
     postgres_disconnect(p->conn);
     postgres_pool_shrink(p);
     postgres_primary_stop(p);
@@ -116,10 +116,10 @@ static const char *postgres_check(void *context, bool idle)
 {
     struct postgres *p = context;
     for (const struct postgres_writer *w = p->writers; idle && w < p->writers + POSTGRES_WRITERS; w++) {
-        if (w->session != 0 && p->conn == NULL)
-            return "PostgreSQL: a session ends with its connection";
-        if (w->in_doubt && (w->session != 0 || w->done))
-            return "PostgreSQL: a batch in doubt has no outcome, and its session is closed";
+        if (w->fence != 0 && p->conn == NULL)
+            return "PostgreSQL: a fence ends with its connection";
+        if (w->in_doubt && (w->fence != 0 || w->done))
+            return "PostgreSQL: a batch in doubt has no outcome, and its writer has no fence";
     }
     return postgres_check_loads(p);
 }

@@ -18,10 +18,10 @@
 
 enum { POSTGRES_KEY_BYTES = 32 };
 
-/* The fencing state of a sequence of commits (see postgres_session.c). Only the store thread changes it. */
+/* The fencing state of a sequence of commits (see postgres_fence.c). Only the store thread changes it. */
 struct postgres_writer {
-    uint64_t number;  /* random; its key in mesh_writers */
-    uint64_t session; /* 0 if none is open */
+    uint64_t number; /* random; its key in mesh_writers */
+    uint64_t fence;  /* 0 if it has to be raised. Its column is "session" */
     /* The number of the last confirmed batch. The monitor reads it, relaxed: any earlier value was confirmed too. */
     _Atomic uint64_t batch;
     bool in_doubt; /* batch + 1 was sent, and may have been committed */

@@ -1,4 +1,4 @@
-/* Write path of the PostgreSQL store, run by the store thread. postgres_session.c makes its retries idempotent.
+/* Write path of the PostgreSQL store, run by the store thread. postgres_fence.c makes its retries idempotent.
  *
  * A commit whose wait for the synchronous standby was cut short is visible on the primary, but a failover can lose it.
  * The log is sequential, so any later commit that has waited confirms it too. Therefore, on a server with such a
@@ -12,7 +12,7 @@
 
 #include "base/alloc.h"
 #include "store/postgres.h"
-#include "store/postgres_session.h"
+#include "store/postgres_fence.h"
 
 /* The second column tells whether version checks must write. One that does not write would succeed on a demoted server,
  * which the last column prevents. */
@@ -164,7 +164,7 @@ static void postgres_put_column(struct params *params, const struct postgres_bat
     }
 }
 
-/* Appends all parameters after writer, session and batch number. */
+/* Appends all parameters after writer, fence and batch number. */
 static void postgres_put_batch(struct params *params, const struct postgres_batch *batch)
 {
     for (uint32_t i = 0; i < batch->count; i++)
@@ -192,7 +192,7 @@ static void postgres_close_connection(struct postgres *p)
     postgres_disconnect(p->conn);
     p->conn = NULL;
     for (int i = 0; i < POSTGRES_WRITERS; i++)
-        p->writers[i].session = 0;
+        p->writers[i].fence = 0;
 }
 
 /* Makes p->conn a connection to the primary. If that fails, the pool may be holding the server's last connections. */
@@ -215,11 +215,11 @@ static int postgres_send(struct postgres *p, struct postgres_conn *conn, struct 
                          struct postgres_batch *batch, mesh_reason *why)
 {
     struct params params;
-    assert(w->session != 0 && !w->in_doubt); /* a new batch number must not follow an unknown outcome */
+    assert(w->fence != 0 && !w->in_doubt); /* a new batch number must not follow an unknown outcome */
     batch->writes = p->replicated || postgres_writes(batch);
     params_init(&params);
     params_number(&params, w->number);
-    params_number(&params, w->session);
+    params_number(&params, w->fence);
     params_number(&params, w->batch + 1);
     postgres_put_batch(&params, batch);
     const int error = postgres_begin_run(p, conn, postgres_commit_sql, &params, NULL, why);
@@ -244,7 +244,7 @@ static int postgres_receive(struct postgres *p, struct postgres_conn *conn, stru
         p->replicated = postgres_number(result, 0, 1) != 0;
         w->done = batch->writes || !p->replicated;
     } else {
-        w->session = 0; /* the session's row was deleted or has gone back */
+        w->fence = 0; /* the writer's row was deleted or has gone back */
         store_explain(why, "%s: the server does not keep this node's row in mesh_writers", p->name);
     }
     if (w->done) {
@@ -289,7 +289,7 @@ static int postgres_try(struct postgres *p, struct postgres_batch *batches, mesh
     int error = postgres_reconnect(p, why);
     for (int i = 0; i < POSTGRES_WRITERS && error == MESH_OK; i++) {
         struct postgres_writer *w = &p->writers[i];
-        if (w->session == 0 && (batches[i].count > 0 || w->batch > 0))
+        if (w->fence == 0 && (batches[i].count > 0 || w->batch > 0))
             error = postgres_resume(p, w, &batches[i], why);
     }
     if (error)

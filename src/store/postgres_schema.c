@@ -7,7 +7,7 @@
  *   of the capability, and shard the process's; all three are 0 if the row is never due. See also
  *   STORE_DUE_PARKED.
  *   A node adds the index mesh_rows_others to tables that lack it; the format is the same with and without.
- * - mesh_writers: each committing connection's session and last committed batch.
+ * - mesh_writers: each writer's fence, in the column "session", and last committed batch.
  * - mesh_refused: the rejected saves of a writer's last batch, in case the response is lost.
  * - mesh_commit(): commits a batch. Planning costs more than a small batch. A function's plans are cached per server
  *   connection, whereas a client's prepared statements are lost behind a transaction pooler.
@@ -89,7 +89,7 @@ static const char postgres_function_of_rows[] =
 
 /* The arrays up to `notes` have an element per save, and the rest one per non-state row. kinds: 0 keeps the state, 1
  * replaces it, 2 only checks the version. Names are NULL except for new processes. Returns 0 and then the positions of
- * the rejected saves in order, or nothing if the batch is not the next one of its session.
+ * the rejected saves in order, or nothing if the batch is not the next one under its fence.
  *
  * Existing rows are updated in key order, so that two nodes cannot deadlock, and their versions are compared under the
  * row lock. If the batch deletes processes, it first locks all rows in that order. Inserts follow, also in key order.

@@ -157,7 +157,7 @@ static void listen_for(struct listener *listener, struct store *store, const cha
 
 /* ---- A synchronous standby that is away ---- */
 
-/* The first wait is the commit's, and the others are those of the sessions that find it committed. */
+/* The first wait is the commit's, and the others are those of the new fences that find it committed. */
 static void a_wait_that_is_cut_short_confirms_nothing(void **state)
 {
     static const char *const cuts[] = {"SELECT pg_cancel_backend(pid)" WAITERS, "SELECT pg_cancel_backend(pid)" WAITERS,

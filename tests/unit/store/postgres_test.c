@@ -429,7 +429,7 @@ static void a_lost_response_is_recovered(void **state)
     struct postgres_writer *w = &p->writers[0];
     postgres_disconnect(p->conn); /* as if nothing had come back */
     p->conn = NULL;
-    w->session = 0;
+    w->fence = 0;
     w->batch--;
     w->in_doubt = true;
     w->done = false;
@@ -439,12 +439,12 @@ static void a_lost_response_is_recovered(void **state)
     assert_int_equal(refused.outcome, MESH_ENOTSAVED);
     step_assert(other, "a", 2, "theirs");
 
-    /* An attempt of an older session that comes late changes nothing. */
+    /* An attempt under an older fence that comes late changes nothing. */
     server_ask("UPDATE mesh_writers SET session=session+1");
     struct store_save late = {.of = step_id("late"), .version = {1, 1}, .rows = &row, .row_count = 1};
-    const uint64_t session = w->session;
+    const uint64_t fence = w->fence;
     assert_int_equal(postgres_engine.commit(p, &late, false, &why), MESH_OK);
-    assert_int_equal(w->session, session + 2);
+    assert_int_equal(w->fence, fence + 2);
     store_close(other, LONG_MS);
     postgres_engine.close(p);
 }

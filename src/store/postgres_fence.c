@@ -1,11 +1,10 @@
 /* Fencing of the PostgreSQL store's commits, run by the store thread.
  *
  * Retries must be idempotent, although a commit can succeed while its response is lost, and an old attempt can arrive
- * late. So each writer has a session, and each batch carries the session and a sequence number that is committed with
- * it. After an unknown outcome the writer opens a new session. That fences off all older batches, and the server
- * reports the last committed batch and which of its saves were rejected. A session is a row, and any connection can use
- * it. */
-#include "store/postgres_session.h"
+ * late. So each writer has a fence, a number in its row, and each batch carries the fence and a sequence number that is
+ * committed with it. After an unknown outcome the writer raises its fence. That rejects all older batches, and the
+ * server reports the last committed batch and which of its saves were rejected. Any connection can use a fence. */
+#include "store/postgres_fence.h"
 
 #include <string.h>
 
@@ -52,13 +51,13 @@ void postgres_set_outcomes(const PGresult *result, const struct postgres_batch *
 
 void postgres_doubt(struct postgres_writer *w)
 {
-    w->session = 0;
+    w->fence = 0;
     w->in_doubt = true;
 }
 
 /* Waits for the synchronous standby whatever the role's settings are, and so confirms the batch that it reports. The
  * backend of an abandoned attempt may still hold the row, hence the lock_timeout. Returns no row for another store. */
-static const char postgres_session_sql[] =
+static const char postgres_fence_sql[] =
     "INSERT INTO mesh_writers AS w(writer, session, batch) SELECT $1, 1, 0 FROM mesh_store WHERE id=$2"
     " AND (SELECT set_config('lock_timeout', $3::text, true) || " POSTGRES_SHOW_WARNINGS
     "  || set_config('synchronous_commit', CASE current_setting('synchronous_commit') WHEN 'remote_apply'"
@@ -66,9 +65,9 @@ static const char postgres_session_sql[] =
     " ON CONFLICT(writer) DO UPDATE SET session=w.session+1, seen=now()"
     " RETURNING session, batch, " POSTGRES_IS_REPLICATED;
 
-/* Opens a session, and returns its number and that of the last committed batch. */
-static int postgres_open_session(struct postgres *p, const struct postgres_writer *w, uint64_t *session, uint64_t *last,
-                                 mesh_reason *why)
+/* Raises the fence, and returns it and the number of the last committed batch. */
+static int postgres_raise_fence(struct postgres *p, const struct postgres_writer *w, uint64_t *fence, uint64_t *last,
+                                mesh_reason *why)
 {
     struct params params;
     char state[6];
@@ -76,19 +75,19 @@ static int postgres_open_session(struct postgres *p, const struct postgres_write
     params_number(&params, w->number);
     params_number(&params, p->id);
     params_number(&params, p->times.lock_ms);
-    if (postgres_begin_run(p, p->conn, postgres_session_sql, &params, NULL, why) != MESH_OK)
+    if (postgres_begin_run(p, p->conn, postgres_fence_sql, &params, NULL, why) != MESH_OK)
         return MESH_ESYSTEM;
     PGresult *result = postgres_end_commit(p, p->conn, state, why);
     if (result == NULL)
         return MESH_ESYSTEM;
-    const bool opened = pq.ntuples(result) > 0;
-    if (opened) {
-        *session = postgres_number(result, 0, 0);
+    const bool raised = pq.ntuples(result) > 0;
+    if (raised) {
+        *fence = postgres_number(result, 0, 0);
         *last = postgres_number(result, 0, 1);
         p->replicated = postgres_number(result, 0, 2) != 0;
     }
     pq.clear(result);
-    if (opened)
+    if (raised)
         return MESH_OK;
     p->conn->lost = true;
     postgres_explain(p, "", "the server " POSTGRES_OTHER_STORE, why);
@@ -130,35 +129,35 @@ static void postgres_report_loss(const struct postgres *p, uint64_t commits)
 
 int postgres_resume(struct postgres *p, struct postgres_writer *w, const struct postgres_batch *batch, mesh_reason *why)
 {
-    uint64_t session, last;
-    if (postgres_open_session(p, w, &session, &last, why) != MESH_OK)
+    uint64_t fence, last;
+    if (postgres_raise_fence(p, w, &fence, &last, why) != MESH_OK)
         return MESH_ESYSTEM;
     const bool committed = w->in_doubt && last == w->batch + 1;
     if (committed && postgres_fetch_outcomes(p, w, batch, why) != MESH_OK)
         return MESH_ESYSTEM;
     if (last < w->batch)
         postgres_report_loss(p, w->batch - last);
-    w->session = session;
+    w->fence = fence;
     w->batch = last;
     w->in_doubt = false;
     w->done = w->done || committed;
     return MESH_OK;
 }
 
-void postgres_end_sessions(struct postgres *p)
+void postgres_delete_writers(struct postgres *p)
 {
     static const char statement[] =
         "WITH r AS (DELETE FROM mesh_refused WHERE writer=ANY($1)), w AS (DELETE FROM mesh_writers WHERE "
         "writer=ANY($1))"
         " SELECT set_config('synchronous_commit', 'off', true), set_config('lock_timeout', '1s', true)";
-    if (p->conn == NULL || (p->writers[0].session == 0 && p->writers[1].session == 0))
+    if (p->conn == NULL || (p->writers[0].fence == 0 && p->writers[1].fence == 0))
         return;
     struct params params;
     mesh_reason why;
     params_init(&params);
     params_array(&params, PARAMS_INT8);
     for (int i = 0; i < POSTGRES_WRITERS; i++)
-        if (p->writers[i].session != 0)
+        if (p->writers[i].fence != 0)
             params_add_number(&params, p->writers[i].number);
     p->conn->limit_ms = POSTGRES_CLOSE_MS;
     pq.clear(postgres_run(p, p->conn, statement, &params, NULL, &why));

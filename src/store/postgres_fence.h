@@ -1,6 +1,6 @@
-/* Sessions of the PostgreSQL store's writers, and the confirmation of their commits. Used by the store thread only. */
-#ifndef STORE_POSTGRES_SESSION_H
-#define STORE_POSTGRES_SESSION_H
+/* Fences of the PostgreSQL store's writers, and the confirmation of their commits. Used by the store thread only. */
+#ifndef STORE_POSTGRES_FENCE_H
+#define STORE_POSTGRES_FENCE_H
 
 #include "store/postgres.h"
 
@@ -23,14 +23,14 @@ PGresult *postgres_end_commit(struct postgres *p, struct postgres_conn *conn, ch
 /* Rejects the saves whose 1-based positions are in the result's first column, and accepts all others. */
 void postgres_set_outcomes(const PGresult *result, const struct postgres_batch *batch);
 
-/* Records that the writer's last batch has an unknown outcome, and closes its session. */
+/* Records that the writer's last batch has an unknown outcome, so that it needs a new fence. */
 void postgres_doubt(struct postgres_writer *w);
 
-/* Opens a session over p->conn. If the batch in doubt was committed, sets its outcomes and w->done. */
+/* Raises the writer's fence over p->conn. If the batch in doubt was committed, sets its outcomes and w->done. */
 int postgres_resume(struct postgres *p, struct postgres_writer *w, const struct postgres_batch *batch,
                     mesh_reason *why);
 
-/* Deletes the open sessions from the database, if that is quick. */
-void postgres_end_sessions(struct postgres *p);
+/* Deletes the rows of the writers that have a fence, if that is quick. */
+void postgres_delete_writers(struct postgres *p);
 
 #endif
