@@ -17,7 +17,7 @@
 #include "state/release.h"
 #include "state/store_adapter.h"
 #include "store/store.h"
-#include "store/system_rows.h"
+#include "store/trouble.h"
 
 /* ---- The node ---- */
 
@@ -126,8 +126,8 @@ static void state_probe_store(void *arg)
     struct runtime *rt = arg;
     struct store *store = store_of(&rt->state->store);
     int rc;
-    while ((rc = system_rows_load(store, &(struct store_version){0}, NULL, NULL)) != MESH_OK &&
-           !store_has_given_up(store) && !atomic_load_explicit(&rt->stopping, memory_order_relaxed))
+    while ((rc = store_probe(store)) != MESH_OK && !store_has_given_up(store) &&
+           !atomic_load_explicit(&rt->stopping, memory_order_relaxed))
         wait_ns(STATE_PROBE_RETRY_NS);
     const struct store_id absent = {mesh_str(""), mesh_str("system"), mesh_str("stop")};
     if (rc == MESH_OK && runtime_live(rt) > 0 && !atomic_load_explicit(&rt->stopping, memory_order_relaxed))

@@ -78,12 +78,14 @@ struct store {
     struct store_stall {
         uint64_t since_ns, logged_ns; /* 0: no stall has been logged */
     } save_stall, load_stall;
-    struct store_probe {
-        bool running, failed; /* `failed` and the rest describe the last one that has ended */
+    struct store_probe_timing {
+        bool running;
         uint64_t ended_ns;
-        mesh_reason why;
     } probe;
-    uint64_t unreadable_logged_ns; /* when a failed load of the system rows was logged; 0 after a successful one */
+    struct store_unreadable { /* the failure of the last probe or load of the system rows */
+        uint64_t logged_ns;   /* 0: it succeeded */
+        mesh_reason why;
+    } unreadable;
     struct store_stop stop;
     pthread_cond_t watch; /* wakes the monitor */
     bool active;          /* a save or load has begun since the monitor's last turn */
@@ -112,11 +114,6 @@ void store_expire_watches(struct store *store);
 /* After the deadline of a stop, fails the saves that wait for a commit that cannot be interrupted. */
 void store_abandon_commit(struct store *store);
 
-/* ---- store_queries.c ---- */
-
-/* Logs a read error. Unknown fields of `of` are empty. */
-void store_log_read_error(struct store *store, const struct store_id *of, const mesh_reason *why);
-
 /* ---- store_health.c ---- */
 
 /* The monitor thread, and one of its turns. A simulation has no thread, and takes a turn after each failed commit. */
@@ -140,7 +137,7 @@ const struct store_query *store_oldest_query(const struct list *queries);
 /* Records and logs a failed attempt to commit. */
 void store_record_failure(struct store *store, const mesh_reason *why);
 
-/* Records the outcome of a load of the system rows, and logs a failure. */
+/* Records the outcome of a probe or a load of the system rows, and logs a failure. */
 void store_record_system_load(struct store *store, int error, const mesh_reason *why);
 
 /* Records the end of a commit that succeeded or was given up, and logs a recovery. This must precede the callbacks,

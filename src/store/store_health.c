@@ -266,10 +266,9 @@ void store_record_failure(struct store *store, const mesh_reason *why)
 void store_record_system_load(struct store *store, int error, const mesh_reason *why)
 {
     pthread_mutex_lock(&store->lock);
-    const uint64_t now_ns = clock_now_ns(), logged_ns = store->unreadable_logged_ns;
+    const uint64_t now_ns = clock_now_ns(), logged_ns = store->unreadable.logged_ns;
     const bool logs = error != MESH_OK && (logged_ns == 0 || store_age_ms(logged_ns, now_ns) >= STORE_LOG_INTERVAL_MS);
-    if (logs || error == MESH_OK)
-        store->unreadable_logged_ns = logs ? now_ns : 0;
+    store->unreadable = (struct store_unreadable){logs ? now_ns : error != MESH_OK ? logged_ns : 0, *why};
     pthread_mutex_unlock(&store->lock);
     struct logger *logger = logs ? store_log_begin(store) : NULL;
     if (logger == NULL)

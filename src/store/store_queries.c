@@ -3,8 +3,10 @@
 #include "base/clock.h"
 #include "store/front.h"
 #include "store/page.h"
+#include "store/trouble.h"
 
-void store_log_read_error(struct store *store, const struct store_id *of, const mesh_reason *why)
+/* Unknown fields of `of` are empty. */
+static void store_log_read_error(struct store *store, const struct store_id *of, const mesh_reason *why)
 {
     struct logger *logger = store_log_begin(store);
     if (logger == NULL)
@@ -57,6 +59,15 @@ int system_rows_load(struct store *store, struct store_version *version, store_r
     mesh_reason why = {""};
     const int error =
         store_run_load(store, &system_rows_id, version, &(struct store_reader){.row = row, .context = context}, &why);
+    store_record_system_load(store, error, &why);
+    return error;
+}
+
+int store_probe(struct store *store)
+{
+    const struct store_id absent = {mesh_str(""), mesh_str("system"), mesh_str("probe")};
+    mesh_reason why = {""};
+    const int error = store_run_load(store, &absent, &(struct store_version){0}, &(struct store_reader){0}, &why);
     store_record_system_load(store, error, &why);
     return error;
 }

@@ -22,9 +22,9 @@ enum store_condition store_read_condition(struct store *store, mesh_reason *why)
 {
     enum store_condition trouble = STORE_UNTROUBLED;
     pthread_mutex_lock(&store->lock);
-    if (store->probe.failed && store->load_failed_ns != 0) {
+    if (store->unreadable.logged_ns != 0 && store->load_failed_ns != 0) {
         trouble = STORE_UNREACHABLE;
-        *why = store->probe.why;
+        *why = store->unreadable.why;
     } else if (store->health.failing_since_ms != 0) {
         trouble = store_lacks_space(&store->health.why) ? STORE_FULL : STORE_FAILING;
         *why = store->health.why;
@@ -40,29 +40,13 @@ enum store_condition store_read_condition(struct store *store, mesh_reason *why)
     return STORE_STALLED;
 }
 
-static void store_ignore_row(void *context, const struct store_row *row)
-{
-    (void)context;
-    (void)row;
-}
-
 static void store_run_probe(void *arg)
 {
     struct store *store = arg;
-    const struct store_id absent = {mesh_str(""), mesh_str("system"), mesh_str("probe")};
-    struct store_query running = {.is_load = true};
-    struct store_version version;
-    mesh_reason why = {""};
-    int error = store_begin_query(store, &running, &why);
-    if (error == MESH_OK)
-        error = store_end_query(store, &running,
-                                store->engine->load(store->context, &absent, &version, store_ignore_row, NULL, &why));
+    (void)store_probe(store);
     pthread_mutex_lock(&store->lock);
-    const bool is_news = error != MESH_OK && !store->probe.failed;
-    store->probe = (struct store_probe){.failed = error != MESH_OK, .ended_ns = clock_now_ns(), .why = why};
+    store->probe = (struct store_probe_timing){.ended_ns = clock_now_ns()};
     pthread_mutex_unlock(&store->lock);
-    if (is_news)
-        store_log_read_error(store, &(struct store_id){0}, &why);
 }
 
 void store_start_probe(struct store *store, struct threads *threads)

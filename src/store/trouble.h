@@ -9,7 +9,7 @@ struct threads;
 
 enum store_condition {
     STORE_UNTROUBLED,
-    STORE_UNREACHABLE, /* the last probe has failed, and so has the last load */
+    STORE_UNREACHABLE, /* the last probe or load of the system rows has failed, and so has the last load */
     STORE_FULL,        /* the current commit has failed for lack of space */
     STORE_FAILING,     /* it has failed for another reason */
     STORE_STALLED,     /* a commit or load has not returned */
@@ -18,7 +18,10 @@ enum store_condition {
 /* Returns the first of these that applies, and fills `why` if there is one. Thread-safe. */
 enum store_condition store_read_condition(struct store *store, mesh_reason *why);
 
-/* Loads an absent process on one of `threads`, which must be joined before the store closes. Does nothing if the store
+/* Loads an absent process. A continuing failure is logged once a minute. Thread-safe and blocking. */
+int store_probe(struct store *store);
+
+/* Runs store_probe on one of `threads`, which must be joined before the store closes. Does nothing if the store
  * is no database, or a probe is running or has ended within the last second. Thread-safe. */
 void store_start_probe(struct store *store, struct threads *threads);
 
