@@ -6,6 +6,7 @@
 #include <signal.h>
 
 #include "base/bytes.h"
+#include "base/log.h"
 #include "store/scan.h"
 #include "store/store.h"
 
@@ -191,6 +192,17 @@ void store_note_progress(struct store *store);
 /* Returns the logger, which stays valid until store_log_end. After NULL, do not call store_log_end. */
 struct logger *store_log_begin(struct store *store);
 void store_log_end(struct store *store);
+
+/* log_write to that logger, if there is one. The store may be NULL. */
+#define store_log(from, level, message, ...)                                                                           \
+    do {                                                                                                               \
+        struct store *store_logged = (from);                                                                           \
+        struct logger *store_logger = store_logged != NULL ? store_log_begin(store_logged) : NULL;                     \
+        if (store_logger != NULL) {                                                                                    \
+            log_write(store_logger, level, message, __VA_ARGS__);                                                      \
+            store_log_end(store_logged);                                                                               \
+        }                                                                                                              \
+    } while (0)
 
 /* Changes store_session. Call it after connecting anew, possibly to another server, and before the first commit. */
 void store_count_reconnect(struct store *store);

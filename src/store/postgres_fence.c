@@ -119,12 +119,8 @@ static void postgres_report_loss(const struct postgres *p, uint64_t commits)
     if (store == NULL)
         return;
     store_count_setback(store);
-    struct logger *logger = store_log_begin(store);
-    if (logger == NULL)
-        return;
-    log_write(logger, MESH_LOG_ERROR, "store has lost acknowledged commits", log_bytes("store", mesh_str(p->name)),
+    store_log(store, MESH_LOG_ERROR, "store has lost acknowledged commits", log_bytes("store", mesh_str(p->name)),
               log_number("commits", (int64_t)commits));
-    store_log_end(store);
 }
 
 int postgres_resume(struct postgres *p, struct postgres_writer *w, const struct postgres_batch *batch, mesh_reason *why)

@@ -114,15 +114,9 @@ static bool postgres_is_replaced(const struct postgres_server *before, const str
 static void postgres_report_move(struct postgres *p, const struct postgres_server *to)
 {
     struct store *store = atomic_load_explicit(&p->store, memory_order_acquire);
-    if (store == NULL)
-        return;
-    struct logger *logger = store_log_begin(store);
-    if (logger == NULL)
-        return;
-    log_write(logger, MESH_LOG_INFO, "store uses a new or restarted server",
+    store_log(store, MESH_LOG_INFO, "store uses a new or restarted server",
               log_name("host", mesh_str(to->address.host)), log_name("port", mesh_str(to->address.port)),
               log_number("timeline", (int64_t)to->timeline));
-    store_log_end(store);
 }
 
 /* has_failed: a connection has failed. If none has, the address in use stays a candidate even if its name has dropped

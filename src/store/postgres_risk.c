@@ -54,10 +54,8 @@ int postgres_review_risk(struct postgres *p, mesh_reason *why)
         return MESH_ESYSTEM;
     const bool is_news = risk.text[0] != '\0' && strcmp(risk.text, p->last_risk.text) != 0;
     p->last_risk = risk;
-    struct logger *logger = is_news && p->store != NULL ? store_log_begin(p->store) : NULL;
-    if (logger == NULL)
-        return MESH_OK;
-    log_write(logger, MESH_LOG_WARN, "store may lose acknowledged commits", log_bytes("why", mesh_str(risk.text)));
-    store_log_end(p->store);
+    if (is_news)
+        store_log(p->store, MESH_LOG_WARN, "store may lose acknowledged commits",
+                  log_bytes("why", mesh_str(risk.text)));
     return MESH_OK;
 }

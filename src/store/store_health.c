@@ -155,16 +155,11 @@ void store_inspect(struct store *store)
     if (now_ns >= store_give_up_ns(store))
         store_spend_patience(store, now_ns);
     pthread_mutex_unlock(&store->lock);
-    struct logger *logger = saves || loads ? store_log_begin(store) : NULL;
-    if (logger != NULL) {
-        if (saves)
-            log_write(logger, MESH_LOG_ERROR, "store writes are stalled",
-                      log_number("oldest_unsaved_ms", (int64_t)unsaved_ms), log_number("waiting", (int64_t)waiting));
-        if (loads)
-            log_write(logger, MESH_LOG_ERROR, "store reads are stalled",
-                      log_number("oldest_load_ms", (int64_t)load_ms));
-        store_log_end(store);
-    }
+    if (saves)
+        store_log(store, MESH_LOG_ERROR, "store writes are stalled",
+                  log_number("oldest_unsaved_ms", (int64_t)unsaved_ms), log_number("waiting", (int64_t)waiting));
+    if (loads)
+        store_log(store, MESH_LOG_ERROR, "store reads are stalled", log_number("oldest_load_ms", (int64_t)load_ms));
     store_expire_watches(store);
     store_abandon_commit(store);
 }
@@ -255,12 +250,8 @@ void store_record_failure(struct store *store, const mesh_reason *why)
     if (!first && now - store->logged_ns < STORE_LOG_INTERVAL_MS * STORE_NS_PER_MS)
         return;
     store->logged_ns = now;
-    struct logger *logger = store_log_begin(store);
-    if (logger == NULL)
-        return;
-    log_write(logger, MESH_LOG_ERROR, "store write failed; retrying", log_bytes("why", mesh_str(why->text)),
+    store_log(store, MESH_LOG_ERROR, "store write failed; retrying", log_bytes("why", mesh_str(why->text)),
               log_number("waiting", (int64_t)waiting), log_number("oldest_unsaved_ms", (int64_t)unsaved_ms));
-    store_log_end(store);
 }
 
 void store_record_system_load(struct store *store, int error, const mesh_reason *why)
@@ -270,20 +261,13 @@ void store_record_system_load(struct store *store, int error, const mesh_reason 
     const bool logs = error != MESH_OK && (logged_ns == 0 || store_age_ms(logged_ns, now_ns) >= STORE_LOG_INTERVAL_MS);
     store->unreadable = (struct store_unreadable){logs ? now_ns : error != MESH_OK ? logged_ns : 0, *why};
     pthread_mutex_unlock(&store->lock);
-    struct logger *logger = logs ? store_log_begin(store) : NULL;
-    if (logger == NULL)
-        return;
-    log_write(logger, MESH_LOG_ERROR, "cannot read the store; retrying", log_bytes("why", mesh_str(why->text)));
-    store_log_end(store);
+    if (logs)
+        store_log(store, MESH_LOG_ERROR, "cannot read the store; retrying", log_bytes("why", mesh_str(why->text)));
 }
 
 static void store_log_recovery(struct store *store, uint64_t after_ms)
 {
-    struct logger *logger = store_log_begin(store);
-    if (logger == NULL)
-        return;
-    log_write(logger, MESH_LOG_INFO, "store recovered", log_number("after_ms", (int64_t)after_ms));
-    store_log_end(store);
+    store_log(store, MESH_LOG_INFO, "store recovered", log_number("after_ms", (int64_t)after_ms));
 }
 
 static void store_add_time(mesh_times *times, uint64_t ns)

@@ -2,10 +2,10 @@
 # in the lists NET_REASONS and REFUSALS. A message must be a string literal at its call. Wrappers that log an argument
 # are listed here, and their callers are read instead. Fails on an unlisted wrapper.
 BEGIN {
-    logs = "(^|[^a-z_])(log_(write|text|limited|emit)|process_log|state_report_failure|action_log_snapshot|epmd_io_log_client)\\("
+    logs = "(^|[^a-z_])(log_(write|text|limited|emit)|process_log|store_log|state_report_failure|action_log_snapshot|epmd_io_log_client)\\("
     given["src/base/log.c"] = given["src/base/log.h"] = given["src/node/actions.c"] = 1
     given["src/runtime/process_activation.c"] = given["src/state/state.c"] = 1
-    given["src/distribution/epmd_server_io.c"] = 1
+    given["src/distribution/epmd_server_io.c"] = given["src/store/engine.h"] = 1
 }
 
 # The first text in a statement that is no name of a field.
