@@ -10,6 +10,7 @@
 
 #include "base/clock.h"
 #include "base/limits.h"
+#include "base/minmax.h"
 #include "runtime/epochs.h"
 #include "runtime/process.h"
 #include "runtime/process_activation.h"
@@ -26,11 +27,6 @@ enum {
     KIND_RAISE_MS = 250,    /* the first step above the clock for an unknown epoch */
     KIND_FUTURE_MS = 60000, /* a stored epoch that is this far in the future came from a fast clock */
 };
-
-static uint64_t kind_max(uint64_t a, uint64_t b)
-{
-    return a > b ? a : b;
-}
 
 /* ---- The ancestor ---- */
 
@@ -186,7 +182,7 @@ static int kind_write_higher(struct runtime *rt, const mesh_store_key *key, stru
          ahead += ahead / 2 + (KIND_RAISE_MS << EPOCH_COUNTER_BITS)) {
         if (!kind_store_has(rt, key, write->ancestor_hash))
             break;
-        write->epoch = kind_max(from + ahead, epochs_next(rt)); /* another process may have raised the clock */
+        write->epoch = max_u64(from + ahead, epochs_next(rt)); /* another process may have raised the clock */
         rc = how(rt, key, write);
     }
     return rc;
@@ -307,7 +303,7 @@ static int kind_replace_future(struct runtime *rt, const mesh_store_key *key, co
                                uint64_t *epoch)
 {
     const uint64_t sender_ms = (state->version.epoch >> EPOCH_COUNTER_BITS) + state_age_ms(state->version.changed);
-    const uint64_t future_ms = kind_max(sender_ms, clock_wall_ms()) + KIND_FUTURE_MS;
+    const uint64_t future_ms = max_u64(sender_ms, clock_wall_ms()) + KIND_FUTURE_MS;
     *epoch = kind_stored_epoch(rt, key) + 1;
     const struct unsaved_write write = {.epoch = *epoch, .snapshot = state->snapshot};
     return *epoch >> EPOCH_COUNTER_BITS > future_ms ? kind_write_or_keep(rt, key, &write) : MESH_EMOVED;

@@ -2,22 +2,18 @@
 #include "state/version.h"
 
 #include "base/clock.h"
+#include "base/minmax.h"
 #include "runtime/epochs.h"
 #include "runtime/worker.h"
 
 /* An age omits the time in transit, so a delayed copy of an old state looks up to this much newer than it is. */
 enum { VERSION_UNCERTAIN_TICKS = 8 /* about a second */ };
 
-static uint64_t version_max(uint64_t a, uint64_t b)
-{
-    return a > b ? a : b;
-}
-
 bool state_version_wins(const struct state_version *incoming, const struct state_version *present)
 {
     /* 1. Descent, where store epochs show it. */
     if (incoming->exact && present->is_running) {
-        if (incoming->epoch <= version_max(present->ancestor_epoch, STATE_LOWEST_EPOCH) &&
+        if (incoming->epoch <= max_u64(present->ancestor_epoch, STATE_LOWEST_EPOCH) &&
             present->changed != STATE_UNCHANGED)
             return false; /* it does not even beat the snapshot that `present` descends from */
         if (present->equals_ancestor && present->ancestor_epoch != 0)
@@ -41,9 +37,9 @@ uint64_t state_version_store_epoch(const struct runtime *rt, const struct state_
         return STATE_LOWEST_EPOCH;
     uint64_t epoch = STATE_LOWEST_EPOCH;
     if (version->changed > STATE_LONG_AGO)
-        epoch = version_max(version->epoch, epochs_ms_at(rt, (uint64_t)version->changed << TICK_SHIFT)
-                                                << EPOCH_COUNTER_BITS);
-    return version_max(epoch, version->ancestor_epoch + 1);
+        epoch =
+            max_u64(version->epoch, epochs_ms_at(rt, (uint64_t)version->changed << TICK_SHIFT) << EPOCH_COUNTER_BITS);
+    return max_u64(epoch, version->ancestor_epoch + 1);
 }
 
 uint32_t state_changed_of_epoch(const struct runtime *rt, uint64_t epoch)
@@ -52,7 +48,7 @@ uint32_t state_changed_of_epoch(const struct runtime *rt, uint64_t epoch)
     const uint64_t age_ms = now_ms > ms ? now_ms - ms : 0;
     if (epoch <= STATE_LOWEST_EPOCH || age_ms >= now_ns / 1000000)
         return STATE_LONG_AGO;
-    return (uint32_t)version_max(STATE_LONG_AGO, (now_ns - age_ms * 1000000) >> TICK_SHIFT);
+    return (uint32_t)max_u64(STATE_LONG_AGO, (now_ns - age_ms * 1000000) >> TICK_SHIFT);
 }
 
 uint64_t state_age_ms(uint32_t changed)

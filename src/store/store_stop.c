@@ -10,6 +10,7 @@
 #include <assert.h>
 
 #include "base/clock.h"
+#include "base/minmax.h"
 #include "base/wait.h"
 #include "store/front.h"
 
@@ -17,16 +18,6 @@
 
 /* The query that this thread runs, or NULL. A query never suspends, so it ends on the thread on which it began. */
 static _Thread_local const struct store_query *store_running_query;
-
-static uint64_t store_earlier(uint64_t a_ns, uint64_t b_ns)
-{
-    return a_ns < b_ns ? a_ns : b_ns;
-}
-
-static uint64_t store_later(uint64_t a_ns, uint64_t b_ns)
-{
-    return a_ns > b_ns ? a_ns : b_ns;
-}
 
 /* The time at which a stop ends a query even if the store responds to others; UINT64_MAX outside a stop. */
 static uint64_t store_query_deadline_ns(const struct store *store, const struct store_query *query)
@@ -36,15 +27,15 @@ static uint64_t store_query_deadline_ns(const struct store *store, const struct 
     if (stop_ns == 0)
         return UINT64_MAX;
     if (query->is_load) /* a save may depend on it */
-        return store_later(query->began_ns, stop_ns) + patience_ns;
-    return store_later(stop_ns + patience_ns, query->began_ns + store_earlier(patience_ns, STORE_GRACE_NS));
+        return max_u64(query->began_ns, stop_ns) + patience_ns;
+    return max_u64(stop_ns + patience_ns, query->began_ns + min_u64(patience_ns, STORE_GRACE_NS));
 }
 
 uint64_t store_give_up_ns(const struct store *store)
 {
     const uint64_t ns = atomic_load_explicit(&store->stop.give_up_ns, memory_order_relaxed);
     const struct store_query *query = store_running_query;
-    return query != NULL ? store_earlier(ns, store_query_deadline_ns(store, query)) : ns;
+    return query != NULL ? min_u64(ns, store_query_deadline_ns(store, query)) : ns;
 }
 
 /* ---- The budget; the lock is held ---- */
@@ -54,13 +45,13 @@ static uint64_t store_silent_since_ns(const struct store *store)
 {
     const uint64_t saves_ns = store->health.waiting > 0 ? store->progress_ns : UINT64_MAX;
     const uint64_t loads_ns = !list_is_empty(&store->loads) ? store->load_progress_ns : UINT64_MAX;
-    return store->stop.nodes > 0 ? store_later(store_earlier(saves_ns, loads_ns), store->stop.counted_ns) : UINT64_MAX;
+    return store->stop.nodes > 0 ? max_u64(min_u64(saves_ns, loads_ns), store->stop.counted_ns) : UINT64_MAX;
 }
 
 uint64_t store_remaining_patience_ns(const struct store *store)
 {
     const uint64_t patience_ns = atomic_load_explicit(&store->stop.patience_ns, memory_order_relaxed);
-    return patience_ns - store_earlier(store->stop.spent_ns, patience_ns);
+    return patience_ns - min_u64(store->stop.spent_ns, patience_ns);
 }
 
 void store_update_deadline(struct store *store)
@@ -70,7 +61,7 @@ void store_update_deadline(struct store *store)
     uint64_t ns = since_ns != UINT64_MAX ? since_ns + store_remaining_patience_ns(store) : UINT64_MAX;
     if (stop->expired_ns != 0)
         ns = stop->expired_ns;
-    atomic_store_explicit(&stop->give_up_ns, store_earlier(ns, stop->flush_ns), memory_order_relaxed);
+    atomic_store_explicit(&stop->give_up_ns, min_u64(ns, stop->flush_ns), memory_order_relaxed);
 }
 
 void store_spend_patience(struct store *store, uint64_t now_ns)
