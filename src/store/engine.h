@@ -221,6 +221,9 @@ int store_explain(mesh_reason *why, const char *format, ...) __attribute__((form
 void store_block_sigxfsz(sigset_t *before);
 void store_restore_sigxfsz(const sigset_t *before);
 
+/* Returns a random number, or the time if the system has none. */
+uint64_t store_unique_number(void);
+
 /* store_open with a given engine. */
 int store_open_as(const struct store_engine *engine, const char *where, struct store **result, mesh_reason *why);
 

@@ -78,13 +78,10 @@ void store_restore_sigxfsz(const sigset_t *before)
     pthread_sigmask(SIG_SETMASK, before, NULL);
 }
 
-/* Random, and too small to wrap around to 0. */
-static uint64_t store_first_session(void)
+uint64_t store_unique_number(void)
 {
-    uint64_t session;
-    if (random_bytes(&session, sizeof session) != MESH_OK)
-        session = clock_now_ns();
-    return session >> 1 | 1;
+    uint64_t number;
+    return random_bytes(&number, sizeof number) == MESH_OK ? number : clock_now_ns();
 }
 
 static int store_start_threads(struct store *store)
@@ -111,8 +108,8 @@ static int store_create(const struct store_engine *engine, const char *where, bo
     struct store_info info = {.name = where, .warning = ""};
     if (engine->describe != NULL)
         engine->describe(context, &info);
-    else if (random_bytes(&info.identity, sizeof info.identity) != MESH_OK)
-        info.identity = clock_now_ns();
+    else
+        info.identity = store_unique_number();
     struct store *store = must_calloc(1, sizeof *store);
     *store = (struct store){.engine = engine,
                             .context = context,
@@ -127,7 +124,7 @@ static int store_create(const struct store_engine *engine, const char *where, bo
     list_init(&store->loads);
     list_init(&store->listings);
     store->left_open = engine->was_left_open != NULL && engine->was_left_open(context);
-    atomic_init(&store->session, engine->is_database ? store_first_session() : 1);
+    atomic_init(&store->session, engine->is_database ? store_unique_number() >> 1 | 1 : 1); /* never wraps to 0 */
     system_rows_init(&store->system_rows);
     wait_init_cond(&store->work);
     wait_init_cond(&store->idle);

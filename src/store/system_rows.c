@@ -5,9 +5,8 @@
 #include <stdlib.h>
 
 #include "base/bytes.h"
-#include "base/clock.h"
-#include "base/random.h"
 #include "base/wait.h"
+#include "store/engine.h"
 
 const struct store_id system_rows_id = {{"\0mesh", 5}, {"system", 6}, {"rows", 4}};
 
@@ -57,12 +56,10 @@ static struct system_rows_commit *system_rows_create_commit(struct store_version
         return NULL;
     commit->save = (struct store_save){.of = system_rows_id,
                                        .expected = expected,
-                                       .version.count = expected.count + 1,
+                                       .version = {expected.count + 1, store_unique_number()},
                                        .rows = commit->rows,
                                        .row_count = count,
                                        .done = system_rows_on_done};
-    if (random_bytes(&commit->save.version.activation, sizeof commit->save.version.activation) != MESH_OK)
-        commit->save.version.activation = clock_now_ns();
     uint8_t *cursor = (uint8_t *)(commit->rows + count);
     for (uint32_t i = 0; i < count; i++) {
         commit->rows[i] = (struct store_row){.part = rows[i].part, .name = bytes_pack(&cursor, rows[i].name)};
