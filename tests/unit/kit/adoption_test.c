@@ -152,7 +152,7 @@ static void call_all_later(mesh_node *node)
 }
 
 /* The sender hands all counters to the receiver, whose first commit lasts until `meanwhile` returns. */
-static void hand_over_during(void (*meanwhile)(struct fake *f))
+static void hand_over_during(void (*meanwhile)(struct fake *f), bool drains)
 {
     const mesh_module stateless = {
         .size = sizeof stateless, .name = "Stateless", .state_size = sizeof(int), .handle_call = counter_call};
@@ -174,12 +174,20 @@ static void hand_over_during(void (*meanwhile)(struct fake *f))
     answered = 0;
     receiver.fake.late = 1;
     receiver.fake.meanwhile = meanwhile;
-    assert_int_equal(mesh_unregister_capabilities(sender.node, (const char *[]){"c"}, 1), MESH_OK);
+    mesh_test_delay(sender.node, receiver.node, 10); /* so that the drain has returned before the commit */
+    if (drains)
+        assert_int_equal(mesh_drain(sender.node, 1), MESH_ETIMEOUT);
+    else
+        assert_int_equal(mesh_unregister_capabilities(sender.node, (const char *[]){"c"}, 1), MESH_OK);
     mesh_test_advance(SETTLE_MS);
     assert_int_equal(answered, COUNTERS);
     for (int i = 0; i < 3; i++)
-        stop(all[i]);
-    mesh_test_end();
+        assert_int_equal(mesh_node_stop(all[i]->node), MESH_OK);
+    mesh_test_end(); /* which frees a crashed node */
+    for (int i = 0; i < 3; i++) {
+        store_close(store_of(&all[i]->store), 0);
+        fake_fini(&all[i]->fake);
+    }
     fake_fini(&database);
 }
 
@@ -200,14 +208,17 @@ static void call_both_capabilities(struct fake *f)
 static void only_the_moved_processes_wait_for_the_store(void **state)
 {
     (void)state;
-    hand_over_during(call_both_capabilities);
+    hand_over_during(call_both_capabilities, false);
 }
 
+/* The sender would refuse to let the shards move, since its snapshots are not acknowledged. */
 static void move_on(struct fake *f)
 {
     const mesh_capability_options capability = {.size = sizeof capability, .shards = 8};
     (void)f;
-    mesh_test_advance(100);
+    mesh_test_advance(300);
+    mesh_test_crash(sender.node);
+    sender.node = NULL;
     assert_int_equal(mesh_register_capability(third.node, "c", &capability), MESH_OK);
     mesh_test_advance(1500);
     call_all_later(third.node);
@@ -217,7 +228,7 @@ static void move_on(struct fake *f)
 static void a_shard_moves_on_only_after_its_snapshots_are_saved(void **state)
 {
     (void)state;
-    hand_over_during(move_on);
+    hand_over_during(move_on, true);
 }
 
 int main(void)
