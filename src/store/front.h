@@ -25,6 +25,8 @@ struct store_query {
     struct list link; /* in store->loads or store->listings */
     uint64_t began_ns;
     bool is_load; /* it reads one process, and so must be quick */
+    int error;
+    mesh_reason why;
 };
 
 /* The deadline of stopping nodes. Engines read the atomic fields without the lock; they order no other data. */
@@ -159,9 +161,8 @@ void store_spend_patience(struct store *store, uint64_t now_ns);
 /* Returns what the latest stop has not spent. The lock must be held. */
 uint64_t store_remaining_patience_ns(const struct store *store);
 
-/* Bracket a query. After MESH_ESYSTEM, with why filled, the query must not run and needs no end. The end
- * returns `error`. */
-int store_begin_query(struct store *store, struct store_query *query, mesh_reason *why);
-int store_end_query(struct store *store, struct store_query *query, int error);
+/* Bracket a query, and set its error. False: a stop refuses it, so it must not run and needs no end. */
+bool store_begin_query(struct store *store, struct store_query *query);
+void store_end_query(struct store *store, struct store_query *query, int error);
 
 #endif

@@ -5,15 +5,17 @@
 #include "store/page.h"
 #include "store/trouble.h"
 
-/* Unknown fields of `of` are empty. */
-static void store_log_read_error(struct store *store, const struct store_id *of, const mesh_reason *why)
+/* Returns the error of a query that has ended, and logs it. Unknown fields of `of` are empty. */
+static int store_report_query(struct store *store, const struct store_query *query, const struct store_id *of)
 {
-    struct logger *logger = store_log_begin(store);
-    if (logger == NULL)
-        return;
-    log_limited(logger, &store->read_errors, clock_now_ns(), MESH_LOG_ERROR, "store read failed",
-                log_name("module", of->module), log_bytes("id", of->id), log_bytes("why", mesh_str(why->text)));
-    store_log_end(store);
+    struct logger *logger = query->error != MESH_OK ? store_log_begin(store) : NULL;
+    if (logger != NULL) {
+        log_limited(logger, &store->read_errors, clock_now_ns(), MESH_LOG_ERROR, "store read failed",
+                    log_name("module", of->module), log_bytes("id", of->id),
+                    log_bytes("why", mesh_str(query->why.text)));
+        store_log_end(store);
+    }
+    return query->error;
 }
 
 struct store_reader {
@@ -31,65 +33,58 @@ static void store_deliver_row(void *context, const struct store_row *stored)
         reader->row(reader->context, &row);
 }
 
-static int store_run_load(struct store *store, const struct store_id *of, struct store_version *version,
-                          struct store_reader *reader, mesh_reason *why)
+static void store_run_load(struct store *store, struct store_query *running, const struct store_id *of,
+                           struct store_version *version, store_row_fn row, void *context)
 {
-    struct store_query running = {.is_load = true};
-    int error = store_begin_query(store, &running, why);
-    if (error == MESH_OK)
-        error = store_end_query(store, &running,
-                                store->engine->load(store->context, of, version, store_deliver_row, reader, why));
-    if (error == MESH_OK && reader->importing)
-        error = store_explain(why, "the import of this process was interrupted: run `mesh import` again");
-    return error;
+    struct store_reader reader = {.row = row, .context = context};
+    *running = (struct store_query){.is_load = true};
+    if (store_begin_query(store, running))
+        store_end_query(store, running,
+                        store->engine->load(store->context, of, version, store_deliver_row, &reader, &running->why));
+    if (running->error == MESH_OK && reader.importing)
+        running->error =
+            store_explain(&running->why, "the import of this process was interrupted: run `mesh import` again");
 }
 
 int store_load(struct store *store, const struct store_id *of, struct store_version *version, store_row_fn row,
                void *context)
 {
-    mesh_reason why = {""};
-    const int error = store_run_load(store, of, version, &(struct store_reader){.row = row, .context = context}, &why);
-    if (error)
-        store_log_read_error(store, of, &why);
-    return error;
+    struct store_query running;
+    store_run_load(store, &running, of, version, row, context);
+    return store_report_query(store, &running, of);
 }
 
 int system_rows_load(struct store *store, struct store_version *version, store_row_fn row, void *context)
 {
-    mesh_reason why = {""};
-    const int error =
-        store_run_load(store, &system_rows_id, version, &(struct store_reader){.row = row, .context = context}, &why);
-    store_record_system_load(store, error, &why);
-    return error;
+    struct store_query running;
+    store_run_load(store, &running, &system_rows_id, version, row, context);
+    store_record_system_load(store, running.error, &running.why);
+    return running.error;
 }
 
 int store_probe(struct store *store)
 {
     const struct store_id absent = {mesh_str(""), mesh_str("system"), mesh_str("probe")};
-    mesh_reason why = {""};
-    const int error = store_run_load(store, &absent, &(struct store_version){0}, &(struct store_reader){0}, &why);
-    store_record_system_load(store, error, &why);
-    return error;
+    struct store_query running;
+    store_run_load(store, &running, &absent, &(struct store_version){0}, NULL, NULL);
+    store_record_system_load(store, running.error, &running.why);
+    return running.error;
 }
 
 int store_find(struct store *store, const struct store_id *of, enum store_part part, mesh_bytes name,
                struct store_version *version, store_row_fn row, void *context)
 {
-    mesh_reason why = {""};
     struct store_reader reader = {.row = row, .context = context};
     struct store_version unused;
     version = version != NULL ? version : &unused;
     if (!store_can_find(store))
         return MESH_OK;
     struct store_query running = {.is_load = true};
-    int error = store_begin_query(store, &running, &why);
-    if (error == MESH_OK)
-        error = store_end_query(
+    if (store_begin_query(store, &running))
+        store_end_query(
             store, &running,
-            store->engine->find(store->context, of, part, name, version, store_deliver_row, &reader, &why));
-    if (error)
-        store_log_read_error(store, of, &why);
-    return error;
+            store->engine->find(store->context, of, part, name, version, store_deliver_row, &reader, &running.why));
+    return store_report_query(store, &running, of);
 }
 
 bool store_can_find(const struct store *store)
@@ -101,44 +96,32 @@ int store_list_expired(struct store *store, const struct store_id *of, uint64_t 
                        struct store_cursor *cursor, store_row_fn row, void *context)
 {
     const struct store_expired_query query = {of, until_ms < INT64_MAX ? until_ms : INT64_MAX, limit, cursor};
-    mesh_reason why = {""};
     struct store_query running = {.is_load = false};
-    int error = store_begin_query(store, &running, &why);
-    if (error == MESH_OK)
-        error =
-            store_end_query(store, &running, store->engine->list_expired(store->context, &query, row, context, &why));
-    if (error)
-        store_log_read_error(store, of, &why);
-    return error;
+    if (store_begin_query(store, &running))
+        store_end_query(store, &running,
+                        store->engine->list_expired(store->context, &query, row, context, &running.why));
+    return store_report_query(store, &running, of);
 }
 
 int store_measure_keys(struct store *store, const struct store_id *of, uint32_t limit, struct store_size *size)
 {
     struct store_size found = {0};
-    mesh_reason why = {""};
     struct store_query running = {.is_load = false};
-    int error = store_begin_query(store, &running, &why);
-    if (error == MESH_OK)
-        error = store_end_query(store, &running, store->engine->measure_keys(store->context, of, limit, &found, &why));
-    if (error)
-        store_log_read_error(store, of, &why);
-    else
+    if (store_begin_query(store, &running))
+        store_end_query(store, &running, store->engine->measure_keys(store->context, of, limit, &found, &running.why));
+    if (running.error == MESH_OK)
         *size = found;
-    return error;
+    return store_report_query(store, &running, of);
 }
 
 int store_digest_keys(struct store *store, const struct store_id *of, uint32_t limit, store_digest_fn digest,
                       void *context)
 {
-    mesh_reason why = {""};
     struct store_query running = {.is_load = false};
-    int error = store_begin_query(store, &running, &why);
-    if (error == MESH_OK)
-        error = store_end_query(store, &running,
-                                store->engine->digest_keys(store->context, of, limit, digest, context, &why));
-    if (error)
-        store_log_read_error(store, of, &why);
-    return error;
+    if (store_begin_query(store, &running))
+        store_end_query(store, &running,
+                        store->engine->digest_keys(store->context, of, limit, digest, context, &running.why));
+    return store_report_query(store, &running, of);
 }
 
 bool store_can_digest(const struct store *store)
@@ -148,29 +131,22 @@ bool store_can_digest(const struct store *store)
 
 int store_list_capabilities(struct store *store, store_name_fn name, void *context)
 {
-    mesh_reason why = {""};
     if (store->engine->list_capabilities == NULL)
         return MESH_OK;
     struct store_query running = {.is_load = false};
-    int error = store_begin_query(store, &running, &why);
-    if (error == MESH_OK)
-        error = store_end_query(store, &running, store->engine->list_capabilities(store->context, name, context, &why));
-    if (error)
-        store_log_read_error(store, &(struct store_id){0}, &why);
-    return error;
+    if (store_begin_query(store, &running))
+        store_end_query(store, &running, store->engine->list_capabilities(store->context, name, context, &running.why));
+    return store_report_query(store, &running, &(struct store_id){0});
 }
 
 static int store_query_due(struct store *store, const struct store_due_query *query, store_due_fn due, void *context)
 {
-    mesh_reason why = {""};
     struct store_query running = {.is_load = false};
-    int error = store_begin_query(store, &running, &why);
-    if (error == MESH_OK)
-        error = store_end_query(store, &running, store->engine->list_due(store->context, query, due, context, &why));
-    const bool logged = atomic_exchange_explicit(&store->list_failed, error != MESH_OK, memory_order_relaxed);
-    if (error && !logged)
-        store_log_read_error(store, &(struct store_id){.capability = query->capability}, &why);
-    return error;
+    if (store_begin_query(store, &running))
+        store_end_query(store, &running, store->engine->list_due(store->context, query, due, context, &running.why));
+    const bool logged = atomic_exchange_explicit(&store->list_failed, running.error != MESH_OK, memory_order_relaxed);
+    return logged ? running.error
+                  : store_report_query(store, &running, &(struct store_id){.capability = query->capability});
 }
 
 int store_list_due(struct store *store, mesh_bytes capability, const uint64_t shards[STORE_SHARD_WORDS],
@@ -201,27 +177,19 @@ int store_list_ids(struct store *store, const struct store_id *like, const struc
                    store_id_fn id, void *context)
 {
     const struct store_ids_query query = {like, after, limit};
-    mesh_reason why = {""};
     struct store_query running = {.is_load = false};
-    int error = store_begin_query(store, &running, &why);
-    if (error == MESH_OK)
-        error = store_end_query(store, &running, store->engine->list_ids(store->context, &query, id, context, &why));
-    if (error)
-        store_log_read_error(store, like, &why);
-    return error;
+    if (store_begin_query(store, &running))
+        store_end_query(store, &running, store->engine->list_ids(store->context, &query, id, context, &running.why));
+    return store_report_query(store, &running, like);
 }
 
 int store_list_rows(struct store *store, const struct store_rows_query *query, struct store_page *page)
 {
-    mesh_reason why = {""};
     *page = (struct store_page){0};
     struct store_query running = {.is_load = false};
-    int error = store_begin_query(store, &running, &why);
-    if (error == MESH_OK)
-        error = store_end_query(store, &running, store_page_fill(store->engine, store->context, query, page, &why));
-    if (error)
-        store_log_read_error(store, &query->like, &why);
-    return error;
+    if (store_begin_query(store, &running))
+        store_end_query(store, &running, store_page_fill(store->engine, store->context, query, page, &running.why));
+    return store_report_query(store, &running, &query->like);
 }
 
 int store_copy(struct store *store, const char *to, mesh_reason *why)

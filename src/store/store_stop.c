@@ -103,7 +103,7 @@ static void store_end_load(struct store *store, struct store_query *load, int er
     store_update_deadline(store);
 }
 
-int store_begin_query(struct store *store, struct store_query *query, mesh_reason *why)
+bool store_begin_query(struct store *store, struct store_query *query)
 {
     pthread_mutex_lock(&store->lock);
     const bool refused = store->stop.expired_ns != 0;
@@ -117,13 +117,15 @@ int store_begin_query(struct store *store, struct store_query *query, mesh_reaso
     }
     pthread_mutex_unlock(&store->lock);
     if (refused)
-        return store_explain(why, "%s did not respond within drain_ms of a stop", store->name);
-    store_running_query = query;
-    return MESH_OK;
+        query->error = store_explain(&query->why, "%s did not respond within drain_ms of a stop", store->name);
+    else
+        store_running_query = query;
+    return !refused;
 }
 
-int store_end_query(struct store *store, struct store_query *query, int error)
+void store_end_query(struct store *store, struct store_query *query, int error)
 {
+    query->error = error;
     store_running_query = NULL;
     pthread_mutex_lock(&store->lock);
     if (query->is_load)
@@ -134,7 +136,6 @@ int store_end_query(struct store *store, struct store_query *query, int error)
     pthread_mutex_unlock(&store->lock);
     if (may_recover)
         store_record_load_recovery(store);
-    return error;
 }
 
 /* ---- Stops ---- */
