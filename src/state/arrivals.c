@@ -68,6 +68,7 @@ static struct arrivals_lane *arrivals_lane_of(struct runtime *rt, const mesh_sto
         for (uint32_t i = 0; i < s->lane_count; i++)
             s->lanes[i].runtime = rt;
     }
+    assert(s->lane_count > 0);
     return &s->lanes[siphash13(rt->key, key->id.data, key->id.len) % s->lane_count];
 }
 
