@@ -19,6 +19,38 @@ groups:
           summary: A node runs but does not serve
           runbook: docs/monitoring.md#meshnodenotserving
 
+      - alert: MeshNoMajority
+        expr: mesh_node_state{state="no_majority"} == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: A node refuses all calls, because it is not connected to a majority
+          runbook: docs/monitoring.md#meshnomajority
+
+      - alert: MeshNodeRefused
+        expr: mesh_node_state{state="refused"} == 1
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: A node does not begin to serve, because its peers refuse it
+          runbook: docs/monitoring.md#meshnoderefused
+
+      - alert: MeshNodeExcluded
+        expr: mesh_node_state{state="excluded"} == 1
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: A node may not serve one of its capabilities
+          runbook: docs/monitoring.md#meshnodeexcluded
+
+      - alert: MeshLeaseExpired
+        expr: mesh_node_state{state="lease_expired"} == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: A node runs no handlers, because it is paused or starved again and again
+          runbook: docs/monitoring.md#meshleaseexpired
+
       - alert: MeshClusterSplit
         expr: min by (job) (mesh_cluster_nodes) + 1 < count by (job) (mesh_cluster_nodes)
         for: 5m
@@ -30,8 +62,10 @@ groups:
       - alert: MeshCallsFailing
         expr: |
           (rate(mesh_call_timeouts_total[5m]) + rate(mesh_busy_total[5m]) + rate(mesh_refused_total[5m])
-            + (rate(mesh_cluster_lost_calls_total[5m]) or 0 * mesh_calls_total))
+            + (rate(mesh_cluster_lost_calls_total[5m]) or 0 * mesh_calls_total)
+            + (rate(mesh_cluster_dropped_casts_total[5m]) or 0 * mesh_calls_total))
           > 0.01 * (rate(mesh_calls_total[5m]) + rate(mesh_casts_total[5m])
+            + rate(mesh_busy_total[5m]) + rate(mesh_refused_total[5m])
             + (rate(mesh_cluster_requests_sent_total[5m]) or 0 * mesh_calls_total))
         for: 5m
         labels: {severity: critical}
@@ -39,12 +73,15 @@ groups:
           summary: Over 1 % of the messages of a node fail
           runbook: docs/monitoring.md#meshcallsfailing
 
+      # The threshold must be a bucket's bound. A quantile would be interpolated between 0.27 and 1.07 s.
       - alert: MeshCallsSlow
-        expr: histogram_quantile(0.99, sum by (job, capability, le) (rate(mesh_capability_call_seconds_bucket[5m]))) > 1
+        expr: |
+          100 * sum by (job, capability) (rate(mesh_capability_call_seconds_bucket{le="1.07374182"}[5m]))
+          < 99 * sum by (job, capability) (rate(mesh_capability_call_seconds_bucket{le="+Inf"}[5m]))
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: The slowest 1 % of the calls to a capability take over a second
+          summary: Over 1 % of the calls to a capability take more than 1.07 seconds
           runbook: docs/monitoring.md#meshcallsslow
 
       - alert: MeshProcessesCrashing
@@ -52,7 +89,7 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: Processes of a capability keep crashing
+          summary: Processes of a capability crash more than 1.2 times a minute
           runbook: docs/monitoring.md#meshprocessescrashing
 
       - alert: MeshHandlerStuck
@@ -74,8 +111,16 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: The store does not save
+          summary: The store fails, is stalled, or is not proven to be that of the other nodes
           runbook: docs/monitoring.md#meshstorefailing
+
+      - alert: MeshStoreUnreachable
+        expr: mesh_node_state{state="store_unreachable"} == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: A node cannot reach or read its database
+          runbook: docs/monitoring.md#meshstoreunreachable
 
       - alert: MeshStateLost
         expr: increase(mesh_save_failures_total[15m]) + increase(mesh_snapshots_dropped_total[15m]) > 0
@@ -127,6 +172,16 @@ groups:
         annotations:
           summary: A node refuses its changed TLS files, and uses the old ones
           runbook: docs/monitoring.md#meshcertificaterefused
+
+      - alert: MeshSpansDropped
+        expr: |
+          rate(mesh_trace_spans_dropped_total[5m])
+          > 0.1 * (rate(mesh_trace_spans_dropped_total[5m]) + rate(mesh_trace_spans_sent_total[5m]))
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: Over 10 % of the trace spans of a node are lost
+          runbook: docs/monitoring.md#meshspansdropped
 
       - alert: MeshFilesRunningOut
         expr: process_open_fds / process_max_fds > 0.8 and on (job, instance) mesh_node_info

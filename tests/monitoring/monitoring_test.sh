@@ -55,17 +55,22 @@ run 1 env -u MESH_TLS_CERT -u MESH_TLS_KEY -u MESH_TLS_CA "$program" nodes --coo
 scrape "$server" # the connection has made the node check its files
 has_line 'mesh_tls_files_refused 1'
 
-# What the alerts and Grafana ask for is there.
-grep -ohE '\b(mesh|process)_[a-z_]+' "$alerts" "$grafana" | sort -u >"$dir/asked"
-while read -r metric; do
-    has "^${metric}[ {]"
-done <"$dir/asked"
+# The alerts, their cases and Grafana use only series that a node exports, and each alert has both kinds of case.
+check_rules() { /usr/bin/python3 -B "$root/tests/monitoring/check_rules.py" "$dir/metrics" "$1" "$2" "$grafana"; }
+cases="$root/tests/monitoring/alerts_test.yml"
+run 0 check_rules "$alerts" "$cases"
+sed 's/le="1.07374182"/le="1"/; s/{kind=/{sort=/; s/mesh_stuck_total/mesh_stuck/' "$alerts" >"$dir/wrong.yml"
+sed '/exp_samples: \[\]/d' "$cases" >"$dir/one_side.yml"
+run 1 check_rules "$dir/wrong.yml" "$dir/one_side.yml"
+has '^MeshCallsSlow: .* has no le="1"$'
+has_line 'MeshDeadLetters: mesh_letters has no label sort'
+has_line 'MeshHandlerStuck: no node exports mesh_stuck'
+has '^MeshNodeDown: no case has it silent'
 
 # Each alert fires when it should, and has its section in the guide.
-run 0 "$promtool" test rules "$root/tests/monitoring/alerts_test.yml"
+run 0 "$promtool" test rules "$cases"
 sed -n 's/.*- alert: //p' "$alerts" >"$dir/alerts"
 while read -r alert; do
-    run 0 grep "exp_samples: .*alertname=\"$alert\"" "$root/tests/monitoring/alerts_test.yml"
     record alert "$alert"
     run 0 grep -x "### $alert" "$root/docs/monitoring.md"
     run 0 grep -i "runbook: docs/monitoring.md#$alert\$" "$alerts"
