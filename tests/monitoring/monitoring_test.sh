@@ -50,9 +50,10 @@ days_left() {
 }
 [ "$(days_left certificate) $(days_left ca)" = "99 3649" ] || fail "the times of expiry are wrong"
 has_line 'mesh_tls_files_refused 0'
+cp -p "$dir/127.0.0.1.key" "$dir/good.key"
 cp "$dir/ca.key" "$dir/127.0.0.1.key"
-run 1 env -u MESH_TLS_CERT -u MESH_TLS_KEY -u MESH_TLS_CA "$program" nodes --cookie mesh --node server@127.0.0.1
-scrape "$server" # the connection has made the node check its files
+run 0 env MESH_TLS_KEY="$dir/good.key" "$program" nodes --cookie mesh --node server@127.0.0.1
+scrape "$server" # the TLS handshake has made the node check its files
 has_line 'mesh_tls_files_refused 1'
 
 # The alerts, their cases and Grafana use only series that a node exports, and each alert has both kinds of case.
