@@ -253,7 +253,7 @@ static enum spawn_outcome persistence_do_forget(struct functions *f, mesh_term a
     if (rc == MESH_OK && unsaved_has(&f->node->runtime, &(mesh_store_key){p.capability.text, p.module.text, p.id}))
         return outcome_of_store(MESH_ETIMEOUT, result); /* the deletion is only kept for a retry */
     if (rc == MESH_EINVAL)
-        return persistence_refuse(rc, "processes of this module save no state", result);
+        return persistence_refuse(rc, "processes of this module save no state, or the store cannot delete it", result);
     return rc == MESH_OK ? outcome_of(mesh_build(result, "{:ok, %{node: ~s}}", owner), result)
                          : persistence_refuse(rc, NULL, result);
 }

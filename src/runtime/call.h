@@ -32,7 +32,8 @@ int call_start(struct runtime *rt, const mesh_request *request, uint64_t permit,
 
 /* Ends the process of an id and deletes its saved state, even an unreadable one, so that the next message runs init. A
  * passivated process is not started; a durable one keeps what mesh_forget keeps. Errors of call_run, and: MESH_EMOVED:
- * retry at another node; MESH_ENOTSAVED: the state changed meanwhile; MESH_EINVAL: the module saves no state. */
+ * retry at another node; MESH_ENOTSAVED: the state changed meanwhile; MESH_EINVAL: the module saves no state,
+ * or the store has no `forget`. */
 int call_forget(struct runtime *rt, const mesh_request *request);
 
 /* Has a durable process of this node apply the edit in the payload (durable/letter_edits.h), without starting its

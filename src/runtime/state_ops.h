@@ -44,7 +44,7 @@ struct state_ops {
     int (*restore)(struct coroutine *c, struct actor *a, bool discard);
     /* Saves the state, for a checkpoint or before the process ends. Logs and counts a failure. */
     void (*save)(struct coroutine *c, struct actor *a);
-    /* Deletes the saved state. request: the MESSAGE_FORGET, or NULL for mesh_stop. */
+    /* Deletes the saved state. request: the MESSAGE_FORGET, which it may fail, or NULL for mesh_stop. */
     void (*forget)(struct coroutine *c, struct actor *a, struct message *request);
     /* Whether the process must not be passivated: a save is in flight, or its snapshot could not be kept. */
     bool (*is_busy)(struct runtime *rt, const struct actor *a);

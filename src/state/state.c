@@ -13,6 +13,7 @@
 #include "runtime/shard_table.h"
 #include "runtime/stats.h"
 #include "runtime/task.h"
+#include "runtime/ticket.h"
 #include "state/merge.h"
 #include "state/release.h"
 #include "state/store_adapter.h"
@@ -295,6 +296,14 @@ void state_save(struct coroutine *c, struct actor *a)
     mesh_buf_fini(&out);
 }
 
+/* Returns the error of call_forget after `remove` has returned rc. */
+static int state_forget_error(const struct runtime *rt, const struct actor *a, int rc)
+{
+    if (!a->class->state_ops->in_memory && rt->state->store.forget == NULL)
+        return MESH_EINVAL;
+    return rc == MESH_EMOVED ? MESH_ENOTSAVED : rc == MESH_ENOPROCESS ? MESH_OK : rc;
+}
+
 void state_forget(struct coroutine *c, struct actor *a, struct message *request)
 {
     const bool has_checkpoint = (atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_SAVED) != 0;
@@ -305,4 +314,7 @@ void state_forget(struct coroutine *c, struct actor *a, struct message *request)
     process_after_user(c);
     if (rc != MESH_OK && rc != MESH_ENOPROCESS)
         state_report_failure(c, a, "cannot delete snapshot", rc);
+    const int error = request != NULL ? state_forget_error(c->self.runtime, a, rc) : MESH_OK;
+    if (error != MESH_OK)
+        ticket_fail(c->self.runtime, c->worker, request, error, (mesh_term){0});
 }
