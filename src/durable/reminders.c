@@ -271,10 +271,11 @@ static bool reminders_deliver(struct coroutine *c, struct message *m, const stru
     struct reminders_occurrence o;
     mesh_buf_init(&o.info);
     int rc = reminders_read(row, now_ms, &o);
-    if (rc == MESH_OK)
+    const bool is_read = rc == MESH_OK;
+    if (is_read)
         rc = verdict == DELIVERY_RUN ? reminders_fire(c, m, &o) : reminders_give_up(c, &o);
     mesh_buf_fini(&o.info);
-    if (rc != MESH_OK && verdict == DELIVERY_RUN)
+    if (rc != MESH_OK && (verdict == DELIVERY_RUN || is_read)) /* discards a dead letter whose reminder remains */
         return delivery_fail(c, m, rc, true);
     if (rc != MESH_OK)
         delivery_postpone(c, mesh_strerror(rc));

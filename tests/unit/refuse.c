@@ -20,6 +20,7 @@ void *__wrap_slab_array_get(struct slab_pool *pool, size_t bytes);
 
 static _Thread_local int left = -1; /* allocations until one fails; -1: all succeed */
 static _Thread_local bool own;      /* inside must_calloc */
+static bool spares_calloc;
 
 /* These are in a file of their own so that they are not inlined: a handler may go on in another thread, and the address
  * of its variables must not be kept across a call. */
@@ -40,6 +41,11 @@ int refuse_left(void)
     return left;
 }
 
+void refuse_spare_calloc(void)
+{
+    spares_calloc = true;
+}
+
 static bool refused(void)
 {
     return left >= 0 && !own && left-- == 0;
@@ -52,7 +58,7 @@ void *__wrap_malloc(size_t size)
 
 void *__wrap_calloc(size_t n, size_t size)
 {
-    return refused() ? NULL : __real_calloc(n, size);
+    return !spares_calloc && refused() ? NULL : __real_calloc(n, size);
 }
 
 void *__wrap_realloc(void *old, size_t size)

@@ -16,4 +16,8 @@ bool refuse_end(void);
 /* How many are left until one is refused; -1: none will be. */
 int refuse_left(void);
 
+/* Lets calloc always succeed. In a unity build the linker cannot tell the calls of must_calloc from the others, so a
+ * test whose code has any needs this. Call it before any thread starts. */
+void refuse_spare_calloc(void);
+
 #endif
