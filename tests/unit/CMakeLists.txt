@@ -62,6 +62,8 @@ mesh_test(unit durable_failover durable/failover_test.c store/fake.c NOT_UNDER t
 mesh_test(unit durable_reminders durable/reminders_test.c store/fake.c NOT_UNDER thread)
 mesh_test(unit durable_retries durable/retries_test.c store/fake.c NOT_UNDER thread)
 mesh_test(unit durable_housekeeping durable/housekeeping_test.c store/fake.c store/folder.c NOT_UNDER thread)
+mesh_test(unit durable_failures durable/failures_test.c store/fake.c ../signals/logged.c NOT_UNDER thread)
+mesh_test(unit durable_letters durable/letters_test.c store/folder.c store/steps.c NOT_UNDER thread)
 mesh_test(unit durable_memory durable/memory_test.c store/fake.c store/folder.c STATIC NOT_UNDER thread)
 mesh_refuses(unit_durable_memory)
 mesh_test(unit durable_keys_filter durable/keys_filter_test.c ONE_THREAD)
