@@ -8,6 +8,7 @@ mesh_test(unit store_postgres postgres_test.c common.c common_keys.c common_list
 mesh_test(unit store_postgres_faults postgres_faults_test.c pq_faults.c server.c ../../database.c steps.c NOT_UNDER thread)
 mesh_test(unit store_failover failover_test.c ../../database.c steps.c NOT_UNDER address)
 mesh_test(unit store_postgres_start postgres_start_test.c server.c ../../database.c steps.c NOT_UNDER thread)
+mesh_test(unit store_postgres_search postgres_search_test.c ONE_THREAD)
 mesh_test(unit store_rescue rescue_test.c folder.c steps.c NOT_UNDER thread)
 mesh_test(unit store_formats formats_test.c folder.c steps.c)
 

@@ -9,6 +9,7 @@
 
 #include "rounds.h"
 #include "store/journal.h"
+#include "store/scan.h"
 #include "store/sqlite.h"
 #include "unit/check.h"
 #include "unit/store/folder.h"
@@ -411,6 +412,46 @@ static void a_newer_format_is_refused(void **state)
     assert_refused("newer version of Mesh");
 }
 
+/* Changes a database through the store's own VFS, so that the checksums of its pages hold. */
+static void edit_database(const char *name, const char *statements)
+{
+    sqlite3 *db;
+    mesh_reason why = {""};
+    assert_int_equal(sqlite_load(&why), MESH_OK);
+    assert_int_equal(sqlite_open(folder_path(name), SQLITE_OPEN_READWRITE, &db, &why), MESH_OK);
+    assert_int_equal(sqlite_run(db, statements), SQLITE_OK);
+    sql.close(db);
+}
+
+static int ignore_scanned(void *context, const struct store_scanned *scanned)
+{
+    (void)context, (void)scanned;
+    return MESH_OK;
+}
+
+/* As if the row had been damaged in memory, before its page was written. */
+static void a_damaged_row_in_an_intact_page_is_not_served(void **state)
+{
+    struct store *store;
+    mesh_reason why = {""};
+    (void)state;
+    make_store(SAVES);
+    edit_database("a.db", "UPDATE states SET value=CAST('other' AS BLOB) WHERE id=CAST('7' AS BLOB)");
+    assert_int_equal(try_open(&store), MESH_OK);
+    assert_int_equal(look_at_all(store), 1);
+    assert_int_equal(store_scan(store, &(struct store_scan_query){0}, ignore_scanned, NULL, &why), MESH_ESYSTEM);
+    assert_non_null(strstr(why.text, "wrong checksum; run `mesh rescue`"));
+    store_close(store, LONG_MS);
+}
+
+static void a_side_file_that_cannot_be_read_is_not_taken_for_absent(void **state)
+{
+    (void)state;
+    make_store(SAVES);
+    assert_int_equal(symlink("a.db-wal", folder_path("a.db-wal")), 0);
+    assert_refused("a.db-wal cannot be read");
+}
+
 int main(void)
 {
     journal_preallocate_bytes = 0; /* a bit there says nothing */
@@ -425,6 +466,9 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_journal_of_two_stores_is_refused, folder_make, folder_remove),
         cmocka_unit_test_setup_teardown(rescue_counts_missing_commits, folder_make, folder_remove),
         cmocka_unit_test_setup_teardown(a_lost_file_is_not_taken_for_an_interrupted_creation, folder_make,
+                                        folder_remove),
+        cmocka_unit_test_setup_teardown(a_damaged_row_in_an_intact_page_is_not_served, folder_make, folder_remove),
+        cmocka_unit_test_setup_teardown(a_side_file_that_cannot_be_read_is_not_taken_for_absent, folder_make,
                                         folder_remove),
         cmocka_unit_test_setup_teardown(a_newer_format_is_refused, folder_make, folder_remove),
     };

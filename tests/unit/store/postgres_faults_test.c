@@ -456,6 +456,7 @@ static void any_call_may_fail_during_reads(void **state)
     (void)state;
     play(&committing, "no fault", variants[0].plan, UINT_MAX);
     play_cases(&reading, 2);
+    assert_true(play(&reading, "every call fails", (struct pq_plan){.fault = PQ_FAULT_BEFORE, .lasts = true}, 1));
 }
 
 int main(void)
