@@ -14,7 +14,7 @@ function(mesh_is_slow out test)
         "^asan\\.(property\\.answered|sim\\.seeds)$"
 
         # Scale. The other simulations, store_file and runtime_deadlock run the same code on less data.
-        "^release\\.(sim\\.large|unit\\.store_size|property\\.runtime_deadlock_probe)$"
+        "^(release|coverage)\\.(sim\\.large|unit\\.store_size|property\\.runtime_deadlock_probe)$"
 
         # Tests of the build and test scripts. `make test` runs those scripts, and includes_selftest and deps.
         "^release\\.(docs\\.snippets_selftest|layers\\.(folder|toolchain))$")
