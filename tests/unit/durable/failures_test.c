@@ -9,6 +9,8 @@
 #include <mesh_test.h>
 
 #include "base/clock.h"
+#include "base/container_of.h"
+#include "durable/gate.h"
 #include "node/node.h"
 #include "signals/logged.h"
 #include "unit/store/fake.h"
@@ -153,7 +155,8 @@ static int begin(void **state)
                                            .snapshot = clerk_snapshot,
                                            .restore = clerk_restore,
                                            .durable = true,
-                                           .post_attempts = 1},
+                                           .post_attempts = 1,
+                                           .reminder_attempts = 2},
                                           {.size = sizeof(mesh_module),
                                            .name = "Witness",
                                            .handle_call = witness_call,
@@ -407,6 +410,73 @@ static void a_deferred_reply_to_a_key_fails_if_the_process_ends_first(void **sta
     assert_int_equal(repeat, MESH_ENOREPLY);
 }
 
+/* ---- Rows that this version cannot read ---- */
+
+static void expect_saved(struct store_save *save, int outcome)
+{
+    (void)save;
+    assert_int_equal(outcome, MESH_OK);
+}
+
+static void unreadable_rows_stay_and_do_not_block_their_process(void **state)
+{
+    static const char number[8] = {[7] = 1}, truncated_tuple[] = {104, 2, 97};
+    const mesh_bytes garbage = {truncated_tuple, sizeof truncated_tuple};
+    const struct store_row rows[] = {{STORE_POST, {number, sizeof number}, garbage, STORE_DUE_AT_ONCE},
+                                     {STORE_REMINDER, mesh_str("r"), garbage, STORE_DUE_AT_ONCE}};
+    struct store_save save = {.of = {mesh_str("office"), mesh_str("Clerk"), mesh_str("a")},
+                              .version = {1, 1},
+                              .rows = rows,
+                              .row_count = 2,
+                              .done = expect_saved};
+    (void)state;
+    store_put(store, &save);
+    mesh_test_advance(SETTLE_MS);
+    expect_call("a", ":add", "1");
+    assert_int_equal(fake_count_due(&fake, STORE_POST, UINT64_MAX), 1);
+    assert_int_equal(fake_count_due(&fake, STORE_REMINDER, UINT64_MAX), 1);
+    assert_in_range(fake.commits, 1, 2 * SETTLE_MS / 1000); /* the post wakes it once a second */
+}
+
+/* ---- The invariants ---- */
+
+static void expect_violation(struct gate *g, const struct gate *intact, const char *text)
+{
+    const char *violated = durable_check(&node->durable);
+    memcpy(g, intact, sizeof *g);
+    assert_non_null(strstr(violated != NULL ? violated : "", text));
+    assert_null(durable_check(&node->durable));
+}
+
+static void the_check_of_a_gate_names_what_is_wrong(void **state)
+{
+    struct gate_save_request save = {0};
+    struct gate intact;
+    (void)state;
+    expect_call("a", ":add", "1");
+    mesh_test_settle();
+    struct gate *g = container_of(node->durable.gates.next, struct gate, in_node);
+    memcpy(&intact, g, sizeof intact);
+    g->ready.bytes = 1;
+    expect_violation(g, &intact, "wrong tail or size");
+    g->queued_save = &save;
+    expect_violation(g, &intact, "none is in flight");
+    g->active_save = &save;
+    g->refused = MESH_ELOST;
+    expect_violation(g, &intact, "a save follows a refusal");
+    g->active_save = &save;
+    expect_violation(g, &intact, "does not have the last version");
+    g->refs = 0;
+    g->emit_scheduled = true;
+    expect_violation(g, &intact, "has no reference");
+    g->effect_step = g->step + 1;
+    expect_violation(g, &intact, "ahead of the step");
+    g->changes = true;
+    expect_violation(g, &intact, "no queued save");
+    g->version.count++;
+    expect_violation(g, &intact, "does not count the unsaved changes");
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, begin, end)
@@ -423,6 +493,8 @@ int main(void)
         TEST(a_post_starts_its_receiver_with_its_argument),
         TEST(a_post_waits_while_its_mark_cannot_be_read),
         TEST(a_deferred_reply_to_a_key_fails_if_the_process_ends_first),
+        TEST(unreadable_rows_stay_and_do_not_block_their_process),
+        TEST(the_check_of_a_gate_names_what_is_wrong),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

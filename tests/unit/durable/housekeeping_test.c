@@ -524,6 +524,35 @@ static void expired_keys_are_deleted_while_the_node_runs(void **state)
         }
 }
 
+/* The new keys expire before the time up to which the store has been swept. */
+static void keys_expire_after_a_step_back_of_the_clock(void **state)
+{
+    (void)state;
+    begin(FAKE_FILE, KEY_MS);
+    call_keys(1, 3 * CACHED);
+    mesh_test_advance(KEY_MS / 2);
+    call_keys(3 * CACHED + 1, 6 * CACHED);
+    mesh_test_advance(KEY_MS * 3 / 4);
+    assert_int_equal(stored_keys(), 3 * CACHED);
+    world_set_skew(world_here(__func__), node, -HOUR_MS);
+    call_keys(6 * CACHED + 1, 9 * CACHED);
+    mesh_test_advance(KEY_MS * 3 / 2);
+    assert_int_equal(stored_keys(), 3 * CACHED);
+    end();
+}
+
+static void keys_expire_after_an_outage_of_the_store(void **state)
+{
+    (void)state;
+    begin(FAKE_FILE, KEY_MS);
+    call_keys(1, 3 * CACHED);
+    mesh_test_advance(KEY_MS - 1000);
+    fake.away_until_ns = clock_now_ns() + KEY_MS / 2 * UINT64_C(1000000);
+    mesh_test_advance(2 * (uint64_t)KEY_MS);
+    assert_int_equal(stored_keys(), 0);
+    end();
+}
+
 static void a_reminder_does_not_hide_an_expiry(void **state)
 {
     (void)state;
@@ -729,6 +758,8 @@ int main(void)
         cmocka_unit_test(a_message_waits_if_dead_letters_are_at_their_limit),
         cmocka_unit_test(waiting_calls_are_limited),
         cmocka_unit_test(expired_keys_are_deleted_while_the_node_runs),
+        cmocka_unit_test(keys_expire_after_a_step_back_of_the_clock),
+        cmocka_unit_test(keys_expire_after_an_outage_of_the_store),
         cmocka_unit_test(a_reminder_does_not_hide_an_expiry),
         cmocka_unit_test(a_key_that_is_used_again_survives_the_sweep),
         cmocka_unit_test(a_far_expiry_causes_no_work),

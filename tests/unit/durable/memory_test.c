@@ -28,6 +28,7 @@ struct account {
 };
 
 static char payer[16], payee[16];
+static mesh_from deferred;
 
 static mesh_request request_to(const char *module, const char *id)
 {
@@ -53,6 +54,10 @@ static int account_pay(mesh_process *self, mesh_term message)
 static int account_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
 {
     struct account *a = state;
+    if (mesh_match(message, ":defer") == MESH_OK) {
+        deferred = from;
+        return MESH_OK;
+    }
     if (mesh_match(message, "{:pay, _}") != MESH_OK)
         return mesh_replyf(from, "{~i, ~i, ~i, ~i}", a->paid, a->received, a->reminded, a->returned);
     const int rc = account_pay(self, message);
@@ -196,6 +201,51 @@ static bool play(int n)
     return refused;
 }
 
+struct outcome {
+    bool done;
+    int error;
+};
+
+static void note_outcome(void *context, int error, const mesh_result *result)
+{
+    *(struct outcome *)context = (struct outcome){true, error};
+    if (error == MESH_OK)
+        assert_int_equal(mesh_match(result->value, "{:late, _}"), MESH_OK);
+}
+
+static void call_deferred(struct outcome *o)
+{
+    static const uint8_t defer[] = {119, 5, 'd', 'e', 'f', 'e', 'r'};
+    mesh_request request = request_to("Account", payer);
+    request.payload = (mesh_term){.data = defer, .len = sizeof defer};
+    *o = (struct outcome){0};
+    const int rc = mesh_call_once_async(node, &request, mesh_str("key"), note_outcome, o);
+    if (rc != MESH_OK)
+        *o = (struct outcome){true, rc};
+    mesh_test_settle();
+}
+
+/* If a caller gets the deferred reply to a key, a later repeat gets it too. Returns like play. */
+static bool play_deferred(int n)
+{
+    struct outcome first, waiting, later;
+    snprintf(payer, sizeof payer, "deferred%d", n);
+    call_deferred(&first);
+    refuse_after(n);
+    call_deferred(&waiting);
+    if (mesh_replyf(deferred, "{:late, ~b}", padding) == MESH_ENOMEM)
+        (void)mesh_replyf(deferred, "{:late, ~b}", padding);
+    mesh_test_settle();
+    const bool refused = !refuse_end();
+    mesh_test_advance(10000);
+    assert_int_equal(mesh_passivate(node, "bank", 0, NULL), MESH_OK);
+    call_deferred(&later);
+    assert_true(first.done && waiting.done && later.done);
+    assert_true(refused || (first.error == MESH_OK && waiting.error == MESH_OK));
+    assert_int_equal(later.error, first.error == MESH_OK || waiting.error == MESH_OK ? MESH_OK : MESH_ENOREPLY);
+    return refused;
+}
+
 static void play_all(int stride)
 {
     int n = 0;
@@ -203,6 +253,9 @@ static void play_all(int stride)
     while (play(n))
         n += stride;
     assert_true(n > 100);
+    for (n = 0; play_deferred(n);)
+        n++;
+    assert_true(n > 3);
     mesh_test_end();
     store_close(store, 0);
 }
