@@ -78,8 +78,8 @@ target_link_options(mesh_flags INTERFACE ${sanitize})
 if(MESH_COVERAGE)
     set(CMAKE_C_FLAGS_DEBUG -g1)
     set(count -fprofile-instr-generate=${CMAKE_BINARY_DIR}/counts/%c%m.profraw)
-    target_compile_options(mesh_flags INTERFACE ${count} -fcoverage-mapping -fprofile-update=atomic -U__STRICT_ANSI__
-        "SHELL:-mllvm -runtime-counter-relocation")
+    target_compile_options(mesh_flags INTERFACE ${count} -fcoverage-mapping -fprofile-update=atomic
+        "SHELL:-mllvm -runtime-counter-relocation" $<$<COMPILE_LANGUAGE:C>:-U__STRICT_ANSI__>)
     target_link_options(mesh_flags INTERFACE ${count})
 endif()
 
