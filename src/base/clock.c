@@ -10,7 +10,8 @@
 /* A simulation's wall clock starts on 2026-01-01. */
 #define SIMULATED_WALL_MS UINT64_C(1767225600000)
 
-uint64_t clock_now_ns(void)
+/* Not inlined: its timespec would give each caller of cycles_now a stack protector. */
+OFF_PATH uint64_t clock_now_ns(void)
 {
     const struct simulation *s = simulation_here();
     if (__builtin_expect(s != NULL, 0))

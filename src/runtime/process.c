@@ -32,7 +32,7 @@ static ON_PATH int process_end_handler(struct coroutine *c, struct actor *a, str
     const uint64_t now_ns = worker_clock(w), took_ns = now_ns - began_ns, turns = 1 + took_ns / TURNS_EACH_NS;
     w->turns += turns < TURNS_MAX ? (uint32_t)turns : TURNS_MAX;
     const size_t bucket = histogram_add(&stats->handler_ns, took_ns); /* c is back on its worker */
-    const bool is_long = __builtin_expect(took_ns >> TICK_SHIFT != 0, 0);
+    const bool is_long = __builtin_expect(bucket >= histogram_bucket((uint64_t)1 << TICK_SHIFT), 0);
     const uint64_t used_ns = is_long ? process_changed_ns(w->runtime, began_ns, now_ns) : now_ns;
     atomic_store_explicit(&a->last_use, (uint32_t)(used_ns >> TICK_SHIFT), memory_order_relaxed);
     handler_sampler_note(&w->sampler, a, bucket, took_ns, now_ns);
