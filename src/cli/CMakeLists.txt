@@ -23,6 +23,7 @@ add_library(mesh_cli STATIC
     client/busy.c
     client/client.c
     client/export_file.c
+    client/hot.c
     client/letter_list.c
     client/search.c
     client/stores.c

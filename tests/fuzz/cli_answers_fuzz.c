@@ -85,7 +85,8 @@ static void answer(struct view *view, mesh_term term, uint64_t at_ns)
 
 static void answer_all(struct top_sample *sample, mesh_term term, uint64_t at_ns)
 {
-    struct view *const views[] = {&sample->info, &sample->stats, &sample->waits, &sample->busy, &sample->moves};
+    struct view *const views[] = {&sample->info, &sample->stats,   &sample->waits,
+                                  &sample->busy, &sample->hot_ids, &sample->moves};
     top_sample_init(sample);
     for (size_t i = 0; i < sizeof views / sizeof *views; i++)
         answer(views[i], term, at_ns);

@@ -59,7 +59,7 @@ calling() {
     once --json && perl -MJSON::PP -0ne '
         my $top = decode_json($_);
         my ($a) = grep { $_->{node} eq "a\@127.0.0.1" } @{$top->{nodes}};
-        exit !($a->{calls_per_s} > 0 && $a->{call_p99_ns} > 0)' "$dir/out"
+        exit !($a->{calls_per_s} > 0 && $a->{call_p99_ns} > 0 && $top->{most_called}[0]{module} eq "Greeter")' "$dir/out"
 }
 await calling
 perl -MJSON::PP -0ne '

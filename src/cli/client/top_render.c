@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cli/client/hot.h"
 #include "cli/client/tables.h"
 #include "cli/text/text.h"
 
@@ -20,6 +21,7 @@ void top_sample_fini(struct top_sample *sample)
     view_fini(&sample->stats);
     view_fini(&sample->waits);
     view_fini(&sample->busy);
+    view_fini(&sample->hot_ids);
     view_fini(&sample->moves);
     busy_fini(&sample->busiest);
     mesh_buf_fini(&sample->capabilities);
@@ -362,6 +364,8 @@ void render_text(const struct top_sample *before, const struct top_sample *now, 
     const size_t width = size.width;
     struct render_part parts[] = {render_nodes_part(before, now, width, colour),
                                   render_part_of(busy_table(&now->busiest, false), width, colour),
+                                  render_part_of(hot_table(&now->hot_ids, HOT_MOST_CALLED, false), width, colour),
+                                  render_part_of(hot_table(&now->hot_ids, HOT_SLOWEST, false), width, colour),
                                   render_part_of(table_waits(&now->waits, WAIT_SHOWN_MS, &omitted), width, colour),
                                   render_part_of(table_moves(&now->moves), width, colour),
                                   render_part_of(render_capabilities_of(now), width, colour)};
@@ -419,6 +423,8 @@ void render_json(const struct top_sample *before, const struct top_sample *now, 
     struct busy_rows busy;
     bool read = busy_read(&busy, &now->busy);
     render_put_key("{", "nodes", render_table_of_nodes(before, now, RENDER_FIXED + RENDER_FIELDS, true), to);
+    render_put_key(", ", "most_called", hot_table(&now->hot_ids, HOT_MOST_CALLED, true), to);
+    render_put_key(", ", "slowest", hot_table(&now->hot_ids, HOT_SLOWEST, true), to);
     render_put_key(", ", "busy", read ? busy_table(&busy, true) : NULL, to);
     render_put_key(", ", "waiting", table_waits(&now->waits, 0, &omitted), to);
     render_put_key(", ", "moves", table_moves(&now->moves), to);

@@ -12,7 +12,7 @@
 
 /* The replies from one round of queries. All views list the same nodes in the same order. */
 struct top_sample {
-    struct view info, stats, waits, busy, moves;
+    struct view info, stats, waits, busy, hot_ids, moves;
     mesh_buf capabilities;    /* the target's reply; empty if there was none */
     struct busy_rows busiest; /* the significant rows of `busy`; set by top_sample_finish */
 };
@@ -38,7 +38,7 @@ void render_text(const struct top_sample *before, const struct top_sample *now, 
 /* Prints the cluster's totals without a newline: nodes, unresponsive nodes, calls per second and processes. */
 void render_summary(const struct top_sample *before, const struct top_sample *now, FILE *to);
 
-/* Prints all data as {"nodes": [...], "busy": [...], "waiting": [...], "moves": [...], "capabilities": [...]}. */
+/* Prints all data as one object, with the arrays nodes, most_called, slowest, busy, waiting, moves and capabilities. */
 void render_json(const struct top_sample *before, const struct top_sample *now, FILE *to);
 
 /* Returns a counter's rate in tenths per second, or -1 if it decreased or grew by more than 10^14 per second. */

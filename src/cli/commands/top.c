@@ -32,8 +32,9 @@ struct cli_top {
 static void cli_top_help(FILE *to)
 {
     fputs(
-        "\nShows nodes, busy processes, waiting processes, moving shards and capabilities, refreshed every second.\n"
-        "Tables that are empty or do not fit are omitted. Press q or Ctrl-C to quit.\n\n"
+        "\nShows nodes, busy processes, the most called and the slowest ids, waiting processes, moving shards and\n"
+        "capabilities, refreshed every second. Tables that are empty or do not fit are omitted. Press q or Ctrl-C to\n"
+        "quit.\n\n"
         "Nodes: CALLS/S counts the calls received by the node's processes. P50 and P99 are the latencies of calls\n"
         "made on the node or received from other nodes. Rates and latencies cover the last interval. ERRORS/S is\n"
         "the sum of timeouts, full mailboxes, refusals and crashes. PARKED counts requests waiting for a shard. A\n"
@@ -43,6 +44,9 @@ static void cli_top_help(FILE *to)
         "MS the time that the handler has held its thread. STATE is stuck (the handler neither returns nor\n"
         "suspends), full (the next message is rejected) or busy. Rows without a module are tasks. Waits under 100\n"
         "ms are not shown.\n\n"
+        "Most called and slowest ids: estimates for the last five seconds, from a sample of the handlers. MEAN US\n"
+        "and MAX US are handler times, waits included. Up to five ids are shown, from ten messages a second or a\n"
+        "mean of 1 ms.\n\n"
         "  --interval SECONDS                 refresh interval (default: 1)\n"
         "  --once                             take two samples, print one report and exit, with code 1 if a node did\n"
         "                                     not respond; --json prints all data as one object\n",
@@ -98,6 +102,7 @@ static bool cli_top_poll(struct cli_top *top)
     cli_top_query(top, &next->stats, &next->info, "stats");
     cli_top_query(top, &next->waits, &next->stats, "waits");
     cli_top_query(top, &next->busy, &next->stats, "busy");
+    cli_top_query(top, &next->hot_ids, &next->stats, "hot_ids");
     cli_top_query(top, &next->moves, &next->stats, "moves");
     mesh_reason reason; /* ignored: the target's row shows the failure after the next poll */
     if (!client_try_call(c, c->target, "capabilities", client_no_args(), c->timeout_ms, &next->capabilities, &reason)) {
