@@ -1,11 +1,37 @@
-/* The mesh_admin functions history, log and crashing, which report a node's recent statistics, log lines and
- * crashes. */
+/* The mesh_admin functions health, history, log and crashing, which report a node's condition and its recent
+ * statistics, log lines and crashes. */
 #include "admin/items.h"
 #include "admin/jobs.h"
 #include "base/clock.h"
 #include "base/log_tail.h"
+#include "node/health.h"
 #include "node/services/stats_history.h"
 #include "runtime/actor.h"
+
+/* ---- health ---- */
+
+static enum spawn_outcome diagnostics_do_health(struct functions *f, mesh_term args, mesh_buf *result)
+{
+    mesh_reason why = {.text = ""};
+    mesh_cluster_stats s = {.size = sizeof s};
+    (void)args;
+    const enum mesh_health_state state = health_decide(f->node, &why);
+    if (f->read_cluster != NULL)
+        f->read_cluster(f->context, &s);
+    const int rc = mesh_build(result,
+                              "%{state: ~a, why: ~s, now_ms: ~u, certificate_expires_ms: ~u, chain_expires_ms: ~u, "
+                              "ca_expires_ms: ~u, tls_files_refused: ~u, plain_allowed: ~u, plain_links: ~u, "
+                              "old_cookie_links: ~u}",
+                              health_name(state), (const char *)why.text, clock_wall_ms(), s.certificate_expires_ms,
+                              s.chain_expires_ms, s.ca_expires_ms, s.tls_files_refused, s.plain_allowed, s.plain_links,
+                              s.old_cookie_links);
+    return outcome_of(rc, result);
+}
+
+enum spawn_outcome job_health(void *context, const struct spawn_call *call, mesh_buf *result)
+{
+    return job_start(context, call, true, diagnostics_do_health, result);
+}
 
 /* ---- history ---- */
 

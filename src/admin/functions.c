@@ -356,6 +356,7 @@ static const struct spawn_function functions_all[] = {
     {.function = "edit", .arity = 6, .run = job_edit},
     {.function = "saved", .arity = 3, .run = job_saved},
     {.function = "purge", .arity = 4, .run = job_purge},
+    {.function = "health", .arity = 0, .run = job_health},
     {.function = "history", .arity = 1, .run = job_history},
     {.function = "log", .arity = 1, .run = job_log},
     {.function = "crashing", .arity = 0, .run = job_crashing},
@@ -406,6 +407,11 @@ struct functions *functions_create(struct mesh_node *node,
         f->table[i].context = f;
     }
     return f;
+}
+
+void functions_set_cluster(struct functions *f, functions_cluster_fn read)
+{
+    f->read_cluster = read;
 }
 
 const struct spawn_function *functions_table(const struct functions *f, size_t *count)

@@ -25,6 +25,9 @@
  *    undrain()                  :ok; the node accepts shards again
  *    progress()                 %{held, claiming, leaving, draining, drained}
  *    backup(Path)               :ok when the store has been copied to a new file
+ *    health()                   %{state, why, now_ms} as from mesh_health_read, and these fields of mesh_cluster_stats:
+ *                                 certificate_expires_ms, chain_expires_ms, ca_expires_ms, tls_files_refused,
+ *                                 plain_allowed, plain_links, old_cookie_links
  *    history(Seconds)           statistics of up to the last hour: node/services/stats_history.h
  *    log(Seconds)               [%{number, at_ms, level, message, fields}]: base/log_tail.h. 0: all retained lines
  *    crashing()                 [%{capability, module, id, crashes, ago_ms, backs_off}]: recently crashed ids
@@ -72,6 +75,7 @@
 #ifndef ADMIN_FUNCTIONS_H
 #define ADMIN_FUNCTIONS_H
 
+#include <mesh/cluster.h>
 #include <mesh/module.h>
 
 #include "otp/spawn.h"
@@ -96,6 +100,12 @@ struct functions *functions_create(struct mesh_node *node,
                                    void (*answer)(void *context, uint64_t token, enum spawn_outcome outcome,
                                                   mesh_term result),
                                    void *context);
+
+/* Reads the statistics of the node's connections, for `health`. Called without a lock, with the context of `answer`. */
+typedef void (*functions_cluster_fn)(void *context, mesh_cluster_stats *stats);
+
+/* Optional; call it before the first function. */
+void functions_set_cluster(struct functions *f, functions_cluster_fn read);
 
 /* Returns the table, which is valid until functions_destroy. */
 const struct spawn_function *functions_table(const struct functions *f, size_t *count);

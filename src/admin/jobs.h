@@ -8,7 +8,7 @@
 #include "admin/functions.h"
 #include "node/node.h"
 
-enum { FUNCTIONS_COUNT = 41 };
+enum { FUNCTIONS_COUNT = 42 };
 
 struct functions {
     struct spawn_requester requester; /* for deferred unlocked functions; must be first */
@@ -17,8 +17,9 @@ struct functions {
     /* If NULL, jobs run on the calling thread, which may block. */
     void (*answer)(void *context, uint64_t token, enum spawn_outcome outcome, mesh_term result);
     void *context;
-    _Atomic uint32_t jobs;       /* jobs in progress */
-    _Atomic uint32_t store_jobs; /* the subset that waits for the store, which has a separate quota */
+    functions_cluster_fn read_cluster; /* NULL: the node has no connections */
+    _Atomic uint32_t jobs;             /* jobs in progress */
+    _Atomic uint32_t store_jobs;       /* the subset that waits for the store, which has a separate quota */
     struct spawn_function table[FUNCTIONS_COUNT];
 };
 
@@ -51,6 +52,7 @@ enum spawn_outcome job_backup(void *context, const struct spawn_call *call, mesh
 enum spawn_outcome job_show(void *context, const struct spawn_call *call, mesh_buf *result);     /* persistence.c */
 enum spawn_outcome job_forget(void *context, const struct spawn_call *call, mesh_buf *result);   /* persistence.c */
 enum spawn_outcome job_ids(void *context, const struct spawn_call *call, mesh_buf *result);      /* persistence.c */
+enum spawn_outcome job_health(void *context, const struct spawn_call *call, mesh_buf *result);   /* diagnostics.c */
 enum spawn_outcome job_history(void *context, const struct spawn_call *call, mesh_buf *result);  /* diagnostics.c */
 enum spawn_outcome job_log(void *context, const struct spawn_call *call, mesh_buf *result);      /* diagnostics.c */
 enum spawn_outcome job_crashing(void *context, const struct spawn_call *call, mesh_buf *result); /* diagnostics.c */

@@ -16,6 +16,7 @@ static const char admin_route_root[] = "/admin/";
 static const struct admin_route admin_routes[] = {
     {"info", "/admin/info", "", 0, ADMIN_ROUTE_ALL, false},
     {"stats", "/admin/stats", "", 0, ADMIN_ROUTE_ALL, false},
+    {"health", "/admin/health", "", 0, ADMIN_ROUTE_ALL, false},
     {"busy", "/admin/busy", "", 0, ADMIN_ROUTE_ALL, false},
     {"waits", "/admin/waits", "", 0, ADMIN_ROUTE_ALL, false},
     {"moves", "/admin/moves", "", 0, ADMIN_ROUTE_ALL, false},

@@ -165,6 +165,11 @@ static struct spawn_function *services_merge_tables(struct join *j, size_t *coun
     return all;
 }
 
+static void services_on_cluster_stats(void *context, mesh_cluster_stats *stats)
+{
+    join_stats(context, stats);
+}
+
 void services_begin(struct join *j, uint32_t creation)
 {
     uint64_t seed = creation;
@@ -172,6 +177,7 @@ void services_begin(struct join *j, uint32_t creation)
     size_t count = 0;
     const struct tools_sources sources = {j, services_on_nodes, services_on_traffic, services_on_self};
     j->functions = functions_create(j->node, services_on_outcome, j);
+    functions_set_cluster(j->functions, services_on_cluster_stats);
     j->tools = tools_create(j->functions, &sources);
     if (!j->hidden)
         elixir_begin(j);

@@ -1,7 +1,7 @@
 #!/bin/sh
 # shellcheck disable=SC1091,SC2154 # lib.sh and postgres.sh, which set program, dir and postgres_url
-# Tests a node whose commits wait for a lock in PostgreSQL: the log, /health and the metrics report the stall, and SIGTERM
-# ends the node, which names what it has not saved.
+# Tests a node whose commits wait for a lock in PostgreSQL: the log, /health, the metrics and the dashboard report the
+# stall, and SIGTERM ends the node, which names what it has not saved.
 #   cli_stall_test.sh MESH MODULE    MODULE: the account of examples/bank
 # Exits with 77 if PostgreSQL is not installed.
 . "$(dirname "$0")/lib.sh"
@@ -53,6 +53,11 @@ has '"failing_since_ms":[1-9].*"oldest_unsaved_ms":[0-9]{4}'
 run 0 curl -sS "http://$http/metrics"
 has '^mesh_store_oldest_unsaved_seconds ([3-9]|[0-9]{2,})\.'
 has '^mesh_store_commit_seconds_count [1-9]'
+run 0 curl -sS "http://$http/admin/health"
+has '"state":":store_stalled"'
+run 0 curl -sS "http://$http/admin/stats"
+has '"failing_since_ms":[1-9]'
+has '"oldest_unsaved_ms":[0-9]{4}'
 
 kill -TERM "$node"
 await grep -q 'stopped without saving' "$dir/node.err"

@@ -1,5 +1,5 @@
-/* Tests of the mesh_admin functions hot_ids, modules, crashes and builds, and of mesh_module_stats_read, on a server
- * and a gateway that lacks its capability and its module Worker. */
+/* Tests of the mesh_admin functions hot_ids, modules, crashes, builds and health, and of mesh_module_stats_read, on a
+ * server and a gateway that lacks its capability and its module Worker. */
 #include <poll.h>
 #include <stdio.h>
 #include <unistd.h>
@@ -246,7 +246,7 @@ static void the_names_of_other_nodes_modules_are_bounded(void **state)
     mesh_module_stats_free(NULL);
 }
 
-/* ---- crashes and builds ---- */
+/* ---- crashes, builds and health ---- */
 
 static int act_overdraw(struct scene *s)
 {
@@ -295,6 +295,20 @@ static void builds_name_the_object_of_each_module(void **state)
     assert_memory_equal(file.data, program, file.len);
 }
 
+static void health_names_the_state_and_its_cause(void **state)
+{
+    (void)state;
+    assert_int_equal(mesh_match(admin_call(&client, "health", "[]"),
+                                "%{state: :serving, why: \"\", now_ms: _, certificate_expires_ms: 0}"),
+                     MESH_OK);
+    memnet_register(gateway, "test", SHARDS);
+    memnet_await_nodes(server, "test", 2);
+    admin_call_expect(&client, "drain", "[60000]", ":ok");
+    assert_int_equal(mesh_match(admin_call(&client, "health", "[]"),
+                                "%{state: :drained, why: \"the node has handed all its shards over\"}"),
+                     MESH_OK);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -305,6 +319,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(the_names_of_other_nodes_modules_are_bounded, set_up, tear_down),
         cmocka_unit_test_setup_teardown(crashes_are_grouped_by_module_and_reason, set_up, tear_down),
         cmocka_unit_test_setup_teardown(builds_name_the_object_of_each_module, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(health_names_the_state_and_its_cause, set_up, tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

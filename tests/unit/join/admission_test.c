@@ -221,6 +221,24 @@ static void refusals_by_nodes_in_an_epmd_listing_do_not_count(void **state)
     stop(a);
 }
 
+/* The dashboard gets the statistics from mesh_admin:health. */
+static void assert_health_matches(mesh_node *from, mesh_node *of, const mesh_cluster_stats *stats)
+{
+    mesh_buf none, value;
+    uint64_t expires_ms;
+    mesh_buf_init(&none);
+    assert_int_equal(mesh_build(&none, "[]"), MESH_OK);
+    assert_int_equal(
+        mesh_rpc(from, mesh_node_name(of), "mesh_admin", "health", mesh_buf_term(&none), PATIENCE_MS, &value), MESH_OK);
+    assert_int_equal(mesh_match(mesh_buf_term(&value),
+                                "%{certificate_expires_ms: ~u, plain_allowed: 1, plain_links: 1, old_cookie_links: 1}",
+                                &expires_ms),
+                     MESH_OK);
+    assert_true(expires_ms > 0 && expires_ms == stats->certificate_expires_ms);
+    mesh_buf_fini(&value);
+    mesh_buf_fini(&none);
+}
+
 static void statistics_show_the_links_that_have_not_changed(void **state)
 {
     mesh_cluster_options changing = with_tls(A);
@@ -234,6 +252,7 @@ static void statistics_show_the_links_that_have_not_changed(void **state)
     assert_int_equal(stats.old_cookie_links, 1);
     assert_int_equal(stats.plain_links, 1);
     assert_int_equal(stats.plain_allowed, 1);
+    assert_health_matches(b, a, &stats);
     stop(b);
     nodes_await(a, 0);
     mesh_cluster_options changed = with_tls(B);
