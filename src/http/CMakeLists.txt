@@ -40,6 +40,7 @@ add_library(mesh_http STATIC
     health_reply.c
     listener.c
     metrics.c
+    metrics_modules.c
     metrics_process.c
     page.c
     query_cache.c

@@ -160,6 +160,8 @@ int metrics_read(mesh_node *node, struct metrics *out)
     if (rc == MESH_OK)
         rc = mesh_times_read(node, NULL, NULL, &out->handlers, &out->calls);
     if (rc == MESH_OK)
+        rc = mesh_module_stats_read(node, &out->modules);
+    if (rc == MESH_OK)
         rc = mesh_all_capabilities(node, &out->names);
     for (size_t i = 0; rc == MESH_OK && i < out->names->count && i < METRICS_MAX_CAPABILITIES; i++) {
         struct metrics_times *t = &out->times[i];
@@ -174,6 +176,8 @@ void metrics_fini(struct metrics *metrics)
 {
     mesh_names_free(metrics->names);
     metrics->names = NULL;
+    mesh_module_stats_free(metrics->modules);
+    metrics->modules = NULL;
 }
 
 static size_t metrics_capability_count(const struct metrics *n)
@@ -183,7 +187,7 @@ static size_t metrics_capability_count(const struct metrics *n)
 
 /* ---- Prometheus ---- */
 
-static void metrics_put_label(FILE *to, const char *text)
+void metrics_put_label(FILE *to, const char *text)
 {
     for (; *text != '\0'; text++)
         if (*text == '\n')
@@ -194,7 +198,7 @@ static void metrics_put_label(FILE *to, const char *text)
             fputc(*text, to);
 }
 
-static void metrics_put_head(FILE *to, const char *metric, const char *help, const char *type)
+void metrics_put_head(FILE *to, const char *metric, const char *help, const char *type)
 {
     fprintf(to, "# HELP mesh_%s %s\n# TYPE mesh_%s %s\n", metric, help, metric, type);
 }
@@ -375,6 +379,7 @@ void metrics_write_metrics(const struct metrics *metrics, const uint64_t request
     metrics_put_limits(to, metrics);
     metrics_put_capabilities(to, metrics);
     metrics_put_capability_times(to, metrics);
+    metrics_write_modules(metrics->modules, to);
     if (metrics->in_cluster)
         metrics_put_all(to, metrics_of_cluster, METRICS_COUNT(metrics_of_cluster), &metrics->cluster);
     if (metrics->cluster.certificate_expires_ms != 0)

@@ -1,5 +1,5 @@
 /* Node metrics for /metrics (Prometheus) and /stats (JSON). Cardinality is bounded: process ids are never labels, and
- * at most METRICS_MAX_CAPABILITIES capability names are. */
+ * at most METRICS_MAX_CAPABILITIES capability names and METRICS_MAX_MODULES pairs of capability and module are. */
 #ifndef HTTP_METRICS_H
 #define HTTP_METRICS_H
 
@@ -14,7 +14,7 @@
 #include <mesh/store.h>
 #include <mesh/trace.h>
 
-enum { METRICS_MAX_CAPABILITIES = 64, METRICS_MAX_LIMITS = 128, METRICS_STATUSES = 600 };
+enum { METRICS_MAX_CAPABILITIES = 64, METRICS_MAX_MODULES = 128, METRICS_MAX_LIMITS = 128, METRICS_STATUSES = 600 };
 
 struct metrics_times {
     bool known; /* this node has the capability or has called it */
@@ -43,6 +43,7 @@ struct metrics {
     mesh_stats capabilities[METRICS_MAX_CAPABILITIES]; /* indexed like names */
     bool known[METRICS_MAX_CAPABILITIES];              /* this node has or had the capability */
     struct metrics_times times[METRICS_MAX_CAPABILITIES];
+    mesh_module_stats_list *modules;
 };
 
 /* Collects the metrics. Call metrics_fini afterwards, even on failure. Returns the errors of mesh_stats_read. */
@@ -53,6 +54,13 @@ void metrics_fini(struct metrics *metrics);
  * limit. */
 void metrics_write_metrics(const struct metrics *metrics, const uint64_t requests[METRICS_STATUSES], uint64_t rejected,
                            FILE *to);
+
+/* Write the text of a label with escapes, and the HELP and TYPE lines of a metric, whose name lacks "mesh_". */
+void metrics_put_label(FILE *to, const char *text);
+void metrics_put_head(FILE *to, const char *metric, const char *help, const char *type);
+
+/* Writes the mesh_module_* metrics. */
+void metrics_write_modules(const mesh_module_stats_list *list, FILE *to);
 
 /* Writes the standard process_* metrics: CPU time, memory, descriptors and start time. */
 void metrics_write_process(FILE *to);

@@ -15,6 +15,7 @@
 
 #include "base/clock.h"
 #include "base/wait.h"
+#include "http/metrics.h"
 #include "http/server.h"
 #include "node/node.h"
 #include "signals/record.h"
@@ -104,7 +105,7 @@ struct world {
     mesh_node *node;
     struct http_server *http;
     struct tokens *tokens, *read_tokens;
-    char answer[1 << 16];
+    char answer[1 << 19];
     size_t len;
     int status;
     const char *body;
@@ -463,8 +464,9 @@ static void named_hosts_and_read_tokens_are_accepted(void **state)
 
 static void a_node_without_a_cluster_has_a_dashboard(void **state)
 {
-    static const char *const questions[] = {"info",  "stats",    "busy",      "waits",        "moves",   "history/60",
-                                            "log/0", "crashing", "largest/0", "capabilities", "ring/lab"};
+    static const char *const questions[] = {"info",   "stats",     "busy",         "waits",   "moves",   "history/60",
+                                            "log/0",  "crashing",  "crashes",      "hot_ids", "modules", "builds",
+                                            "health", "largest/0", "capabilities", "ring/lab"};
     struct world *w = begin(NULL, 0);
     char line[64];
     (void)state;
@@ -785,6 +787,30 @@ static void check_line(const char *line, char family[128])
     assert_true(value >= 0);
 }
 
+static void metrics_by_module_are_bounded(void **state)
+{
+    struct world *w = begin(NULL, 0);
+    char name[16], line[64];
+    (void)state;
+    answers(w, "POST /call/lab/Probe/1", "\":crash\"", 500, "MESH_ECRASHED");
+    answers(w, "GET /metrics", "", 200,
+            "\nmesh_module_errors_total{capability=\"lab\",module=\"Probe\",error=\"MESH_ECRASHED\"} 1\n");
+    assert_non_null(strstr(w->body, "\nmesh_module_calls_total{capability=\"lab\",module=\"Probe\"} 1\n"));
+    assert_non_null(strstr(w->body, "\nmesh_module_crashes_total{capability=\"lab\",module=\"Probe\"} 1\n"));
+    assert_non_null(strstr(w->body, "\nmesh_module_handler_seconds_count{capability=\"lab\",module=\"Probe\"} 1\n"));
+    for (int i = 1; i <= METRICS_MAX_MODULES + 1; i++) {
+        snprintf(name, sizeof name, "M\"%d", i);
+        const mesh_module module = {.size = sizeof module, .name = name};
+        assert_int_equal(mesh_register_module(w->node, &module), MESH_OK);
+        snprintf(line, sizeof line, "POST /call/lab/M%%22%d/1", i);
+        answers(w, line, "1", 500, "MESH_ENOREPLY");
+    }
+    answers(w, "GET /metrics", "", 200, "\nmesh_modules_omitted 2\n");
+    assert_non_null(strstr(w->body, "module=\"M\\\"127\",error=\"MESH_ENOREPLY\"} 1\n"));
+    assert_null(strstr(w->body, "M\\\"128"));
+    end(w);
+}
+
 static void metrics_are_prometheus(void **state)
 {
     (void)state;
@@ -836,6 +862,7 @@ int main(void)
         cmocka_unit_test(stopping_fails_pending_calls),
         cmocka_unit_test(a_port_is_reusable_at_once),
         cmocka_unit_test(metrics_are_prometheus),
+        cmocka_unit_test(metrics_by_module_are_bounded),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
