@@ -1,23 +1,35 @@
 #!/bin/sh
 # Tests the dashboard of a real cluster in Debian's chromium.
-#   test-browser.sh                           clicks through every screen, and checks its text
+#   test-browser.sh                           runs the next two
+#   test-browser.sh dashboard [WORDS]         clicks through every screen, and checks its text
+#   test-browser.sh incidents [WORDS]         stages incidents, and finds each from the first screen
 #   test-browser.sh pictures                  generates docs/pictures/dashboard-*.png; five minutes
 #   test-browser.sh cost [NODES PROCESSES]    measures the cost of each screen; default 3 nodes, 600000 processes
 # MESH names a program to use instead of building one.
 set -eu
 cd "$(dirname "$0")/.."
-what="${1:-dashboard}"
+what="${1:-all}"
 case "$what" in
-dashboard | pictures | cost) [ $# = 0 ] || shift ;;
+all | dashboard | incidents | pictures | cost) [ $# = 0 ] || shift ;;
 *)
-    echo "usage: test-browser.sh [pictures | cost [NODES PROCESSES]]" >&2
+    echo "usage: test-browser.sh [dashboard [WORDS] | incidents [WORDS] | pictures | cost [NODES PROCESSES]]" >&2
     exit 2
     ;;
 esac
 scripts/deps.sh browser >&2
 scripts/npm.sh >&2
 [ -n "${MESH:-}" ] || TARGET=mesh scripts/build.sh release >&2
-"${CC:-cc}" -std=c11 -shared -fPIC -I include -o build/browser/clerk.so tests/browser/clerk.c
-"${CC:-cc}" -std=c11 -shared -fPIC -I include -o build/browser/teller.so -D CLERK_DURABLE=true tests/browser/clerk.c
-MESH="${MESH:-build/release/mesh}" CHROMIUM="$(command -v chromium)" node "tests/browser/$what.mjs" "$@"
+shared() { "${CC:-cc}" -std=c11 -shared -fPIC -I include "$@"; }
+shared -o build/browser/clerk.so tests/browser/clerk.c
+shared -o build/browser/clerk-patched.so -O1 tests/browser/clerk.c
+shared -o build/browser/teller.so -D CLERK_DURABLE=true tests/browser/clerk.c
+shared -o build/browser/slow_disk.so -D _GNU_SOURCE tests/browser/slow_disk.c
+MESH="${MESH:-build/release/mesh}" CHROMIUM="$(command -v chromium)"
+export MESH CHROMIUM
+if [ "$what" = all ]; then
+    node tests/browser/dashboard.mjs
+    node tests/browser/incidents.mjs
+else
+    node "tests/browser/$what.mjs" "$@"
+fi
 [ "$what" != pictures ] || pngquant --force --ext .png --strip --nofs 128 docs/pictures/dashboard-*.png

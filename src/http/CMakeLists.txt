@@ -16,6 +16,11 @@ mesh_embed(${CMAKE_CURRENT_BINARY_DIR}/page_files.c http/page.h
     page_chart=${page}/chart.js
     page_history=${page}/history.js
     page_overview=${page}/overview.js
+    page_attention=${page}/attention.js
+    page_findings=${page}/findings.js
+    page_hot=${page}/hot.js
+    page_modules=${page}/modules.js
+    page_usage=${page}/usage.js
     page_processes=${page}/processes.js
     page_process=${page}/process.js
     page_ring=${page}/ring.js

@@ -5,8 +5,10 @@
  *    {:fail, Reason}        crashes                       {:think, Rounds}      uses CPU time
  *    {:file, Bytes}         grows its state by Bytes      {:round, From, To}    calls the clerks with these numbers
  *    :dawdle                never finishes a snapshot     {:hire, From, To}     starts them by casts
+ *    {:nap, Ms}             waits in mesh_blocking        {:pester, Id, N}      calls that clerk N times
  *    :remind                sets a reminder; only with CLERK_DURABLE, which builds the module Teller
  *    {:post, Id}            posts to a capability that no node has; likewise
+ *    {:backlog, N}          sets N reminders that are due now, and take half a second each; likewise
  *    :doom                  sets a reminder that fails, and so becomes a dead letter; likewise */
 #include <errno.h>
 #include <poll.h>
@@ -64,6 +66,25 @@ static int hire(mesh_node *node, uint32_t from, uint32_t to)
     return error;
 }
 
+static int pester(mesh_node *node, mesh_bytes id, uint32_t times)
+{
+    int error = MESH_OK;
+    for (uint32_t n = 0; n < times && error == MESH_OK; n++)
+        error = ask(node, id, (mesh_term){0});
+    return error;
+}
+
+static int set_chores(mesh_process *self, uint32_t count)
+{
+    int error = MESH_OK;
+    for (uint32_t n = 0; n < count && error == MESH_OK; n++) {
+        char name[32];
+        snprintf(name, sizeof name, "chore-%u", n);
+        error = mesh_remind(self, name, mesh_now_ms(), 0, (mesh_term){0});
+    }
+    return error;
+}
+
 static int nod(mesh_process *self, void *state, mesh_term message)
 {
     (void)self;
@@ -76,7 +97,9 @@ static int remind(mesh_process *self, void *state, mesh_term message)
 {
     mesh_term doom;
     (void)state;
-    return mesh_match(message, "{:reminder, \"audit\", _, _, ~t}", &doom) == MESH_OK ? mesh_crash(self, doom) : MESH_OK;
+    if (mesh_match(message, "{:reminder, \"audit\", _, _, ~t}", &doom) == MESH_OK)
+        return mesh_crash(self, doom);
+    return mesh_blocking(mesh_process_node(self), rest, &(int){LATER_MS});
 }
 
 static int work(mesh_process *self, struct clerk *clerk, mesh_term message)
@@ -95,6 +118,12 @@ static int work(mesh_process *self, struct clerk *clerk, mesh_term message)
         return go_round(node, n, to);
     if (mesh_match(message, "{:hire, ~u, ~u}", &n, &to) == MESH_OK)
         return hire(node, n, to);
+    if (mesh_match(message, "{:pester, ~b, ~u}", &id, &n) == MESH_OK)
+        return pester(node, id, n);
+    if (mesh_match(message, "{:nap, ~u}", &n) == MESH_OK)
+        return mesh_blocking(node, rest, &(int){(int)n});
+    if (mesh_match(message, "{:backlog, ~u}", &n) == MESH_OK)
+        return set_chores(self, n);
     if (mesh_match(message, ":rest") == MESH_OK)
         return mesh_blocking(node, rest, &(int){REST_MS});
     if (mesh_match(message, ":remind") == MESH_OK)

@@ -71,6 +71,7 @@ const screens = {
     overview: "n1@",
     ring: "4,096 shards",
     waiting: "No process has",
+    modules: "Mesh library",
     log: "peer=",
     "process/office/Clerk/clerk-1": "asked:",
     processes: "No handler is stuck",

@@ -8,45 +8,29 @@ import {
     call,
     card,
     click,
-    faults,
     find,
     front,
     keepBusy,
+    MARKUP,
     makeTrouble,
     mesh,
     OFFICE,
-    open,
     post,
     sees,
     spare,
     startCluster,
+    test,
     tokenFile,
     tuple,
 } from "./stage.mjs";
 
 /** @import {Page} from "playwright-core" */
 
-const MARKUP = '<img src=x onerror="alert(1)">';
 const [READ, WRITE] = ["a-token-that-reads", "a-token-that-changes"];
 const guarded = ["--http", spare[0], "--http-token-file", tokenFile(WRITE), "--http-read-token-file", tokenFile(READ)];
 const nodes = await startCluster({a: OFFICE, b: OFFICE, c: [...OFFICE, ...guarded], vault: BANK});
 keepBusy();
 await makeTrouble("Ada", MARKUP);
-
-/** @param {string} name @param {(page: Page) => Promise<void>} steps */
-async function test(name, steps, address = `http://${front}/`) {
-    if (!name.includes(process.argv[2] ?? "")) return;
-    const page = await open(address);
-    try {
-        await steps(page);
-        assert.deepEqual(faults.splice(0), []);
-        console.log(`ok      ${name}`);
-    } catch (error) {
-        console.log(`FAILED  ${name}\n`, error, `\nThe page says:\n${await page.innerText("body")}`);
-        process.exitCode = 1;
-    }
-    await page.close();
-}
 
 /** @param {Page} page @param {string} action */
 function confirmed(page, action) {
@@ -243,6 +227,7 @@ await test("on a phone, in the dark", async (page) => {
         Waiting: "holds up",
         Log: "crashed",
         Letters: "ledger",
+        Modules: ":out_of_paper",
         Processes: "printer",
         printer: "too busy",
     };

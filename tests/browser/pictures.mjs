@@ -2,6 +2,7 @@
  *   pictures.mjs [SECONDS] */
 import {setTimeout as sleep} from "node:timers/promises";
 import {
+    admin,
     BANK,
     begin,
     browser,
@@ -25,16 +26,13 @@ await startCluster({a: OFFICE, b: OFFICE, c: OFFICE, vault: BANK});
 keepBusy();
 await sleep(0.7 * workMs);
 await call("manager");
-await fetch(`http://${front}/admin/sleep/office/Clerk/manager`, {
-    method: "POST",
-    headers: {"Content-Type": "application/json"},
-});
+await admin("sleep/office/Clerk/manager", "POST");
 await makeTrouble("ada", "grace", "linus");
 for (const id of ["order-1041", "order-1042"]) begin(id, tuple(":ask", "ada", null));
 begin("invoice-77", tuple(":ask", "printer", null));
 await sleep(0.3 * workMs);
 
-const page = await open(`http://${front}/`, {viewport: {width: WIDTH, height: 1000}});
+const page = await open(`http://${front}/`, {viewport: {width: WIDTH, height: 1500}});
 
 /** @param {string} name @param {string | RegExp} words that are there when the screen is complete */
 async function take(name, words, tallest = 1000) {
@@ -44,7 +42,9 @@ async function take(name, words, tallest = 1000) {
     await page.screenshot({path: `docs/pictures/dashboard-${name}.png`, clip: {x: 0, y: 0, width: WIDTH, height}});
 }
 
-await take("overview", /^[\d.]+ [µm]s$/);
+await sees(page, "long wait", /^\d+\.\d+\.\d+$/, /^[\d,]{3,}$/);
+await sleep(3000); // rates need a second poll
+await take("overview", /^[\d.]+ [µm]s$/, 1500);
 await page.emulateMedia({colorScheme: "dark"});
 await page.setViewportSize({width: 390, height: 760});
 await take("phone", "Nodes");
@@ -57,11 +57,13 @@ await take("ring", "would move");
 await sees(await find(page, "order-"), "order-1042");
 await click(page, "Measure");
 await sees(page, "accountant");
-await take("processes", "measured,");
+await take("processes", "measured,", 1500);
 await page.goto(`http://${front}/#process/office/Clerk/manager`);
 await take("process", "grace");
 await click(page, "Waiting");
 await take("waiting", "holds up");
+await click(page, "Modules");
+await take("modules", /^< /);
 await click(page, "Log");
 await take("log", "process crashed", 620);
 await browser.close();

@@ -1,5 +1,6 @@
 /* Fixture of the browser tests: real local nodes, load and faults from clerk.c, and a browser. Runs from the root of
  * the repository (scripts/test-browser.sh). Every process that it starts exits with this program. */
+import {strict as assert} from "node:assert";
 import {execFileSync, spawn} from "node:child_process";
 import {mkdtempSync, openSync, readFileSync, rmSync, writeFileSync} from "node:fs";
 import {createRequire} from "node:module";
@@ -16,10 +17,18 @@ const [epmdPort, ...ports] = execFileSync("tests/free_ports.pl", ["4", `${proces
     .toString()
     .trim()
     .split(" ");
-const env = {...process.env, HOME: home, ERL_EPMD_PORT: epmdPort, ERL_EPMD_ADDRESS: "127.0.0.1"};
+const env = {
+    ...process.env,
+    HOME: home,
+    ERL_EPMD_PORT: epmdPort,
+    ERL_EPMD_ADDRESS: "127.0.0.1",
+    LD_PRELOAD: `${process.cwd()}/build/browser/slow_disk.so`,
+    STALL_FILE: `${home}/stall`,
+};
 
 /** Where the first node serves HTTP, and two more addresses. */
 export const [front, ...spare] = ports.map((port) => `127.0.0.1:${port}`);
+export const MARKUP = '<img src=x onerror="alert(1)">';
 export const OFFICE = ["--module", "build/browser/clerk.so", "--capability", "office"];
 export const BANK = ["--module", "build/browser/teller.so", "--capability", "bank", "--store", `${home}/bank.db`];
 
@@ -66,8 +75,10 @@ export async function startCluster(nodes) {
 }
 
 /** @param {string} question */
-export async function admin(question) {
-    return (await fetch(`http://${front}/admin/${question}`)).json();
+export async function admin(question, method = "GET") {
+    return (
+        await fetch(`http://${front}/admin/${question}`, {method, headers: {"Content-Type": "application/json"}})
+    ).json();
 }
 
 /** Whether so many nodes share the office, and each holds its share: moves begin a while after a node has joined.
@@ -85,6 +96,12 @@ async function isSettled(count) {
 export function tokenFile(token) {
     writeFileSync(`${home}/${token}`, token, {mode: 0o400});
     return `${home}/${token}`;
+}
+
+/** Holds up the syncs of all nodes, or lets them continue: see slow_disk.c. @param {boolean} stalled */
+export function stallStores(stalled) {
+    if (stalled) writeFileSync(env.STALL_FILE, "");
+    else rmSync(env.STALL_FILE);
 }
 
 /* ---- work ---- */
@@ -138,7 +155,7 @@ export async function makeTrouble(...askers) {
 export const browser = await chromium.launch({executablePath: process.env.CHROMIUM});
 
 /** What went wrong in any page: exceptions, violations of its policy, requests to other hosts. @type {string[]} */
-export const faults = [];
+const faults = [];
 
 /** @param {string} address @param {BrowserContextOptions} options */
 export async function open(address, options = {}) {
@@ -152,6 +169,22 @@ export async function open(address, options = {}) {
     page.on("request", (request) => new URL(request.url()).hostname !== "127.0.0.1" && faults.push(request.url()));
     await page.goto(address);
     return page;
+}
+
+/** Runs a test on a new page, if the first argument of the program selects it.
+ * @param {string} name @param {(page: Page) => Promise<void>} steps */
+export async function test(name, steps, address = `http://${front}/`) {
+    if (!name.includes(process.argv[2] ?? "")) return;
+    const page = await open(address);
+    try {
+        await steps(page);
+        assert.deepEqual(faults.splice(0), []);
+        console.log(`ok      ${name}`);
+    } catch (error) {
+        console.log(`FAILED  ${name}\n`, error, `\nThe page says:\n${await page.innerText("body")}`);
+        process.exitCode = 1;
+    }
+    await page.close();
 }
 
 /** Waits for texts. @param {Page | import("playwright-core").Locator} where @param {(string | RegExp)[]} texts */

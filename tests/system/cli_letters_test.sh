@@ -110,6 +110,14 @@ has '"status": "waiting", "age_ms": [0-9]+, "attempts": 1, "to": \{"capability":
 await metric '^mesh_letters\{store="[0-9a-f]{16}",kind="post"\} 6$'
 await metric '^mesh_letters\{store="[0-9a-f]{16}",kind="reminder"\} 2$'
 await metric '^mesh_letters_oldest_seconds\{store="[0-9a-f]{16}",kind="dead"\} [1-9]'
+# The dashboard's report names the processes behind these numbers.
+run 0 curl -fsS "http://$http/admin/letter_counts"
+perl -MJSON::PP -0ne '
+    my ($census) = grep { $_ } map { $_->{value}{census} } @{decode_json($_)->{nodes}};
+    my %letters = map { ("$_->{kind} $_->{id}" => $_) } @{$census->{letters}};
+    exit !($census->{post}{count} == 6 && $letters{":post sender"}{to}{id} eq "receiver" &&
+        $census->{reminder}{count} == 2 && $letters{":reminder late"}{age_ms} > 0)
+' "$dir/out" || fail "the dashboard's report lacks a post or a reminder"
 if [ "$engine" = file ]; then
     run 1 offline letters
     has_error 'is already open'

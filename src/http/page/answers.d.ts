@@ -5,7 +5,7 @@
 type Binary = string | {$base64: string};
 
 /** One node's reply to a cluster-wide query: a value or an error message. BEAM nodes are not queried. */
-type Answer<T> = {node: string; at_ms?: number; value?: T; message?: string; beam?: boolean};
+type Answer<T> = {node: string; at_ms?: number; value?: T; error?: string; message?: string; beam?: boolean};
 
 type Identity = {capability: Binary; module: Binary; id: Binary};
 type Times = [ns: number, count: number][];
@@ -36,6 +36,17 @@ type Busy = Identity & {
     stuck: boolean;
 };
 type Crashing = Identity & {crashes: number; ago_ms: number; backs_off: boolean};
+type CrashGroup = Identity & {pattern: Binary; reason: Binary; crashes: number; ago_ms: number};
+type HotId = Identity & {truncated: boolean; messages: number; mean_ns: number; max_ns: number};
+type ModuleStats = Record<"calls" | "casts" | "infos" | "crashes" | "dropped" | "handler_ns", number> & {
+    capability: Binary;
+    module: Binary;
+    errors: [name: string, count: number][];
+    handler_times: Times;
+};
+type Health = Record<"state" | "why", Binary> &
+    Record<"now_ms" | "certificate_expires_ms" | "chain_expires_ms" | "ca_expires_ms", number> &
+    Record<"tls_files_refused" | "plain_allowed" | "plain_links" | "old_cookie_links", number>;
 type Move = {capability: Binary; from: Binary | null; to: Binary | null; shards: number};
 type Line = {number: number; at_ms: number; level: Binary; message: Binary; fields: Binary};
 type Reminder = {name: Binary; at_ms: number; every_ms: number; message: Binary};
@@ -65,9 +76,14 @@ type Quarantined = Identity & {signal: Binary; signals: number; remaining_ms: nu
 /** Queries that go to every node. */
 interface ClusterQueries {
     stats: Stats;
+    health: Health;
     history: Partial<Record<Measure, number[]>> & {now_ms?: number; at_ms: number[]; span_ms: number[]};
     busy: Busy[];
     crashing: Crashing[];
+    crashes: CrashGroup[];
+    hot_ids: {window_ms: number; messages: number; most_called: HotId[]; slowest: HotId[]};
+    modules: {count: number; modules: ModuleStats[]};
+    builds: Record<"version" | "build" | "file", Binary> & {modules: Record<"name" | "build" | "file", Binary>[]};
     find: {processes: (Identity & {alive: boolean})[]; more: boolean; has_store: boolean};
     largest: {processes: (Identity & {bytes: number})[]; seen: number; weighed: number; parts: number};
     waits: {count: number; waits: Wait[]};

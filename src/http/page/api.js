@@ -86,6 +86,11 @@ export function gather(answers, items) {
     );
 }
 
+/** Whether a node's version lacks the query. @param {Answer<unknown>} answer */
+export function isUnsupported(answer) {
+    return answer.error === "MESH_EINVAL";
+}
+
 /** Describes the nodes that did not reply, or returns "". @param {Answer<unknown>[]} answers */
 export function describeFailures(answers) {
     const silent = answers.filter((answer) => answer.message !== undefined);

@@ -64,6 +64,11 @@ export const PROCESS_COLUMNS = [
     {title: "node", look: "wide whole", value: (p) => p.node},
 ];
 
+/** @template {Identity & {node: string}} P @param {P} p */
+export function keyOfProcess(p) {
+    return JSON.stringify([p.node, p.capability, p.module, p.id]);
+}
+
 /** A table that is updated in place, so that rows keep the focus. @template T */
 export class Table {
     /** @param {string} title @param {string} empty text for an empty table
@@ -85,11 +90,17 @@ export class Table {
         this.node = card(title, this.scroll, this.note);
     }
 
+    /** On a narrow screen, wraps each row into labelled values, so that no number is cut off. */
+    stacked() {
+        this.node.classList.add("stacked");
+        return this;
+    }
+
     /** @param {T} item */
     row(item) {
         const row =
             this.rows.get(this.keyOf(item)) ??
-            element("tr", {}, ...this.columns.map((c) => element("td", {class: c.look})));
+            element("tr", {}, ...this.columns.map((c) => element("td", {class: c.look, "data-title": c.title})));
         for (const [i, column] of this.columns.entries()) fill(row.children[i], column.value(item));
         return row;
     }

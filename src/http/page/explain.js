@@ -1,4 +1,4 @@
-/* Screen that explains a log message (#explain/MESSAGE/WHY), using the embedded copy of docs/errors.md. */
+/* Screen that explains a log message or an error (#explain/MESSAGE/WHY), using the embedded copy of docs/errors.md. */
 import {card, element} from "./dom.js";
 import {text} from "./values.js";
 
@@ -8,7 +8,9 @@ function lookUp(manual, message) {
         .split("\n")
         .filter((line) => line.startsWith("| `"))
         .map((line) => line.slice(2, -2).split(" | "));
-    return rows.find(([first]) => first.includes(`\`${message}\``))?.at(-1);
+    const matches = rows.filter(([first]) => first.includes(`\`${message}\``));
+    /* An error first appears in the table of what was handled. */
+    return matches.at(message.startsWith("MESH_E") ? -1 : 0)?.at(-1);
 }
 
 /** Renders code spans, and reduces links to their text. @param {string} markdown */

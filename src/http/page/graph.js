@@ -1,6 +1,6 @@
 /* Wait-for graph of processes (actors), independent of the DOM. Each process waits for at most one other, so every
  * chain ends in a process that waits for no other process, or in a cycle. */
-import {bytesOf, linkTo, path, text} from "./values.js";
+import {bytesOf, linkTo, linkToSearch, text} from "./values.js";
 
 const ID_PREFIX_BYTES = 64; // nodes truncate a callee's id to this length
 
@@ -25,11 +25,6 @@ export function calleeOf({on, on_capability, on_module, on_id}) {
         return {key: "", name: {await: "a task", call: "an answer"}[text(on)] ?? "blocking work", module: ""};
     const party = partyOf(on_capability, on_module, on_id);
     return bytesOf(on_id).length < ID_PREFIX_BYTES ? party : {...party, href: linkToSearch(on_id)};
-}
-
-/** @param {Binary} prefix */
-function linkToSearch(prefix) {
-    return `#processes/${path(prefix)}`;
 }
 
 /** Omits tasks that call no process, such as the dashboard's own queries. @param {Wait[]} waits */

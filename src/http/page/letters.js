@@ -29,7 +29,7 @@ function tableOf(kind, title, empty) {
         {title: "attempts", look: "number wide", value: (l) => count(l.attempts)},
         {title: "reason", value: (l) => text(l.reason)},
         {title: "payload", look: "wide", value: (l) => text(l.payload)},
-    ]);
+    ]).stacked();
 }
 
 /** @param {Census} census */
@@ -39,10 +39,15 @@ function totalOf(census) {
 
 /** Returns one count for each store: the highest, since a node knows only whether its own modules are missing.
  * @param {Answer<ClusterQueries["letter_counts"]>[]} answers */
-function onePerStore(answers) {
+export function onePerStore(answers) {
     const all = gather(answers, ({store, census}) => (census ? [{...census, store: text(store)}] : []));
     all.sort((a, b) => totalOf(a) - totalOf(b) || a.counted_ms - b.counted_ms);
     return [...new Map(all.map((census) => [census.store, census])).values()];
+}
+
+/** @param {Answer<Quarantined[]>[]} answers */
+export function uniqueQuarantines(answers) {
+    return [...new Map(gather(answers, (list) => list).map((q) => [linkTo(q), q])).values()];
 }
 
 /** @param {Census & {node: string}} census */
@@ -86,7 +91,7 @@ export class Letters {
     async refresh() {
         const [counts, quarantines] = await Promise.all([queryAll("letter_counts"), queryAll("quarantined")]);
         const stores = onePerStore(counts);
-        const ids = [...new Map(gather(quarantines, (list) => list).map((q) => [linkTo(q), q])).values()];
+        const ids = uniqueQuarantines(quarantines);
         setText(this.trouble, stores.map(troubleOf).find(Boolean) ?? "");
         this.quarantined.show(ids);
         for (const [i, [kind, title]] of KINDS.entries()) this.showKind(this.tables[i], kind, title, stores);

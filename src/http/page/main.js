@@ -5,6 +5,7 @@ import {setText} from "./dom.js";
 import {Explanation} from "./explain.js";
 import {Letters} from "./letters.js";
 import {Log} from "./log.js";
+import {Modules} from "./modules.js";
 import {Overview} from "./overview.js";
 import {Process} from "./process.js";
 import {Processes} from "./processes.js";
@@ -26,6 +27,7 @@ const SCREENS = {
     log: {tab: "Log", Screen: Log},
     explain: {tab: "Log", Screen: Explanation},
     letters: {tab: "Letters", Screen: Letters},
+    modules: {tab: "Modules", Screen: Modules},
 };
 
 const [place, trouble, updated, pause] = ["screen", "trouble", "updated", "pause"].map(

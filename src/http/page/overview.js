@@ -1,11 +1,16 @@
 /* Overview screen for all nodes, or for one (#overview/NODE). Rates and latencies cover the last polling interval. */
 import {queryAll} from "./api.js";
-import {element, Summary, setText, Table} from "./dom.js";
+import {Attention} from "./attention.js";
+import {element, Summary, Table} from "./dom.js";
 import {Hour} from "./history.js";
-import {byName, bytes, count, duration, millis, NONE, path, rate, sum, text, timestamp} from "./values.js";
+import {HotIds} from "./hot.js";
+import {buildsOf} from "./usage.js";
+import {byName, bytes, count, duration, millis, NONE, path, quantile, rate, sum, text} from "./values.js";
 
 /** @typedef {{calls: number, errors: number, callTimes: Times, handlerTimes: Times}} Work */
 /** @typedef {Answer<Stats> & Work} Row */
+
+const HOT_IDS_SHOWN = 5;
 
 /** @type {Work} */
 const UNKNOWN = {calls: NaN, errors: NaN, callTimes: [], handlerTimes: []};
@@ -14,16 +19,6 @@ const UNKNOWN = {calls: NaN, errors: NaN, callTimes: [], handlerTimes: []};
 function timesBetween(before = [], now = []) {
     const was = new Map(before);
     return now.map(([ns, n]) => [ns, n - (was.get(ns) ?? 0)]);
-}
-
-/** @param {Times} times @param {number} share */
-function quantile(times, share) {
-    let left = share * sum(times.map(([, n]) => n));
-    for (const [ns, n] of times.filter(([, n]) => n > 0).sort(([a], [b]) => a - b)) {
-        left -= n;
-        if (left <= 0) return duration(ns);
-    }
-    return NONE;
 }
 
 /** @param {Stats} stats */
@@ -47,12 +42,15 @@ function rowOf(before, now) {
     };
 }
 
-/** @param {Row} row */
-function stateOf({beam, value, message}) {
+/** @param {Row} row @param {Health | undefined} health */
+function stateOf({beam, value, message}, health) {
     if (beam) return {text: "BEAM", look: "badge"};
     if (!value) return {text: message ? "silent" : "gone", look: "badge error"};
     if (value.health?.drained) return {text: "drained", look: "badge warn"};
-    return value.health?.draining ? {text: "draining", look: "badge warn"} : {text: "up", look: "badge good"};
+    if (value.health?.draining) return {text: "draining", look: "badge warn"};
+    return health && text(health.state) !== "serving"
+        ? {text: "not ready", look: "badge error"}
+        : {text: "up", look: "badge good"};
 }
 
 /** @param {Row} row */
@@ -68,14 +66,6 @@ function storeOf({value}) {
     return `${count(store.waiting)} to save${unsavedMs >= 1000 ? `, oldest ${millis(unsavedMs)}` : ""}`;
 }
 
-/** @param {Row} row */
-function storeError({node, value}) {
-    const store = value?.health?.store;
-    if (!store?.failing_since_ms) return "";
-    const age = store.oldest_unsaved_ms ? ` The oldest unsaved change is ${millis(store.oldest_unsaved_ms)} old.` : "";
-    return `The store of ${node} has been failing since ${timestamp(store.failing_since_ms)}: ${text(store.why)}.${age}`;
-}
-
 /** @param {number} errors */
 function errorCell(errors) {
     return {text: rate(errors), look: errors > 0 ? "error" : ""};
@@ -84,29 +74,56 @@ function errorCell(errors) {
 export class Overview {
     /** Includes nodes that left while this screen was open. @type {Map<string, Row>} */
     rows = new Map();
-    trouble = element("p", {class: "banner", role: "alert"});
+    /** By node. @type {Map<string, import("./dom.js").Cell>} */
+    versions = new Map();
+    /** By node. @type {Map<string, Health | undefined>} */
+    health = new Map();
+    hot = new HotIds();
     sums = new Summary();
     hour = new Hour();
     /** @type {Table<Row>} */
     table = new Table("Nodes", "No such node is connected.", (n) => n.node, [
         {title: "node", look: "whole", value: (n) => ({text: n.node, href: `#overview/${path(n.node)}`})},
-        {title: "state", value: stateOf},
+        {title: "state", value: (n) => stateOf(n, this.health.get(n.node))},
         {title: "calls/s", look: "number", value: (n) => rate(n.calls)},
-        {title: "call p99", look: "number", value: (n) => quantile(n.callTimes, 0.99)},
-        {title: "handler p99", look: "number", value: (n) => quantile(n.handlerTimes, 0.99)},
+        {title: "call p99", look: "number", value: (n) => duration(quantile(n.callTimes, 0.99))},
+        {title: "handler p99", look: "number wide", value: (n) => duration(quantile(n.handlerTimes, 0.99))},
         {title: "errors/s", look: "number", value: (n) => errorCell(n.errors)},
         {title: "processes", look: "number", value: (n) => count(n.value?.processes)},
-        {title: "shards", look: "number", value: (n) => count(n.value?.cluster.held || NaN)},
+        {title: "shards", look: "number wide", value: (n) => count(n.value?.cluster.held || NaN)},
         {title: "memory", look: "number", value: (n) => bytes(n.value?.health?.memory_bytes)},
         {title: "store", look: "number", value: storeOf},
         {title: "up for", look: "number", value: (n) => millis(n.value?.health?.uptime_ms)},
-    ]);
-    node = element("div", {}, this.trouble, this.sums.node, this.hour.node, this.table.node);
+        {title: "version", look: "number", value: (n) => this.versions.get(n.node) ?? NONE},
+    ]).stacked();
 
     /** @param {Binary[]} args */
     constructor([only]) {
         this.only = text(only);
+        this.attention = new Attention(this.only, () => this.showReports());
+        const parts = [this.attention.table, this.sums, this.hour, this.table, this.hot];
+        this.node = element("div", {}, ...parts.map((part) => part.node));
         if (this.only) this.node.prepend(element("h2", {class: "title"}, this.only));
+    }
+
+    showReports() {
+        const {hot_ids, builds = [], health = []} = this.attention.reports;
+        const differing = new Set(buildsOf(builds).flatMap((build) => (build.differs ? build.nodes : [])));
+        if (hot_ids) this.hot.show(hot_ids, HOT_IDS_SHOWN);
+        this.health = new Map(health.map(({node, value}) => [node, value]));
+        for (const {node, value} of builds) {
+            const version = value ? text(value.version) : "unknown";
+            this.versions.set(
+                node,
+                differing.has(node) ? {text: `${version}, other build`, look: "badge warn"} : version,
+            );
+        }
+        this.table.show(this.shownRows());
+    }
+
+    shownRows() {
+        const rows = [...this.rows.values()].filter((n) => !this.only || n.node === this.only);
+        return rows.sort((a, b) => byName(a.node, b.node));
     }
 
     async refresh() {
@@ -114,7 +131,7 @@ export class Overview {
         const before = this.rows;
         this.rows = new Map([...before.keys()].map((node) => [node, {node, ...UNKNOWN}]));
         for (const answer of answers) this.rows.set(answer.node, rowOf(before.get(answer.node), answer));
-        this.show([...this.rows.values()].filter((n) => !this.only || n.node === this.only));
+        this.show(this.shownRows());
         return answers;
     }
 
@@ -122,13 +139,13 @@ export class Overview {
     show(nodes) {
         const up = nodes.filter((n) => n.value || n.beam).length;
         const times = nodes.flatMap((n) => n.callTimes);
-        setText(this.trouble, nodes.map(storeError).find(Boolean) ?? "");
-        this.table.show(nodes.sort((a, b) => byName(a.node, b.node)));
+        this.attention.refresh(nodes);
+        this.table.show(nodes);
         this.sums.show({
             nodes: up === nodes.length ? count(up) : {text: `${up} of ${nodes.length}`, look: "error"},
             "calls/s": rate(sum(nodes.map((n) => n.calls))),
-            "call p50": quantile(times, 0.5),
-            "call p99": quantile(times, 0.99),
+            "call p50": duration(quantile(times, 0.5)),
+            "call p99": duration(quantile(times, 0.99)),
             "errors/s": errorCell(sum(nodes.map((n) => n.errors))),
             processes: count(sum(nodes.map((n) => n.value?.processes ?? NaN))),
         });

@@ -1,15 +1,11 @@
-/* Processes screen (#processes/PREFIX): search by id, and the stuck, crashing, busiest and largest processes. */
+/* Processes screen (#processes/PREFIX): search by id, and the processes that stand out. */
 import {gather, queryAll} from "./api.js";
-import {element, field, PROCESS_COLUMNS, Table} from "./dom.js";
+import {element, field, keyOfProcess, PROCESS_COLUMNS, Table} from "./dom.js";
+import {HotIds} from "./hot.js";
 import {Found, Largest} from "./search.js";
 import {count, millis, path, rate, text, typed} from "./values.js";
 
 const LISTED_MAX = 20;
-
-/** @template {Identity & {node: string}} P @param {P} p */
-function keyOf(p) {
-    return JSON.stringify([p.node, p.capability, p.module, p.id]);
-}
 
 /** CPU or mailbox usage in permille, as the nodes rank it. @param {Busy} p */
 function weightOf(p) {
@@ -26,8 +22,9 @@ function mailboxOf(p) {
 export class Processes {
     id = element("input", {type: "search", autocomplete: "off", autocapitalize: "off", spellcheck: "false"});
     found = new Found();
+    hot = new HotIds();
     /** @type {Table<Busy & {node: string}>} */
-    busiest = new Table("Busiest", "No process is busy.", keyOf, [
+    busiest = new Table("Busiest", "No process is busy.", keyOfProcess, [
         ...PROCESS_COLUMNS,
         {
             title: "core",
@@ -37,13 +34,13 @@ export class Processes {
         {title: "mailbox", look: "number", value: mailboxOf},
     ]);
     /** @type {Table<Busy & {node: string}>} */
-    stuck = new Table("Stuck", "No handler is stuck.", keyOf, [
+    stuck = new Table("Stuck", "No handler is stuck.", keyOfProcess, [
         ...PROCESS_COLUMNS,
         {title: "for", look: "number", value: (p) => ({text: millis(p.handler_ms), look: "error"})},
         {title: "mailbox", look: "number", value: mailboxOf},
     ]);
     /** @type {Table<Crashing & {node: string}>} */
-    crashing = new Table("Crashing", "No process has crashed.", keyOf, [
+    crashing = new Table("Crashing", "No process has crashed.", keyOfProcess, [
         ...PROCESS_COLUMNS,
         {title: "crashes", look: "number", value: (p) => count(p.crashes)},
         {
@@ -79,7 +76,7 @@ export class Processes {
             this.busiest.node,
             new Largest().table.node,
         );
-        this.node = element("div", {}, form, this.found.table.node, lists);
+        this.node = element("div", {}, form, this.found.table.node, this.hot.node, lists);
     }
 
     async search() {
@@ -93,7 +90,13 @@ export class Processes {
     }
 
     async refresh() {
-        const [busy, crashing] = await Promise.all([queryAll("busy"), queryAll("crashing"), this.search()]);
+        const [busy, crashing, hot] = await Promise.all([
+            queryAll("busy"),
+            queryAll("crashing"),
+            queryAll("hot_ids"),
+            this.search(),
+        ]);
+        this.hot.show(hot, LISTED_MAX / 2);
         const all = gather(busy, (list) => list);
         this.stuck.show(
             all.filter((p) => p.stuck).sort((a, b) => b.handler_ms - a.handler_ms),

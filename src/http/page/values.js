@@ -56,6 +56,16 @@ export function linkTo({capability, module, id}) {
     return `#process/${path(capability, module, id)}`;
 }
 
+/** Returns the URL of a search for ids that begin with a prefix. @param {Binary} prefix */
+export function linkToSearch(prefix) {
+    return `#processes/${path(prefix)}`;
+}
+
+/** Joins the first names, and counts the rest. @param {string[]} names */
+export function listed(names, max = 8) {
+    return names.slice(0, max).join(", ") + (names.length > max ? ` and ${names.length - max} more` : "");
+}
+
 export const byName = new Intl.Collator("en", {numeric: true}).compare;
 
 /* ---- numbers; NaN and undefined mean unknown ---- */
@@ -70,6 +80,16 @@ export const NONE = "–";
 export function sum(values) {
     const known = values.filter(Number.isFinite);
     return known.length > 0 ? known.reduce((a, b) => a + b) : NaN;
+}
+
+/** Returns a quantile of a histogram in ns, or NaN. @param {Times} times @param {number} share */
+export function quantile(times, share) {
+    let left = share * sum(times.map(([, n]) => n));
+    for (const [ns, n] of times.filter(([, n]) => n > 0).sort(([a], [b]) => a - b)) {
+        left -= n;
+        if (left <= 0) return ns;
+    }
+    return NaN;
 }
 
 export function count(n = NaN) {
