@@ -30,7 +30,7 @@ def wait_until(condition: Callable[[], object]) -> None:
     late = time.monotonic() + PATIENCE_S
     while not condition():
         assert time.monotonic() < late, "waited in vain"
-        time.sleep(0.05)
+        time.sleep(0.2)
 
 
 def save(name: str, text: str) -> None:
@@ -114,7 +114,7 @@ class Load(threading.Thread):
             if answer[0] != 200 or json.loads(answer[1]) != self.calls // IDS + 1:
                 self.failures.append(f"call {self.calls} at {node.name}: {answer}")
             self.calls += 1
-            time.sleep(0.02)
+            time.sleep(0.04)
 
     def check(self) -> None:
         """Waits until every id has been called once more."""
@@ -223,6 +223,8 @@ def main() -> None:
     ports = subprocess.check_output([Path(__file__).resolve().parent.parent / "free_ports.pl", "4", str(os.getpid())])
     epmd_port, *http_ports = ports.decode().split()
     os.environ.update(ERL_EPMD_PORT=epmd_port, ERL_EPMD_ADDRESS="127.0.0.1")
+    if "LONG_TESTS" not in os.environ:
+        os.environ["MESH_WORKERS"] = "2"  # starting many workers would take most of the time
     with tempfile.TemporaryDirectory() as folder:
         os.chdir(folder)
         mesh("certificates", "127.0.0.1")

@@ -3,6 +3,7 @@
 #include <poll.h>
 
 #include "distribution/socket_io.h"
+#include "rounds.h"
 #include "unit/check.h"
 #include "unit/cut.h"
 #include "unit/distribution/certificates.h"
@@ -207,6 +208,7 @@ int main(void)
         cmocka_unit_test(a_bad_certificate_does_not_lead_to_a_plain_link),
         cmocka_unit_test(a_closed_connection_alone_is_no_refusal),
     };
+    party_workers = (uint32_t)rounds_of(2, 0); /* starting many workers would take most of the time */
     certificates_begin();
     certificates_authority("ca");
     certificates_authority("other_ca");
