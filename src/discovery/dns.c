@@ -159,7 +159,7 @@ void dns_answer(struct source *s, size_t index, mesh_bytes hosts, bool complete,
     poller_finish(&d->poller, index, now_ms);
     d->queries[index].answered = true;
     d->poller.good += complete;
-    d->truncated += !complete;
+    d->truncated += !complete && hosts.len > 0;
     if (complete)
         roster_unlist(&s->roster, (uint16_t)index);
     for (size_t at = 0; at < hosts.len; at += strlen(host + at) + 1, d->records++)

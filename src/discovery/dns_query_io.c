@@ -107,6 +107,17 @@ static bool dns_query_is_excused(const struct dns_query *q, size_t failed)
     return failed > 0 && strchr(q->search.names[failed], '.') == NULL;
 }
 
+/* Whether a name that relies on the search list exists in no domain. That unlists nothing: a headless service of
+ * Kubernetes has no name while no pod is ready, and its nodes must still find each other again. */
+static bool dns_query_is_unknown(const struct dns_query *q)
+{
+    const char *name = q->question->name;
+    for (size_t i = 0; i < q->search.count; i++)
+        if (q->lookups[i].exists)
+            return false;
+    return q->question->search && name[strlen(name) - 1] != '.';
+}
+
 /* Reports the first lookup with records, and the first failure before it. Unfinished lookups have timed out. */
 static void dns_query_finish(struct dns_query *q)
 {
@@ -123,7 +134,7 @@ static void dns_query_finish(struct dns_query *q)
         snprintf(error, sizeof error, "%s%s%s", count > 1 ? q->search.names[failed] : "", count > 1 ? ": " : "",
                  q->lookups[failed].finished ? q->lookups[failed].error : ares_strerror(ARES_ETIMEOUT));
     const mesh_bytes hosts = found < count ? mesh_buf_bytes(&q->lookups[found].hosts) : mesh_str("");
-    const bool complete = failed == found && (found == count || !q->lookups[found].truncated);
+    const bool complete = failed == found && (found < count ? !q->lookups[found].truncated : !dns_query_is_unknown(q));
     q->fns->answered(q->context, has_error ? error : NULL, hosts, complete);
 }
 

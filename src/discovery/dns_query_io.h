@@ -21,9 +21,9 @@ struct dns_question {
 
 struct dns_query_fns {
     /* Called once from uv_run, unless cancelled. hosts and complete are as for dns_answer. A missing name or record
-     * gives an empty answer, which is not complete if a search domain is in doubt. error is NULL on success. With an
-     * error, hosts is empty unless a later domain of the search list has records, and the answer is not complete. Both
-     * are valid during the call. */
+     * gives an empty answer, which is not complete if a search domain is in doubt, or none has the name. error is NULL
+     * on success. With an error, hosts is empty unless a later domain of the search list has records, and the answer is
+     * not complete. Both are valid during the call. */
     void (*answered)(void *context, const char *error, mesh_bytes hosts, bool complete);
 
     /* Always called last, after the query has been freed. */

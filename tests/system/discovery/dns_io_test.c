@@ -186,10 +186,31 @@ static void the_first_domain_with_records_decides(void **state)
     dnsmasq_hosts(&c.dns, "127.0.0.3 game.c.test\n");
     await_gone(&c, 0);
     assert_null(strstr(logged, "DNS name has no records"));
+    close_scene(&c);
+}
+
+/* A headless service has no name while none of its pods is ready. */
+static void nxdomain_for_a_search_domain_name_removes_nothing(void **state)
+{
+    (void)state;
+    struct scene c;
+    open_scene(&c);
+    dnsmasq_hosts(&c.dns, "127.0.0.2 game.b.test\n");
+    dnsmasq_start(&c.dns, searched);
+    begin_search(&c, OWN);
+    await_seen(&c, 0);
+    logged[0] = '\0';
     dnsmasq_hosts(&c.dns, "");
-    await_gone(&c, 1);
-    await(&c, "answers_good", 2);
+    while (strstr(logged, "no records") == NULL)
+        stage_step(&c.stage);
+    await(&c, "questions_asked", 3);
+    assert_int_equal(c.stage.world.all_gone, 0);
+    await_seen(&c, 0);
     assert_logged_once("INFO DNS name has no records name=game\n");
+    assert_null(strstr(logged, "WARN"));
+    assert_int_equal(count(&c, "answers_cut"), 0);
+    dnsmasq_hosts(&c.dns, "127.0.0.3 game.b.test\n");
+    await_gone(&c, 0);
     close_scene(&c);
 }
 
@@ -560,6 +581,7 @@ int main(void)
         cmocka_unit_test(added_and_removed_records_are_followed),
         cmocka_unit_test(connected_node_without_a_record_stays_connected),
         cmocka_unit_test(the_first_domain_with_records_decides),
+        cmocka_unit_test(nxdomain_for_a_search_domain_name_removes_nothing),
         cmocka_unit_test(a_failing_domain_removes_nothing_and_hides_nothing),
         cmocka_unit_test(a_missing_address_family_is_no_failure),
         cmocka_unit_test(a_silent_first_server_does_not_use_up_the_time),
