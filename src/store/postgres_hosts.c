@@ -14,7 +14,7 @@
 #include "base/random.h"
 
 enum {
-    POSTGRES_OVERRIDES_MAX = 4,
+    POSTGRES_OVERRIDES_MAX = 5,
     POSTGRES_CONNECT_MIN_S = 2,   /* as in libpq */
     POSTGRES_CONNECT_MAX_S = 600, /* also replaces "no limit" */
 };
@@ -41,8 +41,11 @@ static PGconn *postgres_start_with(const char *where, const char *const keys[POS
 
 PGconn *postgres_dial(const char *where, const struct postgres_address *address, enum postgres_target target)
 {
-    static const char *const keys[] = {"host", "hostaddr", "port", "target_session_attrs"};
-    const char *values[] = {address->host, address->hostaddr, address->port, target == POSTGRES_WRITABLE ? "any" : ""};
+    /* Without any password, libpq lets OpenSSL prompt on the terminal for that of an encrypted client key. */
+    const char *const keys[] = {"host", "hostaddr", "port", "target_session_attrs",
+                                address->lacks_key_password ? "sslpassword" : NULL};
+    const char *values[] = {address->host, address->hostaddr, address->port, target == POSTGRES_WRITABLE ? "any" : "",
+                            "none"};
     /* An empty value overrides nothing, but a list of two empty values does. */
     char lists[3][2 * sizeof address->host];
     for (int i = 0; i < 3 && address->has_gap; i++) {
@@ -128,7 +131,7 @@ static void postgres_add_hosts(struct postgres_hosts *hosts, const char *names, 
         return;
     }
     for (unsigned i = 0; i < hosts->listed; i++) {
-        struct postgres_address address;
+        struct postgres_address address = {.has_gap = false};
         address.has_gap = postgres_copy_item(names, i, address.host, sizeof address.host);
         address.has_gap |= postgres_copy_item(ips, i, address.hostaddr, sizeof address.hostaddr);
         address.has_gap |= postgres_copy_item(ports, i, address.port, sizeof address.port);
@@ -154,6 +157,14 @@ static void postgres_shuffle(struct postgres_hosts *hosts)
     }
 }
 
+static bool postgres_lacks_key_password(const PQconninfoOption *options)
+{
+    for (; options->keyword != NULL; options++)
+        if (strcmp(options->keyword, "sslpassword") == 0)
+            return options->val == NULL || options->val[0] == '\0';
+    return false; /* libpq before version 13 would reject the option */
+}
+
 void postgres_list_hosts(const char *where, struct postgres_hosts *hosts)
 {
     hosts->count = hosts->listed = 0;
@@ -175,6 +186,8 @@ void postgres_list_hosts(const char *where, struct postgres_hosts *hosts)
         snprintf(hosts->error, sizeof hosts->error, "connect_timeout must be a number of seconds");
     else
         postgres_add_hosts(hosts, pq_value(options, "host"), pq_value(options, "hostaddr"), pq_value(options, "port"));
+    for (unsigned i = 0; i < hosts->count; i++)
+        hosts->addresses[i].lacks_key_password = postgres_lacks_key_password(options);
     if (strcmp(pq_value(options, "load_balance_hosts"), "random") == 0)
         postgres_shuffle(hosts);
     pq.conninfoFree(options);

@@ -14,7 +14,8 @@ struct postgres_address {
     char host[256];    /* a name, an IP address or the folder of a socket */
     char hostaddr[64]; /* the IP address; "" for a socket */
     char port[16];
-    bool has_gap; /* one of them is empty, although the URL has a list for it */
+    bool has_gap;            /* one of them is empty, although the URL has a list for it */
+    bool lacks_key_password; /* neither the URL nor its service sets sslpassword */
 };
 
 /* The kind of server that target_session_attrs requests. */

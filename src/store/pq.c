@@ -12,22 +12,6 @@ struct pq_functions pq;
 static pthread_once_t pq_once = PTHREAD_ONCE_INIT;
 static mesh_reason pq_missing; /* "" if loading succeeded */
 
-/* Without a hook, libpq lets OpenSSL prompt on the terminal for the password of a client key. Its default hook gives
- * sslpassword, or nothing. A hook of the host program stays. libpq has hooks since version 13. */
-static void pq_forbid_prompts(void *library)
-{
-    typedef int (*hook)(char *password, int size, PGconn *conn);
-    void *const found[] = {dlsym(library, "PQgetSSLKeyPassHook_OpenSSL"), dlsym(library, "PQsetSSLKeyPassHook_OpenSSL"),
-                           dlsym(library, "PQdefaultSSLKeyPassHook_OpenSSL")};
-    hook (*get)(void), standard;
-    void (*set)(hook);
-    memcpy(&get, &found[0], sizeof get);
-    memcpy(&set, &found[1], sizeof set);
-    memcpy(&standard, &found[2], sizeof standard);
-    if (get != NULL && set != NULL && get() == NULL)
-        set(standard);
-}
-
 static void pq_find(void)
 {
     void *library = dlopen("libpq.so.5", RTLD_NOW | RTLD_LOCAL);
@@ -47,7 +31,6 @@ static void pq_find(void)
         if (function == NULL)
             store_explain(&pq_missing, "libpq.so.5 lacks %s: install a newer one", functions[i].name);
     }
-    pq_forbid_prompts(library);
 }
 
 int pq_load(mesh_reason *why)

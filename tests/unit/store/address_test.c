@@ -2,6 +2,7 @@
 #include "store/address.h"
 
 #include <dirent.h>
+#include <dlfcn.h>
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -12,6 +13,7 @@
 #include <mesh/admin.h>
 
 #include "base/log.h"
+#include "store/postgres_hosts.h"
 #include "store/pq.h"
 #include "unit/check.h"
 #include "unit/store/folder.h"
@@ -200,6 +202,46 @@ static void no_mistake_reveals_a_password(void **state)
     assert_int_equal(error, MESH_EINVAL);
 }
 
+/* Asserts the sslpassword of a connection. Its port is invalid, so it ends before any I/O. */
+static void assert_key_password(const char *where, const char *expected)
+{
+    static struct postgres_hosts hosts;
+    postgres_list_hosts(where, &hosts);
+    assert_int_equal(hosts.count, 1);
+    PGconn *conn = postgres_dial(where, &hosts.addresses[0], hosts.target);
+    PQconninfoOption *options = pq.conninfo(conn);
+    assert_string_equal(pq_value(options, "sslpassword"), expected);
+    pq.conninfoFree(options);
+    pq.finish(conn);
+}
+
+/* Without a password, OpenSSL would prompt for one. libpq's hook for that belongs to the host program. */
+static void each_connection_has_a_key_password(void **state)
+{
+    void *(*get_hook)(void);
+    (void)state;
+    if (pq_load(&(mesh_reason){""}) != MESH_OK)
+        skip();
+    void *library = dlopen("libpq.so.5", RTLD_NOW);
+    void *found = dlsym(library, "PQgetSSLKeyPassHook_OpenSSL");
+    dlclose(library);
+    if (found == NULL)
+        skip();
+    memcpy(&get_hook, &found, sizeof get_hook);
+    assert_null(get_hook());
+
+    FILE *services = fopen("services", "w");
+    assert_non_null(services);
+    fputs("[bank]\nsslpassword=filed\n", services);
+    fclose(services);
+    setenv("PGSERVICEFILE", "services", 1);
+    assert_key_password("host=127.0.0.1 port=0", "none");
+    assert_key_password("host=127.0.0.1 port=0 sslpassword=''", "none");
+    assert_key_password("host=127.0.0.1 port=0 sslpassword=given", "given");
+    assert_key_password("host=127.0.0.1 port=0 service=bank", "filed");
+    unsetenv("PGSERVICEFILE");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -210,6 +252,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_new_store_at_a_relative_path_is_reported, enter_folder, folder_remove),
         cmocka_unit_test_setup_teardown(only_secrets_are_hidden, enter_folder, folder_remove),
         cmocka_unit_test_setup_teardown(no_mistake_reveals_a_password, enter_folder, folder_remove),
+        cmocka_unit_test_setup_teardown(each_connection_has_a_key_password, enter_folder, folder_remove),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
