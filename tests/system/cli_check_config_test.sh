@@ -73,6 +73,21 @@ run 0 "$program" check-config --strict good.yml --store 'postgresql://db/bank?ss
 has_error '^good\.yml:5: tls-cert: warning: TLS certificate expires soon: certificate, /CN=mesh node, 2'
 has_error '^mesh check-config: --store: warning: sslrootcert: none\.pem: No such file or directory$'
 
+# The collector's TLS files are first read by an export. The key may be in the certificate's file.
+check_otlp() {
+    run 0 "$program" check-config --strict empty.yml --otlp https://127.0.0.1:4318 "$@"
+}
+cat 127.0.0.1.pem 127.0.0.1.key >both.pem
+check_otlp --otlp-ca ca.pem --otlp-cert both.pem
+[ ! -s err ] || fail "a warning about good files for the collector"
+check_otlp --otlp-ca ca.key --otlp-cert ca.pem --otlp-key 127.0.0.1.key
+has_error '^mesh check-config: --otlp-ca: warning: ca\.key: no certificate found'
+has_error '^mesh check-config: --otlp-key: warning: 127\.0\.0\.1\.key: the key does not match'
+check_otlp --otlp-cert ca.pem
+has_error '^mesh check-config: --otlp-cert: warning: ca\.pem: no private key found'
+check_otlp --otlp-cert good.yml --otlp-key ca.key
+has_error '^mesh check-config: --otlp-cert: warning: good\.yml: no certificate found'
+
 # ---- Encrypted keys
 
 for key in 127.0.0.1.key ca.key; do
@@ -84,6 +99,8 @@ run 2 "$program" check-config --strict good.yml
 has_error '^good\.yml:6: tls-key: error: 127\.0\.0\.1\.key: the key is encrypted'
 run 1 "$program" certificates 127.0.0.1
 has_error 'ca\.key: the key is encrypted'
+check_otlp --otlp-cert ca.pem --otlp-key ca.key
+has_error 'otlp-key: warning: ca\.key: the key is encrypted'
 
 # libpq reads its client key once a server has agreed to TLS.
 perl -MIO::Socket::INET -e '
@@ -121,6 +138,9 @@ hides 2 check-config empty.yml --otlp me:s3cret@host
 hides 2 check-config empty.yml --otlp 'host/v1?api_key=s3cret'
 hides 2 check-config empty.yml --store "$(printf 'host=db password=s3cret\001')"
 hides 2 check-config empty.yml --connect postgresql://me:s3cret@db
+hides 2 check-config postgresql://me:s3cret@db/bank
+hides 2 check-config 'host=db password=s3cret'
+hides 2 run --config 'https://host/mesh.yml?token=s3cret'
 hides 2 run --store host=db password=s3cret
 hides 2 run --otlp-header X-Api: s3cret
 hides 2 run postgresql://me:s3cret@db

@@ -19,6 +19,8 @@
 
 enum { CERTIFICATE_NAMES_MAX_BYTES = 1024, CERTIFICATE_SERIAL_BITS = 127, CERTIFICATE_AUTHORITY_DAYS = 3650 };
 
+static const char certificate_encrypted[] = "the key is encrypted; remove its password with openssl pkey";
+
 static bool certificate_fail(mesh_reason *reason, const char *path, const char *why)
 {
     ERR_clear_error();
@@ -49,6 +51,27 @@ static EVP_PKEY *certificate_read_key(const char *path, bool *encrypted)
     if (f != NULL)
         fclose(f);
     return key;
+}
+
+const char *certificate_why_unusable(const char *cert_path, const char *key_path)
+{
+    bool encrypted = false;
+    FILE *f = fopen(cert_path, "re");
+    X509 *certificate = f != NULL ? PEM_read_X509_AUX(f, NULL, certificate_no_password, &encrypted) : NULL;
+    if (f != NULL)
+        fclose(f);
+    EVP_PKEY *key = key_path != NULL ? certificate_read_key(key_path, &encrypted) : NULL;
+    const char *why = NULL;
+    if (certificate == NULL)
+        why = "no certificate found in PEM format";
+    else if (key_path != NULL && key == NULL)
+        why = encrypted ? certificate_encrypted : "no private key found in PEM format";
+    else if (key != NULL && X509_check_private_key(certificate, key) != 1)
+        why = "the key does not match the certificate";
+    X509_free(certificate);
+    EVP_PKEY_free(key);
+    ERR_clear_error();
+    return why;
 }
 
 /* Writes a certificate or key to a temporary file and renames it, so that readers never see a partial file. */
@@ -182,7 +205,7 @@ bool certificate_make(const struct certificate_request *request, const char *cer
     if (issuer == NULL)
         certificate_fail(reason, request->authority_cert, "cannot read a certificate from this file");
     else if (encrypted)
-        certificate_fail(reason, request->authority_key, "the key is encrypted; remove its password with openssl pkey");
+        certificate_fail(reason, request->authority_key, certificate_encrypted);
     else if (issuer_key == NULL || X509_check_private_key(issuer, issuer_key) != 1)
         certificate_fail(reason, request->authority_key, "not the private key of the CA");
     else if (key == NULL || (certificate = certificate_of_hosts(request, key, issuer, issuer_key)) == NULL)

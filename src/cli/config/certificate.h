@@ -1,4 +1,4 @@
-/* TLS certificates for nodes, as PEM files: creates a CA and host certificates, and reads a certificate's host. */
+/* TLS certificates as PEM files: creates a CA and host certificates, and inspects existing ones. */
 #ifndef CLI_CONFIG_CERTIFICATE_H
 #define CLI_CONFIG_CERTIFICATE_H
 
@@ -24,5 +24,9 @@ bool certificate_make(const struct certificate_request *request, const char *cer
 /* Stores `preferred` in `host` if the certificate covers it, else the certificate's first host. Returns false if the
  * file is unreadable or names no host. */
 bool certificate_read_host(const char *cert_path, const char *preferred, char *host, size_t size);
+
+/* Returns NULL if the first file has a certificate, and the second (may be NULL) its key without a password. Otherwise
+ * returns a constant text. */
+const char *certificate_why_unusable(const char *cert_path, const char *key_path);
 
 #endif

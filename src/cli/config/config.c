@@ -495,8 +495,11 @@ bool config_parse(struct settings *s, const char *name, mesh_bytes text, mesh_re
 bool config_read(struct settings *s, const char *path, mesh_reason *reason)
 {
     FILE *file = fopen(path, "re");
-    if (file == NULL)
-        return text_fail(reason, "%s: %s", path, strerror(errno));
+    if (file == NULL) { /* the path may be a misplaced address of a store */
+        const char *why = strerror(errno);
+        const size_t visible = secrets_visible(path, strlen(path));
+        return text_fail(reason, "%.*s%s: %s", (int)visible, path, path[visible] != '\0' ? SECRETS_HIDDEN : "", why);
+    }
     char *text = malloc(CONFIG_MAX_BYTES + 1);
     size_t len = text ? fread(text, 1, CONFIG_MAX_BYTES + 1, file) : 0;
     bool ok = text && !ferror(file);

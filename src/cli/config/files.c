@@ -10,6 +10,7 @@
 
 #include <mesh/admin.h>
 
+#include "cli/config/certificate.h"
 #include "cli/text/secrets.h"
 #include "cli/text/text.h"
 
@@ -75,6 +76,30 @@ static void files_check_tls(struct files_checker *c)
     files_report(c, blamed, NULL, passed, why.text);
 }
 
+/* Checks that a setting's file has a certificate or, if key_of is not NULL, the key of that certificate. Returns false
+ * also if there is no regular file to read. */
+static bool files_check_collector_file(struct files_checker *c, enum setting which, const char *key_of)
+{
+    const char *path = settings_text(&c->resolved->settings, which);
+    struct stat s;
+    if (path == NULL || files_why_unreadable(path)[0] != '\0' || stat(path, &s) != 0 || !S_ISREG(s.st_mode))
+        return false;
+    const char *why = key_of != NULL ? certificate_why_unusable(key_of, path) : certificate_why_unusable(path, NULL);
+    if (why != NULL)
+        files_report(c, which, path, true, why);
+    return why == NULL;
+}
+
+/* A node starts with faulty TLS files for the collector, but each export fails. */
+static void files_check_collector(struct files_checker *c)
+{
+    const struct settings *s = &c->resolved->settings;
+    const enum setting key = settings_text(s, SETTING_OTLP_KEY) != NULL ? SETTING_OTLP_KEY : SETTING_OTLP_CERT;
+    (void)files_check_collector_file(c, SETTING_OTLP_CA, NULL);
+    if (files_check_collector_file(c, SETTING_OTLP_CERT, NULL))
+        (void)files_check_collector_file(c, key, settings_text(s, SETTING_OTLP_CERT));
+}
+
 bool files_check(const struct resolved *r, const struct command *command, bool strict)
 {
     struct files_checker c = {r, command, strict, true};
@@ -90,5 +115,6 @@ bool files_check(const struct resolved *r, const struct command *command, bool s
             files_check_path(&c, which, v->list[i]);
     }
     files_check_tls(&c);
+    files_check_collector(&c);
     return c.usable;
 }

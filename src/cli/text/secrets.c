@@ -41,7 +41,7 @@ static bool secrets_is_keyword(const char *word, size_t len)
     return false;
 }
 
-const char *secrets_quote(const char *text, size_t len, char *out, size_t size)
+size_t secrets_visible(const char *text, size_t len)
 {
     size_t visible = secrets_visible_in_url(text, len);
     for (size_t at = 0, word = 0; at < visible; at++) {
@@ -51,6 +51,12 @@ const char *secrets_quote(const char *text, size_t len, char *out, size_t size)
             visible = at + 1;
         word = at + 1;
     }
+    return visible;
+}
+
+const char *secrets_quote(const char *text, size_t len, char *out, size_t size)
+{
+    const size_t visible = secrets_visible(text, len);
     if (visible == len)
         return text_quote(text, len, out, size);
     text_quote(text, visible, out, size - strlen(SECRETS_HIDDEN));

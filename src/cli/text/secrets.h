@@ -10,8 +10,10 @@
 /* Returns the number of leading bytes that may be shown of a URL or a path: it stops before credentials and a query. */
 size_t secrets_visible_in_url(const char *text, size_t len);
 
-/* Like text_quote. Hides what secrets_visible_in_url does, and all that follows a word such as "password" or
- * "cookie". */
+/* Likewise for any text: it also stops after a word such as "password" or "cookie". */
+size_t secrets_visible(const char *text, size_t len);
+
+/* Like text_quote, for the part that secrets_visible allows. */
 const char *secrets_quote(const char *text, size_t len, char *out, size_t size);
 
 #endif
