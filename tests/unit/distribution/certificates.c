@@ -114,12 +114,19 @@ static void add_extensions(const struct certificates_spec *spec, X509 *certifica
     add_extension(certificate, issuer, NID_subject_alt_name, names);
 }
 
+static EVP_PKEY *make_key(const struct certificates_spec *spec)
+{
+    if (spec->rsa_bits != 0)
+        return EVP_RSA_gen(spec->rsa_bits);
+    if (spec->curve != NULL && strcmp(spec->curve, "ED25519") == 0)
+        return EVP_PKEY_Q_keygen(NULL, NULL, spec->curve);
+    return EVP_EC_gen(spec->curve != NULL ? spec->curve : "P-256");
+}
+
 void certificates_make(const struct certificates_spec *spec)
 {
     static char password[] = "password";
-    EVP_PKEY *key = spec->key_of != NULL  ? read_key(spec->key_of)
-                    : spec->rsa_bits != 0 ? EVP_RSA_gen(spec->rsa_bits)
-                                          : EVP_EC_gen(spec->curve != NULL ? spec->curve : "P-256");
+    EVP_PKEY *key = spec->key_of != NULL ? read_key(spec->key_of) : make_key(spec);
     X509 *certificate = make(spec->key_of != NULL ? spec->key_of : spec->name, key, spec->from_days, spec->until_days);
     X509 *issuer = spec->issuer != NULL ? read_certificate(spec->issuer) : NULL;
     EVP_PKEY *by = spec->issuer != NULL ? read_key(spec->issuer) : NULL;

@@ -27,7 +27,7 @@ struct certificates_spec {
     const char *issuer; /* NULL: signed by itself */
     int from_days, until_days;
     const char *key_of; /* the name of a certificate whose key is used again */
-    const char *curve;  /* default: P-256 */
+    const char *curve;  /* default: P-256; ED25519 gives a key of another type */
     unsigned rsa_bits;
     const char *key_usage, *extended_key_usage; /* in OpenSSL's syntax */
     bool encrypted;

@@ -1,6 +1,7 @@
 /* Tests of a node's TLS files, on a logical clock: which of them start a node, which replace good ones, and how their
  * expiry is announced. */
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <time.h>
@@ -129,8 +130,8 @@ static const struct faulty {
     const char *why;
     bool starts; /* some peers may accept them */
 } faulty[] = {
-    {{"rsa.pem", NULL, NULL}, "node.key: the key does not match the certificate", false},
-    {{NULL, "rsa.key", NULL}, "node.key: the key does not match the certificate", false},
+    {{"edwards.pem", NULL, NULL}, "node.key: the key does not match the certificate", false},
+    {{NULL, "weak.key", NULL}, "node.key: the key does not match the certificate", false},
     {{NULL, "foreign.key", NULL}, "node.key: the key does not match the certificate", false},
     {{"locked.pem", "locked.key", NULL}, "node.key: the key is encrypted", false},
     {{"good.key", NULL, NULL}, "node.pem: cannot load the certificate", false},
@@ -228,8 +229,8 @@ static void files_may_arrive_one_after_another(void **state)
 {
     (void)state;
     start(good);
-    assert_refused((struct files){.cert = "rsa.pem"}, "does not match");
-    assert_reloaded((struct files){.key = "rsa.key"});
+    assert_refused((struct files){.cert = "edwards.pem"}, "does not match");
+    assert_reloaded((struct files){.key = "edwards.key"});
     assert_refused((struct files){.key = "foreign.key"}, "does not match");
     assert_refused((struct files){.cert = "foreign.pem"}, UNTRUSTED);
     install((struct files){.ca = "both_cas.pem"});
@@ -278,7 +279,7 @@ static void a_renewal_may_keep_a_fault_but_not_add_one(void **state)
     assert_logged(DOUBTED, UNTRUSTED);
     assert_refused((struct files){"early.pem", "early.key", NULL}, "not yet valid");
     assert_refused((struct files){"server.pem", "server.key", NULL}, "excludes a TLS client");
-    install((struct files){"rsa.pem", "rsa.key", NULL});
+    install((struct files){"edwards.pem", "edwards.key", NULL});
     refresh_at(now_s);
     assert_contains(logged, DOUBTED);
     assert_contains(logged, RELOADED);
@@ -336,7 +337,7 @@ static void each_expiry_is_announced(void **state)
     assert_int_equal(expires_s(EXPIRY_CHAIN), 0);
     assert_expires_in(EXPIRY_CA, 1000);
     assert_announced(EXPIRY_CERTIFICATE, "part=certificate subject=\"/CN=good\" at=2");
-    assert_reloaded((struct files){"rsa.pem", "rsa.key", NULL});
+    assert_reloaded((struct files){"edwards.pem", "edwards.key", NULL});
 
     start((struct files){"deep_chain.pem", "deep.key", "ca.pem"});
     assert_expires_in(EXPIRY_CHAIN, 100);
@@ -378,7 +379,7 @@ static void make_certificates(void)
     certificates_host("foreign", HOST, "other_ca", -1, 200);
     certificates_host("deep", HOST, "middle", -1, 200);
     certificates_host("of_weak", HOST, "weak_ca", -1, 200);
-    MAKE(NODE("rsa", "ca"), .until_days = 400, .rsa_bits = 2048);
+    MAKE(NODE("edwards", "ca"), .until_days = 400, .curve = "ED25519");
     MAKE(NODE("weak", "ca"), .until_days = 200, .rsa_bits = 512);
     MAKE(NODE("locked", "ca"), .until_days = 200, .encrypted = true);
     MAKE(NODE("server", "ca"), .until_days = 200, .extended_key_usage = "serverAuth");
@@ -407,6 +408,8 @@ int main(void)
         cmocka_unit_test(each_expiry_is_announced),
         cmocka_unit_test(a_start_announces_a_near_expiry),
     };
+    /* The handshakes stay in memory. Their verdicts and their cost must not depend on the system's TLS settings. */
+    setenv("OPENSSL_CONF", "/dev/null", 1);
     make_certificates();
     log_init(&logger, MESH_LOG_INFO, on_log, NULL);
     const int failed = cmocka_run_group_tests(tests, NULL, NULL);
