@@ -2,6 +2,7 @@
  * node has its own loopback address, and all use one port. */
 #include <unistd.h>
 
+#include "signals/record.h"
 #include "unit/distribution/certificates.h"
 #include "unit/join/nodes.h"
 #include "unit/port.h"
@@ -89,6 +90,7 @@ static void assert_refused(mesh_node *node, const char *why)
     assert_int_equal(health.state, MESH_HEALTH_REFUSED);
     if (strstr(health.why.text, why) == NULL)
         fail_msg("the refusal is: %s", health.why.text);
+    signal_record("health", mesh_health_name(health.state));
     assert_int_equal(mesh_wait_for(node, 1, 0), MESH_ETIMEOUT);
 }
 
