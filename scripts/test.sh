@@ -22,7 +22,7 @@ case "${TESTS:+some} $*" in
 *) printf 'skipped\tonly some tests were selected\n' >"$MESH_TEST_SIGNALS" ;;
 esac
 cat >>build/CTestTestfile.cmake <<'END'
-add_test(all.docs.signals sh -c "../tests/signals/check.sh signals.tsv || true")
+add_test(all.docs.signals ../tests/signals/check.sh signals.tsv)
 set_tests_properties(all.docs.signals PROPERTIES LABELS docs FIXTURES_CLEANUP signals SKIP_RETURN_CODE 77)
 END
 [ -n "${TESTS:-}" ] && omitted="^$" || omitted="^slow$"
