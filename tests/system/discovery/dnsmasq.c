@@ -92,10 +92,13 @@ void dnsmasq_start(struct dnsmasq *d, const char *const *more)
     assert_int_equal(d->pid, 0);
     const struct passwd *user = getpwuid(getuid());
     assert_non_null(user);
+    /* An early dnsmasq_hosts must not end it. It installs its own handler before it reads the file. */
+    void (*const before)(int) = signal(SIGHUP, SIG_IGN);
     d->pid = fork();
     assert_true(d->pid >= 0);
     if (d->pid == 0)
         run(d, more, user->pw_name);
+    signal(SIGHUP, before);
 }
 
 void dnsmasq_hosts(struct dnsmasq *d, const char *lines)
