@@ -515,7 +515,7 @@ static void a_reminder_and_its_post_are_sampled_like_a_request(void **state)
     spans_close(spans); /* spans_await does not block */
     t.node->runtime.spans = spans;
     for (uint32_t one_in = 0; one_in < 2; one_in++) {
-        spans_set_rate(spans, one_in);
+        spans_configure(spans, SPANS_BATCH, spans_one_in(one_in));
         call("x", "{:remind, :r, 10, 0, :forward}");
         mesh_test_advance(100);
         assert_int_equal(spans_await(spans, 0, &batch), 2 * one_in);
