@@ -480,9 +480,13 @@ static void save_elsewhere(void)
 static void a_demoted_server_serves_no_load_or_check(void **state)
 {
     struct step step;
+    struct listener listener;
+    char moved[192];
     (void)state;
     postgres_default_times.idle_ms = LONG_MS;
     struct store *loading = open_on_both(DATABASE_DIRECT);
+    snprintf(moved, sizeof moved, " INFO store uses a new or restarted server host=%s ", standby->folder);
+    listen_for(&listener, loading, moved);
     set_standby_away(false);
     struct store *checking = open_at(database_address_of_both(primary, standby, DATABASE_DIRECT));
     begin_check(checking, &step, "a", 1);
@@ -491,6 +495,8 @@ static void a_demoted_server_serves_no_load_or_check(void **state)
     promote();
     save_elsewhere();
     step_assert(loading, "a", 2, "two");
+    AWAIT(listener.heard == 1);
+    store_detach(loading, &listener.logger);
     begin_check(checking, &step, "a", 1);
     assert_int_equal(step_end(&step), MESH_ENOTSAVED);
     store_close(checking, LONG_MS);
