@@ -77,6 +77,13 @@ typedef struct mesh_node_options {
      * can send its last replies. The program ends when it returns, or when the drain's time is up. May be NULL. */
     void (*crash_flush)(void *context);
     void *crash_context; /* its argument */
+    /* Maximum size of one process's snapshot in bytes; default 64 MiB, at most MESH_SNAPSHOT_MAX_BYTES. A durable step
+     * that grows it further fails. Another process is then not passivated and makes no checkpoints, but is still saved
+     * when it moves or the node stops. A saved snapshot is loaded whatever its size. */
+    uint32_t max_state;
+    /* Takes the snapshot even after mesh_read_only, and fails the step if the state has changed. For development.
+     * Always on in the test kit. */
+    bool check_read_only;
 } mesh_node_options;
 
 /* Starts a node and its worker threads.
@@ -108,7 +115,8 @@ MESH_API int mesh_node_stop(mesh_node *node);
 MESH_API int mesh_node_begin_stop(mesh_node *node);
 
 /* Like mesh_node_stop, with or without mesh_node_begin_stop.
- * unsaved: after MESH_OK or MESH_ESTUCK, receives the number of changes of processes that the store has not confirmed.
+ * unsaved: after MESH_OK or MESH_ESTUCK, receives the number of changes of processes that the store has not confirmed,
+ * or that were lost because their snapshot failed or could not be handed over.
  * Errors: MESH_EINVAL (NULL), and those of mesh_node_stop. */
 MESH_API int mesh_node_finish_stop(mesh_node *node, uint64_t *unsaved);
 
@@ -210,7 +218,7 @@ MESH_API int mesh_owner_node(mesh_node *node, uint32_t shard, const char *capabi
 
 /* Passivates this node's processes of a capability that have been idle for at least idle_ms: saves their snapshots, if
  * their module has a snapshot callback, and ends them. Returns when they have ended. A calling handler is suspended
- * meanwhile, and its own process is not passivated.
+ * meanwhile, and its own process is not passivated. Nor is one whose snapshot cannot be saved.
  * count: may be NULL; receives the number of processes passivated.
  * Errors: MESH_EINVAL, MESH_EBADNAME, MESH_ENOCAPABILITY, MESH_ETIMEOUT (some remain and none has ended for drain_ms;
  * the log says how many), and those of mesh_blocking. */

@@ -65,6 +65,13 @@ MESH_API int mesh_crash(mesh_process *self, mesh_term reason);
  * Errors: MESH_EINVAL (self is NULL, or the module has no snapshot callback). */
 MESH_API int mesh_checkpoint(mesh_process *self);
 
+/* Declares that the running handler leaves the saved state as it found it, so that a durable process takes no snapshot
+ * in this step. Call it anywhere in the handler; it covers the whole handler and no other. Idempotency keys, posts and
+ * reminders are still saved, and the reply still waits for earlier saves. A change that the handler does make may be
+ * lost; the option check_read_only detects that. Has no effect outside a handler, or if the module is not durable.
+ * Errors: MESH_EINVAL (self is NULL). */
+MESH_API int mesh_read_only(mesh_process *self);
+
 /* Stops the calling durable process when the current handler returns, and deletes its saved state and reminders
  * atomically with the handler's other effects. Its unacknowledged posts remain, as do the records that detect duplicate
  * posts and idempotency keys. The next message to its id starts a process with `init`.

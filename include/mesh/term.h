@@ -28,6 +28,7 @@ extern "C" {
 #define MESH_TERM_MAX_ELEMENTS (1u << 20)    /* default limit on the subterms of a term, including itself */
 #define MESH_TERM_MAX_KEY_MAPS 8u            /* maximum nesting of maps inside a map key */
 #define MESH_BUF_MAX_BYTES ((size_t)1 << 30) /* maximum content of a mesh_buf, in bytes */
+#define MESH_SNAPSHOT_MAX_BYTES (256u << 20) /* maximum size of a snapshot, whatever a node's max_state is */
 #define MESH_ATOM_MAX_CHARS 255u             /* maximum length of an atom, in characters */
 
 /* An encoded term. It is either a view, valid only as long as the bytes it points into, or an owned reference to a

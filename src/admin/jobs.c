@@ -3,6 +3,7 @@
  * discarded if the caller is gone. */
 #include "admin/jobs.h"
 
+#include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -629,7 +630,13 @@ static enum spawn_outcome jobs_do_drain(struct functions *f, mesh_term args, mes
         snprintf(text, sizeof text, "no other node has %s: the state of its processes would be lost", last);
         return outcome_failed(MESH_ENOCAPABILITY, text, (mesh_term){NULL, 0, NULL}, result);
     }
-    if (membership_drain(f->node->membership, timeout_ms))
+    const bool drained = membership_drain(f->node->membership, timeout_ms);
+    const uint64_t lost = membership_lost_states(f->node->membership);
+    if (drained && lost > 0) {
+        snprintf(text, sizeof text, "states that were not handed over: %" PRIu64 "; the node's log names them", lost);
+        return outcome_failed(MESH_ENOTSAVED, text, (mesh_term){NULL, 0, NULL}, result);
+    }
+    if (drained)
         return outcome_of(mesh_build(result, ":ok"), result);
     bool stops = atomic_load_explicit(&f->node->runtime.stopping, memory_order_acquire);
     if (stops)

@@ -1,5 +1,6 @@
 /* The mesh_admin functions backup, show, forget and ids, which access saved state and may block on the store. All
  * but backup also run without a node, and need no module. */
+#include <stdio.h>
 #include <string.h>
 
 #include "admin/arguments.h"
@@ -15,6 +16,7 @@
 #include "state/state.h"
 #include "state/store_adapter.h"
 #include "store/store.h"
+#include <stdio.h>
 
 static enum spawn_outcome persistence_refuse(int error, const char *text, mesh_buf *result)
 {
@@ -132,6 +134,22 @@ static int persistence_build_show(const char *node, const struct live_process *l
     return rc;
 }
 
+/* Replaces a result that the link to the caller would refuse with an explanation. */
+static enum spawn_outcome persistence_limit_show(const struct functions *f, mesh_buf *result)
+{
+    char text[160];
+    if (f->node == NULL)
+        return outcome_of(MESH_OK, result);
+    const mesh_limits limits = {.bytes = f->node->runtime.options.max_message, .elements = MESH_TERM_MAX_ELEMENTS - 64};
+    if (mesh_term_check(result->data, result->len, &limits, NULL) != MESH_ETOOBIG)
+        return outcome_of(MESH_OK, result);
+    snprintf(
+        text, sizeof text,
+        "the state has about %zu bytes, and does not fit into a message; read it from the store with mesh show --store",
+        result->len);
+    return persistence_refuse(MESH_ETOOBIG, text, result);
+}
+
 /* if_absent: the error for a process without a saved state, or MESH_OK. */
 static enum spawn_outcome persistence_show(struct functions *f, const struct process_argument *p, int if_absent,
                                            mesh_buf *result)
@@ -148,8 +166,9 @@ static enum spawn_outcome persistence_show(struct functions *f, const struct pro
     int rc =
         live.state.len > 0 && f->store == NULL ? MESH_OK : persistence_load(f, p, f->node != NULL && !is_in_memory, &s);
     rc = rc == MESH_OK && s.term.len == 0 ? if_absent : rc;
+    rc = rc == MESH_OK ? persistence_build_show(functions_name(f), &live, &s, result) : rc;
     const enum spawn_outcome outcome =
-        rc == MESH_OK ? outcome_of(persistence_build_show(functions_name(f), &live, &s, result), result)
+        rc == MESH_OK ? persistence_limit_show(f, result)
                       : persistence_refuse(rc, rc == MESH_ETIMEOUT ? PERSISTENCE_UNCONFIRMED : NULL, result);
     mesh_buf_fini(&live.state);
     mesh_buf_fini(&s.item);

@@ -166,6 +166,8 @@ static void api_cluster_run_drain(void *arg)
 {
     struct api_cluster_wait *w = arg;
     w->rc = membership_drain(w->node->membership, w->timeout_ms) ? MESH_OK : MESH_ETIMEOUT;
+    if (w->rc == MESH_OK && membership_lost_states(w->node->membership) > 0)
+        w->rc = MESH_ENOTSAVED;
 }
 
 int mesh_drain(mesh_node *node, uint32_t timeout_ms)

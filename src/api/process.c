@@ -87,6 +87,15 @@ int mesh_checkpoint(mesh_process *self)
     return MESH_OK;
 }
 
+int mesh_read_only(mesh_process *self)
+{
+    if (self == NULL || self->actor == NULL)
+        return MESH_EINVAL;
+    if (self->access == ACCESS_UNDECLARED && !self->coroutine->callback)
+        self->access = ACCESS_READS;
+    return MESH_OK;
+}
+
 int mesh_exit(mesh_node *node, const mesh_pid *pid, mesh_term reason)
 {
     if (is_stopped(node))

@@ -61,6 +61,7 @@ struct logger;
     X(LIMIT_CAPABILITY_NAMES, "capability_names")                                                                      \
     X(LIMIT_GROUP_BYTES, "group_bytes")                                                                                \
     X(LIMIT_PEER_EVENTS, "peer_events")                                                                                \
+    X(LIMIT_STATE, "max_state")                                                                                        \
     /* end of LIMITS */
 
 #define LIMITS_ENUMERATOR(limit, name) limit,

@@ -22,6 +22,7 @@ struct cluster *cluster_create(const struct cluster_config *config, uint64_t now
     c->config.window_bytes = cluster_or_default(config->window_bytes, CLUSTER_WINDOW_BYTES);
     c->config.boot_ms = cluster_or_default(config->boot_ms, CLUSTER_BOOT_MS);
     c->config.suspect_ms = cluster_or_default(config->suspect_ms, CLUSTER_SUSPECT_MS);
+    c->config.message_bytes = cluster_or_default(config->message_bytes, MESH_TERM_MAX_BYTES);
     c->config.quiet_ms = cluster_or_default(config->quiet_ms, CLUSTER_QUIET_MS);
     c->now_ms = now_ms;
     c->wall_ms = wall_ms;
@@ -119,7 +120,7 @@ static int (*const cluster_handlers[OP_COUNT])(struct cluster *c, uint16_t peer,
     [OP_BACKS] = backing_receive,      [OP_KEEP] = tables_receive_keep,    [OP_LEFT] = orphans_receive,
     [OP_PARCEL] = handoff_receive,     [OP_FETCH] = busy_receive,          [OP_STILL] = busy_receive,
     [OP_ACK] = handoff_receive_ack,    [OP_PROBE] = members_receive_probe, [OP_PROVE] = stamps_receive_prove,
-    [OP_PROOF] = stamps_receive_proof,
+    [OP_PROOF] = stamps_receive_proof, [OP_PIECE] = handoff_receive_piece,
 };
 
 int cluster_receive(struct cluster *c, uint16_t peer, mesh_bytes bytes)

@@ -46,17 +46,18 @@ struct limits;
 struct cluster_config {
     mesh_bytes name; /* the full node name */
     uint32_t creation;
-    bool discovery;        /* claim nothing before the first link, or boot_ms after cluster_discovered */
-    uint32_t join_ms;      /* a node that peers reach and this node does not counts as down after this time */
-    uint32_t claim_ms;     /* timeout of a claim, after which the policy decides */
-    uint32_t boot_ms;      /* see discovery */
-    uint32_t suspect_ms;   /* a longer gap between calls of cluster_begin is a pause: probe before serving */
-    uint32_t quiet_ms;     /* shards are rebalanced once the view has been stable for this time */
-    uint32_t majority_of;  /* 0: policy `available`; n: `majority`, of n nodes */
-    uint32_t window_bytes; /* maximum of unacknowledged snapshots per peer */
-    struct rings *rings;   /* a ring cache shared with other clusters, or NULL */
-    uint32_t rules_off;    /* tests only: bit n disables rule n */
-    struct limits *limits; /* counts refusals; may be NULL */
+    bool discovery;         /* claim nothing before the first link, or boot_ms after cluster_discovered */
+    uint32_t join_ms;       /* a node that peers reach and this node does not counts as down after this time */
+    uint32_t claim_ms;      /* timeout of a claim, after which the policy decides */
+    uint32_t boot_ms;       /* see discovery */
+    uint32_t suspect_ms;    /* a longer gap between calls of cluster_begin is a pause: probe before serving */
+    uint32_t quiet_ms;      /* shards are rebalanced once the view has been stable for this time */
+    uint32_t majority_of;   /* 0: policy `available`; n: `majority`, of n nodes */
+    uint32_t window_bytes;  /* maximum of unacknowledged snapshots per peer */
+    uint32_t message_bytes; /* the largest message that its links carry; at least 16 KiB */
+    struct rings *rings;    /* a ring cache shared with other clusters, or NULL */
+    uint32_t rules_off;     /* tests only: bit n disables rule n */
+    struct limits *limits;  /* counts refusals; may be NULL */
 };
 
 struct cluster *cluster_create(const struct cluster_config *config, uint64_t now_ms, uint64_t wall_ms);
@@ -275,6 +276,7 @@ struct cluster_action {
     uint64_t epoch;        /* HOLD, RENEW */
     bool abandoned;        /* HOLD: the first since a peer was lost with shards of the capability */
     bool acknowledges;     /* SEND: it must wait until the earlier states are saved, and others may overtake it */
+    bool stranded;         /* ADOPT: the state is too large for peer, which starts the process without it */
     struct cluster_key key;
     struct cluster_state state; /* ADOPT, CONFLICT */
     enum cluster_note note;

@@ -8,6 +8,9 @@
  * ends, it takes the unacknowledged ones back as orphans for the next claimer, although the peer may have stored them.
  * Of two states the later change wins, so a snapshot carries its age; no clocks are compared.
  *
+ * A snapshot that is too large for one message goes ahead of its `parcel` in pieces, so no limit of a link applies to
+ * it. A node of an earlier release takes no pieces: such a snapshot is saved here instead, and reported.
+ *
  * An unexpected snapshot for a held shard may conflict with a local state, after a partition, a forced claim or a lost
  * link. */
 #include <assert.h>
@@ -15,15 +18,47 @@
 #include <string.h>
 
 #include "base/limits.h"
+#include "base/minmax.h"
 #include "cluster/busy.h"
 #include "cluster/migration.h"
 #include "cluster/state.h"
 #include "term/nil.h"
+#include "term/snapshot.h"
 
 enum {
     HANDOFF_CHUNK_BYTES = 64 << 10, /* per message, unless a single snapshot is larger */
     CHUNK_ITEMS = 1024,
+    HANDOFF_PIECE_BYTES = 1 << 20,
+    HANDOFF_FIELDS_BYTES = 2048, /* of a message, besides its snapshots and their keys */
+    HANDOFF_ROOM_MIN = 8192,     /* holds any key, and a part of its snapshot */
 };
+
+uint32_t handoff_own_room(const struct cluster *c)
+{
+    return (uint32_t)min_u64(c->config.message_bytes, MESH_TERM_MAX_BYTES) - HANDOFF_FIELDS_BYTES;
+}
+
+/* The limit of one message to a peer, in units of migration_cost. A peer that names none is assumed to have ours. */
+static size_t handoff_room(const struct cluster *c, uint16_t to)
+{
+    const uint64_t theirs = c->members[to].room, own = handoff_own_room(c);
+    return theirs == 0 ? own : min_u64(min_u64(max_u64(theirs, HANDOFF_ROOM_MIN), own), HANDOFF_PIECE_BYTES);
+}
+
+/* Creates the entry for a peer's queue. If the peer would close the link on the snapshot, it has none. */
+static struct migration *handoff_create(struct cluster *c, struct cluster_cap *cap, const struct cluster_key *key,
+                                        const struct cluster_state *state, uint16_t to)
+{
+    struct migration *p = migration_create(c, cap, key, state);
+    const mesh_bytes snapshot = state->snapshot;
+    if (c->members[to].room != 0 || snapshot.len == 0 ||
+        (migration_cost(p) <= handoff_room(c, to) &&
+         mesh_term_check(snapshot.data, snapshot.len, NULL, NULL) != MESH_ETOOBIG))
+        return p;
+    free(p);
+    action_stranded(c, to, key, state); /* not as an orphan, which would be offered to the same peer again */
+    return migration_create(c, cap, key, &(struct cluster_state){.epoch = state->epoch});
+}
 
 /* Inserts p at the end of the queue, or among its first unsent entries. */
 static void handoff_put(struct cluster *c, struct handoff *out, struct migration **at, struct migration *p)
@@ -49,7 +84,7 @@ static void handoff_append(struct cluster *c, uint16_t to, struct migration *p)
 void handoff_add_busy(struct cluster *c, struct cluster_cap *cap, const struct cluster_key *key,
                       const struct cluster_state *state, uint16_t to)
 {
-    struct migration *p = migration_create(c, cap, key, state);
+    struct migration *p = handoff_create(c, cap, key, state, to);
     struct handoff *out = &c->members[to].out;
     struct migration **at = out->priority != NULL ? &out->priority->next : &out->first;
     while (out->priority == NULL && *at != out->unsent)
@@ -74,7 +109,7 @@ void handoff_marker(struct cluster *c, struct cluster_cap *cap, uint32_t shard, 
 void handoff_add(struct cluster *c, struct cluster_cap *cap, const struct cluster_key *key,
                  const struct cluster_state *state, uint16_t to)
 {
-    handoff_append(c, to, migration_create(c, cap, key, state));
+    handoff_append(c, to, handoff_create(c, cap, key, state, to));
 }
 
 static void handoff_drop_first(struct handoff *out)
@@ -91,9 +126,30 @@ static void handoff_drop_first(struct handoff *out)
 
 /* ---- sending ---- */
 
-static void handoff_put_item(const struct cluster *c, struct writer *w, const struct migration *p)
+/* Sends as much of a snapshot in pieces as does not fit into a `parcel`, and returns their length. */
+static size_t handoff_send_pieces(struct cluster *c, uint16_t to, const struct migration *p)
+{
+    const uint8_t *snapshot = migration_state(c, p).snapshot.data;
+    const size_t room = handoff_room(c, to);
+    size_t sent = 0;
+    while (migration_cost(p) - sent > room) {
+        const size_t len = min_u64(room, p->snapshot_len - sent - 1);
+        struct writer w;
+        assert(c->members[to].room != 0 && len > 0);
+        writer_begin(&w, MESSAGE_VERSION, OP_PIECE);
+        writer_bytes(&w, F_CAP, capability_name(p->cap));
+        writer_bytes(&w, F_DATA, (mesh_bytes){snapshot + sent, len});
+        action_send(c, to, &w);
+        sent += len;
+    }
+    return sent;
+}
+
+/* sent: the bytes of its snapshot that have gone in pieces. */
+static void handoff_put_item(const struct cluster *c, struct writer *w, const struct migration *p, size_t sent)
 {
     const struct cluster_state state = migration_state(c, p);
+    const mesh_bytes rest = {(const uint8_t *)state.snapshot.data + sent, state.snapshot.len - sent};
     writer_must(mesh_put_tuple(&w->buf, p->snapshot_len == 0 ? 4 : p->deleted ? 9 : p->exact ? 8 : p->awake ? 7 : 6));
     writer_must(mesh_put_uint(&w->buf, p->shard));
     writer_must(mesh_put_binary(&w->buf, (mesh_bytes){p->bytes, p->module_len}));
@@ -101,7 +157,7 @@ static void handoff_put_item(const struct cluster *c, struct writer *w, const st
     writer_must(mesh_put_uint(&w->buf, p->epoch));
     if (p->snapshot_len == 0)
         return;
-    writer_must(mesh_put_binary(&w->buf, p->deleted ? mesh_str("") : state.snapshot)); /* older nodes skip it */
+    writer_must(mesh_put_binary(&w->buf, p->deleted ? mesh_str("") : rest)); /* older nodes skip it */
     writer_must(mesh_put_uint(&w->buf, state.age_ms));
     if (p->awake || p->exact)
         writer_must(mesh_put_uint(&w->buf, p->awake));
@@ -116,14 +172,17 @@ static void handoff_send_items(struct cluster *c, uint16_t to, struct handoff *o
 {
     struct cluster_cap *cap = out->unsent->cap;
     const struct migration *end = out->unsent;
+    const size_t chunk_bytes = min_u64(HANDOFF_CHUNK_BYTES, handoff_room(c, to));
+    const size_t sent = handoff_send_pieces(c, to, out->unsent);
     uint32_t count = 0;
     size_t bytes = 0;
     for (; end != NULL && !end->marker && end->cap == cap && count < CHUNK_ITEMS; end = end->next) {
-        if (count > 0 && bytes + migration_cost(end) > HANDOFF_CHUNK_BYTES)
+        if (count > 0 && bytes + migration_cost(end) > chunk_bytes)
             break;
         bytes += migration_cost(end);
         count++;
     }
+    assert(sent == 0 || count == 1);
     struct writer w;
     writer_begin(&w, MESSAGE_VERSION, OP_PARCEL);
     writer_number(&w, F_CLOCK, cluster_clock(c));
@@ -134,7 +193,7 @@ static void handoff_send_items(struct cluster *c, uint16_t to, struct handoff *o
     origin_put_oldest(c, &w);
     writer_list(&w, F_ITEMS, count);
     for (; out->unsent != end; out->unsent = out->unsent->next) {
-        handoff_put_item(c, &w, out->unsent);
+        handoff_put_item(c, &w, out->unsent, sent);
         out->unsent->run = out->run;
         if (out->priority == out->unsent)
             out->priority = NULL;
@@ -485,13 +544,48 @@ static uint64_t handoff_age_of_hold(const struct cluster *c, uint64_t epoch)
     return c->wall_ms > epoch >> 16 ? c->wall_ms - (epoch >> 16) : 0;
 }
 
+static int handoff_append_piece(mesh_buf *pieces, mesh_bytes piece)
+{
+    return piece.len > MESH_SNAPSHOT_MAX_BYTES - pieces->len ? MESH_ETOOBIG
+                                                             : mesh_buf_append(pieces, piece.data, piece.len);
+}
+
+static void handoff_drop_pieces(struct member *from)
+{
+    if (from->pieces != NULL)
+        mesh_buf_fini(from->pieces);
+    free(from->pieces);
+    from->pieces = NULL;
+}
+
+/* A piece counts as progress, so that a claim does not time out behind a large snapshot. */
+int handoff_receive_piece(struct cluster *c, uint16_t slot, const struct cluster_message *m)
+{
+    struct cluster_cap *cap = capability_find(c, message_bytes(m, F_CAP));
+    struct member *from = &c->members[slot];
+    if (from->pieces == NULL) {
+        from->pieces = must_calloc(1, sizeof *from->pieces);
+        mesh_buf_init(from->pieces);
+    }
+    if (cap != NULL) {
+        claims_progress(c, cap, slot);
+        heal_progress(c, cap, slot);
+    }
+    return handoff_append_piece(from->pieces, message_bytes(m, F_DATA));
+}
+
+/* pieces: the beginning of its snapshot, which then points into them; or NULL. */
 static int handoff_read_state(const struct cluster *c, uint64_t late_ms, struct items *it, uint32_t arity,
-                              struct cluster_state *state)
+                              mesh_buf *pieces, struct cluster_state *state)
 {
     int error = MESH_OK;
     *state = (struct cluster_state){.epoch = items_number(it, INT64_MAX, &error)};
     if (arity > 4)
         state->snapshot = items_bytes(it, &error);
+    if (!error && pieces != NULL) {
+        error = handoff_append_piece(pieces, state->snapshot);
+        state->snapshot = mesh_buf_bytes(pieces);
+    }
     state->age_ms = arity > 5 ? items_number(it, INT64_MAX, &error) : handoff_age_of_hold(c, state->epoch);
     if (state->age_ms < CLUSTER_UNCHANGED - late_ms)
         state->age_ms += late_ms;
@@ -505,7 +599,7 @@ static int handoff_read_state(const struct cluster *c, uint64_t late_ms, struct 
     }
     items_close(it, arity, arity > 8 ? 9 : arity, &error);
     if (!error && state->snapshot.len > 0)
-        error = mesh_term_check(state->snapshot.data, state->snapshot.len, NULL, NULL);
+        error = term_check_snapshot(state->snapshot);
     return error;
 }
 
@@ -545,10 +639,12 @@ int handoff_receive(struct cluster *c, uint16_t slot, const struct cluster_messa
     while (known && items_next(&it, 4, &arity, &error)) {
         struct cluster_key key = busy_read_key(&it, cap, &error);
         struct cluster_state state;
-        error = error ? error : handoff_read_state(c, late_ms, &it, arity, &state);
+        error = error ? error : handoff_read_state(c, late_ms, &it, arity, c->members[slot].pieces, &state);
         if (!error)
             handoff_receive_item(c, cap, slot, &key, &state);
+        handoff_drop_pieces(&c->members[slot]);
     }
+    handoff_drop_pieces(&c->members[slot]); /* of a snapshot that was skipped */
     if (error)
         return error;
     if (cap != NULL) {
@@ -583,6 +679,7 @@ void handoff_link_down(struct cluster *c, uint16_t slot)
         handoff_drop_first(out);
     }
     *out = (struct handoff){.run = 0};
+    handoff_drop_pieces(&c->members[slot]);
     for (uint32_t i = 0; i < c->capability_count; i++) {
         busy_link_down(c, c->capabilities[i], slot);
         duplicates_link_down(c->capabilities[i], slot);
@@ -654,7 +751,9 @@ void handoff_announce_orphans(struct cluster *c, struct cluster_cap *cap)
 
 void handoff_fini(struct cluster *c)
 {
-    for (uint16_t slot = 0; slot < c->member_count; slot++)
+    for (uint16_t slot = 0; slot < c->member_count; slot++) {
         while (c->members[slot].out.first != NULL)
             handoff_drop_first(&c->members[slot].out);
+        handoff_drop_pieces(&c->members[slot]);
+    }
 }

@@ -27,11 +27,11 @@ static const struct {
 #undef MESSAGE_FIELD
 };
 
-#define REQUIRE(f) (1U << F_##f)
+#define REQUIRE(f) (UINT64_C(1) << F_##f)
 #define REQUIRE_SET (REQUIRE(CAP) | REQUIRE(SHARDS) | REQUIRE(SET))
 
 /* The required fields of each operation. */
-static const uint32_t message_required[OP_COUNT] = {
+static const uint64_t message_required[OP_COUNT] = {
     [OP_HELLO] =
         REQUIRE(CLOCK) | REQUIRE(VERSIONS) | REQUIRE(COUNTER) | REQUIRE(ENTRIES) | REQUIRE(DIGEST) | REQUIRE(HOLDS),
     [OP_TABLE] = REQUIRE(COUNTER) | REQUIRE(ENTRIES),
@@ -52,6 +52,7 @@ static const uint32_t message_required[OP_COUNT] = {
     [OP_PROBE] = REQUIRE(ASK) | REQUIRE(NONCE),
     [OP_PROVE] = REQUIRE(STAMP),
     [OP_PROOF] = REQUIRE(NONCE) | REQUIRE(STAMP) | REQUIRE(SAW),
+    [OP_PIECE] = REQUIRE(CAP) | REQUIRE(DATA),
 };
 
 static enum cluster_field message_field_of(mesh_bytes name)
@@ -86,7 +87,7 @@ static int message_read_value(mesh_reader *r, enum cluster_field f, struct clust
     if (!error && message_fields[f].kind == KIND_LIST && !message_proper_list(m->field[f].list))
         error = MESH_EBADTERM;
     if (!error)
-        m->have |= 1U << f;
+        m->have |= UINT64_C(1) << f;
     return error;
 }
 

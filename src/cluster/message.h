@@ -35,7 +35,8 @@
     X(ACK, "ack")       /* snapshots have been stored */                                                               \
     X(PROBE, "probe")   /* liveness check after a pause, or its answer */                                              \
     X(PROVE, "prove")   /* the sender has written a stamp to its store, and requests one of the receiver */            \
-    X(PROOF, "proof")   /* the answer */
+    X(PROOF, "proof")   /* the answer */                                                                               \
+    X(PIECE, "piece")   /* leading bytes of the first snapshot in the next `parcel` */
 
 #define MESSAGE_FIELDS(X)                                                                                              \
     X(CLOCK, "clock", NUMBER)     /* the sender's hybrid clock */                                                      \
@@ -68,7 +69,9 @@
     X(SESSION, "session", NUMBER) /* the sender's connection to its database */                                        \
     X(TROUBLE, "trouble", NUMBER) /* enum store_trouble */                                                             \
     X(STAMP, "stamp", NUMBER)     /* the value that the sender has last written */                                     \
-    X(SAW, "saw", NUMBER)         /* 1: the sender has read the receiver's stamp */
+    X(SAW, "saw", NUMBER)         /* 1: the sender has read the receiver's stamp */                                    \
+    X(ROOM, "room", NUMBER)       /* the bytes of snapshots that the sender accepts in one message */                  \
+    X(DATA, "data", BYTES)
 
 enum op {
 #define MESSAGE_OP_ENUM(name, text) OP_##name,
@@ -84,13 +87,13 @@ enum cluster_field {
         F_COUNT
 };
 
-_Static_assert(F_COUNT <= 32, "a set of fields is a uint32_t");
+_Static_assert(F_COUNT <= 64, "a set of fields is a uint64_t");
 
 /* A decoded message. An absent number is 0; absent bytes and lists are empty. */
 struct cluster_message {
     enum op op;
     uint32_t version;
-    uint32_t have; /* bit f: field f is present */
+    uint64_t have; /* bit f: field f is present */
     union {
         uint64_t number;
         mesh_bytes bytes;

@@ -152,6 +152,8 @@ struct member {
     uint64_t damped_ms; /* flap damping: no rebalancing because of it until then */
     bool probed;        /* our probe is unanswered */
     uint64_t features;  /* enum cluster_feature */
+    uint64_t room;      /* F_ROOM of its hello; 0: it does not support `piece` */
+    mesh_buf *pieces;   /* received since its last `parcel`, or NULL */
     bool merges;        /* it supports `left` and `keep` */
     bool lost;          /* its link is down, and it may still be serving */
     bool older;         /* it has announced an older cluster than ours */
@@ -422,6 +424,8 @@ void action_send_set(struct cluster *c, uint16_t peer, enum op op, const struct 
                      const struct shards *set);
 void action_shard(struct cluster *c, enum cluster_action_kind kind, const struct cluster_cap *cap, uint32_t shard,
                   uint64_t epoch);
+void action_stranded(struct cluster *c, uint16_t peer, const struct cluster_key *key,
+                     const struct cluster_state *state);
 void action_snapshot(struct cluster *c, enum cluster_action_kind kind, uint16_t peer, const struct cluster_key *key,
                      const struct cluster_state *state);
 void action_note(struct cluster *c, enum cluster_note note, uint16_t peer, const struct cluster_cap *cap,
@@ -599,6 +603,8 @@ void handoff_copy(struct cluster *c, struct cluster_cap *cap, const struct shard
 /* Applies migration_outdate to all queued snapshots. */
 void handoff_outdate(struct cluster *c);
 void handoff_take_back(struct cluster *c, struct cluster_cap *cap, const struct shards *set, uint16_t slot);
+uint32_t handoff_own_room(const struct cluster *c); /* for F_ROOM */
+int handoff_receive_piece(struct cluster *c, uint16_t slot, const struct cluster_message *m);
 int handoff_receive_ack(struct cluster *c, uint16_t slot, const struct cluster_message *m);
 int handoff_receive(struct cluster *c, uint16_t slot, const struct cluster_message *m);
 void handoff_link_down(struct cluster *c, uint16_t slot);

@@ -542,6 +542,7 @@ void tables_send_hello(struct cluster *c, uint16_t slot)
     writer_number(&w, F_DOWNS, recent ? m->downs : 0);
     writer_number(&w, F_NOW, c->now_ms);
     origin_put(c, &w);
+    writer_number(&w, F_ROOM, handoff_own_room(c));
     writer_number(&w, F_KNOWS,
                   CLUSTER_POSTS | CLUSTER_KEYS | CLUSTER_RECALLS | CLUSTER_KEY_LOOKUP | CLUSTER_DURABLE |
                       (c->config.majority_of != 0 ? CLUSTER_BACKING : 0));
@@ -715,6 +716,7 @@ int tables_receive_hello(struct cluster *c, uint16_t slot, const struct cluster_
     c->members[slot].merges = message_has(m, F_LEFT);
     origin_receive(c, slot, m);
     c->members[slot].features = message_number(m, F_KNOWS);
+    c->members[slot].room = message_number(m, F_ROOM);
     views_peers_changed(c);
     error = tables_read_sets(c, slot, m, F_HOLDS);
     error = error ? error : tables_read_sets(c, slot, m, F_LEFT);

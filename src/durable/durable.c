@@ -28,6 +28,7 @@
 #include "state/merge.h"
 #include "state/release.h"
 #include "state/state.h"
+#include "term/snapshot.h"
 
 /* ---- Steps ---- */
 
@@ -50,6 +51,7 @@ static int durable_begin(struct worker *w, struct coroutine *c, struct actor *a,
         return rc;
     gate_hold(relations->gate);
     c->gate = relations->gate;
+    c->self.access = ACCESS_NONE;
     if (m->kind == MESSAGE_CALL)
         gate_track_call(c->gate, m);
     return MESH_OK;
@@ -78,8 +80,36 @@ static int durable_save_deletion(struct coroutine *c)
     return rc == MESH_OK ? durable_commit(c, &(struct gate_step){.deletes = true}) : rc;
 }
 
+/* Why a step's snapshot was refused, although the module has written it. */
+struct durable_refusal {
+    mesh_term reason; /* in `space`; data NULL: it was not refused */
+    uint8_t space[MESSAGE_INLINE];
+};
+
+/* Whether the step can do without a snapshot. The first of an activation is always taken, because `init` or `restore`
+ * may have made a state that differs from the stored one. */
+static bool durable_is_read_only(const struct coroutine *c)
+{
+    return c->self.access == ACCESS_READS && c->gate->has_snapshot;
+}
+
+/* A state that is over the limit already may stay as large, so that the limit can be lowered. */
+static int durable_check_snapshot(struct coroutine *c, struct actor *a, mesh_bytes state, struct durable_refusal *why)
+{
+    struct runtime *rt = c->self.runtime;
+    if (durable_is_read_only(c) && !gate_has_state(c->gate, state)) {
+        why->reason = process_atom_term("not_read_only", why->space);
+        return MESH_EINVAL;
+    }
+    if (state.len > c->gate->state_bytes && !state_check_size(rt, a, state.len)) {
+        why->reason = state_size_reason(state.len, rt->options.max_state, why->space);
+        return MESH_ETOOBIG;
+    }
+    return term_check_snapshot(state);
+}
+
 /* partial: the handler continues after this save. */
-static int durable_save(struct coroutine *c, struct actor *a, bool partial)
+static int durable_save(struct coroutine *c, struct actor *a, bool partial, struct durable_refusal *why)
 {
     mesh_buf state;
     if (c->self.forget && !partial) {
@@ -88,26 +118,32 @@ static int durable_save(struct coroutine *c, struct actor *a, bool partial)
     }
     if (actor_is_dormant(a))
         return durable_commit(c, &(struct gate_step){.partial = partial});
+    struct gate_step step = {.partial = partial};
+    int rc = MESH_OK;
     mesh_buf_init(&state);
-    int rc = state_take_snapshot(c, a, &state);
-    if (rc == MESH_OK)
-        rc = mesh_term_check(state.data, state.len, NULL, NULL);
+    if (!durable_is_read_only(c) || c->self.runtime->options.check_read_only) {
+        rc = state_take_snapshot(c, a, &state);
+        step.state = mesh_buf_bytes(&state);
+        rc = rc == MESH_OK ? durable_check_snapshot(c, a, step.state, why) : rc;
+    }
     if (rc == MESH_OK && a->class->module->ops.awake)
         rc = awake_end_step(c, a);
     if (rc == MESH_OK)
-        rc = durable_commit(c, &(struct gate_step){.state = mesh_buf_bytes(&state), .partial = partial});
+        rc = durable_commit(c, &step);
+    c->gate->has_snapshot = c->gate->has_snapshot || rc == MESH_OK;
     mesh_buf_fini(&state);
     return rc;
 }
 
-/* Passes the step's changes to the store. ran: user code may have changed the state. After an error of `snapshot`, or
- * MESH_ENOMEM, durable_abort follows. */
-static int durable_end(struct coroutine *c, struct actor *a, bool ran)
+/* Passes the step's changes to the store. ran: user code may have changed the state. After an error, durable_abort
+ * follows. Always sets *why. */
+static int durable_end(struct coroutine *c, struct actor *a, bool ran, struct durable_refusal *why)
 {
     struct gate *g = c->gate;
     int rc = MESH_OK;
+    why->reason = (mesh_term){0};
     if (ran || g->indivisible)
-        rc = durable_save(c, a, false);
+        rc = durable_save(c, a, false, why);
     else if (rows_are_changed(g->rows) || g->handles_call || posts_are_fresh(g->posts) || gate_has_output(g))
         rc = durable_commit(c, &(struct gate_step){0});
     if (rc == MESH_OK) {
@@ -189,10 +225,17 @@ static bool durable_refuse_step(struct coroutine *c, struct actor *a, struct mes
 }
 
 /* The step's snapshot or save has failed. False: the actor is gone. */
-static bool durable_fail_step(struct coroutine *c, struct actor *a, int rc)
+static bool durable_fail_step(struct coroutine *c, struct actor *a, int rc, mesh_term refusal)
 {
+    if (refusal.data != NULL) {
+        state_report_reason(c, a, "cannot save snapshot", refusal);
+        payload_drop(&c->self.reason);
+        (void)payload_set(&c->self.reason, c->self.reason_space, refusal); /* it fits */
+    }
     if (c->gate->delivery != NULL && c->gate->delivery->active)
         return delivery_fail(c, NULL, rc, true);
+    if (refusal.data != NULL) /* the stored state is sound, so the next activation serves the other callers at once */
+        return !process_crash_alone(c, refusal, true);
     return !process_crash(c->self.runtime, c->worker, c, a, NULL, rc);
 }
 
@@ -215,8 +258,9 @@ static bool durable_step(struct coroutine *c, struct actor *a, struct message *m
     if (c->gate == NULL) /* the activation has ended */
         return alive;
     /* A handler that housekeeping has run has made the step indivisible. */
-    rc = durable_end(c, a, runs_handler || (!housekeeping && gate_has_output(c->gate)));
-    return rc == MESH_OK ? durable_keep_or_end(c, a) : durable_fail_step(c, a, rc);
+    struct durable_refusal why;
+    rc = durable_end(c, a, runs_handler || (!housekeeping && gate_has_output(c->gate)), &why);
+    return rc == MESH_OK ? durable_keep_or_end(c, a) : durable_fail_step(c, a, rc, why.reason);
 }
 
 static bool durable_handle(struct coroutine *c, struct actor *a, struct message *m)
@@ -245,7 +289,9 @@ static void durable_on_suspend(struct worker *w, struct coroutine *c, bool flush
     if (c->gate->indivisible || !gate_has_output(c->gate))
         return;
     /* A snapshot that fails here fails again when the handler ends, and then the step is aborted. */
-    (void)durable_save(c, c->self.actor, true);
+    (void)durable_save(c, c->self.actor, true, &(struct durable_refusal){0});
+    if (c->self.access == ACCESS_UNDECLARED) /* it may yet undo a change that is saved now */
+        c->self.access = ACCESS_WRITES;
     if (flush)
         gate_wait(c->gate, w, c);
 }
@@ -271,10 +317,11 @@ static bool durable_is_busy(struct runtime *rt, const struct actor *a)
 
 static void durable_flush(struct coroutine *c, struct actor *a)
 {
-    const int rc = c->gate != NULL ? durable_end(c, a, true) : MESH_OK;
+    struct durable_refusal why;
+    const int rc = c->gate != NULL ? durable_end(c, a, true, &why) : MESH_OK;
     if (rc != MESH_OK) {
-        uint8_t space[MESSAGE_INLINE];
-        const mesh_term reason = process_atom_term(mesh_error_name(rc), space);
+        const mesh_term reason =
+            why.reason.data != NULL ? why.reason : process_atom_term(mesh_error_name(rc), why.space);
         process_log(c->self.runtime, MESH_LOG_ERROR, "cannot save snapshot", a, reason);
         delivery_record_failure(c, reason, true);
         durable_finish_abort(durable_abort(c, MESH_ECRASHED, reason), c->worker);

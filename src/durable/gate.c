@@ -33,6 +33,11 @@ static uint64_t gate_hash(const struct gate *g, mesh_bytes state)
     return siphash13(g->runtime->key, state.data, state.len) | 1;
 }
 
+bool gate_has_state(const struct gate *g, mesh_bytes state)
+{
+    return gate_hash(g, state) == g->hash;
+}
+
 /* ---- Lists ---- */
 
 static void gate_list_init(struct gate_list *list)
@@ -303,6 +308,7 @@ static struct gate_save_request *gate_queue_changes(struct gate *g, struct gate_
     const bool newer = s->row.value.data != NULL || deletes;
     if (newer) {
         g->hash = hash;
+        g->state_bytes = s->row.value.len;
         g->deletes = deletes && rows_are_empty(g->rows);
         g->deletes_state = deletes && !g->deletes;
     }
@@ -637,6 +643,7 @@ void gate_set_loaded(struct gate *g, struct store_version version, mesh_bytes st
     g->stored = g->loaded = version;
     g->version.count = version.count;
     g->hash = state.data != NULL ? gate_hash(g, state) : 0;
+    g->state_bytes = state.len;
 }
 
 void gate_note_lookup(struct gate *g, struct store_version version)

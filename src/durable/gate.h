@@ -84,10 +84,12 @@ struct gate {
     bool check_reminders;               /* check the reminders after this step. Owner only */
     bool retries_letters;               /* it may have a dead letter to retry. Owner only */
     bool indivisible;                   /* no partial save: it consumes a post, reminder or key. Owner only */
+    bool has_snapshot;                  /* the newest state is a snapshot of this activation. Owner only */
     uint8_t capability_len, module_len; /* constant, like `names` */
     uint16_t id_len, shard;
     struct store_version version;          /* of the newest state, saved or not */
     uint64_t hash;                         /* of that state; 0: none */
+    size_t state_bytes;                    /* of that state. Owner only */
     struct store_version stored;           /* in the store, once the save in flight commits */
     struct gate_save_request *active_save; /* in flight, or NULL */
     struct gate_save_request *queued_save; /* follows active_save, or NULL */
@@ -129,6 +131,9 @@ int gate_begin(struct gate *g, struct worker *w);
 
 /* Returns the process's rows for the running step, and creates their table if necessary. */
 struct rows *gate_rows(struct gate *g);
+
+/* Whether these bytes are the newest state, saved or not. */
+bool gate_has_state(const struct gate *g, mesh_bytes state);
 
 /* Ends the running step and saves its state and rows; its output is emitted after the commit. w: the running worker.
  * MESH_ENOMEM: nothing was done. */

@@ -35,7 +35,7 @@ enum {
     CONVERT_MAX_BYTES = 1 << 20,    /* of the JSON text */
     CONVERT_MAX_ELEMENTS = 1 << 16, /* values and keys */
     CONVERT_MAX_DEPTH = MESH_TERM_MAX_DEPTH,
-    CONVERT_EXACT_MAX_BYTES = 64 << 20,
+    CONVERT_EXACT_MAX_BYTES = MESH_SNAPSHOT_MAX_BYTES / 2 * 3, /* holds the largest snapshot as base64 */
     CONVERT_EXACT_MAX_ELEMENTS = 1 << 18,
 };
 

@@ -135,9 +135,22 @@ static bool adoption_queue_merge(struct membership *m, const struct cluster_acti
     return queued;
 }
 
+static void adoption_report_stranded(struct membership *m, const struct cluster_action *a, const struct node_link *link)
+{
+    struct runtime *rt = m->runtime;
+    state_count_lost_move(rt);
+    log_limited(&rt->log, &rt->state->log_lost, clock_now_ns(), MESH_LOG_ERROR,
+                "state is too large for a node of an earlier release", log_name("module", a->key.module),
+                log_name("capability", a->key.capability), log_bytes("id", a->key.id),
+                log_number("bytes", (int64_t)a->state.snapshot.len),
+                log_name("peer", mesh_str(link != NULL ? link->self.node : "")));
+}
+
 void adoption_perform(struct membership *m, const struct cluster_action *a, const struct node_link *link)
 {
-    if (a->state.deleted || !adoption_queue_merge(m, a))
+    if (a->stranded)
+        adoption_report_stranded(m, a, link);
+    if (a->state.deleted || a->stranded || !adoption_queue_merge(m, a))
         adoption_save(m, a, link);
 }
 

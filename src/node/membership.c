@@ -112,6 +112,7 @@ struct membership *membership_create(struct mesh_node *node, const struct member
                                           .suspect_ms = options->suspect_ms,
                                           .quiet_ms = options->quiet_ms,
                                           .majority_of = options->majority_of,
+                                          .message_bytes = rt->options.max_message + ENVELOPE_OVERHEAD_BYTES,
                                           .limits = rt->limits};
     m->node = node;
     m->runtime = rt;
@@ -333,6 +334,8 @@ bool membership_drain(struct membership *m, uint32_t timeout_ms)
     pthread_mutex_lock(&m->lock);
     membership_refresh(m);
     cluster_drain(m->cluster);
+    if (!m->draining)
+        m->lost_before = atomic_load_explicit(&m->runtime->state->lost_moves, memory_order_relaxed);
     m->draining = true;
     runner_wake_for_cluster(m);
     while ((!m->drained || m->syncs > 0) && rc == 0 && !m->closed)
@@ -344,6 +347,14 @@ bool membership_drain(struct membership *m, uint32_t timeout_ms)
     }
     pthread_mutex_unlock(&m->lock);
     return drained;
+}
+
+uint64_t membership_lost_states(struct membership *m)
+{
+    pthread_mutex_lock(&m->lock);
+    const uint64_t lost = atomic_load_explicit(&m->runtime->state->lost_moves, memory_order_relaxed) - m->lost_before;
+    pthread_mutex_unlock(&m->lock);
+    return lost;
 }
 
 void membership_flush(struct membership *m, uint32_t timeout_ms)

@@ -111,6 +111,7 @@ struct membership {
     bool closed;                                  /* accepts no more events or requests */
     bool draining;
     struct membership_refusal refusal;
+    uint64_t lost_before; /* state->lost_moves when the drain began */
     _Atomic bool drained; /* the drain is complete; also read without the lock */
     uint64_t updated_ns;  /* last update of the cluster's clock */
     uint32_t syncs;       /* links with `syncing` */
@@ -132,6 +133,9 @@ struct membership *membership_create(struct mesh_node *node, const struct member
 /* Hands all shards and processes to other nodes, and waits until that is done, the timeout expires or the membership
  * closes. Returns whether it is done. Several threads may wait. */
 bool membership_drain(struct membership *m, uint32_t timeout_ms);
+
+/* Returns the number of states that have not reached their next node since the drain began. */
+uint64_t membership_lost_states(struct membership *m);
 
 /* Rejoins with the capabilities that the node had before it drained. */
 void membership_undrain(struct membership *m);

@@ -26,6 +26,14 @@ struct runtime;
 struct span;
 struct stack;
 
+/* What the handlers of a durable step have done to the state, as far as they have declared it. */
+enum state_access {
+    ACCESS_NONE,       /* no handler has begun */
+    ACCESS_UNDECLARED, /* the latest has not called mesh_read_only, but all earlier ones have */
+    ACCESS_READS,      /* all have called it */
+    ACCESS_WRITES,     /* the step needs a snapshot, whatever its handlers declare from now on */
+};
+
 /* The process handle that a handler receives. Each coroutine has one. */
 struct mesh_process {
     struct actor *actor; /* NULL: the coroutine runs a task, or nothing */
@@ -33,6 +41,7 @@ struct mesh_process {
     bool checkpoint;     /* … a snapshot, … */
     bool forget;         /* … or the deletion of its state */
     bool ending;         /* its final callbacks are running, with the reason below */
+    uint8_t access;      /* enum state_access; meaningful only in a durable step */
     struct runtime *runtime;
     struct coroutine *coroutine;
     struct payload reason; /* given by mesh_stop or mesh_crash */

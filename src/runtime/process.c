@@ -63,6 +63,8 @@ static ON_PATH int process_run_call(struct worker *w, struct coroutine *c, struc
 
 int process_run_handler(struct worker *w, struct coroutine *c, struct actor *a, struct message *m, mesh_term term)
 {
+    const bool only_read = c->self.access == ACCESS_NONE || c->self.access == ACCESS_READS;
+    c->self.access = only_read && !m->conflict ? ACCESS_UNDECLARED : ACCESS_WRITES; /* a merge may replace the state */
     if (m->kind == MESSAGE_CALL)
         return process_run_call(w, c, a, m, term);
     const mesh_module *ops = &a->class->module->ops;
@@ -98,10 +100,10 @@ __attribute__((noinline)) static bool process_checkpoint_or_stop(struct runtime 
     const bool checkpoint = c->self.checkpoint;
     c->self.checkpoint = false;
     if (checkpoint && kind->save != NULL)
-        kind->save(c, a);
+        (void)kind->save(c, a, c->self.stop);
     if (!c->self.stop)
         return true;
-    if (kind->forget != NULL)
+    if (kind->forget != NULL && !checkpoint) /* after a failed checkpoint, the previous snapshot stays */
         kind->forget(c, a, NULL);
     uint8_t space[MESSAGE_INLINE];
     struct process_ending e = {.counter = COUNT_STOPS, .started = true, .reason = process_reason_of(c, MESH_OK, space)};

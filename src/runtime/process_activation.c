@@ -254,7 +254,7 @@ __attribute__((noinline)) bool process_end(struct runtime *rt, struct worker *w,
     if (kind->flush != NULL)
         kind->flush(c, a);
     if (e->save && kind->save != NULL)
-        kind->save(c, a);
+        (void)kind->save(c, a, true);
     w = c->worker;
     if (e->started && !dormant && ops->terminate != NULL) {
         c->current = NULL;

@@ -22,6 +22,24 @@
 
 /* ---- Requests to end ---- */
 
+enum { PROCESS_RESAVE_TICKS = 448 }; /* a minute */
+
+/* Saves an idle process for its passivation. False: that has failed, so it must stay. Until it handles a message, the
+ * next attempt would probably fail too, and is delayed. */
+static bool process_save_idle(struct coroutine *c, struct actor *a, struct wait_group *group)
+{
+    const struct state_ops *kind = a->class->state_ops;
+    const uint32_t failed = a->relations != NULL ? a->relations->unsaved_tick : 0;
+    if (failed > atomic_load_explicit(&a->last_use, memory_order_relaxed) && tick_now() - failed < PROCESS_RESAVE_TICKS)
+        return false;
+    wait_group_begin_end(group);
+    if (kind->save == NULL || kind->save(c, a, false))
+        return true;
+    wait_group_cancel_end(group);
+    relations_of(a)->unsaved_tick = tick_now();
+    return false;
+}
+
 static bool process_passivate(struct runtime *rt, struct worker *w, struct coroutine *c, struct actor *a,
                               struct message *m)
 {
@@ -31,7 +49,7 @@ static bool process_passivate(struct runtime *rt, struct worker *w, struct corou
     message_unref(rt, w, m);
     if (used || process_has_messages(a) || actor_is_member(a) ||
         atomic_load_explicit(&a->unreplied, memory_order_acquire) > 0 ||
-        (kind->is_busy != NULL && kind->is_busy(rt, a))) {
+        (kind->is_busy != NULL && kind->is_busy(rt, a)) || !process_save_idle(c, a, d)) {
         if ((atomic_fetch_and_explicit(&a->flags, (uint16_t)~ACTOR_EVICTING, memory_order_relaxed) & ACTOR_EVICTING) !=
             0)
             lru_cancel_eviction(rt);
@@ -39,10 +57,9 @@ static bool process_passivate(struct runtime *rt, struct worker *w, struct corou
         return true;
     }
     uint8_t space[MESSAGE_INLINE];
-    struct process_ending e = {.counter = COUNT_PASSIVATIONS, .started = true, .save = true};
+    struct process_ending e = {.counter = COUNT_PASSIVATIONS, .started = true};
     e.reason = process_atom_term("passivate", space);
-    wait_group_begin_end(d);
-    bool gone = process_end(rt, w, c, a, &e);
+    bool gone = process_end(rt, c->worker, c, a, &e);
     wait_group_done(d, true);
     return !gone;
 }

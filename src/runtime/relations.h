@@ -36,6 +36,8 @@ struct relations {
     struct message *releases;  /* release requests that wait for those replies; same lock, linked by reply_next */
     bool check_pending;        /* a MESSAGE_EXPIRE_REPLIES is scheduled */
     bool was_restarted;        /* its start was counted in its mark: state/awake_mark.h */
+    bool is_large;             /* it was logged that its snapshot is over half of max_state */
+    uint32_t unsaved_tick;     /* when its passivation last failed to save it, or 0 */
     uint32_t baseline_changed; /* the tick of its last change, if its snapshot still has baseline_hash */
     uint64_t baseline_hash;    /* 0: none */
     struct gate *gate;         /* of a durable process, or NULL */

@@ -129,6 +129,7 @@ static void runtime_set_defaults(mesh_node_options *o, struct logger *log)
     runtime_set_default(&o->max_shard, 1 << 20);
     runtime_set_default(&o->max_threads, 512);
     runtime_set_default(&o->max_message, MESH_TERM_MAX_BYTES);
+    runtime_set_default(&o->max_state, 64 << 20);
     runtime_set_default(&o->drain_ms, 5000);
     runtime_set_default(&o->stuck_ms, 1000);
     runtime_set_default(&o->quarantine_ms, 30000);
@@ -140,6 +141,7 @@ static void runtime_set_defaults(mesh_node_options *o, struct logger *log)
         o->spin_us = 0;
         o->crash_reports = false; /* no other thread could drain */
         o->guard_states = true;
+        o->check_read_only = true;
     }
 }
 

@@ -42,8 +42,9 @@ struct state_ops {
     /* Loads the saved state into the process, or only prepares its deletion if `discard` is set. MESH_ENOPROCESS: there
      * is none. */
     int (*restore)(struct coroutine *c, struct actor *a, bool discard);
-    /* Saves the state, for a checkpoint or before the process ends. Logs and counts a failure. */
-    void (*save)(struct coroutine *c, struct actor *a);
+    /* Saves the state, and logs and counts a failure. is_last: the process ends whatever the outcome, so the limits
+     * that would keep it running do not apply. False: the process still has the only copy of its state. */
+    bool (*save)(struct coroutine *c, struct actor *a, bool is_last);
     /* Deletes the saved state. request: the MESSAGE_FORGET, which it may fail, or NULL for mesh_stop. */
     void (*forget)(struct coroutine *c, struct actor *a, struct message *request);
     /* Whether the process must not be passivated: a save is in flight, or its snapshot could not be kept. */

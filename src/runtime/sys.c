@@ -17,6 +17,7 @@
 #include "runtime/relations.h"
 #include "runtime/runtime.h"
 #include "runtime/ticket.h"
+#include "term/snapshot.h"
 
 static const char *sys_module_of(const struct mesh_process *self)
 {
@@ -30,7 +31,7 @@ static int sys_put_state(struct mesh_process *self, const void *state, mesh_buf 
     if (ops->snapshot == NULL)
         return mesh_put_atom(out, mesh_str("no_snapshot"));
     int rc = ops->snapshot(self, state, out);
-    return rc == MESH_OK ? mesh_term_check(out->data, out->len, NULL, NULL) : rc;
+    return rc == MESH_OK ? term_check_snapshot(mesh_buf_bytes(out)) : rc;
 }
 
 /* Tools such as observer parse these lists. OTP's headers are charlists. */

@@ -58,6 +58,15 @@ void wait_group_begin_end(struct wait_group *g)
     pthread_mutex_unlock(&g->lock);
 }
 
+void wait_group_cancel_end(struct wait_group *g)
+{
+    if (g == NULL)
+        return;
+    pthread_mutex_lock(&g->lock);
+    g->ending -= g->ending > 0;
+    pthread_mutex_unlock(&g->lock);
+}
+
 void wait_group_done(struct wait_group *g, bool ended)
 {
     if (g == NULL)

@@ -33,6 +33,9 @@ void wait_group_count_scan(struct wait_group *g, int change);
 /* A process has begun to end; wait_group_done follows. */
 void wait_group_begin_end(struct wait_group *g);
 
+/* Undoes wait_group_begin_end for a process that stays after all. */
+void wait_group_cancel_end(struct wait_group *g);
+
 /* Removes a pending item. ended: it is a process that has ended. */
 void wait_group_done(struct wait_group *g, bool ended);
 

@@ -250,12 +250,12 @@ static bool kind_is_full(struct runtime *rt, const struct actor *a)
     return full;
 }
 
-static void kind_save(struct coroutine *c, struct actor *a)
+static bool kind_save(struct coroutine *c, struct actor *a, bool is_last)
 {
-    if (!c->self.ending && kind_is_full(c->self.runtime, a))
-        state_report_failure(c, a, "cannot save snapshot", MESH_ELIMIT);
-    else
-        state_save(c, a);
+    if (is_last || !kind_is_full(c->self.runtime, a))
+        return state_save(c, a, is_last);
+    state_report_failure(c, a, "cannot save snapshot", MESH_ELIMIT);
+    return false;
 }
 
 static int kind_remove(struct runtime *rt, struct actor *a)

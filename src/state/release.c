@@ -104,7 +104,7 @@ bool release_process(struct coroutine *c, struct actor *a, const struct message 
     end.ending.group = m->done_context;
     c->self.ending = true;
     c->ending = &end.ending;
-    const bool taken = state_take(c, a, &snapshot, &end.state);
+    const bool taken = state_take_for_move(c, a, &snapshot, &end.state);
     end.state.version.epoch = release_of(m)->epoch;
     if (taken && kind->prepare_move != NULL) {
         user_begin(c->worker);

@@ -1,14 +1,17 @@
 /* Saving and restoring snapshots, independent of where they are kept: see state.h. */
 #include "state/state.h"
 
+#include <assert.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "base/clock.h"
+#include "base/limits.h"
 #include "base/wait.h"
 #include "runtime/process.h"
 #include "runtime/process_activation.h"
+#include "runtime/relations.h"
 #include "runtime/runtime.h"
 #include "runtime/shard_table.h"
 #include "runtime/stats.h"
@@ -19,6 +22,7 @@
 #include "state/store_adapter.h"
 #include "store/store.h"
 #include "store/trouble.h"
+#include "term/snapshot.h"
 
 /* ---- The node ---- */
 
@@ -33,7 +37,10 @@ static const struct state_ops state_none_ops = {
 
 void state_init(struct state *state, struct runtime *rt, const mesh_store *store)
 {
-    *state = (struct state){.log_conflicts = LOG_LIMIT(10), .log_failures = LOG_LIMIT(10), .log_lost = LOG_LIMIT(1000)};
+    *state = (struct state){.log_conflicts = LOG_LIMIT(10),
+                            .log_failures = LOG_LIMIT(10),
+                            .log_lost = LOG_LIMIT(1000),
+                            .log_large = LOG_LIMIT(10)};
     unsaved_init(&state->unsaved);
     arrivals_init(&state->arrivals);
     snapshots_init(&state->snapshots, rt->key);
@@ -173,6 +180,13 @@ void state_report_lost(struct runtime *rt, const mesh_store_key *key)
                 log_bytes("id", key->id));
 }
 
+void state_count_lost_move(struct runtime *rt)
+{
+    atomic_fetch_add_explicit(&rt->state->lost_moves, 1, memory_order_relaxed);
+    if (state_stop_began_ns(rt) != 0)
+        atomic_fetch_add_explicit(&rt->state->lost, 1, memory_order_relaxed);
+}
+
 uint64_t state_end_stop(struct runtime *rt, bool stopped)
 {
     struct store *store = store_of(&rt->state->store);
@@ -247,53 +261,112 @@ int state_restore(struct coroutine *c, struct actor *a, bool discard)
     return rc;
 }
 
+void state_report_reason(struct coroutine *c, struct actor *a, const char *text, mesh_term reason)
+{
+    stats_count(worker_stats(c->worker, class_index_of(a->class)), COUNT_SAVE_FAILURES);
+    process_log(c->self.runtime, MESH_LOG_ERROR, text, a, reason);
+}
+
 void state_report_failure(struct coroutine *c, struct actor *a, const char *text, int rc)
 {
     uint8_t space[MESSAGE_INLINE];
-    stats_count(worker_stats(c->worker, class_index_of(a->class)), COUNT_SAVE_FAILURES);
-    process_log(c->self.runtime, MESH_LOG_ERROR, text, a, process_atom_term(mesh_error_name(rc), space));
+    state_report_reason(c, a, text, process_atom_term(mesh_error_name(rc), space));
 }
 
-/* Reports a failed save. An ending process has no later chance, so a stop counts it, unless a later state has won. */
-static void state_report_unsaved(struct coroutine *c, struct actor *a, int rc)
+bool state_check_size(struct runtime *rt, struct actor *a, size_t bytes)
+{
+    const uint32_t limit = rt->options.max_state;
+    if (__builtin_expect(bytes <= limit / 2, 1))
+        return true;
+    struct relations *relations = relations_of(a);
+    if (!relations->is_large) {
+        const mesh_store_key key = state_key_of(a);
+        log_limited(&rt->log, &rt->state->log_large, clock_now_ns(), MESH_LOG_WARN, "state is over half of max_state",
+                    log_name("module", mesh_str(key.module)), log_name("capability", mesh_str(key.capability)),
+                    log_bytes("id", key.id), log_number("bytes", (int64_t)bytes), log_number("max_state", limit));
+    }
+    relations->is_large = true;
+    if (bytes > limit)
+        limit_reached(rt->limits, LIMIT_STATE);
+    return bytes <= limit;
+}
+
+mesh_term state_size_reason(size_t bytes, uint32_t limit, uint8_t space[MESSAGE_INLINE])
+{
+    mesh_buf reason;
+    mesh_buf_init(&reason);
+    const int rc = mesh_build(&reason, "{:max_state, ~u, ~u}", (uint64_t)bytes, limit);
+    const size_t len = reason.len;
+    assert(rc == MESH_OK && len <= MESSAGE_INLINE); /* it needs no allocation */
+    memcpy(space, reason.data, len);
+    mesh_buf_fini(&reason);
+    return (mesh_term){.data = space, .len = len};
+}
+
+static bool state_has_snapshots(const struct actor *a)
+{
+    return a->class->state_ops->put != NULL && a->class->module->ops.snapshot != NULL;
+}
+
+/* Takes a valid snapshot, or logs why not. The last one of an activation may exceed max_state, since it is in memory
+ * already and has no other copy. */
+static bool state_take(struct coroutine *c, struct actor *a, bool is_last, mesh_buf *out, struct saved_state *state)
 {
     struct runtime *rt = c->self.runtime;
-    state_report_failure(c, a, "cannot save snapshot", rc);
-    if (c->self.ending && rc != MESH_EMOVED && !a->class->state_ops->in_memory && state_stop_began_ns(rt) != 0)
-        atomic_fetch_add_explicit(&rt->state->lost, 1, memory_order_relaxed);
-}
-
-bool state_take(struct coroutine *c, struct actor *a, mesh_buf *out, struct saved_state *state)
-{
-    if (a->class->state_ops->put == NULL || a->class->module->ops.snapshot == NULL)
-        return false;
+    const uint32_t limit = is_last ? MESH_SNAPSHOT_MAX_BYTES : rt->options.max_state;
     int rc = state_take_snapshot(c, a, out);
-    if (rc == MESH_OK)
-        rc = mesh_term_check(out->data, out->len, NULL, NULL);
-    if (rc != MESH_OK) {
-        state_report_unsaved(c, a, rc);
+    if (rc == MESH_OK && !state_check_size(rt, a, out->len) && out->len > limit) {
+        uint8_t space[MESSAGE_INLINE];
+        state_report_reason(c, a, "cannot save snapshot", state_size_reason(out->len, limit, space));
         return false;
     }
-    *state = merge_describe(c->self.runtime, a, mesh_buf_term(out));
+    if (rc == MESH_OK)
+        rc = term_check_snapshot(mesh_buf_bytes(out));
+    if (rc != MESH_OK) {
+        state_report_failure(c, a, "cannot save snapshot", rc);
+        return false;
+    }
+    *state = merge_describe(rt, a, mesh_buf_term(out));
     return true;
 }
 
-void state_save(struct coroutine *c, struct actor *a)
+bool state_take_for_move(struct coroutine *c, struct actor *a, mesh_buf *out, struct saved_state *state)
 {
+    if (!state_has_snapshots(a))
+        return false;
+    const bool taken = state_take(c, a, true, out, state);
+    if (!taken)
+        state_count_lost_move(c->self.runtime);
+    return taken;
+}
+
+/* Returns whether the state is saved, kept for a retry, or superseded by a later one. */
+static bool state_put(struct coroutine *c, struct actor *a, struct saved_state *state)
+{
+    state->version.epoch = state_hold_epoch(a);
+    user_begin(c->worker);
+    const int rc = a->class->state_ops->put(c->self.runtime, a, state);
+    process_after_user(c);
+    if (rc == MESH_OK)
+        atomic_fetch_or_explicit(&a->flags, ACTOR_SAVED, memory_order_relaxed);
+    else
+        state_report_failure(c, a, "cannot save snapshot", rc);
+    return rc == MESH_OK || rc == MESH_EMOVED;
+}
+
+bool state_save(struct coroutine *c, struct actor *a, bool is_last)
+{
+    struct runtime *rt = c->self.runtime;
     struct saved_state state;
     mesh_buf out;
+    if (!state_has_snapshots(a))
+        return true;
     mesh_buf_init(&out);
-    if (state_take(c, a, &out, &state)) {
-        state.version.epoch = state_hold_epoch(a);
-        user_begin(c->worker);
-        const int rc = a->class->state_ops->put(c->self.runtime, a, &state);
-        process_after_user(c);
-        if (rc == MESH_OK)
-            atomic_fetch_or_explicit(&a->flags, ACTOR_SAVED, memory_order_relaxed);
-        else
-            state_report_unsaved(c, a, rc);
-    }
+    const bool saved = state_take(c, a, is_last, &out, &state) && state_put(c, a, &state);
     mesh_buf_fini(&out);
+    if (!saved && is_last && !a->class->state_ops->in_memory && state_stop_began_ns(rt) != 0)
+        atomic_fetch_add_explicit(&rt->state->lost, 1, memory_order_relaxed);
+    return saved;
 }
 
 /* Returns the error of call_forget after `remove` has returned rc. */

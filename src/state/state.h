@@ -33,7 +33,9 @@ struct state {
     uint16_t retry_group; /* of the built-in store, for the retries of `unsaved`. Constant */
     /* The beginning of the node's stop, or 0, and the changes that it has not saved. Relaxed: they order nothing. */
     _Atomic uint64_t stop_ns, lost;
-    struct log_limit log_conflicts, log_failures, log_lost;
+    _Atomic uint64_t
+        lost_moves; /* states that have not reached their next node. Relaxed: read after the drain's lock */
+    struct log_limit log_conflicts, log_failures, log_lost, log_large;
     /* Returns a conflicting state to the cluster, because its process cannot merge it now. The context is
      * runtime->routing.context. NULL: the node is in no cluster. */
     void (*requeue)(void *context, const struct class *class, mesh_bytes id, const struct saved_state *state);
@@ -70,6 +72,9 @@ uint64_t state_stop_began_ns(const struct runtime *rt);
 /* Logs and counts a change of a process that the stop has given up. */
 void state_report_lost(struct runtime *rt, const mesh_store_key *key);
 
+/* Counts a state that was lost when its process moved, which fails a drain or a stop. The caller logs it. */
+void state_count_lost_move(struct runtime *rt);
+
 /* Reads a saved snapshot for inspection. MESH_ENOPROCESS: there is none. */
 int state_read(struct runtime *rt, const mesh_store_key *key, mesh_buf *out);
 
@@ -88,16 +93,23 @@ mesh_store_key state_key_of(struct actor *a);
  */
 int state_take_snapshot(struct coroutine *c, struct actor *a, mesh_buf *out);
 
-/* Takes a valid snapshot with the time of its last change. *state is a view of out. False: the process saves no
- * snapshots, or `snapshot` has failed, which is logged and counted. */
-bool state_take(struct coroutine *c, struct actor *a, mesh_buf *out, struct saved_state *state);
+/* Returns whether a snapshot of this size is within max_state, and counts it if not. Logs the first of an activation
+ * that is over half of that. */
+bool state_check_size(struct runtime *rt, struct actor *a, size_t bytes);
+
+/* Encodes {:max_state, Bytes, Limit}, the reason for a snapshot that is too large, into space. */
+mesh_term state_size_reason(size_t bytes, uint32_t limit, uint8_t space[MESSAGE_INLINE]);
+
+/* Takes a valid snapshot of a process that moves, with the time of its last change. *state is a view of out. False: the
+ * process saves no snapshots, or `snapshot` has failed, which is logged and counted. */
+bool state_take_for_move(struct coroutine *c, struct actor *a, mesh_buf *out, struct saved_state *state);
 
 /* The epoch of the hold on the process's shard. */
 uint64_t state_hold_epoch(const struct actor *a);
 
 /* Members of struct state_ops that the memory and the store share. */
 int state_restore(struct coroutine *c, struct actor *a, bool discard);
-void state_save(struct coroutine *c, struct actor *a);
+bool state_save(struct coroutine *c, struct actor *a, bool is_last);
 void state_forget(struct coroutine *c, struct actor *a, struct message *request);
 
 /* Writes an entry of unsaved.h to the store, and reports it if a change is lost. MESH_EMOVED: the store has a later
@@ -111,7 +123,8 @@ int state_store_adopt(struct runtime *rt, const mesh_store_key *key, const struc
 /* Counts a snapshot that was not saved. */
 void state_count_failure(struct runtime *rt, const mesh_store_key *key);
 
-/* Logs and counts an error of the store, for the process that c runs. */
+/* Log and count a failed save or deletion, for the process that c runs. */
+void state_report_reason(struct coroutine *c, struct actor *a, const char *text, mesh_term reason);
 void state_report_failure(struct coroutine *c, struct actor *a, const char *text, int rc);
 
 #endif

@@ -19,6 +19,7 @@
 #include "runtime/worker.h"
 #include "state/load_slots.h"
 #include "store/store.h"
+#include "term/snapshot.h"
 
 enum { ADAPTER_ATTEMPTS = 32 }; /* of a save that finds the version changed by a concurrent one */
 
@@ -166,7 +167,7 @@ static void adapter_run_load(void *arg)
     struct adapter_query *q = arg;
     const int rc = store_load(q->store, &q->of, &q->version, adapter_on_row, q);
     if (rc == MESH_OK && q->rc == MESH_OK)
-        q->rc = q->found ? mesh_term_check(q->out->data, q->out->len, NULL, NULL) : MESH_ENOPROCESS;
+        q->rc = q->found ? term_check_snapshot(mesh_buf_bytes(q->out)) : MESH_ENOPROCESS;
     else if (rc != MESH_OK)
         q->rc = rc;
 }

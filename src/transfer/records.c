@@ -12,10 +12,11 @@
 #include "base/quote.h"
 #include "durable/posts_marks.h"
 #include "store/engine.h"
+#include "term/snapshot.h"
 
-/* A record has a few terms, each of which is checked against the default limits too. */
-static const mesh_limits records_limits = {.bytes = 4 * (size_t)MESH_TERM_MAX_BYTES,
-                                           .elements = 4 * MESH_TERM_MAX_ELEMENTS};
+/* A record has a snapshot or a few other terms, each of which is checked against its own limits too. */
+static const mesh_limits records_limits = {.bytes = MESH_SNAPSHOT_MAX_BYTES + MESH_TERM_MAX_BYTES,
+                                           .elements = UINT32_MAX};
 
 /* The members that every record has, in their order. */
 enum { RECORDS_KIND, RECORDS_CAPABILITY, RECORDS_MODULE, RECORDS_ID, RECORDS_COMMON };
@@ -119,6 +120,10 @@ static int records_read_value(const struct records_member *m, struct records_val
         return MESH_OK;
     case RECORDS_BYTES:
         return records_read_bytes(m, v, why);
+    case RECORDS_SNAPSHOT:
+        if (term_check_snapshot((mesh_bytes){v->term.data, v->term.len}) != MESH_OK)
+            return records_fail(why, "\"%s\": expected a term of at most %u bytes", m->name, MESH_SNAPSHOT_MAX_BYTES);
+        return MESH_OK;
     default:
         if (mesh_term_check(v->term.data, v->term.len, NULL, NULL) != MESH_OK)
             return records_fail(why, "\"%s\": expected a term of at most %u bytes and %u elements", m->name,
@@ -145,7 +150,7 @@ static int records_put_plain(const struct records_member *m, const struct record
         return mesh_buf_append(to, number, sizeof number);
     if (m->type == RECORDS_BOOL)
         return mesh_buf_append(to, &number[sizeof number - 1], 1);
-    if (m->type == RECORDS_TERM)
+    if (m->type == RECORDS_TERM || m->type == RECORDS_SNAPSHOT)
         return mesh_buf_append(to, v->term.data, v->term.len);
     const int rc = mesh_buf_append(to, v->bytes.data, v->bytes.len);
     return rc == MESH_OK && m->is_text ? mesh_buf_append(to, "", 1) : rc;
@@ -320,7 +325,8 @@ static int records_take_plain(const struct records_member *m, mesh_bytes *rest, 
     (void)records_take(rest, m->is_text);
     if (m->type == RECORDS_BYTES)
         return mesh_put_binary(out, taken);
-    if (mesh_term_check(taken.data, taken.len, NULL, NULL) != MESH_OK)
+    if ((m->type == RECORDS_SNAPSHOT ? term_check_snapshot(taken)
+                                     : mesh_term_check(taken.data, taken.len, NULL, NULL)) != MESH_OK)
         return MESH_ENOMATCH;
     return mesh_buf_append(out, taken.data, taken.len);
 }

@@ -39,7 +39,7 @@ const char *records_describe(const struct store_id *of, mesh_reason *text);
 
 /* ---- The table of kinds ---- */
 
-enum records_type { RECORDS_NUMBER, RECORDS_BOOL, RECORDS_BYTES, RECORDS_TERM };
+enum records_type { RECORDS_NUMBER, RECORDS_BOOL, RECORDS_BYTES, RECORDS_TERM, RECORDS_SNAPSHOT };
 
 /* Where a member is kept. Members of the name or the value follow each other in the order of the table. There a number
  * has 8 big-endian bytes, a bool has one byte, and bytes or a term take the rest, unless `len` or `is_text` is set. */

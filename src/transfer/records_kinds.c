@@ -26,7 +26,7 @@ const struct records_kind records_kinds[] = {
     {"state", STORE_STATE,
      .members = {RECORDS_VERSION,
                  RECORDS_DUE("saved_ms", RECORDS_DEFAULTED, 0),
-                 {"state", RECORDS_TERM, .place = RECORDS_IN_VALUE}}},
+                 {"state", RECORDS_SNAPSHOT, .place = RECORDS_IN_VALUE}}},
     {"raw_state", STORE_STATE, .is_raw = true,
      .members = {RECORDS_VERSION,
                  RECORDS_DUE("saved_ms", RECORDS_DEFAULTED, 0),

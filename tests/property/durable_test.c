@@ -24,10 +24,14 @@ enum manner {
     MANNERS
 };
 
+/* When the handler of a read calls mesh_read_only. */
+enum claim { CLAIMS_NEVER, CLAIMS_FIRST, CLAIMS_LAST, CLAIMS };
+
 struct op {
     uint8_t number;
     char id;
     bool writes;
+    enum claim claim;
     enum manner manner;
     enum fate fate;
     uint32_t least;     /* the longest answer of its id when it was called */
@@ -111,6 +115,8 @@ static int ledger_call(mesh_process *self, void *state, mesh_from from, mesh_ter
         return MESH_EINVAL;
     if (o->writes)
         l->op[l->count++] = number;
+    if (o->claim == CLAIMS_FIRST)
+        assert_int_equal(mesh_read_only(self), MESH_OK);
     if (o->manner == IN_A_LATER_STEP) {
         l->owed = from;
         return MESH_OK;
@@ -123,6 +129,8 @@ static int ledger_call(mesh_process *self, void *state, mesh_from from, mesh_ter
     }
     if (o->manner != AT_ONCE)
         ledger_tell_witness(self, o);
+    if (o->claim == CLAIMS_LAST)
+        assert_int_equal(mesh_read_only(self), MESH_OK);
     return mesh_replyf(from, "~b", ledger_bytes(l));
 }
 
@@ -186,6 +194,7 @@ static void call(mesh_node *node, char id, bool writes, enum manner manner)
         return;
     struct op *o = &op[++ops];
     *o = (struct op){.number = (uint8_t)ops, .id = id, .writes = writes, .manner = manner};
+    o->claim = writes ? CLAIMS_NEVER : (enum claim)((testbed.seed + o->number) % CLAIMS);
     o->least = longest[o->id - 'a'];
     mesh_buf message;
     mesh_buf_init(&message);
@@ -269,6 +278,7 @@ static void play(uint64_t seed)
 {
     ops = 0;
     memset(longest, 0, sizeof longest);
+    testbed.trusts_read_only = seed % 4 != 0;
     testbed_start(&testbed, seed);
     for (int i = 0; i < STEPS; i++) {
         const size_t what = testbed_random(20);

@@ -77,6 +77,7 @@ static void start(struct testbed *all)
     b->store = fake_open(&b->fake, true);
     assert_int_equal(mesh_node_start(&options, &b->node), MESH_OK);
     b->node->durable.store = b->store;
+    b->node->runtime.options.check_read_only = !all->trusts_read_only;
     mesh_test_join(b->node);
     assert_int_equal(mesh_register_module(b->node, all->module), MESH_OK);
     if (all->other != NULL)

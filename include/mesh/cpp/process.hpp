@@ -97,6 +97,12 @@ class process
 
     // ---- Durable processes ----
 
+    // Declares that the current handler does not change the state, so no snapshot is taken; see mesh_read_only.
+    void read_only()
+    {
+        check(mesh_read_only(self_), "declaring a step read-only");
+    }
+
     // Stops the process when the current handler returns, and deletes its saved state and reminders; see mesh_forget.
     void forget()
     {

@@ -320,7 +320,7 @@ static int cli_run_stop(mesh_node *node, const struct resolved *r, struct http_s
     if (rc != MESH_OK)
         return cli_run_fail("cannot stop the node", mesh_strerror(rc));
     char text[96];
-    snprintf(text, sizeof text, "changes that the store has not confirmed: %" PRIu64 "; the log names them", unsaved);
+    snprintf(text, sizeof text, "changes that are not saved: %" PRIu64 "; the log names them", unsaved);
     return unsaved == 0 ? code : cli_run_fail("stopped without saving", text);
 }
 

@@ -117,6 +117,7 @@ mesh_node_options start_options(const struct resolved *r, const mesh_store *stor
                                .max_suspended = settings_u32(s, SETTING_MAX_SUSPENDED),
                                .max_mailbox = settings_u32(s, SETTING_MAX_MAILBOX),
                                .max_processes = settings_number(s, SETTING_MAX_PROCESSES),
+                               .max_state = settings_u32(s, SETTING_MAX_STATE),
                                .max_snapshot_bytes = settings_number(s, SETTING_MAX_SNAPSHOT_BYTES),
                                .max_shard = settings_u32(s, SETTING_MAX_SHARD),
                                .max_threads = settings_u32(s, SETTING_MAX_THREADS),

@@ -208,6 +208,8 @@ const struct setting_def setting_defs[SETTING_COUNT] = {
         SETTING_NUMBER("max-mailbox", 1, SETTING_U32, 4096, NULL, "N", "maximum number of queued messages per process"),
     [SETTING_MAX_PROCESSES] = SETTING_NUMBER("max-processes", 1, INT64_MAX, 0, "no limit", "N",
                                              "maximum number of live processes on this node"),
+    [SETTING_MAX_STATE] = SETTING_NUMBER("max-state", 1024, 256u << 20, 64u << 20, NULL, "BYTES",
+                                         "maximum size of one process's snapshot"),
     [SETTING_MAX_SNAPSHOT_BYTES] = SETTING_NUMBER("max-snapshot-bytes", 4096, INT64_MAX, 0, "no limit", "BYTES",
                                                   "memory limit for snapshots; the oldest are evicted"),
     [SETTING_MAX_SHARD] =

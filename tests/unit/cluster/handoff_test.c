@@ -1,6 +1,9 @@
 /* Tests of the hand-off: snapshots before the grant, busy processes after it, lost links, and routing meanwhile. */
 #include "unit/cluster/pair.h"
 
+#include "cluster/message.h"
+#include "rounds.h"
+
 static struct cluster_key key_of(const char *id, uint32_t shard)
 {
     struct cluster_key key = {mesh_str("game"), mesh_str("Counter"), mesh_str(id), shard};
@@ -239,14 +242,53 @@ static void an_unknown_capability_is_refused(void **state)
     pair_fini(&p);
 }
 
+/* Gives the second node a `piece` of zeros from the first. */
+static int receive_piece(struct pair *p, size_t len)
+{
+    static const uint8_t zeros[1 << 20];
+    struct writer w;
+    writer_begin(&w, MESSAGE_VERSION, OP_PIECE);
+    writer_bytes(&w, F_CAP, mesh_str("game"));
+    writer_bytes(&w, F_DATA, (mesh_bytes){zeros, len});
+    const int error = cluster_receive(p->node[1].cluster, p->node[1].peer[0], writer_end(&w));
+    mesh_buf_fini(&w.buf);
+    return error;
+}
+
+static void pieces_are_bounded_and_end_with_their_link(void **state)
+{
+    (void)state;
+    struct pair p;
+    const int most = MESH_SNAPSHOT_MAX_BYTES >> 20, count = rounds_of(1, most);
+    const struct cluster_key key = key_of("c1", moving(&p));
+    for (int i = 0; i < count; i++)
+        assert_int_equal(receive_piece(&p, 1 << 20), MESH_OK);
+    assert_int_equal(receive_piece(&p, 1), count == most ? MESH_ETOOBIG : MESH_OK);
+    cluster_link_down(p.node[0].cluster, p.node[0].peer[1]);
+    cluster_link_down(p.node[1].cluster, p.node[1].peer[0]);
+    pair_link(&p, 0, 1);
+    pair_wait(&p, 1100);
+    pair_leave(&p, 0, &key, 5, one());
+    pair_wait(&p, 20);
+    assert_int_equal(p.error, MESH_OK);
+    assert_non_null(pair_saw(&p, 1, CLUSTER_ADOPT));
+    assert_int_equal(receive_piece(&p, 1), MESH_OK); /* freed with the cluster */
+    pair_fini(&p);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(snapshots_come_before_the_hold),   cmocka_unit_test(requests_follow_a_busy_process),
-        cmocka_unit_test(a_busy_process_outlives_a_link),   cmocka_unit_test(a_second_process_of_an_id_waits_too),
-        cmocka_unit_test(a_broken_link_loses_nothing),      cmocka_unit_test(a_late_snapshot_is_a_conflict),
-        cmocka_unit_test(a_paused_node_forces_no_claim),    cmocka_unit_test(a_finished_drain_is_reported),
+        cmocka_unit_test(snapshots_come_before_the_hold),
+        cmocka_unit_test(requests_follow_a_busy_process),
+        cmocka_unit_test(a_busy_process_outlives_a_link),
+        cmocka_unit_test(a_second_process_of_an_id_waits_too),
+        cmocka_unit_test(a_broken_link_loses_nothing),
+        cmocka_unit_test(a_late_snapshot_is_a_conflict),
+        cmocka_unit_test(a_paused_node_forces_no_claim),
+        cmocka_unit_test(a_finished_drain_is_reported),
         cmocka_unit_test(an_unknown_capability_is_refused),
+        cmocka_unit_test(pieces_are_bounded_and_end_with_their_link),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -55,6 +55,7 @@ struct giver {
             self.remind("never", std::chrono::system_clock::now(), std::chrono::milliseconds(0), n);
             self.cancel_reminder("never");
         }
+        self.read_only(); // posts and reminders are saved all the same
         return all;
     }
     void handle_cast(mesh::process &, mesh::term message)

@@ -10,6 +10,7 @@
 #include "durable/posts_rows.h"
 #include "durable/rows.h"
 #include "property/random.h"
+#include "rounds.h"
 #include "state/awake_mark.h"
 #include "transfer/records.h"
 
@@ -55,6 +56,31 @@ static void states_are_terms_or_bytes(void **state)
              "kind: \"raw_state\", version: 7, value: \"a\\x05a\\x05\"");
     converts(&(struct store_row){.value = mesh_str("")}, "kind: \"raw_state\", version: 7, value: \"\"");
     converts(&(struct store_row){.part = STORE_STATE}, "kind: \"stateless\", version: 7");
+}
+
+static void a_state_may_exceed_the_limits_of_a_message(void **state)
+{
+    (void)state;
+    const uint32_t items = (uint32_t)rounds_of(MESH_TERM_MAX_ELEMENTS, 80 << 20);
+    struct records_space space;
+    struct records_row read;
+    mesh_reason why;
+    mesh_buf value, record;
+    records_space_init(&space);
+    mesh_buf_init(&value);
+    mesh_buf_init(&record);
+    assert_int_equal(mesh_put_tuple(&value, items), MESH_OK);
+    for (uint32_t i = 0; i < items; i++)
+        assert_int_equal(mesh_put_empty(&value), MESH_OK);
+    const struct records_row row = {
+        {mesh_str("c"), mesh_str("M"), mesh_str("i")}, {.value = mesh_buf_bytes(&value)}, 7, false};
+    assert_int_equal(records_encode(&row, &space, &record), MESH_OK);
+    assert_int_equal(mesh_match(mesh_buf_term(&record), "%{kind: \"state\"}"), MESH_OK);
+    assert_int_equal(records_decode(mesh_buf_term(&record), &space, &read, &why), MESH_OK);
+    assert_true(bytes_equal(read.row.value, row.row.value));
+    mesh_buf_fini(&record);
+    mesh_buf_fini(&value);
+    records_space_fini(&space);
 }
 
 static void posts_and_marks_have_named_members(void **state)
@@ -186,6 +212,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(states_are_terms_or_bytes),
+        cmocka_unit_test(a_state_may_exceed_the_limits_of_a_message),
         cmocka_unit_test(posts_and_marks_have_named_members),
         cmocka_unit_test(letters_and_awake_marks_have_named_members),
         cmocka_unit_test(a_key_may_lack_its_reply),
