@@ -11,7 +11,7 @@ add_library(mesh_bench_kit STATIC machine.c counters.c database.c ../tests/datab
 target_include_directories(mesh_bench_kit PRIVATE ${PROJECT_SOURCE_DIR}/src ${PROJECT_SOURCE_DIR}/tests)
 target_link_libraries(mesh_bench_kit PUBLIC mesh_static PRIVATE mesh_flags)
 
-add_executable(mesh_bench main.c calls.c idle.c asleep.c latency.c crash.c pair.c remote_tcp.c join_1m.c ring_1000.c many.c beam.c durable.c remind.c
+add_executable(mesh_bench main.c calls.c idle.c asleep.c latency.c crash.c pair.c remote_tcp.c join_1m.c ring_1000.c many.c beam.c durable.c read_only.c remind.c
     store_node.c stall.c)
 # The ring is not public, nor how a store is made to stand still.
 set_source_files_properties(ring_1000.c stall.c PROPERTIES INCLUDE_DIRECTORIES ${PROJECT_SOURCE_DIR}/src)

@@ -75,6 +75,8 @@ void bench_echo_1mb(const struct bench_options *options);
 void bench_durable_call(const struct bench_options *options);
 void bench_durable_lone(const struct bench_options *options);
 void bench_durable_pg(const struct bench_options *options);
+void bench_read_only(const struct bench_options *options); /* read_only.c */
+void bench_read_only_pg(const struct bench_options *options);
 void bench_restart(const struct bench_options *options);
 void bench_remind(const struct bench_options *options);       /* remind.c */
 void bench_beside_stall(const struct bench_options *options); /* stall.c */

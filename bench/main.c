@@ -41,6 +41,8 @@ static const struct bench benches[] = {
     {"durable_lone", "the same with one caller", bench_durable_lone},
     {"beside_stall", "500 callers, while 20,000 other calls wait for a store that stands still", bench_beside_stall},
     {"durable_pg", "500 callers over 10,000 processes, whose states are in PostgreSQL", bench_durable_pg},
+    {"read_only", "a read of a process with a snapshot of 1 MB, relative to one with 100 bytes", bench_read_only},
+    {"read_only_pg", "the same in PostgreSQL", bench_read_only_pg},
     {"restart", "the first answer from a store with 1,000,000 ids, after kill -9", bench_restart},
     {"remind", "100,000 sleeping processes have a reminder in one second, while calls go on", bench_remind},
     {"echo_1mb", "the same with 8 callers and 1 MB", bench_echo_1mb},

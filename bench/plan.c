@@ -62,6 +62,8 @@ const struct job plan_jobs[] = {
     {"durable_call", {"durable_call"}, MESH | APPEND | SQLITE_ROWS, false, 120, SUITE_DURABLE},
     {"durable_lone", {"durable_lone"}, MESH | APPEND, false, 60, SUITE_DURABLE},
     {"durable_pg", {"durable_pg"}, MESH | STATEMENTS, false, 120, SUITE_DURABLE},
+    {"read_only", {"read_only"}, MESH, false, 60, SUITE_DURABLE},
+    {"read_only_pg", {"read_only_pg"}, MESH, false, 120, SUITE_DURABLE},
     {"restart", {"restart"}, MESH, false, 180, SUITE_DURABLE},
     {"remind", {"remind", "remind_p99"}, MESH, false, 120, SUITE_DURABLE},
 };
@@ -117,6 +119,8 @@ const struct target plan_targets[] = {
     {"durable_call", "sqlite_rows", AT_LEAST, 3},
     {"durable_lone", "append", AT_MOST, 1.5},
     {"durable_pg", "statements", AT_LEAST, 5},
+    {"read_only", NULL, AT_MOST, 1.5},
+    {"read_only_pg", NULL, AT_MOST, 1.5},
     {"restart", NULL, AT_MOST, 1000},
     {"remind", NULL, AT_MOST, 2000},
     {"remind_p99", NULL, AT_MOST, 20},
