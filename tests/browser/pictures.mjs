@@ -49,7 +49,7 @@ await page.emulateMedia({colorScheme: "dark"});
 await page.setViewportSize({width: 390, height: 760});
 await take("phone", "Nodes");
 await page.emulateMedia({colorScheme: "light"});
-await page.setViewportSize({width: WIDTH, height: 1000});
+await page.setViewportSize({width: WIDTH, height: 1500});
 await click(page, "Ring");
 await page.getByLabel("Capability").selectOption("office");
 await page.getByLabel("If this node left").selectOption("b@127.0.0.1");
