@@ -203,10 +203,36 @@ static void handshake_set_flags(struct handshake *h, uint64_t flags)
     h->flags = flags_negotiate(h->config->flags, flags);
 }
 
-/* Whether the peer's challenge is one of this node's own. Answering it would allow a reflection attack. */
-static bool handshake_reflected(const struct handshake *h, uint32_t challenge)
+static bool handshake_is_own_challenge(const struct handshake *h, uint32_t challenge)
 {
     return challenge == h->challenge || h->config->outstanding(h->config->context, challenge);
+}
+
+/* Whether the digest of `cookie` and `challenge` is also that of `other` and one of this node's challenges. A digest
+ * does not separate its two parts: "key2" and 345 give the same one as "key" and 2345. */
+static bool handshake_answers_own(const struct handshake *h, mesh_bytes cookie, uint32_t challenge, mesh_bytes other)
+{
+    char digits[16];
+    const size_t len = cookie.len + (size_t)snprintf(digits, sizeof digits, "%" PRIu32, challenge);
+    uint64_t alias = 0;
+    for (size_t i = 0; i < len; i++) {
+        const uint8_t c = i < cookie.len ? ((const uint8_t *)cookie.data)[i] : (uint8_t)digits[i - cookie.len];
+        if (i < other.len ? c != ((const uint8_t *)other.data)[i] : c < '0' || c > '9')
+            return false;
+        alias = i < other.len ? 0 : alias * 10 + (uint64_t)(c - '0');
+        if (alias > UINT32_MAX)
+            return false;
+    }
+    return len > other.len && handshake_is_own_challenge(h, (uint32_t)alias);
+}
+
+/* Whether the answer to the peer's challenge would also answer one of this node's own: a reflection attack. */
+static bool handshake_reflected(const struct handshake *h, uint32_t challenge)
+{
+    const mesh_bytes cookie = h->config->cookie, old = h->config->old_cookie;
+    return handshake_is_own_challenge(h, challenge) ||
+           (old.len > 0 &&
+            (handshake_answers_own(h, cookie, challenge, old) || handshake_answers_own(h, old, challenge, cookie)));
 }
 
 /* ---- accepting --------------------------------------------------------------------------------------------------- */

@@ -354,6 +354,37 @@ static void a_reflected_challenge_is_refused(void **state)
     assert_int_equal(handshake_output(&out).len, 23);
 }
 
+/* Dials a peer that sends `challenge`, while this node awaits the answer to `outstanding` on another connection. */
+static enum refusal answer_with(const char *cookie, bool old, uint32_t challenge, uint32_t outstanding)
+{
+    struct handshake_config config = config_of("b@h", cookie, 6), of_peer = config_of("x@h", "other", 7);
+    struct handshake out, peer;
+    config.old_cookie = mesh_str("secret");
+    taken_count = 0;
+    handshake_accept(&peer, &of_peer, challenge, 0);
+    assert_int_equal(handshake_dial(&out, &config, mesh_str("x@h"), 1, 0), HANDSHAKE_MORE);
+    out.old_cookie = old;
+    assert_int_equal(feed(&peer, handshake_output(&out)), HANDSHAKE_MORE);
+    taken[taken_count++] = outstanding;
+    (void)feed(&out, handshake_output(&peer));
+    taken_count = 0;
+    return out.why;
+}
+
+/* "secret2" and 345 have the same digest as "secret" and 2345. */
+static void a_challenge_cannot_be_reflected_through_the_other_cookie(void **state)
+{
+    (void)state;
+    assert_int_equal(answer_with("secret2", false, 345, 2345), REFUSAL_REFLECTED);
+    assert_int_equal(answer_with("secret2", true, 2345, 345), REFUSAL_REFLECTED);
+    assert_int_equal(answer_with("secret429", false, 4967295, UINT32_MAX), REFUSAL_REFLECTED);
+    assert_int_equal(answer_with("secret429", false, 4967296, 0), REFUSAL_NONE);
+    assert_int_equal(answer_with("secret2", false, 345, 3345), REFUSAL_NONE);
+    assert_int_equal(answer_with("secret2", true, 3345, 345), REFUSAL_NONE);
+    assert_int_equal(answer_with("secret-2", false, 345, 2345), REFUSAL_NONE);
+    assert_int_equal(answer_with("public2", false, 345, 2345), REFUSAL_NONE);
+}
+
 /* ---- one message, made by hand ----------------------------------------------------------------------------------- */
 
 struct made {
@@ -597,6 +628,7 @@ int main(void)
         cmocka_unit_test(a_wrong_cookie_is_detected),
         cmocka_unit_test(disallowed_names_are_refused),
         cmocka_unit_test(a_reflected_challenge_is_refused),
+        cmocka_unit_test(a_challenge_cannot_be_reflected_through_the_other_cookie),
         cmocka_unit_test(first_messages_are_validated),
         cmocka_unit_test(each_mandatory_flag_is_required),
         cmocka_unit_test(beam_names_are_latin_1),
