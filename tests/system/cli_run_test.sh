@@ -65,20 +65,26 @@ done
     stop "$pid_c"
 }
 
-# Two that know nothing of each other, and find each other by gossip.
-for n in game chat; do
-    start "$n" --name "$n@127.0.0.1" --listen 127.0.0.1 --module "$module" --capability "$n" --wait-for 1 \
-        --gossip --gossip-multicast-if 127.0.0.1 --gossip-port "${ports#* }"
-    eval "pid_$n=$pid"
-done
-for n in game chat; do
-    await grep -qx "$n@127.0.0.1 is ready; connected to 1 nodes, [12] capabilities known" "$dir/$n.out"
-done
-# shellcheck disable=SC2154 # pid_game, pid_chat: by eval
-{
-    stop "$pid_game"
-    stop "$pid_chat"
+# Two nodes with the given flags find each other by gossip alone.
+find_by_gossip() {
+    for n in game chat; do
+        # shellcheck disable=SC2086 # several flags
+        start "$n" --name "$n@127.0.0.1" --listen 127.0.0.1 --module "$module" --capability "$n" --wait-for 1 \
+            --gossip --gossip-multicast-if 127.0.0.1 --gossip-port "${ports#* }" $1
+        eval "pid_$n=$pid"
+        shift
+    done
+    for n in game chat; do
+        await grep -qx "$n@127.0.0.1 is ready; connected to 1 nodes, [12] capabilities known" "$dir/$n.out"
+    done
+    # shellcheck disable=SC2154 # pid_game, pid_chat: by eval
+    {
+        stop "$pid_game"
+        stop "$pid_chat"
+    }
 }
+find_by_gossip "" ""
+find_by_gossip "--gossip-secret new --gossip-old-secret old" "--gossip-secret old"
 
 # A terminal that is closed ends a node in order, and so do two signals that come together. systemd is told.
 perl -MSocket -e 'socket($s, AF_UNIX, SOCK_DGRAM, 0) && bind($s, sockaddr_un($ARGV[0])) or die $!; $| = 1;

@@ -21,7 +21,7 @@
 #include "cli/text/text.h"
 #include "shell/functions.h"
 
-enum { STRATEGIES_MAX = 8 };
+enum { STRATEGIES_MAX = 9 };
 
 int start_fail(const struct command *command, const char *what, const char *why)
 {
@@ -135,7 +135,7 @@ mesh_node_options start_options(const struct resolved *r, const mesh_store *stor
 
 /* Discovery options, which must stay valid during mesh_cluster_join. */
 struct cli_start_discovery {
-    mesh_gossip_options gossip;
+    mesh_gossip_options gossip, old_gossip;
     mesh_epmd_list_options connect, epmd;
     mesh_local_epmd_options local_epmd;
     mesh_erlang_hosts_options erlang_hosts;
@@ -214,6 +214,10 @@ static void cli_start_init_discovery(struct cli_start_discovery *f, const struct
         cli_start_add_strategy(f, "epmd", &f->connect);
     if (settings_on(s, SETTING_GOSSIP))
         cli_start_add_strategy(f, "gossip", &f->gossip);
+    f->old_gossip = f->gossip;
+    f->old_gossip.secret = settings_text(s, SETTING_GOSSIP_OLD_SECRET);
+    if (settings_on(s, SETTING_GOSSIP) && f->old_gossip.secret != NULL)
+        cli_start_add_strategy(f, "gossip", &f->old_gossip);
     if (settings_on(s, SETTING_EPMD))
         cli_start_add_strategy(f, "epmd", &f->epmd);
     if (settings_on(s, SETTING_LOCAL_EPMD))

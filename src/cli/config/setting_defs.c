@@ -109,6 +109,8 @@ const struct setting_def setting_defs[SETTING_COUNT] = {
                                        false},
     [SETTING_GOSSIP_SECRET] = SUB_TEXT("gossip", "secret", "gossip-secret", SYNTAX_ANY, "none", "TEXT",
                                        "shared secret that encrypts the packets", true),
+    [SETTING_GOSSIP_OLD_SECRET] = SUB_TEXT("gossip", "old_secret", "gossip-old-secret", SYNTAX_ANY, "none", "TEXT",
+                                           "second secret, while the secret is being changed", true),
 
     [SETTING_EPMD] = SETTING_SWITCH("epmd", 0, "connect to a fixed list of nodes, like libcluster's Epmd"),
     [SETTING_EPMD_HOSTS] =
