@@ -82,18 +82,19 @@ static enum spawn_outcome functions_info(void *context, const struct spawn_call 
     mesh_buf_init(&plain);
     mesh_buf_init(&old_cookie);
     view_stats(f->node, &stats);
+    const bool refused = f->node->membership != NULL && membership_read_refusal(f->node->membership).peers > 0;
     int rc = functions_put_own(&own, f->node);
     rc = rc ? rc : functions_put_links(&links, f->node);
     rc = rc ? rc : functions_put_peers_with(&plain, f->node, TRANSPORT_PLAIN);
     rc = rc ? rc : functions_put_peers_with(&old_cookie, f->node, TRANSPORT_OLD_COOKIE);
-    rc =
-        rc ? rc
-           : mesh_build(result,
-                        "%{name: ~s, creation: ~u, version: ~s, uptime_ms: ~u, workers: ~u, processes: ~u, "
-                        "draining: ~o, drained: ~o, capabilities: ~t, links: ~t, plain: ~t, old_cookie: ~t}",
-                        (const char *)rt->name, rt->creation, MESH_VERSION, (clock_now_ns() - rt->started_ns) / 1000000,
-                        rt->worker_count, runtime_live(rt), stats.draining, stats.drained, mesh_buf_term(&own),
-                        mesh_buf_term(&links), mesh_buf_term(&plain), mesh_buf_term(&old_cookie));
+    rc = rc ? rc
+            : mesh_build(
+                  result,
+                  "%{name: ~s, creation: ~u, version: ~s, uptime_ms: ~u, workers: ~u, processes: ~u, "
+                  "draining: ~o, drained: ~o, refused: ~o, capabilities: ~t, links: ~t, plain: ~t, old_cookie: ~t}",
+                  (const char *)rt->name, rt->creation, MESH_VERSION, (clock_now_ns() - rt->started_ns) / 1000000,
+                  rt->worker_count, runtime_live(rt), stats.draining, stats.drained, refused, mesh_buf_term(&own),
+                  mesh_buf_term(&links), mesh_buf_term(&plain), mesh_buf_term(&old_cookie));
     mesh_buf_fini(&old_cookie);
     mesh_buf_fini(&plain);
     mesh_buf_fini(&links);

@@ -29,9 +29,10 @@ static void cli_table_put_rest(struct columns *t, size_t cells)
 
 /* ---- Nodes ---- */
 
-static const char *cli_table_state_of(bool draining, bool drained)
+const char *table_state_of(mesh_term info, bool draining, bool drained)
 {
-    return drained ? "drained" : draining ? "draining" : "up";
+    const bool refused = mesh_match(info, "%{refused: true}") == MESH_OK; /* older nodes lack the key */
+    return drained ? "drained" : draining ? "draining" : refused ? "refused" : "up";
 }
 
 enum { TEXTS_MAX = 2048 }; /* more than the capabilities or the peers of a node */
@@ -67,7 +68,7 @@ static bool cli_table_put_info(struct columns *t, mesh_term info)
                    &version, &uptime_ms, &processes, &draining, &drained, &capabilities, &links) != MESH_OK ||
         !table_list_begin(links, &at, &count))
         return false;
-    columns_text(t, mesh_str(cli_table_state_of(draining, drained)));
+    columns_text(t, mesh_str(table_state_of(info, draining, drained)));
     columns_text(t, version);
     columns_number(t, (int64_t)(uptime_ms / 1000));
     columns_number(t, (int64_t)processes);

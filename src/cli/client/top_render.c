@@ -126,7 +126,7 @@ static const char *render_state_of(const struct view_node *info, bool known)
         return "gone";
     if (!known || mesh_match(mesh_buf_term(&info->value), "%{draining: ~o, drained: ~o}", &draining, &drained) != 0)
         return "no answer";
-    return drained ? "drained" : draining ? "draining" : "up";
+    return table_state_of(mesh_buf_term(&info->value), draining, drained);
 }
 
 static const struct view_node *render_find(const struct view *view, const char *name)
