@@ -2,8 +2,8 @@
  *
  * A node that claims before it has found its cluster starts second copies of the cluster's processes. So it waits for
  * its first links, or long enough to conclude that it is the first node. A peer that refuses the connection proves that
- * it is not, and the node then waits for as long as that lasts. Booting happens once, so no refusal can stop a node
- * that serves. */
+ * it is not, and the node then waits for as long as that lasts. A node that has booted and has had a link is never
+ * stopped. */
 #include "cluster/state.h"
 
 enum {
@@ -52,6 +52,26 @@ static void boot_bar(struct cluster *c)
         action_shard(c, CLUSTER_WAKE, c->capabilities[i], CLUSTER_ALL, 0);
 }
 
+static void boot_set_revoked(struct cluster *c, bool revoked)
+{
+    c->boot_revoked = revoked;
+    for (uint32_t i = 0; i < c->capability_count; i++) {
+        c->capabilities[i]->replan = true;
+        if (revoked)
+            busy_supersede(c, c->capabilities[i], NO_MEMBER);
+    }
+}
+
+void cluster_revoke_boot(struct cluster *c)
+{
+    if (!c->config.discovery || !c->booted || c->ever_linked || boot_has_link(c))
+        return;
+    c->booted = false;
+    c->refusal = CLUSTER_REFUSED_BY_CLUSTER;
+    c->barred = c->dirty = true;
+    boot_set_revoked(c, true);
+}
+
 void boot_run(struct cluster *c)
 {
     if (!boot_is_done(c) && boot_is_refused(c)) {
@@ -60,6 +80,8 @@ void boot_run(struct cluster *c)
     }
     c->barred = false;
     c->barred_ms = 0;
+    if (c->boot_revoked)
+        boot_set_revoked(c, false);
     if (boot_is_done(c))
         return;
     c->booted = c->now_ms >= boot_deadline(c);

@@ -96,6 +96,10 @@ enum cluster_admission {
 void cluster_set_refusal(struct cluster *c, enum cluster_refusal refusal);
 enum cluster_admission cluster_admission_of(const struct cluster *c);
 
+/* Makes a founder without links release its shards and boot again, as CLUSTER_REFUSED_BY_CLUSTER. Has no effect on any
+ * other node. */
+void cluster_revoke_boot(struct cluster *c);
+
 enum cluster_kind {
     CLUSTER_C,      /* speaks the protocol of docs/wire.md */
     CLUSTER_BEAM,   /* may run Elixir Mesh: see cluster_beam_capabilities */
@@ -321,7 +325,8 @@ bool cluster_needs_relay(const struct cluster *c, mesh_bytes capability, uint32_
 
 /* ---- queries ---- */
 
-/* Returns whether this node may run processes: it is not suspect after a pause, and has its quorum. */
+/* Returns whether this node may run processes: it is not suspect after a pause, has its quorum, and its boot is not
+ * revoked. */
 bool cluster_is_serving(const struct cluster *c);
 
 /* Returns when the latest partition began, or 0 if there is none. A partition lasts from the loss of a peer that had

@@ -333,10 +333,11 @@ struct cluster {
     bool discovered;                      /* discovery has delivered a result */
     uint64_t discovered_ms;
     enum cluster_refusal refusal;
-    bool peer_claims;            /* a peer has claimed or announced a shard */
-    uint64_t barred_ms;          /* when the refusal that delays the boot makes requests fail; 0: there is none */
-    bool barred;                 /* that time has come */
-    uint32_t lost;               /* members with `lost` set */
+    bool peer_claims;   /* a peer has claimed or announced a shard */
+    uint64_t barred_ms; /* when the refusal that delays the boot makes requests fail; 0: there is none */
+    bool barred;        /* that time has come */
+    bool boot_revoked;  /* the node has served, and waits to boot again; it holds nothing, as without a quorum */
+    uint32_t lost;      /* members with `lost` set */
     uint64_t lost_ms, healed_ms; /* the latest loss; until when a returned peer's snapshots are expected */
     struct block *links;         /* cached `list` message, which many peers may request */
     uint64_t links_digest;       /* the digest that it belongs to */

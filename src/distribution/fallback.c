@@ -7,15 +7,9 @@ struct fallback fallback_first(struct fallback_options options)
     return (struct fallback){.transport = options.tls ? with_tls : HANDSHAKE_PLAIN};
 }
 
-/* Whether a refusal proves that the two nodes' settings do not fit. */
-static bool fallback_is_mismatch(enum refusal refusal)
+static bool fallback_is_certificate(enum refusal refusal)
 {
     switch (refusal) {
-    case REFUSAL_DIGEST:
-    case REFUSAL_PEER_NOT_ALLOWED:
-    case REFUSAL_NO_TLS:
-    case REFUSAL_NO_OWN_TLS:
-    case REFUSAL_TLS:
     case REFUSAL_CERTIFICATE:
     case REFUSAL_CERTIFICATE_AUTHORITY:
     case REFUSAL_CERTIFICATE_TIME:
@@ -27,9 +21,16 @@ static bool fallback_is_mismatch(enum refusal refusal)
     }
 }
 
+/* Whether a refusal proves that the two nodes' settings do not fit. */
+static bool fallback_is_mismatch(enum refusal refusal)
+{
+    return refusal == REFUSAL_DIGEST || refusal == REFUSAL_PEER_NOT_ALLOWED || refusal == REFUSAL_NO_TLS ||
+           refusal == REFUSAL_NO_OWN_TLS || refusal == REFUSAL_TLS || fallback_is_certificate(refusal);
+}
+
 static enum fallback_verdict fallback_retry(struct fallback *plan, enum handshake_transport transport, bool old_cookie)
 {
-    *plan = (struct fallback){transport, old_cookie};
+    *plan = (struct fallback){.transport = transport, .old_cookie = old_cookie};
     return FALLBACK_RETRY;
 }
 
@@ -38,7 +39,11 @@ enum fallback_verdict fallback_next(struct fallback *plan, struct fallback_optio
 {
     const bool closed = failure.refusal == REFUSAL_NONE && !failure.timed_out;
     if (plan->transport == HANDSHAKE_NOT_PLAIN)
-        return failure.refusal == REFUSAL_NO_TLS ? FALLBACK_MISMATCH : FALLBACK_FAILED;
+        return plan->rejected || failure.refusal == REFUSAL_NO_TLS ? FALLBACK_MISMATCH : FALLBACK_FAILED;
+    if (options.needs_standing && fallback_is_certificate(failure.refusal)) {
+        *plan = (struct fallback){.transport = HANDSHAKE_NOT_PLAIN, .rejected = true};
+        return FALLBACK_RETRY;
+    }
     if (closed && failure.proved)
         return options.old_cookie && !plan->old_cookie ? fallback_retry(plan, plan->transport, true)
                                                        : FALLBACK_MISMATCH;

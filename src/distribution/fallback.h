@@ -7,7 +7,9 @@
  * order would cost 7 s with a plain BEAM node, which takes a TLS hello for the start of a long message. It would also
  * turn a failure of TLS into a plain link.
  * - A node that requires TLS cannot tell that BEAM node from a frozen peer, or from a proxy without a backend. After an
- *   unanswered hello it sends its name in a plain *probe*, which ends at the first answer and never becomes a link. */
+ *   unanswered hello it sends its name in a plain *probe*, which ends at the first answer and never becomes a link.
+ * - A rejected certificate ends a connection before either node has stated its standing. A starting node needs the
+ *   peer's, and gets it with a probe too. */
 #ifndef DISTRIBUTION_FALLBACK_H
 #define DISTRIBUTION_FALLBACK_H
 
@@ -17,11 +19,13 @@
 struct fallback {
     enum handshake_transport transport; /* HANDSHAKE_NOT_PLAIN: a probe */
     bool old_cookie;
+    bool rejected; /* the probe follows a rejected certificate */
 };
 
 /* A node's settings. */
 struct fallback_options {
     bool tls, allow_plain, old_cookie;
+    bool needs_standing; /* of a peer that refuses it */
 };
 
 /* How an attempt failed, after it had connected. */
@@ -40,7 +44,7 @@ enum fallback_verdict {
 
 struct fallback fallback_first(struct fallback_options options);
 
-/* Changes *plan only for FALLBACK_RETRY. A plan is never repeated, and at most two retries follow the first. */
+/* Changes *plan only for FALLBACK_RETRY. A plan is never repeated, and at most three retries follow the first. */
 enum fallback_verdict fallback_next(struct fallback *plan, struct fallback_options options,
                                     struct fallback_failure failure);
 

@@ -104,8 +104,9 @@ static void handshake_put_assigned_name(struct handshake *h)
 /* The flags to offer. A peer that requests a name accepts it only from a node that also sets DIST_NAME_ME. */
 static uint64_t handshake_offer(const struct handshake *h)
 {
+    const bool has_tls = h->config->transport == HANDSHAKE_PLAIN_OR_TLS || h->config->transport == HANDSHAKE_NOT_PLAIN;
     const uint64_t flags = h->config->flags | (uint64_t)h->config->standing << DIST_STANDING_SHIFT |
-                           (h->dialling && h->config->transport == HANDSHAKE_PLAIN_OR_TLS ? DIST_HAS_TLS : 0);
+                           (h->dialling && has_tls ? DIST_HAS_TLS : 0);
     return h->assigns_name ? (flags & ~DIST_PUBLISHED) | DIST_NAME_ME : flags;
 }
 

@@ -67,6 +67,7 @@ struct net_reason {
     /* For a failed dial: the peer is running, but has another cookie or does not agree on TLS. */
     bool mismatch;
     enum handshake_standing standing; /* of such a peer */
+    bool no_route;                    /* for a failed dial: the peer's host or network is unreachable */
 };
 
 /* Returns the text of the refusal, if any, or else of `why`: a static string without a full stop. */
@@ -165,6 +166,10 @@ bool net_certificate_matches(const struct net *net, mesh_bytes name);
 
 /* Sets what handshakes say about this node, initially HANDSHAKE_NEWCOMER. Call on worker 0. */
 void net_set_standing(struct net *net, enum handshake_standing standing);
+
+/* Sets whether a dial that fails on a certificate finds out the peer's standing, which takes another connection.
+ * Initially it does not. Call on worker 0. */
+void net_ask_for_standing(struct net *net, bool ask);
 
 /* Requests a link to a node. After MESH_OK, the link is already up, or `up` or `dial_failed` follows within 15 s.
  * Returns MESH_ESTOPPED after net_stop. Thread-safe. */

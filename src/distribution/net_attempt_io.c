@@ -139,7 +139,7 @@ static void attempt_give_up_link(struct attempt *s)
 
 void attempt_end(struct attempt *s, enum net_end_reason why, enum refusal refusal)
 {
-    struct net_reason reason = {.why = why, .refusal = refusal};
+    struct net_reason reason = {.why = why, .refusal = refusal, .no_route = s->no_route};
     if (s->stage == ATTEMPT_ENDED)
         return;
     const bool resuming = s->resumes != 0 || s->resumed_first != 0;
@@ -163,6 +163,7 @@ void attempt_fail(struct attempt *s, int error, enum net_end_reason why, enum re
     const bool reset = error == -ECONNRESET || error == -ECONNABORTED || error == -EPIPE;
     if (reset)
         attempt_save_offer(s);
+    s->no_route = error == -ENETUNREACH || error == -EHOSTUNREACH;
     struct dial_request *request = reset && s->dialling ? dial_find(s->net, s->name) : NULL;
     if (request != NULL && request->redials++ < NET_REDIALS_MAX)
         attempt_close(s, true, (struct net_reason){.why = why});

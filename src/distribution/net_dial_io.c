@@ -59,7 +59,8 @@ static struct fallback_options dial_options_of(const struct net *net)
 {
     return (struct fallback_options){.tls = net->credentials != NULL,
                                      .allow_plain = net->options.allow_plain,
-                                     .old_cookie = net->options.old_cookie.len > 0};
+                                     .old_cookie = net->options.old_cookie.len > 0,
+                                     .needs_standing = net->needs_standing};
 }
 
 bool dial_fall_back(struct attempt *s, struct net_reason *reason)
@@ -76,7 +77,7 @@ bool dial_fall_back(struct attempt *s, struct net_reason *reason)
     const enum fallback_verdict verdict = fallback_next(&request->plan, dial_options_of(s->net), failure);
     if (s->plan.transport != HANDSHAKE_NOT_PLAIN)
         request->before_probe = *reason;
-    else if (verdict == FALLBACK_FAILED)
+    else if (verdict == FALLBACK_FAILED || s->plan.rejected)
         *reason = request->before_probe;
     reason->mismatch = verdict == FALLBACK_MISMATCH;
     reason->standing = tls != NULL && !s->heard ? tls_peer_standing(tls) : s->handshake.peer_standing;

@@ -473,6 +473,11 @@ void net_set_standing(struct net *net, enum handshake_standing standing)
     net->config.standing = standing;
 }
 
+void net_ask_for_standing(struct net *net, bool ask)
+{
+    net->needs_standing = ask;
+}
+
 uint16_t net_port(const struct net *net)
 {
     return net->port;

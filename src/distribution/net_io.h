@@ -88,6 +88,7 @@ struct attempt {
     uint32_t creation;                /* of that link's peer */
     struct link_request link_request; /* sent by the dialler */
     bool request_sent;
+    bool no_route;                /* the attempt has failed for that reason */
     bool heard;                   /* handshake bytes have arrived */
     union socket_address address; /* the remote address */
     struct epmd_query *query;
@@ -112,6 +113,7 @@ struct net {
     uint32_t part_count;
     uint16_t port;
     struct handshake_config config; /* except for `standing`, which belongs to worker 0 */
+    bool needs_standing;            /* worker 0 */
     mesh_limits terms;
 
     pthread_mutex_t lock; /* a leaf lock; guards the next seven fields */

@@ -38,7 +38,8 @@ void resume_on_other_node(struct attempt *s)
 static struct fallback resume_plan_of(const struct net_link *link)
 {
     const enum handshake_transport plain = link->net->credentials != NULL ? HANDSHAKE_PLAIN_OR_TLS : HANDSHAKE_PLAIN;
-    return (struct fallback){link->origin.plain ? plain : HANDSHAKE_TLS, link->origin.old_cookie};
+    return (struct fallback){.transport = link->origin.plain ? plain : HANDSHAKE_TLS,
+                             .old_cookie = link->origin.old_cookie};
 }
 
 static void resume_on_connected(void *context, int fd, const union socket_address *address)

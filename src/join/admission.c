@@ -14,6 +14,7 @@ enum { ADMISSION_LOG_MS = 60000 };
 struct admission_peer {
     struct admission_peer *next;
     bool refuses;
+    bool known;               /* a dial has shown whether it is running */
     struct net_reason reason; /* of the last refusal */
     uint64_t down_ms;         /* the first dial since then that found the peer down; 0: none */
     char name[];
@@ -56,6 +57,7 @@ void admission_add_peer(struct join *j, const char *name)
     const size_t size = strlen(name) + 1;
     *at = must_calloc(1, sizeof **at + size);
     memcpy((*at)->name, name, size);
+    net_ask_for_standing(j->net, true);
 }
 
 void admission_remove_peer(struct join *j, const char *name)
@@ -158,8 +160,10 @@ void admission_tick(struct join *j)
         log_text(&j->node->runtime.log, MESH_LOG_INFO, "refusal ended; starting to serve");
     a->state = state;
     net_set_standing(j->net, admission_standing_of(a, now_ms));
-    if (!admission_is_pending(a))
+    if (state == CLUSTER_ESTABLISHED) {
         admission_fini(a);
+        net_ask_for_standing(j->net, false);
+    }
 }
 
 void admission_on_link_up(struct join *j, const struct net_link *link)
@@ -183,6 +187,10 @@ void admission_on_dial_failed(struct join *j, const char *name, const struct net
     struct admission_peer *peer = *admission_find(a, name);
     if (peer == NULL)
         return;
+    if (!peer->known && reason->mismatch && reason->standing == HANDSHAKE_ESTABLISHED && j->node->membership != NULL)
+        membership_revoke_boot(j->node->membership);
+    peer->known |=
+        reason->mismatch || (admission_shows_down(reason) && reason->why != NET_HANDSHAKE && !reason->no_route);
     if (reason->mismatch) {
         peer->refuses |= reason->standing != HANDSHAKE_OUTCAST;
         peer->reason = *reason;

@@ -11,7 +11,11 @@
  *    has itself been refused for boot_ms       not at all: a wrong node must not keep a right one from restarting
  *    any other                                 until it has a link
  *
- * A refusal ends when the peer is linked, is no longer listed, or has been down for boot_ms. */
+ * A refusal ends when the peer is linked, is no longer listed, or has been down for boot_ms.
+ *
+ * A node may boot alone because a peer was silent or had no route. If that peer's first answer is a refusal of the
+ * first kind, the node stops serving and waits too. Later refusals never stop it: they may come from a younger cluster.
+ */
 #ifndef JOIN_ADMISSION_H
 #define JOIN_ADMISSION_H
 
@@ -25,8 +29,9 @@
 struct join;
 
 struct admission {
-    struct admission_peer *peers; /* the configured peers, until the node serves; bounded by the strategies' rosters */
-    bool ignores_refusals;        /* the option serve_when_refused */
+    struct admission_peer
+        *peers;            /* the configured peers, until the node is established; bounded by the strategies' rosters */
+    bool ignores_refusals; /* the option serve_when_refused */
     uint32_t boot_ms;
     enum cluster_admission state;
     uint64_t barred_ms, log_due_ms; /* when the state became CLUSTER_BARRED, and when that is logged next */

@@ -185,6 +185,15 @@ enum cluster_admission membership_set_refusal(struct membership *m, enum cluster
     return admission;
 }
 
+void membership_revoke_boot(struct membership *m)
+{
+    pthread_mutex_lock(&m->lock);
+    membership_refresh(m);
+    cluster_revoke_boot(m->cluster);
+    runner_wake_for_cluster(m);
+    pthread_mutex_unlock(&m->lock);
+}
+
 struct membership_refusal membership_read_refusal(struct membership *m)
 {
     struct membership_refusal refusal = {0};

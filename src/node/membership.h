@@ -171,6 +171,9 @@ void membership_notify_all_linked(struct membership *m);
 enum cluster_admission membership_set_refusal(struct membership *m, enum cluster_refusal refusal,
                                               const struct membership_refusal *cause);
 
+/* Calls cluster_revoke_boot. Any thread. */
+void membership_revoke_boot(struct membership *m);
+
 /* Returns the cause while it keeps the node from serving, and otherwise zeros. Any thread. */
 struct membership_refusal membership_read_refusal(struct membership *m);
 

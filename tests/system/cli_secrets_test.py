@@ -8,6 +8,7 @@ cli_secrets_test.py MESH MODULE    MODULE: tally.c as a shared object
 
 import json
 import os
+import signal
 import subprocess
 import sys
 import tempfile
@@ -156,6 +157,26 @@ def check_refused(load: Load, node: Node, wrong: list[str], why: str) -> None:
     node.stop()
 
 
+def check_late_refusal(nodes: list[Node]) -> None:
+    """A node that serves alone because its peer was frozen stops when that peer refuses it."""
+    a, b, c = nodes
+    a.stop()
+    c.stop()
+    assert b.process
+    b.process.send_signal(signal.SIGSTOP)
+    try:
+        a.start(["--cookie", "another"])
+        wait_until(lambda: a.ask("/health")[0] == 200)
+        assert a.ask("/call/t/Tally/late", "1", SECOND)[0] == 200
+    finally:
+        b.process.send_signal(signal.SIGCONT)
+    wait_until(lambda: '"status":"refused"' in a.ask("/health")[1])
+    assert "MESH_ENOQUORUM" in a.ask("/call/t/Tally/late", "1", SECOND)[1]
+    assert b.ask("/call/t/Tally/late", "1", SECOND)[0] == 200
+    rows = json.loads(mesh("nodes", "--json", "--node", a.name, "--cookie", "another", "--timeout-ms", "100000"))
+    assert [row["state"] for row in rows] == ["refused"], rows
+
+
 def rotate(load: Load, nodes: list[Node], during: list[str], after: list[str], columns: list[str]) -> None:
     """Two rolling restarts, of which the first has already stopped node a. `columns` show the progress."""
     a, b, c = nodes
@@ -240,6 +261,9 @@ def main() -> None:
             change_cookie_and_tls(load, nodes)
             change_token(load, nodes)
             load.check()
+            load.running = False
+            load.join()
+            check_late_refusal(nodes)
             check_secrecy(nodes)
             print(f"{load.calls} calls, none failed")
         except BaseException:

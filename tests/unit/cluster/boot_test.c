@@ -63,6 +63,27 @@ static void a_serving_node_ignores_refusals(void **state)
     pair_fini(&p);
 }
 
+static void a_revoked_boot_releases_the_shards_until_the_refusal_ends(void **state)
+{
+    struct pair p;
+    int error = MESH_OK;
+    (void)state;
+    pair_init(&p, 1);
+    boot(&p, 0, CLUSTER_NOT_REFUSED);
+    pair_wait(&p, CLUSTER_BOOT_MS);
+    cluster_revoke_boot(p.node[0].cluster);
+    assert_int_equal(route(&p, &error), CLUSTER_REFUSED);
+    assert_false(cluster_is_serving(p.node[0].cluster));
+    pair_wait(&p, LONG_MS);
+    assert_int_equal(cluster_admission_of(p.node[0].cluster), CLUSTER_BARRED);
+    assert_int_equal(pair_stats(&p, 0).held, 0);
+    cluster_set_refusal(p.node[0].cluster, CLUSTER_NOT_REFUSED);
+    pair_wait(&p, LONG_MS);
+    assert_int_equal(pair_stats(&p, 0).held, PAIR_SHARDS);
+    assert_true(cluster_is_serving(p.node[0].cluster));
+    pair_fini(&p);
+}
+
 static void two_linked_nodes_overrule_a_node_but_not_a_cluster(void **state)
 {
     struct pair p;
@@ -77,6 +98,7 @@ static void two_linked_nodes_overrule_a_node_but_not_a_cluster(void **state)
     cluster_set_refusal(p.node[1].cluster, CLUSTER_REFUSED_BY_NODE); /* b claims, and a follows it */
     pair_wait(&p, LONG_MS);
     for (uint32_t i = 0; i < 2; i++) {
+        cluster_revoke_boot(p.node[i].cluster);
         assert_int_equal(cluster_admission_of(p.node[i].cluster), CLUSTER_ESTABLISHED);
         assert_true(pair_stats(&p, i).held > 0);
     }
@@ -88,6 +110,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_refused_node_claims_nothing_until_the_refusal_ends),
         cmocka_unit_test(a_serving_node_ignores_refusals),
+        cmocka_unit_test(a_revoked_boot_releases_the_shards_until_the_refusal_ends),
         cmocka_unit_test(two_linked_nodes_overrule_a_node_but_not_a_cluster),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

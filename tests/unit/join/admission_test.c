@@ -34,11 +34,16 @@ static mesh_node *start(int i, mesh_cluster_options o)
     return node;
 }
 
-static mesh_cluster_options with_tls(int i)
+static mesh_cluster_options with_certificate(const char *name, const char *authority)
 {
     struct net_options net = {.name = NULL};
-    certificates_use(&net, host_of(i), "ca");
+    certificates_use(&net, name, authority);
     return (mesh_cluster_options){.tls_cert = net.tls_cert, .tls_key = net.tls_key, .tls_ca = net.tls_ca};
+}
+
+static mesh_cluster_options with_tls(int i)
+{
+    return with_certificate(host_of(i), "ca");
 }
 
 static mesh_cluster_options with_cookie(const char *cookie)
@@ -186,6 +191,31 @@ static void refused_nodes_do_not_form_a_second_cluster(void **state)
     check_changed_nodes_wait(with_tls(A), with_tls(B), with_tls(C));
 }
 
+/* TLS fails before the handshake in which nodes state their standing. */
+static void nodes_with_rejected_certificates_do_not_form_a_second_cluster(void **state)
+{
+    const mesh_epmd_list_options only_a = {.hosts = &names[A], .count = 1};
+    const mesh_discovery discovery = {"epmd", &only_a};
+    mesh_cluster_options of_c = with_tls(C);
+    (void)state;
+    of_c.discovery = &discovery;
+    mesh_node *c = start(C, of_c), *a = start(A, with_tls(A));
+    assert_int_equal(mesh_wait_for(c, 2, PATIENCE_MS), MESH_OK);
+    assert_int_equal(add(c), 1);
+    stop(a);
+    a = start(A, with_certificate("other_a", "other_ca"));
+    assert_refused(a, "c@127.0.0.3 refuses this node: the peer's certificate");
+    await_outcast(A);
+    mesh_node *b = start(B, with_certificate("other_b", "other_ca"));
+    nodes_await(b, 1);
+    assert_refused(b, "c@127.0.0.3");
+    assert_refused(a, "c@127.0.0.3");
+    assert_int_equal(add(c), 2);
+    stop(a);
+    stop(b);
+    stop(c);
+}
+
 /* c is misconfigured and waits for a. It stops neither a node that joins a, nor one that can reach only c. */
 static void a_misconfigured_node_stops_nobody(void **state)
 {
@@ -202,6 +232,27 @@ static void a_misconfigured_node_stops_nobody(void **state)
     await_refusing_peers(b, 0);
     assert_int_equal(add(b), 2);
     assert_int_equal(stats_of(c).held, 0);
+    stop(c);
+    stop(b);
+    stop(a);
+}
+
+/* a has found its peers down, so it is the first node, whatever they do later. */
+static void a_later_cluster_does_not_stop_the_first_node(void **state)
+{
+    mesh_cluster_options wrong = {.cookie = "wrong", .serve_when_refused = true};
+    (void)state;
+    mesh_node *a = start(A, with_cookie(NULL));
+    assert_int_equal(add(a), 1);
+    mesh_node *b = start(B, wrong), *c = start(C, wrong);
+    assert_int_equal(mesh_wait_for(b, 2, PATIENCE_MS), MESH_OK);
+    const uint64_t until_ms = now_ms() + 250; /* two ticks, after which b states its standing */
+    for (int64_t sum = 2, last = 0; !last; sum++) {
+        last = now_ms() > until_ms;
+        assert_int_equal(mesh_connect(a, names[B], PATIENCE_MS), MESH_ELOST);
+        assert_int_equal(add(a), sum);
+        usleep(50000);
+    }
     stop(c);
     stop(b);
     stop(a);
@@ -290,7 +341,9 @@ int main(void)
         cmocka_unit_test(a_refused_node_waits_and_its_peer_serves),
         cmocka_unit_test(a_refusal_ends_when_the_peer_is_gone_or_is_overridden),
         cmocka_unit_test(refused_nodes_do_not_form_a_second_cluster),
+        cmocka_unit_test(nodes_with_rejected_certificates_do_not_form_a_second_cluster),
         cmocka_unit_test(a_misconfigured_node_stops_nobody),
+        cmocka_unit_test(a_later_cluster_does_not_stop_the_first_node),
         cmocka_unit_test(refusals_by_nodes_in_an_epmd_listing_do_not_count),
         cmocka_unit_test(statistics_show_the_links_that_have_not_changed),
         cmocka_unit_test(options_are_checked_and_earlier_sizes_are_accepted),
@@ -298,6 +351,9 @@ int main(void)
     port = free_port();
     certificates_begin();
     certificates_authority("ca");
+    certificates_authority("other_ca");
+    certificates_host("other_a", host_of(A), "other_ca", -1, 1);
+    certificates_host("other_b", host_of(B), "other_ca", -1, 1);
     for (int i = 0; i < NODES; i++)
         certificates_host(host_of(i), host_of(i), "ca", -1, 1);
     return cmocka_run_group_tests(tests, NULL, NULL);
