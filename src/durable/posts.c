@@ -299,7 +299,8 @@ static void posts_handle_saved(struct coroutine *c, uint64_t step)
 }
 
 /* Gives a new post its number, and a reserved one its tag. After a reserved post all are reserved, even if the module
- * does not ask for it, because a lower number would overtake it at the next load. Errors: MESH_ENOMEM. */
+ * does not ask for it, because a lower number would overtake it at the next load. No row keeps the last reserved
+ * number, so the time keeps an operator's edit from naming a later post. Errors: MESH_ENOMEM. */
 static int posts_assign_number(struct coroutine *c, struct posts_view *v, uint64_t *number)
 {
     struct gate *g = c->gate;
@@ -308,7 +309,8 @@ static int posts_assign_number(struct coroutine *c, struct posts_view *v, uint64
         *number = posts_mark_of(g->rows, (mesh_bytes){0}).number + 1;
         return posts_put_mark(g->rows, (mesh_bytes){0}, (struct posts_mark){*number, false});
     }
-    *number = p->reserved = (p->reserved != 0 ? p->reserved : POSTS_RESERVED) + 1;
+    const uint64_t now = posts_reserved_number_at(clock_wall_ms());
+    *number = p->reserved = (p->reserved > now ? p->reserved : now) + 1;
     v->tag = posts_random_id(g->version.activation + *number);
     return MESH_OK;
 }
@@ -431,10 +433,11 @@ static int posts_deliver_return(struct coroutine *c, struct message *m, enum del
 static bool posts_return(struct coroutine *c, struct message *m, struct posts_queue *queue, const struct posts_view *v)
 {
     struct posts_item *item = queue->first;
-    uint8_t name[POSTS_NUMBER_BYTES];
+    uint8_t name[POSTS_NUMBER_BYTES], tag[POSTS_NUMBER_BYTES];
     const struct delivery_message message = {
         .kind = LETTER_OUTGOING,
         .name = posts_number_name(item->number, name),
+        .content = v->tag != 0 ? posts_number_name(v->tag, tag) : (mesh_bytes){0}, /* a reserved number can recur */
         .returned = posts_return_reason(c->gate->rows, item->number, m->from, v),
         .undeliverable = durable_is_forgotten(c->self.actor)                     ? "the sender was forgotten"
                          : c->self.actor->class->module->ops.handle_info == NULL ? "the sender has no handle_info"

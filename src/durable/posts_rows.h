@@ -6,7 +6,8 @@
  *
  *     {Capability, Module, Id, Crashes, Payload, InitArg, Tag, Nonce, Returned}
  *
- * with the trace as a tenth element. Its number is above POSTS_RESERVED, and only orders it among the pending posts. */
+ * with the trace as a tenth element. Its number is above POSTS_RESERVED. That orders it among the pending posts, but
+ * only the tag identifies it. */
 #ifndef DURABLE_POSTS_ROWS_H
 #define DURABLE_POSTS_ROWS_H
 
@@ -19,6 +20,12 @@ struct rows;
 struct store_row;
 
 #define POSTS_RESERVED (UINT64_C(1) << 52)
+
+/* The reserved posts that are made at this Unix time have higher numbers. */
+static inline uint64_t posts_reserved_number_at(uint64_t wall_ms)
+{
+    return POSTS_RESERVED + wall_ms * 1000;
+}
 
 /* The views point into the row. */
 struct posts_view {

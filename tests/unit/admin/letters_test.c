@@ -9,7 +9,10 @@
 #include <mesh/admin.h>
 #include <mesh_test.h>
 
+#include "base/clock.h"
 #include "durable/letter_census.h"
+#include "durable/posts_marks.h"
+#include "durable/posts_rows.h"
 #include "unit/store/folder.h"
 
 enum { MINUTE_MS = 60000 };
@@ -140,10 +143,19 @@ static bool edit(const char *action, const char *ref)
     return false;
 }
 
-static bool edit_post(const char *action, int number)
+/* Returns the number that precedes the posts which the account a makes now, after it has made `sent`. */
+static uint64_t last_post_number(int sent)
+{
+    return account.short_lived ? posts_reserved_number_at(clock_wall_ms()) : (uint64_t)sent;
+}
+
+static bool edit_post(const char *action, uint64_t number)
 {
     char ref[64];
-    snprintf(ref, sizeof ref, "{1, <<0, %d, 0, 0, 0, 0, 0, %d>>, 0}", account.short_lived ? 16 : 0, number);
+    uint8_t n[POSTS_NUMBER_BYTES];
+    (void)posts_number_name(number, n);
+    snprintf(ref, sizeof ref, "{1, <<%d, %d, %d, %d, %d, %d, %d, %d>>, 0}", n[0], n[1], n[2], n[3], n[4], n[5], n[6],
+             n[7]);
     return edit(action, ref);
 }
 
@@ -215,11 +227,12 @@ static void a_dropped_post_is_either_handled_or_returned(void **state)
     enum { ROUNDS = 20, POSTS = 6 };
     int found = 0;
     for (int round = 0; round < ROUNDS; round++) {
+        const uint64_t last = last_post_number(round * POSTS);
         say("a", "{:pay, 6}");
         for (int i = 0; i < round; i++)
             (void)mesh_test_step();
-        for (int i = 1; i <= POSTS; i++)
-            found += edit_post(i % 3 == 0 ? "retry" : "drop", round * POSTS + (round % 2 == 0 ? i : POSTS + 1 - i));
+        for (uint64_t i = 1; i <= POSTS; i++)
+            found += edit_post(i % 3 == 0 ? "retry" : "drop", last + (round % 2 == 0 ? i : POSTS + 1 - i));
         mesh_test_advance(MINUTE_MS);
     }
     const int paid = (int)strtol(say("a", "nil"), NULL, 10), received = (int)strtol(say("b", "nil"), NULL, 10);
@@ -231,12 +244,13 @@ static void the_posts_behind_a_deleted_one_are_delivered(void **state)
 {
     (void)state;
     refusing = true;
+    const uint64_t last = last_post_number(0);
     say("a", "{:pay, 4}");
     mesh_test_advance(MINUTE_MS);
     refusing = false;
-    assert_true(edit_post("delete", 3));
-    assert_true(edit_post("delete", 1));
-    assert_false(edit_post("delete", 1));
+    assert_true(edit_post("delete", last + 3));
+    assert_true(edit_post("delete", last + 1));
+    assert_false(edit_post("delete", last + 1));
     mesh_test_settle();
     assert_string_equal(say("b", "nil"), "2");
     assert_string_equal(say("a", "nil"), "-4");

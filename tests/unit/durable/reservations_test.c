@@ -10,6 +10,7 @@
 #include <mesh_test.h>
 
 #include "durable/posts.h"
+#include "durable/posts_marks.h"
 #include "durable/posts_rows.h"
 #include "node/node.h"
 #include "runtime/actor.h"
@@ -28,7 +29,7 @@ enum { LONG_MS = 120000 };
 static int failures; /* that the ledger's handler has yet to return */
 static int returned;
 static uint64_t order_number; /* the process of the last order */
-static char attempt_key[MESH_ATTEMPT_KEY_SIZE];
+static char attempt_key[MESH_ATTEMPT_KEY_SIZE], return_key[MESH_ATTEMPT_KEY_SIZE];
 
 static int order_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
 {
@@ -49,6 +50,7 @@ static int order_info(mesh_process *self, void *state, mesh_term message)
 {
     (void)state;
     returned++;
+    assert_int_equal(mesh_attempt_key(self, return_key), MESH_OK);
     const int rc = mesh_match(message, "{:returned, :crashed, _, _}");
     return rc == MESH_OK ? mesh_forget(self) : rc;
 }
@@ -188,10 +190,14 @@ static int stored_rows(void)
     return count;
 }
 
+static uint64_t post_number; /* of the row that stored_post has found last */
+
 static void keep_post(void *context, const struct store_row *row)
 {
-    if (row->part == STORE_POST)
-        assert_int_equal(posts_read(row, context), MESH_OK);
+    if (row->part != STORE_POST)
+        return;
+    assert_int_equal(posts_read(row, context), MESH_OK);
+    post_number = posts_number_of(row->name);
 }
 
 /* Returns the numbers in the post of the order "a", which are 0 if it has none. */
@@ -244,6 +250,36 @@ static void a_returned_post_leaves_no_rows(void **state)
     mesh_test_advance(LONG_MS);
     assert_int_equal(returned, 1);
     assert_int_equal(stored_rows(), 0);
+}
+
+/* A refund that used the key of an earlier one would be dropped as a duplicate. */
+static void each_returned_post_has_its_own_attempt_key(void **state)
+{
+    char first[MESH_ATTEMPT_KEY_SIZE];
+    (void)state;
+    failures = 4;
+    tell("a", "{1, false}");
+    mesh_test_advance(LONG_MS);
+    memcpy(first, return_key, sizeof first);
+    tell("a", "{1, false}");
+    mesh_test_advance(LONG_MS);
+    assert_int_equal(returned, 2);
+    assert_string_not_equal(return_key, first);
+}
+
+/* An operator who drops a post by its name must not hit a later one. */
+static void a_later_post_has_another_name(void **state)
+{
+    (void)state;
+    failures = 1;
+    tell("a", "{1, true}");
+    assert_int_not_equal(stored_post().tag, 0);
+    const uint64_t first = post_number;
+    mesh_test_advance(2000);
+    failures = 1;
+    tell("a", "{2, true}");
+    assert_int_not_equal(stored_post().tag, 0);
+    assert_true(post_number > first);
 }
 
 static void posts_stay_in_order_when_the_module_changes(void **state)
@@ -379,6 +415,7 @@ static struct {
 static void send_late_reply(void)
 {
     const struct posts_view post = stored_post();
+    late.reply.ref = post_number;
     if (post.tag != 0 && posts_phase_of(&post) == late.phase && late.count < 10)
         late.count += signal_push(&node->runtime, NULL, order_number, &late.reply) == MESH_OK;
 }
@@ -390,8 +427,7 @@ static void post_with_late_reply(enum posts_phase phase, uint64_t event, const c
     mesh_buf_init(&reply);
     assert_int_equal(mesh_parse(text, strlen(text), &reply, NULL), MESH_OK);
     late.phase = phase;
-    late.reply =
-        (struct signal){.kind = MESSAGE_POSTS, .from = event, .ref = POSTS_RESERVED + 1, .term = mesh_buf_term(&reply)};
+    late.reply = (struct signal){.kind = MESSAGE_POSTS, .from = event, .term = mesh_buf_term(&reply)};
     late.count = 0;
     fake.on_commit = send_late_reply;
     tell("a", "{1, false}");
@@ -425,6 +461,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(forgotten_orders_leave_no_rows, with_file_store, end),
         cmocka_unit_test_setup_teardown(an_id_that_is_used_again_gets_new_attempt_keys, with_shared_store, end),
         cmocka_unit_test_setup_teardown(a_returned_post_leaves_no_rows, with_file_store, end),
+        cmocka_unit_test_setup_teardown(each_returned_post_has_its_own_attempt_key, with_shared_store, end),
+        cmocka_unit_test_setup_teardown(a_later_post_has_another_name, with_shared_store, end),
         cmocka_unit_test_setup_teardown(posts_stay_in_order_when_the_module_changes, with_shared_store, end),
         cmocka_unit_test_setup_teardown(delayed_copies_are_not_handled, with_shared_store, end),
         cmocka_unit_test_setup_teardown(a_refused_post_is_never_handled, with_shared_store, end),
