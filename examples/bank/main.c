@@ -7,6 +7,8 @@
  * and transfer money to each other. After a while the child is killed with -9 and restarted. At the end each account
  * must hold every acknowledged cent and no cent that was never deposited, and the savers' total must be unchanged.
  *
+ * In every other child the module is `.short_lived`, so both kinds of posts are interrupted, and wait together.
+ *
  * A transfer that was being credited during a kill is suspected of having caused it, and waits for the quarantine time
  * (30 s by default). None of them may be given up, because all are innocent. */
 #include <errno.h>
@@ -39,6 +41,7 @@ struct books {
 
 static struct books *shared_books;
 static uint32_t quarantine_ms = 30000;
+static bool short_lived;
 
 static uint64_t now_us(void)
 {
@@ -129,6 +132,7 @@ static mesh_node *open_bank(const char *file, mesh_store **store)
         .size = sizeof options, .store = *store, .quarantine_ms = quarantine_ms, .log_level = MESH_LOG_ERROR};
     mesh_module counting = account;
     counting.handle_info = count_returned;
+    counting.short_lived = short_lived;
     int error = mesh_node_start(&options, &node);
     error = error ? error : mesh_register_module(node, &counting);
     error = error ? error : mesh_register_capability(node, "accounts", NULL);
@@ -158,6 +162,7 @@ static int serve(const char *file, struct books *books)
 static bool kill_once(const char *file, struct books *books, unsigned number, unsigned ms)
 {
     const uint64_t before = atomic_load(&books->total), start_us = now_us();
+    short_lived = number % 2 == 0;
     const pid_t child = fork();
     if (child == 0)
         _exit(serve(file, books));

@@ -10,7 +10,7 @@
  * the call. Activation is a unique number, made from the program's pid and a counter. A cast is a sequence number. Each
  * start, stop and cast is logged (lifetimes.h), so duplicate activations are detected even if only one is called. The
  * value migrates with the process. kill -9 loses it, except in a durable account (CHAOS_DURABLE), which never loses an
- * acknowledged update. */
+ * acknowledged update. The module ShortLived is a durable account whose posts use reservations. */
 #include <fcntl.h>
 #include <pthread.h>
 #include <stdatomic.h>
@@ -171,19 +171,12 @@ static int handle_cast(mesh_process *self, void *state, mesh_term message)
                                                          : mesh_crash(self, message);
 }
 
-static const mesh_module account = {.size = sizeof account,
-                                    .name = "Account",
-                                    .state_size = sizeof(struct account),
-                                    .init = init,
-                                    .restore = restore,
-                                    .snapshot = snapshot,
-                                    .terminate = terminate,
-#ifdef CHAOS_DURABLE
-                                    .durable = true,
-#endif
-                                    .handle_call = handle_call,
-                                    .handle_cast = handle_cast,
-                                    .handle_info = handle_info};
+#define ACCOUNT_MODULE(...)                                                                                            \
+    {                                                                                                                  \
+        .size = sizeof(mesh_module), .state_size = sizeof(struct account), .init = init, .restore = restore,           \
+        .snapshot = snapshot, .terminate = terminate, .handle_call = handle_call, .handle_cast = handle_cast,          \
+        .handle_info = handle_info, __VA_ARGS__                                                                        \
+    }
 
 static volatile int *volatile nowhere;
 
@@ -198,7 +191,10 @@ static int segfault(mesh_process *self, void *state, mesh_from from, mesh_term m
 static const mesh_module faulty = {.size = sizeof faulty, .name = "Faulty", .handle_call = segfault};
 
 #ifdef CHAOS_DURABLE
-MESH_PLUGIN(&account, &faulty, &tally_module);
+static const mesh_module account = ACCOUNT_MODULE(.name = "Account", .durable = true);
+static const mesh_module short_lived = ACCOUNT_MODULE(.name = "ShortLived", .durable = true, .short_lived = true);
+MESH_PLUGIN(&account, &short_lived, &faulty, &tally_module);
 #else
+static const mesh_module account = ACCOUNT_MODULE(.name = "Account");
 MESH_PLUGIN(&account, &faulty);
 #endif

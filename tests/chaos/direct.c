@@ -163,9 +163,9 @@ static bool send_call(const struct load *l, const struct direct_client *c)
     const int body_len = snprintf(body, sizeof body, "{\"$tuple\":[\":%s\",%" PRIu32 "]}", load_operation(l, c->call),
                                   history_token(&l->history, c->call));
     const int len = snprintf(request, sizeof request,
-                             "POST /call/%s/Account/%s HTTP/1.1\r\nHost: 127.0.0.1\r\nMesh-Timeout-Ms: %d\r\n%s"
+                             "POST /call/%s/%s/%s HTTP/1.1\r\nHost: 127.0.0.1\r\nMesh-Timeout-Ms: %d\r\n%s"
                              "Content-Type: application/json\r\nContent-Length: %d\r\n\r\n%s",
-                             id->capability, name, LOAD_TIMEOUT_MS, key, body_len, body);
+                             id->capability, load_module(l, c->call->id), name, LOAD_TIMEOUT_MS, key, body_len, body);
     return send(c->fd, request, (size_t)len, MSG_NOSIGNAL) == len;
 }
 

@@ -260,7 +260,7 @@ static void on_done(void *context, int error, const mesh_result *result)
 
 mesh_request load_request(const struct load *l, uint32_t id)
 {
-    return (mesh_request){.module = "Account",
+    return (mesh_request){.module = load_module(l, id),
                           .capability = l->ids[id].capability,
                           .id = mesh_str(l->ids[id].name),
                           .timeout_ms = LOAD_TIMEOUT_MS};

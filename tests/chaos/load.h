@@ -6,8 +6,8 @@
  * milliseconds. The same thread makes the direct calls (direct.h), and casts increasing numbers to a few ids from the
  * first node. Every call is recorded in the history.
  *
- * With the option `posts`, each update of an odd id also causes a post and a reminder (tally.c). Half of the updates
- * have a key, and any caller may repeat one of the latest. */
+ * With the option `posts`, each update of an odd id also causes a post and a reminder (tally.c). Half of those ids
+ * are `.short_lived`. Half of the updates have a key, and any caller may repeat one of the latest. */
 #ifndef CHAOS_LOAD_H
 #define CHAOS_LOAD_H
 
@@ -100,6 +100,11 @@ bool load_warm(struct load *l, uint32_t timeout_ms);
 static inline bool load_is_posting(const struct load *l, uint32_t id)
 {
     return l->options.posts && id % 2 == 1;
+}
+
+static inline const char *load_module(const struct load *l, uint32_t id)
+{
+    return load_is_posting(l, id) && id % 4 == 1 ? "ShortLived" : "Account";
 }
 
 /* Starts calling. */
