@@ -73,8 +73,8 @@ MESH_API int mesh_checkpoint(mesh_process *self);
 MESH_API int mesh_read_only(mesh_process *self);
 
 /* Stops the calling durable process when the current handler returns, and deletes its saved state and reminders
- * atomically with the handler's other effects. Its unacknowledged posts remain, as do the records that detect duplicate
- * posts and idempotency keys. The next message to its id starts a process with `init`.
+ * atomically with the handler's other effects. Its pending posts and idempotency keys remain, as do the rows that
+ * detect duplicate posts (see `short_lived` and `mesh reclaim`). The next message to its id starts it with `init`.
  * Errors: MESH_EINVAL (self is NULL, or the module is not durable). */
 MESH_API int mesh_forget(mesh_process *self);
 
