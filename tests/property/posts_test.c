@@ -1,6 +1,7 @@
 /* Property test of exactly-once posts. A ring of accounts pay each other under every fault of testbed.h; handlers
  * also fail or ask for retries, and accounts are closed. At the end each payment is in one account or dead letter. An
  * account records the payments that it has received, and forwards that record with its balance when it is closed.
+ * Posts are numbered as they are made, and one that is handled after a later one is entered as the payment MISORDERED.
  * Now and then all nodes die, and the rows of closed accounts are reclaimed; their ids are then used again.
  *
  * The test also plays frozen nodes: it copies posts from the store in each of their phases, and sends the copies at any
@@ -24,17 +25,20 @@
 
 enum { SEEDS = 14, IDS = 5, OPS = 200, FUNDS = 1000, STEPS = 150, CALL_MS = 3000, COPIES = 1024 };
 
+enum { MISORDERED = 0 }; /* the others count from 1 */
+
 enum { ALL_SHORT_LIVED = 1, SOME_SHORT_LIVED = 2 }; /* the seed modulo 7; with any other, no node's module is */
 
 static uint32_t crash_in; /* a receiver crashes one time in so many; 0: never */
 static int returned, dead_letters;
+static uint32_t posts_made;
 static uint64_t reclaimed_marks, reclaimed_numbers;
 
 /* ---- Accounts ---- */
 
 struct account {
     int64_t cents;
-    uint32_t count;
+    uint32_t count, last_post;
     uint8_t had[OPS];
 };
 
@@ -43,7 +47,7 @@ static int account_post(mesh_process *self, int64_t cents, mesh_bytes had)
 {
     const char next = (char)('a' + (*(const char *)mesh_id(self).data - 'a' + 1) % IDS);
     const mesh_request r = {.module = "Account", .capability = "bank", .id = {&next, 1}};
-    return mesh_postf(self, &r, "{~i, ~b}", cents, had);
+    return mesh_postf(self, &r, "{~i, ~b, ~u}", cents, had, ++posts_made);
 }
 
 static int account_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
@@ -62,14 +66,14 @@ static int account_call(mesh_process *self, void *state, mesh_from from, mesh_te
     } else if (mesh_match(message, "{:deposit, ~i}", &cents) == MESH_OK) {
         a->cents += cents;
     }
-    return rc == MESH_OK ? mesh_replyf(from, "{~i, ~b}", a->cents, ((mesh_bytes){a->had, a->count})) : rc;
+    return rc == MESH_OK ? mesh_replyf(from, "{~i, ~b, nil}", a->cents, ((mesh_bytes){a->had, a->count})) : rc;
 }
 
 static int account_take(struct account *a, mesh_term message)
 {
     int64_t cents;
     mesh_bytes had;
-    if (mesh_match(message, "{~i, ~b}", &cents, &had) != MESH_OK || a->count + had.len > OPS)
+    if (mesh_match(message, "{~i, ~b, _}", &cents, &had) != MESH_OK || a->count + had.len > OPS)
         return MESH_EINVAL;
     a->cents += cents;
     if (had.len > 0)
@@ -78,7 +82,7 @@ static int account_take(struct account *a, mesh_term message)
     return MESH_OK;
 }
 
-static int account_cast(mesh_process *self, void *state, mesh_term message)
+static int account_receive(mesh_process *self, void *state, mesh_term message)
 {
     if (mesh_attempt(self) > 0 && testbed_random(10) == 0)
         return mesh_retry_after(self, (uint32_t)testbed_random(2000));
@@ -86,25 +90,39 @@ static int account_cast(mesh_process *self, void *state, mesh_term message)
     return crash_in != 0 && testbed_random(crash_in) == 0 ? MESH_EINVAL : rc;
 }
 
+static int account_cast(mesh_process *self, void *state, mesh_term message)
+{
+    struct account *a = state;
+    uint32_t post;
+    if (mesh_match(message, "{_, _, ~u}", &post) != MESH_OK)
+        return MESH_EINVAL;
+    if (post < a->last_post && a->count < OPS)
+        a->had[a->count++] = MISORDERED;
+    a->last_post = post;
+    return account_receive(self, state, message);
+}
+
 static int account_info(mesh_process *self, void *state, mesh_term message)
 {
     mesh_term post;
     returned++;
     int rc = mesh_match(message, "{:returned, :crashed, {_, _, _}, ~t}", &post);
-    return rc == MESH_OK ? account_cast(self, state, post) : rc;
+    return rc == MESH_OK ? account_receive(self, state, post) : rc;
 }
 
 static int account_snapshot(mesh_process *self, const void *state, mesh_buf *out)
 {
     const struct account *a = state;
     (void)self;
-    return mesh_build(out, "{~i, ~b}", a->cents, ((mesh_bytes){a->had, a->count}));
+    return mesh_build(out, "{~i, ~b, ~u}", a->cents, ((mesh_bytes){a->had, a->count}), a->last_post);
 }
 
 static int account_restore(mesh_process *self, void *state, mesh_term saved)
 {
+    struct account *a = state;
     (void)self;
-    return account_take(state, saved);
+    const int rc = mesh_match(saved, "{_, _, ~u}", &a->last_post);
+    return rc == MESH_OK ? account_take(a, saved) : rc;
 }
 
 static mesh_module account = {.size = sizeof account,
@@ -355,7 +373,7 @@ static void add_payments(struct totals *totals, mesh_term term)
 {
     int64_t cents;
     mesh_bytes had;
-    assert_int_equal(mesh_match(term, "{~i, ~b}", &cents, &had), MESH_OK);
+    assert_int_equal(mesh_match(term, "{~i, ~b, _}", &cents, &had), MESH_OK);
     totals->sum += cents;
     for (size_t i = 0; i < had.len; i++)
         totals->times[((const uint8_t *)had.data)[i]]++;
@@ -390,6 +408,8 @@ static void expect_all(void)
         assert_int_equal(store_load(testbed_random_node(&testbed)->store, &of, &version, add_dead_letter, &totals),
                          MESH_OK);
     }
+    if (times[MISORDERED] > 0)
+        fail_msg("seed %d: %d posts were overtaken", (int)testbed.seed, (int)times[MISORDERED]);
     for (int op = 1; op <= ops; op++)
         if (times[op] > 1 || (times[op] == 0 && fate[op] == FATE_DONE) || (times[op] == 1 && fate[op] == FATE_REFUSED))
             fail_msg("seed %d: payment %d has arrived %d times, and its fate is %d", (int)testbed.seed, op,
