@@ -4,7 +4,8 @@
  * Each call adds a unique number to a set. Capabilities are registered and unregistered faster than handlers finish,
  * nodes restart, and connections break or are partitioned. At the end every acknowledged number must be in its set. If
  * two sides changed the same set, either the module's `conflict` merged both versions, or the later change won and the
- * other was logged. Some variants add wall clock faults, checkpoints, and restarts of the whole cluster. */
+ * other was logged. Some variants add wall clock faults, checkpoints, restarts of the whole cluster, or a slow store.
+ */
 #include "unit/check.h"
 
 #include <string.h>
@@ -14,12 +15,14 @@
 
 #include "kit/world.h"
 #include "property/random.h"
+#include "property/slow_store.h"
 
 enum { NODES = 4, IDS = 6, SHARDS = 4, CALLS = 256 };
 
 enum {
     SLOW_MS = 1500,    /* a handler, or an answer that is owed */
     DELAY_MS = 150,    /* a link */
+    STORE_MS = 400,    /* a save or a load of the slow store */
     SILENCE_MS = 5000, /* a cut */
     CLOSE_MS = 1500,   /* of changes so close to each other either may count as the later one */
     CALM_MS = 10000,
@@ -67,6 +70,11 @@ static struct run {
 } run;
 
 static const char *const game[] = {"game"};
+
+static uint32_t below(uint32_t n)
+{
+    return (uint32_t)random_below(&run.random, n);
+}
 
 static int number_of(mesh_bytes id)
 {
@@ -191,12 +199,30 @@ static const mesh_store shelves = {
     .size = sizeof shelves, .save = shelf_save, .load = shelf_load, .epoch_of = shelf_epoch_of};
 static const mesh_store shelves_without_epochs = {.size = sizeof shelves, .save = shelf_save, .load = shelf_load};
 
-/* ---- nodes ---- */
-
-static uint32_t below(uint32_t n)
+static void maybe_wait_for_store(void)
 {
-    return (uint32_t)random_below(&run.random, n);
+    slow_store_wait(below(2) == 0 ? 0 : below(STORE_MS));
 }
+
+/* Some saves fail, before or after they take effect. */
+static int slow_save(void *context, const mesh_store_key *key, uint64_t epoch, mesh_term saved)
+{
+    maybe_wait_for_store();
+    const int rc = below(16) == 0 ? MESH_ESYSTEM : shelf_save(context, key, epoch, saved);
+    maybe_wait_for_store();
+    return below(16) == 0 ? MESH_ESYSTEM : rc;
+}
+
+static int slow_load(void *context, const mesh_store_key *key, mesh_buf *out)
+{
+    maybe_wait_for_store();
+    return shelf_load(context, key, out);
+}
+
+static const mesh_store slow_shelves = {
+    .size = sizeof shelves, .save = slow_save, .load = slow_load, .epoch_of = shelf_epoch_of};
+
+/* ---- nodes ---- */
 
 static void note_log(void *context, const mesh_log_event *event)
 {
@@ -453,6 +479,15 @@ static void later_change_wins_without_a_conflict_callback(void **state)
     play_until_merged(random_seeds(5), (struct kind){.changes = CUTS, .store = &shelves});
 }
 
+/* Migrated snapshots are then saved in the background, and later messages overtake their acknowledgements. */
+static void a_slow_store_loses_no_update(void **state)
+{
+    const uint64_t seeds = random_seeds(3);
+    (void)state;
+    (void)play_seeds(seeds, (struct kind){.changes = PEACE, .store = &slow_shelves});
+    (void)play_seeds(seeds, (struct kind){.changes = BREAKS, .store = &slow_shelves});
+}
+
 static void clock_skew_loses_no_update(void **state)
 {
     const mesh_store *const stores[] = {NULL, &shelves, &shelves_without_epochs};
@@ -477,6 +512,7 @@ int main(void)
         cmocka_unit_test(no_update_is_lost_without_faults),
         cmocka_unit_test(conflict_callback_receives_every_losing_version),
         cmocka_unit_test(later_change_wins_without_a_conflict_callback),
+        cmocka_unit_test(a_slow_store_loses_no_update),
         cmocka_unit_test(clock_skew_loses_no_update),
         cmocka_unit_test(clock_skew_does_not_decide_which_change_wins),
     };

@@ -3,7 +3,8 @@
  *
  * Each node sends numbered casts and asynchronous calls to a few ids in a few shards. Meanwhile nodes register and
  * unregister the capability, drain, undo a drain and restart; connections are slow; and receivers stay in handlers or
- * defer replies. The handlers compare each number with the sender's previous one. */
+ * defer replies. The handlers compare each number with the sender's previous one. In one variant their state has that
+ * number too, and moves through a slow store. */
 #include "unit/check.h"
 
 #include <string.h>
@@ -14,16 +15,29 @@
 #include "node/membership.h"
 #include "node/node.h"
 #include "property/random.h"
+#include "property/slow_store.h"
 
 enum { NODES = 4, IDS = 6, SHARDS = 4, ROUNDS = 200, BURST = 6 };
-enum { SLOW_MS = 400, DELAY_MS = 80, CALM_MS = 20000, PATIENCE_MS = 60000 };
+enum { SLOW_MS = 400, STORE_MS = 300, DELAY_MS = 80, CALM_MS = 20000, PATIENCE_MS = 60000 };
 
 /* The first node never gives up the capability, so every message has a receiver. */
 enum change { OFFER, OFFER_TOO, TAKE_AWAY, DRAIN, DELAY, PASSIVATE, RESTART, CHANGES };
 
+enum variant { IDLE, BUSY, BUSY_WITH_STORE };
+
+struct receiver_state {
+    mesh_from owed;
+    int64_t handled[NODES];
+};
+
 static struct run {
     uint64_t seed, random;
     bool slow; /* receivers stay in handlers and defer replies */
+    bool has_store;
+    struct stored {
+        uint64_t epoch; /* 0: there is no snapshot */
+        struct receiver_state state;
+    } stored[IDS];
     mesh_node *nodes[NODES];
     bool drains[NODES];
     struct flow {
@@ -63,14 +77,17 @@ static void stay_in_handler(mesh_node *node, uint32_t ms)
 
 static int take_cast(mesh_process *self, void *state, mesh_term message)
 {
+    struct receiver_state *own = state;
     int64_t sender, id, number;
-    (void)state;
     assert_int_equal(mesh_match(message, "{~i, ~i, ~i}", &sender, &id, &number), MESH_OK);
     struct flow *s = &run.flows[sender][id];
     if (number != s->handled + 1 && run.faults++ == 0)
         print_error("seed %llu at %llu ms: %d came after %d, from node %d to id %d on %s\n",
                     (unsigned long long)run.seed, (unsigned long long)mesh_test_now_ms(), (int)number, (int)s->handled,
                     (int)sender, (int)id, mesh_node_name(mesh_process_node(self)));
+    if (run.has_store && own->handled[sender] != s->handled && run.faults++ == 0)
+        print_error("seed %llu: id %d runs on an older state\n", (unsigned long long)run.seed, (int)id);
+    own->handled[sender] = number;
     run.moves += s->at != NULL && s->at != mesh_process_node(self);
     s->at = mesh_process_node(self);
     s->handled = number;
@@ -83,7 +100,7 @@ static int take_cast(mesh_process *self, void *state, mesh_term message)
 
 static int take_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
 {
-    mesh_from *owed = state;
+    mesh_from *owed = &((struct receiver_state *)state)->owed;
     mesh_pid pid;
     (void)take_cast(self, state, message);
     if (!run.slow || owed->call != NULL || below(10) != 0)
@@ -95,19 +112,55 @@ static int take_call(mesh_process *self, void *state, mesh_from from, mesh_term 
 
 static int pay(mesh_process *self, void *state, mesh_term message)
 {
-    mesh_from *owed = state;
+    mesh_from *owed = &((struct receiver_state *)state)->owed;
     const mesh_from from = *owed;
     (void)self, (void)message;
     owed->call = NULL;
     return mesh_replyf(from, ":ok");
 }
 
-static const mesh_module receiver = {.size = sizeof receiver,
-                                     .name = "Receiver",
-                                     .state_size = sizeof(mesh_from),
-                                     .handle_call = take_call,
-                                     .handle_cast = take_cast,
-                                     .handle_info = pay};
+static int snapshot(mesh_process *self, const void *state, mesh_buf *out)
+{
+    const struct receiver_state *own = state;
+    (void)self;
+    return mesh_put_binary(out, (mesh_bytes){own->handled, sizeof own->handled});
+}
+
+static int restore(mesh_process *self, void *state, mesh_term saved)
+{
+    mesh_bytes handled;
+    (void)self;
+    assert_int_equal(mesh_match(saved, "~b", &handled), MESH_OK);
+    memcpy(((struct receiver_state *)state)->handled, handled.data, handled.len);
+    return MESH_OK;
+}
+
+/* ---- the store ---- */
+
+static struct stored *stored_after_a_delay(const mesh_store_key *key)
+{
+    slow_store_wait(below(2) == 0 ? 0 : below(STORE_MS));
+    return &run.stored[*(const char *)key->id.data - 'a'];
+}
+
+static int save(void *context, const mesh_store_key *key, uint64_t epoch, mesh_term saved)
+{
+    struct stored *stored = stored_after_a_delay(key);
+    (void)context;
+    if (stored->epoch > epoch)
+        return MESH_EMOVED;
+    stored->epoch = epoch;
+    return restore(NULL, &stored->state, saved);
+}
+
+static int load(void *context, const mesh_store_key *key, mesh_buf *out)
+{
+    const struct stored *stored = stored_after_a_delay(key);
+    (void)context;
+    return stored->epoch == 0 ? MESH_ENOPROCESS : snapshot(NULL, &stored->state, out);
+}
+
+static const mesh_store store = {.size = sizeof store, .save = save, .load = load};
 
 /* ---- nodes ---- */
 
@@ -129,8 +182,19 @@ static void offer(uint32_t i)
 static void start(uint32_t i)
 {
     static const char *const names[NODES] = {"a@test", "b@test", "c@test", "d@test"};
-    const mesh_node_options options = {
-        .size = sizeof options, .name = names[i], .drain_ms = PATIENCE_MS, .log = note_log};
+    const mesh_node_options options = {.size = sizeof options,
+                                       .name = names[i],
+                                       .drain_ms = PATIENCE_MS,
+                                       .log = note_log,
+                                       .store = run.has_store ? &store : NULL};
+    const mesh_module receiver = {.size = sizeof receiver,
+                                  .name = "Receiver",
+                                  .state_size = sizeof(struct receiver_state),
+                                  .handle_call = take_call,
+                                  .handle_cast = take_cast,
+                                  .handle_info = pay,
+                                  .snapshot = run.has_store ? snapshot : NULL,
+                                  .restore = run.has_store ? restore : NULL};
     const mesh_capability_options one = {.size = sizeof one, .shards = 1};
     run.drains[i] = false;
     assert_int_equal(mesh_node_start(&options, &run.nodes[i]), MESH_OK);
@@ -223,9 +287,9 @@ static void check_complete(void)
         }
 }
 
-static void begin(uint64_t seed, bool slow)
+static void begin(uint64_t seed, enum variant variant)
 {
-    run = (struct run){.seed = seed, .random = seed, .slow = slow};
+    run = (struct run){.seed = seed, .random = seed, .slow = variant != IDLE, .has_store = variant == BUSY_WITH_STORE};
     mesh_test_begin(seed);
     for (uint32_t i = 0; i < NODES; i++)
         start(i);
@@ -242,9 +306,9 @@ static bool end(void)
     return run.faults == 0;
 }
 
-static bool play(uint64_t seed, bool slow)
+static bool play(uint64_t seed, enum variant variant)
 {
-    begin(seed, slow);
+    begin(seed, variant);
     for (int round = 0; round < ROUNDS; round++) {
         if (below(4) == 0)
             change();
@@ -262,24 +326,30 @@ static bool play(uint64_t seed, bool slow)
     return end() && run.unanswered == 0;
 }
 
-static void play_seeds(bool slow)
+static void play_seeds(enum variant variant)
 {
     uint64_t failed = 0;
     for (uint64_t seed = 1; seed <= random_seeds(8); seed++)
-        failed += !play(seed, slow);
+        failed += !play(seed, variant);
     assert_int_equal(failed, 0);
 }
 
 static void order_holds_while_idle_receivers_move(void **state)
 {
     (void)state;
-    play_seeds(false);
+    play_seeds(IDLE);
 }
 
 static void order_holds_while_busy_receivers_move(void **state)
 {
     (void)state;
-    play_seeds(true);
+    play_seeds(BUSY);
+}
+
+static void order_and_states_hold_with_a_slow_store(void **state)
+{
+    (void)state;
+    play_seeds(BUSY_WITH_STORE);
 }
 
 /* Sends the first message to an id that the first node does not hold, and returns the id. *holder: its node. */
@@ -301,7 +371,7 @@ static void casts_outlast_a_long_handler_that_moves(void **state)
 {
     mesh_node *holder;
     (void)state;
-    begin(1, false);
+    begin(1, IDLE);
     const uint32_t id = send_to_another_node(&holder);
     run.stay_ms = 3 * CAST_WAIT_MS;
     send_one(0, id);
@@ -319,7 +389,7 @@ static void a_recall_has_a_deadline(void **state)
 {
     mesh_node *holder;
     (void)state;
-    begin(1, false);
+    begin(1, IDLE);
     assert_int_equal(mesh_unregister_capabilities(run.nodes[0], game, 1), MESH_OK); /* a new holder recalls at once */
     mesh_test_advance(2000);
     const uint32_t id = send_to_another_node(&holder);
@@ -341,6 +411,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(order_holds_while_idle_receivers_move),
         cmocka_unit_test(order_holds_while_busy_receivers_move),
+        cmocka_unit_test(order_and_states_hold_with_a_slow_store),
         cmocka_unit_test(casts_outlast_a_long_handler_that_moves),
         cmocka_unit_test(a_recall_has_a_deadline),
     };
