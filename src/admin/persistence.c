@@ -232,9 +232,7 @@ static int persistence_forget(struct functions *f, const struct process_argument
 static bool persistence_settle(struct runtime *rt, const struct process_argument *p, uint64_t until_ns)
 {
     const mesh_store_key key = {p->capability.text, p->module.text, p->id};
-    if (!arrivals_await(rt, &key, until_ns))
-        return false;
-    while (unsaved_settle(rt, &key) != MESH_OK) {
+    while (arrivals_has(rt, &key) || unsaved_settle(rt, &key) != MESH_OK) {
         if (clock_now_ns() + 2 * PERSISTENCE_RETRY_NS > until_ns)
             return false;
         wait_ns(PERSISTENCE_RETRY_NS);

@@ -158,7 +158,7 @@ static OFF_PATH bool process_delay_start(struct worker *w, struct coroutine *c, 
     struct runtime *rt = w->runtime;
     const struct state_ops *kind = a->class->state_ops;
     if (m->kind != MESSAGE_CALL || kind->may_start == NULL || kind->may_start(rt))
-        return kind->defer_start != NULL && process_is_routable(m) && kind->defer_start(c, a, m, owned);
+        return kind->defer_start != NULL && kind->defer_start(c, a, m, owned);
     tracing_fail(c, MESH_EBUSY, (mesh_term){0});
     process_refuse(rt, w, a->class, m, stats_note_refused(rt, w, a->class, MESH_EBUSY), (mesh_term){0});
     *owned = process_keep_or_remove(rt, w, a);

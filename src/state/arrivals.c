@@ -1,7 +1,6 @@
 /* Saving the snapshots of other nodes in the background: see arrivals.h.
  *
- * The id chooses a lane, whose task saves its snapshots in order, since a process may have only one save in flight. A
- * process that starts takes its turn in the same lane. */
+ * The id chooses a lane, whose task saves its snapshots in order, since a process may have only one save in flight. */
 #include "state/arrivals.h"
 
 #include <assert.h>
@@ -9,24 +8,21 @@
 #include <string.h>
 
 #include "base/alloc.h"
-#include "base/clock.h"
+#include "base/bytes.h"
 #include "base/container_of.h"
 #include "base/siphash.h"
-#include "base/wait.h"
+#include "runtime/process.h"
 #include "runtime/runtime.h"
 #include "runtime/task.h"
+#include "runtime/worker.h"
 #include "state/state.h"
 
-enum {
-    ARRIVALS_LANES = 512,       /* but at most a quarter of the handlers that may be suspended */
-    ARRIVALS_POLL_NS = 1000000, /* of a waiter that cannot suspend */
-};
+enum { ARRIVALS_LANES = 512 }; /* but at most a quarter of the handlers that may be suspended */
 
 /* It has a task exactly while it is not empty. */
 struct arrivals_lane {
     struct runtime *runtime;
     struct arrival *first, *last;
-    uint64_t entered, left; /* count its entries */
 };
 
 struct arrivals_capability {
@@ -77,7 +73,17 @@ static void arrivals_enter_lane(struct arrivals_lane *lane, struct arrival *a)
     a->next = NULL;
     *(lane->first != NULL ? &lane->last->next : &lane->first) = a;
     lane->last = a;
-    lane->entered++;
+}
+
+/* Returns the latest arrival of a process, or NULL. */
+static struct arrival *arrivals_find(struct runtime *rt, const mesh_store_key *key)
+{
+    struct arrival *latest = NULL;
+    for (struct arrival *a = arrivals_lane_of(rt, key)->first; a != NULL; a = a->next)
+        if (bytes_equal(a->key.id, key->id) && strcmp(a->key.module, key->module) == 0 &&
+            strcmp(a->key.capability, key->capability) == 0)
+            latest = a;
+    return latest;
 }
 
 static struct arrivals_capability *arrivals_find_capability(const struct arrivals *s, const char *name)
@@ -100,6 +106,7 @@ static void arrivals_add(struct arrivals *s, struct arrival *a)
         list_append(&s->capabilities, &a->capability->link);
     }
     a->capability->count++;
+    a->starting = NULL;
     list_init(&a->barriers);
     list_append(&s->pending, &a->pending);
     atomic_fetch_add_explicit(&s->count, 1, memory_order_relaxed);
@@ -132,24 +139,20 @@ static void arrivals_pass(struct list *barriers)
     }
 }
 
-/* Completes the lane's first entry, and returns the next. */
+/* Saves the lane's first arrival, and returns the next. */
 static struct arrival *arrivals_complete(struct arrivals_lane *lane, struct arrival *a)
 {
     struct arrivals *s = &lane->runtime->state->arrivals;
-    const bool is_snapshot = a->capability != NULL;
-    const int rc = is_snapshot ? state_store_adopt(lane->runtime, &a->key, &a->state) : MESH_OK;
+    const int rc = state_store_adopt(lane->runtime, &a->key, &a->state);
     struct list passed;
     list_init(&passed);
     pthread_mutex_lock(&s->lock);
     struct arrival *next = lane->first = a->next;
-    lane->left++;
-    if (is_snapshot)
-        arrivals_remove(s, a, &passed);
+    arrivals_remove(s, a, &passed);
     pthread_mutex_unlock(&s->lock);
-    if (is_snapshot)
-        a->done(a, rc);
-    else
-        task_end(a->job);
+    if (a->starting != NULL)
+        worker_queue(lane->runtime, NULL, (struct work){.actor = a->starting});
+    a->done(a, rc);
     arrivals_pass(&passed);
     return next;
 }
@@ -199,49 +202,32 @@ void arrivals_call_after(struct runtime *rt, const char *capability, void (*fn)(
         fn(arg);
 }
 
-struct arrivals_waiter {
-    struct arrival entry;
-    struct arrivals_lane *lane;
-};
-
-static void arrivals_enqueue_waiter(void *arg, struct task_job *job)
-{
-    struct arrivals_waiter *waiter = arg;
-    struct arrivals *s = &waiter->lane->runtime->state->arrivals;
-    waiter->entry.job = job;
-    pthread_mutex_lock(&s->lock);
-    const bool waits = waiter->lane->first != NULL;
-    if (waits)
-        arrivals_enter_lane(waiter->lane, &waiter->entry);
-    pthread_mutex_unlock(&s->lock);
-    if (!waits)
-        task_end(job);
-}
-
-static bool arrivals_lane_has_reached(struct arrivals *s, const struct arrivals_lane *lane, uint64_t turn)
-{
-    pthread_mutex_lock(&s->lock);
-    const bool reached = lane->left >= turn;
-    pthread_mutex_unlock(&s->lock);
-    return reached;
-}
-
-bool arrivals_await(struct runtime *rt, const mesh_store_key *key, uint64_t until_ns)
+bool arrivals_has(struct runtime *rt, const mesh_store_key *key)
 {
     struct arrivals *s = &rt->state->arrivals;
     if (!arrivals_are_pending(s))
-        return true;
+        return false;
     pthread_mutex_lock(&s->lock);
-    struct arrivals_waiter waiter = {.lane = arrivals_lane_of(rt, key)};
-    const uint64_t turn = waiter.lane->entered;
-    const bool is_empty = waiter.lane->first == NULL;
+    const bool has = arrivals_find(rt, key) != NULL;
     pthread_mutex_unlock(&s->lock);
-    if (is_empty || task_suspend(arrivals_enqueue_waiter, &waiter) == MESH_OK)
-        return true;
-    while (!arrivals_lane_has_reached(s, waiter.lane, turn)) {
-        if (clock_now_ns() >= until_ns)
-            return false;
-        wait_ns(ARRIVALS_POLL_NS);
+    return has;
+}
+
+bool arrivals_defer_start(struct coroutine *c, struct actor *a, struct message *m, bool *owned)
+{
+    struct runtime *rt = c->self.runtime;
+    struct arrivals *s = &rt->state->arrivals;
+    const mesh_store_key key = state_key_of(a);
+    if (!arrivals_has(rt, &key))
+        return false;
+    process_put_back(c, a, m);
+    pthread_mutex_lock(&s->lock);
+    struct arrival *latest = arrivals_find(rt, &key);
+    *owned = latest == NULL; /* it has been saved meanwhile */
+    if (latest != NULL) {
+        assert(latest->starting == NULL);
+        latest->starting = a;
     }
+    pthread_mutex_unlock(&s->lock);
     return true;
 }

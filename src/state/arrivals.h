@@ -14,8 +14,10 @@
 #include "base/list.h"
 #include "state/saved.h"
 
+struct actor;
+struct coroutine;
+struct message;
 struct runtime;
-struct task_job;
 
 /* The caller sets the public fields, and keeps the struct and its views valid until `done`. */
 struct arrival {
@@ -26,8 +28,8 @@ struct arrival {
     /* Private. */
     struct list pending;                    /* in arrivals->pending */
     struct list barriers;                   /* that wait for no later arrival */
-    struct arrivals_capability *capability; /* NULL: not a snapshot, but a coroutine that waits in the lane */
-    struct task_job *job;                   /* resumes that coroutine */
+    struct arrivals_capability *capability; /* counts it */
+    struct actor *starting;                 /* its process, which it owns and schedules when it is done; or NULL */
     struct arrival *next;                   /* in its lane */
 };
 
@@ -56,8 +58,10 @@ static inline bool arrivals_are_pending(const struct arrivals *s)
     return atomic_load_explicit(&s->count, memory_order_acquire) > 0;
 }
 
-/* Waits, in user code, until the earlier arrivals of a process are done. Each ends with the store's deadlines. A plain
- * thread also stops waiting at until_ns, and then returns false. */
-bool arrivals_await(struct runtime *rt, const mesh_store_key *key, uint64_t until_ns);
+/* Whether an arrival of a process, or of any process of a module, is not done. */
+bool arrivals_has(struct runtime *rt, const mesh_store_key *key);
+
+/* Like state_ops.defer_start, until the process has no arrivals. It waits without a stack, which their saves need. */
+bool arrivals_defer_start(struct coroutine *c, struct actor *a, struct message *m, bool *owned);
 
 #endif

@@ -109,15 +109,13 @@ static int kind_load(struct runtime *rt, struct actor *a, mesh_buf *out, uint32_
     return rc;
 }
 
+static bool kind_defer_start(struct coroutine *c, struct actor *a, struct message *m, bool *owned)
+{
+    return arrivals_defer_start(c, a, m, owned) || load_slots_defer_start(c, a, m, owned);
+}
+
 static int kind_restore(struct coroutine *c, struct actor *a, bool discard)
 {
-    struct runtime *rt = c->self.runtime;
-    if (a->class->module->ops.snapshot != NULL && arrivals_are_pending(&rt->state->arrivals)) {
-        const mesh_store_key key = state_key_of(a);
-        user_begin(c->worker);
-        (void)arrivals_await(rt, &key, UINT64_MAX);
-        process_after_user(c);
-    }
     if (!discard)
         awake_mark_on_start(c, a);
     return state_restore(c, a, discard);
@@ -449,7 +447,7 @@ static bool kind_compare(struct coroutine *c, struct actor *a, struct message *m
 
 const struct state_ops state_store_ops = {
     .extra_bytes = sizeof(struct ancestor),
-    .defer_start = load_slots_defer_start,
+    .defer_start = kind_defer_start,
     .restore = kind_restore,
     .save = kind_save,
     .forget = state_forget,

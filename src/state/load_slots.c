@@ -103,7 +103,9 @@ bool load_slots_defer_start(struct coroutine *c, struct actor *a, struct message
 {
     struct runtime *rt = c->self.runtime;
     struct load_slots *loads = &rt->state->loads;
-    if (half_quota_has_room(&rt->on_durable, rt->options.max_suspended) || a->class->module->ops.restore == NULL)
+    const bool is_request = m->kind <= MESSAGE_CAST && !m->by_pid && !m->conflict;
+    if (half_quota_has_room(&rt->on_durable, rt->options.max_suspended) || !is_request ||
+        a->class->module->ops.restore == NULL)
         return false;
     spin_lock(&loads->lock);
     const bool has_waiters = loads->first != NULL;

@@ -11,6 +11,7 @@
 #include "base/wait.h"
 #include "node/membership.h"
 #include "node/node.h"
+#include "property/slow_store.h"
 #include "state/store_adapter.h"
 #include "unit/store/fake.h"
 
@@ -231,6 +232,96 @@ static void a_shard_moves_on_only_after_its_snapshots_are_saved(void **state)
     hand_over_during(move_on, true);
 }
 
+/* ---- A store of the program's own, which is slow at the receiver ---- */
+
+enum { SLOW_SAVE_MS = 1500, DRAIN_MS = 1000 };
+
+static struct slow_node {
+    mesh_node *node;
+    uint32_t save_ms;
+    bool fails; /* the first save after save_ms, and later ones at once */
+} old_holder, new_holder;
+
+static int stored_count; /* of the counter "x"; 0: there is no snapshot */
+
+static int slow_save(void *context, const mesh_store_key *key, uint64_t epoch, mesh_term snapshot)
+{
+    struct slow_node *n = context;
+    (void)epoch;
+    if (key->id.len != 1)
+        return MESH_OK;
+    slow_store_wait(n->save_ms);
+    n->save_ms = 0;
+    return n->fails ? MESH_ESYSTEM : mesh_match(snapshot, "~i", &stored_count);
+}
+
+static int slow_load(void *context, const mesh_store_key *key, mesh_buf *out)
+{
+    (void)context;
+    return key->id.len != 1 || stored_count == 0 ? MESH_ENOPROCESS : mesh_build(out, "~i", stored_count);
+}
+
+static void start_slow(struct slow_node *n, const char *name, const mesh_module *module)
+{
+    const mesh_store store = {.size = sizeof store, .context = n, .save = slow_save, .load = slow_load};
+    const mesh_node_options options = {.size = sizeof options,
+                                       .name = name,
+                                       .log_level = MESH_LOG_ERROR,
+                                       .store = &store,
+                                       .drain_ms = DRAIN_MS,
+                                       .max_suspended = 3}; /* so there is one lane */
+    *n = (struct slow_node){0};
+    assert_int_equal(mesh_node_start(&options, &n->node), MESH_OK);
+    mesh_test_join(n->node);
+    assert_int_equal(mesh_register_module(n->node, module), MESH_OK);
+    mesh_test_advance(SETTLE_MS);
+}
+
+/* Moves the counter "x", at 1, to a node that has `module` and has only begun to save it. */
+static void begin_slow_arrival(const mesh_module *module)
+{
+    const mesh_capability_options one = {.size = sizeof one, .shards = 1};
+    mesh_test_begin(1);
+    stored_count = 0;
+    start_slow(&old_holder, "a@host", &counter);
+    start_slow(&new_holder, "b@host", module);
+    assert_int_equal(mesh_register_capability(old_holder.node, "c", &one), MESH_OK);
+    assert_string_equal(mesh_test_call(old_holder.node, "c", "Counter", "x", ":next"), "1");
+    new_holder.save_ms = SLOW_SAVE_MS;
+    assert_int_equal(mesh_register_capability(new_holder.node, "c", &one), MESH_OK);
+    assert_int_equal(mesh_unregister_capabilities(old_holder.node, (const char *[]){"c"}, 1), MESH_OK);
+    mesh_test_advance(200);
+    assert_true(arrivals_are_pending(&new_holder.node->state.arrivals));
+}
+
+/* With all stacks taken it would block its worker, which the save needs. */
+static void a_start_waits_for_its_own_snapshot_and_without_a_stack(void **state)
+{
+    const mesh_request request = {.module = "Counter", .capability = "c", .id = mesh_str("x")};
+    (void)state;
+    begin_slow_arrival(&counter);
+    answered = 0;
+    const uint64_t suspended = atomic_load(&new_holder.node->runtime.blocking);
+    assert_int_equal(mesh_call_async(new_holder.node, &request, expect_two, NULL), MESH_OK);
+    mesh_test_advance(100);
+    assert_int_equal(atomic_load(&new_holder.node->runtime.blocking), suspended);
+    assert_string_equal(mesh_test_call(new_holder.node, "c", "Counter", "other", ":next"), "1");
+    assert_int_equal(stored_count, 0);
+    mesh_test_advance(SLOW_SAVE_MS);
+    assert_int_equal(answered, 1);
+    mesh_test_end();
+}
+
+static void a_module_that_only_restores_waits_too(void **state)
+{
+    mesh_module reader = counter;
+    (void)state;
+    reader.snapshot = NULL;
+    begin_slow_arrival(&reader);
+    assert_string_equal(mesh_test_call(new_holder.node, "c", "Counter", "x", ":next"), "2");
+    mesh_test_end();
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -239,6 +330,8 @@ int main(void)
         cmocka_unit_test(a_low_limit_of_suspended_handlers_loses_no_snapshot),
         cmocka_unit_test(only_the_moved_processes_wait_for_the_store),
         cmocka_unit_test(a_shard_moves_on_only_after_its_snapshots_are_saved),
+        cmocka_unit_test(a_start_waits_for_its_own_snapshot_and_without_a_stack),
+        cmocka_unit_test(a_module_that_only_restores_waits_too),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
