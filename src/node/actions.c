@@ -73,6 +73,7 @@ static void action_on_snapshot(void *context, const mesh_store_key *key, const s
         runner_wake_for_cluster(r->m);
     else /* batch: a cluster run costs more than ending a process, and the finished release triggers one anyway */
         runner_wake_at(r->m, clock_now_ns() + ACTION_GATHER_NS);
+    adoption_save_undelivered(r->m);
     pthread_mutex_unlock(&r->m->lock);
 }
 

@@ -76,10 +76,24 @@ struct adoption_ack {
     struct block *block;
 };
 
+/* Whether the node has left the cluster, and may give up snapshots that their sender could still save. */
+static bool adoption_may_lose_snapshots(struct membership *m)
+{
+    const struct state *state = m->runtime->state;
+    if (atomic_load_explicit(&state->unsaved.count, memory_order_relaxed) == 0 &&
+        atomic_load_explicit(&state->lost, memory_order_relaxed) == 0)
+        return false;
+    pthread_mutex_lock(&m->lock);
+    const bool closed = m->closed;
+    pthread_mutex_unlock(&m->lock);
+    return closed;
+}
+
 static void adoption_send_ack(void *arg)
 {
     struct adoption_ack *ack = arg;
-    action_send_message(ack->link, ack->block);
+    if (!adoption_may_lose_snapshots(ack->link->m))
+        action_send_message(ack->link, ack->block);
     block_release(ack->block);
     link_drop(ack->link);
     free(ack);
@@ -90,6 +104,21 @@ void adoption_acknowledge(struct membership *m, const struct cluster_action *a, 
     struct adoption_ack *ack = must_calloc(1, sizeof *ack);
     *ack = (struct adoption_ack){link_hold(link), block_hold(a->block)};
     arrivals_call_after(m->runtime, NULL, adoption_send_ack, ack);
+}
+
+void adoption_save_undelivered(struct membership *m)
+{
+    struct cluster_stats stats;
+    if (!m->closed || m->runner.running || m->runtime->kinds.snapshots->in_memory || crash_has_happened(m->runtime))
+        return;
+    membership_update_clocks(m);
+    cluster_read_stats(m->cluster, &stats);
+    for (uint16_t slot = 1; stats.handoffs_queued > 0 && slot < CLUSTER_MEMBERS_MAX; slot++)
+        if (m->links[slot] != NULL)
+            cluster_link_down(m->cluster, slot); /* which takes them back */
+    for (struct cluster_action action; cluster_next(m->cluster, &action);)
+        if (action.kind == CLUSTER_ADOPT)
+            adoption_save_in_store(m, &action);
 }
 
 /* ---- The actions ---- */

@@ -16,4 +16,8 @@ void adoption_resolve_conflict(struct membership *m, const struct cluster_action
 /* Sends the message of a CLUSTER_SEND that acknowledges snapshots, once they are saved. link is not NULL. */
 void adoption_acknowledge(struct membership *m, const struct cluster_action *a, struct node_link *link);
 
+/* Saves the snapshots that a closed membership cannot hand over. It does nothing without a store, before the close,
+ * while the runner is active, or after a fatal signal (state/spares.h). Any thread; requires the lock. */
+void adoption_save_undelivered(struct membership *m);
+
 #endif

@@ -9,6 +9,7 @@
 #include "base/clock.h"
 #include "base/siphash.h"
 #include "base/wait.h"
+#include "node/adoption.h"
 #include "node/beam.h"
 #include "node/events.h"
 #include "node/links.h"
@@ -416,6 +417,7 @@ void membership_close(struct membership *m)
     request_collect_all(m, &waiting, &sent);
     list_prepend_all(&events, &m->runner.queue);
     yields_collect(m, true, &yields);
+    adoption_save_undelivered(m);
     pthread_mutex_unlock(&m->lock);
     yields_end(m, &yields);
     store_proof_release(m);

@@ -9,6 +9,7 @@
 #include "base/clock.h"
 #include "base/container_of.h"
 #include "node/actions.h"
+#include "node/adoption.h"
 #include "node/beam.h"
 #include "node/events.h"
 #include "node/links.h"
@@ -162,6 +163,7 @@ static void runner_end(struct membership *m, uint64_t next_ns)
     pthread_mutex_lock(&m->lock);
     assert(runner->running);
     runner->running = false;
+    adoption_save_undelivered(m);
     if (runner->needs_run || !list_is_empty(&runner->queue)) {
         runner_wake(m);
     } else if (!m->closed) {

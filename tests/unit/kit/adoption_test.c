@@ -322,6 +322,55 @@ static void a_module_that_only_restores_waits_too(void **state)
     mesh_test_end();
 }
 
+static void a_stopping_node_does_not_acknowledge_what_it_cannot_save(void **state)
+{
+    (void)state;
+    begin_slow_arrival(&counter);
+    new_holder.fails = true;
+    (void)mesh_node_stop(new_holder.node);
+    mesh_test_advance(SETTLE_MS);
+    assert_int_equal(stored_count, 1);
+    mesh_test_end();
+}
+
+static void a_stopping_node_saves_what_is_not_acknowledged(void **state)
+{
+    (void)state;
+    begin_slow_arrival(&counter);
+    new_holder.fails = true;
+    assert_int_equal(mesh_node_stop(old_holder.node), MESH_OK);
+    assert_int_equal(stored_count, 1);
+    new_holder.fails = false;
+    mesh_test_end();
+}
+
+static int count_slowly(mesh_process *self, void *state, mesh_term message)
+{
+    (void)self, (void)message;
+    slow_store_wait(SLOW_SAVE_MS);
+    ++*(int *)state;
+    return MESH_OK;
+}
+
+static void a_process_that_outlasts_the_handover_is_saved(void **state)
+{
+    const mesh_capability_options one = {.size = sizeof one, .shards = 1};
+    const mesh_request request = {.module = "Counter", .capability = "c", .id = mesh_str("x")};
+    mesh_module slow = counter;
+    (void)state;
+    slow.handle_cast = count_slowly;
+    mesh_test_begin(1);
+    stored_count = 0;
+    start_slow(&old_holder, "a@host", &slow);
+    assert_int_equal(mesh_register_capability(old_holder.node, "c", &one), MESH_OK);
+    assert_string_equal(mesh_test_call(old_holder.node, "c", "Counter", "x", ":next"), "1");
+    assert_int_equal(mesh_cast(old_holder.node, &request), MESH_OK);
+    mesh_test_advance(1);
+    assert_int_equal(mesh_node_stop(old_holder.node), MESH_OK);
+    assert_int_equal(stored_count, 2);
+    mesh_test_end();
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -332,6 +381,9 @@ int main(void)
         cmocka_unit_test(a_shard_moves_on_only_after_its_snapshots_are_saved),
         cmocka_unit_test(a_start_waits_for_its_own_snapshot_and_without_a_stack),
         cmocka_unit_test(a_module_that_only_restores_waits_too),
+        cmocka_unit_test(a_stopping_node_does_not_acknowledge_what_it_cannot_save),
+        cmocka_unit_test(a_stopping_node_saves_what_is_not_acknowledged),
+        cmocka_unit_test(a_process_that_outlasts_the_handover_is_saved),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
