@@ -19,6 +19,7 @@
 #include "runtime/call.h"
 #include "runtime/classes.h"
 #include "runtime/result.h"
+#include "state/state.h"
 
 #define LETTERS_RETRY_NS UINT64_C(20000000)
 
@@ -32,9 +33,12 @@ static enum spawn_outcome letters_do_store(struct functions *f, mesh_term args, 
     if (!named && mesh_match(args, "[]") != MESH_OK)
         return outcome_badarg(result);
     letters_label_store(f->store, label);
-    return outcome_of(mesh_build(result, "{:ok, %{node: ~s, store: ~s, has_module: ~o}}", functions_name(f),
-                                 (const char *)label,
-                                 named && view_class(f->node, capability.text, module.text) != NULL),
+    const bool has_module = named && view_class(f->node, capability.text, module.text) != NULL;
+    const bool has_unsaved = named && f->node != NULL && /* in this order, since an arrival may become kept */
+                             (arrivals_has_module(&f->node->runtime, capability.text, module.text) ||
+                              unsaved_has_module(&f->node->runtime, capability.text, module.text));
+    return outcome_of(mesh_build(result, "{:ok, %{node: ~s, store: ~s, has_module: ~o, has_unsaved: ~o}}",
+                                 functions_name(f), (const char *)label, has_module, has_unsaved),
                       result);
 }
 

@@ -213,6 +213,19 @@ bool arrivals_has(struct runtime *rt, const mesh_store_key *key)
     return has;
 }
 
+bool arrivals_has_module(struct runtime *rt, const char *capability, const char *module)
+{
+    struct arrivals *s = &rt->state->arrivals;
+    bool has = false;
+    pthread_mutex_lock(&s->lock);
+    for (struct list *link = s->pending.next; link != &s->pending && !has; link = link->next) {
+        const mesh_store_key *key = &container_of(link, struct arrival, pending)->key;
+        has = strcmp(key->module, module) == 0 && strcmp(key->capability, capability) == 0;
+    }
+    pthread_mutex_unlock(&s->lock);
+    return has;
+}
+
 bool arrivals_defer_start(struct coroutine *c, struct actor *a, struct message *m, bool *owned)
 {
     struct runtime *rt = c->self.runtime;

@@ -60,6 +60,7 @@ static inline bool arrivals_are_pending(const struct arrivals *s)
 
 /* Whether an arrival of a process, or of any process of a module, is not done. */
 bool arrivals_has(struct runtime *rt, const mesh_store_key *key);
+bool arrivals_has_module(struct runtime *rt, const char *capability, const char *module);
 
 /* Like state_ops.defer_start, until the process has no arrivals. It waits without a stack, which their saves need. */
 bool arrivals_defer_start(struct coroutine *c, struct actor *a, struct message *m, bool *owned);

@@ -467,6 +467,20 @@ bool unsaved_has(struct runtime *rt, const mesh_store_key *key)
     return has;
 }
 
+bool unsaved_has_module(struct runtime *rt, const char *capability, const char *module)
+{
+    struct unsaved *u = &rt->state->unsaved;
+    bool has = false;
+    pthread_mutex_lock(&u->lock);
+    for (struct list *link = u->by_age.next; link != &u->by_age && !has; link = link->next) {
+        const struct unsaved_entry *e = container_of(link, struct unsaved_entry, aged);
+        has = e->write.snapshot.data != NULL && strcmp(e->key.module, module) == 0 &&
+              strcmp(e->key.capability, capability) == 0;
+    }
+    pthread_mutex_unlock(&u->lock);
+    return has;
+}
+
 bool unsaved_read(struct runtime *rt, const mesh_store_key *key, mesh_buf *out, uint64_t *epoch, int *rc)
 {
     const struct unsaved_entry *e = unsaved_lock_entry(rt, key);

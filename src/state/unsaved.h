@@ -73,6 +73,9 @@ int unsaved_replace(struct runtime *rt, const mesh_store_key *key, const struct 
 
 bool unsaved_has(struct runtime *rt, const mesh_store_key *key);
 
+/* Whether a process of the module has a snapshot here. Deletions do not count. */
+bool unsaved_has_module(struct runtime *rt, const char *capability, const char *module);
+
 /* Returns whether the key has an entry. If so, sets *epoch, and *rc like the `load` of a mesh_store. */
 bool unsaved_read(struct runtime *rt, const mesh_store_key *key, mesh_buf *out, uint64_t *epoch, int *rc);
 

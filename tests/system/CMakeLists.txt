@@ -28,7 +28,8 @@ mesh_add_test(system cli_run 1800 ${CMAKE_CURRENT_SOURCE_DIR}/cli_run_test.sh $<
 mesh_add_test(system cli_health 1800 ${CMAKE_CURRENT_SOURCE_DIR}/cli_health_test.sh $<TARGET_FILE:mesh> $<TARGET_FILE:greeter>)
 mesh_add_test(system cli_store 1800 ${CMAKE_CURRENT_SOURCE_DIR}/cli_store_test.sh $<TARGET_FILE:mesh> $<TARGET_FILE:account>)
 mesh_add_test(system cli_two_stores 1800 ${CMAKE_CURRENT_SOURCE_DIR}/cli_two_stores_test.sh $<TARGET_FILE:mesh> $<TARGET_FILE:account>)
-mesh_add_test(system cli_postgres 1800 ${CMAKE_CURRENT_SOURCE_DIR}/cli_postgres_test.sh $<TARGET_FILE:mesh> $<TARGET_FILE:account>)
+mesh_add_test(system cli_postgres 1800 ${CMAKE_CURRENT_SOURCE_DIR}/cli_postgres_test.sh $<TARGET_FILE:mesh> $<TARGET_FILE:account>
+    $<TARGET_FILE:tally>)
 set_tests_properties(${MESH_PRESET}.system.cli_postgres PROPERTIES SKIP_RETURN_CODE 77)
 if(MESH_PRESET MATCHES "^(release|coverage)$") # it mostly waits
     mesh_add_test(system cli_stall 1800 ${CMAKE_CURRENT_SOURCE_DIR}/cli_stall_test.sh $<TARGET_FILE:mesh> $<TARGET_FILE:account>)

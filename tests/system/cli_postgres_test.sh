@@ -1,8 +1,8 @@
 #!/bin/sh
 # shellcheck disable=SC1091,SC2154 # lib.sh and postgres.sh, which set program, dir and postgres_url
 # Tests two nodes that store accounts in one PostgreSQL database. After one is killed, the other has every acknowledged
-# balance, and transfers that were in flight arrive exactly once. Then mesh reclaim.
-#   cli_postgres_test.sh MESH MODULE    MODULE: the account of examples/bank
+# balance, and transfers that were in flight arrive exactly once. Then mesh reclaim, and mesh forget during an outage.
+#   cli_postgres_test.sh MESH MODULE TALLY    MODULE: the account of examples/bank; TALLY: tally.c
 # Exits with 77 if PostgreSQL is not installed.
 . "$(dirname "$0")/lib.sh"
 . "$(dirname "$0")/postgres.sh"
@@ -73,3 +73,19 @@ await balance_is 2 102
 run 0 call a 1 '{:deposit, 5}'
 run 0 call a 1 '{:transfer, "2", 5}'
 await balance_is 2 107
+
+# A module is not forgotten while a node keeps a snapshot of it, which would be saved afterwards.
+sql() { "$postgres_bin/psql" -XAtq "$postgres_url" -c "$1"; }
+forget_tallies() { "$program" forget tallies Tally --yes --cookie mesh --node a@127.0.0.1; }
+sql "ALTER TABLE mesh_states ADD CONSTRAINT outage CHECK (module <> 'Tally')"
+"$program" run --cookie mesh --name c@127.0.0.1 --listen 127.0.0.1 --connect a@127.0.0.1 --wait-for 1 --module "$3" \
+    --capability tallies --store "$postgres_url" --idle-timeout-ms 1 >"$dir/c.out" 2>"$dir/c.err" &
+pids="$pids $!"
+await grep -q 'is ready' "$dir/c.out"
+run 0 "$program" call tallies Tally x 1 --cookie mesh --node c@127.0.0.1
+await grep -q 'keeping them and retrying' "$dir/c.err"
+run 1 forget_tallies
+has_error 'c@127.0.0.1 has snapshots of this module that its store has not confirmed'
+sql 'ALTER TABLE mesh_states DROP CONSTRAINT outage'
+await forget_tallies
+[ "$(sql "SELECT count(*) FROM mesh_states WHERE module = 'Tally' AND state IS NOT NULL")" = 0 ] || fail "a state remains"

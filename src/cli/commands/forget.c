@@ -4,6 +4,7 @@
 
 #include "cli/client/stores.h"
 #include "cli/client/tables.h"
+#include "cli/text/text.h"
 
 static void cli_forget_help(FILE *to)
 {
@@ -168,12 +169,26 @@ static void cli_forget_report(const struct cli_forget *f, bool deletes)
                 f->posts);
 }
 
+/* A snapshot that only a node has is in no listing, and would be saved after the deletion. */
+static int cli_forget_check_saved(const struct client *c, const struct view *view)
+{
+    for (const struct view_node *n = view->nodes; n < view->nodes + view->count; n++) {
+        if (!n->answered || mesh_match(mesh_buf_term(&n->value), "{:ok, %{has_unsaved: true}}") != MESH_OK)
+            continue;
+        mesh_reason why;
+        text_fail(&why, "%s has snapshots of this module that its store has not confirmed; try again", n->name);
+        return client_fail(c, why.text);
+    }
+    return EXIT_DONE;
+}
+
 static int cli_forget_module(struct cli_forget *f, bool deletes)
 {
     struct client *c = f->client;
     struct stores stores;
     int code = stores_find(&stores, c, f->capability, f->module);
     code = code == EXIT_DONE ? stores_report(&stores, c) : code;
+    code = code == EXIT_DONE ? cli_forget_check_saved(c, &stores.view) : code;
     if (code == EXIT_DONE && stores.count == 0)
         code = client_fail(c, "no node has a store");
     for (size_t i = 0; i < stores.count && code == EXIT_DONE; i++)
