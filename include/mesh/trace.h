@@ -63,8 +63,9 @@ MESH_API bool mesh_trace_sample(mesh_node *node, mesh_trace *trace);
 enum mesh_trace_protocol { MESH_TRACE_JSON = 1, MESH_TRACE_PROTOBUF };
 enum mesh_trace_compression { MESH_TRACE_UNCOMPRESSED = 1, MESH_TRACE_GZIP };
 
-/* Options for mesh_trace_export. Set size to sizeof(mesh_trace_options). A field left 0 or NULL takes its value from
- * OpenTelemetry's environment variable for it, which docs/monitoring.md names, or else its default. */
+/* Options for mesh_trace_export. Set size to sizeof(mesh_trace_options). A field left 0 or NULL takes its default. If
+ * url is NULL or read_environment is set, OpenTelemetry's environment variable for the field, which docs/monitoring.md
+ * names, overrides that default. Otherwise no such variable is read. */
 typedef struct mesh_trace_options {
     size_t size;
     const char *url;     /* the collector's http:// or https:// URL, with the default path /v1/traces; no default */
@@ -92,6 +93,7 @@ typedef struct mesh_trace_options {
     uint32_t retry_ms;  /* time in ms for which a batch is retried; default 30,000, or timeout_ms if that is more */
     uint32_t default_one_in; /* like one_in, but OTEL_TRACES_SAMPLER overrides it; default: none */
     bool optional;           /* without a URL here or in the environment, export nothing instead of failing */
+    bool read_environment;   /* read OpenTelemetry's variables although url is set */
 } mesh_trace_options;
 
 /* Starts recording a node's spans and sending them to an OpenTelemetry collector from a background thread. Handlers

@@ -196,7 +196,8 @@ int trace_config_read(const mesh_trace_options *options, const char *node, const
     if (wrong == NULL && !trace_config_can_read_files(options, why))
         return MESH_EINVAL;
     if (wrong == NULL) {
-        trace_environment_read(options, warnings, config);
+        if (options->url == NULL || options->read_environment)
+            trace_environment_read(options, warnings, config);
         trace_config_apply_defaults(config, node);
     }
     if (wrong == NULL && config->url == NULL && !config->is_disabled && !options->optional)

@@ -1,5 +1,5 @@
 /* The settings of span export. Each comes from mesh_trace_options if it is set there, else from OpenTelemetry's
- * environment variables, else from a default.
+ * environment variables if the options allow that, else from a default.
  *
  * An invalid option is an error. An invalid variable is reported and treated as unset, as the specification of the
  * variables demands: they are often set for a whole machine or pod, and must not keep a node from starting.

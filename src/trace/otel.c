@@ -16,8 +16,9 @@ struct otel {
     const mesh_trace_options *options;
     const struct trace_warnings *warnings;
     struct trace_config *config;
-    const char *variable; /* the one that is being read */
-    double ratio;         /* OTEL_TRACES_SAMPLER_ARG */
+    const char *variable;       /* the one that is being read */
+    double ratio;               /* OTEL_TRACES_SAMPLER_ARG */
+    bool names_other_collector; /* than the URL of the options */
 };
 
 /* Takes a variable's value, which is not empty and may be modified. False: it has warned, and changed nothing. */
@@ -276,6 +277,24 @@ static bool otel_take_sampler(struct otel *o, char *value)
 
 /* ---- All together ---- */
 
+/* The length of a URL's scheme, host and port. */
+static size_t otel_origin_len(const char *url)
+{
+    const size_t scheme = (size_t)(strstr(url, "://") - url) + strlen("://");
+    return scheme + strcspn(url + scheme, "/?#");
+}
+
+static bool otel_take_other_endpoint(struct otel *o, char *value)
+{
+    const char *own = o->options->url;
+    const size_t len = otel_origin_len(own);
+    o->names_other_collector =
+        !trace_url_is_valid(value) || otel_origin_len(value) != len || strncasecmp(value, own, len) != 0;
+    if (o->names_other_collector)
+        (void)otel_warn(o, "the node's own setting names another collector, so no OTEL_EXPORTER_OTLP variable applies");
+    return true;
+}
+
 static void otel_read_request(struct otel *o)
 {
     const mesh_trace_options *given = o->options;
@@ -317,7 +336,11 @@ void trace_environment_read(const mesh_trace_options *options, const struct trac
         OTEL_READ_EXPORTER(&o, "ENDPOINT", otel_take_endpoint);
     if (config->url == NULL)
         return;
-    otel_read_request(&o);
+    /* Another collector's credentials must not be sent to this one, and its CA would make every request fail. */
+    if (options->url != NULL)
+        OTEL_READ_EXPORTER(&o, "ENDPOINT", otel_take_other_endpoint);
+    if (!o.names_other_collector)
+        otel_read_request(&o);
     otel_read_batching(&o);
     if (options->service == NULL)
         (void)otel_read(&o, "OTEL_SERVICE_NAME", otel_take_service);

@@ -29,7 +29,8 @@ mesh_trace_options traces_options(const struct settings *s)
                             .protocol = (enum mesh_trace_protocol)traces_number(s, SETTING_OTLP_PROTOCOL),
                             .compression = (enum mesh_trace_compression)traces_number(s, SETTING_OTLP_COMPRESSION),
                             .default_one_in = (uint32_t)setting_defs[SETTING_OTLP_ONE_IN].default_value,
-                            .optional = true};
+                            .optional = true,
+                            .read_environment = true};
     if (traces_is_given(s, SETTING_OTLP_ONE_IN) && o.one_in == 0)
         o.one_in = MESH_NEVER;
     if (traces_is_given(s, SETTING_OTLP_SERVICE) && o.service == NULL) /* it spells the default */

@@ -12,6 +12,7 @@
 #define READ(options, ...) read_with((options), (const char *const[]){__VA_ARGS__, NULL})
 
 static const mesh_trace_options none = {.optional = true, .default_one_in = 100};
+static const mesh_trace_options own_url = {.url = "http://own", .read_environment = true};
 static struct trace_config config;
 static char warned[4096]; /* the variables, each followed by a blank */
 
@@ -75,7 +76,7 @@ static void the_most_specific_endpoint_wins(void **state)
     READ(none, ENDPOINT, OTLP "TRACES_ENDPOINT=ftp://sesame@traces");
     assert_string_equal(config.url, "http://all");
     assert_string_equal(warned, OTLP "TRACES_ENDPOINT ");
-    READ((mesh_trace_options){.url = "http://own"}, ENDPOINT, OTLP "TRACES_ENDPOINT=http://traces");
+    READ(own_url, ENDPOINT, OTLP "TRACES_ENDPOINT=http://traces");
     assert_string_equal(config.url, "http://own");
     assert_int_equal(config.path, TRACE_PATH_DEFAULT);
 }
@@ -88,7 +89,7 @@ static void variables_turn_off_only_what_variables_turned_on(void **state)
         READ((mesh_trace_options){0}, ENDPOINT, off[i]);
         assert_null(config.url);
         assert_string_equal(warned, "");
-        READ((mesh_trace_options){.url = "http://own"}, off[i]);
+        READ(own_url, off[i]);
         assert_non_null(config.url);
         assert_string_not_equal(warned, "");
     }
@@ -186,6 +187,38 @@ static void options_precede_variables(void **state)
     assert_true(strcmp(config.ca_file, "/") == 0 && strcmp(config.cert_file, "/") == 0 && config.key_file == NULL);
 }
 
+static void a_url_in_the_options_reads_no_variable_unasked(void **state)
+{
+    (void)state;
+    READ(((mesh_trace_options){.url = "http://all", .default_one_in = 100}), ALL_VARIABLES, OTLP "HEADERS=key=sesame",
+         "OTEL_SERVICE_NAME=other", "OTEL_SDK_DISABLED=true");
+    expect_defaults();
+    assert_string_equal(warned, "");
+}
+
+static void the_variables_of_another_collector_do_not_apply(void **state)
+{
+    static const struct {
+        const char *endpoint;
+        bool applies;
+    } cases[] = {
+        {OTLP "ENDPOINT=", true},
+        {OTLP "ENDPOINT=HTTP://own/base", true},
+        {OTLP "TRACES_ENDPOINT=http://own?tenant=1", true},
+        {OTLP "ENDPOINT=http://own:4317", false},
+        {OTLP "ENDPOINT=http://owner", false},
+        {OTLP "ENDPOINT=vendor:4317", false},
+        {OTLP "TRACES_ENDPOINT=https://own", false},
+    };
+    (void)state;
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        READ(own_url, cases[i].endpoint, OTLP "HEADERS=key=sesame", OTLP "CERTIFICATE=/dev/null");
+        assert_int_equal(config.header_count, cases[i].applies);
+        assert_int_equal(config.ca_file != NULL, cases[i].applies);
+        assert_int_equal(warned[0] == '\0', cases[i].applies);
+    }
+}
+
 static void headers_are_decoded_and_merged(void **state)
 {
     const char *const own[] = {"key: own", "Twice: 1", "Twice: 2"};
@@ -257,6 +290,8 @@ int main(void)
         cmocka_unit_test(variables_turn_off_only_what_variables_turned_on),
         cmocka_unit_test(an_invalid_variable_warns_and_an_empty_one_does_not),
         cmocka_unit_test(options_precede_variables),
+        cmocka_unit_test(a_url_in_the_options_reads_no_variable_unasked),
+        cmocka_unit_test(the_variables_of_another_collector_do_not_apply),
         cmocka_unit_test(headers_are_decoded_and_merged),
         cmocka_unit_test(the_service_name_has_four_sources),
         cmocka_unit_test(samplers_have_a_share),
