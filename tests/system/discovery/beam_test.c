@@ -17,6 +17,8 @@
 #define BEAM "beam@127.0.0.1"
 
 /* A program, and what it has printed. */
+enum { BEAM_DEADLINE_MS = 300000 }; /* one test starts four BEAMs, one after the other */
+
 struct child {
     uv_process_t process;
     uv_pipe_t out;
@@ -126,6 +128,7 @@ static void gossip_both_ways(const mesh_gossip_options *given, const char *minor
     mesh_gossip_options options = *given;
     char port[16];
     stage_open(&s);
+    stage_set_deadline(&s, BEAM_DEADLINE_MS);
     world_watch(&s.world, 0, BEAM);
     options.port = 20000 + (uint32_t)getpid() % 10000;
     snprintf(port, sizeof port, "%u", options.port);
@@ -210,6 +213,7 @@ static void node_at_a_real_epmd_is_rediscovered_after_a_restart(void **state)
     char port[16], path[64];
     snprintf(port, sizeof port, "%u", free_port());
     stage_open(&s);
+    stage_set_deadline(&s, BEAM_DEADLINE_MS);
     world_watch(&s.world, 0, BEAM);
     snprintf(path, sizeof path, "/tmp/mesh-beam-hosts-%d", (int)getpid());
     setenv("ERL_EPMD_PORT", port, 1);

@@ -10,13 +10,14 @@
 #include "unit/check.h"
 #include "unit/discovery/world.h"
 
-/* Only what hangs takes so long: one test starts four BEAMs, one after the other. */
-enum { STAGE_DEADLINE_MS = 300000 };
+/* The deadline of a whole test, and so of each of its waits. */
+enum { STAGE_DEADLINE_MS = 60000 };
 
 struct stage {
     uv_loop_t loop;
     uv_timer_t deadline;
     struct world world;
+    unsigned deadline_ms;
     bool late;
     unsigned stopped;
     int descriptors; /* open before */
@@ -36,11 +37,18 @@ static inline int stage_descriptors(void)
 static inline void stage_on_deadline(uv_timer_t *timer)
 {
     ((struct stage *)timer->data)->late = true;
+    uv_stop(timer->loop); /* or UV_RUN_ONCE goes on to wait for another event */
 }
 
 static inline void stage_on_stopped(void *context)
 {
     ((struct stage *)context)->stopped++;
+}
+
+static inline void stage_set_deadline(struct stage *s, unsigned from_now_ms)
+{
+    s->deadline_ms = from_now_ms;
+    assert_int_equal(uv_timer_start(&s->deadline, stage_on_deadline, from_now_ms, 0), 0);
 }
 
 static inline void stage_open(struct stage *s)
@@ -54,7 +62,7 @@ static inline void stage_open(struct stage *s)
     assert_int_equal(uv_loop_init(&s->loop), 0);
     assert_int_equal(uv_timer_init(&s->loop, &s->deadline), 0);
     s->deadline.data = s;
-    assert_int_equal(uv_timer_start(&s->deadline, stage_on_deadline, STAGE_DEADLINE_MS, 0), 0);
+    stage_set_deadline(s, STAGE_DEADLINE_MS);
 }
 
 static inline struct discovery_env stage_env(struct stage *s, const char *node)
@@ -69,7 +77,7 @@ static inline void stage_step(struct stage *s)
 {
     uv_run(&s->loop, UV_RUN_ONCE);
     if (s->late)
-        fail_msg("%d ms have passed", STAGE_DEADLINE_MS);
+        fail_msg("%u ms have passed", s->deadline_ms);
 }
 
 /* Ends the loop: nothing may be left on it, nor any descriptor. */
