@@ -3,6 +3,7 @@
  * The sinks write each line with a single write(2), so that lines of different threads and processes do not
  * interleave (pipes are atomic up to 4096 bytes). Write errors are ignored: logging must not stop a node. A closed pipe
  * raises SIGPIPE, which workers block; the application's threads keep their own disposition. */
+#include <assert.h>
 #include <errno.h>
 #include <unistd.h>
 
@@ -11,6 +12,8 @@
 #include "base/log.h"
 #include "base/log_tail.h"
 #include "base/quote.h"
+
+#define LOG_SECOND_NS UINT64_C(1000000000)
 
 static void log_write_once(int fd, const char *line, size_t len)
 {
@@ -46,13 +49,8 @@ void log_init(struct logger *logger, mesh_log_level level, mesh_log_fn sink, voi
 void log_init_fd(struct logger *logger, mesh_log_level level, int fd)
 {
     const int saved = errno;
-    atomic_init(&logger->level, (int)level);
-    logger->sink = log_write_line;
-    logger->context = logger;
-    logger->fd = fd;
-    logger->tail = NULL;
-    logger->trace = NULL;
-    logger->colour = isatty(fd) == 1;
+    *logger = (struct logger){
+        .level = (int)level, .sink = log_write_line, .context = logger, .fd = fd, .colour = isatty(fd) == 1};
     errno = saved;
 }
 
@@ -95,11 +93,11 @@ void log_emit(struct logger *logger, mesh_log_level level, const char *message, 
     logger->sink(logger->context, &event);
 }
 
-bool log_limit_pass(struct log_limit *limit, uint64_t now_ns, uint32_t *dropped)
+bool log_limit_pass(struct log_limit *limit, uint64_t now_ns)
 {
-    const uint64_t second = now_ns / 1000000000U & UINT32_MAX;
+    const uint64_t second = now_ns / LOG_SECOND_NS & UINT32_MAX;
     uint64_t old = atomic_load_explicit(&limit->window, memory_order_relaxed), next;
-    /* Relaxed: this word is the whole state. The thread that advances the second reports the previous one's drops. */
+    /* Relaxed: this word is the whole state. */
     do {
         /* A thread with a slightly stale clock reading counts towards the later second. */
         if ((uint32_t)(second - (old >> 32)) - 1 < UINT32_MAX / 2)
@@ -108,15 +106,57 @@ bool log_limit_pass(struct log_limit *limit, uint64_t now_ns, uint32_t *dropped)
             next = (uint32_t)old == UINT32_MAX ? old : old + 1;
     } while (
         !atomic_compare_exchange_weak_explicit(&limit->window, &old, next, memory_order_relaxed, memory_order_relaxed));
-    *dropped = 0;
-    if (next >> 32 != old >> 32 && (uint32_t)old > limit->per_second && limit->per_second > 0)
-        *dropped = (uint32_t)old - limit->per_second;
     return (uint32_t)next <= limit->per_second;
 }
 
-void log_dropped(struct logger *logger, mesh_log_level level, const char *message, uint32_t dropped)
+static struct log_suppressed *log_suppressed_of(struct logger *logger, const char *message)
 {
-    if (dropped > 0)
-        log_emit(logger, level, "log messages suppressed by rate limit",
-                 LOG_FIELDS(log_bytes("message", mesh_str(message)), log_number("dropped", dropped)), 2);
+    for (size_t i = 0;; i++) {
+        assert(i < LOG_LIMITED_MAX);
+        struct log_suppressed *entry = &logger->suppressed[i];
+        const char *owner = atomic_load(&entry->message);
+        if ((owner == NULL && atomic_compare_exchange_strong(&entry->message, &owner, message)) || owner == message)
+            return entry;
+    }
+}
+
+static void log_report_suppressed(struct logger *logger, struct log_suppressed *entry)
+{
+    const uint32_t count = atomic_exchange(&entry->count, 0);
+    const mesh_log_level level = (mesh_log_level)atomic_load_explicit(&entry->level, memory_order_relaxed);
+    if (count > 0)
+        log_write(logger, level, "log messages suppressed by rate limit",
+                  log_bytes("message", mesh_str(atomic_load(&entry->message))), log_number("dropped", count));
+}
+
+bool log_admit(struct logger *logger, struct log_limit *limit, uint64_t now_ns, mesh_log_level level,
+               const char *message)
+{
+    struct log_suppressed *entry = log_suppressed_of(logger, message);
+    if (log_limit_pass(limit, now_ns)) {
+        log_report_suppressed(logger, entry);
+        return true;
+    }
+    atomic_store_explicit(&entry->level, (int)level, memory_order_relaxed);
+    atomic_fetch_add(&entry->count, 1);
+    if (!log_has_unreported(logger) &&
+        atomic_compare_exchange_strong(&logger->report_ns, &(uint64_t){0}, now_ns + LOG_SECOND_NS) &&
+        logger->wake != NULL)
+        logger->wake(logger->wake_context);
+    return false;
+}
+
+bool log_has_unreported(const struct logger *logger)
+{
+    return atomic_load(&logger->report_ns) != 0;
+}
+
+void log_report(struct logger *logger, uint64_t now_ns)
+{
+    const uint64_t report_ns = atomic_load(&logger->report_ns);
+    if (report_ns == 0 || now_ns < report_ns)
+        return;
+    atomic_store(&logger->report_ns, 0);
+    for (size_t i = 0; i < LOG_LIMITED_MAX; i++)
+        log_report_suppressed(logger, &logger->suppressed[i]);
 }

@@ -19,7 +19,16 @@
 #define LOG_LINE_MAX_BYTES 1024
 #define LOG_JSON_MAX_BYTES 2048
 
+#define LOG_LIMITED_MAX 64 /* at least the number of log_limited calls in the sources */
+
 struct log_tail;
+
+/* Counts the instances of one message that a rate limit has suppressed since they were last reported. */
+struct log_suppressed {
+    _Atomic(const char *) message; /* NULL: the entry is free; set once */
+    atomic_int level;              /* relaxed: stored before each increment of count, which publishes it */
+    _Atomic uint32_t count;
+};
 
 struct logger {
     atomic_int level; /* a mesh_log_level; relaxed, since it orders nothing */
@@ -29,6 +38,13 @@ struct logger {
     bool colour;
     struct log_tail *tail;                   /* optional, also receives every message; set before the first one */
     const struct mesh_trace *(*trace)(void); /* optional, returns the caller's trace or NULL; set like tail */
+    void (*wake)(void *context);             /* optional, called when log_report has new work; set like tail */
+    void *wake_context;
+
+    /* When log_report logs the counts; 0: there are none. Set after a count, and cleared before the counts are read.
+     * Sequentially consistent like the counts, so that log_report sees a count or leaves this set. */
+    _Atomic uint64_t report_ns;
+    struct log_suppressed suppressed[LOG_LIMITED_MAX];
 };
 
 /* Initializes a logger that passes messages up to `level` to sink. A NULL sink selects the default, which writes lines
@@ -96,22 +112,27 @@ struct log_limit {
         (n), 0                                                                                                         \
     }
 
-/* Returns whether a message may be logged at now_ns (from clock_now_ns). For the first message of a new second,
- * *dropped is the number suppressed in the last second that had messages; otherwise it is 0. */
-bool log_limit_pass(struct log_limit *limit, uint64_t now_ns, uint32_t *dropped);
+/* Returns whether a message may be logged at now_ns (from clock_now_ns). */
+bool log_limit_pass(struct log_limit *limit, uint64_t now_ns);
 
-/* Logs how many instances of a message were suppressed, unless that is 0. */
-void log_dropped(struct logger *logger, mesh_log_level level, const char *message, uint32_t dropped);
+/* Like log_limit_pass, but counts a message that is suppressed, and logs that count before one that passes. `message`
+ * must be a string literal. */
+bool log_admit(struct logger *logger, struct log_limit *limit, uint64_t now_ns, mesh_log_level level,
+               const char *message);
 
-/* Rate-limited log_write. Reports suppressed messages before the next one that passes. */
+/* Rate-limited log_write. */
 #define log_limited(logger, limit, now_ns, level, message, ...)                                                        \
     do {                                                                                                               \
-        uint32_t log_dropped_before = 0;                                                                               \
-        if (log_enabled((logger), (level)) && log_limit_pass((limit), (now_ns), &log_dropped_before)) {                \
-            log_dropped((logger), (level), (message), log_dropped_before);                                             \
+        if (log_enabled((logger), (level)) && log_admit((logger), (limit), (now_ns), (level), (message)))              \
             log_emit((logger), (level), (message), LOG_FIELDS(__VA_ARGS__), LOG_COUNT(__VA_ARGS__));                   \
-        }                                                                                                              \
     } while (0)
+
+/* Whether log_report has something to log, now or later. */
+bool log_has_unreported(const struct logger *logger);
+
+/* Logs the counts of suppressed messages a second after the first of them, so that the end of a burst is reported too.
+ * With UINT64_MAX as the time, it does not wait. */
+void log_report(struct logger *logger, uint64_t now_ns);
 
 /* Formats a message for the default sink and returns its length. The line ends in a newline, without a NUL. size must
  * be at least 80.

@@ -70,7 +70,7 @@ static void registered_forget_dead(struct runtime *rt)
 static bool registered_is_purge_due(struct registered *names)
 {
     if (names->table.count == REGISTERED_MAX)
-        return log_limit_pass(&names->purges, clock_now_ns(), &(uint32_t){0});
+        return log_limit_pass(&names->purges, clock_now_ns());
     return names->table.count >= REGISTERED_PURGE_MIN && names->table.count >= 2 * names->purged_count;
 }
 

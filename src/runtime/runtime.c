@@ -196,6 +196,8 @@ int runtime_init(struct runtime *rt, const mesh_node_options *options)
     atomic_init(&rt->round_ns, 1000000000);
     rt->log.tail = log_tail_create();
     rt->log.trace = tracing_here;
+    rt->log.wake = watchdog_on_limit;
+    rt->log.wake_context = &rt->watchdog;
     rt->limits = limits_create(watchdog_on_limit, &rt->watchdog);
     rt->log_unanswered = (struct log_limit)LOG_LIMIT(10);
     rt->log_cycles = (struct log_limit)LOG_LIMIT(10);
@@ -400,6 +402,7 @@ void runtime_fini(struct runtime *rt)
     slab_fini(&rt->arrays);
     free(rt->class_by_index);
     limits_report(rt->limits, &rt->log, UINT64_MAX);
+    log_report(&rt->log, UINT64_MAX);
     free(rt->limits);
     rt->limits = NULL;
     log_tail_destroy(rt->log.tail);

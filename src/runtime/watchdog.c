@@ -149,7 +149,7 @@ static void *watchdog_run(void *arg)
         if (idle >= WATCHDOG_IDLE_TURNS && !crash_has_happened(dog->runtime)) {
             atomic_store_explicit(&dog->parked, true, memory_order_seq_cst);
             while (!dog->stop && atomic_load_explicit(&dog->parked, memory_order_relaxed) &&
-                   !limits_are_unreported(dog->runtime->limits))
+                   !limits_are_unreported(dog->runtime->limits) && !log_has_unreported(&dog->runtime->log))
                 pthread_cond_wait(&dog->wake, &dog->lock);
             atomic_store_explicit(&dog->parked, false, memory_order_relaxed);
             idle = 0;
@@ -160,6 +160,7 @@ static void *watchdog_run(void *arg)
         crash_notice(dog->runtime);
         idle = watchdog_watch_all(dog->runtime) ? 0 : idle + 1;
         limits_report(dog->runtime->limits, &dog->runtime->log, dog->turn_ns);
+        log_report(&dog->runtime->log, dog->turn_ns);
         pthread_mutex_lock(&dog->lock);
     }
     pthread_mutex_unlock(&dog->lock);
@@ -195,7 +196,7 @@ void watchdog_wake(struct watchdog *dog)
 void watchdog_on_limit(void *arg)
 {
     struct watchdog *dog = arg;
-    /* Sequentially consistent: watchdog_run sets `parked`, and then looks for unreported limits. */
+    /* Sequentially consistent: watchdog_run sets `parked`, and then looks for unreported counts. */
     if (atomic_load_explicit(&dog->parked, memory_order_seq_cst))
         watchdog_wake(dog);
 }

@@ -41,7 +41,7 @@ void watchdog_fini(struct watchdog *dog);
 /* Wakes a parked watchdog. Thread-safe. */
 void watchdog_wake(struct watchdog *dog);
 
-/* The `wake` of limits_create. arg is a struct watchdog, which need not be started. */
+/* The `wake` of limits_create and of the logger. arg is a struct watchdog, which need not be started. */
 void watchdog_on_limit(void *arg);
 
 /* Called by a worker before it runs handlers. */

@@ -340,6 +340,7 @@ enum worker_turn_result worker_turn(struct worker *w, uint64_t any)
         worker_run_coroutines(w, thread);
     }
     limits_report(w->runtime->limits, &w->runtime->log, w->now_ns); /* a simulation has no watchdog */
+    log_report(&w->runtime->log, w->now_ns);
     bool user = atomic_load_explicit(&thread->turn, memory_order_relaxed) != before;
     thread_slot_release(thread);
     return user ? TURN_USER : busy ? TURN_INNER : TURN_IDLE;

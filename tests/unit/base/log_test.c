@@ -180,6 +180,8 @@ static void colours_surround_the_level_only(void **state)
     assert_memory_equal(line, want, n);
 }
 
+static const char bad_frame[] = "bad frame";
+
 static void a_flood_is_limited_and_counted(void **state)
 {
     (void)state;
@@ -189,59 +191,93 @@ static void a_flood_is_limited_and_counted(void **state)
     struct log_limit limit = LOG_LIMIT(3);
     log_init(&logger, MESH_LOG_INFO, keep, &c);
     for (uint64_t i = 0; i < 10; i++)
-        log_limited(&logger, &limit, start_ns + i, MESH_LOG_WARN, "bad frame", log_number("i", (int64_t)i));
+        log_limited(&logger, &limit, start_ns + i, MESH_LOG_WARN, bad_frame, log_number("i", (int64_t)i));
     assert_int_equal(c.messages, 3);
     /* A clock read a moment earlier on another thread does not open a second again. */
-    log_limited(&logger, &limit, start_ns - 1, MESH_LOG_WARN, "bad frame", log_number("i", 0));
+    log_limited(&logger, &limit, start_ns - 1, MESH_LOG_WARN, bad_frame, log_number("i", 0));
     assert_int_equal(c.messages, 3);
 
-    uint32_t dropped = 99;
-    assert_true(log_limit_pass(&limit, start_ns + second_ns, &dropped));
-    assert_int_equal(dropped, 8);
-    assert_true(log_limit_pass(&limit, start_ns + second_ns, &dropped));
-    assert_int_equal(dropped, 0);
-    log_dropped(&logger, MESH_LOG_WARN, "bad frame", 0);
-    assert_int_equal(c.messages, 3);
+    assert_true(log_admit(&logger, &limit, start_ns + second_ns, MESH_LOG_WARN, bad_frame));
+    assert_string_equal(c.line, "2026-11-23T21:41:52.123Z WARN log messages suppressed by rate limit "
+                                "message=\"bad frame\" dropped=8\n");
+    assert_true(log_admit(&logger, &limit, start_ns + second_ns, MESH_LOG_WARN, bad_frame));
+    log_report(&logger, UINT64_MAX);
+    assert_int_equal(c.messages, 4);
 
     for (uint64_t i = 0; i < 5; i++)
-        log_limited(&logger, &limit, start_ns + 5 * second_ns, MESH_LOG_WARN, "bad frame", log_number("i", 1));
-    assert_int_equal(c.messages, 6);
-    log_limited(&logger, &limit, start_ns + 9 * second_ns, MESH_LOG_WARN, "bad frame", log_number("i", 2));
-    assert_int_equal(c.messages, 8); /* the count of those dropped, and the message */
+        log_limited(&logger, &limit, start_ns + 5 * second_ns, MESH_LOG_WARN, bad_frame, log_number("i", 1));
+    assert_int_equal(c.messages, 7);
+    log_limited(&logger, &limit, start_ns + 9 * second_ns, MESH_LOG_WARN, bad_frame, log_number("i", 2));
+    assert_int_equal(c.messages, 9); /* the count of those dropped, and the message */
     assert_string_equal(c.line, "2026-11-23T21:41:52.123Z WARN bad frame i=2\n");
-    log_dropped(&logger, MESH_LOG_WARN, "bad frame", 2);
-    assert_string_equal(c.line, "2026-11-23T21:41:52.123Z WARN log messages suppressed by rate limit "
-                                "message=\"bad frame\" dropped=2\n");
+}
+
+static void count_wake(void *wakes)
+{
+    ++*(int *)wakes;
+}
+
+static void the_end_of_a_burst_is_reported_for_each_message(void **state)
+{
+    (void)state;
+    const uint64_t second_ns = 1000000000U, start_ns = 77 * second_ns;
+    struct capture c = {0};
+    struct logger logger;
+    struct log_limit shared = LOG_LIMIT(1);
+    int wakes = 0;
+    log_init(&logger, MESH_LOG_INFO, keep, &c);
+    logger.wake = count_wake;
+    logger.wake_context = &wakes;
+    for (uint64_t i = 0; i < 3; i++) {
+        log_limited(&logger, &shared, start_ns, MESH_LOG_WARN, bad_frame, log_number("i", 0));
+        log_limited(&logger, &shared, start_ns, MESH_LOG_ERROR, "bad peer", log_number("i", 0));
+    }
+    log_report(&logger, start_ns + second_ns - 1);
+    assert_true(c.messages == 1 && wakes == 1 && log_has_unreported(&logger));
+    log_report(&logger, start_ns + second_ns);
+    assert_true(c.messages == 3 && !log_has_unreported(&logger));
+    assert_string_equal(c.line, "2026-11-23T21:41:52.123Z ERROR log messages suppressed by rate limit "
+                                "message=\"bad peer\" dropped=3\n");
 }
 
 enum { THREADS = 4, TRIES = 5000 };
 
+struct flood {
+    struct logger logger;
+    struct log_limit limit;
+};
+
 static void *try_many(void *arg)
 {
+    struct flood *flood = arg;
     uintptr_t passed = 0;
-    for (int i = 0; i < TRIES; i++) {
-        uint32_t dropped;
-        passed += log_limit_pass(arg, 1000000000U, &dropped);
-    }
+    for (int i = 0; i < TRIES; i++)
+        passed += log_admit(&flood->logger, &flood->limit, 1000000000U, MESH_LOG_WARN, bad_frame);
     return (void *)passed;
+}
+
+static void add_dropped(void *sum, const mesh_log_event *event)
+{
+    atomic_fetch_add((_Atomic int64_t *)sum, event->fields[1].number);
 }
 
 static void a_limit_holds_for_all_threads_together(void **state)
 {
     (void)state;
-    struct log_limit limit = LOG_LIMIT(100);
+    struct flood flood = {.limit = LOG_LIMIT(100)};
+    _Atomic int64_t dropped = 0;
+    log_init(&flood.logger, MESH_LOG_INFO, add_dropped, (void *)&dropped);
     pthread_t threads[THREADS];
     uintptr_t passed = 0;
     for (size_t i = 0; i < THREADS; i++)
-        assert_int_equal(pthread_create(&threads[i], NULL, try_many, &limit), 0);
+        assert_int_equal(pthread_create(&threads[i], NULL, try_many, &flood), 0);
     for (size_t i = 0; i < THREADS; i++) {
         void *result;
         assert_int_equal(pthread_join(threads[i], &result), 0);
         passed += (uintptr_t)result;
     }
     assert_int_equal(passed, 100);
-    uint32_t dropped;
-    assert_true(log_limit_pass(&limit, 2000000000U, &dropped));
+    log_report(&flood.logger, UINT64_MAX);
     assert_int_equal(dropped, THREADS * TRIES - 100);
 }
 
@@ -290,6 +326,7 @@ int main(void)
         cmocka_unit_test(json_has_the_trace_and_the_fields),
         cmocka_unit_test(long_json_loses_no_field),
         cmocka_unit_test(a_flood_is_limited_and_counted),
+        cmocka_unit_test(the_end_of_a_burst_is_reported_for_each_message),
         cmocka_unit_test(a_limit_holds_for_all_threads_together),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

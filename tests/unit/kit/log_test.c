@@ -120,7 +120,6 @@ static void suppressed_messages_are_counted(void **state)
         assert_int_equal(act_cast(node, id, call_in_vain, NULL), MESH_OK);
     mesh_test_advance(1000);
     assert_int_equal(logged_count("WARN call from handler timed out *"), PER_SECOND);
-    assert_int_equal(act_cast(node, "a", call_in_vain, NULL), MESH_OK);
     mesh_test_advance(1000);
     assert_logged("WARN log messages suppressed by rate limit message=\"call from handler timed out\" dropped=%d",
                   CALLERS - PER_SECOND);

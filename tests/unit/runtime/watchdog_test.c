@@ -1,7 +1,13 @@
-/* Tests that a worker may still wake the watchdog after its thread has stopped. */
+/* Tests of waking the watchdog: while it is parked, and after its thread has stopped. */
 #include <stdlib.h>
+#include <string.h>
 
+#include <mesh.h>
+
+#include "base/clock.h"
 #include "base/limits.h"
+#include "base/wait.h"
+#include "node/node.h"
 #include "runtime/runtime.h"
 #include "runtime/watchdog.h"
 #include "unit/check.h"
@@ -24,10 +30,44 @@ static void test_a_worker_may_wake_a_stopped_watchdog(void **state)
     free(rt);
 }
 
+#define SECOND_NS UINT64_C(1000000000)
+#define AWAIT(condition)                                                                                               \
+    for (const uint64_t until_ns = clock_now_ns() + 60 * SECOND_NS; !(condition); wait_ns(SECOND_NS / 1000))           \
+    assert_true(clock_now_ns() < until_ns)
+
+static atomic_int reports;
+
+static void count_reports(void *context, const mesh_log_event *event)
+{
+    (void)context;
+    atomic_fetch_add(&reports, strcmp(event->message, "log messages suppressed by rate limit") == 0);
+}
+
+static void suppress_a_message(mesh_node *node, uint64_t now_ns)
+{
+    struct log_limit none = LOG_LIMIT(0);
+    assert_false(log_admit(&node->runtime.log, &none, now_ns, MESH_LOG_WARN, "flood"));
+}
+
+static void test_suppressed_messages_are_reported_when_idle_and_at_a_stop(void **state)
+{
+    (void)state;
+    mesh_node *node;
+    const mesh_node_options options = {.size = sizeof options, .workers = 1, .log = count_reports};
+    assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
+    AWAIT(atomic_load(&node->runtime.watchdog.parked));
+    suppress_a_message(node, clock_now_ns() - SECOND_NS * 9 / 10); /* due after the watchdog would park again */
+    AWAIT(atomic_load(&reports) == 1);
+    suppress_a_message(node, clock_now_ns() + 3600 * SECOND_NS);
+    mesh_node_stop(node);
+    assert_int_equal(atomic_load(&reports), 2);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_worker_may_wake_a_stopped_watchdog),
+        cmocka_unit_test(test_suppressed_messages_are_reported_when_idle_and_at_a_stop),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
