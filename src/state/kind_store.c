@@ -147,7 +147,7 @@ static int kind_write_through(struct runtime *rt, const mesh_store_key *key, con
 static int kind_write_again(struct runtime *rt, const mesh_store_key *key, const struct unsaved_write *write)
 {
     struct store *store = store_of(&rt->state->store);
-    return store != NULL ? store_adapter_save(store, rt->state->retry_group, key, write->epoch, write->snapshot)
+    return store != NULL ? store_adapter_retry(store, rt->state->retry_group, key, write->epoch, write->snapshot)
                          : kind_write_through(rt, key, write);
 }
 

@@ -196,8 +196,23 @@ static struct store_id adapter_id_of(const mesh_store_key *key)
     return (struct store_id){mesh_str(key->capability), mesh_str(key->module), key->id};
 }
 
-int store_adapter_save(struct store *store, uint16_t group, const mesh_store_key *key, uint64_t epoch,
-                       mesh_term snapshot)
+/* Whether the store has this snapshot, under the version that `known` has read. */
+static bool adapter_has(const struct adapter_query *known, mesh_term snapshot)
+{
+    mesh_buf stored;
+    mesh_buf_init(&stored);
+    struct adapter_query q = {.store = known->store, .of = known->of, .out = &stored};
+    const bool has = adapter_run_query(&q, adapter_run_load) == MESH_OK &&
+                     store_version_same(q.version, known->version) &&
+                     bytes_equal(mesh_buf_bytes(&stored), (mesh_bytes){snapshot.data, snapshot.len});
+    mesh_buf_fini(&stored);
+    return has;
+}
+
+/* A retry whose earlier attempt was committed late only checks the version. Otherwise a snapshot so large that its
+ * commit counts as a stall would be written again for ever. */
+static int adapter_write(struct store *store, uint16_t group, const mesh_store_key *key, uint64_t epoch,
+                         mesh_term snapshot, bool is_retry)
 {
     struct adapter_query q = {.store = store, .of = adapter_id_of(key)};
     struct store_version next = {.count = epoch + 1};
@@ -208,7 +223,10 @@ int store_adapter_save(struct store *store, uint16_t group, const mesh_store_key
             rc = MESH_EMOVED;
         if (rc == MESH_OK)
             rc = random_bytes(&next.activation, sizeof next.activation);
-        struct adapter_saving *s = rc == MESH_OK ? adapter_saving_create(&q.of, snapshot) : NULL;
+        const bool is_stored = rc == MESH_OK && is_retry && snapshot.data != NULL && q.version.count == next.count &&
+                               adapter_has(&q, snapshot);
+        struct adapter_saving *s =
+            rc == MESH_OK ? adapter_saving_create(&q.of, is_stored ? (mesh_term){0} : snapshot) : NULL;
         if (s == NULL)
             return rc == MESH_OK ? MESH_ENOMEM : rc;
         s->store = q.store;
@@ -216,10 +234,16 @@ int store_adapter_save(struct store *store, uint16_t group, const mesh_store_key
         s->watched.save.group = group;
         s->watched.save.expected = q.version;
         if (snapshot.data != NULL)
-            s->watched.save.version = next; /* a deletion leaves no version */
+            s->watched.save.version = is_stored ? q.version : next; /* a deletion leaves no version */
         rc = adapter_saving_run(s);
     }
     return rc;
+}
+
+int store_adapter_retry(struct store *store, uint16_t group, const mesh_store_key *key, uint64_t epoch,
+                        mesh_term snapshot)
+{
+    return adapter_write(store, group, key, epoch, snapshot, true);
 }
 
 int store_adapter_confirm(struct store *store, const struct store_id *of, struct store_version loaded, uint64_t session)
@@ -238,7 +262,7 @@ int store_adapter_confirm(struct store *store, const struct store_id *of, struct
 
 static int adapter_save(void *context, const mesh_store_key *key, uint64_t epoch, mesh_term snapshot)
 {
-    return store_adapter_save(context, 0, key, epoch, snapshot);
+    return adapter_write(context, 0, key, epoch, snapshot, false);
 }
 
 /* The version that this thread loaded last, which saves a query in the epoch_of that follows a load. Its accessors are

@@ -9,10 +9,10 @@
 /* The result borrows the store, and store_of returns it again. */
 mesh_store store_adapter_of(struct store *store);
 
-/* The `save` of that mesh_store, or its `forget` if snapshot.data is NULL. group: see store_new_group. MESH_ETIMEOUT:
- * the store is stalled. MESH_ENOTSAVED: the version was different at every attempt. */
-int store_adapter_save(struct store *store, uint16_t group, const mesh_store_key *key, uint64_t epoch,
-                       mesh_term snapshot);
+/* Repeats a failed `save` of that mesh_store, or its `forget` if snapshot.data is NULL. group: see store_new_group.
+ * MESH_ETIMEOUT: the store is stalled. MESH_ENOTSAVED: the version was different at every attempt. */
+int store_adapter_retry(struct store *store, uint16_t group, const mesh_store_key *key, uint64_t epoch,
+                        mesh_term snapshot);
 
 /* Returns once a commit has confirmed a load of a process, so that a failover cannot undo what it has read. `session`
  * is the store_session from before the load. MESH_ETIMEOUT: the store is stalled. MESH_ENOTSAVED: the store has
