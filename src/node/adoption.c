@@ -167,7 +167,10 @@ static bool adoption_queue_merge(struct membership *m, const struct cluster_acti
 static void adoption_report_stranded(struct membership *m, const struct cluster_action *a, const struct node_link *link)
 {
     struct runtime *rt = m->runtime;
-    state_count_lost_move(rt);
+    if (rt->kinds.snapshots->in_memory)
+        atomic_fetch_add_explicit(&rt->state->stranded, 1, memory_order_relaxed);
+    else
+        state_count_lost_move(rt);
     log_limited(&rt->log, &rt->state->log_lost, clock_now_ns(), MESH_LOG_ERROR,
                 "state is too large for a node of an earlier release", log_name("module", a->key.module),
                 log_name("capability", a->key.capability), log_bytes("id", a->key.id),

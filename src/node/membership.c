@@ -364,7 +364,7 @@ uint64_t membership_lost_states(struct membership *m)
     pthread_mutex_lock(&m->lock);
     const uint64_t lost = atomic_load_explicit(&m->runtime->state->lost_moves, memory_order_relaxed) - m->lost_before;
     pthread_mutex_unlock(&m->lock);
-    return lost;
+    return lost + atomic_load_explicit(&m->runtime->state->stranded, memory_order_relaxed);
 }
 
 void membership_flush(struct membership *m, uint32_t timeout_ms)

@@ -200,6 +200,7 @@ uint64_t state_end_stop(struct runtime *rt, bool stopped)
     if (!stopped)
         atomic_store_explicit(&rt->state->stop_ns, 0, memory_order_relaxed);
     const uint64_t unsaved = atomic_load_explicit(&rt->state->lost, memory_order_relaxed) + health.waiting +
+                             atomic_load_explicit(&rt->state->stranded, memory_order_relaxed) +
                              atomic_load_explicit(&rt->state->unsaved.count, memory_order_relaxed);
     if (unsaved > 0)
         log_write(&rt->log, MESH_LOG_ERROR, "stopping with unsaved changes", log_number("changes", (int64_t)unsaved),

@@ -34,7 +34,8 @@ struct state {
     /* The beginning of the node's stop, or 0, and the changes that it has not saved. Relaxed: they order nothing. */
     _Atomic uint64_t stop_ns, lost;
     _Atomic uint64_t
-        lost_moves; /* states that have not reached their next node. Relaxed: read after the drain's lock */
+        lost_moves;            /* states that have not reached their next node. Relaxed: read after the drain's lock */
+    _Atomic uint64_t stranded; /* likewise, but still in the node's memory: every later drain or stop loses them */
     struct log_limit log_conflicts, log_failures, log_lost, log_large;
     /* Returns a conflicting state to the cluster, because its process cannot merge it now. The context is
      * runtime->routing.context. NULL: the node is in no cluster. */

@@ -13,7 +13,9 @@
 #include "rounds.h"
 #include "signals/logged.h"
 #include "signals/record.h"
+#include "state/store_adapter.h"
 #include "unit/limits.h"
+#include "unit/store/fake.h"
 #include "unit/store/folder.h"
 
 enum { LIMIT = 4096, SETTLE_MS = 8000, SMALL_MESSAGE = 1024 };
@@ -289,6 +291,29 @@ static void a_failed_last_checkpoint_leaves_the_previous_snapshot(void **state)
     assert_int_equal(stop(node), 0);
 }
 
+/* The first attempt stands for one that has stalled the store, and was committed after its caller gave up. */
+static void a_retry_does_not_write_a_stored_snapshot_again(void **state)
+{
+    (void)state;
+    const mesh_store_key key = {"c", "List", mesh_str("x")};
+    const struct store_id of = {mesh_str("c"), mesh_str("List"), mesh_str("x")};
+    const mesh_term one = {(const uint8_t *)"a\1", 2, NULL}, two = {(const uint8_t *)"a\2", 2, NULL};
+    struct store_version first, second;
+    struct fake fake;
+    fake_init(&fake);
+    struct store *shared = fake_open(&fake, true);
+    assert_int_equal(store_adapter_retry(shared, 0, &key, 5, one), MESH_OK);
+    (void)fake_state(&fake, &of, &first);
+    assert_int_equal(store_adapter_retry(shared, 0, &key, 5, one), MESH_OK);
+    assert_string_equal(fake_state(&fake, &of, &second), "a\1");
+    assert_true(store_version_same(first, second));
+    assert_int_equal(fake.commits, 2); /* the version check confirms it */
+    assert_int_equal(store_adapter_retry(shared, 0, &key, 5, two), MESH_OK);
+    assert_string_equal(fake_state(&fake, &of, &second), "a\2");
+    store_close(shared, 0);
+    fake_fini(&fake);
+}
+
 /* More elements than a message may have, and in the long form more bytes too. */
 static uint32_t many_items(void)
 {
@@ -395,6 +420,22 @@ static void a_stop_counts_the_states_that_it_cannot_hand_over(void **state)
     assert_int_equal(stop(b), 0);
 }
 
+static void a_state_that_was_left_behind_earlier_fails_the_drain_and_the_stop(void **state)
+{
+    (void)state;
+    mesh_node *a = start((struct setup){.name = "a@test", .max_message = SMALL_MESSAGE});
+    mesh_node *b = start((struct setup){.name = "b@test"});
+    const char *const capability = "c";
+    forget_room(a);
+    expect(a, id_on(a), "set", 50000);
+    assert_int_equal(mesh_unregister_capabilities(a, &capability, 1), MESH_OK);
+    mesh_test_advance(SETTLE_MS);
+    assert_int_equal(logged_count("ERROR state is too large *"), 1);
+    assert_error(mesh_drain(a, SETTLE_MS), MESH_ENOTSAVED);
+    assert_int_equal(stop(a), 1);
+    assert_int_equal(stop(b), 0);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, begin, end)
 
 int main(void)
@@ -408,11 +449,13 @@ int main(void)
         TEST(a_process_that_must_end_is_saved_over_the_limit),
         TEST(a_stop_counts_and_names_a_state_that_it_loses),
         TEST(a_failed_last_checkpoint_leaves_the_previous_snapshot),
+        cmocka_unit_test(a_retry_does_not_write_a_stored_snapshot_again),
         TEST(the_limits_of_a_message_do_not_apply),
         TEST(a_state_moves_whatever_the_limits_of_the_nodes),
         TEST(many_small_states_move_to_a_node_with_small_messages),
         TEST(a_state_that_an_earlier_release_cannot_take_fails_the_drain),
         TEST(a_stop_counts_the_states_that_it_cannot_hand_over),
+        TEST(a_state_that_was_left_behind_earlier_fails_the_drain_and_the_stop),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
