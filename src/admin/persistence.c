@@ -16,7 +16,6 @@
 #include "state/state.h"
 #include "state/store_adapter.h"
 #include "store/store.h"
-#include <stdio.h>
 
 static enum spawn_outcome persistence_refuse(int error, const char *text, mesh_buf *result)
 {

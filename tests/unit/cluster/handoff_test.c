@@ -2,6 +2,7 @@
 #include "unit/cluster/pair.h"
 
 #include "cluster/message.h"
+#include "cluster/state.h"
 #include "rounds.h"
 
 static struct cluster_key key_of(const char *id, uint32_t shard)
@@ -242,6 +243,35 @@ static void an_unknown_capability_is_refused(void **state)
     pair_fini(&p);
 }
 
+static void no_message_exceeds_the_room_of_its_receiver(void **state)
+{
+    (void)state;
+    enum { ROOM = 10000, FIELDS = 2048, SMALL = 20 };
+    static const uint8_t zeros[5 * ROOM];
+    struct pair p;
+    mesh_buf snapshot;
+    const struct cluster_key key = key_of("c1", moving(&p));
+    p.node[0].cluster->members[p.node[0].peer[1]].room = ROOM;
+    pair_hold_back(&p, 0, 1);
+    mesh_buf_init(&snapshot);
+    for (uint32_t i = 0; i <= SMALL; i++) {
+        mesh_buf_clear(&snapshot);
+        assert_int_equal(mesh_put_binary(&snapshot, (mesh_bytes){zeros, i < SMALL ? ROOM / 5 : sizeof zeros}), MESH_OK);
+        pair_leave(&p, 0, &key, 5 + i, mesh_buf_bytes(&snapshot));
+    }
+    pair_wait(&p, 20);
+    const mesh_buf *sent = &p.node[0].held_back[1];
+    for (size_t at = 0, len; at < sent->len; at += sizeof len + len) {
+        memcpy(&len, sent->data + at, sizeof len);
+        assert_true(len <= ROOM + FIELDS);
+    }
+    pair_let_go(&p, 0, 1);
+    assert_int_equal(p.error, MESH_OK);
+    assert_int_equal(pair_saw(&p, 1, CLUSTER_ADOPT)->epoch, 5 + SMALL);
+    mesh_buf_fini(&snapshot);
+    pair_fini(&p);
+}
+
 /* Gives the second node a `piece` of zeros from the first. */
 static int receive_piece(struct pair *p, size_t len)
 {
@@ -288,6 +318,7 @@ int main(void)
         cmocka_unit_test(a_paused_node_forces_no_claim),
         cmocka_unit_test(a_finished_drain_is_reported),
         cmocka_unit_test(an_unknown_capability_is_refused),
+        cmocka_unit_test(no_message_exceeds_the_room_of_its_receiver),
         cmocka_unit_test(pieces_are_bounded_and_end_with_their_link),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -10,6 +10,7 @@
 #include "cluster/state.h"
 #include "node/membership.h"
 #include "node/node.h"
+#include "node/wire/envelope.h"
 #include "rounds.h"
 #include "signals/logged.h"
 #include "signals/record.h"
@@ -348,6 +349,8 @@ static void hand_over(struct setup from, struct setup to, uint32_t items)
     to.name = "b@test";
     mesh_node *a = start(from), *b = start(to);
     const char *id = id_on(a);
+    if (to.max_message != 0) /* the kit's links have no limit */
+        assert_in_range(a->membership->cluster->members[1].room, 1, to.max_message + ENVELOPE_OVERHEAD_BYTES);
     expect(b, id, "set", items);
     assert_int_equal(mesh_drain(a, SETTLE_MS), MESH_OK);
     assert_int_equal(stop(a), 0);
