@@ -118,3 +118,8 @@ void params_add_bytes(struct params *p, mesh_bytes bytes)
     if (to != NULL && bytes.data != NULL && bytes.len > 0)
         memcpy(to, bytes.data, bytes.len);
 }
+
+void params_add_not_null(struct params *p, mesh_bytes bytes)
+{
+    params_add_bytes(p, bytes.len > 0 ? bytes : (mesh_bytes){"", 0});
+}

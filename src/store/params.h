@@ -31,7 +31,8 @@ void params_fini(struct params *p);
 void params_number(struct params *p, uint64_t number);
 void params_array(struct params *p, enum params_type type);
 void params_add_number(struct params *p, uint64_t number);
-void params_add_bytes(struct params *p, mesh_bytes bytes); /* data NULL: SQL NULL */
+void params_add_bytes(struct params *p, mesh_bytes bytes);    /* data NULL: SQL NULL */
+void params_add_not_null(struct params *p, mesh_bytes bytes); /* data NULL: empty */
 
 /* Completes the last parameter. Required before the statement is sent. */
 void params_end(struct params *p);

@@ -54,12 +54,6 @@ static void postgres_put_versions(struct params *params, const struct postgres_b
     }
 }
 
-/* Appends bytes that are never SQL NULL, even if empty with data NULL. */
-static void postgres_put_bytes(struct params *params, mesh_bytes bytes)
-{
-    params_add_bytes(params, (mesh_bytes){bytes.len > 0 ? bytes.data : "", bytes.len});
-}
-
 /* Names are sent only for new processes. */
 static void postgres_put_names(struct params *params, const struct postgres_batch *batch)
 {
@@ -69,7 +63,7 @@ static void postgres_put_names(struct params *params, const struct postgres_batc
             const struct store_save *save = batch->saves[i];
             const mesh_bytes name = which == 0 ? save->of.capability : which == 1 ? save->of.module : save->of.id;
             if (save->expected.count == 0)
-                postgres_put_bytes(params, name);
+                params_add_not_null(params, name);
             else
                 params_add_bytes(params, (mesh_bytes){NULL, 0});
         }
@@ -126,7 +120,7 @@ static void postgres_put_field(struct params *params, enum postgres_column colum
         params_add_number(params, row->part);
         break;
     case POSTGRES_NAME:
-        postgres_put_bytes(params, row->name);
+        params_add_not_null(params, row->name);
         break;
     case POSTGRES_VALUE:
         params_add_bytes(params, row->value);

@@ -336,9 +336,9 @@ static void postgres_fill_ids(struct params *params, const void *context)
     params_array(params, PARAMS_BYTES);
     params_add_bytes(params, ids->from.capability);
     params_add_bytes(params, ids->from.module);
-    params_add_bytes(params, (mesh_bytes){ids->from.id.len > 0 ? ids->from.id.data : "", ids->from.id.len});
+    params_add_not_null(params, ids->from.id);
     params_add_bytes(params, (mesh_bytes){last, sizeof last});
-    params_add_bytes(params, (mesh_bytes){ids->prefix.len > 0 ? ids->prefix.data : "", ids->prefix.len});
+    params_add_not_null(params, ids->prefix);
     params_number(params, ids->max);
 }
 
@@ -408,12 +408,6 @@ int postgres_list_ids(void *context, const struct store_ids_query *query, store_
 
 /* ---- Capabilities ---- */
 
-static void postgres_fill_nothing(struct params *params, const void *context)
-{
-    (void)params;
-    (void)context;
-}
-
 /* Seeks each next capability in the index mesh_states_names. */
 static const char postgres_capabilities[] =
     "WITH RECURSIVE c(name) AS ((SELECT capability FROM mesh_states ORDER BY 1 LIMIT 1)"
@@ -422,7 +416,7 @@ static const char postgres_capabilities[] =
 
 int postgres_list_capabilities(void *context, store_name_fn name, void *name_context, mesh_reason *why)
 {
-    PGresult *result = postgres_query(context, postgres_capabilities, postgres_fill_nothing, NULL, why);
+    PGresult *result = postgres_query(context, postgres_capabilities, NULL, NULL, why);
     if (result == NULL)
         return MESH_ESYSTEM;
     for (int i = 0; i < pq.ntuples(result); i++)

@@ -157,7 +157,8 @@ PGresult *postgres_query(struct postgres *p, const char *query, postgres_fill_fn
         char state[6];
         struct params params;
         params_init(&params);
-        fill(&params, context);
+        if (fill != NULL)
+            fill(&params, context);
         result = postgres_run(p, conn, conn->writable ? guarded : query, &params, state, why);
         retry = result == NULL && (state[0] == '\0' || postgres_is_read_only(state) || strcmp(state, "40001") == 0);
         conn->lost = conn->lost || result == NULL;

@@ -17,8 +17,9 @@ struct postgres_pool {
     uint64_t limit_until_ms, limit_generation;
 };
 
-/* Runs a query on a pooled connection, calling `fill` for its parameters on each attempt. The query fails on a server
- * that has become read-only, and is then repeated on the new primary. The caller owns the result; NULL on failure. */
+/* Runs a query on a pooled connection, calling `fill` (may be NULL) for its parameters on each attempt. The query fails
+ * on a server that has become read-only, and is then repeated on the new primary. The caller owns the result; NULL on
+ * failure. */
 typedef void (*postgres_fill_fn)(struct params *params, const void *context);
 PGresult *postgres_query(struct postgres *p, const char *query, postgres_fill_fn fill, const void *context,
                          mesh_reason *why);

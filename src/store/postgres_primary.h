@@ -16,7 +16,7 @@ struct postgres_primary {
 
     /* Guarded by the store's lock. */
     pthread_cond_t requested, searched;
-    struct postgres_expected expected; /* without the writers */
+    struct postgres_expected expected; /* without `batches`, which each search reads anew */
     uint32_t connect_ms;
     bool has_several_hosts, is_requested;
     uint64_t begun, ended, succeeded; /* numbers of the last such searches */

@@ -20,9 +20,7 @@ static const char postgres_risk_sql[] =
 
 int postgres_find_risk(struct postgres *p, mesh_reason *risk, mesh_reason *why)
 {
-    struct params none;
-    params_init(&none);
-    PGresult *result = postgres_run(p, p->conn, postgres_risk_sql, &none, NULL, why);
+    PGresult *result = postgres_run(p, p->conn, postgres_risk_sql, NULL, NULL, why);
     if (result == NULL)
         return MESH_ESYSTEM;
     const bool unsynced = postgres_number(result, 0, 0) != 0, replicated = postgres_number(result, 0, 1) != 0;

@@ -23,7 +23,7 @@ static void postgres_rows_fill(struct params *params, const void *context)
     params_number(params, STORE_PAGE_BYTES - query->page->bytes);
     params_array(params, PARAMS_BYTES);
     params_add_bytes(params, (mesh_bytes){key, after != NULL ? sizeof key : 0});
-    params_add_bytes(params, after != NULL && after->row.name.len > 0 ? after->row.name : mesh_str(""));
+    params_add_not_null(params, after != NULL ? after->row.name : mesh_str(""));
     params_add_bytes(params, range->like.module);
     params_add_bytes(params, range->like.id);
 }

@@ -56,9 +56,7 @@ struct postgres_scanner {
 /* Runs a statement, and frees params, which may be NULL. The caller owns the result; NULL on failure. */
 static PGresult *postgres_scan_run(const struct postgres_scanner *scan, const char *statement, struct params *params)
 {
-    struct params none;
-    params_init(&none);
-    return postgres_run(scan->p, scan->conn, statement, params != NULL ? params : &none, NULL, scan->why);
+    return postgres_run(scan->p, scan->conn, statement, params, NULL, scan->why);
 }
 
 static int postgres_scan_execute(const struct postgres_scanner *scan, const char *statement, struct params *params)

@@ -83,9 +83,7 @@ static int postgres_create(struct postgres *p, enum postgres_condition before, m
     PGresult *result = postgres_run_script(p, p->conn, statements, state, &failure);
     free(statements);
     const bool created = result != NULL;
-    struct params none;
-    params_init(&none);
-    pq.clear(created ? result : postgres_run(p, p->conn, "ROLLBACK", &none, NULL, why));
+    pq.clear(created ? result : postgres_run(p, p->conn, "ROLLBACK", NULL, NULL, why));
     enum postgres_condition after;
     const int error = postgres_survey(p, &after, why);
     if (after == POSTGRES_CURRENT) /* also after a failure, if a node with more rights was faster */
