@@ -29,12 +29,12 @@ mesh_sources(
     postgres_fence.c
     postgres_hosts.c
     postgres_keys.c
+    postgres_list.c
     postgres_load.c
     postgres_pool.c
     postgres_primary.c
     postgres_probe.c
     postgres_risk.c
-    postgres_rows.c
     postgres_scan.c
     postgres_schema.c
     postgres_search.c
