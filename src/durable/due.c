@@ -11,6 +11,7 @@
 #include "base/alloc.h"
 #include "base/clock.h"
 #include "base/container_of.h"
+#include "base/durations.h"
 #include "base/hash_table.h"
 #include "base/limits.h"
 #include "base/simulation.h"
@@ -36,8 +37,6 @@ enum {
     DUE_CHECK_MS = 1000, /* interval between comparisons of the two clocks */
     DUE_STEP_MS = 1000,  /* a smaller step of the wall clock is ignored */
 };
-
-#define DUE_NS_PER_MS UINT64_C(1000000)
 
 uint32_t due_items_max = 1 << 20;
 
@@ -102,7 +101,7 @@ static bool due_should_postpone(struct due_scheduler *s, uint64_t now_ns)
     if (!s->waking)
         return false;
     if (s->postpone_ns == 0)
-        s->postpone_ns = now_ns + DUE_POSTPONE_MAX_MS * DUE_NS_PER_MS;
+        s->postpone_ns = now_ns + DUE_POSTPONE_MAX_MS * NS_PER_MS;
     return now_ns < s->postpone_ns;
 }
 
@@ -111,8 +110,8 @@ static bool due_should_postpone(struct due_scheduler *s, uint64_t now_ns)
 /* Sets *offset_ms, unless the thread was preempted between reading the two clocks. */
 static void due_read_offset(int64_t *offset_ms)
 {
-    const uint64_t before_ms = clock_now_ns() / DUE_NS_PER_MS, wall_ms = clock_wall_ms();
-    if (clock_now_ns() / DUE_NS_PER_MS - before_ms < DUE_STEP_MS / 10)
+    const uint64_t before_ms = clock_now_ns() / NS_PER_MS, wall_ms = clock_wall_ms();
+    if (clock_now_ns() / NS_PER_MS - before_ms < DUE_STEP_MS / 10)
         *offset_ms = (int64_t)wall_ms - (int64_t)before_ms;
 }
 
@@ -161,7 +160,7 @@ static struct due_scheduler *due_create(struct runtime *rt)
     s->rearm.deliver = due_on_rearm;
     wheel_init(&s->wheel, clock_now_ns());
     s->alarm_ns = s->poll_ns = UINT64_MAX;
-    s->offset_ms = (int64_t)clock_wall_ms() - (int64_t)(clock_now_ns() / DUE_NS_PER_MS);
+    s->offset_ms = (int64_t)clock_wall_ms() - (int64_t)(clock_now_ns() / NS_PER_MS);
     return s;
 }
 
@@ -248,7 +247,7 @@ static void due_resize(struct due_scheduler *s)
 /* Returns false at due_items_max, or if out of memory. */
 static bool due_schedule(struct due_scheduler *s, struct class *class, mesh_bytes id, uint64_t delay_ms)
 {
-    const uint64_t at_ns = clock_now_ns() + delay_ms * DUE_NS_PER_MS;
+    const uint64_t at_ns = clock_now_ns() + delay_ms * NS_PER_MS;
     struct due_item *item = due_create_item(s->runtime, class, id);
     if (item == NULL)
         return false;
@@ -279,8 +278,8 @@ static void due_poll_by(struct due_scheduler *s, uint64_t at_ns)
 /* The same after a delay, which may be too long to ever pass. */
 static void due_poll_after(struct due_scheduler *s, uint64_t delay_ms)
 {
-    if (delay_ms < UINT64_MAX / DUE_NS_PER_MS / 2)
-        due_poll_by(s, clock_now_ns() + delay_ms * DUE_NS_PER_MS);
+    if (delay_ms < UINT64_MAX / NS_PER_MS / 2)
+        due_poll_by(s, clock_now_ns() + delay_ms * NS_PER_MS);
 }
 
 /* Schedules a wake-up, or a poll that will find the work in time. Returns false if the scheduler is full. */
@@ -320,7 +319,7 @@ void due_poll_soon(struct runtime *rt)
     spin_lock(&s->lock);
     s->scan_needed = true;
     spin_unlock(&s->lock);
-    due_poll_by(s, clock_now_ns() + DUE_SOON_MS * DUE_NS_PER_MS);
+    due_poll_by(s, clock_now_ns() + DUE_SOON_MS * NS_PER_MS);
 }
 
 void due_check_clock(struct runtime *rt)
@@ -512,9 +511,9 @@ static uint64_t due_next_poll_ns(const struct due_poll *o, uint64_t began_ms)
     if (o->postponed || o->next_ms <= began_ms + DUE_POLL_MS)
         return now_ns; /* due_run postpones it if necessary */
     if (o->failed)
-        return now_ns + DUE_RETRY_MS * DUE_NS_PER_MS;
+        return now_ns + DUE_RETRY_MS * NS_PER_MS;
     const uint64_t delay_ms = o->next_ms - began_ms - DUE_POLL_MS;
-    return delay_ms < UINT64_MAX / DUE_NS_PER_MS / 2 ? now_ns + delay_ms * DUE_NS_PER_MS : UINT64_MAX;
+    return delay_ms < UINT64_MAX / NS_PER_MS / 2 ? now_ns + delay_ms * NS_PER_MS : UINT64_MAX;
 }
 
 /* Wakes the senders of posts that an older release saved with a wall-clock time instead of STORE_DUE_AT_ONCE. */
@@ -558,10 +557,10 @@ static void due_scan_posts(struct due_scheduler *s)
     const bool retry = s->scan_needed = s->scan_needed || rc != MESH_OK;
     const uint64_t longer_ms = s->scan_backoff_ms != 0 ? 2 * s->scan_backoff_ms : DUE_RETRY_MS;
     s->scan_backoff_ms = rc == MESH_OK ? 0 : longer_ms < DUE_POLL_MS ? longer_ms : DUE_POLL_MS;
-    s->scan_ns = clock_now_ns() + s->scan_backoff_ms * DUE_NS_PER_MS;
+    s->scan_ns = clock_now_ns() + s->scan_backoff_ms * NS_PER_MS;
     spin_unlock(&s->lock);
     if (retry)
-        due_poll_by(s, clock_now_ns() + DUE_RETRY_MS * DUE_NS_PER_MS);
+        due_poll_by(s, clock_now_ns() + DUE_RETRY_MS * NS_PER_MS);
 }
 
 static void due_poll_all(void *arg)
@@ -614,7 +613,7 @@ static void due_run(struct worker *w, struct due_scheduler *s)
     const uint64_t next_ns = s->alarm_ns = item_ns < poll_ns ? item_ns : poll_ns;
     spin_unlock(&s->lock);
     wheel_remove(&w->deadlines, &s->alarm.timer);
-    const uint64_t check_ns = simulation_here() == NULL ? now_ns + DUE_CHECK_MS * DUE_NS_PER_MS : UINT64_MAX;
+    const uint64_t check_ns = simulation_here() == NULL ? now_ns + DUE_CHECK_MS * NS_PER_MS : UINT64_MAX;
     if (next_ns != UINT64_MAX)
         wheel_add(&w->deadlines, &s->alarm.timer, next_ns < check_ns ? next_ns : check_ns);
     if (wake) {

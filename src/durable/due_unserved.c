@@ -7,6 +7,7 @@
 #include "base/alloc.h"
 #include "base/bytes.h"
 #include "base/clock.h"
+#include "base/durations.h"
 #include "durable/due.h"
 #include "durable/durable.h"
 #include "runtime/classes.h"
@@ -17,8 +18,6 @@ enum {
     DUE_CONFIRM_MS = 2000, /* from the first sighting to the first warning */
     DUE_REPEAT_MS = 600000,
 };
-
-#define DUE_UNSERVED_NS_PER_MS UINT64_C(1000000)
 
 struct due_orphan {
     struct due_orphan *next;
@@ -59,7 +58,7 @@ static void due_note_orphan(struct due_unserved *unserved, const struct store_id
         o->of.capability = due_copy_name(&to, of->capability);
         o->of.module = due_copy_name(&to, of->module);
         o->of.id = due_copy_name(&to, of->id);
-        o->warn_ns = clock_now_ns() + DUE_CONFIRM_MS * DUE_UNSERVED_NS_PER_MS;
+        o->warn_ns = clock_now_ns() + DUE_CONFIRM_MS * NS_PER_MS;
         o->next = unserved->orphans;
         unserved->orphans = o;
         unserved->count++;
@@ -135,7 +134,7 @@ uint64_t due_unserved_report(struct due_unserved *unserved, struct runtime *rt)
     const uint64_t now_ns = clock_now_ns();
     const bool check = due_should_check(unserved, now_ns);
     if (check) {
-        unserved->check_ns = now_ns + DUE_REPEAT_MS * DUE_UNSERVED_NS_PER_MS;
+        unserved->check_ns = now_ns + DUE_REPEAT_MS * NS_PER_MS;
         unserved->later_ms = due_check_capabilities(unserved, rt);
     }
     const uint64_t now_ms = clock_wall_ms();
@@ -148,12 +147,12 @@ uint64_t due_unserved_report(struct due_unserved *unserved, struct runtime *rt)
             continue;
         }
         if (o->warn_ns <= now_ns) {
-            o->warn_ns = now_ns + DUE_REPEAT_MS * DUE_UNSERVED_NS_PER_MS;
+            o->warn_ns = now_ns + DUE_REPEAT_MS * NS_PER_MS;
             log_write(&rt->log, MESH_LOG_WARN, "due work has no module; run it, or delete it with mesh forget",
                       log_name("capability", o->of.capability), log_name("module", o->of.module),
                       log_bytes("id", o->of.id));
         }
-        const uint64_t warn_ms = (o->warn_ns - now_ns) / DUE_UNSERVED_NS_PER_MS + 1;
+        const uint64_t warn_ms = (o->warn_ns - now_ns) / NS_PER_MS + 1;
         delay_ms = warn_ms < delay_ms ? warn_ms : delay_ms;
         o->seen = false;
         at = &o->next;

@@ -13,6 +13,7 @@
 #include "base/bytes.h"
 #include "base/clock.h"
 #include "base/container_of.h"
+#include "base/durations.h"
 #include "base/limits.h"
 #include "placement/phash2.h"
 #include "runtime/runtime.h"
@@ -23,10 +24,9 @@
 #include "store/store.h"
 #include "term/nil.h"
 
-#define UNSAVED_NS_PER_MS UINT64_C(1000000)
-#define UNSAVED_TICK_NS (100 * UNSAVED_NS_PER_MS)  /* of the alarm; also the first delay, and that of a stop */
-#define UNSAVED_DELAY_NS (800 * UNSAVED_NS_PER_MS) /* the longest delay */
-#define UNSAVED_LOG_NS (60000 * UNSAVED_NS_PER_MS)
+#define UNSAVED_TICK_NS (100 * NS_PER_MS)  /* of the alarm; also the first delay, and that of a stop */
+#define UNSAVED_DELAY_NS (800 * NS_PER_MS) /* the longest delay */
+#define UNSAVED_LOG_NS (60000 * NS_PER_MS)
 
 enum { UNSAVED_WRITERS = 64, UNSAVED_STRIPE_BITS = 12, UNSAVED_STRIPES = 1 << UNSAVED_STRIPE_BITS };
 
@@ -244,7 +244,7 @@ static int unsaved_run_writer(mesh_node *node, void *arg)
 static uint64_t unsaved_deadline_ns(const struct runtime *rt)
 {
     const struct unsaved *u = &rt->state->unsaved;
-    const uint64_t since_ns = unsaved_waiting_since_ns(rt), patience_ns = rt->options.drain_ms * UNSAVED_NS_PER_MS;
+    const uint64_t since_ns = unsaved_waiting_since_ns(rt), patience_ns = rt->options.drain_ms * NS_PER_MS;
     const uint64_t spent_ns = u->failing ? u->failed_ns : 0;
     return since_ns == 0 ? UINT64_MAX : since_ns + (spent_ns < patience_ns ? patience_ns - spent_ns : 0);
 }
@@ -295,7 +295,7 @@ static void unsaved_on_alarm(struct worker *w, struct deadline *d)
         u->writers == 0 && !list_is_empty(&u->queue) && (now_ns >= u->retry_ns || state_stop_began_ns(rt) != 0);
     const bool active = u->active = !unsaved_is_empty(u);
     const bool logs = active && now_ns >= u->logged_ns + UNSAVED_LOG_NS;
-    const uint64_t saved = u->saved, after_ms = (now_ns - u->began_ns) / UNSAVED_NS_PER_MS;
+    const uint64_t saved = u->saved, after_ms = (now_ns - u->began_ns) / NS_PER_MS;
     u->writers += retries;
     if (logs)
         u->logged_ns = now_ns;
@@ -326,7 +326,7 @@ bool unsaved_delays_stop(struct runtime *rt)
     /* Without a writer, the next alarm makes progress. A writer may hang in the program's own store. */
     const uint64_t deadline_ns = unsaved_deadline_ns(rt);
     const bool delays = u->active && deadline_ns != UINT64_MAX &&
-                        (u->writers == 0 || clock_now_ns() < deadline_ns + STORE_GRACE_MS * UNSAVED_NS_PER_MS);
+                        (u->writers == 0 || clock_now_ns() < deadline_ns + STORE_GRACE_MS * NS_PER_MS);
     pthread_mutex_unlock(&u->lock);
     return delays;
 }
@@ -500,7 +500,7 @@ uint64_t unsaved_oldest_ms(struct runtime *rt, int *error)
     pthread_mutex_lock(&u->lock);
     if (!list_is_empty(&u->by_age)) {
         const uint64_t since_ns = container_of(u->by_age.next, struct unsaved_entry, aged)->since_ns;
-        age_ms = (clock_now_ns() - since_ns) / UNSAVED_NS_PER_MS + 1; /* rounded up, so that it is not 0 */
+        age_ms = (clock_now_ns() - since_ns) / NS_PER_MS + 1; /* rounded up, so that it is not 0 */
         *error = u->error;
     }
     pthread_mutex_unlock(&u->lock);

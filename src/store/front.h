@@ -18,8 +18,6 @@
 #include "store/engine.h"
 #include "store/system_rows.h"
 
-#define STORE_NS_PER_MS UINT64_C(1000000)
-
 /* A query in progress. It lives on the stack of the thread that runs it. */
 struct store_query {
     struct list link; /* in store->loads or store->listings */

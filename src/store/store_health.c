@@ -9,6 +9,7 @@
 
 #include "base/clock.h"
 #include "base/container_of.h"
+#include "base/durations.h"
 #include "base/wait.h"
 #include "store/front.h"
 
@@ -90,7 +91,7 @@ bool store_is_used(struct store *store)
 
 static uint64_t store_age_ms(uint64_t since_ns, uint64_t now_ns)
 {
-    return now_ns > since_ns ? (now_ns - since_ns) / STORE_NS_PER_MS : 0;
+    return now_ns > since_ns ? (now_ns - since_ns) / NS_PER_MS : 0;
 }
 
 /* The next three functions need the lock. */
@@ -114,7 +115,7 @@ static bool store_note_stall(struct store_stall *stall, uint64_t age_ms, uint64_
     if (age_ms < store_stall_ms)
         return false;
     if (stall->logged_ns == 0)
-        stall->since_ns = now_ns - age_ms * STORE_NS_PER_MS;
+        stall->since_ns = now_ns - age_ms * NS_PER_MS;
     else if (store_age_ms(stall->logged_ns, now_ns) < STORE_LOG_INTERVAL_MS)
         return false;
     stall->logged_ns = now_ns;
@@ -172,7 +173,7 @@ void store_monitor(void *arg)
         store->parked = !store->active && store->health.waiting == 0 && list_is_empty(&store->loads);
         store->active = false;
         wait_for_change(&store->watch, &store->lock,
-                        store->parked ? UINT64_MAX : clock_now_ns() + STORE_MONITOR_MS * STORE_NS_PER_MS);
+                        store->parked ? UINT64_MAX : clock_now_ns() + STORE_MONITOR_MS * NS_PER_MS);
         store->parked = false;
         pthread_mutex_unlock(&store->lock);
         store_inspect(store);
@@ -247,7 +248,7 @@ void store_record_failure(struct store *store, const mesh_reason *why)
     const uint64_t unsaved_ms = store_oldest_unsaved_ms(store, now);
     pthread_mutex_unlock(&store->lock);
 
-    if (!first && now - store->logged_ns < STORE_LOG_INTERVAL_MS * STORE_NS_PER_MS)
+    if (!first && now - store->logged_ns < STORE_LOG_INTERVAL_MS * NS_PER_MS)
         return;
     store->logged_ns = now;
     store_log(store, MESH_LOG_ERROR, "store write failed; retrying", log_bytes("why", mesh_str(why->text)),

@@ -5,6 +5,7 @@
 
 #include "base/alloc.h"
 #include "base/clock.h"
+#include "base/durations.h"
 #include "base/random.h"
 #include "base/simulation.h"
 #include "base/wait.h"
@@ -244,7 +245,7 @@ static bool store_await_close(struct store *store, uint64_t patience_ns)
     uint64_t seen = 0, until_ns = clock_now_ns() + patience_ns;
     pthread_mutex_lock(&store->lock);
     while (!store->closed && !store->committing && clock_now_ns() < until_ns) {
-        wait_for_change(&store->idle, &store->lock, clock_now_ns() + STORE_GIVE_UP_POLL_MS * STORE_NS_PER_MS);
+        wait_for_change(&store->idle, &store->lock, clock_now_ns() + STORE_GIVE_UP_POLL_MS * NS_PER_MS);
         const uint64_t progress = atomic_load_explicit(&store->progress, memory_order_relaxed);
         if (progress != seen)
             until_ns = clock_now_ns() + patience_ns;
@@ -269,12 +270,12 @@ static void store_abandon(struct store *store)
 
 int store_close_or_abandon(struct store *store, uint32_t timeout_ms)
 {
-    const uint64_t grace_ns = STORE_GRACE_MS * STORE_NS_PER_MS;
+    const uint64_t grace_ns = STORE_GRACE_MS * NS_PER_MS;
     pthread_mutex_lock(&store->lock);
     const bool has_stopped = atomic_load_explicit(&store->stop.patience_ns, memory_order_relaxed) != 0;
-    const uint64_t patience_ns = has_stopped ? store_remaining_patience_ns(store) : timeout_ms * STORE_NS_PER_MS;
+    const uint64_t patience_ns = has_stopped ? store_remaining_patience_ns(store) : timeout_ms * NS_PER_MS;
     pthread_mutex_unlock(&store->lock);
-    store_flush(store, (uint32_t)(patience_ns / STORE_NS_PER_MS));
+    store_flush(store, (uint32_t)(patience_ns / NS_PER_MS));
     store_begin_close(store, clock_now_ns() + patience_ns / 2); /* an engine that gives up needs time to end */
     if (store->has_thread && !store_await_close(store, patience_ns > grace_ns ? patience_ns : grace_ns)) {
         store_abandon(store);

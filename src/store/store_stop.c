@@ -10,11 +10,12 @@
 #include <assert.h>
 
 #include "base/clock.h"
+#include "base/durations.h"
 #include "base/minmax.h"
 #include "base/wait.h"
 #include "store/front.h"
 
-#define STORE_GRACE_NS (STORE_GRACE_MS * STORE_NS_PER_MS)
+#define STORE_GRACE_NS (STORE_GRACE_MS * NS_PER_MS)
 
 /* The query that this thread runs, or NULL. A query never suspends, so it ends on the thread on which it began. */
 static _Thread_local const struct store_query *store_running_query;
@@ -94,7 +95,7 @@ static void store_begin_load(struct store *store, struct store_query *load)
 static void store_end_load(struct store *store, struct store_query *load, int error)
 {
     const uint64_t now_ns = clock_now_ns();
-    if (error != MESH_OK || now_ns - store->load_progress_ns >= store_stall_ms * STORE_NS_PER_MS)
+    if (error != MESH_OK || now_ns - store->load_progress_ns >= store_stall_ms * NS_PER_MS)
         store_spend_patience(store, now_ns);
     if (error == MESH_OK)
         store->load_progress_ns = now_ns;
@@ -156,7 +157,7 @@ static void store_await_saves(struct store *store)
 void store_flush(struct store *store, uint32_t timeout_ms)
 {
     pthread_mutex_lock(&store->lock);
-    store->stop.flush_ns = clock_now_ns() + timeout_ms * STORE_NS_PER_MS;
+    store->stop.flush_ns = clock_now_ns() + timeout_ms * NS_PER_MS;
     store_update_deadline(store);
     pthread_cond_signal(&store->work);
     store_await_saves(store);
@@ -171,7 +172,7 @@ void store_begin_stop(struct store *store, uint32_t patience_ms)
     store->stop.nodes++;
     store->stop.spent_ns = 0;
     store->stop.counted_ns = clock_now_ns();
-    atomic_store_explicit(&store->stop.patience_ns, patience_ms * STORE_NS_PER_MS, memory_order_relaxed);
+    atomic_store_explicit(&store->stop.patience_ns, patience_ms * NS_PER_MS, memory_order_relaxed);
     atomic_store_explicit(&store->stop.began_ns, store->stop.counted_ns, memory_order_relaxed);
     store_update_deadline(store);
     pthread_cond_signal(&store->work);

@@ -4,9 +4,10 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "base/durations.h"
 #include "store/front.h"
 
-#define STORE_PROBE_INTERVAL_NS (1000 * STORE_NS_PER_MS)
+#define STORE_PROBE_INTERVAL_NS (1000 * NS_PER_MS)
 
 /* Engines report a failure only as text, so this goes by the words of sqlite.c and postgres_errors.c. */
 static bool store_lacks_space(const mesh_reason *why)

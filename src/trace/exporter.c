@@ -12,14 +12,13 @@
 
 #include "base/alloc.h"
 #include "base/clock.h"
+#include "base/durations.h"
 #include "base/log.h"
 #include "base/threads.h"
 #include "base/wait.h"
 #include "trace/collector.h"
 #include "trace/gzip.h"
 #include "trace/redact.h"
-
-#define EXPORTER_NS_PER_MS UINT64_C(1000000)
 
 enum {
     EXPORTER_FLUSH_MS = 2000,
@@ -78,8 +77,8 @@ static void exporter_note_failure(struct exporter *e, const struct collector_res
         result->outcome == COLLECTOR_PERMANENT
             ? e->config.delay_ms
             : exporter_backoff_ms(e->stop_failures > 0 ? 1 : e->failures, spans_random(e->spans));
-    e->throttled_ns = now_ns + throttled_ms * EXPORTER_NS_PER_MS;
-    e->backoff_ns = now_ns + (backoff_ms > throttled_ms ? backoff_ms : throttled_ms) * EXPORTER_NS_PER_MS;
+    e->throttled_ns = now_ns + throttled_ms * NS_PER_MS;
+    e->backoff_ns = now_ns + (backoff_ms > throttled_ms ? backoff_ms : throttled_ms) * NS_PER_MS;
 }
 
 static void exporter_log_partial_success(struct exporter *e, struct otlp_response response)
@@ -88,7 +87,7 @@ static void exporter_log_partial_success(struct exporter *e, struct otlp_respons
     const bool repeats = (response.rejected > 0) == (e->said.rejected > 0) &&
                          response.message_len == e->said.message_len &&
                          memcmp(response.message, e->said.message, response.message_len) == 0;
-    if (repeats && now_ns < e->said_ns + EXPORTER_REPEAT_MS * EXPORTER_NS_PER_MS)
+    if (repeats && now_ns < e->said_ns + EXPORTER_REPEAT_MS * NS_PER_MS)
         return;
     e->said = response;
     e->said_ns = now_ns;
@@ -143,7 +142,7 @@ static int exporter_encode(const struct exporter *e, const struct span *batch, u
 /* Sends a batch until it is accepted or given up, and dequeues it. False: a stop has ended that, and it stays. */
 static bool exporter_deliver(struct exporter *e, mesh_bytes body, uint32_t count)
 {
-    const uint64_t retry_ns = e->config.retry_ms * EXPORTER_NS_PER_MS, until_ns = clock_now_ns() + retry_ns;
+    const uint64_t retry_ns = e->config.retry_ms * NS_PER_MS, until_ns = clock_now_ns() + retry_ns;
     for (;;) {
         struct collector_result result;
         collector_post(e->collector, body, &result);
@@ -256,7 +255,7 @@ void exporter_stop(struct exporter *exporter)
 {
     if (exporter == NULL)
         return;
-    collector_set_deadline(exporter->collector, clock_now_ns() + EXPORTER_FLUSH_MS * EXPORTER_NS_PER_MS);
+    collector_set_deadline(exporter->collector, clock_now_ns() + EXPORTER_FLUSH_MS * NS_PER_MS);
     spans_close(exporter->spans);
     exporter_free(exporter);
 }

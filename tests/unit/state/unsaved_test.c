@@ -10,6 +10,7 @@
 #include <mesh_test.h>
 
 #include "base/clock.h"
+#include "base/durations.h"
 #include "base/wait.h"
 #include "node/node.h"
 #include "runtime/epochs.h"
@@ -20,8 +21,6 @@
 #include "unit/store/fake.h"
 
 enum { IDS = 8, SHARDS = 12, SETTLE_MS = 6000, DRAIN_MS = 5000 };
-
-#define NS_PER_MS UINT64_C(1000000)
 
 /* ---- A counter ---- */
 
