@@ -225,8 +225,9 @@ static int adapter_write(struct store *store, uint16_t group, const mesh_store_k
             rc = random_bytes(&next.activation, sizeof next.activation);
         const bool is_stored = rc == MESH_OK && is_retry && snapshot.data != NULL && q.version.count == next.count &&
                                adapter_has(&q, snapshot);
+        const bool has_row = snapshot.data != NULL && !is_stored;
         struct adapter_saving *s =
-            rc == MESH_OK ? adapter_saving_create(&q.of, is_stored ? (mesh_term){0} : snapshot) : NULL;
+            rc == MESH_OK ? adapter_saving_create(&q.of, has_row ? snapshot : (mesh_term){0}) : NULL;
         if (s == NULL)
             return rc == MESH_OK ? MESH_ENOMEM : rc;
         s->store = q.store;
