@@ -209,15 +209,15 @@ static bool handshake_is_own_challenge(const struct handshake *h, uint32_t chall
     return challenge == h->challenge || h->config->outstanding(h->config->context, challenge);
 }
 
-/* Whether the digest of `cookie` and `challenge` is also that of `other` and one of this node's challenges. A digest
- * does not separate its two parts: "key2" and 345 give the same one as "key" and 2345. */
-static bool handshake_answers_own(const struct handshake *h, mesh_bytes cookie, uint32_t challenge, mesh_bytes other)
+/* Whether the digest of `key` and `challenge` is also that of `other` and one of this node's challenges. A digest
+ * does not separate its two parts: "mesh2" and 345 give the same one as "mesh" and 2345. */
+static bool handshake_answers_own(const struct handshake *h, mesh_bytes key, uint32_t challenge, mesh_bytes other)
 {
     char digits[16];
-    const size_t len = cookie.len + (size_t)snprintf(digits, sizeof digits, "%" PRIu32, challenge);
+    const size_t len = key.len + (size_t)snprintf(digits, sizeof digits, "%" PRIu32, challenge);
     uint64_t alias = 0;
     for (size_t i = 0; i < len; i++) {
-        const uint8_t c = i < cookie.len ? ((const uint8_t *)cookie.data)[i] : (uint8_t)digits[i - cookie.len];
+        const uint8_t c = i < key.len ? ((const uint8_t *)key.data)[i] : (uint8_t)digits[i - key.len];
         if (i < other.len ? c != ((const uint8_t *)other.data)[i] : c < '0' || c > '9')
             return false;
         alias = i < other.len ? 0 : alias * 10 + (uint64_t)(c - '0');
