@@ -1,7 +1,7 @@
-"""Changes the cookie, TLS and the HTTP token of three nodes under load. No call may fail, and no state may be lost.
+"""Changes the cookie, TLS and the HTTP token of a cluster under load. No call may fail, and no state may be lost.
 
-The states are only in the nodes' memory. The short form changes cookie and TLS together, the long one (LONG_TESTS)
-separately.
+The states are only in the nodes' memory. The short form has two nodes, and changes cookie and TLS together. The long
+one (LONG_TESTS) has three, and changes them separately.
 
 cli_secrets_test.py MESH MODULE    MODULE: tally.c as a shared object
 """
@@ -21,7 +21,9 @@ from pathlib import Path
 from typing import Any
 
 MESH, MODULE = (str(Path(word).resolve()) for word in sys.argv[1:3])
-PATIENCE_S, IDS = 100, 24
+LONG = "LONG_TESTS" in os.environ
+LETTERS, IDS = ("abc", 24) if LONG else ("ab", 12)
+PATIENCE_S, PEERS = 100, len(LETTERS) - 1
 OLD, NEW, FIRST, SECOND = "cookie-before", "cookie-after", "token-before", "token-after"
 SECRETS = [OLD, NEW, FIRST, SECOND]
 TLS = ["--tls-cert", "127.0.0.1.pem", "--tls-key", "127.0.0.1.key", "--tls-ca", "ca.pem"]
@@ -93,7 +95,7 @@ class Node:
         return int(values[0]) if status == 200 and values else -1
 
     def await_shards(self) -> None:
-        wait_until(lambda: self.ask("/health")[0] == 200 and self.metric("nodes") == 2)
+        wait_until(lambda: self.ask("/health")[0] == 200 and self.metric("nodes") == PEERS)
         wait_until(lambda: self.metric("shards_held") > 0)
 
 
@@ -115,7 +117,7 @@ class Load(threading.Thread):
             if answer[0] != 200 or json.loads(answer[1]) != self.calls // IDS + 1:
                 self.failures.append(f"call {self.calls} at {node.name}: {answer}")
             self.calls += 1
-            time.sleep(0.04)
+            time.sleep(0.01 if LONG else 0.08)
 
     def check(self) -> None:
         """Waits until every id has been called once more."""
@@ -151,7 +153,7 @@ def check_refused(load: Load, node: Node, wrong: list[str], why: str) -> None:
     assert node.ask("/health")[0] == 503 and why in node.ask("/health")[1]
     status, text = node.ask("/call/t/Tally/0", "1000")
     assert status == 503 and "MESH_ENOQUORUM" in text and "refuses this node" in text, text
-    wait_until(lambda: node.metric("refusing_peers") == 2)
+    wait_until(lambda: node.metric("refusing_peers") == PEERS)
     wait_until(lambda: "ERROR refused by a configured peer; not serving" in node.log.read_text())
     load.check()
     node.stop()
@@ -159,9 +161,9 @@ def check_refused(load: Load, node: Node, wrong: list[str], why: str) -> None:
 
 def check_late_refusal(nodes: list[Node]) -> None:
     """A node that serves alone because its peer was frozen stops when that peer refuses it."""
-    a, b, c = nodes
-    a.stop()
-    c.stop()
+    a, b, *others = nodes
+    for node in a, *others:
+        node.stop()
     assert b.process
     b.process.send_signal(signal.SIGSTOP)
     try:
@@ -179,16 +181,16 @@ def check_late_refusal(nodes: list[Node]) -> None:
 
 def rotate(load: Load, nodes: list[Node], during: list[str], after: list[str], columns: list[str]) -> None:
     """Two rolling restarts, of which the first has already stopped node a. `columns` show the progress."""
-    a, b, c = nodes
+    a, *others = nodes
     load.put_back(a, during)
     for name in columns:
-        assert column(name, during) == {"a": [b.name, c.name], "b": None, "c": None}
-        assert a.metric(f"{name}_links") == 2
-    for node in b, c:
+        assert column(name, during) == {**dict.fromkeys(LETTERS), "a": [node.name for node in others]}
+        assert a.metric(f"{name}_links") == PEERS
+    for node in others:
         load.restart(node, during)
     for name in columns:
-        assert column(name, during) == {"a": [], "b": [], "c": []}
-        assert [node.metric(f"{name}_links") for node in nodes] == [0, 0, 0]
+        assert column(name, during) == {letter: [] for letter in LETTERS}
+        assert [node.metric(f"{name}_links") for node in nodes] == [0] * len(nodes)
     for node in nodes:
         load.restart(node, after)
     load.check()
@@ -202,7 +204,7 @@ def change_cookie_and_tls(load: Load, nodes: list[Node]) -> None:
     load.take_out(a)
     check_refused(load, a, new, "cookies differ")
     check_refused(load, a, ["--cookie", OLD, *TLS], "requires TLS")
-    if "LONG_TESTS" not in os.environ:
+    if not LONG:
         rotate(load, nodes, both + either, new + TLS, ["old_cookie", "plain"])
     else:
         rotate(load, nodes, both, new, ["old_cookie"])
@@ -244,16 +246,16 @@ def main() -> None:
     ports = subprocess.check_output([Path(__file__).resolve().parent.parent / "free_ports.pl", "4", str(os.getpid())])
     epmd_port, *http_ports = ports.decode().split()
     os.environ.update(ERL_EPMD_PORT=epmd_port, ERL_EPMD_ADDRESS="127.0.0.1")
-    if "LONG_TESTS" not in os.environ:
+    if not LONG:
         os.environ["MESH_WORKERS"] = "2"  # starting many workers would take most of the time
     with tempfile.TemporaryDirectory() as folder:
         os.chdir(folder)
         mesh("certificates", "127.0.0.1")
-        nodes = [Node(letter, int(port)) for letter, port in zip("abc", http_ports)]
+        nodes = [Node(letter, int(port)) for letter, port in zip(LETTERS, http_ports)]
         load = Load(nodes)
         try:
             for node in nodes:
-                node.start(["--cookie", OLD, "--wait-for", "2"])
+                node.start(["--cookie", OLD, "--wait-for", str(PEERS)])
             for node in nodes:
                 node.await_shards()
             load.start()

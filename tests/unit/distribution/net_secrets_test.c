@@ -40,7 +40,7 @@ static bool dial(struct secrets of_a, struct secrets of_b)
     assert_int_equal(net_dial(b.net, a.name), MESH_OK);
     const uint64_t until_ms = party_now_ms() + PARTY_TIMEOUT_MS;
     while (party_count(&b, &b.ups) + party_count(&b, &b.failures) == 0 && party_now_ms() < until_ms)
-        usleep(500);
+        usleep(5000);
     assert_int_equal(party_count(&b, &b.ups) + party_count(&b, &b.failures), 1);
     if (party_count(&b, &b.ups) == 0)
         return false;

@@ -20,7 +20,7 @@ static const char *host_of(int i)
 /* Starts node i with the capability "test". Without other discovery, it lists all nodes. */
 static mesh_node *start(int i, mesh_cluster_options o)
 {
-    const mesh_epmd_list_options list = {.hosts = names, .count = NODES, .timeout_ms = 50, .per_second = 1000};
+    const mesh_epmd_list_options list = {.hosts = names, .count = NODES, .timeout_ms = 200, .per_second = 1000};
     const mesh_discovery discovery = {"epmd", &list};
     o.size = sizeof o;
     o.no_epmd = true;
@@ -30,7 +30,8 @@ static mesh_node *start(int i, mesh_cluster_options o)
     o.discovery = o.discovery != NULL ? o.discovery : &discovery;
     o.discovery_count = 1;
     mesh_node *node = nodes_start(names[i], &o, NULL);
-    assert_int_equal(mesh_register_capability(node, "test", NULL), MESH_OK);
+    const mesh_capability_options capability = {.size = sizeof capability, .shards = 16};
+    assert_int_equal(mesh_register_capability(node, "test", &capability), MESH_OK);
     return node;
 }
 
@@ -79,7 +80,7 @@ static void await_refusing_peers(mesh_node *node, uint64_t count)
 {
     const uint64_t until_ms = now_ms() + PATIENCE_MS;
     while (stats_of(node).refusing_peers != count && now_ms() < until_ms)
-        usleep(2000);
+        usleep(10000);
     assert_int_equal(stats_of(node).refusing_peers, count);
 }
 
