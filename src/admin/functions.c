@@ -10,6 +10,7 @@
 #include "admin/view.h"
 #include "base/alloc.h"
 #include "base/clock.h"
+#include "inspect/module_stats.h"
 #include "node/capabilities.h"
 #include "node/membership.h"
 #include "node/membership_view.h"
@@ -262,12 +263,21 @@ static int functions_put_health(mesh_buf *out, struct mesh_node *node)
     return rc;
 }
 
-enum { FUNCTIONS_NODE_FIELDS = 4 };
+static int functions_put_errors(mesh_buf *out, const mesh_stats *stats, struct mesh_node *node)
+{
+    uint64_t errors = 0;
+    int rc = module_stats_total_errors(&node->runtime, stats, &errors);
+    rc = rc ? rc : mesh_put_atom(out, mesh_str("errors"));
+    return rc ? rc : mesh_put_uint(out, errors);
+}
 
-static int functions_put_node_fields(mesh_buf *out, struct mesh_node *node)
+enum { FUNCTIONS_NODE_FIELDS = 5 };
+
+static int functions_put_node_fields(mesh_buf *out, const mesh_stats *stats, struct mesh_node *node)
 {
     struct stats_histograms *times = stats_read_histograms(&node->runtime);
-    int rc = functions_put_cluster(out, node);
+    int rc = functions_put_errors(out, stats, node);
+    rc = rc ? rc : functions_put_cluster(out, node);
     rc = rc ? rc : functions_put_times(out, "call_times", &times->calls);
     rc = rc ? rc : functions_put_times(out, "handler_times", &times->handlers);
     free(times);
@@ -282,7 +292,7 @@ static int functions_put_stats(mesh_buf *result, const mesh_stats *stats, struct
         rc = mesh_put_atom(result, mesh_str(functions_fields[i].key));
         rc = rc ? rc : mesh_put_uint(result, *(const uint64_t *)((const char *)stats + functions_fields[i].at));
     }
-    return rc == MESH_OK && node != NULL ? functions_put_node_fields(result, node) : rc;
+    return rc == MESH_OK && node != NULL ? functions_put_node_fields(result, stats, node) : rc;
 }
 
 static enum spawn_outcome functions_stats_all(void *context, const struct spawn_call *call, mesh_buf *result)

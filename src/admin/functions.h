@@ -9,8 +9,8 @@
  *    leave(Capability, Node)    %{moved, least, nodes: [%{name, owned, after, gains}]}: the effect if Node left
  *    call(Capability, Module, Id, Payload, InitArg, TimeoutMs[, Key])    {:ok, %{node, value}}
  *    cast(Capability, Module, Id, Payload, InitArg)                      :ok
- *    stats(), stats(Capability) the fields of mesh_stats as a map. stats() adds cluster: %{...}, the histograms
- *                                 call_times and handler_times: [{Ns, Count}], and
+ *    stats(), stats(Capability) the fields of mesh_stats as a map. stats() adds cluster: %{...}, the total of
+ *                                 errors, the histograms call_times and handler_times: [{Ns, Count}], and
  *                                 health: %{uptime_ms, memory_bytes, draining, drained,
  *                                           store: nil | %{waiting, saved, failing_since_ms, why,
  *                                                          oldest_unsaved_ms, oldest_load_ms}}

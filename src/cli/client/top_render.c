@@ -93,7 +93,7 @@ uint64_t render_latency(mesh_term before, mesh_term now, unsigned percent)
 
 struct render_stats {
     uint64_t processes, suspended, calls, casts, timeouts, busy, refused, crashes;
-    uint64_t errors; /* timeouts + busy + refused + crashes */
+    uint64_t errors; /* for a node that reports no total: timeouts + busy + refused + crashes */
     mesh_term call_times;
     uint64_t call_p50_ns, call_p99_ns; /* since the previous sample; set by render_table_of_nodes */
     uint64_t held, claiming, leaving, parked;
@@ -112,7 +112,7 @@ static bool render_decode_stats(const struct view_node *s, struct render_stats *
         mesh_match(stats, "%{call_times: ~t}", &n->call_times) == MESH_OK &&
         mesh_match(stats, "%{cluster: %{held: ~u, claiming: ~u, leaving: ~u, parked: ~u}}", &n->held, &n->claiming,
                    &n->leaving, &n->parked) == MESH_OK;
-    if (known)
+    if (known && mesh_match(stats, "%{errors: ~u}", &n->errors) != MESH_OK)
         n->errors = n->timeouts + n->busy + n->refused + n->crashes;
     return known;
 }

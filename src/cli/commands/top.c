@@ -37,7 +37,7 @@ static void cli_top_help(FILE *to)
         "quit.\n\n"
         "Nodes: CALLS/S counts the calls received by the node's processes. P50 and P99 are the latencies of calls\n"
         "made on the node or received from other nodes. Rates and latencies cover the last interval. ERRORS/S is\n"
-        "the sum of timeouts, full mailboxes, refusals and crashes. PARKED counts requests waiting for a shard. A\n"
+        "the sum of failed calls, refused messages and crashes. PARKED counts requests waiting for a shard. A\n"
         "node is marked if it does not respond within a second (or --timeout-ms, if less), and stays listed for a\n"
         "minute after it leaves. If the queried node leaves, another node is queried.\n\n"
         "Busy processes: CORE % is the share of one CPU core, MAILBOX the number of queued messages, and HANDLER\n"

@@ -11,6 +11,7 @@ type Identity = {capability: Binary; module: Binary; id: Binary};
 type Times = [ns: number, count: number][];
 type Stats = Record<"calls" | "timeouts" | "busy" | "refused" | "crashes" | "processes", number> & {
     cluster: {held: number};
+    errors?: number;
     call_times?: Times;
     handler_times?: Times;
     health?: {

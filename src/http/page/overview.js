@@ -21,9 +21,9 @@ function timesBetween(before = [], now = []) {
     return now.map(([ns, n]) => [ns, n - (was.get(ns) ?? 0)]);
 }
 
-/** @param {Stats} stats */
+/** A node of an older version reports no total. @param {Stats} stats */
 function errorsOf(stats) {
-    return stats.timeouts + stats.busy + stats.refused + stats.crashes;
+    return stats.errors ?? stats.timeouts + stats.busy + stats.refused + stats.crashes;
 }
 
 /** Computes rates from two replies. A cached reply may repeat, and a restart resets the counters.

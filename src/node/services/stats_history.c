@@ -10,6 +10,7 @@
 #include "base/clock.h"
 #include "base/histogram.h"
 #include "durable/durable.h"
+#include "inspect/module_stats.h"
 #include "runtime/runtime.h"
 #include "runtime/stats.h"
 #include "state/state.h"
@@ -104,9 +105,10 @@ static void stats_history_take(struct stats_history *p, uint64_t now_ns)
 {
     struct stats_sample *sample = &p->samples[p->count % STATS_HISTORY_SAMPLES];
     mesh_stats s;
-    if (stats_read(p->runtime, NULL, NULL, &s) != MESH_OK)
+    uint64_t errors;
+    if (stats_read(p->runtime, NULL, NULL, &s) != MESH_OK ||
+        module_stats_total_errors(p->runtime, &s, &errors) != MESH_OK)
         return;
-    const uint64_t errors = s.timeouts + s.busy + s.refused + s.crashes;
     *sample = (struct stats_sample){.at_ns = now_ns,
                                     .span_ms = (now_ns - p->last_ns) / 1000000,
                                     .calls = s.calls - p->calls,

@@ -4,8 +4,8 @@
  *    %{now_ms, at_ms: [...], span_ms: [...], calls: [...], errors: [...], call_p50_ns: [...], call_p99_ns: [...],
  *      handler_p99_ns: [...], processes: [...], memory_bytes: [...], unsaved: [...]}
  *
- * at_ms is Unix time. The next six cover the interval since the previous sample: errors counts timeouts, full
- * mailboxes, rejections and crashes, and percentiles are 0 without calls. The last three are gauges; unsaved counts
+ * at_ms is Unix time. The next six cover the interval since the previous sample: errors is as in
+ * module_stats_total_errors, and percentiles are 0 without calls. The last three are gauges; unsaved counts
  * states that the store has not committed. Later versions may add keys. All functions but destroy are thread-safe. */
 #ifndef NODE_SERVICES_STATS_HISTORY_H
 #define NODE_SERVICES_STATS_HISTORY_H

@@ -4,6 +4,8 @@
 #include <stdio.h>
 #include <unistd.h>
 
+#include "base/clock.h"
+#include "node/services/stats_history.h"
 #include "runtime/absent.h"
 #include "unit/admin/client.h"
 #include "unit/node/memnet.h"
@@ -212,6 +214,29 @@ static void each_error_is_counted_once_under_its_module(void **state)
     assert_non_null(find(member(agent, "%{handler_times: ~t}"), "{_, _}").data);
 }
 
+static int act_drop(struct scene *s)
+{
+    return mesh_from_drop(s->from);
+}
+
+static void the_total_of_errors_includes_those_without_a_counter(void **state)
+{
+    struct stats_history *history = stats_history_create(&server->runtime);
+    mesh_buf samples;
+    (void)state;
+    assert_int_equal(act_call(server, "a", act_crash, NULL, NULL), MESH_ECRASHED);
+    assert_int_equal(act_call(server, "b", act_drop, NULL, NULL), MESH_ENOREPLY);
+    assert_int_equal(act_call(server, "c", act_drop, NULL, NULL), MESH_ENOREPLY);
+    assert_int_equal(mesh_match(admin_call(&client, "stats", "[]"), "%{crashes: 1, refused: 0, errors: 3}"), MESH_OK);
+
+    stats_history_tick(history, clock_now_ns() + STATS_HISTORY_EVERY_MS * UINT64_C(1000000));
+    mesh_buf_init(&samples);
+    assert_int_equal(stats_history_put(history, 3600, &samples), MESH_OK);
+    assert_int_equal(mesh_match(mesh_buf_term(&samples), "%{errors: [3]}"), MESH_OK);
+    mesh_buf_fini(&samples);
+    stats_history_destroy(history);
+}
+
 static void refused_casts_are_counted(void **state)
 {
     uint64_t refused = 0;
@@ -315,6 +340,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_hot_id_and_a_waiting_one_are_found, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_long_id_is_whole_while_its_process_lives, set_up, tear_down),
         cmocka_unit_test_setup_teardown(each_error_is_counted_once_under_its_module, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(the_total_of_errors_includes_those_without_a_counter, set_up, tear_down),
         cmocka_unit_test_setup_teardown(refused_casts_are_counted, set_up, tear_down),
         cmocka_unit_test_setup_teardown(the_names_of_other_nodes_modules_are_bounded, set_up, tear_down),
         cmocka_unit_test_setup_teardown(crashes_are_grouped_by_module_and_reason, set_up, tear_down),

@@ -261,6 +261,36 @@ static void long_ids_are_truncated(void **state)
     top_sample_fini(&now);
 }
 
+/* A node of an older version reports no total. */
+static void errors_are_the_total_that_a_node_reports(void **state)
+{
+    static const char *const changes[][2] = {{"timeouts: 1, errors: 1", "timeouts: 3, errors: 15"},
+                                             {"timeouts: 1", "timeouts: 3"}};
+    static const char *const rates[] = {"\"errors_per_s\": 7.0,", "\"errors_per_s\": 1.0,"};
+    (void)state;
+    for (size_t i = 0; i < 2; i++) {
+        struct top_sample samples[2];
+        for (size_t s = 0; s < 2; s++) {
+            char stats[300];
+            snprintf(stats, sizeof stats,
+                     "%%{processes: 0, suspended: 0, calls: 0, casts: 0, %s, busy: 0, refused: 0, crashes: 0, "
+                     "call_times: [], cluster: %%{held: 0, claiming: 0, leaving: 0, parked: 0}}",
+                     changes[i][s]);
+            begin(&samples[s], 1);
+            add_node(&samples[s], "a@h", 0, (1 + 2 * s) * SECOND, NO_WAITS, "[]", "[]");
+            mesh_buf_fini(&samples[s].stats.nodes[0].value);
+            mesh_buf_init(&samples[s].stats.nodes[0].value);
+            parse(&samples[s].stats.nodes[0].value, stats);
+        }
+        top_sample_finish(&samples[1], &samples[0]);
+        char *text = print(&samples[0], &samples[1], (struct size){0, 0}, false, true);
+        assert_non_null(strstr(text, rates[i]));
+        free(text);
+        top_sample_fini(&samples[0]);
+        top_sample_fini(&samples[1]);
+    }
+}
+
 static void json_has_all_fields(void **state)
 {
     struct top_sample before, now;
@@ -460,6 +490,7 @@ int main(void)
         cmocka_unit_test(a_short_window_has_the_first_tables),
         cmocka_unit_test(empty_tables_are_omitted),
         cmocka_unit_test(long_ids_are_truncated),
+        cmocka_unit_test(errors_are_the_total_that_a_node_reports),
         cmocka_unit_test(json_has_all_fields),
         cmocka_unit_test(the_summary_totals_all_nodes),
         cmocka_unit_test(the_row_order_is_stable),
