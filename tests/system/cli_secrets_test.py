@@ -182,9 +182,10 @@ def check_late_refusal(nodes: list[Node]) -> None:
 def rotate(load: Load, nodes: list[Node], during: list[str], after: list[str], columns: list[str]) -> None:
     """Two rolling restarts, of which the first has already stopped node a. `columns` show the progress."""
     a, *others = nodes
+    peers = [node.name for node in others]
     load.put_back(a, during)
     for name in columns:
-        assert column(name, during) == {**dict.fromkeys(LETTERS), "a": [node.name for node in others]}
+        assert column(name, during) == {letter: peers if letter == "a" else None for letter in LETTERS}
         assert a.metric(f"{name}_links") == PEERS
     for node in others:
         load.restart(node, during)
