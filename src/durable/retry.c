@@ -39,7 +39,8 @@ bool retry_call(struct gate *g, struct worker *w, struct message *m)
     m->once = MESSAGE_ONCE_RETRIED;
     m->error = MESH_OK;
     m->pid = 0;
-    m->local = false;
+    if (m->local) /* otherwise the worker that arms an asynchronous call may be reading it */
+        m->local = false;
     atomic_fetch_add_explicit(&m->refs, 1, memory_order_relaxed); /* the handling process's reference */
     ticket_open(m);
     struct route r = {.class = g->class, .id = gate_id(g).id, .message = m};
