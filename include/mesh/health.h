@@ -25,7 +25,7 @@ enum mesh_health_state {
     MESH_HEALTH_STORE_UNREACHABLE, /* its database refuses connections or reads */
     MESH_HEALTH_STORE_FULL,        /* commits fail for lack of space */
     MESH_HEALTH_STORE_FAILING,     /* saves fail for another reason */
-    MESH_HEALTH_REFUSED,           /* it has not begun to serve, because configured peers refuse its cookie or TLS */
+    MESH_HEALTH_REFUSED,           /* its configured peers have refused its cookie or TLS since it started */
 };
 
 typedef struct mesh_health {
