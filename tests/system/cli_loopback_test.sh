@@ -23,8 +23,13 @@ stop_all() {
 }
 trap 'stop_all; rm -rf "$dir"' EXIT
 
+# A node that reports that it waits for its peers is still starting.
+has_failed() {
+    grep '^mesh ' "$1" | grep -v '^mesh run: waiting '
+}
+
 is_started() {
-    grep -qE 'is ready|epmd listening|^mesh ' "$1"
+    grep -qE 'is ready|epmd listening' "$1" || has_failed "$1" >/dev/null
 }
 
 # start LOG ARGUMENT…: a node or an epmd in the background.
@@ -35,7 +40,7 @@ start() {
     "$program" "$@" >"$log" 2>&1 &
     pids="$! $pids"
     await is_started "$log"
-    ! grep '^mesh ' "$log" || fail "$log does not start"
+    ! has_failed "$log" || fail "$log does not start"
 }
 
 # ---- Loopback is down. The node has its own epmd, for peers on other machines.
