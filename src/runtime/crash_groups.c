@@ -135,22 +135,28 @@ static struct crash_group *crash_groups_quietest(struct crash_groups *groups, co
     return quietest;
 }
 
+/* Returns NULL without memory. */
 static struct crash_group *crash_groups_take_place(struct crash_groups *groups)
 {
     uint32_t count;
     if (groups->count == CRASH_GROUPS_MAX)
         return crash_groups_quietest(groups, NULL, &count);
-    return groups->at[groups->count++] = must_calloc(1, sizeof(struct crash_group));
+    struct crash_group *g = calloc(1, sizeof *g);
+    if (g != NULL)
+        groups->at[groups->count++] = g;
+    return g;
 }
 
 static struct crash_group *crash_group_reset(struct crash_group *g, const char *pattern)
 {
+    if (g == NULL)
+        return NULL;
     g->crashes = 0;
     memcpy(g->pattern, pattern, strlen(pattern) + 1);
     return g;
 }
 
-/* Returns the group that counts a pattern. The caller sets the class of a new one. */
+/* Returns the group that counts a pattern, or NULL without memory. The caller sets the class of a new one. */
 static struct crash_group *crash_groups_choose(struct crash_groups *groups, const struct module *module,
                                                const char *pattern, uint64_t now_ns)
 {
@@ -193,17 +199,22 @@ void crash_groups_note(struct crash_groups *groups, const struct class *class, m
 {
     char pattern[CRASH_REASON_SIZE];
     crash_pattern_of(reason, id, pattern);
-    id.data = must_copy(id.data, id.len);
+    void *copy = malloc(id.len + 1);
+    if (copy == NULL)
+        return;
+    memcpy(copy, id.data, id.len);
     pthread_mutex_lock(&groups->lock);
     struct crash_group *g = crash_groups_choose(groups, class->module, pattern, now_ns);
-    const void *replaced = g->id.data;
-    g->crashes++;
-    g->class = class;
-    g->last_ns = now_ns;
-    g->id = id;
-    memcpy(g->reason, reason, strlen(reason) + 1);
+    void *unused = g != NULL ? (void *)g->id.data : copy;
+    if (g != NULL) {
+        g->crashes++;
+        g->class = class;
+        g->last_ns = now_ns;
+        g->id = (mesh_bytes){copy, id.len};
+        memcpy(g->reason, reason, strlen(reason) + 1);
+    }
     pthread_mutex_unlock(&groups->lock);
-    free((void *)replaced);
+    free(unused);
 }
 
 void crash_groups_each(struct crash_groups *groups, void (*visit)(void *context, const struct crash_group *group),

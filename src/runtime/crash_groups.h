@@ -32,7 +32,8 @@ struct crash_groups *crash_groups_create(void);
 /* NULL is allowed. */
 void crash_groups_destroy(struct crash_groups *groups);
 
-/* Counts a crash. class is not absent. reason is a printed term of 1 to CRASH_REASON_SIZE - 1 bytes. */
+/* Counts a crash. class is not absent. reason is a printed term of 1 to CRASH_REASON_SIZE - 1 bytes. Without
+ * memory the crash is left out here; the log and the counters still have it. */
 void crash_groups_note(struct crash_groups *groups, const struct class *class, mesh_bytes id, const char *reason,
                        uint64_t now_ns);
 

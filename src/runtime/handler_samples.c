@@ -5,7 +5,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/alloc.h"
 #include "runtime/actor.h"
 
 enum {
@@ -83,10 +82,13 @@ static bool handler_sample_is_recent(const struct handler_sample *sample, uint64
     return sample->ended_ns + HANDLER_SAMPLES_WINDOW_NS > now_ns;
 }
 
+/* Without memory the ring keeps its size, and covers a shorter time. */
 static OFF_PATH void handler_sampler_grow(struct handler_sampler *s)
 {
     const uint32_t capacity = s->capacity > 0 ? 2 * s->capacity : HANDLER_SAMPLES_FIRST;
-    struct handler_sample *ring = must_calloc(capacity, sizeof *ring), *old = s->ring;
+    struct handler_sample *ring = calloc(capacity, sizeof *ring), *old = s->ring;
+    if (ring == NULL)
+        return;
     for (uint64_t n = s->oldest; n < s->written; n++)
         ring[n & (capacity - 1)] = *handler_sampler_at(s, n);
     spin_lock(&s->lock);
@@ -102,6 +104,8 @@ static void handler_sampler_write(struct handler_sampler *s, struct actor *a, ui
     if (s->capacity < HANDLER_SAMPLES_MAX && s->written - s->oldest == s->capacity &&
         (s->capacity == 0 || handler_sample_is_recent(handler_sampler_at(s, s->oldest), now_ns)))
         handler_sampler_grow(s);
+    if (s->capacity == 0)
+        return;
     spin_lock(&s->lock);
     s->oldest += s->written - s->oldest == s->capacity;
     struct handler_sample *sample = handler_sampler_at(s, s->written++);
