@@ -444,7 +444,7 @@ struct cluster_stats {
 
 void cluster_read_stats(const struct cluster *c, struct cluster_stats *stats);
 
-/* What keeps this node from serving, as of the last run. */
+/* The conditions that prevent this node from serving, as of the last run. */
 struct cluster_health {
     bool boots; /* as in cluster_stats */
     bool quorum;

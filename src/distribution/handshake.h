@@ -51,7 +51,7 @@
 /* First bytes of a TLS record. */
 enum { HANDSHAKE_TLS_ALERT = 21, HANDSHAKE_TLS_HELLO = 22, HANDSHAKE_TLS_VERSION = 3 };
 
-/* What a node says about itself before it is authenticated, so that a peer can judge a refusal (join/admission.c). */
+/* The status that a node reports before authentication, so that a peer can judge a refusal (join/admission.c). */
 enum handshake_standing {
     HANDSHAKE_UNSTATED,    /* a BEAM node, or an older C node */
     HANDSHAKE_NEWCOMER,    /* it is starting, or has only served alone */

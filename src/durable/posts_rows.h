@@ -38,7 +38,7 @@ struct posts_view {
     uint8_t returned;            /* enum letter_return; if set, its reservation is being released */
 };
 
-/* What the sender of a post does next. A post that is not reserved has only the second phase. */
+/* The phase of a post at its sender. A post that is not reserved has only the second phase. */
 enum posts_phase { POSTS_RESERVING, POSTS_DELIVERING, POSTS_RELEASING };
 
 static inline enum posts_phase posts_phase_of(const struct posts_view *v)

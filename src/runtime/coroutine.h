@@ -26,7 +26,7 @@ struct runtime;
 struct span;
 struct stack;
 
-/* What the handlers of a durable step have done to the state, as far as they have declared it. */
+/* The access to the state that the handlers of a durable step have declared. */
 enum state_access {
     ACCESS_NONE,       /* no handler has begun */
     ACCESS_UNDECLARED, /* the latest has not called mesh_read_only, but all earlier ones have */

@@ -42,7 +42,7 @@ static bool serving_was_stored(const struct serving *s, mesh_bytes capability)
     return s->is_incomplete;
 }
 
-/* What a database shows of the nodes that use it. */
+/* The evidence in a database that nodes use it. */
 struct serving_evidence {
     struct store_clients clients;
     struct quarantine_rows rows;

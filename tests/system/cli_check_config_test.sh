@@ -67,7 +67,7 @@ else
     echo "skipped: unreadable files, which need a user namespace for root"
 fi
 
-# What does not prevent a start is a warning, even with --strict.
+# A problem that does not prevent a start is a warning, even with --strict.
 run 0 "$program" certificates 127.0.0.1 --days 3
 run 0 "$program" check-config --strict good.yml --store 'postgresql://db/bank?sslrootcert=none.pem'
 has_error '^good\.yml:5: tls-cert: warning: TLS certificate expires soon: certificate, /CN=mesh node, 2'

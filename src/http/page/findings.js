@@ -1,4 +1,4 @@
-/* The rules that turn the nodes' reports into findings: what is wrong now, and who it is. Independent of the DOM. */
+/* The rules that turn the nodes' reports into findings: each current problem and its cause. Independent of the DOM. */
 import {gather} from "./api.js";
 import {componentsOf, partyOf} from "./graph.js";
 import {hotIdCell, hotIdsOf} from "./hot.js";

@@ -153,7 +153,7 @@ static mesh_node *start_with_a_snapshot(const mesh_store *store)
     return node;
 }
 
-/* What `mesh forget` does. */
+/* Forgets the process as `mesh forget` does. */
 static int forget(mesh_node *node)
 {
     const mesh_request request = {.capability = "math", .module = "Counter", .id = mesh_str("0"), .timeout_ms = 1000};
