@@ -9,6 +9,7 @@
 #include "base/log.h"
 #include "store/scan.h"
 #include "store/store.h"
+#include "store/tables.h"
 
 struct store_entry;
 struct store_page;
@@ -155,6 +156,16 @@ struct store_engine {
                     mesh_reason *why);
     int (*list_ids)(void *context, const struct store_ids_query *query, store_id_fn id, void *id_context,
                     mesh_reason *why);
+
+    /* Optional: implement the functions of store/tables.h. */
+    int (*read_table)(void *context, const struct store_table_query *query, struct store_version *version,
+                      store_table_fn row, void *row_context, mesh_reason *why);
+    int (*count_table)(void *context, const struct store_count_query *query, struct store_version *version,
+                       uint64_t *count, mesh_reason *why);
+    int (*list_tables)(void *context, const struct store_id *of, store_summary_fn item, void *item_context,
+                       mesh_reason *why);
+    int (*find_tagged)(void *context, const struct store_tag_query *query, store_tagged_fn found, void *found_context,
+                       mesh_reason *why);
 
     /* Optional: implements store_list_rows. Appends to a page until it is full. */
     int (*list_rows)(void *context, const struct store_range *range, struct store_page *page, mesh_reason *why);

@@ -50,9 +50,14 @@ enum store_part {
     STORE_HOLDER = 8,
     STORE_AWAKE = 9,  /* the process is running, and is to be restarted: state/awake_mark.h */
     STORE_STAMP = 10, /* system rows: node/stamp_rows.h */
+    /* Changes to tables and tags, which store_load does not deliver: store/tables.h */
+    STORE_TABLE_RANGE = 11,
+    STORE_TABLE_ROW = 12,
+    STORE_TAG = 13,
     STORE_PART_MAX = 127,
     STORE_MORE_MARKS, /* pseudo-rows from store_load: further marks or keys may exist, which store_find can fetch */
     STORE_MORE_KEYS,
+    STORE_GENERATION, /* a pseudo-row from store_load, if the process has a generation: store/tables.h */
 };
 
 /* A process can have millions of marks and keys, so a load delivers about this many and no more. It always delivers the
@@ -87,6 +92,7 @@ struct store_save {
     bool is_watched;               /* private to the store */
     const struct store_row *rows;  /* with no rows and an unchanged version, the save is only a version check */
     uint32_t row_count;
+    uint64_t generation;  /* of its tables and tags (store/tables.h); 0: unchanged, or none if the state is deleted */
     const void *prefetch; /* 256 bytes that `done` will write, to prefetch; or NULL */
     int outcome;          /* set by the store */
     /* Completion callback. MESH_OK: the save is durable. MESH_ENOTSAVED: it was rejected, because the stored version

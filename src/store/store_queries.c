@@ -1,5 +1,7 @@
 /* Loads, listings and backups of a store. Each runs the engine on the calling thread, and logs its errors.
  * All but a backup have a deadline in a stop (store_stop.c). */
+#include <assert.h>
+
 #include "base/clock.h"
 #include "store/front.h"
 #include "store/page.h"
@@ -203,4 +205,48 @@ int store_copy(struct store *store, const char *to, mesh_reason *why)
     }
     store_explain(why, "back up a database with its own tools, such as pg_dump");
     return MESH_EINVAL;
+}
+
+/* ---- Tables and tags ---- */
+
+int store_read_table(struct store *store, const struct store_table_query *query, struct store_version *version,
+                     store_table_fn row, void *context)
+{
+    assert(store->engine->read_table != NULL && query->limit > 0);
+    struct store_query running = {.is_load = true};
+    *version = (struct store_version){0};
+    if (store_begin_query(store, &running))
+        store_end_query(store, &running,
+                        store->engine->read_table(store->context, query, version, row, context, &running.why));
+    return store_report_query(store, &running, &query->table.of);
+}
+
+int store_count_table(struct store *store, const struct store_count_query *query, struct store_version *version,
+                      uint64_t *count)
+{
+    assert(store->engine->count_table != NULL);
+    struct store_query running = {.is_load = true};
+    *version = (struct store_version){0};
+    if (store_begin_query(store, &running))
+        store_end_query(store, &running,
+                        store->engine->count_table(store->context, query, version, count, &running.why));
+    return store_report_query(store, &running, &query->table.of);
+}
+
+int store_list_tables(struct store *store, const struct store_id *of, store_summary_fn item, void *context)
+{
+    struct store_query running = {.is_load = false};
+    if (store->engine->list_tables != NULL && store_begin_query(store, &running))
+        store_end_query(store, &running, store->engine->list_tables(store->context, of, item, context, &running.why));
+    return store_report_query(store, &running, of);
+}
+
+int store_find_tagged(struct store *store, const struct store_tag_query *query, store_tagged_fn found, void *context)
+{
+    assert(store->engine->find_tagged != NULL && query->limit > 0);
+    struct store_query running = {.is_load = false};
+    if (store_begin_query(store, &running))
+        store_end_query(store, &running,
+                        store->engine->find_tagged(store->context, query, found, context, &running.why));
+    return store_report_query(store, &running, &(struct store_id){query->capability, query->module, mesh_str("")});
 }

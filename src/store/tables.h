@@ -1,0 +1,101 @@
+/* Tables and tags in a store: how a save changes them, and how they are read.
+ *
+ * They belong to a process's *generation*, a random number from 1 to 2^63-1 that is stored with its version. A save
+ * that names another generation, deletes the state without naming one, or deletes the process, empties them at once.
+ * The store deletes the rows of the old generation in the background.
+ *
+ * A save that has one of these rows names its generation. Their due_ms is 0.
+ *
+ *   part                name                    value
+ *   STORE_TABLE_RANGE   the first row's name    the name before which the deletion ends, in the same table or its end
+ *   STORE_TABLE_ROW     table, a NUL, the key   a term; data NULL deletes the row
+ *   STORE_TAG           the tag                 bytes that sort like keys; data NULL removes the tag
+ *
+ * The ranges of a save do not overlap, and take effect before its other rows, whatever their order in the save. A table
+ * ends at its name followed by the byte 1. No change needs the previous row, so writers never wait for a read; the
+ * store keeps the counts. A range of any size delays other saves by a bounded time. */
+#ifndef STORE_TABLES_H
+#define STORE_TABLES_H
+
+#include "store/store.h"
+
+enum {
+    STORE_TABLE_NAME_MAX = 255, /* of a table or a tag: UTF-8 without a NUL, not empty */
+    STORE_TABLE_KEY_MAX = 1024, /* of a key or a tag's value, which may be empty */
+    STORE_TAGS_MAX = 64,        /* the tags of one process */
+    STORE_GENERATION_BYTES = 8, /* the value of STORE_GENERATION, little-endian */
+};
+
+/* The keys from `from` up to but not including `to`, in byte order. to.data NULL: to the end. Bounds may have one byte
+ * more than a key, since the successor of a key is that key and a NUL. */
+struct store_key_range {
+    mesh_bytes from, to;
+};
+
+struct store_table {
+    struct store_id of;
+    uint64_t generation; /* a table of another generation than the stored one is empty */
+    mesh_bytes name;
+};
+
+struct store_table_query {
+    struct store_table table;
+    struct store_key_range keys;
+    bool reverse;
+    uint32_t limit;     /* of rows; at least 1 */
+    size_t limit_bytes; /* the read ends with the row at which its values reach this size */
+};
+
+/* Calls `row` for the committed rows in a range, in order, as of one moment that follows all acknowledged saves. The
+ * range is exhausted if neither limit was reached. The cost does not depend on other rows. A database sets *version as
+ * of that moment, and other stores set it to {0, 0} unless they are shared. `row` must not call into the store. Threads
+ * and errors are as for store_load. */
+typedef void (*store_table_fn)(void *context, mesh_bytes key, mesh_bytes value);
+int store_read_table(struct store *store, const struct store_table_query *query, struct store_version *version,
+                     store_table_fn row, void *context);
+
+struct store_count_query {
+    struct store_table table;
+    const struct store_key_range *except; /* in order, and not overlapping */
+    uint32_t except_count;
+};
+
+/* Counts the rows of a table outside the excepted ranges, so that a process can add its unconfirmed changes whether or
+ * not they are committed yet. The cost depends on those ranges and their rows, not on the size of the table. Otherwise
+ * like store_read_table. */
+int store_count_table(struct store *store, const struct store_count_query *query, struct store_version *version,
+                      uint64_t *count);
+
+/* A table that has rows, or a tag. */
+struct store_summary {
+    enum store_part part; /* STORE_TABLE_ROW or STORE_TAG */
+    uint64_t generation;
+    mesh_bytes name;
+    uint64_t count;   /* of a table */
+    mesh_bytes value; /* of a tag */
+};
+
+/* Lists the tables and then the tags of a process's stored generation, each in order of their names. Otherwise like
+ * store_read_table. */
+typedef void (*store_summary_fn)(void *context, const struct store_summary *item);
+int store_list_tables(struct store *store, const struct store_id *of, store_summary_fn item, void *context);
+
+struct store_tagged {
+    mesh_bytes value, id;
+};
+
+struct store_tag_query {
+    mesh_bytes capability, module, tag;
+    struct store_key_range values;
+    const struct store_tagged *after; /* continues from the last result; NULL at first */
+    bool reverse;
+    uint32_t limit;
+};
+
+/* Lists up to `limit` processes whose tag is in a range, in order of the value. Equal values come in an order of the
+ * store's choice, which is the same in every call. The cost does not depend on other processes. Otherwise like
+ * store_read_table. */
+typedef void (*store_tagged_fn)(void *context, const struct store_tagged *found);
+int store_find_tagged(struct store *store, const struct store_tag_query *query, store_tagged_fn found, void *context);
+
+#endif
