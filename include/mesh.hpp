@@ -33,6 +33,7 @@
 
 #include <mesh.h>
 #include <mesh/cpp/call.hpp>
+#include <mesh/cpp/clock.hpp>
 #include <mesh/cpp/codec.hpp>
 #include <mesh/cpp/error.hpp>
 #include <mesh/cpp/module.hpp>

@@ -19,6 +19,10 @@ extern "C" {
 /* Returns the node on which the calling process runs. */
 MESH_API mesh_node *mesh_process_node(const mesh_process *self);
 
+/* Returns the handle of the process whose callback the calling thread is running, or NULL on any other thread, in a
+ * task and in mesh_blocking. It serves code that is not passed `self`. */
+MESH_API mesh_process *mesh_process_here(void);
+
 /* Writes the calling process's pid to *pid.
  * In Elixir: self/0. */
 MESH_API void mesh_self(const mesh_process *self, mesh_pid *pid);
@@ -140,6 +144,11 @@ MESH_API void mesh_trap_exits(mesh_process *self, bool trap);
 /* Returns the wall-clock time in milliseconds since 1970 (UTC). In the test kit (mesh_test.h) it returns the simulated
  * time, which starts in 2026. Thread-safe. */
 MESH_API uint64_t mesh_now_ms(void);
+
+/* Converts a deadline that was computed from the system's wall clock to the clock of mesh_now_ms. Outside the test kit
+ * it returns system_ms. In the kit, "30 s after the real time" becomes 30 s after the simulated time. A time that is
+ * nearer to the simulated time than to the real one, or over a day before the real one, is unchanged. Thread-safe. */
+MESH_API uint64_t mesh_from_system_ms(uint64_t system_ms);
 
 /* The handle of a timer, for mesh_cancel_timer. It is passed by value; the fields are private. */
 typedef struct mesh_timer {

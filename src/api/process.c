@@ -24,6 +24,13 @@ mesh_node *mesh_node_here(void)
     return thread != NULL && thread->running != NULL ? thread->running->worker->runtime->owner : NULL;
 }
 
+mesh_process *mesh_process_here(void)
+{
+    const struct thread_slot *thread = thread_slot_current();
+    struct coroutine *c = thread != NULL ? thread->running : NULL;
+    return c != NULL && c->self.actor != NULL ? &c->self : NULL;
+}
+
 void mesh_self(const mesh_process *self, mesh_pid *pid)
 {
     runtime_pid(self->runtime, actor_number(self->actor), pid);
@@ -119,6 +126,11 @@ int mesh_send(mesh_node *node, const mesh_pid *pid, mesh_term message)
 uint64_t mesh_now_ms(void)
 {
     return clock_wall_ms();
+}
+
+uint64_t mesh_from_system_ms(uint64_t system_ms)
+{
+    return clock_from_system_ms(system_ms);
 }
 
 int mesh_monitor(mesh_process *self, const mesh_pid *pid, mesh_ref *ref)

@@ -9,6 +9,7 @@
 
 /* A simulation's wall clock starts on 2026-01-01. */
 #define SIMULATED_WALL_MS UINT64_C(1767225600000)
+#define CLOCK_DAY_MS UINT64_C(86400000)
 
 /* Not inlined: its timespec would give each caller of cycles_now a stack protector. */
 OFF_PATH uint64_t clock_now_ns(void)
@@ -31,19 +32,40 @@ uint64_t clock_boot_ms(void)
     return (uint64_t)t.tv_sec * 1000U + (uint64_t)t.tv_nsec / 1000000U;
 }
 
-uint64_t clock_wall_ns(void)
+static uint64_t clock_system_ns(void)
 {
-    const struct simulation *s = simulation_here();
-    if (__builtin_expect(s != NULL, 0))
-        return (SIMULATED_WALL_MS + (uint64_t)s->skew_ms) * 1000000U + s->now_ns;
     struct timespec t = {0};
     clock_gettime(CLOCK_REALTIME, &t);
     return t.tv_sec < 0 ? 0 : (uint64_t)t.tv_sec * 1000000000U + (uint64_t)t.tv_nsec;
 }
 
+uint64_t clock_wall_ns(void)
+{
+    const struct simulation *s = simulation_here();
+    if (__builtin_expect(s != NULL, 0))
+        return (SIMULATED_WALL_MS + (uint64_t)s->skew_ms) * 1000000U + s->now_ns;
+    return clock_system_ns();
+}
+
 uint64_t clock_wall_ms(void)
 {
     return clock_wall_ns() / 1000000U;
+}
+
+static uint64_t clock_distance(uint64_t a, uint64_t b)
+{
+    return a > b ? a - b : b - a;
+}
+
+uint64_t clock_from_system_ms(uint64_t system_ms)
+{
+    if (simulation_here() == NULL)
+        return system_ms;
+    const uint64_t real_ms = clock_system_ns() / 1000000U, simulated_ms = clock_wall_ms();
+    if (system_ms > INT64_MAX || system_ms + CLOCK_DAY_MS < real_ms ||
+        clock_distance(system_ms, simulated_ms) <= clock_distance(system_ms, real_ms))
+        return system_ms;
+    return simulated_ms + system_ms - real_ms;
 }
 
 /* ---- Calibration of the time-stamp counter ---- */

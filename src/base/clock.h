@@ -22,6 +22,9 @@ uint64_t clock_wall_ms(void);
 /* Like clock_wall_ms, in nanoseconds. */
 uint64_t clock_wall_ns(void);
 
+/* Implements mesh_from_system_ms. */
+uint64_t clock_from_system_ms(uint64_t system_ms);
+
 /* A faster monotonic clock for the hot path, interpolated with the CPU's time-stamp counter.
  *
  * Reading the counter takes less than half the time of clock_now_ns. A thread reads both periodically (cycles_sync),

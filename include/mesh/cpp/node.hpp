@@ -255,14 +255,14 @@ class node : public node_ref
     }
 
     // Stops the node, which must not be used afterwards; a second stop does nothing. Returns the errors of
-    // mesh_node_stop. After MESH_ESTUCK it may be called again.
+    // mesh_node_stop. After MESH_ESTUCK it may be called again. A node that mesh_test_end has stopped is no error.
     int try_stop() noexcept
     {
         if (stopped_)
             return MESH_OK;
         int error = mesh_node_stop(get());
-        stopped_ = error == MESH_OK;
-        return error;
+        stopped_ = error == MESH_OK || error == MESH_ESTOPPED;
+        return stopped_ ? MESH_OK : error;
     }
     void stop()
     {

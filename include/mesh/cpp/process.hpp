@@ -2,6 +2,7 @@
 #ifndef MESH_CPP_PROCESS_HPP
 #define MESH_CPP_PROCESS_HPP
 
+#include <mesh/cpp/clock.hpp>
 #include <mesh/cpp/task.hpp>
 #include <mesh/durable.h>
 
@@ -118,18 +119,21 @@ class process
         check(mesh_post(self_, &request), "posting to a process");
     }
 
-    // Schedules a persistent reminder for the time `at`, repeating at the interval `every` (0 for once); see
-    // mesh_remind.
+    // Schedules a persistent reminder that repeats at the interval `every` (0 for once); see mesh_remind. `when` is a
+    // delay, or a time of any std::chrono clock. In the test kit it follows the simulated clock.
+    template <class M, class When, class = decltype(detail::due_ms(std::declval<When>()))>
+    void remind(const char *name, When when, std::chrono::milliseconds every, const M &message)
+    {
+        const detail::message_of<M> encoded(message);
+        check(encoded.error(), "setting a reminder");
+        check(mesh_remind(self_, name, detail::due_ms(when), static_cast<std::uint64_t>(every.count()), encoded.view()),
+              "setting a reminder");
+    }
     template <class M>
     void remind(const char *name, std::chrono::system_clock::time_point at, std::chrono::milliseconds every,
                 const M &message)
     {
-        const detail::message_of<M> encoded(message);
-        const auto at_ms = std::chrono::duration_cast<std::chrono::milliseconds>(at.time_since_epoch()).count();
-        check(encoded.error(), "setting a reminder");
-        check(mesh_remind(self_, name, at_ms < 0 ? 0 : static_cast<std::uint64_t>(at_ms),
-                          static_cast<std::uint64_t>(every.count()), encoded.view()),
-              "setting a reminder");
+        remind(name, std::chrono::floor<clock::duration>(at), every, message);
     }
     void cancel_reminder(const char *name)
     {
