@@ -19,6 +19,7 @@ mesh_sources(
     simulation.c
     siphash.c
     threads.c
+    tree.c
     utf8.c
     wait.c)
 if(MESH_SANITIZE)
