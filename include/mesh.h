@@ -21,6 +21,7 @@
 #include <mesh/stats.h>
 #include <mesh/store.h>
 #include <mesh/supervisor.h>
+#include <mesh/table.h>
 #include <mesh/term.h>
 #include <mesh/trace.h>
 

@@ -43,8 +43,9 @@
     X(ELOST, "the link to the process broke, or another node took it over; the outcome is unknown")                    \
     X(ENOSTORE, "a durable module needs a store: mesh run --store, or mesh_store_open")                                \
     X(ENOTSAVED, "the state was not saved because another node changed it; the call had no effect")                    \
-    X(ENOTDURABLE, "an idempotency key needs a durable process, on a node whose version supports keys")                \
-    X(EDENIED, "the node's certificate does not allow it to call or serve this capability")
+    X(ENOTDURABLE, "tables, tags and idempotency keys need a durable process, on a node that supports them")           \
+    X(EDENIED, "the node's certificate does not allow it to call or serve this capability")                            \
+    X(ENOROW, "the table has no such row, or the scan has no more rows")
 
 enum mesh_error {
     MESH_OK = 0,

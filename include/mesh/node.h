@@ -84,6 +84,9 @@ typedef struct mesh_node_options {
     /* Takes the snapshot even after mesh_read_only, and fails the step if the state has changed. For development.
      * Always on in the test kit. */
     bool check_read_only;
+    /* Maximum bytes of memory for the cached rows of all tables; default 16 MiB. Rows that were not used recently are
+     * evicted. */
+    uint64_t max_table_cache;
 } mesh_node_options;
 
 /* Starts a node and its worker threads.

@@ -56,6 +56,11 @@ typedef struct mesh_stats {
 
     /* Snapshots that the store has failed to save, which are kept for a retry; reported only for the whole node. */
     uint64_t unsaved_snapshots;
+
+    /* The rows of tables; reported only for the whole node. */
+    uint64_t table_loads;       /* reads of the store since the node started */
+    uint64_t table_cache_bytes; /* memory that cached rows occupy now */
+    uint64_t table_evictions;   /* rows and ranges evicted because of max_table_cache since the node started */
 } mesh_stats;
 
 /* Reads a node's statistics, optionally filtered by capability, by module or by both; pass NULL for no filter. Set

@@ -62,6 +62,11 @@ struct logger;
     X(LIMIT_GROUP_BYTES, "group_bytes")                                                                                \
     X(LIMIT_PEER_EVENTS, "peer_events")                                                                                \
     X(LIMIT_STATE, "max_state")                                                                                        \
+    X(LIMIT_TABLE_STEP, "table_step_bytes")                                                                            \
+    X(LIMIT_TABLE_QUEUE, "table_queue")                                                                                \
+    X(LIMIT_TABLES, "tables")                                                                                          \
+    X(LIMIT_CURSORS, "cursors")                                                                                        \
+    X(LIMIT_TAGS, "tags")                                                                                              \
     /* end of LIMITS */
 
 #define LIMITS_ENUMERATOR(limit, name) limit,

@@ -20,6 +20,7 @@ unsigned reply_status(int error)
         return 403;
     case MESH_ENOMODULE:
     case MESH_ENOCAPABILITY:
+    case MESH_ENOROW:
         return 404;
     case MESH_ETOOBIG:
         return 413;

@@ -87,6 +87,7 @@ struct coroutine {
 
     bool load_failed;       /* the last start failed because the store could not be read */
     int refused;            /* the last return value of init or restore */
+    int step_error;         /* why the running durable step is void (state_ops.discard), or MESH_OK */
     struct mesh_task *task; /* the running task, if a handler may await it (deadlock.h), or NULL */
     uint64_t saved_message; /* identifies, on every node, the post or reminder being delivered; 0: none */
     struct mesh_process self;

@@ -81,6 +81,9 @@ struct state_ops {
      * their next request finds the next activation. */
     struct gate *(*abort)(struct coroutine *c, int error, mesh_term reason);
     void (*finish_abort)(struct gate *g, struct worker *w);
+    /* Ends the activation after a void step, whatever its user code has returned. started: init or restore had
+     * succeeded. Consumes m. False: the actor is gone. */
+    bool (*discard)(struct coroutine *c, struct message *m, bool started);
     /* The handler is about to suspend. flush: its output so far must be sent first. */
     void (*on_suspend)(struct worker *w, struct coroutine *c, bool flush);
     /* The handler has an effect that a refused save cannot undo. */

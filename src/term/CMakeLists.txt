@@ -7,6 +7,7 @@ mesh_sources(
     hash.c
     head.c
     inspect.c
+    key.c
     literal.c
     match.c
     name.c

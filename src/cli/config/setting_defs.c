@@ -214,6 +214,8 @@ const struct setting_def setting_defs[SETTING_COUNT] = {
                                          "maximum size of one process's snapshot"),
     [SETTING_MAX_SNAPSHOT_BYTES] = SETTING_NUMBER("max-snapshot-bytes", 4096, INT64_MAX, 0, "no limit", "BYTES",
                                                   "memory limit for snapshots; the oldest are evicted"),
+    [SETTING_MAX_TABLE_CACHE] = SETTING_NUMBER("max-table-cache", 1, INT64_MAX, 16u << 20, NULL, "BYTES",
+                                               "memory limit for the cached rows of tables"),
     [SETTING_MAX_SHARD] =
         SETTING_NUMBER("max-shard", 1, SETTING_U32, 1048576, NULL, "N", "maximum number of live processes per shard"),
     [SETTING_MAX_THREADS] = SETTING_NUMBER("max-threads", 1, 32768, 512, NULL, "N",
