@@ -36,6 +36,7 @@
 #include <mesh/cpp/clock.hpp>
 #include <mesh/cpp/codec.hpp>
 #include <mesh/cpp/error.hpp>
+#include <mesh/cpp/key.hpp>
 #include <mesh/cpp/module.hpp>
 #include <mesh/cpp/node.hpp>
 #include <mesh/cpp/process.hpp>

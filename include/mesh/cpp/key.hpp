@@ -1,0 +1,63 @@
+// Keys of tables and values of tags in C++: conversion to bytes that sort like the values (mesh/table.h).
+//
+// A key is a number, a bool, a string, an enum (which sorts by name), a std::chrono type, or a pair or tuple of keys.
+// For another type whose codec writes one of these, specialize mesh::is_key.
+#ifndef MESH_CPP_KEY_HPP
+#define MESH_CPP_KEY_HPP
+
+#include <chrono>
+
+#include <mesh/cpp/codec.hpp>
+#include <mesh/table.h>
+
+namespace mesh
+{
+
+template <class K>
+struct is_key : std::bool_constant<std::is_arithmetic_v<K> || std::is_enum_v<K> || std::is_same_v<K, kept_atom> ||
+                                   std::is_convertible_v<const K &, std::string_view>> {
+};
+template <class... K> struct is_key<std::tuple<K...>> : std::conjunction<is_key<K>...> {
+};
+template <class A, class B> struct is_key<std::pair<A, B>> : std::conjunction<is_key<A>, is_key<B>> {
+};
+template <class Rep, class Period> struct is_key<std::chrono::duration<Rep, Period>> : std::true_type {
+};
+template <class Clock, class Duration> struct is_key<std::chrono::time_point<Clock, Duration>> : std::true_type {
+};
+
+// Returns the bytes of a key. Throws the errors of mesh_key_from_term.
+template <class K> std::string encode_key(const K &key)
+{
+    static_assert(is_key<K>::value, "a key is a number, a string, an enum, a time, or a tuple of these");
+    if constexpr (std::is_convertible_v<const K &, std::string_view>) {
+        return std::string(std::string_view(key));
+    } else if constexpr (detail::is_integer<K> && std::is_signed_v<K>) {
+        return std::string(detail::view_of(mesh_key_int(key)));
+    } else if constexpr (detail::is_integer<K>) {
+        return std::string(detail::view_of(mesh_key_uint(key)));
+    } else {
+        const detail::message_of<K> encoded(key);
+        buffer out;
+        check(encoded.error(), "encoding a key");
+        check(mesh_key_from_term(encoded.view(), &out), "encoding a key");
+        return std::string(detail::view_of(mesh_buf_bytes(&out)));
+    }
+}
+
+// Returns the key that has these bytes. Throws MESH_ENOMATCH if they are the key of another type.
+template <class K> K decode_key(std::string_view key)
+{
+    if constexpr (std::is_same_v<K, std::string>) {
+        return K(key);
+    } else {
+        static_assert(codec<K>::owns, "a key that is read needs a type without views, such as std::string");
+        buffer decoded;
+        check(mesh_key_to_term(detail::bytes_of(key), &decoded), "reading a key");
+        return term(decoded.view()).as<K>();
+    }
+}
+
+} // namespace mesh
+
+#endif
