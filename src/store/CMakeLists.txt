@@ -20,6 +20,9 @@ mesh_sources(
     trouble.c
     version_cache.c
     loaded.c
+    memory.c
+    memory_list.c
+    memory_tables.c
     page.c
     params.c
     postgres.c

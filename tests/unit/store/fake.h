@@ -1,5 +1,5 @@
-/* In-memory store engine for tests. It checks versions like a real engine, and can delay or fail commits, lose
- * acknowledgements, and simulate writes by another node. */
+/* Faults for the store in memory (store/memory.h). They delay or fail commits and reads, lose acknowledgements, and
+ * simulate writes by another node. */
 #ifndef TESTS_UNIT_STORE_FAKE_H
 #define TESTS_UNIT_STORE_FAKE_H
 
@@ -9,7 +9,7 @@
 
 #include "store/store.h"
 
-struct fake_state;
+struct memory;
 
 /* Faults and counters. While the store is open, use fake_set and fake_await. */
 struct fake {
@@ -21,15 +21,19 @@ struct fake {
     bool hold_loads;      /* loads wait until a stop gives them up, as in a frozen database */
     bool dead;            /* its node was killed: saves have no effect */
     uint32_t find_fails;  /* number of lookups of one row that fail */
+    uint32_t read_fails;  /* number of reads and counts of tables, and queries of tags, that fail */
+    bool hold_reads;      /* those wait, with their result, until fake_hold_reads or a stop ends it */
     uint32_t marks, keys; /* maximum loaded with a process; 0: as in the real engines */
     struct fake *at;      /* another fake whose states it shares, or NULL; set before opening */
     struct fake *next_at; /* replaces `at` before the next commit, as in a failover; or NULL */
     bool is_database;     /* nodes leave holder rows in it; set before opening */
 
     /* Faults for simulated tests, whose code cannot run while a commit waits. These end by themselves. */
-    uint64_t away_until_ns;            /* until this time of clock_now_ns, every commit, load and list fails */
+    uint64_t away_until_ns;            /* until this time of clock_now_ns, every commit, read and list fails */
     bool dates_posts;                  /* a post is saved under the wall clock's time, as by older versions */
     uint32_t late;                     /* number of commits that call `meanwhile` before their acknowledgement */
+    uint32_t slow_reads;               /* number of reads of tables or tags that call `meanwhile` before they read */
+    uint32_t late_reads;               /* number of those that call it afterwards, and so return old rows */
     void (*meanwhile)(struct fake *f); /* runs without the lock, and may wait */
     void (*on_commit)(void);           /* runs without the lock after each commit to these states, by any fake */
 
@@ -38,14 +42,14 @@ struct fake {
     uint32_t largest;      /* saves in the largest commit */
     uint32_t largest_save; /* rows in the largest save, without the state */
     uint32_t loads, finds;
+    uint32_t reads;        /* reads and counts of tables, and queries of tags, started */
     uint32_t scans, polls; /* queries for the keys of a process; for due rows */
 
     pthread_mutex_t lock;
     pthread_cond_t changed;
     struct store *front;
-    struct fake_state *states;
-    struct fake_state *before; /* predecessor of the state last looked up, or NULL */
-    bool landed;               /* the batch being retried was already saved */
+    struct memory *memory;
+    bool landed; /* the batch being retried was already saved */
 };
 
 /* fake_open opens a store with f as its engine; `shared` makes it behave like a database. States survive closing. */
@@ -57,6 +61,7 @@ void fake_fini(struct fake *f);
 void fake_set(struct fake *f, uint32_t *number, uint32_t to);
 void fake_hold(struct fake *f, bool hold);
 void fake_hold_loads(struct fake *f, bool hold);
+void fake_hold_reads(struct fake *f, bool hold);
 
 /* Waits until a counter reaches `least`. */
 void fake_await(struct fake *f, const uint32_t *number, uint32_t least);
