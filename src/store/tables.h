@@ -13,7 +13,9 @@
  *
  * The ranges of a save do not overlap, and take effect before its other rows, whatever their order in the save. A table
  * ends at its name followed by the byte 1. No change needs the previous row, so writers never wait for a read; the
- * store keeps the counts. A range of any size delays other saves by a bounded time. */
+ * store keeps the counts. A range of any size delays other saves by a bounded time.
+ *
+ * store_scan delivers the STORE_TABLE_ROW and STORE_TAG rows of the stored generation, named as above. */
 #ifndef STORE_TABLES_H
 #define STORE_TABLES_H
 
@@ -22,7 +24,7 @@
 enum {
     STORE_TABLE_NAME_MAX = 255, /* of a table or a tag: UTF-8 without a NUL, not empty */
     STORE_TABLE_KEY_MAX = 1024, /* of a key or a tag's value, which may be empty */
-    STORE_TAGS_MAX = 64,        /* the tags of one process */
+    STORE_TAGS_MAX = 64,        /* the tags of one activation; a store accepts more */
     STORE_GENERATION_BYTES = 8, /* the value of STORE_GENERATION, little-endian */
 };
 

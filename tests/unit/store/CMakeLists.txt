@@ -1,4 +1,4 @@
-mesh_test(unit store store_test.c common.c common_lists.c fake.c steps.c)
+mesh_test(unit store store_test.c common.c common_keys.c common_lists.c common_rows.c common_tables.c fake.c steps.c)
 mesh_test(unit store_file file_test.c common.c common_keys.c common_lists.c common_rows.c folder.c steps.c)
 mesh_test(unit store_address address_test.c folder.c steps.c NOT_UNDER thread)
 mesh_test(unit store_check check_test.c fake.c folder.c steps.c)

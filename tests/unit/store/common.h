@@ -28,6 +28,22 @@ void common_loads_limit_the_bytes_of_keys(void **state);
 void common_expired_keys_are_listed_in_batches(void **state);
 void common_capabilities_and_their_next_work(void **state);
 void common_digests_match_the_keys(void **state); /* for engines with store_can_digest */
+void common_tables_are_read_by_range(void **state);
+void common_ranges_are_deleted_first(void **state);
+void common_generations_empty_tables_and_tags(void **state);
+void common_refused_saves_change_no_table(void **state);
+void common_tags_are_found_by_range(void **state);
+void common_equal_tags_are_paginated(void **state);
+void common_tables_follow_a_model(void **state);
+
+#define COMMON_TABLE_TESTS(setup, teardown)                                                                            \
+    cmocka_unit_test_setup_teardown(common_tables_are_read_by_range, setup, teardown),                                 \
+        cmocka_unit_test_setup_teardown(common_ranges_are_deleted_first, setup, teardown),                             \
+        cmocka_unit_test_setup_teardown(common_generations_empty_tables_and_tags, setup, teardown),                    \
+        cmocka_unit_test_setup_teardown(common_refused_saves_change_no_table, setup, teardown),                        \
+        cmocka_unit_test_setup_teardown(common_tags_are_found_by_range, setup, teardown),                              \
+        cmocka_unit_test_setup_teardown(common_equal_tags_are_paginated, setup, teardown),                             \
+        cmocka_unit_test_setup_teardown(common_tables_follow_a_model, setup, teardown)
 
 #define COMMON_KEY_TESTS(setup, teardown)                                                                              \
     cmocka_unit_test_setup_teardown(common_loads_limit_only_marks_and_keys, setup, teardown),                          \

@@ -351,6 +351,9 @@ int main(void)
         cmocka_unit_test(a_simulation_commits_without_a_thread),
         COMMON_TESTS(make_fake, end_fake),
         COMMON_LIST_TESTS(make_fake, end_fake),
+        COMMON_KEY_TESTS(make_fake, end_fake),
+        COMMON_ROW_TESTS(make_fake, end_fake),
+        COMMON_TABLE_TESTS(make_fake, end_fake),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
