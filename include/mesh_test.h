@@ -45,9 +45,15 @@ MESH_API void mesh_test_end(void);
 MESH_API const char *mesh_test_call(mesh_node *node, const char *capability, const char *module, const char *id,
                                     const char *message);
 
+/* Returns an empty store in memory, for mesh_node_options.store. It has all that a built-in store has, such as posts,
+ * reminders, tables and tags, and it outlives the nodes that use it. Several nodes may share it, like a database.
+ * mesh_test_end frees it, and mesh_store_close refuses it with MESH_EINVAL. */
+MESH_API mesh_store *mesh_test_store(void);
+
 /* ---- Time ---- */
 
-/* Returns the simulated milliseconds since mesh_test_begin. Handlers may call it too. */
+/* Returns the simulated milliseconds since mesh_test_begin. Handlers may call it too. For the simulated wall clock,
+ * by which reminders are due, call mesh_now_ms. */
 MESH_API uint64_t mesh_test_now_ms(void);
 
 /* Advances the simulated clock by ms, running every event that falls due at its proper time. Timers and reminders fire
@@ -112,8 +118,10 @@ MESH_API void mesh_test_break(mesh_node *a, mesh_node *b);
 /* Removes all simulated cuts and delays. Nodes whose link has ended reconnect. */
 MESH_API void mesh_test_heal(void);
 
-/* Simulates killing a node: it runs no more code and saves nothing, and its peers see their links end. Do not use the
- * node afterwards; mesh_test_end frees it and runs terminate for its processes. A new node may reuse its name. */
+/* Simulates killing a node, which need not have joined: it runs no more code, its saves that are not yet committed are
+ * lost, and its peers see their links end. A new node may reuse its name and its store, and the store may be closed.
+ * Do not use the node afterwards, except that mesh_node_stop does nothing. mesh_test_end frees it, and runs terminate
+ * for its processes. */
 MESH_API void mesh_test_crash(mesh_node *node);
 
 #ifdef __cplusplus

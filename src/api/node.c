@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "api/check.h"
+#include "kit/world.h"
 #include "node/capabilities.h"
 #include "node/membership_view.h"
 #include "node/node.h"
@@ -88,7 +89,8 @@ int mesh_node_finish_stop(mesh_node *node, uint64_t *unsaved)
     struct thread_slot *thread = thread_slot_current();
     if (thread != NULL && thread->worker->runtime == &node->runtime)
         return MESH_ECONTEXT;
-    return node_destroy(node, unsaved);
+    *unsaved = 0;
+    return world_has_killed(node) ? MESH_OK : node_destroy(node, unsaved); /* mesh_test_end frees a killed node */
 }
 
 const char *mesh_node_name(const mesh_node *node)

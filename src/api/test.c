@@ -18,6 +18,11 @@ void mesh_test_end(void)
     world_destroy(world_here("mesh_test_end"));
 }
 
+mesh_store *mesh_test_store(void)
+{
+    return world_add_store(world_here("mesh_test_store"));
+}
+
 uint64_t mesh_test_now_ms(void)
 {
     return world_now_ms(world_require("mesh_test_now_ms"));
@@ -128,7 +133,6 @@ void mesh_test_heal(void)
 void mesh_test_crash(mesh_node *node)
 {
     struct world *world = world_here("mesh_test_crash");
-    if (!wires_has(world_wires(world), node))
-        world_fail(world, "mesh_test_crash", "expected a running node that has joined (mesh_test_join)");
-    world_crash(world, node);
+    if (!world_crash(world, node))
+        world_fail(world, "mesh_test_crash", "expected a running node of this test");
 }

@@ -6,12 +6,14 @@
 #ifndef BASE_SIMULATION_H
 #define BASE_SIMULATION_H
 
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
 struct simulation {
     uint64_t now_ns; /* time of both monotonic clocks */
     int64_t skew_ms; /* offset of the running node's wall clock */
+    uint16_t origin; /* the number of the node whose code or job runs; 0: the test itself */
     uint64_t random; /* state of the random generator */
     /* Runs one pending step or, if there is none, advances the clock to the next, at most to until_ns (UINT64_MAX for
      * no limit). Waiters call it in a loop, holding no lock. */
@@ -21,6 +23,8 @@ struct simulation {
     /* Register and unregister a runtime whose workers this thread drives. */
     void (*begin)(struct simulation *s, void *runtime);
     void (*end)(struct simulation *s, void *runtime);
+    /* Whether the test has killed the node with this number. */
+    bool (*is_killed)(const struct simulation *s, uint16_t origin);
 };
 
 /* Returns the calling thread's simulation, or NULL. */

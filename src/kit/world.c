@@ -13,6 +13,7 @@
 #include "node/node.h"
 #include "runtime/thread_slot.h"
 #include "runtime/worker.h"
+#include "state/store_adapter.h"
 #include "store/store.h"
 
 /* The clock starts at one hour, so that subtracting a timeout from the current time cannot underflow. */
@@ -28,6 +29,7 @@ struct world_job {
     void (*fn)(void *arg);
     void *arg;
     int64_t skew_ms; /* wall-clock offset of the node that started the job */
+    uint16_t origin; /* the number of that node */
 };
 
 /* A simulated node, which has exactly one worker. */
@@ -35,7 +37,15 @@ struct world_member {
     struct world_member *next; /* the node started before this one */
     struct runtime *runtime;
     int64_t skew_ms; /* offset of the node's wall clock */
+    uint16_t number; /* from 1, in the order of their starts */
     bool frozen;
+};
+
+/* A store that lasts until the end of the test. */
+struct world_store {
+    struct world_store *next;
+    mesh_store given;
+    bool is_own; /* from world_add_store; otherwise it is held for a killed node */
 };
 
 struct world {
@@ -43,6 +53,9 @@ struct world {
     uint64_t seed;
     struct world_member *members;
     uint32_t member_count;
+    uint16_t started;                     /* nodes, also those that have stopped */
+    uint64_t killed[UINT16_MAX / 64 + 1]; /* a bit for each node's number */
+    struct world_store *stores;
     struct world_job *jobs, **jobs_tail;
     struct wires *wires;
     uint32_t source; /* next event source to try: 0 jobs, 1 links, then the nodes */
@@ -125,6 +138,7 @@ static bool world_run_job(struct world *world)
     if (world->jobs == NULL)
         world->jobs_tail = &world->jobs;
     world->simulation.skew_ms = job->skew_ms;
+    world->simulation.origin = job->origin;
     job->fn(job->arg);
     free(job);
     return true;
@@ -162,12 +176,14 @@ static void world_count_step(struct world *world)
 
 static enum worker_turn_result world_take_turn(struct world *world, uint32_t source, uint64_t choice)
 {
+    world->simulation.origin = 0;
     if (source == 0)
         return world_run_job(world) ? TURN_USER : TURN_IDLE;
     if (source == 1)
         return wires_step(world->wires, world->simulation.now_ns, choice) ? TURN_USER : TURN_IDLE;
     const struct world_member *m = world_member_at(world, source - 2);
     world->simulation.skew_ms = m->skew_ms;
+    world->simulation.origin = m->number;
     return m->frozen ? TURN_IDLE : worker_turn(m->runtime->workers, choice);
 }
 
@@ -176,12 +192,14 @@ static enum worker_turn_result world_next_turn(struct world *world)
 {
     const uint32_t count = world->member_count + 2;
     const int64_t own_skew_ms = world->simulation.skew_ms;
+    const uint16_t own_origin = world->simulation.origin;
     const uint64_t choice = world->seed != 0 ? simulation_random(&world->simulation) : 0;
     if (choice != 0)
         world->source = (uint32_t)(choice >> 32);
     for (uint32_t i = 0; i < count; i++) {
         const enum worker_turn_result turn = world_take_turn(world, world->source++ % count, choice);
         world->simulation.skew_ms = own_skew_ms;
+        world->simulation.origin = own_origin;
         if (turn == TURN_IDLE)
             continue;
         world_count_step(world);
@@ -242,7 +260,7 @@ static void world_run(struct simulation *s, void (*fn)(void *arg), void *arg)
 {
     struct world *world = (struct world *)s;
     struct world_job *job = must_calloc(1, sizeof *job);
-    *job = (struct world_job){.fn = fn, .arg = arg, .skew_ms = s->skew_ms};
+    *job = (struct world_job){.fn = fn, .arg = arg, .skew_ms = s->skew_ms, .origin = s->origin};
     *world->jobs_tail = job;
     world->jobs_tail = &job->next;
 }
@@ -251,7 +269,10 @@ static void world_begin(struct simulation *s, void *runtime)
 {
     struct world *world = (struct world *)s;
     struct world_member *m = must_calloc(1, sizeof *m);
-    *m = (struct world_member){.next = world->members, .runtime = runtime, .skew_ms = s->skew_ms};
+    if (++world->started == 0)
+        world_fail(world, "mesh_node_start", "a test can start 65,535 nodes");
+    *m = (struct world_member){
+        .next = world->members, .runtime = runtime, .skew_ms = s->skew_ms, .number = world->started};
     world->members = m;
     world->member_count++;
 }
@@ -268,6 +289,37 @@ static void world_end(struct simulation *s, void *runtime)
     free(m);
 }
 
+static bool world_is_killed(const struct simulation *s, uint16_t origin)
+{
+    return (((const struct world *)s)->killed[origin / 64] >> origin % 64 & 1) != 0;
+}
+
+/* ---- Stores ---- */
+
+static mesh_store *world_keep_store(struct world *world, struct store *store, bool is_own)
+{
+    struct world_store *kept = must_calloc(1, sizeof *kept);
+    *kept = (struct world_store){world->stores, store_adapter_of(store), is_own};
+    world->stores = kept;
+    return &kept->given;
+}
+
+mesh_store *world_add_store(struct world *world)
+{
+    return world_keep_store(world, store_open_in_memory(), true);
+}
+
+static void world_close_stores(struct world *world)
+{
+    for (struct world_store *kept; (kept = world->stores) != NULL; free(kept)) {
+        world->stores = kept->next;
+        if (kept->is_own)
+            store_close(store_of(&kept->given), 0);
+        else
+            store_release(store_of(&kept->given));
+    }
+}
+
 /* ---- Life cycle and faults ---- */
 
 void world_create(uint64_t seed)
@@ -281,7 +333,8 @@ void world_create(uint64_t seed)
                                             .turn = world_wait_turn,
                                             .run = world_run,
                                             .begin = world_begin,
-                                            .end = world_end};
+                                            .end = world_end,
+                                            .is_killed = world_is_killed};
     world->jobs_tail = &world->jobs;
     world->wires = wires_create();
     mesh_buf_init(&world->text);
@@ -293,9 +346,11 @@ void world_destroy(struct world *world)
     wires_end(world->wires);
     while (world->members != NULL) {
         world->members->frozen = false;
+        world->simulation.origin = world->members->number;
         if (node_destroy(world->members->runtime->owner, &(uint64_t){0}) != MESH_OK)
             world_fail(world, "mesh_test_end", "a node does not stop: the log lists its running handlers");
     }
+    world_close_stores(world);
     wires_destroy(world->wires);
     simulation_set(NULL);
     mesh_buf_fini(&world->text);
@@ -329,20 +384,47 @@ static int world_load_nothing(void *context, const mesh_store_key *key, mesh_buf
     return MESH_ENOPROCESS;
 }
 
-void world_pause(struct world *world, const struct mesh_node *node, bool paused)
+/* Returns NULL if the node is not one of the world. Does not access the node. */
+static struct world_member *world_member_of(const struct world *world, const struct mesh_node *node)
 {
-    for (struct world_member *m = world->members; m != NULL; m = m->next)
-        if (m->runtime == &node->runtime)
-            m->frozen = paused;
+    struct world_member *m = world->members;
+    while (m != NULL && m->runtime->owner != node)
+        m = m->next;
+    return m;
 }
 
-void world_crash(struct world *world, struct mesh_node *node)
+void world_pause(struct world *world, const struct mesh_node *node, bool paused)
 {
-    world_pause(world, node, true);
+    struct world_member *m = world_member_of(world, node);
+    if (m != NULL)
+        m->frozen = paused;
+}
+
+bool world_has_killed(const struct mesh_node *node)
+{
+    const struct simulation *s = simulation_here();
+    const struct world_member *m = s != NULL ? world_member_of((const struct world *)s, node) : NULL;
+    return m != NULL && world_is_killed(s, m->number);
+}
+
+bool world_crash(struct world *world, struct mesh_node *node)
+{
+    struct world_member *m = world_member_of(world, node);
+    if (m == NULL || world_has_killed(node))
+        return false;
+    m->frozen = true;
+    log_set_level(&node->runtime.log, (mesh_log_level)0); /* below every message */
+    world->killed[m->number / 64] |= UINT64_C(1) << m->number % 64;
+    if (node->durable.store != NULL) {
+        store_hold(node->durable.store);
+        world_keep_store(world, node->durable.store, false);
+    }
     state_close(&node->runtime); /* the store is replaced, so the end of the test cannot detach it */
     node->state.store =
         (mesh_store){.size = sizeof(mesh_store), .save = world_save_nothing, .load = world_load_nothing};
-    wires_crash(world->wires, node);
+    if (wires_has(world->wires, node))
+        wires_crash(world->wires, node);
+    return true;
 }
 
 void world_set_skew(struct world *world, const struct mesh_node *node, int64_t skew_ms)

@@ -13,6 +13,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include <mesh/module.h>
 #include <mesh/term.h>
 
 struct mesh_node;
@@ -33,9 +34,15 @@ void world_destroy(struct world *world);
 
 struct wires *world_wires(const struct world *world);
 
-/* Freezes a joined node for good and detaches its store. Its processes terminate only in world_destroy, because nothing
- * else can free their resources. */
-void world_crash(struct world *world, struct mesh_node *node);
+/* Returns an empty store in memory, which world_destroy closes. */
+mesh_store *world_add_store(struct world *world);
+
+/* Freezes a node for good and detaches its store, which discards its saves. Its processes terminate only in
+ * world_destroy, because nothing else can free their resources. False: it is not a running node of the world. */
+bool world_crash(struct world *world, struct mesh_node *node);
+
+/* Whether the calling thread has a world, and that has killed the node. */
+bool world_has_killed(const struct mesh_node *node);
 
 /* Pauses a node's worker as SIGSTOP would, or lets it continue. Its links are not affected. */
 void world_pause(struct world *world, const struct mesh_node *node, bool paused);

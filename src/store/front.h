@@ -39,7 +39,7 @@ struct store_stop {
 };
 
 struct store {
-    const struct store_engine *engine; /* immutable, like the next seven fields */
+    const struct store_engine *engine; /* constant while it is open, like the next seven fields */
     void *context;
     uint64_t identity;
     char *name;
@@ -93,8 +93,10 @@ struct store {
     bool closed;          /* the store thread has closed the engine */
     bool working;         /* simulation: a commit job is running or scheduled */
     bool closing;
-    bool left_open; /* see store_was_left_open */
-    unsigned users; /* attached nodes */
+    unsigned holds;   /* simulation: see store_hold */
+    bool is_orphaned; /* simulation: it was closed while it was held */
+    bool left_open;   /* see store_was_left_open */
+    unsigned users;   /* attached nodes */
     struct logger *logger;
     unsigned logging; /* threads that are writing to the logger */
     struct store_health health;

@@ -89,8 +89,9 @@ struct store_save {
     struct store_version version;  /* the new version; {0, 0} with row_count 0 deletes the process and all its rows */
     uint16_t shard;                /* of the process, below STORE_SHARDS */
     uint16_t group;                /* 0, or from store_new_group */
-    bool is_watched;               /* private to the store */
-    const struct store_row *rows;  /* with no rows and an unchanged version, the save is only a version check */
+    bool is_watched;               /* private to the store, like the next field */
+    uint16_t origin;
+    const struct store_row *rows; /* with no rows and an unchanged version, the save is only a version check */
     uint32_t row_count;
     uint64_t generation;  /* of its tables and tags (store/tables.h); 0: unchanged, or none if the state is deleted */
     const void *prefetch; /* 256 bytes that `done` will write, to prefetch; or NULL */
@@ -272,6 +273,15 @@ int store_rescue(const char *from, const char *to, struct store_rescued *found, 
 void store_attach(struct store *store, struct logger *logger);
 void store_detach(struct store *store, struct logger *logger);
 bool store_is_used(struct store *store);
+
+/* The test kit holds the store of a killed node, which stops only at the end of the test. Closing a held store closes
+ * its engine, and leaves an empty one in memory until the last release. For the test's thread. */
+void store_hold(struct store *store);
+void store_release(struct store *store);
+
+/* Opens an empty store in memory, in a simulation. */
+struct store *store_open_in_memory(void);
+bool store_is_in_memory(const struct store *store);
 
 /* Returns the store behind a mesh_store from mesh_store_open, or NULL for a user-defined store or NULL. */
 struct store *store_of(const mesh_store *given);

@@ -1,4 +1,5 @@
 /* Opening and closing a store, the choice of its engine, and its fixed properties. */
+#include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -11,6 +12,7 @@
 #include "base/wait.h"
 #include "store/address.h"
 #include "store/front.h"
+#include "store/memory.h"
 
 /* ---- Properties ---- */
 
@@ -27,6 +29,11 @@ const char *store_name(const struct store *store)
 bool store_is_database(const struct store *store)
 {
     return store->engine->is_database;
+}
+
+bool store_is_in_memory(const struct store *store)
+{
+    return store->engine == &memory_engine;
 }
 
 bool store_was_left_open(struct store *store)
@@ -157,6 +164,14 @@ int store_open_as(const struct store_engine *engine, const char *where, struct s
     return store_open_with(engine, where, false, result, why);
 }
 
+struct store *store_open_in_memory(void)
+{
+    struct store *store = NULL;
+    if (store_open_as(&memory_engine, "memory", &store, &(mesh_reason){""}) != MESH_OK)
+        abort(); /* only a thread can fail to start, and a simulation starts none */
+    return store;
+}
+
 /* A relative path depends on the working directory, so a new file may mean that the intended store was missed. */
 static int store_open_file(const char *where, bool existing, struct store **store, mesh_reason *why)
 {
@@ -207,17 +222,21 @@ static void store_begin_close(struct store *store, uint64_t give_up_ns)
     threads_fini(&store->monitor);
 }
 
+static void store_close_engine(struct store *store)
+{
+    sigset_t before;
+    store_block_sigxfsz(&before);
+    store->engine->close(store->context);
+    store_restore_sigxfsz(&before);
+}
+
 /* Waits for the store thread, and frees the store. */
 static void *store_finish_close(void *arg)
 {
     struct store *store = arg;
     threads_fini(&store->threads);
-    if (!store->has_thread) {
-        sigset_t before;
-        store_block_sigxfsz(&before);
-        store->engine->close(store->context);
-        store_restore_sigxfsz(&before);
-    }
+    if (!store->has_thread)
+        store_close_engine(store);
     system_rows_fini(&store->system_rows);
     pthread_mutex_destroy(&store->lock);
     pthread_cond_destroy(&store->work);
@@ -229,11 +248,38 @@ static void *store_finish_close(void *arg)
     return NULL;
 }
 
+/* Closes the engine of a held store, and returns true. */
+static bool store_orphan(struct store *store)
+{
+    if (store->holds == 0)
+        return false;
+    store_close_engine(store);
+    store->engine = &memory_engine;
+    store->context = memory_create();
+    store->warning = "";
+    store->is_orphaned = true;
+    return true;
+}
+
+void store_hold(struct store *store)
+{
+    store->holds++;
+}
+
+void store_release(struct store *store)
+{
+    assert(store->holds > 0);
+    if (--store->holds == 0 && store->is_orphaned)
+        store_close(store, 0);
+}
+
 void store_close(struct store *store, uint32_t timeout_ms)
 {
     if (store == NULL)
         return;
     store_flush(store, timeout_ms);
+    if (store_orphan(store))
+        return;
     store_begin_close(store, UINT64_MAX);
     store_finish_close(store);
 }
@@ -276,6 +322,8 @@ int store_close_or_abandon(struct store *store, uint32_t timeout_ms)
     const uint64_t patience_ns = has_stopped ? store_remaining_patience_ns(store) : timeout_ms * NS_PER_MS;
     pthread_mutex_unlock(&store->lock);
     store_flush(store, (uint32_t)(patience_ns / NS_PER_MS));
+    if (store_orphan(store))
+        return MESH_OK;
     store_begin_close(store, clock_now_ns() + patience_ns / 2); /* an engine that gives up needs time to end */
     if (store->has_thread && !store_await_close(store, patience_ns > grace_ns ? patience_ns : grace_ns)) {
         store_abandon(store);
