@@ -38,14 +38,14 @@ typedef struct mesh_query {
     void *reserved[4];   /* must be NULL */
 } mesh_query;
 
-typedef struct mesh_match {
+typedef struct mesh_tagged {
     mesh_bytes id;    /* followed by a NUL that len does not count, like value */
     mesh_bytes value; /* of the tag */
-} mesh_match;
+} mesh_tagged;
 
 /* A page of matches, in order of their values. Equal values are in an order that the store chooses. */
 typedef struct mesh_found {
-    const mesh_match *match;
+    const mesh_tagged *match;
     size_t count;    /* below the limit only on the last page, or if the ids and values take 256 KiB */
     mesh_bytes next; /* the cursor of the next page, which is valid on every node; empty on the last page */
     void *held;      /* private to the library */

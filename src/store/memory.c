@@ -187,8 +187,8 @@ void memory_deliver(const struct memory *memory, const struct store_id *of, stru
         memory_deliver_generation(process->generation, row, context);
 }
 
-static int memory_load(void *context, const struct store_id *of, struct store_version *version, store_row_fn row,
-                       void *row_context, mesh_reason *why)
+static int memory_load_process(void *context, const struct store_id *of, struct store_version *version,
+                               store_row_fn row, void *row_context, mesh_reason *why)
 {
     struct memory *memory = context;
     (void)why;
@@ -247,7 +247,7 @@ const struct store_engine memory_engine = {
     .open = memory_open,
     .close = memory_close,
     .commit = memory_commit,
-    .load = memory_load,
+    .load = memory_load_process,
     .find = memory_find,
     .list_expired = memory_list_expired,
     .measure_keys = memory_measure_keys,
