@@ -39,11 +39,11 @@ struct store_stop {
 };
 
 struct store {
-    const struct store_engine *engine; /* constant while it is open, like the next seven fields */
+    const struct store_engine *engine; /* constant while it is open, like the next eight fields */
     void *context;
     uint64_t identity;
     char *name;
-    const char *warning;
+    const char *warning, *no_tables;
     char *created_path; /* the absolute path of a file store that this open created at a relative one, or NULL */
     bool simulated, has_thread;
     struct threads threads; /* runs the store thread */

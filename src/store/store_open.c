@@ -31,6 +31,11 @@ bool store_is_database(const struct store *store)
     return store->engine->is_database;
 }
 
+const char *store_lacks_tables(const struct store *store)
+{
+    return store->no_tables;
+}
+
 bool store_is_in_memory(const struct store *store)
 {
     return store->engine == &memory_engine;
@@ -124,6 +129,7 @@ static int store_create(const struct store_engine *engine, const char *where, bo
                             .identity = info.identity | 1,
                             .name = must_strdup(info.name),
                             .warning = info.warning,
+                            .no_tables = info.no_tables,
                             .simulated = simulation_here() != NULL,
                             .read_errors = LOG_LIMIT(5),
                             .stop = {.give_up_ns = UINT64_MAX, .flush_ns = UINT64_MAX}};
@@ -257,6 +263,7 @@ static bool store_orphan(struct store *store)
     store->engine = &memory_engine;
     store->context = memory_create();
     store->warning = "";
+    store->no_tables = NULL;
     store->is_orphaned = true;
     return true;
 }
