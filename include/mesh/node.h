@@ -87,6 +87,9 @@ typedef struct mesh_node_options {
     /* Maximum bytes of memory for the cached rows of all tables; default 16 MiB. Rows that were not used recently are
      * evicted. */
     uint64_t max_table_cache;
+    /* Memory in bytes for the changes that a file store has not yet merged into its table; default 64 MiB, at least 1
+     * MiB. Saves slow down when they approach it. */
+    uint64_t max_store_memory;
 } mesh_node_options;
 
 /* Starts a node and its worker threads.

@@ -40,7 +40,7 @@ static int api_node_check_options(const mesh_node_options *o)
     if (o->size != sizeof *o || o->workers > 256 || (o->stack_bytes != 0 && o->stack_bytes < STACK_MIN_BYTES) ||
         o->stack_bytes > STACK_MAX_BYTES || o->max_suspended > (1 << 19) || o->max_threads > (1 << 15) ||
         o->log_level > MESH_LOG_DEBUG || o->max_message > MESH_BUF_MAX_BYTES || o->quarantine_ms > MESH_NEVER ||
-        o->max_state > MESH_SNAPSHOT_MAX_BYTES)
+        o->max_state > MESH_SNAPSHOT_MAX_BYTES || (o->max_store_memory != 0 && o->max_store_memory < (1 << 20)))
         return MESH_EINVAL;
     if (o->store != NULL && !api_node_is_store(o->store))
         return MESH_EINVAL;

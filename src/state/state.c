@@ -20,6 +20,7 @@
 #include "state/merge.h"
 #include "state/release.h"
 #include "state/store_adapter.h"
+#include "store/file_merge.h"
 #include "store/store.h"
 #include "store/trouble.h"
 #include "term/snapshot.h"
@@ -50,6 +51,8 @@ void state_init(struct state *state, struct runtime *rt, const mesh_store *store
         memcpy(&state->store, store, store->size); /* the struct of an older release is shorter */
     if (store_of(store) != NULL) {
         store_attach(store_of(store), &rt->log);
+        if (rt->options.max_store_memory != 0)
+            file_limit_memory(store_of(store), rt->options.max_store_memory);
         state->retry_group = store_new_group(store_of(store));
     }
     rt->state = state;

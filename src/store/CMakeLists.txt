@@ -11,6 +11,8 @@ mesh_sources(
     file_keys.c
     file_list.c
     file_load.c
+    file_merge.c
+    file_order.c
     file_rows.c
     file_scan.c
     file_set.c

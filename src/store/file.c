@@ -62,6 +62,7 @@
 #include "base/wait.h"
 #include "store/directory.h"
 #include "store/engine.h"
+#include "store/file_merge.h"
 #include "store/file_set.h"
 #include "store/record.h"
 #include "store/sqlite.h"
@@ -300,6 +301,7 @@ static void file_free(struct file *f)
     recent_free(f->active);
     version_cache_fini(&f->version_cache);
     free(f->hashes);
+    pthread_mutex_destroy(&f->order_lock);
     pthread_mutex_destroy(&f->lock);
     pthread_cond_destroy(&f->changed);
     free(f);
@@ -308,8 +310,10 @@ static void file_free(struct file *f)
 static struct file *file_create(void)
 {
     struct file *f = must_calloc(1, sizeof *f);
-    const struct threads_options two = {.name = "mesh-merge", .max = 2}; /* one may be exiting */
-    threads_init(&f->threads, &two);
+    const struct threads_options four = {.name = "mesh-merge", .max = 4}; /* two jobs, and two that may be ending */
+    threads_init(&f->threads, &four);
+    f->max_memory = FILE_DEFAULT_MEMORY;
+    pthread_mutex_init(&f->order_lock, NULL);
     pthread_mutex_init(&f->lock, NULL);
     wait_init_cond(&f->changed);
     random_bytes(&f->key, sizeof f->key);

@@ -27,6 +27,8 @@ struct file {
     bool has_path[FILE_PATHS];
     uint64_t verified_ns; /* time of the last file_verify_paths; store thread only */
 
+    pthread_mutex_t order_lock; /* guards the orders of all unmerged changes (file_order.h); taken before `lock` */
+
     pthread_mutex_t lock;   /* guards the fields below; a leaf lock */
     pthread_cond_t changed; /* signaled when a merge ends or `closing` is set */
     struct recent *active;  /* receives new commits */
@@ -34,8 +36,12 @@ struct file {
     uint64_t merged;        /* number of the last merged commit */
     uint64_t wanted;        /* commits up to this number are merged without delay: file_settle */
     bool busy;              /* the merge thread is running or starting */
+    bool watching;          /* a thread waits for the store to become idle */
     bool closing;
-    mesh_reason why; /* error of the last merge, or "" */
+    size_t max_memory; /* of the unmerged changes */
+    size_t growth;     /* the memory that the last commit added to them */
+    uint64_t grown;    /* the sum of that over all commits */
+    mesh_reason why;   /* error of the last merge, or "" */
 };
 
 /* References to the unmerged changes at one moment, from file_pin until file_unpin. */
@@ -64,7 +70,10 @@ const struct store_row *file_find_pinned(const struct file_pinned *pinned, const
 bool file_is_overridden(struct file *f, const struct file_pinned *pinned, const struct store_id *of,
                         const struct store_row *row);
 
+/* Bytes of commits that trigger a merge whatever max_memory is, which bounds the replay after a crash; and the time
+ * after which a store counts as idle. Tests lower them. */
 extern size_t file_merge_bytes;
+extern uint32_t file_idle_ms;
 
 /* So many deleted keys trigger a merge too, because queries of the table must skip them until then. */
 enum { FILE_MERGE_DELETIONS = 65536 };
@@ -99,6 +108,9 @@ struct recent *file_new_recent(const struct file *f);
 
 /* Starts the merge thread if enough commits have accumulated. */
 void file_begin_merge(struct file *f);
+
+/* Back-pressure before a commit: waits while the merge is behind. MESH_ESYSTEM: the commit does not fit in time. */
+int file_throttle(struct file *f, mesh_reason *why);
 
 /* After the last commit: stops the merge thread and merges the rest. May return MESH_ESYSTEM. */
 int file_end_merge(struct file *f, mesh_reason *why);

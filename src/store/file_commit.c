@@ -1,24 +1,13 @@
 /* Write path of the file store. The store thread checks the versions of a batch, appends it to the journal and indexes
- * it in memory. The merge thread moves accumulated commits into the table. */
+ * it in memory. file_merge.c moves the accumulated commits into the table. */
 #include <assert.h>
 #include <stdatomic.h>
 #include <stdlib.h>
 
 #include "base/array.h"
-#include "base/clock.h"
-#include "base/wait.h"
 #include "store/engine.h"
 #include "store/file.h"
 #include "store/record.h"
-
-/* Bytes of commits that trigger a merge. Tests lower it. */
-size_t file_merge_bytes = 64 << 20;
-
-enum {
-    FILE_FULL_BYTES = 256 << 20, /* commits wait while this much is unmerged */
-    FILE_WAIT_MS = 1000,         /* a commit fails after waiting this long */
-    FILE_RETRY_MS = 1000,        /* delay before a failed merge is retried */
-};
 
 /* ---- Unmerged changes ---- */
 
@@ -83,96 +72,7 @@ bool file_is_overridden(struct file *f, const struct file_pinned *pinned, const 
     return overridden;
 }
 
-/* Whether enough commits have accumulated. file->lock must be held. */
-static bool file_needs_merge(const struct file *f)
-{
-    return f->active->bytes >= file_merge_bytes || f->active->deleted_keys >= FILE_MERGE_DELETIONS ||
-           (f->active->last != 0 && f->merged < f->wanted);
-}
-
-/* The merge thread. It merges while that is needed, and retries after failures. */
-static void file_merge(void *arg)
-{
-    struct file *f = arg;
-    pthread_mutex_lock(&f->lock);
-    while (!f->closing && (f->merging != NULL || file_needs_merge(f))) {
-        if (f->merging == NULL) {
-            f->merging = f->active;
-            f->active = file_new_recent(f);
-        }
-        struct recent *merging = f->merging, *old = NULL;
-        assert(f->busy && f->merged == f->states.merged);
-        pthread_mutex_unlock(&f->lock);
-
-        mesh_reason why = {""};
-        const int error = states_merge(&f->states, merging, &why);
-
-        pthread_mutex_lock(&f->lock);
-        f->why = why;
-        if (error == MESH_OK) {
-            f->merged = merging->last;
-            f->merging = NULL;
-            old = file_unref(merging);
-        }
-        pthread_cond_broadcast(&f->changed);
-        const uint64_t retry = clock_now_ns() + (uint64_t)FILE_RETRY_MS * 1000000;
-        while (error && !f->closing && clock_now_ns() < retry)
-            wait_for_change(&f->changed, &f->lock, retry);
-        pthread_mutex_unlock(&f->lock);
-        recent_free(old);
-        pthread_mutex_lock(&f->lock);
-    }
-    f->busy = false;
-    pthread_cond_broadcast(&f->changed);
-    pthread_mutex_unlock(&f->lock);
-}
-
-void file_begin_merge(struct file *f)
-{
-    pthread_mutex_lock(&f->lock);
-    const bool begin = !f->busy && file_needs_merge(f);
-    f->busy = f->busy || begin;
-    pthread_mutex_unlock(&f->lock);
-    if (!begin || threads_run(&f->threads, file_merge, f) == MESH_OK)
-        return;
-    pthread_mutex_lock(&f->lock); /* no thread is available: the next commit retries */
-    f->busy = false;
-    pthread_mutex_unlock(&f->lock);
-}
-
-int file_end_merge(struct file *f, mesh_reason *why)
-{
-    pthread_mutex_lock(&f->lock);
-    f->closing = true;
-    pthread_cond_broadcast(&f->changed);
-    while (f->busy)
-        wait_for_change(&f->changed, &f->lock, UINT64_MAX);
-    pthread_mutex_unlock(&f->lock);
-    struct recent *const left[] = {f->merging, f->active};
-    int error = MESH_OK;
-    for (int i = 0; i < 2 && error == MESH_OK; i++)
-        if (left[i] != NULL && left[i]->last != 0)
-            error = states_merge(&f->states, left[i], why);
-    return error;
-}
-
 /* ---- Commits ---- */
-
-/* Back-pressure: waits while too much is unmerged. */
-static int file_throttle(struct file *f, mesh_reason *why)
-{
-    const uint64_t until = clock_now_ns() + (uint64_t)FILE_WAIT_MS * 1000000;
-    pthread_mutex_lock(&f->lock);
-    while (f->merging != NULL && f->active->bytes + f->merging->bytes >= FILE_FULL_BYTES && clock_now_ns() < until)
-        wait_for_change(&f->changed, &f->lock, until);
-    const bool full = f->merging != NULL && f->active->bytes + f->merging->bytes >= FILE_FULL_BYTES;
-    if (full && f->why.text[0] != '\0')
-        *why = f->why;
-    else if (full)
-        store_explain(why, "%s: the disk is too slow for the rate of saves", f->states.path);
-    pthread_mutex_unlock(&f->lock);
-    return full ? MESH_ESYSTEM : MESH_OK;
-}
 
 /* Looks up the stored version of a process, in the unmerged changes and then in the table. */
 static int file_find_version(struct file *f, const struct store_id *of, struct store_version *version, mesh_reason *why)
@@ -292,7 +192,10 @@ int file_commit(void *context, struct store_save *batch, bool retry, mesh_reason
     pthread_mutex_lock(&f->lock);
     assert(f->active->last == 0 || f->active->last + 1 == f->next);
     recent_prefetch(f->active, f->hashes, taken);
+    const size_t before = recent_memory(f->active);
     recent_add(f->active, commit, len, f->next, f->hashes);
+    f->growth = recent_memory(f->active) - before;
+    f->grown += f->growth;
     pthread_mutex_unlock(&f->lock);
     f->next++;
     file_begin_merge(f);

@@ -1,7 +1,8 @@
 /* Listing queries of the file store: processes with due work, process ids, and capabilities.
  *
- * The unmerged changes are scanned first, then the table in result order, skipping rows that have a newer unmerged
- * version. The lock is held for one row at a time, so that a listing never stalls commits. */
+ * The unmerged changes and then the table are read in result order from the cursor on, so a page costs what it returns.
+ * Rows that have a newer unmerged version are skipped. The lock is held for one row at a time, so that a listing never
+ * stalls commits. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -10,11 +11,13 @@
 #include "base/bytes.h"
 #include "store/engine.h"
 #include "store/file.h"
+#include "store/file_order.h"
 
 /* Top-k selection: the first `max` processes of an unordered stream, by due time (0 for ids) and then by name. */
 struct list_top {
     size_t max;
     bool full; /* `max` entries are known, so only earlier ones can still enter */
+    bool was_sorted;
     size_t count, capacity;
     struct store_due *all;         /* own their names; cut back to `max` on reaching twice that */
     const struct store_due *after; /* exclusive lower bound, or NULL */
@@ -72,6 +75,7 @@ static void list_top_sort(struct list_top *p)
         list_top_free(&p->all[kept - 1]);
     p->count = kept;
     p->full = kept == p->max;
+    p->was_sorted = true;
 }
 
 /* Whether neither the entry nor any later one can be part of the result. */
@@ -90,15 +94,13 @@ static bool list_top_accepts(const struct list_top *p, const struct store_due *d
 
 static void list_top_add(struct list_top *p, const struct store_due *due)
 {
-    if (p->count == 2 * p->max)
-        list_top_sort(p);
     const bool fits = p->count < p->capacity || ARRAY_GROW(p->all, p->capacity, 64);
     if (fits)
         p->all[p->count] = list_top_copy(due);
     p->failed = !fits || p->all[p->count].of.capability.data == NULL;
     p->count += !p->failed;
-    if (p->max == 1)
-        list_top_sort(p); /* ends an ordered scan at once */
+    if (p->max == 1 || p->count == (p->was_sorted ? 2 * p->max : p->max))
+        list_top_sort(p); /* an ordered scan can end once `max` entries are known */
 }
 
 struct file_list {
@@ -107,6 +109,7 @@ struct file_list {
     struct list_top top;
     const struct store_due_query *due; /* the query: either this */
     const struct store_id *like;       /* or this */
+    mesh_bytes module;                 /* whose ids are being listed */
 };
 
 static void file_list_begin(struct file_list *list, size_t max, const struct store_due *after)
@@ -132,15 +135,25 @@ static void file_list_end(struct file_list *list)
     file_unpin(list->file, &list->pinned);
 }
 
-static bool file_is_due(const struct file_list *list, const struct recent_due *due)
+static enum file_step file_visit_unmerged_due(void *context, const void *entry)
 {
+    struct file_list *list = context;
+    const struct recent_due *due = entry;
+    const struct store_due one = {due->process->of, due->due_ms};
+    if (one.due_ms > list->due->until_ms || !bytes_equal(one.of.capability, list->due->capability) ||
+        list_top_ends_before(&list->top, &one))
+        return FILE_STEP_END;
     pthread_mutex_lock(&list->file->lock);
     const struct store_row *row = &due->row->row;
-    const bool is_due = row->due_ms == due->due_ms && store_query_has_part(list->due, row->part) &&
-                        store_has_shard(list->due->shards, due->process->shard) &&
-                        file_find_pinned(&list->pinned, &due->process->of, row->part, row->name) == row;
+    const bool is_stale = row->due_ms != due->due_ms;
+    const bool matches = !is_stale && store_query_has_part(list->due, row->part) &&
+                         store_has_shard(list->due->shards, due->process->shard) &&
+                         list_top_accepts(&list->top, &one) &&
+                         file_find_pinned(&list->pinned, &one.of, row->part, row->name) == row;
     pthread_mutex_unlock(&list->file->lock);
-    return is_due;
+    if (matches)
+        list_top_add(&list->top, &one);
+    return is_stale ? FILE_STEP_DROP : FILE_STEP_NEXT;
 }
 
 static bool file_visit_due(void *context, const struct store_due *due, const struct store_row *row, uint16_t shard)
@@ -161,15 +174,9 @@ int file_list_due(void *context, const struct store_due_query *query, store_due_
     struct file_list list = {.file = context, .due = query};
     const struct store_due first = {.of.capability = query->capability};
     file_list_begin(&list, query->limit, query->after);
-    for (int i = 0; i < 2; i++)
-        for (const struct recent_due *d = list.pinned.lists[i].dues; d != NULL; d = d->next) {
-            const struct store_due one = {d->process->of, d->due_ms};
-            if (one.due_ms <= query->until_ms && list_top_accepts(&list.top, &one) &&
-                bytes_compare(one.of.capability, query->capability) == 0 && file_is_due(&list, d))
-                list_top_add(&list.top, &one);
-        }
-    int error = states_list_due(&list.file->states, query->after != NULL ? query->after : &first, query->until_ms,
-                                query->posts, file_visit_due, &list, why);
+    const struct store_due *from = query->after != NULL ? query->after : &first;
+    file_order_visit_dues(list.file, &list.pinned, from, file_visit_unmerged_due, &list);
+    int error = states_list_due(&list.file->states, from, query->until_ms, query->posts, file_visit_due, &list, why);
     error = file_list_order(&list, error, why);
     for (size_t i = 0; i < list.top.count && error == MESH_OK; i++)
         due(due_context, &list.top.all[i]);
@@ -205,48 +212,68 @@ static bool file_visit_id(void *context, const struct store_id *of)
     return true;
 }
 
-/* Scans the table, one module at a time. */
-static int file_list_table(struct file_list *list, const struct store_id *after, mesh_reason *why)
+static enum file_step file_visit_unmerged_id(void *context, const void *entry)
+{
+    struct file_list *list = context;
+    const struct store_due one = {((const struct recent_process *)entry)->of, 0};
+    bool known;
+    if (!bytes_equal(one.of.capability, list->like->capability) || !bytes_equal(one.of.module, list->module) ||
+        !file_has_prefix(one.of.id, list->like->id) || list_top_ends_before(&list->top, &one))
+        return FILE_STEP_END;
+    if (list_top_accepts(&list->top, &one) && file_has_state(list, &one.of, &known))
+        list_top_add(&list->top, &one);
+    return FILE_STEP_NEXT;
+}
+
+/* Lists the ids of list->module, in the unmerged changes and in the table. */
+static int file_list_module(struct file_list *list, const struct store_id *after, mesh_reason *why)
 {
     const struct store_id *like = list->like;
-    mesh_bytes module = {NULL, 0};
-    int error = MESH_OK;
+    const int order = after != NULL ? bytes_compare(list->module, after->module) : 1;
+    if (order < 0)
+        return MESH_OK;
+    const bool proceed = order == 0 && bytes_compare(after->id, like->id) > 0;
+    const struct store_id from = {like->capability, list->module, proceed ? after->id : like->id};
+    file_order_visit_ids(list->file, &list->pinned, &from, file_visit_unmerged_id, list);
+    return states_list_ids(&list->file->states, &from, file_visit_id, list, why);
+}
+
+/* Replaces *next (data NULL: none), which the caller owns, with a copy of `name` if that precedes it. */
+static void file_take_earlier(mesh_bytes *next, mesh_bytes name)
+{
+    if (next->data != NULL && bytes_compare(name, *next) >= 0)
+        return;
+    free((void *)(uintptr_t)next->data);
+    *next = (mesh_bytes){must_copy(name.data, name.len), name.len};
+}
+
+static int file_list_modules(struct file_list *list, const struct store_id *after, mesh_reason *why)
+{
+    const mesh_bytes capability = list->like->capability;
+    int error;
     do {
-        const mesh_bytes older = module;
-        error = states_next_module(&list->file->states, like->capability, &module, why);
-        free((void *)(uintptr_t)older.data);
-        if (error || module.data == NULL || (like->module.data != NULL && bytes_compare(module, like->module) != 0))
-            continue;
-        const int order = after != NULL ? bytes_compare(module, after->module) : 1;
-        const bool proceed = order == 0 && bytes_compare(after->id, like->id) > 0;
-        if (order >= 0)
-            error = states_list_ids(&list->file->states,
-                                    &(struct store_id){like->capability, module, proceed ? after->id : like->id},
-                                    file_visit_id, list, why);
-    } while (error == MESH_OK && module.data != NULL);
-    free((void *)(uintptr_t)module.data);
+        const struct store_id last = {.capability = capability, .module = list->module};
+        error = states_next_module(&list->file->states, capability, &list->module, why);
+        const struct store_id *unmerged = file_order_next_module(list->file, &list->pinned, &last);
+        if (error == MESH_OK && unmerged != NULL)
+            file_take_earlier(&list->module, unmerged->module);
+        free((void *)(uintptr_t)last.module.data);
+        if (error == MESH_OK && list->module.data != NULL)
+            error = file_list_module(list, after, why);
+    } while (error == MESH_OK && list->module.data != NULL && !list->top.full);
+    free((void *)(uintptr_t)list->module.data);
     return error;
 }
 
 int file_list_ids(void *context, const struct store_ids_query *query, store_id_fn id, void *id_context,
                   mesh_reason *why)
 {
-    const struct store_id *like = query->like;
-    struct file_list list = {.file = context, .like = like};
+    struct file_list list = {.file = context, .like = query->like, .module = query->like->module};
     struct store_due after = {.due_ms = 0};
-    bool known;
     if (query->after != NULL)
         after.of = *query->after;
     file_list_begin(&list, query->limit, query->after != NULL ? &after : NULL);
-    for (int i = 0; i < 2; i++)
-        for (const struct recent_process *p = list.pinned.lists[i].processes; p != NULL; p = p->older) {
-            const struct store_due one = {p->of, 0};
-            if (file_has_prefix(p->of.id, like->id) && bytes_compare(p->of.capability, like->capability) == 0 &&
-                (like->module.data == NULL || bytes_compare(p->of.module, like->module) == 0) &&
-                list_top_accepts(&list.top, &one) && file_has_state(&list, &p->of, &known))
-                list_top_add(&list.top, &one);
-        }
-    int error = file_list_table(&list, query->after, why);
+    int error = (list.module.data != NULL ? file_list_module : file_list_modules)(&list, query->after, why);
     error = file_list_order(&list, error, why);
     for (size_t i = 0; i < list.top.count && error == MESH_OK; i++)
         id(id_context, &list.top.all[i].of);
@@ -255,22 +282,6 @@ int file_list_ids(void *context, const struct store_ids_query *query, store_id_f
 }
 
 /* ---- Capabilities ---- */
-
-/* Replaces *next (data NULL: none) with a copy of the unmerged capability that comes first after `last`, if that
- * precedes it. Names in the pinned lists need no lock. */
-static void file_next_recent_capability(const struct file_pinned *pinned, mesh_bytes last, mesh_bytes *next)
-{
-    mesh_bytes first = *next;
-    for (int i = 0; i < 2; i++)
-        for (const struct recent_process *p = pinned->lists[i].processes; p != NULL; p = p->older)
-            if (bytes_compare(p->of.capability, last) > 0 &&
-                (first.data == NULL || bytes_compare(p->of.capability, first) < 0))
-                first = p->of.capability;
-    if (first.data == next->data)
-        return;
-    free((void *)(uintptr_t)next->data);
-    *next = (mesh_bytes){must_copy(first.data, first.len), first.len};
-}
 
 int file_list_capabilities(void *context, store_name_fn name, void *name_context, mesh_reason *why)
 {
@@ -282,8 +293,9 @@ int file_list_capabilities(void *context, store_name_fn name, void *name_context
     do {
         const mesh_bytes last = capability;
         error = states_next_capability(&f->states, &capability, why);
-        if (error == MESH_OK)
-            file_next_recent_capability(&pinned, last, &capability);
+        const struct store_id *unmerged = file_order_next_capability(f, &pinned, last);
+        if (error == MESH_OK && unmerged != NULL)
+            file_take_earlier(&capability, unmerged->capability);
         free((void *)(uintptr_t)last.data);
         if (capability.data != NULL)
             name(name_context, capability);

@@ -51,6 +51,7 @@ static void *recent_alloc(struct recent *r, size_t size)
         chunk = must_calloc(1, sizeof *chunk);
         chunk->next = r->chunks;
         r->chunks = chunk;
+        r->arena_bytes += sizeof *chunk;
     }
     void *found = chunk->bytes + chunk->used;
     chunk->used += size;
@@ -76,7 +77,16 @@ void recent_free(struct recent *r)
     }
     hash_table_fini(&r->processes, NULL);
     hash_table_fini(&r->named, NULL);
+    free((void *)r->by_id.entries);
+    free((void *)r->by_due.entries);
     free(r);
+}
+
+size_t recent_memory(const struct recent *r)
+{
+    enum { RECENT_SORT_BYTES = 64 }; /* for each process in recent_sort: its rank, and qsort's copy of that */
+    const size_t pointers = (size_t)r->processes.size + r->named.size + r->processes.count + r->named.count;
+    return r->bytes + r->arena_bytes + pointers * sizeof(void *) + (size_t)r->processes.count * RECENT_SORT_BYTES;
 }
 
 /* ---- Processes ---- */

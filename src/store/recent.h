@@ -64,6 +64,13 @@ struct recent_lists {
     struct recent_due *dues;
 };
 
+/* The entries of one of these lists in sorted order, which listings build on demand: file_order.h. */
+struct recent_order {
+    const void **entries;
+    size_t count;
+    const void *newest; /* the head of the list when it was last sorted */
+};
+
 struct recent_chunk;
 
 struct recent {
@@ -72,6 +79,8 @@ struct recent {
     struct hash_table named;     /* all rows but state rows */
     struct recent_chunk *chunks; /* the arena */
     struct recent_lists lists;
+    struct recent_order by_id, by_due;
+    size_t arena_bytes;  /* total size of the chunks */
     size_t deleted_keys; /* deletions of keys in the commits */
     size_t bytes;        /* total size of the commits */
     uint64_t last;       /* number of the newest commit; 0 if empty */
@@ -80,6 +89,9 @@ struct recent {
 
 struct recent *recent_create(struct siphash_key key);
 void recent_free(struct recent *r);
+
+/* Returns the memory of the commits and their index, including the arrays that a merge or a listing may allocate. */
+size_t recent_memory(const struct recent *r);
 
 uint64_t recent_hash(struct siphash_key key, const struct store_id *of);
 

@@ -77,8 +77,9 @@ void states_free_reader(struct states_reader *reader)
 
 static void states_renew(struct states_reader *reader, uint64_t merges)
 {
-    sqlite_run(reader->db, "ROLLBACK"); /* fails harmlessly if SQLite has rolled back */
-    sqlite_run(reader->db, "BEGIN");    /* otherwise every query locks the file */
+    sqlite_run(reader->db, "ROLLBACK");             /* fails harmlessly if SQLite has rolled back */
+    sqlite_run(reader->db, "PRAGMA shrink_memory"); /* the cached pages are outdated */
+    sqlite_run(reader->db, "BEGIN");                /* otherwise every query locks the file */
     reader->merges = merges;
 }
 

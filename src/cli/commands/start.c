@@ -120,6 +120,7 @@ mesh_node_options start_options(const struct resolved *r, const mesh_store *stor
                                .max_state = settings_u32(s, SETTING_MAX_STATE),
                                .max_snapshot_bytes = settings_number(s, SETTING_MAX_SNAPSHOT_BYTES),
                                .max_table_cache = settings_number(s, SETTING_MAX_TABLE_CACHE),
+                               .max_store_memory = settings_number(s, SETTING_MAX_STORE_MEMORY),
                                .max_shard = settings_u32(s, SETTING_MAX_SHARD),
                                .max_threads = settings_u32(s, SETTING_MAX_THREADS),
                                .max_message = settings_u32(s, SETTING_MAX_MESSAGE),

@@ -216,6 +216,8 @@ const struct setting_def setting_defs[SETTING_COUNT] = {
                                                   "memory limit for snapshots; the oldest are evicted"),
     [SETTING_MAX_TABLE_CACHE] = SETTING_NUMBER("max-table-cache", 1, INT64_MAX, 16u << 20, NULL, "BYTES",
                                                "memory limit for the cached rows of tables"),
+    [SETTING_MAX_STORE_MEMORY] = SETTING_NUMBER("max-store-memory", 1u << 20, INT64_MAX, 64u << 20, NULL, "BYTES",
+                                                "memory limit for a file store's unmerged changes"),
     [SETTING_MAX_SHARD] =
         SETTING_NUMBER("max-shard", 1, SETTING_U32, 1048576, NULL, "N", "maximum number of live processes per shard"),
     [SETTING_MAX_THREADS] = SETTING_NUMBER("max-threads", 1, 32768, 512, NULL, "N",

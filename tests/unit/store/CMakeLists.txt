@@ -2,7 +2,8 @@ mesh_test(unit store store_test.c common.c common_keys.c common_lists.c common_r
 mesh_test(unit store_file file_test.c common.c common_keys.c common_lists.c common_rows.c folder.c steps.c)
 mesh_test(unit store_address address_test.c folder.c steps.c NOT_UNDER thread)
 mesh_test(unit store_check check_test.c fake.c folder.c steps.c)
-mesh_test(unit store_size size_test.c folder.c steps.c RELEASE_ONLY) # sanitizers have memory of their own
+mesh_test(unit store_size size_test.c folder.c steps.c RELEASE_ONLY STATIC) # sanitizers have memory of their own
+target_link_options(unit_store_size PRIVATE -Wl,--wrap=memcmp)
 mesh_test(unit store_damage damage_test.c folder.c steps.c NOT_UNDER thread)
 mesh_test(unit store_postgres postgres_test.c common.c common_keys.c common_lists.c common_rows.c server.c ../../database.c steps.c NOT_UNDER address)
 mesh_test(unit store_postgres_faults postgres_faults_test.c pq_faults.c server.c ../../database.c steps.c NOT_UNDER thread)

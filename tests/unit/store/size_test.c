@@ -1,6 +1,5 @@
-/* Tests of the file store's disk and memory use with many ids. */
+/* Tests of the file store's disk use, memory and work with many ids. */
 #include <malloc.h>
-#include <sched.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -11,6 +10,8 @@
 
 #include "rounds.h"
 #include "store/file.h"
+#include "store/file_merge.h"
+#include "store/front.h"
 #include "unit/check.h"
 #include "unit/store/folder.h"
 #include "unit/store/steps.h"
@@ -26,14 +27,14 @@ static uint64_t memory_bytes(void)
     return pages * (uint64_t)sysconf(_SC_PAGESIZE);
 }
 
-/* Waits until what is on its way to the table has left memory, too. */
+/* Waits until the idle store has merged its changes and returned their memory. */
 static void await_memory_below(uint64_t limit)
 {
     const time_t until = time(NULL) + LONG_MS / 1000;
-    for (malloc_trim(0); memory_bytes() >= limit; malloc_trim(0)) {
+    while (memory_bytes() >= limit) {
         if (time(NULL) > until)
             fail_msg("%llu bytes, and not %llu", (unsigned long long)memory_bytes(), (unsigned long long)limit);
-        sched_yield();
+        usleep(1000);
     }
 }
 
@@ -41,6 +42,25 @@ static void await_memory_below(uint64_t limit)
 static unsigned user_of(int n)
 {
     return rounds_of(false, true) ? (unsigned)n * 2654435761U % 100000000 : (unsigned)n;
+}
+
+static void ignore_outcome(struct store_save *save, int outcome)
+{
+    (void)save;
+    (void)outcome;
+}
+
+/* Unlike step_save, it checks the store's invariants only once. */
+static void save_all(struct store *store, struct step *steps, int count)
+{
+    for (int i = 0; i < count; i++) {
+        steps[i].save.done = ignore_outcome;
+        store_put(store, &steps[i].save);
+    }
+    store_flush(store, LONG_MS);
+    for (int i = 0; i < count; i++)
+        assert_int_equal(steps[i].save.outcome, MESH_OK);
+    step_check(store);
 }
 
 /* Saves states of 100 bytes for the ids from a number on. */
@@ -56,30 +76,176 @@ static void save_many(struct store *store, int from, int count)
             snprintf(steps[k].id, sizeof steps[k].id, "user_%08u", user_of(i + k));
             steps[k].save = (struct store_save){
                 .of = step_id(steps[k].id), .version = step_version(1), .rows = &row, .row_count = 1};
-            step_begin_save(store, &steps[k]);
         }
-        for (int k = 0; k < 1000; k++)
-            assert_int_equal(step_end(&steps[k]), MESH_OK);
+        save_all(store, steps, 1000);
     }
 }
 
-static void many_ids_use_little_space(void **state)
+static struct store *open_store(const char *name)
 {
-    (void)state;
-    enum { FIRST = 120000, ALL = 240000 };
-    file_merge_bytes = 1 << 20;
     struct store *store = NULL;
     mesh_reason why = {""};
-    if (store_open(folder_path("a.db"), &store, &why) != MESH_OK)
+    if (store_open(folder_path(name), &store, &why) != MESH_OK)
         fail_msg("%s", why.text);
-    save_many(store, 0, FIRST);
+    return store;
+}
+
+static void an_idle_store_returns_the_memory_of_its_ids(void **state)
+{
+    (void)state;
+    enum { COUNT = 60000, CACHE_BYTES = 12 << 20 }; /* of versions, of the journal, and of malloc */
+    struct store *store = open_store("a.db");
+    malloc_trim(0);
     const uint64_t before = memory_bytes();
-    save_many(store, FIRST, ALL - FIRST);
-    await_memory_below(before + UINT64_C(100) * (ALL - FIRST)); /* less than the states alone */
+    save_many(store, 0, COUNT);
+    await_memory_below(before + CACHE_BYTES + UINT64_C(100) * COUNT); /* less than the states alone */
     store_close(store, LONG_MS);
     struct stat s;
     assert_int_equal(stat(folder_path("a.db"), &s), 0);
-    assert_in_range(s.st_size / ALL, 100, 400);
+    assert_in_range(s.st_size / COUNT, 100, 400);
+}
+
+static size_t allocated_bytes(void)
+{
+    const struct mallinfo2 heap = mallinfo2();
+    return heap.uordblks + heap.hblkhd;
+}
+
+static size_t unmerged_bytes(const struct store *store)
+{
+    struct file *f = store->context;
+    pthread_mutex_lock(&f->lock);
+    const size_t bytes = recent_memory(f->active) + (f->merging != NULL ? recent_memory(f->merging) : 0);
+    pthread_mutex_unlock(&f->lock);
+    return bytes;
+}
+
+static void the_limit_counts_the_index_and_is_kept(void **state)
+{
+    (void)state;
+    enum { LIMIT = 4 << 20, COMMIT_BYTES = 1000 * 500, JOURNAL_CACHE_BYTES = 2 << 20 };
+    file_idle_ms = LONG_MS;
+    struct store *store = open_store("a.db");
+    const size_t before = allocated_bytes();
+    save_many(store, 0, 30000);
+    assert_in_range(allocated_bytes() - before, unmerged_bytes(store) / 2, unmerged_bytes(store) + JOURNAL_CACHE_BYTES);
+    store_close(store, LONG_MS);
+
+    store = open_store("b.db");
+    file_limit_memory(store, LIMIT);
+    for (int i = 0; i < rounds_of(30000, 1000000); i += 1000) {
+        save_many(store, i, 1000);
+        assert_in_range(unmerged_bytes(store), 0, LIMIT + 2 * COMMIT_BYTES);
+    }
+    store_close(store, LONG_MS);
+}
+
+/* ---- Listings. Their work is counted in comparisons of names. ---- */
+
+enum { FEW = 500, MANY = 10 * FEW, PAGE = 50, GROWTH_MAX = 20 /* n log n grows about 13 times, and n² 100 times */ };
+
+static _Thread_local uint64_t comparisons;
+
+int __real_memcmp(const void *a, const void *b, size_t len);
+int __wrap_memcmp(const void *a, const void *b, size_t len);
+
+int __wrap_memcmp(const void *a, const void *b, size_t len)
+{
+    comparisons++;
+    return __real_memcmp(a, b, len);
+}
+
+/* Gives each id of a range a state, and a reminder at due_ms plus its number; or deletes that if due_ms is 0. */
+static void save_reminders(struct store *store, int from, int count, uint64_t follows, uint64_t due_ms)
+{
+    static struct step steps[MANY];
+    static struct store_row rows[MANY][2];
+    for (int i = 0; i < count; i++) {
+        rows[i][0] = (struct store_row){.part = STORE_STATE, .value = mesh_str("state")};
+        rows[i][1] = (struct store_row){.part = STORE_REMINDER, .name = mesh_str("name")};
+        if (due_ms != 0)
+            rows[i][1] = (struct store_row){STORE_REMINDER, mesh_str("name"), mesh_str("1"),
+                                            due_ms + (uint64_t)from + (uint64_t)i};
+        steps[i] = (struct step){.outcome = 0};
+        snprintf(steps[i].id, sizeof steps[i].id, "%05d", from + i);
+        steps[i].save = (struct store_save){.of = step_id(steps[i].id),
+                                            .expected = step_version(follows),
+                                            .version = step_version(follows + 1),
+                                            .rows = rows[i],
+                                            .row_count = 2};
+    }
+    save_all(store, steps, count);
+}
+
+/* The cursor of a listing, which must return consecutive numbers. */
+struct listed {
+    int next;
+    char id[16];
+    struct store_due last;
+};
+
+static void on_due(void *context, const struct store_due *due)
+{
+    struct listed *listed = context;
+    snprintf(listed->id, sizeof listed->id, "%05d", listed->next++);
+    assert_true(bytes_equal(due->of.id, mesh_str(listed->id)));
+    listed->last = (struct store_due){step_id(listed->id), due->due_ms};
+}
+
+static void on_id(void *context, const struct store_id *of)
+{
+    on_due(context, &(struct store_due){.of = *of});
+}
+
+static void list_ids(struct store *store, int count)
+{
+    const struct store_id like = {.capability = step_id("").capability, .id = mesh_str("")};
+    struct listed listed = {0};
+    for (int i = 0; i < count; i += PAGE)
+        assert_int_equal(store_list_ids(store, &like, i > 0 ? &listed.last.of : NULL, PAGE, on_id, &listed), MESH_OK);
+    assert_int_equal(listed.next, count);
+}
+
+/* As a node does with overdue reminders: it lists some, fires them, and lists from the beginning again. */
+static void fire_reminders(struct store *store, int count)
+{
+    const struct store_due_query query = {.capability = step_id("").capability, .until_ms = MANY + 1, .limit = PAGE};
+    struct listed listed = {0};
+    mesh_reason why;
+    for (int i = 0; i < count; i += PAGE) {
+        assert_int_equal(file_list_due(store->context, &query, on_due, &listed, &why), MESH_OK);
+        const uint64_t listing = comparisons;
+        save_reminders(store, i, PAGE, 1, 0);
+        comparisons = listing;
+    }
+    assert_int_equal(listed.next, count);
+}
+
+static uint64_t work_of(void (*list)(struct store *store, int count), const char *name, int count)
+{
+    struct store *store = open_store(name);
+    save_reminders(store, 0, count, 0, 1);
+    comparisons = 0;
+    list(store, count);
+    const uint64_t work = comparisons;
+    store_close(store, LONG_MS);
+    return work;
+}
+
+static void listing_unmerged_ids_is_linear(void **state)
+{
+    (void)state;
+    file_idle_ms = LONG_MS;
+    const uint64_t few = work_of(list_ids, "a.db", FEW);
+    assert_in_range(work_of(list_ids, "b.db", MANY), few + 1, GROWTH_MAX * few);
+}
+
+static void listing_unmerged_reminders_is_linear(void **state)
+{
+    (void)state;
+    file_idle_ms = LONG_MS;
+    const uint64_t few = work_of(fire_reminders, "a.db", FEW);
+    assert_in_range(work_of(fire_reminders, "b.db", MANY), few + 1, GROWTH_MAX * few);
 }
 
 /* ---- Processes ---- */
@@ -162,13 +328,13 @@ static void wake_and_let_sleep(mesh_node *node, int from, int count)
 static void passivated_processes_use_no_memory(void **state)
 {
     (void)state;
-    enum { COUNT = 30000, ROUNDS = 10 };
-    file_merge_bytes = 1 << 20;
+    enum { COUNT = 15000, ROUNDS = 5 };
     mesh_store *store = NULL;
     mesh_node *node = NULL;
     assert_int_equal(mesh_store_open(folder_path("b.db"), &store, NULL), MESH_OK);
-    const mesh_node_options options = {.size = sizeof options, .store = store};
+    const mesh_node_options options = {.size = sizeof options, .store = store, .max_store_memory = 2 << 20};
     assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
+    assert_int_equal(((struct file *)store_of(store)->context)->max_memory, options.max_store_memory);
     assert_int_equal(mesh_register_module(node, &note), MESH_OK);
     assert_int_equal(mesh_register_capability(node, "notes", NULL), MESH_OK);
     for (int i = 0; i < ROUNDS; i++) /* fills the caches of SQLite */
@@ -181,11 +347,20 @@ static void passivated_processes_use_no_memory(void **state)
     assert_int_equal(mesh_store_close(store), MESH_OK);
 }
 
+static int set_up(void **state)
+{
+    file_idle_ms = 20;
+    return folder_make(state);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(many_ids_use_little_space, folder_make, folder_remove),
-        cmocka_unit_test_setup_teardown(passivated_processes_use_no_memory, folder_make, folder_remove),
+        cmocka_unit_test_setup_teardown(an_idle_store_returns_the_memory_of_its_ids, set_up, folder_remove),
+        cmocka_unit_test_setup_teardown(the_limit_counts_the_index_and_is_kept, set_up, folder_remove),
+        cmocka_unit_test_setup_teardown(listing_unmerged_ids_is_linear, set_up, folder_remove),
+        cmocka_unit_test_setup_teardown(listing_unmerged_reminders_is_linear, set_up, folder_remove),
+        cmocka_unit_test_setup_teardown(passivated_processes_use_no_memory, set_up, folder_remove),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -14,6 +14,7 @@
 #include "node/quarantine_store.h"
 #include "state/store_adapter.h"
 #include "store/file.h"
+#include "store/file_merge.h"
 #include "term/nil.h"
 #include "unit/limits.h"
 #include "unit/store/disk.h"
@@ -486,6 +487,24 @@ static void a_close_abandons_a_hanging_merge(void **state)
     stop_cleanly();
 }
 
+static void commits_wait_for_a_hanging_merge_at_the_memory_limit(void **state)
+{
+    (void)state;
+    mesh_store_stats stats = {.size = sizeof stats};
+    start(LONG_MS);
+    file_limit_memory(store_of(store), 1000); /* less than any index */
+    disk.table_hangs = true;
+    assert_int_equal(add("Durable", "x", 1), 1);
+    AWAIT(disk.hanging > 0);
+    assert_int_equal(add("Durable", "x", 1), 2);
+    cast("Durable", "x", 1);
+    AWAIT(mesh_store_stats_read(node, &stats) == MESH_OK && stats.failures > 0);
+    assert_non_null(strstr(stats.why.text, "have filled max_store_memory"));
+    disk.table_hangs = false;
+    assert_int_equal(add("Durable", "x", 0), 3);
+    stop_cleanly();
+}
+
 /* More processes wait than may load at a time, and only the first of them wait for the deadline. */
 static void a_stop_ends_hanging_loads(void **state)
 {
@@ -594,6 +613,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_stop_abandons_a_hanging_commit, set_up, folder_remove),
         cmocka_unit_test_setup_teardown(a_store_serves_the_next_node_after_an_abandoned_commit, set_up, folder_remove),
         cmocka_unit_test_setup_teardown(a_close_abandons_a_hanging_merge, set_up, folder_remove),
+        cmocka_unit_test_setup_teardown(commits_wait_for_a_hanging_merge_at_the_memory_limit, set_up, folder_remove),
         cmocka_unit_test_setup_teardown(a_stop_ends_hanging_loads, set_up, folder_remove),
         cmocka_unit_test_setup_teardown(a_stop_ends_the_load_of_a_background_job, set_up, folder_remove),
         cmocka_unit_test_setup_teardown(the_deadline_of_a_hanging_database_starts_with_the_stop, set_up, folder_remove),

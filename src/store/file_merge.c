@@ -1,0 +1,216 @@
+/* Decides when the file store merges its journal into its table, and so bounds the memory of unmerged changes.
+ *
+ * The limit has two halves: one for the changes that are being merged, and one for those that arrive meanwhile. A merge
+ * begins when a half is full. If the other half fills before it ends, commits are delayed more and more, so that a slow
+ * merge costs each caller a little instead of stopping all at once. A commit is never split, so a large one can exceed
+ * its half.
+ *
+ * A store that becomes idle merges early, and returns the memory to the system. Merges and the wait for idleness are
+ * jobs of file->threads. */
+#include "store/file_merge.h"
+
+#include <assert.h>
+#include <stdlib.h>
+#if defined(__GLIBC__)
+#include <malloc.h>
+#endif
+
+#include "base/clock.h"
+#include "base/durations.h"
+#include "base/simulation.h"
+#include "base/wait.h"
+#include "store/file.h"
+#include "store/front.h"
+#include "store/sqlite.h"
+
+size_t file_merge_bytes = 64 << 20;
+uint32_t file_idle_ms = 1000;
+
+enum {
+    FILE_WAIT_MS = 1000,       /* a commit fails after waiting this long */
+    FILE_RETRY_MS = 1000,      /* delay before a failed merge is retried */
+    FILE_IDLE_BYTES = 1 << 20, /* less memory is not worth an early merge */
+    FILE_IDLE_SHARE = 64,      /* a store is idle if its changes grow by less than 1/64 in file_idle_ms */
+};
+
+void file_limit_memory(struct store *store, uint64_t bytes)
+{
+    if (store->engine != &file_engine)
+        return;
+    struct file *f = store->context;
+    pthread_mutex_lock(&f->lock);
+    f->max_memory = bytes < SIZE_MAX ? (size_t)bytes : SIZE_MAX;
+    pthread_mutex_unlock(&f->lock);
+}
+
+/* ---- Merges ---- */
+
+/* Whether enough commits have accumulated. file->lock must be held. */
+static bool file_needs_merge(const struct file *f)
+{
+    return recent_memory(f->active) >= f->max_memory / 2 || f->active->bytes >= file_merge_bytes ||
+           f->active->deleted_keys >= FILE_MERGE_DELETIONS || (f->active->last != 0 && f->merged < f->wanted);
+}
+
+/* Waits until a time, or until the store closes. file->lock must be held. */
+static void file_pause(struct file *f, uint32_t ms)
+{
+    const uint64_t until_ns = clock_now_ns() + ms * NS_PER_MS;
+    while (!f->closing && clock_now_ns() < until_ns)
+        wait_for_change(&f->changed, &f->lock, until_ns);
+}
+
+/* Merges while that is needed, and retries after failures. file->lock must be held, and is released meanwhile. */
+static void file_merge_all(struct file *f)
+{
+    while (!f->closing && (f->merging != NULL || file_needs_merge(f))) {
+        if (f->merging == NULL) {
+            f->merging = f->active;
+            f->active = file_new_recent(f);
+            pthread_cond_broadcast(&f->changed);
+        }
+        struct file_pinned old = {.of = {f->merging}};
+        assert(f->busy && f->merged == f->states.merged);
+        pthread_mutex_unlock(&f->lock);
+
+        mesh_reason why = {""};
+        const int error = states_merge(&f->states, old.of[0], &why);
+
+        pthread_mutex_lock(&f->lock);
+        f->why = why;
+        pthread_cond_broadcast(&f->changed);
+        if (error) {
+            file_pause(f, FILE_RETRY_MS);
+            continue;
+        }
+        f->merged = f->merging->last;
+        f->merging = NULL;
+        pthread_mutex_unlock(&f->lock);
+        file_unpin(f, &old);
+        pthread_mutex_lock(&f->lock);
+    }
+}
+
+/* The merge job. Its starter has set file->busy. */
+static void file_merge(void *arg)
+{
+    struct file *f = arg;
+    pthread_mutex_lock(&f->lock);
+    file_merge_all(f);
+    f->busy = false;
+    pthread_cond_broadcast(&f->changed);
+    pthread_mutex_unlock(&f->lock);
+}
+
+/* ---- Idleness ---- */
+
+/* Returns the memory of past merges to the system. The caller has set file->busy. */
+static void file_release_memory(struct file *f)
+{
+    sqlite_run(f->states.db, "PRAGMA shrink_memory");
+#if defined(__GLIBC__)
+    malloc_trim(0); /* by itself, glibc returns only the end of a heap */
+#endif
+}
+
+/* The job that waits until the store is idle, and then merges. Its starter has set file->watching. */
+static void file_rest(void *arg)
+{
+    struct file *f = arg;
+    pthread_mutex_lock(&f->lock);
+    for (bool idle = false; !idle && !f->closing;) {
+        const uint64_t before = f->grown;
+        file_pause(f, file_idle_ms);
+        idle = !f->busy && f->grown - before <= recent_memory(f->active) / FILE_IDLE_SHARE;
+    }
+    f->watching = false;
+    if (f->closing) {
+        pthread_mutex_unlock(&f->lock);
+        return;
+    }
+    f->busy = true;
+    f->wanted = f->active->last > f->wanted ? f->active->last : f->wanted;
+    file_merge_all(f);
+    pthread_mutex_unlock(&f->lock);
+    file_release_memory(f);
+    file_merge(f); /* for the commits that found it busy meanwhile */
+}
+
+/* ---- Starting and stopping ---- */
+
+/* Starts a job whose flag was just set. If no thread is available, it clears the flag, and the next commit retries. */
+static void file_start_job(struct file *f, void (*job)(void *arg), bool *flag)
+{
+    if (threads_run(&f->threads, job, f) == MESH_OK)
+        return;
+    pthread_mutex_lock(&f->lock);
+    *flag = false;
+    pthread_mutex_unlock(&f->lock);
+}
+
+void file_begin_merge(struct file *f)
+{
+    pthread_mutex_lock(&f->lock);
+    const bool merges = !f->busy && file_needs_merge(f);
+    const bool watches =
+        !f->watching && (merges || recent_memory(f->active) >= FILE_IDLE_BYTES) && simulation_here() == NULL;
+    f->busy = f->busy || merges;
+    f->watching = f->watching || watches;
+    pthread_mutex_unlock(&f->lock);
+    if (merges)
+        file_start_job(f, file_merge, &f->busy);
+    if (watches)
+        file_start_job(f, file_rest, &f->watching);
+}
+
+int file_end_merge(struct file *f, mesh_reason *why)
+{
+    pthread_mutex_lock(&f->lock);
+    f->closing = true;
+    pthread_cond_broadcast(&f->changed);
+    while (f->busy)
+        wait_for_change(&f->changed, &f->lock, UINT64_MAX);
+    pthread_mutex_unlock(&f->lock);
+    struct recent *const left[] = {f->merging, f->active};
+    int error = MESH_OK;
+    for (int i = 0; i < 2 && error == MESH_OK; i++)
+        if (left[i] != NULL && left[i]->last != 0)
+            error = states_merge(&f->states, left[i], why);
+    return error;
+}
+
+/* ---- Back-pressure ---- */
+
+/* Returns the memory that commits may add before the running merge ends. file->lock must be held. */
+static size_t file_room(const struct file *f)
+{
+    const size_t half = f->max_memory / 2, used = recent_memory(f->active);
+    return !f->busy ? half : used < half ? half - used : 0;
+}
+
+/* In the last quarter of its half, a commit waits for the share of FILE_WAIT_MS that it takes of the remaining room.
+ * The room then shrinks exponentially, and lasts for seconds. file->lock must be held. */
+static uint64_t file_delay_ns(const struct file *f)
+{
+    const size_t room = file_room(f);
+    const uint64_t longest_ns = FILE_WAIT_MS * NS_PER_MS;
+    if (room >= f->max_memory / 8)
+        return 0;
+    return f->growth < room ? (uint64_t)((double)longest_ns * (double)f->growth / (double)room) : longest_ns;
+}
+
+int file_throttle(struct file *f, mesh_reason *why)
+{
+    pthread_mutex_lock(&f->lock);
+    const uint64_t began_ns = file_delay_ns(f) > 0 ? clock_now_ns() : 0;
+    for (uint64_t delay_ns; (delay_ns = file_delay_ns(f)) > 0 && clock_now_ns() < began_ns + delay_ns;)
+        wait_for_change(&f->changed, &f->lock, began_ns + delay_ns);
+    const bool full = file_room(f) == 0;
+    if (full && f->why.text[0] != '\0')
+        *why = f->why;
+    else if (full)
+        store_explain(why, "%s: the disk is too slow for the rate of saves, which have filled max_store_memory",
+                      f->states.path);
+    pthread_mutex_unlock(&f->lock);
+    return full ? MESH_ESYSTEM : MESH_OK;
+}
