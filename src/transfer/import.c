@@ -120,6 +120,28 @@ static int import_begin_process(struct import *im, const struct records_row *r, 
     return MESH_OK;
 }
 
+/* Refuses a table row or a tag that no handler could have saved. */
+static int import_check_owner(struct import *im, const struct store_row *row, uint64_t line)
+{
+    struct import_process *p = &im->batch[im->count - 1];
+    mesh_reason text;
+    if (import_has_generation(row) && import_is_stateless(p))
+        store_explain(im->why, "tables and tags need a state, but %s is \"stateless\"",
+                      records_describe(&p->save.of, &text));
+    else if (row->part == STORE_TAG && ++p->tag_count > IMPORT_TAGS_MAX)
+        store_explain(im->why, "expected at most %d tags for %s", IMPORT_TAGS_MAX,
+                      records_describe(&p->save.of, &text));
+    else
+        return MESH_OK;
+    return import_refuse(im, line);
+}
+
+static int import_check_store(struct import *im, const struct store_row *row)
+{
+    const char *lack = im->store != NULL && import_has_generation(row) ? store_lacks_tables(im->store) : NULL;
+    return lack != NULL ? store_explain(im->why, "the store cannot take tables or tags: %s", lack) : MESH_OK;
+}
+
 static int import_add_row(struct import *im, const struct records_row *r, uint64_t line)
 {
     struct import_process *p = &im->batch[im->count - 1];
@@ -130,10 +152,12 @@ static int import_add_row(struct import *im, const struct records_row *r, uint64
         p->post_line = line;
     }
     import_summarize(im, row, &p->given);
+    import_choose_generation(im, p, row);
     im->rows++;
     im->bytes += row->name.len + row->value.len;
     im->result->records++;
-    int rc = import_rows_add(store_is_state(row) || import_is_sent(row) ? &p->last : &p->rows, row);
+    const bool is_last = store_is_state(row) || import_is_sent(row) || row->part == STORE_TAG;
+    int rc = import_rows_add(is_last ? &p->last : &p->rows, row);
     if (rc != MESH_OK || !import_is_full(p->rows.count, p->rows.bytes))
         return rc;
     rc = import_flush(im, im->count - 1);
@@ -177,6 +201,8 @@ static int import_add_record(struct import *im, mesh_term record, uint64_t line)
     rc = import_check_order(im, &r, line);
     if (rc == MESH_OK && store_is_state(&r.row))
         rc = import_begin_process(im, &r, line);
+    rc = rc == MESH_OK ? import_check_owner(im, &r.row, line) : rc;
+    rc = rc == MESH_OK ? import_check_store(im, &r.row) : rc;
     return rc == MESH_OK ? import_add_row(im, &r, line) : rc;
 }
 

@@ -8,6 +8,9 @@
  * Nothing records how far an import has come. Each process is compared with the stored one by a digest of its rows, so
  * a repeated import skips what is done, and replaces only its own placeholders.
  *
+ * Tables and tags are written under a new generation (store/tables.h), which also discards the stored ones. Tags are
+ * part of the last save, so no query finds a process before it is complete.
+ *
  * A process's count of its posts (the mark without a name) is never lowered. Receivers that are not part of the import
  * would take its next posts for duplicates, and drop them. */
 #ifndef TRANSFER_IMPORT_H
@@ -22,6 +25,10 @@
 /* A batch is written when it reaches one of these limits. A process that reaches one alone is imported in steps. */
 enum { IMPORT_BATCH_PROCESSES = 4096, IMPORT_BATCH_BYTES = 8 << 20 };
 extern uint32_t import_batch_rows; /* tests lower it */
+
+/* The tags of a process, which its last save must hold. It can collect more than STORE_TAGS_MAX over its activations.
+ */
+enum { IMPORT_TAGS_MAX = 4096 };
 
 /* Copies of rows. A zeroed list is empty. */
 struct import_rows {
@@ -42,8 +49,10 @@ struct import_process {
     struct store_save save; /* save.of.capability.data is the block that has the names */
     uint64_t line;          /* of its first record */
     uint64_t version;
-    struct import_rows rows;  /* the rows that are not yet written */
-    struct import_rows last;  /* the state, and the count of posts if there is one */
+    struct import_rows rows; /* the rows that are not yet written */
+    struct import_rows last; /* the state, followed by the tags and the count of posts */
+    uint32_t tag_count;
+    uint64_t generation;      /* 0 until a given or stored row is found to have one */
     uint64_t post, post_line; /* the highest number of its posts */
     struct import_summary given, stored;
     struct store_version stored_version;
@@ -59,7 +68,7 @@ struct import {
     mesh_transfer_result *result;
     mesh_reason *why;
     struct siphash_key key;
-    uint64_t saves; /* numbers the activations */
+    uint64_t draws; /* of random activations and generations */
     struct serving serving;
     struct fingerprints seen;
     struct records_space space;
@@ -84,6 +93,21 @@ static inline bool import_is_sent(const struct store_row *row)
 {
     return row->part == STORE_MARK && row->name.len == 0;
 }
+
+/* Whether the row belongs to a generation. */
+static inline bool import_has_generation(const struct store_row *row)
+{
+    return row->part == STORE_TABLE_ROW || row->part == STORE_TAG;
+}
+
+/* Whether the process was given by a "stateless" record. Requires its `last` rows. */
+static inline bool import_is_stateless(const struct import_process *p)
+{
+    return p->last.at[0].value.data == NULL;
+}
+
+/* Chooses the process's new generation if a given or stored row needs one. */
+void import_choose_generation(struct import *im, struct import_process *p, const struct store_row *row);
 
 void import_summarize(const struct import *im, const struct store_row *row, struct import_summary *summary);
 

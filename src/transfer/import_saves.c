@@ -9,6 +9,18 @@
 
 enum { IMPORT_TIMEOUT_MS = 60000 };
 
+static uint64_t import_draw(struct import *im)
+{
+    const uint64_t number = ++im->draws;
+    return siphash13(im->key, &number, sizeof number);
+}
+
+void import_choose_generation(struct import *im, struct import_process *p, const struct store_row *row)
+{
+    if (p->generation == 0 && import_has_generation(row))
+        p->generation = import_draw(im) >> 1 | 1;
+}
+
 /* ---- Comparing ---- */
 
 static int import_compare_rows(const void *left, const void *right)
@@ -17,10 +29,10 @@ static int import_compare_rows(const void *left, const void *right)
     return a->part != b->part ? a->part - b->part : bytes_compare(a->name, b->name);
 }
 
-/* Whether a stored row is deleted when its process is replaced, unless the input has it too. */
+/* Whether a stored row needs a deletion when its process is replaced, unless the input has it too. */
 static bool import_is_deletable(const struct store_row *row)
 {
-    return !store_is_state(row) && !import_is_sent(row);
+    return !store_is_state(row) && !import_is_sent(row) && !import_has_generation(row);
 }
 
 struct import_inspection {
@@ -36,6 +48,7 @@ static int import_on_stored(void *context, const struct store_scanned *found)
     struct import_process *p = &inspection->processes[found->index];
     const struct store_row *row = &found->row;
     import_summarize(inspection->im, row, &p->stored);
+    import_choose_generation(inspection->im, p, row);
     if (store_is_state(row)) {
         p->stored_version = found->version;
         p->is_placeholder = bytes_equal(row->value, store_importing_state());
@@ -120,11 +133,11 @@ static void import_on_saved(struct store_save *save, int outcome)
  * exceeds the stored count, because for a snapshot it is the epoch, which must not go back. */
 static void import_put(struct import *im, struct import_process *p, const struct store_row *rows, uint32_t count)
 {
-    const uint64_t stored = p->stored_version.count, number = ++im->saves;
+    const uint64_t stored = p->stored_version.count;
     const uint64_t lowest = p->is_placeholder || stored >= INT64_MAX ? stored : stored + 1;
     p->save.expected = p->stored_version;
-    p->save.version =
-        (struct store_version){p->version > lowest ? p->version : lowest, siphash13(im->key, &number, sizeof number)};
+    p->save.version = (struct store_version){p->version > lowest ? p->version : lowest, import_draw(im)};
+    p->save.generation = p->generation;
     p->save.rows = rows;
     p->save.row_count = count;
     p->save.done = import_on_saved;
@@ -166,10 +179,12 @@ static int import_save_now(struct import *im, struct import_process *p, const st
     return rc == MESH_OK ? store_settle(im->store, im->why) : rc;
 }
 
-/* Moves the state and the count of posts to the rows of the last save. A higher stored count stays. */
+/* Moves the state, the tags and the count of posts to the rows of the last save. A higher stored count stays. */
 static int import_complete_rows(struct import_process *p)
 {
     int rc = MESH_OK;
+    if (import_is_stateless(p))
+        p->generation = 0; /* deleting the state clears the stored one */
     for (uint32_t i = 0; i < p->last.count && rc == MESH_OK; i++)
         if (!import_is_sent(&p->last.at[i]) || p->given.sent >= p->stored.sent)
             rc = import_rows_add(&p->rows, &p->last.at[i]);

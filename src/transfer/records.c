@@ -7,9 +7,11 @@
 
 #include <mesh/call.h>
 #include <mesh/node.h>
+#include <mesh/table.h>
 
 #include "base/bytes.h"
 #include "base/quote.h"
+#include "base/utf8.h"
 #include "durable/posts_marks.h"
 #include "store/engine.h"
 #include "term/snapshot.h"
@@ -32,6 +34,7 @@ void records_space_init(struct records_space *space)
     mesh_buf_init(&space->name);
     mesh_buf_init(&space->value);
     mesh_buf_init(&space->members);
+    mesh_buf_init(&space->key);
 }
 
 void records_space_fini(struct records_space *space)
@@ -39,6 +42,7 @@ void records_space_fini(struct records_space *space)
     mesh_buf_fini(&space->name);
     mesh_buf_fini(&space->value);
     mesh_buf_fini(&space->members);
+    mesh_buf_fini(&space->key);
 }
 
 enum { RECORDS_QUOTE_SIZE = 84 };
@@ -93,13 +97,27 @@ static int records_read_bytes(const struct records_member *m, struct records_val
         return records_fail(why, "\"%s\" is empty", m->name);
     if (m->max > 0 && len > m->max)
         return records_fail(why, "\"%s\": expected at most %" PRIu64 " bytes, got %zu", m->name, m->max, len);
-    if (m->is_text && memchr(v->bytes.data, '\0', len) != NULL)
+    if ((m->is_text || m->is_utf8) && memchr(v->bytes.data, '\0', len) != NULL)
         return records_fail(why, "\"%s\": a name cannot contain a NUL", m->name);
+    if (m->is_utf8 && !utf8_count(v->bytes.data, len, &(size_t){0}))
+        return records_fail(why, "\"%s\": expected UTF-8", m->name);
     return MESH_OK;
 }
 
-/* Validates v->term, and sets the other fields. */
-static int records_read_value(const struct records_member *m, struct records_value *v, mesh_reason *why)
+static int records_read_key(const struct records_member *m, struct records_value *v, mesh_buf *key, mesh_reason *why)
+{
+    const int rc = mesh_key_from_term(v->term, key);
+    v->bytes = mesh_buf_bytes(key);
+    if (rc == MESH_ETOOBIG)
+        return records_fail(why, "\"%s\": expected at most %d bytes as a key, within the limits of mesh/table.h",
+                            m->name, MESH_TABLE_KEY_MAX);
+    if (rc != MESH_OK && rc != MESH_ENOMEM)
+        return records_fail(why, "\"%s\": expected a string, a number, an atom, or a $tuple of those", m->name);
+    return rc;
+}
+
+/* Validates v->term, and sets the other fields. The bytes of a key are kept in `key`. */
+static int records_read_value(const struct records_member *m, struct records_value *v, mesh_buf *key, mesh_reason *why)
 {
     const uint64_t max = m->max > 0 ? m->max : UINT64_MAX;
     mesh_reader r = mesh_reader_of(v->term);
@@ -120,6 +138,8 @@ static int records_read_value(const struct records_member *m, struct records_val
         return MESH_OK;
     case RECORDS_BYTES:
         return records_read_bytes(m, v, why);
+    case RECORDS_KEY:
+        return records_read_key(m, v, key, why);
     case RECORDS_SNAPSHOT:
         if (term_check_snapshot((mesh_bytes){v->term.data, v->term.len}) != MESH_OK)
             return records_fail(why, "\"%s\": expected a term of at most %u bytes", m->name, MESH_SNAPSHOT_MAX_BYTES);
@@ -190,6 +210,22 @@ static int records_build_row(const struct records_kind *kind, const struct recor
     row->row.value = kind->has_no_value ? (mesh_bytes){NULL, 0} : mesh_buf_bytes(&space->value);
     row->is_raw = kind->is_raw;
     return rc;
+}
+
+/* Refuses the table rows that no handler could have saved, and raw rows that the store would take for changes to tables
+ * or tags. */
+static int records_check_tables(const struct records_kind *kind, const struct store_row *row, mesh_reason *why)
+{
+    if (row->part >= STORE_TABLE_RANGE && row->part <= STORE_TAG && kind->part != row->part)
+        return records_fail(why, "part %d is reserved for tables and tags: use the kind \"table_row\" or \"tag\"",
+                            row->part);
+    if (row->part == STORE_TABLE_ROW && row->value.len > MESH_TABLE_VALUE_MAX)
+        return records_fail(why, "\"value\": expected a term of at most %d bytes, got %zu", MESH_TABLE_VALUE_MAX,
+                            row->value.len);
+    if (row->part == STORE_TABLE_ROW && kind->is_raw &&
+        mesh_term_check(row->value.data, row->value.len, NULL, NULL) != MESH_OK)
+        return records_fail(why, "\"value\": expected the bytes of a term");
+    return MESH_OK;
 }
 
 /* Refuses the raw rows that break a rule on which the stores rely. */
@@ -276,19 +312,20 @@ int records_decode(mesh_term record, struct records_space *space, struct records
         return records_fail(why, "%s",
                             rc == MESH_EBADTERM ? "malformed term, or a map has a key twice" : mesh_strerror(rc));
     rc = records_collect(record, NULL, values, why);
-    rc = rc ? rc : records_read_value(&records_common[RECORDS_KIND], &values[RECORDS_KIND], why);
+    rc = rc ? rc : records_read_value(&records_common[RECORDS_KIND], &values[RECORDS_KIND], NULL, why);
     const struct records_kind *kind = rc ? NULL : records_find_kind(values[RECORDS_KIND].bytes, why);
     if (kind == NULL)
         return MESH_EBADTERM;
     rc = records_collect(record, kind, values, why);
     for (size_t i = RECORDS_CAPABILITY; i < RECORDS_COMMON && rc == MESH_OK; i++)
-        rc = records_read_value(&records_common[i], &values[i], why);
+        rc = records_read_value(&records_common[i], &values[i], NULL, why);
     for (size_t i = 0; kind->members[i].name != NULL && rc == MESH_OK; i++)
-        rc = records_read_value(&kind->members[i], &values[RECORDS_COMMON + i], why);
+        rc = records_read_value(&kind->members[i], &values[RECORDS_COMMON + i], &space->key, why);
     struct records_row read = {
         .of = {values[RECORDS_CAPABILITY].bytes, values[RECORDS_MODULE].bytes, values[RECORDS_ID].bytes}};
     rc = rc ? rc : records_build_row(kind, values + RECORDS_COMMON, space, &read);
     rc = rc ? rc : records_check_row(&read, why);
+    rc = rc ? rc : records_check_tables(kind, &read.row, why);
     if (rc == MESH_OK)
         *row = read;
     return rc;
@@ -302,6 +339,7 @@ int records_decode(mesh_term record, struct records_space *space, struct records
 struct records_cursor {
     mesh_bytes name, value;
     mesh_reader tuple;
+    mesh_buf *key; /* scratch space */
 };
 
 /* Takes up to len bytes. */
@@ -331,9 +369,17 @@ static int records_take_plain(const struct records_member *m, mesh_bytes *rest, 
     return mesh_buf_append(out, taken.data, taken.len);
 }
 
+static int records_take_key(mesh_bytes *rest, mesh_buf *term, mesh_buf *out)
+{
+    const mesh_bytes key = records_take(rest, rest->len);
+    const int rc = mesh_key_to_term(key, term);
+    return rc == MESH_OK ? mesh_put_term(out, mesh_buf_term(term)) : rc == MESH_ENOMEM ? rc : mesh_put_binary(out, key);
+}
+
 static int records_take_member(const struct records_member *m, const struct records_row *row, struct records_cursor *at,
                                mesh_buf *out)
 {
+    mesh_bytes *rest = m->place == RECORDS_IN_NAME ? &at->name : &at->value;
     mesh_term term;
     switch (m->place) {
     case RECORDS_IN_DUE:
@@ -345,7 +391,7 @@ static int records_take_member(const struct records_member *m, const struct reco
     case RECORDS_IN_TUPLE:
         return mesh_read_term(&at->tuple, &term) == MESH_OK ? mesh_put_term(out, term) : MESH_ENOMATCH;
     default:
-        return records_take_plain(m, m->place == RECORDS_IN_NAME ? &at->name : &at->value, out);
+        return m->type == RECORDS_KEY ? records_take_key(rest, at->key, out) : records_take_plain(m, rest, out);
     }
 }
 
@@ -368,12 +414,14 @@ static bool records_has_tuple(const struct records_kind *kind)
 }
 
 /* Writes the record that a row would have as this kind. MESH_ENOMATCH: it has none. */
-static int records_write(const struct records_kind *kind, const struct records_row *row, mesh_buf *members,
+static int records_write(const struct records_kind *kind, const struct records_row *row, struct records_space *space,
                          mesh_buf *record)
 {
+    mesh_buf *members = &space->members;
     const mesh_bytes value = row->row.value;
     const mesh_bytes common[RECORDS_COMMON] = {mesh_str(kind->name), row->of.capability, row->of.module, row->of.id};
-    struct records_cursor at = {row->row.name, value, mesh_reader_of((mesh_term){value.data, value.len, NULL})};
+    struct records_cursor at = {row->row.name, value, mesh_reader_of((mesh_term){value.data, value.len, NULL}),
+                                &space->key};
     uint32_t arity, pairs = RECORDS_COMMON;
     int rc = MESH_OK;
     if (records_has_tuple(kind) && (mesh_term_check(value.data, value.len, &records_limits, NULL) != MESH_OK ||
@@ -413,9 +461,9 @@ int records_encode(const struct records_row *row, struct records_space *space, m
             continue;
         if (kind->is_raw || kind->has_no_value)
             break;
-        const int rc = records_write(kind, row, &space->members, record);
+        const int rc = records_write(kind, row, space, record);
         if (rc == MESH_OK ? records_reproduces(mesh_buf_term(record), &row->row, space) : rc != MESH_ENOMATCH)
             return rc;
     }
-    return records_write(kind, row, &space->members, record);
+    return records_write(kind, row, space, record);
 }

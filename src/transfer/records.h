@@ -21,7 +21,7 @@ struct records_row {
 
 /* Buffers that are reused from one record to the next. It must not be copied. */
 struct records_space {
-    mesh_buf name, value, members;
+    mesh_buf name, value, members, key;
 };
 
 void records_space_init(struct records_space *space);
@@ -39,7 +39,9 @@ const char *records_describe(const struct store_id *of, mesh_reason *text);
 
 /* ---- The table of kinds ---- */
 
-enum records_type { RECORDS_NUMBER, RECORDS_BOOL, RECORDS_BYTES, RECORDS_TERM, RECORDS_SNAPSHOT };
+/* RECORDS_KEY: the bytes of a table key or a tag's value. The record has the term that they encode, or else a binary.
+ */
+enum records_type { RECORDS_NUMBER, RECORDS_BOOL, RECORDS_BYTES, RECORDS_TERM, RECORDS_SNAPSHOT, RECORDS_KEY };
 
 /* Where a member is kept. Members of the name or the value follow each other in the order of the table. There a number
  * has 8 big-endian bytes, a bool has one byte, and bytes or a term take the rest, unless `len` or `is_text` is set. */
@@ -67,6 +69,7 @@ struct records_member {
     uint64_t otherwise;
     uint8_t len;  /* of bytes that have a fixed length */
     bool is_text; /* bytes that have no NUL, and are stored with one */
+    bool is_utf8; /* bytes that are UTF-8 without a NUL */
 };
 
 enum { RECORDS_MEMBERS_MAX = 12 };

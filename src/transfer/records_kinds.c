@@ -5,6 +5,7 @@
 
 #include "durable/letter_rows.h"
 #include "durable/posts_rows.h"
+#include "store/tables.h"
 #include "transfer/records.h"
 
 #define RECORDS_VERSION                                                                                                \
@@ -18,6 +19,11 @@
 #define RECORDS_COUNT(name, highest)                                                                                   \
     {                                                                                                                  \
         name, RECORDS_NUMBER, RECORDS_IN_TUPLE, RECORDS_DEFAULTED, .max = (highest)                                    \
+    }
+#define RECORDS_TABLE_NAME(name, has_nul)                                                                              \
+    {                                                                                                                  \
+        name, RECORDS_BYTES, RECORDS_IN_NAME, .min = 1, .max = STORE_TABLE_NAME_MAX, .is_text = (has_nul),             \
+                                              .is_utf8 = true                                                          \
     }
 #define RECORDS_NAME_MAX (MESH_NAME_SIZE - 1)
 
@@ -110,6 +116,18 @@ const struct records_kind records_kinds[] = {
 
     /* state/awake_mark.h */
     {"awake", STORE_AWAKE, .members = {RECORDS_COUNT("restarts", 0), RECORDS_COUNT("restarted_ms", 0)}},
+
+    /* store/tables.h. A value of the greatest depth does not fit into a record, so it needs the raw kind. */
+    {"table_row", STORE_TABLE_ROW,
+     .members = {RECORDS_TABLE_NAME("table", true),
+                 {"key", RECORDS_KEY, .place = RECORDS_IN_NAME},
+                 {"value", RECORDS_TERM, .place = RECORDS_IN_VALUE}}},
+    {"raw_table_row", STORE_TABLE_ROW, .is_raw = true,
+     .members = {RECORDS_TABLE_NAME("table", true),
+                 {"key", RECORDS_KEY, .place = RECORDS_IN_NAME},
+                 {"value", RECORDS_BYTES, .place = RECORDS_IN_VALUE}}},
+    {"tag", STORE_TAG,
+     .members = {RECORDS_TABLE_NAME("name", false), {"value", RECORDS_KEY, .place = RECORDS_IN_VALUE}}},
 
     {"row", .is_raw = true,
      .members = {{"part", RECORDS_NUMBER, RECORDS_IN_PART, .max = STORE_PART_MAX},

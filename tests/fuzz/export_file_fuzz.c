@@ -1,12 +1,34 @@
 /* Fuzz target for the decoders of `mesh import`: lines to records, and records to rows. They must return an error
- * message, or a row that an export and a further import reproduce byte for byte. */
+ * message, or a row that an export and a further import reproduce byte for byte. A table row or a tag
+ * must also be one that the stores accept. */
 #include <stdlib.h>
 
+#include <mesh/table.h>
+
 #include "base/bytes.h"
+#include "base/utf8.h"
 #include "cli/client/export_file.h"
 #include "fuzz/fuzz.h"
 #include "http/convert.h"
+#include "store/tables.h"
 #include "transfer/records.h"
+
+static void check_tables(const struct store_row *row)
+{
+    const bool is_row = row->part == STORE_TABLE_ROW;
+    if (row->part == STORE_TABLE_RANGE)
+        abort();
+    if (!is_row && row->part != STORE_TAG)
+        return;
+    const size_t name_len = strnlen(row->name.data, row->name.len);
+    if (name_len == 0 || name_len > STORE_TABLE_NAME_MAX || is_row != (name_len < row->name.len) ||
+        !utf8_count(row->name.data, name_len, &(size_t){0}) || row->due_ms != 0 || row->value.data == NULL ||
+        (is_row ? row->name.len - name_len - 1 : row->value.len) > STORE_TABLE_KEY_MAX)
+        abort();
+    if (is_row && (row->value.len > MESH_TABLE_VALUE_MAX ||
+                   mesh_term_check(row->value.data, row->value.len, NULL, NULL) != MESH_OK))
+        abort();
+}
 
 static void check_round_trip(const struct records_row *row)
 {
@@ -14,6 +36,7 @@ static void check_round_trip(const struct records_row *row)
     struct records_row again;
     mesh_reason why;
     mesh_buf record, json;
+    check_tables(&row->row);
     records_space_init(&space);
     mesh_buf_init(&record);
     mesh_buf_init(&json);

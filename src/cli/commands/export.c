@@ -15,8 +15,8 @@
 
 static void cli_export_help(FILE *to)
 {
-    fputs("\nWrites the states, posts, reminders, idempotency keys and dead letters of a store as JSON Lines, for\n"
-          "`mesh import` into any other store. Neither a node nor the modules are needed.\n\n"
+    fputs("\nWrites the states, tables, tags, posts, reminders, idempotency keys and dead letters of a store as JSON\n"
+          "Lines, for `mesh import` into any other store. Neither a node nor the modules are needed.\n\n"
           "The export is one moment of the store, even while nodes use a PostgreSQL database. To export the file\n"
           "store of a running node, run `mesh backup` and export the copy.\n\n"
           "FILE must not exist. It appears only once it is complete, and only its owner can read it. Without FILE, or\n"

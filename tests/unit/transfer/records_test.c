@@ -5,6 +5,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include <mesh/table.h>
+
 #include "base/bytes.h"
 #include "durable/letter_rows.h"
 #include "durable/posts_rows.h"
@@ -148,6 +150,83 @@ static void a_key_may_lack_its_reply(void **state)
              "kind: \"key\", key: \"k\", expires_ms: 9, payload_hash: \"12345678\"");
 }
 
+static void converts_key(mesh_bytes key, const char *text)
+{
+    char name[2 + MESH_TABLE_KEY_MAX] = "t", members[256];
+    memcpy(name + 2, key.data, key.len);
+    snprintf(members, sizeof members, "kind: \"table_row\", table: \"t\", key: %s, value: 5", text != NULL ? text : "");
+    converts(&(struct store_row){STORE_TABLE_ROW, {name, 2 + key.len}, mesh_str("a\5"), 0},
+             text != NULL ? members : NULL);
+    snprintf(members, sizeof members, "kind: \"tag\", name: \"t\", value: %s", text != NULL ? text : "");
+    converts(&(struct store_row){STORE_TAG, mesh_str("t"), key, 0}, text != NULL ? members : NULL);
+}
+
+static void keys_and_tags_are_terms_or_bytes(void **state)
+{
+    (void)state;
+    uint64_t seed = 1;
+    mesh_buf key;
+    mesh_buf_init(&key);
+    converts_key(mesh_str(""), "\"\"");
+    converts_key((mesh_bytes){"a\0b", 3}, "\"a\\0b\"");
+    converts_key(mesh_key_int(-7), "-7");
+    assert_int_equal(mesh_key_buildf(&key, "{1.5, :a, \"b\"}"), MESH_OK);
+    converts_key(mesh_buf_bytes(&key), "{1.5, :a, \"b\"}");
+    for (int i = 0; i < rounds_of(500, 100000); i++) { /* near misses of an encoding */
+        uint8_t bytes[64];
+        memcpy(bytes, key.data, key.len);
+        bytes[random_below(&seed, key.len)] = (uint8_t)random_below(&seed, i % 2 ? 8 : 256);
+        converts_key((mesh_bytes){bytes, random_below(&seed, key.len + 1)}, NULL);
+    }
+    mesh_buf_fini(&key);
+}
+
+static void a_table_row_of_the_greatest_depth_survives(void **state)
+{
+    (void)state;
+    mesh_buf value;
+    mesh_buf_init(&value);
+    for (uint32_t depth = 0; depth < MESH_TERM_MAX_DEPTH; depth++)
+        assert_int_equal(mesh_put_tuple(&value, 1), MESH_OK);
+    assert_int_equal(mesh_put_empty(&value), MESH_OK);
+    const size_t skip = mesh_term_check(value.data, value.len, NULL, NULL) == MESH_OK ? 0 : 2;
+    converts(&(struct store_row){STORE_TABLE_ROW, {"t\0k", 3}, {value.data + skip, value.len - skip}, 0}, NULL);
+    mesh_buf_fini(&value);
+}
+
+static int decode_table_row(size_t name_len, size_t key_len, size_t value_len, mesh_reason *why)
+{
+    static char text[MESH_TABLE_VALUE_MAX];
+    enum { BINARY_HEAD = 5 };
+    struct records_space space;
+    struct records_row row;
+    mesh_buf record;
+    memset(text, 'x', sizeof text);
+    records_space_init(&space);
+    mesh_buf_init(&record);
+    assert_int_equal(mesh_build(&record, "%{kind: \"table_row\", table: ~b, key: ~b, value: ~b, " OF "}",
+                                ((mesh_bytes){text, name_len}), ((mesh_bytes){text, key_len}),
+                                ((mesh_bytes){text, value_len - BINARY_HEAD})),
+                     MESH_OK);
+    const int rc = records_decode(mesh_buf_term(&record), &space, &row, why);
+    mesh_buf_fini(&record);
+    records_space_fini(&space);
+    return rc;
+}
+
+static void a_table_row_has_the_limits_of_a_handler(void **state)
+{
+    (void)state;
+    mesh_reason why;
+    assert_int_equal(decode_table_row(255, MESH_TABLE_KEY_MAX, MESH_TABLE_VALUE_MAX, &why), MESH_OK);
+    assert_int_equal(decode_table_row(256, 1, 9, &why), MESH_EBADTERM);
+    assert_non_null(strstr(why.text, "\"table\": expected at most 255 bytes"));
+    assert_int_equal(decode_table_row(1, MESH_TABLE_KEY_MAX + 1, 9, &why), MESH_EBADTERM);
+    assert_non_null(strstr(why.text, "\"key\": expected at most 1024 bytes"));
+    assert_int_equal(decode_table_row(1, 1, MESH_TABLE_VALUE_MAX + 1, &why), MESH_EBADTERM);
+    assert_non_null(strstr(why.text, "\"value\": expected a term of at most 1048576 bytes"));
+}
+
 static void rows_of_an_unknown_part_or_form_are_raw(void **state)
 {
     (void)state;
@@ -191,6 +270,16 @@ static void invalid_records_are_explained(void **state)
         {"%{kind: \"row\", part: 0, name: \"\", value: \"\", " OF "}", "is a state"},
         {"%{kind: \"row\", part: 2, name: \"\", value: \"\", due_ms: 1, " OF "}", "is a mark"},
         {"%{kind: \"row\", part: 4, name: \"k\", value: \"\", " OF "}", "is a key"},
+        {"%{kind: \"row\", part: 11, name: \"t\\0\", value: \"t\\x01\", " OF "}", "part 11 is reserved"},
+        {"%{kind: \"row\", part: 12, name: \"t\\0k\", value: \"j\", " OF "}", "part 12 is reserved"},
+        {"%{kind: \"row\", part: 13, name: \"t\", value: \"\", " OF "}", "part 13 is reserved"},
+        {"%{kind: \"table_row\", table: \"\", key: 1, value: 1, " OF "}", "\"table\" is empty"},
+        {"%{kind: \"table_row\", table: <<255>>, key: 1, value: 1, " OF "}", "\"table\": expected UTF-8"},
+        {"%{kind: \"table_row\", table: \"t\", key: [1], value: 1, " OF "}", "\"key\": expected a string, a number"},
+        {"%{kind: \"table_row\", table: \"t\", key: 1, " OF "}", "\"value\" is missing"},
+        {"%{kind: \"raw_table_row\", table: \"t\", key: 1, value: \"x\", " OF "}", "expected the bytes of a term"},
+        {"%{kind: \"tag\", name: \"a\\0\", value: 1, " OF "}", "cannot contain a NUL"},
+        {"%{kind: \"tag\", name: \"a\", value: %{}, " OF "}", "\"value\": expected a string, a number"},
     };
     struct records_space space;
     struct records_row row;
@@ -216,6 +305,9 @@ int main(void)
         cmocka_unit_test(posts_and_marks_have_named_members),
         cmocka_unit_test(letters_and_awake_marks_have_named_members),
         cmocka_unit_test(a_key_may_lack_its_reply),
+        cmocka_unit_test(keys_and_tags_are_terms_or_bytes),
+        cmocka_unit_test(a_table_row_of_the_greatest_depth_survives),
+        cmocka_unit_test(a_table_row_has_the_limits_of_a_handler),
         cmocka_unit_test(rows_of_an_unknown_part_or_form_are_raw),
         cmocka_unit_test(invalid_records_are_explained),
     };
