@@ -119,7 +119,12 @@ MESH_API int mesh_store_reclaim(const char *where, mesh_reclaim *reclaim, mesh_r
  *         post, also retry its receiver_ref at the process `to`. A result without outcomes is a redirect to the node
  *         that runs the process. With Here true, the node edits the stored rows instead of redirecting.
  *     show(Capability, Module, Id)
- *         states: [State] or []; saved_ms; reminders: [%{name, at_ms, every_ms, message}]
+ *         states: [State] or []; saved_ms; reminders: [%{name, at_ms, every_ms, message}]. If the process has tables
+ *         or tags, also table_count, and the first 1,000 of tables: [%{name, count}] and tags: [%{name, value}]
+ *     table(Capability, Module, Id, Table, Reverse, Limit, nil | From)
+ *         has_state; count; rows: up to Limit (1 to 1,000) of %{key, value, bytes, truncated}, beginning at the key
+ *         From; next: the From of the next page, or nil. Keys, values and the values of tags are text in Elixir
+ *         syntax. A page has about 512 KiB at most, and truncates the values that exceed their share.
  *     ids(Capability, Prefix, nil | {Module, Id})
  *         ids: the next page of {Module, Id} that have a state, or [] at the end
  *     saved(Capability, Module, nil | Id)

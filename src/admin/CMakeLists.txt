@@ -13,6 +13,7 @@ mesh_sources(
     process_control.c
     purge.c
     quarantined.c
+    saved_tables.c
     search.c
     tools.c
     tools_code.c

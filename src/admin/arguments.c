@@ -79,6 +79,20 @@ bool arguments_ids(mesh_term args, struct ids_argument *out)
     return true;
 }
 
+bool arguments_table(mesh_term args, struct table_argument *out)
+{
+    mesh_term capability, module, id, table, from;
+    struct table_argument a = {.from = {NULL, 0}};
+    if (mesh_match(args, "[~t, ~t, ~t, ~t, ~o, ~u, ~t]", &capability, &module, &id, &table, &a.reverse, &a.limit,
+                   &from) != MESH_OK ||
+        !arguments_read_process(capability, module, id, &a.process) || !arguments_read_name(table, &a.table) ||
+        a.limit == 0 || a.limit > ARGUMENTS_ROWS_MAX ||
+        (mesh_match(from, "nil") != MESH_OK && mesh_match(from, "~b", &a.from) != MESH_OK))
+        return false;
+    *out = a;
+    return true;
+}
+
 bool arguments_path(mesh_term args, struct path_argument *path)
 {
     mesh_bytes text;

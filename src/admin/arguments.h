@@ -44,6 +44,17 @@ struct ids_argument {
 };
 bool arguments_ids(mesh_term args, struct ids_argument *out);
 
+/* [Capability, Module, Id, Table, Reverse, Limit, From]. From is nil, or a key as text. */
+struct table_argument {
+    struct process_argument process;
+    struct name_argument table;
+    bool reverse;
+    uint32_t limit;  /* 1 to ARGUMENTS_ROWS_MAX */
+    mesh_bytes from; /* a view of args; data NULL for nil */
+};
+enum { ARGUMENTS_ROWS_MAX = 1000 };
+bool arguments_table(mesh_term args, struct table_argument *out);
+
 /* [Path]: an absolute path, as a binary without NUL. */
 struct path_argument {
     char text[4096];

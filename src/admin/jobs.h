@@ -8,7 +8,7 @@
 #include "admin/functions.h"
 #include "node/node.h"
 
-enum { FUNCTIONS_COUNT = 42 };
+enum { FUNCTIONS_COUNT = 43 };
 
 struct functions {
     struct spawn_requester requester; /* for deferred unlocked functions; must be first */
@@ -77,6 +77,9 @@ enum spawn_outcome job_store(void *context, const struct spawn_call *call, mesh_
 enum spawn_outcome job_letters(void *context, const struct spawn_call *call, mesh_buf *result);
 enum spawn_outcome job_letter_counts(void *context, const struct spawn_call *call, mesh_buf *result);
 enum spawn_outcome job_edit(void *context, const struct spawn_call *call, mesh_buf *result);
+
+/* saved_tables.c */
+enum spawn_outcome job_table(void *context, const struct spawn_call *call, mesh_buf *result);
 
 /* purge.c */
 enum spawn_outcome job_saved(void *context, const struct spawn_call *call, mesh_buf *result);

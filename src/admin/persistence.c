@@ -7,6 +7,7 @@
 #include "admin/items.h"
 #include "admin/jobs.h"
 #include "admin/live_process.h"
+#include "admin/saved_tables.h"
 #include "admin/view.h"
 #include "base/clock.h"
 #include "base/wait.h"
@@ -44,13 +45,13 @@ enum spawn_outcome job_backup(void *context, const struct spawn_call *call, mesh
 
 /* ---- show ---- */
 
-#define PERSISTENCE_UNCONFIRMED "the store has not confirmed the state: try again, or read it unconfirmed with --store"
-
 struct persistence_state {
     mesh_buf term; /* empty if there is no saved state */
     uint64_t saved_ms;
     mesh_buf reminders, item; /* the encoded list elements; scratch space for one */
     uint32_t reminder_count;
+    bool has_generation;
+    struct saved_tables saved;
     int rc;
 };
 
@@ -74,6 +75,7 @@ static void persistence_on_row(void *context, const struct store_row *row)
         return;
     if (row->part == STORE_REMINDER)
         s->rc = persistence_add_reminder(s, row);
+    s->has_generation = s->has_generation || row->part == STORE_GENERATION;
     if (row->part != STORE_STATE)
         return;
     s->saved_ms = row->due_ms;
@@ -95,8 +97,12 @@ static int persistence_load(struct functions *f, const struct process_argument *
     struct store_version version;
     int rc = store_load(f->store, &of, &version, persistence_on_row, s);
     rc = rc == MESH_OK ? s->rc : rc;
+    if (rc == MESH_OK && s->has_generation)
+        rc = saved_tables_list(f->store, &of, &s->saved);
     if (rc != MESH_OK || !confirms || !store_is_database(f->store))
         return rc;
+    if (s->has_generation)
+        return saved_tables_confirm(f->store, &of, version, session);
     return store_adapter_confirm(f->store, &of, version, session) == MESH_OK ? MESH_OK : MESH_ETIMEOUT;
 }
 
@@ -114,20 +120,26 @@ static int persistence_put_state(const struct live_process *live, const struct p
     return state.len > 0 ? mesh_build(out, "[~t]", state) : mesh_build(out, "[]");
 }
 
-static int persistence_build_show(const char *node, const struct live_process *live, const struct persistence_state *s,
+#define PERSISTENCE_SHOW "node: ~s, alive: ~o, busy: ~o, since_ms: ~u, saved_ms: ~u, states: ~t, reminders: ~t"
+
+static int persistence_build_show(const char *node, const struct live_process *live, struct persistence_state *s,
                                   mesh_buf *out)
 {
     mesh_buf states, reminders;
+    mesh_term tables, tags;
     mesh_buf_init(&states);
     mesh_buf_init(&reminders);
     int rc = persistence_put_state(live, s, &states);
     rc = rc ? rc : persistence_put_items(&reminders, s->reminder_count, &s->reminders);
-    rc = rc ? rc
-            : mesh_build(out,
-                         "{:ok, %{node: ~s, alive: ~o, busy: ~o, since_ms: ~u, saved_ms: ~u, states: ~t, reminders: "
-                         "~t}}",
-                         node, live->alive, live->busy, live->since_ms, s->saved_ms, mesh_buf_term(&states),
-                         mesh_buf_term(&reminders));
+    rc = rc ? rc : items_list(&s->saved.tables, &tables);
+    rc = rc ? rc : items_list(&s->saved.tags, &tags);
+    if (rc == MESH_OK && s->saved.table_count + s->saved.tags.count == 0)
+        rc = mesh_build(out, "{:ok, %{" PERSISTENCE_SHOW "}}", node, live->alive, live->busy, live->since_ms,
+                        s->saved_ms, mesh_buf_term(&states), mesh_buf_term(&reminders));
+    else if (rc == MESH_OK)
+        rc = mesh_build(out, "{:ok, %{" PERSISTENCE_SHOW ", tables: ~t, table_count: ~u, tags: ~t}}", node, live->alive,
+                        live->busy, live->since_ms, s->saved_ms, mesh_buf_term(&states), mesh_buf_term(&reminders),
+                        tables, s->saved.table_count, tags);
     mesh_buf_fini(&reminders);
     mesh_buf_fini(&states);
     return rc;
@@ -159,6 +171,7 @@ static enum spawn_outcome persistence_show(struct functions *f, const struct pro
     mesh_buf_init(&s.term);
     mesh_buf_init(&s.reminders);
     mesh_buf_init(&s.item);
+    saved_tables_init(&s.saved);
     if (f->node != NULL)
         live_inspect(&f->node->runtime, p, &live);
     const bool is_in_memory = live.state.len > 0 && live.since_ms == 0; /* the process is not durable */
@@ -168,8 +181,9 @@ static enum spawn_outcome persistence_show(struct functions *f, const struct pro
     rc = rc == MESH_OK ? persistence_build_show(functions_name(f), &live, &s, result) : rc;
     const enum spawn_outcome outcome =
         rc == MESH_OK ? persistence_limit_show(f, result)
-                      : persistence_refuse(rc, rc == MESH_ETIMEOUT ? PERSISTENCE_UNCONFIRMED : NULL, result);
+                      : persistence_refuse(rc, rc == MESH_ETIMEOUT ? SAVED_TABLES_UNCONFIRMED : NULL, result);
     mesh_buf_fini(&live.state);
+    saved_tables_fini(&s.saved);
     mesh_buf_fini(&s.item);
     mesh_buf_fini(&s.reminders);
     mesh_buf_fini(&s.term);

@@ -57,6 +57,7 @@ add_library(mesh_cli STATIC
     commands/shell_help.c
     commands/shell_interrupt.c
     commands/show.c
+    commands/show_tables.c
     commands/start.c
     commands/stats.c
     commands/top.c

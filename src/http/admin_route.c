@@ -9,7 +9,12 @@
 
 #include "http/head.h"
 
-enum { ADMIN_ROUTE_SEGMENTS_MAX = 4, ADMIN_ROUTE_FORGET_MS = 5000, ADMIN_ROUTE_SECONDS_MAX = 3600 };
+enum {
+    ADMIN_ROUTE_SEGMENTS_MAX = 7,
+    ADMIN_ROUTE_LIMIT_MAX = 1000,
+    ADMIN_ROUTE_FORGET_MS = 5000,
+    ADMIN_ROUTE_SECONDS_MAX = 3600
+};
 
 static const char admin_route_root[] = "/admin/";
 
@@ -37,6 +42,9 @@ static const struct admin_route admin_routes[] = {
     {"ids", "/admin/ids/CAPABILITY/PREFIX, plus /MODULE/ID of the last result for the next page", "cpmi", 2,
      ADMIN_ROUTE_SERVING, false},
     {"show", "/admin/show/CAPABILITY/MODULE/ID", "cmi", 3, ADMIN_ROUTE_HOME, false},
+    {"table",
+     "/admin/table/CAPABILITY/MODULE/ID/TABLE/ascending or descending/LIMIT, 1 to 1000, plus /KEY to begin there",
+     "cmitolk", 6, ADMIN_ROUTE_SERVING, false},
     {"look", "/admin/look/CAPABILITY/MODULE/ID", "cmi", 3, ADMIN_ROUTE_HOME, false},
     {"stop", "/admin/stop/CAPABILITY/MODULE/ID", "cmi", 3, ADMIN_ROUTE_HOME, true},
     {"sleep", "/admin/sleep/CAPABILITY/MODULE/ID", "cmi", 3, ADMIN_ROUTE_HOME, true},
@@ -82,6 +90,11 @@ static bool admin_route_is_dots(const char *segment)
     return len >= 2 && len <= 3 && memcmp(segment, "=..", len) == 0;
 }
 
+static bool admin_route_is(mesh_bytes segment, const char *word)
+{
+    return segment.len == strlen(word) && memcmp(segment.data, word, segment.len) == 0;
+}
+
 static int admin_route_check(char kind, mesh_bytes segment)
 {
     const uint32_t number = admin_route_number(segment);
@@ -89,6 +102,12 @@ static int admin_route_check(char kind, mesh_bytes segment)
         return number > 0 && number <= ADMIN_ROUTE_SECONDS_MAX ? MESH_OK : MESH_ENOMATCH;
     if (kind == 'u')
         return number != UINT32_MAX ? MESH_OK : MESH_ENOMATCH;
+    if (kind == 'l')
+        return number > 0 && number <= ADMIN_ROUTE_LIMIT_MAX ? MESH_OK : MESH_ENOMATCH;
+    if (kind == 'o')
+        return admin_route_is(segment, "ascending") || admin_route_is(segment, "descending") ? MESH_OK : MESH_ENOMATCH;
+    if (kind == 'k')
+        return MESH_OK;
     if (kind == 'i' || kind == 'p')
         return segment.len <= MESH_ID_MAX && (kind == 'p' || segment.len > 0) ? MESH_OK : MESH_EBADID;
     const bool good = segment.len > 0 && segment.len < MESH_NAME_SIZE && memchr(segment.data, 0, segment.len) == NULL;
@@ -125,12 +144,22 @@ static int admin_route_put_texts(const mesh_bytes *texts, uint32_t count, mesh_b
     return rc ? rc : mesh_put_empty(args);
 }
 
+static int admin_route_put_table(const mesh_bytes *s, bool has_from, mesh_buf *args)
+{
+    const bool reverse = admin_route_is(s[4], "descending");
+    const uint32_t limit = admin_route_number(s[5]);
+    return has_from ? mesh_build(args, "[~b, ~b, ~b, ~b, ~o, ~u, ~b]", s[0], s[1], s[2], s[3], reverse, limit, s[6])
+                    : mesh_build(args, "[~b, ~b, ~b, ~b, ~o, ~u, nil]", s[0], s[1], s[2], s[3], reverse, limit);
+}
+
 /* Encodes the arguments as mesh_admin expects them (admin/functions.h). */
 static int admin_route_put(const struct admin_route *q, const mesh_bytes *s, uint32_t count, mesh_buf *args)
 {
     if (strcmp(q->function, "ids") == 0)
         return count == q->min_segments ? mesh_build(args, "[~b, ~b, nil]", s[0], s[1])
                                         : mesh_build(args, "[~b, ~b, {~b, ~b}]", s[0], s[1], s[2], s[3]);
+    if (strcmp(q->function, "table") == 0)
+        return admin_route_put_table(s, count > q->min_segments, args);
     if (strcmp(q->function, "forget") == 0)
         return mesh_build(args, "[~b, ~b, ~b, ~u]", s[0], s[1], s[2], (uint32_t)ADMIN_ROUTE_FORGET_MS);
     if (q->segments[0] == 's' || q->segments[0] == 'u')

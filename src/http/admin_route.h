@@ -20,7 +20,8 @@ enum admin_route_scope {
 struct admin_route {
     const char *function;
     const char *path; /* usage text for error messages */
-    /* One letter per segment: c capability, m module, n node, i id, p id prefix, s seconds (1 to 3600), u number. */
+    /* One letter per segment: c capability, m module, n node, i id, p id prefix, s seconds (1 to 3600), u number,
+     * t table or tag, o order ("ascending" or "descending"), l limit (1 to 1000), k key as text. */
     const char *segments;
     uint32_t min_segments; /* a path has either this many segments or all of them */
     enum admin_route_scope scope;

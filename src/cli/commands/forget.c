@@ -8,16 +8,17 @@
 
 static void cli_forget_help(FILE *to)
 {
-    fputs("\nStops the process if it is running, and deletes its state and reminders, even if the module cannot read\n"
-          "that state or is not loaded. The next message starts it afresh with init; queued messages are then handled\n"
-          "in order.\n\n"
-          "A durable process keeps its undelivered posts, its returned posts that are dead letters, and the records\n"
-          "that detect duplicate posts and idempotency keys. It is not an error if the process does not exist.\n\n"
-          "Without ID, it counts the processes of the module that have state in a store. With --yes it forgets them\n"
-          "all, and if no node has the module, also deletes their idempotency keys. It reports the posts that remain,\n"
-          "which only mesh letters deletes.\n\n"
-          "  --yes                              confirm forgetting a whole module\n",
-          to);
+    fputs(
+        "\nStops the process if it is running, and deletes its state, tables, tags and reminders, even if the module\n"
+        "cannot read that state or is not loaded. The next message starts it afresh with init; queued messages are\n"
+        "then handled in order.\n\n"
+        "A durable process keeps its undelivered posts, its returned posts that are dead letters, and the records\n"
+        "that detect duplicate posts and idempotency keys. It is not an error if the process does not exist.\n\n"
+        "Without ID, it counts the processes of the module that have state in a store. With --yes it forgets them\n"
+        "all, and if no node has the module, also deletes their idempotency keys. It reports the posts that remain,\n"
+        "which only mesh letters deletes.\n\n"
+        "  --yes                              confirm forgetting a whole module\n",
+        to);
     client_help_store(to);
     client_help(to);
 }

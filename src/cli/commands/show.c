@@ -1,4 +1,4 @@
-/* mesh show: prints the node, status, reminders and state of one process. */
+/* mesh show: prints the node, status, reminders, state, tags and tables of one process. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -6,6 +6,7 @@
 
 #include "cli/client/stores.h"
 #include "cli/client/tables.h"
+#include "cli/commands/show_tables.h"
 
 static void cli_show_help(FILE *to)
 {
@@ -15,7 +16,12 @@ static void cli_show_help(FILE *to)
           "  busy                               in memory and running a handler; the state is the last one saved\n"
           "  asleep                             passivated; the next message restores the state shown\n"
           "  stored                             read with --store; the state is the last one saved\n\n"
-          "Only durable processes have SINCE (start time), SAVED (time of the last save) and reminders.\n\n",
+          "Only durable processes have SINCE (start time), SAVED (time of the last save) and reminders. Their\n"
+          "tags and tables follow the state, as last saved. --table prints a page of one table instead:\n\n"
+          "  --table NAME                       the table\n"
+          "  --from KEY                         begin at this key, such as 42, alice or '{1, :a}'\n"
+          "  --reverse                          in descending order of the keys\n"
+          "  --limit N                          rows in the page, at most 1000 (default: 50)\n\n",
           to);
     client_help_store(to);
     client_help(to);
@@ -84,35 +90,49 @@ struct cli_show_process {
     mesh_bytes node;
     bool alive, busy;
     uint64_t since_ms, saved_ms;
-    mesh_term states, reminders;
+    mesh_term reply, states, reminders;
 };
+
+static void cli_show_put_status(const struct client *c, struct columns *t, const struct cli_show_process *process)
+{
+    if (c->store != NULL)
+        columns_none(t);
+    else
+        columns_text(t, process->node);
+    columns_text(t, mesh_str(process->busy      ? "busy"
+                             : process->alive   ? "alive"
+                             : c->store != NULL ? "stored"
+                                                : "asleep"));
+    cli_show_put_time(t, process->since_ms);
+    cli_show_put_time(t, process->saved_ms);
+}
+
+enum { CLI_SHOW_COLUMNS = 6 }; /* JSON has the tags and tables in further ones */
 
 static int cli_show_print(const struct client *c, const struct cli_show_process *process)
 {
-    static const char *const headings[] = {"node", "process", "since", "saved", "reminders", "state"};
+    static const char *const headings[] = {"node",  "process", "since",  "saved",      "reminders",
+                                           "state", "tags",    "tables", "table_count"};
+    struct show_tables lists;
     mesh_term state;
     mesh_buf text;
     mesh_buf_init(&text);
     const bool known = mesh_match(process->states, "[~t]", &state) == MESH_OK;
     int rc = known ? mesh_inspect(state, &text) : MESH_OK;
     if (rc == MESH_OK) {
-        struct columns *t = columns_create(headings, sizeof headings / sizeof headings[0]);
-        if (c->store != NULL)
-            columns_none(t);
-        else
-            columns_text(t, process->node);
-        columns_text(t, mesh_str(process->busy      ? "busy"
-                                 : process->alive   ? "alive"
-                                 : c->store != NULL ? "stored"
-                                                    : "asleep"));
-        cli_show_put_time(t, process->since_ms);
-        cli_show_put_time(t, process->saved_ms);
+        const bool has_lists = show_tables_read(process->reply, &lists);
+        struct columns *t = columns_create(headings, has_lists && c->json ? ARRAY_LENGTH(headings) : CLI_SHOW_COLUMNS);
+        cli_show_put_status(c, t, process);
         rc = cli_show_put_reminders(t, process->reminders);
         if (known)
             columns_text(t, mesh_buf_bytes(&text));
         else
             columns_none(t);
+        if (has_lists && c->json)
+            show_tables_put_json(t, &lists);
         client_print(c, t);
+        if (has_lists && !c->json)
+            show_tables_print(c, &lists);
     }
     mesh_buf_fini(&text);
     return rc == MESH_OK ? EXIT_DONE : client_fail(c, mesh_strerror(rc));
@@ -120,7 +140,7 @@ static int cli_show_print(const struct client *c, const struct cli_show_process 
 
 static int cli_show_handle_reply(const struct client *c, mesh_term reply)
 {
-    struct cli_show_process process;
+    struct cli_show_process process = {.reply = reply};
     if (mesh_match(reply,
                    "{:ok, %{node: ~b, alive: ~o, busy: ~o, since_ms: ~u, saved_ms: ~u, states: ~t, reminders: ~t}}",
                    &process.node, &process.alive, &process.busy, &process.since_ms, &process.saved_ms, &process.states,
@@ -147,17 +167,45 @@ static int cli_show_request(struct client *c, const char *const words[3])
     return code;
 }
 
+enum { CLI_SHOW_TABLE, CLI_SHOW_FROM, CLI_SHOW_REVERSE, CLI_SHOW_LIMIT, CLI_SHOW_FLAGS };
+
+static int cli_show_check_flags(const struct client_option flags[CLI_SHOW_FLAGS], struct show_tables_request *page)
+{
+    const char *limit = flags[CLI_SHOW_LIMIT].value;
+    page->table = flags[CLI_SHOW_TABLE].value;
+    page->from = flags[CLI_SHOW_FROM].value;
+    page->reverse = flags[CLI_SHOW_REVERSE].value != NULL;
+    for (size_t i = 0; i < CLI_SHOW_FLAGS; i++)
+        if (flags[i].value != NULL && page->table == NULL)
+            return command_usage_error(&command_show, "--%s requires --table", flags[i].flag);
+    if (page->table != NULL && (page->table[0] == '\0' || strlen(page->table) >= MESH_NAME_SIZE))
+        return command_usage_error(&command_show, "--table: expected 1 to %d bytes", MESH_NAME_SIZE - 1);
+    if (limit != NULL && !client_read_number(limit, SHOW_TABLES_LIMIT_MAX, &page->limit))
+        return command_usage_error(&command_show, "--limit: expected a number from 1 to %d", SHOW_TABLES_LIMIT_MAX);
+    return EXIT_DONE;
+}
+
 static int cli_show_run(struct args *args)
 {
     static const char *const named[] = {"a capability", "a module", "an id"};
     const char *words[3];
+    struct client_option flags[CLI_SHOW_FLAGS] = {[CLI_SHOW_TABLE] = {.flag = "table", .has_value = true},
+                                                  [CLI_SHOW_FROM] = {.flag = "from", .has_value = true},
+                                                  [CLI_SHOW_REVERSE] = {.flag = "reverse"},
+                                                  [CLI_SHOW_LIMIT] = {.flag = "limit", .has_value = true}};
+    struct show_tables_request page = {.words = words, .limit = SHOW_TABLES_LIMIT};
     struct client c;
     client_init(&c, &command_show);
     c.takes_store = true;
+    c.options = flags;
+    c.option_count = CLI_SHOW_FLAGS;
     int code = client_parse_args(&c, args, words, 3, 3, named);
     code = code == EXIT_DONE ? client_check_process(&c, words[0], words[1], words[2]) : code;
+    code = code == EXIT_DONE ? cli_show_check_flags(flags, &page) : code;
     code = code == EXIT_DONE ? client_connect(&c) : code;
-    return client_finish(&c, code == EXIT_DONE ? cli_show_request(&c, words) : code);
+    if (code == EXIT_DONE)
+        code = page.table != NULL ? show_tables_page(&c, &page) : cli_show_request(&c, words);
+    return client_finish(&c, code);
 }
 
 const struct command command_show = {"show", "CAPABILITY MODULE ID [FLAGS]",

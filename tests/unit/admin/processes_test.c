@@ -5,6 +5,8 @@
 
 #include "base/log_tail.h"
 #include "runtime/quarantine.h"
+#include "store/engine.h"
+#include "unit/store/steps.h"
 
 enum { SHARDS = 64 };
 
@@ -17,7 +19,7 @@ struct kept {
 };
 
 /* A node with the capability "test", and the module Agent in memory; with a store also the durable Keeper. */
-static void kept_open(struct kept *k, bool with_store)
+static void kept_open_as(struct kept *k, bool with_store, bool is_database)
 {
     script_reset();
     k->net = memnet_create();
@@ -28,12 +30,18 @@ static void kept_open(struct kept *k, bool with_store)
         keeper.name = "Keeper";
         keeper.durable = true;
         fake_init(&k->fake);
-        k->store = k->node->durable.store = fake_open(&k->fake, false);
+        k->fake.is_database = is_database;
+        k->store = k->node->durable.store = fake_open(&k->fake, is_database);
         assert_int_equal(mesh_register_module(k->node, &keeper), MESH_OK);
     }
     memnet_register(k->node, "test", SHARDS);
     admin_client_init(&k->client, k->node);
     memnet_await_held(k->node, SHARDS);
+}
+
+static void kept_open(struct kept *k, bool with_store)
+{
+    kept_open_as(k, with_store, false);
 }
 
 static void kept_close(struct kept *k)
@@ -151,6 +159,139 @@ static int change_and_wait(struct scene *s)
     mesh_buf_fini(&message);
     return rc;
 }
+
+/* ---- Tables and tags ---- */
+
+#define TABLE_OF "[\"test\", \"Keeper\", \"x\", \"t\", "
+
+/* Saves a state and one more row as the process's save number `count`. */
+static void save_row(struct kept *k, uint64_t count, uint8_t part, mesh_bytes name, mesh_bytes value)
+{
+    const struct store_row rows[] = {{.value = mesh_str("j")}, {.part = part, .name = name, .value = value}};
+    step_save(k->store,
+              &(struct store_save){.of = {mesh_str("test"), mesh_str("Keeper"), mesh_str("x")},
+                                   .expected = step_version(count - 1),
+                                   .version = step_version(count),
+                                   .rows = rows,
+                                   .row_count = 2,
+                                   .generation = 7},
+              MESH_OK);
+}
+
+static void save_table_row(struct kept *k, uint64_t count, mesh_bytes key, mesh_bytes value)
+{
+    uint8_t name[2 + MESH_TABLE_KEY_MAX] = "t";
+    memcpy(name + 2, key.data, key.len);
+    save_row(k, count, STORE_TABLE_ROW, (mesh_bytes){name, 2 + key.len}, value);
+}
+
+/* Follows `next` to the end, and returns the number of rows. Each page must stay within its bound. */
+static uint32_t count_pages_of(struct kept *k, bool reverse, uint32_t limit, uint32_t *pages)
+{
+    char args[8192], from[8000] = "nil";
+    uint32_t total = 0, count;
+    mesh_term rows, next;
+    *pages = 0;
+    do {
+        snprintf(args, sizeof args, TABLE_OF "%s, %u, %s]", reverse ? "true" : "false", limit, from);
+        const mesh_term page = admin_call(&k->client, "table", args);
+        assert_in_range(page.len, 0, 600 << 10);
+        assert_int_equal(mesh_match(page, "{:ok, %{rows: ~t, next: ~t}}", &rows, &next), MESH_OK);
+        mesh_reader r = mesh_reader_of(rows);
+        assert_int_equal(mesh_read_list(&r, &count), MESH_OK);
+        assert_in_range(count, 1, limit);
+        total += count;
+        assert_in_range(++*pages, 1, 100);
+    } while (strcmp(mesh_inspect_text(next, from, sizeof from), "nil") != 0);
+    return total;
+}
+
+static void tables_and_tags_are_shown_without_starting_the_process(void **state)
+{
+    static const char *const keys[] = {"\"\"",      "-1",         "1.0e23",      "nil",    "Alias",    ":\"a b\"",
+                                       "{}",        "{1, \"a\"}", "<<2>>",       "\"42\"", "\"\\#{\"", "\"nil\"",
+                                       "\"\\e[m\"", "<<0, 255>>", "\"\\u202E\"", "<<255>>"};
+    struct kept k;
+    mesh_buf term, key;
+    uint32_t saves = 0, pages;
+    (void)state;
+    kept_open(&k, true);
+    mesh_buf_init(&term);
+    mesh_buf_init(&key);
+    admin_call_expect(&k.client, "table", TABLE_OF "false, 1, nil]",
+                      "{:ok, %{count: 0, has_state: false, next: nil, node: \"n0@test\", rows: []}}");
+    for (; saves < sizeof keys / sizeof *keys; saves++) {
+        assert_int_equal(mesh_parse(keys[saves], strlen(keys[saves]), &term, NULL), MESH_OK);
+        assert_int_equal(mesh_key_from_term(mesh_buf_term(&term), &key), MESH_OK);
+        save_table_row(&k, saves + 1, mesh_buf_bytes(&key), mesh_str("a\5"));
+    }
+    save_row(&k, saves + 1, STORE_TAG, mesh_str("level"), mesh_key_int(3));
+    assert_int_equal(mesh_match(admin_call(&k.client, "show", "[\"test\", \"Keeper\", \"x\"]"),
+                                "{:ok, %{alive: false, tables: [%{name: \"t\", count: 16}], table_count: 1, "
+                                "tags: [%{name: \"level\", value: \"3\"}]}}"),
+                     MESH_OK);
+    admin_call_expect(&k.client, "table", TABLE_OF "false, 1, \"-5\"]",
+                      "{:ok, %{count: 16, has_state: true, next: \"1.0e23\", node: \"n0@test\", "
+                      "rows: [%{bytes: 2, key: \"-1\", truncated: false, value: \"5\"}]}}");
+    assert_int_equal(count_pages_of(&k, false, 1, &pages), saves);
+    assert_int_equal(count_pages_of(&k, true, 1, &pages), saves);
+    assert_int_equal(count_pages_of(&k, true, 8, &pages), saves);
+    assert_int_equal(pages, 2);
+    admin_call_refused(&k.client, "table", TABLE_OF "false, 1, \"[1]\"]", "MESH_EINVAL");
+    admin_call_refused(&k.client, "table", TABLE_OF "false, 1001, nil]", "badarg");
+    assert_int_equal(script_count(&script.inits) + script_count(&script.restores), 0);
+    mesh_buf_fini(&key);
+    mesh_buf_fini(&term);
+    kept_close(&k);
+}
+
+static void a_page_of_large_values_is_bounded(void **state)
+{
+    static char text[MESH_TABLE_VALUE_MAX - 8];
+    struct kept k;
+    mesh_buf value;
+    mesh_bytes shown;
+    uint32_t pages;
+    (void)state;
+    kept_open(&k, true);
+    mesh_buf_init(&value);
+    for (size_t i = 0; i < sizeof text; i++)
+        text[i] = "é"[i % 2];
+    assert_int_equal(mesh_put_binary(&value, (mesh_bytes){text, sizeof text}), MESH_OK);
+    for (uint32_t i = 1; i <= 10; i++)
+        save_table_row(&k, i, mesh_key_int(i), mesh_buf_bytes(&value));
+    assert_int_equal(count_pages_of(&k, false, 1000, &pages), 10);
+    assert_int_equal(pages, 2);
+    assert_int_equal(mesh_match(admin_call(&k.client, "table", TABLE_OF "false, 1, nil]"),
+                                "{:ok, %{rows: [%{value: ~b, truncated: true}]}}", &shown),
+                     MESH_OK);
+    assert_int_equal(shown.len, (512 << 10) - 1); /* a quote, and whole characters */
+    mesh_buf_fini(&value);
+    kept_close(&k);
+}
+
+/* The commit that confirms them must follow the reads. */
+static void tables_of_a_database_are_shown_once_they_are_confirmed(void **state)
+{
+    static const char *const calls[][2] = {{"show", "[\"test\", \"Keeper\", \"x\"]"},
+                                           {"table", TABLE_OF "false, 1, nil]"}};
+    struct kept k;
+    (void)state;
+    kept_open_as(&k, true, true);
+    save_table_row(&k, 1, mesh_str("k"), mesh_str("j"));
+    for (uint32_t i = 0; i < 4; i++) {
+        fake_hold(&k.fake, true);
+        assert_true(admin_call_begin(&k.client, calls[i % 2][0], calls[i % 2][1]));
+        fake_await(&k.fake, &k.fake.begun, 2 + i);
+        if (i >= 2)
+            store_count_reconnect(k.store);
+        fake_hold(&k.fake, false);
+        assert_int_equal(mesh_match(admin_call_end(&k.client), "{:ok, _}") == MESH_OK, i < 2);
+    }
+    kept_close(&k);
+}
+
+/* ---- Busy processes ---- */
 
 static void a_busy_process_is_shown_as_it_was_saved(void **state)
 {
@@ -512,6 +653,9 @@ int main(void)
         cmocka_unit_test(a_process_is_shown_and_not_started),
         cmocka_unit_test(show_reports_times_of_a_durable_process),
         cmocka_unit_test(reminders_are_shown),
+        cmocka_unit_test(tables_and_tags_are_shown_without_starting_the_process),
+        cmocka_unit_test(a_page_of_large_values_is_bounded),
+        cmocka_unit_test(tables_of_a_database_are_shown_once_they_are_confirmed),
         cmocka_unit_test(a_busy_process_is_shown_as_it_was_saved),
         cmocka_unit_test(saved_ids_are_paginated),
         cmocka_unit_test(forget_deletes_saved_state),

@@ -171,6 +171,13 @@ static void admin_routes_parse_arguments(void **state)
     asks("/admin/ring/a%2Fb", "ring", "[\"a/b\"]");
     asks("/admin/leave/game/a@b", "leave", "[\"game\", \"a@b\"]");
     asks("/admin/show/game/Room/%00%ff", "show", "[\"game\", \"Room\", <<0, 255>>]");
+    asks("/admin/table/game/Room/1/log/ascending/50", "table", "[\"game\", \"Room\", \"1\", \"log\", false, 50, nil]");
+    asks("/admin/table/game/Room/1/log/descending/1000/%7B1%7D", "table",
+         "[\"game\", \"Room\", \"1\", \"log\", true, 1000, \"{1}\"]");
+    assert_false(admin_route_find("/admin/table")->mutates);
+    refuses("/admin/table/game/Room/1/log/up/50", MESH_ENOMATCH);
+    refuses("/admin/table/game/Room/1/log/ascending/1001", MESH_ENOMATCH);
+    refuses("/admin/table/game/Room/1/%00/ascending/1", MESH_EBADNAME);
     asks("/admin/ids/game/", "ids", "[\"game\", \"\", nil]");
     asks("/admin/ids/game/ro/Room/room%201", "ids", "[\"game\", \"ro\", {\"Room\", \"room 1\"}]");
     asks("/admin/forget/game/Room/1", "forget", "[\"game\", \"Room\", \"1\", 5000]");
