@@ -23,6 +23,7 @@ mesh_embed(${CMAKE_CURRENT_BINARY_DIR}/page_files.c http/page.h
     page_usage=${page}/usage.js
     page_processes=${page}/processes.js
     page_process=${page}/process.js
+    page_tables=${page}/tables.js
     page_ring=${page}/ring.js
     page_waiting=${page}/waiting.js
     page_search=${page}/search.js

@@ -23,6 +23,7 @@ static const struct page_file page_files[] = {
     {"/page/usage.js", PAGE_SCRIPT, &page_usage},
     {"/page/processes.js", PAGE_SCRIPT, &page_processes},
     {"/page/process.js", PAGE_SCRIPT, &page_process},
+    {"/page/tables.js", PAGE_SCRIPT, &page_tables},
     {"/page/ring.js", PAGE_SCRIPT, &page_ring},
     {"/page/waiting.js", PAGE_SCRIPT, &page_waiting},
     {"/page/search.js", PAGE_SCRIPT, &page_search},

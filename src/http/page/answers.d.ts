@@ -51,6 +51,8 @@ type Health = Record<"state" | "why", Binary> &
 type Move = {capability: Binary; from: Binary | null; to: Binary | null; shards: number};
 type Line = {number: number; at_ms: number; level: Binary; message: Binary; fields: Binary};
 type Reminder = {name: Binary; at_ms: number; every_ms: number; message: Binary};
+type Tag = {name: Binary; value: Binary};
+type TableRow = {key: Binary; value: Binary; bytes: number; truncated: boolean};
 type Wait = {
     capability?: Binary;
     module: Binary | null;
@@ -101,7 +103,17 @@ interface NodeQueries {
     leave: {moved: number; nodes: {name: Binary; after: number; gains: number}[]};
     ids: {ids: [module: Binary, id: Binary][]};
     look: {node: Binary; doing: Binary | null; mailbox?: number; max_mailbox?: number};
-    show: {alive: boolean; busy: boolean; saved_ms: number; state: Binary | null; reminders: Reminder[]};
+    show: {
+        alive: boolean;
+        busy: boolean;
+        saved_ms: number;
+        state: Binary | null;
+        reminders: Reminder[];
+        tables?: {name: Binary; count: number}[];
+        table_count?: number;
+        tags?: Tag[];
+    };
+    table: {count: number; rows: TableRow[]; next: Binary | null};
 }
 
 /** A screen. refresh returns the nodes' replies, so that the caller can report unresponsive nodes. */

@@ -1,8 +1,10 @@
-/* Screen for one process (#process/CAPABILITY/MODULE/ID): its state, pending calls, log and operator actions. */
+/* Screen for one process (#process/CAPABILITY/MODULE/ID): its state, tables, pending calls, log and operator
+ * actions. */
 import {ApiError, change, gather, messageOf, queryAll, queryOne} from "./api.js";
 import {card, element, Summary, setText, Table} from "./dom.js";
 import {calleeOf, callerOf, partyOf} from "./graph.js";
 import {fieldsOf, linesTable, readLog} from "./log.js";
+import {SavedTables} from "./tables.js";
 import {count, millis, NONE, text, timestamp} from "./values.js";
 
 const SMALL_STATE = 8192; // characters
@@ -23,7 +25,7 @@ const ACTIONS = [
     {
         name: "forget",
         title: "Forget",
-        effect: "The state and reminders are deleted permanently.",
+        effect: "The state, reminders, tables and tags are deleted permanently.",
         done: "The process was deleted.",
     },
 ];
@@ -57,8 +59,10 @@ export class Process {
     /** @param {Binary[]} args @param {() => void} refreshNow refreshes the screen immediately */
     constructor([capability = "", module = "", id = ""], refreshNow) {
         this.process = {capability, module, id};
+        this.saved = new SavedTables(this.process);
         this.readAgain = () => {
             this.shown = undefined;
+            this.saved.reload();
             refreshNow();
         };
         const title = element(
@@ -81,6 +85,9 @@ export class Process {
             {class: "pair"},
             card("State", this.state, reread),
             this.reminders.node,
+            this.saved.tags.node,
+            this.saved.tables.node,
+            this.saved.rows.node,
             this.waitsFor.node,
             this.waiters.node,
         );
@@ -151,6 +158,7 @@ export class Process {
                 : `As last saved${shown.busy ? ": it is too busy to answer" : ""}.`,
         );
         this.reminders.show(shown.reminders, 5 * LISTED_MAX);
+        this.saved.show(shown);
     }
 
     /** @param {typeof ACTIONS[number]} action */

@@ -61,6 +61,11 @@ export function linkToSearch(prefix) {
     return `#processes/${path(prefix)}`;
 }
 
+/** Returns the URL of a search for the processes of a module that have a tag. @param {Identity} like @param {Tag} tag */
+export function linkToTagged({capability, module}, {name, value}) {
+    return `#processes/${path(capability, module, name, value)}`;
+}
+
 /** Joins the first names, and counts the rest. @param {string[]} names */
 export function listed(names, max = 8) {
     return names.slice(0, max).join(", ") + (names.length > max ? ` and ${names.length - max} more` : "");
