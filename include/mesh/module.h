@@ -74,7 +74,7 @@ typedef struct mesh_module {
     int (*snapshot)(mesh_process *self, const void *state, mesh_buf *out);
 
     /* Rebuilds state from a saved snapshot. Runs instead of init when the id has a snapshot. Any result but MESH_OK
-     * aborts the start, and the caller gets MESH_EINIT. */
+     * aborts the start: the caller gets MESH_EINIT, with the reason of mesh_crash or else {:restore, error name}. */
     int (*restore)(mesh_process *self, void *state, mesh_term snapshot);
 
     /* Merges two versions of a process that ran on both sides of a network partition (docs/snapshots.md). state is the
@@ -88,8 +88,8 @@ typedef struct mesh_module {
     uint32_t max_mailbox; /* maximum queued messages per process; default: the node's setting */
 
     /* Saves the state after each handler, before the handler's replies, casts and other messages are sent, so that no
-     * acknowledged change is lost (docs/snapshots.md). Requires snapshot, restore, and a node with a store from
-     * mesh_store_open. */
+     * acknowledged change is lost (docs/snapshots.md). Requires fields, or snapshot and restore, and a node with a
+     * store from mesh_store_open. */
     bool durable;
 
     /* Restarts a running process on its new node as soon as its shard moves or its node drains, instead of at its next
@@ -113,6 +113,12 @@ typedef struct mesh_module {
      * store, neither here nor at the receivers. Each post then costs two more commits. Nodes of earlier releases
      * neither send nor handle such posts, which wait for a current node (docs/snapshots.md). */
     bool short_lived;
+
+    /* The field table of the state (mesh/fields.h), which replaces snapshot and state_size. It is not copied. The state
+     * has the table's defaults before init. restore is optional, and runs after the fields are read: use it to set
+     * timers, tags or members that are not saved. The strings and terms that the state owns are freed after terminate,
+     * and after a failed init or restore; set one to NULL if you free it yourself. */
+    const struct mesh_field *fields;
 } mesh_module;
 
 /* The identity of a process whose snapshot a mesh_store saves or loads. */
@@ -137,7 +143,7 @@ typedef struct mesh_store {
      * and calls save again from a task until it succeeds. That does not keep a process from ending. */
     int (*save)(void *context, const mesh_store_key *key, uint64_t epoch, mesh_term snapshot);
     /* Writes the snapshot of key into out. Required. Returns MESH_OK, or MESH_ENOPROCESS if there is none. Any other
-     * error aborts the start of the process, and its caller gets MESH_EINIT. */
+     * error aborts the start of the process, and its caller gets MESH_EINIT with {:load, error name}. */
     int (*load)(void *context, const mesh_store_key *key, mesh_buf *out);
     /* Optional: notifies the store that a process has started from the snapshot of key. Keep the snapshot: if this
      * process crashes, the next one with the same id starts from it too. */

@@ -16,6 +16,7 @@
  *     ~t    mesh_term: any term                        mesh_term *, a view (but see list tails below)
  *     ~p    const mesh_pid *                           mesh_pid *
  *     ~r    const mesh_ref *                           mesh_ref *
+ *     ~m    mesh_struct(fields, &value): a map         the same; see mesh/fields.h
  *
  * In a match, `_` matches anything and takes no argument. A map matches if it has the listed keys, which cannot contain
  * holes. A list must match completely, unless the pattern has a `|`. A ~t after the `|` receives the list's tail. A
@@ -65,9 +66,13 @@ enum mesh_arg_type {
     MESH_ARG_TO_BOOL,
     MESH_ARG_TO_BYTES,
     MESH_ARG_TO_TERM,
-    MESH_ARG_TO_PID, /* mesh_pid *; mesh_build also accepts it as input */
-    MESH_ARG_TO_REF, /* mesh_ref *; mesh_build also accepts it as input */
+    MESH_ARG_TO_PID,    /* mesh_pid *; mesh_build also accepts it as input */
+    MESH_ARG_TO_REF,    /* mesh_ref *; mesh_build also accepts it as input */
+    MESH_ARG_STRUCT,    /* a const struct and its field table */
+    MESH_ARG_TO_STRUCT, /* a struct and its field table; mesh_build also accepts it as input */
 };
+
+struct mesh_field;
 
 /* One argument of a pattern, tagged with its type. The macros create these; to create one yourself, use a mesh_arg_…
  * function such as mesh_arg_int. */
@@ -81,6 +86,10 @@ typedef struct mesh_arg {
         mesh_bytes bytes; /* the value for MESH_ARG_BYTES and MESH_ARG_TERM */
         const void *from;
         void *to;
+        struct {
+            const struct mesh_field *fields;
+            const void *data;
+        } object; /* the value for MESH_ARG_STRUCT and MESH_ARG_TO_STRUCT */
     } as;
 } mesh_arg;
 
@@ -118,6 +127,18 @@ MESH_API int mesh_match_args(mesh_term term, const char *pattern, const mesh_arg
     mesh_build_site(MESH_SITE_(MESH_FIRST_(__VA_ARGS__, 0)), column, buf, MESH_PATTERN_AND_ARGS_(__VA_ARGS__))
 #define mesh_match_at(column, term, ...)                                                                               \
     mesh_match_site(MESH_SITE_(MESH_FIRST_(__VA_ARGS__, 0)), column, term, MESH_PATTERN_AND_ARGS_(__VA_ARGS__))
+
+/* mesh_term mesh_constant(const char *literal)
+ *
+ * Returns the term that a string literal without holes describes: mesh_constant("{:room, 1}"). The literal is parsed
+ * once per call site, and the view is valid until the program exits. A malformed literal is logged, and gives a
+ * malformed term, as does a lack of memory. Thread-safe. */
+#define mesh_constant(literal)                                                                                         \
+    __extension__({                                                                                                    \
+        static void *mesh_cache_;                                                                                      \
+        mesh_constant_at(&mesh_cache_, "" literal);                                                                    \
+    })
+MESH_API mesh_term mesh_constant_at(void **cache, const char *literal);
 
 /* The per-call-site cache of a compiled pattern: the encoded term, with a marker byte that is not a valid tag in place
  * of each hole. The thread that changes state from 0 to 1 writes it; other threads read it only after seeing a later
@@ -353,8 +374,9 @@ MESH_INLINE_ int mesh_match_site(mesh_pattern *site, size_t *column, mesh_term t
 #else
 
 /* In C, _Generic selects the function that tags an argument with its type. */
-#define MESH_ARG_(value)                                                                                               \
-    _Generic((value),                                                                                                  \
+#define MESH_ARG_(value) _Generic((value), MESH_ARG_MAKERS_)(value)
+// clang-format off
+#define MESH_ARG_MAKERS_                                                                                               \
         char: mesh_arg_int, signed char: mesh_arg_int, short: mesh_arg_int, int: mesh_arg_int,                         \
         long: mesh_arg_int, long long: mesh_arg_int,                                                                   \
         unsigned char: mesh_arg_uint, unsigned short: mesh_arg_uint, unsigned: mesh_arg_uint,                          \
@@ -367,7 +389,14 @@ MESH_INLINE_ int mesh_match_site(mesh_pattern *site, size_t *column, mesh_term t
         unsigned char *: mesh_arg_to_uchar, unsigned short *: mesh_arg_to_ushort, unsigned *: mesh_arg_to_uint,        \
         unsigned long *: mesh_arg_to_ulong, unsigned long long *: mesh_arg_to_ullong,                                  \
         double *: mesh_arg_to_double, bool *: mesh_arg_to_bool, mesh_bytes *: mesh_arg_to_bytes,                       \
-        mesh_term *: mesh_arg_to_term, mesh_pid *: mesh_arg_to_pid, mesh_ref *: mesh_arg_to_ref)(value)
+        mesh_term *: mesh_arg_to_term, mesh_pid *: mesh_arg_to_pid, mesh_ref *: mesh_arg_to_ref,                       \
+        mesh_arg: mesh_arg_same_
+// clang-format on
+
+static inline mesh_arg mesh_arg_same_(mesh_arg arg)
+{
+    return arg;
+}
 
 /* Counts the arguments and expands to `pattern, array of tagged arguments or NULL, count`. */
 #define MESH_PATTERN_AND_ARGS_(...)                                                                                    \

@@ -14,6 +14,7 @@
 #include "placement/phash2.h"
 #include "runtime/task.h"
 #include "runtime/thread_slot.h"
+#include "runtime/typed_state.h"
 #include "runtime/worker.h"
 
 enum { STATE_MAX = 16 << 20, API_NODE_SHARDS_MAX = 65536, API_NODE_WEIGHT_MAX = 100 };
@@ -98,22 +99,22 @@ const char *mesh_node_name(const mesh_node *node)
     return node != NULL && !is_stopped(node) ? node->runtime.name : NULL;
 }
 
-static int api_node_check_durable(const mesh_node *node, const mesh_module *given)
-{
-    const mesh_module m = runtime_read_module(given);
-    if (m.durable && (m.snapshot == NULL || m.restore == NULL))
-        return MESH_EINVAL;
-    return m.durable && node->durable.store == NULL ? MESH_ENOSTORE : MESH_OK;
-}
-
 int check_module(const mesh_node *node, const mesh_module *module)
 {
-    if (module == NULL || !runtime_accepts_module_size(module->size) || module->state_size > STATE_MAX)
+    if (module == NULL || !runtime_accepts_module_size(module->size))
         return MESH_EINVAL;
-    int rc = check_module_name(module->name);
+    mesh_module m = runtime_read_module(module);
+    if (typed_state_check(&m, NULL) != MESH_OK)
+        return MESH_EINVAL;
+    typed_state_wrap(&m);
+    int rc = m.state_size <= STATE_MAX ? check_module_name(m.name) : MESH_EINVAL;
     if (rc == MESH_OK)
-        rc = check_not_reserved(module->name);
-    return rc == MESH_OK ? api_node_check_durable(node, module) : rc;
+        rc = check_not_reserved(m.name);
+    if (rc != MESH_OK || !m.durable)
+        return rc;
+    if (m.snapshot == NULL || m.restore == NULL)
+        return MESH_EINVAL;
+    return node->durable.store == NULL ? MESH_ENOSTORE : MESH_OK;
 }
 
 int mesh_register_module(mesh_node *node, const mesh_module *module)

@@ -17,6 +17,7 @@
 #include "api/check.h"
 #include "api/elf.h"
 #include "node/node.h"
+#include "runtime/typed_state.h"
 
 /* The caller's out-parameters for a rejection; either may be NULL. */
 struct plugin_report {
@@ -133,9 +134,17 @@ static int plugin_check_entry(const mesh_plugin *p, const struct plugin_report *
     return MESH_OK;
 }
 
+/* Returns the text of an error of check_module: the fault in the module's field table, if it has one. */
+static const char *plugin_explain(const mesh_module *given, int error, mesh_reason *why)
+{
+    const mesh_module m = runtime_read_module(given);
+    return typed_state_check(&m, why) != MESH_OK ? why->text : mesh_strerror(error);
+}
+
 static int plugin_reject_module(const mesh_plugin *p, size_t at, int error, const struct plugin_report *v)
 {
     const mesh_module *m = p->modules[at];
+    mesh_reason why;
     if (m == NULL)
         plugin_reject(v, MESH_PLUGIN_BAD_MODULE, "module %zu of %" PRIu64 " is NULL", at + 1, p->count);
     else if (!runtime_accepts_module_size(m->size))
@@ -146,7 +155,7 @@ static int plugin_reject_module(const mesh_plugin *p, size_t at, int error, cons
         plugin_reject(v, MESH_PLUGIN_BAD_MODULE, "module %zu of %" PRIu64 ": %s", at + 1, p->count,
                       mesh_strerror(error));
     else
-        plugin_reject(v, MESH_PLUGIN_BAD_MODULE, "module %s: %s", m->name, mesh_strerror(error));
+        plugin_reject(v, MESH_PLUGIN_BAD_MODULE, "module %s: %s", m->name, plugin_explain(m, error, &why));
     return error;
 }
 

@@ -32,8 +32,10 @@ static int durable_run_restore(struct coroutine *c, struct actor *a, mesh_term s
     user_begin(c->worker);
     const int rc = a->class->module->ops.restore(&c->self, actor_state(a), state);
     struct worker *w = process_after_user(c);
-    if (rc != MESH_OK)
+    if (rc != MESH_OK) {
+        process_blame(&c->self, "restore", rc, NULL);
         return MESH_EINIT;
+    }
     stats_count(worker_stats(w, class_index_of(a->class)), COUNT_RESTORES);
     return MESH_OK;
 }
@@ -59,6 +61,8 @@ int durable_restore(struct coroutine *c, struct actor *a, bool discard)
         rc = MESH_OK;
     } else if (rc == MESH_OK && !discard) {
         rc = durable_run_restore(c, a, mesh_buf_term(&saved));
+    } else if (rc != MESH_ENOPROCESS && !discard) {
+        process_blame(&c->self, "load", rc, NULL);
     }
     mesh_buf_fini(&saved);
     return rc;

@@ -51,6 +51,7 @@ mesh_sources(
     timers.c
     tracing.c
     trim.c
+    typed_state.c
     wait_group.c
     watchdog.c
     worker.c

@@ -31,9 +31,10 @@ struct shard_table;
 
 /* A registered module: a copy of the user's definition. */
 struct module {
-    mesh_module ops;    /* owns its name */
-    mesh_module given;  /* as it was registered; differs from ops if that checks guard bytes (guard.h) */
-    struct build build; /* of the object that has its handlers */
+    mesh_module ops;      /* owns its name */
+    mesh_module given;    /* ops without the wrappers that check guard bytes (guard.h) */
+    mesh_module declared; /* as it was registered: given without the wrappers for its fields (typed_state.h) */
+    struct build build;   /* of the object that has its handlers */
     uint32_t index;
     struct module *next;
 };

@@ -21,6 +21,7 @@
 #include "runtime/shard_table.h"
 #include "runtime/stats.h"
 #include "runtime/trim.h"
+#include "runtime/typed_state.h"
 #include "runtime/worker.h"
 
 enum { CLASS_CAPABILITY_NAMES_MAX = 1 << 20 }; /* including those of retired capabilities, which are never freed */
@@ -79,7 +80,7 @@ static bool class_same_module(const mesh_module *one, const mesh_module *other)
            a.idle_timeout_ms == b.idle_timeout_ms && a.max_mailbox == b.max_mailbox && a.durable == b.durable &&
            a.awake == b.awake && a.key_ms == b.key_ms && a.post_attempts == b.post_attempts &&
            a.post_retry_ms == b.post_retry_ms && a.reminder_attempts == b.reminder_attempts &&
-           a.reminder_retry_ms == b.reminder_retry_ms && a.short_lived == b.short_lived;
+           a.reminder_retry_ms == b.reminder_retry_ms && a.short_lived == b.short_lived && a.fields == b.fields;
 }
 
 /* Returns the address of one of a module's callbacks, or 0. */
@@ -100,6 +101,8 @@ static void class_add_module(struct runtime *rt, const mesh_module *module)
     m->ops = runtime_read_module(module);
     m->ops.name = must_strdup(module->name);
     build_init(&m->build, class_code_of(&m->ops));
+    m->declared = m->ops;
+    typed_state_wrap(&m->ops);
     m->given = m->ops;
     if (rt->options.guard_states)
         guard_wrap(&m->ops);
@@ -113,7 +116,7 @@ static void class_add_module(struct runtime *rt, const mesh_module *module)
 static bool class_clashes(struct runtime *rt, const mesh_module *const *modules, size_t at)
 {
     const struct module *m = class_find_module(rt, modules[at]->name);
-    bool clash = m != NULL && !class_same_module(&m->given, modules[at]);
+    bool clash = m != NULL && !class_same_module(&m->declared, modules[at]);
     for (size_t i = 0; i < at && !clash; i++)
         clash = strcmp(modules[i]->name, modules[at]->name) == 0 && !class_same_module(modules[i], modules[at]);
     return clash;

@@ -316,6 +316,19 @@ mesh_term process_reason_of(struct coroutine *c, int rc, uint8_t space[MESSAGE_I
     return process_atom_term(rc == MESH_OK ? "normal" : mesh_error_name(rc), space);
 }
 
+OFF_PATH void process_blame(mesh_process *self, const char *stage, int error, const char *detail)
+{
+    if (self->reason.data != NULL)
+        return;
+    mesh_buf reason;
+    mesh_buf_init(&reason);
+    const int rc = detail != NULL ? mesh_build(&reason, "{~a, {~a, ~s}}", stage, mesh_error_name(error), detail)
+                                  : mesh_build(&reason, "{~a, ~a}", stage, mesh_error_name(error));
+    if (rc == MESH_OK)
+        (void)payload_set(&self->reason, self->reason_space, mesh_buf_term(&reason));
+    mesh_buf_fini(&reason);
+}
+
 static OFF_PATH void process_group_crash(struct runtime *rt, struct worker *w, struct actor *a, mesh_term reason)
 {
     char printed[CRASH_REASON_SIZE];

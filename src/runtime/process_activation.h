@@ -75,6 +75,10 @@ mesh_term process_atom_term(const char *text, uint8_t space[MESSAGE_INLINE]);
 /* Returns the reason that the handler gave, or else the name of the error rc. */
 mesh_term process_reason_of(struct coroutine *c, int rc, uint8_t space[MESSAGE_INLINE]);
 
+/* Sets the reason for the failure of a stage such as "restore", unless the module has given one: {stage, error name},
+ * or {stage, {error name, detail}} if detail is not NULL. Without memory, the reason stays the error's name. */
+void process_blame(mesh_process *self, const char *stage, int error, const char *detail);
+
 /* Logs text with the names and the id of a process, and a reason. */
 void process_log(struct runtime *rt, mesh_log_level level, const char *text, struct actor *a, mesh_term reason);
 

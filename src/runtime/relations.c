@@ -26,6 +26,7 @@ void relations_free(struct relations *relations)
     free(relations->links.relation);
     if (relations->parent != NULL)
         block_release(relations->parent);
+    mesh_term_release(&relations->unknown_fields);
     free(relations);
 }
 

@@ -8,6 +8,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include <mesh/term.h>
+
 struct actor;
 struct block;
 struct gate;
@@ -42,6 +44,7 @@ struct relations {
     uint64_t baseline_hash;    /* 0: none */
     struct gate *gate;         /* of a durable process, or NULL */
     uint64_t since_ms;         /* the Unix time at which a durable process started, or 0 */
+    mesh_term unknown_fields;  /* the restored fields that its module does not know, as an owned map: typed_state.h */
 };
 
 /* Returns the actor's relations, and allocates them on first use. */

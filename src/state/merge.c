@@ -153,6 +153,8 @@ static int merge_replace_state(struct coroutine *c, struct actor *a, const struc
     memset(actor_state(a), 0, module->state_size);
     const int rc = module->restore(&c->self, actor_state(a), merge->incoming.snapshot);
     process_after_user(c);
+    if (rc != MESH_OK)
+        process_blame(&c->self, "restore", rc, NULL);
     /* Of a state in a store without epoch_of, it is only known that it was changed no earlier than the loser. */
     const bool undated = merge->incoming.version.epoch == 0 && own > incoming;
     atomic_store_explicit(&a->last_use, undated ? own : incoming, memory_order_relaxed);

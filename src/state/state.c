@@ -252,8 +252,10 @@ int state_restore(struct coroutine *c, struct actor *a, bool discard)
     const bool found = rc == MESH_OK;
     if (found)
         rc = module->restore(&c->self, actor_state(a), mesh_buf_term(&saved));
-    if (rc != MESH_OK && (found || rc != MESH_ENOPROCESS))
+    if (rc != MESH_OK && (found || rc != MESH_ENOPROCESS)) {
+        process_blame(&c->self, found ? "restore" : "load", rc, NULL);
         rc = MESH_EINIT; /* MESH_ENOPROCESS from `restore` would run `init`, and lose the snapshot */
+    }
     if (rc == MESH_OK)
         kind->on_restored(c->self.runtime, a);
     struct worker *w = process_after_user(c);

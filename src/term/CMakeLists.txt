@@ -4,6 +4,9 @@ mesh_sources(
     buf.c
     build.c
     check.c
+    fields.c
+    fields_read.c
+    fields_write.c
     hash.c
     head.c
     inspect.c

@@ -6,10 +6,14 @@
 #include <math.h>
 
 #include "base/utf8.h"
+#include "term/fields.h"
 #include "term/pattern.h"
 #include "term/wire.h"
 
 #define BUILD_SLACK 16
+
+/* The type of an argument for ~m whose struct has been encoded; as.bytes is the map. */
+#define BUILD_ARG_ENCODED ((enum mesh_arg_type)(MESH_ARG_TO_STRUCT + 1))
 
 static inline uint8_t *build_copy(uint8_t *to, const uint8_t *from, size_t len)
 {
@@ -80,6 +84,8 @@ static inline size_t build_size_of(uint8_t hole, const mesh_arg *arg)
         return build_text_of(hole, arg, &text) && build_is_atom(text) ? 3 + text.len : 0;
     case HOLE_TERM:
         return arg->type == MESH_ARG_TERM && arg->as.bytes.len <= MESH_BUF_MAX_BYTES ? arg->as.bytes.len : 0;
+    case HOLE_STRUCT:
+        return arg->type == BUILD_ARG_ENCODED ? arg->as.bytes.len : 0;
     default:
         return build_fits_identifier(hole, arg) ? IDENTIFIER_MAX : 0;
     }
@@ -148,6 +154,7 @@ static inline uint8_t *build_write_hole(uint8_t *p, uint8_t hole, const mesh_arg
         build_text_of(hole, arg, &text);
         return build_write_atom(p, text);
     case HOLE_TERM:
+    case HOLE_STRUCT:
         return build_write_counted(p, arg->as.bytes);
     case HOLE_PID:
         return build_write_pid(p, arg->as.from);
@@ -168,7 +175,7 @@ static inline int build_term(const struct mesh_pattern *p, const uint8_t *code, 
         size_t size = build_size_of(hole, &args[i]);
         if (size == 0)
             return pattern_reject_argument(p, column, i);
-        sound = sound && hole != HOLE_TERM; /* a ~t argument is not validated here */
+        sound = sound && hole != HOLE_TERM && hole != HOLE_STRUCT; /* these are not validated here */
         need += size;
     }
     if (need > buf->cap) {
@@ -188,6 +195,40 @@ static inline int build_term(const struct mesh_pattern *p, const uint8_t *code, 
     buf->len = (size_t)(to - buf->data);
     buf->sound = sound ? buf->len : 0;
     return MESH_OK;
+}
+
+/* Encodes the arguments for ~m, whose sizes are not known in advance, and then builds the term with their maps. */
+__attribute__((noinline)) static int build_with_structs(const struct mesh_pattern *p, const uint8_t *code, size_t len,
+                                                        size_t *column, mesh_buf *buf, const mesh_arg *args)
+{
+    mesh_arg encoded[MESH_PATTERN_MAX_HOLES];
+    struct fields_fault fault;
+    mesh_buf maps;
+    int error = MESH_OK;
+    mesh_buf_init(&maps);
+    for (uint32_t i = 0; i < p->count && !error; i++) {
+        const size_t start = maps.len;
+        encoded[i] = args[i];
+        if (code[p->hole[i].at] != HOLE_STRUCT)
+            continue;
+        error = fields_check_argument(&args[i], false, &fault);
+        if (!error)
+            error = fields_write(args[i].as.object.fields, args[i].as.object.data, (mesh_term){0}, &maps, &fault);
+        if (error == MESH_EINVAL)
+            error = pattern_reject_argument(p, column, i);
+        encoded[i] = (mesh_arg){.type = BUILD_ARG_ENCODED, .as.bytes.len = maps.len - start};
+    }
+    const uint8_t *map = maps.data;
+    for (uint32_t i = 0; i < p->count && !error; i++) {
+        if (code[p->hole[i].at] == HOLE_STRUCT) {
+            encoded[i].as.bytes.data = map;
+            map += encoded[i].as.bytes.len;
+        }
+    }
+    if (!error)
+        error = build_term(p, code, len, column, buf, encoded);
+    mesh_buf_fini(&maps);
+    return error;
 }
 
 /* Rejects duplicate map keys, which an argument in a key can create. */
@@ -210,7 +251,8 @@ static int build_general(struct mesh_pattern *site, size_t *column, mesh_buf *bu
     if (!error && count != p->count)
         error = pattern_reject(&at, count < p->count ? p->hole[count].column : (uint32_t)strlen(pattern) + 1);
     if (!error)
-        error = build_term(p, program.code, program.len, &at, buf, args);
+        error = p->flags & PATTERN_HAS_STRUCT ? build_with_structs(p, program.code, program.len, &at, buf, args)
+                                              : build_term(p, program.code, program.len, &at, buf, args);
     if (!error && p->flags & PATTERN_HAS_KEY_HOLE)
         error = build_check_keys(p, &at, buf);
     if (error == MESH_EINVAL)

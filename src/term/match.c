@@ -5,6 +5,7 @@
  * Captures are buffered, and written to the arguments only if the whole pattern matches. */
 #include "term/match.h"
 #include "term/block.h"
+#include "term/fields.h"
 #include "term/head.h"
 #include "term/wire.h"
 
@@ -19,9 +20,9 @@ static inline bool match_is_integer_target(enum mesh_arg_type type)
 static inline bool match_fits(uint8_t hole, const mesh_arg *arg)
 {
     static const uint8_t expected[HOLE_END] = {
-        [HOLE_FLOAT] = MESH_ARG_TO_DOUBLE, [HOLE_BINARY] = MESH_ARG_TO_BYTES, [HOLE_ATOM] = MESH_ARG_TO_BYTES,
-        [HOLE_BOOL] = MESH_ARG_TO_BOOL,    [HOLE_TERM] = MESH_ARG_TO_TERM,    [HOLE_PID] = MESH_ARG_TO_PID,
-        [HOLE_REF] = MESH_ARG_TO_REF,
+        [HOLE_FLOAT] = MESH_ARG_TO_DOUBLE, [HOLE_BINARY] = MESH_ARG_TO_BYTES,  [HOLE_ATOM] = MESH_ARG_TO_BYTES,
+        [HOLE_BOOL] = MESH_ARG_TO_BOOL,    [HOLE_TERM] = MESH_ARG_TO_TERM,     [HOLE_PID] = MESH_ARG_TO_PID,
+        [HOLE_REF] = MESH_ARG_TO_REF,      [HOLE_STRUCT] = MESH_ARG_TO_STRUCT,
     };
     if (hole <= HOLE_UINT)
         return match_is_integer_target(arg->type) && arg->as.to;
@@ -147,7 +148,7 @@ static inline bool match_capture_here(struct match *m, uint32_t i, uint8_t hole,
     f->rest = false;
     if (hole <= HOLE_UINT)
         return match_capture_integer(f, t, end, hole, m->args[i].type);
-    if (hole != HOLE_TERM)
+    if (hole != HOLE_TERM && hole != HOLE_STRUCT)
         return match_capture_scalar(f, t, end, hole);
     const uint8_t *at = *t;
     if (head_skip(t, end) != MESH_OK)
@@ -273,27 +274,45 @@ static inline void match_write_capture(const mesh_arg *arg, const struct capture
     }
 }
 
-/* Writes all captures. List tails are allocated first, so that a failure changes no argument. */
-static int match_write_rests(const struct match *m)
+/* The allocated value of a capture: a list's tail, or the copy of a struct. */
+struct match_staged {
+    mesh_term rest;
+    void *copy;
+};
+
+static int match_stage(const struct match *m, uint32_t i, size_t *column, struct match_staged *staged)
 {
-    mesh_term rests[MESH_PATTERN_MAX_HOLES];
-    uint32_t count = m->pattern->count;
+    const struct capture *f = &m->capture[i];
+    struct fields_fault fault;
+    *staged = (struct match_staged){{NULL, 0, NULL}, NULL};
+    if (m->args[i].type != MESH_ARG_TO_STRUCT)
+        return f->rest ? match_make_rest(f, &staged->rest) : MESH_OK;
+    if (fields_check_argument(&m->args[i], true, &fault) != MESH_OK)
+        return pattern_reject_argument(m->pattern, column, i);
+    return fields_stage(&m->args[i], (mesh_term){f->as.bytes.data, f->as.bytes.len, NULL}, &staged->copy, &fault);
+}
+
+/* Writes all captures. List tails and structs are staged first, so that a failure changes no argument. Structs are
+ * written before the others, which may point to their unlisted members. */
+static int match_write_staged(const struct match *m, size_t *column)
+{
+    struct match_staged staged[MESH_PATTERN_MAX_HOLES];
+    uint32_t count = 0;
+    int error = MESH_OK;
+    for (; count < m->pattern->count && !error; count++)
+        error = match_stage(m, count, column, &staged[count]);
+    for (uint32_t i = 0; i < count; i++)
+        if (staged[i].copy)
+            fields_settle(&m->args[i], staged[i].copy, !error);
     for (uint32_t i = 0; i < count; i++) {
-        rests[i] = (mesh_term){NULL, 0, NULL};
-        int error = m->capture[i].rest ? match_make_rest(&m->capture[i], &rests[i]) : MESH_OK;
-        if (error) {
-            while (i-- > 0)
-                mesh_term_release(&rests[i]);
-            return error;
-        }
-    }
-    for (uint32_t i = 0; i < count; i++) {
-        if (m->capture[i].rest)
-            *(mesh_term *)m->args[i].as.to = rests[i];
-        else
+        if (error)
+            mesh_term_release(&staged[i].rest);
+        else if (m->capture[i].rest)
+            *(mesh_term *)m->args[i].as.to = staged[i].rest;
+        else if (!staged[i].copy)
             match_write_capture(&m->args[i], &m->capture[i]);
     }
-    return MESH_OK;
+    return error;
 }
 
 /* Fast path for the most common reply: the pattern "~i" and a 32-bit integer. */
@@ -333,7 +352,7 @@ static int match_pattern(const struct mesh_pattern *p, const uint8_t *code, size
     m.error = MESH_OK;
     if (!match_structure(&m, &code, &t, end) || t != end)
         return m.error ? m.error : MESH_ENOMATCH;
-    return match_write_rests(&m);
+    return match_write_staged(&m, column);
 }
 
 static int match_general(struct mesh_pattern *site, size_t *column, const mesh_term *term, const char *pattern,

@@ -247,7 +247,7 @@ static int parse_put_key(struct term_parser *p, struct parse_frame *f)
 
 static int parse_put_hole(struct term_parser *p)
 {
-    static const char letters[] = "iufbsaotpr";
+    static const char letters[] = "iufbsaotprm";
     char letter = scan_peek(&p->s, 1);
     const char *known = letter ? strchr(letters, letter) : NULL;
     struct holes *h = p->holes;

@@ -16,6 +16,7 @@ enum hole {
     HOLE_TERM,
     HOLE_PID,
     HOLE_REF,
+    HOLE_STRUCT,
     HOLE_ANY, /* `_`: takes no argument */
     HOLE_END,
 };

@@ -6,6 +6,8 @@
 
 #include <stdatomic.h>
 
+#include "term/block.h"
+
 int pattern_reject(size_t *column, uint32_t at)
 {
     if (column)
@@ -65,6 +67,8 @@ static int pattern_compile(struct mesh_pattern *p, mesh_buf *code, const char *t
     for (uint32_t i = 0; i < holes.count; i++) {
         p->hole[i].at = holes.at[i];
         p->hole[i].column = holes.column[i];
+        if (code->data[holes.at[i]] == HOLE_STRUCT)
+            p->flags |= PATTERN_HAS_STRUCT;
     }
     return MESH_OK;
 }
@@ -119,4 +123,31 @@ int pattern_open(struct program *program, struct mesh_pattern *site, const char 
 void pattern_close(struct program *program)
 {
     mesh_buf_fini(&program->long_code);
+}
+
+mesh_term mesh_constant_at(void **cache, const char *literal)
+{
+    static const uint8_t malformed[] = {0};
+    /* Acquire: pairs with the release below, and makes the block's bytes visible. */
+    void *block = __atomic_load_n(cache, __ATOMIC_ACQUIRE);
+    if (block == NULL) {
+        mesh_term kept = {NULL, 0, NULL};
+        size_t column = 1;
+        mesh_buf buf;
+        mesh_buf_init(&buf);
+        int error = mesh_parse(literal, strlen(literal), &buf, &column);
+        if (error == MESH_EINVAL)
+            pattern_report_error(NULL, literal, column);
+        if (!error)
+            error = mesh_term_keep(mesh_buf_term(&buf), &kept);
+        mesh_buf_fini(&buf);
+        if (error)
+            return (mesh_term){malformed, sizeof malformed, NULL};
+        if (__atomic_compare_exchange_n(cache, &block, kept.owner, false, __ATOMIC_ACQ_REL, __ATOMIC_ACQUIRE))
+            block = kept.owner;
+        else
+            mesh_term_release(&kept);
+    }
+    const struct block *constant = block;
+    return (mesh_term){constant->bytes, constant->len, MESH_TERM_SOUND};
 }

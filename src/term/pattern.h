@@ -9,10 +9,11 @@
 /* Lower than the limit for terms, because matching recurses over the pattern. */
 #define PATTERN_MAX_DEPTH 64
 
-/* Flags that restrict a pattern to matching or to building. */
+/* The flags of a compiled pattern. */
 enum {
     PATTERN_HAS_ANY = 1,      /* contains `_`: cannot build */
     PATTERN_HAS_KEY_HOLE = 2, /* has a hole in a map key: cannot match */
+    PATTERN_HAS_STRUCT = 4,   /* contains ~m: takes no fast path */
 };
 
 enum { PATTERN_EMPTY, PATTERN_FILLING, PATTERN_READY, PATTERN_TOO_LONG };

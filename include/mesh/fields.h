@@ -1,0 +1,210 @@
+/* Field tables: one description of a C struct, from which the library converts it to and from a term.
+ *
+ *     static const mesh_field device_fields[] = {
+ *         MESH_FIELD(struct device, model), MESH_STRUCT(struct device, place, place_fields),
+ *         MESH_ARRAY(struct device, sensors, sensor_count, sensor_fields), {0}};
+ *
+ * As the `fields` of a mesh_module, a table saves and restores the state. In a pattern, the hole ~m takes a struct:
+ *
+ *     mesh_match(message, "{:move, ~m}", mesh_struct(place_fields, &place));
+ *
+ *     member                    term
+ *     a struct                  a map with atom keys; binary keys are read too
+ *     any integer type          an integer
+ *     float, double             a float; an integer is read too
+ *     bool                      true or false
+ *     char[N]                   a binary of fewer than N bytes, none of them NUL
+ *     char *                    a binary without NUL, or nil for NULL. The struct owns it: malloc and free
+ *     mesh_term                 any term, or nil if empty. The struct owns it: mesh_term_keep and mesh_term_release
+ *     an enum (MESH_ENUM)       an atom; a binary is read too
+ *     an array with a count     a list. Elements from the count on are ignored, and own nothing
+ *
+ * A read replaces all listed members. A missing field gets its default, which is zero unless the table has a
+ * MESH_DEFAULT. An unknown field is kept and written back at the top of a module's state, and in a struct with a
+ * MESH_REST. Elsewhere it makes the read fail, as do a wrong type, an unknown enum value, a number that is out of
+ * range, and a string or list that is too long. Only the key __struct__, which Elixir adds to its structs, is ignored.
+ *
+ * Define tables at file scope, and end each with {0}. The macros are for C; C++ has MESH_FIELDS. The functions keep no
+ * global state. */
+#ifndef MESH_FIELDS_H
+#define MESH_FIELDS_H
+
+#include <limits.h>
+
+#include <mesh/term.h>
+
+#ifdef __cplusplus
+extern "C" {
+#endif
+
+#define MESH_FIELDS_MAX_ROWS 256 /* maximum number of rows in a table */
+#define MESH_FIELDS_MAX_DEPTH 16 /* maximum nesting of tables */
+
+/* The kind of a row in a field table. The numbers are part of the ABI. Internal. */
+enum mesh_field_kind {
+    MESH_FIELD_END_,
+    MESH_FIELD_INT_,
+    MESH_FIELD_UINT_,
+    MESH_FIELD_FLOAT_,
+    MESH_FIELD_BOOL_,
+    MESH_FIELD_CHARS_,
+    MESH_FIELD_STRING_,
+    MESH_FIELD_TERM_,
+    MESH_FIELD_ENUM_,
+    MESH_FIELD_STRUCT_,
+    MESH_FIELD_REST_,
+    MESH_FIELD_DEFAULT_,
+    MESH_FIELD_RENAMED_,
+    MESH_FIELD_DROPPED_,
+    MESH_FIELD_CONVERT_,
+};
+
+/* A conversion for MESH_CONVERT: sets members of the struct `object` from value, which is valid until it returns. It
+ * runs after the other fields are read, possibly on a copy of the struct, and must change only listed members. Any
+ * result but MESH_OK makes the read fail. */
+typedef int (*mesh_convert_fn)(void *object, mesh_term value);
+
+/* A row of a field table. Create it with one of the macros below; the members are private. */
+typedef struct mesh_field {
+    const char *name;
+    uint8_t kind;        /* enum mesh_field_kind; for an array, that of its elements */
+    uint8_t count_size;  /* of an array's count, in bytes; 0 if the member is not an array */
+    uint8_t count_kind;  /* whether the count is signed */
+    uint32_t owner_size; /* of the struct that has the member; 0 if the row names none */
+    uint32_t offset;
+    uint32_t size; /* of the member, or of an array's element */
+    uint32_t capacity, count_offset;
+    uint32_t name_count; /* of an enum */
+    const void *details; /* a struct's table, an enum's names, or a default value */
+    mesh_convert_fn convert;
+    const void *reserved[2];
+} mesh_field;
+
+/* Replaces the content of buf with the map of a struct, like the pattern "~m". After an error buf is empty.
+ * value: from mesh_struct.
+ * why: may be NULL; after an error it receives the reason, which names the field.
+ * Errors: MESH_EINVAL (the table does not fit the struct, or no term can represent a member: NaN, a char[N] without
+ * NUL, a count above the capacity, an enum value without a name), MESH_ETOOBIG, MESH_ENOMEM. */
+MESH_API int mesh_struct_build(mesh_buf *buf, mesh_arg value, mesh_reason *why);
+
+/* Reads a map into a struct, like the pattern "~m". Frees the strings and terms that the struct owned before, so a
+ * struct with such members must be zeroed or valid. After an error the struct is unchanged.
+ * value, why: as for mesh_struct_build.
+ * Errors: MESH_ENOMATCH, MESH_EINVAL (the table does not fit the struct, or the struct is const), MESH_ENOMEM. */
+MESH_API int mesh_struct_read(mesh_term term, mesh_arg value, mesh_reason *why);
+
+/* Frees the strings and terms that a struct owns, and zeroes its listed members.
+ * value: from mesh_struct; ignored if the table does not fit the struct, or the struct is const. */
+MESH_API void mesh_struct_free(mesh_arg value);
+
+#ifdef __cplusplus
+}
+#else
+
+/* mesh_arg mesh_struct(const mesh_field *fields, T *pointer)
+ * Pairs a struct with its table, as the argument of ~m. A table for a struct of another size causes MESH_EINVAL. */
+#define mesh_struct(fields, ...)                                                                                       \
+    mesh_arg_struct_(fields, (__VA_ARGS__), sizeof *(__VA_ARGS__),                                                     \
+                     _Generic((__VA_ARGS__), const __typeof__(*(__VA_ARGS__)) *: MESH_ARG_STRUCT,                      \
+                         default: MESH_ARG_TO_STRUCT))
+
+static inline mesh_arg mesh_arg_struct_(const mesh_field *fields, const void *data, size_t size,
+                                        enum mesh_arg_type type)
+{
+    const mesh_field *row = fields;
+    while (row != NULL && row->kind != MESH_FIELD_END_ && row->owner_size == 0)
+        row++;
+    const bool fits = row != NULL && data != NULL && (row->kind == MESH_FIELD_END_ || row->owner_size == size);
+    return (mesh_arg){.type = fits ? type : MESH_ARG_NONE, .as.object = {fields, data}};
+}
+
+// clang-format off
+
+/* ---- Rows for members. T is the struct's type. A member of an unsuitable type does not compile ---- */
+
+/* A number, bool, char[N], char * or mesh_term. */
+#define MESH_FIELD(T, member) {MESH_ROW_(T, member, MESH_OF_(T, member)), .kind = MESH_KIND_(MESH_OF_(T, member))}
+
+/* An enum, as an atom. names is an array of strings, indexed by value; NULL marks a gap. */
+#define MESH_ENUM(T, member, names) {MESH_ROW_(T, member, MESH_OF_(T, member)), MESH_NAMES_(MESH_OF_(T, member), names)}
+
+/* A nested struct, with its own table. */
+#define MESH_STRUCT(T, member, fields)                                                                                 \
+    {MESH_ROW_(T, member, MESH_OF_(T, member)), MESH_TABLE_(MESH_OF_(T, member), fields)}
+
+/* MESH_ARRAY(T, member, count): an array of a type that MESH_FIELD takes; the integer member `count` has its length.
+ * MESH_ARRAY(T, member, count, fields): an array of structs.
+ * MESH_ENUM_ARRAY(T, member, count, names): an array of enums. */
+#define MESH_ARRAY(T, member, ...)                                                                                     \
+    MESH_THIRD_(__VA_ARGS__, MESH_STRUCT_ARRAY_, MESH_SCALAR_ARRAY_, 0)(T, member, __VA_ARGS__)
+#define MESH_ENUM_ARRAY(T, member, count, names)                                                                       \
+    {MESH_ARRAY_ROW_(T, member, count), MESH_NAMES_(MESH_OF_(T, member)[0], names)}
+
+/* A mesh_term that keeps the unknown fields as a map, so that they are written back. The struct owns it. */
+#define MESH_REST(T, member)                                                                                           \
+    {MESH_ROW_(T, member, MESH_OF_(T, member)), .kind = _Generic(&MESH_OF_(T, member), mesh_term *: MESH_FIELD_REST_)}
+
+/* The value of a listed member whose field is missing; in a module's state, also its value before init. member may be
+ * a path such as place.floor, but not an array or a mesh_term. A string is copied. */
+#define MESH_DEFAULT(T, member, value)                                                                                 \
+    {MESH_ROW_(T, member, MESH_OF_(T, member)), .kind = MESH_FIELD_DEFAULT_ + 0 * MESH_KIND_(MESH_OF_(T, member)),     \
+     .details = &(const __typeof__(MESH_OF_(T, member))){value}}
+
+/* ---- Rows for versions ---- */
+
+/* The member in the row before this one had another name. Both names are read. The old one is still written, so that
+ * earlier versions of the program find the value. */
+#define MESH_RENAMED(old_name) {.name = (old_name), .kind = MESH_FIELD_RENAMED_}
+
+/* A field that was removed: it is skipped, and not written back. */
+#define MESH_DROPPED(old_name) {.name = (old_name), .kind = MESH_FIELD_DROPPED_}
+
+/* A field that a mesh_convert_fn reads, even if a member has the same name. With the name NULL, the function gets the
+ * whole term if that is not a map. */
+#define MESH_CONVERT(old_name, function) {.name = (old_name), .kind = MESH_FIELD_CONVERT_, .convert = (function)}
+
+/* ---- Internal ---- */
+
+#define MESH_OF_(T, member) (((T *)0)->member)
+#define MESH_THIRD_(a, b, c, ...) c
+#define MESH_REQUIRE_(condition, text) (0 * sizeof(struct { _Static_assert(condition, text); int unused; }))
+#define MESH_ROW_(T, member, element)                                                                                  \
+    .name = #member, .owner_size = sizeof(T), .offset = offsetof(T, member), .size = sizeof(element)
+
+#define MESH_INTEGER_KINDS_                                                                                            \
+    char *: CHAR_MIN < 0 ? MESH_FIELD_INT_ : MESH_FIELD_UINT_, signed char *: MESH_FIELD_INT_,                         \
+    short *: MESH_FIELD_INT_, int *: MESH_FIELD_INT_, long *: MESH_FIELD_INT_, long long *: MESH_FIELD_INT_,           \
+    unsigned char *: MESH_FIELD_UINT_, unsigned short *: MESH_FIELD_UINT_, unsigned *: MESH_FIELD_UINT_,               \
+    unsigned long *: MESH_FIELD_UINT_, unsigned long long *: MESH_FIELD_UINT_
+#define MESH_INTEGER_KIND_(value) _Generic(&value, MESH_INTEGER_KINDS_)
+#define MESH_KIND_(value)                                                                                              \
+    _Generic(&value, MESH_INTEGER_KINDS_, float *: MESH_FIELD_FLOAT_, double *: MESH_FIELD_FLOAT_,                     \
+        bool *: MESH_FIELD_BOOL_, char(*)[sizeof value]: MESH_FIELD_CHARS_, char **: MESH_FIELD_STRING_,               \
+        mesh_term *: MESH_FIELD_TERM_)
+
+#define MESH_NAMES_(value, names)                                                                                      \
+    .kind = MESH_FIELD_ENUM_ + 0 * MESH_INTEGER_KIND_(value),                                                          \
+    .details = _Generic(&(names)[0], const char *const *: (names), const char **: (names)),                            \
+    .name_count = sizeof(names) / sizeof(names)[0]
+#define MESH_TABLE_(value, fields)                                                                                     \
+    .kind = MESH_FIELD_STRUCT_ + MESH_REQUIRE_(__builtin_classify_type(value) == 12, "the member is not a struct"),    \
+    .details = _Generic(&(fields)[0], const mesh_field *: (fields), mesh_field *: (fields))
+
+#define MESH_ARRAY_ROW_(T, member, count)                                                                              \
+    MESH_ROW_(T, member, MESH_OF_(T, member)[0]),                                                                      \
+        .capacity = sizeof MESH_OF_(T, member) / sizeof MESH_OF_(T, member)[0] +                                       \
+                    MESH_REQUIRE_(!__builtin_types_compatible_p(__typeof__(MESH_OF_(T, member)),                       \
+                                                                __typeof__(&MESH_OF_(T, member)[0])),                  \
+                                  "the member is not an array"),                                                       \
+        .count_offset = offsetof(T, count), .count_size = sizeof MESH_OF_(T, count),                                   \
+        .count_kind = MESH_INTEGER_KIND_(MESH_OF_(T, count))
+#define MESH_SCALAR_ARRAY_(T, member, count)                                                                           \
+    {MESH_ARRAY_ROW_(T, member, count), .kind = MESH_KIND_(MESH_OF_(T, member)[0])}
+#define MESH_STRUCT_ARRAY_(T, member, count, fields)                                                                   \
+    {MESH_ARRAY_ROW_(T, member, count), MESH_TABLE_(MESH_OF_(T, member)[0], fields)}
+
+// clang-format on
+
+#endif
+
+#endif
