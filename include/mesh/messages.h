@@ -2,124 +2,179 @@
  *
  *     return mesh_replyf(from, "{:ok, ~i}", count);
  *     mesh_castf(node, &log, "%{event: :paid, cents: ~i}", cents);
+ *     mesh_remindf(self, "renew", mesh_now_ms() + 60000, 0, ":renew");
  *
- * int mesh_replyf(mesh_from from, const char *pattern, …)
- *     Like mesh_reply. A handle_call can return its result directly.
- * int mesh_callf(mesh_node *node, const mesh_request *to, mesh_result *result, const char *pattern, …)
- *     Like mesh_call; to->payload is ignored.
- * int mesh_castf(mesh_node *node, const mesh_request *to, const char *pattern, …)
- *     Like mesh_cast; to->payload is ignored.
- * int mesh_postf(mesh_process *self, const mesh_request *to, const char *pattern, …)
- *     Like mesh_post; to->payload is ignored.
- * int mesh_sendf(mesh_node *node, const mesh_pid *pid, const char *pattern, …)
- *     Like mesh_send.
- * int mesh_publishf(mesh_node *node, mesh_bytes topic, const char *pattern, …)
- *     Like mesh_publish.
+ * Every function that takes a message, a reply or an exit reason has such a form, whose name ends in f. It takes the
+ * function's other arguments in their order, and then the pattern and its arguments. The payload of a request `to` is
+ * ignored. For a constant term elsewhere, such as an init_arg or a group, use mesh_constant.
+ *
+ * The arguments before the pattern may contain a compound literal of up to three members:
+ *
+ *     mesh_postf(self, &(mesh_request){.capability = "bank", .module = "Account", .id = id}, "{:credit, ~i}", cents);
+ *
+ * In C, put parentheses around a longer one, and around one that has a comma and follows the pattern. The preprocessor
+ * splits them at their commas.
  *
  * Errors: those of mesh_build, then those of the sending function. If the arguments do not fit the pattern, the result
  * is MESH_EINVAL, which is logged once per call site. If building fails, nothing is sent, and the call given to
- * mesh_replyf stays open. */
+ * mesh_replyf stays open. mesh_crashf always returns MESH_ECRASHED. */
 #ifndef MESH_MESSAGES_H
 #define MESH_MESSAGES_H
 
 #include <mesh/call.h>
 #include <mesh/durable.h>
+#include <mesh/format.h>
 #include <mesh/groups.h>
 #include <mesh/pattern.h>
 #include <mesh/process.h>
 
-#define mesh_replyf(from, ...)                                                                                         \
-    mesh_replyf_site(MESH_SITE_(MESH_FIRST_(__VA_ARGS__, 0)), from, MESH_PATTERN_AND_ARGS_(__VA_ARGS__))
+#pragma GCC system_header /* see mesh/format.h */
+
+/* int mesh_replyf(mesh_from from, const char *pattern, …): see mesh_reply. */
+#define mesh_replyf(from, ...) MESH_FORMAT_SHORT_(mesh_replyf_args, mesh_from, from, __VA_ARGS__)
+
+/* int mesh_stopf(mesh_process *self, const char *pattern, …): see mesh_stop. */
+#define mesh_stopf(self, ...) MESH_FORMAT_SHORT_(mesh_stopf_args, mesh_process *, self, __VA_ARGS__)
+
+/* int mesh_crashf(mesh_process *self, const char *pattern, …): see mesh_crash. */
+#define mesh_crashf(self, ...) MESH_FORMAT_SHORT_(mesh_crashf_args, mesh_process *, self, __VA_ARGS__)
+
+/* int mesh_callf(mesh_node *node, const mesh_request *to, mesh_result *result, const char *pattern, …): see mesh_call.
+ */
 #define mesh_callf(node, to, result, ...)                                                                              \
-    mesh_callf_site(MESH_SITE_(MESH_FIRST_(__VA_ARGS__, 0)), node, to, result, MESH_PATTERN_AND_ARGS_(__VA_ARGS__))
+    MESH_FORMAT_(mesh_callf_args, 3, (mesh_node *, const mesh_request *, mesh_result *), mesh_result *,                \
+                 (node, to, result), __VA_ARGS__)
+
+/* int mesh_call_asyncf(mesh_node *node, const mesh_request *to, mesh_done_fn done, void *context, const char *pattern,
+ * …): see mesh_call_async. */
+#define mesh_call_asyncf(node, to, done, context, ...)                                                                 \
+    MESH_FORMAT_(mesh_call_asyncf_args, 4, (mesh_node *, const mesh_request *, mesh_done_fn, void *), default,         \
+                 (node, to, done, context), __VA_ARGS__)
+
+/* int mesh_call_queuedf(mesh_node *node, const mesh_request *to, mesh_queue *queue, void *tag, const char *pattern, …):
+ * see mesh_call_queued. */
+#define mesh_call_queuedf(node, to, queue, tag, ...)                                                                   \
+    MESH_FORMAT_(mesh_call_queuedf_args, 4, (mesh_node *, const mesh_request *, mesh_queue *, void *), default,        \
+                 (node, to, queue, tag), __VA_ARGS__)
+
+/* int mesh_call_oncef(mesh_node *node, const mesh_request *to, mesh_bytes key, mesh_result *result, const char
+ * *pattern, …): see mesh_call_once. */
+#define mesh_call_oncef(node, to, key, result, ...)                                                                    \
+    MESH_FORMAT_(mesh_call_oncef_args, 4, (mesh_node *, const mesh_request *, mesh_bytes, mesh_result *),              \
+                 mesh_result *, (node, to, key, result), __VA_ARGS__)
+
+/* int mesh_call_once_asyncf(mesh_node *node, const mesh_request *to, mesh_bytes key, mesh_done_fn done, void *context,
+ * const char *pattern, …): see mesh_call_once_async. */
+#define mesh_call_once_asyncf(node, to, key, done, context, ...)                                                       \
+    MESH_FORMAT_(mesh_call_once_asyncf_args, 5, (mesh_node *, const mesh_request *, mesh_bytes, mesh_done_fn, void *), \
+                 default, (node, to, key, done, context), __VA_ARGS__)
+
+/* int mesh_castf(mesh_node *node, const mesh_request *to, const char *pattern, …): see mesh_cast. */
 #define mesh_castf(node, to, ...)                                                                                      \
-    mesh_castf_site(MESH_SITE_(MESH_FIRST_(__VA_ARGS__, 0)), node, to, MESH_PATTERN_AND_ARGS_(__VA_ARGS__))
+    MESH_FORMAT_(mesh_castf_args, 2, (mesh_node *, const mesh_request *), void *, (node, to), __VA_ARGS__)
+
+/* int mesh_postf(mesh_process *self, const mesh_request *to, const char *pattern, …): see mesh_post. */
 #define mesh_postf(self, to, ...)                                                                                      \
-    mesh_postf_site(MESH_SITE_(MESH_FIRST_(__VA_ARGS__, 0)), self, to, MESH_PATTERN_AND_ARGS_(__VA_ARGS__))
+    MESH_FORMAT_(mesh_postf_args, 2, (mesh_process *, const mesh_request *), void *, (self, to), __VA_ARGS__)
+
+/* int mesh_gen_callf(mesh_node *node, const mesh_server *to, uint32_t timeout_ms, mesh_result *result, const char
+ * *pattern, …): see mesh_gen_call. */
+#define mesh_gen_callf(node, to, timeout_ms, result, ...)                                                              \
+    MESH_FORMAT_(mesh_gen_callf_args, 4, (mesh_node *, const mesh_server *, uint32_t, mesh_result *), mesh_result *,   \
+                 (node, to, timeout_ms, result), __VA_ARGS__)
+
+/* int mesh_gen_castf(mesh_node *node, const mesh_server *to, const char *pattern, …): see mesh_gen_cast. */
+#define mesh_gen_castf(node, to, ...)                                                                                  \
+    MESH_FORMAT_(mesh_gen_castf_args, 2, (mesh_node *, const mesh_server *), default, (node, to), __VA_ARGS__)
+
+/* int mesh_sendf(mesh_node *node, const mesh_pid *pid, const char *pattern, …): see mesh_send. */
 #define mesh_sendf(node, pid, ...)                                                                                     \
-    mesh_sendf_site(MESH_SITE_(MESH_FIRST_(__VA_ARGS__, 0)), node, pid, MESH_PATTERN_AND_ARGS_(__VA_ARGS__))
+    MESH_FORMAT_(mesh_sendf_args, 2, (mesh_node *, const mesh_pid *), void *, (node, pid), __VA_ARGS__)
+
+/* int mesh_send_afterf(mesh_node *node, uint64_t delay_ms, const mesh_pid *pid, mesh_timer *timer, const char *pattern,
+ * …): see mesh_send_after. */
+#define mesh_send_afterf(node, delay_ms, pid, timer, ...)                                                              \
+    MESH_FORMAT_(mesh_send_afterf_args, 4, (mesh_node *, uint64_t, const mesh_pid *, mesh_timer *), default,           \
+                 (node, delay_ms, pid, timer), __VA_ARGS__)
+#define mesh_send_laterf(...) mesh_send_afterf(__VA_ARGS__)
+
+/* int mesh_remindf(mesh_process *self, const char *name, uint64_t at_ms, uint64_t every_ms, const char *pattern, …):
+ * see mesh_remind. */
+#define mesh_remindf(self, name, at_ms, every_ms, ...)                                                                 \
+    MESH_FORMAT_(mesh_remindf_args, 4, (mesh_process *, const char *, uint64_t, uint64_t), void *,                     \
+                 (self, name, at_ms, every_ms), __VA_ARGS__)
+
+/* int mesh_publishf(mesh_node *node, mesh_bytes topic, const char *pattern, …): see mesh_publish. */
 #define mesh_publishf(node, topic, ...)                                                                                \
-    mesh_publishf_site(MESH_SITE_(MESH_FIRST_(__VA_ARGS__, 0)), node, topic, MESH_PATTERN_AND_ARGS_(__VA_ARGS__))
+    MESH_FORMAT_(mesh_publishf_args, 2, (mesh_node *, mesh_bytes), void *, (node, topic), __VA_ARGS__)
+
+/* int mesh_group_sendf(mesh_node *node, const char *scope, mesh_term group, const char *pattern, …): see
+ * mesh_group_send. */
+#define mesh_group_sendf(node, scope, group, ...)                                                                      \
+    MESH_FORMAT_(mesh_group_sendf_args, 3, (mesh_node *, const char *, mesh_term), void *, (node, scope, group),       \
+                 __VA_ARGS__)
+
+/* int mesh_exitf(mesh_node *node, const mesh_pid *pid, const char *pattern, …): see mesh_exit. */
+#define mesh_exitf(node, pid, ...)                                                                                     \
+    MESH_FORMAT_(mesh_exitf_args, 2, (mesh_node *, const mesh_pid *), void *, (node, pid), __VA_ARGS__)
+
+/* int mesh_rpcf(mesh_node *node, const char *target, const char *module, const char *function, uint32_t timeout_ms,
+ * mesh_buf *value, const char *pattern, …): see mesh_rpc. */
+#define mesh_rpcf(node, target, module, function, timeout_ms, value, ...)                                              \
+    MESH_FORMAT_(mesh_rpcf_args, 6, (mesh_node *, const char *, const char *, const char *, uint32_t, mesh_buf *),     \
+                 mesh_buf *, (node, target, module, function, timeout_ms, value), __VA_ARGS__)
 
 #ifdef __cplusplus
 extern "C" {
 #endif
 
-/* The functions behind mesh_replyf, mesh_callf and the other macros. Each builds a term from pattern and an array of
- * count arguments, and sends it. Pass NULL for site, which the macros use to cache the compiled pattern. */
+/* The functions behind the macros. Each builds a term from pattern and an array of count arguments, and sends it. Pass
+ * NULL for site, which the macros use to cache the compiled pattern. */
 MESH_API int mesh_replyf_args(struct mesh_pattern *site, mesh_from from, const char *pattern, const mesh_arg *args,
+                              size_t count);
+MESH_API int mesh_stopf_args(struct mesh_pattern *site, mesh_process *self, const char *pattern, const mesh_arg *args,
+                             size_t count);
+MESH_API int mesh_crashf_args(struct mesh_pattern *site, mesh_process *self, const char *pattern, const mesh_arg *args,
                               size_t count);
 MESH_API int mesh_callf_args(struct mesh_pattern *site, mesh_node *node, const mesh_request *to, mesh_result *result,
                              const char *pattern, const mesh_arg *args, size_t count);
+MESH_API int mesh_call_asyncf_args(struct mesh_pattern *site, mesh_node *node, const mesh_request *to,
+                                   mesh_done_fn done, void *context, const char *pattern, const mesh_arg *args,
+                                   size_t count);
+MESH_API int mesh_call_queuedf_args(struct mesh_pattern *site, mesh_node *node, const mesh_request *to,
+                                    mesh_queue *queue, void *tag, const char *pattern, const mesh_arg *args,
+                                    size_t count);
+MESH_API int mesh_call_oncef_args(struct mesh_pattern *site, mesh_node *node, const mesh_request *to, mesh_bytes key,
+                                  mesh_result *result, const char *pattern, const mesh_arg *args, size_t count);
+MESH_API int mesh_call_once_asyncf_args(struct mesh_pattern *site, mesh_node *node, const mesh_request *to,
+                                        mesh_bytes key, mesh_done_fn done, void *context, const char *pattern,
+                                        const mesh_arg *args, size_t count);
 MESH_API int mesh_castf_args(struct mesh_pattern *site, mesh_node *node, const mesh_request *to, const char *pattern,
                              const mesh_arg *args, size_t count);
 MESH_API int mesh_postf_args(struct mesh_pattern *site, mesh_process *self, const mesh_request *to, const char *pattern,
                              const mesh_arg *args, size_t count);
+MESH_API int mesh_gen_callf_args(struct mesh_pattern *site, mesh_node *node, const mesh_server *to, uint32_t timeout_ms,
+                                 mesh_result *result, const char *pattern, const mesh_arg *args, size_t count);
+MESH_API int mesh_gen_castf_args(struct mesh_pattern *site, mesh_node *node, const mesh_server *to, const char *pattern,
+                                 const mesh_arg *args, size_t count);
 MESH_API int mesh_sendf_args(struct mesh_pattern *site, mesh_node *node, const mesh_pid *pid, const char *pattern,
                              const mesh_arg *args, size_t count);
+MESH_API int mesh_send_afterf_args(struct mesh_pattern *site, mesh_node *node, uint64_t delay_ms, const mesh_pid *pid,
+                                   mesh_timer *timer, const char *pattern, const mesh_arg *args, size_t count);
+MESH_API int mesh_remindf_args(struct mesh_pattern *site, mesh_process *self, const char *name, uint64_t at_ms,
+                               uint64_t every_ms, const char *pattern, const mesh_arg *args, size_t count);
 MESH_API int mesh_publishf_args(struct mesh_pattern *site, mesh_node *node, mesh_bytes topic, const char *pattern,
                                 const mesh_arg *args, size_t count);
+MESH_API int mesh_group_sendf_args(struct mesh_pattern *site, mesh_node *node, const char *scope, mesh_term group,
+                                   const char *pattern, const mesh_arg *args, size_t count);
+MESH_API int mesh_exitf_args(struct mesh_pattern *site, mesh_node *node, const mesh_pid *pid, const char *pattern,
+                             const mesh_arg *args, size_t count);
+MESH_API int mesh_rpcf_args(struct mesh_pattern *site, mesh_node *node, const char *target, const char *module,
+                            const char *function, uint32_t timeout_ms, mesh_buf *value, const char *pattern,
+                            const mesh_arg *args, size_t count);
 
 #ifdef __cplusplus
 }
-
-template <class... Args>
-inline int mesh_replyf_site(mesh_pattern *site, mesh_from from, const char *pattern, Args... args)
-{
-    static_assert(sizeof...(args) <= MESH_PATTERN_MAX_HOLES, "mesh_replyf takes at most 16 arguments");
-    const std::initializer_list<mesh_arg> list = {mesh_arg_of(args)...};
-    return mesh_replyf_args(site, from, pattern, list.begin(), list.size());
-}
-
-template <class... Args>
-inline int mesh_callf_site(mesh_pattern *site, mesh_node *node, const mesh_request *to, mesh_result *result,
-                           const char *pattern, Args... args)
-{
-    static_assert(sizeof...(args) <= MESH_PATTERN_MAX_HOLES, "mesh_callf takes at most 16 arguments");
-    const std::initializer_list<mesh_arg> list = {mesh_arg_of(args)...};
-    return mesh_callf_args(site, node, to, result, pattern, list.begin(), list.size());
-}
-
-template <class... Args>
-inline int mesh_castf_site(mesh_pattern *site, mesh_node *node, const mesh_request *to, const char *pattern,
-                           Args... args)
-{
-    static_assert(sizeof...(args) <= MESH_PATTERN_MAX_HOLES, "mesh_castf takes at most 16 arguments");
-    const std::initializer_list<mesh_arg> list = {mesh_arg_of(args)...};
-    return mesh_castf_args(site, node, to, pattern, list.begin(), list.size());
-}
-
-template <class... Args>
-inline int mesh_postf_site(mesh_pattern *site, mesh_process *self, const mesh_request *to, const char *pattern,
-                           Args... args)
-{
-    static_assert(sizeof...(args) <= MESH_PATTERN_MAX_HOLES, "mesh_postf takes at most 16 arguments");
-    const std::initializer_list<mesh_arg> list = {mesh_arg_of(args)...};
-    return mesh_postf_args(site, self, to, pattern, list.begin(), list.size());
-}
-
-template <class... Args>
-inline int mesh_sendf_site(mesh_pattern *site, mesh_node *node, const mesh_pid *pid, const char *pattern, Args... args)
-{
-    static_assert(sizeof...(args) <= MESH_PATTERN_MAX_HOLES, "mesh_sendf takes at most 16 arguments");
-    const std::initializer_list<mesh_arg> list = {mesh_arg_of(args)...};
-    return mesh_sendf_args(site, node, pid, pattern, list.begin(), list.size());
-}
-
-template <class... Args>
-inline int mesh_publishf_site(mesh_pattern *site, mesh_node *node, mesh_bytes topic, const char *pattern, Args... args)
-{
-    static_assert(sizeof...(args) <= MESH_PATTERN_MAX_HOLES, "mesh_publishf takes at most 16 arguments");
-    const std::initializer_list<mesh_arg> list = {mesh_arg_of(args)...};
-    return mesh_publishf_args(site, node, topic, pattern, list.begin(), list.size());
-}
-#else
-#define mesh_replyf_site mesh_replyf_args
-#define mesh_callf_site mesh_callf_args
-#define mesh_castf_site mesh_castf_args
-#define mesh_postf_site mesh_postf_args
-#define mesh_sendf_site mesh_sendf_args
-#define mesh_publishf_site mesh_publishf_args
 #endif
 
 #endif

@@ -25,7 +25,7 @@
 #define MESH_TABLE_H
 
 #include <mesh/call.h>
-#include <mesh/pattern.h>
+#include <mesh/format.h>
 #include <mesh/process.h>
 
 #ifdef __cplusplus
@@ -67,8 +67,7 @@ MESH_API int mesh_key_to_term(mesh_bytes key, mesh_buf *term);
 
 /* int mesh_key_buildf(mesh_buf *key, const char *pattern, …)
  * Like mesh_build followed by mesh_key_from_term: mesh_key_buildf(&key, "{~i, ~s}", price, order_id). */
-#define mesh_key_buildf(key, ...)                                                                                      \
-    mesh_key_buildf_site(MESH_SITE_(MESH_FIRST_(__VA_ARGS__, 0)), key, MESH_PATTERN_AND_ARGS_(__VA_ARGS__))
+#define mesh_key_buildf(key, ...) MESH_FORMAT_SHORT_(mesh_key_buildf_args, mesh_buf *, key, __VA_ARGS__)
 
 /* mesh_bytes mesh_key_int(int64_t value), mesh_bytes mesh_key_uint(uint64_t value)
  * Return the key of an integer, which is valid until the end of the enclosing block in C, and of the full expression in
@@ -173,14 +172,6 @@ MESH_API int mesh_key_buildf_args(struct mesh_pattern *site, mesh_buf *key, cons
 MESH_API int mesh_table_putf_args(struct mesh_pattern *site, mesh_process *self, const char *table, mesh_bytes key,
                                   const char *pattern, const mesh_arg *args, size_t count);
 
-/* The preprocessor splits a compound literal of a key into two arguments. So mesh_table_putf passes its third and
- * fourth on unchanged, as the key and the pattern or as the key alone, and caches the pattern if its text begins with a
- * quote. Internal. */
-#define MESH_PUTF_SITE_(fourth, fifth, ...)                                                                            \
-    ((#fourth)[0] == '"' || ((#fourth)[sizeof #fourth - 2] == '}' && (#fifth)[0] == '"')                               \
-         ? MESH_SITE_("")                                                                                              \
-         : (struct mesh_pattern *)NULL)
-
 #ifdef __cplusplus
 }
 
@@ -194,49 +185,17 @@ inline mesh_bytes mesh_key_uint(uint64_t value, mesh_key_space &&space = mesh_ke
     return mesh_key_uint_in(&space, value);
 }
 
-template <class... Args> int mesh_key_buildf_site(mesh_pattern *site, mesh_buf *key, const char *pattern, Args... args)
-{
-    const std::initializer_list<mesh_arg> list = {mesh_arg_of(args)...};
-    return mesh_key_buildf_args(site, key, pattern, list.begin(), list.size());
-}
-
-template <class... Args>
-int mesh_table_putf_site(mesh_pattern *site, mesh_process *self, const char *table, mesh_bytes key, const char *pattern,
-                         Args... args)
-{
-    const std::initializer_list<mesh_arg> list = {mesh_arg_of(args)...};
-    return mesh_table_putf_args(site, self, table, key, pattern, list.begin(), list.size());
-}
-
-#define mesh_table_putf(self, table, key, ...)                                                                         \
-    mesh_table_putf_site(MESH_PUTF_SITE_(__VA_ARGS__, 0, 0), self, table, key, __VA_ARGS__)
-
 #else
 
 #define mesh_key_int(value) mesh_key_int_in(&(mesh_key_space){{0}}, value)
 #define mesh_key_uint(value) mesh_key_uint_in(&(mesh_key_space){{0}}, value)
-#define mesh_key_buildf_site mesh_key_buildf_args
-
-#define mesh_table_putf(self, table, key, ...)                                                                         \
-    MESH_PUTF_(MESH_PUTF_SITE_(__VA_ARGS__, 0, 0), self, table, key, MESH_PATTERN_AND_ARGS_(__VA_ARGS__))
-#define MESH_PUTF_(site, self, table, third, ...) MESH_PUTF_SPLIT_(site, self, table, third, __VA_ARGS__)
-#define MESH_PUTF_SPLIT_(site, self, table, third, fourth, ...)                                                        \
-    mesh_table_putf_head_(site, self, &(const struct mesh_putf_head_){.name = table, third, fourth}, __VA_ARGS__)
-
-struct mesh_putf_head_ {
-    const char *name;
-    mesh_bytes key;
-    const char *pattern; /* NULL: it is the first of the arguments */
-};
-
-static inline int mesh_table_putf_head_(struct mesh_pattern *site, mesh_process *self,
-                                        const struct mesh_putf_head_ *head, const mesh_arg *args, size_t count)
-{
-    if (head->pattern == NULL && count > 0 && args->type == MESH_ARG_TEXT)
-        return mesh_table_putf_args(site, self, head->name, head->key, args->as.text, args + 1, count - 1);
-    return mesh_table_putf_args(site, self, head->name, head->key, head->pattern, args, count);
-}
 
 #endif
+
+#pragma GCC system_header /* see mesh/format.h */
+
+#define mesh_table_putf(self, table, key, ...)                                                                         \
+    MESH_FORMAT_(mesh_table_putf_args, 3, (mesh_process *, const char *, mesh_bytes), void *, (self, table, key),      \
+                 __VA_ARGS__)
 
 #endif
