@@ -44,6 +44,11 @@ mesh_sources(
     postgres_schema.c
     postgres_search.c
     postgres_start.c
+    postgres_sweeper.c
+    postgres_tables_commit.c
+    postgres_tables_read.c
+    postgres_tables_schema.c
+    postgres_tables_start.c
     pq.c
     recent.c
     record.c

@@ -11,7 +11,7 @@
 
 enum params_type { PARAMS_BYTES = 17, PARAMS_INT8 = 20 }; /* PostgreSQL's type OIDs */
 
-enum { PARAMS_MAX = 23 };
+enum { PARAMS_MAX = 38 };
 
 struct params {
     int count;

@@ -15,6 +15,7 @@
 #include "base/wait.h"
 #include "store/engine.h"
 #include "store/postgres_fence.h"
+#include "store/postgres_tables.h"
 
 void postgres_key(const struct store_id *of, uint8_t key[POSTGRES_KEY_BYTES])
 {
@@ -49,6 +50,7 @@ static void postgres_close(void *context)
     struct postgres *p = context;
     postgres_delete_writers(p);
     postgres_disconnect(p->conn);
+    postgres_sweeper_stop(p);
     postgres_pool_shrink(p);
     postgres_primary_stop(p);
     pthread_mutex_destroy(&p->lock);
@@ -79,14 +81,18 @@ static int postgres_open_with(const char *where, bool may_create, void **context
     if (error == MESH_OK)
         error = postgres_prepare_tables(p, may_create, why);
     if (error == MESH_OK)
+        error = postgres_prepare_additions(p, may_create, why);
+    if (error == MESH_OK)
         error = postgres_find_risk(p, &p->risk, why);
     if (error == MESH_OK) {
         p->last_risk = p->risk;
         postgres_require_id(p, p->id);
-        *context = p;
-        return MESH_OK;
+        error = may_create && p->tables.can_write ? postgres_sweeper_start(p, why) : MESH_OK;
     }
-    postgres_close(p);
+    if (error == MESH_OK)
+        *context = p;
+    else
+        postgres_close(p);
     return error;
 }
 
@@ -109,7 +115,10 @@ static void postgres_bind(void *context, struct store *store)
 static void postgres_describe(const void *context, struct store_info *info)
 {
     const struct postgres *p = context;
-    *info = (struct store_info){.identity = p->id, .name = p->name, .warning = p->risk.text};
+    *info = (struct store_info){.identity = p->id,
+                                .name = p->name,
+                                .warning = p->risk.text,
+                                .no_tables = p->tables.can_write ? NULL : p->tables.why_not.text};
 }
 
 static const char *postgres_check(void *context, bool idle)
@@ -141,6 +150,10 @@ const struct store_engine postgres_engine = {.shared = true,
                                              .list_due = postgres_list_due,
                                              .list_ids = postgres_list_ids,
                                              .list_rows = postgres_list_rows,
+                                             .read_table = postgres_read_table,
+                                             .count_table = postgres_count_table,
+                                             .list_tables = postgres_list_tables,
+                                             .find_tagged = postgres_find_tagged,
                                              .scan = postgres_scan,
                                              .count_clients = postgres_count_clients,
                                              .check = postgres_check};

@@ -35,6 +35,20 @@ struct postgres_findings {
     _Atomic bool logged;               /* relaxed: the other fields are constant after open */
 };
 
+/* How far this role can use tables and tags (postgres_tables.h). Constant after open. */
+struct postgres_table_access {
+    bool is_wanted; /* the store was opened to be written, and created if necessary */
+    bool can_read, can_write;
+    mesh_reason why_not; /* unless can_write */
+};
+
+struct postgres_sweeper {
+    struct threads thread;
+    pthread_cond_t stopped; /* with the store's lock */
+    bool is_started;
+    _Atomic bool stopping; /* set under the lock, and polled without it. Relaxed: it orders no other data */
+};
+
 struct postgres {
     /* The front end, for its hooks; NULL during open. Set with release, for the monitor. */
     struct store *_Atomic store;
@@ -45,6 +59,8 @@ struct postgres {
 
     struct postgres_times times;
     struct postgres_findings findings;
+    struct postgres_table_access tables;
+    struct postgres_sweeper sweeper;
 
     /* Used by open and close, and in between by the store thread only. */
     struct postgres_conn *conn; /* for commits; NULL if disconnected */
@@ -93,6 +109,11 @@ int postgres_prepare_tables(struct postgres *p, bool may_create, mesh_reason *wh
 
 /* Logs the findings of postgres_prepare_tables, the first time that there is a logger. Thread-safe. */
 void postgres_log_findings(struct postgres *p);
+
+static inline bool postgres_is_version_check(const struct store_save *save)
+{
+    return save->row_count == 0 && store_version_same(save->expected, save->version);
+}
 
 /* Read a field of a result. data NULL: SQL NULL. */
 mesh_bytes postgres_bytes(const PGresult *result, int row, int column);

@@ -13,12 +13,21 @@
 #include "base/alloc.h"
 #include "store/postgres.h"
 #include "store/postgres_fence.h"
+#include "store/postgres_tables.h"
 
 /* The second column tells whether version checks must write. One that does not write would succeed on a demoted server,
  * which the last column prevents. */
-static const char postgres_commit_sql[] =
+#define POSTGRES_COMMIT_COLUMNS                                                                                        \
     "SELECT *, " POSTGRES_IS_REPLICATED ", " POSTGRES_SHOW_WARNINGS ", " POSTGRES_REQUIRE_WRITABLE
-    " FROM mesh_commit($1,$2,$3,$4,$5,$6,$7,$8,$9,$10,$11,$12,$13,$14,$15,$16,$17,$18,$19,$20,$21,$22,$23)";
+#define POSTGRES_FROM_COMMIT                                                                                           \
+    " FROM mesh_commit($1,$2,$3,$4,$5,$6,$7,$8,$9,$10,$11,$12,$13,$14,$15,$16,$17,$18,$19,$20,$21,$22,$23)"
+
+static const char postgres_commit_sql[] = POSTGRES_COMMIT_COLUMNS POSTGRES_FROM_COMMIT;
+
+/* For a batch in which a save names a generation. */
+static const char postgres_commit_tables_sql[] =
+    POSTGRES_COMMIT_COLUMNS " FROM mesh_commit_tables(ARRAY(SELECT *" POSTGRES_FROM_COMMIT "),"
+                            "$24,$25,$26,$27,$28,$29,$30,$31,$32,$33,$34,$35,$36,$37,$38)";
 
 /* ---- The batch ---- */
 
@@ -28,11 +37,6 @@ static const struct store_row *postgres_state_of(const struct store_save *save)
         if (store_is_state(&save->rows[i]))
             return &save->rows[i];
     return NULL;
-}
-
-static bool postgres_is_version_check(const struct store_save *save)
-{
-    return save->row_count == 0 && store_version_same(save->expected, save->version);
 }
 
 static void postgres_put_keys(struct params *params, const struct postgres_batch *batch)
@@ -87,7 +91,8 @@ static void postgres_put_states(struct params *params, const struct postgres_bat
     params_array(params, PARAMS_INT8);
     for (uint32_t i = 0; i < batch->count; i++) {
         const struct store_row *row = postgres_state_of(batch->saves[i]);
-        params_add_number(params, row != NULL && row->value.data != NULL ? row->due_ms : 0);
+        const uint64_t stateless = postgres_names_generation(batch->saves[i]) ? POSTGRES_STATELESS_NOTE : 0;
+        params_add_number(params, row != NULL && row->value.data != NULL ? row->due_ms : stateless);
     }
 }
 
@@ -153,7 +158,7 @@ static void postgres_put_column(struct params *params, const struct postgres_bat
         const struct store_save *save = batch->saves[n];
         const struct store_row *state = postgres_state_of(save);
         for (const struct store_row *row = save->rows; row < save->rows + save->row_count; row++)
-            if (row != state)
+            if (row != state && !postgres_is_table_part(row->part))
                 postgres_put_field(params, column, n + 1, save, row, batch->keys[n]);
     }
 }
@@ -175,6 +180,14 @@ static bool postgres_writes(const struct postgres_batch *batch)
 {
     uint32_t i = 0;
     while (i < batch->count && postgres_is_version_check(batch->saves[i]))
+        i++;
+    return i < batch->count;
+}
+
+static bool postgres_has_generations(const struct postgres_batch *batch)
+{
+    uint32_t i = 0;
+    while (i < batch->count && !postgres_names_generation(batch->saves[i]))
         i++;
     return i < batch->count;
 }
@@ -216,7 +229,11 @@ static int postgres_send(struct postgres *p, struct postgres_conn *conn, struct 
     params_number(&params, w->fence);
     params_number(&params, w->batch + 1);
     postgres_put_batch(&params, batch);
-    const int error = postgres_begin_run(p, conn, postgres_commit_sql, &params, NULL, why);
+    const bool has_tables = postgres_has_generations(batch);
+    if (has_tables)
+        postgres_put_table_changes(&params, batch);
+    const int error =
+        postgres_begin_run(p, conn, has_tables ? postgres_commit_tables_sql : postgres_commit_sql, &params, NULL, why);
     if (error)
         postgres_doubt(w);
     return error;
@@ -297,18 +314,30 @@ static int postgres_try(struct postgres *p, struct postgres_batch *batches, mesh
     return error ? error : postgres_receive(p, p->conn, &p->writers[i], &batches[i], why);
 }
 
+/* Lists the saves to send, and returns their number. The server would fail the whole batch for a save that needs tables
+ * which this role cannot write, so such a save is rejected here. */
+static uint32_t postgres_admit_saves(const struct postgres *p, struct store_save *batch, struct store_save **saves)
+{
+    uint32_t count = 0;
+    for (struct store_save *save = batch; save != NULL; save = save->next)
+        if (p->tables.can_write || !postgres_names_generation(save))
+            saves[count++] = save;
+        else
+            save->outcome = MESH_ENOTSAVED;
+    return count;
+}
+
 int postgres_commit(void *context, struct store_save *batch, bool retry, mesh_reason *why)
 {
     enum { POSTGRES_ATTEMPTS = 20, POSTGRES_SPLIT_SAVES = 32 }; /* fewer saves are not worth another statement */
     struct postgres *p = context;
     struct postgres_batch batches[POSTGRES_WRITERS] = {{0}};
-    uint32_t count = 0, taken = 0;
+    uint32_t count = 0;
     for (const struct store_save *save = batch; save != NULL; save = save->next)
         count++;
     struct store_save **saves = must_calloc(count, sizeof *saves);
     uint8_t(*keys)[POSTGRES_KEY_BYTES] = must_calloc(count, sizeof *keys);
-    for (struct store_save *save = batch; save != NULL; save = save->next)
-        saves[taken++] = save;
+    count = postgres_admit_saves(p, batch, saves);
 
     /* The split is deterministic, so a retry gives each writer the same saves. */
     const uint32_t max =

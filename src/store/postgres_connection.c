@@ -22,7 +22,7 @@ enum {
 };
 
 struct postgres_times postgres_default_times = {
-    .stall_ms = 2000, .silent_ms = 60000, .lock_ms = 30000, .idle_ms = 5000};
+    .stall_ms = 2000, .silent_ms = 60000, .lock_ms = 30000, .idle_ms = 5000, .sweep_ms = 5000};
 
 uint64_t postgres_now_ms(void)
 {
@@ -87,8 +87,9 @@ int postgres_wait_check(struct postgres *p, const struct postgres_wait *wait, me
     const struct store *store = atomic_load_explicit(&p->store, memory_order_acquire);
     const uint64_t now_ms = postgres_now_ms();
     /* Even during a stop, a server that responds at once gets the time to do so. */
-    if (now_ms - wait->began_ms >= STORE_GIVE_UP_POLL_MS && store != NULL &&
-        clock_now_ns() >= store_give_up_ns(store)) {
+    if (now_ms - wait->began_ms >= STORE_GIVE_UP_POLL_MS &&
+        (atomic_load_explicit(&p->sweeper.stopping, memory_order_relaxed) ||
+         (store != NULL && clock_now_ns() >= store_give_up_ns(store)))) {
         store_explain(why, "%s: no response before the node stopped", p->name);
         return MESH_ESTOPPING;
     }

@@ -28,6 +28,7 @@ extern struct postgres_times {
     uint32_t silent_ms; /* a wait fails after this time without a byte from or to the server */
     uint32_t lock_ms;   /* the server ends a wait for a lock; less than silent_ms */
     uint32_t idle_ms;   /* a store with several hosts searches after this time without a commit */
+    uint32_t sweep_ms;  /* the sweeper looks for deleted rows of tables at this interval */
 } postgres_default_times;
 
 enum { POSTGRES_LONG_FACTOR = 60 }; /* times silent_ms, for a statement that reads whole tables */

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "base/alloc.h"
+#include "base/load.h"
 #include "store/postgres.h"
 
 mesh_bytes postgres_bytes(const PGresult *result, int row, int column)
@@ -62,12 +63,17 @@ static void postgres_fill_loads(struct params *params, const void *context)
     " FROM (SELECT * FROM mesh_rows WHERE " condition " ORDER BY due LIMIT (SELECT $2)) f)"
 
 /* The lateral joins force a lookup by key, regardless of the planner's size estimates. */
-static const char postgres_rows[] =
-    "SELECT k.n, s.count, s.life, 0::int8, ''::bytea, s.state, s.note"
-    " FROM unnest($1::bytea[]) WITH ORDINALITY k(key, n)"
-    " CROSS JOIN LATERAL (SELECT * FROM mesh_states WHERE key=k.key LIMIT 1) s"
-    " UNION ALL SELECT k.n, 0, 0, r.* FROM unnest($1::bytea[]) WITH ORDINALITY k(key, n)"
-    " CROSS JOIN LATERAL " POSTGRES_SOME_ROWS("key=k.key") " r ORDER BY 1";
+#define POSTGRES_ROWS(generation)                                                                                      \
+    "SELECT k.n, s.count, s.life, 0::int8, ''::bytea, s.state, s.note, " generation                                    \
+    " FROM unnest($1::bytea[]) WITH ORDINALITY k(key, n)"                                                              \
+    " CROSS JOIN LATERAL (SELECT * FROM mesh_states WHERE key=k.key LIMIT 1) s"                                        \
+    " UNION ALL SELECT k.n, 0, 0, r.*, NULL FROM unnest($1::bytea[]) WITH ORDINALITY k(key, n)"                        \
+    " CROSS JOIN LATERAL " POSTGRES_SOME_ROWS("key=k.key") " r ORDER BY 1"
+
+#define POSTGRES_GENERATION "(SELECT generation FROM mesh_tables WHERE key=s.key AND name='')"
+
+/* By whether the role can read tables. */
+static const char *const postgres_rows[] = {POSTGRES_ROWS("NULL::int8"), POSTGRES_ROWS(POSTGRES_GENERATION)};
 
 /* $1 has the keys of the process and of its mark with an empty name. */
 static void postgres_fill_large_load(struct params *params, const void *context)
@@ -88,12 +94,17 @@ _Static_assert(STORE_MARKS_LOADED + 1 == POSTGRES_ROWS_MAX, "a load reads one ma
 #define POSTGRES_SOME_KEYS POSTGRES_SOME_ROWS(POSTGRES_OF " AND due>0 AND part=4")
 
 /* The columns are those of postgres_rows. The second branch uses the index mesh_rows_others. */
-static const char postgres_large_rows[] =
-    "SELECT 1::int8, count, life, 0::int8, ''::bytea, state, note FROM mesh_states WHERE " POSTGRES_OF
-    " UNION ALL SELECT 1, 0, 0, part, name, value, due FROM mesh_rows WHERE " POSTGRES_OF " AND " POSTGRES_OTHER_PARTS
-    " UNION ALL SELECT 1, 0, 0, part, name, value, due FROM mesh_rows WHERE row=($1::bytea[])[2]"
-    " UNION ALL SELECT 1, 0, 0, m.* FROM " POSTGRES_SOME_MARKS " m"
-    " UNION ALL SELECT 1, 0, 0, k.* FROM " POSTGRES_SOME_KEYS " k";
+#define POSTGRES_LARGE_ROWS(generation)                                                                                \
+    "SELECT 1::int8, count, life, 0::int8, ''::bytea, state, note, " generation                                        \
+    " FROM mesh_states s WHERE " POSTGRES_OF                                                                           \
+    " UNION ALL SELECT 1, 0, 0, part, name, value, due, NULL FROM mesh_rows WHERE " POSTGRES_OF                        \
+    " AND " POSTGRES_OTHER_PARTS                                                                                       \
+    " UNION ALL SELECT 1, 0, 0, part, name, value, due, NULL FROM mesh_rows WHERE row=($1::bytea[])[2]"                \
+    " UNION ALL SELECT 1, 0, 0, m.*, NULL FROM " POSTGRES_SOME_MARKS " m"                                              \
+    " UNION ALL SELECT 1, 0, 0, k.*, NULL FROM " POSTGRES_SOME_KEYS " k"
+
+static const char *const postgres_large_rows[] = {POSTGRES_LARGE_ROWS("NULL::int8"),
+                                                  POSTGRES_LARGE_ROWS(POSTGRES_GENERATION)};
 
 /* Dequeues up to POSTGRES_LOADS_MAX loads, and numbers them. The lock must be held. */
 static struct postgres_load_request *postgres_dequeue_loads(struct postgres *p)
@@ -115,7 +126,7 @@ static void postgres_run_loads(struct postgres *p)
     p->queries++;
     pthread_mutex_unlock(&p->lock);
     struct postgres_load_result *shared = must_calloc(1, sizeof *shared);
-    shared->result = postgres_query(p, postgres_rows, postgres_fill_loads, loads, &shared->why);
+    shared->result = postgres_query(p, postgres_rows[p->tables.can_read], postgres_fill_loads, loads, &shared->why);
     pthread_mutex_lock(&p->lock);
     for (; loads != NULL; loads = loads->next, shared->refs++)
         loads->shared = shared;
@@ -181,6 +192,13 @@ static int postgres_find_rows(const PGresult *result, uint64_t n)
     return low;
 }
 
+static void postgres_deliver_generation(uint64_t generation, store_row_fn row, void *context)
+{
+    uint8_t value[STORE_GENERATION_BYTES];
+    store_le64(value, generation);
+    row(context, &(struct store_row){.part = STORE_GENERATION, .name = mesh_str(""), .value = {value, sizeof value}});
+}
+
 /* Delivers the rows of a result from `first` up to `end`. */
 static void postgres_deliver_rows(const PGresult *result, int first, int end, struct store_version *version,
                                   store_row_fn row, void *context)
@@ -199,6 +217,8 @@ static void postgres_deliver_rows(const PGresult *result, int first, int end, st
             omitted = omitted || found.part == STORE_KEY;
         else if (store_admit_row(&loaded, &found))
             row(context, &found);
+        if (pq.getisnull(result, i, 7) == 0)
+            postgres_deliver_generation(postgres_number(result, i, 7), row, context);
     }
     loaded.more_keys = loaded.more_keys || omitted;
     store_report_omitted(&loaded, row, context);
@@ -207,7 +227,7 @@ static void postgres_deliver_rows(const PGresult *result, int first, int end, st
 static int postgres_load_large(struct postgres *p, const struct store_id *of, struct store_version *version,
                                store_row_fn row, void *context, mesh_reason *why)
 {
-    PGresult *result = postgres_query(p, postgres_large_rows, postgres_fill_large_load, of, why);
+    PGresult *result = postgres_query(p, postgres_large_rows[p->tables.can_read], postgres_fill_large_load, of, why);
     if (result == NULL)
         return MESH_ESYSTEM;
     postgres_deliver_rows(result, 0, pq.ntuples(result), version, row, context);

@@ -12,11 +12,11 @@
  * - mesh_commit(): commits a batch. Planning costs more than a small batch. A function's plans are cached per server
  *   connection, whereas a client's prepared statements are lost behind a transaction pooler.
  *
- * Format 1 had no due rows, and is upgraded on open. Older nodes that have it open keep working, but cannot reopen
- * it. */
+ * postgres_tables_schema.c adds tables and tags. Format 1 had no due rows, and is upgraded on open. Older nodes that
+ * have it open keep working, but cannot reopen it. */
 #include "store/postgres_schema.h"
 
-#include <stdio.h>
+#include <string.h>
 
 #include "base/alloc.h"
 
@@ -161,12 +161,20 @@ static const char postgres_function[] =
     " RETURN QUERY SELECT unnest(refused);\n"
     "END $$;";
 
+char *postgres_schema_transaction(const char *const *parts)
+{
+    size_t size = sizeof postgres_preamble + sizeof "COMMIT";
+    for (const char *const *part = parts; *part != NULL; part++)
+        size += strlen(*part);
+    char *statements = must_calloc(1, size), *end = stpcpy(statements, postgres_preamble);
+    for (; *parts != NULL; parts++)
+        end = stpcpy(end, *parts);
+    memcpy(end, "COMMIT", sizeof "COMMIT");
+    return statements;
+}
+
 char *postgres_schema_statements(void)
 {
-    const size_t size = sizeof postgres_preamble + sizeof postgres_tables + sizeof postgres_upgrade +
-                        sizeof postgres_function_of_rows + sizeof postgres_function + sizeof "COMMIT";
-    char *statements = must_calloc(1, size);
-    snprintf(statements, size, "%s%s%s%s%sCOMMIT", postgres_preamble, postgres_tables, postgres_upgrade,
-             postgres_function_of_rows, postgres_function);
-    return statements;
+    const char *const parts[] = {postgres_tables, postgres_upgrade, postgres_function_of_rows, postgres_function, NULL};
+    return postgres_schema_transaction(parts);
 }

@@ -17,4 +17,16 @@ enum { POSTGRES_FORMAT = 2 };
  * in one message, so that the server never holds locks while waiting for a node that has lost power. */
 char *postgres_schema_statements(void);
 
+/* Returns such a transaction, under the schema's lock, of the statements in a list that ends with NULL. */
+char *postgres_schema_transaction(const char *const *parts);
+
+/* The role's timeouts are meant for commits, and would end the wait for another node's upgrade. */
+#define POSTGRES_PATIENT "SET LOCAL lock_timeout='10s'; SET LOCAL statement_timeout='20s';"
+
+/* Reads a boolean from the result of a script. */
+static inline bool postgres_is_true(const PGresult *result, int row, int column)
+{
+    return pq.getvalue(result, row, column)[0] == 't';
+}
+
 #endif

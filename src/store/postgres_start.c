@@ -13,18 +13,10 @@
 
 enum { POSTGRES_OLDEST_SERVER = 120000 }; /* mesh_commit sets plan_cache_mode */
 
-/* The role's timeouts are meant for commits, and would end the wait for another node's upgrade. */
-#define POSTGRES_PATIENT "SET LOCAL lock_timeout='10s'; SET LOCAL statement_timeout='20s';"
-
 /* Sends statements in one message. Returns the last one's result, as text, or NULL on failure. */
 static PGresult *postgres_ask(struct postgres *p, const char *statements, mesh_reason *why)
 {
     return postgres_run_script(p, p->conn, statements, NULL, why);
-}
-
-static bool postgres_is_true(const PGresult *result, int row, int column)
-{
-    return pq.getvalue(result, row, column)[0] == 't';
 }
 
 /* ---- The format ---- */
@@ -230,6 +222,9 @@ void postgres_log_findings(struct postgres *p)
         log_write(logger, MESH_LOG_WARN, "store lacks an index; processes with many keys start slowly",
                   log_bytes("why", mesh_str(f->no_index.text)),
                   log_bytes("remedy", mesh_str("CREATE INDEX CONCURRENTLY " POSTGRES_OTHERS_INDEX)));
+    if (first && p->tables.is_wanted && !p->tables.can_write)
+        log_write(logger, MESH_LOG_WARN, "store cannot hold tables or tags",
+                  log_bytes("why", mesh_str(p->tables.why_not.text)));
     if (first && f->index_ms != 0)
         log_write(logger, MESH_LOG_INFO, "store index built; commits waited meanwhile",
                   log_bytes("index", mesh_str("mesh_rows_others")), log_number("after_ms", (int64_t)f->index_ms));

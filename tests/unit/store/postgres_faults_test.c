@@ -10,7 +10,9 @@
 
 #include "rounds.h"
 #include "store/page.h"
+#include "store/postgres_connection.h"
 #include "store/scan.h"
+#include "store/tables.h"
 #include "unit/check.h"
 #include "unit/store/pq_faults.h"
 #include "unit/store/server.h"
@@ -19,16 +21,20 @@
 enum {
     PROCESSES = 64, /* enough for a commit to use both writers */
     KEYED = 4,      /* each save of every fourth process adds a key */
+    TABLED = 3,     /* each save of every third process replaces the row of its table, and its tag */
+    GENERATION = 7,
     KEY_DUE_MS = 1000,
     LONG_MS = 100000,
 };
 
 enum action { UPDATE, DELETE, CHECK, STALE_UPDATE, STALE_CHECK };
 
-/* A process as the database must have it. Its state, version and keys all follow from the number of its saves. */
+/* A process as the database must have it. Its state, version, keys, table and tag all follow from the number of its
+ * saves. */
 struct process {
     struct step step; /* must be first */
-    struct store_row rows[2];
+    struct store_row rows[5];
+    char row_name[24];
     uint64_t count;
     uint64_t or_count; /* differs after a save whose outcome is unknown */
 };
@@ -75,12 +81,21 @@ static void prepare_save(unsigned i, enum action action)
     snprintf(step->id, sizeof step->id, "%u", i);
     snprintf(step->value, sizeof step->value, "%u", (unsigned)expected + 1);
     p->rows[0] = (struct store_row){.part = STORE_STATE, .value = mesh_str(step->value)};
-    p->rows[1] = (struct store_row){STORE_KEY, mesh_str(step->value), mesh_str("reply"), KEY_DUE_MS};
+    uint32_t count = 1;
+    if (i % KEYED == 0)
+        p->rows[count++] = (struct store_row){STORE_KEY, mesh_str(step->value), mesh_str("reply"), KEY_DUE_MS};
+    if (i % TABLED == 0) {
+        const int len = snprintf(p->row_name, sizeof p->row_name, "t%c%u", 0, (unsigned)expected + 1);
+        p->rows[count++] = (struct store_row){STORE_TABLE_RANGE, {"t\0", 2}, {"t\1", 2}, 0};
+        p->rows[count++] = (struct store_row){STORE_TABLE_ROW, {p->row_name, (size_t)len}, mesh_str(step->value), 0};
+        p->rows[count++] = (struct store_row){STORE_TAG, mesh_str("tag"), mesh_str(step->value), 0};
+    }
     step->save = (struct store_save){.of = step_id(step->id),
                                      .expected = step_version(expected),
                                      .version = step_version(action == DELETE ? 0 : expected + writes),
                                      .rows = p->rows,
-                                     .row_count = writes ? 1u + (i % KEYED == 0) : 0};
+                                     .row_count = writes ? count : 0,
+                                     .generation = writes && i % TABLED == 0 ? GENERATION : 0};
 }
 
 /* Waits for the queued saves. A lasting fault is retried for ever, so after a few attempts the store is told to give
@@ -157,7 +172,8 @@ static void commit(const char *operation, unsigned count, const enum action *act
 /* What a scan has found of each process. */
 struct found {
     uint64_t count, keys;
-    bool wrong;
+    uint64_t rows, tag; /* sums of their values */
+    bool has_generation, wrong;
 };
 
 static uint64_t number_in(mesh_bytes text)
@@ -172,6 +188,12 @@ static void note_row(void *context, const struct store_row *row)
     struct found *found = context;
     if (row->part == STORE_STATE)
         found->count = number_in(row->value);
+    else if (row->part == STORE_TABLE_ROW)
+        found->rows += number_in(row->value);
+    else if (row->part == STORE_TAG)
+        found->tag += number_in(row->value);
+    else if (row->part == STORE_GENERATION)
+        found->has_generation = true;
     else
         found->keys |= UINT64_C(1) << number_in(row->name);
 }
@@ -193,6 +215,13 @@ static void expect_process(unsigned i, const struct found *found)
     expect(!found->wrong && found->keys == keys, "the version or the keys of a process do not match its state");
 }
 
+static void expect_scanned(unsigned i, const struct found *found)
+{
+    const uint64_t value = i % TABLED == 0 ? found->count : 0;
+    expect_process(i, found);
+    expect(found->rows == value && found->tag == value, "the table or the tag of a process does not match its state");
+}
+
 static void scan_all(void)
 {
     struct found found[PROCESSES] = {{0}};
@@ -200,7 +229,7 @@ static void scan_all(void)
     if (!succeeded("scan", store_scan(run.store, &(struct store_scan_query){0}, note_scanned, found, &why), &why))
         return;
     for (unsigned i = 0; i < PROCESSES; i++)
-        expect_process(i, &found[i]);
+        expect_scanned(i, &found[i]);
 }
 
 static void load(unsigned i)
@@ -212,6 +241,7 @@ static void load(unsigned i)
         return;
     found.wrong = !store_version_same(version, step_version(found.count));
     expect_process(i, &found);
+    expect(found.has_generation == (i % TABLED == 0), "a process has the wrong generation");
 }
 
 static void count_row(void *context, const struct store_row *row)
@@ -284,6 +314,38 @@ static void list_processes(void)
     expect_listed("rows", error, &n, keys);
 }
 
+static void count_table_row(void *context, mesh_bytes key, mesh_bytes value)
+{
+    *(uint64_t *)context += number_in(key) == processes[0].count && number_in(value) == processes[0].count;
+}
+
+static void count_summary(void *context, const struct store_summary *item)
+{
+    *(uint64_t *)context += item->generation == GENERATION;
+}
+
+static void count_tagged(void *context, const struct store_tagged *found)
+{
+    *(uint64_t *)context += number_in(found->value) == processes[number_in(found->id) % PROCESSES].count;
+}
+
+static void read_tables(void)
+{
+    const struct store_table table = {step_id("0"), GENERATION, mesh_str("t")};
+    const struct store_table_query rows = {table, .limit = 10, .limit_bytes = 100};
+    const struct store_tag_query tags = {table.of.capability, table.of.module, mesh_str("tag"), .limit = PROCESSES};
+    struct store *store = run.store;
+    struct store_version version;
+    uint64_t n = 0, tagged = 0;
+    for (unsigned i = 0; i < PROCESSES; i += TABLED)
+        tagged += processes[i].count > 0;
+    expect_listed("a table", store_read_table(store, &rows, &version, count_table_row, &n), &n, 1);
+    expect_listed("a count", store_count_table(store, &(struct store_count_query){.table = table}, &version, &n), &n,
+                  1);
+    expect_listed("tables", store_list_tables(store, &table.of, count_summary, &n), &n, 2);
+    expect_listed("tags", store_find_tagged(store, &tags, count_tagged, &n), &n, tagged);
+}
+
 /* ---- Workloads ---- */
 
 /* A refused opening is tried again, as a user would. */
@@ -334,6 +396,7 @@ static void load_and_list(void)
     load(1);
     list_keys();
     list_processes();
+    read_tables();
     scan_all();
     store_close(run.store, LONG_MS);
 }
@@ -345,9 +408,9 @@ struct workload {
 };
 
 static const struct workload opening = {
-    create_and_reopen, "SET client_min_messages=warning; DROP SCHEMA public CASCADE; CREATE SCHEMA public", 12};
+    create_and_reopen, "SET client_min_messages=warning; DROP SCHEMA public CASCADE; CREATE SCHEMA public", 16};
 static const struct workload committing = {commit_and_close, "DELETE FROM mesh_states; DELETE FROM mesh_rows", 20};
-static const struct workload reading = {load_and_list, NULL, 15};
+static const struct workload reading = {load_and_list, NULL, 19};
 
 /* ---- Runs ---- */
 
@@ -367,7 +430,7 @@ static void check_database(void)
     expect(store_scan(run.store, &(struct store_scan_query){0}, note_scanned, found, &why) == MESH_OK, why.text);
     store_close(run.store, LONG_MS);
     for (unsigned i = 0; i < PROCESSES; i++)
-        expect_process(i, &found[i]);
+        expect_scanned(i, &found[i]);
 }
 
 /* Runs a workload, and then checks the database without faults. Returns whether the n-th call was made. */
@@ -466,6 +529,7 @@ int main(void)
         return 0;
     }
     snprintf(address, sizeof address, "%s", server_address(DATABASE_DIRECT));
+    postgres_default_times.sweep_ms = UINT32_MAX; /* a sweep would take a call's number at a random moment */
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(any_call_may_fail_while_a_store_opens), /* first, since it creates the tables */
         cmocka_unit_test(any_call_may_fail_during_commits),

@@ -227,7 +227,7 @@ static void tables_and_functions_may_be_in_different_schemas(void **state)
     server_ask("SET ROLE app;" FORMAT_1 "RESET ROLE; CREATE SCHEMA app AUTHORIZATION app;"
                "ALTER TABLE public.mesh_states SET SCHEMA app");
     assert_works(1);
-    assert_string_equal(server_ask("SELECT count(*) FROM pg_tables WHERE tablename LIKE 'mesh%'"), "5");
+    assert_string_equal(server_ask("SELECT count(*) FROM pg_tables WHERE tablename LIKE 'mesh%'"), "9");
     assert_string_equal(log_of_a_start(), "");
 }
 

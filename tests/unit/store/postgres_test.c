@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/log.h"
+#include "rounds.h"
 #include "store/engine.h"
 #include "store/postgres.h"
 #include "unit/store/common.h"
@@ -29,7 +30,8 @@ static struct store *open_server(void)
 static int clear(void **state)
 {
     (void)state;
-    server_ask("DROP TABLE IF EXISTS mesh_store, mesh_states, mesh_rows, mesh_writers, mesh_refused");
+    server_ask("SET client_min_messages=warning;"
+               "DROP TABLE IF EXISTS mesh_store, mesh_states, mesh_rows, mesh_writers, mesh_refused");
     return 0;
 }
 
@@ -142,11 +144,15 @@ static const char postgres_objects[] =
     "SELECT (SELECT count(*) FROM pg_attribute JOIN pg_class c ON c.oid=attrelid WHERE relname LIKE 'mesh%')"
     " || ' ' || (SELECT count(*) FROM pg_proc WHERE proname LIKE 'mesh%')";
 
-/* The server ends the connection after the first, second, ... statement that changes the schema. */
+/* The server ends the connection after the first, second, ... statement that changes the schema. Those for tables and
+ * tags are a second transaction, so the first one's may remain. */
 static void interrupt_each_statement(void)
 {
+    static const char is_upgraded[] = "SELECT count(to_regproc('mesh_commit'))";
     char before[32], next[64];
-    server_ask("DROP FUNCTION IF EXISTS mesh_commit, mesh_commit_rows");
+    bool was_upgraded = false;
+    server_ask("DROP FUNCTION IF EXISTS mesh_commit, mesh_commit_rows, mesh_sweep;"
+               "DROP TABLE IF EXISTS mesh_tables, mesh_table_rows, mesh_gaps, mesh_tags");
     snprintf(before, sizeof before, "%s", server_ask(postgres_objects));
     server_ask("CREATE SEQUENCE left_over MINVALUE -1000 INCREMENT -1;"
                "CREATE FUNCTION interrupt() RETURNS event_trigger LANGUAGE plpgsql AS $$ BEGIN"
@@ -155,15 +161,22 @@ static void interrupt_each_statement(void)
                "CREATE EVENT TRIGGER interrupt ON ddl_command_end EXECUTE FUNCTION interrupt()");
     struct store *store = NULL;
     int statements = 0;
-    for (;; statements++) {
+    for (;; statements += was_upgraded ? rounds_of(7, 1) : 1) {
         snprintf(next, sizeof next, "SELECT setval('left_over', %d)", -999 + statements);
         server_ask(next);
         if (store_open(server_address(DATABASE_DIRECT), &store, &(mesh_reason){""}) == MESH_OK)
             break;
         assert_true(statements < 100);
+        if (!was_upgraded && strcmp(server_ask(is_upgraded), "1") == 0) {
+            assert_true(statements > 10);
+            assert_string_equal(server_ask("SELECT count(to_regclass('mesh_tables'))"), "0");
+            snprintf(before, sizeof before, "%s", server_ask(postgres_objects));
+            was_upgraded = true;
+            statements = 0;
+        }
         assert_string_equal(server_ask(postgres_objects), before);
     }
-    assert_true(statements > 10);
+    assert_true(was_upgraded && statements > 10);
     assert_int_equal(step_do(store, "b", 0, "new"), MESH_OK);
     store_close(store, LONG_MS);
     server_ask("DROP FUNCTION interrupt CASCADE; DROP SEQUENCE left_over");
@@ -382,7 +395,8 @@ static struct store *open_by_transaction(void)
 static void the_store_works_through_a_pooler(void **state)
 {
     void (*const common[])(void **state) = {common_deleting_a_process, common_many_in_one_commit,
-                                            common_due_rows_are_listed, common_ids_in_order};
+                                            common_due_rows_are_listed, common_ids_in_order,
+                                            common_ranges_are_deleted_first};
     if (!database_can_pool())
         skip();
     save_while(open_by(DATABASE_SESSION_POOL), cut_connections);
@@ -580,6 +594,7 @@ int main(void)
         cmocka_unit_test_setup(the_index_of_other_rows_is_added_by_its_owner, clear),
         COMMON_LIST_TESTS(clear, NULL),
         COMMON_ROW_TESTS(clear, NULL),
+        COMMON_TABLE_TESTS(clear, NULL),
         cmocka_unit_test_setup(a_database_of_format_1_is_upgraded, clear),
         cmocka_unit_test_setup(tables_of_another_role_are_left_alone, clear),
         cmocka_unit_test_setup(creation_and_migration_are_atomic, clear),
