@@ -26,6 +26,7 @@ mesh_sources(
     posts_reclaim.c
     posts_rows.c
     reminders.c
+    reminders_order.c
     retry.c
     rows.c
     start.c

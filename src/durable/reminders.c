@@ -120,9 +120,10 @@ static uint64_t reminders_time_of(const struct rows *rows, const struct store_ro
 static const struct store_row *reminders_next(struct gate *g, uint64_t now_ms, uint64_t *at_ms)
 {
     const struct store_row *next = dead_letters_next(g, now_ms, at_ms);
-    for (const struct store_row *row = NULL; (row = rows_next(g->rows, STORE_REMINDER, row)) != NULL;) {
+    for (uint32_t i = 0; i < rows_count(g->rows, STORE_REMINDER); i++) {
+        const struct store_row *row = reminders_order_at(&g->rows->reminders, i);
         if (next != NULL && row->due_ms >= *at_ms)
-            continue;
+            break; /* only a reminder that waits for a retry lets later ones pass */
         const uint64_t row_ms = reminders_time_of(g->rows, row, now_ms);
         if (next == NULL || row_ms < *at_ms) {
             next = row;

@@ -76,6 +76,8 @@ static uint64_t rows_key_bytes(const struct store_row *row)
 static void rows_remove(struct rows *rows, struct rows_entry *k)
 {
     hash_table_remove(&rows->table[k->row.part], &k->hashed);
+    if (k->row.part == STORE_REMINDER)
+        reminders_order_remove(&rows->reminders, &k->row);
     rows->key_bytes -= rows_key_bytes(&k->row);
     rows_release(k);
 }
@@ -88,6 +90,8 @@ static struct rows_entry *rows_add(struct rows *rows, const struct store_row *ro
         free(k);
         return NULL;
     }
+    if (row->part == STORE_REMINDER)
+        reminders_order_add(&rows->reminders, &k->row);
     rows->key_bytes += rows_key_bytes(row);
     return k;
 }
@@ -308,6 +312,7 @@ void rows_free(struct rows *rows)
         return;
     for (int part = 0; part < ROWS_PARTS; part++)
         hash_table_fini(&rows->table[part], rows_release_node);
+    reminders_order_fini(&rows->reminders);
     rows_release_all(&rows->current);
     rows_release_all(&rows->queued);
     rows_end_save(rows);

@@ -15,6 +15,7 @@
 
 #include "base/hash_table.h"
 #include "base/siphash.h"
+#include "durable/reminders_order.h"
 #include "store/store.h"
 
 enum { ROWS_PARTS = STORE_AWAKE + 1 };
@@ -29,6 +30,7 @@ struct rows_changes {
 struct rows {
     struct siphash_key key;
     struct hash_table table[ROWS_PARTS]; /* the rows of each part, by name */
+    struct reminders_order reminders;    /* the reminders of the table, by due time */
     struct rows_changes current;         /* of the running step */
     struct rows_changes queued;          /* of the queued save */
     struct rows_changes in_flight;       /* of the save in flight */

@@ -10,8 +10,11 @@
 #include <mesh_test.h>
 
 #include "base/clock.h"
+#include "durable/reminders.h"
+#include "durable/rows.h"
 #include "kit/world.h"
 #include "node/node.h"
+#include "unit/durable/own_rows.h"
 #include "unit/store/fake.h"
 
 enum { HEARD_MAX = 64, KEY_MS = 7200000 };
@@ -165,6 +168,53 @@ static void reminders_fire_in_order_and_on_time(void **state)
     expect(1, "other", 2000, 2000, 0);
     expect(2, "late", 3000, 3000, 0);
     expect(3, "moved", 4000, 4000, 0);
+    shelf_close(&s);
+}
+
+static struct {
+    uint64_t fired, last_ms, reads;
+} crowd;
+
+/* Sets as many reminders as a process may have, in no order, two for each time. */
+static int crowd_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
+{
+    int rc = MESH_OK;
+    (void)state;
+    (void)message;
+    for (unsigned i = 0; i < REMINDERS_MAX && rc == MESH_OK; i++) {
+        char name[16];
+        snprintf(name, sizeof name, "%u", i);
+        rc = mesh_remind(self, name, begun_ms + 1000 + i * 7 % (REMINDERS_MAX / 2), 0, (mesh_term){0});
+    }
+    return rc == MESH_OK ? mesh_replyf(from, ":ok") : rc;
+}
+
+static int crowd_info(mesh_process *self, void *state, mesh_term message)
+{
+    uint64_t at_ms;
+    (void)state;
+    assert_int_equal(mesh_match(message, "{:reminder, _, ~u, _, _}", &at_ms), MESH_OK);
+    assert_true(at_ms >= crowd.last_ms);
+    crowd.fired++;
+    crowd.last_ms = at_ms;
+    crowd.reads = own_rows(self)->reminders.reads;
+    return MESH_OK;
+}
+
+static void firing_does_not_search_all_reminders_of_the_process(void **state)
+{
+    struct shelf s = {.apart = false};
+    mesh_module module = diary;
+    (void)state;
+    module.name = "Crowd";
+    module.handle_call = crowd_call;
+    module.handle_info = crowd_info;
+    shelf_open(&s, false);
+    assert_int_equal(mesh_register_module(s.node, &module), MESH_OK);
+    assert_string_equal(mesh_test_call(s.node, "home", "Crowd", "a", "nil"), ":ok");
+    mesh_test_advance(2000);
+    assert_int_equal(crowd.fired, REMINDERS_MAX);
+    assert_in_range(crowd.reads, REMINDERS_MAX, 5 * REMINDERS_MAX);
     shelf_close(&s);
 }
 
@@ -377,6 +427,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(reminders_fire_in_order_and_on_time),
+        cmocka_unit_test(firing_does_not_search_all_reminders_of_the_process),
         cmocka_unit_test(reminders_wake_a_passivated_process),
         cmocka_unit_test(reminders_survive_a_node_restart),
         cmocka_unit_test(reminders_move_with_their_shards),
