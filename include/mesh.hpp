@@ -33,9 +33,13 @@
 
 #include <mesh.h>
 #include <mesh/cpp/call.hpp>
+#include <mesh/cpp/choices.hpp>
 #include <mesh/cpp/clock.hpp>
 #include <mesh/cpp/codec.hpp>
+#include <mesh/cpp/containers.hpp>
+#include <mesh/cpp/durations.hpp>
 #include <mesh/cpp/error.hpp>
+#include <mesh/cpp/fields.hpp>
 #include <mesh/cpp/key.hpp>
 #include <mesh/cpp/module.hpp>
 #include <mesh/cpp/node.hpp>

@@ -6,7 +6,7 @@ dir=$(mktemp -d)
 trap 'rm -rf "$dir"' EXIT
 
 # What stands before all code: each compiler reads it once, and keeps it where it finds it again.
-printf '#include <deque>\n#include <mesh.hpp>\n' >"$dir/before.hpp"
+printf '#include <mesh.hpp>\n' >"$dir/before.hpp"
 read_before() {
     case "$compiler" in
     clang*) read="$dir/before.hpp.pch" more=-fpch-instantiate-templates ;;
@@ -46,7 +46,7 @@ std::error_code code = MESH_EBUSY;
 END
     module 'void handle_cast(mesh::term) {}' | refused 'handle_cast takes'
     module 'void handle_call(mesh::process &, mesh::from, mesh::term) {}' | refused 'handle_call takes'
-    module 'std::deque<int> handle_call(mesh::process &, mesh::term) { return {}; }' | refused 'handle_call returns'
+    module 'std::wstring handle_call(mesh::process &, mesh::term) { return {}; }' | refused 'handle_call returns'
     module 'int snapshot(mesh::process &) { return 1; }' | refused 'snapshot is const'
     module 'private: void init(mesh::process &, mesh::term) {}' | refused 'init takes'
     module 'alignas(64) int line;' | refused 'aligned as by malloc'
@@ -54,5 +54,5 @@ END
     echo 'auto f(mesh::node_ref n, const mesh::address &a) { return n.call<std::string_view>(a, 1); }' |
         refused 'ask for an R without views'
     echo 'mesh::from f(const mesh::from &from) { return from; }' | refused 'deleted'
-    echo 'mesh::value f() { return std::deque<int>(); }' | refused 'conver'
+    echo 'mesh::value f() { return std::wstring(); }' | refused 'conver'
 done

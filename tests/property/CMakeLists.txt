@@ -10,6 +10,8 @@ mesh_test(property term_inline_pattern term/inline_pattern_test.c ONE_THREAD)
 mesh_test(property distribution_atoms distribution/atoms_test.c term/random_term.c ONE_THREAD)
 mesh_test(property runtime_deadlock_probe runtime/deadlock_probe_test.c ONE_THREAD RELEASE_TOO)
 mesh_test(property runtime_quarantine runtime/quarantine_test.c ONE_THREAD)
+mesh_test(property cpp_values cpp_values_test.cpp ONE_THREAD)
+target_link_libraries(property_cpp_values PRIVATE mesh_http mesh_tested) # dependents first
 mesh_test(property attempts attempts_test.c ONE_THREAD)
 mesh_test(property proof proof_test.c proof_world.c ONE_THREAD)
 mesh_test(property durable durable_test.c testbed.c ../unit/store/fake.c NOT_UNDER thread)

@@ -7,7 +7,7 @@
 #include <string_view>
 
 #include <mesh/call.h>
-#include <mesh/cpp/codec.hpp>
+#include <mesh/cpp/containers.hpp>
 #include <mesh/cpp/suspend.hpp>
 
 namespace mesh

@@ -3,20 +3,19 @@
 //     C++                                             term
 //     bool                                            true, false
 //     integers                                        an integer; no match if out of the type's range
-//     float, double                                   a float
+//     float, double                                   a float; an integer is read too, if a double holds it exactly
 //     std::string, std::string_view, bytes            a binary
 //     const char *                                    a binary; encoding only
 //     atom, kept_atom                                 an atom
 //     nil_type                                        nil
-//     std::optional<T>                                nil, or as T
-//     std::pair, std::tuple                           a tuple
-//     std::vector<T>                                  a list
-//     std::map<K, V>, std::unordered_map<K, V>        a map
 //     pid, ref                                        a pid, a reference
 //     term                                            any term; decoded as a view
 //     kept_term                                       any term; decoded as an owned copy
 //
-// To support your own type, specialize mesh::codec:
+// Beside this header, containers.hpp covers the standard containers, fields.hpp structs, choices.hpp enums and
+// variants, and durations.hpp the types of std::chrono.
+//
+// For another encoding or another type, specialize mesh::codec:
 //
 //     template <> struct mesh::codec<point> : mesh::codec_by<point, std::tuple<int, int>> {
 //         static std::tuple<int, int> pack(const point &p) { return {p.x, p.y}; }
@@ -35,27 +34,39 @@
 #include <cmath>
 #include <cstdint>
 #include <limits>
-#include <map>
 #include <optional>
 #include <string>
 #include <string_view>
 #include <tuple>
 #include <type_traits>
-#include <unordered_map>
 #include <utility>
-#include <vector>
 
-#include <mesh/cpp/term.hpp>
+#include <mesh/cpp/reading.hpp>
 
 namespace mesh
 {
 
-template <class T, class = void> struct codec;
+namespace detail
+{
+
+// The codec of a type for which mesh::codec is not specialized. The library's codecs for whole families of types, such
+// as enums, specialize this template instead, so that they never conflict with a program's own.
+template <class T, class = void> struct default_codec {
+};
+
+} // namespace detail
+
+template <class T, class = void> struct codec : detail::default_codec<T> {
+};
 
 namespace detail
 {
 
-template <class...> using void_of = void;
+// Like std::void_t, with which clang 14 takes two partial specializations for the same.
+template <class...> struct make_void {
+    using type = void;
+};
+template <class... T> using void_of = typename make_void<T...>::type;
 
 template <class, template <class...> class Op, class... Args> struct detector : std::false_type {
 };
@@ -67,6 +78,29 @@ template <template <class...> class Op, class... Args> constexpr bool is_detecte
 
 template <class T> using put_of = decltype(codec<T>::put(static_cast<mesh_buf *>(nullptr), std::declval<const T &>()));
 template <class T> using get_of = decltype(codec<T>::get(static_cast<mesh_reader *>(nullptr), std::declval<T &>()));
+template <class T>
+using get_with_reading_of =
+    decltype(codec<T>::get(static_cast<mesh_reader *>(nullptr), std::declval<T &>(), static_cast<reading *>(nullptr)));
+
+// True if T has a codec whose decoded values do not point into the term.
+template <class T, class = void> constexpr bool owns = false;
+template <class T> constexpr bool owns<T, void_of<decltype(codec<T>::owns)>> = codec<T>::owns;
+
+// The name of T in error messages and in the tags of variants; empty if its codec has none.
+template <class T, class = void> constexpr const char *kind_of = "";
+template <class T> constexpr const char *kind_of<T, void_of<decltype(codec<T>::term_kind)>> = codec<T>::term_kind;
+
+// Reads one term with the codec of T, and describes a mismatch in `how`, which may be null.
+template <class T> int read_as(mesh_reader *r, T &out, reading *how)
+{
+    const mesh_reader before = *r;
+    int error;
+    if constexpr (is_detected<get_with_reading_of, T>)
+        error = codec<T>::get(r, out, how);
+    else
+        error = codec<T>::get(r, out);
+    return error == MESH_OK ? MESH_OK : mismatch(how, before, kind_of<T>, error);
+}
 
 template <class T>
 constexpr bool is_integer = std::is_integral_v<T> && !std::is_same_v<T, bool> && !std::is_same_v<T, char> &&
@@ -74,10 +108,11 @@ constexpr bool is_integer = std::is_integral_v<T> && !std::is_same_v<T, bool> &&
 
 // True if every value of T encodes to a valid term, so that the library can skip validation. Lists and maps do not
 // qualify, because they can be too long or have duplicate keys; nor do user codecs and foreign terms.
+template <class T, class = void> constexpr bool is_sound_declared = false;
 template <class T>
-constexpr bool is_sound =
-    std::is_arithmetic_v<T> || std::is_same_v<T, std::string> || std::is_same_v<T, std::string_view> ||
-    std::is_same_v<T, atom> || std::is_same_v<T, kept_atom> || std::is_same_v<T, nil_type>;
+constexpr bool is_sound = is_sound_declared<T> || std::is_arithmetic_v<T> || std::is_same_v<T, std::string> ||
+                          std::is_same_v<T, std::string_view> || std::is_same_v<T, atom> ||
+                          std::is_same_v<T, kept_atom> || std::is_same_v<T, nil_type>;
 template <class T> constexpr bool is_sound<std::optional<T>> = is_sound<T>;
 template <class A, class B> constexpr bool is_sound<std::pair<A, B>> = is_sound<A> &&is_sound<B>;
 template <class... T> constexpr bool is_sound<std::tuple<T...>> = (is_sound<T> && ...);
@@ -91,12 +126,6 @@ template <class T> struct integer_pattern {
     static inline mesh_pattern match{};
 };
 
-// Returns how many list elements to reserve: count, but no more than the remaining bytes could encode.
-inline std::size_t room_for(const mesh_reader *r, std::uint32_t count) noexcept
-{
-    return std::min<std::size_t>(count, static_cast<std::size_t>(r->end - r->at));
-}
-
 } // namespace detail
 
 // True if T has a codec that encodes it as a term (is_writable) or decodes it from one (is_readable).
@@ -105,6 +134,7 @@ template <class T> constexpr bool is_readable = detail::is_detected<detail::get_
 
 template <> struct codec<bool> {
     static constexpr bool owns = true;
+    static constexpr const char *term_kind = "bool";
     static int put(mesh_buf *buf, bool value) noexcept
     {
         return mesh_put_bool(buf, value);
@@ -117,6 +147,7 @@ template <> struct codec<bool> {
 
 template <class T> struct codec<T, std::enable_if_t<detail::is_integer<T> && sizeof(T) <= 8>> {
     static constexpr bool owns = true;
+    static constexpr const char *term_kind = "integer";
     using wide = std::conditional_t<std::is_signed_v<T>, std::int64_t, std::uint64_t>;
     static int put(mesh_buf *buf, T value) noexcept
     {
@@ -146,18 +177,22 @@ template <class T> struct codec<T, std::enable_if_t<detail::is_integer<T> && siz
 
 template <class T> struct codec<T, std::enable_if_t<std::is_same_v<T, double> || std::is_same_v<T, float>>> {
     static constexpr bool owns = true;
+    static constexpr const char *term_kind = "float";
     static int put(mesh_buf *buf, T value) noexcept
     {
         return mesh_put_float(buf, static_cast<double>(value));
     }
-    static int get(mesh_reader *r, T &out) noexcept
+    static int get(mesh_reader *r, T &out, detail::reading *how = nullptr) noexcept
     {
         const mesh_reader before = *r;
         double value = 0;
         int error = mesh_read_float(r, &value);
+        if (error == MESH_ENOMATCH)
+            error = detail::read_whole_double(r, value);
         if (error != MESH_OK)
             return error;
-        if (std::fabs(value) > static_cast<double>(std::numeric_limits<T>::max())) {
+        if (std::fabs(value) > static_cast<double>(std::numeric_limits<T>::max()) ||
+            (detail::is_saved(how) && std::islessgreater(static_cast<double>(static_cast<T>(value)), value))) {
             *r = before;
             return MESH_ENOMATCH;
         }
@@ -180,6 +215,7 @@ template <> struct codec<bytes> {
 
 template <> struct codec<std::string_view> {
     static constexpr bool owns = false;
+    static constexpr const char *term_kind = "string";
     static int put(mesh_buf *buf, std::string_view value) noexcept
     {
         return mesh_put_binary(buf, detail::bytes_of(value));
@@ -196,6 +232,7 @@ template <> struct codec<std::string_view> {
 
 template <> struct codec<std::string> {
     static constexpr bool owns = true;
+    static constexpr const char *term_kind = "string";
     static int put(mesh_buf *buf, const std::string &value) noexcept
     {
         return mesh_put_binary(buf, detail::bytes_of(value));
@@ -219,6 +256,7 @@ template <class T> struct codec<T, std::enable_if_t<std::is_same_v<T, const char
 
 template <> struct codec<atom> {
     static constexpr bool owns = false;
+    static constexpr const char *term_kind = "atom";
     static int put(mesh_buf *buf, atom value) noexcept
     {
         return mesh_put_atom(buf, detail::bytes_of(value.name()));
@@ -235,6 +273,7 @@ template <> struct codec<atom> {
 
 template <> struct codec<kept_atom> {
     static constexpr bool owns = true;
+    static constexpr const char *term_kind = "atom";
     static int put(mesh_buf *buf, const kept_atom &value) noexcept
     {
         return mesh_put_atom(buf, detail::bytes_of(value.name));
@@ -323,149 +362,18 @@ template <> struct codec<kept_term> {
     }
 };
 
-template <> struct codec<std::nullopt_t> {
-    static int put(mesh_buf *buf, std::nullopt_t) noexcept
-    {
-        return mesh_put_nil(buf);
-    }
-};
-
-template <class T> struct codec<std::optional<T>, std::enable_if_t<is_writable<T>>> {
-    static constexpr bool owns = codec<T>::owns;
-    static int put(mesh_buf *buf, const std::optional<T> &value) noexcept
-    {
-        return value ? codec<T>::put(buf, *value) : mesh_put_nil(buf);
-    }
-    static int get(mesh_reader *r, std::optional<T> &out)
-    {
-        if (mesh_read_atom_named(r, "nil") == MESH_OK) {
-            out.reset();
-            return MESH_OK;
-        }
-        return codec<T>::get(r, out.emplace());
-    }
-};
-
-namespace detail
-{
-
-// The codec for std::pair and std::tuple.
-template <class Tuple, class... Elements> struct tuple_codec {
-    static constexpr bool owns = (codec<Elements>::owns && ...);
-    static int put(mesh_buf *buf, const Tuple &value) noexcept
-    {
-        int error = mesh_put_tuple(buf, sizeof...(Elements));
-        std::apply(
-            [&](const Elements &...elements) {
-                ((error = error != MESH_OK ? error : codec<Elements>::put(buf, elements)), ...);
-            },
-            value);
-        return error;
-    }
-    static int get(mesh_reader *r, Tuple &out)
-    {
-        std::uint32_t arity = 0;
-        int error = mesh_read_tuple(r, &arity);
-        if (error != MESH_OK)
-            return error;
-        if (arity != sizeof...(Elements))
-            return MESH_ENOMATCH;
-        std::apply(
-            [&](Elements &...elements) {
-                ((error = error != MESH_OK ? error : codec<Elements>::get(r, elements)), ...);
-            },
-            out);
-        return error;
-    }
-};
-
-template <class Map> struct map_codec {
-    using key = typename Map::key_type;
-    using mapped = typename Map::mapped_type;
-    static constexpr bool owns = codec<key>::owns && codec<mapped>::owns;
-    static int put(mesh_buf *buf, const Map &map) noexcept
-    {
-        if (map.size() > std::numeric_limits<std::uint32_t>::max())
-            return MESH_ETOOBIG;
-        int error = mesh_put_map(buf, static_cast<std::uint32_t>(map.size()));
-        for (auto at = map.begin(); error == MESH_OK && at != map.end(); ++at) {
-            error = codec<key>::put(buf, at->first);
-            error = error != MESH_OK ? error : codec<mapped>::put(buf, at->second);
-        }
-        return error;
-    }
-    static int get(mesh_reader *r, Map &out)
-    {
-        std::uint32_t pairs = 0;
-        int error = mesh_read_map(r, &pairs);
-        if (error == MESH_OK)
-            out.clear();
-        for (std::uint32_t i = 0; error == MESH_OK && i < pairs; i++) {
-            key k{};
-            mapped v{};
-            error = codec<key>::get(r, k);
-            error = error != MESH_OK ? error : codec<mapped>::get(r, v);
-            if (error == MESH_OK && !out.emplace(std::move(k), std::move(v)).second)
-                error = MESH_ENOMATCH; // two distinct keys of the term decode to the same C++ key
-        }
-        return error;
-    }
-};
-
-} // namespace detail
-
-template <class... T> struct codec<std::tuple<T...>> : detail::tuple_codec<std::tuple<T...>, T...> {
-};
-template <class A, class B> struct codec<std::pair<A, B>> : detail::tuple_codec<std::pair<A, B>, A, B> {
-};
-template <class K, class V, class C, class A>
-struct codec<std::map<K, V, C, A>> : detail::map_codec<std::map<K, V, C, A>> {
-};
-template <class K, class V, class H, class E, class A>
-struct codec<std::unordered_map<K, V, H, E, A>> : detail::map_codec<std::unordered_map<K, V, H, E, A>> {
-};
-
-template <class T, class A> struct codec<std::vector<T, A>> {
-    static constexpr bool owns = codec<T>::owns;
-    static int put(mesh_buf *buf, const std::vector<T, A> &list) noexcept
-    {
-        if (list.size() > std::numeric_limits<std::uint32_t>::max())
-            return MESH_ETOOBIG;
-        int error = mesh_put_list(buf, static_cast<std::uint32_t>(list.size()));
-        for (std::size_t i = 0; error == MESH_OK && i < list.size(); i++)
-            error = codec<T>::put(buf, list[i]);
-        return error != MESH_OK ? error : mesh_put_empty(buf);
-    }
-    static int get(mesh_reader *r, std::vector<T, A> &out)
-    {
-        std::uint32_t count = 0;
-        int error = mesh_read_list(r, &count);
-        if (error != MESH_OK)
-            return error;
-        out.clear();
-        out.reserve(detail::room_for(r, count));
-        for (std::uint32_t i = 0; error == MESH_OK && i < count; i++) {
-            T element{};
-            error = codec<T>::get(r, element);
-            if (error == MESH_OK)
-                out.push_back(std::move(element));
-        }
-        return error != MESH_OK ? error : mesh_read_empty(r);
-    }
-};
-
 // A base class for codec<T> that converts T through another encodable type, As. The derived codec provides pack, which
 // converts a T to an As and must not throw, and unpack, which converts back.
 template <class T, class As> struct codec_by {
-    static constexpr bool owns = codec<As>::owns;
+    static constexpr bool owns = detail::owns<As>;
     static int put(mesh_buf *buf, const T &value) noexcept
     {
         return codec<As>::put(buf, codec<T>::pack(value));
     }
-    static int get(mesh_reader *r, T &out)
+    static int get(mesh_reader *r, T &out, detail::reading *how = nullptr)
     {
         As as{};
-        int error = codec<As>::get(r, as);
+        int error = detail::read_as(r, as, how);
         if (error == MESH_OK)
             out = codec<T>::unpack(std::move(as));
         return error;
@@ -523,6 +431,18 @@ template <class T> T term::as() const
 {
     T out{};
     check(read(out));
+    return out;
+}
+
+// Decodes saved data, such as a state or a table's value. Unlike term::as, it never rounds a number, and its exception,
+// mesh::unreadable, names the field that does not fit.
+template <class T> T from_saved(term saved)
+{
+    static_assert(is_readable<T>, "this type has no mesh::codec that reads");
+    T out{};
+    detail::reading how(detail::source::saved);
+    mesh_reader r = mesh_reader_of(saved);
+    how.check(detail::read_as(&r, out, &how));
     return out;
 }
 

@@ -20,6 +20,7 @@
 // An exception that escapes from a member crashes only that process, with this exit reason:
 //
 //     mesh::crash        the reason that it carries
+//     mesh::unreadable   {:unreadable, <<"the field and its problem">>}
 //     mesh::error        the code's name, such as :MESH_ENOMATCH, as if a C handler had returned the code;
 //                        MESH_ESTOPPING from a call, in a process that must end, is not a crash
 //     std::exception     {:cpp_exception, <<"what()">>}, truncated to a kilobyte
@@ -97,12 +98,12 @@ template <class T, template <class...> class Name> constexpr bool has_name()
 
 // ---- Converting exceptions to crashes ----
 
-// Sets the crash reason to {:cpp_exception, what}, and returns the error for the handler to return.
-inline int crash_with(mesh_process *self, std::string_view what) noexcept
+// Sets the crash reason to {tag, what}, and returns the error for the handler to return.
+inline int crash_with(mesh_process *self, std::string_view what, const char *tag = "cpp_exception") noexcept
 {
     constexpr std::size_t max_bytes = 1024;
     buffer reason;
-    int error = mesh_build(&reason, "{:cpp_exception, ~b}", bytes(what.substr(0, max_bytes)));
+    int error = mesh_build(&reason, "{~a, ~b}", tag, bytes(what.substr(0, max_bytes)));
     return error != MESH_OK ? error : mesh_crash(self, reason.view());
 }
 
@@ -127,6 +128,8 @@ template <class F> int guarded(mesh_process *raw, F &&fn) noexcept
         return MESH_OK;
     } catch (const crash &e) {
         return mesh_crash(raw, e.reason());
+    } catch (const unreadable &e) {
+        return crash_with(raw, e.problem(), "unreadable");
     } catch (const error &e) {
         return e.number() != MESH_OK ? e.number() : MESH_EINVAL;
     } catch (const std::exception &e) {

@@ -19,6 +19,13 @@ inline bool check_at(bool ok, const char *condition, const char *file, int line)
 }
 #define CHECK(...) check_at((__VA_ARGS__), #__VA_ARGS__, __FILE__, __LINE__)
 
+inline void check_text_at(const std::string &found, const char *expected, const char *file, int line)
+{
+    if (!check_at(found == expected, expected, file, line))
+        std::fprintf(stderr, "  found: %s\n", found.c_str());
+}
+#define CHECK_TEXT(found, expected) check_text_at(found, expected, __FILE__, __LINE__)
+
 // The number of the mesh::error that fn throws; -1 if it throws none.
 template <class F> int error_of(F &&fn)
 {

@@ -27,6 +27,28 @@ template <> struct mesh::codec<point> : mesh::codec_by<point, std::tuple<int, in
     }
 };
 
+// A program's own codecs take precedence over those of the library for the same family of types.
+template <class T> struct mesh::codec<T, std::enable_if_t<std::is_enum_v<T>>> : mesh::codec_by<T, int> {
+    static int pack(T value)
+    {
+        return static_cast<int>(value);
+    }
+    static T unpack(int number)
+    {
+        return static_cast<T>(number);
+    }
+};
+template <class T> struct mesh::codec<std::deque<T>> : mesh::codec_by<std::deque<T>, std::pair<T, T>> {
+    static std::pair<T, T> pack(const std::deque<T> &ends)
+    {
+        return {ends.front(), ends.back()};
+    }
+    static std::deque<T> unpack(const std::pair<T, T> &ends)
+    {
+        return {ends.first, ends.second};
+    }
+};
+
 namespace
 {
 
@@ -35,7 +57,7 @@ namespace
 static_assert(mesh::is_writable<std::tuple<int, std::vector<std::string>>>);
 static_assert(mesh::is_writable<const char *> && !mesh::is_readable<const char *>);
 static_assert(mesh::is_writable<char[4]>);
-static_assert(!mesh::is_writable<std::deque<int>> && !mesh::is_writable<char> && !mesh::is_writable<void *>);
+static_assert(!mesh::is_writable<std::wstring> && !mesh::is_writable<char> && !mesh::is_writable<void *>);
 static_assert(mesh::is_writable<mesh::buffer> && !mesh::is_readable<mesh::buffer>);
 static_assert(mesh::codec<std::string>::owns && !mesh::codec<std::string_view>::owns);
 static_assert(mesh::codec<std::map<std::string, std::optional<int>>>::owns);
@@ -92,6 +114,7 @@ void every_type()
     both_ways(std::map<std::string, int>{{"a", 1}, {"b", 2}}, "%{\"a\" => 1, \"b\" => 2}");
     both_ways(std::map<mesh::atom, bool>{{"on"_atom, true}}, "%{on: true}");
     both_ways(std::unordered_map<int, int>{{1, 2}}, "%{1 => 2}");
+    both_ways(std::deque<std::byte>{std::byte{1}, std::byte{2}}, "{1, 2}");
     const mesh::pid pid = {5, 7, "n@h"};
     const mesh::ref ref = {9, 2, {1, 2, 0, 0, 0}, "n@h"};
     CHECK(mesh::value(pid).view().as<mesh::pid>() == pid && mesh::value(ref).view().as<mesh::ref>() == ref);
@@ -119,7 +142,7 @@ void mismatches()
     mismatch<std::uint32_t>("4294967296");
     mismatch<std::int64_t>("9223372036854775808");
     mismatch<int>("1.0");
-    mismatch<double>("1");
+    mismatch<double>("\"1\"");
     mismatch<float>("1.0e300");
     mismatch<bool>(":maybe");
     mismatch<std::string>(":ok");

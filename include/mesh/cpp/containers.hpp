@@ -1,0 +1,278 @@
+// Codecs for the standard containers.
+//
+//     C++                                             term
+//     std::optional, std::unique_ptr, std::shared_ptr nil, or the value
+//     std::pair, std::tuple                           a tuple; a list of the same length is read too
+//     std::vector, std::deque, std::list              a list
+//     std::array                                      a list of its length; saved data may have fewer elements
+//     std::set, std::unordered_set                    a list without duplicates
+//     std::map, std::unordered_map                    a map; atom keys are read as strings and integers too
+//
+// The additional forms are those in which JSON arrives. Deques, lists and sets are recognized by their members, so that
+// programs which do not use them need not compile their headers.
+#ifndef MESH_CPP_CONTAINERS_HPP
+#define MESH_CPP_CONTAINERS_HPP
+
+#include <array>
+#include <map>
+#include <memory>
+#include <unordered_map>
+#include <vector>
+
+#include <mesh/cpp/codec.hpp>
+
+namespace mesh
+{
+
+template <> struct codec<std::nullopt_t> {
+    static int put(mesh_buf *buf, std::nullopt_t) noexcept
+    {
+        return mesh_put_nil(buf);
+    }
+};
+
+template <class T> struct codec<std::optional<T>, std::enable_if_t<is_writable<T>>> {
+    static constexpr bool owns = detail::owns<T>;
+    static int put(mesh_buf *buf, const std::optional<T> &value) noexcept
+    {
+        return value ? codec<T>::put(buf, *value) : mesh_put_nil(buf);
+    }
+    static int get(mesh_reader *r, std::optional<T> &out, detail::reading *how = nullptr)
+    {
+        if (mesh_read_atom_named(r, "nil") == MESH_OK) {
+            out.reset();
+            return MESH_OK;
+        }
+        return detail::read_as(r, out.emplace(), how);
+    }
+};
+
+namespace detail
+{
+
+// The codec for smart pointers. Two pointers to one object are read as two objects.
+template <class Pointer, class T> struct pointer_codec {
+    static constexpr bool owns = detail::owns<T>;
+    static int put(mesh_buf *buf, const Pointer &value) noexcept
+    {
+        return value ? codec<T>::put(buf, *value) : mesh_put_nil(buf);
+    }
+    static int get(mesh_reader *r, Pointer &out, reading *how = nullptr)
+    {
+        out.reset();
+        if (mesh_read_atom_named(r, "nil") == MESH_OK)
+            return MESH_OK;
+        std::unique_ptr<T> made(new T());
+        const int error = read_as(r, *made, how);
+        out = std::move(made);
+        return error;
+    }
+};
+
+// A pointer to a polymorphic class has no codec, because the fields of a derived class would be lost.
+template <class T> using if_pointee = std::enable_if_t<is_writable<T> && !std::is_polymorphic_v<T>>;
+template <class T>
+struct default_codec<std::unique_ptr<T>, if_pointee<T>> : pointer_codec<std::unique_ptr<T>, std::remove_const_t<T>> {
+};
+template <class T>
+struct default_codec<std::shared_ptr<T>, if_pointee<T>> : pointer_codec<std::shared_ptr<T>, std::remove_const_t<T>> {
+};
+
+// Reads the element with this index of a list or tuple.
+template <class T> int read_element(mesh_reader *r, T &out, std::uint32_t index, reading *how)
+{
+    const int error = read_as(r, out, how);
+    return error == MESH_OK ? MESH_OK : describe(how, error, "[%u]", index);
+}
+
+inline int wrong_length(reading *how, std::size_t expected, std::uint32_t found) noexcept
+{
+    return describe(how, MESH_ENOMATCH, ": expected %zu elements, got %u", expected, found);
+}
+
+// The codec for std::pair and std::tuple.
+template <class Tuple, class... Elements> struct tuple_codec {
+    static constexpr bool owns = (detail::owns<Elements> && ...);
+    static constexpr const char *term_kind = "tuple";
+    static int put(mesh_buf *buf, const Tuple &value) noexcept
+    {
+        int error = mesh_put_tuple(buf, sizeof...(Elements));
+        std::apply(
+            [&](const Elements &...elements) {
+                ((error = error != MESH_OK ? error : codec<Elements>::put(buf, elements)), ...);
+            },
+            value);
+        return error;
+    }
+    static int get(mesh_reader *r, Tuple &out, reading *how = nullptr)
+    {
+        std::uint32_t arity = 0, index = 0;
+        bool is_list = false;
+        int error = read_sequence(r, arity, is_list);
+        if (error != MESH_OK)
+            return error;
+        if (arity != sizeof...(Elements))
+            return wrong_length(how, sizeof...(Elements), arity);
+        std::apply(
+            [&](Elements &...elements) {
+                ((error = error != MESH_OK ? error : read_element(r, elements, index++, how)), ...);
+            },
+            out);
+        return error != MESH_OK ? error : read_sequence_end(r, is_list);
+    }
+};
+
+// Reads a map's key. The members of a JSON object arrive as atoms, so a name may stand for a string or an integer.
+template <class K> int read_key(mesh_reader *r, K &out, reading *how)
+{
+    [[maybe_unused]] std::string_view name;
+    if constexpr (std::is_same_v<K, std::string> || std::is_same_v<K, std::string_view>) {
+        if (read_name(r, name)) {
+            out = name;
+            return MESH_OK;
+        }
+    } else if constexpr (is_integer<K>) {
+        if (mesh_reader ahead = *r; read_name(&ahead, name)) {
+            buffer parsed;
+            if (mesh_parse(name.data(), name.size(), &parsed, nullptr) == MESH_OK &&
+                parsed.view().read(out) == MESH_OK) {
+                *r = ahead;
+                return MESH_OK;
+            }
+        }
+    }
+    return read_as(r, out, how);
+}
+
+template <class Map> struct map_codec {
+    using key = typename Map::key_type;
+    using mapped = typename Map::mapped_type;
+    static constexpr bool owns = detail::owns<key> && detail::owns<mapped>;
+    static constexpr const char *term_kind = "map";
+    static int put(mesh_buf *buf, const Map &map) noexcept
+    {
+        if (map.size() > std::numeric_limits<std::uint32_t>::max())
+            return MESH_ETOOBIG;
+        int error = mesh_put_map(buf, static_cast<std::uint32_t>(map.size()));
+        for (auto at = map.begin(); error == MESH_OK && at != map.end(); ++at) {
+            error = codec<key>::put(buf, at->first);
+            error = error != MESH_OK ? error : codec<mapped>::put(buf, at->second);
+        }
+        return error;
+    }
+    static int get(mesh_reader *r, Map &out, reading *how = nullptr)
+    {
+        std::uint32_t pairs = 0;
+        int error = mesh_read_map(r, &pairs);
+        if (error == MESH_OK)
+            out.clear();
+        for (std::uint32_t i = 0; error == MESH_OK && i < pairs; i++) {
+            const mesh_reader at_key = *r;
+            key k{};
+            mapped v{};
+            error = read_key(r, k, how);
+            error = error != MESH_OK ? error : read_as(r, v, how);
+            if (error == MESH_OK && !out.emplace(std::move(k), std::move(v)).second)
+                error = describe(how, MESH_ENOMATCH, ": duplicate key"); // distinct in the term, but not in C++
+            if (error != MESH_OK && how != nullptr)
+                describe(how, error, "[%s]", excerpt(at_key).text);
+        }
+        return error;
+    }
+};
+
+template <class List> int put_list(mesh_buf *buf, const List &list) noexcept
+{
+    if (list.size() > std::numeric_limits<std::uint32_t>::max())
+        return MESH_ETOOBIG;
+    int error = mesh_put_list(buf, static_cast<std::uint32_t>(list.size()));
+    for (auto at = list.begin(); error == MESH_OK && at != list.end(); ++at)
+        error = codec<typename List::value_type>::put(buf, *at);
+    return error != MESH_OK ? error : mesh_put_empty(buf);
+}
+
+template <class T> using capacity_of = decltype(std::declval<T &>().capacity());
+template <class T> using key_type_of = typename T::key_type;
+template <class T> using pop_front_of = decltype(std::declval<T &>().pop_front(), std::declval<T &>().pop_back());
+
+// The codec for sequences and sets.
+template <class List, class T> struct list_codec {
+    static constexpr bool owns = detail::owns<T>;
+    static constexpr const char *term_kind = "list";
+    static int put(mesh_buf *buf, const List &list) noexcept
+    {
+        return put_list(buf, list);
+    }
+    static int get(mesh_reader *r, List &out, reading *how = nullptr)
+    {
+        std::uint32_t count = 0;
+        if (const int error = mesh_read_list(r, &count))
+            return error;
+        out.clear();
+        if constexpr (is_detected<capacity_of, List>) // no more than the remaining bytes could encode
+            out.reserve(std::min<std::size_t>(count, static_cast<std::size_t>(r->end - r->at)));
+        for (std::uint32_t i = 0; i < count; i++) {
+            T element{};
+            if (const int error = read_element(r, element, i, how))
+                return error;
+            if constexpr (is_detected<key_type_of, List>)
+                out.insert(out.end(), std::move(element));
+            else
+                out.push_back(std::move(element));
+            if (out.size() == i)
+                return describe(how, MESH_ENOMATCH, "[%u]: duplicate element", i);
+        }
+        return mesh_read_empty(r);
+    }
+};
+
+template <template <class...> class List, class T, class A>
+struct default_codec<List<T, A>, std::enable_if_t<std::is_same_v<typename List<T, A>::allocator_type, A> &&
+                                                  is_detected<pop_front_of, List<T, A>> && is_writable<T>>>
+    : list_codec<List<T, A>, T> {
+};
+
+template <template <class...> class Set, class T, class A, class B, class... More>
+struct default_codec<Set<T, A, B, More...>,
+                     std::enable_if_t<std::is_same_v<typename Set<T, A, B, More...>::key_type,
+                                                     typename Set<T, A, B, More...>::value_type> &&
+                                      is_writable<T>>> : list_codec<Set<T, A, B, More...>, T> {
+};
+
+template <class T, std::size_t N> struct default_codec<std::array<T, N>, std::enable_if_t<is_writable<T>>> {
+    static constexpr bool owns = detail::owns<T>;
+    static constexpr const char *term_kind = "list";
+    static int put(mesh_buf *buf, const std::array<T, N> &list) noexcept
+    {
+        return put_list(buf, list);
+    }
+    static int get(mesh_reader *r, std::array<T, N> &out, reading *how = nullptr)
+    {
+        std::uint32_t count = 0;
+        int error = mesh_read_list(r, &count);
+        if (error == MESH_OK && count != N && (count > N || !is_saved(how)))
+            return wrong_length(how, N, count);
+        for (std::uint32_t i = 0; error == MESH_OK && i < count; i++)
+            error = read_element(r, out[i], i, how);
+        return error != MESH_OK ? error : mesh_read_empty(r);
+    }
+};
+
+} // namespace detail
+
+template <class... T> struct codec<std::tuple<T...>> : detail::tuple_codec<std::tuple<T...>, T...> {
+};
+template <class A, class B> struct codec<std::pair<A, B>> : detail::tuple_codec<std::pair<A, B>, A, B> {
+};
+template <class K, class V, class C, class A>
+struct codec<std::map<K, V, C, A>> : detail::map_codec<std::map<K, V, C, A>> {
+};
+template <class K, class V, class H, class E, class A>
+struct codec<std::unordered_map<K, V, H, E, A>> : detail::map_codec<std::unordered_map<K, V, H, E, A>> {
+};
+template <class T, class A> struct codec<std::vector<T, A>> : detail::list_codec<std::vector<T, A>, T> {
+};
+
+} // namespace mesh
+
+#endif

@@ -1,0 +1,372 @@
+// MESH_FIELDS: the codec of a struct, which is a map with one atom key for each field.
+//
+//     struct item {
+//         std::string sku;
+//         int qty = 0;
+//     };
+//     MESH_FIELDS(item, sku, qty);     // %{sku: "tea", qty: 2}
+//
+// Write the macros of this header in the namespace of the struct or in the global one, before the first use of the
+// codec. For private members, write `friend MESH_FIELDS(…);` inside the class. Tables and logs need not be listed.
+//
+// Reading accepts binary keys too. A missing field keeps its default. An unknown field goes to the struct's mesh::rest
+// if it lists one, and is otherwise a mismatch, except in a reply. A struct may convert older forms of itself with
+//
+//     static void upgrade_fields(mesh::rest &fields);
+//
+// which receives all fields of each term before they are read.
+//
+// Only two small functions are instantiated for each field. The loops over the fields are shared by all structs, which
+// keeps compilation fast.
+#ifndef MESH_CPP_FIELDS_HPP
+#define MESH_CPP_FIELDS_HPP
+
+#include <mesh/cpp/containers.hpp>
+#include <mesh/cpp/declare.hpp>
+#include <mesh/cpp/rest.hpp>
+
+// MESH_FIELDS(type, member…) lists up to 64 data members of a struct.
+#define MESH_FIELDS(...) MESH_DECLARE_(mesh_fields_of, MESH_FIELDS_ONE_, __VA_ARGS__)
+#define MESH_FIELDS_ONE_(x)                                                                                            \
+    , ::mesh::detail::member<&mesh_declared::x,                                                                        \
+                             ::mesh::detail::is_mutable<decltype((::std::declval<const mesh_declared &>().x))>>        \
+    {                                                                                                                  \
+#x                                                                                                             \
+    }
+
+// MESH_DROPPED_FIELDS(type, name…) lists former fields, whose values are discarded when they are read.
+#define MESH_DROPPED_FIELDS(...) MESH_DECLARE_(mesh_dropped_of, MESH_DROPPED_FIELDS_ONE_, __VA_ARGS__)
+#define MESH_DROPPED_FIELDS_ONE_(x)                                                                                    \
+    , ::mesh::detail::member<0>                                                                                        \
+    {                                                                                                                  \
+#x                                                                                                             \
+    }
+
+// MESH_SAVED_AS(type, member, name) keeps the former name of a renamed member in terms, so that all versions agree.
+#define MESH_SAVED_AS(type, x, name)                                                                                   \
+    constexpr const char *mesh_name_of(::mesh::detail::tag<type>, ::mesh::detail::member<&type::x>) noexcept           \
+    {                                                                                                                  \
+        return #name;                                                                                                  \
+    }                                                                                                                  \
+    static_assert(true, "")
+
+namespace mesh
+{
+
+namespace detail
+{
+
+template <class Reference> constexpr bool is_mutable = !std::is_const_v<std::remove_reference_t<Reference>>;
+
+template <class T> using fields_of = decltype(mesh_fields_of(tag<T>{}));
+template <class T> using dropped_of = decltype(mesh_dropped_of(tag<T>{}));
+template <class T, class Member> using saved_name_of = decltype(mesh_name_of(tag<T>{}, member<Member::value>{}));
+template <class T> using upgrade_of = decltype(&T::upgrade_fields);
+template <class T> using table_mark_of = typename T::is_mesh_table;
+
+template <class F, class C> F *pointee_of(F C::*);
+template <class Member> using type_of = std::remove_pointer_t<decltype(pointee_of(Member::value))>;
+
+// True if a listed member is saved under its name, unlike a table or a mesh::rest.
+template <class F> constexpr bool is_field = !is_detected<table_mark_of, F> && !std::is_same_v<F, rest>;
+
+// ---- The description of a struct, without its type ----
+
+struct field {
+    std::string_view name;
+    int (*put)(mesh_buf *buf, const void *object) noexcept;
+    int (*get)(mesh_reader *r, void *object, reading *how);
+};
+
+struct layout {
+    const field *fields;
+    std::size_t count;
+    const char *const *dropped; // ends with a null pointer
+    void (*upgrade)(rest &fields);
+};
+
+struct struct_access {
+    // Appends the fields of an object, and the unknown ones, which may be null.
+    static int put(mesh_buf *buf, const layout &of, const void *object, const rest *unknown) noexcept
+    {
+        if (unknown != nullptr && !unknown->map_.empty())
+            return put_with_unknown(buf, of, object, *unknown);
+        int error = mesh_put_map(buf, static_cast<std::uint32_t>(of.count));
+        for (const field *f = of.fields; error == MESH_OK && f != of.fields + of.count; f++)
+            error = f->put(buf, object);
+        return error;
+    }
+
+    // Reads a map into an object. Its unknown fields replace *unknown, if that is not null.
+    static int get(mesh_reader *r, const layout &of, void *object, rest *unknown, reading *how)
+    {
+        std::uint32_t pairs = 0;
+        if (const int error = mesh_read_map(r, &pairs))
+            return error;
+        std::uint64_t seen = 0;
+        buffer others; // the pairs that are not fields
+        map_builder map;
+        for (std::size_t next = 0; pairs > 0; pairs--) {
+            const mesh_reader first = *r;
+            std::string_view name;
+            const bool named = read_name(r, name);
+            const std::size_t at = named ? index_of(of, name, next) : of.count;
+            if (at == of.count) {
+                *r = first;
+                if (const int error = get_unknown(r, of, unknown != nullptr ? &others : nullptr, map, how))
+                    return error;
+                continue;
+            }
+            const std::uint64_t bit = std::uint64_t{1} << at;
+            const int error = (seen & bit) != 0 ? describe(how, MESH_ENOMATCH, ": duplicate field")
+                                                : of.fields[at].get(r, object, how);
+            if (error != MESH_OK)
+                return describe(how, error, ".%s", of.fields[at].name.data());
+            seen |= bit;
+            next = at + 1;
+        }
+        return unknown != nullptr ? keep(of, object, seen, others, map, *unknown) : MESH_OK;
+    }
+
+    // Like get, after the struct's hook has converted the fields.
+    static int upgrade_and_get(mesh_reader *r, const layout &of, void *object, rest *unknown, reading *how)
+    {
+        term given;
+        if (mesh_read_type(r) != MESH_TYPE_MAP || mesh_read_term(r, &given) != MESH_OK)
+            return MESH_ENOMATCH;
+        rest fields;
+        fields.map_ = kept_term(given);
+        try {
+            of.upgrade(fields);
+        } catch (const unreadable &e) {
+            return describe(how, MESH_ENOMATCH, ".%s", e.problem());
+        }
+        mesh_reader upgraded = mesh_reader_of(fields.view());
+        return get(&upgraded, of, object, unknown, how);
+    }
+
+  private:
+    // Finds a field by name, or returns the count. Fields usually arrive in order, so `likely` is tried first.
+    static std::size_t index_of(const layout &of, std::string_view name, std::size_t likely) noexcept
+    {
+        if (likely < of.count && of.fields[likely].name == name)
+            return likely;
+        std::size_t at = 0;
+        while (at < of.count && of.fields[at].name != name)
+            at++;
+        return at;
+    }
+
+    // Skips, collects or refuses a pair that is not a field. others is null if the struct cannot keep it.
+    [[gnu::cold, gnu::noinline]] static int get_unknown(mesh_reader *r, const layout &of, mesh_buf *others,
+                                                        map_builder &map, reading *how) noexcept
+    {
+        const mesh_reader first = *r;
+        std::string_view name;
+        const bool named = read_name(r, name);
+        if ((!named && mesh_read_skip(r) != MESH_OK) || mesh_read_skip(r) != MESH_OK)
+            return MESH_EBADTERM;
+        for (const char *const *dropped = of.dropped; *dropped != nullptr; dropped++)
+            if (name == *dropped)
+                return MESH_OK;
+        if (name == "__struct__" && !is_saved(how)) // an Elixir struct
+            return MESH_OK;
+        if (others != nullptr) {
+            const int error = others->len == 0 ? map.begin(others) : MESH_OK;
+            return error != MESH_OK ? error : map.copy(first, *r);
+        }
+        if (how != nullptr && how->from() == source::reply)
+            return MESH_OK;
+        return describe(how, MESH_ENOMATCH, ": unknown field %s", excerpt(first).text);
+    }
+
+    // Stores the unknown fields. A field that is missing beside them may be one that a newer version has converted.
+    // Writing its default back would contradict the converted value, so it stays missing until it changes.
+    [[gnu::cold, gnu::noinline]] static int keep(const layout &of, const void *object, std::uint64_t seen,
+                                                 buffer &others, map_builder &map, rest &unknown)
+    {
+        unknown = rest();
+        if (others.len == 0)
+            return MESH_OK;
+        map.end();
+        unknown.map_ = kept_term(others.view());
+        mesh_buf_clear(&others);
+        map = map_builder();
+        int error = map.begin(&others);
+        for (std::size_t at = 0; error == MESH_OK && at < of.count; at++) {
+            const std::size_t before = others.len;
+            if ((seen >> at & 1) == 0 && of.fields[at].put(&others, object) == MESH_OK)
+                map.count();
+            else
+                others.len = before;
+        }
+        if (error != MESH_OK)
+            return error;
+        map.end();
+        unknown.absent_ = kept_term(others.view());
+        return MESH_OK;
+    }
+
+    [[gnu::cold, gnu::noinline]] static int put_with_unknown(mesh_buf *buf, const layout &of, const void *object,
+                                                             const rest &unknown) noexcept
+    {
+        map_builder map;
+        int error = map.begin(buf);
+        for (const field *f = of.fields; error == MESH_OK && f != of.fields + of.count; f++) {
+            const std::size_t before = buf->len, value_at = before + 2 + f->name.size();
+            const term absent = field_in(unknown.absent_.view(), f->name);
+            error = f->put(buf, object);
+            if (error == MESH_OK && absent.len == buf->len - value_at && !absent.empty() &&
+                std::memcmp(absent.data, buf->data + value_at, absent.len) == 0)
+                buf->len = before;
+            else
+                map.count();
+        }
+        mesh_reader r = mesh_reader_of(unknown.view());
+        std::uint32_t pairs = 0;
+        for (mesh_read_map(&r, &pairs); error == MESH_OK && pairs > 0; pairs--) {
+            const mesh_reader first = r;
+            error = mesh_read_skip(&r) == MESH_OK && mesh_read_skip(&r) == MESH_OK ? map.copy(first, r) : MESH_EBADTERM;
+        }
+        if (error == MESH_OK)
+            map.end();
+        return error;
+    }
+};
+
+// ---- The description of each struct ----
+
+template <class T, class Member> constexpr const char *name_of(const char *declared) noexcept
+{
+    if constexpr (is_detected<saved_name_of, T, Member>)
+        return mesh_name_of(tag<T>{}, member<Member::value>{});
+    else
+        return declared;
+}
+
+// True if a member of this type can be saved and restored.
+template <class F>
+constexpr bool is_savable = is_writable<F> &&is_readable<F> &&owns<F> && !std::is_const_v<F> && !std::is_array_v<F>;
+
+template <class T, class List = fields_of<T>> struct MESH_HIDDEN_ described;
+
+template <class T, auto Field, class Type, std::size_t At> int put_field(mesh_buf *buf, const void *object) noexcept
+{
+    static_assert(is_savable<Type>, "this field has no mesh::codec, or is a view or const. A struct needs MESH_FIELDS, "
+                                    "and an enum MESH_VALUES");
+    if constexpr (is_savable<Type>) {
+        constexpr std::string_view name = name_of<T, member<Field>>(mesh_fields_of(tag<T>{}).names[At]);
+        const int error = put_name(buf, name);
+        return error != MESH_OK ? error : codec<Type>::put(buf, static_cast<const T *>(object)->*Field);
+    } else {
+        return MESH_EINVAL;
+    }
+}
+
+template <class T, auto Field, class Type> int get_field(mesh_reader *r, void *object, reading *how)
+{
+    if constexpr (is_savable<Type>)
+        return read_as(r, static_cast<T *>(object)->*Field, how);
+    else
+        return MESH_EINVAL;
+}
+
+template <std::size_t N> struct field_array {
+    field at[N + 1];
+    std::size_t count;
+    bool distinct;
+};
+
+template <class T, class Member, std::size_t At, class Array> constexpr void add_field(Array &to) noexcept
+{
+    using type = type_of<Member>;
+    static_assert(!std::is_function_v<type>, "MESH_FIELDS lists data members; list methods in MESH_METHODS");
+    if constexpr (is_field<type> && !std::is_function_v<type>) {
+        const char *name = name_of<T, Member>(mesh_fields_of(tag<T>{}).names[At]);
+        for (std::size_t i = 0; i < to.count; i++)
+            to.distinct = to.distinct && !same_name(to.at[i].name.data(), name);
+        to.at[to.count++] = {name, &put_field<T, Member::value, type, At>, &get_field<T, Member::value, type>};
+    }
+}
+
+template <class T, class... Members, std::size_t... At>
+constexpr field_array<sizeof...(At)> field_array_of(members<Members...>, std::index_sequence<At...>) noexcept
+{
+    field_array<sizeof...(At)> made{{}, 0, true};
+    (add_field<T, Members, At>(made), ...);
+    return made;
+}
+
+template <class T> constexpr auto dropped_names() noexcept
+{
+    if constexpr (is_detected<dropped_of, T>)
+        return mesh_dropped_of(tag<T>{});
+    else
+        return members<>{};
+}
+
+template <class T> constexpr auto upgrade_hook() noexcept -> void (*)(rest &)
+{
+    if constexpr (is_detected<upgrade_of, T>) {
+        static_assert(std::is_convertible_v<upgrade_of<T>, void (*)(rest &)>,
+                      "declare it as: static void upgrade_fields(mesh::rest &)");
+        return &T::upgrade_fields;
+    } else {
+        return nullptr;
+    }
+}
+
+template <class Member, class T> void find_rest(T &object, rest *&found) noexcept
+{
+    if constexpr (std::is_same_v<type_of<Member>, rest>)
+        found = &(object.*Member::value);
+}
+
+template <class T, class... Members> struct MESH_HIDDEN_ described<T, members<Members...>> {
+    static constexpr auto array = field_array_of<T>(fields_of<T>{}, std::index_sequence_for<Members...>{});
+    static constexpr auto dropped = dropped_names<T>();
+    static constexpr layout value = {array.at, array.count, dropped.names, upgrade_hook<T>()};
+    static constexpr int rests = (0 + ... + int{std::is_same_v<type_of<Members>, rest>});
+    static_assert(array.distinct, "two fields have the same name");
+    static_assert(rests <= 1, "a struct has at most one mesh::rest");
+
+    // Unknown fields come from and go to the object's mesh::rest if it has one, or else `unknown`, which may be null.
+    static int put(mesh_buf *buf, const T &object, rest *unknown) noexcept
+    {
+        (find_rest<Members>(const_cast<T &>(object), unknown), ...);
+        return struct_access::put(buf, value, std::addressof(object), unknown);
+    }
+    static int get(mesh_reader *r, T &object, rest *unknown, reading *how)
+    {
+        (find_rest<Members>(object, unknown), ...);
+        if constexpr (is_detected<upgrade_of, T>)
+            return struct_access::upgrade_and_get(r, value, std::addressof(object), unknown, how);
+        else
+            return struct_access::get(r, value, std::addressof(object), unknown, how);
+    }
+};
+
+template <class T> struct default_codec<T, void_of<fields_of<T>>> {
+    static constexpr bool owns = true;
+    static constexpr const char *term_kind = mesh_fields_of(tag<T>{}).type_name;
+    static int put(mesh_buf *buf, const T &value) noexcept
+    {
+        return described<T>::put(buf, value, nullptr);
+    }
+    static int get(mesh_reader *r, T &out, reading *how = nullptr)
+    {
+        return described<T>::get(r, out, nullptr, how);
+    }
+};
+
+template <class List> constexpr bool all_sound = false;
+template <class... Members> constexpr bool all_sound<members<Members...>> = (is_sound<type_of<Members>> && ...);
+template <class T>
+constexpr bool is_sound_declared<T, void_of<fields_of<T>>> =
+    std::is_base_of_v<default_codec<T>, codec<T>> &&all_sound<fields_of<T>>;
+
+} // namespace detail
+
+} // namespace mesh
+
+#endif

@@ -1,0 +1,216 @@
+// The context of decoding a term: where it comes from, and the description of a mismatch.
+//
+// A description is built only after a failure, from the inside out: the innermost codec states the problem, and each
+// container prepends its part of the path, as in `items[2].qty: expected integer, got "two"`.
+#ifndef MESH_CPP_READING_HPP
+#define MESH_CPP_READING_HPP
+
+#include <cmath>
+#include <cstdarg>
+#include <cstdio>
+
+#include <mesh/cpp/term.hpp>
+
+// Marks the static data that describes a program's types. Without it, gcc shares such data between all loaded plugins,
+// even between two versions of one.
+#define MESH_HIDDEN_ __attribute__((visibility("hidden")))
+
+namespace mesh
+{
+
+// The exception for saved data that does not fit its C++ type. Its code is MESH_ENOMATCH.
+class unreadable : public error
+{
+  public:
+    explicit unreadable(const char *problem) : error(MESH_ENOMATCH, problem)
+    {
+        std::snprintf(problem_, sizeof problem_, "%s", problem);
+    }
+    // Returns the path of the field and its problem, as in "items[2].qty: 300 is out of range".
+    const char *problem() const noexcept
+    {
+        return problem_;
+    }
+
+  private:
+    char problem_[sizeof(mesh_reason)];
+};
+
+namespace detail
+{
+
+enum class source {
+    message, // an unknown field is a mismatch
+    reply,   // an unknown field is skipped, so that a newer version may return more
+    saved,   // an unknown field is a mismatch, and so is a float that would be rounded
+};
+
+class reading
+{
+  public:
+    explicit reading(source from) noexcept : from_(from)
+    {
+        text_[0] = '\0';
+    }
+    source from() const noexcept
+    {
+        return from_;
+    }
+    bool failed() const noexcept
+    {
+        return text_[0] != '\0';
+    }
+    void forget() noexcept
+    {
+        text_[0] = '\0';
+    }
+    const char *problem() const noexcept
+    {
+        return text_ + (text_[0] == ':' ? 2 : text_[0] == '.' ? 1 : 0);
+    }
+    // Throws unreadable after a mismatch, and mesh::error after any other error.
+    void check(int number) const
+    {
+        if (number == MESH_ENOMATCH)
+            throw unreadable(problem());
+        mesh::check(number);
+    }
+    // Inserts text before the description. A path that is too long keeps its inner end.
+    void prepend(const char *part) noexcept
+    {
+        const std::size_t more = std::strlen(part), len = std::strlen(text_);
+        if (len + more >= sizeof text_)
+            return;
+        std::memmove(text_ + more, text_, len + 1);
+        std::memcpy(text_, part, more);
+    }
+
+  private:
+    source from_;
+    char text_[sizeof(mesh_reason)];
+};
+
+inline bool is_saved(const reading *how) noexcept
+{
+    return how != nullptr && how->from() == source::saved;
+}
+
+// Prepends a problem, which begins with ": ", or a part of the path, to the description in `how`. Returns error.
+[[gnu::cold, gnu::format(printf, 3, 4)]] inline int describe(reading *how, int error, const char *format, ...) noexcept
+{
+    if (how == nullptr)
+        return error;
+    char part[sizeof(mesh_reason) / 2];
+    std::va_list args;
+    va_start(args, format);
+    std::vsnprintf(part, sizeof part, format, args);
+    va_end(args);
+    how->prepend(part);
+    return error;
+}
+
+// The beginning of the next term as text.
+struct excerpt {
+    [[gnu::cold, gnu::noinline]] explicit excerpt(mesh_reader r) noexcept
+    {
+        mesh_term found;
+        std::int64_t number = 0;
+        if (mesh_read_term(&r, &found) == MESH_OK)
+            mesh_inspect_text(found, text, sizeof text);
+        else if (mesh_read_int(&r, &number) == MESH_OK) // inside an Erlang string
+            std::snprintf(text, sizeof text, "%d", static_cast<int>(number));
+    }
+    char text[64] = "nothing";
+};
+
+// Describes the term at `at` as not being of this kind, unless a problem is already described. Returns error.
+[[gnu::cold, gnu::noinline]] inline int mismatch(reading *how, const mesh_reader &at, const char *kind,
+                                                 int error) noexcept
+{
+    if (how == nullptr || how->failed())
+        return error;
+    const mesh_type type = mesh_read_type(&at);
+    const bool is_float = std::strcmp(kind, "float") == 0;
+    if (is_float && (type == MESH_TYPE_INT || type == MESH_TYPE_FLOAT))
+        return describe(how, error, ": %s is out of range or would be rounded", excerpt(at).text);
+    if (type == MESH_TYPE_INT && std::strcmp(kind, "integer") == 0)
+        return describe(how, error, ": %s is out of range", excerpt(at).text);
+    if (kind[0] == '\0')
+        return describe(how, error, ": unexpected value %s", excerpt(at).text);
+    return describe(how, error, ": expected %s, got %s", kind, excerpt(at).text);
+}
+
+// Reads an integer that a double holds exactly. JSON does not distinguish 3 from 3.0.
+[[gnu::noinline]] inline int read_whole_double(mesh_reader *r, double &out) noexcept
+{
+    mesh_reader ahead = *r;
+    std::int64_t whole = 0;
+    if (const int error = mesh_read_int(&ahead, &whole))
+        return error;
+    const double converted = static_cast<double>(whole);
+    if (converted >= 0x1p63 || static_cast<std::int64_t>(converted) != whole)
+        return MESH_ENOMATCH;
+    out = converted;
+    *r = ahead;
+    return MESH_OK;
+}
+
+// ---- Names of fields, methods and enum values ----
+
+constexpr std::uint8_t small_atom_tag = 119, small_tuple_tag = 104; // SMALL_ATOM_UTF8_EXT, SMALL_TUPLE_EXT
+
+// Reads a name, which is an atom or, as JSON sends it, a binary.
+inline bool read_name(mesh_reader *r, std::string_view &name) noexcept
+{
+    if (r->chars == 0 && r->end - r->at >= 2 && r->at[0] == small_atom_tag && r->end - r->at - 2 >= r->at[1]) {
+        name = std::string_view(reinterpret_cast<const char *>(r->at + 2), r->at[1]);
+        r->at += 2 + name.size();
+        return true;
+    }
+    mesh_bytes found;
+    if (mesh_read_atom(r, &found) != MESH_OK && mesh_read_binary(r, &found) != MESH_OK)
+        return false;
+    name = view_of(found);
+    return true;
+}
+
+// Appends an identifier of the program as an atom. Unlike mesh_put_atom, it does not validate the UTF-8.
+inline int put_name(mesh_buf *buf, std::string_view name) noexcept
+{
+    if (name.size() > UINT8_MAX)
+        return MESH_EINVAL;
+    if (buf->cap - buf->len < 2 + name.size())
+        if (const int error = mesh_buf_reserve(buf, 2 + name.size()))
+            return error;
+    std::uint8_t *at = buf->data + buf->len;
+    buf->len += 2 + name.size();
+    at[0] = small_atom_tag;
+    at[1] = static_cast<std::uint8_t>(name.size());
+    std::memcpy(at + 2, name.data(), name.size());
+    return MESH_OK;
+}
+
+// Reads the header of a tuple or, as JSON sends it, of a list. After the elements, call read_sequence_end.
+inline int read_sequence(mesh_reader *r, std::uint32_t &count, bool &is_list) noexcept
+{
+    is_list = false;
+    if (r->chars == 0 && r->end - r->at >= 2 && r->at[0] == small_tuple_tag) {
+        count = r->at[1];
+        r->at += 2;
+        return MESH_OK;
+    }
+    const int error = mesh_read_tuple(r, &count);
+    is_list = error == MESH_ENOMATCH;
+    return is_list ? mesh_read_list(r, &count) : error;
+}
+
+inline int read_sequence_end(mesh_reader *r, bool is_list) noexcept
+{
+    return is_list ? mesh_read_empty(r) : MESH_OK;
+}
+
+} // namespace detail
+
+} // namespace mesh
+
+#endif
