@@ -10,7 +10,7 @@
  * (MESH_ENOTSAVED), the step is *void*: all further calls return that error, and nothing of the step is saved or sent,
  * whatever the handler returns. No other error affects the step.
  *
- * Call the functions that take `self` from init, restore, a handler or conflict, in the thread that runs it. The name
+ * Call the functions that take `self` from init, restore or a handler, in the thread that runs it. The name
  * of a table or a tag is 1 to 255 bytes of UTF-8. Arguments are copied. After an error nothing has changed. These
  * errors are not repeated below:
  *   MESH_EINVAL       a NULL argument, or bytes with a length but no data

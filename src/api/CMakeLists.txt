@@ -21,6 +21,7 @@ mesh_sources(
     store.c
     store_errors.c
     supervisor.c
+    table.c
     test.c
     tls.c
     trace.c

@@ -29,6 +29,7 @@ int mesh_stats_read(mesh_node *node, const char *capability, const char *module,
     const int rc = stats_read(&node->runtime, capability, module, &all);
     if (capability == NULL && module == NULL) {
         state_read_stats(&node->runtime, &all);
+        durable_read_stats(&node->durable, &all);
         quarantine_read_stats(&node->runtime, &all);
     }
     if (rc == MESH_OK)

@@ -8,6 +8,7 @@ mesh_sources(
     durable.c
     gate.c
     gate_check.c
+    gate_lookups.c
     keys.c
     keys_cache.c
     keys_expiry.c
@@ -18,6 +19,9 @@ mesh_sources(
     letter_rows.c
     letters.c
     load.c
+    overlay.c
+    overlay_cache.c
+    overlay_changes.c
     pending_output.c
     posts.c
     posts_marks.c
@@ -30,4 +34,6 @@ mesh_sources(
     retry.c
     rows.c
     start.c
-    stored_edits.c)
+    stored_edits.c
+    tables.c
+    tables_load.c)

@@ -426,6 +426,8 @@ void delivery_record_failure(struct coroutine *c, mesh_term reason, bool started
 bool delivery_fail(struct coroutine *c, struct message *m, int rc, bool started)
 {
     uint8_t space[MESSAGE_INLINE];
+    if (c->step_error != MESH_OK)
+        return coroutine_step_ops(c)->discard(c, m, started || c->refused == MESH_OK);
     const mesh_term reason = process_reason_of(c, started ? rc : c->refused, space);
     delivery_record_failure(c, reason, started);
     if (m != NULL && m->once == MESSAGE_ONCE_POST)

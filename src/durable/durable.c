@@ -18,6 +18,7 @@
 #include "durable/retry.h"
 #include "durable/rows.h"
 #include "durable/start.h"
+#include "durable/tables.h"
 #include "runtime/process.h"
 #include "runtime/process_activation.h"
 #include "runtime/quarantine.h"
@@ -29,6 +30,8 @@
 #include "state/release.h"
 #include "state/state.h"
 #include "term/snapshot.h"
+
+enum { DURABLE_TABLE_QUEUE_BYTES = 4 << 20 };
 
 /* ---- Steps ---- */
 
@@ -141,12 +144,15 @@ static int durable_end(struct coroutine *c, struct actor *a, bool ran, struct du
 {
     struct gate *g = c->gate;
     int rc = MESH_OK;
+    assert(c->step_error == MESH_OK);
     why->reason = (mesh_term){0};
-    if (ran || g->indivisible)
+    if (ran || g->indivisible || gate_has_table_changes(g))
         rc = durable_save(c, a, false, why);
     else if (rows_are_changed(g->rows) || g->handles_call || posts_are_fresh(g->posts) || gate_has_output(g))
         rc = durable_commit(c, &(struct gate_step){0});
     if (rc == MESH_OK) {
+        if (g->overlay != NULL)
+            tables_end_step(g);
         delivery_free(g);
         c->saved_message = 0;
         c->gate = NULL;
@@ -160,6 +166,8 @@ static struct gate *durable_abort(struct coroutine *c, int error, mesh_term reas
     struct gate *g = c->gate;
     c->self.forget = false;
     gate_abort(g, error, reason);
+    if (g->overlay != NULL)
+        tables_end_step(g);
     c->gate = NULL;
     return g;
 }
@@ -178,6 +186,49 @@ static bool durable_restart(struct coroutine *c, struct actor *a, struct message
         .counter = COUNT_STOPS, .started = true, .reason = process_atom_term("shutdown", space)};
     process_put_back(c, a, m);
     return !process_end(c->self.runtime, c->worker, c, a, &e);
+}
+
+/* The handler has seen an error from a load, so its state is suspect, and the activation ends. That is no fault of the
+ * process or the message: there is no back-off, and a saved message is delayed without using up an attempt. */
+static bool durable_discard(struct coroutine *c, struct message *m, bool started)
+{
+    struct runtime *rt = c->self.runtime;
+    struct actor *a = c->self.actor;
+    struct gate *g = c->gate;
+    uint8_t space[MESSAGE_INLINE];
+    g->outdated = c->step_error == MESH_ENOTSAVED;
+    c->step_error = MESH_OK;
+    const struct process_ending e = {.counter = COUNT_STOPS,
+                                     .started = started,
+                                     .reason = process_atom_term(g->outdated ? "shutdown" : "load_failed", space)};
+    const bool is_post = m->once == MESSAGE_ONCE_POST, ran_handler = c->self.access != ACCESS_NONE;
+    tracing_fail(c, MESH_ENOTSAVED, e.reason);
+    if (m->kind == MESSAGE_DUE && g->delivery == NULL)
+        reminders_retry_due(rt, a);
+    if (m->kind == MESSAGE_EXIT && ran_handler)
+        m->kind = MESSAGE_INFO; /* the signal is settled already */
+    if (!is_post)
+        process_refuse(rt, c->worker, a->class, m, MESH_ENOTSAVED, e.reason);
+    gate_abort(g, MESH_ENOTSAVED, (mesh_term){0});
+    delivery_record_failure(c, e.reason, false);
+    if (is_post) {
+        delivery_ask_to_resend(c, m);
+        message_unref(rt, c->worker, m);
+    }
+    (void)durable_abort(c, MESH_ENOTSAVED, (mesh_term){0});
+    const bool gone = process_end(rt, c->worker, c, a, &e);
+    durable_finish_abort(g, c->worker);
+    return !gone;
+}
+
+/* Waits for the store if the process changes its tables faster than they are saved. Its mailbox fills meanwhile. */
+static void durable_pace(struct coroutine *c, const struct actor *a)
+{
+    struct gate *g = a->relations != NULL ? a->relations->gate : NULL;
+    if (g == NULL || g->overlay == NULL || gate_unsaved_table_bytes(g) < DURABLE_TABLE_QUEUE_BYTES)
+        return;
+    limit_reached(c->self.runtime->limits, LIMIT_TABLE_QUEUE);
+    gate_wait(g, c->worker, c);
 }
 
 /* Whether m needs the module of a dormant process, and does not start it itself. A dormant process traps no exits and
@@ -244,6 +295,7 @@ static bool durable_step(struct coroutine *c, struct actor *a, struct message *m
     struct runtime *rt = c->self.runtime;
     const bool housekeeping = durable_is_housekeeping(m), runs_handler = m->kind <= MESSAGE_DOWN && !housekeeping;
     const char *signal = NULL;
+    durable_pace(c, a);
     int rc = durable_admit(rt, a, m, &signal);
     if (rc != MESH_OK)
         return durable_refuse_step(c, a, m, rc, signal);
@@ -286,7 +338,7 @@ static void durable_on_suspend(struct worker *w, struct coroutine *c, bool flush
     if (c->gate->loading) /* the runtime's own read is no effect of the handler */
         return;
     retry_forbid(c);
-    if (c->gate->indivisible || !gate_has_output(c->gate))
+    if (c->gate->indivisible || c->step_error != MESH_OK || !gate_has_output(c->gate))
         return;
     /* A snapshot that fails here fails again when the handler ends, and then the step is aborted. */
     (void)durable_save(c, c->self.actor, true, &(struct durable_refusal){0});
@@ -367,6 +419,7 @@ static const struct state_ops durable_ops = {
     .handle = durable_handle,
     .abort = durable_abort,
     .finish_abort = durable_finish_abort,
+    .discard = durable_discard,
     .on_suspend = durable_on_suspend,
     .on_effect = retry_forbid,
     .cast = output_cast,
@@ -380,6 +433,7 @@ void durable_init(struct durable *durable, struct runtime *rt, const mesh_store 
 {
     *durable = (struct durable){.store = store_of(store), .log_posts = LOG_LIMIT(10)};
     list_init(&durable->gates);
+    overlay_cache_init(&durable->cache, rt->options.max_table_cache);
     rt->durable = durable;
     rt->kinds.durable = &durable_ops;
 }
@@ -388,6 +442,13 @@ void durable_fini(struct durable *durable)
 {
     assert(durable->gate_count == 0); /* counted in the test kit only */
     due_free(atomic_load_explicit(&durable->scheduler, memory_order_acquire));
+}
+
+void durable_read_stats(const struct durable *durable, mesh_stats *stats)
+{
+    stats->table_loads = atomic_load_explicit(&durable->cache.loads, memory_order_relaxed);
+    stats->table_cache_bytes = atomic_load_explicit(&durable->cache.bytes, memory_order_relaxed);
+    stats->table_evictions = atomic_load_explicit(&durable->cache.evictions, memory_order_relaxed);
 }
 
 uint64_t durable_store_identity(struct runtime *rt, const char **name)

@@ -12,6 +12,7 @@
 #include "base/lock.h"
 #include "base/log.h"
 #include "durable/awake_restart.h"
+#include "durable/overlay_cache.h"
 #include "runtime/classes.h"
 #include "store/store.h"
 
@@ -44,7 +45,8 @@ struct durable {
     _Atomic(const struct class *) loaded[CLASSES_MAX];
     struct awake_scans awake;
     _Atomic bool scans_keys; /* a task is building a filter of keys: keys_cache.c. Relaxed: it orders no other data */
-    _Atomic int64_t unsaved; /* bytes of output that wait for the store: gate.c */
+    _Atomic int64_t unsaved; /* bytes of output and of changes to tables that wait for the store: gate.c */
+    struct overlay_cache cache; /* of the rows of tables */
 
     /* The gates, for durable_check. Empty outside the test kit. The lock is taken before that of a gate. */
     struct spin gates_lock;
@@ -64,6 +66,9 @@ void durable_fini(struct durable *durable);
 /* Returns the text of a violated invariant of the gates, or NULL. Call it between two steps of the test kit. */
 const char *durable_check(struct durable *durable);
 
+/* Sets the statistics of tables. Thread-safe. */
+void durable_read_stats(const struct durable *durable, mesh_stats *stats);
+
 /* The identity and the display name of the store. Returns 0 if the node has no durable module. Thread-safe. */
 uint64_t durable_store_identity(struct runtime *rt, const char **name);
 
@@ -72,6 +77,17 @@ int durable_load(struct coroutine *c, mesh_buf *state);
 
 /* Runs query(arg), which reads the store, within the limit on concurrent loads. Runs in a step, and may suspend c. */
 void durable_read(struct coroutine *c, void (*query)(void *arg), void *arg);
+
+/* A read of rows that are loaded on demand: marks, keys, and those of tables. */
+struct durable_lookup {
+    int (*query)(struct durable_lookup *lookup, struct store *store); /* may run on another thread */
+    struct store_version version;                                     /* set by the query, if the store reports it */
+    struct store *store;
+    int rc;
+};
+
+/* Runs the query as durable_read does, passes its version to gate_note_lookup, and returns its result. */
+int durable_look_up(struct coroutine *c, struct durable_lookup *lookup);
 
 /* Loads a row of the process on c that may be in the store but not in memory. A missing row is no error. Runs in a
  * step, and may suspend c. MESH_ENOMEM, MESH_ESYSTEM. */

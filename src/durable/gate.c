@@ -16,6 +16,7 @@
 #include "durable/delivery.h"
 #include "durable/durable.h"
 #include "durable/keys.h"
+#include "durable/overlay.h"
 #include "durable/posts.h"
 #include "durable/retry.h"
 #include "durable/rows.h"
@@ -71,8 +72,8 @@ static size_t gate_reply_bytes(const struct message *m)
 
 /* ---- The limit on unsaved output ----
  *
- * Output counts from the end of its step until it is emitted. The reply to a read of a saved state never counts.
- * Relaxed: the counter orders no other data. */
+ * Output counts from the end of its step until it is emitted, and a change to a table until it is saved. The reply to a
+ * read of a saved state never counts. Relaxed: the counter orders no other data. */
 
 enum { GATE_UNSAVED_MAX = 1 << 30 };
 
@@ -214,7 +215,9 @@ static void gate_start_save(struct gate *g)
     if (g->changes)
         g->stored = g->deletes ? (struct store_version){0} : g->version;
     s->save.version = g->stored;
-    s->save.rows = g->rows != NULL && !g->deletes ? NULL : &s->row; /* NULL: gate_submit lists the rows */
+    s->save.rows = &s->row;
+    s->has_rows = g->rows != NULL && !g->deletes;
+    s->has_tables = g->overlay != NULL && overlay_begin_save(g->overlay);
     /* A save without rows is a version check or a deletion. */
     s->save.row_count = g->changes && !g->deletes && (s->row.value.data != NULL || g->deletes_state);
     s->row.due_ms = clock_wall_ms(); /* for a state row, the time of the save */
@@ -224,9 +227,13 @@ static void gate_start_save(struct gate *g)
 
 static void gate_submit(struct gate *g)
 {
-    struct store_save *save = &g->active_save->save;
-    if (save->rows == NULL)
-        save->rows = rows_list(g->rows, save->row_count > 0 ? &g->active_save->row : NULL, &save->row_count);
+    struct gate_save_request *s = g->active_save;
+    struct store_save *save = &s->save;
+    const bool forgets = save->version.count == 0 || (save->row_count > 0 && s->row.value.data == NULL);
+    if (s->has_rows)
+        save->rows = rows_list(g->rows, save->row_count > 0 ? &s->row : NULL, &save->row_count);
+    if (s->has_tables && !forgets) /* without a generation, the deletion of the state empties the tables */
+        s->table_rows = overlay_add_to_save(g->overlay, save);
     store_put(g->runtime->durable->store, save);
 }
 
@@ -235,6 +242,18 @@ __attribute__((cold)) static void gate_report_lost(const struct gate *g)
 {
     const mesh_store_key key = {g->class->capability->name, g->class->module->ops.name, gate_id(g).id};
     state_report_lost(g->runtime, &key);
+}
+
+/* Releases the changes of a save that has ended. Those of tables stay in their log if it was refused. */
+static void gate_release_changes(struct gate *g, struct gate_save_request *s, int outcome)
+{
+    if (s->has_rows)
+        rows_end_save(g->rows);
+    if (!s->has_tables)
+        return;
+    free(s->table_rows);
+    if (outcome == MESH_OK)
+        overlay_on_saved(g->overlay, false);
 }
 
 /* Completes the save in flight. Runs on the store's thread, or on any other if the outcome was withheld. */
@@ -246,11 +265,13 @@ static void gate_on_saved(struct store_save *save, int outcome)
     if (outcome != MESH_ELOST && rt->durable->withholds != NULL &&
         rt->durable->withholds(rt->durable->peers_context, save, &outcome))
         return;
-    if (save->rows != &s->row)
-        rows_end_save(g->rows);
+    gate_release_changes(g, s, outcome);
     spin_lock(&g->lock);
     assert(g->active_save == s);
     g->active_save = NULL;
+    struct overlay *overlay = g->overlay;
+    if (overlay != NULL)
+        gate_count_unsaved(g, -(int64_t)overlay_end_save(overlay, outcome != MESH_OK));
     const bool loses = outcome == MESH_ELOST && (g->changes || !store_version_same(save->version, save->expected));
     if (outcome == MESH_OK) {
         gate_move(&g->ready, &g->in_flight);
@@ -270,6 +291,8 @@ static void gate_on_saved(struct store_save *save, int outcome)
     spin_unlock(&g->lock);
     free(s);
     free(lost);
+    if (overlay != NULL && outcome != MESH_OK)
+        overlay_on_saved(overlay, true);
     if (loses)
         gate_report_lost(g);
     if (more)
@@ -314,6 +337,8 @@ static struct gate_save_request *gate_queue_changes(struct gate *g, struct gate_
     }
     if (g->rows != NULL)
         rows_end_step(g->rows);
+    if (g->overlay != NULL)
+        gate_count_unsaved(g, (int64_t)overlay_end_batch(g->overlay));
     g->version.count++;
     g->changes = true;
     return gate_queue_save(g, s, newer);
@@ -332,7 +357,7 @@ int gate_save(struct gate *g, struct worker *w, const struct gate_step *step)
     gate_list_init(&now);
     const uint64_t hash = step->state.data != NULL && !step->deletes ? gate_hash(g, step->state) : 0;
     const bool differs = hash != 0 && hash != g->hash;
-    const bool changes = differs || step->deletes || rows_are_changed(g->rows);
+    const bool changes = differs || step->deletes || rows_are_changed(g->rows) || gate_has_table_changes(g);
     struct gate_save_request *s = NULL; /* allocated before locking, although it may be unused */
     if (changes || store_is_shared(g->runtime->durable->store)) {
         s = gate_create_save(g, differs ? step->state : (mesh_bytes){0});
@@ -367,11 +392,13 @@ int gate_save(struct gate *g, struct worker *w, const struct gate_step *step)
 
 void gate_abort(struct gate *g, int error, mesh_term reason)
 {
+    if (g->overlay != NULL)
+        g->overlay->batch_bytes = 0; /* the batch never ends, and nobody reads the tables again */
     spin_lock(&g->lock);
     for (struct deferred *p = g->current.first; p != NULL; p = p->next)
         if (p->deliver == gate_emit_reply) {
             struct message *m = message_of_item(p);
-            gate_set_error(m, error);
+            gate_set_error(m, error == MESH_ENOTSAVED ? gate_error_for(m, error, g->effect_step) : error);
             (void)payload_set(&m->reply, m->inline_reply, reason); /* nil if out of memory */
         }
     gate_move(&g->aborted, &g->current);
@@ -385,8 +412,9 @@ void gate_finish_abort(struct gate *g, struct worker *w)
     gate_list_init(&aborted);
     spin_lock(&g->lock);
     gate_move(&aborted, &g->aborted);
+    const uint64_t effect_step = g->effect_step;
     spin_unlock(&g->lock);
-    gate_discard_list(g, w, &aborted, MESH_OK, 0);
+    gate_discard_list(g, w, &aborted, g->outdated ? MESH_ENOTSAVED : MESH_OK, effect_step);
 }
 
 /* ---- Steps ---- */
@@ -646,15 +674,6 @@ void gate_set_loaded(struct gate *g, struct store_version version, mesh_bytes st
     g->state_bytes = state.len;
 }
 
-void gate_note_lookup(struct gate *g, struct store_version version)
-{
-    if (version.count == 0 || version.activation == g->version.activation || store_version_same(version, g->loaded))
-        return;
-    spin_lock(&g->lock);
-    g->superseded = true;
-    spin_unlock(&g->lock);
-}
-
 void gate_hold(struct gate *g)
 {
     atomic_fetch_add_explicit(&g->refs, 1, memory_order_relaxed);
@@ -670,6 +689,7 @@ void gate_release(struct gate *g)
     delivery_free(g);
     free((void *)g->dormant_state.data);
     rows_free(g->rows);
+    overlay_free(g->overlay);
     posts_free(g->posts);
     keys_free(g->keys);
     free(g);

@@ -31,6 +31,7 @@ struct class;
 struct coroutine;
 struct delivery;
 struct keys;
+struct overlay;
 struct posts;
 struct rows;
 struct runtime;
@@ -54,7 +55,9 @@ struct pending_output {
 struct gate_save_request {
     struct gate *gate;
     struct store_save save;
-    struct store_row row; /* the state; value.data NULL: unchanged or deleted */
+    struct store_row row;      /* the state; value.data NULL: unchanged or deleted */
+    bool has_rows, has_tables; /* it has the changes in flight of g->rows; of g->overlay */
+    void *table_rows;          /* from overlay_add_to_save, or NULL */
     char bytes[];
 };
 
@@ -85,6 +88,7 @@ struct gate {
     bool retries_letters;               /* it may have a dead letter to retry. Owner only */
     bool indivisible;                   /* no partial save: it consumes a post, reminder or key. Owner only */
     bool has_snapshot;                  /* the newest state is a snapshot of this activation. Owner only */
+    bool outdated;                      /* the aborted step has loaded rows of another history. Owner only */
     uint8_t capability_len, module_len; /* constant, like `names` */
     uint16_t id_len, shard;
     struct store_version version;          /* of the newest state, saved or not */
@@ -94,6 +98,7 @@ struct gate {
     struct gate_save_request *active_save; /* in flight, or NULL */
     struct gate_save_request *queued_save; /* follows active_save, or NULL */
     struct rows *rows;                     /* NULL: none. rows.h has their locking rules */
+    struct overlay *overlay;               /* tables and tags, or NULL. overlay.h has its locking rules */
     struct posts *posts;                   /* outgoing posts, or NULL. Owner only */
     struct keys *keys;                     /* idempotency keys, or NULL. Owner only */
     struct delivery *delivery;             /* of the running step's saved message, or NULL. Owner only */
@@ -123,6 +128,19 @@ void gate_set_loaded(struct gate *g, struct store_version version, mesh_bytes st
  * saves and version checks are refused, even if a failover undoes that write. */
 void gate_note_lookup(struct gate *g, struct store_version version);
 
+/* The saves that a read of the store must see if it begins now. */
+struct gate_history {
+    struct store_version confirmed;
+    bool deletes;   /* an unconfirmed save deletes the process */
+    bool is_shared; /* the store reports versions */
+};
+
+struct gate_history gate_read_history(struct gate *g);
+
+/* Whether a read that began after `before` and saw this version has read this activation's history, with all its
+ * confirmed saves. If not, all further saves are refused. */
+bool gate_is_current(struct gate *g, const struct gate_history *before, struct store_version version);
+
 void gate_hold(struct gate *g);
 void gate_release(struct gate *g);
 
@@ -132,6 +150,15 @@ int gate_begin(struct gate *g, struct worker *w);
 /* Returns the process's rows for the running step, and creates their table if necessary. */
 struct rows *gate_rows(struct gate *g);
 
+/* Returns the process's overlay, and if necessary creates it for this stored generation, or 0. */
+struct overlay *gate_overlay(struct gate *g, uint64_t generation);
+
+/* Whether the running step has changed a table or a tag. */
+bool gate_has_table_changes(const struct gate *g);
+
+/* The memory of the unsaved changes that finished steps have made to tables. g->overlay is not NULL. */
+size_t gate_unsaved_table_bytes(struct gate *g);
+
 /* Whether these bytes are the newest state, saved or not. */
 bool gate_has_state(const struct gate *g, mesh_bytes state);
 
@@ -139,7 +166,8 @@ bool gate_has_state(const struct gate *g, mesh_bytes state);
  * MESH_ENOMEM: nothing was done. */
 int gate_save(struct gate *g, struct worker *w, const struct gate_step *step);
 
-/* Aborts the running step: its replies become this error and reason. gate_finish_abort then sends them and discards the
+/* Aborts the running step: its replies become this error and reason. MESH_ENOTSAVED becomes MESH_ELOST where an
+ * effect may remain. gate_finish_abort then sends them, or retries their calls if `outdated` is set, and discards the
  * other output. w: the running worker or NULL. */
 void gate_abort(struct gate *g, int error, mesh_term reason);
 void gate_finish_abort(struct gate *g, struct worker *w);

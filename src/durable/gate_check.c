@@ -5,6 +5,7 @@
 #include "base/container_of.h"
 #include "durable/durable.h"
 #include "durable/gate.h"
+#include "durable/overlay.h"
 #include "durable/rows.h"
 
 enum { GATE_CHECKS_MAX = 64 };
@@ -50,10 +51,25 @@ static const char *gate_check_one(const struct gate *g, bool shared)
     return NULL;
 }
 
+/* The gate's lock is held. Adds the overlay's bytes to the totals. */
+static const char *gate_check_overlay(const struct gate *g, int64_t *unsaved, uint64_t *cached)
+{
+    struct overlay *o = g->overlay;
+    if ((o->queued_bytes > 0 && !g->changes) || (o->in_flight_bytes > 0 && g->active_save == NULL))
+        return "gate: changes to tables are not part of a save";
+    *unsaved += (int64_t)(o->queued_bytes + o->in_flight_bytes);
+    spin_lock(&o->lock);
+    *cached += o->reported_bytes;
+    const char *violated = overlay_check(o);
+    spin_unlock(&o->lock);
+    return violated;
+}
+
 const char *durable_check(struct durable *durable)
 {
     const char *violated = NULL;
     int64_t unsaved = 0;
+    uint64_t cached = 0;
     spin_lock(&durable->gates_lock);
     for (uint32_t i = 0; i < durable->gate_count && i < GATE_CHECKS_MAX && violated == NULL; i++) {
         struct gate *g = container_of(durable->gates.next, struct gate, in_node);
@@ -62,11 +78,16 @@ const char *durable_check(struct durable *durable)
         spin_lock(&g->lock);
         violated = gate_check_one(g, store_is_shared(durable->store));
         unsaved += (int64_t)(g->queued.bytes + g->in_flight.bytes + g->ready.bytes + g->failed.bytes);
+        if (violated == NULL && g->overlay != NULL)
+            violated = gate_check_overlay(g, &unsaved, &cached);
         spin_unlock(&g->lock);
     }
     const int64_t counted = atomic_load_explicit(&durable->unsaved, memory_order_relaxed);
     if (violated == NULL && (durable->gate_count <= GATE_CHECKS_MAX ? counted != unsaved : counted < unsaved))
         violated = "gate: the count of unsaved bytes differs from the pending output";
+    const uint64_t in_cache = atomic_load_explicit(&durable->cache.bytes, memory_order_relaxed);
+    if (violated == NULL && (durable->gate_count <= GATE_CHECKS_MAX ? in_cache != cached : in_cache < cached))
+        violated = "gate: the size of the cache differs from that of the overlays";
     spin_unlock(&durable->gates_lock);
     return violated;
 }

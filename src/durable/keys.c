@@ -176,7 +176,7 @@ bool keys_receive(struct runtime *rt, struct coroutine *c, struct actor *a, stru
         return !process_fail_start(rt, c->worker, c, a, m, MESH_EINIT);
     c->gate->indivisible = true;
     const int rc = process_run_handler(c->worker, c, a, m, payload);
-    const int recorded = keys_end(c, m);
+    const int recorded = c->step_error == MESH_OK ? keys_end(c, m) : MESH_OK;
     return process_after_handler(rt, c, a, m, rc != MESH_OK ? rc : recorded);
 }
 

@@ -1,4 +1,6 @@
 /* Loading a durable process from the store. Runs on the process's coroutine. */
+#include "base/load.h"
+#include "base/clock.h"
 #include "durable/delivery.h"
 #include "durable/durable.h"
 #include "durable/gate.h"
@@ -9,13 +11,16 @@
 #include "runtime/task.h"
 #include "runtime/worker.h"
 #include "state/load_slots.h"
+#include "store/tables.h"
+
+#define DURABLE_READ_SLICE_NS UINT64_C(2000000)
 
 struct durable_query {
+    struct durable_lookup lookup; /* first */
     struct gate *gate;
     struct store_id of;
     enum store_part part; /* only for durable_find */
     mesh_bytes name;      /* only for durable_find */
-    struct store_version version;
     mesh_buf *state;
     int rc;
 };
@@ -27,6 +32,8 @@ static void durable_on_row(void *context, const struct store_row *row)
         return;
     if (row->part == STORE_STATE)
         q->rc = mesh_buf_append(q->state, row->value.data, row->value.len);
+    else if (row->part == STORE_GENERATION && row->value.len == STORE_GENERATION_BYTES)
+        (void)gate_overlay(q->gate, load_le64(row->value.data));
     else
         q->rc = rows_add_loaded(gate_rows(q->gate), row);
 }
@@ -34,17 +41,22 @@ static void durable_on_row(void *context, const struct store_row *row)
 static void durable_query_process(void *arg)
 {
     struct durable_query *q = arg;
-    int rc = store_load(q->gate->runtime->durable->store, &q->of, &q->version, durable_on_row, q);
+    int rc = store_load(q->gate->runtime->durable->store, &q->of, &q->lookup.version, durable_on_row, q);
     if (rc != MESH_OK)
         q->rc = rc;
 }
 
-static void durable_query_row(void *arg)
+static int durable_query_row(struct durable_lookup *lookup, struct store *store)
 {
-    struct durable_query *q = arg;
-    int rc = store_find(q->gate->runtime->durable->store, &q->of, q->part, q->name, &q->version, durable_on_row, q);
-    if (rc != MESH_OK)
-        q->rc = rc;
+    struct durable_query *q = (struct durable_query *)lookup;
+    const int rc = store_find(store, &q->of, q->part, q->name, &lookup->version, durable_on_row, q);
+    return rc != MESH_OK ? rc : q->rc;
+}
+
+/* Whether the step has kept its worker for long. The watchdog takes each load for progress, so a scan must yield. */
+static bool durable_should_yield(const struct coroutine *c)
+{
+    return c->gate->overlay != NULL && clock_now_ns() > c->worker->now_ns + DURABLE_READ_SLICE_NS;
 }
 
 /* Runs a query. The file store usually responds from memory, so it is queried in place; if it is slow, the worker gets
@@ -59,7 +71,7 @@ void durable_read(struct coroutine *c, void (*query)(void *arg), void *arg)
         (void)user_end(c);
     }
     struct worker *w = c->worker;
-    int rc = store_is_shared(store) ? task_block(w, c, query, arg) : MESH_ESUSPENDED;
+    int rc = store_is_shared(store) || durable_should_yield(c) ? task_block(w, c, query, arg) : MESH_ESUSPENDED;
     if (rc != MESH_OK) {
         user_begin(w);
         query(arg);
@@ -69,12 +81,25 @@ void durable_read(struct coroutine *c, void (*query)(void *arg), void *arg)
     c->gate->loading = false;
 }
 
+static void durable_run_lookup(void *arg)
+{
+    struct durable_lookup *lookup = arg;
+    lookup->rc = lookup->query(lookup, lookup->store);
+}
+
+int durable_look_up(struct coroutine *c, struct durable_lookup *lookup)
+{
+    lookup->store = c->self.runtime->durable->store;
+    durable_read(c, durable_run_lookup, lookup);
+    gate_note_lookup(c->gate, lookup->version);
+    return lookup->rc;
+}
+
 int durable_find(struct coroutine *c, enum store_part part, mesh_bytes name)
 {
-    struct durable_query q = {.gate = c->gate, .of = gate_id(c->gate), .part = part, .name = name};
-    durable_read(c, durable_query_row, &q);
-    gate_note_lookup(c->gate, q.version);
-    return q.rc;
+    struct durable_query q = {
+        .lookup.query = durable_query_row, .gate = c->gate, .of = gate_id(c->gate), .part = part, .name = name};
+    return durable_look_up(c, &q.lookup);
 }
 
 static void durable_note_load(struct gate *g)
@@ -100,7 +125,7 @@ int durable_load(struct coroutine *c, mesh_buf *state)
     g->retries_letters = rows_count(g->rows, STORE_DEAD_LETTER) > 0;
     (void)delivery_drop_stale_rows(g->rows); /* without memory: at the next load */
     posts_resume(c);
-    const bool found = q.version.count > 0 && state->len > 0;
-    gate_set_loaded(g, q.version, found ? mesh_buf_bytes(state) : (mesh_bytes){0});
+    const bool found = q.lookup.version.count > 0 && state->len > 0;
+    gate_set_loaded(g, q.lookup.version, found ? mesh_buf_bytes(state) : (mesh_bytes){0});
     return found ? MESH_OK : MESH_ENOPROCESS;
 }

@@ -102,7 +102,7 @@ int rows_add_loaded(struct rows *rows, const struct store_row *row)
         return rows_add(rows, row) != NULL ? MESH_OK : MESH_ENOMEM;
     if (row->part == STORE_MORE_KEYS)
         rows->keys_incomplete = true;
-    else
+    else if (row->part != STORE_GENERATION) /* it ends with the state */
         rows->incomplete = true;
     return MESH_OK;
 }

@@ -83,7 +83,7 @@ int durable_start(struct coroutine *c, struct message *m)
     c->current = NULL;
     c->gate->dormant_state = (mesh_bytes){0};
     free((void *)state.data);
-    return c->refused == MESH_OK ? MESH_OK : MESH_EINIT;
+    return c->refused == MESH_OK && c->step_error == MESH_OK ? MESH_OK : MESH_EINIT;
 }
 
 bool durable_is_forgotten(const struct actor *a)

@@ -61,12 +61,18 @@ static ON_PATH int process_run_call(struct worker *w, struct coroutine *c, struc
     return process_end_handler(c, a, stats, began_ns, rc);
 }
 
+/* The result of a handler in a void step is an error, so that process_crash discards the step. */
+static ON_PATH int process_result_of(const struct coroutine *c, int rc)
+{
+    return __builtin_expect(c->gate != NULL, 0) && c->step_error != MESH_OK ? c->step_error : rc;
+}
+
 int process_run_handler(struct worker *w, struct coroutine *c, struct actor *a, struct message *m, mesh_term term)
 {
     const bool only_read = c->self.access == ACCESS_NONE || c->self.access == ACCESS_READS;
     c->self.access = only_read && !m->conflict ? ACCESS_UNDECLARED : ACCESS_WRITES; /* a merge may replace the state */
     if (m->kind == MESSAGE_CALL)
-        return process_run_call(w, c, a, m, term);
+        return process_result_of(c, process_run_call(w, c, a, m, term));
     const mesh_module *ops = &a->class->module->ops;
     struct class_stats *stats = worker_stats(w, class_index_of(a->class));
     const uint64_t began_ns = w->now_ns;
@@ -79,8 +85,8 @@ int process_run_handler(struct worker *w, struct coroutine *c, struct actor *a, 
         handle = m->kind == MESSAGE_CAST ? ops->handle_cast : ops->handle_info;
     }
     user_begin(w);
-    return process_end_handler(c, a, stats, began_ns,
-                               handle != NULL ? handle(&c->self, actor_state(a), term) : MESH_OK);
+    const int rc = handle != NULL ? handle(&c->self, actor_state(a), term) : MESH_OK;
+    return process_result_of(c, process_end_handler(c, a, stats, began_ns, rc));
 }
 
 /* Whether a handler's error is benign. MESH_EREPLIED only passes on that a caller gave up. After MESH_ESTOPPING, the

@@ -110,7 +110,7 @@ __attribute__((noinline)) int process_start(struct runtime *rt, struct worker *w
         rc = process_run_init(c, a, m);
     c->current = NULL;
     c->refused = rc;
-    return rc == MESH_OK ? MESH_OK : MESH_EINIT;
+    return rc == MESH_OK && c->step_error == MESH_OK ? MESH_OK : MESH_EINIT;
 }
 
 /* ---- Notifying other processes ---- */
@@ -357,6 +357,8 @@ __attribute__((noinline, cold)) bool process_crash(struct runtime *rt, struct wo
 {
     uint8_t space[MESSAGE_INLINE];
     struct process_ending e = {.error = MESH_ECRASHED, .counter = COUNT_CRASHES, .started = true};
+    if (c->step_error != MESH_OK)
+        return !coroutine_step_ops(c)->discard(c, m, true);
     if (m != NULL && m->kind == MESSAGE_CALL)
         e.failed = m;
     else if (m != NULL)
@@ -398,6 +400,8 @@ __attribute__((noinline, cold)) bool process_fail_start(struct runtime *rt, stru
 {
     uint8_t space[MESSAGE_INLINE];
     struct process_ending e = {.error = rc, .counter = COUNT_REFUSED};
+    if (c->step_error != MESH_OK)
+        return !coroutine_step_ops(c)->discard(c, m, c->refused == MESH_OK);
     e.reason = rc == MESH_EINIT ? process_reason_of(c, c->refused, space) : term_nil();
     const char *signal = quarantine_refusal(rt, a->class, (mesh_bytes){actor_id(a), a->id_len}, m);
     if (rc == MESH_EBACKOFF && signal != NULL)
