@@ -136,9 +136,10 @@ static int import_check_owner(struct import *im, const struct store_row *row, ui
     return import_refuse(im, line);
 }
 
+/* A dry run does not add the schema for tables to an older database, so it cannot tell whether the import could. */
 static int import_check_store(struct import *im, const struct store_row *row)
 {
-    const char *lack = im->store != NULL && import_has_generation(row) ? store_lacks_tables(im->store) : NULL;
+    const char *lack = !im->options->dry_run && import_has_generation(row) ? store_lacks_tables(im->store) : NULL;
     return lack != NULL ? store_explain(im->why, "the store cannot take tables or tags: %s", lack) : MESH_OK;
 }
 
