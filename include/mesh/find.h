@@ -46,23 +46,24 @@ typedef struct mesh_tagged {
 /* A page of matches, in order of their values. Equal values are in an order that the store chooses. */
 typedef struct mesh_found {
     const mesh_tagged *match;
-    size_t count;    /* below the limit only on the last page, or if the ids and values take 256 KiB */
+    size_t count;    /* below the limit only on the last page, or if the ids and values are large */
     mesh_bytes next; /* the cursor of the next page, which is valid on every node; empty on the last page */
     void *held;      /* private to the library */
 } mesh_found;
 
 /* Reads a page of matches. In a plain thread this blocks. In a handler or task it suspends only that handler or task.
  *
- * For a durable handler it counts as a call to another process: if the handler has sent anything, its changes so far
- * are saved first. The query does not see tags that are not yet saved, even those of the caller's own step.
+ * Like a read of a table, it does not end a durable handler's step: nothing is saved or sent meanwhile, and the step
+ * may still be retried. So it does not see the tags of that step, or others that are not yet saved. An error does not
+ * void the step.
  *
- * node: any node of the cluster, or a client.
+ * node: any node of the cluster, with or without the capability.
  * found: always set, unless it is NULL; empty after an error. Pass it to mesh_found_release, also in a handler.
  * Errors: MESH_EINVAL (NULL, a limit over the maximum, or an invalid cursor), MESH_EBADNAME, MESH_ETOOBIG (a value is
  * over MESH_TABLE_KEY_MAX), MESH_ENOCAPABILITY, MESH_ENOMODULE, MESH_ENOTDURABLE, MESH_ENOSTORE (the nodes of the
- * capability do not share a store), MESH_EDENIED, MESH_ESYSTEM (the store cannot be read), MESH_ETIMEOUT, MESH_EBUSY,
- * MESH_ELOST, MESH_ECONTEXT (called from snapshot or a completion callback), MESH_ENOMEM, MESH_ESTOPPING,
- * MESH_ESTOPPED. */
+ * capability are of a release without tags, or their store cannot have any), MESH_EDENIED (this node may not call the
+ * capability), MESH_ESYSTEM (the store cannot be read), MESH_ETIMEOUT, MESH_EBUSY, MESH_ESUSPENDED, MESH_ECONTEXT
+ * (called from snapshot or a completion callback), MESH_ENOMEM, MESH_ESTOPPING, MESH_ESTOPPED. */
 MESH_API int mesh_find(mesh_node *node, const mesh_query *query, mesh_found *found);
 
 /* Replaces a page by the next page of its query, which is empty after the last. After an error the page is unchanged,
@@ -72,6 +73,13 @@ MESH_API int mesh_find_next(mesh_node *node, mesh_found *found);
 
 /* Frees a page and leaves it empty. NULL is ignored. Thread-safe. */
 MESH_API void mesh_found_release(mesh_found *found);
+
+/* Replaces the content of `key` with the key or tag value that a text denotes, as in `mesh ids --tag`. A number, an
+ * atom, a tuple or a quoted string in Elixir syntax is that term: 42, 1.5, :off, true, {1, "a"}, "42". Any other text,
+ * such as offline, Berlin or 007, is its own bytes. Thread-safe.
+ * Errors, which leave key empty: MESH_EINVAL (NULL, or the text begins with one of "{:< and is no such term),
+ * MESH_ETOOBIG, MESH_ENOMEM. */
+MESH_API int mesh_key_parse(mesh_bytes text, mesh_buf *key);
 
 #ifdef __cplusplus
 }

@@ -7,6 +7,7 @@ mesh_sources(
     durable.c
     elf.c
     epmd_daemon.c
+    find.c
     groups.c
     health.c
     letters.c

@@ -6,6 +6,7 @@
 
 #include "groups/groups.h"
 #include "join/join.h"
+#include "node/find.h"
 #include "node/services/rights.h"
 #include "remote/remote.h"
 #include "runtime/thread_slot.h"
@@ -38,7 +39,8 @@ void processes_begin(struct join *j)
     const struct remote_ops ops = {.send = processes_on_send,
                                    .connect = processes_on_connect,
                                    .on_exit = processes_on_gone,
-                                   .may_call = processes_on_may_call};
+                                   .may_call = processes_on_may_call,
+                                   .find = find_serve};
     j->node->remote = remote_create(&j->node->runtime, &ops, j, NULL);
 }
 

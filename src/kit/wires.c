@@ -9,6 +9,7 @@
 #include "base/clock.h"
 #include "distribution/flags.h"
 #include "groups/groups.h"
+#include "node/find.h"
 #include "node/membership.h"
 #include "node/node.h"
 #include "otp/service.h"
@@ -452,7 +453,8 @@ static void wires_on_stop(void *context)
 
 static const struct transport_ops wires_transport_ops = {
     .send = wires_on_send, .close = wires_on_close, .release = wires_on_release, .stop = wires_on_stop};
-static const struct remote_ops wires_remote_ops = {.send = wires_on_control, .connect = wires_on_connect};
+static const struct remote_ops wires_remote_ops = {
+    .send = wires_on_control, .connect = wires_on_connect, .find = find_serve};
 static const struct service_actions wires_service_actions = {.send = wires_on_reply};
 
 bool wires_join(struct wires *wires, struct mesh_node *node)

@@ -10,6 +10,7 @@ mesh_sources(
     durable_capabilities.c
     emergency.c
     events.c
+    find.c
     health.c
     links.c
     membership.c
@@ -40,5 +41,6 @@ mesh_sources(
     wire/compact.c
     wire/envelope.c
     wire/envelope_any.c
+    wire/find_query.c
     wire/probe_message.c
     wire/quarantine_message.c)

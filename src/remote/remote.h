@@ -20,6 +20,8 @@
 #ifndef REMOTE_REMOTE_H
 #define REMOTE_REMOTE_H
 
+#include <mesh/call.h>
+
 #include "distribution/control.h"
 #include "runtime/runtime.h"
 
@@ -36,6 +38,9 @@ struct remote_ops {
     void (*on_exit)(void *context, uint64_t number);
     /* Whether a peer may call a capability, or all capabilities if its data is NULL. A NULL callback allows all. */
     bool (*may_call)(void *context, mesh_bytes peer, mesh_bytes capability);
+    /* Starts a query by tag (node/find.h), and after MESH_OK calls `done` once with its page. Unless it `forwards`, a
+     * node that cannot answer it reports MESH_EMOVED. May be NULL. */
+    int (*find)(struct runtime *rt, mesh_term query, bool forwards, mesh_done_fn done, void *context);
 };
 
 /* Zero selects the default. */

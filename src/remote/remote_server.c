@@ -5,7 +5,9 @@
  * every call, and to sys requests with an error:
  *
  *      {call, Capability, Module, Id, Payload [, InitArg]}    {ok, Pid, Reply} | {error, Reason}
- *      {cast, Capability, Module, Id, Payload [, InitArg]}    sent as a cast; no reply */
+ *      {cast, Capability, Module, Id, Payload [, InitArg]}    sent as a cast; no reply
+ *      {find, Query}                                          {ok, Page} | {error, Reason}
+ *      {find_here, Query}                                     the same from a C node; it is not forwarded */
 #include <stdlib.h>
 #include <string.h>
 
@@ -285,6 +287,40 @@ static int remote_authorize(const struct remote *f, mesh_bytes peer, const struc
     return may ? MESH_OK : MESH_EDENIED;
 }
 
+static void remote_on_found(void *context, int error, const mesh_result *result)
+{
+    struct incoming_call *a = context;
+    const struct service_call call = remote_service_call_of(a);
+    mesh_buf value;
+    mesh_buf_init(&value);
+    const int built = error == MESH_OK ? mesh_build(&value, "{:ok, ~t}", result->value)
+                                       : remote_put_error(&value, error, (mesh_term){0});
+    remote_server_reply(a->remote, PIDS_MESH, &call, built, &value);
+    remote_free_incoming(a);
+}
+
+/* Returns MESH_ENOMATCH unless the request is a query by tag. The decoder of queries rejects a second capability. */
+static int remote_find(struct remote *f, mesh_bytes peer, const struct service_call *call)
+{
+    mesh_term query;
+    mesh_bytes capability;
+    const bool forwards = mesh_match(call->request, "{:find, ~t}", &query) == MESH_OK;
+    if (f->ops.find == NULL || (!forwards && mesh_match(call->request, "{:find_here, ~t}", &query) != MESH_OK))
+        return MESH_ENOMATCH;
+    if (mesh_match(query, "%{capability: ~b}", &capability) != MESH_OK &&
+        mesh_match(query, "%{capability: ~a}", &capability) != MESH_OK)
+        return MESH_EINVAL;
+    if (f->ops.may_call != NULL && !f->ops.may_call(f->context, peer, capability))
+        return MESH_EDENIED;
+    struct incoming_call *a = remote_create_incoming(f, PIDS_MESH, true, call);
+    if (a == NULL)
+        return MESH_EBUSY;
+    const int rc = f->ops.find(f->runtime, query, forwards, remote_on_found, a);
+    if (rc != MESH_OK)
+        remote_free_incoming(a);
+    return rc;
+}
+
 static int remote_call_mesh(struct remote *f, struct worker *w, mesh_bytes peer, const struct service_call *call)
 {
     struct named_request parsed;
@@ -311,6 +347,7 @@ void remote_serve_mesh(struct remote *f, struct worker *w, mesh_bytes peer, mesh
     int rc;
     if (service_is_call(message, &call)) {
         rc = remote_call_mesh(f, w, peer, &call);
+        rc = rc == MESH_ENOMATCH ? remote_find(f, peer, &call) : rc;
         if (rc != MESH_OK) {
             mesh_buf value;
             mesh_buf_init(&value);

@@ -44,7 +44,7 @@ static void task_unref(struct mesh_task *task)
         free(task);
 }
 
-int task_spawn(struct runtime *rt, mesh_task_fn fn, void *arg, struct mesh_task **task)
+int task_spawn_without_effect(struct runtime *rt, mesh_task_fn fn, void *arg, struct mesh_task **task)
 {
     if (atomic_load_explicit(&rt->stopping, memory_order_acquire))
         return MESH_ESTOPPING;
@@ -62,12 +62,17 @@ int task_spawn(struct runtime *rt, mesh_task_fn fn, void *arg, struct mesh_task 
         *task = t;
     struct worker *w = worker_enter();
     const struct coroutine *c = coroutine_here();
-    coroutine_note_effect(c);
     t->of_handler = c != NULL && (c->self.actor != NULL || c->task != NULL);
     worker_queue(rt, w != NULL && w->runtime == rt ? w : NULL, (struct work){.task = t});
     if (w != NULL)
         worker_leave(w);
     return MESH_OK;
+}
+
+int task_spawn(struct runtime *rt, mesh_task_fn fn, void *arg, struct mesh_task **task)
+{
+    coroutine_note_effect(coroutine_here());
+    return task_spawn_without_effect(rt, fn, arg, task);
 }
 
 void task_start_on(struct runtime *rt, struct worker *w, mesh_task_fn fn, void *arg)
@@ -257,6 +262,19 @@ int task_await(struct mesh_task *task, uint32_t timeout_ms, int *value)
         *value = task->value;
     task_unref(task);
     return MESH_OK;
+}
+
+int task_sleep(uint32_t ms)
+{
+    struct worker *w = coroutine_enter();
+    struct coroutine *c = worker_running(w);
+    const bool has_stack = coroutine_reserve(w);
+    if (has_stack) {
+        coroutine_set_deadline(w, c, clock_now_ns() + (uint64_t)ms * 1000000);
+        coroutine_suspend(w, c, WAIT_BLOCKING);
+    }
+    user_begin(w);
+    return has_stack ? MESH_OK : limit_refuse(w->runtime->limits, LIMIT_SUSPENDED, MESH_ESUSPENDED);
 }
 
 /* ---- After a fatal signal ---- */

@@ -15,6 +15,9 @@ struct worker;
 /* Implements mesh_spawn, in user code on any thread. task is NULL if not awaited. MESH_ESTOPPING, MESH_ESUSPENDED. */
 int task_spawn(struct runtime *rt, mesh_task_fn fn, void *arg, struct mesh_task **task);
 
+/* task_spawn for a task that only reads, so that the durable step that spawns it may still be retried. */
+int task_spawn_without_effect(struct runtime *rt, mesh_task_fn fn, void *arg, struct mesh_task **task);
+
 /* Starts a detached task from any thread. It never fails, even while the node stops or is at its limit. */
 void task_start(struct runtime *rt, mesh_task_fn fn, void *arg);
 
@@ -29,6 +32,9 @@ void task_run(struct worker *w, struct coroutine *c, struct mesh_task *task);
 
 /* Implements mesh_await, in user code on any thread. MESH_OK frees the task. value may be NULL. */
 int task_await(struct mesh_task *task, uint32_t timeout_ms, int *value);
+
+/* Suspends the calling task, from user code. A stop waits for it. MESH_ESUSPENDED. */
+int task_sleep(uint32_t ms);
 
 /* Take and drop a reference to an awaited task. */
 void task_hold(struct mesh_task *task);

@@ -11,6 +11,7 @@ mesh_sources(
     head.c
     inspect.c
     key.c
+    key_parse.c
     literal.c
     match.c
     name.c

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "admin/arguments.h"
+#include "node/wire/find_query.h"
 
 static void must(bool ok)
 {
@@ -53,6 +54,18 @@ static void check_child(mesh_term args)
         check_view(args, c.global.data, c.global.len);
 }
 
+static void check_query(mesh_term args)
+{
+    static struct find_query q;
+    mesh_term term;
+    if (mesh_match(args, "[~t]", &term) != MESH_OK || find_query_read(term, &q) != MESH_OK)
+        return;
+    must(q.capability[0] != '\0' && q.module[0] != '\0' && q.tag[0] != '\0');
+    must(q.lower.len <= STORE_TABLE_KEY_MAX && q.upper.len <= STORE_TABLE_KEY_MAX + 1);
+    must(q.after_value.len <= STORE_TABLE_KEY_MAX && q.after_id_len <= MESH_ID_MAX);
+    must(q.limit >= 1 && q.limit <= MESH_FIND_LIMIT_MAX && q.timeout_ms >= 1);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     const mesh_term args = {.data = data, .len = size};
@@ -65,6 +78,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     check_request(args, true);
     check_request(args, false);
     check_child(args);
+    check_query(args);
     if (arguments_name(args, &name))
         check_name(&name);
     if (arguments_name_node(args, &name, &node)) {

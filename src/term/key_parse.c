@@ -1,0 +1,34 @@
+/* Reads a key, or the value of a tag, from the text that a person has typed. Pure. */
+#include <mesh/find.h>
+#include <mesh/table.h>
+
+#include <string.h>
+
+/* Whether the text can only be meant as a term, so that a syntax error is one. */
+static bool key_parse_is_term(mesh_bytes text)
+{
+    const char *first = text.data;
+    return text.len > 0 && *first != '\0' && strchr("\"<{:", *first) != NULL;
+}
+
+/* Whether Elixir would read the text as something that few people mean: an alias, or 007 as 7. */
+static bool key_parse_is_word(mesh_bytes text)
+{
+    const char *c = text.data;
+    return text.len == 0 || (c[0] >= 'A' && c[0] <= 'Z') || (text.len > 1 && c[0] == '0' && c[1] != '.');
+}
+
+int mesh_key_parse(mesh_bytes text, mesh_buf *key)
+{
+    mesh_buf term;
+    if (key == NULL || (text.data == NULL && text.len > 0))
+        return MESH_EINVAL;
+    mesh_buf_init(&term);
+    mesh_buf_clear(key);
+    int rc = key_parse_is_word(text) ? MESH_EINVAL : mesh_parse(text.data, text.len, &term, NULL);
+    rc = rc ? rc : mesh_key_from_term(mesh_buf_term(&term), key);
+    if (rc == MESH_EINVAL && !key_parse_is_term(text))
+        rc = text.len > MESH_TABLE_KEY_MAX ? MESH_ETOOBIG : mesh_buf_append(key, text.data, text.len);
+    mesh_buf_fini(&term);
+    return rc;
+}
