@@ -41,6 +41,8 @@ add_library(mesh_http STATIC
     dashboard.c
     endpoint.c
     exchange.c
+    find_route.c
+    find_text.c
     gather.c
     head.c
     health_reply.c

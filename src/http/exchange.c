@@ -107,7 +107,7 @@ enum MHD_Result exchange_queue(struct exchange *x, unsigned status, struct MHD_R
     return ok;
 }
 
-static enum MHD_Result exchange_respond_json(struct exchange *x, unsigned status, const mesh_buf *json)
+enum MHD_Result exchange_respond_json(struct exchange *x, unsigned status, const mesh_buf *json)
 {
     return exchange_queue(x, status, MHD_create_response_from_buffer(json->len, json->data, MHD_RESPMEM_MUST_COPY),
                           "application/json");
@@ -334,6 +334,17 @@ static bool exchange_read_key(struct exchange *x)
     return x->target.kind == TARGET_CALL && x->key.len > 0 && x->key.len <= MESH_KEY_MAX;
 }
 
+/* Checks what calls, casts and queries by tag have in common. */
+static void exchange_check_request(struct exchange *x)
+{
+    if (!head_timeout(exchange_header(x, "Mesh-Timeout-Ms"), &x->timeout_ms))
+        exchange_reject(x, 400, "HTTP_TIMEOUT", "Mesh-Timeout-Ms: expected a number, 1 to 3600000");
+    else if (!exchange_read_key(x))
+        exchange_reject(x, 400, "HTTP_KEY", "Idempotency-Key: expected 1 to 255 bytes; only calls accept it");
+    else if (exchange_state_of(x->server) == HTTP_STARTING)
+        exchange_reject_early(x);
+}
+
 static void exchange_check_method(struct exchange *x, const char *method)
 {
     const bool is_get = strcmp(method, MHD_HTTP_METHOD_GET) == 0 || strcmp(method, MHD_HTTP_METHOD_HEAD) == 0;
@@ -343,12 +354,11 @@ static void exchange_check_method(struct exchange *x, const char *method)
         dashboard_check(x, is_get, is_post);
         break;
     case TARGET_NONE:
-        exchange_reject(
-            x, 404, "HTTP_PATH",
-            x->server->dashboard_only
-                ? "expected / or a path of the dashboard"
-                : "expected /, /call/CAPABILITY/MODULE/ID, /cast/CAPABILITY/MODULE/ID, /metrics, /stats, /health "
-                  "or /live");
+        exchange_reject(x, 404, "HTTP_PATH",
+                        x->server->dashboard_only
+                            ? "expected / or a path of the dashboard"
+                            : "expected /, /call/CAPABILITY/MODULE/ID, /cast/CAPABILITY/MODULE/ID, "
+                              "/find/CAPABILITY/MODULE/TAG, /metrics, /stats, /health or /live");
         break;
     case TARGET_CALL:
     case TARGET_CAST:
@@ -358,12 +368,14 @@ static void exchange_check_method(struct exchange *x, const char *method)
             exchange_reject(x, 415, "HTTP_TYPE", "expected Content-Type: application/json");
         else if (!head_is_plain(exchange_header(x, MHD_HTTP_HEADER_CONTENT_ENCODING)))
             exchange_reject(x, 415, "HTTP_ENCODING", "expected an uncompressed body, without Content-Encoding");
-        else if (!head_timeout(exchange_header(x, "Mesh-Timeout-Ms"), &x->timeout_ms))
-            exchange_reject(x, 400, "HTTP_TIMEOUT", "Mesh-Timeout-Ms: expected a number, 1 to 3600000");
-        else if (!exchange_read_key(x))
-            exchange_reject(x, 400, "HTTP_KEY", "Idempotency-Key: expected 1 to 255 bytes; only calls accept it");
-        else if (exchange_state_of(x->server) == HTTP_STARTING)
-            exchange_reject_early(x);
+        else
+            exchange_check_request(x);
+        break;
+    case TARGET_FIND:
+        if (!is_get)
+            exchange_reject(x, 405, "HTTP_METHOD", "expected GET");
+        else
+            exchange_check_request(x);
         break;
     default:
         if (!is_get)
@@ -376,8 +388,8 @@ static bool exchange_is_authorized(const struct exchange *x)
 {
     const struct http_server *server = x->server;
     const char *authorization = exchange_header(x, MHD_HTTP_HEADER_AUTHORIZATION);
-    const bool reads =
-        x->target.kind == TARGET_METRICS || x->target.kind == TARGET_STATS || (x->route != NULL && !x->route->mutates);
+    const bool reads = x->target.kind == TARGET_METRICS || x->target.kind == TARGET_STATS ||
+                       x->target.kind == TARGET_FIND || (x->route != NULL && !x->route->mutates);
     return server->tokens == NULL || tokens_accept(server->tokens, authorization) ||
            (reads && server->read_tokens != NULL && tokens_accept(server->read_tokens, authorization));
 }
@@ -482,6 +494,8 @@ enum MHD_Result exchange_run(void *server, struct MHD_Connection *connection, co
     switch (x->target.kind) {
     case TARGET_DASHBOARD:
         return dashboard_run(x, path);
+    case TARGET_FIND:
+        return find_route_run(x);
     case TARGET_HEALTH:
         return exchange_respond_health(x);
     case TARGET_LIVE: /* independent of the node's state */
@@ -505,6 +519,7 @@ void exchange_end(void *server, struct MHD_Connection *connection, void **exchan
     exchange_set_phase(x, false, true);
     if (x->waiter.result != NULL)
         query_result_release(x->waiter.result);
+    find_route_free(x->find);
     mesh_term_release(&x->value);
     exchange_drop_body(x);
     free(x);

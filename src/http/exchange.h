@@ -72,6 +72,8 @@ struct exchange {
     const struct admin_route *route;
     struct query_waiter waiter;
 
+    struct find_route *find; /* for TARGET_FIND, once its query has begun */
+
     /* Written by the completion callback. */
     int error;
     mesh_term value; /* owned */
@@ -90,7 +92,7 @@ void exchange_end(void *server, struct MHD_Connection *connection, void **exchan
 /* Defined in server.c: reads the node's health, or the server's own start or stop. Requires server->lock. */
 void http_read_health(struct http_server *server, mesh_health *health);
 
-/* ---- For dashboard.c; daemon thread only ---- */
+/* ---- For dashboard.c and find_route.c; daemon thread only ---- */
 
 /* Returns a request header, or NULL. */
 const char *exchange_header(const struct exchange *x, const char *name);
@@ -101,6 +103,7 @@ enum MHD_Result exchange_respond_refusal(struct exchange *x);
 
 /* Queues a response and takes ownership of it. A NULL response closes the connection. */
 enum MHD_Result exchange_queue(struct exchange *x, unsigned status, struct MHD_Response *response, const char *type);
+enum MHD_Result exchange_respond_json(struct exchange *x, unsigned status, const mesh_buf *json);
 
 /* Suspends the connection until any thread resumes it, exactly once. exchange_run is then called again. */
 void exchange_suspend(struct exchange *x);
@@ -113,5 +116,13 @@ void dashboard_check(struct exchange *x, bool is_get, bool is_post);
 
 /* Responds to a complete, valid dashboard request, or suspends it until its query finishes. */
 enum MHD_Result dashboard_run(struct exchange *x, const char *path);
+
+/* ---- Defined in find_route.c ---- */
+
+/* Starts the query of a complete, valid request and suspends it, or responds with its result. */
+enum MHD_Result find_route_run(struct exchange *x);
+
+/* Accepts NULL. */
+void find_route_free(struct find_route *f);
 
 #endif

@@ -71,6 +71,15 @@ static int http_head_parse_process(const char *path, enum target_kind kind, stru
     return rc;
 }
 
+/* Parses CAPABILITY/MODULE/TAG. */
+static int http_head_parse_tag(const char *path, struct target *out)
+{
+    const int rc = http_head_parse_process(path, TARGET_FIND, out);
+    const bool is_bad = rc == MESH_OK && out->kind == TARGET_FIND &&
+                        (out->id_len >= MESH_NAME_SIZE || memchr(out->id, '\0', out->id_len) != NULL);
+    return is_bad || rc == MESH_EBADID ? MESH_EBADNAME : rc;
+}
+
 int target_parse(const char *path, struct target *out)
 {
     static const struct {
@@ -86,24 +95,27 @@ int target_parse(const char *path, struct target *out)
         return http_head_parse_process(path + 6, TARGET_CALL, out);
     if (strncmp(path, "/cast/", 6) == 0)
         return http_head_parse_process(path + 6, TARGET_CAST, out);
-    return MESH_OK;
+    return strncmp(path, "/find/", 6) == 0 ? http_head_parse_tag(path + 6, out) : MESH_OK;
 }
 
 /* ---- Headers ---- */
 
+bool head_number(const char *text, uint32_t max, uint32_t *number)
+{
+    uint32_t value = 0;
+    size_t i = 0;
+    for (; text[i] >= '0' && text[i] <= '9' && i < 7; i++)
+        value = 10 * value + (uint32_t)(text[i] - '0');
+    if (text[i] != '\0' || value == 0 || value > max)
+        return false;
+    *number = value;
+    return true;
+}
+
 bool head_timeout(const char *value, uint32_t *ms)
 {
-    uint32_t number = 0;
-    size_t i = 0;
     *ms = 0;
-    if (value == NULL)
-        return true;
-    for (; value[i] >= '0' && value[i] <= '9' && i < 7; i++)
-        number = 10 * number + (uint32_t)(value[i] - '0');
-    if (value[i] != '\0' || number == 0 || number > HEAD_MAX_TIMEOUT_MS)
-        return false;
-    *ms = number;
-    return true;
+    return value == NULL || head_number(value, HEAD_MAX_TIMEOUT_MS, ms);
 }
 
 bool head_is_json(const char *value)

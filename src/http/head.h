@@ -13,6 +13,7 @@ enum target_kind {
     TARGET_NONE,
     TARGET_CALL,
     TARGET_CAST,
+    TARGET_FIND, /* `id` has the name of the tag */
     TARGET_METRICS,
     TARGET_STATS,
     TARGET_HEALTH,
@@ -31,15 +32,18 @@ struct target {
     size_t id_len;
 };
 
-/* Parses a raw path without its query string: /call/CAPABILITY/MODULE/ID, /cast/..., /metrics, /stats, /health or
- * /live. Any other path returns MESH_OK with TARGET_NONE. Segments are percent-decoded separately, so an id may contain
- * any bytes; '+' is literal.
- * Errors: MESH_EINVAL (bad percent escape), MESH_EBADNAME (name is empty, too long or contains NUL; the node validates
- * the rest), MESH_EBADID (id is empty or over 4,096 bytes). */
+/* Parses a raw path without its query string: /call/CAPABILITY/MODULE/ID, /cast/..., /find/CAPABILITY/MODULE/TAG,
+ * /metrics, /stats, /health or /live. Any other path returns MESH_OK with TARGET_NONE. Segments are percent-decoded
+ * separately, so an id may contain any bytes; '+' is literal. Errors: MESH_EINVAL (bad percent escape), MESH_EBADNAME
+ * (name is empty, too long or contains NUL; the node validates the rest), MESH_EBADID (id is empty or over 4,096
+ * bytes). */
 int target_parse(const char *path, struct target *out);
 
 /* Percent-decodes a path segment. Errors: MESH_EINVAL (bad percent escape), MESH_ETOOBIG (more than size bytes). */
 int head_decode(const char *text, size_t len, uint8_t *out, size_t size, size_t *out_len);
+
+/* Parses a number from 1 to max, of at most seven digits. */
+bool head_number(const char *text, uint32_t max, uint32_t *number);
 
 /* Parses Mesh-Timeout-Ms: digits only, 1 to HEAD_MAX_TIMEOUT_MS. An absent header is valid and yields 0. */
 bool head_timeout(const char *value, uint32_t *ms);
