@@ -129,6 +129,9 @@ MESH_API int mesh_store_reclaim(const char *where, mesh_reclaim *reclaim, mesh_r
  *         ids: the next page of {Module, Id} that have a state, or [] at the end
  *     saved(Capability, Module, nil | Id)
  *         ids: likewise, of one module
+ *     tagged(%{capability, module, tag, equal, from, to, prefix, reverse, limit, cursor})
+ *         matches: [{Id, Value}], next: a page as of mesh_find. All keys after `tag` are optional, and values are
+ *         terms, as for mesh_key_from_term. A result without matches is a redirect to a node with the capability.
  *     forget(Capability, Module, Id, TimeoutMs)
  *         existed, unless a node has run it. Deletes what mesh_forget deletes.
  *     purge(Capability, Module, Cursor, TimeoutMs)

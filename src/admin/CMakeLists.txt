@@ -15,6 +15,7 @@ mesh_sources(
     quarantined.c
     saved_tables.c
     search.c
+    tagged.c
     tools.c
     tools_code.c
     tools_dashboard.c

@@ -361,6 +361,8 @@ static const struct spawn_function functions_all[] = {
     {.function = "table", .arity = 7, .run = job_table},
     {.function = "forget", .arity = 4, .run = job_forget},
     {.function = "ids", .arity = 3, .run = job_ids},
+    {.function = "tagged", .arity = 1, .run = job_tagged},
+    {.function = "activate", .arity = 4, .run = job_activate},
     {.function = "store", .arity = 0, .run = job_store},
     {.function = "store", .arity = 2, .run = job_store},
     {.function = "letters", .arity = 2, .run = job_letters},
@@ -453,7 +455,7 @@ static bool functions_needs_no_node(const struct spawn_function *f)
 {
     return f->run == job_show || f->run == job_forget || f->run == job_ids || f->run == job_store ||
            f->run == job_letters || f->run == job_edit || f->run == job_saved || f->run == job_purge ||
-           f->run == job_quarantined || f->run == job_lift || f->run == job_table;
+           f->run == job_quarantined || f->run == job_lift || f->run == job_table || f->run == job_tagged;
 }
 
 static int functions_call(struct functions *f, bool (*is_available)(const struct spawn_function *f),

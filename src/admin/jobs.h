@@ -8,7 +8,7 @@
 #include "admin/functions.h"
 #include "node/node.h"
 
-enum { FUNCTIONS_COUNT = 43 };
+enum { FUNCTIONS_COUNT = 45 };
 
 struct functions {
     struct spawn_requester requester; /* for deferred unlocked functions; must be first */
@@ -80,6 +80,14 @@ enum spawn_outcome job_edit(void *context, const struct spawn_call *call, mesh_b
 
 /* saved_tables.c */
 enum spawn_outcome job_table(void *context, const struct spawn_call *call, mesh_buf *result);
+
+/* tagged.c */
+enum spawn_outcome job_tagged(void *context, const struct spawn_call *call, mesh_buf *result);
+enum spawn_outcome job_activate(void *context, const struct spawn_call *call, mesh_buf *result);
+
+/* Sets `owner` to the node whose store has a capability's processes, or to "" for f->store. Blocks. In persistence.c.
+ * MESH_ENOCAPABILITY. */
+int job_find_store(struct functions *f, const char *capability, char owner[MESH_NAME_SIZE]);
 
 /* purge.c */
 enum spawn_outcome job_saved(void *context, const struct spawn_call *call, mesh_buf *result);

@@ -333,18 +333,26 @@ static bool persistence_has_capability(struct store *store, const char *capabili
     return store != NULL && (store_list_ids(store, &like, NULL, 1, persistence_on_any_id, &found) != MESH_OK || found);
 }
 
+int job_find_store(struct functions *f, const char *capability, char owner[MESH_NAME_SIZE])
+{
+    const int rc = f->node != NULL ? view_owner(f->node, capability, (mesh_bytes){NULL, 0}, owner) : MESH_OK;
+    const bool is_here = f->node == NULL || (rc == MESH_OK && strcmp(owner, f->node->runtime.name) == 0) ||
+                         (rc == MESH_ENOCAPABILITY && persistence_has_capability(f->store, capability));
+    if (is_here)
+        owner[0] = '\0';
+    return is_here ? MESH_OK : rc;
+}
+
 static enum spawn_outcome persistence_do_ids(struct functions *f, mesh_term args, mesh_buf *result)
 {
     struct ids_argument a;
     char owner[MESH_NAME_SIZE];
     if (!arguments_ids(args, &a))
         return outcome_badarg(result);
-    const int rc = f->node != NULL ? view_owner(f->node, a.capability.text, (mesh_bytes){NULL, 0}, owner) : MESH_OK;
-    if (f->node == NULL || (rc == MESH_ENOCAPABILITY && persistence_has_capability(f->store, a.capability.text)))
-        return persistence_list(f, &a, result);
+    const int rc = job_find_store(f, a.capability.text, owner);
     if (rc != MESH_OK)
         return persistence_refuse(rc, NULL, result);
-    if (strcmp(owner, f->node->runtime.name) != 0)
+    if (owner[0] != '\0')
         return outcome_of(mesh_build(result, "{:ok, %{node: ~s}}", owner), result);
     return f->store != NULL ? persistence_list(f, &a, result) : outcome_no_store(result);
 }

@@ -31,6 +31,7 @@ add_library(mesh_cli STATIC
     client/top_render.c
     client/transfer.c
     client/view.c
+    commands/activate.c
     commands/backup.c
     commands/call.c
     commands/capabilities.c
@@ -42,6 +43,7 @@ add_library(mesh_cli STATIC
     commands/export.c
     commands/forget.c
     commands/ids.c
+    commands/ids_tagged.c
     commands/import.c
     commands/letters.c
     commands/letters_edit.c

@@ -55,7 +55,7 @@ static int durable_begin(struct worker *w, struct coroutine *c, struct actor *a,
     gate_hold(relations->gate);
     c->gate = relations->gate;
     c->self.access = ACCESS_NONE;
-    if (m->kind == MESSAGE_CALL)
+    if (m->kind == MESSAGE_CALL || m->kind == MESSAGE_START)
         gate_track_call(c->gate, m);
     return MESH_OK;
 }
@@ -249,7 +249,8 @@ static int durable_admit(struct runtime *rt, struct actor *a, const struct messa
         return MESH_ENOPROCESS; /* an inspection must not start the module */
     if (!actor_is_dormant(a) || (!durable_needs_module(m) && m->once != MESSAGE_ONCE_KEY))
         return MESH_OK;
-    if (m->by_pid && durable_is_forgotten(a)) /* only a message to its id creates a process */
+    if ((m->by_pid || m->kind == MESSAGE_START) &&
+        durable_is_forgotten(a)) /* only a message to its id creates a process */
         return MESH_ENOPROCESS;
     *signal = quarantine_refusal(rt, a->class, (mesh_bytes){actor_id(a), a->id_len}, m);
     return durable_start_delay_ms(rt, a) > 0 ? MESH_EBACKOFF : MESH_OK;
@@ -293,7 +294,8 @@ static bool durable_fail_step(struct coroutine *c, struct actor *a, int rc, mesh
 static bool durable_step(struct coroutine *c, struct actor *a, struct message *m)
 {
     struct runtime *rt = c->self.runtime;
-    const bool housekeeping = durable_is_housekeeping(m), runs_handler = m->kind <= MESSAGE_DOWN && !housekeeping;
+    const bool housekeeping = durable_is_housekeeping(m),
+               runs_handler = (m->kind <= MESSAGE_DOWN && !housekeeping) || m->kind == MESSAGE_START;
     const char *signal = NULL;
     durable_pace(c, a);
     int rc = durable_admit(rt, a, m, &signal);

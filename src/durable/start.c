@@ -56,7 +56,8 @@ int durable_restore(struct coroutine *c, struct actor *a, bool discard)
     mesh_buf_init(&saved);
     atomic_fetch_or_explicit(&a->flags, ACTOR_DURABLE, memory_order_relaxed);
     int rc = durable_load(c, &saved);
-    if (dormant && (rc == MESH_OK || rc == MESH_ENOPROCESS)) {
+    const bool is_absent = rc == MESH_ENOPROCESS && !discard && c->current->kind == MESSAGE_START; /* runs no init */
+    if (is_absent || (dormant && (rc == MESH_OK || rc == MESH_ENOPROCESS))) {
         durable_make_dormant(c, a, rc == MESH_OK ? &saved : NULL);
         rc = MESH_OK;
     } else if (rc == MESH_OK && !discard) {

@@ -4,13 +4,23 @@
 
 #include "cli/client/stores.h"
 #include "cli/client/tables.h"
+#include "cli/commands/ids_tagged.h"
 
 static void cli_ids_help(FILE *to)
 {
     fputs("\nLists the module and id of each process of CAPABILITY that has state in the store, including passivated\n"
           "ones. For a durable module, that is every process that has replied and was not forgotten; for other\n"
           "modules, every process that stopped with a snapshot. PREFIX selects the ids that begin with it.\n"
-          "The modules need not be loaded.\n\n",
+          "The modules need not be loaded.\n\n"
+          "--tag lists the processes that have a tag, with its value, by module and value. It starts none. A VALUE\n"
+          "such as 42, 1.5, :off, '{1, :a}' or '\"42\"' is that term, and any other text is a string.\n\n"
+          "  --tag NAME[=VALUE]                 the tag, and the value that it must have\n"
+          "  --from VALUE                       only values from this one on\n"
+          "  --to VALUE                         only values below this one\n"
+          "  --value-prefix VALUE               only strings or tuples that begin like this\n"
+          "  --reverse                          descending, from below --from down to --to\n"
+          "  --module NAME                      only this module\n"
+          "  --limit N                          print at most N\n\n",
           to);
     client_help_store(to);
     client_help(to);
@@ -107,7 +117,9 @@ static int cli_ids_run(struct args *args)
     static const char *const named[] = {"a capability"};
     const char *words[2];
     struct client c;
+    struct ids_tagged tagged;
     client_init(&c, &command_ids);
+    ids_tagged_init(&tagged, &c);
     c.takes_store = true;
     int code = client_parse_args(&c, args, words, 1, 2, named);
     if (code == EXIT_DONE)
@@ -115,9 +127,14 @@ static int cli_ids_run(struct args *args)
     if (code == EXIT_DONE && words[1] != NULL && strlen(words[1]) > MESH_ID_MAX)
         code = command_usage_error(&command_ids, "%s", mesh_strerror(MESH_EBADID));
     if (code == EXIT_DONE)
-        code = client_connect(&c);
+        code = ids_tagged_check(&tagged, &c);
     if (code == EXIT_DONE)
-        code = cli_ids_list(&c, words[0], words[1] != NULL ? words[1] : "");
+        code = client_connect(&c);
+    const char *prefix = words[1] != NULL ? words[1] : "";
+    if (code == EXIT_DONE)
+        code =
+            tagged.tag[0] != '\0' ? ids_tagged_list(&tagged, &c, words[0], prefix) : cli_ids_list(&c, words[0], prefix);
+    ids_tagged_fini(&tagged);
     return client_finish(&c, code);
 }
 

@@ -1,0 +1,240 @@
+/* mesh activate: starts every saved process of a durable module once, so that its `restore` can set a tag.
+ *
+ * A few threads take ids from a listing, one page of which is in memory, and ask the node of each to activate it. Each
+ * start has a time of its own, so a delay is not followed by a burst. */
+#include <inttypes.h>
+#include <string.h>
+#include <time.h>
+
+#include "cli/client/stores.h"
+#include "cli/client/tables.h"
+#include "cli/text/terminal.h"
+
+enum {
+    CLI_ACTIVATE_RATE = 200,
+    CLI_ACTIVATE_RATE_MAX = 1000000,
+    CLI_ACTIVATE_THREADS = 32,
+    CLI_ACTIVATE_FAILURES_MAX = 100, /* in a row */
+    CLI_ACTIVATE_PROGRESS_S = 2,
+};
+
+#define CLI_ACTIVATE_NS_PER_S UINT64_C(1000000000)
+
+static void cli_activate_help(FILE *to)
+{
+    fputs("\nStarts each process of a durable module that has saved state, saves what its restore has changed, such\n"
+          "as a tag that earlier versions did not set, and passivates it again. Running processes stay. No handler\n"
+          "and no init runs, and it is safe to repeat.\n\n"
+          "Progress and each id that fails go to standard error. After a failure the exit code is 1. It gives up\n"
+          "after 100 failures in a row.\n\n"
+          "  --rate N                           start at most N processes a second (default: 200)\n"
+          "  --after ID                         skip the ids up to this one, to resume a run\n",
+          to);
+    client_help(to);
+}
+
+struct cli_activate {
+    struct client *client;
+    const char *capability, *module;
+    const char *node; /* of the store that is being listed */
+    uint64_t interval_ns;
+
+    pthread_mutex_t lock; /* guards the fields below, and the output */
+    mesh_buf page;
+    mesh_reader at; /* the next id in the page */
+    uint32_t left;
+    mesh_buf last; /* the id that was taken last; empty at first */
+    bool has_ended;
+    int code;
+    uint64_t next_ns, reported_ns;
+    uint64_t activated, running, failed, failed_in_a_row;
+};
+
+/* Fetches the page that follows a->last. The lock is held. */
+static int cli_activate_fetch(struct cli_activate *a)
+{
+    mesh_buf args;
+    mesh_term ids;
+    mesh_buf_init(&args);
+    mesh_buf_fini(&a->page);
+    const int rc = a->last.len > 0
+                       ? mesh_build(&args, "[~s, ~s, ~b]", a->capability, a->module, mesh_buf_bytes(&a->last))
+                       : mesh_build(&args, "[~s, ~s, nil]", a->capability, a->module);
+    int code = rc == MESH_OK ? client_call_node(a->client, a->node, "saved", mesh_buf_term(&args), &a->page)
+                             : client_fail(a->client, mesh_strerror(rc));
+    if (code == EXIT_DONE && (mesh_match(mesh_buf_term(&a->page), "{:ok, %{ids: ~t}}", &ids) != MESH_OK ||
+                              !table_list_begin(ids, &a->at, &a->left)))
+        code = client_bad_reply(a->client, "saved");
+    mesh_buf_fini(&args);
+    return code;
+}
+
+static bool cli_activate_set_last(struct cli_activate *a, mesh_bytes id)
+{
+    mesh_buf_clear(&a->last);
+    return mesh_buf_append(&a->last, id.data, id.len) == MESH_OK;
+}
+
+/* Takes the next id, as the arguments of its request, and the time of its start. False: none is left. */
+static bool cli_activate_take(struct cli_activate *a, mesh_buf *args, uint64_t *at_ns)
+{
+    mesh_term item;
+    mesh_bytes id;
+    pthread_mutex_lock(&a->lock);
+    if (!a->has_ended && a->left == 0)
+        a->code = cli_activate_fetch(a);
+    a->has_ended = a->has_ended || a->code != EXIT_DONE || a->left == 0;
+    if (!a->has_ended &&
+        (!table_list_next(&a->at, &a->left, &item) || mesh_match(item, "~b", &id) != MESH_OK ||
+         !cli_activate_set_last(a, id) ||
+         mesh_build(args, "[~s, ~s, ~b, ~u]", a->capability, a->module, id, client_work_ms(a->client)) != MESH_OK)) {
+        a->code = client_bad_reply(a->client, "saved");
+        a->has_ended = true;
+    }
+    const uint64_t now_ns = terminal_now_ns();
+    *at_ns = a->next_ns > now_ns ? a->next_ns : now_ns;
+    a->next_ns = *at_ns + a->interval_ns;
+    const bool taken = !a->has_ended;
+    pthread_mutex_unlock(&a->lock);
+    return taken;
+}
+
+static void cli_activate_report_failure(struct cli_activate *a, mesh_bytes id, const char *why)
+{
+    fputs("mesh activate: ", stderr);
+    client_write(stderr, id);
+    fputs(": ", stderr);
+    client_write(stderr, mesh_str(why));
+    fputc('\n', stderr);
+    a->failed++;
+    if (++a->failed_in_a_row == CLI_ACTIVATE_FAILURES_MAX) {
+        a->code = client_fail(a->client, "giving up after 100 failures in a row");
+        a->has_ended = true;
+    }
+}
+
+/* why: NULL after success. */
+static void cli_activate_record(struct cli_activate *a, mesh_term args, mesh_term reply, const char *why)
+{
+    mesh_bytes id = {"", 0};
+    (void)mesh_match(args, "[_, _, ~b, _]", &id);
+    pthread_mutex_lock(&a->lock);
+    if (why != NULL) {
+        cli_activate_report_failure(a, id, why);
+    } else {
+        a->activated++;
+        a->running += mesh_match(reply, "{:ok, %{runs: true}}") == MESH_OK;
+        a->failed_in_a_row = 0;
+    }
+    if (terminal_now_ns() - a->reported_ns >= CLI_ACTIVATE_PROGRESS_S * CLI_ACTIVATE_NS_PER_S) {
+        a->reported_ns = terminal_now_ns();
+        fprintf(stderr, "mesh activate: %" PRIu64 " activated, %" PRIu64 " failed, at ", a->activated, a->failed);
+        client_write(stderr, id);
+        fputc('\n', stderr);
+    }
+    pthread_mutex_unlock(&a->lock);
+}
+
+static void cli_activate_sleep_until(uint64_t at_ns)
+{
+    for (uint64_t now_ns; (now_ns = terminal_now_ns()) < at_ns;)
+        nanosleep(&(struct timespec){(time_t)((at_ns - now_ns) / CLI_ACTIVATE_NS_PER_S),
+                                     (long)((at_ns - now_ns) % CLI_ACTIVATE_NS_PER_S)},
+                  NULL);
+}
+
+static void *cli_activate_work(void *arg)
+{
+    struct cli_activate *a = arg;
+    mesh_buf args, reply;
+    mesh_buf_init(&args);
+    mesh_buf_init(&reply);
+    for (uint64_t at_ns; cli_activate_take(a, &args, &at_ns);) {
+        mesh_reason why;
+        cli_activate_sleep_until(at_ns);
+        const bool done = client_try_holder(a->client, a->node, "activate", mesh_buf_term(&args), &reply, &why);
+        cli_activate_record(a, mesh_buf_term(&args), mesh_buf_term(&reply), done ? NULL : why.text);
+    }
+    mesh_buf_fini(&reply);
+    mesh_buf_fini(&args);
+    return NULL;
+}
+
+/* The calling thread works too, so the others may fail to start. */
+static int cli_activate_store(struct cli_activate *a, const char *node, const char *after)
+{
+    pthread_t threads[CLI_ACTIVATE_THREADS - 1];
+    size_t started = 0;
+    if (!cli_activate_set_last(a, mesh_str(after)))
+        return client_fail(a->client, mesh_strerror(MESH_ENOMEM));
+    a->node = node;
+    a->has_ended = false;
+    while (started < ARRAY_LENGTH(threads) && pthread_create(&threads[started], NULL, cli_activate_work, a) == 0)
+        started++;
+    cli_activate_work(a);
+    while (started > 0)
+        pthread_join(threads[--started], NULL);
+    return a->code;
+}
+
+static void cli_activate_print(const struct cli_activate *a)
+{
+    if (a->client->json)
+        printf("{\"activated\": %" PRIu64 ", \"running\": %" PRIu64 ", \"failed\": %" PRIu64 "}\n", a->activated,
+               a->running, a->failed);
+    else
+        printf("processes activated: %" PRIu64 "; left running: %" PRIu64 "; failed: %" PRIu64 "\n", a->activated,
+               a->running, a->failed);
+}
+
+static int cli_activate_module(struct cli_activate *a, const char *after)
+{
+    struct client *c = a->client;
+    struct stores stores;
+    bool has_module = false;
+    int code = stores_find(&stores, c, a->capability, a->module);
+    code = code == EXIT_DONE ? stores_report(&stores, c) : code;
+    a->reported_ns = terminal_now_ns();
+    for (size_t i = 0; i < stores.count && code == EXIT_DONE; i++) {
+        has_module = has_module || stores.all[i].has_module;
+        code = stores.all[i].has_module ? cli_activate_store(a, stores.all[i].node, after) : code;
+    }
+    stores_fini(&stores);
+    if (has_module)
+        cli_activate_print(a);
+    else if (code == EXIT_DONE)
+        code = client_fail(c, "no node has this capability and module, with a store");
+    return code == EXIT_DONE && a->failed > 0 ? EXIT_FAILED : code;
+}
+
+static int cli_activate_run(struct args *args)
+{
+    static const char *const named[] = {"a capability", "a module"};
+    struct client_option flags[] = {{.flag = "rate", .has_value = true}, {.flag = "after", .has_value = true}};
+    const char *words[2];
+    uint32_t rate = CLI_ACTIVATE_RATE;
+    struct client c;
+    client_init(&c, &command_activate);
+    c.options = flags;
+    c.option_count = ARRAY_LENGTH(flags);
+    int code = client_parse_args(&c, args, words, 2, 2, named);
+    code = code == EXIT_DONE ? client_check_process(&c, words[0], words[1], flags[1].value) : code;
+    if (code == EXIT_DONE && flags[0].value != NULL &&
+        !client_read_number(flags[0].value, CLI_ACTIVATE_RATE_MAX, &rate))
+        code = command_usage_error(&command_activate, "--rate: expected a number from 1 to %d", CLI_ACTIVATE_RATE_MAX);
+    struct cli_activate a = {.client = &c, .capability = words[0], .module = words[1]};
+    a.interval_ns = CLI_ACTIVATE_NS_PER_S / rate;
+    pthread_mutex_init(&a.lock, NULL);
+    mesh_buf_init(&a.page);
+    mesh_buf_init(&a.last);
+    code = code == EXIT_DONE ? client_connect(&c) : code;
+    code = code == EXIT_DONE ? cli_activate_module(&a, flags[1].value != NULL ? flags[1].value : "") : code;
+    mesh_buf_fini(&a.last);
+    mesh_buf_fini(&a.page);
+    pthread_mutex_destroy(&a.lock);
+    return client_finish(&c, code);
+}
+
+const struct command command_activate = {"activate", "CAPABILITY MODULE [FLAGS]",
+                                         "Start each saved process of a module once", cli_activate_help,
+                                         cli_activate_run};
