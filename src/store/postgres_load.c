@@ -4,7 +4,7 @@
 
 #include "base/alloc.h"
 #include "base/load.h"
-#include "store/postgres.h"
+#include "store/postgres_schema.h"
 
 mesh_bytes postgres_bytes(const PGresult *result, int row, int column)
 {
@@ -55,25 +55,8 @@ static void postgres_fill_loads(struct params *params, const void *context)
     params_number(params, STORE_KEY_BYTES_LOADED);
 }
 
-/* The first $2 rows that match a condition. Keys beyond $3 bytes have no value. The order keeps the planner on the
- * index mesh_rows_process, and so does the subquery, which hides the limit's size. */
-#define POSTGRES_SOME_ROWS(condition)                                                                                  \
-    "(SELECT part, name, CASE WHEN part<>4 OR sum(CASE part WHEN 4 THEN length(value) ELSE 0 END)"                     \
-    "  OVER (ROWS UNBOUNDED PRECEDING)<=$3 THEN value END AS value, due"                                               \
-    " FROM (SELECT * FROM mesh_rows WHERE " condition " ORDER BY due LIMIT (SELECT $2)) f)"
-
-/* The lateral joins force a lookup by key, regardless of the planner's size estimates. */
-#define POSTGRES_ROWS(generation)                                                                                      \
-    "SELECT k.n, s.count, s.life, 0::int8, ''::bytea, s.state, s.note, " generation                                    \
-    " FROM unnest($1::bytea[]) WITH ORDINALITY k(key, n)"                                                              \
-    " CROSS JOIN LATERAL (SELECT * FROM mesh_states WHERE key=k.key LIMIT 1) s"                                        \
-    " UNION ALL SELECT k.n, 0, 0, r.*, NULL FROM unnest($1::bytea[]) WITH ORDINALITY k(key, n)"                        \
-    " CROSS JOIN LATERAL " POSTGRES_SOME_ROWS("key=k.key") " r ORDER BY 1"
-
-#define POSTGRES_GENERATION "(SELECT generation FROM mesh_tables WHERE key=s.key AND name='')"
-
 /* By whether the role can read tables. */
-static const char *const postgres_rows[] = {POSTGRES_ROWS("NULL::int8"), POSTGRES_ROWS(POSTGRES_GENERATION)};
+static const char *const postgres_rows[] = {POSTGRES_ROWS("NULL::int8"), "SELECT * FROM mesh_load($1, $2, $3)"};
 
 /* $1 has the keys of the process and of its mark with an empty name. */
 static void postgres_fill_large_load(struct params *params, const void *context)

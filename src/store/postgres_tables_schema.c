@@ -27,6 +27,9 @@
 
 /* ---- Tables ---- */
 
+/* Orders equal tags. With the key itself in their index, a plan made for a small table might search it by key alone. */
+#define POSTGRES_TAG_ORDER "substr(key, 1, 16)"
+
 /* The additions are created beside mesh_states, with its privileges, so that every role that ran a node still can. */
 static const char postgres_table_relations[] =
     "DO $$ DECLARE g record; found_tables int8; BEGIN\n"
@@ -46,7 +49,7 @@ static const char postgres_table_relations[] =
     " CREATE TABLE mesh_gaps(id int8, low bytea NOT NULL, high bytea, PRIMARY KEY(id, high));\n"
     " CREATE TABLE mesh_tags(key bytea, name bytea, scope bytea NOT NULL, value bytea NOT NULL,"
     "  PRIMARY KEY(key, name));\n"
-    " CREATE INDEX mesh_tags_values ON mesh_tags(scope, value, key);\n"
+    " CREATE INDEX mesh_tags_values ON mesh_tags(scope, value, " POSTGRES_TAG_ORDER ");\n"
     " FOR g IN SELECT a.* FROM pg_class, aclexplode(coalesce(relacl, acldefault('r', relowner))) a"
     "  WHERE oid='mesh_states'::regclass LOOP\n"
     "  EXECUTE format('GRANT %s ON mesh_tables, mesh_table_rows, mesh_gaps, mesh_tags TO %s', g.privilege_type,"
@@ -67,10 +70,10 @@ static const char postgres_table_relations[] =
 /* ---- Commits ---- */
 
 /* Deletes the first rows of a range, until their cost reaches the budget. A row costs 1, and 1 more for each chunk of
- * a large value. rest is the first row that remains, or NULL. */
+ * a large value. rest is the first row that remains, or NULL. It has the planner's settings of its callers. */
 static const char postgres_delete_rows[] =
     "CREATE OR REPLACE FUNCTION mesh_delete_rows(of_table int8, from_row bytea, to_row bytea, budget int8,"
-    " OUT deleted int8, OUT spent int8, OUT rest bytea)" POSTGRES_ORDERED " AS $$\n"
+    " OUT deleted int8, OUT spent int8, OUT rest bytea) LANGUAGE plpgsql AS $$\n"
     "BEGIN\n"
     " SELECT row INTO rest FROM (SELECT row, sum(1+length(value)/2000)"
     "   OVER (ORDER BY row ROWS BETWEEN UNBOUNDED PRECEDING AND 1 PRECEDING) AS before"
@@ -84,7 +87,7 @@ static const char postgres_delete_rows[] =
  * remain, the table is dropped instead and continues under a new id, so that counting it need not read the gap. */
 static const char postgres_delete_ranges[] =
     "CREATE OR REPLACE FUNCTION mesh_delete_ranges(INOUT of_table int8, lows bytea[], highs bytea[],"
-    " INOUT budget int8)" POSTGRES_ORDERED " AS $$\n"
+    " INOUT budget int8) LANGUAGE plpgsql SET enable_sort=off AS $$\n"
     "DECLARE t record; r record; d record;\n"
     "BEGIN\n"
     " SELECT count, lowest, has_gaps INTO t FROM mesh_tables WHERE id=of_table;\n"
@@ -132,8 +135,8 @@ static const char postgres_commit_tables_head[] =
     " IF cardinality(outcome)=0 THEN RETURN; END IF;\n" POSTGRES_FIND_TABLES
     " IF array_position(ids, NULL) IS NOT NULL THEN\n"
     "  FOR process IN SELECT DISTINCT b.key FROM unnest(ids, owners, generations) b(id, key, generation)"
-    "   WHERE b.id IS NULL AND b.generation<>(SELECT generation FROM mesh_tables WHERE key=b.key AND name='') "
-    "LOOP\n" POSTGRES_DROP_GENERATION "  END LOOP;\n"
+    "   WHERE b.id IS NULL AND b.generation<>(SELECT generation FROM mesh_tables WHERE key=b.key AND name='')"
+    "  LOOP\n" POSTGRES_DROP_GENERATION "  END LOOP;\n"
     "  WITH i AS (INSERT INTO mesh_tables(key, name, generation) SELECT b.key, n.name, b.generation"
     "    FROM unnest(ids, owners, names, generations) b(id, key, name, generation),"
     "     unnest(ARRAY['', b.name]) n(name) WHERE b.id IS NULL ON CONFLICT(key, name) DO NOTHING RETURNING key, name)"
@@ -222,6 +225,12 @@ static const char postgres_sweep[] =
  *
  * A stable function reads the snapshot of the statement that calls it. */
 
+/* Loads several processes with their generations. Planning that query costs more than running it. */
+static const char postgres_load_function[] =
+    "CREATE OR REPLACE FUNCTION mesh_load(bytea[], int8, int8) RETURNS TABLE(a int8, b int8, c int8, d int8, e bytea,"
+    " f bytea, g int8, h int8) STABLE" POSTGRES_INDEXED " AS $$\n"
+    "BEGIN RETURN QUERY " POSTGRES_ROWS(POSTGRES_GENERATION) "; END $$;";
+
 /* The first row has the version of the process, unless it has none. The others have the rows between the gaps. */
 static const char postgres_read_function[] =
     "CREATE OR REPLACE FUNCTION mesh_read_table(process bytea, in_generation int8, table_name bytea, from_row bytea,"
@@ -292,15 +301,17 @@ static const char postgres_find_function[] =
     "CREATE OR REPLACE FUNCTION mesh_find_tagged(in_scope bytea, low bytea, high bytea, after_value bytea,"
     " after_key bytea, backward bool, max_rows int8) RETURNS TABLE(a bytea, b bytea) STABLE" POSTGRES_ORDERED " AS $$\n"
     "BEGIN\n"
-    " high := coalesce(high, decode(repeat('ff', 1025), 'hex'));\n"
+    " high := coalesce(high, decode(repeat('ff', 1025), 'hex')); after_key := substr(after_key, 1, 16);\n"
     " IF backward THEN\n"
     "  IF after_value IS NULL OR after_value>=high THEN after_value := high; after_key := ''; END IF;\n"
-    "  RETURN QUERY SELECT value, (SELECT id FROM mesh_states WHERE key=t.key) FROM mesh_tags t WHERE scope=in_scope"
-    "   AND (value, key)<(after_value, after_key) AND value>=low ORDER BY value DESC, key DESC LIMIT max_rows;\n"
+    "  RETURN QUERY SELECT value, (SELECT id FROM mesh_states WHERE key=t.key) FROM mesh_tags t"
+    "   WHERE scope=in_scope AND (value, " POSTGRES_TAG_ORDER ")<(after_value, after_key) AND value>=low"
+    "   ORDER BY value DESC, " POSTGRES_TAG_ORDER " DESC LIMIT max_rows;\n"
     " ELSE\n"
     "  IF after_value IS NULL OR after_value<low THEN after_value := low; after_key := ''; END IF;\n"
-    "  RETURN QUERY SELECT value, (SELECT id FROM mesh_states WHERE key=t.key) FROM mesh_tags t WHERE scope=in_scope"
-    "   AND (value, key)>(after_value, after_key) AND value<high ORDER BY value, key LIMIT max_rows;\n"
+    "  RETURN QUERY SELECT value, (SELECT id FROM mesh_states WHERE key=t.key) FROM mesh_tags t"
+    "   WHERE scope=in_scope AND (value, " POSTGRES_TAG_ORDER ")>(after_value, after_key) AND value<high"
+    "   ORDER BY value, " POSTGRES_TAG_ORDER " LIMIT max_rows;\n"
     " END IF;\n"
     "END $$;";
 
@@ -340,9 +351,18 @@ static const char postgres_triggers[] =
 
 char *postgres_tables_statements(void)
 {
-    const char *const parts[] = {postgres_table_relations,    postgres_delete_rows,        postgres_delete_ranges,
-                                 postgres_commit_tables_head, postgres_commit_tables_tail, postgres_sweep,
-                                 postgres_read_function,      postgres_count_function,     postgres_find_function,
-                                 postgres_forget_function,    postgres_triggers,           NULL};
+    const char *const parts[] = {postgres_table_relations,
+                                 postgres_delete_rows,
+                                 postgres_delete_ranges,
+                                 postgres_commit_tables_head,
+                                 postgres_commit_tables_tail,
+                                 postgres_sweep,
+                                 postgres_read_function,
+                                 postgres_count_function,
+                                 postgres_find_function,
+                                 postgres_forget_function,
+                                 postgres_load_function,
+                                 postgres_triggers,
+                                 NULL};
     return postgres_schema_transaction(parts);
 }
