@@ -2,10 +2,10 @@
  * store and never the process, so they show the last save. */
 #include "admin/saved_tables.h"
 
-#include <ctype.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include <mesh/find.h>
 #include <mesh/table.h>
 
 #include "admin/arguments.h"
@@ -33,38 +33,15 @@ int saved_tables_confirm(struct store *store, const struct store_id *of, struct 
 
 /* ---- Keys as text ---- */
 
-/* Whether a text is meant as a term. Any other is the key itself, so that a word needs no quotes. */
-static bool saved_tables_is_term(mesh_bytes text)
-{
-    const char *first = text.data;
-    return text.len > 0 && *first != '\0' && strchr("\"<{:", *first) != NULL;
-}
-
-/* Replaces the content of `key`. Errors: those of mesh_parse and mesh_key_from_term. */
-static int saved_tables_parse_key(mesh_bytes text, mesh_buf *key)
-{
-    mesh_buf term;
-    mesh_buf_init(&term);
-    int rc = mesh_parse(text.data, text.len, &term, NULL);
-    const bool is_alias = rc == MESH_OK && isupper(*(const unsigned char *)text.data);
-    if ((rc != MESH_OK && !saved_tables_is_term(text)) || is_alias) {
-        mesh_buf_clear(&term);
-        rc = mesh_put_binary(&term, text);
-    }
-    rc = rc ? rc : mesh_key_from_term(mesh_buf_term(&term), key);
-    mesh_buf_fini(&term);
-    return rc;
-}
-
-/* Replaces the content of `text` with a form that saved_tables_parse_key reads back as the same key. */
+/* Replaces the content of `text` with a form that mesh_key_parse reads back as the same key. */
 static int saved_tables_format_key(mesh_bytes key, mesh_buf *text)
 {
     mesh_buf scratch;
     mesh_buf_init(&scratch);
     int rc = mesh_key_to_term(key, &scratch);
     rc = rc ? rc : mesh_inspect(mesh_buf_term(&scratch), text);
-    if (rc == MESH_OK && (saved_tables_parse_key(mesh_buf_bytes(text), &scratch) != MESH_OK ||
-                          !bytes_equal(mesh_buf_bytes(&scratch), key))) {
+    if (rc == MESH_OK &&
+        (mesh_key_parse(mesh_buf_bytes(text), &scratch) != MESH_OK || !bytes_equal(mesh_buf_bytes(&scratch), key))) {
         rc = mesh_build(&scratch, "~b", key);
         rc = rc ? rc : mesh_inspect(mesh_buf_term(&scratch), text);
     }
@@ -239,7 +216,7 @@ static enum spawn_outcome saved_tables_reply(struct functions *f, const struct t
     if (f->store == NULL)
         return outcome_no_store(result);
     mesh_buf_init(&from);
-    int rc = a->from.data != NULL ? saved_tables_parse_key(a->from, &from) : MESH_OK;
+    int rc = a->from.data != NULL ? mesh_key_parse(a->from, &from) : MESH_OK;
     rc = rc ? rc : mesh_buf_reserve(&from, 1);
     if (rc == MESH_OK) {
         from.data[from.len] = '\0';

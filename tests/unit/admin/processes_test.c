@@ -237,7 +237,7 @@ static void tables_and_tags_are_shown_without_starting_the_process(void **state)
     assert_int_equal(count_pages_of(&k, true, 1, &pages), saves);
     assert_int_equal(count_pages_of(&k, true, 8, &pages), saves);
     assert_int_equal(pages, 2);
-    admin_call_refused(&k.client, "table", TABLE_OF "false, 1, \"[1]\"]", "MESH_EINVAL");
+    admin_call_refused(&k.client, "table", TABLE_OF "false, 1, \"{[1]}\"]", "MESH_EINVAL");
     admin_call_refused(&k.client, "table", TABLE_OF "false, 1001, nil]", "badarg");
     assert_int_equal(script_count(&script.inits) + script_count(&script.restores), 0);
     mesh_buf_fini(&key);
