@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include <mesh/find.h>
 #include <mesh/node.h>
 #include <mesh/pattern.h>
 
@@ -12,6 +13,7 @@
 enum {
     ADMIN_ROUTE_SEGMENTS_MAX = 7,
     ADMIN_ROUTE_LIMIT_MAX = 1000,
+    ADMIN_ROUTE_TAGGED_ROWS = 50,
     ADMIN_ROUTE_FORGET_MS = 5000,
     ADMIN_ROUTE_SECONDS_MAX = 3600
 };
@@ -40,6 +42,8 @@ static const struct admin_route admin_routes[] = {
     {"ring", "/admin/ring/CAPABILITY", "c", 1, ADMIN_ROUTE_ONE, false},
     {"leave", "/admin/leave/CAPABILITY/NODE", "cn", 2, ADMIN_ROUTE_ONE, false},
     {"ids", "/admin/ids/CAPABILITY/PREFIX, plus /MODULE/ID of the last result for the next page", "cpmi", 2,
+     ADMIN_ROUTE_SERVING, false},
+    {"tagged", "/admin/tagged/CAPABILITY/MODULE/TAG/VALUE, plus /NEXT of the last result for the next page", "cmtkk", 4,
      ADMIN_ROUTE_SERVING, false},
     {"show", "/admin/show/CAPABILITY/MODULE/ID", "cmi", 3, ADMIN_ROUTE_HOME, false},
     {"table",
@@ -152,12 +156,30 @@ static int admin_route_put_table(const mesh_bytes *s, bool has_from, mesh_buf *a
                     : mesh_build(args, "[~b, ~b, ~b, ~b, ~o, ~u, nil]", s[0], s[1], s[2], s[3], reverse, limit);
 }
 
+static int admin_route_put_tagged(const mesh_bytes *s, bool has_cursor, mesh_buf *args)
+{
+    mesh_buf value, cursor;
+    mesh_buf_init(&value);
+    mesh_buf_init(&cursor);
+    int rc = mesh_key_parse(s[3], &value);
+    rc = rc == MESH_OK || rc == MESH_ENOMEM ? rc : MESH_EBADTERM;
+    rc = rc ? rc : has_cursor ? mesh_put_binary(&cursor, s[4]) : mesh_put_nil(&cursor);
+    rc = rc ? rc
+            : mesh_build(args, "[%{capability: ~b, module: ~b, tag: ~b, equal: ~b, limit: ~u, cursor: ~t}]", s[0], s[1],
+                         s[2], mesh_buf_bytes(&value), (uint32_t)ADMIN_ROUTE_TAGGED_ROWS, mesh_buf_term(&cursor));
+    mesh_buf_fini(&cursor);
+    mesh_buf_fini(&value);
+    return rc;
+}
+
 /* Encodes the arguments as mesh_admin expects them (admin/functions.h). */
 static int admin_route_put(const struct admin_route *q, const mesh_bytes *s, uint32_t count, mesh_buf *args)
 {
     if (strcmp(q->function, "ids") == 0)
         return count == q->min_segments ? mesh_build(args, "[~b, ~b, nil]", s[0], s[1])
                                         : mesh_build(args, "[~b, ~b, {~b, ~b}]", s[0], s[1], s[2], s[3]);
+    if (strcmp(q->function, "tagged") == 0)
+        return admin_route_put_tagged(s, count > q->min_segments, args);
     if (strcmp(q->function, "table") == 0)
         return admin_route_put_table(s, count > q->min_segments, args);
     if (strcmp(q->function, "forget") == 0)

@@ -21,7 +21,7 @@ struct admin_route {
     const char *function;
     const char *path; /* usage text for error messages */
     /* One letter per segment: c capability, m module, n node, i id, p id prefix, s seconds (1 to 3600), u number,
-     * t table or tag, o order ("ascending" or "descending"), l limit (1 to 1000), k key as text. */
+     * t table or tag, o order ("ascending" or "descending"), l limit (1 to 1000), k key or cursor as text. */
     const char *segments;
     uint32_t min_segments; /* a path has either this many segments or all of them */
     enum admin_route_scope scope;
@@ -34,7 +34,7 @@ const struct admin_route *admin_route_find(const char *path);
 /* Percent-decodes the segments after the function name and writes them as a list into the empty buffer args. "=." and
  * "=.." are escapes for "." and "..", which browsers remove from a path in any encoding.
  * Errors: MESH_EINVAL (bad percent escape), MESH_EBADNAME, MESH_EBADID, MESH_ENOMATCH (wrong segment count or invalid
- * number), MESH_ENOMEM. */
+ * number), MESH_EBADTERM (invalid value of a tag), MESH_ENOMEM. */
 int admin_route_parse(const struct admin_route *route, const char *path, mesh_buf *args);
 
 #endif

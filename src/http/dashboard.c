@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "http/exchange.h"
+#include "http/find_text.h"
 
 /* Prevents cross-site request forgery, which matters when no token is set. Current browsers send Sec-Fetch-Site. Older
  * ones send cross-site JSON only after a CORS preflight, which this server never approves. */
@@ -64,6 +65,8 @@ static enum MHD_Result dashboard_reject_path(struct exchange *x, int error)
     snprintf(expected, sizeof expected, "expected %s", x->route->path);
     if (error == MESH_ENOMATCH)
         exchange_reject(x, 404, "HTTP_PATH", expected);
+    else if (error == MESH_EBADTERM)
+        refusal_set(&x->refusal, MESH_EINVAL, FIND_TEXT_EXPECTED);
     else
         refusal_set(&x->refusal, error,
                     error == MESH_EINVAL ? "the path has a % without two hexadecimal digits" : NULL);

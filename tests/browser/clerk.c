@@ -9,7 +9,9 @@
  *    :remind                sets a reminder; only with CLERK_DURABLE, which builds the module Teller
  *    {:post, Id}            posts to a capability that no node has; likewise
  *    {:backlog, N}          sets N reminders that are due now, and take half a second each; likewise
- *    :doom                  sets a reminder that fails, and so becomes a dead letter; likewise */
+ *    :doom                  sets a reminder that fails, and so becomes a dead letter; likewise
+ *    {:book, N}             writes N rows to the table "entries", and one with markup to another table; likewise
+ *    {:tag, Name, Value}    sets a tag to a string; likewise */
 #include <errno.h>
 #include <poll.h>
 #include <stdio.h>
@@ -85,6 +87,23 @@ static int set_chores(mesh_process *self, uint32_t count)
     return error;
 }
 
+static int book(mesh_process *self, uint32_t count)
+{
+    static const char page[100000];
+    int error = mesh_table_putf(self, "<i>notes</i>", mesh_str("<img src=x>"), "{\"<b>text</b>\", ~b}",
+                                ((mesh_bytes){page, sizeof page}));
+    for (uint32_t n = 1; n <= count && error == MESH_OK; n++)
+        error = mesh_table_putf(self, "entries", mesh_key_int(n), "%{amount: ~u, text: \"rent\"}", 10 * n);
+    return error;
+}
+
+static int tag(mesh_process *self, mesh_bytes name, mesh_bytes value)
+{
+    char text[MESH_NAME_SIZE];
+    snprintf(text, sizeof text, "%.*s", (int)name.len, (const char *)name.data);
+    return mesh_tag(self, text, value);
+}
+
 static int nod(mesh_process *self, void *state, mesh_term message)
 {
     (void)self;
@@ -105,9 +124,13 @@ static int remind(mesh_process *self, void *state, mesh_term message)
 static int work(mesh_process *self, struct clerk *clerk, mesh_term message)
 {
     mesh_node *node = mesh_process_node(self);
-    mesh_bytes id;
+    mesh_bytes id, value;
     mesh_term what;
     uint32_t n, to;
+    if (mesh_match(message, "{:book, ~u}", &n) == MESH_OK)
+        return book(self, n);
+    if (mesh_match(message, "{:tag, ~b, ~b}", &id, &value) == MESH_OK)
+        return tag(self, id, value);
     if (mesh_match(message, "{:ask, ~b, ~t}", &id, &what) == MESH_OK)
         return ask(node, id, what);
     if (mesh_match(message, "{:later, ~b}", &id) == MESH_OK) {

@@ -111,6 +111,65 @@ await test("any id is text, and within reach", async (page) => {
     assert.equal(await page.locator("main img").count(), 0);
 });
 
+await test("tables and tags: pages of rows, as text", async (page) => {
+    await post("bank/Teller/books", tuple(":book", 120));
+    await post("bank/Teller/books", tuple(":tag", "branch", MARKUP));
+    await admin("sleep/bank/Teller/books", "POST");
+    await page.goto(`http://${front}/#process/bank/Teller/books`);
+    const rows = card(page, "Rows");
+    const firstKey = (/** @type {RegExp} */ key) => sees(rows.locator("tbody td").first(), key);
+    await sees(card(page, "Tags"), "branch", "<img src=x");
+    await sees(card(page, "Tables"), "<i>notes</i>", "entries", /^120$/);
+    await sees(rows, '"<img src=x>"', "<b>text</b>", "(truncated)", "Page 1: 1 of 1 rows");
+    assert.equal(await page.locator("main img, main b, main i").count(), 0);
+    await page.getByLabel("Table", {exact: false}).and(page.locator("select")).selectOption("entries");
+    await sees(rows, "Page 1: 50 of 120 rows", '%{amount: 500, text: "rent"}');
+    await click(page, "Next page");
+    await firstKey(/^51$/);
+    await click(page, "Next page");
+    await sees(rows, "Page 3: 20 of 120 rows");
+    assert(await page.getByRole("button", {name: "Next page"}).isDisabled());
+    await click(page, "Previous page");
+    await firstKey(/^51$/);
+    await page.getByLabel("Order").selectOption("descending");
+    await firstKey(/^120$/);
+    await page.getByLabel("From key").fill("7");
+    await click(page, "Show");
+    await firstKey(/^7$/);
+    await page.getByLabel("From key").fill("{7,");
+    await click(page, "Show");
+    await sees(rows, "expected a key");
+    await sees(page, /^asleep$/);
+    await page.setViewportSize({width: 340, height: 700});
+    assert.equal(await page.evaluate(() => document.documentElement.scrollWidth), 340);
+    await confirmed(page, "Forget");
+    await rows.waitFor({state: "hidden"});
+});
+
+await test("tables and tags: the search by tag", async (page) => {
+    for (let i = 0; i < 60; i++)
+        await post(`bank/Teller/branch-${i}`, tuple(":tag", "branch", i < 55 ? "north" : MARKUP));
+    await page.goto(`http://${front}/#process/bank/Teller/branch-59`);
+    await card(page, "Tags").getByRole("link").click();
+    const found = card(page, "Tagged");
+    await sees(found, "branch-55", "branch-59");
+    assert.match(await page.getByLabel("Value").inputValue(), /^"<img src=x/);
+    assert.equal(await page.locator("main img").count(), 0);
+    await page.getByLabel("Value").fill("north");
+    await click(page, "Find by tag");
+    await sees(found, "Page 1: 50 processes");
+    await click(page, "Next page");
+    await sees(found, "Page 2: 5 processes");
+    await page.getByLabel("Value").fill("south");
+    await click(page, "Find by tag");
+    await sees(found, "No process has such a tag.");
+    await page.getByLabel("Value").fill("{1,");
+    await click(page, "Find by tag");
+    await sees(found, "expected a value");
+    await page.goBack();
+    await sees(card(page, "Tags"), "branch");
+});
+
 await test("waiting: the slow one, and a deadlock that was broken", async (page) => {
     await click(page, "Waiting");
     const chain = card(page, "Clerk archive holds up 3 others");

@@ -102,6 +102,7 @@ interface NodeQueries {
     ring: {shards: number; strategy: Binary; disagree: boolean; nodes: {name: Binary; owned: number}[]; owners: Binary};
     leave: {moved: number; nodes: {name: Binary; after: number; gains: number}[]};
     ids: {ids: [module: Binary, id: Binary][]};
+    tagged: {matches: [id: Binary, value: unknown][]; next: Binary | null};
     look: {node: Binary; doing: Binary | null; mailbox?: number; max_mailbox?: number};
     show: {
         alive: boolean;

@@ -1,4 +1,5 @@
 /* DOM construction helpers and shared widgets. Server data is always inserted as text, never as markup. */
+import {messageOf} from "./api.js";
 import {linkTo, text} from "./values.js";
 
 /** @typedef {Record<string, string | number | boolean | undefined | EventListener>} Attributes */
@@ -29,6 +30,9 @@ export function svg(name, attributes = {}, ...children) {
 export function card(title, ...children) {
     return element("section", {class: "card", "aria-label": title}, element("h2", {}, title), ...children);
 }
+
+/** Attributes of an input whose text the browser must not complete or correct. */
+export const TYPED_EXACTLY = {autocomplete: "off", autocapitalize: "off", spellcheck: "false"};
 
 /** @param {string} label @param {HTMLElement} control */
 export function field(label, control) {
@@ -121,6 +125,57 @@ export class Table {
             this.note,
             items.length > max ? `The first ${max} of ${items.length}.` : items.length > 0 ? "" : this.empty,
         );
+    }
+}
+
+/** Buttons that move a table through pages, each of which has the cursor of the next. @template T */
+export class Pager {
+    /** The cursors of the visited pages; the last is that of the current one. @type {(Binary | undefined)[]} */
+    cursors = [undefined];
+    /** @type {Binary | undefined} */
+    next;
+    requests = 0; // so that the reply to a superseded request is ignored
+    status = element("p", {class: "quiet", role: "status"});
+    back = element("button", {click: () => this.turn(false)}, "Previous page");
+    forward = element("button", {click: () => this.turn(true)}, "Next page");
+    node = element("div", {class: "controls"}, this.back, this.forward, this.status);
+
+    /** @param {(cursor: Binary | undefined) => Promise<{items: T[], next: Binary | null, note: string}>} read
+     * @param {Table<T>} table */
+    constructor(read, table) {
+        this.read = read;
+        this.table = table;
+        table.scroll.before(this.node);
+    }
+
+    /** @param {Binary} [cursor] */
+    begin(cursor) {
+        this.cursors = [cursor];
+        this.load();
+    }
+
+    /** @param {boolean} forward */
+    turn(forward) {
+        if (forward ? this.next === undefined : this.cursors.length === 1) return;
+        if (forward) this.cursors.push(this.next);
+        else this.cursors.pop();
+        this.load();
+    }
+
+    async load() {
+        const request = ++this.requests;
+        this.next = undefined;
+        const page = await this.read(this.cursors.at(-1)).catch(messageOf);
+        if (request !== this.requests) return;
+        const failed = typeof page === "string";
+        this.next = failed ? undefined : (page.next ?? undefined);
+        this.table.show(failed ? [] : page.items);
+        if (failed) setText(this.table.note, "");
+        setText(this.status, failed ? page : `Page ${this.cursors.length}: ${page.note}.`);
+        this.status.className = failed ? "error" : "quiet";
+        // With the attribute `disabled`, a button would lose the focus.
+        this.back.ariaDisabled = String(this.cursors.length === 1);
+        this.forward.ariaDisabled = String(this.next === undefined);
     }
 }
 

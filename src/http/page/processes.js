@@ -1,8 +1,9 @@
-/* Processes screen (#processes/PREFIX): search by id, and the processes that stand out. */
+/* Processes screen (#processes/PREFIX or #processes/CAPABILITY/MODULE/TAG/VALUE): search by id or tag, and the
+ * processes that stand out. */
 import {gather, queryAll} from "./api.js";
-import {element, field, keyOfProcess, PROCESS_COLUMNS, Table} from "./dom.js";
+import {element, field, keyOfProcess, PROCESS_COLUMNS, Table, TYPED_EXACTLY} from "./dom.js";
 import {HotIds} from "./hot.js";
-import {Found, Largest} from "./search.js";
+import {Found, Largest, Tagged} from "./search.js";
 import {count, millis, path, rate, text, typed} from "./values.js";
 
 const LISTED_MAX = 20;
@@ -20,7 +21,7 @@ function mailboxOf(p) {
 }
 
 export class Processes {
-    id = element("input", {type: "search", autocomplete: "off", autocapitalize: "off", spellcheck: "false"});
+    id = element("input", {type: "search", ...TYPED_EXACTLY});
     found = new Found();
     hot = new HotIds();
     /** @type {Table<Busy & {node: string}>} */
@@ -51,7 +52,9 @@ export class Processes {
     ]);
 
     /** @param {Binary[]} args @param {() => void} refreshNow refreshes the screen immediately */
-    constructor([prefix], refreshNow) {
+    constructor(args, refreshNow) {
+        const prefix = args.length === 1 ? args[0] : undefined;
+        const tagged = new Tagged(args);
         /** The prefix for the next search. @type {Binary | undefined} */
         this.wanted = prefix;
         this.id.value = text(prefix);
@@ -76,7 +79,16 @@ export class Processes {
             this.busiest.node,
             new Largest().table.node,
         );
-        this.node = element("div", {}, form, this.found.table.node, this.hot.node, lists);
+        this.node = element(
+            "div",
+            {},
+            form,
+            this.found.table.node,
+            tagged.form,
+            tagged.table.node,
+            this.hot.node,
+            lists,
+        );
     }
 
     async search() {

@@ -1,7 +1,8 @@
-/* Search by id prefix, and the list of the largest processes. Both scan all processes, so they run only on request. */
+/* Searches by id prefix and by tag, and the list of the largest processes. They scan all processes or read a store, so
+ * they run only on request. */
 import {ApiError, describeFailures, gather, messageOf, queryAll, queryOne} from "./api.js";
-import {element, PROCESS_COLUMNS, setText, Table} from "./dom.js";
-import {byName, bytes, count, linkTo, NONE, sum, text} from "./values.js";
+import {element, field, Pager, PROCESS_COLUMNS, setText, Table, TYPED_EXACTLY} from "./dom.js";
+import {byName, bytes, count, linkTo, linkToTagged, NONE, sum, text, typed} from "./values.js";
 
 const FOUND_MAX = 100;
 const LARGEST_MAX = 10;
@@ -57,6 +58,55 @@ export class Found {
         const different = [...new Map(hits.map((hit) => [linkTo(hit), hit])).values()];
         this.table.show(different.sort((a, b) => byName(text(a.id), text(b.id))).slice(0, FOUND_MAX));
         return different.length;
+    }
+}
+
+/** The processes of a module whose tag has a value, a page at a time. */
+export class Tagged {
+    inputs = ["Capability", "Module", "Tag", "Value"].map((title) => ({
+        title,
+        input: element("input", {...TYPED_EXACTLY, required: title !== "Value"}),
+    }));
+    /** The capability, module, tag and value of the search. @type {Binary[]} */
+    query = [];
+    table = new Table("Tagged", "No process has such a tag.", (/** @type {Identity} */ p) => linkTo(p), [
+        {title: "id", value: (p) => ({text: text(p.id), href: linkTo(p), look: "id"})},
+    ]);
+    pager = new Pager((cursor) => this.read(cursor), this.table);
+    form = element(
+        "form",
+        {class: "controls fields"},
+        ...this.inputs.map(({title, input}) => field(title, input)),
+        element("button", {}, "Find by tag"),
+    );
+
+    /** @param {Binary[]} query */
+    constructor(query) {
+        this.table.node.hidden = true;
+        this.form.onsubmit = (event) => {
+            event.preventDefault();
+            const [capability, module, name, value] = this.inputs.map(({input}) => typed(input.value));
+            history.replaceState(null, "", linkToTagged({capability, module}, {name, value}));
+            this.search([capability, module, name, value]);
+        };
+        if (query.length !== this.inputs.length) return;
+        for (const [i, {input}] of this.inputs.entries()) input.value = text(query[i]);
+        this.search(query);
+    }
+
+    /** @param {Binary[]} query */
+    search(query) {
+        this.query = query;
+        this.table.node.hidden = false;
+        this.pager.begin();
+    }
+
+    /** @param {Binary | undefined} cursor */
+    async read(cursor) {
+        const [capability, module] = this.query;
+        const {matches, next} = await queryOne("tagged", ...this.query, ...(cursor === undefined ? [] : [cursor]));
+        const items = matches.map(([id]) => ({capability, module, id}));
+        return {items, next, note: `${count(items.length)} ${items.length === 1 ? "process" : "processes"}`};
     }
 }
 

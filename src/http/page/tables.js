@@ -1,55 +1,10 @@
 /* The saved tags and tables of a process, and a page of one table. A page is read only on request, so that it stays
  * still while the process writes. */
-import {messageOf, queryOne} from "./api.js";
-import {element, field, setOptions, setText, Table} from "./dom.js";
+import {queryOne} from "./api.js";
+import {element, field, Pager, setOptions, setText, Table, TYPED_EXACTLY} from "./dom.js";
 import {bytes, count, linkToTagged, text, typed} from "./values.js";
 
 const PAGE_ROWS = 50;
-
-/** Buttons that move through pages, of which only the beginning of the next one is known. @template Cursor */
-export class Pager {
-    /** The beginnings of the visited pages; the last is the current one. @type {(Cursor | undefined)[]} */
-    starts = [undefined];
-    /** @type {Cursor | undefined} */
-    next;
-    requests = 0; // so that the reply to a superseded request is ignored
-    status = element("p", {class: "quiet", role: "status"});
-    back = element("button", {click: () => this.turn(false)}, "Previous page");
-    forward = element("button", {click: () => this.turn(true)}, "Next page");
-    node = element("div", {class: "controls"}, this.back, this.forward, this.status);
-
-    /** @param {(start: Cursor | undefined) => Promise<{next: Cursor | null, show: () => string}>} read
-     * show displays the page, and returns its status. */
-    constructor(read) {
-        this.read = read;
-    }
-
-    /** @param {Cursor} [start] */
-    begin(start) {
-        this.starts = [start];
-        return this.load();
-    }
-
-    /** @param {boolean} forward */
-    turn(forward) {
-        if (forward ? this.next === undefined : this.starts.length === 1) return;
-        if (forward) this.starts.push(this.next);
-        else this.starts.pop();
-        this.load();
-    }
-
-    async load() {
-        const request = ++this.requests;
-        this.next = undefined;
-        const page = await this.read(this.starts.at(-1)).catch((error) => ({next: null, show: () => messageOf(error)}));
-        if (request !== this.requests) return;
-        this.next = page.next ?? undefined;
-        setText(this.status, page.show());
-        // A disabled button would lose the focus.
-        this.back.ariaDisabled = String(this.starts.length === 1);
-        this.forward.ariaDisabled = String(this.next === undefined);
-    }
-}
 
 /** @param {TableRow} row */
 function valueCell({value, truncated}) {
@@ -59,9 +14,7 @@ function valueCell({value, truncated}) {
 export class SavedTables {
     choice = element("select", {change: () => this.restart()});
     order = element("select", {change: () => this.begin()});
-    from = element("input", {type: "search", autocomplete: "off", autocapitalize: "off", spellcheck: "false"});
-    /** @type {Pager<Binary>} */
-    pager = new Pager((start) => this.read(start));
+    from = element("input", TYPED_EXACTLY);
     tables = new Table(
         "Tables",
         "No tables.",
@@ -76,6 +29,7 @@ export class SavedTables {
         {title: "value", value: valueCell},
         {title: "size", look: "number wide", value: (row) => bytes(row.bytes)},
     ]);
+    pager = new Pager((start) => this.read(start), this.rows);
 
     /** @param {Identity} process */
     constructor(process) {
@@ -90,7 +44,7 @@ export class SavedTables {
         setOptions(this.order, ["ascending", "descending"]);
         const form = element(
             "form",
-            {class: "controls"},
+            {class: "controls fields"},
             field("Table", this.choice),
             field("Order", this.order),
             field("From key", this.from),
@@ -100,7 +54,7 @@ export class SavedTables {
             event.preventDefault();
             this.begin();
         };
-        this.rows.scroll.before(form, this.pager.node);
+        this.pager.node.before(form);
         this.rows.node.classList.add("across");
         for (const table of [this.tags, this.tables, this.rows]) table.node.hidden = true;
     }
@@ -138,10 +92,6 @@ export class SavedTables {
         const {capability, module, id} = this.process;
         const page = [this.choice.value, this.order.value, String(PAGE_ROWS), ...(start === undefined ? [] : [start])];
         const {rows, next, count: total} = await queryOne("table", capability, module, id, ...page);
-        const show = () => {
-            this.rows.show(rows);
-            return `Page ${this.pager.starts.length}: ${count(rows.length)} of ${count(total)} rows, as saved.`;
-        };
-        return {next, show};
+        return {items: rows, next, note: `${count(rows.length)} of ${count(total)} rows, as saved`};
     }
 }

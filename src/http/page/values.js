@@ -61,7 +61,8 @@ export function linkToSearch(prefix) {
     return `#processes/${path(prefix)}`;
 }
 
-/** Returns the URL of a search for the processes of a module that have a tag. @param {Identity} like @param {Tag} tag */
+/** Returns the URL of a search for the processes of a module that have a tag.
+ * @param {Omit<Identity, "id">} like @param {Tag} tag */
 export function linkToTagged({capability, module}, {name, value}) {
     return `#processes/${path(capability, module, name, value)}`;
 }

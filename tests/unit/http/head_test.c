@@ -178,6 +178,9 @@ static void admin_routes_parse_arguments(void **state)
     refuses("/admin/table/game/Room/1/log/up/50", MESH_ENOMATCH);
     refuses("/admin/table/game/Room/1/log/ascending/1001", MESH_ENOMATCH);
     refuses("/admin/table/game/Room/1/%00/ascending/1", MESH_EBADNAME);
+    asks("/admin/tagged/game/Room/status/open/61.62", "tagged",
+         "[%{capability: \"game\", cursor: \"61.62\", equal: \"open\", limit: 50, module: \"Room\", tag: \"status\"}]");
+    refuses("/admin/tagged/game/Room/status/%7B1,", MESH_EBADTERM);
     asks("/admin/ids/game/", "ids", "[\"game\", \"\", nil]");
     asks("/admin/ids/game/ro/Room/room%201", "ids", "[\"game\", \"ro\", {\"Room\", \"room 1\"}]");
     asks("/admin/forget/game/Room/1", "forget", "[\"game\", \"Room\", \"1\", 5000]");
