@@ -16,8 +16,12 @@ mesh_sources(
     file_rows.c
     file_scan.c
     file_set.c
+    file_tables.c
     file_verify.c
+    file_view.c
     image.c
+    items_read.c
+    items_write.c
     journal.c
     trouble.c
     version_cache.c
@@ -50,9 +54,13 @@ mesh_sources(
     postgres_tables_schema.c
     postgres_tables_start.c
     pq.c
+    query.c
     recent.c
+    recent_tables.c
+    recent_tree.c
     record.c
     rescue.c
+    rescue_rows.c
     scan.c
     salvage.c
     sqlite.c
@@ -60,12 +68,16 @@ mesh_sources(
     states_keys.c
     states_load.c
     states_merge.c
+    states_tables.c
+    states_upgrade.c
+    states_write.c
     store.c
     store_health.c
     store_open.c
     store_queries.c
     store_stop.c
     system_rows.c
+    tag_key.c
     vfs.c
     wal.c)
 

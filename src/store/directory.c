@@ -59,6 +59,13 @@ void directory_restrict_file(const char *path, const struct stat *like)
         chmod(path, s.st_mode & (like->st_mode | 0700) & 0777);
 }
 
+void directory_match_permissions(const char *path, const struct stat *like)
+{
+    struct stat s;
+    if (stat(path, &s) == 0 && s.st_gid == like->st_gid)
+        chmod(path, like->st_mode & 0777);
+}
+
 /* Removes the log files that SQLite would replay into a database of this name. Returns whether there were any. */
 static bool directory_remove_logs(const char *path)
 {
@@ -104,4 +111,12 @@ int directory_publish_database(const char *from, const char *to, mesh_reason *wh
     if (error)
         unlink(to);
     return error;
+}
+
+int directory_replace_database(const char *from, const char *to, mesh_reason *why)
+{
+    directory_remove_logs(to);
+    if (directory_sync(to, why) != MESH_OK)
+        return MESH_ESYSTEM;
+    return rename(from, to) == 0 ? directory_sync(to, why) : store_explain(why, "%s: %s", to, strerror(errno));
 }

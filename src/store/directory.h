@@ -17,11 +17,18 @@ int directory_create_file(const char *path, const struct stat *like, mesh_reason
 /* Takes from a file the permissions for group and others that `like` lacks, if it exists and this program may. */
 void directory_restrict_file(const char *path, const struct stat *like);
 
+/* Gives a file the permissions of `like`, whatever the umask is, if it has the same group. */
+void directory_match_permissions(const char *path, const struct stat *like);
+
 /* Removes a database and its SQLite side files, if they exist. */
 void directory_remove_database(const char *path);
 
 /* Atomically renames a complete, synced and closed database to an unused name. On MESH_ESYSTEM, `to` was not created
  * and the caller removes `from`. */
 int directory_publish_database(const char *from, const char *to, mesh_reason *why);
+
+/* Like directory_publish_database, but replaces a closed database whose -wal file is empty. After MESH_ESYSTEM, `to` is
+ * either database. */
+int directory_replace_database(const char *from, const char *to, mesh_reason *why);
 
 #endif

@@ -110,10 +110,11 @@ static inline bool store_has_shard(const uint64_t *shards, uint16_t shard)
 }
 
 struct store_info {
-    uint64_t identity;     /* equal for all programs that open the same store; random without `describe` */
-    const char *name;      /* for messages; default: `where` */
-    const char *warning;   /* why the server's settings can lose acknowledged saves, valid until close; default: "" */
-    const char *no_tables; /* see store_lacks_tables; valid until close; default: NULL */
+    uint64_t identity;      /* equal for all programs that open the same store; random without `describe` */
+    const char *name;       /* for messages; default: `where` */
+    const char *warning;    /* why the server's settings can lose acknowledged saves, valid until close; default: "" */
+    uint32_t upgraded_from; /* the format of a file store that this open has upgraded; default: 0 */
+    const char *no_tables;  /* see store_lacks_tables; valid until close; default: NULL */
 };
 
 struct store_engine {

@@ -8,7 +8,8 @@
  *
  * Stored format of a store "bank.db". Each database also has a -wal file while it is open.
  *
- *  bank.db           application_id "Mesh", user_version 2 (the format)
+ *  bank.db           application_id "Mesh", user_version 3 (the format), auto_vacuum FULL: each commit returns the
+ *                    free pages to the file system
  *    store           one row:
  *      id            a random number
  *      merged        number of the last merged commit; it starts at random, so that two stores' journals differ
@@ -19,29 +20,48 @@
  *    states          the rows of all processes:
  *      capability, module, id, part, name   the key, as in struct store_id and struct store_row
  *      count, life   the process's version in its state row (part 0, empty name), which always exists; otherwise 0
- *      value         NULL in a state row without a state
+ *      value         NULL in a state row without a state; an integer: the `n` of this row in large_states
  *      due, shard    when the row is due, and the shard of its process; 0, 0: never; see also STORE_DUE_PARKED
  *      sum           checksum of the other columns (states_checksum)
+ *                    Three parts are the store's own. Their numbers have 8 bytes, and are little-endian:
+ *                    11, with an empty name: the generation; 12: the number of the table with that name; 13: a tag
+ *    large_states    n, and the columns of `states`: the whole row, if its value is large
+ *    tables          one row for each row of part 12. A rescue can restore either from the other:
+ *      number        never used again
+ *      capability, module, id, name, generation
+ *      count         of its rows in `items`, including those in holes; never 0
+ *      sum           items_table_checksum
+ *    items           the rows of all tables:
+ *      number, key   the key
+ *      value         an integer: the `n` of this row in large_items
+ *      sum           items_checksum
+ *                    Number 0 is the index of tags. Its keys are in tag_key.h, and its values are the generation.
+ *    large_items     n, and the columns of `items`, likewise
+ *    holes           ranges of `items` that count as deleted, until a sweep has deleted them (items.h):
+ *      number, start, stop   the table, which may be gone; its first key; the key before which it ends, or NULL
+ *      sum           items_hole_checksum
  *
- *  bank.db.journal   application_id "MesJ", user_version 2
+ *  bank.db.journal   application_id "MesJ", user_version 3
  *    store           one row, which changes at each start and with the first commit of each -wal file:
  *      id, merged    the table's at that time
  *      next_run      the run that the table is about to get, until the first commit of that run; otherwise 0
  *      run, stamp, parent   as above
  *    commits         n, consecutive commit numbers; saves, encoded as in record.h
  *
- * Every page also has a checksum (vfs.h). Format 1 had no due rows, and is upgraded on open. A new format takes the
- * next number, and must read this one.
+ * Every page also has a checksum (vfs.h). A row of `states` has all its names, so a rescue needs no other page for it.
+ * Runs tie the two databases together, and stamps tie each to its -wal file (file_set.h).
  *
- * Runs tie the two databases together, and stamps tie each to its -wal file (file_set.h). Their columns are added on
- * open. Earlier versions of Mesh ignore them, so they need no format of their own.
+ * Format 2 had only `store` and `states`, with all values in place, and no auto_vacuum. It may lack runs and stamps.
+ * Format 1 also lacked `due` and `shard`. Both are upgraded on open (states_upgrade.c). A new format takes the next
+ * number, and must read all of these.
  *
  * Opening follows this order, so that a crash at any step leaves a store that opens:
  *
  * 1. Verify that the files belong together, without changing any.
  * 2. Lock the journal. For a new one, this writes a page without tables.
- * 3. Create the table if necessary, in one transaction.
+ * 3. Create the table if necessary, in one transaction, or upgrade it, by one rename.
  * 4. Create the journal's tables with the table's id, likewise. From now on the journal requires the table.
+ *    An older journal is upgraded here, so that a failure in step 3 leaves the store to its earlier version of Mesh.
  * 5. Set the journal's `next_run`. It now matches the table both before and after the next step.
  * 6. Set the table's `run` and `open`, and checkpoint. From now on the table requires the journal.
  *
@@ -71,7 +91,7 @@
 
 enum {
     FILE_LINKS_MAX = 40,
-    FILE_SUFFIX_BYTES = 16, /* longest suffix added to a name: ".journal-journal" */
+    FILE_SUFFIX_BYTES = 16, /* longest suffix added to a name: ".journal-journal", or "-v3.part-journal" */
 };
 
 /* If name is a symbolic link, replaces it with the link's target. */
@@ -338,6 +358,7 @@ static int file_open(const char *where, void **context, mesh_reason *why)
         return error;
     }
     assert(f->active->last == 0 || f->active->last + 1 == f->next);
+    f->sweeps = f->states.has_holes;
     file_record_paths(f);
     file_begin_merge(f);
     *context = f;
@@ -365,6 +386,14 @@ static void file_close(void *context)
     file_free(f);
 }
 
+/* A file store is open in one place at a time, so any unique number identifies it. */
+static void file_describe(const void *context, struct store_info *info)
+{
+    const struct file *f = context;
+    info->identity = store_unique_number();
+    info->upgraded_from = f->states.upgraded_from;
+}
+
 static bool file_was_left_open(const void *context)
 {
     const struct file *f = context;
@@ -375,6 +404,7 @@ const struct store_engine file_engine = {.open = file_open,
                                          .open_existing = file_open_existing,
                                          .close = file_close,
                                          .bind = file_bind,
+                                         .describe = file_describe,
                                          .commit = file_commit,
                                          .load = file_load,
                                          .find = file_find,
@@ -384,6 +414,10 @@ const struct store_engine file_engine = {.open = file_open,
                                          .list_due = file_list_due,
                                          .list_ids = file_list_ids,
                                          .list_rows = file_list_rows,
+                                         .read_table = file_read_table,
+                                         .count_table = file_count_table,
+                                         .list_tables = file_list_tables,
+                                         .find_tagged = file_find_tagged,
                                          .scan = file_scan,
                                          .settle = file_settle,
                                          .was_left_open = file_was_left_open,

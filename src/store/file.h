@@ -37,6 +37,7 @@ struct file {
     uint64_t wanted;        /* commits up to this number are merged without delay: file_settle */
     bool busy;              /* the merge thread is running or starting */
     bool watching;          /* a thread waits for the store to become idle */
+    bool sweeps;            /* the table has holes (items.h), and no sweep has failed since the last merge */
     bool closing;
     size_t max_memory; /* of the unmerged changes */
     size_t growth;     /* the memory that the last commit added to them */
@@ -95,6 +96,14 @@ int file_list_due(void *context, const struct store_due_query *query, store_due_
 int file_list_ids(void *context, const struct store_ids_query *query, store_id_fn id, void *id_context,
                   mesh_reason *why);
 int file_list_rows(void *context, const struct store_range *range, struct store_page *page, mesh_reason *why);
+int file_read_table(void *context, const struct store_table_query *query, struct store_version *version,
+                    store_table_fn row, void *row_context, mesh_reason *why);
+int file_count_table(void *context, const struct store_count_query *query, struct store_version *version,
+                     uint64_t *count, mesh_reason *why);
+int file_list_tables(void *context, const struct store_id *of, store_summary_fn item, void *item_context,
+                     mesh_reason *why);
+int file_find_tagged(void *context, const struct store_tag_query *query, store_tagged_fn found, void *found_context,
+                     mesh_reason *why);
 int file_copy(void *context, const char *to, mesh_reason *why);
 const char *file_check(void *context, bool idle);
 

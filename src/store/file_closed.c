@@ -14,7 +14,7 @@
 
 struct file_closed {
     struct file_set *set; /* holds the store's lock */
-    struct states states; /* only its path and db */
+    struct states states; /* only its path, format and db */
 };
 
 static bool file_closed_is_complete(const struct file_set *set)
@@ -25,7 +25,7 @@ static bool file_closed_is_complete(const struct file_set *set)
            set->last <= table->row.merged;
 }
 
-/* Returns false unless the table opens and has the current format. */
+/* Returns false unless the table opens. Its files were verified, so its format is not newer than this version's. */
 static bool file_closed_connect(struct states *s)
 {
     char uri[3 * PATH_MAX + 32] = "file:";
@@ -34,8 +34,11 @@ static bool file_closed_connect(struct states *s)
     for (const char *at = s->path; *at != '\0'; at++) /* a path may contain '?', '#' and '%' */
         len += (size_t)snprintf(uri + len, sizeof uri - len, "%%%02x", (uint8_t)*at);
     snprintf(uri + len, sizeof uri - len, "?immutable=1");
-    return sql.open_v2(uri, &s->db, SQLITE_OPEN_READONLY | SQLITE_OPEN_URI, VFS_NAME) == SQLITE_OK &&
-           sqlite_query_number(s->db, "PRAGMA user_version", &format) == SQLITE_OK && format == STATES_FORMAT;
+    if (sql.open_v2(uri, &s->db, SQLITE_OPEN_READONLY | SQLITE_OPEN_URI, VFS_NAME) != SQLITE_OK ||
+        sqlite_query_number(s->db, "PRAGMA user_version", &format) != SQLITE_OK)
+        return false;
+    s->format = (uint32_t)format;
+    return format >= 2;
 }
 
 static void file_closed_close(void *context)

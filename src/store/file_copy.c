@@ -10,6 +10,7 @@
 #include "store/directory.h"
 #include "store/engine.h"
 #include "store/file.h"
+#include "store/states_tables.h"
 
 /* Copies the commits numbered above `after` from a newest-first list into r, oldest first. */
 static bool file_add_after(struct recent *r, const struct recent_commit *newest, uint64_t after)
@@ -32,7 +33,7 @@ static bool file_add_after(struct recent *r, const struct recent_commit *newest,
     return ok;
 }
 
-/* Merges the pinned commits into the copied table, and marks it as cleanly closed. */
+/* Merges the pinned commits into the copied table, sweeps it, and marks it as cleanly closed. */
 static int file_complete(const struct file *f, const struct file_pinned *h, const char *path, mesh_reason *why)
 {
     struct states copy;
@@ -45,6 +46,8 @@ static int file_complete(const struct file *f, const struct file_pinned *h, cons
             error = store_explain(why, "%s: out of memory for the copy", path);
     if (error == MESH_OK && rest->last != 0)
         error = states_merge(&copy, rest, why);
+    if (error == MESH_OK)
+        error = states_sweep_all(&copy, why);
     if (error == MESH_OK)
         error = states_set_closed(&copy, why);
     if (error == MESH_OK)

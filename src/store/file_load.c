@@ -2,16 +2,20 @@
 #include <stdlib.h>
 
 #include "base/array.h"
+#include "base/load.h"
 #include "store/engine.h"
 #include "store/file.h"
+#include "store/recent_tables.h"
 
 /* The unmerged rows of one process. */
-struct file_view {
+struct file_loading {
     struct file *file;
     const struct store_id *of;
     struct file_pinned pinned; /* keeps the rows' memory alive */
     bool found;
     struct store_version version;
+    bool has_generation; /* an unmerged save has set it */
+    uint64_t generation;
     struct store_loaded loaded;
     struct store_row *rows; /* sorted; only some of the marks and keys */
     size_t row_count, capacity;
@@ -26,91 +30,104 @@ static int file_compare_rows(const void *a, const void *b)
 }
 
 /* Adds a row, unless newer_p (may be NULL) overrides it. file->lock must be held. Returns false if out of memory. */
-static bool file_view_add_row(struct file_view *view, const struct recent_process *newer_p, const struct store_row *row)
+static bool file_loading_add_row(struct file_loading *load, const struct recent_process *newer_p,
+                                 const struct store_row *row)
 {
-    if (newer_p != NULL && recent_row_of(view->pinned.of[0], newer_p, row->part, row->name) != NULL)
+    if (newer_p != NULL && recent_row_of(load->pinned.of[0], newer_p, row->part, row->name) != NULL)
         return true;
-    if (view->row_count == view->capacity && !ARRAY_GROW(view->rows, view->capacity, 8))
+    if (load->row_count == load->capacity && !ARRAY_GROW(load->rows, load->capacity, 8))
         return false;
-    view->rows[view->row_count++] = *row;
+    load->rows[load->row_count++] = *row;
     return true;
 }
 
 /* The same for the rows of p, up to the limits of a load. */
-static bool file_view_add(struct file_view *view, const struct recent_process *p, const struct recent_process *newer_p)
+static bool file_loading_add(struct file_loading *load, const struct recent_process *p,
+                             const struct recent_process *newer_p)
 {
     bool ok = true;
-    if (!view->found)
-        view->version = p->version;
-    view->found = true;
-    view->replaces_table = p->deleted;
+    if (!load->found)
+        load->version = p->version;
+    load->found = true;
+    if (p->tables != NULL && !load->has_generation) {
+        load->has_generation = true;
+        load->generation = p->tables->generation;
+    }
+    load->replaces_table = p->deleted;
     for (int kind = RECENT_OTHERS; kind <= RECENT_MARKS; kind++)
-        for (const struct recent_row *r = p->rows[kind]; ok && r != NULL && store_admit_row(&view->loaded, &r->row);
+        for (const struct recent_row *r = p->rows[kind]; ok && r != NULL && store_admit_row(&load->loaded, &r->row);
              r = r->next)
-            ok = file_view_add_row(view, newer_p, &r->row);
+            ok = file_loading_add_row(load, newer_p, &r->row);
     for (const struct recent_row *r = NULL;
-         ok && (r = recent_next_key(p, r)) != NULL && store_admit_row(&view->loaded, &r->row);)
-        ok = file_view_add_row(view, newer_p, &r->row);
+         ok && (r = recent_next_key(p, r)) != NULL && store_admit_row(&load->loaded, &r->row);)
+        ok = file_loading_add_row(load, newer_p, &r->row);
     return ok;
 }
 
-static bool file_view_begin(struct file *f, const struct store_id *of, struct file_view *view)
+static bool file_loading_begin(struct file *f, const struct store_id *of, struct file_loading *load)
 {
     const struct recent_process *newer = NULL;
     bool ok = true;
-    file_pin(f, &view->pinned);
+    file_pin(f, &load->pinned);
     pthread_mutex_lock(&f->lock);
-    for (int i = 0; i < 2 && ok && !view->replaces_table; i++) {
-        const struct recent *r = view->pinned.of[i];
+    for (int i = 0; i < 2 && ok && !load->replaces_table; i++) {
+        const struct recent *r = load->pinned.of[i];
         const struct recent_process *p = r != NULL ? recent_find(r, of) : NULL;
-        ok = p == NULL || file_view_add(view, p, newer);
+        ok = p == NULL || file_loading_add(load, p, newer);
         newer = p;
     }
     pthread_mutex_unlock(&f->lock);
-    if (view->row_count > 1)
-        qsort(view->rows, view->row_count, sizeof *view->rows, file_compare_rows);
+    if (load->row_count > 1)
+        qsort(load->rows, load->row_count, sizeof *load->rows, file_compare_rows);
     return ok;
 }
 
 /* Whether an unmerged row overrides this row of the table. */
-static bool file_view_overrides(const struct file_view *view, const struct store_row *row)
+static bool file_loading_overrides(const struct file_loading *load, const struct store_row *row)
 {
+    if (row->part == STORE_GENERATION)
+        return load->has_generation;
     if (recent_kind_of(row) == RECENT_OTHERS)
-        return view->row_count > 0 &&
-               bsearch(row, view->rows, view->row_count, sizeof *view->rows, file_compare_rows) != NULL;
-    return view->found && file_is_overridden(view->file, &view->pinned, view->of, row);
+        return load->row_count > 0 &&
+               bsearch(row, load->rows, load->row_count, sizeof *load->rows, file_compare_rows) != NULL;
+    return load->found && file_is_overridden(load->file, &load->pinned, load->of, row);
 }
 
 static void file_deliver_row(void *context, const struct store_row *row)
 {
-    struct file_view *view = context;
+    struct file_loading *load = context;
     if (row->part == STORE_MORE_MARKS)
-        view->loaded.more_marks = true;
+        load->loaded.more_marks = true;
     else if (row->part == STORE_MORE_KEYS)
-        view->loaded.more_keys = true;
-    else if (!file_view_overrides(view, row))
-        view->callback(view->context, row);
+        load->loaded.more_keys = true;
+    else if (!file_loading_overrides(load, row))
+        load->callback(load->context, row);
 }
 
 int file_load(void *context, const struct store_id *of, struct store_version *version, store_row_fn row,
               void *row_context, mesh_reason *why)
 {
     struct file *f = context;
-    struct file_view view = {.file = f, .of = of, .callback = row, .context = row_context};
+    struct file_loading load = {.file = f, .of = of, .callback = row, .context = row_context};
     int error = MESH_OK;
-    if (!file_view_begin(f, of, &view))
+    if (!file_loading_begin(f, of, &load))
         error = store_explain(why, "%s: out of memory for a state", f->states.path);
     *version = (struct store_version){0};
-    if (error == MESH_OK && !view.replaces_table)
-        error = states_load(&f->states, of, version, file_deliver_row, &view, why);
-    for (size_t i = 0; i < view.row_count && error == MESH_OK; i++)
-        if (view.rows[i].value.data != NULL)
-            row(row_context, &view.rows[i]);
-    store_report_omitted(&view.loaded, row, row_context);
-    if (view.found)
-        *version = view.version;
-    file_unpin(f, &view.pinned);
-    free(view.rows);
+    if (error == MESH_OK && !load.replaces_table)
+        error = states_load(&f->states, of, version, file_deliver_row, &load, why);
+    for (size_t i = 0; i < load.row_count && error == MESH_OK; i++)
+        if (load.rows[i].value.data != NULL)
+            row(row_context, &load.rows[i]);
+    if (load.generation != 0 && error == MESH_OK) {
+        uint8_t value[STORE_GENERATION_BYTES];
+        store_le64(value, load.generation);
+        row(row_context, &(struct store_row){STORE_GENERATION, {"", 0}, {value, sizeof value}, 0});
+    }
+    store_report_omitted(&load.loaded, row, row_context);
+    if (load.found)
+        *version = load.version;
+    file_unpin(f, &load.pinned);
+    free(load.rows);
     return error;
 }
 

@@ -22,6 +22,7 @@
 #include "store/file.h"
 #include "store/front.h"
 #include "store/sqlite.h"
+#include "store/states_tables.h"
 
 size_t file_merge_bytes = 64 << 20;
 uint32_t file_idle_ms = 1000;
@@ -60,10 +61,35 @@ static void file_pause(struct file *f, uint32_t ms)
         wait_for_change(&f->changed, &f->lock, until_ns);
 }
 
-/* Merges while that is needed, and retries after failures. file->lock must be held, and is released meanwhile. */
+/* Whether the table has deleted rows to sweep. file->lock must be held. */
+static bool file_needs_sweep(const struct file *f)
+{
+    return f->sweeps && states_sweep_bytes > 0 && !f->closing;
+}
+
+/* Sweeps once, and more than a merge of so many bytes can have added, so that sweeps keep up with constant merges.
+ * file->lock must be held, and is released meanwhile. */
+static void file_sweep(struct file *f, size_t merged_bytes)
+{
+    mesh_reason why;
+    pthread_mutex_unlock(&f->lock);
+    const int error = states_sweep(&f->states, states_sweep_bytes + 4 * (uint64_t)merged_bytes, &why);
+    if (error)
+        store_log(atomic_load_explicit(&f->states.front, memory_order_acquire), MESH_LOG_WARN,
+                  "store cannot free the space of deleted rows", log_bytes("why", mesh_str(why.text)));
+    pthread_mutex_lock(&f->lock);
+    f->sweeps = error == MESH_OK && f->states.has_holes;
+}
+
+/* Merges and sweeps while that is needed, and retries failed merges. file->lock must be held, and is released
+ * meanwhile. */
 static void file_merge_all(struct file *f)
 {
-    while (!f->closing && (f->merging != NULL || file_needs_merge(f))) {
+    while (!f->closing && (f->merging != NULL || file_needs_merge(f) || file_needs_sweep(f))) {
+        if (f->merging == NULL && !file_needs_merge(f)) {
+            file_sweep(f, 0);
+            continue;
+        }
         if (f->merging == NULL) {
             f->merging = f->active;
             f->active = file_new_recent(f);
@@ -85,9 +111,13 @@ static void file_merge_all(struct file *f)
         }
         f->merged = f->merging->last;
         f->merging = NULL;
+        f->sweeps = f->states.has_holes;
+        const size_t bytes = old.of[0]->bytes;
         pthread_mutex_unlock(&f->lock);
         file_unpin(f, &old);
         pthread_mutex_lock(&f->lock);
+        if (file_needs_sweep(f))
+            file_sweep(f, bytes);
     }
 }
 
@@ -151,7 +181,7 @@ static void file_start_job(struct file *f, void (*job)(void *arg), bool *flag)
 void file_begin_merge(struct file *f)
 {
     pthread_mutex_lock(&f->lock);
-    const bool merges = !f->busy && file_needs_merge(f);
+    const bool merges = !f->busy && (file_needs_merge(f) || file_needs_sweep(f));
     const bool watches =
         !f->watching && (merges || recent_memory(f->active) >= FILE_IDLE_BYTES) && simulation_here() == NULL;
     f->busy = f->busy || merges;

@@ -3,8 +3,10 @@
 #include "base/clock.h"
 #include "base/wait.h"
 #include "store/file.h"
+#include "store/recent_tables.h"
 #include "store/scan.h"
 #include "store/sqlite.h"
+#include "store/states_tables.h"
 
 enum { FILE_SETTLE_MS = 600000 }; /* far longer than the merge of a full journal */
 
@@ -33,67 +35,82 @@ int file_settle(void *context, mesh_reason *why)
 }
 
 struct file_scanner {
-    struct states *states;
-    sqlite3 *db;
+    struct query query;
+    uint32_t format;
     store_scan_fn visit;
     void *context;
-    mesh_reason *why;
 };
 
 /* The first columns are those of states_read_row. */
-#define FILE_SCAN(condition)                                                                                           \
-    "SELECT part, name, value, count, life, sum, due, shard, capability, module, id FROM states WHERE " condition      \
+#define FILE_SCAN(columns, condition)                                                                                  \
+    "SELECT " columns ", capability, module, id FROM states WHERE " condition                                          \
     " ORDER BY capability, module, id, part, name"
 
 /* By the number of leading names that are given. The query seeks to those, and the others are compared afterwards. */
-static const char *const file_scan_queries[] = {FILE_SCAN("1"), FILE_SCAN("capability=?1"),
-                                                FILE_SCAN("capability=?1 AND module=?2"), FILE_SCAN(STATES_OF)};
+#define FILE_SCANS(columns)                                                                                            \
+    FILE_SCAN(columns, "1"), FILE_SCAN(columns, "capability=?1"), FILE_SCAN(columns, "capability=?1 AND module=?2"),   \
+        FILE_SCAN(columns, STATES_OF)
 
-static int file_scan_rows(const struct file_scanner *scan, sqlite3_stmt *rows, const struct store_id *like,
-                          uint32_t index)
+static const char *const file_scans[] = {FILE_SCANS(STATES_COLUMNS)};
+static const char *const file_scans_of_format_2[] = {FILE_SCANS("part, name, value, count, life, sum, due, shard")};
+
+/* Visits the rows of the table that `found` names. */
+static int file_scan_items(struct file_scanner *scan, struct store_scanned found)
 {
-    int rc = SQLITE_OK, error = MESH_OK;
-    while (error == MESH_OK && (rc = sql.step(rows)) == SQLITE_ROW) {
-        struct store_scanned found = {.of = {sqlite_bytes(rows, 8), sqlite_bytes(rows, 9), sqlite_bytes(rows, 10)},
-                                      .index = index};
-        uint16_t shard;
-        if (!store_id_matches(&found.of, like))
-            continue;
-        error = states_read_row(rows, &found.of, &found.version, &found.row, &shard)
-                    ? scan->visit(scan->context, &found)
-                    : states_report_damage(scan->states, scan->why);
+    struct query *q = &scan->query;
+    uint8_t name[RECENT_NAME_MAX];
+    const mesh_bytes table = found.row.name;
+    struct items_cursor cursor = {.query = q, .number = states_number_in(q, &found.row)};
+    int error = MESH_OK;
+    cursor.has_holes = items_has_holes(q, cursor.number);
+    for (items_seek(&cursor, ITEMS_ALL); cursor.row != NULL && error == MESH_OK; items_step(&cursor)) {
+        const mesh_bytes value = items_value(&cursor);
+        if (value.data == NULL)
+            break;
+        found.row = (struct store_row){STORE_TABLE_ROW, recent_name_of(name, table, cursor.key), value, 0};
+        error = scan->visit(scan->context, &found);
     }
-    if (error == MESH_OK && rc != SQLITE_DONE)
-        error = sqlite_explain(scan->db, scan->states->path, scan->why);
-    sql.reset(rows);
     return error;
 }
 
-static int file_scan_table(const struct file_scanner *scan, const struct store_scan_query *query)
+static int file_scan_rows(struct file_scanner *scan, sqlite3_stmt *rows, const struct store_id *like, uint32_t index)
 {
-    const struct store_id *likes = query->listed != NULL ? query->listed : &query->like;
-    const uint32_t count = query->listed != NULL ? query->listed_count : 1;
-    const mesh_bytes names[] = {query->like.capability, query->like.module, query->like.id};
-    int given = 0, error = MESH_OK;
-    while (given < 3 && (query->listed != NULL || names[given].data != NULL))
-        given++;
-    sqlite3_stmt *rows = NULL;
-    if (sqlite_prepare(scan->db, file_scan_queries[given], &rows) != SQLITE_OK)
-        error = sqlite_explain(scan->db, scan->states->path, scan->why);
-    for (uint32_t i = 0; i < count && error == MESH_OK; i++) {
-        const mesh_bytes bound[] = {likes[i].capability, likes[i].module, likes[i].id};
-        for (int n = 0; n < given; n++)
-            sqlite_bind(rows, n + 1, bound[n]);
-        error = file_scan_rows(scan, rows, &likes[i], i);
+    int error = MESH_OK;
+    for (; rows != NULL && error == MESH_OK; rows = query_next(&scan->query, rows)) {
+        struct store_scanned found = {.of = {sqlite_bytes(rows, 8), sqlite_bytes(rows, 9), sqlite_bytes(rows, 10)},
+                                      .index = index};
+        if (!store_id_matches(&found.of, like))
+            continue;
+        if (!states_read_row(rows, &found.of, &found.version, &found.row, &(uint16_t){0}))
+            query_report_damage(&scan->query);
+        else if (found.row.part == STATES_TABLE && scan->format == STATES_FORMAT)
+            error = file_scan_items(scan, found);
+        else if (found.row.part != STATES_GENERATION)
+            error = scan->visit(scan->context, &found);
     }
-    sql.finalize(rows);
     return error;
 }
 
 int file_scan_connection(struct states *states, sqlite3 *db, const struct store_scan_query *query, store_scan_fn visit,
                          void *visit_context, mesh_reason *why)
 {
-    return file_scan_table(&(struct file_scanner){states, db, visit, visit_context, why}, query);
+    struct file_scanner scan = {{.db = db, .path = states->path}, states->format, visit, visit_context};
+    const struct store_id *likes = query->listed != NULL ? query->listed : &query->like;
+    const uint32_t count = query->listed != NULL ? query->listed_count : 1;
+    const mesh_bytes names[] = {query->like.capability, query->like.module, query->like.id};
+    size_t given = 0;
+    while (given < 3 && (query->listed != NULL || names[given].data != NULL))
+        given++;
+    const char *text = (scan.format == STATES_FORMAT ? file_scans : file_scans_of_format_2)[given];
+    int error = MESH_OK;
+    for (uint32_t i = 0; i < count && error == MESH_OK; i++) {
+        const struct query_value id[] = {QUERY_ID(&likes[i])};
+        error = file_scan_rows(&scan, query_first(&scan.query, text, id, given), &likes[i], i);
+    }
+    if (error == MESH_OK)
+        error = query_end(&scan.query, why);
+    query_fini(&scan.query);
+    return error;
 }
 
 int file_scan(void *context, const struct store_scan_query *query, store_scan_fn visit, void *visit_context,

@@ -25,11 +25,22 @@ static struct file_row file_set_decode_row(const uint8_t *bytes)
     return (struct file_row){v[0].number, v[1].number, v[2].number, v[2].number, v[3].number, v[4].number, v[5].number};
 }
 
-static struct file_row file_set_read_row(const struct image *image)
+static struct file_row file_set_read_row(const struct image *image, uint32_t number)
 {
     uint8_t page[VFS_PAGE_BYTES];
-    return image_read(image, SQLITE_STORE_PAGE, page) != VFS_PAGE_DAMAGED ? file_set_decode_row(page)
-                                                                          : (struct file_row){0};
+    return image_read(image, number, page) != VFS_PAGE_DAMAGED ? file_set_decode_row(page) : (struct file_row){0};
+}
+
+/* Any of the table's first three pages tells where its `store` row is, so two of them may be damaged. */
+static uint32_t file_set_find_store_page(const struct image *image)
+{
+    uint8_t page[VFS_PAGE_BYTES];
+    if (file_set_read_row(image, STATES_ROOT_STORE).id != 0)
+        return STATES_ROOT_STORE;
+    const bool is_pointer_map = image_read(image, 2, page) != VFS_PAGE_DAMAGED && page[0] == 1;
+    return is_pointer_map || (image_read(image, 1, page) != VFS_PAGE_DAMAGED && sqlite_head_format(page) > 2)
+               ? STATES_ROOT_STORE
+               : SQLITE_STORE_PAGE;
 }
 
 /* Whether the main file's row is the parent of the -wal file's first version, or is one of its versions, as after a
@@ -38,8 +49,8 @@ static struct file_row file_set_read_row(const struct image *image)
 static bool file_set_wal_continues(const struct file_database *d)
 {
     const struct wal_index *frames = &d->image.frames;
-    const size_t first = wal_count_up_to(frames, SQLITE_STORE_PAGE - 1);
-    const size_t end = wal_count_up_to(frames, SQLITE_STORE_PAGE);
+    const size_t first = wal_count_up_to(frames, d->store_page - 1);
+    const size_t end = wal_count_up_to(frames, d->store_page);
     uint8_t page[VFS_PAGE_BYTES];
     for (size_t i = first; i < end; i++) {
         image_read_frame(&d->image, i, page);
@@ -49,6 +60,17 @@ static bool file_set_wal_continues(const struct file_database *d)
             return true;
     }
     return first == end;
+}
+
+/* Whether the table's -wal file is from before or after its upgrade, unlike the main file. Since format 3, each commit
+ * writes the `store` row. */
+static bool file_set_wal_has_other_format(const struct file_database *d)
+{
+    const struct wal_index *frames = &d->image.frames;
+    const bool has_new_row =
+        wal_count_up_to(frames, STATES_ROOT_STORE) > wal_count_up_to(frames, STATES_ROOT_STORE - 1) &&
+        file_set_read_row(&d->image, STATES_ROOT_STORE).id != 0;
+    return frames->count > 0 && has_new_row != (d->store_page == STATES_ROOT_STORE);
 }
 
 /* ---- A main file and its side files ---- */
@@ -63,7 +85,7 @@ static bool file_set_lacks_checkpoint(const struct image *image)
     return false;
 }
 
-static enum file_fault file_set_find_fault(struct file_database *d)
+static enum file_fault file_set_find_fault(struct file_database *d, bool is_table)
 {
     struct image *image = &d->image;
     /* The only rollback journal of a database in WAL mode is that of the change to it, which keeps the size. */
@@ -73,6 +95,8 @@ static enum file_fault file_set_find_fault(struct file_database *d)
         return image->frames.count > 0 ? FILE_MAIN_MISSING : FILE_CONSISTENT;
     if (image->frames.is_damaged)
         return FILE_WAL_DAMAGED;
+    if (is_table && d->in_main.id != 0 && file_set_wal_has_other_format(d))
+        return FILE_WAL_UNRELATED;
     if (d->in_main.id != 0 && d->row.id != 0) {
         if (d->in_main.id != d->row.id)
             return FILE_WAL_FOREIGN;
@@ -84,10 +108,10 @@ static enum file_fault file_set_find_fault(struct file_database *d)
     return file_set_lacks_checkpoint(image) ? FILE_WAL_LOST : FILE_CONSISTENT;
 }
 
-static int file_set_read_database(struct file_database *d, const char *path, int wait_ms, mesh_reason *why)
+static int file_set_read_database(struct file_database *d, const char *path, bool is_table, mesh_reason *why)
 {
     struct image *image = &d->image;
-    const int error = image_open(image, path, wait_ms, why);
+    const int error = image_open(image, path, is_table ? STATES_BUSY_MS : 0, why);
     if (error)
         return error;
     uint8_t head[VFS_PAGE_BYTES];
@@ -97,15 +121,18 @@ static int file_set_read_database(struct file_database *d, const char *path, int
     const bool rolls_back = !d->uses_wal && image->pages_after_rollback >= 0;
     d->is_blank = rolls_back ? image->pages_after_rollback <= 1 : image->main_pages <= 1 && sqlite_head_is_blank(head);
     d->is_in_transaction = rolls_back && !d->is_blank && image->rollback_pages > 1;
+    image->skips_wal = !d->is_blank;
+    d->store_page = is_table ? file_set_find_store_page(image) : SQLITE_STORE_PAGE;
+    image->skips_wal = true;
     if (!d->is_blank && !d->is_in_transaction)
-        d->in_main = file_set_read_row(image);
-    d->is_unfinished = image_read(image, SQLITE_STORE_PAGE, head) == VFS_PAGE_UNFINISHED;
+        d->in_main = file_set_read_row(image, d->store_page);
+    d->is_unfinished = image_read(image, d->store_page, head) == VFS_PAGE_UNFINISHED;
     image->skips_wal = false;
     if (image->frames.count > 0)
-        d->row = file_set_read_row(image);
+        d->row = file_set_read_row(image, d->store_page);
     else
         d->row = d->in_main;
-    d->fault = file_set_find_fault(d);
+    d->fault = file_set_find_fault(d, is_table);
     return MESH_OK;
 }
 
@@ -192,11 +219,11 @@ int file_set_open(const char *path, struct file_set **result, mesh_reason *why)
     char journal[PATH_MAX + 16];
     snprintf(journal, sizeof journal, "%s" JOURNAL_SUFFIX, path);
     struct file_set *set = must_calloc(1, sizeof *set);
-    int error = file_set_read_database(&set->journal, journal, 0, why); /* first, because it has the store's lock */
+    int error = file_set_read_database(&set->journal, journal, false, why); /* first, because it has the store's lock */
     if (set->journal.image.is_locked)
         journal_report_open(journal, why);
     if (error == MESH_OK)
-        error = file_set_read_database(&set->table, path, STATES_BUSY_MS, why);
+        error = file_set_read_database(&set->table, path, true, why);
     if (error) {
         file_set_close(set);
         return error;

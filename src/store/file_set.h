@@ -26,6 +26,7 @@ enum file_fault {
 
 struct file_database {
     struct image image;
+    uint32_t store_page;     /* of the `store` row, which depends on the format */
     bool is_blank;           /* missing, empty or half created */
     bool is_in_transaction;  /* its pages mean nothing until SQLite has rolled back */
     bool is_unfinished;      /* a checkpoint that has not ended wrote the main file's `store` row */

@@ -44,7 +44,8 @@ struct store {
     uint64_t identity;
     char *name;
     const char *warning, *no_tables;
-    char *created_path; /* the absolute path of a file store that this open created at a relative one, or NULL */
+    char *created_path;     /* the absolute path of a file store that this open created at a relative one, or NULL */
+    uint32_t upgraded_from; /* as in struct store_info */
     bool simulated, has_thread;
     struct threads threads; /* runs the store thread */
     struct threads monitor; /* runs store_monitor */

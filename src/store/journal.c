@@ -104,16 +104,15 @@ static void journal_preallocate(const struct journal *j)
         wal->pMethods->xTruncate(wal, size);
 }
 
-/* Syncs a journal whose tables exist, upgrades it from `format`, and prepares the statements. */
-static int journal_prepare(struct journal *j, uint32_t format, mesh_reason *why)
+/* Syncs a journal whose tables exist, and prepares the statements. */
+static int journal_prepare(struct journal *j, mesh_reason *why)
 {
     if ((!sqlite_uses_wal(j->db) && journal_require_wal(j, false, true, why) != MESH_OK) ||
         sqlite_make_durable(j->db, j->path, why) != MESH_OK) {
         journal_close(j, false);
         return MESH_ESYSTEM;
     }
-    if ((format < JOURNAL_FORMAT && sqlite_migrate(j->db, JOURNAL_FORMAT, "") != SQLITE_OK) ||
-        sqlite_query_number(j->db, "SELECT n FROM commits ORDER BY n LIMIT 1", &j->first) != SQLITE_OK ||
+    if (sqlite_query_number(j->db, "SELECT n FROM commits ORDER BY n LIMIT 1", &j->first) != SQLITE_OK ||
         sqlite_prepare(j->db, "INSERT OR REPLACE INTO commits VALUES(?,?)", &j->put) != SQLITE_OK ||
         sqlite_prepare(j->db, "DELETE FROM commits WHERE n<?", &j->drop) != SQLITE_OK)
         return journal_fail(j, why);
@@ -142,7 +141,7 @@ int journal_open(struct journal *j, const char *path, uint64_t *store, mesh_reas
     *store = 0;
     if (tables == 0)
         return MESH_OK;
-    return sqlite_query_number(j->db, "SELECT id FROM store", store) == SQLITE_OK ? journal_prepare(j, format, why)
+    return sqlite_query_number(j->db, "SELECT id FROM store", store) == SQLITE_OK ? journal_prepare(j, why)
                                                                                   : journal_fail(j, why);
 }
 
@@ -157,7 +156,7 @@ int journal_create(struct journal *j, const struct states *table, mesh_reason *w
              "INSERT INTO store VALUES(%lld, %lld, 0, %lld, " SQLITE_NEW_STAMP ", 0); COMMIT",
              JOURNAL_APPLICATION, JOURNAL_FORMAT, (long long)table->store, (long long)table->merged,
              (long long)table->run);
-    return sqlite_run(j->db, schema) == SQLITE_OK ? journal_prepare(j, JOURNAL_FORMAT, why) : journal_fail(j, why);
+    return sqlite_run(j->db, schema) == SQLITE_OK ? journal_prepare(j, why) : journal_fail(j, why);
 }
 
 /* Makes a new version of the `store` row. Returns an SQLite code. */
@@ -169,14 +168,21 @@ static int journal_stamp(struct journal *j, uint64_t merged)
     return sqlite_finish(j->stamp);
 }
 
-/* Adds the first stamp to a journal of an earlier version, and moves it to the main file. */
-static int journal_add_stamps(struct journal *j, const struct states *table, mesh_reason *why)
+#define JOURNAL_ADD(name) "ALTER TABLE store ADD COLUMN " name " INTEGER NOT NULL DEFAULT 0;"
+
+/* Gives a journal of an earlier version the current format, and stamps if it has none. Its commits need no change. The
+ * checkpoint moves the format to the main file, where earlier versions read it. */
+static int journal_upgrade(struct journal *j, const struct states *table, mesh_reason *why)
 {
-    static const char columns[] = SQLITE_ADD_COLUMN("merged") SQLITE_ADD_COLUMN("next_run") SQLITE_ADD_STAMPS;
+    static const char columns[] =
+        JOURNAL_ADD("merged") JOURNAL_ADD("next_run") JOURNAL_ADD("run") JOURNAL_ADD("stamp") JOURNAL_ADD("parent");
     char statements[sizeof columns + 256];
+    bool has_stamps;
+    if (sqlite_has_stamps(j->db, &has_stamps) != SQLITE_OK)
+        return sqlite_explain(j->db, j->path, why);
     snprintf(statements, sizeof statements,
-             "BEGIN; %s UPDATE store SET merged=%lld, run=%lld, " SQLITE_STAMP "; COMMIT", columns,
-             (long long)table->merged, (long long)table->run);
+             "BEGIN; PRAGMA user_version=%d; %s UPDATE store SET merged=%lld, run=%lld, " SQLITE_STAMP "; COMMIT",
+             JOURNAL_FORMAT, has_stamps ? "" : columns, (long long)table->merged, (long long)table->run);
     return sqlite_run(j->db, statements) == SQLITE_OK ? journal_empty_wal(j, why) : sqlite_explain(j->db, j->path, why);
 }
 
@@ -184,11 +190,11 @@ static int journal_add_stamps(struct journal *j, const struct states *table, mes
  * like damage (wal.h). If it fails, as on a full disk, it is repeated before the next write. */
 int journal_start(struct journal *j, const struct states *table, mesh_reason *why)
 {
-    bool has_stamps;
-    if (sqlite_has_stamps(j->db, &has_stamps) != SQLITE_OK)
+    uint64_t format;
+    if (sqlite_query_number(j->db, "PRAGMA user_version", &format) != SQLITE_OK)
         return sqlite_explain(j->db, j->path, why);
     j->failed = journal_empty_wal(j, why) != MESH_OK;
-    if (!has_stamps && (j->failed || journal_add_stamps(j, table, why) != MESH_OK))
+    if (format < JOURNAL_FORMAT && (j->failed || journal_upgrade(j, table, why) != MESH_OK))
         return MESH_ESYSTEM;
     journal_preallocate(j);
     if (sqlite_prepare(j->db, "UPDATE store SET merged=?1, run=?2, next_run=?3, " SQLITE_STAMP, &j->stamp) != SQLITE_OK)

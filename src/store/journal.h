@@ -15,7 +15,7 @@
 
 enum {
     JOURNAL_APPLICATION = 0x4d65734a, /* "MesJ" */
-    JOURNAL_FORMAT = 2,
+    JOURNAL_FORMAT = 3,
 };
 
 struct sqlite3;
@@ -47,7 +47,8 @@ int journal_report_open(const char *path, mesh_reason *why);
 int journal_open(struct journal *j, const char *path, uint64_t *store, mesh_reason *why);
 int journal_create(struct journal *j, const struct states *table, mesh_reason *why);
 
-/* Prepares for commits, once the journal is known to match the table. May return MESH_ESYSTEM. */
+/* Upgrades the journal if necessary, and prepares for commits, once it is known to match the table.
+ * May return MESH_ESYSTEM. */
 int journal_start(struct journal *j, const struct states *table, mesh_reason *why);
 
 /* Records the run that the table is about to get. The journal then matches a table with the old run or the new one,

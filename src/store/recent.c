@@ -11,6 +11,7 @@
 #include "base/container_of.h"
 #include "base/hot_path.h"
 #include "store/engine.h"
+#include "store/recent_tables.h"
 #include "store/record.h"
 
 enum { RECENT_CHUNK_BYTES = 65536 };
@@ -42,10 +43,10 @@ struct recent_key {
 
 /* ---- Memory ---- */
 
-/* Allocates a small, zeroed object from the arena. */
-static void *recent_alloc(struct recent *r, size_t size)
+void *recent_alloc(struct recent *r, size_t size)
 {
-    size = (size + sizeof(max_align_t) - 1) / sizeof(max_align_t) * sizeof(max_align_t);
+    assert(size <= RECENT_CHUNK_BYTES);
+    size = (size + _Alignof(max_align_t) - 1) / _Alignof(max_align_t) * _Alignof(max_align_t);
     struct recent_chunk *chunk = r->chunks;
     if (chunk == NULL || RECENT_CHUNK_BYTES - chunk->used < size) {
         chunk = must_calloc(1, sizeof *chunk);
@@ -292,6 +293,30 @@ static void recent_clear(struct recent_process *p)
     p->deleted = true;
 }
 
+/* Applies a save, whose rows the reader is about to read. */
+static void recent_add_save(struct recent *r, struct recent_process *p, const struct record_save *save,
+                            struct record_reader *reader)
+{
+    p->version = save->version;
+    if (store_version_same(save->version, (struct store_version){0, 0})) {
+        recent_clear(p);
+        recent_set_generation(r, p, 0);
+    }
+    if (save->generation != 0) {
+        recent_set_generation(r, p, save->generation);
+        recent_delete_ranges(r, p, *reader, save->row_count);
+    }
+    for (uint64_t i = 0; i < save->row_count; i++) {
+        const struct store_row row = record_next_row(reader);
+        if (row.part < STORE_TABLE_RANGE || row.part > STORE_TAG)
+            recent_put_row(r, p, row, reader->shard);
+        else if (save->generation != 0)
+            recent_put_table_row(r, p, &row);
+        if (row.value.data == NULL && store_is_state(&row) && save->generation == 0)
+            recent_set_generation(r, p, 0);
+    }
+}
+
 void recent_add(struct recent *r, void *commit, size_t len, uint64_t number, const uint64_t *hashes)
 {
     struct recent_commit *entry = recent_alloc(r, sizeof *entry);
@@ -303,14 +328,7 @@ void recent_add(struct recent *r, void *commit, size_t len, uint64_t number, con
     struct record_save save;
     while (record_next(&reader, &save)) {
         const uint64_t hash = hashes != NULL ? *hashes++ : recent_hash(r->key, &save.of);
-        struct recent_process *p = recent_find_or_add(r, &save.of, hash);
-        p->version = save.version;
-        if (store_version_same(save.version, (struct store_version){0, 0}))
-            recent_clear(p);
-        for (uint64_t i = 0; i < save.row_count; i++) {
-            const struct store_row row = record_next_row(&reader);
-            recent_put_row(r, p, row, reader.shard);
-        }
+        recent_add_save(r, recent_find_or_add(r, &save.of, hash), &save, &reader);
     }
 }
 

@@ -11,6 +11,7 @@
 #include "base/hash_table.h"
 #include "base/list.h"
 #include "base/siphash.h"
+#include "store/recent_tree.h"
 #include "store/store.h"
 
 /* A process has a list of rows for each of these, so that a load need not pass its marks and keys. */
@@ -28,6 +29,8 @@ struct recent_row {
     struct store_row row;
 };
 
+struct recent_tables;
+
 struct recent_process {
     struct hash_node hashed;      /* first, so that prefetching a node fetches the process */
     struct recent_process *older; /* in recent_lists.processes */
@@ -39,6 +42,7 @@ struct recent_process {
     struct recent_row state_row;
     struct recent_row *rows[RECENT_KINDS]; /* the newest row for each part and name */
     struct list expiries;                  /* the keys that are not deleted, grouped by due time, earliest first */
+    struct recent_tables *tables;          /* NULL if its generation is unchanged: recent_tables.h */
 };
 
 struct recent_commit {
@@ -80,11 +84,13 @@ struct recent {
     struct recent_chunk *chunks; /* the arena */
     struct recent_lists lists;
     struct recent_order by_id, by_due;
-    size_t arena_bytes;  /* total size of the chunks */
-    size_t deleted_keys; /* deletions of keys in the commits */
-    size_t bytes;        /* total size of the commits */
-    uint64_t last;       /* number of the newest commit; 0 if empty */
-    unsigned refs;       /* maintained by the caller */
+    struct recent_tree tagged; /* the tags that are set here: their keys (tag_key.h) and generations */
+    uint64_t nodes;            /* made for all trees */
+    size_t arena_bytes;        /* total size of the chunks */
+    size_t deleted_keys;       /* deletions of keys in the commits */
+    size_t bytes;              /* total size of the commits */
+    uint64_t last;             /* number of the newest commit; 0 if empty */
+    unsigned refs;             /* maintained by the caller */
 };
 
 struct recent *recent_create(struct siphash_key key);
@@ -92,6 +98,9 @@ void recent_free(struct recent *r);
 
 /* Returns the memory of the commits and their index, including the arrays that a merge or a listing may allocate. */
 size_t recent_memory(const struct recent *r);
+
+/* Allocates up to a few KiB of zeroed memory, which lives as long as r. */
+void *recent_alloc(struct recent *r, size_t size);
 
 uint64_t recent_hash(struct siphash_key key, const struct store_id *of);
 

@@ -8,6 +8,8 @@
 
 enum { RECORD_DUE = 128 };
 
+static const uint8_t record_generation_mark[] = {128, 0};
+
 static uint64_t record_due_of(const struct store_row *row)
 {
     return row->value.data != NULL ? store_stored_due_ms(row) : 0;
@@ -38,6 +40,7 @@ size_t record_size(const struct store_save *save)
 {
     const mesh_bytes names[] = {save->of.capability, save->of.module, save->of.id};
     size_t size = 8 + record_number_size(save->version.count) + record_number_size(save->row_count);
+    size += save->generation != 0 ? sizeof record_generation_mark + 8 : 0;
     for (int i = 0; i < 3; i++)
         size += record_number_size(names[i].len) + names[i].len;
     for (uint32_t i = 0; i < save->row_count; i++) {
@@ -57,6 +60,11 @@ uint8_t *record_write(uint8_t *to, const struct store_save *save)
     to = record_put_bytes(to, save->of.id);
     store_le64(to, save->version.activation);
     to = record_put_number(to + 8, save->version.count);
+    if (save->generation != 0) {
+        to = bytes_put(to, record_generation_mark, sizeof record_generation_mark);
+        store_le64(to, save->generation);
+        to += 8;
+    }
     to = record_put_number(to, save->row_count);
     for (uint32_t i = 0; i < save->row_count; i++) {
         const struct store_row *row = &save->rows[i];
@@ -122,6 +130,15 @@ static mesh_bytes record_get_bytes(struct record_reader *r)
     return (mesh_bytes){data, data != NULL ? (size_t)len : 0};
 }
 
+static uint64_t record_get_generation(struct record_reader *r)
+{
+    const size_t len = sizeof record_generation_mark;
+    if ((size_t)(r->end - r->at) < len || memcmp(r->at, record_generation_mark, len) != 0)
+        return 0;
+    const uint8_t *found = record_get(r, len + 8);
+    return found != NULL ? load_le64(found + len) : 0;
+}
+
 struct record_reader record_begin(mesh_bytes commit)
 {
     struct record_reader r = {.at = commit.data, .end = (const uint8_t *)commit.data + commit.len};
@@ -139,6 +156,7 @@ bool record_next(struct record_reader *r, struct record_save *save)
     const uint8_t *activation = record_get(r, 8);
     save->version.activation = activation != NULL ? load_le64(activation) : 0;
     save->version.count = record_get_number(r);
+    save->generation = record_get_generation(r);
     save->row_count = record_get_number(r);
     return !r->bad;
 }

@@ -5,13 +5,15 @@
  *          n      capability, module and id, each as a length and its bytes
  *          8      version: activation
  *          n      version: count
+ *          10     only if the save names a generation: the bytes 128 and 0, and the generation
  *          n      number of rows, each:
  *             1   part, plus 128 if the row is due; only then:
  *             n   due time, and n: the shard of the process
  *             n   name, as a length and its bytes
  *             n   0 to delete the row, or the value's length plus 1, and its bytes
  *
- * n is an unsigned LEB128 varint of 1 to 10 bytes. Other numbers are little-endian. */
+ * n is an unsigned LEB128 varint of 1 to 10 bytes, as short as possible, so none begins with 128 and 0. Other numbers
+ * are little-endian. Formats 1 and 2 had no generations, and format 1 no due rows. */
 #ifndef STORE_RECORD_H
 #define STORE_RECORD_H
 
@@ -39,6 +41,7 @@ struct record_reader {
 struct record_save {
     struct store_id of;
     struct store_version version;
+    uint64_t generation; /* or 0 */
     uint64_t row_count;
 };
 

@@ -13,8 +13,10 @@
 #include "store/engine.h"
 #include "store/file.h"
 #include "store/file_set.h"
+#include "store/rescue_rows.h"
 #include "store/salvage.h"
 #include "store/sqlite.h"
+#include "store/states_tables.h"
 
 enum { RESCUE_MERGE_BYTES = 16 << 20 };
 
@@ -32,7 +34,6 @@ struct rescue {
     struct file_set *from;
     struct file_row table; /* the `store` row of the table that is read; zeros if it is damaged */
     struct states to;
-    sqlite3_stmt *put;
     struct rescue_commit *commits;
     size_t commit_count, commit_capacity;
     struct store_rescued *found;
@@ -45,31 +46,6 @@ static int rescue_report_error(struct rescue *r, int error)
 }
 
 /* ---- The table ---- */
-
-/* A row that is found twice keeps its first version, unless it is a state with a higher count. A stand-in for a lost
- * state row has no value and the version {1, 1}. */
-static const char rescue_put_text[] =
-    STATES_PUT " WHERE excluded.count>count OR (excluded.value IS NOT NULL AND value IS NULL AND count=1 AND life=1)";
-
-static int rescue_take_row(void *context, struct salvage_place place, mesh_bytes record)
-{
-    (void)place;
-    struct rescue *r = context;
-    struct btree_value v[11]; /* format 1 lacks the last two columns */
-    if (btree_read_record(record, v, 11) < 9)
-        return MESH_EINVAL;
-    const struct store_id of = {v[0].bytes, v[1].bytes, v[2].bytes};
-    const struct store_row row = {(uint8_t)v[3].number, v[4].bytes, v[7].bytes, v[9].number};
-    const struct store_version version = {v[5].number, v[6].number};
-    const uint16_t shard = (uint16_t)v[10].number;
-    if ((int64_t)v[8].number != states_checksum(&of, version, &row, shard))
-        return MESH_EINVAL;
-    r->found->rows++;
-    int rc = states_put_row(r->put, &of, version, &row, shard);
-    if (rc == SQLITE_OK && !store_is_state(&row))
-        rc = states_put_row(r->put, &of, (struct store_version){1, 1}, &(struct store_row){.part = STORE_STATE}, 0);
-    return rc == SQLITE_OK ? MESH_OK : sqlite_explain(r->to.db, r->to.path, r->why);
-}
 
 static bool rescue_wal_fits(const struct file_database *d)
 {
@@ -90,16 +66,7 @@ static int rescue_table(struct rescue *r)
     r->table = d->image.skips_wal ? d->in_main : d->row;
     if (d->is_blank && d->fault == FILE_CONSISTENT)
         return MESH_OK;
-    const struct salvage_tree tree = {&d->image, SQLITE_DATA_PAGE, true, rescue_is_mixed(d), rescue_take_row, r};
-    int error = MESH_OK;
-    if (sqlite_prepare(r->to.db, rescue_put_text, &r->put) != SQLITE_OK || sqlite_run(r->to.db, "BEGIN") != SQLITE_OK)
-        error = sqlite_explain(r->to.db, r->to.path, r->why);
-    if (error == MESH_OK)
-        error = salvage_run(&tree, &r->found->damaged_rows);
-    if (error == MESH_OK && sqlite_run(r->to.db, "COMMIT") != SQLITE_OK)
-        error = sqlite_explain(r->to.db, r->to.path, r->why);
-    sql.finalize(r->put);
-    return error;
+    return rescue_rows(d, rescue_is_mixed(d), &r->to, r->found, r->why);
 }
 
 /* ---- The journal ---- */
@@ -134,8 +101,9 @@ static int rescue_search_journal(struct rescue *r, bool skips_wal, uint64_t *dam
     if (id != 0 && r->table.id != 0 && id != r->table.id)
         return MESH_OK;
     d->image.skips_wal = skips_wal;
+    static const struct salvage_root commits = {SQLITE_DATA_PAGE, false};
     const struct salvage_tree tree = {
-        &d->image, SQLITE_DATA_PAGE, false, d->fault != FILE_CONSISTENT || d->is_in_transaction, rescue_note_commit, r};
+        &d->image, &commits, 1, d->fault != FILE_CONSISTENT || d->is_in_transaction, rescue_note_commit, r};
     return salvage_run(&tree, damaged);
 }
 
@@ -243,6 +211,8 @@ static int rescue_write(struct rescue *r, const char *path)
     error = rescue_table(r);
     if (error == MESH_OK)
         error = rescue_journal(r);
+    if (error == MESH_OK)
+        error = states_sweep_all(&r->to, r->why);
     error = error == MESH_OK ? states_flush(&r->to, r->why) : rescue_report_error(r, error);
     states_close(&r->to);
     return error;

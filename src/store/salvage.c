@@ -21,6 +21,7 @@ struct salvage {
     bool *seen;                 /* by slot */
     struct salvage_step *steps; /* a stack of the pages to visit; each is pushed once */
     size_t step_count, step_capacity;
+    bool is_index;         /* this and the depths are about the current tree */
     uint32_t leaf_depth;   /* of the intact leaves; 0 until one is found */
     uint32_t damage_depth; /* of the damaged page that is nearest to the root */
     uint64_t damaged;
@@ -108,7 +109,7 @@ static int salvage_visit(struct salvage *s, struct salvage_step step)
     uint8_t bytes[VFS_PAGE_BYTES];
     struct btree_page page;
     const bool intact = image_read(s->tree->image, step.page, bytes) != VFS_PAGE_DAMAGED;
-    if (!btree_read_page(bytes, &page) || page.is_index != s->tree->is_index) {
+    if (!btree_read_page(bytes, &page) || page.is_index != s->is_index) {
         salvage_count_damage(s, step.depth, 1);
         return MESH_OK;
     }
@@ -133,7 +134,7 @@ static int salvage_visit_unreached(struct salvage *s)
         if (!salvage_mark(s, number))
             continue;
         image_read(image, number, bytes);
-        if (!btree_read_page(bytes, &page) || page.is_index != s->tree->is_index)
+        if (!btree_read_page(bytes, &page))
             continue;
         error = salvage_visit_cells(s->tree, &page, number, &damaged);
         s->damaged += damaged < page.cell_count ? damaged : 0;
@@ -141,17 +142,32 @@ static int salvage_visit_unreached(struct salvage *s)
     return error;
 }
 
+/* Sets *hides_pages if an interior page is damaged. */
+static int salvage_descend(struct salvage *s, struct salvage_root root, bool *hides_pages)
+{
+    const uint64_t before = s->damaged;
+    s->is_index = root.is_index;
+    s->leaf_depth = 0;
+    s->damage_depth = UINT32_MAX;
+    int error = salvage_push(s, root.page, 1);
+    while (error == MESH_OK && s->step_count > 0)
+        error = salvage_visit(s, s->steps[--s->step_count]);
+    *hides_pages = *hides_pages || (s->damaged > before && s->damage_depth != s->leaf_depth);
+    return error;
+}
+
 int salvage_run(const struct salvage_tree *tree, uint64_t *damaged)
 {
-    struct salvage s = {tree, calloc(image_slot_count(tree->image) + 1, sizeof(bool)), .damage_depth = UINT32_MAX};
+    struct salvage s = {.tree = tree, .seen = calloc(image_slot_count(tree->image) + 1, sizeof(bool))};
     if (s.seen == NULL)
         return MESH_ENOMEM;
     if (!tree->is_mixed)
         salvage_mark_free_pages(&s);
-    int error = salvage_push(&s, tree->root, 1);
-    while (error == MESH_OK && s.step_count > 0)
-        error = salvage_visit(&s, s.steps[--s.step_count]);
-    if (error == MESH_OK && (tree->is_mixed || (s.damaged > 0 && s.damage_depth != s.leaf_depth)))
+    bool hides_pages = tree->is_mixed;
+    int error = MESH_OK;
+    for (size_t i = 0; i < tree->root_count && error == MESH_OK; i++)
+        error = salvage_descend(&s, tree->roots[i], &hides_pages);
+    if (error == MESH_OK && hides_pages)
         error = salvage_visit_unreached(&s);
     *damaged += s.damaged;
     free(s.steps);

@@ -1,4 +1,4 @@
-/* Finds the records of a b-tree in a database that may have any number of damaged pages. */
+/* Finds the records of b-trees in a database that may have any number of damaged pages. */
 #ifndef STORE_SALVAGE_H
 #define STORE_SALVAGE_H
 
@@ -14,18 +14,23 @@ struct salvage_place {
  * another error to end the search. */
 typedef int (*salvage_record_fn)(void *context, struct salvage_place place, mesh_bytes record);
 
+struct salvage_root {
+    uint32_t page;
+    bool is_index; /* as in struct btree_page */
+};
+
 struct salvage_tree {
     const struct image *image;
-    uint32_t root;
-    bool is_index; /* as in struct btree_page */
+    const struct salvage_root *roots;
+    size_t root_count;
     bool is_mixed; /* the pages are of different moments, so the tree may not lead to all of them */
     salvage_record_fn record;
     void *context;
 };
 
-/* Visits each record once, in no particular order. Those that the tree leads to come first; later ones may be older
- * versions of them. Adds the damaged records to *damaged, and at least one for each damaged page of the tree. Returns
- * MESH_ENOMEM, or the visitor's error. */
+/* Visits each record once, in no particular order. Those that the roots lead to come first; later ones may be older
+ * versions of them, or of other trees. Adds the damaged records to *damaged, and at least one for each damaged page of
+ * the trees. Returns MESH_ENOMEM, or the visitor's error. */
 int salvage_run(const struct salvage_tree *tree, uint64_t *damaged);
 
 #endif

@@ -67,7 +67,7 @@ int store_check_location(const char *where, mesh_reason *why);
 int store_open_for_transfer(const char *where, bool existing, struct store **store, mesh_reason *why);
 
 /* Opens an existing store for store_scan and store_count_clients only. It does not write to a file store that was
- * closed cleanly and has the current format. Any other is opened as by store_open_for_transfer. */
+ * closed cleanly, unless it has format 1. Any other is opened as by store_open_for_transfer. */
 int store_open_for_export(const char *where, struct store **store, mesh_reason *why);
 
 /* ---- For the engines ---- */
@@ -76,7 +76,7 @@ struct sqlite3;
 struct states;
 struct store_engine;
 
-/* Its `open` returns MESH_EINVAL, without why, for a store that needs recovery or an upgrade. */
+/* Its `open` returns MESH_EINVAL, without why, for a store that needs recovery, or has format 1. */
 extern const struct store_engine file_closed_engine;
 
 /* The application_name of a transfer's connections. */

@@ -111,6 +111,11 @@ int sqlite_explain(sqlite3 *db, const char *path, mesh_reason *why)
     return sqlite_describe(path, sql.extended_errcode(db), sql.system_errno(db), sql.errmsg(db), why);
 }
 
+int sqlite_report_damage(const char *path, mesh_reason *why)
+{
+    return store_explain(why, "%s: the state is damaged: wrong checksum" SQLITE_RESCUE, path);
+}
+
 int sqlite_open(const char *path, int flags, sqlite3 **db, mesh_reason *why)
 {
     int reserved = VFS_SUM_BYTES;
@@ -157,6 +162,11 @@ bool sqlite_head_uses_wal(const uint8_t *head)
     return head[SQLITE_HEAD_LOG] > 1;
 }
 
+uint32_t sqlite_head_format(const uint8_t *head)
+{
+    return load_be32(head + SQLITE_HEAD_FORMAT);
+}
+
 bool sqlite_head_is_blank(const uint8_t *head)
 {
     static const uint8_t nothing[SQLITE_HEAD_BYTES] = {0};
@@ -181,7 +191,7 @@ int sqlite_identify_file(sqlite3_file *file, const char *path, uint32_t applicat
     if (memcmp(head, SQLITE_MAGIC, sizeof SQLITE_MAGIC) != 0 ||
         load_be32(head + SQLITE_HEAD_APPLICATION) != application)
         return store_explain(why, "%s: not a Mesh store: choose another file", path);
-    const uint32_t found = load_be32(head + SQLITE_HEAD_FORMAT);
+    const uint32_t found = sqlite_head_format(head);
     if (found <= *format) {
         *format = found;
         return MESH_OK;
@@ -284,23 +294,6 @@ int sqlite_make_durable(sqlite3 *db, const char *path, mesh_reason *why)
 int sqlite_empty_wal(sqlite3 *db)
 {
     return sql.wal_checkpoint_v2(db, NULL, SQLITE_CHECKPOINT_TRUNCATE, NULL, NULL);
-}
-
-int sqlite_migrate(sqlite3 *db, uint32_t to, const char *statements)
-{
-    uint64_t format;
-    int rc = sqlite_query_number(db, "PRAGMA user_version", &format);
-    if (rc != SQLITE_OK)
-        return rc;
-    const bool is_old = (int64_t)format < to;
-    char note[64];
-    snprintf(note, sizeof note, "PRAGMA user_version=%u; COMMIT", to);
-    rc = is_old ? sqlite_run(db, "BEGIN IMMEDIATE") : SQLITE_OK;
-    if (rc == SQLITE_OK && is_old)
-        rc = sqlite_run(db, statements);
-    if (rc == SQLITE_OK && is_old)
-        rc = sqlite_run(db, note);
-    return rc == SQLITE_OK ? sqlite_empty_wal(db) : rc;
 }
 
 int sqlite_has_stamps(sqlite3 *db, bool *found)

@@ -23,6 +23,7 @@
     X(column_bytes)                                                                                                    \
     X(column_int64)                                                                                                    \
     X(column_type)                                                                                                     \
+    X(create_function)                                                                                                 \
     X(db_config)                                                                                                       \
     X(db_readonly)                                                                                                     \
     X(errmsg)                                                                                                          \
@@ -31,13 +32,18 @@
     X(extended_errcode)                                                                                                \
     X(file_control)                                                                                                    \
     X(finalize)                                                                                                        \
+    X(last_insert_rowid)                                                                                               \
     X(libversion)                                                                                                      \
     X(libversion_number)                                                                                               \
     X(open_v2)                                                                                                         \
     X(prepare_v2)                                                                                                      \
     X(reset)                                                                                                           \
+    X(result_int)                                                                                                      \
     X(step)                                                                                                            \
     X(system_errno)                                                                                                    \
+    X(user_data)                                                                                                       \
+    X(value_int64)                                                                                                     \
+    X(value_type)                                                                                                      \
     X(vfs_find)                                                                                                        \
     X(vfs_register)                                                                                                    \
     X(wal_checkpoint_v2)                                                                                               \
@@ -73,6 +79,7 @@ int sqlite_identify_file(sqlite3_file *file, const char *path, uint32_t applicat
  * journal is locked. */
 bool sqlite_head_is_blank(const uint8_t *head);
 bool sqlite_head_uses_wal(const uint8_t *head);
+uint32_t sqlite_head_format(const uint8_t *head);
 
 /* Whether the main file's header says WAL mode, or is unreadable. */
 bool sqlite_uses_wal(sqlite3 *db);
@@ -85,19 +92,14 @@ int sqlite_make_durable(sqlite3 *db, const char *path, mesh_reason *why);
  * readers. */
 int sqlite_empty_wal(sqlite3 *db);
 
-/* Upgrades a database to format `to` with these statements, unless that is already committed. It then checkpoints,
- * because older versions of Mesh read the format from the main file only. */
-int sqlite_migrate(sqlite3 *db, uint32_t to, const char *statements);
-
-/* Both databases create `store` first and their other table second, and SQLite does not move a root page. */
+/* The journal creates `store` first and its other table second, and SQLite does not move a root page. So did the table
+ * until format 2. */
 enum { SQLITE_STORE_PAGE = 2, SQLITE_DATA_PAGE = 3 };
 
 /* The columns of the `store` row that link each version of it to the previous one (file.c), and the assignments that
  * make a new version. A stamp always takes eight bytes, so the layout of its page stays the same. */
 #define SQLITE_NEW_STAMP "(abs(random() / 4) | (1 << 61))"
 #define SQLITE_STAMP "parent=stamp+merged, stamp=" SQLITE_NEW_STAMP
-#define SQLITE_ADD_COLUMN(name) "ALTER TABLE store ADD COLUMN " name " INTEGER NOT NULL DEFAULT 0;"
-#define SQLITE_ADD_STAMPS SQLITE_ADD_COLUMN("run") SQLITE_ADD_COLUMN("stamp") SQLITE_ADD_COLUMN("parent")
 
 /* Sets *found to whether the `store` row has these columns. */
 int sqlite_has_stamps(sqlite3 *db, bool *found);
@@ -119,7 +121,10 @@ mesh_bytes sqlite_bytes(sqlite3_stmt *statement, int column);
 /* Fills why with db's last error and a remedy. Returns MESH_ESYSTEM. */
 int sqlite_explain(sqlite3 *db, const char *path, mesh_reason *why);
 
-/* The same from SQLite's code and text, and from errno (`error`, or 0). */
+/* Fills why for a row with a wrong checksum. Returns MESH_ESYSTEM. */
+int sqlite_report_damage(const char *path, mesh_reason *why);
+
+/* Like sqlite_explain, from SQLite's code and text, and from errno (`error`, or 0). */
 int sqlite_describe(const char *path, int code, int error, const char *text, mesh_reason *why);
 
 #endif

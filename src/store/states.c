@@ -1,4 +1,4 @@
-/* The file store's table: creating, upgrading, opening and copying it. file.c describes the stored format. */
+/* The file store's table: creating, opening and copying it. file.c describes the stored format. */
 #include "store/states.h"
 
 #include <stdio.h>
@@ -11,41 +11,51 @@
 /* The first commit number is random, and below this. */
 #define STATES_NUMBERS (INT64_C(1) << 40)
 
-/* Partial index of the due rows. */
-#define STATES_DUE "CREATE INDEX states_due ON states(capability, due, module, id, shard) WHERE due>0 AND part>0;"
+#define STATES_ROW_COLUMNS                                                                                             \
+    "capability BLOB NOT NULL, module BLOB NOT NULL, id BLOB NOT NULL, part INTEGER NOT NULL, name BLOB NOT NULL,"     \
+    " count INTEGER NOT NULL, life INTEGER NOT NULL, value BLOB, sum INTEGER NOT NULL, due INTEGER NOT NULL,"          \
+    " shard INTEGER NOT NULL"
 
+#define STATES_ITEM_COLUMNS "number INTEGER NOT NULL, key BLOB NOT NULL, value BLOB NOT NULL, sum INTEGER NOT NULL"
+
+/* In the order of enum states_root. */
+static const char states_schema[] =
+    "CREATE TABLE store(id INTEGER NOT NULL, merged INTEGER NOT NULL, open INTEGER NOT NULL,"
+    " run INTEGER NOT NULL, stamp INTEGER NOT NULL, parent INTEGER NOT NULL);"
+    "CREATE TABLE states(" STATES_ROW_COLUMNS ", PRIMARY KEY(capability, module, id, part, name)) WITHOUT ROWID;"
+    "CREATE TABLE large_states(n INTEGER PRIMARY KEY, " STATES_ROW_COLUMNS ");"
+    "CREATE TABLE items(" STATES_ITEM_COLUMNS ", PRIMARY KEY(number, key)) WITHOUT ROWID;"
+    "CREATE TABLE large_items(n INTEGER PRIMARY KEY, " STATES_ITEM_COLUMNS ");"
+    "CREATE TABLE holes(number INTEGER NOT NULL, start BLOB NOT NULL, stop BLOB, sum INTEGER NOT NULL,"
+    " PRIMARY KEY(number, start)) WITHOUT ROWID;"
+    "CREATE TABLE tables(number INTEGER PRIMARY KEY AUTOINCREMENT, capability BLOB NOT NULL, module BLOB NOT NULL,"
+    " id BLOB NOT NULL, name BLOB NOT NULL, generation INTEGER NOT NULL, count INTEGER NOT NULL, sum INTEGER NOT NULL);"
+    "CREATE INDEX states_due ON states(capability, due, module, id, shard) WHERE " STATES_IS_DUE ";";
+
+/* auto_vacuum takes effect only before the first page is written, or with a VACUUM. */
 static int states_create(struct states *s)
 {
-    uint64_t store = 0;
+    uint64_t store = 0, pages = 0;
     if (random_bytes(&store, sizeof store) != MESH_OK)
         return SQLITE_IOERR;
-    char schema[1280];
-    snprintf(schema, sizeof schema,
-             "BEGIN IMMEDIATE; PRAGMA application_id=%d; PRAGMA user_version=%d;"
-             "CREATE TABLE store(id INTEGER NOT NULL, merged INTEGER NOT NULL, open INTEGER NOT NULL,"
-             " run INTEGER NOT NULL DEFAULT 0, stamp INTEGER NOT NULL DEFAULT 0, parent INTEGER NOT NULL DEFAULT 0);"
-             "CREATE TABLE states(capability BLOB NOT NULL, module BLOB NOT NULL, id BLOB NOT NULL,"
-             " part INTEGER NOT NULL, name BLOB NOT NULL, count INTEGER NOT NULL, life INTEGER NOT NULL, value BLOB,"
-             " sum INTEGER NOT NULL, due INTEGER NOT NULL DEFAULT 0, shard INTEGER NOT NULL DEFAULT 0,"
-             " PRIMARY KEY(capability, module, id, part, name)) WITHOUT ROWID;" STATES_DUE
+    char statements[sizeof states_schema + 320];
+    const int rc = sqlite_query_number(s->db, "PRAGMA page_count", &pages);
+    snprintf(statements, sizeof statements,
+             "%s; PRAGMA application_id=%d; PRAGMA user_version=%d; %s"
              "INSERT INTO store VALUES(%lld, %lld, 0, 0, " SQLITE_NEW_STAMP ", 0); COMMIT",
-             STATES_APPLICATION, STATES_FORMAT, (long long)(store >> 1 | 1), (long long)(store % STATES_NUMBERS));
-    return sqlite_run(s->db, schema);
+             pages == 0 ? "BEGIN; PRAGMA auto_vacuum=FULL" : "PRAGMA auto_vacuum=FULL; VACUUM; BEGIN",
+             STATES_APPLICATION, STATES_FORMAT, states_schema, (long long)(store >> 1 | 1),
+             (long long)(store % STATES_NUMBERS));
+    return rc == SQLITE_OK ? sqlite_run(s->db, statements) : rc;
 }
 
-static int states_migrate(struct states *s)
-{
-    return sqlite_migrate(s->db, STATES_FORMAT,
-                          "ALTER TABLE states ADD COLUMN due INTEGER NOT NULL DEFAULT 0;"
-                          "ALTER TABLE states ADD COLUMN shard INTEGER NOT NULL DEFAULT 0;" STATES_DUE);
-}
-
+/* Each commit removes the free pages from the file, so zeroing them, as Debian's SQLite would, gains nothing. */
 static int states_configure(struct states *s)
 {
-    char settings[192];
+    char settings[224];
     snprintf(settings, sizeof settings,
              "PRAGMA busy_timeout=%d; PRAGMA synchronous=FULL; PRAGMA cache_size=-16000; PRAGMA wal_autocheckpoint=0;"
-             "PRAGMA journal_size_limit=16777216",
+             "PRAGMA journal_size_limit=16777216; PRAGMA secure_delete=FAST",
              STATES_BUSY_MS);
     return sqlite_run(s->db, settings);
 }
@@ -57,46 +67,47 @@ static int states_create_if_blank(struct states *s)
     return rc == SQLITE_OK && tables == 0 ? states_create(s) : rc;
 }
 
-/* Upgrades from `format` if necessary, and reads the `store` row. */
-static int states_read_store(struct states *s, uint32_t format)
+static int states_read_store(struct states *s, mesh_reason *why)
 {
-    sqlite3_stmt *header = NULL;
-    bool has_stamps = false;
-    int rc = format < STATES_FORMAT ? states_migrate(s) : SQLITE_OK;
-    if (rc == SQLITE_OK)
-        rc = sqlite_has_stamps(s->db, &has_stamps);
-    if (rc == SQLITE_OK && !has_stamps)
-        rc = sqlite_run(s->db, "BEGIN IMMEDIATE;" SQLITE_ADD_STAMPS "COMMIT");
-    if (rc == SQLITE_OK)
-        rc = sqlite_prepare(s->db, "SELECT id, merged, open, run FROM store", &header);
-    rc = rc == SQLITE_OK ? sql.step(header) : rc;
-    if (rc == SQLITE_ROW) {
-        s->store = (uint64_t)sql.column_int64(header, 0);
-        s->merged = (uint64_t)sql.column_int64(header, 1);
-        s->was_open = sql.column_int64(header, 2) != 0;
-        s->run = (uint64_t)sql.column_int64(header, 3);
+    sqlite3_stmt *row = query_first(&s->query, "SELECT id, merged, open, run FROM store", NULL, 0);
+    if (row != NULL) {
+        s->store = query_number_at(row, 0);
+        s->merged = query_number_at(row, 1);
+        s->was_open = query_number_at(row, 2) != 0;
+        s->run = query_number_at(row, 3);
+    } else {
+        query_report_damage(&s->query);
     }
-    sql.finalize(header);
-    return rc == SQLITE_ROW ? SQLITE_OK : rc == SQLITE_DONE ? SQLITE_CORRUPT : rc;
+    s->has_holes = query_integer(&s->query, "SELECT 1 FROM holes", NULL, 0) != 0;
+    return query_end(&s->query, why);
 }
 
-static int states_prepare(struct states *s)
+/* Opens and syncs a table of any format. */
+static int states_connect(struct states *s, mesh_reason *why)
 {
-    const struct {
-        sqlite3_stmt **statement;
-        const char *text;
-    } all[] = {
-        {&s->put, STATES_PUT},
-        {&s->drop, "DELETE FROM states WHERE " STATES_OF " AND part=?4 AND name=?5"},
-        {&s->drop_all, "DELETE FROM states WHERE " STATES_OF},
-        {&s->find, "SELECT part, name, value, count, life, sum, due, shard FROM states WHERE " STATES_OF
-                   " AND part=0 AND name=x''"},
-        {&s->set_merged, "UPDATE store SET merged=?1, " SQLITE_STAMP},
-    };
-    int rc = SQLITE_OK;
-    for (size_t i = 0; i < sizeof all / sizeof *all && rc == SQLITE_OK; i++)
-        rc = sqlite_prepare(s->db, all[i].text, all[i].statement);
-    return rc;
+    uint64_t format = 0;
+    int error = sqlite_open(s->path, SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE, &s->db, why);
+    s->query = (struct query){.db = s->db, .path = s->path};
+    if (error == MESH_OK) {
+        vfs_mark_checkpoints(sqlite_main_file(s->db));
+        error = sqlite_identify(s->db, s->path, STATES_APPLICATION, &(uint32_t){STATES_FORMAT}, why);
+    }
+    if (error == MESH_OK && (states_configure(s) != SQLITE_OK || states_add_functions(s) != SQLITE_OK ||
+                             states_create_if_blank(s) != SQLITE_OK))
+        error = sqlite_explain(s->db, s->path, why);
+    if (error == MESH_OK)
+        error = sqlite_make_durable(s->db, s->path, why);
+    if (error == MESH_OK && sqlite_query_number(s->db, "PRAGMA user_version", &format) != SQLITE_OK)
+        error = sqlite_explain(s->db, s->path, why);
+    s->format = (uint32_t)format;
+    return error;
+}
+
+void states_disconnect(struct states *s)
+{
+    query_fini(&s->query);
+    sql.close(s->db);
+    s->db = NULL;
 }
 
 int states_open(struct states *s, const char *path, mesh_reason *why)
@@ -106,18 +117,15 @@ int states_open(struct states *s, const char *path, mesh_reason *why)
     pthread_cond_init(&s->freed, NULL);
     wait_init_cond(&s->renewed);
     snprintf(s->path, sizeof s->path, "%s", path);
-    uint32_t format = STATES_FORMAT;
-    int error = sqlite_open(path, SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE, &s->db, why);
-    if (error == MESH_OK) {
-        vfs_mark_checkpoints(sqlite_main_file(s->db));
-        error = sqlite_identify(s->db, path, STATES_APPLICATION, &format, why);
+    int error = states_connect(s, why);
+    if (error == MESH_OK && s->format < STATES_FORMAT) {
+        s->upgraded_from = s->format;
+        error = states_upgrade(s, why);
+        if (error == MESH_OK)
+            error = states_connect(s, why);
     }
-    if (error == MESH_OK && (states_configure(s) != SQLITE_OK || states_create_if_blank(s) != SQLITE_OK))
-        error = sqlite_explain(s->db, path, why);
     if (error == MESH_OK)
-        error = sqlite_make_durable(s->db, path, why);
-    if (error == MESH_OK && (states_read_store(s, format) != SQLITE_OK || states_prepare(s) != SQLITE_OK))
-        error = sqlite_explain(s->db, path, why);
+        error = states_read_store(s, why);
     for (int i = 0; i < STATES_READERS && error == MESH_OK; i++)
         error = states_add_reader(s, why);
     if (error)
@@ -154,10 +162,7 @@ void states_close(struct states *s)
         next = reader->next;
         states_free_reader(reader);
     }
-    sqlite3_stmt *const statements[] = {s->put, s->drop, s->drop_all, s->find, s->set_merged};
-    for (size_t i = 0; i < sizeof statements / sizeof *statements; i++)
-        sql.finalize(statements[i]);
-    sql.close(s->db);
+    states_disconnect(s);
     pthread_mutex_destroy(&s->lock);
     pthread_cond_destroy(&s->freed);
     pthread_cond_destroy(&s->renewed);

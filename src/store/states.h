@@ -10,6 +10,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "base/bytes.h"
+#include "store/query.h"
 #include "store/store.h"
 
 struct recent;
@@ -18,30 +20,52 @@ struct sqlite3_stmt;
 
 enum {
     STATES_APPLICATION = 0x4d657368, /* "Mesh" */
-    STATES_FORMAT = 2,
+    STATES_FORMAT = 3,
     STATES_OPEN_WITH_STAMPS = 2, /* a value of `open` */
     STATES_READERS = 4,
     STATES_BUSY_MS = 10000, /* the longest wait for another program's lock */
+};
+
+#define STATES_UPGRADE_SUFFIX "-v3.part" /* of the file that an upgrade writes */
+
+/* The parts under which a process's generation, tables and tags are stored. A save's rows of these parts never are. */
+enum { STATES_GENERATION = STORE_TABLE_RANGE, STATES_TABLE = STORE_TABLE_ROW, STATES_TAG = STORE_TAG };
+
+/* Root pages, in the order of creation. SQLite does not move them, and keeps page 2 for itself. */
+enum states_root {
+    STATES_ROOT_STORE = 3,
+    STATES_ROOT_STATES,
+    STATES_ROOT_LARGE_STATES,
+    STATES_ROOT_ITEMS,
+    STATES_ROOT_LARGE_ITEMS,
+    STATES_ROOT_HOLES,
+    STATES_ROOT_TABLES,
 };
 
 struct states_reader {
     struct states_reader *next;
     uint64_t merges; /* states.merges when its transaction began */
     struct sqlite3 *db;
-    struct sqlite3_stmt *load, *find, *version;
+    struct query query;
 };
 
 struct states {
     char path[PATH_MAX];
-    uint64_t store;  /* store id, shared with the journal */
-    uint64_t merged; /* number of the last merged commit; written by the merge thread */
-    uint64_t run;    /* of the program that opened the store last */
-    bool was_open;   /* not closed cleanly, so the journal is required */
+    uint32_t format;        /* below STATES_FORMAT only before an upgrade, and in a closed store */
+    uint32_t upgraded_from; /* the format that states_open found, if it was older; otherwise 0 */
+    uint64_t store;         /* store id, shared with the journal */
+    uint64_t merged;        /* number of the last merged commit; written by the merge thread */
+    uint64_t run;           /* of the program that opened the store last */
+    bool was_open;          /* not closed cleanly, so the journal is required */
     /* The front end, or NULL. Set with release and read with acquire, because a merge may be running by then. */
     struct store *_Atomic front;
 
-    struct sqlite3 *db; /* the merge thread's connection and statements */
-    struct sqlite3_stmt *put, *drop, *drop_all, *find, *set_merged;
+    struct sqlite3 *db; /* the merge thread's connection; the next fields are that thread's too */
+    struct query query;
+    bool has_holes;          /* as of the last commit: items.h */
+    uint64_t budget;         /* bytes of rows that the transaction may still delete from ranges */
+    bool replaced;           /* the last statement has overwritten or deleted a row */
+    uint64_t replaced_large; /* the number of its large row, or 0 */
 
     pthread_mutex_t lock; /* guards the fields below; a leaf lock */
     pthread_cond_t freed;
@@ -51,7 +75,8 @@ struct states {
     unsigned stale_readers; /* readers not yet returned since the last states_renew_readers */
 };
 
-/* Opens and syncs the table, creating it if it is missing or half created. After MESH_ESYSTEM it is closed. */
+/* Opens and syncs the table, creating it if it is missing or half created, and upgrading it if it is old. After
+ * MESH_ESYSTEM it is closed. */
 int states_open(struct states *s, const char *path, mesh_reason *why);
 void states_close(struct states *s);
 
@@ -114,18 +139,68 @@ int states_merge(struct states *s, const struct recent *r, mesh_reason *why);
 /* Part of store_check. Thread-safe. */
 const char *states_check(struct states *s);
 
-/* ---- Internal to states*.c and rescue.c ---- */
+/* ---- Internal to the files that read and write the database ---- */
 
 #define STATES_OF "capability=?1 AND module=?2 AND id=?3"
 
-#define STATES_PUT                                                                                                     \
-    "INSERT INTO states(capability, module, id, part, name, count, life, value, sum, due, shard)"                      \
-    " VALUES(?1,?2,?3,?4,?5,?6,?7,?8,?9,?10,?11) ON CONFLICT DO UPDATE SET count=excluded.count,"                      \
-    " life=excluded.life, value=excluded.value, sum=excluded.sum, due=excluded.due, shard=excluded.shard"
+/* The columns that states_read_row decodes. */
+#define STATES_COLUMNS                                                                                                 \
+    "part, name, CASE WHEN typeof(value)='integer' THEN (SELECT large.value FROM large_states AS large"                \
+    " WHERE n=states.value) ELSE value END, count, life, sum, due, shard"
 
-/* Executes a statement that begins with STATES_PUT. Returns an SQLite code. */
-int states_put_row(struct sqlite3_stmt *put, const struct store_id *of, struct store_version version,
-                   const struct store_row *row, uint16_t shard);
+/* The keys ?2 up to ?3 of table ?1. */
+#define STATES_ITEMS_IN "number=?1 AND key>=?2 AND key<?3"
+
+/* Returns the end of a range as a parameter. If its data is NULL, that is a key after all others. */
+struct query_value states_end_bound(mesh_bytes end);
+
+static inline bool states_is_before(mesh_bytes key, mesh_bytes end)
+{
+    return end.data == NULL || bytes_compare(key, end) < 0;
+}
+
+/* Replaces an older table by one of the current format, and closes s->db. May return MESH_ESYSTEM. */
+int states_upgrade(struct states *old, mesh_reason *why);
+void states_disconnect(struct states *s);
+
+/* Bracket a transaction of s->query. The commit sets `merged`, and checkpoints. It returns MESH_ESYSTEM, and changes
+ * nothing, if any statement has failed. */
+void states_begin(struct states *s);
+int states_commit(struct states *s, uint64_t merged, mesh_reason *why);
+
+/* Registers the SQL function that the following need. Returns an SQLite code. */
+int states_add_functions(struct states *s);
+void states_note_progress(struct states *s);
+
+/* The statements for a table whose large rows are kept in another. The first two take the columns of a row. */
+struct states_tree {
+    const char *put, *put_large, *drop, *drop_large;
+    size_t value_column;
+};
+
+/* These return whether the row existed. A put may change the value in `columns`. */
+bool states_put_in(struct states *s, const struct states_tree *tree, struct query_value *columns, size_t count);
+bool states_drop_in(struct states *s, const struct states_tree *tree, const struct query_value *key, size_t count);
+
+void states_put_row(struct states *s, const struct store_id *of, struct store_version version,
+                    const struct store_row *row, uint16_t shard);
+void states_put_summed_row(struct states *s, const struct store_id *of, struct store_version version,
+                           const struct store_row *row, uint16_t shard, int64_t sum);
+void states_drop_row(struct states *s, const struct store_id *of, uint8_t part, mesh_bytes name);
+
+/* Deletes the rows in `states`. Its tables and tags must have been dropped. */
+void states_drop_process(struct states *s, const struct store_id *of);
+
+/* Reads the row with the part and name of *row into it, valid until the next call. Returns false if there is none.
+ * version may be NULL. */
+bool states_find_row(struct query *q, const struct store_id *of, struct store_row *row, struct store_version *version);
+
+struct store_version states_find_version(struct query *q, const struct store_id *of);
+
+/* Read the rows of one part into *row, from the name that it has at first. They return NULL at the end. */
+struct sqlite3_stmt *states_first_of_part(struct query *q, const struct store_id *of, struct store_row *row);
+struct sqlite3_stmt *states_next_of_part(struct query *q, const struct store_id *of, struct sqlite3_stmt *rows,
+                                         struct store_row *row);
 
 /* The conditions of the partial index states_due. They must come last: SQLite seeks to the first lower bound of `due`
  * that a query has, and applies the others as filters. */
@@ -140,13 +215,13 @@ int states_put_row(struct sqlite3_stmt *put, const struct store_id *of, struct s
 bool states_read_row(struct sqlite3_stmt *rows, const struct store_id *of, struct store_version *version,
                      struct store_row *row, uint16_t *shard);
 
+uint64_t states_checksum_add(uint64_t sum, mesh_bytes bytes);
+
 /* version is {0, 0} except for a state row. */
 int64_t states_checksum(const struct store_id *of, struct store_version version, const struct store_row *row,
                         uint16_t shard);
 
 void states_bind_id(struct sqlite3_stmt *statement, const struct store_id *of);
-
-int states_report_damage(const struct states *s, mesh_reason *why);
 
 int states_add_reader(struct states *s, mesh_reason *why);
 

@@ -7,7 +7,11 @@ int states_list_keys(struct states *s, const struct store_id *of, states_key_fn 
 {
     struct states_reader *reader = states_get_reader(s);
     sqlite3_stmt *rows = NULL;
-    int rc = sqlite_prepare(reader->db, "SELECT name, length(value) FROM states WHERE " STATES_OF " AND part=4", &rows);
+    int rc = sqlite_prepare(
+        reader->db,
+        "SELECT name, CASE WHEN typeof(value)='integer' THEN (SELECT length(large.value) FROM large_states AS large "
+        "WHERE n=states.value) ELSE length(value) END FROM states WHERE " STATES_OF " AND part=4",
+        &rows);
     if (rc == SQLITE_OK)
         states_bind_id(rows, of);
     for (bool more = true; rc == SQLITE_OK && more && (rc = sql.step(rows)) == SQLITE_ROW; rc = SQLITE_OK) {

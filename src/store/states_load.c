@@ -15,7 +15,7 @@ enum { STATES_RENEW_MS = 100 }; /* far longer than a load; a backup may exceed i
 
 /* ---- Rows ---- */
 
-static uint64_t states_checksum_add(uint64_t sum, mesh_bytes bytes)
+uint64_t states_checksum_add(uint64_t sum, mesh_bytes bytes)
 {
     const struct siphash_key key = {sum, bytes.len};
     return siphash13(key, bytes.data, bytes.len);
@@ -58,19 +58,51 @@ bool states_read_row(sqlite3_stmt *rows, const struct store_id *of, struct store
     return sql.column_int64(rows, 5) == states_checksum(of, *version, row, *shard);
 }
 
-int states_report_damage(const struct states *s, mesh_reason *why)
+#define STATES_ROWS "SELECT " STATES_COLUMNS " FROM states WHERE " STATES_OF
+
+static sqlite3_stmt *states_take_row(struct query *q, const struct store_id *of, sqlite3_stmt *rows,
+                                     struct store_row *row, struct store_version *version)
 {
-    return store_explain(why, "%s: the state is damaged: wrong checksum; run `mesh rescue` to recover the intact data",
-                         s->path);
+    if (rows != NULL && !states_read_row(rows, of, version, row, &(uint16_t){0}))
+        query_report_damage(q);
+    return q->failed ? NULL : rows;
+}
+
+bool states_find_row(struct query *q, const struct store_id *of, struct store_row *row, struct store_version *version)
+{
+    struct store_version unused;
+    sqlite3_stmt *rows = query_first(q, STATES_ROWS " AND part=?4 AND name=?5",
+                                     QUERY_WITH(QUERY_ID(of), query_number(row->part), query_bytes(row->name)));
+    return states_take_row(q, of, rows, row, version != NULL ? version : &unused) != NULL;
+}
+
+sqlite3_stmt *states_first_of_part(struct query *q, const struct store_id *of, struct store_row *row)
+{
+    sqlite3_stmt *rows = query_first(q, STATES_ROWS " AND part=?4 AND name>=?5 ORDER BY name",
+                                     QUERY_WITH(QUERY_ID(of), query_number(row->part), query_bytes(row->name)));
+    return states_take_row(q, of, rows, row, &(struct store_version){0});
+}
+
+sqlite3_stmt *states_next_of_part(struct query *q, const struct store_id *of, sqlite3_stmt *rows, struct store_row *row)
+{
+    return states_take_row(q, of, query_next(q, rows), row, &(struct store_version){0});
+}
+
+#define STATES_TIMES_4(text) text text text text
+
+struct query_value states_end_bound(mesh_bytes end)
+{
+    static const char last[] =
+        STATES_TIMES_4(STATES_TIMES_4(STATES_TIMES_4(STATES_TIMES_4("\xff\xff\xff\xff")))) "\xff";
+    static_assert(sizeof last > STORE_TABLE_KEY_MAX + 1, "it follows every key and bound");
+    return query_bytes(end.data != NULL ? end : (mesh_bytes){last, sizeof last});
 }
 
 /* ---- Loads ---- */
 
 void states_free_reader(struct states_reader *reader)
 {
-    sql.finalize(reader->load);
-    sql.finalize(reader->find);
-    sql.finalize(reader->version);
+    query_fini(&reader->query);
     sql.close(reader->db);
     free(reader);
 }
@@ -83,18 +115,12 @@ static void states_renew(struct states_reader *reader, uint64_t merges)
     reader->merges = merges;
 }
 
-#define STATES_ROWS "SELECT part, name, value, count, life, sum, due, shard FROM states WHERE " STATES_OF
-
 int states_add_reader(struct states *s, mesh_reason *why)
 {
     struct states_reader *reader = must_calloc(1, sizeof *reader);
     int error = sqlite_open(s->path, SQLITE_OPEN_READWRITE, &reader->db, why);
-    if (error == MESH_OK &&
-        (sqlite_run(reader->db, "PRAGMA busy_timeout=10000") != SQLITE_OK ||
-         sqlite_prepare(reader->db, STATES_ROWS " AND part>=?4", &reader->load) != SQLITE_OK ||
-         sqlite_prepare(reader->db, STATES_ROWS " AND part=?4 AND name=?5", &reader->find) != SQLITE_OK ||
-         sqlite_prepare(reader->db, "SELECT count, life FROM states WHERE " STATES_OF " AND part=0 AND name=x''",
-                        &reader->version) != SQLITE_OK))
+    reader->query = (struct query){.db = reader->db, .path = s->path};
+    if (error == MESH_OK && sqlite_run(reader->db, "PRAGMA busy_timeout=10000") != SQLITE_OK)
         error = sqlite_explain(reader->db, s->path, why);
     if (error) {
         states_free_reader(reader);
@@ -170,87 +196,81 @@ const char *states_check(struct states *s)
                                                     : NULL;
 }
 
-int states_version(struct states *s, const struct store_id *of, struct store_version *version, mesh_reason *why)
+/* Ends the reader's queries, and returns it to the pool. May return MESH_ESYSTEM. */
+static int states_end_read(struct states *s, struct states_reader *reader, mesh_reason *why)
 {
-    struct states_reader *reader = states_get_reader(s);
-    int error = MESH_OK;
-    states_bind_id(reader->version, of);
-    const int rc = sql.step(reader->version);
-    *version = (struct store_version){0};
-    if (rc == SQLITE_ROW)
-        *version = (struct store_version){(uint64_t)sql.column_int64(reader->version, 0),
-                                          (uint64_t)sql.column_int64(reader->version, 1)};
-    else if (rc != SQLITE_DONE)
-        error = sqlite_explain(reader->db, s->path, why);
-    sql.reset(reader->version);
+    const int error = query_end(&reader->query, why);
     states_put_reader(s, reader);
     return error;
 }
 
-struct states_query {
-    struct states *states;
-    struct states_reader *reader;
+struct store_version states_find_version(struct query *q, const struct store_id *of)
+{
+    sqlite3_stmt *row = query_first(q, "SELECT count, life FROM states WHERE " STATES_OF " AND part=0 AND name=x''",
+                                    QUERY_WITH(QUERY_ID(of)));
+    return row != NULL ? (struct store_version){query_number_at(row, 0), query_number_at(row, 1)}
+                       : (struct store_version){0, 0};
+}
+
+int states_version(struct states *s, const struct store_id *of, struct store_version *version, mesh_reason *why)
+{
+    struct states_reader *reader = states_get_reader(s);
+    *version = states_find_version(&reader->query, of);
+    return states_end_read(s, reader, why);
+}
+
+struct states_loading {
+    struct query *query;
     const struct store_id *of;
     struct store_version version;
     struct store_loaded loaded;
-    uint8_t full_part; /* the part at which states_deliver_rows has stopped, or 0 */
     store_row_fn row;
     void *context;
 };
 
-/* Delivers the rows of a bound statement, and stops at a mark or key that exceeds the limits of a load. */
-static int states_deliver_rows(struct states_query *q, sqlite3_stmt *rows, mesh_reason *why)
+/* Delivers the rows from a part on. Stops at tables and tags, and at a mark or key that exceeds the limits of a load.
+ * Returns the part with which to continue then, and otherwise 0. */
+static unsigned states_deliver_rows(struct states_loading *l, unsigned part)
 {
-    int rc = SQLITE_OK, error = MESH_OK;
-    while (q->full_part == 0 && (rc = sql.step(rows)) == SQLITE_ROW) {
-        struct store_row found;
-        struct store_version its;
-        uint16_t shard;
-        if (!states_read_row(rows, q->of, &its, &found, &shard)) {
-            error = states_report_damage(q->states, why);
-            break;
-        }
+    struct store_row found;
+    struct store_version version;
+    sqlite3_stmt *rows =
+        query_first(l->query, STATES_ROWS " AND part>=?4", QUERY_WITH(QUERY_ID(l->of), query_number(part)));
+    for (; states_take_row(l->query, l->of, rows, &found, &version) != NULL; rows = query_next(l->query, rows)) {
         if (store_is_state(&found))
-            q->version = its;
-        if (rows == q->reader->load && !store_admit_row(&q->loaded, &found))
-            q->full_part = found.part;
-        else if (found.value.data != NULL)
-            q->row(q->context, &found);
+            l->version = version;
+        if (found.part == STATES_TABLE || found.part == STATES_TAG)
+            return STATES_TAG + 1;
+        if (!store_admit_row(&l->loaded, &found))
+            return found.part + 1U;
+        if (found.part == STATES_GENERATION)
+            found.part = STORE_GENERATION;
+        if (found.value.data != NULL)
+            l->row(l->context, &found);
     }
-    if (error == MESH_OK && rc != SQLITE_DONE && rc != SQLITE_ROW)
-        error = sqlite_explain(q->reader->db, q->states->path, why);
-    sql.reset(rows);
-    return error;
+    return 0;
 }
 
 int states_load(struct states *s, const struct store_id *of, struct store_version *version, store_row_fn row,
                 void *context, mesh_reason *why)
 {
-    struct states_query q = {s, states_get_reader(s), of, .row = row, .context = context};
-    int error, first_part = STORE_STATE;
-    states_bind_id(q.reader->load, of);
-    do {
-        q.full_part = 0;
-        sql.bind_int64(q.reader->load, 4, first_part);
-        error = states_deliver_rows(&q, q.reader->load, why);
-        first_part = q.full_part + 1;
-    } while (error == MESH_OK && q.full_part != 0);
-    store_report_omitted(&q.loaded, row, context);
-    *version = q.version;
-    states_put_reader(s, q.reader);
-    return error;
+    struct states_reader *reader = states_get_reader(s);
+    struct states_loading l = {&reader->query, of, .row = row, .context = context};
+    for (unsigned part = STORE_STATE; (part = states_deliver_rows(&l, part)) != 0;)
+        ;
+    store_report_omitted(&l.loaded, row, context);
+    *version = l.version;
+    return states_end_read(s, reader, why);
 }
 
 int states_find(struct states *s, const struct store_id *of, enum store_part part, mesh_bytes name, store_row_fn row,
                 void *context, mesh_reason *why)
 {
-    struct states_query q = {s, states_get_reader(s), of, .row = row, .context = context};
-    states_bind_id(q.reader->find, of);
-    sql.bind_int64(q.reader->find, 4, part);
-    sqlite_bind(q.reader->find, 5, name);
-    const int error = states_deliver_rows(&q, q.reader->find, why);
-    states_put_reader(s, q.reader);
-    return error;
+    struct states_reader *reader = states_get_reader(s);
+    struct store_row found = {.part = (uint8_t)part, .name = name};
+    if (states_find_row(&reader->query, of, &found, NULL) && found.value.data != NULL)
+        row(context, &found);
+    return states_end_read(s, reader, why);
 }
 
 /* ---- Lists ---- */
@@ -284,22 +304,37 @@ int states_list_due(struct states *s, const struct store_due *from, uint64_t unt
     return error;
 }
 
+#define STATES_IDS(condition)                                                                                          \
+    "SELECT id, part=0 AND name=x'' AND value IS NOT NULL FROM states WHERE capability=?1 AND module=?2 "              \
+    "AND " condition " ORDER BY id"
+
+/* A process can have millions of other rows, so after a few of them the scan seeks the next id. */
 int states_list_ids(struct states *s, const struct store_id *from, states_id_fn id, void *context, mesh_reason *why)
 {
+    enum { STATES_STEPS_PER_SEEK = 16 };
     struct states_reader *reader = states_get_reader(s);
-    sqlite3_stmt *rows = NULL;
-    int rc = sqlite_prepare(reader->db,
-                            "SELECT id FROM states WHERE capability=?1 AND module=?2 AND id>=?3"
-                            " AND part=0 AND name=x'' AND value IS NOT NULL ORDER BY id",
-                            &rows);
-    if (rc == SQLITE_OK)
-        states_bind_id(rows, from);
-    for (bool more = true; rc == SQLITE_OK && more && (rc = sql.step(rows)) == SQLITE_ROW; rc = SQLITE_OK)
-        more = id(context, &(struct store_id){from->capability, from->module, sqlite_bytes(rows, 0)});
-    const int error = rc == SQLITE_OK || rc == SQLITE_DONE ? MESH_OK : sqlite_explain(reader->db, s->path, why);
-    sql.finalize(rows);
-    states_put_reader(s, reader);
-    return error;
+    struct store_id at = *from;
+    void *passed = NULL;
+    sqlite3_stmt *row = query_first(&reader->query, STATES_IDS("id>=?3"), QUERY_WITH(QUERY_ID(from)));
+    for (unsigned steps = 0; row != NULL;) {
+        const bool has_state = query_number_at(row, 1) != 0;
+        at.id = sqlite_bytes(row, 0);
+        if (has_state && !id(context, &at))
+            break;
+        steps = has_state ? 0 : steps + 1;
+        if (steps < STATES_STEPS_PER_SEEK) {
+            row = query_next(&reader->query, row);
+            continue;
+        }
+        void *copy = must_copy(at.id.data, at.id.len);
+        at.id.data = copy;
+        row = query_first(&reader->query, STATES_IDS("id>?3"), QUERY_WITH(QUERY_ID(&at)));
+        free(passed);
+        passed = copy;
+        steps = 0;
+    }
+    free(passed);
+    return states_end_read(s, reader, why);
 }
 
 /* Copies the first result of a query to *name, and releases the query and its reader. rc: the status so far. */

@@ -117,7 +117,6 @@ static int store_create(const struct store_engine *engine, const char *where, bo
     const int error = (existing ? engine->open_existing : engine->open)(where, &context, why);
     if (error)
         return error;
-    /* A file store is open in one place at a time, so any unique number identifies it. */
     struct store_info info = {.name = where, .warning = ""};
     if (engine->describe != NULL)
         engine->describe(context, &info);
@@ -129,6 +128,7 @@ static int store_create(const struct store_engine *engine, const char *where, bo
                             .identity = info.identity | 1,
                             .name = must_strdup(info.name),
                             .warning = info.warning,
+                            .upgraded_from = info.upgraded_from,
                             .no_tables = info.no_tables,
                             .simulated = simulation_here() != NULL,
                             .read_errors = LOG_LIMIT(5),

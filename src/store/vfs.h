@@ -10,7 +10,7 @@
  * cleanly. That is the only write that SQLite's own tools may make. journal.c removes one checksum on purpose.
  *
  * A main file is inconsistent during a checkpoint, and only its -wal file can complete it. To make the loss of that
- * file detectable, a checkpoint can write pages 1 and 2 with their checksums inverted, and sync them before it writes
+ * file detectable, a checkpoint can write pages 1 to 3 with their checksums inverted, and sync them before it writes
  * any other. When all pages are synced, it corrects the checksums. Any program that repeats the checkpoint overwrites
  * these marks, because the marked pages are in the -wal file. */
 #ifndef STORE_VFS_H
@@ -23,7 +23,7 @@ struct sqlite3_file;
 
 #define VFS_NAME "mesh"
 
-enum { VFS_PAGE_BYTES = 4096, VFS_SUM_BYTES = 8, VFS_MARKED_PAGES = 2 };
+enum { VFS_PAGE_BYTES = 4096, VFS_SUM_BYTES = 8, VFS_MARKED_PAGES = 3 };
 
 enum vfs_page {
     VFS_PAGE_INTACT,

@@ -1,5 +1,5 @@
 mesh_test(unit store store_test.c common.c common_keys.c common_lists.c common_rows.c common_tables.c fake.c steps.c)
-mesh_test(unit store_file file_test.c common.c common_keys.c common_lists.c common_rows.c folder.c steps.c)
+mesh_test(unit store_file file_test.c common.c common_keys.c common_lists.c common_rows.c common_tables.c folder.c steps.c)
 mesh_test(unit store_address address_test.c folder.c steps.c NOT_UNDER thread)
 mesh_test(unit store_check check_test.c fake.c folder.c steps.c)
 mesh_test(unit store_size size_test.c folder.c steps.c RELEASE_ONLY STATIC) # sanitizers have memory of their own
@@ -12,7 +12,7 @@ mesh_test(unit store_postgres_start postgres_start_test.c server.c ../../databas
 mesh_test(unit store_postgres_tables postgres_tables_test.c server.c ../../database.c ../../signals/logged.c steps.c NOT_UNDER address)
 mesh_test(unit store_postgres_search postgres_search_test.c ONE_THREAD)
 mesh_test(unit store_rescue rescue_test.c folder.c steps.c NOT_UNDER thread)
-mesh_test(unit store_formats formats_test.c folder.c steps.c)
+mesh_test(unit store_formats formats_test.c ../../signals/logged.c folder.c steps.c)
 
 # These tests put a fault-injecting disk between SQLite and the files.
 pkg_check_modules(SQLITE3 REQUIRED IMPORTED_TARGET sqlite3)

@@ -141,19 +141,24 @@ static void merges_survive_crashes(void **state)
     crash_at_each_step(run(1, (size_t)rounds_of(1, 2) * SAVES_PER_MERGE + 2));
 }
 
-static void migration_survives_crashes(void **state)
+static void upgrade_with_crashes(const char *vector)
 {
-    (void)state;
-    static const char *const ends[] = {"", "-wal", ".journal", ".journal-wal"};
-    for (size_t i = 0; i < sizeof ends / sizeof *ends; i++) {
-        char from[256], to[32];
-        snprintf(from, sizeof from, "%s/store/1.db%s", MESH_VECTORS, ends[i]);
-        snprintf(to, sizeof to, "a.db%s", ends[i]);
-        folder_copy(from, folder_path(to));
-    }
+    disk_restart(&(struct history){0}, 0, HISTORY_CUT_ALL);
+    folder_copy_vector(vector, "a.db");
     has_old_saves = true;
     disk_reset();
+    snprintf(story, sizeof story, "%s: ", vector);
     crash_at_each_step(run(0, 0));
+}
+
+static void an_upgrade_survives_crashes(void **state)
+{
+    (void)state;
+    upgrade_with_crashes("2-killed.db");
+    if (rounds_of(false, true)) {
+        upgrade_with_crashes("2-closed.db");
+        upgrade_with_crashes("1.db");
+    }
 }
 
 /* ---- Interrupted commits that resemble damage ---- */
@@ -462,7 +467,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(creation_survives_crashes, set_up, folder_remove),
         cmocka_unit_test_setup_teardown(an_unsynced_end_of_the_creation_survives_a_power_cut, set_up, folder_remove),
         cmocka_unit_test_setup_teardown(merges_survive_crashes, set_up, folder_remove),
-        cmocka_unit_test_setup_teardown(migration_survives_crashes, set_up, folder_remove),
+        cmocka_unit_test_setup_teardown(an_upgrade_survives_crashes, set_up, folder_remove),
         cmocka_unit_test_setup_teardown(a_kill_within_a_large_commit_is_no_damage, set_up, folder_remove),
         cmocka_unit_test_setup_teardown(two_torn_commits_are_no_damage, set_up, folder_remove),
         cmocka_unit_test_setup_teardown(a_store_in_rollback_mode_survives_crashes, set_up, folder_remove),

@@ -93,17 +93,23 @@ static void record_entry(const char *name, const struct stat *s)
     fclose(in);
 }
 
-/* Records the names that were added or removed since the last call. SQLite rebuilds -shm files after any crash. */
+/* Records the names that were added, replaced or removed since the last call. SQLite rebuilds -shm files after any
+ * crash. */
 static void record_names(void)
 {
     struct stat s;
     DIR *folder = recorder.on ? opendir(recorder.folder) : NULL;
     if (folder == NULL)
         return;
-    for (const struct dirent *d; (d = readdir(folder)) != NULL;)
-        if (d->d_name[0] == 'a' && strstr(d->d_name, "-shm") == NULL && entry_find(d->d_name) == NULL &&
-            stat(path_of(d->d_name), &s) == 0)
-            record_entry(d->d_name, &s);
+    for (const struct dirent *d; (d = readdir(folder)) != NULL;) {
+        struct entry *old = entry_find(d->d_name);
+        if (d->d_name[0] != 'a' || strstr(d->d_name, "-shm") != NULL || (old != NULL && old->inode == d->d_ino) ||
+            stat(path_of(d->d_name), &s) != 0 || (old != NULL && old->inode == s.st_ino))
+            continue;
+        if (old != NULL)
+            old->name[0] = '\0';
+        record_entry(d->d_name, &s);
+    }
     closedir(folder);
     for (struct entry *e = recorder.entries; e < recorder.entries + HISTORY_NAMES_MAX; e++)
         if (e->name[0] != '\0' && access(path_of(e->name), F_OK) != 0) {

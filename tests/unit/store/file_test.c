@@ -14,6 +14,7 @@
 
 #include "rounds.h"
 #include "store/file.h"
+#include "store/states_tables.h"
 #include "unit/store/common.h"
 #include "unit/store/folder.h"
 
@@ -562,6 +563,29 @@ static void a_store_cannot_be_opened_twice(void **state)
     store_close(store, LONG_MS);
 }
 
+static uint64_t usual_sweep_bytes;
+
+/* Each deleted range and generation stays in the table as a hole. */
+static int keep_holes(void **state)
+{
+    usual_sweep_bytes = states_sweep_bytes;
+    states_sweep_bytes = 0;
+    return folder_make(state);
+}
+
+static int sweep_slowly(void **state)
+{
+    const int error = keep_holes(state);
+    states_sweep_bytes = 1;
+    return error;
+}
+
+static int stop_keeping_holes(void **state)
+{
+    states_sweep_bytes = usual_sweep_bytes;
+    return folder_remove(state);
+}
+
 int main(void)
 {
     file_verify_ms = 0;
@@ -573,6 +597,9 @@ int main(void)
         COMMON_KEY_TESTS(folder_make, folder_remove),
         COMMON_LIST_TESTS(folder_make, folder_remove),
         COMMON_ROW_TESTS(folder_make, folder_remove),
+        COMMON_TABLE_TESTS(folder_make, folder_remove),
+        COMMON_TABLE_TESTS(keep_holes, stop_keeping_holes),
+        cmocka_unit_test_setup_teardown(common_tables_follow_a_model, sweep_slowly, stop_keeping_holes),
         cmocka_unit_test_setup_teardown(acknowledged_saves_survive_a_kill, folder_make, folder_remove),
         cmocka_unit_test_setup_teardown(a_kill_at_any_moment_loses_nothing, folder_make, folder_remove),
         cmocka_unit_test_setup_teardown(a_backup_is_a_consistent_snapshot, folder_make, folder_remove),

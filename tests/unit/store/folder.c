@@ -32,6 +32,17 @@ void folder_copy(const char *from, const char *to)
         fclose(in);
 }
 
+void folder_copy_vector(const char *vector, const char *name)
+{
+    static const char *const suffixes[] = {"", "-wal", ".journal", ".journal-wal"};
+    for (size_t i = 0; i < sizeof suffixes / sizeof *suffixes; i++) {
+        char from[256], to[64];
+        snprintf(from, sizeof from, "%s/store/%s%s", MESH_VECTORS, vector, suffixes[i]);
+        snprintf(to, sizeof to, "%s%s", name, suffixes[i]);
+        folder_copy(from, folder_path(to));
+    }
+}
+
 int folder_make(void **state)
 {
     (void)state;

@@ -8,6 +8,9 @@ const char *folder_path(const char *name);
 /* Copies a file. If `from` is missing, removes `to`. */
 void folder_copy(const char *from, const char *to);
 
+/* Copies the files of a store in tests/vectors/store into the directory, under another name. */
+void folder_copy_vector(const char *vector, const char *name);
+
 /* cmocka setup and teardown. */
 int folder_make(void **state);
 int folder_remove(void **state);

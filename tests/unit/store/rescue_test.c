@@ -14,8 +14,8 @@
 #include "unit/store/folder.h"
 #include "unit/store/steps.h"
 
-/* Five rows fit in a page, so the table has four levels. The large ones have overflow pages. */
-enum { ROWS = 200, SMALL_BYTES = 700, LARGE_BYTES = 10000, TAG_BYTES = 4 };
+/* Eight small rows fit in a page, so the table has three levels. The large ones have overflow pages. */
+enum { ROWS = 200, SMALL_BYTES = 440, LARGE_BYTES = 10000, TAG_BYTES = 4 };
 
 static const char *const suffixes[] = {"", "-wal", ".journal", ".journal-wal"};
 
@@ -171,7 +171,7 @@ static void destroy_pages(const char *store, const char *file)
     const long pages = count_pages(file);
     bool hit[ROWS] = {false};
     assert_int_equal(assert_rescued("a.db", hit), 0);
-    for (long page = 0; page < 3; page++)
+    for (long page = 0; page < STATES_ROOT_STATES; page++)
         destroy_page(file, page, 0, hit);
     assert_true(assert_rescued("a.db", hit) > 0);
     for (long page = 0; page < pages; page += rounds_of(29, 1)) {
@@ -208,17 +208,19 @@ static void commits_outside_damaged_pages_are_rescued(void **state)
     destroy_pages("killed.db", "a.db.journal");
 }
 
-/* Without secure_delete, which is Debian's default only, a free page keeps its rows. */
+/* A free page keeps its rows. Only older formats have such pages, or this one with the following settings. */
 static void deleted_rows_do_not_return(void **state)
 {
     (void)state;
     sqlite3 *db = NULL;
     bool hit[ROWS] = {false}, found[ROWS] = {false};
     assert_int_equal(sqlite_open(folder_path("table.db"), SQLITE_OPEN_READWRITE, &db, &(mesh_reason){""}), MESH_OK);
-    assert_int_equal(sqlite_run(db, "PRAGMA secure_delete=OFF; DELETE FROM states WHERE id>=CAST('050' AS BLOB)"),
+    assert_int_equal(sqlite_run(db, "PRAGMA auto_vacuum=INCREMENTAL; PRAGMA secure_delete=OFF;"
+                                    "DELETE FROM states WHERE id>=CAST('050' AS BLOB);"
+                                    "DELETE FROM large_states WHERE id>=CAST('050' AS BLOB)"),
                      SQLITE_OK);
     sql.close(db);
-    destroy_page("table.db", 2, 0, hit);
+    destroy_page("table.db", STATES_ROOT_STATES - 1, 0, hit);
     assert_true(rescue("table.db", found) > 0);
     for (int n = 0; n < ROWS; n++)
         assert_true(n >= ROWS / 2 ? !found[n] : found[n] || hit[n]);

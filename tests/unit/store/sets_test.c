@@ -358,7 +358,10 @@ static void a_backup_beside_an_interrupted_first_start_is_not_erased(void **stat
     assert_int_equal(file_copy(f, folder_path("backup.db"), &(mesh_reason){""}), MESH_OK);
     file_engine.close(f);
     int refusals = 0;
-    for (size_t step = h.first; h.steps[step].kind != HISTORY_PROMISE; step += (size_t)rounds_of(2, 1)) {
+    size_t started = h.first;
+    while (h.steps[started].kind != HISTORY_PROMISE)
+        started++;
+    for (size_t step = h.first; step < started; step += (size_t)rounds_of(2, 1)) {
         snprintf(story, sizeof story, "kill at step %zu: ", step);
         disk_restart(&h, step, HISTORY_KILL);
         folder_copy(folder_path("backup.db"), folder_path("a.db"));
@@ -376,11 +379,7 @@ static void a_backup_beside_an_interrupted_first_start_is_not_erased(void **stat
 static void lay_out_vector(void)
 {
     remove_files();
-    for (size_t i = 0; i < FILES; i++) {
-        char from[256];
-        snprintf(from, sizeof from, "%s/store/2%s", MESH_VECTORS, names[i] + 1);
-        folder_copy(from, folder_path(names[i]));
-    }
+    folder_copy_vector("2.db", "a.db");
 }
 
 static void a_store_without_stamps_is_verified_too(void **state)
@@ -399,6 +398,8 @@ static void a_store_without_stamps_is_verified_too(void **state)
     lay_out_vector();
     write_file("a.db", &backup);
     free(backup.bytes);
+    assert_refused("a.db-wal is from another moment"); /* of another format */
+    folder_copy(MESH_VECTORS "/store/2-closed.db", folder_path("a.db"));
     assert_refused("a.db is a backup or from another store");
     lay_out_vector();
     assert_int_equal(unlink(folder_path("a.db.journal-wal")), 0);
@@ -435,7 +436,7 @@ static void a_wal_file_without_the_store_row_is_refused(void **state)
     (void)state;
     make_killed_store(SAVES_PER_MERGE + 2); /* after a checkpoint of the journal */
     assert_int_equal(unlink(folder_path("a.db.journal-wal")), 0);
-    sqlite3 *db = run_sql("a.db.journal", "PRAGMA user_version=2");
+    sqlite3 *db = run_sql("a.db.journal", "PRAGMA user_version=3");
     assert_int_equal(sqlite3_db_config(db, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 1, NULL), SQLITE_OK);
     sqlite3_close(db);
     assert_refused("a.db.journal-wal is from another moment");
