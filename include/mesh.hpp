@@ -46,6 +46,7 @@
 #include <mesh/cpp/process.hpp>
 #include <mesh/cpp/store.hpp>
 #include <mesh/cpp/suspend.hpp>
+#include <mesh/cpp/table.hpp>
 #include <mesh/cpp/task.hpp>
 #include <mesh/cpp/term.hpp>
 
