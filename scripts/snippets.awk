@@ -7,7 +7,7 @@
 # The rules are in CONTRIBUTING.md, "Code in the documents".
 BEGIN {
     includes["c"] = "#include <assert.h>\n#include <stdio.h>\n#include <string.h>\n\n#include <mesh_test.h>"
-    includes["cpp"] = "#include <cassert>\n#include <iostream>\n#include <string>\n\n#include <mesh.hpp>"
+    includes["cpp"] = "#include <cassert>\n#include <iostream>\n#include <string>\n\n#include <mesh_test.hpp>"
     forget()
 }
 

@@ -261,6 +261,7 @@ def main(include, folder, *others):
     order = re.findall(r"#include <(mesh/.*)>", read("mesh.h"))
     order.insert(order.index("mesh/term.h") + 1, "mesh/pattern.h")
     order += ["mesh_test.h", "mesh.hpp"] + re.findall(r"#include <(mesh/cpp/.*)>", read("mesh.hpp"))
+    order += ["mesh_test.hpp"]
     order += sorted(f"mesh/{name}" for name in os.listdir(os.path.join(include, "mesh"))
                     if name.endswith(".h") and name != "export.h" and f"mesh/{name}" not in order)
     pages = [Page(path, read(path)) for path in order]

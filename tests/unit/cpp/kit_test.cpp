@@ -1,10 +1,5 @@
-// Tests of the test kit from C++: the end of a test, and deadlines of std::chrono on the simulated clock.
-#include <chrono>
-#include <cstdlib>
-#include <string>
-
-#include <mesh_test.h>
-#include <unistd.h>
+// Tests of the C++ test kit, of std::chrono deadlines on its clock, and of mesh::table and mesh::log.
+#include <mesh_test.hpp>
 
 #include "unit/cpp/check.hpp"
 
@@ -12,6 +7,57 @@ using namespace std::chrono_literals;
 
 namespace
 {
+
+// Runs the function that the test has set, and counts its reminders.
+std::function<void(mesh::process &)> next_step;
+
+struct runner {
+    int reminders = 0;
+
+    int handle_call(mesh::process &self, mesh::term)
+    {
+        next_step(self);
+        return reminders;
+    }
+    void handle_info(mesh::process &, mesh::term)
+    {
+        reminders++;
+    }
+    int snapshot(mesh::process &) const
+    {
+        return reminders;
+    }
+    void restore(mesh::process &, mesh::term saved)
+    {
+        reminders = saved.as<int>();
+    }
+};
+
+void add_runner(mesh::node_ref node)
+{
+    mesh::module<runner> module("Runner");
+    module.durable = true;
+    node.add(module);
+    node.add_capability("tests");
+}
+
+struct fixture : mesh::test {
+    explicit fixture(std::size_t servers = 1) : test({1, servers, quiet(1)})
+    {
+        on_start(add_runner);
+    }
+    int run(std::function<void(mesh::process &)> step, const char *id = "a")
+    {
+        next_step = std::move(step);
+        return call<int>({"tests", "Runner", id}, mesh::nil);
+    }
+    int reminders()
+    {
+        return run([](mesh::process &) {});
+    }
+};
+
+// ---- The kit ----
 
 void a_node_may_outlive_its_test()
 {
@@ -21,10 +67,190 @@ void a_node_may_outlive_its_test()
     CHECK(node.try_stop() == MESH_OK);
 }
 
+void deadlines_of_every_clock_follow_the_simulated_time()
+{
+    fixture test;
+    for (int round = 0; round < 2; round++) {
+        const int before = test.run([](mesh::process &self) {
+            const std::chrono::system_clock::time_point simulated(std::chrono::milliseconds{mesh_now_ms()});
+            self.remind("delay", 1h, 0ms, mesh::nil);
+            self.remind("mesh", mesh::clock::now() + 1h, 0ms, mesh::nil);
+            self.remind("simulated", simulated + 1h, 0ms, mesh::nil);
+            self.remind("system", std::chrono::system_clock::now() + 1h, 0ms, mesh::nil);
+            self.remind("steady", std::chrono::steady_clock::now() + 1h, 0ms, mesh::nil);
+        });
+        test.advance(30min); // real time passes between the reading of a real clock and the reminder
+        CHECK(test.reminders() == before);
+        test.advance(30min - 1ms);
+        CHECK(test.reminders() <= before + 2);
+        test.advance(1ms);
+        CHECK(test.reminders() == before + 5);
+    }
+}
+
+void a_restart_keeps_saved_state_and_takes_no_time()
+{
+    fixture test;
+    test.run([](mesh::process &self) { self.remind("later", 30s, 0ms, mesh::nil); });
+    test.restart();
+    CHECK(mesh_test_now_ms() == 0 && test.reminders() == 0);
+    test.kill();
+    CHECK(error_of([&] { test.reminders(); }) > 0);
+    CHECK(error_of([&] { test.kill(); }) == MESH_EINVAL && error_of([&] { test.start(1); }) == MESH_EINVAL);
+    test.advance(1min);
+    test.start();
+    test.advance(1s);
+    CHECK(test.reminders() == 1 && test.passivate("tests") == 1);
+    test.restart(0, [](mesh::node_ref node) { node.add_capability("tests"); });
+    CHECK(error_of([&] { test.reminders(); }) == MESH_ENOMODULE);
+}
+
+void several_servers_share_the_processes()
+{
+    fixture test(3);
+    mesh::log<int> numbers{"numbers"};
+    for (std::size_t round = 0; round < 3; round++) {
+        for (char id[] = "a"; id[0] < 'u'; id[0]++)
+            test.run([&](mesh::process &) { CHECK(numbers.append(0) == round + 1); }, id);
+        CHECK(test.server(round).stats().processes > 0);
+        test.restart(round);
+    }
+}
+
+// ---- Tables ----
+
+struct order {
+    std::string sku;
+    int qty = 0;
+};
+MESH_FIELDS(order, sku, qty);
+
+template <class K, class V> std::vector<K> keys(const mesh::selection<K, V> &rows)
+{
+    std::vector<K> all;
+    for (const auto &[key, value] : rows)
+        all.push_back(key);
+    return all;
+}
+
+void a_table_is_an_ordered_map_that_survives_a_kill()
+{
+    fixture test;
+    mesh::table<int, order> orders{"orders"};
+    using list = std::vector<int>;
+    test.run([&](mesh::process &) {
+        CHECK(orders.empty() && !orders.first() && orders.begin() == orders.end());
+        for (int key : {300, -5, 0, 7, 8})
+            orders.put(key, {"tea", key});
+        CHECK(orders.update(7, [](order &o) { o.qty++; }).qty == 8);
+        CHECK(orders.update(9, [](order &o) { o.sku = "new"; }).qty == 0);
+        orders.erase(8);
+    });
+    test.restart();
+    test.run([&](mesh::process &) {
+        CHECK(orders.size() == 5 && orders.at(7).qty == 8 && orders.get(9)->sku == "new" && orders.contains(0));
+        CHECK(!orders.get(8) && !orders.contains(8) && error_of([&] { orders.at(8); }) == MESH_ENOROW);
+        CHECK(orders.first()->first == -5 && orders.last()->second.qty == 300);
+        CHECK(keys(orders.from(0).before(9)) == list{0, 7} && keys(orders.after(0).through(9)) == list{7, 9});
+        CHECK(keys(orders.from(0).before(9).reverse()) == list{7, 0});
+        CHECK(keys(orders.reverse().through(9).limit(2)) == list{9, 7});
+        CHECK(keys(orders.from(7).from(0).before(301).before(300)) == list{7, 9});
+        CHECK(orders.from(9).before(0).empty() && orders.limit(0).rows().empty());
+        for (int i = 0; i < 2 * MESH_CURSORS_MAX; i++) // a loop that is left closes its scan
+            CHECK(orders.begin()->first == -5);
+        for (const auto &[key, one] : orders)
+            if (one.qty < 0)
+                orders.erase(key);
+        CHECK(error_of([&] { orders.erase(orders.limit(1)); }) == MESH_EINVAL);
+        CHECK(error_of([&] { orders.erase(mesh::table<int, order>("other").all()); }) == MESH_EINVAL);
+        orders.erase(orders.after(7));
+        CHECK(keys(orders.all()) == list{0, 7} && orders.all().values().size() == 2);
+        orders.clear();
+        CHECK(orders.size() == 0);
+    });
+    CHECK(error_of([&] { orders.put(1, {}); }) == MESH_ECONTEXT);
+}
+
+void strings_and_tuples_are_keys_with_prefixes()
+{
+    fixture().run([](mesh::process &) {
+        using list = std::vector<std::string>;
+        mesh::table<std::string, int> names{"names"};
+        const std::string like_a_number = mesh::encode_key(7), highest(MESH_TABLE_KEY_MAX, '\xff');
+        const std::string longest = "b" + highest.substr(1);
+        for (const std::string &name : list{"", like_a_number, "a", "ab", longest, "c", highest})
+            names.put(name, 0);
+        CHECK(keys(names.prefix("a")) == list{"a", "ab"} && keys(names.before("a")) == list{"", like_a_number});
+        CHECK(keys(names.through("")) == list{""} && names.before("").empty() && names.before("").reverse().empty());
+        CHECK(keys(names.after(longest)) == list{"c", highest} && names.after(highest).empty());
+        CHECK(keys(names.from("c").through(highest)) == list{"c", highest});
+        CHECK(error_of([&] { names.put(highest + "x", 0); }) == MESH_ETOOBIG);
+
+        using level = std::tuple<double, std::string>;
+        mesh::table<level, bool> bids{"bids"};
+        for (const level &key : {level{10, "b"}, level{9.5, "z"}, level{10, "a"}, level{-1, ""}})
+            bids.put(key, true);
+        CHECK(keys(bids.prefix(10)) == std::vector<level>{{10, "a"}, {10, "b"}});
+        CHECK(bids.first()->first == level{-1, ""});
+    });
+}
+
+void a_row_of_another_shape_is_refused_and_kept()
+{
+    fixture().run([](mesh::process &) {
+        mesh::table<int, mesh::kept_term> raw{"orders"};
+        mesh::value newer;
+        CHECK(mesh_build(&newer, "%{sku: \"tea\", qty: 1, colour: :green}") == MESH_OK);
+        raw.put(1, mesh::kept_term(newer.view()));
+        try {
+            mesh::table<int, order>("orders").update(1, [](order &o) { o.qty++; });
+            CHECK(false);
+        } catch (const mesh::error &e) {
+            CHECK(std::string(e.what()).find("colour") != std::string::npos);
+        }
+        CHECK(mesh_match(raw.at(1).view(), "%{colour: :green, qty: 1}") == MESH_OK);
+    });
+}
+
+void a_log_keeps_its_newest_entries_and_never_reuses_a_number()
+{
+    fixture test;
+    using list = std::vector<int>;
+    test.run([](mesh::process &) {
+        mesh::log<int> history{"history", mesh::keep_last(5)};
+        CHECK(history.empty() && history.last_number() == 0);
+        for (int i = 1; i <= 8; i++)
+            CHECK(history.append(10 * i) == static_cast<std::uint64_t>(i));
+        CHECK(history.size() == 5 && !history.get(3) && history.at(4) == 40 && history.last(2) == list{70, 80});
+        CHECK(history.after(6).values() == list{70, 80});
+    });
+    test.restart();
+    mesh::log<int> shorter{"history", mesh::keep_last(2)};
+    test.run([&](mesh::process &) {
+        CHECK(shorter.append(90) == 9 && shorter.last(100) == list{80, 90});
+        shorter.erase_before(9);
+        CHECK(shorter.size() == 1);
+        shorter.clear();
+    });
+    test.restart();
+    test.run([&](mesh::process &) {
+        CHECK(shorter.empty() && shorter.size() == 0 && shorter.last(3).empty() && shorter.last_number() == 9);
+        CHECK(shorter.append(100) == 10 && shorter.size() == 1);
+        CHECK(error_of([] { mesh::log<int>("none", mesh::keep_last(0)).append(1); }) == MESH_EINVAL);
+    });
+}
+
 } // namespace
 
 int main()
 {
     a_node_may_outlive_its_test();
+    deadlines_of_every_clock_follow_the_simulated_time();
+    a_restart_keeps_saved_state_and_takes_no_time();
+    several_servers_share_the_processes();
+    a_table_is_an_ordered_map_that_survives_a_kill();
+    strings_and_tuples_are_keys_with_prefixes();
+    a_row_of_another_shape_is_refused_and_kept();
+    a_log_keeps_its_newest_entries_and_never_reuses_a_number();
     return failures != 0;
 }

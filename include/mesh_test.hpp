@@ -1,0 +1,171 @@
+// The test kit for C++: a small cluster with a store in memory, on the simulated clock of mesh_test.h.
+//
+//     mesh::test test;
+//     test.add<cart>("Cart", mesh::durable);
+//     test.add_capability("shop");
+//
+//     auto ada = test.get<cart>("shop", "ada");
+//     ada.call(&cart::add, item{"tea", 2, 3.5});
+//     test.restart(); // kills the node, and starts another
+//     test.advance(30s);
+//     assert(ada.call(&cart::total) == 7.0);
+//
+// Processes run on *servers*, which can be killed. The test object is itself a node that serves nothing and calls them,
+// so its references stay valid. The functions of mesh_test.h can be mixed with it, apart from mesh_test_begin and
+// mesh_test_end.
+#ifndef MESH_TEST_HPP
+#define MESH_TEST_HPP
+
+#include <functional>
+
+#include <mesh.hpp>
+#include <mesh_test.h>
+
+namespace mesh
+{
+
+struct test_options {
+    std::uint64_t seed = 1; // see mesh_test_begin
+    std::size_t servers = 1;
+    node_options node{}; // of every node; name and store are replaced
+};
+
+namespace detail
+{
+
+// Begins and ends the simulation. As a base class, it also ends it if the constructor of mesh::test throws.
+struct simulation {
+    explicit simulation(std::uint64_t seed) noexcept
+    {
+        mesh_test_begin(seed);
+    }
+    simulation(const simulation &) = delete;
+    simulation &operator=(const simulation &) = delete;
+    ~simulation()
+    {
+        mesh_test_end();
+    }
+};
+
+} // namespace detail
+
+// One test, from mesh_test_begin to mesh_test_end. A thread has one at a time.
+class test : private detail::simulation, public node_ref
+{
+  public:
+    // Prepares a server that has just started, for example by adding modules.
+    using setup = std::function<void(node_ref)>;
+
+    explicit test(const test_options &options = {})
+        : simulation(options.seed), node_ref(join(options.node, "test@test", nullptr)), options_(options.node),
+          store_(mesh_test_store()), servers_(options.servers)
+    {
+        for (std::size_t i = 0; i < servers_.size(); i++)
+            start(i);
+    }
+    explicit test(std::uint64_t seed) : test(test_options{seed})
+    {
+    }
+
+    // ---- Modules and capabilities, for all servers and their successors ----
+
+    void on_start(setup prepare)
+    {
+        for (mesh_node *server : servers_)
+            if (server != nullptr)
+                prepare(server);
+        setups_.push_back(std::move(prepare));
+        await_shards();
+    }
+    // Like node.add. Names are not copied.
+    void add(const mesh_module &module)
+    {
+        on_start([module](node_ref server) { server.add(module); });
+    }
+    template <class T, class... Settings> void add(Settings... settings)
+    {
+        on_start([settings...](auto server) { server.template add<T>(settings...); });
+    }
+    void add_capability(std::string capability, mesh_capability_options options = {})
+    {
+        on_start([capability = std::move(capability), options](node_ref server) {
+            server.add_capability(capability.c_str(), options);
+        });
+    }
+
+    // ---- Time ----
+
+    // Advances the clock, and runs every event that falls due; see mesh_test_advance.
+    template <class Rep, class Period> void advance(std::chrono::duration<Rep, Period> time)
+    {
+        mesh_test_advance(detail::whole_ms(time));
+    }
+    // Runs everything that is ready, such as casts and posts, without advancing the clock.
+    void settle()
+    {
+        mesh_test_settle();
+    }
+
+    // ---- Servers, numbered from 0. These throw MESH_EINVAL for another number or the wrong state ----
+
+    // Returns a running server, which is valid until it is killed.
+    node_ref server(std::size_t number = 0) const
+    {
+        check(number < servers_.size() && servers_[number] != nullptr ? MESH_OK : MESH_EINVAL, "finding a server");
+        return servers_[number];
+    }
+    // Kills a server; see mesh_test_crash. Only its committed saves remain.
+    void kill(std::size_t number = 0)
+    {
+        mesh_test_crash(server(number).get());
+        servers_[number] = nullptr;
+    }
+    // Starts a server that was killed. With `instead`, that alone prepares it, as another version of the program would.
+    void start(std::size_t number = 0, const setup &instead = {})
+    {
+        check(number < servers_.size() && servers_[number] == nullptr ? MESH_OK : MESH_EINVAL, "starting a server");
+        mesh_test_settle(); // the other nodes notice the kill
+        servers_[number] = join(options_, ("server" + std::to_string(number) + "@test").c_str(), store_);
+        for (const setup &prepare : instead ? std::vector<setup>{instead} : setups_)
+            prepare(servers_[number]);
+        await_shards();
+    }
+    void restart(std::size_t number = 0, const setup &instead = {})
+    {
+        kill(number);
+        start(number, instead);
+    }
+    // Passivates the idle processes of a capability on all servers, and returns their number.
+    std::uint64_t passivate(const char *capability) const
+    {
+        std::uint64_t count = 0;
+        for (mesh_node *server : servers_)
+            count += server != nullptr ? node_ref(server).passivate(capability) : 0;
+        return count;
+    }
+
+  private:
+    static mesh_node *join(node_options options, const char *name, const mesh_store *store)
+    {
+        mesh_node *started = nullptr;
+        options.name = name;
+        options.store = store;
+        check(mesh_node_start(&options, &started), "starting a node");
+        mesh_test_join(started);
+        return started;
+    }
+    // Shards move between several servers only after a second without changes.
+    void await_shards()
+    {
+        mesh_test_advance(servers_.size() > 1 ? 2000 : 0);
+    }
+
+    node_options options_;
+    const mesh_store *store_;
+    std::vector<mesh_node *> servers_; // null: killed
+    std::vector<setup> setups_;
+};
+
+} // namespace mesh
+
+#endif
