@@ -68,7 +68,8 @@ static void start(struct testbed *all)
     struct testbed_node *b = &all->members[all->started++];
     char name[32];
     snprintf(name, sizeof name, "n%d@test", all->started);
-    const mesh_node_options options = {.size = sizeof options, .name = name, .log = no_log};
+    const mesh_node_options options = {
+        .size = sizeof options, .name = name, .log = no_log, .max_table_cache = all->max_table_cache};
     fake_init(&b->fake);
     b->fake.at = &all->states;
     b->fake.away_until_ns = all->states.away_until_ns;
@@ -145,7 +146,7 @@ void testbed_restart_all(struct testbed *b, void (*meanwhile)(struct store *stor
         return;
     for (struct testbed_node *one = b->members; one < b->members + b->started; one++) {
         one->fake.dead = true;
-        one->fake.lose = one->fake.late = 0;
+        one->fake.lose = one->fake.late = one->fake.slow_reads = one->fake.late_reads = 0;
     }
     for (struct testbed_node *one = b->members; one < b->members + b->started; one++) {
         mesh_node *node = one->node;
@@ -238,8 +239,10 @@ void testbed_inject_fault(struct testbed *b)
 void testbed_heal(struct testbed *b, uint64_t ms)
 {
     mesh_test_heal();
-    for (int i = 0; i < b->started; i++)
-        b->members[i].fake.fail = b->members[i].fake.lose = b->members[i].fake.late = b->members[i].fake.find_fails = 0;
+    for (int i = 0; i < b->started; i++) {
+        struct fake *f = &b->members[i].fake;
+        f->fail = f->lose = f->late = f->find_fails = f->read_fails = f->slow_reads = f->late_reads = 0;
+    }
     mesh_test_advance(ms);
 }
 

@@ -29,8 +29,9 @@ struct testbed {
     const char *capability;
     /* Set by the test: begins some calls while a commit of this node has taken effect and is not confirmed. */
     void (*on_unconfirmed_commit)(const struct testbed_node *late);
-    uint32_t keys_loaded;  /* set by the test: `keys` of each fake store */
-    bool trusts_read_only; /* set by the test: the nodes skip snapshots, as outside the test kit */
+    uint32_t keys_loaded;     /* set by the test: `keys` of each fake store */
+    bool trusts_read_only;    /* set by the test: the nodes skip snapshots, as outside the test kit */
+    uint64_t max_table_cache; /* set by the test: the option of each node */
     uint64_t seed;
     struct fake states; /* of all nodes */
     struct testbed_node members[TESTBED_NODES_MAX];
