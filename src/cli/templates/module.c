@@ -5,7 +5,7 @@
  *     cast %{price: 250}      sets the unit price in cents
  * The init_arg is nil or %{price: CENTS}.
  *
- * This is a sample: replace the state, the handlers and the snapshot with your own. */
+ * This is a sample: replace the state, its fields and the handlers with your own. */
 #include <mesh.h>
 
 enum { QTY_MAX = 100000, PRICE_MAX = 1000000, PRICE = 1000 };
@@ -16,11 +16,17 @@ static const struct pack {
 
 enum { PACKS = sizeof packs / sizeof packs[0], LARGEST = 144 };
 
-/* Process state. It is zeroed at start and private to its process. */
+/* The state of one process. */
 struct product {
     int64_t price;
     int64_t quotes; /* number of quotes given */
 };
+
+/* The members that are saved when a process moves to another node or is passivated. */
+static const mesh_field product_fields[] = {MESH_FIELD(struct product, price),
+                                            MESH_DEFAULT(struct product, price, PRICE),
+                                            MESH_FIELD(struct product, quotes),
+                                            {0}};
 
 /* Returns the lowest price for qty pieces. `best` is a ring buffer of the results for smaller quantities. */
 static int64_t best_price(int64_t price, int64_t qty)
@@ -52,10 +58,8 @@ static int set_price(struct product *p, mesh_term message)
 /* Runs when the first message to an id starts its process. Returning an error aborts the start. */
 static int init(mesh_process *self, void *state, mesh_term init_arg)
 {
-    struct product *p = state;
     (void)self;
-    p->price = PRICE;
-    return mesh_match(init_arg, "nil") == MESH_OK ? MESH_OK : set_price(p, init_arg);
+    return mesh_match(init_arg, "nil") == MESH_OK ? MESH_OK : set_price(state, init_arg);
 }
 
 static int handle_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
@@ -77,29 +81,13 @@ static int handle_cast(mesh_process *self, void *state, mesh_term message)
     return MESH_OK;
 }
 
-/* Saves the state when the process moves to another node or is passivated. `restore` reads it back. */
-static int snapshot(mesh_process *self, const void *state, mesh_buf *out)
-{
-    const struct product *p = state;
-    (void)self;
-    return mesh_build(out, "%{version: 1, price: ~i, quotes: ~i}", p->price, p->quotes);
-}
-
-static int restore(mesh_process *self, void *state, mesh_term snapshot)
-{
-    struct product *p = state;
-    (void)self;
-    return mesh_match(snapshot, "%{version: 1, price: ~i, quotes: ~i}", &p->price, &p->quotes);
-}
-
-/* If the module runs on timers, set `.awake = true`, so that its processes restart as soon as their shard moves. */
+/* With `.durable = true` and `mesh run --store FILE`, each change is saved before its reply is sent.
+ * If the module runs on timers, set `.awake = true`, so that its processes restart as soon as their shard moves. */
 static const mesh_module module = {.size = sizeof module,
                                    .name = "@MODULE@",
-                                   .state_size = sizeof(struct product),
+                                   .fields = product_fields,
                                    .init = init,
                                    .handle_call = handle_call,
-                                   .handle_cast = handle_cast,
-                                   .snapshot = snapshot,
-                                   .restore = restore};
+                                   .handle_cast = handle_cast};
 
 MESH_PLUGIN(&module);

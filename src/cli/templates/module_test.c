@@ -1,12 +1,13 @@
-/* Loads @NAME@.so into a test node and checks its replies. The test kit (mesh_test.h) uses no threads, no network and
- * a simulated clock, so the test never waits. */
+/* Loads @NAME@.so into a test node and checks its replies. The test kit (mesh_test.h) uses no threads, no network, a
+ * store in memory and a simulated clock, so the test never waits. */
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include <mesh_test.h>
 
-enum { IDLE_MS = 60000 };
-
+static const char *file = "./@NAME@.so";
+static mesh_store *store;
 static mesh_node *node;
 static int failures;
 
@@ -27,14 +28,22 @@ static void expect(const char *id, const char *message, const char *wanted)
 
 static void cast(const char *id, const char *message)
 {
-    mesh_buf payload;
-    mesh_buf_init(&payload);
-    int error = mesh_parse(message, strlen(message), &payload, NULL);
-    const mesh_request request = {
-        .module = "@MODULE@", .capability = "@NAME@", .id = mesh_str(id), .payload = mesh_buf_term(&payload)};
-    error = error ? error : mesh_cast(node, &request);
+    const mesh_request to = {.capability = "@NAME@", .module = "@MODULE@", .id = mesh_str(id)};
+    const int error = mesh_castf(node, &to, message);
     check(error == MESH_OK, message, "MESH_OK", mesh_error_name(error));
-    mesh_buf_fini(&payload);
+}
+
+static void start_node(void)
+{
+    const mesh_node_options options = {.size = sizeof options, .store = store};
+    mesh_reason reason = {""};
+    int error = mesh_node_start(&options, &node);
+    error = error ? error : mesh_load_modules(node, file, NULL, &reason);
+    error = error ? error : mesh_register_capability(node, "@NAME@", NULL);
+    if (error != MESH_OK) {
+        fprintf(stderr, "%s: %s\n", file, reason.text[0] != '\0' ? reason.text : mesh_strerror(error));
+        exit(1);
+    }
 }
 
 static void quotes(void)
@@ -54,10 +63,10 @@ static void prices_are_per_product(void)
     expect("sku_3", "%{qty: 3}", "{:ok, 3000}");
 }
 
-/* An idle process is passivated, and the next message restores it. */
-static void price_survives_passivation(void)
+static void price_survives_a_restart(void)
 {
-    mesh_test_advance(2 * IDLE_MS);
+    mesh_node_stop(node); /* a durable module also survives mesh_test_crash(node) */
+    start_node();
     expect("sku_2", "%{qty: 3}", "{:ok, 30}");
 }
 
@@ -71,22 +80,14 @@ static void invalid_messages_are_harmless(void)
 
 int main(int argc, char **argv)
 {
-    const char *file = argc > 1 ? argv[1] : "./@NAME@.so";
-    const mesh_node_options options = {
-        .size = sizeof options, .idle_timeout_ms = IDLE_MS, .log_level = MESH_LOG_ERROR}; /* hides crash warnings */
-    mesh_reason reason = {""};
+    file = argc > 1 ? argv[1] : file;
     mesh_test_begin(1);
-    int error = mesh_node_start(&options, &node);
-    error = error ? error : mesh_load_modules(node, file, NULL, &reason);
-    error = error ? error : mesh_register_capability(node, "@NAME@", NULL);
-    if (error == MESH_OK) {
-        quotes();
-        prices_are_per_product();
-        price_survives_passivation();
-        invalid_messages_are_harmless();
-    } else {
-        check(false, file, "a module", reason.text[0] != '\0' ? reason.text : mesh_strerror(error));
-    }
+    store = mesh_test_store();
+    start_node();
+    quotes();
+    prices_are_per_product();
+    price_survives_a_restart();
+    invalid_messages_are_harmless();
     mesh_test_end(); /* stops the node */
     puts(failures == 0 ? "@MODULE@: all tests passed" : "@MODULE@: FAILED");
     return failures != 0;
