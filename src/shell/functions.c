@@ -237,6 +237,30 @@ void shell_await_capabilities(mesh_node *node, const char *const *names, size_t 
             naps++;
 }
 
+static bool shell_function_has_other_capability(mesh_node *node, const char *const *names, size_t count)
+{
+    mesh_names *all = NULL;
+    bool found = false;
+    if (mesh_all_capabilities(node, &all) != MESH_OK)
+        return false;
+    for (size_t i = 0; i < all->count && !found; i++) {
+        size_t at = 0;
+        while (at < count && strcmp(names[at], all->name[i]) != 0)
+            at++;
+        found = at == count && shell_function_has_capability(node, all->name[i]);
+    }
+    mesh_names_free(all);
+    return found;
+}
+
+/* Waits until the node's view of the cluster lists it for no other capabilities than these. */
+static void shell_await_removals(mesh_node *node, const char *const *names, size_t count)
+{
+    const struct timespec nap = {.tv_nsec = 1000000};
+    for (size_t naps = 0; naps < REGISTER_WAIT_MS && shell_function_has_other_capability(node, names, count); naps++)
+        (void)nanosleep(&nap, NULL);
+}
+
 static int shell_function_register_capabilities(mesh_node *node, const mesh_term *args, mesh_buf *out,
                                                 struct shell_call_error *r)
 {
@@ -254,9 +278,11 @@ static int shell_function_register_capabilities(mesh_node *node, const mesh_term
     }
     if (mesh_read_empty(&reader) != MESH_OK)
         return shell_function_reject(r, 1, "expected a list without a tail");
-    int error = count > 0 ? mesh_register_capabilities(node, given, count) : MESH_OK;
-    if (error == MESH_OK)
+    const int error = mesh_set_capabilities(node, given, count);
+    if (error == MESH_OK) {
         shell_await_capabilities(node, given, count);
+        shell_await_removals(node, given, count);
+    }
     return shell_function_report(r, error ? error : mesh_build(out, ":ok"));
 }
 
@@ -404,7 +430,7 @@ const struct shell_function shell_functions[] = {
      "Sends a message to the process ID without waiting for a reply. Returns :ok or {:error, reason}.",
      shell_function_cast},
     {"Mesh", "register_capabilities", 1, "-", "Mesh.register_capabilities([:game, :chat])",
-     "Registers capabilities on this node.", shell_function_register_capabilities},
+     "Replaces this node's set of capabilities.", shell_function_register_capabilities},
     {"Mesh", "nodes_for", 1, "c", "Mesh.nodes_for(:game)", "Lists the nodes that have a capability.",
      shell_function_nodes_for},
     {"Mesh", "all_capabilities", 0, "", "Mesh.all_capabilities()", "Lists all capabilities in the cluster.",

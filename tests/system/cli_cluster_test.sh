@@ -271,11 +271,15 @@ run 0 "$program" shell --name shell@127.0.0.1 --listen 127.0.0.1 --connect a@127
 Mesh.register_capabilities([:dice, :cards])
 Mesh.nodes_for(:dice)
 Mesh.nodes_for(:cards)
+Mesh.register_capabilities([:cards])
+Mesh.nodes_for(:dice)
 Node.ping(:"a@127.0.0.1")
 IN
 [ "$(cat "$dir/out")" = ':ok
 [:"shell@127.0.0.1"]
 [:"shell@127.0.0.1"]
+:ok
+[]
 :pong' ] || fail "not what a node sees of itself"
 
 for pid in ${pids#* } ${pids%% *}; do # epmd last

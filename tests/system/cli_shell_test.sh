@@ -31,7 +31,7 @@ capability: :counter
 Mesh.all_capabilities()
 Mesh.nodes_for(:game)
 Mesh.shard_for("player_123")
-Mesh.owner_node(Mesh.shard_for("player_123"), :game)
+Mesh.owner_node(Mesh.shard_for("player_123"), :counter)
 Node.list()
 Node.ping(:"b@host")
 :rpc.call(:"b@host", :erlang, :node, [])
@@ -45,8 +45,8 @@ cat >"$dir/wanted" <<'OUT'
 :ok
 {:ok, #PID<>, {:ok, 1}}
 {#PID<>, #PID<>}
-[:chat, :counter, :game]
-[:nonode@nohost]
+[:counter]
+[]
 OUT
 head -n 9 "$dir/got" | diff -u "$dir/wanted" - >&2 || fail "not what the session gives"
 grep -qE '^[0-9]+$' "$dir/got" || fail "no shard"
