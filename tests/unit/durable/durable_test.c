@@ -657,7 +657,10 @@ static void a_failed_load_starts_no_process(void **state)
     assert_int_equal(act_number(d.node, "a", act_add, NULL), 1);
     agent_passivate(d.node, 1);
     fake_set(&d.fake, &d.fake.load_fails, 1);
-    assert_int_equal(act_call(d.node, "a", act_add, NULL, NULL), MESH_EINIT);
+    mesh_result result;
+    assert_int_equal(act_call(d.node, "a", act_add, NULL, &result), MESH_EINIT);
+    assert_int_equal(mesh_match(result.value, "{:load, :MESH_ESYSTEM}"), MESH_OK);
+    mesh_result_release(&result);
     assert_int_equal(act_number(d.node, "a", act_add, NULL), 2);
     durable_close(&d);
 }

@@ -416,7 +416,7 @@ static void a_failed_snapshot_is_an_attempt_and_a_failed_start_is_not(void **sta
     t.restore_fails = true;
     mesh_test_advance(600000);
     assert_in_range(t.callbacks, 20, 40); /* the delay grows */
-    expect_letters("x", 1, 0, ":MESH_EINIT");
+    expect_letters("x", 1, 0, "{:restore, :MESH_EINVAL}");
     t.restore_fails = false;
     assert_string_equal(call("x", "nil"), "0"); /* no back-off */
     mesh_test_advance(60000);
