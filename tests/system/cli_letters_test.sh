@@ -56,6 +56,12 @@ lists() {
     shift
     online letters "$@" >"$dir/out" && [ "$(sed 1d "$dir/out" | wc -l)" = "$expected" ]
 }
+# fill ID: gives the process a row and a tag. has_tables online|offline ID: it has both.
+fill() {
+    run 0 call "$1" '{:put, "log", 1, :first}'
+    run 0 call "$1" '{:tag, "status", "open"}'
+}
+has_tables() { "$1" show mail Mailer "$2" >"$dir/out" && grep -qx 'status  "open"' "$dir/out" && grep -Eqx 'log +1' "$dir/out"; }
 metric() { curl -fsS "http://$http/metrics" | grep -E "$1"; }
 
 # ---- No store is created by mistake ----
@@ -92,6 +98,15 @@ run 0 call undone '{:post, "mail", "receiver", :stubborn}'
 run 0 call undone '{:post, "mail", "receiver", :bounce}'
 run 0 call kept '{:post, "mail", "counter", :first}'
 run 0 call kept :count --key once
+for id in late lost receiver dead-1 kept; do
+    fill $id
+done
+run 0 online show mail Mailer late --table log
+has_line '1    :first'
+run 0 curl -fsS "http://$http/admin/table/mail/Mailer/late/log/descending/1"
+has '"rows":\[\{"key":"1","value":"::first"'
+run 0 curl -fsS "http://$http/admin/tagged/mail/Mailer/status/%22open%22"
+has '\["late","open"\]'
 run 0 online call "$capability_a" Mailer aside '{:remind, "r", :fragile}'
 await lists 13
 has '^KIND +CAPABILITY +MODULE +ID +NAME +STATUS +AGE +ATTEMPTS +TO +REASON +PAYLOAD$'
@@ -152,9 +167,11 @@ await replies dead-1 :count 1
 await replies late :count 1
 await replies receiver :count 1
 replies lost :returned 0 || fail "a deleted post was returned"
+has_tables online late || fail "an edit of letters has changed the tables"
 if [ "$engine" = postgres ]; then # beside a running activation
     run 0 offline forget mail Mailer receiver
     replies receiver :count 0 || fail "a node serves a state that was deleted from its store"
+    replies receiver '{:rows, "log"}' 0 || fail "a node serves rows that were deleted from its store"
 fi
 
 # ---- Neither an edit nor `show` runs code of the module, and an edit works in a quarantine ----
@@ -190,6 +207,7 @@ run 0 offline ids mail dead-
 has_line 'Mailer  dead-3'
 run 0 offline letters mail Mailer dead-3 --retry
 run 0 offline letters mail Mailer lost --drop
+has_tables offline lost || fail "an edit without a node has changed the tables"
 run 0 offline letters mail
 has '^dead +mail +Mailer +dead-3 +[0-9]+ +retrying '
 has '^post +mail +Mailer +lost +3 +dropping '
@@ -201,6 +219,9 @@ run 1 offline show mail Mailer late
 start_both "$mailer" --capability mail --capability nowhere
 await replies dead-3 :count 1
 await replies lost :returned 1
+replies lost '{:rows, "log"}' 1 || fail "the rows of an edited process"
+replies late '{:rows, "log"}' 0 || fail "the rows of a forgotten process"
+! has_tables online late || fail "the tables of a forgotten process"
 [ "$(online call nowhere Mailer x :count)" = 0 ] || fail "a dropped post was handled"
 run 0 call orphan '{:post, "void", "x", :unsent}'
 stop_both
@@ -211,6 +232,7 @@ run 0 online ids mail
 has_line 'Mailer  kept'
 run 0 online show mail Mailer counter
 has '\{1, 0\}$'
+has_tables online dead-1 || fail "the tables of a module that is not loaded"
 run 0 online forget mail Mailer dead-1
 run 1 online show mail Mailer dead-1
 run 1 online forget mail Mailr kept
@@ -230,7 +252,12 @@ stop_both
 start_both "$mailer" --capability mail
 run 0 call kept '{:post, "mail", "counter", :second}'
 await replies counter :count 1
+replies kept '{:rows, "log"}' 0 || fail "the rows of a forgotten module"
+fill counter
 run 0 online forget mail Mailer --yes
 has_line 'processes forgotten: 2; idempotency keys deleted: 0'
 replies counter :count 0 || fail "a running process is not forgotten with its module"
+replies counter '{:rows, "log"}' 0 || fail "the rows of a running process that was forgotten"
 stop_both
+run 0 "$program" export --store "$store" --capability mail
+! grep -E '"kind":"(tag|table_row)"' "$dir/out" || fail "forgotten tables or tags are exported"

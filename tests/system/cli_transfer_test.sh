@@ -1,7 +1,7 @@
 #!/bin/sh
 # shellcheck disable=SC1091,SC2154 # lib.sh, which sets program and dir
-# Tests mesh export and mesh import on what a node has saved, with file stores. tests/unit/transfer and the procedures
-# in docs/operating.md cover PostgreSQL.
+# Tests mesh export and mesh import on what a node has saved, with file stores, and the other commands that read or
+# copy tables and tags. tests/unit/transfer and the procedures in docs/operating.md cover PostgreSQL.
 #   cli_transfer_test.sh MESH MODULE    MODULE: mailer.c
 . "$(dirname "$0")/lib.sh"
 module="$2"
@@ -28,6 +28,7 @@ says() {
     has_error "$1"
     record transfer "$(grep -E -m 1 -e "$1" "$dir/err")"
 }
+has_no_post() { [ "$("$program" letters --kind post --all --json --cookie mesh)" = '[]' ]; }
 has_dead_letter() { "$program" letters --kind dead --cookie mesh | grep -q fragile; }
 
 # Bob has got one post, and another waits for a capability that no node has.
@@ -39,16 +40,55 @@ run 0 call alice '{:remind, "soon", :stubborn}'
 run 0 call bob '{:remind, "once", :fragile}'
 await count_is mail bob 1
 await has_dead_letter
+for key in -1 '{2, :b}' "\"it's\"" '<<255, 27>>'; do
+    run 0 call bob "{:put, \"log\", $key, %{of: $key}}"
+done
+run 0 call bob '{:tag, "status", "away"}'
+run 0 "$program" backup copy.db --cookie mesh
+
+# mesh show lists tags and tables, and its hint leads through the pages.
+show() { "$program" show mail Mailer "$@" --cookie mesh; }
+run 0 show bob
+has_line 'status  "away"'
+has '^log +4$'
+run 0 show bob --json
+has '"tags": \[\{"tag": "status", "value": "\\"away\\""\}\], "tables": \[\{"table": "log", "count": 4\}\], "table_count": 1'
+run 0 show alice --json
+[ "$(jq -c '.[0] | keys_unsorted' out)" = '["node","process","since","saved","reminders","state"]' ] || fail "no tables"
+from="" keys=""
+for page in 1 2 3 4; do
+    eval "run 0 show bob --table log --reverse --limit 1 $from"
+    keys="$keys$(sed -n '2s/  .*//p' out);"
+    from=$(sed -n 's/^1 of 4 rows; for the next page, use //p' err)
+done
+[ "$keys$from" = "<<255, 27>>;\"it's\";{2, :b};-1;" ] || fail "after page $page: $keys$from"
+run 0 show bob --table log --from j --json
+has_line '[{"table": "log", "count": 4, "next": null, "rows": [{"key": "<<255, 27>>", "value": "%{of: <<255, 27>>}", "bytes": 16, "truncated": false}]}]'
+run 1 show bob --table log --from '{1,'
+has_error 'expected a key'
+run 1 show nobody --table log
+run 2 show bob --reverse
+run 2 show bob --table log --limit 1001
+
 run 1 "$program" export --store old.db
 has_error 'run .mesh backup. and export the copy'
 kill -KILL "$pid"
 wait "$pid" 2>/dev/null || true
 
+run 0 "$program" rescue old.db rescued.db
 run 0 "$program" export all.jsonl --store old.db
 has_error '^exported 2 processes'
 [ "$(stat -c %a all.jsonl)" = 600 ] || fail "others can read the export"
 kinds=$(jq -r .kind all.jsonl | sort -u | tr '\n' ' ')
-[ "$kinds" = 'attempt dead_letter end header key mark post reminder sent state ' ] || fail "kinds: $kinds"
+[ "$kinds" = 'attempt dead_letter end header key mark post reminder sent state table_row tag ' ] || fail "kinds: $kinds"
+
+# A backup and a rescue have the tables and tags.
+grep -E '"kind":"(table_row|tag)"' all.jsonl >tables.jsonl
+for copy in copy.db rescued.db; do
+    "$program" export --store $copy --quiet | grep -E '"kind":"(table_row|tag)"' | cmp -s - tables.jsonl || fail $copy
+    run 0 "$program" show mail Mailer bob --table log --store $copy
+    has_error '^4 of 4 rows$'
+done
 
 # It survives a pipe and jq, and a node goes on where the first has ended.
 "$program" export --store old.db --quiet | jq -c . | "$program" import --store new.db >out || fail "the pipe"
@@ -61,6 +101,8 @@ run 0 call alice '{:post, "mail", "bob", 1}' --key first
 run 0 call alice '{:post, "mail", "bob", 2}'
 await count_is mail bob 2
 has_dead_letter || fail "the dead letter is gone"
+[ "$(call bob '{:rows, "log"}')" = 4 ] || fail "the imported rows"
+await has_no_post
 run 1 "$program" import all.jsonl --store new.db --overwrite
 says 'is already open'
 kill "$pid"
@@ -77,6 +119,12 @@ run 0 sh -c "cat bob.jsonl | '$program' import --store new.db --overwrite --edit
 has ': 1 replaced$'
 run 0 "$program" show mail Mailer bob --store new.db
 has '\{40, 0\}$'
+
+# Reclaiming a mark leaves the receiver's tables and tags.
+run 0 "$program" forget mail Mailer alice --store new.db
+run 0 "$program" reclaim new.db mail Mailer --yes --retired-ids
+has '^marks deleted: 2'
+"$program" export --store new.db --quiet | grep -E '"kind":"(table_row|tag)"' | cmp -s - tables.jsonl || fail "reclaim"
 
 # A bad file changes nothing.
 sed '$d' all.jsonl >cut.jsonl

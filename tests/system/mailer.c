@@ -3,6 +3,8 @@
  *    {:post, Capability, Id, Payload}    posts to that Mailer          :count       replies with the count
  *    {:remind, Name, Message}            sets a reminder for now       :returned    replies with the number of posts
  *    :segfault                           ends the node                              that came back as :dropped
+ *    {:put, Table, Key, Value}           writes a row
+ *    {:tag, Name, Value}                 sets a tag                    {:rows, Table}    replies with its count
  *
  * A reminder or post with the message :fragile or :stubborn fails while the file $MAILER_BROKEN exists. A :fragile
  * reminder is given up at once; the others are retried after an hour. The returned post :bounce always fails. While the
@@ -40,12 +42,42 @@ static int set_reminder(mesh_process *self, mesh_bytes name, mesh_term message)
     return mesh_remind(self, text, mesh_now_ms(), 0, message);
 }
 
+/* Writes a row or, without a value, sets a tag. */
+static int put(mesh_process *self, mesh_bytes name, mesh_term key, const mesh_term *value)
+{
+    char text[MESH_NAME_SIZE];
+    mesh_buf encoded;
+    snprintf(text, sizeof text, "%.*s", (int)name.len, (const char *)name.data);
+    mesh_buf_init(&encoded);
+    int rc = mesh_key_from_term(key, &encoded);
+    if (rc == MESH_OK)
+        rc = value != NULL ? mesh_table_put(self, text, mesh_buf_bytes(&encoded), *value)
+                           : mesh_tag(self, text, mesh_buf_bytes(&encoded));
+    mesh_buf_fini(&encoded);
+    return rc;
+}
+
+static int reply_rows(mesh_process *self, mesh_from from, mesh_bytes name)
+{
+    char text[MESH_NAME_SIZE];
+    uint64_t count;
+    snprintf(text, sizeof text, "%.*s", (int)name.len, (const char *)name.data);
+    const int rc = mesh_table_count(self, text, &count);
+    return rc ? rc : mesh_replyf(from, "~u", count);
+}
+
 static int handle_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
 {
     struct mailer *m = state;
     mesh_bytes name, id;
-    mesh_term term;
+    mesh_term term, key;
     int rc = MESH_OK;
+    if (mesh_match(message, "{:rows, ~b}", &name) == MESH_OK)
+        return reply_rows(self, from, name);
+    if (mesh_match(message, "{:put, ~b, ~t, ~t}", &name, &key, &term) == MESH_OK)
+        rc = put(self, name, key, &term);
+    if (mesh_match(message, "{:tag, ~b, ~t}", &name, &key) == MESH_OK)
+        rc = put(self, name, key, NULL);
     if (mesh_match(message, ":segfault") == MESH_OK)
         raise(SIGSEGV);
     if (mesh_match(message, "{:post, ~b, ~b, ~t}", &name, &id, &term) == MESH_OK)

@@ -1,6 +1,6 @@
 /* Runs `mesh export` and `mesh import` on large stores: from a file store to PostgreSQL and back. The contents must be
  * unchanged, and each command must stay within its memory. The long form has a million processes, and then one process
- * with a million keys. */
+ * with a million keys, one with a million table rows, and one with a table of 1 GB. */
 #include "unit/check.h"
 
 #include <inttypes.h>
@@ -115,12 +115,38 @@ static void a_process_with_many_keys_goes_there_and_back_and_is_replaced(void **
     export_and_compare(NULL);
 }
 
+static void move_table(int count, int value_bytes)
+{
+    FILE *to = begin_file("given.jsonl");
+    fputs("{\"kind\":\"state\"," OF "\"bank\",\"version\":1,\"state\":1}\n", to);
+    for (int i = 0; i < count; i++)
+        fprintf(to, "{\"kind\":\"table_row\"," OF "\"bank\",\"table\":\"orders\",\"key\":%d,\"value\":\"%0*d\"}\n", i,
+                value_bytes, i);
+    fputs("{\"kind\":\"tag\"," OF "\"bank\",\"name\":\"status\",\"value\":\"open\"}\n", to);
+    end_file(to, count + 2);
+    move_there_and_back();
+}
+
+static void a_table_of_many_rows_goes_there_and_back(void **state)
+{
+    (void)state;
+    move_table(rounds_of(100, 1000000), 100);
+}
+
+static void a_table_of_large_rows_goes_there_and_back(void **state)
+{
+    (void)state;
+    move_table(rounds_of(2, 1000), 1000000);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(many_states_go_there_and_back, folder_make, folder_remove),
         cmocka_unit_test_setup_teardown(a_process_with_many_keys_goes_there_and_back_and_is_replaced, folder_make,
                                         folder_remove),
+        cmocka_unit_test_setup_teardown(a_table_of_many_rows_goes_there_and_back, folder_make, folder_remove),
+        cmocka_unit_test_setup_teardown(a_table_of_large_rows_goes_there_and_back, folder_make, folder_remove),
     };
     if (!server_start()) {
         puts("skipped: there is no PostgreSQL");

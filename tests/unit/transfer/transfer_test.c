@@ -14,6 +14,7 @@
 #include "rounds.h"
 #include "signals/record.h"
 #include "store/scan.h"
+#include "store/tables.h"
 #include "transfer/import.h"
 #include "unit/store/folder.h"
 #include "unit/store/server.h"
@@ -175,6 +176,13 @@ static void every_kind_of_row_comes_back_unchanged(void **state)
         "name: \"d\", message: 1, attempt_key: \"0123456789abcdef\", every_ms: 0, attempts: 1, died_ms: 2, reason: "
         "\"\"");
     add("awake", "a", "restarts: 0, restarted_ms: 0");
+    add("table_row", "a", "table: \"t\", key: \"\", value: nil");
+    add("table_row", "a", "table: \"t\", key: -1, value: %%{a: 1}");
+    add("table_row", "a", "table: \"t\", key: {1, :a}, value: \"\"");
+    add("table_row", "a", "table: \"t\", key: <<255, 0>>, value: 1");
+    add("table_row", "a", "table: \"tu\", key: 1, value: 1");
+    add("tag", "a", "name: \"empty\", value: \"\"");
+    add("tag", "a", "name: \"level\", value: 3");
     add("row", "a", "part: 127, name: \"\", value: \"\"");
     mesh_buf_init(&record);
     assert_int_equal(
@@ -191,7 +199,7 @@ static void every_kind_of_row_comes_back_unchanged(void **state)
     assert_int_equal(keep_record(&input, mesh_buf_term(&record)), MESH_OK);
     mesh_buf_fini(&record);
     assert_int_equal(import(MESH_EXISTING_REFUSE), MESH_OK);
-    assert_true(result.processes == 3 && result.records == 14 && result.added == 3);
+    assert_true(result.processes == 3 && result.records == 21 && result.added == 3);
     assert_store_has_input();
 
     /* The node that holds its shard finds the process's work. */
@@ -331,6 +339,94 @@ static void an_interrupted_import_serves_no_half_process_and_resumes(void **stat
     assert_int_equal(result.records, 2);
 }
 
+static void add_tagged(int version, int first_row, int rows)
+{
+    begin(&input);
+    add("state", "a", "version: %d, state: 1", version);
+    for (int i = first_row; i < first_row + rows; i++)
+        add("table_row", "a", "table: \"t\", key: %d, value: %d", i, i);
+    add("tag", "a", "name: \"first\", value: %d", first_row);
+}
+
+static void count_tagged(void *context, const struct store_tagged *found)
+{
+    (void)found;
+    ++*(uint64_t *)context;
+}
+
+static void count_table_rows(void *context, const struct store_summary *item)
+{
+    *(uint64_t *)context += item->part == STORE_TABLE_ROW ? item->count : 0;
+}
+
+/* Checks the index and the counts, which an export does not read. */
+static void assert_tagged_and_counted(uint64_t tagged, uint64_t rows)
+{
+    struct store *store = open_store();
+    const struct store_id of = step_id("a");
+    const struct store_tag_query query = {of.capability, of.module, mesh_str("first"), .limit = 10};
+    uint64_t found = 0, counted = 0;
+    assert_int_equal(store_find_tagged(store, &query, count_tagged, &found), MESH_OK);
+    assert_int_equal(store_list_tables(store, &of, count_table_rows, &counted), MESH_OK);
+    assert_int_equal(found, tagged);
+    assert_int_equal(counted, rows);
+    store_close(store, 0);
+}
+
+static void tables_and_tags_are_compared_and_replaced(void **state)
+{
+    (void)state;
+    add_tagged(1, 0, 3);
+    assert_int_equal(import(MESH_EXISTING_REFUSE), MESH_OK);
+    assert_int_equal(import(MESH_EXISTING_REFUSE), MESH_OK);
+    assert_int_equal(result.unchanged, 1);
+    add("tag", "a", "name: \"second\", value: 1");
+    assert_int_equal(import(MESH_EXISTING_REFUSE), MESH_EEXISTS);
+    add_tagged(1, 0, 2);
+    assert_int_equal(import(MESH_EXISTING_REFUSE), MESH_EEXISTS);
+    add_tagged(2, 2, 2);
+    assert_int_equal(import(MESH_EXISTING_OVERWRITE), MESH_OK);
+    assert_store_has_input();
+    assert_tagged_and_counted(1, 2);
+    for (int stateless = 0; stateless < 2; stateless++) {
+        add_tagged(1, 0, 1);
+        assert_int_equal(import(MESH_EXISTING_OVERWRITE), MESH_OK);
+        begin(&input);
+        add(stateless ? "stateless" : "state", "a", stateless ? "version: 20" : "version: 10, state: 1");
+        assert_int_equal(import(MESH_EXISTING_OVERWRITE), MESH_OK);
+        assert_store_has_input();
+        assert_tagged_and_counted(0, 0);
+    }
+}
+
+/* The new tag precedes the rows in the input, and the source fails after two saves of them. */
+static void no_tag_finds_a_process_before_its_import_is_complete(void **state)
+{
+    (void)state;
+    struct store_version version;
+    import_batch_rows = 4;
+    add_tagged(1, 0, 2);
+    assert_int_equal(import(MESH_EXISTING_REFUSE), MESH_OK);
+    begin(&input);
+    add("state", "a", "state: 1");
+    add("tag", "a", "name: \"first\", value: 50");
+    for (int i = 50; i < 60; i++)
+        add("table_row", "a", "table: \"t\", key: %d, value: 0", i);
+    input.fail_at = 12;
+    assert_int_equal(import(MESH_EXISTING_OVERWRITE), MESH_ELOST);
+    assert_int_equal(load("a", &version), MESH_ESYSTEM);
+    assert_tagged_and_counted(0, 8);
+    add_tagged(100, 55, 9);
+    assert_int_equal(import(MESH_EXISTING_REFUSE), MESH_OK);
+    assert_store_has_input();
+    assert_tagged_and_counted(1, 9);
+    assert_int_equal(import(MESH_EXISTING_REFUSE), MESH_OK);
+    assert_int_equal(result.unchanged, 1);
+    add_tagged(100, 55, 10);
+    assert_int_equal(import(MESH_EXISTING_REFUSE), MESH_EEXISTS);
+    assert_tagged_and_counted(1, 9);
+}
+
 /* ---- One engine ---- */
 
 static void assert_refused(uint64_t line, const char *text)
@@ -364,6 +460,28 @@ static void duplicate_and_misplaced_records_are_refused(void **state)
     add("post", "a", "number: 2, to_capability: \"c\", to_module: \"M\", to_id: \"b\", payload: 1");
     add("sent", "a", "number: 1");
     assert_refused(2, "no \"sent\" record with at least that number");
+}
+
+static void tables_and_tags_that_no_handler_could_save_are_refused(void **state)
+{
+    (void)state;
+    add("stateless", "a", "version: 1");
+    add("table_row", "a", "table: \"t\", key: 1, value: 1");
+    assert_refused(2, "tables and tags need a state");
+    add("stateless", "a", "version: 1");
+    add("tag", "a", "name: \"t\", value: 1");
+    assert_refused(2, "tables and tags need a state");
+    add("state", "a", "state: 1");
+    add("table_row", "a", "table: \"t\", key: 0.0, value: 1");
+    add("table_row", "a", "table: \"t\", key: -0.0, value: 2");
+    assert_refused(3, "has this record twice");
+    add("state", "a", "state: 1");
+    add("row", "a", "part: 11, name: \"t\\0\", value: \"t\\x01\"");
+    assert_refused(2, "is reserved for tables and tags");
+    add("state", "a", "state: 1");
+    for (int i = 0; i <= IMPORT_TAGS_MAX; i++)
+        add("tag", "a", "name: \"%d\", value: 1", i);
+    assert_refused(IMPORT_TAGS_MAX + 2, "expected at most 4096 tags");
 }
 
 static void add_reminding_sender(int sent, int at_ms)
@@ -499,6 +617,22 @@ static void a_failing_commit_ends_the_import(void **state)
     assert_true(why.text[0] != '\0');
 }
 
+static void an_import_adds_the_schema_for_tables_if_its_role_may(void **state)
+{
+    (void)state;
+    store_close(open_store(), 0);
+    server_ask("DROP TABLE mesh_tables, mesh_table_rows, mesh_gaps, mesh_tags; CREATE ROLE clerk LOGIN;"
+               "GRANT USAGE ON SCHEMA public TO clerk; GRANT ALL ON ALL TABLES IN SCHEMA public TO clerk");
+    add_tagged(1, 0, 1);
+    snprintf(where, sizeof where, "%s&user=clerk", server_address(DATABASE_DIRECT));
+    assert_int_equal(import(MESH_EXISTING_REFUSE), MESH_ESYSTEM);
+    assert_why("the store cannot take tables or tags");
+    snprintf(where, sizeof where, "%s", server_address(DATABASE_DIRECT));
+    assert_int_equal(import_with((mesh_transfer_options){.dry_run = true}), MESH_OK);
+    assert_int_equal(import(MESH_EXISTING_REFUSE), MESH_OK);
+    assert_store_has_input();
+}
+
 static void add_holder(struct store *store, const char *capability)
 {
     struct quarantine_rows rows;
@@ -626,6 +760,8 @@ static int use_database(void **state)
         cmocka_unit_test_setup_teardown(names_select_processes, setup, teardown),                                      \
         cmocka_unit_test_setup_teardown(a_process_is_overwritten_only_on_request, setup, teardown),                    \
         cmocka_unit_test_setup_teardown(overwriting_keeps_a_higher_count_of_posts, setup, teardown),                   \
+        cmocka_unit_test_setup_teardown(tables_and_tags_are_compared_and_replaced, setup, teardown),                   \
+        cmocka_unit_test_setup_teardown(no_tag_finds_a_process_before_its_import_is_complete, setup, teardown),        \
         cmocka_unit_test_setup_teardown(an_interrupted_import_serves_no_half_process_and_resumes, setup, teardown)
 
 int main(void)
@@ -633,6 +769,8 @@ int main(void)
     const struct CMUnitTest file_tests[] = {
         BOTH_ENGINES(use_file, folder_remove),
         cmocka_unit_test_setup_teardown(duplicate_and_misplaced_records_are_refused, use_file, folder_remove),
+        cmocka_unit_test_setup_teardown(tables_and_tags_that_no_handler_could_save_are_refused, use_file,
+                                        folder_remove),
         cmocka_unit_test_setup_teardown(a_file_store_must_be_closed_and_is_not_created_needlessly, use_file,
                                         folder_remove),
         cmocka_unit_test_setup_teardown(a_higher_count_of_posts_or_another_due_time_is_a_difference, use_file,
@@ -644,6 +782,7 @@ int main(void)
     const struct CMUnitTest database_tests[] = {
         BOTH_ENGINES(use_database, NULL),
         cmocka_unit_test_setup(a_failing_commit_ends_the_import, use_database),
+        cmocka_unit_test_setup(an_import_adds_the_schema_for_tables_if_its_role_may, use_database),
         cmocka_unit_test_setup(a_save_by_another_program_ends_the_import, use_database),
         cmocka_unit_test_setup(a_node_that_starts_during_an_import_ends_it, use_database),
         cmocka_unit_test_setup(an_import_refuses_while_nodes_may_serve, use_database),
