@@ -13,6 +13,7 @@ mesh_check(tidy ${scripts}/tidy.sh --recent 6) # make lint reads all files
 mesh_check(includes_selftest ${CMAKE_CURRENT_SOURCE_DIR}/layers_test.sh)
 mesh_check(headers ${scripts}/check_headers.sh ${uv_includes})
 set_property(TEST ${MESH_PRESET}.layers.headers APPEND PROPERTY LABELS long)
+mesh_check(c_macros ${CMAKE_CURRENT_SOURCE_DIR}/c_macros_test.sh)
 mesh_check(cpp_refused ${CMAKE_CURRENT_SOURCE_DIR}/cpp_refused_test.sh)
 mesh_check(exports ${scripts}/exports.sh check $<TARGET_FILE:mesh_shared>)
 mesh_check(format ${scripts}/format.sh --check)

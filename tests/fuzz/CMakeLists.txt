@@ -21,6 +21,7 @@ endfunction()
 
 mesh_fuzz(term_decode term)
 mesh_fuzz(term_text term)
+mesh_fuzz(term_fields term_fields)
 mesh_fuzz(term_parse term_parse)
 mesh_fuzz(gossip gossip)
 mesh_fuzz(gossip_secret gossip_secret)

@@ -1,6 +1,7 @@
 # Tests of the test kit (mesh_test.h), with the helpers in diary.c.
 mesh_test(unit kit_time time_test.c diary.c)
 mesh_test(unit kit_misuse misuse_test.c diary.c)
+mesh_test(unit kit_fields fields_test.c ../../signals/logged.c NOT_UNDER thread)
 mesh_test(unit kit_guard guard_test.c)
 mesh_test(unit kit_cluster cluster_test.c diary.c NOT_UNDER thread)
 mesh_test(unit kit_names names_test.c diary.c NOT_UNDER thread)
