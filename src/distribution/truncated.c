@@ -21,17 +21,35 @@ struct truncated_levels {
     size_t count;
 };
 
-/* Advances *at past complete elements. Returns true if it has entered a truncated container as a new level. */
+/* Whether the next element of a level is a map's key. */
+static bool truncated_is_at_key(const struct truncated_level *level)
+{
+    return level != NULL && level->is_map && level->left % 2 == 0;
+}
+
+/* Advances *at past the next element of a level, unless it is truncated or could make the repaired term too deep. */
+static bool truncated_skip_intact(const struct truncated_level *level, const uint8_t **at, const uint8_t *end)
+{
+    const mesh_limits limits = {.depth = truncated_is_at_key(level) ? MESH_TERM_MAX_KEY_MAPS
+                                                                    : MESH_TERM_MAX_DEPTH - TRUNCATED_LEVELS};
+    const uint8_t *next = *at;
+    if (head_skip(&next, end) != MESH_OK || mesh_term_check(*at, (size_t)(next - *at), &limits, NULL) == MESH_ETOOBIG)
+        return false;
+    *at = next;
+    return true;
+}
+
+/* Advances *at past intact elements. Returns true if it has entered a truncated container as a new level. */
 static bool truncated_descend(struct truncated_levels *levels, const uint8_t **at, const uint8_t *end)
 {
     struct head h;
     struct truncated_level *level = levels->count > 0 ? &levels->list[levels->count - 1] : NULL;
-    while (level != NULL && level->left > 0 && head_skip(at, end) == MESH_OK)
+    while (level != NULL && level->left > 0 && truncated_skip_intact(level, at, end))
         level->left--;
     if (level != NULL && level->left == 0) /* nothing is missing */
         return false;
     if (levels->count == TRUNCATED_LEVELS || head_read(*at, end, &h) != MESH_OK || head_children(&h) == 0 ||
-        head_children(&h) > TRUNCATED_CHILDREN)
+        head_children(&h) > TRUNCATED_CHILDREN || truncated_is_at_key(level))
         return false;
     if (level != NULL)
         level->left--;

@@ -1,6 +1,6 @@
 /* Repair of a truncated message. Only a prefix of an oversized message is kept, which nearly always identifies the
- * caller. This turns the prefix into a valid control tuple and message: missing or truncated elements become a
- * placeholder atom, and maps lose their missing keys. The normal parsers can then find the caller to notify. Pure and
+ * caller. This turns the prefix into a valid control tuple and message: missing, truncated or too deep elements become
+ * a placeholder atom, and maps lose their missing keys. The normal parsers can then find the caller to notify. Pure and
  * thread-safe. */
 #ifndef DISTRIBUTION_TRUNCATED_H
 #define DISTRIBUTION_TRUNCATED_H

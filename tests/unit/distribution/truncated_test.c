@@ -56,6 +56,29 @@ static void a_truncated_message_is_repaired(void **state)
     }
 }
 
+static void a_complete_message_that_is_too_deep_is_repaired(void **state)
+{
+    static const uint8_t tuple[] = {104, 1}, map[] = {116, 0, 0, 0, 1};
+    (void)state;
+    for (int in_keys = 0; in_keys < 2; in_keys++) {
+        const size_t levels = in_keys ? MESH_TERM_MAX_KEY_MAPS + 2 : MESH_TERM_MAX_DEPTH;
+        mesh_buf whole;
+        mesh_buf_init(&whole);
+        append(&whole, "{6, :from, :\"\", :name}");
+        const size_t control = whole.len;
+        assert_int_equal(mesh_put_tuple(&whole, 2), MESH_OK);
+        append(&whole, ":caller");
+        for (size_t i = 0; i < levels; i++)
+            assert_int_equal(mesh_buf_append(&whole, in_keys ? map : tuple, in_keys ? sizeof map : sizeof tuple),
+                             MESH_OK);
+        for (size_t i = 0; i < (in_keys ? levels + 1 : 1); i++)
+            append(&whole, "1");
+        assert_string_equal(mended(&whole, control, whole.len),
+                            in_keys ? "{:caller, %{}}" : "{:caller, {{{{{{{:toobig}}}}}}}}");
+        mesh_buf_fini(&whole);
+    }
+}
+
 static void an_incomplete_control_term_is_an_error(void **state)
 {
     (void)state;
@@ -77,6 +100,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_truncated_message_is_repaired),
+        cmocka_unit_test(a_complete_message_that_is_too_deep_is_repaired),
         cmocka_unit_test(an_incomplete_control_term_is_an_error),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
