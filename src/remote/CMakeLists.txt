@@ -1,5 +1,6 @@
 # One file a line.
 mesh_sources(
+    named_request.c
     ref_tag.c
     remote.c
     remote_client.c

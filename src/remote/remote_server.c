@@ -4,10 +4,10 @@
  * OTP, a failed call to a process gets no reply: the caller's monitor reports the exit. The name `mesh` replies to
  * every call, and to sys requests with an error:
  *
- *      {call, Capability, Module, Id, Payload [, InitArg]}    {ok, Pid, Reply} | {error, Reason}
- *      {cast, Capability, Module, Id, Payload [, InitArg]}    sent as a cast; no reply
- *      {find, Query}                                          {ok, Page} | {error, Reason}
- *      {find_here, Query}                                     the same from a C node; it is not forwarded */
+ *      {call, …}             {ok, Pid, Reply} | {error, Reason}; see named_request.h
+ *      {cast, …}             sent as a cast; no reply
+ *      {find, Query}         {ok, Page} | {error, Reason}
+ *      {find_here, Query}    the same from a C node; it is not forwarded */
 #include <stdlib.h>
 #include <string.h>
 
@@ -17,6 +17,8 @@
 #include "base/half_quota.h"
 #include "base/limits.h"
 #include "durable/durable.h"
+#include "durable/keys.h"
+#include "remote/named_request.h"
 #include "runtime/actor.h"
 #include "runtime/call.h"
 #include "runtime/call_async.h"
@@ -217,48 +219,6 @@ bool remote_serve_process(struct remote *f, struct worker *w, uint64_t number, m
 
 /* ---- requests to the name `mesh` ---- */
 
-/* A parsed request, with storage for its names. */
-struct named_request {
-    char module[MESH_NAME_SIZE], capability[MESH_NAME_SIZE];
-    mesh_request request;
-};
-
-static int remote_copy_name(mesh_bytes name, char text[MESH_NAME_SIZE])
-{
-    if (name.len == 0 || name.len >= MESH_NAME_SIZE || memchr(name.data, '\0', name.len) != NULL)
-        return MESH_EBADNAME;
-    memcpy(text, name.data, name.len);
-    text[name.len] = '\0';
-    return MESH_OK;
-}
-
-/* Strips the "Elixir." that Elixir adds to the atom of a module's name. */
-static mesh_bytes remote_strip_prefix(mesh_bytes module)
-{
-    const mesh_bytes prefix = mesh_str("Elixir.");
-    if (module.len > prefix.len && memcmp(module.data, prefix.data, prefix.len) == 0)
-        return (mesh_bytes){(const char *)module.data + prefix.len, module.len - prefix.len};
-    return module;
-}
-
-/* Returns MESH_ENOMATCH unless the request is a well-formed `op`. */
-static int remote_parse_request(mesh_term request, const char *op, struct named_request *parsed)
-{
-    mesh_bytes name, capability, module;
-    mesh_request *r = &parsed->request;
-    *r = (mesh_request){.module = parsed->module, .capability = parsed->capability};
-    if (mesh_match(request, "{~a, ~a, ~a, ~b, ~t}", &name, &capability, &module, &r->id, &r->payload) != MESH_OK &&
-        mesh_match(request, "{~a, ~a, ~a, ~b, ~t, ~t}", &name, &capability, &module, &r->id, &r->payload,
-                   &r->init_arg) != MESH_OK)
-        return MESH_ENOMATCH;
-    if (!bytes_equal(name, mesh_str(op)))
-        return MESH_ENOMATCH;
-    if (r->id.len == 0 || r->id.len > MESH_ID_MAX)
-        return MESH_EBADID;
-    int rc = remote_copy_name(capability, parsed->capability);
-    return rc == MESH_OK ? remote_copy_name(remote_strip_prefix(module), parsed->module) : rc;
-}
-
 /* Encodes {error, Name} with the error's name in lower case, or {error, {Name, Reason}} if it has a reason. */
 static int remote_put_error(mesh_buf *out, int error, mesh_term reason)
 {
@@ -321,22 +281,43 @@ static int remote_find(struct remote *f, mesh_bytes peer, const struct service_c
     return rc;
 }
 
-static int remote_call_mesh(struct remote *f, struct worker *w, mesh_bytes peer, const struct service_call *call)
+static int remote_begin_call(struct remote *f, struct worker *w, const struct named_request *parsed,
+                             struct incoming_call *a)
+{
+    if (parsed->key.data == NULL)
+        return call_async_on(f->runtime, w, &parsed->request, parsed->trace, remote_on_mesh_reply, a);
+    struct keys_request keyed;
+    int rc = keys_make_request(&parsed->request, parsed->key, &keyed);
+    if (rc == MESH_OK)
+        rc = call_async_on(f->runtime, w, &keyed.request, parsed->trace, remote_on_mesh_reply, a);
+    mesh_buf_fini(&keyed.body);
+    return rc;
+}
+
+static void remote_call_mesh(struct remote *f, struct worker *w, mesh_bytes peer, const struct service_call *call)
 {
     struct named_request parsed;
-    int rc = remote_parse_request(call->request, "call", &parsed);
+    struct incoming_call *a = NULL;
+    int rc = named_request_parse(call->request, true, &parsed);
     if (rc == MESH_OK)
         rc = remote_authorize(f, peer, &parsed);
-    if (rc != MESH_OK)
-        return rc;
-    const bool durable = runtime_is_durable(f->runtime, parsed.module, parsed.capability);
-    struct incoming_call *a = remote_create_incoming(f, PIDS_MESH, durable, call);
-    if (a == NULL)
-        return MESH_EBUSY;
-    rc = call_async_on(f->runtime, w, &parsed.request, remote_on_mesh_reply, a);
-    if (rc != MESH_OK)
+    if (rc == MESH_OK) {
+        a = remote_create_incoming(f, PIDS_MESH, runtime_is_durable(f->runtime, parsed.module, parsed.capability),
+                                   call);
+        rc = a != NULL ? remote_begin_call(f, w, &parsed, a) : MESH_EBUSY;
+    } else if (rc == MESH_ENOMATCH) {
+        rc = remote_find(f, peer, call);
+    }
+    if (rc == MESH_OK)
+        return;
+    if (a != NULL)
         remote_free_incoming(a);
-    return rc;
+    mesh_buf value;
+    mesh_buf_init(&value);
+    const int built = rc == MESH_EINVAL && parsed.bad_option.len > 0
+                          ? mesh_build(&value, "{:error, {:bad_option, ~t}}", parsed.bad_option)
+                          : remote_put_error(&value, rc, (mesh_term){0});
+    remote_server_reply(f, PIDS_MESH, call, built, &value);
 }
 
 void remote_serve_mesh(struct remote *f, struct worker *w, mesh_bytes peer, mesh_term message)
@@ -346,13 +327,7 @@ void remote_serve_mesh(struct remote *f, struct worker *w, mesh_bytes peer, mesh
     mesh_term request;
     int rc;
     if (service_is_call(message, &call)) {
-        rc = remote_call_mesh(f, w, peer, &call);
-        rc = rc == MESH_ENOMATCH ? remote_find(f, peer, &call) : rc;
-        if (rc != MESH_OK) {
-            mesh_buf value;
-            mesh_buf_init(&value);
-            remote_server_reply(f, PIDS_MESH, &call, remote_put_error(&value, rc, (mesh_term){0}), &value);
-        }
+        remote_call_mesh(f, w, peer, &call);
         return;
     }
     if (service_is_system(message, &call)) {
@@ -364,11 +339,11 @@ void remote_serve_mesh(struct remote *f, struct worker *w, mesh_bytes peer, mesh
     }
     rc = mesh_match(message, "{:\"$gen_cast\", ~t}", &request);
     if (rc == MESH_OK)
-        rc = remote_parse_request(request, "cast", &parsed);
+        rc = named_request_parse(request, false, &parsed);
     if (rc == MESH_OK)
         rc = remote_authorize(f, peer, &parsed);
     if (rc == MESH_OK)
-        rc = call_cast_on(f->runtime, w, &parsed.request);
+        rc = call_cast_traced(f->runtime, w, &parsed.request, parsed.trace);
     if (rc != MESH_OK)
         count_dropped(f);
 }

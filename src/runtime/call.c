@@ -364,11 +364,6 @@ int call_cast_traced(struct runtime *rt, struct worker *w, const mesh_request *r
     return rc;
 }
 
-int call_cast_on(struct runtime *rt, struct worker *w, const mesh_request *request)
-{
-    return call_cast_traced(rt, w, request, NULL);
-}
-
 /* Whether the casts of c (may be NULL) are delayed until its durable step is saved. */
 static bool call_is_gated(const struct runtime *rt, const struct coroutine *c)
 {

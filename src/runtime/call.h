@@ -47,10 +47,7 @@ int call_server_run(struct runtime *rt, const struct call_server *to, uint32_t t
 int call_cast(struct runtime *rt, const mesh_request *request);
 int call_server_cast(struct runtime *rt, const struct call_server *to);
 
-/* Casts from inside the runtime. w: the running worker, entered, or NULL. */
-int call_cast_on(struct runtime *rt, struct worker *w, const mesh_request *request);
-
-/* call_cast_on with a trace, which may be NULL. */
+/* Casts from inside the runtime. w: the running worker, entered, or NULL. trace may be NULL. */
 int call_cast_traced(struct runtime *rt, struct worker *w, const mesh_request *request, const mesh_trace *trace);
 
 #endif

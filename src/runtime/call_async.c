@@ -80,7 +80,8 @@ static void call_async_prepare(struct runtime *rt, struct worker *w, struct mess
     ticket_open(m);
 }
 
-int call_async_on(struct runtime *rt, struct worker *w, const mesh_request *request, mesh_done_fn done, void *context)
+int call_async_on(struct runtime *rt, struct worker *w, const mesh_request *request, const mesh_trace *trace,
+                  mesh_done_fn done, void *context)
 {
     struct route r;
     if (atomic_load_explicit(&rt->stopping, memory_order_relaxed))
@@ -92,7 +93,7 @@ int call_async_on(struct runtime *rt, struct worker *w, const mesh_request *requ
         return rc;
     struct message *m = r.message;
     call_async_prepare(rt, w, m, request->timeout_ms);
-    tracing_attach(m, tracing_here());
+    tracing_attach(m, trace);
     m->done = done;
     m->done_context = context;
     atomic_fetch_add_explicit(&rt->async, 1, memory_order_relaxed);
@@ -116,7 +117,7 @@ int call_async(struct runtime *rt, const mesh_request *request, mesh_done_fn don
 {
     struct worker *w = worker_enter();
     coroutine_note_effect(coroutine_here());
-    int rc = call_async_on(rt, w != NULL && w->runtime == rt ? w : NULL, request, done, context);
+    int rc = call_async_on(rt, w != NULL && w->runtime == rt ? w : NULL, request, tracing_here(), done, context);
     if (w != NULL)
         worker_leave(w);
     return rc;

@@ -4,6 +4,7 @@
 #define RUNTIME_CALL_ASYNC_H
 
 #include <mesh/call.h>
+#include <mesh/trace.h>
 
 struct coroutine;
 struct message;
@@ -15,8 +16,9 @@ enum { CALL_ASYNC_MAX = 1 << 22 };
 
 /* Implements mesh_call_async for validated arguments. After an error, done is not called. */
 int call_async(struct runtime *rt, const mesh_request *request, mesh_done_fn done, void *context);
-/* call_async from inside the runtime. w: the running worker, entered, or NULL. */
-int call_async_on(struct runtime *rt, struct worker *w, const mesh_request *request, mesh_done_fn done, void *context);
+/* call_async from inside the runtime. w: the running worker, entered, or NULL. trace may be NULL. */
+int call_async_on(struct runtime *rt, struct worker *w, const mesh_request *request, const mesh_trace *trace,
+                  mesh_done_fn done, void *context);
 
 /* Handles the reply to an asynchronous call, on its home worker. */
 void call_async_answered(struct worker *w, struct message *m);

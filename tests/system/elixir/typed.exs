@@ -1,0 +1,109 @@
+# The Elixir node of cli_elixir_typed_test.sh. It needs no Elixir Mesh, and makes the rpc of Mesh.call itself.
+defmodule Item do
+  defstruct sku: "tea", kind: :food, price: 3
+end
+
+defmodule Typed do
+  @c :"c@127.0.0.1"
+  @d :"d@127.0.0.1"
+  @trace_id "0123456789abcdef0123456789abcdef"
+
+  @spec main() :: :ok
+  def main do
+    structs()
+
+    for node <- [@c, @d] do
+      key(node)
+      timeout(node)
+      trace(node)
+      depth(node)
+    end
+
+    bad_options()
+    IO.puts("passed")
+  end
+
+  @spec structs() :: term
+  defp structs do
+    %{items: [%{sku: "tea", kind: :food, price: 3.0}]} = mesh_call(@c, Shelf, {:add, %Item{}})
+    %{items: [_, %{sku: "", kind: :tool}]} = mesh_call(@c, Shelf, {:add, %{"kind" => "tool"}})
+    {:error, "field kind: unknown enum value :toy"} = mesh_call(@c, Shelf, {:add, %Item{kind: :toy}})
+  end
+
+  @spec key(node) :: term
+  defp key(node) do
+    %{items: [_]} = call(node, {:add, %Item{}}, key: "first")
+    %{items: [_]} = call(node, {:add, %Item{}}, %{key: "first", timeout: :infinity})
+    {:error, :inval} = call(node, {:add, %Item{price: 4}}, key: "first")
+    %{items: [_, _]} = call(node, {:add, %Item{}}, key: nil)
+  end
+
+  # The default would answer after 5 s, and GenServer.call would exit before that.
+  @spec timeout(node) :: term
+  defp timeout(node) do
+    {:error, :timeout} = GenServer.call({:mesh, node}, {:call, :shop, Shelf, "t", :never, nil, timeout: 1}, 4900)
+  end
+
+  @spec trace(node) :: term
+  defp trace(node) do
+    "" = call(node, :trace, traceparent: "malformed")
+    "00-" <> @trace_id <> _ = call(node, :trace, traceparent: "00-#{@trace_id}-fedcba9876543210-01")
+    other = "00-#{String.reverse(@trace_id)}"
+    GenServer.cast({:mesh, node}, {:cast, :shop, Shelf, "#{node}", nil, nil, traceparent: other <> "-fedcba9876543210-01"})
+    true = String.starts_with?(call(node, :trace, []), other)
+  end
+
+  # No call has a timeout, so only an answer ends it. The limit of 512 levels includes those around the payload.
+  @spec depth(node) :: term
+  defp depth(node) do
+    {:ok, pid, _} = GenServer.call({:mesh, node}, {:call, :shop, Shelf, "deep", :hello}, :infinity)
+
+    for levels <- Enum.concat(500..513, [600, 20_000]), wrap <- [&{&1}, &[&1], &%{a: &1}] do
+      payload = Enum.reduce(1..levels, :x, fn _, inner -> wrap.(inner) end)
+
+      outcomes = [
+        outcome(fn -> mesh_call(node, Shelf, payload) end),
+        outcome(fn -> call(node, payload, key: "#{:erlang.phash2(payload)}", timeout: :infinity) end),
+        outcome(fn -> GenServer.call(pid, payload, :infinity) end)
+      ]
+
+      if levels == 500, do: [:ok, :ok, :ok] = outcomes
+      if levels > 512, do: [:system_limit, :toobig, :toobig] = outcomes
+      [] = Enum.reject(outcomes, &(&1 in [:ok, :system_limit, :toobig]))
+    end
+  end
+
+  @spec outcome((() -> term)) :: term
+  defp outcome(call) do
+    case call.() do
+      {:badrpc, {:EXIT, reason}} -> reason
+      {:error, reason} -> reason
+      reply -> reply
+    end
+  catch
+    :exit, {reason, {GenServer, :call, _}} -> reason
+  end
+
+  @spec bad_options() :: term
+  defp bad_options do
+    for {name, value} <- [key: "", key: :atom, key: String.duplicate("k", 256), timeout: -1, traceparent: 1, retry: 1] do
+      {:error, {:bad_option, ^name}} = call(@c, :hello, [{name, value}])
+    end
+
+    for options <- [nil, [:key], [{:key, "k"} | :tail]], do: {:error, :nomatch} = call(@c, :hello, options)
+  end
+
+  @spec call(node, term, term) :: term
+  defp call(node, payload, options) do
+    request = {:call, :shop, Shelf, "#{node}", payload, nil, options}
+    with {:ok, _pid, reply} <- GenServer.call({:mesh, node}, request, :infinity), do: reply
+  end
+
+  @spec mesh_call(node, module, term) :: term
+  defp mesh_call(node, module, payload) do
+    args = ["a", payload, module, :shop, nil]
+    with {:ok, _pid, reply} <- :rpc.call(node, Mesh.Actors.ActorOwner, :call, args), do: reply
+  end
+end
+
+Typed.main()
