@@ -40,9 +40,16 @@ target_link_libraries(account PRIVATE mesh_flags)
 set_target_properties(account PROPERTIES PREFIX "" LIBRARY_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/examples)
 add_dependencies(programs account)
 
+# The device registry: modules for `mesh run`.
+add_library(registry MODULE registry.c)
+target_include_directories(registry PRIVATE ${PROJECT_SOURCE_DIR}/include)
+target_link_libraries(registry PRIVATE mesh_flags)
+set_target_properties(registry PROPERTIES PREFIX "" LIBRARY_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/examples)
+add_dependencies(programs registry)
+
 # The examples' tests. Like users' tests, they need only mesh_test.h.
 if(MESH_TESTS AND NOT MESH_FUZZ)
-    foreach(name counter game)
+    foreach(name counter game registry)
         add_executable(${name}_test ${name}_test.c)
         target_link_libraries(${name}_test PRIVATE mesh_static mesh_flags)
         mesh_add_test(unit example_${name} 1800 ${name}_test)
@@ -52,6 +59,6 @@ if(MESH_TESTS AND NOT MESH_FUZZ)
     target_link_libraries(greeter_test PRIVATE mesh_shared mesh_flags)
     add_dependencies(greeter_test greeter)
     mesh_add_test(unit example_greeter 1800 greeter_test $<TARGET_FILE:greeter>)
-    set_target_properties(counter_test game_test greeter_test PROPERTIES
+    set_target_properties(counter_test game_test registry_test greeter_test PROPERTIES
         RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/examples)
 endif()

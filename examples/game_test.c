@@ -26,17 +26,12 @@ static void begin(uint64_t seed)
 
 static void a_tick_tells_every_player(void)
 {
-    mesh_buf tick;
-    mesh_pid cave;
+    const mesh_request cave = {.capability = "game", .module = "Room", .id = mesh_str("cave")};
+    mesh_result result;
     begin(0);
     assert(tell_players(node, "enter", "cave") == MESH_OK);
-    mesh_buf_init(&tick);
-    assert(mesh_build(&tick, ":start") == MESH_OK);
-    assert(call(node, "Room", mesh_str("cave"), mesh_buf_term(&tick), (mesh_term){0}, &cave) == MESH_OK);
-    mesh_buf_clear(&tick);
-    assert(mesh_build(&tick, ":tick") == MESH_OK);
-    assert(mesh_send(node, &cave, mesh_buf_term(&tick)) == MESH_OK); /* in place of the timer */
-    mesh_buf_fini(&tick);
+    assert(expect_ok(mesh_callf(node, &cave, &result, ":start"), &result) == MESH_OK);
+    assert(mesh_sendf(node, &result.pid, ":tick") == MESH_OK); /* in place of the timer */
 
     assert(mesh_test_step()); /* runs only the room's handler */
     for (size_t i = 0; i < PLAYER_COUNT; i++) {

@@ -9,43 +9,46 @@
  *    :balance */
 #include "account.h"
 
-static int transfer(mesh_process *self, int64_t *balance, mesh_from from, mesh_bytes to, int64_t cents)
-{
-    const mesh_request account_to = {.module = "Account", .capability = "accounts", .id = to};
-    if (cents > *balance)
-        return mesh_replyf(from, "{:error, :balance, ~i}", *balance);
-    int error = mesh_postf(self, &account_to, "{:credit, ~i}", cents);
-    if (error != MESH_OK)
-        return mesh_replyf(from, "{:error, ~a}", mesh_error_name(error));
-    *balance -= cents;
-    return mesh_replyf(from, "~i", *balance);
-}
+struct ledger {
+    int version; /* the earlier releases of this module require it */
+    int64_t balance;
+};
+
+static const mesh_field ledger_fields[] = {MESH_FIELD(struct ledger, version),
+                                           MESH_DEFAULT(struct ledger, version, 1),
+                                           MESH_FIELD(struct ledger, balance),
+                                           {0}};
 
 static int handle_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
 {
-    int64_t *balance = state, cents = 0;
-    mesh_bytes to;
-    if (mesh_match(message, "{:transfer, ~b, ~i}", &to, &cents) == MESH_OK && cents >= 0)
-        return transfer(self, balance, from, to, cents);
-    if (mesh_match(message, "{:deposit, ~i}", &cents) == MESH_OK && cents >= 0) {
-        if (__builtin_add_overflow(*balance, cents, balance))
+    struct ledger *l = state;
+    mesh_request to = {.capability = "accounts", .module = "Account"};
+    int64_t cents;
+    if (mesh_match(message, "{:deposit, ~u}", &cents) == MESH_OK) {
+        if (__builtin_add_overflow(l->balance, cents, &l->balance))
             return MESH_EINVAL;
-    } else if (mesh_match(message, "{:withdraw, ~i}", &cents) == MESH_OK && cents >= 0) {
-        if (cents > *balance)
-            return mesh_replyf(from, "{:error, :balance, ~i}", *balance);
-        *balance -= cents;
+    } else if (mesh_match(message, "{:withdraw, ~u}", &cents) == MESH_OK ||
+               mesh_match(message, "{:transfer, ~b, ~u}", &to.id, &cents) == MESH_OK) {
+        if (cents > l->balance)
+            return mesh_replyf(from, "{:error, :balance, ~i}", l->balance);
+        const int error = to.id.data != NULL ? mesh_postf(self, &to, "{:credit, ~i}", cents) : MESH_OK;
+        if (error != MESH_OK)
+            return mesh_replyf(from, "{:error, ~a}", mesh_error_name(error));
+        l->balance -= cents;
     } else if (mesh_match(message, ":balance") != MESH_OK) {
         return mesh_replyf(from, "{:error, :unknown}");
     }
-    return mesh_replyf(from, "~i", *balance);
+    return mesh_replyf(from, "~i", l->balance);
 }
 
 /* Receives the money that other accounts have posted. */
 static int handle_cast(mesh_process *self, void *state, mesh_term message)
 {
-    int64_t *balance = state, cents;
+    struct ledger *l = state;
+    int64_t cents;
     (void)self;
-    if (mesh_match(message, "{:credit, ~i}", &cents) != MESH_OK || __builtin_add_overflow(*balance, cents, balance))
+    if (mesh_match(message, "{:credit, ~i}", &cents) != MESH_OK ||
+        __builtin_add_overflow(l->balance, cents, &l->balance))
         return MESH_EINVAL; /* the post is retried, and returned to its sender after eight attempts */
     return MESH_OK;
 }
@@ -53,33 +56,17 @@ static int handle_cast(mesh_process *self, void *state, mesh_term message)
 /* Refunds a transfer whose post was returned as undeliverable. */
 static int handle_info(mesh_process *self, void *state, mesh_term message)
 {
-    int64_t *balance = state, cents;
-    (void)self;
-    if (mesh_match(message, "{:returned, _, _, {:credit, ~i}}", &cents) == MESH_OK)
-        *balance += cents;
-    return MESH_OK;
-}
-
-static int snapshot(mesh_process *self, const void *state, mesh_buf *out)
-{
-    (void)self;
-    return mesh_build(out, "%{version: 1, balance: ~i}", *(const int64_t *)state);
-}
-
-static int restore(mesh_process *self, void *state, mesh_term saved)
-{
-    (void)self;
-    return mesh_match(saved, "%{version: 1, balance: ~i}", (int64_t *)state);
+    mesh_term credit;
+    return mesh_match(message, "{:returned, _, _, ~t}", &credit) == MESH_OK ? handle_cast(self, state, credit)
+                                                                            : MESH_OK;
 }
 
 const mesh_module account = {.size = sizeof account,
                              .name = "Account",
-                             .state_size = sizeof(int64_t),
+                             .fields = ledger_fields,
                              .handle_call = handle_call,
                              .handle_cast = handle_cast,
                              .handle_info = handle_info,
-                             .snapshot = snapshot,
-                             .restore = restore,
                              .durable = true};
 
 MESH_PLUGIN(&account);

@@ -55,17 +55,12 @@ static uint64_t now_us(void)
 static int ask(mesh_node *node, const char *who, unsigned number, const char *message, int64_t *balance)
 {
     char id[16];
-    mesh_buf payload;
-    mesh_result result = {0};
+    mesh_result result;
     snprintf(id, sizeof id, "%s%u", who, number);
-    mesh_buf_init(&payload);
-    int error = mesh_parse(message, strlen(message), &payload, NULL);
-    const mesh_request request = {
-        .module = "Account", .capability = "accounts", .id = mesh_str(id), .payload = mesh_buf_term(&payload)};
-    error = error ? error : mesh_call(node, &request, &result);
+    const mesh_request to = {.module = "Account", .capability = "accounts", .id = mesh_str(id)};
+    int error = mesh_callf(node, &to, &result, message);
     error = error ? error : mesh_match(result.value, "~i", balance);
     mesh_result_release(&result);
-    mesh_buf_fini(&payload);
     return error;
 }
 
@@ -227,14 +222,12 @@ static int64_t count_dead_letters(const mesh_store *store)
     mesh_buf args, page;
     int64_t count = 0;
     mesh_buf_init(&page);
-    int error = mesh_build(&page, "nil");
-    mesh_term letters, next = mesh_buf_term(&page);
+    int error;
+    mesh_term letters, next = mesh_constant("nil");
     do {
         mesh_buf_init(&args);
         error =
-            error ? error
-                  : mesh_build(&args, "[%{capability: nil, module: nil, id: nil, kind: :dead, in_transit: false}, ~t]",
-                               next);
+            mesh_build(&args, "[%{capability: nil, module: nil, id: nil, kind: :dead, in_transit: false}, ~t]", next);
         mesh_buf_fini(&page);
         mesh_buf_init(&page);
         error = error ? error : mesh_store_admin(store, "letters", mesh_buf_term(&args), &page, NULL);

@@ -5,20 +5,15 @@
 
 static int greet(mesh_node *node, const char *name)
 {
-    mesh_buf message;
-    mesh_buf_init(&message);
-    int error = mesh_build(&message, "{:greet, ~s}", name);
-    const mesh_request request = {
-        .module = "Greeter", .capability = "hall", .id = mesh_str("door"), .payload = mesh_buf_term(&message)};
-    mesh_result result = {0};
-    error = error ? error : mesh_call(node, &request, &result);
+    const mesh_request door = {.module = "Greeter", .capability = "hall", .id = mesh_str("door")};
+    mesh_result result;
+    const int error = mesh_callf(node, &door, &result, "{:greet, ~s}", name);
     char text[64];
     if (error)
         fprintf(stderr, "%s: %s\n", name, mesh_strerror(error));
     else
         printf("%s\n", mesh_inspect_text(result.value, text, sizeof text));
     mesh_result_release(&result);
-    mesh_buf_fini(&message);
     return error;
 }
 

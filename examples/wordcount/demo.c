@@ -95,10 +95,7 @@ static int ask(mesh_node *node, const struct word_count *w, uint64_t *count, cha
     mesh_buf buf;
     mesh_buf_init(&buf);
     mesh_pid pid;
-    int error = mesh_build(&buf, WORD_READ);
-    if (!error)
-        error = word_counter_call(node, w->word, w->len, mesh_buf_term(&buf), count, &pid);
-    mesh_buf_clear(&buf);
+    int error = word_counter_call(node, w->word, w->len, mesh_constant(WORD_READ), count, &pid);
     if (!error && pid_text && !(error = mesh_put_pid(&buf, &pid)))
         mesh_inspect_text(mesh_buf_term(&buf), pid_text, STORY_TEXT);
     mesh_buf_fini(&buf);
@@ -106,25 +103,13 @@ static int ask(mesh_node *node, const struct word_count *w, uint64_t *count, cha
 }
 
 /* Makes one process crash, and records the error that its caller gets. */
-static int crash_one(mesh_node *node, struct story *s)
+static void crash_one(mesh_node *node, struct story *s)
 {
-    mesh_buf crash;
-    mesh_buf_init(&crash);
-    int error = mesh_build(&crash, WORD_CRASH);
-    if (error)
-        return error;
-    const mesh_request request = {
-        .module = WORD_COUNTER,
-        .capability = WORDS,
-        .id = {s->victim.word, s->victim.len},
-        .payload = mesh_buf_term(&crash),
-    };
-    mesh_result result = {0};
-    s->crash_error = mesh_call(node, &request, &result);
+    const mesh_request victim = {.module = WORD_COUNTER, .capability = WORDS, .id = {s->victim.word, s->victim.len}};
+    mesh_result result;
+    s->crash_error = mesh_callf(node, &victim, &result, WORD_CRASH);
     mesh_inspect_text(result.value, s->crash_reason, sizeof s->crash_reason);
     mesh_result_release(&result);
-    mesh_buf_fini(&crash);
-    return MESH_OK;
 }
 
 /* Chapter two: one process crashes; then all counts are queried again and compared with the earlier ones. */
@@ -132,10 +117,10 @@ static int show_crash(mesh_node *node, struct feed *f, struct story *s, const st
 {
     uint64_t count;
     int error = ask(node, &s->victim, &count, s->pid_before);
-    if (!error)
-        error = crash_one(node, s);
-    if (!error)
-        error = ask(node, &s->victim, &s->count_after, s->pid_after);
+    if (error)
+        return error;
+    crash_one(node, s);
+    error = ask(node, &s->victim, &s->count_after, s->pid_after);
     if (error)
         return error;
 

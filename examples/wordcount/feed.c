@@ -47,15 +47,13 @@ struct feed {
 static int count_batch(mesh_node *node, void *arg)
 {
     struct batch *b = arg;
-    mesh_buf add;
-    mesh_buf_init(&add);
-    int error = mesh_build(&add, WORD_ADD);
+    int error = MESH_OK;
     size_t kept_len = 0;
     for (size_t at = 0; at < b->len && !error;) {
         const char *word = b->text + at;
         size_t len = strlen(word);
         uint64_t count;
-        error = word_counter_call(node, word, len, mesh_buf_term(&add), &count, NULL);
+        error = word_counter_call(node, word, len, mesh_constant(WORD_ADD), &count, NULL);
         if (!error && count == 1) {
             memmove(b->text + kept_len, word, len + 1);
             kept_len += len + 1;
@@ -64,21 +62,17 @@ static int count_batch(mesh_node *node, void *arg)
         at += len + 1;
     }
     b->len = kept_len;
-    mesh_buf_fini(&add);
     return error;
 }
 
 static int ask_part(mesh_node *node, void *arg)
 {
     struct part *p = arg;
-    mesh_buf read;
-    mesh_buf_init(&read);
-    int error = mesh_build(&read, WORD_READ);
+    int error = MESH_OK;
     for (size_t i = 0; i < p->len && !error; i++) {
         struct word_count *w = &p->counts[i];
-        error = word_counter_call(node, w->word, w->len, mesh_buf_term(&read), &w->count, NULL);
+        error = word_counter_call(node, w->word, w->len, mesh_constant(WORD_READ), &w->count, NULL);
     }
-    mesh_buf_fini(&read);
     return error;
 }
 
