@@ -32,6 +32,7 @@
 #define MESH_HPP
 
 #include <mesh.h>
+#include <mesh/cpp/actor.hpp>
 #include <mesh/cpp/call.hpp>
 #include <mesh/cpp/choices.hpp>
 #include <mesh/cpp/clock.hpp>
@@ -47,7 +48,9 @@
 #include <mesh/cpp/store.hpp>
 #include <mesh/cpp/suspend.hpp>
 #include <mesh/cpp/table.hpp>
+#include <mesh/cpp/tags.hpp>
 #include <mesh/cpp/task.hpp>
 #include <mesh/cpp/term.hpp>
+#include <mesh/cpp/typed.hpp>
 
 #endif

@@ -161,9 +161,7 @@ static int plugin_reject_module(const mesh_plugin *p, size_t at, int error, cons
 
 static int plugin_add(mesh_node *node, const mesh_plugin *p, const struct plugin_report *v)
 {
-    int error = plugin_check_entry(p, v);
-    if (error != MESH_OK)
-        return error;
+    int error;
     for (size_t i = 0; i < p->count; i++) {
         error = check_module(node, p->modules[i]);
         if (error != MESH_OK)
@@ -174,6 +172,28 @@ static int plugin_add(mesh_node *node, const mesh_plugin *p, const struct plugin
     if (error == MESH_OK && node->durable.store != NULL)
         capabilities_announce_store(&node->capabilities);
     return error != MESH_OK ? plugin_reject_module(p, clash, error, v) : MESH_OK;
+}
+
+/* Registers the modules of MESH_PLUGIN and those of MESH_ACTOR as one list. */
+static int plugin_add_object(mesh_node *node, void *object, const struct plugin_report *v)
+{
+    const mesh_plugin *(*actors)(void);
+    const void *symbol = dlsym(object, MESH_PLUGIN_ACTORS_SYMBOL);
+    memcpy(&actors, &symbol, sizeof actors);
+    const mesh_plugin *tables[] = {dlsym(object, MESH_PLUGIN_SYMBOL), actors != NULL ? actors() : NULL};
+    const mesh_module *modules[2 * MESH_PLUGIN_MODULES_MAX];
+    mesh_plugin all = {.modules = modules};
+    for (size_t i = 0; i < 2; i++) {
+        const int error = tables[i] != NULL ? plugin_check_entry(tables[i], v) : MESH_OK;
+        if (error != MESH_OK)
+            return error;
+        for (size_t at = 0; tables[i] != NULL && at < tables[i]->count; at++)
+            modules[all.count++] = tables[i]->modules[at];
+    }
+    if (all.count == 0)
+        return plugin_reject(v, MESH_PLUGIN_NO_SYMBOL,
+                             "it exports no " MESH_PLUGIN_SYMBOL ": expected MESH_PLUGIN(...) in its source");
+    return plugin_add(node, &all, v);
 }
 
 /* Makes this library's symbols global, so that a plugin can resolve them. They are hidden if the host program loaded
@@ -213,10 +233,7 @@ int mesh_load_modules(mesh_node *node, const char *path, mesh_plugin_problem *pr
         return plugin_reject(&v, MESH_PLUGIN_NOT_LOADABLE, "%s",
                              named ? why + len + 2 : why); /* omit the path, which the caller knows */
     }
-    const mesh_plugin *p = dlsym(object, MESH_PLUGIN_SYMBOL);
-    error = p != NULL ? plugin_add(node, p, &v)
-                      : plugin_reject(&v, MESH_PLUGIN_NO_SYMBOL,
-                                      "it exports no " MESH_PLUGIN_SYMBOL ": expected MESH_PLUGIN(...) in its source");
+    error = plugin_add_object(node, object, &v);
     if (error != MESH_OK)
         dlclose(object); /* nothing was registered; an accepted plugin is never unloaded */
     return error;

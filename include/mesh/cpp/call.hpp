@@ -58,8 +58,8 @@ inline int call(mesh_node *node, const mesh_request &request, const call_options
 class call_error : public error
 {
   public:
-    call_error(int number, mesh_term reason)
-        : error(number, "calling a process"), reason_(std::make_shared<const kept_term>(reason))
+    call_error(int number, mesh_term reason, const char *doing = "calling a process")
+        : error(number, doing), reason_(std::make_shared<const kept_term>(reason))
     {
     }
     // Returns the reason for the failure, valid as long as this exception or a copy of it exists.

@@ -88,7 +88,7 @@ constexpr bool same_name(const char *a, const char *b) noexcept
 
 // Defines `function` for the type that is the first of the arguments, with one f(x) for each of the others.
 #define MESH_DECLARE_(function, f, ...)                                                                                \
-    constexpr auto function(::mesh::detail::tag<MESH_FIRST_(__VA_ARGS__, 0)>) noexcept                                 \
+    constexpr __attribute__((unused)) auto function(::mesh::detail::tag<MESH_FIRST_(__VA_ARGS__, 0)>) noexcept         \
     {                                                                                                                  \
         using mesh_declared [[maybe_unused]] = MESH_FIRST_(__VA_ARGS__, 0);                                            \
         return ::mesh::detail::members_of(MESH_FIRST_TEXT_(__VA_ARGS__, 0) MESH_EACH_(f, __VA_ARGS__));                \

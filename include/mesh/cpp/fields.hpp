@@ -44,7 +44,8 @@
 
 // MESH_SAVED_AS(type, member, name) keeps the former name of a renamed member in terms, so that all versions agree.
 #define MESH_SAVED_AS(type, x, name)                                                                                   \
-    constexpr const char *mesh_name_of(::mesh::detail::tag<type>, ::mesh::detail::member<&type::x>) noexcept           \
+    constexpr __attribute__((unused))                                                                                  \
+    const char *mesh_name_of(::mesh::detail::tag<type>, ::mesh::detail::member<&type::x>) noexcept                     \
     {                                                                                                                  \
         return #name;                                                                                                  \
     }                                                                                                                  \

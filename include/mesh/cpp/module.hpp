@@ -20,6 +20,7 @@
 // An exception that escapes from a member crashes only that process, with this exit reason:
 //
 //     mesh::crash        the reason that it carries
+//     mesh::refusal      {:refused, reason}, from a typed call; the same for mesh::refuse outside a typed call or cast
 //     mesh::unreadable   {:unreadable, <<"the field and its problem">>}
 //     mesh::error        the code's name, such as :MESH_ENOMATCH, as if a C handler had returned the code;
 //                        MESH_ESTOPPING from a call, in a process that must end, is not a crash
@@ -76,6 +77,8 @@ struct every_name {
     void snapshot();
     void restore();
     void conflict();
+    void after_restore();
+    void handle_returned();
 };
 template <class T> struct with_every_name : T, every_name {
 };
@@ -119,23 +122,45 @@ inline int crash_unknown(mesh_process *self) noexcept
     return crash_with(self, name != nullptr ? name.get() : type->name());
 }
 
-// Runs fn(process &) and converts any exception to a C handler's error code, which is never MESH_OK.
+inline int crash_refused(mesh_process *self, term reason) noexcept
+{
+    buffer wrapped;
+    const int error =
+        reason.empty() ? mesh_build(&wrapped, "{:refused, nil}") : mesh_build(&wrapped, "{:refused, ~t}", reason);
+    return error != MESH_OK ? error : mesh_crash(self, wrapped.view());
+}
+
+// Converts the exception that is being handled to a C handler's error code, which is never MESH_OK.
+[[gnu::cold, gnu::noinline]] inline int crash_with_exception(mesh_process *self) noexcept
+{
+    try {
+        throw;
+    } catch (const crash &e) {
+        return mesh_crash(self, e.reason());
+    } catch (const refusing &e) {
+        return crash_refused(self, e.reason());
+    } catch (const refusal &e) {
+        return crash_refused(self, e.reason());
+    } catch (const unreadable &e) {
+        return crash_with(self, e.problem(), "unreadable");
+    } catch (const error &e) {
+        return e.number() != MESH_OK ? e.number() : MESH_EINVAL;
+    } catch (const std::exception &e) {
+        return crash_with(self, e.what());
+    } catch (...) {
+        return crash_unknown(self);
+    }
+}
+
+// Runs fn(process &), and returns MESH_OK or the error code for its exception.
 template <class F> int guarded(mesh_process *raw, F &&fn) noexcept
 {
     try {
         process self(raw);
         fn(self);
         return MESH_OK;
-    } catch (const crash &e) {
-        return mesh_crash(raw, e.reason());
-    } catch (const unreadable &e) {
-        return crash_with(raw, e.problem(), "unreadable");
-    } catch (const error &e) {
-        return e.number() != MESH_OK ? e.number() : MESH_EINVAL;
-    } catch (const std::exception &e) {
-        return crash_with(raw, e.what());
     } catch (...) {
-        return crash_unknown(raw);
+        return crash_with_exception(raw);
     }
 }
 
@@ -227,14 +252,16 @@ template <class T> struct entries {
     }
 };
 
-// Rejects at compile time the mistakes in a module's class that would otherwise go unnoticed.
-template <class T> constexpr void check_module()
+// Rejects at compile time the mistakes in a module's class that would otherwise go unnoticed. A typed class may have
+// another form of init or conflict.
+template <class T, bool OtherInit = false, bool OtherConflict = false> constexpr void check_module()
 {
     static_assert(std::is_default_constructible_v<T>, "a module's class needs a default constructor");
     static_assert(std::is_nothrow_destructible_v<T>, "a module's destructor may not throw");
     static_assert(alignof(T) <= alignof(std::max_align_t), "a process's state is aligned as by malloc, and not more");
     static_assert(sizeof(T) <= std::size_t{16} << 20, "a process's state has at most 16 MiB");
-    static_assert(is_detected<init_of, T> || !has_name<T, init_name>(), "init takes (mesh::process &, mesh::term)");
+    static_assert(OtherInit || is_detected<init_of, T> || !has_name<T, init_name>(),
+                  "init takes (mesh::process &, mesh::term)");
     static_assert(is_detected<call_of, T> || is_detected<call_with_from_of, T> || !has_name<T, call_name>(),
                   "handle_call takes (mesh::process &, mesh::term) or (mesh::process &, mesh::from &, mesh::term)");
     static_assert(!(is_detected<call_of, T> && is_detected<call_with_from_of, T>), "one handle_call is enough");
@@ -248,7 +275,7 @@ template <class T> constexpr void check_module()
                   "snapshot is const and takes (mesh::process &)");
     static_assert(is_detected<restore_of, T> || !has_name<T, restore_name>(),
                   "restore takes (mesh::process &, mesh::term)");
-    static_assert(is_detected<conflict_of, T> || !has_name<T, conflict_name>(),
+    static_assert(OtherConflict || is_detected<conflict_of, T> || !has_name<T, conflict_name>(),
                   "conflict takes (mesh::process &, mesh::term)");
     if constexpr (is_detected<call_of, T>)
         static_assert(is_writable<call_of<T>>, "handle_call returns mesh::reply, or a type that has a mesh::codec");

@@ -21,6 +21,8 @@ namespace mesh
 {
 
 template <class R> class task;
+template <class T> class actor;
+template <class T> class tag_query;
 
 // A mesh_node_options with size already set, and all other fields at their defaults.
 struct node_options : mesh_node_options {
@@ -53,6 +55,9 @@ class node_ref
     {
         check(mesh_register_module(node_, &module), "registering a module");
     }
+    // Registers a typed class, with this name and these settings or with those of its MESH_ACTOR (mesh/cpp/typed.hpp).
+    template <class T, class... Settings> void add(const char *name, Settings... settings) const;
+    template <class T> void add() const;
     void add_capability(const char *capability) const
     {
         check(mesh_register_capability(node_, capability, nullptr), "registering a capability");
@@ -82,6 +87,19 @@ class node_ref
         check(mesh_stats_read(node_, nullptr, nullptr, &stats), "reading statistics");
         return stats;
     }
+
+    // ---- Typed actors (defined in mesh/cpp/actor.hpp and tags.hpp) ----
+    //
+    // Without a module's name, these use the one that the program has last given T, in MESH_ACTOR or with add. If there
+    // is none, they throw MESH_ENOMODULE.
+
+    // Returns a reference to a process of the class T.
+    template <class T> actor<T> get(const char *capability, std::string_view id) const;
+    template <class T> actor<T> get(const char *capability, const char *module, std::string_view id) const;
+
+    // Returns the query for all processes of the class T that have a tag.
+    template <class T> tag_query<T> find(const char *capability, const char *tag) const;
+    template <class T> tag_query<T> find(const char *capability, const char *module, const char *tag) const;
 
     // ---- Calls ----
 

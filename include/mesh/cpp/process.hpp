@@ -3,6 +3,9 @@
 #define MESH_CPP_PROCESS_HPP
 
 #include <mesh/cpp/clock.hpp>
+#include <mesh/cpp/key.hpp>
+#include <mesh/cpp/methods.hpp>
+#include <mesh/cpp/replies.hpp>
 #include <mesh/cpp/task.hpp>
 #include <mesh/durable.h>
 
@@ -35,6 +38,32 @@ class crash : public std::exception
     std::shared_ptr<const kept_term> reason_;
 };
 
+// The time at which a reminder is due, and its repeat interval. It converts from a delay, or a time of any clock.
+struct schedule {
+    template <class When, class = decltype(detail::due_ms(std::declval<When>()))>
+    schedule(When first) noexcept : at_ms(detail::due_ms(first))
+    {
+    }
+    std::uint64_t at_ms, every_ms = 0;
+};
+
+// Returns a schedule that repeats, and is first due after one interval or at `first`.
+template <class Rep, class Period> schedule every(std::chrono::duration<Rep, Period> interval, schedule first)
+{
+    first.every_ms = detail::whole_ms(interval);
+    check(first.every_ms > 0 ? MESH_OK : MESH_EINVAL, "the interval of a reminder is not positive");
+    return first;
+}
+template <class Rep, class Period> schedule every(std::chrono::duration<Rep, Period> interval)
+{
+    return every(interval, interval);
+}
+
+namespace detail
+{
+struct process_access;
+}
+
 // The handle of the process whose handler is running. It, and any views that it returns, may be used only in that
 // handler, until the handler returns.
 class process
@@ -54,6 +83,11 @@ class process
     node_ref node() const noexcept
     {
         return mesh_process_node(self_);
+    }
+    // Returns a reference to a typed actor; see node_ref::get.
+    template <class T, class... Names> actor<T> get(const char *capability, const Names &...module_and_id) const
+    {
+        return node().template get<T>(capability, module_and_id...);
     }
     mesh_pid pid() const noexcept
     {
@@ -135,9 +169,41 @@ class process
     {
         remind(name, std::chrono::floor<clock::duration>(at), every, message);
     }
+    // Schedules a persistent reminder that invokes a method of this process. It replaces a reminder of the same name,
+    // which by default is the method's.
+    template <class M, class... Args, class = detail::if_call<detail::owner_of<M>, M, Args...>>
+    void remind(const char *name, schedule when, M method, Args &&...args)
+    {
+        const value message = message_for(method, std::forward<Args>(args)...);
+        check(mesh_remind(self_, name, when.at_ms, when.every_ms, message.view()), "setting a reminder");
+    }
+    template <class M, class... Args, class = detail::if_call<detail::owner_of<M>, M, Args...>>
+    void remind(schedule when, M method, Args &&...args)
+    {
+        remind(detail::name_of_method<detail::owner_of<M>>(method).data(), when, method, std::forward<Args>(args)...);
+    }
     void cancel_reminder(const char *name)
     {
         check(mesh_cancel_reminder(self_, name), "cancelling a reminder");
+    }
+    template <class M, class Owner = detail::owner_of<M>> void cancel_reminder(M method)
+    {
+        cancel_reminder(detail::name_of_method<Owner>(method).data());
+    }
+    // The repeats that were skipped, in a method that a repeating reminder invokes; otherwise 0.
+    std::uint64_t missed() const noexcept
+    {
+        return missed_;
+    }
+
+    // Sets or removes a tag, by which node.find finds the process. The value is any key of mesh/cpp/key.hpp.
+    template <class V> void tag(const char *name, const V &with)
+    {
+        check(mesh_tag(self_, name, detail::bytes_of(encode_key(with))), "setting a tag");
+    }
+    void untag(const char *name)
+    {
+        check(mesh_untag(self_, name), "removing a tag");
     }
 
     // The number of the attempt, from 1, in the handler of a post, a returned post or a reminder; otherwise 0.
@@ -198,13 +264,30 @@ class process
     }
 
     // Sends a message to this process's own handle_info after a delay, and returns the timer.
-    template <class M> mesh_timer send_after(std::chrono::milliseconds delay, const M &message)
+    template <class M, class = std::enable_if_t<!std::is_member_function_pointer_v<M>>>
+    mesh_timer send_after(std::chrono::milliseconds delay, const M &message)
     {
         return node().send_after(delay, pid(), message);
     }
+    // Invokes a method of this process after a delay. Unlike a reminder, the timer ends with the process.
+    template <class M, class... Args, class = detail::if_call<detail::owner_of<M>, M, Args...>>
+    mesh_timer send_after(std::chrono::milliseconds delay, M method, Args &&...args)
+    {
+        return send_after(delay, message_for(method, std::forward<Args>(args)...));
+    }
 
   private:
+    friend struct detail::process_access;
+
     mesh_process *self_;
+    std::uint64_t missed_ = 0;
+};
+
+struct detail::process_access {
+    static void set_missed(process &self, std::uint64_t missed) noexcept
+    {
+        self.missed_ = missed;
+    }
 };
 
 } // namespace mesh

@@ -60,6 +60,10 @@ class reading
     {
         return text_[0] != '\0';
     }
+    bool has_path() const noexcept
+    {
+        return text_[0] == '.';
+    }
     void forget() noexcept
     {
         text_[0] = '\0';

@@ -1,0 +1,202 @@
+// Typed references to actors.
+//
+//     const mesh::actor<cart> ada = node.get<cart>("shop", "ada");
+//     int count = ada.call(&cart::add, item{"tea", 2});
+//     ada.with_key("order-17").with_timeout(1s).call(&cart::buy);
+//
+// A reference is an address: getting one starts nothing, and it stays valid while its process stops or moves. Its
+// functions are thread-safe, and throw what those of node_ref throw.
+#ifndef MESH_CPP_ACTOR_HPP
+#define MESH_CPP_ACTOR_HPP
+
+#include <mesh/cpp/process.hpp>
+
+namespace mesh
+{
+
+namespace detail
+{
+
+// A name under which a class was declared or added. References point into it, so it is never freed.
+struct module_name {
+    const module_name *older;
+    std::string text;
+};
+
+template <class T> inline const module_name *newest_module_name = nullptr;
+
+// Release: pairs with the acquire in module_name_in, so that the text is visible there.
+inline void record_module_name(const module_name *&newest, const char *name)
+{
+    const module_name *older = __atomic_load_n(&newest, __ATOMIC_ACQUIRE);
+    if (name == nullptr || (older != nullptr && older->text == name))
+        return;
+    module_name *made = new module_name{older, name};
+    while (!__atomic_compare_exchange_n(&newest, &made->older, made, true, __ATOMIC_RELEASE, __ATOMIC_RELAXED)) {
+    }
+}
+
+inline const char *module_name_in(const module_name *const &newest)
+{
+    const module_name *found = __atomic_load_n(&newest, __ATOMIC_ACQUIRE);
+    check(found != nullptr ? MESH_OK : MESH_ENOMODULE,
+          "the class has no module name here: use MESH_ACTOR or node.add, or pass the name to get");
+    return found->text.c_str();
+}
+
+// Like call_options, but owning.
+struct kept_options {
+    std::chrono::milliseconds timeout{0};
+    std::string key;
+    kept_term init_arg;
+};
+
+// The part of a reference that does not depend on the class.
+class reference
+{
+  public:
+    reference(node_ref node, const mesh::address &to)
+        : node_(node), capability_(to.capability), module_(to.module), id_(to.id)
+    {
+    }
+    const std::string &id() const noexcept
+    {
+        return id_;
+    }
+    // Returns the address, for untyped messages. It is valid while this reference exists.
+    mesh::address address() const noexcept
+    {
+        return {capability_, module_, id_};
+    }
+
+  protected:
+    kept_options &own_options()
+    {
+        return options_ ? *options_ : options_.emplace();
+    }
+    call_options given() const noexcept
+    {
+        return options_ ? call_options{options_->timeout, options_->init_arg.view(), options_->key} : call_options{};
+    }
+    mesh_request request(const value &message) const noexcept
+    {
+        return request_of(address(), message.view(), given());
+    }
+    answer ask(const value &message) const noexcept
+    {
+        return node_.try_call(address(), message, given());
+    }
+    void check_no_key(const char *doing) const
+    {
+        check(options_ && !options_->key.empty() ? MESH_EINVAL : MESH_OK, doing);
+    }
+
+    node_ref node_;
+
+  private:
+    const char *capability_, *module_;
+    std::string id_;
+    std::optional<kept_options> options_;
+};
+
+} // namespace detail
+
+// A copyable reference to a process of the class T. It copies the id, but not the names of the capability and module.
+template <class T> class actor : public detail::reference
+{
+  public:
+    using reference::reference;
+
+    // Calls a method and waits for its result. Throws mesh::refusal, or mesh::call_error if the call failed.
+    template <class M, class... Args, class = detail::if_call<T, M, Args...>>
+    detail::result_of<M> call(M method, Args &&...args) const
+    {
+        const value message = detail::invocation_of<T>(method, std::forward<Args>(args)...);
+        return detail::reply_as<detail::result_of<M>>(ask(message).value());
+    }
+    // Like call, but returns a refusal or an error in its result. It still throws for arguments that no term can hold.
+    template <class M, class... Args, class = detail::if_call<T, M, Args...>>
+    result<detail::result_of<M>> try_call(M method, Args &&...args) const
+    {
+        const answer got = ask(detail::invocation_of<T>(method, std::forward<Args>(args)...));
+        return {got.number(), got.view()};
+    }
+    // Makes the call in a task, whose get() returns or throws what call would. Such calls may overtake each other.
+    template <class M, class... Args, class = detail::if_call<T, M, Args...>>
+    task<detail::result_of<M>> call_async(M method, Args &&...args) const
+    {
+        return node_.spawn([to = *this, message = detail::invocation_of<T>(method, std::forward<Args>(args)...)] {
+            return detail::reply_as<detail::result_of<M>>(to.ask(message).value());
+        });
+    }
+    // Makes the call without waiting, and passes its mesh::result to done, which runs on a worker and must not block,
+    // call or throw; see mesh_call_async. If this function throws, done is never called.
+    template <class F, class M, class... Args, class = detail::if_call<T, M, Args...>>
+    void call_then(F done, M method, Args &&...args) const
+    {
+        const value message = detail::invocation_of<T>(method, std::forward<Args>(args)...);
+        const mesh_request sent = request(message);
+        const mesh_bytes key = detail::bytes_of(given().key);
+        const mesh_done_fn complete = [](void *context, int number, const mesh_result *outcome) noexcept {
+            const std::unique_ptr<F> callback(static_cast<F *>(context));
+            (*callback)(result<detail::result_of<M>>(number, outcome->value));
+        };
+        F *callback = new F(std::move(done));
+        const int number = key.len == 0 ? mesh_call_async(node_.get(), &sent, complete, callback)
+                                        : mesh_call_once_async(node_.get(), &sent, key, complete, callback);
+        if (number != MESH_OK)
+            delete callback;
+        check(number, "calling a process");
+    }
+
+    // Invokes a method without waiting, at most once, and discards its result.
+    template <class M, class... Args, class = detail::if_call<T, M, Args...>> void cast(M method, Args &&...args) const
+    {
+        check_no_key("casting with an idempotency key");
+        node_.cast(address(), detail::invocation_of<T>(method, std::forward<Args>(args)...), given());
+    }
+    // Invokes a method exactly once, from the running durable process; see mesh_post. Elsewhere: MESH_ECONTEXT.
+    template <class M, class... Args, class = detail::if_call<T, M, Args...>> void post(M method, Args &&...args) const
+    {
+        check_no_key("posting with an idempotency key");
+        const value message = detail::invocation_of<T>(method, std::forward<Args>(args)...);
+        const mesh_request sent = request(message);
+        mesh_process *self = mesh_process_here();
+        check(self != nullptr ? mesh_post(self, &sent) : MESH_ECONTEXT, "posting to a process");
+    }
+
+    // Each of these returns a copy whose calls have an option of call_options.
+    [[nodiscard]] actor with_key(std::string_view key) const
+    {
+        check(key.empty() ? MESH_EINVAL : MESH_OK, "an idempotency key is empty");
+        actor changed = *this;
+        changed.own_options().key = key;
+        return changed;
+    }
+    [[nodiscard]] actor with_timeout(std::chrono::milliseconds timeout) const
+    {
+        actor changed = *this;
+        changed.own_options().timeout = timeout;
+        return changed;
+    }
+    template <class V> [[nodiscard]] actor with_init_arg(const V &init_arg) const
+    {
+        actor changed = *this;
+        changed.own_options().init_arg = kept_term(value(init_arg).view());
+        return changed;
+    }
+};
+
+template <class T> actor<T> node_ref::get(const char *capability, std::string_view id) const
+{
+    return actor<T>(*this, {capability, detail::module_name_in(detail::newest_module_name<T>), id});
+}
+
+template <class T> actor<T> node_ref::get(const char *capability, const char *module, std::string_view id) const
+{
+    return actor<T>(*this, {capability, module, id});
+}
+
+} // namespace mesh
+
+#endif

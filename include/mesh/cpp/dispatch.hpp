@@ -1,0 +1,300 @@
+// Dispatching a message to a typed method. Internal; it runs in the handlers of typed.hpp.
+//
+// A message that names no method, or whose arguments do not fit, never crashes the process:
+//
+//     a call                  gets {:error, {:unknown_method, name}} or {:error, {:bad_argument, method, text}}
+//     a post or a reminder    is logged, and waits in the store for a version that can handle it
+//     any other message       is logged and dropped
+#ifndef MESH_CPP_DISPATCH_HPP
+#define MESH_CPP_DISPATCH_HPP
+
+#include <mesh/cpp/fields.hpp>
+#include <mesh/cpp/process.hpp>
+
+namespace mesh
+{
+
+namespace detail
+{
+
+// ---- Whether a const method can change a saved field ----
+
+template <class T> using element_type_of = typename T::element_type;
+template <class T, class... Seen> constexpr bool has_pointer() noexcept;
+
+template <class... Seen, class... Members> constexpr bool fields_have_pointer(members<Members...>) noexcept
+{
+    return ((is_field<type_of<Members>> && (Members::is_mutable || has_pointer<type_of<Members>, Seen...>())) || ...);
+}
+
+template <class T, class... Seen> struct arguments_have_pointer : std::false_type {
+};
+template <template <class...> class C, class... A, class... Seen>
+struct arguments_have_pointer<C<A...>, Seen...> : std::bool_constant<(has_pointer<A, Seen...>() || ...)> {
+};
+template <class T, std::size_t N, class... Seen>
+struct arguments_have_pointer<std::array<T, N>, Seen...> : std::bool_constant<has_pointer<T, Seen...>()> {
+};
+
+// True if a T contains a pointer or a mutable field at any depth. Seen: the structs that contain it.
+template <class T, class... Seen> constexpr bool has_pointer() noexcept
+{
+    if constexpr (std::is_same_v<T, std::string> || (std::is_same_v<T, Seen> || ...))
+        return false;
+    else if constexpr (std::is_pointer_v<T> || is_detected<element_type_of, T>)
+        return true;
+    else if constexpr (is_detected<fields_of, T>)
+        return fields_have_pointer<T, Seen...>(fields_of<T>{});
+    else
+        return arguments_have_pointer<T, Seen...>::value;
+}
+
+// ---- Invoking one method ----
+
+// A message whose name has been read.
+struct invocation {
+    invocation(process &self_, from &call_, term message) noexcept
+        : self(self_), call(call_), r(mesh_reader_of(message))
+    {
+    }
+    process &self;
+    from &call; // empty unless the message is a call
+    mesh_reader r;
+    std::uint32_t count = 0; // of arguments
+    bool is_list = false;
+    reading how{source::message};
+};
+
+struct method {
+    std::string_view name;
+    int (*serve)(void *object, invocation &in); // returns the error of reading the arguments
+};
+
+template <std::size_t I, class A> struct argument {
+    A value{};
+};
+template <class Indexes, class... A> struct arguments;
+template <std::size_t... I, class... A> struct arguments<std::index_sequence<I...>, A...> : argument<I, A>... {
+};
+
+template <class A> constexpr bool is_optional = false;
+template <class A> constexpr bool is_optional<std::optional<A>> = true;
+
+// Trailing arguments of the type std::optional may be missing, so that a newer version can add them.
+template <std::size_t I, class A> int read_argument(invocation &in, argument<I, A> &out)
+{
+    if (I >= in.count)
+        return is_optional<A> ? MESH_OK : describe(&in.how, MESH_ENOMATCH, "argument %zu is missing", I + 1);
+    const int error = read_as(&in.r, out.value, &in.how);
+    return error == MESH_OK ? MESH_OK : describe(&in.how, error, "argument %zu", I + 1);
+}
+
+template <std::size_t... I, class... A>
+int read_arguments(invocation &in, arguments<std::index_sequence<I...>, A...> &out)
+{
+    if (in.count > sizeof...(A))
+        return describe(&in.how, MESH_ENOMATCH, "expected %zu arguments, got %u", sizeof...(A), in.count);
+    int error = MESH_OK;
+    ((error = error != MESH_OK ? error : read_argument<I, A>(in, out)), ...);
+    (void)out;
+    if (error == MESH_OK && read_sequence_end(&in.r, in.is_list) != MESH_OK)
+        return describe(&in.how, MESH_ENOMATCH, "the arguments are an improper list");
+    return error;
+}
+
+// Lends the call to a method that replies later, and takes it back unless the method has moved or answered it.
+template <class R> struct lent_call {
+    explicit lent_call(from &call) noexcept : owner(call), reply(std::move(call))
+    {
+    }
+    ~lent_call()
+    {
+        owner = reply.release();
+    }
+    from &owner;
+    deferred<R> reply;
+};
+
+template <auto Method, class T, class... Args> decltype(auto) invoke(T &object, process &self, Args &&...args)
+{
+    if constexpr (shape<decltype(Method)>::takes_process)
+        return (object.*Method)(self, std::forward<Args>(args)...);
+    else
+        return (void)self, (object.*Method)(std::forward<Args>(args)...);
+}
+
+template <class P>
+constexpr bool is_parameter = is_readable<P> &&
+                              (!std::is_lvalue_reference_v<P> || std::is_const_v<std::remove_reference_t<P>>);
+
+template <class T, auto Method, bool ReadOnly, class... P, std::size_t... I>
+int serve_with(T &object, invocation &in, parameters<P...>, std::index_sequence<I...>)
+{
+    using of = shape<decltype(Method)>;
+    using returned = typename of::returned;
+    arguments<std::index_sequence<I...>, std::decay_t<P>...> given;
+    if (const int error = read_arguments(in, given))
+        return error;
+    if constexpr (ReadOnly)
+        mesh_read_only(in.self.get());
+    if constexpr (of::defers) {
+        lent_call<returned> lent(in.call);
+        invoke<Method>(object, in.self, lent.reply, std::move(given.argument<I, std::decay_t<P>>::value)...);
+    } else if constexpr (std::is_void_v<returned>) {
+        invoke<Method>(object, in.self, std::move(given.argument<I, std::decay_t<P>>::value)...);
+        if (in.call)
+            in.call.reply(atom("ok"));
+    } else {
+        const auto &reply = invoke<Method>(object, in.self, std::move(given.argument<I, std::decay_t<P>>::value)...);
+        if (in.call)
+            in.call.reply(reply);
+    }
+    return MESH_OK;
+}
+
+template <class... P> constexpr bool are_parameters(parameters<P...>) noexcept
+{
+    return (is_parameter<P> && ...);
+}
+template <class... P> constexpr std::index_sequence_for<P...> indexes_of(parameters<P...>) noexcept
+{
+    return {};
+}
+
+// Constant: a const method cannot change what is saved.
+template <class T, auto Method, bool Constant> int serve(void *object, invocation &in)
+{
+    static_assert(std::is_member_function_pointer_v<decltype(Method)>, "MESH_METHODS lists non-static methods");
+    using of = shape<decltype(Method)>;
+    constexpr typename of::arguments list{};
+    constexpr bool reads = are_parameters(list);
+    constexpr bool writes = std::is_void_v<typename of::returned> || is_writable<typename of::returned>;
+    static_assert(reads, "a parameter of this method has no mesh::codec, or is a non-const reference. Only "
+                         "mesh::process & and then mesh::deferred<R> &, in a void method, may precede the parameters");
+    static_assert(writes, "the result of this method has no mesh::codec");
+    if constexpr (reads && writes)
+        return serve_with<T, Method, (Constant && of::is_const)>(*static_cast<T *>(object), in, list, indexes_of(list));
+    else
+        return MESH_EINVAL;
+}
+
+// ---- Messages that are not handled ----
+
+constexpr std::uint32_t waiting_retry_ms = 5000, warnings_per_second = 20;
+
+// The warnings of the current second, for all typed modules of a program or plugin. Relaxed: they guard no other data.
+struct MESH_HIDDEN_ warning_rate {
+    static inline std::uint64_t second, in_second, suppressed;
+};
+
+[[gnu::cold, gnu::noinline]] inline void warn(process &self, const char *message, const char *type,
+                                              term reason) noexcept
+{
+    const std::uint64_t second = mesh_now_ms() / 1000;
+    if (__atomic_exchange_n(&warning_rate::second, second, __ATOMIC_RELAXED) != second)
+        __atomic_store_n(&warning_rate::in_second, 0, __ATOMIC_RELAXED);
+    if (__atomic_fetch_add(&warning_rate::in_second, 1, __ATOMIC_RELAXED) >= warnings_per_second) {
+        __atomic_fetch_add(&warning_rate::suppressed, 1, __ATOMIC_RELAXED);
+        return;
+    }
+    char text[sizeof(mesh_reason)];
+    const auto skipped = static_cast<std::int64_t>(__atomic_exchange_n(&warning_rate::suppressed, 0, __ATOMIC_RELAXED));
+    const mesh_log_field fields[] = {
+        {"class", MESH_LOG_NAME, mesh_str(type), 0},
+        {"id", MESH_LOG_BYTES, mesh_id(self.get()), 0},
+        {"reason", MESH_LOG_BYTES, mesh_str(mesh_inspect_text(reason, text, sizeof text)), 0},
+        {"suppressed", MESH_LOG_NUMBER, {nullptr, 0}, skipped}};
+    mesh_log(self.node().get(), MESH_LOG_WARN, message, fields, skipped != 0 ? 4 : 3);
+}
+
+// The methods of a class.
+struct dispatcher {
+    const method *methods;
+    std::size_t count;
+    const char *type_name;
+
+    // Invokes the method that a message names. Returns false, and does nothing, if it names none.
+    bool dispatch(void *object, process &self, from &call, term message) const
+    {
+        invocation in(self, call, message);
+        std::string_view name;
+        if (!read_method(in, name))
+            return false;
+        for (const method *m = methods; m != methods + count; m++) {
+            if (m->name != name)
+                continue;
+            try {
+                if (const int error = m->serve(object, in))
+                    reject_arguments(in, name, error);
+            } catch (const refusing &e) {
+                refused(self, call, e.reason());
+            }
+            return true;
+        }
+        return false;
+    }
+
+    [[gnu::cold, gnu::noinline]] void reject_unknown(process &self, from &call, term message) const
+    {
+        mesh_reader r = mesh_reader_of(message);
+        std::uint32_t length = 0;
+        bool is_list = false;
+        term named = message;
+        if (read_sequence(&r, length, is_list) == MESH_OK && length > 0)
+            mesh_read_term(&r, &named);
+        value reason;
+        check(mesh_build(&reason, "{:unknown_method, ~t}", named));
+        reject(self, call, reason.view());
+    }
+
+  private:
+    static bool read_method(invocation &in, std::string_view &name) noexcept
+    {
+        if (in.r.at != in.r.end && *in.r.at != small_tuple_tag && read_name(&in.r, name))
+            return true;
+        return read_sequence(&in.r, in.count, in.is_list) == MESH_OK && in.count-- > 0 && read_name(&in.r, name);
+    }
+
+    void reject(process &self, from &call, term reason) const
+    {
+        mesh_read_only(self.get());
+        if (call)
+            return reply_error(call, reason);
+        if (self.attempt() == 0)
+            return warn(self, "a typed actor dropped a message", type_name, reason);
+        check(mesh_retry_after(self.get(), waiting_retry_ms));
+        warn(self, "a saved message waits for a version that can handle it", type_name, reason);
+    }
+
+    [[gnu::cold, gnu::noinline]] void reject_arguments(invocation &in, std::string_view name, int number) const
+    {
+        value reason;
+        check(number != MESH_ENOMATCH ? number : MESH_OK, "reading arguments");
+        check(mesh_build(&reason, "{:bad_argument, ~a, ~s}", bytes(name), in.how.problem()));
+        reject(in.self, in.call, reason.view());
+    }
+
+    [[gnu::cold, gnu::noinline]] void refused(process &self, from &call, term reason) const
+    {
+        if (call)
+            return reply_error(call, reason);
+        if (self.attempt() != 0)
+            throw refusing(reason); // fails the attempt
+        warn(self, "a typed actor refused a message", type_name, reason);
+    }
+};
+
+template <class T, bool Constant, class List = methods_of<T>, class = std::make_index_sequence<List::count>>
+struct MESH_HIDDEN_ dispatch_table;
+template <class T, bool Constant, class... Members, std::size_t... I>
+struct MESH_HIDDEN_ dispatch_table<T, Constant, members<Members...>, std::index_sequence<I...>> {
+    static constexpr method methods[] = {{mesh_methods_of(tag<T>{}).names[I], &serve<T, Members::value, Constant>}...,
+                                         {}};
+    static constexpr dispatcher value = {methods, sizeof...(I), mesh_methods_of(tag<T>{}).type_name};
+};
+
+} // namespace detail
+
+} // namespace mesh
+
+#endif

@@ -1,0 +1,208 @@
+// MESH_METHODS: the methods of an actor, and the messages that invoke them.
+//
+// The message of a method is {:add, Item}, or just :total if it has no arguments. A method may take mesh::process &
+// first, and then mesh::deferred<R> & if it replies later. Neither is part of the message.
+//
+// A call is checked in two stages. The arguments are checked during overload resolution, so that the compiler shows the
+// caller's line. Everything that needs MESH_METHODS or a codec is checked in function bodies, which are instantiated at
+// the end of the file, so that a class can use its own methods before it lists them.
+#ifndef MESH_CPP_METHODS_HPP
+#define MESH_CPP_METHODS_HPP
+
+#include <mesh/cpp/containers.hpp>
+#include <mesh/cpp/declare.hpp>
+
+// MESH_METHODS(type, method…) lists up to 64 methods of a class, none of them overloaded. Write it where MESH_FIELDS
+// may stand.
+#define MESH_METHODS(...) MESH_DECLARE_(mesh_methods_of, MESH_METHODS_ONE_, __VA_ARGS__)
+#define MESH_METHODS_ONE_(x)                                                                                           \
+    , ::mesh::detail::member<&mesh_declared::x>                                                                        \
+    {                                                                                                                  \
+#x                                                                                                             \
+    }
+
+namespace mesh
+{
+
+class process;
+template <class R> class deferred;
+
+namespace detail
+{
+
+template <class T> using methods_of = decltype(mesh_methods_of(tag<T>{}));
+
+// ---- The parts of a method's type ----
+
+template <class... A> struct parameters {
+};
+
+template <class R, class... A> struct reply_shape {
+    static constexpr bool defers = false;
+    using returned = R;
+    using arguments = parameters<A...>;
+};
+template <class R, class... A> struct reply_shape<void, deferred<R> &, A...> : reply_shape<R, A...> {
+    static constexpr bool defers = true;
+};
+
+template <class C, bool Const, class R, class... A> struct method_shape : reply_shape<R, A...> {
+    static constexpr bool is_const = Const, takes_process = false;
+    using owner = C;
+};
+template <class C, bool Const, class R, class... A>
+struct method_shape<C, Const, R, process &, A...> : method_shape<C, Const, R, A...> {
+    static constexpr bool takes_process = true;
+};
+
+template <class C, class R, class... A> method_shape<C, false, R, A...> shape_from(R (C::*)(A...));
+template <class C, class R, class... A> method_shape<C, true, R, A...> shape_from(R (C::*)(A...) const);
+template <class M> using shape = decltype(shape_from(std::declval<M>()));
+template <class M> using owner_of = typename shape<M>::owner;
+
+// The type in which a caller receives an R: the same, unless R is a view.
+template <class R>
+using owning = std::conditional_t<
+    std::is_same_v<R, std::string_view> || std::is_same_v<R, const char *> || std::is_same_v<R, bytes>, std::string,
+    std::conditional_t<std::is_same_v<R, atom>, kept_atom,
+                       std::conditional_t<std::is_same_v<R, term> || std::is_same_v<R, value>, kept_term, R>>>;
+template <class M> using result_of = owning<std::decay_t<typename shape<M>::returned>>;
+
+// ---- Checking a call. The compiler's error names one of these types ----
+
+struct valid_call {
+    using is_valid = void;
+};
+template <class Expected, class Given> struct wrong_argument {
+};
+template <std::size_t Expected, std::size_t Given> struct wrong_number_of_arguments {
+};
+template <class T> struct method_of_another_class_than {
+};
+template <class Method> struct not_listed_in_MESH_METHODS {
+};
+
+// An argument must convert implicitly, and not from a fraction or a pointer to an integer or a bool.
+template <class Given, class P>
+constexpr bool fits = std::is_convertible_v<Given, P> &&
+                      !(std::is_integral_v<P> &&
+                        (std::is_floating_point_v<std::decay_t<Given>> || std::is_pointer_v<std::decay_t<Given>>));
+
+constexpr valid_call check_arguments(parameters<>, parameters<>) noexcept
+{
+    return {};
+}
+template <class P, class... Ps, class Given, class... More>
+constexpr auto check_arguments(parameters<P, Ps...>, parameters<Given, More...>) noexcept
+{
+    if constexpr (std::is_same_v<std::decay_t<Given>, std::decay_t<P>> || fits<Given, std::decay_t<P>>)
+        return check_arguments(parameters<Ps...>(), parameters<More...>());
+    else
+        return wrong_argument<std::decay_t<P>, std::decay_t<Given>>();
+}
+
+template <class M, class List> constexpr bool lists_type = false;
+template <class M, class... Members>
+constexpr bool lists_type<M, members<Members...>> = (std::is_convertible_v<decltype(Members::value), M> || ...);
+
+// False if MESH_METHODS(T, …) precedes the call and has no method of this type.
+template <class T, class M, class = void> constexpr bool may_be_listed = true;
+template <class T, class M> constexpr bool may_be_listed<T, M, void_of<methods_of<T>>> = lists_type<M, methods_of<T>>;
+
+template <class T, class M, class... Args, class... P> constexpr auto check_call(parameters<P...> expected) noexcept
+{
+    if constexpr (!std::is_base_of_v<owner_of<M>, T>)
+        return method_of_another_class_than<T>();
+    else if constexpr (!may_be_listed<T, M>)
+        return not_listed_in_MESH_METHODS<M>();
+    else if constexpr (sizeof...(P) != sizeof...(Args))
+        return wrong_number_of_arguments<sizeof...(P), sizeof...(Args)>();
+    else
+        return check_arguments(expected, parameters<Args...>());
+}
+
+template <class T, class M, class... Args>
+using if_call = typename decltype(check_call<T, M, Args...>(typename shape<M>::arguments()))::is_valid;
+
+// ---- Building the message ----
+
+template <class M, class Member> void match_method(M method, std::string_view name, std::string_view &found) noexcept
+{
+    if constexpr (std::is_convertible_v<decltype(Member::value), M>)
+        found = method == static_cast<M>(Member::value) ? name : found;
+}
+
+template <class T, class List = methods_of<T>> struct MESH_HIDDEN_ method_names;
+template <class T, class... Members> struct MESH_HIDDEN_ method_names<T, members<Members...>> {
+    template <std::size_t I>
+    static constexpr std::size_t length = std::string_view(mesh_methods_of(tag<T>{}).names[I]).size();
+
+    template <class M, std::size_t... I>
+    static std::string_view of([[maybe_unused]] M method, std::index_sequence<I...>) noexcept
+    {
+        [[maybe_unused]] constexpr auto list = mesh_methods_of(tag<T>{});
+        std::string_view found;
+        (match_method<M, Members>(method, {list.names[I], length<I>}, found), ...);
+        return found;
+    }
+};
+
+// Returns the name of a method of T, which ends with a NUL. C++17 cannot tell an unlisted method from a listed one of
+// the same type while compiling, so that mistake throws.
+template <class T, class M> std::string_view name_of_method(M method)
+{
+    static_assert(is_detected<methods_of, T>, "this class has no MESH_METHODS");
+    static_assert(lists_type<M, methods_of<T>>, "this method is not listed in MESH_METHODS");
+    const std::string_view name = method_names<T>::of(method, std::make_index_sequence<methods_of<T>::count>());
+    check(name.empty() ? MESH_EINVAL : MESH_OK, "the method is not listed in MESH_METHODS");
+    return name;
+}
+
+// An integer is sent as it is, so that the receiver refuses one that is out of range.
+template <class P, class Given> int put_argument(mesh_buf *buf, Given &&given)
+{
+    static_assert(is_writable<P>, "a parameter of this method has no mesh::codec");
+    if constexpr (std::is_same_v<std::decay_t<Given>, P> || (is_integer<std::decay_t<Given>> && is_integer<P>))
+        return codec<std::decay_t<Given>>::put(buf, given);
+    else if constexpr (std::is_same_v<P, std::string> && std::is_convertible_v<Given, std::string_view>)
+        return codec<std::string_view>::put(buf, given);
+    else
+        return codec<P>::put(buf, static_cast<P>(std::forward<Given>(given)));
+}
+
+template <class... P, class... Args>
+void put_invocation(value &out, std::string_view name, parameters<P...>, Args &&...args)
+{
+    static_assert(sizeof...(P) < UINT8_MAX, "a method has too many parameters");
+    if constexpr (sizeof...(P) > 0) {
+        out.data[0] = small_tuple_tag;
+        out.data[1] = sizeof...(P) + 1;
+        out.len = 2;
+    }
+    int error = put_name(&out, name);
+    ((error = error != MESH_OK ? error : put_argument<std::decay_t<P>>(&out, std::forward<Args>(args))), ...);
+    check(error, "encoding the arguments of a method");
+    if constexpr ((is_sound<std::decay_t<P>> && ...))
+        out.sound = out.len;
+}
+
+// Returns the message that invokes a method of T.
+template <class T, class M, class... Args> value invocation_of(M method, Args &&...args)
+{
+    value message;
+    put_invocation(message, name_of_method<T>(method), typename shape<M>::arguments(), std::forward<Args>(args)...);
+    return message;
+}
+
+} // namespace detail
+
+// Returns the message that invokes a method, for functions that take any message, such as node.publish.
+template <class M, class... Args, class = detail::if_call<detail::owner_of<M>, M, Args...>>
+value message_for(M method, Args &&...args)
+{
+    return detail::invocation_of<detail::owner_of<M>>(method, std::forward<Args>(args)...);
+}
+
+} // namespace mesh
+
+#endif

@@ -1,0 +1,206 @@
+// The replies of typed methods: deferred replies, refusals, and a caller's result.
+//
+// A method replies with its return value, or with :ok if it returns void. A refusal is the reply {:error, Reason}. The
+// caller takes a reply for a refusal only if it does not fit the method's return type.
+#ifndef MESH_CPP_REPLIES_HPP
+#define MESH_CPP_REPLIES_HPP
+
+#include <mesh/cpp/call.hpp>
+
+namespace mesh
+{
+
+namespace detail
+{
+
+// The exception that mesh::refuse throws. It is no std::exception, so that handlers for those let it pass.
+class refusing
+{
+  public:
+    explicit refusing(mesh_term reason) : reason_(reason)
+    {
+    }
+    term reason() const noexcept
+    {
+        return reason_.view();
+    }
+
+  private:
+    kept_term reason_;
+};
+
+[[gnu::cold, gnu::noinline]] inline void reply_error(from &call, term reason)
+{
+    value reply;
+    check(mesh_build(&reply, "{:error, ~t}", reason.empty() ? value(nil).view() : reason), "refusing a call");
+    call.reply(reply);
+}
+
+} // namespace detail
+
+// Leaves the running method, and gives its caller {:error, reason}. The process lives on, and keeps the changes that
+// the method has made so far. For a post or a reminder it is a failed attempt, and for a cast it is logged.
+template <class T> [[noreturn]] void refuse(const T &reason)
+{
+    const detail::message_of<T> encoded(reason);
+    check(encoded.error(), "refusing a call");
+    throw detail::refusing(encoded.view());
+}
+
+// The exception of a typed call that was refused, with the code MESH_EINVAL. reason() is that of mesh::refuse, or
+// {:unknown_method, name}, or {:bad_argument, method, "the argument and its problem"}.
+class refusal : public call_error
+{
+  public:
+    explicit refusal(mesh_term reason)
+        : call_error(MESH_EINVAL, reason, ("refused with " + term(reason).inspect()).c_str())
+    {
+    }
+};
+
+// The move-only handle with which a method replies later, from any thread. Destroying it without replying gives the
+// caller MESH_ENOREPLY. If the method was invoked by a cast or a post, nobody waits, and replies are discarded.
+template <class R> class deferred
+{
+  public:
+    deferred() noexcept = default;
+    explicit deferred(from call) noexcept : call_(std::move(call))
+    {
+    }
+    // Returns whether a caller is waiting for a reply through this handle.
+    explicit operator bool() const noexcept
+    {
+        return static_cast<bool>(call_);
+    }
+    // These do nothing if no reply is owed. They throw the errors of from::reply.
+    void reply(const std::conditional_t<std::is_void_v<R>, atom, R> &with)
+    {
+        if (call_)
+            call_.reply(with);
+    }
+    void reply()
+    {
+        static_assert(std::is_void_v<R>, "this reply needs a value");
+        reply(atom("ok"));
+    }
+    template <class T> void refuse(const T &reason)
+    {
+        if (call_)
+            detail::reply_error(call_, value(reason).view());
+    }
+    // Returns the untyped handle, and leaves this one empty.
+    from release() noexcept
+    {
+        return std::move(call_);
+    }
+
+  private:
+    from call_;
+};
+
+namespace detail
+{
+
+// Stands for the reply of a method that returns void.
+struct done {
+};
+
+template <class R> using reply_type = std::conditional_t<std::is_void_v<R>, done, R>;
+
+template <class R> int read_reply(term reply, R &out, reading &how)
+{
+    mesh_reader r = mesh_reader_of(reply);
+    if constexpr (std::is_same_v<R, done>) { // any reply but a refusal, so that a newer version may return a value
+        std::uint32_t arity = 0;
+        const bool refused = reply.len > 2 && reply.data[0] != small_atom_tag &&
+                             mesh_read_tuple(&r, &arity) == MESH_OK && arity == 2 &&
+                             mesh_read_atom_named(&r, "error") == MESH_OK;
+        return refused ? MESH_ENOMATCH : MESH_OK;
+    } else {
+        static_assert(is_readable<R> && owns<R>, "the result of this method has no mesh::codec, or contains views");
+        return read_as(&r, out, &how);
+    }
+}
+
+// Throws the refusal, or else the mismatch, that a reply stands for.
+[[noreturn, gnu::cold, gnu::noinline]] inline void throw_reply(term reply, int number, const char *problem)
+{
+    term reason;
+    if (mesh_match(reply, "{:error, ~t}", &reason) == MESH_OK)
+        throw refusal(reason);
+    throw error(number, (std::string("reading a reply: ") + problem).c_str());
+}
+
+template <class R> R reply_as(term reply)
+{
+    reply_type<R> out{};
+    reading how(source::reply);
+    if (const int number = read_reply(reply, out, how))
+        throw_reply(reply, number, how.problem());
+    if constexpr (!std::is_void_v<R>)
+        return out;
+}
+
+} // namespace detail
+
+// The outcome of a typed call: a value, a refusal or an error.
+template <class R> class result
+{
+  public:
+    // Decodes the outcome of a call, as mesh_call gives it.
+    result(int number, term given) : number_(number)
+    {
+        detail::reading how(detail::source::reply);
+        if (number == MESH_OK && (number_ = detail::read_reply(given, value_, how)) == MESH_OK)
+            return;
+        refused_ = number == MESH_OK && mesh_match(given, "{:error, ~t}", &given) == MESH_OK;
+        number_ = refused_ ? MESH_EINVAL : number_;
+        reason_ = kept_term(given);
+    }
+    explicit operator bool() const noexcept
+    {
+        return number_ == MESH_OK;
+    }
+    bool refused() const noexcept
+    {
+        return refused_;
+    }
+    // Returns MESH_OK, the call's error, MESH_EINVAL for a refusal, or MESH_ENOMATCH for a reply of another type.
+    int number() const noexcept
+    {
+        return number_;
+    }
+    std::error_code code() const noexcept
+    {
+        return code_of(number_);
+    }
+    // Returns the reason of a refusal or an error, or the reply of another type. Valid while this object exists.
+    term reason() const noexcept
+    {
+        return reason_.view();
+    }
+    // Returns the value, or throws mesh::refusal or mesh::call_error.
+    const detail::reply_type<R> &value() const &
+    {
+        if (refused_)
+            throw refusal(reason());
+        if (number_ != MESH_OK)
+            throw call_error(number_, reason());
+        return value_;
+    }
+    detail::reply_type<R> value() &&
+    {
+        std::as_const(*this).value();
+        return std::move(value_);
+    }
+
+  private:
+    int number_;
+    bool refused_ = false;
+    kept_term reason_;
+    detail::reply_type<R> value_{};
+};
+
+} // namespace mesh
+
+#endif

@@ -1,0 +1,358 @@
+// Typed modules: a class whose snapshots follow from MESH_FIELDS, and whose dispatch follows from MESH_METHODS.
+//
+//     MESH_ACTOR(cart, "Cart", mesh::durable);     // in a plugin; or node.add<cart>("Cart", mesh::durable)
+//
+// Calls, casts, posts, reminders, timers and other messages all invoke methods. The state's unknown fields are kept and
+// written back. A class without MESH_FIELDS is not saved. These public members are optional:
+//
+//     void init(mesh::process &self);                       // or with mesh::term init_arg; runs if nothing is saved
+//     void after_restore(mesh::process &self);              // runs after the fields are read
+//     void handle_returned(mesh::process &self, const mesh::returned_post &post);
+//     void conflict(mesh::process &self, const T &other);   // or with mesh::term
+//
+// So are those of module.hpp. Its handlers receive the messages that name no method, and its snapshot and restore
+// replace those of MESH_FIELDS.
+#ifndef MESH_CPP_TYPED_HPP
+#define MESH_CPP_TYPED_HPP
+
+#include <mesh/cpp/actor.hpp>
+#include <mesh/cpp/dispatch.hpp>
+#include <mesh/cpp/module.hpp>
+#include <mesh/plugin.h>
+
+// MESH_ACTOR(type, name, setting…) gives a class its module's name and settings, for node.add<type>(). In a plugin it
+// also exports the module. Write it after MESH_METHODS, in the same namespace; a header is fine.
+#define MESH_ACTOR(type, ...)                                                                                          \
+    [[maybe_unused]] MESH_HIDDEN_ inline mesh_module mesh_actor_of(::mesh::detail::tag<type>)                          \
+    {                                                                                                                  \
+        static_cast<void>(&::mesh::detail::exported<type>::listed);                                                    \
+        return ::mesh::typed_module<type>(__VA_ARGS__);                                                                \
+    }                                                                                                                  \
+    static_assert(true, "")
+
+namespace mesh
+{
+
+// ---- Settings. Each sets the field of mesh_module that it names, and so may any callable that takes mesh_module &
+// ----
+
+struct durable_setting {
+    void operator()(mesh_module &module) const noexcept
+    {
+        module.durable = true;
+    }
+};
+constexpr durable_setting durable{};
+
+inline void awake(mesh_module &module) noexcept
+{
+    module.awake = true;
+}
+inline void short_lived(mesh_module &module) noexcept
+{
+    module.short_lived = true;
+}
+inline auto idle_timeout(std::chrono::milliseconds idle) noexcept
+{
+    return [=](mesh_module &module) { module.idle_timeout_ms = detail::timeout_ms(idle); };
+}
+inline auto max_mailbox(std::uint32_t messages) noexcept
+{
+    return [=](mesh_module &module) { module.max_mailbox = messages; };
+}
+inline auto keep_keys(std::chrono::milliseconds at_least) noexcept
+{
+    return [=](mesh_module &module) { module.key_ms = detail::whole_ms(at_least); };
+}
+inline auto post_attempts(std::uint32_t attempts, std::chrono::milliseconds first_delay = {}) noexcept
+{
+    return [=](mesh_module &module) {
+        module.post_attempts = attempts;
+        module.post_retry_ms = detail::timeout_ms(first_delay);
+    };
+}
+inline auto reminder_attempts(std::uint32_t attempts, std::chrono::milliseconds first_delay = {}) noexcept
+{
+    return [=](mesh_module &module) {
+        module.reminder_attempts = attempts;
+        module.reminder_retry_ms = detail::timeout_ms(first_delay);
+    };
+}
+
+// A post that could not be delivered; see mesh_post. The views are valid until the handler returns.
+struct returned_post {
+    atom reason; // such as crashed
+    std::string_view capability, module, id;
+    term message;
+
+    // Returns the arguments of the post, if it was for a method of this name and they fit its parameters.
+    template <class M> auto arguments_of(M method) const
+    {
+        return read(detail::name_of_method<detail::owner_of<M>>(method), typename detail::shape<M>::arguments());
+    }
+
+  private:
+    template <class... P> auto read(std::string_view method, detail::parameters<P...>) const
+    {
+        std::optional<std::tuple<std::decay_t<P>...>> found;
+        std::conditional_t<sizeof...(P) == 0, atom, std::tuple<atom, std::decay_t<P>...>> all;
+        if (message.read(all) != MESH_OK)
+            return found;
+        const auto take = [&](atom name, std::decay_t<P> &...each) {
+            if (name.name() == method)
+                found.emplace(std::move(each)...);
+        };
+        if constexpr (sizeof...(P) == 0)
+            take(all);
+        else
+            std::apply(take, all);
+        return found;
+    }
+};
+
+namespace detail
+{
+
+template <class T> using plain_init_of = decltype(std::declval<T &>().init(std::declval<process &>()));
+template <class T> using after_restore_of = decltype(std::declval<T &>().after_restore(std::declval<process &>()));
+template <class T>
+using returned_of =
+    decltype(std::declval<T &>().handle_returned(std::declval<process &>(), std::declval<const returned_post &>()));
+template <class T>
+using typed_conflict_of = decltype(std::declval<T &>().conflict(std::declval<process &>(), std::declval<T>()));
+template <class T> using after_restore_name = decltype(&T::after_restore);
+template <class T> using returned_name = decltype(&T::handle_returned);
+
+// Reads a saved state. A mismatch gives the same reason as it does with a field table in C.
+[[gnu::noinline]] inline void restore_fields(term saved, int (*get)(mesh_reader *, void *, rest *, reading *),
+                                             void *object, rest *unknown)
+{
+    reading how(source::saved);
+    mesh_reader r = mesh_reader_of(saved);
+    if (const int failed = get(&r, object, unknown, &how)) {
+        value reason;
+        const char *prefix = how.has_path() ? "field " : "";
+        mismatch(&how, mesh_reader_of(saved), "map", failed);
+        check(mesh_build(&reason, "{:restore, {~a, ~s}}", mesh_error_name(failed),
+                         (prefix + std::string(how.problem())).c_str()));
+        throw crash(reason);
+    }
+}
+
+// If an info is a reminder, replaces it with the reminder's message. Returns whether it is a returned post.
+[[gnu::noinline]] inline bool open_saved_message(process &self, term &message, returned_post &post) noexcept
+{
+    std::uint64_t missed = 0;
+    bytes reason, capability, module, id;
+    if (self.attempt() == 0)
+        return false;
+    if (mesh_match(message, "{:reminder, _, _, ~u, ~t}", &missed, &message) == MESH_OK) {
+        process_access::set_missed(self, missed);
+        return false;
+    }
+    if (mesh_match(message, "{:returned, ~a, {~b, ~b, ~b}, ~t}", &reason, &capability, &module, &id, &post.message) !=
+        MESH_OK)
+        return false;
+    post = {atom(reason), capability, module, id, post.message};
+    return true;
+}
+
+// The untyped module that hosts an object of the class T.
+template <class T> class host
+{
+  public:
+    static constexpr bool saves_fields = is_detected<fields_of, T> && !is_detected<snapshot_of, T>;
+
+    void init([[maybe_unused]] process &self, [[maybe_unused]] term init_arg)
+    {
+        if constexpr (is_detected<init_of, T>)
+            object_.init(self, init_arg);
+        else if constexpr (is_detected<plain_init_of, T>)
+            object_.init(self);
+    }
+
+    void handle_call(process &self, from &call, term message)
+    {
+        if (methods().dispatch(std::addressof(object_), self, call, message))
+            return;
+        if constexpr (is_detected<call_with_from_of, T>)
+            object_.handle_call(self, call, message);
+        else if constexpr (is_detected<call_of, T>)
+            call.reply(object_.handle_call(self, message));
+        else
+            methods().reject_unknown(self, call, message);
+    }
+
+    void handle_cast(process &self, term message)
+    {
+        from none;
+        if (methods().dispatch(std::addressof(object_), self, none, message))
+            return;
+        if constexpr (is_detected<cast_of, T>)
+            object_.handle_cast(self, message);
+        else
+            methods().reject_unknown(self, none, message);
+    }
+
+    void handle_info(process &self, term info)
+    {
+        from none;
+        term message = info;
+        returned_post post;
+        const bool returned = open_saved_message(self, message, post);
+        if (!returned && methods().dispatch(std::addressof(object_), self, none, message))
+            return;
+        if constexpr (is_detected<returned_of, T>)
+            if (returned)
+                return static_cast<void>(object_.handle_returned(self, post));
+        if constexpr (is_detected<info_of, T>)
+            object_.handle_info(self, info);
+        else if (returned)
+            throw crash(info); // it becomes a dead letter
+        else
+            methods().reject_unknown(self, none, message);
+    }
+
+    void restore([[maybe_unused]] process &self, [[maybe_unused]] term saved)
+    {
+        if constexpr (is_detected<restore_of, T>)
+            object_.restore(self, saved);
+        else if constexpr (is_detected<fields_of, T>)
+            restore_fields(saved, &get_fields, std::addressof(object_), &unknown_);
+        if constexpr (is_detected<after_restore_of, T>)
+            object_.after_restore(self);
+    }
+
+    static int save(mesh_process *raw, const void *state, mesh_buf *out) noexcept
+    {
+        const host &of = *std::launder(static_cast<const host *>(state));
+        if constexpr (saves_fields)
+            return (void)raw, described<T>::put(out, of.object_, const_cast<rest *>(&of.unknown_));
+        else
+            return entries<T>::snapshot(raw, std::addressof(of.object_), out);
+    }
+
+    static int merge(mesh_process *raw, void *state, mesh_term saved) noexcept
+    {
+        return guarded(raw, [&](process &self) {
+            T &object = entries<host>::object(state).object_;
+            if constexpr (is_detected<conflict_of, T>) {
+                object.conflict(self, saved);
+            } else {
+                const auto other = std::make_unique<host>();
+                restore_fields(saved, &get_fields, std::addressof(other->object_), &other->unknown_);
+                object.conflict(self, std::move(other->object_));
+            }
+        });
+    }
+
+    static void end(mesh_process *raw, void *state, mesh_term reason) noexcept
+    {
+        host &of = entries<host>::object(state);
+        guarded(raw, [&](process &self) { of.object_.terminate(self, reason); });
+        of.~host();
+    }
+
+  private:
+    static const dispatcher &methods() noexcept
+    {
+        return dispatch_table<T, (saves_fields && !has_pointer<T>())>::value;
+    }
+    static int get_fields(mesh_reader *r, void *object, rest *unknown, reading *how)
+    {
+        return described<T>::get(r, *static_cast<T *>(object), unknown, how);
+    }
+
+    T object_ = T();
+    rest unknown_;
+};
+
+template <class T> constexpr void check_typed_module()
+{
+    static_assert(is_detected<methods_of, T>, "this class has no MESH_METHODS");
+    static_assert(is_detected<after_restore_of, T> || !has_name<T, after_restore_name>(),
+                  "after_restore is public and takes (mesh::process &)");
+    static_assert(is_detected<returned_of, T> || !has_name<T, returned_name>(),
+                  "handle_returned is public and takes (mesh::process &, const mesh::returned_post &)");
+    static_assert(is_detected<snapshot_of, T> == is_detected<restore_of, T>,
+                  "snapshot and restore come together; after MESH_FIELDS has restored, after_restore runs");
+    check_module<T, is_detected<plain_init_of, T>, is_detected<typed_conflict_of, T>>();
+}
+
+} // namespace detail
+
+// Returns the mesh_module of a typed class, and makes `name` the module that node.get<T> addresses.
+template <class T, class... Settings> mesh_module typed_module(const char *name, Settings... settings)
+{
+    using host = detail::host<T>;
+    constexpr bool saves = detail::is_detected<detail::fields_of, T> || detail::is_detected<detail::snapshot_of, T>;
+    detail::check_typed_module<T>();
+    static_assert(saves || !(std::is_same_v<Settings, durable_setting> || ...), "a durable class needs MESH_FIELDS");
+    mesh_module made = module<host>(name);
+    if constexpr (saves)
+        made.snapshot = &host::save;
+    else
+        made.restore = nullptr;
+    if constexpr (detail::is_detected<detail::conflict_of, T> || detail::is_detected<detail::typed_conflict_of, T>)
+        made.conflict = &host::merge;
+    if constexpr (detail::is_detected<detail::terminate_of, T>)
+        made.terminate = &host::end;
+    (settings(made), ...);
+    detail::record_module_name(detail::newest_module_name<T>, name);
+    return made;
+}
+
+template <class T, class... Settings> void node_ref::add(const char *name, Settings... settings) const
+{
+    add(typed_module<T>(name, settings...));
+}
+
+template <class T> void node_ref::add() const
+{
+    add(mesh_actor_of(detail::tag<T>{}));
+}
+
+// ---- Exporting the modules of MESH_ACTOR from a plugin ----
+
+namespace detail
+{
+
+struct MESH_HIDDEN_ exports {
+    static inline const mesh_module *modules[MESH_PLUGIN_MODULES_MAX];
+    static inline mesh_plugin table = {MESH_PLUGIN_MAGIC, MESH_PLUGIN_VERSION, sizeof(mesh_plugin), modules, 0};
+};
+
+} // namespace detail
+
+} // namespace mesh
+
+// The function that mesh_load_modules looks up. It is compiled only into files that use MESH_ACTOR.
+extern "C" MESH_API inline const mesh_plugin *mesh_plugin_actors()
+{
+    return &mesh::detail::exports::table;
+}
+
+namespace mesh
+{
+
+namespace detail
+{
+
+// Adds the module of T to the table, once, while the program or plugin is loaded.
+template <class T> struct MESH_HIDDEN_ exported {
+    exported() : module(mesh_actor_of(tag<T>{}))
+    {
+        if (exports::table.count++ < MESH_PLUGIN_MODULES_MAX) // the loader rejects a higher count
+            exports::modules[exports::table.count - 1] = &module;
+    }
+    mesh_module module;
+    const mesh_plugin *(*volatile entry)() = &mesh_plugin_actors; // makes the compiler emit that function
+    static exported listed;
+};
+template <class T> [[gnu::used]] exported<T> exported<T>::listed;
+
+} // namespace detail
+
+} // namespace mesh
+
+#endif
