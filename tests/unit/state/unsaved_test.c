@@ -16,6 +16,7 @@
 #include "runtime/epochs.h"
 #include "state/store_adapter.h"
 #include "store/engine.h"
+#include "store/memory.h"
 #include "store/system_rows.h"
 #include "unit/limits.h"
 #include "unit/store/fake.h"
@@ -638,9 +639,11 @@ static void begin_others_later(void *store, const struct store_row *row)
     const struct store_id all = {.capability = first.capability, .id = mesh_str("")};
     (void)row;
     pass_time(DRAIN_MS / 2);
+    pthread_mutex_unlock(&fake.memory->lock);
     pthread_mutex_unlock(&fake.lock);
     assert_int_equal(store_list_ids(store, &all, NULL, 1, expect_deadline, store), MESH_OK);
     pthread_mutex_lock(&fake.lock);
+    pthread_mutex_lock(&fake.memory->lock);
     check = (struct store_save){.of = first, .done = ignore_outcome};
     store_put(store, &check);
     expect_deadline(store, NULL);
