@@ -1,9 +1,12 @@
 /* Fuzz target for HTTP paths and headers. The input is parsed as each; accepted values must be within their limits. */
 #include <stdlib.h>
 
+#include <mesh/table.h>
+
 #include "fuzz/fuzz.h"
 #include "http/admin_route.h"
 #include "http/endpoint.h"
+#include "http/find_text.h"
 #include "http/head.h"
 #include "http/tokens.h"
 
@@ -41,6 +44,19 @@ static void check_tokens(const char *text, size_t size)
     tokens_destroy(tokens);
 }
 
+/* The name of a tag must fit its buffer, and a value must be a key. */
+static void check_tag(const char *path, mesh_bytes value)
+{
+    static struct target target;
+    struct find_text f;
+    if (target_parse(path, &target) == MESH_OK && target.kind == TARGET_FIND && target.id_len >= MESH_NAME_SIZE)
+        abort();
+    find_text_init(&f);
+    if (find_text_set(&f, 0, value) == MESH_OK ? f.query.equal.len > MESH_TABLE_KEY_MAX : f.query.equal.len > 0)
+        abort();
+    find_text_fini(&f);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     static struct target target;
@@ -59,6 +75,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     if (head_timeout(text, &ms) && (ms == 0 || ms > HEAD_MAX_TIMEOUT_MS))
         abort();
     check_tokens(text, size);
+    check_tag(text, (mesh_bytes){data, size});
     ask(text);
     head_is_json(text);
     head_is_local(text);
