@@ -53,18 +53,23 @@
  *
  * The following functions run on the node that serves the process and return {:ok, %{node, ...}}. Any other node
  * returns {:ok, %{node}} as a redirect. The first five also run on a node where the process is still alive while its
- * shard moves. They do not activate the process. If no node has the capability, show, table, forget and ids use
- * the store of the node that is asked, provided that it has such data.
+ * shard moves. Only the last activates the process. If no node has the capability, show, table, forget, ids and tagged
+ * use the store of the node that is asked, provided that it has such data.
  *
  *    show(Capability, Module, Id)    alive, busy, since_ms, saved_ms, states: [State],
  *                                      reminders: [%{name, at_ms, every_ms, message}]. State is the current state of a
- *                                      live process that is not busy, else the saved state, if any. Unknown times are
- * 0. For tables and tags, see mesh_store_admin table(Capability, Module, Id, Table, Reverse, Limit, From)    a page of
- * a table: see mesh_store_admin look(Capability, Module, Id)    doing: nil | :idle | :running | :waiting; unless nil
- * also mailbox, max_mailbox stop(Capability, Module, Id)    kills the process with the exit signal :kill; its saved
- * state remains sleep(Capability, Module, Id)   passivates the process forget(Capability, Module, Id, TimeoutMs) stops
- * the process and deletes its saved state ids(Capability, Prefix, After)  ids: [{Module, Id}]: the next page of
- * processes with a state in the store, sorted by module and id. After is the last entry of the previous page, or nil
+ *                                      live process that is not busy, else the saved state, if any. Unknown times
+ *                                      are 0. For tables and tags, see mesh_store_admin
+ *    table(Capability, Module, Id, Table, Reverse, Limit, From)    a page of a table: see mesh_store_admin
+ *    look(Capability, Module, Id)    doing: nil | :idle | :running | :waiting; unless nil also mailbox, max_mailbox
+ *    stop(Capability, Module, Id)    kills the process with the exit signal :kill; its saved state remains
+ *    sleep(Capability, Module, Id)   passivates the process
+ *    forget(Capability, Module, Id, TimeoutMs)    stops the process and deletes its saved state
+ *    ids(Capability, Prefix, After)  ids: [{Module, Id}]: the next page of processes with a state in the store, sorted
+ *                                      by module and id. After is the last entry of the previous page, or nil
+ *    tagged(Query)                   matches, next: a page of the processes that have a tag: see mesh_store_admin
+ *    activate(Capability, Module, Id, TimeoutMs)    restores a durable process if it has a state, saves that step,
+ *                                      and passivates it unless it was running. runs: it is still running
  *
  * Names and ids are binaries in replies, and binaries or atoms in arguments. Failures return {:error, %{error:
  * :MESH_E..., text, reason}}; malformed arguments raise badarg. Replies contain no peer-supplied atoms, except inside
