@@ -8,7 +8,8 @@
  * Writes never wait. A read loads the rows that are not cached, which suspends the handler but not its worker, and does
  * not end the step. If a load fails (MESH_ESYSTEM), or finds that another node has changed the process
  * (MESH_ENOTSAVED), the step is *void*: all further calls return that error, and nothing of the step is saved or sent,
- * whatever the handler returns. No other error affects the step.
+ * whatever the handler returns. MESH_ENOSTORE, if the store cannot hold tables, does the same. No other error affects
+ * the step.
  *
  * Call the functions that take `self` from init, restore or a handler, in the thread that runs it. The name
  * of a table or a tag is 1 to 255 bytes of UTF-8. Arguments are copied. After an error nothing has changed. These

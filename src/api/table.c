@@ -11,12 +11,12 @@
 /* Succeeds if self is the durable process that this thread runs in a step. A stale self is not dereferenced. */
 static int api_table_check_step(const mesh_process *self)
 {
-    const struct coroutine *c = coroutine_here();
+    struct coroutine *c = coroutine_here();
     if (c == NULL || self != &c->self || self->actor == NULL)
         return MESH_ECONTEXT;
     if (!self->actor->class->durable)
         return MESH_ENOTDURABLE;
-    return c->gate == NULL || c->callback || self->ending ? MESH_ECONTEXT : c->step_error;
+    return c->gate == NULL || c->callback || self->ending ? MESH_ECONTEXT : tables_check_step(c);
 }
 
 static int api_table_check_key(mesh_bytes key)

@@ -36,4 +36,5 @@ mesh_sources(
     start.c
     stored_edits.c
     tables.c
-    tables_load.c)
+    tables_load.c
+    void_step.c)

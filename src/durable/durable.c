@@ -19,6 +19,7 @@
 #include "durable/rows.h"
 #include "durable/start.h"
 #include "durable/tables.h"
+#include "durable/void_step.h"
 #include "runtime/process.h"
 #include "runtime/process_activation.h"
 #include "runtime/quarantine.h"
@@ -186,39 +187,6 @@ static bool durable_restart(struct coroutine *c, struct actor *a, struct message
         .counter = COUNT_STOPS, .started = true, .reason = process_atom_term("shutdown", space)};
     process_put_back(c, a, m);
     return !process_end(c->self.runtime, c->worker, c, a, &e);
-}
-
-/* The handler has seen an error from a load, so its state is suspect, and the activation ends. That is no fault of the
- * process or the message: there is no back-off, and a saved message is delayed without using up an attempt. */
-static bool durable_discard(struct coroutine *c, struct message *m, bool started)
-{
-    struct runtime *rt = c->self.runtime;
-    struct actor *a = c->self.actor;
-    struct gate *g = c->gate;
-    uint8_t space[MESSAGE_INLINE];
-    g->outdated = c->step_error == MESH_ENOTSAVED;
-    c->step_error = MESH_OK;
-    const struct process_ending e = {.counter = COUNT_STOPS,
-                                     .started = started,
-                                     .reason = process_atom_term(g->outdated ? "shutdown" : "load_failed", space)};
-    const bool is_post = m->once == MESSAGE_ONCE_POST, ran_handler = c->self.access != ACCESS_NONE;
-    tracing_fail(c, MESH_ENOTSAVED, e.reason);
-    if (m->kind == MESSAGE_DUE && g->delivery == NULL)
-        reminders_retry_due(rt, a);
-    if (m->kind == MESSAGE_EXIT && ran_handler)
-        m->kind = MESSAGE_INFO; /* the signal is settled already */
-    if (!is_post)
-        process_refuse(rt, c->worker, a->class, m, MESH_ENOTSAVED, e.reason);
-    gate_abort(g, MESH_ENOTSAVED, (mesh_term){0});
-    delivery_record_failure(c, e.reason, false);
-    if (is_post) {
-        delivery_ask_to_resend(c, m);
-        message_unref(rt, c->worker, m);
-    }
-    (void)durable_abort(c, MESH_ENOTSAVED, (mesh_term){0});
-    const bool gone = process_end(rt, c->worker, c, a, &e);
-    durable_finish_abort(g, c->worker);
-    return !gone;
 }
 
 /* Waits for the store if the process changes its tables faster than they are saved. Its mailbox fills meanwhile. */
@@ -421,7 +389,7 @@ static const struct state_ops durable_ops = {
     .handle = durable_handle,
     .abort = durable_abort,
     .finish_abort = durable_finish_abort,
-    .discard = durable_discard,
+    .discard = void_step_discard,
     .on_suspend = durable_on_suspend,
     .on_effect = retry_forbid,
     .cast = output_cast,
@@ -433,7 +401,7 @@ static const struct state_ops durable_ops = {
 
 void durable_init(struct durable *durable, struct runtime *rt, const mesh_store *store)
 {
-    *durable = (struct durable){.store = store_of(store), .log_posts = LOG_LIMIT(10)};
+    *durable = (struct durable){.store = store_of(store), .log_posts = LOG_LIMIT(10), .log_void = LOG_LIMIT(10)};
     list_init(&durable->gates);
     overlay_cache_init(&durable->cache, rt->options.max_table_cache);
     rt->durable = durable;

@@ -40,6 +40,7 @@ struct durable {
     int64_t unsaved_max; /* a limit for `unsaved` in tests; 0: GATE_UNSAVED_MAX */
     struct due_scheduler *_Atomic scheduler; /* NULL until it is first needed */
     struct log_limit log_posts;              /* for posts that wait or are given up */
+    struct log_limit log_void;               /* for steps whose load has failed */
     _Atomic uint64_t suspect_until_ns;       /* the end of the running suspect's turn (attempts.h); 0: none runs */
     /* By index, which classes reuse: the class for which on_first_load was called. Relaxed: it is only compared. */
     _Atomic(const struct class *) loaded[CLASSES_MAX];

@@ -166,7 +166,7 @@ void overlay_move(struct overlay *o, struct overlay_entry *e, enum overlay_place
     if (place == OVERLAY_CACHED)
         o->cached_bytes += overlay_size(e) + (t->cached++ == 0 ? overlay_table_size(t) : 0);
     if (place != OVERLAY_UNLISTED)
-        list_append(place == OVERLAY_LOGGED ? &o->log : place == OVERLAY_CACHED ? &o->cached : &o->parked, &e->link);
+        list_append(place == OVERLAY_LOGGED ? &o->log : place == OVERLAY_CACHED ? &o->cached : &o->retained, &e->link);
 }
 
 static void overlay_touch(struct overlay *o, struct overlay_entry *e)
@@ -240,13 +240,13 @@ void overlay_evict(struct overlay *o)
             previous->gap_empty = false;
         overlay_remove(o, e);
     } else if (e->point != OVERLAY_ROW) {
-        overlay_move(o, e, OVERLAY_PARKED);
+        overlay_move(o, e, OVERLAY_RETAINED);
     } else {
         struct overlay_table *t = e->table; /* the logged deletion keeps it alive */
         struct overlay_entry *bound = overlay_create_marker(overlay_key(e), false);
         bound->until = e->until;
         overlay_remove(o, e);
-        overlay_insert(o, t, bound, OVERLAY_PARKED);
+        overlay_insert(o, t, bound, OVERLAY_RETAINED);
     }
 }
 
@@ -399,7 +399,7 @@ struct overlay *overlay_create(struct overlay_cache *cache, uint64_t generation)
     o->batch = 1;
     list_init(&o->log);
     list_init(&o->cached);
-    list_init(&o->parked);
+    list_init(&o->retained);
     return o;
 }
 

@@ -40,7 +40,7 @@ enum overlay_place {
     OVERLAY_UNLISTED, /* a saved tag, or an entry that only a reader holds */
     OVERLAY_LOGGED,
     OVERLAY_CACHED,
-    OVERLAY_PARKED, /* a bound that was due for eviction */
+    OVERLAY_RETAINED, /* a bound that was due for eviction */
 };
 
 /* The key and the value are constant, so their readers need only keep the entry alive. */
@@ -89,7 +89,7 @@ struct overlay {
     uint64_t generation; /* 0: none yet. Only the owner writes it */
     struct tree tables;
     struct list log;                     /* oldest first */
-    struct list cached, parked;          /* least recently used first */
+    struct list cached, retained;        /* least recently used first */
     size_t logged;                       /* entries */
     uint64_t confirmed;                  /* the last batch that is saved, … */
     uint64_t released;                   /* … and the last that has left the log */
@@ -194,7 +194,7 @@ void overlay_insert(struct overlay *o, struct overlay_table *t, struct overlay_e
 void overlay_remove(struct overlay *o,
                     struct overlay_entry *e); /* from the set; frees it unless it is logged or held */
 void overlay_move(struct overlay *o, struct overlay_entry *e, enum overlay_place place);
-void overlay_settle(struct overlay *o, struct overlay_entry *e); /* moves it from the log or `parked` to the cache */
+void overlay_settle(struct overlay *o, struct overlay_entry *e); /* moves it from the log or `retained` to the cache */
 
 /* ---- overlay_changes.c ---- */
 

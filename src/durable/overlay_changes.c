@@ -213,7 +213,7 @@ static void overlay_release_confirmed(struct overlay *o)
         overlay_entry_in(o->log.next)->is_doubt = false;
         overlay_settle(o, overlay_entry_in(o->log.next));
     }
-    for (struct list *next, *link = o->parked.next; link != &o->parked; link = next) {
+    for (struct list *next, *link = o->retained.next; link != &o->retained; link = next) {
         next = link->next;
         if (overlay_entry_in(link)->until <= o->released)
             overlay_settle(o, overlay_entry_in(link));

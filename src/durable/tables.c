@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "base/limits.h"
+#include "durable/durable.h"
 #include "durable/gate.h"
 #include "durable/overlay.h"
 #include "durable/overlay_cache.h"
@@ -21,6 +22,13 @@ enum { TABLES_FIRST_PAGE_ROWS = 32 /* of a scan without a limit */ };
 static int tables_refuse(const struct coroutine *c, enum limit limit)
 {
     return limit_refuse(c->self.runtime->limits, limit, MESH_ELIMIT);
+}
+
+int tables_check_step(struct coroutine *c)
+{
+    if (store_lacks_tables(c->self.runtime->durable->store) != NULL)
+        c->step_error = MESH_ENOSTORE;
+    return c->step_error;
 }
 
 /* ---- Ranges ---- */

@@ -12,7 +12,8 @@
 struct coroutine;
 struct gate;
 
-/* ---- tables.c ---- */
+/* Returns the error of a void step, or MESH_OK. A store that cannot hold tables makes it void, with MESH_ENOSTORE. */
+int tables_check_step(struct coroutine *c);
 
 /* Puts a row or, if value.data is NULL, deletes it. */
 int tables_write_row(struct coroutine *c, mesh_bytes table, mesh_bytes key, mesh_bytes value);
