@@ -23,6 +23,7 @@ function(mesh_is_slow out test)
     # handshake in docs/architecture.md.
     set(threads
         "^tsan\\.stress\\."
+        "^tsan\\.property\\.durable_overlay$"
         "^tsan\\.unit\\.(base_(lock|log|threads|wait)|containers_(context|table)|runtime_(caches|crash_drain|trim|watchdog))$"
         "^tsan\\.unit\\.api_(busiest|call|nested|queue|reply|stats|store|supervisor|task|watchdog)$"
         "^tsan\\.unit\\.(state_release|durable_steps|store|store_(failover|file|stall)|trace_exporter|http_server)$"

@@ -9,6 +9,9 @@ mesh_test(property term_erl term/erl_test.c term/random_term.c ONE_THREAD)
 mesh_test(property term_fields term/fields_test.c ONE_THREAD)
 target_link_libraries(property_term_fields PRIVATE mesh_http mesh_tested) # dependents first
 mesh_test(property term_inline_pattern term/inline_pattern_test.c ONE_THREAD)
+mesh_test(property term_key term/key_test.c ONE_THREAD)
+mesh_test(property durable_overlay durable/overlay_test.c ../unit/durable/shelf.c ../unit/store/fake.c
+    ../signals/logged.c)
 mesh_test(property distribution_atoms distribution/atoms_test.c term/random_term.c ONE_THREAD)
 mesh_test(property runtime_deadlock_probe runtime/deadlock_probe_test.c ONE_THREAD RELEASE_TOO)
 mesh_test(property runtime_quarantine runtime/quarantine_test.c ONE_THREAD)

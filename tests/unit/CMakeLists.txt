@@ -69,6 +69,9 @@ mesh_test(unit durable_memory durable/memory_test.c store/fake.c store/folder.c 
 mesh_refuses(unit_durable_memory)
 mesh_test(unit durable_keys_filter durable/keys_filter_test.c ONE_THREAD)
 mesh_test(unit durable_keys durable/keys_test.c api/agent.c store/fake.c)
+mesh_test(unit durable_tables durable/tables_test.c durable/shelf.c store/fake.c ../signals/logged.c NOT_UNDER thread)
+mesh_test(unit durable_table_faults durable/table_faults_test.c durable/shelf.c store/fake.c ../signals/logged.c
+    NOT_UNDER thread)
 mesh_test(unit containers_backoff containers/backoff_test.c)
 mesh_test(unit containers_handle_table containers/handle_table_test.c ONE_THREAD)
 mesh_test(unit runtime_relations runtime/relations_test.c ONE_THREAD)
