@@ -127,16 +127,15 @@ static void move_table(int count, int value_bytes)
     move_there_and_back();
 }
 
-static void a_table_of_many_rows_goes_there_and_back(void **state)
+static void a_table_goes_there_and_back(void **state)
 {
     (void)state;
     move_table(rounds_of(100, 1000000), 100);
-}
-
-static void a_table_of_large_rows_goes_there_and_back(void **state)
-{
-    (void)state;
-    move_table(rounds_of(2, 1000), 1000000);
+    if (rounds_of(0, 1) > 0) {
+        assert_int_equal(unlink(folder_path("second.db")), 0);
+        unlink(folder_path("second.db.journal"));
+        move_table(1000, 1000000);
+    }
 }
 
 int main(void)
@@ -145,8 +144,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(many_states_go_there_and_back, folder_make, folder_remove),
         cmocka_unit_test_setup_teardown(a_process_with_many_keys_goes_there_and_back_and_is_replaced, folder_make,
                                         folder_remove),
-        cmocka_unit_test_setup_teardown(a_table_of_many_rows_goes_there_and_back, folder_make, folder_remove),
-        cmocka_unit_test_setup_teardown(a_table_of_large_rows_goes_there_and_back, folder_make, folder_remove),
+        cmocka_unit_test_setup_teardown(a_table_goes_there_and_back, folder_make, folder_remove),
     };
     if (!server_start()) {
         puts("skipped: there is no PostgreSQL");
