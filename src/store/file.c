@@ -382,6 +382,8 @@ static void file_close(void *context)
     /* If the final merge fails, the next open replays the journal. */
     const bool clean = file_end_merge(f, &why) == MESH_OK && states_set_closed(&f->states, &why) == MESH_OK;
     states_close(&f->states);
+    if (clean)
+        journal_shrink(&f->journal, f->states.merged);
     journal_close(&f->journal, clean);
     file_free(f);
 }

@@ -206,7 +206,8 @@ static void file_set_read_commits(struct file_set *set)
     const enum vfs_page row = image_read(&d->image, SQLITE_STORE_PAGE, page);
     d->image.skips_wal = false;
     set->needs_wal = d->uses_wal && !file_set_is_checkpointed(set, in_main, row);
-    if (d->fault == FILE_CONSISTENT && (last.number != 0 || last.is_empty) && in_main.number > last.number)
+    const uint64_t newest = last.is_empty ? d->row.merged : last.number; /* see journal_shrink */
+    if (d->fault == FILE_CONSISTENT && (last.number != 0 || last.is_empty) && in_main.number > newest)
         d->fault = FILE_WAL_OLDER;
     if (d->fault == FILE_CONSISTENT && set->needs_wal && file_set_wal_lacks_row(set))
         d->fault = FILE_WAL_UNRELATED;

@@ -224,6 +224,22 @@ void journal_confirm_run(struct journal *j)
     j->is_new_run = true;
 }
 
+uint64_t journal_shrink_bytes = 1 << 20;
+
+/* The `store` row takes the place of the last commit, which tells whether the table was rolled back. */
+void journal_shrink(struct journal *j, uint64_t merged)
+{
+    uint64_t pages = 0, last = 0;
+    if (j->failed || sqlite_query_number(j->db, "PRAGMA page_count", &pages) != SQLITE_OK ||
+        pages * VFS_PAGE_BYTES <= journal_shrink_bytes)
+        return;
+    if (journal_last(j, &last, &(mesh_reason){""}) != MESH_OK || last > merged) /* an abandoned commit */
+        return;
+    if (sqlite_run(j->db, "BEGIN; DELETE FROM commits") != SQLITE_OK || journal_stamp(j, merged) != SQLITE_OK ||
+        sqlite_run(j->db, "COMMIT; PRAGMA temp_store=MEMORY; VACUUM") != SQLITE_OK)
+        sqlite_run(j->db, "ROLLBACK"); /* fails harmlessly if SQLite has rolled back */
+}
+
 void journal_close(struct journal *j, bool clean)
 {
     if (j->db == NULL)

@@ -56,6 +56,11 @@ int journal_start(struct journal *j, const struct states *table, mesh_reason *wh
 int journal_announce_run(struct journal *j, uint64_t run, uint64_t merged, mesh_reason *why);
 void journal_confirm_run(struct journal *j);
 
+/* Empties a journal of more than journal_shrink_bytes, and returns its space. The table must be closed, and the journal
+ * is closed next. A failure leaves it as it is. Tests lower the size. */
+extern uint64_t journal_shrink_bytes;
+void journal_shrink(struct journal *j, uint64_t merged);
+
 /* clean: all commits are merged. Otherwise the -wal file is kept, so that the next open can tell that it was not
  * lost. */
 void journal_close(struct journal *j, bool clean);
