@@ -50,7 +50,8 @@ MESH_API int mesh_epmd_run(const mesh_epmd_options *options, mesh_reason *reason
  * In Elixir: :net_adm.names/1. */
 MESH_API int mesh_epmd_names(const char *host, uint16_t port, mesh_names **names, mesh_reason *reason);
 
-/* Like mesh_store_open, but never creates a store, and does not upgrade the tables of a PostgreSQL one.
+/* Like mesh_store_open, but never creates a store, and leaves one of an earlier version usable by that version.
+ * Such a store has no tables or tags.
  * Errors: those of mesh_store_open. MESH_EINVAL also means that there is no such store. */
 MESH_API int mesh_store_open_existing(const char *where, mesh_store **store, mesh_reason *why);
 

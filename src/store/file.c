@@ -52,8 +52,8 @@
  * Runs tie the two databases together, and stamps tie each to its -wal file (file_set.h).
  *
  * Format 2 had only `store` and `states`, with all values in place, and no auto_vacuum. It may lack runs and stamps.
- * Format 1 also lacked `due` and `shard`. Both are upgraded on open (states_upgrade.c). A new format takes the next
- * number, and must read all of these.
+ * Format 1 also lacked `due` and `shard`. Both are upgraded on open (states_upgrade.c), but commands leave
+ * format 2 as it is. A new format takes the next number, and must read all of these.
  *
  * Opening follows this order, so that a crash at any step leaves a store that opens:
  *
@@ -251,7 +251,7 @@ static int file_begin_run(struct file *f, mesh_reason *why)
     return rc == SQLITE_OK || rc == SQLITE_BUSY ? MESH_OK : sqlite_explain(f->states.db, f->states.path, why);
 }
 
-static int file_recover(struct file *f, const char *path, mesh_reason *why)
+static int file_recover(struct file *f, const char *path, uint32_t oldest, mesh_reason *why)
 {
     uint64_t store = 0;
     bool marked_open = false;
@@ -261,7 +261,7 @@ static int file_recover(struct file *f, const char *path, mesh_reason *why)
     if (error == MESH_OK)
         error = journal_open(&f->journal, path, &store, why);
     if (error == MESH_OK)
-        error = states_open(&f->states, path, why);
+        error = states_open(&f->states, path, oldest, why);
     if (error)
         return error;
     error = file_replay(f, store, why);
@@ -342,7 +342,8 @@ static struct file *file_create(void)
     return f;
 }
 
-static int file_open(const char *where, void **context, mesh_reason *why)
+/* `oldest` is as for states_open. */
+static int file_open_from(const char *where, uint32_t oldest, void **context, mesh_reason *why)
 {
     char path[PATH_MAX];
     int error = sqlite_load(why);
@@ -351,7 +352,7 @@ static int file_open(const char *where, void **context, mesh_reason *why)
     if (error)
         return error;
     struct file *f = file_create();
-    error = file_recover(f, path, why);
+    error = file_recover(f, path, oldest, why);
     if (error) {
         journal_close(&f->journal, false);
         file_free(f);
@@ -365,12 +366,18 @@ static int file_open(const char *where, void **context, mesh_reason *why)
     return MESH_OK;
 }
 
+static int file_open(const char *where, void **context, mesh_reason *why)
+{
+    return file_open_from(where, STATES_FORMAT, context, why);
+}
+
+/* Commands open a store this way. It keeps format 2, so that the node of an earlier version can start again. */
 static int file_open_existing(const char *where, void **context, mesh_reason *why)
 {
     struct stat s;
     const bool found = stat(where, &s) == 0;
     if (found && (s.st_size > 0 || !S_ISREG(s.st_mode)))
-        return file_open(where, context, why);
+        return file_open_from(where, 2, context, why);
     store_explain(why, "%s is not a store: %s", where, found ? "the file is empty" : strerror(errno));
     return MESH_EINVAL;
 }
@@ -394,6 +401,7 @@ static void file_describe(const void *context, struct store_info *info)
     const struct file *f = context;
     info->identity = store_unique_number();
     info->upgraded_from = f->states.upgraded_from;
+    info->no_tables = f->states.format < STATES_FORMAT ? FILE_NO_TABLES : NULL;
 }
 
 static bool file_was_left_open(const void *context)

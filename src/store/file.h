@@ -14,6 +14,8 @@
 
 enum { FILE_PATHS = 4 }; /* the table, the journal, and the -wal file of each */
 
+#define FILE_NO_TABLES "the store has the format of an earlier version: start a node with it, which upgrades it"
+
 struct file {
     struct journal journal; /* store thread only, like the next four fields */
     uint64_t next;          /* number of the next commit */

@@ -99,6 +99,8 @@ static int file_check_versions(struct file *f, struct store_save *batch, mesh_re
     }
     n = 0;
     for (struct store_save *save = batch; save != NULL; save = save->next, n++) {
+        if (save->generation != 0 && f->states.format < STATES_FORMAT)
+            return store_explain(why, "%s: " FILE_NO_TABLES, f->states.path);
         const uint64_t hash = f->hashes[n];
         struct store_version version;
         if (!version_cache_find(&f->version_cache, hash, &version)) {

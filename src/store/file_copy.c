@@ -37,7 +37,7 @@ static bool file_add_after(struct recent *r, const struct recent_commit *newest,
 static int file_complete(const struct file *f, const struct file_pinned *h, const char *path, mesh_reason *why)
 {
     struct states copy;
-    int error = states_open(&copy, path, why);
+    int error = states_open(&copy, path, f->states.format, why);
     if (error)
         return error;
     struct recent *rest = file_new_recent(f);

@@ -126,8 +126,7 @@ int journal_open(struct journal *j, const char *path, uint64_t *store, mesh_reas
     int error = sqlite_open(j->path, SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE, &j->db, why);
     if (error)
         return error;
-    uint32_t format = JOURNAL_FORMAT;
-    error = sqlite_identify(j->db, j->path, JOURNAL_APPLICATION, &format, why);
+    error = sqlite_identify(j->db, j->path, JOURNAL_APPLICATION, JOURNAL_FORMAT, why);
     uint64_t tables = 0;
     /* The first transaction takes the lock for good. Only journal_close decides whether the -wal file is removed. */
     if (error == MESH_OK && (sql.db_config(j->db, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 1, NULL) != SQLITE_OK ||
@@ -149,12 +148,12 @@ int journal_create(struct journal *j, const struct states *table, mesh_reason *w
 {
     char schema[640];
     snprintf(schema, sizeof schema,
-             "BEGIN; PRAGMA application_id=%d; PRAGMA user_version=%d;"
+             "BEGIN; PRAGMA application_id=%d; PRAGMA user_version=%u;"
              "CREATE TABLE store(id INTEGER NOT NULL, merged INTEGER NOT NULL, next_run INTEGER NOT NULL,"
              " run INTEGER NOT NULL, stamp INTEGER NOT NULL, parent INTEGER NOT NULL);"
              "CREATE TABLE commits(n INTEGER PRIMARY KEY, saves BLOB NOT NULL);"
              "INSERT INTO store VALUES(%lld, %lld, 0, %lld, " SQLITE_NEW_STAMP ", 0); COMMIT",
-             JOURNAL_APPLICATION, JOURNAL_FORMAT, (long long)table->store, (long long)table->merged,
+             JOURNAL_APPLICATION, table->format, (long long)table->store, (long long)table->merged,
              (long long)table->run);
     return sqlite_run(j->db, schema) == SQLITE_OK ? journal_prepare(j, why) : journal_fail(j, why);
 }
@@ -168,21 +167,15 @@ static int journal_stamp(struct journal *j, uint64_t merged)
     return sqlite_finish(j->stamp);
 }
 
-#define JOURNAL_ADD(name) "ALTER TABLE store ADD COLUMN " name " INTEGER NOT NULL DEFAULT 0;"
-
-/* Gives a journal of an earlier version the current format, and stamps if it has none. Its commits need no change. The
- * checkpoint moves the format to the main file, where earlier versions read it. */
-static int journal_upgrade(struct journal *j, const struct states *table, mesh_reason *why)
+/* Gives a journal of an earlier version the format of its table, and stamps if it has none. Its commits need no change.
+ * The checkpoint moves the format to the main file, where earlier versions read it. */
+static int journal_upgrade(struct journal *j, const struct states *table, bool has_stamps, mesh_reason *why)
 {
-    static const char columns[] =
-        JOURNAL_ADD("merged") JOURNAL_ADD("next_run") JOURNAL_ADD("run") JOURNAL_ADD("stamp") JOURNAL_ADD("parent");
+    static const char columns[] = SQLITE_ADD_COLUMN("merged") SQLITE_ADD_COLUMN("next_run") SQLITE_ADD_STAMPS;
     char statements[sizeof columns + 256];
-    bool has_stamps;
-    if (sqlite_has_stamps(j->db, &has_stamps) != SQLITE_OK)
-        return sqlite_explain(j->db, j->path, why);
     snprintf(statements, sizeof statements,
-             "BEGIN; PRAGMA user_version=%d; %s UPDATE store SET merged=%lld, run=%lld, " SQLITE_STAMP "; COMMIT",
-             JOURNAL_FORMAT, has_stamps ? "" : columns, (long long)table->merged, (long long)table->run);
+             "BEGIN; PRAGMA user_version=%u; %s UPDATE store SET merged=%lld, run=%lld, " SQLITE_STAMP "; COMMIT",
+             table->format, has_stamps ? "" : columns, (long long)table->merged, (long long)table->run);
     return sqlite_run(j->db, statements) == SQLITE_OK ? journal_empty_wal(j, why) : sqlite_explain(j->db, j->path, why);
 }
 
@@ -191,10 +184,12 @@ static int journal_upgrade(struct journal *j, const struct states *table, mesh_r
 int journal_start(struct journal *j, const struct states *table, mesh_reason *why)
 {
     uint64_t format;
-    if (sqlite_query_number(j->db, "PRAGMA user_version", &format) != SQLITE_OK)
+    bool has_stamps;
+    if (sqlite_query_number(j->db, "PRAGMA user_version", &format) != SQLITE_OK ||
+        sqlite_has_stamps(j->db, &has_stamps) != SQLITE_OK)
         return sqlite_explain(j->db, j->path, why);
     j->failed = journal_empty_wal(j, why) != MESH_OK;
-    if (format < JOURNAL_FORMAT && (j->failed || journal_upgrade(j, table, why) != MESH_OK))
+    if ((format < table->format || !has_stamps) && (j->failed || journal_upgrade(j, table, has_stamps, why) != MESH_OK))
         return MESH_ESYSTEM;
     journal_preallocate(j);
     if (sqlite_prepare(j->db, "UPDATE store SET merged=?1, run=?2, next_run=?3, " SQLITE_STAMP, &j->stamp) != SQLITE_OK)

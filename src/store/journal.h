@@ -15,7 +15,7 @@
 
 enum {
     JOURNAL_APPLICATION = 0x4d65734a, /* "MesJ" */
-    JOURNAL_FORMAT = 3,
+    JOURNAL_FORMAT = 3,               /* a journal has the format of its table */
 };
 
 struct sqlite3;

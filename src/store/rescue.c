@@ -205,7 +205,7 @@ static int rescue_write(struct rescue *r, const char *path)
     struct stat s;
     int error = directory_create_file(path, stat(model->path, &s) == 0 ? &s : NULL, r->why);
     if (error == MESH_OK)
-        error = states_open(&r->to, path, r->why);
+        error = states_open(&r->to, path, STATES_FORMAT, r->why);
     if (error)
         return error;
     error = rescue_table(r);

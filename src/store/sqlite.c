@@ -176,12 +176,12 @@ bool sqlite_head_is_blank(const uint8_t *head)
             load_be32(head + SQLITE_HEAD_APPLICATION) == 0);
 }
 
-int sqlite_identify(sqlite3 *db, const char *path, uint32_t application, uint32_t *format, mesh_reason *why)
+int sqlite_identify(sqlite3 *db, const char *path, uint32_t application, uint32_t format, mesh_reason *why)
 {
     return sqlite_identify_file(sqlite_main_file(db), path, application, format, why);
 }
 
-int sqlite_identify_file(sqlite3_file *file, const char *path, uint32_t application, uint32_t *format, mesh_reason *why)
+int sqlite_identify_file(sqlite3_file *file, const char *path, uint32_t application, uint32_t format, mesh_reason *why)
 {
     uint8_t head[SQLITE_HEAD_BYTES] = {0};
     if (!sqlite_read_head(file, head))
@@ -192,13 +192,11 @@ int sqlite_identify_file(sqlite3_file *file, const char *path, uint32_t applicat
         load_be32(head + SQLITE_HEAD_APPLICATION) != application)
         return store_explain(why, "%s: not a Mesh store: choose another file", path);
     const uint32_t found = sqlite_head_format(head);
-    if (found <= *format) {
-        *format = found;
+    if (found <= format)
         return MESH_OK;
-    }
     return store_explain(
         why, "%s: written by a newer version of Mesh (format %u; this version supports %u): use that version", path,
-        found, *format);
+        found, format);
 }
 
 bool sqlite_uses_wal(sqlite3 *db)

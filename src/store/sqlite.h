@@ -67,13 +67,12 @@ int sqlite_open(const char *path, int flags, sqlite3 **db, mesh_reason *why);
 
 sqlite3_file *sqlite_main_file(sqlite3 *db);
 
-/* Checks the application id in the main file's header, and that its format is at most *format. Stores that format in
- * *format. A blank database passes unchanged. Neither writes nor locks. */
-int sqlite_identify(sqlite3 *db, const char *path, uint32_t application, uint32_t *format, mesh_reason *why);
+/* Checks the application id in the main file's header, and that its format is at most `format`. A blank database
+ * passes. Neither writes nor locks. */
+int sqlite_identify(sqlite3 *db, const char *path, uint32_t application, uint32_t format, mesh_reason *why);
 
 /* The same for a main file that no connection has open. */
-int sqlite_identify_file(sqlite3_file *file, const char *path, uint32_t application, uint32_t *format,
-                         mesh_reason *why);
+int sqlite_identify_file(sqlite3_file *file, const char *path, uint32_t application, uint32_t format, mesh_reason *why);
 
 /* The header fields of a database's first page. A blank one is all zeros, or is the page that SQLite writes when a new
  * journal is locked. */
@@ -100,6 +99,9 @@ enum { SQLITE_STORE_PAGE = 2, SQLITE_DATA_PAGE = 3 };
  * make a new version. A stamp always takes eight bytes, so the layout of its page stays the same. */
 #define SQLITE_NEW_STAMP "(abs(random() / 4) | (1 << 61))"
 #define SQLITE_STAMP "parent=stamp+merged, stamp=" SQLITE_NEW_STAMP
+
+#define SQLITE_ADD_COLUMN(name) "ALTER TABLE store ADD COLUMN " name " INTEGER NOT NULL DEFAULT 0;"
+#define SQLITE_ADD_STAMPS SQLITE_ADD_COLUMN("run") SQLITE_ADD_COLUMN("stamp") SQLITE_ADD_COLUMN("parent")
 
 /* Sets *found to whether the `store` row has these columns. */
 int sqlite_has_stamps(sqlite3 *db, bool *found);

@@ -90,7 +90,7 @@ static int states_connect(struct states *s, mesh_reason *why)
     s->query = (struct query){.db = s->db, .path = s->path};
     if (error == MESH_OK) {
         vfs_mark_checkpoints(sqlite_main_file(s->db));
-        error = sqlite_identify(s->db, s->path, STATES_APPLICATION, &(uint32_t){STATES_FORMAT}, why);
+        error = sqlite_identify(s->db, s->path, STATES_APPLICATION, STATES_FORMAT, why);
     }
     if (error == MESH_OK && (states_configure(s) != SQLITE_OK || states_add_functions(s) != SQLITE_OK ||
                              states_create_if_blank(s) != SQLITE_OK))
@@ -103,6 +103,26 @@ static int states_connect(struct states *s, mesh_reason *why)
     return error;
 }
 
+/* Empty tables in memory stand in for those that the statements name. */
+int states_adapt_connection(const struct states *s, sqlite3 *db)
+{
+    return s->format == STATES_FORMAT
+               ? SQLITE_OK
+               : sqlite_run(
+                     db, "PRAGMA temp_store=MEMORY; CREATE TEMP TABLE holes(number);"
+                         "CREATE TEMP TABLE large_states(n, value); CREATE TEMP TABLE items(number, key, value, sum)");
+}
+
+/* Prepares a table of format 2 for use. Earlier versions of Mesh ignore the stamps. */
+static int states_keep_format(struct states *s)
+{
+    bool has_stamps = false;
+    int rc = sqlite_has_stamps(s->db, &has_stamps);
+    if (rc == SQLITE_OK && !has_stamps)
+        rc = sqlite_run(s->db, "BEGIN IMMEDIATE;" SQLITE_ADD_STAMPS "COMMIT");
+    return rc == SQLITE_OK ? states_adapt_connection(s, s->db) : rc;
+}
+
 void states_disconnect(struct states *s)
 {
     query_fini(&s->query);
@@ -110,7 +130,7 @@ void states_disconnect(struct states *s)
     s->db = NULL;
 }
 
-int states_open(struct states *s, const char *path, mesh_reason *why)
+int states_open(struct states *s, const char *path, uint32_t oldest, mesh_reason *why)
 {
     *s = (struct states){0};
     pthread_mutex_init(&s->lock, NULL);
@@ -118,12 +138,14 @@ int states_open(struct states *s, const char *path, mesh_reason *why)
     wait_init_cond(&s->renewed);
     snprintf(s->path, sizeof s->path, "%s", path);
     int error = states_connect(s, why);
-    if (error == MESH_OK && s->format < STATES_FORMAT) {
+    if (error == MESH_OK && s->format < oldest) {
         s->upgraded_from = s->format;
         error = states_upgrade(s, why);
         if (error == MESH_OK)
             error = states_connect(s, why);
     }
+    if (error == MESH_OK && s->format < STATES_FORMAT && states_keep_format(s) != SQLITE_OK)
+        error = sqlite_explain(s->db, s->path, why);
     if (error == MESH_OK)
         error = states_read_store(s, why);
     for (int i = 0; i < STATES_READERS && error == MESH_OK; i++)

@@ -51,7 +51,7 @@ struct states_reader {
 
 struct states {
     char path[PATH_MAX];
-    uint32_t format;        /* below STATES_FORMAT only before an upgrade, and in a closed store */
+    uint32_t format;        /* below STATES_FORMAT, it has no tables, tags or large rows */
     uint32_t upgraded_from; /* the format that states_open found, if it was older; otherwise 0 */
     uint64_t store;         /* store id, shared with the journal */
     uint64_t merged;        /* number of the last merged commit; written by the merge thread */
@@ -75,9 +75,9 @@ struct states {
     unsigned stale_readers; /* readers not yet returned since the last states_renew_readers */
 };
 
-/* Opens and syncs the table, creating it if it is missing or half created, and upgrading it if it is old. After
- * MESH_ESYSTEM it is closed. */
-int states_open(struct states *s, const char *path, mesh_reason *why);
+/* Opens and syncs the table, creating it if it is missing or half created. It is upgraded if its format is below
+ * `oldest`, which is at least 2. After MESH_ESYSTEM it is closed. */
+int states_open(struct states *s, const char *path, uint32_t oldest, mesh_reason *why);
 void states_close(struct states *s);
 
 /* Closes without a checkpoint, which leaves the files as they are. */
@@ -162,6 +162,9 @@ static inline bool states_is_before(mesh_bytes key, mesh_bytes end)
 /* Replaces an older table by one of the current format, and closes s->db. May return MESH_ESYSTEM. */
 int states_upgrade(struct states *old, mesh_reason *why);
 void states_disconnect(struct states *s);
+
+/* Lets the statements of a connection work with a table of format 2. Returns an SQLite code. */
+int states_adapt_connection(const struct states *s, struct sqlite3 *db);
 
 /* Bracket a transaction of s->query. The commit sets `merged`, and checkpoints. It returns MESH_ESYSTEM, and changes
  * nothing, if any statement has failed. */

@@ -120,7 +120,8 @@ int states_add_reader(struct states *s, mesh_reason *why)
     struct states_reader *reader = must_calloc(1, sizeof *reader);
     int error = sqlite_open(s->path, SQLITE_OPEN_READWRITE, &reader->db, why);
     reader->query = (struct query){.db = reader->db, .path = s->path};
-    if (error == MESH_OK && sqlite_run(reader->db, "PRAGMA busy_timeout=10000") != SQLITE_OK)
+    if (error == MESH_OK && (sqlite_run(reader->db, "PRAGMA busy_timeout=10000") != SQLITE_OK ||
+                             states_adapt_connection(s, reader->db) != SQLITE_OK))
         error = sqlite_explain(reader->db, s->path, why);
     if (error) {
         states_free_reader(reader);

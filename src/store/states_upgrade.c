@@ -73,7 +73,7 @@ static int states_upgrade_write(struct states *old, const char *part, const stru
     struct states to;
     int error = directory_create_file(part, like, why);
     if (error == MESH_OK)
-        error = states_open(&to, part, why);
+        error = states_open(&to, part, STATES_FORMAT, why);
     if (error)
         return error;
     directory_match_permissions(part, like);

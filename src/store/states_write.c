@@ -49,7 +49,7 @@ static bool states_replace(struct states *s, const struct states_tree *tree, con
 bool states_put_in(struct states *s, const struct states_tree *tree, struct query_value *columns, size_t count)
 {
     uint64_t large = 0;
-    if (columns[tree->value_column].bytes.len > STATES_SMALL_BYTES) {
+    if (columns[tree->value_column].bytes.len > STATES_SMALL_BYTES && s->format == STATES_FORMAT) {
         query_first(&s->query, tree->put_large, columns, count);
         large = (uint64_t)sql.last_insert_rowid(s->db);
         columns[tree->value_column] = query_number(large);

@@ -346,6 +346,33 @@ static void rescue_and_export_read_format_2_without_an_upgrade(void **state)
     assert_format(folder_path("a.db"), 2);
 }
 
+static void commands_leave_format_2_as_it_is(void **state)
+{
+    (void)state;
+    struct store *store = NULL;
+    const struct store_id of = step_id("large");
+    const struct store_row row = {STORE_STATE, TEXT(""), large_value('t'), 0};
+    struct text text = {.len = 0};
+    folder_copy_vector("2-killed.db", "a.db");
+    assert_int_equal(store_open_existing(folder_path("a.db"), &store, &(mesh_reason){""}), MESH_OK);
+    assert_non_null(strstr(store_lacks_tables(store), "start a node"));
+    assert_states(store);
+    save_as(store, "large", 2, 0, &row, sizeof row);
+    assert_scan(store, "large", "=t* k=r* ");
+    assert_rows(store);
+    assert_int_equal(store_list_tables(store, &of, append_summary, &text), MESH_OK);
+    const struct store_tag_query query = {of.capability, of.module, TEXT("color"), .limit = 9};
+    assert_int_equal(store_find_tagged(store, &query, append_tagged, &text), MESH_OK);
+    assert_int_equal(text.len, 0);
+    store_close(store, LONG_MS);
+    assert_format(folder_path("a.db"), 2);
+    assert_format(folder_path("a.db.journal"), 2);
+    store = open_at(folder_path("a.db"));
+    assert_null(store_lacks_tables(store));
+    assert_scan(store, "large", "=t* k=r* ");
+    store_close(store, LONG_MS);
+}
+
 static void an_upgrade_is_logged_and_keeps_the_permissions(void **state)
 {
     (void)state;
@@ -376,6 +403,7 @@ int main(int argc, char **argv)
         cmocka_unit_test_setup_teardown(stores_of_format_2_open, folder_make, folder_remove),
         cmocka_unit_test_setup_teardown(a_store_of_format_3_opens, folder_make, folder_remove),
         cmocka_unit_test_setup_teardown(rescue_and_export_read_format_2_without_an_upgrade, folder_make, folder_remove),
+        cmocka_unit_test_setup_teardown(commands_leave_format_2_as_it_is, folder_make, folder_remove),
         cmocka_unit_test_setup_teardown(an_upgrade_is_logged_and_keeps_the_permissions, folder_make, folder_remove),
         cmocka_unit_test_setup_teardown(a_newly_written_store_opens, folder_make, folder_remove),
         cmocka_unit_test_setup_teardown(copies_have_every_row, folder_make, folder_remove),
