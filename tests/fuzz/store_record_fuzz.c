@@ -3,9 +3,11 @@
 
 #include <stdlib.h>
 
+#include "base/bytes.h"
 #include "base/siphash.h"
-#include "store/recent.h"
+#include "store/recent_tables.h"
 #include "store/record.h"
+#include "store/tag_key.h"
 
 static void must(bool ok)
 {
@@ -21,8 +23,12 @@ static bool same(mesh_bytes a, mesh_bytes b)
 /* Writes a save with its rows, and reads it back. */
 static void write_again(const struct record_save *save, uint16_t shard, const struct store_row *rows)
 {
-    const struct store_save given = {
-        .of = save->of, .version = save->version, .shard = shard, .rows = rows, .row_count = (uint32_t)save->row_count};
+    const struct store_save given = {.of = save->of,
+                                     .version = save->version,
+                                     .generation = save->generation,
+                                     .shard = shard,
+                                     .rows = rows,
+                                     .row_count = (uint32_t)save->row_count};
     const size_t len = RECORD_HEAD_BYTES + record_size(&given);
     uint8_t *commit = malloc(len);
     must(record_write(commit + RECORD_HEAD_BYTES, &given) == commit + len);
@@ -31,7 +37,7 @@ static void write_again(const struct record_save *save, uint16_t shard, const st
     must(record_verify_checksum(written, 7) && !record_verify_checksum(written, 8) && record_check(written));
     struct record_reader reader = record_begin(written);
     struct record_save again;
-    must(record_next(&reader, &again) && again.row_count == save->row_count);
+    must(record_next(&reader, &again) && again.row_count == save->row_count && again.generation == save->generation);
     must(store_version_same(again.version, save->version) && same(again.of.id, save->of.id));
     for (uint64_t i = 0; i < again.row_count; i++) {
         const struct store_row row = record_next_row(&reader);
@@ -42,9 +48,47 @@ static void write_again(const struct record_save *save, uint16_t shard, const st
     free(commit);
 }
 
+/* The changes of a process's tables never overlap, and each stays within its table. */
+static void check_rows(struct recent_node *root)
+{
+    uint8_t end[RECENT_NAME_MAX];
+    for (const struct recent_node *n = recent_tree_first(root), *next; n != NULL; n = next) {
+        const mesh_bytes table = recent_table_of(n->name);
+        next = recent_tree_after(root, n);
+        must(table.len > 0 && (next == NULL || recent_is_ahead(recent_node_end(n, false), next->name, false)));
+        must(!n->is_range || (bytes_compare(n->name, n->value) < 0 &&
+                              bytes_compare(n->value, recent_name_of(end, table, (mesh_bytes){NULL, 0})) <= 0));
+    }
+}
+
+/* The index has exactly the tags that are set, and their keys decode. */
+static void check_tables(const struct recent *r)
+{
+    uint8_t bytes[TAG_KEY_MAX], value[STORE_TABLE_KEY_MAX];
+    struct store_tagged found;
+    size_t count = 0;
+    for (const struct recent_process *p = r->lists.processes; p != NULL; p = p->older) {
+        struct recent_node *tags = p->tables != NULL ? p->tables->tags.root : NULL;
+        check_rows(p->tables != NULL ? p->tables->rows.root : NULL);
+        for (const struct recent_node *n = recent_tree_first(tags); n != NULL; n = recent_tree_after(tags, n)) {
+            if (n->value.data == NULL)
+                continue;
+            const mesh_bytes key = tag_key_write(bytes, &p->of, n->name, n->value);
+            must(recent_tree_find(r->tagged.root, key) != NULL && tag_key_read(key, value, &found));
+            must(bytes_equal(found.value, n->value) && bytes_equal(found.id, p->of.id));
+            count++;
+        }
+    }
+    for (const struct recent_node *n = recent_tree_first(r->tagged.root); n != NULL;
+         n = recent_tree_after(r->tagged.root, n))
+        count--;
+    must(count == 0);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     const mesh_bytes commit = {data, size};
+    tag_key_read(commit, (uint8_t[STORE_TABLE_KEY_MAX]){0}, &(struct store_tagged){0});
     if (!record_check(commit))
         return 0;
     struct record_reader reader = record_begin(commit);
@@ -60,6 +104,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     uint8_t *own = malloc(size + 1);
     memcpy(own, data, size);
     recent_add(recent, own, size, 1, NULL);
+    check_tables(recent);
     free(recent_sort(recent));
     recent_free(recent);
     return 0;

@@ -12,6 +12,7 @@ mesh_test(unit store_postgres_start postgres_start_test.c server.c ../../databas
 mesh_test(unit store_postgres_tables postgres_tables_test.c server.c ../../database.c ../../signals/logged.c steps.c NOT_UNDER address)
 mesh_test(unit store_postgres_search postgres_search_test.c ONE_THREAD)
 mesh_test(unit store_rescue rescue_test.c folder.c steps.c NOT_UNDER thread)
+mesh_test(unit store_tables tables_test.c tables_model.c ../../signals/logged.c folder.c steps.c)
 mesh_test(unit store_formats formats_test.c ../../signals/logged.c folder.c steps.c)
 
 # These tests put a fault-injecting disk between SQLite and the files.

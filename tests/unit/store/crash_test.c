@@ -101,6 +101,16 @@ static void crash_at_each_step(struct history h)
     history_fini(&h);
 }
 
+/* Tries two crashes at each step from one on, and finishes the history. The short form takes a sample. */
+static void crash_at_some_steps(struct history h, size_t from)
+{
+    for (size_t step = (from > h.first ? from : h.first) + 1; step <= h.count; step++)
+        for (int i = 0; i < 3; i++)
+            if (is_tried(40, 1))
+                crash_twice(&h, step, i == 0 ? HISTORY_KILL : draw_crash());
+    history_fini(&h);
+}
+
 /* Makes a store with saves, closed and synced, at which the history begins. */
 static void prepare_store(size_t saves)
 {
@@ -148,7 +158,11 @@ static void upgrade_with_crashes(const char *vector)
     has_old_saves = true;
     disk_reset();
     snprintf(story, sizeof story, "%s: ", vector);
-    crash_at_each_step(run(0, 0));
+    struct history h = run(0, 0);
+    for (size_t step = h.first + 1; step <= h.count; step++)
+        if (changes_files(&h.steps[step - 1]))
+            crash_once(&h, step, HISTORY_KILL);
+    crash_at_some_steps(h, 0);
 }
 
 static void an_upgrade_survives_crashes(void **state)
@@ -159,6 +173,24 @@ static void an_upgrade_survives_crashes(void **state)
         upgrade_with_crashes("2-closed.db");
         upgrade_with_crashes("1.db");
     }
+}
+
+static void a_command_on_an_older_store_survives_crashes(void **state)
+{
+    (void)state;
+    folder_copy_vector("2-killed.db", "a.db");
+    has_old_saves = keeps_format = true;
+    disk_reset();
+    crash_at_some_steps(run(0, 1), 0);
+}
+
+static void the_shrinking_of_the_journal_survives_crashes(void **state)
+{
+    (void)state;
+    prepare_store(1);
+    journal_shrink_bytes = 0;
+    const struct history h = run(1, 2);
+    crash_at_some_steps(h, last_promise(&h));
 }
 
 /* ---- Interrupted commits that resemble damage ---- */
@@ -468,6 +500,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(an_unsynced_end_of_the_creation_survives_a_power_cut, set_up, folder_remove),
         cmocka_unit_test_setup_teardown(merges_survive_crashes, set_up, folder_remove),
         cmocka_unit_test_setup_teardown(an_upgrade_survives_crashes, set_up, folder_remove),
+        cmocka_unit_test_setup_teardown(a_command_on_an_older_store_survives_crashes, set_up, folder_remove),
+        cmocka_unit_test_setup_teardown(the_shrinking_of_the_journal_survives_crashes, set_up, folder_remove),
         cmocka_unit_test_setup_teardown(a_kill_within_a_large_commit_is_no_damage, set_up, folder_remove),
         cmocka_unit_test_setup_teardown(two_torn_commits_are_no_damage, set_up, folder_remove),
         cmocka_unit_test_setup_teardown(a_store_in_rollback_mode_survives_crashes, set_up, folder_remove),

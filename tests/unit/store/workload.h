@@ -1,5 +1,6 @@
 /* A fixed sequence of saves for tests of the file store on the disk of disk.h. It drives the engine directly and waits
- * for each merge, so that the order of writes and syncs is the same each time. */
+ * for each merge, so that the order of writes and syncs is the same each time. One process has a table and a tag,
+ * and deletes a range and a generation in turn, which takes sweeps. */
 #ifndef TESTS_UNIT_STORE_WORKLOAD_H
 #define TESTS_UNIT_STORE_WORKLOAD_H
 
@@ -10,6 +11,7 @@ enum { IDS = 3, VALUE_BYTES = 700, SAVES_PER_MERGE = 4, TRIES = 3 };
 
 extern char story[256];    /* the faults so far, for messages */
 extern bool has_old_saves; /* the store began as one of those in tests/vectors */
+extern bool keeps_format;  /* an existing store is opened as by a command, and gets no table */
 extern size_t forked_at;   /* saves from this number on have other values */
 
 /* cmocka setup. */

@@ -1,0 +1,437 @@
+/* The file store's large values and tables: what a query reads, that space returns, and that damage is found and
+ * rescued. common_tables.c has the tests that all engines share. */
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <mesh.h>
+
+#include "base/load.h"
+#include "rounds.h"
+#include "signals/logged.h"
+#include "store/file.h"
+#include "store/front.h"
+#include "store/sqlite.h"
+#include "store/states_tables.h"
+#include "store/vfs.h"
+#include "unit/check.h"
+#include "unit/store/folder.h"
+#include "unit/store/steps.h"
+#include "unit/store/tables_model.h"
+
+enum { LONG_MS = 60000, LARGE_BYTES = 200000, NAME_BYTES = 6, EMPTY_BYTES = 64 << 10 };
+
+static const uint8_t filler[LARGE_BYTES];
+static struct store *store;
+
+static int set_up(void **state)
+{
+    states_sweep_bytes = 4 << 20;
+    journal_preallocate_bytes = 0;
+    return folder_make(state);
+}
+
+static void open_store(const char *name)
+{
+    mesh_reason why = {""};
+    if (store_open(folder_path(name), &store, &why) != MESH_OK)
+        fail_msg("%s", why.text);
+}
+
+static void reopen(void)
+{
+    store_close(store, LONG_MS);
+    open_store("a.db");
+}
+
+/* Waits for the merge of all saves, and for the sweeps. */
+static void settle(void)
+{
+    struct file *f = store->context;
+    assert_int_equal(store_settle(store, &(mesh_reason){""}), MESH_OK);
+    pthread_mutex_lock(&f->lock);
+    while (f->busy)
+        pthread_cond_wait(&f->changed, &f->lock);
+    pthread_mutex_unlock(&f->lock);
+}
+
+static void ignore_row(void *context, const struct store_row *row)
+{
+    (void)context, (void)row;
+}
+
+static struct store_version version_of(const char *id)
+{
+    const struct store_id of = step_id(id);
+    struct store_version version;
+    assert_int_equal(store_load(store, &of, &version, ignore_row, NULL), MESH_OK);
+    return version;
+}
+
+static void save(const char *id, uint64_t generation, const struct store_row *rows, uint32_t count)
+{
+    const struct store_version version = version_of(id);
+    const struct store_save s = {.of = step_id(id),
+                                 .expected = version,
+                                 .version = step_version(count > 0 ? version.count + 1 : 0),
+                                 .rows = rows,
+                                 .row_count = count,
+                                 .generation = generation};
+    step_save(store, &s, MESH_OK);
+}
+
+static void save_state(const char *id, const void *data, size_t len)
+{
+    save(id, 0, &(struct store_row){.part = STORE_STATE, .value = {data, len}}, 1);
+}
+
+static mesh_bytes name_of(uint8_t to[NAME_BYTES], uint32_t key)
+{
+    to[0] = 't';
+    to[1] = 0;
+    store_be32(to + 2, key);
+    return (mesh_bytes){to, NAME_BYTES};
+}
+
+/* Saves rows with consecutive names, as those of the table "t" or as marks. */
+static void save_many(const char *id, uint8_t part, uint32_t from, uint32_t count, mesh_bytes value)
+{
+    struct store_row *rows = calloc(count, sizeof *rows);
+    uint8_t *names = calloc(count, NAME_BYTES);
+    for (uint32_t i = 0; i < count; i++)
+        rows[i] = (struct store_row){part, name_of(names + (size_t)i * NAME_BYTES, from + i), value, 0};
+    save(id, 1, rows, count);
+    free(names);
+    free(rows);
+}
+
+static void delete_range(const char *id, uint32_t from, uint32_t to)
+{
+    uint8_t names[2][NAME_BYTES];
+    save(id, 1, &(struct store_row){STORE_TABLE_RANGE, name_of(names[0], from), name_of(names[1], to), 0}, 1);
+}
+
+static void count_row(void *context, mesh_bytes key, mesh_bytes value)
+{
+    (void)key, (void)value;
+    ++*(uint64_t *)context;
+}
+
+/* Returns the number of rows read, or UINT64_MAX after an error. */
+static uint64_t read_rows(const char *id, uint32_t from, uint32_t limit)
+{
+    uint8_t name[NAME_BYTES];
+    uint64_t count = 0;
+    name_of(name, from);
+    const struct store_table_query query = {
+        {step_id(id), 1, {"t", 1}}, {{name + 2, NAME_BYTES - 2}, {NULL, 0}}, false, limit, SIZE_MAX};
+    return store_read_table(store, &query, &(struct store_version){0}, count_row, &count) == MESH_OK ? count
+                                                                                                     : UINT64_MAX;
+}
+
+static uint64_t count_rows(const char *id)
+{
+    uint64_t count = 0;
+    const struct store_count_query query = {.table = {step_id(id), 1, {"t", 1}}};
+    return store_count_table(store, &query, &(struct store_version){0}, &count) == MESH_OK ? count : UINT64_MAX;
+}
+
+/* ---- Costs ---- */
+
+/* Returns the bytes that this program has read from files since the last call. */
+static uint64_t bytes_read(void)
+{
+    static unsigned long long before;
+    unsigned long long now = 0;
+    FILE *file = fopen("/proc/self/io", "r");
+    if (file == NULL) {
+        print_message("skipped: this kernel does not count reads\n");
+        return 0;
+    }
+    assert_int_equal(fscanf(file, "rchar: %llu", &now), 1);
+    fclose(file);
+    const uint64_t since = now - before;
+    before = now;
+    return since;
+}
+
+static void count_id(void *context, const struct store_id *of)
+{
+    (void)of;
+    ++*(uint64_t *)context;
+}
+
+static void a_query_reads_no_large_neighbour(void **state)
+{
+    (void)state;
+    const mesh_bytes large = {filler, LARGE_BYTES}, small = {filler, 10};
+    const struct store_id of = step_id("b"), any = step_id("");
+    uint64_t ids = 0;
+    open_store("a.db");
+    save_state("a", filler, LARGE_BYTES);
+    save_state("b", filler, 10);
+    save_state("c", filler, LARGE_BYTES);
+    save("b", 0, &(struct store_row){STORE_KEY, {"k", 1}, small, 9}, 1);
+    save_many("c", STORE_MARK, 0, 10000, small);
+    save_state("d", filler, LARGE_BYTES);
+    save_many("b", STORE_TABLE_ROW, 0, 5, large);
+    save_many("b", STORE_TABLE_ROW, 2, 1, small);
+    reopen();
+    bytes_read();
+    assert_int_equal(version_of("b").count, 4);
+    assert_int_equal(store_find(store, &of, STORE_KEY, mesh_str("k"), NULL, ignore_row, NULL), MESH_OK);
+    assert_int_equal(store_list_ids(store, &any, NULL, 10, count_id, &ids), MESH_OK);
+    assert_int_equal(ids, 4);
+    assert_int_equal(read_rows("b", 2, 1), 1);
+    assert_int_equal(count_rows("b"), 5);
+    assert_in_range(bytes_read(), 0, LARGE_BYTES / 2);
+    store_close(store, LONG_MS);
+}
+
+static void reads_and_merges_do_not_pass_a_large_deleted_range(void **state)
+{
+    enum { ROWS = 10000, ROW_BYTES = 100 };
+    (void)state;
+    open_store("a.db");
+    save_many("a", STORE_TABLE_ROW, 0, ROWS, (mesh_bytes){filler, ROW_BYTES});
+    states_sweep_bytes = 0;
+    reopen();
+    bytes_read();
+    delete_range("a", 1, ROWS - 1);
+    assert_int_equal(read_rows("a", 0, 10), 2);
+    settle();
+    save_many("a", STORE_TABLE_ROW, ROWS / 2, 1, (mesh_bytes){filler, 1});
+    settle();
+    assert_int_equal(read_rows("a", 0, 10), 3);
+    assert_in_range(bytes_read(), 0, ROWS * ROW_BYTES / 3);
+    assert_int_equal(count_rows("a"), 3);
+    store_close(store, LONG_MS);
+}
+
+/* A queue deletes its rows one by one, and each read would pass all unmerged deletions. */
+static void a_read_past_many_deleted_rows_starts_a_merge(void **state)
+{
+    (void)state;
+    open_store("a.db");
+    struct file *f = store->context;
+    save_many("a", STORE_TABLE_ROW, 0, 2001, (mesh_bytes){filler, 1});
+    save_many("a", STORE_TABLE_ROW, 0, 2000, (mesh_bytes){NULL, 0});
+    assert_int_equal(read_rows("a", 0, 10), 1);
+    pthread_mutex_lock(&f->lock);
+    while (f->busy)
+        pthread_cond_wait(&f->changed, &f->lock);
+    const uint64_t unmerged = f->active->last;
+    pthread_mutex_unlock(&f->lock);
+    assert_int_equal(unmerged, 0);
+    store_close(store, LONG_MS);
+}
+
+/* ---- Space ---- */
+
+static uint64_t size_of(const char *name)
+{
+    struct stat s;
+    assert_int_equal(stat(folder_path(name), &s), 0);
+    return (uint64_t)s.st_size;
+}
+
+static void assert_shrinks(void)
+{
+    assert_true(size_of("a.db") > LARGE_BYTES);
+    settle();
+    assert_in_range(size_of("a.db"), 0, EMPTY_BYTES);
+}
+
+static void an_upgraded_store_returns_space_while_it_is_open(void **state)
+{
+    (void)state;
+    folder_copy_vector("2.db", "a.db");
+    states_sweep_bytes = 50000;
+    open_store("a.db");
+    for (int way = 0; way < 3; way++) { /* a state shrinks, is forgotten, or goes with its process */
+        save_state("a", filler, LARGE_BYTES);
+        settle();
+        if (way < 2)
+            save_state("a", way == 0 ? filler : NULL, way == 0);
+        else
+            save("a", 0, NULL, 0);
+        assert_shrinks();
+    }
+    for (int way = 0; way < 4; way++) { /* a range, a new generation, a forget, or the end of the process */
+        save_many("a", STORE_TABLE_ROW, 0, 400, (mesh_bytes){filler, way % 2 == 0 ? 500 : 600});
+        settle();
+        if (way == 0)
+            delete_range("a", 1, 400);
+        else
+            save("a", way == 1 ? 2 : 0, &(struct store_row){.part = STORE_STATE}, way < 3);
+        assert_shrinks();
+    }
+    store_close(store, LONG_MS);
+}
+
+static void a_backup_and_a_restart_finish_the_deletion(void **state)
+{
+    (void)state;
+    states_sweep_bytes = 0;
+    open_store("a.db");
+    save_many("a", STORE_TABLE_ROW, 0, 10, (mesh_bytes){filler, LARGE_BYTES});
+    settle();
+    save_state("a", NULL, 0);
+    assert_int_equal(store_copy(store, folder_path("b.db"), &(mesh_reason){""}), MESH_OK);
+    assert_in_range(size_of("b.db"), 0, EMPTY_BYTES);
+    store_close(store, LONG_MS);
+    assert_in_range(size_of("a.db.journal"), 0, EMPTY_BYTES);
+    assert_true(size_of("a.db") > UINT64_C(10) * LARGE_BYTES);
+    states_sweep_bytes = LARGE_BYTES;
+    open_store("a.db");
+    settle();
+    assert_in_range(size_of("a.db"), 0, EMPTY_BYTES);
+    store_close(store, LONG_MS);
+}
+
+/* ---- Damage ---- */
+
+static void edit_database(const char *statements)
+{
+    sqlite3 *db;
+    assert_int_equal(sqlite_open(folder_path("a.db"), SQLITE_OPEN_READWRITE, &db, &(mesh_reason){""}), MESH_OK);
+    assert_int_equal(sqlite_run(db, statements), SQLITE_OK);
+    sql.close(db);
+}
+
+enum { SMALL_ROWS = 100, LARGE_ROWS = 10, HOLE_ROWS = 5, LIVE_ROWS = SMALL_ROWS + LARGE_ROWS - HOLE_ROWS };
+
+/* Makes kept.db, with a table that has a hole, and a tag. A page holds at most 20 of its rows. */
+static void make_table(void)
+{
+    states_sweep_bytes = 0;
+    open_store("kept.db");
+    save_many("a", STORE_TABLE_ROW, 0, SMALL_ROWS, (mesh_bytes){filler, 200});
+    save_many("a", STORE_TABLE_ROW, SMALL_ROWS, LARGE_ROWS, (mesh_bytes){filler, 1000});
+    save("a", 1, &(struct store_row){STORE_TAG, {"g", 1}, {"v", 1}, 0}, 1);
+    settle();
+    delete_range("a", 1, 1 + HOLE_ROWS);
+    store_close(store, LONG_MS);
+}
+
+static void restore_table(void)
+{
+    folder_copy(folder_path("kept.db"), folder_path("a.db"));
+    unlink(folder_path("a.db.journal"));
+}
+
+static void count_tagged(void *context, const struct store_tagged *found)
+{
+    assert_true(bytes_equal_text(found->id, "a") && bytes_equal_text(found->value, "v"));
+    ++*(uint64_t *)context;
+}
+
+static uint64_t find_tagged(void)
+{
+    const struct store_id of = step_id("");
+    const struct store_tag_query query = {of.capability, of.module, {"g", 1}, .limit = 9};
+    uint64_t count = 0;
+    return store_find_tagged(store, &query, count_tagged, &count) == MESH_OK ? count : UINT64_MAX;
+}
+
+/* Rescues a.db, and opens the new store. Returns the number that is reported as damaged. */
+static uint64_t rescue(void)
+{
+    struct store_rescued found;
+    mesh_reason why = {""};
+    unlink(folder_path("new.db"));
+    unlink(folder_path("new.db.journal"));
+    if (store_rescue(folder_path("a.db"), folder_path("new.db"), &found, &why) != MESH_OK)
+        fail_msg("%s", why.text);
+    open_store("new.db");
+    return found.damaged_rows + found.damaged_commits;
+}
+
+/* As if a record had been damaged in memory, before its page was written. */
+static void a_damaged_record_is_not_served(void **state)
+{
+    static const struct {
+        const char *edit;
+        uint64_t rescued_rows;
+    } cases[] = {
+        {"UPDATE items SET value=x'00' WHERE number=1 AND key=x'00000020'", LIVE_ROWS - 1},
+        {"UPDATE large_items SET value=x'00' WHERE n=1", LIVE_ROWS - 1},
+        {"UPDATE items SET value=x'0000000000000009' WHERE number=0", LIVE_ROWS},
+        {"UPDATE tables SET count=7", LIVE_ROWS},
+        {"UPDATE holes SET stop=x'00000009'", LIVE_ROWS + HOLE_ROWS},
+        {"UPDATE states SET value=x'0900000000000000' WHERE part=11", LIVE_ROWS},
+        {"UPDATE states SET value=x'0900000000000000' WHERE part=12", LIVE_ROWS},
+    };
+    (void)state;
+    make_table();
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        restore_table();
+        edit_database(cases[i].edit);
+        open_store("a.db");
+        const uint64_t read = read_rows("a", 0, 1000), count = count_rows("a"), tagged = find_tagged();
+        assert_true(read == UINT64_MAX || count == UINT64_MAX || tagged == UINT64_MAX);
+        assert_true((read == UINT64_MAX || read == LIVE_ROWS) && (count == UINT64_MAX || count == LIVE_ROWS));
+        store_close(store, LONG_MS);
+        assert_int_equal(rescue(), 1);
+        assert_int_equal(read_rows("a", 0, 1000), cases[i].rescued_rows);
+        assert_int_equal(count_rows("a"), cases[i].rescued_rows);
+        assert_int_equal(find_tagged(), 1);
+        store_close(store, LONG_MS);
+    }
+}
+
+static void a_lost_page_costs_a_table_only_the_rows_on_it(void **state)
+{
+    (void)state;
+    make_table();
+    for (uint32_t page = 1; page <= size_of("kept.db") / VFS_PAGE_BYTES; page++) {
+        restore_table();
+        FILE *file = fopen(folder_path("a.db"), "r+b");
+        assert_int_equal(pwrite(fileno(file), filler, VFS_PAGE_BYTES, (off_t)(page - 1) * VFS_PAGE_BYTES),
+                         VFS_PAGE_BYTES);
+        fclose(file);
+        const uint64_t damaged = rescue(), read = read_rows("a", 0, 1000);
+        assert_in_range(read, LIVE_ROWS - 20, LIVE_ROWS + (page == STATES_ROOT_HOLES ? HOLE_ROWS : 0));
+        assert_true(read == LIVE_ROWS || damaged > 0);
+        assert_int_equal(count_rows("a"), read);
+        assert_int_equal(find_tagged(), page != STATES_ROOT_STATES);
+        store_close(store, LONG_MS);
+    }
+}
+
+static void a_failed_sweep_is_logged_and_stops_no_merge(void **state)
+{
+    (void)state;
+    mesh_store *opened = NULL;
+    mesh_node *node = NULL;
+    make_table();
+    restore_table();
+    edit_database("UPDATE holes SET sum=0");
+    states_sweep_bytes = 1;
+    assert_int_equal(mesh_store_open(folder_path("a.db"), &opened, NULL), MESH_OK);
+    const mesh_node_options options = {.size = sizeof options, .store = opened, .workers = 1, .log = logged_sink};
+    assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
+    store = store_of(opened);
+    save_state("b", filler, 1);
+    settle();
+    assert_logged("WARN store cannot free the space of deleted rows why=*wrong checksum*");
+    assert_int_equal(mesh_node_stop(node), MESH_OK);
+    assert_int_equal(mesh_store_close(opened), MESH_OK);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(layers_follow_a_model, set_up, folder_remove),
+        cmocka_unit_test_setup_teardown(a_query_reads_no_large_neighbour, set_up, folder_remove),
+        cmocka_unit_test_setup_teardown(reads_and_merges_do_not_pass_a_large_deleted_range, set_up, folder_remove),
+        cmocka_unit_test_setup_teardown(a_read_past_many_deleted_rows_starts_a_merge, set_up, folder_remove),
+        cmocka_unit_test_setup_teardown(an_upgraded_store_returns_space_while_it_is_open, set_up, folder_remove),
+        cmocka_unit_test_setup_teardown(a_backup_and_a_restart_finish_the_deletion, set_up, folder_remove),
+        cmocka_unit_test_setup_teardown(a_damaged_record_is_not_served, set_up, folder_remove),
+        cmocka_unit_test_setup_teardown(a_lost_page_costs_a_table_only_the_rows_on_it, set_up, folder_remove),
+        cmocka_unit_test_setup_teardown(a_failed_sweep_is_logged_and_stops_no_merge, set_up, folder_remove),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
