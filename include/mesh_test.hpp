@@ -84,7 +84,7 @@ class test : private detail::simulation, public node_ref
     }
     template <class T, class... Settings> void add(Settings... settings)
     {
-        on_start([settings...](auto server) { server.template add<T>(settings...); });
+        on_start([settings...](node_ref server) { server.add<T>(settings...); });
     }
     void add_capability(std::string capability, mesh_capability_options options = {})
     {
