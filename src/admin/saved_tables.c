@@ -33,7 +33,8 @@ int saved_tables_confirm(struct store *store, const struct store_id *of, struct 
 
 /* ---- Keys as text ---- */
 
-/* Replaces the content of `text` with a form that mesh_key_parse reads back as the same key. */
+/* Replaces the content of `text` with a form that mesh_key_parse reads back as the same key. An atom such as Room would
+ * be read as a string, so it is shown as bytes. */
 static int saved_tables_format_key(mesh_bytes key, mesh_buf *text)
 {
     mesh_buf scratch;
