@@ -66,6 +66,17 @@ static void check_query(mesh_term args)
     must(q.limit >= 1 && q.limit <= MESH_FIND_LIMIT_MAX && q.timeout_ms >= 1);
 }
 
+static void check_table(mesh_term args)
+{
+    struct table_argument t;
+    if (!arguments_table(args, &t))
+        return;
+    check_name(&t.table);
+    must(t.limit >= 1 && t.limit <= ARGUMENTS_ROWS_MAX);
+    if (t.from.len > 0)
+        check_view(args, t.from.data, t.from.len);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     const mesh_term args = {.data = data, .len = size};
@@ -79,6 +90,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     check_request(args, false);
     check_child(args);
     check_query(args);
+    check_table(args);
     if (arguments_name(args, &name))
         check_name(&name);
     if (arguments_name_node(args, &name, &node)) {
