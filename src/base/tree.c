@@ -91,16 +91,16 @@ static void tree_set_child(struct tree_node *parent, int side, struct tree_node 
         child->parent = parent;
 }
 
-/* Links `node`, which may be NULL, to the parent of `old` in its place. */
-static void tree_replace(struct tree *tree, const struct tree_node *old, struct tree_node *node)
+/* Links `heir`, which may be NULL, to the parent of `node` in its place. */
+static void tree_replace(struct tree *tree, const struct tree_node *node, struct tree_node *heir)
 {
-    if (old->parent != NULL) {
-        tree_set_child(old->parent, old->parent->child[1] == old, node);
+    if (node->parent != NULL) {
+        tree_set_child(node->parent, node->parent->child[1] == node, heir);
         return;
     }
-    tree->root = node;
-    if (node != NULL)
-        node->parent = NULL;
+    tree->root = heir;
+    if (heir != NULL)
+        heir->parent = NULL;
 }
 
 /* Lifts the child on one side into the node's place, and returns it. */

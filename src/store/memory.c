@@ -102,8 +102,8 @@ static struct memory_process *memory_add_process(struct memory *memory, const st
 static void memory_delete_process(struct memory *memory, struct memory_process *process)
 {
     memory_clear_tables(memory, process);
-    while (process->rows.root != NULL)
-        memory_delete_row(memory_row_at(process->rows.root));
+    for (const struct tree_node *node; (node = tree_first(&process->rows)) != NULL;)
+        memory_delete_row(memory_row_at(node));
     tree_remove(&memory->processes, &process->by_id);
     free(process);
 }
@@ -224,8 +224,8 @@ struct memory *memory_create(void)
 
 void memory_destroy(struct memory *memory)
 {
-    while (memory->processes.root != NULL)
-        memory_delete_process(memory, memory_process_at(memory->processes.root));
+    for (const struct tree_node *node; (node = tree_first(&memory->processes)) != NULL;)
+        memory_delete_process(memory, memory_process_at(node));
     pthread_mutex_destroy(&memory->lock);
     free(memory);
 }

@@ -150,12 +150,11 @@ void memory_apply_tables(struct memory *memory, struct memory_process *process, 
 
 void memory_clear_tables(struct memory *memory, struct memory_process *process)
 {
-    while (process->tags.root != NULL)
-        memory_delete_tag(memory, memory_row_at(process->tags.root));
-    while (process->tables.root != NULL) {
-        struct memory_table *table = memory_table_at(process->tables.root);
-        while (table->rows.root != NULL)
-            memory_delete_table_row(table, table->rows.root);
+    for (const struct tree_node *tag; (tag = tree_first(&process->tags)) != NULL;)
+        memory_delete_tag(memory, memory_row_at(tag));
+    for (struct memory_table *table; (table = memory_table_at(tree_first(&process->tables))) != NULL;) {
+        for (struct tree_node *row; (row = tree_first(&table->rows)) != NULL;)
+            memory_delete_table_row(table, row);
         memory_drop_table_if_empty(process, table);
     }
 }
@@ -267,8 +266,8 @@ static const struct tree_node *memory_enter_tags(const struct memory *memory, co
     struct memory_tag_key key = {query->capability, query->module, query->tag,
                                  .value = query->reverse ? values->to : values->from,
                                  .is_end = query->reverse && values->to.data == NULL};
-    const int order = query->after != NULL ? bytes_compare(query->after->value, key.value) : 0;
-    const bool continues = query->after != NULL && (query->reverse ? key.is_end || order < 0 : order >= 0);
+    const int order = query->after != NULL && !key.is_end ? bytes_compare(query->after->value, key.value) : -1;
+    const bool continues = query->after != NULL && (query->reverse ? order < 0 : order >= 0);
     if (continues)
         key = (struct memory_tag_key){key.capability, key.module, key.tag, query->after->value, .id = query->after->id};
     if (query->reverse)
