@@ -45,8 +45,11 @@ target_link_libraries(mailer PRIVATE mesh_flags)
 foreach(engine file postgres)
     mesh_add_test(system cli_letters_${engine} 1800 ${CMAKE_CURRENT_SOURCE_DIR}/cli_letters_test.sh $<TARGET_FILE:mesh>
         $<TARGET_FILE:mailer> $<TARGET_FILE:greeter> ${engine})
+    mesh_add_test(system cli_tags_${engine} 1800 ${CMAKE_CURRENT_SOURCE_DIR}/cli_tags_test.sh $<TARGET_FILE:mesh>
+        $<TARGET_FILE:mailer> $<TARGET_FILE:account> ${engine})
 endforeach()
-set_tests_properties(${MESH_PRESET}.system.cli_letters_postgres PROPERTIES SKIP_RETURN_CODE 77)
+set_tests_properties(${MESH_PRESET}.system.cli_letters_postgres ${MESH_PRESET}.system.cli_tags_postgres
+    PROPERTIES SKIP_RETURN_CODE 77)
 if(NOT MESH_PRESET STREQUAL "release") # there unit.transfer_size and the manual run the commands
     mesh_add_test(system cli_transfer 1800 ${CMAKE_CURRENT_SOURCE_DIR}/cli_transfer_test.sh $<TARGET_FILE:mesh> $<TARGET_FILE:mailer>)
 endif()

@@ -8,7 +8,8 @@
  *
  * A reminder or post with the message :fragile or :stubborn fails while the file $MAILER_BROKEN exists. A :fragile
  * reminder is given up at once; the others are retried after an hour. The returned post :bounce always fails. While the
- * file $MAILER_NO_RESTORE exists, restore aborts. */
+ * file $MAILER_NO_RESTORE exists, restore aborts. While the file $MAILER_TAGS exists, restore sets the tag "restored",
+ * or fails if the count is not 0. */
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -123,10 +124,12 @@ static int snapshot(mesh_process *self, const void *state, mesh_buf *out)
 static int restore(mesh_process *self, void *state, mesh_term saved)
 {
     struct mailer *m = state;
-    (void)self;
     if (file_is_there("MAILER_NO_RESTORE"))
         abort();
-    return mesh_match(saved, "{~u, ~u}", &m->count, &m->returned);
+    const int rc = mesh_match(saved, "{~u, ~u}", &m->count, &m->returned);
+    if (rc != MESH_OK || !file_is_there("MAILER_TAGS"))
+        return rc;
+    return m->count == 0 ? mesh_tag(self, "restored", mesh_str("yes")) : MESH_EINVAL;
 }
 
 static const mesh_module mailer = {.size = sizeof mailer,
