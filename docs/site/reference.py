@@ -80,6 +80,7 @@ class Page:
         self.name = os.path.basename(path).replace(".", "-") + ".md"
         text = re.sub(r"#ifdef __cplusplus\n(#include <\w+>\n)*(extern \"C\" {|})\n#endif\n", "", text)
         text = re.sub(r"^#(include|ifndef|endif|undef).*\n|^#define \w+_HP?P?\n", "", text, flags=re.M)
+        text = re.sub(r"^(#pragma |// clang-format ).*\n", "", text, flags=re.M)
         text = re.sub(r"^#define MESH_ARG_MAKER.*\\\n(.*\\\n)*.*\n", "", text, flags=re.M)
         text = re.sub(r"^MESH_ARG_MAKER\((\w+), (.*?), .*\)$", r"mesh_arg mesh_arg_\1(\2 value);", text, flags=re.M)
         if path.endswith(".hpp"):
@@ -263,7 +264,7 @@ def main(include, folder, *others):
     order += ["mesh_test.h", "mesh.hpp"] + re.findall(r"#include <(mesh/cpp/.*)>", read("mesh.hpp"))
     order += ["mesh_test.hpp"]
     order += sorted(f"mesh/{name}" for name in os.listdir(os.path.join(include, "mesh"))
-                    if name.endswith(".h") and name != "export.h" and f"mesh/{name}" not in order)
+                    if name.endswith(".h") and name not in ("export.h", "format.h") and f"mesh/{name}" not in order)
     pages = [Page(path, read(path)) for path in order]
     writer = Writer(pages)
     os.makedirs(folder, exist_ok=True)

@@ -99,26 +99,16 @@ MESH_API void mesh_struct_free(mesh_arg value);
 
 #ifdef __cplusplus
 }
-#else
+#endif
+
+#ifndef __cplusplus
+// clang-format off
 
 /* mesh_arg mesh_struct(const mesh_field *fields, T *pointer)
- * Pairs a struct with its table, as the argument of ~m. A table for a struct of another size causes MESH_EINVAL. */
+ * Pairs a struct with its table, as the argument of ~m. A table for a struct of another size causes MESH_EINVAL; a
+ * void * is not checked. */
 #define mesh_struct(fields, ...)                                                                                       \
-    mesh_arg_struct_(fields, (__VA_ARGS__), sizeof *(__VA_ARGS__),                                                     \
-                     _Generic((__VA_ARGS__), const __typeof__(*(__VA_ARGS__)) *: MESH_ARG_STRUCT,                      \
-                         default: MESH_ARG_TO_STRUCT))
-
-static inline mesh_arg mesh_arg_struct_(const mesh_field *fields, const void *data, size_t size,
-                                        enum mesh_arg_type type)
-{
-    const mesh_field *row = fields;
-    while (row != NULL && row->kind != MESH_FIELD_END_ && row->owner_size == 0)
-        row++;
-    const bool fits = row != NULL && data != NULL && (row->kind == MESH_FIELD_END_ || row->owner_size == size);
-    return (mesh_arg){.type = fits ? type : MESH_ARG_NONE, .as.object = {fields, data}};
-}
-
-// clang-format off
+    mesh_arg_struct_(fields, (__VA_ARGS__), MESH_TARGET_SIZE_((__VA_ARGS__)), MESH_STRUCT_ARG_TYPE_((__VA_ARGS__)))
 
 /* ---- Rows for members. T is the struct's type. A member of an unsuitable type does not compile ---- */
 
@@ -132,7 +122,8 @@ static inline mesh_arg mesh_arg_struct_(const mesh_field *fields, const void *da
 #define MESH_STRUCT(T, member, fields)                                                                                 \
     {MESH_ROW_(T, member, MESH_OF_(T, member)), MESH_TABLE_(MESH_OF_(T, member), fields)}
 
-/* MESH_ARRAY(T, member, count): an array of a type that MESH_FIELD takes; the integer member `count` has its length.
+/* MESH_ARRAY(T, member, count): an array of a type that MESH_FIELD takes; the integer member `count`, which has no row
+ * of its own, has its length.
  * MESH_ARRAY(T, member, count, fields): an array of structs.
  * MESH_ENUM_ARRAY(T, member, count, names): an array of enums. */
 #define MESH_ARRAY(T, member, ...)                                                                                     \
@@ -163,7 +154,21 @@ static inline mesh_arg mesh_arg_struct_(const mesh_field *fields, const void *da
  * whole term if that is not a map. */
 #define MESH_CONVERT(old_name, function) {.name = (old_name), .kind = MESH_FIELD_CONVERT_, .convert = (function)}
 
-/* ---- Internal ---- */
+/* The helpers of the macros. Internal. */
+static inline mesh_arg mesh_arg_struct_(const mesh_field *fields, const void *data, size_t size,
+                                        enum mesh_arg_type type)
+{
+    const mesh_field *row = fields;
+    while (row != NULL && row->kind != MESH_FIELD_END_ && row->owner_size == 0)
+        row++;
+    const bool fits = row != NULL && data != NULL && (size == 0 || row->owner_size == 0 || row->owner_size == size);
+    return (mesh_arg){.type = fits ? type : MESH_ARG_NONE, .as.object = {fields, data}};
+}
+
+#define MESH_NOT_VOID_(p) _Generic(p, void *: (char *)0, const void *: (const char *)0, default: p)
+#define MESH_TARGET_SIZE_(p) _Generic(p, void *: 0, const void *: 0, default: sizeof *MESH_NOT_VOID_(p))
+#define MESH_STRUCT_ARG_TYPE_(p)                                                                                       \
+    _Generic(MESH_NOT_VOID_(p), const __typeof__(*MESH_NOT_VOID_(p)) *: MESH_ARG_STRUCT, default: MESH_ARG_TO_STRUCT)
 
 #define MESH_OF_(T, member) (((T *)0)->member)
 #define MESH_THIRD_(a, b, c, ...) c

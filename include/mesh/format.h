@@ -61,14 +61,18 @@ template <class... Leading> struct mesh_formatter_ {
 #define MESH_FORMAT_0_(function, n, types, spare, leading, p)                                                          \
     function(MESH_SITE_IF_LITERAL_(#p), MESH_LIST_ leading, p, (const mesh_arg *)NULL, 0)
 #define MESH_FORMAT_1_(function, n, types, spare, leading, p, x)                                                       \
-    MESH_FORMAT_PIECES_(function, n, types, spare, (MESH_LIST_ leading, p, x), #p, #x, "", NULL, NULL, 0)
+    MESH_FORMAT_PIECES_(function, n, types, spare, (MESH_LIST_ leading, p, x), #p, #x, "", )
 #define MESH_FORMAT_2_(function, n, types, spare, leading, p, x, ...)                                                  \
-    MESH_FORMAT_EXPAND_(function, n, types, spare, (MESH_LIST_ leading, p, x), #p, #x, #__VA_ARGS__,                   \
-                        MESH_PATTERN_AND_ARGS_(NULL, __VA_ARGS__))
-#define MESH_FORMAT_EXPAND_(...) MESH_FORMAT_PIECES_(__VA_ARGS__)
+    MESH_FORMAT_PIECES_(function, n, types, spare, (MESH_LIST_ leading, p, x), #p, #x, #__VA_ARGS__,                   \
+                        MESH_TAG_ALL_(__VA_ARGS__))
+#define MESH_TAG_ALL_(...)                                                                                             \
+    MESH_PICK_(0, __VA_ARGS__, MESH_EACH_16_, MESH_EACH_15_, MESH_EACH_14_, MESH_EACH_13_, MESH_EACH_12_,              \
+               MESH_EACH_11_, MESH_EACH_10_, MESH_EACH_9_, MESH_EACH_8_, MESH_EACH_7_, MESH_EACH_6_, MESH_EACH_5_,     \
+               MESH_EACH_4_, MESH_EACH_3_, MESH_EACH_2_, MESH_EACH_1_, 0, 0)                                           \
+    (__VA_ARGS__)
 
-/* The variadic arguments are the array of the remaining tagged arguments, and its length. */
-#define MESH_FORMAT_PIECES_(function, n, types, spare, pieces, text0, text1, text2, unused, ...)                       \
+/* text0 to text2 are the source of the pattern for each number of commas. The remaining pieces follow, tagged. */
+#define MESH_FORMAT_PIECES_(function, n, types, spare, pieces, text0, text1, text2, ...)                               \
     __extension__({                                                                                                    \
         typedef __typeof__(pieces) mesh_first_;                                                                        \
         struct {                                                                                                       \
@@ -76,14 +80,15 @@ template <class... Leading> struct mesh_formatter_ {
             mesh_first_ first;                                                                                         \
             const void *end;                                                                                           \
         } mesh_head_ = {.a = MESH_LIST_ pieces, (void *)&mesh_head_};                                                  \
-        const int mesh_commas_ = mesh_head_.end != NULL ? 0 : mesh_head_.pattern != (void *)&mesh_head_ ? 1 : 2;       \
-        struct mesh_tail_ mesh_tail_;                                                                                  \
-        mesh_tail_init_(&mesh_tail_, mesh_commas_, mesh_head_.pattern, MESH_ARG_OR_SPARE_(spare, mesh_head_.first),    \
-                        __VA_ARGS__);                                                                                  \
+        const mesh_arg mesh_args_[] = {MESH_ARG_OR_SPARE_(spare, mesh_head_.first), __VA_ARGS__};                      \
+        const size_t mesh_count_ = sizeof mesh_args_ / sizeof *mesh_args_;                                             \
+        const size_t mesh_commas_ = mesh_head_.end != NULL ? 0 : mesh_head_.pattern != (void *)&mesh_head_ ? 1 : 2;    \
+        const size_t mesh_skip_ = mesh_commas_ < mesh_count_ ? mesh_commas_ : mesh_count_;                             \
         function(MESH_SITE_IF_LITERAL_(mesh_commas_ == 0   ? text0                                                     \
                                        : mesh_commas_ == 1 ? text1                                                     \
                                                            : text2),                                                   \
-                 MESH_PASS_##n##_, mesh_tail_.pattern, mesh_tail_.args, mesh_tail_.count);                             \
+                 MESH_PASS_##n##_, mesh_format_pattern_(mesh_commas_, mesh_head_.pattern, mesh_args_ + mesh_skip_),    \
+                 mesh_args_ + mesh_skip_, mesh_count_ - mesh_skip_);                                                   \
     })
 
 #define MESH_MEMBERS_2_(A, B)                                                                                          \
@@ -112,23 +117,12 @@ static inline mesh_arg mesh_arg_none_(const void *unused)
     return (mesh_arg){.type = MESH_ARG_NONE};
 }
 
-/* The pattern and its arguments. */
-struct mesh_tail_ {
-    const char *pattern;
-    size_t count;
-    mesh_arg args[MESH_PATTERN_MAX_HOLES];
-};
-
-static inline void mesh_tail_init_(struct mesh_tail_ *tail, int commas, const char *pattern, mesh_arg first,
-                                   const mesh_arg *rest, size_t count)
+/* After two commas, the pattern precedes its arguments in their array. A missing one gives "", which is malformed. */
+static inline const char *mesh_format_pattern_(size_t commas, const char *pattern, const mesh_arg *args)
 {
     if (commas == 2)
-        pattern = count > 0 && rest->type == MESH_ARG_TEXT ? rest->as.text : NULL;
-    tail->pattern = pattern != NULL ? pattern : ""; /* which is malformed */
-    tail->args[0] = first;
-    tail->count = commas == 0;
-    for (size_t i = commas == 2; i < count; i++)
-        tail->args[tail->count++] = rest[i];
+        pattern = args[-1].type == MESH_ARG_TEXT ? args[-1].as.text : NULL;
+    return pattern != NULL ? pattern : "";
 }
 
 #endif

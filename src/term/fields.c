@@ -142,18 +142,16 @@ static bool fields_repeats_name(const mesh_field *fields, const mesh_field *row)
     return false;
 }
 
-static int fields_check_defaults(const mesh_field *fields, struct fields_fault *fault)
+/* Returns the problem of a row that refers to another member, or NULL. The nested tables have been checked. */
+static const char *fields_reference_problem(const mesh_field *fields, const mesh_field *row)
 {
-    for (const mesh_field *row = fields; row->kind != MESH_FIELD_END_; row++) {
-        if (row->kind != MESH_FIELD_DEFAULT_)
-            continue;
-        const mesh_field *member = fields_scalar_at(fields, row->offset);
-        if (member == NULL || member->size != row->size || member->kind == MESH_FIELD_TERM_)
-            return fields_fail_in(
-                fault, fields_fail(fault, MESH_EINVAL, "MESH_DEFAULT needs a listed number, bool, enum or string"),
-                row->name);
-    }
-    return MESH_OK;
+    if (row->count_size != 0 && fields_scalar_at(fields, row->count_offset) != NULL)
+        return "the count must not have a row of its own";
+    if (row->kind != MESH_FIELD_DEFAULT_)
+        return NULL;
+    const mesh_field *member = fields_scalar_at(fields, row->offset);
+    const bool fits = member != NULL && member->size == row->size && member->kind != MESH_FIELD_TERM_;
+    return fits ? NULL : "MESH_DEFAULT needs a listed number, bool, enum or string";
 }
 
 static int fields_check_table(const mesh_field *fields, size_t size, bool thorough, unsigned depth,
@@ -172,7 +170,12 @@ static int fields_check_table(const mesh_field *fields, size_t size, bool thorou
             return row->kind <= MESH_FIELD_CONVERT_ && row->name != NULL ? fields_fail_in(fault, error, row->name)
                                                                          : error;
     }
-    return fields_check_defaults(fields, fault);
+    for (const mesh_field *row = fields; row->kind != MESH_FIELD_END_; row++) {
+        const char *problem = fields_reference_problem(fields, row);
+        if (problem != NULL)
+            return fields_fail_in(fault, fields_fail(fault, MESH_EINVAL, "%s", problem), row->name);
+    }
+    return MESH_OK;
 }
 
 int fields_check(const mesh_field *fields, size_t size, bool thorough, struct fields_fault *fault)

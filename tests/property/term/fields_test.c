@@ -274,12 +274,14 @@ struct box {
 struct wide {
     int values[128];
     int8_t count;
+    size_t length;
 };
 static const mesh_field endless[] = {MESH_STRUCT(struct box, part, endless), {0}};
 static const mesh_field mixed[] = {MESH_STRUCT(struct box, part, extra_fields), {0}};
 static const mesh_field misplaced[] = {MESH_RENAMED("x"), MESH_FIELD(struct part, size), {0}};
 static const mesh_field unlisted[] = {MESH_DEFAULT(struct part, label, "x"), {0}};
 static const mesh_field narrow[] = {MESH_ARRAY(struct wide, values, count), {0}};
+static const mesh_field counted[] = {MESH_ARRAY(struct wide, values, length), MESH_FIELD(struct wide, length), {0}};
 
 static void assert_misused(mesh_arg value, const char *reason)
 {
@@ -302,7 +304,10 @@ static void wrong_tables_and_arguments_are_refused(void **state)
     assert_misused(mesh_struct(mixed, &box), "field part.known: the table is for another struct");
     assert_misused(mesh_struct(misplaced, &box.part), "field x: MESH_RENAMED must follow");
     assert_misused(mesh_struct(unlisted, &box.part), "field label: MESH_DEFAULT needs a listed");
-    assert_misused(mesh_struct(narrow, &(struct wide){{0}, 0}), "field values: the type of the count is too small");
+    assert_misused(mesh_struct(narrow, &(struct wide){.count = 0}), "field values: the type of the count is too small");
+    assert_misused(mesh_struct(counted, &(struct wide){.count = 0}), "field values: the count must not have a row");
+    assert_misused(mesh_struct(part_fields, (const void *)&constant), "the struct is const");
+    assert_int_equal(mesh_build(&buf, "~m", mesh_struct(part_fields, (void *)&box.part)), MESH_OK);
     assert_int_equal(mesh_build(&buf, "~m", mesh_constant("%{}")), MESH_EINVAL);
     assert_int_equal(mesh_build(&buf, "~t", mesh_struct(part_fields, &constant)), MESH_EINVAL);
     assert_int_equal(mesh_match(mesh_constant("%{}"), "~m", &n), MESH_EINVAL);
