@@ -275,25 +275,31 @@ static const char postgres_read_function[] =
     " END LOOP;\n"
     "END $$;";
 
-/* Counts the rows of a table outside its gaps and the given ranges. The rows in both are subtracted twice at first. */
+#define POSTGRES_ROWS_OF_R "(SELECT FROM mesh_table_rows WHERE id=t.id AND row>=r.low AND row<r.high OFFSET 0)"
+
+/* Counts the rows of a table outside its gaps and the given ranges. v has the ranges between the gaps. Their rows are
+ * counted if they are few, and otherwise those in the gaps are subtracted, which is slow until the sweeper is done. */
 static const char postgres_count_function[] =
     "CREATE OR REPLACE FUNCTION mesh_count_table(process bytea, in_generation int8, table_name bytea, lows bytea[],"
     " highs bytea[], OUT version_count int8, OUT version_life int8, OUT total int8) STABLE" POSTGRES_INDEXED " AS $$\n"
-    "DECLARE t record;\n"
+    "DECLARE t record; few int8 := 10000;\n"
     "BEGIN\n"
     " SELECT coalesce(max(count), 0), coalesce(max(life), 0) INTO version_count, version_life"
     "  FROM (SELECT count, life FROM mesh_states WHERE key=process LIMIT 1) s;\n"
     " SELECT id, count, lowest, has_gaps INTO t FROM mesh_tables"
     "  WHERE key=process AND name=table_name AND generation=in_generation;\n"
     " IF NOT FOUND THEN total := 0; RETURN; END IF;\n"
-    " WITH e AS (SELECT greatest(" POSTGRES_NUL " || low, t.lowest) AS low,"
+    " IF NOT t.has_gaps AND cardinality(lows)=0 THEN total := t.count; RETURN; END IF;\n"
+    " WITH e AS (SELECT " POSTGRES_NUL " || low AS low,"
     "    coalesce(" POSTGRES_NUL " || high, " POSTGRES_TABLE_END ") AS high FROM unnest(lows, highs) b(low, high)),"
-    "   g AS (SELECT low, high FROM mesh_gaps WHERE t.has_gaps AND id=t.id)"
-    "  SELECT t.count+coalesce(sum(r.sign*"
-    "   (SELECT count(*) FROM mesh_table_rows WHERE id=t.id AND row>=r.low AND row<r.high)), 0) INTO total"
-    "  FROM (SELECT -1 AS sign, * FROM e UNION ALL SELECT -1, * FROM g"
-    "   UNION ALL SELECT 1, greatest(e.low, g.low), least(e.high, g.high) FROM g, e"
-    "    WHERE e.low<g.high AND g.low<e.high) r;\n"
+    "   g AS (SELECT low, high FROM mesh_gaps WHERE t.has_gaps AND id=t.id),"
+    "   v AS (SELECT greatest(lag(high) OVER (ORDER BY high), t.lowest) AS low, low AS high"
+    "    FROM (TABLE g UNION ALL SELECT " POSTGRES_TABLE_END ", NULL) g)"
+    "  SELECT CASE WHEN NOT t.has_gaps THEN t.count ELSE coalesce("
+    "    (SELECT nullif(count(*), few) FROM (SELECT FROM v r, LATERAL " POSTGRES_ROWS_OF_R " w LIMIT few) l),"
+    "    t.count-(SELECT count(*) FROM g r, LATERAL " POSTGRES_ROWS_OF_R " w)) END"
+    "   -(SELECT count(*) FROM (SELECT greatest(e.low, v.low) AS low, least(e.high, v.high) AS high FROM v, e"
+    "    WHERE e.low<v.high AND v.low<e.high) r, LATERAL " POSTGRES_ROWS_OF_R " w) INTO total;\n"
     "END $$;";
 
 /* Continues after the value and the process key of the last result. A NULL bound is the end of the values. */

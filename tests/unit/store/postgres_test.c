@@ -9,6 +9,7 @@
 #include "store/engine.h"
 #include "store/postgres.h"
 #include "unit/store/common.h"
+#include "unit/store/postgres_tables.h"
 #include "unit/store/server.h"
 
 enum { LONG_MS = 60000 };
@@ -613,7 +614,8 @@ int main(void)
         cmocka_unit_test_setup(a_read_only_server_is_abandoned, clear),
         cmocka_unit_test_setup(unsafe_server_settings_cause_a_warning, clear),
     };
-    const int failed = cmocka_run_group_tests(tests, NULL, NULL);
+    int failed = cmocka_run_group_tests(tests, NULL, NULL);
+    failed += postgres_tables_run_tests();
     server_remove();
     return failed;
 }

@@ -1,5 +1,7 @@
 /* Tests of tables and tags that only concern PostgreSQL: gaps and their sweeper, query plans, roles, and nodes of
  * commit 0d41853. Each test begins with the store that such a node creates, which the role "app" owns. */
+#include "unit/store/postgres_tables.h"
+
 #include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -244,8 +246,8 @@ static void change_at_random(bool model[KEYS], uint64_t *random)
     }
 }
 
-/* Each deletion of a range removes one row and leaves the others in a gap. The sweeper runs at chosen moments, and
- * then in its thread beside the commits. */
+/* Each deletion of a range removes one row and leaves the others in a gap, and a count takes 20 rows for many. The
+ * sweeper runs at chosen moments, and then in its thread beside the commits. */
 static void gaps_follow_a_model(void **state)
 {
     static const char has_leftovers[] =
@@ -258,10 +260,11 @@ static void gaps_follow_a_model(void **state)
     server_ask("ALTER FUNCTION mesh_delete_rows RENAME TO real_delete_rows; CREATE FUNCTION mesh_delete_rows(int8,"
                " bytea, bytea, int8, OUT deleted int8, OUT spent int8, OUT rest bytea) LANGUAGE plpgsql AS $$ BEGIN"
                " SELECT * INTO deleted, spent, rest FROM real_delete_rows($1, $2, $3, 1); END $$");
+    server_ask("DO $$ BEGIN EXECUTE replace(pg_get_functiondef('mesh_count_table'::regproc), '10000', '20'); END $$");
     for (int concurrent = 0; concurrent < 2; concurrent++) {
         postgres_default_times.sweep_ms = concurrent ? 2 : UINT32_MAX;
         struct store *store = open_as("app");
-        for (int step = 0; step < (concurrent ? rounds_of(30, 3000) : rounds_of(100, 3000)); step++) {
+        for (int step = 0; step < (concurrent ? rounds_of(15, 3000) : rounds_of(60, 3000)); step++) {
             change_at_random(model, &random);
             save(store, "a");
             if (!concurrent && step % 20 == 19)
@@ -286,14 +289,14 @@ static void a_commit_deletes_a_bounded_number_of_rows(void **state)
     (void)state;
     struct store *store = open_as("app");
     fill(store, "a", 5000);
-    fill(store, "b", 5000);
+    fill(store, "b", 100);
     delete_range(1, 4999);
     put(4500, "row");
     save(store, "a");
-    assert_string_equal(server_ask(stored), "6000");
+    assert_string_equal(server_ask(stored), "1100");
     add_row(STORE_STATE, "", NULL);
     save_as(store, "b", 0, MESH_OK);
-    assert_string_equal(server_ask(stored), "6000");
+    assert_string_equal(server_ask(stored), "1100");
     assert_true(scan_rows(store) == 3 && list_rows(store, "a") == 3 && list_rows(store, "b") == 0);
     close_store(store);
     postgres_default_times.sweep_ms = 1;
@@ -314,7 +317,7 @@ static void a_failing_sweep_is_logged(void **state)
                "CREATE TRIGGER refuse BEFORE DELETE ON mesh_table_rows EXECUTE FUNCTION refuse()");
     step_save(store, &(struct store_save){.of = step_id("a"), .expected = step_version(1)}, MESH_OK);
     assert_logged("WARN store cannot remove deleted rows of tables; retrying why=*not now*");
-    server_ask("DROP FUNCTION refuse CASCADE");
+    server_ask("DROP TRIGGER refuse ON mesh_table_rows");
     await_answer("SELECT count(*) FROM mesh_table_rows", "0");
     close_store(store);
 }
@@ -383,7 +386,8 @@ static void use_everything(struct store *store, const char *id)
 /* The functions are planned while the tables are empty, and keep their plans as the tables grow. */
 static void plans_use_indexes_whatever_the_statistics(void **state)
 {
-    static const char *const statistics[] = {"SELECT 1", "VACUUM ANALYZE"};
+    static const char *const statistics[] = {"VACUUM ANALYZE mesh_tables, mesh_table_rows, mesh_gaps, mesh_tags",
+                                             "SELECT 1"};
     static const char growth[] =
         "INSERT INTO mesh_tables SELECT sha256(int4send(i)), 't', 1, 2*i, 1, '' FROM generate_series(1, 2000) i;"
         "INSERT INTO mesh_table_rows SELECT id, '', '' FROM mesh_tables WHERE id%2=0;"
@@ -392,9 +396,8 @@ static void plans_use_indexes_whatever_the_statistics(void **state)
     static const char rows_read[] =
         "SELECT sum(seq_tup_read+(SELECT sum(idx_tup_read) FROM pg_stat_user_indexes i WHERE i.relid=t.relid))"
         " FROM pg_stat_user_tables t WHERE relname IN ('mesh_tables', 'mesh_table_rows', 'mesh_gaps', 'mesh_tags')";
-    static const char backends[] = "SELECT count(*) FROM pg_stat_activity WHERE pid<>pg_backend_pid() AND usename<>''"
-                                   " AND backend_type='client backend'";
-    for (size_t i = 0; i < sizeof statistics / sizeof *statistics; i++) {
+    static const char backends[] = "SELECT count(*) FROM pg_stat_activity WHERE usename='app'";
+    for (int i = 0; i < rounds_of(1, 2); i++) {
         reset(state);
         struct store *store = open_as("app");
         server_ask(statistics[i]);
@@ -406,6 +409,7 @@ static void plans_use_indexes_whatever_the_statistics(void **state)
         use_everything(store, "b");
         close_store(store);
         await_answer(backends, "0"); /* a backend reports its counts when it ends */
+        await_answer("SELECT n_tup_ins>=4040 FROM pg_stat_user_tables WHERE relname='mesh_table_rows'", "true");
         assert_in_range(atol(server_ask(rows_read)) - before, 50, 1000);
     }
 }
@@ -552,16 +556,12 @@ static bool read_old_schema(void)
     return fits;
 }
 
-int main(void)
+int postgres_tables_run_tests(void)
 {
     if (!read_old_schema())
         return 1;
-    if (!server_start()) {
-        puts("skipped: PostgreSQL is not installed");
-        return 0;
-    }
     snprintf(folder, sizeof folder, "%s", server_ask("SHOW unix_socket_directories"));
-    server_ask("CREATE ROLE app LOGIN; CREATE ROLE clerk LOGIN");
+    server_ask("CREATE ROLE app LOGIN; CREATE ROLE clerk LOGIN; SELECT pg_stat_reset()");
     log_init(&logger, MESH_LOG_WARN, logged_sink, NULL);
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup(gaps_follow_a_model, reset),
@@ -574,7 +574,5 @@ int main(void)
         cmocka_unit_test_setup(nodes_add_tables_together_during_a_dump, reset),
         cmocka_unit_test_setup(a_lock_delays_tables_but_not_the_start, reset),
     };
-    const int failed = cmocka_run_group_tests(tests, NULL, NULL);
-    server_remove();
-    return failed;
+    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,0 +1,8 @@
+/* The tests of postgres_tables.c, which share the server of postgres_test.c. */
+#ifndef TESTS_UNIT_STORE_POSTGRES_TABLES_H
+#define TESTS_UNIT_STORE_POSTGRES_TABLES_H
+
+/* Returns the number of failed tests. They replace the schema public. */
+int postgres_tables_run_tests(void);
+
+#endif
