@@ -1,0 +1,86 @@
+#!/bin/sh
+# shellcheck disable=SC1091,SC2154 # lib.sh and postgres.sh, which set program, dir and postgres_url
+# Runs a node of commit 0d41853 beside one of this build on one PostgreSQL database that has tables, tags and a dead
+# letter. The old node must keep them, remove those of a process that it forgets, and be able to restart.
+#   upgrade.sh MESH [OLD]    OLD: where that commit is installed; by default it is built in build/chaos/0d41853
+. "$(dirname "$0")/../system/lib.sh"
+. "$(dirname "$0")/../system/postgres.sh"
+root=$(cd "$(dirname "$0")/../.." && pwd)
+old="${2:-$root/build/chaos/0d41853/installed}"
+
+if [ $# = 1 ] && [ ! -x "$old/bin/mesh" ]; then
+    git -C "$root" cat-file -e 0d41853 2>/dev/null || skip "the history lacks commit 0d41853"
+    tree="$(dirname "$old")"
+    mkdir -p "$tree"
+    git -C "$root" archive 0d41853 | tar -x -C "$tree"
+    run 0 cmake -S "$tree" -B "$tree/build" -G Ninja -D CMAKE_INSTALL_PREFIX="$old" -D MESH_TESTS=OFF \
+        -D MESH_WERROR=OFF -D CMAKE_BUILD_TYPE=Debug
+    run 0 cmake --build "$tree/build" --target install
+fi
+run 0 cc -shared -fPIC -I "$old/include" "$root/tests/chaos/upgrade_module.c" -o "$dir/old.so"
+run 0 cc -shared -fPIC -I "$root/include" -D WITH_TABLES "$root/tests/chaos/upgrade_module.c" -o "$dir/new.so"
+
+ERL_EPMD_PORT=$("$root/tests/free_ports.pl" 1 $$)
+ERL_EPMD_ADDRESS=127.0.0.1
+HOME="$dir"
+export ERL_EPMD_PORT ERL_EPMD_ADDRESS HOME
+old_pid="" new_pid=""
+finish() {
+    for pid in $old_pid $new_pid; do kill "$pid" 2>/dev/null || true; done
+    wait
+    stop_postgres
+    rm -rf "$dir"
+}
+trap finish EXIT
+start_postgres
+
+# start old|new PROGRAM: sets $pid
+start() {
+    "$2" run --cookie mesh --name "$1@127.0.0.1" --listen 127.0.0.1 --connect old@127.0.0.1 --connect new@127.0.0.1 \
+        --module "$dir/$1.so" --capability shelves --store "$postgres_url" >"$dir/$1.out" 2>>"$dir/$1.err" &
+    pid=$!
+}
+start_old() { start old "$old/bin/mesh" && old_pid=$pid && await grep -q 'is ready' "$dir/old.out"; }
+start_new() { start new "$program" && new_pid=$pid && await grep -q 'is ready' "$dir/new.out"; }
+stop_old() { kill "$old_pid" && wait "$old_pid" && old_pid="" && : >"$dir/old.out"; }
+stop_new() { kill "$new_pid" && wait "$new_pid" && new_pid="" && : >"$dir/new.out"; }
+# call NODE ID MESSAGE
+call() { "$program" call shelves Shelf "$2" "$3" --cookie mesh --node "$1@127.0.0.1"; }
+expect() { [ "$(call "$1" "$2" "$3")" = "$4" ] || fail "$2 does not answer $3 with $4: $(cat "$dir/$1.err")"; }
+sql() { "$postgres_bin/psql" -X -q -A -t "$postgres_url" -c "$1"; }
+count_is() { [ "$(sql "SELECT count(*) FROM $1")" = "$2" ]; }
+ids=$(seq 1 16)
+
+# The new node adds its schema while the old one serves.
+start_old
+for id in $ids; do expect old "$id" :visit '{:old, 1}'; done
+start_new
+served=""
+for id in $ids; do served="$served $(call old "$id" :visit)"; done
+case "$served" in *old*new* | *new*old*) ;; *) fail "only one node serves: $served" ;; esac
+
+stop_old
+for id in $ids; do expect new "$id" '{:put, 1}' 1 && expect new "$id" '{:put, 2}' 2; done
+expect new 1 :remind :ok
+await count_is 'mesh_rows WHERE part=6' 1
+
+# The old node restarts, takes over every process, and then remains alone, as after a roll-back.
+start_old
+for id in $ids; do call new "$id" :visit | grep -q ', 3}$' || fail "$id has lost a visit"; done
+stop_new
+for id in $ids; do expect old "$id" :visit '{:old, 4}'; done
+expect old 2 :forget :ok
+run 0 "$old/bin/mesh" forget shelves Shelf 3 --cookie mesh --node old@127.0.0.1
+expect old 2 :visit '{:old, 1}'
+count_is mesh_tags 14 || fail "the forgotten processes have tags, or others have lost theirs"
+stop_old
+
+start_new
+for id in $ids; do
+    case "$id" in 2 | 3) expect new "$id" '{:put, 3}' 1 ;; *) expect new "$id" '{:put, 3}' 3 ;; esac
+done
+run 0 "$program" letters --cookie mesh --node new@127.0.0.1 --json
+has '"dead"'
+await count_is mesh_table_rows 44
+if grep -E 'ERROR|error' "$dir/old.err"; then fail "the old node has logged an error"; fi
+echo "upgrade: tables, tags and dead letters have survived a node of commit 0d41853"
