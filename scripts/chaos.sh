@@ -3,25 +3,27 @@
 #   scripts/chaos.sh [--brief] [--untimed] [SCENARIO...]
 # MESH_TEST_WORKERS=n gives every node n workers; MESH_TEST_SEED=n picks another assignment of 1, 2, 3, 8 and 32.
 # The scenario `durable` kills examples/bank under load 200 times with a SQLite store, and 200 times with PostgreSQL.
+# It does the same with the balances in tables. `upgrade` builds commit 0d41853, and runs it beside this one.
 # `mixed` has Elixir and C nodes: tests/chaos/mixed/. `poison` has handlers that fail: tests/chaos/poison.c.
 # `failover` and `failover_pooled` mostly wait, so they run side by side.
 set -eu
 cd "$(dirname "$0")/.."
-kills=200 quarantine_ms=30000 brief="" durable="" mixed="" poison="" failovers="" others="" flags=""
+kills=200 quarantine_ms=30000 brief="" durable="" upgrade="" mixed="" poison="" failovers="" others="" flags=""
 for arg in "$@"; do
     case "$arg" in
     --brief) kills=20 quarantine_ms=5000 brief=--brief flags="$flags $arg" ;;
     --untimed) flags="$flags $arg" ;;
     --*) ;;
     durable) durable=yes ;;
+    upgrade) upgrade=yes ;;
     mixed) mixed=yes ;;
     poison) poison=yes ;;
     failover | failover_pooled) failovers="$failovers $arg" ;;
     *) others=yes ;;
     esac
 done
-[ -n "$durable$mixed$poison$failovers$others" ] ||
-    durable=yes mixed=yes poison=yes failovers="failover failover_pooled" others=yes
+[ -n "$durable$upgrade$mixed$poison$failovers$others" ] ||
+    durable=yes upgrade=yes mixed=yes poison=yes failovers="failover failover_pooled" others=yes
 
 mkdir -p build/chaos
 scripts/deps.sh chaos
@@ -39,11 +41,16 @@ play() { # FOLDER [FLAG | SCENARIO]...
 code=0
 if [ -n "$durable" ]; then
     dir=$(mktemp -d build/chaos/durable.XXXXXX)
-    tests/workers.sh chaos.durable build/release/examples/bank --kills "$kills" --ms 150 \
-        --quarantine-ms "$quarantine_ms" "$dir/bank.db" || code=1
-    tests/workers.sh chaos.durable_postgres build/release/chaos/with_database \
-        build/release/examples/bank --kills "$kills" --ms 150 --quarantine-ms "$quarantine_ms" || code=1
+    for bank in examples/bank chaos/bank_ledger; do
+        tests/workers.sh chaos.durable "build/release/$bank" --kills "$kills" --ms 150 \
+            --quarantine-ms "$quarantine_ms" "$dir/${bank#*/}.db" || code=1
+        tests/workers.sh chaos.durable_postgres build/release/chaos/with_database \
+            "build/release/$bank" --kills "$kills" --ms 150 --quarantine-ms "$quarantine_ms" || code=1
+    done
     rm -rf "$dir"
+fi
+if [ -n "$upgrade" ]; then
+    tests/chaos/upgrade.sh build/release/mesh || [ $? = 77 ] || code=1
 fi
 if [ -n "$mixed" ]; then
     scripts/deps.sh beam
@@ -71,7 +78,7 @@ done
 for arg in "$@"; do # without these names
     shift
     case "$arg" in
-    durable | mixed | poison | failover | failover_pooled) ;;
+    durable | upgrade | mixed | poison | failover | failover_pooled) ;;
     *) set -- "$@" "$arg" ;;
     esac
 done

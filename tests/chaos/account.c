@@ -10,7 +10,8 @@
  * the call. Activation is a unique number, made from the program's pid and a counter. A cast is a sequence number. Each
  * start, stop and cast is logged (lifetimes.h), so duplicate activations are detected even if only one is called. The
  * value migrates with the process. kill -9 loses it, except in a durable account (CHAOS_DURABLE), which never loses an
- * acknowledged update. The module ShortLived is a durable account whose posts use reservations. */
+ * acknowledged update. The module ShortLived is a durable account whose posts use reservations. Half of the durable
+ * accounts keep their value in tables (ledger.h), and their state only confirms it. */
 #include <fcntl.h>
 #include <pthread.h>
 #include <stdatomic.h>
@@ -21,6 +22,7 @@
 
 #include <mesh.h>
 
+#include "ledger.h"
 #include "lifetimes.h"
 #include "tally.h"
 
@@ -137,6 +139,25 @@ static int post_update(mesh_process *self, const struct account *a, uint32_t pre
     return error;
 }
 
+/* Adds 0 or 1 to the value. */
+static int add(mesh_process *self, struct account *a, int64_t amount)
+{
+#ifdef CHAOS_DURABLE
+    if (ledger_is_kept(mesh_id(self))) {
+        struct ledger_totals totals;
+        int error = ledger_read(self, &totals);
+        if (totals.balance != a->value)
+            totals.balance = LEDGER_TORN;
+        error = error || amount == 0 ? error : ledger_add(self, &totals, amount);
+        a->value = error ? a->value : totals.balance;
+        return error;
+    }
+#endif
+    (void)self;
+    a->value += amount;
+    return MESH_OK;
+}
+
 static int handle_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
 {
     struct account *a = state;
@@ -145,14 +166,15 @@ static int handle_call(mesh_process *self, void *state, mesh_from from, mesh_ter
     uint32_t token;
     if (mesh_match(message, "{~a, ~u}", &operation, &token) != MESH_OK)
         return mesh_crash(self, message);
-    if (!is(operation, "read")) {
-        a->value++;
+    int error = add(self, a, !is(operation, "read"));
+    if (error)
+        return error;
+    if (!is(operation, "read"))
         a->last_token = token;
-    }
     mesh_buf reply;
     mesh_buf_init(&reply);
-    int error = mesh_build(&reply, "{:ok, ~i, ~u, ~u, ~s, ~u, ~u}", a->value, a->activation, mesh_epoch(self),
-                           mesh_node_name(mesh_process_node(self)), token, previous);
+    error = mesh_build(&reply, "{:ok, ~i, ~u, ~u, ~s, ~u, ~u}", a->value, a->activation, mesh_epoch(self),
+                       mesh_node_name(mesh_process_node(self)), token, previous);
     if (error == MESH_OK && is(operation, "add_saved"))
         error = mesh_checkpoint(self);
     if (error == MESH_OK && is(operation, "add_posted"))

@@ -437,6 +437,8 @@ void load_end(struct load *l)
          atomic_load(&l->open) > 0 && clock_now_ns() < until_ns;)
         direct_receive(l, TURN_MS);
     read_all(l, true);
+    if (l->options.ledgers)
+        load_audit_tags(l);
     if (l->options.posts)
         load_audit_tallies(l, TALLIES_MS);
 }

@@ -45,6 +45,7 @@ struct load_options {
     uint32_t read_percent;           /* of all calls */
     uint32_t deferred_percent;       /* of the updates */
     bool posts;                      /* updates have posts and keys; all ids must be watched */
+    bool ledgers;                    /* the accounts are durable, so some have tables and a tag (ledger.h) */
     size_t calls_max;                /* in the history; the load ends there */
 };
 
@@ -81,6 +82,9 @@ struct load {
     _Atomic bool quiet;        /* with `posts`: only reads, and repeats of the last key. Any thread sets it */
     _Atomic uint64_t probe_ns; /* see load_probe */
 
+    uint64_t tags,
+        wrong_tags; /* that load_audit_tags has found; those that differ from their account, or are missing */
+
     pthread_t thread;
     bool running;
     _Atomic bool ends;
@@ -115,7 +119,8 @@ void load_begin(struct load *l);
 void load_probe(struct load *l);
 bool load_is_served(struct load *l);
 
-/* Ends the calling, waits for the outcomes, and reads every value once more from every node, and any tallies. */
+/* Ends the calling, waits for the outcomes, and reads every value once more from every node, and any tags and tallies.
+ */
 void load_end(struct load *l);
 
 /* Stops the nodes and frees all. */
@@ -146,6 +151,9 @@ enum call_kind load_choose_urgent_kind(struct load *l, uint32_t id, enum call_ki
 
 /* Remembers the key of a new call, or chooses one for a repeat. */
 void load_assign_key(struct load *l, struct call_record *r);
+
+/* Compares the tags with the last audit of each account. */
+void load_audit_tags(struct load *l);
 
 /* Reads the tallies into the history, when their posts and reminders are handled or timeout_ms has passed. */
 void load_audit_tallies(struct load *l, uint32_t timeout_ms);

@@ -1,9 +1,13 @@
-/* The parts of the load that only durable accounts get: repeated keys, probes and the audit of the tallies. See
+/* The parts of the load that only durable accounts get: repeated keys, probes and the audits of tags and tallies. See
  * load.h. */
+#include <stdlib.h>
+#include <string.h>
 #include <time.h>
 
+#include "base/alloc.h"
 #include "base/clock.h"
 
+#include "ledger.h"
 #include "load.h"
 #include "tally.h"
 
@@ -65,22 +69,76 @@ bool load_is_urgent(struct load *l, uint32_t id)
     return is_probed(l, id) || atomic_load(&l->ids[id].wants_update);
 }
 
-/* ---- the audit --------------------------------------------------------------------------------------------------- */
+/* ---- the audits -------------------------------------------------------------------------------------------------- */
+
+/* Sets the balance of each account of a module that has a tag. */
+static void read_tags(struct load *l, const char *module, int64_t *balances)
+{
+    const mesh_query query = {.capability = "accounts", .module = module, .tag = LEDGER_TAG};
+    mesh_found page;
+    int error = mesh_find(l->nodes[0], &query, &page);
+    for (; error == MESH_OK && page.count > 0; error = mesh_find_next(l->nodes[0], &page)) {
+        for (const mesh_tagged *found = page.match; found < page.match + page.count; found++) {
+            uint32_t id = 0;
+            while (id < l->id_count && strcmp(l->ids[id].name, found->id.data) != 0)
+                id++;
+            if (id < l->id_count && strcmp(load_module(l, id), module) == 0 && balances[id] == 0)
+                balances[id] = ledger_tagged_balance(found->value);
+            else
+                l->wrong_tags++;
+            l->tags++;
+        }
+    }
+    if (error)
+        fprintf(stderr, "chaos: the query for tags fails: %s\n", mesh_error_name(error));
+    mesh_found_release(&page);
+}
+
+/* Returns the value of an account, or -1. */
+static int64_t read_value(struct load *l, uint32_t id)
+{
+    const mesh_request account = load_request(l, id);
+    mesh_result reply;
+    int64_t value = -1;
+    if (mesh_callf(l->nodes[0], &account, &reply, "{:read, 0}") == MESH_OK)
+        (void)mesh_match(reply.value, "{:ok, ~i, _, _, _, _, _}", &value);
+    mesh_result_release(&reply);
+    return value;
+}
+
+/* An update whose caller has given up may follow the audit, so an account that differs is read once more. */
+void load_audit_tags(struct load *l)
+{
+    enum { REREADS_MAX = 8 };
+    int64_t *tagged = must_calloc(l->id_count, sizeof *tagged), *audited = must_calloc(l->id_count, sizeof *audited);
+    read_tags(l, "Account", tagged);
+    if (l->options.posts)
+        read_tags(l, "ShortLived", tagged);
+    for (const struct call_record *r = l->history.calls; r < l->history.calls + l->history.call_count; r++)
+        if (r->kind == CALL_AUDIT && call_succeeded(r))
+            audited[r->id] = r->value;
+    for (uint32_t id = 0; id < l->id_count; id++) {
+        if (!ledger_is_kept(mesh_str(l->ids[id].name)))
+            l->wrong_tags += tagged[id] != 0;
+        else if (tagged[id] != audited[id])
+            l->wrong_tags += l->wrong_tags >= REREADS_MAX || tagged[id] != read_value(l, id);
+    }
+    free(audited);
+    free(tagged);
+}
 
 /* Reads the tally of an account, and then the account. Returns whether all its posts and reminders are handled. */
 static bool read_tally(struct load *l, uint32_t id)
 {
     char name[TALLY_ID_SIZE];
     struct tally_record t = {.read = true};
-    const mesh_request tally = tally_request(mesh_str(l->ids[id].name), name), account = load_request(l, id);
-    mesh_result counts, value = {0};
+    const mesh_request tally = tally_request(mesh_str(l->ids[id].name), name);
+    mesh_result counts;
     const bool read = mesh_callf(l->nodes[0], &tally, &counts, ":read") == MESH_OK &&
                       mesh_match(counts.value, "{:ok, ~i, ~i, ~i, ~i, ~i}", &t.posts, &t.misplaced, &t.repeated,
                                  &t.reminders, &t.reminder_sum) == MESH_OK &&
-                      mesh_callf(l->nodes[0], &account, &value, "{:read, 0}") == MESH_OK &&
-                      mesh_match(value.value, "{:ok, ~i, _, _, _, _, _}", &t.updates) == MESH_OK;
+                      (t.updates = read_value(l, id)) != -1;
     mesh_result_release(&counts);
-    mesh_result_release(&value);
     t.updates = load_is_posting(l, id) ? t.updates : 0;
     if (read)
         l->history.tallies[id] = t;

@@ -160,6 +160,9 @@ static void judge(struct report *p, bool timed)
     expect_none(p, p->below_saved, "answers behind a checkpoint");
     expect_none(p, p->superseded, "answers of superseded processes");
     expect_none(p, p->stuck, "calls neither served nor refused in time");
+    expect_none(p, p->wrong_tags, "tags that differ from their account");
+    if (p->scenario->store == SCENARIO_DURABLE && p->tags == 0)
+        break_promise(p, "no account was found by its tag");
     if (guarantees->casts_in_order && p->casts == 0)
         break_promise(p, "no cast was handled");
     if (p->direct == 0)
@@ -202,10 +205,12 @@ void report_make(struct report *p, const struct scenario *s, struct run *r, bool
     p->excess = history_excess(h);
     p->contradictions = history_contradictions(h);
     p->disagreements = history_disagreements(h);
+    p->tags = r->load.tags;
+    p->wrong_tags = r->load.wrong_tags;
     if (s->replicated)
         count_replicated(p, r);
     const uint64_t wrong = p->missing + p->excess + p->unlinearizable + p->false_refusals + p->changed_replies +
-                           p->tallies.posts + p->tallies.reminders;
+                           p->tallies.posts + p->tallies.reminders + p->wrong_tags;
     p->wrong_data = s->guarantees.none_missing && wrong > 0;
     p->faults = r->fleet.faults;
     p->stall_ms = (double)r->load.stall_ns / 1e6;

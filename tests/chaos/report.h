@@ -35,6 +35,7 @@ struct report {
     uint64_t faults;                   /* programs that ended by themselves */
     uint64_t repeats, changed_replies; /* of a key: that were answered, and with another reply than before */
     uint64_t posts, failed_audits;
+    uint64_t tags, wrong_tags;
     struct tally_faults tallies;
     bool wrong_data; /* a durable process has lost, doubled or gone back on an update */
     struct event_count events[RUN_EVENT_KINDS_MAX];

@@ -319,6 +319,7 @@ static struct load_options load_of(const struct scenario *s, bool quick)
                                 .read_percent = 25,
                                 /* A process that moves drops its deferred replies, which a flawless change must not. */
                                 .deferred_percent = s->store == SCENARIO_DURABLE ? 20 : 0,
+                                .ledgers = s->store == SCENARIO_DURABLE,
                                 .calls_max = quick ? 500000 : 6000000};
     if (s->hot) {
         load.ids = 16;
