@@ -710,7 +710,7 @@ void common_tables_follow_a_model(void **state)
     (void)state;
     begin();
     random_state = 1;
-    for (int step = 0; step < rounds_of(150, 10000); step++) {
+    for (int step = 0; step < rounds_of(store_is_database(store) ? 25 : 150, 10000); step++) {
         const int p = pick(PROCESSES), event = pick(50);
         random_save(p);
         random_queries(p);

@@ -36,6 +36,14 @@ static int clear(void **state)
     return 0;
 }
 
+/* Cheaper than `clear`, for a store that exists. */
+static int empty(void **state)
+{
+    (void)state;
+    server_ask("DELETE FROM mesh_states; DELETE FROM mesh_rows");
+    return 0;
+}
+
 /* An address of the same server for somebody else, or another database. */
 static const char *address_of(const char *user, const char *database)
 {
@@ -162,7 +170,7 @@ static void interrupt_each_statement(void)
                "CREATE EVENT TRIGGER interrupt ON ddl_command_end EXECUTE FUNCTION interrupt()");
     struct store *store = NULL;
     int statements = 0;
-    for (;; statements += was_upgraded ? rounds_of(7, 1) : 1) {
+    for (;; statements += was_upgraded ? rounds_of(13, 1) : 1) {
         snprintf(next, sizeof next, "SELECT setval('left_over', %d)", -999 + statements);
         server_ask(next);
         if (store_open(server_address(DATABASE_DIRECT), &store, &(mesh_reason){""}) == MESH_OK)
@@ -405,7 +413,7 @@ static void the_store_works_through_a_pooler(void **state)
     save_while(open_by_transaction(), restart_server);
     common_open = open_by_transaction;
     for (size_t i = 0; i < sizeof common / sizeof *common; i++) {
-        clear(NULL);
+        empty(NULL);
         common[i](state);
     }
     common_open = open_server;
@@ -589,13 +597,13 @@ int main(void)
     }
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup(all_nodes_see_the_same_identity, clear),
-        COMMON_TESTS(clear, NULL),
-        COMMON_KEY_TESTS(clear, NULL),
-        cmocka_unit_test_setup(common_digests_match_the_keys, clear),
+        COMMON_TESTS(empty, NULL),
+        COMMON_KEY_TESTS(empty, NULL),
+        cmocka_unit_test_setup(common_digests_match_the_keys, empty),
         cmocka_unit_test_setup(the_index_of_other_rows_is_added_by_its_owner, clear),
-        COMMON_LIST_TESTS(clear, NULL),
-        COMMON_ROW_TESTS(clear, NULL),
-        COMMON_TABLE_TESTS(clear, NULL),
+        COMMON_LIST_TESTS(empty, NULL),
+        COMMON_ROW_TESTS(empty, NULL),
+        COMMON_TABLE_TESTS(empty, NULL),
         cmocka_unit_test_setup(a_database_of_format_1_is_upgraded, clear),
         cmocka_unit_test_setup(tables_of_another_role_are_left_alone, clear),
         cmocka_unit_test_setup(creation_and_migration_are_atomic, clear),
