@@ -32,7 +32,7 @@ int ledger_read(mesh_process *self, struct ledger_totals *totals)
     error = error ? error : mesh_table_count(self, "entries", &count);
     if (error)
         return error;
-    const int64_t entries = totals->steps < LEDGER_ENTRIES ? totals->steps : LEDGER_ENTRIES;
+    const int64_t entries = totals->steps < LEDGER_ENTRIES ? totals->steps : 1 + totals->steps % LEDGER_ENTRIES;
     if (newest.balance != totals->balance || newest.steps != totals->steps || (int64_t)count != entries)
         totals->balance = LEDGER_TORN;
     return MESH_OK;
@@ -42,12 +42,13 @@ int ledger_add(mesh_process *self, struct ledger_totals *totals, int64_t amount)
 {
     totals->balance += amount;
     totals->steps++;
-    const mesh_range old = {.to = mesh_key_int(totals->steps + 1 - LEDGER_ENTRIES)};
+    const mesh_range old = {.to = mesh_key_int(totals->steps)};
     mesh_buf tag;
     mesh_buf_init(&tag);
     int error = mesh_table_putf(self, "totals", mesh_str("balance"), "{~i, ~i}", totals->balance, totals->steps);
     error = error ? error : mesh_table_putf(self, "entries", mesh_key_int(totals->steps), "~i", totals->balance);
-    error = error ? error : mesh_table_delete_range(self, "entries", &old);
+    if (error == MESH_OK && totals->steps % LEDGER_ENTRIES == 0)
+        error = mesh_table_delete_range(self, "entries", &old);
     error = error ? error : mesh_key_buildf(&tag, "{~b, ~i}", mesh_id(self), totals->balance);
     error = error ? error : mesh_tag(self, LEDGER_TAG, mesh_buf_bytes(&tag));
     mesh_buf_fini(&tag);

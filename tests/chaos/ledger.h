@@ -1,7 +1,7 @@
 /* A balance that a durable process keeps in two tables and a tag, so that a step that is saved in part shows.
  *
  *    table "totals"    "balance" => {Balance, Steps}
- *    table "entries"   step => the balance after it, for the last LEDGER_ENTRIES steps
+ *    table "entries"   step => the balance after it; every LEDGER_ENTRIES steps, the earlier ones are deleted
  *    tag "balance"     {Id, Balance} */
 #ifndef CHAOS_LEDGER_H
 #define CHAOS_LEDGER_H
@@ -10,7 +10,7 @@
 
 #define LEDGER_TAG "balance"
 
-enum { LEDGER_ENTRIES = 4, LEDGER_TORN = -1000000000 };
+enum { LEDGER_ENTRIES = 8, LEDGER_TORN = -1000000000 };
 
 struct ledger_totals {
     int64_t balance; /* LEDGER_TORN if the rows contradict each other, which no check of a history accepts */
