@@ -177,12 +177,19 @@ static void overlay_touch(struct overlay *o, struct overlay_entry *e)
     list_append(&o->cached, &e->link);
 }
 
+/* Forgets the table's run of deleted keys if it contains this one. */
+static void overlay_break_run(struct overlay_table *t, mesh_bytes key)
+{
+    if (t->run_first != NULL && bytes_compare(key, overlay_key(t->run_first)) >= 0 &&
+        bytes_compare(key, overlay_key(t->run_last)) <= 0)
+        t->run_first = t->run_last = NULL;
+}
+
 void overlay_insert(struct overlay *o, struct overlay_table *t, struct overlay_entry *e, enum overlay_place place)
 {
     const mesh_bytes key = overlay_key(e);
-    if (t->run_first != NULL && e->point == OVERLAY_ROW && bytes_compare(key, overlay_key(t->run_first)) > 0 &&
-        bytes_compare(key, overlay_key(t->run_last)) < 0)
-        t->run_first = t->run_last = NULL;
+    if (e->point == OVERLAY_ROW)
+        overlay_break_run(t, key);
     e->table = t;
     e->in_set = true;
     t->refs++;
@@ -192,8 +199,7 @@ void overlay_insert(struct overlay *o, struct overlay_table *t, struct overlay_e
 
 void overlay_remove(struct overlay *o, struct overlay_entry *e)
 {
-    if (e->point != OVERLAY_ROW)
-        e->table->run_first = e->table->run_last = NULL;
+    overlay_break_run(e->table, overlay_key(e));
     tree_remove(&e->table->entries, &e->by_key);
     e->in_set = false;
     if (e->place != OVERLAY_LOGGED)

@@ -110,12 +110,13 @@ int tables_write_tag(struct coroutine *c, mesh_bytes tag, mesh_bytes value)
     const struct overlay_table *tags = overlay_use_table(o, mesh_str(""));
     const struct overlay_entry *e = overlay_floor(tags, tag);
     const bool is_set = e != NULL && e->point == OVERLAY_ROW && bytes_equal(overlay_key(e), tag);
-    const bool is_same = is_set && value.data != NULL && bytes_equal(overlay_value(e), value);
     const bool is_full = !is_set && value.data != NULL && tags->count == MESH_TAGS_MAX;
     spin_unlock(&o->lock);
     if (is_full)
         return tables_refuse(c, LIMIT_TAGS);
-    return is_same ? MESH_OK : tables_write_row(c, mesh_str(""), tag, value);
+    if (is_set && value.data != NULL && bytes_equal(overlay_value(e), value)) /* a set tag is never evicted */
+        return MESH_OK;
+    return tables_write_row(c, mesh_str(""), tag, value);
 }
 
 /* ---- Reads ---- */

@@ -6,6 +6,8 @@
 
 #include "base/clock.h"
 #include "durable/stored_edits.h"
+#include "node/node.h"
+#include "runtime/call.h"
 #include "signals/logged.h"
 #include "signals/record.h"
 #include "store/front.h"
@@ -378,6 +380,36 @@ static void forgetting_a_passivated_process_leaves_nothing(void **state)
     assert_int_equal(stored_rows(), 1);
 }
 
+static int crash(mesh_process *self)
+{
+    (void)self;
+    return MESH_EINVAL;
+}
+
+static int post_to_nobody(mesh_process *self)
+{
+    return mesh_postf(self, &(mesh_request){.module = "Shelf", .capability = "away", .id = mesh_str("x")}, "nil");
+}
+
+/* The process is passivated at first. Then a post that waits keeps it dormant, and outlives its state. */
+static void a_node_forgets_tables_without_starting_the_module(void **state)
+{
+    const mesh_request to = shelf_at("x");
+    (void)state;
+    for (int has_post = 0; has_post < 2; has_post++) {
+        shelf.on_restore = notify;
+        mesh_test_advance(5000);
+        OK(call_forget(&shelf.node->runtime, &to));
+        assert_int_equal(t.notified, 0);
+        shelf.on_restore = NULL;
+        OK(shelf_call("x", count));
+        assert_int_equal(t.counted, 0);
+        OK(shelf_call("x", put_other));
+        OK(shelf_call("x", post_to_nobody));
+        assert_error(shelf_call("x", crash), MESH_ECRASHED);
+    }
+}
+
 /* Leaves one stored row, and no running process. */
 static int set_up(void **state)
 {
@@ -419,6 +451,7 @@ int main(void)
         TEST(a_timeout_and_a_kill_do_not_interrupt_a_load),
         cmocka_unit_test(a_stalled_load_delays_neither_others_nor_a_stop),
         TEST(forgetting_a_passivated_process_leaves_nothing),
+        TEST(a_node_forgets_tables_without_starting_the_module),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
