@@ -312,13 +312,13 @@ int records_decode(mesh_term record, struct records_space *space, struct records
         return records_fail(why, "%s",
                             rc == MESH_EBADTERM ? "malformed term, or a map has a key twice" : mesh_strerror(rc));
     rc = records_collect(record, NULL, values, why);
-    rc = rc ? rc : records_read_value(&records_common[RECORDS_KIND], &values[RECORDS_KIND], NULL, why);
+    rc = rc ? rc : records_read_value(&records_common[RECORDS_KIND], &values[RECORDS_KIND], &space->key, why);
     const struct records_kind *kind = rc ? NULL : records_find_kind(values[RECORDS_KIND].bytes, why);
     if (kind == NULL)
         return MESH_EBADTERM;
     rc = records_collect(record, kind, values, why);
     for (size_t i = RECORDS_CAPABILITY; i < RECORDS_COMMON && rc == MESH_OK; i++)
-        rc = records_read_value(&records_common[i], &values[i], NULL, why);
+        rc = records_read_value(&records_common[i], &values[i], &space->key, why);
     for (size_t i = 0; kind->members[i].name != NULL && rc == MESH_OK; i++)
         rc = records_read_value(&kind->members[i], &values[RECORDS_COMMON + i], &space->key, why);
     struct records_row read = {
