@@ -12,10 +12,10 @@ target_include_directories(mesh_bench_kit PRIVATE ${PROJECT_SOURCE_DIR}/src ${PR
 target_link_libraries(mesh_bench_kit PUBLIC mesh_static PRIVATE mesh_flags)
 
 add_executable(mesh_bench main.c calls.c idle.c asleep.c latency.c crash.c pair.c remote_tcp.c join_1m.c ring_1000.c many.c beam.c durable.c read_only.c remind.c
-    store_node.c stall.c)
-# The ring is not public, nor how a store is made to stand still.
-set_source_files_properties(ring_1000.c stall.c PROPERTIES INCLUDE_DIRECTORIES ${PROJECT_SOURCE_DIR}/src)
-target_link_libraries(mesh_bench PRIVATE mesh_bench_kit mesh_static mesh_flags)
+    store_node.c stall.c bare_table.c store_memory.c table_process.c tables.c tag_find.c)
+# These use internal interfaces: the ring, the store's, and the declarations of libpq.
+set_source_files_properties(ring_1000.c stall.c bare_table.c tables.c tag_find.c PROPERTIES INCLUDE_DIRECTORIES ${PROJECT_SOURCE_DIR}/src)
+target_link_libraries(mesh_bench PRIVATE mesh_bench_kit mesh_static mesh_flags sqlite3)
 
 # Both languages, each as users have it.
 add_executable(mesh_bench_cpp cpp_calls.cpp)

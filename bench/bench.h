@@ -80,11 +80,27 @@ void bench_read_only_pg(const struct bench_options *options);
 void bench_restart(const struct bench_options *options);
 void bench_remind(const struct bench_options *options);       /* remind.c */
 void bench_beside_stall(const struct bench_options *options); /* stall.c */
+void bench_table_put_many(const struct bench_options *options);
+void bench_table_put_many_pg(const struct bench_options *options);
+void bench_beside_put_many(const struct bench_options *options);
+void bench_beside_put_many_pg(const struct bench_options *options);
+void bench_tables(const struct bench_options *options); /* tables.c */
+void bench_tables_pg(const struct bench_options *options);
+void bench_tag_find(const struct bench_options *options); /* tag_find.c */
+void bench_tag_find_pg(const struct bench_options *options);
+void bench_durable_memory(const struct bench_options *options); /* store_memory.c */
+void bench_durable_memory_pg(const struct bench_options *options);
+void bench_table_memory(const struct bench_options *options);
+void bench_table_memory_pg(const struct bench_options *options);
+
+/* The durable counter of durable_call, with 100 bytes of state. */
+extern const mesh_module bench_account;
 
 /* ---- results ---- */
 
 /* Prints one value as a line of JSON on stdout. */
 void bench_report(const char *name, double value, const char *unit);
+void bench_report_as(const char *who, const char *name, double value, const char *unit);
 
 /* Says on stderr what is wrong and ends the program with exit code 1. Any thread, also inside handlers. */
 void bench_die(const char *format, ...) __attribute__((noreturn, format(printf, 1, 2)));
@@ -139,15 +155,18 @@ mesh_stats bench_stats(mesh_node *node);
 struct bench_store_node {
     char folder[4096], file[4160];
     const mesh_module *module; /* its durable module, the caller's */
+    bool in_database, no_spin;
     mesh_store *store;
     mesh_node *node;
 };
 
-/* Makes a folder for the file. */
+/* Makes a folder for the file; or a PostgreSQL server, whose address is then in `file`. */
 void bench_store_node_make(struct bench_store_node *b, const mesh_module *module);
+void bench_store_node_make_database(struct bench_store_node *b, const mesh_module *module);
 
-/* Opens the store, and starts a node with the module and the capability "bench"; ends both, and deletes the file. */
+/* Opens the store, and starts a node with the module and the capability "bench"; ends both; also deletes the store. */
 void bench_store_node_open(struct bench_store_node *b);
+void bench_store_node_stop(struct bench_store_node *b);
 void bench_store_node_close(struct bench_store_node *b);
 
 /* ---- a server of PostgreSQL for this program: database.c ---- */
@@ -156,12 +175,22 @@ void bench_store_node_close(struct bench_store_node *b);
 const char *bench_start_database(void);
 void bench_stop_database(void);
 
+/* Runs a statement, and returns its first value. */
+const char *bench_database_run(const char *statement);
+
+/* The CPU time of the server's running processes, and the bytes that it has written to its log. */
+uint64_t bench_database_cpu_ns(void);
+uint64_t bench_database_log_bytes(void);
+
 /* ---- the machine ---- */
 
 uint64_t bench_now_ns(void);
 void bench_sleep_until_ns(uint64_t when_ns);
 void bench_sleep_ms(uint32_t ms);
 uint64_t bench_resident_bytes(void);
+uint64_t bench_peak_bytes(void);
+uint64_t bench_written_bytes(void);
+uint64_t bench_cpu_ns(void); /* of this program's threads */
 unsigned bench_usable_cores(void);
 
 /* Sorts samples and returns the one below which a share of them lies, 0 to 1. count is at least 1. */

@@ -28,6 +28,7 @@ static const struct panel panels[] = {
     {"us", "Microseconds: shorter is better"},
     {"ms", "Milliseconds: shorter is better"},
     {"B", "Bytes: shorter is better"},
+    {"x", "Ratios: shorter is better"},
     {"%", "Per cent of a core, idle: shorter is better"},
 };
 enum { PANELS = sizeof panels / sizeof panels[0] };
@@ -37,7 +38,7 @@ static const char *const colour[WHO_COUNT] = {
     [WHO_GENSERVER] = "#a371d6",   [WHO_SEMAPHORE] = "#2da37a",    [WHO_TCP_BATCHED] = "#8b949e",
     [WHO_TCP_POLLING] = "#2da37a", [WHO_TCP_BLOCKING] = "#c9b458", [WHO_BEAM] = "#a371d6",
     [WHO_BEAM_LIMIT] = "#8b949e",  [WHO_APPEND] = "#8b949e",       [WHO_SQLITE_ROWS] = "#e0861a",
-    [WHO_STATEMENTS] = "#e0861a",
+    [WHO_STATEMENTS] = "#e0861a",  [WHO_DURABLE_CALL] = "#2da37a", [WHO_DURABLE_PG] = "#a371d6",
 };
 
 static const char *const titles[SUITE_COUNT] = {

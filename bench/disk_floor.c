@@ -1,10 +1,11 @@
 /* Disk baselines for the benchmarks in durable.c: the cost of persisting states without Mesh, calls or replies.
  *
  * - append: appends the states of 500 pending calls (one for durable_lone) to a file, and syncs it once.
- * - sqlite_rows: updates a SQLite table of 100,000 rows in place, with one transaction for all pending calls.
+ * - sqlite_rows: updates a SQLite table of 100,000 rows in place (10,000 for table_put_many), with one transaction for
+ * all pending calls.
  *
  * The files are created next to this program.
- * Run: disk_floor [--quick] append|sqlite_rows durable_call|durable_lone */
+ * Run: disk_floor [--quick] append|sqlite_rows durable_call|durable_lone|table_put_many */
 #include <fcntl.h>
 #include <sqlite3.h>
 #include <stdbool.h>
@@ -79,8 +80,9 @@ static bool put_row(sqlite3_stmt *put, uint32_t number, const uint8_t state[STAT
     return sqlite3_reset(put) == SQLITE_OK && done;
 }
 
-static int change_rows(sqlite3 *db, uint64_t run_ns)
+static int change_rows(sqlite3 *db, const char *name, uint64_t run_ns)
 {
+    const uint32_t accounts = strcmp(name, "table_put_many") == 0 ? ACCOUNTS / 10 : ACCOUNTS;
     static uint8_t state[STATE_BYTES];
     sqlite3_stmt *put;
     uint32_t r = 1;
@@ -100,12 +102,12 @@ static int change_rows(sqlite3 *db, uint64_t run_ns)
         for (int i = 0; i < WAITING; i++) {
             r = r * 1664525 + 1013904223;
             state[i % STATE_BYTES]++;
-            done = done && put_row(put, (r >> 8) % ACCOUNTS, state);
+            done = done && put_row(put, (r >> 8) % accounts, state);
         }
         if (!done || sqlite3_exec(db, "commit", NULL, NULL, NULL) != SQLITE_OK)
             return fail(sqlite3_errmsg(db));
     }
-    report("durable_call", "sqlite_rows", (double)states / ((double)(now_ns() - from) * 1e-9), "1/s");
+    report(name, "sqlite_rows", (double)states / ((double)(now_ns() - from) * 1e-9), "1/s");
     return sqlite3_finalize(put);
 }
 
@@ -116,7 +118,7 @@ static int measure(const char *who, const char *name, const char *file, bool qui
         sqlite3 *db;
         if (sqlite3_open(file, &db) != SQLITE_OK)
             return fail(sqlite3_errmsg(db));
-        const int rc = change_rows(db, run_ns);
+        const int rc = change_rows(db, name, run_ns);
         return sqlite3_close(db) == SQLITE_OK ? rc : 1;
     }
     const int fd = open(file, O_CREAT | O_EXCL | O_WRONLY | O_CLOEXEC, 0600);
@@ -132,7 +134,7 @@ int main(int argc, char **argv)
     const bool quick = argc > 1 && strcmp(argv[1], "--quick") == 0;
     char program[4000], folder[4096], file[4128];
     if (argc != 3 + quick)
-        return fail("usage: disk_floor [--quick] append|sqlite_rows durable_call|durable_lone");
+        return fail("usage: disk_floor [--quick] append|sqlite_rows durable_call|durable_lone|table_put_many");
     const ssize_t len = readlink("/proc/self/exe", program, sizeof program);
     const char *slash = len > 0 ? memrchr(program, '/', (size_t)len) : NULL;
     if (slash == NULL)

@@ -1,5 +1,5 @@
 /* Benchmarks of durable processes, which reply only after their state is persisted: durable_call, durable_pg,
- * durable_lone, restart. Each process has 100 bytes of state, and each call changes some of them. */
+ * table_put_many, durable_lone, restart. Each process has 100 bytes of state, and each call changes some of them. */
 #include <errno.h>
 #include <signal.h>
 #include <stdio.h>
@@ -9,6 +9,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include <mesh/table.h>
+
 #include "bench.h"
 
 enum {
@@ -17,6 +19,8 @@ enum {
     SPREAD_MS = 60000, /* long enough for the journal to be merged again and again */
     PG_ACCOUNTS = 10000,
     PG_MS = 20000,
+    TABLE_ACCOUNTS = 10000,
+    TABLE_MS = 8000,
     WARM_UP_MS = 2000,
     LONE_CALLS = 3000,
     KEPT = 1000000, /* ids in the store of `restart` */
@@ -59,13 +63,13 @@ static int account_restore(mesh_process *self, void *state, mesh_term saved)
     return MESH_OK;
 }
 
-static const mesh_module counter = {.size = sizeof counter,
-                                    .name = "Counter",
-                                    .state_size = sizeof(struct account),
-                                    .handle_call = account_call,
-                                    .snapshot = account_snapshot,
-                                    .restore = account_restore,
-                                    .durable = true};
+const mesh_module bench_account = {.size = sizeof bench_account,
+                                   .name = "Counter",
+                                   .state_size = sizeof(struct account),
+                                   .handle_call = account_call,
+                                   .snapshot = account_snapshot,
+                                   .restore = account_restore,
+                                   .durable = true};
 
 /* ---- durable_call ---- */
 
@@ -109,8 +113,7 @@ static void read_share(mesh_node *node, uint32_t index, void *arg)
 /* Adds up what all have, read after the store was closed and opened again. */
 static void check_accounts(struct bench_store_node *b, struct spread *s, uint64_t expected)
 {
-    bench_must(mesh_node_stop(b->node), "stopping the node");
-    bench_must(mesh_store_close(b->store), "closing the store");
+    bench_store_node_stop(b);
     bench_store_node_open(b);
     bench_run_callers(b->node, read_share, s);
     if (sum_of_calls(s) != expected)
@@ -118,8 +121,8 @@ static void check_accounts(struct bench_store_node *b, struct spread *s, uint64_
                   (unsigned long long)sum_of_calls(s));
 }
 
-/* Calls random ones of so many ids for a time, and reports how many calls a second were answered. */
-static void measure_spread(struct bench_store_node *b, const char *name, uint32_t ids, uint64_t run_ms)
+/* Calls random ones of so many ids for a time, closes the store, and returns how many calls a second were answered. */
+static double measure_spread(struct bench_store_node *b, uint32_t ids, uint64_t run_ms)
 {
     static struct spread spread;
     spread.ids = ids;
@@ -131,27 +134,91 @@ static void measure_spread(struct bench_store_node *b, const char *name, uint32_
     const uint64_t took_ns = bench_run_callers(b->node, call_until, &spread);
     const uint64_t calls = sum_of_calls(&spread) - before;
     check_accounts(b, &spread, before + calls);
-    bench_report(name, (double)calls / ((double)took_ns * 1e-9), "1/s");
+    bench_store_node_close(b);
+    return (double)calls / ((double)took_ns * 1e-9);
 }
 
 void bench_durable_call(const struct bench_options *options)
 {
     struct bench_store_node b;
-    bench_store_node_make(&b, &counter);
-    measure_spread(&b, "durable_call", ACCOUNTS, options->quick ? SPREAD_MS / 10 : SPREAD_MS);
-    bench_store_node_close(&b);
+    bench_store_node_make(&b, &bench_account);
+    bench_report("durable_call", measure_spread(&b, ACCOUNTS, options->quick ? SPREAD_MS / 10 : SPREAD_MS), "1/s");
 }
 
 /* ---- durable_pg ---- */
 
 void bench_durable_pg(const struct bench_options *options)
 {
-    struct bench_store_node b = {.module = &counter};
-    snprintf(b.file, sizeof b.file, "%s", bench_start_database());
-    measure_spread(&b, "durable_pg", PG_ACCOUNTS, options->quick ? PG_MS / 5 : PG_MS);
-    bench_must(mesh_node_stop(b.node), "stopping the node");
-    bench_must(mesh_store_close(b.store), "closing the store");
-    bench_stop_database();
+    struct bench_store_node b;
+    bench_store_node_make_database(&b, &bench_account);
+    bench_report("durable_pg", measure_spread(&b, PG_ACCOUNTS, options->quick ? PG_MS / 5 : PG_MS), "1/s");
+}
+
+/* ---- table_put_many: the account is a row of a table, and the snapshot is constant ---- */
+
+static int row_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
+{
+    struct account *a = state;
+    const mesh_bytes all = {state, STATE_BYTES};
+    int error = MESH_OK;
+    if (mesh_match(message, "%{action: :increment}") == MESH_OK) {
+        a->rest[a->count++ % (int64_t)sizeof a->rest]++;
+        error = mesh_table_putf(self, "accounts", mesh_key_int(1), "~b", all);
+    }
+    return error ? error : mesh_replyf(from, "~i", a->count);
+}
+
+static int row_snapshot(mesh_process *self, const void *state, mesh_buf *out)
+{
+    (void)self;
+    (void)state;
+    return mesh_build(out, "nil");
+}
+
+static int row_restore(mesh_process *self, void *state, mesh_term saved)
+{
+    mesh_result row;
+    (void)saved;
+    const int error = mesh_table_get(self, "accounts", mesh_key_int(1), &row);
+    return error == MESH_OK ? account_restore(self, state, row.value) : error == MESH_ENOROW ? MESH_OK : error;
+}
+
+static const mesh_module row_account = {.size = sizeof row_account,
+                                        .name = "Counter",
+                                        .state_size = sizeof(struct account),
+                                        .handle_call = row_call,
+                                        .snapshot = row_snapshot,
+                                        .restore = row_restore,
+                                        .durable = true};
+
+static double measure_briefly(const mesh_module *module, bool in_database, uint32_t ids,
+                              const struct bench_options *options)
+{
+    struct bench_store_node b;
+    (in_database ? bench_store_node_make_database : bench_store_node_make)(&b, module);
+    return measure_spread(&b, ids, options->quick ? TABLE_MS / 4 : TABLE_MS);
+}
+
+void bench_table_put_many(const struct bench_options *options)
+{
+    bench_report("table_put_many", measure_briefly(&row_account, false, TABLE_ACCOUNTS, options), "1/s");
+}
+
+void bench_table_put_many_pg(const struct bench_options *options)
+{
+    bench_report("table_put_many_pg", measure_briefly(&row_account, true, TABLE_ACCOUNTS, options), "1/s");
+}
+
+/* Their contenders: durable_call and durable_pg for as long. */
+void bench_beside_put_many(const struct bench_options *options)
+{
+    bench_report_as("durable_call", "table_put_many", measure_briefly(&bench_account, false, ACCOUNTS, options), "1/s");
+}
+
+void bench_beside_put_many_pg(const struct bench_options *options)
+{
+    const double rate = measure_briefly(&bench_account, true, PG_ACCOUNTS, options);
+    bench_report_as("durable_pg", "table_put_many_pg", rate, "1/s");
 }
 
 /* ---- durable_lone ---- */
@@ -161,7 +228,7 @@ void bench_durable_lone(const struct bench_options *options)
     static uint64_t took[LONE_CALLS];
     const uint32_t count = options->quick ? LONE_CALLS / 5 : LONE_CALLS;
     struct bench_store_node b;
-    bench_store_node_make(&b, &counter);
+    bench_store_node_make(&b, &bench_account);
     bench_store_node_open(&b);
     for (uint32_t i = 0; i < count; i++) {
         const uint64_t from = bench_now_ns();
@@ -205,7 +272,7 @@ void bench_restart(const struct bench_options *options)
     f.calls = mmap(NULL, sizeof *f.calls, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
     if (f.calls == MAP_FAILED)
         bench_die("no shared memory: %s", strerror(errno));
-    bench_store_node_make(&b, &counter);
+    bench_store_node_make(&b, &bench_account);
     const pid_t child = fork();
     if (child < 0)
         bench_die("no second program: %s", strerror(errno));

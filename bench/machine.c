@@ -10,10 +10,15 @@
 
 #include "bench.h"
 
+void bench_report_as(const char *who, const char *name, double value, const char *unit)
+{
+    printf("{\"bench\":\"%s\",\"who\":\"%s\",\"value\":%.9g,\"unit\":\"%s\"}\n", name, who, value, unit);
+    fflush(stdout);
+}
+
 void bench_report(const char *name, double value, const char *unit)
 {
-    printf("{\"bench\":\"%s\",\"who\":\"mesh\",\"value\":%.9g,\"unit\":\"%s\"}\n", name, value, unit);
-    fflush(stdout);
+    bench_report_as("mesh", name, value, unit);
 }
 
 _Noreturn void bench_die(const char *format, ...)
@@ -53,18 +58,41 @@ void bench_sleep_ms(uint32_t ms)
     bench_sleep_until_ns(bench_now_ns() + ms * 1000000ull);
 }
 
-uint64_t bench_resident_bytes(void)
+/* Returns the number after a label in a file of /proc. */
+static uint64_t read_labelled(const char *path, const char *label)
 {
     char line[256];
-    unsigned long long kib = 0;
-    FILE *status = fopen("/proc/self/status", "r");
-    if (status == NULL)
-        bench_die("cannot read /proc/self/status: %s", strerror(errno));
-    while (fgets(line, sizeof line, status) != NULL)
-        if (strncmp(line, "VmRSS:", 6) == 0)
-            kib = strtoull(line + 6, NULL, 10);
-    fclose(status);
-    return kib * 1024;
+    uint64_t number = 0;
+    FILE *file = fopen(path, "r");
+    if (file == NULL)
+        bench_die("cannot read %s: %s", path, strerror(errno));
+    while (fgets(line, sizeof line, file) != NULL)
+        if (strncmp(line, label, strlen(label)) == 0)
+            number = strtoull(line + strlen(label), NULL, 10);
+    fclose(file);
+    return number;
+}
+
+uint64_t bench_resident_bytes(void)
+{
+    return read_labelled("/proc/self/status", "VmRSS:") * 1024;
+}
+
+uint64_t bench_peak_bytes(void)
+{
+    return read_labelled("/proc/self/status", "VmHWM:") * 1024;
+}
+
+uint64_t bench_written_bytes(void)
+{
+    return read_labelled("/proc/self/io", "wchar:");
+}
+
+uint64_t bench_cpu_ns(void)
+{
+    struct timespec t;
+    clock_gettime(CLOCK_PROCESS_CPUTIME_ID, &t);
+    return (uint64_t)t.tv_sec * 1000000000u + (uint64_t)t.tv_nsec;
 }
 
 unsigned bench_usable_cores(void)

@@ -78,13 +78,6 @@ void pair_hold_all(mesh_node *node)
     }
 }
 
-uint64_t bench_cpu_ns(void)
-{
-    struct timespec t;
-    clock_gettime(CLOCK_PROCESS_CPUTIME_ID, &t);
-    return (uint64_t)t.tv_sec * 1000000000u + (uint64_t)t.tv_nsec;
-}
-
 /* Moves all bytes. False: the other side has gone. */
 static bool move(int fd, void *bytes, size_t len, bool in)
 {

@@ -51,7 +51,4 @@ int pair_serve(int argc, char **argv);
 /* Registers the capability, and waits until this node, the only one that has it, holds every shard. */
 void pair_hold_all(mesh_node *node);
 
-/* Of this program's threads. */
-uint64_t bench_cpu_ns(void);
-
 #endif

@@ -17,6 +17,8 @@ enum {
     APPEND = 1 << WHO_APPEND,
     SQLITE_ROWS = 1 << WHO_SQLITE_ROWS,
     STATEMENTS = 1 << WHO_STATEMENTS,
+    DURABLE_CALL = 1 << WHO_DURABLE_CALL,
+    DURABLE_PG = 1 << WHO_DURABLE_PG,
 };
 
 const struct job plan_jobs[] = {
@@ -64,6 +66,26 @@ const struct job plan_jobs[] = {
     {"durable_pg", {"durable_pg"}, MESH | STATEMENTS, false, 120, SUITE_DURABLE},
     {"read_only", {"read_only"}, MESH, false, 60, SUITE_DURABLE},
     {"read_only_pg", {"read_only_pg"}, MESH, false, 120, SUITE_DURABLE},
+    {"table_put_many", {"table_put_many"}, MESH | DURABLE_CALL | SQLITE_ROWS, false, 60, SUITE_DURABLE},
+    {"table_put_many_pg", {"table_put_many_pg"}, MESH | DURABLE_PG, false, 120, SUITE_DURABLE},
+    {"tables",
+     {"table_put", "table_put_bytes", "table_put_any", "table_put_any_bytes", "table_scan", "table_scan_cached",
+      "table_start"},
+     MESH,
+     true,
+     300,
+     SUITE_DURABLE},
+    {"tables_pg",
+     {"table_put_pg", "table_put_bytes_pg", "table_put_any_pg", "table_put_any_bytes_pg", "table_scan_pg",
+      "table_start_pg"},
+     MESH,
+     true,
+     600,
+     SUITE_DURABLE},
+    {"tag_find", {"tag_find"}, MESH, true, 300, SUITE_DURABLE},
+    {"tag_find_pg", {"tag_find_pg"}, MESH, true, 600, SUITE_DURABLE},
+    {"durable_memory", {"durable_memory"}, MESH, true, 300, SUITE_DURABLE},
+    {"table_memory", {"table_memory"}, MESH, true, 300, SUITE_DURABLE},
     {"restart", {"restart"}, MESH, false, 180, SUITE_DURABLE},
     {"remind", {"remind", "remind_p99"}, MESH, false, 120, SUITE_DURABLE},
 };
@@ -121,6 +143,21 @@ const struct target plan_targets[] = {
     {"durable_pg", "statements", AT_LEAST, 5},
     {"read_only", NULL, AT_MOST, 1.5},
     {"read_only_pg", NULL, AT_MOST, 1.5},
+    {"table_put_many", "durable_call", AT_LEAST, 0.6},
+    {"table_put_many", "sqlite_rows", AT_LEAST, 3},
+    {"table_put_many_pg", "durable_pg", AT_LEAST, 0.6},
+    {"table_put", NULL, AT_MOST, 1.5},
+    {"table_put_pg", NULL, AT_MOST, 1.5},
+    {"table_put_bytes", NULL, AT_MOST, 1.5},
+    {"table_put_bytes_pg", NULL, AT_MOST, 1.5},
+    {"table_scan", NULL, AT_MOST, 3},
+    {"table_scan_pg", NULL, AT_MOST, 3},
+    {"table_start", NULL, AT_MOST, 2},
+    {"table_start_pg", NULL, AT_MOST, 2},
+    {"tag_find", NULL, AT_MOST, 2},
+    {"tag_find_pg", NULL, AT_MOST, 2},
+    {"durable_memory", NULL, BELOW, 150e6},
+    {"table_memory", NULL, BELOW, 150e6},
     {"restart", NULL, AT_MOST, 1000},
     {"remind", NULL, AT_MOST, 2000},
     {"remind_p99", NULL, AT_MOST, 20},
@@ -156,6 +193,10 @@ const char *plan_who_name(enum who who)
         return "sqlite_rows";
     case WHO_STATEMENTS:
         return "statements";
+    case WHO_DURABLE_CALL:
+        return "durable_call";
+    case WHO_DURABLE_PG:
+        return "durable_pg";
     case WHO_COUNT:
         break;
     }
@@ -217,12 +258,14 @@ bool plan_command(const struct job *job, enum who who, const char *dir, bool qui
         [WHO_TCP_POLLING] = "/tcp_floor", [WHO_TCP_BLOCKING] = "/tcp_floor",
         [WHO_BEAM] = "/beam.exs",         [WHO_BEAM_LIMIT] = "/mesh_bench",
         [WHO_APPEND] = "/disk_floor",     [WHO_SQLITE_ROWS] = "/disk_floor",
-        [WHO_STATEMENTS] = "/statements",
+        [WHO_STATEMENTS] = "/statements", [WHO_DURABLE_CALL] = "/mesh_bench",
+        [WHO_DURABLE_PG] = "/mesh_bench",
     };
     size_t used = 0, args = 0;
     const bool on_disk = who == WHO_APPEND || who == WHO_SQLITE_ROWS;
-    bool can_hurry =
-        who == WHO_MESH || who == WHO_SEMAPHORE || who == WHO_BEAM_LIMIT || who == WHO_STATEMENTS || on_disk;
+    const bool without_tables = who == WHO_DURABLE_CALL || who == WHO_DURABLE_PG;
+    bool can_hurry = without_tables || who == WHO_MESH || who == WHO_SEMAPHORE || who == WHO_BEAM_LIMIT ||
+                     who == WHO_STATEMENTS || on_disk;
     bool on_beam = who == WHO_GENSERVER || who == WHO_BEAM;
     if (on_beam && !add_arg(command, &used, &args, "elixir", ""))
         return false;
@@ -232,6 +275,8 @@ bool plan_command(const struct job *job, enum who who, const char *dir, bool qui
         return false;
     if (on_disk && !add_arg(command, &used, &args, plan_who_name(who), ""))
         return false;
+    if (without_tables)
+        return add_arg(command, &used, &args, "beside_put_many", who == WHO_DURABLE_PG ? "_pg" : "");
     /* The floors know one benchmark only; some programs are told who they are. */
     if (who == WHO_TCP_BATCHED || who == WHO_TCP_POLLING || who == WHO_TCP_BLOCKING || who == WHO_BEAM_LIMIT)
         return add_arg(command, &used, &args, plan_who_name(who), "");

@@ -1,7 +1,5 @@
 /* Benchmarks read_only and read_only_pg: the time of a read-only call to a durable process with a snapshot of 1 MB,
  * relative to one with 100 bytes. The two take turns, so that a change in the machine's load affects both. */
-#include <stdio.h>
-
 #include "bench.h"
 
 enum { SMALL_BYTES = 100, LARGE_BYTES = 1000000, TURNS = 1001, CALLS_PER_TURN = 20 };
@@ -81,10 +79,8 @@ void bench_read_only(const struct bench_options *options)
 
 void bench_read_only_pg(const struct bench_options *options)
 {
-    struct bench_store_node b = {.module = &document};
-    snprintf(b.file, sizeof b.file, "%s", bench_start_database());
+    struct bench_store_node b;
+    bench_store_node_make_database(&b, &document);
     measure_reads(&b, "read_only_pg", options);
-    bench_must(mesh_node_stop(b.node), "stopping the node");
-    bench_must(mesh_store_close(b.store), "closing the store");
-    bench_stop_database();
+    bench_store_node_close(&b);
 }

@@ -77,8 +77,7 @@ static void put_to_sleep(mesh_node *node, uint64_t from_ms)
 /* What they have is in the table then, and nothing of it in memory. */
 static void begin_anew(struct bench_store_node *b)
 {
-    bench_must(mesh_node_stop(b->node), "stopping the node");
-    bench_must(mesh_store_close(b->store), "closing the store");
+    bench_store_node_stop(b);
     bench_store_node_open(b);
 }
 

@@ -13,7 +13,7 @@
 #include <stddef.h>
 #include <stdio.h>
 
-enum { MAX_RUNS = 99, MAX_RESULTS = 64, MAX_ARGS = 8, TEXT_BYTES = 16384, NAME_BYTES = 32, JOB_REPORTS = 6 };
+enum { MAX_RUNS = 99, MAX_RESULTS = 64, MAX_ARGS = 8, TEXT_BYTES = 16384, NAME_BYTES = 32, JOB_REPORTS = 7 };
 
 /* ---- plan.c ---- */
 
@@ -31,6 +31,8 @@ enum who {
     WHO_APPEND,
     WHO_SQLITE_ROWS,
     WHO_STATEMENTS,
+    WHO_DURABLE_CALL,
+    WHO_DURABLE_PG,
     WHO_COUNT
 };
 

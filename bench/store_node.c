@@ -1,4 +1,4 @@
-/* Fixture for the durable benchmarks: a node with a SQLite store. The store is in a temporary folder next to this
+/* Fixture for the durable benchmarks: a node with a store. A file store is in a temporary folder next to this
  * program, like the files of the disk baselines (disk_floor.c). */
 #include <errno.h>
 #include <stdio.h>
@@ -19,7 +19,8 @@ void bench_store_node_open(struct bench_store_node *b)
     mesh_reason why = {""};
     if (mesh_store_open(b->file, &b->store, &why) != MESH_OK)
         bench_die("%s", why.text);
-    const mesh_node_options options = {.size = sizeof options, .log = bank_ignore_log, .store = b->store};
+    const mesh_node_options options = {
+        .size = sizeof options, .log = bank_ignore_log, .store = b->store, .no_spin = b->no_spin};
     bench_must(mesh_node_start(&options, &b->node), "starting the node");
     bench_must(mesh_register_module(b->node, b->module), "registering the module");
     bench_must(mesh_register_capability(b->node, "bench", NULL), "registering the capability");
@@ -27,7 +28,7 @@ void bench_store_node_open(struct bench_store_node *b)
 
 void bench_store_node_make(struct bench_store_node *b, const mesh_module *module)
 {
-    b->module = module;
+    *b = (struct bench_store_node){.module = module};
     char program[sizeof b->folder - 32];
     const ssize_t len = readlink("/proc/self/exe", program, sizeof program);
     const char *slash = len > 0 ? memrchr(program, '/', (size_t)len) : NULL;
@@ -39,12 +40,27 @@ void bench_store_node_make(struct bench_store_node *b, const mesh_module *module
     snprintf(b->file, sizeof b->file, "%s/bank.db", b->folder);
 }
 
+void bench_store_node_make_database(struct bench_store_node *b, const mesh_module *module)
+{
+    *b = (struct bench_store_node){.module = module, .in_database = true};
+    snprintf(b->file, sizeof b->file, "%s", bench_start_database());
+}
+
+void bench_store_node_stop(struct bench_store_node *b)
+{
+    bench_must(mesh_node_stop(b->node), "stopping the node");
+    bench_must(mesh_store_close(b->store), "closing the store");
+}
+
 void bench_store_node_close(struct bench_store_node *b)
 {
     static const char *const rest[] = {"", "-wal", "-shm", ".journal", ".journal-wal", ".journal-shm", "-lock"};
     char name[sizeof b->file + 16];
-    bench_must(mesh_node_stop(b->node), "stopping the node");
-    bench_must(mesh_store_close(b->store), "closing the store");
+    bench_store_node_stop(b);
+    if (b->in_database) {
+        bench_stop_database();
+        return;
+    }
     for (size_t i = 0; i < sizeof rest / sizeof rest[0]; i++) {
         snprintf(name, sizeof name, "%s%s", b->file, rest[i]);
         unlink(name);

@@ -14,7 +14,8 @@ usage: benchmark.sh [--suite SUITE] [--only BENCH[,BENCH]] [--runs N] [--quick]
   --only BENCH,...  these benchmarks only: of local call_spread call_hot activate thread_call thread_call_busy
                     neighbour neighbour_spin crash_survivors idle_cpu idle_bytes idle_10m; of cluster remote_call
                     remote_cast remote_activate remote_sequential join_1m ring_1000; of beam beam_to_c c_to_beam echo_100b echo_10kb echo_1mb;
-                    of durable durable_call durable_lone durable_pg read_only read_only_pg restart remind
+                    of durable durable_call durable_lone durable_pg read_only read_only_pg table_put_many
+                    table_put_many_pg tables tables_pg tag_find tag_find_pg durable_memory table_memory restart remind
   --runs N          how often each program runs, 1 to 99 (default 5)
   --quick           once and shorter, to try things out: writes SUITE-quick.jsonl and SUITE-quick.svg
 END
