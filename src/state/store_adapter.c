@@ -21,7 +21,8 @@
 #include "store/store.h"
 #include "term/snapshot.h"
 
-enum { ADAPTER_ATTEMPTS = 32 }; /* of a save that finds the version changed by a concurrent one */
+enum { ADAPTER_LARGE_BYTES = 1 << 20 }; /* of a snapshot whose stored predecessor is too costly to fetch */
+enum { ADAPTER_ATTEMPTS = 32 };         /* of a save that finds the version changed by a concurrent one */
 
 /* ---- Saving ---- */
 
@@ -153,6 +154,20 @@ static void adapter_run_version(void *arg)
     q->rc = store_load(q->store, &q->of, &q->version, NULL, NULL);
 }
 
+static void adapter_ignore_row(void *context, const struct store_row *row)
+{
+    (void)context;
+    (void)row;
+}
+
+/* Loads the version without fetching the stored state, but also without sharing a query with other loads. A database
+ * only. */
+static void adapter_run_lone_version(void *arg)
+{
+    struct adapter_query *q = arg;
+    q->rc = store_find(q->store, &q->of, STORE_MARK, mesh_str(""), &q->version, adapter_ignore_row, NULL);
+}
+
 static void adapter_on_row(void *context, const struct store_row *row)
 {
     struct adapter_query *q = context;
@@ -217,8 +232,9 @@ static int adapter_write(struct store *store, uint16_t group, const mesh_store_k
     struct adapter_query q = {.store = store, .of = adapter_id_of(key)};
     struct store_version next = {.count = epoch + 1};
     int rc = MESH_ENOTSAVED;
+    const bool is_large = snapshot.len >= ADAPTER_LARGE_BYTES && store_is_database(store) && store_can_find(store);
     for (int i = 0; i < ADAPTER_ATTEMPTS && rc == MESH_ENOTSAVED; i++) {
-        rc = adapter_run_query(&q, adapter_run_version);
+        rc = adapter_run_query(&q, is_large ? adapter_run_lone_version : adapter_run_version);
         if (rc == MESH_OK && q.version.count > next.count)
             rc = MESH_EMOVED;
         if (rc == MESH_OK)

@@ -38,6 +38,7 @@ mesh_sources(
     postgres_fence.c
     postgres_hosts.c
     postgres_keys.c
+    postgres_large.c
     postgres_list.c
     postgres_load.c
     postgres_pool.c

@@ -59,7 +59,8 @@ struct store {
 
     struct system_rows system_rows;
 
-    uint64_t logged_ns; /* when a commit failure was last logged; store thread only */
+    uint64_t logged_ns;  /* when a commit failure was last logged; store thread only */
+    uint64_t allowed_ns; /* a large save may keep the engine busy until then, or 0; store thread only */
 
     pthread_mutex_t lock; /* guards the fields below; a leaf lock, except in store_check */
     pthread_cond_t work;  /* signaled on a new save, a new give_up_ns, or closing */
@@ -71,7 +72,7 @@ struct store {
     bool batch_released;             /* … and does not access the batch: store_release_batch */
     bool batch_abandoned;            /* … which a stop has completed meanwhile */
     uint64_t queued_ns, taken_ns;    /* when the oldest queued save, and the oldest taken one, was enqueued */
-    uint64_t progress_ns;            /* the last successful commit, or the first save since none was waiting */
+    uint64_t progress_ns;            /* the last successful commit, the first save since none waited, or allowed_ns */
     struct list watches;             /* of struct store_watched_save */
     struct list loads, listings;     /* of struct store_query, oldest first */
     uint64_t load_progress_ns;       /* like progress_ns, for loads */

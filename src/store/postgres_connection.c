@@ -15,6 +15,7 @@
 #include "base/alloc.h"
 #include "base/clock.h"
 #include "store/postgres.h"
+#include "store/postgres_large.h"
 
 enum {
     POSTGRES_DOUBLINGS_MAX = 4,
@@ -111,14 +112,9 @@ static void postgres_extend_deadline(struct postgres *p)
     atomic_store_explicit(&p->expired_ms, now_ms, memory_order_relaxed);
 }
 
-int postgres_poll(struct postgres *p, struct postgres_conn *conn, short events, struct postgres_wait *wait, bool *ready,
-                  mesh_reason *why)
+int postgres_watch(struct postgres *p, struct postgres_conn *conn, struct postgres_wait *wait, mesh_reason *why)
 {
-    struct pollfd watched = {.fd = pq.socket(conn->pq), .events = events};
-    *ready = watched.fd < 0 || poll(&watched, 1, STORE_GIVE_UP_POLL_MS) > 0;
     const uint64_t now_ms = postgres_now_ms();
-    if (*ready && watched.fd >= 0)
-        wait->heard_ms = wait->asked_ms = now_ms;
     if (now_ms - wait->asked_ms >= p->times.stall_ms) {
         wait->asked_ms = now_ms;
         postgres_request_search(p);
@@ -132,6 +128,16 @@ int postgres_poll(struct postgres *p, struct postgres_conn *conn, short events, 
     }
     conn->lost = conn->lost || error != MESH_OK;
     return error;
+}
+
+int postgres_poll(struct postgres *p, struct postgres_conn *conn, short events, struct postgres_wait *wait, bool *ready,
+                  mesh_reason *why)
+{
+    struct pollfd watched = {.fd = pq.socket(conn->pq), .events = events};
+    *ready = watched.fd < 0 || poll(&watched, 1, STORE_GIVE_UP_POLL_MS) > 0;
+    if (*ready && watched.fd >= 0)
+        wait->heard_ms = wait->asked_ms = postgres_now_ms();
+    return postgres_watch(p, conn, wait, why);
 }
 
 /* ---- Results ---- */
@@ -217,6 +223,12 @@ int postgres_begin_run(struct postgres *p, struct postgres_conn *conn, const cha
     params_end(params);
     conn->unconfirmed = false;
     const bool fits = !params->failed;
+    if (fits && !conn->lost && postgres_is_large(params)) {
+        const int error = postgres_send_large(p, conn, statement, params, why);
+        params_fini(params);
+        postgres_set_state(state, error == MESH_ETIMEOUT || error == MESH_ESTOPPING ? POSTGRES_ABANDONED : "");
+        return error ? MESH_ESYSTEM : MESH_OK;
+    }
     const bool queued = fits && !conn->lost &&
                         pq.sendQueryParams(conn->pq, statement, params->count, params->types, params->values,
                                            params->lengths, params->formats, 1) != 0;

@@ -63,6 +63,9 @@ int postgres_wait_check(struct postgres *p, const struct postgres_wait *wait, me
 int postgres_poll(struct postgres *p, struct postgres_conn *conn, short events, struct postgres_wait *wait, bool *ready,
                   mesh_reason *why);
 
+/* The checks of postgres_poll, without its wait. It does not call libpq. */
+int postgres_watch(struct postgres *p, struct postgres_conn *conn, struct postgres_wait *wait, mesh_reason *why);
+
 /* Sends and receives what it can without blocking. Returns the poll events to wait for, or 0 if the statement has ended
  * or the connection is lost. */
 short postgres_pump(struct postgres_conn *conn);

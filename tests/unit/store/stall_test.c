@@ -418,6 +418,28 @@ static void forget_of_an_unknown_module_outlasts_a_kept_snapshot(void **state)
 
 /* ---- Stops ---- */
 
+static void a_large_save_gets_time_beyond_the_patience_of_a_stop(void **state)
+{
+    (void)state;
+    static char value[8 << 20];
+    const struct store_row row = {.part = STORE_STATE, .value = {value, sizeof value}};
+    struct step step = {.save = {.of = step_id("x"), .version = step_version(1), .rows = &row, .row_count = 1}};
+    struct fake f;
+    fake_init(&f);
+    struct store *opened = fake_open(&f, false);
+    fake_hold(&f, true);
+    const uint64_t began_ns = clock_now_ns();
+    step_begin_save(opened, &step);
+    fake_await(&f, &f.begun, 1);
+    store_begin_stop(opened, SHORT_MS);
+    assert_true(store_give_up_ns(opened) >= began_ns + UINT64_C(2000000000));
+    store_end_stop(opened);
+    fake_hold(&f, false);
+    assert_int_equal(step_end(&step), MESH_OK);
+    store_close(opened, LONG_MS);
+    fake_fini(&f);
+}
+
 static void a_stop_abandons_a_hanging_commit(void **state)
 {
     (void)state;
@@ -613,6 +635,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_stop_abandons_a_hanging_commit, set_up, folder_remove),
         cmocka_unit_test_setup_teardown(a_store_serves_the_next_node_after_an_abandoned_commit, set_up, folder_remove),
         cmocka_unit_test_setup_teardown(a_close_abandons_a_hanging_merge, set_up, folder_remove),
+        cmocka_unit_test_setup_teardown(a_large_save_gets_time_beyond_the_patience_of_a_stop, set_up, folder_remove),
         cmocka_unit_test_setup_teardown(commits_wait_for_a_hanging_merge_at_the_memory_limit, set_up, folder_remove),
         cmocka_unit_test_setup_teardown(a_stop_ends_hanging_loads, set_up, folder_remove),
         cmocka_unit_test_setup_teardown(a_stop_ends_the_load_of_a_background_job, set_up, folder_remove),
