@@ -10,31 +10,80 @@
 #include "store/directory.h"
 #include "store/engine.h"
 #include "store/file.h"
+#include "store/record.h"
 #include "store/states_tables.h"
 
-/* Copies the commits numbered above `after` from a newest-first list into r, oldest first. */
-static bool file_add_after(struct recent *r, const struct recent_commit *newest, uint64_t after)
+/* The unmerged changes at one moment. */
+struct file_backup {
+    struct file_pinned pinned;
+    uint8_t *states[2]; /* for each set, a malloc'ed commit with the copied states that its commits lack; or NULL */
+    size_t states_len[2];
+};
+
+static struct store_save file_save_of_copy(const struct recent_process *p)
 {
+    return (struct store_save){
+        .of = p->of, .version = p->version, .shard = p->shard, .rows = &p->state_row.row, .row_count = 1};
+}
+
+/* Returns a commit with the copied states of r, or NULL if out of memory. file->lock must be held. */
+static uint8_t *file_encode_copies(const struct recent *r, size_t *len)
+{
+    *len = RECORD_HEAD_BYTES;
+    for (const struct recent_process *p = r->lists.processes; p != NULL; p = p->older) {
+        const struct store_save save = file_save_of_copy(p);
+        *len += p->copy_capacity != 0 ? record_size(&save) : 0;
+    }
+    uint8_t *commit = malloc(*len), *end = commit != NULL ? commit + RECORD_HEAD_BYTES : NULL;
+    for (const struct recent_process *p = r->lists.processes; p != NULL && commit != NULL; p = p->older) {
+        const struct store_save save = file_save_of_copy(p);
+        end = p->copy_capacity != 0 ? record_write(end, &save) : end;
+    }
+    return commit;
+}
+
+static void file_begin_backup(struct file *f, struct file_backup *b)
+{
+    *b = (struct file_backup){0};
+    file_pin(f, &b->pinned);
+    pthread_mutex_lock(&f->lock);
+    for (int i = 0; i < 2 && b->pinned.of[i] != NULL; i++) {
+        b->pinned.lists[i] = b->pinned.of[i]->lists; /* the commits that belong to these states */
+        b->states[i] = file_encode_copies(b->pinned.of[i], &b->states_len[i]);
+    }
+    pthread_mutex_unlock(&f->lock);
+}
+
+static bool file_add_copy(struct recent *r, const void *commit, size_t len, uint64_t number)
+{
+    void *own = commit != NULL ? malloc(len) : NULL;
+    if (own != NULL)
+        recent_add(r, memcpy(own, commit, len), len, number, NULL);
+    return own != NULL;
+}
+
+/* Adds one set of changes to r, unless it was merged by commit `merged`: its commits, oldest first, and its states. */
+static bool file_add_set(struct recent *r, const struct file_backup *b, int set, uint64_t merged)
+{
+    const struct recent_commit *newest = b->pinned.lists[set].commits;
+    if (newest == NULL || newest->number <= merged)
+        return true;
     size_t count = 0;
-    for (const struct recent_commit *c = newest; c != NULL && c->number > after; c = c->next)
+    for (const struct recent_commit *c = newest; c != NULL; c = c->next)
         count++;
-    const struct recent_commit **all = malloc((count + 1) * sizeof(struct recent_commit *));
+    const struct recent_commit **all = malloc(count * sizeof(struct recent_commit *));
     size_t left = all != NULL ? count : 0;
     for (const struct recent_commit *c = newest; left > 0; c = c->next)
         all[--left] = c;
     bool ok = all != NULL;
-    for (size_t i = 0; i < count && ok; i++) {
-        void *bytes = malloc(all[i]->len);
-        ok = bytes != NULL;
-        if (ok)
-            recent_add(r, memcpy(bytes, all[i]->bytes, all[i]->len), all[i]->len, all[i]->number, NULL);
-    }
+    for (size_t i = 0; i < count && ok; i++)
+        ok = all[i]->bytes == NULL || file_add_copy(r, all[i]->bytes, all[i]->len, all[i]->number);
     free(all);
-    return ok;
+    return ok && file_add_copy(r, b->states[set], b->states_len[set], newest->number);
 }
 
 /* Merges the pinned commits into the copied table, sweeps it, and marks it as cleanly closed. */
-static int file_complete(const struct file *f, const struct file_pinned *h, const char *path, mesh_reason *why)
+static int file_complete(const struct file *f, const struct file_backup *b, const char *path, mesh_reason *why)
 {
     struct states copy;
     int error = states_open(&copy, path, f->states.format, why);
@@ -42,7 +91,7 @@ static int file_complete(const struct file *f, const struct file_pinned *h, cons
         return error;
     struct recent *rest = file_new_recent(f);
     for (int i = 1; i >= 0 && error == MESH_OK; i--)
-        if (!file_add_after(rest, h->lists[i].commits, copy.merged))
+        if (!file_add_set(rest, b, i, copy.merged))
             error = store_explain(why, "%s: out of memory for the copy", path);
     if (error == MESH_OK && rest->last != 0)
         error = states_merge(&copy, rest, why);
@@ -71,14 +120,16 @@ int file_copy(void *context, const char *to, mesh_reason *why)
     }
     directory_remove_database(part); /* left by an interrupted backup */
     struct stat now;
-    struct file_pinned pinned;
-    file_pin(f, &pinned);
+    struct file_backup backup;
+    file_begin_backup(f, &backup);
     int error = directory_create_file(part, stat(f->states.path, &now) == 0 ? &now : &f->paths[0], why);
     if (error == MESH_OK)
         error = states_copy(&f->states, part, why);
     if (error == MESH_OK)
-        error = file_complete(f, &pinned, part, why);
-    file_unpin(f, &pinned);
+        error = file_complete(f, &backup, part, why);
+    file_unpin(f, &backup.pinned);
+    free(backup.states[0]);
+    free(backup.states[1]);
     if (error == MESH_OK)
         error = directory_publish_database(part, to, why);
     directory_remove_database(part);

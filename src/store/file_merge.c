@@ -1,9 +1,8 @@
 /* Decides when the file store merges its journal into its table, and so bounds the memory of unmerged changes.
  *
- * The limit has two halves: one for the changes that are being merged, and one for those that arrive meanwhile. A merge
- * begins when a half is full. If the other half fills before it ends, commits are delayed more and more, so that a slow
- * merge costs each caller a little instead of stopping all at once. A commit is never split, so a large one can exceed
- * its half.
+ * A merge begins at two thirds of the limit. It sorts in the last third, which then takes the commits that arrive
+ * meanwhile. If that fills before the merge ends, commits are delayed more and more, so that a slow merge costs each
+ * caller a little instead of stopping all at once. A commit is never split, so a large one can exceed its share.
  *
  * A store that becomes idle merges early, and returns the memory to the system. Merges and the wait for idleness are
  * jobs of file->threads. */
@@ -49,7 +48,7 @@ void file_limit_memory(struct store *store, uint64_t bytes)
 /* Whether enough commits have accumulated. file->lock must be held. */
 static bool file_needs_merge(const struct file *f)
 {
-    return recent_memory(f->active) >= f->max_memory / 2 || f->active->bytes >= file_merge_bytes ||
+    return recent_memory(f->active) >= f->max_memory / 3 * 2 || f->active->bytes >= file_merge_bytes ||
            f->active->deleted_keys >= FILE_MERGE_DELETIONS || (f->active->last != 0 && f->merged < f->wanted);
 }
 
@@ -214,17 +213,19 @@ int file_end_merge(struct file *f, mesh_reason *why)
 /* Returns the memory that commits may add before the running merge ends. file->lock must be held. */
 static size_t file_room(const struct file *f)
 {
-    const size_t half = f->max_memory / 2, used = recent_memory(f->active);
-    return !f->busy ? half : used < half ? half - used : 0;
+    const size_t third = f->max_memory / 3, used = recent_memory(f->active);
+    const size_t merging = f->merging != NULL ? recent_memory(f->merging) : third;
+    const size_t share = merging < 2 * third ? f->max_memory - merging : third;
+    return !f->busy ? share : used < share ? share - used : 0;
 }
 
-/* In the last quarter of its half, a commit waits for the share of FILE_WAIT_MS that it takes of the remaining room.
+/* In the last sixteenth of the limit, a commit waits for the share of FILE_WAIT_MS that it takes of the remaining room.
  * The room then shrinks exponentially, and lasts for seconds. file->lock must be held. */
 static uint64_t file_delay_ns(const struct file *f)
 {
     const size_t room = file_room(f);
     const uint64_t longest_ns = FILE_WAIT_MS * NS_PER_MS;
-    if (room >= f->max_memory / 8)
+    if (room >= f->max_memory / 16)
         return 0;
     return f->growth < room ? (uint64_t)((double)longest_ns * (double)f->growth / (double)room) : longest_ns;
 }

@@ -14,7 +14,7 @@
 #include "store/recent_tables.h"
 #include "store/record.h"
 
-enum { RECENT_CHUNK_BYTES = 65536 };
+enum { RECENT_CHUNK_BYTES = 65536, RECENT_PLAIN_BYTES = 1024, RECENT_COPY_ROUNDING = 16 };
 
 struct recent_chunk {
     struct recent_chunk *next;
@@ -85,9 +85,9 @@ void recent_free(struct recent *r)
 
 size_t recent_memory(const struct recent *r)
 {
-    enum { RECENT_SORT_BYTES = 64 }; /* for each process in recent_sort: its rank, and qsort's copy of that */
-    const size_t pointers = (size_t)r->processes.size + r->named.size + r->processes.count + r->named.count;
-    return r->bytes + r->arena_bytes + pointers * sizeof(void *) + (size_t)r->processes.count * RECENT_SORT_BYTES;
+    const size_t buckets = (size_t)r->processes.size + r->named.size;
+    const size_t sorted = 2 * (size_t)r->processes.count + r->named.count;
+    return r->kept_bytes + r->arena_bytes + (buckets + sorted) * sizeof(void *);
 }
 
 /* ---- Processes ---- */
@@ -116,7 +116,8 @@ struct recent_process *recent_find(const struct recent *r, const struct store_id
     return r->processes.count > 0 ? recent_find_hashed(r, of, recent_hash(r->key, of)) : NULL;
 }
 
-/* Prefetches buckets, then processes, then names. Each stage covers all saves, so that the cache misses overlap. */
+/* Prefetches buckets, then processes, then names and states. Each stage covers all saves, so that the cache misses
+ * overlap. */
 void recent_prefetch(const struct recent *r, const uint64_t *hashes, size_t count)
 {
     const struct hash_table table = r->processes;
@@ -130,7 +131,7 @@ void recent_prefetch(const struct recent *r, const uint64_t *hashes, size_t coun
     for (size_t i = 0; i < count; i++) {
         const struct hash_node *n = *hash_table_bucket(&table, hashes[i]);
         if (n != NULL && n->hash == hashes[i])
-            __builtin_prefetch(container_of(n, struct recent_process, hashed)->of.id.data);
+            path_fetch_lines(container_of(n, struct recent_process, hashed)->of.capability.data, 3);
         else if (n != NULL && n->next != NULL)
             path_fetch_lines(n->next, 3);
     }
@@ -246,6 +247,7 @@ static struct recent_row *recent_find_or_add_row(struct recent *r, struct recent
     bool is_new = !p->has_state_row;
     if (store_is_state(row)) {
         p->has_state_row = true;
+        p->copy_capacity = 0;
     } else {
         const uint64_t hash = recent_hash_row(r, p, row->part, row->name);
         entry = recent_find_named(r, p, row->part, row->name, hash);
@@ -290,6 +292,7 @@ static void recent_clear(struct recent_process *p)
     }
     list_init(&p->expiries);
     p->has_state_row = false;
+    p->copy_capacity = 0;
     p->deleted = true;
 }
 
@@ -317,19 +320,103 @@ static void recent_add_save(struct recent *r, struct recent_process *p, const st
     }
 }
 
-void recent_add(struct recent *r, void *commit, size_t len, uint64_t number, const uint64_t *hashes)
+/* ---- Commits ---- */
+
+/* Reads the rows of a save, and returns whether it is plain. If so, *state is its row. */
+static bool recent_read_plain(struct record_reader *reader, const struct record_save *save, struct store_row *state)
 {
-    struct recent_commit *entry = recent_alloc(r, sizeof *entry);
-    *entry = (struct recent_commit){r->lists.commits, commit, len, number};
-    r->lists.commits = entry;
-    r->bytes += len;
-    r->last = number;
-    struct record_reader reader = record_begin((mesh_bytes){commit, len});
+    *state = (struct store_row){0};
+    for (uint64_t i = 0; i < save->row_count; i++)
+        *state = record_next_row(reader);
+    const size_t len = save->of.capability.len + save->of.module.len + save->of.id.len + state->value.len;
+    return save->row_count == 1 && save->generation == 0 && save->version.count != 0 && store_is_state(state) &&
+           state->value.data != NULL && len <= RECENT_PLAIN_BYTES;
+}
+
+/* Returns the size of a commit without its plain saves. */
+static size_t recent_measure_rest(mesh_bytes commit)
+{
+    struct record_reader reader = record_begin(commit);
+    struct record_save save;
+    struct store_row state;
+    size_t rest = RECORD_HEAD_BYTES;
+    for (const uint8_t *begin = reader.at; record_next(&reader, &save); begin = reader.at)
+        if (!recent_read_plain(&reader, &save, &state))
+            rest += (size_t)(reader.at - begin);
+    return rest;
+}
+
+static void recent_add_plain(struct recent *r, const struct record_save *save, uint64_t hash, struct store_row state,
+                             uint16_t shard)
+{
+    const struct store_id *of = &save->of;
+    struct recent_process *p = recent_find_or_add(r, of, hash);
+    if (p->of.id.data == of->id.data) { /* it is new */
+        uint8_t *names = recent_alloc(r, of->capability.len + of->module.len + of->id.len);
+        p->of.capability = bytes_pack(&names, of->capability);
+        p->of.module = bytes_pack(&names, of->module);
+        p->of.id = bytes_pack(&names, of->id);
+    }
+    const bool overwrites = r->refs <= 1 && state.value.len < p->copy_capacity;
+    const size_t capacity =
+        overwrites ? p->copy_capacity : (state.value.len / RECENT_COPY_ROUNDING + 1) * RECENT_COPY_ROUNDING;
+    uint8_t *copy = overwrites ? (uint8_t *)(uintptr_t)p->state_row.row.value.data : recent_alloc(r, capacity);
+    state.value = bytes_pack(&copy, state.value);
+    p->version = save->version;
+    recent_put_row(r, p, state, shard);
+    p->copy_capacity = (uint16_t)capacity;
+}
+
+/* Applies the saves of a commit, copying the plain ones to the arena and the others to `rest`. */
+static void recent_split(struct recent *r, mesh_bytes commit, uint8_t *rest, const uint64_t *hashes)
+{
+    struct record_reader reader = record_begin(commit);
+    struct record_save save;
+    struct store_row state;
+    size_t used = RECORD_HEAD_BYTES;
+    for (const uint8_t *begin = reader.at; record_next(&reader, &save); begin = reader.at) {
+        const uint64_t hash = hashes != NULL ? *hashes++ : recent_hash(r->key, &save.of);
+        if (recent_read_plain(&reader, &save, &state)) {
+            recent_add_plain(r, &save, hash, state, reader.shard);
+            continue;
+        }
+        assert(rest != NULL);
+        struct record_reader kept = {.at = rest + used,
+                                     .end = bytes_put(rest + used, begin, (size_t)(reader.at - begin))};
+        used = (size_t)(kept.end - rest);
+        record_next(&kept, &save);
+        recent_add_save(r, recent_find_or_add(r, &save.of, hash), &save, &kept);
+    }
+}
+
+static void recent_add_in_place(struct recent *r, mesh_bytes commit, const uint64_t *hashes)
+{
+    struct record_reader reader = record_begin(commit);
     struct record_save save;
     while (record_next(&reader, &save)) {
         const uint64_t hash = hashes != NULL ? *hashes++ : recent_hash(r->key, &save.of);
         recent_add_save(r, recent_find_or_add(r, &save.of, hash), &save, &reader);
     }
+}
+
+void recent_add(struct recent *r, void *commit, size_t len, uint64_t number, const uint64_t *hashes)
+{
+    const mesh_bytes whole = {commit, len};
+    const size_t rest_len = recent_measure_rest(whole);
+    struct recent_commit *entry = recent_alloc(r, sizeof *entry);
+    *entry = (struct recent_commit){r->lists.commits, commit, len, len, number};
+    r->lists.commits = entry;
+    r->last = number;
+    if (rest_len <= len / 2) { /* otherwise copying saves too little */
+        entry->len = rest_len > RECORD_HEAD_BYTES ? rest_len : 0;
+        entry->bytes = entry->len > 0 ? must_calloc(entry->len, 1) : NULL;
+        recent_split(r, whole, entry->bytes, hashes);
+        free(commit);
+    } else {
+        recent_add_in_place(r, whole, hashes);
+    }
+    r->bytes += len;
+    r->kept_bytes += entry->len;
 }
 
 /* ---- Sorting ---- */
@@ -430,7 +517,7 @@ const char *recent_check(const struct recent *r, uint64_t after)
     for (const struct recent_commit *c = r->lists.commits; c != NULL && count <= STORE_CHECK_MAX; c = c->next) {
         if (c->number != r->last - count++)
             return "recent changes: commit numbers are consecutive";
-        bytes += c->len;
+        bytes += c->whole;
     }
     if (count > STORE_CHECK_MAX)
         return NULL;

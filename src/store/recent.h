@@ -1,6 +1,8 @@
 /* Recent changes of the file store: an in-memory index, by process id, of the commits that are in the journal but not
- * yet merged into the table. It owns the encoded commits, and its rows point into them. One thread adds commits; the
- * caller's lock must cover both additions and lookups. */
+ * yet merged into the table. One thread adds commits; the caller's lock must cover both additions and lookups.
+ *
+ * It owns the encoded commits, and its rows point into them. The exception is a *plain* save, which has only a small
+ * state. That is copied over the process's previous one, so frequent saves of the same processes add no memory. */
 #ifndef STORE_RECENT_H
 #define STORE_RECENT_H
 
@@ -36,9 +38,10 @@ struct recent_process {
     struct recent_process *older; /* in recent_lists.processes */
     struct store_id of;
     struct store_version version;
-    uint16_t shard;     /* valid if a row is due */
-    bool deleted;       /* the process was deleted: ignore its rows in the table */
-    bool has_state_row; /* state_row is in `rows` */
+    uint16_t shard;         /* valid if a row is due */
+    bool deleted;           /* the process was deleted: ignore its rows in the table */
+    bool has_state_row;     /* state_row is in `rows` */
+    uint16_t copy_capacity; /* not 0: the value of state_row is a copy with this much room */
     struct recent_row state_row;
     struct recent_row *rows[RECENT_KINDS]; /* the newest row for each part and name */
     struct list expiries;                  /* the keys that are not deleted, grouped by due time, earliest first */
@@ -47,8 +50,9 @@ struct recent_process {
 
 struct recent_commit {
     struct recent_commit *next; /* next older */
-    void *bytes;
-    size_t len;
+    void *bytes;  /* the commit without its copied saves and without a valid checksum; NULL if nothing remains */
+    size_t len;   /* of `bytes` */
+    size_t whole; /* the size in the journal */
     uint64_t number;
 };
 
@@ -89,14 +93,15 @@ struct recent {
     size_t arena_bytes;        /* total size of the chunks */
     size_t deleted_keys;       /* deletions of keys in the commits */
     size_t bytes;              /* total size of the commits */
+    size_t kept_bytes;         /* the part of that which is in memory */
     uint64_t last;             /* number of the newest commit; 0 if empty */
-    unsigned refs;             /* maintained by the caller */
+    unsigned refs;             /* maintained by the caller; above 1, no copied state is overwritten */
 };
 
 struct recent *recent_create(struct siphash_key key);
 void recent_free(struct recent *r);
 
-/* Returns the memory of the commits and their index, including the arrays that a merge or a listing may allocate. */
+/* Returns the memory of the commits and their index, including the arrays that a merge or a listing keeps. */
 size_t recent_memory(const struct recent *r);
 
 /* Allocates up to a few KiB of zeroed memory, which lives as long as r. */

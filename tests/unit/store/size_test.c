@@ -140,6 +140,34 @@ static void the_limit_counts_the_index_and_is_kept(void **state)
     store_close(store, LONG_MS);
 }
 
+static void saving_the_same_states_again_adds_no_memory(void **state)
+{
+    (void)state;
+    enum { COUNT = 1000, ROUNDS = 20 };
+    static struct step steps[COUNT];
+    file_idle_ms = LONG_MS;
+    struct store *store = open_store("a.db");
+    size_t first = 0;
+    for (uint64_t round = 0; round < ROUNDS; round++) {
+        for (int i = 0; i < COUNT; i++) {
+            struct step *s = &steps[i];
+            snprintf(s->id, sizeof s->id, "%d", i);
+            snprintf(s->value, sizeof s->value, "%d of %d", (int)round, i);
+            s->row = (struct store_row){.part = STORE_STATE, .value = mesh_str(s->value)};
+            s->save = (struct store_save){.of = step_id(s->id),
+                                          .expected = step_version(round),
+                                          .version = step_version(round + 1),
+                                          .rows = &s->row,
+                                          .row_count = 1};
+        }
+        save_all(store, steps, COUNT);
+        first = round == 0 ? unmerged_bytes(store) : first;
+    }
+    assert_in_range(unmerged_bytes(store), first, first + first / 2); /* the list of commits grows */
+    step_assert(store, "7", ROUNDS, "19 of 7");
+    store_close(store, LONG_MS);
+}
+
 /* ---- Listings. Their work is counted in comparisons of names. ---- */
 
 enum { FEW = 500, MANY = 10 * FEW, PAGE = 50, GROWTH_MAX = 20 /* n log n grows about 13 times, and n² 100 times */ };
@@ -358,6 +386,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(an_idle_store_returns_the_memory_of_its_ids, set_up, folder_remove),
         cmocka_unit_test_setup_teardown(the_limit_counts_the_index_and_is_kept, set_up, folder_remove),
+        cmocka_unit_test_setup_teardown(saving_the_same_states_again_adds_no_memory, set_up, folder_remove),
         cmocka_unit_test_setup_teardown(listing_unmerged_ids_is_linear, set_up, folder_remove),
         cmocka_unit_test_setup_teardown(listing_unmerged_reminders_is_linear, set_up, folder_remove),
         cmocka_unit_test_setup_teardown(passivated_processes_use_no_memory, set_up, folder_remove),
