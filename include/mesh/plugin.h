@@ -36,7 +36,7 @@ extern "C" {
 #define MESH_PLUGIN_VERSION 1u /* raised when the layout or meaning of mesh_plugin or mesh_module changes */
 #define MESH_PLUGIN_SYMBOL "mesh_plugin_entry"
 #define MESH_PLUGIN_ACTORS_SYMBOL "mesh_plugin_actors" /* a function that returns the mesh_plugin of MESH_ACTOR */
-#define MESH_PLUGIN_MODULES_MAX 1024u /* maximum number of modules in one plugin */
+#define MESH_PLUGIN_MODULES_MAX 1024u                  /* maximum number of modules in one plugin */
 
 /* The table of modules that a plugin exports. MESH_PLUGIN defines it. */
 typedef struct mesh_plugin {

@@ -27,6 +27,28 @@ refused() {
     ! compile || { echo "$compiler accepts: $(cat "$dir/code.cpp")" && exit 1; }
     grep -q "$1" "$dir/said" || { echo "$compiler does not say '$1': $(cat "$dir/code.cpp" "$dir/said")" && exit 1; }
 }
+# names WORDS…: refused in a screenful, with each of these in the first 15 lines.
+names() {
+    refused .
+    for words in "$@"; do
+        head -15 "$dir/said" | grep -q "$words" || { echo "$compiler does not name '$words': $(cat "$dir/said")" && exit 1; }
+    done
+    [ "$(wc -l <"$dir/said")" -le 40 ] || { echo "$compiler says too much: $(cat "$dir/said")" && exit 1; }
+}
+# actor MEMBERS FIELDS METHODS STATEMENT: a typed class with more members, and a use of its reference `ada`.
+actor() {
+    cat <<END
+struct item { int qty; };
+MESH_FIELDS(item, qty);
+struct handle {};
+struct cart { std::vector<item> items; int add(item); void resize(int); long secret(); $1 };
+MESH_FIELDS(cart, items$2);
+MESH_METHODS(cart, add, resize$3);
+void use(mesh::node_ref node, const mesh::actor<cart> &ada) {
+    $4;
+}
+END
+}
 # module MEMBERS: the module of a class with these members.
 module() {
     echo "struct m { $1 }; mesh::module<m> module(\"M\");"
@@ -55,4 +77,12 @@ END
         refused 'ask for an R without views'
     echo 'mesh::from f(const mesh::from &from) { return from; }' | refused 'deleted'
     echo 'mesh::value f() { return std::wstring(); }' | refused 'conver'
+
+    actor '' '' '' 'ada.call(&cart::add, "tea")' | names cart::add 'wrong_argument<item'
+    actor '' '' '' 'ada.cast(&cart::resize, 2.5)' | names cart::resize 'wrong_argument<int, double>'
+    actor '' '' '' 'ada.call(&cart::add)' | names cart::add 'wrong_number_of_arguments<1, 0>'
+    actor '' '' '' 'ada.call(&cart::totl)' | names totl
+    actor '' '' '' 'ada.call(&cart::secret)' | names cart::secret not_listed_in_MESH_METHODS
+    actor 'std::vector<handle> files;' ', files' '' '' | names cart::files 'has no mesh::codec'
+    actor 'void open(handle);' '' ', open' 'node.add<cart>("Cart")' | names cart::open 'has no mesh::codec'
 done

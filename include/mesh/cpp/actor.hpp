@@ -20,7 +20,7 @@ namespace detail
 // A name under which a class was declared or added. References point into it, so it is never freed.
 struct module_name {
     const module_name *older;
-    std::string text;
+    char text[MESH_NAME_SIZE];
 };
 
 template <class T> inline const module_name *newest_module_name = nullptr;
@@ -29,9 +29,10 @@ template <class T> inline const module_name *newest_module_name = nullptr;
 inline void record_module_name(const module_name *&newest, const char *name)
 {
     const module_name *older = __atomic_load_n(&newest, __ATOMIC_ACQUIRE);
-    if (name == nullptr || (older != nullptr && older->text == name))
+    if (name == nullptr || (older != nullptr && std::strcmp(older->text, name) == 0))
         return;
-    module_name *made = new module_name{older, name};
+    module_name *made = new module_name{older, {}};
+    std::snprintf(made->text, sizeof made->text, "%s", name);
     while (!__atomic_compare_exchange_n(&newest, &made->older, made, true, __ATOMIC_RELEASE, __ATOMIC_RELAXED)) {
     }
 }
@@ -41,15 +42,8 @@ inline const char *module_name_in(const module_name *const &newest)
     const module_name *found = __atomic_load_n(&newest, __ATOMIC_ACQUIRE);
     check(found != nullptr ? MESH_OK : MESH_ENOMODULE,
           "the class has no module name here: use MESH_ACTOR or node.add, or pass the name to get");
-    return found->text.c_str();
+    return found->text;
 }
-
-// Like call_options, but owning.
-struct kept_options {
-    std::chrono::milliseconds timeout{0};
-    std::string key;
-    kept_term init_arg;
-};
 
 // The part of a reference that does not depend on the class.
 class reference
@@ -70,13 +64,9 @@ class reference
     }
 
   protected:
-    kept_options &own_options()
-    {
-        return options_ ? *options_ : options_.emplace();
-    }
     call_options given() const noexcept
     {
-        return options_ ? call_options{options_->timeout, options_->init_arg.view(), options_->key} : call_options{};
+        return {timeout_, init_arg_.view(), key_};
     }
     mesh_request request(const value &message) const noexcept
     {
@@ -88,15 +78,17 @@ class reference
     }
     void check_no_key(const char *doing) const
     {
-        check(options_ && !options_->key.empty() ? MESH_EINVAL : MESH_OK, doing);
+        check(!key_.empty() ? MESH_EINVAL : MESH_OK, doing);
     }
 
     node_ref node_;
+    std::chrono::milliseconds timeout_{0};
+    std::string key_;
+    kept_term init_arg_;
 
   private:
     const char *capability_, *module_;
     std::string id_;
-    std::optional<kept_options> options_;
 };
 
 } // namespace detail
@@ -170,19 +162,19 @@ template <class T> class actor : public detail::reference
     {
         check(key.empty() ? MESH_EINVAL : MESH_OK, "an idempotency key is empty");
         actor changed = *this;
-        changed.own_options().key = key;
+        changed.key_ = key;
         return changed;
     }
     [[nodiscard]] actor with_timeout(std::chrono::milliseconds timeout) const
     {
         actor changed = *this;
-        changed.own_options().timeout = timeout;
+        changed.timeout_ = timeout;
         return changed;
     }
     template <class V> [[nodiscard]] actor with_init_arg(const V &init_arg) const
     {
         actor changed = *this;
-        changed.own_options().init_arg = kept_term(value(init_arg).view());
+        changed.init_arg_ = kept_term(value(init_arg).view());
         return changed;
     }
 };

@@ -58,7 +58,7 @@ inline int call(mesh_node *node, const mesh_request &request, const call_options
 class call_error : public error
 {
   public:
-    call_error(int number, mesh_term reason, const char *doing = "calling a process")
+    [[gnu::cold, gnu::noinline]] call_error(int number, mesh_term reason, const char *doing = "calling a process")
         : error(number, doing), reason_(std::make_shared<const kept_term>(reason))
     {
     }

@@ -18,7 +18,7 @@
 #include <mesh/cpp/declare.hpp>
 
 // MESH_VALUES(type, value…) lists up to 64 values of an enum. Writing any other value fails with MESH_EINVAL.
-#define MESH_VALUES(...) MESH_DECLARE_(mesh_values_of, MESH_VALUES_ONE_, __VA_ARGS__)
+#define MESH_VALUES(...) MESH_DECLARE_(mesh_values_of, members_of, MESH_VALUES_ONE_, __VA_ARGS__)
 #define MESH_VALUES_ONE_(x)                                                                                            \
     , ::mesh::detail::member<mesh_declared::x>                                                                         \
     {                                                                                                                  \

@@ -152,9 +152,9 @@ template <class T> struct codec<T, std::enable_if_t<detail::is_integer<T> && siz
     static int put(mesh_buf *buf, T value) noexcept
     {
         if constexpr (std::is_signed_v<T>)
-            return mesh_put_int(buf, value);
+            return detail::wire::put_int(buf, value);
         else
-            return mesh_put_uint(buf, value);
+            return detail::wire::put_uint(buf, value);
     }
     static int get(mesh_reader *r, T &out) noexcept
     {
@@ -162,9 +162,9 @@ template <class T> struct codec<T, std::enable_if_t<detail::is_integer<T> && siz
         wide value = 0;
         int error;
         if constexpr (std::is_signed_v<T>)
-            error = mesh_read_int(r, &value);
+            error = detail::wire::read_int(r, &value);
         else
-            error = mesh_read_uint(r, &value);
+            error = detail::wire::read_uint(r, &value);
         if (error != MESH_OK)
             return error;
         out = static_cast<T>(value);
@@ -180,13 +180,13 @@ template <class T> struct codec<T, std::enable_if_t<std::is_same_v<T, double> ||
     static constexpr const char *term_kind = "float";
     static int put(mesh_buf *buf, T value) noexcept
     {
-        return mesh_put_float(buf, static_cast<double>(value));
+        return detail::wire::put_float(buf, static_cast<double>(value));
     }
     static int get(mesh_reader *r, T &out, detail::reading *how = nullptr) noexcept
     {
         const mesh_reader before = *r;
         double value = 0;
-        int error = mesh_read_float(r, &value);
+        int error = detail::wire::read_float(r, &value);
         if (error == MESH_ENOMATCH)
             error = detail::read_whole_double(r, value);
         if (error != MESH_OK)
@@ -205,11 +205,11 @@ template <> struct codec<bytes> {
     static constexpr bool owns = false;
     static int put(mesh_buf *buf, mesh_bytes value) noexcept
     {
-        return mesh_put_binary(buf, value);
+        return detail::wire::put_binary(buf, value);
     }
     static int get(mesh_reader *r, bytes &out) noexcept
     {
-        return mesh_read_binary(r, &out);
+        return detail::wire::read_binary(r, &out);
     }
 };
 
@@ -218,12 +218,12 @@ template <> struct codec<std::string_view> {
     static constexpr const char *term_kind = "string";
     static int put(mesh_buf *buf, std::string_view value) noexcept
     {
-        return mesh_put_binary(buf, detail::bytes_of(value));
+        return detail::wire::put_binary(buf, detail::bytes_of(value));
     }
     static int get(mesh_reader *r, std::string_view &out) noexcept
     {
         mesh_bytes found;
-        int error = mesh_read_binary(r, &found);
+        int error = detail::wire::read_binary(r, &found);
         if (error == MESH_OK)
             out = detail::view_of(found);
         return error;
@@ -235,7 +235,7 @@ template <> struct codec<std::string> {
     static constexpr const char *term_kind = "string";
     static int put(mesh_buf *buf, const std::string &value) noexcept
     {
-        return mesh_put_binary(buf, detail::bytes_of(value));
+        return detail::wire::put_binary(buf, detail::bytes_of(value));
     }
     static int get(mesh_reader *r, std::string &out)
     {
@@ -250,7 +250,7 @@ template <> struct codec<std::string> {
 template <class T> struct codec<T, std::enable_if_t<std::is_same_v<T, const char *> || std::is_same_v<T, char *>>> {
     static int put(mesh_buf *buf, const char *value) noexcept
     {
-        return mesh_put_binary(buf, mesh_str(value));
+        return detail::wire::put_binary(buf, mesh_str(value));
     }
 };
 

@@ -86,12 +86,13 @@ constexpr bool same_name(const char *a, const char *b) noexcept
 #define MESH_EACH_SKIP_(x)
 #define MESH_EACH_EXTRA_(x) , a_mesh_declaration_lists_at_most_64_names
 
-// Defines `function` for the type that is the first of the arguments, with one f(x) for each of the others.
-#define MESH_DECLARE_(function, f, ...)                                                                                \
+// Defines `function` for the type that is the first of the arguments. It returns list(…), with one f(x) for
+// each of the others.
+#define MESH_DECLARE_(function, list, f, ...)                                                                          \
     constexpr __attribute__((unused)) auto function(::mesh::detail::tag<MESH_FIRST_(__VA_ARGS__, 0)>) noexcept         \
     {                                                                                                                  \
         using mesh_declared [[maybe_unused]] = MESH_FIRST_(__VA_ARGS__, 0);                                            \
-        return ::mesh::detail::members_of(MESH_FIRST_TEXT_(__VA_ARGS__, 0) MESH_EACH_(f, __VA_ARGS__));                \
+        return ::mesh::detail::list(MESH_FIRST_TEXT_(__VA_ARGS__, 0) MESH_EACH_(f, __VA_ARGS__));                      \
     }                                                                                                                  \
     static_assert(true, "")
 #define MESH_FIRST_TEXT_(first, ...) #first

@@ -214,7 +214,7 @@ struct dispatcher {
     const char *type_name;
 
     // Invokes the method that a message names. Returns false, and does nothing, if it names none.
-    bool dispatch(void *object, process &self, from &call, term message) const
+    [[gnu::noinline]] bool dispatch(void *object, process &self, from &call, term message) const
     {
         invocation in(self, call, message);
         std::string_view name;
@@ -250,12 +250,12 @@ struct dispatcher {
   private:
     static bool read_method(invocation &in, std::string_view &name) noexcept
     {
-        if (in.r.at != in.r.end && *in.r.at != small_tuple_tag && read_name(&in.r, name))
+        if (!wire::begins(&in.r, wire::small_tuple, 2) && read_name(&in.r, name))
             return true;
         return read_sequence(&in.r, in.count, in.is_list) == MESH_OK && in.count-- > 0 && read_name(&in.r, name);
     }
 
-    void reject(process &self, from &call, term reason) const
+    [[gnu::cold, gnu::noinline]] void reject(process &self, from &call, term reason) const
     {
         mesh_read_only(self.get());
         if (call)

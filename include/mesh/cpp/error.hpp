@@ -52,10 +52,10 @@ inline std::error_code code_of(int number) noexcept
 class error : public std::system_error
 {
   public:
-    explicit error(int number) : std::system_error(code_of(number))
+    [[gnu::cold, gnu::noinline]] explicit error(int number) : std::system_error(code_of(number))
     {
     }
-    error(int number, const char *doing) : std::system_error(code_of(number), doing)
+    [[gnu::cold, gnu::noinline]] error(int number, const char *doing) : std::system_error(code_of(number), doing)
     {
     }
     // Returns the error code, as defined in mesh/error.h.
@@ -65,17 +65,30 @@ class error : public std::system_error
     }
 };
 
+namespace detail
+{
+
+// Not inlined, so that a check is only a comparison and a call. doing may be null.
+[[noreturn, gnu::cold, gnu::noinline]] inline void throw_error(int number, const char *doing)
+{
+    if (doing == nullptr)
+        throw error(number);
+    throw error(number, doing);
+}
+
+} // namespace detail
+
 // Throws mesh::error unless number is MESH_OK, as in mesh::check(mesh_monitor(self.get(), &pid, &ref)). The optional
 // text `doing` precedes the error's description in what().
 inline void check(int number)
 {
     if (number != MESH_OK)
-        throw error(number);
+        detail::throw_error(number, nullptr);
 }
 inline void check(int number, const char *doing)
 {
     if (number != MESH_OK)
-        throw error(number, doing);
+        detail::throw_error(number, doing);
 }
 
 } // namespace mesh

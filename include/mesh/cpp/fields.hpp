@@ -26,7 +26,7 @@
 #include <mesh/cpp/rest.hpp>
 
 // MESH_FIELDS(type, member…) lists up to 64 data members of a struct.
-#define MESH_FIELDS(...) MESH_DECLARE_(mesh_fields_of, MESH_FIELDS_ONE_, __VA_ARGS__)
+#define MESH_FIELDS(...) MESH_DECLARE_(mesh_fields_of, checked_fields, MESH_FIELDS_ONE_, __VA_ARGS__)
 #define MESH_FIELDS_ONE_(x)                                                                                            \
     , ::mesh::detail::member<&mesh_declared::x,                                                                        \
                              ::mesh::detail::is_mutable<decltype((::std::declval<const mesh_declared &>().x))>>        \
@@ -35,7 +35,7 @@
     }
 
 // MESH_DROPPED_FIELDS(type, name…) lists former fields, whose values are discarded when they are read.
-#define MESH_DROPPED_FIELDS(...) MESH_DECLARE_(mesh_dropped_of, MESH_DROPPED_FIELDS_ONE_, __VA_ARGS__)
+#define MESH_DROPPED_FIELDS(...) MESH_DECLARE_(mesh_dropped_of, members_of, MESH_DROPPED_FIELDS_ONE_, __VA_ARGS__)
 #define MESH_DROPPED_FIELDS_ONE_(x)                                                                                    \
     , ::mesh::detail::member<0>                                                                                        \
     {                                                                                                                  \
@@ -88,21 +88,21 @@ struct layout {
 
 struct struct_access {
     // Appends the fields of an object, and the unknown ones, which may be null.
-    static int put(mesh_buf *buf, const layout &of, const void *object, const rest *unknown) noexcept
+    [[gnu::noinline]] static int put(mesh_buf *buf, const layout &of, const void *object, const rest *unknown) noexcept
     {
         if (unknown != nullptr && !unknown->map_.empty())
             return put_with_unknown(buf, of, object, *unknown);
-        int error = mesh_put_map(buf, static_cast<std::uint32_t>(of.count));
+        int error = wire::put_map(buf, static_cast<std::uint32_t>(of.count));
         for (const field *f = of.fields; error == MESH_OK && f != of.fields + of.count; f++)
             error = f->put(buf, object);
         return error;
     }
 
     // Reads a map into an object. Its unknown fields replace *unknown, if that is not null.
-    static int get(mesh_reader *r, const layout &of, void *object, rest *unknown, reading *how)
+    [[gnu::noinline]] static int get(mesh_reader *r, const layout &of, void *object, rest *unknown, reading *how)
     {
         std::uint32_t pairs = 0;
-        if (const int error = mesh_read_map(r, &pairs))
+        if (const int error = wire::read_map(r, &pairs))
             return error;
         std::uint64_t seen = 0;
         buffer others; // the pairs that are not fields
@@ -249,12 +249,26 @@ template <class T, class Member> constexpr const char *name_of(const char *decla
 template <class F>
 constexpr bool is_savable = is_writable<F> &&is_readable<F> &&owns<F> && !std::is_const_v<F> && !std::is_array_v<F>;
 
+// This is instantiated at the end of the file, so the codec of a field may follow MESH_FIELDS.
+template <auto Field, class Type> void check_field() noexcept
+{
+    static_assert(!std::is_function_v<Type>, "MESH_FIELDS lists data members; list methods in MESH_METHODS");
+    if constexpr (is_field<Type> && !std::is_function_v<Type>)
+        static_assert(is_savable<Type>, "this field has no mesh::codec, or is a view or const. A struct needs "
+                                        "MESH_FIELDS, and an enum MESH_VALUES");
+}
+
+template <class... Members>
+constexpr members<Members...> checked_fields(const char *type_name, Members... each) noexcept
+{
+    (static_cast<void>(&check_field<Members::value, type_of<Members>>), ...);
+    return members_of(type_name, each...);
+}
+
 template <class T, class List = fields_of<T>> struct MESH_HIDDEN_ described;
 
 template <class T, auto Field, class Type, std::size_t At> int put_field(mesh_buf *buf, const void *object) noexcept
 {
-    static_assert(is_savable<Type>, "this field has no mesh::codec, or is a view or const. A struct needs MESH_FIELDS, "
-                                    "and an enum MESH_VALUES");
     if constexpr (is_savable<Type>) {
         constexpr std::string_view name = name_of<T, member<Field>>(mesh_fields_of(tag<T>{}).names[At]);
         const int error = put_name(buf, name);
@@ -281,7 +295,6 @@ template <std::size_t N> struct field_array {
 template <class T, class Member, std::size_t At, class Array> constexpr void add_field(Array &to) noexcept
 {
     using type = type_of<Member>;
-    static_assert(!std::is_function_v<type>, "MESH_FIELDS lists data members; list methods in MESH_METHODS");
     if constexpr (is_field<type> && !std::is_function_v<type>) {
         const char *name = name_of<T, Member>(mesh_fields_of(tag<T>{}).names[At]);
         for (std::size_t i = 0; i < to.count; i++)

@@ -14,7 +14,7 @@
 
 // MESH_METHODS(type, method…) lists up to 64 methods of a class, none of them overloaded. Write it where MESH_FIELDS
 // may stand.
-#define MESH_METHODS(...) MESH_DECLARE_(mesh_methods_of, MESH_METHODS_ONE_, __VA_ARGS__)
+#define MESH_METHODS(...) MESH_DECLARE_(mesh_methods_of, members_of, MESH_METHODS_ONE_, __VA_ARGS__)
 #define MESH_METHODS_ONE_(x)                                                                                           \
     , ::mesh::detail::member<&mesh_declared::x>                                                                        \
     {                                                                                                                  \
@@ -61,12 +61,22 @@ template <class M> using shape = decltype(shape_from(std::declval<M>()));
 template <class M> using owner_of = typename shape<M>::owner;
 
 // The type in which a caller receives an R: the same, unless R is a view.
-template <class R>
-using owning = std::conditional_t<
-    std::is_same_v<R, std::string_view> || std::is_same_v<R, const char *> || std::is_same_v<R, bytes>, std::string,
-    std::conditional_t<std::is_same_v<R, atom>, kept_atom,
-                       std::conditional_t<std::is_same_v<R, term> || std::is_same_v<R, value>, kept_term, R>>>;
-template <class M> using result_of = owning<std::decay_t<typename shape<M>::returned>>;
+template <class R> struct received {
+    using type = R;
+};
+template <> struct received<std::string_view> : received<std::string> {
+};
+template <> struct received<const char *> : received<std::string> {
+};
+template <> struct received<bytes> : received<std::string> {
+};
+template <> struct received<atom> : received<kept_atom> {
+};
+template <> struct received<term> : received<kept_term> {
+};
+template <> struct received<value> : received<kept_term> {
+};
+template <class M> using result_of = typename received<std::decay_t<typename shape<M>::returned>>::type;
 
 // ---- Checking a call. The compiler's error names one of these types ----
 
@@ -174,11 +184,8 @@ template <class... P, class... Args>
 void put_invocation(value &out, std::string_view name, parameters<P...>, Args &&...args)
 {
     static_assert(sizeof...(P) < UINT8_MAX, "a method has too many parameters");
-    if constexpr (sizeof...(P) > 0) {
-        out.data[0] = small_tuple_tag;
-        out.data[1] = sizeof...(P) + 1;
-        out.len = 2;
-    }
+    if constexpr (sizeof...(P) > 0)
+        *wire::append(&out, wire::small_tuple, 2) = sizeof...(P) + 1;
     int error = put_name(&out, name);
     ((error = error != MESH_OK ? error : put_argument<std::decay_t<P>>(&out, std::forward<Args>(args))), ...);
     check(error, "encoding the arguments of a method");

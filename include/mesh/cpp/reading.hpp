@@ -9,7 +9,7 @@
 #include <cstdarg>
 #include <cstdio>
 
-#include <mesh/cpp/term.hpp>
+#include <mesh/cpp/wire.hpp>
 
 // Marks the static data that describes a program's types. Without it, gcc shares such data between all loaded plugins,
 // even between two versions of one.
@@ -60,9 +60,13 @@ class reading
     {
         return text_[0] != '\0';
     }
-    bool has_path() const noexcept
+    // Begins the description with "field " if it has a path.
+    void name_field() noexcept
     {
-        return text_[0] == '.';
+        if (text_[0] != '.')
+            return;
+        text_[0] = ' ';
+        prepend("field");
     }
     void forget() noexcept
     {
@@ -80,7 +84,7 @@ class reading
         mesh::check(number);
     }
     // Inserts text before the description. A path that is too long keeps its inner end.
-    void prepend(const char *part) noexcept
+    [[gnu::noinline]] void prepend(const char *part) noexcept
     {
         const std::size_t more = std::strlen(part), len = std::strlen(text_);
         if (len + more >= sizeof text_)
@@ -161,12 +165,10 @@ struct excerpt {
 
 // ---- Names of fields, methods and enum values ----
 
-constexpr std::uint8_t small_atom_tag = 119, small_tuple_tag = 104; // SMALL_ATOM_UTF8_EXT, SMALL_TUPLE_EXT
-
 // Reads a name, which is an atom or, as JSON sends it, a binary.
 inline bool read_name(mesh_reader *r, std::string_view &name) noexcept
 {
-    if (r->chars == 0 && r->end - r->at >= 2 && r->at[0] == small_atom_tag && r->end - r->at - 2 >= r->at[1]) {
+    if (wire::begins(r, wire::small_atom, 2) && r->end - r->at - 2 >= r->at[1]) {
         name = std::string_view(reinterpret_cast<const char *>(r->at + 2), r->at[1]);
         r->at += 2 + name.size();
         return true;
@@ -178,19 +180,16 @@ inline bool read_name(mesh_reader *r, std::string_view &name) noexcept
     return true;
 }
 
-// Appends an identifier of the program as an atom. Unlike mesh_put_atom, it does not validate the UTF-8.
+// Appends an identifier of the program as an atom. It need not be validated as UTF-8.
 inline int put_name(mesh_buf *buf, std::string_view name) noexcept
 {
     if (name.size() > UINT8_MAX)
         return MESH_EINVAL;
-    if (buf->cap - buf->len < 2 + name.size())
-        if (const int error = mesh_buf_reserve(buf, 2 + name.size()))
-            return error;
-    std::uint8_t *at = buf->data + buf->len;
-    buf->len += 2 + name.size();
-    at[0] = small_atom_tag;
-    at[1] = static_cast<std::uint8_t>(name.size());
-    std::memcpy(at + 2, name.data(), name.size());
+    if (!wire::has_room(buf, 2 + name.size()))
+        return mesh_put_atom(buf, bytes_of(name));
+    std::uint8_t *at = wire::append(buf, wire::small_atom, 2 + name.size());
+    at[0] = static_cast<std::uint8_t>(name.size());
+    std::memcpy(at + 1, name.data(), name.size());
     return MESH_OK;
 }
 
@@ -198,7 +197,7 @@ inline int put_name(mesh_buf *buf, std::string_view name) noexcept
 inline int read_sequence(mesh_reader *r, std::uint32_t &count, bool &is_list) noexcept
 {
     is_list = false;
-    if (r->chars == 0 && r->end - r->at >= 2 && r->at[0] == small_tuple_tag) {
+    if (wire::begins(r, wire::small_tuple, 2)) {
         count = r->at[1];
         r->at += 2;
         return MESH_OK;

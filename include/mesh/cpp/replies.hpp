@@ -31,9 +31,11 @@ class refusing
 
 [[gnu::cold, gnu::noinline]] inline void reply_error(from &call, term reason)
 {
-    value reply;
-    check(mesh_build(&reply, "{:error, ~t}", reason.empty() ? value(nil).view() : reason), "refusing a call");
-    call.reply(reply);
+    value wrapped;
+    check(mesh_put_tuple(&wrapped, 2) == MESH_OK && mesh_put_atom(&wrapped, mesh_str("error")) == MESH_OK
+              ? codec<term>::put(&wrapped, reason)
+              : MESH_ENOMEM);
+    call.reply(wrapped);
 }
 
 } // namespace detail
@@ -52,9 +54,18 @@ template <class T> [[noreturn]] void refuse(const T &reason)
 class refusal : public call_error
 {
   public:
-    explicit refusal(mesh_term reason)
-        : call_error(MESH_EINVAL, reason, ("refused with " + term(reason).inspect()).c_str())
+    [[gnu::cold, gnu::noinline]] explicit refusal(mesh_term reason)
+        : call_error(MESH_EINVAL, reason, describe(reason).text)
     {
+    }
+
+  private:
+    static mesh_reason describe(mesh_term reason) noexcept
+    {
+        constexpr std::size_t used = sizeof "refused with";
+        mesh_reason made = {"refused with "};
+        mesh_inspect_text(reason, made.text + used, sizeof made.text - used);
+        return made;
     }
 };
 
@@ -112,7 +123,7 @@ template <class R> int read_reply(term reply, R &out, reading &how)
     mesh_reader r = mesh_reader_of(reply);
     if constexpr (std::is_same_v<R, done>) { // any reply but a refusal, so that a newer version may return a value
         std::uint32_t arity = 0;
-        const bool refused = reply.len > 2 && reply.data[0] != small_atom_tag &&
+        const bool refused = reply.len > 2 && reply.data[0] != wire::small_atom &&
                              mesh_read_tuple(&r, &arity) == MESH_OK && arity == 2 &&
                              mesh_read_atom_named(&r, "error") == MESH_OK;
         return refused ? MESH_ENOMATCH : MESH_OK;
@@ -123,12 +134,12 @@ template <class R> int read_reply(term reply, R &out, reading &how)
 }
 
 // Throws the refusal, or else the mismatch, that a reply stands for.
-[[noreturn, gnu::cold, gnu::noinline]] inline void throw_reply(term reply, int number, const char *problem)
+[[noreturn, gnu::cold, gnu::noinline]] inline void throw_reply(term reply, int number, reading &how)
 {
     term reason;
     if (mesh_match(reply, "{:error, ~t}", &reason) == MESH_OK)
         throw refusal(reason);
-    throw error(number, (std::string("reading a reply: ") + problem).c_str());
+    throw error(describe(&how, number, "the reply"), how.problem());
 }
 
 template <class R> R reply_as(term reply)
@@ -136,7 +147,7 @@ template <class R> R reply_as(term reply)
     reply_type<R> out{};
     reading how(source::reply);
     if (const int number = read_reply(reply, out, how))
-        throw_reply(reply, number, how.problem());
+        throw_reply(reply, number, how);
     if constexpr (!std::is_void_v<R>)
         return out;
 }

@@ -36,8 +36,7 @@ class map_builder
     // Writes the number of pairs into the header (MAP_EXT).
     void end() const noexcept
     {
-        for (std::size_t i = 0; i < 4; i++)
-            buf_->data[header_at_ + 1 + i] = static_cast<std::uint8_t>(pairs_ >> (24 - 8 * i));
+        wire::store32(buf_->data + header_at_ + 1, pairs_);
     }
 
   private:

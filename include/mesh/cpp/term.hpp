@@ -259,7 +259,8 @@ class kept_term
     }
     ~kept_term()
     {
-        mesh_term_release(&term_);
+        if (term_.data != nullptr)
+            mesh_term_release(&term_);
     }
 
     // Takes ownership of an owned term from the C API, such as a list tail from mesh_match.

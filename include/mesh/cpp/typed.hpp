@@ -124,18 +124,18 @@ template <class T> using after_restore_name = decltype(&T::after_restore);
 template <class T> using returned_name = decltype(&T::handle_returned);
 
 // Reads a saved state. A mismatch gives the same reason as it does with a field table in C.
-[[gnu::noinline]] inline void restore_fields(term saved, int (*get)(mesh_reader *, void *, rest *, reading *),
-                                             void *object, rest *unknown)
+[[gnu::noinline]] inline void restore_fields(process &self, term saved,
+                                             int (*get)(mesh_reader *, void *, rest *, reading *), void *object,
+                                             rest *unknown)
 {
     reading how(source::saved);
     mesh_reader r = mesh_reader_of(saved);
     if (const int failed = get(&r, object, unknown, &how)) {
         value reason;
-        const char *prefix = how.has_path() ? "field " : "";
         mismatch(&how, mesh_reader_of(saved), "map", failed);
-        check(mesh_build(&reason, "{:restore, {~a, ~s}}", mesh_error_name(failed),
-                         (prefix + std::string(how.problem())).c_str()));
-        throw crash(reason);
+        how.name_field();
+        check(mesh_build(&reason, "{:restore, {~a, ~s}}", mesh_error_name(failed), how.problem()));
+        throw_error(mesh_crash(self.get(), reason.view()), nullptr);
     }
 }
 
@@ -208,7 +208,7 @@ template <class T> class host
         if constexpr (is_detected<info_of, T>)
             object_.handle_info(self, info);
         else if (returned)
-            throw crash(info); // it becomes a dead letter
+            throw_error(mesh_crash(self.get(), info), nullptr); // it becomes a dead letter
         else
             methods().reject_unknown(self, none, message);
     }
@@ -218,7 +218,7 @@ template <class T> class host
         if constexpr (is_detected<restore_of, T>)
             object_.restore(self, saved);
         else if constexpr (is_detected<fields_of, T>)
-            restore_fields(saved, &get_fields, std::addressof(object_), &unknown_);
+            restore_fields(self, saved, &get_fields, std::addressof(object_), &unknown_);
         if constexpr (is_detected<after_restore_of, T>)
             object_.after_restore(self);
     }
@@ -240,7 +240,7 @@ template <class T> class host
                 object.conflict(self, saved);
             } else {
                 const auto other = std::make_unique<host>();
-                restore_fields(saved, &get_fields, std::addressof(other->object_), &other->unknown_);
+                restore_fields(self, saved, &get_fields, std::addressof(other->object_), &other->unknown_);
                 object.conflict(self, std::move(other->object_));
             }
         });
