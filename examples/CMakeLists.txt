@@ -47,6 +47,14 @@ target_link_libraries(registry PRIVATE mesh_flags)
 set_target_properties(registry PROPERTIES PREFIX "" LIBRARY_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/examples)
 add_dependencies(programs registry)
 
+# The checkout: typed C++ modules for `mesh run`.
+add_library(checkout MODULE checkout/checkout.cpp checkout/payments.cpp)
+target_include_directories(checkout PRIVATE ${PROJECT_SOURCE_DIR}/include)
+target_link_libraries(checkout PRIVATE mesh_flags)
+set_target_properties(checkout PROPERTIES PREFIX "" LIBRARY_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/examples
+    CXX_VISIBILITY_PRESET hidden)
+add_dependencies(programs checkout)
+
 # The examples' tests. Like users' tests, they need only mesh_test.h.
 if(MESH_TESTS AND NOT MESH_FUZZ)
     foreach(name counter game registry)
@@ -55,6 +63,7 @@ if(MESH_TESTS AND NOT MESH_FUZZ)
         mesh_add_test(unit example_${name} 1800 ${name}_test)
     endforeach()
     mesh_add_test(unit example_bank 1800 ${CMAKE_CURRENT_SOURCE_DIR}/bank/test.sh $<TARGET_FILE:bank>)
+    mesh_test(unit example_checkout checkout/checkout_test.cpp NOT_UNDER thread)
     add_executable(greeter_test plugin/greeter_test.c)
     target_link_libraries(greeter_test PRIVATE mesh_shared mesh_flags)
     add_dependencies(greeter_test greeter)

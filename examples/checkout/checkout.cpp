@@ -1,0 +1,104 @@
+// A checkout that takes stock once and charges once, wherever its node is killed.
+//
+//     mesh run --store shop.db --module checkout.so --capability shop
+//     mesh call shop Stock tea '{:supply, 10, 350}'
+//     mesh call shop Cart ada '{:add, "tea", 2}'
+//     mesh call shop Cart ada :buy
+//
+// Each stage of a purchase is a reminder, which is saved with the stage before it. A stage may run again after a kill,
+// so its outside effects carry the attempt key, which is the same in every run.
+#include <mesh.hpp>
+
+#include "payments.hpp"
+
+using namespace mesh::literals;
+using namespace std::chrono_literals;
+
+// One process for each product.
+struct stock {
+    std::int64_t available = 0;
+    std::uint32_t price = 0;
+
+    void supply(std::uint32_t qty, std::optional<std::uint32_t> cents_each)
+    {
+        available += qty;
+        price = cents_each.value_or(price);
+    }
+    // Returns the cost, or nothing if too few are left.
+    std::optional<std::int64_t> take(std::uint16_t qty)
+    {
+        if (qty > available)
+            return std::nullopt;
+        available -= qty;
+        return std::int64_t{qty} * price;
+    }
+    std::int64_t left() const
+    {
+        return available;
+    }
+};
+MESH_FIELDS(stock, available, price);
+MESH_METHODS(stock, supply, take, left);
+MESH_ACTOR(stock, "Stock", mesh::durable);
+
+enum class stage { open, reserving, paying, paid, sold_out, declined };
+MESH_VALUES(stage, open, reserving, paying, paid, sold_out, declined);
+
+// One process for each order.
+struct cart {
+    std::map<std::string, std::uint16_t> items;
+    stage now = stage::open;
+
+    void add(const std::string &sku, std::uint16_t qty)
+    {
+        if (now != stage::open || sku.empty())
+            mesh::refuse(now != stage::open ? "closed"_atom : "no_sku"_atom);
+        items[sku] = qty;
+    }
+    void buy(mesh::process &self)
+    {
+        if (now != stage::open || items.empty())
+            mesh::refuse(now != stage::open ? "closed"_atom : "empty"_atom);
+        now = stage::reserving;
+        self.remind(0s, &cart::reserve);
+    }
+    stage status() const
+    {
+        return now;
+    }
+
+    void reserve(mesh::process &self)
+    {
+        const std::string key = self.attempt_key(); // throws unless a reminder has invoked this method
+        std::int64_t cents = 0;
+        for (auto at = items.begin(); at != items.end(); ++at) {
+            const auto cost = self.get<stock>("shop", at->first).with_key(key).call(&stock::take, at->second);
+            if (!cost)
+                return cancel(self, stage::sold_out, {items.begin(), at});
+            cents += *cost;
+        }
+        now = stage::paying;
+        self.remind(0s, &cart::pay, cents);
+    }
+    void pay(mesh::process &self, std::int64_t cents)
+    {
+        const std::string key = self.attempt_key(), customer(self.id());
+        const payment outcome = self.node().blocking([&] { return charge(key, customer, cents); });
+        if (outcome == payment::unavailable)
+            self.retry_after(5s);
+        else if (outcome == payment::declined)
+            cancel(self, stage::declined, items);
+        else
+            now = stage::paid;
+    }
+    // The posts are saved with the new stage, and delivered exactly once.
+    void cancel(mesh::process &self, stage why, const std::map<std::string, std::uint16_t> &taken)
+    {
+        for (const auto &[sku, qty] : taken)
+            self.get<stock>("shop", sku).post(&stock::supply, qty, std::nullopt);
+        now = why;
+    }
+};
+MESH_FIELDS(cart, items, now);
+MESH_METHODS(cart, add, buy, status, reserve, pay);
+MESH_ACTOR(cart, "Cart", mesh::durable);
