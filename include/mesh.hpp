@@ -1,27 +1,23 @@
 // Mesh for C++17: a header-only wrapper around mesh.h. Include only this header, and link the same library as for C.
 //
-//     class counter
-//     {
-//       public:
-//         mesh::reply handle_call(mesh::process &, mesh::term message)
-//         {
-//             std::int64_t by = 0;
-//             if (mesh_match(message, "{:add, ~i}", &by) != MESH_OK)
-//                 throw mesh::crash(message); // ends only this process
-//             return count_ += by;
-//         }
-//       private:
-//         std::int64_t count_ = 0;
+//     struct counter {
+//         std::int64_t count = 0;
+//         std::int64_t add(int more) { return count += more; }
 //     };
+//     MESH_FIELDS(counter, count);
+//     MESH_METHODS(counter, add);
 //
 //     mesh::node node;
-//     node.add(mesh::module<counter>("Counter"));
+//     node.add<counter>("Counter");
 //     node.add_capability("counters");
-//     auto count = node.call<std::int64_t>({"counters", "Counter", "apples"}, std::tuple("add"_atom, 1));
+//     std::int64_t count = node.get<counter>("counters", "apples").call(&counter::add, 1);
 //
-// The headers in mesh/cpp/ cover terms (term), conversion between C++ types and terms (codec), nodes and calls (node,
-// call), tasks (task), stores (store), modules as classes (module, process), errors (error), and exception safety in
-// suspended handlers (suspend).
+// The headers in mesh/cpp/ cover:
+//
+//     typed actors      typed (modules), methods, actor (references), replies, tags, table
+//     values            term, codec, containers, fields, rest, choices, durations, key
+//     nodes             node, call, task, store, clock, error
+//     processes         process, module (untyped classes), suspend (exception safety in suspended handlers)
 //
 // The C functions can be mixed with these classes: mesh_match and mesh_build accept mesh::term, mesh::buffer,
 // mesh::bytes and mesh::atom, and get() returns the C handle that a class wraps. However, in a catch block, or in a
