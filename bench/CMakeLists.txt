@@ -20,6 +20,8 @@ target_link_libraries(mesh_bench PRIVATE mesh_bench_kit mesh_static mesh_flags s
 # Both languages, each as users have it.
 add_executable(mesh_bench_cpp cpp_calls.cpp)
 target_link_libraries(mesh_bench_cpp PRIVATE mesh_bench_kit mesh_static mesh_flags)
+add_executable(mesh_bench_typed EXCLUDE_FROM_ALL typed_calls.cpp) # for scripts/typed-cost.sh
+target_link_libraries(mesh_bench_typed PRIVATE mesh_static mesh_flags)
 
 # Needs the inside of the library: its nodes are linked in memory.
 add_executable(mesh_bench_remote remote.c wire.c)
