@@ -17,6 +17,12 @@ mesh_embed(${CMAKE_CURRENT_BINARY_DIR}/templates.c cli/commands/templates.h
     template_makefile=${templates}/Makefile
     template_readme=${templates}/README.md
     template_elixir=${templates}/elixir.md
+    template_rules=${templates}/rules_c.mk
+    template_module_cpp=${templates}/module.cpp
+    template_test_cpp=${templates}/module_test.cpp
+    template_rules_cpp=${templates}/rules_cpp.mk
+    template_readme_cpp=${templates}/README_cpp.md
+    template_elixir_cpp=${templates}/elixir_cpp.md
     template_gitignore=${templates}/gitignore)
 
 add_library(mesh_cli STATIC

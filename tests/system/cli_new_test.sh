@@ -5,7 +5,7 @@
 . "$(dirname "$0")/lib.sh"
 tree="${2:-}" build="${3:-}"
 cd "$dir" || exit
-unset MESH MAKEFLAGS CFLAGS
+unset MESH MAKEFLAGS CFLAGS CXXFLAGS
 
 # refused WORDS ERROR: as a command line that is invalid; nothing is written.
 refused() {
@@ -26,6 +26,7 @@ refused '^mesh new: --elixir: given twice$' a --elixir A --elixir B
 for module in '' my_app my.App MyApp. .MyApp MyApp..Pricer 'My App' Elixir.MyApp 'A"' "$(printf '%0201d' 0 | tr 0 A)"; do
     refused '^mesh new: expected an Elixir module name such as MyApp.Pricer after --elixir, got "' a --elixir "$module"
 done
+refused '^mesh new: --cpp: takes no value$' a --cpp=yes
 refused '^mesh new: unknown flag "--elixer"; did you mean --elixir\?$' a --elixer A
 
 # What is there stays as it is.
@@ -61,7 +62,19 @@ written price_list2 PriceList2
 written pricer MyApp.Pricer --elixir MyApp.Pricer
 grep -qF '%Mesh.Request{module: MyApp.Pricer, id: sku, payload: payload, capability: :pricer}' pricer/README.md ||
     fail "the README has no request"
+run 0 "$program" new typed --cpp --elixir MyApp.Typed
+[ "$(cd typed && echo ./*)" = "./Makefile ./README.md ./typed.cpp ./typed_test.cpp" ] || fail "files: $(ls -A typed)"
+! grep -rn '@[A-Z]' typed || fail "a name was left out"
 [ -n "$tree" ] || exit 0
+
+# The C++ project passes too, and its module shares no variable with other modules.
+run 0 make -C typed test MESH="$tree" MESH_BUILD="$build" \
+    CXXFLAGS="-Wall -Wextra -Wconversion -Wshadow $("$tree/scripts/tested.sh" --werror)"
+has '^MyApp.Typed: all tests passed$'
+[ ! -s err ] || fail "the compiler or the test complains"
+run 0 nm -D --defined-only typed/typed.so
+has ' mesh_plugin_actors$'
+! grep -E ' u |product' out || fail "the module exports its own symbols"
 
 # Both build without a warning, and pass.
 for name in price_list2 pricer; do

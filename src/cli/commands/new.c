@@ -1,7 +1,7 @@
 /* mesh new: creates a project directory with a module, its test, a Makefile and a README.
  *
- * The files are the embedded templates with @NAME@ and @MODULE@ substituted. The directory must not exist, and is
- * removed again if any write fails. */
+ * The files are the embedded templates with @NAME@, @MODULE@ and @FLAGS@ substituted. The directory must not exist, and
+ * is removed again if any write fails. */
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -18,7 +18,7 @@ enum { CLI_NEW_NAME_MAX_BYTES = 48, MODULE_MAX_BYTES = 200, CLI_NEW_FILES = 5 };
 struct cli_new_project {
     const char *name;
     char module[MODULE_MAX_BYTES + 1];
-    bool elixir;
+    bool elixir, cpp;
 };
 
 static void cli_new_help(FILE *to)
@@ -26,6 +26,7 @@ static void cli_new_help(FILE *to)
     fputs(
         "\nCreates the directory NAME with a working C module, its test, a Makefile and a README.md. NAME is also the\n"
         "capability. It begins with a letter and contains only lower-case letters, digits and _.\n\n"
+        "  --cpp            writes the module and its test in C++\n"
         "  --elixir MODULE  Elixir name of the module, such as MyApp.Pricer (default: derived from NAME, so\n"
         "                   price_list becomes PriceList); also adds Elixir examples to the README\n",
         to);
@@ -86,15 +87,27 @@ static void cli_new_camelize(const char *name, char *module)
 struct cli_new_file {
     const char *before_name, *after_name; /* if not NULL, the path is before_name + project name + after_name */
     const struct embedded *text;
-    const struct embedded *more; /* appended with --elixir; may be NULL */
+    const struct embedded *more, *elixir; /* appended always, and with --elixir; each may be NULL */
 };
 
-static const struct cli_new_file cli_new_files[CLI_NEW_FILES] = {
-    {"", ".c", &template_module, NULL},
-    {"", "_test.c", &template_test, NULL},
-    {"Makefile", NULL, &template_makefile, NULL},
-    {"README.md", NULL, &template_readme, &template_elixir},
-    {".gitignore", NULL, &template_gitignore, NULL}};
+static const struct cli_new_file cli_new_c_files[CLI_NEW_FILES] = {
+    {"", ".c", &template_module, NULL, NULL},
+    {"", "_test.c", &template_test, NULL, NULL},
+    {"Makefile", NULL, &template_makefile, &template_rules, NULL},
+    {"README.md", NULL, &template_readme, NULL, &template_elixir},
+    {".gitignore", NULL, &template_gitignore, NULL, NULL}};
+
+static const struct cli_new_file cli_new_cpp_files[CLI_NEW_FILES] = {
+    {"", ".cpp", &template_module_cpp, NULL, NULL},
+    {"", "_test.cpp", &template_test_cpp, NULL, NULL},
+    {"Makefile", NULL, &template_makefile, &template_rules_cpp, NULL},
+    {"README.md", NULL, &template_readme_cpp, NULL, &template_elixir_cpp},
+    {".gitignore", NULL, &template_gitignore, NULL, NULL}};
+
+static const struct cli_new_file *cli_new_files(const struct cli_new_project *p)
+{
+    return p->cpp ? cli_new_cpp_files : cli_new_c_files;
+}
 
 enum { PATH_SIZE = CLI_NEW_NAME_MAX_BYTES + 16 };
 
@@ -110,7 +123,7 @@ static void cli_new_put(FILE *out, const struct embedded *text, const struct cli
 {
     const struct {
         const char *placeholder, *name;
-    } names[] = {{"@NAME@", p->name}, {"@MODULE@", p->module}};
+    } names[] = {{"@NAME@", p->name}, {"@MODULE@", p->module}, {"@FLAGS@", p->cpp ? "CXXFLAGS" : "CFLAGS"}};
     for (size_t at = 0; at < text->len;) {
         size_t skip = 0;
         for (size_t i = 0; i < sizeof names / sizeof names[0] && skip == 0; i++) {
@@ -140,8 +153,10 @@ static bool cli_new_write_file(int folder, const struct cli_new_file *file, cons
         return false;
     }
     cli_new_put(out, file->text, p);
-    if (p->elixir && file->more)
+    if (file->more)
         cli_new_put(out, file->more, p);
+    if (p->elixir && file->elixir)
+        cli_new_put(out, file->elixir, p);
     errno = 0;
     const bool written = fflush(out) == 0 && !ferror(out);
     const int why = errno ? errno : EIO;
@@ -155,7 +170,7 @@ static void cli_new_remove(int folder, const struct cli_new_project *p)
 {
     char path[PATH_SIZE];
     for (size_t i = 0; i < CLI_NEW_FILES; i++)
-        unlinkat(folder, cli_new_path_of(&cli_new_files[i], p, path), 0);
+        unlinkat(folder, cli_new_path_of(&cli_new_files(p)[i], p, path), 0);
     rmdir(p->name);
 }
 
@@ -170,10 +185,10 @@ static int cli_new_write_files(int folder, const struct cli_new_project *p)
 {
     char path[PATH_SIZE];
     for (size_t i = 0; i < CLI_NEW_FILES; i++) {
-        if (!cli_new_write_file(folder, &cli_new_files[i], p)) {
+        if (!cli_new_write_file(folder, &cli_new_files(p)[i], p)) {
             const int why = errno;
             cli_new_remove(folder, p);
-            return cli_new_fail(p, cli_new_path_of(&cli_new_files[i], p, path), why);
+            return cli_new_fail(p, cli_new_path_of(&cli_new_files(p)[i], p, path), why);
         }
     }
     return EXIT_DONE;
@@ -193,7 +208,7 @@ static int cli_new_write_project(const struct cli_new_project *p)
     int code = cli_new_write_files(folder, p);
     close(folder);
     for (size_t i = 0; i < CLI_NEW_FILES && code == EXIT_DONE; i++)
-        printf("%s/%s\n", p->name, cli_new_path_of(&cli_new_files[i], p, path));
+        printf("%s/%s\n", p->name, cli_new_path_of(&cli_new_files(p)[i], p, path));
     if (code == EXIT_DONE)
         printf("The module is %s. Try it: make -C %s test\n", p->module, p->name);
     return command_finish(&command_new, code);
@@ -219,6 +234,12 @@ static int cli_new_parse_elixir(struct cli_new_project *p, const char *module)
     return EXIT_DONE;
 }
 
+static int cli_new_parse_cpp(struct cli_new_project *p, const struct arg *arg)
+{
+    p->cpp = true;
+    return arg->value != NULL ? command_usage_error(&command_new, "--cpp: takes no value") : EXIT_DONE;
+}
+
 static int cli_new_parse_name(struct cli_new_project *p, const char *name)
 {
     if (p->name != NULL)
@@ -231,7 +252,7 @@ static int cli_new_parse_name(struct cli_new_project *p, const char *name)
 
 static int cli_new_run(struct args *args)
 {
-    static const char *const flags[] = {"elixir", NULL};
+    static const char *const flags[] = {"cpp", "elixir", NULL};
     struct cli_new_project p = {0};
     struct arg arg;
     int code = EXIT_DONE;
@@ -240,6 +261,8 @@ static int cli_new_run(struct args *args)
             code = cli_new_parse_name(&p, arg.word);
         else if (strcmp(arg.flag, "elixir") == 0)
             code = cli_new_parse_elixir(&p, args_value(args, &arg));
+        else if (strcmp(arg.flag, "cpp") == 0)
+            code = cli_new_parse_cpp(&p, &arg);
         else
             code = command_unknown_flag(&command_new, &arg, flags, false);
     }
@@ -252,5 +275,5 @@ static int cli_new_run(struct args *args)
     return cli_new_write_project(&p);
 }
 
-const struct command command_new = {"new", "NAME [--elixir MODULE]", "Create a project with a C module and its test",
-                                    cli_new_help, cli_new_run};
+const struct command command_new = {"new", "NAME [--cpp] [--elixir MODULE]",
+                                    "Create a project with a module and its test", cli_new_help, cli_new_run};

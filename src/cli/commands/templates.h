@@ -4,7 +4,9 @@
 
 #include "http/embedded.h"
 
-extern const struct embedded template_module, template_test, template_makefile, template_readme, template_elixir,
-    template_gitignore;
+extern const struct embedded template_makefile, template_gitignore;
+extern const struct embedded template_module, template_test, template_rules, template_readme, template_elixir;
+extern const struct embedded template_module_cpp, template_test_cpp, template_rules_cpp, template_readme_cpp,
+    template_elixir_cpp;
 
 #endif

@@ -5,7 +5,7 @@
 #
 # Uses the installed Mesh by default. To use a source tree built with `make build`: make MESH=/path/to/mesh
 CAPABILITY ?= @NAME@
-CFLAGS ?= -O2 -g -Wall -Wextra
+@FLAGS@ ?= -O2 -g -Wall -Wextra
 
 ifneq ($(MESH),)
     MESH_BUILD ?= $(abspath $(MESH))/build/release
@@ -24,15 +24,8 @@ endif
 
 all: @NAME@.so @NAME@_test
 
-# The module is not linked with libmesh; the program that loads it provides the symbols.
-@NAME@.so: @NAME@.c
-	$(CC) -std=c11 $(CFLAGS) $(MESH_CFLAGS) -shared -fPIC $< -o $@
-
-@NAME@_test: @NAME@_test.c
-	$(CC) -std=c11 $(CFLAGS) $(MESH_CFLAGS) $< -o $@ $(MESH_LIBS)
-
 test: all
-	./@NAME@_test ./@NAME@.so
+	./@NAME@_test
 
 run: @NAME@.so
 	$(MESH_PROGRAM) run --module ./@NAME@.so --capability $(CAPABILITY) $(ARGS)
