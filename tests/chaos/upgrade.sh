@@ -64,6 +64,12 @@ for id in $ids; do expect new "$id" '{:put, 1}' 1 && expect new "$id" '{:put, 2}
 expect new 1 :remind :ok
 await count_is 'mesh_rows WHERE part=6' 1
 
+# The schema and its triggers survive a dump.
+stop_new
+run 0 "$postgres_bin/pg_dump" --clean -f "$dir/dump.sql" "$postgres_url"
+run 0 "$postgres_bin/psql" -X -q -v ON_ERROR_STOP=1 -f "$dir/dump.sql" "$postgres_url"
+start_new
+
 # The old node restarts, takes over every process, and then remains alone, as after a roll-back.
 start_old
 for id in $ids; do call new "$id" :visit | grep -q ', 3}$' || fail "$id has lost a visit"; done
