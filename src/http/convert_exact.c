@@ -24,6 +24,7 @@ struct convert_exact {
     mesh_buf again; /* the decoder's encoding of what is being written */
     mesh_buf text;
     int max_depth;
+    size_t values; /* written in this attempt */
 };
 
 static mesh_buf *convert_exact_again(struct convert_exact *w)
@@ -222,6 +223,8 @@ static int convert_exact_value(struct convert_exact *w, mesh_term term, int dept
 {
     const mesh_reader r = mesh_reader_of(term);
     const bool too_deep = depth >= w->max_depth;
+    if (++w->values > CONVERT_EXACT_MAX_ELEMENTS)
+        return MESH_ETOOBIG; /* the decoder would refuse the result, so the rest is not worth writing */
     switch (mesh_read_type(&r)) {
     case MESH_TYPE_INT:
         return convert_exact_integer(w, term);
@@ -254,6 +257,7 @@ int convert_write_exact(mesh_term term, mesh_buf *out)
     for (size_t i = 0; i < sizeof depths / sizeof *depths && rc == MESH_ETOOBIG; i++) {
         out->len = begin;
         w.max_depth = depths[i];
+        w.values = 0;
         rc = convert_exact_value(&w, term, 0);
         if (rc == MESH_OK && !convert_fits_exact((mesh_bytes){out->data + begin, out->len - begin}))
             rc = MESH_ETOOBIG;

@@ -87,6 +87,24 @@ static void terms_beyond_the_limits_of_json_are_encoded(void **state)
     mesh_buf_fini(&term);
 }
 
+/* The buffer's capacity shows how much was written and discarded. */
+static void a_term_with_too_many_elements_is_not_written_whole_first(void **state)
+{
+    (void)state;
+    enum { COUNT = 3 * CONVERT_EXACT_MAX_ELEMENTS };
+    mesh_buf term, json;
+    mesh_buf_init(&term);
+    mesh_buf_init(&json);
+    assert_int_equal(mesh_put_tuple(&term, 1), MESH_OK);
+    assert_int_equal(mesh_put_tuple(&term, COUNT), MESH_OK);
+    for (int i = 0; i < COUNT; i++)
+        assert_int_equal(mesh_put_tuple(&term, 0), MESH_OK);
+    assert_int_equal(convert_write_exact(mesh_buf_term(&term), &json), MESH_OK);
+    assert_in_range(json.cap, term.len, COUNT * strlen("{\"$tuple\":[]},") - 1);
+    mesh_buf_fini(&json);
+    mesh_buf_fini(&term);
+}
+
 static void the_exact_forms_are_checked_and_not_for_http(void **state)
 {
     (void)state;
@@ -123,6 +141,7 @@ int main(void)
         cmocka_unit_test(numbers_survive_a_reader_of_doubles),
         cmocka_unit_test(other_encodings_are_kept),
         cmocka_unit_test(terms_beyond_the_limits_of_json_are_encoded),
+        cmocka_unit_test(a_term_with_too_many_elements_is_not_written_whole_first),
         cmocka_unit_test(the_exact_forms_are_checked_and_not_for_http),
         cmocka_unit_test(random_terms_survive),
     };
