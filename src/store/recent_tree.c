@@ -167,12 +167,12 @@ static void recent_tree_uncover(struct recent *r, struct recent_tree *tree, mesh
     const struct recent_node *range = recent_tree_next(tree->root, (struct recent_bound){name, true}, false);
     if (range == NULL || !range->is_range || bytes_compare(range->name, name) > 0)
         return;
-    const mesh_bytes from = range->name, to = range->value;
+    const mesh_bytes first = range->name, to = range->value;
     uint8_t *bytes = recent_alloc(r, name.len + 1);
     *bytes_put(bytes, name.data, name.len) = 0;
     const mesh_bytes successor = {bytes, name.len + 1};
-    if (!bytes_equal(from, name))
-        recent_tree_set(r, tree, from, name, true);
+    if (!bytes_equal(first, name))
+        recent_tree_set(r, tree, first, (mesh_bytes){bytes, name.len}, true);
     if (!bytes_equal(successor, to))
         recent_tree_set(r, tree, successor, to, true);
 }
