@@ -242,7 +242,11 @@ struct dispatcher {
         term named = message;
         if (read_sequence(&r, length, is_list) == MESH_OK && length > 0)
             mesh_read_term(&r, &named);
-        value reason;
+        value reason, shortened;
+        if (named.len > sizeof(mesh_reason)) { // the reason must be within the limits of a reply
+            check(mesh_put_binary(&shortened, mesh_str(excerpt(mesh_reader_of(named)).text)));
+            named = shortened.view();
+        }
         check(mesh_build(&reason, "{:unknown_method, ~t}", named));
         reject(self, call, reason.view());
     }

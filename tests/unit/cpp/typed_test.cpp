@@ -130,6 +130,7 @@ class cart
             mesh::refuse(std::tuple("nothing"_atom, what.sku));
         if (remark)
             note(*remark);
+        last_.put(what.sku, what);
         items_.push_back(std::move(what));
         self.tag("phase", phase::filled);
         self.tag("total", static_cast<int>(total()));
@@ -141,6 +142,10 @@ class cart
         for (const item &one : items_)
             sum += one.qty * one.price;
         return sum;
+    }
+    item last(const std::string &sku) const
+    {
+        return last_.at(sku);
     }
     void note(const std::string &text)
     {
@@ -203,11 +208,11 @@ class cart
   private:
     std::vector<item> items_;
     std::vector<std::string> notes_;
-    probe probe_;
+    mesh::table<std::string, item> last_{"last"};
     mesh::deferred<int> waiting_;
 
-    friend MESH_FIELDS(cart, items_, notes_, probe_);
-    friend MESH_METHODS(cart, add, total, note, notes, wait, wake, plan, tick, give, ask_for);
+    friend MESH_FIELDS(cart, items_, notes_, last_);
+    friend MESH_METHODS(cart, add, total, last, note, notes, wait, wake, plan, tick, give, ask_for);
 };
 MESH_ACTOR(cart, "Cart", mesh::durable, mesh::post_attempts(2, 10ms));
 
@@ -251,6 +256,7 @@ void calls()
 
     cart::restores = cart::ends = 0;
     CHECK(node.passivate("shop") == 1 && ada.call(&cart::total) == 9.0 && cart::restores == 1 && cart::ends == 1);
+    CHECK(ada.call(&cart::last, "tea").qty == 2);
 }
 
 void wrong_messages()
@@ -274,6 +280,8 @@ void wrong_messages()
         {"{:add, %{qty: 0}}", R"({:error, {:nothing, ""}})"}};
     for (const auto &[text, reply] : cases)
         CHECK_TEXT(ask(node, "Cart", text), reply);
+    const std::string deepest = std::string(MESH_TERM_MAX_DEPTH, '{') + std::string(MESH_TERM_MAX_DEPTH, '}');
+    CHECK(ask(node, "Cart", deepest.c_str()).rfind("{:error, {:unknown_method, \"{{{{", 0) == 0);
 
     const mesh::result<int> refused = ada.try_call(&cart::add, item{"x", 0, 0}, "");
     CHECK(!refused && refused.refused() && refused.code() == MESH_EINVAL);
