@@ -2,7 +2,7 @@
 # shellcheck disable=SC1091,SC2154 # lib.sh, which sets program and dir
 # Tests calls from Elixir to typed modules, with a key, a timeout and a trace, and with payloads that nest too deeply.
 # Exits with 77 if Elixir is not installed.
-#   cli_elixir_typed_test.sh MESH SHELF    SHELF: shelf.c
+#   cli_elixir_typed_test.sh MESH SHELF CHECKOUT    SHELF: shelf.c; CHECKOUT: the C++ modules of examples/checkout
 . "$(dirname "$0")/lib.sh"
 command -v elixir >/dev/null || skip "there is no elixir"
 
@@ -15,7 +15,7 @@ pids=$!
 trap 'for pid in $pids; do kill "$pid" 2>/dev/null || true; done; rm -rf "$dir"' EXIT
 await test -s "$dir/epmd.log"
 
-"$program" run --name c@127.0.0.1 --module "$2" --store "$dir/shop.db" --capability shop \
+"$program" run --name c@127.0.0.1 --module "$2" --module "$3" --store "$dir/shop.db" --capability shop \
     >"$dir/c.out" 2>"$dir/c.err" &
 pids="$pids $!"
 await grep -q 'is ready' "$dir/c.out"

@@ -11,6 +11,7 @@ defmodule Typed do
   @spec main() :: :ok
   def main do
     structs()
+    methods()
 
     for node <- [@c, @d] do
       key(node)
@@ -28,6 +29,19 @@ defmodule Typed do
     %{items: [%{sku: "tea", kind: :food, price: 3.0}]} = mesh_call(@c, Shelf, {:add, %Item{}})
     %{items: [_, %{sku: "", kind: :tool}]} = mesh_call(@c, Shelf, {:add, %{"kind" => "tool"}})
     {:error, "field kind: unknown enum value :toy"} = mesh_call(@c, Shelf, {:add, %Item{kind: :toy}})
+  end
+
+  @spec methods() :: term
+  defp methods do
+    :ok = mesh_call(@c, Stock, {:supply, 10, 350})
+    take = {:call, :shop, Stock, "a", {:take, 2}, nil, key: "once"}
+    for node <- [@c, @d], do: {:ok, _pid, 700} = GenServer.call({:mesh, node}, take, :infinity)
+    8 = mesh_call(@c, Stock, :left)
+    nil = mesh_call(@c, Stock, {:take, 9})
+    :ok = mesh_call(@d, Cart, {:add, "tea", 2})
+    :open = mesh_call(@d, Cart, :status)
+    {:error, {:unknown_method, :steal}} = mesh_call(@c, Stock, :steal)
+    {:error, {:bad_argument, :take, _text}} = mesh_call(@c, Stock, {:take, "two"})
   end
 
   @spec key(node) :: term
@@ -49,7 +63,12 @@ defmodule Typed do
     "" = call(node, :trace, traceparent: "malformed")
     "00-" <> @trace_id <> _ = call(node, :trace, traceparent: "00-#{@trace_id}-fedcba9876543210-01")
     other = "00-#{String.reverse(@trace_id)}"
-    GenServer.cast({:mesh, node}, {:cast, :shop, Shelf, "#{node}", nil, nil, traceparent: other <> "-fedcba9876543210-01"})
+
+    GenServer.cast(
+      {:mesh, node},
+      {:cast, :shop, Shelf, "#{node}", nil, nil, traceparent: other <> "-fedcba9876543210-01"}
+    )
+
     true = String.starts_with?(call(node, :trace, []), other)
   end
 
