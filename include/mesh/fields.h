@@ -165,7 +165,7 @@ static inline mesh_arg mesh_arg_struct_(const mesh_field *fields, const void *da
     return (mesh_arg){.type = fits ? type : MESH_ARG_NONE, .as.object = {fields, data}};
 }
 
-#define MESH_NOT_VOID_(p) _Generic(p, void *: (char *)0, const void *: (const char *)0, default: p)
+#define MESH_NOT_VOID_(p) _Generic(p, void *: (char *)0, const void *: (const char *)0, default: (p))
 #define MESH_TARGET_SIZE_(p) _Generic(p, void *: 0, const void *: 0, default: sizeof *MESH_NOT_VOID_(p))
 #define MESH_STRUCT_ARG_TYPE_(p)                                                                                       \
     _Generic(MESH_NOT_VOID_(p), const __typeof__(*MESH_NOT_VOID_(p)) *: MESH_ARG_STRUCT, default: MESH_ARG_TO_STRUCT)
@@ -181,10 +181,10 @@ static inline mesh_arg mesh_arg_struct_(const mesh_field *fields, const void *da
     short *: MESH_FIELD_INT_, int *: MESH_FIELD_INT_, long *: MESH_FIELD_INT_, long long *: MESH_FIELD_INT_,           \
     unsigned char *: MESH_FIELD_UINT_, unsigned short *: MESH_FIELD_UINT_, unsigned *: MESH_FIELD_UINT_,               \
     unsigned long *: MESH_FIELD_UINT_, unsigned long long *: MESH_FIELD_UINT_
-#define MESH_INTEGER_KIND_(value) _Generic(&value, MESH_INTEGER_KINDS_)
+#define MESH_INTEGER_KIND_(value) _Generic(&(value), MESH_INTEGER_KINDS_)
 #define MESH_KIND_(value)                                                                                              \
-    _Generic(&value, MESH_INTEGER_KINDS_, float *: MESH_FIELD_FLOAT_, double *: MESH_FIELD_FLOAT_,                     \
-        bool *: MESH_FIELD_BOOL_, char(*)[sizeof value]: MESH_FIELD_CHARS_, char **: MESH_FIELD_STRING_,               \
+    _Generic(&(value), MESH_INTEGER_KINDS_, float *: MESH_FIELD_FLOAT_, double *: MESH_FIELD_FLOAT_,                     \
+        bool *: MESH_FIELD_BOOL_, char(*)[sizeof(value)]: MESH_FIELD_CHARS_, char **: MESH_FIELD_STRING_,               \
         mesh_term *: MESH_FIELD_TERM_)
 
 #define MESH_NAMES_(value, names)                                                                                      \

@@ -353,7 +353,7 @@ int mesh_struct_read(mesh_term term, mesh_arg value, mesh_reason *why)
     int error = fields_check_argument(&value, true, &fault);
     if (error == MESH_OK)
         error = fields_stage(&value, term, &copy, &fault);
-    if (error == MESH_OK)
+    if (copy != NULL)
         fields_settle(&value, copy, true);
     return fields_explain(&fault, error, why);
 }
