@@ -103,8 +103,8 @@ bool load_slots_defer_start(struct coroutine *c, struct actor *a, struct message
 {
     struct runtime *rt = c->self.runtime;
     struct load_slots *loads = &rt->state->loads;
-    const bool is_request = m->kind <= MESSAGE_CAST && !m->by_pid && !m->conflict;
-    if (half_quota_has_room(&rt->on_durable, rt->options.max_suspended) || !is_request ||
+    const bool can_wait = (m->kind <= MESSAGE_CAST || m->kind == MESSAGE_DUE) && !m->by_pid && !m->conflict;
+    if (half_quota_has_room(&rt->on_durable, rt->options.max_suspended) || !can_wait ||
         a->class->module->ops.restore == NULL)
         return false;
     spin_lock(&loads->lock);

@@ -10,8 +10,10 @@
 #include <mesh.h>
 
 #include "base/clock.h"
+#include "durable/due.h"
 #include "node/node.h"
 #include "node/quarantine_store.h"
+#include "runtime/classes.h"
 #include "state/store_adapter.h"
 #include "store/file.h"
 #include "store/file_merge.h"
@@ -244,7 +246,15 @@ static void a_hanging_load_is_reported_until_it_returns(void **state)
 
 /* ---- Processes that need no store ---- */
 
-static void expect_stacks_during_casts_to(const char *module)
+static void wake_for_due_work(const char *module, const char *id)
+{
+    struct class *class;
+    assert_int_equal(runtime_class_here(&node->runtime, module, "math", &class), MESH_OK);
+    due_add(&node->runtime, class, mesh_str(id), 0);
+}
+
+/* as_due: the processes are woken as for reminders, and get no cast. */
+static void expect_stacks_during_starts_of(const char *module, bool as_due)
 {
     enum { IDS = 200 };
     struct fake f;
@@ -260,13 +270,19 @@ static void expect_stacks_during_casts_to(const char *module)
     fake_hold_loads(&f, true);
     for (int i = 0; i < IDS; i++) {
         snprintf(id, sizeof id, "%d", i);
-        cast(module, id, 1);
+        if (as_due)
+            wake_for_due_work(module, id);
+        else
+            cast(module, id, 1);
     }
     AWAIT(times_reached(node, "store_loads") >= IDS - max_suspended);
     assert_int_equal(add("Stateless", "x", 1), 1);
     fake_hold_loads(&f, false);
-    AWAIT(counters().activations > IDS); /* so that no call is refused */
-    for (int i = 0; i < IDS; i++) {
+    if (as_due)
+        fake_await(&f, &f.loads, IDS);
+    else
+        AWAIT(counters().activations > IDS); /* so that no call is refused */
+    for (int i = 0; i < IDS && !as_due; i++) {
         snprintf(id, sizeof id, "%d", i);
         assert_int_equal(add(module, id, 0), 1);
     }
@@ -278,8 +294,14 @@ static void expect_stacks_during_casts_to(const char *module)
 static void casts_that_wait_for_a_load_leave_stacks_for_others(void **state)
 {
     (void)state;
-    expect_stacks_during_casts_to("Durable");
-    expect_stacks_during_casts_to("Plain");
+    expect_stacks_during_starts_of("Durable", false);
+    expect_stacks_during_starts_of("Plain", false);
+}
+
+static void overdue_reminders_leave_stacks_for_others(void **state)
+{
+    (void)state;
+    expect_stacks_during_starts_of("Durable", true);
 }
 
 /* ---- Snapshots ---- */
@@ -642,6 +664,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(the_deadline_of_a_hanging_database_starts_with_the_stop, set_up, folder_remove),
         cmocka_unit_test_setup_teardown(the_deadline_of_a_failing_database_starts_with_the_stop, set_up, folder_remove),
         cmocka_unit_test_setup_teardown(casts_that_wait_for_a_load_leave_stacks_for_others, set_up, folder_remove),
+        cmocka_unit_test_setup_teardown(overdue_reminders_leave_stacks_for_others, set_up, folder_remove),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
