@@ -30,6 +30,7 @@ enum {
     FILE_WAIT_MS = 1000,       /* a commit fails after waiting this long */
     FILE_RETRY_MS = 1000,      /* delay before a failed merge is retried */
     FILE_IDLE_BYTES = 1 << 20, /* less memory is not worth an early merge */
+    FILE_TRIM_BYTES = 8 << 20, /* the memory of a merge that is worth returning at once */
     FILE_IDLE_SHARE = 64,      /* a store is idle if its changes grow by less than 1/64 in file_idle_ms */
 };
 
@@ -44,6 +45,13 @@ void file_limit_memory(struct store *store, uint64_t bytes)
 }
 
 /* ---- Merges ---- */
+
+static void file_trim_heap(void)
+{
+#if defined(__GLIBC__)
+    malloc_trim(0); /* by itself, glibc returns only the end of a heap */
+#endif
+}
 
 /* Whether enough commits have accumulated. file->lock must be held. */
 static bool file_needs_merge(const struct file *f)
@@ -112,8 +120,11 @@ static void file_merge_all(struct file *f)
         f->merging = NULL;
         f->sweeps = f->states.has_holes;
         const size_t bytes = old.of[0]->bytes;
+        const bool is_large = recent_memory(old.of[0]) >= FILE_TRIM_BYTES;
         pthread_mutex_unlock(&f->lock);
         file_unpin(f, &old);
+        if (is_large)
+            file_trim_heap(); /* other threads' arenas cannot reuse what the merge has freed */
         pthread_mutex_lock(&f->lock);
         if (file_needs_sweep(f))
             file_sweep(f, bytes);
@@ -137,9 +148,7 @@ static void file_merge(void *arg)
 static void file_release_memory(struct file *f)
 {
     sqlite_run(f->states.db, "PRAGMA shrink_memory");
-#if defined(__GLIBC__)
-    malloc_trim(0); /* by itself, glibc returns only the end of a heap */
-#endif
+    file_trim_heap();
 }
 
 /* The job that waits until the store is idle, and then merges. Its starter has set file->watching. */

@@ -54,7 +54,7 @@ static int states_configure(struct states *s)
 {
     char settings[224];
     snprintf(settings, sizeof settings,
-             "PRAGMA busy_timeout=%d; PRAGMA synchronous=FULL; PRAGMA cache_size=-16000; PRAGMA wal_autocheckpoint=0;"
+             "PRAGMA busy_timeout=%d; PRAGMA synchronous=FULL; PRAGMA cache_size=-4000; PRAGMA wal_autocheckpoint=0;"
              "PRAGMA journal_size_limit=16777216; PRAGMA secure_delete=FAST",
              STATES_BUSY_MS);
     return sqlite_run(s->db, settings);
