@@ -119,7 +119,8 @@ static struct overlay_entry *overlay_init_entry(struct overlay_entry *e, mesh_by
                                 .point = value.data != NULL ? OVERLAY_ROW : OVERLAY_ABSENT};
     uint8_t *end = bytes_put(e->bytes, key.data, key.len);
     *end = 0;
-    bytes_put(end + 1, value.data, value.len);
+    if (value.data != NULL)
+        bytes_put(end + 1, value.data, value.len);
     return e;
 }
 

@@ -21,7 +21,8 @@ enum { TABLES_FIRST_PAGE_ROWS = 32 /* of a scan without a limit */ };
 
 static int tables_refuse(const struct coroutine *c, enum limit limit)
 {
-    return limit_refuse(c->self.runtime->limits, limit, MESH_ELIMIT);
+    limit_reached(c->self.runtime->limits, limit);
+    return MESH_ELIMIT;
 }
 
 int tables_check_step(struct coroutine *c)
@@ -56,7 +57,7 @@ static void tables_set_range(struct tables_reader *r, const mesh_range *range)
     }
     struct store_key_range keys = {range->reverse ? range->to : first, range->reverse ? first : range->to};
     const mesh_bytes end = tables_end_of_prefix(range->prefix, r->to);
-    if (bytes_compare(keys.from, range->prefix) < 0)
+    if (keys.from.data == NULL || bytes_compare(keys.from, range->prefix) < 0)
         keys.from = range->prefix;
     if (end.data != NULL && overlay_is_before(end, keys.to))
         keys.to = end;
