@@ -42,7 +42,7 @@
     X(EPLUGIN, "the shared object is not a usable plugin")                                                             \
     X(ELOST, "the link to the process broke, or another node took it over; the outcome is unknown")                    \
     X(ENOSTORE, "a durable module needs a store: mesh run --store, or mesh_store_open")                                \
-    X(ENOTSAVED, "the state was not saved because another node changed it; the call had no effect")                    \
+    X(ENOTSAVED, "not saved: another node changed the state, or a load failed; the call had no effect")                \
     X(ENOTDURABLE, "tables, tags and idempotency keys need a durable process, on a node that supports them")           \
     X(EDENIED, "the node's certificate does not allow it to call or serve this capability")                            \
     X(ENOROW, "the table has no such row, or the scan has no more rows")

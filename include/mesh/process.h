@@ -70,15 +70,16 @@ MESH_API int mesh_crash(mesh_process *self, mesh_term reason);
 MESH_API int mesh_checkpoint(mesh_process *self);
 
 /* Declares that the running handler leaves the saved state as it found it, so that a durable process takes no snapshot
- * in this step. Call it anywhere in the handler; it covers the whole handler and no other. Idempotency keys, posts and
- * reminders are still saved, and the reply still waits for earlier saves. A change that the handler does make may be
- * lost; the option check_read_only detects that. Has no effect outside a handler, or if the module is not durable.
+ * in this step. Call it anywhere in the handler; it covers the whole handler and no other. Idempotency keys, posts,
+ * reminders, tables and tags are still saved, and the reply still waits for earlier saves. A change that the handler
+ * does make to the state may be lost; the option check_read_only detects that. Has no effect outside a handler, or if
+ * the module is not durable.
  * Errors: MESH_EINVAL (self is NULL). */
 MESH_API int mesh_read_only(mesh_process *self);
 
-/* Stops the calling durable process when the current handler returns, and deletes its saved state and reminders
- * atomically with the handler's other effects. Its pending posts and idempotency keys remain, as do the rows that
- * detect duplicate posts (see `short_lived` and `mesh reclaim`). The next message to its id starts it with `init`.
+/* Stops the calling durable process when the current handler returns, and deletes its saved state, reminders, tables
+ * and tags atomically with the handler's other effects. Its pending posts and idempotency keys remain, as do the rows
+ * that detect duplicate posts (see `short_lived` and `mesh reclaim`). The next message to its id starts it with `init`.
  * Errors: MESH_EINVAL (self is NULL, or the module is not durable). */
 MESH_API int mesh_forget(mesh_process *self);
 
