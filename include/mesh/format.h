@@ -12,7 +12,8 @@
  *     2                     the mark         0               NULL        the pattern is piece n + 3
  *
  * The type of `first` is that of a comma expression of the pieces. More commas are impossible: the type of piece n + 2
- * is needed if it is an argument, and no C construct gives the type of an expression in the middle of a list. */
+ * is needed if it is an argument, and no C construct gives the type of an expression in the middle of a list.
+ * The expression begins with (void)0, because gcc reports an unused first operand at the caller's line. */
 #ifndef MESH_FORMAT_H
 #define MESH_FORMAT_H
 
@@ -74,7 +75,7 @@ template <class... Leading> struct mesh_formatter_ {
 /* text0 to text2 are the source of the pattern for each number of commas. The remaining pieces follow, tagged. */
 #define MESH_FORMAT_PIECES_(function, n, types, spare, pieces, text0, text1, text2, ...)                               \
     __extension__({                                                                                                    \
-        typedef __typeof__(pieces) mesh_first_;                                                                        \
+        typedef __typeof__((void)0, MESH_LIST_ pieces) mesh_first_;                                                    \
         struct {                                                                                                       \
             MESH_MEMBERS_##n##_ types const char *pattern;                                                             \
             mesh_first_ first;                                                                                         \

@@ -28,6 +28,15 @@ int f(mesh_process *self, mesh_node *n, mesh_bytes id, mesh_result *r, mesh_done
            mesh_castf(n, TO, "[~i,~i,~i,~i,~i,~i,~i,~i,~i,~i,~i,~i,~i,~i,~i,~i]", 1, 2, 3, 4, 5, 6, 7, 8, 9, 0, 1, 2, 3,
                       4, 5, 6);
 }
+struct site { mesh_node *node; const mesh_request *to; mesh_result *result; const char *pattern; int n; unsigned bit : 1; };
+struct site *next(void);
+int g(mesh_node **nodes, mesh_request *to, mesh_result *r, const char **patterns, int i, int j, int k, int l)
+{
+    return mesh_callf(next()->node, next()->to, next()->result, next()->pattern, next()->n, next()->n + 1) +
+           mesh_callf(nodes[i++], to + j++, &r[k++], patterns[l++], !next()->bit) +
+           mesh_castf(next()->node, &(mesh_request){.module = next()->pattern, .id = {0}}, "~i", -next()->n) +
+           mesh_castf(next()->node, to, "~i", mesh_castf(next()->node, to, "~i", mesh_castf(*nodes, to, "~i", 1)));
+}
 END
 
 # One mistake on each line that is marked. A compiler must report each of them.
@@ -55,7 +64,10 @@ int g(mesh_node *n, struct s s) { return mesh_castf(n, 0, "{~i, ~m}", 1, s); } /
 END
 
 for compiler in gcc clang; do
-    "$compiler" -std=c11 -fsyntax-only -Wall -Wextra -Wconversion -Wshadow -Wpedantic -Werror -I"$include" "$dir/accepted.c"
+    for sanitize in -fno-sanitize=all -fsanitize=address,undefined; do
+        "$compiler" -std=c11 -fsyntax-only -Wall -Wextra -Wconversion -Wshadow -Wpedantic -Werror "$sanitize" \
+            -I"$include" "$dir/accepted.c"
+    done
     case "$compiler" in
     gcc) flag=-ftrack-macro-expansion=0 ;;
     *) flag=-ferror-limit=0 ;;
