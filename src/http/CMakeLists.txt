@@ -36,6 +36,7 @@ mesh_embed(${CMAKE_CURRENT_BINARY_DIR}/page_files.c http/page.h
 add_library(mesh_http STATIC
     admin_route.c
     convert_exact.c
+    convert_plain.c
     convert_read.c
     convert_write.c
     dashboard.c

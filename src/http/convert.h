@@ -3,7 +3,8 @@
  *    JSON                          term
  *    null, true, false             nil, true, false
  *    12, 1.5                       64-bit integer, float
- *    ":ok"                         the atom ok; its name must not begin with ':'
+ *    ":ok"                         the atom ok; its name must not begin with ':', and one that is too long for an
+ *                                  atom makes the string a binary
  *    "::text"                      the binary ":text"; the first colon is an escape
  *    "text"                        a UTF-8 binary
  *    [1, 2]                        a list
@@ -24,6 +25,11 @@
  *
  *    {"$map": [["a", 1]]}          a map with any keys, in this order
  *    {"$etf": "awACAQI="}          any term, in the external term format without its version byte, as base64
+ *
+ * The *plain* mapping is for JSON that was not written for Mesh. Every string and key is a binary, and no character has
+ * a special meaning, so the only atoms are nil, true and false. An integer beyond 64 bits is read as a float. Atoms are
+ * written as strings, tuples and improper lists as arrays, other keys as strings with their JSON, a binary that is not
+ * UTF-8 as $base64, and pids, ports, references, funs and bitstrings as null.
  *
  * All functions are thread-safe. */
 #ifndef HTTP_CONVERT_H
@@ -53,6 +59,12 @@ int convert_write(mesh_term term, mesh_buf *out);
  * text would exceed a limit, the elements of the term are written as $etf, or else the result is MESH_ETOOBIG. */
 int convert_read_exact(mesh_bytes json, mesh_buf *out, mesh_reason *reason);
 int convert_write_exact(mesh_term term, mesh_buf *out);
+
+/* Like convert_read and convert_write, with the plain mapping. */
+int convert_read_plain(mesh_bytes json, mesh_buf *out, mesh_reason *reason);
+int convert_write_plain(mesh_term term, mesh_buf *out);
+
+bool convert_is_utf8(mesh_bytes text);
 
 /* Whether convert_read_exact's limits admit this text. */
 bool convert_fits_exact(mesh_bytes json);

@@ -237,7 +237,8 @@ static int convert_read_string(mesh_bytes text, const struct convert_reader *r)
     const mesh_bytes rest = {at + 1, text.len - 1};
     if (text.len > 1 && at[1] == ':')
         return mesh_put_binary(r->out, rest);
-    return convert_read_atom(rest, r);
+    const int rc = r->exact ? convert_read_atom(rest, r) : mesh_put_atom(r->out, rest);
+    return rc == MESH_EINVAL ? mesh_put_binary(r->out, text) : rc; /* too long for an atom */
 }
 
 static int convert_read_list(json_t *array, const struct convert_reader *r)

@@ -5,7 +5,6 @@
  * the remaining lists and maps are encoded as $term, which is always valid. */
 #include "http/convert.h"
 
-#include <jansson.h>
 #include <stdbool.h>
 #include <stdio.h>
 #include <string.h>
@@ -15,6 +14,7 @@ enum { CONVERT_WRITE_MAX_SCANS = 64 }; /* look-ahead budget, in scans per input 
 struct convert_writer {
     mesh_buf *out;
     size_t budget; /* remaining look-ahead, in bytes */
+    bool plain;
 };
 
 int convert_put_raw(mesh_buf *out, const char *text)
@@ -22,39 +22,69 @@ int convert_put_raw(mesh_buf *out, const char *text)
     return mesh_buf_append(out, text, strlen(text));
 }
 
-static int convert_write_append(const char *piece, size_t len, void *out)
+/* Returns the length of the character that begins with a byte over 0x7F, or 0 if it is invalid (RFC 3629, 4). */
+static size_t convert_write_character_len(const uint8_t *at, size_t left)
 {
-    return mesh_buf_append(out, piece, len) == MESH_OK ? 0 : -1;
+    const size_t len = at[0] < 0xC2 ? 0 : at[0] < 0xE0 ? 2 : at[0] < 0xF0 ? 3 : at[0] < 0xF5 ? 4 : 0;
+    const int min = at[0] == 0xE0 ? 0xA0 : at[0] == 0xF0 ? 0x90 : 0x80;
+    const int max = at[0] == 0xED ? 0x9F : at[0] == 0xF4 ? 0x8F : 0xBF;
+    if (len == 0 || len > left || at[1] < min || at[1] > max)
+        return 0;
+    return (len < 3 || (at[2] & 0xC0) == 0x80) && (len < 4 || (at[3] & 0xC0) == 0x80) ? len : 0;
 }
 
-int convert_text(mesh_bytes text, mesh_buf *out)
+bool convert_is_utf8(mesh_bytes text)
 {
-    json_t *string = json_stringn(text.len > 0 ? text.data : "", text.len);
-    if (string == NULL)
-        return MESH_EINVAL;
-    int rc = json_dump_callback(string, convert_write_append, out, JSON_ENCODE_ANY);
-    json_decref(string);
-    return rc == 0 ? MESH_OK : MESH_ENOMEM;
+    const uint8_t *at = text.data;
+    size_t len = 1;
+    for (size_t i = 0; i < text.len && len > 0; i += len)
+        len = at[i] < 0x80 ? 1 : convert_write_character_len(at + i, text.len - i);
+    return len > 0;
+}
+
+static int convert_write_escape(mesh_buf *out, uint8_t c)
+{
+    static const char values[] = "\"\\\b\f\n\r\t", names[] = "\"\\bfnrt", hex[] = "0123456789ABCDEF";
+    const char *value = memchr(values, c, sizeof values - 1);
+    if (value != NULL)
+        return mesh_buf_append(out, (char[]){'\\', names[value - values]}, 2);
+    return mesh_buf_append(out, (char[]){'\\', 'u', '0', '0', hex[c >> 4], hex[c & 15]}, 6);
+}
+
+/* Appends the content of a JSON string. */
+static int convert_write_escaped(mesh_buf *out, mesh_bytes text)
+{
+    const uint8_t *at = text.data;
+    int rc = MESH_OK;
+    for (size_t i = 0; i < text.len && rc == MESH_OK; i++) {
+        const size_t begin = i;
+        unsigned bits = 0;
+        for (; i < text.len && at[i] >= ' ' && at[i] != '"' && at[i] != '\\'; i++)
+            bits |= at[i];
+        const mesh_bytes run = {at + begin, i - begin};
+        rc = bits < 0x80 || convert_is_utf8(run) ? mesh_buf_append(out, run.data, run.len) : MESH_EINVAL;
+        if (rc == MESH_OK && i < text.len)
+            rc = convert_write_escape(out, at[i]);
+    }
+    return rc;
 }
 
 int convert_put_prefixed(mesh_buf *out, const char *prefix, mesh_bytes text)
 {
-    size_t begin = out->len;
+    const size_t begin = out->len;
     int rc = convert_put_raw(out, "\"");
-    if (rc == MESH_OK)
+    if (rc == MESH_OK && prefix[0] != '\0')
         rc = convert_put_raw(out, prefix);
-    if (rc != MESH_OK || text.len == 0)
-        return rc == MESH_OK ? convert_put_raw(out, "\"") : rc;
-    size_t quote = out->len;
-    rc = convert_text(text, out);
-    if (rc != MESH_OK) {
+    rc = rc ? rc : convert_write_escaped(out, text);
+    rc = rc ? rc : convert_put_raw(out, "\"");
+    if (rc != MESH_OK)
         out->len = begin;
-        return rc;
-    }
-    /* Remove the text's own opening quote. */
-    memmove(out->data + quote, out->data + quote + 1, out->len - quote - 1);
-    out->len--;
-    return MESH_OK;
+    return rc;
+}
+
+int convert_text(mesh_bytes text, mesh_buf *out)
+{
+    return convert_put_prefixed(out, "", text);
 }
 
 int convert_put_base64(mesh_buf *out, const char *form, mesh_bytes bytes)
@@ -115,42 +145,52 @@ static bool convert_write_is(mesh_bytes text, const char *word)
     return text.len == strlen(word) && memcmp(text.data, word, text.len) == 0;
 }
 
-static int convert_write_integer(mesh_buf *out, mesh_reader *r)
+static int convert_write_integer(const struct convert_writer *writer, mesh_reader *r)
 {
+    char text[20], *at = text + sizeof text;
     int64_t number;
-    mesh_buf term;
     if (mesh_read_int(r, &number) != MESH_OK)
-        return convert_write_other(out, r, false);
-    mesh_buf_init(&term);
-    int rc = mesh_put_int(&term, number);
-    if (rc == MESH_OK)
-        rc = convert_write_put_inspected(out, mesh_buf_term(&term), true);
-    mesh_buf_fini(&term);
-    return rc;
+        return convert_write_other(writer->out, r, writer->plain);
+    uint64_t rest = number < 0 ? 0 - (uint64_t)number : (uint64_t)number;
+    do
+        *--at = (char)('0' + rest % 10);
+    while ((rest /= 10) > 0);
+    if (number < 0)
+        *--at = '-';
+    return mesh_buf_append(writer->out, at, (size_t)(text + sizeof text - at));
 }
 
-static int convert_write_atom(mesh_buf *out, mesh_reader *r)
+/* Consumes a term that has no JSON form. */
+static int convert_write_foreign(const struct convert_writer *writer, mesh_reader *r)
+{
+    if (!writer->plain)
+        return convert_write_other(writer->out, r, false);
+    const int rc = mesh_read_skip(r);
+    return rc ? rc : convert_put_raw(writer->out, "null");
+}
+
+static int convert_write_atom(const struct convert_writer *writer, mesh_reader *r)
 {
     mesh_reader at = *r;
     mesh_bytes name;
-    if (mesh_read_atom(&at, &name) != MESH_OK || convert_write_starts(name, ':'))
-        return convert_write_other(out, r, false);
+    if (mesh_read_atom(&at, &name) != MESH_OK || (!writer->plain && convert_write_starts(name, ':')))
+        return convert_write_foreign(writer, r);
     *r = at;
     if (convert_write_is(name, "nil"))
-        return convert_put_raw(out, "null");
+        return convert_put_raw(writer->out, "null");
     if (convert_write_is(name, "true") || convert_write_is(name, "false"))
-        return mesh_buf_append(out, name.data, name.len);
-    return convert_put_prefixed(out, ":", name);
+        return mesh_buf_append(writer->out, name.data, name.len);
+    return convert_put_prefixed(writer->out, writer->plain ? "" : ":", name);
 }
 
-static int convert_write_binary(mesh_buf *out, mesh_reader *r)
+static int convert_write_binary(const struct convert_writer *writer, mesh_reader *r)
 {
     mesh_bytes bytes;
     int rc = mesh_read_binary(r, &bytes);
     if (rc != MESH_OK)
         return rc;
-    rc = convert_put_prefixed(out, convert_write_starts(bytes, ':') ? ":" : "", bytes);
-    return rc == MESH_EINVAL ? convert_put_base64(out, "$base64", bytes) : rc;
+    rc = convert_put_prefixed(writer->out, !writer->plain && convert_write_starts(bytes, ':') ? ":" : "", bytes);
+    return rc == MESH_EINVAL ? convert_put_base64(writer->out, "$base64", bytes) : rc;
 }
 
 /* ---- Containers ---- */
@@ -207,7 +247,7 @@ static bool convert_write_is_proper(struct convert_writer *writer, const mesh_re
 static int convert_write_list(struct convert_writer *writer, mesh_reader *r)
 {
     uint32_t count;
-    if (!convert_write_is_proper(writer, r))
+    if (!writer->plain && !convert_write_is_proper(writer, r))
         return convert_write_other(writer->out, r, false);
     int rc = convert_put_raw(writer->out, "[");
     for (bool first = true; rc == MESH_OK && mesh_read_type(r) == MESH_TYPE_LIST; first = false) {
@@ -215,16 +255,9 @@ static int convert_write_list(struct convert_writer *writer, mesh_reader *r)
         if (rc == MESH_OK)
             rc = convert_write_values(writer, r, count, first);
     }
-    if (rc == MESH_OK)
-        rc = mesh_read_empty(r);
+    if (rc == MESH_OK && mesh_read_empty(r) != MESH_OK) /* the tail of an improper list */
+        rc = convert_write_values(writer, r, 1, false);
     return rc == MESH_OK ? convert_put_raw(writer->out, "]") : rc;
-}
-
-static bool convert_write_is_utf8(mesh_bytes text)
-{
-    json_t *string = json_stringn(text.len > 0 ? text.data : "", text.len);
-    json_decref(string);
-    return string != NULL;
 }
 
 static int convert_write_read_key(mesh_reader *at, bool atom_wanted, mesh_bytes *text)
@@ -236,7 +269,7 @@ static int convert_write_read_key(mesh_reader *at, bool atom_wanted, mesh_bytes 
 static bool convert_write_is_key(mesh_bytes text, bool is_atom)
 {
     return (text.len == 0 || memchr(text.data, '\0', text.len) == NULL) &&
-           (is_atom || (text.len <= MESH_ATOM_MAX_CHARS && convert_write_is_utf8(text)));
+           (is_atom || (text.len <= MESH_ATOM_MAX_CHARS && convert_is_utf8(text)));
 }
 
 /* Returns true if the map's keys are all atoms or all binaries, and valid as object keys. */
@@ -277,32 +310,69 @@ static int convert_write_map(struct convert_writer *writer, mesh_reader *r)
     return rc == MESH_OK ? convert_put_raw(writer->out, "}") : rc;
 }
 
+/* A key that is neither an atom nor text becomes a string with its JSON. */
+static int convert_write_plain_key(const struct convert_writer *writer, mesh_reader *r)
+{
+    mesh_reader at = *r;
+    mesh_bytes name;
+    mesh_buf json;
+    if (mesh_read_atom(&at, &name) == MESH_OK || (mesh_read_binary(&at, &name) == MESH_OK && convert_is_utf8(name))) {
+        *r = at;
+        return convert_text(name, writer->out);
+    }
+    mesh_buf_init(&json);
+    int rc = convert_write_value(&(struct convert_writer){&json, 0, true}, r);
+    rc = rc ? rc : convert_text(mesh_buf_bytes(&json), writer->out);
+    mesh_buf_fini(&json);
+    return rc;
+}
+
+static int convert_write_plain_map(struct convert_writer *writer, mesh_reader *r)
+{
+    uint32_t pairs = 0;
+    int rc = mesh_read_map(r, &pairs);
+    rc = rc ? rc : convert_put_raw(writer->out, "{");
+    for (uint32_t i = 0; i < pairs && rc == MESH_OK; i++) {
+        rc = i > 0 ? convert_put_raw(writer->out, ",") : MESH_OK;
+        rc = rc ? rc : convert_write_plain_key(writer, r);
+        rc = rc ? rc : convert_put_raw(writer->out, ":");
+        rc = rc ? rc : convert_write_value(writer, r);
+    }
+    return rc ? rc : convert_put_raw(writer->out, "}");
+}
+
 static int convert_write_value(struct convert_writer *writer, mesh_reader *r)
 {
     switch (mesh_read_type(r)) {
     case MESH_TYPE_INT:
-        return convert_write_integer(writer->out, r);
+        return convert_write_integer(writer, r);
     case MESH_TYPE_FLOAT:
         return convert_write_other(writer->out, r, true);
     case MESH_TYPE_ATOM:
-        return convert_write_atom(writer->out, r);
+        return convert_write_atom(writer, r);
     case MESH_TYPE_BINARY:
-        return convert_write_binary(writer->out, r);
+        return convert_write_binary(writer, r);
     case MESH_TYPE_TUPLE:
         return convert_write_tuple(writer, r);
     case MESH_TYPE_LIST:
     case MESH_TYPE_EMPTY:
         return convert_write_list(writer, r);
     case MESH_TYPE_MAP:
-        return convert_write_map(writer, r);
+        return writer->plain ? convert_write_plain_map(writer, r) : convert_write_map(writer, r);
     default:
-        return convert_write_other(writer->out, r, false);
+        return convert_write_foreign(writer, r);
     }
 }
 
 int convert_write(mesh_term term, mesh_buf *out)
 {
-    struct convert_writer writer = {out, CONVERT_WRITE_MAX_SCANS * term.len + CONVERT_WRITE_MAX_SCANS};
+    struct convert_writer writer = {out, CONVERT_WRITE_MAX_SCANS * term.len + CONVERT_WRITE_MAX_SCANS, false};
     mesh_reader r = mesh_reader_of(term);
     return convert_write_value(&writer, &r);
+}
+
+int convert_write_plain(mesh_term term, mesh_buf *out)
+{
+    mesh_reader r = mesh_reader_of(term);
+    return convert_write_value(&(struct convert_writer){out, 0, true}, &r);
 }

@@ -234,7 +234,8 @@ static void bounds_are_checked_first(void **state)
     reads_bytes("\"[[,,:\\\"[\"", 10, "\"[[,,:\\\"[\""); /* delimiters in strings are not counted */
     text[258] = '"';
     text[257] = 'a';
-    refuses_bytes(text, 259, MESH_EBADTERM, "255 characters");
+    text[259] = '\0';
+    reads(text, text); /* too long for an atom */
     free(text);
 }
 
@@ -288,6 +289,75 @@ static void random_terms_round_trip(void **state)
         mesh_buf_fini(all[i]);
 }
 
+/* ---- The plain mapping ---- */
+
+/* Asserts that `json` is read as `term`, and that this is written as `again`. Either text may be NULL. */
+static void plain(const char *json, const char *term, const char *again)
+{
+    mesh_buf got, wanted;
+    mesh_reason reason;
+    mesh_buf_init(&got);
+    mesh_buf_init(&wanted);
+    assert_int_equal(mesh_parse(term, strlen(term), &wanted, NULL), MESH_OK);
+    if (json != NULL && (convert_read_plain(mesh_str(json), &got, &reason) != MESH_OK ||
+                         !mesh_term_equal(mesh_buf_term(&got), mesh_buf_term(&wanted))))
+        fail_msg("%s is not %s. %s", json, term, reason.text);
+    mesh_buf_clear(&got);
+    assert_int_equal(convert_write_plain(mesh_buf_term(&wanted), &got), MESH_OK);
+    assert_int_equal(mesh_buf_append(&got, "", 1), MESH_OK);
+    assert_string_equal((const char *)got.data, again != NULL ? again : json);
+    mesh_buf_fini(&wanted);
+    mesh_buf_fini(&got);
+}
+
+static void plain_refuses(mesh_bytes json, int error, const char *why)
+{
+    mesh_buf out;
+    mesh_reason reason;
+    mesh_buf_init(&out);
+    assert_int_equal(convert_read_plain(json, &out, &reason), error);
+    assert_int_equal(out.len, 0);
+    if (strstr(reason.text, why) == NULL)
+        fail_msg("'%s' has not '%s'", reason.text, why);
+    mesh_buf_fini(&out);
+}
+
+static void plain_json_has_no_special_strings_or_keys(void **state)
+{
+    (void)state;
+    plain("[\":)\",\"::\",\":nil\",null,true,false]", "[\":)\", \"::\", \":nil\", nil, true, false]", NULL);
+    plain("{\"$term\":\":a\"}", "%{\"$term\" => \":a\"}", NULL);
+    plain("{\"$tuple\":[[],{}],\"a\\u0000\":1}", "%{\"$tuple\" => [[], %{}], \"a\\0\" => 1}", NULL);
+    plain(" [ -0 , 1E2, -12.5e-1 ,1e-999]\n", "[0, 100.0, -1.25, 0.0]", "[0,100.0,-1.25,0.0]");
+    plain("[-9223372036854775808,18446744073709551615]", "[-9223372036854775808, 18446744073709551615]", NULL);
+    plain("100000000000000000000", "1.0e20", "1.0e20");
+    plain("\"\\/\\u00fc\\ud83d\\ude00\\n\"", "\"/\u00fc\U0001F600\\n\"", "\"/\u00fc\U0001F600\\n\"");
+    plain("\"\\ud83d\\u0041\\ude00\"", "\"\uFFFDA\uFFFD\"", "\"\uFFFDA\uFFFD\"");
+    plain(NULL, "{:ok, :\":a\", [1 | 2], <<255>>, <<1::3>>}", "[\"ok\",\":a\",[1,2],{\"$base64\":\"/w==\"},null]");
+    plain(NULL, "%{:a => 1, 2 => 3, {4, :b} => 5}", "{\"a\":1,\"2\":3,\"[4,\\\"b\\\"]\":5}");
+}
+
+static void plain_json_is_validated_and_bounded(void **state)
+{
+    static const char *const invalid[][2] = {
+        {"", "a value"},         {"[1,]", "column 4"},      {"[1\n 2]", "line 2, column 2"},
+        {"{a:1}", "a key"},      {"{\"a\" 1}", "a :"},      {"{\"a\":1]", "comma or }"},
+        {"01", "a number"},      {"1.", "a number"},        {"1e", "a number"},
+        {"1e999", "a double"},   {"1 1", "nothing"},        {"\"a", "at the end"},
+        {"\"\t\"", "an escape"}, {"\"\\u12\"", "\\\\"},     {"\"\355\240\200\"", "UTF-8"},
+        {"nul", "a value"},      {"\"\300\200\"", "UTF-8"}, {"[{\"a\":1,\"\\u0061\":2}]", "once"}};
+    char *text = memset(malloc(CONVERT_MAX_BYTES + 1), '[', CONVERT_MAX_BYTES + 1);
+    (void)state;
+    for (size_t i = 0; i < sizeof invalid / sizeof invalid[0]; i++)
+        plain_refuses(mesh_str(invalid[i][0]), MESH_EBADTERM, invalid[i][1]);
+    plain_refuses((mesh_bytes){text, CONVERT_MAX_BYTES + 1}, MESH_ETOOBIG, "bytes");
+    plain_refuses((mesh_bytes){text, CONVERT_MAX_DEPTH + 1}, MESH_ETOOBIG, "levels");
+    for (int i = 1; i < 200000; i += 2)
+        memcpy(text + i, "0,", 2);
+    plain_refuses((mesh_bytes){text, 200000}, MESH_ETOOBIG, "elements");
+    free(text);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -302,6 +372,8 @@ int main(void)
         cmocka_unit_test(bounds_are_checked_first),
         cmocka_unit_test(looking_ahead_is_bounded),
         cmocka_unit_test(random_terms_round_trip),
+        cmocka_unit_test(plain_json_has_no_special_strings_or_keys),
+        cmocka_unit_test(plain_json_is_validated_and_bounded),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
