@@ -54,15 +54,34 @@ int keys_make_request(const mesh_request *request, mesh_bytes key, struct keys_r
 
 struct keys_call {
     mesh_bytes key;
+    mesh_bytes bare; /* the key without quotes and trailing spaces */
     mesh_term payload;
     uint64_t hash; /* of the payload; the same on every node */
 };
+
+/* HTTP clients may write a key as a quoted string, or follow it with spaces. Such a key has two rows: one as it was
+ * written, which earlier releases look up, and one for its bare form, which every spelling finds. */
+static mesh_bytes keys_bare(mesh_bytes key)
+{
+    const uint8_t *text = key.data;
+    size_t len = key.len;
+    while (len > 1 && text[len - 1] == ' ')
+        len--;
+    const bool is_quoted = len > 2 && text[0] == '"' && text[len - 1] == '"';
+    if (len == key.len && !is_quoted)
+        return key;
+    for (size_t i = 0; i < len; i++)
+        if (text[i] < ' ')
+            return key;
+    return is_quoted && text[len - 2] != ' ' ? (mesh_bytes){text + 1, len - 2} : (mesh_bytes){text, len};
+}
 
 static bool keys_decode(const struct message *m, struct keys_call *call)
 {
     if (mesh_match(payload_term(&m->body), "{~b, ~t}", &call->key, &call->payload) != MESH_OK || call->key.len == 0 ||
         call->key.len > MESH_KEY_MAX)
         return false;
+    call->bare = keys_bare(call->key);
     call->hash = siphash13((struct siphash_key){0, 0}, call->payload.data, call->payload.len);
     return true;
 }
@@ -85,9 +104,12 @@ static int keys_put(struct gate *g, const struct keys_call *call, mesh_term repl
     int rc = mesh_buf_append(&value, hash, sizeof hash);
     if (rc == MESH_OK && reply.data != NULL)
         rc = mesh_buf_append(&value, reply.data, reply.len);
-    const struct store_row row = {
+    struct store_row row = {
         .part = STORE_KEY, .name = call->key, .value = mesh_buf_bytes(&value), .due_ms = keys_expiry_ms(g)};
     if (rc == MESH_OK)
+        rc = keys_put_row(g, &row);
+    row.name = call->bare;
+    if (rc == MESH_OK && call->bare.len != call->key.len)
         rc = keys_put_row(g, &row);
     if (rc == MESH_OK)
         keys_schedule_expiry(g, row.due_ms);
@@ -122,9 +144,14 @@ static void keys_handle_repeat(struct coroutine *c, struct message *m, const str
     else if (reply.len > 0)
         ticket_answer_on(g->runtime, c->worker, (mesh_from){m, ticket_value(m)}, reply);
     else
-        rc = keys_waiters_add_repeat(&g->keys->waiters, c->worker, keys_hash(g, call->key), m);
+        rc = keys_waiters_add_repeat(&g->keys->waiters, c->worker, keys_hash(g, call->bare), m);
     if (rc != MESH_OK)
         keys_fail(c, m, rc, LIMIT_KEY_WAITERS);
+}
+
+static bool keys_is_live(const struct store_row *row)
+{
+    return row != NULL && row->value.len >= KEYS_HASH_BYTES && row->due_ms > clock_wall_ms();
 }
 
 /* Returns true and the payload if the handler must run. Otherwise m has been answered, or waits for the first call. May
@@ -135,7 +162,9 @@ static bool keys_begin(struct coroutine *c, struct message *m, mesh_term *payloa
     struct keys_call call;
     const struct store_row *row = NULL;
     int rc = keys_decode(m, &call) ? keys_find(c, call.key, &row) : MESH_EINVAL;
-    if (row != NULL && row->value.len >= KEYS_HASH_BYTES && row->due_ms > clock_wall_ms()) {
+    if (rc == MESH_OK && !keys_is_live(row) && call.bare.len != call.key.len)
+        rc = keys_find(c, call.bare, &row);
+    if (rc == MESH_OK && keys_is_live(row)) {
         keys_handle_repeat(c, m, &call, row);
         return false;
     }
@@ -162,7 +191,7 @@ static int keys_end(struct coroutine *c, struct message *m)
         return MESH_EINVAL;
     const bool has_reply = gate_has_reply(g, m);
     if (!has_reply)
-        keys_waiters_add_first(&g->keys->waiters, c->worker, keys_hash(g, call.key), keys_expiry_ms(g), m);
+        keys_waiters_add_first(&g->keys->waiters, c->worker, keys_hash(g, call.bare), keys_expiry_ms(g), m);
     return keys_put(g, &call, has_reply && m->error == MESH_OK ? payload_term(&m->reply) : (mesh_term){0});
 }
 
@@ -187,7 +216,7 @@ void keys_store_reply(struct gate *g, struct worker *w, struct message *m)
     struct keys_call call;
     const mesh_term reply = payload_term(&m->reply);
     if (keys_decode(m, &call) && keys_put(g, &call, reply) == MESH_OK) {
-        keys_waiters_reply(&g->keys->waiters, g->runtime, w, keys_hash(g, call.key), reply);
+        keys_waiters_reply(&g->keys->waiters, g->runtime, w, keys_hash(g, call.bare), reply);
         return;
     }
     payload_drop(&m->reply);
