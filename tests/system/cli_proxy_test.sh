@@ -36,3 +36,7 @@ for _ in 1 2 3 4 5; do # over connections that are kept
     has '^\[":hello","Ada",[0-9]+\]$'
 done
 [ "$(curl -s -o /dev/null -w '%{http_code}' "http://$proxy/metrics")" = 404 ] || fail "numbers are shown to everybody"
+
+# nginx reads this path as /call/x, and the node as a query of the dashboard.
+run 0 curl -s --path-as-is -H 'Host: api.example.com' "http://$proxy/admin/find/d//..%2F..%2F..%2Fcall/x"
+has '<title>404 Not Found'
