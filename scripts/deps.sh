@@ -5,9 +5,15 @@ set -eu
 
 # valgrind: by its header the library tells it of stacks; without it all else is the same
 build="build-essential cmake ninja-build pkg-config libuv1-dev libssl-dev libc-ares-dev libyaml-dev
-    libedit-dev libmicrohttpd-dev libjansson-dev libsqlite3-dev valgrind"
+    libedit-dev libllhttp-dev libjansson-dev libsqlite3-dev valgrind"
 build_tools="cc c++ cmake ninja pkg-config"
-build_libs="libuv libcrypto libcares yaml-0.1 libedit libmicrohttpd jansson sqlite3"
+build_libs="libuv libcrypto libcares yaml-0.1 libedit jansson sqlite3"
+# Debian 12 has no libllhttp-dev. Its node-llhttp has the C sources, which the build compiles (cmake/llhttp.cmake).
+if [ -e /usr/share/llhttp/llhttp.c ]; then
+    build="${build%%libllhttp-dev*}${build#*libllhttp-dev}"
+else
+    build_libs="$build_libs libllhttp"
+fi
 # llvm: names in the reports of clang's sanitizers, and the tools of coverage.sh
 # lld: links the tests, where it is there, in a third of the time
 # dnsmasq-base: a DNS server for tests of discovery; it brings no service
@@ -137,6 +143,7 @@ as_root=""
 if [ "$(id -u)" != 0 ]; then
     command -v sudo >/dev/null || {
         echo "Install these packages as root, then try again:$missing" >&2
+        case "$missing" in *libllhttp-dev*) echo "On Debian 12, node-llhttp replaces libllhttp-dev." >&2 ;; esac
         exit 1
     }
     as_root="sudo"
@@ -156,8 +163,14 @@ if [ -n "$silent" ] && [ ! -e "$policy" ]; then
     printf '#!/bin/sh\nexit 101\n' | $as_root tee "$policy" >/dev/null
     $as_root chmod 755 "$policy"
 fi
-echo "Installing:$missing"
 $as_root apt-get update -qq
+case "$missing" in
+*libllhttp-dev*)
+    apt-cache show libllhttp-dev 2>/dev/null | grep -q . ||
+        missing="${missing%%libllhttp-dev*}node-llhttp${missing#*libllhttp-dev}"
+    ;;
+esac
+echo "Installing:$missing"
 # shellcheck disable=SC2086 # a list of words
 $as_root env DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends $missing >/dev/null
 for service in $silent; do

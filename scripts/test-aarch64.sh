@@ -6,14 +6,15 @@
 set -eu
 cd "$(dirname "$0")/.."
 packages="libuv1 libuv1-dev libssl3 libssl-dev libc-ares2 libc-ares-dev libyaml-0-2 libyaml-dev libcmocka0 libcmocka-dev
-    libjansson4 libjansson-dev libmicrohttpd12 libmicrohttpd-dev libgnutls30 libgnutls28-dev libnettle8 libhogweed6
-    nettle-dev libgmp10 libgmp-dev libidn2-0 libidn2-dev libunistring2 libtasn1-6 libtasn1-6-dev libp11-kit0
-    libp11-kit-dev libffi8 libedit2 libedit-dev libbsd0 libmd0 libtinfo6 libsqlite3-0
-    libsqlite3-dev"
+    libjansson4 libjansson-dev libedit2 libedit-dev libbsd0 libmd0 libtinfo6 libsqlite3-0 libsqlite3-dev"
 sysroot="$PWD/build/aarch64-sysroot"
 apt="$PWD/build/aarch64-apt"
 
 scripts/deps.sh aarch64
+# Without a library of llhttp, the build compiles the host's sources.
+if pkg-config --exists libllhttp; then
+    packages="$packages libllhttp-dev libllhttp$(pkg-config --modversion libllhttp | cut -d . -f 1,2)"
+fi
 
 # Downloads the packages and unpacks them; .complete names what is there.
 fill_sysroot() {

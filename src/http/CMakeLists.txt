@@ -1,5 +1,5 @@
-# The HTTP server. It uses only the public API, and is the only part that needs libmicrohttpd and jansson.
-pkg_check_modules(MICROHTTPD REQUIRED IMPORTED_TARGET libmicrohttpd)
+# The HTTP server. It uses only the public API, and is the only part that needs llhttp and jansson.
+include(${PROJECT_SOURCE_DIR}/cmake/llhttp.cmake)
 pkg_check_modules(JANSSON REQUIRED IMPORTED_TARGET jansson)
 
 # The dashboard.
@@ -35,6 +35,8 @@ mesh_embed(${CMAKE_CURRENT_BINARY_DIR}/page_files.c http/page.h
 
 add_library(mesh_http STATIC
     admin_route.c
+    call_route.c
+    connection.c
     convert_exact.c
     convert_plain.c
     convert_read.c
@@ -42,22 +44,29 @@ add_library(mesh_http STATIC
     dashboard.c
     endpoint.c
     exchange.c
+    exchange_respond.c
     find_route.c
     find_text.c
     gather.c
     head.c
     health_reply.c
     listener.c
+    loop.c
     metrics.c
     metrics_modules.c
     metrics_process.c
     page.c
     query_cache.c
     reply.c
+    request.c
+    response.c
+    seen.c
     server.c
     show_reply.c
+    status_route.c
+    stream.c
     tokens.c
     ${CMAKE_CURRENT_BINARY_DIR}/page_files.c)
 mesh_unit(mesh_http)
 target_include_directories(mesh_http PUBLIC ${PROJECT_SOURCE_DIR}/include PRIVATE ${PROJECT_SOURCE_DIR}/src)
-target_link_libraries(mesh_http PUBLIC PkgConfig::MICROHTTPD PkgConfig::JANSSON Threads::Threads PRIVATE mesh_flags)
+target_link_libraries(mesh_http PUBLIC mesh_llhttp PkgConfig::UV PkgConfig::JANSSON Threads::Threads PRIVATE mesh_flags)

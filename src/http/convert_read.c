@@ -16,6 +16,7 @@ struct convert_reader {
     mesh_buf *out;
     mesh_reason *reason;
     bool exact;
+    bool *reordered; /* NULL unless members are sorted */
 };
 
 static int convert_read_fail(int error, mesh_reason *reason, const char *format, ...)
@@ -249,6 +250,37 @@ static int convert_read_list(json_t *array, const struct convert_reader *r)
     return rc == MESH_OK ? mesh_put_empty(r->out) : rc;
 }
 
+static int convert_read_member(const char *key, json_t *item, const struct convert_reader *r)
+{
+    const int rc = convert_read_atom(mesh_str(key + (key[0] == '$')), r);
+    return rc == MESH_OK ? convert_read_value(item, r) : rc;
+}
+
+static int convert_read_compare_keys(const void *a, const void *b)
+{
+    return strcmp(*(const char *const *)a, *(const char *const *)b);
+}
+
+static int convert_read_sorted_members(json_t *object, const struct convert_reader *r)
+{
+    const char **keys = calloc(json_object_size(object), sizeof *keys), *key;
+    json_t *item;
+    size_t count = 0;
+    int rc = MESH_OK;
+    if (keys == NULL)
+        return MESH_ENOMEM;
+    json_object_foreach(object, key, item)
+    {
+        *r->reordered = *r->reordered || (count > 0 && strcmp(keys[count - 1], key) > 0);
+        keys[count++] = key;
+    }
+    qsort(keys, count, sizeof *keys, convert_read_compare_keys);
+    for (size_t i = 0; i < count && rc == MESH_OK; i++)
+        rc = convert_read_member(keys[i], json_object_get(object, keys[i]), r);
+    free(keys);
+    return rc;
+}
+
 static int convert_read_map(json_t *object, const struct convert_reader *r)
 {
     const char *key;
@@ -258,12 +290,12 @@ static int convert_read_map(json_t *object, const struct convert_reader *r)
     if (is_special)
         return convert_read_special(object, r);
     int rc = mesh_put_map(r->out, (uint32_t)json_object_size(object));
+    if (rc == MESH_OK && r->reordered != NULL && json_object_size(object) > 1)
+        return convert_read_sorted_members(object, r);
     json_object_foreach(object, key, item)
     {
         if (rc == MESH_OK)
-            rc = convert_read_atom(mesh_str(key + (key[0] == '$')), r);
-        if (rc == MESH_OK)
-            rc = convert_read_value(item, r);
+            rc = convert_read_member(key, item, r);
     }
     return rc;
 }
@@ -375,7 +407,7 @@ static bool convert_read_is_utf16(mesh_bytes json)
            ((at[0] == 0) != (at[1] == 0) || memcmp(at, "\xff\xfe", 2) == 0 || memcmp(at, "\xfe\xff", 2) == 0);
 }
 
-static int convert_read_with(mesh_bytes json, bool exact, mesh_buf *out, mesh_reason *reason)
+static int convert_read_with(mesh_bytes json, bool exact, bool *reordered, mesh_buf *out, mesh_reason *reason)
 {
     json_error_t error;
     reason->text[0] = '\0';
@@ -391,7 +423,7 @@ static int convert_read_with(mesh_bytes json, bool exact, mesh_buf *out, mesh_re
                               JSON_REJECT_DUPLICATES | JSON_DECODE_ANY | JSON_ALLOW_NUL, &error);
     if (tree == NULL)
         return convert_read_report(&error, reason);
-    rc = convert_read_value(tree, &(struct convert_reader){out, reason, exact});
+    rc = convert_read_value(tree, &(struct convert_reader){out, reason, exact, reordered});
     json_decref(tree);
     if (rc != MESH_OK) {
         mesh_buf_clear(out);
@@ -403,10 +435,16 @@ static int convert_read_with(mesh_bytes json, bool exact, mesh_buf *out, mesh_re
 
 int convert_read(mesh_bytes json, mesh_buf *out, mesh_reason *reason)
 {
-    return convert_read_with(json, false, out, reason);
+    return convert_read_with(json, false, NULL, out, reason);
+}
+
+int convert_read_sorted(mesh_bytes json, mesh_buf *out, bool *reordered, mesh_reason *reason)
+{
+    *reordered = false;
+    return convert_read_with(json, false, reordered, out, reason);
 }
 
 int convert_read_exact(mesh_bytes json, mesh_buf *out, mesh_reason *reason)
 {
-    return convert_read_with(json, true, out, reason);
+    return convert_read_with(json, true, NULL, out, reason);
 }

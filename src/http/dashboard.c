@@ -1,5 +1,5 @@
 /* Request handler of the dashboard. It serves static files (page.h) and /admin/ queries (admin_route.h); a query
- * suspends its connection until the result is ready. Runs on libmicrohttpd's thread, except for dashboard_on_result. */
+ * suspends its connection until the result is ready. Runs on a loop thread, except for dashboard_on_result. */
 #include <stddef.h>
 #include <string.h>
 
@@ -10,7 +10,7 @@
  * ones send cross-site JSON only after a CORS preflight, which this server never approves. */
 void dashboard_check(struct exchange *x, bool is_get, bool is_post)
 {
-    const char *site = exchange_header(x, "Sec-Fetch-Site");
+    const char *site = x->request->headers[HEADER_SEC_FETCH_SITE];
     const bool mutates = x->route != NULL && x->route->mutates;
     if (mutates ? !is_post : !is_get)
         exchange_reject(x, 405, "HTTP_METHOD", mutates ? "expected POST" : "expected GET");
@@ -18,21 +18,17 @@ void dashboard_check(struct exchange *x, bool is_get, bool is_post)
         return;
     else if (site != NULL && strcmp(site, "same-origin") != 0 && strcmp(site, "none") != 0)
         exchange_reject(x, 403, "HTTP_ORIGIN", "cross-site requests are not allowed");
-    else if (mutates && x->server->tokens == NULL && !head_is_json(exchange_header(x, MHD_HTTP_HEADER_CONTENT_TYPE)))
+    else if (mutates && x->server->tokens == NULL && !head_is_json(x->request->headers[HEADER_CONTENT_TYPE]))
         exchange_reject(x, 415, "HTTP_TYPE", "expected Content-Type: application/json");
 }
 
-static enum MHD_Result dashboard_respond(struct exchange *x, unsigned status, mesh_bytes content, const char *type)
+/* Files are constant, and the exchange keeps its result until the response is sent. */
+static void dashboard_respond(struct exchange *x, unsigned status, mesh_bytes content, const char *type)
 {
-    /* No copy is needed: files are constant, and the exchange keeps its result until the response is sent. */
-    struct MHD_Response *response =
-        MHD_create_response_from_buffer(content.len, (void *)(uintptr_t)content.data, MHD_RESPMEM_PERSISTENT);
-    if (response == NULL)
-        return MHD_NO;
-    MHD_add_response_header(response, "Content-Security-Policy", PAGE_POLICY);
-    MHD_add_response_header(response, "X-Content-Type-Options", "nosniff");
-    MHD_add_response_header(response, "Referrer-Policy", "no-referrer");
-    return exchange_queue(x, status, response, type);
+    static const char headers[] = "Content-Security-Policy: " PAGE_POLICY "\r\n"
+                                  "X-Content-Type-Options: nosniff\r\n"
+                                  "Referrer-Policy: no-referrer\r\n";
+    exchange_respond(x, status, type, headers, content);
 }
 
 /* Runs on any thread. */
@@ -46,12 +42,11 @@ static bool dashboard_submit(struct exchange *x, mesh_buf *args)
 {
     struct http_server *server = x->server;
     x->waiter.done = dashboard_on_result;
-    pthread_mutex_lock(&server->lock);
-    const enum http_state state = server->state;
+    const enum http_state state = http_lock(server);
     const bool serves = state == HTTP_READY || state == HTTP_DRAINING;
     if (serves)
         query_cache_submit(server->queries, x->route, args, &x->waiter);
-    pthread_mutex_unlock(&server->lock);
+    http_unlock(server);
     if (state == HTTP_STARTING)
         exchange_reject(x, 503, "HTTP_STARTING", "the node is starting");
     else if (!serves)
@@ -59,7 +54,7 @@ static bool dashboard_submit(struct exchange *x, mesh_buf *args)
     return serves;
 }
 
-static enum MHD_Result dashboard_reject_path(struct exchange *x, int error)
+static void dashboard_reject_path(struct exchange *x, int error)
 {
     char expected[160];
     snprintf(expected, sizeof expected, "expected %s", x->route->path);
@@ -70,24 +65,31 @@ static enum MHD_Result dashboard_reject_path(struct exchange *x, int error)
     else
         refusal_set(&x->refusal, error,
                     error == MESH_EINVAL ? "the path has a % without two hexadecimal digits" : NULL);
-    return exchange_respond_refusal(x);
+    exchange_respond_refusal(x);
 }
 
-enum MHD_Result dashboard_run(struct exchange *x, const char *path)
+static void dashboard_begin_query(struct exchange *x)
 {
-    const struct query_result *result = x->waiter.result;
     mesh_buf args;
-    if (x->file != NULL)
-        return dashboard_respond(x, 200, (mesh_bytes){x->file->content->bytes, x->file->content->len}, x->file->type);
-    if (result != NULL)
-        return dashboard_respond(x, query_result_status(result), query_result_json(result), "application/json");
     mesh_buf_init(&args);
-    const int rc = admin_route_parse(x->route, path, &args);
-    if (rc == MESH_OK) {
+    const int rc = admin_route_parse(x->route, x->request->path, &args);
+    if (rc != MESH_OK) {
+        dashboard_reject_path(x, rc);
+    } else {
         exchange_suspend(x);
         if (!dashboard_submit(x, &args))
             exchange_resume(x);
     }
     mesh_buf_fini(&args);
-    return rc == MESH_OK ? MHD_YES : dashboard_reject_path(x, rc);
+}
+
+void dashboard_run(struct exchange *x)
+{
+    const struct query_result *result = x->waiter.result;
+    if (x->file != NULL)
+        dashboard_respond(x, 200, (mesh_bytes){x->file->content->bytes, x->file->content->len}, x->file->type);
+    else if (result != NULL)
+        dashboard_respond(x, query_result_status(result), query_result_json(result), "application/json");
+    else
+        dashboard_begin_query(x);
 }

@@ -1,71 +1,62 @@
-/* Internal state of the HTTP server, its connections and its requests ("exchanges"). */
+/* Internal state of the HTTP server and of its requests ("exchanges"). An exchange belongs to the loop thread of its
+ * connection, except while it is suspended. */
 #ifndef HTTP_EXCHANGE_H
 #define HTTP_EXCHANGE_H
 
-#include <microhttpd.h>
 #include <pthread.h>
 #include <stdatomic.h>
 
 #include <mesh/call.h>
 
+#include "http/connection.h"
 #include "http/head.h"
 #include "http/listener.h"
 #include "http/metrics.h"
 #include "http/page.h"
 #include "http/query_cache.h"
 #include "http/reply.h"
+#include "http/seen.h"
 #include "http/server.h"
 
 enum http_state { HTTP_STARTING, HTTP_READY, HTTP_DRAINING, HTTP_CLOSED };
 
-/* A client connection, linked into its server's list. */
-struct http_connection {
-    struct http_connection *prev, *next;
-    int fd;
-    bool suspended;    /* waits for a call or query; no timeout applies */
-    bool idle;         /* between requests */
-    bool over_limit;   /* accepted beyond max_connections; gets 503 */
-    uint64_t since_ms; /* start of the current phase, for timeouts */
-};
-
 struct http_server {
     mesh_node *node;
     struct query_cache *queries;
-    bool dashboard_only;
-    struct tokens *tokens, *read_tokens; /* NULL if not configured */
-    bool local_hosts;                    /* no token is required, so the Host header is checked instead */
+    bool dashboard_only, no_dashboard;
+    struct tokens *tokens, *read_tokens; /* NULL if not configured; without tokens, the Host header is checked */
     const char *const *hosts;
     size_t host_count;
-    uint32_t idle_s, slow_ms;
     size_t max_connections;
+    struct loops loops;
     struct listener listener;
-    struct MHD_Daemon *daemon;
-    atomic_size_t open; /* exchanges in progress; written by the daemon thread, read by http_stop */
-    /* Suspended exchanges. Incremented by the daemon thread. The release decrement in exchange_resume pairs with the
-     * acquire load in http_stop, which then frees the server. */
-    atomic_size_t waiting;
-    uint64_t responses[METRICS_STATUSES]; /* by HTTP status; daemon thread only */
-    size_t bodies_bytes;                  /* total of buffered request bodies; daemon thread only */
+    struct connections connections;
+    struct seen capabilities;
+    size_t sweeps_to_skip; /* until the capabilities are listed again */
 
-    /* Protects the fields below and every use of the node. Only the node's functions may lock or block under it. */
-    pthread_mutex_t lock;
-    enum http_state state;
-    struct http_connection *clients;
-    size_t client_count;
-    size_t connecting;             /* connections passed to the daemon but not yet in the list */
-    atomic_uint_fast64_t rejected; /* rejected connections; readable without the lock */
+    /* Read-locked for every use of the node, and write-locked to change the state. Only the node's functions may lock
+     * or block under it. The state may be read without it, to decide anything else. */
+    pthread_rwlock_t lock;
+    _Atomic(enum http_state) state;
+
+    /* Suspended exchanges. The release decrement in exchange_resume pairs with the acquire load in http_stop, which
+     * then frees the server. */
+    atomic_size_t waiting;
+
+    /* Relaxed counters. */
+    atomic_size_t open;         /* exchanges in progress */
+    atomic_size_t bodies_bytes; /* total of buffered request bodies */
+    _Atomic uint64_t rejected;  /* connections over the limit */
+    _Atomic uint64_t responses[METRICS_STATUSES];
 };
 
 struct exchange {
     struct http_server *server;
-    struct MHD_Connection *connection;
+    struct connection *connection;
+    const struct http_request *request;
     bool called;
     uint32_t timeout_ms;
-    size_t received;
-    struct http_refusal refusal; /* status is 0 unless the request was rejected */
-    mesh_buf body;
-    struct target target;
-    mesh_bytes key; /* Idempotency-Key, borrowed from the headers; empty if absent */
+    mesh_bytes key; /* Idempotency-Key, borrowed from the request; empty if absent */
 
     /* For TARGET_DASHBOARD, either file or route is set. */
     const struct page_file *file;
@@ -77,50 +68,63 @@ struct exchange {
     /* Written by the completion callback. */
     int error;
     mesh_term value; /* owned */
-    mesh_pid pid;
+
+    /* Only the fields above start as zero. */
+    mesh_buf body;
+    mesh_buf as_sent; /* the payload of a call with a key, if its members were not in sorted order */
+    mesh_buf json;    /* the body of the response */
+    char answered_by[MESH_NAME_SIZE];
+    struct http_refusal refusal; /* status is 0 unless the request was rejected */
+    struct target target;
 };
 
-/* Returns monotonic time in milliseconds. */
+/* The routes of the server. Its context is the http_server. */
+extern const struct connection_service exchange_service;
+
+/* ---- Defined in server.c ---- */
+
+/* Return monotonic time. */
 uint64_t http_now_ms(void);
+uint32_t http_now_s(void);
 
-/* libmicrohttpd callbacks. */
-enum MHD_Result exchange_run(void *server, struct MHD_Connection *connection, const char *path, const char *method,
-                             const char *version, const char *data, size_t *size, void **exchange);
-void exchange_end(void *server, struct MHD_Connection *connection, void **exchange,
-                  enum MHD_RequestTerminationCode how);
+/* Lock and unlock the node for use. http_lock returns the state; the node must not be used in HTTP_CLOSED. */
+enum http_state http_lock(struct http_server *server);
+void http_unlock(struct http_server *server);
 
-/* Defined in server.c: reads the node's health, or the server's own start or stop. Requires server->lock. */
+/* Reads the node's health, or the server's own start or stop. Requires the lock. */
 void http_read_health(struct http_server *server, mesh_health *health);
 
-/* ---- For dashboard.c and find_route.c; daemon thread only ---- */
+/* ---- Defined in exchange.c ---- */
 
-/* Returns a request header, or NULL. */
-const char *exchange_header(const struct exchange *x, const char *name);
-
-/* exchange_reject records an error; exchange_respond_refusal sends it. */
+/* Records an error, which exchange_respond_refusal sends. */
 void exchange_reject(struct exchange *x, unsigned status, const char *name, const char *message);
-enum MHD_Result exchange_respond_refusal(struct exchange *x);
 
-/* Queues a response and takes ownership of it. A NULL response closes the connection. */
-enum MHD_Result exchange_queue(struct exchange *x, unsigned status, struct MHD_Response *response, const char *type);
-enum MHD_Result exchange_respond_json(struct exchange *x, unsigned status, const mesh_buf *json);
+/* Frees the request's body, and takes it out of the server's total. */
+void exchange_drop_body(struct exchange *x);
 
-/* Suspends the connection until any thread resumes it, exactly once. exchange_run is then called again. */
+/* Suspends the exchange until any thread resumes it, exactly once. Its route then runs again. */
 void exchange_suspend(struct exchange *x);
 void exchange_resume(struct exchange *x);
 
-/* ---- Defined in dashboard.c ---- */
+/* ---- Defined in exchange_respond.c ---- */
+
+/* Responds with content that lives as long as the exchange. `headers` has further, complete lines. */
+void exchange_respond(struct exchange *x, unsigned status, const char *type, const char *headers, mesh_bytes content);
+
+/* Respond with x->json, with x->refusal, and with a library error and an optional message. */
+void exchange_respond_json(struct exchange *x, unsigned status);
+void exchange_respond_refusal(struct exchange *x);
+void exchange_respond_error(struct exchange *x, int error, const char *message);
+
+/* ---- Routes. Each responds to a complete, valid request, or suspends it. ---- */
+
+void call_route_run(struct exchange *x);
+void dashboard_run(struct exchange *x);
+void find_route_run(struct exchange *x);
+void status_route_run(struct exchange *x);
 
 /* Validates the method and headers of a dashboard request, and sets x->refusal on failure. */
 void dashboard_check(struct exchange *x, bool is_get, bool is_post);
-
-/* Responds to a complete, valid dashboard request, or suspends it until its query finishes. */
-enum MHD_Result dashboard_run(struct exchange *x, const char *path);
-
-/* ---- Defined in find_route.c ---- */
-
-/* Starts the query of a complete, valid request and suspends it, or responds with its result. */
-enum MHD_Result find_route_run(struct exchange *x);
 
 /* Accepts NULL. */
 void find_route_free(struct find_route *f);

@@ -1,4 +1,4 @@
-/* The route GET /find/CAPABILITY/MODULE/TAG?equal=VALUE, which finds processes by a tag. The daemon thread reads the
+/* The route GET /find/CAPABILITY/MODULE/TAG?equal=VALUE, which finds processes by a tag. The loop thread reads the
  * parameters and writes the response. The query runs in a task of the node, while the connection is suspended. */
 #include <stdlib.h>
 #include <string.h>
@@ -66,29 +66,41 @@ static int find_route_decode(struct find_route *f, size_t index, const char *enc
     return rc;
 }
 
-/* An unknown parameter is an error, since ignoring a misspelt condition would give wrong matches. */
-static enum MHD_Result find_route_on_parameter(void *context, enum MHD_ValueKind kind, const char *name,
-                                               const char *value)
+/* An unknown parameter is an error, since ignoring a misspelt condition would give wrong matches. value may be NULL. */
+static void find_route_read_parameter(struct exchange *x, const char *name, const char *value)
 {
-    struct exchange *x = context;
     const size_t index = find_route_index_of(name);
     const char *expected = "expected one value";
     char text[sizeof(mesh_reason)];
-    (void)kind;
     if (name[0] == '\0' && value == NULL) /* as after a final & */
-        return MHD_YES;
+        return;
     if (index == FIND_ROUTE_PARAMETERS) {
         refusal_set(&x->refusal, MESH_EINVAL, "the parameters are equal, from, to, prefix, reverse, limit and cursor");
-        return MHD_NO;
+        return;
     }
     const bool is_first = (x->find->seen & 1U << index) == 0;
     const int rc = is_first && value != NULL ? find_route_decode(x->find, index, value, &expected) : MESH_EINVAL;
     x->find->seen |= 1U << index;
     if (rc == MESH_OK)
-        return MHD_YES;
+        return;
     snprintf(text, sizeof text, "%s: %s", name, expected);
     refusal_set(&x->refusal, rc, rc != MESH_ENOMEM ? text : NULL);
-    return MHD_NO;
+}
+
+/* As in a form, + stands for a space. */
+static void find_route_read_parameters(struct exchange *x)
+{
+    char *query = strdup(x->request->query), *rest = query;
+    if (query == NULL)
+        refusal_set(&x->refusal, MESH_ENOMEM, NULL);
+    for (char *plus = query; plus != NULL && (plus = strchr(plus, '+')) != NULL;)
+        *plus = ' ';
+    while (rest != NULL && x->refusal.status == 0) {
+        char *value = strsep(&rest, "&");
+        const char *name = strsep(&value, "=");
+        find_route_read_parameter(x, name, value);
+    }
+    free(query);
 }
 
 /* Creates x->find, or sets x->refusal. */
@@ -104,7 +116,7 @@ static void find_route_read(struct exchange *x)
     find_text_init(&f->text);
     mesh_buf_init(&f->cursor);
     memcpy(f->tag, target->id, target->id_len);
-    MHD_get_connection_values(x->connection, MHD_GET_ARGUMENT_KIND, find_route_on_parameter, x);
+    find_route_read_parameters(x);
     if (x->refusal.status == 0 && find_text_is_backward(&f->text))
         refusal_set(&x->refusal, MESH_EINVAL, FIND_TEXT_BACKWARD);
     query->capability = target->capability;
@@ -129,10 +141,10 @@ static void find_route_start(struct exchange *x)
     struct http_server *server = x->server;
     int rc = MESH_ESTOPPING;
     exchange_suspend(x);
-    pthread_mutex_lock(&server->lock);
-    if (server->state == HTTP_READY || server->state == HTTP_DRAINING)
+    const enum http_state state = http_lock(server);
+    if (state == HTTP_READY || state == HTTP_DRAINING)
         rc = mesh_spawn(server->node, find_route_query, x, NULL);
-    pthread_mutex_unlock(&server->lock);
+    http_unlock(server);
     if (rc == MESH_OK)
         return;
     x->error = rc;
@@ -177,23 +189,21 @@ static const char *find_route_explain(int error)
                : NULL;
 }
 
-enum MHD_Result find_route_run(struct exchange *x)
+void find_route_run(struct exchange *x)
 {
-    mesh_buf json;
     if (x->find == NULL) {
         find_route_read(x);
         if (x->refusal.status != 0)
-            return exchange_respond_refusal(x);
-        find_route_start(x);
-        return MHD_YES;
+            exchange_respond_refusal(x);
+        else
+            find_route_start(x);
+        return;
     }
-    mesh_buf_init(&json);
-    const int rc = x->error != MESH_OK ? x->error : find_route_put_page(&x->find->found, &json);
-    if (rc != MESH_OK)
-        refusal_set(&x->refusal, rc, find_route_explain(rc));
-    const enum MHD_Result ok = rc == MESH_OK ? exchange_respond_json(x, 200, &json) : exchange_respond_refusal(x);
-    mesh_buf_fini(&json);
-    return ok;
+    const int rc = x->error != MESH_OK ? x->error : find_route_put_page(&x->find->found, &x->json);
+    if (rc == MESH_OK)
+        exchange_respond_json(x, 200);
+    else
+        exchange_respond_error(x, rc, find_route_explain(rc));
 }
 
 void find_route_free(struct find_route *f)

@@ -5,6 +5,8 @@
 #include <string.h>
 #include <strings.h>
 
+#include <mesh/call.h>
+
 /* ---- Paths ---- */
 
 static int http_head_hex(char c)
@@ -118,14 +120,28 @@ bool head_timeout(const char *value, uint32_t *ms)
     return value == NULL || head_number(value, HEAD_MAX_TIMEOUT_MS, ms);
 }
 
+bool head_key(const char *value, mesh_bytes *key)
+{
+    const size_t len = strlen(value);
+    size_t trimmed = len;
+    while (trimmed > 0 && (value[trimmed - 1] == ' ' || value[trimmed - 1] == '\t'))
+        trimmed--;
+    const bool keeps_spaces = len <= MESH_KEY_MAX && strchr(value + trimmed, '\t') == NULL;
+    *key = (mesh_bytes){value, keeps_spaces ? len : trimmed};
+    return trimmed > 0 && trimmed <= MESH_KEY_MAX;
+}
+
 bool head_is_json(const char *value)
 {
-    static const char type[] = "application/json";
+    static const char type[] = "application/", suffix[] = "+json";
     if (value == NULL || strncasecmp(value, type, sizeof type - 1) != 0)
         return false;
-    const char *rest = value + sizeof type - 1;
-    rest += strspn(rest, " \t");
-    return *rest == '\0' || *rest == ';';
+    const char *subtype = value + sizeof type - 1;
+    const size_t len = strcspn(subtype, " \t;,"), suffix_len = sizeof suffix - 1;
+    const char *rest = subtype + len + strspn(subtype + len, " \t");
+    return (*rest == '\0' || *rest == ';') &&
+           (len > suffix_len ? strncasecmp(subtype + len - suffix_len, suffix, suffix_len) == 0
+                             : len == suffix_len - 1 && strncasecmp(subtype, suffix + 1, len) == 0);
 }
 
 bool head_is_plain(const char *value)

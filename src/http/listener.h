@@ -1,43 +1,41 @@
-/* Listening socket and accept thread of the HTTP server.
- *
- * libmicrohttpd could accept connections itself, but it does not report why a port cannot be opened, and when
- * descriptors run out it spins or stops accepting until one of its own connections closes. */
+/* A listening socket on a loop (loop.h). It accepts connections itself: when descriptors run out, libuv would close the
+ * waiting connections, whereas a pause leaves them queued in the kernel. */
 #ifndef HTTP_LISTENER_H
 #define HTTP_LISTENER_H
 
-#include <pthread.h>
-#include <stdatomic.h>
-#include <stdbool.h>
-#include <stdint.h>
-
 #include "http/endpoint.h"
+#include "http/loop.h"
 
-/* Takes ownership of a new connection. Called on the listener's thread. */
-typedef void (*listener_fn)(void *context, int fd, const struct sockaddr *address, socklen_t len);
+/* Takes ownership of a new, non-blocking socket. Called on the loop's thread. */
+typedef void (*listener_fn)(void *context, struct loop *loop, int fd);
 
 struct listener {
-    int fd;
+    int fd; /* -1 once closed */
+    uint16_t port;
+    struct loop *loop; /* NULL until listener_start */
     listener_fn accepted;
     void *context;
-    pthread_t thread;
-    bool started;
-    atomic_bool closing; /* both atomics are relaxed: they publish no other data */
-    atomic_int shortage; /* see listener_take_shortage */
+    uv_poll_t poll;
+    uv_timer_t pause;
+    uv_async_t retire;
+    atomic_size_t listening; /* 1 or 0; its release store follows the last call of `accepted` */
+    atomic_int shortage;     /* relaxed; see listener_take_shortage */
 };
 
-/* Binds and listens; connections queue until listener_start. On failure, returns false with errno set. */
+/* Binds and listens. On failure, returns false with errno set. */
 bool listener_open(struct listener *listener, const struct endpoint *at);
 
-/* Starts the thread, which inherits the caller's signal mask. Returns false if it cannot be created. */
-bool listener_start(struct listener *listener, listener_fn accepted, void *context);
+/* Adds the listener to a loop that is not running yet. Returns false if the system is out of resources. */
+bool listener_start(struct listener *listener, struct loop *loop, listener_fn accepted, void *context);
 
-/* Joins the thread, if started, and closes the socket. */
+/* Makes the loop accept the queued connections and close the socket. Thread-safe. */
+void listener_retire(struct listener *listener);
+
+/* Closes the socket and the handles. The loop must not be running, and the listener must outlive it. */
 void listener_close(struct listener *listener);
 
-uint16_t listener_port(const struct listener *listener);
-
-/* Returns and clears the errno, such as EMFILE, that last paused accepting, or 0. Connections queue in the kernel
- * during a pause, and accepting resumes automatically. Thread-safe. */
+/* Returns and clears the errno, such as EMFILE, that last paused accepting, or 0. Accepting resumes automatically.
+ * Thread-safe. */
 int listener_take_shortage(struct listener *listener);
 
 #endif

@@ -1,9 +1,4 @@
-/* Lifecycle and connection tracking of the HTTP server.
- *
- * libmicrohttpd times out silent connections, but not those that trickle bytes. So each connection records when its
- * current phase began, and http_sweep, on another thread, shuts down overdue sockets; the daemon thread then sees end
- * of input. Descriptors in the list are valid under the lock, because libmicrohttpd reports a closing connection before
- * it closes the descriptor. */
+/* Lifecycle of the HTTP server, the admission of its connections, and its periodic work. */
 #include "http/server.h"
 
 #include <errno.h>
@@ -15,6 +10,8 @@
 
 #include "http/exchange.h"
 
+enum { HTTP_RETIRE_MS = 500, HTTP_CAPABILITIES_PER_SWEEP = 1000 };
+
 uint64_t http_now_ms(void)
 {
     struct timespec now;
@@ -22,68 +19,36 @@ uint64_t http_now_ms(void)
     return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
 }
 
-/* ---- Connections ---- */
-
-static void http_add_client(struct http_server *server, struct MHD_Connection *connection, void **context)
+uint32_t http_now_s(void)
 {
-    const union MHD_ConnectionInfo *info = MHD_get_connection_info(connection, MHD_CONNECTION_INFO_CONNECTION_FD);
-    struct http_connection *client = calloc(1, sizeof *client);
-    if (client == NULL)
-        abort();
-    client->fd = info->connect_fd;
-    client->since_ms = http_now_ms();
-    *context = client;
-    pthread_mutex_lock(&server->lock);
-    server->connecting--;
-    client->over_limit = ++server->client_count > server->max_connections;
-    client->next = server->clients;
-    if (client->next != NULL)
-        client->next->prev = client;
-    server->clients = client;
-    pthread_mutex_unlock(&server->lock);
+    struct timespec now;
+    clock_gettime(CLOCK_MONOTONIC_COARSE, &now);
+    return (uint32_t)now.tv_sec;
 }
 
-static void http_remove_client(struct http_server *server, struct http_connection *client)
+enum http_state http_lock(struct http_server *server)
 {
-    pthread_mutex_lock(&server->lock);
-    server->client_count--;
-    if (client->prev != NULL)
-        client->prev->next = client->next;
-    else
-        server->clients = client->next;
-    if (client->next != NULL)
-        client->next->prev = client->prev;
-    pthread_mutex_unlock(&server->lock);
-    free(client);
+    pthread_rwlock_rdlock(&server->lock);
+    return server->state;
 }
 
-static void http_on_connection(void *server, struct MHD_Connection *connection, void **context,
-                               enum MHD_ConnectionNotificationCode how)
+void http_unlock(struct http_server *server)
 {
-    if (how == MHD_CONNECTION_NOTIFY_STARTED)
-        http_add_client(server, connection, context);
-    else if (*context != NULL)
-        http_remove_client(server, *context);
+    pthread_rwlock_unlock(&server->lock);
 }
 
-/* Passes a new connection to the daemon, or closes it if even the spare slots are taken. Listener thread. */
-static void http_admit(void *context, int fd, const struct sockaddr *address, socklen_t len)
+/* Serves a new connection, or closes it if even the spare slots are taken. Only the first loop adds connections. */
+static void http_admit(void *context, struct loop *loop, int fd)
 {
     struct http_server *server = context;
-    pthread_mutex_lock(&server->lock);
-    const bool room = server->client_count + server->connecting < server->max_connections + HTTP_SPARE_CONNECTIONS;
-    server->connecting += room;
-    pthread_mutex_unlock(&server->lock);
-    if (room && MHD_add_connection(server->daemon, fd, address, len) == MHD_YES)
-        return;
-    atomic_fetch_add_explicit(&server->rejected, 1, memory_order_relaxed);
-    if (!room) {
+    const size_t count = atomic_load_explicit(&server->connections.count, memory_order_relaxed);
+    if (count >= server->max_connections + HTTP_SPARE_CONNECTIONS) {
+        atomic_fetch_add_explicit(&server->rejected, 1, memory_order_relaxed);
         close(fd);
         return;
     }
-    pthread_mutex_lock(&server->lock); /* libmicrohttpd has closed fd */
-    server->connecting--;
-    pthread_mutex_unlock(&server->lock);
+    atomic_fetch_add_explicit(&server->connections.count, 1, memory_order_relaxed);
+    connection_start(&server->connections, stream_create(loop, fd), count >= server->max_connections);
 }
 
 void http_read_health(struct http_server *server, mesh_health *health)
@@ -96,17 +61,31 @@ void http_read_health(struct http_server *server, mesh_health *health)
         health->state = server->state == HTTP_STARTING ? MESH_HEALTH_STARTING : MESH_HEALTH_DRAINING;
 }
 
+/* Lists many capabilities less often, so that an idle server stays cheap. */
+static void http_note_capabilities(struct http_server *server)
+{
+    mesh_names *names;
+    if (server->sweeps_to_skip > 0) {
+        server->sweeps_to_skip--;
+    } else if (mesh_all_capabilities(server->node, &names) == MESH_OK) {
+        for (size_t i = 0; i < names->count; i++)
+            seen_add(&server->capabilities, names->name[i], http_now_s());
+        server->sweeps_to_skip = names->count / HTTP_CAPABILITIES_PER_SWEEP;
+        mesh_names_free(names);
+    }
+}
+
 void http_sweep(struct http_server *server)
 {
-    const uint64_t now = http_now_ms(), idle_ms = (uint64_t)server->idle_s * 1000;
-    pthread_mutex_lock(&server->lock);
-    for (struct http_connection *client = server->clients; client != NULL; client = client->next)
-        if (!client->suspended && now > client->since_ms + server->slow_ms + (client->idle ? idle_ms : 0))
-            shutdown(client->fd, SHUT_RDWR);
-    const bool ready = server->state == HTTP_READY;
+    if (atomic_load_explicit(&server->connections.count, memory_order_relaxed) > 0)
+        loops_sweep(&server->loops);
+    loops_balance(&server->loops);
+    const bool ready = http_lock(server) == HTTP_READY;
     if (ready) /* keeps the probe of an idle database current, however rarely /health is requested */
         http_read_health(server, &(mesh_health){0});
-    pthread_mutex_unlock(&server->lock);
+    if (ready && !server->dashboard_only)
+        http_note_capabilities(server);
+    http_unlock(server);
     if (ready)
         query_cache_sweep(server->queries);
 }
@@ -123,14 +102,6 @@ int http_take_shortage(struct http_server *server)
 
 /* ---- Lifecycle ---- */
 
-/* Disables libmicrohttpd's URL decoding, because target_parse decodes each segment separately. */
-static size_t http_keep_escapes(void *context, struct MHD_Connection *connection, char *text)
-{
-    (void)context;
-    (void)connection;
-    return strlen(text);
-}
-
 /* Leaves half of the descriptors for links between nodes. */
 static size_t http_default_max_connections(void)
 {
@@ -139,26 +110,35 @@ static size_t http_default_max_connections(void)
     return half < HTTP_MAX_CONNECTIONS ? (size_t)half : HTTP_MAX_CONNECTIONS;
 }
 
-static struct MHD_Daemon *http_start_daemon(struct http_server *server)
-{
-    const unsigned flags = MHD_USE_EPOLL_INTERNAL_THREAD | MHD_ALLOW_SUSPEND_RESUME | MHD_USE_NO_LISTEN_SOCKET;
-    return MHD_start_daemon(flags, 0, NULL, NULL, exchange_run, server, MHD_OPTION_CONNECTION_LIMIT,
-                            (unsigned)server->max_connections + HTTP_SPARE_CONNECTIONS + 1,
-                            MHD_OPTION_CONNECTION_MEMORY_LIMIT, (size_t)HTTP_MAX_HEAD_BYTES,
-                            MHD_OPTION_CONNECTION_TIMEOUT, (unsigned)server->idle_s, MHD_OPTION_STRICT_FOR_CLIENT, 1,
-                            MHD_OPTION_UNESCAPE_CALLBACK, http_keep_escapes, NULL, MHD_OPTION_NOTIFY_COMPLETED,
-                            exchange_end, server, MHD_OPTION_NOTIFY_CONNECTION, http_on_connection, server,
-                            MHD_OPTION_END);
-}
-
 static void http_destroy(struct http_server *server)
 {
+    loops_stop(&server->loops);
     listener_close(&server->listener);
-    if (server->daemon != NULL)
-        MHD_stop_daemon(server->daemon);
+    loops_fini(&server->loops);
     query_cache_destroy(server->queries);
-    pthread_mutex_destroy(&server->lock);
+    pthread_rwlock_destroy(&server->lock);
     free(server);
+}
+
+static void http_configure(struct http_server *s, const struct http_options *options)
+{
+    pthread_rwlockattr_t attributes;
+    s->queries = query_cache_create(s->node, options->dashboard_of);
+    s->dashboard_only = options->dashboard_of != NULL;
+    s->no_dashboard = options->no_dashboard;
+    s->connections.service = &exchange_service;
+    s->connections.context = s;
+    s->connections.slow_ms = options->slow_ms != 0 ? options->slow_ms : HTTP_SLOW_MS;
+    s->connections.idle_s = options->idle_s != 0 ? options->idle_s : HTTP_IDLE_S;
+    s->hosts = options->hosts;
+    s->host_count = options->host_count;
+    s->tokens = options->tokens;
+    s->read_tokens = options->read_tokens;
+    s->max_connections = options->max_connections != 0 ? options->max_connections : http_default_max_connections();
+    pthread_rwlockattr_init(&attributes);
+    pthread_rwlockattr_setkind_np(&attributes, PTHREAD_RWLOCK_PREFER_WRITER_NONRECURSIVE_NP);
+    pthread_rwlock_init(&s->lock, &attributes);
+    pthread_rwlockattr_destroy(&attributes);
 }
 
 int http_start(const struct http_options *options, mesh_node *node, struct http_server **server, mesh_reason *reason)
@@ -172,21 +152,10 @@ int http_start(const struct http_options *options, mesh_node *node, struct http_
         return MESH_ESYSTEM;
     }
     s->node = node;
-    s->queries = query_cache_create(node, options->dashboard_of);
-    s->dashboard_only = options->dashboard_of != NULL;
-    s->state = HTTP_STARTING;
-    s->local_hosts = options->tokens == NULL;
-    s->slow_ms = options->slow_ms != 0 ? options->slow_ms : HTTP_SLOW_MS;
-    s->idle_s = options->idle_s != 0 ? options->idle_s : HTTP_IDLE_S;
-    s->hosts = options->hosts;
-    s->host_count = options->host_count;
-    s->tokens = options->tokens;
-    s->read_tokens = options->read_tokens;
-    s->max_connections = options->max_connections != 0 ? options->max_connections : http_default_max_connections();
-    pthread_mutex_init(&s->lock, NULL);
-    s->daemon = http_start_daemon(s);
-    if (s->daemon == NULL || !listener_start(&s->listener, http_admit, s)) {
-        snprintf(reason->text, sizeof reason->text, "cannot start libmicrohttpd: out of threads, files or memory");
+    http_configure(s, options);
+    if (!loops_init(&s->loops, options->max_threads) || !listener_start(&s->listener, s->loops.at[0], http_admit, s) ||
+        !loops_start(&s->loops)) {
+        snprintf(reason->text, sizeof reason->text, "cannot start the HTTP server: out of threads, files or memory");
         http_destroy(s);
         return MESH_ESYSTEM;
     }
@@ -196,14 +165,18 @@ int http_start(const struct http_options *options, mesh_node *node, struct http_
 
 uint16_t http_port(const struct http_server *server)
 {
-    return listener_port(&server->listener);
+    return server->listener.port;
 }
 
 static void http_set_state(struct http_server *server, enum http_state state)
 {
-    pthread_mutex_lock(&server->lock);
-    server->state = state;
-    pthread_mutex_unlock(&server->lock);
+    enum connection_reuse reuse = CONNECTION_REUSE;
+    if (state != HTTP_READY)
+        atomic_compare_exchange_strong(&server->connections.reuse, &reuse, CONNECTION_CLOSE_AFTER);
+    pthread_rwlock_wrlock(&server->lock);
+    if (state > server->state)
+        server->state = state;
+    pthread_rwlock_unlock(&server->lock);
 }
 
 void http_ready(struct http_server *server)
@@ -221,31 +194,40 @@ void http_close(struct http_server *server)
     http_set_state(server, HTTP_CLOSED);
 }
 
-/* Waits up to timeout_ms for a counter to reach 0. Returns its last value. */
-static size_t http_await_zero(const atomic_size_t *count, uint32_t timeout_ms)
+/* Waits up to timeout_ms for a counter to fall to `floor`, or to 0 if that is NULL. Returns its last value. */
+static size_t http_await(const atomic_size_t *count, const atomic_size_t *floor, uint32_t timeout_ms)
 {
     static const struct timespec pause = {.tv_nsec = 5000000};
     const uint64_t end = http_now_ms() + timeout_ms;
     size_t left;
-    while ((left = atomic_load_explicit(count, memory_order_relaxed)) > 0 && http_now_ms() < end)
+    while ((left = atomic_load(count)) > (floor != NULL ? atomic_load(floor) : 0) && http_now_ms() < end)
         nanosleep(&pause, NULL);
     return left;
 }
 
+void http_retire(struct http_server *server)
+{
+    listener_retire(&server->listener);
+    (void)http_await(&server->listener.listening, NULL, HTTP_SLOW_MS);
+    (void)http_await(&server->connections.count, &server->waiting, HTTP_RETIRE_MS);
+    atomic_store(&server->connections.reuse, CONNECTION_CLOSE_IDLE);
+    loops_sweep(&server->loops);
+}
+
 size_t http_await_calls(struct http_server *server, uint32_t timeout_ms)
 {
-    return http_await_zero(&server->waiting, timeout_ms);
+    return http_await(&server->waiting, NULL, timeout_ms);
 }
 
 void http_await_responses(struct http_server *server, uint32_t timeout_ms)
 {
-    (void)http_await_zero(&server->open, timeout_ms);
+    (void)http_await(&server->open, NULL, timeout_ms);
 }
 
 bool http_stop(struct http_server *server, uint32_t timeout_ms)
 {
     http_await_responses(server, timeout_ms);
-    if (atomic_load_explicit(&server->waiting, memory_order_acquire) > 0)
+    if (http_await(&server->waiting, NULL, HTTP_RETIRE_MS) > 0) /* a response may overtake its exchange_resume */
         return false;
     http_destroy(server);
     return true;

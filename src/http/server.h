@@ -1,12 +1,12 @@
 /* HTTP server of a node. It serves POST /call/CAPABILITY/MODULE/ID and /cast/... with JSON bodies (convert.h), GET
  * /metrics, /stats, /health and /live, and the dashboard (dashboard.c). docs/http.md describes the API.
  *
- * One thread accepts connections (listener.h), and libmicrohttpd's thread handles requests. A pending call occupies a
- * connection but no thread. Connections, header and body sizes, and the time to send a request or read a response are
- * limited. A connection over the limit gets 503, or is closed at once if the spare slots are taken too.
+ * Event loops (loop.h) serve the connections (connection.h). A pending call occupies a connection but no thread.
+ * Connections, header and body sizes, and the time to send a request or read a response are limited. A connection over
+ * the limit gets 503, or is closed at once if the spare slots are taken too.
  *
- * One thread drives the lifecycle, in this order: http_start, http_ready, http_drain, http_close, http_await_calls,
- * stopping the node (which fails the calls still pending), http_stop. */
+ * One thread drives the lifecycle, in this order: http_start, http_ready, http_drain, optionally http_retire,
+ * http_close, http_await_calls, stopping the node (which fails the calls still pending), http_stop. */
 #ifndef HTTP_SERVER_H
 #define HTTP_SERVER_H
 
@@ -18,7 +18,6 @@
 enum {
     HTTP_MAX_CONNECTIONS = 1024,      /* further limited to half of RLIMIT_NOFILE */
     HTTP_SPARE_CONNECTIONS = 64,      /* accepted beyond the limit, to respond with 503 */
-    HTTP_MAX_HEAD_BYTES = 32768,      /* request line and headers */
     HTTP_MAX_BODIES_BYTES = 64 << 20, /* total of all bodies being received */
     HTTP_IDLE_S = 90,                 /* keep-alive timeout; longer than that of common proxies */
     HTTP_SLOW_MS = 30000,             /* maximum time to receive a request or send a response */
@@ -33,23 +32,29 @@ struct http_options {
     const char *const *hosts;   /* accepted Host names in addition to localhost; not copied */
     size_t host_count;
     const char *dashboard_of; /* if set, serves only the dashboard, for the cluster of this node; copied */
+    bool no_dashboard;        /* serves neither the dashboard nor /admin/ */
+    uint32_t max_threads;     /* 0: one per core */
     uint32_t max_connections; /* 0: HTTP_MAX_CONNECTIONS */
     uint32_t idle_s;          /* 0: HTTP_IDLE_S */
     uint32_t slow_ms;         /* 0: HTTP_SLOW_MS */
 };
 
-/* Starts listening. Until http_ready, requests that need the node get 503. The threads inherit the caller's signal
- * mask. On success, sets *server, which http_stop frees. Errors: MESH_ESYSTEM, with a reason. */
+/* Starts listening. Until http_ready, requests that need the node get 503. On success,
+ * sets *server, which http_stop frees. Errors: MESH_ESYSTEM, with a reason. */
 int http_start(const struct http_options *options, mesh_node *node, struct http_server **server, mesh_reason *reason);
 
 /* Returns the listening port, which the system chose if the endpoint's port was 0. */
 uint16_t http_port(const struct http_server *server);
 
-/* State transitions. After http_ready, calls are served. After http_drain, they still are, but /health returns 503.
- * Once http_close returns, the server starts no new operation on the node. */
+/* State transitions. After http_ready, calls are served. After http_drain, they still are, but /health returns 503,
+ * and each response ends its connection. Once http_close returns, the server starts no new operation on the node. */
 void http_ready(struct http_server *server);
 void http_drain(struct http_server *server);
 void http_close(struct http_server *server);
+
+/* After http_drain, sends clients to other nodes without failing a request: stops listening, gives open connections
+ * half a second for a last request, and closes the idle ones. */
+void http_retire(struct http_server *server);
 
 /* After http_close, waits up to timeout_ms for pending calls to complete. Returns the number still pending. */
 size_t http_await_calls(struct http_server *server, uint32_t timeout_ms);
@@ -57,8 +62,8 @@ size_t http_await_calls(struct http_server *server, uint32_t timeout_ms);
 /* After http_close, waits up to timeout_ms until no request is open. */
 void http_await_responses(struct http_server *server, uint32_t timeout_ms);
 
-/* Closes slow connections, evicts cached dashboard results and probes the store. Call it about once a second until
- * http_close. */
+/* Closes slow and idle connections, adapts the number of threads, evicts cached dashboard results and probes the store.
+ * Call it about once a second until http_close. */
 void http_sweep(struct http_server *server);
 
 /* Returns the total number of connections rejected for exceeding the limit. */

@@ -184,6 +184,7 @@ static int cli_run_start_http(mesh_node *node, const struct resolved *r, struct 
                                    .read_tokens = r->http_read_tokens,
                                    .hosts = (const char *const *)hosts->list,
                                    .host_count = hosts->count,
+                                   .no_dashboard = settings_u32(&r->settings, SETTING_HTTP_NO_DASHBOARD) != 0,
                                    .idle_s = settings_u32(&r->settings, SETTING_HTTP_IDLE)};
     mesh_reason reason;
     if (at == NULL || !endpoint_parse(at, strlen(at), &options.endpoint))
@@ -291,14 +292,26 @@ static size_t cli_run_await_calls(mesh_node *node, struct http_server *http, uin
     }
 }
 
-/* Keeps serving HTTP during the drain, then rejects new calls and waits for the pending ones. */
+static bool cli_run_has_peers(mesh_node *node)
+{
+    mesh_names *nodes = NULL;
+    const bool has_peers = mesh_nodes(node, false, &nodes) == MESH_OK && nodes->count > 0;
+    mesh_names_free(nodes);
+    return has_peers;
+}
+
+/* Keeps serving HTTP during the drain, then rejects new calls and waits for the pending ones. A proxy tries another
+ * node after a refused connection, but not after a 503. So only a node without peers keeps listening. */
 static void cli_run_end_http(mesh_node *node, const struct resolved *r, struct http_server *http, int code)
 {
     const uint32_t drain_ms = settings_u32(&r->settings, SETTING_DRAIN_MS);
     const uint64_t signal_ns = terminal_now_ns();
     http_drain(http);
+    const bool has_peers = cli_run_has_peers(node);
     if (code == EXIT_DONE && r->node[0] != '\0')
         mesh_drain(node, drain_ms);
+    if (has_peers)
+        http_retire(http);
     http_close(http);
     const size_t pending = cli_run_await_calls(node, http, signal_ns, drain_ms);
     if (pending > 0)

@@ -175,6 +175,8 @@ const struct setting_def setting_defs[SETTING_COUNT] = {
                                                   "file with read-only tokens for metrics and the dashboard", 0, false),
     [SETTING_HTTP_HOSTS] = SETTING_LIST(NULL, "http-hosts", "http-host", SETTING_KIND_LIST, SYNTAX_DOMAIN, "NAME",
                                         "Host header to accept, for use behind a proxy"),
+    [SETTING_HTTP_NO_DASHBOARD] =
+        SETTING_SWITCH("no-dashboard", 0, "serve neither the dashboard nor /admin/ over HTTP"),
     [SETTING_HTTP_IDLE] =
         SETTING_NUMBER("http-idle", 1, 86400, 90, NULL, "SECONDS", "timeout for idle HTTP connections"),
 

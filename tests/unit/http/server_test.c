@@ -6,7 +6,9 @@
 
 #include "base/clock.h"
 #include "base/wait.h"
+#include "http/convert.h"
 #include "http/metrics.h"
+#include "http/seen.h"
 #include "node/node.h"
 #include "signals/record.h"
 #include "store/postgres.h"
@@ -49,6 +51,26 @@ static void errors_have_statuses(void **state)
     assert_int_equal(ask(w, "POST /call/lab/Probe/2", TIMED "20\r\n", "\":hold\""), 504);
     assert_int_equal(ask(w, "POST /call/lab/Probe/2", TIMED "x\r\n", "1"), 400);
     end(w);
+}
+
+/* Clients repeat a request after 503, but not after 404. */
+static void a_capability_that_has_just_left_is_503(void **state)
+{
+    static const char *const names[] = {"lab", "uncalled"};
+    static struct seen seen;
+    struct world *w = begin(NULL, 0);
+    (void)state;
+    assert_int_equal(mesh_register_capability(w->node, "uncalled", NULL), MESH_OK);
+    http_sweep(w->http);
+    assert_int_equal(mesh_unregister_capabilities(w->node, names, 2), MESH_OK);
+    answers(w, "POST /call/uncalled/Probe/1", "1", 503, "MESH_ENOCAPABILITY");
+    assert_non_null(strstr(w->answer, "Retry-After: 1\r\n"));
+    answers(w, "POST /cast/lab/Probe/1", "1", 503, "MESH_ENOCAPABILITY");
+    answers(w, "POST /call/never/Probe/1", "1", 404, "MESH_ENOCAPABILITY");
+    end(w);
+    seen_add(&seen, "lab", 7);
+    assert_true(seen_has(&seen, "lab", 7 + SEEN_KEEP_S));
+    assert_false(seen_has(&seen, "lab", 8 + SEEN_KEEP_S));
 }
 
 static void invalid_requests_have_statuses(void **state)
@@ -175,7 +197,7 @@ static int till_add(mesh_process *self, void *state, mesh_from from, mesh_term m
 {
     int64_t *sum = state, n;
     (void)self;
-    if (mesh_match(message, "~i", &n) != MESH_OK)
+    if (mesh_match(message, "~i", &n) != MESH_OK && mesh_match(message, "%{add: ~i}", &n) != MESH_OK)
         return MESH_ENOMATCH;
     *sum += n;
     return mesh_replyf(from, "~i", *sum);
@@ -193,15 +215,16 @@ static int till_restore(mesh_process *self, void *state, mesh_term saved)
     return mesh_match(saved, "~i", (int64_t *)state);
 }
 
+static const mesh_module till = {.size = sizeof till,
+                                 .name = "Till",
+                                 .state_size = sizeof(int64_t),
+                                 .handle_call = till_add,
+                                 .snapshot = till_snapshot,
+                                 .restore = till_restore,
+                                 .durable = true};
+
 static void an_idempotency_key_repeats_the_reply(void **state)
 {
-    static const mesh_module till = {.size = sizeof till,
-                                     .name = "Till",
-                                     .state_size = sizeof(int64_t),
-                                     .handle_call = till_add,
-                                     .snapshot = till_snapshot,
-                                     .restore = till_restore,
-                                     .durable = true};
     static const char line[] = "POST /call/lab/Till/1", key[] = JSON "Idempotency-Key: \"8e03\"\r\n";
     struct fake fake;
     (void)state;
@@ -227,6 +250,52 @@ static void an_idempotency_key_repeats_the_reply(void **state)
     fake_fini(&fake);
 }
 
+static void pays(struct world *w, const char *key, const char *body, const char *wanted)
+{
+    char headers[256];
+    snprintf(headers, sizeof headers, JSON "Idempotency-Key: %s\r\n", key);
+    assert_int_equal(ask(w, "POST /call/lab/Till/1", headers, body), 200);
+    assert_string_equal(w->body, wanted);
+}
+
+static void equivalent_keys_and_bodies_are_repeats(void **state)
+{
+    struct fake fake;
+    mesh_buf unsorted;
+    mesh_result result;
+    (void)state;
+    struct world *w = begin(NULL, 0);
+    fake_init(&fake);
+    struct store *store = fake_open(&fake, false);
+    w->node->durable.store = store;
+    assert_int_equal(mesh_register_module(w->node, &till), MESH_OK);
+    pays(w, "a", "1", "1\n");
+    pays(w, "a ", "1", "1\n");
+    pays(w, "a\t", "1", "1\n");
+    pays(w, "\"a\"", "1", "1\n");
+    pays(w, "\"b\" ", "1", "2\n");
+    pays(w, "b", "1", "2\n");
+    pays(w, "\"b \"", "1", "3\n");
+    pays(w, "c", "{\"x\":[{\"q\":1,\"p\":2}],\"add\":1}", "4\n");
+    pays(w, "c", "{\"add\":1,\"x\":[{\"p\":2,\"q\":1}]}", "4\n");
+    assert_int_equal(ask(w, "POST /call/lab/Till/1", JSON "Idempotency-Key: c\r\n", "{\"x\":1,\"add\":1}"), 422);
+
+    /* Earlier releases sent the members in the client's order. */
+    mesh_buf_init(&unsorted);
+    assert_int_equal(convert_read(mesh_str("{\"x\":0,\"add\":1}"), &unsorted, &(mesh_reason){""}), MESH_OK);
+    const mesh_request request = {
+        .capability = "lab", .module = "Till", .id = mesh_str("1"), .payload = mesh_buf_term(&unsorted)};
+    assert_int_equal(mesh_call_once(w->node, &request, mesh_str("d"), &result), MESH_OK);
+    mesh_result_release(&result);
+    mesh_buf_fini(&unsorted);
+    pays(w, "d", "{\"x\":0,\"add\":1}", "5\n");
+    end(w);
+    store_close(store, 60000);
+    fake_fini(&fake);
+}
+
+/* ---- Access ---- */
+
 static void tokens_are_required(void **state)
 {
     (void)state;
@@ -238,6 +307,7 @@ static void tokens_are_required(void **state)
     assert_int_equal(ask(w, "GET /other", LOCAL, ""), 401);
     assert_int_equal(ask(w, "POST /call/lab/Probe/1", JSON, "1"), 401);
     assert_int_equal(ask(w, "POST /call/lab/Probe/1", JSON "Authorization: Bearer secre\r\n", "1"), 401);
+    assert_int_equal(ask(w, "GET /stats", LOCAL "Authorization: Bearer secret \r\n", ""), 200);
     assert_int_equal(ask(w, "GET /metrics", "Host: a.example\r\nAuthorization: Bearer secret\r\n", ""), 200);
     assert_int_equal(ask(w, "POST /call/lab/Probe/1", JSON "Authorization: Bearer secret\r\n", "{\"echo\":1}"), 200);
     end(w);
@@ -310,6 +380,12 @@ static void the_dashboard_is_guarded(void **state)
     assert_int_equal(ask(w, "POST /admin/sleep/lab/Probe/1", JSON "Authorization: Bearer looks\r\n", ""), 401);
     assert_int_equal(ask(w, "POST /admin/forget/lab/Probe/1", JSON "Authorization: Bearer looks\r\n", ""), 401);
     assert_int_equal(ask(w, stop, JSON "Authorization: Bearer secret\r\n", ""), 409);
+    end(w);
+    w = begin_with(0, (struct http_options){.no_dashboard = true});
+    answers(w, "GET /", "", 404, "HTTP_PATH");
+    answers(w, "GET /admin/info", "", 404, "HTTP_PATH");
+    answers(w, stop, "", 404, "HTTP_PATH");
+    answers(w, "GET /metrics", "", 200, "mesh_calls_total");
     end(w);
 }
 
@@ -629,10 +705,12 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(calls_have_replies),
         cmocka_unit_test(errors_have_statuses),
+        cmocka_unit_test(a_capability_that_has_just_left_is_503),
         cmocka_unit_test(invalid_requests_have_statuses),
         cmocka_unit_test(a_failing_store_is_reported),
         cmocka_unit_test(an_unreachable_database_is_reported),
         cmocka_unit_test(an_idempotency_key_repeats_the_reply),
+        cmocka_unit_test(equivalent_keys_and_bodies_are_repeats),
         cmocka_unit_test(tokens_are_required),
         cmocka_unit_test(named_hosts_and_read_tokens_are_accepted),
         cmocka_unit_test(a_node_without_a_cluster_has_a_dashboard),

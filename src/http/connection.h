@@ -1,0 +1,60 @@
+/* The HTTP/1 state machine of a connection (RFC 9112): it parses the requests of a stream one at a time, passes them to
+ * a service, and frames the responses. It knows no routes, and does I/O only through stream.h, on the stream's thread.
+ *
+ * Nothing is read from the end of a request until its response is sent. So a connection holds at most one request, one
+ * response and one read of pipelined input, even if its client never reads. */
+#ifndef HTTP_CONNECTION_H
+#define HTTP_CONNECTION_H
+
+#include <stdatomic.h>
+
+#include "http/request.h"
+#include "http/stream.h"
+
+enum {
+    CONNECTION_MAX_BODY_BYTES = 8 << 20,    /* read with their framing, also for a rejected request */
+    CONNECTION_MAX_LINGER_BYTES = 16 << 20, /* read since the last head, before a close without waiting */
+    CONNECTION_LINGER_MS = 2000,
+};
+
+struct connection;
+
+/* The routes of a listener. An exchange is the service's state for one request. */
+struct connection_service {
+    /* Creates an exchange. The request stays valid until `end`. If fault is set, the head may be incomplete. */
+    void *(*begin)(void *context, struct connection *c, const struct http_request *request, bool over_limit);
+    bool (*wants_body)(void *exchange); /* false: the request is already rejected */
+    void (*receive)(void *exchange, mesh_bytes piece);
+    /* Calls either connection_respond or connection_hold. If fault is not NULL, it must respond with that. */
+    void (*run)(void *exchange, const struct http_request_fault *fault);
+    void (*end)(void *exchange); /* the response is sent, or the connection is closed */
+};
+
+enum connection_reuse {
+    CONNECTION_REUSE,       /* keep-alive */
+    CONNECTION_CLOSE_AFTER, /* each response has Connection: close */
+    CONNECTION_CLOSE_IDLE,  /* in addition, a sweep closes the connections without a request */
+};
+
+/* The connections of one listener. The atomics are relaxed, since they publish no other data. */
+struct connections {
+    const struct connection_service *service;
+    void *context;
+    uint32_t idle_s;  /* the longest time between requests */
+    uint32_t slow_ms; /* the longest time to receive a request, or to send a response */
+    _Atomic(enum connection_reuse) reuse;
+    atomic_size_t count; /* incremented by the caller of connection_start */
+};
+
+/* Serves HTTP on a new stream. If over_limit is set, the connection gets one response. */
+void connection_start(struct connections *all, struct stream *stream, bool over_limit);
+
+/* Queues the response. `headers` has complete lines, and is copied. The body is borrowed until `end`. */
+void connection_respond(struct connection *c, unsigned status, mesh_bytes headers, mesh_bytes body);
+
+/* Suspends the request, without a deadline, until any thread calls connection_wake exactly once. Then `run` is called
+ * again, or `end` if the connection has failed. */
+void connection_hold(struct connection *c);
+void connection_wake(struct connection *c);
+
+#endif

@@ -1,0 +1,70 @@
+/* The event loops of the HTTP server: one libuv loop per thread, each with its own streams (stream.h).
+ *
+ * The first loop always runs, and accepts all connections. Further loops start when those in use are busy. Streams are
+ * spread over the loops in use, and move between requests. An unused loop sleeps. One thread calls loops_*. */
+#ifndef HTTP_LOOP_H
+#define HTTP_LOOP_H
+
+#include <pthread.h>
+#include <stdatomic.h>
+#include <stdbool.h>
+#include <stdint.h>
+#include <uv.h>
+
+enum { LOOPS_MAX = 16, LOOP_READ_BYTES = 32768 };
+
+struct loop {
+    uv_loop_t uv;
+    uv_async_t wakeup;
+    uv_check_t turn_end;
+    struct loops *all;
+    pthread_t thread;
+
+    /* Written by any thread before it signals `wakeup`. */
+    _Atomic(struct stream *) inbox; /* woken and arriving streams; release by the sender, acquire by the loop */
+    atomic_bool sweep, stop;        /* sequentially consistent */
+
+    /* The loop's thread only. */
+    struct stream *streams, *unsent;
+    uint32_t accepted;
+    bool closing;
+    uint8_t input[LOOP_READ_BYTES];
+};
+
+struct loops {
+    struct loop *at[LOOPS_MAX];
+    atomic_uint used; /* the loops that get streams; its release store publishes at[] to stream_rest */
+    unsigned started, max;
+    uint64_t sampled_ns, cpu_ns;
+};
+
+/* Creates the first loop, whose handles the caller may add until loops_start. max_threads 0 selects the number of
+ * cores. Both return false if descriptors or threads are exhausted; after loops_init has succeeded, call loops_fini. */
+bool loops_init(struct loops *all, unsigned max_threads);
+bool loops_start(struct loops *all);
+
+/* Makes each loop call `sweep` of its streams. */
+void loops_sweep(struct loops *all);
+
+/* Adapts the number of loops in use to their CPU time since the last call. Call it about once a second. */
+void loops_balance(struct loops *all);
+
+/* Returns the number of loops to use, given that those in use together take `percent` of one core. */
+unsigned loops_wanted(unsigned used, unsigned max, uint64_t percent);
+
+/* Uses `count` loops, or as many as can be started. */
+void loops_use(struct loops *all, unsigned count);
+
+/* loops_stop joins the threads, after which the caller closes its own handles. loops_fini closes all streams, none of
+ * which may still await stream_wake, and frees the loops. */
+void loops_stop(struct loops *all);
+void loops_fini(struct loops *all);
+
+/* ---- Defined in stream.c; the loop's thread only ---- */
+
+void stream_take_inbox(struct loop *loop);
+void stream_flush_all(struct loop *loop);
+void stream_sweep_all(struct loop *loop);
+void stream_close_all(struct loop *loop);
+
+#endif

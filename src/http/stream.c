@@ -1,0 +1,322 @@
+/* Socket I/O of the HTTP server. libuv only reports readiness, so that a socket can move between loops and a write
+ * never raises SIGPIPE. A pause takes effect when input arrives during it: a client that waits for its response then
+ * costs no change of the epoll set. A failed allocation aborts. */
+#include "http/stream.h"
+
+#include <assert.h>
+#include <errno.h>
+#include <stdlib.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include "http/loop.h"
+
+struct stream {
+    uv_poll_t poll;
+    struct loop *loop;
+    const struct stream_protocol *protocol;
+    void *context;
+    struct stream *prev, *next; /* in loop->streams */
+    struct stream *next_unsent, *next_in_inbox;
+    uint8_t *output;
+    size_t output_len, output_cap, output_sent;
+    mesh_bytes lent; /* the part that is not sent yet */
+    int fd;
+    int events;      /* those that `poll` waits for */
+    uint32_t serial; /* selects the loop */
+    bool attached;   /* `poll` is open, and the stream is in loop->streams */
+    bool unsent;     /* in loop->unsent */
+    bool paused, held, closing;
+};
+
+static void stream_on_ready(uv_poll_t *poll, int status, int events);
+
+static void stream_wait_for(struct stream *s, int events)
+{
+    if (events == s->events || !s->attached)
+        return;
+    s->events = events;
+    if (events != 0)
+        uv_poll_start(&s->poll, events, stream_on_ready);
+    else
+        uv_poll_stop(&s->poll);
+}
+
+/* ---- Lifecycle ---- */
+
+static void stream_free(struct stream *s)
+{
+    s->protocol->closed(s->context); /* first, so that a client that sees the close finds its slot free */
+    close(s->fd);
+    free(s->output);
+    free(s);
+}
+
+static bool stream_attach(struct stream *s)
+{
+    struct loop *loop = s->loop;
+    if (loop->closing || uv_poll_init(&loop->uv, &s->poll, s->fd) != 0)
+        return false;
+    s->poll.data = s;
+    s->attached = true;
+    s->prev = NULL;
+    s->next = loop->streams;
+    if (s->next != NULL)
+        s->next->prev = s;
+    loop->streams = s;
+    stream_wait_for(s, UV_READABLE);
+    return true;
+}
+
+/* Passes the stream to its loop's thread, which may free it at once. */
+static void stream_post(struct stream *s)
+{
+    struct loop *loop = s->loop;
+    struct stream *first = atomic_load_explicit(&loop->inbox, memory_order_relaxed);
+    do
+        s->next_in_inbox = first;
+    while (!atomic_compare_exchange_weak_explicit(&loop->inbox, &first, s, memory_order_release, memory_order_relaxed));
+    if (first == NULL)
+        uv_async_send(&loop->wakeup);
+}
+
+static struct loop *stream_home(const struct stream *s)
+{
+    const struct loops *all = s->loop->all;
+    return all->at[s->serial % atomic_load_explicit(&all->used, memory_order_acquire)];
+}
+
+/* Runs after stream_flush_all in the same turn, so the stream is no longer in loop->unsent. */
+static void stream_on_detached(uv_handle_t *handle)
+{
+    struct stream *s = handle->data;
+    if (s->closing) {
+        stream_free(s);
+        return;
+    }
+    s->loop = stream_home(s);
+    stream_post(s);
+}
+
+static void stream_detach(struct stream *s)
+{
+    *(s->prev != NULL ? &s->prev->next : &s->loop->streams) = s->next;
+    if (s->next != NULL)
+        s->next->prev = s->prev;
+    s->attached = false;
+    s->events = 0;
+    uv_close((uv_handle_t *)&s->poll, stream_on_detached);
+}
+
+struct stream *stream_create(struct loop *loop, int fd)
+{
+    struct stream *s = calloc(1, sizeof *s);
+    if (s == NULL)
+        abort();
+    s->loop = loop;
+    s->fd = fd;
+    s->serial = loop->accepted++;
+    return s;
+}
+
+void stream_start(struct stream *s, const struct stream_protocol *protocol, void *context)
+{
+    s->protocol = protocol;
+    s->context = context;
+    s->loop = stream_home(s);
+    stream_post(s);
+}
+
+void stream_close(struct stream *s)
+{
+    s->closing = true;
+    stream_wait_for(s, 0);
+    if (s->attached && !s->held)
+        stream_detach(s);
+}
+
+void stream_rest(struct stream *s)
+{
+    assert(!s->held && !s->paused && s->output == NULL && s->lent.len == 0);
+    if (s->attached && stream_home(s) != s->loop)
+        stream_detach(s);
+}
+
+void stream_hold(struct stream *s)
+{
+    assert(s->attached && !s->held);
+    s->held = true;
+}
+
+void stream_wake(struct stream *s)
+{
+    stream_post(s);
+}
+
+uint64_t stream_now_ms(const struct stream *s)
+{
+    return uv_now(&s->loop->uv);
+}
+
+/* ---- Output ---- */
+
+static void stream_mark_unsent(struct stream *s)
+{
+    if (s->unsent || s->closing || (s->events & UV_WRITABLE) != 0)
+        return;
+    s->unsent = true;
+    s->next_unsent = s->loop->unsent;
+    s->loop->unsent = s;
+}
+
+void stream_write(struct stream *s, mesh_bytes bytes)
+{
+    assert(s->lent.len == 0 && bytes.len > 0);
+    if (s->output_cap - s->output_len < bytes.len) {
+        s->output_cap = 2 * s->output_len + bytes.len;
+        s->output = realloc(s->output, s->output_cap);
+        if (s->output == NULL)
+            abort();
+    }
+    memcpy(s->output + s->output_len, bytes.data, bytes.len);
+    s->output_len += bytes.len;
+    stream_mark_unsent(s);
+}
+
+void stream_lend(struct stream *s, mesh_bytes bytes)
+{
+    assert(s->lent.len == 0);
+    s->lent = bytes;
+    stream_mark_unsent(s);
+}
+
+/* Returns true if no output is left. */
+static bool stream_advance(struct stream *s, size_t sent)
+{
+    const size_t copied = s->output_len - s->output_sent;
+    s->output_sent += sent < copied ? sent : copied;
+    if (sent > copied)
+        s->lent = (mesh_bytes){(const uint8_t *)s->lent.data + (sent - copied), s->lent.len - (sent - copied)};
+    return s->output_sent == s->output_len && s->lent.len == 0;
+}
+
+static void stream_flush(struct stream *s)
+{
+    struct iovec parts[] = {{s->output != NULL ? s->output + s->output_sent : NULL, s->output_len - s->output_sent},
+                            {(void *)(uintptr_t)s->lent.data, s->lent.len}};
+    const struct msghdr message = {.msg_iov = parts, .msg_iovlen = 2};
+    const ssize_t sent = parts[1].iov_len == 0 ? send(s->fd, parts[0].iov_base, parts[0].iov_len, MSG_NOSIGNAL)
+                                               : sendmsg(s->fd, &message, MSG_NOSIGNAL);
+    if (sent < 0 && errno != EAGAIN && errno != EINTR) {
+        stream_close(s);
+    } else if (sent < 0 || !stream_advance(s, (size_t)sent)) {
+        stream_wait_for(s, s->events | UV_WRITABLE);
+    } else {
+        free(s->output);
+        s->output = NULL;
+        s->output_len = s->output_cap = s->output_sent = 0;
+        stream_wait_for(s, s->events & ~UV_WRITABLE);
+        s->protocol->sent(s->context);
+    }
+}
+
+void stream_shutdown(struct stream *s)
+{
+    assert(s->output == NULL && s->lent.len == 0);
+    (void)shutdown(s->fd, SHUT_WR); /* after a failure, the next read fails too */
+}
+
+/* ---- Input ---- */
+
+void stream_pause(struct stream *s, bool paused)
+{
+    s->paused = paused;
+    if (!paused && !s->closing)
+        stream_wait_for(s, s->events | UV_READABLE);
+}
+
+static void stream_read(struct stream *s)
+{
+    if (s->paused) {
+        stream_wait_for(s, s->events & ~UV_READABLE);
+        return;
+    }
+    const ssize_t len = recv(s->fd, s->loop->input, sizeof s->loop->input, 0);
+    if (len >= 0)
+        s->protocol->receive(s->context, (mesh_bytes){s->loop->input, (size_t)len});
+    else if (errno != EAGAIN && errno != EINTR)
+        stream_close(s);
+}
+
+static void stream_on_ready(uv_poll_t *poll, int status, int events)
+{
+    struct stream *s = poll->data;
+    if (status < 0) {
+        stream_close(s);
+        return;
+    }
+    if ((events & UV_WRITABLE) != 0)
+        stream_flush(s);
+    if ((events & UV_READABLE) != 0 && s->attached && !s->closing)
+        stream_read(s);
+}
+
+/* ---- All streams of a loop ---- */
+
+static void stream_receive_post(struct stream *s)
+{
+    if (!s->attached) {
+        if (!stream_attach(s))
+            stream_free(s);
+        return;
+    }
+    assert(s->held);
+    s->held = false;
+    if (s->closing)
+        stream_close(s);
+    else
+        s->protocol->woken(s->context);
+}
+
+void stream_take_inbox(struct loop *loop)
+{
+    struct stream *oldest = NULL, *next;
+    for (struct stream *s = atomic_exchange_explicit(&loop->inbox, NULL, memory_order_acquire); s != NULL; s = next) {
+        next = s->next_in_inbox;
+        s->next_in_inbox = oldest;
+        oldest = s;
+    }
+    for (struct stream *s = oldest; s != NULL; s = next) {
+        next = s->next_in_inbox;
+        stream_receive_post(s);
+    }
+}
+
+/* Ends, because `sent` can only answer requests that have already been read. */
+void stream_flush_all(struct loop *loop)
+{
+    while (loop->unsent != NULL) {
+        struct stream *s = loop->unsent;
+        loop->unsent = s->next_unsent;
+        s->unsent = false;
+        if (!s->closing)
+            stream_flush(s);
+    }
+}
+
+void stream_sweep_all(struct loop *loop)
+{
+    for (struct stream *s = loop->streams, *next; s != NULL; s = next) {
+        next = s->next;
+        if (!s->closing)
+            s->protocol->sweep(s->context);
+    }
+}
+
+void stream_close_all(struct loop *loop)
+{
+    for (struct stream *s = loop->streams, *next; s != NULL; s = next) {
+        next = s->next;
+        stream_close(s);
+    }
+}
