@@ -123,16 +123,12 @@ static int import_begin_process(struct import *im, const struct records_row *r, 
 /* Refuses a table row or a tag that no handler could have saved. */
 static int import_check_owner(struct import *im, const struct store_row *row, uint64_t line)
 {
-    struct import_process *p = &im->batch[im->count - 1];
+    const struct import_process *p = &im->batch[im->count - 1];
     mesh_reason text;
-    if (import_has_generation(row) && import_is_stateless(p))
-        store_explain(im->why, "tables and tags need a state, but %s is \"stateless\"",
-                      records_describe(&p->save.of, &text));
-    else if (row->part == STORE_TAG && ++p->tag_count > IMPORT_TAGS_MAX)
-        store_explain(im->why, "expected at most %d tags for %s", IMPORT_TAGS_MAX,
-                      records_describe(&p->save.of, &text));
-    else
+    if (!import_has_generation(row) || !import_is_stateless(p))
         return MESH_OK;
+    store_explain(im->why, "tables and tags need a state, but %s is \"stateless\"",
+                  records_describe(&p->save.of, &text));
     return import_refuse(im, line);
 }
 
@@ -157,7 +153,9 @@ static int import_add_row(struct import *im, const struct records_row *r, uint64
     im->rows++;
     im->bytes += row->name.len + row->value.len;
     im->result->records++;
-    const bool is_last = store_is_state(row) || import_is_sent(row) || row->part == STORE_TAG;
+    const bool is_held_tag = row->part == STORE_TAG && p->tag_count < IMPORT_TAGS_HELD;
+    const bool is_last = store_is_state(row) || import_is_sent(row) || is_held_tag;
+    p->tag_count += is_held_tag;
     int rc = import_rows_add(is_last ? &p->last : &p->rows, row);
     if (rc != MESH_OK || !import_is_full(p->rows.count, p->rows.bytes))
         return rc;

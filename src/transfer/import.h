@@ -26,9 +26,9 @@
 enum { IMPORT_BATCH_PROCESSES = 4096, IMPORT_BATCH_BYTES = 8 << 20 };
 extern uint32_t import_batch_rows; /* tests lower it */
 
-/* The tags of a process, which its last save must hold. It can collect more than STORE_TAGS_MAX over its activations.
- */
-enum { IMPORT_TAGS_MAX = 4096 };
+/* The tags that wait for a process's last save, so that no query finds it earlier. Further ones are saved like rows: a
+ * process can collect any number over its activations. */
+enum { IMPORT_TAGS_HELD = 4096 };
 
 /* Copies of rows. A zeroed list is empty. */
 struct import_rows {
@@ -49,9 +49,9 @@ struct import_process {
     struct store_save save; /* save.of.capability.data is the block that has the names */
     uint64_t line;          /* of its first record */
     uint64_t version;
-    struct import_rows rows; /* the rows that are not yet written */
-    struct import_rows last; /* the state, followed by the tags and the count of posts */
-    uint32_t tag_count;
+    struct import_rows rows;  /* the rows that are not yet written */
+    struct import_rows last;  /* the state, followed by the tags and the count of posts */
+    uint32_t tag_count;       /* in `last` */
     uint64_t generation;      /* 0 until a given or stored row is found to have one */
     uint64_t post, post_line; /* the highest number of its posts */
     struct import_summary given, stored;

@@ -429,6 +429,18 @@ static void no_tag_finds_a_process_before_its_import_is_complete(void **state)
 
 /* ---- One engine ---- */
 
+/* Each activation may set other tags, so an export can have any number. */
+static void a_process_may_have_more_tags_than_its_last_save_holds(void **state)
+{
+    (void)state;
+    import_batch_rows = 4;
+    add("state", "a", "version: 9, state: 1");
+    for (int i = 0; i < IMPORT_TAGS_HELD + 6; i++)
+        add("tag", "a", "name: \"%04d\", value: 1", i);
+    assert_int_equal(import(MESH_EXISTING_REFUSE), MESH_OK);
+    assert_store_has_input();
+}
+
 static void assert_refused(uint64_t line, const char *text)
 {
     assert_int_equal(import(MESH_EXISTING_OVERWRITE), MESH_EBADTERM);
@@ -478,10 +490,6 @@ static void tables_and_tags_that_no_handler_could_save_are_refused(void **state)
     add("state", "a", "state: 1");
     add("row", "a", "part: 11, name: \"t\\0\", value: \"t\\x01\"");
     assert_refused(2, "is reserved for tables and tags");
-    add("state", "a", "state: 1");
-    for (int i = 0; i <= IMPORT_TAGS_MAX; i++)
-        add("tag", "a", "name: \"%d\", value: 1", i);
-    assert_refused(IMPORT_TAGS_MAX + 2, "expected at most 4096 tags");
 }
 
 static void add_reminding_sender(int sent, int at_ms)
@@ -769,6 +777,7 @@ int main(void)
     const struct CMUnitTest file_tests[] = {
         BOTH_ENGINES(use_file, folder_remove),
         cmocka_unit_test_setup_teardown(duplicate_and_misplaced_records_are_refused, use_file, folder_remove),
+        cmocka_unit_test_setup_teardown(a_process_may_have_more_tags_than_its_last_save_holds, use_file, folder_remove),
         cmocka_unit_test_setup_teardown(tables_and_tags_that_no_handler_could_save_are_refused, use_file,
                                         folder_remove),
         cmocka_unit_test_setup_teardown(a_file_store_must_be_closed_and_is_not_created_needlessly, use_file,
