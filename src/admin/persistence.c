@@ -133,13 +133,13 @@ static int persistence_build_show(const char *node, const struct live_process *l
     rc = rc ? rc : persistence_put_items(&reminders, s->reminder_count, &s->reminders);
     rc = rc ? rc : items_list(&s->saved.tables, &tables);
     rc = rc ? rc : items_list(&s->saved.tags, &tags);
-    if (rc == MESH_OK && s->saved.table_count + s->saved.tags.count == 0)
+    if (rc == MESH_OK && s->saved.table_count + s->saved.tag_count == 0)
         rc = mesh_build(out, "{:ok, %{" PERSISTENCE_SHOW "}}", node, live->alive, live->busy, live->since_ms,
                         s->saved_ms, mesh_buf_term(&states), mesh_buf_term(&reminders));
     else if (rc == MESH_OK)
-        rc = mesh_build(out, "{:ok, %{" PERSISTENCE_SHOW ", tables: ~t, table_count: ~u, tags: ~t}}", node, live->alive,
-                        live->busy, live->since_ms, s->saved_ms, mesh_buf_term(&states), mesh_buf_term(&reminders),
-                        tables, s->saved.table_count, tags);
+        rc = mesh_build(out, "{:ok, %{" PERSISTENCE_SHOW ", tables: ~t, table_count: ~u, tags: ~t, tag_count: ~u}}",
+                        node, live->alive, live->busy, live->since_ms, s->saved_ms, mesh_buf_term(&states),
+                        mesh_buf_term(&reminders), tables, s->saved.table_count, tags, s->saved.tag_count);
     mesh_buf_fini(&reminders);
     mesh_buf_fini(&states);
     return rc;

@@ -56,7 +56,7 @@ void saved_tables_init(struct saved_tables *s)
 {
     items_init(&s->tables);
     items_init(&s->tags);
-    s->table_count = 0;
+    s->table_count = s->tag_count = 0;
 }
 
 void saved_tables_fini(struct saved_tables *s)
@@ -74,7 +74,7 @@ static void saved_tables_on_summary(void *context, const struct store_summary *i
             ITEMS_ADD(&s->tables, "%{name: ~b, count: ~u}", item->name, item->count);
         return;
     }
-    if (s->tags.count == FUNCTIONS_TABLES_MAX)
+    if (s->tag_count++ >= FUNCTIONS_TABLES_MAX)
         return;
     mesh_buf_init(&text);
     const int rc = saved_tables_format_key(item->value, &text);

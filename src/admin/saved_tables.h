@@ -8,10 +8,10 @@
 
 #define SAVED_TABLES_UNCONFIRMED "the store has not confirmed the state: try again, or read it unconfirmed with --store"
 
-/* The members `tables`, `table_count` and `tags` of mesh_admin:show. */
+/* The members `tables`, `table_count`, `tags` and `tag_count` of mesh_admin:show. */
 struct saved_tables {
     struct item_list tables, tags;
-    uint64_t table_count; /* also those beyond FUNCTIONS_TABLES_MAX */
+    uint64_t table_count, tag_count; /* also those beyond FUNCTIONS_TABLES_MAX */
 };
 
 void saved_tables_init(struct saved_tables *s);

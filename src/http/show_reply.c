@@ -53,12 +53,12 @@ static int show_reply_put_reminders(mesh_term reminders, mesh_buf *out)
 }
 
 #define SHOW_REPLY_MEMBERS "alive: ~o, busy: ~o, since_ms: ~u, saved_ms: ~u, state: ~t, reminders: ~t"
-#define SHOW_REPLY_TABLES "tables: ~t, table_count: ~u, tags: ~t"
+#define SHOW_REPLY_TABLES "tables: ~t, table_count: ~u, tags: ~t, tag_count: ~u"
 
 int show_reply_format(mesh_term value, mesh_buf *out)
 {
     bool alive, busy;
-    uint64_t since_ms, saved_ms, table_count;
+    uint64_t since_ms, saved_ms, table_count, tag_count;
     mesh_term states, reminders, state, tables, tags;
     mesh_buf text, list;
     if (mesh_match(value, "%{alive: ~o, busy: ~o, since_ms: ~u, saved_ms: ~u, states: ~t, reminders: ~t}", &alive,
@@ -68,9 +68,10 @@ int show_reply_format(mesh_term value, mesh_buf *out)
     mesh_buf_init(&list);
     int rc = mesh_match(states, "[~t]", &state) == MESH_OK ? show_reply_put_text(state, &text) : mesh_put_nil(&text);
     rc = rc ? rc : show_reply_put_reminders(reminders, &list);
-    if (rc == MESH_OK && mesh_match(value, "%{" SHOW_REPLY_TABLES "}", &tables, &table_count, &tags) == MESH_OK)
+    if (rc == MESH_OK &&
+        mesh_match(value, "%{" SHOW_REPLY_TABLES "}", &tables, &table_count, &tags, &tag_count) == MESH_OK)
         rc = mesh_build(out, "%{" SHOW_REPLY_MEMBERS ", " SHOW_REPLY_TABLES "}", alive, busy, since_ms, saved_ms,
-                        mesh_buf_term(&text), mesh_buf_term(&list), tables, table_count, tags);
+                        mesh_buf_term(&text), mesh_buf_term(&list), tables, table_count, tags, tag_count);
     else if (rc == MESH_OK)
         rc = mesh_build(out, "%{" SHOW_REPLY_MEMBERS "}", alive, busy, since_ms, saved_ms, mesh_buf_term(&text),
                         mesh_buf_term(&list));

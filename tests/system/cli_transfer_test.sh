@@ -52,7 +52,7 @@ run 0 show bob
 has_line 'status  "away"'
 has '^log +4$'
 run 0 show bob --json
-has '"tags": \[\{"tag": "status", "value": "\\"away\\""\}\], "tables": \[\{"table": "log", "count": 4\}\], "table_count": 1'
+has '"tags": \[\{"tag": "status", "value": "\\"away\\""\}\], "tables": \[\{"table": "log", "count": 4\}\], "tag_count": 1, "table_count": 1'
 run 0 show alice --json
 [ "$(jq -c '.[0] | keys_unsorted' out)" = '["node","process","since","saved","reminders","state"]' ] || fail "no tables"
 from="" keys=""
@@ -119,6 +119,15 @@ run 0 sh -c "cat bob.jsonl | '$program' import --store new.db --overwrite --edit
 has ': 1 replaced$'
 run 0 "$program" show mail Mailer bob --store new.db
 has '\{40, 0\}$'
+
+# mesh show says how many tags and tables it omits.
+jq -nc '{capability: "mail", module: "Mailer", id: "many"} + ({kind: "state", state: 0},
+    {kind: "tag", name: "\(range(1002))", value: 1}, {kind: "table_row", table: "\(range(1003))", key: 1, value: 1})' \
+    >many.jsonl
+run 0 "$program" import many.jsonl --edited --store many.db
+run 0 "$program" show mail Mailer many --store many.db
+has_line 'and 2 more, which mesh export includes'
+has_line 'and 3 more, which mesh export includes'
 
 # Reclaiming a mark leaves the receiver's tables and tags.
 run 0 "$program" forget mail Mailer alice --store new.db

@@ -111,8 +111,8 @@ enum { CLI_SHOW_COLUMNS = 6 }; /* JSON has the tags and tables in further ones *
 
 static int cli_show_print(const struct client *c, const struct cli_show_process *process)
 {
-    static const char *const headings[] = {"node",  "process", "since",  "saved",      "reminders",
-                                           "state", "tags",    "tables", "table_count"};
+    static const char *const headings[] = {"node",  "process", "since",  "saved",     "reminders",
+                                           "state", "tags",    "tables", "tag_count", "table_count"};
     struct show_tables lists;
     mesh_term state;
     mesh_buf text;

@@ -32,53 +32,55 @@ bool show_tables_read(mesh_term reply, struct show_tables *lists)
     mesh_term tags, tables, item;
     mesh_reader at;
     mesh_bytes name, value;
-    uint64_t total, count;
+    uint64_t tag_total, table_total, count;
     uint32_t left = 0;
-    if (mesh_match(reply, "{:ok, %{tags: ~t, tables: ~t, table_count: ~u}}", &tags, &tables, &total) != MESH_OK)
+    if (mesh_match(reply, "{:ok, %{tags: ~t, tables: ~t, tag_count: ~u, table_count: ~u}}", &tags, &tables, &tag_total,
+                   &table_total) != MESH_OK)
         return false;
-    *lists = (struct show_tables){.tags = columns_create(tag_headings, ARRAY_LENGTH(tag_headings)),
-                                  .tables = columns_create(table_headings, ARRAY_LENGTH(table_headings))};
+    *lists =
+        (struct show_tables){.tags = {columns_create(tag_headings, ARRAY_LENGTH(tag_headings)), 0, tag_total},
+                             .tables = {columns_create(table_headings, ARRAY_LENGTH(table_headings)), 0, table_total}};
     for (bool ok = table_list_begin(tags, &at, &left); ok && table_list_next(&at, &left, &item);) {
         if (mesh_match(item, "%{name: ~b, value: ~b}", &name, &value) != MESH_OK)
             continue;
-        columns_text(lists->tags, name);
-        columns_text(lists->tags, value);
-        lists->tag_count++;
+        columns_text(lists->tags.columns, name);
+        columns_text(lists->tags.columns, value);
+        lists->tags.listed++;
     }
     for (bool ok = table_list_begin(tables, &at, &left); ok && table_list_next(&at, &left, &item);) {
         if (mesh_match(item, "%{name: ~b, count: ~u}", &name, &count) != MESH_OK)
             continue;
-        columns_text(lists->tables, name);
-        columns_number(lists->tables, (int64_t)count);
-        lists->table_count++;
+        columns_text(lists->tables.columns, name);
+        columns_number(lists->tables.columns, (int64_t)count);
+        lists->tables.listed++;
     }
-    lists->omitted = total > lists->table_count ? total - lists->table_count : 0;
     return true;
 }
 
-static void show_tables_print_list(const struct client *c, struct columns *list, size_t count)
+static void show_tables_print_list(const struct client *c, const struct show_tables_list *list)
 {
-    if (count == 0) {
-        columns_destroy(list);
+    if (list->listed == 0) {
+        columns_destroy(list->columns);
         return;
     }
     putchar('\n');
-    client_print(c, list);
+    client_print(c, list->columns);
+    if (list->total > list->listed)
+        printf("and %" PRIu64 " more, which mesh export includes\n", list->total - list->listed);
 }
 
 void show_tables_print(const struct client *c, struct show_tables *lists)
 {
-    show_tables_print_list(c, lists->tags, lists->tag_count);
-    show_tables_print_list(c, lists->tables, lists->table_count);
-    if (lists->omitted > 0)
-        printf("and %" PRIu64 " more, which mesh export includes\n", lists->omitted);
+    show_tables_print_list(c, &lists->tags);
+    show_tables_print_list(c, &lists->tables);
 }
 
 void show_tables_put_json(struct columns *row, struct show_tables *lists)
 {
-    show_tables_nest(row, lists->tags);
-    show_tables_nest(row, lists->tables);
-    columns_number(row, (int64_t)(lists->table_count + lists->omitted));
+    show_tables_nest(row, lists->tags.columns);
+    show_tables_nest(row, lists->tables.columns);
+    columns_number(row, (int64_t)lists->tags.total);
+    columns_number(row, (int64_t)lists->tables.total);
 }
 
 /* ---- A page ---- */

@@ -6,11 +6,14 @@
 
 enum { SHOW_TABLES_LIMIT = 50, SHOW_TABLES_LIMIT_MAX = 1000 };
 
+struct show_tables_list {
+    struct columns *columns;
+    uint64_t listed, total; /* a node lists only the first ones */
+};
+
 /* The lists in a reply of mesh_admin:show. */
 struct show_tables {
-    struct columns *tags, *tables;
-    size_t tag_count, table_count;
-    uint64_t omitted; /* tables that the node has not listed */
+    struct show_tables_list tags, tables;
 };
 
 /* Returns false if the reply has no lists, because the process has neither tables nor tags, or the node is older.
@@ -20,7 +23,7 @@ bool show_tables_read(mesh_term reply, struct show_tables *lists);
 /* Prints the lists as text, each after a blank line. */
 void show_tables_print(const struct client *c, struct show_tables *lists);
 
-/* Appends three cells for JSON: the tags, the tables, and the number of tables. */
+/* Appends four cells for JSON: the tags, the tables, and the number of each. */
 void show_tables_put_json(struct columns *row, struct show_tables *lists);
 
 struct show_tables_request {

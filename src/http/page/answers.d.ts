@@ -113,6 +113,7 @@ interface NodeQueries {
         tables?: {name: Binary; count: number}[];
         table_count?: number;
         tags?: Tag[];
+        tag_count?: number;
     };
     table: {count: number; rows: TableRow[]; next: Binary | null};
 }

@@ -11,6 +11,12 @@ function valueCell({value, truncated}) {
     return {text: text(value) + (truncated ? "… (truncated)" : ""), look: "code value"};
 }
 
+/** @template T @param {Table<T>} table @param {T[]} items @param {number} total */
+function showFirst(table, items, total) {
+    table.show(items);
+    if (total > items.length) setText(table.note, `The first ${count(items.length)} of ${count(total)}.`);
+}
+
 export class SavedTables {
     choice = element("select", {change: () => this.restart()});
     order = element("select", {change: () => this.begin()});
@@ -60,12 +66,11 @@ export class SavedTables {
     }
 
     /** @param {NodeQueries["show"]} shown */
-    show({tags, tables = [], table_count: total = 0}) {
+    show({tags, tables = [], tag_count: tagTotal = 0, table_count: tableTotal = 0}) {
         this.tags.node.hidden = this.tables.node.hidden = tags === undefined;
         this.rows.node.hidden = tables.length === 0;
-        this.tags.show(tags ?? []);
-        this.tables.show(tables);
-        if (total > tables.length) setText(this.tables.note, `The first ${count(tables.length)} of ${count(total)}.`);
+        showFirst(this.tags, tags ?? [], tagTotal);
+        showFirst(this.tables, tables, tableTotal);
         const chosen = this.choice.value;
         setOptions(
             this.choice,
