@@ -64,7 +64,7 @@ if(MESH_FUZZ) # the targets, and what they need
     set(unless_fuzzed EXCLUDE_FROM_ALL)
 endif()
 add_subdirectory(src ${unless_fuzzed})
-add_dependencies(programs mesh_static mesh_shared)
+add_dependencies(programs mesh_static mesh_shared mesh_gateway)
 if(CMAKE_BUILD_TYPE STREQUAL "RelWithDebInfo" AND NOT MESH_SANITIZE) # -O3 is for the path of a call: cmake/flags.cmake
     set_source_files_properties(${PROJECT_BINARY_DIR}/src/CMakeFiles/mesh_objects.dir/Unity/unity_rest_c.c
         TARGET_DIRECTORY mesh_objects PROPERTIES COMPILE_OPTIONS -O2)

@@ -91,6 +91,7 @@ exports: ## Regenerate the list of exported symbols after an API change
 	@scripts/deps.sh build
 	@TARGET=programs scripts/build.sh release
 	@scripts/exports.sh write build/release/libmesh.so
+	@scripts/exports.sh write build/release/libmesh-gateway.so
 
 .PHONY: install uninstall deb
 install: ## Install the built files under PREFIX=/usr/local

@@ -1,4 +1,4 @@
-# Install rules, including pkg-config's mesh.pc and the CMake package. Components: runtime (the shared library),
+# Install rules, including pkg-config's mesh.pc and the CMake package. Components: runtime (the shared libraries),
 # development, program, and legal (files that the Debian packages ship in their own format).
 include(CMakePackageConfigHelpers)
 
@@ -15,6 +15,7 @@ set(documents ${CMAKE_INSTALL_DATADIR}/doc/mesh)
 
 include(${CMAKE_CURRENT_LIST_DIR}/archive.cmake)
 set_target_properties(mesh_shared PROPERTIES EXPORT_NAME mesh)
+set_target_properties(mesh_gateway PROPERTIES EXPORT_NAME gateway)
 set_target_properties(mesh_archive PROPERTIES EXPORT_NAME static)
 set_target_properties(mesh_headers PROPERTIES EXPORT_NAME headers)
 
@@ -29,7 +30,7 @@ add_dependencies(programs mesh_archive mesh_man)
 configure_package_config_file(${templates}/meshConfig.cmake.in ${made}/meshConfig.cmake INSTALL_DESTINATION ${package})
 write_basic_package_version_file(${made}/meshConfigVersion.cmake COMPATIBILITY SameMinorVersion)
 
-install(TARGETS mesh_shared EXPORT mesh LIBRARY COMPONENT runtime NAMELINK_COMPONENT development
+install(TARGETS mesh_shared mesh_gateway EXPORT mesh LIBRARY COMPONENT runtime NAMELINK_COMPONENT development
     INCLUDES DESTINATION ${CMAKE_INSTALL_INCLUDEDIR})
 install(TARGETS mesh_archive mesh_headers EXPORT mesh COMPONENT development
     INCLUDES DESTINATION ${CMAKE_INSTALL_INCLUDEDIR})
@@ -41,10 +42,11 @@ install(CODE "set(CMAKE_INSTALL_LIBDIR ${CMAKE_INSTALL_LIBDIR})
 set(CMAKE_INSTALL_INCLUDEDIR ${CMAKE_INSTALL_INCLUDEDIR})
 set(PROJECT_DESCRIPTION \"${PROJECT_DESCRIPTION}\")
 set(PROJECT_VERSION ${PROJECT_VERSION})
-foreach(name mesh mesh-static)
+foreach(name mesh mesh-static mesh-gateway)
     configure_file(${templates}/\${name}.pc.in ${made}/\${name}.pc @ONLY)
 endforeach()" COMPONENT development)
-install(FILES ${made}/mesh.pc ${made}/mesh-static.pc DESTINATION ${CMAKE_INSTALL_LIBDIR}/pkgconfig COMPONENT development)
+install(FILES ${made}/mesh.pc ${made}/mesh-static.pc ${made}/mesh-gateway.pc
+    DESTINATION ${CMAKE_INSTALL_LIBDIR}/pkgconfig COMPONENT development)
 
 install(TARGETS mesh COMPONENT program)
 install(DIRECTORY ${made}/man/ DESTINATION ${CMAKE_INSTALL_MANDIR}/man1 COMPONENT program)
@@ -58,6 +60,16 @@ install(DIRECTORY ${PROJECT_SOURCE_DIR}/docs ${PROJECT_SOURCE_DIR}/examples ${PR
     PATTERN man EXCLUDE PATTERN site EXCLUDE PATTERN wordcount EXCLUDE PATTERN bash-completion EXCLUDE PATTERN docker EXCLUDE)
 install(FILES ${PROJECT_SOURCE_DIR}/LICENSE ${PROJECT_SOURCE_DIR}/CHANGELOG.md DESTINATION ${documents}
     COMPONENT legal)
+# llhttp that is compiled from its sources is a part of the program and of libmesh-gateway, so its license goes with them.
+set(llhttp_license /usr/share/doc/node-llhttp/copyright)
+if(NOT MESH_LLHTTP_SOURCES STREQUAL "/usr/share/llhttp")
+    set(llhttp_license ${MESH_LLHTTP_SOURCES}/../LICENSE-MIT)
+endif()
+if(MESH_LLHTTP_SOURCES)
+    install(FILES ${llhttp_license} DESTINATION ${documents} RENAME LICENSE.llhttp COMPONENT program OPTIONAL)
+    install(FILES ${llhttp_license} DESTINATION ${CMAKE_INSTALL_DATADIR}/doc/libmesh0 RENAME LICENSE.llhttp
+        COMPONENT runtime EXCLUDE_FROM_ALL OPTIONAL)
+endif()
 
 if(EXISTS /etc/debian_version AND NOT CMAKE_CROSSCOMPILING)
     include(${CMAKE_CURRENT_LIST_DIR}/packages.cmake)

@@ -5,6 +5,7 @@ if(LLHTTP_FOUND)
     add_library(mesh_llhttp INTERFACE)
     target_link_libraries(mesh_llhttp INTERFACE PkgConfig::LLHTTP)
     set(MESH_LLHTTP_INCLUDE ${LLHTTP_INCLUDEDIR} CACHE INTERNAL "")
+    unset(MESH_LLHTTP_SOURCES CACHE)
     return()
 endif()
 

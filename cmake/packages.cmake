@@ -1,5 +1,5 @@
-# The Debian packages of `make deb`, built by CPack from the components of install.cmake: libmesh0 (the shared library,
-# named after its SONAME), libmesh-dev and mesh. dpkg-shlibdeps determines their dependencies. DEBFULLNAME and DEBEMAIL
+# The Debian packages of `make deb`, built by CPack from the components of install.cmake: libmesh0 (the shared libraries,
+# named after their SONAME), libmesh-dev and mesh. dpkg-shlibdeps determines their dependencies. DEBFULLNAME and DEBEMAIL
 # name the maintainer, as in Debian's own tools.
 set(revision 1)
 set(maintainer "Mesh developers <root@localhost>")
@@ -60,7 +60,7 @@ License: Apache-2.0
     set(CPACK_DEBIAN_${upper}_DESCRIPTION "${about}\n\nThis package has ${content}." PARENT_SCOPE)
 endfunction()
 
-mesh_package(runtime libmesh0 libs "the shared library")
+mesh_package(runtime libmesh0 libs "the shared libraries")
 mesh_package(development libmesh-dev libdevel
     "the headers, the static library, and what\npkg-config and CMake find them by")
 mesh_package(program mesh net "the program, which runs nodes and asks\nrunning ones, its manual, and documents")

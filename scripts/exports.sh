@@ -1,14 +1,16 @@
 #!/bin/sh
 # Compares the symbols that libmesh.so exports with src/exports.txt, which lists each version (src/libmesh.map) followed
-# by its symbols.
+# by its symbols. The list of libmesh-gateway.so is src/http/exports.txt.
 #   exports.sh check LIBRARY   fails when they differ
 #   exports.sh write LIBRARY   regenerates the list (make exports)
 set -eu
-list="$(dirname "$0")/../src/exports.txt"
 [ $# = 2 ] || {
     echo "usage: exports.sh check|write LIBRARY" >&2
     exit 2
 }
+name=src/exports.txt
+case "${2##*/}" in libmesh-gateway*) name=src/http/exports.txt ;; esac
+list="$(dirname "$0")/../$name"
 
 exported=$(nm -D --defined-only "$2" | awk '$2 != "A" { split($3, part, /@+/); print part[2], part[1] }' |
     LC_ALL=C sort -u | awk '$1 != version { print version = $1 } { print $2 }')
@@ -21,7 +23,7 @@ case "$1" in
 write) echo "$exported" >"$list" ;;
 check)
     echo "$exported" | diff -u "$list" - >&2 || {
-        echo "libmesh.so exports other symbols than src/exports.txt says (+ new, - gone)." >&2
+        echo "${2##*/} exports other symbols than $name says (+ new, - gone)." >&2
         echo "If that is meant: make exports" >&2
         exit 1
     }

@@ -47,6 +47,7 @@ add_library(mesh_http STATIC
     exchange_respond.c
     find_route.c
     find_text.c
+    gateway.c
     gather.c
     head.c
     health_reply.c
@@ -70,3 +71,11 @@ add_library(mesh_http STATIC
 mesh_unit(mesh_http)
 target_include_directories(mesh_http PUBLIC ${PROJECT_SOURCE_DIR}/include PRIVATE ${PROJECT_SOURCE_DIR}/src)
 target_link_libraries(mesh_http PUBLIC mesh_llhttp PkgConfig::UV PkgConfig::JANSSON Threads::Threads PRIVATE mesh_flags)
+
+# The same code for users' programs (mesh/gateway.h). It is apart from libmesh, which so needs no HTTP or JSON library.
+add_library(mesh_gateway SHARED $<TARGET_OBJECTS:mesh_http>)
+set_target_properties(mesh_gateway PROPERTIES OUTPUT_NAME mesh-gateway VERSION ${PROJECT_VERSION} SOVERSION 0
+    LINK_DEPENDS ${PROJECT_SOURCE_DIR}/src/libmesh.map)
+target_link_options(mesh_gateway PRIVATE -Wl,--version-script=${PROJECT_SOURCE_DIR}/src/libmesh.map
+    $<$<NOT:$<BOOL:${MESH_SANITIZE}>>:-Wl,--no-undefined>)
+target_link_libraries(mesh_gateway PUBLIC mesh_shared PRIVATE mesh_http mesh_flags m)

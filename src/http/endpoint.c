@@ -15,7 +15,7 @@ static bool endpoint_parse_port(const char *text, size_t len, uint16_t *port)
         number = 10 * number + (unsigned)(text[i] - '0');
     }
     *port = (uint16_t)number;
-    return number >= 1 && number <= 65535;
+    return len > 0 && number <= 65535;
 }
 
 static bool endpoint_is_loopback(const struct in6_addr *a)
@@ -23,7 +23,7 @@ static bool endpoint_is_loopback(const struct in6_addr *a)
     return IN6_IS_ADDR_LOOPBACK(a) || (IN6_IS_ADDR_V4MAPPED(a) && a->s6_addr[12] == 127);
 }
 
-bool endpoint_parse(const char *text, size_t len, struct endpoint *out)
+bool endpoint_parse_any_port(const char *text, size_t len, struct endpoint *out)
 {
     char host[INET6_ADDRSTRLEN + 1];
     const char *colon = memrchr(text, ':', len);
@@ -50,6 +50,16 @@ bool endpoint_parse(const char *text, size_t len, struct endpoint *out)
             return false;
         e.loopback = ntohl(e.address.v4.sin_addr.s_addr) >> 24 == 127;
     }
+    *out = e;
+    return true;
+}
+
+bool endpoint_parse(const char *text, size_t len, struct endpoint *out)
+{
+    struct endpoint e;
+    if (!endpoint_parse_any_port(text, len, &e) ||
+        (e.address.any.sa_family == AF_INET6 ? e.address.v6.sin6_port : e.address.v4.sin_port) == 0)
+        return false;
     *out = e;
     return true;
 }

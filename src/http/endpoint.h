@@ -20,4 +20,7 @@ struct endpoint {
 /* Returns false if text, which may contain any bytes, is not a valid address. */
 bool endpoint_parse(const char *text, size_t len, struct endpoint *out);
 
+/* Like endpoint_parse, but accepts port 0 too, for which the system selects a free port. */
+bool endpoint_parse_any_port(const char *text, size_t len, struct endpoint *out);
+
 #endif

@@ -16,6 +16,7 @@ set_property(TEST ${MESH_PRESET}.layers.headers APPEND PROPERTY LABELS long)
 mesh_check(c_macros ${CMAKE_CURRENT_SOURCE_DIR}/c_macros_test.sh)
 mesh_check(cpp_refused ${CMAKE_CURRENT_SOURCE_DIR}/cpp_refused_test.sh)
 mesh_check(exports ${scripts}/exports.sh check $<TARGET_FILE:mesh_shared>)
+mesh_check(gateway_exports ${scripts}/exports.sh check $<TARGET_FILE:mesh_gateway>)
 mesh_check(format ${scripts}/format.sh --check)
 mesh_check(shellcheck ${scripts}/shellcheck.sh)
 set(typed_python docs/site/hooks.py tests/system/collector.py tests/system/cli_secrets_test.py

@@ -44,6 +44,8 @@ mkdir -p "$folder/work"
 cd "$folder/work"
 printf 'Name: mesh\nDescription: Mesh\nVersion: 0\nCflags: -I%s/include\nLibs: -L%s -lmesh\n' "$tree" "$build" \
     >../mesh.pc
+printf 'Name: mesh-gateway\nDescription: Mesh\nVersion: 0\nRequires: mesh\nLibs: -L%s -lmesh-gateway\n' "$build" \
+    >../mesh-gateway.pc
 PATH="$tree/tests/checks/elixir:$build:$PATH"
 PKG_CONFIG_PATH="$folder"
 LD_LIBRARY_PATH="$build"

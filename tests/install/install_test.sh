@@ -93,6 +93,11 @@ cmake -S "$outside" -B cmake -G Ninja -D CMAKE_PREFIX_PATH="$prefix" -D GREETER=
 cmake --build cmake >log || fail "cmake --build: $(cat log)"
 check cmake/counter
 check cmake/counter_static
+# shellcheck disable=SC2046,SC2086 # lists of words
+gcc -std=c11 $warnings "$outside/served.c" $(pkg-config --cflags --libs mesh-gateway) -o served || fail "mesh-gateway"
+for program in served cmake/served; do
+    [ "$(LD_LIBRARY_PATH="$libdir" "./$program")" = "HTTP/1.1 200 OK" ] || fail "$program serves no metrics"
+done
 LD_LIBRARY_PATH="$libdir" cmake/readme | diff readme.txt - || fail "the README by find_package prints something else"
 # A part of another program, which hides its libraries, loads modules, too.
 gcc -std=gnu11 "$outside/host.c" -o host

@@ -67,10 +67,11 @@ static int cli_dashboard_serve(struct client *c, const struct endpoint *at)
     mesh_reason reason;
     if (!cli_dashboard_make_token(token))
         return client_fail(c, "cannot generate a token: getrandom failed");
-    tokens_destroy(c->resolved.http_tokens); /* those of a node's --config */
-    options.tokens = c->resolved.http_tokens = tokens_parse(mesh_str(token), &reason);
-    if (options.tokens == NULL || http_start(&options, c->node, &server, &reason) != MESH_OK)
+    options.tokens = tokens_parse(mesh_str(token), &reason);
+    if (options.tokens == NULL || http_start(&options, c->node, &server, &reason) != MESH_OK) {
+        tokens_destroy(options.tokens);
         return client_fail(c, reason.text);
+    }
     http_ready(server);
     cli_dashboard_print_url(c, server, token);
     while (!shutdown_await(CLI_DASHBOARD_SWEEP_MS))
@@ -80,8 +81,10 @@ static int cli_dashboard_serve(struct client *c, const struct endpoint *at)
     if (mesh_node_stop(c->node) != MESH_OK)
         return client_fail(c, "timed out waiting for pending requests");
     c->node = NULL;
-    return http_stop(server, CLI_DASHBOARD_STOP_MS) ? EXIT_DONE
-                                                    : client_fail(c, "timed out waiting for pending requests");
+    if (!http_stop(server, CLI_DASHBOARD_STOP_MS))
+        return client_fail(c, "timed out waiting for pending requests");
+    tokens_destroy(options.tokens);
+    return EXIT_DONE;
 }
 
 static int cli_dashboard_run(struct args *args)

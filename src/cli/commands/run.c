@@ -10,26 +10,17 @@
 #include <sys/resource.h>
 #include <sys/socket.h>
 #include <sys/un.h>
-#include <time.h>
 #include <unistd.h>
 
 #include <mesh.h>
+#include <mesh/gateway.h>
 
 #include "cli/commands/start.h"
 #include "cli/config/flags.h"
 #include "cli/text/notice.h"
 #include "cli/text/shutdown.h"
-#include "cli/text/terminal.h"
-#include "http/server.h"
 
-enum {
-    CLI_RUN_POLL_MS = 100,
-    FOREVER_MS = 60000,
-    CLI_RUN_SWEEP_MS = 1000,
-    CLI_RUN_QUIET_S = 60,
-    CLI_RUN_HTTP_STOP_MS = 2000,
-    CLI_RUN_HTTP_FLUSH_MS = 1000
-};
+enum { CLI_RUN_POLL_MS = 100, FOREVER_MS = 60000 };
 
 static void cli_run_help(FILE *to)
 {
@@ -46,57 +37,26 @@ static int cli_run_fail(const char *what, const char *why)
     return start_fail(&command_run, what, why);
 }
 
-/* Reloads the tokens of a setting, which may be NULL, and reports a change. */
-static void cli_run_refresh_tokens(struct tokens *tokens, enum setting which)
-{
-    const char *flag = setting_defs[which].flag;
-    struct timespec now;
-    mesh_reason reason;
-    if (tokens == NULL)
-        return;
-    clock_gettime(CLOCK_MONOTONIC, &now);
-    const uint64_t now_ms = (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
-    const enum tokens_change change = tokens_refresh(tokens, now_ms, &reason);
-    if (change == TOKENS_RELOADED)
-        notice_print(MESH_LOG_INFO, command_run.name, "--%s: reloaded; tokens in use: %zu", flag, tokens_count(tokens));
-    else if (change == TOKENS_KEPT)
-        notice_print(MESH_LOG_ERROR, command_run.name, "--%s: keeping the previous tokens: %s", flag, reason.text);
-}
-
-/* The periodic work for the HTTP server, which may be NULL. */
-static void cli_run_sweep(const struct resolved *r, struct http_server *http)
-{
-    if (http == NULL)
-        return;
-    http_sweep(http);
-    cli_run_refresh_tokens(r->http_tokens, SETTING_HTTP_TOKEN_FILE);
-    cli_run_refresh_tokens(r->http_read_tokens, SETTING_HTTP_READ_TOKEN_FILE);
-}
-
 /* Waits for the peers of --wait-for, with a notice because the log stays silent meanwhile. Returns false on a signal.
  */
-static bool cli_run_await_peers(mesh_node *node, const struct resolved *r, struct http_server *http)
+static bool cli_run_await_peers(mesh_node *node, const struct resolved *r)
 {
     const uint32_t others = settings_u32(&r->settings, SETTING_WAIT_FOR);
     if (others > 0 && mesh_wait_for(node, others + 1, CLI_RUN_POLL_MS) == MESH_ETIMEOUT)
         notice_print(MESH_LOG_INFO, command_run.name, "waiting for a connection to %" PRIu32 " nodes (--wait-for)",
                      others);
-    while (others > 0 && mesh_wait_for(node, others + 1, CLI_RUN_POLL_MS) == MESH_ETIMEOUT) {
+    while (others > 0 && mesh_wait_for(node, others + 1, CLI_RUN_POLL_MS) == MESH_ETIMEOUT)
         if (shutdown_await(0))
             return false;
-        cli_run_sweep(r, http);
-    }
     return true;
 }
 
 /* Waits until the node serves calls, which requires knowing whether it has peers. Returns false on a signal. */
-static bool cli_run_await_shards(mesh_node *node, const struct resolved *r, struct http_server *http)
+static bool cli_run_await_shards(mesh_node *node)
 {
-    while (mesh_wait_for(node, 1, CLI_RUN_POLL_MS) == MESH_ETIMEOUT) {
+    while (mesh_wait_for(node, 1, CLI_RUN_POLL_MS) == MESH_ETIMEOUT)
         if (shutdown_await(0))
             return false;
-        cli_run_sweep(r, http);
-    }
     return true;
 }
 
@@ -176,63 +136,32 @@ static void cli_run_print_ready(mesh_node *node)
     mesh_names_free(capabilities);
 }
 
-static int cli_run_start_http(mesh_node *node, const struct resolved *r, struct http_server **http)
+static void cli_run_notice(void *context, mesh_log_level level, const char *setting, const char *text)
 {
-    const char *at = settings_text(&r->settings, SETTING_HTTP);
-    const struct setting_value *hosts = &r->settings.values[SETTING_HTTP_HOSTS];
-    struct http_options options = {.tokens = r->http_tokens,
-                                   .read_tokens = r->http_read_tokens,
-                                   .hosts = (const char *const *)hosts->list,
-                                   .host_count = hosts->count,
-                                   .no_dashboard = settings_u32(&r->settings, SETTING_HTTP_NO_DASHBOARD) != 0,
-                                   .idle_s = settings_u32(&r->settings, SETTING_HTTP_IDLE)};
+    (void)context;
+    if (setting != NULL)
+        notice_print(level, command_run.name, "--%s: %s", setting, text);
+    else
+        notice_print(level, command_run.name, "%s", text);
+}
+
+static int cli_run_start_gateway(mesh_node *node, const struct settings *s, mesh_gateway **gateway)
+{
+    const struct setting_value *hosts = &s->values[SETTING_HTTP_HOSTS];
+    const mesh_gateway_options options = {.size = sizeof options,
+                                          .http = settings_text(s, SETTING_HTTP),
+                                          .token_file = settings_text(s, SETTING_HTTP_TOKEN_FILE),
+                                          .read_token_file = settings_text(s, SETTING_HTTP_READ_TOKEN_FILE),
+                                          .hosts = (const char *const *)hosts->list,
+                                          .host_count = hosts->count,
+                                          .idle_s = settings_u32(s, SETTING_HTTP_IDLE),
+                                          .no_dashboard = settings_u32(s, SETTING_HTTP_NO_DASHBOARD) != 0,
+                                          .starting = true,
+                                          .notice = cli_run_notice};
     mesh_reason reason;
-    if (at == NULL || !endpoint_parse(at, strlen(at), &options.endpoint))
+    if (options.http == NULL || mesh_gateway_start(node, &options, gateway, &reason) == MESH_OK)
         return EXIT_DONE;
-    return http_start(&options, node, http, &reason) == MESH_OK ? EXIT_DONE : cli_run_fail(at, reason.text);
-}
-
-/* Periodically reports rejected HTTP connections, which the operator might not notice otherwise. */
-static void cli_run_report_rejected(const struct http_server *http, uint64_t *reported, unsigned *quiet_s)
-{
-    const uint64_t now = http_rejected_connections(http);
-    if (*quiet_s > 0)
-        --*quiet_s;
-    if (now == *reported || *quiet_s > 0)
-        return;
-    notice_print(MESH_LOG_WARN, command_run.name,
-                 "%" PRIu64 " HTTP connections were rejected: too many open connections", now - *reported);
-    *reported = now;
-    *quiet_s = CLI_RUN_QUIET_S;
-}
-
-/* Periodically reports that accept() is failing for lack of resources. */
-static void cli_run_report_shortage(struct http_server *http, unsigned *quiet_s)
-{
-    const int error = http_take_shortage(http);
-    struct rlimit files = {0};
-    if (*quiet_s > 0)
-        --*quiet_s;
-    if (error == 0 || *quiet_s > 0)
-        return;
-    (void)getrlimit(RLIMIT_NOFILE, &files);
-    notice_print(
-        MESH_LOG_ERROR, command_run.name,
-        "temporarily unable to accept HTTP connections: %s; the limit on open files is %ju (ulimit -n, LimitNOFILE)",
-        strerror(error), (uintmax_t)files.rlim_cur);
-    *quiet_s = CLI_RUN_QUIET_S;
-}
-
-static void cli_run_await_end(const struct resolved *r, struct http_server *http)
-{
-    uint64_t reported = 0;
-    unsigned quiet_s = 0, shortage_quiet_s = 0;
-    while (!shutdown_await(http != NULL ? CLI_RUN_SWEEP_MS : FOREVER_MS))
-        if (http != NULL) {
-            cli_run_sweep(r, http);
-            cli_run_report_rejected(http, &reported, &quiet_s);
-            cli_run_report_shortage(http, &shortage_quiet_s);
-        }
+    return cli_run_fail(options.http, reason.text);
 }
 
 /* Raises the soft limit on open files to the hard limit. The usual default is too low for a server. */
@@ -245,90 +174,58 @@ static void cli_run_raise_file_limit(void)
     }
 }
 
-static int cli_run_serve(mesh_node *node, const struct resolved *r, struct http_server **http)
+static int cli_run_serve(mesh_node *node, const struct resolved *r, mesh_gateway **gateway)
 {
     const struct settings *s = &r->settings;
     int code = start_modules(node, s, &command_run);
     if (code == EXIT_DONE)
         code = start_traces(node, s, &command_run);
     if (code == EXIT_DONE)
-        code = cli_run_start_http(node, r, http);
+        code = cli_run_start_gateway(node, &r->settings, gateway);
     if (code == EXIT_DONE && r->node[0] != '\0')
         code = start_join(node, r, &command_run);
     if (code == EXIT_DONE && r->node[0] != '\0')
         cli_run_check_host(r->node);
     if (code != EXIT_DONE)
         return code;
-    if (r->node[0] != '\0' && !cli_run_await_peers(node, r, *http))
+    if (r->node[0] != '\0' && !cli_run_await_peers(node, r))
         return EXIT_DONE;
     code = start_capabilities(node, s, &command_run);
     if (code != EXIT_DONE)
         return code;
-    if (r->node[0] != '\0' && !cli_run_await_shards(node, r, *http))
+    if (r->node[0] != '\0' && !cli_run_await_shards(node))
         return EXIT_DONE;
-    if (*http != NULL)
-        http_ready(*http);
+    mesh_gateway_ready(*gateway);
     cli_run_print_ready(node);
     cli_run_notify_systemd("READY=1");
-    cli_run_await_end(r, *http);
+    while (!shutdown_await(FOREVER_MS))
+        continue;
     return EXIT_DONE;
 }
 
-static bool cli_run_store_is_failing(mesh_node *node)
-{
-    mesh_store_stats stats = {.size = sizeof stats};
-    return mesh_store_stats_read(node, &stats) == MESH_OK && stats.failing_since_ms != 0;
-}
-
-/* Waits for the pending calls, and returns their number. While the store fails, other nodes may never reply, so the
- * wait then ends drain_ms after the signal. */
-static size_t cli_run_await_calls(mesh_node *node, struct http_server *http, uint64_t signal_ns, uint32_t drain_ms)
-{
-    const uint64_t began_ns = terminal_now_ns(), drain_ns = drain_ms * UINT64_C(1000000);
-    for (;;) {
-        const size_t pending = http_await_calls(http, drain_ms < CLI_RUN_POLL_MS ? drain_ms : CLI_RUN_POLL_MS);
-        if (pending == 0 || terminal_now_ns() >= (cli_run_store_is_failing(node) ? signal_ns : began_ns) + drain_ns)
-            return pending;
-    }
-}
-
-static bool cli_run_has_peers(mesh_node *node)
-{
-    mesh_names *nodes = NULL;
-    const bool has_peers = mesh_nodes(node, false, &nodes) == MESH_OK && nodes->count > 0;
-    mesh_names_free(nodes);
-    return has_peers;
-}
-
-/* Keeps serving HTTP during the drain, then rejects new calls and waits for the pending ones. A proxy tries another
- * node after a refused connection, but not after a 503. So only a node without peers keeps listening. */
-static void cli_run_end_http(mesh_node *node, const struct resolved *r, struct http_server *http, int code)
+/* Keeps serving HTTP during the drain, then rejects new calls and waits for the pending ones. */
+static void cli_run_close_gateway(mesh_node *node, const struct resolved *r, mesh_gateway *gateway, int code)
 {
     const uint32_t drain_ms = settings_u32(&r->settings, SETTING_DRAIN_MS);
-    const uint64_t signal_ns = terminal_now_ns();
-    http_drain(http);
-    const bool has_peers = cli_run_has_peers(node);
+    mesh_gateway_drain(gateway);
     if (code == EXIT_DONE && r->node[0] != '\0')
         mesh_drain(node, drain_ms);
-    if (has_peers)
-        http_retire(http);
-    http_close(http);
-    const size_t pending = cli_run_await_calls(node, http, signal_ns, drain_ms);
+    const size_t pending = mesh_gateway_close(gateway, drain_ms);
     if (pending > 0)
         notice_print(MESH_LOG_WARN, command_run.name, "%zu HTTP calls have no reply after %" PRIu32 " ms (--drain-ms)",
                      pending, drain_ms);
 }
 
-static int cli_run_stop(mesh_node *node, const struct resolved *r, struct http_server *http, int code)
+static int cli_run_stop(mesh_node *node, const struct resolved *r, mesh_gateway *gateway, int code)
 {
     cli_run_notify_systemd("STOPPING=1");
     shutdown_unblock_signals();
     (void)mesh_node_begin_stop(node);
-    if (http != NULL)
-        cli_run_end_http(node, r, http, code);
+    if (gateway != NULL)
+        cli_run_close_gateway(node, r, gateway, code);
     uint64_t unsaved = 0;
     int rc = mesh_node_finish_stop(node, &unsaved);
-    if (http != NULL && !http_stop(http, CLI_RUN_HTTP_STOP_MS) && rc == MESH_OK)
+    if (mesh_gateway_stop(gateway) != MESH_OK && rc == MESH_OK)
         rc = MESH_ESTUCK;
     if (rc != MESH_OK)
         return cli_run_fail("cannot stop the node", mesh_strerror(rc));
@@ -339,18 +236,14 @@ static int cli_run_stop(mesh_node *node, const struct resolved *r, struct http_s
 
 /* After a fatal signal in a handler: sends the responses to the calls that the node has ended, before the program does.
  */
-static void cli_run_flush_http(void *context)
+static void cli_run_flush_gateway(void *context)
 {
-    struct http_server *http = *(struct http_server **)context;
-    if (http == NULL)
-        return;
-    http_close(http);
-    http_await_responses(http, CLI_RUN_HTTP_FLUSH_MS);
+    mesh_gateway_flush(*(mesh_gateway **)context);
 }
 
 static int cli_run_node(const struct resolved *r)
 {
-    struct http_server *http = NULL;
+    mesh_gateway *gateway = NULL;
     mesh_node *node;
     mesh_store *store;
     cli_run_raise_file_limit();
@@ -360,13 +253,13 @@ static int cli_run_node(const struct resolved *r)
     if (code != EXIT_DONE)
         return code;
     mesh_node_options options = start_options(r, store);
-    options.crash_flush = cli_run_flush_http;
-    options.crash_context = &http;
+    options.crash_flush = cli_run_flush_gateway;
+    options.crash_context = &gateway;
     int rc = mesh_node_start(&options, &node);
     if (rc != MESH_OK)
         return start_close_store(store, &command_run, cli_run_fail("cannot start the node", mesh_strerror(rc)));
-    code = cli_run_serve(node, r, &http);
-    return start_close_store(store, &command_run, cli_run_stop(node, r, http, code));
+    code = cli_run_serve(node, r, &gateway);
+    return start_close_store(store, &command_run, cli_run_stop(node, r, gateway, code));
 }
 
 static int cli_run(struct args *args)

@@ -11,6 +11,7 @@
 #include "cli/config/config.h"
 #include "cli/config/env.h"
 #include "cli/text/text.h"
+#include "http/tokens.h"
 
 void resolved_init(struct resolved *r)
 {
@@ -23,8 +24,6 @@ void resolved_fini(struct resolved *r)
     settings_fini(&r->settings);
     explicit_bzero(r->cookie, sizeof r->cookie);
     explicit_bzero(r->old_cookie, sizeof r->old_cookie);
-    tokens_destroy(r->http_tokens);
-    tokens_destroy(r->http_read_tokens);
 }
 
 int resolve_report(const struct resolved *r, const struct command *command, enum setting which,
@@ -148,11 +147,14 @@ int resolve_cookie(struct resolved *r, const struct command *command)
     return EXIT_USAGE;
 }
 
-static bool resolve_tokens(const struct resolved *r, enum setting which, struct tokens **tokens, mesh_reason *reason)
+/* Only checks the file, which the gateway reads itself. */
+static bool resolve_tokens(const struct resolved *r, enum setting which, mesh_reason *reason)
 {
     const char *path = settings_text(&r->settings, which);
-    *tokens = path != NULL ? tokens_open(path, reason) : NULL;
-    return path == NULL || *tokens != NULL;
+    struct tokens *tokens = path != NULL ? tokens_open(path, reason) : NULL;
+    const bool usable = path == NULL || tokens != NULL;
+    tokens_destroy(tokens);
+    return usable;
 }
 
 int resolve(struct resolved *r, const struct command *command)
@@ -166,9 +168,9 @@ int resolve(struct resolved *r, const struct command *command)
     const char *name = settings_text(&r->settings, SETTING_NAME);
     if (!settings_check(&r->settings, &which, &reason))
         return resolve_report(r, command, which, &reason);
-    if (!resolve_tokens(r, SETTING_HTTP_TOKEN_FILE, &r->http_tokens, &reason))
+    if (!resolve_tokens(r, SETTING_HTTP_TOKEN_FILE, &reason))
         return resolve_report(r, command, SETTING_HTTP_TOKEN_FILE, &reason);
-    if (!resolve_tokens(r, SETTING_HTTP_READ_TOKEN_FILE, &r->http_read_tokens, &reason))
+    if (!resolve_tokens(r, SETTING_HTTP_READ_TOKEN_FILE, &reason))
         return resolve_report(r, command, SETTING_HTTP_READ_TOKEN_FILE, &reason);
     host_read(&host, name && !strchr(name, '@'));
     if (!identity_name(&r->settings, &host, r->node, &which, &reason))

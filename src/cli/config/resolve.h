@@ -4,7 +4,6 @@
 
 #include "cli/config/command.h"
 #include "cli/config/identity.h"
-#include "http/tokens.h"
 
 struct resolved {
     struct settings settings;
@@ -12,8 +11,7 @@ struct resolved {
     char node[MESH_NAME_SIZE]; /* full name; "" for an unnamed node, which needs no cookie */
     char cookie_file[4096];    /* "" if the cookie is set directly */
     char cookie[COOKIE_SIZE];
-    char old_cookie[COOKIE_SIZE];                  /* "" if there is none */
-    struct tokens *http_tokens, *http_read_tokens; /* NULL if not configured */
+    char old_cookie[COOKIE_SIZE]; /* "" if there is none */
 };
 
 /* resolved_fini frees the settings and wipes the cookie and tokens. */

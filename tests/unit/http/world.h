@@ -98,6 +98,7 @@ struct world {
     mesh_node *node;
     struct http_server *http;
     struct tokens *tokens, *read_tokens;
+    uint16_t port;
     char answer[1 << 19];
     size_t len;
     int status;
@@ -110,24 +111,32 @@ static inline struct tokens *tokens_of(const char *text)
     return text != NULL ? tokens_parse(mesh_str(text), &reason) : NULL;
 }
 
-/* Port 0 selects any free port. Takes ownership of the tokens. */
-static inline struct world *begin_with(uint16_t port, struct http_options http)
+/* Starts the node without a server. */
+static inline struct world *begin_node(void)
 {
     struct world *w = calloc(1, sizeof *w);
     const mesh_node_options options = {
         .size = sizeof options, .workers = 2, .log_level = MESH_LOG_ERROR, .drain_ms = ANSWER_MS};
-    mesh_reason reason;
     assert_non_null(w);
     assert_int_equal(mesh_node_start(&options, &w->node), MESH_OK);
     for (size_t i = 0; i < sizeof modules / sizeof modules[0]; i++)
         assert_int_equal(mesh_register_module(w->node, &modules[i]), MESH_OK);
     assert_int_equal(mesh_register_capability(w->node, "lab", NULL), MESH_OK);
+    return w;
+}
+
+/* Port 0 selects any free port. Takes ownership of the tokens. */
+static inline struct world *begin_with(uint16_t port, struct http_options http)
+{
+    struct world *w = begin_node();
+    mesh_reason reason;
     assert_true(endpoint_parse("127.0.0.1:1", 11, &http.endpoint));
     http.endpoint.address.v4.sin_port = htons(port);
     w->tokens = http.tokens;
     w->read_tokens = http.read_tokens;
     assert_int_equal(http_start(&http, w->node, &w->http, &reason), MESH_OK);
     http_ready(w->http);
+    w->port = http_port(w->http);
     return w;
 }
 
@@ -150,7 +159,7 @@ static inline void end(struct world *w)
 static inline int dial(const struct world *w)
 {
     const struct timeval patience = {.tv_sec = ANSWER_MS / 1000};
-    struct sockaddr_in to = {.sin_family = AF_INET, .sin_port = htons(http_port(w->http))};
+    struct sockaddr_in to = {.sin_family = AF_INET, .sin_port = htons(w->port)};
     int fd = socket(AF_INET, SOCK_STREAM, 0);
     to.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
     assert_true(fd >= 0);

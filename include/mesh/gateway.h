@@ -1,0 +1,82 @@
+/* The gateway: the HTTP server of `mesh run --http`, for a node of your own program. It serves calls, /health, /metrics
+ * and the dashboard (docs/http.md) on threads of its own.
+ *
+ * It is in a separate library, libmesh-gateway: pkg-config's mesh-gateway, or CMake's mesh::gateway. So mesh.h does not
+ * include this header.
+ *
+ * Most programs need only mesh_gateway_start, and mesh_gateway_stop before they stop the node. A node that leaves a
+ * cluster without failing a request calls, in this order: mesh_gateway_drain, mesh_drain, mesh_gateway_close,
+ * mesh_node_stop, mesh_gateway_stop. Call these from one thread at a time, and never from a handler. */
+#ifndef MESH_GATEWAY_H
+#define MESH_GATEWAY_H
+
+#include <mesh/node.h>
+
+#ifdef __cplusplus
+extern "C" {
+#endif
+
+typedef struct mesh_gateway mesh_gateway;
+
+/* Receives a message for the operator, such as that connections were rejected. setting names the setting of `mesh run`
+ * that it concerns, such as "http-token-file", or is NULL. It runs on a thread of the gateway. */
+typedef void (*mesh_gateway_notice_fn)(void *context, mesh_log_level level, const char *setting, const char *text);
+
+/* Options for mesh_gateway_start. Set size to sizeof(mesh_gateway_options). A field left 0 or NULL takes its default.
+ */
+typedef struct mesh_gateway_options {
+    size_t size;
+    /* The address to listen on, such as "127.0.0.1:8080" or "[::1]:8080". Port 0 selects a free port. */
+    const char *http;
+    /* A file of bearer tokens, which is read again when it changes. Required unless the address is loopback. */
+    const char *token_file;
+    const char *read_token_file; /* further tokens, which can neither call nor change anything */
+    const char *const *hosts;    /* Host names to accept without a token, besides localhost and addresses */
+    size_t host_count;
+    uint32_t idle_s;               /* time in seconds after which an idle connection is closed; default 90 */
+    uint32_t max_connections;      /* default: 1,024, or half the limit on open files if that is less */
+    uint32_t max_threads;          /* threads that serve connections under load; default: one per core, at most 16 */
+    bool no_dashboard;             /* serves neither the dashboard nor /admin/ */
+    bool starting;                 /* answers calls and /health with 503 until mesh_gateway_ready */
+    mesh_gateway_notice_fn notice; /* default: text lines on standard error */
+    void *notice_context;          /* first argument of the notice callback */
+} mesh_gateway_options;
+
+/* Starts a gateway. The options are copied. The node must run until mesh_gateway_close or mesh_gateway_stop returns.
+ * gateway: receives the gateway, which the caller ends with mesh_gateway_stop.
+ * reason: receives a sentence about an error; may be NULL.
+ * Errors: MESH_EINVAL (NULL, wrong size field, an invalid address or token file, or a missing token file),
+ * MESH_ESTOPPED, MESH_ESYSTEM (the port is taken, or threads or descriptors are exhausted). */
+MESH_API int mesh_gateway_start(mesh_node *node, const mesh_gateway_options *options, mesh_gateway **gateway,
+                                mesh_reason *reason);
+
+/* Returns the port that the gateway listens on, or 0 for NULL. Thread-safe. */
+MESH_API uint16_t mesh_gateway_port(const mesh_gateway *gateway);
+
+/* The functions below ignore a NULL gateway. */
+
+/* Begins to serve calls, after a start with `starting`. */
+MESH_API void mesh_gateway_ready(mesh_gateway *gateway);
+
+/* Sends clients to other nodes: /health turns 503, and each response ends its connection. Calls are still served. */
+MESH_API void mesh_gateway_drain(mesh_gateway *gateway);
+
+/* Refuses new calls, and waits up to timeout_ms for the pending ones. Returns the number still pending, which fail when
+ * the node stops. If the node had peers at the drain, the gateway also stops listening, so that a proxy tries another
+ * node. While the store fails, the time counts from the drain. Afterwards, the node may be stopped. */
+MESH_API size_t mesh_gateway_close(mesh_gateway *gateway, uint32_t timeout_ms);
+
+/* For crash_flush of mesh_node_options: refuses new calls, and waits up to a second for responses to be sent. Unlike
+ * the other functions, it may run at the same time as them, until mesh_gateway_stop. */
+MESH_API void mesh_gateway_flush(mesh_gateway *gateway);
+
+/* Closes the gateway unless that is done, which waits up to 5 s for pending calls. Then waits up to 2 s for responses
+ * to be sent, and frees the gateway. Errors: MESH_ESTUCK (calls are still pending, and the gateway is not freed: stop
+ * the node, then call this again). */
+MESH_API int mesh_gateway_stop(mesh_gateway *gateway);
+
+#ifdef __cplusplus
+}
+#endif
+
+#endif

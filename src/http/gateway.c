@@ -1,0 +1,299 @@
+/* The public interface of the HTTP server (mesh/gateway.h): checks the options, owns the tokens, and runs the periodic
+ * work on a thread of its own, because that work reads files and may start further loops. */
+#include <mesh/gateway.h>
+
+#include <errno.h>
+#include <inttypes.h>
+#include <semaphore.h>
+#include <stdarg.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/resource.h>
+
+#include <mesh/cluster.h>
+#include <mesh/store.h>
+
+#include "http/exchange.h"
+#include "http/thread.h"
+
+enum {
+    GATEWAY_POLL_MS = 100,
+    GATEWAY_QUIET_MS = 60000, /* between two notices of the same kind */
+    GATEWAY_FLUSH_MS = 1000,
+    GATEWAY_CLOSE_MS = 5000,
+    GATEWAY_STOP_MS = 2000,
+};
+
+struct mesh_gateway {
+    mesh_node *node;
+    struct http_server *http;
+    struct tokens *tokens, *read_tokens; /* NULL if not configured */
+    char **hosts;                        /* ends with NULL */
+    mesh_gateway_notice_fn notice;
+    void *notice_context;
+    pthread_t ticker;
+    sem_t end_of_ticks;
+
+    /* The ticker only. */
+    uint64_t rejected;                           /* the connections that have been reported */
+    uint64_t rejected_next_ms, shortage_next_ms; /* the earliest times of the next notices */
+
+    /* The caller's thread only. */
+    uint64_t drained_ms;
+    bool drained, had_peers, closed;
+};
+
+/* ---- Periodic work ---- */
+
+static void gateway_print_notice(void *context, mesh_log_level level, const char *setting, const char *text)
+{
+    (void)context;
+    (void)level;
+    fprintf(stderr, "mesh gateway: %s%s%s\n", setting != NULL ? setting : "", setting != NULL ? ": " : "", text);
+}
+
+__attribute__((format(printf, 4, 5))) static void gateway_notice(const mesh_gateway *g, mesh_log_level level,
+                                                                 const char *setting, const char *format, ...)
+{
+    char text[sizeof(mesh_reason) + 128];
+    va_list args;
+    va_start(args, format);
+    vsnprintf(text, sizeof text, format, args);
+    va_end(args);
+    g->notice(g->notice_context, level, setting, text);
+}
+
+static void gateway_refresh_tokens(const mesh_gateway *g, struct tokens *tokens, const char *setting)
+{
+    mesh_reason reason;
+    const enum tokens_change change =
+        tokens != NULL ? tokens_refresh(tokens, http_now_ms(), &reason) : TOKENS_UNCHANGED;
+    if (change == TOKENS_RELOADED)
+        gateway_notice(g, MESH_LOG_INFO, setting, "reloaded; tokens in use: %zu", tokens_count(tokens));
+    else if (change == TOKENS_KEPT)
+        gateway_notice(g, MESH_LOG_ERROR, setting, "keeping the previous tokens: %s", reason.text);
+}
+
+static void gateway_report_rejected(mesh_gateway *g)
+{
+    const uint64_t rejected = http_rejected_connections(g->http);
+    if (rejected == g->rejected || http_now_ms() < g->rejected_next_ms)
+        return;
+    gateway_notice(g, MESH_LOG_WARN, NULL, "%" PRIu64 " HTTP connections were rejected: too many open connections",
+                   rejected - g->rejected);
+    g->rejected = rejected;
+    g->rejected_next_ms = http_now_ms() + GATEWAY_QUIET_MS;
+}
+
+static void gateway_report_shortage(mesh_gateway *g)
+{
+    const int error = http_take_shortage(g->http);
+    struct rlimit files = {0};
+    if (error == 0 || http_now_ms() < g->shortage_next_ms)
+        return;
+    (void)getrlimit(RLIMIT_NOFILE, &files);
+    gateway_notice(
+        g, MESH_LOG_ERROR, NULL,
+        "temporarily unable to accept HTTP connections: %s; the limit on open files is %ju (ulimit -n, LimitNOFILE)",
+        strerror(error), (uintmax_t)files.rlim_cur);
+    g->shortage_next_ms = http_now_ms() + GATEWAY_QUIET_MS;
+}
+
+/* Waits for a second. Returns false if the ticks end. */
+static bool gateway_await_tick(mesh_gateway *g)
+{
+    struct timespec until;
+    clock_gettime(CLOCK_MONOTONIC, &until);
+    until.tv_sec++;
+    return sem_clockwait(&g->end_of_ticks, CLOCK_MONOTONIC, &until) != 0;
+}
+
+static void *gateway_tick(void *gateway)
+{
+    mesh_gateway *g = gateway;
+    while (gateway_await_tick(g)) {
+        http_sweep(g->http);
+        gateway_refresh_tokens(g, g->tokens, "http-token-file");
+        gateway_refresh_tokens(g, g->read_tokens, "http-read-token-file");
+        gateway_report_rejected(g);
+        gateway_report_shortage(g);
+    }
+    return NULL;
+}
+
+/* ---- Start ---- */
+
+static int gateway_fail(int error, const char *text, mesh_reason *reason)
+{
+    snprintf(reason->text, sizeof reason->text, "%s", text);
+    return error;
+}
+
+static int gateway_check(const mesh_gateway_options *o, struct endpoint *at, mesh_reason *reason)
+{
+    if (o->size != sizeof *o)
+        return gateway_fail(MESH_EINVAL, "size: expected sizeof(mesh_gateway_options)", reason);
+    if (o->http == NULL || !endpoint_parse_any_port(o->http, strlen(o->http), at))
+        return gateway_fail(MESH_EINVAL, "http: expected an address and a port, such as 127.0.0.1:8080", reason);
+    if (o->token_file == NULL && !at->loopback)
+        return gateway_fail(MESH_EINVAL, "http: requires token_file, because it is not a loopback address", reason);
+    if (o->token_file == NULL && o->read_token_file != NULL)
+        return gateway_fail(MESH_EINVAL, "read_token_file: requires token_file", reason);
+    for (size_t i = 0; i < o->host_count; i++)
+        if (o->hosts == NULL || o->hosts[i] == NULL)
+            return gateway_fail(MESH_EINVAL, "hosts: expected host_count names", reason);
+    return MESH_OK;
+}
+
+static mesh_gateway *gateway_create(mesh_node *node, const mesh_gateway_options *o)
+{
+    mesh_gateway *g = calloc(1, sizeof *g);
+    if (g == NULL || (g->hosts = calloc(o->host_count + 1, sizeof *g->hosts)) == NULL)
+        abort();
+    for (size_t i = 0; i < o->host_count; i++)
+        if ((g->hosts[i] = strdup(o->hosts[i])) == NULL)
+            abort();
+    g->node = node;
+    g->notice = o->notice != NULL ? o->notice : gateway_print_notice;
+    g->notice_context = o->notice_context;
+    sem_init(&g->end_of_ticks, 0, 0);
+    return g;
+}
+
+static void gateway_destroy(mesh_gateway *g)
+{
+    for (char **host = g->hosts; *host != NULL; host++)
+        free(*host);
+    free(g->hosts);
+    tokens_destroy(g->tokens);
+    tokens_destroy(g->read_tokens);
+    sem_destroy(&g->end_of_ticks);
+    free(g);
+}
+
+static int gateway_open(mesh_gateway *g, const mesh_gateway_options *o, const struct endpoint *at, mesh_reason *reason)
+{
+    if ((o->token_file != NULL && (g->tokens = tokens_open(o->token_file, reason)) == NULL) ||
+        (o->read_token_file != NULL && (g->read_tokens = tokens_open(o->read_token_file, reason)) == NULL))
+        return MESH_EINVAL;
+    const struct http_options options = {.endpoint = *at,
+                                         .tokens = g->tokens,
+                                         .read_tokens = g->read_tokens,
+                                         .hosts = (const char *const *)g->hosts,
+                                         .host_count = o->host_count,
+                                         .no_dashboard = o->no_dashboard,
+                                         .max_threads = o->max_threads,
+                                         .max_connections = o->max_connections,
+                                         .idle_s = o->idle_s};
+    const int rc = http_start(&options, g->node, &g->http, reason);
+    if (rc != MESH_OK || http_thread_start(&g->ticker, "mesh-http-tick", gateway_tick, g))
+        return rc;
+    http_close(g->http);
+    (void)http_stop(g->http, 0); /* succeeds: a server that was never ready has no calls */
+    return gateway_fail(MESH_ESYSTEM, "cannot start the HTTP server: out of threads", reason);
+}
+
+int mesh_gateway_start(mesh_node *node, const mesh_gateway_options *options, mesh_gateway **gateway,
+                       mesh_reason *reason)
+{
+    mesh_reason ignored;
+    struct endpoint at;
+    reason = reason != NULL ? reason : &ignored;
+    if (node == NULL || options == NULL || gateway == NULL)
+        return gateway_fail(MESH_EINVAL, "node, options and gateway must not be NULL", reason);
+    if (mesh_node_name(node) == NULL)
+        return gateway_fail(MESH_ESTOPPED, "the node has stopped", reason);
+    int rc = gateway_check(options, &at, reason);
+    if (rc != MESH_OK)
+        return rc;
+    mesh_gateway *g = gateway_create(node, options);
+    rc = gateway_open(g, options, &at, reason);
+    if (rc != MESH_OK) {
+        gateway_destroy(g);
+        return rc;
+    }
+    if (!options->starting)
+        http_ready(g->http);
+    *gateway = g;
+    return MESH_OK;
+}
+
+uint16_t mesh_gateway_port(const mesh_gateway *gateway)
+{
+    return gateway != NULL ? http_port(gateway->http) : 0;
+}
+
+void mesh_gateway_ready(mesh_gateway *gateway)
+{
+    if (gateway != NULL)
+        http_ready(gateway->http);
+}
+
+/* ---- Stop ---- */
+
+void mesh_gateway_drain(mesh_gateway *gateway)
+{
+    mesh_names *nodes = NULL;
+    if (gateway == NULL || gateway->drained)
+        return;
+    http_drain(gateway->http);
+    gateway->drained = true;
+    gateway->drained_ms = http_now_ms();
+    gateway->had_peers = mesh_nodes(gateway->node, false, &nodes) == MESH_OK && nodes->count > 0;
+    mesh_names_free(nodes);
+}
+
+static bool gateway_store_is_failing(mesh_node *node)
+{
+    mesh_store_stats stats = {.size = sizeof stats};
+    return mesh_store_stats_read(node, &stats) == MESH_OK && stats.failing_since_ms != 0;
+}
+
+/* While the store fails, other nodes may never reply, so the time then counts from the drain. */
+static size_t gateway_await_calls(const mesh_gateway *g, uint32_t timeout_ms)
+{
+    const uint64_t began_ms = http_now_ms();
+    for (;;) {
+        const size_t pending = http_await_calls(g->http, timeout_ms < GATEWAY_POLL_MS ? timeout_ms : GATEWAY_POLL_MS);
+        if (pending == 0 ||
+            http_now_ms() >= (gateway_store_is_failing(g->node) ? g->drained_ms : began_ms) + timeout_ms)
+            return pending;
+    }
+}
+
+/* A proxy tries another node after a refused connection, but not after a 503. */
+size_t mesh_gateway_close(mesh_gateway *gateway, uint32_t timeout_ms)
+{
+    if (gateway == NULL)
+        return 0;
+    if (gateway->closed) /* the node may have stopped */
+        return http_await_calls(gateway->http, timeout_ms);
+    mesh_gateway_drain(gateway);
+    sem_post(&gateway->end_of_ticks);
+    pthread_join(gateway->ticker, NULL);
+    if (gateway->had_peers)
+        http_retire(gateway->http);
+    http_close(gateway->http);
+    gateway->closed = true;
+    return gateway_await_calls(gateway, timeout_ms);
+}
+
+void mesh_gateway_flush(mesh_gateway *gateway)
+{
+    if (gateway == NULL)
+        return;
+    http_close(gateway->http);
+    http_await_responses(gateway->http, GATEWAY_FLUSH_MS);
+}
+
+int mesh_gateway_stop(mesh_gateway *gateway)
+{
+    if (gateway == NULL)
+        return MESH_OK;
+    if (!gateway->closed)
+        (void)mesh_gateway_close(gateway, GATEWAY_CLOSE_MS);
+    if (!http_stop(gateway->http, GATEWAY_STOP_MS))
+        return MESH_ESTUCK;
+    gateway_destroy(gateway);
+    return MESH_OK;
+}
