@@ -7,6 +7,7 @@
 #include "durable/gate.h"
 #include "durable/reminders.h"
 #include "runtime/coroutine.h"
+#include "runtime/process.h"
 #include "runtime/process_activation.h"
 #include "runtime/runtime.h"
 #include "runtime/tracing.h"
@@ -21,9 +22,16 @@ static void void_step_log(struct runtime *rt, struct actor *a)
                 log_bytes("why", mesh_str(lack != NULL ? lack : "a load has failed")));
 }
 
+/* Whether m is a cast that the next activation may handle again. Its sender cannot, since it gets no error. */
+static bool void_step_may_retry(const struct coroutine *c, const struct message *m)
+{
+    return m->kind == MESSAGE_CAST && m->once == MESSAGE_ONCE_NONE && !m->by_pid && !m->conflict &&
+           c->step_error != MESH_ENOSTORE && c->gate->effect_step < c->gate->step;
+}
+
 /* Aborts the step's output, and consumes m. A call's error is part of that output. A post's is not: it follows the save
  * of its delay. */
-static void void_step_refuse(struct coroutine *c, struct message *m, mesh_term reason)
+static void void_step_refuse(struct coroutine *c, struct message *m, mesh_term reason, bool retries)
 {
     struct runtime *rt = c->self.runtime;
     const bool is_post = m->once == MESSAGE_ONCE_POST;
@@ -31,8 +39,12 @@ static void void_step_refuse(struct coroutine *c, struct message *m, mesh_term r
         reminders_retry_due(rt, c->self.actor);
     if (m->kind == MESSAGE_EXIT && c->self.access != ACCESS_NONE)
         m->kind = MESSAGE_INFO; /* it was trapped, and must not be settled twice */
-    if (!is_post)
+    if (retries) {
+        m->once = MESSAGE_ONCE_RETRIED;
+        process_put_back(c, c->self.actor, m);
+    } else if (!is_post) {
         process_refuse(rt, c->worker, c->self.actor->class, m, MESH_ENOTSAVED, reason);
+    }
     gate_abort(c->gate, MESH_ENOTSAVED, (mesh_term){0});
     delivery_record_failure(c, reason, false);
     if (is_post) {
@@ -46,6 +58,7 @@ bool void_step_discard(struct coroutine *c, struct message *m, bool started)
     struct actor *a = c->self.actor;
     const struct state_ops *kind = coroutine_step_ops(c);
     const bool outdated = c->gate->outdated = c->step_error == MESH_ENOTSAVED;
+    const bool retries = void_step_may_retry(c, m);
     uint8_t space[MESSAGE_INLINE];
     const struct process_ending e = {.counter = COUNT_STOPS,
                                      .reason = process_atom_term(outdated ? "shutdown" : "load_failed", space),
@@ -53,8 +66,9 @@ bool void_step_discard(struct coroutine *c, struct message *m, bool started)
     c->step_error = MESH_OK;
     if (!outdated)
         void_step_log(c->self.runtime, a);
-    tracing_fail(c, MESH_ENOTSAVED, e.reason);
-    void_step_refuse(c, m, e.reason);
+    if (!retries)
+        tracing_fail(c, MESH_ENOTSAVED, e.reason);
+    void_step_refuse(c, m, e.reason, retries);
     struct gate *aborted = kind->abort(c, MESH_ENOTSAVED, (mesh_term){0});
     const bool gone = process_end(c->self.runtime, c->worker, c, a, &e);
     kind->finish_abort(aborted, c->worker);

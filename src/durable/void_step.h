@@ -2,7 +2,8 @@
  *
  * The handler has seen an error halfway, so its state is suspect, and the activation ends. That is no fault of the
  * process or the message. There is no back-off, the queued messages wait for the next activation, and a saved message
- * is delayed without using up an attempt. An outdated call is retried like one whose save was refused (retry.h). */
+ * is delayed without using up an attempt. An outdated call is retried like one whose save was refused (retry.h),
+ * and a cast that has had no effect is retried once after any failed load. */
 #ifndef DURABLE_VOID_STEP_H
 #define DURABLE_VOID_STEP_H
 

@@ -139,15 +139,29 @@ static void a_failed_load_voids_the_step(void **state)
     assert_true(t.runs == 3 && t.notified == 0 && shelf_stats().crashes == 0);
 }
 
-static void the_steps_around_a_void_one_are_saved(void **state)
+static void a_void_cast_is_retried_once_and_in_order(void **state)
+{
+    (void)state;
+    for (uint32_t fails = 2; fails > 0; fails--) {
+        t.runs = 0;
+        shelf.fake.read_fails = fails;
+        shelf_cast("x", put_other);
+        shelf_cast("x", careless);
+        OK(shelf_call("x", count));
+        assert_int_equal(t.counted, fails == 2 ? 2 : 4);
+        assert_int_equal(t.runs, 2);
+        assert_int_equal(shelf_stats().dropped, 1);
+    }
+    assert_int_equal(t.notified, 1);
+}
+
+static void a_void_cast_with_an_effect_is_dropped(void **state)
 {
     (void)state;
     shelf.fake.read_fails = 1;
-    shelf_cast("x", put_other);
-    shelf_cast("x", careless);
-    OK(shelf_call("x", count));
-    assert_int_equal(t.counted, 2);
-    assert_int_equal(shelf_stats().dropped, 1);
+    shelf_cast("x", suspends_then_careless);
+    assert_int_equal(stored_rows(), 2);
+    assert_true(t.runs == 1 && shelf_stats().dropped == 1);
 }
 
 static void the_first_half_of_a_split_step_stays(void **state)
@@ -260,6 +274,16 @@ static void an_outdated_call_is_retried_once(void **state)
     OK(shelf_call("x", careless));
     assert_int_equal(stored_rows(), 3);
     assert_true(t.runs == 4 && t.notified == 1);
+}
+
+static void an_outdated_cast_is_retried(void **state)
+{
+    (void)state;
+    shelf.fake.meanwhile = another_node_writes;
+    shelf.fake.slow_reads = 1;
+    shelf_cast("x", careless);
+    assert_int_equal(stored_rows(), 3);
+    assert_true(t.runs == 2 && t.notified == 1 && shelf_stats().dropped == 0);
 }
 
 static void an_outdated_post_is_handled_once(void **state)
@@ -437,7 +461,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(a_load_does_not_end_the_step),
         TEST(a_failed_load_voids_the_step),
-        TEST(the_steps_around_a_void_one_are_saved),
+        TEST(a_void_cast_is_retried_once_and_in_order),
+        TEST(a_void_cast_with_an_effect_is_dropped),
         TEST(the_first_half_of_a_split_step_stays),
         TEST(a_failed_load_in_restore_runs_no_handler),
         TEST(a_void_call_does_not_use_up_its_key),
@@ -445,6 +470,7 @@ int main(void)
         TEST(a_void_reminder_uses_no_attempt),
         TEST(a_store_without_tables_voids_the_step),
         TEST(an_outdated_call_is_retried_once),
+        TEST(an_outdated_cast_is_retried),
         TEST(an_outdated_post_is_handled_once),
         TEST(a_deletion_by_another_node_is_no_empty_table),
         TEST(a_change_outlives_an_earlier_load),
