@@ -101,7 +101,7 @@ MESH_API int mesh_table_get(mesh_process *self, const char *table, mesh_bytes ke
 MESH_API int mesh_table_delete(mesh_process *self, const char *table, mesh_bytes key);
 
 /* Sets *count to the number of rows. The cost does not depend on the size of the table, but may on the number of rows
- * in ranges whose deletion is not yet saved.
+ * in deleted ranges that the store has not yet removed, and on the number of unsaved changes.
  * Errors: MESH_ESYSTEM and MESH_ENOTSAVED (the step is void). */
 MESH_API int mesh_table_count(mesh_process *self, const char *table, uint64_t *count);
 

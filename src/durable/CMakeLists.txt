@@ -22,6 +22,7 @@ mesh_sources(
     overlay.c
     overlay_cache.c
     overlay_changes.c
+    overlay_runs.c
     pending_output.c
     posts.c
     posts_marks.c

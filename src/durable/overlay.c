@@ -8,8 +8,7 @@
 
 #include "base/alloc.h"
 #include "durable/overlay_cache.h"
-
-enum { OVERLAY_RUN_MIN = 8 /* deleted keys, from which on a run is remembered */ };
+#include "durable/overlay_runs.h"
 
 /* ---- Tables ---- */
 
@@ -29,6 +28,7 @@ static void overlay_release_table(struct overlay *o, struct overlay_table *t)
     if (--t->refs > 0)
         return;
     o->is_fresh = o->generation == 0;
+    assert(t->runs.count == 0);
     tree_remove(&o->tables, &t->by_name);
     free(t);
 }
@@ -89,16 +89,6 @@ static int overlay_order_entries(const void *key, const struct tree_node *node)
 static int overlay_order_after(const void *key, const struct tree_node *node)
 {
     return overlay_order_entries(key, node) >= 0 ? 1 : -1;
-}
-
-static struct overlay_entry *overlay_next(const struct overlay_entry *e)
-{
-    return overlay_entry_at(tree_next(&e->by_key));
-}
-
-static struct overlay_entry *overlay_previous(const struct overlay_entry *e)
-{
-    return overlay_entry_at(tree_previous(&e->by_key));
 }
 
 struct overlay_entry *overlay_floor(const struct overlay_table *t, mesh_bytes key)
@@ -178,29 +168,21 @@ static void overlay_touch(struct overlay *o, struct overlay_entry *e)
     list_append(&o->cached, &e->link);
 }
 
-/* Forgets the table's run of deleted keys if it contains this one. */
-static void overlay_break_run(struct overlay_table *t, mesh_bytes key)
-{
-    if (t->run_first != NULL && bytes_compare(key, overlay_key(t->run_first)) >= 0 &&
-        bytes_compare(key, overlay_key(t->run_last)) <= 0)
-        t->run_first = t->run_last = NULL;
-}
-
 void overlay_insert(struct overlay *o, struct overlay_table *t, struct overlay_entry *e, enum overlay_place place)
 {
     const mesh_bytes key = overlay_key(e);
-    if (e->point == OVERLAY_ROW)
-        overlay_break_run(t, key);
     e->table = t;
     e->in_set = true;
     t->refs++;
     tree_insert(&t->entries, &e->by_key, &key, overlay_order_entries);
+    if (e->point == OVERLAY_ROW)
+        overlay_split_run(e);
     overlay_move(o, e, place);
 }
 
 void overlay_remove(struct overlay *o, struct overlay_entry *e)
 {
-    overlay_break_run(e->table, overlay_key(e));
+    overlay_split_run(e);
     tree_remove(&e->table->entries, &e->by_key);
     e->in_set = false;
     if (e->place != OVERLAY_LOGGED)
@@ -259,31 +241,6 @@ void overlay_evict(struct overlay *o)
 
 /* ---- Searches ---- */
 
-/* Returns the furthest entry that e reaches over deleted keys and empty gaps alone. A queue that is emptied from one
- * end would otherwise pass all its unsaved deletions again for each row. */
-static struct overlay_entry *overlay_skip_run(struct overlay_table *t, struct overlay_entry *e,
-                                              struct store_key_range keys, bool reverse)
-{
-    struct overlay_entry *const first = e;
-    for (size_t passed = 0;; passed++) {
-        if (e == (reverse ? t->run_last : t->run_first)) {
-            e = reverse ? t->run_first : t->run_last;
-            passed = OVERLAY_RUN_MIN;
-        }
-        struct overlay_entry *next = reverse ? overlay_previous(e) : overlay_next(e);
-        if (next != NULL && next->point == OVERLAY_ABSENT && (reverse ? next : e)->gap_empty &&
-            (reverse ? bytes_compare(overlay_key(e), keys.from) > 0 : overlay_is_before(overlay_key(e), keys.to))) {
-            e = next;
-            continue;
-        }
-        if (passed >= OVERLAY_RUN_MIN) {
-            t->run_first = reverse ? e : first;
-            t->run_last = reverse ? first : e;
-        }
-        return e;
-    }
-}
-
 static enum overlay_outcome overlay_seek_forward(struct overlay *o, struct overlay_table *t,
                                                  struct store_key_range *keys, struct overlay_entry **row)
 {
@@ -302,7 +259,7 @@ static enum overlay_outcome overlay_seek_forward(struct overlay *o, struct overl
         keys->from = overlay_key(e);
         if (e->point != OVERLAY_ABSENT)
             return e->point == OVERLAY_ROW ? OVERLAY_FOUND : OVERLAY_MISS;
-        e = overlay_skip_run(t, e, *keys, false);
+        e = overlay_skip_run(e, *keys, false);
         keys->from = overlay_successor(e);
         if (!e->gap_empty)
             return overlay_is_before(keys->from, keys->to) ? OVERLAY_MISS : OVERLAY_END;
@@ -324,7 +281,7 @@ static enum overlay_outcome overlay_seek_backward(struct overlay *o, struct over
         keys->to = overlay_successor(e);
         if (e->point != OVERLAY_ABSENT)
             return e->point == OVERLAY_ROW ? OVERLAY_FOUND : OVERLAY_MISS;
-        e = overlay_skip_run(t, e, *keys, true);
+        e = overlay_skip_run(e, *keys, true);
         keys->to = overlay_key(e);
     }
     return OVERLAY_END;
@@ -431,22 +388,17 @@ void overlay_free(struct overlay *o)
 static const char *overlay_check_table(const struct overlay *o, const struct overlay_table *t, size_t *cached_bytes)
 {
     uint32_t cached = 0;
-    bool in_run = false;
     for (const struct overlay_entry *e = overlay_entry_at(tree_first(&t->entries)); e != NULL; e = overlay_next(e)) {
         cached += e->place == OVERLAY_CACHED;
         *cached_bytes += e->place == OVERLAY_CACHED ? overlay_size(e) : 0;
-        in_run = in_run || e == t->run_first;
         if (!e->in_set || e->table != t || (e->point == OVERLAY_UNKNOWN && e->gap_empty))
             return "overlay: an entry is in the wrong set, or knows its gap but not its key";
         if ((e->batch > o->released) != (e->place == OVERLAY_LOGGED))
             return "overlay: an unsaved change can be evicted, or a released one cannot";
-        if (in_run && (e->point != OVERLAY_ABSENT || (e != t->run_last && !e->gap_empty)))
-            return "overlay: a run of deleted keys has a row or an unknown gap";
-        in_run = in_run && e != t->run_last;
     }
     *cached_bytes += cached > 0 ? overlay_table_size(t) : 0;
     return cached != t->cached || t->refs < t->entries.count + t->is_used ? "overlay: a table miscounts its entries"
-                                                                          : NULL;
+                                                                          : overlay_check_runs(t);
 }
 
 const char *overlay_check(const struct overlay *o)

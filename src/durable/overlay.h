@@ -11,6 +11,7 @@
  *
  *   overlay.c           entries, searches, and the results of loads
  *   overlay_changes.c   changes, and the rows of their saves
+ *   overlay_runs.c      runs of deleted keys, which searches skip
  *   overlay_cache.c     the node's limit on cached entries
  *
  * The process's owner, the store's thread and any evicting thread use an overlay under its lock, which is taken after
@@ -66,8 +67,7 @@ struct overlay_entry {
 struct overlay_table {
     struct tree_node by_name;
     struct tree entries;
-    /* The ends of a run of deleted keys without unknown gaps, which searches skip; or NULL. */
-    struct overlay_entry *run_first, *run_last;
+    struct tree runs;                /* of deleted keys: overlay_runs.h */
     struct overlay_table *next_used; /* by the running step */
     uint64_t count;                  /* of rows, if has_count; of the tags that this activation has set */
     uint64_t doubt_batch;            /* the batch of the entries with is_doubt, … */
@@ -139,6 +139,16 @@ static inline struct overlay_entry *overlay_entry_at(struct tree_node *node)
     return node != NULL ? container_of(node, struct overlay_entry, by_key) : NULL;
 }
 
+static inline struct overlay_entry *overlay_next(const struct overlay_entry *e)
+{
+    return overlay_entry_at(tree_next(&e->by_key));
+}
+
+static inline struct overlay_entry *overlay_previous(const struct overlay_entry *e)
+{
+    return overlay_entry_at(tree_previous(&e->by_key));
+}
+
 static inline struct overlay_entry *overlay_entry_in(struct list *link)
 {
     return container_of(link, struct overlay_entry, link);
@@ -207,8 +217,10 @@ bool overlay_erase(struct overlay *o, struct overlay_table *t, struct overlay_en
 /* Whether t->count is the number of rows, once its doubts are resolved. */
 bool overlay_has_count(const struct overlay *o, const struct overlay_table *t);
 
-/* Returns the newest entry with is_doubt. overlay_has_count must be true, and t->doubts above 0. */
-struct overlay_entry *overlay_last_doubt(struct overlay *o, const struct overlay_table *t);
+/* Returns the newest entry with is_doubt that precedes `before` in the log or, if that is NULL, the newest of all.
+ * There must be one, and overlay_has_count must be true. */
+struct overlay_entry *overlay_last_doubt(struct overlay *o, const struct overlay_table *t,
+                                         const struct overlay_entry *before);
 
 /* The logged changes of a table, for a count. The keys point into the log. */
 struct overlay_pending {

@@ -94,7 +94,7 @@ static bool overlay_clear(struct overlay *o, struct overlay_table *t, mesh_bytes
 {
     bool is_known = true;
     for (struct overlay_entry *next, *e = overlay_split(o, t, from); e != end; e = next) {
-        next = overlay_entry_at(tree_next(&e->by_key));
+        next = overlay_next(e);
         is_known = is_known && e->point != OVERLAY_UNKNOWN && !e->is_doubt &&
                    (e->gap_empty || (next != NULL && bytes_equal(overlay_successor(e), overlay_key(next))));
         t->count -= e->point == OVERLAY_ROW;
@@ -127,9 +127,10 @@ bool overlay_erase(struct overlay *o, struct overlay_table *t, struct overlay_en
 
 /* ---- Counts ---- */
 
-struct overlay_entry *overlay_last_doubt(struct overlay *o, const struct overlay_table *t)
+struct overlay_entry *overlay_last_doubt(struct overlay *o, const struct overlay_table *t,
+                                         const struct overlay_entry *before)
 {
-    for (struct list *link = o->log.prev;; link = link->prev) {
+    for (struct list *link = before != NULL ? before->link.prev : o->log.prev;; link = link->prev) {
         assert(link != &o->log);
         struct overlay_entry *e = overlay_entry_in(link);
         if (e->table == t && e->in_set && e->is_doubt)

@@ -214,10 +214,10 @@ static int tables_load_count(struct coroutine *c, struct overlay_table *t)
 }
 
 /* Asks whether a key that the running step has written had a row before. No unsaved change precedes that write. */
-static int tables_resolve_doubt(struct coroutine *c, struct overlay_table *t)
+static int tables_resolve_doubt(struct coroutine *c, struct overlay_entry *e)
 {
     struct overlay *o = c->gate->overlay;
-    struct overlay_entry *e = overlay_last_doubt(o, t);
+    struct overlay_table *t = e->table;
     struct tables_page page;
     tables_init_page(&page, c->gate, t, (struct store_key_range){overlay_key(e), overlay_successor(e)}, 1);
     const int rc = tables_load(c, &page.lookup);
@@ -231,13 +231,15 @@ static int tables_resolve_doubt(struct coroutine *c, struct overlay_table *t)
 
 int tables_read_count(struct coroutine *c, struct overlay_table *t)
 {
-    const struct overlay *o = c->gate->overlay;
+    struct overlay *o = c->gate->overlay;
     if (o->is_stale)
         return tables_void_step(c, MESH_ENOTSAVED);
     if (!overlay_has_count(o, t) || t->doubts > o->logged / TABLES_DOUBT_COST + 1)
         return tables_load_count(c, t);
     int rc = MESH_OK;
-    while (rc == MESH_OK && t->doubts > 0)
-        rc = tables_resolve_doubt(c, t);
+    for (struct overlay_entry *e = NULL; rc == MESH_OK && t->doubts > 0;) {
+        e = overlay_last_doubt(o, t, e);
+        rc = tables_resolve_doubt(c, e);
+    }
     return rc;
 }

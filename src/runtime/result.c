@@ -86,15 +86,19 @@ void result_release_tracked(struct worker *w, struct coroutine *c)
     }
 }
 
-/* Removes m from the unreleased results of c, and returns whether it was there. */
+/* Removes m from the unreleased results of c, and returns whether it was there. It reverses the results that it passes,
+ * so that releasing many of them from the oldest on takes linear time. */
 static bool result_untrack(struct coroutine *c, const struct message *m)
 {
-    for (struct message **at = &c->results; *at != NULL; at = &(*at)->list_next)
-        if (*at == m) {
-            *at = m->list_next;
-            return true;
-        }
-    return false;
+    struct message *const first = c->results, *passed = NULL, *at = first;
+    for (struct message *next; at != NULL && at != m; at = next) {
+        next = at->list_next;
+        at->list_next = passed;
+        passed = at;
+    }
+    c->results = passed;
+    *(passed != NULL ? &first->list_next : &c->results) = at != NULL ? at->list_next : NULL;
+    return at != NULL;
 }
 
 static OFF_PATH void result_release_slow(struct message *m)

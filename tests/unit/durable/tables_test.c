@@ -7,7 +7,10 @@
 #include <mesh_test.h>
 
 #include "durable/durable.h"
+#include "durable/gate.h"
+#include "durable/overlay.h"
 #include "node/node.h"
+#include "runtime/coroutine.h"
 #include "signals/record.h"
 #include "store/tables.h"
 #include "unit/durable/shelf.h"
@@ -164,6 +167,86 @@ static void a_table_serves_as_a_queue(void **state)
     OK(shelf_call("x", pop_all));
     restart();
     assert_int_equal(count_of("x"), 1);
+}
+
+static size_t runs_of_deleted_keys(const mesh_process *self)
+{
+    return self->coroutine->gate->overlay->used->runs.count;
+}
+
+static int pop_both_ends(mesh_process *self)
+{
+    for (int i = 0; i < 100; i++) {
+        assert_scan(self, &(mesh_range){.limit = 1}, i, 1);
+        OK(mesh_table_delete(self, "t", mesh_key_int(i)));
+        assert_scan(self, &(mesh_range){.reverse = true, .limit = 1}, ROWS - 1 - i, 1);
+        OK(mesh_table_delete(self, "t", mesh_key_int(ROWS - 1 - i)));
+    }
+    assert_int_equal(runs_of_deleted_keys(self), 2);
+    OK(mesh_table_putf(self, "t", mesh_key_int(50), "nil"));
+    assert_int_equal(runs_of_deleted_keys(self), 3);
+    assert_scan(self, &(mesh_range){.from = mesh_key_int(20), .to = mesh_key_int(100)}, 50, 1);
+    OK(mesh_table_delete(self, "t", mesh_key_int(50)));
+    assert_scan(self, NULL, 100, ROWS - 200);
+    assert_int_equal(runs_of_deleted_keys(self), 2);
+    return MESH_OK;
+}
+
+static void searches_skip_all_runs_of_unsaved_deletions(void **state)
+{
+    (void)state;
+    OK(shelf_call("x", fill));
+    restart();
+    OK(shelf_call("x", pop_both_ends));
+}
+
+/* Of the three keys that are written without being read, one is new. */
+static int count_after_blind_writes(mesh_process *self)
+{
+    OK(count(self));
+    for (int i = 0; i < ROWS; i++) {
+        if (i % 100 == 0)
+            OK(mesh_table_putf(self, "t", mesh_key_int(i + 100), "nil"));
+        OK(mesh_table_putf(self, "u", mesh_key_int(i), "nil"));
+    }
+    return count(self);
+}
+
+static void a_count_looks_up_a_few_written_keys(void **state)
+{
+    (void)state;
+    OK(shelf_call("x", fill));
+    restart();
+    assert_int_equal(reads_of(count_after_blind_writes), 1 + 3);
+    assert_int_equal(counted, ROWS + 1);
+}
+
+static int release_from_the_oldest(mesh_process *self)
+{
+    mesh_result rows[8];
+    for (int i = 0; i < 8; i++)
+        OK(mesh_table_get(self, "t", mesh_key_int(i), &rows[i]));
+    mesh_result_release(&rows[3]);
+    mesh_result_release(&rows[0]);
+    mesh_result_release(&rows[1]);
+    mesh_result_release(&rows[2]);
+    for (int i = 4; i < 8; i++)
+        mesh_result_release(&rows[i]);
+    assert_null(self->coroutine->results);
+    for (int i = 0; i < 8; i++)
+        OK(mesh_table_get(self, "t", mesh_key_int(i), &rows[i]));
+    for (int i = 0; i < 7; i++) {
+        mesh_result_release(&rows[i]);
+        assert_ptr_equal(self->coroutine->results, rows[i + 1].held);
+    }
+    return MESH_OK;
+}
+
+static void releasing_results_in_order_needs_one_search(void **state)
+{
+    (void)state;
+    OK(shelf_call("x", fill));
+    OK(shelf_call("x", release_from_the_oldest));
 }
 
 static int scan_within_the_cache(mesh_process *self)
@@ -500,6 +583,9 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(only_unknown_rows_are_loaded),      TEST(a_table_serves_as_a_queue),
+        TEST(only_unknown_rows_are_loaded),      TEST(searches_skip_all_runs_of_unsaved_deletions),
+        TEST(only_unknown_rows_are_loaded),      TEST(a_count_looks_up_a_few_written_keys),
+        TEST(only_unknown_rows_are_loaded),      TEST(releasing_results_in_order_needs_one_search),
         TEST(idle_processes_give_up_their_rows), TEST(a_known_tag_is_not_written_again),
         TEST(init_and_restore_may_use_tables),   TEST(a_read_only_step_saves_its_rows),
         TEST(a_forgotten_id_begins_empty),       TEST(bad_input_changes_nothing),
