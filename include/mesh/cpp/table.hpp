@@ -7,9 +7,10 @@
 //     for (const auto &[number, one] : orders.from(5).reverse().limit(50))
 //         total += one.qty;
 //
-// These objects hold only a name, and act on the table of the running process. They are usually members of its class,
-// and need no entry in MESH_FIELDS. Reads return copies and may suspend the handler; writes never do. Errors are thrown
-// as mesh::error, with the codes of mesh/table.h. A value that does not fit its type is refused like a saved state.
+// These objects hold no rows, and act on the table of the running process. They are members of its class, and need no
+// entry in MESH_FIELDS. Reads return copies and may suspend the handler. So may the changes of a log and `update`,
+// which read first. Errors are thrown as mesh::error, with the codes of mesh/table.h. A row that does not fit its types
+// throws mesh::unreadable, which names the table and the key.
 #ifndef MESH_CPP_TABLE_HPP
 #define MESH_CPP_TABLE_HPP
 
@@ -31,6 +32,37 @@ inline void check_table(int number, const char *table)
 {
     if (number != MESH_OK)
         throw error(number, ("table " + std::string(table != nullptr ? table : "without a name")).c_str());
+}
+
+// Throws a mesh::unreadable that names a row.
+[[noreturn, gnu::cold, gnu::noinline]] inline void refuse_row(const char *table, std::string_view key,
+                                                              const char *problem)
+{
+    buffer decoded;
+    char printed[48];
+    check(mesh_key_to_term(bytes_of(key), &decoded));
+    mesh_inspect_text(decoded.view(), printed, sizeof printed);
+    throw unreadable(("table " + std::string(table) + ", key " + printed + ": " + problem).c_str());
+}
+
+template <class K> K key_of_row(const char *table, std::string_view key)
+{
+    try {
+        return decode_key<K>(key);
+    } catch (const error &e) {
+        if (e.number() != MESH_ENOMATCH)
+            throw;
+        refuse_row(table, key, "the key is of another type");
+    }
+}
+
+template <class V> V value_of_row(const char *table, std::string_view key, term value)
+{
+    try {
+        return from_saved<V>(value);
+    } catch (const unreadable &e) {
+        refuse_row(table, key, e.problem());
+    }
 }
 
 // The keys from `lower` up to but not including `upper`, and how they are read.
@@ -90,6 +122,10 @@ class scan
     ~scan()
     {
         mesh_table_close(mesh_process_here(), &cursor_);
+    }
+    template <class K, class V> std::pair<K, V> decode(const mesh_row &row) const
+    {
+        return {key_of_row<K>(table_, view_of(row.key)), value_of_row<V>(table_, view_of(row.key), row.value)};
     }
     // Returns false at the end.
     bool next(mesh_row &row)
@@ -195,7 +231,7 @@ template <class K, class V> class selection
         {
             mesh_row next;
             if (scan_->next(next))
-                row_.emplace(decode_key<K>(detail::view_of(next.key)), from_saved<V>(next.value));
+                row_.emplace(scan_->template decode<K, V>(next));
             else
                 scan_.reset();
             return *this;
@@ -335,15 +371,18 @@ template <class Table, class K, class V> class table_reads
     // Returns the value of a key, if the table has it.
     std::optional<V> get(const K &key) const
     {
-        const found_row found(name_, encode_key(key));
-        return found.exists() ? std::optional<V>(std::in_place, from_saved<V>(found.value())) : std::nullopt;
+        const std::string encoded = encode_key(key);
+        const found_row found(name_, encoded);
+        if (!found.exists())
+            return std::nullopt;
+        return std::optional<V>(std::in_place, value_of_row<V>(name_, encoded, found.value()));
     }
     // Like get, but throws MESH_ENOROW for a missing key.
     V at(const K &key) const
     {
-        const found_row found(name_, encode_key(key));
-        check_table(found.exists() ? MESH_OK : MESH_ENOROW, name_);
-        return from_saved<V>(found.value());
+        std::optional<V> value = get(key);
+        check_table(value ? MESH_OK : MESH_ENOROW, name_);
+        return std::move(*value);
     }
     bool contains(const K &key) const
     {
@@ -550,7 +589,7 @@ template <class V> class log : public detail::table_reads<log<V>, std::uint64_t,
             return {0, false};
         if (row.key.len == 0)
             return {term(row.value).as<std::uint64_t>(), true};
-        return {decode_key<std::uint64_t>(detail::view_of(row.key)), false};
+        return {detail::key_of_row<std::uint64_t>(this->name(), detail::view_of(row.key)), false};
     }
     // Deletes the entries up to `number`. The first time it deletes a range, in case the log has kept more before.
     void trim(std::uint64_t number)

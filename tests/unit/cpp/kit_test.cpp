@@ -202,12 +202,20 @@ void a_row_of_another_shape_is_refused_and_kept()
         mesh::value newer;
         CHECK(mesh_build(&newer, "%{sku: \"tea\", qty: 1, colour: :green}") == MESH_OK);
         raw.put(1, mesh::kept_term(newer.view()));
-        try {
-            mesh::table<int, order>("orders").update(1, [](order &o) { o.qty++; });
-            CHECK(false);
-        } catch (const mesh::error &e) {
-            CHECK(std::string(e.what()).find("colour") != std::string::npos);
-        }
+        const auto problem_of = [](auto read) -> std::string {
+            try {
+                read();
+            } catch (const mesh::unreadable &e) {
+                return e.problem();
+            }
+            return "none";
+        };
+        mesh::table<int, order> orders{"orders"};
+        const std::string unknown = "table orders, key 1: unknown field :colour";
+        CHECK(problem_of([&] { orders.update(1, [](order &o) { o.qty++; }); }) == unknown);
+        CHECK(problem_of([&] { orders.first(); }) == unknown);
+        CHECK(problem_of([] { mesh::table<bool, mesh::kept_term>("orders").first(); }) ==
+              "table orders, key 1: the key is of another type");
         CHECK(mesh_match(raw.at(1).view(), "%{colour: :green, qty: 1}") == MESH_OK);
     });
 }
