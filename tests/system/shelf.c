@@ -1,6 +1,6 @@
 /* A durable module with fields, which elixir/typed.exs calls.
  *
- *    {:add, Item}    the shelf, or {:error, Text}
+ *    {:add, Item}    the shelf, or {:error, Text}. The tag "items" has their number
  *    :trace          the traceparent of the call, or of the last cast
  *    :never          no reply
  *    other calls     :ok */
@@ -44,8 +44,8 @@ static int shelf_call(mesh_process *self, void *state, mesh_from from, mesh_term
         return mesh_replyf(from, ":ok");
     if (mesh_struct_read(item, mesh_struct(item_fields, &s->items[s->count]), &why) != MESH_OK)
         return mesh_replyf(from, "{:error, ~s}", why.text);
-    s->count++;
-    return mesh_replyf(from, "~m", mesh_struct(shelf_fields, s));
+    const int rc = mesh_tag(self, "items", mesh_key_uint(++s->count));
+    return rc == MESH_OK ? mesh_replyf(from, "~m", mesh_struct(shelf_fields, s)) : rc;
 }
 
 static const mesh_module shelf = {.size = sizeof shelf,

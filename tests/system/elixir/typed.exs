@@ -21,6 +21,7 @@ defmodule Typed do
     end
 
     bad_options()
+    queries()
     IO.puts("passed")
   end
 
@@ -101,6 +102,21 @@ defmodule Typed do
     end
   catch
     :exit, {reason, {GenServer, :call, _}} -> reason
+  end
+
+  # The other shelves have two items.
+  @spec queries() :: term
+  defp queries do
+    %{items: [_, _, _]} = mesh_call(@c, Shelf, {:add, %Item{}})
+    query = %{capability: :shop, module: Shelf, tag: "items"}
+
+    for node <- [@c, @d] do
+      find = &GenServer.call({:mesh, node}, {:find, Enum.into(&1, query)})
+      {:ok, %{matches: [{"a", 3}], next: nil}} = find.(from: 3)
+      {:ok, %{matches: [{"a", 3}], next: cursor}} = find.(reverse: true, limit: 1)
+      {:ok, %{matches: [{_, 2}, {_, 2}], next: nil}} = find.(reverse: true, cursor: cursor)
+      {:error, :inval} = find.(limit: -1)
+    end
   end
 
   @spec bad_options() :: term
