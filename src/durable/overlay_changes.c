@@ -264,7 +264,8 @@ static mesh_bytes overlay_pack_name(struct overlay_save *s, const struct overlay
     const uint8_t *name = s->names;
     s->names = bytes_put(s->names, t->name, t->name_len);
     *s->names++ = key.data == NULL;
-    s->names = bytes_put(s->names, key.data, key.len);
+    if (key.data != NULL)
+        s->names = bytes_put(s->names, key.data, key.len);
     return (mesh_bytes){name, (size_t)(s->names - name)};
 }
 
