@@ -166,7 +166,9 @@ static inline mesh_arg mesh_arg_struct_(const mesh_field *fields, const void *da
 }
 
 #define MESH_NOT_VOID_(p) _Generic(p, void *: (char *)0, const void *: (const char *)0, default: (p))
-#define MESH_TARGET_SIZE_(p) _Generic(p, void *: 0, const void *: 0, default: sizeof *MESH_NOT_VOID_(p))
+#define MESH_TARGET_SIZE_(p)                                                                                           \
+    (_Generic(p, void *: 0, const void *: 0, default: sizeof *MESH_NOT_VOID_(p)) +                                     \
+     MESH_REQUIRE_(__builtin_classify_type(*MESH_NOT_VOID_(p)) != 5, "mesh_struct got the address of a pointer"))
 #define MESH_STRUCT_ARG_TYPE_(p)                                                                                       \
     _Generic(MESH_NOT_VOID_(p), const __typeof__(*MESH_NOT_VOID_(p)) *: MESH_ARG_STRUCT, default: MESH_ARG_TO_STRUCT)
 

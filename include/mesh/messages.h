@@ -8,7 +8,7 @@
  * function's other arguments in their order, and then the pattern and its arguments. The payload of a request `to` is
  * ignored. For a constant term elsewhere, such as an init_arg or a group, use mesh_constant.
  *
- * The arguments before the pattern may contain a compound literal of up to three members:
+ * The arguments before the pattern may contain a compound literal of up to three members, or four in a call:
  *
  *     mesh_postf(self, &(mesh_request){.capability = "bank", .module = "Account", .id = id}, "{:credit, ~i}", cents);
  *

@@ -14,6 +14,8 @@ int f(mesh_process *self, mesh_node *n, mesh_bytes id, mesh_result *r, mesh_done
     return mesh_postf(self, &(mesh_request){.module = "M", .id = id}, "~i", 7) +
            mesh_castf(n, &(const mesh_request){.capability = "c", .module = "M", .id = id}, ":a") +
            mesh_callf(n, &(mesh_request){.capability = "c", .module = "M", .id = id}, r, "{~b, ~f}", id, 1.5) +
+           mesh_callf(n, &(mesh_request){.capability = "c", .module = "M", .id = id, .timeout_ms = 5}, r, ":a") +
+           mesh_replyf((mesh_from){0}, "{~s, ~i, ~p}", "}", '}', &(mesh_pid){0}) +
            mesh_callf(n, TO, r, "~i", mesh_castf(n, (TO), "~b", ((mesh_bytes){"a", 1}))) +
            mesh_call_oncef(n, &(mesh_request){.module = "M", .id = id}, (mesh_bytes){"k", 1}, r, "~i", 1) +
            mesh_call_asyncf(n, &(mesh_request){.capability = "c", .module = "M", .id = id}, done, context, ":a") +
@@ -61,13 +63,25 @@ const mesh_field u1[] = {MESH_REST(struct s, n), {0}};                // wrong
 const mesh_field u2[] = {MESH_DEFAULT(struct s, in, 1), {0}};         // wrong
 int f(mesh_node *n, struct s *s) { return mesh_castf(n, 0, "~m", s); } // wrong
 int g(mesh_node *n, struct s s) { return mesh_castf(n, 0, "{~i, ~m}", 1, s); } // wrong
+int h(mesh_node *n) { return mesh_publishf(n, "topic", "~i", 1); }    // wrong
+int i(struct in *p) { return mesh_struct_read(mesh_constant("1"), mesh_struct(in, &p), 0); } // wrong
+END
+
+# Compound literals that the preprocessor splits. The first error must say what to do.
+cat >"$dir/split" <<'END'
+mesh_castf(0, &(mesh_request){.capability = "c", .module = "M", .id = {"a", 1}}, "~i", 1)
+mesh_replyf((mesh_from){0}, "{~i, ~b}", 1, (mesh_bytes){"a", 1})
 END
 
 for compiler in gcc clang; do
-    for sanitize in -fno-sanitize=all -fsanitize=address,undefined; do
-        "$compiler" -std=c11 -fsyntax-only -Wall -Wextra -Wconversion -Wshadow -Wpedantic -Werror "$sanitize" \
+    for flag in -O2 -fsanitize=address,undefined; do
+        "$compiler" -std=c11 -fsyntax-only -Wall -Wextra -Wconversion -Wshadow -Wpedantic -Werror "$flag" \
             -I"$include" "$dir/accepted.c"
     done
+    while read -r code; do
+        echo "int f(void) { return $code; }" | "$compiler" -fsyntax-only -I"$include" -include mesh.h -xc - 2>&1 |
+            grep -m1 error | grep -q 'put parentheses' || { echo "$compiler gives no advice: $code" && exit 1; }
+    done <"$dir/split"
     case "$compiler" in
     gcc) flag=-ftrack-macro-expansion=0 ;;
     *) flag=-ferror-limit=0 ;;

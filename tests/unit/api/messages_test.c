@@ -266,6 +266,12 @@ static void a_compound_literal_moves_no_argument(void **state)
                     "{2, \"a\"}");
     assert_received(mesh_sendf(node, &r.pid, "{~i, ~s}", n++, "b"), "{3, \"b\"}");
     assert_int_equal(n, 4);
+    assert_replied(mesh_callf(node, &(mesh_request){.capability = "c", .module = "R", .id = id, .timeout_ms = 9}, &r,
+                              "{~i, ~b}", n++, id),
+                   &r, "{4, \"a\"}");
+    assert_received(mesh_call_asyncf(node, &(mesh_request){.capability = "c", .module = "R", .id = id, .timeout_ms = 9},
+                                     record_reply, received, ":four"),
+                    ":four");
     assert_int_equal(mesh_castf(node, &(mesh_request){.module = "R", .id = id}, "~i", 1),
                      MESH_EINVAL); /* no capability */
     assert_int_equal(mesh_castf(node, &(mesh_request){.capability = "c", .module = "R", .id = id}, "~i"), MESH_EINVAL);
