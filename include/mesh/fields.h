@@ -23,6 +23,7 @@
  * MESH_DEFAULT. An unknown field is kept and written back at the top of a module's state, and in a struct with a
  * MESH_REST. Elsewhere it makes the read fail, as do a wrong type, an unknown enum value, a number that is out of
  * range, and a string or list that is too long. Only the key __struct__, which Elixir adds to its structs, is ignored.
+ * A number is rounded to fit a float or double, except in a module's state, where that too makes the read fail.
  *
  * Define tables at file scope, and end each with {0}. The macros are for C; C++ has MESH_FIELDS. The functions keep no
  * global state. */
@@ -150,8 +151,9 @@ MESH_API void mesh_struct_free(mesh_arg value);
 /* A field that was removed: it is skipped, and not written back. */
 #define MESH_DROPPED(old_name) {.name = (old_name), .kind = MESH_FIELD_DROPPED_}
 
-/* A field that a mesh_convert_fn reads, even if a member has the same name. With the name NULL, the function gets the
- * whole term if that is not a map. */
+/* A field that a mesh_convert_fn reads. If a member has the same name, the function also gets the values that the
+ * member wrote, and must not convert them again. If none has, the field is not written, and after a roll-back the
+ * function gets the earlier version's default. With the name NULL, it gets the whole term if that is not a map. */
 #define MESH_CONVERT(old_name, function) {.name = (old_name), .kind = MESH_FIELD_CONVERT_, .convert = (function)}
 
 /* The helpers of the macros. Internal. */

@@ -70,7 +70,7 @@ __attribute__((noinline)) static int typed_state_read(mesh_process *self, void *
     int rc = fields_set_defaults(fields, state);
     if (rc != MESH_OK)
         return rc;
-    rc = fields_explain(&fault, fields_read(fields, state, snapshot, &unknown, &fault), &why);
+    rc = fields_explain(&fault, fields_read_state(fields, state, snapshot, &unknown, &fault), &why);
     if (rc != MESH_OK)
         process_blame(self, "restore", rc, why.text);
     if (unknown.len > 0)

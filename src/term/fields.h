@@ -64,9 +64,11 @@ int fields_set_defaults(const mesh_field *fields, void *object);
 int fields_write(const mesh_field *fields, const void *object, mesh_term rest, mesh_buf *out,
                  struct fields_fault *fault);
 
-/* Reads a term into a struct that has its defaults. After an error the struct is valid, but partly read. rest: NULL, or
- * an empty term that receives the unknown fields, if the table has no MESH_REST. The caller releases it. */
-int fields_read(const mesh_field *fields, void *object, mesh_term term, mesh_term *rest, struct fields_fault *fault);
+/* Reads a saved state into a struct that has its defaults, and rounds no number. After an error the struct is valid,
+ * but partly read. rest: an empty term that receives the unknown fields, if the table has no MESH_REST. The caller
+ * releases it. */
+int fields_read_state(const mesh_field *fields, void *object, mesh_term term, mesh_term *rest,
+                      struct fields_fault *fault);
 
 /* An atomic read of a checked argument. fields_stage reads into an allocated copy of the struct, and sets *copy only on
  * success. fields_settle then replaces the struct with the copy, or discards the copy. */

@@ -18,13 +18,14 @@ struct fields_map {
     const mesh_field *fields;
     void *object;
     mesh_term *rest; /* receives the unknown fields; NULL: they are refused */
+    bool exact;      /* a number that a float member would round is refused */
     bool has_conversions;
     bool needs_second_pass;
     const mesh_field *next; /* the row that the next key probably names */
     uint64_t seen[MESH_FIELDS_MAX_ROWS / 64];
 };
 
-static int fields_read_struct(const mesh_field *fields, void *object, mesh_reader *r, mesh_term *rest,
+static int fields_read_struct(const mesh_field *fields, void *object, mesh_reader *r, mesh_term *rest, bool exact,
                               struct fields_fault *fault);
 
 /* Fails with a text that ends in the reader's next term. */
@@ -62,7 +63,7 @@ static int fields_read_integer(const mesh_field *row, void *at, mesh_reader *r, 
 }
 
 /* Reads an integer of any size, because JSON writes 1e20 with 21 digits. The result may be infinite. */
-static bool fields_read_rounded(mesh_reader *r, double *value)
+static bool fields_read_rounded(mesh_reader *r, double *value, bool *rounded)
 {
     uint8_t scratch[4];
     mesh_bytes magnitude;
@@ -78,17 +79,21 @@ static bool fields_read_rounded(mesh_reader *r, double *value)
         top |= bytes[i] != 0; /* breaks a tie in rounding */
     *value = dropped > DBL_MAX_EXP / 8 ? HUGE_VAL : ldexp((double)top, 8 * (int)dropped);
     *value = negative ? -*value : *value;
+    *rounded = top != 0 && top >> __builtin_ctzll(top) >> DBL_MANT_DIG != 0;
     return true;
 }
 
-static int fields_read_float(const mesh_field *row, void *at, mesh_reader *r, struct fields_fault *fault)
+static int fields_read_float(const mesh_field *row, void *at, mesh_reader *r, bool exact, struct fields_fault *fault)
 {
     const mesh_reader start = *r;
     double value;
-    if (mesh_read_float(r, &value) != MESH_OK && !fields_read_rounded(r, &value))
+    bool rounded = false;
+    if (mesh_read_float(r, &value) != MESH_OK && !fields_read_rounded(r, &value, &rounded))
         return fields_refuse(fault, "expected a number, got", start);
     if (row->size == sizeof(float) ? !isfinite((float)value) : !isfinite(value))
         return fields_refuse(fault, "out of range:", start);
+    if (exact && (rounded || (row->size == sizeof(float) && islessgreater((double)(float)value, value))))
+        return fields_refuse(fault, "the member would round", start);
     if (row->size == sizeof(float))
         *(float *)at = (float)value;
     else
@@ -151,14 +156,14 @@ static int fields_read_enum(const mesh_field *row, void *at, mesh_reader *r, str
     return fields_refuse(fault, "unknown enum value", start);
 }
 
-static int fields_read_value(const mesh_field *row, void *at, mesh_reader *r, struct fields_fault *fault)
+static int fields_read_value(const mesh_field *row, void *at, mesh_reader *r, bool exact, struct fields_fault *fault)
 {
     switch (row->kind) {
     case MESH_FIELD_INT_:
     case MESH_FIELD_UINT_:
         return fields_read_integer(row, at, r, fault);
     case MESH_FIELD_FLOAT_:
-        return fields_read_float(row, at, r, fault);
+        return fields_read_float(row, at, r, exact, fault);
     case MESH_FIELD_BOOL_:
         return mesh_read_bool(r, at) == MESH_OK ? MESH_OK : fields_refuse(fault, "expected true or false, got", *r);
     case MESH_FIELD_CHARS_:
@@ -169,14 +174,15 @@ static int fields_read_value(const mesh_field *row, void *at, mesh_reader *r, st
     case MESH_FIELD_ENUM_:
         return fields_read_enum(row, at, r, fault);
     default:
-        return fields_read_struct(row->details, at, r, NULL, fault);
+        return fields_read_struct(row->details, at, r, NULL, exact, fault);
     }
 }
 
 /* ---- Arrays ---- */
 
 /* The elements are zeroed. The count is stored first, so that they are freed after an error. */
-static int fields_read_array(const mesh_field *row, void *object, mesh_reader *r, struct fields_fault *fault)
+static int fields_read_array(const mesh_field *row, void *object, mesh_reader *r, bool exact,
+                             struct fields_fault *fault)
 {
     const mesh_reader start = *r;
     uint32_t count;
@@ -192,7 +198,7 @@ static int fields_read_array(const mesh_field *row, void *object, mesh_reader *r
     for (size_t i = 0; i < count; i++) {
         void *at = (char *)object + row->offset + i * row->size;
         const bool ready = row->kind != MESH_FIELD_STRUCT_ || fields_set_defaults(row->details, at) == MESH_OK;
-        const int error = ready ? fields_read_value(row, at, r, fault) : fields_no_memory(fault);
+        const int error = ready ? fields_read_value(row, at, r, exact, fault) : fields_no_memory(fault);
         if (error != MESH_OK)
             return fields_fail_at(fault, error, i);
     }
@@ -239,8 +245,9 @@ static int fields_read_pair(struct fields_map *map, mesh_reader *r, struct field
         map->needs_second_pass |= row == NULL ? map->rest != NULL : row->kind == MESH_FIELD_CONVERT_;
         return mesh_read_skip(r) == MESH_OK ? MESH_OK : fields_refuse(fault, "expected a value, got", *r);
     }
-    const int error = row->count_size != 0 ? fields_read_array(row, map->object, r, fault)
-                                           : fields_read_value(row, (char *)map->object + row->offset, r, fault);
+    const int error = row->count_size != 0
+                          ? fields_read_array(row, map->object, r, map->exact, fault)
+                          : fields_read_value(row, (char *)map->object + row->offset, r, map->exact, fault);
     return error == MESH_OK ? MESH_OK : fields_fail_in(fault, error, row->name);
 }
 
@@ -286,10 +293,10 @@ __attribute__((noinline)) static int fields_read_others(struct fields_map *map, 
     return error;
 }
 
-static int fields_read_struct(const mesh_field *fields, void *object, mesh_reader *r, mesh_term *rest,
+static int fields_read_struct(const mesh_field *fields, void *object, mesh_reader *r, mesh_term *rest, bool exact,
                               struct fields_fault *fault)
 {
-    struct fields_map map = {.fields = fields, .object = object, .rest = rest, .next = fields};
+    struct fields_map map = {.fields = fields, .object = object, .rest = rest, .exact = exact, .next = fields};
     const mesh_field *whole = NULL;
     uint32_t pairs;
     for (const mesh_field *row = fields; row->kind != MESH_FIELD_END_; row++) {
@@ -310,10 +317,11 @@ static int fields_read_struct(const mesh_field *fields, void *object, mesh_reade
     return error == MESH_OK && map.needs_second_pass ? fields_read_others(&map, first, pairs, fault) : error;
 }
 
-int fields_read(const mesh_field *fields, void *object, mesh_term term, mesh_term *rest, struct fields_fault *fault)
+int fields_read_state(const mesh_field *fields, void *object, mesh_term term, mesh_term *rest,
+                      struct fields_fault *fault)
 {
     mesh_reader r = mesh_reader_of(term);
-    return fields_read_struct(fields, object, &r, rest, fault);
+    return fields_read_struct(fields, object, &r, rest, true, fault);
 }
 
 /* ---- Atomic reads ---- */
@@ -327,8 +335,10 @@ int fields_stage(const mesh_arg *value, mesh_term term, void **copy, struct fiel
         return fields_no_memory(fault);
     memcpy(object, value->as.object.data, size); /* for the members that are not listed */
     fields_clear(fields, object, false);
-    const int error = fields_set_defaults(fields, object) == MESH_OK ? fields_read(fields, object, term, NULL, fault)
-                                                                     : fields_no_memory(fault);
+    mesh_reader r = mesh_reader_of(term);
+    const int error = fields_set_defaults(fields, object) == MESH_OK
+                          ? fields_read_struct(fields, object, &r, NULL, false, fault)
+                          : fields_no_memory(fault);
     if (error == MESH_OK)
         *copy = object;
     else

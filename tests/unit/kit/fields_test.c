@@ -22,6 +22,9 @@ struct user {
     struct spot spot;
     double scores[2];
     size_t score_count;
+    int64_t serial;
+    double wide;
+    float narrow;
     bool restored; /* not saved */
 };
 
@@ -97,6 +100,7 @@ static int user_call(mesh_process *self, void *state, mesh_from from, mesh_term 
         u->scores[u->score_count++] = NAN;
     (void)mesh_match(message, "{:count, ~u}", &u->score_count);
     (void)mesh_match(message, "{:limit, ~i}", &u->limit);
+    (void)mesh_match(message, "{~i, ~f}", &u->serial, &u->wide);
     return mesh_replyf(from, "~i", u->limit);
 }
 
@@ -224,6 +228,27 @@ static void a_refused_state_stays_intact(void **state)
     expect(node, "u", ":visit", "2");
 }
 
+static void a_retyped_number_is_never_rounded(void **state)
+{
+    static const mesh_field before[] = {MESH_FIELD(struct user, serial), MESH_FIELD(struct user, wide), {0}};
+    static const mesh_field after[] = {MESH_FIELD(struct user, scores[0]),
+                                       MESH_RENAMED("serial"),
+                                       MESH_FIELD(struct user, narrow),
+                                       MESH_RENAMED("wide"),
+                                       {0}};
+    mesh_node *node = start("a@h", before);
+    (void)state;
+    expect(node, "exact", "{9007199254740994, 0.5}", "0");
+    expect(node, "integer", "{9007199254740993, 0.5}", "0");
+    expect(node, "double", "{1, 0.1}", "0");
+    node = restart(node, after);
+    expect(node, "exact", ":limit", "0");
+    expect_failure(node, "integer", ":limit", MESH_EINIT,
+                   "{:restore, {:MESH_ENOMATCH, \"field scores[0]: the member would round 9007199254740993\"}}");
+    expect_failure(node, "double", ":limit", MESH_EINIT,
+                   "{:restore, {:MESH_ENOMATCH, \"field narrow: the member would round 0.1\"}}");
+}
+
 static int fail_to_load(void *context, const mesh_store_key *key, mesh_buf *out)
 {
     (void)context, (void)key, (void)out;
@@ -315,6 +340,7 @@ int main(void)
         PLAIN(an_invalid_member_is_never_saved),
         DURABLE(an_invalid_member_is_never_saved),
         PLAIN(a_failed_load_is_named),
+        PLAIN(a_retyped_number_is_never_rounded),
         DURABLE(a_table_holds_structs),
         PLAIN(registration_checks_the_table),
     };
