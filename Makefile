@@ -1,6 +1,6 @@
 # The commands of this project; CMake does the work (CMakePresets.json).
 .DEFAULT_GOAL := help
-.PHONY: help deps build all dev demo demo-cluster demo-beam demo-durable check test test-aarch64 test-newer-otp chaos benchmark benchmark-cluster benchmark-beam benchmark-durable fuzz format lint exports clean
+.PHONY: help deps build all dev demo demo-cluster demo-beam demo-durable check test test-aarch64 test-newer-otp chaos benchmark benchmark-cluster benchmark-beam benchmark-durable benchmark-gateway fuzz format lint exports clean
 export JOBS ?= $(shell nproc)
 PRESETS := release asan tsan fuzz
 SECONDS ?= 60
@@ -73,6 +73,9 @@ benchmark-beam: ## Benchmark calls between C and a BEAM
 
 benchmark-durable: ## Benchmark calls to durable processes
 	@scripts/benchmark.sh --suite durable
+
+benchmark-gateway: ## Benchmark the CPU time of the HTTP server
+	@scripts/benchmark.sh --suite gateway
 
 fuzz: ## Fuzz every decoder for SECONDS=60 seconds each
 	@scripts/deps.sh test

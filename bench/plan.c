@@ -19,6 +19,8 @@ enum {
     STATEMENTS = 1 << WHO_STATEMENTS,
     DURABLE_CALL = 1 << WHO_DURABLE_CALL,
     DURABLE_PG = 1 << WHO_DURABLE_PG,
+    BARE = 1 << WHO_BARE,
+    OLD = 1 << WHO_0D41853,
 };
 
 const struct job plan_jobs[] = {
@@ -88,6 +90,7 @@ const struct job plan_jobs[] = {
     {"table_memory", {"table_memory"}, MESH, true, 300, SUITE_DURABLE},
     {"restart", {"restart"}, MESH, false, 180, SUITE_DURABLE},
     {"remind", {"remind", "remind_p99"}, MESH, false, 120, SUITE_DURABLE},
+    {"http_call", {"http_call"}, MESH | BARE | OLD, false, 120, SUITE_GATEWAY},
 };
 const size_t plan_jobs_count = sizeof plan_jobs / sizeof plan_jobs[0];
 
@@ -161,6 +164,8 @@ const struct target plan_targets[] = {
     {"restart", NULL, AT_MOST, 1000},
     {"remind", NULL, AT_MOST, 2000},
     {"remind_p99", NULL, AT_MOST, 20},
+    {"http_call", "bare", AT_MOST, 1.3},
+    {"http_call", "0d41853", AT_MOST, 0.65},
 };
 const size_t plan_targets_count = sizeof plan_targets / sizeof plan_targets[0];
 
@@ -197,6 +202,10 @@ const char *plan_who_name(enum who who)
         return "durable_call";
     case WHO_DURABLE_PG:
         return "durable_pg";
+    case WHO_BARE:
+        return "bare";
+    case WHO_0D41853:
+        return "0d41853";
     case WHO_COUNT:
         break;
     }
@@ -205,8 +214,11 @@ const char *plan_who_name(enum who who)
 
 const char *plan_suite_name(enum suite suite)
 {
-    static const char *const names[SUITE_COUNT] = {
-        [SUITE_LOCAL] = "local", [SUITE_CLUSTER] = "cluster", [SUITE_BEAM] = "beam", [SUITE_DURABLE] = "durable"};
+    static const char *const names[SUITE_COUNT] = {[SUITE_LOCAL] = "local",
+                                                   [SUITE_CLUSTER] = "cluster",
+                                                   [SUITE_BEAM] = "beam",
+                                                   [SUITE_DURABLE] = "durable",
+                                                   [SUITE_GATEWAY] = "gateway"};
     return suite < SUITE_COUNT ? names[suite] : NULL;
 }
 
@@ -262,6 +274,10 @@ bool plan_command(const struct job *job, enum who who, const char *dir, bool qui
         [WHO_DURABLE_PG] = "/mesh_bench",
     };
     size_t used = 0, args = 0;
+    if (job->suite == SUITE_GATEWAY) /* one client for all contenders */
+        return add_arg(command, &used, &args, dir, "/gateway") &&
+               (!quick || add_arg(command, &used, &args, "--quick", "")) &&
+               add_arg(command, &used, &args, plan_who_name(who), "") && add_arg(command, &used, &args, job->name, "");
     const bool on_disk = who == WHO_APPEND || who == WHO_SQLITE_ROWS;
     const bool without_tables = who == WHO_DURABLE_CALL || who == WHO_DURABLE_PG;
     bool can_hurry = without_tables || who == WHO_MESH || who == WHO_SEMAPHORE || who == WHO_BEAM_LIMIT ||

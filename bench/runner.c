@@ -32,7 +32,7 @@ static void usage(FILE *to)
         "  --programs DIR    where mesh_bench and the contenders are\n"
         "  --out DIR         where SUITE.jsonl and SUITE.svg go (with --quick: SUITE-quick.jsonl, SUITE-quick.svg)\n"
         "  --suite SUITE     local (default): one node; cluster: nodes of two programs; beam: C and a BEAM;\n"
-        "                    durable: states that are saved\n"
+        "                    durable: states that are saved; gateway: HTTP and WebSocket clients\n"
         "  --only BENCH,...  these benchmarks only\n"
         "  --runs N          how often each program runs, 1 to 99 (default 5; with --quick 1)\n"
         "  --quick           shorter, to try things out: no results to show\n",
@@ -85,7 +85,7 @@ static enum suite parse_suite(const char *text)
     while (suite < SUITE_COUNT && strcmp(plan_suite_name(suite), text) != 0)
         suite++;
     if (suite == SUITE_COUNT)
-        misuse("--suite takes local, cluster or beam, not", text);
+        misuse("--suite takes local, cluster, beam, durable or gateway, not", text);
     return suite;
 }
 

@@ -33,11 +33,13 @@ enum who {
     WHO_STATEMENTS,
     WHO_DURABLE_CALL,
     WHO_DURABLE_PG,
+    WHO_BARE,
+    WHO_0D41853,
     WHO_COUNT
 };
 
 /* Benchmarks that run together, and have files of their own. */
-enum suite { SUITE_LOCAL, SUITE_CLUSTER, SUITE_BEAM, SUITE_DURABLE, SUITE_COUNT };
+enum suite { SUITE_LOCAL, SUITE_CLUSTER, SUITE_BEAM, SUITE_DURABLE, SUITE_GATEWAY, SUITE_COUNT };
 
 /* One benchmark: it runs as `mesh_bench name`, and each contender by the same name. */
 struct job {

@@ -10,12 +10,13 @@ usage() {
 usage: benchmark.sh [--suite SUITE] [--only BENCH[,BENCH]] [--runs N] [--quick]
 
   --suite SUITE     local (default): one node; cluster: nodes of two programs; beam: C and a BEAM;
-                    durable: states that are saved
+                    durable: states that are saved; gateway: HTTP and WebSocket clients
   --only BENCH,...  these benchmarks only: of local call_spread call_hot activate thread_call thread_call_busy
                     neighbour neighbour_spin crash_survivors idle_cpu idle_bytes idle_10m; of cluster remote_call
                     remote_cast remote_activate remote_sequential join_1m ring_1000; of beam beam_to_c c_to_beam echo_100b echo_10kb echo_1mb;
                     of durable durable_call durable_lone durable_pg read_only read_only_pg table_put_many
-                    table_put_many_pg tables tables_pg tag_find tag_find_pg durable_memory table_memory restart remind
+                    table_put_many_pg tables tables_pg tag_find tag_find_pg durable_memory table_memory restart remind;
+                    of gateway http_call
   --runs N          how often each program runs, 1 to 99 (default 5)
   --quick           once and shorter, to try things out: writes SUITE-quick.jsonl and SUITE-quick.svg
 END
@@ -54,4 +55,17 @@ if ! TARGET=programs scripts/build.sh release >"$log" 2>&1; then
     cat "$log" >&2
     exit 1
 fi
+
+# The contender 0d41853 of the gateway's suite: that commit's release build, and the module for it.
+build_old() {
+    [ -x "$old/bin/mesh" ] || {
+        mkdir -p "$old/source" && git archive 0d41853 | tar -x -C "$old/source" &&
+            cmake -S "$old/source" --preset release -D CMAKE_INSTALL_PREFIX="$old" -D MESH_TESTS=OFF -D MESH_WERROR=OFF &&
+            cmake --build "$old/source/build/release" --target programs && cmake --install "$old/source/build/release"
+    } && cc -O3 -shared -fPIC -I "$old/include" bench/gateway_counter.c -o "$old/gateway_counter.so"
+}
+old="$PWD/build/release/bench/0d41853"
+case " $* " in
+*" --suite gateway "*) build_old >"$log" 2>&1 || echo "benchmark.sh: cannot build commit 0d41853: see $log" >&2 ;;
+esac
 exec build/release/bench/mesh_benchmark --programs build/release/bench --out build/benchmark "$@"

@@ -24,7 +24,8 @@ tests="clang libclang-rt-dev llvm lld clang-format clang-tidy universal-ctags sh
 test_tools="mypy pyflakes3 curl jq gcc g++ clang clang++ clang-format clang-tidy ctags shellcheck erl elixir dnsmasq"
 test_libs="cmocka"
 # libboost-context-dev: the switch of bench/floor.c
-benchmark="libcaf-dev libboost-context-dev"
+# libmicrohttpd-dev: commit 0d41853, a contender of the gateway's benchmarks
+benchmark="libcaf-dev libboost-context-dev libmicrohttpd-dev"
 
 # What CPack makes packages with.
 packages="dpkg-dev file"

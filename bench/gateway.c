@@ -1,0 +1,102 @@
+/* gateway [--quick] WHO ROW: runs one gateway benchmark for one contender, and prints its results as JSON lines. */
+#include "gateway.h"
+
+#include <arpa/inet.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <libgen.h>
+#include <netinet/tcp.h>
+#include <signal.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/prctl.h>
+#include <sys/wait.h>
+#include <time.h>
+#include <unistd.h>
+
+static const struct {
+    const char *name;
+    void (*run)(struct gateway_run *run);
+} rows[] = {
+    {"http_call", gateway_http_call},
+};
+
+static struct sockaddr_in loopback(uint16_t port)
+{
+    return (struct sockaddr_in){.sin_family = AF_INET, .sin_port = htons(port), .sin_addr = {htonl(INADDR_LOOPBACK)}};
+}
+
+static uint16_t free_port(void)
+{
+    struct sockaddr_in at = loopback(0);
+    socklen_t len = sizeof at;
+    const int fd = socket(AF_INET, SOCK_STREAM, 0);
+    if (bind(fd, (struct sockaddr *)&at, len) != 0 || getsockname(fd, (struct sockaddr *)&at, &len) != 0)
+        bench_die("no free port: %s", strerror(errno));
+    close(fd);
+    return ntohs(at.sin_port);
+}
+
+void gateway_start(struct gateway_run *run, const char *const argv[])
+{
+    int out[2];
+    char byte = '\0';
+    if (pipe2(out, O_CLOEXEC) != 0 || (run->server = fork()) < 0)
+        bench_die("cannot start the server: %s", strerror(errno));
+    if (run->server == 0) {
+        prctl(PR_SET_PDEATHSIG, SIGKILL);
+        if (dup2(out[1], STDOUT_FILENO) >= 0 && chdir(run->folder) == 0)
+            execvp(argv[0], (char *const *)(uintptr_t)argv);
+        bench_die("cannot run %s in %s: %s", argv[0], run->folder, strerror(errno));
+    }
+    close(out[1]);
+    while (byte != '\n')
+        if (read(out[0], &byte, 1) != 1)
+            bench_die("%s ended before it was ready", argv[0]);
+}
+
+void gateway_start_mesh(struct gateway_run *run)
+{
+    const bool is_old = strcmp(run->who, "0d41853") == 0;
+    char address[32];
+    snprintf(address, sizeof address, "127.0.0.1:%u", (unsigned)run->port);
+    gateway_start(run, (const char *const[]){is_old ? "0d41853/bin/mesh" : "../mesh", "run", "--http", address,
+                                             "--module", is_old ? "0d41853/gateway_counter.so" : "./gateway_counter.so",
+                                             "--capability", "bench", NULL});
+}
+
+int gateway_connect(const struct gateway_run *run)
+{
+    const struct sockaddr_in to = loopback(run->port);
+    const int on = 1, fd = socket(AF_INET, SOCK_STREAM, 0);
+    if (fd < 0 || setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on) != 0 ||
+        connect(fd, (const struct sockaddr *)&to, sizeof to) != 0)
+        bench_die("cannot connect: %s", strerror(errno));
+    return fd;
+}
+
+uint64_t gateway_cpu_ns(const struct gateway_run *run)
+{
+    clockid_t clock;
+    struct timespec time;
+    if (clock_getcpuclockid(run->server, &clock) != 0 || clock_gettime(clock, &time) != 0)
+        bench_die("cannot read the server's CPU time");
+    return (uint64_t)time.tv_sec * 1000000000u + (uint64_t)time.tv_nsec;
+}
+
+int main(int argc, char **argv)
+{
+    const bool quick = argc > 1 && strcmp(argv[1], "--quick") == 0;
+    for (size_t i = 0; argc == 3 + quick && i < sizeof rows / sizeof rows[0]; i++) {
+        if (strcmp(rows[i].name, argv[argc - 1]) != 0)
+            continue;
+        struct gateway_run run = {
+            .who = argv[argc - 2], .folder = dirname(argv[0]), .quick = quick, .port = free_port()};
+        rows[i].run(&run);
+        if (run.server > 0 && kill(run.server, SIGKILL) == 0)
+            waitpid(run.server, NULL, 0);
+        return 0;
+    }
+    fputs("usage: gateway [--quick] WHO ROW\n", stderr);
+    return 2;
+}

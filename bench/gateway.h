@@ -1,0 +1,34 @@
+/* The gateway benchmarks. A row is a client that loads a server in another program, and reports that server's CPU time.
+ * It checks every response. */
+#ifndef BENCH_GATEWAY_H
+#define BENCH_GATEWAY_H
+
+#include <sys/types.h>
+
+#include "bench.h"
+
+struct gateway_run {
+    const char *who;    /* the contender: "mesh", "bare" or "0d41853" */
+    const char *folder; /* of this program */
+    bool quick;
+    pid_t server;
+    uint16_t port; /* free until the server starts */
+};
+
+/* Starts the server, and waits until it prints a line. argv[0] is relative to the folder. */
+void gateway_start(struct gateway_run *run, const char *const argv[]);
+
+/* Starts `mesh run` of this build, or of commit 0d41853, with gateway_counter.c as the capability "bench". */
+void gateway_start_mesh(struct gateway_run *run);
+
+/* Returns a blocking socket that is connected to the server. */
+int gateway_connect(const struct gateway_run *run);
+
+/* Returns the CPU time of all threads of the server. */
+uint64_t gateway_cpu_ns(const struct gateway_run *run);
+
+/* ---- The rows ---- */
+
+void gateway_http_call(struct gateway_run *run);
+
+#endif

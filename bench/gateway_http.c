@@ -1,0 +1,92 @@
+/* http_call: 64 connections each POST to a counter, and wait for the response before the next request. Each connection
+ * has its own 16 ids, so it knows the count that it must get. The bare server always responds with 1. */
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/epoll.h>
+#include <sys/socket.h>
+
+#include "gateway.h"
+
+enum { CONNECTIONS = 64, IDS_EACH = 16, WARM_UP_CALLS = 20000, CALLS = 200000, PATIENCE_MS = 10000 };
+
+struct client {
+    int fd;
+    unsigned index, answered;
+    size_t len;
+    char response[512];
+};
+
+static void send_call(const struct client *c)
+{
+    char request[256];
+    const int len = snprintf(request, sizeof request,
+                             "POST /call/bench/Counter/actor_%u HTTP/1.1\r\nHost: localhost\r\n"
+                             "Content-Type: application/json\r\nContent-Length: 9\r\n\r\n{\"add\":1}",
+                             c->index * IDS_EACH + c->answered % IDS_EACH);
+    if (send(c->fd, request, (size_t)len, MSG_NOSIGNAL) != len)
+        bench_die("cannot send: %s", strerror(errno));
+}
+
+/* Returns true if the response is complete. */
+static bool receive_response(struct client *c, bool counts)
+{
+    const ssize_t len = recv(c->fd, c->response + c->len, sizeof c->response - 1 - c->len, 0);
+    if (len <= 0)
+        bench_die("the server closed a connection");
+    c->response[c->len += (size_t)len] = '\0';
+    const char *body = strstr(c->response, "\r\n\r\n");
+    if (body == NULL || strchr(body + 4, '\n') == NULL)
+        return false;
+    if (strncmp(c->response, "HTTP/1.1 200 ", 13) != 0 ||
+        strtoul(body + 4, NULL, 10) != (counts ? c->answered / IDS_EACH + 1 : 1))
+        bench_die("wrong response: %s", c->response);
+    c->len = 0;
+    c->answered++;
+    return true;
+}
+
+static void make_calls(int poller, struct client *clients, unsigned calls, bool counts)
+{
+    struct epoll_event events[CONNECTIONS];
+    unsigned sent = 0, answered = 0;
+    while (sent < CONNECTIONS)
+        send_call(&clients[sent++]);
+    while (answered < calls) {
+        const int ready = epoll_wait(poller, events, CONNECTIONS, PATIENCE_MS);
+        if (ready == 0)
+            bench_die("no response");
+        for (int i = 0; i < ready; i++) {
+            if (!receive_response(events[i].data.ptr, counts))
+                continue;
+            answered++;
+            if (sent++ < calls)
+                send_call(events[i].data.ptr);
+        }
+    }
+}
+
+void gateway_http_call(struct gateway_run *run)
+{
+    static struct client clients[CONNECTIONS];
+    const bool is_bare = strcmp(run->who, "bare") == 0;
+    const unsigned divisor = run->quick ? 5 : 1, calls = CALLS / divisor;
+    char port[8];
+    snprintf(port, sizeof port, "%u", (unsigned)run->port);
+    if (is_bare)
+        gateway_start(run, (const char *const[]){"./http_floor", port, NULL});
+    else
+        gateway_start_mesh(run);
+    const int poller = epoll_create1(0);
+    for (unsigned i = 0; i < CONNECTIONS; i++) {
+        clients[i] = (struct client){.fd = gateway_connect(run), .index = i};
+        struct epoll_event event = {.events = EPOLLIN, .data.ptr = &clients[i]};
+        if (epoll_ctl(poller, EPOLL_CTL_ADD, clients[i].fd, &event) != 0)
+            bench_die("epoll: %s", strerror(errno));
+    }
+    make_calls(poller, clients, WARM_UP_CALLS / divisor, !is_bare);
+    const uint64_t before_ns = gateway_cpu_ns(run);
+    make_calls(poller, clients, calls, !is_bare);
+    bench_report_as(run->who, "http_call", (double)(gateway_cpu_ns(run) - before_ns) / 1000 / calls, "us");
+}
