@@ -62,7 +62,12 @@ start front --name front@127.0.0.1 --cookie mesh --http "$http" --connect holder
 await "$program" ring hall --node front@127.0.0.1 --cookie mesh
 begin_call forwarded
 kill -TERM "$node"
-await refuses_new_calls
+# A proxy tries another node only after a refused connection.
+refuses_connections() {
+    curl -s --max-time 100 "http://$http/live"
+    [ $? = 7 ]
+}
+await refuses_connections
 touch "$dir/forwarded"
 end_call forwarded '^":done"$'
 
