@@ -8,7 +8,7 @@
 #include "store/pq.h"
 #include "table_process.h"
 
-#define BARE_NEWEST "SELECT key, value FROM book WHERE process=1 ORDER BY key DESC LIMIT 50"
+#define BARE_NEWEST(process) "SELECT key, value FROM book WHERE process=" process " ORDER BY key DESC LIMIT 50"
 _Static_assert(BOOK_NEWEST == 50, "the limit of BARE_NEWEST");
 
 static void bare_check_row(const void *value, int len, uint32_t key)
@@ -18,6 +18,8 @@ static void bare_check_row(const void *value, int len, uint32_t key)
 }
 
 /* ---- SQLite ---- */
+
+enum { BARE_SMALL, BARE_LARGE }; /* the processes */
 
 static sqlite3 *bare_db;
 static sqlite3_stmt *bare_statement;
@@ -34,36 +36,38 @@ static void bare_sqlite_close(void)
     bare_sqlite_must(sqlite3_close(bare_db), SQLITE_OK);
 }
 
-static void bare_sqlite_fill(const char *where, uint32_t rows)
+static void bare_sqlite_insert(int process, uint32_t rows)
 {
     uint8_t value[BOOK_ROW_BYTES];
+    sqlite3_bind_int(bare_statement, 1, process);
+    for (uint32_t key = 0; key < rows; key++) {
+        book_value(key, 0, value, sizeof value);
+        sqlite3_bind_int64(bare_statement, 2, key);
+        sqlite3_bind_blob(bare_statement, 3, value, sizeof value, SQLITE_STATIC);
+        bare_sqlite_must(sqlite3_step(bare_statement), SQLITE_DONE);
+        sqlite3_reset(bare_statement);
+    }
+}
+
+static void bare_sqlite_fill(const char *where, uint32_t rows)
+{
     bare_sqlite_must(sqlite3_open(where, &bare_db), SQLITE_OK);
     bare_sqlite_must(sqlite3_exec(bare_db,
                                   "CREATE TABLE book(process INTEGER, key INTEGER, value BLOB,"
                                   " PRIMARY KEY(process, key)) WITHOUT ROWID; BEGIN",
                                   NULL, NULL, NULL),
                      SQLITE_OK);
-    bare_sqlite_must(sqlite3_prepare_v2(bare_db, "INSERT INTO book VALUES(1, ?, ?)", -1, &bare_statement, NULL),
+    bare_sqlite_must(sqlite3_prepare_v2(bare_db, "INSERT INTO book VALUES(?, ?, ?)", -1, &bare_statement, NULL),
                      SQLITE_OK);
-    for (uint32_t key = 0; key < rows; key++) {
-        book_value(key, 0, value, sizeof value);
-        sqlite3_bind_int64(bare_statement, 1, key);
-        sqlite3_bind_blob(bare_statement, 2, value, sizeof value, SQLITE_STATIC);
-        bare_sqlite_must(sqlite3_step(bare_statement), SQLITE_DONE);
-        sqlite3_reset(bare_statement);
-    }
+    bare_sqlite_insert(BARE_SMALL, BOOK_SMALL_ROWS);
+    bare_sqlite_insert(BARE_LARGE, rows);
     bare_sqlite_must(sqlite3_exec(bare_db, "COMMIT; PRAGMA journal_mode=wal", NULL, NULL, NULL), SQLITE_OK);
     bare_sqlite_close();
 }
 
-static void bare_sqlite_open(const char *where)
+static void bare_sqlite_read(int process, uint32_t rows)
 {
-    bare_sqlite_must(sqlite3_open(where, &bare_db), SQLITE_OK);
-    bare_sqlite_must(sqlite3_prepare_v2(bare_db, BARE_NEWEST, -1, &bare_statement, NULL), SQLITE_OK);
-}
-
-static void bare_sqlite_scan(uint32_t rows)
-{
+    sqlite3_bind_int(bare_statement, 1, process);
     for (uint32_t i = 1; i <= BOOK_NEWEST; i++) {
         bare_sqlite_must(sqlite3_step(bare_statement), SQLITE_ROW);
         const void *value = sqlite3_column_blob(bare_statement, 1);
@@ -71,6 +75,18 @@ static void bare_sqlite_scan(uint32_t rows)
     }
     bare_sqlite_must(sqlite3_step(bare_statement), SQLITE_DONE);
     sqlite3_reset(bare_statement);
+}
+
+static void bare_sqlite_open(const char *where)
+{
+    bare_sqlite_must(sqlite3_open(where, &bare_db), SQLITE_OK);
+    bare_sqlite_must(sqlite3_prepare_v2(bare_db, BARE_NEWEST("?"), -1, &bare_statement, NULL), SQLITE_OK);
+    bare_sqlite_read(BARE_SMALL, BOOK_SMALL_ROWS);
+}
+
+static void bare_sqlite_scan(uint32_t rows)
+{
+    bare_sqlite_read(BARE_LARGE, rows);
 }
 
 const struct bare_table bare_sqlite = {"sqlite", bare_sqlite_fill, bare_sqlite_open, bare_sqlite_scan,
@@ -117,7 +133,7 @@ static void bare_postgres_fill(const char *where, uint32_t rows)
 static void bare_postgres_open(const char *where)
 {
     bare_postgres_connect(where);
-    bare_postgres_run("PREPARE newest AS " BARE_NEWEST);
+    bare_postgres_run("PREPARE newest AS " BARE_NEWEST("1"));
 }
 
 static void bare_postgres_scan(uint32_t rows)

@@ -9,7 +9,7 @@
 struct bare_table {
     const char *name;
     void (*fill)(const char *where, uint32_t rows);
-    /* Connects, and prepares the query. */
+    /* Connects, and prepares the query. SQLite also runs it once, for a process with BOOK_SMALL_ROWS. */
     void (*open)(const char *where);
     /* Reads and checks the newest BOOK_NEWEST rows. */
     void (*scan)(uint32_t rows);

@@ -5,7 +5,7 @@
 
 #include "bench.h"
 
-enum { BOOK_ROW_BYTES = 100, BOOK_NEWEST = 50 };
+enum { BOOK_ROW_BYTES = 100, BOOK_NEWEST = 50, BOOK_SMALL_ROWS = 100 };
 
 extern const mesh_module book_module;
 

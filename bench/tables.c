@@ -10,7 +10,6 @@
 
 enum {
     LARGE_ROWS = 1000000,
-    SMALL_ROWS = 100,
     PUT_TURNS = 5,
     PUTS_PER_TURN = 1000,
     SCAN_TURNS = 101,
@@ -69,9 +68,9 @@ static void put_turn(struct tables *t, enum put_kind kind, struct cost *sum)
     for (uint32_t i = 0; i < PUTS_PER_TURN; i++) {
         t->random = t->random * 1664525 + 1013904223;
         if (kind == PUT_SMALL)
-            book_put(t->b.node, "small", i % SMALL_ROWS);
+            book_put(t->b.node, "small", i % BOOK_SMALL_ROWS);
         else if (kind == PUT_LARGE)
-            book_put(t->b.node, "large", i % SMALL_ROWS * (t->rows / SMALL_ROWS));
+            book_put(t->b.node, "large", i % BOOK_SMALL_ROWS * (t->rows / BOOK_SMALL_ROWS));
         else
             book_put(t->b.node, "large", (t->random >> 8) % t->rows);
     }
@@ -112,6 +111,8 @@ static void evict_file(const char *path)
 static int time_scan(mesh_node *node, void *arg)
 {
     const struct tables *t = arg;
+    if (!t->b.in_database) /* prepares the statements of the new connection */
+        book_scan(node, "small", BOOK_SMALL_ROWS, BOOK_NEWEST);
     book_ping(node, "large");
     const uint64_t from = bench_now_ns();
     book_scan(node, "large", t->rows, BOOK_NEWEST);
@@ -119,7 +120,7 @@ static int time_scan(mesh_node *node, void *arg)
     return MESH_OK;
 }
 
-/* The process runs, but has no cached row. A file is opened anew, so no connection has a cached page. */
+/* The process runs, but has no cached row. A file is opened anew, so no connection has their pages. */
 static uint64_t cold_mesh_scan(struct tables *t, bool from_disk)
 {
     if (t->b.in_database) {
@@ -192,7 +193,7 @@ static void measure_tables(struct tables *t)
     t->rows = t->options->quick ? LARGE_ROWS / 10 : LARGE_ROWS;
     t->b.no_spin = true; /* polling would add the same CPU time to both sides */
     bench_store_node_open(&t->b);
-    book_fill(t->b.node, "small", SMALL_ROWS, BOOK_ROW_BYTES);
+    book_fill(t->b.node, "small", BOOK_SMALL_ROWS, BOOK_ROW_BYTES);
     book_fill(t->b.node, "large", t->rows, BOOK_ROW_BYTES);
     book_ping(t->b.node, "empty");
     t->bare->fill(t->bare_place, t->rows);
