@@ -1,6 +1,9 @@
 /* Compares the file store's tables and tags with plain arrays, in every stage of a merge or sweep. The test takes those
- * steps itself, also in the middle of a query, which must still deliver the moment at which it began. */
+ * steps itself, also in the middle of a query, which must still deliver the moment at which it began. Backups
+ * must equal the arrays too. */
 #include "unit/store/tables_model.h"
+
+#include <unistd.h>
 
 #include "rounds.h"
 #include "store/file.h"
@@ -14,11 +17,12 @@ enum { PROCESSES = 3, KEYS = 24, VALUES = 4, LARGE_BYTES = 600 };
 /* A key, value or tag is one byte. The value VALUES is stored as a large one. 0: there is none. */
 struct model {
     uint64_t count, generation;
-    uint8_t rows[KEYS], tag;
+    uint8_t rows[KEYS], tag, state;
 };
 
 static struct model models[PROCESSES];
 static struct file *file;
+static bool is_backup; /* `file` is one, and must not change */
 static uint64_t seed;
 static const char *const ids[PROCESSES] = {"0", "1", "2"};
 
@@ -70,6 +74,19 @@ static uint32_t draw_rows(struct model *m, struct store_row *rows)
     return count;
 }
 
+/* Saves only a state, which the store overwrites in memory. */
+static void save_state(void)
+{
+    const unsigned p = below(PROCESSES);
+    struct model *m = &models[p];
+    m->state = (uint8_t)(1 + below(VALUES));
+    const struct store_row row = {.part = STORE_STATE, .value = value_of(m->state)};
+    struct store_save s = {.of = step_id(ids[p]), .expected = step_version(m->count), .rows = &row, .row_count = 1};
+    s.version = step_version(++m->count);
+    assert_int_equal(file_commit(file, &s, false, &(mesh_reason){""}), MESH_OK);
+    assert_int_equal(s.outcome, MESH_OK);
+}
+
 /* There are few generations, so that one can return. */
 static void save(void)
 {
@@ -79,7 +96,8 @@ static void save(void)
     struct store_save s = {.of = step_id(ids[p]), .expected = step_version(m->count), .rows = rows};
     s.generation = kind < 2 ? 0 : kind < 4 || m->generation == 0 ? 1 + below(2) : m->generation;
     if (s.generation != m->generation)
-        *m = (struct model){m->count, s.generation, {0}, 0};
+        *m = (struct model){m->count, s.generation, {0}, 0, m->state};
+    m->state = kind < 2 ? 0 : m->state;
     m->count = kind == 0 ? 0 : m->count + 1;
     s.version = step_version(m->count);
     s.row_count = kind < 2 ? kind : draw_rows(m, rows);
@@ -108,8 +126,10 @@ static void advance_merge(bool may_write)
 static void change(bool may_write)
 {
     const unsigned kind = below(8);
-    if (kind < 5)
+    if (kind < 4)
         save();
+    else if (kind < 5)
+        save_state();
     else if (kind < 7)
         advance_merge(may_write);
     else if (may_write && below(3) == 0)
@@ -138,7 +158,7 @@ static void check_pair(struct expected *e, mesh_bytes name, mesh_bytes value)
     assert_int_equal(*(const uint8_t *)name.data, pair[0]);
     assert_true(bytes_equal(value, value_of(pair[1])));
     e->seen++;
-    if (below(8) == 0)
+    if (!is_backup && below(8) == 0)
         change(false);
 }
 
@@ -187,6 +207,42 @@ static void check_tags(void)
     assert_int_equal(e.seen, e.count);
 }
 
+static void on_loaded(void *context, const struct store_row *row)
+{
+    if (store_is_state(row))
+        *(uint8_t *)context = *(const uint8_t *)row->value.data;
+}
+
+static void check_state(unsigned p)
+{
+    const struct store_id of = step_id(ids[p]);
+    struct store_version version;
+    uint8_t state = 0;
+    assert_int_equal(file_load(file, &of, &version, on_loaded, &state, &(mesh_reason){""}), MESH_OK);
+    assert_int_equal(version.count, models[p].count);
+    assert_int_equal(state, models[p].state);
+}
+
+static void check_backup(void)
+{
+    struct file *source = file;
+    void *opened = NULL;
+    assert_int_equal(file_copy(source, folder_path("b.db"), &(mesh_reason){""}), MESH_OK);
+    assert_int_equal(file_engine.open(folder_path("b.db"), &opened, &(mesh_reason){""}), MESH_OK);
+    file = opened;
+    is_backup = true;
+    for (unsigned p = 0; p < PROCESSES; p++) {
+        check_state(p);
+        check_table(p);
+    }
+    check_tags();
+    is_backup = false;
+    file = source;
+    file_engine.close(opened);
+    unlink(folder_path("b.db"));
+    unlink(folder_path("b.db.journal"));
+}
+
 static uint64_t count_in(const char *query)
 {
     const uint64_t count = query_integer(&file->states.query, query, NULL, 0);
@@ -197,13 +253,13 @@ static uint64_t count_in(const char *query)
 /* After the last merge and sweep, the database has no row that the model lacks. */
 static void check_leftovers(void)
 {
-    uint64_t items = 0, large_items = 0, large_tags = 0;
+    uint64_t items = 0, large_items = 0, large_states = 0;
     while (file->merging != NULL || file->active->last != 0)
         advance_merge(true);
     assert_int_equal(states_sweep_all(&file->states, &(mesh_reason){""}), MESH_OK);
     for (const struct model *m = models; m < models + PROCESSES; m++) {
         items += m->tag != 0;
-        large_tags += m->tag == VALUES;
+        large_states += (uint64_t)(m->tag == VALUES) + (m->state == VALUES);
         for (unsigned key = 0; key < KEYS; key++) {
             items += m->rows[key] != 0;
             large_items += m->rows[key] == VALUES;
@@ -211,7 +267,7 @@ static void check_leftovers(void)
     }
     assert_int_equal(count_in("SELECT count(*) FROM items"), items);
     assert_int_equal(count_in("SELECT count(*) FROM large_items"), large_items);
-    assert_int_equal(count_in("SELECT count(*) FROM large_states"), large_tags);
+    assert_int_equal(count_in("SELECT count(*) FROM large_states"), large_states);
     assert_int_equal(count_in("SELECT count(*) FROM tables"), count_in("SELECT count(*) FROM states WHERE part=12"));
 }
 
@@ -227,7 +283,10 @@ void layers_follow_a_model(void **state)
     for (int step = 1; step <= rounds_of(2000, 100000); step++) {
         change(true);
         check_table(below(PROCESSES));
+        check_state(below(PROCESSES));
         check_tags();
+        if (step % 199 == 0)
+            check_backup();
         if (step % 500 == 0)
             check_leftovers();
     }
