@@ -43,7 +43,7 @@ struct file {
     bool closing;
     size_t max_memory; /* of the unmerged changes */
     size_t growth;     /* the memory that the last commit added to them */
-    uint64_t grown;    /* the sum of that over all commits */
+    uint64_t written;  /* total size of the commits since the store was opened */
     mesh_reason why;   /* error of the last merge, or "" */
 };
 

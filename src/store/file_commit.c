@@ -197,7 +197,7 @@ int file_commit(void *context, struct store_save *batch, bool retry, mesh_reason
     const size_t before = recent_memory(f->active);
     recent_add(f->active, commit, len, f->next, f->hashes);
     f->growth = recent_memory(f->active) - before;
-    f->grown += f->growth;
+    f->written += len;
     pthread_mutex_unlock(&f->lock);
     f->next++;
     file_begin_merge(f);

@@ -31,7 +31,8 @@ enum {
     FILE_RETRY_MS = 1000,      /* delay before a failed merge is retried */
     FILE_IDLE_BYTES = 1 << 20, /* less memory is not worth an early merge */
     FILE_TRIM_BYTES = 8 << 20, /* the memory of a merge that is worth returning at once */
-    FILE_IDLE_SHARE = 64,      /* a store is idle if its changes grow by less than 1/64 in file_idle_ms */
+    FILE_IDLE_SHARE = 256,     /* a store is idle if it commits less than this share of its memory in file_idle_ms */
+    FILE_JOURNAL_FACTOR = 4,   /* the journal takes this many times the memory limit during one merge */
 };
 
 void file_limit_memory(struct store *store, uint64_t bytes)
@@ -88,6 +89,25 @@ static void file_sweep(struct file *f, size_t merged_bytes)
     f->sweeps = error == MESH_OK && f->states.has_holes;
 }
 
+/* Writes file->merging to the table, and logs the first of a series of failures. file->lock must be held, and is
+ * released meanwhile. */
+static int file_try_merge(struct file *f)
+{
+    const struct recent *changes = f->merging;
+    const bool is_retry = f->why.text[0] != '\0';
+    mesh_reason why = {""};
+    assert(f->busy && f->merged == f->states.merged);
+    pthread_mutex_unlock(&f->lock);
+    const int error = states_merge(&f->states, changes, &why);
+    if (error && !is_retry)
+        store_log(atomic_load_explicit(&f->states.front, memory_order_acquire), MESH_LOG_WARN,
+                  "store cannot merge its journal", log_bytes("why", mesh_str(why.text)));
+    pthread_mutex_lock(&f->lock);
+    f->why = why;
+    pthread_cond_broadcast(&f->changed);
+    return error;
+}
+
 /* Merges and sweeps while that is needed, and retries failed merges. file->lock must be held, and is released
  * meanwhile. */
 static void file_merge_all(struct file *f)
@@ -102,20 +122,11 @@ static void file_merge_all(struct file *f)
             f->active = file_new_recent(f);
             pthread_cond_broadcast(&f->changed);
         }
-        struct file_pinned old = {.of = {f->merging}};
-        assert(f->busy && f->merged == f->states.merged);
-        pthread_mutex_unlock(&f->lock);
-
-        mesh_reason why = {""};
-        const int error = states_merge(&f->states, old.of[0], &why);
-
-        pthread_mutex_lock(&f->lock);
-        f->why = why;
-        pthread_cond_broadcast(&f->changed);
-        if (error) {
+        if (file_try_merge(f) != MESH_OK) {
             file_pause(f, FILE_RETRY_MS);
             continue;
         }
+        struct file_pinned old = {.of = {f->merging}};
         f->merged = f->merging->last;
         f->merging = NULL;
         f->sweeps = f->states.has_holes;
@@ -157,9 +168,10 @@ static void file_rest(void *arg)
     struct file *f = arg;
     pthread_mutex_lock(&f->lock);
     for (bool idle = false; !idle && !f->closing;) {
-        const uint64_t before = f->grown;
+        const uint64_t before = f->written;
+        const bool was_busy = f->busy; /* a merge may hold commits back */
         file_pause(f, file_idle_ms);
-        idle = !f->busy && f->grown - before <= recent_memory(f->active) / FILE_IDLE_SHARE;
+        idle = !was_busy && !f->busy && f->written - before <= recent_memory(f->active) / FILE_IDLE_SHARE;
     }
     f->watching = false;
     if (f->closing) {
@@ -219,9 +231,12 @@ int file_end_merge(struct file *f, mesh_reason *why)
 
 /* ---- Back-pressure ---- */
 
-/* Returns the memory that commits may add before the running merge ends. file->lock must be held. */
+/* Returns the memory that commits may add before the running merge ends. Overwritten states add none, so the journal
+ * has a limit of its own. file->lock must be held. */
 static size_t file_room(const struct file *f)
 {
+    if (f->merging != NULL && f->active->bytes / FILE_JOURNAL_FACTOR >= f->max_memory)
+        return 0;
     const size_t third = f->max_memory / 3, used = recent_memory(f->active);
     const size_t merging = f->merging != NULL ? recent_memory(f->merging) : third;
     const size_t share = merging < 2 * third ? f->max_memory - merging : third;

@@ -12,6 +12,7 @@
 #include "store/file.h"
 #include "store/file_merge.h"
 #include "store/front.h"
+#include "store/sqlite.h"
 #include "unit/check.h"
 #include "unit/store/folder.h"
 #include "unit/store/steps.h"
@@ -140,31 +141,74 @@ static void the_limit_counts_the_index_and_is_kept(void **state)
     store_close(store, LONG_MS);
 }
 
+/* Saves the same 1,000 small states in each round. */
+static void save_again(struct store *store, uint64_t round)
+{
+    enum { COUNT = 1000 };
+    static struct step steps[COUNT];
+    for (int i = 0; i < COUNT; i++) {
+        struct step *s = &steps[i];
+        snprintf(s->id, sizeof s->id, "%d", i);
+        snprintf(s->value, sizeof s->value, "%d of %d", (int)round, i);
+        s->row = (struct store_row){.part = STORE_STATE, .value = mesh_str(s->value)};
+        s->save = (struct store_save){.of = step_id(s->id),
+                                      .expected = step_version(round),
+                                      .version = step_version(round + 1),
+                                      .rows = &s->row,
+                                      .row_count = 1};
+    }
+    save_all(store, steps, COUNT);
+}
+
 static void saving_the_same_states_again_adds_no_memory(void **state)
 {
     (void)state;
-    enum { COUNT = 1000, ROUNDS = 20 };
-    static struct step steps[COUNT];
+    enum { ROUNDS = 20 };
     file_idle_ms = LONG_MS;
     struct store *store = open_store("a.db");
-    size_t first = 0;
-    for (uint64_t round = 0; round < ROUNDS; round++) {
-        for (int i = 0; i < COUNT; i++) {
-            struct step *s = &steps[i];
-            snprintf(s->id, sizeof s->id, "%d", i);
-            snprintf(s->value, sizeof s->value, "%d of %d", (int)round, i);
-            s->row = (struct store_row){.part = STORE_STATE, .value = mesh_str(s->value)};
-            s->save = (struct store_save){.of = step_id(s->id),
-                                          .expected = step_version(round),
-                                          .version = step_version(round + 1),
-                                          .rows = &s->row,
-                                          .row_count = 1};
-        }
-        save_all(store, steps, COUNT);
-        first = round == 0 ? unmerged_bytes(store) : first;
-    }
+    const struct file *f = store->context;
+    save_again(store, 0);
+    const size_t first = unmerged_bytes(store);
+    for (uint64_t round = 1; round < ROUNDS; round++)
+        save_again(store, round);
     assert_in_range(unmerged_bytes(store), first, first + first / 2); /* the list of commits grows */
+    assert_int_equal(f->written, f->active->bytes);                   /* so the store does not count as idle */
     step_assert(store, "7", ROUNDS, "19 of 7");
+    store_close(store, LONG_MS);
+}
+
+static void start_merge(struct file *f)
+{
+    pthread_mutex_lock(&f->lock);
+    f->wanted = f->active->last;
+    pthread_mutex_unlock(&f->lock);
+    file_begin_merge(f);
+    pthread_mutex_lock(&f->lock);
+    while (f->merging == NULL)
+        pthread_cond_wait(&f->changed, &f->lock);
+    pthread_mutex_unlock(&f->lock);
+}
+
+static void the_journal_is_bounded_while_a_merge_hangs(void **state)
+{
+    (void)state;
+    enum { LIMIT = 1 << 20, ROUND_BYTES = 50000 };
+    sqlite3 *other;
+    mesh_reason why;
+    file_idle_ms = LONG_MS;
+    struct store *store = open_store("a.db");
+    struct file *f = store->context;
+    file_limit_memory(store, LIMIT);
+    assert_int_equal(sqlite_open(folder_path("a.db"), SQLITE_OPEN_READWRITE, &other, &why), MESH_OK);
+    assert_int_equal(sqlite_run(other, "BEGIN IMMEDIATE"), SQLITE_OK);
+    uint64_t round = 0;
+    save_again(store, round++);
+    start_merge(f);
+    while (f->written < 5 * LIMIT && file_throttle(f, &why) == MESH_OK)
+        save_again(store, round++);
+    assert_in_range(f->written, 4 * LIMIT, 4 * LIMIT + 2 * ROUND_BYTES);
+    sql.close(other);
+    save_again(store, round);
     store_close(store, LONG_MS);
 }
 
@@ -387,6 +431,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(an_idle_store_returns_the_memory_of_its_ids, set_up, folder_remove),
         cmocka_unit_test_setup_teardown(the_limit_counts_the_index_and_is_kept, set_up, folder_remove),
         cmocka_unit_test_setup_teardown(saving_the_same_states_again_adds_no_memory, set_up, folder_remove),
+        cmocka_unit_test_setup_teardown(the_journal_is_bounded_while_a_merge_hangs, set_up, folder_remove),
         cmocka_unit_test_setup_teardown(listing_unmerged_ids_is_linear, set_up, folder_remove),
         cmocka_unit_test_setup_teardown(listing_unmerged_reminders_is_linear, set_up, folder_remove),
         cmocka_unit_test_setup_teardown(passivated_processes_use_no_memory, set_up, folder_remove),

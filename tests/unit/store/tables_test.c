@@ -400,24 +400,48 @@ static void a_lost_page_costs_a_table_only_the_rows_on_it(void **state)
     }
 }
 
+/* Starts a node, for its log, on the store of make_table after a damaging statement. */
+static mesh_node *start_damaged(const char *statement, uint64_t sweep_bytes, mesh_store **opened)
+{
+    mesh_node *node = NULL;
+    make_table();
+    restore_table();
+    edit_database(statement);
+    states_sweep_bytes = sweep_bytes;
+    assert_int_equal(mesh_store_open(folder_path("a.db"), opened, NULL), MESH_OK);
+    const mesh_node_options options = {.size = sizeof options, .store = *opened, .workers = 1, .log = logged_sink};
+    assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
+    store = store_of(*opened);
+    return node;
+}
+
 static void a_failed_sweep_is_logged_and_stops_no_merge(void **state)
 {
     (void)state;
     mesh_store *opened = NULL;
-    mesh_node *node = NULL;
-    make_table();
-    restore_table();
-    edit_database("UPDATE holes SET sum=0");
-    states_sweep_bytes = 1;
-    assert_int_equal(mesh_store_open(folder_path("a.db"), &opened, NULL), MESH_OK);
-    const mesh_node_options options = {.size = sizeof options, .store = opened, .workers = 1, .log = logged_sink};
-    assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
-    store = store_of(opened);
+    mesh_node *node = start_damaged("UPDATE holes SET sum=0", 1, &opened);
     save_state("b", filler, 1);
     settle();
     assert_logged("WARN store cannot free the space of deleted rows why=*wrong checksum*");
     assert_int_equal(mesh_node_stop(node), MESH_OK);
     assert_int_equal(mesh_store_close(opened), MESH_OK);
+}
+
+static void a_failed_merge_is_logged_and_loses_nothing(void **state)
+{
+    (void)state;
+    mesh_store *opened = NULL;
+    mesh_node *node = start_damaged("UPDATE tables SET sum=~sum", 0, &opened);
+    save_many("a", STORE_TABLE_ROW, 500, 1, (mesh_bytes){filler, 1});
+    assert_int_equal(store_settle(store, &(mesh_reason){""}), MESH_ESYSTEM);
+    assert_logged("WARN store cannot merge its journal why=*wrong checksum*");
+    assert_int_equal(mesh_node_stop(node), MESH_OK);
+    assert_int_equal(mesh_store_close(opened), MESH_OK);
+    edit_database("UPDATE tables SET sum=~sum");
+    open_store("a.db");
+    settle();
+    assert_int_equal(count_rows("a"), LIVE_ROWS + 1);
+    store_close(store, LONG_MS);
 }
 
 int main(void)
@@ -432,6 +456,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_damaged_record_is_not_served, set_up, folder_remove),
         cmocka_unit_test_setup_teardown(a_lost_page_costs_a_table_only_the_rows_on_it, set_up, folder_remove),
         cmocka_unit_test_setup_teardown(a_failed_sweep_is_logged_and_stops_no_merge, set_up, folder_remove),
+        cmocka_unit_test_setup_teardown(a_failed_merge_is_logged_and_loses_nothing, set_up, folder_remove),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
