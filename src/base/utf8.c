@@ -49,7 +49,7 @@ bool utf8_count(const uint8_t *text, size_t len, size_t *characters)
     size_t i = 0;
     while (len - i >= 8 && (load_le64(text + i) & high_bits) == 0)
         i += 8;
-    if (len - i < 8 && (load_le_part(text + i, len - i) & high_bits) == 0)
+    if (len > i && len - i < 8 && (load_le_part(text + i, len - i) & high_bits) == 0)
         i = len; /* the common case: all ASCII */
     size_t count = i;
     for (; i < len; count++) {
