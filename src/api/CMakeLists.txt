@@ -4,6 +4,7 @@ mesh_sources(
     call.c
     check.c
     cluster.c
+    cpp_support.c
     durable.c
     elf.c
     epmd_daemon.c

@@ -32,20 +32,25 @@ static int typed_state_init(mesh_process *self, void *state, mesh_term init_arg)
 }
 
 /* In a durable step the failure crashes the process, and its callers get the reason. Elsewhere only the log does. */
+void typed_state_report_text(mesh_process *self, int rc, const char *problem)
+{
+    mesh_buf reason;
+    if (self->coroutine->gate != NULL && !self->ending) {
+        process_blame(self, "snapshot", rc, problem);
+        return;
+    }
+    mesh_buf_init(&reason);
+    if (mesh_put_binary(&reason, mesh_str(problem)) == MESH_OK)
+        process_log(self->runtime, MESH_LOG_ERROR, "state has an invalid field", self->actor, mesh_buf_term(&reason));
+    mesh_buf_fini(&reason);
+}
+
 __attribute__((noinline, cold)) static void typed_state_report(mesh_process *self, int rc,
                                                                const struct fields_fault *fault)
 {
     mesh_reason why;
-    mesh_buf reason;
     (void)fields_explain(fault, rc, &why);
-    if (self->coroutine->gate != NULL && !self->ending) {
-        process_blame(self, "snapshot", rc, why.text);
-        return;
-    }
-    mesh_buf_init(&reason);
-    if (mesh_put_binary(&reason, mesh_str(why.text)) == MESH_OK)
-        process_log(self->runtime, MESH_LOG_ERROR, "state has an invalid field", self->actor, mesh_buf_term(&reason));
-    mesh_buf_fini(&reason);
+    typed_state_report_text(self, rc, why.text);
 }
 
 static int typed_state_snapshot(mesh_process *self, const void *state, mesh_buf *out)

@@ -14,4 +14,7 @@ int typed_state_check(const mesh_module *module, mesh_reason *why);
 /* Installs the wrappers and the size of the state, if the module has a table. */
 void typed_state_wrap(mesh_module *ops);
 
+/* Reports a snapshot that has failed with rc because of an invalid field. */
+void typed_state_report_text(mesh_process *self, int rc, const char *problem);
+
 #endif

@@ -83,6 +83,11 @@ END
     actor '' '' '' 'ada.call(&cart::add)' | names cart::add 'wrong_number_of_arguments<1, 0>'
     actor '' '' '' 'ada.call(&cart::totl)' | names totl
     actor '' '' '' 'ada.call(&cart::secret)' | names cart::secret not_listed_in_MESH_METHODS
+    actor '' '' ', totl' '' | names totl
+    actor 'void ship(std::optional<int>);' '' ', ship' 'ada.call(&cart::ship, 2.5)' | names cart::ship wrong_argument
+    actor 'private: static void upgrade_fields(mesh::rest &);' '' '' 'node.add<cart>("Cart")' |
+        refused 'public: static void'
+    [ $compiler = g++ ] || actor 'int take(item);' '' '' 'ada.call(&cart::take, item{})' | names cart::take 'not listed'
     actor 'std::vector<handle> files;' ', files' '' '' | names cart::files 'has no mesh::codec'
     actor 'void open(handle);' '' ', open' 'node.add<cart>("Cart")' | names cart::open 'has no mesh::codec'
 done

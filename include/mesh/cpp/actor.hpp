@@ -76,6 +76,21 @@ class reference
     {
         return node_.try_call(address(), message, given());
     }
+    // Makes a call, and decodes its reply into `out` with `read`. Throws as actor::call does.
+    [[gnu::noinline]] void ask(const value &message, reply_reader read, void *out) const
+    {
+        const answer got = ask(message);
+        reading how(source::reply);
+        if (const int number = read(got.value(), out, how))
+            throw_reply(got.view(), number, how);
+    }
+    template <class R> R ask_for(const value &message) const
+    {
+        reply_type<R> out{};
+        ask(message, &read_reply<reply_type<R>>, std::addressof(out));
+        if constexpr (!std::is_void_v<R>)
+            return out;
+    }
     void check_no_key(const char *doing) const
     {
         check(!key_.empty() ? MESH_EINVAL : MESH_OK, doing);
@@ -101,30 +116,30 @@ template <class T> class actor : public detail::reference
 
     // Calls a method and waits for its result. Throws mesh::refusal, or mesh::call_error if the call failed.
     template <class M, class... Args, class = detail::if_call<T, M, Args...>>
-    detail::result_of<M> call(M method, Args &&...args) const
+    detail::result_of<M> call(M method, Args &&...args) const MESH_IF_LISTED_(T)
     {
         const value message = detail::invocation_of<T>(method, std::forward<Args>(args)...);
-        return detail::reply_as<detail::result_of<M>>(ask(message).value());
+        return ask_for<detail::result_of<M>>(message);
     }
     // Like call, but returns a refusal or an error in its result. It still throws for arguments that no term can hold.
     template <class M, class... Args, class = detail::if_call<T, M, Args...>>
-    result<detail::result_of<M>> try_call(M method, Args &&...args) const
+    result<detail::result_of<M>> try_call(M method, Args &&...args) const MESH_IF_LISTED_(T)
     {
         const answer got = ask(detail::invocation_of<T>(method, std::forward<Args>(args)...));
         return {got.number(), got.view()};
     }
     // Makes the call in a task, whose get() returns or throws what call would. Such calls may overtake each other.
     template <class M, class... Args, class = detail::if_call<T, M, Args...>>
-    task<detail::result_of<M>> call_async(M method, Args &&...args) const
+    task<detail::result_of<M>> call_async(M method, Args &&...args) const MESH_IF_LISTED_(T)
     {
         return node_.spawn([to = *this, message = detail::invocation_of<T>(method, std::forward<Args>(args)...)] {
-            return detail::reply_as<detail::result_of<M>>(to.ask(message).value());
+            return to.template ask_for<detail::result_of<M>>(message);
         });
     }
     // Makes the call without waiting, and passes its mesh::result to done, which runs on a worker and must not block,
     // call or throw; see mesh_call_async. If this function throws, done is never called.
     template <class F, class M, class... Args, class = detail::if_call<T, M, Args...>>
-    void call_then(F done, M method, Args &&...args) const
+    void call_then(F done, M method, Args &&...args) const MESH_IF_LISTED_(T)
     {
         const value message = detail::invocation_of<T>(method, std::forward<Args>(args)...);
         const mesh_request sent = request(message);
@@ -142,13 +157,15 @@ template <class T> class actor : public detail::reference
     }
 
     // Invokes a method without waiting, at most once, and discards its result.
-    template <class M, class... Args, class = detail::if_call<T, M, Args...>> void cast(M method, Args &&...args) const
+    template <class M, class... Args, class = detail::if_call<T, M, Args...>>
+    void cast(M method, Args &&...args) const MESH_IF_LISTED_(T)
     {
         check_no_key("casting with an idempotency key");
         node_.cast(address(), detail::invocation_of<T>(method, std::forward<Args>(args)...), given());
     }
     // Invokes a method exactly once, from the running durable process; see mesh_post. Elsewhere: MESH_ECONTEXT.
-    template <class M, class... Args, class = detail::if_call<T, M, Args...>> void post(M method, Args &&...args) const
+    template <class M, class... Args, class = detail::if_call<T, M, Args...>>
+    void post(M method, Args &&...args) const MESH_IF_LISTED_(T)
     {
         check_no_key("posting with an idempotency key");
         const value message = detail::invocation_of<T>(method, std::forward<Args>(args)...);

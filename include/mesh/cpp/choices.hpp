@@ -62,7 +62,7 @@ template <class T> struct default_codec<T, void_of<values_of<T>>> {
                 return MESH_OK;
             }
         }
-        return describe(how, MESH_ENOMATCH, ": unknown value %s", excerpt(*r).text);
+        return mesh_cpp_describe_term(why_of(how), MESH_ENOMATCH, ": unknown value ", r, "");
     }
 };
 
@@ -135,7 +135,7 @@ template <class Variant, std::size_t... I, class... T> struct variant_codec<Vari
         const char *const kinds[] = {kind_of<T>...};
         const std::size_t index = read_variant_tag(r, kinds, sizeof...(T));
         if (index == sizeof...(T))
-            return describe(how, MESH_ENOMATCH, ": unknown alternative %s", excerpt(at_tag).text);
+            return mesh_cpp_describe_term(why_of(how), MESH_ENOMATCH, ": unknown alternative ", &at_tag, "");
         int error = MESH_OK;
         ((error = index == I ? read_as(r, out.template emplace<I>(), how) : error), ...);
         return error != MESH_OK ? error : read_sequence_end(r, is_list);

@@ -99,7 +99,7 @@ template <class T> int read_as(mesh_reader *r, T &out, reading *how)
         error = codec<T>::get(r, out, how);
     else
         error = codec<T>::get(r, out);
-    return error == MESH_OK ? MESH_OK : mismatch(how, before, kind_of<T>, error);
+    return error == MESH_OK ? MESH_OK : mesh_cpp_mismatch(why_of(how), error, &before, kind_of<T>);
 }
 
 template <class T>

@@ -82,12 +82,12 @@ struct default_codec<std::shared_ptr<T>, if_pointee<T>> : pointer_codec<std::sha
 template <class T> int read_element(mesh_reader *r, T &out, std::uint32_t index, reading *how)
 {
     const int error = read_as(r, out, how);
-    return error == MESH_OK ? MESH_OK : describe(how, error, "[%u]", index);
+    return error == MESH_OK ? MESH_OK : mesh_cpp_describe(why_of(how), error, "[%u]", index);
 }
 
 inline int wrong_length(reading *how, std::size_t expected, std::uint32_t found) noexcept
 {
-    return describe(how, MESH_ENOMATCH, ": expected %zu elements, got %u", expected, found);
+    return mesh_cpp_describe(why_of(how), MESH_ENOMATCH, ": expected %zu elements, got %u", expected, found);
 }
 
 // The codec for std::pair and std::tuple.
@@ -173,9 +173,10 @@ template <class Map> struct map_codec {
             error = read_key(r, k, how);
             error = error != MESH_OK ? error : read_as(r, v, how);
             if (error == MESH_OK && !out.emplace(std::move(k), std::move(v)).second)
-                error = describe(how, MESH_ENOMATCH, ": duplicate key"); // distinct in the term, but not in C++
-            if (error != MESH_OK && how != nullptr)
-                describe(how, error, "[%s]", excerpt(at_key).text);
+                error = mesh_cpp_describe(why_of(how), MESH_ENOMATCH,
+                                          ": duplicate key"); // distinct in the term, but not in C++
+            if (error != MESH_OK)
+                mesh_cpp_describe_term(why_of(how), error, "[", &at_key, "]");
         }
         return error;
     }
@@ -220,7 +221,7 @@ template <class List, class T> struct list_codec {
             else
                 out.push_back(std::move(element));
             if (out.size() == i)
-                return describe(how, MESH_ENOMATCH, "[%u]: duplicate element", i);
+                return mesh_cpp_describe(why_of(how), MESH_ENOMATCH, "[%u]: duplicate element", i);
         }
         return mesh_read_empty(r);
     }

@@ -8,7 +8,7 @@
 
 #include <cstddef>
 
-#include <mesh/term.h>
+#include <mesh/cpp/codec.hpp>
 
 struct mesh_global_tag {
 };
@@ -44,6 +44,32 @@ template <class... Members> constexpr members<Members...> members_of(const char 
     return {unqualified, {each.name..., nullptr}};
 }
 
+// Used to detect whether a class has a member of some name, with any signature or access: the name is then ambiguous in
+// a class derived from both it and every_name. Final classes cannot be tested this way.
+struct every_name {
+    void init();
+    void handle_call();
+    void handle_cast();
+    void handle_info();
+    void terminate();
+    void snapshot();
+    void restore();
+    void conflict();
+    void after_restore();
+    void handle_returned();
+    void upgrade_fields();
+};
+template <class T> struct with_every_name : T, every_name {
+};
+
+template <class T, template <class...> class Name> constexpr bool has_name()
+{
+    if constexpr (std::is_final_v<T> || std::is_union_v<T>)
+        return false;
+    else
+        return !is_detected<Name, with_every_name<T>>;
+}
+
 constexpr bool same_name(const char *a, const char *b) noexcept
 {
     for (; *a == *b; a++, b++)
@@ -55,6 +81,9 @@ constexpr bool same_name(const char *a, const char *b) noexcept
 } // namespace detail
 
 } // namespace mesh
+
+// In a system header, gcc does not list each step of these macros below an error.
+#pragma GCC system_header
 
 // Expands to f(x) for each of up to 64 identifiers after the first argument. The arguments are padded with MESH_END_,
 // which keeps the expansion shallow, and with it the compiler's notes about an error.

@@ -1,9 +1,9 @@
 // Dispatching a message to a typed method. Internal; it runs in the handlers of typed.hpp.
 //
-// A message that names no method, or whose arguments do not fit, never crashes the process:
+// A message that names no method, or whose arguments do not fit, is refused:
 //
 //     a call                  gets {:error, {:unknown_method, name}} or {:error, {:bad_argument, method, text}}
-//     a post or a reminder    is logged, and waits in the store for a version that can handle it
+//     a post or a reminder    has a failed attempt
 //     any other message       is logged and dropped
 #ifndef MESH_CPP_DISPATCH_HPP
 #define MESH_CPP_DISPATCH_HPP
@@ -84,21 +84,23 @@ template <class A> constexpr bool is_optional<std::optional<A>> = true;
 template <std::size_t I, class A> int read_argument(invocation &in, argument<I, A> &out)
 {
     if (I >= in.count)
-        return is_optional<A> ? MESH_OK : describe(&in.how, MESH_ENOMATCH, "argument %zu is missing", I + 1);
+        return is_optional<A> ? MESH_OK
+                              : mesh_cpp_describe(why_of(&in.how), MESH_ENOMATCH, "argument %zu is missing", I + 1);
     const int error = read_as(&in.r, out.value, &in.how);
-    return error == MESH_OK ? MESH_OK : describe(&in.how, error, "argument %zu", I + 1);
+    return error == MESH_OK ? MESH_OK : mesh_cpp_describe(why_of(&in.how), error, "argument %zu", I + 1);
 }
 
 template <std::size_t... I, class... A>
 int read_arguments(invocation &in, arguments<std::index_sequence<I...>, A...> &out)
 {
     if (in.count > sizeof...(A))
-        return describe(&in.how, MESH_ENOMATCH, "expected %zu arguments, got %u", sizeof...(A), in.count);
+        return mesh_cpp_describe(why_of(&in.how), MESH_ENOMATCH, "expected %zu arguments, got %u", sizeof...(A),
+                                 in.count);
     int error = MESH_OK;
     ((error = error != MESH_OK ? error : read_argument<I, A>(in, out)), ...);
     (void)out;
     if (error == MESH_OK && read_sequence_end(&in.r, in.is_list) != MESH_OK)
-        return describe(&in.how, MESH_ENOMATCH, "the arguments are an improper list");
+        return mesh_cpp_describe(why_of(&in.how), MESH_ENOMATCH, "the arguments are an improper list");
     return error;
 }
 
@@ -123,6 +125,29 @@ template <auto Method, class T, class... Args> decltype(auto) invoke(T &object, 
         return (void)self, (object.*Method)(std::forward<Args>(args)...);
 }
 
+// Replies if the message is a call. Only `put` is instantiated for each type of result.
+[[gnu::noinline]] inline void reply_with(invocation &in, int (*put)(mesh_buf *, const void *), const void *result,
+                                         bool sound)
+{
+    if (!in.call)
+        return;
+    buffer encoded;
+    if (const int error = put(&encoded, result))
+        throw_error(mesh_cpp_crash(in.self.get(), "bad_result", nullptr, mesh_error_name(error)), nullptr);
+    encoded.sound = sound ? encoded.len : 0;
+    in.call.reply(encoded);
+}
+
+template <class R> int put_result(mesh_buf *buf, const void *result) noexcept
+{
+    return codec<R>::put(buf, *static_cast<const R *>(result));
+}
+
+template <class R> void reply_to(invocation &in, const R &result)
+{
+    reply_with(in, &put_result<R>, std::addressof(result), is_sound<R>);
+}
+
 template <class P>
 constexpr bool is_parameter = is_readable<P> &&
                               (!std::is_lvalue_reference_v<P> || std::is_const_v<std::remove_reference_t<P>>);
@@ -142,12 +167,9 @@ int serve_with(T &object, invocation &in, parameters<P...>, std::index_sequence<
         invoke<Method>(object, in.self, lent.reply, std::move(given.argument<I, std::decay_t<P>>::value)...);
     } else if constexpr (std::is_void_v<returned>) {
         invoke<Method>(object, in.self, std::move(given.argument<I, std::decay_t<P>>::value)...);
-        if (in.call)
-            in.call.reply(atom("ok"));
+        reply_to(in, atom("ok"));
     } else {
-        const auto &reply = invoke<Method>(object, in.self, std::move(given.argument<I, std::decay_t<P>>::value)...);
-        if (in.call)
-            in.call.reply(reply);
+        reply_to(in, invoke<Method>(object, in.self, std::move(given.argument<I, std::decay_t<P>>::value)...));
     }
     return MESH_OK;
 }
@@ -178,40 +200,18 @@ template <class T, auto Method, bool Constant> int serve(void *object, invocatio
         return MESH_EINVAL;
 }
 
-// ---- Messages that are not handled ----
+// ---- Finding the method ----
 
-constexpr std::uint32_t waiting_retry_ms = 5000, warnings_per_second = 20;
-
-// The warnings of the current second, for all typed modules of a program or plugin. Relaxed: they guard no other data.
-struct MESH_HIDDEN_ warning_rate {
-    static inline std::uint64_t second, in_second, suppressed;
-};
-
-[[gnu::cold, gnu::noinline]] inline void warn(process &self, const char *message, const char *type,
-                                              term reason) noexcept
+// Refuses a message whose arguments have this problem, or that names no method if that is null.
+[[gnu::cold, gnu::noinline]] inline void reject(process &self, from &call, term message, const char *problem = nullptr)
 {
-    const std::uint64_t second = mesh_now_ms() / 1000;
-    if (__atomic_exchange_n(&warning_rate::second, second, __ATOMIC_RELAXED) != second)
-        __atomic_store_n(&warning_rate::in_second, 0, __ATOMIC_RELAXED);
-    if (__atomic_fetch_add(&warning_rate::in_second, 1, __ATOMIC_RELAXED) >= warnings_per_second) {
-        __atomic_fetch_add(&warning_rate::suppressed, 1, __ATOMIC_RELAXED);
-        return;
-    }
-    char text[sizeof(mesh_reason)];
-    const auto skipped = static_cast<std::int64_t>(__atomic_exchange_n(&warning_rate::suppressed, 0, __ATOMIC_RELAXED));
-    const mesh_log_field fields[] = {
-        {"class", MESH_LOG_NAME, mesh_str(type), 0},
-        {"id", MESH_LOG_BYTES, mesh_id(self.get()), 0},
-        {"reason", MESH_LOG_BYTES, mesh_str(mesh_inspect_text(reason, text, sizeof text)), 0},
-        {"suppressed", MESH_LOG_NUMBER, {nullptr, 0}, skipped}};
-    mesh_log(self.node().get(), MESH_LOG_WARN, message, fields, skipped != 0 ? 4 : 3);
+    refuse_with(mesh_cpp_reject, self.get(), call, message, problem);
 }
 
 // The methods of a class.
 struct dispatcher {
     const method *methods;
     std::size_t count;
-    const char *type_name;
 
     // Invokes the method that a message names. Returns false, and does nothing, if it names none.
     [[gnu::noinline]] bool dispatch(void *object, process &self, from &call, term message) const
@@ -224,67 +224,27 @@ struct dispatcher {
             if (m->name != name)
                 continue;
             try {
-                if (const int error = m->serve(object, in))
-                    reject_arguments(in, name, error);
+                const int error = m->serve(object, in);
+                if (error == MESH_ENOMATCH)
+                    reject(self, call, message, in.how.problem());
+                else
+                    check(error, "reading arguments");
             } catch (const refusing &e) {
-                refused(self, call, e.reason());
+                refuse_with(mesh_cpp_refuse, self.get(), call, e.reason());
             }
             return true;
         }
         return false;
     }
 
-    [[gnu::cold, gnu::noinline]] void reject_unknown(process &self, from &call, term message) const
-    {
-        mesh_reader r = mesh_reader_of(message);
-        std::uint32_t length = 0;
-        bool is_list = false;
-        term named = message;
-        if (read_sequence(&r, length, is_list) == MESH_OK && length > 0)
-            mesh_read_term(&r, &named);
-        value reason, shortened;
-        if (named.len > sizeof(mesh_reason)) { // the reason must be within the limits of a reply
-            check(mesh_put_binary(&shortened, mesh_str(excerpt(mesh_reader_of(named)).text)));
-            named = shortened.view();
-        }
-        check(mesh_build(&reason, "{:unknown_method, ~t}", named));
-        reject(self, call, reason.view());
-    }
-
   private:
     static bool read_method(invocation &in, std::string_view &name) noexcept
     {
-        if (!wire::begins(&in.r, wire::small_tuple, 2) && read_name(&in.r, name))
-            return true;
-        return read_sequence(&in.r, in.count, in.is_list) == MESH_OK && in.count-- > 0 && read_name(&in.r, name);
-    }
-
-    [[gnu::cold, gnu::noinline]] void reject(process &self, from &call, term reason) const
-    {
-        mesh_read_only(self.get());
-        if (call)
-            return reply_error(call, reason);
-        if (self.attempt() == 0)
-            return warn(self, "a typed actor dropped a message", type_name, reason);
-        check(mesh_retry_after(self.get(), waiting_retry_ms));
-        warn(self, "a saved message waits for a version that can handle it", type_name, reason);
-    }
-
-    [[gnu::cold, gnu::noinline]] void reject_arguments(invocation &in, std::string_view name, int number) const
-    {
-        value reason;
-        check(number != MESH_ENOMATCH ? number : MESH_OK, "reading arguments");
-        check(mesh_build(&reason, "{:bad_argument, ~a, ~s}", bytes(name), in.how.problem()));
-        reject(in.self, in.call, reason.view());
-    }
-
-    [[gnu::cold, gnu::noinline]] void refused(process &self, from &call, term reason) const
-    {
-        if (call)
-            return reply_error(call, reason);
-        if (self.attempt() != 0)
-            throw refusing(reason); // fails the attempt
-        warn(self, "a typed actor refused a message", type_name, reason);
+        if (read_sequence(&in.r, in.count, in.is_list) != MESH_OK)
+            in.is_list = false; // a name alone
+        else if (in.count-- == 0)
+            return false;
+        return read_name(&in.r, name);
     }
 };
 
@@ -294,7 +254,7 @@ template <class T, bool Constant, class... Members, std::size_t... I>
 struct MESH_HIDDEN_ dispatch_table<T, Constant, members<Members...>, std::index_sequence<I...>> {
     static constexpr method methods[] = {{mesh_methods_of(tag<T>{}).names[I], &serve<T, Members::value, Constant>}...,
                                          {}};
-    static constexpr dispatcher value = {methods, sizeof...(I), mesh_methods_of(tag<T>{}).type_name};
+    static constexpr dispatcher value = {methods, sizeof...(I)};
 };
 
 } // namespace detail

@@ -122,8 +122,8 @@ struct default_codec<std::chrono::duration<Rep, Period>, std::enable_if_t<is_wri
             count = count * static_cast<Rep>(factor.num) / static_cast<Rep>(factor.den);
         } else if (factor.num != factor.den &&
                    (given % factor.den != 0 || __builtin_mul_overflow(given / factor.den, factor.num, &count))) {
-            return describe(how, MESH_ENOMATCH, ": %s is out of range or would be rounded (a number is milliseconds)",
-                            excerpt(before).text);
+            return mesh_cpp_describe_term(why_of(how), MESH_ENOMATCH, ": ", &before,
+                                          " is out of range or would be rounded (a number is milliseconds)");
         }
         out = duration(count);
         return MESH_OK;

@@ -62,7 +62,8 @@ template <class Reference> constexpr bool is_mutable = !std::is_const_v<std::rem
 template <class T> using fields_of = decltype(mesh_fields_of(tag<T>{}));
 template <class T> using dropped_of = decltype(mesh_dropped_of(tag<T>{}));
 template <class T, class Member> using saved_name_of = decltype(mesh_name_of(tag<T>{}, member<Member::value>{}));
-template <class T> using upgrade_of = decltype(&T::upgrade_fields);
+template <class T> using upgrade_name = decltype(&T::upgrade_fields);
+template <class T> using upgrade_of = decltype(static_cast<void (*)(rest &)>(&T::upgrade_fields));
 template <class T> using table_mark_of = typename T::is_mesh_table;
 
 template <class F, class C> F *pointee_of(F C::*);
@@ -73,64 +74,65 @@ template <class F> constexpr bool is_field = !is_detected<table_mark_of, F> && !
 
 // ---- The description of a struct, without its type ----
 
-struct field {
-    std::string_view name;
-    int (*put)(mesh_buf *buf, const void *object) noexcept;
-    int (*get)(mesh_reader *r, void *object, reading *how);
-};
-
-struct layout {
-    const field *fields;
-    std::size_t count;
-    const char *const *dropped; // ends with a null pointer
-    void (*upgrade)(rest &fields);
-};
-
 struct struct_access {
     // Appends the fields of an object, and the unknown ones, which may be null.
-    [[gnu::noinline]] static int put(mesh_buf *buf, const layout &of, const void *object, const rest *unknown) noexcept
+    [[gnu::noinline]] static int put(mesh_buf *buf, const mesh_cpp_layout &of, const void *object,
+                                     const rest *unknown) noexcept
     {
-        if (unknown != nullptr && !unknown->map_.empty())
-            return put_with_unknown(buf, of, object, *unknown);
+        if (unknown != nullptr && !unknown->map_.empty()) {
+            const mesh_cpp_rest kept = {unknown->map_.view(), unknown->absent_.view()};
+            return mesh_cpp_put_fields(buf, &of, object, &kept);
+        }
         int error = wire::put_map(buf, static_cast<std::uint32_t>(of.count));
-        for (const field *f = of.fields; error == MESH_OK && f != of.fields + of.count; f++)
-            error = f->put(buf, object);
+        for (const mesh_cpp_field *f = of.fields; error == MESH_OK && f != of.fields + of.count; f++) {
+            error = put_name(buf, {f->name, f->name_len});
+            error = error != MESH_OK ? error : f->put(buf, object);
+        }
         return error;
     }
 
     // Reads a map into an object. Its unknown fields replace *unknown, if that is not null.
-    [[gnu::noinline]] static int get(mesh_reader *r, const layout &of, void *object, rest *unknown, reading *how)
+    [[gnu::noinline]] static int get(mesh_reader *r, const mesh_cpp_layout &of, void *object, rest *unknown,
+                                     reading *how)
     {
+        const mesh_reader map = *r;
         std::uint32_t pairs = 0;
         if (const int error = wire::read_map(r, &pairs))
             return error;
         std::uint64_t seen = 0;
-        buffer others; // the pairs that are not fields
-        map_builder map;
+        bool has_others = unknown != nullptr && !unknown->map_.empty();
         for (std::size_t next = 0; pairs > 0; pairs--) {
             const mesh_reader first = *r;
             std::string_view name;
-            const bool named = read_name(r, name);
-            const std::size_t at = named ? index_of(of, name, next) : of.count;
+            const std::size_t at = read_name(r, name) ? index_of(of, name, next) : of.count;
             if (at == of.count) {
+                const bool refuse = unknown == nullptr && (how == nullptr || how->from() != source::reply);
                 *r = first;
-                if (const int error = get_unknown(r, of, unknown != nullptr ? &others : nullptr, map, how))
+                if (const int error = mesh_cpp_skip_field(r, &of, is_saved(how), refuse, why_of(how)))
                     return error;
+                has_others = unknown != nullptr;
                 continue;
             }
             const std::uint64_t bit = std::uint64_t{1} << at;
-            const int error = (seen & bit) != 0 ? describe(how, MESH_ENOMATCH, ": duplicate field")
+            const int error = (seen & bit) != 0 ? mesh_cpp_describe(why_of(how), MESH_ENOMATCH, ": duplicate field")
                                                 : of.fields[at].get(r, object, how);
             if (error != MESH_OK)
-                return describe(how, error, ".%s", of.fields[at].name.data());
+                return mesh_cpp_describe(why_of(how), error, ".%s", of.fields[at].name);
             seen |= bit;
             next = at + 1;
         }
-        return unknown != nullptr ? keep(of, object, seen, others, map, *unknown) : MESH_OK;
+        if (!has_others)
+            return MESH_OK;
+        mesh_cpp_rest kept;
+        const int error = mesh_cpp_keep_fields(&map, &of, is_saved(how), object, &kept);
+        unknown->map_ = kept_term::adopt(kept.unknown);
+        unknown->absent_ = kept_term::adopt(kept.absent);
+        return error;
     }
 
     // Like get, after the struct's hook has converted the fields.
-    static int upgrade_and_get(mesh_reader *r, const layout &of, void *object, rest *unknown, reading *how)
+    static int upgrade_and_get(void (*upgrade)(rest &), mesh_reader *r, const mesh_cpp_layout &of, void *object,
+                               rest *unknown, reading *how)
     {
         term given;
         if (mesh_read_type(r) != MESH_TYPE_MAP || mesh_read_term(r, &given) != MESH_OK)
@@ -138,100 +140,40 @@ struct struct_access {
         rest fields;
         fields.map_ = kept_term(given);
         try {
-            of.upgrade(fields);
+            upgrade(fields);
         } catch (const unreadable &e) {
-            return describe(how, MESH_ENOMATCH, ".%s", e.problem());
+            return mesh_cpp_describe(why_of(how), MESH_ENOMATCH, ".%s", e.problem());
         }
         mesh_reader upgraded = mesh_reader_of(fields.view());
         return get(&upgraded, of, object, unknown, how);
     }
 
-  private:
-    // Finds a field by name, or returns the count. Fields usually arrive in order, so `likely` is tried first.
-    static std::size_t index_of(const layout &of, std::string_view name, std::size_t likely) noexcept
+    // Adds the fields of `other` that `own` lacks.
+    static void merge(rest &own, const rest &other)
     {
-        if (likely < of.count && of.fields[likely].name == name)
-            return likely;
-        std::size_t at = 0;
-        while (at < of.count && of.fields[at].name != name)
-            at++;
-        return at;
-    }
-
-    // Skips, collects or refuses a pair that is not a field. others is null if the struct cannot keep it.
-    [[gnu::cold, gnu::noinline]] static int get_unknown(mesh_reader *r, const layout &of, mesh_buf *others,
-                                                        map_builder &map, reading *how) noexcept
-    {
-        const mesh_reader first = *r;
-        std::string_view name;
-        const bool named = read_name(r, name);
-        if ((!named && mesh_read_skip(r) != MESH_OK) || mesh_read_skip(r) != MESH_OK)
-            return MESH_EBADTERM;
-        for (const char *const *dropped = of.dropped; *dropped != nullptr; dropped++)
-            if (name == *dropped)
-                return MESH_OK;
-        if (name == "__struct__" && !is_saved(how)) // an Elixir struct
-            return MESH_OK;
-        if (others != nullptr) {
-            const int error = others->len == 0 ? map.begin(others) : MESH_OK;
-            return error != MESH_OK ? error : map.copy(first, *r);
-        }
-        if (how != nullptr && how->from() == source::reply)
-            return MESH_OK;
-        return describe(how, MESH_ENOMATCH, ": unknown field %s", excerpt(first).text);
-    }
-
-    // Stores the unknown fields. A field that is missing beside them may be one that a newer version has converted.
-    // Writing its default back would contradict the converted value, so it stays missing until it changes.
-    [[gnu::cold, gnu::noinline]] static int keep(const layout &of, const void *object, std::uint64_t seen,
-                                                 buffer &others, map_builder &map, rest &unknown)
-    {
-        unknown = rest();
-        if (others.len == 0)
-            return MESH_OK;
-        map.end();
-        unknown.map_ = kept_term(others.view());
-        mesh_buf_clear(&others);
-        map = map_builder();
-        int error = map.begin(&others);
-        for (std::size_t at = 0; error == MESH_OK && at < of.count; at++) {
-            const std::size_t before = others.len;
-            if ((seen >> at & 1) == 0 && of.fields[at].put(&others, object) == MESH_OK)
-                map.count();
-            else
-                others.len = before;
-        }
-        if (error != MESH_OK)
-            return error;
-        map.end();
-        unknown.absent_ = kept_term(others.view());
-        return MESH_OK;
-    }
-
-    [[gnu::cold, gnu::noinline]] static int put_with_unknown(mesh_buf *buf, const layout &of, const void *object,
-                                                             const rest &unknown) noexcept
-    {
-        map_builder map;
-        int error = map.begin(buf);
-        for (const field *f = of.fields; error == MESH_OK && f != of.fields + of.count; f++) {
-            const std::size_t before = buf->len, value_at = before + 2 + f->name.size();
-            const term absent = field_in(unknown.absent_.view(), f->name);
-            error = f->put(buf, object);
-            if (error == MESH_OK && absent.len == buf->len - value_at && !absent.empty() &&
-                std::memcmp(absent.data, buf->data + value_at, absent.len) == 0)
-                buf->len = before;
-            else
-                map.count();
-        }
-        mesh_reader r = mesh_reader_of(unknown.view());
+        mesh_reader r = mesh_reader_of(other.view());
         std::uint32_t pairs = 0;
-        for (mesh_read_map(&r, &pairs); error == MESH_OK && pairs > 0; pairs--) {
-            const mesh_reader first = r;
-            error = mesh_read_skip(&r) == MESH_OK && mesh_read_skip(&r) == MESH_OK ? map.copy(first, r) : MESH_EBADTERM;
+        std::string_view name;
+        term found;
+        for (mesh_read_map(&r, &pairs); pairs > 0; pairs--) {
+            const bool named = read_name(&r, name);
+            check(named ? MESH_OK : mesh_read_skip(&r));
+            check(mesh_read_term(&r, &found));
+            if (named && !own.has(name))
+                own.replace(name, found);
         }
-        if (error == MESH_OK)
-            map.end();
-        return error;
+    }
+
+  private:
+    // Finds a field by name, or returns the count. Fields usually arrive in order, so the search begins at `at`.
+    static std::size_t index_of(const mesh_cpp_layout &of, std::string_view name, std::size_t at) noexcept
+    {
+        for (std::size_t left = of.count; left > 0; left--, at++) {
+            at = at < of.count ? at : 0;
+            if (of.fields[at].name_len == name.size() && std::memcmp(of.fields[at].name, name.data(), name.size()) == 0)
+                return at;
+        }
+        return of.count;
     }
 };
 
@@ -267,27 +209,24 @@ constexpr members<Members...> checked_fields(const char *type_name, Members... e
 
 template <class T, class List = fields_of<T>> struct MESH_HIDDEN_ described;
 
-template <class T, auto Field, class Type, std::size_t At> int put_field(mesh_buf *buf, const void *object) noexcept
-{
-    if constexpr (is_savable<Type>) {
-        constexpr std::string_view name = name_of<T, member<Field>>(mesh_fields_of(tag<T>{}).names[At]);
-        const int error = put_name(buf, name);
-        return error != MESH_OK ? error : codec<Type>::put(buf, static_cast<const T *>(object)->*Field);
-    } else {
-        return MESH_EINVAL;
-    }
-}
-
-template <class T, auto Field, class Type> int get_field(mesh_reader *r, void *object, reading *how)
+template <class T, auto Field, class Type> int put_field(mesh_buf *buf, const void *object) noexcept
 {
     if constexpr (is_savable<Type>)
-        return read_as(r, static_cast<T *>(object)->*Field, how);
+        return codec<Type>::put(buf, static_cast<const T *>(object)->*Field);
+    else
+        return MESH_EINVAL;
+}
+
+template <class T, auto Field, class Type> int get_field(mesh_reader *r, void *object, void *how)
+{
+    if constexpr (is_savable<Type>)
+        return read_as(r, static_cast<T *>(object)->*Field, static_cast<reading *>(how));
     else
         return MESH_EINVAL;
 }
 
 template <std::size_t N> struct field_array {
-    field at[N + 1];
+    mesh_cpp_field at[N + 1];
     std::size_t count;
     bool distinct;
 };
@@ -298,8 +237,9 @@ template <class T, class Member, std::size_t At, class Array> constexpr void add
     if constexpr (is_field<type> && !std::is_function_v<type>) {
         const char *name = name_of<T, Member>(mesh_fields_of(tag<T>{}).names[At]);
         for (std::size_t i = 0; i < to.count; i++)
-            to.distinct = to.distinct && !same_name(to.at[i].name.data(), name);
-        to.at[to.count++] = {name, &put_field<T, Member::value, type, At>, &get_field<T, Member::value, type>};
+            to.distinct = to.distinct && !same_name(to.at[i].name, name);
+        to.at[to.count++] = {name, std::string_view(name).size(), &put_field<T, Member::value, type>,
+                             &get_field<T, Member::value, type>};
     }
 }
 
@@ -319,17 +259,6 @@ template <class T> constexpr auto dropped_names() noexcept
         return members<>{};
 }
 
-template <class T> constexpr auto upgrade_hook() noexcept -> void (*)(rest &)
-{
-    if constexpr (is_detected<upgrade_of, T>) {
-        static_assert(std::is_convertible_v<upgrade_of<T>, void (*)(rest &)>,
-                      "declare it as: static void upgrade_fields(mesh::rest &)");
-        return &T::upgrade_fields;
-    } else {
-        return nullptr;
-    }
-}
-
 template <class Member, class T> void find_rest(T &object, rest *&found) noexcept
 {
     if constexpr (std::is_same_v<type_of<Member>, rest>)
@@ -339,24 +268,31 @@ template <class Member, class T> void find_rest(T &object, rest *&found) noexcep
 template <class T, class... Members> struct MESH_HIDDEN_ described<T, members<Members...>> {
     static constexpr auto array = field_array_of<T>(fields_of<T>{}, std::index_sequence_for<Members...>{});
     static constexpr auto dropped = dropped_names<T>();
-    static constexpr layout value = {array.at, array.count, dropped.names, upgrade_hook<T>()};
+    static constexpr mesh_cpp_layout value = {array.at, array.count, dropped.names};
     static constexpr int rests = (0 + ... + int{std::is_same_v<type_of<Members>, rest>});
     static_assert(array.distinct, "two fields have the same name");
     static_assert(rests <= 1, "a struct has at most one mesh::rest");
 
     // Unknown fields come from and go to the object's mesh::rest if it has one, or else `unknown`, which may be null.
+    static rest *rest_of([[maybe_unused]] T &object, rest *unknown) noexcept
+    {
+        (find_rest<Members>(object, unknown), ...);
+        return unknown;
+    }
     static int put(mesh_buf *buf, const T &object, rest *unknown) noexcept
     {
-        (find_rest<Members>(const_cast<T &>(object), unknown), ...);
-        return struct_access::put(buf, value, std::addressof(object), unknown);
+        return struct_access::put(buf, value, std::addressof(object), rest_of(const_cast<T &>(object), unknown));
     }
     static int get(mesh_reader *r, T &object, rest *unknown, reading *how)
     {
-        (find_rest<Members>(object, unknown), ...);
-        if constexpr (is_detected<upgrade_of, T>)
-            return struct_access::upgrade_and_get(r, value, std::addressof(object), unknown, how);
-        else
+        unknown = rest_of(object, unknown);
+        if constexpr (has_name<T, upgrade_name>() || is_detected<upgrade_name, T>) {
+            static_assert(is_detected<upgrade_of, T>,
+                          "declare it as: public: static void upgrade_fields(mesh::rest &)");
+            return struct_access::upgrade_and_get(&T::upgrade_fields, r, value, std::addressof(object), unknown, how);
+        } else {
             return struct_access::get(r, value, std::addressof(object), unknown, how);
+        }
     }
 };
 

@@ -9,6 +9,8 @@
 #ifndef MESH_CPP_METHODS_HPP
 #define MESH_CPP_METHODS_HPP
 
+#include <stdexcept>
+
 #include <mesh/cpp/containers.hpp>
 #include <mesh/cpp/declare.hpp>
 
@@ -20,6 +22,17 @@
     {                                                                                                                  \
 #x                                                                                                             \
     }
+
+// Follows the parameters of a function that takes a `method` of T. Standard C++ can check only the type of an argument,
+// so it cannot tell an unlisted method from a listed one of the same type. Clang can.
+#ifdef __clang__
+#define MESH_IF_LISTED_(T)                                                                                             \
+    _Pragma("clang diagnostic push") _Pragma("clang diagnostic ignored \"-Wgcc-compat\"") __attribute__((              \
+        diagnose_if(::mesh::detail::is_unlisted<T>(method, 0), "this method is not listed in MESH_METHODS", "error"))) \
+    _Pragma("clang diagnostic pop")
+#else
+#define MESH_IF_LISTED_(T)
+#endif
 
 namespace mesh
 {
@@ -92,11 +105,20 @@ template <class T> struct method_of_another_class_than {
 template <class Method> struct not_listed_in_MESH_METHODS {
 };
 
-// An argument must convert implicitly, and not from a fraction or a pointer to an integer or a bool.
+template <class P> struct without_optional {
+    using type = P;
+};
+template <class P> struct without_optional<std::optional<P>> : without_optional<P> {
+};
+template <class P> using plain = typename without_optional<std::decay_t<P>>::type;
+
+// An argument must convert implicitly, but not from a fraction or a pointer to an integer or a bool, or from nullptr to
+// a string. The same holds inside a std::optional.
 template <class Given, class P>
-constexpr bool fits = std::is_convertible_v<Given, P> &&
-                      !(std::is_integral_v<P> &&
-                        (std::is_floating_point_v<std::decay_t<Given>> || std::is_pointer_v<std::decay_t<Given>>));
+constexpr bool fits =
+    std::is_convertible_v<Given, P> &&
+    !(std::is_integral_v<plain<P>> && (std::is_floating_point_v<plain<Given>> || std::is_pointer_v<plain<Given>>)) &&
+    !(std::is_null_pointer_v<plain<Given>> && std::is_convertible_v<plain<P>, std::string_view>);
 
 constexpr valid_call check_arguments(parameters<>, parameters<>) noexcept
 {
@@ -134,13 +156,30 @@ template <class T, class M, class... Args, class... P> constexpr auto check_call
 template <class T, class M, class... Args>
 using if_call = typename decltype(check_call<T, M, Args...>(typename shape<M>::arguments()))::is_valid;
 
-// ---- Building the message ----
-
-template <class M, class Member> void match_method(M method, std::string_view name, std::string_view &found) noexcept
+template <class M, class Member> constexpr bool is_method(M method) noexcept
 {
     if constexpr (std::is_convertible_v<decltype(Member::value), M>)
-        found = method == static_cast<M>(Member::value) ? name : found;
+        return method == static_cast<M>(Member::value);
+    else
+        return false;
 }
+
+// True if MESH_METHODS(T, …) precedes the call and lacks this method.
+template <class T, class M, class... Members>
+constexpr bool is_unlisted_in([[maybe_unused]] M method, members<Members...>) noexcept
+{
+    return !(is_method<M, Members>(method) || ...);
+}
+template <class T, class M, class List = methods_of<T>> constexpr bool is_unlisted(M method, int) noexcept
+{
+    return is_unlisted_in<T>(method, List{});
+}
+template <class T, class M> constexpr bool is_unlisted(M, long) noexcept
+{
+    return false;
+}
+
+// ---- Building the message ----
 
 template <class T, class List = methods_of<T>> struct MESH_HIDDEN_ method_names;
 template <class T, class... Members> struct MESH_HIDDEN_ method_names<T, members<Members...>> {
@@ -152,19 +191,26 @@ template <class T, class... Members> struct MESH_HIDDEN_ method_names<T, members
     {
         [[maybe_unused]] constexpr auto list = mesh_methods_of(tag<T>{});
         std::string_view found;
-        (match_method<M, Members>(method, {list.names[I], length<I>}, found), ...);
+        ((found = is_method<M, Members>(method) ? std::string_view(list.names[I], length<I>) : found), ...);
         return found;
     }
 };
 
-// Returns the name of a method of T, which ends with a NUL. C++17 cannot tell an unlisted method from a listed one of
-// the same type while compiling, so that mistake throws.
+// Not a mesh::error, of which the reason of a crash has only the code.
+[[noreturn, gnu::cold, gnu::noinline]] inline void throw_unlisted()
+{
+    throw std::invalid_argument("the method is not listed in MESH_METHODS");
+}
+
+// Returns the name of a method of T, which ends with a NUL. Throws for an unlisted method that MESH_IF_LISTED_ has
+// missed.
 template <class T, class M> std::string_view name_of_method(M method)
 {
     static_assert(is_detected<methods_of, T>, "this class has no MESH_METHODS");
     static_assert(lists_type<M, methods_of<T>>, "this method is not listed in MESH_METHODS");
     const std::string_view name = method_names<T>::of(method, std::make_index_sequence<methods_of<T>::count>());
-    check(name.empty() ? MESH_EINVAL : MESH_OK, "the method is not listed in MESH_METHODS");
+    if (name.empty())
+        throw_unlisted();
     return name;
 }
 
@@ -172,7 +218,7 @@ template <class T, class M> std::string_view name_of_method(M method)
 template <class P, class Given> int put_argument(mesh_buf *buf, Given &&given)
 {
     static_assert(is_writable<P>, "a parameter of this method has no mesh::codec");
-    if constexpr (std::is_same_v<std::decay_t<Given>, P> || (is_integer<std::decay_t<Given>> && is_integer<P>))
+    if constexpr (std::is_same_v<std::decay_t<Given>, P> || (is_integer<plain<Given>> && is_integer<plain<P>>))
         return codec<std::decay_t<Given>>::put(buf, given);
     else if constexpr (std::is_same_v<P, std::string> && std::is_convertible_v<Given, std::string_view>)
         return codec<std::string_view>::put(buf, given);
@@ -205,7 +251,7 @@ template <class T, class M, class... Args> value invocation_of(M method, Args &&
 
 // Returns the message that invokes a method, for functions that take any message, such as node.publish.
 template <class M, class... Args, class = detail::if_call<detail::owner_of<M>, M, Args...>>
-value message_for(M method, Args &&...args)
+value message_for(M method, Args &&...args) MESH_IF_LISTED_(detail::owner_of<M>)
 {
     return detail::invocation_of<detail::owner_of<M>>(method, std::forward<Args>(args)...);
 }

@@ -66,22 +66,6 @@ using restore_of = decltype(std::declval<T &>().restore(std::declval<process &>(
 template <class T>
 using conflict_of = decltype(std::declval<T &>().conflict(std::declval<process &>(), std::declval<term>()));
 
-// Used to detect whether a class has a member of some name, with any signature or access: the name is then ambiguous in
-// a class derived from both it and every_name. Final classes cannot be tested this way.
-struct every_name {
-    void init();
-    void handle_call();
-    void handle_cast();
-    void handle_info();
-    void terminate();
-    void snapshot();
-    void restore();
-    void conflict();
-    void after_restore();
-    void handle_returned();
-};
-template <class T> struct with_every_name : T, every_name {
-};
 template <class T> using init_name = decltype(&T::init);
 template <class T> using call_name = decltype(&T::handle_call);
 template <class T> using cast_name = decltype(&T::handle_cast);
@@ -91,62 +75,38 @@ template <class T> using snapshot_name = decltype(&T::snapshot);
 template <class T> using restore_name = decltype(&T::restore);
 template <class T> using conflict_name = decltype(&T::conflict);
 
-template <class T, template <class...> class Name> constexpr bool has_name()
-{
-    if constexpr (std::is_final_v<T>)
-        return false;
-    else
-        return !is_detected<Name, with_every_name<T>>;
-}
-
 // ---- Converting exceptions to crashes ----
 
-// Sets the crash reason to {tag, what}, and returns the error for the handler to return.
-inline int crash_with(mesh_process *self, std::string_view what, const char *tag = "cpp_exception") noexcept
-{
-    constexpr std::size_t max_bytes = 1024;
-    buffer reason;
-    int error = mesh_build(&reason, "{~a, ~b}", tag, bytes(what.substr(0, max_bytes)));
-    return error != MESH_OK ? error : mesh_crash(self, reason.view());
-}
-
-// Like crash_with, using the type name of the current exception as the text.
+// Crashes with the type name of the current exception.
 inline int crash_unknown(mesh_process *self) noexcept
 {
     const std::type_info *type = abi::__cxa_current_exception_type();
-    if (type == nullptr)
-        return crash_with(self, "unknown exception");
+    const char *mangled = type != nullptr ? type->name() : "unknown exception";
     int failed = 0;
-    const std::unique_ptr<char, void (*)(void *)> name(abi::__cxa_demangle(type->name(), nullptr, nullptr, &failed),
-                                                       std::free);
-    return crash_with(self, name != nullptr ? name.get() : type->name());
-}
-
-inline int crash_refused(mesh_process *self, term reason) noexcept
-{
-    buffer wrapped;
-    const int error =
-        reason.empty() ? mesh_build(&wrapped, "{:refused, nil}") : mesh_build(&wrapped, "{:refused, ~t}", reason);
-    return error != MESH_OK ? error : mesh_crash(self, wrapped.view());
+    char *name = abi::__cxa_demangle(mangled, nullptr, nullptr, &failed);
+    const int error = mesh_cpp_crash(self, "cpp_exception", nullptr, name != nullptr ? name : mangled);
+    std::free(name);
+    return error;
 }
 
 // Converts the exception that is being handled to a C handler's error code, which is never MESH_OK.
 [[gnu::cold, gnu::noinline]] inline int crash_with_exception(mesh_process *self) noexcept
 {
+    term reason;
     try {
         throw;
     } catch (const crash &e) {
         return mesh_crash(self, e.reason());
     } catch (const refusing &e) {
-        return crash_refused(self, e.reason());
+        return mesh_cpp_crash(self, "refused", &(reason = e.reason()), nullptr);
     } catch (const refusal &e) {
-        return crash_refused(self, e.reason());
+        return mesh_cpp_crash(self, "refused", &(reason = e.reason()), nullptr);
     } catch (const unreadable &e) {
-        return crash_with(self, e.problem(), "unreadable");
+        return mesh_cpp_crash(self, "unreadable", nullptr, e.problem());
     } catch (const error &e) {
         return e.number() != MESH_OK ? e.number() : MESH_EINVAL;
     } catch (const std::exception &e) {
-        return crash_with(self, e.what());
+        return mesh_cpp_crash(self, "cpp_exception", nullptr, e.what());
     } catch (...) {
         return crash_unknown(self);
     }

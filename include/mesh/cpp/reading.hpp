@@ -5,11 +5,10 @@
 #ifndef MESH_CPP_READING_HPP
 #define MESH_CPP_READING_HPP
 
-#include <cmath>
-#include <cstdarg>
 #include <cstdio>
 
 #include <mesh/cpp/wire.hpp>
+#include <mesh/cpp_support.h>
 
 // Marks the static data that describes a program's types. Without it, gcc shares such data between all loaded plugins,
 // even between two versions of one.
@@ -50,31 +49,19 @@ class reading
   public:
     explicit reading(source from) noexcept : from_(from)
     {
-        text_[0] = '\0';
+        forget();
     }
     source from() const noexcept
     {
         return from_;
     }
-    bool failed() const noexcept
-    {
-        return text_[0] != '\0';
-    }
-    // Begins the description with "field " if it has a path.
-    void name_field() noexcept
-    {
-        if (text_[0] != '.')
-            return;
-        text_[0] = ' ';
-        prepend("field");
-    }
     void forget() noexcept
     {
-        text_[0] = '\0';
+        why_.text[0] = '\0';
     }
     const char *problem() const noexcept
     {
-        return text_ + (text_[0] == ':' ? 2 : text_[0] == '.' ? 1 : 0);
+        return why_.text + (why_.text[0] == ':' ? 2 : why_.text[0] == '.' ? 1 : 0);
     }
     // Throws unreadable after a mismatch, and mesh::error after any other error.
     void check(int number) const
@@ -83,69 +70,20 @@ class reading
             throw unreadable(problem());
         mesh::check(number);
     }
-    // Inserts text before the description. A path that is too long keeps its inner end.
-    [[gnu::noinline]] void prepend(const char *part) noexcept
+    // Returns the description, for mesh_cpp_describe. how may be null.
+    friend mesh_reason *why_of(reading *how) noexcept
     {
-        const std::size_t more = std::strlen(part), len = std::strlen(text_);
-        if (len + more >= sizeof text_)
-            return;
-        std::memmove(text_ + more, text_, len + 1);
-        std::memcpy(text_, part, more);
+        return how != nullptr ? &how->why_ : nullptr;
     }
 
   private:
+    mesh_reason why_;
     source from_;
-    char text_[sizeof(mesh_reason)];
 };
 
 inline bool is_saved(const reading *how) noexcept
 {
     return how != nullptr && how->from() == source::saved;
-}
-
-// Prepends a problem, which begins with ": ", or a part of the path, to the description in `how`. Returns error.
-[[gnu::cold, gnu::format(printf, 3, 4)]] inline int describe(reading *how, int error, const char *format, ...) noexcept
-{
-    if (how == nullptr)
-        return error;
-    char part[sizeof(mesh_reason) / 2];
-    std::va_list args;
-    va_start(args, format);
-    std::vsnprintf(part, sizeof part, format, args);
-    va_end(args);
-    how->prepend(part);
-    return error;
-}
-
-// The beginning of the next term as text.
-struct excerpt {
-    [[gnu::cold, gnu::noinline]] explicit excerpt(mesh_reader r) noexcept
-    {
-        mesh_term found;
-        std::int64_t number = 0;
-        if (mesh_read_term(&r, &found) == MESH_OK)
-            mesh_inspect_text(found, text, sizeof text);
-        else if (mesh_read_int(&r, &number) == MESH_OK) // inside an Erlang string
-            std::snprintf(text, sizeof text, "%d", static_cast<int>(number));
-    }
-    char text[64] = "nothing";
-};
-
-// Describes the term at `at` as not being of this kind, unless a problem is already described. Returns error.
-[[gnu::cold, gnu::noinline]] inline int mismatch(reading *how, const mesh_reader &at, const char *kind,
-                                                 int error) noexcept
-{
-    if (how == nullptr || how->failed())
-        return error;
-    const mesh_type type = mesh_read_type(&at);
-    const bool is_float = std::strcmp(kind, "float") == 0;
-    if (is_float && (type == MESH_TYPE_INT || type == MESH_TYPE_FLOAT))
-        return describe(how, error, ": %s is out of range or would be rounded", excerpt(at).text);
-    if (type == MESH_TYPE_INT && std::strcmp(kind, "integer") == 0)
-        return describe(how, error, ": %s is out of range", excerpt(at).text);
-    if (kind[0] == '\0')
-        return describe(how, error, ": unexpected value %s", excerpt(at).text);
-    return describe(how, error, ": expected %s, got %s", kind, excerpt(at).text);
 }
 
 // Reads an integer that a double holds exactly. JSON does not distinguish 3 from 3.0.

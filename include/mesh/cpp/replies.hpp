@@ -29,13 +29,15 @@ class refusing
     kept_term reason_;
 };
 
-[[gnu::cold, gnu::noinline]] inline void reply_error(from &call, term reason)
+// Runs mesh_cpp_refuse or mesh_cpp_reject. The call, which may be empty, stays open if that fails.
+template <class F, class... Args> void refuse_with(F refuser, mesh_process *self, from &call, Args... args)
 {
-    value wrapped;
-    check(mesh_put_tuple(&wrapped, 2) == MESH_OK && mesh_put_atom(&wrapped, mesh_str("error")) == MESH_OK
-              ? codec<term>::put(&wrapped, reason)
-              : MESH_ENOMEM);
-    call.reply(wrapped);
+    const bool owed = static_cast<bool>(call);
+    const mesh_from raw = call.release();
+    const int error = refuser(self, owed ? &raw : nullptr, args...);
+    if (error != MESH_OK && owed)
+        call = from(raw);
+    check(error, "refusing a message");
 }
 
 } // namespace detail
@@ -97,7 +99,7 @@ template <class R> class deferred
     template <class T> void refuse(const T &reason)
     {
         if (call_)
-            detail::reply_error(call_, value(reason).view());
+            detail::refuse_with(mesh_cpp_refuse, nullptr, call_, value(reason).view());
     }
     // Returns the untyped handle, and leaves this one empty.
     from release() noexcept
@@ -118,7 +120,9 @@ struct done {
 
 template <class R> using reply_type = std::conditional_t<std::is_void_v<R>, done, R>;
 
-template <class R> int read_reply(term reply, R &out, reading &how)
+using reply_reader = int (*)(term reply, void *out, reading &how);
+
+template <class R> int read_reply(term reply, [[maybe_unused]] void *out, [[maybe_unused]] reading &how)
 {
     mesh_reader r = mesh_reader_of(reply);
     if constexpr (std::is_same_v<R, done>) { // any reply but a refusal, so that a newer version may return a value
@@ -129,7 +133,7 @@ template <class R> int read_reply(term reply, R &out, reading &how)
         return refused ? MESH_ENOMATCH : MESH_OK;
     } else {
         static_assert(is_readable<R> && owns<R>, "the result of this method has no mesh::codec, or contains views");
-        return read_as(&r, out, &how);
+        return read_as(&r, *static_cast<R *>(out), &how);
     }
 }
 
@@ -139,17 +143,8 @@ template <class R> int read_reply(term reply, R &out, reading &how)
     term reason;
     if (mesh_match(reply, "{:error, ~t}", &reason) == MESH_OK)
         throw refusal(reason);
-    throw error(describe(&how, number, "the reply"), how.problem());
-}
-
-template <class R> R reply_as(term reply)
-{
-    reply_type<R> out{};
-    reading how(source::reply);
-    if (const int number = read_reply(reply, out, how))
-        throw_reply(reply, number, how);
-    if constexpr (!std::is_void_v<R>)
-        return out;
+    mesh_cpp_describe(why_of(&how), number, "the reply");
+    throw_error(number, how.problem());
 }
 
 } // namespace detail
@@ -162,7 +157,8 @@ template <class R> class result
     result(int number, term given) : number_(number)
     {
         detail::reading how(detail::source::reply);
-        if (number == MESH_OK && (number_ = detail::read_reply(given, value_, how)) == MESH_OK)
+        if (number == MESH_OK &&
+            (number_ = detail::read_reply<decltype(value_)>(given, std::addressof(value_), how)) == MESH_OK)
             return;
         refused_ = number == MESH_OK && mesh_match(given, "{:error, ~t}", &given) == MESH_OK;
         number_ = refused_ ? MESH_EINVAL : number_;

@@ -101,7 +101,7 @@ class rest
             return taken;
         detail::reading how(detail::source::saved);
         if (const int number = detail::read_as(&r, taken.emplace(), &how))
-            how.check(detail::describe(&how, number, "%.*s", static_cast<int>(name.size()), name.data()));
+            how.check(mesh_cpp_describe(why_of(&how), number, "%.*s", static_cast<int>(name.size()), name.data()));
         drop(name);
         return taken;
     }

@@ -131,30 +131,29 @@ template <class T> using returned_name = decltype(&T::handle_returned);
     reading how(source::saved);
     mesh_reader r = mesh_reader_of(saved);
     if (const int failed = get(&r, object, unknown, &how)) {
-        value reason;
-        mismatch(&how, mesh_reader_of(saved), "map", failed);
-        how.name_field();
-        check(mesh_build(&reason, "{:restore, {~a, ~s}}", mesh_error_name(failed), how.problem()));
-        throw_error(mesh_crash(self.get(), reason.view()), nullptr);
+        r = mesh_reader_of(saved);
+        mesh_cpp_mismatch(why_of(&how), failed, &r, "map");
+        throw_error(mesh_cpp_restore_failed(self.get(), failed, why_of(&how)), nullptr);
     }
 }
 
 // If an info is a reminder, replaces it with the reminder's message. Returns whether it is a returned post.
-[[gnu::noinline]] inline bool open_saved_message(process &self, term &message, returned_post &post) noexcept
+[[gnu::noinline]] inline bool open_saved_message(process &self, term &message) noexcept
 {
     std::uint64_t missed = 0;
-    bytes reason, capability, module, id;
     if (self.attempt() == 0)
         return false;
-    if (mesh_match(message, "{:reminder, _, _, ~u, ~t}", &missed, &message) == MESH_OK) {
-        process_access::set_missed(self, missed);
-        return false;
-    }
-    if (mesh_match(message, "{:returned, ~a, {~b, ~b, ~b}, ~t}", &reason, &capability, &module, &id, &post.message) !=
-        MESH_OK)
-        return false;
-    post = {atom(reason), capability, module, id, post.message};
-    return true;
+    const bool is_reminder = mesh_match(message, "{:reminder, _, _, ~u, ~t}", &missed, &message) == MESH_OK;
+    process_access::set_missed(self, missed);
+    return !is_reminder;
+}
+
+inline returned_post returned_post_of(term info)
+{
+    bytes reason, capability, module, id;
+    term message;
+    check(mesh_match(info, "{:returned, ~a, {~b, ~b, ~b}, ~t}", &reason, &capability, &module, &id, &message));
+    return {atom(reason), capability, module, id, message};
 }
 
 // The untyped module that hosts an object of the class T.
@@ -180,7 +179,7 @@ template <class T> class host
         else if constexpr (is_detected<call_of, T>)
             call.reply(object_.handle_call(self, message));
         else
-            methods().reject_unknown(self, call, message);
+            reject(self, call, message);
     }
 
     void handle_cast(process &self, term message)
@@ -191,26 +190,25 @@ template <class T> class host
         if constexpr (is_detected<cast_of, T>)
             object_.handle_cast(self, message);
         else
-            methods().reject_unknown(self, none, message);
+            reject(self, none, message);
     }
 
     void handle_info(process &self, term info)
     {
         from none;
         term message = info;
-        returned_post post;
-        const bool returned = open_saved_message(self, message, post);
+        const bool returned = open_saved_message(self, message);
         if (!returned && methods().dispatch(std::addressof(object_), self, none, message))
             return;
         if constexpr (is_detected<returned_of, T>)
             if (returned)
-                return static_cast<void>(object_.handle_returned(self, post));
+                return static_cast<void>(object_.handle_returned(self, returned_post_of(info)));
         if constexpr (is_detected<info_of, T>)
             object_.handle_info(self, info);
         else if (returned)
             throw_error(mesh_crash(self.get(), info), nullptr); // it becomes a dead letter
         else
-            methods().reject_unknown(self, none, message);
+            reject(self, none, message);
     }
 
     void restore([[maybe_unused]] process &self, [[maybe_unused]] term saved)
@@ -226,22 +224,27 @@ template <class T> class host
     static int save(mesh_process *raw, const void *state, mesh_buf *out) noexcept
     {
         const host &of = *std::launder(static_cast<const host *>(state));
-        if constexpr (saves_fields)
-            return (void)raw, described<T>::put(out, of.object_, const_cast<rest *>(&of.unknown_));
-        else
-            return entries<T>::snapshot(raw, std::addressof(of.object_), out);
+        const T *object = std::addressof(of.object_);
+        if constexpr (saves_fields) {
+            const int error = described<T>::put(out, *object, const_cast<rest *>(&of.unknown_));
+            return error == MESH_OK ? MESH_OK : mesh_cpp_snapshot_failed(raw, error, &described<T>::value, object);
+        } else {
+            return entries<T>::snapshot(raw, object, out);
+        }
     }
 
     static int merge(mesh_process *raw, void *state, mesh_term saved) noexcept
     {
         return guarded(raw, [&](process &self) {
-            T &object = entries<host>::object(state).object_;
+            host &own = entries<host>::object(state);
             if constexpr (is_detected<conflict_of, T>) {
-                object.conflict(self, saved);
+                own.object_.conflict(self, saved);
             } else {
                 const auto other = std::make_unique<host>();
                 restore_fields(self, saved, &get_fields, std::addressof(other->object_), &other->unknown_);
-                object.conflict(self, std::move(other->object_));
+                const rest unknown = *described<T>::rest_of(other->object_, &other->unknown_);
+                own.object_.conflict(self, std::move(other->object_));
+                struct_access::merge(*described<T>::rest_of(own.object_, &own.unknown_), unknown);
             }
         });
     }

@@ -7,6 +7,8 @@
 
 #include "unit/cpp/check.hpp"
 
+extern "C" const mesh_module c_user;
+
 using namespace mesh::literals;
 using namespace std::chrono_literals;
 
@@ -195,6 +197,11 @@ class cart
         if (const auto sent = post.arguments_of(&cart::add); sent && !post.arguments_of(&cart::note))
             note(std::string(post.reason.name()) + " " + std::string(post.id) + " " + std::get<0>(*sent).sku);
     }
+    void slip(mesh::process &self, std::optional<std::uint8_t>)
+    {
+        auto method = &cart::unlisted; // not a constant, which clang would reject
+        self.remind(1s, method, "x");
+    }
     void after_restore(mesh::process &)
     {
         restores++;
@@ -212,7 +219,7 @@ class cart
     mesh::deferred<int> waiting_;
 
     friend MESH_FIELDS(cart, items_, notes_, last_);
-    friend MESH_METHODS(cart, add, total, last, note, notes, wait, wake, plan, tick, give, ask_for);
+    friend MESH_METHODS(cart, add, total, last, note, notes, wait, wake, plan, tick, give, ask_for, slip);
 };
 MESH_ACTOR(cart, "Cart", mesh::durable, mesh::post_attempts(2, 10ms));
 
@@ -239,7 +246,6 @@ void calls()
     CHECK(once.call(&cart::add, item{"jam", 1, 1}, "x") == 2 && once.call(&cart::add, item{"jam", 1, 1}, "x") == 2);
     CHECK(error_of([&] { once.cast(&cart::total); }) == MESH_EINVAL);
     CHECK(error_of([&] { ada.post(&cart::total); }) == MESH_ECONTEXT);
-    CHECK(error_of([&] { ada.call(&cart::unlisted, "x"); }) == MESH_EINVAL);
     CHECK(node.get<cart>("shop", "Other", "a").try_call(&cart::total).number() == MESH_ENOMODULE);
 
     CHECK(ada.call_async(&cart::total).get() == 8.0);
@@ -293,19 +299,27 @@ void wrong_messages()
         CHECK(std::strstr(e.what(), R"({:bad_argument, :wait, "argument 1: 128 is out of range"})") != nullptr);
     }
 
+    CHECK_TEXT(ada.try_call(&cart::slip, 256).reason().inspect(),
+               R"({:bad_argument, :slip, "argument 1: 256 is out of range"})");
+
     node.cast(ada.address(), "totl"_atom);
     node.send(before, std::tuple("note"_atom, 1));
     ada.cast(&cart::add, item{"y", 0, 0}, "");
     for (int i = 0; i < 100; i++)
         node.cast(ada.address(), i);
     CHECK(node.call(ada.address(), "total"_atom).pid() == before);
-    CHECK(times_logged("a typed actor dropped a message class=cart id=a reason={:unknown_method, :totl}") == 1);
-    CHECK(times_logged("a typed actor dropped a message class=cart id=a reason={:bad_argument, :note,") == 1);
-    CHECK(times_logged(R"(a typed actor refused a message class=cart id=a reason={:nothing, "y"})") == 1);
-    CHECK(times_logged("a typed actor") <= 20);
+    CHECK(times_logged(
+              "typed actor refused a message module=Cart capability=shop id=a reason={:unknown_method, :totl}") == 1);
+    CHECK(times_logged(
+              "typed actor refused a message module=Cart capability=shop id=a reason={:bad_argument, :note,") == 1);
+    CHECK(times_logged(R"(typed actor refused a message module=Cart capability=shop id=a reason={:nothing, "y"})") ==
+          1);
+    CHECK(times_logged("typed actor refused a message module") <= 20);
 
     // A refusal that a method does not catch is a failure of that method.
     CHECK_TEXT(ask(node, "Cart", "{:ask_for, %{qty: 0}}"), R"(MESH_ECRASHED {:refused, {:nothing, ""}})");
+    CHECK_TEXT(ask(node, "Cart", ":slip"),
+               R"(MESH_ECRASHED {:cpp_exception, "the method is not listed in MESH_METHODS"})");
 }
 
 void deferred_replies()
@@ -449,13 +463,17 @@ struct user {
     {
         euros += more;
     }
+    double doubled() const
+    {
+        return 2 * euros;
+    }
     user show() const
     {
         return *this;
     }
 };
 MESH_FIELDS(user, visits, coupon, euros, home, items);
-MESH_METHODS(user, visit, pay, show);
+MESH_METHODS(user, visit, pay, doubled, show);
 
 } // namespace v1
 
@@ -498,6 +516,10 @@ struct user {
     void buy(mesh::process &self)
     {
         items.emplace_back();
+        plan(self);
+    }
+    void plan(mesh::process &self)
+    {
         self.remind(1min, &user::move, 2, "reminded");
     }
     void tell(mesh::process &self, const std::string &whom) const
@@ -512,7 +534,7 @@ struct user {
 MESH_FIELDS(user, logins, cents, home, items, email);
 MESH_SAVED_AS(user, logins, visits);
 MESH_DROPPED_FIELDS(user, coupon);
-MESH_METHODS(user, visit, move, buy, tell, show);
+MESH_METHODS(user, visit, move, buy, plan, tell, show);
 
 } // namespace v2
 
@@ -582,7 +604,18 @@ void refused_reads_keep_the_data()
     CHECK(kept.items.size() == 1 && kept.logins == 0 && kept.email == "reminded");
 }
 
-void posts_wait_for_their_method()
+void values_without_a_term()
+{
+    world w;
+    const mesh::node_ref node = w.start(add_v1);
+    CHECK_TEXT(ask(node, "User", "{:pay, 1.0e308}"), ":ok");
+    CHECK_TEXT(ask(node, "User", ":doubled"), R"(MESH_ECRASHED {:bad_result, "MESH_EINVAL"})");
+    CHECK_TEXT(ask(node, "User", "{:pay, 1.0e308}"),
+               R"(MESH_ECRASHED {:snapshot, {:MESH_EINVAL, "field euros: no term can represent it"}})");
+}
+
+// A saved message for an unknown method uses up its attempts, and is then kept as a dead letter.
+void saved_messages_without_a_method()
 {
     world w;
     const mesh::node_ref old = w.start(add_v1), node = w.start(add_v2);
@@ -590,32 +623,64 @@ void posts_wait_for_their_method()
     for (int id = 0; id < 8; id++)
         (ask(node, "User", R"({:move, 0, ""})", std::to_string(id)) == ":ok" ? sender : receiver) = std::to_string(id);
     node.get<v2::user>("shop", sender).call(&v2::user::tell, receiver);
-    mesh_test_advance(600000);
-    CHECK(times_logged("a saved message waits for a version that can handle it class=user") > 100);
-    CHECK(times_logged("reason={:unknown_method, :move}") > 100 && times_logged("crashed") == 0);
-    w.kill(old);
     mesh_test_advance(60000);
-    CHECK_TEXT(node.get<v2::user>("shop", receiver).call(&v2::user::show).email, "posted");
+    CHECK(times_logged("post given up; it returns to its sender") == 1 && times_logged("kept as a dead letter") == 1);
+    CHECK(times_logged("reason={:refused, {:unknown_method, :move}}") > 0);
+    CHECK(old.get<v1::user>("shop", receiver).call(&v1::user::visit) == 1);
+
+    // A reminder has more attempts, so a version that has its method can still take it.
+    node.get<v2::user>("shop", sender).call(&v2::user::plan);
+    w.kill(node);
+    logged.clear();
+    mesh_test_advance(600000);
+    const std::size_t attempts = times_logged("process crashed");
+    CHECK(attempts > 3 && attempts < 15 && times_logged("{:refused, {:unknown_method, :move}}") >= attempts);
+    w.kill(old);
+    const mesh::node_ref next = w.start(add_v2);
+    mesh_test_advance(3600000);
+    CHECK_TEXT(next.get<v2::user>("shop", sender).call(&v2::user::show).email, "reminded");
+}
+
+// A module with a field table keeps the fields that only the class has, and the other way round.
+void to_c_and_back()
+{
+    world w;
+    const auto add_c = [](mesh::node_ref to) { to.add(c_user); };
+    mesh::node_ref node = w.start(add_v2);
+    CHECK(ask(node, "User", ":buy") == ":ok" && ask(node, "User", R"({:move, 75, "a@b"})") == ":ok");
+    w.kill(std::exchange(node, w.start(add_c)));
+    CHECK_TEXT(
+        ask(node, "User", ":visit"),
+        R"(%{home: %{city: "", zip: 75}, items: [%{gift: false, price: 0.0, qty: 1, sku: ""}], level: :gold, visits: 1})");
+    w.kill(std::exchange(node, w.start(add_v2)));
+    CHECK_TEXT(ask(node, "User", ":visit"), "2");
+    CHECK_TEXT(
+        ask(node, "User", ":show"),
+        R"(%{cents: 0, email: "a@b", home: %{city: "", zip: 75}, items: [%{gift: false, price: 0.0, qty: 1, sku: ""}], visits: 2})");
+    w.kill(std::exchange(node, w.start(add_c)));
+    CHECK(ask(node, "User", ":visit").find("level: :basic, visits: 3}") != std::string::npos); // it was still :gold
 }
 
 // ---- Untyped handlers beside methods ----
 
 struct mixed {
     int highest = 0;
+    mesh::rest rest;
     int raise(int to)
     {
+        rest.put("saw" + std::to_string(to), true); // stands for a field of a later version
         return highest = std::max(highest, to);
     }
     mesh::reply handle_call(mesh::process &, mesh::term message) const
     {
-        return std::tuple(message, highest);
+        return std::tuple(message, highest, rest.has("saw4") && rest.has("saw9"));
     }
     void conflict(mesh::process &, const mixed &other)
     {
-        raise(other.highest);
+        highest = std::max(highest, other.highest);
     }
 };
-MESH_FIELDS(mixed, highest);
+MESH_FIELDS(mixed, highest, rest);
 MESH_METHODS(mixed, raise);
 
 void other_handlers()
@@ -631,7 +696,7 @@ void other_handlers()
     CHECK(b.get<mixed>("shop", "a").call(&mixed::raise, 4) == 4);
     mesh_test_heal();
     mesh_test_advance(10000);
-    CHECK_TEXT(ask(a, "Mixed", ":other"), "{:other, 9}");
+    CHECK_TEXT(ask(a, "Mixed", ":other"), "{:other, 9, true}");
 }
 
 // ---- Plugins ----
@@ -665,7 +730,9 @@ int main()
     read_only_steps();
     upgrade_and_back();
     refused_reads_keep_the_data();
-    posts_wait_for_their_method();
+    saved_messages_without_a_method();
+    to_c_and_back();
+    values_without_a_term();
     other_handlers();
     plugins(TYPED_PLUGIN);
     return failures != 0;

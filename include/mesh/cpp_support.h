@@ -1,0 +1,86 @@
+/* The rare paths of mesh.hpp: describing a mismatch, keeping unknown fields, and refusing a message. Internal.
+ *
+ * They are in the library so that a program does not compile them again in each file. Programs that were built with
+ * mesh.hpp call them, so their ABI is fixed like any other. No C++ exception passes through them. */
+#ifndef MESH_CPP_SUPPORT_H
+#define MESH_CPP_SUPPORT_H
+
+#include <mesh/call.h>
+
+#ifdef __cplusplus
+extern "C" {
+#endif
+
+/* ---- Descriptions of mismatches. `why` may be NULL. Each function returns `error` ---- */
+
+/* Inserts a problem, which begins with ": ", or a part of a path before the description. A path that is too long keeps
+ * its inner end. */
+MESH_API __attribute__((cold, format(printf, 3, 4))) int mesh_cpp_describe(mesh_reason *why, int error,
+                                                                           const char *format, ...);
+
+/* Like mesh_cpp_describe, with the beginning of the term at `at` between two texts. */
+MESH_API __attribute__((cold)) int mesh_cpp_describe_term(mesh_reason *why, int error, const char *before,
+                                                          const mesh_reader *at, const char *after);
+
+/* Describes the term at `at` as not being of this kind, which may be empty, unless `why` has a description. */
+MESH_API __attribute__((cold)) int mesh_cpp_mismatch(mesh_reason *why, int error, const mesh_reader *at,
+                                                     const char *kind);
+
+/* ---- Structs ---- */
+
+/* A field of a struct with MESH_FIELDS. */
+typedef struct mesh_cpp_field {
+    const char *name;
+    size_t name_len;
+    int (*put)(mesh_buf *buf, const void *object); /* appends the value */
+    int (*get)(mesh_reader *r, void *object, void *reading);
+} mesh_cpp_field;
+
+/* The fields of a struct. */
+typedef struct mesh_cpp_layout {
+    const mesh_cpp_field *fields;
+    size_t count;               /* at most 64 */
+    const char *const *dropped; /* ends with NULL */
+} mesh_cpp_layout;
+
+/* The fields of a term that a struct does not have. Both terms are owned maps, or empty. */
+typedef struct mesh_cpp_rest {
+    mesh_term unknown;
+    mesh_term absent; /* the defaults of the known fields that the term lacked, if it had unknown ones */
+} mesh_cpp_rest;
+
+/* Skips a pair whose key is not a field. Unless the field is dropped, this is a mismatch if `refuse` is true.
+ * saved: the term is saved data, in which the key __struct__ of an Elixir struct is a field like any other. */
+MESH_API int mesh_cpp_skip_field(mesh_reader *r, const mesh_cpp_layout *of, bool saved, bool refuse, mesh_reason *why);
+
+/* Sets *out to the unknown fields of the map at `at`, which has been read into `object`. The caller releases them. */
+MESH_API int mesh_cpp_keep_fields(const mesh_reader *at, const mesh_cpp_layout *of, bool saved, const void *object,
+                                  mesh_cpp_rest *out);
+
+/* Appends the map of an object's fields and the unknown ones. A known field that was missing beside unknown ones may be
+ * one that a newer version has converted. Its default would contradict the converted value, so it stays missing until
+ * it changes. */
+MESH_API int mesh_cpp_put_fields(mesh_buf *buf, const mesh_cpp_layout *of, const void *object,
+                                 const mesh_cpp_rest *rest);
+
+/* ---- Handlers. A result other than MESH_OK is for the handler to return ---- */
+
+/* Replies {:error, reason} to a call, in which case self may be NULL. If call is NULL, fails the attempt of a saved
+ * message, or logs any other message. */
+MESH_API int mesh_cpp_refuse(mesh_process *self, const mesh_from *call, mesh_term reason);
+
+/* Like mesh_cpp_refuse, for a message whose arguments have this problem, or that names no method if that is NULL. */
+MESH_API int mesh_cpp_reject(mesh_process *self, const mesh_from *call, mesh_term message, const char *problem);
+
+/* Sets the exit reason {tag, detail}, or {tag, text} if detail is NULL. The text is cut at 1 KiB. */
+MESH_API int mesh_cpp_crash(mesh_process *self, const char *tag, const mesh_term *detail, const char *text);
+
+/* These report a failed snapshot or restore as a module with a field table does, with the name of the field. */
+MESH_API int mesh_cpp_snapshot_failed(mesh_process *self, int error, const mesh_cpp_layout *of, const void *object);
+MESH_API int mesh_cpp_restore_failed(mesh_process *self, int error, const mesh_reason *why);
+
+#ifdef __cplusplus
+}
+#endif
+
+#endif
