@@ -54,7 +54,6 @@ static void postgres_close(void *context)
     postgres_pool_shrink(p);
     postgres_primary_stop(p);
     pthread_mutex_destroy(&p->lock);
-    pthread_cond_destroy(&p->pool.freed);
     pthread_cond_destroy(&p->query_done);
     free(p->where);
     free(p);
@@ -68,7 +67,7 @@ static int postgres_open_with(const char *where, bool may_create, void **context
     p->where = must_strdup(where);
     p->times = postgres_default_times;
     pthread_mutex_init(&p->lock, NULL);
-    wait_init_cond(&p->pool.freed);
+    list_init(&p->pool.waiters);
     wait_init_cond(&p->query_done);
     p->loads_tail = &p->loads;
     int error = postgres_primary_start(p, why);

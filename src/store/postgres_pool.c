@@ -1,7 +1,10 @@
 /* The connection pool of the PostgreSQL store: see postgres_pool.h. It runs on the callers' threads.
  *
  * The pool needs one connection, and further ones only make it faster. If the server refuses one of those, or a pooler
- * keeps it waiting, the callers share the connections that are open. */
+ * keeps it waiting, the callers share the connections that are open.
+ *
+ * Queries get their connections in order of arrival. Otherwise a thread that returns one takes it again for its next
+ * read, and under overload another read waits until its deadline. */
 #include "store/postgres_pool.h"
 
 #include <assert.h>
@@ -10,6 +13,7 @@
 #include <string.h>
 
 #include "base/alloc.h"
+#include "base/wait.h"
 #include "store/postgres.h"
 
 enum {
@@ -51,6 +55,38 @@ static bool postgres_pool_reserve(struct postgres *p, struct postgres_place *pla
     return true;
 }
 
+struct postgres_pool_waiter {
+    struct list link; /* first */
+    pthread_cond_t woken;
+};
+
+/* Wakes the oldest waiter. The lock must be held. */
+static void postgres_pool_wake(struct postgres_pool *pool)
+{
+    if (!list_is_empty(&pool->waiters))
+        pthread_cond_signal(&((struct postgres_pool_waiter *)pool->waiters.next)->woken);
+}
+
+/* Reserves a place after the earlier waiters. */
+static int postgres_pool_await(struct postgres *p, const struct postgres_wait *wait, struct postgres_place *place,
+                               mesh_reason *why)
+{
+    struct postgres_pool_waiter self;
+    int error = MESH_OK;
+    wait_init_cond(&self.woken);
+    pthread_mutex_lock(&p->lock);
+    list_append(&p->pool.waiters, &self.link);
+    while (error == MESH_OK && !(p->pool.waiters.next == &self.link && postgres_pool_reserve(p, place))) {
+        postgres_sleep(&self.woken, &p->lock, postgres_now_ms() + STORE_GIVE_UP_POLL_MS);
+        error = postgres_wait_check(p, wait, why);
+    }
+    list_unlink(&self.link);
+    postgres_pool_wake(&p->pool); /* there may be another place */
+    pthread_mutex_unlock(&p->lock);
+    pthread_cond_destroy(&self.woken);
+    return error;
+}
+
 /* Gives the place a current connection, or else frees it. */
 static int postgres_pool_fill(struct postgres *p, struct postgres_place *place, mesh_reason *why)
 {
@@ -65,7 +101,7 @@ static int postgres_pool_fill(struct postgres *p, struct postgres_place *place, 
     p->pool.used_count--;
     if (place->optional)
         postgres_pool_set_limit(p, p->pool.used_count + p->pool.idle_count);
-    pthread_cond_signal(&p->pool.freed);
+    postgres_pool_wake(&p->pool);
     pthread_mutex_unlock(&p->lock);
     return error;
 }
@@ -77,12 +113,7 @@ static struct postgres_conn *postgres_pool_take(struct postgres *p, mesh_reason 
     struct postgres_place place = {0};
     int error = MESH_OK;
     while (error == MESH_OK) {
-        pthread_mutex_lock(&p->lock);
-        while (error == MESH_OK && !postgres_pool_reserve(p, &place)) {
-            postgres_sleep(&p->pool.freed, &p->lock, postgres_now_ms() + STORE_GIVE_UP_POLL_MS);
-            error = postgres_wait_check(p, &wait, why);
-        }
-        pthread_mutex_unlock(&p->lock);
+        error = postgres_pool_await(p, &wait, &place, why);
         if (error == MESH_OK && postgres_pool_fill(p, &place, why) == MESH_OK)
             return place.conn;
         if (error == MESH_OK)
@@ -113,7 +144,7 @@ void postgres_pool_return(struct postgres *p, struct postgres_conn *conn)
         !conn->lost && postgres_is_current(p, conn) && pool->used_count + pool->idle_count < postgres_pool_limit(p);
     if (keeps)
         pool->idle[pool->idle_count++] = conn;
-    pthread_cond_signal(&pool->freed);
+    postgres_pool_wake(pool);
     pthread_mutex_unlock(&p->lock);
     if (!keeps)
         postgres_disconnect(conn);

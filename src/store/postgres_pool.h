@@ -3,13 +3,14 @@
 #ifndef STORE_POSTGRES_POOL_H
 #define STORE_POSTGRES_POOL_H
 
+#include "base/list.h"
 #include "store/postgres_connection.h"
 
 enum { POSTGRES_POOL_MAX = 9 };
 
 /* Guarded by the store's lock. */
 struct postgres_pool {
-    pthread_cond_t freed;
+    struct list waiters; /* the queries that need a connection, oldest first */
     struct postgres_conn *idle[POSTGRES_POOL_MAX];
     unsigned idle_count, used_count; /* a connection counts as used while it is being opened */
     /* After a connection was refused, the pool has at most `limit` for a while, or until the server changes. */

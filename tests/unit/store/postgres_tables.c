@@ -1,8 +1,9 @@
-/* Tests of tables and tags that only concern PostgreSQL: gaps and their sweeper, query plans, roles, and nodes of
- * commit 0d41853. Each test begins with the store that such a node creates, which the role "app" owns. */
+/* Tests of tables and tags that only concern PostgreSQL: gaps and their sweeper, query plans, the pool, roles, and
+ * nodes of commit 0d41853. Each test begins with the store that such a node creates, which the role "app" owns. */
 #include "unit/store/postgres_tables.h"
 
 #include <pthread.h>
+#include <sched.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -414,6 +415,58 @@ static void plans_use_indexes_whatever_the_statistics(void **state)
     }
 }
 
+/* ---- The pool ---- */
+
+static uint64_t draw_number(struct postgres *p)
+{
+    PGresult *result = postgres_query(p, "SELECT nextval('numbers')", NULL, NULL, &(mesh_reason){""});
+    const uint64_t number = result != NULL ? postgres_number(result, 0, 0) : 0;
+    pq.clear(result);
+    return number;
+}
+
+static void *draw_in_thread(void *p)
+{
+    draw_number(p);
+    return NULL;
+}
+
+static bool has_waiter(struct postgres *p)
+{
+    pthread_mutex_lock(&p->lock);
+    const bool has_one = !list_is_empty(&p->pool.waiters);
+    pthread_mutex_unlock(&p->lock);
+    return has_one;
+}
+
+/* Each read of a table takes a connection, so there are often more readers than connections. */
+static void no_query_overtakes_one_that_waits_for_a_connection(void **state)
+{
+    struct postgres_conn *taken[POSTGRES_POOL_MAX];
+    void *p;
+    (void)state;
+    assert_int_equal(postgres_engine.open(address_of("app"), &p, &(mesh_reason){""}), MESH_OK);
+    server_ask("CREATE SEQUENCE numbers; GRANT ALL ON numbers TO app");
+    assert_int_equal(draw_number(p), 1);
+    int count = 0;
+    while (count < POSTGRES_POOL_MAX && (taken[count] = postgres_pool_borrow(p)) != NULL)
+        count++;
+    for (uint64_t round = 1; round <= 10 && count == POSTGRES_POOL_MAX; round++) { /* fewer: connecting took too long */
+        pthread_t thread;
+        assert_int_equal(pthread_create(&thread, NULL, draw_in_thread, p), 0);
+        for (const uint64_t until_ms = postgres_now_ms() + LONG_MS; !has_waiter(p); sched_yield())
+            assert_true(postgres_now_ms() < until_ms);
+        postgres_pool_return(p, taken[0]);
+        const uint64_t number = draw_number(p);
+        pthread_join(thread, NULL);
+        assert_int_equal(number, 2 * round + 1);
+        assert_non_null(taken[0] = postgres_pool_borrow(p));
+    }
+    while (count > 0)
+        postgres_pool_return(p, taken[--count]);
+    postgres_engine.close(p);
+}
+
 /* ---- Roles, and older nodes ---- */
 
 /* A role without privileges on the additions sends the same statements as an older node. */
@@ -569,6 +622,7 @@ int postgres_tables_run_tests(void)
         cmocka_unit_test_setup(a_failing_sweep_is_logged, reset),
         cmocka_unit_test_setup(the_longest_names_fit_even_if_incompressible, reset),
         cmocka_unit_test(plans_use_indexes_whatever_the_statistics),
+        cmocka_unit_test_setup(no_query_overtakes_one_that_waits_for_a_connection, reset),
         cmocka_unit_test_setup(an_older_node_keeps_and_forgets_tables, reset),
         cmocka_unit_test_setup(a_role_that_cannot_add_tables_still_saves, reset),
         cmocka_unit_test_setup(nodes_add_tables_together_during_a_dump, reset),
