@@ -106,21 +106,24 @@ static int64_t read_value(struct load *l, uint32_t id)
     return value;
 }
 
-/* An update whose caller has given up may follow the audit, so an account that differs is read once more. */
+/* An update whose caller has given up may follow the audit, so an account that differs is read once more. As in
+ * history_missing, an account whose audits have all failed has no value to compare. */
 void load_audit_tags(struct load *l)
 {
-    enum { REREADS_MAX = 8 };
+    enum { REREADS_MAX = 8, UNREAD = -1 };
     int64_t *tagged = must_calloc(l->id_count, sizeof *tagged), *audited = must_calloc(l->id_count, sizeof *audited);
     read_tags(l, "Account", tagged);
     if (l->options.posts)
         read_tags(l, "ShortLived", tagged);
+    for (uint32_t id = 0; id < l->id_count; id++)
+        audited[id] = UNREAD;
     for (const struct call_record *r = l->history.calls; r < l->history.calls + l->history.call_count; r++)
         if (r->kind == CALL_AUDIT && call_succeeded(r))
             audited[r->id] = r->value;
     for (uint32_t id = 0; id < l->id_count; id++) {
         if (!ledger_is_kept(mesh_str(l->ids[id].name)))
             l->wrong_tags += tagged[id] != 0;
-        else if (tagged[id] != audited[id])
+        else if (audited[id] != UNREAD && tagged[id] != audited[id])
             l->wrong_tags += l->wrong_tags >= REREADS_MAX || tagged[id] != read_value(l, id);
     }
     free(audited);
