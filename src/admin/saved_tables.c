@@ -216,6 +216,8 @@ static enum spawn_outcome saved_tables_reply(struct functions *f, const struct t
     mesh_buf from;
     if (f->store == NULL)
         return outcome_no_store(result);
+    if (store_cannot_read_tables(f->store) != NULL) /* its loads omit the generation, so any table would look empty */
+        return outcome_failed(MESH_ENOSTORE, store_cannot_read_tables(f->store), no_reason, result);
     mesh_buf_init(&from);
     int rc = a->from.data != NULL ? mesh_key_parse(a->from, &from) : MESH_OK;
     rc = rc ? rc : mesh_buf_reserve(&from, 1);

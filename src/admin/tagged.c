@@ -37,7 +37,7 @@ static enum spawn_outcome tagged_read(struct functions *f, const struct find_que
     rc = rc ? rc : mesh_build(result, "{:ok, ~t}", mesh_buf_term(&page));
     mesh_buf_fini(&page);
     if (rc == MESH_ENOSTORE)
-        return tagged_refuse(rc, store_lacks_tables(f->store), result);
+        return tagged_refuse(rc, store_cannot_read_tables(f->store), result);
     return rc == MESH_OK ? outcome_of(rc, result) : outcome_of_store(rc, result);
 }
 

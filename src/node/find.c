@@ -85,7 +85,7 @@ int find_read_page(struct store *store, const struct find_query *query, const st
                                          .reverse = query->reverse,
                                          .limit = query->limit + 1};
     struct find_page p = {.limit = query->limit, .max_bytes = FIND_PAGE_BYTES};
-    if (store == NULL || store_lacks_tables(store) != NULL)
+    if (store == NULL || store_cannot_read_tables(store) != NULL)
         return MESH_ENOSTORE;
     if (node != NULL)
         p.max_bytes = min_u64(p.max_bytes, node->runtime.options.max_message / 4);

@@ -115,6 +115,7 @@ struct store_info {
     const char *warning;    /* why the server's settings can lose acknowledged saves, valid until close; default: "" */
     uint32_t upgraded_from; /* the format of a file store that this open has upgraded; default: 0 */
     const char *no_tables;  /* see store_lacks_tables; valid until close; default: NULL */
+    bool reads_tables;      /* even with no_tables; default: false */
 };
 
 struct store_engine {

@@ -44,6 +44,7 @@ struct store {
     uint64_t identity;
     char *name;
     const char *warning, *no_tables;
+    bool reads_tables;      /* even with no_tables */
     char *created_path;     /* the absolute path of a file store that this open created at a relative one, or NULL */
     uint32_t upgraded_from; /* as in struct store_info */
     bool simulated, has_thread;

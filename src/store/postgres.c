@@ -117,7 +117,8 @@ static void postgres_describe(const void *context, struct store_info *info)
     *info = (struct store_info){.identity = p->id,
                                 .name = p->name,
                                 .warning = p->risk.text,
-                                .no_tables = p->tables.can_write ? NULL : p->tables.why_not.text};
+                                .no_tables = p->tables.can_write ? NULL : p->tables.why_not.text,
+                                .reads_tables = p->tables.can_read};
 }
 
 static const char *postgres_check(void *context, bool idle)

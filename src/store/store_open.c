@@ -36,6 +36,11 @@ const char *store_lacks_tables(const struct store *store)
     return store->no_tables;
 }
 
+const char *store_cannot_read_tables(const struct store *store)
+{
+    return store->reads_tables ? NULL : store->no_tables;
+}
+
 bool store_is_in_memory(const struct store *store)
 {
     return store->engine == &memory_engine;
@@ -130,6 +135,7 @@ static int store_create(const struct store_engine *engine, const char *where, bo
                             .warning = info.warning,
                             .upgraded_from = info.upgraded_from,
                             .no_tables = info.no_tables,
+                            .reads_tables = info.reads_tables,
                             .simulated = simulation_here() != NULL,
                             .read_errors = LOG_LIMIT(5),
                             .stop = {.give_up_ns = UINT64_MAX, .flush_ns = UINT64_MAX}};

@@ -31,6 +31,9 @@ enum {
 /* Returns why this program cannot use the tables and tags of a store, or NULL if it can. Constant while it is open. */
 const char *store_lacks_tables(const struct store *store);
 
+/* Like store_lacks_tables, for reads. A database role may be allowed to read them, but not to write. */
+const char *store_cannot_read_tables(const struct store *store);
+
 /* The keys from `from` up to but not including `to`, in byte order. to.data NULL: to the end. Bounds may have one byte
  * more than a key, since the successor of a key is that key and a NUL. */
 struct store_key_range {

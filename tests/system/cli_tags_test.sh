@@ -136,3 +136,14 @@ has '^processes activated: 268; left running: [0-9]+; failed: 1$'
 kill_b
 run 0 offline ids mail --tag restored=yes
 [ "$(sed 1d "$dir/out" | wc -l)" = 268 ] || fail "the tags of restore are not saved"
+
+# ---- A role that may only read, and then not even that ----
+[ "$engine" = postgres ] || exit 0
+sql() { run 0 "$postgres_bin/psql" -X -q "$postgres_url" -c "$1"; }
+sql 'CREATE ROLE reader LOGIN; GRANT SELECT ON ALL TABLES IN SCHEMA public TO reader'
+store="$postgres_url&user=reader"
+lists 'low mid' offline ids mail --tag level --to 8
+run 0 offline show mail Mailer low --table log
+sql 'REVOKE ALL ON mesh_table_rows FROM reader'
+run 1 offline show mail Mailer low --table log
+has_error 'this role cannot use tables and tags'
