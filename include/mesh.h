@@ -4,6 +4,7 @@
 
 #include <mesh/bytes.h>
 #include <mesh/call.h>
+#include <mesh/clients.h>
 #include <mesh/cluster.h>
 #include <mesh/discovery.h>
 #include <mesh/durable.h>

@@ -92,6 +92,34 @@ typedef struct mesh_test_message {
 MESH_API size_t mesh_test_mailbox(mesh_node *node, const char *capability, const char *module, const char *id,
                                   mesh_test_message *messages, size_t max);
 
+/* ---- Live clients ----
+ *
+ * A test's client joins a process as a browser would (mesh/clients.h), but without a socket. It has one join at a time.
+ * Claims, params and payloads are in Elixir syntax, and %{} if NULL. A browser sends only plain JSON, so write strings
+ * as keys: %{"text" => "hi"}. Each returned string is valid until the next function of the test runs a handler. */
+
+typedef struct mesh_test_client mesh_test_client;
+
+/* Returns a client whose gateway is on this node. mesh_test_end frees it.
+ * subject: NULL for an anonymous client. */
+MESH_API mesh_test_client *mesh_test_connect(mesh_node *node, const char *subject, const char *claims);
+
+/* Join a process after leaving any other, push an event to it, and make a public request to any process. They wait for
+ * the outcome, and return "{:ok, value}", "{:error, reason}", "{:error, status, reason}" or the name of an error.
+ * key: an idempotency key, or NULL. */
+MESH_API const char *mesh_test_client_join(mesh_test_client *client, const char *capability, const char *module,
+                                           const char *id, const char *params);
+MESH_API const char *mesh_test_client_push(mesh_test_client *client, const char *name, const char *payload);
+MESH_API const char *mesh_test_client_request(mesh_test_client *client, const char *capability, const char *module,
+                                              const char *id, const char *name, const char *payload, const char *key);
+
+/* Runs mesh_test_settle, and then takes the oldest thing that the client has heard: an event as "{\"name\", payload}",
+ * or ":lost" or ":ejected" for the end of its join. Returns NULL if there is none. */
+MESH_API const char *mesh_test_client_next(mesh_test_client *client);
+
+/* Ends the client's join, if it has one, and runs mesh_test_settle. */
+MESH_API void mesh_test_client_leave(mesh_test_client *client);
+
 /* ---- Clusters ----
  *
  * The nodes of a test can form a cluster, with in-memory links and a common clock. Placement, shard claims, hand-off

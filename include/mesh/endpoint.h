@@ -49,7 +49,7 @@ typedef struct mesh_outcome {
     mesh_term value; /* the reply without {:ok, _} or {:error, _} around it; never a crash reason */
 } mesh_outcome;
 
-/* The callbacks and limits of an endpoint. All callbacks are required. `client` is the pointer that was passed to
+/* The callbacks of an endpoint, all of which are required. `client` is the pointer that was passed to
  * mesh_endpoint_join, and `room` the one that `joined` has stored. */
 typedef struct mesh_endpoint_options {
     size_t size;   /* the caller sets this to sizeof(mesh_endpoint_options) */
@@ -67,8 +67,6 @@ typedef struct mesh_endpoint_options {
     void (*ended)(void *context, void *client, mesh_join_end how, const mesh_outcome *outcome);
     /* The last callback for a room, after the `ended` of its last join. A later join gets a new room. */
     void (*emptied)(void *context, void *room);
-    /* Messages that may wait for these callbacks; default 1,048,576. Beyond that, joins are lost. */
-    uint32_t max_queued;
 } mesh_endpoint_options;
 
 /* Who a client is. The gateway has verified this. */
@@ -78,7 +76,7 @@ typedef struct mesh_identity {
 } mesh_identity;
 
 /* Opens an endpoint. Call it from a plain thread, after mesh_cluster_join if the node joins a cluster, and close the
- * endpoint before the node is stopped.
+ * endpoint before the node is stopped. A node that stops first ends all joins.
  * Errors: MESH_EINVAL (NULL, a wrong size, or a missing callback), MESH_ECONTEXT, MESH_ELIMIT, MESH_ESTOPPING. */
 MESH_API int mesh_endpoint_open(mesh_node *node, const mesh_endpoint_options *options, mesh_endpoint **endpoint);
 

@@ -45,7 +45,8 @@
     X(ENOTSAVED, "not saved: another node changed the state, or a load failed; the call had no effect")                \
     X(ENOTDURABLE, "tables, tags and idempotency keys need a durable process, on a node that supports them")           \
     X(EDENIED, "the node's certificate does not allow it to call or serve this capability")                            \
-    X(ENOROW, "the table has no such row, or the scan has no more rows")
+    X(ENOROW, "the table has no such row, or the scan has no more rows")                                               \
+    X(ENOCLIENTS, "the process lives on a node without live clients: an Elixir node, or one of an earlier release")
 
 enum mesh_error {
     MESH_OK = 0,

@@ -61,6 +61,11 @@ typedef struct mesh_stats {
     uint64_t table_loads;       /* reads of the store since the node started */
     uint64_t table_cache_bytes; /* memory that cached rows occupy now */
     uint64_t table_evictions;   /* rows and ranges evicted because of max_table_cache since the node started */
+
+    /* Live clients (mesh/clients.h); reported only for the whole node. */
+    uint64_t clients;         /* joins that this node's processes have now, accepted or unanswered */
+    uint64_t client_messages; /* events that this node's endpoints have passed on; a broadcast counts once */
+    uint64_t lost_joins;      /* joins that these endpoints have reported as lost */
 } mesh_stats;
 
 /* Reads a node's statistics, optionally filtered by capability, by module or by both; pass NULL for no filter. Set

@@ -3,6 +3,7 @@ mesh_sources(
     admin.c
     call.c
     check.c
+    clients.c
     cluster.c
     cpp_support.c
     durable.c
@@ -25,6 +26,7 @@ mesh_sources(
     supervisor.c
     table.c
     test.c
+    test_clients.c
     tls.c
     trace.c
     transfer.c)

@@ -33,7 +33,10 @@ int check_module_name(const char *name)
 
 int check_not_reserved(const char *name)
 {
-    return strcmp(name, SUPERVISED_CAPABILITY) == 0 || strcmp(name, SUPERVISOR_MODULE) == 0 ? MESH_EEXISTS : MESH_OK;
+    return strcmp(name, SUPERVISED_CAPABILITY) == 0 || strcmp(name, SUPERVISOR_MODULE) == 0 ||
+                   strcmp(name, ENDPOINT_MODULE) == 0
+               ? MESH_EEXISTS
+               : MESH_OK;
 }
 
 int check_term_slow(mesh_term term, size_t max_bytes, size_t *offset)

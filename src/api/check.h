@@ -22,7 +22,7 @@ int check_name(const char *name);
 /* Like check_name, but allows at most 248 characters, so that the name is still an atom with "Elixir." prefixed. */
 int check_module_name(const char *name);
 
-/* Returns MESH_EEXISTS if a module or capability name is reserved for supervisors. */
+/* Returns MESH_EEXISTS if a module or capability name is reserved for supervisors or endpoints. */
 int check_not_reserved(const char *name);
 
 /* Validates a module before registration. Errors: MESH_EINVAL, MESH_EBADNAME, MESH_EEXISTS, MESH_ENOSTORE. */

@@ -1,4 +1,5 @@
 /* The functions behind the macros of mesh/messages.h, which build a term from a pattern and send it. */
+#include <mesh/clients.h>
 #include <mesh/cluster.h>
 #include <mesh/messages.h>
 
@@ -206,4 +207,20 @@ int mesh_rpcf_args(struct mesh_pattern *site, mesh_node *node, const char *targe
         mesh_buf_init(value);
     return api_messages_end(
         &buf, rc == MESH_OK ? mesh_rpc(node, target, module, function, mesh_buf_term(&buf), timeout_ms, value) : rc);
+}
+
+int mesh_broadcastf_args(struct mesh_pattern *site, mesh_process *self, const char *name, const char *pattern,
+                         const mesh_arg *args, size_t count)
+{
+    mesh_buf buf;
+    const int rc = api_messages_begin(&buf, site, pattern, args, count);
+    return api_messages_end(&buf, rc == MESH_OK ? mesh_broadcast(self, name, mesh_buf_term(&buf)) : rc);
+}
+
+int mesh_client_sendf_args(struct mesh_pattern *site, mesh_process *self, uint64_t id, const char *name,
+                           const char *pattern, const mesh_arg *args, size_t count)
+{
+    mesh_buf buf;
+    const int rc = api_messages_begin(&buf, site, pattern, args, count);
+    return api_messages_end(&buf, rc == MESH_OK ? mesh_client_send(self, id, name, mesh_buf_term(&buf)) : rc);
 }

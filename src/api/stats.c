@@ -30,6 +30,7 @@ int mesh_stats_read(mesh_node *node, const char *capability, const char *module,
     if (capability == NULL && module == NULL) {
         state_read_stats(&node->runtime, &all);
         durable_read_stats(&node->durable, &all);
+        clients_read_stats(&node->clients, &all);
         quarantine_read_stats(&node->runtime, &all);
     }
     if (rc == MESH_OK)

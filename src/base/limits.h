@@ -67,6 +67,10 @@ struct logger;
     X(LIMIT_TABLES, "tables")                                                                                          \
     X(LIMIT_CURSORS, "cursors")                                                                                        \
     X(LIMIT_TAGS, "tags")                                                                                              \
+    X(LIMIT_CLIENTS, "clients")                                                                                        \
+    X(LIMIT_UNANSWERED_JOINS, "unanswered_joins")                                                                      \
+    X(LIMIT_HELD_EVENTS, "held_events")                                                                                \
+    X(LIMIT_ENDPOINT_QUEUE, "endpoint_queue")                                                                          \
     /* end of LIMITS */
 
 #define LIMITS_ENUMERATOR(limit, name) limit,

@@ -356,6 +356,7 @@ enum cluster_feature {
     CLUSTER_BACKING = 8,     /* has the policy `majority` and reports its promises */
     CLUSTER_KEY_LOOKUP = 16, /* looks idempotency keys up in the store, and so can serve a process with many */
     CLUSTER_DURABLE = 32,    /* excludes BEAM nodes from a capability with durable processes */
+    CLUSTER_CLIENTS = 64,    /* clients/clients.h */
 };
 
 bool cluster_supports(const struct cluster *c, uint16_t peer, enum cluster_feature feature);

@@ -545,7 +545,7 @@ void tables_send_hello(struct cluster *c, uint16_t slot)
     writer_number(&w, F_ROOM, handoff_own_room(c));
     writer_number(&w, F_KNOWS,
                   CLUSTER_POSTS | CLUSTER_KEYS | CLUSTER_RECALLS | CLUSTER_KEY_LOOKUP | CLUSTER_DURABLE |
-                      (c->config.majority_of != 0 ? CLUSTER_BACKING : 0));
+                      CLUSTER_CLIENTS | (c->config.majority_of != 0 ? CLUSTER_BACKING : 0));
     tables_put_entries(c, &w);
     tables_put_sets(c, &w, F_HOLDS);
     tables_put_sets(c, &w, F_LEFT);

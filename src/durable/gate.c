@@ -106,7 +106,7 @@ static void gate_emit_output(struct worker *w, struct deferred *p)
 static void gate_set_error(struct message *m, int error)
 {
     payload_drop(&m->reply);
-    m->error = error;
+    m->error = (int16_t)error;
 }
 
 /* The error for a call whose reply is discarded because a save has failed with `refused`. */

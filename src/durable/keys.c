@@ -82,7 +82,11 @@ static bool keys_decode(const struct message *m, struct keys_call *call)
         call->key.len > MESH_KEY_MAX)
         return false;
     call->bare = keys_bare(call->key);
-    call->hash = siphash13((struct siphash_key){0, 0}, call->payload.data, call->payload.len);
+    mesh_reader rest = mesh_reader_of(call->payload);
+    uint32_t arity;
+    if (m->client && mesh_read_tuple(&rest, &arity) == MESH_OK && mesh_read_skip(&rest) == MESH_OK)
+        (void)mesh_read_skip(&rest); /* the client of {:request, Client, Name, Payload}, whose token may be renewed */
+    call->hash = siphash13((struct siphash_key){0, 0}, rest.at, (size_t)(rest.end - rest.at));
     return true;
 }
 
@@ -205,7 +209,8 @@ bool keys_receive(struct runtime *rt, struct coroutine *c, struct actor *a, stru
         return !process_fail_start(rt, c->worker, c, a, m, MESH_EINIT);
     c->gate->indivisible = true;
     const int rc = process_run_handler(c->worker, c, a, m, payload);
-    const int recorded = c->step_error == MESH_OK ? keys_end(c, m) : MESH_OK;
+    const bool leaves_nothing = c->self.forget && actor_is_tentative(a); /* it has refused a stranger */
+    const int recorded = c->step_error == MESH_OK && !leaves_nothing ? keys_end(c, m) : MESH_OK;
     return process_after_handler(rt, c, a, m, rc != MESH_OK ? rc : recorded);
 }
 

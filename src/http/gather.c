@@ -24,7 +24,7 @@ enum { GATHER_MAX_TASKS = 7, GATHER_HOPS_MAX = 5 };
 /* Returns the error code for a name such as "MESH_EBUSY", or MESH_ESYSTEM if the name is unknown. */
 static int gather_error_of(mesh_bytes name)
 {
-    for (int error = 1; error <= MESH_ENOROW; error++)
+    for (int error = 1; error <= MESH_ENOCLIENTS; error++)
         if (strlen(mesh_error_name(error)) == name.len && memcmp(mesh_error_name(error), name.data, name.len) == 0)
             return error;
     return MESH_ESYSTEM;

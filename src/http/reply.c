@@ -29,6 +29,8 @@ unsigned reply_status(int error)
     case MESH_ELIMIT:
     case MESH_EBACKOFF:
         return 429;
+    case MESH_ENOCLIENTS:
+        return 501;
     case MESH_ELOST:
         return 502;
     case MESH_ESTOPPING:

@@ -158,6 +158,11 @@ static void join_link_on_skipped(void *context, struct net_link *link, const str
             net_disconnect(link);
         return;
     }
+    mesh_pid to;
+    if (control->kind == CONTROL_SEND && mesh_match(control->to, "~p", &to) == MESH_OK) {
+        struct runtime *rt = &((struct join *)context)->node->runtime;
+        clients_on_dropped(rt, join_link_running_worker(), runtime_number(rt, &to), control->message);
+    }
     mesh_buf_init(&buf);
     if (oversized_replace(p, control, &instead, &buf))
         join_link_on_message(context, link, &instead, NULL);

@@ -56,6 +56,7 @@ struct world {
     uint16_t started;                     /* nodes, also those that have stopped */
     uint64_t killed[UINT16_MAX / 64 + 1]; /* a bit for each node's number */
     struct world_store *stores;
+    struct world_cleanup *cleanups;
     struct world_job *jobs, **jobs_tail;
     struct wires *wires;
     uint32_t source; /* next event source to try: 0 jobs, 1 links, then the nodes */
@@ -341,6 +342,12 @@ void world_create(uint64_t seed)
     simulation_set(&world->simulation);
 }
 
+void world_add_cleanup(struct world *world, struct world_cleanup *cleanup)
+{
+    cleanup->next = world->cleanups;
+    world->cleanups = cleanup;
+}
+
 void world_destroy(struct world *world)
 {
     wires_end(world->wires);
@@ -349,6 +356,10 @@ void world_destroy(struct world *world)
         world->simulation.origin = world->members->number;
         if (node_destroy(world->members->runtime->owner, &(uint64_t){0}) != MESH_OK)
             world_fail(world, "mesh_test_end", "a node does not stop: the log lists its running handlers");
+    }
+    for (struct world_cleanup *next, *cleanup = world->cleanups; cleanup != NULL; cleanup = next) {
+        next = cleanup->next;
+        cleanup->run(cleanup);
     }
     world_close_stores(world);
     wires_destroy(world->wires);

@@ -37,6 +37,14 @@ struct wires *world_wires(const struct world *world);
 /* Returns an empty store in memory, which world_destroy closes. */
 mesh_store *world_add_store(struct world *world);
 
+/* A function that world_destroy runs when the nodes have stopped. */
+struct world_cleanup {
+    struct world_cleanup *next;
+    void (*run)(struct world_cleanup *cleanup);
+};
+
+void world_add_cleanup(struct world *world, struct world_cleanup *cleanup);
+
 /* Freezes a node for good and detaches its store, which discards its saves. Its processes terminate only in
  * world_destroy, because nothing else can free their resources. False: it is not a running node of the world. */
 bool world_crash(struct world *world, struct mesh_node *node);

@@ -213,6 +213,7 @@ static void action_pause(struct membership *m, const struct cluster_action *a)
     if (cap == NULL || a->shard >= cap->shards)
         return;
     shard_pause(cap, a->shard);
+    shard_reset_clients(m->runtime, cap, a->shard);
     action_add_guarded(m, cap, a->shard);
 }
 

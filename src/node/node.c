@@ -64,6 +64,7 @@ int node_create(const mesh_node_options *options, struct mesh_node **node)
     n->runtime.crash.drain = emergency_drain;
     state_init(&n->state, &n->runtime, options->store);
     durable_init(&n->durable, &n->runtime, options->store);
+    clients_init(&n->clients, &n->runtime);
     n->exports = exports_create(&n->runtime);
     n->groups = groups_create(&n->runtime);
     n->census = letter_census_create();

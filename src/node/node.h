@@ -6,6 +6,7 @@
 
 #include <mesh/node.h>
 
+#include "clients/clients.h"
 #include "durable/durable.h"
 #include "node/capabilities.h"
 #include "node/transport.h"
@@ -26,6 +27,7 @@ struct mesh_node {
     struct runtime runtime;
     struct state state;
     struct durable durable;
+    struct clients clients;
     struct capabilities capabilities;
     struct transport transport;    /* stopped and destroyed with the node */
     struct membership *membership; /* NULL on a standalone node; immutable from the first call on */

@@ -33,20 +33,20 @@ static ON_PATH bool relay_is_stale(struct membership *m, uint64_t version)
     return __builtin_expect(routes_state(&m->routes) != version, 0);
 }
 
-/* Checks that the peer supports an exactly-once call, which it would otherwise handle on every retry. A BEAM node never
- * does, since its processes are not durable. */
+/* Checks that the peer supports an exactly-once call, which it would otherwise handle on every retry, or the call of a
+ * live client. A BEAM node supports neither. */
 static int relay_check_once(struct membership *m, const struct node_link *link, uint8_t once)
 {
-    if (once == MESSAGE_ONCE_NONE || once == MESSAGE_ONCE_RETRIED)
+    if (once == MESSAGE_ONCE_NONE)
         return MESH_OK;
+    const bool is_post = once == MESSAGE_ONCE_POST, is_client = (once & MESSAGE_FROM_CLIENT) != 0;
     if (link->kind == CLUSTER_BEAM)
-        return message_not_durable(once);
-    const bool is_post = once == MESSAGE_ONCE_POST;
+        return is_client ? MESH_ENOCLIENTS : message_not_durable(once);
+    const enum cluster_feature feature = is_client ? CLUSTER_CLIENTS : is_post ? CLUSTER_POSTS : CLUSTER_KEYS;
     pthread_mutex_lock(&m->lock);
-    const bool supported =
-        link->slot != 0 && cluster_supports(m->cluster, link->slot, is_post ? CLUSTER_POSTS : CLUSTER_KEYS);
+    const bool supported = link->slot != 0 && cluster_supports(m->cluster, link->slot, feature);
     pthread_mutex_unlock(&m->lock);
-    return supported ? MESH_OK : is_post ? MESH_ENOCAPABILITY : MESH_ENOTDURABLE;
+    return supported ? MESH_OK : is_client ? MESH_ENOCLIENTS : is_post ? MESH_ENOCAPABILITY : MESH_ENOTDURABLE;
 }
 
 /* Returns the remaining time, rounded up, or 0 for no deadline. */
@@ -97,7 +97,7 @@ static int relay_write_message(struct membership *m, struct worker *w, const str
     e.number = res->call ? res->number : 0;
     e.clock = membership_clock(m);
     e.trace = m->self_hash + res->number;
-    e.once = message->once;
+    e.once = message_once_of(message);
     e.traceparent = tracing_of_message(message);
     e.left_ms = res->call ? relay_left_ms(message->deadline_ns, now_ns) : CAST_WAIT_MS;
     e.hops = 1;
@@ -152,7 +152,7 @@ static OFF_PATH int relay_send_as_term(struct membership *m, struct worker *w, c
     int rc = pending_reserve(calls, call ? r->message->home : w, call, m->max_requests, &res);
     if (rc != MESH_OK)
         return rc;
-    rc = relay_is_stale(m, version) ? MESH_EMOVED : relay_check_once(m, res.link, r->message->once);
+    rc = relay_is_stale(m, version) ? MESH_EMOVED : relay_check_once(m, res.link, message_once_of(r->message));
     if (rc != MESH_OK) {
         relay_cancel(&res);
         return rc;
@@ -180,7 +180,7 @@ static ON_PATH size_t relay_write_compact(struct membership *m, struct worker *w
 {
     const struct message *message = r->message;
     const bool call = message->kind == MESSAGE_CALL;
-    if (message->once != MESSAGE_ONCE_NONE || message->traced || r->id.len > PENDING_ID_MAX)
+    if (message->once != MESSAGE_ONCE_NONE || message->client || message->traced || r->id.len > PENDING_ID_MAX)
         return 0;
     const struct compact_request request = {
         .call = call,

@@ -218,7 +218,7 @@ static int request_serve_local(struct membership *m, struct worker *w, struct re
         q->class = r.class;
         r.message->class_index = class_index_of(r.class);
     }
-    if (q->once != MESSAGE_ONCE_NONE && !r.class->durable)
+    if (message_needs_durable(q->once) && !r.class->durable)
         return message_not_durable(q->once);
     r.message->allowed = true;
     route_prepare(m->runtime, w, &r);

@@ -57,7 +57,7 @@ static struct request *request_fill(struct request *q, const struct route *r, ui
     q->message = message;
     q->class = r->class;
     q->cast = message->kind == MESSAGE_CAST;
-    q->once = message->once != MESSAGE_ONCE_RETRIED ? message->once : MESSAGE_ONCE_NONE;
+    q->once = message_once_of(message);
     q->deadline_ns = q->cast ? clock_now_ns() + (uint64_t)CAST_WAIT_MS * 1000000 : message->deadline_ns;
     q->capability = r->class->capability_name;
     q->module = r->class->module_name;

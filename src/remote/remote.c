@@ -7,6 +7,7 @@
 #include "base/alloc.h"
 #include "base/bytes.h"
 #include "base/container_of.h"
+#include "clients/clients.h"
 #include "remote/remote_state.h"
 #include "runtime/actor.h"
 #include "runtime/route_pid.h"
@@ -369,8 +370,11 @@ static bool remote_is_denied(struct remote *f, mesh_bytes peer, const struct con
     uint64_t number = c->kind != CONTROL_SEND_NAME ? remote_local_number(f, c->to) : 0;
     if (number == 0)
         number = remote_named_number(f, c->to);
-    return number != 0 && route_inspect(f->runtime, number, &info, NULL) &&
-           !f->ops.may_call(f->context, peer, mesh_str(info.class->capability->name));
+    if (number == 0 || !route_inspect(f->runtime, number, &info, NULL))
+        return false;
+    if (clients_is_endpoint(info.class) && (c->kind == CONTROL_SEND || c->kind == CONTROL_MONITOR))
+        return false; /* the answers of the processes that it has joined */
+    return !f->ops.may_call(f->context, peer, mesh_str(info.class->capability->name));
 }
 
 bool remote_deliver(struct remote *f, struct worker *w, mesh_bytes peer, const struct control *message)

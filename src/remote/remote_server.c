@@ -16,6 +16,7 @@
 
 #include "base/half_quota.h"
 #include "base/limits.h"
+#include "clients/clients.h"
 #include "durable/durable.h"
 #include "durable/keys.h"
 #include "remote/named_request.h"
@@ -212,8 +213,10 @@ bool remote_serve_process(struct remote *f, struct worker *w, uint64_t number, m
         }
         rc = signal_push(f->runtime, w, number, &signal);
     }
-    if (rc != MESH_OK && rc != MESH_ENOPROCESS)
+    if (rc != MESH_OK && rc != MESH_ENOPROCESS) {
         count_dropped(f);
+        clients_on_dropped(f->runtime, w, number, message);
+    }
     return rc != MESH_ENOPROCESS;
 }
 

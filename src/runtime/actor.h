@@ -109,7 +109,10 @@ enum actor_flags {
     ACTOR_AWAITED = 4096,     /* a request waits outside: routing.reopened must be called */
     ACTOR_STALLED = 8192,     /* waits for the lease, outside the run queues: lease.h */
     ACTOR_SUPERSEDED = 16384, /* another node may run its id, so it runs no more handlers: lease.h */
-    ACTOR_DORMANT = 32768     /* loaded for housekeeping; its module has not started: durable/start.h */
+    ACTOR_DORMANT = 32768,    /* loaded for housekeeping; its module has not started: durable/start.h */
+    /* The same bit as ACTOR_RESTARTED, once the process is not fresh. A live client has started it without a saved
+     * state, and nothing has been accepted since: clients/serve.c. */
+    ACTOR_TENTATIVE = ACTOR_RESTARTED,
 };
 
 struct relations;
@@ -129,6 +132,7 @@ struct actor {
     _Atomic uint32_t waiting;   /* where its handler is suspended (waiting_at in coroutine.h), or 0 */
     _Atomic uint32_t unreplied; /* number of deferred replies: deferred_reply.h */
     uint16_t id_len;
+    _Atomic bool has_clients;    /* relations->audience exists. Written by the owner; relaxed */
     struct relations *relations; /* usually NULL; owner only */
 };
 
@@ -160,6 +164,28 @@ static inline char *actor_id(struct actor *a)
 static inline bool actor_is_member(const struct actor *a)
 {
     return (atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_MEMBER) != 0;
+}
+
+static inline bool actor_has_clients(const struct actor *a)
+{
+    return atomic_load_explicit(&a->has_clients, memory_order_relaxed);
+}
+
+/* Whether an idle process is exempt from passivation. */
+static inline bool actor_has_listeners(const struct actor *a)
+{
+    return actor_is_member(a) || actor_has_clients(a);
+}
+
+static inline bool actor_is_tentative(const struct actor *a)
+{
+    return (atomic_load_explicit(&a->flags, memory_order_relaxed) & (ACTOR_FRESH | ACTOR_TENTATIVE)) == ACTOR_TENTATIVE;
+}
+
+static inline void actor_confirm(struct actor *a)
+{
+    if (actor_is_tentative(a))
+        atomic_fetch_and_explicit(&a->flags, (uint16_t)~ACTOR_TENTATIVE, memory_order_relaxed);
 }
 
 static inline bool actor_is_dormant(const struct actor *a)

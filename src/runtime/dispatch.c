@@ -21,7 +21,8 @@ ON_PATH int dispatch_make_request(struct runtime *rt, struct worker *w, const me
     route_init(r, NULL, request->id, request->init_arg, 0);
     r->direct = direct;
     int rc = runtime_class(rt, w, request->module, request->capability, &r->class);
-    if (__builtin_expect(request->reserved != 0, 0) && rc == MESH_OK && !r->class->absent && !r->class->durable)
+    if (__builtin_expect(message_needs_durable(request->reserved), 0) && rc == MESH_OK && !r->class->absent &&
+        !r->class->durable)
         rc = message_not_durable(request->reserved);
     if (rc != MESH_OK)
         return rc;
@@ -36,7 +37,7 @@ ON_PATH int dispatch_make_request(struct runtime *rt, struct worker *w, const me
     m->kind = (uint8_t)kind;
     m->class_index = class_index_of(r->class);
     if (__builtin_expect(request->reserved != 0, 0))
-        m->once = (uint8_t)request->reserved;
+        message_set_once(m, request->reserved);
     rc = payload_set(&m->body, m->inline_body, request->payload);
     if (rc != MESH_OK) {
         message_put(&rt->messages, worker_messages(w), m);

@@ -79,7 +79,7 @@ static int incoming_fill(struct message *m, const struct incoming_request *s)
     m->deadline_ns = s->deadline_ns;
     m->conflict = s->conflict;
     m->allowed = s->permit != 0;
-    m->once = s->once;
+    message_set_once(m, s->once);
     tracing_attach(m, s->trace);
     int rc = s->payload.data != NULL ? payload_set(&m->body, m->inline_body, s->payload) : MESH_OK;
     if (rc != MESH_OK || s->chain_count == 0)
@@ -109,7 +109,7 @@ int incoming_send_to_id(struct runtime *rt, struct worker *w, const struct incom
 {
     if (atomic_load_explicit(&rt->stopping, memory_order_relaxed))
         return MESH_ESTOPPING;
-    if (s->once != MESSAGE_ONCE_NONE && !s->class->durable && !s->class->absent)
+    if (message_needs_durable(s->once) && !s->class->durable && !s->class->absent)
         return message_not_durable(s->once);
     struct route r;
     route_init(&r, s->class, s->id, s->init_arg, s->permit);

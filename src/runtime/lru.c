@@ -143,7 +143,7 @@ bool lru_remove(struct lru *lru, struct actor *a)
 
 static bool lru_is_idle(struct actor *a)
 {
-    return atomic_load_explicit(&a->inbox, memory_order_relaxed) == INBOX_IDLE && !actor_is_member(a) &&
+    return atomic_load_explicit(&a->inbox, memory_order_relaxed) == INBOX_IDLE && !actor_has_listeners(a) &&
            atomic_load_explicit(&a->unreplied, memory_order_relaxed) == 0 &&
            (atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_EVICTING) == 0;
 }

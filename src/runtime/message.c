@@ -65,7 +65,7 @@ static ON_PATH void message_reset(struct message *m)
     m->body.data = m->init_arg.data = m->reply.data = NULL;
     m->deadline_ns = m->from = m->ref = 0;
     m->error = 0;
-    m->conflict = m->allowed = m->gated = false;
+    m->client = m->watched = m->conflict = m->allowed = m->gated = false;
     m->once = MESSAGE_ONCE_NONE;
     m->home = NULL;
     m->coroutine = NULL;

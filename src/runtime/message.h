@@ -65,6 +65,7 @@ enum message_kind {
     MESSAGE_ANSWER,         /* the deferred reply to a call with an idempotency key, which is done_context */
     MESSAGE_POSTS,          /* news about posts that the process has sent; `from` is its kind: posts.c */
     MESSAGE_DUE,            /* scheduled durable work of the process is due */
+    MESSAGE_CLIENTS,        /* news about the live clients of a process, for client_hooks.handle */
     MESSAGE_SHORT,          /* an info in a mailbox, of which only MESSAGE_SHORT_BYTES exist: fanout.h */
     MESSAGE_ANSWERED,       /* a call that another node has answered; init_arg names that node (result_encode_node) */
 };
@@ -78,6 +79,15 @@ enum message_once {
 
     MESSAGE_ONCE_RETRIED, /* an ordinary call that is handled a second time: durable/retry.h */
 };
+
+/* Added to an enum message_once in requests and envelopes, for a call from a live client: client_hooks.h. */
+enum { MESSAGE_FROM_CLIENT = 0x80 };
+
+/* Whether a request with this `once` needs a durable process. */
+static inline bool message_needs_durable(uint32_t once)
+{
+    return (once & ~(uint32_t)MESSAGE_FROM_CLIENT) != MESSAGE_ONCE_NONE;
+}
 
 /* Returns the error for such a call to a process that is not durable. */
 static inline int message_not_durable(enum message_once once)
@@ -157,7 +167,9 @@ struct message {
     /* Line 2. The thread that closes the ticket writes reply and error, and the caller reads them. */
     struct payload body;
     struct payload reply;
-    int32_t error;
+    int16_t error;
+    bool client;          /* MESSAGE_CALL: it is from a live client: client_hooks.h */
+    bool watched;         /* … and client_hooks.on_reply sees its outcome */
     bool conflict;        /* MESSAGE_CAST: a conflicting state, for state_ops.merge */
     bool allowed;         /* routing.take has seen it, so even a paused process handles it */
     bool gated;           /* handled by a durable process: the reply goes through `gate` */
@@ -249,6 +261,18 @@ static inline void payload_drop(struct payload *p)
     if (p->block != NULL)
         block_release(p->block);
     *p = (struct payload){0};
+}
+
+/* Convert between a message and the `once` of a request or an envelope. */
+static inline void message_set_once(struct message *m, uint32_t once)
+{
+    m->once = (uint8_t)(once & ~(uint32_t)MESSAGE_FROM_CLIENT);
+    m->client = (once & MESSAGE_FROM_CLIENT) != 0;
+}
+
+static inline uint8_t message_once_of(const struct message *m)
+{
+    return (uint8_t)((m->once != MESSAGE_ONCE_RETRIED ? m->once : 0) | (m->client ? MESSAGE_FROM_CLIENT : 0));
 }
 
 static inline struct message *message_of_item(struct deferred *p)

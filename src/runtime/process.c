@@ -61,6 +61,11 @@ static ON_PATH int process_run_call(struct worker *w, struct coroutine *c, struc
     return process_end_handler(c, a, stats, began_ns, rc);
 }
 
+int process_run_client_call(struct coroutine *c, struct actor *a, struct message *m, mesh_term term)
+{
+    return process_run_call(c->worker, c, a, m, term);
+}
+
 /* The result of a handler in a void step is an error, so that process_crash discards the step. */
 static ON_PATH int process_result_of(const struct coroutine *c, int rc)
 {
@@ -72,7 +77,8 @@ int process_run_handler(struct worker *w, struct coroutine *c, struct actor *a, 
     const bool only_read = c->self.access == ACCESS_NONE || c->self.access == ACCESS_READS;
     c->self.access = only_read && !m->conflict ? ACCESS_UNDECLARED : ACCESS_WRITES; /* a merge may replace the state */
     if (m->kind == MESSAGE_CALL)
-        return process_result_of(c, process_run_call(w, c, a, m, term));
+        return process_result_of(c, m->client ? w->runtime->clients.run(c, a, m, term)
+                                              : process_run_call(w, c, a, m, term));
     const mesh_module *ops = &a->class->module->ops;
     struct class_stats *stats = worker_stats(w, class_index_of(a->class));
     const uint64_t began_ns = w->now_ns;
@@ -225,7 +231,9 @@ static OFF_PATH bool process_handle_unleased(struct worker *w, struct coroutine 
 }
 
 /* Flags that take a message off the fast path. */
-enum { PROCESS_UNUSUAL = ACTOR_FRESH | ACTOR_PAUSED | ACTOR_DURABLE | ACTOR_COMPARES | ACTOR_SUPERSEDED };
+enum {
+    PROCESS_UNUSUAL = ACTOR_FRESH | ACTOR_PAUSED | ACTOR_DURABLE | ACTOR_COMPARES | ACTOR_SUPERSEDED | ACTOR_TENTATIVE
+};
 
 static ON_PATH bool process_call_has_expired(const struct worker *w, const struct message *call)
 {
@@ -257,9 +265,13 @@ bool process_handle(struct worker *w, struct coroutine *c, struct actor *a, stru
     if (__builtin_expect((flags & ACTOR_SUPERSEDED) != 0 || lease_has_expired(&rt->lease, w->now_ns), 0) &&
         process_needs_lease(c, a, m))
         return process_handle_unleased(w, c, a, m);
-    if (__builtin_expect((flags & PROCESS_UNUSUAL) != 0, 0)) {
+    if (__builtin_expect((flags & PROCESS_UNUSUAL) != 0 || m->client, 0)) {
         if ((flags & ACTOR_PAUSED) != 0 && c->gate == NULL && process_divert_paused(rt, w, a, m))
             return process_keep_or_remove(rt, w, a);
+        if (m->client && c->gate == NULL && !rt->clients.admit(c, a, m))
+            return process_keep_or_remove(rt, w, a);
+        if ((m->kind <= MESSAGE_CAST && !m->client) || (flags & ACTOR_COMPARES) != 0)
+            actor_confirm(a);
         if ((flags & ACTOR_COMPARES) != 0)
             return a->class->state_ops->compare(c, a, m);
         bool owned;
@@ -301,7 +313,7 @@ __attribute__((noinline)) static bool process_handle_traced(struct worker *w, st
 /* Whether process_handle would only run the call's handler. */
 static ON_PATH bool process_is_plain_call(struct worker *w, struct actor *a, const struct message *m)
 {
-    return m->kind == MESSAGE_CALL && !m->by_pid && !m->traced && !process_call_has_expired(w, m) &&
+    return m->kind == MESSAGE_CALL && !m->by_pid && !m->traced && !m->client && !process_call_has_expired(w, m) &&
            (atomic_load_explicit(&a->flags, memory_order_relaxed) & PROCESS_UNUSUAL) == 0 &&
            !process_needs_baseline(w->runtime, a) && !lease_has_expired(&w->runtime->lease, w->now_ns);
 }

@@ -29,6 +29,9 @@ bool process_keep_or_remove(struct runtime *rt, struct worker *w, struct actor *
 /* Runs the handler for m (a call, cast, info or conflict) with `term`, and returns its result. */
 int process_run_handler(struct worker *w, struct coroutine *c, struct actor *a, struct message *m, mesh_term term);
 
+/* Runs handle_call with the term that client_hooks.run has made of m. */
+int process_run_client_call(struct coroutine *c, struct actor *a, struct message *m, mesh_term term);
+
 /* Acts on the handler's result rc and on its requests, and consumes m. False: the actor is gone. */
 bool process_after_handler(struct runtime *rt, struct coroutine *c, struct actor *a, struct message *m, int rc);
 

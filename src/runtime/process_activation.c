@@ -75,6 +75,8 @@ static int process_may_start(struct runtime *rt, struct worker *w, struct actor 
 int process_run_init(struct coroutine *c, struct actor *a, const struct message *m)
 {
     int rc = MESH_OK;
+    if (__builtin_expect(m->client, 0))
+        atomic_fetch_or_explicit(&a->flags, ACTOR_TENTATIVE, memory_order_relaxed);
     if (a->class->module->ops.init != NULL) {
         user_begin(c->worker);
         rc = a->class->module->ops.init(&c->self, actor_state(a), payload_term(&m->init_arg));
@@ -196,6 +198,8 @@ static void process_notify_exit(struct runtime *rt, struct worker *w, struct act
     }
     if (relations == NULL)
         return;
+    if (actor_has_clients(a))
+        rt->clients.on_exit(rt, a);
     struct signal signal = {.kind = MESSAGE_DOWN, .from = actor_number(a), .term = reason};
     for (uint32_t i = 0; i < relations->watchers.count; i++) {
         signal.ref = relations->watchers.relation[i].ref;

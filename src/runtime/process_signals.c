@@ -47,7 +47,7 @@ static bool process_passivate(struct runtime *rt, struct worker *w, struct corou
     const struct state_ops *kind = a->class->state_ops;
     bool used = atomic_load_explicit(&a->last_use, memory_order_relaxed) != (uint32_t)m->ref;
     message_unref(rt, w, m);
-    if (used || process_has_messages(a) || actor_is_member(a) ||
+    if (used || process_has_messages(a) || actor_has_listeners(a) ||
         atomic_load_explicit(&a->unreplied, memory_order_acquire) > 0 ||
         (kind->is_busy != NULL && kind->is_busy(rt, a)) || !process_save_idle(c, a, d)) {
         if ((atomic_fetch_and_explicit(&a->flags, (uint16_t)~ACTOR_EVICTING, memory_order_relaxed) & ACTOR_EVICTING) !=
@@ -101,7 +101,7 @@ __attribute__((noinline)) static bool process_release(struct runtime *rt, struct
 /* Whether a signal is from the process's remote supervisor. Like a GenServer, the process obeys it even if it traps. */
 static bool process_is_of_parent(const struct actor *a, const struct message *m)
 {
-    const struct block *parent = a->relations != NULL ? a->relations->parent : NULL;
+    const struct block *parent = a->relations != NULL && !actor_has_clients(a) ? a->relations->parent : NULL;
     return parent != NULL && m->init_arg.data != NULL &&
            mesh_term_equal(payload_term(&m->init_arg), (mesh_term){parent->bytes, parent->len, NULL});
 }
@@ -266,7 +266,11 @@ __attribute__((noinline)) bool process_handle_signal(struct runtime *rt, struct 
             return false;
         return !info || process_after_handler(rt, c, a, m, process_run_info(w, c, a, m));
     case MESSAGE_DOWN:
+        if (actor_has_clients(a) && rt->clients.on_down(c, a, m))
+            return process_after_handler(rt, c, a, m, MESH_OK);
         return process_after_handler(rt, c, a, m, process_run_info(w, c, a, m));
+    case MESSAGE_CLIENTS:
+        return rt->clients.handle(c, a, m);
     case MESSAGE_SYSTEM:
         return process_run_system(rt, w, c, a, m);
     case MESSAGE_START:

@@ -139,7 +139,7 @@ static void queue_arrived(void *context, int error, const mesh_result *result)
     struct mesh_queue *q = arrival->queue;
     struct message *m = arrival->completion_message;
     free(arrival);
-    m->error = error;
+    m->error = (int16_t)error;
     m->pid = result->pid.number;
     if (m->pid != 0 && runtime_number(q->runtime, &result->pid) == 0) {
         struct block *place = result_encode_node(mesh_str(result->pid.node), result->pid.creation);

@@ -14,6 +14,7 @@ struct actor;
 struct block;
 struct gate;
 struct message;
+struct audience;
 
 /* The limit for each of a process's subscriptions, groups in a scope, and monitors. Links need none, because there is
  * at most one to each process. */
@@ -33,7 +34,10 @@ struct relations {
     struct relation_list watchers; /* monitors of this process */
     struct relation_list watching; /* monitors by this process */
     struct relation_list links;
-    struct block *parent;             /* the encoded pid of a remote supervisor (a reference), or NULL */
+    union {                        /* a supervised process has no live clients */
+        struct block *parent;      /* the encoded pid of a remote supervisor (a reference), or NULL */
+        struct audience *audience; /* if actor->has_clients: clients/audience.h */
+    };
     struct message *deferred_replies; /* see deferred_reply.h */
     struct message *releases;  /* release requests that wait for those replies; same lock, linked by reply_next */
     bool check_pending;        /* a MESSAGE_EXPIRE_REPLIES is scheduled */

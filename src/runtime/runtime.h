@@ -25,6 +25,7 @@
 #include "containers/table.h"
 #include "runtime/backlog.h"
 #include "runtime/classes.h"
+#include "runtime/client_hooks.h"
 #include "runtime/crash_drain.h"
 #include "runtime/deferred_reply.h"
 #include "runtime/lease.h"
@@ -138,6 +139,7 @@ struct runtime {
     struct simulation *simulation; /* runs the workers turn by turn; NULL: threads do */
     struct routing_hooks routing;
     struct remote_hooks remote;
+    struct client_hooks clients;
 
     struct logger log;
     struct limits *limits;           /* counts refusals: base/limits.h */

@@ -26,6 +26,7 @@ static uint32_t shard_read_members(struct capability *cap, uint32_t shard, uint3
         seen[n].last_use = atomic_load_explicit(&a->last_use, memory_order_relaxed);
         seen[n].busy = atomic_load_explicit(&a->inbox, memory_order_relaxed) != INBOX_IDLE;
         seen[n].has_deferred = atomic_load_explicit(&a->unreplied, memory_order_relaxed) > 0;
+        seen[n].has_clients = actor_has_clients(a);
     }
     spin_unlock(&local->lock);
     return n;
@@ -113,6 +114,15 @@ void shard_supersede(struct runtime *rt, struct capability *cap, uint32_t shard)
         for (uint32_t i = 0; i < n; i++)
             if (seen[i].has_deferred) /* its release waits for deferred replies that will never be sent */
                 (void)signal_send(rt, seen[i].number, &(struct signal){.kind = MESSAGE_EXPIRE_REPLIES});
+}
+
+void shard_reset_clients(struct runtime *rt, struct capability *cap, uint32_t shard)
+{
+    struct shard_member seen[SHARD_CHUNK];
+    for (uint32_t place = UINT32_MAX, n; (n = shard_read_members(cap, shard, &place, seen)) > 0;)
+        for (uint32_t i = 0; i < n; i++)
+            if (seen[i].has_clients)
+                (void)signal_send(rt, seen[i].number, &(struct signal){.kind = MESSAGE_CLIENTS, .ref = CLIENTS_RESET});
 }
 
 /* ---- Scans ---- */

@@ -36,6 +36,9 @@ void shard_set_guarded(struct capability *cap, uint32_t shard, bool guarded);
 /* Also diverts the requests for running processes to routing.take. Running handlers continue. */
 void shard_pause(struct capability *cap, uint32_t shard);
 
+/* Tells the live clients of the shard's processes to join again, since another node may have run these too. */
+void shard_reset_clients(struct runtime *rt, struct capability *cap, uint32_t shard);
+
 bool shard_is_held(struct capability *cap, uint32_t shard);
 
 /* The number of processes that run in the shard. */
@@ -52,6 +55,7 @@ struct shard_member {
     uint32_t last_use;
     bool busy;         /* it is in a handler, or has messages */
     bool has_deferred; /* replies */
+    bool has_clients;
 };
 
 /* A visit to every process of a shard, a few at a time (sweep.h). */

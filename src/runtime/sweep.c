@@ -162,7 +162,7 @@ static uint32_t sweep_collect(struct capability *cap, uint32_t shard, uint32_t *
         uint32_t used = atomic_load_explicit(&a->last_use, memory_order_relaxed);
         uint32_t idle = a->class->idle_timeout_ms;
         uint32_t limit = now_tick - (uint32_t)((uint64_t)idle * 1000000 >> TICK_SHIFT);
-        if (idle == MESH_NEVER || actor_is_member(a))
+        if (idle == MESH_NEVER || actor_has_listeners(a))
             continue;
         if (atomic_load_explicit(&a->inbox, memory_order_relaxed) == INBOX_IDLE && (int32_t)(limit - used) > 0)
             found[n++] = (struct sweep_candidate){actor_number(a), used};

@@ -61,12 +61,14 @@ static ON_PATH void ticket_write(struct runtime *rt, struct worker *w, struct me
     const bool unlists_late = deferred && __builtin_expect(m->once == MESSAGE_ONCE_DEFERRED, 0);
     if (deferred && !unlists_late)
         deferred_reply_on_sent(rt, w, m);
-    m->error = error;
+    m->error = (int16_t)error;
     m->reply = *value;
     if (value->data != NULL && value->block == NULL) {
         copy_few(m->inline_reply, value->data, value->len);
         m->reply.data = m->inline_reply;
     }
+    if (__builtin_expect(m->watched, 0))
+        rt->clients.on_reply(rt, w, m);
     if (__builtin_expect(m->gated, 0))
         rt->kinds.durable->reply(rt, w, m);
     else
@@ -113,6 +115,8 @@ int ticket_answer(mesh_from from, mesh_term term)
 /* The slow tail of ticket_answer_fast, separate so that the fast path saves no registers. */
 static OFF_PATH int ticket_deliver_and_leave(struct worker *w, struct message *m)
 {
+    if (m->watched)
+        w->runtime->clients.on_reply(w->runtime, w, m);
     if (m->gated)
         w->runtime->kinds.durable->reply(w->runtime, w, m);
     else

@@ -15,6 +15,7 @@
 #include "runtime/relations.h"
 #include "runtime/runtime.h"
 #include "runtime/shard_table.h"
+#include "runtime/signals.h"
 #include "state/snapshots.h"
 #include "state/state.h"
 
@@ -171,6 +172,9 @@ int merge_apply(struct coroutine *c, struct actor *a, struct message *m, const s
         kind->on_merged(c->self.runtime, a, &merge->incoming, merge->incoming_wins);
         process_after_user(c);
     }
+    if (actor_has_clients(a) && (merge->incoming_wins || merge->is_conflict)) /* they have not heard the other side */
+        (void)signal_push(c->self.runtime, c->worker, actor_number(a),
+                          &(struct signal){.kind = MESSAGE_CLIENTS, .ref = CLIENTS_RESET});
     if (rc != MESH_OK || !merge->is_conflict)
         return rc;
     if (a->class->module->ops.conflict != NULL)

@@ -207,9 +207,8 @@ static const mesh_module supervisor_module = {
     .max_mailbox = UINT32_MAX, /* its messages to itself must never be refused */
 };
 
-/* Creates the hidden capability of supervised processes on first use. Its shards require a start permit, which only
- * supervisor_start_process has. */
-static int supervisor_ensure_capability(struct runtime *rt)
+/* The shards require a start permit, which only supervisor_start_process has. */
+int supervisor_ensure_capability(struct runtime *rt)
 {
     const mesh_module *module = &supervisor_module;
     struct capability *cap = NULL;

@@ -17,6 +17,9 @@ struct supervisor_names {
     int (*add)(mesh_node *node, mesh_term name, const mesh_pid *pid, uint32_t timeout_ms);
 };
 
+/* Creates the hidden capability of supervised processes, unless it exists. Errors: those of runtime_add_capability. */
+int supervisor_ensure_capability(struct runtime *rt);
+
 /* Starts a supervisor and its children from validated options. `names` must outlive the runtime. Suspends. Returns the
  * errors of mesh_supervisor_start. */
 int supervisor_start(struct runtime *rt, const mesh_supervisor *options, const struct supervisor_names *names,

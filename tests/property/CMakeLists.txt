@@ -23,6 +23,7 @@ mesh_test(property durable durable_test.c testbed.c ../unit/store/fake.c NOT_UND
 mesh_test(property posts posts_test.c testbed.c ../unit/store/fake.c NOT_UNDER thread)
 mesh_test(property keys keys_test.c testbed.c ../unit/store/fake.c NOT_UNDER thread)
 mesh_test(property tables tables_test.c tables_model.c testbed.c ../unit/store/fake.c NOT_UNDER thread)
+mesh_test(property clients clients_test.c testbed.c ../unit/store/fake.c NOT_UNDER thread)
 mesh_test(property due due_test.c testbed.c ../unit/store/fake.c NOT_UNDER thread)
 mesh_test(property runtime_deadlock runtime/deadlock_test.c ../unit/api/agent.c NOT_UNDER thread)
 mesh_test(property answered answered_test.c NOT_UNDER thread)

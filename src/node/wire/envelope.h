@@ -32,7 +32,9 @@ enum envelope_op {
     ENVELOPE_REDIRECT, /* the next three concern a shard (recalls.h) */
     ENVELOPE_RECALL,
     ENVELOPE_RECALLED,
-    ENVELOPE_OTHER, /* a cluster message, or an op of a later version */
+    ENVELOPE_CLIENT,      /* calls of live clients, without and with an idempotency key; */
+    ENVELOPE_CLIENT_ONCE, /* they too decode as ENVELOPE_CALL */
+    ENVELOPE_OTHER,       /* a cluster message, or an op of a later version */
 };
 
 /* How the receiver treats a request, between nodes that support recalls. */

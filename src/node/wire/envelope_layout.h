@@ -20,22 +20,32 @@ struct envelope_name {
 
 /* Indexed by enum envelope_op. */
 static const struct envelope_name envelope_ops[ENVELOPE_OTHER] = {
-    ENVELOPE_NAME("call"),     ENVELOPE_NAME("cast"),   ENVELOPE_NAME("reply"),    ENVELOPE_NAME("moved"),
-    ENVELOPE_NAME("sync"),     ENVELOPE_NAME("synced"), ENVELOPE_NAME("post"),     ENVELOPE_NAME("once"),
-    ENVELOPE_NAME("redirect"), ENVELOPE_NAME("recall"), ENVELOPE_NAME("recalled"),
+    ENVELOPE_NAME("call"),        ENVELOPE_NAME("cast"),   ENVELOPE_NAME("reply"),    ENVELOPE_NAME("moved"),
+    ENVELOPE_NAME("sync"),        ENVELOPE_NAME("synced"), ENVELOPE_NAME("post"),     ENVELOPE_NAME("once"),
+    ENVELOPE_NAME("redirect"),    ENVELOPE_NAME("recall"), ENVELOPE_NAME("recalled"), ENVELOPE_NAME("client"),
+    ENVELOPE_NAME("client_once"),
 };
 
-/* Exactly-once calls have their own ops on the wire, but are ENVELOPE_CALL in memory. */
+/* Calls with `once` have their own ops on the wire, but are ENVELOPE_CALL in memory. */
+static const uint8_t envelope_once_of_op[ENVELOPE_OTHER + 1] = {
+    [ENVELOPE_POST] = MESSAGE_ONCE_POST,
+    [ENVELOPE_ONCE] = MESSAGE_ONCE_KEY,
+    [ENVELOPE_CLIENT] = MESSAGE_FROM_CLIENT,
+    [ENVELOPE_CLIENT_ONCE] = MESSAGE_FROM_CLIENT + MESSAGE_ONCE_KEY,
+};
+
 static inline enum envelope_op envelope_written_op(const struct envelope *e)
 {
-    return e->once == MESSAGE_ONCE_POST ? ENVELOPE_POST : e->once == MESSAGE_ONCE_KEY ? ENVELOPE_ONCE : e->op;
+    for (enum envelope_op op = ENVELOPE_POST; e->once != MESSAGE_ONCE_NONE && op < ENVELOPE_OTHER; op++)
+        if (envelope_once_of_op[op] == e->once)
+            return op;
+    return e->op;
 }
 
 static inline void envelope_clear_for_op(struct envelope *e, enum envelope_op op)
 {
-    const bool once = op == ENVELOPE_POST || op == ENVELOPE_ONCE;
-    envelope_clear(e, once ? ENVELOPE_CALL : op);
-    e->once = op == ENVELOPE_POST ? MESSAGE_ONCE_POST : once ? MESSAGE_ONCE_KEY : MESSAGE_ONCE_NONE;
+    envelope_clear(e, envelope_once_of_op[op] != MESSAGE_ONCE_NONE ? ENVELOPE_CALL : op);
+    e->once = envelope_once_of_op[op];
 }
 
 /* In encoding order. */

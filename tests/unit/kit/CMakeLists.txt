@@ -20,3 +20,4 @@ mesh_test(unit kit_large_state large_state_test.c ../store/fake.c ../store/folde
 mesh_test(unit kit_read_only read_only_test.c ../store/folder.c ../../signals/logged.c NOT_UNDER thread)
 mesh_test(unit kit_store store_test.c ../store/folder.c NOT_UNDER thread)
 mesh_test(unit kit_find find_test.c ../store/fake.c NOT_UNDER thread)
+mesh_test(unit kit_clients clients_test.c ../store/fake.c NOT_UNDER thread)

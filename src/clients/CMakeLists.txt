@@ -1,0 +1,7 @@
+mesh_sources(
+    audience.c
+    clients.c
+    endpoint.c
+    endpoint_rooms.c
+    outlet.c
+    serve.c)

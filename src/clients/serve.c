@@ -1,0 +1,227 @@
+/* Serving the calls of live clients: see serve.h.
+ *
+ * The outcome of a join is *watched*. If one of the process's own handlers replies, the audience changes at once,
+ * between the events that this handler sends. Any other outcome reaches the process as a signal.
+ *
+ * A process that a client has started without a saved state is *tentative*, and its requests are watched too. It is
+ * confirmed when it accepts a join or a request, or gets a call or cast that is not a client's. If instead all watched
+ * calls have ended, it ends as by mesh_stop or mesh_forget. Only the process itself counts those calls, so it cannot
+ * end between another thread's reply and the signal that reports it. */
+#include "clients/serve.h"
+
+#include <assert.h>
+
+#include "base/load.h"
+#include "clients/audience.h"
+#include "clients/clients.h"
+#include "clients/outlet.h"
+#include "runtime/process.h"
+#include "runtime/relations.h"
+#include "runtime/runtime.h"
+#include "runtime/signals.h"
+#include "runtime/ticket.h"
+#include "term/nil.h"
+
+/* ---- Calls that run no handler ---- */
+
+static void serve_leaves(struct coroutine *c, struct actor *a, mesh_bytes ids)
+{
+    for (size_t at = 0; at + sizeof(uint64_t) <= ids.len; at += sizeof(uint64_t)) {
+        struct audience_client *client = audience_find(a, load_le64((const uint8_t *)ids.data + at));
+        if (client != NULL)
+            audience_remove(c, c->worker, client, AUDIENCE_DEPARTED);
+    }
+}
+
+static struct audience_client *serve_find_joined(const struct actor *a, uint64_t id)
+{
+    struct audience_client *client = audience_find(a, id);
+    return client != NULL && client->state == AUDIENCE_JOINED ? client : NULL;
+}
+
+/* Returns whether the call needs the handler, and otherwise sets its outcome. */
+static bool serve_needs_handler(struct coroutine *c, struct actor *a, mesh_term body, int *error)
+{
+    uint64_t number;
+    mesh_bytes ids;
+    *error = MESH_ENOPROCESS;
+    if (a->class->capability->supervised)
+        return false;
+    if (mesh_match(body, "{:event, ~u, _, _}", &number) == MESH_OK)
+        return serve_find_joined(a, number) != NULL;
+    if (mesh_match(body, "{:check, ~u}", &number) == MESH_OK) {
+        *error = audience_find_stream(a, number) != NULL ? MESH_OK : MESH_ENOPROCESS;
+        return false;
+    }
+    if (mesh_match(body, "{:leave, ~b}", &ids) != MESH_OK)
+        return true;
+    serve_leaves(c, a, ids);
+    *error = MESH_OK;
+    return false;
+}
+
+bool serve_admit(struct coroutine *c, struct actor *a, struct message *m)
+{
+    struct runtime *rt = c->self.runtime;
+    int error;
+    if (serve_needs_handler(c, a, payload_term(&m->body), &error))
+        return true;
+    m->pid = actor_number(a);
+    if (error == MESH_OK)
+        ticket_answer_on(rt, c->worker, (mesh_from){m, ticket_value(m)}, term_nil());
+    else
+        ticket_fail(rt, c->worker, m, error, (mesh_term){0});
+    message_unref(rt, c->worker, m);
+    return false;
+}
+
+/* ---- Calls that run the handler ---- */
+
+static void serve_watch(struct actor *a, struct message *m)
+{
+    audience_of(a)->watched++;
+    m->watched = true;
+}
+
+/* Returns the id of the client that a call asks to join, or 0. */
+static uint64_t serve_joining_id(const struct message *m)
+{
+    uint64_t id = 0;
+    (void)mesh_match(payload_term(&m->body), "{:join, %{id: ~u}, _, _}", &id);
+    return id;
+}
+
+/* Checks the call m, and builds its message for the handler, unless that is `term` itself. */
+static int serve_prepare(struct coroutine *c, struct actor *a, struct message *m, mesh_term term, mesh_buf *message)
+{
+    mesh_term client, payload;
+    mesh_client read;
+    mesh_bytes name;
+    mesh_pid endpoint;
+    uint64_t id;
+    if (mesh_match(term, "{:event, ~u, ~b, ~t}", &id, &name, &payload) == MESH_OK) {
+        const struct audience_client *joined = serve_find_joined(a, id);
+        return joined != NULL ? mesh_build(message, "{:event, ~t, ~b, ~t}", audience_term_of(joined), name, payload)
+                              : MESH_ENOPROCESS;
+    }
+    const bool joins =
+        m->once != MESSAGE_ONCE_KEY && mesh_match(term, "{:join, ~t, ~t, ~p}", &client, &payload, &endpoint) == MESH_OK;
+    if (joins || actor_is_tentative(a))
+        serve_watch(a, m);
+    if ((!joins && mesh_match(term, "{:request, ~t, ~b, _}", &client, &name) != MESH_OK) ||
+        clients_read_client(client, &read) != MESH_OK)
+        return MESH_EBADTERM;
+    if (!joins)
+        return MESH_OK;
+    const int rc = mesh_build(message, "{:join, ~t, ~t}", client, payload);
+    return rc == MESH_OK ? audience_add(c, c->worker, read.id, client, &endpoint) : rc;
+}
+
+int serve_run(struct coroutine *c, struct actor *a, struct message *m, mesh_term term)
+{
+    const uint64_t id = serve_joining_id(m);
+    mesh_buf message;
+    mesh_buf_init(&message);
+    const int error = serve_prepare(c, a, m, term, &message);
+    int rc = MESH_OK;
+    if (error != MESH_OK)
+        ticket_fail(c->self.runtime, c->worker, m, error, (mesh_term){0});
+    else
+        rc = process_run_client_call(c, a, m, message.len > 0 ? mesh_buf_term(&message) : term);
+    mesh_buf_fini(&message);
+    struct audience_client *deferred = error == MESH_OK ? audience_find(a, id) : NULL;
+    if (deferred != NULL)
+        deferred->first_missed = audience_of(a)->next_held;
+    return rc;
+}
+
+/* ---- Outcomes ---- */
+
+/* Acts on the outcome of a watched call. id: of its join, or 0. is_late: it comes as a signal. */
+static void serve_settle(struct coroutine *c, struct worker *w, const struct signal *outcome, bool is_late)
+{
+    struct actor *a = c->self.actor;
+    struct audience *r = audience_of(a);
+    struct audience_client *client = audience_find(a, outcome->from);
+    assert(r->watched > 0);
+    r->watched--;
+    if (outcome->ref == CLIENTS_ACCEPTED)
+        actor_confirm(a);
+    if (client != NULL && client->state == AUDIENCE_PENDING) {
+        if (outcome->ref == CLIENTS_ACCEPTED)
+            audience_accept(c, w, client, outcome->term, is_late);
+        else
+            audience_remove(c, w, client, outcome->ref == CLIENTS_REFUSED ? AUDIENCE_REFUSED : AUDIENCE_DEPARTED);
+    }
+    if (r->watched == 0 && actor_is_tentative(a) && !c->self.ending) {
+        c->self.stop = true;
+        c->self.forget = a->class->durable;
+    } else {
+        audience_schedule(c, w);
+    }
+}
+
+/* Returns the signal that describes the outcome of the watched call m. Its term is a view into the reply. */
+static struct signal serve_describe(const struct message *m)
+{
+    struct signal outcome = {.kind = MESSAGE_CLIENTS, .ref = CLIENTS_FAILED, .from = serve_joining_id(m)};
+    if (m->error != MESH_OK)
+        return outcome;
+    const mesh_term reply = payload_term(&m->reply);
+    const bool accepts =
+        outcome.from != 0 ? clients_is_acceptance(reply, &outcome.term) : !clients_read_outcome(reply).refused;
+    outcome.ref = accepts ? CLIENTS_ACCEPTED : CLIENTS_REFUSED;
+    return outcome;
+}
+
+void serve_on_reply(struct runtime *rt, struct worker *w, struct message *m)
+{
+    struct coroutine *c = m->error == MESH_OK ? coroutine_here() : NULL; /* after an error, its actor may be gone */
+    const struct signal outcome = serve_describe(m);
+    m->watched = false;
+    if (c != NULL && c->self.runtime == rt && c->self.actor != NULL && actor_number(c->self.actor) == m->pid)
+        serve_settle(c, w, &outcome, false);
+    else if (signal_push(rt, w, m->pid, &outcome) == MESH_ENOMEM)
+        return;                                                 /* the endpoint gives the join up at its deadline */
+    if (outcome.from != 0 && outcome.ref == CLIENTS_ACCEPTED) { /* the value travels in the stream */
+        const mesh_term accepted = mesh_constant("{:ok, nil}");
+        payload_drop(&m->reply);
+        (void)payload_set(&m->reply, m->inline_reply, accepted);
+    }
+}
+
+/* ---- Signals ---- */
+
+static void serve_signal(struct coroutine *c, struct actor *a, const struct message *m)
+{
+    struct outlet *unsent = m->ref == CLIENTS_UNSENT ? audience_find_stream(a, m->from) : NULL;
+    const struct signal outcome = {.ref = m->ref, .from = m->from, .term = payload_term(&m->body)};
+    if (m->ref == CLIENTS_DEPARTED)
+        audience_deliver_left(c, c->worker);
+    else if (m->ref == CLIENTS_RESET || unsent != NULL)
+        audience_close(c, c->worker, unsent, true);
+    else if (m->ref >= CLIENTS_ACCEPTED && m->ref <= CLIENTS_FAILED)
+        serve_settle(c, c->worker, &outcome, true);
+}
+
+bool serve_handle(struct coroutine *c, struct actor *a, struct message *m)
+{
+    if (actor_has_clients(a))
+        serve_signal(c, a, m);
+    return process_after_handler(c->self.runtime, c, a, m, MESH_OK);
+}
+
+bool serve_on_down(struct coroutine *c, struct actor *a, const struct message *m)
+{
+    struct outlet *o = audience_find_monitor(a, m->ref);
+    if (o == NULL)
+        return false;
+    (void)relation_remove(&a->relations->watching, 0, m->ref);
+    audience_close(c, c->worker, o, mesh_match(payload_term(&m->body), ":system_limit") == MESH_OK);
+    return true;
+}
+
+void serve_on_exit(struct runtime *rt, struct actor *a)
+{
+    audience_destroy(rt, a);
+}

@@ -1,0 +1,825 @@
+/* Live clients in the test kit: joins, events, requests, and every way in which a join is lost. */
+#include "unit/check.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include <mesh.h>
+#include <mesh/endpoint.h>
+#include <mesh_test.h>
+
+#include "cluster/state.h"
+#include "node/membership.h"
+#include "node/node.h"
+#include "runtime/actor.h"
+#include "runtime/relations.h"
+#include "runtime/signals.h"
+#include "signals/record.h"
+#include "unit/limits.h"
+#include "unit/store/fake.h"
+
+#define OK(call) assert_int_equal(call, MESH_OK)
+#define HEARS(client, text) assert_string_equal(or_nothing(mesh_test_client_next(client)), text)
+
+static const char *const rooms[] = {"rooms"};
+
+static struct {
+    mesh_node *node, *front; /* `front` has no capability */
+    struct fake fake;
+    struct store *store;
+    char left[256]; /* the subjects, each followed by a space */
+    size_t lefts, starts, events;
+    mesh_from deferred;
+    uint64_t last_id;
+    mesh_pid pid;
+} k;
+
+static const char *or_nothing(const char *text)
+{
+    return text != NULL ? text : "";
+}
+
+static bool is(mesh_bytes bytes, const char *text)
+{
+    return bytes.len == strlen(text) && memcmp(bytes.data, text, bytes.len) == 0;
+}
+
+/* ---- The room. Its state counts what was said ---- */
+
+struct room {
+    int64_t said;
+};
+
+static const mesh_field room_fields[] = {MESH_FIELD(struct room, said), {0}};
+
+static int room_init(mesh_process *self, void *state, mesh_term arg)
+{
+    (void)self, (void)state, (void)arg;
+    k.starts++;
+    return MESH_OK;
+}
+
+static int say(mesh_process *self, struct room *room)
+{
+    return mesh_broadcastf(self, "said", "~i", ++room->said);
+}
+
+/* A call to the silent process takes as long as its timeout. */
+static void suspend(mesh_process *self, uint32_t ms)
+{
+    const mesh_request silent = {.capability = "rooms", .module = "Room", .id = mesh_str("silent"), .timeout_ms = ms};
+    mesh_result result;
+    assert_int_equal(mesh_callf(mesh_process_node(self), &silent, &result, ":defer"), MESH_ETIMEOUT);
+}
+
+/* Answers a join, an event or a request as its payload says. */
+static int obey(mesh_process *self, struct room *room, mesh_from from, const mesh_client *client, mesh_term order)
+{
+    mesh_term term;
+    uint32_t ms;
+    k.last_id = client->id;
+    mesh_self(self, &k.pid);
+    if (mesh_match(order, "{:reply, ~t}", &term) == MESH_OK)
+        return room->said++, mesh_reply(from, term);
+    if (mesh_match(order, ":who") == MESH_OK)
+        return mesh_replyf(from, "{:ok, {~b, ~t}}", client->subject, client->claims);
+    if (mesh_match(order, ":drop") == MESH_OK)
+        return mesh_from_drop(from);
+    if (mesh_match(order, ":crash") == MESH_OK)
+        return say(self, room), mesh_crashf(self, ":secret");
+    if (mesh_match(order, "{:suspend, ~u}", &ms) == MESH_OK)
+        suspend(self, ms);
+    if (mesh_match(order, ":say") == MESH_OK)
+        OK(say(self, room));
+    if (mesh_match(order, ":defer") == MESH_OK || mesh_match(order, ":greet") == MESH_OK) {
+        OK(say(self, room));
+        assert_int_equal(mesh_client_sendf(self, client->id, "hello", "1"),
+                         client->id != 0 ? MESH_OK : MESH_ENOPROCESS);
+    }
+    if (mesh_match(order, ":defer") == MESH_OK)
+        return k.deferred = from, MESH_OK;
+    const int rc = mesh_replyf(from, "{:ok, ~i}", room->said);
+    return mesh_match(order, ":greet") == MESH_OK ? say(self, room) : rc;
+}
+
+static int list(mesh_process *self, mesh_from from)
+{
+    mesh_client clients[8], found;
+    char names[128] = "";
+    size_t count;
+    OK(mesh_clients(self, clients, 8, &count));
+    for (size_t i = 0; i < count && i < 8; i++) {
+        OK(mesh_client_find(self, clients[i].id, &found));
+        assert_in_range(found.id, 1, (UINT64_C(1) << 53) - 1);
+        snprintf(names + strlen(names), 16, " %.*s", (int)found.subject.len, (const char *)found.subject.data);
+    }
+    return mesh_replyf(from, "{~u, ~s}", count, names);
+}
+
+static int broadcast_many(mesh_process *self, size_t count, size_t size)
+{
+    char *bytes = calloc(1, size);
+    int rc = MESH_OK;
+    for (size_t i = 0; i < count && rc == MESH_OK; i++)
+        rc = mesh_broadcastf(self, "blob", "{:binary, ~b}", ((mesh_bytes){bytes, size}));
+    free(bytes);
+    return rc;
+}
+
+static int room_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
+{
+    mesh_term who, order;
+    mesh_client client;
+    mesh_bytes name;
+    size_t count, size;
+    int rc = MESH_OK;
+    k.events += mesh_match(message, "{:event, _, _, _}") == MESH_OK;
+    if (mesh_match(message, "{:join, ~t, ~t}", &who, &order) == MESH_OK ||
+        mesh_match(message, "{_, ~t, ~b, ~t}", &who, &name, &order) == MESH_OK) {
+        OK(mesh_client_read(who, &client));
+        return obey(self, state, from, &client, order);
+    }
+    if (mesh_match(message, ":defer") == MESH_OK)
+        return MESH_OK;
+    if (mesh_match(message, ":list") == MESH_OK)
+        return list(self, from);
+    if (mesh_match(message, ":say") == MESH_OK)
+        rc = say(self, state);
+    else if (mesh_match(message, ":whisper") == MESH_OK)
+        rc = mesh_client_send(self, k.last_id, "psst", (mesh_term){0});
+    else if (mesh_match(message, ":eject") == MESH_OK)
+        rc = say(self, state), rc = rc != MESH_OK ? rc : mesh_client_eject(self, k.last_id);
+    else if (mesh_match(message, ":stop") == MESH_OK)
+        rc = mesh_stopf(self, ":normal");
+    else if (mesh_match(message, ":accept") == MESH_OK)
+        rc = mesh_replyf(k.deferred, "{:ok, ~i}", ((struct room *)state)->said);
+    else if (mesh_match(message, "{:blobs, ~u, ~u}", &count, &size) == MESH_OK)
+        rc = broadcast_many(self, count, size);
+    else if (mesh_match(message, "{:name, ~b}", &name) == MESH_OK)
+        rc = mesh_broadcastf(
+            self, is(name, "long") ? memset((char[257]){0}, 'x', 256) : strncat((char[32]){0}, name.data, name.len),
+            "1");
+    return mesh_replyf(from, "~a", mesh_error_name(rc));
+}
+
+static int room_cast(mesh_process *self, void *state, mesh_term message)
+{
+    (void)message;
+    return say(self, state);
+}
+
+static int room_info(mesh_process *self, void *state, mesh_term message)
+{
+    mesh_term who;
+    mesh_client client, found;
+    (void)state;
+    OK(mesh_match(message, "{:left, ~t}", &who));
+    OK(mesh_client_read(who, &client));
+    assert_int_equal(mesh_client_find(self, client.id, &found), MESH_ENOPROCESS);
+    if (k.lefts++ < 8)
+        snprintf(k.left + strlen(k.left), 16, "%.*s ", (int)client.subject.len, (const char *)client.subject.data);
+    return MESH_OK;
+}
+
+#define ROOM                                                                                                           \
+    .size = sizeof(mesh_module), .fields = room_fields, .init = room_init, .handle_call = room_call,                   \
+    .handle_cast = room_cast, .handle_info = room_info
+static const mesh_module room = {ROOM, .name = "Room", .idle_timeout_ms = 10000, .max_mailbox = 8};
+static const mesh_module saved = {ROOM, .name = "Saved", .durable = true};
+
+/* ---- The fixture ---- */
+
+static void no_log(void *context, const mesh_log_event *event)
+{
+    (void)context, (void)event;
+}
+
+static mesh_node *start(const char *name, bool serves)
+{
+    const mesh_node_options options = {.size = sizeof options, .name = name, .log = no_log, .max_message = 2 << 20};
+    mesh_node *node;
+    OK(mesh_node_start(&options, &node));
+    mesh_test_join(node);
+    if (!serves)
+        return node;
+    if (k.node == NULL) {
+        node->durable.store = k.store;
+        OK(mesh_register_module(node, &saved));
+    }
+    OK(mesh_register_module(node, &room));
+    OK(mesh_register_capability(node, "rooms",
+                                &(mesh_capability_options){.size = sizeof(mesh_capability_options), .shards = 4}));
+    return node;
+}
+
+static int set_up(void **state)
+{
+    (void)state;
+    memset(&k, 0, sizeof k);
+    mesh_test_begin(1);
+    fake_init(&k.fake);
+    k.store = fake_open(&k.fake, true);
+    k.node = start("a@test", true);
+    k.front = start("front@test", false);
+    mesh_test_advance(2000);
+    return 0;
+}
+
+static int tear_down(void **state)
+{
+    (void)state;
+    mesh_test_end();
+    store_close(k.store, 0);
+    fake_fini(&k.fake);
+    return 0;
+}
+
+static mesh_test_client *joined(mesh_node *node, const char *subject, const char *module)
+{
+    mesh_test_client *client = mesh_test_connect(node, subject, NULL);
+    assert_memory_equal(mesh_test_client_join(client, "rooms", module, "r", NULL), "{:ok, ", 6);
+    return client;
+}
+
+static const char *tell(const char *module, const char *message)
+{
+    return mesh_test_call(k.node, "rooms", module, "r", message);
+}
+
+static const char *request(mesh_test_client *client, const char *module, const char *order, const char *key)
+{
+    return mesh_test_client_request(client, "rooms", module, "r", "name", order, key);
+}
+
+static mesh_stats stats_of(mesh_node *node, const char *module)
+{
+    mesh_stats stats = {.size = sizeof stats};
+    mesh_test_settle();
+    OK(mesh_stats_read(node, module != NULL ? "rooms" : NULL, module, &stats));
+    return stats;
+}
+
+static const struct store_id saved_r = {{"rooms", 5}, {"Saved", 5}, {"r", 1}};
+
+static bool is_stored(void)
+{
+    struct store_version version = {0};
+    mesh_test_settle();
+    return fake_state(&k.fake, &saved_r, &version)[0] != '\0' || version.count != 0;
+}
+
+/* ---- A gateway with many joins, which does not wait for them ---- */
+
+static struct gateway {
+    mesh_endpoint *endpoint;
+    size_t joined, broadcasts, messages, ended[MESH_JOIN_LOST + 1], emptied, rooms;
+    int error;
+    char heard[128];
+} g;
+
+static void gateway_note(const char *name, mesh_term term)
+{
+    char text[32];
+    if (strlen(g.heard) < sizeof g.heard - 40)
+        snprintf(g.heard + strlen(g.heard), 40, "%.5s %s, ", name, mesh_inspect_text(term, text, sizeof text));
+}
+
+static void on_joined(void *context, void *client, void **at, mesh_term reply)
+{
+    (void)context, (void)client;
+    g.joined++;
+    g.rooms += *at == NULL;
+    *at = &g;
+    gateway_note("ok", reply);
+}
+
+static void on_broadcast(void *context, void *at, mesh_bytes name, mesh_term payload)
+{
+    (void)context, (void)name;
+    assert_ptr_equal(at, &g);
+    g.broadcasts++;
+    gateway_note("all", payload);
+}
+
+static void on_message(void *context, void *client, mesh_bytes name, mesh_term payload)
+{
+    (void)context, (void)client;
+    g.messages++;
+    gateway_note(is(name, "hello") ? "hello" : "one", payload);
+}
+
+static void on_ended(void *context, void *client, mesh_join_end how, const mesh_outcome *outcome)
+{
+    (void)context, (void)client;
+    g.ended[how]++;
+    g.error = outcome->error;
+}
+
+static void on_emptied(void *context, void *at)
+{
+    (void)context, (void)at;
+    g.emptied++;
+}
+
+static const mesh_endpoint_options callbacks = {sizeof callbacks, NULL,     on_joined, on_broadcast,
+                                                on_message,       on_ended, on_emptied};
+
+static void open_gateway(mesh_node *node)
+{
+    g = (struct gateway){0};
+    OK(mesh_endpoint_open(node, &callbacks, &g.endpoint));
+}
+
+static int begin_join(const char *module, mesh_term order, mesh_join **join)
+{
+    const mesh_request to = {.capability = "rooms", .module = module, .id = mesh_str("r"), .payload = order};
+    return mesh_endpoint_join(g.endpoint, &to, &(mesh_identity){.subject = mesh_str("g")}, NULL, join);
+}
+
+static mesh_join *settle_join(const char *module, mesh_term order)
+{
+    mesh_join *join = NULL;
+    OK(begin_join(module, order, &join));
+    mesh_test_settle();
+    return join;
+}
+
+static void never_done(void *context, int error, const mesh_result *result)
+{
+    (void)context, (void)error, (void)result;
+    fail();
+}
+
+/* ---- Joins and events ---- */
+
+static void clients_join_hear_and_leave(void **state)
+{
+    (void)state;
+    mesh_test_client *ada = mesh_test_connect(k.node, "ada", "%{\"role\" => \"admin\"}");
+    assert_string_equal(mesh_test_client_push(ada, "x", ":say"), "MESH_ENOPROCESS");
+    assert_string_equal(mesh_test_client_join(ada, "rooms", "Room", "r", ":who"),
+                        "{:ok, {\"ada\", %{\"role\" => \"admin\"}}}");
+    mesh_test_client *bob = joined(k.front, "bob", "Room"), *anonymous = joined(k.front, NULL, "Room");
+    assert_string_equal(tell("Room", ":list"), "{3, \" ada bob \"}");
+    assert_string_equal(mesh_test_client_push(anonymous, "x", ":who"), "{:ok, {\"\", %{}}}");
+    assert_string_equal(mesh_test_client_push(bob, "x", ":say"), "{:ok, 1}");
+    assert_string_equal(tell("Room", ":whisper"), ":MESH_OK");
+    HEARS(ada, "{\"said\", 1}");
+    HEARS(ada, "");
+    HEARS(bob, "{\"said\", 1}");
+    HEARS(bob, "{\"psst\", nil}");
+    assert_int_equal(stats_of(k.node, NULL).clients, 3);
+    assert_int_equal(stats_of(k.front, NULL).client_messages, 3);
+    mesh_test_client_leave(bob);
+    assert_string_equal(k.left, "bob ");
+    assert_string_equal(tell("Room", ":whisper"), ":MESH_ENOPROCESS");
+    assert_string_equal(tell("Room", ":list"), "{2, \" ada \"}");
+}
+
+static void replies_follow_the_table(void **state)
+{
+    static const char *const cases[][3] = {
+        /* the reply; the outcome of a join; of an event or a request */
+        {"{:ok, 1}", "{:ok, 1}", "{:ok, 1}"},
+        {":ok", "{:error, nil}", "{:ok, nil}"},
+        {"[1]", "{:error, [1]}", "{:ok, [1]}"},
+        {":error", "{:error, nil}", "{:error, nil}"},
+        {"{:error, :no}", "{:error, :no}", "{:error, :no}"},
+        {"{:error, 403, :no}", "{:error, 403, :no}", "{:error, 403, :no}"},
+        {"{:error, 200, :no}", "{:error, :no}", "{:error, :no}"},
+    };
+    (void)state;
+    mesh_test_client *ada = joined(k.front, "ada", "Room"), *bob = mesh_test_connect(k.front, "bob", NULL);
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        char order[64];
+        snprintf(order, sizeof order, "{:reply, %s}", cases[i][0]);
+        assert_string_equal(mesh_test_client_join(bob, "rooms", "Room", "r", order), cases[i][1]);
+        assert_string_equal(mesh_test_client_push(bob, "x", NULL)[0] == '{' ? "joined" : "", i == 0 ? "joined" : "");
+        assert_string_equal(mesh_test_client_push(ada, "x", order), cases[i][2]);
+        assert_string_equal(request(bob, "Room", order, NULL), cases[i][2]);
+    }
+    assert_string_equal(k.left, "bob "); /* of the one accepted join */
+    assert_string_equal(mesh_test_client_join(bob, "rooms", "Room", "r", ":drop"), "MESH_ENOREPLY");
+    assert_string_equal(tell("Room", ":list"), "{1, \" ada\"}");
+    assert_string_equal(k.left, "bob bob ");
+    assert_string_equal(mesh_test_client_join(bob, "rooms", "Nobody", "r", NULL), "MESH_ENOMODULE");
+}
+
+static void a_client_hears_what_follows_its_reply(void **state)
+{
+    (void)state;
+    for (int durable = 0; durable < 2; durable++) {
+        mesh_test_client *ada = mesh_test_connect(k.front, "ada", NULL);
+        assert_string_equal(mesh_test_client_join(ada, "rooms", durable ? "Saved" : "Room", "r", ":greet"), "{:ok, 1}");
+        HEARS(ada, "{\"hello\", 1}");
+        HEARS(ada, "{\"said\", 2}");
+        HEARS(ada, "");
+    }
+}
+
+static void a_deferred_reply_has_a_place_among_the_events(void **state)
+{
+    (void)state;
+    for (int i = 0; i < 4; i++) {
+        const char *module = i % 2 == 0 ? "Room" : "Saved";
+        open_gateway(k.front);
+        mesh_join *join = settle_join(module, mesh_constant(":defer"));
+        assert_int_equal(mesh_endpoint_push(join, mesh_str("x"), (mesh_term){0}, 0, never_done, NULL), MESH_ENOPROCESS);
+        tell(module, ":say");
+        assert_string_equal(tell(module, ":list"), "{0, \"\"}");
+        if (i < 2)
+            tell(module, ":accept");
+        else
+            OK(mesh_replyf(k.deferred, "{:ok, :late}"));
+        tell(module, ":say");
+        mesh_test_settle();
+        assert_string_equal(g.heard, i < 2 ? "ok 2, hello 1, all 3, " : "ok :late, hello 1, one 5, all 6, ");
+        mesh_endpoint_close(g.endpoint);
+    }
+}
+
+static void an_ejected_client_first_hears_the_rest(void **state)
+{
+    (void)state;
+    mesh_test_client *ada = joined(k.front, "ada", "Saved");
+    assert_string_equal(tell("Saved", ":eject"), ":MESH_OK");
+    HEARS(ada, "{\"said\", 1}");
+    HEARS(ada, ":ejected");
+    assert_string_equal(k.left, "ada ");
+    assert_string_equal(tell("Saved", ":eject"), ":MESH_ENOPROCESS");
+    open_gateway(k.front);
+    settle_join("Saved", mesh_constant(":defer"));
+    tell("Saved", ":eject");
+    tell("Saved", ":accept");
+    mesh_test_settle();
+    assert_true(g.joined == 0 && g.ended[MESH_JOIN_REFUSED] == 1 && k.lefts == 2);
+    mesh_endpoint_close(g.endpoint);
+}
+
+static void bad_events_are_refused(void **state)
+{
+    (void)state;
+    mesh_test_client *ada = joined(k.front, "ada", "Room");
+    mesh_client client;
+    assert_string_equal(tell("Room", "{:name, \"phx_close\"}"), ":MESH_EBADNAME");
+    assert_string_equal(tell("Room", "{:name, \"chan_reply_1\"}"), ":MESH_EBADNAME");
+    assert_string_equal(tell("Room", "{:name, \"\"}"), ":MESH_EBADNAME");
+    assert_string_equal(tell("Room", "{:name, <<255>>}"), ":MESH_EBADNAME");
+    assert_string_equal(tell("Room", "{:name, \"long\"}"), ":MESH_EBADNAME");
+    assert_string_equal(tell("Room", "{:blobs, 1, 2097130}"), ":MESH_ETOOBIG");
+    assert_string_equal(mesh_test_client_push(ada, "phx_join", NULL), "MESH_EBADNAME");
+    assert_string_equal(mesh_test_client_request(ada, "rooms", "Room", "r", "phx_x", NULL, NULL), "MESH_EBADNAME");
+    assert_string_equal(mesh_test_client_join(mesh_test_connect(k.node, "x", "[]"), "rooms", "Room", "r", NULL),
+                        "MESH_EINVAL");
+    assert_string_equal(mesh_test_call(k.node, "rooms", "mesh_endpoint", "r", "1"), "MESH_EINIT");
+    assert_int_equal(mesh_client_read(mesh_constant("%{id: 1}"), &client), MESH_ENOMATCH);
+    assert_string_equal(tell("Room", "{:blobs, 1, 2}"), ":MESH_OK");
+    HEARS(ada, "{\"blob\", {:binary, <<0, 0>>}}");
+}
+
+static void a_process_with_clients_does_not_sleep(void **state)
+{
+    (void)state;
+    mesh_test_client *ada = joined(k.front, "ada", "Room");
+    uint64_t count = 1;
+    mesh_test_advance(15000);
+    OK(mesh_passivate(k.node, "rooms", 0, &count));
+    assert_int_equal(count, 0);
+    HEARS(ada, "");
+    mesh_test_client_leave(ada);
+    mesh_test_advance(15000);
+    assert_int_equal(stats_of(k.node, "Room").processes, 0);
+    assert_int_equal(sizeof(struct relations), 136); /* as without live clients, like struct actor */
+}
+
+static void a_join_that_times_out_is_left(void **state)
+{
+    (void)state;
+    mesh_test_client *ada = joined(k.node, "ada", "Room"), *bob = mesh_test_connect(k.front, "bob", NULL);
+    assert_string_equal(mesh_test_client_join(bob, "rooms", "Room", "r", ":defer"), "MESH_ETIMEOUT");
+    mesh_test_advance(500);
+    assert_string_equal(k.left, "bob ");
+    assert_string_equal(mesh_test_client_join(bob, "rooms", "Room", "r", "{:suspend, 10}"), "{:ok, 1}");
+    mesh_test_delay(k.node, k.front, 2000);
+    open_gateway(k.front);
+    const mesh_request hasty = {.capability = "rooms", .module = "Room", .id = mesh_str("r"), .timeout_ms = 100};
+    OK(mesh_endpoint_join(g.endpoint, &hasty, &(mesh_identity){.subject = mesh_str("g")}, NULL, &(mesh_join *){NULL}));
+    mesh_test_advance(2500);
+    assert_true(g.joined == 0 && g.error == MESH_ETIMEOUT);
+    assert_string_equal(k.left, "bob g ");
+    assert_string_equal(tell("Room", ":list"), "{2, \" ada bob\"}");
+    HEARS(ada, "{\"said\", 1}");
+    mesh_endpoint_close(g.endpoint);
+}
+
+/* The room's mailbox takes 8 messages, so some of the leaves must be repeated. */
+static void a_large_room_gets_one_callback_for_each_broadcast(void **state)
+{
+    enum { JOINS = 1500 };
+    static mesh_join *joins[JOINS];
+    (void)state;
+    open_gateway(k.front);
+    for (size_t i = 0; i < JOINS; i++)
+        joins[i] = settle_join("Room", (mesh_term){0});
+    tell("Room", ":say");
+    mesh_test_settle();
+    assert_true(g.joined == JOINS && g.rooms == 1 && g.broadcasts == 1);
+    mesh_test_client *busy = joined(k.node, "busy", "Room");
+    for (size_t i = 0; i < JOINS; i++)
+        mesh_endpoint_leave(joins[i]);
+    mesh_test_client_push(busy, "x", "{:suspend, 1000}");
+    mesh_test_advance(2000);
+    assert_true(g.ended[MESH_JOIN_LEFT] == JOINS && g.emptied == 1 && k.lefts == JOINS);
+    assert_true(times_reached(k.node, "max_mailbox") > 0);
+    assert_int_equal(stats_of(k.node, NULL).clients, 1);
+    mesh_endpoint_close(g.endpoint);
+}
+
+/* ---- Lost joins ---- */
+
+static void the_end_of_a_life_is_told(void **state)
+{
+    (void)state;
+    mesh_test_client *ada = joined(k.node, "ada", "Saved"), *bob = joined(k.front, "bob", "Saved");
+    tell("Saved", ":stop");
+    assert_string_equal(mesh_test_client_push(bob, "x", ":say"), "MESH_ENOPROCESS");
+    HEARS(ada, ":lost");
+    HEARS(bob, ":lost");
+    assert_true(stats_of(k.node, "Saved").processes == 0 && k.events == 0 && k.lefts == 0);
+    assert_true(stats_of(k.node, NULL).clients == 0 && stats_of(k.front, NULL).lost_joins == 1);
+    ada = joined(k.front, "ada", "Saved");
+    assert_string_equal(mesh_test_client_push(ada, "x", ":crash"), "MESH_ECRASHED");
+    HEARS(ada, ":lost"); /* and not what the discarded step has said */
+    mesh_test_advance(1000);
+    ada = joined(k.front, "ada", "Saved");
+    OK(mesh_exitf(k.node, &k.pid, ":kill"));
+    HEARS(ada, ":lost");
+    ada = joined(k.front, "ada", "Room");
+    OK(mesh_unregister_capabilities(k.node, rooms, 1));
+    mesh_test_advance(100);
+    HEARS(ada, ":lost");
+}
+
+static void an_event_never_reaches_another_life(void **state)
+{
+    (void)state;
+    mesh_test_client *ada = joined(k.front, "ada", "Room");
+    mesh_test_delay(k.node, k.front, 1000);
+    tell("Room", ":stop");
+    tell("Room", ":say");
+    assert_string_equal(mesh_test_client_push(ada, "x", ":say"), "MESH_ENOPROCESS");
+    assert_int_equal(k.events, 0);
+    HEARS(ada, ":lost");
+}
+
+static void a_lost_link_or_gateway_is_told_to_both_sides(void **state)
+{
+    (void)state;
+    mesh_test_client *ada = joined(k.front, "ada", "Room");
+    mesh_test_break(k.node, k.front);
+    mesh_test_advance(3000);
+    HEARS(ada, ":lost");
+    assert_string_equal(k.left, "ada ");
+    open_gateway(k.front);
+    settle_join("Room", (mesh_term){0});
+    mesh_endpoint_close(g.endpoint);
+    assert_true(g.ended[MESH_JOIN_LOST] == 1 && g.error == MESH_ESTOPPING && g.emptied == 1);
+    joined(k.front, "bob", "Room");
+    mesh_test_crash(k.front);
+    mesh_test_advance(100);
+    assert_string_equal(k.left, "ada g bob ");
+}
+
+static void hold_endpoint(bool holds)
+{
+    struct class *class;
+    OK(runtime_class_here(&k.front->runtime, "mesh_endpoint", "mesh_supervised", &class));
+    class->max_mailbox = holds ? 0 : 1000;
+}
+
+static void a_dropped_last_message_is_told(void **state)
+{
+    (void)state;
+    mesh_test_client *ada = joined(k.front, "ada", "Room");
+    for (int count = 1; count <= 2000; count += 1999) {
+        hold_endpoint(true);
+        tell("Room", count == 1 ? ":say" : "{:blobs, 2000, 1}");
+        mesh_test_settle();
+        hold_endpoint(false);
+        HEARS(ada, ":lost");
+        assert_string_equal(tell("Room", ":list"), "{0, \"\"}");
+        mesh_test_client_join(ada, "rooms", "Room", "r", NULL);
+    }
+    assert_int_equal(times_reached(k.front, "endpoint_queue"), 2001);
+}
+
+static int (*real_send)(void *context, const mesh_pid *pid, const struct signal *signal);
+static int send_result;
+
+static int lose_one_send(void *context, const mesh_pid *pid, const struct signal *signal)
+{
+    (void)context, (void)pid, (void)signal;
+    k.node->runtime.remote.send = real_send;
+    return send_result;
+}
+
+static void lose_next_send(int result)
+{
+    real_send = k.node->runtime.remote.send;
+    k.node->runtime.remote.send = lose_one_send;
+    send_result = result;
+}
+
+static void a_failed_send_or_a_missing_number_is_told(void **state)
+{
+    (void)state;
+    mesh_test_client *ada = joined(k.front, "ada", "Saved");
+    lose_next_send(MESH_EBUSY);
+    tell("Saved", ":say");
+    HEARS(ada, ":lost");
+    ada = joined(k.front, "bob", "Saved");
+    lose_next_send(MESH_OK);
+    tell("Saved", ":say");
+    tell("Saved", ":say");
+    HEARS(ada, ":lost");
+    assert_string_equal(k.left, "ada bob ");
+    lose_next_send(MESH_OK); /* the acceptance */
+    assert_string_equal(mesh_test_client_join(ada, "rooms", "Saved", "r", NULL), "MESH_ETIMEOUT");
+    mesh_test_settle();
+    assert_string_equal(tell("Saved", ":list"), "{0, \"\"}");
+}
+
+/* The process sees the link end while the acceptance is on its way, and before the endpoint has a monitor. */
+static void a_stream_that_has_closed_before_its_monitor_is_told(void **state)
+{
+    (void)state;
+    open_gateway(k.front);
+    mesh_test_delay(k.node, k.front, 100);
+    settle_join("Room", (mesh_term){0});
+    lose_next_send(MESH_OK);
+    const struct signal reset = {.kind = MESSAGE_CLIENTS, .ref = CLIENTS_RESET};
+    OK(signal_send(&k.node->runtime, k.pid.number, &reset));
+    mesh_test_advance(1000);
+    assert_true(g.joined == 1 && g.ended[MESH_JOIN_LOST] == 1);
+    mesh_endpoint_close(g.endpoint);
+}
+
+/* A cast, since the retry of a call would end the stale process anyway. */
+static void a_refused_save_is_told_and_not_heard(void **state)
+{
+    (void)state;
+    mesh_test_client *ada = joined(k.front, "ada", "Saved");
+    const mesh_term other = mesh_constant("%{said: 7}");
+    fake_write(&k.fake, &saved_r, (struct store_version){.count = 9, .activation = 9},
+               (mesh_bytes){other.data, other.len});
+    OK(mesh_castf(k.node, &(mesh_request){.capability = "rooms", .module = "Saved", .id = mesh_str("r")}, "1"));
+    HEARS(ada, ":lost");
+    assert_string_equal(mesh_test_client_join(ada, "rooms", "Saved", "r", NULL), "{:ok, 7}");
+}
+
+static void a_healed_partition_is_told(void **state)
+{
+    (void)state;
+    mesh_node *b = start("b@test", true);
+    mesh_test_advance(3000);
+    mesh_test_cut(k.node, b);
+    mesh_test_cut(k.front, b);
+    mesh_test_advance(8000);
+    mesh_test_client *ada = joined(k.node, "ada", "Room"), *bob = joined(b, "bob", "Room");
+    assert_int_equal(k.starts, 2);
+    mesh_test_heal();
+    mesh_test_advance(8000);
+    HEARS(ada, ":lost");
+    HEARS(bob, ":lost");
+}
+
+static void a_node_without_clients_is_named(void **state)
+{
+    (void)state;
+    struct cluster *cluster = k.front->membership->cluster;
+    for (uint16_t i = 0; i < cluster->member_count; i++)
+        cluster->members[i].features &= ~(uint64_t)CLUSTER_CLIENTS;
+    open_gateway(k.front);
+    settle_join("Room", (mesh_term){0});
+    assert_error(g.error, MESH_ENOCLIENTS);
+    assert_string_equal(request(mesh_test_connect(k.front, "ada", NULL), "Saved", NULL, "key"), "MESH_ENOCLIENTS");
+    assert_int_equal(k.starts, 0);
+    mesh_endpoint_close(g.endpoint);
+}
+
+/* ---- Strangers ---- */
+
+static void a_refusal_of_a_stranger_leaves_nothing(void **state)
+{
+    (void)state;
+    mesh_test_client *eve = mesh_test_connect(k.front, "eve", NULL);
+    for (int i = 0; i < 2; i++) {
+        const char *module = i == 0 ? "Room" : "Saved";
+        assert_string_equal(request(eve, module, "{:reply, :error}", i == 0 ? NULL : "key"), "{:error, nil}");
+        assert_true(!is_stored() && stats_of(k.node, module).processes == 0);
+        assert_string_equal(mesh_test_client_join(eve, "rooms", module, "r", "{:reply, 1}"), "{:error, 1}");
+        assert_true(!is_stored() && stats_of(k.node, module).processes == 0);
+        assert_string_equal(request(eve, module, ":drop", NULL), "MESH_ENOREPLY");
+        assert_true(!is_stored() && stats_of(k.node, module).processes == 0);
+        assert_string_equal(mesh_test_client_join(eve, "rooms", module, "r", ":defer"), "MESH_ETIMEOUT");
+        mesh_test_advance(500);
+        assert_true(!is_stored() && stats_of(k.node, module).processes == 0);
+    }
+    assert_true(stats_of(k.node, NULL).snapshots == 0 && stats_of(k.node, NULL).dropped == 0 && k.starts == 8);
+}
+
+static void a_refusal_deletes_nothing_that_was_answered(void **state)
+{
+    (void)state;
+    mesh_test_client *eve = mesh_test_connect(k.front, "eve", NULL);
+    open_gateway(k.front);
+    for (int i = 0; i < 2; i++) {
+        const char *module = i == 0 ? "Room" : "Saved";
+        settle_join(module, mesh_constant(":defer"));
+        assert_string_equal(request(eve, module, "{:reply, :error}", NULL), "{:error, nil}");
+        tell(module, ":say");
+        OK(mesh_replyf(k.deferred, ":error"));
+        assert_string_equal(request(eve, module, NULL, NULL), "{:ok, 3}");
+    }
+    tell("Saved", ":stop");
+    assert_string_equal(request(eve, "Saved", "{:reply, :error}", NULL), "{:error, nil}");
+    assert_true(is_stored());
+    assert_string_equal(mesh_test_client_request(eve, "rooms", "Saved", "s", "x", ":say", NULL), "{:ok, 1}");
+    mesh_test_client_request(eve, "rooms", "Saved", "s", "x", "{:reply, :error}", NULL);
+    assert_string_equal(mesh_test_client_request(eve, "rooms", "Saved", "s", "x", NULL, NULL), "{:ok, 2}");
+    mesh_endpoint_close(g.endpoint);
+}
+
+static void public_keys_belong_to_a_subject(void **state)
+{
+    (void)state;
+    mesh_test_client *ada = mesh_test_connect(k.front, "ada", "%{\"exp\" => 1}");
+    char long_key[MESH_PUBLIC_KEY_MAX] = {0};
+    assert_string_equal(request(ada, "Saved", ":say", "key"), "{:ok, 1}");
+    assert_string_equal(request(mesh_test_connect(k.node, "ada", "%{\"exp\" => 2}"), "Saved", ":say", "key"),
+                        "{:ok, 1}");
+    assert_string_equal(request(mesh_test_connect(k.node, "ad", NULL), "Saved", ":say", "akey"), "{:ok, 2}");
+    assert_string_equal(request(mesh_test_connect(k.node, "bob", NULL), "Saved", ":say", "key"), "{:ok, 3}");
+    assert_string_equal(request(ada, "Saved", ":who", "key"), "MESH_EINVAL");
+    assert_string_equal(mesh_test_client_request(ada, "rooms", "Saved", "r", "other", ":say", "key"), "MESH_EINVAL");
+    assert_string_equal(request(mesh_test_connect(k.node, NULL, NULL), "Saved", ":say", "key"), "MESH_EINVAL");
+    assert_string_equal(request(ada, "Room", ":say", "key"), "MESH_ENOTDURABLE");
+    assert_string_equal(request(ada, "Saved", ":say", memset(long_key, 'k', sizeof long_key - 3)), "{:ok, 4}");
+    assert_string_equal(request(ada, "Saved", ":say", memset(long_key, 'k', sizeof long_key - 2)), "MESH_EINVAL");
+}
+
+/* ---- Limits ---- */
+
+static void limits_are_counted(void **state)
+{
+    (void)state;
+    k.node->clients.max_clients = 2;
+    k.front->clients.max_unanswered = 1;
+    mesh_test_client *ada = joined(k.node, "ada", "Room");
+    open_gateway(k.front);
+    settle_join("Room", mesh_constant(":defer"));
+    assert_int_equal(begin_join("Room", (mesh_term){0}, &(mesh_join *){NULL}), MESH_EBUSY);
+    assert_int_equal(times_reached(k.front, "unanswered_joins"), 1);
+    assert_string_equal(mesh_test_client_join(mesh_test_connect(k.node, "bob", NULL), "rooms", "Room", "r", NULL),
+                        "MESH_ELIMIT");
+    assert_int_equal(times_reached(k.node, "clients"), 1);
+    mesh_test_client_leave(ada);
+    assert_string_equal(tell("Room", "{:blobs, 5, 1000000}"), ":MESH_OK");
+    mesh_test_settle();
+    assert_true(g.ended[MESH_JOIN_REFUSED] == 1 && g.error == MESH_EBUSY);
+    assert_int_equal(times_reached(k.node, "held_events"), 1);
+    assert_string_equal(k.left, "ada g ");
+    mesh_endpoint_close(g.endpoint);
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(clients_join_hear_and_leave),
+        TEST(replies_follow_the_table),
+        TEST(a_client_hears_what_follows_its_reply),
+        TEST(a_deferred_reply_has_a_place_among_the_events),
+        TEST(an_ejected_client_first_hears_the_rest),
+        TEST(bad_events_are_refused),
+        TEST(a_process_with_clients_does_not_sleep),
+        TEST(a_join_that_times_out_is_left),
+        TEST(a_large_room_gets_one_callback_for_each_broadcast),
+        TEST(the_end_of_a_life_is_told),
+        TEST(an_event_never_reaches_another_life),
+        TEST(a_lost_link_or_gateway_is_told_to_both_sides),
+        TEST(a_dropped_last_message_is_told),
+        TEST(a_failed_send_or_a_missing_number_is_told),
+        TEST(a_stream_that_has_closed_before_its_monitor_is_told),
+        TEST(a_refused_save_is_told_and_not_heard),
+        TEST(a_healed_partition_is_told),
+        TEST(a_node_without_clients_is_named),
+        TEST(a_refusal_of_a_stranger_leaves_nothing),
+        TEST(a_refusal_deletes_nothing_that_was_answered),
+        TEST(public_keys_belong_to_a_subject),
+        TEST(limits_are_counted),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
