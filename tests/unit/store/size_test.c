@@ -51,13 +51,17 @@ static void ignore_outcome(struct store_save *save, int outcome)
     (void)outcome;
 }
 
-/* Unlike step_save, it checks the store's invariants only once. */
+/* Unlike step_save, it checks the store's invariants only once. The lock holds back the first commit, so that the
+ * saves form few commits, however the threads are scheduled. */
 static void save_all(struct store *store, struct step *steps, int count)
 {
+    struct file *f = store->context;
+    pthread_mutex_lock(&f->lock);
     for (int i = 0; i < count; i++) {
         steps[i].save.done = ignore_outcome;
         store_put(store, &steps[i].save);
     }
+    pthread_mutex_unlock(&f->lock);
     store_flush(store, LONG_MS);
     for (int i = 0; i < count; i++)
         assert_int_equal(steps[i].save.outcome, MESH_OK);
