@@ -1,6 +1,6 @@
 /* The phases of an HTTP connection:
  *
- *    IDLE -> RECEIVING -> [HELD] -> SENDING -> IDLE, closed, or LINGERING -> closed
+ *    IDLE -> RECEIVING -> [HELD] -> SENDING -> IDLE, closed, upgraded, or LINGERING -> closed
  *
  * Closing a socket with unread input resets it, which can destroy the response. So the body of a rejected request is
  * read and discarded, and a connection whose client may still be sending lingers: it sends the end of its output, and
@@ -27,8 +27,10 @@ struct connection {
     void *exchange;               /* NULL until the head is complete */
     uint8_t *unread;              /* pipelined input */
     size_t unread_at, unread_len;
-    size_t received;   /* since the last head */
-    uint64_t since_ms; /* start of the phase */
+    size_t received;                /* since the last head */
+    uint64_t since_ms;              /* start of the phase */
+    connection_upgrade_fn upgraded; /* NULL unless the response is 101 */
+    void *upgrade_context;
     enum connection_phase phase;
     bool over_limit, used;
     bool complete; /* the whole request has been read */
@@ -165,6 +167,17 @@ void connection_respond(struct connection *c, unsigned status, mesh_bytes header
     connection_enter(c, CONNECTION_SENDING);
 }
 
+void connection_upgrade(struct connection *c, mesh_bytes headers, connection_upgrade_fn upgraded, void *context)
+{
+    assert(c->phase == CONNECTION_RECEIVING && c->complete);
+    c->upgraded = upgraded;
+    c->upgrade_context = context;
+    stream_write(c->stream, mesh_str("HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\n"));
+    stream_write(c->stream, headers);
+    stream_write(c->stream, mesh_str("\r\n"));
+    connection_enter(c, CONNECTION_SENDING);
+}
+
 void connection_hold(struct connection *c)
 {
     connection_enter(c, CONNECTION_HELD);
@@ -222,11 +235,28 @@ static void connection_parse_unread(struct connection *c)
     c->unread = NULL;
 }
 
+/* The stream is NULL if it is closed. */
+static void connection_free(struct connection *c, struct stream *stream)
+{
+    const mesh_bytes unread =
+        c->unread != NULL ? (mesh_bytes){c->unread + c->unread_at, c->unread_len - c->unread_at} : mesh_str("");
+    connection_end_request(c);
+    atomic_fetch_sub_explicit(&c->all->count, 1, memory_order_relaxed);
+    if (c->upgraded != NULL)
+        c->upgraded(c->upgrade_context, stream, unread);
+    free(c->unread);
+    free(c);
+}
+
 static void connection_on_sent(void *context)
 {
     struct connection *c = context;
     if (c->phase != CONNECTION_SENDING) /* 100 Continue */
         return;
+    if (c->upgraded != NULL) {
+        connection_free(c, c->stream);
+        return;
+    }
     if (c->last) {
         connection_finish(c);
         return;
@@ -260,11 +290,7 @@ static void connection_on_sweep(void *context)
 
 static void connection_on_closed(void *context)
 {
-    struct connection *c = context;
-    connection_end_request(c);
-    atomic_fetch_sub_explicit(&c->all->count, 1, memory_order_relaxed);
-    free(c->unread);
-    free(c);
+    connection_free(context, NULL);
 }
 
 void connection_start(struct connections *all, struct stream *stream, bool over_limit)

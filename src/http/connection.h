@@ -52,6 +52,14 @@ void connection_start(struct connections *all, struct stream *stream, bool over_
 /* Queues the response. `headers` has complete lines, and is copied. The body is borrowed until `end`. */
 void connection_respond(struct connection *c, unsigned status, mesh_bytes headers, mesh_bytes body);
 
+/* Takes over the stream with stream_switch. `unread` is borrowed input that followed the request. If the connection has
+ * closed instead, the stream is NULL. */
+typedef void (*connection_upgrade_fn)(void *context, struct stream *stream, mesh_bytes unread);
+
+/* In place of connection_respond: queues the response 101. Once that is sent, the connection ends without closing its
+ * stream. `upgraded` is called exactly once. */
+void connection_upgrade(struct connection *c, mesh_bytes headers, connection_upgrade_fn upgraded, void *context);
+
 /* Suspends the request, without a deadline, until any thread calls connection_wake exactly once. Then `run` is called
  * again, or `end` if the connection has failed. */
 void connection_hold(struct connection *c);

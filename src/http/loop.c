@@ -10,10 +10,37 @@
 /* Doubling the loops halves their load, so the gap between the two shares prevents oscillation. */
 enum { LOOPS_BUSY_PERCENT = 70, LOOPS_CALM_PERCENT = 50, LOOPS_SAMPLE_NS = 250000000 };
 
+void loop_post(struct loop *loop, struct loop_task *task)
+{
+    struct loop_task *first = atomic_load_explicit(&loop->tasks, memory_order_relaxed);
+    do
+        task->next = first;
+    while (
+        !atomic_compare_exchange_weak_explicit(&loop->tasks, &first, task, memory_order_release, memory_order_relaxed));
+    if (first == NULL)
+        uv_async_send(&loop->wakeup);
+}
+
+static void loop_run_tasks(struct loop *loop)
+{
+    struct loop_task *oldest = NULL, *next;
+    for (struct loop_task *t = atomic_exchange_explicit(&loop->tasks, NULL, memory_order_acquire); t != NULL;
+         t = next) {
+        next = t->next;
+        t->next = oldest;
+        oldest = t;
+    }
+    for (struct loop_task *t = oldest; t != NULL; t = next) {
+        next = t->next;
+        t->run(t);
+    }
+}
+
 static void loop_on_wakeup(uv_async_t *handle)
 {
     struct loop *loop = handle->data;
     stream_take_inbox(loop);
+    loop_run_tasks(loop);
     if (atomic_load(&loop->sweep) && atomic_exchange(&loop->sweep, false))
         stream_sweep_all(loop);
     if (atomic_load(&loop->stop))
@@ -57,6 +84,7 @@ static void loop_destroy(struct loop *loop)
     loop->closing = true;
     stream_close_all(loop);
     stream_take_inbox(loop);
+    loop_run_tasks(loop);
     uv_close((uv_handle_t *)&loop->wakeup, NULL);
     uv_close((uv_handle_t *)&loop->turn_end, NULL);
     loop_free(loop);

@@ -13,6 +13,12 @@
 
 enum { LOOPS_MAX = 16, LOOP_READ_BYTES = 32768 };
 
+/* Work for a loop's thread, embedded in the sender's own struct. */
+struct loop_task {
+    struct loop_task *next;
+    void (*run)(struct loop_task *task);
+};
+
 struct loop {
     uv_loop_t uv;
     uv_async_t wakeup;
@@ -21,11 +27,13 @@ struct loop {
     pthread_t thread;
 
     /* Written by any thread before it signals `wakeup`. */
-    _Atomic(struct stream *) inbox; /* woken and arriving streams; release by the sender, acquire by the loop */
-    atomic_bool sweep, stop;        /* sequentially consistent */
+    _Atomic(struct stream *) inbox;    /* woken and arriving streams; release by the sender, acquire by the loop */
+    _Atomic(struct loop_task *) tasks; /* newest first; likewise */
+    atomic_bool sweep, stop;           /* sequentially consistent */
 
     /* The loop's thread only. */
-    struct stream *streams, *unsent;
+    struct stream *streams, *unswept; /* with and without a `sweep` callback */
+    struct stream *unsent;
     uint32_t accepted;
     bool closing;
     uint8_t input[LOOP_READ_BYTES];
@@ -37,6 +45,10 @@ struct loops {
     unsigned started, max;
     uint64_t sampled_ns, cpu_ns;
 };
+
+/* Makes the loop run a task, after those posted before it. Any thread may call it until loops_fini, which runs the
+ * remaining tasks. */
+void loop_post(struct loop *loop, struct loop_task *task);
 
 /* Creates the first loop, whose handles the caller may add until loops_start. max_threads 0 selects the number of
  * cores. Both return false if descriptors or threads are exhausted; after loops_init has succeeded, call loops_fini. */

@@ -5,28 +5,37 @@
 
 #include <assert.h>
 #include <errno.h>
+#include <limits.h>
 #include <stdlib.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
 #include "http/loop.h"
 
+enum { STREAM_BLOCK_OVERHEAD_BYTES = 32 /* its header, its allocation and its place in the queue */ };
+
 struct stream {
-    uv_poll_t poll;
+    /* The fields that queueing a block needs come first, to share a cache line. */
+    struct stream_block **blocks; /* queued from first_block to end_block; output_sent counts within the first */
+    uint32_t first_block, end_block, blocks_cap;
+    int events; /* those that `poll` waits for */
+    size_t waiting_bytes;
     struct loop *loop;
+    struct stream *next_unsent;
+    int fd;
+    bool attached; /* `poll` is open, and the stream is in a list of its loop */
+    bool unsent;   /* in loop->unsent */
+    bool paused, closing;
+
     const struct stream_protocol *protocol;
     void *context;
-    struct stream *prev, *next; /* in loop->streams */
-    struct stream *next_unsent, *next_in_inbox;
     uint8_t *output;
     size_t output_len, output_cap, output_sent;
     mesh_bytes lent; /* the part that is not sent yet */
-    int fd;
-    int events;      /* those that `poll` waits for */
+    struct stream *prev, *next, *next_in_inbox;
     uint32_t serial; /* selects the loop */
-    bool attached;   /* `poll` is open, and the stream is in loop->streams */
-    bool unsent;     /* in loop->unsent */
-    bool paused, held, closing;
+    bool held;
+    uv_poll_t poll;
 };
 
 static void stream_on_ready(uv_poll_t *poll, int status, int events);
@@ -48,8 +57,32 @@ static void stream_free(struct stream *s)
 {
     s->protocol->closed(s->context); /* first, so that a client that sees the close finds its slot free */
     close(s->fd);
+    for (uint32_t i = s->first_block; i < s->end_block; i++)
+        stream_block_release(s->blocks[i]);
+    free(s->blocks);
     free(s->output);
     free(s);
+}
+
+static struct stream **stream_list(const struct stream *s)
+{
+    return s->protocol->sweep != NULL ? &s->loop->streams : &s->loop->unswept;
+}
+
+static void stream_link(struct stream *s)
+{
+    s->prev = NULL;
+    s->next = *stream_list(s);
+    if (s->next != NULL)
+        s->next->prev = s;
+    *stream_list(s) = s;
+}
+
+static void stream_unlink(struct stream *s)
+{
+    *(s->prev != NULL ? &s->prev->next : stream_list(s)) = s->next;
+    if (s->next != NULL)
+        s->next->prev = s->prev;
 }
 
 static bool stream_attach(struct stream *s)
@@ -59,11 +92,7 @@ static bool stream_attach(struct stream *s)
         return false;
     s->poll.data = s;
     s->attached = true;
-    s->prev = NULL;
-    s->next = loop->streams;
-    if (s->next != NULL)
-        s->next->prev = s;
-    loop->streams = s;
+    stream_link(s);
     stream_wait_for(s, UV_READABLE);
     return true;
 }
@@ -100,9 +129,7 @@ static void stream_on_detached(uv_handle_t *handle)
 
 static void stream_detach(struct stream *s)
 {
-    *(s->prev != NULL ? &s->prev->next : &s->loop->streams) = s->next;
-    if (s->next != NULL)
-        s->next->prev = s->prev;
+    stream_unlink(s);
     s->attached = false;
     s->events = 0;
     uv_close((uv_handle_t *)&s->poll, stream_on_detached);
@@ -125,6 +152,20 @@ void stream_start(struct stream *s, const struct stream_protocol *protocol, void
     s->context = context;
     s->loop = stream_home(s);
     stream_post(s);
+}
+
+void stream_switch(struct stream *s, const struct stream_protocol *protocol, void *context)
+{
+    assert(s->attached && !s->held && s->output == NULL && s->lent.len == 0);
+    stream_unlink(s);
+    s->protocol = protocol;
+    s->context = context;
+    stream_link(s);
+}
+
+struct loop *stream_loop(const struct stream *s)
+{
+    return s->loop;
 }
 
 void stream_close(struct stream *s)
@@ -169,6 +210,17 @@ static void stream_mark_unsent(struct stream *s)
     s->loop->unsent = s;
 }
 
+/* Returns the number of bytes sent, or -1. Closes the stream unless the failure is temporary. */
+static ssize_t stream_send(struct stream *s, struct iovec *parts, size_t count)
+{
+    const struct msghdr message = {.msg_iov = parts, .msg_iovlen = count};
+    const ssize_t sent = count == 1 ? send(s->fd, parts[0].iov_base, parts[0].iov_len, MSG_NOSIGNAL)
+                                    : sendmsg(s->fd, &message, MSG_NOSIGNAL);
+    if (sent < 0 && errno != EAGAIN && errno != EINTR)
+        stream_close(s);
+    return sent;
+}
+
 void stream_write(struct stream *s, mesh_bytes bytes)
 {
     assert(s->lent.len == 0 && bytes.len > 0);
@@ -200,29 +252,125 @@ static bool stream_advance(struct stream *s, size_t sent)
     return s->output_sent == s->output_len && s->lent.len == 0;
 }
 
-static void stream_flush(struct stream *s)
+/* Returns true if all bytes are sent. After an error, the stream is closing. */
+static bool stream_send_bytes(struct stream *s)
 {
     struct iovec parts[] = {{s->output != NULL ? s->output + s->output_sent : NULL, s->output_len - s->output_sent},
                             {(void *)(uintptr_t)s->lent.data, s->lent.len}};
-    const struct msghdr message = {.msg_iov = parts, .msg_iovlen = 2};
-    const ssize_t sent = parts[1].iov_len == 0 ? send(s->fd, parts[0].iov_base, parts[0].iov_len, MSG_NOSIGNAL)
-                                               : sendmsg(s->fd, &message, MSG_NOSIGNAL);
-    if (sent < 0 && errno != EAGAIN && errno != EINTR) {
-        stream_close(s);
-    } else if (sent < 0 || !stream_advance(s, (size_t)sent)) {
-        stream_wait_for(s, s->events | UV_WRITABLE);
-    } else {
-        free(s->output);
-        s->output = NULL;
-        s->output_len = s->output_cap = s->output_sent = 0;
+    const ssize_t sent = stream_send(s, parts, parts[1].iov_len == 0 ? 1 : 2);
+    if (sent < 0 || !stream_advance(s, (size_t)sent))
+        return false;
+    free(s->output);
+    s->output = NULL;
+    s->output_len = s->output_cap = s->output_sent = 0;
+    return true;
+}
+
+/* ---- Shared output ---- */
+
+struct stream_block *stream_block_create(size_t len)
+{
+    struct stream_block *block = malloc(sizeof *block + len);
+    if (block != NULL)
+        *block = (struct stream_block){.refs = 1, .len = len};
+    return block;
+}
+
+void stream_block_release(struct stream_block *block)
+{
+    if (--block->refs == 0)
+        free(block);
+}
+
+/* Moves the queue to the front of its array, and leaves room for as many blocks again. */
+static void stream_make_room(struct stream *s)
+{
+    const size_t size = sizeof(struct stream_block *);
+    if (s->first_block > 0)
+        memmove(s->blocks, s->blocks + s->first_block, (s->end_block - s->first_block) * size);
+    s->end_block -= s->first_block;
+    s->first_block = 0;
+    s->blocks_cap = s->end_block == 0 ? 1 : 2 * s->end_block + 30;
+    s->blocks = realloc(s->blocks, s->blocks_cap * size);
+    if (s->blocks == NULL)
+        abort();
+}
+
+void stream_share(struct stream *s, struct stream_block *block)
+{
+    if (s->end_block > 0)
+        s->waiting_bytes += block->len + STREAM_BLOCK_OVERHEAD_BYTES;
+    if (s->end_block == s->blocks_cap)
+        stream_make_room(s);
+    s->blocks[s->end_block++] = block;
+    block->refs++;
+    stream_mark_unsent(s);
+}
+
+bool stream_has_blocks(const struct stream *s)
+{
+    return s->end_block > 0;
+}
+
+size_t stream_waiting_bytes(const struct stream *s)
+{
+    return s->waiting_bytes;
+}
+
+static void stream_advance_blocks(struct stream *s, size_t sent)
+{
+    s->output_sent += sent;
+    while (s->first_block < s->end_block && s->output_sent >= s->blocks[s->first_block]->len) {
+        s->output_sent -= s->blocks[s->first_block]->len;
+        stream_block_release(s->blocks[s->first_block++]);
+        if (s->first_block < s->end_block)
+            s->waiting_bytes -= s->blocks[s->first_block]->len + STREAM_BLOCK_OVERHEAD_BYTES;
+    }
+}
+
+/* Like stream_send_bytes. */
+static bool stream_send_blocks(struct stream *s)
+{
+    struct iovec parts[IOV_MAX];
+    while (s->first_block < s->end_block) {
+        const uint32_t first = s->first_block, count = s->end_block - first < IOV_MAX ? s->end_block - first : IOV_MAX;
+        for (uint32_t i = 0; i < count; i++) {
+            const size_t skipped = i == 0 ? s->output_sent : 0;
+            parts[i] = (struct iovec){s->blocks[first + i]->bytes + skipped, s->blocks[first + i]->len - skipped};
+        }
+        const ssize_t sent = stream_send(s, parts, count);
+        stream_advance_blocks(s, sent > 0 ? (size_t)sent : 0);
+        if (s->first_block < first + count)
+            return false;
+    }
+    assert(s->waiting_bytes == 0 && s->output_sent == 0);
+    free(s->blocks);
+    s->blocks = NULL;
+    s->first_block = s->end_block = s->blocks_cap = 0;
+    return true;
+}
+
+void stream_send_early(struct stream *s)
+{
+    if (!s->closing)
+        (void)stream_send_blocks(s);
+}
+
+/* ---- Sending ---- */
+
+static void stream_flush(struct stream *s)
+{
+    if (s->output != NULL || s->lent.len > 0 ? stream_send_bytes(s) : stream_send_blocks(s)) {
         stream_wait_for(s, s->events & ~UV_WRITABLE);
         s->protocol->sent(s->context);
+    } else if (!s->closing) {
+        stream_wait_for(s, s->events | UV_WRITABLE);
     }
 }
 
 void stream_shutdown(struct stream *s)
 {
-    assert(s->output == NULL && s->lent.len == 0);
+    assert(s->output == NULL && s->lent.len == 0 && s->blocks == NULL);
     (void)shutdown(s->fd, SHUT_WR); /* after a failure, the next read fails too */
 }
 
@@ -315,8 +463,11 @@ void stream_sweep_all(struct loop *loop)
 
 void stream_close_all(struct loop *loop)
 {
-    for (struct stream *s = loop->streams, *next; s != NULL; s = next) {
-        next = s->next;
-        stream_close(s);
+    struct stream *const lists[] = {loop->streams, loop->unswept};
+    for (size_t i = 0; i < sizeof lists / sizeof lists[0]; i++) {
+        for (struct stream *s = lists[i], *next; s != NULL; s = next) {
+            next = s->next;
+            stream_close(s);
+        }
     }
 }

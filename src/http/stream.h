@@ -19,14 +19,29 @@ struct stream_protocol {
     void (*receive)(void *context, mesh_bytes data); /* data is borrowed, and empty at the end of input */
     void (*sent)(void *context);                     /* all output is in the kernel */
     void (*woken)(void *context);                    /* follows stream_wake */
-    void (*sweep)(void *context);                    /* follows loops_sweep: time to check deadlines */
+    void (*sweep)(void *context);                    /* follows loops_sweep: time to check deadlines; may be NULL */
     void (*closed)(void *context);                   /* the last callback */
 };
+
+/* Output that several streams of one loop can queue without a copy. */
+struct stream_block {
+    size_t refs, len;
+    uint8_t bytes[];
+};
+
+/* Returns a block with one reference and uninitialized bytes, or NULL if memory is exhausted. */
+struct stream_block *stream_block_create(size_t len);
+void stream_block_release(struct stream_block *block);
 
 /* stream_create takes ownership of a non-blocking socket. stream_start passes the stream to one of the loops, so the
  * caller may then use neither it nor the context. */
 struct stream *stream_create(struct loop *loop, int fd);
 void stream_start(struct stream *s, const struct stream_protocol *protocol, void *context);
+
+/* Passes a stream that has no output to another protocol. */
+void stream_switch(struct stream *s, const struct stream_protocol *protocol, void *context);
+
+struct loop *stream_loop(const struct stream *s);
 
 /* Returns the loop's monotonic time in milliseconds. */
 uint64_t stream_now_ms(const struct stream *s);
@@ -38,6 +53,16 @@ void stream_pause(struct stream *s, bool paused);
  * `closed`, and nothing may be queued behind them. */
 void stream_write(struct stream *s, mesh_bytes bytes);
 void stream_lend(struct stream *s, mesh_bytes bytes);
+
+/* Queues a reference to a block. The output must consist of blocks only. */
+void stream_share(struct stream *s, struct stream_block *block);
+
+/* Whether blocks are queued, and the memory that those behind the first take. */
+bool stream_has_blocks(const struct stream *s);
+size_t stream_waiting_bytes(const struct stream *s);
+
+/* Sends as many blocks as the kernel takes, without waiting for the end of the turn. `sent` follows only then. */
+void stream_send_early(struct stream *s);
 
 /* Sends the end of the output, which must be empty. */
 void stream_shutdown(struct stream *s);
