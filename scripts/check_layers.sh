@@ -1,8 +1,8 @@
 #!/bin/sh
 # A folder of src/ includes only itself and folders below it; the order is the list of layers here.
 # The parts (subfolders) of src/node/ and src/cli/ are ordered in the same way, below the files of the folder itself.
-# src/http/, src/shell/ and src/cli/ are users of the library: they include public headers, and cli also what is in http
-# and shell. include/ includes nothing of src/.
+# The folders above src/api/ are users of the library: they include public headers, and the other users below
+# them. include/ includes nothing of src/.
 # The folders without I/O include no header that brings a socket, a thread or the clock; in discovery/ and distribution/
 # only the files named *_io do.
 # Prints FILE:LINE for each include that breaks a rule, and fails if there is one.
@@ -13,7 +13,8 @@ cd "${1:-$(dirname "$0")/..}"
 find src include -type f \( -name '*.[ch]' -o -name '*.cc' -o -name '*.cpp' -o -name '*.hpp' \) | LC_ALL=C sort | xargs awk '
     BEGIN {
         n = split("base term placement store trace containers runtime state durable supervisor clients inspect " \
-            "distribution otp discovery cluster elixir remote groups node transfer admin join kit api http shell cli", order, " ")
+            "distribution otp discovery cluster elixir remote groups node transfer admin join kit api http ws " \
+            "gateway shell cli", order, " ")
         for (i = 1; i <= n; i++)
             level[order[i]] = i
         n = split("node/wire node/services node cli/text cli/config cli/client cli/commands cli", order, " ")

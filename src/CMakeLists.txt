@@ -91,5 +91,7 @@ if(NOT PROJECT_IS_TOP_LEVEL) # the library is all that another project takes
 endif()
 
 add_subdirectory(http)
+add_subdirectory(ws)
+add_subdirectory(gateway)
 add_subdirectory(shell)
 add_subdirectory(cli)

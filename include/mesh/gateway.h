@@ -1,5 +1,5 @@
-/* The gateway: the HTTP server of `mesh run --http`, for a node of your own program. It serves calls, /health, /metrics
- * and the dashboard (docs/http.md) on threads of its own.
+/* The gateway: the HTTP server of `mesh run --http`, for a node of your own program. It serves calls, WebSockets,
+ * /health, /metrics and the dashboard (docs/http.md) on threads of its own.
  *
  * It is in a separate library, libmesh-gateway: pkg-config's mesh-gateway, or CMake's mesh::gateway. So mesh.h does not
  * include this header.
@@ -40,6 +40,18 @@ typedef struct mesh_gateway_options {
     bool starting;                 /* answers calls and /health with 503 until mesh_gateway_ready */
     mesh_gateway_notice_fn notice; /* default: text lines on standard error */
     void *notice_context;          /* first argument of the notice callback */
+    /* The limits of WebSockets (docs/live.md). A value over its maximum is lowered to it. */
+    uint32_t max_sockets;          /* open sockets; default 100,000, or less if the limit on open files is low */
+    uint32_t max_subject_sockets;  /* open sockets of one subject; default 32 */
+    uint32_t socket_message_bytes; /* size of a client's message; default 64 KiB, at most 1 MiB */
+    uint32_t socket_queue_bytes;   /* unsent bytes of one socket; default 1 MiB */
+    uint32_t socket_backlog_bytes; /* events that wait for one thread; default 64 MiB */
+    uint32_t socket_topics;        /* topics of one socket; default 128, at most 4,096 */
+    uint32_t socket_calls;         /* pending calls of one socket; default 8, at most 4,096 */
+    uint32_t socket_rate;          /* messages per second from one socket; default 100 */
+    uint32_t socket_handshake_ms;  /* time to send a request to the public port; default 10,000 */
+    uint32_t socket_join_ms;       /* time to join a first topic; default 30,000 */
+    uint32_t socket_heartbeat_ms;  /* silence after which a socket is closed; default 60,000 */
 } mesh_gateway_options;
 
 /* Starts a gateway. The options are copied. The node must run until mesh_gateway_close or mesh_gateway_stop returns.
@@ -61,9 +73,10 @@ MESH_API void mesh_gateway_ready(mesh_gateway *gateway);
 /* Sends clients to other nodes: /health turns 503, and each response ends its connection. Calls are still served. */
 MESH_API void mesh_gateway_drain(mesh_gateway *gateway);
 
-/* Refuses new calls, and waits up to timeout_ms for the pending ones. Returns the number still pending, which fail when
- * the node stops. If the node had peers at the drain, the gateway also stops listening, so that a proxy tries another
- * node. While the store fails, the time counts from the drain. Afterwards, the node may be stopped. */
+/* Closes the WebSockets in batches, within timeout_ms or 5 s. Then refuses new calls, and waits up to timeout_ms for
+ * the pending ones. Returns the number still pending, which fail when the node stops. If the node had peers at the
+ * drain, the gateway also stops listening, so that a proxy tries another node. While the store fails, the time counts
+ * from the drain. Afterwards, the node may be stopped. */
 MESH_API size_t mesh_gateway_close(mesh_gateway *gateway, uint32_t timeout_ms);
 
 /* For crash_flush of mesh_node_options: refuses new calls, and waits up to a second for responses to be sent. Unlike

@@ -47,7 +47,6 @@ add_library(mesh_http STATIC
     exchange_respond.c
     find_route.c
     find_text.c
-    gateway.c
     gather.c
     head.c
     health_reply.c
@@ -70,7 +69,7 @@ add_library(mesh_http STATIC
     ${CMAKE_CURRENT_BINARY_DIR}/page_files.c)
 mesh_unit(mesh_http)
 target_include_directories(mesh_http PUBLIC ${PROJECT_SOURCE_DIR}/include PRIVATE ${PROJECT_SOURCE_DIR}/src)
-target_link_libraries(mesh_http PUBLIC mesh_llhttp PkgConfig::UV PkgConfig::JANSSON Threads::Threads PRIVATE mesh_flags)
+target_link_libraries(mesh_http PUBLIC mesh_llhttp PkgConfig::UV PkgConfig::SSL PkgConfig::JANSSON Threads::Threads PRIVATE mesh_flags)
 
 # The same code for users' programs (mesh/gateway.h). It is apart from libmesh, which so needs no HTTP or JSON library.
 add_library(mesh_gateway SHARED $<TARGET_OBJECTS:mesh_http>)

@@ -69,6 +69,9 @@ int convert_write_plain(mesh_term term, mesh_buf *out);
 
 bool convert_is_utf8(mesh_bytes text);
 
+/* Decodes either alphabet of RFC 4648, with or without padding, into at most text.len * 3 / 4 bytes. */
+bool convert_decode_base64(mesh_bytes text, uint8_t *out, size_t *len);
+
 /* Whether convert_read_exact's limits admit this text. */
 bool convert_fits_exact(mesh_bytes json);
 

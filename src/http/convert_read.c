@@ -93,8 +93,7 @@ static int convert_read_digit_64(char c)
     return c == '+' || c == '-' ? 62 : c == '/' || c == '_' ? 63 : -1;
 }
 
-/* Padding is optional. */
-static bool convert_read_decode_64(mesh_bytes text, uint8_t *out, size_t *len)
+bool convert_decode_base64(mesh_bytes text, uint8_t *out, size_t *len)
 {
     const char *at = text.data;
     size_t count = text.len, n = 0;
@@ -124,7 +123,7 @@ static int convert_read_encoded(json_t *json, const char *form, int (*put)(mesh_
     size_t len;
     if (bytes == NULL)
         return convert_read_fail(MESH_ENOMEM, r->reason, "%s", mesh_strerror(MESH_ENOMEM));
-    int rc = convert_read_decode_64(text, bytes, &len)
+    int rc = convert_decode_base64(text, bytes, &len)
                  ? put(r->out, (mesh_bytes){bytes, len})
                  : convert_read_fail(MESH_EBADTERM, r->reason, "%s: expected base64 of RFC 4648", form);
     free(bytes);

@@ -28,6 +28,7 @@ struct http_server {
     const char *const *hosts;
     size_t host_count;
     size_t max_connections;
+    struct http_sockets sockets;
     struct loops loops;
     struct listener listener;
     struct connections connections;

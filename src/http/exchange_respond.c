@@ -23,13 +23,15 @@ static bool exchange_is_header_value(const char *text)
 void exchange_respond(struct exchange *x, unsigned status, const char *type, const char *headers, mesh_bytes content)
 {
     char lines[RESPONSE_MAX_HEADERS_BYTES];
-    assert(status < METRICS_STATUSES && strlen(type) + strlen(headers) + sizeof x->answered_by + 128 < sizeof lines);
+    assert(status < METRICS_STATUSES && strlen(type) + strlen(headers) + sizeof x->answered_by + 160 < sizeof lines);
     char *at =
         stpcpy(stpcpy(stpcpy(stpcpy(lines, headers), "Content-Type: "), type), "\r\nCache-Control: no-store\r\n");
     if (status == 401)
         at = stpcpy(at, "WWW-Authenticate: Bearer\r\n");
     if (status == 405)
         at = stpcpy(at, exchange_mutates(x) ? "Allow: POST\r\n" : "Allow: GET, HEAD\r\n");
+    if (status == 426)
+        at = stpcpy(at, "Connection: Upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Version: 13\r\n");
     if (status == 429 || status == 503)
         at = stpcpy(at, "Retry-After: 1\r\n");
     if (x->called && x->error == MESH_OK && exchange_is_header_value(x->answered_by))

@@ -19,6 +19,7 @@ enum target_kind {
     TARGET_HEALTH,
     TARGET_LIVE,
     TARGET_DASHBOARD, /* not set by target_parse; see page.h and admin_route.h */
+    TARGET_SOCKET,    /* not set by target_parse; see http_sockets */
 };
 
 enum { HEAD_NAME_SIZE = 4 * 255 + 1, HEAD_MAX_TIMEOUT_MS = 3600000 };

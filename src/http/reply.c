@@ -47,12 +47,17 @@ unsigned reply_status(int error)
     }
 }
 
+void refusal_make(struct http_refusal *refusal, unsigned status, const char *name, const char *message)
+{
+    refusal->status = status;
+    refusal->name = name;
+    snprintf(refusal->message.text, sizeof refusal->message.text, "%s", message);
+}
+
 void refusal_set(struct http_refusal *refusal, int error, const char *message)
 {
-    refusal->status = reply_status(error);
-    refusal->name = mesh_error_name(error);
-    snprintf(refusal->message.text, sizeof refusal->message.text, "%s",
-             message != NULL && message[0] != '\0' ? message : mesh_strerror(error));
+    refusal_make(refusal, reply_status(error), mesh_error_name(error),
+                 message != NULL && message[0] != '\0' ? message : mesh_strerror(error));
 }
 
 int refusal_write(const struct http_refusal *refusal, mesh_term reason, mesh_buf *out)

@@ -16,6 +16,9 @@ struct http_refusal {
  * 502 to 504 for unavailable nodes and timeouts. */
 unsigned reply_status(int error);
 
+/* Initializes a refusal. The name is not copied. */
+void refusal_make(struct http_refusal *refusal, unsigned status, const char *name, const char *message);
+
 /* Initializes a refusal from a library error. A NULL or empty message selects mesh_strerror. */
 void refusal_set(struct http_refusal *refusal, int error, const char *message);
 

@@ -34,9 +34,14 @@ static const mesh_bytes http_request_header_names[HEADER_COUNT] = {
     [HEADER_HOST] = HTTP_REQUEST_NAME("Host"),
     [HEADER_IDEMPOTENCY_KEY] = HTTP_REQUEST_NAME("Idempotency-Key"),
     [HEADER_MESH_TIMEOUT_MS] = HTTP_REQUEST_NAME("Mesh-Timeout-Ms"),
+    [HEADER_ORIGIN] = HTTP_REQUEST_NAME("Origin"),
     [HEADER_SEC_FETCH_SITE] = HTTP_REQUEST_NAME("Sec-Fetch-Site"),
+    [HEADER_SEC_WEBSOCKET_KEY] = HTTP_REQUEST_NAME("Sec-WebSocket-Key"),
+    [HEADER_SEC_WEBSOCKET_PROTOCOL] = HTTP_REQUEST_NAME("Sec-WebSocket-Protocol"),
+    [HEADER_SEC_WEBSOCKET_VERSION] = HTTP_REQUEST_NAME("Sec-WebSocket-Version"),
     [HEADER_TRACEPARENT] = HTTP_REQUEST_NAME("traceparent"),
     [HEADER_TRANSFER_ENCODING] = HTTP_REQUEST_NAME("Transfer-Encoding"),
+    [HEADER_UPGRADE] = HTTP_REQUEST_NAME("Upgrade"),
 };
 
 /* Records the first fault. Returns the result with which a callback stops llhttp. */
@@ -119,6 +124,7 @@ static int http_request_on_head(llhttp_t *parser)
     r->length = parser->content_length;
     r->is_http_1_0 = parser->http_minor == 0;
     r->keep_alive = llhttp_should_keep_alive(parser) != 0 && (parser->flags & F_CONNECTION_CLOSE) == 0;
+    r->wants_upgrade = (parser->flags & F_CONNECTION_UPGRADE) != 0;
     r->expects_continue = expect != NULL && !r->is_http_1_0 && strcasecmp(expect, "100-continue") == 0 &&
                           (r->length > 0 || (parser->flags & F_CHUNKED) != 0);
     if (parser->http_major != 1)

@@ -19,9 +19,14 @@ enum http_request_header {
     HEADER_HOST,
     HEADER_IDEMPOTENCY_KEY, /* keeps its trailing blanks, which are part of the keys that earlier releases stored */
     HEADER_MESH_TIMEOUT_MS,
+    HEADER_ORIGIN,
     HEADER_SEC_FETCH_SITE,
+    HEADER_SEC_WEBSOCKET_KEY,
+    HEADER_SEC_WEBSOCKET_PROTOCOL,
+    HEADER_SEC_WEBSOCKET_VERSION,
     HEADER_TRACEPARENT,
     HEADER_TRANSFER_ENCODING,
+    HEADER_UPGRADE,
     HEADER_COUNT
 };
 
@@ -48,6 +53,7 @@ struct http_request {
     const char *headers[HEADER_COUNT]; /* the first of each name, or NULL; an absolute target replaces Host */
     uint64_t length;                   /* Content-Length, or 0 */
     bool is_http_1_0, keep_alive, expects_continue;
+    bool wants_upgrade; /* Connection lists "upgrade" */
 
     const struct http_request_fault *fault;
 

@@ -23,6 +23,7 @@ static const char *response_reason(unsigned status)
                    {415, "Unsupported Media Type"},
                    {421, "Misdirected Request"},
                    {422, "Unprocessable Content"},
+                   {426, "Upgrade Required"},
                    {429, "Too Many Requests"},
                    {431, "Request Header Fields Too Large"},
                    {500, "Internal Server Error"},

@@ -10,6 +10,8 @@
 #ifndef HTTP_SERVER_H
 #define HTTP_SERVER_H
 
+#include <stdio.h>
+
 #include <mesh/node.h>
 
 #include "http/endpoint.h"
@@ -23,7 +25,17 @@ enum {
     HTTP_SLOW_MS = 30000,             /* maximum time to receive a request or send a response */
 };
 
+#define HTTP_SOCKET_PATH "/socket/websocket"
+
+struct exchange;
 struct http_server;
+
+/* The WebSockets, which a higher layer provides. */
+struct http_sockets {
+    void *context;
+    void (*run)(void *context, struct exchange *x); /* the route of HTTP_SOCKET_PATH; it checks the token itself */
+    void (*write_metrics)(void *context, FILE *to);
+};
 
 struct http_options {
     struct endpoint endpoint;
@@ -31,12 +43,13 @@ struct http_options {
     struct tokens *read_tokens; /* grant read-only access; NULL: none; not copied */
     const char *const *hosts;   /* accepted Host names in addition to localhost; not copied */
     size_t host_count;
-    const char *dashboard_of; /* if set, serves only the dashboard, for the cluster of this node; copied */
-    bool no_dashboard;        /* serves neither the dashboard nor /admin/ */
-    uint32_t max_threads;     /* 0: one per core */
-    uint32_t max_connections; /* 0: HTTP_MAX_CONNECTIONS */
-    uint32_t idle_s;          /* 0: HTTP_IDLE_S */
-    uint32_t slow_ms;         /* 0: HTTP_SLOW_MS */
+    const char *dashboard_of;    /* if set, serves only the dashboard, for the cluster of this node; copied */
+    bool no_dashboard;           /* serves neither the dashboard nor /admin/ */
+    uint32_t max_threads;        /* 0: one per core */
+    uint32_t max_connections;    /* 0: HTTP_MAX_CONNECTIONS */
+    uint32_t idle_s;             /* 0: HTTP_IDLE_S */
+    uint32_t slow_ms;            /* 0: HTTP_SLOW_MS */
+    struct http_sockets sockets; /* zeroed: none */
 };
 
 /* Starts listening. Until http_ready, requests that need the node get 503. On success,

@@ -37,6 +37,19 @@ for _ in 1 2 3 4 5; do # over connections that are kept
 done
 [ "$(curl -s -o /dev/null -w '%{http_code}' "http://$proxy/metrics")" = 404 ] || fail "numbers are shown to everybody"
 
+# A WebSocket answers a ping and a close frame.
+perl -MIO::Socket::INET -e '
+    alarm 60;
+    my $s = IO::Socket::INET->new($ARGV[0]) or die $!;
+    print $s "GET /socket/websocket?vsn=2.0.0 HTTP/1.1\r\nHost: api.example.com\r\nOrigin: https://api.example.com\r\n",
+        "Connection: Upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Version: 13\r\n",
+        "Sec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n\r\n";
+    while (<$s>) { print; last if $_ eq "\r\n" }
+    print $s "\x89\x82\0\0\0\0hi\x88\x80\0\0\0\0";
+    print unpack("H*", join "", <$s>), "\n"' "$proxy" >"$dir/out"
+has '^HTTP/1.1 101 '
+has '^8a0268698800$'
+
 # nginx reads this path as /call/x, and the node as a query of the dashboard.
 run 0 curl -s --path-as-is -H 'Host: api.example.com' "http://$proxy/admin/find/d//..%2F..%2F..%2Fcall/x"
 has '<title>404 Not Found'

@@ -156,6 +156,17 @@ static int cli_run_start_gateway(mesh_node *node, const struct settings *s, mesh
                                           .host_count = hosts->count,
                                           .idle_s = settings_u32(s, SETTING_HTTP_IDLE),
                                           .no_dashboard = settings_u32(s, SETTING_HTTP_NO_DASHBOARD) != 0,
+                                          .max_sockets = settings_u32(s, SETTING_MAX_SOCKETS),
+                                          .max_subject_sockets = settings_u32(s, SETTING_MAX_SUBJECT_SOCKETS),
+                                          .socket_message_bytes = settings_u32(s, SETTING_SOCKET_MESSAGE_BYTES),
+                                          .socket_queue_bytes = settings_u32(s, SETTING_SOCKET_QUEUE_BYTES),
+                                          .socket_backlog_bytes = settings_u32(s, SETTING_SOCKET_BACKLOG_BYTES),
+                                          .socket_topics = settings_u32(s, SETTING_SOCKET_TOPICS),
+                                          .socket_calls = settings_u32(s, SETTING_SOCKET_CALLS),
+                                          .socket_rate = settings_u32(s, SETTING_SOCKET_RATE),
+                                          .socket_handshake_ms = settings_u32(s, SETTING_SOCKET_HANDSHAKE_MS),
+                                          .socket_join_ms = settings_u32(s, SETTING_SOCKET_JOIN_MS),
+                                          .socket_heartbeat_ms = settings_u32(s, SETTING_SOCKET_HEARTBEAT_MS),
                                           .starting = true,
                                           .notice = cli_run_notice};
     mesh_reason reason;

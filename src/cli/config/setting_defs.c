@@ -180,6 +180,29 @@ const struct setting_def setting_defs[SETTING_COUNT] = {
     [SETTING_HTTP_IDLE] =
         SETTING_NUMBER("http-idle", 1, 86400, 90, NULL, "SECONDS", "timeout for idle HTTP connections"),
 
+    [SETTING_MAX_SOCKETS] =
+        SETTING_NUMBER("max-sockets", 1, 10000000, 0, "100000, or by ulimit -n", "N", "open WebSockets"),
+    [SETTING_MAX_SUBJECT_SOCKETS] =
+        SETTING_NUMBER("max-subject-sockets", 1, 10000000, 32, NULL, "N", "open WebSockets of one subject"),
+    [SETTING_SOCKET_MESSAGE_BYTES] =
+        SETTING_NUMBER("socket-message-bytes", 1, 1048576, 65536, NULL, "BYTES", "size of a message from a WebSocket"),
+    [SETTING_SOCKET_QUEUE_BYTES] = SETTING_NUMBER("socket-queue-bytes", 1, 1073741824, 1048576, NULL, "BYTES",
+                                                  "unsent bytes at which a WebSocket is closed"),
+    [SETTING_SOCKET_BACKLOG_BYTES] = SETTING_NUMBER("socket-backlog-bytes", 1, 1073741824, 67108864, NULL, "BYTES",
+                                                    "size of the events that wait for one HTTP thread"),
+    [SETTING_SOCKET_TOPICS] =
+        SETTING_NUMBER("socket-topics", 1, 4096, 128, NULL, "N", "topics that one WebSocket may join"),
+    [SETTING_SOCKET_CALLS] =
+        SETTING_NUMBER("socket-calls", 1, 4096, 8, NULL, "N", "pending calls at which a WebSocket is not read"),
+    [SETTING_SOCKET_RATE] =
+        SETTING_NUMBER("socket-rate", 1, 10000000, 100, NULL, "N", "messages per second from one WebSocket"),
+    [SETTING_SOCKET_HANDSHAKE_MS] = SETTING_NUMBER("socket-handshake-ms", 1, 3600000, 10000, NULL, "MS",
+                                                   "time to send a request to the public port"),
+    [SETTING_SOCKET_JOIN_MS] = SETTING_NUMBER("socket-join-ms", 1, 86400000, 30000, NULL, "MS",
+                                              "time for a WebSocket to join its first topic"),
+    [SETTING_SOCKET_HEARTBEAT_MS] = SETTING_NUMBER("socket-heartbeat-ms", 1, 86400000, 60000, NULL, "MS",
+                                                   "silence after which a WebSocket is closed"),
+
     [SETTING_OTLP] = SETTING_TEXT("otlp", SYNTAX_URL, "URL", "export traces to this OTLP/HTTP collector", 0, false),
     [SETTING_OTLP_ONE_IN] = SETTING_NUMBER("otlp-one-in", 0, SETTING_U32, 100, NULL, "N",
                                            "trace one in N requests that have no traceparent"),

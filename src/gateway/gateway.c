@@ -15,18 +15,21 @@
 
 #include "http/exchange.h"
 #include "http/thread.h"
+#include "ws/server.h"
 
 enum {
     GATEWAY_POLL_MS = 100,
     GATEWAY_QUIET_MS = 60000, /* between two notices of the same kind */
     GATEWAY_FLUSH_MS = 1000,
     GATEWAY_CLOSE_MS = 5000,
+    GATEWAY_SOCKETS_MS = 5000, /* the longest time over which a drain spreads the closing of sockets */
     GATEWAY_STOP_MS = 2000,
 };
 
 struct mesh_gateway {
     mesh_node *node;
     struct http_server *http;
+    struct ws_server *sockets;
     struct tokens *tokens, *read_tokens; /* NULL if not configured */
     char **hosts;                        /* ends with NULL */
     mesh_gateway_notice_fn notice;
@@ -113,6 +116,7 @@ static void *gateway_tick(void *gateway)
     mesh_gateway *g = gateway;
     while (gateway_await_tick(g)) {
         http_sweep(g->http);
+        ws_sweep(g->sockets);
         gateway_refresh_tokens(g, g->tokens, "http-token-file");
         gateway_refresh_tokens(g, g->read_tokens, "http-read-token-file");
         gateway_report_rejected(g);
@@ -145,6 +149,24 @@ static int gateway_check(const mesh_gateway_options *o, struct endpoint *at, mes
     return MESH_OK;
 }
 
+static struct ws_server *gateway_create_sockets(mesh_node *node, const mesh_gateway_options *o)
+{
+    const struct ws_options options = {{
+        [WS_LIMIT_SOCKETS] = o->max_sockets,
+        [WS_LIMIT_SUBJECT] = o->max_subject_sockets,
+        [WS_LIMIT_MESSAGE] = o->socket_message_bytes,
+        [WS_LIMIT_QUEUE] = o->socket_queue_bytes,
+        [WS_LIMIT_BACKLOG] = o->socket_backlog_bytes,
+        [WS_LIMIT_TOPICS] = o->socket_topics,
+        [WS_LIMIT_CALLS] = o->socket_calls,
+        [WS_LIMIT_RATE] = o->socket_rate,
+        [WS_LIMIT_HANDSHAKE] = o->socket_handshake_ms,
+        [WS_LIMIT_JOIN] = o->socket_join_ms,
+        [WS_LIMIT_HEARTBEAT] = o->socket_heartbeat_ms,
+    }};
+    return ws_create(node, &options);
+}
+
 static mesh_gateway *gateway_create(mesh_node *node, const mesh_gateway_options *o)
 {
     mesh_gateway *g = calloc(1, sizeof *g);
@@ -154,6 +176,7 @@ static mesh_gateway *gateway_create(mesh_node *node, const mesh_gateway_options 
         if ((g->hosts[i] = strdup(o->hosts[i])) == NULL)
             abort();
     g->node = node;
+    g->sockets = gateway_create_sockets(node, o);
     g->notice = o->notice != NULL ? o->notice : gateway_print_notice;
     g->notice_context = o->notice_context;
     sem_init(&g->end_of_ticks, 0, 0);
@@ -165,6 +188,7 @@ static void gateway_destroy(mesh_gateway *g)
     for (char **host = g->hosts; *host != NULL; host++)
         free(*host);
     free(g->hosts);
+    ws_destroy(g->sockets);
     tokens_destroy(g->tokens);
     tokens_destroy(g->read_tokens);
     sem_destroy(&g->end_of_ticks);
@@ -184,7 +208,8 @@ static int gateway_open(mesh_gateway *g, const mesh_gateway_options *o, const st
                                          .no_dashboard = o->no_dashboard,
                                          .max_threads = o->max_threads,
                                          .max_connections = o->max_connections,
-                                         .idle_s = o->idle_s};
+                                         .idle_s = o->idle_s,
+                                         .sockets = ws_private_route(g->sockets)};
     const int rc = http_start(&options, g->node, &g->http, reason);
     if (rc != MESH_OK || http_thread_start(&g->ticker, "mesh-http-tick", gateway_tick, g))
         return rc;
@@ -249,12 +274,19 @@ static bool gateway_store_is_failing(mesh_node *node)
     return mesh_store_stats_read(node, &stats) == MESH_OK && stats.failing_since_ms != 0;
 }
 
+/* Returns the number of calls, of requests and of sockets, that are still pending. */
+static size_t gateway_poll_calls(const mesh_gateway *g, uint32_t timeout_ms)
+{
+    const size_t pending = http_await_calls(g->http, timeout_ms);
+    return pending + ws_await_calls(g->sockets, pending > 0 ? 0 : timeout_ms);
+}
+
 /* While the store fails, other nodes may never reply, so the time then counts from the drain. */
 static size_t gateway_await_calls(const mesh_gateway *g, uint32_t timeout_ms)
 {
     const uint64_t began_ms = http_now_ms();
     for (;;) {
-        const size_t pending = http_await_calls(g->http, timeout_ms < GATEWAY_POLL_MS ? timeout_ms : GATEWAY_POLL_MS);
+        const size_t pending = gateway_poll_calls(g, timeout_ms < GATEWAY_POLL_MS ? timeout_ms : GATEWAY_POLL_MS);
         if (pending == 0 ||
             http_now_ms() >= (gateway_store_is_failing(g->node) ? g->drained_ms : began_ms) + timeout_ms)
             return pending;
@@ -267,12 +299,14 @@ size_t mesh_gateway_close(mesh_gateway *gateway, uint32_t timeout_ms)
     if (gateway == NULL)
         return 0;
     if (gateway->closed) /* the node may have stopped */
-        return http_await_calls(gateway->http, timeout_ms);
+        return gateway_poll_calls(gateway, timeout_ms);
     mesh_gateway_drain(gateway);
     sem_post(&gateway->end_of_ticks);
     pthread_join(gateway->ticker, NULL);
     if (gateway->had_peers)
         http_retire(gateway->http);
+    ws_drain(gateway->sockets, timeout_ms < GATEWAY_SOCKETS_MS ? timeout_ms : GATEWAY_SOCKETS_MS);
+    ws_close(gateway->sockets);
     http_close(gateway->http);
     gateway->closed = true;
     return gateway_await_calls(gateway, timeout_ms);
@@ -292,7 +326,7 @@ int mesh_gateway_stop(mesh_gateway *gateway)
         return MESH_OK;
     if (!gateway->closed)
         (void)mesh_gateway_close(gateway, GATEWAY_CLOSE_MS);
-    if (!http_stop(gateway->http, GATEWAY_STOP_MS))
+    if (ws_await_calls(gateway->sockets, GATEWAY_STOP_MS) > 0 || !http_stop(gateway->http, GATEWAY_STOP_MS))
         return MESH_ESTUCK;
     gateway_destroy(gateway);
     return MESH_OK;

@@ -1,0 +1,113 @@
+/* The work of a lane for all its sockets: deadlines, the batches of a drain, and frames. Runs on the loop's thread.
+ *
+ * The deadlines are in a timing wheel, so a sweep visits only the sockets that may be due. A message does not move its
+ * socket: the visit finds the deadline extended, and schedules the next one. */
+#include <string.h>
+
+#include "ws/state.h"
+
+enum { WS_LANE_KEPT_BYTES = 1 << 16 /* of scratch space */ };
+
+_Static_assert(WS_RECHECK_MS / 1000 + 1 < WS_WHEEL_SLOTS, "the wheel holds the longest interval");
+
+struct ws_lane_task {
+    struct loop_task task;
+    struct ws_lane *lane;
+    enum ws_order order;
+    size_t count;
+};
+
+void ws_lane_unschedule(struct ws_socket *s)
+{
+    if (s->link == NULL)
+        return;
+    *s->link = s->next;
+    if (s->next != NULL)
+        s->next->link = s->link;
+    s->link = NULL;
+}
+
+void ws_lane_schedule(struct ws_socket *s, uint64_t due_ms)
+{
+    const uint64_t now_ms = ws_lane_now_ms(s->lane);
+    due_ms = due_ms < now_ms ? now_ms : due_ms > now_ms + WS_RECHECK_MS ? now_ms + WS_RECHECK_MS : due_ms;
+    ws_lane_unschedule(s);
+    s->link = &s->lane->wheel[(due_ms / 1000 + 1) % WS_WHEEL_SLOTS];
+    s->next = *s->link;
+    if (s->next != NULL)
+        s->next->link = &s->next;
+    *s->link = s;
+}
+
+/* Each check schedules its socket again, possibly in the same slot. */
+static void ws_lane_check(struct ws_lane *lane, struct ws_socket **slot)
+{
+    lane->due = *slot;
+    *slot = NULL;
+    if (lane->due != NULL)
+        lane->due->link = &lane->due;
+    while (lane->due != NULL)
+        ws_socket_check(lane->due);
+}
+
+static void ws_lane_sweep(struct ws_lane *lane)
+{
+    const uint64_t now_s = ws_lane_now_ms(lane) / 1000;
+    if (now_s - lane->swept_s > WS_WHEEL_SLOTS)
+        lane->swept_s = now_s - WS_WHEEL_SLOTS;
+    while (lane->swept_s < now_s)
+        ws_lane_check(lane, &lane->wheel[++lane->swept_s % WS_WHEEL_SLOTS]);
+    if (lane->input.cap > WS_LANE_KEPT_BYTES)
+        mesh_buf_fini(&lane->input);
+    if (lane->output.cap > WS_LANE_KEPT_BYTES)
+        mesh_buf_fini(&lane->output);
+}
+
+/* A socket that closes moves to the front of a slot, so the walk does not meet it again as open. */
+static void ws_lane_end_sockets(struct ws_lane *lane, size_t count, bool at_once)
+{
+    for (size_t i = 0; i < WS_WHEEL_SLOTS; i++) {
+        for (struct ws_socket *s = lane->wheel[i], *next; s != NULL && count > 0; s = next) {
+            next = s->next;
+            count -= s->phase == WS_OPEN;
+            if (at_once)
+                ws_socket_close(s, WS_CLOSE_GOING_AWAY, "the node is stopping");
+            else
+                ws_socket_finish(s);
+        }
+    }
+}
+
+static void ws_lane_run(struct loop_task *task)
+{
+    struct ws_lane_task *t = (struct ws_lane_task *)task;
+    if (t->order == WS_ORDER_SWEEP)
+        ws_lane_sweep(t->lane);
+    else
+        ws_lane_end_sockets(t->lane, t->count, t->order == WS_ORDER_CLOSE);
+    if (t->order == WS_ORDER_CLOSE)
+        atomic_fetch_sub_explicit(&t->lane->server->closing_lanes, 1, memory_order_release);
+    free(t);
+}
+
+void ws_lane_order(struct ws_lane *lane, enum ws_order order, size_t count)
+{
+    struct ws_lane_task *t = ws_allocate(sizeof *t);
+    *t = (struct ws_lane_task){{.run = ws_lane_run}, lane, order, count};
+    loop_post(lane->loop, &t->task);
+}
+
+struct stream_block *ws_lane_frame(enum ws_opcode opcode, mesh_bytes payload)
+{
+    uint8_t head[WS_FRAME_MAX_HEAD_BYTES];
+    const size_t head_len = ws_frame_write_head(opcode, payload.len, head);
+    struct stream_block *frame = stream_block_create(head_len + payload.len);
+    if (frame != NULL)
+        memcpy(mempcpy(frame->bytes, head, head_len), payload.data, payload.len);
+    return frame;
+}
+
+struct stream_block *ws_lane_take_output(struct ws_lane *lane, int rc, enum ws_opcode opcode)
+{
+    return rc == MESH_OK ? ws_lane_frame(opcode, mesh_buf_bytes(&lane->output)) : NULL;
+}

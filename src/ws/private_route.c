@@ -1,0 +1,78 @@
+/* The route /socket/websocket of the private port. Its clients are anonymous, and may join every topic.
+ *
+ * A browser cannot set Authorization on a WebSocket, so the token may also come as Phoenix sends it. A browser does not
+ * keep a foreign page from opening one either, so the route checks Origin. */
+#include <openssl/crypto.h>
+#include <string.h>
+
+#include "http/exchange.h"
+#include "ws/handshake.h"
+#include "ws/state.h"
+
+#define WS_PRIVATE_SCHEME "Bearer "
+
+struct ws_private_identity {
+    struct ws_identity identity;
+    struct tokens *tokens;
+    char authorization[];
+};
+
+static bool ws_private_is_revoked(const struct ws_identity *identity)
+{
+    const struct ws_private_identity *p = (const struct ws_private_identity *)identity;
+    return !tokens_accept(p->tokens, p->authorization);
+}
+
+static void ws_private_release(struct ws_identity *identity)
+{
+    struct ws_private_identity *p = (struct ws_private_identity *)identity;
+    OPENSSL_cleanse(p->authorization, strlen(p->authorization));
+    free(p);
+}
+
+static struct ws_identity *ws_private_identity_of(struct tokens *tokens, const char *authorization)
+{
+    static struct ws_identity anybody;
+    if (tokens == NULL)
+        return &anybody;
+    const size_t size = strlen(authorization) + 1;
+    struct ws_private_identity *p = ws_allocate(sizeof *p + size);
+    p->identity = (struct ws_identity){.is_revoked = ws_private_is_revoked, .release = ws_private_release};
+    p->tokens = tokens;
+    memcpy(p->authorization, authorization, size);
+    return &p->identity;
+}
+
+static bool ws_private_accept(struct ws_server *sockets, struct exchange *x)
+{
+    struct http_server *server = x->server;
+    char authorization[sizeof WS_PRIVATE_SCHEME + TOKENS_LENGTH_MAX] = WS_PRIVATE_SCHEME;
+    const enum http_state state = server->state;
+    if (server->tokens != NULL &&
+        !(ws_handshake_token(x->request, authorization + strlen(WS_PRIVATE_SCHEME), TOKENS_LENGTH_MAX + 1) &&
+          tokens_accept(server->tokens, authorization)))
+        exchange_reject(x, 401, "HTTP_TOKEN", "expected a valid token, as ?token=, authToken or Authorization: Bearer");
+    else if (!ws_handshake_is_same_origin(x->request, server->hosts, server->host_count))
+        exchange_reject(x, 403, "HTTP_ORIGIN", "expected a page of this host, or of one of --http-host");
+    else if (state == HTTP_STARTING)
+        exchange_reject(x, 503, "HTTP_STARTING", "the node is starting: sockets are served when /health is 200");
+    else if (state != HTTP_READY)
+        refusal_set(&x->refusal, MESH_ESTOPPING, NULL);
+    else
+        return ws_accept(sockets, x->connection, x->request, ws_private_identity_of(server->tokens, authorization),
+                         &x->refusal);
+    return false;
+}
+
+static void ws_private_run(void *context, struct exchange *x)
+{
+    if (ws_private_accept(context, x))
+        atomic_fetch_add_explicit(&x->server->responses[101], 1, memory_order_relaxed);
+    else
+        exchange_respond_refusal(x);
+}
+
+struct http_sockets ws_private_route(struct ws_server *server)
+{
+    return (struct http_sockets){server, ws_private_run, ws_server_write_metrics};
+}
