@@ -81,6 +81,14 @@ static void connection_run(struct connection *c, const struct http_request_fault
     assert(c->phase == CONNECTION_SENDING || (c->phase == CONNECTION_HELD && c->complete));
 }
 
+/* Runs the requests of a loop turn together, after all reads. Workers then get their calls in one burst, and do not
+ * poll through the reads between them. */
+static void connection_yield(struct connection *c)
+{
+    connection_enter(c, CONNECTION_HELD);
+    stream_yield(c->stream);
+}
+
 static void connection_on_body(void *context, mesh_bytes piece)
 {
     struct connection *c = context;
@@ -131,7 +139,7 @@ static void connection_parse(struct connection *c, mesh_bytes *input)
         else if (c->received > CONNECTION_MAX_BODY_BYTES)
             connection_run(c, &connection_long_body);
         else if (event == HTTP_REQUEST_IS_COMPLETE)
-            connection_run(c, NULL);
+            connection_yield(c);
         else
             return;
     }

@@ -37,6 +37,7 @@ struct loop {
     uint32_t accepted;
     bool closing;
     uint8_t input[LOOP_READ_BYTES];
+    struct stream *yielded; /* newest first */
 };
 
 struct loops {

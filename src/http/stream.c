@@ -194,6 +194,13 @@ void stream_wake(struct stream *s)
     stream_post(s);
 }
 
+void stream_yield(struct stream *s)
+{
+    stream_hold(s);
+    s->next_in_inbox = s->loop->yielded;
+    s->loop->yielded = s;
+}
+
 uint64_t stream_now_ms(const struct stream *s)
 {
     return uv_now(&s->loop->uv);
@@ -426,10 +433,10 @@ static void stream_receive_post(struct stream *s)
         s->protocol->woken(s->context);
 }
 
-void stream_take_inbox(struct loop *loop)
+static void stream_receive_all(struct stream *newest)
 {
     struct stream *oldest = NULL, *next;
-    for (struct stream *s = atomic_exchange_explicit(&loop->inbox, NULL, memory_order_acquire); s != NULL; s = next) {
+    for (struct stream *s = newest; s != NULL; s = next) {
         next = s->next_in_inbox;
         s->next_in_inbox = oldest;
         oldest = s;
@@ -440,11 +447,22 @@ void stream_take_inbox(struct loop *loop)
     }
 }
 
+void stream_take_inbox(struct loop *loop)
+{
+    stream_receive_all(atomic_exchange_explicit(&loop->inbox, NULL, memory_order_acquire));
+}
+
 /* Ends, because `sent` can only answer requests that have already been read. */
 void stream_flush_all(struct loop *loop)
 {
-    while (loop->unsent != NULL) {
-        struct stream *s = loop->unsent;
+    while (loop->yielded != NULL || loop->unsent != NULL) {
+        struct stream *s = loop->yielded;
+        if (s != NULL) {
+            loop->yielded = NULL;
+            stream_receive_all(s);
+            continue;
+        }
+        s = loop->unsent;
         loop->unsent = s->next_unsent;
         s->unsent = false;
         if (!s->closing)

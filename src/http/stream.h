@@ -75,6 +75,9 @@ void stream_close(struct stream *s);
 void stream_hold(struct stream *s);
 void stream_wake(struct stream *s);
 
+/* Holds the stream until the loop has read all its ready sockets in this turn. Then `woken` or `closed` follows. */
+void stream_yield(struct stream *s);
+
 /* Lets the stream move to another loop, to balance the load. It must be neither held nor paused, and have no output. */
 void stream_rest(struct stream *s);
 
