@@ -104,15 +104,20 @@ gcc -std=gnu11 "$outside/host.c" -o host
 # shellcheck disable=SC2086 # a list of words
 gcc -std=c11 -shared -fPIC "$outside/part.c" $flags -o part.so || fail "part.c"
 LD_LIBRARY_PATH="$libdir" ./host ./part.so ./cmake/greeter.so 2>log || fail "a module in a plugin: $(cat log)"
-"$prefix/bin/mesh" run --module "$dir/cmake/greeter.so" --capability hall >log 2>&1 &
-node=$!
-late=$(($(date +%s) + 100))
-until grep -q 'is ready' log || [ "$(date +%s)" -ge "$late" ]; do
-    sleep 0.05
+# A module that is built with gcc's ASan needs its runtime preloaded.
+for preload in "" "$(gcc -print-file-name=libasan.so)"; do
+    : >log
+    LC_ALL=C.UTF-8 LD_PRELOAD="$preload" "$prefix/bin/mesh" run --module "$dir/cmake/greeter.so" --capability hall \
+        >log 2>&1 &
+    node=$!
+    late=$(($(date +%s) + 100))
+    until grep -q 'is ready' log || [ "$(date +%s)" -ge "$late" ]; do
+        sleep 0.05
+    done
+    kill $node 2>/dev/null || true
+    wait $node || fail "the installed program does not run with a module built outside: $preload $(cat log)"
+    grep -q 'is ready' log || fail "the installed program does not get ready: $preload $(cat log)"
 done
-kill $node 2>/dev/null || true
-wait $node || fail "the installed program does not run with a module built outside: $(cat log)"
-grep -q 'is ready' log || fail "the installed program does not get ready: $(cat log)"
 
 "$root/scripts/install.sh" uninstall
 listing | diff -u before - || fail "uninstall leaves another tree than there was"
