@@ -66,7 +66,7 @@ case "${1:-} $#" in
     [ ! -f "$list" ] || uninstall
     write_list "$2"
     cmake --install "$2" --prefix "$prefix" >/dev/null
-    rm -f "$2/install_manifest.txt" "$2/installed/mesh.pc" "$2/installed/mesh-static.pc"
+    rm -f "$2/install_manifest.txt" "$2"/installed/*.pc
     tell_loader
     echo "Installed under $DESTDIR$prefix; make uninstall, with the same PREFIX and DESTDIR, takes it away"
     ;;
