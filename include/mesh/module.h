@@ -119,6 +119,11 @@ typedef struct mesh_module {
      * timers, tags or members that are not saved. The strings and terms that the state owns are freed after terminate,
      * and after a failed init or restore; set one to NULL if you free it yourself. */
     const struct mesh_field *fields;
+
+    /* The messages that the handlers accept (mesh/describe.h), which gives them typed routes over HTTP. Optional, and
+     * not copied. */
+    const struct mesh_method *methods;
+    const struct mesh_shape *shape; /* private: the description of a typed C++ actor */
 } mesh_module;
 
 /* The identity of a process whose snapshot a mesh_store saves or loads. */

@@ -80,7 +80,8 @@ static bool class_same_module(const mesh_module *one, const mesh_module *other)
            a.idle_timeout_ms == b.idle_timeout_ms && a.max_mailbox == b.max_mailbox && a.durable == b.durable &&
            a.awake == b.awake && a.key_ms == b.key_ms && a.post_attempts == b.post_attempts &&
            a.post_retry_ms == b.post_retry_ms && a.reminder_attempts == b.reminder_attempts &&
-           a.reminder_retry_ms == b.reminder_retry_ms && a.short_lived == b.short_lived && a.fields == b.fields;
+           a.reminder_retry_ms == b.reminder_retry_ms && a.short_lived == b.short_lived && a.fields == b.fields &&
+           a.methods == b.methods;
 }
 
 /* Returns the address of one of a module's callbacks, or 0. */
