@@ -15,6 +15,7 @@
 // The headers in mesh/cpp/ cover:
 //
 //     typed actors      typed (modules), methods, actor (references), replies, tags, table
+//     live clients      clients, public (which methods they reach)
 //     values            term, codec, containers, fields, rest, choices, durations, key
 //     nodes             node, call, task, store, clock, error
 //     processes         process, module (untyped classes), suspend (exception safety in suspended handlers)

@@ -19,6 +19,7 @@
 #include <functional>
 
 #include <mesh.hpp>
+#include <mesh/endpoint.h>
 #include <mesh_test.h>
 
 namespace mesh
@@ -48,6 +49,123 @@ struct simulation {
 };
 
 } // namespace detail
+
+// The outcome of a test client's join, event or request. It is true unless that was refused or has failed.
+struct test_reply {
+    int error = MESH_OK;
+    bool refused = false;
+    int status = 0;  // of a refusal, if the handler has chosen one
+    kept_term value; // the reply, or the reason of a refusal
+
+    explicit operator bool() const noexcept
+    {
+        return error == MESH_OK && !refused;
+    }
+    // Decodes the reply. Throws mesh::refusal or mesh::error if there is none.
+    template <class T> T as() const
+    {
+        check(error, "a call of a test's client");
+        if (refused)
+            throw refusal(value.view());
+        return value.view().as<T>();
+    }
+};
+
+// An event that a test client has heard.
+struct test_event {
+    std::string name;
+    kept_term payload;
+
+    template <class T> T as() const
+    {
+        return payload.view().as<T>();
+    }
+};
+
+// A live client without a socket, from test::connect; see mesh_test_connect. A missing payload is %{}.
+class test_client
+{
+  public:
+    explicit test_client(mesh_test_client *client) noexcept : client_(client)
+    {
+    }
+
+    // Joins a process, after leaving any other.
+    test_reply join(const detail::reference &to, const value &params = {})
+    {
+        const address at = to.address();
+        lost_ = ejected_ = false;
+        return reply_of(
+            mesh_test_client_join(client_, at.capability, at.module, to.id().c_str(), text_of(params).c_str()));
+    }
+    test_reply push(const char *name, const value &payload = {})
+    {
+        return reply_of(mesh_test_client_push(client_, name, text_of(payload).c_str()));
+    }
+    test_reply request(const detail::reference &to, const char *name, const value &payload = {},
+                       const char *key = nullptr)
+    {
+        const address at = to.address();
+        return reply_of(mesh_test_client_request(client_, at.capability, at.module, to.id().c_str(), name,
+                                                 text_of(payload).c_str(), key));
+    }
+    void leave()
+    {
+        mesh_test_client_leave(client_);
+    }
+
+    // Takes the oldest event. Returns nothing if there is none, or at the end of a join, which sets one of the flags
+    // below.
+    std::optional<test_event> next()
+    {
+        const char *text = mesh_test_client_next(client_);
+        if (text == nullptr || text[0] == ':') {
+            lost_ = lost_ || (text != nullptr && text[1] == 'l');
+            ejected_ = ejected_ || (text != nullptr && text[1] == 'e');
+            return std::nullopt;
+        }
+        auto [name, payload] = parsed(text).view().as<std::tuple<std::string, kept_term>>();
+        return test_event{std::move(name), std::move(payload)};
+    }
+    bool lost() const noexcept
+    {
+        return lost_;
+    }
+    bool ejected() const noexcept
+    {
+        return ejected_;
+    }
+
+  private:
+    friend class test;
+
+    static std::string text_of(const value &payload)
+    {
+        return payload.len > 0 ? payload.view().inspect() : "%{}";
+    }
+    static kept_term parsed(const char *text)
+    {
+        buffer out;
+        check(mesh_parse(text, std::strlen(text), &out, nullptr), "a client has got a term that is no plain data");
+        return kept_term(out.view());
+    }
+    static test_reply reply_of(const char *text)
+    {
+        test_reply reply;
+        if (text[0] != '{') {
+            while (reply.error < MESH_ERROR_SLOTS && std::strcmp(mesh_error_name(reply.error), text) != 0)
+                reply.error++;
+            return reply;
+        }
+        const kept_term whole = parsed(text);
+        const mesh_result result = {whole.view(), {}, nullptr, 0, false};
+        const mesh_outcome outcome = mesh_outcome_of(MESH_OK, &result);
+        return {MESH_OK, outcome.refused, outcome.status, kept_term(outcome.value)};
+    }
+
+    mesh_test_client *client_;
+    bool lost_ = false, ejected_ = false;
+};
 
 // One test, from mesh_test_begin to mesh_test_end. A thread has one at a time.
 class test : private detail::simulation, public node_ref
@@ -91,6 +209,13 @@ class test : private detail::simulation, public node_ref
         on_start([capability = std::move(capability), options](node_ref server) {
             server.add_capability(capability.c_str(), options);
         });
+    }
+
+    // Returns a live client whose gateway is the test's own node, and so survives the servers.
+    // subject: null for an anonymous client. claims: a map, such as a std::map with strings as keys.
+    test_client connect(const char *subject, const value &claims = {})
+    {
+        return test_client(mesh_test_connect(node_ref::get(), subject, test_client::text_of(claims).c_str()));
     }
 
     // ---- Time ----

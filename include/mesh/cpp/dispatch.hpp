@@ -62,6 +62,7 @@ struct invocation {
     mesh_reader r;
     std::uint32_t count = 0; // of arguments
     bool is_list = false;
+    bool is_public = false; // the caller is a live client: public.hpp
     reading how{source::message};
 };
 
@@ -106,7 +107,7 @@ int read_arguments(invocation &in, arguments<std::index_sequence<I...>, A...> &o
 
 // Lends the call to a method that replies later, and takes it back unless the method has moved or answered it.
 template <class R> struct lent_call {
-    explicit lent_call(from &call) noexcept : owner(call), reply(std::move(call))
+    explicit lent_call(invocation &in) noexcept : owner(in.call), reply(std::move(in.call), in.is_public)
     {
     }
     ~lent_call()
@@ -135,7 +136,10 @@ template <auto Method, class T, class... Args> decltype(auto) invoke(T &object, 
     if (const int error = put(&encoded, result))
         throw_error(mesh_cpp_crash(in.self.get(), "bad_result", nullptr, mesh_error_name(error)), nullptr);
     encoded.sound = sound ? encoded.len : 0;
-    in.call.reply(encoded);
+    if (in.is_public)
+        reply_to_client(in.call, accepts, encoded.view());
+    else
+        in.call.reply(encoded);
 }
 
 template <class R> int put_result(mesh_buf *buf, const void *result) noexcept
@@ -163,11 +167,11 @@ int serve_with(T &object, invocation &in, parameters<P...>, std::index_sequence<
     if constexpr (ReadOnly)
         mesh_read_only(in.self.get());
     if constexpr (of::defers) {
-        lent_call<returned> lent(in.call);
+        lent_call<returned> lent(in);
         invoke<Method>(object, in.self, lent.reply, std::move(given.argument<I, std::decay_t<P>>::value)...);
     } else if constexpr (std::is_void_v<returned>) {
         invoke<Method>(object, in.self, std::move(given.argument<I, std::decay_t<P>>::value)...);
-        reply_to(in, atom("ok"));
+        reply_to(in, atom(in.is_public ? "nil" : "ok"));
     } else {
         reply_to(in, invoke<Method>(object, in.self, std::move(given.argument<I, std::decay_t<P>>::value)...));
     }

@@ -2,6 +2,7 @@
 #ifndef MESH_CPP_PROCESS_HPP
 #define MESH_CPP_PROCESS_HPP
 
+#include <mesh/cpp/clients.hpp>
 #include <mesh/cpp/clock.hpp>
 #include <mesh/cpp/key.hpp>
 #include <mesh/cpp/methods.hpp>
@@ -226,6 +227,46 @@ class process
         const auto ms = delay.count() < 0 ? 0 : delay.count();
         check(mesh_retry_after(self_, ms < UINT32_MAX ? static_cast<std::uint32_t>(ms) : UINT32_MAX),
               "requesting a retry");
+    }
+
+    // ---- Live clients; see mesh/clients.h ----
+
+    // Sends an event to all clients.
+    template <class M> void broadcast(const char *name, const M &payload)
+    {
+        const detail::message_of<M> encoded(payload);
+        check(encoded.error(), "broadcasting an event");
+        check(mesh_broadcast(self_, name, encoded.view()), "broadcasting an event");
+    }
+    // These send an event to one client, or end its join. They return false if the client is gone.
+    template <class M> bool send(std::uint64_t client_id, const char *name, const M &payload)
+    {
+        const detail::message_of<M> encoded(payload);
+        check(encoded.error(), "sending an event");
+        return detail::found_client(mesh_client_send(self_, client_id, name, encoded.view()), "sending an event");
+    }
+    template <class M> bool send(const client &to, const char *name, const M &payload)
+    {
+        return send(to.id, name, payload);
+    }
+    bool eject(std::uint64_t client_id)
+    {
+        return detail::found_client(mesh_client_eject(self_, client_id), "ejecting a client");
+    }
+    bool eject(const client &who)
+    {
+        return eject(who.id);
+    }
+    // Returns the clients whose joins are accepted, oldest first. The client of a running `join` is not among them.
+    template <class Client = client> std::vector<Client> clients() const
+    {
+        return detail::clients_of<Client>(self_);
+    }
+    std::size_t client_count() const
+    {
+        std::size_t count = 0;
+        check(mesh_clients(self_, nullptr, 0, &count));
+        return count;
     }
 
     // ---- Monitors, links, topics and timers ----

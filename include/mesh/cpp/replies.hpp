@@ -13,12 +13,19 @@ namespace mesh
 namespace detail
 {
 
+// In the place of an HTTP status.
+constexpr int no_status = 0, accepts = std::numeric_limits<int>::min();
+
 // The exception that mesh::refuse throws. It is no std::exception, so that handlers for those let it pass.
 class refusing
 {
   public:
-    explicit refusing(mesh_term reason) : reason_(reason)
+    explicit refusing(mesh_term reason, int status = no_status) : reason_(reason), status_(status)
     {
+    }
+    int status() const noexcept
+    {
+        return status_;
     }
     term reason() const noexcept
     {
@@ -27,7 +34,21 @@ class refusing
 
   private:
     kept_term reason_;
+    int status_;
 };
+
+// Answers a live client with {:ok, value} if the status is `accepts`, and otherwise with a refusal.
+[[gnu::noinline]] inline void reply_to_client(from &call, int status, term value)
+{
+    const bool has_status = status != accepts && status != no_status;
+    buffer reply;
+    check(mesh_put_tuple(&reply, has_status ? 3 : 2));
+    check(put_name(&reply, status == accepts ? "ok" : "error"));
+    check(has_status ? mesh_put_int(&reply, status) : MESH_OK);
+    check(value.empty() ? mesh_put_nil(&reply) : mesh_put_term(&reply, value));
+    if (call)
+        call.reply(reply);
+}
 
 // Runs mesh_cpp_refuse or mesh_cpp_reject. The call, which may be empty, stays open if that fails.
 template <class F, class... Args> void refuse_with(F refuser, mesh_process *self, from &call, Args... args)
@@ -44,11 +65,16 @@ template <class F, class... Args> void refuse_with(F refuser, mesh_process *self
 
 // Leaves the running method, and gives its caller {:error, reason}. The process lives on, and keeps the changes that
 // the method has made so far. For a post or a reminder it is a failed attempt, and for a cast it is logged.
-template <class T> [[noreturn]] void refuse(const T &reason)
+// status: the HTTP status for a live client, from 400 to 599. Other callers do not see it.
+template <class T> [[noreturn]] void refuse(int status, const T &reason)
 {
     const detail::message_of<T> encoded(reason);
     check(encoded.error(), "refusing a call");
-    throw detail::refusing(encoded.view());
+    throw detail::refusing(encoded.view(), status);
+}
+template <class T> [[noreturn]] void refuse(const T &reason)
+{
+    refuse(detail::no_status, reason);
 }
 
 // The exception of a typed call that was refused, with the code MESH_EINVAL. reason() is that of mesh::refuse, or
@@ -77,7 +103,7 @@ template <class R> class deferred
 {
   public:
     deferred() noexcept = default;
-    explicit deferred(from call) noexcept : call_(std::move(call))
+    explicit deferred(from call, bool is_public = false) noexcept : call_(std::move(call)), is_public_(is_public)
     {
     }
     // Returns whether a caller is waiting for a reply through this handle.
@@ -88,17 +114,25 @@ template <class R> class deferred
     // These do nothing if no reply is owed. They throw the errors of from::reply.
     void reply(const std::conditional_t<std::is_void_v<R>, atom, R> &with)
     {
-        if (call_)
+        if (is_public_)
+            detail::reply_to_client(call_, detail::accepts, value(with).view());
+        else if (call_)
             call_.reply(with);
     }
     void reply()
     {
         static_assert(std::is_void_v<R>, "this reply needs a value");
-        reply(atom("ok"));
+        reply(atom(is_public_ ? "nil" : "ok"));
     }
     template <class T> void refuse(const T &reason)
     {
-        if (call_)
+        refuse(detail::no_status, reason);
+    }
+    template <class T> void refuse(int status, const T &reason)
+    {
+        if (is_public_)
+            detail::reply_to_client(call_, status, value(reason).view());
+        else if (call_)
             detail::refuse_with(mesh_cpp_refuse, nullptr, call_, value(reason).view());
     }
     // Returns the untyped handle, and leaves this one empty.
@@ -109,6 +143,7 @@ template <class R> class deferred
 
   private:
     from call_;
+    bool is_public_ = false; // the caller is a live client
 };
 
 namespace detail

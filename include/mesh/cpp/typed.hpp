@@ -16,8 +16,8 @@
 #define MESH_CPP_TYPED_HPP
 
 #include <mesh/cpp/actor.hpp>
-#include <mesh/cpp/dispatch.hpp>
 #include <mesh/cpp/module.hpp>
+#include <mesh/cpp/public.hpp>
 #include <mesh/plugin.h>
 
 // MESH_ACTOR(type, name, setting…) gives a class its module's name and settings, for node.add<type>(). In a plugin it
@@ -172,12 +172,17 @@ template <class T> class host
 
     void handle_call(process &self, from &call, term message)
     {
-        if (methods().dispatch(std::addressof(object_), self, call, message))
+        public_call of_client;
+        const bool is_public = is_public_call(message, of_client);
+        if (is_public ? serve_public(self, call, of_client)
+                      : methods().dispatch(std::addressof(object_), self, call, message))
             return;
         if constexpr (is_detected<call_with_from_of, T>)
             object_.handle_call(self, call, message);
         else if constexpr (is_detected<call_of, T>)
             call.reply(object_.handle_call(self, message));
+        else if (is_public)
+            reject_public(self, call);
         else
             reject(self, call, message);
     }
@@ -207,7 +212,7 @@ template <class T> class host
             object_.handle_info(self, info);
         else if (returned)
             throw_error(mesh_crash(self.get(), info), nullptr); // it becomes a dead letter
-        else
+        else if (!is_left_message(message))
             reject(self, none, message);
     }
 
@@ -257,6 +262,15 @@ template <class T> class host
     }
 
   private:
+    bool serve_public([[maybe_unused]] process &self, [[maybe_unused]] from &call,
+                      [[maybe_unused]] const public_call &of)
+    {
+        using table = public_table<methods_of<T>>;
+        if constexpr (table::is_empty)
+            return false;
+        else
+            return dispatch_public(methods(), table::methods, std::addressof(object_), self, call, of);
+    }
     static const dispatcher &methods() noexcept
     {
         return dispatch_table<T, (saves_fields && !has_pointer<T>())>::value;
