@@ -59,7 +59,7 @@ struct rooms_call {
     struct endpoint_command command; /* first */
     mesh_endpoint *endpoint;
     struct endpoint_room *room;
-    uint64_t number; /* the id of a join, or the stream to check */
+    uint64_t number; /* the id of a join, or what is checked */
     mesh_join *join; /* until the call is sent */
     uint32_t timeout_ms;
     int error;
@@ -379,18 +379,21 @@ void rooms_fini(mesh_endpoint *e)
 static void rooms_on_checked(mesh_endpoint *e, struct endpoint_command *command)
 {
     struct rooms_call *call = (struct rooms_call *)command;
-    if (call->error != MESH_OK)
+    mesh_join *join = rooms_find_join(e, call->number);
+    if (call->error != MESH_OK && rooms_is_in_state(join, JOIN_PENDING))
+        rooms_end_join(e, join, MESH_JOIN_REFUSED, rooms_failure(call->error), true);
+    else if (call->error != MESH_OK)
         rooms_on_gap(e, call->number);
     rooms_finish_call(e, call);
 }
 
-/* Asks a remote process whether the stream is still open, now that a monitor would report the end of the link. */
-static void rooms_check_stream(mesh_endpoint *e, struct endpoint_room *room)
+/* Asks the process whether it still has the stream or the client with this number. */
+static void rooms_check(mesh_endpoint *e, struct endpoint_room *room, uint64_t number)
 {
     struct rooms_call *call = rooms_create_call(e, rooms_on_checked);
     mesh_buf body;
     mesh_buf_init(&body);
-    call->number = room->by_stream.hash;
+    call->number = number;
     const int rc = mesh_build(&body, "{:check, ~u}", call->number);
     rooms_send(e, call, room, rc, mesh_buf_term(&body));
     mesh_buf_fini(&body);
@@ -407,8 +410,8 @@ static int rooms_open_stream(mesh_endpoint *e, struct endpoint_room *room, uint6
     room->by_monitor.hash = runtime_ref_number(e->runtime, &monitor);
     hash_table_must_add(&e->streams, &room->by_stream);
     hash_table_must_add(&e->monitors, &room->by_monitor);
-    if (runtime_number(e->runtime, process) == 0)
-        rooms_check_stream(e, room);
+    if (runtime_number(e->runtime, process) == 0) /* the link may have ended before there was a monitor */
+        rooms_check(e, room, stream);
     return MESH_OK;
 }
 
@@ -520,7 +523,7 @@ static void rooms_on_answered(mesh_endpoint *e, struct endpoint_command *command
 {
     struct rooms_call *call = (struct rooms_call *)command;
     mesh_join *join = rooms_find_join(e, call->number);
-    mesh_term value;
+    mesh_term value = term_nil();
     if (rooms_is_in_state(join, JOIN_PENDING) && call->error != MESH_OK) {
         const bool is_unknown =
             call->error == MESH_ETIMEOUT || call->error == MESH_ELOST || call->error == MESH_ENOREPLY;
@@ -529,6 +532,8 @@ static void rooms_on_answered(mesh_endpoint *e, struct endpoint_command *command
         mesh_outcome refusal = clients_read_outcome(call->reply);
         refusal.refused = true;
         rooms_end_join(e, join, MESH_JOIN_REFUSED, refusal, false);
+    } else if (rooms_is_in_state(join, JOIN_PENDING) && mesh_match(value, ":late") == MESH_OK) {
+        rooms_check(e, call->room, call->number);
     }
     rooms_finish_call(e, call);
 }

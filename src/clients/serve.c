@@ -50,7 +50,8 @@ static bool serve_needs_handler(struct coroutine *c, struct actor *a, mesh_term 
     if (mesh_match(body, "{:event, ~u, _, _}", &number) == MESH_OK)
         return serve_find_joined(a, number) != NULL;
     if (mesh_match(body, "{:check, ~u}", &number) == MESH_OK) {
-        *error = audience_find_stream(a, number) != NULL ? MESH_OK : MESH_ENOPROCESS;
+        *error =
+            audience_find_stream(a, number) != NULL || audience_find(a, number) != NULL ? MESH_OK : MESH_ENOPROCESS;
         return false;
     }
     if (mesh_match(body, "{:leave, ~b}", &ids) != MESH_OK)
@@ -174,19 +175,23 @@ static struct signal serve_describe(const struct message *m)
     return outcome;
 }
 
+/* The value of an acceptance travels in the stream. The call's reply says only whether the process may still end before
+ * it sends that. */
 void serve_on_reply(struct runtime *rt, struct worker *w, struct message *m)
 {
     struct coroutine *c = m->error == MESH_OK ? coroutine_here() : NULL; /* after an error, its actor may be gone */
+    const bool is_own =
+        c != NULL && c->self.runtime == rt && c->self.actor != NULL && actor_number(c->self.actor) == m->pid;
     const struct signal outcome = serve_describe(m);
     m->watched = false;
-    if (c != NULL && c->self.runtime == rt && c->self.actor != NULL && actor_number(c->self.actor) == m->pid)
+    if (is_own)
         serve_settle(c, w, &outcome, false);
-    else if (signal_push(rt, w, m->pid, &outcome) == MESH_ENOMEM)
-        return;                                                 /* the endpoint gives the join up at its deadline */
-    if (outcome.from != 0 && outcome.ref == CLIENTS_ACCEPTED) { /* the value travels in the stream */
-        const mesh_term accepted = mesh_constant("{:ok, nil}");
+    else
+        (void)signal_push(rt, w, m->pid, &outcome); /* without memory, a join fails at its deadline */
+    if (outcome.from != 0 && outcome.ref == CLIENTS_ACCEPTED) {
         payload_drop(&m->reply);
-        (void)payload_set(&m->reply, m->inline_reply, accepted);
+        (void)payload_set(&m->reply, m->inline_reply,
+                          is_own ? mesh_constant("{:ok, :sent}") : mesh_constant("{:ok, :late}"));
     }
 }
 

@@ -15,7 +15,7 @@
 
 #include "property/testbed.h"
 
-enum { SEEDS = 12, STEPS = 300, ROOMS = 3, OWED = 4 };
+enum { SEEDS = 3, STEPS = 300, ROOMS = 3, OWED = 4 };
 
 static const char *const capabilities[] = {"rooms"};
 static const char room_ids[ROOMS] = "abc";

@@ -439,6 +439,19 @@ static void a_deferred_reply_has_a_place_among_the_events(void **state)
     }
 }
 
+/* The reply from outside waits in the mailbox, behind the message that stops the process. */
+static void an_acceptance_that_comes_too_late_fails_at_once(void **state)
+{
+    (void)state;
+    open_gateway(k.front);
+    settle_join("Room", mesh_constant(":defer"));
+    OK(mesh_exitf(k.node, &k.pid, ":kill"));
+    OK(mesh_replyf(k.deferred, "{:ok, 1}"));
+    mesh_test_settle();
+    assert_true(g.ended[MESH_JOIN_REFUSED] == 1 && g.error == MESH_ENOPROCESS);
+    mesh_endpoint_close(g.endpoint);
+}
+
 static void an_ejected_client_first_hears_the_rest(void **state)
 {
     (void)state;
@@ -802,6 +815,7 @@ int main(void)
         TEST(replies_follow_the_table),
         TEST(a_client_hears_what_follows_its_reply),
         TEST(a_deferred_reply_has_a_place_among_the_events),
+        TEST(an_acceptance_that_comes_too_late_fails_at_once),
         TEST(an_ejected_client_first_hears_the_rest),
         TEST(bad_events_are_refused),
         TEST(a_process_with_clients_does_not_sleep),
