@@ -373,6 +373,18 @@ static void loops_follow_the_load(void **state)
     assert_int_equal(loops_wanted(1, 1, 100), 1);
     assert_int_equal(loops_wanted(2, 8, 49), 1);
     assert_int_equal(loops_wanted(1, 8, 0), 1);
+
+    /* The previous sample is moved back: first its CPU time, then its wall time. */
+    struct world *w = begin_with(0, (struct http_options){.max_threads = 2});
+    struct loops *loops = &w->http->loops;
+    loops->sampled_ns -= UINT64_C(1000000000);
+    loops->cpu_ns -= UINT64_C(1000000000000);
+    http_sweep(w->http);
+    assert_int_equal(atomic_load(&loops->used), 2);
+    loops->sampled_ns -= UINT64_C(1000000000000);
+    http_sweep(w->http);
+    assert_int_equal(atomic_load(&loops->used), 1);
+    end(w);
 }
 
 static void connections_move_between_loops(void **state)
