@@ -26,7 +26,8 @@ typedef void (*mesh_gateway_notice_fn)(void *context, mesh_log_level level, cons
  */
 typedef struct mesh_gateway_options {
     size_t size;
-    /* The address to listen on, such as "127.0.0.1:8080" or "[::1]:8080". Port 0 selects a free port. */
+    /* The address to listen on, such as "127.0.0.1:8080" or "[::1]:8080". Port 0 selects a free port. May be NULL if
+     * public_address is set. */
     const char *http;
     /* A file of bearer tokens, which is read again when it changes. Required unless the address is loopback. */
     const char *token_file;
@@ -52,18 +53,33 @@ typedef struct mesh_gateway_options {
     uint32_t socket_handshake_ms;  /* time to send a request to the public port; default 10,000 */
     uint32_t socket_join_ms;       /* time to join a first topic; default 30,000 */
     uint32_t socket_heartbeat_ms;  /* silence after which a socket is closed; default 60,000 */
+    /* The public port (docs/security.md), with an address like that of `http`. NULL: there is none. */
+    const char *public_address;
+    const char *const *public_modules; /* "CAPABILITY:MODULE", optionally with "=any-token" or "=anonymous"; required */
+    size_t public_module_count;
+    const char *const
+        *public_origins; /* origins of the pages that may connect, such as "https://example.com", or "*" */
+    size_t public_origin_count;
+    /* The keys that verify tokens: secrets, PEM or a JWK Set. The file is read again when it changes. Required unless
+     * all modules are anonymous. */
+    const char *jwt_key_file;
+    const char *jwt_issuer;          /* the "iss" of valid tokens; required for RS256 and ES256 */
+    const char *jwt_audience;        /* the "aud" of valid tokens; required for RS256 and ES256 */
+    uint32_t public_timeout_ms;      /* the longest wait for the reply to a POST; default 10,000 */
+    uint32_t public_max_connections; /* connections that are not WebSockets; default as for max_connections */
 } mesh_gateway_options;
 
 /* Starts a gateway. The options are copied. The node must run until mesh_gateway_close or mesh_gateway_stop returns.
  * gateway: receives the gateway, which the caller ends with mesh_gateway_stop.
  * reason: receives a sentence about an error; may be NULL.
- * Errors: MESH_EINVAL (NULL, wrong size field, an invalid address or token file, or a missing token file),
+ * Errors: MESH_EINVAL (NULL, wrong size field, an invalid option or file, or a missing one),
  * MESH_ESTOPPED, MESH_ESYSTEM (the port is taken, or threads or descriptors are exhausted). */
 MESH_API int mesh_gateway_start(mesh_node *node, const mesh_gateway_options *options, mesh_gateway **gateway,
                                 mesh_reason *reason);
 
-/* Returns the port that the gateway listens on, or 0 for NULL. Thread-safe. */
+/* Return the port of `http` and that of public_address, or 0 if there is none or the gateway is NULL. Thread-safe. */
 MESH_API uint16_t mesh_gateway_port(const mesh_gateway *gateway);
+MESH_API uint16_t mesh_gateway_public_port(const mesh_gateway *gateway);
 
 /* The functions below ignore a NULL gateway. */
 

@@ -68,6 +68,7 @@ add_library(mesh_cli STATIC
     commands/show_tables.c
     commands/start.c
     commands/stats.c
+    commands/token.c
     commands/top.c
     config/certificate.c
     config/command.c

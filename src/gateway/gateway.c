@@ -1,5 +1,6 @@
-/* The public interface of the HTTP server (mesh/gateway.h): checks the options, owns the tokens, and runs the periodic
- * work on a thread of its own, because that work reads files and may start further loops. */
+/* The public interface of the HTTP server (mesh/gateway.h): checks the options, owns the servers of the private and the
+ * public port, and runs the periodic work on a thread of its own, because that work reads files and may start further
+ * loops. */
 #include <mesh/gateway.h>
 
 #include <errno.h>
@@ -13,6 +14,7 @@
 #include <mesh/cluster.h>
 #include <mesh/store.h>
 
+#include "gateway/public_port.h"
 #include "http/exchange.h"
 #include "http/thread.h"
 #include "ws/server.h"
@@ -26,9 +28,13 @@ enum {
     GATEWAY_STOP_MS = 2000,
 };
 
+/* The private server reads the metrics of the public one, and so stops first. */
+enum gateway_side { GATEWAY_PRIVATE, GATEWAY_PUBLIC, GATEWAY_SIDES };
+
 struct mesh_gateway {
     mesh_node *node;
-    struct http_server *http;
+    struct http_server *servers[GATEWAY_SIDES]; /* one may be NULL */
+    struct public_port *public_port;            /* NULL if not configured */
     struct ws_server *sockets;
     struct tokens *tokens, *read_tokens; /* NULL if not configured */
     char **hosts;                        /* ends with NULL */
@@ -45,6 +51,13 @@ struct mesh_gateway {
     uint64_t drained_ms;
     bool drained, had_peers, closed;
 };
+
+static void gateway_each(const mesh_gateway *g, void (*apply)(struct http_server *server))
+{
+    for (size_t side = 0; side < GATEWAY_SIDES; side++)
+        if (g->servers[side] != NULL)
+            apply(g->servers[side]);
+}
 
 /* ---- Periodic work ---- */
 
@@ -77,9 +90,22 @@ static void gateway_refresh_tokens(const mesh_gateway *g, struct tokens *tokens,
         gateway_notice(g, MESH_LOG_ERROR, setting, "keeping the previous tokens: %s", reason.text);
 }
 
+static void gateway_refresh_keys(const mesh_gateway *g)
+{
+    struct jwt_file *keys = g->public_port != NULL ? g->public_port->keys : NULL;
+    mesh_reason reason;
+    const enum tokens_change change = keys != NULL ? jwt_file_refresh(keys, http_now_ms(), &reason) : TOKENS_UNCHANGED;
+    if (change == TOKENS_RELOADED)
+        gateway_notice(g, MESH_LOG_INFO, "jwt-key-file", "reloaded; keys in use: %zu", jwt_file_count(keys));
+    else if (change == TOKENS_KEPT)
+        gateway_notice(g, MESH_LOG_ERROR, "jwt-key-file", "keeping the previous keys: %s", reason.text);
+}
+
 static void gateway_report_rejected(mesh_gateway *g)
 {
-    const uint64_t rejected = http_rejected_connections(g->http);
+    uint64_t rejected = 0;
+    for (size_t side = 0; side < GATEWAY_SIDES; side++)
+        rejected += g->servers[side] != NULL ? http_rejected_connections(g->servers[side]) : 0;
     if (rejected == g->rejected || http_now_ms() < g->rejected_next_ms)
         return;
     gateway_notice(g, MESH_LOG_WARN, NULL, "%" PRIu64 " HTTP connections were rejected: too many open connections",
@@ -90,8 +116,10 @@ static void gateway_report_rejected(mesh_gateway *g)
 
 static void gateway_report_shortage(mesh_gateway *g)
 {
-    const int error = http_take_shortage(g->http);
     struct rlimit files = {0};
+    int error = 0;
+    for (size_t side = 0; side < GATEWAY_SIDES && error == 0; side++)
+        error = g->servers[side] != NULL ? http_take_shortage(g->servers[side]) : 0;
     if (error == 0 || http_now_ms() < g->shortage_next_ms)
         return;
     (void)getrlimit(RLIMIT_NOFILE, &files);
@@ -115,10 +143,11 @@ static void *gateway_tick(void *gateway)
 {
     mesh_gateway *g = gateway;
     while (gateway_await_tick(g)) {
-        http_sweep(g->http);
+        gateway_each(g, http_sweep);
         ws_sweep(g->sockets);
         gateway_refresh_tokens(g, g->tokens, "http-token-file");
         gateway_refresh_tokens(g, g->read_tokens, "http-read-token-file");
+        gateway_refresh_keys(g);
         gateway_report_rejected(g);
         gateway_report_shortage(g);
     }
@@ -137,6 +166,12 @@ static int gateway_check(const mesh_gateway_options *o, struct endpoint *at, mes
 {
     if (o->size != sizeof *o)
         return gateway_fail(MESH_EINVAL, "size: expected sizeof(mesh_gateway_options)", reason);
+    if (o->public_address == NULL && (o->public_module_count > 0 || o->jwt_key_file != NULL))
+        return gateway_fail(MESH_EINVAL, "public_modules, jwt_key_file: require public_address", reason);
+    if (o->http == NULL && o->public_address != NULL)
+        return o->token_file == NULL && o->read_token_file == NULL && o->host_count == 0
+                   ? MESH_OK
+                   : gateway_fail(MESH_EINVAL, "token_file, read_token_file, hosts: require http", reason);
     if (o->http == NULL || !endpoint_parse_any_port(o->http, strlen(o->http), at))
         return gateway_fail(MESH_EINVAL, "http: expected an address and a port, such as 127.0.0.1:8080", reason);
     if (o->token_file == NULL && !at->loopback)
@@ -189,17 +224,40 @@ static void gateway_destroy(mesh_gateway *g)
         free(*host);
     free(g->hosts);
     ws_destroy(g->sockets);
+    public_port_destroy(g->public_port);
     tokens_destroy(g->tokens);
     tokens_destroy(g->read_tokens);
     sem_destroy(&g->end_of_ticks);
     free(g);
 }
 
-static int gateway_open(mesh_gateway *g, const mesh_gateway_options *o, const struct endpoint *at, mesh_reason *reason)
+static void gateway_run_socket(void *gateway, struct exchange *x)
 {
-    if ((o->token_file != NULL && (g->tokens = tokens_open(o->token_file, reason)) == NULL) ||
-        (o->read_token_file != NULL && (g->read_tokens = tokens_open(o->read_token_file, reason)) == NULL))
-        return MESH_EINVAL;
+    const mesh_gateway *g = gateway;
+    ws_private_route(g->sockets).run(g->sockets, x);
+}
+
+static void gateway_write_metrics(void *gateway, FILE *to)
+{
+    const mesh_gateway *g = gateway;
+    ws_private_route(g->sockets).write_metrics(g->sockets, to);
+    if (g->public_port != NULL)
+        public_port_write_metrics(g->public_port, g->servers[GATEWAY_PUBLIC], to);
+}
+
+static int gateway_listen(mesh_gateway *g, enum gateway_side side, const struct http_options *options,
+                          const char *address, mesh_reason *reason)
+{
+    mesh_reason why;
+    const int rc = http_start(options, g->node, &g->servers[side], &why);
+    if (rc != MESH_OK)
+        snprintf(reason->text, sizeof reason->text, "%.64s: %.400s", address, why.text);
+    return rc;
+}
+
+static int gateway_listen_privately(mesh_gateway *g, const mesh_gateway_options *o, const struct endpoint *at,
+                                    mesh_reason *reason)
+{
     const struct http_options options = {.endpoint = *at,
                                          .tokens = g->tokens,
                                          .read_tokens = g->read_tokens,
@@ -209,20 +267,39 @@ static int gateway_open(mesh_gateway *g, const mesh_gateway_options *o, const st
                                          .max_threads = o->max_threads,
                                          .max_connections = o->max_connections,
                                          .idle_s = o->idle_s,
-                                         .sockets = ws_private_route(g->sockets)};
-    const int rc = http_start(&options, g->node, &g->http, reason);
-    if (rc != MESH_OK || http_thread_start(&g->ticker, "mesh-http-tick", gateway_tick, g))
-        return rc;
-    http_close(g->http);
-    (void)http_stop(g->http, 0); /* succeeds: a server that was never ready has no calls */
-    return gateway_fail(MESH_ESYSTEM, "cannot start the HTTP server: out of threads", reason);
+                                         .sockets = {g, gateway_run_socket, gateway_write_metrics}};
+    return gateway_listen(g, GATEWAY_PRIVATE, &options, o->http, reason);
+}
+
+static void gateway_abandon(struct http_server *server)
+{
+    http_close(server);
+    (void)http_stop(server, 0); /* succeeds: a server that was never ready has no calls */
+}
+
+static int gateway_open(mesh_gateway *g, const mesh_gateway_options *o, const struct endpoint *at, mesh_reason *reason)
+{
+    int rc = MESH_OK;
+    if ((o->token_file != NULL && (g->tokens = tokens_open(o->token_file, reason)) == NULL) ||
+        (o->read_token_file != NULL && (g->read_tokens = tokens_open(o->read_token_file, reason)) == NULL) ||
+        (o->public_address != NULL && (g->public_port = public_port_create(o, g->sockets, reason)) == NULL))
+        return MESH_EINVAL;
+    if (g->public_port != NULL)
+        rc = gateway_listen(g, GATEWAY_PUBLIC, &g->public_port->http, o->public_address, reason);
+    if (rc == MESH_OK && o->http != NULL)
+        rc = gateway_listen_privately(g, o, at, reason);
+    if (rc == MESH_OK && !http_thread_start(&g->ticker, "mesh-http-tick", gateway_tick, g))
+        rc = gateway_fail(MESH_ESYSTEM, "cannot start the HTTP server: out of threads", reason);
+    if (rc != MESH_OK)
+        gateway_each(g, gateway_abandon);
+    return rc;
 }
 
 int mesh_gateway_start(mesh_node *node, const mesh_gateway_options *options, mesh_gateway **gateway,
                        mesh_reason *reason)
 {
     mesh_reason ignored;
-    struct endpoint at;
+    struct endpoint at = {0};
     reason = reason != NULL ? reason : &ignored;
     if (node == NULL || options == NULL || gateway == NULL)
         return gateway_fail(MESH_EINVAL, "node, options and gateway must not be NULL", reason);
@@ -238,20 +315,30 @@ int mesh_gateway_start(mesh_node *node, const mesh_gateway_options *options, mes
         return rc;
     }
     if (!options->starting)
-        http_ready(g->http);
+        gateway_each(g, http_ready);
     *gateway = g;
     return MESH_OK;
 }
 
+static uint16_t gateway_port_of(const mesh_gateway *g, enum gateway_side side)
+{
+    return g != NULL && g->servers[side] != NULL ? http_port(g->servers[side]) : 0;
+}
+
 uint16_t mesh_gateway_port(const mesh_gateway *gateway)
 {
-    return gateway != NULL ? http_port(gateway->http) : 0;
+    return gateway_port_of(gateway, GATEWAY_PRIVATE);
+}
+
+uint16_t mesh_gateway_public_port(const mesh_gateway *gateway)
+{
+    return gateway_port_of(gateway, GATEWAY_PUBLIC);
 }
 
 void mesh_gateway_ready(mesh_gateway *gateway)
 {
     if (gateway != NULL)
-        http_ready(gateway->http);
+        gateway_each(gateway, http_ready);
 }
 
 /* ---- Stop ---- */
@@ -261,7 +348,7 @@ void mesh_gateway_drain(mesh_gateway *gateway)
     mesh_names *nodes = NULL;
     if (gateway == NULL || gateway->drained)
         return;
-    http_drain(gateway->http);
+    gateway_each(gateway, http_drain);
     gateway->drained = true;
     gateway->drained_ms = http_now_ms();
     gateway->had_peers = mesh_nodes(gateway->node, false, &nodes) == MESH_OK && nodes->count > 0;
@@ -277,7 +364,9 @@ static bool gateway_store_is_failing(mesh_node *node)
 /* Returns the number of calls, of requests and of sockets, that are still pending. */
 static size_t gateway_poll_calls(const mesh_gateway *g, uint32_t timeout_ms)
 {
-    const size_t pending = http_await_calls(g->http, timeout_ms);
+    size_t pending = 0;
+    for (size_t side = 0; side < GATEWAY_SIDES; side++)
+        pending += g->servers[side] != NULL ? http_await_calls(g->servers[side], pending > 0 ? 0 : timeout_ms) : 0;
     return pending + ws_await_calls(g->sockets, pending > 0 ? 0 : timeout_ms);
 }
 
@@ -304,10 +393,10 @@ size_t mesh_gateway_close(mesh_gateway *gateway, uint32_t timeout_ms)
     sem_post(&gateway->end_of_ticks);
     pthread_join(gateway->ticker, NULL);
     if (gateway->had_peers)
-        http_retire(gateway->http);
+        gateway_each(gateway, http_retire);
     ws_drain(gateway->sockets, timeout_ms < GATEWAY_SOCKETS_MS ? timeout_ms : GATEWAY_SOCKETS_MS);
     ws_close(gateway->sockets);
-    http_close(gateway->http);
+    gateway_each(gateway, http_close);
     gateway->closed = true;
     return gateway_await_calls(gateway, timeout_ms);
 }
@@ -316,8 +405,13 @@ void mesh_gateway_flush(mesh_gateway *gateway)
 {
     if (gateway == NULL)
         return;
-    http_close(gateway->http);
-    http_await_responses(gateway->http, GATEWAY_FLUSH_MS);
+    gateway_each(gateway, http_close);
+    const uint64_t end_ms = http_now_ms() + GATEWAY_FLUSH_MS;
+    for (size_t side = 0; side < GATEWAY_SIDES; side++) {
+        const uint64_t now_ms = http_now_ms();
+        if (gateway->servers[side] != NULL && now_ms < end_ms)
+            http_await_responses(gateway->servers[side], (uint32_t)(end_ms - now_ms));
+    }
 }
 
 int mesh_gateway_stop(mesh_gateway *gateway)
@@ -326,8 +420,13 @@ int mesh_gateway_stop(mesh_gateway *gateway)
         return MESH_OK;
     if (!gateway->closed)
         (void)mesh_gateway_close(gateway, GATEWAY_CLOSE_MS);
-    if (ws_await_calls(gateway->sockets, GATEWAY_STOP_MS) > 0 || !http_stop(gateway->http, GATEWAY_STOP_MS))
+    if (ws_await_calls(gateway->sockets, GATEWAY_STOP_MS) > 0)
         return MESH_ESTUCK;
+    for (size_t side = 0; side < GATEWAY_SIDES; side++) {
+        if (gateway->servers[side] != NULL && !http_stop(gateway->servers[side], GATEWAY_STOP_MS))
+            return MESH_ESTUCK;
+        gateway->servers[side] = NULL;
+    }
     gateway_destroy(gateway);
     return MESH_OK;
 }

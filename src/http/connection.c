@@ -288,11 +288,14 @@ static void connection_on_sweep(void *context)
 {
     struct connection *c = context;
     const bool is_idle = c->phase == CONNECTION_IDLE;
-    const uint64_t limit_ms = c->phase == CONNECTION_LINGERING ? CONNECTION_LINGER_MS
-                              : is_idle && c->used             ? c->all->idle_s * UINT64_C(1000)
-                                                               : c->all->slow_ms;
-    if ((c->phase != CONNECTION_HELD && stream_now_ms(c->stream) > c->since_ms + limit_ms) ||
-        (is_idle && atomic_load_explicit(&c->all->reuse, memory_order_relaxed) == CONNECTION_CLOSE_IDLE))
+    const bool is_busy = is_idle ? !c->used : c->phase != CONNECTION_LINGERING;
+    const uint64_t limit_ms = is_busy   ? c->all->slow_ms
+                              : is_idle ? c->all->idle_s * UINT64_C(1000)
+                                        : CONNECTION_LINGER_MS;
+    const bool is_late = c->phase != CONNECTION_HELD && stream_now_ms(c->stream) > c->since_ms + limit_ms;
+    if (is_late && is_busy && c->all->on_slow != NULL)
+        c->all->on_slow(c->all->context);
+    if (is_late || (is_idle && atomic_load_explicit(&c->all->reuse, memory_order_relaxed) == CONNECTION_CLOSE_IDLE))
         stream_close(c->stream);
 }
 

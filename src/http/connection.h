@@ -40,8 +40,9 @@ enum connection_reuse {
 struct connections {
     const struct connection_service *service;
     void *context;
-    uint32_t idle_s;  /* the longest time between requests */
-    uint32_t slow_ms; /* the longest time to receive a request, or to send a response */
+    uint32_t idle_s;                /* the longest time between requests */
+    uint32_t slow_ms;               /* the longest time to receive a request, or to send a response */
+    void (*on_slow)(void *context); /* called when slow_ms ends a connection; may be NULL */
     _Atomic(enum connection_reuse) reuse;
     atomic_size_t count; /* incremented by the caller of connection_start */
 };

@@ -158,7 +158,7 @@ static void exchange_check_head(struct exchange *x, bool over_limit)
 
 /* ---- The service ---- */
 
-static void *exchange_begin(void *server, struct connection *c, const struct http_request *request, bool over_limit)
+struct exchange *exchange_create(struct http_server *server, struct connection *c, const struct http_request *request)
 {
     struct exchange *x = malloc(sizeof *x);
     if (x == NULL)
@@ -174,6 +174,12 @@ static void *exchange_begin(void *server, struct connection *c, const struct htt
     x->target.kind = TARGET_NONE;
     x->target.capability[0] = '\0';
     atomic_fetch_add_explicit(&x->server->open, 1, memory_order_relaxed);
+    return x;
+}
+
+static void *exchange_begin(void *server, struct connection *c, const struct http_request *request, bool over_limit)
+{
+    struct exchange *x = exchange_create(server, c, request);
     if (request->fault == NULL)
         exchange_check_head(x, over_limit);
     if (x->refusal.status == 0 && request->length > CONVERT_MAX_BYTES)

@@ -29,6 +29,7 @@ struct http_server {
     size_t host_count;
     size_t max_connections;
     struct http_sockets sockets;
+    void *service_context;
     struct loops loops;
     struct listener listener;
     struct connections connections;
@@ -96,6 +97,9 @@ void http_unlock(struct http_server *server);
 void http_read_health(struct http_server *server, mesh_health *health);
 
 /* ---- Defined in exchange.c ---- */
+
+/* Creates an exchange without checking its request. exchange_service.end frees it. */
+struct exchange *exchange_create(struct http_server *server, struct connection *c, const struct http_request *request);
 
 /* Records an error, which exchange_respond_refusal sends. */
 void exchange_reject(struct exchange *x, unsigned status, const char *name, const char *message);

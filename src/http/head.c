@@ -56,19 +56,18 @@ static int http_head_decode_id(const char *text, size_t len, struct target *out)
     return out->id_len > 0 ? MESH_OK : MESH_EBADID;
 }
 
-/* Parses CAPABILITY/MODULE/ID. */
-static int http_head_parse_process(const char *path, enum target_kind kind, struct target *out)
+int target_parse_process(const char *path, size_t len, enum target_kind kind, struct target *out)
 {
-    const char *module = strchr(path, '/');
-    const char *id = module != NULL ? strchr(module + 1, '/') : NULL;
+    const char *end = path + len, *module = memchr(path, '/', len);
+    const char *id = module != NULL ? memchr(module + 1, '/', (size_t)(end - module - 1)) : NULL;
     out->kind = TARGET_NONE;
-    if (id == NULL || strchr(id + 1, '/') != NULL)
+    if (id == NULL || memchr(id + 1, '/', (size_t)(end - id - 1)) != NULL)
         return MESH_OK;
     int rc = http_head_decode_name(path, (size_t)(module - path), out->capability);
     if (rc == MESH_OK)
         rc = http_head_decode_name(module + 1, (size_t)(id - module - 1), out->module);
     if (rc == MESH_OK)
-        rc = http_head_decode_id(id + 1, strlen(id + 1), out);
+        rc = http_head_decode_id(id + 1, (size_t)(end - id - 1), out);
     out->kind = kind;
     return rc;
 }
@@ -76,7 +75,7 @@ static int http_head_parse_process(const char *path, enum target_kind kind, stru
 /* Parses CAPABILITY/MODULE/TAG. */
 static int http_head_parse_tag(const char *path, struct target *out)
 {
-    const int rc = http_head_parse_process(path, TARGET_FIND, out);
+    const int rc = target_parse_process(path, strlen(path), TARGET_FIND, out);
     const bool is_bad = rc == MESH_OK && out->kind == TARGET_FIND &&
                         (out->id_len >= MESH_NAME_SIZE || memchr(out->id, '\0', out->id_len) != NULL);
     return is_bad || rc == MESH_EBADID ? MESH_EBADNAME : rc;
@@ -94,9 +93,9 @@ int target_parse(const char *path, struct target *out)
         if (strcmp(path, plain[i].path) == 0)
             out->kind = plain[i].kind;
     if (strncmp(path, "/call/", 6) == 0)
-        return http_head_parse_process(path + 6, TARGET_CALL, out);
+        return target_parse_process(path + 6, strlen(path + 6), TARGET_CALL, out);
     if (strncmp(path, "/cast/", 6) == 0)
-        return http_head_parse_process(path + 6, TARGET_CAST, out);
+        return target_parse_process(path + 6, strlen(path + 6), TARGET_CAST, out);
     return strncmp(path, "/find/", 6) == 0 ? http_head_parse_tag(path + 6, out) : MESH_OK;
 }
 

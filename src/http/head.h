@@ -40,6 +40,9 @@ struct target {
  * bytes). */
 int target_parse(const char *path, struct target *out);
 
+/* Parses CAPABILITY/MODULE/ID as a target of this kind, with the results of target_parse. */
+int target_parse_process(const char *path, size_t len, enum target_kind kind, struct target *out);
+
 /* Percent-decodes a path segment. Errors: MESH_EINVAL (bad percent escape), MESH_ETOOBIG (more than size bytes). */
 int head_decode(const char *text, size_t len, uint8_t *out, size_t size, size_t *out_len);
 

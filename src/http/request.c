@@ -249,10 +249,11 @@ static size_t http_request_read_method(struct http_request *r, const char *text,
     if (text[n] != ' ' || r->text_len == 0)
         http_request_fail(r, &http_request_bad_line);
     http_request_append(r, "", 1);
-    r->method = strcmp(r->text, "POST") == 0   ? HTTP_REQUEST_POST
-                : strcmp(r->text, "GET") == 0  ? HTTP_REQUEST_GET
-                : strcmp(r->text, "HEAD") == 0 ? HTTP_REQUEST_HEAD
-                                               : HTTP_REQUEST_OTHER;
+    r->method = strcmp(r->text, "POST") == 0      ? HTTP_REQUEST_POST
+                : strcmp(r->text, "GET") == 0     ? HTTP_REQUEST_GET
+                : strcmp(r->text, "HEAD") == 0    ? HTTP_REQUEST_HEAD
+                : strcmp(r->text, "OPTIONS") == 0 ? HTTP_REQUEST_OPTIONS
+                                                  : HTTP_REQUEST_OTHER;
     r->text_len = 0;
     r->part = HTTP_REQUEST_IN_TARGET;
     return n + 1;

@@ -9,7 +9,13 @@
 
 enum { HTTP_REQUEST_MAX_HEAD_BYTES = 32768 /* of the request line and headers */ };
 
-enum http_request_method { HTTP_REQUEST_OTHER, HTTP_REQUEST_GET, HTTP_REQUEST_HEAD, HTTP_REQUEST_POST };
+enum http_request_method {
+    HTTP_REQUEST_OTHER,
+    HTTP_REQUEST_GET,
+    HTTP_REQUEST_HEAD,
+    HTTP_REQUEST_POST,
+    HTTP_REQUEST_OPTIONS
+};
 
 enum http_request_header {
     HEADER_AUTHORIZATION,

@@ -83,7 +83,7 @@ void http_sweep(struct http_server *server)
     const bool ready = http_lock(server) == HTTP_READY;
     if (ready) /* keeps the probe of an idle database current, however rarely /health is requested */
         http_read_health(server, &(mesh_health){0});
-    if (ready && !server->dashboard_only)
+    if (ready && !server->dashboard_only && server->connections.service == &exchange_service)
         http_note_capabilities(server);
     http_unlock(server);
     if (ready)
@@ -126,7 +126,9 @@ static void http_configure(struct http_server *s, const struct http_options *opt
     s->queries = query_cache_create(s->node, options->dashboard_of);
     s->dashboard_only = options->dashboard_of != NULL;
     s->no_dashboard = options->no_dashboard;
-    s->connections.service = &exchange_service;
+    s->service_context = options->service_context;
+    s->connections.service = options->service != NULL ? options->service : &exchange_service;
+    s->connections.on_slow = options->on_slow;
     s->connections.context = s;
     s->connections.slow_ms = options->slow_ms != 0 ? options->slow_ms : HTTP_SLOW_MS;
     s->connections.idle_s = options->idle_s != 0 ? options->idle_s : HTTP_IDLE_S;

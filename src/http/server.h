@@ -27,6 +27,7 @@ enum {
 
 #define HTTP_SOCKET_PATH "/socket/websocket"
 
+struct connection_service;
 struct exchange;
 struct http_server;
 
@@ -50,6 +51,10 @@ struct http_options {
     uint32_t idle_s;             /* 0: HTTP_IDLE_S */
     uint32_t slow_ms;            /* 0: HTTP_SLOW_MS */
     struct http_sockets sockets; /* zeroed: none */
+
+    const struct connection_service *service; /* replaces all routes; NULL: exchange_service */
+    void *service_context;                    /* for the service, which gets the server as its context */
+    void (*on_slow)(void *server);            /* as in struct connections */
 };
 
 /* Starts listening. Until http_ready, requests that need the node get 503. On success,

@@ -162,7 +162,7 @@ static bool tokens_parse_set(mesh_bytes file, struct tokens_set *set, size_t *li
 /* ---- Reading ---- */
 
 /* Checks the descriptor rather than the path, so that the file cannot be swapped before it is read. */
-static bool tokens_check_mode(int fd, const char *path, mesh_reason *reason)
+static bool tokens_check_mode(int fd, const char *path, mesh_reason *exposed, mesh_reason *reason)
 {
     struct stat s;
     if (fstat(fd, &s) != 0)
@@ -170,18 +170,18 @@ static bool tokens_check_mode(int fd, const char *path, mesh_reason *reason)
     if (!S_ISREG(s.st_mode))
         return tokens_fail(reason, "%s: expected a regular file", path);
     const mode_t forbidden = s.st_uid == 0 && geteuid() != 0 ? 037 : 077;
-    return (s.st_mode & forbidden) == 0 ||
-           tokens_fail(reason, "%s: must be accessible only by its owner, but has mode %04o; run chmod 400 %s", path,
-                       (unsigned)s.st_mode & 07777, path);
+    if ((s.st_mode & forbidden) != 0)
+        tokens_fail(exposed, "%s: must be accessible only by its owner, but has mode %04o; run chmod 400 %s", path,
+                    (unsigned)s.st_mode & 07777, path);
+    return true;
 }
 
-/* `into` has room for one byte more than TOKENS_FILE_MAX_BYTES. */
-static bool tokens_read_bytes(const char *path, char *into, size_t *len, mesh_reason *reason)
+bool tokens_read_file(const char *path, char *into, size_t *len, mesh_reason *exposed, mesh_reason *reason)
 {
     const int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK | O_NOCTTY);
     if (fd < 0)
         return tokens_fail(reason, "%s: %s", path, strerror(errno));
-    bool ok = tokens_check_mode(fd, path, reason);
+    bool ok = tokens_check_mode(fd, path, exposed, reason);
     ssize_t n = 0;
     while (ok && (n = read(fd, into + *len, TOKENS_FILE_MAX_BYTES + 1 - *len)) > 0)
         *len += (size_t)n;
@@ -198,7 +198,7 @@ static void tokens_read(const char *path, struct tokens_reading *reading)
     char *bytes = tokens_allocate(TOKENS_FILE_MAX_BYTES + 1);
     size_t len = 0, line;
     mesh_reason why;
-    if (tokens_read_bytes(path, bytes, &len, &reading->reason) &&
+    if (tokens_read_file(path, bytes, &len, &reading->reason, &reading->reason) && reading->reason.text[0] == '\0' &&
         !tokens_parse_set((mesh_bytes){bytes, len}, &reading->set, &line, &why)) {
         explicit_bzero(&reading->set, sizeof reading->set);
         tokens_fail(&reading->reason, "%.300s:%zu: %.180s", path, line, why.text);

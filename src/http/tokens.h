@@ -29,6 +29,10 @@ struct tokens;
  * in a Kubernetes secret. The path is copied. Returns NULL with a reason that starts with the path. */
 struct tokens *tokens_open(const char *path, mesh_reason *reason);
 
+/* Reads a regular file of at most TOKENS_FILE_MAX_BYTES into a buffer of one byte more, and adds its size to *len,
+ * which must be 0. Sets *exposed if its mode breaks the rule of tokens_open. Returns false with a reason. */
+bool tokens_read_file(const char *path, char *into, size_t *len, mesh_reason *exposed, mesh_reason *reason);
+
 /* Like tokens_open, for fixed contents. */
 struct tokens *tokens_parse(mesh_bytes text, mesh_reason *reason);
 

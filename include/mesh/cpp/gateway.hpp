@@ -49,6 +49,10 @@ class gateway
     {
         return mesh_gateway_port(gateway_);
     }
+    std::uint16_t public_port() const noexcept
+    {
+        return mesh_gateway_public_port(gateway_);
+    }
 
   private:
     mesh_gateway *gateway_ = nullptr;

@@ -462,6 +462,8 @@ static int cli_shell_run(const struct resolved *r)
     mesh_store *store;
     if (r->settings.values[SETTING_HTTP].origin == FROM_FLAG) /* a file may be shared with `mesh run` */
         return command_usage_error(&command_shell, "--http: supported only by mesh run");
+    if (r->settings.values[SETTING_PUBLIC].origin == FROM_FLAG)
+        return command_usage_error(&command_shell, "--public: supported only by mesh run");
     int code = cli_shell_open_store(r, &store);
     if (code != EXIT_DONE)
         return command_finish(&command_shell, code);

@@ -46,7 +46,7 @@ void flags_help(FILE *to, bool http)
     for (enum setting i = 0; i < SETTING_COUNT; i++) {
         const struct setting_def *def = &setting_defs[i];
         char flag[64];
-        if (!http && (i >= SETTING_HTTP && i <= SETTING_HTTP_IDLE))
+        if (!http && (i >= SETTING_HTTP && i <= SETTING_SOCKET_HEARTBEAT_MS))
             continue;
         snprintf(flag, sizeof flag, "--%s%s%s", def->flag, def->value ? " " : "", def->value ? def->value : "");
         fprintf(to, strlen(flag) > 34 ? "  %s\n%37s%s" : "  %-34s %s%s", flag, strlen(flag) > 34 ? "" : def->help,

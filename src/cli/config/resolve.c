@@ -11,6 +11,7 @@
 #include "cli/config/config.h"
 #include "cli/config/env.h"
 #include "cli/text/text.h"
+#include "gateway/jwt_file.h"
 #include "http/tokens.h"
 
 void resolved_init(struct resolved *r)
@@ -157,14 +158,43 @@ static bool resolve_tokens(const struct resolved *r, enum setting which, mesh_re
     return usable;
 }
 
+struct jwt_keys *resolve_keys(const struct resolved *r, const struct command *command)
+{
+    const struct settings *s = &r->settings;
+    const struct jwt_rules rules = {settings_text(s, SETTING_JWT_ISSUER), settings_text(s, SETTING_JWT_AUDIENCE)};
+    mesh_reason reason;
+    struct jwt_keys *keys = jwt_file_read(settings_text(s, SETTING_JWT_KEY_FILE), &rules, &reason);
+    if (keys == NULL)
+        (void)resolve_report(r, command, SETTING_JWT_KEY_FILE, &reason);
+    return keys;
+}
+
+static bool resolve_has_usable_keys(const struct resolved *r, const struct command *command)
+{
+    if (settings_text(&r->settings, SETTING_PUBLIC) == NULL ||
+        settings_text(&r->settings, SETTING_JWT_KEY_FILE) == NULL)
+        return true;
+    struct jwt_keys *keys = resolve_keys(r, command);
+    const bool usable = keys != NULL;
+    jwt_keys_destroy(keys);
+    return usable;
+}
+
+int resolve_sources(struct resolved *r, const struct command *command)
+{
+    if (resolve_read_variables(r, command) != EXIT_DONE || (r->file != NULL && resolve_read_file(r) != EXIT_DONE))
+        return EXIT_USAGE;
+    resolve_paths(&r->settings, r->file);
+    return EXIT_DONE;
+}
+
 int resolve(struct resolved *r, const struct command *command)
 {
     struct host host = {"", ""};
     enum setting which;
     mesh_reason reason;
-    if (resolve_read_variables(r, command) != EXIT_DONE || (r->file != NULL && resolve_read_file(r) != EXIT_DONE))
+    if (resolve_sources(r, command) != EXIT_DONE)
         return EXIT_USAGE;
-    resolve_paths(&r->settings, r->file);
     const char *name = settings_text(&r->settings, SETTING_NAME);
     if (!settings_check(&r->settings, &which, &reason))
         return resolve_report(r, command, which, &reason);
@@ -172,6 +202,8 @@ int resolve(struct resolved *r, const struct command *command)
         return resolve_report(r, command, SETTING_HTTP_TOKEN_FILE, &reason);
     if (!resolve_tokens(r, SETTING_HTTP_READ_TOKEN_FILE, &reason))
         return resolve_report(r, command, SETTING_HTTP_READ_TOKEN_FILE, &reason);
+    if (!resolve_has_usable_keys(r, command))
+        return EXIT_USAGE;
     host_read(&host, name && !strchr(name, '@'));
     if (!identity_name(&r->settings, &host, r->node, &which, &reason))
         return resolve_report(r, command, which, &reason);

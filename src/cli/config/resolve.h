@@ -5,6 +5,8 @@
 #include "cli/config/command.h"
 #include "cli/config/identity.h"
 
+struct jwt_keys;
+
 struct resolved {
     struct settings settings;
     const char *file;          /* configuration file, or NULL */
@@ -21,6 +23,12 @@ void resolved_fini(struct resolved *r);
 /* Merges the environment and the file into the settings from flags, validates them, and determines name, cookie and
  * tokens. Prints errors to stderr. Returns EXIT_DONE or EXIT_USAGE. */
 int resolve(struct resolved *r, const struct command *command);
+
+/* Only merges the environment and the file into the settings, with the results of resolve. */
+int resolve_sources(struct resolved *r, const struct command *command);
+
+/* Reads the file of SETTING_JWT_KEY_FILE, which must be set. Prints an error and returns NULL if it is unusable. */
+struct jwt_keys *resolve_keys(const struct resolved *r, const struct command *command);
 
 /* Determines only the cookies, for a client that was given no node name. */
 int resolve_cookie(struct resolved *r, const struct command *command);

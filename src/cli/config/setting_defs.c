@@ -180,6 +180,23 @@ const struct setting_def setting_defs[SETTING_COUNT] = {
     [SETTING_HTTP_IDLE] =
         SETTING_NUMBER("http-idle", 1, 86400, 90, NULL, "SECONDS", "timeout for idle HTTP connections"),
 
+    [SETTING_PUBLIC] = SETTING_TEXT("public", SYNTAX_ENDPOINT, "ADDRESS:PORT",
+                                    "serve WebSockets and requests of untrusted clients", 0, false),
+    [SETTING_PUBLIC_MODULES] = SETTING_LIST(NULL, "public-modules", "public-module", SETTING_KIND_LIST, SYNTAX_EXPOSURE,
+                                            "CAP:MODULE[=WHO]", "module to expose; WHO: listed, any-token, anonymous"),
+    [SETTING_PUBLIC_ORIGINS] = SETTING_LIST(NULL, "public-origins", "public-origin", SETTING_KIND_LIST, SYNTAX_ORIGIN,
+                                            "ORIGIN", "origin of pages that may use --public, or *"),
+    [SETTING_JWT_KEY_FILE] = SETTING_TEXT("jwt-key-file", SYNTAX_PATH, "FILE",
+                                          "keys for the tokens of --public: secrets, PEM or a JWK Set", 0, false),
+    [SETTING_JWT_ISSUER] =
+        SETTING_TEXT("jwt-issuer", SYNTAX_ANY, "TEXT", "iss of valid tokens; required for RS256 and ES256", 0, false),
+    [SETTING_JWT_AUDIENCE] =
+        SETTING_TEXT("jwt-audience", SYNTAX_ANY, "TEXT", "aud of valid tokens; required for RS256 and ES256", 0, false),
+    [SETTING_PUBLIC_TIMEOUT_MS] = SETTING_NUMBER("public-timeout-ms", 1, 3600000, 10000, NULL, "MS",
+                                                 "longest wait for the reply to a public POST"),
+    [SETTING_PUBLIC_MAX_CONNECTIONS] = SETTING_NUMBER("public-max-connections", 1, 10000000, 0, "1024, or by ulimit -n",
+                                                      "N", "public connections besides WebSockets"),
+
     [SETTING_MAX_SOCKETS] =
         SETTING_NUMBER("max-sockets", 1, 10000000, 0, "100000, or by ulimit -n", "N", "open WebSockets"),
     [SETTING_MAX_SUBJECT_SOCKETS] =

@@ -9,6 +9,7 @@
 
 #include "cli/text/secrets.h"
 #include "cli/text/text.h"
+#include "gateway/exposure.h"
 #include "http/endpoint.h"
 
 enum { SETTINGS_SHARDS_MAX = 65536, SETTINGS_WEIGHT_MAX = 100 };
@@ -390,6 +391,24 @@ static bool settings_check_http(const struct settings *s, enum setting *which, m
            text_fail(reason, "requires http-token-file, because %s is not a loopback address", http);
 }
 
+/* The settings of tokens are allowed without the port, because `mesh token` reads them too. */
+static bool settings_check_public(const struct settings *s, enum setting *which, mesh_reason *reason)
+{
+    const struct setting_value *modules = &s->values[SETTING_PUBLIC_MODULES];
+    size_t index;
+    if (settings_text(s, SETTING_PUBLIC) == NULL) {
+        *which = modules->count > 0 ? SETTING_PUBLIC_MODULES : SETTING_PUBLIC_ORIGINS;
+        return s->values[*which].count == 0 || text_fail(reason, "requires public");
+    }
+    *which = SETTING_PUBLIC;
+    if (modules->count == 0)
+        return text_fail(reason, "requires public-module; only the modules that it names can be reached");
+    *which = SETTING_PUBLIC_MODULES;
+    const char *problem = exposure_check((const char *const *)modules->list, modules->count,
+                                         settings_text(s, SETTING_JWT_KEY_FILE) != NULL, &index);
+    return problem == NULL || text_fail(reason, "%s: %s", modules->list[index], problem);
+}
+
 /* TLS requires all three files. */
 static bool settings_check_tls(const struct settings *s, enum setting *which, mesh_reason *reason)
 {
@@ -429,5 +448,6 @@ bool settings_check(const struct settings *s, enum setting *which, mesh_reason *
     *which = SETTING_OTLP_KEY;
     if (settings_text(s, *which) != NULL && settings_text(s, SETTING_OTLP_CERT) == NULL)
         return text_fail(reason, "requires otlp-cert");
-    return settings_check_tls(s, which, reason) && settings_check_http(s, which, reason);
+    return settings_check_tls(s, which, reason) && settings_check_http(s, which, reason) &&
+           settings_check_public(s, which, reason);
 }

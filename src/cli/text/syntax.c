@@ -6,6 +6,7 @@
 
 #include "cli/text/scalar.h"
 #include "cli/text/text.h"
+#include "gateway/exposure.h"
 #include "http/endpoint.h"
 
 bool syntax_is_text(const char *text, size_t len)
@@ -192,6 +193,10 @@ bool syntax_is_valid(enum setting_syntax syntax, const char *text, size_t len)
         return syntax_is_url(text, len);
     case SYNTAX_HEADER:
         return syntax_is_header(text, len);
+    case SYNTAX_EXPOSURE:
+        return exposure_parse((mesh_bytes){text, len}, &(struct exposure){0});
+    case SYNTAX_ORIGIN:
+        return exposure_is_origin((mesh_bytes){text, len});
     default:
         return true;
     }
@@ -224,6 +229,10 @@ const char *syntax_expected(enum setting_syntax syntax)
         return "a URL without credentials, such as http://127.0.0.1:4318";
     case SYNTAX_HEADER:
         return "an HTTP header, NAME: VALUE";
+    case SYNTAX_EXPOSURE:
+        return EXPOSURE_MODULE_SYNTAX;
+    case SYNTAX_ORIGIN:
+        return EXPOSURE_ORIGIN_SYNTAX;
     default:
         return "a string without control characters";
     }

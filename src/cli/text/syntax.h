@@ -24,6 +24,8 @@ enum setting_syntax {
     SYNTAX_PERMISSION, /* CAPABILITY=NAME */
     SYNTAX_URL,        /* HTTP or HTTPS, without user information */
     SYNTAX_HEADER,     /* HTTP header, NAME: VALUE */
+    SYNTAX_EXPOSURE,   /* CAPABILITY:MODULE[=WHO] */
+    SYNTAX_ORIGIN,     /* of a web page, or an asterisk */
 };
 
 /* Validates len arbitrary bytes. */

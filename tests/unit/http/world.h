@@ -111,18 +111,23 @@ static inline struct tokens *tokens_of(const char *text)
     return text != NULL ? tokens_parse(mesh_str(text), &reason) : NULL;
 }
 
-/* Starts the node without a server. */
-static inline struct world *begin_node(void)
+/* Starts the node without a server. The store may be NULL. */
+static inline struct world *begin_node_with(const mesh_store *store)
 {
     struct world *w = calloc(1, sizeof *w);
     const mesh_node_options options = {
-        .size = sizeof options, .workers = 2, .log_level = MESH_LOG_ERROR, .drain_ms = ANSWER_MS};
+        .size = sizeof options, .workers = 2, .log_level = MESH_LOG_ERROR, .drain_ms = ANSWER_MS, .store = store};
     assert_non_null(w);
     assert_int_equal(mesh_node_start(&options, &w->node), MESH_OK);
     for (size_t i = 0; i < sizeof modules / sizeof modules[0]; i++)
         assert_int_equal(mesh_register_module(w->node, &modules[i]), MESH_OK);
     assert_int_equal(mesh_register_capability(w->node, "lab", NULL), MESH_OK);
     return w;
+}
+
+static inline struct world *begin_node(void)
+{
+    return begin_node_with(NULL);
 }
 
 /* Port 0 selects any free port. Takes ownership of the tokens. */

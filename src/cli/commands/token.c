@@ -1,0 +1,214 @@
+/* mesh token: signs a JSON Web Token for the public port, in place of an application's login service. */
+#include <errno.h>
+#include <fcntl.h>
+#include <jansson.h>
+#include <openssl/rand.h>
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "cli/config/flags.h"
+#include "cli/config/resolve.h"
+#include "gateway/jwt.h"
+
+enum { CLI_TOKEN_LIFE_S = 3600, CLI_TOKEN_MAX_LIFE_S = 10 * 366 * 86400 };
+
+struct cli_token {
+    struct resolved resolved;
+    json_t *claims, *topics;
+    uint64_t life_s;
+    bool creates_key;
+};
+
+static void cli_token_help(FILE *to)
+{
+    fputs("\nPrints a JSON Web Token for SUBJECT, signed with the first secret or private key of the key file. It is "
+          "meant\n"
+          "for development; in production, the service that logs users in signs their tokens.\n\n"
+          "  --jwt-key-file FILE  the key file of mesh run\n"
+          "  --create-key         create that file with a random secret, unless it exists\n"
+          "  --topic TOPIC        CAPABILITY:MODULE:ID that the token opens, or a prefix and *; repeatable\n"
+          "  --claim NAME=VALUE   further claim; VALUE is JSON, or else a string; repeatable\n"
+          "  --expires SECONDS    lifetime, such as 90s or 12h (default: 1h)\n"
+          "  --jwt-issuer TEXT    the claim iss\n"
+          "  --jwt-audience TEXT  the claim aud\n"
+          "  --config FILE        read the three jwt settings from a node's configuration file\n",
+          to);
+}
+
+static int cli_token_fail(const char *what, const char *why)
+{
+    fprintf(stderr, "mesh token: %s: %s\n", what, why);
+    return EXIT_FAILED;
+}
+
+/* ---- Arguments ---- */
+
+static int cli_token_parse_subject(struct cli_token *t, const char *subject)
+{
+    if (json_object_get(t->claims, "sub") != NULL)
+        return command_usage_error(&command_token, "expected only one subject");
+    if (subject[0] == '\0' || strlen(subject) > JWT_SUBJECT_MAX_BYTES ||
+        json_object_set_new(t->claims, "sub", json_string(subject)) != 0)
+        return command_usage_error(&command_token, "expected a subject of 1 to %d bytes of UTF-8",
+                                   JWT_SUBJECT_MAX_BYTES);
+    return EXIT_DONE;
+}
+
+static int cli_token_parse_topic(struct cli_token *t, const char *topic)
+{
+    const char *colon = strchr(topic, ':'), *star = strrchr(topic, '*');
+    const bool is_whole = colon != NULL && strchr(colon + 1, ':') != NULL;
+    if (!(is_whole || (star != NULL && star[1] == '\0')) || json_array_append_new(t->topics, json_string(topic)) != 0)
+        return command_usage_error(&command_token, "--topic: expected CAPABILITY:MODULE:ID, or a prefix and *");
+    return EXIT_DONE;
+}
+
+static int cli_token_parse_claim(struct cli_token *t, const char *claim)
+{
+    const char *equals = strchr(claim, '=');
+    if (equals == NULL || equals == claim)
+        return command_usage_error(&command_token, "--claim: expected NAME=VALUE");
+    json_t *value = json_loads(equals + 1, JSON_DECODE_ANY, NULL);
+    if (json_object_setn_new(t->claims, claim, (size_t)(equals - claim), value ? value : json_string(equals + 1)) != 0)
+        return command_usage_error(&command_token, "--claim: expected UTF-8");
+    return EXIT_DONE;
+}
+
+static int cli_token_parse_expires(struct cli_token *t, const char *life)
+{
+    if (!scalar_parse_number(life, strlen(life), SCALAR_SECONDS, &t->life_s) || t->life_s == 0 ||
+        t->life_s > CLI_TOKEN_MAX_LIFE_S)
+        return command_usage_error(&command_token, "--expires: expected a duration from 1s to ten years, such as 12h");
+    return EXIT_DONE;
+}
+
+static int cli_token_parse_config(struct cli_token *t, const char *path)
+{
+    t->resolved.file = path;
+    return EXIT_DONE;
+}
+
+static int cli_token_parse_flag(struct cli_token *t, struct args *args, const struct arg *arg)
+{
+    static int (*const parsers[])(struct cli_token *, const char *) = {cli_token_parse_topic, cli_token_parse_claim,
+                                                                       cli_token_parse_expires, cli_token_parse_config};
+    static const char *const flags[] = {"topic",        "claim",      "expires",      "config", "create-key",
+                                        "jwt-key-file", "jwt-issuer", "jwt-audience", NULL};
+    mesh_reason reason;
+    for (size_t i = 0; i < sizeof parsers / sizeof parsers[0]; i++) {
+        if (strcmp(arg->flag, flags[i]) != 0)
+            continue;
+        const char *value = args_value(args, arg);
+        return value != NULL ? parsers[i](t, value)
+                             : command_usage_error(&command_token, "--%s: expected a value", flags[i]);
+    }
+    if (strcmp(arg->word, "--create-key") == 0) {
+        t->creates_key = true;
+        return EXIT_DONE;
+    }
+    const enum setting which = setting_by_flag(arg->flag);
+    if (which < SETTING_JWT_KEY_FILE || which > SETTING_JWT_AUDIENCE)
+        return command_unknown_flag(&command_token, arg, flags, false);
+    return flags_parse(&t->resolved.settings, args, arg, &reason) == FLAGS_OK
+               ? EXIT_DONE
+               : command_usage_error(&command_token, "%s", reason.text);
+}
+
+static int cli_token_parse_args(struct cli_token *t, struct args *args)
+{
+    struct arg arg;
+    int code = EXIT_DONE;
+    while (code == EXIT_DONE && args_next(args, &arg))
+        code = arg.flag[0] == '\0' ? cli_token_parse_subject(t, arg.word) : cli_token_parse_flag(t, args, &arg);
+    if (code == EXIT_DONE && json_object_get(t->claims, "sub") == NULL)
+        return command_usage_error(&command_token, "expected a subject");
+    if (code == EXIT_DONE)
+        code = resolve_sources(&t->resolved, &command_token);
+    if (code == EXIT_DONE && settings_text(&t->resolved.settings, SETTING_JWT_KEY_FILE) == NULL)
+        return command_usage_error(&command_token, "expected --jwt-key-file");
+    return code;
+}
+
+/* ---- The key and the token ---- */
+
+static int cli_token_create_key(const char *path)
+{
+    unsigned char random[JWT_SECRET_MIN_BYTES];
+    char line[2 * sizeof random + 1];
+    if (RAND_priv_bytes(random, sizeof random) != 1)
+        return cli_token_fail(path, "OpenSSL has no random bytes");
+    for (size_t i = 0; i < sizeof random; i++)
+        snprintf(line + 2 * i, 3, "%02x", random[i]);
+    line[sizeof line - 1] = '\n';
+    const int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+    if (fd < 0)
+        return errno == EEXIST ? EXIT_DONE : cli_token_fail(path, strerror(errno));
+    const bool is_written = write(fd, line, sizeof line) == (ssize_t)sizeof line;
+    if (close(fd) == 0 && is_written)
+        return EXIT_DONE;
+    unlink(path);
+    return cli_token_fail(path, "cannot write the file");
+}
+
+/* A claim from --claim takes precedence. Takes ownership of the value; NULL adds nothing. */
+static void cli_token_add_default(struct cli_token *t, const char *name, json_t *value)
+{
+    if (value != NULL && json_object_get(t->claims, name) == NULL && json_object_set(t->claims, name, value) != 0)
+        abort();
+    json_decref(value);
+}
+
+static int cli_token_print(struct cli_token *t, const struct jwt_key *key)
+{
+    const json_int_t now_s = time(NULL);
+    mesh_buf token;
+    cli_token_add_default(t, "iss", json_string(settings_text(&t->resolved.settings, SETTING_JWT_ISSUER)));
+    cli_token_add_default(t, "aud", json_string(settings_text(&t->resolved.settings, SETTING_JWT_AUDIENCE)));
+    cli_token_add_default(t, "iat", json_integer(now_s));
+    cli_token_add_default(t, "exp", json_integer(now_s + (json_int_t)t->life_s));
+    cli_token_add_default(t, "topics", json_incref(t->topics));
+    char *claims = json_dumps(t->claims, JSON_COMPACT);
+    mesh_buf_init(&token);
+    const int rc = claims != NULL ? jwt_sign(key, mesh_str(claims), &token) : MESH_ENOMEM;
+    const int code = rc != MESH_OK               ? cli_token_fail("cannot sign", mesh_strerror(rc))
+                     : token.len > JWT_MAX_BYTES ? cli_token_fail("too many claims", "a token has at most 8192 bytes")
+                                                 : EXIT_DONE;
+    if (code == EXIT_DONE)
+        printf("%.*s\n", (int)token.len, (const char *)token.data);
+    mesh_buf_fini(&token);
+    free(claims);
+    return code;
+}
+
+static int cli_token_sign(struct cli_token *t)
+{
+    const char *path = settings_text(&t->resolved.settings, SETTING_JWT_KEY_FILE);
+    if (t->creates_key && cli_token_create_key(path) != EXIT_DONE)
+        return EXIT_FAILED;
+    struct jwt_keys *keys = resolve_keys(&t->resolved, &command_token);
+    if (keys == NULL)
+        return EXIT_USAGE;
+    const struct jwt_key *key = jwt_keys_signer(keys);
+    const int code =
+        key != NULL ? cli_token_print(t, key) : cli_token_fail(path, "has only public keys, which cannot sign");
+    jwt_keys_destroy(keys);
+    return code;
+}
+
+static int cli_token_run(struct args *args)
+{
+    struct cli_token t = {.claims = json_object(), .topics = json_array(), .life_s = CLI_TOKEN_LIFE_S};
+    resolved_init(&t.resolved);
+    int code = cli_token_parse_args(&t, args);
+    if (code == EXIT_DONE)
+        code = cli_token_sign(&t);
+    resolved_fini(&t.resolved);
+    json_decref(t.claims);
+    json_decref(t.topics);
+    return command_finish(&command_token, code);
+}
+
+const struct command command_token = {"token", "SUBJECT --jwt-key-file FILE [FLAGS]",
+                                      "Sign a token for the public port", cli_token_help, cli_token_run};
