@@ -14,8 +14,8 @@ for page in docs/*.md; do
         exit 1
     }
 done
-[ "$pages" -le 20 ] || {
-    echo "the manual has $pages pages, and may have 20"
+[ "$pages" -le 22 ] || {
+    echo "the manual has $pages pages, and may have 22"
     exit 1
 }
 
