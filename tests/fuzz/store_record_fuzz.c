@@ -5,6 +5,7 @@
 
 #include "base/bytes.h"
 #include "base/siphash.h"
+#include "store/engine.h"
 #include "store/recent_tables.h"
 #include "store/record.h"
 #include "store/tag_key.h"
@@ -41,7 +42,7 @@ static void write_again(const struct record_save *save, uint16_t shard, const st
     must(store_version_same(again.version, save->version) && same(again.of.id, save->of.id));
     for (uint64_t i = 0; i < again.row_count; i++) {
         const struct store_row row = record_next_row(&reader);
-        must(row.due_ms == rows[i].due_ms && (row.due_ms == 0 || reader.shard == shard));
+        must(store_unpark(&row).due_ms == store_unpark(&rows[i]).due_ms && (row.due_ms == 0 || reader.shard == shard));
         must(row.part == rows[i].part && same(row.name, rows[i].name) && same(row.value, rows[i].value));
     }
     must(!record_next(&reader, &again) && !reader.bad);
