@@ -26,7 +26,7 @@ function(mesh_is_slow out test)
         "^tsan\\.property\\.durable_overlay$"
         "^tsan\\.unit\\.(base_(lock|log|threads|wait)|containers_(context|table)|runtime_(caches|crash_drain|trim|watchdog))$"
         "^tsan\\.unit\\.api_(busiest|call|nested|queue|reply|stats|store|supervisor|task|watchdog)$"
-        "^tsan\\.unit\\.(state_release|durable_steps|store|store_(failover|file|stall)|trace_exporter|http_server)$"
+        "^tsan\\.unit\\.(state_release|durable_steps|store|store_(failover|file|postgres|stall)|trace_exporter|http_server)$"
         "^tsan\\.unit\\.(distribution_(net_resume|tls)|join|node_cluster|remote_links|admin_functions)$"
         "^tsan\\.system\\.(cli_(http|run|store_copy)|cluster_beam|crash_handover)$")
 
