@@ -32,6 +32,7 @@ mesh_sources(
     page.c
     params.c
     postgres.c
+    postgres_combine.c
     postgres_commit.c
     postgres_connection.c
     postgres_errors.c

@@ -54,7 +54,7 @@ static void postgres_close(void *context)
     postgres_pool_shrink(p);
     postgres_primary_stop(p);
     pthread_mutex_destroy(&p->lock);
-    pthread_cond_destroy(&p->query_done);
+    postgres_combine_fini(p);
     free(p->where);
     free(p);
 }
@@ -68,8 +68,7 @@ static int postgres_open_with(const char *where, bool may_create, void **context
     p->times = postgres_default_times;
     pthread_mutex_init(&p->lock, NULL);
     list_init(&p->pool.waiters);
-    wait_init_cond(&p->query_done);
-    p->loads_tail = &p->loads;
+    postgres_combine_init(p);
     int error = postgres_primary_start(p, why);
     if (error == MESH_OK)
         error = postgres_read_address(p, why);
@@ -130,7 +129,7 @@ static const char *postgres_check(void *context, bool idle)
         if (w->in_doubt && (w->fence != 0 || w->done))
             return "PostgreSQL: a batch in doubt has no outcome, and its writer has no fence";
     }
-    return postgres_check_loads(p);
+    return postgres_check_reads(p);
 }
 
 const struct store_engine postgres_engine = {.shared = true,

@@ -10,6 +10,7 @@
 
 #include "store/engine.h"
 #include "store/params.h"
+#include "store/postgres_combine.h"
 #include "store/postgres_connection.h"
 #include "store/postgres_pool.h"
 #include "store/postgres_primary.h"
@@ -75,9 +76,7 @@ struct postgres {
     pthread_mutex_t lock; /* guards the fields below; a leaf lock */
     struct postgres_primary primary;
     struct postgres_pool pool;
-    struct postgres_load_request *loads, **loads_tail; /* queue of loads not yet sent */
-    unsigned queries;                                  /* load queries in flight */
-    pthread_cond_t query_done;
+    struct postgres_read_queue reads[POSTGRES_READ_KINDS];
 };
 
 /* Validates the address, and sets p->name without the password. May return MESH_EINVAL or MESH_ESYSTEM. */
@@ -163,8 +162,5 @@ int postgres_list_due(void *context, const struct store_due_query *query, store_
 int postgres_list_ids(void *context, const struct store_ids_query *query, store_id_fn id, void *id_context,
                       mesh_reason *why);
 int postgres_list_rows(void *context, const struct store_range *range, struct store_page *page, mesh_reason *why);
-
-/* Part of store_check. Thread-safe. */
-const char *postgres_check_loads(struct postgres *p);
 
 #endif

@@ -1,8 +1,4 @@
-/* Loads of the PostgreSQL store. Each query runs on the caller's thread, with a connection from
- * a small pool. */
-#include <stdlib.h>
-
-#include "base/alloc.h"
+/* Loads of processes from the PostgreSQL store. They run on the callers' threads (postgres_combine.h). */
 #include "base/load.h"
 #include "store/postgres_schema.h"
 
@@ -20,35 +16,16 @@ uint64_t postgres_number(const PGresult *result, int row, int column)
 
 /* ---- Loads ----
  *
- * A query costs the server more than its rows do, so loads are batched. They queue while POSTGRES_QUERIES_MAX queries
- * are in flight. The next free caller queries for the queued loads, and each load reads its rows from the shared
- * result. A process with many rows is loaded again by a query of its own, which limits only its marks and keys. */
+ * A process with many rows is loaded again by a query of its own, which limits only its marks and keys. */
 
-enum {
-    POSTGRES_QUERIES_MAX = 4,
-    POSTGRES_LOADS_MAX = 64,
-    POSTGRES_ROWS_MAX = STORE_KEYS_LOADED + 1, /* per process in a batch, without the state */
-};
-
-struct postgres_load_result {
-    PGresult *result; /* NULL on failure, with why */
-    mesh_reason why;
-    unsigned refs;
-};
-
-struct postgres_load_request {
-    struct postgres_load_request *next;
-    const struct store_id *of;
-    uint64_t n; /* 1-based position in the query; 0 while it is queued */
-    struct postgres_load_result *shared;
-};
+enum { POSTGRES_ROWS_MAX = STORE_KEYS_LOADED + 1 }; /* per process in a combined query, without the state */
 
 static void postgres_fill_loads(struct params *params, const void *context)
 {
     params_array(params, PARAMS_BYTES);
-    for (const struct postgres_load_request *load = context; load != NULL; load = load->next) {
+    for (const struct postgres_read *load = context; load != NULL; load = load->next) {
         uint8_t key[POSTGRES_KEY_BYTES];
-        postgres_key(load->of, key);
+        postgres_key(load->query, key);
         params_add_bytes(params, (mesh_bytes){key, sizeof key});
     }
     params_number(params, POSTGRES_ROWS_MAX);
@@ -88,92 +65,6 @@ _Static_assert(STORE_MARKS_LOADED + 1 == POSTGRES_ROWS_MAX, "a load reads one ma
 
 static const char *const postgres_large_rows[] = {POSTGRES_LARGE_ROWS("NULL::int8"),
                                                   POSTGRES_LARGE_ROWS(POSTGRES_GENERATION)};
-
-/* Dequeues up to POSTGRES_LOADS_MAX loads, and numbers them. The lock must be held. */
-static struct postgres_load_request *postgres_dequeue_loads(struct postgres *p)
-{
-    struct postgres_load_request *first = p->loads, *end = first;
-    for (end->n = 1; end->next != NULL && end->n < POSTGRES_LOADS_MAX; end = end->next)
-        end->next->n = end->n + 1;
-    p->loads = end->next;
-    if (p->loads == NULL)
-        p->loads_tail = &p->loads;
-    end->next = NULL;
-    return first;
-}
-
-/* Runs one query for queued loads, and attaches the result to each. Releases the held lock during the query. */
-static void postgres_run_loads(struct postgres *p)
-{
-    struct postgres_load_request *loads = postgres_dequeue_loads(p);
-    p->queries++;
-    pthread_mutex_unlock(&p->lock);
-    struct postgres_load_result *shared = must_calloc(1, sizeof *shared);
-    shared->result = postgres_query(p, postgres_rows[p->tables.can_read], postgres_fill_loads, loads, &shared->why);
-    pthread_mutex_lock(&p->lock);
-    for (; loads != NULL; loads = loads->next, shared->refs++)
-        loads->shared = shared;
-    p->queries--;
-    pthread_cond_broadcast(&p->query_done);
-}
-
-/* Removes a load that no query has taken. The lock must be held. */
-static void postgres_unqueue_load(struct postgres *p, const struct postgres_load_request *load)
-{
-    struct postgres_load_request **link = &p->loads;
-    while (*link != load)
-        link = &(*link)->next;
-    *link = load->next;
-    if (load->next == NULL)
-        p->loads_tail = link;
-}
-
-/* Waits until the load has a result. It fails if it stays in the queue for too long; a query has its own deadline. */
-static int postgres_await(struct postgres *p, struct postgres_load_request *load, mesh_reason *why)
-{
-    const struct postgres_wait wait = postgres_wait_begin(0);
-    int error = MESH_OK;
-    pthread_mutex_lock(&p->lock);
-    *p->loads_tail = load;
-    p->loads_tail = &load->next;
-    while (load->shared == NULL && error == MESH_OK) {
-        if (p->loads != NULL && p->queries < POSTGRES_QUERIES_MAX)
-            postgres_run_loads(p);
-        else
-            postgres_sleep(&p->query_done, &p->lock, postgres_now_ms() + STORE_GIVE_UP_POLL_MS);
-        if (load->n == 0)
-            error = postgres_wait_check(p, &wait, why);
-    }
-    if (error)
-        postgres_unqueue_load(p, load);
-    pthread_mutex_unlock(&p->lock);
-    return error;
-}
-
-static void postgres_release(struct postgres *p, struct postgres_load_result *shared)
-{
-    pthread_mutex_lock(&p->lock);
-    const bool last = --shared->refs == 0;
-    pthread_mutex_unlock(&p->lock);
-    if (!last)
-        return;
-    pq.clear(shared->result);
-    free(shared);
-}
-
-/* Returns the index of the first result row whose load number is at least n. */
-static int postgres_find_rows(const PGresult *result, uint64_t n)
-{
-    int low = 0, high = pq.ntuples(result);
-    while (low < high) {
-        const int middle = low + (high - low) / 2;
-        if (postgres_number(result, middle, 0) < n)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    return low;
-}
 
 static void postgres_deliver_generation(uint64_t generation, store_row_fn row, void *context)
 {
@@ -221,35 +112,15 @@ static int postgres_load_large(struct postgres *p, const struct store_id *of, st
 int postgres_load(void *context, const struct store_id *of, struct store_version *version, store_row_fn row,
                   void *row_context, mesh_reason *why)
 {
-    struct postgres_load_request load = {.of = of};
-    postgres_log_findings(context); /* a node's start loads its system rows */
-    if (postgres_await(context, &load, why) != MESH_OK)
+    struct postgres *p = context;
+    struct postgres_read load = {.query = of};
+    postgres_log_findings(p); /* a node's start loads its system rows */
+    const char *statement = postgres_rows[p->tables.can_read];
+    if (postgres_combine(p, POSTGRES_READ_PROCESS, statement, postgres_fill_loads, &load, why) != MESH_OK)
         return MESH_ESYSTEM;
-    const PGresult *result = load.shared->result;
-    if (result == NULL) {
-        *why = load.shared->why;
-        postgres_release(context, load.shared);
-        return MESH_ESYSTEM;
-    }
-    const int first = postgres_find_rows(result, load.n), end = postgres_find_rows(result, load.n + 1);
-    const bool complete = end - first <= POSTGRES_ROWS_MAX; /* one of them is the state */
+    const bool complete = load.end - load.first <= POSTGRES_ROWS_MAX; /* one of them is the state */
     if (complete)
-        postgres_deliver_rows(result, first, end, version, row, row_context);
-    postgres_release(context, load.shared);
-    return complete ? MESH_OK : postgres_load_large(context, of, version, row, row_context, why);
-}
-
-const char *postgres_check_loads(struct postgres *p)
-{
-    pthread_mutex_lock(&p->lock);
-    struct postgres_load_request **link = &p->loads;
-    while (*link != NULL && (*link)->shared == NULL)
-        link = &(*link)->next;
-    const bool queue_ok = *link == NULL && link == p->loads_tail && p->queries <= POSTGRES_QUERIES_MAX;
-    const bool pool_ok =
-        p->pool.idle_count <= POSTGRES_POOL_MAX && p->pool.used_count <= POSTGRES_POOL_MAX - p->pool.idle_count;
-    pthread_mutex_unlock(&p->lock);
-    if (!queue_ok)
-        return "PostgreSQL: the queue holds the unsent loads, and queries stay within their limit";
-    return pool_ok ? NULL : "PostgreSQL: idle and used connections fit the pool";
+        postgres_deliver_rows(load.result, load.first, load.end, version, row, row_context);
+    postgres_read_release(p, &load);
+    return complete ? MESH_OK : postgres_load_large(p, of, version, row, row_context, why);
 }

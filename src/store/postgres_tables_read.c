@@ -1,5 +1,5 @@
-/* Queries of the PostgreSQL store for tables and tags. Each is one statement on the caller's thread, with a connection
- * from the pool. */
+/* Queries of the PostgreSQL store for tables and tags. Each is one statement on a caller's thread, with a connection
+ * from the pool. Reads and counts of many processes arrive together after a move, so they are combined. */
 #include "store/postgres_tables.h"
 
 static PGresult *postgres_query_tables(struct postgres *p, const char *query, postgres_fill_fn fill,
@@ -11,78 +11,116 @@ static PGresult *postgres_query_tables(struct postgres *p, const char *query, po
     return NULL;
 }
 
-static void postgres_fill_process(struct params *params, const void *context)
+static int postgres_combine_tables(struct postgres *p, enum postgres_read_kind kind, const char *statement,
+                                   postgres_fill_fn fill, struct postgres_read *read, mesh_reason *why)
+{
+    if (p->tables.can_read)
+        return postgres_combine(p, kind, statement, fill, read, why);
+    *why = p->tables.why_not;
+    return MESH_ESYSTEM;
+}
+
+static void postgres_add_process(struct params *params, const struct store_id *of)
 {
     uint8_t key[POSTGRES_KEY_BYTES];
-    postgres_key(context, key);
-    params_array(params, PARAMS_BYTES);
+    postgres_key(of, key);
     params_add_bytes(params, (mesh_bytes){key, sizeof key});
 }
 
-/* The first arguments of a function that reads a table. $1 begins with the process's key and the table's name. */
-#define POSTGRES_TABLE_ARGUMENTS "($1::bytea[])[1], $2, ($1::bytea[])[2]"
+static void postgres_fill_process(struct params *params, const void *context)
+{
+    params_array(params, PARAMS_BYTES);
+    postgres_add_process(params, context);
+}
 
 /* ---- Rows ---- */
 
-static void postgres_fill_read(struct params *params, const void *context)
+static void postgres_fill_reads(struct params *params, const void *context)
 {
-    const struct store_table_query *query = context;
-    postgres_fill_process(params, &query->table.of);
-    params_add_bytes(params, query->table.name);
-    params_add_not_null(params, query->keys.from);
-    params_add_bytes(params, query->keys.to);
-    params_number(params, query->table.generation);
-    params_number(params, query->reverse);
-    params_number(params, query->limit);
-    params_number(params, query->limit_bytes < INT64_MAX ? query->limit_bytes : INT64_MAX);
+    params_array(params, PARAMS_BYTES);
+    for (const struct postgres_read *read = context; read != NULL; read = read->next) {
+        const struct store_table_query *query = read->query;
+        postgres_add_process(params, &query->table.of);
+        params_add_bytes(params, query->table.name);
+        params_add_not_null(params, query->keys.from);
+        params_add_bytes(params, query->keys.to);
+    }
+    params_array(params, PARAMS_INT8);
+    for (const struct postgres_read *read = context; read != NULL; read = read->next) {
+        const struct store_table_query *query = read->query;
+        params_add_number(params, query->table.generation);
+        params_add_number(params, query->reverse);
+        params_add_number(params, query->limit);
+        params_add_number(params, query->limit_bytes < INT64_MAX ? query->limit_bytes : INT64_MAX);
+    }
 }
 
 int postgres_read_table(void *context, const struct store_table_query *query, struct store_version *version,
                         store_table_fn row, void *row_context, mesh_reason *why)
 {
-    static const char statement[] =
-        "SELECT * FROM mesh_read_table(" POSTGRES_TABLE_ARGUMENTS ", " POSTGRES_NUL " || ($1::bytea[])[3],"
-        " coalesce(" POSTGRES_NUL " || ($1::bytea[])[4], " POSTGRES_TABLE_END "), $3<>0, $4, $5)";
-    PGresult *result = postgres_query_tables(context, statement, postgres_fill_read, query, why);
-    if (result == NULL)
+    static const char statement[] = "SELECT * FROM mesh_read_tables($1, $2)";
+    struct postgres_read read = {.query = query};
+    if (postgres_combine_tables(context, POSTGRES_READ_ROWS, statement, postgres_fill_reads, &read, why) != MESH_OK)
         return MESH_ESYSTEM;
+    const PGresult *result = read.result;
     *version = (struct store_version){0};
-    if (pq.ntuples(result) > 0)
-        *version = (struct store_version){postgres_number(result, 0, 0), postgres_number(result, 0, 1)};
-    for (int i = 1; i < pq.ntuples(result); i++) {
-        const mesh_bytes name = postgres_bytes(result, i, 0);
-        row(row_context, (mesh_bytes){(const char *)name.data + 1, name.len - 1}, postgres_bytes(result, i, 1));
+    if (read.first < read.end)
+        *version =
+            (struct store_version){postgres_number(result, read.first, 1), postgres_number(result, read.first, 2)};
+    for (int i = read.first + 1; i < read.end; i++) {
+        const mesh_bytes name = postgres_bytes(result, i, 1);
+        row(row_context, (mesh_bytes){(const char *)name.data + 1, name.len - 1}, postgres_bytes(result, i, 2));
     }
-    pq.clear(result);
+    postgres_read_release(context, &read);
     return MESH_OK;
 }
 
 /* ---- Counts ---- */
 
-static void postgres_fill_count(struct params *params, const void *context)
+/* $1 has the process and the table of each count. $2 has its generation, and the positions of its first and last range
+ * in $3 and $4. */
+static void postgres_fill_counts(struct params *params, const void *context)
 {
-    const struct store_count_query *query = context;
-    postgres_fill_process(params, &query->table.of);
-    params_add_bytes(params, query->table.name);
-    params_number(params, query->table.generation);
     params_array(params, PARAMS_BYTES);
-    for (uint32_t i = 0; i < query->except_count; i++)
-        params_add_not_null(params, query->except[i].from);
-    params_array(params, PARAMS_BYTES);
-    for (uint32_t i = 0; i < query->except_count; i++)
-        params_add_bytes(params, query->except[i].to);
+    for (const struct postgres_read *read = context; read != NULL; read = read->next) {
+        const struct store_count_query *query = read->query;
+        postgres_add_process(params, &query->table.of);
+        params_add_bytes(params, query->table.name);
+    }
+    params_array(params, PARAMS_INT8);
+    uint64_t ranges = 0;
+    for (const struct postgres_read *read = context; read != NULL; read = read->next) {
+        const struct store_count_query *query = read->query;
+        params_add_number(params, query->table.generation);
+        params_add_number(params, ranges + 1);
+        params_add_number(params, ranges += query->except_count);
+    }
+    for (int is_end = 0; is_end <= 1; is_end++) {
+        params_array(params, PARAMS_BYTES);
+        for (const struct postgres_read *read = context; read != NULL; read = read->next) {
+            const struct store_count_query *query = read->query;
+            for (uint32_t i = 0; i < query->except_count; i++)
+                if (is_end)
+                    params_add_bytes(params, query->except[i].to);
+                else
+                    params_add_not_null(params, query->except[i].from);
+        }
+    }
 }
 
 int postgres_count_table(void *context, const struct store_count_query *query, struct store_version *version,
                          uint64_t *count, mesh_reason *why)
 {
-    static const char statement[] = "SELECT * FROM mesh_count_table(" POSTGRES_TABLE_ARGUMENTS ", $3, $4)";
-    PGresult *result = postgres_query_tables(context, statement, postgres_fill_count, query, why);
-    if (result == NULL)
+    static const char statement[] =
+        "SELECT n::int8, c.* FROM generate_series(1, cardinality($2)/3) n, mesh_count_table($1[2*n-1], $2[3*n-2],"
+        " $1[2*n], $3[$2[3*n-1]:$2[3*n]], $4[$2[3*n-1]:$2[3*n]]) c ORDER BY 1";
+    struct postgres_read read = {.query = query};
+    if (postgres_combine_tables(context, POSTGRES_READ_COUNT, statement, postgres_fill_counts, &read, why) != MESH_OK)
         return MESH_ESYSTEM;
-    *version = (struct store_version){postgres_number(result, 0, 0), postgres_number(result, 0, 1)};
-    *count = postgres_number(result, 0, 2);
-    pq.clear(result);
+    const PGresult *result = read.result;
+    *version = (struct store_version){postgres_number(result, read.first, 1), postgres_number(result, read.first, 2)};
+    *count = postgres_number(result, read.first, 3);
+    postgres_read_release(context, &read);
     return MESH_OK;
 }
 

@@ -12,6 +12,7 @@
 #include "base/log.h"
 #include "property/random.h"
 #include "signals/logged.h"
+#include "store/front.h"
 #include "store/postgres_schema.h"
 #include "unit/check.h"
 #include "unit/store/server.h"
@@ -439,7 +440,7 @@ static bool has_waiter(struct postgres *p)
     return has_one;
 }
 
-/* Each read of a table takes a connection, so there are often more readers than connections. */
+/* There can be more queries than connections. */
 static void no_query_overtakes_one_that_waits_for_a_connection(void **state)
 {
     struct postgres_conn *taken[POSTGRES_POOL_MAX];
@@ -465,6 +466,72 @@ static void no_query_overtakes_one_that_waits_for_a_connection(void **state)
     while (count > 0)
         postgres_pool_return(p, taken[--count]);
     postgres_engine.close(p);
+}
+
+enum { READERS = 24 };
+
+struct reader {
+    struct store *store;
+    int rows; /* of its process */
+    struct keys keys;
+    uint64_t count;
+};
+
+static void *read_and_count(void *arg)
+{
+    struct reader *r = arg;
+    char id[16];
+    snprintf(id, sizeof id, "%d", r->rows);
+    if (r->rows % 2 == 0)
+        r->keys = read_keys(r->store, id, 1, END, r->rows % 4 == 0, 8);
+    else
+        r->count = count_except(r->store, id, 0, r->rows % 3);
+    return NULL;
+}
+
+static int queued_reads(struct postgres *p)
+{
+    int count = 0;
+    pthread_mutex_lock(&p->lock);
+    for (const struct postgres_read_queue *q = p->reads; q < p->reads + POSTGRES_READ_KINDS; q++) {
+        count += (int)q->queries;
+        for (const struct postgres_read *read = q->first; read != NULL; read = read->next)
+            count++;
+    }
+    pthread_mutex_unlock(&p->lock);
+    return count;
+}
+
+/* A lock holds the first queries up, so that the other reads queue and share a query. Process 0 does not exist. */
+static void combined_reads_and_counts_get_their_own_results(void **state)
+{
+    (void)state;
+    struct store *store = open_as("app");
+    struct reader readers[READERS];
+    pthread_t threads[READERS];
+    char id[16];
+    for (int i = 1; i < READERS; i++) {
+        snprintf(id, sizeof id, "%d", i);
+        fill(store, id, i);
+    }
+    PGconn *holder =
+        pq.connectdbParams((const char *const[]){"dbname", NULL}, (const char *const[]){address_of("app"), NULL}, 1);
+    pq.clear(pq.exec(holder, "BEGIN; LOCK mesh_tables"));
+    for (int i = 0; i < READERS; i++) {
+        readers[i] = (struct reader){.store = store, .rows = i};
+        assert_int_equal(pthread_create(&threads[i], NULL, read_and_count, &readers[i]), 0);
+    }
+    for (const uint64_t until_ms = postgres_now_ms() + LONG_MS; queued_reads(store->context) < READERS; sched_yield())
+        assert_true(postgres_now_ms() < until_ms);
+    pq.finish(holder);
+    for (int i = 0; i < READERS; i++) {
+        pthread_join(threads[i], NULL);
+        assert_int_equal(readers[i].count, i % 2 == 0 ? 0 : i - i % 3);
+        assert_int_equal(readers[i].keys.count, i % 2 != 0 || i == 0 ? 0 : i > 8 ? 8 : i - 1);
+        for (int k = 0; k < readers[i].keys.count; k++)
+            assert_int_equal(readers[i].keys.found[k], i % 4 == 0 ? i - 1 - k : 1 + k);
+    }
+    close_store(store);
 }
 
 /* ---- Roles, and older nodes ---- */
@@ -623,6 +690,7 @@ int postgres_tables_run_tests(void)
         cmocka_unit_test_setup(the_longest_names_fit_even_if_incompressible, reset),
         cmocka_unit_test(plans_use_indexes_whatever_the_statistics),
         cmocka_unit_test_setup(no_query_overtakes_one_that_waits_for_a_connection, reset),
+        cmocka_unit_test_setup(combined_reads_and_counts_get_their_own_results, reset),
         cmocka_unit_test_setup(an_older_node_keeps_and_forgets_tables, reset),
         cmocka_unit_test_setup(a_role_that_cannot_add_tables_still_saves, reset),
         cmocka_unit_test_setup(nodes_add_tables_together_during_a_dump, reset),
