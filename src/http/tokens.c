@@ -197,9 +197,11 @@ static void tokens_read(const char *path, struct tokens_reading *reading)
 {
     char *bytes = tokens_allocate(TOKENS_FILE_MAX_BYTES + 1);
     size_t len = 0, line;
-    mesh_reason why;
-    if (tokens_read_file(path, bytes, &len, &reading->reason, &reading->reason) && reading->reason.text[0] == '\0' &&
-        !tokens_parse_set((mesh_bytes){bytes, len}, &reading->set, &line, &why)) {
+    mesh_reason exposed = {""}, why;
+    const bool is_read = tokens_read_file(path, bytes, &len, &exposed, &reading->reason);
+    if (exposed.text[0] != '\0') {
+        reading->reason = exposed;
+    } else if (is_read && !tokens_parse_set((mesh_bytes){bytes, len}, &reading->set, &line, &why)) {
         explicit_bzero(&reading->set, sizeof reading->set);
         tokens_fail(&reading->reason, "%.300s:%zu: %.180s", path, line, why.text);
     }
