@@ -8,8 +8,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "gateway/exposure.h"
-#include "gateway/jwt_file.h"
+#include "gateway/public_port.h"
 #include "unit/gateway/forge.h"
 
 #define ADA "{'sub':'ada','exp':2000"
@@ -253,6 +252,38 @@ static void a_key_file_is_reread_once_it_has_settled(void **state)
     unlink(path);
 }
 
+static void a_client_is_revoked_with_its_key(void **state)
+{
+    static const char *const modules[] = {"lab:Room"};
+    char path[] = "/tmp/mesh-jwt-XXXXXX";
+    const int fd = mkstemp(path);
+    const mesh_gateway_options options = {
+        .public_address = "127.0.0.1:0", .public_modules = modules, .public_module_count = 1, .jwt_key_file = path};
+    struct ws_server *sockets = ws_create(NULL, &(struct ws_options){{0}});
+    struct ws_identity *clients[2];
+    struct http_refusal refusal;
+    mesh_reason reason;
+    (void)state;
+    rewrite(fd, SECRET "\n" OTHER_SECRET, 0600);
+    struct public_port *port = public_port_create(&options, sockets, &reason);
+    for (size_t i = 0; i < 2; i++) {
+        const char *token = forge(HS256, ADA "00000000}", i == 0 ? SECRET : OTHER_SECRET);
+        clients[i] = &public_port_identify(port, token, &refusal)->identity;
+        assert_false(clients[i]->is_revoked(clients[i]));
+    }
+    rewrite(fd, OTHER_SECRET, 0600);
+    (void)jwt_file_refresh(port->keys, 1000, &reason);
+    assert_int_equal(jwt_file_refresh(port->keys, 2000, &reason), TOKENS_RELOADED);
+    for (size_t i = 0; i < 2; i++) {
+        assert_int_equal(clients[i]->is_revoked(clients[i]), i == 0);
+        clients[i]->release(clients[i]);
+    }
+    public_port_destroy(port);
+    ws_destroy(sockets);
+    close(fd);
+    unlink(path);
+}
+
 static void modules_and_origins_have_one_spelling(void **state)
 {
     static const char *const no_modules[] = {"",       "Room", ":Room",    "chat:",        "chat:Room:1",
@@ -286,6 +317,7 @@ int main(void)
         cmocka_unit_test(weak_or_mistaken_keys_are_refused),
         cmocka_unit_test(secrets_and_private_keys_sign),
         cmocka_unit_test(a_key_file_is_reread_once_it_has_settled),
+        cmocka_unit_test(a_client_is_revoked_with_its_key),
         cmocka_unit_test(modules_and_origins_have_one_spelling),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

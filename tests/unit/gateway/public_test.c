@@ -192,7 +192,7 @@ static void nothing_of_the_private_port_is_served(void **state)
     mesh_gateway_ready(server.gateway);
     assert_int_equal(ask(w, "GET /health", "Host: any.example\r\n", ""), 200);
     assert_string_equal(w->body, "{\"status\":\"serving\"}\n");
-    snprintf(headers, sizeof headers, JSON "Authorization: Bearer %s\r\n", token_of(BOB));
+    snprintf(headers, sizeof headers, JSON "Authorization: Bearer %.512s\r\n", token_of(BOB));
     for (size_t i = 0; i < sizeof lines / sizeof lines[0]; i++)
         assert_int_equal(ask(w, lines[i], headers, "1"), 404);
     ask(w, "GET /request/lab/Room/1/count", headers, "");
@@ -289,10 +289,10 @@ static void a_client_needs_a_valid_token(void **state)
     is_unauthorized(w, forge(HS256, BOB, OTHER_SECRET), "not signed with a key of the server");
     is_unauthorized(w, forge("{'alg':'none'}", BOB, NULL), "algorithm");
     is_unauthorized(w, rs256_token, "algorithm");
-    snprintf(text, sizeof text, LOCAL "Cookie: token=%s\r\n", token_of(BOB));
+    snprintf(text, sizeof text, LOCAL "Cookie: token=%.512s\r\n", token_of(BOB));
     assert_true(try_socket(w, "", text) < 0 && w->status == 401);
     assert_answer(post(w, "lab/Lobby/1/count", NULL, text + strlen(LOCAL), ""), 401, "expected a token");
-    snprintf(text, sizeof text, "lab/Lobby/1/count?token=%s", token_of(BOB));
+    snprintf(text, sizeof text, "lab/Lobby/1/count?token=%.256s", token_of(BOB));
     assert_answer(post(w, text, NULL, "", ""), 401, "expected a token");
     assert_int_equal(server.handled, 0);
     has_metric(w, "mesh_public_refused_total{reason='algorithm'} 4\n");
