@@ -151,11 +151,11 @@ class test_client
     }
     static test_reply reply_of(const char *text)
     {
-        test_reply reply;
+        test_reply failed;
         if (text[0] != '{') {
-            while (reply.error < MESH_ERROR_SLOTS && std::strcmp(mesh_error_name(reply.error), text) != 0)
-                reply.error++;
-            return reply;
+            while (failed.error < MESH_ERROR_SLOTS && std::strcmp(mesh_error_name(failed.error), text) != 0)
+                failed.error++;
+            return failed;
         }
         const kept_term whole = parsed(text);
         const mesh_result result = {whole.view(), {}, nullptr, 0, false};

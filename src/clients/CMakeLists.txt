@@ -2,6 +2,7 @@ mesh_sources(
     audience.c
     clients.c
     endpoint.c
-    endpoint_rooms.c
+    joins.c
     outlet.c
+    rooms.c
     serve.c)

@@ -1,7 +1,7 @@
 /* Live clients: processes that push to the clients of gateways (mesh/clients.h, mesh/endpoint.h).
  *
- *     endpoint.c, endpoint_rooms.c   the gateway's side: a hidden process that checks numbers and runs the callbacks
- *     serve.c, audience.c, outlet.c    the process's side: its calls, its list of clients, and its streams
+ *     endpoint.c, joins.c, rooms.c    the gateway's side: a hidden process that checks numbers and runs the callbacks
+ *     serve.c, audience.c, outlet.c   the process's side: its calls, its list of clients, and its streams
  *
  * An endpoint calls a process by id, with MESSAGE_FROM_CLIENT. The process answers through a *stream* of numbered
  * messages to the endpoint's pid, and each side monitors the other. docs/wire.md has the messages.

@@ -8,6 +8,7 @@
 #include "base/limits.h"
 #include "base/wait.h"
 #include "clients/clients.h"
+#include "clients/rooms.h"
 #include "runtime/classes.h"
 #include "runtime/process.h"
 #include "runtime/runtime.h"
@@ -151,6 +152,7 @@ static int endpoint_init(mesh_process *self, void *state, mesh_term init_arg)
     }
     spin_unlock(&clients->lock);
     *(mesh_endpoint **)state = e;
+    atomic_fetch_or_explicit(&self->actor->flags, ACTOR_TRAPS, memory_order_relaxed); /* nothing would restart it */
     return e != NULL ? MESH_OK : MESH_EINVAL;
 }
 
@@ -160,13 +162,13 @@ static int endpoint_handle_info(mesh_process *self, void *state, mesh_term messa
     const struct message *m = self->coroutine->current;
     e->self = self;
     if (m->kind != MESSAGE_CLIENTS)
-        rooms_on_message(e, message);
+        joins_on_message(e, message);
     else if (m->ref == CLIENTS_COMMANDS)
         endpoint_run_commands(e);
     else if (m->ref == CLIENTS_GAP)
-        rooms_on_gap(e, m->from);
+        joins_on_gap(e, m->from);
     else if (m->ref == CLIENTS_TICK)
-        rooms_on_tick(e);
+        joins_on_tick(e);
     rooms_send_leaves(e);
     return MESH_OK;
 }
@@ -191,7 +193,7 @@ static void endpoint_terminate(mesh_process *self, void *state, mesh_term reason
     e->self = self;
     e->is_closing = true;
     endpoint_run_commands(e);
-    rooms_end_all(e);
+    joins_end_all(e);
     atomic_store_explicit(&e->has_ended, true, memory_order_release);
     endpoint_release(e);
 }
@@ -290,6 +292,6 @@ void endpoint_close(mesh_endpoint *e)
     (void)endpoint_submit(e, &e->close);
     while (!atomic_load_explicit(&e->has_ended, memory_order_acquire))
         wait_ns(ENDPOINT_POLL_NS);
-    rooms_fini(e);
+    joins_fini(e);
     endpoint_release(e);
 }

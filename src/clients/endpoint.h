@@ -4,7 +4,7 @@
  * Other threads pass it *commands* through a list that needs no memory and has no limit of its own, so that a leave
  * cannot fail. Events need no command: the pushing thread calls the process itself.
  *
- * endpoint.c has the process and its commands, and endpoint_rooms.c its joins, rooms and calls. */
+ * endpoint.c has the process and its commands, joins.c the joins, and rooms.c the calls to their processes. */
 #ifndef CLIENTS_ENDPOINT_H
 #define CLIENTS_ENDPOINT_H
 
@@ -20,7 +20,6 @@
 
 struct actor;
 struct coroutine;
-struct endpoint_room;
 struct message;
 struct runtime;
 
@@ -76,7 +75,7 @@ mesh_endpoint *endpoint_of(const mesh_join *join);
 /* client_hooks.handle for an endpoint. */
 bool endpoint_handle(struct coroutine *c, struct actor *a, struct message *m);
 
-/* ---- Between the two files ---- */
+/* ---- Between endpoint.c and joins.c ---- */
 
 /* Queues a command, in user code on any thread. False: the endpoint is closed, and `run` is not called. */
 bool endpoint_submit(mesh_endpoint *e, struct endpoint_command *command);
@@ -84,13 +83,13 @@ bool endpoint_submit(mesh_endpoint *e, struct endpoint_command *command);
 void endpoint_release(mesh_endpoint *e);
 
 /* These run in the endpoint's handler. */
-void rooms_on_message(mesh_endpoint *e, mesh_term message);
-void rooms_on_gap(mesh_endpoint *e, uint64_t stream); /* 0: of all streams */
-void rooms_on_tick(mesh_endpoint *e);
+void joins_on_message(mesh_endpoint *e, mesh_term message);
+void joins_on_gap(mesh_endpoint *e, uint64_t stream); /* 0: of all streams */
+void joins_on_tick(mesh_endpoint *e);
 void rooms_send_leaves(mesh_endpoint *e);
-void rooms_end_all(mesh_endpoint *e);
+void joins_end_all(mesh_endpoint *e);
 
 /* Frees the joins and rooms of an endpoint whose process has ended. */
-void rooms_fini(mesh_endpoint *e);
+void joins_fini(mesh_endpoint *e);
 
 #endif

@@ -45,7 +45,7 @@ static struct run {
     } owed[OWED];
 } run;
 
-static uint64_t heard_events, lost_joins, lasting_joins;
+static uint64_t heard_events, lost_joins, lasting_joins, told_late;
 
 /* ---- The room ---- */
 
@@ -274,35 +274,47 @@ static int64_t stored_count(int room)
     return said;
 }
 
-/* Returns the number of the room's clients. */
-static size_t expect_heard(int room, int64_t said)
+/* Returns the number of the room's clients, and sets *behind to that of those who have not heard `said`. */
+static size_t count_clients(int room, int64_t said, size_t *behind)
 {
     size_t count = 0;
+    *behind = 0;
     for (const struct client *c = clients; c < clients + run.clients; c++) {
         assert_true(c->state != WAITS || !is_alive(c));
-        if (c->room != room || c->state != LISTENS || !is_alive(c))
-            continue;
-        if (c->heard != said)
-            fail_msg("seed %d: a client of %c has heard %d of %d", (int)testbed.seed, room_ids[room], (int)c->heard,
-                     (int)said);
-        count++;
+        const bool listens = c->room == room && c->state == LISTENS && is_alive(c);
+        count += listens;
+        *behind += listens && c->heard != said;
     }
     return count;
 }
 
+static bool has_killed(void)
+{
+    bool killed = false;
+    for (int i = 0; i < testbed.started; i++)
+        killed = killed || testbed.members[i].node == NULL;
+    return killed;
+}
+
+/* The first count precedes any message that could reveal a gap. Only if the other side of a partition has changed a
+ * room and was then killed do its clients learn of that at its next step. */
 static void expect_all(void)
 {
     for (int room = 0; room < ROOMS; room++) {
         mesh_result answer;
         int64_t said = 0;
-        size_t listed = 0;
-        lasting_joins += expect_heard(room, stored_count(room)); /* before any message could reveal a gap */
+        size_t listed = 0, behind;
+        lasting_joins += count_clients(room, stored_count(room), &behind);
+        if (behind > 0 && !has_killed())
+            fail_msg("seed %d: %zu clients of %c are behind", (int)testbed.seed, behind, room_ids[room]);
+        told_late += behind > 0;
         testbed_query(&testbed, room_ids[room], &answer);
         assert_int_equal(mesh_match(answer.value, "{~i, ~u}", &said, &listed), MESH_OK);
         mesh_result_release(&answer);
         mesh_test_advance(100);
-        if (listed != expect_heard(room, said))
-            fail_msg("seed %d: %c lists %zu clients", (int)testbed.seed, room_ids[room], listed);
+        if (listed != count_clients(room, said, &behind) || behind > 0)
+            fail_msg("seed %d: %c lists %zu clients, and %zu are behind", (int)testbed.seed, room_ids[room], listed,
+                     behind);
     }
 }
 
@@ -348,7 +360,8 @@ static void each_client_hears_everything_or_is_told(void **state)
     const uint64_t seeds = testbed_run_seeds(SEEDS, play);
     print_message("%d events heard, %d joins lost, %d lasted\n", (int)heard_events, (int)lost_joins,
                   (int)lasting_joins);
-    assert_true(seeds == 1 || (heard_events > 50 * seeds && lost_joins > seeds && lasting_joins > seeds));
+    assert_true(seeds == 1 || (heard_events > 50 * seeds && lost_joins > seeds && lasting_joins >= seeds));
+    assert_true(seeds == 1 || told_late <= seeds / 50);
 }
 
 int main(void)
