@@ -684,6 +684,7 @@ static void a_refused_save_is_told_and_not_heard(void **state)
     (void)state;
     mesh_test_client *ada = joined(k.front, "ada", "Saved");
     const mesh_term other = mesh_constant("%{said: 7}");
+    HEARS(ada, "");
     fake_write(&k.fake, &saved_r, (struct store_version){.count = 9, .activation = 9},
                (mesh_bytes){other.data, other.len});
     OK(mesh_castf(k.node, &(mesh_request){.capability = "rooms", .module = "Saved", .id = mesh_str("r")}, "1"));
