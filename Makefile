@@ -1,6 +1,6 @@
 # The commands of this project; CMake does the work (CMakePresets.json).
 .DEFAULT_GOAL := help
-.PHONY: help deps build all dev demo demo-cluster demo-beam demo-durable check test test-aarch64 test-newer-otp chaos benchmark benchmark-cluster benchmark-beam benchmark-durable benchmark-gateway fuzz format lint exports clean
+.PHONY: help deps build all dev demo demo-cluster demo-beam demo-durable demo-chat check test test-aarch64 test-newer-otp chaos benchmark benchmark-cluster benchmark-beam benchmark-durable benchmark-gateway fuzz format lint exports clean
 export JOBS ?= $(shell nproc)
 PRESETS := release asan tsan fuzz
 SECONDS ?= 60
@@ -32,6 +32,9 @@ demo-beam: ## Run the demo with two Elixir and two C nodes: one of each kind is 
 
 demo-durable: ## Kill a bank ten times, and check that no acknowledged deposit is lost
 	@scripts/demo-durable.sh
+
+demo-chat: ## Run chat rooms for browsers, and print their address
+	@scripts/demo-chat.sh
 
 check: ## Run the pre-commit checks: format, names, clang-tidy on new code, unit tests of one preset
 	@scripts/deps.sh test

@@ -55,6 +55,14 @@ set_target_properties(checkout PROPERTIES PREFIX "" LIBRARY_OUTPUT_DIRECTORY ${C
     CXX_VISIBILITY_PRESET hidden)
 add_dependencies(programs checkout)
 
+# The chat: a typed C++ module for live clients, which chat/demo.py runs.
+add_library(chat MODULE chat/chat.cpp)
+target_include_directories(chat PRIVATE ${PROJECT_SOURCE_DIR}/include)
+target_link_libraries(chat PRIVATE mesh_flags)
+set_target_properties(chat PROPERTIES PREFIX "" LIBRARY_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/examples
+    CXX_VISIBILITY_PRESET hidden)
+add_dependencies(programs chat)
+
 # The examples' tests. Like users' tests, they need only mesh_test.h.
 if(MESH_TESTS AND NOT MESH_FUZZ)
     foreach(name counter game registry)
@@ -64,6 +72,7 @@ if(MESH_TESTS AND NOT MESH_FUZZ)
     endforeach()
     mesh_add_test(unit example_bank 1800 ${CMAKE_CURRENT_SOURCE_DIR}/bank/test.sh $<TARGET_FILE:bank>)
     mesh_test(unit example_checkout checkout/checkout_test.cpp NOT_UNDER thread)
+    mesh_test(unit example_chat chat/chat_test.cpp NOT_UNDER thread)
     add_executable(greeter_test plugin/greeter_test.c)
     target_link_libraries(greeter_test PRIVATE mesh_shared mesh_flags)
     add_dependencies(greeter_test greeter)

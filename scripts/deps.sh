@@ -77,6 +77,11 @@ beam)
     tools="$build_tools $beam_tools"
     libs="$build_libs"
     ;;
+chat)
+    wanted="$build python3"
+    tools="$build_tools python3"
+    libs="$build_libs"
+    ;;
 packages)
     wanted="$build $packages"
     tools="$build_tools $packages_tools"
@@ -103,7 +108,7 @@ aarch64)
     libs=""
     ;;
 *)
-    echo "usage: deps.sh [build|test|chaos|beam|benchmark|packages|docs|browser|fresh|aarch64]" >&2
+    echo "usage: deps.sh [build|test|chaos|beam|chat|benchmark|packages|docs|browser|fresh|aarch64]" >&2
     exit 2
     ;;
 esac

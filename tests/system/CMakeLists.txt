@@ -101,6 +101,7 @@ if(MESH_PRESET MATCHES "^(release|coverage)$")
         $<TARGET_FILE:checkout>)
     set_tests_properties(${MESH_PRESET}.system.cli_elixir_typed PROPERTIES LABELS "system;beam" SKIP_RETURN_CODE 77)
     mesh_add_test(system cli_public 1800 ${CMAKE_CURRENT_SOURCE_DIR}/cli_public_test.sh $<TARGET_FILE:mesh> $<TARGET_FILE:greeter>)
+    mesh_add_test(system demo_chat 1800 ${CMAKE_CURRENT_SOURCE_DIR}/demo_chat_test.sh $<TARGET_FILE:mesh> $<TARGET_FILE:chat>)
     mesh_add_test(system cli_proxy 1800 ${CMAKE_CURRENT_SOURCE_DIR}/cli_proxy_test.sh $<TARGET_FILE:mesh> $<TARGET_FILE:greeter>)
     set_tests_properties(${MESH_PRESET}.system.cli_proxy PROPERTIES SKIP_RETURN_CODE 77)
     set(built ${PROJECT_SOURCE_DIR} ${CMAKE_BINARY_DIR}) # a sanitizer's library is not for ordinary programs

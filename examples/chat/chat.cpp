@@ -1,0 +1,100 @@
+// Chat rooms for browsers (docs/live.md), with history, presence and members-only access. `make demo-chat` runs them.
+//
+// Everybody may join the lobby. Any other room belongs to the first user who joins it, and admits those whom its owner
+// has invited. The rooms are durable, so a client hears a line only after it is saved.
+#include <set>
+
+#include <mesh.hpp>
+
+constexpr std::size_t page_lines = 50, max_text_bytes = 4000, max_name_bytes = 128, max_members = 200;
+
+struct line {
+    std::uint64_t number = 0;
+    mesh::clock::time_point at;
+    std::string from, text;
+};
+MESH_FIELDS(line, number, at, from, text);
+
+// The reply to a join: the room's current state. Every later change reaches the client as an event.
+struct welcome {
+    std::string owner;
+    std::set<std::string> members;
+    std::vector<mesh::client> present;
+    std::vector<line> lines;
+};
+MESH_FIELDS(welcome, owner, members, present, lines);
+
+// One process for each room. A client can invoke only the methods that take a mesh::client or a mesh::requester.
+struct room {
+    std::string owner; // empty in the lobby
+    std::set<std::string> members;
+    mesh::log<line> history{"history", mesh::keep_last(10000)};
+
+    welcome join(mesh::process &self, const mesh::client &who)
+    {
+        if (owner.empty() && self.id() != "lobby") {
+            owner = who.subject;
+            members = {owner};
+        }
+        if (!owner.empty() && members.count(who.subject) == 0)
+            mesh::refuse(403, "This room is for members only.");
+        self.broadcast("joined", who); // to the others: the new client is listed once this method returns
+        std::vector<mesh::client> present = self.clients();
+        present.push_back(who);
+        return {owner, members, present, history.last(page_lines)};
+    }
+
+    // Runs whenever a join ends, even if the client's node was killed.
+    void left(mesh::process &self, const mesh::client &who) const
+    {
+        self.broadcast("left", who);
+    }
+
+    void say(mesh::process &self, const mesh::client &who, const std::string &text)
+    {
+        if (text.empty() || text.size() > max_text_bytes)
+            mesh::refuse(422, "The message is empty or too long.");
+        const line said{history.last_number() + 1, mesh::clock::now(), who.subject, text};
+        history.append(said);
+        self.broadcast("said", said);
+    }
+
+    // Returns the lines before this one, newest first.
+    std::vector<line> earlier(const mesh::client &, std::uint64_t number) const
+    {
+        return history.before(number).reverse().limit(page_lines).values();
+    }
+
+    // A requester need not have joined, so this is also POST /request/chat/Room/ID/invite.
+    void invite(mesh::process &self, const mesh::requester &who, const std::string &name)
+    {
+        require_owner(who);
+        if (name.empty() || name.size() > max_name_bytes)
+            mesh::refuse(422, "The name is empty or too long.");
+        if (members.size() >= max_members)
+            mesh::refuse(409, "The room is full.");
+        members.insert(name);
+        self.broadcast("members", members);
+    }
+
+    void expel(mesh::process &self, const mesh::client &who, const std::string &name)
+    {
+        require_owner(who);
+        if (name == owner)
+            mesh::refuse(409, "The owner cannot be removed.");
+        members.erase(name);
+        for (const mesh::client &each : self.clients())
+            if (each.subject == name)
+                self.eject(each);
+        self.broadcast("members", members);
+    }
+
+    void require_owner(const mesh::client &who) const
+    {
+        if (owner.empty() || who.subject != owner)
+            mesh::refuse(403, "Only the owner may change the members.");
+    }
+};
+MESH_FIELDS(room, owner, members);
+MESH_METHODS(room, join, left, say, earlier, invite, expel);
+MESH_ACTOR(room, "Room", mesh::durable);

@@ -1,0 +1,78 @@
+// Tests the chat rooms on the test kit, whose clients stand in for browsers.
+#undef NDEBUG
+#include <cassert>
+
+#include <mesh_test.hpp>
+
+#include "chat.cpp" // NOLINT(bugprone-suspicious-include): the test needs its classes
+
+// Takes the client's next event, which must have this name.
+template <class T> static T heard(mesh::test_client &client, const char *name)
+{
+    const std::optional<mesh::test_event> event = client.next();
+    assert(event && event->name == name);
+    return event->as<T>();
+}
+
+static void lobby_shows_who_is_present(mesh::test &test)
+{
+    const auto lobby = test.get<room>("chat", "lobby");
+    mesh::test_client ada = test.connect("ada"), bob = test.connect("bob");
+    assert(ada.join(lobby));
+    const welcome seen = bob.join(lobby).as<welcome>();
+    assert(seen.present.size() == 2 && seen.present[0].subject == "ada" && seen.present[1].subject == "bob");
+    assert(heard<mesh::client>(ada, "joined").id == seen.present[1].id);
+
+    assert(bob.push("say", "hello") && bob.push("say", "").status == 422 && bob.push("say", 7).status == 400);
+    assert(heard<line>(ada, "said").from == "bob" && heard<line>(bob, "said").text == "hello");
+    assert(ada.push("invite", "eve").status == 403);
+    bob.leave();
+    assert(heard<mesh::client>(ada, "left").id == seen.present[1].id && !ada.next());
+}
+
+static void only_members_join(mesh::test &test)
+{
+    const auto den = test.get<room>("chat", "den");
+    mesh::test_client ada = test.connect("ada"), bob = test.connect("bob"), phone = test.connect("bob");
+    assert(bob.request(den, "invite", "bob").status == 403);
+    assert(ada.join(den).as<welcome>().owner == "ada");
+    assert(bob.join(den).status == 403 && bob.request(den, "invite", "bob").status == 403);
+    assert(bob.request(den, "earlier", 100).status == 404 && bob.request(den, "say", "hello").status == 404);
+    assert(!ada.next());
+
+    assert(ada.request(den, "invite", "bob") && bob.join(den) && phone.join(den));
+    assert(bob.push("expel", "ada").status == 403 && ada.push("expel", "ada").status == 409);
+    assert(ada.push("expel", "bob") && ada.push("say", "a secret"));
+    heard<mesh::client>(bob, "joined");
+    assert(!bob.next() && bob.ejected() && !phone.next() && phone.ejected());
+    assert(bob.join(den).status == 403);
+}
+
+static void history_survives_a_kill(mesh::test &test)
+{
+    const auto diary = test.get<room>("chat", "diary");
+    mesh::test_client ada = test.connect("ada"), bob = test.connect("bob");
+    assert(ada.join(diary));
+    for (std::uint64_t number = 1; number <= page_lines + 2; number++)
+        assert(ada.push("say", "line " + std::to_string(number)) && heard<line>(ada, "said").number == number);
+
+    test.restart();
+    assert(!ada.next() && ada.lost() && bob.join(diary).status == 403);
+    const welcome again = ada.join(diary).as<welcome>();
+    assert(again.present.size() == 1 && again.lines.size() == page_lines && again.lines[0].text == "line 3");
+    const auto rest = ada.push("earlier", again.lines[0].number).as<std::vector<line>>();
+    assert(rest.size() == 2 && rest[0].text == "line 2" && rest[1].text == "line 1");
+}
+
+int main()
+{
+    mesh::test_options options;
+    options.node.log_level = MESH_LOG_ERROR;
+    mesh::test test(options);
+    test.add<room>();
+    test.add_capability("chat");
+
+    lobby_shows_who_is_present(test);
+    only_members_join(test);
+    history_survives_a_kill(test);
+}
