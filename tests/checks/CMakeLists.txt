@@ -20,7 +20,8 @@ mesh_check(gateway_exports ${scripts}/exports.sh check $<TARGET_FILE:mesh_gatewa
 mesh_check(format ${scripts}/format.sh --check)
 mesh_check(shellcheck ${scripts}/shellcheck.sh)
 set(typed_python docs/site/hooks.py tests/system/collector.py tests/system/cli_secrets_test.py
-    tests/system/cli_traces_test.py tests/system/cli_otlp_test.py tests/system/traced_node.py tests/system/protobuf.py)
+    tests/system/cli_traces_test.py tests/system/cli_otlp_test.py tests/system/traced_node.py tests/system/protobuf.py
+    examples/chat/demo.py)
 list(TRANSFORM typed_python PREPEND ${PROJECT_SOURCE_DIR}/)
 mesh_check(python_types ${scripts}/mypy.sh --cache-dir ${CMAKE_BINARY_DIR}/mypy ${typed_python})
 mesh_check(python_lint pyflakes3 ${typed_python})
@@ -34,8 +35,8 @@ foreach(checker tidy format shellcheck python_types) # skipped with an untested 
 endforeach()
 
 # One test for each document that may hold code. Guides are played in a folder of their own, as their readers would.
-set(guides README.md docs/elixir.md docs/http.md docs/operating.md docs/security.md docs/snapshots.md docs/start.md
-    docs/tutorial.md)
+set(guides README.md docs/elixir.md docs/http.md docs/live.md docs/operating.md docs/security.md docs/snapshots.md
+    docs/start.md docs/tutorial.md)
 foreach(library UV SSL CARES)
     get_target_property(of_library PkgConfig::${library} INTERFACE_LINK_LIBRARIES)
     list(APPEND needed_libraries ${of_library})
