@@ -2,6 +2,7 @@
 mesh_sources(
     arguments.c
     culprits.c
+    describe.c
     diagnostics.c
     functions.c
     items.c

@@ -40,6 +40,8 @@
  *                                 [{BelowNs, Count}]}]} as in mesh_module_stats, most active first; "" for NULL
  *    builds()                   %{version, build, file, modules: [%{name, build, file}]}: the build ids and paths of
  *                                 the library and of the modules (base/build_id.h)
+ *    describe()                 %{capabilities: [Name], modules: [%{name, durable, types}]}: see admin/describe.c. A
+ *                                 module that cannot be described has `problem` in place of `types`
  *    quarantined()              [%{capability, module, id, build, signal, signals, remaining_ms}] for the whole
  *                                 cluster, as in mesh_quarantine_list
  *    lift(Capability, Module, Id)    :ok when the id's quarantine has ended everywhere, as by mesh_quarantine_lift

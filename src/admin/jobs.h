@@ -8,7 +8,7 @@
 #include "admin/functions.h"
 #include "node/node.h"
 
-enum { FUNCTIONS_COUNT = 45 };
+enum { FUNCTIONS_COUNT = 46 };
 
 struct functions {
     struct spawn_requester requester; /* for deferred unlocked functions; must be first */
@@ -67,6 +67,9 @@ enum spawn_outcome job_hot_ids(void *context, const struct spawn_call *call, mes
 enum spawn_outcome job_modules(void *context, const struct spawn_call *call, mesh_buf *result);
 enum spawn_outcome job_crashes(void *context, const struct spawn_call *call, mesh_buf *result);
 enum spawn_outcome job_builds(void *context, const struct spawn_call *call, mesh_buf *result);
+
+/* describe.c */
+enum spawn_outcome job_describe(void *context, const struct spawn_call *call, mesh_buf *result);
 
 /* quarantined.c */
 enum spawn_outcome job_quarantined(void *context, const struct spawn_call *call, mesh_buf *result);

@@ -16,6 +16,7 @@
 #define MESH_CPP_TYPED_HPP
 
 #include <mesh/cpp/actor.hpp>
+#include <mesh/cpp/describe.hpp>
 #include <mesh/cpp/module.hpp>
 #include <mesh/cpp/public.hpp>
 #include <mesh/plugin.h>
@@ -314,6 +315,8 @@ template <class T, class... Settings> mesh_module typed_module(const char *name,
         made.conflict = &host::merge;
     if constexpr (detail::is_detected<detail::terminate_of, T>)
         made.terminate = &host::end;
+    using state = std::conditional_t<host::saves_fields, detail::state_of<T>, void>;
+    made.shape = &detail::shaped<detail::module_of<T, state>>::value;
     (settings(made), ...);
     detail::record_module_name(detail::newest_module_name<T>, name);
     return made;
