@@ -44,6 +44,7 @@ add_library(mesh_cli STATIC
     commands/certificates.c
     commands/check_config.c
     commands/dashboard.c
+    commands/describe.c
     commands/drain.c
     commands/epmd.c
     commands/export.c

@@ -36,10 +36,14 @@ mesh_embed(${CMAKE_CURRENT_BINARY_DIR}/page_files.c http/page.h
 add_library(mesh_http STATIC
     admin_route.c
     call_route.c
+    catalog.c
+    catalog_cache.c
     connection.c
     convert_exact.c
     convert_plain.c
     convert_read.c
+    convert_typed_read.c
+    convert_typed_write.c
     convert_write.c
     dashboard.c
     endpoint.c
@@ -52,9 +56,11 @@ add_library(mesh_http STATIC
     health_reply.c
     listener.c
     loop.c
+    method_route.c
     metrics.c
     metrics_modules.c
     metrics_process.c
+    openapi.c
     page.c
     query_cache.c
     reply.c

@@ -1,4 +1,4 @@
-/* The routes POST /call/CAPABILITY/MODULE/ID and /cast/...
+/* The routes POST /call/CAPABILITY/MODULE/ID and /cast/..., also with /METHOD (method_route.c).
  *
  * A call suspends its exchange. The completion callback, on a worker, stores the reply and resumes it; the loop thread,
  * whose stack is deep enough, encodes it as JSON. A client's disconnect does not cancel a call.
@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "http/convert.h"
+#include "http/convert_typed.h"
 #include "http/exchange.h"
 
 /* Completion callback. result is valid only during the call. */
@@ -76,33 +77,51 @@ static void call_route_cast(struct exchange *x, mesh_term payload)
     exchange_respond(x, 202, "application/json", "", mesh_str("{\"sent\":true}\n"));
 }
 
+static int call_route_read_plain_sorted(mesh_bytes json, mesh_buf *payload, mesh_reason *reason)
+{
+    mesh_buf as_sent;
+    mesh_buf_init(&as_sent);
+    int rc = convert_read_plain(json, &as_sent, reason);
+    rc = rc ? rc : convert_sort_members(mesh_buf_term(&as_sent), payload);
+    mesh_buf_fini(&as_sent);
+    return rc;
+}
+
 static int call_route_read_body(struct exchange *x, mesh_buf *payload, mesh_reason *reason)
 {
     const mesh_bytes json = mesh_buf_bytes(&x->body);
     bool reordered = false;
     if (json.len == 0)
         return mesh_put_nil(payload);
+    if (x->is_plain)
+        return (x->key.len == 0 ? convert_read_plain : call_route_read_plain_sorted)(json, payload, reason);
     if (x->key.len == 0)
         return convert_read(json, payload, reason);
     const int rc = convert_read_sorted(json, payload, &reordered, reason);
     return rc == MESH_OK && reordered ? convert_read(json, &x->as_sent, reason) : rc;
 }
 
+/* A typed request comes here again after it has waited for the catalog, so it keeps its body until it is sent. */
 static void call_route_begin(struct exchange *x)
 {
-    mesh_buf payload;
+    const bool is_typed = x->target.method[0] != '\0';
+    mesh_buf body, message;
     mesh_reason reason;
     reason.text[0] = '\0';
-    mesh_buf_init(&payload);
-    const int rc = call_route_read_body(x, &payload, &reason);
-    exchange_drop_body(x);
-    if (rc != MESH_OK)
+    mesh_buf_init(&body);
+    mesh_buf_init(&message);
+    x->is_plain = is_typed || head_asks_plain(x->request->query);
+    const int rc = call_route_read_body(x, &body, &reason);
+    if (rc != MESH_OK) {
+        exchange_drop_body(x);
         exchange_respond_error(x, rc, reason.text);
-    else if (x->target.kind == TARGET_CALL)
-        call_route_call(x, mesh_buf_term(&payload));
-    else
-        call_route_cast(x, mesh_buf_term(&payload));
-    mesh_buf_fini(&payload);
+    } else if (!is_typed || method_route_build(x, mesh_buf_term(&body), &message)) {
+        exchange_drop_body(x);
+        (x->target.kind == TARGET_CALL ? call_route_call : call_route_cast)(x,
+                                                                            mesh_buf_term(is_typed ? &message : &body));
+    }
+    mesh_buf_fini(&message);
+    mesh_buf_fini(&body);
 }
 
 static void call_route_on_other_payload(struct exchange *x)
@@ -121,7 +140,14 @@ static void call_route_on_other_payload(struct exchange *x)
 static void call_route_respond(struct exchange *x)
 {
     seen_add(&x->server->capabilities, x->target.capability, http_now_s());
-    if (convert_write(x->value, &x->json) == MESH_OK && mesh_buf_append(&x->json, "\n", 1) == MESH_OK)
+    if (x->result != NULL && method_route_is_refused(x)) {
+        exchange_respond_refusal(x);
+        return;
+    }
+    const int rc = x->result != NULL ? convert_typed_write(x->result, x->value, &x->json)
+                   : x->is_plain     ? convert_write_plain(x->value, &x->json)
+                                     : convert_write(x->value, &x->json);
+    if (rc == MESH_OK && mesh_buf_append(&x->json, "\n", 1) == MESH_OK)
         exchange_respond_json(x, 200);
     else
         exchange_respond_error(x, MESH_ENOREPLY, "the call was handled, but its reply is too large");

@@ -81,7 +81,7 @@ static void exchange_check_method(struct exchange *x)
                         x->server->dashboard_only
                             ? "expected / or a path of the dashboard"
                             : "expected /, /call/CAPABILITY/MODULE/ID, /cast/CAPABILITY/MODULE/ID, "
-                              "/find/CAPABILITY/MODULE/TAG, /metrics, /stats, /health or /live");
+                              "/find/CAPABILITY/MODULE/TAG, /openapi.json, /metrics, /stats, /health or /live");
         break;
     case TARGET_CALL:
     case TARGET_CAST:
@@ -95,6 +95,7 @@ static void exchange_check_method(struct exchange *x)
             exchange_check_request(x);
         break;
     case TARGET_FIND:
+    case TARGET_OPENAPI:
         if (!is_get)
             exchange_reject(x, 405, "HTTP_METHOD", "expected GET");
         else
@@ -111,8 +112,9 @@ static bool exchange_is_authorized(const struct exchange *x)
 {
     const struct http_server *server = x->server;
     const char *authorization = x->request->headers[HEADER_AUTHORIZATION];
-    const bool reads = x->target.kind == TARGET_METRICS || x->target.kind == TARGET_STATS ||
-                       x->target.kind == TARGET_FIND || (x->route != NULL && !x->route->mutates);
+    const bool reads = x->target.kind == TARGET_OPENAPI || x->target.kind == TARGET_METRICS ||
+                       x->target.kind == TARGET_STATS || x->target.kind == TARGET_FIND ||
+                       (x->route != NULL && !x->route->mutates);
     return server->tokens == NULL || tokens_accept(server->tokens, authorization) ||
            (reads && server->read_tokens != NULL && tokens_accept(server->read_tokens, authorization));
 }
@@ -221,6 +223,8 @@ static void exchange_run(void *exchange, const struct http_request_fault *fault)
         exchange_respond_refusal(x);
     else if (x->target.kind == TARGET_CALL || x->target.kind == TARGET_CAST)
         call_route_run(x);
+    else if (x->target.kind == TARGET_OPENAPI)
+        method_route_run_openapi(x);
     else if (x->target.kind == TARGET_DASHBOARD)
         dashboard_run(x);
     else if (x->target.kind == TARGET_FIND)
@@ -238,6 +242,7 @@ static void exchange_end(void *exchange)
     if (x->waiter.result != NULL)
         query_result_release(x->waiter.result);
     find_route_free(x->find);
+    catalog_release(x->catalog);
     mesh_term_release(&x->value);
     exchange_drop_body(x);
     mesh_buf_fini(&x->as_sent);

@@ -8,6 +8,7 @@
 
 #include <mesh/call.h>
 
+#include "http/catalog_cache.h"
 #include "http/connection.h"
 #include "http/head.h"
 #include "http/listener.h"
@@ -23,6 +24,7 @@ enum http_state { HTTP_STARTING, HTTP_READY, HTTP_DRAINING, HTTP_CLOSED };
 struct http_server {
     mesh_node *node;
     struct query_cache *queries;
+    struct catalog_cache *catalogs;
     bool dashboard_only, no_dashboard;
     struct tokens *tokens, *read_tokens; /* NULL if not configured; without tokens, the Host header is checked */
     const char *const *hosts;
@@ -66,6 +68,13 @@ struct exchange {
     struct query_waiter waiter;
 
     struct find_route *find; /* for TARGET_FIND, once its query has begun */
+
+    /* For typed calls and /openapi.json. */
+    struct catalog_waiter catalog_waiter;
+    struct catalog *catalog;           /* owned */
+    const struct catalog_type *result; /* of the method; points into the catalog */
+    mesh_term refusal_reason;          /* the method's; points into value */
+    bool is_plain;                     /* the bodies have the plain mapping */
 
     /* Written by the completion callback. */
     int error;
@@ -126,7 +135,15 @@ void exchange_respond_error(struct exchange *x, int error, const char *message);
 void call_route_run(struct exchange *x);
 void dashboard_run(struct exchange *x);
 void find_route_run(struct exchange *x);
+void method_route_run_openapi(struct exchange *x);
 void status_route_run(struct exchange *x);
+
+/* Builds the message of a typed call from its plain body. Returns false if it has responded, or suspended the exchange.
+ */
+bool method_route_build(struct exchange *x, mesh_term body, mesh_buf *message);
+
+/* Returns true, and sets x->refusal, if the reply to a typed call is a refusal. */
+bool method_route_is_refused(struct exchange *x);
 
 /* Validates the method and headers of a dashboard request, and sets x->refusal on failure. */
 void dashboard_check(struct exchange *x, bool is_get, bool is_post);

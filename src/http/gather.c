@@ -164,12 +164,13 @@ static void gather_call_nodes(struct gather_round *r)
         (void)mesh_await(tasks[--count], 0, NULL);
 }
 
+static const uint8_t gather_no_args[] = {106}; /* [] */
+
 /* Queries the target and all its peers. Call gather_end_round afterwards, even on failure. */
 static int gather_run_round(struct gather_round *r, struct http_refusal *refusal)
 {
-    static const uint8_t nothing[] = {106}; /* [] */
     mesh_buf info;
-    int rc = gather_call_target(r->work, "info", (mesh_term){.data = nothing, .len = sizeof nothing},
+    int rc = gather_call_target(r->work, "info", (mesh_term){.data = gather_no_args, .len = sizeof gather_no_args},
                                 QUERY_ALL_TIMEOUT_MS, &info, refusal);
     rc = rc ? rc : gather_read_nodes(r, mesh_buf_term(&info));
     mesh_buf_fini(&info);
@@ -183,6 +184,20 @@ static void gather_end_round(struct gather_round *r)
     for (size_t i = 0; i < r->count; i++)
         mesh_buf_fini(&r->nodes[i].value);
     free(r->nodes);
+}
+
+int gather_each(mesh_node *node, const char *target, const char *function, gather_each_fn each, void *context,
+                struct http_refusal *refusal)
+{
+    const struct admin_route route = {.function = function, .scope = ADMIN_ROUTE_ALL};
+    struct gather_job work = {.node = node, .route = &route, .args = {gather_no_args, sizeof gather_no_args, NULL}};
+    struct gather_round round = {.work = &work, .function = function};
+    snprintf(work.target, sizeof work.target, "%s", target);
+    const int rc = gather_run_round(&round, refusal);
+    for (const struct gather_node *n = round.nodes; rc == MESH_OK && n != round.nodes + round.count; n++)
+        each(context, n->name, n->beam ? MESH_EINVAL : n->error, mesh_buf_term(&n->value));
+    gather_end_round(&round);
+    return rc;
 }
 
 /* ---- JSON ---- */

@@ -18,4 +18,11 @@ struct gather_job {
  * and refusal describes the error; for a query to a single node, that is the node's own error. */
 int gather_run(struct gather_job *work, mesh_buf *out, struct http_refusal *refusal);
 
+/* Receives a node's reply, which is valid only with MESH_OK. MESH_EINVAL: the node does not have the function. */
+typedef void (*gather_each_fn)(void *context, const char *node, int error, mesh_term reply);
+
+/* Calls a function without arguments on `target` and its peers, and then passes each outcome to `each`. Blocks. */
+int gather_each(mesh_node *node, const char *target, const char *function, gather_each_fn each, void *context,
+                struct http_refusal *refusal);
+
 #endif

@@ -81,22 +81,49 @@ static int http_head_parse_tag(const char *path, struct target *out)
     return is_bad || rc == MESH_EBADID ? MESH_EBADNAME : rc;
 }
 
+/* Parses CAPABILITY/MODULE/ID, with or without /METHOD. */
+static int http_head_parse_call(const char *path, enum target_kind kind, struct target *out)
+{
+    const char *last = strrchr(path, '/');
+    int rc = target_parse_process(path, strlen(path), kind, out);
+    out->method[0] = '\0';
+    if (out->kind != TARGET_NONE || last == NULL || last[1] == '\0')
+        return rc;
+    rc = target_parse_process(path, (size_t)(last - path), kind, out);
+    return rc != MESH_OK || out->kind == TARGET_NONE ? rc
+                                                     : http_head_decode_name(last + 1, strlen(last + 1), out->method);
+}
+
 int target_parse(const char *path, struct target *out)
 {
     static const struct {
         const char *path;
         enum target_kind kind;
-    } plain[] = {
-        {"/metrics", TARGET_METRICS}, {"/stats", TARGET_STATS}, {"/health", TARGET_HEALTH}, {"/live", TARGET_LIVE}};
+    } plain[] = {{"/openapi.json", TARGET_OPENAPI},
+                 {"/metrics", TARGET_METRICS},
+                 {"/stats", TARGET_STATS},
+                 {"/health", TARGET_HEALTH},
+                 {"/live", TARGET_LIVE}};
     out->kind = TARGET_NONE;
     for (size_t i = 0; i < sizeof plain / sizeof plain[0]; i++)
         if (strcmp(path, plain[i].path) == 0)
             out->kind = plain[i].kind;
     if (strncmp(path, "/call/", 6) == 0)
-        return target_parse_process(path + 6, strlen(path + 6), TARGET_CALL, out);
+        return http_head_parse_call(path + 6, TARGET_CALL, out);
     if (strncmp(path, "/cast/", 6) == 0)
-        return target_parse_process(path + 6, strlen(path + 6), TARGET_CAST, out);
+        return http_head_parse_call(path + 6, TARGET_CAST, out);
     return strncmp(path, "/find/", 6) == 0 ? http_head_parse_tag(path + 6, out) : MESH_OK;
+}
+
+bool head_asks_plain(const char *query)
+{
+    static const char plain[] = "json=plain";
+    for (size_t len; *query != '\0'; query += len + (query[len] == '&')) {
+        len = strcspn(query, "&");
+        if (len == sizeof plain - 1 && memcmp(query, plain, len) == 0)
+            return true;
+    }
+    return false;
 }
 
 /* ---- Headers ---- */

@@ -14,6 +14,7 @@ enum target_kind {
     TARGET_CALL,
     TARGET_CAST,
     TARGET_FIND, /* `id` has the name of the tag */
+    TARGET_OPENAPI,
     TARGET_METRICS,
     TARGET_STATS,
     TARGET_HEALTH,
@@ -29,15 +30,16 @@ struct target {
     enum target_kind kind;
     char capability[HEAD_NAME_SIZE];
     char module[HEAD_NAME_SIZE];
+    char method[HEAD_NAME_SIZE]; /* "" unless the call or cast is typed */
     uint8_t id[MESH_ID_MAX];
     size_t id_len;
 };
 
-/* Parses a raw path without its query string: /call/CAPABILITY/MODULE/ID, /cast/..., /find/CAPABILITY/MODULE/TAG,
- * /metrics, /stats, /health or /live. Any other path returns MESH_OK with TARGET_NONE. Segments are percent-decoded
- * separately, so an id may contain any bytes; '+' is literal. Errors: MESH_EINVAL (bad percent escape), MESH_EBADNAME
- * (name is empty, too long or contains NUL; the node validates the rest), MESH_EBADID (id is empty or over 4,096
- * bytes). */
+/* Parses a raw path without its query string: /call/CAPABILITY/MODULE/ID with or without /METHOD, /cast/...,
+ * /find/CAPABILITY/MODULE/TAG, /openapi.json, /metrics, /stats, /health or /live. Any other path returns MESH_OK with
+ * TARGET_NONE. Segments are percent-decoded separately, so an id may contain any bytes; '+' is literal. Errors:
+ * MESH_EINVAL (bad percent escape), MESH_EBADNAME (name is empty, too long or contains NUL; the node validates the
+ * rest), MESH_EBADID (id is empty or over 4,096 bytes). */
 int target_parse(const char *path, struct target *out);
 
 /* Parses CAPABILITY/MODULE/ID as a target of this kind, with the results of target_parse. */
@@ -45,6 +47,9 @@ int target_parse_process(const char *path, size_t len, enum target_kind kind, st
 
 /* Percent-decodes a path segment. Errors: MESH_EINVAL (bad percent escape), MESH_ETOOBIG (more than size bytes). */
 int head_decode(const char *text, size_t len, uint8_t *out, size_t size, size_t *out_len);
+
+/* Returns true if a raw query string has the parameter json=plain. */
+bool head_asks_plain(const char *query);
 
 /* Parses a number from 1 to max, of at most seven digits. */
 bool head_number(const char *text, uint32_t max, uint32_t *number);

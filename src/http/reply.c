@@ -60,7 +60,8 @@ void refusal_set(struct http_refusal *refusal, int error, const char *message)
                  message != NULL && message[0] != '\0' ? message : mesh_strerror(error));
 }
 
-int refusal_write(const struct http_refusal *refusal, mesh_term reason, mesh_buf *out)
+static int reply_write_refusal(const struct http_refusal *refusal, mesh_term reason,
+                               int (*convert)(mesh_term, mesh_buf *), mesh_buf *out)
 {
     int rc = convert_put_raw(out, "{\"error\":");
     if (rc == MESH_OK)
@@ -71,7 +72,17 @@ int refusal_write(const struct http_refusal *refusal, mesh_term reason, mesh_buf
         rc = convert_text(mesh_str(refusal->message.text), out);
     const size_t end = out->len;
     if (rc == MESH_OK && reason.len > 0 &&
-        (convert_put_raw(out, ",\"reason\":") != MESH_OK || convert_write(reason, out) != MESH_OK))
+        (convert_put_raw(out, ",\"reason\":") != MESH_OK || convert(reason, out) != MESH_OK))
         out->len = end;
     return rc == MESH_OK ? convert_put_raw(out, "}\n") : rc;
+}
+
+int refusal_write(const struct http_refusal *refusal, mesh_term reason, mesh_buf *out)
+{
+    return reply_write_refusal(refusal, reason, convert_write, out);
+}
+
+int refusal_write_plain(const struct http_refusal *refusal, mesh_term reason, mesh_buf *out)
+{
+    return reply_write_refusal(refusal, reason, convert_write_plain, out);
 }

@@ -24,5 +24,6 @@ void refusal_set(struct http_refusal *refusal, int error, const char *message);
 
 /* Appends {"error": ..., "message": ..., "reason": ...}. The reason is omitted if it is empty or cannot be encoded. */
 int refusal_write(const struct http_refusal *refusal, mesh_term reason, mesh_buf *out);
+int refusal_write_plain(const struct http_refusal *refusal, mesh_term reason, mesh_buf *out);
 
 #endif

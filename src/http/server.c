@@ -116,6 +116,7 @@ static void http_destroy(struct http_server *server)
     listener_close(&server->listener);
     loops_fini(&server->loops);
     query_cache_destroy(server->queries);
+    catalog_cache_release(server->catalogs);
     pthread_rwlock_destroy(&server->lock);
     free(server);
 }
@@ -124,6 +125,7 @@ static void http_configure(struct http_server *s, const struct http_options *opt
 {
     pthread_rwlockattr_t attributes;
     s->queries = query_cache_create(s->node, options->dashboard_of);
+    s->catalogs = catalog_cache_create(s->node);
     s->dashboard_only = options->dashboard_of != NULL;
     s->no_dashboard = options->no_dashboard;
     s->service_context = options->service_context;

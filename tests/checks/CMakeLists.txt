@@ -19,7 +19,8 @@ mesh_check(exports ${scripts}/exports.sh check $<TARGET_FILE:mesh_shared>)
 mesh_check(gateway_exports ${scripts}/exports.sh check $<TARGET_FILE:mesh_gateway>)
 mesh_check(format ${scripts}/format.sh --check)
 mesh_check(shellcheck ${scripts}/shellcheck.sh)
-set(typed_python docs/site/hooks.py tests/system/collector.py tests/system/cli_secrets_test.py
+set(typed_python docs/site/hooks.py tests/system/cli_typed_test.py
+    tests/system/collector.py tests/system/cli_secrets_test.py
     tests/system/cli_traces_test.py tests/system/cli_otlp_test.py tests/system/traced_node.py tests/system/protobuf.py
     examples/chat/demo.py)
 list(TRANSFORM typed_python PREPEND ${PROJECT_SOURCE_DIR}/)

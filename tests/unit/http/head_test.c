@@ -38,9 +38,19 @@ static void only_known_paths_match(void **state)
     parses("/stats", TARGET_STATS);
     parses("/health", TARGET_HEALTH);
     parses("/live", TARGET_LIVE);
-    static const char *const none[] = {"",          "/",          "*",         "/call",
-                                       "/call/",    "/call/a/b",  "/calls",    "/call/a/b/c/d",
-                                       "/metrics/", "/../health", "/%68ealth", "http://a/health"};
+    static const char *const none[] = {"",
+                                       "/",
+                                       "*",
+                                       "/call",
+                                       "/call/",
+                                       "/call/a/b",
+                                       "/calls",
+                                       "/call/a/b/c/d/e",
+                                       "/call/a/b/c/",
+                                       "/metrics/",
+                                       "/../health",
+                                       "/%68ealth",
+                                       "http://a/health"};
     for (size_t i = 0; i < sizeof none / sizeof none[0]; i++)
         parses(none[i], TARGET_NONE);
 }

@@ -1,0 +1,88 @@
+/* The descriptions of a cluster's modules, as its nodes report them (mesh_admin:describe). During an upgrade, nodes may
+ * describe a module differently, so the catalog keeps every distinct reply. A finished catalog is immutable. */
+#ifndef HTTP_CATALOG_H
+#define HTTP_CATALOG_H
+
+#include <stdatomic.h>
+
+#include <mesh/describe.h>
+#include <mesh/node.h>
+
+#include "http/reply.h"
+
+enum {
+    CATALOG_MAX_BYTES = 16 << 20, /* of the distinct replies; further nodes count as silent */
+    CATALOG_MAX_DEPTH = 32,       /* of a type, down to the structs in it */
+    CATALOG_MAX_WEIGHT = 4096,    /* the parts of a type at all depths, down to the structs in it */
+};
+
+/* A mesh_shape. Its texts are UTF-8, it has the parts that its kind requires, and every cycle passes a struct. */
+struct catalog_type {
+    enum mesh_shape_kind kind;
+    uint32_t count;
+    struct catalog_part {
+        const char *label;
+        struct catalog_type *type;
+    } * parts;
+    const char *name;
+    int64_t min;
+    uint64_t max;
+    uint32_t weight, depth;
+};
+
+struct catalog_module {
+    const char *name;
+    const char *problem; /* why it has no types, or NULL */
+    bool durable;
+    bool is_repeated; /* an earlier offer has the same description */
+    uint32_t version; /* counts the distinct descriptions of this name, from 1 */
+    uint32_t type_count, method_count;
+    struct catalog_type *types;
+    const struct catalog_part *methods;
+    const struct catalog_type *state; /* NULL unless it has fields */
+    mesh_term term;
+};
+
+/* The reply of one or more nodes. They serve each module under each capability. Both lists are sorted by name. */
+struct catalog_offer {
+    struct catalog_offer *next;
+    mesh_term term;
+    uint32_t capability_count, module_count;
+    const char **capabilities;
+    struct catalog_module *modules;
+};
+
+struct catalog {
+    atomic_uint refs;
+    uint64_t finished_ms;
+    struct catalog_offer *offers;
+    mesh_names *capabilities;    /* of all nodes, if `node` is a member of the cluster; or NULL */
+    uint32_t undescribed;        /* BEAM nodes and nodes of earlier releases */
+    char silent[MESH_NAME_SIZE]; /* a node that should have replied and did not, or "" */
+    size_t bytes;
+    struct catalog_block *blocks;
+};
+
+/* Returns an empty catalog with one reference. A failed allocation aborts, here and below. */
+struct catalog *catalog_create(void);
+struct catalog *catalog_retain(struct catalog *c);
+void catalog_release(struct catalog *c); /* accepts NULL */
+
+/* Adds a copy of a node's reply, which is a valid term. Errors: MESH_ENOMATCH, MESH_ETOOBIG (CATALOG_MAX_BYTES). */
+int catalog_add(struct catalog *c, mesh_term reply);
+
+/* Adds the replies of the node `target` and its peers. Blocks, for at most two seconds per eight nodes. */
+int catalog_gather(struct catalog *c, mesh_node *node, const char *target, struct http_refusal *refusal);
+
+/* Return NULL if there is none. capability: NULL for any. */
+const struct catalog_module *catalog_find_module(const struct catalog_offer *offer, const char *capability,
+                                                 const char *name);
+const struct catalog_part *catalog_find_part(const struct catalog_type *type, mesh_bytes label);
+
+/* Returns the type without its std::optional wrappers. */
+const struct catalog_type *catalog_unwrap(const struct catalog_type *type);
+
+/* Returns the number of a method's parameters, without the optional ones at the end. */
+uint32_t catalog_required(const struct catalog_type *method);
+
+#endif

@@ -1,0 +1,127 @@
+/* The server's latest catalog: see catalog_cache.h. No callback runs with the mutex held. */
+#include "http/catalog_cache.h"
+
+#include <pthread.h>
+#include <stdlib.h>
+
+#include <mesh/cluster.h>
+#include <mesh/process.h>
+
+#include "http/exchange.h"
+
+struct catalog_cache {
+    mesh_node *node;
+    pthread_mutex_t lock; /* protects the fields below */
+    struct catalog *latest;
+    struct catalog_waiter *waiters; /* for the next round */
+    bool is_running, is_released;
+};
+
+struct catalog_round {
+    mesh_node *node;
+    struct catalog *catalog;
+    int error;
+};
+
+struct catalog_cache *catalog_cache_create(mesh_node *node)
+{
+    struct catalog_cache *cache = calloc(1, sizeof *cache);
+    if (cache == NULL)
+        abort();
+    cache->node = node;
+    pthread_mutex_init(&cache->lock, NULL);
+    return cache;
+}
+
+static void catalog_cache_destroy(struct catalog_cache *cache)
+{
+    catalog_release(cache->latest);
+    pthread_mutex_destroy(&cache->lock);
+    free(cache);
+}
+
+void catalog_cache_release(struct catalog_cache *cache)
+{
+    pthread_mutex_lock(&cache->lock);
+    const bool is_running = cache->is_running;
+    cache->is_released = true;
+    pthread_mutex_unlock(&cache->lock);
+    if (!is_running)
+        catalog_cache_destroy(cache);
+}
+
+struct catalog *catalog_cache_get(struct catalog_cache *cache)
+{
+    pthread_mutex_lock(&cache->lock);
+    struct catalog *latest = cache->latest != NULL ? catalog_retain(cache->latest) : NULL;
+    pthread_mutex_unlock(&cache->lock);
+    return latest;
+}
+
+static void catalog_cache_gather(void *arg)
+{
+    struct catalog_round *round = arg;
+    struct http_refusal ignored;
+    round->error = catalog_gather(round->catalog, round->node, mesh_node_name(round->node), &ignored);
+    if (round->error == MESH_OK)
+        round->error = mesh_all_capabilities(round->node, &round->catalog->capabilities);
+    round->catalog->finished_ms = http_now_ms();
+}
+
+/* Replaces the latest catalog, unless the round fails. */
+static int catalog_cache_run_round(struct catalog_cache *cache)
+{
+    struct catalog_round round = {cache->node, catalog_create(), MESH_OK};
+    int rc = mesh_blocking(cache->node, catalog_cache_gather, &round);
+    rc = rc ? rc : round.error;
+    pthread_mutex_lock(&cache->lock);
+    struct catalog *unused = rc == MESH_OK ? cache->latest : round.catalog;
+    cache->latest = rc == MESH_OK ? round.catalog : cache->latest;
+    pthread_mutex_unlock(&cache->lock);
+    catalog_release(unused);
+    return rc;
+}
+
+/* Runs rounds until nobody waits. With an error, passes that to the waiters instead. */
+static void catalog_cache_serve(struct catalog_cache *cache, int error)
+{
+    pthread_mutex_lock(&cache->lock);
+    do {
+        struct catalog_waiter *waiter = cache->waiters;
+        cache->waiters = NULL;
+        pthread_mutex_unlock(&cache->lock);
+        const int rc = error != MESH_OK ? error : catalog_cache_run_round(cache);
+        for (struct catalog_waiter *next; waiter != NULL; waiter = next) {
+            next = waiter->next; /* the callback may free the waiter */
+            waiter->done(waiter, rc);
+        }
+        pthread_mutex_lock(&cache->lock);
+    } while (cache->waiters != NULL);
+    const bool is_released = cache->is_released;
+    cache->is_running = false;
+    pthread_mutex_unlock(&cache->lock);
+    if (is_released)
+        catalog_cache_destroy(cache);
+}
+
+static int catalog_cache_task(mesh_node *node, void *cache)
+{
+    (void)node;
+    catalog_cache_serve(cache, MESH_OK);
+    return MESH_OK;
+}
+
+void catalog_cache_renew(struct catalog_cache *cache, struct catalog_waiter *waiter)
+{
+    pthread_mutex_lock(&cache->lock);
+    const bool was_running = cache->is_running;
+    cache->is_running = true;
+    if (waiter != NULL) {
+        waiter->next = cache->waiters;
+        cache->waiters = waiter;
+    }
+    pthread_mutex_unlock(&cache->lock);
+    const int rc = was_running ? MESH_OK : mesh_spawn(cache->node, catalog_cache_task, cache, NULL);
+    if (rc != MESH_OK)
+        catalog_cache_serve(cache, rc);
+}

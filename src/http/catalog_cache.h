@@ -1,0 +1,29 @@
+/* The server's latest catalog. A task of the node renews it on demand, one round at a time, so the load on the cluster
+ * does not grow with the number of requests. All functions are thread-safe. */
+#ifndef HTTP_CATALOG_CACHE_H
+#define HTTP_CATALOG_CACHE_H
+
+#include "http/catalog.h"
+
+struct catalog_cache;
+
+/* A request that waits for a new catalog. The caller owns this struct. */
+struct catalog_waiter {
+    struct catalog_waiter *next;
+    /* Called once, on any thread, possibly before catalog_cache_renew returns. */
+    void (*done)(struct catalog_waiter *waiter, int error);
+};
+
+struct catalog_cache *catalog_cache_create(mesh_node *node);
+
+/* No waiter may be pending. A round without waiters frees the cache when it ends. */
+void catalog_cache_release(struct catalog_cache *cache);
+
+/* Returns a reference to the latest catalog, or NULL before the first. */
+struct catalog *catalog_cache_get(struct catalog_cache *cache);
+
+/* Notifies the waiter after a round that begins after this call. Without a waiter, starts a round unless one is
+ * running. Uses the node. */
+void catalog_cache_renew(struct catalog_cache *cache, struct catalog_waiter *waiter);
+
+#endif
