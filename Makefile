@@ -61,6 +61,10 @@ test-fresh: ## Run the README's commands in a minimal Debian 12 and 13; RELEASES
 test-browser: ## Test every screen of the dashboard in a browser
 	@scripts/test-browser.sh
 
+.PHONY: test-clients
+test-clients: ## Test the gateway with real clients from npm
+	@scripts/test-clients.sh
+
 chaos: ## Inject faults into real clusters for 45 minutes, and check the guarantees
 	@scripts/chaos.sh
 	@scripts/seeds.sh

@@ -1,9 +1,11 @@
 #!/bin/sh
-# Installs the npm packages that check and test the dashboard into build/browser; does nothing when they are there.
+# Installs the pinned npm packages of tests/NAME into build/NAME; does nothing when they are there.
+#   npm.sh [browser | clients]    default: browser, the packages that check and test the dashboard
 set -eu
 cd "$(dirname "$0")/.."
-! cmp -s tests/browser/package-lock.json build/browser/installed || exit 0
-mkdir -p build/browser
-cp tests/browser/package.json tests/browser/package-lock.json build/browser
-npm ci --prefix build/browser --ignore-scripts --no-audit --no-fund --loglevel error
-cp tests/browser/package-lock.json build/browser/installed
+name="${1:-browser}"
+! cmp -s "tests/$name/package-lock.json" "build/$name/installed" || exit 0
+mkdir -p "build/$name"
+cp "tests/$name/package.json" "tests/$name/package-lock.json" "build/$name"
+npm ci --prefix "build/$name" --ignore-scripts --no-audit --no-fund --loglevel error
+cp "tests/$name/package-lock.json" "build/$name/installed"
