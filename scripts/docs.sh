@@ -14,7 +14,7 @@ pages() {
     cp bench/README.md "$1/bench"
     cp -r docs "$1/docs"
     rm -r "$1/docs/site" "$1/docs/man"
-    cp -r deploy "$1"
+    cp -r deploy examples "$1"
     # "c file" is a note for the tests (CONTRIBUTING.md, "Code in the documents").
     sed -i -E 's/^(```c(pp)?) file$/\1/; s/^```text$/```{.text .terminal}/' "$1"/*.md "$1"/docs/*.md
     python3 docs/site/reference.py include "$1/reference" "$1/index.md" "$1"/docs/*.md
