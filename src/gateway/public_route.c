@@ -3,7 +3,6 @@
  *
  * All guards decide on the head, so the body of a refused request is never stored. A response has only fixed texts and
  * the handler's own reply: no crash reason, pid or node name. */
-#include <jansson.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
@@ -242,21 +241,11 @@ static int public_route_send(struct public_exchange *p, mesh_term payload)
     return rc;
 }
 
-/* A process compares the payloads of an idempotency key byte for byte, so the members of objects are sorted. They stay
- * as they are in the rare JSON that jansson cannot hold, such as an integer beyond 64 bits. */
+/* A process compares the payloads of an idempotency key byte for byte, so the members of objects are sorted. */
 static int public_route_read_body(const struct exchange *x, mesh_buf *payload, mesh_reason *reason)
 {
     const mesh_bytes json = x->body.len > 0 ? mesh_buf_bytes(&x->body) : mesh_str("null");
-    int rc = convert_read_plain(json, payload, reason);
-    if (rc != MESH_OK || x->key.len == 0)
-        return rc;
-    json_t *tree = json_loadb(json.data, json.len, JSON_ALLOW_NUL, NULL);
-    char *sorted = json_dumps(tree, JSON_COMPACT | JSON_SORT_KEYS);
-    if (sorted != NULL && strlen(sorted) <= CONVERT_MAX_BYTES)
-        rc = convert_read_plain(mesh_str(sorted), payload, reason);
-    free(sorted);
-    json_decref(tree);
-    return rc;
+    return (x->key.len == 0 ? convert_read_plain : convert_read_plain_sorted)(json, payload, reason);
 }
 
 static void public_route_request(struct public_exchange *p)

@@ -77,16 +77,6 @@ static void call_route_cast(struct exchange *x, mesh_term payload)
     exchange_respond(x, 202, "application/json", "", mesh_str("{\"sent\":true}\n"));
 }
 
-static int call_route_read_plain_sorted(mesh_bytes json, mesh_buf *payload, mesh_reason *reason)
-{
-    mesh_buf as_sent;
-    mesh_buf_init(&as_sent);
-    int rc = convert_read_plain(json, &as_sent, reason);
-    rc = rc ? rc : convert_sort_members(mesh_buf_term(&as_sent), payload);
-    mesh_buf_fini(&as_sent);
-    return rc;
-}
-
 static int call_route_read_body(struct exchange *x, mesh_buf *payload, mesh_reason *reason)
 {
     const mesh_bytes json = mesh_buf_bytes(&x->body);
@@ -94,7 +84,7 @@ static int call_route_read_body(struct exchange *x, mesh_buf *payload, mesh_reas
     if (json.len == 0)
         return mesh_put_nil(payload);
     if (x->is_plain)
-        return (x->key.len == 0 ? convert_read_plain : call_route_read_plain_sorted)(json, payload, reason);
+        return (x->key.len == 0 ? convert_read_plain : convert_read_plain_sorted)(json, payload, reason);
     if (x->key.len == 0)
         return convert_read(json, payload, reason);
     const int rc = convert_read_sorted(json, payload, &reordered, reason);

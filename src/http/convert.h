@@ -67,6 +67,9 @@ int convert_write_exact(mesh_term term, mesh_buf *out);
 int convert_read_plain(mesh_bytes json, mesh_buf *out, mesh_reason *reason);
 int convert_write_plain(mesh_term term, mesh_buf *out);
 
+/* Like convert_read_plain, with the members of each object sorted by name. Recurses to the depth of the JSON. */
+int convert_read_plain_sorted(mesh_bytes json, mesh_buf *out, mesh_reason *reason);
+
 bool convert_is_utf8(mesh_bytes text);
 
 /* Decodes either alphabet of RFC 4648, with or without padding, into at most text.len * 3 / 4 bytes. */

@@ -320,3 +320,62 @@ int convert_read_plain(mesh_bytes json, mesh_buf *out, mesh_reason *reason)
              p.expected != NULL ? "expected " : "", p.expected != NULL ? p.expected : mesh_strerror(rc));
     return rc;
 }
+
+/* ---- Sorting, for idempotency keys ---- */
+
+struct convert_member {
+    mesh_term name, value;
+};
+
+static int convert_compare_members(const void *a, const void *b)
+{
+    return mesh_term_compare(((const struct convert_member *)a)->name, ((const struct convert_member *)b)->name);
+}
+
+static int convert_sort_members(mesh_term term, mesh_buf *out);
+
+static int convert_sort_object(mesh_reader *r, uint32_t pairs, mesh_buf *out)
+{
+    struct convert_member *members = calloc((size_t)pairs + 1, sizeof *members);
+    int rc = members != NULL ? mesh_put_map(out, pairs) : MESH_ENOMEM;
+    for (uint32_t i = 0; i < pairs && rc == MESH_OK; i++) {
+        rc = mesh_read_term(r, &members[i].name);
+        rc = rc ? rc : mesh_read_term(r, &members[i].value);
+    }
+    if (rc == MESH_OK)
+        qsort(members, pairs, sizeof *members, convert_compare_members);
+    for (uint32_t i = 0; i < pairs && rc == MESH_OK; i++) {
+        rc = mesh_put_term(out, members[i].name);
+        rc = rc ? rc : convert_sort_members(members[i].value, out);
+    }
+    free(members);
+    return rc;
+}
+
+static int convert_sort_members(mesh_term term, mesh_buf *out)
+{
+    mesh_reader r = mesh_reader_of(term);
+    mesh_term element;
+    uint32_t count;
+    if (mesh_read_map(&r, &count) == MESH_OK)
+        return convert_sort_object(&r, count, out);
+    if (mesh_read_list(&r, &count) != MESH_OK)
+        return mesh_put_term(out, term);
+    int rc = mesh_put_list(out, count);
+    for (uint32_t i = 0; i < count && rc == MESH_OK; i++) {
+        rc = mesh_read_term(&r, &element);
+        rc = rc ? rc : convert_sort_members(element, out);
+    }
+    return rc ? rc : mesh_put_empty(out);
+}
+
+int convert_read_plain_sorted(mesh_bytes json, mesh_buf *out, mesh_reason *reason)
+{
+    mesh_buf as_sent;
+    mesh_buf_init(&as_sent);
+    mesh_buf_clear(out);
+    int rc = convert_read_plain(json, &as_sent, reason);
+    rc = rc ? rc : convert_sort_members(mesh_buf_term(&as_sent), out);
+    mesh_buf_fini(&as_sent);
+    return rc;
+}

@@ -24,7 +24,4 @@ int convert_typed_message(const struct catalog_part *method, mesh_term body, mes
  * the plain mapping. Returns the errors of convert_write_plain. */
 int convert_typed_write(const struct catalog_type *type, mesh_term term, mesh_buf *out);
 
-/* Appends a term from convert_read_plain, with the members of each object sorted by name. MESH_ENOMEM. */
-int convert_sort_members(mesh_term term, mesh_buf *out);
-
 #endif

@@ -37,7 +37,7 @@ static void check_catalog(const struct catalog *catalog, mesh_bytes json)
     if (m == NULL || openapi_write(catalog, false, &document) == MESH_ENOMEM)
         abort();
     if (convert_read_plain(json, &body, &reason) == MESH_OK) {
-        if (convert_sort_members(mesh_buf_term(&body), &sorted) != MESH_OK || sorted.len != body.len)
+        if (convert_read_plain_sorted(json, &sorted, &reason) != MESH_OK || sorted.len != body.len)
             abort();
         for (uint32_t i = 0; i < m->method_count; i++)
             if (m->methods[i].type->kind == MESH_SHAPE_METHOD_)
