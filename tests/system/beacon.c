@@ -56,4 +56,15 @@ static const mesh_module beacon = {.size = sizeof beacon,
                                    .methods = beacon_methods};
 static const mesh_module printer = {.size = sizeof printer, .name = "Printer", .handle_call = printer_call};
 
-MESH_PLUGIN(&beacon, &printer);
+/* A module with too many methods to describe. */
+static mesh_method crowd_methods[MESH_DESCRIPTION_MAX_TYPES + 1];
+static const mesh_module crowd = {
+    .size = sizeof crowd, .name = "Crowd", .handle_call = printer_call, .methods = crowd_methods};
+
+__attribute__((constructor)) static void crowd_fill(void)
+{
+    for (size_t i = 0; i < MESH_DESCRIPTION_MAX_TYPES; i++)
+        crowd_methods[i].name = "m";
+}
+
+MESH_PLUGIN(&beacon, &printer, &crowd);

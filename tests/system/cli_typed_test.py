@@ -100,6 +100,7 @@ def test_methods() -> None:
 
 def test_types() -> None:
     tree = {"state": "paid", "children": [{"state": "open", "children": [], "later": [":x"]}]}
+    item = {"sku": "", "qty": 1, "price": 1}
     same: dict[str, list[Any]] = {
         "wide": [-(2**63), 2**63 - 1],
         "huge": [2**64 - 1],
@@ -108,7 +109,7 @@ def test_types() -> None:
         "name": ["ok", ":ok"],
         "maybe": [None, "", "nil"],
         "boxed": [None, {"qty": True}],
-        "choice": [["item", {"sku": "", "qty": 1, "price": 1}], ["integer", 1], [2, 5], ["none", None], ["duration", 2000]],
+        "choice": [["item", item], ["integer", 1], [2, 5], ["none", None], ["duration", 2000]],
         "two": [[1, 2]],
         "unique": [["a", "b"]],
         "waits": [[60000, -120000]],
@@ -163,6 +164,8 @@ def test_paths() -> None:
     for verb in ("call", "cast"):
         fails(f"/{verb}/shop/Mirror/ada/ad", None, 404, "HTTP_PATH", "no such method")
     fails("/call/shop/Printer/a/b", None, 404, "HTTP_PATH", "%2F")
+    fails("/call/shop/Crowd/a/m", None, 404, "HTTP_PATH", "cannot be described")
+    returns("/call/shop/Crowd/a", ":m", [":ok", "::m"])
     fails(ADA + "add/more", None, 404, "HTTP_PATH")
     fails("/call/shop/Other/a/b", None, 404, "MESH_ENOMODULE")
     fails("/call/other/Mirror/a/list", None, 404, "MESH_ENOCAPABILITY")
@@ -207,7 +210,7 @@ def test_openapi() -> None:
     assert schemas["Mirror.item-n2"]["properties"] == {"qty": {"type": "boolean"}}
     assert schemas["Mirror.tree"]["properties"]["children"]["items"]["$ref"].endswith("/Mirror.tree")
     assert {"lit" in schemas[f"{name}.state"]["properties"] for name in ("Beacon", "Beacon-v2")} == {True, False}
-    assert sorted(tag["name"] for tag in document["tags"]) == ["Beacon", "Mirror", "Printer"]
+    assert sorted(tag["name"] for tag in document["tags"]) == ["Beacon", "Crowd", "Mirror", "Printer"]
     for text in json.dumps(document).split('"#/components/schemas/')[1:]:
         assert text.split('"')[0] in schemas, text[:80]
 
@@ -223,9 +226,10 @@ def test_describe() -> None:
         "  struct item {sku: string, qty: int32, price: float}",
         "  enum colour {red, blue}",
         "  field floor: int16",
-        "module Printer, capabilities: shop next",
+        "  not described: it has more than 2048 types and methods",
     ):
-        assert line in lines or line.replace("shop next", "next shop") in lines, (line, lines)
+        assert line in lines, (line, lines)
+    assert {"module Printer, capabilities: shop next", "module Printer, capabilities: next shop"} & set(lines), lines
     assert sum(line.startswith("module Beacon") for line in lines) == 2, lines
     assert "/call/{capability}/Mirror/{id}/add" in json.loads(describe(MIRROR, "--json"))["paths"]
     assert "missing.so" in describe("missing.so", code=1)
