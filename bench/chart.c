@@ -39,7 +39,7 @@ static const char *const colour[WHO_COUNT] = {
     [WHO_TCP_POLLING] = "#2da37a", [WHO_TCP_BLOCKING] = "#c9b458", [WHO_BEAM] = "#a371d6",
     [WHO_BEAM_LIMIT] = "#8b949e",  [WHO_APPEND] = "#8b949e",       [WHO_SQLITE_ROWS] = "#e0861a",
     [WHO_STATEMENTS] = "#e0861a",  [WHO_DURABLE_CALL] = "#2da37a", [WHO_DURABLE_PG] = "#a371d6",
-    [WHO_BARE] = "#8b949e",        [WHO_0D41853] = "#e0861a",
+    [WHO_BARE] = "#8b949e",        [WHO_0D41853] = "#e0861a",      [WHO_NODE] = "#2da37a",
 };
 
 static const char *const titles[SUITE_COUNT] = {

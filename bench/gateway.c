@@ -18,7 +18,8 @@ static const struct {
     const char *name;
     void (*run)(struct gateway_run *run);
 } rows[] = {
-    {"http_call", gateway_http_call},
+    {"http_call", gateway_http_call}, {"ws_call", gateway_ws_call}, {"ws_fanout", gateway_ws_fanout},
+    {"ws_burst", gateway_ws_burst},   {"ws_idle", gateway_ws_idle}, {"ws_idle_100k", gateway_ws_idle_100k},
 };
 
 static struct sockaddr_in loopback(uint16_t port)
@@ -26,7 +27,7 @@ static struct sockaddr_in loopback(uint16_t port)
     return (struct sockaddr_in){.sin_family = AF_INET, .sin_port = htons(port), .sin_addr = {htonl(INADDR_LOOPBACK)}};
 }
 
-static uint16_t free_port(void)
+uint16_t gateway_free_port(void)
 {
     struct sockaddr_in at = loopback(0);
     socklen_t len = sizeof at;
@@ -91,7 +92,7 @@ int main(int argc, char **argv)
         if (strcmp(rows[i].name, argv[argc - 1]) != 0)
             continue;
         struct gateway_run run = {
-            .who = argv[argc - 2], .folder = dirname(argv[0]), .quick = quick, .port = free_port()};
+            .who = argv[argc - 2], .folder = dirname(argv[0]), .quick = quick, .port = gateway_free_port()};
         rows[i].run(&run);
         if (run.server > 0 && kill(run.server, SIGKILL) == 0)
             waitpid(run.server, NULL, 0);

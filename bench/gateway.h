@@ -8,12 +8,14 @@
 #include "bench.h"
 
 struct gateway_run {
-    const char *who;    /* the contender: "mesh", "bare" or "0d41853" */
+    const char *who;    /* the contender: "mesh", "bare", "node" or "0d41853" */
     const char *folder; /* of this program */
     bool quick;
     pid_t server;
     uint16_t port; /* free until the server starts */
 };
+
+uint16_t gateway_free_port(void);
 
 /* Starts the server, and waits until it prints a line. argv[0] is relative to the folder. */
 void gateway_start(struct gateway_run *run, const char *const argv[]);
@@ -30,5 +32,10 @@ uint64_t gateway_cpu_ns(const struct gateway_run *run);
 /* ---- The rows ---- */
 
 void gateway_http_call(struct gateway_run *run);
+void gateway_ws_call(struct gateway_run *run);
+void gateway_ws_fanout(struct gateway_run *run);
+void gateway_ws_burst(struct gateway_run *run);
+void gateway_ws_idle(struct gateway_run *run);
+void gateway_ws_idle_100k(struct gateway_run *run);
 
 #endif

@@ -21,6 +21,7 @@ enum {
     DURABLE_PG = 1 << WHO_DURABLE_PG,
     BARE = 1 << WHO_BARE,
     OLD = 1 << WHO_0D41853,
+    NODE = 1 << WHO_NODE,
 };
 
 const struct job plan_jobs[] = {
@@ -91,6 +92,10 @@ const struct job plan_jobs[] = {
     {"restart", {"restart"}, MESH, false, 180, SUITE_DURABLE},
     {"remind", {"remind", "remind_p99"}, MESH, false, 120, SUITE_DURABLE},
     {"http_call", {"http_call"}, MESH | BARE | OLD, false, 120, SUITE_GATEWAY},
+    {"ws_call", {"ws_call"}, MESH | BARE, false, 120, SUITE_GATEWAY},
+    {"ws_fanout", {"ws_fanout"}, MESH | BARE | NODE, false, 120, SUITE_GATEWAY},
+    {"ws_burst", {"ws_burst"}, MESH, false, 120, SUITE_GATEWAY},
+    {"ws_idle", {"ws_idle", "ws_idle_call"}, MESH, false, 120, SUITE_GATEWAY},
 };
 const size_t plan_jobs_count = sizeof plan_jobs / sizeof plan_jobs[0];
 
@@ -166,6 +171,12 @@ const struct target plan_targets[] = {
     {"remind_p99", NULL, AT_MOST, 20},
     {"http_call", "bare", AT_MOST, 1.3},
     {"http_call", "0d41853", AT_MOST, 0.65},
+    {"ws_call", "bare", AT_MOST, 1.3},
+    {"ws_fanout", "bare", AT_MOST, 1.15},
+    {"ws_fanout", "node", BELOW, 1},
+    {"ws_burst", NULL, AT_MOST, 0.15},
+    {"ws_idle", NULL, AT_MOST, 1500},
+    {"ws_idle_call", NULL, AT_MOST, 1.05},
 };
 const size_t plan_targets_count = sizeof plan_targets / sizeof plan_targets[0];
 
@@ -206,6 +217,8 @@ const char *plan_who_name(enum who who)
         return "bare";
     case WHO_0D41853:
         return "0d41853";
+    case WHO_NODE:
+        return "node";
     case WHO_COUNT:
         break;
     }

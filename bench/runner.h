@@ -35,6 +35,7 @@ enum who {
     WHO_DURABLE_PG,
     WHO_BARE,
     WHO_0D41853,
+    WHO_NODE,
     WHO_COUNT
 };
 

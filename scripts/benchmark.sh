@@ -16,7 +16,7 @@ usage: benchmark.sh [--suite SUITE] [--only BENCH[,BENCH]] [--runs N] [--quick]
                     remote_cast remote_activate remote_sequential join_1m ring_1000; of beam beam_to_c c_to_beam echo_100b echo_10kb echo_1mb;
                     of durable durable_call durable_lone durable_pg read_only read_only_pg table_put_many
                     table_put_many_pg tables tables_pg tag_find tag_find_pg durable_memory table_memory restart remind;
-                    of gateway http_call
+                    of gateway http_call ws_call ws_fanout ws_burst ws_idle
   --runs N          how often each program runs, 1 to 99 (default 5)
   --quick           once and shorter, to try things out: writes SUITE-quick.jsonl and SUITE-quick.svg
 END
@@ -66,6 +66,10 @@ build_old() {
 }
 old="$PWD/build/release/bench/0d41853"
 case " $* " in
-*" --suite gateway "*) build_old >"$log" 2>&1 || echo "benchmark.sh: cannot build commit 0d41853: see $log" >&2 ;;
+*" --suite gateway "*)
+    build_old >"$log" 2>&1 || echo "benchmark.sh: cannot build commit 0d41853: see $log" >&2
+    scripts/npm.sh clients || echo "benchmark.sh: cannot install the package ws for Node.js" >&2
+    export NODE_PATH="$PWD/build/clients/node_modules"
+    ;;
 esac
 exec build/release/bench/mesh_benchmark --programs build/release/bench --out build/benchmark "$@"

@@ -63,7 +63,7 @@ test)
     libs="$build_libs $test_libs"
     ;;
 benchmark)
-    wanted="$build $tests $benchmark"
+    wanted="$build $tests $benchmark $javascript"
     tools="$build_tools $test_tools"
     libs="$build_libs $test_libs"
     ;;

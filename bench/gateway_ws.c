@@ -1,0 +1,310 @@
+/* The WebSocket rows. Each client joins a room; the contenders without rooms echo the join and the pushes. */
+#include "gateway_ws.h"
+
+#include <arpa/inet.h>
+#include <errno.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/epoll.h>
+#include <sys/resource.h>
+#include <sys/socket.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "gateway.h"
+
+enum { PATIENCE_MS = 10000, SHORT_BYTES = 125 /* of a payload whose length fits the frame's second byte */ };
+enum { CALLERS = 64, WARM_UP_CALLS = 20000, CALLS = 200000 };
+enum { HEARERS = 1000, ROUNDS = 200, BURST = 20 };
+enum { ROOMS = 100, LONE_CALLS = 2001, SPARE_FILES = 4200, CLIENTS_PER_ADDRESS = 10000 };
+
+static bool is_mesh(const struct gateway_run *run)
+{
+    return strcmp(run->who, "mesh") == 0;
+}
+
+/* The server inherits the limit. */
+static void need_files(rlim_t count)
+{
+    struct rlimit files;
+    if (getrlimit(RLIMIT_NOFILE, &files) != 0 || files.rlim_max < count)
+        bench_die("this row needs a limit of %ju open files (ulimit -Hn)", (uintmax_t)count);
+    files.rlim_cur = files.rlim_max;
+    (void)setrlimit(RLIMIT_NOFILE, &files);
+}
+
+static void start_server(struct gateway_run *run)
+{
+    char address[32], *port = address + strlen("127.0.0.1:");
+    snprintf(address, sizeof address, "127.0.0.1:%u", (unsigned)run->port);
+    if (is_mesh(run))
+        gateway_start(run, (const char *const[]){"../mesh", "run", "--http", address, "--module", "./gateway_room.so",
+                                                 "--module", "./gateway_counter.so", "--capability", "bench",
+                                                 "--socket-rate", "1000000", "--socket-heartbeat-ms", "600000", NULL});
+    else if (strcmp(run->who, "bare") == 0)
+        gateway_start(run, (const char *const[]){"./ws_floor", port, NULL});
+    else
+        gateway_start(run, (const char *const[]){"node", "ws_node.cjs", port, NULL});
+}
+
+/* ---- A client ---- */
+
+static void send_all(int fd, const void *bytes, size_t len)
+{
+    if (send(fd, bytes, len, MSG_NOSIGNAL) != (ssize_t)len)
+        bench_die("cannot send: %s", strerror(errno));
+}
+
+static void send_text(int fd, const char *text)
+{
+    const size_t len = strlen(text);
+    uint8_t frame[6 + SHORT_BYTES] = {0x81, (uint8_t)(0x80 | len), 1, 2, 3, 4};
+    for (size_t i = 0; i < len; i++)
+        frame[6 + i] = (uint8_t)text[i] ^ frame[2 + i % 4];
+    send_all(fd, frame, 6 + len);
+}
+
+static void expect_bytes(int fd, const void *wanted, size_t len)
+{
+    char got[BURST * (2 + TICK_BYTES) + 1] = "";
+    if (recv(fd, got, len, MSG_WAITALL) != (ssize_t)len || memcmp(got, wanted, len) != 0)
+        bench_die("wrong message: %s", got + 2);
+}
+
+/* Writes a server's frame, and returns its length. */
+__attribute__((format(printf, 2, 3))) static size_t put_frame(char *frame, const char *format, ...)
+{
+    va_list args;
+    va_start(args, format);
+    const int len = vsnprintf(frame + 2, SHORT_BYTES + 1, format, args);
+    va_end(args);
+    frame[0] = (char)0x81;
+    frame[1] = (char)len;
+    return 2 + (size_t)len;
+}
+
+/* Expects Mesh's reply to a message, or its echo from another server. */
+static void expect_reply(const struct gateway_run *run, int fd, unsigned room, const char *sent, const char *response)
+{
+    char frame[3 + SHORT_BYTES];
+    expect_bytes(fd, frame,
+                 is_mesh(run)
+                     ? put_frame(frame,
+                                 "[\"1\",\"2\",\"bench:Room:%u\",\"phx_reply\",{\"status\":\"ok\",\"response\":%s}]",
+                                 room, response)
+                     : put_frame(frame, "%s", sent));
+}
+
+static void exchange_http(int fd, const char *request, const char *wanted)
+{
+    char response[512];
+    send_all(fd, request, strlen(request));
+    const ssize_t len = recv(fd, response, sizeof response - 1, 0);
+    response[len > 0 ? len : 0] = '\0';
+    if (strncmp(response, wanted, strlen(wanted)) != 0 || strstr(response, "\r\n\r\n") == NULL)
+        bench_die("wrong response: %s", response);
+}
+
+static int join_room(const struct gateway_run *run, int fd, unsigned room)
+{
+    const struct timeval patience = {.tv_sec = PATIENCE_MS / 1000};
+    char text[SHORT_BYTES];
+    (void)setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &patience, sizeof patience);
+    exchange_http(
+        fd,
+        "GET /socket/websocket?vsn=2.0.0 HTTP/1.1\r\nHost: localhost\r\nConnection: Upgrade\r\n"
+        "Upgrade: websocket\r\nSec-WebSocket-Version: 13\r\nSec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n\r\n",
+        "HTTP/1.1 101 ");
+    snprintf(text, sizeof text, "[\"1\",\"2\",\"bench:Room:%u\",\"phx_join\",{}]", room);
+    send_text(fd, text);
+    expect_reply(run, fd, room, text, "{}");
+    return fd;
+}
+
+static double cpu_us_each(const struct gateway_run *run, uint64_t before_ns, unsigned operations)
+{
+    return (double)(gateway_cpu_ns(run) - before_ns) / 1000 / operations;
+}
+
+/* ---- ws_call: each of 64 clients pushes to its own counter, and waits for the reply before the next push ---- */
+
+struct caller {
+    int fd;
+    unsigned room, answered;
+    char push[SHORT_BYTES];
+};
+
+static void make_pushes(const struct gateway_run *run, int poller, struct caller *callers, unsigned calls)
+{
+    struct epoll_event events[CALLERS];
+    unsigned sent = 0, answered = 0;
+    for (; sent < CALLERS; sent++)
+        send_text(callers[sent].fd, callers[sent].push);
+    while (answered < calls) {
+        const int ready = epoll_wait(poller, events, CALLERS, PATIENCE_MS);
+        if (ready == 0)
+            bench_die("no reply");
+        for (int i = 0; i < ready; i++, answered++) {
+            struct caller *c = events[i].data.ptr;
+            char count[16];
+            snprintf(count, sizeof count, "%u", ++c->answered);
+            expect_reply(run, c->fd, c->room, c->push, count);
+            if (sent++ < calls)
+                send_text(c->fd, c->push);
+        }
+    }
+}
+
+void gateway_ws_call(struct gateway_run *run)
+{
+    static struct caller callers[CALLERS];
+    const unsigned divisor = run->quick ? 5 : 1;
+    const int poller = epoll_create1(0);
+    start_server(run);
+    for (unsigned i = 0; i < CALLERS; i++) {
+        struct caller *c = &callers[i];
+        *c = (struct caller){.fd = join_room(run, gateway_connect(run), i), .room = i};
+        snprintf(c->push, sizeof c->push, "[\"1\",\"2\",\"bench:Room:%u\",\"add\",{\"add\":1}]", i);
+        if (epoll_ctl(poller, EPOLL_CTL_ADD, c->fd, &(struct epoll_event){.events = EPOLLIN, .data.ptr = c}) != 0)
+            bench_die("epoll: %s", strerror(errno));
+    }
+    make_pushes(run, poller, callers, WARM_UP_CALLS / divisor);
+    const uint64_t before_ns = gateway_cpu_ns(run);
+    make_pushes(run, poller, callers, CALLS / divisor);
+    bench_report_as(run->who, "ws_call", cpu_us_each(run, before_ns, CALLS / divisor), "us");
+}
+
+/* ---- ws_fanout and ws_burst: one client asks for a burst, and all hear it before the next ---- */
+
+/* Waking this program costs the server time. So it waits for the first and the last socket, which in any order of
+ * sending leaves no other to wait for. */
+static void hear_rounds(const int *fds, unsigned burst, unsigned rounds, unsigned *ticks)
+{
+    char order[SHORT_BYTES], frames[BURST * (2 + TICK_BYTES) + SHORT_BYTES];
+    snprintf(order, sizeof order, "[\"1\",null,\"bench:Room:0\",\"burst\",%u]", burst);
+    for (unsigned round = 0; round < rounds; round++) {
+        size_t len = 0;
+        for (unsigned i = 0; i < burst; i++)
+            len += put_frame(frames + len, TICK_FORMAT, TICK_FIRST + (*ticks)++);
+        send_text(fds[0], order);
+        expect_bytes(fds[0], frames, len);
+        for (unsigned i = HEARERS - 1; i > 0; i--)
+            expect_bytes(fds[i], frames, len);
+    }
+}
+
+/* Returns the CPU time per delivery. */
+static double measure_rounds(const struct gateway_run *run, const int *fds, unsigned burst, unsigned *ticks)
+{
+    const unsigned rounds = run->quick ? ROUNDS / 5 : ROUNDS;
+    hear_rounds(fds, burst, rounds / 10, ticks);
+    const uint64_t before_ns = gateway_cpu_ns(run);
+    hear_rounds(fds, burst, rounds, ticks);
+    return cpu_us_each(run, before_ns, rounds * burst * HEARERS);
+}
+
+static const int *start_hearers(struct gateway_run *run)
+{
+    static int fds[HEARERS];
+    need_files(4 * HEARERS);
+    start_server(run);
+    for (unsigned i = 0; i < HEARERS; i++)
+        fds[i] = join_room(run, gateway_connect(run), 0);
+    return fds;
+}
+
+void gateway_ws_fanout(struct gateway_run *run)
+{
+    unsigned ticks = 0;
+    const int *fds = start_hearers(run);
+    bench_report_as(run->who, "ws_fanout", measure_rounds(run, fds, 1, &ticks), "us");
+}
+
+void gateway_ws_burst(struct gateway_run *run)
+{
+    unsigned ticks = 0;
+    const int *fds = start_hearers(run);
+    const double single_us = measure_rounds(run, fds, 1, &ticks);
+    bench_report_as(run->who, "ws_burst", measure_rounds(run, fds, BURST, &ticks) / single_us, "x");
+}
+
+/* ---- ws_idle: the memory of joined clients, and a lone HTTP call beside them ---- */
+
+static double resident_bytes(const struct gateway_run *run)
+{
+    char path[64];
+    long pages = 0;
+    snprintf(path, sizeof path, "/proc/%ld/statm", (long)run->server);
+    FILE *file = fopen(path, "r");
+    if (file == NULL || fscanf(file, "%*d %ld", &pages) != 1)
+        bench_die("cannot read %s", path);
+    fclose(file);
+    return (double)pages * (double)sysconf(_SC_PAGESIZE);
+}
+
+static int compare_times(const void *a, const void *b)
+{
+    return (*(const uint64_t *)a > *(const uint64_t *)b) - (*(const uint64_t *)a < *(const uint64_t *)b);
+}
+
+/* Calls this server and one without sockets in turn. Returns the ratio of their median times. */
+static double compare_lone_calls(const struct gateway_run *run)
+{
+    static uint64_t times[2][LONE_CALLS];
+    struct gateway_run empty = {.who = run->who, .folder = run->folder, .port = gateway_free_port()};
+    start_server(&empty); /* it ends with this program */
+    const int fds[] = {gateway_connect(run), gateway_connect(&empty)};
+    for (size_t i = 0; i < 2 * LONE_CALLS; i++) {
+        nanosleep(&(struct timespec){.tv_nsec = 1000000}, NULL); /* lets the other server's workers go to sleep */
+        const uint64_t began_ns = bench_now_ns();
+        exchange_http(fds[i % 2],
+                      "POST /call/bench/Counter/1 HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\n"
+                      "Content-Length: 9\r\n\r\n{\"add\":1}",
+                      "HTTP/1.1 200 ");
+        times[i % 2][i / 2] = bench_now_ns() - began_ns;
+    }
+    for (size_t i = 0; i < 2; i++)
+        qsort(times[i], LONE_CALLS, sizeof times[i][0], compare_times);
+    const size_t median = LONE_CALLS / 2;
+    return (double)times[0][median] / (double)times[1][median];
+}
+
+/* One address has too few ports for 100,000 clients. */
+static int connect_from(const struct gateway_run *run, unsigned address)
+{
+    const struct sockaddr_in from = {.sin_family = AF_INET, .sin_addr = {htonl(INADDR_LOOPBACK + address)}};
+    const struct sockaddr_in to = {
+        .sin_family = AF_INET, .sin_port = htons(run->port), .sin_addr = {htonl(INADDR_LOOPBACK)}};
+    const int on = 1, fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    if (fd < 0 || setsockopt(fd, IPPROTO_IP, IP_BIND_ADDRESS_NO_PORT, &on, sizeof on) != 0 ||
+        bind(fd, (const struct sockaddr *)&from, sizeof from) != 0 ||
+        connect(fd, (const struct sockaddr *)&to, sizeof to) != 0)
+        bench_die("cannot connect: %s", strerror(errno));
+    return fd;
+}
+
+/* The first client of each room is not counted, since it also starts the process. */
+static void measure_idle(struct gateway_run *run, unsigned clients, const char *bytes_row, const char *call_row)
+{
+    double before = 0;
+    need_files(clients + SPARE_FILES);
+    start_server(run);
+    for (unsigned i = 0; i < clients; i++) {
+        before = i == ROOMS ? resident_bytes(run) : before;
+        join_room(run, connect_from(run, i / CLIENTS_PER_ADDRESS), i % ROOMS);
+    }
+    bench_report_as(run->who, bytes_row, (resident_bytes(run) - before) / (clients - ROOMS), "B");
+    bench_report_as(run->who, call_row, compare_lone_calls(run), "x");
+}
+
+void gateway_ws_idle(struct gateway_run *run)
+{
+    measure_idle(run, 10000, "ws_idle", "ws_idle_call");
+}
+
+void gateway_ws_idle_100k(struct gateway_run *run)
+{
+    measure_idle(run, 100000, "ws_idle_100k", "ws_idle_100k_call");
+}
