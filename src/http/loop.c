@@ -122,9 +122,16 @@ bool loops_start(struct loops *all)
 
 void loops_use(struct loops *all, unsigned count)
 {
+    count = count > all->min ? count : all->min;
     while (all->started < count && all->started < all->max && loops_start(all))
         continue;
     atomic_store_explicit(&all->used, count < all->started ? count : all->started, memory_order_release);
+}
+
+void loops_reserve(struct loops *all, unsigned count)
+{
+    all->min = count;
+    loops_use(all, atomic_load_explicit(&all->used, memory_order_relaxed));
 }
 
 unsigned loops_wanted(unsigned used, unsigned max, uint64_t percent)

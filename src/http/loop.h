@@ -43,7 +43,7 @@ struct loop {
 struct loops {
     struct loop *at[LOOPS_MAX];
     atomic_uint used; /* the loops that get streams; its release store publishes at[] to stream_rest */
-    unsigned started, max;
+    unsigned started, min, max;
     uint64_t sampled_ns, cpu_ns;
 };
 
@@ -67,6 +67,9 @@ unsigned loops_wanted(unsigned used, unsigned max, uint64_t percent);
 
 /* Uses `count` loops, or as many as can be started. */
 void loops_use(struct loops *all, unsigned count);
+
+/* Keeps at least `count` loops in use, whatever their load. */
+void loops_reserve(struct loops *all, unsigned count);
 
 /* loops_stop joins the threads, after which the caller closes its own handles. loops_fini closes all streams, none of
  * which may still await stream_wake, and frees the loops. */

@@ -245,7 +245,10 @@ static void ws_channel_push(struct ws_reply_to to, const struct ws_message *m, s
     }
     atomic_fetch_sub_explicit(&c->lane->calls, 1, memory_order_relaxed);
     free(push);
-    ws_channel_fail(to, rc);
+    if (rc == MESH_EBADNAME)
+        ws_channel_refuse(to, mesh_error_name(rc), "expected an event of 1 to 255 bytes, without phx_ or chan_reply_");
+    else
+        ws_channel_fail(to, rc);
 }
 
 /* ---- Messages from the client ---- */

@@ -245,8 +245,11 @@ static void ws_server_order(struct ws_server *server, enum ws_order order, size_
     }
 }
 
+/* A socket cannot move when its loop gets busy, so many sockets are spread before there is any load. */
 void ws_sweep(struct ws_server *server)
 {
+    for (const struct ws_lane *lane = ws_server_lanes(server); lane != NULL; lane = lane->next)
+        loops_reserve(lane->loop->all, (unsigned)(1 + ws_count(server) / WS_SOCKETS_PER_LOOP));
     if (ws_count(server) > 0)
         ws_server_order(server, WS_ORDER_SWEEP, 0);
 }

@@ -59,7 +59,10 @@ uint64_t ws_limit_count(const struct ws_server *server, enum ws_limit limit);
 /* Returns the number of open sockets. Thread-safe. */
 size_t ws_count(const struct ws_server *server);
 
-/* Makes the loops check the deadlines that are due. Call it about once a second. */
+enum { WS_SOCKETS_PER_LOOP = 2048 };
+
+/* Makes the loops check the deadlines that are due, and adds loops for many sockets. Call it about once a second, on
+ * the thread that calls http_sweep. */
 void ws_sweep(struct ws_server *server);
 
 /* For tests: moves the sockets' clock ahead, and sweeps. */

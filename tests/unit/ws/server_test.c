@@ -7,7 +7,7 @@
 #include <time.h>
 
 #include "http/exchange.h"
-#include "ws/server.h"
+#include "ws/state.h"
 
 #define ROOM "'lab:Room:1'"
 #define BYTES(literal) ((mesh_bytes){literal, sizeof(literal) - 1})
@@ -537,6 +537,23 @@ static void events_beyond_the_backlog_give_phx_error(void **state)
     end_sockets(w);
 }
 
+static void many_sockets_get_another_loop(void **state)
+{
+    struct world *w = begin_limited(0, 0);
+    const int fd = join(w);
+    (void)state;
+    loops_use(&w->http->loops, 1);
+    ws_sweep(sockets);
+    assert_int_equal(w->http->loops.used, 1);
+    sockets->sockets += WS_SOCKETS_PER_LOOP;
+    ws_sweep(sockets);
+    sockets->sockets -= WS_SOCKETS_PER_LOOP;
+    loops_use(&w->http->loops, 1);
+    assert_int_equal(w->http->loops.used, 2);
+    close(fd);
+    end_sockets(w);
+}
+
 /* ---- Deadlines ---- */
 
 static void a_client_that_never_joins_is_closed(void **state)
@@ -634,6 +651,7 @@ int main(void)
         cmocka_unit_test(a_fast_client_is_refused_and_then_closed),
         cmocka_unit_test(a_client_that_never_reads_is_closed_alone),
         cmocka_unit_test(events_beyond_the_backlog_give_phx_error),
+        cmocka_unit_test(many_sockets_get_another_loop),
         cmocka_unit_test(a_client_that_never_joins_is_closed),
         cmocka_unit_test(a_silent_client_is_pinged_and_then_closed),
         cmocka_unit_test(a_drain_answers_pending_calls_and_closes_in_batches),
