@@ -39,15 +39,24 @@ static struct audience_client *serve_find_joined(const struct actor *a, uint64_t
     return client != NULL && client->state == AUDIENCE_JOINED ? client : NULL;
 }
 
+/* Reads {:event, id, _, _} up to its name. Events are frequent, and this is cheaper than a pattern. */
+static bool serve_read_event(mesh_reader *r, uint64_t *id)
+{
+    uint32_t arity;
+    return mesh_read_tuple(r, &arity) == MESH_OK && arity == 4 && mesh_read_atom_named(r, "event") == MESH_OK &&
+           mesh_read_uint(r, id) == MESH_OK;
+}
+
 /* Returns whether the call needs the handler, and otherwise sets its outcome. */
 static bool serve_needs_handler(struct coroutine *c, struct actor *a, mesh_term body, int *error)
 {
+    mesh_reader event = mesh_reader_of(body);
     uint64_t number;
     mesh_bytes ids;
     *error = MESH_ENOPROCESS;
     if (a->class->capability->supervised)
         return false;
-    if (mesh_match(body, "{:event, ~u, _, _}", &number) == MESH_OK)
+    if (serve_read_event(&event, &number))
         return serve_find_joined(a, number) != NULL;
     if (mesh_match(body, "{:check, ~u}", &number) == MESH_OK) {
         *error =

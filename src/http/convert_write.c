@@ -36,8 +36,13 @@ static size_t convert_write_character_len(const uint8_t *at, size_t left)
 bool convert_is_utf8(mesh_bytes text)
 {
     const uint8_t *at = text.data;
-    size_t len = 1;
-    for (size_t i = 0; i < text.len && len > 0; i += len)
+    size_t len = 1, i = 0;
+    for (uint64_t word; i + sizeof word <= text.len; i += sizeof word) { /* skips ASCII */
+        memcpy(&word, at + i, sizeof word);
+        if ((word & UINT64_C(0x8080808080808080)) != 0)
+            break;
+    }
+    for (; i < text.len && len > 0; i += len)
         len = at[i] < 0x80 ? 1 : convert_write_character_len(at + i, text.len - i);
     return len > 0;
 }

@@ -65,8 +65,12 @@ static bool ws_reader_take_head(struct ws_reader *r, mesh_bytes *bytes, uint32_t
 {
     const uint8_t *at = bytes->data;
     size_t taken = 0;
-    while (taken < bytes->len && r->head_len < ws_reader_head_bytes(r))
-        r->head[r->head_len++] = at[taken++];
+    for (size_t wanted; taken < bytes->len && r->head_len < (wanted = ws_reader_head_bytes(r));) {
+        const size_t len = wanted - r->head_len < bytes->len - taken ? wanted - r->head_len : bytes->len - taken;
+        memcpy(r->head + r->head_len, at + taken, len);
+        r->head_len = (uint8_t)(r->head_len + len);
+        taken += len;
+    }
     *bytes = (mesh_bytes){at + taken, bytes->len - taken};
     return r->head_len == ws_reader_head_bytes(r) && (taken == 0 || ws_reader_begin_frame(r, max_bytes, input));
 }

@@ -1,4 +1,7 @@
-/* Decoder and encoder of Phoenix Channels messages. */
+/* Decoder and encoder of Phoenix Channels messages.
+ *
+ * Refs, topics and events are nearly always *simple*: printable ASCII that JSON does not escape. Those are copied
+ * directly, and only the payload goes through the JSON codec. */
 #include "ws/message.h"
 
 #include <inttypes.h>
@@ -30,7 +33,41 @@ static bool ws_ref_set(struct ws_ref *ref, mesh_bytes text)
     return true;
 }
 
+/* Returns the length of the simple text at the beginning of these bytes. */
+static size_t ws_message_simple_len(const uint8_t *at, size_t len)
+{
+    size_t n = 0;
+    while (n < len && at[n] > '"' && at[n] < 0x7F && at[n] != '\\')
+        n++;
+    return n;
+}
+
 /* ---- Decoding ---- */
+
+/* Decodes a message that begins with four simple strings, as JavaScript writes it. The final ] stops every scan. */
+static bool ws_message_read_simple(mesh_bytes json, mesh_buf *term, struct ws_message *m, mesh_reason *reason)
+{
+    const uint8_t *at = json.data, *end = at + json.len;
+    mesh_bytes fields[WS_MESSAGE_MAX_FIELDS];
+    if (json.len < 2 || *at++ != '[' || *--end != ']')
+        return false;
+    for (size_t i = 0; i < WS_MESSAGE_MAX_FIELDS; i++) {
+        if (*at++ != '"')
+            return false;
+        fields[i] = (mesh_bytes){at, ws_message_simple_len(at, (size_t)(end - at))};
+        at += fields[i].len;
+        if (*at++ != '"' || *at++ != ',')
+            return false;
+    }
+    if (*at >= 0x80 /* a byte order mark */ || !ws_ref_set(&m->join_ref, fields[0]) ||
+        !ws_ref_set(&m->ref, fields[1]) ||
+        convert_read_plain((mesh_bytes){at, (size_t)(end - at)}, term, reason) != MESH_OK)
+        return false;
+    m->topic = fields[2];
+    m->event = fields[3];
+    m->payload = mesh_buf_term(term);
+    return true;
+}
 
 static bool ws_ref_read(mesh_reader *r, struct ws_ref *ref)
 {
@@ -48,6 +85,8 @@ static bool ws_ref_read(mesh_reader *r, struct ws_ref *ref)
 static int ws_message_read_text(mesh_bytes json, mesh_buf *term, struct ws_message *m, mesh_reason *reason)
 {
     uint32_t count;
+    if (ws_message_read_simple(json, term, m, reason))
+        return MESH_OK;
     const int rc = convert_read_plain(json, term, reason);
     if (rc != MESH_OK)
         return rc;
@@ -141,22 +180,36 @@ static int ws_message_put_binary(enum ws_message_kind kind, const mesh_bytes *fi
     return rc ? rc : mesh_buf_append(out, payload.data, payload.len);
 }
 
-/* Appends a ref and a comma. */
-static int ws_ref_put(const struct ws_ref *ref, mesh_buf *out)
+/* Appends a separator and a string. */
+static int ws_message_put_string(char separator, mesh_bytes text, mesh_buf *out)
 {
-    if (ref == NULL || ref->len == 0)
-        return convert_put_raw(out, "null,");
-    const int rc = ref->is_number ? mesh_buf_append(out, ref->text, ref->len) : convert_text(ws_ref_bytes(ref), out);
-    return rc ? rc : convert_put_raw(out, ",");
+    if (text.len + 3 > out->cap - out->len || ws_message_simple_len(text.data, text.len) < text.len) {
+        const int rc = mesh_buf_append(out, &separator, 1);
+        return rc ? rc : convert_text(text, out);
+    }
+    uint8_t *at = out->data + out->len;
+    at[0] = (uint8_t)separator;
+    at[1] = at[2 + text.len] = '"';
+    memcpy(at + 2, text.data, text.len);
+    out->len += text.len + 3;
+    return MESH_OK;
+}
+
+static int ws_message_put_ref(char separator, const struct ws_ref *ref, mesh_buf *out)
+{
+    const bool is_null = ref == NULL || ref->len == 0;
+    if (!is_null && !ref->is_number)
+        return ws_message_put_string(separator, ws_ref_bytes(ref), out);
+    const int rc = mesh_buf_append(out, &separator, 1);
+    return rc ? rc : is_null ? convert_put_raw(out, "null") : mesh_buf_append(out, ref->text, ref->len);
 }
 
 /* Appends the array up to the end of its topic. */
 static int ws_message_put_head(const struct ws_ref *join_ref, const struct ws_ref *ref, mesh_bytes topic, mesh_buf *out)
 {
-    int rc = convert_put_raw(out, "[");
-    rc = rc ? rc : ws_ref_put(join_ref, out);
-    rc = rc ? rc : ws_ref_put(ref, out);
-    return rc ? rc : convert_text(topic, out);
+    int rc = ws_message_put_ref('[', join_ref, out);
+    rc = rc ? rc : ws_message_put_ref(',', ref, out);
+    return rc ? rc : ws_message_put_string(',', topic, out);
 }
 
 static int ws_message_put_payload(mesh_term payload, mesh_buf *out)
@@ -180,8 +233,7 @@ int ws_message_write_event(const struct ws_ref *join_ref, const struct ws_ref *r
         return join_ref != NULL ? ws_message_put_binary(WS_MESSAGE_PUSH, fields, 3, bytes, out)
                                 : ws_message_put_binary(WS_MESSAGE_BROADCAST, fields + 1, 2, bytes, out);
     int rc = ws_message_put_head(join_ref, ref, topic, out);
-    rc = rc ? rc : convert_put_raw(out, ",");
-    rc = rc ? rc : convert_text(event, out);
+    rc = rc ? rc : ws_message_put_string(',', event, out);
     rc = rc ? rc : convert_put_raw(out, ",");
     rc = rc ? rc : ws_message_put_payload(payload, out);
     return rc ? rc : convert_put_raw(out, "]");

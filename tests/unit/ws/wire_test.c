@@ -191,6 +191,8 @@ static void replies_repeat_the_refs_and_are_never_null(void **state)
     (void)state;
     echoes(WS_TEXT, BYTES("[\"1\",\"\\\"\",\"t\",\"e\",\":)\"]"), true,
            BYTES("[\"1\",\"\\\"\",\"t\",\"phx_reply\",{\"status\":\"ok\",\"response\":\":)\"}]"));
+    echoes(WS_TEXT, BYTES("[\"1\",\"2\",\"t\",\"e\",[3]]"), true,
+           BYTES("[\"1\",\"2\",\"t\",\"phx_reply\",{\"status\":\"ok\",\"response\":[3]}]"));
     echoes(WS_TEXT, BYTES("[null,7,\"t\",\"e\",null]"), true,
            BYTES("[null,7,\"t\",\"phx_reply\",{\"status\":\"ok\",\"response\":{}}]"));
     echoes(WS_TEXT, BYTES("[1,2,\"t\",\"e\",\"full\"]"), false,
@@ -203,6 +205,9 @@ static void replies_repeat_the_refs_and_are_never_null(void **state)
 static void malformed_messages_are_refused(void **state)
 {
     const mesh_bytes texts[] = {
+        BYTES("[\"1\",\"2\",\"t\",\"e\",]"),
+        BYTES("[\"1\",\"2\",\"t\",\"e\",1,2]"),
+        BYTES("[\"1\",\"2\",\"t]"),
         BYTES(""),
         BYTES("{\"topic\":\"t\"}"),
         BYTES("[1,2,\"t\",\"e\"]"),
