@@ -1,23 +1,27 @@
 #!/bin/sh
 # Tests the gateway with unchanged clients from npm.
-#   test-clients.sh            runs all of these
-#   test-clients.sh openapi    validates /openapi.json, generates a TypeScript client, checks its types and runs it
+#   test-clients.sh                      runs all of these
+#   test-clients.sh openapi              validates /openapi.json, and generates, checks and runs a TypeScript client
+#   test-clients.sh websocket [WORDS]    tries the corners of RFC 6455 with `ws`, directly and through nginx
+#   test-clients.sh phoenix [WORDS]      uses channels with `phoenix` in Node.js and in Chromium, in the same two ways
+#   test-clients.sh chat                 uses the page of examples/chat; SCREENSHOTS=FOLDER keeps pictures
 # MESH names a program to use instead of building one.
 set -eu
 cd "$(dirname "$0")/.."
 what="${1:-all}"
 case "$what" in
-all | openapi) ;;
+all | openapi | websocket | phoenix | chat) ;;
 *)
-    echo "usage: test-clients.sh [openapi]" >&2
+    echo "usage: test-clients.sh [openapi | websocket [WORDS] | phoenix [WORDS] | chat]" >&2
     exit 2
     ;;
 esac
-command -v npm >/dev/null || scripts/deps.sh browser >&2
+scripts/deps.sh browser >&2
 scripts/npm.sh clients >&2
 [ -n "${MESH:-}" ] || TARGET=mesh scripts/build.sh release >&2
 MESH="$(realpath "${MESH:-build/release/mesh}")"
-export MESH
+CHROMIUM="$(command -v chromium)"
+export MESH CHROMIUM
 
 openapi() (
     "${CXX:-c++}" -std=c++17 -shared -fPIC -I include -o build/clients/mirror.so tests/system/mirror.cpp
@@ -37,4 +41,20 @@ openapi() (
     node openapi.js "http://127.0.0.1:$port"
 )
 
+# live PROGRAM [WORDS]: runs a program of tests/clients/ that needs the module Probe and nginx.
+live() (
+    scripts/nginx.sh >&2
+    "${CC:-cc}" -std=c11 -shared -fPIC -I include -o build/clients/probe.so tests/clients/probe.c
+    PATH="$PATH:/usr/sbin:$PWD/build/tools/usr/sbin" node "tests/clients/$1.mjs" "${2:-}"
+)
+
+chat() {
+    scripts/deps.sh chat >&2
+    "${CXX:-c++}" -std=c++17 -shared -fPIC -I include -o build/clients/chat.so examples/chat/chat.cpp
+    node tests/clients/chat.mjs
+}
+
 case "$what" in all | openapi) openapi ;; esac
+case "$what" in all | websocket) live websocket "${2:-}" ;; esac
+case "$what" in all | phoenix) live phoenix "${2:-}" ;; esac
+case "$what" in all | chat) chat ;; esac

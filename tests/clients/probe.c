@@ -1,0 +1,52 @@
+/* A room for the tests with real clients. Its events exercise each thing that a process can do with a client. */
+#include <mesh.h>
+#include <unistd.h>
+
+static int probe_join(mesh_process *self, mesh_from from, const mesh_client *client, mesh_term params)
+{
+    size_t count = 0;
+    if (mesh_match(params, "%{\"refuse\" => true}") == MESH_OK)
+        return mesh_replyf(from, "{:error, 403, %{reason: \"as requested\"}}");
+    const int rc = mesh_clients(self, NULL, 0, &count);
+    return rc != MESH_OK ? rc
+                         : mesh_replyf(from, "{:ok, %{subject: ~b, claims: ~t, params: ~t, others: ~u, pid: ~i}}",
+                                       client->subject, client->claims, params, count, getpid());
+}
+
+static int probe_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
+{
+    mesh_term who, payload;
+    mesh_client client;
+    int rc = MESH_OK;
+    (void)state;
+    if (mesh_match(message, "{:join, ~t, ~t}", &who, &payload) == MESH_OK && mesh_client_read(who, &client) == MESH_OK)
+        return probe_join(self, from, &client, payload);
+    if (mesh_match(message, "{_, ~t, _, ~t}", &who, &payload) != MESH_OK || mesh_client_read(who, &client) != MESH_OK)
+        return MESH_ENOMATCH;
+    if (mesh_match(message, "{_, _, \"shout\", _}") == MESH_OK)
+        rc = mesh_broadcast(self, "heard", payload);
+    else if (mesh_match(message, "{_, _, \"whisper\", _}") == MESH_OK)
+        rc = mesh_client_send(self, client.id, "heard", payload);
+    else if (mesh_match(message, "{_, _, \"eject\", _}") == MESH_OK)
+        rc = mesh_client_eject(self, client.id);
+    else if (mesh_match(message, "{_, _, \"crash\", _}") == MESH_OK)
+        rc = mesh_crashf(self, ":a_secret_reason");
+    else if (mesh_match(message, "{_, _, \"echo\", _}") != MESH_OK)
+        return mesh_replyf(from, "{:error, 404, %{reason: \"unknown\"}}");
+    return rc == MESH_OK ? mesh_replyf(from, "{:ok, ~t}", payload) : rc;
+}
+
+static int probe_info(mesh_process *self, void *state, mesh_term message)
+{
+    mesh_term who;
+    mesh_client client;
+    (void)state;
+    if (mesh_match(message, "{:left, ~t}", &who) != MESH_OK || mesh_client_read(who, &client) != MESH_OK)
+        return MESH_ENOMATCH;
+    return mesh_broadcastf(self, "left", "%{subject: ~b}", client.subject);
+}
+
+static const mesh_module probe_module = {
+    .size = sizeof probe_module, .name = "Probe", .handle_call = probe_call, .handle_info = probe_info};
+
+MESH_PLUGIN(&probe_module);
