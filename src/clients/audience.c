@@ -322,7 +322,7 @@ static void audience_send_end(struct coroutine *c, struct worker *w, struct outl
 {
     mesh_buf body;
     mesh_buf_init(&body);
-    outlet_send(c, w, o, mesh_build(&body, "{:ended, ~u, ~i}", id, error), &body);
+    outlet_send_end(c, w, o, mesh_build(&body, "{:ended, ~u, ~i}", id, error), &body);
     mesh_buf_fini(&body);
 }
 

@@ -11,7 +11,7 @@
  *
  *     the process ends, or the link does    the endpoint's monitor fires
  *     the link ended before that monitor    the process has closed the stream, which the endpoint's `check` finds
- *     a send fails                          the process closes the stream
+ *     a send fails, or the link is full     the process closes the stream, with a notice that a full link takes
  *     a durable step is discarded           the process is woken, finds its gate stale, and ends
  *     the endpoint's node drops a message   clients_on_dropped
  *     another node has run the same id      CLIENTS_RESET, when the shard heals or the states are merged
@@ -36,11 +36,15 @@ struct runtime;
 struct worker;
 
 enum {
-    CLIENTS_MAX = 1 << 20,            /* of one process */
-    CLIENTS_UNANSWERED_MAX = 1 << 16, /* joins of one endpoint */
-    CLIENTS_HELD_MAX_BYTES = 4 << 20, /* events that one process keeps for its unanswered joins */
-    CLIENTS_QUEUED_MAX = 1 << 18,     /* messages in the mailbox of an endpoint */
+    CLIENTS_MAX = 1 << 20,             /* of one process */
+    CLIENTS_UNANSWERED_MAX = 1 << 16,  /* joins of one endpoint */
+    CLIENTS_HELD_MAX_BYTES = 4 << 20,  /* events that one process keeps for its unanswered joins */
+    CLIENTS_QUEUED_MAX = 1 << 18,      /* messages in the mailbox of an endpoint */
+    CLIENTS_LINK_MAX_BYTES = 64 << 20, /* in the send queue of a link, at which it refuses droppable messages */
 };
+
+/* The `ref` of a MESSAGE_INFO that a full link may refuse. The notice of that loss does not have it. */
+enum { CLIENTS_DROPPABLE = 1 };
 
 /* The part of a node. The counters are relaxed. */
 struct clients {

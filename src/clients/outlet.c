@@ -68,26 +68,30 @@ struct outlet_route {
     struct runtime *runtime;
     uint64_t process, stream;
     mesh_pid endpoint;
+    bool is_droppable;
 };
 
-static void outlet_report_unsent(struct worker *w, const struct outlet_route *route)
+static bool outlet_report_unsent(struct worker *w, const struct outlet_route *route)
 {
     const struct signal unsent = {.kind = MESSAGE_CLIENTS, .ref = CLIENTS_UNSENT, .from = route->stream};
-    (void)signal_push(route->runtime, w, route->process, &unsent);
+    return signal_push(route->runtime, w, route->process, &unsent) == MESH_OK;
 }
 
-static void outlet_transmit(struct worker *w, const struct outlet_route *route, mesh_term message)
+/* False: the message is lost, and the process must be told. */
+static bool outlet_transmit(struct worker *w, const struct outlet_route *route, mesh_term message)
 {
     struct runtime *rt = route->runtime;
-    const struct signal info = {.kind = MESSAGE_INFO, .from = route->process, .term = message};
+    const struct signal info = {.kind = MESSAGE_INFO,
+                                .from = route->process,
+                                .ref = route->is_droppable ? CLIENTS_DROPPABLE : 0,
+                                .term = message};
     const int rc = signal_push_to_pid(rt, w, &route->endpoint, &info);
     if (rc == MESH_OK || rc == MESH_ENOPROCESS) /* the monitor reports the end of the endpoint */
-        return;
+        return true;
     const uint64_t local = runtime_number(rt, &route->endpoint);
     if (local != 0)
         clients_on_dropped(rt, w, local, message);
-    else
-        outlet_report_unsent(w, route);
+    return local != 0;
 }
 
 struct outlet_output {
@@ -101,10 +105,8 @@ struct outlet_output {
 static void outlet_emit(struct worker *w, struct pending_output *out, int outcome)
 {
     struct outlet_output *o = (struct outlet_output *)out;
-    if (outcome == MESH_OK)
-        outlet_transmit(w, &o->route, (mesh_term){.data = o->bytes, .len = o->len});
-    else
-        outlet_report_unsent(w, &o->route);
+    if (outcome != MESH_OK || !outlet_transmit(w, &o->route, (mesh_term){.data = o->bytes, .len = o->len}))
+        (void)outlet_report_unsent(w, &o->route);
     free(o);
 }
 
@@ -121,9 +123,11 @@ static int outlet_add_to_gate(struct gate *g, const struct outlet_route *route, 
     return MESH_OK;
 }
 
-void outlet_send(struct coroutine *c, struct worker *w, struct outlet *o, int built, const mesh_buf *body)
+static void outlet_send_next(struct coroutine *c, struct worker *w, struct outlet *o, int built, const mesh_buf *body,
+                             bool is_droppable)
 {
-    struct outlet_route route = {c->self.runtime, actor_number(c->self.actor), o->stream, {o->number, o->creation, ""}};
+    struct outlet_route route = {
+        c->self.runtime, actor_number(c->self.actor), o->stream, {o->number, o->creation, ""}, is_droppable};
     mesh_buf message;
     memcpy(route.endpoint.node, o->node, strlen(o->node) + 1);
     mesh_buf_init(&message);
@@ -133,9 +137,20 @@ void outlet_send(struct coroutine *c, struct worker *w, struct outlet *o, int bu
         rc = mesh_build(&message, "{~u, ~u, ~t}", o->stream, o->sent, mesh_buf_term(body));
     if (rc == MESH_OK && c->gate != NULL)
         rc = outlet_add_to_gate(c->gate, &route, mesh_buf_term(&message));
-    else if (rc == MESH_OK)
-        outlet_transmit(w, &route, mesh_buf_term(&message));
+    else if (rc == MESH_OK && !outlet_transmit(w, &route, mesh_buf_term(&message)))
+        rc = MESH_ELOST;
     if (rc != MESH_OK)
-        outlet_report_unsent(w, &route);
+        o->has_failed = outlet_report_unsent(w, &route);
     mesh_buf_fini(&message);
+}
+
+void outlet_send(struct coroutine *c, struct worker *w, struct outlet *o, int built, const mesh_buf *body)
+{
+    if (!o->has_failed)
+        outlet_send_next(c, w, o, built, body, true);
+}
+
+void outlet_send_end(struct coroutine *c, struct worker *w, struct outlet *o, int built, const mesh_buf *body)
+{
+    outlet_send_next(c, w, o, built, body, false);
 }

@@ -24,6 +24,7 @@ struct outlet {
     uint32_t clients, joined; /* all of its clients; those that are accepted */
     uint64_t number;          /* the endpoint's pid, with the next two */
     uint32_t creation;
+    bool has_failed; /* a CLIENTS_UNSENT is in the mailbox, so only the end of joins is worth sending */
     char node[];
 };
 
@@ -38,5 +39,8 @@ bool outlet_leads_to(const struct outlet *o, const mesh_pid *endpoint);
 /* Sends the next message. `built` is the result of building its body. After a failure, now or when the gate opens, the
  * process gets CLIENTS_UNSENT. */
 void outlet_send(struct coroutine *c, struct worker *w, struct outlet *o, int built, const mesh_buf *body);
+
+/* Like outlet_send, for the end of joins. A full link takes it, since no other message would report its loss. */
+void outlet_send_end(struct coroutine *c, struct worker *w, struct outlet *o, int built, const mesh_buf *body);
 
 #endif

@@ -223,6 +223,9 @@ int net_send_packed(struct net_link *link, struct worker *w, const struct outbox
 /* Whether sending a body of this size now would give a result other than MESH_EBUSY. Thread-safe. */
 bool net_has_room(struct net_link *link, size_t body_bytes);
 
+/* Returns the size of the messages in the send queue. Thread-safe. */
+size_t net_queued_bytes(struct net_link *link);
+
 /* Records that a received reply took READ_DELAY_SLOW_NS or longer. If most do, the link is read less often
  * (read_delay.h). Thread-safe. */
 void net_note_slow_reply(struct net_link *link);

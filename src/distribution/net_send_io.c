@@ -131,6 +131,14 @@ bool net_has_room(struct net_link *link, size_t body_bytes)
     return has;
 }
 
+size_t net_queued_bytes(struct net_link *link)
+{
+    spin_lock(&link->lock);
+    const size_t bytes = link->outbox.bytes + link->outbox.large_bytes;
+    spin_unlock(&link->lock);
+    return bytes;
+}
+
 /* Runs on a thread that may block. */
 static void net_link_await_room(void *arg)
 {

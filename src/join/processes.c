@@ -17,6 +17,16 @@ static int processes_on_send(void *context, mesh_bytes peer, const struct contro
     return link_send_or_close(context, peer, message, sender != 0 ? sender : SENDER_SERVICES);
 }
 
+static size_t processes_on_queued_bytes(void *context, mesh_bytes peer)
+{
+    struct net_link *link = net_find(((struct join *)context)->net, peer);
+    if (link == NULL)
+        return 0;
+    const size_t bytes = net_queued_bytes(link);
+    net_link_release(link);
+    return bytes;
+}
+
 static void processes_on_connect(void *context, mesh_bytes peer)
 {
     link_dial(context, peer);
@@ -37,6 +47,7 @@ static bool processes_on_may_call(void *context, mesh_bytes peer, mesh_bytes cap
 void processes_begin(struct join *j)
 {
     const struct remote_ops ops = {.send = processes_on_send,
+                                   .queued_bytes = processes_on_queued_bytes,
                                    .connect = processes_on_connect,
                                    .on_exit = processes_on_gone,
                                    .may_call = processes_on_may_call,

@@ -32,6 +32,8 @@ struct remote_ops {
      * during the call. There is no backpressure: a link that runs out of memory ends. Returns MESH_ENOPROCESS if there
      * is no link, or if remote_peer_down for the previous link has not returned yet. */
     int (*send)(void *context, mesh_bytes peer, const struct control *message, uint64_t sender);
+    /* Returns the size of the messages that wait in the link to a peer, or 0 without a link. May be NULL. */
+    size_t (*queued_bytes)(void *context, mesh_bytes peer);
     /* Requests a connection. remote_peer_up follows, or remote_peer_down on failure. */
     void (*connect)(void *context, mesh_bytes peer);
     /* Reports the exit of a process passed to remote_watch. Called without the lock. NULL if remote_watch is unused. */

@@ -10,6 +10,7 @@
 #include "term/nil.h"
 
 #include "base/limits.h"
+#include "clients/clients.h"
 #include "runtime/signals.h"
 
 static int remote_put_local_pid(const struct remote *f, mesh_buf *out, uint64_t number)
@@ -176,9 +177,18 @@ void remote_send_follow_up(struct remote *f, mesh_bytes peer, const struct contr
     pthread_mutex_unlock(&f->lock);
 }
 
+/* Whether a signal is a message for live clients whose gateway does not keep up. */
+static bool remote_must_drop(const struct remote *f, const mesh_pid *pid, const struct signal *signal)
+{
+    return signal->kind == MESSAGE_INFO && signal->ref == CLIENTS_DROPPABLE && f->ops.queued_bytes != NULL &&
+           f->ops.queued_bytes(f->context, mesh_str(pid->node)) >= CLIENTS_LINK_MAX_BYTES;
+}
+
 static int remote_hook_send(void *context, const mesh_pid *pid, const struct signal *signal)
 {
     struct remote *f = context;
+    if (remote_must_drop(f, pid, signal))
+        return limit_refuse(f->runtime->limits, LIMIT_ENDPOINT_QUEUE, MESH_EBUSY);
     struct control c = {.kind = signal->kind == MESSAGE_INFO ? CONTROL_SEND : CONTROL_EXIT2};
     uint64_t from_number = signal->from;
     mesh_buf to, from;

@@ -10,8 +10,11 @@
 
 #include <uv.h>
 
+#include "clients/clients.h"
 #include "distribution/epmd_server.h"
 #include "distribution/peers.h"
+#include "node/node.h"
+#include "runtime/signals.h"
 #include "system/distribution/epmd_loop.h"
 #include "unit/join/mock_peer.h"
 
@@ -295,6 +298,25 @@ static void a_pending_call_of_a_tool_is_logged_at_a_stop(void **state)
     link_close(&peer);
 }
 
+static void a_peer_that_does_not_read_is_sent_a_bounded_number_of_events(void **state)
+{
+    (void)state;
+    static uint8_t event[1 << 20] = {109, 0, 0x0f, 0xff, 0xfb}; /* a binary */
+    const mesh_pid endpoint = {.number = 1, .creation = 7, .node = PEER};
+    struct signal info = {.kind = MESSAGE_INFO, .ref = CLIENTS_DROPPABLE, .term = {event, sizeof event, NULL}};
+    size_t sent = 0;
+    node_start((mesh_cluster_options){0});
+    peer_connect(&peer, 0);
+    while (sent < 2 * (size_t)CLIENTS_LINK_MAX_BYTES &&
+           signal_push_to_pid(&node->runtime, NULL, &endpoint, &info) == MESH_OK)
+        sent += sizeof event;
+    assert_in_range(sent, CLIENTS_LINK_MAX_BYTES, 2 * CLIENTS_LINK_MAX_BYTES - 1); /* the kernel takes some */
+    info.ref = 0;
+    assert_int_equal(signal_push_to_pid(&node->runtime, NULL, &endpoint, &info), MESH_OK);
+    link_close(&peer);
+    node_stop();
+}
+
 /* Starts the node with a DNS server that never answers, and returns that server's socket. */
 static int start_undiscovered(void)
 {
@@ -334,6 +356,7 @@ int main(void)
         cmocka_unit_test(a_lack_of_descriptors_is_logged),
         cmocka_unit_test(too_many_handshakes_are_logged),
         cmocka_unit_test(a_lack_of_memory_ends_the_link),
+        cmocka_unit_test(a_peer_that_does_not_read_is_sent_a_bounded_number_of_events),
         cmocka_unit_test(a_failed_heartbeat_is_logged),
         cmocka_unit_test(a_pending_call_of_a_tool_is_logged_at_a_stop),
         /* Last, because timed waits are longer by the time that is skipped. */

@@ -12,6 +12,7 @@
 #include "cluster/state.h"
 #include "node/membership.h"
 #include "node/node.h"
+#include "remote/remote_state.h"
 #include "runtime/actor.h"
 #include "runtime/relations.h"
 #include "runtime/signals.h"
@@ -663,6 +664,27 @@ static void a_failed_send_or_a_missing_number_is_told(void **state)
     assert_string_equal(tell("Saved", ":list"), "{0, \"\"}");
 }
 
+static size_t link_is_full(void *context, mesh_bytes peer)
+{
+    (void)context, (void)peer;
+    return CLIENTS_LINK_MAX_BYTES;
+}
+
+static void a_full_link_takes_only_the_notice(void **state)
+{
+    (void)state;
+    mesh_test_client *ada = joined(k.front, "ada", "Room"), *bob = joined(k.front, "bob", "Saved");
+    mesh_test_client *near = joined(k.node, "near", "Room");
+    k.node->remote->ops.queued_bytes = link_is_full;
+    tell("Room", "{:blobs, 20, 1}");
+    HEARS(ada, ":lost");
+    assert_memory_equal(or_nothing(mesh_test_client_next(near)), "{\"blob\"", 7);
+    assert_string_equal(tell("Room", ":list"), "{1, \" near\"}");
+    tell("Saved", ":eject"); /* the outlet is closed before its event is dropped */
+    HEARS(bob, ":lost");
+    assert_int_equal(times_reached(k.node, "endpoint_queue"), 2);
+}
+
 /* The process sees the link end while the acceptance is on its way, and before the endpoint has a monitor. */
 static void a_stream_that_has_closed_before_its_monitor_is_told(void **state)
 {
@@ -827,6 +849,7 @@ int main(void)
         TEST(a_lost_link_or_gateway_is_told_to_both_sides),
         TEST(a_dropped_last_message_is_told),
         TEST(a_failed_send_or_a_missing_number_is_told),
+        TEST(a_full_link_takes_only_the_notice),
         TEST(a_stream_that_has_closed_before_its_monitor_is_told),
         TEST(a_refused_save_is_told_and_not_heard),
         TEST(a_healed_partition_is_told),
