@@ -113,8 +113,8 @@ void ws_socket_give(struct ws_socket *s, struct stream_block *frame)
 
 /* ---- Input ---- */
 
-/* Charges a frame to the rate, and returns the number of whole bursts that the client is ahead of it. A burst has room
- * for joining all topics at once. */
+/* Charges a frame to the rate, and returns how many whole bursts, up to two, the client is ahead of it. A burst has
+ * room for joining all topics at once. */
 static uint64_t ws_socket_charge(struct ws_socket *s, uint64_t now_ms)
 {
     const uint64_t second_ns = 1000000000, now_ns = now_ms * 1000000;
@@ -122,7 +122,7 @@ static uint64_t ws_socket_charge(struct ws_socket *s, uint64_t now_ms)
     const uint64_t burst_ns = WS_SOCKET_BURST_S * second_ns + s->server->limits[WS_LIMIT_TOPICS] * frame_ns;
     const uint64_t ahead_ns = s->paid_until_ns > now_ns ? s->paid_until_ns - now_ns : 0;
     s->paid_until_ns = now_ns + ahead_ns + frame_ns;
-    return ahead_ns < burst_ns ? 0 : ahead_ns / burst_ns;
+    return ahead_ns < burst_ns ? 0 : ahead_ns < 2 * burst_ns ? 1 : 2;
 }
 
 static void ws_socket_on_message(struct ws_socket *s, const struct ws_input *input, bool over_rate)
