@@ -79,6 +79,29 @@ MESH_API int mesh_cpp_crash(mesh_process *self, const char *tag, const mesh_term
 MESH_API int mesh_cpp_snapshot_failed(mesh_process *self, int error, const mesh_cpp_layout *of, const void *object);
 MESH_API int mesh_cpp_restore_failed(mesh_process *self, int error, const mesh_reason *why);
 
+/* ---- Live clients ---- */
+
+enum { MESH_CPP_JOIN, MESH_CPP_EVENT, MESH_CPP_REQUEST };
+enum { MESH_CPP_ACCEPTS = INT32_MIN }; /* in the place of an HTTP status */
+
+/* A call of a live client. Its terms point into the message. */
+typedef struct mesh_cpp_client_call {
+    int kind;
+    mesh_bytes name; /* "join" for a join */
+    mesh_term who, payload;
+} mesh_cpp_client_call;
+
+/* These return whether a message is a client's call, and whether it is {:left, client}. */
+MESH_API bool mesh_cpp_read_client_call(mesh_term message, mesh_cpp_client_call *out);
+MESH_API bool mesh_cpp_is_left(mesh_term message);
+
+/* Replies {:ok, value} for MESH_CPP_ACCEPTS, and otherwise with a refusal; status 0 names none. An empty value is nil.
+ * self and call may be NULL. */
+MESH_API int mesh_cpp_reply_to_client(mesh_process *self, const mesh_from *call, int status, mesh_term value);
+
+/* Like mesh_cpp_reject, for a client's call. */
+MESH_API int mesh_cpp_reject_client(mesh_process *self, const mesh_from *call, const char *problem);
+
 #ifdef __cplusplus
 }
 #endif

@@ -51,61 +51,19 @@ template <class... Members> struct MESH_HIDDEN_ public_table<members<Members...>
         public_method_of(typename shape<decltype(Members::value)>::arguments())..., {}};
 };
 
-// A client's call.
-struct public_call {
-    enum { join, event, request } kind;
-    term who, payload;
-    std::string_view name;
-};
-
-[[gnu::noinline]] inline bool read_public_call(term message, public_call &out) noexcept
-{
-    mesh_reader r = mesh_reader_of(message);
-    std::uint32_t arity = 0;
-    mesh_bytes name = mesh_str("join");
-    mesh_client ignored;
-    mesh_read_tuple(&r, &arity);
-    if (arity == 3 && mesh_read_atom_named(&r, "join") == MESH_OK)
-        out.kind = public_call::join;
-    else if (arity == 4 && mesh_read_atom_named(&r, "event") == MESH_OK)
-        out.kind = public_call::event;
-    else if (arity == 4 && mesh_read_atom_named(&r, "request") == MESH_OK)
-        out.kind = public_call::request;
-    else
-        return false;
-    if (mesh_read_term(&r, &out.who) != MESH_OK || mesh_client_read(out.who, &ignored) != MESH_OK ||
-        (arity == 4 && mesh_read_binary(&r, &name) != MESH_OK))
-        return false;
-    out.name = view_of(name);
-    return mesh_read_term(&r, &out.payload) == MESH_OK;
-}
+using public_call = mesh_cpp_client_call;
 
 // Most messages are told apart by their first bytes: the library writes a tuple of 3 or 4, an atom and a map.
 inline bool is_public_call(term message, public_call &out) noexcept
 {
     return message.len > 16 && (message.data[1] == 3 || message.data[1] == 4) && message.data[3] <= 7 &&
-           message.data[4 + message.data[3]] == wire::map && read_public_call(message, out);
-}
-
-inline bool is_left_message(term message) noexcept
-{
-    mesh_reader r = mesh_reader_of(message);
-    std::uint32_t arity = 0;
-    term who;
-    mesh_client ignored;
-    return mesh_read_tuple(&r, &arity) == MESH_OK && arity == 2 && mesh_read_atom_named(&r, "left") == MESH_OK &&
-           mesh_read_term(&r, &who) == MESH_OK && mesh_client_read(who, &ignored) == MESH_OK;
+           message.data[4 + message.data[3]] == wire::map && mesh_cpp_read_client_call(message, &out);
 }
 
 // Refuses a call whose arguments have this problem, or that names no public method if that is null.
 [[gnu::cold, gnu::noinline]] inline void reject_public(process &self, from &call, const char *problem = nullptr)
 {
-    const mesh_arg args[] = {::mesh_arg_of(problem != nullptr ? problem : "")};
-    value reason;
-    mesh_read_only(self.get());
-    check(problem != nullptr ? mesh_build_args(&reason, "%{reason: \"bad_argument\", detail: ~s}", args, 1, nullptr)
-                             : mesh_build_args(&reason, "%{reason: \"unknown_method\"}", nullptr, 0, nullptr));
-    reply_to_client(call, problem != nullptr ? 400 : 404, reason.view());
+    refuse_with(mesh_cpp_reject_client, self.get(), call, problem);
 }
 
 // Writes the client and the arguments one after the other, and returns their number. 0: the payload is no list.
@@ -128,9 +86,9 @@ inline std::uint32_t put_public_arguments(buffer &out, const public_call &of, st
 
 inline bool may_invoke(const public_call &of, audience open_to) noexcept
 {
-    if (of.kind != public_call::join && (of.name == "join" || of.name == "left"))
+    if (of.kind != MESH_CPP_JOIN && (view_of(of.name) == "join" || view_of(of.name) == "left"))
         return false;
-    return of.kind == public_call::request ? open_to == audience::requesters : open_to != audience::internal;
+    return of.kind == MESH_CPP_REQUEST ? open_to == audience::requesters : open_to != audience::internal;
 }
 
 // Invokes the public method that a call names. Returns false, and does nothing, if there is none.
@@ -138,7 +96,7 @@ inline bool may_invoke(const public_call &of, audience open_to) noexcept
                                               process &self, from &call, const public_call &of)
 {
     std::size_t at = 0;
-    while (at < all.count && (all.methods[at].name != of.name || !may_invoke(of, methods[at].open_to)))
+    while (at < all.count && (all.methods[at].name != view_of(of.name) || !may_invoke(of, methods[at].open_to)))
         at++;
     if (at == all.count)
         return false;

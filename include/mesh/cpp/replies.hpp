@@ -14,7 +14,7 @@ namespace detail
 {
 
 // In the place of an HTTP status.
-constexpr int no_status = 0, accepts = std::numeric_limits<int>::min();
+constexpr int no_status = 0, accepts = MESH_CPP_ACCEPTS;
 
 // The exception that mesh::refuse throws. It is no std::exception, so that handlers for those let it pass.
 class refusing
@@ -37,20 +37,7 @@ class refusing
     int status_;
 };
 
-// Answers a live client with {:ok, value} if the status is `accepts`, and otherwise with a refusal.
-[[gnu::noinline]] inline void reply_to_client(from &call, int status, term value)
-{
-    const bool has_status = status != accepts && status != no_status;
-    buffer reply;
-    check(mesh_put_tuple(&reply, has_status ? 3 : 2));
-    check(put_name(&reply, status == accepts ? "ok" : "error"));
-    check(has_status ? mesh_put_int(&reply, status) : MESH_OK);
-    check(value.empty() ? mesh_put_nil(&reply) : mesh_put_term(&reply, value));
-    if (call)
-        call.reply(reply);
-}
-
-// Runs mesh_cpp_refuse or mesh_cpp_reject. The call, which may be empty, stays open if that fails.
+// Runs a function such as mesh_cpp_refuse. The call, which may be empty, stays open if that fails.
 template <class F, class... Args> void refuse_with(F refuser, mesh_process *self, from &call, Args... args)
 {
     const bool owed = static_cast<bool>(call);
@@ -58,7 +45,13 @@ template <class F, class... Args> void refuse_with(F refuser, mesh_process *self
     const int error = refuser(self, owed ? &raw : nullptr, args...);
     if (error != MESH_OK && owed)
         call = from(raw);
-    check(error, "refusing a message");
+    check(error, "replying");
+}
+
+// Answers a live client with {:ok, value} if the status is `accepts`, and otherwise with a refusal.
+[[gnu::noinline]] inline void reply_to_client(from &call, int status, mesh_term value)
+{
+    refuse_with(mesh_cpp_reply_to_client, nullptr, call, status, value);
 }
 
 } // namespace detail

@@ -14,7 +14,6 @@
 #ifndef MESH_CPP_TABLE_HPP
 #define MESH_CPP_TABLE_HPP
 
-#include <iterator>
 #include <memory>
 
 #include <mesh/cpp/fields.hpp>
@@ -212,7 +211,7 @@ template <class K, class V> class selection
     class iterator
     {
       public:
-        using iterator_category = std::input_iterator_tag;
+        using iterator_category = std::input_iterator_tag; // from <string>; <iterator> is slow to compile
         using value_type = row;
         using difference_type = std::ptrdiff_t;
         using pointer = const row *;

@@ -213,7 +213,7 @@ template <class T> class host
             object_.handle_info(self, info);
         else if (returned)
             throw_error(mesh_crash(self.get(), info), nullptr); // it becomes a dead letter
-        else if (!is_left_message(message))
+        else if (!mesh_cpp_is_left(message))
             reject(self, none, message);
     }
 

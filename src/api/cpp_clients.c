@@ -1,0 +1,60 @@
+/* The functions of mesh/cpp_support.h for live clients. Only mesh.hpp calls them, so they do not check their arguments.
+ */
+#include <mesh/cpp_support.h>
+
+#include <mesh/clients.h>
+#include <mesh/durable.h>
+#include <mesh/messages.h>
+
+bool mesh_cpp_read_client_call(mesh_term message, mesh_cpp_client_call *out)
+{
+    mesh_client ignored;
+    if (mesh_match(message, "{:event, ~t, ~b, ~t}", &out->who, &out->name, &out->payload) == MESH_OK) {
+        out->kind = MESH_CPP_EVENT;
+    } else if (mesh_match(message, "{:request, ~t, ~b, ~t}", &out->who, &out->name, &out->payload) == MESH_OK) {
+        out->kind = MESH_CPP_REQUEST;
+    } else if (mesh_match(message, "{:join, ~t, ~t}", &out->who, &out->payload) == MESH_OK) {
+        out->kind = MESH_CPP_JOIN;
+        out->name = mesh_str("join");
+    } else {
+        return false;
+    }
+    return mesh_client_read(out->who, &ignored) == MESH_OK;
+}
+
+bool mesh_cpp_is_left(mesh_term message)
+{
+    mesh_term who;
+    mesh_client ignored;
+    return mesh_match(message, "{:left, ~t}", &who) == MESH_OK && mesh_client_read(who, &ignored) == MESH_OK;
+}
+
+/* A caller that has timed out is no error. */
+static int cpp_replied(int rc)
+{
+    return rc == MESH_EREPLIED ? MESH_OK : rc;
+}
+
+int mesh_cpp_reply_to_client(mesh_process *self, const mesh_from *call, int status, mesh_term value)
+{
+    (void)self;
+    if (call == NULL)
+        return MESH_OK;
+    if (value.len == 0)
+        value = mesh_constant("nil");
+    if (status == MESH_CPP_ACCEPTS)
+        return cpp_replied(mesh_replyf(*call, "{:ok, ~t}", value));
+    if (status == 0)
+        return cpp_replied(mesh_replyf(*call, "{:error, ~t}", value));
+    return cpp_replied(mesh_replyf(*call, "{:error, ~i, ~t}", status, value));
+}
+
+int mesh_cpp_reject_client(mesh_process *self, const mesh_from *call, const char *problem)
+{
+    (void)mesh_read_only(self);
+    if (call == NULL)
+        return MESH_OK;
+    if (problem == NULL)
+        return cpp_replied(mesh_replyf(*call, "{:error, 404, %{reason: \"unknown_method\"}}"));
+    return cpp_replied(mesh_replyf(*call, "{:error, 400, %{reason: \"bad_argument\", detail: ~s}}", problem));
+}
