@@ -324,7 +324,8 @@ int convert_read_plain(mesh_bytes json, mesh_buf *out, mesh_reason *reason)
 /* ---- Sorting, for idempotency keys ---- */
 
 struct convert_member {
-    mesh_term name, value;
+    mesh_term name;
+    size_t at, len; /* of its name and value in the output */
 };
 
 static int convert_compare_members(const void *a, const void *b)
@@ -332,40 +333,55 @@ static int convert_compare_members(const void *a, const void *b)
     return mesh_term_compare(((const struct convert_member *)a)->name, ((const struct convert_member *)b)->name);
 }
 
-static int convert_sort_members(mesh_term term, mesh_buf *out);
+/* Reorders the members at the end of the output. */
+static int convert_reorder(struct convert_member *members, uint32_t pairs, mesh_buf *out)
+{
+    const size_t begin = members[0].at, len = out->len - begin;
+    uint8_t *sorted = malloc(len), *to = sorted;
+    if (sorted == NULL)
+        return MESH_ENOMEM;
+    qsort(members, pairs, sizeof *members, convert_compare_members);
+    for (uint32_t i = 0; i < pairs; i++)
+        to = mempcpy(to, out->data + members[i].at, members[i].len);
+    memcpy(out->data + begin, sorted, len);
+    free(sorted);
+    return MESH_OK;
+}
 
+static int convert_sort_members(mesh_reader *r, mesh_buf *out);
+
+/* Writes the members first and reorders their bytes, since skipping a value would decode it once for each level. */
 static int convert_sort_object(mesh_reader *r, uint32_t pairs, mesh_buf *out)
 {
     struct convert_member *members = calloc((size_t)pairs + 1, sizeof *members);
     int rc = members != NULL ? mesh_put_map(out, pairs) : MESH_ENOMEM;
     for (uint32_t i = 0; i < pairs && rc == MESH_OK; i++) {
+        members[i].at = out->len;
         rc = mesh_read_term(r, &members[i].name);
-        rc = rc ? rc : mesh_read_term(r, &members[i].value);
+        rc = rc ? rc : mesh_put_term(out, members[i].name);
+        rc = rc ? rc : convert_sort_members(r, out);
+        members[i].len = out->len - members[i].at;
     }
-    if (rc == MESH_OK)
-        qsort(members, pairs, sizeof *members, convert_compare_members);
-    for (uint32_t i = 0; i < pairs && rc == MESH_OK; i++) {
-        rc = mesh_put_term(out, members[i].name);
-        rc = rc ? rc : convert_sort_members(members[i].value, out);
-    }
+    if (rc == MESH_OK && pairs > 1)
+        rc = convert_reorder(members, pairs, out);
     free(members);
     return rc;
 }
 
-static int convert_sort_members(mesh_term term, mesh_buf *out)
+static int convert_sort_members(mesh_reader *r, mesh_buf *out)
 {
-    mesh_reader r = mesh_reader_of(term);
-    mesh_term element;
+    mesh_term scalar;
     uint32_t count;
-    if (mesh_read_map(&r, &count) == MESH_OK)
-        return convert_sort_object(&r, count, out);
-    if (mesh_read_list(&r, &count) != MESH_OK)
-        return mesh_put_term(out, term);
-    int rc = mesh_put_list(out, count);
-    for (uint32_t i = 0; i < count && rc == MESH_OK; i++) {
-        rc = mesh_read_term(&r, &element);
-        rc = rc ? rc : convert_sort_members(element, out);
+    if (mesh_read_map(r, &count) == MESH_OK)
+        return convert_sort_object(r, count, out);
+    if (mesh_read_list(r, &count) != MESH_OK) {
+        const int rc = mesh_read_term(r, &scalar);
+        return rc ? rc : mesh_put_term(out, scalar);
     }
+    int rc = mesh_put_list(out, count);
+    for (uint32_t i = 0; i < count && rc == MESH_OK; i++)
+        rc = convert_sort_members(r, out);
+    rc = rc ? rc : mesh_read_empty(r);
     return rc ? rc : mesh_put_empty(out);
 }
 
@@ -375,7 +391,8 @@ int convert_read_plain_sorted(mesh_bytes json, mesh_buf *out, mesh_reason *reaso
     mesh_buf_init(&as_sent);
     mesh_buf_clear(out);
     int rc = convert_read_plain(json, &as_sent, reason);
-    rc = rc ? rc : convert_sort_members(mesh_buf_term(&as_sent), out);
+    mesh_reader r = mesh_reader_of(mesh_buf_term(&as_sent));
+    rc = rc ? rc : convert_sort_members(&r, out);
     mesh_buf_fini(&as_sent);
     return rc;
 }

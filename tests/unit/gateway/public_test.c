@@ -250,10 +250,12 @@ static void idempotency_keys_belong_to_a_subject(void **state)
     assert_int_equal(mesh_store_open(path, &server.store, NULL), MESH_OK);
     struct world *w = begin_public((mesh_gateway_options){.public_module_count = 4});
     (void)state;
-    assert_answer(post(w, "lab/Board/1/count", token_of(ADA), key, "{'a':1,'b':{'c':0.1,'d':2}}"), 200, "\n1\n");
+    assert_answer(post(w, "lab/Board/1/count", token_of(ADA), key, "{'a':1,'b':[[],{},{'c':0.1,'d':[2]}]}"), 200,
+                  "\n1\n");
     assert_answer(post(w, "lab/Board/1/count", token_of(BOB), key, "{'a':1,'b':{'c':0.1,'d':2}}"), 200, "\n2\n");
-    assert_answer(post(w, "lab/Board/1/count", token_of("{'sub':'ada'," LATER "}"), key, "{'b':{'d':2,'c':0.1},'a':1}"),
-                  200, "\n1\n");
+    assert_answer(
+        post(w, "lab/Board/1/count", token_of("{'sub':'ada'," LATER "}"), key, "{'b':[[],{},{'d':[2],'c':0.1}],'a':1}"),
+        200, "\n1\n");
     assert_answer(post(w, "lab/Board/1/count", token_of(ADA), key, "{'a':2}"), 422, "Idempotency-Key");
     assert_answer(post(w, "lab/Board/1/count", NULL, key, ""), 400, "HTTP_KEY");
     snprintf(long_key, sizeof long_key, "Idempotency-Key: %0251d\r\n", 0);
