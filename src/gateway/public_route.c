@@ -245,7 +245,8 @@ static int public_route_send(struct public_exchange *p, mesh_term payload)
 static int public_route_read_body(const struct exchange *x, mesh_buf *payload, mesh_reason *reason)
 {
     const mesh_bytes json = x->body.len > 0 ? mesh_buf_bytes(&x->body) : mesh_str("null");
-    return (x->key.len == 0 ? convert_read_plain : convert_read_plain_sorted)(json, payload, reason);
+    return x->key.len == 0 ? convert_read_client(json, 0, payload, reason)
+                           : convert_read_client_sorted(json, payload, reason);
 }
 
 static void public_route_request(struct public_exchange *p)

@@ -41,6 +41,7 @@ enum {
     CONVERT_MAX_BYTES = 1 << 20,    /* of the JSON text */
     CONVERT_MAX_ELEMENTS = 1 << 16, /* values and keys */
     CONVERT_MAX_DEPTH = MESH_TERM_MAX_DEPTH,
+    CONVERT_CLIENT_DEPTH = 128, /* leaves a handler room to put a payload into its events and state */
     CONVERT_EXACT_MAX_BYTES = MESH_SNAPSHOT_MAX_BYTES / 2 * 3, /* holds the largest snapshot as base64 */
     CONVERT_EXACT_MAX_ELEMENTS = 1 << 18,
 };
@@ -69,6 +70,12 @@ int convert_write_plain(mesh_term term, mesh_buf *out);
 
 /* Like convert_read_plain, with the members of each object sorted by name. Recurses to the depth of the JSON. */
 int convert_read_plain_sorted(mesh_bytes json, mesh_buf *out, mesh_reason *reason);
+
+/* Like convert_read_plain, for a live client: `outer` levels around the JSON count toward CONVERT_CLIENT_DEPTH. */
+int convert_read_client(mesh_bytes json, size_t outer, mesh_buf *out, mesh_reason *reason);
+
+/* Like convert_read_client without outer levels, with the members of each object sorted by name. */
+int convert_read_client_sorted(mesh_bytes json, mesh_buf *out, mesh_reason *reason);
 
 bool convert_is_utf8(mesh_bytes text);
 

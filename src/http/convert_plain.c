@@ -2,6 +2,7 @@
  *
  * It reads every message of a WebSocket, so it writes the term in one pass, without a tree. The external term format
  * has a container's count before its elements; the count is filled in when the container ends. */
+#include <assert.h>
 #include <math.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -15,7 +16,7 @@ struct convert_plain {
     const uint8_t *at, *end;
     mesh_buf *out;
     const char *expected; /* set with an error */
-    size_t depth, elements;
+    size_t depth, max_depth, elements;
     bool may_repeat_keys;
     struct convert_plain_container {
         uint32_t header_at, count;
@@ -227,8 +228,9 @@ static int convert_plain_key(struct convert_plain *p)
 /* Reads an empty container, or the beginning of another up to its first value. */
 static int convert_plain_open(struct convert_plain *p, bool is_object)
 {
-    if (p->depth == CONVERT_MAX_DEPTH)
-        return convert_plain_fail(p, MESH_ETOOBIG, "at most 512 levels");
+    if (p->depth == p->max_depth)
+        return convert_plain_fail(p, MESH_ETOOBIG,
+                                  p->depth == CONVERT_MAX_DEPTH ? "at most 512 levels" : "at most 128 levels");
     convert_plain_skip_blanks(p);
     if (convert_plain_accept(p, is_object ? '}' : ']'))
         return is_object ? mesh_put_map(p->out, 0) : mesh_put_empty(p->out);
@@ -295,7 +297,7 @@ static int convert_plain_document(struct convert_plain *p)
     return rc == MESH_EBADTERM ? convert_plain_fail(p, rc, "each key of an object once") : rc;
 }
 
-int convert_read_plain(mesh_bytes json, mesh_buf *out, mesh_reason *reason)
+static int convert_plain_read(mesh_bytes json, size_t max_depth, mesh_buf *out, mesh_reason *reason)
 {
     const uint8_t *begin = json.len > 0 ? json.data : (const uint8_t *)"", *line_begin = begin;
     struct convert_plain p; /* `open` stays uninitialized */
@@ -305,6 +307,7 @@ int convert_read_plain(mesh_bytes json, mesh_buf *out, mesh_reason *reason)
     p.out = out;
     p.expected = NULL;
     p.depth = p.elements = 0;
+    p.max_depth = max_depth;
     p.may_repeat_keys = false;
     reason->text[0] = '\0';
     mesh_buf_clear(out);
@@ -319,6 +322,17 @@ int convert_read_plain(mesh_bytes json, mesh_buf *out, mesh_reason *reason)
     snprintf(reason->text, sizeof reason->text, "line %zu, column %td: %s%s", line, p.at - line_begin + 1,
              p.expected != NULL ? "expected " : "", p.expected != NULL ? p.expected : mesh_strerror(rc));
     return rc;
+}
+
+int convert_read_plain(mesh_bytes json, mesh_buf *out, mesh_reason *reason)
+{
+    return convert_plain_read(json, CONVERT_MAX_DEPTH, out, reason);
+}
+
+int convert_read_client(mesh_bytes json, size_t outer, mesh_buf *out, mesh_reason *reason)
+{
+    assert(outer < CONVERT_CLIENT_DEPTH);
+    return convert_plain_read(json, CONVERT_CLIENT_DEPTH - outer, out, reason);
 }
 
 /* ---- Sorting, for idempotency keys ---- */
@@ -385,14 +399,24 @@ static int convert_sort_members(mesh_reader *r, mesh_buf *out)
     return rc ? rc : mesh_put_empty(out);
 }
 
-int convert_read_plain_sorted(mesh_bytes json, mesh_buf *out, mesh_reason *reason)
+static int convert_plain_read_sorted(mesh_bytes json, size_t max_depth, mesh_buf *out, mesh_reason *reason)
 {
     mesh_buf as_sent;
     mesh_buf_init(&as_sent);
     mesh_buf_clear(out);
-    int rc = convert_read_plain(json, &as_sent, reason);
+    int rc = convert_plain_read(json, max_depth, &as_sent, reason);
     mesh_reader r = mesh_reader_of(mesh_buf_term(&as_sent));
     rc = rc ? rc : convert_sort_members(&r, out);
     mesh_buf_fini(&as_sent);
     return rc;
+}
+
+int convert_read_plain_sorted(mesh_bytes json, mesh_buf *out, mesh_reason *reason)
+{
+    return convert_plain_read_sorted(json, CONVERT_MAX_DEPTH, out, reason);
+}
+
+int convert_read_client_sorted(mesh_bytes json, mesh_buf *out, mesh_reason *reason)
+{
+    return convert_plain_read_sorted(json, CONVERT_CLIENT_DEPTH, out, reason);
 }

@@ -61,7 +61,7 @@ static bool ws_message_read_simple(mesh_bytes json, mesh_buf *term, struct ws_me
     }
     if (*at >= 0x80 /* a byte order mark */ || !ws_ref_set(&m->join_ref, fields[0]) ||
         !ws_ref_set(&m->ref, fields[1]) ||
-        convert_read_plain((mesh_bytes){at, (size_t)(end - at)}, term, reason) != MESH_OK)
+        convert_read_client((mesh_bytes){at, (size_t)(end - at)}, 1, term, reason) != MESH_OK)
         return false;
     m->topic = fields[2];
     m->event = fields[3];
@@ -87,7 +87,7 @@ static int ws_message_read_text(mesh_bytes json, mesh_buf *term, struct ws_messa
     uint32_t count;
     if (ws_message_read_simple(json, term, m, reason))
         return MESH_OK;
-    const int rc = convert_read_plain(json, term, reason);
+    const int rc = convert_read_client(json, 0, term, reason);
     if (rc != MESH_OK)
         return rc;
     mesh_reader r = mesh_reader_of(mesh_buf_term(term));

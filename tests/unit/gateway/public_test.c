@@ -8,6 +8,7 @@
 
 #include <mesh/gateway.h>
 
+#include "http/convert.h"
 #include "unit/gateway/forge.h"
 
 #define PAGE "https://app.example.com"
@@ -399,6 +400,35 @@ static void sizes_times_and_sockets_are_limited(void **state)
     end_public(w);
 }
 
+/* The result is valid until the next call. */
+static const char *nested(size_t levels)
+{
+    static char text[2 * CONVERT_CLIENT_DEPTH + 3];
+    memset(text, '[', levels);
+    memset(text + levels, ']', levels);
+    text[2 * levels] = '\0';
+    return text;
+}
+
+/* A payload near the depth limit of terms would crash a handler that puts it into an event. */
+static void deep_payloads_reach_no_handler(void **state)
+{
+    struct world *w = begin_public((mesh_gateway_options){0});
+    const char *bob = token_of(BOB);
+    const int fd = connect_with(w, bob, LOCAL);
+    (void)state;
+    assert_answer(post(w, "lab/Room/1/count", bob, "", nested(CONVERT_CLIENT_DEPTH)), 200, "\n1\n");
+    assert_answer(post(w, "lab/Room/1/count", bob, "", nested(CONVERT_CLIENT_DEPTH + 1)), 413, "at most 128 levels");
+    post(w, "lab/Room/1/count", bob, "Idempotency-Key: k\r\n", nested(CONVERT_CLIENT_DEPTH + 1));
+    assert_answer(w, 413, "at most 128 levels");
+    say(fd, "['1','1','lab:Room:1','phx_join',%s]", nested(CONVERT_CLIENT_DEPTH - 1));
+    hears(w, fd, "'status':'ok'");
+    say(fd, "['2','2','lab:Room:2','phx_join',%s]", nested(CONVERT_CLIENT_DEPTH));
+    is_closed(w, fd, WS_CLOSE_BAD_DATA, "at most 128 levels");
+    assert_int_equal(server.handled, 2);
+    end_public(w);
+}
+
 /* The private port keeps its own connections and deadline. */
 static void silent_and_surplus_connections_are_closed(void **state)
 {
@@ -504,6 +534,7 @@ int main(void)
         cmocka_unit_test(anonymous_clients_reach_only_anonymous_modules),
         cmocka_unit_test(only_allowed_origins_are_served),
         cmocka_unit_test(sizes_times_and_sockets_are_limited),
+        cmocka_unit_test(deep_payloads_reach_no_handler),
         cmocka_unit_test(silent_and_surplus_connections_are_closed),
         cmocka_unit_test(keys_change_without_a_restart),
         cmocka_unit_test(a_socket_ends_with_its_token),
