@@ -46,6 +46,9 @@ struct mesh_gateway {
     /* The ticker only. */
     uint64_t rejected;                           /* the connections that have been reported */
     uint64_t rejected_next_ms, shortage_next_ms; /* the earliest times of the next notices */
+    struct gateway_reported {
+        uint64_t count, next_ms;
+    } reported[WS_LIMITS_COUNT];
 
     /* The caller's thread only. */
     uint64_t drained_ms;
@@ -130,6 +133,23 @@ static void gateway_report_shortage(mesh_gateway *g)
     g->shortage_next_ms = http_now_ms() + GATEWAY_QUIET_MS;
 }
 
+/* Pauses for pending calls and vanished clients are ordinary, and are only counted. */
+static void gateway_report_limit(mesh_gateway *g, enum ws_limit limit)
+{
+    struct gateway_reported *reported = &g->reported[limit];
+    const uint64_t count = ws_limit_count(g->sockets, limit);
+    char setting[32];
+    if (limit == WS_LIMIT_CALLS || limit == WS_LIMIT_HEARTBEAT || count == reported->count ||
+        http_now_ms() < reported->next_ms)
+        return;
+    snprintf(setting, sizeof setting, "%s", ws_limit_name(limit));
+    for (char *at = setting; (at = strchr(at, '_')) != NULL;)
+        *at = '-';
+    gateway_notice(g, MESH_LOG_WARN, setting, "the limit of %" PRIu32 " was reached; times: %" PRIu64,
+                   ws_limit_value(g->sockets, limit), count - reported->count);
+    *reported = (struct gateway_reported){count, http_now_ms() + GATEWAY_QUIET_MS};
+}
+
 /* Waits for a second. Returns false if the ticks end. */
 static bool gateway_await_tick(mesh_gateway *g)
 {
@@ -150,6 +170,8 @@ static void *gateway_tick(void *gateway)
         gateway_refresh_keys(g);
         gateway_report_rejected(g);
         gateway_report_shortage(g);
+        for (enum ws_limit limit = 0; limit < WS_LIMITS_COUNT; limit++)
+            gateway_report_limit(g, limit);
     }
     return NULL;
 }

@@ -21,7 +21,7 @@ static struct {
     mesh_store *store; /* if set, the modules are durable */
     char key_file[32];
     int key_fd;
-    sem_t reloaded;
+    sem_t reloaded, warned;
     atomic_int handled; /* messages that have reached a handler */
 } server;
 
@@ -71,9 +71,12 @@ static int room_info(mesh_process *self, void *state, mesh_term message)
 
 /* ---- The server and its clients ---- */
 
-static void note_reload(void *context, mesh_log_level level, const char *setting, const char *text)
+static void note(void *context, mesh_log_level level, const char *setting, const char *text)
 {
-    (void)context, (void)text;
+    (void)context;
+    if (level == MESH_LOG_WARN && strcmp(text, "the limit of 1 was reached; times: 1") == 0 &&
+        strcmp(setting, "socket-handshake-ms") == 0)
+        sem_post(&server.warned);
     if (level == MESH_LOG_INFO && strcmp(setting, "jwt-key-file") == 0)
         sem_post(&server.reloaded);
 }
@@ -105,7 +108,7 @@ static struct world *begin_public(mesh_gateway_options o)
     o.public_origins = origins;
     o.public_origin_count = 1;
     o.jwt_key_file = server.key_file;
-    o.notice = note_reload;
+    o.notice = note;
     assert_int_equal(mesh_gateway_start(w->node, &o, &server.gateway, NULL), MESH_OK);
     w->port = mesh_gateway_public_port(server.gateway);
     return w;
@@ -433,9 +436,11 @@ static void deep_payloads_reach_no_handler(void **state)
 static void silent_and_surplus_connections_are_closed(void **state)
 {
     struct world *w = begin_public((mesh_gateway_options){.socket_handshake_ms = 1});
+    const struct timespec deadline = {.tv_sec = time(NULL) + ANSWER_MS / 1000};
     const int silent = dial(w);
     (void)state;
     receive(w, silent);
+    assert_int_equal(sem_timedwait(&server.warned, &deadline), 0);
     has_metric(w, "{limit='socket_handshake_ms'} 1\n");
     end_public(w);
 
@@ -541,5 +546,6 @@ int main(void)
         cmocka_unit_test(a_program_needs_no_private_port_and_no_keys),
     };
     sem_init(&server.reloaded, 0, 0);
+    sem_init(&server.warned, 0, 0);
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
