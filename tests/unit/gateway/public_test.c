@@ -2,6 +2,7 @@
  * meets it. In the texts, ' stands for ". */
 #include "unit/ws/client.h"
 
+#include <errno.h>
 #include <ftw.h>
 #include <semaphore.h>
 #include <stdatomic.h>
@@ -21,7 +22,8 @@ static struct {
     mesh_store *store; /* if set, the modules are durable */
     char key_file[32];
     int key_fd;
-    sem_t reloaded, warned;
+    sem_t reloaded, warned, has_deferred;
+    mesh_from deferred;
     atomic_int handled; /* messages that have reached a handler */
 } server;
 
@@ -52,13 +54,17 @@ static int room_call(mesh_process *self, void *state, mesh_from from, mesh_term 
     if (mesh_match(message, "{_, _, \"refuse\", _}") == MESH_OK)
         return mesh_replyf(from, "{:error, ~t}", payload);
     if (mesh_match(message, "{_, _, \"full\", _}") == MESH_OK)
-        return mesh_replyf(from, "{:error, 409, :full}");
+        return mesh_replyf(from, "{:error, 409, ~i}", ++room->count);
     if (mesh_match(message, "{_, _, \"pid\", _}") == MESH_OK)
         return mesh_replyf(from, "{:ok, ~p}", (&(mesh_pid){1, 1, "inner@host"}));
     if (mesh_match(message, "{_, _, \"traced\", _}") == MESH_OK)
         return mesh_replyf(from, "{:ok, ~o}", mesh_trace_get(&trace));
     if (mesh_match(message, "{_, _, \"hold\", _}") == MESH_OK)
         return MESH_OK;
+    if (mesh_match(message, "{_, _, \"defer\", _}") == MESH_OK) {
+        server.deferred = from;
+        return sem_post(&server.has_deferred);
+    }
     char text[256];
     return mesh_replyf(from, "{:ok, [~b, ~t, ~s]}", name, who, mesh_inspect_text(payload, text, sizeof text));
 }
@@ -74,7 +80,7 @@ static int room_info(mesh_process *self, void *state, mesh_term message)
 static void note(void *context, mesh_log_level level, const char *setting, const char *text)
 {
     (void)context;
-    if (level == MESH_LOG_WARN && strcmp(text, "the limit of 1 was reached; times: 1") == 0 &&
+    if (level == MESH_LOG_WARN && strstr(text, "the limit of 1 was reached; times: ") != NULL &&
         strcmp(setting, "socket-handshake-ms") == 0)
         sem_post(&server.warned);
     if (level == MESH_LOG_INFO && strcmp(setting, "jwt-key-file") == 0)
@@ -246,12 +252,43 @@ static int remove_entry(const char *path, const struct stat *s, int type, struct
     return remove(path);
 }
 
+static int open_store(void **state)
+{
+    char path[64];
+    *state = mkdtemp(strdup("/tmp/mesh-public-XXXXXX"));
+    snprintf(path, sizeof path, "%s/store.db", (const char *)*state);
+    return mesh_store_open(path, &server.store, NULL);
+}
+
+static int remove_store(void **state)
+{
+    assert_int_equal(mesh_store_close(server.store), MESH_OK);
+    server.store = NULL;
+    assert_int_equal(nftw(*state, remove_entry, 4, FTW_DEPTH | FTW_PHYS), 0);
+    free(*state);
+    return 0;
+}
+
+/* The handler counts its refusals in its state, and a second node reads the store. */
+static void a_refusal_saves_nothing_for_an_id_without_state(void **state)
+{
+    struct world *w = begin_public((mesh_gateway_options){0});
+    const char *bob = token_of(BOB);
+    (void)state;
+    assert_answer(post(w, "lab/Room/unused/full", bob, "Idempotency-Key: k\r\n", ""), 409, "'reason':1}");
+    assert_answer(post(w, "lab/Room/used/count", bob, "", ""), 200, "\n1\n");
+    assert_answer(post(w, "lab/Room/used/full", bob, "", ""), 409, "'reason':2}");
+    end_public(w);
+    w = begin_public((mesh_gateway_options){0});
+    assert_answer(post(w, "lab/Room/unused/count", bob, "Idempotency-Key: k\r\n", ""), 200, "\n1\n");
+    assert_answer(post(w, "lab/Room/used/count", bob, "", ""), 200, "\n3\n");
+    end_public(w);
+}
+
 static void idempotency_keys_belong_to_a_subject(void **state)
 {
     static const char key[] = "Idempotency-Key: k\r\n";
-    char folder[] = "/tmp/mesh-public-XXXXXX", path[64], long_key[300];
-    snprintf(path, sizeof path, "%s/store.db", mkdtemp(folder));
-    assert_int_equal(mesh_store_open(path, &server.store, NULL), MESH_OK);
+    char long_key[300];
     struct world *w = begin_public((mesh_gateway_options){.public_module_count = 4});
     (void)state;
     assert_answer(post(w, "lab/Board/1/count", token_of(ADA), key, "{'a':1,'b':[[],{},{'c':0.1,'d':[2]}]}"), 200,
@@ -266,9 +303,6 @@ static void idempotency_keys_belong_to_a_subject(void **state)
     assert_answer(post(w, "lab/Board/1/count", token_of(ADA), long_key, ""), 400, "HTTP_KEY");
     assert_int_equal(server.handled, 2);
     end_public(w);
-    assert_int_equal(mesh_store_close(server.store), MESH_OK);
-    server.store = NULL;
-    assert_int_equal(nftw(folder, remove_entry, 4, FTW_DEPTH | FTW_PHYS), 0);
 }
 
 /* ---- Guards ---- */
@@ -432,36 +466,55 @@ static void deep_payloads_reach_no_handler(void **state)
     end_public(w);
 }
 
-/* The private port keeps its own connections and deadline. */
-static void silent_and_surplus_connections_are_closed(void **state)
+static void await_post(sem_t *semaphore)
 {
-    struct world *w = begin_public((mesh_gateway_options){.socket_handshake_ms = 1});
     const struct timespec deadline = {.tv_sec = time(NULL) + ANSWER_MS / 1000};
-    const int silent = dial(w);
-    (void)state;
-    receive(w, silent);
-    assert_int_equal(sem_timedwait(&server.warned, &deadline), 0);
-    has_metric(w, "{limit='socket_handshake_ms'} 1\n");
-    end_public(w);
+    assert_int_equal(sem_timedwait(semaphore, &deadline), 0);
+}
 
-    w = begin_public((mesh_gateway_options){.public_max_connections = 1});
+/* The private port keeps its own deadline. */
+static void silent_and_unfinished_handshakes_are_closed(void **state)
+{
+    static const char unfinished[] = "GET /socket/websocket HTTP/1.1\r\n" UPGRADE;
+    struct world *w = begin_public((mesh_gateway_options){.socket_handshake_ms = 1});
+    const int silent = dial(w), slow = dial(w);
+    char byte;
+    (void)state;
+    (void)send(slow, unfinished, strlen(unfinished), MSG_NOSIGNAL); /* the deadline may have passed already */
+    receive(w, silent);
+    assert_true(recv(slow, &byte, 1, 0) == 0 || errno == ECONNRESET);
+    close(slow);
+    has_metric(w, "{limit='socket_handshake_ms'} 2\n");
+    await_post(&server.warned);
+    end_public(w);
+}
+
+/* The private port keeps its own connections. */
+static void a_pending_request_takes_a_connection_even_if_its_client_is_gone(void **state)
+{
+    static const char request[] =
+        "POST /request/lab/Board/1/defer HTTP/1.1\r\n" JSON "Mesh-Timeout-Ms: 3600000\r\nContent-Length: 0\r\n\r\n";
+    struct world *w = begin_public((mesh_gateway_options){.public_max_connections = 1, .public_module_count = 4});
     const int first = dial(w);
+    (void)state;
+    send_bytes(first, request, strlen(request));
+    await_post(&server.has_deferred);
+    close(first);
     assert_answer(post(w, "lab/Room/1/x", token_of(BOB), "", ""), 503, "HTTP_CONNECTIONS");
     assert_int_equal(ask(w, "GET /health", LOCAL, ""), 200);
     has_metric(w, "mesh_public_refused_total{reason='connections'} 1\n");
-    close(first);
+    assert_int_equal(mesh_replyf(server.deferred, ":ok"), MESH_OK);
     end_public(w);
 }
 
 static void keys_change_without_a_restart(void **state)
 {
-    const struct timespec deadline = {.tv_sec = time(NULL) + ANSWER_MS / 1000};
     struct world *w = begin_public((mesh_gateway_options){0});
     (void)state;
     assert_int_equal(post(w, "lab/Lobby/1/x", forge(HS256, BOB, OTHER_SECRET), "", "")->status, 401);
     assert_int_equal(pwrite(server.key_fd, OTHER_SECRET "\n" SECRET "!\n", 2 * sizeof SECRET + 1, 0),
                      2 * sizeof SECRET + 1);
-    assert_int_equal(sem_timedwait(&server.reloaded, &deadline), 0);
+    await_post(&server.reloaded);
     assert_int_equal(post(w, "lab/Lobby/1/x", forge(HS256, BOB, OTHER_SECRET), "", "")->status, 200);
     assert_int_equal(post(w, "lab/Lobby/1/x", forge(HS256, BOB, SECRET "!"), "", "")->status, 200);
     assert_int_equal(post(w, "lab/Lobby/1/x", token_of(BOB), "", "")->status, 401);
@@ -533,19 +586,22 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(nothing_of_the_private_port_is_served),
         cmocka_unit_test(a_post_is_a_request_in_plain_json),
-        cmocka_unit_test(idempotency_keys_belong_to_a_subject),
+        cmocka_unit_test_setup_teardown(a_refusal_saves_nothing_for_an_id_without_state, open_store, remove_store),
+        cmocka_unit_test_setup_teardown(idempotency_keys_belong_to_a_subject, open_store, remove_store),
         cmocka_unit_test(a_client_needs_a_valid_token),
         cmocka_unit_test(a_token_opens_only_its_topics_of_exposed_modules),
         cmocka_unit_test(anonymous_clients_reach_only_anonymous_modules),
         cmocka_unit_test(only_allowed_origins_are_served),
         cmocka_unit_test(sizes_times_and_sockets_are_limited),
         cmocka_unit_test(deep_payloads_reach_no_handler),
-        cmocka_unit_test(silent_and_surplus_connections_are_closed),
+        cmocka_unit_test(silent_and_unfinished_handshakes_are_closed),
+        cmocka_unit_test(a_pending_request_takes_a_connection_even_if_its_client_is_gone),
         cmocka_unit_test(keys_change_without_a_restart),
         cmocka_unit_test(a_socket_ends_with_its_token),
         cmocka_unit_test(a_program_needs_no_private_port_and_no_keys),
     };
     sem_init(&server.reloaded, 0, 0);
     sem_init(&server.warned, 0, 0);
+    sem_init(&server.has_deferred, 0, 0);
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
