@@ -163,6 +163,7 @@ def test_wrong_arguments() -> None:
 def test_paths() -> None:
     for verb in ("call", "cast"):
         fails(f"/{verb}/shop/Mirror/ada/ad", None, 404, "HTTP_PATH", "no such method")
+        fails(f"/{verb}/shop/Lobby/a/greet", "hello", 404, "HTTP_PATH", "only live clients")
     fails("/call/shop/Printer/a/b", None, 404, "HTTP_PATH", "%2F")
     fails("/call/shop/Crowd/a/m", None, 404, "HTTP_PATH", "cannot be described")
     returns("/call/shop/Crowd/a", ":m", [":ok", "::m"])
@@ -210,7 +211,8 @@ def test_openapi() -> None:
     assert schemas["Mirror.item-n2"]["properties"] == {"qty": {"type": "boolean"}}
     assert schemas["Mirror.tree"]["properties"]["children"]["items"]["$ref"].endswith("/Mirror.tree")
     assert {"lit" in schemas[f"{name}.state"]["properties"] for name in ("Beacon", "Beacon-v2")} == {True, False}
-    assert sorted(tag["name"] for tag in document["tags"]) == ["Beacon", "Crowd", "Mirror", "Printer"]
+    assert sorted(tag["name"] for tag in document["tags"]) == ["Beacon", "Crowd", "Lobby", "Mirror", "Printer"]
+    assert not any("Lobby" in path for path in paths), list(paths)
     for text in json.dumps(document).split('"#/components/schemas/')[1:]:
         assert text.split('"')[0] in schemas, text[:80]
 
@@ -223,6 +225,7 @@ def test_describe() -> None:
         "  method list(): list<item>, const",
         "  method join(string, optional<string>): string",
         "  method later(list<int32>): tuple<atom, int32>",
+        "  method greet(string): string, for live clients",
         "  struct item {sku: string, qty: int32, price: float}",
         "  enum colour {red, blue}",
         "  field floor: int16",

@@ -105,3 +105,13 @@ struct mirror {
 MESH_FIELDS(mirror, items);
 MESH_METHODS(mirror, add, list, clear, echo, join, later);
 MESH_ACTOR(mirror, "Mirror", mesh::durable);
+
+// Its only method is for live clients, and so has no route.
+struct lobby {
+    std::string greet(const mesh::client &, const std::string &text)
+    {
+        return text;
+    }
+};
+MESH_METHODS(lobby, greet);
+MESH_ACTOR(lobby, "Lobby");
