@@ -109,10 +109,15 @@ MESH_API void mesh_endpoint_leave(mesh_join *join);
 MESH_API int mesh_endpoint_push(mesh_join *join, mesh_bytes name, mesh_term payload, uint32_t timeout_ms,
                                 mesh_done_fn done, void *context);
 
+/* mesh_call_once_async for a key that is the value of an Idempotency-Key header: trailing spaces and enclosing double
+ * quotes do not count. */
+MESH_API int mesh_http_call_once(mesh_node *node, const mesh_request *request, mesh_bytes key, mesh_done_fn done,
+                                 void *context);
+
 /* Calls a process with {:request, client, name, payload}, as mesh_call_async does. It needs no endpoint. to->payload is
  * `payload`. Read the result with mesh_outcome_of.
  * name: as for mesh_broadcast.
- * key: an idempotency key as for mesh_call_once, or empty. Each subject has its own keys, apart from those of
+ * key: an idempotency key as for mesh_http_call_once, or empty. Each subject has its own keys, apart from those of
  * mesh_call_once. A repeat must have the same name and payload, and may have other claims.
  * Errors, which may also come through done: those of mesh_call_once_async, MESH_EBADNAME (name), MESH_ENOCLIENTS;
  * MESH_EINVAL also for a key without a subject, or if both together are over MESH_PUBLIC_KEY_MAX bytes. */

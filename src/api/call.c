@@ -3,6 +3,8 @@
 
 #include <string.h>
 
+#include <mesh/endpoint.h>
+
 #include "api/check.h"
 #include "base/hot_path.h"
 #include "distribution/names.h"
@@ -112,19 +114,31 @@ int mesh_call_once(mesh_node *node, const mesh_request *request, mesh_bytes key,
     return rc == MESH_OK ? MESH_OK : api_call_public_error(request, rc);
 }
 
-int mesh_call_once_async(mesh_node *node, const mesh_request *request, mesh_bytes key, mesh_done_fn done, void *context)
+static int api_call_once_async(mesh_node *node, const mesh_request *request, mesh_bytes key, bool is_header,
+                               mesh_done_fn done, void *context)
 {
+    const char *function = is_header ? "mesh_http_call_once" : "mesh_call_once_async";
     struct keys_request once;
-    int rc = done == NULL ? MESH_EINVAL : api_call_check_request(node, "mesh_call_once_async", request, NULL);
+    int rc = done == NULL ? MESH_EINVAL : api_call_check_request(node, function, request, NULL);
     if (rc != MESH_OK)
         return rc;
     if (!api_call_is_key(key))
         return MESH_EINVAL;
-    rc = keys_make_request(request, key, &once);
+    rc = (is_header ? keys_make_http_request : keys_make_request)(request, key, &once);
     if (rc == MESH_OK)
         rc = call_async(&node->runtime, &once.request, done, context);
     mesh_buf_fini(&once.body);
     return rc == MESH_OK ? MESH_OK : api_call_public_error(request, rc);
+}
+
+int mesh_call_once_async(mesh_node *node, const mesh_request *request, mesh_bytes key, mesh_done_fn done, void *context)
+{
+    return api_call_once_async(node, request, key, false, done, context);
+}
+
+int mesh_http_call_once(mesh_node *node, const mesh_request *request, mesh_bytes key, mesh_done_fn done, void *context)
+{
+    return api_call_once_async(node, request, key, true, done, context);
 }
 
 static OFF_PATH int api_call_reply(mesh_from from, const uint8_t *data, size_t len, void *owner)

@@ -144,6 +144,7 @@ static int api_clients_send_request(struct runtime *rt, mesh_request *request, m
     request->reserved = MESSAGE_FROM_CLIENT;
     if (key.len == 0)
         return call_async(rt, request, done, context);
+    key = keys_bare(key);
     memcpy(scoped + 2, subject.data, subject.len);
     memcpy(scoped + 2 + subject.len, key.data, key.len);
     int rc = keys_make_request(request, (mesh_bytes){scoped, 2 + subject.len + key.len}, &once);

@@ -20,6 +20,7 @@
 #include "runtime/ticket.h"
 #include "runtime/tracing.h"
 #include "term/nil.h"
+#include "term/wire.h"
 
 enum { KEYS_HASH_BYTES = 8 };
 
@@ -41,47 +42,54 @@ void keys_free(struct keys *keys)
 
 /* ---- The body of a call ---- */
 
-int keys_make_request(const mesh_request *request, mesh_bytes key, struct keys_request *keyed)
+mesh_bytes keys_bare(mesh_bytes key)
 {
-    const mesh_term payload = request->payload.data != NULL ? request->payload : term_nil();
+    const uint8_t *text = key.data;
+    size_t len = key.len;
+    while (len > 1 && text[len - 1] == ' ')
+        len--;
+    const bool is_quoted = len > 2 && text[0] == '"' && text[len - 1] == '"' && text[len - 2] != ' ';
+    return is_quoted ? (mesh_bytes){text + 1, len - 2} : (mesh_bytes){text, len};
+}
+
+static int keys_wrap(const mesh_request *request, mesh_bytes key, bool has_alias, struct keys_request *keyed)
+{
+    static const uint8_t pair[] = {TAG_SMALL_TUPLE, 2}, marked_pair[] = {TAG_LARGE_TUPLE, 0, 0, 0, 2};
     mesh_buf_init(&keyed->body);
-    const int rc = mesh_build(&keyed->body, "{~b, ~t}", key, payload);
+    int rc =
+        mesh_buf_append(&keyed->body, has_alias ? marked_pair : pair, has_alias ? sizeof marked_pair : sizeof pair);
+    rc = rc ? rc : mesh_put_binary(&keyed->body, key);
+    rc = rc ? rc : mesh_put_term(&keyed->body, request->payload.data != NULL ? request->payload : term_nil());
     keyed->request = *request;
     keyed->request.payload = mesh_buf_term(&keyed->body);
     keyed->request.reserved = MESSAGE_ONCE_KEY;
     return rc;
 }
 
+int keys_make_request(const mesh_request *request, mesh_bytes key, struct keys_request *keyed)
+{
+    return keys_wrap(request, key, false, keyed);
+}
+
+int keys_make_http_request(const mesh_request *request, mesh_bytes header, struct keys_request *keyed)
+{
+    return keys_wrap(request, header, keys_bare(header).len != header.len, keyed);
+}
+
 struct keys_call {
     mesh_bytes key;
-    mesh_bytes bare; /* the key without quotes and trailing spaces */
+    mesh_bytes bare; /* the key's alias, or else the key */
     mesh_term payload;
     uint64_t hash; /* of the payload; the same on every node */
 };
 
-/* HTTP clients may write a key as a quoted string, or follow it with spaces. Such a key has two rows: one as it was
- * written, which earlier releases look up, and one for its bare form, which every spelling finds. */
-static mesh_bytes keys_bare(mesh_bytes key)
-{
-    const uint8_t *text = key.data;
-    size_t len = key.len;
-    while (len > 1 && text[len - 1] == ' ')
-        len--;
-    const bool is_quoted = len > 2 && text[0] == '"' && text[len - 1] == '"';
-    if (len == key.len && !is_quoted)
-        return key;
-    for (size_t i = 0; i < len; i++)
-        if (text[i] < ' ')
-            return key;
-    return is_quoted && text[len - 2] != ' ' ? (mesh_bytes){text + 1, len - 2} : (mesh_bytes){text, len};
-}
-
 static bool keys_decode(const struct message *m, struct keys_call *call)
 {
-    if (mesh_match(payload_term(&m->body), "{~b, ~t}", &call->key, &call->payload) != MESH_OK || call->key.len == 0 ||
+    const mesh_term body = payload_term(&m->body);
+    if (mesh_match(body, "{~b, ~t}", &call->key, &call->payload) != MESH_OK || call->key.len == 0 ||
         call->key.len > MESH_KEY_MAX)
         return false;
-    call->bare = keys_bare(call->key);
+    call->bare = body.data[0] == TAG_LARGE_TUPLE ? keys_bare(call->key) : call->key;
     mesh_reader rest = mesh_reader_of(call->payload);
     uint32_t arity;
     if (m->client && mesh_read_tuple(&rest, &arity) == MESH_OK && mesh_read_skip(&rest) == MESH_OK)

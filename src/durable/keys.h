@@ -11,6 +11,10 @@
  * reply is written to the row in a later step, and sent when that is saved. If it never comes, the key is still used
  * up, and repeats get MESH_ENOREPLY.
  *
+ * Keys are compared byte for byte. Only a key from an HTTP header, in quotes or with trailing spaces, has a second row
+ * for an alias: its bare form, which every spelling finds. Earlier releases look up the first row. The body of such a
+ * call is marked by the long encoding of its tuple, which their nodes read like the short one.
+ *
  * The store has all keys, and a process caches some (keys_cache.c), so their number is unlimited. But a node of an
  * earlier release loads them all. While one has the capability, new keys are refused at KEYS_BYTES_MAX.
  *
@@ -47,6 +51,12 @@ struct keys_request {
 
 /* Wraps a request. The caller frees keyed->body, even after an error. Thread-safe. Errors: MESH_ENOMEM. */
 int keys_make_request(const mesh_request *request, mesh_bytes key, struct keys_request *keyed);
+
+/* The same for the value of an Idempotency-Key header. */
+int keys_make_http_request(const mesh_request *request, mesh_bytes header, struct keys_request *keyed);
+
+/* Returns such a value without its trailing spaces and enclosing quotes. Thread-safe. */
+mesh_bytes keys_bare(mesh_bytes key);
 
 /* The in-memory part of a process's keys: keys_state.h. */
 struct keys;

@@ -8,6 +8,8 @@
  * with the members as they came, which is how earlier releases stored it. */
 #include <string.h>
 
+#include <mesh/endpoint.h>
+
 #include "http/convert.h"
 #include "http/convert_typed.h"
 #include "http/exchange.h"
@@ -47,7 +49,7 @@ static int call_route_send(struct exchange *x, mesh_term payload)
     if (state == HTTP_READY || state == HTTP_DRAINING) {
         call_route_set_trace(x);
         rc = x->target.kind == TARGET_CAST ? mesh_cast(server->node, &request)
-             : x->key.len > 0              ? mesh_call_once_async(server->node, &request, x->key, call_route_done, x)
+             : x->key.len > 0              ? mesh_http_call_once(server->node, &request, x->key, call_route_done, x)
                                            : mesh_call_async(server->node, &request, call_route_done, x);
         mesh_trace_set(NULL);
     }

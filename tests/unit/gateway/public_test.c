@@ -298,6 +298,7 @@ static void idempotency_keys_belong_to_a_subject(void **state)
         post(w, "lab/Board/1/count", token_of("{'sub':'ada'," LATER "}"), key, "{'b':[[],{},{'d':[2],'c':0.1}],'a':1}"),
         200, "\n1\n");
     assert_answer(post(w, "lab/Board/1/count", token_of(ADA), key, "{'a':2}"), 422, "Idempotency-Key");
+    assert_answer(post(w, "lab/Board/1/count", token_of(ADA), "Idempotency-Key: \"k\" \r\n", "{'a':2}"), 422, "Key");
     assert_answer(post(w, "lab/Board/1/count", NULL, key, ""), 400, "HTTP_KEY");
     snprintf(long_key, sizeof long_key, "Idempotency-Key: %0251d\r\n", 0);
     assert_answer(post(w, "lab/Board/1/count", token_of(ADA), long_key, ""), 400, "HTTP_KEY");

@@ -258,11 +258,23 @@ static void pays(struct world *w, const char *key, const char *body, const char 
     assert_string_equal(w->body, wanted);
 }
 
+static void pays_directly(struct world *w, const char *key, const char *body, const char *wanted)
+{
+    mesh_buf payload;
+    mesh_result result;
+    mesh_buf_init(&payload);
+    assert_int_equal(convert_read(mesh_str(body), &payload, &(mesh_reason){""}), MESH_OK);
+    const mesh_request request = {
+        .capability = "lab", .module = "Till", .id = mesh_str("1"), .payload = mesh_buf_term(&payload)};
+    assert_int_equal(mesh_call_once(w->node, &request, mesh_str(key), &result), MESH_OK);
+    assert_int_equal(mesh_match(result.value, wanted), MESH_OK);
+    mesh_result_release(&result);
+    mesh_buf_fini(&payload);
+}
+
 static void equivalent_keys_and_bodies_are_repeats(void **state)
 {
     struct fake fake;
-    mesh_buf unsorted;
-    mesh_result result;
     (void)state;
     struct world *w = begin(NULL, 0);
     fake_init(&fake);
@@ -281,14 +293,16 @@ static void equivalent_keys_and_bodies_are_repeats(void **state)
     assert_int_equal(ask(w, "POST /call/lab/Till/1", JSON "Idempotency-Key: c\r\n", "{\"x\":1,\"add\":1}"), 422);
 
     /* Earlier releases sent the members in the client's order. */
-    mesh_buf_init(&unsorted);
-    assert_int_equal(convert_read(mesh_str("{\"x\":0,\"add\":1}"), &unsorted, &(mesh_reason){""}), MESH_OK);
-    const mesh_request request = {
-        .capability = "lab", .module = "Till", .id = mesh_str("1"), .payload = mesh_buf_term(&unsorted)};
-    assert_int_equal(mesh_call_once(w->node, &request, mesh_str("d"), &result), MESH_OK);
-    mesh_result_release(&result);
-    mesh_buf_fini(&unsorted);
+    pays_directly(w, "d", "{\"x\":0,\"add\":1}", "5");
     pays(w, "d", "{\"x\":0,\"add\":1}", "5\n");
+
+    /* A program's keys are compared byte for byte. Earlier releases stored headers in the same way. */
+    pays_directly(w, "e", "1", "6");
+    pays_directly(w, "e ", "1", "7");
+    pays_directly(w, "\"e\"", "1", "8");
+    pays(w, "e ", "1", "7\n");
+    pays(w, "\"e\"", "1", "8\n");
+    pays_directly(w, "\"b\" ", "1", "2");
     end(w);
     store_close(store, 60000);
     fake_fini(&fake);
@@ -326,6 +340,9 @@ static void named_hosts_and_read_tokens_are_accepted(void **state)
     w = begin_with(0, (struct http_options){.tokens = tokens_of("secret"), .read_tokens = tokens_of("looks")});
     assert_int_equal(ask(w, "GET /metrics", LOCAL "Authorization: Bearer looks\r\n", ""), 200);
     assert_non_null(strstr(w->body, "\nprocess_open_fds "));
+    assert_int_equal(ask(w, "GET /openapi.json", LOCAL, ""), 401);
+    assert_int_equal(ask(w, "GET /openapi.json", LOCAL "Authorization: Bearer looks\r\n", ""), 200);
+    assert_int_equal(ask(w, "POST /call/lab/Probe/1/echo", JSON "Authorization: Bearer looks\r\n", "1"), 401);
     assert_int_equal(ask(w, "POST /call/lab/Probe/1", JSON "Authorization: Bearer looks\r\n", "1"), 401);
     end(w);
 }
