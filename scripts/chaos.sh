@@ -5,10 +5,11 @@
 # The scenario `durable` kills examples/bank under load 200 times with a SQLite store, and 200 times with PostgreSQL.
 # It does the same with the balances in tables. `upgrade` builds commit 0d41853, and runs it beside this one.
 # `mixed` has Elixir and C nodes: tests/chaos/mixed/. `poison` has handlers that fail: tests/chaos/poison.c.
+# `live` has WebSocket clients: tests/chaos/live.mjs.
 # `failover` and `failover_pooled` mostly wait, so they run side by side.
 set -eu
 cd "$(dirname "$0")/.."
-kills=200 quarantine_ms=30000 brief="" durable="" upgrade="" mixed="" poison="" failovers="" others="" flags=""
+kills=200 quarantine_ms=30000 brief="" durable="" upgrade="" mixed="" poison="" live="" failovers="" others="" flags=""
 for arg in "$@"; do
     case "$arg" in
     --brief) kills=20 quarantine_ms=5000 brief=--brief flags="$flags $arg" ;;
@@ -18,12 +19,13 @@ for arg in "$@"; do
     upgrade) upgrade=yes ;;
     mixed) mixed=yes ;;
     poison) poison=yes ;;
+    live) live=yes ;;
     failover | failover_pooled) failovers="$failovers $arg" ;;
     *) others=yes ;;
     esac
 done
-[ -n "$durable$upgrade$mixed$poison$failovers$others" ] ||
-    durable=yes upgrade=yes mixed=yes poison=yes failovers="failover failover_pooled" others=yes
+[ -n "$durable$upgrade$mixed$poison$live$failovers$others" ] ||
+    durable=yes upgrade=yes mixed=yes poison=yes live=yes failovers="failover failover_pooled" others=yes
 
 mkdir -p build/chaos
 scripts/deps.sh chaos
@@ -61,6 +63,11 @@ if [ -n "$poison" ]; then
     build/release/chaos/mesh_poison --mesh build/release/mesh --module build/release/chaos/poison.so \
         --out build/chaos/poison ${brief:+"$brief"} || code=1
 fi
+if [ -n "$live" ]; then
+    scripts/npm.sh clients
+    MESH=build/release/mesh ROOM=build/release/chaos/live_room.so tests/workers.sh chaos.live \
+        build/release/chaos/with_database "$(command -v node)" tests/chaos/live.mjs ${brief:+"$brief"} || code=1
+fi
 pids=""
 for name in $failovers; do
     echo "$name: its events are logged in build/chaos/$name/$name/events.log" >&2
@@ -78,7 +85,7 @@ done
 for arg in "$@"; do # without these names
     shift
     case "$arg" in
-    durable | upgrade | mixed | poison | failover | failover_pooled) ;;
+    durable | upgrade | mixed | poison | live | failover | failover_pooled) ;;
     *) set -- "$@" "$arg" ;;
     esac
 done

@@ -7,5 +7,5 @@ scripts/npm.sh
 PATH="$PWD/build/browser/node_modules/.bin:$PATH"
 cd tests/browser
 biome check --error-on-warnings "$@" ./*.mjs ../../src/http/page/*.[jt]s ../../src/http/page/*.css \
-    ../clients/*.mjs ../../examples/chat/page/*.js ../../examples/chat/page/*.css
+    ../chaos/*.mjs ../clients/*.mjs ../../examples/chat/page/*.js ../../examples/chat/page/*.css
 tsc

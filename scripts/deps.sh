@@ -68,8 +68,8 @@ benchmark)
     libs="$build_libs $test_libs"
     ;;
 chaos)
-    wanted="$build $chaos"
-    tools="$build_tools $chaos_tools"
+    wanted="$build $chaos $javascript"
+    tools="$build_tools $chaos_tools $javascript_tools"
     libs="$build_libs"
     ;;
 beam)

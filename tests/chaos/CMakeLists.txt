@@ -15,6 +15,13 @@ target_include_directories(chaos_poison PRIVATE ${PROJECT_SOURCE_DIR}/include)
 target_link_libraries(chaos_poison PRIVATE mesh_flags)
 set_target_properties(chaos_poison PROPERTIES OUTPUT_NAME poison PREFIX "" LIBRARY_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/chaos)
 
+add_library(chaos_live_room MODULE live_room.c)
+target_include_directories(chaos_live_room PRIVATE ${PROJECT_SOURCE_DIR}/include)
+target_link_libraries(chaos_live_room PRIVATE mesh_flags)
+set_target_properties(chaos_live_room PROPERTIES OUTPUT_NAME live_room PREFIX ""
+    LIBRARY_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/chaos)
+add_dependencies(programs chaos_live_room)
+
 add_library(chaos_wall_clock MODULE wall_clock.c)
 target_link_libraries(chaos_wall_clock PRIVATE mesh_flags)
 set_target_properties(chaos_wall_clock PROPERTIES OUTPUT_NAME wall_clock PREFIX ""
