@@ -12,23 +12,17 @@
 
 enum { ROOM_CLIENTS_MAX = 256 };
 
-/* Appends one cell of a list. The next term is its tail. */
-static int room_put_head(mesh_buf *list, uint64_t number)
-{
-    const int error = mesh_put_list(list, 1);
-    return error ? error : mesh_put_uint(list, number);
-}
-
 static int room_put_history(mesh_process *self, uint64_t from, mesh_buf *list)
 {
     mesh_cursor cursor;
     mesh_row row;
-    uint64_t text;
-    int error = mesh_table_scan(self, "history", &(mesh_range){.from = mesh_key_uint(from)}, &cursor);
+    uint64_t count = 0;
+    int error = mesh_table_count(self, "history", &count);
+    error = error ? error : mesh_put_list(list, (uint32_t)(count > from ? count - from : 0));
+    error = error ? error : mesh_table_scan(self, "history", &(mesh_range){.from = mesh_key_uint(from)}, &cursor);
     while (error == MESH_OK) {
         error = mesh_table_next(self, &cursor, &row);
-        error = error ? error : mesh_match(row.value, "~u", &text);
-        error = error ? error : room_put_head(list, text);
+        error = error ? error : mesh_put_term(list, row.value);
     }
     return error == MESH_ENOROW ? mesh_put_empty(list) : error;
 }
@@ -38,8 +32,9 @@ static int room_put_clients(mesh_process *self, mesh_buf *list)
     mesh_client clients[ROOM_CLIENTS_MAX];
     size_t count = 0;
     int error = mesh_clients(self, clients, ROOM_CLIENTS_MAX, &count);
-    for (size_t i = 0; error == MESH_OK && i < count && i < ROOM_CLIENTS_MAX; i++)
-        error = room_put_head(list, clients[i].id);
+    error = error ? error : count > ROOM_CLIENTS_MAX ? MESH_ELIMIT : mesh_put_list(list, (uint32_t)count);
+    for (size_t i = 0; error == MESH_OK && i < count; i++)
+        error = mesh_put_uint(list, clients[i].id);
     return error ? error : mesh_put_empty(list);
 }
 
@@ -52,11 +47,11 @@ static int room_describe(mesh_process *self, mesh_from from, uint64_t joiner, ui
     int error = room_put_history(self, first_line, &history);
     error = error ? error : room_put_clients(self, &clients);
     if (error == MESH_OK && joiner == 0) {
-        mesh_replyf(from, "[~t, ~t]", mesh_buf_term(&history), mesh_buf_term(&clients));
+        error = mesh_replyf(from, "[~t, ~t]", mesh_buf_term(&history), mesh_buf_term(&clients));
     } else if (error == MESH_OK) {
-        mesh_replyf(from, "{:ok, %{id: ~u, lines: ~t, others: ~t}}", joiner, mesh_buf_term(&history),
-                    mesh_buf_term(&clients));
-        error = mesh_broadcastf(self, "joined", "%{id: ~u}", joiner);
+        error = mesh_replyf(from, "{:ok, %{id: ~u, lines: ~t, others: ~t}}", joiner, mesh_buf_term(&history),
+                            mesh_buf_term(&clients));
+        error = error ? error : mesh_broadcastf(self, "joined", "%{id: ~u}", joiner);
     }
     mesh_buf_fini(&history);
     mesh_buf_fini(&clients);
@@ -71,9 +66,7 @@ static int room_say(mesh_process *self, mesh_from from, uint64_t text, bool segf
     error = error ? error : mesh_broadcastf(self, "said", "%{key: ~u, text: ~u}", key, text);
     if (segfaults)
         raise(SIGSEGV);
-    if (error == MESH_OK)
-        mesh_replyf(from, "{:ok, %{key: ~u}}", key);
-    return error;
+    return error ? error : mesh_replyf(from, "{:ok, %{key: ~u}}", key);
 }
 
 static int room_handle_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
