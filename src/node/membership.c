@@ -132,7 +132,6 @@ struct membership *membership_create(struct mesh_node *node, const struct member
     reply_batches_init(&m->replies, rt->worker_count);
     m->beams = beams_create(m, options->max_known);
     m->cluster = cluster_create(&config, clock_boot_ms(), epochs_ms_at(rt, clock_now_ns()));
-    node->membership = m;
     node->durable.peers_context = m;
     node->durable.peers_of = membership_durable_peers;
     store_proof_init(m);
@@ -146,6 +145,7 @@ struct membership *membership_create(struct mesh_node *node, const struct member
                                          .reopened = request_on_reopened,
                                          .has_capability = membership_has_capability,
                                          .hash = m->self_hash};
+    node->membership = m;
     pthread_mutex_lock(&m->lock);
     runner_wake(m);
     pthread_mutex_unlock(&m->lock);

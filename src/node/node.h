@@ -29,8 +29,10 @@ struct mesh_node {
     struct durable durable;
     struct clients clients;
     struct capabilities capabilities;
-    struct transport transport;    /* stopped and destroyed with the node */
-    struct membership *membership; /* NULL on a standalone node; immutable from the first call on */
+    struct transport transport; /* stopped and destroyed with the node */
+    /* NULL on a standalone node; immutable from the first call on. Atomic, because health checks may run during the
+     * join. It is stored once the membership is complete. */
+    struct membership *_Atomic membership;
     struct remote *remote;         /* may be NULL; set before the first process, and destroyed with the node */
     struct groups *groups;         /* process groups and topics */
     struct exports *exports;       /* functions that other nodes may call */
