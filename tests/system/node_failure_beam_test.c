@@ -234,6 +234,20 @@ static void begin_calls(const struct pair *p)
     await_counts(p, CALLS, 2 * CALLS, 2 * CALLS);
 }
 
+/* A call is counted before its handler parks it, so one request may not answer all of them. */
+static void pay_all(const struct pair *p)
+{
+    const uint64_t deadline = beam_now_ms() + BEAM_DEADLINE_MS;
+    char line[32];
+    unsigned long paid = 0;
+    while (paid < CALLS && beam_now_ms() < deadline) {
+        beam_send_input(&p->c, "pay");
+        beam_read_result(&p->c, line, sizeof line);
+        paid += strtoul(line, NULL, 10);
+    }
+    assert_int_equal(paid, CALLS);
+}
+
 /* How all of them have ended. */
 static void expect_ends(const struct pair *p, const char *wanted)
 {
@@ -308,8 +322,7 @@ static void calls_and_monitors_end_when_a_c_node_is_killed(void **state)
     }
     assert_nothing_leaks(&growth);
     begin_calls(p); /* the next life of the node serves as the first did */
-    beam_send_input(&p->c, "pay");
-    beam_read_result(&p->c, after, sizeof after);
+    pay_all(p);
     expect_ends(p, "[paid]");
     await_counts(p, 0, 0, 0);
 }
