@@ -50,14 +50,19 @@ expect() { [ "$(call "$1" "$2" "$3")" = "$4" ] || fail "$2 does not answer $3 wi
 sql() { "$postgres_bin/psql" -X -q -A -t "$postgres_url" -c "$1"; }
 count_is() { [ "$(sql "SELECT count(*) FROM $1")" = "$2" ]; }
 ids=$(seq 1 16)
+# Uses other ids, because it is repeated: a node is ready before its shards have arrived.
+both_serve() {
+    served=""
+    for id in $ids; do served="$served $(call old "probe$id" :visit)"; done
+    case "$served" in *old*new* | *new*old*) ;; *) return 1 ;; esac
+}
 
 # The new node adds its schema while the old one serves.
 start_old
 for id in $ids; do expect old "$id" :visit '{:old, 1}'; done
 start_new
-served=""
-for id in $ids; do served="$served $(call old "$id" :visit)"; done
-case "$served" in *old*new* | *new*old*) ;; *) fail "only one node serves: $served" ;; esac
+await both_serve
+for id in $ids; do call old "$id" :visit | grep -q ', 2}$' || fail "$id has lost a visit"; done
 
 stop_old
 for id in $ids; do expect new "$id" '{:put, 1}' 1 && expect new "$id" '{:put, 2}' 2; done
