@@ -56,7 +56,7 @@ struct audience {
 struct audience *audience_if_any(const struct actor *a);
 struct audience *audience_of(struct actor *a);
 
-/* Frees the audience without notifying anybody. Any thread that owns the process. */
+/* Frees the audience without notifying its clients or their gateways. The calling thread must own the process. */
 void audience_destroy(struct runtime *rt, struct actor *a);
 
 /* Returns a pending or joined client, or NULL. */
