@@ -27,6 +27,7 @@
 #include "runtime/ticket.h"
 #include "runtime/worker.h"
 #include "state/state.h"
+#include "store/lanes.h"
 
 /* Identifies a state; never 0. The hash has the node's secret key, so that collisions cannot be crafted. */
 static uint64_t gate_hash(const struct gate *g, mesh_bytes state)
@@ -225,7 +226,8 @@ static void gate_start_save(struct gate *g)
     gate_hold(g);
 }
 
-static void gate_submit(struct gate *g)
+/* w: the worker on which the process last ran. */
+static void gate_submit(struct gate *g, const struct worker *w)
 {
     struct gate_save_request *s = g->active_save;
     struct store_save *save = &s->save;
@@ -234,7 +236,7 @@ static void gate_submit(struct gate *g)
         save->rows = rows_list(g->rows, save->row_count > 0 ? &s->row : NULL, &save->row_count);
     if (s->has_tables && !forgets) /* without a generation, the deletion of the state empties the tables */
         s->table_rows = overlay_add_to_save(g->overlay, save);
-    store_put(g->runtime->durable->store, save);
+    store_put_in_lane(g->runtime->durable->store, w->index, save);
 }
 
 /* Reports a change that the store has given up. */
@@ -296,7 +298,7 @@ static void gate_on_saved(struct store_save *save, int outcome)
     if (loses)
         gate_report_lost(g);
     if (more)
-        gate_submit(g);
+        gate_submit(g, w);
     if (schedule)
         worker_defer(w, &g->callback); /* passes on the save's reference */
     else
@@ -382,7 +384,7 @@ int gate_save(struct gate *g, struct worker *w, const struct gate_step *step)
     spin_unlock(&g->lock);
     free(s);
     if (start)
-        gate_submit(g);
+        gate_submit(g, w);
     if (refused != MESH_OK)
         gate_discard_list(g, w, &now, refused, effect_step);
     else

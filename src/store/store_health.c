@@ -51,6 +51,7 @@ void store_log_end(struct store *store)
 void store_attach(struct store *store, struct logger *logger)
 {
     pthread_mutex_lock(&store->lock);
+    (void)store_close_lanes(store); /* the saves of several nodes keep their order */
     store->users++;
     atomic_store_explicit(&store->has_several_users, store->users > 1, memory_order_relaxed);
     store->logger = logger;
@@ -152,7 +153,7 @@ bool store_is_stalled(struct store *store)
 void store_inspect(struct store *store)
 {
     pthread_mutex_lock(&store->lock);
-    const uint64_t now_ns = clock_now_ns(), waiting = store->health.waiting;
+    const uint64_t now_ns = clock_now_ns(), waiting = store_close_lanes(store);
     const uint64_t unsaved_ms = store_oldest_unsaved_ms(store, now_ns), load_ms = store_oldest_load_ms(store, now_ns);
     const bool saves = store_note_stall(&store->save_stall, store_standstill_ms(store, now_ns), now_ns);
     const bool loads = store_note_stall(&store->load_stall, load_ms, now_ns);
@@ -191,6 +192,7 @@ void store_read_health(struct store *store, struct store_health *health)
 {
     pthread_mutex_lock(&store->lock);
     const uint64_t now_ns = clock_now_ns(), standstill_ms = store_standstill_ms(store, now_ns);
+    (void)store_close_lanes(store);
     *health = store->health;
     health->oldest_unsaved_ms = store_oldest_unsaved_ms(store, now_ns);
     health->oldest_load_ms = store_oldest_load_ms(store, now_ns);
@@ -247,7 +249,7 @@ void store_record_failure(struct store *store, const mesh_reason *why)
         store->health.failing_since_ms = clock_wall_ms();
     store->health.failures++;
     store->health.why = *why;
-    const uint64_t now = clock_now_ns(), waiting = store->health.waiting;
+    const uint64_t now = clock_now_ns(), waiting = store_close_lanes(store);
     const uint64_t unsaved_ms = store_oldest_unsaved_ms(store, now);
     pthread_mutex_unlock(&store->lock);
 

@@ -127,7 +127,7 @@ static int store_create(const struct store_engine *engine, const char *where, bo
         engine->describe(context, &info);
     else
         info.identity = store_unique_number();
-    struct store *store = must_calloc(1, sizeof *store);
+    struct store *store = must_align(_Alignof(struct store), sizeof *store);
     *store = (struct store){.engine = engine,
                             .context = context,
                             .identity = info.identity | 1,

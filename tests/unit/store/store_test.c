@@ -6,6 +6,7 @@
 #include "base/alloc.h"
 #include "base/log.h"
 #include "kit/world.h"
+#include "store/lanes.h"
 #include "unit/check.h"
 #include "unit/store/common.h"
 #include "unit/store/fake.h"
@@ -45,6 +46,44 @@ static void queued_saves_form_the_next_commit(void **state)
     assert_int_equal(f.largest, 100);
     store_close(store, 1000);
     assert_state(&f, "42", 1, "42");
+    fake_fini(&f);
+}
+
+static void count_saved(struct store_save *save, int outcome)
+{
+    *(int *)(uintptr_t)save->prefetch += outcome == MESH_OK;
+}
+
+static void saves_in_lanes_are_counted_and_join_the_next_commit(void **state)
+{
+    enum { SAVES = 4 * STORE_LANES };
+    static struct store_save saves[SAVES];
+    static char ids[SAVES][8];
+    struct fake f;
+    struct step first;
+    struct store_health health;
+    int saved = 0;
+    (void)state;
+    fake_init(&f);
+    struct store *store = fake_open(&f, false);
+    fake_hold(&f, true);
+    step_begin(store, &first, "first", 0, "a");
+    fake_await(&f, &f.begun, 1);
+    for (uint32_t i = 0; i < SAVES; i++) {
+        snprintf(ids[i], sizeof ids[i], "%u", i);
+        saves[i] = (struct store_save){.of = step_id(ids[i]), .prefetch = &saved, .done = count_saved};
+        store_put_in_lane(store, i, &saves[i]);
+        step_check(store);
+        if (i == SAVES / 2) {
+            store_read_health(store, &health);
+            assert_int_equal(health.waiting, 1 + i + 1);
+        }
+    }
+    fake_hold(&f, false);
+    assert_int_equal(step_end(&first), MESH_OK);
+    store_close(store, 60000);
+    assert_int_equal(saved, SAVES);
+    assert_int_equal(f.begun, 2);
     fake_fini(&f);
 }
 
@@ -340,6 +379,7 @@ int main(void)
     common_open = open_fake;
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(queued_saves_form_the_next_commit),
+        cmocka_unit_test(saves_in_lanes_are_counted_and_join_the_next_commit),
         cmocka_unit_test(groups_share_no_commit),
         cmocka_unit_test(saves_are_accepted_or_rejected_individually),
         cmocka_unit_test(a_failed_commit_is_retried_and_logged),
