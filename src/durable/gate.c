@@ -174,11 +174,14 @@ static void gate_emit_all(struct gate *g, struct worker *w, bool from_callback)
     }
 }
 
-/* The gate's deferred callback, which owns a reference to the gate. */
+/* The deferred callback of a completed save, which owns a reference to the gate. The save is freed here, because
+ * freeing it on the store's thread would contend for the worker's malloc arena. */
 static void gate_on_ready(struct worker *w, struct deferred *p)
 {
-    struct gate *g = container_of(p, struct gate, callback);
+    struct gate_save_request *s = container_of(p, struct gate_save_request, callback);
+    struct gate *g = s->gate;
     path_fetch_lines(g, 5);
+    free(s);
     gate_emit_all(g, w, true);
     gate_release(g);
 }
@@ -193,7 +196,10 @@ static struct gate_save_request *gate_create_save(struct gate *g, mesh_bytes sta
     struct gate_save_request *s = malloc(sizeof *s + state.len);
     if (s == NULL)
         return NULL;
-    *s = (struct gate_save_request){.gate = g, .save = {.prefetch = g, .done = gate_on_saved}, .row.part = STORE_STATE};
+    *s = (struct gate_save_request){.gate = g,
+                                    .callback.deliver = gate_on_ready,
+                                    .save = {.prefetch = g, .done = gate_on_saved},
+                                    .row.part = STORE_STATE};
     if (state.data != NULL) {
         memcpy(s->bytes, state.data, state.len);
         s->row.value = (mesh_bytes){s->bytes, state.len};
@@ -291,7 +297,6 @@ static void gate_on_saved(struct store_save *save, int outcome)
     g->emit_scheduled = g->emit_scheduled || schedule;
     struct worker *w = &rt->workers[g->worker];
     spin_unlock(&g->lock);
-    free(s);
     free(lost);
     if (overlay != NULL && outcome != MESH_OK)
         overlay_on_saved(overlay, true);
@@ -299,10 +304,12 @@ static void gate_on_saved(struct store_save *save, int outcome)
         gate_report_lost(g);
     if (more)
         gate_submit(g, w);
-    if (schedule)
-        worker_defer(w, &g->callback); /* passes on the save's reference */
-    else
+    if (schedule) {
+        worker_defer(w, &s->callback); /* passes on the save and its reference */
+    } else {
+        free(s);
         gate_release(g);
+    }
 }
 
 /* Returns the list that is emitted after all output of finished steps, or NULL if none is pending. Lock held. */
@@ -649,7 +656,6 @@ int gate_create(struct runtime *rt, const mesh_store_key *key, struct gate **gat
     gate_list_init(&g->ready);
     gate_list_init(&g->failed);
     gate_list_init(&g->aborted);
-    g->callback.deliver = gate_on_ready;
     g->version.activation = gate_new_activation_id(rt);
     g->capability_len = (uint8_t)capability;
     g->module_len = (uint8_t)module;

@@ -50,10 +50,11 @@ struct pending_output {
     void (*emit)(struct worker *w, struct pending_output *out, int outcome);
 };
 
-/* A save with its copy of the state, in one allocation. It is freed when the save completes, so an idle process keeps
- * no second copy. */
+/* A save with its copy of the state, in one allocation. It is freed once the save completes, by a worker if it has
+ * output, so an idle process keeps no second copy. */
 struct gate_save_request {
     struct gate *gate;
+    struct deferred callback; /* after the save: emits the gate's `ready` and discards its `failed`, on a worker */
     struct store_save save;
     struct store_row row;      /* the state; value.data NULL: unchanged or deleted */
     bool has_rows, has_tables; /* it has the changes in flight of g->rows; of g->overlay */
@@ -74,11 +75,10 @@ struct gate {
     struct gate_list aborted;           /* output of a failed step, until gate_finish_abort */
     uint64_t step;                      /* the handler's number, from 1; partial saves do not advance it */
     uint64_t effect_step;               /* the last step with an effect that cannot be undone: retry.h */
-    struct deferred callback;           /* emits `ready` and discards `failed`, on a worker */
     int refused;                        /* the error that made this activation stale, or MESH_OK */
     uint32_t worker;                    /* where the process last ran */
     bool running;                       /* a step is in progress */
-    bool emit_scheduled;                /* `callback` is pending on a worker */
+    bool emit_scheduled;                /* the `callback` of a save is pending on a worker */
     bool deletes, deletes_state;        /* the queued save deletes the whole process; only its state */
     bool changes;                       /* the queued save is a new version, not a version check */
     bool superseded;                    /* a lookup has seen another activation's save */
