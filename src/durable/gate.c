@@ -264,15 +264,12 @@ static void gate_release_changes(struct gate *g, struct gate_save_request *s, in
         overlay_on_saved(g->overlay, false);
 }
 
-/* Completes the save in flight. Runs on the store's thread, or on any other if the outcome was withheld. */
-static void gate_on_saved(struct store_save *save, int outcome)
+/* Completes the save in flight, and adds its callback to the chain if there is output. */
+static void gate_end_save(struct gate_save_request *s, int outcome, struct defer_chain *chain)
 {
-    struct gate_save_request *s = container_of(save, struct gate_save_request, save), *lost = NULL;
+    struct gate_save_request *lost = NULL;
+    const struct store_save *save = &s->save;
     struct gate *g = s->gate;
-    struct runtime *rt = g->runtime;
-    if (outcome != MESH_ELOST && rt->durable->withholds != NULL &&
-        rt->durable->withholds(rt->durable->peers_context, save, &outcome))
-        return;
     gate_release_changes(g, s, outcome);
     spin_lock(&g->lock);
     assert(g->active_save == s);
@@ -295,7 +292,7 @@ static void gate_on_saved(struct store_save *save, int outcome)
     if (more)
         gate_start_save(g);
     g->emit_scheduled = g->emit_scheduled || schedule;
-    struct worker *w = &rt->workers[g->worker];
+    struct worker *w = &g->runtime->workers[g->worker];
     spin_unlock(&g->lock);
     free(lost);
     if (overlay != NULL && outcome != MESH_OK)
@@ -305,11 +302,29 @@ static void gate_on_saved(struct store_save *save, int outcome)
     if (more)
         gate_submit(g, w);
     if (schedule) {
-        worker_defer(w, &s->callback); /* passes on the save and its reference */
+        defer_chain_add(chain, w, &s->callback); /* passes on the save and its reference */
     } else {
         free(s);
         gate_release(g);
     }
+}
+
+/* Runs on the store's thread, or on any other if the outcome was withheld. The chain of callbacks passes from save to
+ * save through a batch. */
+static void gate_on_saved(struct store_save *save, int outcome)
+{
+    struct gate_save_request *s = container_of(save, struct gate_save_request, save);
+    const struct durable *durable = s->gate->runtime->durable;
+    struct store_save *next = save->next;
+    struct defer_chain chain = s->chain;
+    s->chain.count = 0; /* a withheld save comes here again */
+    if (outcome == MESH_ELOST || durable->withholds == NULL ||
+        !durable->withholds(durable->peers_context, save, &outcome))
+        gate_end_save(s, outcome, &chain);
+    if (next != NULL && next->done == gate_on_saved)
+        container_of(next, struct gate_save_request, save)->chain = chain;
+    else
+        defer_chain_flush(&chain);
 }
 
 /* Returns the list that is emitted after all output of finished steps, or NULL if none is pending. Lock held. */

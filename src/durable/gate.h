@@ -23,6 +23,7 @@
 
 #include "base/list.h"
 #include "base/lock.h"
+#include "runtime/defer_chain.h"
 #include "runtime/message.h"
 #include "store/store.h"
 
@@ -53,9 +54,10 @@ struct pending_output {
 /* A save with its copy of the state, in one allocation. It is freed once the save completes, by a worker if it has
  * output, so an idle process keeps no second copy. */
 struct gate_save_request {
+    struct store_save save; /* first, because the store prefetches the lines that follow it */
     struct gate *gate;
-    struct deferred callback; /* after the save: emits the gate's `ready` and discards its `failed`, on a worker */
-    struct store_save save;
+    struct deferred callback;  /* after the save: emits the gate's `ready` and discards its `failed`, on a worker */
+    struct defer_chain chain;  /* the callbacks of the saves that have completed just before this one */
     struct store_row row;      /* the state; value.data NULL: unchanged or deleted */
     bool has_rows, has_tables; /* it has the changes in flight of g->rows; of g->overlay */
     void *table_rows;          /* from overlay_add_to_save, or NULL */

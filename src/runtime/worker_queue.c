@@ -10,6 +10,7 @@
 
 #include "base/clock.h"
 #include "runtime/actor.h"
+#include "runtime/defer_chain.h"
 #include "runtime/runtime.h"
 
 /* ---- Waking ---- */
@@ -43,14 +44,38 @@ static void worker_wake_one(struct runtime *rt, struct worker *except)
 
 /* ---- Deferred callbacks ---- */
 
-void worker_defer(struct worker *w, struct deferred *p)
+static void worker_defer_list(struct worker *w, struct deferred *newest, struct deferred *oldest)
 {
     struct deferred *head = atomic_load_explicit(&w->inbound, memory_order_relaxed);
     do {
-        p->next = head;
-    } while (!atomic_compare_exchange_weak_explicit(&w->inbound, &head, p, memory_order_seq_cst, memory_order_relaxed));
+        oldest->next = head;
+    } while (
+        !atomic_compare_exchange_weak_explicit(&w->inbound, &head, newest, memory_order_seq_cst, memory_order_relaxed));
     perturb();
     worker_wake(w);
+}
+
+void worker_defer(struct worker *w, struct deferred *p)
+{
+    worker_defer_list(w, p, p);
+}
+
+void defer_chain_flush(struct defer_chain *chain)
+{
+    if (chain->count > 0)
+        worker_defer_list(chain->worker, chain->newest, chain->oldest);
+    chain->count = 0;
+}
+
+void defer_chain_add(struct defer_chain *chain, struct worker *w, struct deferred *p)
+{
+    if (chain->worker != w || chain->count == DEFER_CHAIN_MAX)
+        defer_chain_flush(chain);
+    if (chain->count++ == 0)
+        chain->oldest = p;
+    p->next = chain->newest;
+    chain->newest = p;
+    chain->worker = w;
 }
 
 /* May run on a coroutine, so it only lists the callback for the next poll. */

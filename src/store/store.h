@@ -83,7 +83,7 @@ enum { STORE_SHARDS = 4096 };
  * Rows that are not listed are unchanged. To forget a process but keep its marks or posts, save a new version that
  * deletes the state and each reminder. */
 struct store_save {
-    struct store_save *next; /* private to the store */
+    struct store_save *next; /* private to the store. On entry to `done`: the save that completes next, or NULL */
     struct store_id of;
     struct store_version expected; /* the save is accepted only if this is the stored version */
     struct store_version version;  /* the new version; {0, 0} with row_count 0 deletes the process and all its rows */
