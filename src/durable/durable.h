@@ -27,6 +27,14 @@ enum durable_peers {
     DURABLE_OLDER_PEERS, /* at least one loads all idempotency keys of a process: keys.h */
 };
 
+enum { DURABLE_SHARES = 64 }; /* further workers use the same ones */
+
+/* The amount that a worker has yet to add to `unsaved`. The padding keeps other shares off its cache line. */
+struct durable_share {
+    char padding[64 - sizeof(int64_t)];
+    _Atomic int64_t bytes;
+};
+
 /* The durable layer of one node. */
 struct durable {
     /* Set when the node joins a cluster, else NULL. Any thread may call them, without a lock. */
@@ -53,6 +61,8 @@ struct durable {
     struct spin gates_lock;
     struct list gates;
     uint32_t gate_count;
+
+    struct durable_share shares[DURABLE_SHARES];
 };
 
 static inline enum durable_peers durable_peers_of(const struct durable *durable, mesh_bytes capability)
@@ -66,6 +76,9 @@ void durable_fini(struct durable *durable);
 
 /* Returns the text of a violated invariant of the gates, or NULL. Call it between two steps of the test kit. */
 const char *durable_check(struct durable *durable);
+
+/* Returns `unsaved` with all shares. It is exact while no gate is in use. */
+int64_t durable_unsaved_bytes(const struct durable *durable);
 
 /* Sets the statistics of tables. Thread-safe. */
 void durable_read_stats(const struct durable *durable, mesh_stats *stats);

@@ -74,20 +74,33 @@ static size_t gate_reply_bytes(const struct message *m)
 /* ---- The limit on unsaved output ----
  *
  * Output counts from the end of its step until it is emitted, and a change to a table until it is saved. The reply to a
- * read of a saved state never counts. Relaxed: the counter orders no other data. */
+ * read of a saved state never counts. Each worker collects small amounts in its own share, so the shared counter is off
+ * by less than 1/256 of the limit. Relaxed: the counters order no other data. */
 
 enum { GATE_UNSAVED_MAX = 1 << 30 };
 
-bool gate_is_full(const struct runtime *rt)
+static int64_t gate_unsaved_max(const struct durable *durable)
 {
-    const int64_t max = rt->durable->unsaved_max != 0 ? rt->durable->unsaved_max : GATE_UNSAVED_MAX;
-    return atomic_load_explicit(&rt->durable->unsaved, memory_order_relaxed) >= max;
+    return durable->unsaved_max != 0 ? durable->unsaved_max : GATE_UNSAVED_MAX;
 }
 
+bool gate_is_full(const struct runtime *rt)
+{
+    return atomic_load_explicit(&rt->durable->unsaved, memory_order_relaxed) >= gate_unsaved_max(rt->durable);
+}
+
+/* Lock held. */
 static void gate_count_unsaved(struct gate *g, int64_t bytes)
 {
-    if (bytes != 0)
-        atomic_fetch_add_explicit(&g->runtime->durable->unsaved, bytes, memory_order_relaxed);
+    if (bytes == 0)
+        return;
+    struct durable *durable = g->runtime->durable;
+    _Atomic int64_t *share = &durable->shares[g->worker % DURABLE_SHARES].bytes;
+    const int64_t collected = atomic_fetch_add_explicit(share, bytes, memory_order_relaxed) + bytes;
+    if (llabs(collected) < gate_unsaved_max(durable) / 256 / DURABLE_SHARES)
+        return;
+    const int64_t taken = atomic_exchange_explicit(share, 0, memory_order_relaxed);
+    atomic_fetch_add_explicit(&durable->unsaved, taken, memory_order_relaxed);
 }
 
 /* ---- Emitting output ---- */
@@ -165,10 +178,10 @@ static void gate_emit_all(struct gate *g, struct worker *w, bool from_callback)
         const bool done = ready.first == NULL && failed.first == NULL;
         if (from_callback && done)
             g->emit_scheduled = false;
+        gate_count_unsaved(g, -(int64_t)(ready.bytes + failed.bytes));
         spin_unlock(&g->lock);
         if (done)
             return;
-        gate_count_unsaved(g, -(int64_t)(ready.bytes + failed.bytes));
         gate_emit_list(w, &ready);
         gate_discard_list(g, w, &failed, refused, effect_step);
     }

@@ -65,6 +65,14 @@ static const char *gate_check_overlay(const struct gate *g, int64_t *unsaved, ui
     return violated;
 }
 
+int64_t durable_unsaved_bytes(const struct durable *durable)
+{
+    int64_t bytes = atomic_load_explicit(&durable->unsaved, memory_order_relaxed);
+    for (int i = 0; i < DURABLE_SHARES; i++)
+        bytes += atomic_load_explicit(&durable->shares[i].bytes, memory_order_relaxed);
+    return bytes;
+}
+
 const char *durable_check(struct durable *durable)
 {
     const char *violated = NULL;
@@ -82,7 +90,7 @@ const char *durable_check(struct durable *durable)
             violated = gate_check_overlay(g, &unsaved, &cached);
         spin_unlock(&g->lock);
     }
-    const int64_t counted = atomic_load_explicit(&durable->unsaved, memory_order_relaxed);
+    const int64_t counted = durable_unsaved_bytes(durable);
     if (violated == NULL && (durable->gate_count <= GATE_CHECKS_MAX ? counted != unsaved : counted < unsaved))
         violated = "gate: the count of unsaved bytes differs from the pending output";
     const uint64_t in_cache = atomic_load_explicit(&durable->cache.bytes, memory_order_relaxed);

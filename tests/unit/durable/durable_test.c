@@ -453,7 +453,7 @@ static void unsaved_output_is_limited(void **state)
     gate_await(&o.ok, 2);
     mesh_buf_fini(&message);
     assert_int_equal(act_number(d.node, "x", act_add, NULL), 3);
-    assert_int_equal(atomic_load(&d.node->durable.unsaved), 0);
+    assert_int_equal(durable_unsaved_bytes(&d.node->durable), 0);
     durable_close(&d);
 }
 

@@ -558,7 +558,7 @@ static void a_process_waits_for_a_slow_store(void **state)
         shelf_cast("x", put_large);
     assert_int_equal(count_of("x"), 7);
     assert_int_equal(times_reached(shelf.node, "unsaved_bytes"), 1);
-    assert_int_equal(shelf.node->durable.unsaved, 0);
+    assert_int_equal(durable_unsaved_bytes(&shelf.node->durable), 0);
 }
 
 static int set_up(void **state)
