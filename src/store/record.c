@@ -2,6 +2,7 @@
 #include "store/record.h"
 
 #include "base/bytes.h"
+#include "base/hot_path.h"
 #include "base/load.h"
 #include "base/siphash.h"
 #include "store/engine.h"
@@ -108,22 +109,23 @@ static const uint8_t *record_get(struct record_reader *r, uint64_t len)
     return found;
 }
 
-static uint64_t record_get_number(struct record_reader *r)
+static ON_PATH uint64_t record_get_number(struct record_reader *r)
 {
+    const uint8_t *at = r->bad ? r->end : r->at;
     uint64_t n = 0;
-    for (unsigned shift = 0; shift < 64; shift += 7) {
-        const uint8_t *byte = record_get(r, 1);
-        if (byte == NULL)
-            return 0;
-        n |= (uint64_t)(*byte & 0x7f) << shift;
-        if (*byte < 0x80)
+    for (unsigned shift = 0; shift < 64 && at != r->end; shift += 7) {
+        const uint8_t byte = *at++;
+        n |= (uint64_t)(byte & 0x7f) << shift;
+        if (byte < 0x80) {
+            r->at = at;
             return n;
+        }
     }
     r->bad = true;
     return 0;
 }
 
-static mesh_bytes record_get_bytes(struct record_reader *r)
+static ON_PATH mesh_bytes record_get_bytes(struct record_reader *r)
 {
     const uint64_t len = record_get_number(r);
     const uint8_t *data = record_get(r, len);
