@@ -90,11 +90,12 @@ static int file_find_version(struct file *f, const struct store_id *of, struct s
 /* Sets the outcome of each save by comparing its expected version with the stored one, and fills f->hashes. */
 static int file_check_versions(struct file *f, struct store_save *batch, mesh_reason *why)
 {
+    struct recent_hasher hasher = {.key = f->key};
     size_t n = 0;
     for (struct store_save *save = batch; save != NULL; save = save->next, n++) {
         if (n == f->hash_capacity && !ARRAY_GROW(f->hashes, f->hash_capacity, 64))
             return store_explain(why, "%s: out of memory for a commit", f->states.path);
-        f->hashes[n] = recent_hash(f->key, &save->of);
+        f->hashes[n] = recent_hash_next(&hasher, &save->of);
         version_cache_prefetch(&f->version_cache, f->hashes[n]);
     }
     n = 0;

@@ -92,12 +92,26 @@ size_t recent_memory(const struct recent *r)
 
 /* ---- Processes ---- */
 
+static uint64_t recent_hash_names(struct recent_hasher *h, const struct store_id *of)
+{
+    if (h->names == 0 || !bytes_equal(h->module, of->module) || !bytes_equal(h->capability, of->capability)) {
+        const struct siphash_key module = {h->key.k0, siphash13(h->key, of->capability.data, of->capability.len)};
+        h->capability = of->capability;
+        h->module = of->module;
+        h->names = siphash13(module, of->module.data, of->module.len);
+    }
+    return h->names;
+}
+
+uint64_t recent_hash_next(struct recent_hasher *h, const struct store_id *of)
+{
+    const struct siphash_key id = {h->key.k1, recent_hash_names(h, of)};
+    return siphash13(id, of->id.data, of->id.len);
+}
+
 uint64_t recent_hash(struct siphash_key key, const struct store_id *of)
 {
-    const uint64_t names = siphash13(key, of->capability.data, of->capability.len);
-    const struct siphash_key module = {key.k0, names},
-                             id = {key.k1, siphash13(module, of->module.data, of->module.len)};
-    return siphash13(id, of->id.data, of->id.len);
+    return recent_hash_next(&(struct recent_hasher){.key = key}, of);
 }
 
 static struct recent_process *recent_find_hashed(const struct recent *r, const struct store_id *of, uint64_t hash)
@@ -441,10 +455,9 @@ struct recent_rank {
     struct recent_process *process;
 };
 
-static struct recent_rank recent_rank_of(const struct recent *r, struct recent_process *p)
+static struct recent_rank recent_rank_of(struct recent_hasher *h, struct recent_process *p)
 {
-    const struct store_id names = {.capability = p->of.capability, .module = p->of.module, .id = mesh_str("")};
-    struct recent_rank rank = {.names = recent_hash(r->key, &names), .process = p};
+    struct recent_rank rank = {.names = recent_hash_names(h, &p->of), .process = p};
     copy_few(rank.start, p->of.id.data, p->of.id.len < sizeof rank.start ? p->of.id.len : sizeof rank.start);
     return rank;
 }
@@ -461,9 +474,10 @@ struct recent_process **recent_sort(const struct recent *r)
     struct recent_rank *ranks = malloc((r->processes.count + 1) * sizeof *ranks);
     if (ranks == NULL)
         return NULL;
+    struct recent_hasher hasher = {.key = r->key};
     size_t count = 0;
     for (struct recent_process *p = r->lists.processes; p != NULL; p = p->older)
-        ranks[count++] = recent_rank_of(r, p);
+        ranks[count++] = recent_rank_of(&hasher, p);
     assert(count == r->processes.count);
     qsort(ranks, count, sizeof *ranks, recent_compare);
     struct recent_process **sorted = malloc((count + 1) * sizeof *sorted);

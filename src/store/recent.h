@@ -109,6 +109,16 @@ void *recent_alloc(struct recent *r, size_t size);
 
 uint64_t recent_hash(struct siphash_key key, const struct store_id *of);
 
+/* Computes recent_hash for a series of processes, and hashes a capability and module once while they repeat. It starts
+ * zeroed but for the key, and keeps pointers to the last names. */
+struct recent_hasher {
+    struct siphash_key key;
+    mesh_bytes capability, module;
+    uint64_t names; /* their hash; 0: none yet */
+};
+
+uint64_t recent_hash_next(struct recent_hasher *h, const struct store_id *of);
+
 /* Prefetches the memory that recent_add needs for saves with these hashes. */
 void recent_prefetch(const struct recent *r, const uint64_t *hashes, size_t count);
 
