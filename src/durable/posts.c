@@ -151,7 +151,7 @@ static int posts_send_view(struct worker *w, struct actor *a, uint64_t number, c
     if (rc == MESH_OK)
         rc = posts_copy_name(capability, v->capability);
     if (rc == MESH_OK)
-        rc = runtime_class(rt, NULL, module, capability, &s.class);
+        rc = runtime_class(rt, w, module, capability, &s.class);
     if (rc != MESH_OK)
         return rc;
     mesh_buf_init(&payload);
