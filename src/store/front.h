@@ -57,7 +57,8 @@ struct store {
     struct log_limit read_errors; /* rate limit for logging read errors */
     _Atomic bool list_failed;     /* the last due listing failed, so retries are not logged; relaxed */
 
-    _Atomic uint64_t progress; /* calls of store_note_progress; relaxed */
+    /* Calls of store_note_progress; relaxed. A merge writes it for each row, and each durable step reads the above. */
+    _Alignas(64) _Atomic uint64_t progress;
 
     struct system_rows system_rows;
 
