@@ -59,8 +59,9 @@ struct due_scheduler {
     struct spin lock; /* guards all fields below */
     struct wheel wheel;
     struct hash_table items;
-    uint64_t alarm_ns, poll_ns; /* UINT64_MAX: never */
-    uint64_t postpone_ns;       /* polls are postponed until then while processes are being woken; 0: not set */
+    uint64_t alarm_ns;        /* UINT64_MAX: never, as in the next field */
+    _Atomic uint64_t poll_ns; /* due_poll_after reads it without the lock; sequentially consistent */
+    uint64_t postpone_ns;     /* polls are postponed until then while processes are being woken; 0: not set */
     bool rearm_pending, waking, polling;
     bool scan_needed, scanning;        /* due_scan_posts is needed; is running */
     uint64_t scan_ns, scan_backoff_ms; /* earliest start of the next scan; its current back-off */
@@ -159,7 +160,8 @@ static struct due_scheduler *due_create(struct runtime *rt)
     s->alarm.expired = due_on_alarm;
     s->rearm.deliver = due_on_rearm;
     wheel_init(&s->wheel, clock_now_ns());
-    s->alarm_ns = s->poll_ns = UINT64_MAX;
+    s->alarm_ns = UINT64_MAX;
+    atomic_init(&s->poll_ns, UINT64_MAX);
     s->offset_ms = (int64_t)clock_wall_ms() - (int64_t)(clock_now_ns() / NS_PER_MS);
     return s;
 }
@@ -222,9 +224,10 @@ static bool due_insert(struct due_scheduler *s, struct due_item **item, uint64_t
     return true;
 }
 
+/* The table grows early, so that an insertion before the resize need not allocate under the lock. */
 static uint32_t due_wanted_size(const struct due_scheduler *s)
 {
-    const bool grows = s->items.count >= s->items.size && s->items.size < due_items_max;
+    const bool grows = s->items.count >= s->items.size / 4 * 3 && s->items.size < due_items_max;
     return grows ? 2 * s->items.size : hash_table_fitting_size(&s->items);
 }
 
@@ -251,12 +254,14 @@ static bool due_schedule(struct due_scheduler *s, struct class *class, mesh_byte
     struct due_item *item = due_create_item(s->runtime, class, id);
     if (item == NULL)
         return false;
-    due_resize(s);
     spin_lock(&s->lock);
     const bool scheduled = due_insert(s, &item, at_ns, delay_ms <= DUE_LATER_MS ? due_items_max : due_items_max / 2);
     const bool rearm = scheduled && due_needs_rearm(s, at_ns);
+    const bool resize = due_wanted_size(s) != s->items.size;
     spin_unlock(&s->lock);
     free(item);
+    if (resize)
+        due_resize(s);
     if (rearm)
         due_request_rearm(s);
     if (!scheduled)
@@ -268,18 +273,23 @@ static bool due_schedule(struct due_scheduler *s, struct class *class, mesh_byte
 static void due_poll_by(struct due_scheduler *s, uint64_t at_ns)
 {
     spin_lock(&s->lock);
-    s->poll_ns = at_ns < s->poll_ns ? at_ns : s->poll_ns;
+    if (at_ns < s->poll_ns)
+        s->poll_ns = at_ns;
     const bool rearm = due_needs_rearm(s, s->poll_ns);
     spin_unlock(&s->lock);
     if (rearm)
         due_request_rearm(s);
 }
 
-/* The same after a delay, which may be too long to ever pass. */
+/* The same after a delay, which may be too long to ever pass. It takes no lock if an earlier poll is scheduled: that
+ * one has not begun, so it will see all that is saved now. */
 static void due_poll_after(struct due_scheduler *s, uint64_t delay_ms)
 {
-    if (delay_ms < UINT64_MAX / NS_PER_MS / 2)
-        due_poll_by(s, clock_now_ns() + delay_ms * NS_PER_MS);
+    if (delay_ms >= UINT64_MAX / NS_PER_MS / 2)
+        return;
+    const uint64_t at_ns = clock_now_ns() + delay_ms * NS_PER_MS;
+    if (at_ns < s->poll_ns)
+        due_poll_by(s, at_ns);
 }
 
 /* Schedules a wake-up, or a poll that will find the work in time. Returns false if the scheduler is full. */
