@@ -328,8 +328,8 @@ const struct store_row *rows_list(struct rows *rows, const struct store_row *sta
     uint32_t changes = 0, end = 0;
     for (struct rows_entry *k = rows->in_flight.first; k != NULL; k = k->in_changes)
         k->order = changes++;
-    struct rows_entry **sorted = must_calloc(changes + 1, sizeof(struct rows_entry *));
-    rows->list = must_calloc(changes + 1, sizeof *rows->list);
+    rows->list = must_calloc(changes + 1, sizeof *rows->list + sizeof(struct rows_entry *));
+    struct rows_entry **sorted = (void *)(rows->list + changes + 1);
     for (struct rows_entry *k = rows->in_flight.first; k != NULL; k = k->in_changes)
         sorted[k->order] = k;
     if (changes > 1)
@@ -339,7 +339,6 @@ const struct store_row *rows_list(struct rows *rows, const struct store_row *sta
     for (uint32_t i = 0; i < changes; i++) /* the last change of a name wins */
         if (i + 1 == changes || rows_compare_names(sorted[i], sorted[i + 1]) != 0)
             rows->list[end++] = sorted[i]->row;
-    free((void *)sorted);
     *count = end;
     return rows->list;
 }
