@@ -17,11 +17,23 @@
 #include "store/postgres_fence.h"
 #include "store/postgres_tables.h"
 
+/* An empty hash, to be copied. To initialize one, OpenSSL 3 looks the algorithm up under global locks. */
+static EVP_MD_CTX *postgres_empty_hash;
+
+static void postgres_create_empty_hash(void)
+{
+    postgres_empty_hash = EVP_MD_CTX_new();
+    if (postgres_empty_hash == NULL || EVP_DigestInit_ex(postgres_empty_hash, EVP_sha256(), NULL) != 1)
+        abort(); /* as in postgres_key */
+}
+
 void postgres_key(const struct store_id *of, uint8_t key[POSTGRES_KEY_BYTES])
 {
+    static pthread_once_t once = PTHREAD_ONCE_INIT;
+    pthread_once(&once, postgres_create_empty_hash);
     EVP_MD_CTX *hash = EVP_MD_CTX_new();
     const mesh_bytes names[] = {of->capability, of->module, of->id};
-    bool ok = hash != NULL && EVP_DigestInit_ex(hash, EVP_sha256(), NULL) == 1;
+    bool ok = hash != NULL && EVP_MD_CTX_copy_ex(hash, postgres_empty_hash) == 1;
     for (int i = 0; i < 3 && ok; i++) {
         uint8_t len[8];
         store_le64(len, names[i].len);
