@@ -31,6 +31,7 @@ mesh_sources(
     outbox_sent.c
     peers.c
     read_delay.c
+    read_pace.c
     socket_io.c
     tls_io.c
     trial_io.c

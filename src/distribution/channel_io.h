@@ -24,7 +24,12 @@ static inline ssize_t channel_write(const struct channel *channel, const mesh_by
                                 : socket_write(channel->fd, segments, count);
 }
 
-/* size is at least TLS_READ_MIN_BYTES. */
+static inline size_t channel_read_min_bytes(const struct channel *channel)
+{
+    return channel->tls != NULL ? TLS_READ_MIN_BYTES : 1;
+}
+
+/* size is at least channel_read_min_bytes. */
 static inline ssize_t channel_read(const struct channel *channel, void *into, size_t size)
 {
     return channel->tls != NULL ? tls_read(channel->tls, channel->fd, into, size)
@@ -35,6 +40,13 @@ static inline ssize_t channel_read(const struct channel *channel, void *into, si
 static inline bool channel_has_more(const struct channel *channel, ssize_t n, size_t size)
 {
     return channel->tls != NULL ? tls_has_more(channel->tls) : (size_t)n == size;
+}
+
+/* Whether TLS has read the end of the stream or an error. The next read reports it, whether the socket is ready or not.
+ */
+static inline bool channel_has_ended(const struct channel *channel)
+{
+    return channel->tls != NULL && tls_has_ended(channel->tls);
 }
 
 /* Sends output that TLS has buffered. Returns 0 if none remains, else a negative errno. */

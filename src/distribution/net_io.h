@@ -20,6 +20,7 @@
 #include "distribution/net.h"
 #include "distribution/peers.h"
 #include "distribution/read_delay.h"
+#include "distribution/read_pace.h"
 #include "runtime/runtime.h"
 #include "runtime/worker.h"
 
@@ -225,6 +226,7 @@ struct net_link {
     uint8_t first_ack[FRAME_ACK_BYTES]; /* sent first on an accepted resuming connection */
     mesh_buf early;                     /* packets received with the end of the handshake */
     mesh_buf expected;                  /* see net_link_expect */
+    struct read_pace pace;
 
     struct poll_callback start, flush, end, unlist;
 };

@@ -459,12 +459,13 @@ static bool net_link_needs_ack(const struct net_link *link, bool large)
     return link->resumable && !link->ack_due && (large || unacked >= enough);
 }
 
-static void net_link_feed(struct net_link *link, mesh_bytes in)
+/* Returns the number of messages that were delivered. */
+static size_t net_link_feed(struct net_link *link, mesh_bytes in)
 {
     struct frame frame;
     enum refusal why = REFUSAL_NONE;
     enum frame_event event = FRAME_TICK;
-    uint64_t messages = 0;
+    size_t messages = 0;
     bool large = false;
     worker_clock(link->part->worker); /* refresh once for all this input; deadlines start from it */
     while (why == REFUSAL_NONE && event != FRAME_END) {
@@ -497,6 +498,7 @@ static void net_link_feed(struct net_link *link, mesh_bytes in)
         link->ack_due = true;
         link_schedule_flush(link);
     }
+    return messages;
 }
 
 void net_note_slow_reply(struct net_link *link)
@@ -532,12 +534,21 @@ static void net_link_pause_reading(struct net_link *link)
         uv_timer_start(&part->pause, net_link_on_pause_over, READ_DELAY_MS, 0);
 }
 
+static size_t net_link_read_size(const struct net_link *link, size_t allowance)
+{
+    const size_t min_bytes = channel_read_min_bytes(&link->channel);
+    return allowance < min_bytes ? min_bytes : allowance < NET_READ_BYTES ? allowance : NET_READ_BYTES;
+}
+
 bool link_read_some(struct net_link *link)
 {
+    struct worker *w = link->part->worker;
     uint8_t *buffer = link->part->buffer;
+    size_t allowance = read_pace_allowance(&link->pace, w->now_ns, runq_count(&w->queue));
     bool any = false;
     for (int i = 0; i < READS_PER_POLL && link->poll != NULL; i++) {
-        ssize_t n = channel_read(&link->channel, buffer, NET_READ_BYTES);
+        const size_t size = net_link_read_size(link, allowance);
+        ssize_t n = channel_read(&link->channel, buffer, size);
         if (n == -EAGAIN)
             break;
         if (n <= 0) {
@@ -545,10 +556,12 @@ bool link_read_some(struct net_link *link)
             break;
         }
         any = true;
-        link->received_ms = uv_now(&link->part->worker->loop);
+        link->received_ms = uv_now(&w->loop);
         net_count(&link->net->bytes_in, (uint64_t)n);
-        net_link_feed(link, (mesh_bytes){buffer, (size_t)n});
-        if (!channel_has_more(&link->channel, n, NET_READ_BYTES))
+        const size_t messages = net_link_feed(link, (mesh_bytes){buffer, (size_t)n});
+        read_pace_note(&link->pace, worker_clock(w), (size_t)n, messages);
+        allowance -= size < allowance ? size : allowance;
+        if (!channel_has_ended(&link->channel) && (allowance == 0 || !channel_has_more(&link->channel, n, size)))
             break;
     }
     return any;

@@ -352,6 +352,11 @@ bool tls_has_more(const struct tls *t)
     return t->more || t->ended;
 }
 
+bool tls_has_ended(const struct tls *t)
+{
+    return t->ended;
+}
+
 enum refusal tls_refusal(const struct tls *t)
 {
     return t->refusal;

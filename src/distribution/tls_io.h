@@ -43,6 +43,9 @@ ssize_t tls_read(struct tls *t, int fd, void *into, size_t size);
 /* Whether the socket may have more input after the last tls_read. */
 bool tls_has_more(const struct tls *t);
 
+/* Whether that read has also found the end of the stream or an error, which the next one returns. */
+bool tls_has_ended(const struct tls *t);
+
 /* Why TLS failed, or REFUSAL_TLS_ENDED if the connection closed before any application data; else REFUSAL_NONE. */
 enum refusal tls_refusal(const struct tls *t);
 

@@ -13,6 +13,7 @@ mesh_test(unit distribution_atoms_memory atoms_memory_test.c STATIC ONE_THREAD)
 mesh_refuses(unit_distribution_atoms_memory)
 mesh_test(unit distribution_control control_test.c ONE_THREAD)
 mesh_test(unit distribution_read_delay read_delay_test.c ONE_THREAD)
+mesh_test(unit distribution_read_pace read_pace_test.c ONE_THREAD)
 mesh_test(unit distribution_buffer_pool buffer_pool_test.c ONE_THREAD)
 mesh_test(unit distribution_credentials credentials_test.c certificates.c ONE_THREAD)
 
