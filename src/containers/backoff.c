@@ -61,6 +61,14 @@ bool backoff_culprit_at(struct backoff *b, size_t index, struct backoff_culprit 
     return used;
 }
 
+static uint64_t backoff_delay_of(const struct backoff_entry *e)
+{
+    if (e->crashes <= BACKOFF_FREE)
+        return 0;
+    uint32_t doublings = e->crashes - BACKOFF_FREE - 1;
+    return doublings > 8 ? BACKOFF_MAX_NS : BACKOFF_FIRST_NS << doublings;
+}
+
 /* max_crashes caps the count of consecutive crashes, and thus the delay. */
 static void backoff_count(struct backoff *b, uint32_t class_index, mesh_bytes id, uint64_t now_ns, uint32_t max_crashes)
 {
@@ -85,6 +93,9 @@ static void backoff_count(struct backoff *b, uint32_t class_index, mesh_bytes id
     e->crashes = now_ns - e->last_ns > window ? 1 : e->crashes + 1;
     e->crashes = e->crashes < max_crashes ? e->crashes : max_crashes;
     e->last_ns = now_ns;
+    const uint64_t until_ns = now_ns + backoff_delay_of(e);
+    if (until_ns > atomic_load_explicit(&b->until_ns, memory_order_relaxed))
+        atomic_store_explicit(&b->until_ns, until_ns, memory_order_relaxed);
     backoff_record_culprit(b, hash, class_index, id, now_ns);
     spin_unlock(&b->lock);
     atomic_fetch_add_explicit(&b->noted, 1, memory_order_relaxed);
@@ -100,17 +111,9 @@ void backoff_note_unloaded(struct backoff *b, uint32_t class_index, mesh_bytes i
     backoff_count(b, class_index, id, now_ns, BACKOFF_FREE + 2); /* twice the first delay */
 }
 
-static uint64_t backoff_delay_of(const struct backoff_entry *e)
-{
-    if (e->crashes <= BACKOFF_FREE)
-        return 0;
-    uint32_t doublings = e->crashes - BACKOFF_FREE - 1;
-    return doublings > 8 ? BACKOFF_MAX_NS : BACKOFF_FIRST_NS << doublings;
-}
-
 bool backoff_refuses(struct backoff *b, uint32_t class_index, mesh_bytes id, uint64_t now_ns)
 {
-    if (atomic_load_explicit(&b->noted, memory_order_relaxed) == 0)
+    if (now_ns >= atomic_load_explicit(&b->until_ns, memory_order_relaxed))
         return false;
     bool refuses = false;
     uint64_t hash = backoff_hash_of(b, class_index, id);

@@ -38,8 +38,9 @@ struct backoff_culprit {
 
 /* A set-associative cache with BACKOFF_WAYS entries per set, which evicts the oldest. */
 struct backoff {
-    struct siphash_key key; /* constant */
-    _Atomic uint64_t noted; /* total crashes; while 0, lookups skip the lock */
+    struct siphash_key key;    /* constant */
+    _Atomic uint64_t noted;    /* total crashes */
+    _Atomic uint64_t until_ns; /* no delay ends later, so later lookups skip the lock. Written under it; relaxed */
     struct spin lock;
     struct backoff_entry *entries;
     struct backoff_culprit culprits[BACKOFF_CULPRITS];

@@ -68,6 +68,17 @@ static void three_crashes_are_free(void **state)
     check_delay("a", 4 * SECOND, BACKOFF_FIRST_NS);
 }
 
+/* Every activation asks, so a past crash must not make all workers take the lock for ever. */
+static void lookups_need_the_lock_until_the_last_delay_ends(void **state)
+{
+    (void)state;
+    crash("a", BACKOFF_FREE + 3, SECOND);
+    crash("b", BACKOFF_FREE + 1, SECOND);
+    check_delay("a", SECOND, 4 * BACKOFF_FIRST_NS);
+    check_delay("b", SECOND, BACKOFF_FIRST_NS);
+    assert_int_equal(atomic_load(&backoff.until_ns), SECOND + 4 * BACKOFF_FIRST_NS);
+}
+
 static void the_delay_doubles_up_to_its_maximum(void **state)
 {
     (void)state;
@@ -180,6 +191,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(nothing_is_refused_before_a_crash, set_up, tear_down),
         cmocka_unit_test_setup_teardown(three_crashes_are_free, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(lookups_need_the_lock_until_the_last_delay_ends, set_up, tear_down),
         cmocka_unit_test_setup_teardown(the_delay_doubles_up_to_its_maximum, set_up, tear_down),
         cmocka_unit_test_setup_teardown(distant_crashes_are_not_consecutive, set_up, tear_down),
         cmocka_unit_test_setup_teardown(the_crash_count_resets, set_up, tear_down),
