@@ -49,10 +49,11 @@ struct pid_slot {
 };
 
 struct pids {
-    struct spin lock; /* protects free, used and segment allocation */
-    uint32_t free;    /* index + 1 of the first free slot, or 0 */
+    _Atomic(struct pid_slot *) *segments; /* every lookup reads this cache line, so the lock is on another */
+
+    _Alignas(64) struct spin lock; /* protects free, used and segment allocation */
+    uint32_t free;                 /* index + 1 of the first free slot, or 0 */
     uint32_t used;
-    _Atomic(struct pid_slot *) *segments;
 };
 
 void pids_init(struct pids *pids);

@@ -29,11 +29,11 @@ struct slab_region;
 
 /* A pool serves one type of object. */
 struct slab_pool {
-    struct spin lock;                    /* protects the pool and its chunks */
     size_t word;                         /* offset of a cell's state word */
     size_t link;                         /* offset of a free cell's link */
     uint32_t chunk_bytes;                /* a power of two; constant */
     struct slab_chunk *open[SLAB_SIZES]; /* chunks with free cells */
+    struct spin lock; /* protects the pool and its chunks; far from `link`, which every slab_get reads */
     struct slab_region *regions;
     uint32_t carved; /* chunks in use in the newest region */
     uint32_t empty;  /* empty chunks that keep their pages */

@@ -60,7 +60,7 @@ static void node_log_pattern_error(const char *pattern, size_t column)
 
 int node_create(const mesh_node_options *options, struct mesh_node **node)
 {
-    struct mesh_node *n = must_calloc(1, sizeof *n);
+    struct mesh_node *n = must_align(_Alignof(struct mesh_node), sizeof *n);
     int rc = runtime_init(&n->runtime, options);
     n->runtime.owner = n;
     n->runtime.crash.drain = emergency_drain;

@@ -148,14 +148,14 @@ struct runtime {
     struct log_limit log_cycles;     /* for deadlocks */
     struct table table;              /* of processes, by class and id */
     struct pids pids;
-    struct slab_pool cells;  /* of actors */
-    struct slab_pool arrays; /* of the id table and the shard lists */
-    struct message_pool messages;
-    struct backlog backlog;
+    _Alignas(64) struct slab_pool cells;  /* of actors */
+    _Alignas(64) struct slab_pool arrays; /* of the id table and the shard lists */
+    _Alignas(64) struct message_pool messages;
+    _Alignas(64) struct backlog backlog;
     struct trim *trim;
     struct stack_pool stacks;
     struct threads threads; /* run workers and blocking functions */
-    struct backoff backoff;
+    _Alignas(64) struct backoff backoff;
     struct crash_groups *crash_groups;
     struct quarantine *quarantine; /* opaque here: quarantine.h */
     struct reloads *reloads;       /* opaque here: versions.h. NULL unless the node is reloadable */
@@ -184,7 +184,7 @@ struct runtime {
     _Atomic uint32_t known; /* the number of modules and capabilities added */
 
     /* Read by every call and rarely written, so kept apart from the counters below. */
-    _Atomic bool stopping; /* new calls are refused */
+    _Alignas(64) _Atomic bool stopping; /* new calls are refused */
     struct lease lease;
     _Atomic bool ending;                 /* threads leave their workers */
     _Atomic uint32_t partition_tick;     /* other nodes may change local states since this tick; 0: no partition */
@@ -194,7 +194,7 @@ struct runtime {
     _Atomic(struct class_stats *) *shared_stats; /* CLASS_INDEXES; see stats.h */
     _Atomic(struct spans *) spans;               /* of handlers: tracing.h. Set once; NULL: none are recorded */
 
-    struct spin coroutines_lock;
+    _Alignas(64) struct spin coroutines_lock;
     struct coroutine **coroutines; /* by index; coroutine_count of coroutine_max entries are filled */
     uint32_t coroutine_count, coroutine_max;
     struct coroutine *coroutines_free;
@@ -202,23 +202,28 @@ struct runtime {
     struct spin thread_slots_lock;
     struct thread_slot *thread_slots; /* a list that only grows */
 
-    _Atomic uint64_t started;         /* processes that plain threads have started; workers count their own */
-    _Atomic uint64_t limited;         /* live processes, if there is a limit (max_processes) */
-    _Atomic uint64_t tasks;           /* that have not ended */
-    _Atomic uint64_t async;           /* asynchronous calls that are not complete */
-    _Atomic uint64_t blocking;        /* functions that block a helper thread */
-    _Atomic uint64_t callers;         /* plain threads that are in a call */
-    _Atomic uint32_t on_durable;      /* coroutines that wait for a durable process to reply or start */
-    _Atomic uint32_t probes;          /* deadlock probes queued at workers */
-    _Atomic uint32_t polling;         /* index + 1 of the spinning worker; 0: none */
-    _Atomic uint32_t sleepers;        /* workers that sleep until they are woken */
-    _Atomic uint32_t napping_workers; /* workers that sleep for at most NAP_NS */
-    _Atomic uint32_t next;            /* round-robin counter for work from plain threads */
-    _Atomic uint64_t refs;            /* the last number of a reference or timer */
-    _Atomic uint64_t epoch;           /* the latest that was returned or observed: epochs.h */
-    _Atomic uint64_t ahead_us;        /* the sum of the epoch clock's jumps */
-    _Atomic uint64_t min_token;       /* of all shards */
-    _Atomic uint64_t stuck;           /* handlers that were reported as stuck */
+    /* Read for every enqueued process, and written only by idle workers. */
+    _Alignas(64) _Atomic uint32_t polling; /* index + 1 of the spinning worker; 0: none */
+    _Atomic uint32_t sleepers;             /* workers that sleep until they are woken */
+    _Atomic uint32_t napping_workers;      /* workers that sleep for at most NAP_NS */
+
+    /* Written by the calls of plain threads, such as the gateway's. One call fetches the line once for all of them. */
+    _Alignas(64) _Atomic uint64_t async; /* asynchronous calls that are not complete */
+    _Atomic uint64_t callers;            /* plain threads that are in a call */
+    _Atomic uint64_t started;            /* processes that plain threads have started; workers count their own */
+    _Atomic uint32_t next;               /* round-robin counter for work from plain threads */
+
+    _Alignas(64) _Atomic uint32_t on_durable; /* coroutines that wait for a durable process to reply or start */
+
+    _Alignas(64) _Atomic uint64_t limited; /* live processes, if there is a limit (max_processes) */
+    _Atomic uint64_t tasks;                /* that have not ended */
+    _Atomic uint64_t blocking;             /* functions that block a helper thread */
+    _Atomic uint32_t probes;               /* deadlock probes queued at workers */
+    _Atomic uint64_t refs;                 /* the last number of a reference or timer */
+    _Atomic uint64_t epoch;                /* the latest that was returned or observed: epochs.h */
+    _Atomic uint64_t ahead_us;             /* the sum of the epoch clock's jumps */
+    _Atomic uint64_t min_token;            /* of all shards */
+    _Atomic uint64_t stuck;                /* handlers that were reported as stuck */
 };
 
 /* Initializes a runtime in place. Call runtime_fini even after MESH_ENOMEM, MESH_ESYSTEM or MESH_EINVAL. */

@@ -4,6 +4,7 @@
 
 #include <mesh.h>
 
+#include "base/alloc.h"
 #include "base/clock.h"
 #include "base/limits.h"
 #include "base/wait.h"
@@ -15,8 +16,7 @@
 static void test_a_worker_may_wake_a_stopped_watchdog(void **state)
 {
     (void)state;
-    struct runtime *rt = calloc(1, sizeof *rt);
-    assert_non_null(rt);
+    struct runtime *rt = must_align(_Alignof(struct runtime), sizeof *rt);
     rt->limits = limits_create(watchdog_on_limit, &rt->watchdog);
     assert_int_equal(watchdog_start(&rt->watchdog, rt), MESH_OK);
     watchdog_stop(&rt->watchdog);
