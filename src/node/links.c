@@ -83,7 +83,7 @@ void node_link_up(struct mesh_node *node, mesh_bytes name, uint32_t creation, en
                   struct node_link **link)
 {
     struct membership *m = node->membership;
-    struct node_link *up = must_calloc(1, sizeof *up);
+    struct node_link *up = must_align(_Alignof(struct node_link), sizeof *up);
     up->m = m;
     up->peer = peer;
     up->kind = kind;

@@ -22,8 +22,7 @@ enum { LINK_CLASSES = 16 };
 
 /* A per-worker reference count (link_hold_share), on its own cache line. */
 struct link_share {
-    _Atomic uint32_t refs;
-    uint8_t padding[60];
+    _Alignas(64) _Atomic uint32_t refs;
 };
 
 struct node_link {
@@ -36,10 +35,12 @@ struct node_link {
     enum cluster_kind kind;
     bool compact; /* both ends support compact frames */
 
-    _Atomic uint32_t refs;
     _Atomic(struct pending_calls *) calls; /* see link_pending */
     _Atomic bool is_down;                  /* node_link_down was called; written under membership->lock */
-    _Atomic uint32_t durable;              /* the peer's calls in flight to durable processes here */
+
+    /* Written for each call that the peer makes, so apart from the fields above, which all senders read. */
+    _Alignas(64) _Atomic uint32_t refs;
+    _Atomic uint32_t durable; /* the peer's calls in flight to durable processes here */
 
     /* Guarded by membership->lock. */
     uint16_t slot;        /* the peer's number in the cluster; 0 before and after */
