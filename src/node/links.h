@@ -37,6 +37,7 @@ struct node_link {
 
     _Atomic(struct pending_calls *) calls; /* see link_pending */
     _Atomic bool is_down;                  /* node_link_down was called; written under membership->lock */
+    _Atomic uint32_t features;             /* the enum cluster_feature that relay_supports has confirmed; relaxed */
 
     /* Written for each call that the peer makes, so apart from the fields above, which all senders read. */
     _Alignas(64) _Atomic uint32_t refs;

@@ -33,9 +33,22 @@ static ON_PATH bool relay_is_stale(struct membership *m, uint64_t version)
     return __builtin_expect(routes_state(&m->routes) != version, 0);
 }
 
+/* A peer's features never change, so the membership's lock is taken only until one is confirmed. */
+static bool relay_supports(struct membership *m, struct node_link *link, enum cluster_feature feature)
+{
+    if ((atomic_load_explicit(&link->features, memory_order_relaxed) & feature) != 0)
+        return true;
+    pthread_mutex_lock(&m->lock);
+    const bool supported = link->slot != 0 && cluster_supports(m->cluster, link->slot, feature);
+    pthread_mutex_unlock(&m->lock);
+    if (supported)
+        atomic_fetch_or_explicit(&link->features, feature, memory_order_relaxed);
+    return supported;
+}
+
 /* Checks that the peer supports an exactly-once call, which it would otherwise handle on every retry, or the call of a
  * live client. A BEAM node supports neither. */
-static int relay_check_once(struct membership *m, const struct node_link *link, uint8_t once)
+static int relay_check_once(struct membership *m, struct node_link *link, uint8_t once)
 {
     if (once == MESSAGE_ONCE_NONE)
         return MESH_OK;
@@ -43,10 +56,9 @@ static int relay_check_once(struct membership *m, const struct node_link *link, 
     if (link->kind == CLUSTER_BEAM)
         return is_client ? MESH_ENOCLIENTS : message_not_durable(once);
     const enum cluster_feature feature = is_client ? CLUSTER_CLIENTS : is_post ? CLUSTER_POSTS : CLUSTER_KEYS;
-    pthread_mutex_lock(&m->lock);
-    const bool supported = link->slot != 0 && cluster_supports(m->cluster, link->slot, feature);
-    pthread_mutex_unlock(&m->lock);
-    return supported ? MESH_OK : is_client ? MESH_ENOCLIENTS : is_post ? MESH_ENOCAPABILITY : MESH_ENOTDURABLE;
+    if (relay_supports(m, link, feature))
+        return MESH_OK;
+    return is_client ? MESH_ENOCLIENTS : is_post ? MESH_ENOCAPABILITY : MESH_ENOTDURABLE;
 }
 
 /* Returns the remaining time, rounded up, or 0 for no deadline. */
