@@ -17,6 +17,7 @@
 #include "runtime/runtime.h"
 #include "runtime/ticket.h"
 #include "runtime/tracing.h"
+#include "runtime/worker.h"
 
 /* ---- sending requests ---- */
 
@@ -255,6 +256,8 @@ static ON_PATH int relay_cast_compact(struct membership *m, struct worker *w, co
                                 (struct send_options){relay_order(hash), .frame = true});
     if (rc == MESH_OK)
         message_unref(m->runtime, w, r->message);
+    if (w != NULL)
+        w->turns++; /* the poll writes the casts; tasks would otherwise all run first, while the peer is idle */
     pending_release(&res);
     return rc;
 }
