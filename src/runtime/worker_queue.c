@@ -198,9 +198,9 @@ static bool worker_steal(struct worker *w, struct work *work)
     enum { WORKER_STEAL_MAX = 32 };
     for (uint32_t i = 1; i < rt->worker_count; i++) {
         struct worker *from = &rt->workers[(w->index + i) % rt->worker_count];
-        if (!worker_has_stealable_work(from, worker_clock(w)))
+        const uint32_t count = runq_count(&from->queue);
+        if (count == 0 || !worker_has_stealable_work(from, worker_clock(w))) /* an empty queue costs no clock reading */
             continue;
-        uint32_t count = runq_count(&from->queue);
         struct work taken[WORKER_STEAL_MAX];
         uint32_t n =
             runq_take(&from->queue, taken, count / 2 + 1 < WORKER_STEAL_MAX ? count / 2 + 1 : WORKER_STEAL_MAX);
