@@ -27,13 +27,19 @@ void runq_push(struct runq *q, struct work work)
     spin_unlock(&q->lock);
 }
 
-uint32_t runq_take(struct runq *q, struct work *work, uint32_t max)
+uint32_t runq_take_locked(struct runq *q, struct work *work, uint32_t max)
 {
     uint32_t n = 0;
-    spin_lock(&q->lock);
     while (n < max && q->head != q->tail)
         work[n++] = q->ring[q->head++ & q->mask];
     atomic_store_explicit(&q->count, q->tail - q->head, memory_order_relaxed);
+    return n;
+}
+
+uint32_t runq_take(struct runq *q, struct work *work, uint32_t max)
+{
+    spin_lock(&q->lock);
+    const uint32_t n = runq_take_locked(q, work, max);
     spin_unlock(&q->lock);
     return n;
 }

@@ -33,6 +33,16 @@ void runq_push(struct runq *q, struct work work);
 /* Dequeues up to max entries into work, and returns their number. */
 uint32_t runq_take(struct runq *q, struct work *work, uint32_t max);
 
+/* The same for a caller that holds the lock. */
+uint32_t runq_take_locked(struct runq *q, struct work *work, uint32_t max);
+
+/* Returns the actor that has `at` entries before it, or NULL for a task or beyond the end. The caller holds the lock,
+ * which keeps the actor from running, and so from ending. */
+static inline struct actor *runq_actor_at(const struct runq *q, uint32_t at)
+{
+    return at < q->tail - q->head ? q->ring[(q->head + at) & q->mask].actor : NULL;
+}
+
 /* Frees the ring of an empty queue. */
 void runq_trim(struct runq *q);
 

@@ -115,6 +115,18 @@ static OFF_PATH bool call_batch_begin(struct worker *w)
     return true;
 }
 
+/* Whether the callee may run at once, ahead of the run queue. That queue gets its turn before callers resume, so of the
+ * usual calls only a long chain of nested ones must be queued. So must a call to a durable process that is probably not
+ * in the cache, if other callers are ready: the queue prefetches its state meanwhile. A small mailbox could overflow in
+ * that time. */
+static ON_PATH bool call_batch_is_direct(const struct worker *w, const struct route *r)
+{
+    if (__builtin_expect(r->known == NULL, 0) && r->class != NULL && r->class->durable && w->ready != NULL &&
+        atomic_load_explicit(&r->class->max_mailbox, memory_order_relaxed) >= CALL_BATCH_QUEUED_MAILBOX)
+        return false;
+    return w->streak < STREAK_MAX + CALL_BATCH_MAX || atomic_load_explicit(&w->queue.count, memory_order_relaxed) == 0;
+}
+
 ON_PATH void call_batch_send_next(struct worker *w, struct coroutine *self)
 {
     struct call_batch *s = &w->call_batch;
@@ -126,9 +138,7 @@ ON_PATH void call_batch_send_next(struct worker *w, struct coroutine *self)
     call_batch_drop_oldest(s);
     if (c->ready) /* timed out or interrupted: it cancels the call itself */
         return;
-    /* The run queue gets its turn before callers resume. Only a long chain of nested calls must be queued. */
-    r->direct =
-        w->streak < STREAK_MAX + CALL_BATCH_MAX || atomic_load_explicit(&w->queue.count, memory_order_relaxed) == 0;
+    r->direct = call_batch_is_direct(w, r);
     const int rc = dispatch_send(w->runtime, w, c->self.actor, r);
     if (__builtin_expect(rc != MESH_OK, 0)) {
         coroutine_resume(w, c, rc);

@@ -23,6 +23,8 @@ enum {
     CALL_BATCH_MAX = 64,   /* its maximum size, while the target is busy */
     CALL_BATCH_NS = 10000, /* the maximum time to fill it */
     CALL_BATCH_EAGER = 64, /* calls that are timed individually after that was exceeded */
+
+    CALL_BATCH_QUEUED_MAILBOX = 1024, /* the smallest max_mailbox with which a call is queued to be prefetched */
 };
 
 struct call_batch {

@@ -11,6 +11,7 @@
 #include "base/clock.h"
 #include "runtime/actor.h"
 #include "runtime/defer_chain.h"
+#include "runtime/relations.h"
 #include "runtime/runtime.h"
 
 /* ---- Waking ---- */
@@ -215,9 +216,37 @@ static bool worker_steal(struct worker *w, struct work *work)
     return false;
 }
 
+/* Prefetches the memory of the next three processes. Each stage follows a pointer that the stage before has fetched, so
+ * a process that is not in the cache waits for none of its three dependent misses. The queue is locked. */
+static void worker_prefetch_queue(const struct runq *q)
+{
+    const struct actor *first = runq_actor_at(q, 0), *second = runq_actor_at(q, 1), *third = runq_actor_at(q, 2);
+    if (third != NULL)
+        path_fetch_lines(third, 3);
+    if (second != NULL) {
+        const struct message *m =
+            second->pending != NULL ? second->pending : atomic_load_explicit(&second->inbox, memory_order_relaxed);
+        if (!inbox_is_empty(m))
+            path_fetch_lines(m, 4);
+        if (second->relations != NULL)
+            path_fetch(&second->relations->gate);
+    }
+    if (first != NULL && first->relations != NULL && first->relations->gate != NULL)
+        path_fetch_lines(first->relations->gate, 7);
+}
+
+static bool worker_take_own(struct runq *q, struct work *work)
+{
+    spin_lock(&q->lock);
+    const bool taken = runq_take_locked(q, work, 1) == 1;
+    worker_prefetch_queue(q);
+    spin_unlock(&q->lock);
+    return taken;
+}
+
 bool worker_take(struct worker *w, struct work *work)
 {
-    if (atomic_load_explicit(&w->queue.count, memory_order_relaxed) > 0 && runq_take(&w->queue, work, 1) == 1)
+    if (atomic_load_explicit(&w->queue.count, memory_order_relaxed) > 0 && worker_take_own(&w->queue, work))
         return true;
     return w->ready == NULL && worker_steal(w, work);
 }
@@ -241,8 +270,8 @@ uint32_t worker_inspect_queue(struct worker *w, uint32_t at, uint32_t step, stru
     spin_lock(&q->lock);
     uint32_t count = q->tail - q->head;
     for (uint32_t looked = 0; looked < max && at < count; looked++, at += step) {
-        struct actor *a = q->ring[(q->head + at) & q->mask].actor;
-        if (a != NULL) /* it cannot run, and so cannot end, while the queue is locked */
+        struct actor *a = runq_actor_at(q, at);
+        if (a != NULL)
             found[n++] =
                 (struct queued_process){actor_number(a), atomic_load_explicit(&a->queued, memory_order_relaxed)};
     }
