@@ -63,35 +63,58 @@ static int pids_carve(struct pids *pids, uint32_t count, struct pids_cache *fres
     return MESH_OK;
 }
 
-int pids_acquire_slot(struct pids *pids, struct pids_cache *cache, uint32_t *slot)
+/* Moves up to `max` slots from the head of one list of free slots to that of another, and returns their number. */
+static uint32_t pids_move(const struct pids *pids, uint32_t *from, uint32_t *to, uint32_t max)
 {
-    enum { PIDS_BATCH = 64 };
-    struct pids_cache one = {0, 0}, *fresh = cache != NULL ? cache : &one;
-    int rc = MESH_OK;
-    if (fresh->next == fresh->end) {
-        spin_lock(&pids->lock);
-        if (pids->free != 0) {
-            *slot = pids->free - 1;
-            pids->free = atomic_load_explicit(&pids_slot(pids, *slot)->stripe, memory_order_relaxed);
-            spin_unlock(&pids->lock);
-            return MESH_OK;
-        }
-        rc = pids_carve(pids, cache != NULL ? PIDS_BATCH : 1, fresh);
-        spin_unlock(&pids->lock);
+    uint32_t count = 0;
+    for (; count < max && *from != 0; count++) {
+        const uint32_t head = *from;
+        _Atomic uint32_t *link = &pids_slot(pids, head - 1)->stripe;
+        *from = atomic_load_explicit(link, memory_order_relaxed);
+        atomic_store_explicit(link, *to, memory_order_relaxed);
+        *to = head;
     }
-    if (rc == MESH_OK) {
-        *slot = fresh->next++;
-        /* Write before reading: a page that is read first faults twice, the second time with a TLB shootdown. */
-        atomic_store_explicit(&pids_slot(pids, *slot)->actor, NULL, memory_order_relaxed);
-    }
+    return count;
+}
+
+/* Gives an empty cache up to `count` slots, freed ones if there are any. */
+static int pids_refill(struct pids *pids, struct pids_cache *cache, uint32_t count)
+{
+    spin_lock(&pids->lock);
+    cache->count = pids_move(pids, &pids->free, &cache->free, count);
+    const int rc = cache->count > 0 ? MESH_OK : pids_carve(pids, count, cache);
+    spin_unlock(&pids->lock);
     return rc;
 }
 
-void pids_release_slot(struct pids *pids, uint32_t slot)
+int pids_acquire_slot(struct pids *pids, struct pids_cache *cache, uint32_t *slot)
 {
-    struct pid_slot *s = pids_slot(pids, slot);
+    struct pids_cache one = {0}, *own = cache != NULL ? cache : &one;
+    if (own->count == 0 && own->next == own->end) {
+        const int rc = pids_refill(pids, own, cache != NULL ? PIDS_BATCH : 1);
+        if (rc != MESH_OK)
+            return rc;
+    }
+    if (own->count > 0) {
+        *slot = own->free - 1;
+        own->free = atomic_load_explicit(&pids_slot(pids, *slot)->stripe, memory_order_relaxed);
+        own->count--;
+    } else {
+        *slot = own->next++;
+        /* Write before reading: a page that is read first faults twice, the second time with a TLB shootdown. */
+        atomic_store_explicit(&pids_slot(pids, *slot)->actor, NULL, memory_order_relaxed);
+    }
+    return MESH_OK;
+}
+
+void pids_release_slot(struct pids *pids, struct pids_cache *cache, uint32_t slot)
+{
+    struct pids_cache one = {0}, *own = cache != NULL ? cache : &one;
+    atomic_store_explicit(&pids_slot(pids, slot)->stripe, own->free, memory_order_relaxed);
+    own->free = slot + 1;
+    if (++own->count < 2 * PIDS_BATCH && cache != NULL)
+        return;
     spin_lock(&pids->lock);
-    atomic_store_explicit(&s->stripe, pids->free, memory_order_relaxed);
-    pids->free = slot + 1;
+    own->count -= pids_move(pids, &own->free, &pids->free, PIDS_BATCH);
     spin_unlock(&pids->lock);
 }

@@ -59,17 +59,20 @@ struct pids {
 void pids_init(struct pids *pids);
 void pids_fini(struct pids *pids);
 
-/* A worker's batch of unused slots, which avoids contention on the lock and false sharing. */
+enum { PIDS_BATCH = 64 }; /* slots that a worker takes or returns under one acquisition of the lock */
+
+/* A worker's own slots, which avoid contention on the lock and false sharing. A zeroed struct is empty. */
 struct pids_cache {
-    uint32_t next, end;
+    uint32_t next, end;   /* slots that were never used */
+    uint32_t free, count; /* freed ones, listed like pids.free; fewer than 2 * PIDS_BATCH */
 };
 
 /* Allocates a slot whose serial no actor has had. cache is the running worker's, or NULL. Returns MESH_ENOMEM or
  * MESH_ELIMIT on failure. */
 int pids_acquire_slot(struct pids *pids, struct pids_cache *cache, uint32_t *slot);
 
-/* Frees a slot that has no actor. If it had one, the caller has already incremented the serial. */
-void pids_release_slot(struct pids *pids, uint32_t slot);
+/* Frees a slot that has no actor. If it had one, the caller has already incremented the serial. cache: as above. */
+void pids_release_slot(struct pids *pids, struct pids_cache *cache, uint32_t slot);
 
 /* Returns NULL if the slot's segment was never allocated. */
 struct pid_slot *pids_slot(const struct pids *pids, uint32_t slot);

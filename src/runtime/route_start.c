@@ -30,6 +30,11 @@ static struct slab_cache *route_cells_of(struct worker *w)
     return w != NULL ? &w->cells : NULL;
 }
 
+static struct pids_cache *route_slots_of(struct worker *w)
+{
+    return w != NULL ? &w->slots : NULL;
+}
+
 /* Allocates an actor, or returns NULL. Its inbox stays 0, because stale hints may read it meanwhile. */
 static struct actor *route_create(struct runtime *rt, struct worker *w, const struct class *class, mesh_bytes id,
                                   uint32_t shard)
@@ -244,7 +249,7 @@ static int route_try_to_activate(struct runtime *rt, struct worker *w, struct ro
     struct actor *a = NULL;
     if (rc == MESH_OK) {
         a = route_create(rt, w, r->class, r->id, route_shard(r));
-        rc = a == NULL ? MESH_ENOMEM : pids_acquire_slot(&rt->pids, w != NULL ? &w->slots : NULL, &a->slot);
+        rc = a == NULL ? MESH_ENOMEM : pids_acquire_slot(&rt->pids, route_slots_of(w), &a->slot);
     }
     if (rc != MESH_OK) {
         if (a != NULL)
@@ -265,7 +270,7 @@ static int route_try_to_activate(struct runtime *rt, struct worker *w, struct ro
     struct actor *queued = other != NULL ? other : a;
     table_unlock(stripe);
     if (!used) {
-        pids_release_slot(&rt->pids, a->slot);
+        pids_release_slot(&rt->pids, route_slots_of(w), a->slot);
         route_discard(rt, w, a);
     }
     if (queue)
@@ -322,7 +327,7 @@ bool route_remove(struct runtime *rt, struct worker *w, struct actor *a)
     table_unlock(stripe);
     if (closed != 0)
         route_reopen(rt, a);
-    pids_release_slot(&rt->pids, a->slot);
+    pids_release_slot(&rt->pids, route_slots_of(w), a->slot);
     route_discard(rt, w, a);
     if (!counted_out)
         route_return_capacity(rt);
