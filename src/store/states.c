@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 
+#include "base/minmax.h"
 #include "base/random.h"
 #include "base/wait.h"
 #include "store/sqlite.h"
@@ -10,6 +11,8 @@
 
 /* The first commit number is random, and below this. */
 #define STATES_NUMBERS (INT64_C(1) << 40)
+
+enum { STATES_CACHE_KIB = 4000, STATES_EXTENSION_MAX_KIB = 1 << 20 }; /* of the connection that writes */
 
 #define STATES_ROW_COLUMNS                                                                                             \
     "capability BLOB NOT NULL, module BLOB NOT NULL, id BLOB NOT NULL, part INTEGER NOT NULL, name BLOB NOT NULL,"     \
@@ -54,10 +57,19 @@ static int states_configure(struct states *s)
 {
     char settings[224];
     snprintf(settings, sizeof settings,
-             "PRAGMA busy_timeout=%d; PRAGMA synchronous=FULL; PRAGMA cache_size=-4000; PRAGMA wal_autocheckpoint=0;"
+             "PRAGMA busy_timeout=%d; PRAGMA synchronous=FULL; PRAGMA wal_autocheckpoint=0;"
              "PRAGMA journal_size_limit=16777216; PRAGMA secure_delete=FAST",
              STATES_BUSY_MS);
-    return sqlite_run(s->db, settings);
+    const int rc = sqlite_run(s->db, settings);
+    return rc == SQLITE_OK ? states_extend_cache(s, 0) : rc;
+}
+
+int states_extend_cache(struct states *s, size_t bytes)
+{
+    char statement[48];
+    snprintf(statement, sizeof statement, "PRAGMA cache_size=-%u",
+             STATES_CACHE_KIB + (unsigned)min_u64(bytes / 1024, STATES_EXTENSION_MAX_KIB));
+    return sqlite_run(s->db, statement);
 }
 
 static int states_create_if_blank(struct states *s)

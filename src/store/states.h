@@ -129,6 +129,9 @@ int states_list_ids(struct states *s, const struct store_id *from, states_id_fn 
  * result, whose data is NULL at the end. */
 int states_next_module(struct states *s, mesh_bytes capability, mesh_bytes *module, mesh_reason *why);
 
+/* Lets the page cache of the writing connection exceed its usual size by so many bytes. Returns an SQLite code. */
+int states_extend_cache(struct states *s, size_t bytes);
+
 /* Checkpoints and empties the -wal file. If a reader or an error prevents that, the next merge retries. Merge thread
  * only. Returns the SQLite code of the checkpoint. */
 int states_checkpoint(struct states *s);

@@ -46,12 +46,22 @@ static void states_prefetch(const struct recent_process *next, const struct rece
     path_fetch_lines(after, 4);
 }
 
+/* Processes are merged in key order, so the index of due times changes at random. If its pages do not fit into the
+ * cache, each is written many times. Returns the memory that the merge may use for them. */
+static size_t states_index_cache_bytes(const struct recent *r)
+{
+    return r->lists.dues != NULL ? recent_memory(r) / 5 : 0;
+}
+
 int states_merge(struct states *s, const struct recent *r, mesh_reason *why)
 {
     struct recent_process **sorted = recent_sort(r);
     if (sorted == NULL)
         return store_explain(why, "%s: out of memory for merging %u states", s->path, r->processes.count);
     s->budget = states_sweep_bytes;
+    const size_t cache_bytes = states_index_cache_bytes(r);
+    if (cache_bytes > 0)
+        (void)states_extend_cache(s, cache_bytes); /* the size affects only the speed */
     states_begin(s);
     for (size_t i = 0; i < r->processes.count && !s->query.failed; i++) {
         if (i + 2 < r->processes.count)
@@ -59,5 +69,8 @@ int states_merge(struct states *s, const struct recent *r, mesh_reason *why)
         states_merge_process(s, sorted[i]);
     }
     free(sorted);
-    return states_commit(s, r->last, why);
+    const int error = states_commit(s, r->last, why);
+    if (cache_bytes > 0)
+        (void)states_extend_cache(s, 0);
+    return error;
 }
