@@ -73,8 +73,9 @@ const struct store_row *file_find_pinned(const struct file_pinned *pinned, const
 bool file_is_overridden(struct file *f, const struct file_pinned *pinned, const struct store_id *of,
                         const struct store_row *row);
 
-/* Bytes of commits that trigger a merge whatever max_memory is, which bounds the replay after a crash; and the time
- * after which a store counts as idle. Tests lower them. */
+/* Bytes of commits that trigger a merge although they take little memory, which bounds the replay after a crash. They
+ * apply for each FILE_DEFAULT_MEMORY of max_memory. And the time after which a store counts as idle. Tests lower
+ * both. */
 extern size_t file_merge_bytes;
 extern uint32_t file_idle_ms;
 

@@ -16,6 +16,7 @@
 
 #include "base/clock.h"
 #include "base/durations.h"
+#include "base/minmax.h"
 #include "base/simulation.h"
 #include "base/wait.h"
 #include "store/file.h"
@@ -57,7 +58,8 @@ static void file_trim_heap(void)
 /* Whether enough commits have accumulated. file->lock must be held. */
 static bool file_needs_merge(const struct file *f)
 {
-    return recent_memory(f->active) >= f->max_memory / 3 * 2 || f->active->bytes >= file_merge_bytes ||
+    const size_t factor = max_u64(f->max_memory / FILE_DEFAULT_MEMORY, 1);
+    return recent_memory(f->active) >= f->max_memory / 3 * 2 || f->active->bytes / factor >= file_merge_bytes ||
            f->active->deleted_keys >= FILE_MERGE_DELETIONS || (f->active->last != 0 && f->merged < f->wanted);
 }
 

@@ -181,6 +181,39 @@ static void saving_the_same_states_again_adds_no_memory(void **state)
     store_close(store, LONG_MS);
 }
 
+/* Saves the same states until a merge is due, and returns the bytes of the commits. */
+static uint64_t bytes_until_merge(const char *name, uint64_t max_memory)
+{
+    struct store *store = open_store(name);
+    struct file *f = store->context;
+    file_limit_memory(store, max_memory);
+    const uint64_t first = f->merged;
+    bool merges = false;
+    for (uint64_t round = 0; !merges && round < 100; round++) {
+        save_again(store, round);
+        pthread_mutex_lock(&f->lock);
+        merges = f->busy || f->merged != first;
+        pthread_mutex_unlock(&f->lock);
+    }
+    const uint64_t written = f->written;
+    store_close(store, LONG_MS);
+    return written;
+}
+
+static void more_memory_allows_a_longer_journal(void **state)
+{
+    (void)state;
+    enum { MERGE_BYTES = 100000, ROUND_BYTES = 50000 };
+    const size_t usual = file_merge_bytes;
+    file_idle_ms = LONG_MS;
+    file_merge_bytes = MERGE_BYTES;
+    const uint64_t half = bytes_until_merge("a.db", FILE_DEFAULT_MEMORY / 2);
+    const uint64_t triple = bytes_until_merge("b.db", (uint64_t)3 * FILE_DEFAULT_MEMORY);
+    file_merge_bytes = usual;
+    assert_in_range(half, MERGE_BYTES, MERGE_BYTES + ROUND_BYTES);
+    assert_in_range(triple, 3 * MERGE_BYTES, 3 * MERGE_BYTES + ROUND_BYTES);
+}
+
 static void start_merge(struct file *f)
 {
     pthread_mutex_lock(&f->lock);
@@ -435,6 +468,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(an_idle_store_returns_the_memory_of_its_ids, set_up, folder_remove),
         cmocka_unit_test_setup_teardown(the_limit_counts_the_index_and_is_kept, set_up, folder_remove),
         cmocka_unit_test_setup_teardown(saving_the_same_states_again_adds_no_memory, set_up, folder_remove),
+        cmocka_unit_test_setup_teardown(more_memory_allows_a_longer_journal, set_up, folder_remove),
         cmocka_unit_test_setup_teardown(the_journal_is_bounded_while_a_merge_hangs, set_up, folder_remove),
         cmocka_unit_test_setup_teardown(listing_unmerged_ids_is_linear, set_up, folder_remove),
         cmocka_unit_test_setup_teardown(listing_unmerged_reminders_is_linear, set_up, folder_remove),
