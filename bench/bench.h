@@ -85,6 +85,7 @@ void bench_table_put_many(const struct bench_options *options);
 void bench_table_put_many_pg(const struct bench_options *options);
 void bench_heartbeat(const struct bench_options *options); /* heartbeat.c */
 void bench_heartbeat_any(const struct bench_options *options);
+void bench_heartbeat_1g(const struct bench_options *options);
 void bench_post(const struct bench_options *options);   /* post.c */
 void bench_tables(const struct bench_options *options); /* tables.c */
 void bench_tables_pg(const struct bench_options *options);
@@ -173,6 +174,7 @@ struct bench_store_node {
     char folder[4096], file[4160];
     const mesh_module *module; /* its durable module, the caller's */
     bool in_database, no_spin;
+    uint64_t max_store_memory; /* 0: the default */
     mesh_store *store;
     mesh_node *node;
 };
@@ -185,6 +187,9 @@ void bench_store_node_make_database(struct bench_store_node *b, const mesh_modul
 void bench_store_node_open(struct bench_store_node *b);
 void bench_store_node_stop(struct bench_store_node *b);
 void bench_store_node_close(struct bench_store_node *b);
+
+/* Restores a state of `size` bytes from a snapshot that has them as a binary. */
+int bench_restore_bytes(void *state, size_t size, mesh_term saved);
 
 /* ---- a server of PostgreSQL for this program: database.c ---- */
 

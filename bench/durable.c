@@ -54,13 +54,8 @@ static int account_snapshot(mesh_process *self, const void *state, mesh_buf *out
 
 static int account_restore(mesh_process *self, void *state, mesh_term saved)
 {
-    mesh_bytes all;
     (void)self;
-    int error = mesh_match(saved, "~b", &all);
-    if (error != MESH_OK || all.len != STATE_BYTES)
-        return MESH_EINVAL;
-    memcpy(state, all.data, all.len);
-    return MESH_OK;
+    return bench_restore_bytes(state, STATE_BYTES, saved);
 }
 
 const mesh_module bench_account = {.size = sizeof bench_account,

@@ -8,6 +8,7 @@
 #include "bench.h"
 
 enum { DEVICES = 200000, STATE_BYTES = 300, ROUNDS = 5, SILENCE_MS = 3600000, PATIENCE_MS = 120000 };
+enum { SCATTER = 123607 }; /* a stride that makes the order unrelated to the ids */
 
 struct device {
     int64_t beats;
@@ -42,12 +43,8 @@ static int device_snapshot(mesh_process *self, const void *state, mesh_buf *out)
 
 static int device_restore(mesh_process *self, void *state, mesh_term saved)
 {
-    mesh_bytes all;
     (void)self;
-    if (mesh_match(saved, "~b", &all) != MESH_OK || all.len != STATE_BYTES)
-        return MESH_EINVAL;
-    memcpy(state, all.data, all.len);
-    return MESH_OK;
+    return bench_restore_bytes(state, STATE_BYTES, saved);
 }
 
 static const mesh_module device_module = {.size = sizeof device_module,
@@ -97,13 +94,14 @@ static void check_reminders(const char *file, uint64_t since_ms)
     sqlite3_close(db);
 }
 
-static double bytes_per_beat(uint32_t stride, const struct bench_options *options)
+static double bytes_per_beat(uint32_t stride, uint64_t max_store_memory, const struct bench_options *options)
 {
     const int64_t rounds = options->quick ? ROUNDS / 5 : ROUNDS;
     struct beat_round round = {true, stride, 1};
     struct bench_store_node b;
     uint64_t last_round_ms = 0;
     bench_store_node_make(&b, &device_module);
+    b.max_store_memory = max_store_memory;
     bench_store_node_open(&b);
     bench_run_callers(b.node, beat_share, &round);
     bench_store_node_stop(&b);
@@ -126,10 +124,15 @@ static double bytes_per_beat(uint32_t stride, const struct bench_options *option
 
 void bench_heartbeat(const struct bench_options *options)
 {
-    bench_report("heartbeat", bytes_per_beat(1, options), "B");
+    bench_report("heartbeat", bytes_per_beat(1, 0, options), "B");
 }
 
 void bench_heartbeat_any(const struct bench_options *options)
 {
-    bench_report("heartbeat_any", bytes_per_beat(123607, options), "B");
+    bench_report("heartbeat_any", bytes_per_beat(SCATTER, 0, options), "B");
+}
+
+void bench_heartbeat_1g(const struct bench_options *options)
+{
+    bench_report("heartbeat_1g", bytes_per_beat(SCATTER, 1 << 30, options), "B");
 }

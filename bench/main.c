@@ -48,6 +48,7 @@ static const struct bench benches[] = {
     {"table_put_many_pg", "the same in PostgreSQL", bench_table_put_many_pg},
     {"heartbeat", "bytes written for a state of 300 bytes and its reminder, 200,000 ids in turn", bench_heartbeat},
     {"heartbeat_any", "the same in an order that is unrelated to the ids", bench_heartbeat_any},
+    {"heartbeat_1g", "the same with a max_store_memory of 1 GiB", bench_heartbeat_1g},
     {"post", "500 callers, transfers between 10,000 durable accounts", bench_post},
     {"tables", "table_put, table_scan and table_start, with 1,000,000 rows", bench_tables},
     {"tables_pg", "the same in PostgreSQL", bench_tables_pg},

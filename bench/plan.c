@@ -79,6 +79,7 @@ const struct job plan_jobs[] = {
     {"durable_pg", {"durable_pg"}, MESH | STATEMENTS, false, 120, SUITE_DURABLE},
     {"heartbeat", {"heartbeat"}, MESH, true, 300, SUITE_DURABLE},
     {"heartbeat_any", {"heartbeat_any"}, MESH, true, 300, SUITE_DURABLE},
+    {"heartbeat_1g", {"heartbeat_1g"}, MESH, true, 300, SUITE_DURABLE},
     {"post", {"post"}, MESH | DURABLE_CALL, false, 180, SUITE_DURABLE},
     {"read_only", {"read_only"}, MESH, false, 60, SUITE_DURABLE},
     {"read_only_pg", {"read_only_pg"}, MESH, false, 120, SUITE_DURABLE},

@@ -19,8 +19,11 @@ void bench_store_node_open(struct bench_store_node *b)
     mesh_reason why = {""};
     if (mesh_store_open(b->file, &b->store, &why) != MESH_OK)
         bench_die("%s", why.text);
-    const mesh_node_options options = {
-        .size = sizeof options, .log = bank_ignore_log, .store = b->store, .no_spin = b->no_spin};
+    const mesh_node_options options = {.size = sizeof options,
+                                       .log = bank_ignore_log,
+                                       .store = b->store,
+                                       .no_spin = b->no_spin,
+                                       .max_store_memory = b->max_store_memory};
     bench_must(mesh_node_start(&options, &b->node), "starting the node");
     bench_must(mesh_register_module(b->node, b->module), "registering the module");
     bench_must(mesh_register_capability(b->node, "bench", NULL), "registering the capability");
@@ -67,4 +70,13 @@ void bench_store_node_close(struct bench_store_node *b)
     }
     if (rmdir(b->folder) != 0)
         bench_die("%s: %s", b->folder, strerror(errno));
+}
+
+int bench_restore_bytes(void *state, size_t size, mesh_term saved)
+{
+    mesh_bytes all;
+    if (mesh_match(saved, "~b", &all) != MESH_OK || all.len != size)
+        return MESH_EINVAL;
+    memcpy(state, all.data, all.len);
+    return MESH_OK;
 }
