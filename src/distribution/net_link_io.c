@@ -242,6 +242,16 @@ static void net_link_break(struct net_link *link, enum net_end_reason why)
     resume_notify_broken(link, why);
 }
 
+/* Handles an error of the connection. Input that arrived before it is delivered first, unless it would overtake the
+ * input that came with the handshake. */
+static void net_link_fail(struct net_link *link)
+{
+    while (link->reads && link_read_some(link))
+        ;
+    if (link->poll != NULL) /* the reads did not reach the error */
+        net_link_break(link, NET_BROKEN);
+}
+
 void link_schedule_end(struct net_link *link, enum net_end_reason why)
 {
     if (atomic_exchange_explicit(&link->end_requested, true, memory_order_relaxed))
@@ -315,7 +325,7 @@ void link_flush(struct net_link *link)
         if (n == -EAGAIN)
             break;
         if (n < 0) {
-            net_link_break(link, NET_BROKEN);
+            net_link_fail(link);
             return;
         }
         outbox_advance(batch, (size_t)n);
@@ -585,11 +595,8 @@ static void net_link_read_stream(struct reply_stream *s)
 static void net_link_on_ready(uv_poll_t *poll, int status, int events)
 {
     struct net_link *link = poll->data;
-    if (status < 0) { /* libuv has stopped polling: read the remaining input, then the error */
-        while (link_read_some(link))
-            ;
-        if (link->poll != NULL) /* the reads did not reach the error */
-            net_link_break(link, NET_BROKEN);
+    if (status < 0) { /* libuv has stopped polling */
+        net_link_fail(link);
         return;
     }
     if (events & UV_READABLE)
@@ -599,6 +606,16 @@ static void net_link_on_ready(uv_poll_t *poll, int status, int events)
 }
 
 /* ---- starting ---------------------------------------------------------------------------------------------------- */
+
+/* Writes the pending output to a new connection, and delivers the input that came with its handshake. */
+static void net_link_begin_traffic(struct net_link *link, mesh_bytes early)
+{
+    link->reads = false;
+    link_flush(link);
+    if (link->poll != NULL) /* otherwise the connection broke, and the peer resends this input */
+        net_link_feed(link, early);
+    link->reads = true;
+}
 
 /* Calls `up`, then starts reading, beginning with the input that followed the handshake. */
 static void net_link_start(struct worker *w, struct poll_callback *e)
@@ -615,9 +632,7 @@ static void net_link_start(struct worker *w, struct poll_callback *e)
         link_end(link, NET_BROKEN, REFUSAL_NONE);
         return;
     }
-    link_flush(link);
-    if (link->poll != NULL) /* otherwise the connection broke, and the peer resends this input */
-        net_link_feed(link, mesh_buf_bytes(&link->early));
+    net_link_begin_traffic(link, mesh_buf_bytes(&link->early));
     mesh_buf_fini(&link->early);
     mesh_buf_init(&link->early);
 }
@@ -663,9 +678,7 @@ static void net_link_switch_channel(struct net_link *link, const struct net_link
         frame_put_ack(link->first_ack, link->acked);
         outbox_begin(&link->batch, (mesh_bytes){link->first_ack, sizeof link->first_ack});
     }
-    link_flush(link);
-    if (link->poll != NULL)
-        net_link_feed(link, mesh_buf_bytes(&c->early));
+    net_link_begin_traffic(link, mesh_buf_bytes(&c->early));
 }
 
 static void net_link_run_resume(struct worker *w, struct poll_callback *e)

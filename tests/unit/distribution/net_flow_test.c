@@ -2,8 +2,10 @@
  * read, idle unauthenticated connections, and descriptor exhaustion. */
 #include <arpa/inet.h>
 #include <errno.h>
+#include <netinet/tcp.h>
 #include <sched.h>
 #include <string.h>
+#include <sys/ioctl.h>
 #include <sys/resource.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -440,6 +442,24 @@ static void send_number(struct link *raw, int64_t number)
     mesh_buf_fini(&message);
 }
 
+static void hold_messages(struct party *p, bool holds)
+{
+    pthread_mutex_lock(&p->lock);
+    p->holds = holds;
+    pthread_cond_broadcast(&p->changed);
+    pthread_mutex_unlock(&p->lock);
+}
+
+/* Waits until the peer's kernel has all that was written to a socket. */
+static void await_all_acknowledged(int fd)
+{
+    const uint64_t until_ms = party_now_ms() + WAIT_MS;
+    int unacknowledged = 0;
+    while (ioctl(fd, TIOCOUTQ, &unacknowledged) == 0 && unacknowledged > 0 && party_now_ms() < until_ms)
+        sched_yield();
+    assert_int_equal(unacknowledged, 0);
+}
+
 /* A node that stands still has nobody's word meanwhile, perhaps because all of its machine does: a peer has the time of
  * silence anew. */
 static void a_local_pause_does_not_count_as_peer_silence(void **state)
@@ -450,23 +470,45 @@ static void a_local_pause_does_not_count_as_peer_silence(void **state)
     const struct net_options alone = {.no_epmd = true, .listen = "127.0.0.1", .ticktime_ms = 1000};
     party_start(&a, "a@127.0.0.1", &alone);
     struct net_link *link = log_in(&raw, &a);
-    pthread_mutex_lock(&a.lock);
-    a.holds = true; /* the link's worker, in the message */
-    pthread_mutex_unlock(&a.lock);
+    hold_messages(&a, true); /* the link's worker, in the message */
     send_number(&raw, 1);
     party_await_messages(&a, 1);
     const uint64_t still_until_ms = party_now_ms() + STILL_MS;
     while (party_now_ms() < still_until_ms)
         sched_yield();
-    pthread_mutex_lock(&a.lock);
-    a.holds = false;
-    pthread_cond_broadcast(&a.changed);
-    pthread_mutex_unlock(&a.lock);
+    hold_messages(&a, false);
     party_await(&a, &a.downs, 1); /* it is silent indeed */
     assert_true(party_now_ms() - still_until_ms >= 500);
     assert_int_equal(party_reason(&a).why, NET_SILENT);
     net_link_release(link);
     link_close(&raw);
+    party_stop(&a);
+}
+
+/* The worker is held in the first message while the others arrive, a reply is queued, and the peer resets. */
+static void a_failed_write_discards_no_input(void **state)
+{
+    enum { COUNT = 200 };
+    (void)state;
+    static struct link raw;
+    const struct net_options alone = {.no_epmd = true, .listen = "127.0.0.1"};
+    const int on = 1;
+    party_start(&a, "a@127.0.0.1", &alone);
+    struct net_link *link = log_in(&raw, &a);
+    assert_int_equal(setsockopt(raw.fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on), 0);
+    assert_int_equal(setsockopt(raw.fd, SOL_SOCKET, SO_LINGER, &(struct linger){1, 0}, sizeof(struct linger)), 0);
+    hold_messages(&a, true);
+    send_number(&raw, 1);
+    party_await_messages(&a, 1);
+    for (int64_t number = 2; number <= COUNT; number++)
+        send_number(&raw, number);
+    await_all_acknowledged(raw.fd);
+    assert_int_equal(party_send(&a, link, 0, 1, 0), MESH_OK);
+    link_close(&raw);
+    hold_messages(&a, false);
+    party_await(&a, &a.downs, 1);
+    assert_int_equal(a.messages, COUNT);
+    net_link_release(link);
     party_stop(&a);
 }
 
@@ -717,6 +759,7 @@ int main(void)
         cmocka_unit_test(an_idle_link_ticks_at_every_interval),
         cmocka_unit_test(a_local_pause_does_not_count_as_peer_silence),
         cmocka_unit_test(a_second_connection_replaces_the_first),
+        cmocka_unit_test(a_failed_write_discards_no_input),
         cmocka_unit_test(garbage_ends_only_its_own_link),
         cmocka_unit_test(expected_messages_are_delivered_unparsed),
         cmocka_unit_test(idle_unauthenticated_connections_are_harmless),
