@@ -1,8 +1,8 @@
 /* Routing by id: finds the process, and pushes the message or takes ownership of the actor.
  *
- * A hint (route_hints.h) finds an idle actor without a lock. Otherwise the id table is searched under the stripe lock,
- * which keeps a found actor from being freed. Shards and limits are consulted only to start a process
- * (route_start.c). */
+ * A hint (route_hints.h) finds an idle actor without a lock, and one in the worker's run queue under that queue's.
+ * Otherwise the id table is searched under the stripe lock, which keeps a found actor from being freed. Shards and
+ * limits are consulted only to start a process (route_start.c). */
 #include "runtime/route.h"
 
 #include "base/hot_path.h"
@@ -29,13 +29,47 @@ static ON_PATH bool route_acquire_known(struct runtime *rt, struct worker *w, co
     return false;
 }
 
-/* Gives a message to a just acquired actor, and passes its ownership to a run queue. */
-static void route_queue_with(struct runtime *rt, struct worker *w, struct actor *a, struct message *m)
+/* Gives the message to the just acquired actor, and passes its ownership to the run queue. */
+static void route_queue_known(struct worker *w, const struct route *r)
 {
-    m->item.next = NULL;
-    a->pending = m;
+    struct actor *a = r->known;
+    r->message->item.next = NULL;
+    a->pending = r->message;
     atomic_fetch_add_explicit(&a->queued, 1, memory_order_relaxed);
-    worker_queue(rt, w, (struct work){.actor = a});
+    w->queued_at[route_hint_index(r->hint)] = (uint16_t)worker_queue_own(w, (struct work){.actor = a});
+}
+
+/* Whether the message may follow the pending ones of a queued actor without route_admit. With an empty inbox it
+ * overtakes nothing, and precedes any release. */
+static bool route_may_append(const struct route *r)
+{
+    const struct actor *a = r->known;
+    const uint32_t queued = atomic_load_explicit(&a->queued, memory_order_relaxed);
+    return route_key_matches(&a->entry, &(struct route_key){r->class, r->id}) && a->pending != NULL &&
+           atomic_load_explicit(&a->inbox, memory_order_relaxed) == INBOX_RUNNING &&
+           (atomic_load_explicit(&a->flags, memory_order_relaxed) & (ACTOR_CLOSED | ACTOR_FRESH)) == 0 &&
+           queued < BACKLOG_SHORT && queued < atomic_load_explicit(&r->class->max_mailbox, memory_order_relaxed);
+}
+
+/* Adds the message to the hinted actor if that still waits where route_queue_known has put it, as in a burst of
+ * messages. The lock of the worker's own queue then replaces the hash of the id and the lock of a shared stripe. */
+static bool route_append_to_queued(struct worker *w, const struct route *r)
+{
+    struct runq *q = &w->queue;
+    struct actor *a = r->known;
+    spin_lock(&q->lock);
+    const uint16_t ahead = (uint16_t)(w->queued_at[route_hint_index(r->hint)] - q->head);
+    const bool appends = runq_actor_at(q, ahead) == a && route_may_append(r);
+    if (appends) {
+        struct deferred *last = &a->pending->item;
+        while (last->next != NULL)
+            last = last->next;
+        last->next = &r->message->item;
+        r->message->item.next = NULL;
+        atomic_fetch_add_explicit(&a->queued, 1, memory_order_relaxed);
+    }
+    spin_unlock(&q->lock);
+    return appends;
 }
 
 /* Whether the receiver is suspended in a call that led to m. Under the stripe lock. */
@@ -204,9 +238,11 @@ ON_PATH int route_to_id(struct runtime *rt, struct worker *w, struct route *r)
         if (r->direct)
             r->actor = r->known;
         else
-            route_queue_with(rt, w, r->known, r->message);
+            route_queue_known(w, r);
         return MESH_OK;
     }
+    if (!r->direct && !route_needs_init_arg(r) && route_append_to_queued(w, r))
+        return MESH_OK;
     route_prepare_lookup(rt, r);
     return route_by_table(rt, w, r);
 }

@@ -34,9 +34,14 @@ static ON_PATH uint64_t route_hint_hash(const struct class *class, mesh_bytes id
     return ((uint64_t)product ^ (uint64_t)(product >> 64)) * 0xbf58476d1ce4e5b9U;
 }
 
+static inline size_t route_hint_index(uint64_t hash)
+{
+    return (hash >> 32) % HINT_SETS;
+}
+
 static inline uint64_t *route_hint_set(struct worker *w, uint64_t hash)
 {
-    return w->hints[(hash >> 32) % HINT_SETS];
+    return w->hints[route_hint_index(hash)];
 }
 
 static inline uint64_t route_hint_tag(uint64_t hash)
