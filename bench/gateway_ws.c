@@ -392,7 +392,7 @@ static void measure_idle(struct gateway_run *run, unsigned clients, const char *
 
 void gateway_ws_idle(struct gateway_run *run)
 {
-    measure_idle(run, 10000, "ws_idle", "ws_idle_call");
+    measure_idle(run, gateway_share(run, 10000), "ws_idle", "ws_idle_call");
 }
 
 void gateway_ws_idle_100k(struct gateway_run *run)
