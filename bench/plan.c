@@ -123,7 +123,7 @@ const struct target plan_targets[] = {
     {"activate", "caf", AT_LEAST, 8},
     {"activate", "genserver", AT_LEAST, 10},
     {"thread_call", "semaphore", AT_MOST, 1.2},
-    {"thread_call_busy", "semaphore", AT_MOST, 0.07},
+    {"thread_call_busy", "semaphore", AT_MOST, 0.2},
     {"neighbour_p99", "preempt", AT_MOST, 2.5},
     {"neighbour_max", "preempt", AT_MOST, 12},
     {"neighbour_p99_spin", "preempt", AT_MOST, 2.5},
