@@ -15,7 +15,8 @@ if [ $# = 1 ] && [ ! -x "$old/bin/mesh" ]; then
     git -C "$root" archive 0d41853 | tar -x -C "$tree"
     run 0 cmake -S "$tree" -B "$tree/build" -G Ninja -D CMAKE_INSTALL_PREFIX="$old" -D MESH_TESTS=OFF \
         -D MESH_WERROR=OFF -D CMAKE_BUILD_TYPE=Debug
-    run 0 cmake --build "$tree/build" --target install
+    run 0 cmake --build "$tree/build" --target programs
+    run 0 cmake --install "$tree/build"
 fi
 run 0 cc -shared -fPIC -I "$old/include" "$root/tests/chaos/upgrade_module.c" -o "$dir/old.so"
 run 0 cc -shared -fPIC -I "$root/include" -D WITH_TABLES "$root/tests/chaos/upgrade_module.c" -o "$dir/new.so"
