@@ -65,7 +65,7 @@ test-browser: ## Test every screen of the dashboard in a browser
 test-clients: ## Test the gateway with real clients from npm
 	@scripts/test-clients.sh
 
-chaos: ## Inject faults into real clusters for 45 minutes, and check the guarantees
+chaos: ## Inject faults into real clusters for an hour, and run the long tests
 	@scripts/chaos.sh
 	@scripts/seeds.sh
 
