@@ -226,7 +226,7 @@ struct net_link {
     uint8_t first_ack[FRAME_ACK_BYTES]; /* sent first on an accepted resuming connection */
     mesh_buf early;                     /* packets received with the end of the handshake */
     mesh_buf expected;                  /* see net_link_expect */
-    bool reads;                         /* those of the current connection have been delivered */
+    bool early_delivered;               /* for the current connection */
     struct read_pace pace;
 
     struct poll_callback start, flush, end, unlist;

@@ -246,7 +246,7 @@ static void net_link_break(struct net_link *link, enum net_end_reason why)
  * input that came with the handshake. */
 static void net_link_fail(struct net_link *link)
 {
-    while (link->reads && link_read_some(link))
+    while (link->early_delivered && link_read_some(link))
         ;
     if (link->poll != NULL) /* the reads did not reach the error */
         net_link_break(link, NET_BROKEN);
@@ -610,11 +610,11 @@ static void net_link_on_ready(uv_poll_t *poll, int status, int events)
 /* Writes the pending output to a new connection, and delivers the input that came with its handshake. */
 static void net_link_begin_traffic(struct net_link *link, mesh_bytes early)
 {
-    link->reads = false;
+    link->early_delivered = false;
     link_flush(link);
     if (link->poll != NULL) /* otherwise the connection broke, and the peer resends this input */
         net_link_feed(link, early);
-    link->reads = true;
+    link->early_delivered = true;
 }
 
 /* Calls `up`, then starts reading, beginning with the input that followed the handshake. */

@@ -1,6 +1,6 @@
 /* Routing by id: finds the process, and pushes the message or takes ownership of the actor.
  *
- * A hint (route_hints.h) finds an idle actor without a lock, and one in the worker's run queue under that queue's.
+ * A hint (route_hints.h) finds an idle actor without a lock, and one in the worker's run queue under that queue's lock.
  * Otherwise the id table is searched under the stripe lock, which keeps a found actor from being freed. Shards and
  * limits are consulted only to start a process (route_start.c). */
 #include "runtime/route.h"
