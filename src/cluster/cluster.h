@@ -345,9 +345,6 @@ enum cluster_trust cluster_trust_of(struct cluster *c, mesh_bytes capability);
 /* Returns whether all capabilities were trusted at the last run, and the session has not changed since. */
 bool cluster_trusts_all(const struct cluster *c);
 
-/* Returns whether this run of a node has been linked, and is down now. */
-bool cluster_has_lost(const struct cluster *c, mesh_bytes name, uint32_t creation);
-
 /* Optional protocol features, which a node announces in its hello. */
 enum cluster_feature {
     CLUSTER_POSTS = 1,       /* durable/posts.h */

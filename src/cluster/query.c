@@ -34,12 +34,6 @@ bool cluster_is_releasing(const struct cluster *c, mesh_bytes capability, uint32
     return cap != NULL && shard < cap->record_count && cap->records[shard].state == SHARD_RELEASING;
 }
 
-bool cluster_has_lost(const struct cluster *c, mesh_bytes name, uint32_t creation)
-{
-    const uint16_t slot = member_find(c, name);
-    return slot != NO_MEMBER && slot != SELF && !linked(c, slot) && c->members[slot].creation == creation;
-}
-
 bool cluster_peer_has(const struct cluster *c, mesh_bytes capability, uint16_t peer)
 {
     const struct cluster_cap *cap = capability_find(c, capability);

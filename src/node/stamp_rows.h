@@ -1,7 +1,7 @@
 /* The stamps with which nodes prove that they share a database (cluster/stamps.c), as system rows of part STORE_STAMP.
  *
  * A node has one row, under its name. The value has three big-endian numbers: the stamp (64 bits), the Unix time of the
- * write in milliseconds (64), and the node's creation (32). Each write also deletes the rows of nodes that are gone.
+ * write in milliseconds (64), and the node's creation (32). Each write also deletes the old rows of unlinked nodes.
  * Blocking; any thread. */
 #ifndef NODE_STAMP_ROWS_H
 #define NODE_STAMP_ROWS_H

@@ -16,7 +16,7 @@ enum {
     STORE_PROOF_JITTER_NS = 2000000, /* the maximum delay after another node has saved first; it doubles each time */
     STORE_PROOF_DOUBLINGS = 8,
     STORE_PROOF_STALL_MS = 3000, /* a store that is unproven for longer counts as failing */
-    STORE_PROOF_ROW_MS = 60000,  /* the row of an unknown node may belong to a proof for this long */
+    STORE_PROOF_ROW_MS = 60000,  /* the row of an unlinked node may belong to a proof for this long */
 };
 
 /* ---- sessions; with the lock ---- */
@@ -156,6 +156,8 @@ void store_proof_add_health(struct membership *m, struct store_health *health)
 
 /* ---- stamps ---- */
 
+/* A lost peer's recent row stays. The peer may be beyond a partition, and without its row it would fail the proofs with
+ * the nodes on its side. */
 static void store_proof_mark_obsolete(struct membership *m, struct stamp_rows *rows, uint64_t wall_ms)
 {
     pthread_mutex_lock(&m->lock);
@@ -163,8 +165,7 @@ static void store_proof_mark_obsolete(struct membership *m, struct stamp_rows *r
         struct stamp_row *row = &rows->at[i];
         const uint64_t age_ms = wall_ms > row->wall_ms ? wall_ms - row->wall_ms : row->wall_ms - wall_ms;
         uint16_t peer;
-        row->is_obsolete = cluster_has_lost(m->cluster, row->node, row->creation) ||
-                           (age_ms > STORE_PROOF_ROW_MS && !cluster_peer(m->cluster, row->node, &peer));
+        row->is_obsolete = age_ms > STORE_PROOF_ROW_MS && !cluster_peer(m->cluster, row->node, &peer);
     }
     pthread_mutex_unlock(&m->lock);
 }

@@ -2,7 +2,7 @@
 # shellcheck disable=SC1091,SC2154 # lib.sh and postgres.sh, which set program, dir and the postgres_ variables
 # Tests that a node whose database is a copy of its peer's answers nothing from it, whether it joins with the copy or
 # reconnects to it, and that it serves again once it has the original. Also tests that a peer without access to the
-# database does not stop a node that reconnects to the original.
+# database does not stop a node that reconnects to the original, and when the stamp of a lost peer is deleted.
 #   cli_store_copy_test.sh MESH MODULE    MODULE: the account of examples/bank
 # Exits with 77 if PostgreSQL is not installed.
 . "$(dirname "$0")/lib.sh"
@@ -63,6 +63,13 @@ read_all() {
 }
 logged() { [ "$(grep -c "$2" "$dir/$1.err")" = "$3" ]; }
 health_has() { curl -sS "http://$http/health" | grep -q "$1"; }
+stamps() { sql "$original" 'SELECT chr(get_byte(name, 0)) FROM mesh_rows WHERE part=10 ORDER BY name' | xargs; }
+has_stamps() { [ "$(stamps)" = "$1" ]; }
+# date_stamp NODE SECONDS: sets the Unix time of the node's stamp (src/node/stamp_rows.h).
+date_stamp() {
+    sql "$original" "UPDATE mesh_rows SET value = overlay(value PLACING int8send($2::int8 * 1000) FROM 9)
+        WHERE part=10 AND name='$1@127.0.0.1'"
+}
 # Sets id to one that the node serves.
 serves_some() {
     for id in 1 2 3 4 5 6; do
@@ -107,4 +114,16 @@ connect a "$copy"
 read_all 152
 await logged a 'ERROR.*one is a copy of the other' 2
 deposit 1 153
-[ "$(sql "$original" 'SELECT count(*) FROM mesh_rows WHERE part=10')" = 2 ] || fail "not one stamp for each node"
+has_stamps 'a b' || fail "not one stamp for each node: $(stamps)"
+
+# b cannot tell a dead peer from one beyond a partition, whose proofs with its own side need its recent stamp.
+kill -KILL "${pids##* }"
+await grep -q 'disconnected peer=a@' "$dir/b.err"
+date_stamp a "$(date +%s)"
+start c "$original"
+await serves_some c
+has_stamps 'a b c' || fail "the recent stamp of a lost peer was deleted: $(stamps)"
+date_stamp a 0
+connect c "$original"
+read_all 153
+await has_stamps 'b c'
