@@ -282,10 +282,8 @@ uint64_t history_unanswered(const struct history *h)
 uint64_t history_late(const struct history *h, uint32_t timeout_ms)
 {
     uint64_t count = 0;
-    for (size_t i = 0; i < h->call_count; i++) {
-        const uint64_t end = call_end_ns(&h->calls[i]);
-        count += end != 0 && end - h->calls[i].start_ns > ((uint64_t)timeout_ms + 100) * 1000000;
-    }
+    for (size_t i = 0; i < h->call_count; i++)
+        count += call_is_late(&h->calls[i], timeout_ms);
     return count;
 }
 

@@ -52,6 +52,13 @@ static inline uint64_t call_end_ns(const struct call_record *r)
     return atomic_load_explicit(&r->end_ns, memory_order_acquire);
 }
 
+/* Whether the outcome came later than timeout_ms + 100 ms. */
+static inline bool call_is_late(const struct call_record *r, uint32_t timeout_ms)
+{
+    const uint64_t end_ns = call_end_ns(r);
+    return end_ns != 0 && end_ns - r->start_ns > ((uint64_t)timeout_ms + 100) * 1000000;
+}
+
 static inline bool call_succeeded(const struct call_record *r)
 {
     return call_end_ns(r) != 0 && r->error == MESH_OK && r->kind != CALL_REPEAT;
@@ -166,7 +173,7 @@ uint64_t history_contradictions(const struct history *h);
 /* Calls without an outcome. */
 uint64_t history_unanswered(const struct history *h);
 
-/* Calls whose outcome came later than timeout_ms + 100 ms. */
+/* Calls for which call_is_late holds. */
 uint64_t history_late(const struct history *h, uint32_t timeout_ms);
 
 /* Calls that began in that time and were neither served nor refused within limit_ms. Those that began in its last

@@ -278,6 +278,13 @@ static double since(const struct run *r, uint64_t at_ns)
     return h->call_count > 0 ? ((double)at_ns - (double)h->calls[0].start_ns) / 1e9 : 0;
 }
 
+static void write_timeline_call(FILE *to, const struct run *r, const char *what, const struct call_record *c)
+{
+    const uint64_t end_ns = call_end_ns(c);
+    fprintf(to, "%s\t%.3f\t%.3f\t%s\t%s\n", what, since(r, c->start_ns), end_ns != 0 ? since(r, end_ns) : 0,
+            r->fleet.nodes[c->from].alias, r->load.ids[c->id].name);
+}
+
 void report_write_timeline(const struct run *r)
 {
     static const char *const kinds[] = {
@@ -294,15 +301,12 @@ void report_write_timeline(const struct run *r)
         fprintf(to, "%s\t%.3f\t%.3f\t%s\t\n", kinds[c->kind], since(r, c->from_ns), since(r, c->until_ns),
                 r->fleet.nodes[c->node].alias);
     }
-    size_t lines = 0;
-    for (size_t i = 0; i < h->call_count && lines < STORY_LINES_MAX; i++) {
-        const struct call_record *c = &h->calls[i];
-        const uint64_t end = call_end_ns(c);
-        if (end != 0 && c->error == MESH_OK)
-            continue;
-        fprintf(to, "%s\t%.3f\t%.3f\t%s\t%s\n", end != 0 ? kind_of(c->error) : "no outcome", since(r, c->start_ns),
-                end != 0 ? since(r, end) : 0, r->fleet.nodes[c->from].alias, r->load.ids[c->id].name);
-        lines++;
+    size_t late = 0, failed = 0; /* limited separately, so that a flood of failures hides no late call */
+    for (const struct call_record *c = h->calls; c < h->calls + h->call_count; c++) {
+        if (call_is_late(c, LOAD_TIMEOUT_MS) && late++ < STORY_LINES_MAX)
+            write_timeline_call(to, r, "late", c);
+        if ((call_end_ns(c) == 0 || c->error != MESH_OK) && failed++ < STORY_LINES_MAX)
+            write_timeline_call(to, r, call_end_ns(c) != 0 ? kind_of(c->error) : "no outcome", c);
     }
     fclose(to);
 }

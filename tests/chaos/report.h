@@ -51,8 +51,7 @@ struct report {
 /* After the load has ended. Completes the history. played: what scenario_play said. */
 void report_make(struct report *p, const struct scenario *s, struct run *r, bool played);
 
-/* For whoever looks for a cause: what was done when, and the first calls that failed, into FOLDER/story.tsv of the run.
- */
+/* Writes the changes of the cluster, and the first calls that failed or were late, to the run's FOLDER/story.tsv. */
 void report_write_timeline(const struct run *r);
 
 /* If the load has keys and posts: every call with its answer, into FOLDER/calls.tsv. Call it before report_make, which
