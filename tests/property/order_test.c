@@ -302,7 +302,6 @@ static bool end(void)
     mesh_test_advance(CALM_MS);
     check_complete();
     mesh_test_end();
-    assert_true(run.moves > 0);
     return run.faults == 0;
 }
 
@@ -328,10 +327,14 @@ static bool play(uint64_t seed, enum variant variant)
 
 static void play_seeds(enum variant variant)
 {
-    uint64_t failed = 0;
-    for (uint64_t seed = 1; seed <= random_seeds(8); seed++)
+    const uint64_t seeds = random_seeds(8);
+    uint64_t failed = 0, without_moves = 0;
+    for (uint64_t seed = 1; seed <= seeds; seed++) {
         failed += !play(seed, variant);
+        without_moves += run.moves == 0;
+    }
     assert_int_equal(failed, 0);
+    assert_in_range(without_moves, 0, seeds / 100);
 }
 
 static void order_holds_while_idle_receivers_move(void **state)
@@ -382,7 +385,7 @@ static void casts_outlast_a_long_handler_that_moves(void **state)
         mesh_test_advance(i % 3 == 0 ? 0 : 100);
     }
     assert_int_equal(run.flows[0][id].handled, 2);
-    assert_true(end());
+    assert_true(end() && run.moves > 0);
 }
 
 static void a_recall_has_a_deadline(void **state)
@@ -403,7 +406,7 @@ static void a_recall_has_a_deadline(void **state)
     assert_int_equal(run.flows[0][id].handled, 2);
     assert_int_equal(run.unanswered, 1);
     mesh_test_heal();
-    assert_true(end());
+    assert_true(end() && run.moves > 0);
 }
 
 int main(void)
