@@ -75,9 +75,10 @@ static bool process_postpones_release(struct runtime *rt, struct worker *w, stru
         route_reopen(rt, a);
         return true;
     }
-    /* The last reply may have sent m again just before the mailbox was opened: requests may be behind it then. */
-    return rt->routing.reopened != NULL &&
-           (atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_CLOSED) == 0 &&
+    /* Requests may be behind m if the mailbox was reopened after m had entered it. Then m goes to the end. Acquire:
+     * pairs with route_to_pid, so that a closed mailbox shows every request that it has admitted. */
+    const bool closed = (atomic_load_explicit(&a->flags, memory_order_acquire) & ACTOR_CLOSED) != 0;
+    return rt->routing.reopened != NULL && (!closed || route_has_ordered_requests(a)) &&
            route_to_pid(rt, w, actor_number(a), m) == MESH_OK;
 }
 

@@ -87,15 +87,34 @@ static bool route_is_cycle(struct runtime *rt, struct actor *a, const struct mes
     return false;
 }
 
-/* Whether a closed mailbox rejects m. A request behind a release would have to be forwarded, and the sender's next one
- * could overtake it on a direct route. The call of a suspended handler may enter: its sender sends nothing more before
- * the reply, and cycles are found only in mailboxes (deadlock.h). The flags are set and read in one step, so that
- * route_reopen either comes first or sees ACTOR_AWAITED. */
+/* Whether m must not be behind the release that ends its process. Such a request would have to be forwarded, and the
+ * sender's next one could overtake it on a direct route. The call of a suspended handler is exempt: its sender sends
+ * nothing more before the reply, and cycles are found only in mailboxes (deadlock.h). */
+static bool route_must_precede_release(const struct message *m)
+{
+    return m->kind <= MESSAGE_CAST && !m->by_pid && !m->conflict && m->chain_count == 0;
+}
+
+/* Whether a closed mailbox rejects m. The flags are set and read in one step, so that route_reopen either comes first
+ * or sees ACTOR_AWAITED. */
 static OFF_PATH bool route_is_closed_to(struct actor *a, const struct message *m)
 {
-    if (m->kind > MESSAGE_CAST || m->by_pid || m->conflict || m->chain_count > 0)
-        return false;
-    return (atomic_fetch_or_explicit(&a->flags, ACTOR_AWAITED, memory_order_relaxed) & ACTOR_CLOSED) != 0;
+    return route_must_precede_release(m) &&
+           (atomic_fetch_or_explicit(&a->flags, ACTOR_AWAITED, memory_order_relaxed) & ACTOR_CLOSED) != 0;
+}
+
+static bool route_any_must_precede_release(const struct message *list)
+{
+    while (list != NULL && !route_must_precede_release(list))
+        list = (const struct message *)list->item.next;
+    return list != NULL;
+}
+
+bool route_has_ordered_requests(const struct actor *a)
+{
+    const struct message *inbox = atomic_load_explicit(&a->inbox, memory_order_acquire);
+    return route_any_must_precede_release(a->pending) ||
+           (!inbox_is_empty(inbox) && route_any_must_precede_release(inbox));
 }
 
 void route_reopen(struct runtime *rt, struct actor *a)

@@ -100,7 +100,7 @@ int route_to_pid(struct runtime *rt, struct worker *w, uint64_t number, struct m
     int rc = route_admit(rt, a, m);
     if (rc == MESH_OK) {
         if (m->kind == MESSAGE_RELEASE && rt->routing.reopened != NULL)
-            atomic_fetch_or_explicit(&a->flags, ACTOR_CLOSED, memory_order_relaxed);
+            atomic_fetch_or_explicit(&a->flags, ACTOR_CLOSED, memory_order_release);
         route_interrupt_if_ending(rt, a, m);
         queue = actor_push(a, m);
     }

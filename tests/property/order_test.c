@@ -45,7 +45,8 @@ static struct run {
         mesh_node *at; /* where the last message was handled */
     } flows[NODES][IDS];
     int open_calls[NODES];
-    uint32_t stay_ms; /* the next handler takes so long */
+    uint32_t stay_ms;  /* the next handler takes so long */
+    uint32_t defer_ms; /* the next call's reply is deferred so long */
     int moves, faults, unanswered;
 } run;
 
@@ -75,6 +76,14 @@ static void stay_in_handler(mesh_node *node, uint32_t ms)
     (void)mesh_call(node, &request, &result);
 }
 
+static void stay_as_planned(mesh_process *self)
+{
+    const uint32_t stay_ms = run.stay_ms;
+    run.stay_ms = 0;
+    if (stay_ms > 0)
+        stay_in_handler(mesh_process_node(self), stay_ms);
+}
+
 static int take_cast(mesh_process *self, void *state, mesh_term message)
 {
     struct receiver_state *own = state;
@@ -91,10 +100,9 @@ static int take_cast(mesh_process *self, void *state, mesh_term message)
     run.moves += s->at != NULL && s->at != mesh_process_node(self);
     s->at = mesh_process_node(self);
     s->handled = number;
-    const uint32_t stay_ms = run.slow && below(40) == 0 ? 1 + below(SLOW_MS) : run.stay_ms;
-    run.stay_ms = 0;
-    if (stay_ms > 0)
-        stay_in_handler(mesh_process_node(self), stay_ms);
+    if (run.slow && below(40) == 0)
+        run.stay_ms = 1 + below(SLOW_MS);
+    stay_as_planned(self);
     return MESH_OK;
 }
 
@@ -103,18 +111,21 @@ static int take_call(mesh_process *self, void *state, mesh_from from, mesh_term 
     mesh_from *owed = &((struct receiver_state *)state)->owed;
     mesh_pid pid;
     (void)take_cast(self, state, message);
-    if (!run.slow || owed->call != NULL || below(10) != 0)
+    const uint32_t defer_ms = run.slow && owed->call == NULL && below(10) == 0 ? 1 + below(SLOW_MS) : run.defer_ms;
+    run.defer_ms = 0;
+    if (defer_ms == 0)
         return mesh_replyf(from, ":ok");
     *owed = from;
     mesh_self(self, &pid);
-    return mesh_send_later(mesh_process_node(self), 1 + below(SLOW_MS), &pid, message, NULL);
+    return mesh_send_later(mesh_process_node(self), defer_ms, &pid, message, NULL);
 }
 
 static int pay(mesh_process *self, void *state, mesh_term message)
 {
     mesh_from *owed = &((struct receiver_state *)state)->owed;
     const mesh_from from = *owed;
-    (void)self, (void)message;
+    (void)message;
+    stay_as_planned(self);
     owed->call = NULL;
     return mesh_replyf(from, ":ok");
 }
@@ -170,13 +181,18 @@ static void note_log(void *context, const mesh_log_event *event)
     run.unanswered += strcmp(event->message, "recall timed out; messages may be out of order") == 0;
 }
 
-static void offer(uint32_t i)
+static void offer_on(mesh_node *node)
 {
     const mesh_capability_options options = {.size = sizeof options, .shards = SHARDS};
+    assert_int_equal(mesh_register_capability(node, game[0], &options), MESH_OK);
+}
+
+static void offer(uint32_t i)
+{
     if (run.drains[i])
         membership_undrain(run.nodes[i]->membership);
     run.drains[i] = false;
-    assert_int_equal(mesh_register_capability(run.nodes[i], game[0], &options), MESH_OK);
+    offer_on(run.nodes[i]);
 }
 
 static void start(uint32_t i)
@@ -257,7 +273,7 @@ static void note_answer(void *context, int error, const mesh_result *result)
         print_error("seed %llu: a call ended with %s\n", (unsigned long long)run.seed, mesh_error_name(error));
 }
 
-static void send_one(uint32_t sender, uint32_t id)
+static void send_as(uint32_t sender, uint32_t id, bool call)
 {
     mesh_buf message;
     mesh_buf_init(&message);
@@ -268,12 +284,16 @@ static void send_one(uint32_t sender, uint32_t id)
                                   .id = {&"abcdefgh"[id], 1},
                                   .payload = mesh_buf_term(&message),
                                   .timeout_ms = PATIENCE_MS};
-    const bool call = below(4) == 0;
     run.open_calls[sender] += call;
     assert_int_equal(call ? mesh_call_async(run.nodes[sender], &request, note_answer, &run.open_calls[sender])
                           : mesh_cast(run.nodes[sender], &request),
                      MESH_OK);
     mesh_buf_fini(&message);
+}
+
+static void send_one(uint32_t sender, uint32_t id)
+{
+    send_as(sender, id, below(4) == 0);
 }
 
 static void check_complete(void)
@@ -388,6 +408,56 @@ static void casts_outlast_a_long_handler_that_moves(void **state)
     assert_true(end() && run.moves > 0);
 }
 
+enum { PHASE_MS = 4000 };
+
+/* Leaves the capability to one node, and waits until that has all shards. */
+static void move_all_to(mesh_node *node)
+{
+    offer_on(node);
+    for (uint32_t i = 0; i < NODES; i++)
+        if (run.nodes[i] != node)
+            assert_int_equal(mesh_unregister_capabilities(run.nodes[i], game, 1), MESH_OK);
+    mesh_test_advance(PHASE_MS);
+}
+
+/* Moves the shards from the first node by way of the second to the third. The first node's link to that is slow, so a
+ * request that it forwards is overtaken. */
+static void move_twice(void)
+{
+    move_all_to(run.nodes[1]);
+    mesh_test_delay(run.nodes[0], run.nodes[2], SLOW_MS);
+    move_all_to(run.nodes[2]);
+}
+
+static void cast_for_a_while(uint32_t sender, uint32_t id)
+{
+    for (int ms = 0; ms < 2 * PHASE_MS; ms += 20) {
+        send_as(sender, id, false);
+        mesh_test_advance(20);
+    }
+}
+
+/* The mailbox gets a release, the message that sends a deferred reply, and a second release. The first release reopens
+ * it, so requests enter behind the second. */
+static void a_second_release_waits_for_admitted_requests(void **state)
+{
+    (void)state;
+    begin(1, IDLE);
+    move_all_to(run.nodes[0]);
+    run.defer_ms = PHASE_MS;
+    send_as(3, 0, true);
+    mesh_test_settle();
+    run.stay_ms = 5 * PHASE_MS;
+    send_as(3, 0, false);
+    mesh_test_settle();
+    move_all_to(run.nodes[1]);
+    move_all_to(run.nodes[0]);
+    move_twice();
+    run.stay_ms = SLOW_MS; /* before the reply */
+    cast_for_a_while(3, 0);
+    assert_true(end() && run.moves > 0);
+}
+
 static void a_recall_has_a_deadline(void **state)
 {
     mesh_node *holder;
@@ -416,6 +486,7 @@ int main(void)
         cmocka_unit_test(order_holds_while_busy_receivers_move),
         cmocka_unit_test(order_and_states_hold_with_a_slow_store),
         cmocka_unit_test(casts_outlast_a_long_handler_that_moves),
+        cmocka_unit_test(a_second_release_waits_for_admitted_requests),
         cmocka_unit_test(a_recall_has_a_deadline),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
