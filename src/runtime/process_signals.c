@@ -25,8 +25,9 @@
 
 enum { PROCESS_RESAVE_TICKS = 448 }; /* a minute */
 
-/* Saves an idle process for its passivation. False: that has failed, so it must stay. Until it handles a message, the
- * next attempt would probably fail too, and is delayed. */
+/* Saves an idle process for its passivation. Returns false if the process must stay, for one of two reasons:
+ * - The save has failed. Until the process handles a message, the next attempt would probably fail too, and is delayed.
+ * - Requests have arrived during the save, and the shard has left. No new activation could handle them here. */
 static bool process_save_idle(struct coroutine *c, struct actor *a, struct wait_group *group)
 {
     const struct state_ops *kind = a->class->state_ops;
@@ -34,10 +35,12 @@ static bool process_save_idle(struct coroutine *c, struct actor *a, struct wait_
     if (failed > atomic_load_explicit(&a->last_use, memory_order_relaxed) && tick_now() - failed < PROCESS_RESAVE_TICKS)
         return false;
     wait_group_begin_end(group);
-    if (kind->save == NULL || kind->save(c, a, false))
+    const bool saved = kind->save == NULL || kind->save(c, a, false);
+    if (saved && (!route_has_ordered_requests(a) || shard_is_held(a->class->capability, a->shard)))
         return true;
     wait_group_cancel_end(group);
-    relations_of(a)->unsaved_tick = tick_now();
+    if (!saved)
+        relations_of(a)->unsaved_tick = tick_now();
     return false;
 }
 

@@ -18,12 +18,12 @@
 #include "property/slow_store.h"
 
 enum { NODES = 4, IDS = 6, SHARDS = 4, ROUNDS = 200, BURST = 6 };
-enum { SLOW_MS = 400, STORE_MS = 300, DELAY_MS = 80, CALM_MS = 20000, PATIENCE_MS = 60000 };
+enum { SLOW_MS = 400, STORE_MS = 300, DELAY_MS = 80, IDLE_MS = 2000, CALM_MS = 20000, PATIENCE_MS = 60000 };
 
 /* The first node never gives up the capability, so every message has a receiver. */
 enum change { OFFER, OFFER_TOO, TAKE_AWAY, DRAIN, DELAY, PASSIVATE, RESTART, CHANGES };
 
-enum variant { IDLE, BUSY, BUSY_WITH_STORE };
+enum variant { IDLE, IDLE_WITH_STORE, BUSY, BUSY_WITH_STORE };
 
 struct receiver_state {
     mesh_from owed;
@@ -47,6 +47,7 @@ static struct run {
     int open_calls[NODES];
     uint32_t stay_ms;  /* the next handler takes so long */
     uint32_t defer_ms; /* the next call's reply is deferred so long */
+    uint32_t store_ms; /* the next save or load takes so long */
     int moves, faults, unanswered;
 } run;
 
@@ -150,7 +151,9 @@ static int restore(mesh_process *self, void *state, mesh_term saved)
 
 static struct stored *stored_after_a_delay(const mesh_store_key *key)
 {
-    slow_store_wait(below(2) == 0 ? 0 : below(STORE_MS));
+    const uint32_t ms = run.slow && below(2) != 0 ? below(STORE_MS) : run.store_ms;
+    run.store_ms = 0;
+    slow_store_wait(ms);
     return &run.stored[*(const char *)key->id.data - 'a'];
 }
 
@@ -206,6 +209,7 @@ static void start(uint32_t i)
     const mesh_module receiver = {.size = sizeof receiver,
                                   .name = "Receiver",
                                   .state_size = sizeof(struct receiver_state),
+                                  .idle_timeout_ms = run.has_store && !run.slow ? IDLE_MS : 0,
                                   .handle_call = take_call,
                                   .handle_cast = take_cast,
                                   .handle_info = pay,
@@ -309,7 +313,10 @@ static void check_complete(void)
 
 static void begin(uint64_t seed, enum variant variant)
 {
-    run = (struct run){.seed = seed, .random = seed, .slow = variant != IDLE, .has_store = variant == BUSY_WITH_STORE};
+    run = (struct run){.seed = seed,
+                       .random = seed,
+                       .slow = variant == BUSY || variant == BUSY_WITH_STORE,
+                       .has_store = variant == IDLE_WITH_STORE || variant == BUSY_WITH_STORE};
     mesh_test_begin(seed);
     for (uint32_t i = 0; i < NODES; i++)
         start(i);
@@ -458,6 +465,23 @@ static void a_second_release_waits_for_admitted_requests(void **state)
     assert_true(end() && run.moves > 0);
 }
 
+static void a_request_that_arrives_during_a_passivation_keeps_its_place(void **state)
+{
+    (void)state;
+    begin(1, IDLE_WITH_STORE);
+    move_all_to(run.nodes[0]);
+    send_as(3, 0, false);
+    mesh_test_settle();
+    run.store_ms = 3 * PHASE_MS;
+    mesh_test_advance(PHASE_MS);
+    assert_int_equal(run.store_ms, 0); /* the save has begun */
+    send_as(3, 0, false);
+    mesh_test_settle();
+    move_twice();
+    cast_for_a_while(3, 0);
+    assert_true(end() && run.moves > 0);
+}
+
 static void a_recall_has_a_deadline(void **state)
 {
     mesh_node *holder;
@@ -487,6 +511,7 @@ int main(void)
         cmocka_unit_test(order_and_states_hold_with_a_slow_store),
         cmocka_unit_test(casts_outlast_a_long_handler_that_moves),
         cmocka_unit_test(a_second_release_waits_for_admitted_requests),
+        cmocka_unit_test(a_request_that_arrives_during_a_passivation_keeps_its_place),
         cmocka_unit_test(a_recall_has_a_deadline),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
