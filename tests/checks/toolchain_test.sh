@@ -21,7 +21,7 @@ for folder in tests tests/chaos examples bench; do : >"$project/$folder/CMakeLis
 : >"$project/cmake/install.cmake"
 echo 'int main(void) { int unused; return 0; }' >"$project/src/warns.c"
 cat >"$project/src/CMakeLists.txt" <<'CMAKE'
-foreach(name static shared objects cli shell http bench benchmark)
+foreach(name static shared objects cli shell http gateway bench benchmark)
     add_library(mesh_${name} OBJECT warns.c)
     target_link_libraries(mesh_${name} PRIVATE mesh_flags)
 endforeach()
