@@ -65,12 +65,18 @@ static void export_and_compare(const char *store)
     assert_int_equal(rename(folder_path("exported.jsonl"), folder_path("given.jsonl")), 0);
 }
 
+static void remove_store(const char *store, const char *journal)
+{
+    assert_int_equal(unlink(folder_path(store)), 0);
+    assert_int_equal(unlink(folder_path(journal)), 0);
+}
+
 static void move_there_and_back(void)
 {
     server_ask("SET client_min_messages=warning; DROP SCHEMA public CASCADE; CREATE SCHEMA public");
     run_mesh("import", "given.jsonl", "first.db", NULL);
     export_and_compare("first.db");
-    assert_int_equal(unlink(folder_path("first.db")), 0);
+    remove_store("first.db", "first.db.journal");
     run_mesh("import", "given.jsonl", NULL, NULL);
     export_and_compare(NULL);
     run_mesh("import", "given.jsonl", "second.db", NULL);
@@ -131,11 +137,8 @@ static void a_table_goes_there_and_back(void **state)
 {
     (void)state;
     move_table(rounds_of(100, 1000000), 100);
-    if (rounds_of(0, 1) > 0) {
-        assert_int_equal(unlink(folder_path("second.db")), 0);
-        unlink(folder_path("second.db.journal"));
-        move_table(1000, 1000000);
-    }
+    remove_store("second.db", "second.db.journal");
+    move_table(rounds_of(2, 1000), 1000000);
 }
 
 int main(void)
