@@ -48,7 +48,8 @@ browser_tools="chromium $javascript_tools"
 manual="mandoc"
 
 # The network namespaces of the scenarios.
-chaos="iproute2 nftables postgresql libpq5 pgbouncer"
+# libmicrohttpd-dev: commit 0d41853, which the scenario upgrade builds
+chaos="iproute2 nftables postgresql libpq5 pgbouncer libmicrohttpd-dev"
 chaos_tools="ip nft"
 
 # What runs the nodes in Elixir.
