@@ -90,7 +90,7 @@ static bool route_is_cycle(struct runtime *rt, struct actor *a, const struct mes
 /* Whether m must not be behind the release that ends its process. Such a request would have to be forwarded, and the
  * sender's next one could overtake it on a direct route. The call of a suspended handler is exempt: its sender sends
  * nothing more before the reply, and cycles are found only in mailboxes (deadlock.h). */
-static bool route_must_precede_release(const struct message *m)
+static bool route_is_ordered(const struct message *m)
 {
     return m->kind <= MESSAGE_CAST && !m->by_pid && !m->conflict && m->chain_count == 0;
 }
@@ -99,13 +99,13 @@ static bool route_must_precede_release(const struct message *m)
  * or sees ACTOR_AWAITED. */
 static OFF_PATH bool route_is_closed_to(struct actor *a, const struct message *m)
 {
-    return route_must_precede_release(m) &&
+    return route_is_ordered(m) &&
            (atomic_fetch_or_explicit(&a->flags, ACTOR_AWAITED, memory_order_relaxed) & ACTOR_CLOSED) != 0;
 }
 
-static bool route_any_must_precede_release(const struct message *list)
+static bool route_any_is_ordered(const struct message *list)
 {
-    while (list != NULL && !route_must_precede_release(list))
+    while (list != NULL && !route_is_ordered(list))
         list = (const struct message *)list->item.next;
     return list != NULL;
 }
@@ -113,8 +113,7 @@ static bool route_any_must_precede_release(const struct message *list)
 bool route_has_ordered_requests(const struct actor *a)
 {
     const struct message *inbox = atomic_load_explicit(&a->inbox, memory_order_acquire);
-    return route_any_must_precede_release(a->pending) ||
-           (!inbox_is_empty(inbox) && route_any_must_precede_release(inbox));
+    return route_any_is_ordered(a->pending) || (!inbox_is_empty(inbox) && route_any_is_ordered(inbox));
 }
 
 void route_reopen(struct runtime *rt, struct actor *a)
