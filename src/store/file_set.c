@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "base/alloc.h"
+#include "store/engine.h"
 #include "store/journal.h"
 #include "store/record.h"
 #include "store/sqlite.h"
@@ -85,6 +86,13 @@ static bool file_set_lacks_checkpoint(const struct image *image)
     return false;
 }
 
+/* Whether the last commit of the -wal file may be torn, and can be dropped without a silent loss. That holds for the
+ * table since format 3: either the journal still has the merged commits, or the files are refused as mismatched. */
+static bool file_set_may_drop_last_commit(const struct file_database *d)
+{
+    return d->image.frames.may_be_torn && d->store_page == STATES_ROOT_STORE && d->in_main.id != 0;
+}
+
 static enum file_fault file_set_find_fault(struct file_database *d, bool is_table)
 {
     struct image *image = &d->image;
@@ -128,6 +136,8 @@ static int file_set_read_database(struct file_database *d, const char *path, boo
         d->in_main = file_set_read_row(image, d->store_page);
     d->is_unfinished = image_read(image, d->store_page, head) == VFS_PAGE_UNFINISHED;
     image->skips_wal = false;
+    if (file_set_may_drop_last_commit(d) && !wal_assume_torn(image->wal, &image->frames))
+        return store_explain(why, "%s-wal: out of memory", image->path);
     if (image->frames.count > 0)
         d->row = file_set_read_row(image, d->store_page);
     else

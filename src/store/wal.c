@@ -161,23 +161,22 @@ static bool wal_has_one_wrong_bit(const struct wal_walk *w, bool *in_mark)
 /* A commit interrupted by a power cut may lack any of its frames, so one commit that ends at or after the invalid frame
  * is no evidence of damage. Two are, and so is one with a single flipped bit. A flipped bit without a commit is not: a
  * kill can leave a new frame header in front of an older, nearly identical page. */
-static bool wal_is_damaged(FILE *file, uint64_t *offset)
+static void wal_check(FILE *file, struct wal_index *index)
 {
     struct wal_walk *w = must_calloc(1, sizeof *w);
     w->file = file;
-    unsigned commits = 0, needed = 2;
     bool ends, ours, in_mark;
     if (!wal_begin(w)) {
-        *offset = 0;
-        commits = wal_has_lost_head(w) ? 2 : 0;
-    } else if (wal_find_damage(w, offset, &ends)) {
-        needed = wal_has_one_wrong_bit(w, &in_mark) ? 1 : 2;
-        commits = ends || in_mark;
-        for (enum wal_kind kind = WAL_PAGE; kind != WAL_END && commits < needed; commits += kind == WAL_COMMIT)
+        index->is_damaged = wal_has_lost_head(w);
+    } else if (wal_find_damage(w, &index->damage_offset, &ends)) {
+        const bool has_wrong_bit = wal_has_one_wrong_bit(w, &in_mark);
+        unsigned commits = ends;
+        for (enum wal_kind kind = WAL_PAGE; kind != WAL_END && commits < 2; commits += kind == WAL_COMMIT)
             kind = wal_next(w, &ours);
+        index->may_be_torn = commits < 2 && has_wrong_bit && (commits > 0 || in_mark);
+        index->is_damaged = commits >= 2 || index->may_be_torn;
     }
     free(w);
-    return commits >= needed;
 }
 
 /* ---- The index ---- */
@@ -212,10 +211,8 @@ static bool wal_list_frames(struct wal_walk *w, struct wal_index *index)
     return true;
 }
 
-bool wal_read_index(FILE *file, struct wal_index *index)
+static bool wal_fill_index(FILE *file, struct wal_index *index)
 {
-    *index = (struct wal_index){0};
-    index->is_damaged = wal_is_damaged(file, &index->damage_offset);
     struct wal_walk *w = must_calloc(1, sizeof *w);
     w->file = file;
     rewind(file);
@@ -230,6 +227,20 @@ bool wal_read_index(FILE *file, struct wal_index *index)
     if (index->count > 0)
         qsort(index->items, index->count, sizeof *index->items, wal_compare_frames);
     return ok;
+}
+
+bool wal_read_index(FILE *file, struct wal_index *index)
+{
+    *index = (struct wal_index){0};
+    wal_check(file, index);
+    return wal_fill_index(file, index);
+}
+
+bool wal_assume_torn(FILE *file, struct wal_index *index)
+{
+    index->is_damaged = index->may_be_torn = false;
+    index->count = 0;
+    return wal_fill_index(file, index);
 }
 
 size_t wal_count_up_to(const struct wal_index *index, uint32_t page)

@@ -24,15 +24,21 @@ struct wal_index {
     size_t count, capacity;
     bool has_head;
     /* The header or the frame at damage_offset is invalid in a way that an interrupted write cannot explain: a complete
-     * commit has one flipped bit, or complete commits follow it. A last commit that lacks only a one-bit write is
-     * indistinguishable from damage, and counts as damage. */
+     * commit has one flipped bit, or complete commits follow it. */
     bool is_damaged;
+    /* The only evidence of damage is a flipped bit in the last commit. A lost write can change the checksum in the same
+     * way, especially one that changes only a few small counters, because SQLite's checksum is linear. */
+    bool may_be_torn;
     uint64_t damage_offset;
 };
 
 /* Lists the frames of the commits that SQLite would recover. In a damaged file it lists all frames that belong to the
  * file's header, and the caller must verify the data by other means. Returns false if memory is exhausted. */
 bool wal_read_index(FILE *file, struct wal_index *index);
+
+/* Lists the frames again, as SQLite would recover them, and clears is_damaged. For a caller that detects the loss of
+ * the last commit by other means. Returns false if memory is exhausted. */
+bool wal_assume_torn(FILE *file, struct wal_index *index);
 
 /* Returns the number of frames of the pages up to and including `page`. */
 size_t wal_count_up_to(const struct wal_index *index, uint32_t page);

@@ -13,6 +13,8 @@
 #include <unistd.h>
 
 #include "rounds.h"
+#include "store/vfs.h"
+#include "store/wal.h"
 #include "unit/check.h"
 #include "unit/store/disk.h"
 #include "unit/store/folder.h"
@@ -228,6 +230,14 @@ static void make_moments(void)
     stop_recording();
 }
 
+static void free_moments(void)
+{
+    for (size_t i = 0; i < FILES; i++)
+        while (version_counts[i] > 0)
+            free(versions[i][--version_counts[i]].bytes);
+    moment_count = 0;
+}
+
 /* Returns whether the combination opens. */
 static bool judge(const struct moment *m, bool rescues)
 {
@@ -280,9 +290,47 @@ static void every_combination_is_complete_or_refused(void **state)
             m.of[i] = rest % version_counts[i];
         judge(&m, false);
     }
-    for (size_t i = 0; i < FILES; i++)
-        while (version_counts[i] > 0)
-            free(versions[i][--version_counts[i]].bytes);
+    free_moments();
+}
+
+/* Returns the offset of the last committed page in a -wal file, or 0. */
+static size_t find_last_page(const struct version *wal)
+{
+    struct wal_index index;
+    size_t last = 0;
+    if (wal->len == 0)
+        return 0;
+    FILE *file = fmemopen(wal->bytes, wal->len, "rb");
+    assert_true(wal_read_index(file, &index));
+    for (size_t i = 0; i < index.count; i++)
+        last = index.items[i].offset > last ? index.items[i].offset : last;
+    free(index.items);
+    fclose(file);
+    return last;
+}
+
+/* A power cut during a merge can leave the same checksum error, so the store opens if the journal can repeat it. */
+static void a_wrong_bit_in_the_last_merge_loses_nothing(void **state)
+{
+    (void)state;
+    size_t opened = 0, refused = 0;
+    make_moments();
+    for (size_t i = 0; i < moment_count; i++) {
+        const struct version *wal = &versions[1][moments[i].of[1]];
+        const size_t page = find_last_page(wal);
+        if (page == 0 || wal->promised == 0)
+            continue;
+        uint8_t *byte = wal->bytes + page + draw() % VFS_PAGE_BYTES;
+        const uint8_t intact = *byte;
+        *byte ^= (uint8_t)(1U << draw() % 8);
+        if (judge(&moments[i], false))
+            opened++;
+        else
+            refused++;
+        *byte = intact;
+    }
+    assert_true(opened > 0 && refused > 0);
+    free_moments();
 }
 
 /* ---- What people do ---- */
@@ -505,6 +553,7 @@ int main(void)
     disk_install();
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(every_combination_is_complete_or_refused, set_up, folder_remove),
+        cmocka_unit_test_setup_teardown(a_wrong_bit_in_the_last_merge_loses_nothing, set_up, folder_remove),
         cmocka_unit_test_setup_teardown(the_two_databases_alone_are_refused, set_up, folder_remove),
         cmocka_unit_test_setup_teardown(a_backup_opens_only_without_the_old_files, set_up, folder_remove),
         cmocka_unit_test_setup_teardown(a_backup_does_not_remove_its_source, set_up, folder_remove),
