@@ -20,11 +20,12 @@
 #include "remote/remote.h"
 #include "system/distribution/beam.h"
 #include "unit/join/nodes.h"
+#include "workers.h"
 
 #define C_NODE "c@127.0.0.1"
 #define B_NODE "va@127.0.0.1"
 
-enum { CALLS = 1000, TICKTIME_S = 4, ROUNDS = 3, ROUNDS_MAX = 12 };
+enum { CALLS = 1000, TICKTIME_S = 4, ROUNDS = 3, ROUNDS_PER_WORKER = 2, ROUNDS_EXTRA = 8 };
 
 /* ---- The C node ---- */
 
@@ -291,10 +292,12 @@ static bool grows(const struct growth *g)
     return g->least > 4 * CALLS;
 }
 
-/* More rounds than ROUNDS show that what has grown in each of them was kept for later. */
+/* Rounds continue while each has grown, up to a limit. The limit rises with the workers, because each one allocates its
+ * tables and fills its malloc cache only when a round happens to use it. */
 static bool has_more(const struct growth *g, int round)
 {
-    return round <= ROUNDS || (grows(g) && round <= ROUNDS_MAX);
+    const int limit = ROUNDS_EXTRA + ROUNDS_PER_WORKER * (int)workers_or(2);
+    return round <= ROUNDS || (grows(g) && round <= limit);
 }
 
 static void assert_nothing_leaks(const struct growth *g)
