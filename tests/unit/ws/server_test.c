@@ -379,13 +379,16 @@ static void an_identity_limits_topics_and_ends_the_socket(void **state)
 
 /* ---- Limits ---- */
 
+/* The count can still rise while /metrics is fetched, so it is read before and after. */
 static void was_reached(struct world *w, enum ws_limit limit)
 {
-    char line[128];
-    assert_true(ws_limit_count(sockets, limit) > 0);
-    snprintf(line, sizeof line, "\nmesh_socket_limit_reached_total{limit=\"%s\"} %ju\n", ws_limit_name(limit),
-             (uintmax_t)ws_limit_count(sockets, limit));
-    answers(w, "GET /metrics", "", 200, line);
+    char name[128];
+    const uint64_t before = ws_limit_count(sockets, limit);
+    assert_true(before > 0);
+    snprintf(name, sizeof name, "\nmesh_socket_limit_reached_total{limit=\"%s\"} ", ws_limit_name(limit));
+    answers(w, "GET /metrics", "", 200, name);
+    const uint64_t reported = strtoull(strstr(w->body, name) + strlen(name), NULL, 10);
+    assert_in_range(reported, before, ws_limit_count(sockets, limit));
 }
 
 static void sockets_are_limited_per_node_and_subject(void **state)
