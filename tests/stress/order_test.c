@@ -1,39 +1,59 @@
 /* Stress test with real threads: casts and calls from one thread to one id are handled in order while shards move.
  *
  * Threads on three nodes send numbered casts and occasional calls. One node always has the capability, one unregisters
- * and registers it, and one never has it. A fourth node joins and stops. */
+ * and registers it, and one never has it. A fourth node joins and stops.
+ *
+ * The manual lets a cast be overtaken after RECALL_WAIT_MS, and dropped after CAST_WAIT_MS. An overloaded machine
+ * reaches these deadlines, so the test exempts a message of that age. tests/property/order_test.c covers them in
+ * virtual time. */
 #include "unit/node/memnet.h"
 
 #include <sched.h>
 
 #include "base/perturb.h"
+#include "node/recalls.h"
 
 enum { SHARDS = 16, IDS = 8, SENDERS = 3 };
-#ifdef MESH_PERTURB /* a sanitizer must not make a queue of casts outlast the deadline of a recall */
+#ifdef MESH_PERTURB /* short queues rarely outlast the deadline of a recall, even with a sanitizer */
 enum { BURST = 40, ROUNDS = 8 };
 #else
 enum { BURST = 600, ROUNDS = 12 };
 #endif
 enum { KEEPS, CHANGES, SENDS, RESTARTS };
+enum { CLOCK_SLACK_MS = 100 };
 
 static struct sender {
     mesh_node *node;
     pthread_t thread;
     _Atomic int bursts;
     int64_t sent[IDS];
-    _Atomic int64_t handled[IDS];
+    int64_t sent_ms[IDS];         /* when the latest message was sent */
+    _Atomic int64_t handled[IDS]; /* the highest number */
 } senders[SENDERS];
 
 static _Atomic bool ends;
-static _Atomic int misplaced, refused;
+static _Atomic int misplaced, overdue, refused;
+
+/* Counts a message that was skipped, or handled after a later one. */
+static void count_misplaced(int64_t sent_ms)
+{
+    atomic_fetch_add((int64_t)now_ms() - sent_ms >= RECALL_WAIT_MS - CLOCK_SLACK_MS ? &overdue : &misplaced, 1);
+}
+
+/* The sender, the id, the message's number, and the times at which it and its predecessor were sent. */
+#define NUMBERED "{~i, ~i, ~i, ~i, ~i}"
 
 static int take_cast(mesh_process *self, void *state, mesh_term message)
 {
-    int64_t sender = 0, id = 0, number = 0;
+    int64_t sender = 0, id = 0, number = 0, sent_ms = 0, previous_ms = 0;
     (void)self, (void)state;
-    const int rc = mesh_match(message, "{~i, ~i, ~i}", &sender, &id, &number);
-    if (atomic_exchange(&senders[sender].handled[id], number) != number - 1)
-        atomic_fetch_add(&misplaced, 1);
+    const int rc = mesh_match(message, NUMBERED, &sender, &id, &number, &sent_ms, &previous_ms);
+    struct sender *s = &senders[sender];
+    int64_t highest = atomic_load(&s->handled[id]);
+    while (highest < number && !atomic_compare_exchange_weak(&s->handled[id], &highest, number))
+        continue;
+    if (number != highest + 1)
+        count_misplaced(number > highest ? previous_ms : sent_ms);
     return rc;
 }
 
@@ -51,9 +71,11 @@ static void send_one(struct sender *s, int id, bool call)
     const mesh_request to = {
         .module = "Receiver", .capability = "test", .id = {&"abcdefgh"[id], 1}, .timeout_ms = PATIENCE_MS};
     const int64_t sender = s - senders, number = ++s->sent[id];
+    const int64_t previous_ms = s->sent_ms[id], sent_ms = (int64_t)now_ms();
     mesh_result result;
-    const int rc = call ? mesh_callf(s->node, &to, &result, "{~i, ~i, ~i}", sender, (int64_t)id, number)
-                        : mesh_castf(s->node, &to, "{~i, ~i, ~i}", sender, (int64_t)id, number);
+    s->sent_ms[id] = sent_ms;
+    const int rc = call ? mesh_callf(s->node, &to, &result, NUMBERED, sender, (int64_t)id, number, sent_ms, previous_ms)
+                        : mesh_castf(s->node, &to, NUMBERED, sender, (int64_t)id, number, sent_ms, previous_ms);
     if (call)
         mesh_result_release(&result);
     atomic_fetch_add(&refused, rc != MESH_OK);
@@ -140,6 +162,8 @@ static void order_holds_while_nodes_join_and_leave(void **state)
     for (int i = SENDERS; i-- > 0;)
         assert_int_equal(mesh_node_stop(nodes[i]), MESH_OK);
     memnet_destroy(net);
+    if (atomic_load(&overdue) > 0)
+        print_message("%d messages were exempt because their deadline had passed\n", atomic_load(&overdue));
     assert_int_equal(atomic_load(&refused), 0);
     assert_int_equal(atomic_load(&misplaced), 0);
 }
