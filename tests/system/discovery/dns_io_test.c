@@ -200,7 +200,6 @@ static void nxdomain_for_a_search_domain_name_removes_nothing(void **state)
     begin_search(&c, OWN);
     await_seen(&c, 0);
     logged[0] = '\0';
-    const uint64_t cut = count(&c, "answers_cut"); /* 1 if dnsmasq came up between the lookups of two domains */
     dnsmasq_hosts(&c.dns, "");
     while (strstr(logged, "no records") == NULL)
         stage_step(&c.stage);
@@ -209,7 +208,7 @@ static void nxdomain_for_a_search_domain_name_removes_nothing(void **state)
     await_seen(&c, 0);
     assert_logged_once("INFO DNS name has no records name=game\n");
     assert_null(strstr(logged, "WARN"));
-    assert_int_equal(count(&c, "answers_cut"), cut);
+    assert_int_equal(count(&c, "answers_cut"), 0);
     dnsmasq_hosts(&c.dns, "127.0.0.3 game.b.test\n");
     await_gone(&c, 0);
     close_scene(&c);
@@ -256,7 +255,7 @@ static void a_missing_address_family_is_no_failure(void **state)
         begin_search(&c, "game@somewhere.test");
         while (c.stage.world.all_seen == 0)
             stage_step(&c.stage);
-        await(&c, "questions_asked", 4); /* the server has started, and earlier queries have ended */
+        await(&c, "questions_asked", 4); /* earlier queries have ended */
         const uint64_t failed = count(&c, "questions_failed");
         await(&c, "questions_asked", 8);
         assert_int_equal(count(&c, "questions_failed"), failed);

@@ -3,6 +3,7 @@
 
 #include <arpa/inet.h>
 #include <fcntl.h>
+#include <poll.h>
 #include <pwd.h>
 #include <signal.h>
 #include <stdio.h>
@@ -87,18 +88,39 @@ static void run(const struct dnsmasq *d, const char *const *more, const char *us
     _exit(127);
 }
 
+/* Repeats a query until dnsmasq replies. A lookup that began earlier could fail for one search domain and succeed for
+ * the next. dnsmasq installs its SIGHUP handler and reads the hosts file before its first reply. */
+static void await_reply(struct dnsmasq *d)
+{
+    enum { RETRY_MS = 5, TRIES = 6000 };
+    static const uint8_t query[] = {0, 1, 1, 0, 0, 1, 0, 0, 0, 0, 0, 0, 1, 'x', 0, 0, 1, 0, 1}; /* x. IN A */
+    const struct sockaddr_in to = {
+        .sin_family = AF_INET, .sin_port = htons(d->port), .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
+    struct pollfd reply = {.fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0), .events = POLLIN};
+    assert_true(reply.fd >= 0);
+    for (int i = 0; i < TRIES; i++) {
+        assert_int_equal(sendto(reply.fd, query, sizeof query, 0, (const struct sockaddr *)&to, sizeof to),
+                         sizeof query);
+        if (poll(&reply, 1, RETRY_MS) == 1) {
+            close(reply.fd);
+            return;
+        }
+        if (waitpid(d->pid, NULL, WNOHANG) == d->pid)
+            fail_msg("dnsmasq exited at its start: is dnsmasq-base installed?");
+    }
+    fail_msg("dnsmasq did not reply within %d ms", RETRY_MS * TRIES);
+}
+
 void dnsmasq_start(struct dnsmasq *d, const char *const *more)
 {
     assert_int_equal(d->pid, 0);
     const struct passwd *user = getpwuid(getuid());
     assert_non_null(user);
-    /* An early dnsmasq_hosts must not end it. It installs its own handler before it reads the file. */
-    void (*const before)(int) = signal(SIGHUP, SIG_IGN);
     d->pid = fork();
     assert_true(d->pid >= 0);
     if (d->pid == 0)
         run(d, more, user->pw_name);
-    signal(SIGHUP, before);
+    await_reply(d);
 }
 
 void dnsmasq_hosts(struct dnsmasq *d, const char *lines)
@@ -126,7 +148,7 @@ void dnsmasq_stop(struct dnsmasq *d)
     assert_int_equal(waitpid(d->pid, &status, 0), d->pid);
     d->pid = 0;
     if (WIFEXITED(status))
-        fail_msg("dnsmasq ended by itself, with %d: is dnsmasq-base installed?", WEXITSTATUS(status));
+        fail_msg("dnsmasq exited with status %d", WEXITSTATUS(status));
 }
 
 void dnsmasq_close(struct dnsmasq *d)

@@ -16,8 +16,7 @@ struct dnsmasq {
 /* Chooses the port and starts no server; a failure ends the test, as in all of these. */
 void dnsmasq_open(struct dnsmasq *d);
 
-/* Starts it with what is in the file, and with more options, which end in NULL; NULL: none. It answers a little later.
- */
+/* Starts the server and waits until it answers. `more` is NULL or a NULL-terminated list of further options. */
 void dnsmasq_start(struct dnsmasq *d, const char *const *more);
 
 /* Replaces the addresses; a server that runs reads them a little later. */
