@@ -65,7 +65,7 @@ test-browser: ## Test every screen of the dashboard in a browser
 test-clients: ## Test the gateway with real clients from npm
 	@scripts/test-clients.sh
 
-chaos: ## Inject faults into real clusters for an hour, and run the long tests
+chaos: ## Inject faults into real clusters, and run the long tests; about two hours
 	@scripts/chaos.sh
 	@scripts/seeds.sh
 
