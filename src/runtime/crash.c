@@ -206,10 +206,10 @@ static struct coroutine *crash_culprit(const struct thread_slot *thread, int num
 }
 
 /* The first crashed thread ends the program after its drain. Later ones must not cut that short, whatever they are. */
-static void crash_await_turn(const struct coroutine *culprit)
+static void crash_await_turn(const struct coroutine *culprit, bool first)
 {
     const uint64_t until_ns = clock_now_ns() + (uint64_t)(CRASH_DRAIN_MS + 2 * CRASH_GRACE_MS) * 1000000;
-    if (!atomic_exchange_explicit(&crash_installed.crashed, true, memory_order_relaxed)) {
+    if (first) {
         if (culprit != NULL)
             crash_await_drain(culprit->self.runtime);
         atomic_store_explicit(&crash_installed.ending, true, memory_order_relaxed);
@@ -231,9 +231,11 @@ static void crash_on_signal(int number, siginfo_t *info, void *context)
     crash_report(number, index, info);
     struct thread_slot *thread = thread_slot_current();
     struct coroutine *culprit = crash_culprit(thread, number, info);
+    /* Decided before the drain starts: a crash in the drain must not replace this one in the exit status and core. */
+    const bool first = !atomic_exchange_explicit(&crash_installed.crashed, true, memory_order_relaxed);
     if (culprit != NULL)
         crash_request_drain(culprit, thread, crash_signals[index].name);
-    crash_await_turn(culprit);
+    crash_await_turn(culprit, first);
     sigaction(number, &crash_installed.before[index], NULL);
     /* A fault recurs when its instruction is retried, with the right address for the next handler or the core dump. A
      * signal that was sent must be sent again; it stays blocked until we return. */

@@ -66,7 +66,8 @@ if(MESH_SANITIZE STREQUAL "") # sanitizers open files themselves, and catch sign
     mesh_add_test(system cli_stop 1800 ${CMAKE_CURRENT_SOURCE_DIR}/cli_stop_test.sh $<TARGET_FILE:mesh> $<TARGET_FILE:slow>
         $<TARGET_FILE:faulty>)
 endif()
-mesh_test(system crash_handover crash_handover_test.c throw.cpp ../unit/join/nodes.c ../unit/api/agent.c)
+mesh_test(system crash_handover crash_handover_test.c throw.cpp ../unit/join/nodes.c ../unit/api/agent.c STATIC)
+target_link_options(system_crash_handover PRIVATE -Wl,--wrap=pthread_mutex_unlock)
 foreach(build fragile mended) # without build ids, so that their code is hashed instead
     add_library(${build} MODULE fragile.c)
     target_include_directories(${build} PRIVATE ${PROJECT_SOURCE_DIR}/include)

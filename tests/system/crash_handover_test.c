@@ -28,6 +28,29 @@ static atomic_bool store_hangs;
 
 void throw_uncaught(void); /* throw.cpp */
 
+/* ---- Preemption of a crashed thread ---- */
+
+enum { REPORT_MS = 200 }; /* for a later crash to write its report; too little can only hide a fault */
+
+static _Thread_local volatile bool preempt_at_unlock;
+static atomic_bool trap_sprung;
+
+int __real_pthread_mutex_unlock(pthread_mutex_t *mutex);
+int __wrap_pthread_mutex_unlock(pthread_mutex_t *mutex);
+
+/* The signal handler's only unlock follows its request for the drain. Delays the thread there until the next crash. */
+int __wrap_pthread_mutex_unlock(pthread_mutex_t *mutex)
+{
+    const int rc = __real_pthread_mutex_unlock(mutex);
+    if (preempt_at_unlock) {
+        preempt_at_unlock = false;
+        while (!atomic_load(&trap_sprung)) /* the victim has an alarm */
+            wait_ns(1000000);
+        wait_ns(REPORT_MS * UINT64_C(1000000));
+    }
+    return rc;
+}
+
 /* ---- The module: a counter that crashes on request, but only on the victim ---- */
 
 struct cell {
@@ -54,8 +77,10 @@ static void fault(void *arg)
 
 static void spring(const struct cell *cell, const char *callback)
 {
-    if (is_victim && strcmp(cell->trap, callback) == 0)
+    if (is_victim && strcmp(cell->trap, callback) == 0) {
+        atomic_store(&trap_sprung, true);
         fault(NULL);
+    }
 }
 
 static int fault_in_task(mesh_node *of, void *arg)
@@ -122,7 +147,8 @@ static void crash_now(mesh_process *self, void *state, mesh_bytes how)
     mesh_task *task;
     if (is(how, "segfault"))
         fault(NULL);
-    if (is(how, "abort"))
+    preempt_at_unlock = is(how, "preempted_abort");
+    if (is(how, "abort") || is(how, "preempted_abort"))
         abort();
     if (is(how, "exception"))
         throw_uncaught();
@@ -583,13 +609,14 @@ static void a_crash_in_restore_costs_one_process(void **state)
     assert_quarantined(bad);
 }
 
-/* The second process crashes when the drain of the first takes its snapshot. */
+/* The second process crashes when the drain of the first takes its snapshot. The first signal ends the program, even if
+ * its thread is preempted while the drain starts. */
 static void a_second_crash_is_blamed_and_the_drain_continues(void **state)
 {
     (void)state;
     begin(&(struct setup){.workers = 1});
     assert_int_equal(call(second, "{:trap, :snapshot}", NULL), MESH_OK);
-    crash_in_call(bad, "{:crash, :abort}", MESH_ECRASHED, SIGABRT);
+    crash_in_call(bad, "{:crash, :preempted_abort}", MESH_ECRASHED, SIGABRT);
     assert_says(&victim.end, "mesh: crashed by SIGSEGV");
     assert_quarantined(bad);
     assert_quarantined(second);
