@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "actor/durable/delivery/letter_rows.h"
 #include "base/util/alloc.h"
 #include "base/util/array.h"
 #include "base/util/bytes.h"
@@ -82,6 +83,7 @@ static void rows_unlink(struct rows *rows, struct rows_entry *k)
     if (k->row.part == STORE_REMINDER)
         reminders_order_remove(&rows->reminders, &k->row);
     rows->key_bytes -= rows_key_bytes(&k->row);
+    rows->reservations -= letter_is_reservation(&k->row);
 }
 
 static void rows_remove(struct rows *rows, struct rows_entry *k)
@@ -103,6 +105,7 @@ static void rows_index(struct rows *rows, struct rows_entry *k)
     if (k->row.part == STORE_REMINDER)
         reminders_order_add(&rows->reminders, &k->row);
     rows->key_bytes += rows_key_bytes(&k->row);
+    rows->reservations += letter_is_reservation(&k->row);
 }
 
 /* Adds a copy of a row, even if its name exists. Returns NULL if out of memory. */

@@ -45,6 +45,7 @@ struct rows {
     struct rows_undo *undo;              /* being recorded, or NULL */
     bool incomplete;                     /* the store has more rows: evicted marks, or parts unknown to this release */
     bool keys_incomplete;                /* the store may have more keys */
+    uint32_t reservations;               /* of posts, among the attempts in the table */
     uint64_t key_bytes;                  /* of the names and values of the keys in the table */
 };
 

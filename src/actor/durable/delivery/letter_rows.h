@@ -42,6 +42,12 @@ enum letter_kind {
     LETTER_SUCCESSOR = 's', /* name and subject: as for LETTER_REMINDER */
 };
 
+static inline bool letter_is_reservation(const struct store_row *row)
+{
+    const char *name = row->name.data;
+    return row->part == STORE_ATTEMPT && row->name.len > 1 && name[0] == LETTER_INCOMING && name[1] == '\0';
+}
+
 /* Why a post is returned to its sender. */
 enum letter_return { LETTER_NOT_RETURNED, LETTER_CRASHED, LETTER_NOT_DURABLE, LETTER_TOO_BIG, LETTER_DROPPED };
 

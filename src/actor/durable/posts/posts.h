@@ -53,7 +53,7 @@ enum posts_event {
 /* The number of marks at which a process evicts the saved ones from memory. Tests lower it. */
 extern uint32_t posts_marks_cached;
 
-/* The limit on a receiver's reservations and other attempt rows. Tests lower it. */
+/* The limit on a receiver's reservations. Tests lower it. */
 extern uint32_t posts_reservations_max;
 
 /* Implements mesh_post with validated arguments, in the handler on c. Errors: MESH_ELIMIT, MESH_ENOMEM. */

@@ -160,7 +160,7 @@ static int posts_reserve(struct coroutine *c, struct message *m, mesh_bytes name
     struct gate *g = c->gate;
     int rc = MESH_OK;
     if (reservation->nonce == 0) {
-        if (rows_count(g->rows, STORE_ATTEMPT) >= posts_reservations_max)
+        if (g->rows != NULL && g->rows->reservations >= posts_reservations_max)
             return limit_refuse(c->self.runtime->limits, LIMIT_POSTS, MESH_EBUSY);
         reservation->nonce = posts_random_id(g->version.activation + g->step);
         rc = delivery_put_row(gate_rows(g), LETTER_INCOMING, name, reservation);

@@ -9,9 +9,11 @@
 #include <mesh.h>
 #include <mesh_test.h>
 
+#include "actor/durable/delivery/delivery.h"
 #include "actor/durable/posts/posts.h"
 #include "actor/durable/posts/posts_marks.h"
 #include "actor/durable/posts/posts_rows.h"
+#include "actor/durable/rows.h"
 #include "actor/runtime/actor.h"
 #include "actor/runtime/call/incoming.h"
 #include "actor/runtime/message/signals.h"
@@ -404,6 +406,24 @@ static void a_post_waits_at_the_limit_of_reservations(void **state)
     assert_handled("12");
 }
 
+static void other_attempt_rows_do_not_count_as_reservations(void **state)
+{
+    (void)state;
+    struct rows *rows = rows_create((struct siphash_key){0});
+    char name[POSTS_KEY_BYTES];
+    const mesh_bytes sender = mesh_str("sender"), reservation = posts_reservation_name(name, sender, 1);
+    const struct letter_attempt attempt = {.subject = 1};
+    assert_int_equal(delivery_put_row(rows, LETTER_OUTGOING, reservation, &attempt), MESH_OK);
+    assert_int_equal(delivery_put_row(rows, LETTER_INCOMING, sender, &attempt), MESH_OK);
+    assert_int_equal(rows->reservations, 0);
+    for (int i = 0; i < 2; i++)
+        assert_int_equal(delivery_put_row(rows, LETTER_INCOMING, reservation, &attempt), MESH_OK);
+    assert_int_equal(rows->reservations, 1);
+    assert_int_equal(delivery_drop_row(rows, LETTER_INCOMING, reservation), MESH_OK);
+    assert_int_equal(rows->reservations, 0);
+    rows_free(rows);
+}
+
 /* ---- The test plays a receiver whose replies are late ---- */
 
 static struct {
@@ -469,6 +489,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_delayed_release_spares_the_next_post_of_that_id, with_shared_store, end),
         cmocka_unit_test_setup_teardown(an_invalid_phase_is_rejected, with_shared_store, end),
         cmocka_unit_test_setup_teardown(a_post_waits_at_the_limit_of_reservations, with_shared_store, end),
+        cmocka_unit_test_setup_teardown(other_attempt_rows_do_not_count_as_reservations, with_shared_store, end),
         cmocka_unit_test_setup_teardown(a_late_nonce_is_ignored, with_shared_store, end),
         cmocka_unit_test_setup_teardown(a_late_acknowledgement_does_not_hide_a_refusal, with_shared_store, end),
     };
