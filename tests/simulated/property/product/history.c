@@ -5,6 +5,7 @@
 
 #include "actor/durable/delivery/letter_rows.h"
 #include "actor/durable/gate.h"
+#include "actor/durable/posts/posts.h"
 #include "base/util/bytes.h"
 #include "base/util/minmax.h"
 #include "simulated/property/fate.h"
@@ -302,6 +303,25 @@ static void on_snapshot(int process, uint32_t head)
     p->stored = head;
 }
 
+/* A delayed :reserve can create the reservation of a finished post again, with another nonce. That one stays, because
+ * the receiver cannot tell it from one whose sender is slow. So a tiny limit grows by its place. */
+static void on_reservation(mesh_bytes value)
+{
+    static struct {
+        uint64_t tag, nonce;
+    } seen[OPS_MAX];
+    struct letter_attempt saved;
+    uint32_t i = 0;
+    EXPECT(letter_decode_attempt(value, &saved) == MESH_OK, "a reservation is malformed");
+    while (i < history.reservation_count && seen[i].tag != saved.subject)
+        i++;
+    if (i == history.reservation_count)
+        seen[history.reservation_count++].tag = saved.subject;
+    else if (seen[i].nonce != saved.nonce)
+        posts_reservations_max++;
+    seen[i].nonce = saved.nonce;
+}
+
 void history_on_save(int node, const struct store_save *save, const struct memory *memory)
 {
     if (run.phase == PHASE_OVER || !bytes_equal(save->of.capability, mesh_str(CAPABILITY)))
@@ -323,4 +343,6 @@ void history_on_save(int node, const struct store_save *save, const struct memor
     for (const struct store_row *row = save->rows; row != NULL && row < save->rows + save->row_count; row++)
         if (row->part == STORE_DEAD_LETTER && row->value.data != NULL)
             on_dead_letter(process, row->value);
+        else if (letter_is_reservation(row) && row->value.data != NULL)
+            on_reservation(row->value);
 }

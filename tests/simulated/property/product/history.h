@@ -120,7 +120,7 @@ struct process {
 
 extern struct history {
     struct process processes[PROCESSES];
-    uint32_t op_count, version_count;
+    uint32_t op_count, version_count, reservation_count;
     uint32_t stops;          /* in progress */
     uint32_t lost_in_a_stop; /* an answered version; one of those stops must report that */
 } history;

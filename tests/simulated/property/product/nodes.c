@@ -46,8 +46,8 @@ enum { GLOBAL_LIMITS = sizeof global_limits / sizeof global_limits[0] };
 static void draw_limits(void)
 {
     static const uint32_t least[TRAITS] = {
-        [TINY_SUSPENDED] = 2, [TINY_PROCESSES] = 3, [TINY_SHARD] = 2,           [TINY_QUEUED_BYTES] = 8192,
-        [TINY_DUE_ITEMS] = 2, [TINY_POSTS] = 8,     [TINY_UNSAVED_BYTES] = 512, [TINY_WAITING_REQUESTS] = 2};
+        [TINY_SUSPENDED] = 2, [TINY_PROCESSES] = 3,       [TINY_SHARD] = 2,           [TINY_QUEUED_BYTES] = 8192,
+        [TINY_DUE_ITEMS] = 2, [TINY_UNSAVED_BYTES] = 512, [TINY_WAITING_REQUESTS] = 2};
     static uint32_t defaults[GLOBAL_LIMITS];
     for (int limit = FIRST_LIMIT; limit < FIRST_FAULT; limit++)
         tiny[limit] = run.has[limit] ? (least[limit] != 0 ? least[limit] : 1) * (1 + run_below(3)) : 0;
