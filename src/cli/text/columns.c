@@ -243,6 +243,7 @@ static void columns_print_cell(const struct columns_cell *cell, FILE *to, size_t
 
 void columns_print_within(const struct columns *t, FILE *to, bool colour, size_t max_width)
 {
+    assert(t->columns > 0);
     size_t *widths = must_calloc(t->columns, sizeof *widths);
     for (size_t i = 0; i < t->columns; i++)
         widths[i] = columns_width_of(t, i);

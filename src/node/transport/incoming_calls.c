@@ -5,6 +5,7 @@
  * can repeat, so a demonitor must also match the reference. */
 #include "node/transport/incoming_calls.h"
 
+#include <assert.h>
 #include <stdlib.h>
 
 #include "actor/runtime/scheduler/worker.h"
@@ -410,6 +411,7 @@ void incoming_expire(struct join *j, uint64_t now_ns)
     while (!list_is_empty(&late)) {
         struct incoming_entry *a = (struct incoming_entry *)late.next;
         list_remove(&a->in);
+        assert(late.next != &a->in);
         incoming_send_timeout(a);
         peer_release(a->peer);
         free(a);

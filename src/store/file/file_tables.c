@@ -1,4 +1,6 @@
 /* The file store's queries of tables and tags (tables.h). Each reads one view (file_view.h). Thread-safe. */
+#include <assert.h>
+
 #include "base/util/bytes.h"
 #include "base/util/load.h"
 #include "store/file/database/database_tables.h"
@@ -77,10 +79,11 @@ static void file_list_tags(struct file_view *view, const struct store_id *of, st
     struct query *q = view->query;
     struct store_row stored = {.part = DATABASE_TAG};
     struct sqlite3_stmt *rows = view->has_stored ? database_first_of_part(q, of, &stored) : NULL;
-    const struct unmerged_node *changes[FILE_VIEW_LAYERS];
+    const struct unmerged_node *changes[FILE_VIEW_LAYERS] = {0};
     for (int i = 0; i < view->layer_count; i++)
         changes[i] = unmerged_tree_first(view->layers[i].tags);
     for (;;) {
+        assert(view->layer_count <= FILE_VIEW_LAYERS && (stored.name.data != NULL || stored.name.len == 0));
         struct store_row tag = rows != NULL ? stored : (struct store_row){0};
         for (int i = view->layer_count - 1; i >= 0; i--) /* the newest wins */
             if (changes[i] != NULL && (tag.name.data == NULL || bytes_compare(changes[i]->name, tag.name) <= 0))

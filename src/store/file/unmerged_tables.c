@@ -54,7 +54,8 @@ static void unmerged_put_tag(struct unmerged *r, const struct unmerged_process *
     uint8_t bytes[TAG_KEY_MAX];
     struct unmerged_tables *t = p->tables;
     const struct unmerged_node *old = unmerged_tree_find(t->tags.root, name);
-    if (old != NULL && (old->value.data == NULL) == (value.data == NULL) && bytes_equal(old->value, value))
+    if (old != NULL && (old->value.data == NULL) == (value.data == NULL) &&
+        (value.data == NULL || bytes_equal(old->value, value)))
         return;
     if (old != NULL && old->value.data != NULL)
         unmerged_tree_remove(r, &r->tagged, tag_key_write(bytes, &p->of, name, old->value));

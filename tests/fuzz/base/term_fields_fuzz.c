@@ -7,7 +7,7 @@
 
 static void read_and_write(mesh_term term, bool is_valid)
 {
-    static const struct sample zero;
+    static const uint8_t zero[sizeof(struct sample)];
     struct sample s;
     mesh_reason why = {""};
     mesh_buf first, second;
@@ -15,7 +15,7 @@ static void read_and_write(mesh_term term, bool is_valid)
     mesh_buf_init(&first);
     mesh_buf_init(&second);
     if (mesh_struct_read(term, SAMPLE(&s), &why) != MESH_OK) {
-        if (why.text[0] == '\0' || memcmp(&s, &zero, sizeof s) != 0)
+        if (why.text[0] == '\0' || memcmp((const uint8_t *)&s, zero, sizeof s) != 0)
             abort();
     } else if (is_valid && (mesh_struct_build(&first, SAMPLE(&s), NULL) != MESH_OK ||
                             mesh_term_check(first.data, first.len, NULL, NULL) != MESH_OK ||

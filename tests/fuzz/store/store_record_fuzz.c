@@ -18,7 +18,8 @@ static void must(bool ok)
 
 static bool same(mesh_bytes a, mesh_bytes b)
 {
-    return a.len == b.len && (a.data == NULL) == (b.data == NULL) && (a.len == 0 || memcmp(a.data, b.data, a.len) == 0);
+    return a.len == b.len && (a.data == NULL) == (b.data == NULL) &&
+           (a.data == NULL || memcmp(a.data, b.data, a.len) == 0);
 }
 
 /* Writes a save with its rows, and reads it back. */

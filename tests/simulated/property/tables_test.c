@@ -168,11 +168,11 @@ static const mesh_module echo = {.size = sizeof echo, .name = "Echo", .handle_ca
 
 /* ---- The history ---- */
 
-static bool descends(uint32_t version, uint32_t ancestor)
+static bool descends(uint32_t descendant, uint32_t ancestor)
 {
-    while (version > ancestor)
-        version = versions[version].parent;
-    return version == ancestor;
+    while (descendant > ancestor)
+        descendant = versions[descendant].parent;
+    return descendant == ancestor;
 }
 
 static bool is_forget(uint32_t version)

@@ -510,7 +510,7 @@ void common_tables_are_read_by_range(void **state)
             check_read(0, 0, 1, END,
                        (struct store_table_query){.reverse = reverse, .limit = limit, .limit_bytes = 99999});
             check_read(0, 0, 1, END,
-                       (struct store_table_query){.reverse = reverse, .limit = 99, .limit_bytes = 10 * limit});
+                       (struct store_table_query){.reverse = reverse, .limit = 99, .limit_bytes = (size_t)10 * limit});
         }
         merge();
     }

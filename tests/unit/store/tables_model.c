@@ -117,7 +117,7 @@ static void advance_merge(bool may_write)
         file->merging = NULL;
         file_unpin(file, &old);
     } else if (file->merging != NULL && may_write) {
-        database_sweep_bytes = below(3) * 50;
+        database_sweep_bytes = below(3) * UINT64_C(50);
         assert_int_equal(database_merge(&file->database, file->merging, &(store_reason){0}), MESH_OK);
     }
 }

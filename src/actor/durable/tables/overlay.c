@@ -320,6 +320,7 @@ static void overlay_fill_row(struct overlay *o, struct overlay_table *t, struct 
 void overlay_fill(struct overlay *o, struct overlay_table *t, struct store_key_range keys, struct list *rows)
 {
     while (!list_is_empty(rows)) {
+        /* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): a freed entry has left the list */
         struct overlay_entry *e = overlay_entry_in(rows->next);
         list_unlink(&e->link);
         overlay_fill_row(o, t, e);
@@ -374,7 +375,7 @@ void overlay_free(struct overlay *o)
     overlay_cache_remove(o);
     assert(o->used == NULL && o->cursors == NULL);
     while (!list_is_empty(&o->log))
-        overlay_settle(o, overlay_entry_in(o->log.next));
+        overlay_settle(o, overlay_entry_in(o->log.next)); // NOLINT(clang-analyzer-unix.Malloc): it leaves the log
     for (struct tree_node *node; (node = tree_first(&o->tables)) != NULL;) {
         struct overlay_table *t = container_of(node, struct overlay_table, by_name);
         for (t->refs++; t->entries.count > 0;)

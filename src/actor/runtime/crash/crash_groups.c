@@ -195,7 +195,7 @@ void crash_groups_note(struct crash_groups *groups, const struct class *class, m
 {
     char pattern[CRASH_REASON_SIZE];
     crash_pattern_of(reason, id, pattern);
-    void *copy = malloc(id.len + 1);
+    void *copy = malloc(id.len + 1); // NOLINT(clang-analyzer-optin.portability.UnixAPI): no id has SIZE_MAX bytes
     if (copy == NULL)
         return;
     memcpy(copy, id.data, id.len);

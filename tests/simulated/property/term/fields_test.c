@@ -63,7 +63,7 @@ static void random_sample(uint64_t *seed, struct sample *s)
     s->text = random_string(seed);
     s->color = colors[random_below(seed, 3)];
     s->part = (struct part){(int16_t)random_bits(seed), random_string(seed)};
-    for (size_t n = random_below(seed, 4); n > 0; n--)
+    for (size_t n = random_below(seed, 4); n > 0; n--) // NOLINT(clang-analyzer-unix.Malloc): s owns the strings
         s->parts[s->part_count++] = (struct part){(int16_t)random_bits(seed), random_string(seed)};
     for (size_t n = random_below(seed, 5); n > 0; n--)
         s->bytes[s->byte_count++] = (uint8_t)random_next(seed);

@@ -14,7 +14,7 @@
 __attribute__((no_sanitize("address", "thread", "undefined"))) static inline void segfault(void)
 {
     static volatile int *volatile nowhere;
-    *nowhere = 1;
+    *nowhere = 1; // NOLINT(clang-analyzer-core.NullDereference)
 }
 
 static const int crash_signals[] = {SIGSEGV, SIGBUS, SIGFPE, SIGILL, SIGABRT};

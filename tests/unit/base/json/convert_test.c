@@ -365,7 +365,7 @@ static void plain_json_is_validated_and_bounded(void **state)
     plain_refuses((mesh_bytes){text, CONVERT_MAX_BYTES + 1}, MESH_ETOOBIG, "bytes");
     plain_refuses((mesh_bytes){text, CONVERT_MAX_DEPTH + 1}, MESH_ETOOBIG, "levels");
     for (int i = 1; i < 200000; i += 2)
-        memcpy(text + i, "0,", 2);
+        text[i] = '0', text[i + 1] = ',';
     plain_refuses((mesh_bytes){text, 200000}, MESH_ETOOBIG, "elements");
     free(text);
 }

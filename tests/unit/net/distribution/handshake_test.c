@@ -472,7 +472,7 @@ static void each_mandatory_flag_is_required(void **state)
     assert_true(flags_negotiate(ours, ours) == (DIST_OFFERED | DIST_MESH));
     const uint64_t briefs = ours | DIST_COMPACT; /* between visible nodes of this kind that both know them */
     assert_true(flags_negotiate(briefs, briefs) & DIST_COMPACT);
-    assert_false(flags_negotiate(briefs, ours) & DIST_COMPACT);
+    assert_false(flags_negotiate(briefs, briefs & ~DIST_COMPACT) & DIST_COMPACT);
     assert_false(flags_negotiate(briefs, briefs & ~DIST_MESH) & DIST_COMPACT);
     assert_false(flags_negotiate(briefs, briefs & ~DIST_PUBLISHED) & DIST_COMPACT);
     assert_true(flags_negotiate(DIST_OFFERED, digest) == (DIST_MANDATORY_25 | digest));

@@ -27,7 +27,7 @@ enum { LONG_MS = 60000, LARGE_BYTES = 5000 };
 
 #define TEXT(literal)                                                                                                  \
     {                                                                                                                  \
-        literal, sizeof literal - 1                                                                                    \
+        literal, sizeof(literal) - 1                                                                                   \
     }
 #define DELETED                                                                                                        \
     {                                                                                                                  \

@@ -241,7 +241,7 @@ static void the_journal_is_bounded_while_a_merge_hangs(void **state)
     uint64_t round = 0;
     save_again(store, round++);
     start_merge(f);
-    while (f->written < 5 * LIMIT && file_throttle(f, &why) == MESH_OK)
+    while (f->written < UINT64_C(5) * LIMIT && file_throttle(f, &why) == MESH_OK)
         save_again(store, round++);
     assert_in_range(f->written, 4 * LIMIT, 4 * LIMIT + 2 * ROUND_BYTES);
     sql.close(other);

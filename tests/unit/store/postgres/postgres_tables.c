@@ -212,7 +212,7 @@ static int list_rows(struct store *store, const char *id)
 
 static void check_model(struct store *store, const bool model[KEYS], uint64_t *random)
 {
-    const int from = (int)random_below(random, KEYS), to = from + (int)random_below(random, (size_t)(KEYS - from + 1));
+    const int from = (int)random_below(random, KEYS), to = from + (int)random_below(random, KEYS + 1 - (size_t)from);
     const bool reverse = random_below(random, 2) != 0;
     const int limit = random_below(random, 2) != 0 ? KEYS : 1 + (int)random_below(random, 5);
     const struct keys keys = read_keys(store, "a", from, to, reverse, (uint32_t)limit);
@@ -232,7 +232,8 @@ static void check_model(struct store *store, const bool model[KEYS], uint64_t *r
 
 static void change_at_random(bool model[KEYS], uint64_t *random)
 {
-    for (int from = (int)random_below(random, 3 * KEYS) - 9; from < KEYS; from += (int)random_below(random, KEYS)) {
+    for (int from = (int)random_below(random, (size_t)3 * KEYS) - 9; from < KEYS;
+         from += (int)random_below(random, KEYS)) {
         from = from < 0 ? 0 : from;
         const int to = from + 1 + (int)random_below(random, KEYS);
         delete_range(from, to < KEYS ? to : END);
