@@ -53,6 +53,7 @@ mesh_test(unit cpp_typed api/cpp/typed_test.cpp api/cpp/c_user.c NOT_UNDER threa
 mesh_module(typed_plugin EXCLUDE_FROM_ALL api/cpp/typed_plugin.cpp)
 mesh_compile_test(typed_plugin)
 add_dependencies(unit_cpp_typed typed_plugin)
+set_target_properties(unit_cpp_typed PROPERTIES ENABLE_EXPORTS ON) # for the plugin, where the library is static
 target_compile_definitions(unit_cpp_typed PRIVATE TYPED_PLUGIN="$<TARGET_FILE:typed_plugin>")
 
 mesh_test(unit node_beam core/beam_test.c SLOW_IN tsan)
@@ -80,7 +81,15 @@ mesh_test(unit join_children transport/children_test.c SLOW_IN tsan)
 mesh_test(unit join_compact transport/compact_test.c SLOW_IN tsan)
 mesh_test(unit join_elixir transport/elixir_test.c SLOW_IN tsan)
 mesh_test(unit join_epmd_names transport/epmd_names_test.c SLOW_IN tsan)
-target_compile_definitions(unit_join_epmd_names PRIVATE MESH_PROGRAMS="$<TARGET_FILE_DIR:mesh>")
+set(programs $<TARGET_FILE_DIR:mesh>)
+if(CMAKE_CROSSCOMPILING_EMULATOR) # the test starts `mesh`, which needs the emulator too
+    set(programs ${CMAKE_BINARY_DIR}/emulated)
+    list(JOIN CMAKE_CROSSCOMPILING_EMULATOR " " emulator)
+    file(GENERATE OUTPUT ${programs}/mesh
+        CONTENT "#!/bin/sh\nPATH='$ENV{PATH}'\nexec ${emulator} '$<TARGET_FILE:mesh>' \"$@\"\n"
+        FILE_PERMISSIONS OWNER_READ OWNER_WRITE OWNER_EXECUTE)
+endif()
+target_compile_definitions(unit_join_epmd_names PRIVATE MESH_PROGRAMS="${programs}")
 add_dependencies(unit_join_epmd_names mesh)
 mesh_test(unit join_incoming_calls transport/incoming_calls_test.c SLOW_IN tsan)
 mesh_test(unit join transport/join_test.c)
