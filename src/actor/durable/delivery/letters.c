@@ -287,6 +287,43 @@ int letters_list(struct store *store, const struct letters_query *query, mesh_bu
     return s.rc;
 }
 
+/* ---- The letters of a method ---- */
+
+struct letters_search {
+    mesh_bytes module, method;
+    bool found;
+};
+
+static void letters_match_method(void *context, const struct letter *letter)
+{
+    struct letters_search *search = context;
+    mesh_bytes module = letter->kind == LETTERS_POST ? letter->to.module : letter->of.module, name;
+    mesh_term message = letter->payload;
+    uint32_t arity;
+    if (letter->kind == LETTERS_DEAD && mesh_match(message, "{:reminder, _, _, _, ~t}", &message) != MESH_OK)
+        (void)mesh_match(message, "{:returned, _, {_, ~b, _}, ~t}", &module, &message);
+    mesh_reader reader = mesh_reader_of(message);
+    (void)mesh_read_tuple(&reader, &arity); /* a method without arguments is only an atom */
+    if (bytes_equal(module, search->module) && mesh_read_atom(&reader, &name) == MESH_OK)
+        search->found = search->found || bytes_equal(name, search->method);
+}
+
+bool letters_may_call(struct store *store, const char *module, mesh_bytes method)
+{
+    struct letters_search search = {mesh_str(module), method, false};
+    struct letters_query query = {
+        .brief = true, .now_ms = INT64_MAX - 1, .found = letters_match_method, .context = &search};
+    LOCAL_BUF(cursor);
+    for (unsigned kind = 0, pages = 0; kind < LETTERS_KINDS; pages++) {
+        query.kinds = 1U << kind;
+        query.like.module = kind == LETTERS_REMINDER ? search.module : (mesh_bytes){NULL, 0};
+        if (pages == LETTERS_SEARCH_PAGES || letters_list(store, &query, &cursor) != MESH_OK || search.found)
+            return true;
+        kind += mesh_match(mesh_buf_term(&cursor), "nil") == MESH_OK;
+    }
+    return false;
+}
+
 /* ---- Terms ---- */
 
 static int letters_build_ref(const struct letter_ref *ref, mesh_buf *out)

@@ -19,7 +19,7 @@
 
 enum letters_kind { LETTERS_POST, LETTERS_REMINDER, LETTERS_DEAD, LETTERS_KINDS };
 
-enum { LETTERS_OVERDUE_MS = 2500, LETTERS_LABEL_SIZE = 24 };
+enum { LETTERS_OVERDUE_MS = 2500, LETTERS_LABEL_SIZE = 24, LETTERS_SEARCH_PAGES = 250 };
 
 /* Identifies a letter within its process, for an edit. */
 struct letter_ref {
@@ -68,6 +68,10 @@ static inline uint64_t letters_age_ms(const struct letter *letter, uint64_t now_
  * by an opaque term for the next page, or by nil at the end. Blocks. Errors: MESH_EBADTERM (the cursor is invalid),
  * MESH_ENOMEM, and those of store_list_rows. */
 int letters_list(struct store *store, const struct letters_query *query, mesh_buf *cursor);
+
+/* Returns false if no post, reminder or dead letter in the store, due or not, is for this method of the module. True
+ * also means that the store has failed, or that LETTERS_SEARCH_PAGES did not suffice. Blocks. */
+bool letters_may_call(struct store *store, const char *module, mesh_bytes method);
 
 /* Builds the map that mesh/admin.h calls a Letter. Errors: those of mesh_build. */
 int letters_build(const struct letter *letter, uint64_t now_ms, mesh_buf *out);

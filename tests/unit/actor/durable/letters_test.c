@@ -9,6 +9,7 @@
 #include "actor/durable/delivery/letter_census.h"
 #include "actor/durable/delivery/letter_rows.h"
 #include "actor/durable/stored_edits.h"
+#include "base/term/local_buf.h"
 #include "support/check.h"
 #include "support/store/folder.h"
 #include "support/store/steps.h"
@@ -120,12 +121,44 @@ static void a_census_keeps_its_last_count_after_a_failure(void **state)
     letter_census_destroy(census);
 }
 
+static void save_letter(const char *id, struct store_row row, const char *value)
+{
+    LOCAL_BUF(term);
+    assert_int_equal(mesh_parse(value, strlen(value), &term, NULL), MESH_OK);
+    row.value = (mesh_bytes){term.data, term.len};
+    step_save(store, &(struct store_save){.of = step_id(id), .version = step_version(1), .rows = &row, .row_count = 1},
+              MESH_OK);
+}
+
+static void a_method_is_found_in_each_kind_of_letter(void **state)
+{
+    const struct store_row post = {STORE_POST, {post_name, sizeof post_name}, .due_ms = STORE_DUE_AT_ONCE},
+                           reminder = {STORE_REMINDER, mesh_str("r"), .due_ms = INT64_MAX / 2},
+                           dead = {STORE_DEAD_LETTER, {dead_name, sizeof dead_name}, .due_ms = 0};
+    static const char *const own[] = {"tick", "expire"}, *const posted[] = {"pay", "ship"};
+    (void)state;
+    save_letter("b", post, "{\"cap\", \"Other\", \"x\", 0, {:pay, 5}, nil}");
+    save_letter("c", reminder, "{0, :tick}");
+    save_letter("d", dead, "{{:reminder, \"r\", 1, 0, {:expire, 1, 2}}, \"0123456789abcdef\", 0, 1, 1, \"\"}");
+    save_letter(
+        "e", dead,
+        "{{:returned, :crashed, {\"cap\", \"Other\", \"x\"}, {:ship, 1}}, \"0123456789abcdef\", 0, 1, 1, \"\"}");
+    for (size_t i = 0; i < 2; i++) {
+        assert_true(letters_may_call(store, "Mod", mesh_str(own[i])));
+        assert_true(letters_may_call(store, "Other", mesh_str(posted[i])));
+        assert_false(letters_may_call(store, "Other", mesh_str(own[i])));
+        assert_false(letters_may_call(store, "Mod", mesh_str(posted[i])));
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(unreadable_letters_are_listed_and_can_only_be_deleted,
                                         open_with_unreadable_rows, close_store),
         cmocka_unit_test_setup_teardown(a_census_keeps_its_last_count_after_a_failure, open_with_unreadable_rows,
+                                        close_store),
+        cmocka_unit_test_setup_teardown(a_method_is_found_in_each_kind_of_letter, open_with_unreadable_rows,
                                         close_store),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
