@@ -12,6 +12,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include <mesh/term.h>
+
 #ifdef __cplusplus
 extern "C" {
 #endif
@@ -53,12 +55,12 @@ enum mesh_shape_kind {
     MESH_SHAPE_SET_,      /* one part */
     MESH_SHAPE_TUPLE_,    /* parts: the elements */
     MESH_SHAPE_MAP_,      /* parts: key and value */
-    MESH_SHAPE_VARIANT_,  /* parts: the alternatives; labels: their tags, or "" for the index */
+    MESH_SHAPE_VARIANT_,  /* parts: the alternatives; labels: their tags, which may be digits, or "" for the index */
     MESH_SHAPE_DURATION_, /* one part: the count of periods of min / max seconds */
     MESH_SHAPE_TIME_,     /* the same, since 1970 */
     MESH_SHAPE_METHOD_,   /* parts: the result, and then the parameters; min is 1 if const, and max is 1 in C++ */
     MESH_SHAPE_CLIENTS_,  /* the same, for a method that only live clients invoke, without its first parameter */
-    MESH_SHAPE_MODULE_,   /* parts: the methods, and then the state; labels: the names of the methods */
+    MESH_SHAPE_MODULE_,   /* parts: the methods, and then the state; labels: their names; min is 1 with details */
     MESH_SHAPE_KINDS_
 };
 
@@ -73,6 +75,75 @@ typedef struct mesh_shape {
     const char *const *labels;
     const struct mesh_cpp_layout *layout; /* of a struct */
 } mesh_shape;
+
+/* ---- Details for the comparison of saved types, since release 0.4. Internal ---- */
+
+/* The flags of a mesh_shape_details. The numbers are part of the ABI. */
+enum {
+    MESH_SHAPE_SINGLE_ = 1,         /* a float of 32 bits */
+    MESH_SHAPE_SYSTEM_CLOCK_ = 2,   /* a time of std::chrono::system_clock, not of mesh::clock */
+    MESH_SHAPE_KEEPS_ = 4,          /* a struct that keeps unknown fields: a state, or one with a mesh::rest */
+    MESH_SHAPE_UPGRADES_ = 8,       /* a struct with upgrade_fields */
+    MESH_SHAPE_HAND_WRITTEN_ = 16,  /* of the kind ANY, but its own codec decides which terms it reads */
+    MESH_SHAPE_CONVERTED_ = 32,     /* a codec_by; all else but type_name describes the type that it converts to */
+    MESH_SHAPE_UNTYPED_ = 64,       /* a module that is not a typed actor, and has no description */
+    MESH_SHAPE_OWN_RESTORE_ = 128,  /* a module whose hand-written restore may read more than its state's type */
+    MESH_SHAPE_OWN_HANDLERS_ = 256, /* a module with handle_cast or handle_info, for messages that name no method */
+    MESH_SHAPE_REPEATS_ = 512       /* a set that may have equal elements */
+};
+
+/* Decodes saved data and discards the result. It needs no node, and runs constructors, codecs and upgrade_fields, but
+ * no handler. After an error, `why` has the path and the problem. */
+typedef int (*mesh_trial_fn)(mesh_term saved, mesh_reason *why);
+
+/* A table of MESH_TABLES, or one of MESH_DROPPED_TABLES, which has only a name. */
+typedef struct mesh_table_shape {
+    size_t size;
+    const char *name;
+    const mesh_shape *key, *value;
+    int (*try_row)(mesh_bytes key, mesh_term value, mesh_reason *why); /* like a mesh_trial_fn */
+} mesh_table_shape;
+
+/* Calls `each` with every declared table, which is valid during that call. Fails if the class's constructor throws. */
+typedef int (*mesh_tables_fn)(void (*each)(void *context, const mesh_table_shape *table), void *context);
+
+/* The saved data of a module. Each pointer may be NULL. */
+typedef struct mesh_module_details {
+    size_t size;
+    const mesh_shape *state;
+    mesh_trial_fn try_state;
+    mesh_trial_fn try_message; /* of a post or a reminder, such as {:add, Item} */
+    mesh_tables_fn tables;
+} mesh_module_details;
+
+/* Directly follows each shape of a module that has details, because mesh_shape cannot grow. */
+typedef struct mesh_shape_details {
+    uint32_t size;
+    uint32_t flags;
+    const char *type_name;             /* qualified; of a struct, an enum or a type with its own codec, or else NULL */
+    const char *const *alternatives;   /* of a variant: the qualified name of each */
+    const char *const *declared;       /* of a struct, an enum or a module: each part's or value's name in the source */
+    const mesh_module_details *module; /* of a module */
+} mesh_shape_details;
+
+#ifndef __cplusplus
+static inline const mesh_shape_details *mesh_shape_details_(const mesh_shape *shape)
+{
+    return (const mesh_shape_details *)(shape + 1);
+}
+
+/* Takes the `shape` of a mesh_module. Returns NULL if that is NULL, or was compiled with an earlier release. */
+static inline const mesh_module_details *mesh_module_details_(const mesh_shape *shape)
+{
+    return shape != NULL && shape->min > 0 ? mesh_shape_details_(shape)->module : NULL;
+}
+
+/* Returns whether the `shape` of a mesh_module is that of a typed actor. */
+static inline bool mesh_shape_is_typed_(const mesh_shape *shape)
+{
+    return shape != NULL && (shape->min == 0 || (mesh_shape_details_(shape)->flags & MESH_SHAPE_UNTYPED_) == 0);
+}
+#endif
 
 #ifdef __cplusplus
 }

@@ -68,6 +68,7 @@ struct invocation {
     std::uint32_t count = 0; // of arguments
     bool is_list = false;
     bool is_public = false; // the caller is a live client: public.hpp
+    bool is_trial = false;  // the arguments are only read, and there is no object
     reading how{source::message};
 };
 
@@ -163,23 +164,23 @@ constexpr bool is_parameter = is_readable<P> &&
                               (!std::is_lvalue_reference_v<P> || std::is_const_v<std::remove_reference_t<P>>);
 
 template <class T, auto Method, bool ReadOnly, class... P, std::size_t... I>
-int serve_with(T &object, invocation &in, parameters<P...>, std::index_sequence<I...>)
+int serve_with(T *object, invocation &in, parameters<P...>, std::index_sequence<I...>)
 {
     using of = shape<decltype(Method)>;
     using returned = typename of::returned;
     arguments<std::index_sequence<I...>, std::decay_t<P>...> given;
-    if (const int error = read_arguments(in, given))
+    if (const int error = read_arguments(in, given); error != MESH_OK || in.is_trial)
         return error;
     if constexpr (ReadOnly)
         mesh_read_only(in.self.get());
     if constexpr (of::defers) {
         lent_call<returned> lent(in);
-        invoke<Method>(object, in.self, lent.reply, std::move(given.argument<I, std::decay_t<P>>::value)...);
+        invoke<Method>(*object, in.self, lent.reply, std::move(given.argument<I, std::decay_t<P>>::value)...);
     } else if constexpr (std::is_void_v<returned>) {
-        invoke<Method>(object, in.self, std::move(given.argument<I, std::decay_t<P>>::value)...);
+        invoke<Method>(*object, in.self, std::move(given.argument<I, std::decay_t<P>>::value)...);
         reply_to(in, atom(in.is_public ? "nil" : "ok"));
     } else {
-        reply_to(in, invoke<Method>(object, in.self, std::move(given.argument<I, std::decay_t<P>>::value)...));
+        reply_to(in, invoke<Method>(*object, in.self, std::move(given.argument<I, std::decay_t<P>>::value)...));
     }
     return MESH_OK;
 }
@@ -205,7 +206,7 @@ template <class T, auto Method, bool Constant> int serve(void *object, invocatio
                          "mesh::process & and then mesh::deferred<R> &, in a void method, may precede the parameters");
     static_assert(writes, "the result of this method has no mesh::codec");
     if constexpr (reads && writes)
-        return serve_with<T, Method, (Constant && of::is_const)>(*static_cast<T *>(object), in, list, indexes_of(list));
+        return serve_with<T, Method, (Constant && of::is_const)>(static_cast<T *>(object), in, list, indexes_of(list));
     else
         return MESH_EINVAL;
 }
@@ -247,8 +248,24 @@ struct dispatcher {
         return false;
     }
 
+    // Reads a message without invoking its method. Throws mesh::unreadable if it would be refused.
+    [[gnu::cold]] void try_message(term message, bool takes_others) const
+    {
+        process none(nullptr);
+        from nobody;
+        invocation in(none, nobody, message);
+        in.is_trial = true;
+        std::string_view name;
+        read_method(in, name);
+        for (const method *m = methods; m != methods + count; m++)
+            if (m->name == name)
+                return in.how.check(m->serve(nullptr, in));
+        if (!takes_others)
+            throw unreadable("unknown method");
+    }
+
   private:
-    static bool read_method(invocation &in, std::string_view &name) noexcept
+    [[gnu::always_inline]] static bool read_method(invocation &in, std::string_view &name) noexcept
     {
         if (read_sequence(&in.r, in.count, in.is_list) != MESH_OK)
             in.is_list = false; // a name alone

@@ -39,6 +39,7 @@
 #include <cstdlib>
 #include <new>
 
+#include <mesh/cpp/describe.hpp>
 #include <mesh/cpp/process.hpp>
 #include <mesh/module.h>
 
@@ -57,12 +58,7 @@ template <class T>
 using call_with_from_of =
     decltype(std::declval<T &>().handle_call(std::declval<process &>(), std::declval<from &>(), std::declval<term>()));
 template <class T>
-using cast_of = decltype(std::declval<T &>().handle_cast(std::declval<process &>(), std::declval<term>()));
-template <class T>
-using info_of = decltype(std::declval<T &>().handle_info(std::declval<process &>(), std::declval<term>()));
-template <class T>
 using terminate_of = decltype(std::declval<T &>().terminate(std::declval<process &>(), std::declval<term>()));
-template <class T> using snapshot_of = decltype(std::declval<const T &>().snapshot(std::declval<process &>()));
 template <class T>
 using restore_of = decltype(std::declval<T &>().restore(std::declval<process &>(), std::declval<term>()));
 template <class T>
@@ -273,6 +269,8 @@ template <class T> struct module : mesh_module {
             restore = &e::restore;
         if constexpr (detail::is_detected<detail::conflict_of, T>)
             conflict = &e::conflict;
+        if constexpr (detail::has_typed_snapshot<T>() || detail::declares_tables<T>)
+            shape = &detail::shaped<detail::untyped_module_of<T>>::value;
     }
 };
 

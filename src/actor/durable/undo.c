@@ -4,6 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include <mesh/describe.h>
+
 #include "actor/durable/durable.h"
 #include "actor/durable/keys/keys.h"
 #include "actor/durable/posts/posts_queues.h"
@@ -60,7 +62,7 @@ void undo_end(struct coroutine *c)
 
 static bool undo_is_typed(const struct coroutine *c)
 {
-    return actor_module(c->self.actor)->declared.shape != NULL;
+    return mesh_shape_is_typed_(actor_module(c->self.actor)->declared.shape);
 }
 
 static bool undo_is_bad_value(int rc)

@@ -33,7 +33,7 @@ static bool describe_add_type(const struct catalog_type *type, struct item_list 
 static const char *describe_types(const mesh_module *module, size_t room, struct item_list *types)
 {
     struct type_graph graph;
-    if (module->shape != NULL)
+    if (mesh_shape_is_typed_(module->shape))
         type_graph_init(&graph, TYPE_GRAPH_SHAPE, module->shape);
     else
         type_graph_init(&graph, TYPE_GRAPH_MODULE, module);

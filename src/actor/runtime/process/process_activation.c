@@ -9,6 +9,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include <mesh/describe.h>
+
 #include "actor/runtime/actor.h"
 #include "actor/runtime/call/deferred_reply.h"
 #include "actor/runtime/call/ticket.h"
@@ -371,7 +373,8 @@ static bool process_survives(const struct coroutine *c, struct actor *a, const s
 {
     return (rc == MESH_ETOOBIG || rc == MESH_EBADID || rc == MESH_EBADNAME) && m->kind <= MESSAGE_CAST &&
            !m->conflict && !a->class->durable && !c->self.stop && !actor_is_overdue(a) &&
-           actor_module(a)->declared.shape != NULL && (actor_has_clients(a) || c->self.access == ACCESS_READS);
+           mesh_shape_is_typed_(actor_module(a)->declared.shape) &&
+           (actor_has_clients(a) || c->self.access == ACCESS_READS);
 }
 
 /* Consumes m. The half-done handler gets no checkpoint. */
