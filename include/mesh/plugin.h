@@ -98,7 +98,7 @@ MESH_API int mesh_load_modules(mesh_node *node, const char *path, mesh_plugin_pr
  * Errors: MESH_EPLUGIN (a file is invalid, or it crashes, exits or hangs while loading), MESH_EINVAL (node is NULL or
  * not reloadable; or the change needs a restart: a module is missing, the file cannot be reloaded, or see
  * mesh_replace_modules), MESH_ELIMIT (MESH_RELOADS_MAX is reached), MESH_EBUSY (another reload of this node is
- * running), MESH_ESYSTEM (fork failed), MESH_ESTOPPING. */
+ * running), MESH_ESYSTEM (fork failed), and the others of mesh_replace_modules. */
 MESH_API int mesh_reload_files(mesh_node *node, uint32_t timeout_ms, size_t *changed, mesh_reason *reason);
 
 /* A file that a node has loaded. Set size to sizeof(mesh_plugin_info). The texts are valid until the node stops. */

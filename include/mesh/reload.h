@@ -31,13 +31,44 @@ enum {
  *
  * The structs are copied. The callbacks of all versions must stay valid until the node has stopped. A definition that
  * equals the current one changes nothing, unless a process has refused it: it is then tried again. Thread-safe, and
- * allowed in handlers.
+ * allowed in handlers. If saved types have changed, it waits for the store's records of them, as in mesh_blocking.
  * reason: may be NULL; receives the reason for a refusal.
  * Errors: MESH_EINVAL (NULL, the node is not reloadable, a name has two definitions, or a module changes durable, awake
- * or short_lived, or gains or loses its snapshots), MESH_ELIMIT (MESH_RELOADS_MAX is reached), MESH_ESTOPPING, and
- * those of mesh_register_module. */
+ * or short_lived, or gains or loses its snapshots), MESH_ELIMIT (MESH_RELOADS_MAX is reached), MESH_ESTOPPING,
+ * MESH_ENOMATCH (the new types would misread saved data), MESH_ESYSTEM or MESH_ETIMEOUT (the store has failed), and
+ * those of mesh_register_module and mesh_blocking. */
 MESH_API int mesh_replace_modules(mesh_node *node, const mesh_module *const *modules, size_t count,
                                   mesh_reason *reason);
+
+/* A difference between the types of new code and those of saved data (docs/changes.md). */
+typedef struct mesh_type_difference {
+    size_t size;
+    const char *verdict; /* "advice", "unchecked", "one-way", "orphans data", "unreadable" or "misreads" */
+    const char *module, *path;
+    const char *effect, *remedy; /* what would happen, and what to write */
+    const char *text;            /* all of the above in one line */
+    bool is_new;                 /* false: the running code has this difference too */
+    bool refuses;                /* the reload fails because of it */
+} mesh_type_difference;
+
+/* How a reload treats such differences. Set size to sizeof(mesh_reload_options). */
+typedef struct mesh_reload_options {
+    size_t size;
+    bool strict;  /* also refuses code to which saved data is unreadable */
+    bool dry_run; /* only compares, even unchanged types, and replaces nothing */
+    bool quiet;   /* does not log the differences */
+    /* May be NULL. Gets each difference before any process switches, on any thread, and must not use the node.
+     * The difference is valid during the call. */
+    void (*report)(void *context, const mesh_type_difference *difference);
+    void *context;
+} mesh_reload_options;
+
+/* mesh_replace_modules and mesh_reload_files (mesh/plugin.h) with options, which may be NULL. A wrong size field is
+ * MESH_EINVAL. */
+MESH_API int mesh_replace_modules_with(mesh_node *node, const mesh_module *const *modules, size_t count,
+                                       const mesh_reload_options *options, mesh_reason *reason);
+MESH_API int mesh_reload_files_with(mesh_node *node, uint32_t timeout_ms, const mesh_reload_options *options,
+                                    size_t *changed, mesh_reason *reason);
 
 /* The progress of a node's processes towards the current definitions of their modules. Set size to
  * sizeof(mesh_reload_report). */
