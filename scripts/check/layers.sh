@@ -17,7 +17,7 @@ for top in src include tests scripts bench examples; do
     [ ! -d $top ] || find $top \( -name '.*' -o -name '*~' -o -name corpus -o -name __pycache__ \) -prune -o -type f -print
 done | LC_ALL=C sort | awk '
     BEGIN {
-        part("base", "", "util term placement containers json")
+        part("base", "", "util term placement containers json schema")
         part("store", "base", ".")
         part("cluster", "base", "shards elixir")
         part("actor", "base store", "trace runtime state durable supervisor live inspect loader")
@@ -29,9 +29,10 @@ done | LC_ALL=C sort | awk '
         # The headers of mesh_helper_sources (src/CMakeLists.txt), and those that need no source.
         stateless = "^base/(json/.*|term/(items|local_buf)|util/(os/.*|alloc|array|bytes|container_of|defs/.*" \
             "|durations|hash_table|list|load|minmax|phrases|quote|reason|utf8))\\.h$"
-        for_cli = "node/api/epmd_daemon.h actor/loader/module_file.h" # stateless too, but only the program links them
+        # These are stateless too, but only the program links them.
+        for_cli = "node/api/epmd_daemon.h actor/loader/module_file.h base/schema/schema.h"
         chooses_engine = "^src/store/(store_open|scan|address.*)\\.c$"
-        pure = "^src/(base/(term|placement|json)|cluster|net/otp)/"
+        pure = "^src/(base/(term|placement|json|schema)|cluster|net/otp)/"
         io = "^(uv|ares|pthread|threads|semaphore|time|sys/time|sys/timerfd|sys/epoll|sys/eventfd|poll|netdb|ifaddrs" \
             "|sys/socket|sys/un|net/(if|route).*|netinet/.*|arpa/.*|base/util/os/(acceptor|os_clock|os_thread))\\.h$"
 

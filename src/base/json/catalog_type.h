@@ -1,5 +1,5 @@
 /* A described type, which directs the typed mapping of JSON. A gateway decodes types from its peers' descriptions
- * (gateway/routes/catalog.h), and a node derives them from its own modules (node/admin/type_graph.h). */
+ * (gateway/routes/catalog.h), and a node derives them from its own modules (base/schema/type_graph.h). */
 #ifndef BASE_JSON_CATALOG_TYPE_H
 #define BASE_JSON_CATALOG_TYPE_H
 
@@ -14,11 +14,13 @@ struct catalog_type {
     struct catalog_part {
         const char *label;
         struct catalog_type *type;
+        const char *declared; /* only in a schema: the name in the source, or "" if no member writes this label */
     } * parts;
     const char *name;
     int64_t min;
     uint64_t max;
     uint32_t weight, depth; /* only in a catalog */
+    uint32_t flags;         /* only in a schema: those of a mesh_shape_details */
 };
 
 /* Returns NULL if there is none. */

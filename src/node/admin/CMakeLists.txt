@@ -1,7 +1,6 @@
 mesh_sources(
     arguments.c
     describe.c
-    type_graph.c
     diagnostics.c
     functions.c
     jobs.c

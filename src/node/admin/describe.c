@@ -6,10 +6,10 @@
 #include "actor/runtime/actor.h"
 #include "actor/runtime/modules.h"
 #include "actor/runtime/reload/versions.h"
+#include "base/schema/type_graph.h"
 #include "base/term/items.h"
 #include "base/term/local_buf.h"
 #include "node/admin/jobs.h"
-#include "node/admin/type_graph.h"
 #include "node/core/node.h"
 
 enum { DESCRIBE_MAX_BYTES = 1 << 20 /* of all descriptions in a reply */ };

@@ -7,9 +7,9 @@
 #include <mesh/pattern.h>
 
 #include "base/json/convert_typed_read.h"
+#include "base/schema/type_graph.h"
 #include "base/term/local_buf.h"
 #include "base/util/reason.h"
-#include "node/admin/type_graph.h"
 
 /* Replaces the content of out with the tuple of a method's arguments. Errors: MESH_ENOMATCH, MESH_ENOMEM. */
 static int api_arguments_convert(enum type_graph_form form, const void *method, mesh_term payload, mesh_buf *out,

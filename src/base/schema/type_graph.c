@@ -1,5 +1,5 @@
 /* Builds the graph of a module's types: see type_graph.h. The list of nodes is also the queue of the search. */
-#include "node/admin/type_graph.h"
+#include "base/schema/type_graph.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -11,8 +11,12 @@
 #include "base/util/alloc.h"
 #include "base/util/array.h"
 
-static const mesh_shape type_graph_any = {.kind = MESH_SHAPE_ANY_}, type_graph_void = {.kind = MESH_SHAPE_VOID_},
-                        type_graph_string = {.kind = MESH_SHAPE_STRING_};
+static const struct {
+    mesh_shape shape;
+    mesh_shape_details details;
+} type_graph_any = {.shape.kind = MESH_SHAPE_ANY_}, type_graph_void = {.shape.kind = MESH_SHAPE_VOID_},
+  type_graph_string = {.shape.kind = MESH_SHAPE_STRING_},
+  type_graph_converted = {.details = {.flags = MESH_SHAPE_HAND_WRITTEN_, .type_name = "MESH_CONVERT"}};
 
 /* Adds a part to the current type, and queues the part's type if it is new. A table has the name of its first use. */
 static void type_graph_part(struct type_graph *g, const char *label, enum type_graph_form form, const void *data,
@@ -31,7 +35,14 @@ static void type_graph_part(struct type_graph *g, const char *label, enum type_g
     }
     if (to->type.count == to->capacity)
         ARRAY_MUST_GROW(to->type.parts, to->capacity, 4);
-    to->type.parts[to->type.count++] = (struct catalog_part){label, &n->type};
+    to->type.parts[to->type.count++] = (struct catalog_part){label, &n->type, ""};
+}
+
+/* Sets the name that the latest part has in the source. */
+static void type_graph_declare(struct type_graph *g, const char *name)
+{
+    if (g->problem == NULL)
+        g->current->type.parts[g->current->type.count - 1].declared = name;
 }
 
 /* ---- C++ ---- */
@@ -49,15 +60,26 @@ static const char *type_graph_label(const mesh_shape *shape, uint32_t at)
 
 static mesh_shape type_graph_shape(struct type_graph *g, const mesh_shape *shape)
 {
+    const mesh_shape_details *details = g->is_schema ? mesh_shape_details_(shape) : &type_graph_any.details;
+    const char *const *declared = details->declared != NULL ? details->declared : details->alternatives;
     size_t fields = 0;
-    for (uint32_t i = 0; i < shape->count; i++) {
-        const mesh_shape *part = shape->parts != NULL ? shape->parts[i] : &type_graph_void;
+    for (uint32_t i = g->is_schema && shape->kind == MESH_SHAPE_METHOD_; i < shape->count; i++) {
+        const mesh_shape *part = shape->parts != NULL ? shape->parts[i] : &type_graph_void.shape;
         if (shape->layout == NULL)
             type_graph_part(g, type_graph_label(shape, i), TYPE_GRAPH_SHAPE, part, NULL);
         else if (part->kind != MESH_SHAPE_VOID_ && fields < shape->layout->count)
             type_graph_part(g, shape->layout->fields[fields++].name, TYPE_GRAPH_SHAPE, part, NULL);
+        else
+            continue;
+        if (declared != NULL)
+            type_graph_declare(g, declared[i]);
     }
-    return *shape;
+    for (size_t i = 0; g->is_schema && shape->layout != NULL && shape->layout->dropped[i] != NULL; i++)
+        type_graph_part(g, shape->layout->dropped[i], TYPE_GRAPH_SHAPE, &type_graph_void, NULL);
+    mesh_shape named = *shape;
+    named.name = details->type_name != NULL ? details->type_name : shape->name;
+    g->current->type.flags = details->flags;
+    return named;
 }
 
 /* ---- C ---- */
@@ -78,13 +100,14 @@ static mesh_shape type_graph_module(struct type_graph *g, const mesh_module *mod
 {
     for (const mesh_method *m = module->methods; m != NULL && m->name != NULL && g->problem == NULL; m++)
         type_graph_part(g, m->name, TYPE_GRAPH_METHOD, m, NULL);
-    type_graph_table_part(g, module->fields, "state", &type_graph_void);
+    type_graph_table_part(g, module->fields, "state", &type_graph_void.shape);
     return (mesh_shape){.kind = MESH_SHAPE_MODULE_};
 }
 
 static mesh_shape type_graph_method(struct type_graph *g, const mesh_method *method)
 {
-    type_graph_table_part(g, method->result, method->name, &type_graph_any);
+    if (!g->is_schema)
+        type_graph_table_part(g, method->result, method->name, &type_graph_any.shape);
     if (method->argument != NULL)
         type_graph_table_part(g, method->argument, method->name, NULL);
     return (mesh_shape){.kind = MESH_SHAPE_METHOD_};
@@ -98,20 +121,43 @@ static void type_graph_member(struct type_graph *g, const char *label, const mes
         type_graph_part(g, label, TYPE_GRAPH_ELEMENT, row, NULL);
 }
 
+static void type_graph_field(struct type_graph *g, const char *label, const mesh_field *row)
+{
+    if (row->count_size != 0)
+        type_graph_part(g, label, TYPE_GRAPH_ARRAY, row, NULL);
+    else
+        type_graph_member(g, label, row);
+}
+
+static void type_graph_version_row(struct type_graph *g, const mesh_field *row)
+{
+    if (row->kind == MESH_FIELD_REST_)
+        g->current->type.flags |= MESH_SHAPE_KEEPS_;
+    else if (row->kind == MESH_FIELD_DROPPED_)
+        type_graph_part(g, row->name, TYPE_GRAPH_SHAPE, &type_graph_void, NULL);
+    else if (row->kind == MESH_FIELD_CONVERT_ && row->name != NULL)
+        type_graph_part(g, row->name, TYPE_GRAPH_SHAPE, &type_graph_converted, NULL);
+    else if (row->kind == MESH_FIELD_CONVERT_)
+        g->current->type.flags |= TYPE_GRAPH_CONVERTS_WHOLE;
+}
+
 /* A field has the name under which it is written, which is its oldest. */
 static mesh_shape type_graph_table(struct type_graph *g, const mesh_field *fields, const char *name)
 {
     bool is_open = false;
     for (const mesh_field *row = fields; row->kind != MESH_FIELD_END_; row++) {
-        const mesh_field *oldest = row;
-        while (oldest[1].kind == MESH_FIELD_RENAMED_)
-            oldest++;
-        if (!fields_is_member(row))
+        if (!fields_is_member(row)) {
             is_open = is_open || row->kind != MESH_FIELD_DEFAULT_;
-        else if (row->count_size != 0)
-            type_graph_part(g, oldest->name, TYPE_GRAPH_ARRAY, row, NULL);
-        else
-            type_graph_member(g, oldest->name, row);
+            if (g->is_schema)
+                type_graph_version_row(g, row);
+            continue;
+        }
+        const mesh_field *oldest = row;
+        for (; oldest[1].kind == MESH_FIELD_RENAMED_; oldest++)
+            if (g->is_schema)
+                type_graph_field(g, oldest->name, row);
+        type_graph_field(g, oldest->name, row);
+        type_graph_declare(g, row->name);
     }
     return (mesh_shape){.kind = MESH_SHAPE_STRUCT_, .name = name, .min = is_open};
 }
@@ -126,6 +172,7 @@ static mesh_shape type_graph_element(struct type_graph *g, const mesh_field *row
     case MESH_FIELD_UINT_:
         return (mesh_shape){.kind = MESH_SHAPE_INTEGER_, .max = max};
     case MESH_FIELD_FLOAT_:
+        g->current->type.flags = row->size == sizeof(float) ? MESH_SHAPE_SINGLE_ : 0;
         return (mesh_shape){.kind = MESH_SHAPE_FLOAT_};
     case MESH_FIELD_BOOL_:
         return (mesh_shape){.kind = MESH_SHAPE_BOOL_};
@@ -135,12 +182,15 @@ static mesh_shape type_graph_element(struct type_graph *g, const mesh_field *row
         type_graph_part(g, "", TYPE_GRAPH_SHAPE, &type_graph_string, NULL);
         return (mesh_shape){.kind = MESH_SHAPE_OPTIONAL_};
     case MESH_FIELD_ENUM_:
-        for (uint32_t i = 0; i < row->name_count; i++)
-            if (names[i] != NULL)
+        for (uint32_t i = 0; i < row->name_count; i++) {
+            if (names[i] != NULL) {
                 type_graph_part(g, names[i], TYPE_GRAPH_SHAPE, &type_graph_void, NULL);
+                type_graph_declare(g, names[i]);
+            }
+        }
         return (mesh_shape){.kind = MESH_SHAPE_ENUM_, .name = row->name};
     default:
-        return type_graph_any;
+        return type_graph_any.shape;
     }
 }
 
@@ -161,14 +211,17 @@ static mesh_shape type_graph_type(struct type_graph *g, const struct type_graph_
         return (mesh_shape){.kind = MESH_SHAPE_LIST_, .max = ((const mesh_field *)source->data)->capacity};
     case TYPE_GRAPH_ELEMENT:
         return type_graph_element(g, source->data);
+    case TYPE_GRAPH_ROW:
+        for (size_t i = 0; i < 2; i++)
+            type_graph_part(g, "", TYPE_GRAPH_SHAPE, ((const mesh_shape *const *)source->data)[i], NULL);
+        return (mesh_shape){.kind = MESH_SHAPE_MAP_};
     default:
         return type_graph_shape(g, source->data);
     }
 }
 
-void type_graph_init(struct type_graph *g, enum type_graph_form form, const void *data)
+static void type_graph_build(struct type_graph *g)
 {
-    *g = (struct type_graph){.root = {.form = form, .data = data}};
     for (g->current = &g->root; g->current != NULL && g->problem == NULL; g->current = g->current->next) {
         const mesh_shape shape = type_graph_type(g, g->current);
         struct catalog_type *type = &g->current->type;
@@ -177,6 +230,18 @@ void type_graph_init(struct type_graph *g, enum type_graph_form form, const void
         type->min = shape.min;
         type->max = shape.max;
     }
+}
+
+void type_graph_init(struct type_graph *g, enum type_graph_form form, const void *data)
+{
+    *g = (struct type_graph){.root = {.form = form, .data = data}};
+    type_graph_build(g);
+}
+
+void type_graph_init_schema(struct type_graph *g, enum type_graph_form form, const void *data)
+{
+    *g = (struct type_graph){.root = {.form = form, .data = data}, .is_schema = true};
+    type_graph_build(g);
 }
 
 void type_graph_fini(struct type_graph *g)

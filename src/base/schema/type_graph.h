@@ -1,7 +1,7 @@
 /* The types that a module or a method contains, from the field tables of C and the shapes of C++, in one form. A graph
  * belongs to the thread that builds it, and points into its source. */
-#ifndef NODE_ADMIN_TYPE_GRAPH_H
-#define NODE_ADMIN_TYPE_GRAPH_H
+#ifndef BASE_SCHEMA_TYPE_GRAPH_H
+#define BASE_SCHEMA_TYPE_GRAPH_H
 
 #include "base/json/catalog_type.h"
 
@@ -13,7 +13,11 @@ enum type_graph_form {
     TYPE_GRAPH_TABLE,   /* a field table */
     TYPE_GRAPH_ARRAY,   /* a row, as a list */
     TYPE_GRAPH_ELEMENT, /* a row, or an element of its array */
+    TYPE_GRAPH_ROW,     /* two pointers to shapes: a table's key and value */
 };
+
+/* A flag beside those of a mesh_shape_details: a field table has a conversion for terms that are not maps. */
+enum { TYPE_GRAPH_CONVERTS_WHOLE = 1 << 30 };
 
 struct type_graph_node {
     struct catalog_type type; /* first; each of its parts is the type of a node */
@@ -26,12 +30,18 @@ struct type_graph_node {
 struct type_graph {
     struct type_graph_node root; /* begins the list of all nodes, in breadth-first order */
     struct type_graph_node *current;
+    bool is_schema;
     const char *problem; /* why the graph is incomplete and must not be used, or NULL */
 };
 
 /* Builds the graph, without recursion. It must not move, and needs type_graph_fini even if it has a problem. A failed
  * allocation aborts. */
 void type_graph_init(struct type_graph *g, enum type_graph_form form, const void *data);
+
+/* Like type_graph_init, for a schema. Shapes must have details. Types have flags and qualified names, and methods have
+ * no result. A struct also has a part for each name that it only reads, which is void for a dropped field. */
+void type_graph_init_schema(struct type_graph *g, enum type_graph_form form, const void *data);
+
 void type_graph_fini(struct type_graph *g);
 
 #endif

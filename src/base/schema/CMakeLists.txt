@@ -1,0 +1,7 @@
+mesh_sources(
+    compare.c
+    compare_names.c
+    fit.c
+    part.c
+    schema.c
+    type_graph.c)

@@ -1,0 +1,325 @@
+/* Walks the types of two parts side by side, breadth first, so that it needs no recursion and finds the shortest path
+ * of each difference. A pair of structs or enums is visited once, and any other pair once for each place that has it.
+ *
+ * Each pair is judged in both directions: what the new type refuses is unreadable, and what the old one would refuse
+ * is one-way. compare_names.c has the rules for the types that are saved by name. */
+#include "base/schema/compare.h"
+
+#include <stdlib.h>
+
+#include "base/util/alloc.h"
+#include "base/util/siphash.h"
+
+enum { COMPARE_MAX_STEPS = 1 << 24, COMPARE_PAIR_STEPS = 256 /* the price of a pair or a difference */ };
+
+bool compare_spend(struct comparison *c, size_t steps)
+{
+    c->steps += steps;
+    return c->steps <= COMPARE_MAX_STEPS;
+}
+
+/* Adds the hash of some bytes to a set. False: it was there already. */
+static bool compare_is_first(struct hash_table *set, const void *data, size_t len)
+{
+    const uint64_t hash = siphash24((struct siphash_key){0}, data, len);
+    if (hash_table_find(set, hash) != NULL)
+        return false;
+    struct hash_node *node = must_malloc(sizeof *node);
+    node->hash = hash;
+    hash_table_must_add(set, node);
+    return true;
+}
+
+void compare_free_node(struct hash_node *node)
+{
+    free(node);
+}
+
+struct compare_pair *compare_queue(struct comparison *c, const struct catalog_part *saved,
+                                   const struct catalog_type *next, const char *format, ...)
+{
+    const bool is_element = FIT_IS(c->at->saved, LIST, SET) || c->at->saved->kind == MESH_SHAPE_MAP_;
+    struct compare_pair *pair = must_malloc(sizeof *pair);
+    *pair = (struct compare_pair){.saved = saved->type,
+                                  .next = next,
+                                  .place = is_element ? c->at->place : saved,
+                                  .mode = c->at->mode,
+                                  .parent = c->at};
+    REASON_FORMAT(pair->step, format);
+    c->steps += COMPARE_PAIR_STEPS;
+    c->last->queued = pair;
+    c->last = pair;
+    return pair;
+}
+
+/* ---- Messages ---- */
+
+/* A path that is too long loses its middle. */
+static void compare_path(const struct comparison *c, const char *label, mesh_reason *path)
+{
+    char root[sizeof path->text];
+    const struct compare_pair *p = c->at;
+    reason_write(path, "%s%s", label != NULL ? "." : "", label != NULL ? label : "");
+    for (; p != NULL && strlen(path->text) + strlen(p->step) < sizeof root * 2 / 3; p = p->parent)
+        reason_write(path, "%s%s", p->step, path->text);
+    reason_write(path, "%s%s%s", schema_path(&c->saved.id, root, sizeof root), p != NULL ? ".." : "", path->text);
+}
+
+void compare_report(struct comparison *c, enum schema_verdict verdict, const char *label, const char *format, ...)
+{
+    const unsigned mode = c->at != NULL ? c->at->mode : 0;
+    mesh_reason path, effect;
+    char line[SCHEMA_TEXT_BYTES];
+    REASON_FORMAT(effect.text, format);
+    compare_path(c, label, &path);
+    c->steps += COMPARE_PAIR_STEPS;
+    c->loses_facts |= verdict > SCHEMA_ONE_WAY;
+    if (mode == COMPARE_CONVERTED && (verdict == SCHEMA_ORPHANS || verdict == SCHEMA_UNREADABLE)) {
+        verdict = SCHEMA_UNCHECKED;
+        reason_write(&effect, "%s, unless the module's own code converts them", effect.text);
+        reason_write(&c->remedy, COMPARE_TRY);
+    }
+    const struct schema_difference found = {verdict,   c->saved.id, mode & COMPARE_IN_KEY,
+                                            path.text, effect.text, c->remedy.text};
+    schema_format("", &found, line, sizeof line);
+    if (c->advises == (verdict == SCHEMA_ADVICE)) {
+        c->worst = verdict > c->worst ? verdict : c->worst;
+        if (c->report != NULL && compare_is_first(&c->reported, line, strlen(line)))
+            c->report(c->context, &found);
+    }
+    c->remedy.text[0] = '\0';
+}
+
+void compare_suggest_conversion(struct comparison *c, const char *otherwise)
+{
+    const struct compare_pair *p = c->at;
+    while (p->parent != NULL && p->parent->next->kind != MESH_SHAPE_STRUCT_ && compare_spend(c, 1))
+        p = p->parent;
+    if (p->parent == NULL || p->place == NULL)
+        reason_write(&c->remedy, "%s, or %s", otherwise,
+                     c->saved.id.kind == SCHEMA_TABLE    ? "move the rows to a table with a new name"
+                     : c->saved.id.kind == SCHEMA_METHOD ? "add a method with a new name"
+                                                         : "read both forms in restore");
+    else if (c->next.flags & SCHEMA_IN_C)
+        reason_write(&c->remedy, "%s, or add the row `MESH_CONVERT(\"%s\", function)`", otherwise, p->place->label);
+    else
+        reason_write(&c->remedy, "%s, or convert \"%s\" in `static void upgrade_fields(mesh::rest &fields)` of %s",
+                     otherwise, p->place->label, p->parent->next->name);
+}
+
+static void compare_report_change(struct comparison *c, enum schema_verdict verdict, const char *effect)
+{
+    mesh_reason was, is;
+    if (verdict > SCHEMA_ONE_WAY)
+        compare_suggest_conversion(c, "keep the old type");
+    compare_report(c, verdict, NULL, "it was %s and is now %s, so %s", fit_describe(c->at->saved, &was),
+                   fit_describe(c->at->next, &is), effect);
+}
+
+/* ---- Rules ---- */
+
+/* Like fit_of, with the rules that depend on the place: a map's key may be any name, and an argument's array must be
+ * complete. */
+static enum fit compare_fit(const struct comparison *c, const struct catalog_type *w, const struct catalog_type *r)
+{
+    const enum fit fit = fit_of(w, r);
+    if (c->at->is_map_key && r->kind == MESH_SHAPE_STRING_ && FIT_IS(w, ATOM, ENUM))
+        return FIT_ALL;
+    if (c->saved.id.kind == SCHEMA_METHOD && r->kind == MESH_SHAPE_LIST_ && w->min < r->min && fit == FIT_ALL)
+        return FIT_SOME;
+    return fit;
+}
+
+static bool compare_has_nil(const struct catalog_type *type)
+{
+    for (uint32_t i = 0; i < type->count && type->kind == MESH_SHAPE_VARIANT_; i++)
+        if (type->parts[i].type->kind == MESH_SHAPE_NIL_)
+            return true;
+    return FIT_IS(type, OPTIONAL, NIL) || type->kind == MESH_SHAPE_ANY_;
+}
+
+/* Returns false if no other values remain to be compared. */
+static bool compare_nil(struct comparison *c, const struct catalog_type *saved, const struct catalog_type *next)
+{
+    if (saved->kind == MESH_SHAPE_OPTIONAL_ && !compare_has_nil(next)) {
+        compare_suggest_conversion(c, c->next.flags & SCHEMA_IN_C ? "keep the old type" : "make it a std::optional");
+        compare_report(c, SCHEMA_UNREADABLE, NULL, "it is no longer optional, so saved values of nil are refused");
+    } else if (next->kind == MESH_SHAPE_OPTIONAL_ && saved->kind != MESH_SHAPE_OPTIONAL_) {
+        if (saved->kind == MESH_SHAPE_ENUM_ && catalog_find_part(saved, mesh_str("nil")) != NULL)
+            compare_report_change(c, SCHEMA_MISREADS, "the saved value nil is read as no value");
+        else
+            compare_report(c, SCHEMA_ONE_WAY, NULL, "it is now optional, so " COMPARE_OLDER_REFUSES);
+        return saved->kind != MESH_SHAPE_NIL_;
+    }
+    return true;
+}
+
+/* One of the types is a term, or has a codec of its own. */
+static void compare_opaque(struct comparison *c, const struct catalog_type *saved, const struct catalog_type *next)
+{
+    const struct catalog_type *coded = next->flags & MESH_SHAPE_HAND_WRITTEN_ ? next : saved;
+    const bool is_same = schema_hash(saved) == schema_hash(next) && saved->kind == next->kind;
+    c->loses_facts |= !is_same;
+    if (is_same &&
+        (next->name[0] == '\0' || strcmp(next->name, "mesh_pid") == 0 || strcmp(next->name, "mesh_ref") == 0))
+        return;
+    reason_write(&c->remedy, COMPARE_TRY);
+    if (coded->flags & MESH_SHAPE_HAND_WRITTEN_)
+        compare_report(c, SCHEMA_UNCHECKED, NULL, "the code of %s decides what the saved values mean", coded->name);
+    else
+        compare_report_change(c, SCHEMA_UNCHECKED, "only the saved values can tell whether they fit");
+}
+
+/* A scalar without a tag becomes the first alternative that reads it. */
+static void compare_untagged(struct comparison *c, const struct catalog_type *saved, const struct catalog_type *next)
+{
+    const struct catalog_type *first = NULL, *own = NULL;
+    for (uint32_t i = 0; i < next->count && fit_plain(saved)->kind <= MESH_SHAPE_ENUM_ && own == NULL; i++) {
+        const struct catalog_type *type = catalog_unwrap(next->parts[i].type);
+        bool reads = fit_of(saved, type) != FIT_NONE;
+        if (saved->kind == MESH_SHAPE_ENUM_ && type->kind == MESH_SHAPE_ENUM_) {
+            reads = false;
+            for (uint32_t j = 0; j < saved->count && !reads && compare_spend(c, type->count + 1); j++)
+                reads = catalog_find_part(type, mesh_str(saved->parts[j].label)) != NULL;
+        }
+        first = first == NULL && reads ? type : first;
+        own = reads && schema_hash(type) == schema_hash(saved) ? type : NULL;
+    }
+    if (first == NULL) {
+        compare_report_change(c, SCHEMA_UNREADABLE, "saved values are refused");
+    } else if (own != NULL && own != first) {
+        reason_write(&c->remedy, "make the old type the first alternative");
+        compare_report(c, SCHEMA_MISREADS, NULL, "saved values have no tag, and are read as an earlier alternative");
+    } else {
+        compare_report_change(c, SCHEMA_ONE_WAY, COMPARE_OLDER_REFUSES);
+        compare_queue(c, &(struct catalog_part){.type = (struct catalog_type *)saved}, first, "%s", "")->place =
+            c->at->place;
+    }
+}
+
+/* Returns whether positions have exchanged their types, and each reads what the other wrote. */
+static bool compare_is_reordered(const struct catalog_type *saved, const struct catalog_type *next)
+{
+    uint64_t balance = 0;
+    bool has_moved = false;
+    for (uint32_t i = 0; i < saved->count; i++) {
+        const struct catalog_type *was = catalog_unwrap(saved->parts[i].type),
+                                  *is = catalog_unwrap(next->parts[i].type);
+        if (fit_of(was, is) == FIT_NONE)
+            return false;
+        has_moved |= schema_hash(was) != schema_hash(is);
+        balance += schema_hash(was) - schema_hash(is);
+    }
+    return has_moved && balance == 0;
+}
+
+/* The types fit each other. */
+static void compare_elements(struct comparison *c, const struct catalog_type *saved, const struct catalog_type *next)
+{
+    const bool is_same = saved->kind == next->kind,
+               is_table = c->at->parent == NULL && c->saved.id.kind == SCHEMA_TABLE;
+    if (FIT_IS(next, STRUCT, ENUM) && is_same) {
+        compare_members(c);
+    } else if (next->kind == MESH_SHAPE_VARIANT_) {
+        compare_alternatives(c);
+    } else if (FIT_IS(next, LIST, SET)) {
+        compare_queue(c, &saved->parts[0], next->parts[0].type, "[]");
+    } else if (next->kind == MESH_SHAPE_MAP_ && is_same) {
+        struct compare_pair *key = compare_queue(c, &saved->parts[0], next->parts[0].type, ".key");
+        key->mode |= is_table ? COMPARE_IN_KEY : 0;
+        key->is_map_key = !is_table;
+        compare_queue(c, &saved->parts[1], next->parts[1].type, ".value");
+    } else if (next->kind == MESH_SHAPE_MAP_) {
+        for (uint32_t i = 0; i < saved->count; i++)
+            if (saved->parts[i].declared[0] != '\0')
+                compare_queue(c, &saved->parts[i], next->parts[1].type, ".%s", saved->parts[i].label);
+    } else if (FIT_IS(next, TUPLE, METHOD) && is_same && compare_is_reordered(saved, next)) {
+        reason_write(&c->remedy, "restore their order");
+        compare_report(c, SCHEMA_MISREADS, NULL, "its types have changed places, so each reads the values of another");
+    } else if (FIT_IS(next, TUPLE, METHOD)) {
+        for (uint32_t i = 0; i < (is_same ? saved : next)->count; i++)
+            compare_queue(c, &saved->parts[is_same ? i : 0], next->parts[i].type, "[%u]", i);
+    }
+}
+
+static void compare_values(struct comparison *c, const struct catalog_type *saved, const struct catalog_type *next)
+{
+    const enum fit fit = compare_fit(c, saved, next);
+    const bool is_time = FIT_IS(next, DURATION, TIME);
+    c->loses_facts |= is_time && !fit_as_key(saved, next);
+    if (fit != FIT_NONE && is_time && FIT_IS(saved, INTEGER, FLOAT) && fit_plain(next) == next)
+        compare_report_change(c, c->at->mode == COMPARE_CONVERTED ? SCHEMA_UNREADABLE : SCHEMA_MISREADS,
+                              "saved numbers are taken for milliseconds");
+    else if (saved->kind == MESH_SHAPE_LIST_ && next->kind == MESH_SHAPE_SET_)
+        compare_report_change(c, fit == FIT_ALL ? SCHEMA_ORPHANS : SCHEMA_UNREADABLE,
+                              fit == FIT_ALL ? "saved lists lose their order"
+                                             : "saved lists lose their order, and those with duplicates are refused");
+    else if (fit != FIT_ALL)
+        compare_report_change(c, SCHEMA_UNREADABLE,
+                              fit == FIT_NONE ? "saved values are refused"
+                                              : "saved values that do not fit are refused");
+    else if (compare_fit(c, next, saved) != FIT_ALL)
+        compare_report_change(c, SCHEMA_ONE_WAY, COMPARE_OLDER_REFUSES);
+    if (is_time && FIT_IS(saved, DURATION, TIME) && saved->kind != next->kind)
+        compare_report_change(c, SCHEMA_UNCHECKED, "saved values are right only if the durations count from 1970");
+    if (fit != FIT_NONE)
+        compare_elements(c, saved, next);
+}
+
+static void compare_visit(struct comparison *c, struct compare_pair *pair)
+{
+    if (!compare_nil(c, pair->saved, pair->next))
+        return;
+    const struct catalog_type *saved = catalog_unwrap(pair->saved), *next = catalog_unwrap(pair->next);
+    const bool is_named = saved->kind == next->kind && FIT_IS(saved, STRUCT, ENUM);
+    const uintptr_t identity[] = {(uintptr_t)saved, (uintptr_t)next, is_named ? 0 : (uintptr_t)pair->place, pair->mode,
+                                  pair->is_map_key};
+    pair->saved = saved;
+    pair->next = next;
+    c->steps += saved->count + next->count;
+    if (!compare_is_first(&c->visited, identity, sizeof identity))
+        return;
+    c->loses_facts |= saved->kind != next->kind;
+    if (next->flags & TYPE_GRAPH_CONVERTS_WHOLE && !FIT_IS(saved, STRUCT, MAP))
+        pair->mode |= COMPARE_CONVERTED;
+    if (next->flags & MESH_SHAPE_UPGRADES_ && FIT_IS(saved, STRUCT, MAP))
+        pair->mode |= COMPARE_CONVERTED;
+    if (saved->kind == MESH_SHAPE_ANY_ || next->kind == MESH_SHAPE_ANY_)
+        compare_opaque(c, saved, next);
+    else if (pair->mode & COMPARE_IN_KEY && !fit_as_key(saved, next))
+        compare_report_change(c, SCHEMA_MISREADS, COMPARE_WRONG_ROWS);
+    else if (next->kind == MESH_SHAPE_VARIANT_ && saved->kind != next->kind)
+        compare_untagged(c, saved, next);
+    else
+        compare_values(c, saved, next);
+}
+
+void compare_walk(struct comparison *c)
+{
+    const char *problem = NULL;
+    struct compare_pair root = {.mode = c->next.flags & SCHEMA_OWN_RESTORE ? COMPARE_CONVERTED : 0};
+    c->steps = 0;
+    if ((c->saved.flags | c->next.flags) & SCHEMA_OLD_BINARY) {
+        problem = "one of the builds was compiled with a release before 0.4, which does not describe saved types";
+    } else if (!schema_part_decode(&c->saved) || !schema_part_decode(&c->next)) {
+        problem = "the description of its types is too large, damaged, or from a later release";
+    } else {
+        root.saved = &c->saved.types->type;
+        root.next = &c->next.types->type;
+        for (c->at = c->last = &root; c->at != NULL && compare_spend(c, 0); c->at = c->at->queued)
+            compare_visit(c, c->at);
+        problem = compare_spend(c, 0) ? NULL : "its types are too large to compare in full";
+    }
+    c->at = c->last = NULL;
+    if (problem != NULL) {
+        c->loses_facts |= !(c->saved.flags & SCHEMA_OLD_BINARY);
+        compare_report(c, SCHEMA_UNCHECKED, NULL, "%s", problem);
+    }
+    for (struct compare_pair *after, *pair = root.queued; pair != NULL; pair = after) {
+        after = pair->queued;
+        free(pair);
+    }
+    hash_table_fini(&c->visited, compare_free_node);
+    schema_part_fini(&c->saved);
+    schema_part_fini(&c->next);
+}

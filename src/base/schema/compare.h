@@ -1,0 +1,67 @@
+/* The state of a comparison. Private to this folder. */
+#ifndef BASE_SCHEMA_COMPARE_H
+#define BASE_SCHEMA_COMPARE_H
+
+#include "base/schema/fit.h"
+#include "base/schema/part.h"
+#include "base/util/hash_table.h"
+#include "base/util/reason.h"
+
+#define COMPARE_TRY "try it on saved data with `mesh check --store`"
+#define COMPARE_OLDER_REFUSES "the older build may refuse what this one saves"
+#define COMPARE_WRONG_ROWS "lookups miss the saved rows, and ranges select the wrong ones"
+
+/* Where a pair of types is. Its elements inherit this. */
+enum { COMPARE_IN_KEY = 1, COMPARE_CONVERTED = 2 /* the module's own code sees the term first */ };
+
+/* A type that wrote, and the type that reads in its place. */
+struct compare_pair {
+    const struct catalog_type *saved, *next;
+    const struct catalog_part *place; /* the nearest saved field, alternative or position; NULL at the root */
+    unsigned mode;
+    bool is_map_key;
+    const struct compare_pair *parent;
+    struct compare_pair *queued;
+    char step[96]; /* of the path */
+};
+
+struct comparison {
+    schema_report_fn *report;
+    void *context;
+    bool advises; /* only advice is reported */
+    enum schema_verdict worst;
+    bool loses_facts; /* the next part does not subsume the saved one */
+    struct hash_table reported, visited;
+    struct schema_part saved, next;
+    struct compare_pair *at, *last;
+    size_t steps;
+    mesh_reason remedy; /* of the next difference */
+    mesh_reason unread; /* the names for the one MESH_DROPPED_FIELDS of the current struct, each after a comma */
+};
+
+/* Compares the open parts c->saved and c->next. */
+void compare_walk(struct comparison *c);
+
+/* Queues a pair of elements of the current pair, with the next step of their path. */
+__attribute__((format(printf, 4, 5))) struct compare_pair *compare_queue(struct comparison *c,
+                                                                         const struct catalog_part *saved,
+                                                                         const struct catalog_type *next,
+                                                                         const char *format, ...);
+
+/* Reports a difference of the current pair, or of its field `label` unless that is NULL, and clears c->remedy. */
+__attribute__((format(printf, 4, 5))) void compare_report(struct comparison *c, enum schema_verdict verdict,
+                                                          const char *label, const char *format, ...);
+
+/* Sets c->remedy to `otherwise` and the way to convert the values of the current pair. */
+void compare_suggest_conversion(struct comparison *c, const char *otherwise);
+
+void compare_free_node(struct hash_node *node);
+
+/* Accounts for work. False: the comparison has reached its bound. */
+bool compare_spend(struct comparison *c, size_t steps);
+
+/* These compare the current pair, which is two structs or two enums, or two variants. */
+void compare_members(struct comparison *c);
+void compare_alternatives(struct comparison *c);
+
+#endif

@@ -1,0 +1,27 @@
+/* What the reader of one type does with the terms of another, without regard to their elements or fields. These rules
+ * mirror the codecs of mesh/cpp/, base/term/fields_read.c and base/term/key.c. No argument is an optional. */
+#ifndef BASE_SCHEMA_FIT_H
+#define BASE_SCHEMA_FIT_H
+
+#include <mesh/error.h>
+
+#include "base/json/catalog_type.h"
+
+/* How many of the writer's values are read. */
+enum fit { FIT_NONE, FIT_SOME, FIT_ALL };
+
+enum fit fit_of(const struct catalog_type *writer, const struct catalog_type *reader);
+
+/* Returns whether equal values of the two types have the same bytes in a table's key. */
+bool fit_as_key(const struct catalog_type *a, const struct catalog_type *b);
+
+/* Returns the type of the count for milliseconds, which are saved as a plain number, and any other type itself. */
+const struct catalog_type *fit_plain(const struct catalog_type *type);
+
+/* Names a type for a message, and returns the text. */
+const char *fit_describe(const struct catalog_type *type, mesh_reason *out);
+
+/* FIT_IS(type, LIST, SET): the type has one of these kinds. */
+#define FIT_IS(type, a, b) ((type)->kind == MESH_SHAPE_##a##_ || (type)->kind == MESH_SHAPE_##b##_)
+
+#endif

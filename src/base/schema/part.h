@@ -1,0 +1,42 @@
+/* A part of a schema, decoded. Private to this folder. */
+#ifndef BASE_SCHEMA_PART_H
+#define BASE_SCHEMA_PART_H
+
+#include "base/schema/schema.h"
+#include "base/schema/type_graph.h"
+
+/* The flags of a part. The numbers are stored. */
+enum {
+    SCHEMA_LISTED = 1,
+    SCHEMA_DROPPED = 2,
+    SCHEMA_IN_C = 4,
+    SCHEMA_OWN_RESTORE = 8,   /* the module's own code reads the state */
+    SCHEMA_OWN_HANDLERS = 16, /* and the messages that name no method */
+    SCHEMA_OLD_BINARY = 32,
+};
+
+struct schema_part {
+    struct schema_id id;
+    uint32_t version, flags, count;
+    mesh_term encoded_types;
+    struct schema_type {
+        struct catalog_type type; /* first. A cycle need not pass a struct, but never has only optionals */
+        uint64_t hash;
+    } * types; /* begins with the root */
+    char *texts, *texts_end;
+};
+
+/* Reads all but the types, and allocates nothing. Returns false as schema_identify does. */
+bool schema_part_open(struct schema_part *part, mesh_term term);
+
+/* Decodes the types of an open part, which then needs schema_part_fini. False: they are missing or malformed. */
+bool schema_part_decode(struct schema_part *part);
+void schema_part_fini(struct schema_part *part);
+
+/* Identifies a decoded type by its name, or by its structure if it has none. */
+static inline uint64_t schema_hash(const struct catalog_type *type)
+{
+    return ((const struct schema_type *)type)->hash;
+}
+
+#endif

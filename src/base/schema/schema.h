@@ -1,0 +1,91 @@
+/* The types of a module's saved data, and what a change of them does to that data (docs/reference/schemas.md).
+ *
+ * A schema is a list term of *parts*: the state, the arguments of each method, and each table. A part is a term that
+ * refers to nothing else, and equal types give equal bytes. All functions are pure, accept any bytes as a part, use
+ * little stack, and may run on any thread. Only schema_of_module runs a module's code, to learn its tables' names. */
+#ifndef BASE_SCHEMA_SCHEMA_H
+#define BASE_SCHEMA_SCHEMA_H
+
+#include <mesh/describe.h>
+#include <mesh/module.h>
+
+enum {
+    SCHEMA_MAX_PART_BYTES = 256 << 10,
+    SCHEMA_TEXT_BYTES = 2048, /* holds any result of schema_format */
+};
+
+/* The numbers are stored. */
+enum schema_kind { SCHEMA_STATE, SCHEMA_METHOD, SCHEMA_TABLE };
+
+/* Parts with the same kind and name describe the same data. */
+struct schema_id {
+    enum schema_kind kind;
+    mesh_bytes name; /* empty for the state; points into the part */
+    bool is_listed;  /* a schema that lacks the part has removed it; false for a table outside MESH_TABLES */
+    bool is_dropped; /* the part only says that its table is gone on purpose, and describes no data */
+};
+
+/* In order of severity. */
+enum schema_verdict {
+    SCHEMA_SAFE,
+    SCHEMA_ADVICE,    /* nothing has changed, but an innocent change would misread */
+    SCHEMA_UNCHECKED, /* the module's own code reads the data, or the types are unknown */
+    SCHEMA_ONE_WAY,
+    SCHEMA_ORPHANS,
+    SCHEMA_UNREADABLE,
+    SCHEMA_MISREADS,
+};
+
+/* Its texts are valid during the callback. */
+struct schema_difference {
+    enum schema_verdict verdict;
+    struct schema_id part;
+    bool in_key;        /* of a table */
+    const char *path;   /* state.items[].price, tables.orders.key, tables.orders.value.total, methods.add[0] */
+    const char *effect; /* what would happen */
+    const char *remedy; /* what to write; may be empty */
+};
+
+typedef void schema_report_fn(void *context, const struct schema_difference *difference);
+
+/* ---- Parts. A type that is too large to describe becomes a part that compares as unchecked ---- */
+
+/* These replace the content of out with a module's schema, or with the part of one table. A module without types has
+ * an empty schema. Errors: MESH_ENOMEM, or that of a constructor which throws. */
+int schema_of_module(const mesh_module *module, mesh_buf *out);
+int schema_of_table(mesh_bytes name, const mesh_shape *key, const mesh_shape *value, bool is_listed, mesh_buf *out);
+
+/* Returns false if the term is no part, or one of a kind that a later release has added. */
+bool schema_identify(mesh_term part, struct schema_id *id);
+
+/* Returns a view of the first part of a schema with this kind and name, or an empty term. */
+mesh_term schema_find(mesh_term schema, enum schema_kind kind, mesh_bytes name);
+
+/* Writes the beginning of a part's paths, which is "state", "methods.NAME" or "tables.NAME", and returns text. */
+const char *schema_path(const struct schema_id *id, char *text, size_t size);
+
+/* ---- Comparison. Each function returns the worst verdict. report may be NULL, and gets no safe differences ---- */
+
+/* Judges how the types of `next` read what those of `saved` wrote. An empty `next` means that the part is gone. */
+enum schema_verdict schema_compare_parts(mesh_term saved, mesh_term next, schema_report_fn *report, void *context);
+
+/* Compares each part of the list `saved`, which may have several of one name, with its counterpart in the schema
+ * `next`. Equal differences are reported once. */
+enum schema_verdict schema_compare(mesh_term saved, mesh_term next, schema_report_fn *report, void *context);
+
+/* Reports the variants of a schema whose tags depend on the order of their alternatives. */
+enum schema_verdict schema_advise(mesh_term schema, schema_report_fn *report, void *context);
+
+/* Returns whether `next` could have written all that `saved` wrote, apart from missing fields, and with the same
+ * meaning. A record of `next` then makes that of `saved` redundant. */
+bool schema_subsumes(mesh_term next, mesh_term saved);
+
+/* ---- Text ---- */
+
+/* Returns "safe", "advice", "unchecked", "one-way", "orphans data", "unreadable" or "misreads". */
+const char *schema_verdict_name(enum schema_verdict verdict);
+
+/* Writes the line "VERDICT: MODULE PATH: EFFECT; REMEDY", without a newline, and returns text. */
+const char *schema_format(const char *module, const struct schema_difference *difference, char *text, size_t size);
+
+#endif
