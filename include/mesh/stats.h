@@ -66,6 +66,8 @@ typedef struct mesh_stats {
     uint64_t clients;         /* joins that this node's processes have now, accepted or unanswered */
     uint64_t client_messages; /* events that this node's endpoints have passed on; a broadcast counts once */
     uint64_t lost_joins;      /* joins that these endpoints have reported as lost */
+
+    uint64_t schema_refusals; /* accesses to saved data that were refused, because changed types would misread it */
 } mesh_stats;
 
 /* Reads a node's statistics, optionally filtered by capability, by module or by both; pass NULL for no filter. Set

@@ -54,6 +54,7 @@ enum store_part {
     STORE_TABLE_RANGE = 11,
     STORE_TABLE_ROW = 12,
     STORE_TAG = 13,
+    STORE_SCHEMA = 14, /* system rows: actor/durable/schemas/schema_rows.h */
     STORE_PART_MAX = 127,
     STORE_MORE_MARKS, /* pseudo-rows from store_load: further marks or keys may exist, which store_find can fetch */
     STORE_MORE_KEYS,

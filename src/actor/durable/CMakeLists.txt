@@ -37,6 +37,9 @@ mesh_sources(
     delivery/reminders_order.c
     retry.c
     rows.c
+    schemas/schema_cache.c
+    schemas/schema_rows.c
+    schemas/schemas.c
     start.c
     stored_edits.c
     tables/tables.c

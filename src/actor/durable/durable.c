@@ -16,6 +16,7 @@
 #include "actor/durable/reload_rollback.h"
 #include "actor/durable/retry.h"
 #include "actor/durable/rows.h"
+#include "actor/durable/schemas/schemas.h"
 #include "actor/durable/start.h"
 #include "actor/durable/tables/tables.h"
 #include "actor/durable/undo.h"
@@ -447,11 +448,14 @@ void durable_init(struct durable *durable, struct runtime *rt, const mesh_store 
     overlay_cache_init(&durable->cache, rt->options.max_table_cache);
     rt->durable = durable;
     rt->kinds.durable = &durable_ops;
+    if (durable->store != NULL)
+        schemas_init(rt);
 }
 
 void durable_fini(struct durable *durable)
 {
     assert(durable->gate_count == 0); /* counted in the test kit only */
+    schemas_free(durable->schemas);
     due_free(atomic_load_explicit(&durable->scheduler, memory_order_acquire));
 }
 

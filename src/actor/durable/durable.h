@@ -53,7 +53,8 @@ struct durable {
     _Atomic uint64_t suspect_until_ns;       /* the end of the running suspect's turn (attempts.h); 0: none runs */
     /* By index, which classes reuse: the class for which on_first_load was called. Relaxed: it is only compared. */
     _Atomic(const struct class *) loaded[CLASSES_MAX];
-    _Atomic uint64_t activations; /* gates created. Relaxed: it orders no other data */
+    _Atomic uint64_t activations;         /* gates created. Relaxed: it orders no other data */
+    struct schema_cache *_Atomic schemas; /* grows at its head, under runtime->lock; sequentially consistent */
     struct awake_scans awake;
     _Atomic bool scans_keys; /* a task is building a filter of keys: keys_cache.c. Relaxed: it orders no other data */
     _Atomic int64_t unsaved; /* bytes of output and table changes that wait for the store: gate_output.c */

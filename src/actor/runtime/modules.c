@@ -72,13 +72,15 @@ static uintptr_t module_code_of(const mesh_module *ops)
     return 0;
 }
 
-void module_init(struct module *m, const struct runtime *rt, const mesh_module *definition)
+void module_init(struct module *m, struct runtime *rt, const mesh_module *definition)
 {
     m->ops = runtime_read_module(definition);
     m->ops.name = must_strdup(definition->name);
     build_init(&m->build, module_code_of(&m->ops));
     m->declared = m->ops;
     typed_state_wrap(&m->ops);
+    if (rt->kinds.wrap != NULL)
+        rt->kinds.wrap(rt, m);
     m->given = m->ops;
     if (rt->options.guard_states)
         guard_wrap(&m->ops);

@@ -12,7 +12,7 @@ struct module;
 struct runtime;
 
 /* Fills a zeroed module from a definition, and installs the wrappers that the node's options need. */
-void module_init(struct module *m, const struct runtime *rt, const mesh_module *definition);
+void module_init(struct module *m, struct runtime *rt, const mesh_module *definition);
 void module_fini(struct module *m);
 
 /* Returns the module of this name, or NULL. The caller holds runtime->lock. */

@@ -24,6 +24,7 @@ struct coroutine;
 struct gate;
 struct message;
 struct process_ending;
+struct module;
 struct runtime;
 struct saved_state;
 struct signal;
@@ -135,6 +136,10 @@ struct state_kinds {
     const struct state_ops *durable;
     /* Whether a stopping node waits for its store, which has a deadline of its own. */
     bool (*delays_stop)(struct runtime *rt);
+    /* Both are NULL without a built-in store: durable/schemas/schemas.h. The first adds the checks of types to a new
+     * module, under runtime->lock. The second must succeed before a snapshot is written, and may block. */
+    void (*wrap)(struct runtime *rt, struct module *m);
+    int (*before_save)(struct runtime *rt, const char *module);
 };
 
 #endif

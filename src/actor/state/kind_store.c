@@ -141,15 +141,21 @@ static void kind_on_restored(struct runtime *rt, struct actor *a)
 /* A way to write to the store. */
 typedef int (*kind_write_fn)(struct runtime *rt, const mesh_store_key *key, const struct unsaved_write *write);
 
+static int kind_prepare_write(struct runtime *rt, const mesh_store_key *key, const struct unsaved_write *write)
+{
+    return rt->kinds.before_save != NULL && write->snapshot.data != NULL ? rt->kinds.before_save(rt, key->module)
+                                                                         : MESH_OK;
+}
+
 static int kind_write_through(struct runtime *rt, const mesh_store_key *key, const struct unsaved_write *write)
 {
     const mesh_store *store = &rt->state->store;
     const enum helper_kind before = task_set_helper_kind(HELPER_STORE);
     const bool forgets = write->snapshot.data == NULL;
-    int rc = MESH_OK;
-    if (!forgets)
+    int rc = kind_prepare_write(rt, key, write);
+    if (rc == MESH_OK && !forgets)
         rc = store->save(store->context, key, write->epoch, write->snapshot);
-    else if (store->forget != NULL)
+    else if (forgets && store->forget != NULL)
         rc = store->forget(store->context, key, write->epoch);
     task_set_helper_kind(before);
     return forgets && rc == MESH_ENOPROCESS ? MESH_OK : rc;
@@ -159,8 +165,10 @@ static int kind_write_through(struct runtime *rt, const mesh_store_key *key, con
 static int kind_write_again(struct runtime *rt, const mesh_store_key *key, const struct unsaved_write *write)
 {
     struct store *store = store_of(&rt->state->store);
-    return store != NULL ? store_adapter_retry(store, rt->state->retry_group, key, write->epoch, write->snapshot)
-                         : kind_write_through(rt, key, write);
+    if (store == NULL)
+        return kind_write_through(rt, key, write);
+    const int rc = kind_prepare_write(rt, key, write);
+    return rc ? rc : store_adapter_retry(store, rt->state->retry_group, key, write->epoch, write->snapshot);
 }
 
 static bool kind_is_stalled(struct runtime *rt)

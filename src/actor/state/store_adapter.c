@@ -38,10 +38,7 @@ static void adapter_submit(void *arg, struct task_job *job)
     awaited_save_submit(s->save, s->is_watched, adapter_resume, job);
 }
 
-/* Suspends the process until the save completes or, if it is watched, until the store stalls. A plain thread blocks,
- * and its save is always watched. MESH_ETIMEOUT: the store is stalled. The save may still be committed, but not after a
- * later one of the process. */
-static int adapter_save_and_wait(struct store *store, const struct store_save *save, bool is_watched)
+int store_adapter_commit(struct store *store, const struct store_save *save, bool is_watched)
 {
     struct adapter_saving s = {awaited_save_create(store, save), is_watched};
     if (s.save == NULL)
@@ -159,7 +156,7 @@ static int adapter_write(struct store *store, uint16_t group, const mesh_store_k
             save.version = is_stored ? q.version : next;
             save.row_count = !is_stored;
         }
-        rc = adapter_save_and_wait(store, &save, true);
+        rc = store_adapter_commit(store, &save, true);
     }
     return rc;
 }
@@ -173,7 +170,7 @@ int store_adapter_retry(struct store *store, uint16_t group, const mesh_store_ke
 int store_adapter_confirm(struct store *store, const struct store_id *of, struct store_version loaded, uint64_t session)
 {
     const struct store_save check = {.of = *of, .expected = loaded, .version = loaded, .group = store_new_group(store)};
-    const int rc = adapter_save_and_wait(store, &check, true);
+    const int rc = store_adapter_commit(store, &check, true);
     /* On the same server, another version is a later one, and the commit confirms both. */
     return rc == MESH_ENOTSAVED && store_session(store) == session ? MESH_OK : rc;
 }
@@ -271,7 +268,7 @@ static int adapter_save_row(const struct adapter_row_query *q, const mesh_buf *v
     save.row_count = value->len > 0 || q->query.found;
     if (save.row_count > 0)
         save.version = next;
-    return rc ? rc : adapter_save_and_wait(q->query.store, &save, false);
+    return rc ? rc : store_adapter_commit(q->query.store, &save, false);
 }
 
 int store_adapter_edit_row(struct store *store, const mesh_store_key *key, uint8_t part, store_adapter_edit_fn edit)

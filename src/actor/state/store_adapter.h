@@ -28,4 +28,9 @@ typedef bool (*store_adapter_edit_fn)(mesh_bytes old, mesh_buf *value);
  * Nothing retries the change later, so a process waits for it through a stall, until a stop gives it up. */
 int store_adapter_edit_row(struct store *store, const mesh_store_key *key, uint8_t part, store_adapter_edit_fn edit);
 
+/* Suspends the process until the save completes or, if it is watched, until the store stalls. A plain thread blocks,
+ * and its save is always watched. MESH_ETIMEOUT: the store is stalled. The save may still be committed, but not after a
+ * later one of the process. */
+int store_adapter_commit(struct store *store, const struct store_save *save, bool is_watched);
+
 #endif

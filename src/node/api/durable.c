@@ -4,7 +4,11 @@
 
 #include "actor/durable/delivery/delivery.h"
 #include "actor/durable/delivery/reminders.h"
+#include "actor/durable/gate.h"
 #include "actor/durable/posts/posts.h"
+#include "actor/durable/rows.h"
+#include "actor/durable/schemas/schemas.h"
+#include "actor/durable/start.h"
 #include "actor/runtime/actor.h"
 #include "actor/runtime/reload/reload.h"
 #include "actor/runtime/scheduler/coroutine.h"
@@ -32,7 +36,22 @@ int mesh_post(mesh_process *self, const mesh_request *request)
         rc = check_module_name(request->module);
     if (rc == MESH_OK)
         rc = check_name(request->capability);
+    if (rc == MESH_OK)
+        rc = schemas_admit_saving(self->coroutine, request->module, request->payload);
     return rc == MESH_OK && !reload_has_retired(self) ? posts_add(self->coroutine, request) : rc;
+}
+
+/* If the types refuse a reminder that a start only sets again, the saved one stays, and the process serves calls. */
+static bool api_durable_may_remind(mesh_process *self, const char *name, mesh_term message, int *rc)
+{
+    struct coroutine *c = self->coroutine;
+    *rc = schemas_admit_saving(c, NULL, message);
+    if (*rc != MESH_ENOMATCH || !durable_is_starting(c) ||
+        rows_find(c->gate->rows, STORE_REMINDER, mesh_str(name)) == NULL)
+        return *rc == MESH_OK && !reload_has_retired(self);
+    payload_drop(&self->reason);
+    *rc = MESH_OK;
+    return false;
 }
 
 int mesh_remind(mesh_process *self, const char *name, uint64_t at_ms, uint64_t every_ms, mesh_term message)
@@ -44,7 +63,7 @@ int mesh_remind(mesh_process *self, const char *name, uint64_t at_ms, uint64_t e
         rc = check_name(name);
     if (rc == MESH_OK)
         rc = check_term_argument(self->runtime, "mesh_remind", "message", message);
-    return rc == MESH_OK && !reload_has_retired(self)
+    return rc == MESH_OK && api_durable_may_remind(self, name, message, &rc)
                ? reminders_set(self->coroutine, mesh_str(name), at_ms, every_ms, message)
                : rc;
 }
@@ -58,7 +77,7 @@ int mesh_remind_every(mesh_process *self, const char *name, uint64_t every_ms, m
         rc = check_name(name);
     if (rc == MESH_OK)
         rc = check_term_argument(self->runtime, "mesh_remind_every", "message", message);
-    return rc == MESH_OK && !reload_has_retired(self)
+    return rc == MESH_OK && api_durable_may_remind(self, name, message, &rc)
                ? reminders_set_every(self->coroutine, mesh_str(name), every_ms, message)
                : rc;
 }

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "actor/durable/schemas/schemas.h"
 #include "actor/runtime/process/typed_state.h"
 #include "actor/runtime/scheduler/task.h"
 #include "actor/runtime/scheduler/thread_slot.h"
@@ -128,6 +129,8 @@ int mesh_register_module(mesh_node *node, const mesh_module *module)
     int rc = check_module(node, module);
     if (rc == MESH_OK)
         rc = runtime_add_modules(&node->runtime, &module, 1, NULL);
+    if (rc == MESH_OK)
+        schemas_on_register(&node->runtime, module->name);
     if (rc == MESH_OK)
         capabilities_announce_store(&node->capabilities);
     return rc;

@@ -9,6 +9,7 @@
 
 #include <mesh/admin.h>
 
+#include "actor/durable/schemas/schemas.h"
 #include "actor/loader/plugin_set.h"
 #include "node/api/check.h"
 #include "node/api/plugin_table.h"
@@ -33,6 +34,8 @@ static int plugin_register(mesh_node *node, const struct plugin_image *image, st
     if (error != MESH_OK)
         return error;
     error = runtime_add_modules(&node->runtime, table.modules, table.count, &clash);
+    for (size_t i = 0; error == MESH_OK && i < table.count; i++)
+        schemas_on_register(&node->runtime, table.modules[i]->name);
     if (error == MESH_OK)
         capabilities_announce_store(&node->capabilities);
     return error != MESH_OK ? plugin_reject_module(&table, clash, error, fault) : MESH_OK;

@@ -11,6 +11,7 @@
 #include "actor/durable/durable.h"
 #include "actor/durable/gate.h"
 #include "actor/durable/rows.h"
+#include "actor/durable/schemas/schemas.h"
 #include "actor/durable/start.h"
 #include "actor/runtime/actor.h"
 #include "actor/runtime/call/ticket.h"
@@ -408,6 +409,16 @@ enum delivery_verdict delivery_begin(struct coroutine *c, struct message *m, con
 
 /* ---- The end of an attempt ---- */
 
+/* Delays a message that this build would misread, without using up an attempt. */
+static int delivery_hold(struct gate *g)
+{
+    struct delivery *d = g->delivery;
+    attempts_on_failed_start(&d->attempt.history, &d->policy, clock_wall_ms());
+    d->wait_ms = d->attempt.history.delay_ms;
+    d->retry_requested = true;
+    return delivery_save_attempt(g);
+}
+
 int delivery_run(struct coroutine *c, struct message *m, mesh_term term)
 {
     struct delivery *d = c->gate->delivery;
@@ -415,6 +426,9 @@ int delivery_run(struct coroutine *c, struct message *m, mesh_term term)
     int rc = rows_drop(c->gate->rows, STORE_ATTEMPT, d->name);
     if (rc != MESH_OK)
         return rc;
+    if (schemas_admit_delivery(c, term, d->name_space[0] != LETTER_INCOMING, d->attempt.reason,
+                               sizeof d->attempt.reason) != MESH_OK)
+        return delivery_hold(c->gate);
     d->in_handler = true;
     rc = process_run_handler(c->worker, c, c->self.actor, m, term);
     d->in_handler = false;
@@ -446,7 +460,7 @@ void delivery_record_failure(struct coroutine *c, mesh_term reason, bool started
     if (d == NULL || !d->active)
         return;
     d->active = false;
-    if (started && !delivery_is_interrupted(c)) {
+    if (started && !d->is_refused && !delivery_is_interrupted(c)) {
         attempts_on_failure(&d->attempt.history, &d->policy, clock_wall_ms());
         stats_count(worker_stats(c->worker, class_index_of(a->class)), COUNT_FAILED_ATTEMPTS);
     } else {

@@ -50,6 +50,7 @@ struct delivery {
     bool active;          /* an attempt has begun: a failure of the step is recorded */
     bool has_probed;      /* the step has committed a probe of another attempt's note */
     bool in_handler;      /* as opposed to restore or init */
+    bool is_refused;      /* an access would have misread saved data, so a failure uses up no attempt */
     bool key_read;        /* by the handler */
     bool retry_requested; /* by the handler, after wait_ms */
     bool superseded;      /* the process has set or cancelled this reminder during the attempt */

@@ -45,6 +45,8 @@
     STAT(clients, "clients", "Live clients of this node's processes.")                                                 \
     STAT(client_messages, "client_messages_total", "Events for the clients of this node's gateway.")                   \
     STAT(lost_joins, "lost_joins_total", "Clients of that gateway that were told to join again.")                      \
+    COUNTER(COUNT_SCHEMA_REFUSALS, schema_refusals, "schema_refusals_total",                                           \
+            "Accesses to saved data that changed types would misread.")                                                \
     STAT(handler_p50_ns, NULL, NULL)                                                                                   \
     STAT(handler_p90_ns, NULL, NULL)                                                                                   \
     STAT(handler_p99_ns, NULL, NULL)                                                                                   \

@@ -74,6 +74,7 @@ struct logger;
     X(LIMIT_ENDPOINT_QUEUE, "endpoint_queue")                                                                          \
     X(LIMIT_RELOADS, "reloads")                                                                                        \
     X(LIMIT_STACK, "stack_bytes")                                                                                      \
+    X(LIMIT_SCHEMA_RECORDS, "schema_records")                                                                          \
     /* end of LIMITS */
 
 #define LIMITS_ENUMERATOR(limit, name) limit,

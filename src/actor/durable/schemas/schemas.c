@@ -1,0 +1,281 @@
+/* The places at which a node checks its modules' types: a registration, the start of a process, tables, and saved
+ * messages. See schemas.h. */
+#include "actor/durable/schemas/schemas.h"
+
+#include <stdio.h>
+
+#include "actor/durable/delivery/delivery.h"
+#include "actor/durable/delivery/letters.h"
+#include "actor/durable/durable.h"
+#include "actor/durable/gate.h"
+#include "actor/durable/schemas/schema_cache.h"
+#include "actor/runtime/metrics/stats.h"
+#include "actor/runtime/process/process_activation.h"
+#include "actor/runtime/reload/instance.h"
+#include "actor/runtime/reload/reload.h"
+#include "actor/runtime/runtime.h"
+#include "actor/runtime/scheduler/coroutine.h"
+#include "actor/runtime/scheduler/task.h"
+#include "base/term/local_buf.h"
+#include "base/util/alloc.h"
+#include "base/util/clock.h"
+
+static struct schema_cache *schemas_find(struct runtime *rt, mesh_bytes module)
+{
+    struct schema_cache *cache = rt->durable->schemas;
+    while (cache != NULL && !bytes_equal(mesh_str(cache->name), module))
+        cache = cache->next;
+    return cache;
+}
+
+/* ---- Reports ---- */
+
+int schemas_read(struct runtime *rt, const char *module, mesh_buf *out)
+{
+    struct schema_cache *cache = schemas_find(rt, mesh_str(module));
+    struct schema_rows rows = {0};
+    int rc = rt->durable->store != NULL ? schema_rows_load(rt->durable->store, module, &rows) : MESH_OK;
+    if (rows.skipped > 0)
+        log_write(&rt->log, MESH_LOG_WARN, "ignoring invalid schema records in the store",
+                  log_name("module", mesh_str(module)), log_number("records", rows.skipped));
+    rc = rc == MESH_OK ? schema_rows_list(&rows, out) : rc;
+    if (rc == MESH_OK && cache != NULL) {
+        spin_lock(&cache->lock);
+        rc = schema_cache_is_ahead(cache, &rows) ? schema_rows_list(&cache->rows, out) : MESH_OK;
+        spin_unlock(&cache->lock);
+    }
+    schema_rows_fini(&rows);
+    return rc;
+}
+
+void schemas_log(struct runtime *rt, const char *module, const struct schema_difference *difference)
+{
+    char text[SCHEMA_TEXT_BYTES];
+    const mesh_log_field change = log_bytes("change", mesh_str(schema_format(module, difference, text, sizeof text)));
+    if (difference->verdict == SCHEMA_MISREADS)
+        log_write(&rt->log, MESH_LOG_ERROR, "changed types would misread saved data", change);
+    else if (difference->verdict > SCHEMA_ONE_WAY)
+        log_write(&rt->log, MESH_LOG_WARN, "changed types do not read all saved data", change);
+    else
+        log_write(&rt->log, MESH_LOG_INFO, "types of saved data have changed", change);
+}
+
+static void schemas_on_difference(void *context, const struct schema_difference *d)
+{
+    const struct schema_build *b = context;
+    if (d->part.kind != SCHEMA_METHOD || letters_may_call(b->runtime->durable->store, b->cache->name, d->part.name))
+        schemas_log(b->runtime, b->cache->name, d);
+}
+
+static void schemas_report(void *arg)
+{
+    struct schema_build *b = arg;
+    LOCAL_BUF(saved);
+    LOCAL_BUF(own);
+    if (schemas_read(b->runtime, b->cache->name, &saved) == MESH_OK &&
+        schema_of_module(&b->module->declared, &own) == MESH_OK)
+        (void)schema_compare(mesh_buf_term(&saved), mesh_buf_term(&own), schemas_on_difference, b);
+    else
+        b->owes_report = true;
+}
+
+static int schemas_run_report(mesh_node *node, void *arg)
+{
+    (void)node;
+    if (task_blocking_as(HELPER_STORE, schemas_report, arg) != MESH_OK)
+        ((struct schema_build *)arg)->owes_report = true;
+    return MESH_OK;
+}
+
+void schemas_on_register(struct runtime *rt, const char *module)
+{
+    struct schema_build *b = versions_latest(runtime_module(rt, module))->schemas;
+    if (b == NULL || !b->is_typed)
+        return;
+    if (!store_is_database(rt->durable->store))
+        schemas_report(b);
+    else if (!task_start_unless_stopping(rt, NULL, schemas_run_report, b))
+        b->owes_report = true;
+}
+
+/* ---- Accesses ---- */
+
+static int schemas_admit(struct coroutine *c, struct schema_build *b, const struct schema_access *access,
+                         struct schemas_refusal *why)
+{
+    struct runtime *rt = c->self.runtime;
+    if (b == NULL)
+        return MESH_OK;
+    if (c->gate != NULL)
+        c->gate->loading = true;
+    const int rc = schema_cache_admit(b, access, why);
+    if (c->gate != NULL)
+        c->gate->loading = false;
+    if (rc == MESH_ENOMATCH) {
+        if (c->gate != NULL && c->gate->delivery != NULL)
+            c->gate->delivery->is_refused = true;
+        stats_note_shared(rt, class_index_of(c->self.actor->class), COUNT_SCHEMA_REFUSALS);
+        log_limited(&rt->log, &b->cache->log_refusals, clock_now_ns(), MESH_LOG_ERROR, "access to saved data refused",
+                    log_bytes("change", mesh_str(why->text)));
+    }
+    if ((rc == MESH_OK || rc == MESH_ENOMATCH) && b->owes_report && atomic_exchange(&b->owes_report, false))
+        schemas_on_register(rt, b->cache->name);
+    return rc;
+}
+
+/* Makes the step void if the store has failed. */
+static int schemas_fail_step(struct coroutine *c, int rc)
+{
+    if (rc == MESH_OK || rc == MESH_ENOMATCH)
+        return rc;
+    if (c->step_error == MESH_OK && !c->self.ending && !c->callback)
+        c->step_error = MESH_ESYSTEM;
+    return MESH_ESYSTEM;
+}
+
+int schemas_admit_table(struct coroutine *c, mesh_bytes name, const mesh_shape *key, const mesh_shape *value,
+                        bool writes, struct schemas_refusal *why)
+{
+    const struct schema_access access = {{.kind = SCHEMA_TABLE, .name = name}, key, value, writes};
+    return schemas_fail_step(c, schemas_admit(c, actor_module(c->self.actor)->schemas, &access, why));
+}
+
+/* A message without arguments cannot be misread, but its method can be removed or gain parameters. */
+static int schemas_admit_message(struct coroutine *c, mesh_bytes module, mesh_term message, bool writes,
+                                 struct schemas_refusal *why)
+{
+    struct schema_access access = {.id.kind = SCHEMA_METHOD, .writes = writes};
+    struct schema_build *b = actor_module(c->self.actor)->schemas;
+    if (module.data != NULL && !bytes_equal(module, c->self.actor->class->module_name)) {
+        const struct schema_cache *cache = schemas_find(c->self.runtime, module);
+        b = cache != NULL ? cache->builds : NULL;
+        if (b != NULL && b->is_typed && b->next != NULL) /* the newest version may be rejected */
+            b = versions_serving(runtime_module(c->self.runtime, cache->name))->schemas;
+    }
+    if (b == NULL || !b->is_typed)
+        return MESH_OK;
+    mesh_reader r = mesh_reader_of(message);
+    (void)mesh_read_tuple(&r, &(uint32_t){0});
+    return mesh_read_atom(&r, &access.id.name) == MESH_OK ? schemas_admit(c, b, &access, why) : MESH_OK;
+}
+
+int schemas_admit_saving(struct coroutine *c, const char *module, mesh_term message)
+{
+    struct schemas_refusal why;
+    if (reload_has_retired(&c->self)) /* the message is ignored */
+        return MESH_OK;
+    const int rc = schemas_admit_message(c, module != NULL ? mesh_str(module) : (mesh_bytes){0}, message, true, &why);
+    if (rc == MESH_ENOMATCH && !c->self.ending)
+        process_blame(&c->self, module != NULL ? "post" : "remind", rc, why.text);
+    return schemas_fail_step(c, rc);
+}
+
+int schemas_admit_delivery(struct coroutine *c, mesh_term message, bool is_info, char *reason, size_t size)
+{
+    struct schemas_refusal why;
+    mesh_bytes module = {0};
+    if (is_info && mesh_match(message, "{:reminder, _, _, _, ~t}", &message) != MESH_OK)
+        (void)mesh_match(message, "{:returned, _, {_, ~b, _}, ~t}", &module, &message);
+    user_begin(c->worker);
+    const int rc = schemas_admit_message(c, module, message, false, &why);
+    (void)user_end(c);
+    if (rc != MESH_OK)
+        (void)snprintf(reason, size, "%.*s", (int)size - 1, rc == MESH_ENOMATCH ? why.text : mesh_strerror(rc));
+    return rc;
+}
+
+/* ---- The state ---- */
+
+/* A process that is not durable runs while saves fail, so its record can wait for its first save. Not inlined, so that
+ * the text is off the stack while the module starts. */
+__attribute__((noinline)) static int schemas_admit_state(mesh_process *self, struct schema_build *b, bool writes)
+{
+    struct schemas_refusal why;
+    struct coroutine *c = self->coroutine;
+    const int rc = schemas_admit(c, b, &(struct schema_access){.id.name = mesh_str(""), .writes = writes}, &why);
+    if (rc != MESH_OK && rc != MESH_ENOMATCH && writes && c->gate == NULL) {
+        b->owes_record = true;
+        return MESH_OK;
+    }
+    if (rc != MESH_OK) {
+        c->load_failed = true; /* it is logged, and the back-off stays short */
+        process_blame(self, rc == MESH_ENOMATCH ? "restore" : "load", rc, rc == MESH_ENOMATCH ? why.text : NULL);
+    }
+    return c->gate != NULL ? schemas_fail_step(c, rc) : rc;
+}
+
+/* A new id is refused too, because the recorded build would misread its state. The record follows the start, so that a
+ * build that can read no state leaves none. */
+static int schemas_start(mesh_process *self, void *state, mesh_term term, bool restores)
+{
+    struct schema_build *b = actor_module(self->actor)->schemas;
+    const bool is_saved = !self->actor->class->capability->supervised;
+    int rc = is_saved ? schemas_admit_state(self, b, false) : MESH_OK;
+    if (rc == MESH_OK && (restores || b->init != NULL))
+        rc = (restores ? b->restore : b->init)(self, state, term);
+    if (rc != MESH_OK || !is_saved || (rc = schemas_admit_state(self, b, true)) == MESH_OK)
+        return rc;
+    uint8_t space[MESSAGE_INLINE];
+    if (b->module->given.terminate != NULL)
+        b->module->given.terminate(self, state, process_atom_term("load_failed", space));
+    return rc;
+}
+
+static int schemas_run_init(mesh_process *self, void *state, mesh_term init_arg)
+{
+    return schemas_start(self, state, init_arg, false);
+}
+
+static int schemas_run_restore(mesh_process *self, void *state, mesh_term snapshot)
+{
+    return schemas_start(self, state, snapshot, true);
+}
+
+/* Implements state_kinds.before_save. */
+static int schemas_before_save(struct runtime *rt, const char *module)
+{
+    struct schemas_refusal why;
+    const struct schema_cache *cache = schemas_find(rt, mesh_str(module));
+    const struct schema_access state = {.id.name = mesh_str(""), .writes = true};
+    int rc = MESH_OK;
+    for (struct schema_build *b = cache != NULL ? cache->builds : NULL; b != NULL && rc == MESH_OK; b = b->next)
+        if (b->owes_record && (rc = schema_cache_admit(b, &state, &why)) == MESH_OK)
+            b->owes_record = false;
+    return rc;
+}
+
+/* ---- The node ---- */
+
+/* Implements state_kinds.wrap. A durable module without types may still have typed tables. */
+static void schemas_wrap(struct runtime *rt, struct module *m)
+{
+    const bool is_typed = m->ops.fields != NULL || m->ops.shape != NULL || m->ops.methods != NULL;
+    if (m->ops.snapshot == NULL || m->ops.restore == NULL || (!is_typed && !m->ops.durable))
+        return;
+    struct schema_cache *cache = schemas_find(rt, mesh_str(m->ops.name));
+    if (cache == NULL) {
+        cache = must_calloc(1, sizeof *cache);
+        *cache = (struct schema_cache){.next = rt->durable->schemas, .name = m->ops.name, .log_refusals = LOG_LIMIT(1)};
+        rt->durable->schemas = cache;
+    }
+    struct schema_build *b = m->schemas = must_calloc(1, sizeof *b);
+    *b = (struct schema_build){.next = cache->builds,
+                               .runtime = rt,
+                               .module = m,
+                               .cache = cache,
+                               .is_typed = is_typed,
+                               .init = m->ops.init,
+                               .restore = m->ops.restore};
+    mesh_buf_init(&b->schema);
+    cache->builds = b;
+    if (is_typed) {
+        m->ops.init = schemas_run_init;
+        m->ops.restore = schemas_run_restore;
+    }
+}
+
+void schemas_init(struct runtime *rt)
+{
+    rt->kinds.wrap = schemas_wrap;
+    rt->kinds.before_save = schemas_before_save;
+}

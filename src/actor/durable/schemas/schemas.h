@@ -1,0 +1,52 @@
+/* Keeps a node's typed modules from misreading saved data, by comparing their types with the store's records
+ * (schema_rows.h).
+ *
+ * A part is compared before the module reads such data, and recorded before it first writes some. The state is covered
+ * by wrappers of `init` and `restore`. A node without a built-in store, and a module without types or saved data, have
+ * none of this. Unless noted, the functions are thread-safe and run as user code. */
+#ifndef ACTOR_DURABLE_SCHEMAS_SCHEMAS_H
+#define ACTOR_DURABLE_SCHEMAS_SCHEMAS_H
+
+#include "base/schema/schema.h"
+
+struct coroutine;
+struct runtime;
+struct schema_cache;
+
+/* Attaches the checks to a runtime that has a built-in store, and no modules yet. */
+void schemas_init(struct runtime *rt);
+void schemas_free(struct schema_cache *all);
+
+/* Logs how a module that was just registered differs from the records. It does not wait for a database. */
+void schemas_on_register(struct runtime *rt, const char *module);
+
+/* Replaces the content of out with the list of a module's records, for schema_compare and schema_find. It is empty
+ * without a built-in store. Blocks. Errors: MESH_ENOMEM, and those of store_load. */
+int schemas_read(struct runtime *rt, const char *module, mesh_buf *out);
+
+/* Logs a difference at the level of its verdict. */
+void schemas_log(struct runtime *rt, const char *module, const struct schema_difference *difference);
+
+/* ---- In a durable step ----
+ *
+ * With a shared store these may suspend c like a load of rows, which does not end the step. MESH_ENOMATCH: the access
+ * would misread, or write data that another build misreads; it is counted and logged. After any other error the store
+ * has failed. */
+
+struct schemas_refusal {
+    bool in_key; /* of a table; otherwise only its values are affected */
+    char text[SCHEMA_TEXT_BYTES];
+};
+
+/* Admits an access to a typed table. Only a write makes a record. A failure of the store makes the step void. */
+int schemas_admit_table(struct coroutine *c, mesh_bytes name, const mesh_shape *key, const mesh_shape *value,
+                        bool writes, struct schemas_refusal *why);
+
+/* Admits the saving of a post for a module, or with NULL of a reminder. A failure of the store makes the step void. */
+int schemas_admit_saving(struct coroutine *c, const char *module, mesh_term message);
+
+/* Admits the delivery of a post, or of the info of a reminder or a returned post. Inside the runtime.
+ * Explains any error in `reason`. */
+int schemas_admit_delivery(struct coroutine *c, mesh_term message, bool is_info, char *reason, size_t size);
+
+#endif
