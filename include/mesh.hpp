@@ -45,6 +45,7 @@
 #include <mesh/cpp/store.hpp>
 #include <mesh/cpp/suspend.hpp>
 #include <mesh/cpp/table.hpp>
+#include <mesh/cpp/table_list.hpp>
 #include <mesh/cpp/tags.hpp>
 #include <mesh/cpp/task.hpp>
 #include <mesh/cpp/term.hpp>

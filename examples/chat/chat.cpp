@@ -90,5 +90,6 @@ struct room {
     }
 };
 MESH_FIELDS(room, owner, members);
+MESH_TABLES(room, history);
 MESH_METHODS(room, join, say, earlier, invite, expel);
 MESH_ACTOR(room, "Room", mesh::durable, mesh::presence);

@@ -90,6 +90,31 @@ MESH_API int mesh_cpp_crash(mesh_process *self, const char *tag, const mesh_term
 MESH_API int mesh_cpp_snapshot_failed(mesh_process *self, int error, const mesh_cpp_layout *of, const void *object);
 MESH_API int mesh_cpp_restore_failed(mesh_process *self, int error, const mesh_reason *why);
 
+/* ---- Typed tables. These functions also have the errors of mesh/table.h ---- */
+
+/* The types with which a table is opened. The library identifies them by this constant's address. */
+typedef struct mesh_cpp_row_types {
+    const mesh_shape *key, *value;
+    bool (*has_encoding)(mesh_term key); /* whether a saved key is encoded like those of this type */
+} mesh_cpp_row_types;
+
+/* The accesses that depend on a table's types. The numbers are part of the ABI. */
+enum mesh_cpp_access {
+    MESH_CPP_DECODE = 1, /* of a row that was found */
+    MESH_CPP_SEARCH = 2, /* a lookup that has found nothing, or a scan with a bound */
+    MESH_CPP_PUT = 4,
+    MESH_CPP_ERASE = 8,
+    MESH_CPP_ERASE_RANGE = 16
+};
+
+/* Returns MESH_ENOMATCH, and sets `why`, if an access would misread the table or mix two encodings in it. The first
+ * call for each kind of access may suspend like a read. key: that of the access, or one of its bounds. */
+MESH_API int mesh_cpp_table_admit(mesh_process *self, const char *table, const mesh_cpp_row_types *types,
+                                  enum mesh_cpp_access access, mesh_bytes key, mesh_reason *why);
+
+/* Like mesh_table_put in the running process. MESH_ENOMATCH: MESH_CPP_PUT must be admitted first. */
+MESH_API int mesh_cpp_table_put(const char *table, const mesh_cpp_row_types *types, mesh_bytes key, mesh_term value);
+
 /* ---- Live clients ---- */
 
 enum { MESH_CPP_JOIN, MESH_CPP_EVENT, MESH_CPP_REQUEST };

@@ -44,6 +44,7 @@ mesh_sources(
     stored_edits.c
     tables/tables.c
     tables/tables_load.c
+    tables/tables_types.c
     reload_rollback.c
     undo.c
     void_step.c)

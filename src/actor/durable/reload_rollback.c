@@ -82,6 +82,8 @@ bool reload_rollback_end(struct coroutine *c, bool accepted)
     const bool continues = accepted || reload_rollback_changes(c, s);
     if (g->rows != NULL)
         rows_end_undo(g->rows, &s->rows);
+    if (g->overlay != NULL)
+        tables_forget_types(g);
     g->indivisible = s->indivisible;
     free(s);
     return continues;

@@ -26,5 +26,6 @@ struct counter {
 };
 
 MESH_FIELDS(counter, total, last);
+MESH_TABLES(counter); // list each mesh::table and mesh::log that you add
 MESH_METHODS(counter, join, add, read);
 MESH_ACTOR(counter, "@MODULE@", mesh::durable);

@@ -29,6 +29,7 @@ struct product {
 // The members that are saved when a process moves to another node or is passivated, and those that can be called.
 MESH_FIELDS(product, price, quotes);
 MESH_METHODS(product, quote, set_price);
+MESH_TABLES(product); // list each mesh::table and mesh::log that you add, once the actor is durable
 
 // With mesh::durable as a third argument and `mesh run --store FILE`, each change is saved before its reply is sent.
 MESH_ACTOR(product, "@MODULE@");

@@ -48,7 +48,8 @@ static int api_table_check_range(const mesh_process *self, const char *table, co
     return rc == MESH_OK && memcmp(r->reserved, all.reserved, sizeof all.reserved) != 0 ? MESH_EINVAL : rc;
 }
 
-int mesh_table_put(mesh_process *self, const char *table, mesh_bytes key, mesh_term value)
+static inline int api_table_put(mesh_process *self, const char *table, const mesh_cpp_row_types *types, mesh_bytes key,
+                                mesh_term value)
 {
     size_t offset;
     int rc = api_table_check(self, table, key);
@@ -63,7 +64,26 @@ int mesh_table_put(mesh_process *self, const char *table, mesh_bytes key, mesh_t
     }
     if (value.data == NULL)
         value = term_nil();
-    return tables_write_row(self->coroutine, mesh_str(table), key, (mesh_bytes){value.data, value.len});
+    return tables_write_row(self->coroutine, mesh_str(table), types, key, (mesh_bytes){value.data, value.len});
+}
+
+int mesh_table_put(mesh_process *self, const char *table, mesh_bytes key, mesh_term value)
+{
+    return api_table_put(self, table, NULL, key, value);
+}
+
+int mesh_cpp_table_put(const char *table, const mesh_cpp_row_types *types, mesh_bytes key, mesh_term value)
+{
+    return api_table_put(mesh_process_here(), table, types, key, value);
+}
+
+int mesh_cpp_table_admit(mesh_process *self, const char *table, const mesh_cpp_row_types *types,
+                         enum mesh_cpp_access access, mesh_bytes key, mesh_reason *why)
+{
+    const int rc = api_table_check(self, table, key);
+    return rc == MESH_OK
+               ? tables_admit(self->coroutine, &(struct tables_access){mesh_str(table), key, types, access}, why)
+               : rc;
 }
 
 int mesh_table_putf_args(struct mesh_pattern *site, mesh_process *self, const char *table, mesh_bytes key,
@@ -91,7 +111,7 @@ int mesh_table_delete(mesh_process *self, const char *table, mesh_bytes key)
 {
     const int rc = api_table_check(self, table, key);
     return rc == MESH_OK && key.len <= MESH_TABLE_KEY_MAX
-               ? tables_write_row(self->coroutine, mesh_str(table), key, (mesh_bytes){0})
+               ? tables_write_row(self->coroutine, mesh_str(table), NULL, key, (mesh_bytes){0})
                : rc;
 }
 

@@ -26,6 +26,7 @@ struct schema_judgement {
     struct schemas_refusal *refusal; /* owned; NULL: nothing is misread */
     uint64_t search_ns;              /* when a refused method may search for saved messages again */
     bool is_recorded;
+    bool in_value, knows_key, doubts_key; /* see struct schemas_refusal */
 };
 
 /* A part that a build uses. */
@@ -48,6 +49,7 @@ struct schema_job {
     struct schema_judgement judged;
     int rc;
     bool has_letters;
+    bool key_differs; /* from that of the record being compared */
 };
 
 /* ---- Uses ---- */
@@ -183,6 +185,8 @@ static void schema_cache_on_difference(void *context, const struct schema_differ
     struct schemas_refusal *kept = job->judged.refusal;
     if (!job->use->access.id.is_listed && job->use->judged.generation == 0)
         schemas_log(job->build->runtime, job->build->cache->name, d);
+    job->key_differs |= d->in_key && (d->verdict == SCHEMA_UNCHECKED || d->verdict >= SCHEMA_UNREADABLE);
+    job->judged.in_value |= !d->in_key && d->verdict == SCHEMA_MISREADS;
     if (d->verdict != SCHEMA_MISREADS || (kept != NULL && (kept->in_key || !d->in_key)))
         return;
     kept = job->judged.refusal = kept != NULL ? kept : must_calloc(1, sizeof *kept);
@@ -191,7 +195,7 @@ static void schema_cache_on_difference(void *context, const struct schema_differ
 }
 
 /* Whether a record stems from a build that uses one table name with several types, as different ids may. Two records
- * that misread each other arise in no other way. */
+ * that misread each other arise only so, or by SCHEMAS_ADD_KEY. */
 static bool schema_cache_is_sibling(const struct schema_job *job, const struct schema_row *row)
 {
     for (struct hash_node *n = hash_table_find(&job->build->uses, job->use->hashed.hash); n;
@@ -212,9 +216,14 @@ static bool schema_cache_judge(struct schema_job *job)
         job->judged.is_recorded |= schema_row_has(&rows->at[i], use->part);
     for (uint32_t i = 0; i < rows->count; i++) {
         const struct schema_row *row = &rows->at[i];
-        if (schema_row_is_of(row, &use->access.id) &&
-            !(row->id.kind == SCHEMA_TABLE && schema_cache_is_sibling(job, row)))
+        if (!schema_row_is_of(row, &use->access.id))
+            continue;
+        job->key_differs =
+            row->id.kind == SCHEMA_TABLE && !schema_row_has(row, use->part) && schema_cache_is_sibling(job, row);
+        if (!job->key_differs)
             differs |= schema_compare_parts(row->part, use->part, schema_cache_on_difference, job) != SCHEMA_SAFE;
+        job->judged.knows_key |= !job->key_differs;
+        job->judged.doubts_key |= job->key_differs;
     }
     return differs;
 }
@@ -245,7 +254,7 @@ static int schema_cache_record(struct schema_job *job, bool replaces)
 }
 
 /* Renews the judgement of the job's use. */
-static int schema_cache_decide(struct schema_job *job, bool writes)
+static int schema_cache_decide(struct schema_job *job, bool writes, bool adds_key)
 {
     struct schema_cache *cache = job->build->cache;
     struct schema_judgement *judged = &job->judged;
@@ -254,10 +263,11 @@ static int schema_cache_decide(struct schema_job *job, bool writes)
     if (schema_cache_judge(job) && writes && job->use->access.id.kind == SCHEMA_METHOD &&
         (judged->refusal != NULL || !judged->is_recorded))
         schema_cache_query(job, schema_cache_run_search);
-    if (!job->has_letters || (writes && judged->refusal == NULL && !judged->is_recorded)) {
+    if (!job->has_letters || (writes && judged->refusal == NULL && !judged->is_recorded) ||
+        (adds_key && !judged->in_value)) {
         rc = schema_cache_record(job, !job->has_letters);
         free(judged->refusal);
-        *judged = (struct schema_judgement){.is_recorded = true};
+        *judged = (struct schema_judgement){.is_recorded = true, .knows_key = true, .doubts_key = judged->doubts_key};
     }
     if (rc != MESH_OK)
         return rc;
@@ -269,13 +279,14 @@ static int schema_cache_decide(struct schema_job *job, bool writes)
     return MESH_OK;
 }
 
-static bool schema_cache_is_judged(const struct schema_cache *cache, const struct schema_use *use, bool writes)
+static bool schema_cache_is_judged(const struct schema_cache *cache, const struct schema_use *use,
+                                   const struct schema_access *a)
 {
     if (use->judged.generation != cache->generation || cache->generation == 0)
         return false;
     if (use->judged.refusal == NULL)
-        return !writes || use->judged.is_recorded;
-    return !writes || use->access.id.kind != SCHEMA_METHOD || clock_now_ns() < use->judged.search_ns;
+        return !a->writes || use->judged.is_recorded;
+    return !a->adds_key && (!a->writes || a->id.kind != SCHEMA_METHOD || clock_now_ns() < use->judged.search_ns);
 }
 
 /* Sets job->use, to NULL if the access is not checked. MESH_ENOTSAVED: another node has changed the records. While
@@ -295,19 +306,23 @@ static int schema_cache_try(struct schema_job *job, const struct schema_access *
     }
     if (job->use == NULL && (rc = schema_cache_add_table(b, a)) == MESH_OK)
         job->use = schema_cache_find(b, a);
-    return job->use == NULL || schema_cache_is_judged(b->cache, job->use, a->writes)
+    return job->use == NULL || schema_cache_is_judged(b->cache, job->use, a)
                ? rc
-               : schema_cache_decide(job, a->writes);
+               : schema_cache_decide(job, a->writes, a->adds_key);
 }
 
 /* ---- The turn ---- */
 
 static int schema_cache_answer(const struct schema_use *use, struct schemas_refusal *why)
 {
-    if (use == NULL || use->judged.refusal == NULL)
+    if (use == NULL)
         return MESH_OK;
-    *why = *use->judged.refusal;
-    return MESH_ENOMATCH;
+    if (use->judged.refusal != NULL)
+        *why = *use->judged.refusal;
+    why->in_value = use->judged.in_value;
+    why->knows_key = use->judged.knows_key;
+    why->doubts_key = use->judged.doubts_key;
+    return use->judged.refusal != NULL ? MESH_ENOMATCH : MESH_OK;
 }
 
 /* Takes the turn, or else queues the job if it has a waiter. */
@@ -357,7 +372,7 @@ int schema_cache_admit(struct schema_build *b, const struct schema_access *acces
     const struct schema_use *use = schema_cache_find(b, access);
     /* A copy that has just expired serves while it is renewed. */
     const bool is_fresh = now_ns < cache->expires_ns + (cache->has_turn ? SCHEMA_CACHE_MS * NS_PER_MS : 0);
-    const bool is_known = use != NULL ? is_fresh && schema_cache_is_judged(cache, use, access->writes)
+    const bool is_known = use != NULL ? is_fresh && schema_cache_is_judged(cache, use, access)
                                       : b->has_all_methods && access->id.kind != SCHEMA_TABLE;
     int rc = is_known ? schema_cache_answer(use, why) : MESH_OK;
     spin_unlock(&cache->lock);

@@ -48,7 +48,7 @@ struct schema_build {
 struct schema_access {
     struct schema_id id;
     const mesh_shape *key, *value; /* of a table */
-    bool writes;
+    bool writes, adds_key;
 };
 
 /* Compares a part with the records, and records it if the access writes. May suspend. MESH_ENOMATCH sets *why. Other

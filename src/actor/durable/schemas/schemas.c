@@ -100,6 +100,18 @@ void schemas_on_register(struct runtime *rt, const char *module)
 
 /* ---- Accesses ---- */
 
+void schemas_note_refusal(struct coroutine *c, const char *text)
+{
+    struct runtime *rt = c->self.runtime;
+    const struct schema_build *b = actor_module(c->self.actor)->schemas;
+    if (c->gate != NULL && c->gate->delivery != NULL)
+        c->gate->delivery->is_refused = true;
+    stats_note_shared(rt, class_index_of(c->self.actor->class), COUNT_SCHEMA_REFUSALS);
+    if (b != NULL)
+        log_limited(&rt->log, &b->cache->log_refusals, clock_now_ns(), MESH_LOG_ERROR, "access to saved data refused",
+                    log_bytes("change", mesh_str(text)));
+}
+
 static int schemas_admit(struct coroutine *c, struct schema_build *b, const struct schema_access *access,
                          struct schemas_refusal *why)
 {
@@ -111,13 +123,8 @@ static int schemas_admit(struct coroutine *c, struct schema_build *b, const stru
     const int rc = schema_cache_admit(b, access, why);
     if (c->gate != NULL)
         c->gate->loading = false;
-    if (rc == MESH_ENOMATCH) {
-        if (c->gate != NULL && c->gate->delivery != NULL)
-            c->gate->delivery->is_refused = true;
-        stats_note_shared(rt, class_index_of(c->self.actor->class), COUNT_SCHEMA_REFUSALS);
-        log_limited(&rt->log, &b->cache->log_refusals, clock_now_ns(), MESH_LOG_ERROR, "access to saved data refused",
-                    log_bytes("change", mesh_str(why->text)));
-    }
+    if (rc == MESH_ENOMATCH && access->id.kind != SCHEMA_TABLE)
+        schemas_note_refusal(c, why->text);
     if ((rc == MESH_OK || rc == MESH_ENOMATCH) && b->owes_report && atomic_exchange(&b->owes_report, false))
         schemas_on_register(rt, b->cache->name);
     return rc;
@@ -133,10 +140,12 @@ static int schemas_fail_step(struct coroutine *c, int rc)
     return MESH_ESYSTEM;
 }
 
-int schemas_admit_table(struct coroutine *c, mesh_bytes name, const mesh_shape *key, const mesh_shape *value,
-                        bool writes, struct schemas_refusal *why)
+int schemas_judge_table(struct coroutine *c, mesh_bytes name, const mesh_shape *key, const mesh_shape *value,
+                        enum schemas_table_use use, struct schemas_refusal *why)
 {
-    const struct schema_access access = {{.kind = SCHEMA_TABLE, .name = name}, key, value, writes};
+    const struct schema_access access = {
+        {.kind = SCHEMA_TABLE, .name = name}, key, value, use != SCHEMAS_READ, use == SCHEMAS_ADD_KEY};
+    why->in_key = why->in_value = why->knows_key = why->doubts_key = false;
     return schemas_fail_step(c, schemas_admit(c, actor_module(c->self.actor)->schemas, &access, why));
 }
 

@@ -34,13 +34,19 @@ void schemas_log(struct runtime *rt, const char *module, const struct schema_dif
  * has failed. */
 
 struct schemas_refusal {
-    bool in_key; /* of a table; otherwise only its values are affected */
+    bool in_key, in_value;      /* of a table */
+    bool knows_key, doubts_key; /* also after MESH_OK: one of its records has this key; one may have another */
     char text[SCHEMA_TEXT_BYTES];
 };
 
-/* Admits an access to a typed table. Only a write makes a record. A failure of the store makes the step void. */
-int schemas_admit_table(struct coroutine *c, mesh_bytes name, const mesh_shape *key, const mesh_shape *value,
-                        bool writes, struct schemas_refusal *why);
+/* SCHEMAS_ADD_KEY is a write that is admitted although a record has another key. */
+enum schemas_table_use { SCHEMAS_READ, SCHEMAS_WRITE, SCHEMAS_ADD_KEY };
+
+/* Judges an access to a typed table. Only a write makes a record. A failure of the store makes the step void. The
+ * caller decides whether MESH_ENOMATCH affects its access, and then counts and logs it with schemas_note_refusal. */
+int schemas_judge_table(struct coroutine *c, mesh_bytes name, const mesh_shape *key, const mesh_shape *value,
+                        enum schemas_table_use use, struct schemas_refusal *why);
+void schemas_note_refusal(struct coroutine *c, const char *text);
 
 /* Admits the saving of a post for a module, or with NULL of a reminder. A failure of the store makes the step void. */
 int schemas_admit_saving(struct coroutine *c, const char *module, mesh_term message);

@@ -9,6 +9,7 @@
 #include "actor/durable/tables/overlay_cache.h"
 #include "actor/durable/tables/tables_load.h"
 #include "actor/runtime/call/result.h"
+#include "actor/runtime/reload/instance.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/coroutine.h"
 #include "actor/runtime/scheduler/worker.h"
@@ -30,6 +31,19 @@ int tables_check_step(struct coroutine *c)
     if (store_lacks_tables(c->self.runtime->durable->store) != NULL)
         c->step_error = MESH_ENOSTORE;
     return c->step_error;
+}
+
+struct overlay_table *tables_use(struct coroutine *c, mesh_bytes table)
+{
+    struct overlay *o = gate_overlay(c->gate, 0);
+    if (o->used != NULL && bytes_equal(table, (mesh_bytes){o->used->name, o->used->name_len}))
+        return o->used;
+    spin_lock(&o->lock);
+    struct overlay_table *t = overlay_use_table(o, table);
+    overlay_unlock(o);
+    if (t == NULL)
+        (void)tables_refuse(c, LIMIT_TABLES);
+    return t;
 }
 
 /* ---- Ranges ---- */
@@ -74,32 +88,41 @@ static void tables_set_range(struct tables_reader *r, const mesh_range *range)
 
 /* ---- Changes ---- */
 
-/* The activation's id is random, and an activation has at most one generation. */
-static void tables_begin_generation(const struct gate *g)
+/* The activation's id is random, and an activation has at most one generation. It is even if the code
+ * that begins it records the types of its tables: see tables_types.c. */
+static void tables_begin_generation(const struct coroutine *c, const struct overlay_table *t)
 {
-    if (g->overlay->generation == 0)
-        g->overlay->generation = g->version.activation >> 1 | 1;
+    const bool records = t->name_len > 0 ? (t->admitted & MESH_CPP_PUT) != 0
+                                         : mesh_module_details_(actor_module(c->self.actor)->declared.shape) != NULL;
+    c->gate->overlay->generation = (c->gate->version.activation >> 3 << 2) | (records ? 2 : 1);
 }
 
-static int tables_change(struct coroutine *c, mesh_bytes table, struct overlay_entry *e, bool is_range)
+static int tables_change(struct coroutine *c, mesh_bytes table, const mesh_cpp_row_types *types,
+                         struct overlay_entry *e, bool is_range)
 {
     if (e == NULL)
         return MESH_ENOMEM;
     struct overlay *o = gate_overlay(c->gate, 0);
     spin_lock(&o->lock);
     struct overlay_table *t = overlay_use_table(o, table);
-    if (t != NULL && !is_range && e->point == OVERLAY_ROW)
-        tables_begin_generation(c->gate);
-    const bool is_done = t != NULL && (is_range ? overlay_erase(o, t, e) : overlay_write(o, t, e));
-    overlay_unlock(o);
-    if (t == NULL)
+    if (t == NULL || (types != NULL && (t->types != types || (t->admitted & MESH_CPP_PUT) == 0))) {
+        overlay_unlock(o);
         free(e);
-    return is_done ? MESH_OK : tables_refuse(c, t == NULL ? LIMIT_TABLES : LIMIT_TABLE_STEP);
+        return t == NULL ? tables_refuse(c, LIMIT_TABLES) : MESH_ENOMATCH;
+    }
+    if (is_range)
+        t->is_cleared = t->is_cleared || (e->key_len == 0 && e->value_len == 0);
+    else if (o->generation == 0 && e->point == OVERLAY_ROW)
+        tables_begin_generation(c, t);
+    const bool is_done = is_range ? overlay_erase(o, t, e) : overlay_write(o, t, e);
+    overlay_unlock(o);
+    return is_done ? MESH_OK : tables_refuse(c, LIMIT_TABLE_STEP);
 }
 
-int tables_write_row(struct coroutine *c, mesh_bytes table, mesh_bytes key, mesh_bytes value)
+int tables_write_row(struct coroutine *c, mesh_bytes table, const mesh_cpp_row_types *types, mesh_bytes key,
+                     mesh_bytes value)
 {
-    return tables_change(c, table, overlay_create_entry(key, value), false);
+    return tables_change(c, table, types, overlay_create_entry(key, value), false);
 }
 
 int tables_delete_range(struct coroutine *c, mesh_bytes table, const mesh_range *range)
@@ -108,7 +131,7 @@ int tables_delete_range(struct coroutine *c, mesh_bytes table, const mesh_range 
     tables_set_range(&r, range);
     if (!overlay_is_before(r.keys.from, r.keys.to))
         return MESH_OK;
-    return tables_change(c, table, overlay_create_entry(r.keys.from, r.keys.to), true);
+    return tables_change(c, table, NULL, overlay_create_entry(r.keys.from, r.keys.to), true);
 }
 
 int tables_write_tag(struct coroutine *c, mesh_bytes tag, mesh_bytes value)
@@ -124,7 +147,7 @@ int tables_write_tag(struct coroutine *c, mesh_bytes tag, mesh_bytes value)
         return tables_refuse(c, LIMIT_TAGS);
     if (is_set && value.data != NULL && bytes_equal(overlay_value(e), value)) /* a set tag is never evicted */
         return MESH_OK;
-    return tables_write_row(c, mesh_str(""), tag, value);
+    return tables_write_row(c, mesh_str(""), NULL, tag, value);
 }
 
 /* ---- Reads ---- */
@@ -205,12 +228,10 @@ int tables_open_cursor(struct coroutine *c, mesh_bytes table, const mesh_range *
     struct overlay *o = gate_overlay(c->gate, 0);
     if (o->cursor_count == MESH_CURSORS_MAX)
         return tables_refuse(c, LIMIT_CURSORS);
-    spin_lock(&o->lock);
-    struct overlay_table *t = overlay_use_table(o, table);
-    overlay_unlock(o);
+    struct overlay_table *t = tables_use(c, table);
     struct tables_cursor *scan = t != NULL ? malloc(sizeof *scan) : NULL;
     if (scan == NULL)
-        return t != NULL ? MESH_ENOMEM : tables_refuse(c, LIMIT_TABLES);
+        return t != NULL ? MESH_ENOMEM : MESH_ELIMIT;
     const uint64_t rows = range->limit != 0 ? range->limit : TABLES_FIRST_PAGE_ROWS;
     tables_set_range(&scan->reader, range);
     scan->reader.table = t;

@@ -7,16 +7,22 @@
 #ifndef ACTOR_DURABLE_TABLES_TABLES_H
 #define ACTOR_DURABLE_TABLES_TABLES_H
 
+#include <mesh/cpp_support.h>
 #include <mesh/table.h>
 
 struct coroutine;
 struct gate;
+struct overlay_table;
 
 /* Returns the error of a void step, or MESH_OK. A store that cannot hold tables makes it void, with MESH_ENOSTORE. */
 int tables_check_step(struct coroutine *c);
 
-/* Puts a row or, if value.data is NULL, deletes it. */
-int tables_write_row(struct coroutine *c, mesh_bytes table, mesh_bytes key, mesh_bytes value);
+/* Returns a table, which stays until the step ends. NULL: MESH_ELIMIT, which is counted. */
+struct overlay_table *tables_use(struct coroutine *c, mesh_bytes table);
+
+/* Puts a row or, if value.data is NULL, deletes it. MESH_ENOMATCH: `types` is neither NULL nor admitted. */
+int tables_write_row(struct coroutine *c, mesh_bytes table, const mesh_cpp_row_types *types, mesh_bytes key,
+                     mesh_bytes value);
 
 /* Sets a tag or, if value.data is NULL, removes it. */
 int tables_write_tag(struct coroutine *c, mesh_bytes tag, mesh_bytes value);
@@ -31,5 +37,19 @@ void tables_close_cursor(struct coroutine *c, const mesh_cursor *cursor);
 
 /* Closes the cursors of a step that has ended or failed. Runs inside the runtime, if g->overlay is not NULL. */
 void tables_end_step(struct gate *g);
+
+/* ---- tables_types.c ---- */
+
+struct tables_access {
+    mesh_bytes table, key;
+    const mesh_cpp_row_types *types;
+    enum mesh_cpp_access kind;
+};
+
+/* See mesh_cpp_table_admit. */
+int tables_admit(struct coroutine *c, const struct tables_access *access, mesh_reason *why);
+
+/* Forgets all admissions, because their types may be unloaded. Runs inside the runtime, if g->overlay is not NULL. */
+void tables_forget_types(struct gate *g);
 
 #endif

@@ -1,0 +1,113 @@
+/* Decides which accesses to a typed table would misread it: see tables.h.
+ *
+ * The store's records say which types have written a table in any process of the module. That decides about values.
+ * For keys, the process's own first and last key decide, because the records may be incomplete: rows may predate them,
+ * and a wrong build may have made the only record in a new process. Two keys are enough, since no put is admitted
+ * beside keys of another encoding. A process with an even generation has no rows that predate the records. */
+#include "actor/durable/gate.h"
+#include "actor/durable/schemas/schemas.h"
+#include "actor/durable/tables/overlay_cache.h"
+#include "actor/durable/tables/tables.h"
+#include "actor/durable/tables/tables_load.h"
+#include "actor/runtime/scheduler/coroutine.h"
+#include "base/term/local_buf.h"
+#include "base/util/reason.h"
+#include "base/util/utf8.h"
+
+/* Checks the first or last key, apart from the empty one, which a log uses. Errors: MESH_ENOROW; MESH_ENOMATCH, which
+ * sets `why`; those of a read. */
+static int tables_check_end(struct coroutine *c, struct overlay_table *t, const mesh_cpp_row_types *types, bool last,
+                            mesh_reason *why)
+{
+    struct overlay *o = c->gate->overlay;
+    struct tables_reader r = {.table = t, .keys.from = {"", 1}, .page_rows = 1, .reverse = last};
+    char printed[48];
+    LOCAL_BUF(key);
+    spin_lock(&o->lock);
+    int rc = tables_read_next(c, &r);
+    if (rc == MESH_OK) {
+        rc = mesh_key_to_term(overlay_key(r.row), &key);
+        overlay_release(o, r.row);
+    }
+    overlay_unlock(o);
+    if (rc != MESH_OK || types->has_encoding(mesh_buf_term(&key)))
+        return rc;
+    (void)mesh_inspect_text(mesh_buf_term(&key), printed, sizeof printed);
+    return reason_set(why, MESH_ENOMATCH,
+                      "table %.*s, key %s: the key is of another type or unit; read the rows with their old types, and "
+                      "move them to a table with a new name",
+                      t->name_len, t->name, printed);
+}
+
+static bool tables_is_text(mesh_bytes key)
+{
+    size_t characters;
+    return key.len > 0 && *(const uint8_t *)key.data >= ' ' && utf8_count(key.data, key.len, &characters);
+}
+
+/* Whether the saved keys must be looked at, although no record contradicts the key's type. */
+static bool tables_must_check_ends(const struct tables_access *a, bool is_recorded, bool predates)
+{
+    if (a->types->key->kind == MESH_SHAPE_STRING_) /* any bytes are a string, so only text beside encodings tells */
+        return predates && tables_is_text(a->key) && (!is_recorded || a->kind == MESH_CPP_ERASE_RANGE);
+    if (a->kind == MESH_CPP_ERASE_RANGE) /* a record may have been retired before this process was migrated */
+        return true;
+    const bool is_opaque = a->types->key->kind == MESH_SHAPE_ANY_; /* no record shows that its codec has changed */
+    return a->kind != MESH_CPP_DECODE && (predates || is_opaque || (!is_recorded && a->kind == MESH_CPP_SEARCH));
+}
+
+static int tables_check_keys(struct coroutine *c, struct overlay_table *t, const struct tables_access *a,
+                             const struct schemas_refusal *records, mesh_reason *why)
+{
+    const bool predates = c->gate->overlay->generation % 2 == 1;
+    if (!records->doubts_key && !tables_must_check_ends(a, records->knows_key, predates))
+        return MESH_OK;
+    int rc = tables_check_end(c, t, a->types, false, why);
+    if (rc == (a->types->key->kind == MESH_SHAPE_STRING_ ? MESH_ENOMATCH : MESH_OK)) /* one real string is enough */
+        rc = tables_check_end(c, t, a->types, true, why);
+    /* A second type is recorded only if it fits rows that predate the records, or replaces all rows. */
+    if (records->in_key && !records->knows_key &&
+        (rc == MESH_ENOROW ? a->kind == MESH_CPP_PUT && !t->is_cleared : rc == MESH_OK && !predates))
+        rc = MESH_ENOMATCH;
+    return rc == MESH_ENOROW ? MESH_OK : rc;
+}
+
+static int tables_judge(struct coroutine *c, struct overlay_table *t, const struct tables_access *a, mesh_reason *why)
+{
+    struct schemas_refusal records;
+    const mesh_shape *key = a->types->key, *value = a->types->value;
+    int rc = schemas_judge_table(c, a->table, key, value, SCHEMAS_READ, &records);
+    if (rc == MESH_OK || rc == MESH_ENOMATCH)
+        rc = tables_check_keys(c, t, a, &records, why);
+    if (rc == MESH_OK && a->kind == MESH_CPP_DECODE && records.in_value)
+        rc = MESH_ENOMATCH;
+    if (rc == MESH_OK && a->kind == MESH_CPP_PUT)
+        rc = schemas_judge_table(c, a->table, key, value, records.in_key ? SCHEMAS_ADD_KEY : SCHEMAS_WRITE, &records);
+    if (rc == MESH_ENOMATCH && (records.in_key || records.in_value))
+        reason_write(why, "%s", records.text);
+    if (rc == MESH_ENOMATCH)
+        schemas_note_refusal(c, why->text);
+    return rc;
+}
+
+int tables_admit(struct coroutine *c, const struct tables_access *access, mesh_reason *why)
+{
+    struct overlay_table *t = tables_use(c, access->table);
+    if (t == NULL)
+        return MESH_ELIMIT;
+    if (t->types != access->types)
+        t->admitted = 0;
+    t->types = access->types;
+    const int rc = (t->admitted & access->kind) != 0 ? MESH_OK : tables_judge(c, t, access, why);
+    if (rc == MESH_OK)
+        t->admitted |= (uint8_t)access->kind;
+    return rc;
+}
+
+void tables_forget_types(struct gate *g)
+{
+    spin_lock(&g->overlay->lock);
+    for (struct tree_node *node = tree_first(&g->overlay->tables); node != NULL; node = tree_next(node))
+        container_of(node, struct overlay_table, by_name)->types = NULL;
+    spin_unlock(&g->overlay->lock);
+}
