@@ -13,6 +13,7 @@ mesh_sources(
     file/file_load.c
     file/file_merge.c
     file/file_order.c
+    file/file_replica.c
     file/file_rows.c
     file/file_scan.c
     file/file_set.c

@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <limits.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -94,16 +95,20 @@ int store_open_for_transfer(const char *where, bool existing, struct store **sto
     return error;
 }
 
+static int scan_make_folder(char folder[PATH_MAX], mesh_reason *why)
+{
+    const char *parent = secure_getenv("TMPDIR");
+    snprintf(folder, PATH_MAX, "%s/mesh-export-XXXXXX", parent != NULL && parent[0] != '\0' ? parent : "/tmp");
+    return mkdtemp(folder) != NULL ? MESH_OK : reason_set(why, MESH_ESYSTEM, "%s: %s", folder, strerror(errno));
+}
+
 /* Recovers a file store into a nameless copy in TMPDIR, and opens that. A rescue writes nothing to its source. */
 static int scan_open_copy(const char *where, struct store **store, mesh_reason *why)
 {
     char folder[PATH_MAX], copy[PATH_MAX + 16];
-    const char *parent = secure_getenv("TMPDIR");
     struct store_rescued found = {0};
     mesh_reason failure = {""};
-    snprintf(folder, sizeof folder, "%s/mesh-export-XXXXXX", parent != NULL && parent[0] != '\0' ? parent : "/tmp");
-    int error =
-        mkdtemp(folder) != NULL ? MESH_OK : reason_set(&failure, MESH_ESYSTEM, "%s: %s", folder, strerror(errno));
+    int error = scan_make_folder(folder, &failure);
     if (error == MESH_OK) {
         snprintf(copy, sizeof copy, "%s/copy.db", folder);
         error = store_rescue(where, copy, &found, &failure);
@@ -137,4 +142,31 @@ int store_open_for_export(const char *where, struct store **store, mesh_reason *
                                                   : store_pass_reason(error, &failure, why);
     *store = recovered;
     return MESH_OK;
+}
+
+int store_open_unchanged(const char *where, struct store **store, mesh_reason *why)
+{
+    char path[PATH_MAX], folder[PATH_MAX], copy[PATH_MAX + 16];
+    store_reason failure = {0};
+    mesh_reason cause = {""};
+    sigset_t all, before;
+    struct stat s;
+    if (address_classify(where, why) != ADDRESS_FILE || realpath(where, path) == NULL || stat(path, &s) != 0 ||
+        !S_ISREG(s.st_mode) || s.st_size == 0)
+        return store_open_for_transfer(where, true, store, why); /* which refuses such a file */
+    if (store_open_as(&file_closed_engine, where, store, why) == MESH_OK)
+        return MESH_OK;
+    sigfillset(&all);
+    pthread_sigmask(SIG_BLOCK, &all, &before);
+    int error = scan_make_folder(folder, &cause);
+    if (error == MESH_OK) {
+        snprintf(copy, sizeof copy, "%s/copy.db", folder);
+        error = store_pass_reason(file_replicate(path, copy, &failure), &failure, &cause);
+        if (error == MESH_OK && (error = store_open_as(&file_closed_engine, copy, store, &cause)) != MESH_OK)
+            reason_fail(&cause, "the copy's journal was not merged: the disk may be full");
+        directory_remove_database(copy);
+        rmdir(folder);
+    }
+    pthread_sigmask(SIG_SETMASK, &before, NULL);
+    return error ? reason_set(why, error, "cannot read %s through a copy in TMPDIR: %s", where, cause.text) : MESH_OK;
 }

@@ -73,6 +73,10 @@ int store_open_for_transfer(const char *where, bool existing, struct store **sto
  * for that, a copy in TMPDIR is opened instead. */
 int store_open_for_export(const char *where, struct store **store, mesh_reason *why);
 
+/* Like store_open_for_export, but never writes to the store. A file store that another program has open, or that needs
+ * recovery, is copied to TMPDIR. Signals wait meanwhile, so that none leaves the copy behind. */
+int store_open_unchanged(const char *where, struct store **store, mesh_reason *why);
+
 /* ---- For the engines ---- */
 
 struct sqlite3;

@@ -134,4 +134,8 @@ int file_settle_within(struct file *f, uint32_t timeout_ms, store_reason *why);
 /* After the last commit: stops the merge thread and merges the rest. May return MESH_ESYSTEM. */
 int file_end_merge(struct file *f, store_reason *why);
 
+/* Makes `copy` a cleanly closed store with the contents of the one at the resolved `path`, which another program may
+ * have open. The caller removes `copy`, also after MESH_EINVAL or MESH_ESYSTEM. */
+int file_replicate(const char *path, const char *copy, store_reason *why);
+
 #endif
