@@ -139,6 +139,8 @@ MESH_API int mesh_store_reclaim(const char *where, mesh_reclaim *reclaim, mesh_r
  *     purge(Capability, Module, Cursor, TimeoutMs)
  *         processes, keys, next. Forgets a page of the module's processes, and at last deletes their idempotency keys.
  *         A node that has the module refuses it.
+ *     accept(File, [Record])
+ *         retires records of types, as listed by mesh_check_types. File is "", or the path that the store must have.
  *     quarantined(), lift(Capability, Module, Id)
  *         return a list of maps like mesh_quarantined_id, and :ok, without the {:ok, ...}
  *

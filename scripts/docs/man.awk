@@ -104,7 +104,10 @@ END {
     end_list()
     print ".Sh EXIT STATUS\n.Bl -tag -width Ds"
     print ".It 0\nSuccess.\n.It 1\nThe operation failed; the reason is on standard error."
-    print ".It 2\nThe command line or the configuration is invalid.\n.El"
+    print ".It 2\nThe command line or the configuration is invalid."
+    if (EXAMPLES ~ /mesh-check\.mdoc$/)
+        print ".It 3\nData would be orphaned, unreadable or misread."
+    print ".El"
     while (EXAMPLES != "" && (getline line <EXAMPLES) > 0)
         print line
     print ".Sh SEE ALSO\n.Xr mesh 1"

@@ -29,6 +29,7 @@ add_library(mesh_cli STATIC
     commands/call.c
     commands/capabilities.c
     commands/certificates.c
+    commands/check.c
     commands/check_config.c
     commands/dashboard.c
     commands/describe.c

@@ -18,7 +18,7 @@ static const struct {
     const char *heading;
     const struct command *commands[MAIN_GROUP_MAX + 1]; /* NULL-terminated */
 } main_groups[] = {
-    {"Develop", {&command_new, &command_dev, &command_shell, &command_describe, &command_token}},
+    {"Develop", {&command_new, &command_dev, &command_shell, &command_describe, &command_check, &command_token}},
     {"Run nodes",
      {&command_run, &command_check_config, &command_reload, &command_drain, &command_certificates, &command_epmd}},
     {"Observe a cluster",

@@ -44,6 +44,9 @@ bool fields_is_named(const mesh_field *row, mesh_bytes name);
 /* Reads an atom or a binary. False: the next term is neither, and the reader has not moved. */
 bool fields_read_name(mesh_reader *r, mesh_bytes *name);
 
+/* Receives the key of each unknown field that a read in C or C++ keeps. NULL, except in a child of `mesh check`. */
+extern void (*fields_on_unknown)(mesh_reader key);
+
 /* Integers of 1, 2, 4 or 8 bytes. A signed one is extended to 64 bits. */
 uint64_t fields_load(const void *at, size_t size, bool is_signed);
 void fields_store(void *at, size_t size, uint64_t value);

@@ -14,6 +14,8 @@
 
 enum { FIELDS_SHOWN_BYTES = 80 }; /* of a term in a fault's text */
 
+void (*fields_on_unknown)(mesh_reader key);
+
 /* The state of reading one map. */
 struct fields_map {
     const mesh_field *fields;
@@ -236,6 +238,8 @@ static int fields_read_pair(struct fields_map *map, mesh_reader *r, struct field
     const mesh_field *row = fields_read_key(map, r);
     if (row == NULL && map->rest == NULL && mesh_read_atom_named(&key, "__struct__") != MESH_OK)
         return fields_refuse(fault, "unknown field", key);
+    if (row == NULL && map->rest != NULL && fields_on_unknown != NULL)
+        fields_on_unknown(key);
     if (row != NULL) {
         const size_t index = (size_t)(row - map->fields);
         if (map->seen[index / 64] >> index % 64 & 1)

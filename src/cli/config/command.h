@@ -13,8 +13,9 @@
 /* Exit codes. */
 enum {
     EXIT_DONE = 0,
-    EXIT_FAILED = 1, /* the operation failed; the reason is on stderr */
-    EXIT_USAGE = 2,  /* the command line or the configuration is invalid */
+    EXIT_FAILED = 1,      /* the operation failed; the reason is on stderr */
+    EXIT_USAGE = 2,       /* the command line or the configuration is invalid */
+    EXIT_DIFFERENCES = 3, /* mesh check has found a harmful change */
 };
 
 enum flag_kind {
@@ -82,7 +83,7 @@ struct command {
 };
 
 extern const struct command command_run, command_shell, command_epmd, command_check_config, command_new, command_rescue,
-    command_reclaim, command_certificates, command_export, command_import, command_token, command_dev;
+    command_reclaim, command_certificates, command_export, command_import, command_token, command_dev, command_check;
 extern const struct command command_nodes, command_capabilities, command_ring, command_call, command_cast, command_show,
     command_stats, command_ps, command_drain, command_reload, command_top, command_backup, command_ids,
     command_activate, command_forget, command_dashboard, command_letters, command_describe;

@@ -298,6 +298,7 @@ static const struct functions_row {
     {"letter_counts", 0, admin_letter_counts, ADMIN_USES_STORE},
     {"edit", 6, admin_edit, ADMIN_USES_STORE | ADMIN_OFFLINE},
     {"saved", 3, admin_saved, ADMIN_USES_STORE | ADMIN_OFFLINE},
+    {"accept", 2, admin_accept, ADMIN_USES_STORE | ADMIN_OFFLINE},
     {"purge", 4, admin_purge, ADMIN_USES_STORE | ADMIN_OFFLINE},
     {"health", 0, admin_health, ADMIN_BLOCKS},
     {"history", 1, admin_history, ADMIN_BLOCKS},

@@ -51,7 +51,7 @@
  *                                 cluster, as in mesh_quarantine_list
  *    lift(Capability, Module, Id)    :ok when the id's quarantine has ended everywhere, as by mesh_quarantine_lift
  *    letter_counts()            %{store, census}: the label of the node's store, and letter_census.h or nil
- *    store, letters, edit, saved, purge    see mesh_store_admin in mesh/admin.h
+ *    store, letters, edit, saved, purge, accept    see mesh_store_admin in mesh/admin.h
  *    find(Prefix)               %{processes: [%{capability, module, id, alive}], more, has_store}: local processes and
  *                                 in-memory snapshots. Use ids to search a store
  *    largest(Part)              %{processes: [%{capability, module, id, bytes}], seen, weighed, parts}: the largest

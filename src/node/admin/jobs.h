@@ -55,7 +55,7 @@ extern admin_fn admin_health, admin_history, admin_log, admin_crashing;
 extern admin_fn admin_send_call, admin_send_cast;
 extern admin_fn admin_store, admin_letters, admin_letter_counts, admin_edit;
 extern admin_fn admin_waits, admin_busy, admin_hot_ids, admin_modules, admin_crashes, admin_builds;
-extern admin_fn admin_backup, admin_show, admin_forget, admin_ids;
+extern admin_fn admin_backup, admin_accept, admin_show, admin_forget, admin_ids;
 extern admin_fn admin_look, admin_stop, admin_sleep;
 extern admin_fn admin_saved, admin_purge;
 extern admin_fn admin_quarantined, admin_lift;

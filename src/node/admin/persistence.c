@@ -1,9 +1,12 @@
-/* The mesh_admin functions backup, show, forget and ids, which access saved state and may block on the store. All
- * but backup also run without a node, and need no module. */
+/* The mesh_admin functions backup, accept, show, forget and ids, which access saved state and may block on the store.
+ * All but backup also run without a node, and need no module. */
+#include <limits.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "actor/durable/durable.h"
+#include "actor/durable/schemas/schema_rows.h"
 #include "actor/durable/stored_edits.h"
 #include "actor/runtime/call/call.h"
 #include "actor/state/state.h"
@@ -31,6 +34,31 @@ enum spawn_outcome admin_backup(struct functions *f, mesh_term args, mesh_buf *r
         return outcome_no_store(result);
     const int rc = store_copy(f->store, to.text, &why);
     return rc == MESH_OK ? OUTCOME_BUILD(result, ":ok") : outcome_failed(rc, why.text, result);
+}
+
+/* ---- accept ---- */
+
+enum spawn_outcome admin_accept(struct functions *f, mesh_term args, mesh_buf *result)
+{
+    struct name_argument module;
+    struct schema_id id;
+    mesh_bytes file, part, next;
+    mesh_term records, item;
+    if (mesh_match(args, "[~b, ~t]", &file, &records) != MESH_OK || items_of(records).rc != MESH_OK)
+        return outcome_badarg(result);
+    if (f->store == NULL)
+        return outcome_no_store(result);
+    if (file.len > 0 && !bytes_equal(file, mesh_str(realpath(store_name(f->store), (char[PATH_MAX]){""}))))
+        return outcome_failed(MESH_EINVAL, "this node has another store: name the right one with --node", result);
+    for (struct item_cursor at = items_of(records); items_next(&at, &item);) {
+        if (mesh_match(item, "{~t, ~b, ~b}", &item, &part, &next) != MESH_OK || !arguments_read_name(item, &module) ||
+            !schema_identify((mesh_term){.data = part.data, .len = part.len}, &id))
+            return outcome_badarg(result);
+        const int rc = schema_rows_accept(f->store, module.text, &id, (mesh_term){.data = next.data, .len = next.len});
+        if (rc != MESH_OK && rc != MESH_ENOROW)
+            return outcome_of_store(rc, result);
+    }
+    return outcome_node(functions_name(f), result);
 }
 
 /* ---- show ---- */

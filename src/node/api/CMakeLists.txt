@@ -32,4 +32,6 @@ mesh_sources(
     test_clients.c
     tls.c
     trace.c
-    transfer.c)
+    transfer.c
+    type_check/trial.c
+    type_check/type_check.c)

@@ -16,6 +16,7 @@
 #include "actor/runtime/scheduler/coroutine.h"
 #include "base/containers/stack.h"
 #include "base/json/status_mark.h"
+#include "base/term/fields.h"
 #include "base/term/local_buf.h"
 #include "base/term/nil.h"
 #include "base/util/bytes.h"
@@ -122,6 +123,8 @@ int mesh_cpp_skip_field(mesh_reader *r, const mesh_cpp_layout *of, bool saved, b
     const mesh_reader key = *r;
     struct cpp_pair pair;
     const int rc = cpp_read_pair(r, &pair);
+    if (fields_on_unknown != NULL && rc == MESH_OK && !refuse && !cpp_is_discarded(&pair, of, saved))
+        fields_on_unknown(key);
     if (rc != MESH_OK || !refuse || cpp_is_discarded(&pair, of, saved))
         return rc;
     return mesh_cpp_describe_term(why, MESH_ENOMATCH, ": unknown field ", &key, "");

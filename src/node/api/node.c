@@ -117,7 +117,7 @@ int check_module(const mesh_node *node, const mesh_module *module)
         return rc;
     if (m.snapshot == NULL || m.restore == NULL)
         return MESH_EINVAL;
-    return node->durable.store == NULL ? MESH_ENOSTORE : MESH_OK;
+    return node != NULL && node->durable.store == NULL ? MESH_ENOSTORE : MESH_OK;
 }
 
 int mesh_register_module(mesh_node *node, const mesh_module *module)

@@ -10,8 +10,8 @@ struct plugin_table {
     const mesh_module *modules[2 * MESH_PLUGIN_MODULES_MAX];
 };
 
-/* Reads an image's modules and validates each. Takes no lock of the node. Errors: MESH_EPLUGIN, and those of
- * check_module. */
+/* Reads an image's modules and validates each. Takes no lock of the node, which may be NULL. Errors: MESH_EPLUGIN, and
+ * those of check_module. */
 int plugin_table_read(const mesh_node *node, const struct plugin_image *image, struct plugin_table *table,
                       struct plugin_fault *fault);
 

@@ -35,7 +35,7 @@ for command in $("$program" --help | sed -n 's/^  \([a-z-]*\)  .*/\1/p'); do
     case $command in
     call | cast | show | reclaim) set -- a b c ;;
     activate | forget) set -- a b ;;
-    ring | drain | backup | new | certificates | token) set -- a ;;
+    check | ring | drain | backup | new | certificates | token) set -- a ;;
     ids) set -- a --tag b ;;
     export | import) set -- --store none.db && try "$command" "$url" "$@" ;;
     rescue) try rescue "$url" new.db ;;

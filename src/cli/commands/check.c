@@ -1,0 +1,123 @@
+/* mesh check: prints the report of mesh_check_types, and retires the records that the user accepts. */
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include <mesh/check.h>
+
+#include "base/json/print.h"
+#include "base/term/items.h"
+#include "base/term/local_buf.h"
+#include "base/util/phrases.h"
+#include "cli/client/transfer.h"
+#include "cli/commands/invocation.h"
+#include "cli/text/secrets.h"
+
+static const char cli_types_description[] =
+    "Prints how NEW.so would read what OLD.so has saved, or what STORE holds. With a store it also decodes\n"
+    "the states, the rows of declared tables, and pending posts and reminders. It runs no handler, and nodes\n"
+    "may be using the store. With NEW.so alone, it prints advice and what cannot be checked.\n\n"
+    "The exit code is 3 if data would be orphaned, unreadable or misread.\n\n"
+    "Only --accept writes to the store. It needs a node only if that has the file store open.\n";
+
+struct cli_types {
+    struct transfer transfer;
+    const char **modules, **accept;
+    bool force;
+};
+
+static const struct flag cli_types_flags[] = {
+    {"store", "FILE", "a store, a backup or a postgresql:// URL", FLAG_FIELD(struct cli_types, transfer.options.store)},
+    {"module", "NAME", "check only this module", FLAG_FIELD(struct cli_types, modules)},
+    {"accept", "PATH", "after a migration, retire the records of the state, table or method with this path",
+     FLAG_FIELD(struct cli_types, accept), .needs = "store"},
+    {"force", NULL, "accept although data remains that may have the old types", FLAG_FIELD(struct cli_types, force),
+     .needs = "accept"},
+    {0}};
+
+static void cli_types_on_progress(void *context, uint64_t processes, uint64_t rows)
+{
+    struct transfer *t = context;
+    t->result.processes = processes;
+    t->result.records = rows;
+    transfer_show_progress(t, "checking", 0, 0);
+}
+
+static int cli_types_retire(struct client *c, const char *store, mesh_term records)
+{
+    char path[PATH_MAX] = "";
+    mesh_reason why;
+    LOCAL_BUF(args);
+    LOCAL_BUF(reply);
+    if (mesh_store_open_existing(store, &c->store, &why) == MESH_OK)
+        snprintf(c->target, sizeof c->target, "the store");
+    else if (!phrase_in(why.text, PHRASE_STORE_IN_USE) || realpath(store, path) == NULL)
+        return client_fail(c, why.text);
+    else if (client_connect(c) != EXIT_DONE)
+        return client_fail(c, "nothing was accepted: name the node that has the store open with --node, or stop it");
+    return client_call(c, "accept", CLIENT_ARGS(&args, "[~s, ~t]", path, records), c->timeout_ms, &reply);
+}
+
+static void cli_types_print(mesh_term differences, mesh_term data, mesh_term accepted)
+{
+    mesh_bytes text, module, path;
+    mesh_term item;
+    uint64_t count;
+    for (struct item_cursor at = items_of(accepted); items_next(&at, &item);)
+        if (mesh_match(item, "%{module: ~b, path: ~b}", &module, &path) == MESH_OK)
+            printf("accepted: %.*s %.*s\n", (int)module.len, (const char *)module.data, (int)path.len,
+                   (const char *)path.data);
+    for (struct item_cursor at = items_of(data); items_next(&at, &item);)
+        if (mesh_match(item, "%{verdict: \"safe\", module: ~b, path: ~b, count: ~u, reason: ~b}", &module, &path,
+                       &count, &text) == MESH_OK)
+            printf("%.*s %.*s: %" PRIu64 " %.*s\n", (int)module.len, (const char *)module.data, (int)path.len,
+                   (const char *)path.data, count, (int)text.len, (const char *)text.data);
+    for (struct item_cursor at = items_of(differences); items_next(&at, &item);)
+        if (mesh_match(item, "%{text: ~b}", &text) == MESH_OK)
+            printf("%.*s\n", (int)text.len, (const char *)text.data);
+}
+
+static int cli_types_run(struct invocation *in)
+{
+    struct cli_types *o = in->options;
+    struct client *c = in->client;
+    const char *store = o->transfer.options.store;
+    const mesh_check_options options = {sizeof options, in->words[0], in->words[1],          store,       o->modules,
+                                        o->accept,      o->force,     cli_types_on_progress, &o->transfer};
+    mesh_term differences, data, accepted, retire;
+    mesh_reason why;
+    bool ok;
+    LOCAL_BUF(report);
+    if (store != NULL && options.old_file != NULL)
+        return command_usage_error(c->command, "expected either OLD.so or --store");
+    if (o->accept[0] == NULL && (c->node_name != NULL || c->resolved.file != NULL))
+        return command_usage_error(c->command, "--node and --config are only for --accept: name a store with --store");
+    for (const char **name = o->modules; *name != NULL; name++)
+        if (secrets_is_private_url(*name))
+            return command_bad_value(c->command, *name, "--module: expected a name");
+    if (store != NULL && transfer_begin(&o->transfer, c, NULL) != EXIT_DONE)
+        return EXIT_USAGE;
+    const int rc = mesh_check_types(&options, &report, &why);
+    progress_clear(&o->transfer.progress);
+    if (rc || mesh_match(mesh_buf_term(&report), "%{ok: ~o, differences: ~t, data: ~t, accepted: ~t, retire: ~t}", &ok,
+                         &differences, &data, &accepted, &retire) != MESH_OK)
+        return client_fail(c, why.text);
+    if (store != NULL && o->accept[0] != NULL && cli_types_retire(c, store, retire) != EXIT_DONE)
+        return EXIT_FAILED;
+    if (c->json) {
+        JSON_PRINT(stdout, "%{ok: ~o, differences: ~t, data: ~t, accepted: ~t}", ok, differences, data, accepted);
+    } else {
+        cli_types_print(differences, data, accepted);
+        puts(ok ? "The check has found no problem." : "The check has failed.");
+    }
+    return ok ? EXIT_DONE : EXIT_DIFFERENCES;
+}
+
+const struct command command_check = {"check",
+                                      "NEW.so [OLD.so | --store STORE] [FLAGS]",
+                                      "Check that a build can read the saved data",
+                                      cli_types_description,
+                                      .traits = COMMAND_CLIENT | COMMAND_CONNECTS_ITSELF,
+                                      .words = {.min = 1, .max = 2, .are_files = true, .missing = "a module file"},
+                                      .flags = cli_types_flags,
+                                      .options_size = sizeof(struct cli_types),
+                                      .run = cli_types_run};

@@ -1,0 +1,120 @@
+#!/bin/sh
+# shellcheck disable=SC1091,SC2154 # lib.sh and postgres.sh, which set program, dir and postgres_url
+# Tests `mesh check`.
+#   cli_check_test.sh MESH TILL-1 TILL-2 METER-1 METER-2 file|postgres    the builds of till.cpp and meter.c
+. "$(dirname "$0")/../../support/lib.sh"
+. "$(dirname "$0")/../../support/postgres.sh"
+till_1="$2" till_2="$3" meter_1="$4" meter_2="$5" engine="$6" store="$dir/store/a.db"
+ERL_EPMD_PORT=$("$(dirname "$0")/../../support/free_ports.pl" 1 $$)
+export ERL_EPMD_PORT ERL_EPMD_ADDRESS=127.0.0.1 HOME="$dir" MESH_COOKIE=mesh
+mkdir "$dir/store" "$dir/tmp"
+if [ "$engine" = postgres ]; then
+    start_postgres
+    store="$postgres_url"
+fi
+
+check() { TMPDIR="$dir/tmp" "$program" check "$@"; }
+online() { "$program" "$@" --node a@127.0.0.1 --timeout-ms 60000; }
+accept() { online check "$till_2" --store "$store" --accept "$@"; }
+lacks() { ! grep -qE -e "$1" "$dir/out" || fail "unexpected '$1'"; }
+# start NAME STORE
+start() {
+    "$program" run --name "$1@127.0.0.1" --listen 127.0.0.1 --module "$till_1" --module "$meter_1" --capability shop \
+        --store "$2" >"$dir/$1.out" 2>&1 &
+    await grep -q 'is ready' "$dir/$1.out"
+}
+
+# ---- A store in use ----
+run 1 check "$till_1" --store "$store"
+has_error 'is not a store'
+[ -z "$(ls "$dir/store")" ] || fail "a store was created"
+start a "$store"
+node=$!
+run 0 online call shop Till ann :fill
+run 0 online call shop Till bob :fill
+for reading in a=1 b=-1 c=13 d=2; do
+    run 0 "$program" call --node a@127.0.0.1 --timeout-ms 60000 -- shop Meter "${reading%=*}" "${reading#*=}"
+done
+
+run 0 check "$till_1" --store "$store" --module Till
+for path in state tables.sales methods.ring methods.forward; do has_line "Till $path: 2 decoded"; done
+lacks unchecked
+run 3 check "$till_2" --store "$store"
+has '^misreads: Till tables.sales.key'
+has '^orphans data: Till tables.drafts'
+has '^orphans data: Till state: 2 saved values.*the field nickname'
+has '^orphans data: Meter state: 4 saved values.*\["a", "b", "c"\]: the module is gone'
+for path in tables.notes methods.ring methods.forward; do has "^unreadable: Till $path: 2 saved.*\"ann\", \"bob\""; done
+lacks 'unsaved|the field euros|does not return'
+run 3 check "$meter_2" --store "$store" --module Meter
+has_line 'Meter state: 1 decoded'
+has '^orphans data: Meter state: .*the field tariff'
+has '^unreadable: Meter state: 1 .*"b".*kwh'
+has '^unreadable: Meter state: 1 .*"c".*crashes.*Segmentation fault'
+has '^unchecked: Meter state: 1 .*"d".*not tried'
+run 0 check "$meter_1" --store "$store" --module Meter --json
+has '^\{"ok": true, "differences": \[\], "data": \[\{"verdict": "safe", "module": "Meter", "path": "state", "count": 4,'
+
+# ---- Accepting ----
+run 1 accept tables.sales.key
+has_error 'tables.sales still has data'
+run 1 accept tables.drafts
+run 1 accept state
+has_error 'several modules'
+run 0 online call shop Till ann :empty
+run 0 online call shop Till bob :empty
+run 1 accept tables.sales --accept tables.sales.kye
+has_error 'no record matches tables.sales.kye'
+run 3 accept tables.sales.key
+has_line 'accepted: Till tables.sales'
+lacks misreads
+run 3 check "$till_1" --store "$store" --module Till
+has '^misreads: Till tables.sales.key'
+[ "$engine" = file ] || exit 0
+
+start b "$dir/b.db"
+run 1 check "$till_1" --store "$store" --accept tables.sales --node b@127.0.0.1 --timeout-ms 60000
+has_error 'another store'
+
+# ---- A backup, and a store that needs recovery ----
+run 0 online backup "$dir/store/backup.db"
+kill -9 "$node"
+wait "$node" 2>/dev/null || true
+before=$(cksum "$dir"/store/*)
+for each in "$store" "$dir/store/backup.db"; do
+    run 0 check "$meter_1" --store "$each" --module Meter
+    has_line 'Meter state: 4 decoded'
+done
+[ "$(cksum "$dir"/store/*)" = "$before" ] || fail "the files have changed"
+[ -z "$(ls "$dir/tmp")" ] || fail "a copy remains"
+run 3 check "$till_2" --store "$store" --accept tables.drafts --force
+run 3 check "$till_2" --store "$store"
+lacks '^misreads|^orphans data: Till tables.drafts'
+
+# ---- A store without records, with more tables than the report names ----
+{
+    echo '{"kind":"state","capability":"shop","module":"Till","id":"eve","state":{"euros":1,"coins":5}}'
+    seq -f '{"kind":"table_row","capability":"shop","module":"Till","id":"eve","table":"day%g","key":1,"value":1}' 1030
+} >"$dir/old.jsonl"
+run 0 "$program" import "$dir/old.jsonl" --edited --store "$dir/old.db"
+run 3 check "$till_2" --store "$dir/old.db"
+has '^orphans data: Till state: .*"eve".*the field coins'
+has '^unchecked: Till state: the store has no record'
+has '^orphans data: Till tables.day1: .*MESH_DROPPED_TABLES'
+has '^orphans data: \* \*: 8 saved values'
+
+# ---- Builds alone ----
+run 0 check "$till_1" "$till_1"
+run 3 check "$till_2" "$till_1"
+has '^misreads: Till tables.sales.key'
+has '^unreadable: Till methods.unsaved'
+run 3 check "$till_1" "$meter_1"
+has '^orphans data: Meter state: the module is gone'
+run 0 check "$till_2"
+has '^unchecked: Till state.*upgrade_fields'
+run 0 check "$meter_1"
+has '^unchecked: Meter tables'
+run 1 check "$till_1" "$dir/old.jsonl"
+run 1 check "$till_1" --module Meter
+run 2 check "$till_1" "$till_2" --store "$store"
+run 2 check "$till_1" --accept state

@@ -1,0 +1,69 @@
+// Two versions of the same classes, for cli_check_test.sh.
+#include <mesh.hpp>
+
+struct owner {
+    std::string name, nickname;
+    mesh::rest rest;
+};
+
+#if VERSION == 1
+using age = std::chrono::seconds;
+using note = std::string;
+MESH_FIELDS(owner, name, nickname, rest);
+#else
+using age = std::chrono::hours;
+using note = std::int64_t;
+MESH_FIELDS(owner, name, rest);
+#endif
+
+struct till {
+    std::int64_t euros = 0, cents = 0;
+    owner keeper;
+    mesh::table<age, std::int64_t> sales{"sales"};
+    mesh::table<std::int64_t, note> notes{"notes"}, drafts{"drafts"};
+
+    void fill(mesh::process &self);
+    void empty()
+    {
+        sales.clear();
+    }
+    void ring(note)
+    {
+    }
+    void forward(note)
+    {
+    }
+    void unsaved(note)
+    {
+    }
+#if VERSION == 2
+    static void upgrade_fields(mesh::rest &fields)
+    {
+        if (const auto whole = fields.take<std::int64_t>("euros"))
+            fields.put("cents", *whole * 100);
+    }
+    void after_restore(mesh::process &)
+    {
+        std::abort(); // a check must not run it
+    }
+#endif
+};
+
+#if VERSION == 1
+MESH_FIELDS(till, euros, keeper);
+MESH_TABLES(till, sales, notes, drafts);
+#else
+MESH_FIELDS(till, cents, keeper);
+MESH_TABLES(till, sales, notes);
+#endif
+MESH_METHODS(till, fill, empty, ring, forward, unsaved);
+MESH_ACTOR(till, "Till", mesh::durable);
+
+void till::fill(mesh::process &self)
+{
+    sales.put(age(5), ++euros);
+    notes.put(1, note());
+    drafts.put(1, note());
+    self.remind("ring", std::chrono::hours(24), &till::ring, note());
+    self.get<till>("nowhere", "other").post(&till::forward, note());
+}
