@@ -56,7 +56,7 @@ typedef struct mesh_reload_options {
     size_t size;
     bool strict;  /* also refuses code to which saved data is unreadable */
     bool dry_run; /* only compares, even unchanged types, and replaces nothing */
-    bool quiet;   /* does not log the differences */
+    bool quiet;   /* logs neither the differences nor a failure */
     /* May be NULL. Gets each difference before any process switches, on any thread, and must not use the node.
      * The difference is valid during the call. */
     void (*report)(void *context, const mesh_type_difference *difference);

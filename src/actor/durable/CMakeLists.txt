@@ -40,6 +40,7 @@ mesh_sources(
     schemas/schema_cache.c
     schemas/schema_rows.c
     schemas/schemas.c
+    schemas/unrecorded.c
     start.c
     stored_edits.c
     tables/tables.c

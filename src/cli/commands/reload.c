@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/json/print.h"
 #include "base/term/items.h"
 #include "base/term/local_buf.h"
 #include "base/util/os/journal.h"
@@ -19,14 +20,18 @@ static const char cli_reload_description[] =
     "connected. The table counts the processes that have switched to the new code, are waiting to, have refused\n"
     "it, or switch at their next start because they have no snapshot. The exit code is 1 if a file fails, a\n"
     "process refuses or hangs while switching, or the node crashes.\n\n"
+    "Changes to the types of saved data are listed on stderr. A build that would misread such data is refused.\n\n"
     "For this command, --timeout-ms is the time that the files may take to load, and defaults to 10000.\n";
+
+static const char cli_reload_cannot_check[] = "this version of Mesh cannot compare types, which --strict requires";
 
 struct cli_reload {
     struct client *client;
-    bool all, only_reloadable, status;
+    bool all, only_reloadable, status, strict;
     uint32_t trial_ms, wait_ms;
-    size_t nodes_left; /* to be reloaded after the current one */
-    bool has_switched; /* a process of some node has switched */
+    size_t nodes_left;     /* to be reloaded after the current one */
+    bool has_switched;     /* a process of some node has switched */
+    mesh_term differences; /* in the current node's reply, or empty */
     struct columns *table;
 };
 
@@ -38,6 +43,8 @@ static const struct flag cli_reload_flags[] = {
     {"only-reloadable", NULL, "with --all: skip the nodes that are not reloadable",
      FLAG_FIELD(struct cli_reload, only_reloadable), .needs = "all"},
     {"status", NULL, "change nothing, and show the counts and builds", FLAG_FIELD(struct cli_reload, status)},
+    {"strict", NULL, "also keep the old code if saved data is unreadable to the new",
+     FLAG_FIELD(struct cli_reload, strict)},
     {"wait-ms", "N", "time to wait for the processes of each node to switch", FLAG_FIELD(struct cli_reload, wait_ms),
      .max = CLI_RELOAD_MAX_MS, .fallback = CLI_RELOAD_WAIT_MS},
     {0}};
@@ -71,6 +78,29 @@ static bool cli_reload_read(mesh_term term, struct cli_reload_reply *out)
 
 /* ---- Output ---- */
 
+/* Prints the differences of types, and adds them to a row of JSON. Advice is for those who edit the code. */
+static void cli_reload_add_differences(struct cli_reload *r, const char *node)
+{
+    mesh_term one;
+    mesh_bytes text;
+    LOCAL_BUF(json);
+    for (struct item_cursor at = items_of(r->differences); items_next(&at, &one);) {
+        if (mesh_match(one, "%{verdict: \"advice\"}") == MESH_OK || mesh_match(one, "%{text: ~b}", &text) != MESH_OK)
+            continue;
+        fprintf(stderr, "%smesh reload: ", journal_prefix(MESH_LOG_WARN));
+        client_write(stderr, mesh_str(node));
+        fputs(": ", stderr);
+        client_write(stderr, text);
+        fputc('\n', stderr);
+    }
+    if (!r->client->json)
+        return;
+    const bool is_known = r->differences.len > 0 && JSON_PUT(&json, "{:plain, ~t}", r->differences) == MESH_OK &&
+                          mesh_buf_append(&json, "", 1) == MESH_OK;
+    columns_text(r->table, mesh_str(""));
+    columns_json(r->table, is_known ? (const char *)json.data : "null");
+}
+
 /* Adds a node's row. reply and why may be NULL. The reason is a column only in JSON: people read it on stderr. */
 static void cli_reload_add_row(struct cli_reload *r, const char *node, const char *result,
                                const struct cli_reload_reply *reply, const char *why)
@@ -89,6 +119,8 @@ static void cli_reload_add_row(struct cli_reload *r, const char *node, const cha
         columns_text(r->table, mesh_str(why));
     else if (r->client->json)
         columns_none(r->table);
+    cli_reload_add_differences(r, node);
+    r->differences = (mesh_term){0};
 }
 
 static int cli_reload_fail(struct cli_reload *r, const char *node, const char *result,
@@ -135,10 +167,14 @@ static void cli_reload_warn(const char *node, const struct cli_reload_reply *rep
 static int cli_reload_fail_call(struct cli_reload *r, const char *node, mesh_term value, mesh_reason *why)
 {
     mesh_bytes text;
-    if (mesh_match(value, "{:error, %{text: ~b}}", &text) == MESH_OK)
+    (void)mesh_match(value, "{:error, %{reason: ~t}}", &r->differences);
+    if (mesh_match(value, "{:error, %{error: :MESH_ENOMATCH}}") == MESH_OK)
+        *why = (mesh_reason){"the node keeps the old code, because the new types do not fit the saved data"};
+    else if (mesh_match(value, "{:error, %{text: ~b}}", &text) == MESH_OK)
         snprintf(why->text, sizeof why->text, "%.*s", (int)text.len, (const char *)text.data);
     else if (admin_client_is_undefined(value))
-        *why = (mesh_reason){"this version of Mesh cannot reload"};
+        snprintf(why->text, sizeof why->text, "%s",
+                 r->strict ? cli_reload_cannot_check : "this version of Mesh cannot reload");
     else
         return cli_reload_fail(r, node, "unknown", NULL, why->text);
     return cli_reload_fail(r, node, "failed", NULL, why->text);
@@ -161,6 +197,8 @@ static int cli_reload_show(struct cli_reload *r, const char *node, mesh_term val
     struct cli_reload_reply reply;
     if (!cli_reload_read(value, &reply))
         return cli_reload_fail(r, node, "unknown", NULL, "unexpected reply (incompatible version?)");
+    if (!r->status)
+        (void)mesh_match(value, "{:ok, %{differences: ~t}}", &r->differences);
     if (reply.changed > 0)
         cli_reload_warn(node, &reply);
     if (reply.refused > 0 || reply.rejected)
@@ -186,7 +224,11 @@ static int cli_reload_node(struct cli_reload *r, const char *node)
     mesh_reason why;
     LOCAL_BUF(args);
     LOCAL_BUF(value);
-    const mesh_term request = status ? client_no_args() : CLIENT_ARGS(&args, "[~u, ~u]", r->trial_ms, r->wait_ms);
+    const mesh_term request =
+        status ? client_no_args()
+        : r->strict
+            ? CLIENT_ARGS(&args, "[~u, ~u, %{strict: true, dry_run: false, quiet: false}]", r->trial_ms, r->wait_ms)
+            : CLIENT_ARGS(&args, "[~u, ~u]", r->trial_ms, r->wait_ms);
     if (client_try_call(r->client, node, status ? "reload_status" : "reload", request, timeout_ms, &value, &why))
         return cli_reload_show(r, node, mesh_buf_term(&value));
     return cli_reload_fail_call(r, node, mesh_buf_term(&value), &why);
@@ -217,6 +259,9 @@ static enum cli_reload_kind cli_reload_classify(const struct cli_reload *r, cons
         *why = "it has no module files";
         return CLI_RELOAD_SKIPPED;
     }
+    *why = cli_reload_cannot_check;
+    if (reply.reloadable && r->strict && mesh_match(mesh_buf_term(&node->value), "{:ok, %{differences: _}}") != MESH_OK)
+        return CLI_RELOAD_OBSTACLE;
     *why = "the node is not reloadable; --only-reloadable skips it";
     return reply.reloadable ? CLI_RELOAD_READY : skips ? CLI_RELOAD_SKIPPED : CLI_RELOAD_OBSTACLE;
 }
@@ -282,10 +327,10 @@ static int cli_reload_check(struct invocation *in)
 
 static int cli_reload_run(struct invocation *in)
 {
-    static const char *const headings[] = {"node",    "result",     "switched", "waiting",
-                                           "refused", "next_start", "builds",   "why"};
+    static const char *const headings[] = {"node",       "result", "switched", "waiting",    "refused",
+                                           "next_start", "builds", "why",      "differences"};
     struct cli_reload *r = in->options;
-    r->table = columns_create(headings, ARRAY_LENGTH(headings) - (r->client->json ? 0 : 1));
+    r->table = columns_create(headings, ARRAY_LENGTH(headings) - (r->client->json ? 0 : 2));
     const int code = r->all ? cli_reload_cluster(r) : cli_reload_node(r, r->client->target);
     client_print(r->client, r->table);
     return code;

@@ -32,13 +32,41 @@ enum {
     DEV_RELOAD_SWITCH_MS = 500,
     DEV_RELOAD_CALL_MS = DEV_RELOAD_TRIAL_MS + 5000,
     DEV_RELOAD_TIMEOUT_MS = DEV_RELOAD_CALL_MS + 3 * CLIENT_TIMEOUT_MS,
+    DEV_RELOAD_SHOWN_BYTES = 256 << 10, /* further differences are printed each time */
 };
 
-struct dev_reload_times {
+/* A request and its outcome, in memory that the child shares. */
+struct dev_reload {
+    bool dry_run;        /* it only compares types */
     uint64_t changed_ms; /* when the change was noticed, by os_now_ms */
     uint64_t build_ms;   /* the duration of the build, or 0 if there was none */
     uint64_t start_ms;   /* the duration of the node's start */
+    bool is_refused;     /* the new types do not fit the saved data */
+    mesh_reason why;
+    size_t shown_len;
+    char shown[DEV_RELOAD_SHOWN_BYTES]; /* the differences that any request has printed */
 };
+
+static void dev_reload_print_differences(struct dev_reload *r, mesh_term reply)
+{
+    mesh_term list = {0}, one;
+    mesh_bytes text;
+    bool is_new, refuses;
+    if (mesh_match(reply, "{:ok, %{differences: ~t}}", &list) != MESH_OK)
+        (void)mesh_match(reply, "{:error, %{reason: ~t}}", &list);
+    for (struct item_cursor at = items_of(list); items_next(&at, &one);) {
+        if (mesh_match(one, "%{text: ~b, new: ~o, refuses: ~o}", &text, &is_new, &refuses) != MESH_OK)
+            continue;
+        const bool is_shown = memmem(r->shown, r->shown_len, text.data, text.len) != NULL;
+        if (!is_shown || (is_new && mesh_match(one, "%{verdict: \"advice\"}") != MESH_OK))
+            dev_say("%.*s", (int)text.len, (const char *)text.data);
+        if (!is_shown && text.len <= sizeof r->shown - r->shown_len) {
+            memcpy(r->shown + r->shown_len, text.data, text.len);
+            r->shown_len += text.len;
+        }
+        r->is_refused |= refuses;
+    }
+}
 
 static void dev_reload_print_refusal(uint64_t refused, mesh_term refusal)
 {
@@ -70,8 +98,9 @@ static bool dev_reload_find_shared_static(mesh_term files, mesh_bytes *symbol)
     return false;
 }
 
-static bool dev_reload_print(struct client *c, mesh_term reply, const struct dev_reload_times *times, mesh_reason *why)
+static bool dev_reload_print(struct client *c, mesh_term reply, struct dev_reload *r)
 {
+    mesh_reason *why = &r->why;
     uint64_t changed, switched, waiting, refused, next_start;
     mesh_term refusal, files;
     mesh_bytes symbol;
@@ -93,7 +122,7 @@ static bool dev_reload_print(struct client *c, mesh_term reply, const struct dev
         return reason_fail(why, "without -fno-gnu-unique, a reload keeps the old values of C++ statics such as %.*s",
                            (int)symbol.len, (const char *)symbol.data);
     dev_say("reloaded in %.2f s, of which %.2f s to build; processes switched: %" PRIu64,
-            (double)(os_now_ms() - times->changed_ms) / 1000, (double)times->build_ms / 1000, switched);
+            (double)(os_now_ms() - r->changed_ms) / 1000, (double)r->build_ms / 1000, switched);
     if (waiting > 0)
         dev_say("processes that switch when they have finished a handler or sent a deferred reply: %" PRIu64, waiting);
     if (refused > 0)
@@ -101,47 +130,47 @@ static bool dev_reload_print(struct client *c, mesh_term reply, const struct dev
     return true;
 }
 
-static bool dev_reload_call(struct client *c, const struct dev_reload_times *times, mesh_reason *why)
+static bool dev_reload_call(struct client *c, struct dev_reload *r)
 {
-    const uint64_t trial_ms = DEV_RELOAD_MIN_TRIAL_MS + DEV_RELOAD_TRIAL_FACTOR * times->start_ms;
+    const uint64_t trial_ms = DEV_RELOAD_MIN_TRIAL_MS + DEV_RELOAD_TRIAL_FACTOR * r->start_ms;
     mesh_reason reason;
     LOCAL_BUF(args);
     LOCAL_BUF(value);
-    (void)mesh_build(&args, "[~u, ~u]", trial_ms < DEV_RELOAD_TRIAL_MS ? trial_ms : DEV_RELOAD_TRIAL_MS,
-                     (uint64_t)DEV_RELOAD_SWITCH_MS);
-    if (client_try_call(c, c->target, "reload", mesh_buf_term(&args), DEV_RELOAD_CALL_MS, &value, &reason))
-        return dev_reload_print(c, mesh_buf_term(&value), times, why);
+    (void)mesh_build(&args, "[~u, ~u, %{strict: true, dry_run: ~o, quiet: true}]",
+                     trial_ms < DEV_RELOAD_TRIAL_MS ? trial_ms : DEV_RELOAD_TRIAL_MS, (uint64_t)DEV_RELOAD_SWITCH_MS,
+                     r->dry_run);
+    const bool succeeded =
+        client_try_call(c, c->target, "reload", mesh_buf_term(&args), DEV_RELOAD_CALL_MS, &value, &reason);
+    dev_reload_print_differences(r, mesh_buf_term(&value));
+    if (succeeded)
+        return r->dry_run || dev_reload_print(c, mesh_buf_term(&value), r);
     mesh_bytes text = mesh_str(reason.text);
     (void)mesh_match(mesh_buf_term(&value), "{:error, %{text: ~b}}", &text);
-    return reason_fail(why, "cannot reload: %.*s", (int)text.len, (const char *)text.data);
+    return reason_fail(&r->why, "cannot reload: %.*s", (int)text.len, (const char *)text.data);
 }
 
-static _Noreturn void dev_reload_in_child(const struct dev_reload_times *times, mesh_reason *why)
+static _Noreturn void dev_reload_in_child(struct dev_reload *r)
 {
     struct client c;
     signal(SIGPIPE, SIG_IGN);
     (void)clearenv(); /* the variables would override the file */
     client_init(&c, &command_dev);
     c.resolved.file = DEV_FOLDER_SETTINGS;
-    const bool applied = client_connect(&c) == EXIT_DONE && dev_reload_call(&c, times, why);
+    const bool applied = client_connect(&c) == EXIT_DONE && dev_reload_call(&c, r);
     (void)mesh_node_stop(c.node);
     _exit(applied ? EXIT_DONE : EXIT_FAILED);
 }
 
-/* Returns false and sets *why if the reload has not applied the whole change. */
-static bool dev_reload(const struct dev_reload_times *times, mesh_reason *why)
+/* Returns false and sets r->why if the reload has not applied the whole change. */
+static bool dev_reload(struct dev_reload *r, bool dry_run)
 {
-    mesh_reason *shared = mmap(NULL, sizeof *shared, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
-    if (shared == MAP_FAILED)
-        return reason_fail(why, "cannot reload: %s", strerror(errno));
-    *shared = (mesh_reason){"cannot reload: the node does not respond"};
+    r->dry_run = dry_run;
+    r->is_refused = false;
+    r->why = (mesh_reason){"cannot reload: the node does not respond"};
     const pid_t child = dev_child_fork(SIGKILL);
     if (child == 0)
-        dev_reload_in_child(times, shared);
-    const bool applied = child > 0 && dev_child_await(child, DEV_RELOAD_TIMEOUT_MS) == EXIT_DONE;
-    *why = *shared;
-    munmap(shared, sizeof *shared);
-    return applied;
+        dev_reload_in_child(r);
+    return child > 0 && dev_child_await(child, DEV_RELOAD_TIMEOUT_MS) == EXIT_DONE;
 }
 
 /* ---- The loop ---- */
@@ -160,6 +189,7 @@ struct dev_loop {
     struct dev_watch *watch;
     struct dev_build *build;
     struct dev_node *node;
+    struct dev_reload *reload;
     struct dev_words modules, loaded; /* the files at the last scan, and those that the node was started with */
     struct dev_libraries libraries;
     uint64_t outputs_stamp;          /* of the files among which `modules` were selected */
@@ -167,7 +197,6 @@ struct dev_loop {
     bool is_built;                   /* a build has succeeded */
     uint64_t changed_ms;             /* when the pending change was noticed; 0 if there is none */
     uint64_t started_ms, restart_ms; /* restart_ms: when to start a node again; 0 if only after a change */
-    uint64_t start_ms;               /* the duration of the last start */
     uint32_t delay_ms;               /* before the next restart */
     uint16_t shown_port;
 };
@@ -220,7 +249,7 @@ static void dev_loop_start(struct dev_loop *l)
         return;
     }
     l->started_ms = os_now_ms();
-    l->start_ms = l->started_ms - begin_ms;
+    l->reload->start_ms = l->started_ms - begin_ms;
     dev_libraries_clear(&l->libraries);
     dev_libraries_learn(&l->libraries, l->node->pid);
     (void)dev_libraries_find_binding(&l->libraries, &l->modules); /* the next build may lack the symbol */
@@ -231,10 +260,12 @@ static void dev_loop_start(struct dev_loop *l)
     if (is_first || l->shown_port != l->node->http_port)
         dev_node_print_addresses(l->node);
     l->shown_port = l->node->http_port;
+    if (!dev_reload(l->reload, true) && !l->reload->is_refused && dev_pause(0))
+        dev_say("the types are not compared with the saved data: %s", l->reload->why.text);
     dev_say(is_first ? "ready; save a file to reload, Ctrl-C to stop" : "restarted");
 }
 
-static bool dev_loop_reload(struct dev_loop *l, uint64_t build_ms, mesh_reason *why)
+static bool dev_loop_can_reload(struct dev_loop *l, mesh_reason *why)
 {
     dev_libraries_learn(&l->libraries, l->node->pid);
     (void)dev_libraries_scan(&l->libraries);
@@ -245,9 +276,24 @@ static bool dev_loop_reload(struct dev_loop *l, uint64_t build_ms, mesh_reason *
         return reason_fail(why, "cannot reload: the library %s has changed", library);
     if (dev_libraries_find_binding(&l->libraries, &l->modules))
         return reason_fail(why, "cannot reload: %s", l->libraries.binding.text);
-    const bool applied = dev_reload(&(struct dev_reload_times){l->changed_ms, build_ms, l->start_ms}, why);
+    return true;
+}
+
+/* Returns false and sets *why if the change needs a restart. The node compares the types even then, if it can. */
+static bool dev_loop_reload(struct dev_loop *l, uint64_t build_ms, mesh_reason *why)
+{
+    const bool can_reload = dev_loop_can_reload(l, why);
+    l->reload->changed_ms = l->changed_ms;
+    l->reload->build_ms = build_ms;
+    const bool applied = dev_reload(l->reload, !can_reload) && can_reload;
     dev_libraries_learn(&l->libraries, l->node->pid);
-    return applied;
+    if (can_reload)
+        *why = l->reload->why;
+    if (l->reload->is_refused)
+        dev_say("the node keeps the old code; change the source as shown, or %s",
+                l->node->has_own_store ? "discard the saved data and go on: rm -r " DEV_FOLDER_STORE
+                                       : "start mesh dev again to run this build anyway");
+    return applied || l->reload->is_refused;
 }
 
 /* Brings the node to the current module files: by a reload, or else by a restart, unless they are broken. */
@@ -347,6 +393,9 @@ int dev_loop_run(struct dev_watch *watch, struct dev_build *build, struct dev_no
     struct dev_loop l = {.watch = watch, .build = build, .node = node};
     mesh_reason reason;
     bool has_folder = true;
+    l.reload = mmap(NULL, sizeof *l.reload, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+    if (l.reload == MAP_FAILED)
+        return command_fail(&command_dev, "cannot map memory: %s", strerror(errno));
     dev_block_signals();
     (void)dev_watch_scan(watch);
     dev_say("building");
@@ -368,5 +417,6 @@ int dev_loop_run(struct dev_watch *watch, struct dev_build *build, struct dev_no
     dev_libraries_clear(&l.libraries);
     dev_words_clear(&l.modules);
     dev_words_clear(&l.loaded);
+    munmap(l.reload, sizeof *l.reload);
     return has_folder ? EXIT_DONE : command_fail(&command_dev, "%s", reason.text);
 }

@@ -309,6 +309,7 @@ static const struct functions_row {
     {"modules", 0, admin_modules, ADMIN_BLOCKS},
     {"builds", 0, admin_builds, ADMIN_BLOCKS},
     {"reload", 2, admin_reload, ADMIN_BLOCKS},
+    {"reload", 3, admin_reload, ADMIN_BLOCKS},
     {"reload_status", 0, admin_reload_status, ADMIN_BLOCKS},
     {"describe", 0, admin_describe, ADMIN_BLOCKS},
     {"quarantined", 0, admin_quarantined, ADMIN_BLOCKS | ADMIN_OFFLINE},

@@ -34,7 +34,7 @@ static int reloading_build_refusal(const mesh_reload_report *report, mesh_buf *o
 
 /* The counts of a node that is ending would look like a success, since its processes leave. */
 static enum spawn_outcome reloading_reply(struct mesh_node *node, size_t changed, const mesh_reload_report *report,
-                                          mesh_buf *result)
+                                          mesh_term differences, mesh_buf *result)
 {
     mesh_term list;
     if (crash_has_happened(&node->runtime))
@@ -48,10 +48,10 @@ static enum spawn_outcome reloading_reply(struct mesh_node *node, size_t changed
     rc = rc ? rc
             : mesh_build(result,
                          "{:ok, %{reloadable: ~o, changed: ~u, reloads: ~u, switched: ~u, waiting: ~u, refused: ~u, "
-                         "next_start: ~u, rejected: ~o, refusal: ~t, files: ~t}}",
+                         "next_start: ~u, rejected: ~o, refusal: ~t, files: ~t, differences: ~t}}",
                          node->runtime.options.reloadable, (uint64_t)changed, report->reloads, report->switched,
                          report->waiting, report->refused, report->next_start, report->rejected,
-                         mesh_buf_term(&refusal), list);
+                         mesh_buf_term(&refusal), list, differences);
     return outcome_of(rc, result);
 }
 
@@ -60,7 +60,7 @@ enum spawn_outcome admin_reload_status(struct functions *f, mesh_term args, mesh
     mesh_reload_report report = {.size = sizeof report};
     (void)args;
     (void)mesh_await_reload(f->node, MESH_NO_WAIT, &report); /* stays empty if the node is not reloadable */
-    return reloading_reply(f->node, 0, &report, result);
+    return reloading_reply(f->node, 0, &report, mesh_constant("[]"), result);
 }
 
 /* Waits for the switches that are running now. True: one of them does not end, and *why says so. */
@@ -78,20 +78,35 @@ static bool reloading_is_stuck(struct runtime *rt, mesh_reason *why)
     return false;
 }
 
+static void reloading_add_difference(void *context, const mesh_type_difference *d)
+{
+    struct item_list *differences = context;
+    ITEMS_ADD(differences,
+              "%{verdict: ~s, module: ~s, path: ~s, effect: ~s, remedy: ~s, text: ~s, new: ~o, refuses: ~o}",
+              d->verdict, d->module, d->path, d->effect, d->remedy, d->text, d->is_new, d->refuses);
+}
+
 enum spawn_outcome admin_reload(struct functions *f, mesh_term args, mesh_buf *result)
 {
     mesh_reload_report report = {.size = sizeof report};
     uint32_t trial_ms, wait_ms;
     mesh_reason why;
     size_t changed;
-    if (mesh_match(args, "[~u, ~u]", &trial_ms, &wait_ms) != MESH_OK || !arguments_is_timeout(trial_ms) ||
-        !arguments_is_timeout(wait_ms))
+    mesh_term list;
+    LOCAL_ITEMS(differences);
+    mesh_reload_options o = {.size = sizeof o, .report = reloading_add_difference, .context = &differences};
+    const bool matches = mesh_match(args, "[~u, ~u]", &trial_ms, &wait_ms) == MESH_OK ||
+                         mesh_match(args, "[~u, ~u, %{strict: ~o, dry_run: ~o, quiet: ~o}]", &trial_ms, &wait_ms,
+                                    &o.strict, &o.dry_run, &o.quiet) == MESH_OK;
+    if (!matches || !arguments_is_timeout(trial_ms) || !arguments_is_timeout(wait_ms))
         return outcome_badarg(result);
     (void)mesh_await_reload(f->node, MESH_NO_WAIT, &report);
     const uint64_t reloads_before = report.reloads;
-    int rc = mesh_reload_files(f->node, trial_ms, &changed, &why);
+    int rc = mesh_reload_files_with(f->node, trial_ms, &o, &changed, &why);
+    if (items_list(&differences, &list) != MESH_OK)
+        return outcome_of(MESH_ENOMEM, result);
     if (rc != MESH_OK)
-        return outcome_failed(rc, why.text, result);
+        return outcome_with_reason(rc, why.text, differences.count > 0 ? list : (mesh_term){0}, result);
     rc = mesh_await_reload(f->node, wait_ms, &report);
     if (rc == MESH_ETIMEOUT && reloading_is_stuck(&f->node->runtime, &why))
         return outcome_failed(rc, why.text, result);
@@ -101,5 +116,5 @@ enum spawn_outcome admin_reload(struct functions *f, mesh_term args, mesh_buf *r
         return outcome_failed(rc, NULL, result);
     if (report.reloads == reloads_before)
         report.switched = 0; /* the count belongs to an earlier reload */
-    return reloading_reply(f->node, changed, &report, result);
+    return reloading_reply(f->node, changed, &report, list, result);
 }

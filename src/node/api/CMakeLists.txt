@@ -23,6 +23,7 @@ mesh_sources(
     quarantine.c
     reclaim.c
     reload.c
+    reload_check.c
     stats.c
     store.c
     store_errors.c

@@ -33,6 +33,7 @@ struct plugin_reload_file {
 
 struct plugin_reload {
     mesh_node *node;
+    const mesh_reload_options *options; /* may be NULL */
     size_t count, changed;
     struct plugin_reload_file *files;
 };
@@ -143,7 +144,7 @@ static int plugin_reload_replace(const struct plugin_reload *r, mesh_reason *rea
     for (size_t i = 0; i < r->count; i++)
         for (size_t at = 0; at < r->files[i].after.count; at++)
             plugin_reload_append(modules, &count, r->files[i].after.modules[at]);
-    const int rc = mesh_replace_modules(r->node, modules, count, reason);
+    const int rc = mesh_replace_modules_with(r->node, modules, count, r->options, reason);
     free(modules);
     return rc;
 }
@@ -184,25 +185,26 @@ static int plugin_reload_run(struct plugin_reload *r, uint32_t timeout_ms, struc
     return rc ? rc : plugin_reload_replace(r, &result->fault.reason);
 }
 
-static void plugin_reload_finish_file(mesh_node *node, struct plugin_reload_file *f, bool succeeded)
+static void plugin_reload_finish_file(mesh_node *node, struct plugin_reload_file *f, bool succeeded, bool is_dry)
 {
-    if (f->changed && succeeded) {
+    if (f->changed && succeeded && !is_dry) {
         plugin_image_accept(f->image);
         plugin_image_retire(atomic_exchange(&f->entry->image, f->image));
         log_write(&node->runtime.log, MESH_LOG_INFO, "module file reloaded",
                   log_bytes("file", mesh_str(f->entry->path)), log_name("build", mesh_str(f->image->build.id)));
         plugin_warn(node, f->image);
     } else if (f->changed) {
-        f->entry->failed_reloads++;
+        f->entry->failed_reloads += !is_dry;
         if (f->image != NULL)
             plugin_image_discard(f->image);
     }
     module_file_fini(&f->contents);
 }
 
-static int plugin_reload_all(mesh_node *node, uint32_t timeout_ms, size_t *changed, mesh_reason *reason)
+static int plugin_reload_all(mesh_node *node, uint32_t timeout_ms, const mesh_reload_options *options, size_t *changed,
+                             mesh_reason *reason)
 {
-    struct plugin_reload r = {.node = node, .count = node->plugins->count};
+    struct plugin_reload r = {.node = node, .options = options, .count = node->plugins->count};
     struct child_trial_result result = {.at = 0};
     struct plugin_entry *entry = node->plugins->first;
     r.files = must_calloc(r.count + 1, sizeof *r.files);
@@ -216,12 +218,13 @@ static int plugin_reload_all(mesh_node *node, uint32_t timeout_ms, size_t *chang
     else
         *reason = result.fault.reason;
     for (size_t i = 0; i < r.count; i++)
-        plugin_reload_finish_file(node, &r.files[i], rc == MESH_OK);
+        plugin_reload_finish_file(node, &r.files[i], rc == MESH_OK, options != NULL && options->dry_run);
     free(r.files);
     return rc;
 }
 
-static int plugin_reload_begin(mesh_node *node, uint32_t timeout_ms, size_t *changed, mesh_reason *reason)
+static int plugin_reload_begin(mesh_node *node, uint32_t timeout_ms, const mesh_reload_options *options,
+                               size_t *changed, mesh_reason *reason)
 {
     if (!node->runtime.options.reloadable) {
         *reason = (mesh_reason){"the node is not reloadable: start it with --reloadable"};
@@ -232,7 +235,7 @@ static int plugin_reload_begin(mesh_node *node, uint32_t timeout_ms, size_t *cha
         return MESH_EBUSY;
     }
     plugin_image_lock();
-    const int rc = plugin_reload_all(node, timeout_ms, changed, reason);
+    const int rc = plugin_reload_all(node, timeout_ms, options, changed, reason);
     plugin_image_unlock();
     node->plugins->reloading = false;
     return rc;
@@ -240,12 +243,18 @@ static int plugin_reload_begin(mesh_node *node, uint32_t timeout_ms, size_t *cha
 
 int mesh_reload_files(mesh_node *node, uint32_t timeout_ms, size_t *changed, mesh_reason *reason)
 {
+    return mesh_reload_files_with(node, timeout_ms, NULL, changed, reason);
+}
+
+int mesh_reload_files_with(mesh_node *node, uint32_t timeout_ms, const mesh_reload_options *options, size_t *changed,
+                           mesh_reason *reason)
+{
     mesh_reason why = {""};
     size_t count = 0;
     int rc = is_stopped(node) ? MESH_ESTOPPED : MESH_EINVAL;
-    if (node != NULL && rc != MESH_ESTOPPED) {
-        rc = plugin_reload_begin(node, timeout_ms != 0 ? timeout_ms : PLUGIN_RELOAD_TRIAL_MS, &count, &why);
-        if (rc != MESH_OK)
+    if (node != NULL && rc != MESH_ESTOPPED && (options == NULL || options->size == sizeof *options)) {
+        rc = plugin_reload_begin(node, timeout_ms != 0 ? timeout_ms : PLUGIN_RELOAD_TRIAL_MS, options, &count, &why);
+        if (rc != MESH_OK && (options == NULL || !options->quiet))
             log_write(&node->runtime.log, MESH_LOG_WARN, "reload failed", log_bytes("reason", mesh_str(why.text)));
     }
     if (reason != NULL)

@@ -10,6 +10,7 @@
 #include "base/util/reason.h"
 #include "base/util/threads/wait.h"
 #include "node/api/check.h"
+#include "node/api/reload_check.h"
 #include "node/core/capabilities.h"
 #include "node/core/node.h"
 
@@ -38,11 +39,19 @@ static int api_reload_check_module(const mesh_node *node, const mesh_module *mod
 
 int mesh_replace_modules(mesh_node *node, const mesh_module *const *modules, size_t count, mesh_reason *reason)
 {
+    return mesh_replace_modules_with(node, modules, count, NULL, reason);
+}
+
+int mesh_replace_modules_with(mesh_node *node, const mesh_module *const *modules, size_t count,
+                              const mesh_reload_options *options, mesh_reason *reason)
+{
+    static const mesh_reload_options defaults = {.size = sizeof defaults};
+    options = options != NULL ? options : &defaults;
     mesh_reason ignored, *why = reason != NULL ? reason : &ignored;
     why->text[0] = '\0';
     if (is_stopped(node))
         return reason_set(why, MESH_ESTOPPED, "%s", mesh_strerror(MESH_ESTOPPED));
-    if (node == NULL || (modules == NULL && count > 0))
+    if (node == NULL || (modules == NULL && count > 0) || options->size != sizeof *options)
         return reason_set(why, MESH_EINVAL, "%s", mesh_strerror(MESH_EINVAL));
     if (node->runtime.reloads == NULL)
         return reason_set(why, MESH_EINVAL, "the node is not reloadable");
@@ -51,8 +60,10 @@ int mesh_replace_modules(mesh_node *node, const mesh_module *const *modules, siz
     int rc = MESH_OK;
     for (size_t i = 0; i < count && rc == MESH_OK; i++)
         rc = api_reload_check_module(node, modules[i], i, why);
-    if (rc == MESH_OK)
-        rc = modules_replace(&node->runtime, modules, count, why);
+    rc = rc ? rc : reload_check_types(node, modules, count, options, why);
+    if (rc != MESH_OK || options->dry_run)
+        return rc;
+    rc = modules_replace(&node->runtime, modules, count, why);
     if (rc == MESH_OK)
         capabilities_announce_store(&node->capabilities);
     return rc;

@@ -11,6 +11,7 @@ mesh_script_test(cli_letters_postgres cli_letters_test.sh mesh mailer greeter AR
 mesh_script_test(cli_loopback cli_loopback_test.sh mesh SLOW_IN release tsan)
 mesh_script_test(cli_postgres cli_postgres_test.sh mesh account tally SLOW_IN release tsan)
 mesh_script_test(cli_reload cli_reload_test.sh mesh reloaded_1 reloaded_2 SLOW_IN tsan)
+mesh_script_test(cli_reload_types cli_reload_types_test.sh mesh ARGS ${PROJECT_SOURCE_DIR} SLOW_IN release tsan)
 mesh_script_test(cli_run cli_run_test.sh mesh greeter)
 mesh_script_test(cli_secrets cli_secrets_test.py mesh tally SLOW_IN release tsan)
 mesh_script_test(cli_shared_config cli_shared_config_test.sh mesh greeter SLOW_IN release tsan)

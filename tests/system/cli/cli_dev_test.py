@@ -44,6 +44,7 @@ void enrol(void) { static int times; if (times++) __builtin_abort(); }
 """
 # Like the code that protoc generates, it registers itself with a library, which aborts at the second time.
 ENROLS = "void enrol(void); __attribute__((constructor)) static void begin(void) { enrol(); }"
+REFUSES = "int refuse(mesh_process *p, void *s, mesh_term t) { return (void)p, (void)s, (void)t, MESH_ENOMATCH; }"
 UNIQUE = r'__asm__(".pushsection .data\n.globl price\n.type price, %gnu_unique_object\nprice: .byte 0\n.popsection");'
 
 
@@ -225,10 +226,17 @@ def reloads_after_each_kind_of_save(dev: Dev) -> None:
 
 def explains_refusals(dev: Dev) -> None:
     edit("char last[256]", "char last[2]")
+    dev.expect("^mesh dev: unreadable: Votes state.last: ")
+    dev.expect("the node keeps the old code; .*rm -r .mesh/store")
+    edit("char last[2]", "char last[256]")
+    dev.expect("the code is unchanged")
+    edit("static int add(", f"{REFUSES}\nstatic int add(")
+    edit(".durable = true", ".restore = refuse, .durable = true")
     dev.expect("refuses their state: 1; .*main")
     dev.expect("mesh dev --fresh")
     assert call(":read") == "1305"
-    edit("char last[2]", "char last[256]")
+    edit(".restore = refuse, ", "")
+    edit(REFUSES, "")
     edit(".durable = true", ".durable = true, .short_lived = true")
     dev.expect("cannot reload: .*short_lived")
     dev.expect("^mesh dev: restarted")
@@ -386,6 +394,28 @@ def recovers_from_deletions(dev: Dev) -> None:
     assert call(":read") == "1200" and "already running" in mesh("dev", code=1)
 
 
+def compares_types(dev: Dev) -> None:
+    assert call("{:add, %{value: 5}}", "--as", "bob") == ":ok"
+    edit("total", "sum")
+    dev.expect("^mesh dev: orphans data: Votes state.total: total is gone and sum is new")
+    edit("last[256]", "last[2]")
+    assert dev.expect("orphans data|^mesh dev: unreadable")[0] != "orphans data"
+    dev.expect("the node keeps the old code")
+    edit("return 200;", "return 300;", Path("rules.c"))  # a restart would run the refused build
+    assert dev.expect("restarting|the node keeps the old code")[0] != "restarting"
+    Path(".mesh/store").rename("../discarded")
+    dev.expect("^mesh dev: restarted")
+    assert call(":read") == "1300"
+
+
+def shows_differences_at_its_start() -> None:
+    edit("sum", "total")
+    dev = Dev("--log-level=error")
+    dev.expect("^mesh dev: orphans data: Votes state.sum")
+    dev.expect("^mesh dev: ready")
+    dev.stop(signal.SIGTERM)
+
+
 def runs_a_cmake_project() -> None:
     Path("Makefile").unlink()
     Path("CMakeLists.txt").write_text(CMAKE_PROJECT)
@@ -403,6 +433,7 @@ def runs_a_cmake_project() -> None:
     restarts_for_a_callback(dev)
     forgets_a_renamed_target(dev)
     recovers_from_deletions(dev)
+    compares_types(dev)
     dev.stop(signal.SIGTERM)
 
 
@@ -419,6 +450,7 @@ with tempfile.TemporaryDirectory(suffix=" with spaces") as folder, tempfile.Temp
     try:
         if sys.argv[3:] == ["cmake"]:
             runs_a_cmake_project()
+            shows_differences_at_its_start()
         else:
             refuses_bad_input()
             runs_the_loop()

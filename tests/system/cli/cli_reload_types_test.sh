@@ -1,0 +1,71 @@
+#!/bin/sh
+# shellcheck disable=SC1091,SC2154 # lib.sh, which sets program and dir
+# Tests what `mesh reload` says about changed types, on a node with a store and one without.
+#   cli_reload_types_test.sh MESH TREE
+. "$(dirname "$0")/../../support/lib.sh"
+tree="$2"
+ERL_EPMD_PORT=$("$tree/tests/support/free_ports.pl" 1 $$)
+export ERL_EPMD_PORT ERL_EPMD_ADDRESS=127.0.0.1 HOME="$dir" MESH_COOKIE=mesh MESH_SPIN_US=0
+cd "$dir" || exit
+
+# build TYPE MEMBER [ROW]
+build() {
+    cat >wallet.c <<END
+#include <mesh.h>
+struct wallet { $1 $2; };
+static const mesh_field fields[] = {MESH_FIELD(struct wallet, $2), ${3:-} {0}};
+static int add(mesh_process *self, void *state, mesh_from from, mesh_term message)
+{
+    return mesh_replyf(from, "~i", (int)++((struct wallet *)state)->$2);
+}
+static const mesh_module wallet = {.size = sizeof wallet, .name = "Wallet", .fields = fields, .handle_call = add};
+MESH_PLUGIN(&wallet);
+END
+    run 0 cc -shared -fPIC -I"$tree/include" wallet.c -o wallet.so
+}
+start() {
+    name="$1"
+    shift
+    "$program" run --name "$name@127.0.0.1" --module wallet.so --capability "$name" --reloadable "$@" >"$name.log" 2>&1 &
+    await grep -q 'is ready' "$name.log"
+}
+adds() {
+    for name in a b; do
+        run 0 "$program" call $name Wallet id :add --node $name@127.0.0.1 --timeout-ms 100000
+        has_line "$1"
+    done
+}
+reload() {
+    exit_code="$1"
+    shift
+    run "$exit_code" "$program" reload --timeout-ms 100000 --wait-ms 100000 "$@"
+}
+
+build int coins
+start a --store a.db
+start b --connect a@127.0.0.1 --wait-for 1
+adds 1
+
+build bool coins
+reload 1 a@127.0.0.1 --all --strict
+has '^a@127.0.0.1 +failed '
+has '^b@127.0.0.1 +not tried '
+has_error '^mesh reload: a@127.0.0.1: unreadable: Wallet state.coins: '
+has_error 'keeps the old code'
+reload 1 b@127.0.0.1 --strict --json
+has '"result": "failed", .*"differences": \[\{"verdict":"unreadable","module":"Wallet","path":"state.coins",.*"refuses":true'
+adds 2
+
+build int gold 'MESH_RENAMED("coins"),'
+reload 0 a@127.0.0.1 --strict --json
+has '"result": "reloaded", .*"differences": \[\]'
+adds 3
+
+build int gold
+reload 0 b@127.0.0.1
+has_error '^mesh reload: b@127.0.0.1: orphans data: Wallet state.coins: coins is gone and gold is new.*MESH_RENAMED\("coins"\)'
+await grep -q 'coins is gone and gold is new' b.log
+
+build int coins
+reload 0 a@127.0.0.1 --all --strict
+adds 4
