@@ -67,14 +67,14 @@ struct overlay_entry {
 struct overlay_table {
     struct tree_node by_name;
     struct tree entries;
-    struct tree runs;                /* of deleted keys: overlay_runs.h */
-    struct overlay_table *next_used; /* by the running step */
-    const void *types;               /* the mesh_cpp_row_types of the last admission, or NULL. Owner only */
-    uint64_t count;                  /* of rows, if has_count; of the tags that this activation has set */
-    uint64_t doubt_batch;            /* the batch of the entries with is_doubt, … */
-    uint32_t doubts;                 /* … and their number */
-    uint32_t refs;                   /* its entries, and the running step */
-    uint32_t cached;                 /* entries */
+    struct tree runs;                       /* of deleted keys: overlay_runs.h */
+    struct overlay_table *next_used;        /* by the running step */
+    const struct mesh_cpp_row_types *types; /* of the last admission, or NULL. Owner only */
+    uint64_t count;                         /* of rows, if has_count; of the tags that this activation has set */
+    uint64_t doubt_batch;                   /* the batch of the entries with is_doubt, … */
+    uint32_t doubts;                        /* … and their number */
+    uint32_t refs;                          /* its entries, and the running step */
+    uint32_t cached;                        /* entries */
     uint8_t admitted; /* the bits of enum mesh_cpp_access that `types` may use. Owner only, like is_cleared */
     bool has_count, is_used, is_cleared;
     uint8_t name_len;

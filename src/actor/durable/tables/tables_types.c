@@ -14,10 +14,14 @@
 #include "base/util/reason.h"
 #include "base/util/utf8.h"
 
-/* Checks the first or last key, apart from the empty one, which a log uses. Errors: MESH_ENOROW; MESH_ENOMATCH, which
- * sets `why`; those of a read. */
-static int tables_check_end(struct coroutine *c, struct overlay_table *t, const mesh_cpp_row_types *types, bool last,
-                            mesh_reason *why)
+static bool tables_is_text(mesh_bytes key)
+{
+    return key.len > 0 && utf8_count(key.data, key.len, &(size_t){0});
+}
+
+/* Checks the first or last key, apart from the empty one, which a log uses. takes_text: UTF-8 is a string, even if it
+ * encodes a term. Errors: MESH_ENOROW; MESH_ENOMATCH, which sets `why`; those of a read. */
+static int tables_check_end(struct coroutine *c, struct overlay_table *t, bool takes_text, bool last, mesh_reason *why)
 {
     struct overlay *o = c->gate->overlay;
     struct tables_reader r = {.table = t, .keys.from = {"", 1}, .page_rows = 1, .reverse = last};
@@ -27,10 +31,11 @@ static int tables_check_end(struct coroutine *c, struct overlay_table *t, const 
     int rc = tables_read_next(c, &r);
     if (rc == MESH_OK) {
         rc = mesh_key_to_term(overlay_key(r.row), &key);
+        takes_text = takes_text && tables_is_text(overlay_key(r.row));
         overlay_release(o, r.row);
     }
     overlay_unlock(o);
-    if (rc != MESH_OK || types->has_encoding(mesh_buf_term(&key)))
+    if (rc != MESH_OK || takes_text || t->types->has_encoding(mesh_buf_term(&key)))
         return rc;
     (void)mesh_inspect_text(mesh_buf_term(&key), printed, sizeof printed);
     return reason_set(why, MESH_ENOMATCH,
@@ -39,32 +44,28 @@ static int tables_check_end(struct coroutine *c, struct overlay_table *t, const 
                       t->name_len, t->name, printed);
 }
 
-static bool tables_is_text(mesh_bytes key)
-{
-    size_t characters;
-    return key.len > 0 && *(const uint8_t *)key.data >= ' ' && utf8_count(key.data, key.len, &characters);
-}
-
 /* Whether the saved keys must be looked at, although no record contradicts the key's type. */
-static bool tables_must_check_ends(const struct tables_access *a, bool is_recorded, bool predates)
+static bool tables_must_check_ends(const struct tables_access *a, bool may_lack_record)
 {
-    if (a->types->key->kind == MESH_SHAPE_STRING_) /* any bytes are a string, so only text beside encodings tells */
-        return predates && tables_is_text(a->key) && (!is_recorded || a->kind == MESH_CPP_ERASE_RANGE);
+    const uint32_t key = a->types->key->kind;
+    if (key == MESH_SHAPE_STRING_) /* any bytes are a string, so only plain text beside encoded terms tells */
+        return may_lack_record && tables_is_text(a->key) && *(const uint8_t *)a->key.data >= ' ';
     if (a->kind == MESH_CPP_ERASE_RANGE) /* a record may have been retired before this process was migrated */
         return true;
-    const bool is_opaque = a->types->key->kind == MESH_SHAPE_ANY_; /* no record shows that its codec has changed */
-    return a->kind != MESH_CPP_DECODE && (predates || is_opaque || (!is_recorded && a->kind == MESH_CPP_SEARCH));
+    /* No record shows that a hand-written codec has changed. */
+    return a->kind != MESH_CPP_DECODE && (may_lack_record || key == MESH_SHAPE_ANY_);
 }
 
 static int tables_check_keys(struct coroutine *c, struct overlay_table *t, const struct tables_access *a,
                              const struct schemas_refusal *records, mesh_reason *why)
 {
-    const bool predates = c->gate->overlay->generation % 2 == 1;
-    if (!records->doubts_key && !tables_must_check_ends(a, records->knows_key, predates))
+    const bool predates = c->gate->overlay->generation % 2 == 1, is_string = a->types->key->kind == MESH_SHAPE_STRING_;
+    if (!records->doubts_key && !tables_must_check_ends(a, predates || !records->knows_key))
         return MESH_OK;
-    int rc = tables_check_end(c, t, a->types, false, why);
-    if (rc == (a->types->key->kind == MESH_SHAPE_STRING_ ? MESH_ENOMATCH : MESH_OK)) /* one real string is enough */
-        rc = tables_check_end(c, t, a->types, true, why);
+    const bool takes_text = is_string && records->knows_key && !records->doubts_key;
+    int rc = tables_check_end(c, t, takes_text, false, why);
+    if (rc == (is_string ? MESH_ENOMATCH : MESH_OK)) /* one real string is enough */
+        rc = tables_check_end(c, t, takes_text, true, why);
     /* A second type is recorded only if it fits rows that predate the records, or replaces all rows. */
     if (records->in_key && !records->knows_key &&
         (rc == MESH_ENOROW ? a->kind == MESH_CPP_PUT && !t->is_cleared : rc == MESH_OK && !predates))
