@@ -162,7 +162,7 @@ static _Noreturn void dev_reload_in_child(struct dev_reload *r)
 }
 
 /* Returns false and sets r->why if the reload has not applied the whole change. */
-static bool dev_reload(struct dev_reload *r, bool dry_run)
+static bool dev_reload_run(struct dev_reload *r, bool dry_run)
 {
     r->dry_run = dry_run;
     r->is_refused = false;
@@ -260,7 +260,7 @@ static void dev_loop_start(struct dev_loop *l)
     if (is_first || l->shown_port != l->node->http_port)
         dev_node_print_addresses(l->node);
     l->shown_port = l->node->http_port;
-    if (!dev_reload(l->reload, true) && !l->reload->is_refused && dev_pause(0))
+    if (!dev_reload_run(l->reload, true) && !l->reload->is_refused && dev_pause(0))
         dev_say("the types are not compared with the saved data: %s", l->reload->why.text);
     dev_say(is_first ? "ready; save a file to reload, Ctrl-C to stop" : "restarted");
 }
@@ -285,7 +285,7 @@ static bool dev_loop_reload(struct dev_loop *l, uint64_t build_ms, mesh_reason *
     const bool can_reload = dev_loop_can_reload(l, why);
     l->reload->changed_ms = l->changed_ms;
     l->reload->build_ms = build_ms;
-    const bool applied = dev_reload(l->reload, !can_reload) && can_reload;
+    const bool applied = dev_reload_run(l->reload, !can_reload) && can_reload;
     dev_libraries_learn(&l->libraries, l->node->pid);
     if (can_reload)
         *why = l->reload->why;
