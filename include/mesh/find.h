@@ -23,8 +23,10 @@ extern "C" {
 
 enum { MESH_FIND_DEFAULT_LIMIT = 100, MESH_FIND_LIMIT_MAX = 1000 };
 
-/* Selects the processes of a module that have a tag. Values are bytes in byte order, like the keys of a table, so
- * numbers need mesh_key_int. A match meets all conditions whose data is not NULL. Zero all unused fields. */
+/* Selects the processes of a module that have a tag. Values are bytes, like the keys of a table, so numbers need
+ * mesh_key_int. Numbers and times such as {2, :hour} compare by value, also in tuples, and beside a time a number is
+ * milliseconds. Other values and prefixes compare by bytes.
+ * A match meets all conditions whose data is not NULL. Zero all unused fields. */
 typedef struct mesh_query {
     const char *capability, *module, *tag;
     mesh_bytes equal;
@@ -64,7 +66,8 @@ typedef struct mesh_found {
  * MESH_ENOCAPABILITY, MESH_ENOMODULE, MESH_ENOTDURABLE, MESH_ENOSTORE (the nodes of the
  * capability are of a release without tags, or their store cannot have any), MESH_EDENIED (this node may not call the
  * capability), MESH_ESYSTEM (the store cannot be read), MESH_ETIMEOUT, MESH_EBUSY, MESH_ESUSPENDED, MESH_ECONTEXT
- * (called from snapshot or a completion callback), MESH_ENOMEM, MESH_ESTOPPING, MESH_ESTOPPED. */
+ * (called from snapshot or a completion callback), MESH_ENOMEM, MESH_ESTOPPING, MESH_ESTOPPED, MESH_ELIMIT (the values
+ * have hundreds of types and units: set the tag in restore, and run `mesh activate`). */
 MESH_API int mesh_find(mesh_node *node, const mesh_query *query, mesh_found *found);
 
 /* Replaces a page by the next page of its query, which is empty after the last. After an error the page is unchanged,

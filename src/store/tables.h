@@ -92,18 +92,33 @@ struct store_tagged {
     mesh_bytes value, id;
 };
 
+typedef void (*store_tagged_fn)(void *context, const struct store_tagged *found);
+
+struct store_tag_read {
+    const struct store_tag_query *query; /* NULL: none */
+    store_tagged_fn found;
+    void *context;
+};
+
+/* The values that begin with `head` and end with one of the tails whose data is not NULL. */
+enum { STORE_KNOWN_TAILS = 3 };
+struct store_known_tags {
+    mesh_bytes head, tails[STORE_KNOWN_TAILS];
+};
+
 struct store_tag_query {
     mesh_bytes capability, module, tag;
     struct store_key_range values;
     const struct store_tagged *after; /* continues from the last result; NULL at first */
     bool reverse;
     uint32_t limit;
+    struct store_known_tags known; /* an ascending query may begin at the first value that is not among these */
+    struct store_tag_read next;    /* a further query of the same tag, which shares the round trip */
 };
 
 /* Lists up to `limit` processes whose tag is in a range, in order of the value. Equal values come in an order of the
  * store's choice, which is the same in every call. The cost does not depend on other processes. Otherwise like
  * store_read_table. */
-typedef void (*store_tagged_fn)(void *context, const struct store_tagged *found);
 int store_find_tagged(struct store *store, const struct store_tag_query *query, store_tagged_fn found, void *context);
 
 #endif

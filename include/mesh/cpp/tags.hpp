@@ -5,8 +5,8 @@
 //     for (const mesh::actor<device> &one : node.find<device>("iot", "status").equal(status::offline))
 //         one.cast(&device::ping);
 //
-// A value is any key of key.hpp. A query must give it in the same kind of type: the enum value offline and the string
-// "offline" differ. Results are read a page at a time, and are not a snapshot.
+// A value is any key of key.hpp. Numbers and times compare by value, whatever their types and units, but the enum value
+// offline and the string "offline" differ. Results are read a page at a time, and are not a snapshot.
 #ifndef MESH_CPP_TAGS_HPP
 #define MESH_CPP_TAGS_HPP
 
@@ -24,10 +24,13 @@ template <class T> class tagged : public actor<T>
     tagged(node_ref node, const mesh::address &to, std::string_view value) : actor<T>(node, to), value_(value)
     {
     }
-    // Throws MESH_ENOMATCH if the tag was set with another type.
+    // Converts between units. Throws MESH_ENOMATCH if V cannot hold the value.
     template <class V> V tag_value() const
     {
-        return decode_key<V>(value_);
+        static_assert(codec<V>::owns, "a tag that is read needs a type without views, such as std::string");
+        buffer decoded;
+        check(mesh_key_to_term(detail::bytes_of(value_), &decoded), "reading a tag");
+        return term(decoded.view()).as<V>();
     }
 
   private:

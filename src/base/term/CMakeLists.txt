@@ -25,4 +25,4 @@ mesh_sources(
     sort.c
     structure.c
     write.c)
-mesh_helper_sources(items.c)
+mesh_helper_sources(items.c key_order.c)

@@ -14,11 +14,11 @@
 
 #include <mesh/table.h>
 
+#include "base/term/key_order.h"
 #include "base/term/local_buf.h"
 #include "base/util/load.h"
 
-enum { KEY_END, KEY_ESCAPE, KEY_INT, KEY_FLOAT, KEY_ATOM, KEY_TUPLE, KEY_BINARY };
-enum { KEY_INT_ZERO = 128, KEY_INT_BYTES_MAX = 32, KEY_DEPTH_MAX = 16, KEY_ARITY_MAX = 255 };
+enum { KEY_DEPTH_MAX = 16, KEY_ARITY_MAX = 255 };
 
 #define KEY_SIGN (UINT64_C(1) << 63)
 

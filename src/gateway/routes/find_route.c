@@ -7,6 +7,7 @@
 
 #include "base/json/print.h"
 #include "base/term/items.h"
+#include "base/term/key_order.h"
 #include "base/term/local_buf.h"
 #include "gateway/routes/exchange.h"
 #include "gateway/routes/find_text.h"
@@ -157,6 +158,7 @@ static int find_route_put_page(const mesh_found *found, mesh_buf *json)
 static const char *find_route_explain(int error)
 {
     return error == MESH_EINVAL    ? "cursor: expected the `next` of a page of the same query"
+           : error == MESH_ELIMIT  ? KEY_TOO_MANY_FORMS
            : error == MESH_ESYSTEM ? "the store cannot be read"
            : error == MESH_ENOSTORE
                ? "the nodes of this capability are of a release without tags, or their store has none"

@@ -1,6 +1,7 @@
 /* The conditions of a query by tag, from text: see find_text.h. */
 #include "gateway/routes/find_text.h"
 
+#include "base/term/key_order.h"
 #include "base/util/bytes.h"
 
 const char *const find_text_names[FIND_TEXT_CONDITIONS] = {"equal", "from", "to", "prefix"};
@@ -31,5 +32,6 @@ bool find_text_is_backward(const struct find_text *f)
     const mesh_query *q = &f->query;
     if (q->from.data == NULL || q->to.data == NULL)
         return false;
-    return (q->reverse ? bytes_compare(q->to, q->from) : bytes_compare(q->from, q->to)) > 0;
+    const mesh_bytes lower = q->reverse ? q->to : q->from, upper = q->reverse ? q->from : q->to;
+    return bytes_compare(lower, upper) > 0 && key_compare(lower, upper) > 0;
 }

@@ -7,7 +7,7 @@
  *      {call, …}             {ok, Pid, Reply} | {error, Reason}; see struct named_request
  *      {cast, …}             sent as a cast; no reply
  *      {find, Query}         {ok, Page} | {error, Reason}
- *      {find_here, Query}    the same from a C node; it is not forwarded */
+ *      {find_here, Query}    the same from a C node; it is not forwarded. Also named find_by_value */
 #include <stdlib.h>
 #include <string.h>
 
@@ -367,7 +367,8 @@ static int remote_find(struct remote *f, mesh_bytes peer, const struct service_c
     mesh_term query;
     mesh_bytes capability;
     const bool forwards = mesh_match(call->request, "{:find, ~t}", &query) == MESH_OK;
-    if (f->ops.find == NULL || (!forwards && mesh_match(call->request, "{:find_here, ~t}", &query) != MESH_OK))
+    if (f->ops.find == NULL || (!forwards && mesh_match(call->request, "{:find_here, ~t}", &query) != MESH_OK &&
+                                mesh_match(call->request, "{:find_by_value, ~t}", &query) != MESH_OK))
         return MESH_ENOMATCH;
     if (mesh_match(query, "%{capability: ~b}", &capability) != MESH_OK &&
         mesh_match(query, "%{capability: ~a}", &capability) != MESH_OK)

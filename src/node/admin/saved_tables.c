@@ -9,6 +9,7 @@
 #include <mesh/table.h>
 
 #include "actor/state/store_adapter.h"
+#include "base/term/key_order.h"
 #include "base/term/local_buf.h"
 #include "base/util/alloc.h"
 #include "base/util/bytes.h"
@@ -144,7 +145,35 @@ static void saved_tables_on_loaded(void *context, const struct store_row *row)
         page->generation |= (uint64_t)((const uint8_t *)row->value.data)[i] << 8 * i;
 }
 
-/* from: the first key, followed by a NUL that is not counted; or NULL. */
+static void saved_tables_on_end(void *context, mesh_bytes key, mesh_bytes value)
+{
+    (void)value;
+    key_bound_set(context, key);
+}
+
+/* Makes a query begin with `from`, whose numbers and times are converted to the form of the table's first and last key.
+ * If those differ, or the table has this very key, as for a further page, it stays as it is. */
+static int saved_tables_begin_at(struct store *store, mesh_bytes from, struct key_bound *bound,
+                                 struct store_table_query *query)
+{
+    struct key_bound ends[3] = {{0}}; /* the first key, the last, and the first from `from` on */
+    int rc = MESH_OK;
+    for (int i = 0; i < 3 && rc == MESH_OK && key_has_quantity(from); i++) {
+        const struct store_table_query end = {query->table, .keys.from = {from.data, i == 2 ? from.len : 0},
+                                              .reverse = i == 1, .limit = 1, .limit_bytes = 1};
+        rc = store_read_table(store, &end, &(struct store_version){0}, saved_tables_on_end, &ends[i]);
+    }
+    const mesh_bytes first = key_bound_bytes(&ends[0]);
+    const bool converts = key_has_quantity(first) && key_same_kinds(first, from) &&
+                          key_same_form(first, key_bound_bytes(&ends[1])) &&
+                          !bytes_equal(from, key_bound_bytes(&ends[2]));
+    if (key_convert(from, converts ? first : from, bound) && query->reverse)
+        key_bound_append(bound, "", 1);
+    *(query->reverse ? &query->keys.to : &query->keys.from) = key_bound_bytes(bound);
+    return rc;
+}
+
+/* from: the first key, or NULL. */
 static int saved_tables_read(struct functions *f, const struct table_argument *a, const mesh_buf *from,
                              struct saved_tables_page *page)
 {
@@ -156,10 +185,9 @@ static int saved_tables_read(struct functions *f, const struct table_argument *a
                                       .reverse = a->reverse,
                                       .limit = a->limit + 1,
                                       .limit_bytes = SAVED_TABLES_READ_BYTES};
-    if (from != NULL && a->reverse)
-        query.keys.to = (mesh_bytes){from->data, from->len + 1};
-    else if (from != NULL)
-        query.keys.from = mesh_buf_bytes(from);
+    struct key_bound bound;
+    if (rc == MESH_OK && page->generation != 0 && from != NULL)
+        rc = saved_tables_begin_at(f->store, mesh_buf_bytes(from), &bound, &query);
     if (rc == MESH_OK && page->generation != 0) {
         rc = store_read_table(f->store, &query, &read, saved_tables_on_row, page);
         rc = rc ? rc
@@ -212,9 +240,7 @@ static enum spawn_outcome saved_tables_reply(struct functions *f, const struct t
         return outcome_failed(MESH_ENOSTORE, store_cannot_read_tables(f->store), result);
     LOCAL_BUF(from);
     int rc = a->from.data != NULL ? mesh_key_parse(a->from, &from) : MESH_OK;
-    rc = rc ? rc : mesh_buf_reserve(&from, 1);
     if (rc == MESH_OK) {
-        from.data[from.len] = '\0';
         rc = saved_tables_show_page(f, a, a->from.data != NULL ? &from : NULL, if_absent, result);
     } else if (rc != MESH_ENOMEM) {
         text = "expected a key of at most 1,024 bytes: a string, a number, an atom, or a tuple of those";

@@ -32,6 +32,8 @@ static enum spawn_outcome tagged_read(struct functions *f, const struct find_que
     rc = rc ? rc : mesh_build(result, "{:ok, ~t}", mesh_buf_term(&page));
     if (rc == MESH_ENOSTORE)
         return outcome_failed(rc, store_cannot_read_tables(f->store), result);
+    if (rc == MESH_ELIMIT || rc == MESH_ETIMEOUT)
+        return outcome_failed(rc, rc == MESH_ELIMIT ? KEY_TOO_MANY_FORMS : NULL, result);
     return rc == MESH_OK ? outcome_of(rc, result) : outcome_of_store(rc, result);
 }
 

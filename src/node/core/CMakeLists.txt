@@ -10,6 +10,7 @@ mesh_sources(
     emergency.c
     events.c
     storage/find.c
+    storage/find_merge.c
     handover.c
     health.c
     links.c

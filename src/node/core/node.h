@@ -28,6 +28,7 @@ struct mesh_node {
     struct runtime runtime;
     struct state state;
     struct durable durable;
+    _Atomic uint64_t warned_tags[64]; /* of find_warn; relaxed, since they order nothing */
     struct clients clients;
     struct capabilities capabilities;
     struct transport transport; /* stopped and destroyed with the node */

@@ -155,15 +155,15 @@ static struct store_key_range file_tag_range(const struct store_tag_query *query
     return keys;
 }
 
-int file_find_tagged(void *context, const struct store_tag_query *query, store_tagged_fn found, void *found_context,
-                     store_reason *why)
+static int file_walk_tags(struct file *file, const struct store_tag_query *query, store_tagged_fn found,
+                          void *found_context, store_reason *why)
 {
     struct file_view view;
     struct file_tag_bounds bounds;
     struct file_view_row entry;
     struct store_tagged one;
     uint8_t value[STORE_TABLE_KEY_MAX];
-    file_view_open(&view, context, NULL);
+    file_view_open(&view, file, NULL);
     file_view_walk(&view, file_tag_range(query, &bounds), query->reverse);
     for (uint32_t count = 0; count < query->limit && (entry = file_view_next(&view)).exists;) {
         if (entry.value.len != STORE_GENERATION_BYTES || !tag_key_read(entry.name, value, &one)) {
@@ -177,4 +177,14 @@ int file_find_tagged(void *context, const struct store_tag_query *query, store_t
         }
     }
     return file_view_close(&view, why);
+}
+
+int file_find_tagged(void *context, const struct store_tag_query *query, store_tagged_fn found, void *found_context,
+                     store_reason *why)
+{
+    int rc = MESH_OK;
+    for (struct store_tag_read read = {query, found, found_context}; read.query != NULL && rc == MESH_OK;
+         read = read.query->next)
+        rc = file_walk_tags(context, read.query, read.found, read.context, why);
+    return rc;
 }

@@ -276,12 +276,9 @@ static const struct tree_node *memory_enter_tags(const struct memory *memory, co
     return node != NULL && continues && memory_order_tags(&key, node) == 0 ? tree_next(node) : node;
 }
 
-int memory_find_tagged(void *context, const struct store_tag_query *query, store_tagged_fn found, void *found_context,
-                       store_reason *why)
+static void memory_walk_tags(const struct memory *memory, const struct store_tag_query *query, store_tagged_fn found,
+                             void *found_context)
 {
-    struct memory *memory = context;
-    (void)why;
-    pthread_mutex_lock(&memory->lock);
     const struct tree_node *node = memory_enter_tags(memory, query);
     for (uint32_t n = 0; n < query->limit && node != NULL; n++) {
         const struct memory_tag_key at = memory_tag_key_of(memory_indexed_at(node));
@@ -291,6 +288,16 @@ int memory_find_tagged(void *context, const struct store_tag_query *query, store
         found(found_context, &(struct store_tagged){at.value, at.id});
         node = query->reverse ? tree_previous(node) : tree_next(node);
     }
+}
+
+int memory_find_tagged(void *context, const struct store_tag_query *query, store_tagged_fn found, void *found_context,
+                       store_reason *why)
+{
+    struct memory *memory = context;
+    (void)why;
+    pthread_mutex_lock(&memory->lock);
+    for (struct store_tag_read read = {query, found, found_context}; read.query != NULL; read = read.query->next)
+        memory_walk_tags(memory, read.query, read.found, read.context);
     pthread_mutex_unlock(&memory->lock);
     return MESH_OK;
 }

@@ -168,34 +168,61 @@ int postgres_list_tables(void *context, const struct store_id *of, store_summary
 
 /* ---- Processes by tag ---- */
 
+/* $1 has the direction and the limit of each query. $2 has the scope, and then 8 elements for each query. */
 static void postgres_fill_tagged(struct params *params, const void *context)
 {
     const struct store_tag_query *query = context;
     uint8_t key[POSTGRES_KEY_BYTES];
     postgres_tag_scope(query->capability, query->module, query->tag, key);
-    params_number(params, query->reverse);
-    params_number(params, query->limit);
+    params_array(params, PARAMS_INT8);
+    for (; query != NULL; query = query->next.query) {
+        params_add_number(params, query->reverse);
+        params_add_number(params, query->limit);
+    }
     params_array(params, PARAMS_BYTES);
     params_add_bytes(params, (mesh_bytes){key, sizeof key});
-    params_add_not_null(params, query->values.from);
-    params_add_bytes(params, query->values.to);
-    if (query->after == NULL)
-        return;
-    postgres_key(&(struct store_id){query->capability, query->module, query->after->id}, key);
-    params_add_not_null(params, query->after->value);
-    params_add_bytes(params, (mesh_bytes){key, sizeof key});
+    for (query = context; query != NULL; query = query->next.query) {
+        params_add_not_null(params, query->values.from);
+        params_add_bytes(params, query->values.to);
+        if (query->after != NULL) {
+            postgres_key(&(struct store_id){query->capability, query->module, query->after->id}, key);
+            params_add_not_null(params, query->after->value);
+        } else {
+            params_add_bytes(params, (mesh_bytes){0});
+        }
+        params_add_bytes(params, (mesh_bytes){key, sizeof key});
+        params_add_bytes(params, query->known.head);
+        for (int i = 0; i < STORE_KNOWN_TAILS; i++)
+            params_add_bytes(params, query->known.tails[i]);
+    }
 }
+
+#define POSTGRES_FIND_FROM(low)                                                                                        \
+    "SELECT n::int8, a, b FROM generate_series(1, cardinality($1)/2) n, mesh_find_tagged($2[1], " low ","              \
+    " $2[8*n-5], $2[8*n-4], $2[8*n-3], $1[2*n-1]<>0, $1[2*n]) WITH ORDINALITY ORDER BY 1, ordinality"
+#define POSTGRES_IS_KNOWN                                                                                              \
+    "substr(value, 1, length(head))=head AND (substr(value, length(value)-length(x)+1)=x"                              \
+    " OR substr(value, length(value)-length(y)+1)=y OR substr(value, length(value)-length(z)+1)=z)"
+#define POSTGRES_FIRST_UNKNOWN                                                                                         \
+    "CASE WHEN $2[8*n-2] IS NULL THEN $2[8*n-6] ELSE (SELECT coalesce((SELECT value FROM mesh_tags WHERE scope=$2[1]"  \
+    " AND value>=$2[8*n-6] AND (" POSTGRES_IS_KNOWN ") IS NOT TRUE ORDER BY value LIMIT 1), $2[8*n-5])"                \
+    " FROM (SELECT $2[8*n-2], $2[8*n-1], $2[8*n], $2[8*n+1] OFFSET 0) known(head, x, y, z)) END"
 
 int postgres_find_tagged(void *context, const struct store_tag_query *query, store_tagged_fn found, void *found_context,
                          store_reason *why)
 {
-    static const char statement[] = "SELECT * FROM mesh_find_tagged(($3::bytea[])[1], ($3::bytea[])[2],"
-                                    " ($3::bytea[])[3], ($3::bytea[])[4], ($3::bytea[])[5], $1<>0, $2)";
+    const char *statement = POSTGRES_FIND_FROM("$2[8*n-6]");
+    for (const struct store_tag_query *q = query; q != NULL; q = q->next.query)
+        if (q->known.head.data != NULL)
+            statement = POSTGRES_FIND_FROM(POSTGRES_FIRST_UNKNOWN);
     PGresult *result = postgres_query_tables(context, statement, postgres_fill_tagged, query, why);
     if (result == NULL)
         return MESH_ESYSTEM;
-    for (int i = 0; i < pq.ntuples(result); i++)
-        found(found_context, &(struct store_tagged){postgres_bytes(result, i, 0), postgres_bytes(result, i, 1)});
+    struct store_tag_read read = {query, found, found_context};
+    for (int i = 0, n = 1; read.query != NULL; n++, read = read.query->next)
+        for (; i < pq.ntuples(result) && postgres_number(result, i, 0) == (uint64_t)n; i++)
+            read.found(read.context,
+                       &(struct store_tagged){postgres_bytes(result, i, 1), postgres_bytes(result, i, 2)});
     pq.clear(result);
     return MESH_OK;
 }

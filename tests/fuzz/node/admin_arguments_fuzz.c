@@ -61,7 +61,8 @@ static void check_query(mesh_term args)
     if (mesh_match(args, "[~t]", &term) != MESH_OK || find_query_read(term, &q) != MESH_OK)
         return;
     must(q.capability[0] != '\0' && q.module[0] != '\0' && q.tag[0] != '\0');
-    must(q.lower.len <= STORE_TABLE_KEY_MAX && q.upper.len <= STORE_TABLE_KEY_MAX + 1);
+    for (int c = 0; c < FIND_CONDITIONS; c++)
+        must(q.conditions[c].len <= STORE_TABLE_KEY_MAX);
     must(q.after_value.len <= STORE_TABLE_KEY_MAX && q.after_id_len <= MESH_ID_MAX);
     must(q.limit >= 1 && q.limit <= MESH_FIND_LIMIT_MAX && q.timeout_ms >= 1);
 }

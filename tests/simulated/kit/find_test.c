@@ -8,6 +8,8 @@
 #include <mesh_test.h>
 
 #include "actor/state/store_adapter.h"
+#include "base/term/local_buf.h"
+#include "base/util/bytes.h"
 #include "base/util/threads/wait.h"
 #include "net/remote/remote_state.h"
 #include "node/core/node.h"
@@ -19,7 +21,7 @@
 
 /* ---- A device counts its calls, and has the tag "t" ---- */
 
-static int inits, casts, snapshot_error;
+static int inits, casts, warnings, snapshot_error;
 static bool tags_in_restore, finds_in_snapshot;
 static mesh_node *other_node;
 
@@ -111,15 +113,16 @@ static const mesh_module plain = {.size = sizeof plain, .name = "Plain", .handle
 static struct fake fake;
 static mesh_store store;
 
-static void ignore_log(void *context, const mesh_log_event *event)
+static void count_warnings(void *context, const mesh_log_event *event)
 {
-    (void)context, (void)event;
+    (void)context;
+    warnings += strcmp(event->message, "a tag has values of another kind than its query") == 0;
 }
 
 /* with NULL: a client, without the capability. */
 static mesh_node *start(const char *name, const mesh_store *with, bool joins)
 {
-    const mesh_node_options options = {.size = sizeof options, .name = name, .store = with, .log = ignore_log};
+    const mesh_node_options options = {.size = sizeof options, .name = name, .store = with, .log = count_warnings};
     mesh_node *node = NULL;
     assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
     if (joins)
@@ -135,7 +138,7 @@ static mesh_node *start(const char *name, const mesh_store *with, bool joins)
 static int begin(void **state)
 {
     (void)state;
-    inits = casts = 0;
+    inits = casts = warnings = 0;
     tags_in_restore = finds_in_snapshot = false;
     other_node = NULL;
     mesh_test_begin(1);
@@ -160,7 +163,7 @@ static const char *call(mesh_node *node, const char *id, const char *message)
 
 static void tag(mesh_node *node, const char *id, const char *value)
 {
-    char message[64];
+    char message[128];
     snprintf(message, sizeof message, "{:tag, %s}", value);
     assert_null(strstr(call(node, id, message), "MESH_E"));
 }
@@ -291,6 +294,100 @@ static void a_failed_page_can_be_repeated(void **state)
     assert_int_equal(mesh_find_next(node, &page), MESH_OK);
     assert_string_equal(page.match->id.data, "b");
     mesh_found_release(&page);
+}
+
+/* ---- Comparing by value ---- */
+
+/* The result is valid for the next three calls. */
+static mesh_bytes key_of(const char *text)
+{
+    static uint8_t keys[4][64], next;
+    uint8_t *to = keys[next++ % 4];
+    LOCAL_BUF(key);
+    assert_int_equal(mesh_key_parse(mesh_str(text), &key), MESH_OK);
+    return bytes_pack(&to, mesh_buf_bytes(&key));
+}
+
+/* Tags the ids a, b, c and d. */
+static void tag_four(mesh_node *node, const char *a, const char *b, const char *c, const char *d)
+{
+    tag(node, "a", a);
+    tag(node, "b", b);
+    tag(node, "c", c);
+    tag(node, "d", d);
+}
+
+/* Tags `count` ids with consecutive numbers between two texts. */
+static void tag_many(mesh_node *node, int count, const char *before, int64_t first, const char *after)
+{
+    for (int i = 0; i < count; i++) {
+        char id[16], value[64];
+        snprintf(id, sizeof id, "%d", i);
+        snprintf(value, sizeof value, "%s%lld%s", before, (long long)first + i, after);
+        tag(node, id, value);
+    }
+}
+
+static void extreme_values_compare_exactly(void **state)
+{
+    mesh_node *node = start("a@test", &store, false);
+    (void)state;
+    tag_four(node, "{-1.0e308, :day}", "-0.0", "{5.0e-324, :nanosecond}", "18446744073709551615");
+    assert_string_equal(find(node, QUERY(.limit = 1)), "a|b|c|d|");
+    assert_string_equal(find(node, QUERY(.equal = key_of("{0, :hour}"))), "b|");
+    assert_string_equal(find(node, QUERY(.from = key_of("-1.0e308"), .to = key_of("5.0e-324"))), "bc|");
+    assert_string_equal(find(node, QUERY(.to = key_of("{1.0e308, :day}"))), "abcd|");
+    assert_string_equal(find(node, QUERY(.from = key_of("{-1.7e308, :day}"))), "abcd|");
+    assert_string_equal(find(node, QUERY(.from = key_of("18446744073709551616.0"))), "");
+    tag_four(node, "{2, {1, 3}}", "{3, {1, 3}}", "{1, {3, 2}}", "{1, {604800, 1}}");
+    assert_string_equal(find(node, QUERY(.from = key_of("{1, :second}"), .to = key_of("{7, :day}"))), "bc|");
+    assert_int_equal(warnings, 0);
+}
+
+static void values_that_resemble_times_keep_byte_order(void **state)
+{
+    mesh_node *node = start("a@test", &store, false);
+    (void)state;
+    tag_four(node, "{1, :first}", "{1, :second}", "{2, :first}", "{2, :second}");
+    assert_string_equal(find(node, QUERY(.limit = 1)), "a|b|c|d|");
+    assert_string_equal(find(node, QUERY(.from = key_of("{1, :second}"))), "bcd|");
+    tag_four(node, "{1, {1, 2}}", "{1, {2, 4}}", "{1, {9, 1}}", "{2, {1, 7}}");
+    assert_string_equal(find(node, QUERY(.from = key_of("{1, {2, 4}}"), .limit = 2)), "bc|d|");
+    tag_four(node, "<<2, 127>>", "<<2, 128>>", "<<2, 129>>", "<<3, 0>>"); /* the second is the key of 0 */
+    assert_string_equal(find(node, QUERY(.from = key_of("<<2, 128>>"), .limit = 1)), "b|c|d|");
+}
+
+static void another_kind_of_value_is_reported_once(void **state)
+{
+    mesh_node *node = start("a@test", &store, false);
+    (void)state;
+    tag_four(node, "5", "7.5", ":off", "\"off\"");
+    assert_string_equal(find(node, QUERY(.equal = key_of(":off"))), "c|");
+    assert_int_equal(warnings, 1);
+    assert_string_equal(find(node, QUERY(.from = key_of("6"), .limit = 1)), "b|c|d|");
+    assert_int_equal(warnings, 1);
+}
+
+static void expect_round_trips(mesh_node *node, const mesh_query *query, const char *ids, uint32_t count)
+{
+    const uint32_t before = fake.reads;
+    assert_string_equal(find(node, query), ids);
+    assert_int_equal(fake.reads - before, count);
+}
+
+static void queries_take_few_round_trips(void **state)
+{
+    mesh_node *node = start("a@test", &store, false);
+    (void)state;
+    tag_many(node, 300, "", 0, "");
+    expect_round_trips(node, QUERY(.to = key_of("2")), "01|", 1);
+    expect_round_trips(node, QUERY(.to = key_of("1.5")), "01|", 2);
+    tag_many(node, 300, "{", 1800000000, ", :second}");
+    expect_round_trips(node, QUERY(.to = key_of("{1800000002, :second}")), "01|", 1);
+    expect_round_trips(node, QUERY(.to = key_of("1800000001001")), "01|", 2);
+    tag_many(node, 300, "{", 0, ", :second}");
+    tag(node, "hidden", "{150, :minute}");
+    expect_round_trips(node, QUERY(.from = key_of("{1, :hour}")), "hidden|", 5);
 }
 
 /* ---- Handlers ---- */
@@ -499,6 +596,25 @@ static void activation_saves_the_tags_of_restore(void **state)
     assert_string_equal(find(start("a@test", &store, false), QUERY(.limit = 0)), "ab|");
 }
 
+static void activation_repairs_a_tag_with_too_many_forms(void **state)
+{
+    mesh_node *node = start("a@test", &store, false);
+    char id[16];
+    (void)state;
+    tag_many(node, 1024, "{1, {1, ", 10, "}}");
+    assert_string_equal(find(node, QUERY(.to = key_of("0"))), "MESH_ELIMIT");
+    assert_int_equal(times_reached(node, "tag_forms"), 1);
+    mesh_test_crash(node);
+    tags_in_restore = true;
+    node = start("a@test", &store, false);
+    for (int i = 0; i < 1024; i++) {
+        snprintf(id, sizeof id, "%d", i);
+        assert_non_null(strstr(activate(node, "Device", id), ":ok"));
+    }
+    assert_string_equal(find(node, QUERY(.to = key_of("0"))), "");
+    record_recovery("tag_forms");
+}
+
 /* ---- Values as text ---- */
 
 static void texts_denote_terms_or_strings(void **state)
@@ -552,6 +668,11 @@ int main(void)
         cmocka_unit_test_setup_teardown(silent_and_older_nodes_are_skipped, begin, end),
         cmocka_unit_test_setup_teardown(the_name_mesh_serves_queries_with_the_callers_rights, begin, end),
         cmocka_unit_test_setup_teardown(activation_saves_the_tags_of_restore, begin, end),
+        cmocka_unit_test_setup_teardown(extreme_values_compare_exactly, begin, end),
+        cmocka_unit_test_setup_teardown(values_that_resemble_times_keep_byte_order, begin, end),
+        cmocka_unit_test_setup_teardown(another_kind_of_value_is_reported_once, begin, end),
+        cmocka_unit_test_setup_teardown(queries_take_few_round_trips, begin, end),
+        cmocka_unit_test_setup_teardown(activation_repairs_a_tag_with_too_many_forms, begin, end),
         cmocka_unit_test(texts_denote_terms_or_strings),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

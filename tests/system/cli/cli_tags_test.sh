@@ -113,6 +113,23 @@ get 405 mail/Mailer/level -X POST
 token=wrong get 401 mail/Mailer/level
 token=full get 200 mail/Mailer/level
 
+# ---- Mixed types and units ----
+tag low idle "{\"\$tuple\": [5, \":second\"]}"
+tag mid idle 3600000.5
+tag high idle "{\"\$tuple\": [2, \":hour\"]}"
+lists 'low mid' online ids mail --tag idle --from '{4.5, :second}' --to '{2, :hour}'
+lists 'mid' online ids mail --tag level=7.0
+has_error 'another kind.*mesh activate'
+get 200 'mail/Mailer/idle?from={1,:hour}&to=7200000'
+has_line '{"matches":[{"id":"mid","value":3600000.5}],"next":null}'
+for seconds in 5 60 7200; do
+    run 0 online call mail Mailer low "{:put, \"waits\", {$seconds, :second}, 0}"
+done
+run 0 online show mail Mailer low --table waits --from '{1, :hour}' --limit 1
+has '^\{7200, :second\}'
+run 0 online show mail Mailer low --table waits --from 60000.0 --limit 1 --reverse
+has '^\{60, :second\}'
+
 # ---- A tag that the saved processes lack: restore sets it, and fails for a process that has counted a reminder ----
 tag 'many[1-260]' batch 1 # more than a page of the listing
 run 0 online call mail Mailer on1 '{:remind, "r", :once}'
@@ -120,6 +137,7 @@ counted() { [ "$(online call mail Mailer on1 :count)" = 1 ]; }
 await counted
 kill_b
 lists 'low mid' offline ids mail --tag level --to 8
+lists 'mid high' offline ids mail --tag idle --from '{60, :minute}'
 touch "$MAILER_TAGS"
 start_b
 await online ids mail --tag level

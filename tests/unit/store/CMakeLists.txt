@@ -1,5 +1,6 @@
 # Unit tests of src/store/.
-set(common common.c common_keys.c common_lists.c common_rows.c common_tables.c) # the cases that every engine passes
+# The cases that every engine passes.
+set(common common.c common_keys.c common_lists.c common_rows.c common_tables.c common_values.c)
 
 mesh_test(unit store_address address_test.c NOT_UNDER thread)
 mesh_test(unit store_check check_test.c)

@@ -623,7 +623,8 @@ void common_equal_tags_are_paginated(void **state)
                                .rows = &tag,
                                .row_count = 1,
                                .generation = 7};
-        struct store_tag_query query = {s.of.capability, module, names[0], {keys[4], keys[5]}, NULL, reverse, 7};
+        struct store_tag_query query = {s.of.capability,    module,    names[0], {keys[4], keys[5]},
+                                        .reverse = reverse, .limit = 7};
         struct crowd c = {.count = 0}, previous;
         for (int i = 0; i < CROWD; i++) {
             snprintf(c.id, sizeof c.id, "%d", i);

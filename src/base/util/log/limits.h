@@ -75,6 +75,7 @@ struct logger;
     X(LIMIT_RELOADS, "reloads")                                                                                        \
     X(LIMIT_STACK, "stack_bytes")                                                                                      \
     X(LIMIT_SCHEMA_RECORDS, "schema_records")                                                                          \
+    X(LIMIT_TAG_FORMS, "tag_forms")                                                                                    \
     /* end of LIMITS */
 
 #define LIMITS_ENUMERATOR(limit, name) limit,

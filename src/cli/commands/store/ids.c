@@ -16,7 +16,8 @@ static const char cli_ids_description[] =
     "modules, every process that stopped with a snapshot. PREFIX selects the ids that begin with it.\n"
     "The modules need not be loaded.\n\n"
     "--tag lists the processes that have a tag, with its value, by module and value. It starts none. A VALUE\n"
-    "such as 42, 1.5, :off, '{1, :a}' or '\"42\"' is that term, and any other text is a string.\n";
+    "such as 42, 1.5, :off, '{1, :a}' or '\"42\"' is that term, and any other text is a string. Numbers and times\n"
+    "compare by value. A time is '{2, :hour}' or a number of milliseconds, for a date since 1970.\n";
 
 enum { IDS_TAGGED_LIMIT_MAX = 9999999, IDS_TAGGED_WIDTH_MAX = 40 };
 
@@ -154,6 +155,7 @@ struct ids_tagged_listing {
     mesh_bytes id_prefix;
     char module[MESH_NAME_SIZE];
     uint64_t printed;
+    bool has_warned;
     size_t module_width, id_width; /* from the first page that has a match */
 };
 
@@ -197,11 +199,17 @@ static bool ids_tagged_is_done(const struct ids_tagged_listing *l)
 static int ids_tagged_print_page(struct ids_tagged_listing *l, mesh_term reply, mesh_bytes *next)
 {
     mesh_term list, item, value;
-    mesh_bytes id;
+    mesh_bytes id, warning;
     int code = EXIT_DONE;
     if (mesh_match(reply, "{:ok, %{matches: ~t}}", &list) != MESH_OK || items_of(list).rc != MESH_OK)
         return client_bad_reply(l->client, "tagged");
     struct item_cursor at = items_of(list);
+    if (!l->has_warned && mesh_match(reply, "{:ok, %{warning: ~b}}", &warning) == MESH_OK) {
+        l->has_warned = true;
+        fputs("mesh ids: ", stderr);
+        client_write(stderr, warning);
+        fputc('\n', stderr);
+    }
     if (l->printed == 0)
         ids_tagged_measure(l, at);
     while (code == EXIT_DONE && !ids_tagged_is_done(l) && items_next(&at, &item)) {

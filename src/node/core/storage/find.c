@@ -18,28 +18,35 @@
 #include "actor/runtime/scheduler/worker.h"
 #include "actor/state/load_slots.h"
 #include "base/term/items.h"
+#include "base/term/local_buf.h"
 #include "base/util/bytes.h"
 #include "base/util/clock.h"
 #include "base/util/durations.h"
 #include "base/util/half_quota.h"
 #include "base/util/log/limits.h"
 #include "base/util/minmax.h"
+#include "base/util/siphash.h"
 #include "net/otp/service.h"
 #include "node/core/membership_view.h"
 #include "node/core/node.h"
-#include "node/core/wire/find_query.h"
+#include "node/core/storage/find_merge.h"
 
 enum {
     FIND_PAGE_BYTES = 256 << 10, /* a page ends with the match that reaches this */
     FIND_RETRY_MS = 20,          /* while no node holds a shard */
+    FIND_WARN_MS = 3600 * 1000,
 };
+
+#define FIND_REMEDY                                                                                                    \
+    "\"7\" is not 7, \"off\" is not :off, and a time is {1, :hour}; if the tag's type has changed, set it in restore " \
+    "and run `mesh activate`"
 
 /* ---- Reading a page ---- */
 
 struct find_page {
     uint32_t limit;
     size_t max_bytes;
-    bool more;
+    bool more, has_other_kind;
     struct item_list matches;
     mesh_buf cursor, scratch;
     int rc;
@@ -62,26 +69,32 @@ static void find_on_match(void *context, const struct store_tagged *found)
 static int find_build_page(struct find_page *p, const char *name, mesh_buf *page)
 {
     mesh_term matches;
-    const int rc = items_list(&p->matches, &matches);
-    if (rc != MESH_OK)
-        return rc;
-    return p->more ? mesh_build(page, "%{node: ~s, matches: ~t, next: ~b}", name, matches, mesh_buf_bytes(&p->cursor))
-                   : mesh_build(page, "%{node: ~s, matches: ~t, next: nil}", name, matches);
+    LOCAL_BUF(next);
+    int rc = p->more ? mesh_put_binary(&next, mesh_buf_bytes(&p->cursor)) : mesh_put_nil(&next);
+    rc = rc ? rc : items_list(&p->matches, &matches);
+    if (rc == MESH_OK && p->has_other_kind)
+        return mesh_build(page, "%{node: ~s, matches: ~t, next: ~t, warning: ~s}", name, matches, mesh_buf_term(&next),
+                          "a tag has values of another kind than its query: " FIND_REMEDY);
+    return rc ? rc : mesh_build(page, "%{node: ~s, matches: ~t, next: ~t}", name, matches, mesh_buf_term(&next));
+}
+
+/* A tag may mix kinds on purpose, such as numbers and :unknown, so this is no error, and is logged once an hour. */
+static void find_warn(struct mesh_node *node, const struct find_query *q)
+{
+    const uint64_t module = siphash13((struct siphash_key){0, 0}, q->module, strlen(q->module));
+    const uint64_t tag = siphash13((struct siphash_key){module, 0}, q->tag, strlen(q->tag));
+    const uint64_t mark = tag + clock_now_ns() / NS_PER_MS / FIND_WARN_MS;
+    const size_t slot = tag % (sizeof node->warned_tags / sizeof *node->warned_tags);
+    if (atomic_exchange_explicit(&node->warned_tags[slot], mark, memory_order_relaxed) != mark)
+        log_write(&node->runtime.log, MESH_LOG_WARN, "a tag has values of another kind than its query",
+                  log_name("capability", mesh_str(q->capability)), log_name("module", mesh_str(q->module)),
+                  log_name("tag", mesh_str(q->tag)), log_bytes("remedy", mesh_str(FIND_REMEDY)));
 }
 
 /* One match beyond the limit tells whether another page follows. */
-int find_read_page(struct store *store, const struct find_query *query, const struct mesh_node *node, const char *name,
+int find_read_page(struct store *store, const struct find_query *query, struct mesh_node *node, const char *name,
                    mesh_buf *page)
 {
-    const struct store_tagged after = {{query->after_value.bytes, query->after_value.len},
-                                       {query->after_id, query->after_id_len}};
-    const struct store_tag_query read = {.capability = mesh_str(query->capability),
-                                         .module = mesh_str(query->module),
-                                         .tag = mesh_str(query->tag),
-                                         .values = find_query_values(query),
-                                         .after = after.id.len > 0 ? &after : NULL,
-                                         .reverse = query->reverse,
-                                         .limit = query->limit + 1};
     struct find_page p = {.limit = query->limit, .max_bytes = FIND_PAGE_BYTES};
     if (store == NULL || store_cannot_read_tables(store) != NULL)
         return MESH_ENOSTORE;
@@ -90,8 +103,11 @@ int find_read_page(struct store *store, const struct find_query *query, const st
     items_init(&p.matches);
     mesh_buf_init(&p.cursor);
     mesh_buf_init(&p.scratch);
-    const bool is_empty = query->has_upper && bytes_compare(read.values.from, read.values.to) >= 0;
-    int rc = is_empty ? MESH_OK : store_find_tagged(store, &read, find_on_match, &p);
+    int rc = find_merge_page(store, query, find_on_match, &p, &p.has_other_kind);
+    if (node != NULL && p.has_other_kind)
+        find_warn(node, query);
+    if (node != NULL && rc == MESH_ELIMIT)
+        rc = limit_refuse(node->runtime.limits, LIMIT_TAG_FORMS, rc);
     rc = rc ? rc : p.rc;
     rc = rc ? rc : find_build_page(&p, name, page);
     mesh_buf_fini(&p.scratch);
@@ -109,7 +125,7 @@ struct find_job {
     bool forwards;
     mesh_done_fn done; /* NULL if a caller waits */
     void *context;
-    mesh_buf request; /* for other nodes */
+    mesh_buf term, request; /* the query, and its call to other nodes */
     mesh_buf page;
     int rc; /* of the store */
     struct find_query query;
@@ -120,6 +136,7 @@ static void find_release(struct find_job *job)
     /* Acquire-release: the other holder's accesses happen before the free. */
     if (atomic_fetch_sub_explicit(&job->refs, 1, memory_order_acq_rel) > 1)
         return;
+    mesh_buf_fini(&job->term);
     mesh_buf_fini(&job->request);
     mesh_buf_fini(&job->page);
     free(job);
@@ -163,7 +180,7 @@ static int find_read_reply(mesh_term reply, mesh_buf *page)
 {
     static const int errors[] = {MESH_ENOCAPABILITY, MESH_ENOMODULE, MESH_ENOTDURABLE, MESH_ENOSTORE,
                                  MESH_EDENIED,       MESH_ESYSTEM,   MESH_ETIMEOUT,    MESH_EBUSY,
-                                 MESH_ESUSPENDED,    MESH_ENOMEM,    MESH_ESTOPPING};
+                                 MESH_ESUSPENDED,    MESH_ENOMEM,    MESH_ESTOPPING,   MESH_ELIMIT};
     char text[SERVICE_ERROR_SIZE];
     mesh_term found;
     mesh_bytes name;
@@ -196,10 +213,12 @@ static int find_ask(struct find_job *job, const char *peer)
 }
 
 /* Asks the nodes of the capability, from an arbitrary one, until one answers. MESH_EMOVED: one may answer later. */
-static int find_ask_peers(struct find_job *job)
+static int find_ask_peers(struct find_job *job, const char *request)
 {
     mesh_names *names;
-    int rc = membership_nodes_for(job->node->membership, job->query.capability, &names);
+    mesh_buf_clear(&job->request);
+    int rc = mesh_build(&job->request, "{~a, ~t}", request, mesh_buf_term(&job->term));
+    rc = rc ? rc : membership_nodes_for(job->node->membership, job->query.capability, &names);
     if (rc != MESH_OK)
         return rc;
     int otherwise = names->count > 0 ? MESH_ENOSTORE : MESH_ENOCAPABILITY;
@@ -217,8 +236,11 @@ static int find_answer(struct find_job *job)
 {
     for (;;) {
         int rc = find_read_here(job);
-        if (rc == MESH_EMOVED && job->forwards)
-            rc = find_ask_peers(job);
+        const bool asks = rc == MESH_EMOVED && job->forwards;
+        if (asks && job->query.by_value) /* nodes of release 0.3 compare bytes, and do not know this request */
+            rc = find_ask_peers(job, "find_by_value");
+        if (asks && (rc == MESH_EMOVED || rc == MESH_ENOSTORE))
+            rc = find_ask_peers(job, "find_here");
         if (rc != MESH_EMOVED || !job->forwards)
             return rc;
         if (atomic_load_explicit(&job->node->runtime.stopping, memory_order_relaxed))
@@ -251,10 +273,11 @@ static int find_create(struct mesh_node *node, mesh_term query, bool is_service,
         return MESH_ENOMEM;
     atomic_init(&job->refs, 1);
     job->node = node;
+    mesh_buf_init(&job->term);
     mesh_buf_init(&job->request);
     mesh_buf_init(&job->page);
     int rc = find_query_read(query, &job->query);
-    rc = rc ? rc : mesh_build(&job->request, "{:find_here, ~t}", query);
+    rc = rc ? rc : mesh_put_term(&job->term, query);
     const uint32_t max = rt->options.max_suspended + (is_service ? TASK_SERVICES_MARGIN : 0);
     if (rc == MESH_OK && !half_quota_acquire(&rt->on_durable, max))
         rc = limit_refuse(rt->limits, LIMIT_SUSPENDED, MESH_ESUSPENDED);

@@ -2,6 +2,8 @@
  *
  *     %{node: Name, matches: [{Id, Value}], next: nil | Cursor}      Value: as from mesh_key_to_term
  *
+ * A page also has `warning: Text` if the tag has values of another kind than the query.
+ *
  * Only a node that holds shards of the capability reads its store, because another may have the wrong one. The others
  * ask the nodes of the capability in turn, by a call to their name `mesh`. Thread-safe. */
 #ifndef NODE_CORE_STORAGE_FIND_H
@@ -22,8 +24,8 @@ int find_run(struct mesh_node *node, mesh_term query, mesh_buf *page);
 int find_serve(struct runtime *rt, mesh_term query, bool forwards, mesh_done_fn done, void *context);
 
 /* Reads a page from a store, and blocks. name: the page's `node`. node: limits its size, or is NULL. MESH_ENOSTORE: the
- * store cannot have tags. MESH_ESYSTEM, MESH_ENOMEM. */
-int find_read_page(struct store *store, const struct find_query *query, const struct mesh_node *node, const char *name,
+ * store cannot have tags. MESH_ENOMEM, and the errors of find_merge_page. */
+int find_read_page(struct store *store, const struct find_query *query, struct mesh_node *node, const char *name,
                    mesh_buf *page);
 
 #endif

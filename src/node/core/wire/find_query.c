@@ -65,63 +65,33 @@ int find_query_write_cursor(const struct store_tagged *last, mesh_buf *cursor)
     return MESH_OK;
 }
 
-/* ---- The range of values ---- */
+/* ---- Conditions ---- */
 
-static mesh_bytes find_query_bytes(const struct find_bound *bound)
+mesh_bytes find_query_condition(const struct find_query *query, int condition)
 {
-    return (mesh_bytes){bound->bytes, bound->len};
+    return query->has[condition] ? key_bound_bytes(&query->conditions[condition]) : (mesh_bytes){NULL, 0};
 }
 
-struct store_key_range find_query_values(const struct find_query *query)
+/* The direction must be known. */
+static int find_query_read_condition(mesh_bytes name, mesh_term value, struct find_query *query)
 {
-    return (struct store_key_range){find_query_bytes(&query->lower),
-                                    query->has_upper ? find_query_bytes(&query->upper) : (mesh_bytes){NULL, 0}};
-}
-
-static void find_query_set_bound(struct find_bound *bound, mesh_bytes key)
-{
-    bound->len = (size_t)(bytes_put(bound->bytes, key.data, key.len) - bound->bytes);
-}
-
-static void find_query_raise_lower(struct find_query *query, mesh_bytes key)
-{
-    if (bytes_compare(key, find_query_bytes(&query->lower)) > 0)
-        find_query_set_bound(&query->lower, key);
-}
-
-static void find_query_reduce_upper(struct find_query *query, mesh_bytes key)
-{
-    if (!query->has_upper || bytes_compare(key, find_query_bytes(&query->upper)) < 0)
-        find_query_set_bound(&query->upper, key);
-    query->has_upper = true;
-}
-
-/* Turns a prefix into the first key that follows all keys with it. False: there is none. */
-static bool find_query_end_prefix(mesh_buf *key)
-{
-    while (key->len > 0 && key->data[key->len - 1] == UINT8_MAX)
-        key->len--;
-    if (key->len > 0)
-        key->data[key->len - 1]++;
-    return key->len > 0;
-}
-
-/* Narrows the range by one condition. The direction must be known. */
-static int find_query_narrow(struct find_query *query, mesh_bytes condition, mesh_term value)
-{
-    const bool is_equal = bytes_equal_text(condition, "equal"), is_prefix = bytes_equal_text(condition, "prefix");
-    const bool is_upper = bytes_equal_text(condition, query->reverse ? "from" : "to");
-    if (!is_equal && !is_prefix && !bytes_equal_text(condition, "from") && !bytes_equal_text(condition, "to"))
+    const char *const names[] = {"equal", query->reverse ? "to" : "from", query->reverse ? "from" : "to", "prefix"};
+    int c = 0;
+    while (c < FIND_CONDITIONS && !bytes_equal_text(name, names[c]))
+        c++;
+    if (c == FIND_CONDITIONS)
         return MESH_EINVAL;
     LOCAL_BUF(key);
-    int rc = mesh_key_from_term(value, &key);
-    if (rc == MESH_OK && !is_upper)
-        find_query_raise_lower(query, mesh_buf_bytes(&key));
-    if (rc == MESH_OK && is_equal)
-        rc = mesh_buf_append(&key, "", 1);
-    if (rc == MESH_OK && (is_upper || is_equal || (is_prefix && find_query_end_prefix(&key))))
-        find_query_reduce_upper(query, mesh_buf_bytes(&key));
+    const int rc = mesh_key_from_term(value, &key);
+    key_bound_set(&query->conditions[c], mesh_buf_bytes(&key));
+    query->has[c] = true;
+    query->by_value |= c != FIND_PREFIX && key_has_quantity(mesh_buf_bytes(&key));
     return rc;
+}
+
+static bool find_query_is_met(int condition, int order)
+{
+    return condition == FIND_LOWER ? order >= 0 : condition == FIND_UPPER ? order < 0 : order == 0;
 }
 
 /* ---- Decoding ---- */
@@ -189,17 +159,20 @@ static int find_query_read_pair(mesh_bytes key, mesh_term value, struct find_que
         return mesh_match(value, "~u", &query->limit);
     if (bytes_equal_text(key, "timeout"))
         return mesh_match(value, "~u", &query->timeout_ms);
-    return find_query_narrow(query, key, value);
+    return find_query_read_condition(key, value, query);
 }
 
 /* A cursor from outside the range belongs to another query. */
 static bool find_query_is_complete(const struct find_query *query)
 {
-    const struct store_key_range values = find_query_values(query);
-    const mesh_bytes after = find_query_bytes(&query->after_value);
-    if (query->after_id_len > 0 &&
-        (bytes_compare(after, values.from) < 0 || (query->has_upper && bytes_compare(after, values.to) >= 0)))
-        return false;
+    for (int c = 0; c < FIND_CONDITIONS && query->after_id_len > 0; c++) {
+        const mesh_bytes given = find_query_condition(query, c);
+        mesh_bytes after = key_bound_bytes(&query->after_value);
+        after.len = c == FIND_PREFIX && given.len < after.len ? given.len : after.len;
+        if (query->has[c] && !find_query_is_met(c, bytes_compare(after, given)) &&
+            !find_query_is_met(c, key_compare(after, given)))
+            return false;
+    }
     return query->capability[0] != '\0' && query->module[0] != '\0' && query->tag[0] != '\0' &&
            query->limit <= MESH_FIND_LIMIT_MAX;
 }
@@ -220,6 +193,7 @@ int find_query_read(mesh_term term, struct find_query *query)
     }
     if (rc == MESH_EBADNAME || rc == MESH_ETOOBIG || rc == MESH_ENOMEM)
         return rc;
+    query->by_value |= memchr(query->has, true, sizeof query->has) == NULL;
     query->limit = query->limit != 0 ? query->limit : MESH_FIND_DEFAULT_LIMIT;
     query->timeout_ms = query->timeout_ms != 0 ? query->timeout_ms : MESH_DEFAULT_TIMEOUT_MS;
     return rc == MESH_OK && find_query_is_complete(query) ? MESH_OK : MESH_EINVAL;

@@ -11,21 +11,20 @@
 
 #include <mesh/find.h>
 
+#include "base/term/key_order.h"
 #include "store/tables.h"
 
-/* A key, or the successor of one. */
-struct find_bound {
-    size_t len;
-    uint8_t bytes[STORE_TABLE_KEY_MAX + 1];
-};
+/* FIND_UPPER is exclusive. */
+enum { FIND_EQUAL, FIND_LOWER, FIND_UPPER, FIND_PREFIX, FIND_CONDITIONS };
 
 /* A decoded query. It is too large for a coroutine's stack. */
 struct find_query {
     char capability[MESH_NAME_SIZE], module[MESH_NAME_SIZE], tag[MESH_NAME_SIZE];
-    struct find_bound lower, upper; /* the intersection of the conditions; upper is exclusive */
-    bool has_upper, reverse;
+    struct key_bound conditions[FIND_CONDITIONS];
+    bool has[FIND_CONDITIONS], reverse;
+    bool by_value;              /* a bound has a number or a time, or there is no condition */
     uint32_t limit, timeout_ms; /* with their defaults */
-    struct find_bound after_value;
+    struct key_bound after_value;
     size_t after_id_len; /* 0: the first page */
     uint8_t after_id[MESH_ID_MAX];
 };
@@ -36,7 +35,8 @@ int find_query_write(const mesh_query *query, mesh_buf *out);
 /* Decodes a valid term. MESH_EINVAL, MESH_EBADNAME, MESH_ETOOBIG, MESH_ENOMEM. */
 int find_query_read(mesh_term term, struct find_query *query);
 
-struct store_key_range find_query_values(const struct find_query *query);
+/* The data is NULL if the query lacks this condition. */
+mesh_bytes find_query_condition(const struct find_query *query, int condition);
 
 /* Replaces the content of `cursor`. MESH_ENOMEM. */
 int find_query_write_cursor(const struct store_tagged *last, mesh_buf *cursor);

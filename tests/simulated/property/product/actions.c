@@ -5,6 +5,8 @@
 
 #include <mesh_test.h>
 
+#include "base/term/local_buf.h"
+#include "base/util/bytes.h"
 #include "simulated/property/product/nodes.h"
 
 enum {
@@ -252,7 +254,8 @@ static int read_rows(struct step *s)
 static int tag(struct step *s)
 {
     const uint32_t value = run_one_in(5) ? 0 : *s->state;
-    const int rc = value == 0 ? mesh_untag(s->self, TAG) : mesh_tag(s->self, TAG, mesh_key_uint(value));
+    LOCAL_BUF(key);
+    const int rc = value == 0 ? mesh_untag(s->self, TAG) : mesh_tag(s->self, TAG, history_tag_of(value, &key));
     if (rc == MESH_OK)
         version_at(*s->state)->tag = value;
     return rc;
@@ -260,14 +263,16 @@ static int tag(struct step *s)
 
 static int find(struct step *s)
 {
-    const mesh_query all = {
-        .capability = CAPABILITY, .module = request_to(s->process).module, .tag = TAG, .timeout_ms = DELAY_MAX_MS};
+    const uint32_t lowest = *s->state / 2;
+    LOCAL_BUF(key);
+    const mesh_query query = {CAPABILITY, request_to(s->process).module, TAG, .from = history_tag_of(lowest, &key),
+                              .timeout_ms = DELAY_MAX_MS};
     mesh_found found;
-    const int rc = mesh_find(s->node, &all, &found);
-    for (size_t i = 0; i < found.count; i++) {
-        int64_t version = 0;
-        EXPECT_OK(mesh_key_to_int(found.match[i].value, &version));
-        history_on_output((uint32_t)version);
+    const int rc = mesh_find(s->node, &query, &found);
+    for (uint32_t i = 0, version = lowest; i < found.count; i++) {
+        while (!bytes_equal(history_tag_of(version, &key), found.match[i].value))
+            EXPECT(++version < UINT16_MAX, "a query from v%u has a match out of range or order", lowest);
+        history_on_output(version);
     }
     mesh_found_release(&found);
     return rc;

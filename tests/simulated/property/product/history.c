@@ -6,6 +6,7 @@
 #include "actor/durable/delivery/letter_rows.h"
 #include "actor/durable/gate.h"
 #include "actor/durable/posts/posts.h"
+#include "base/term/local_buf.h"
 #include "base/util/bytes.h"
 #include "base/util/minmax.h"
 #include "simulated/property/fate.h"
@@ -303,8 +304,20 @@ static void check_rows(int process, const struct memory_process *stored)
         rows[writer % ROWS] = writer;
     }
     EXPECT(memcmp(rows, v->rows, sizeof rows) == 0, "%c has saved v%u with other rows", letter_of(process), v->number);
-    EXPECT(tag != NULL ? bytes_equal(tag->row.value, mesh_key_uint(v->tag)) : v->tag == 0,
+    LOCAL_BUF(key);
+    EXPECT(tag != NULL ? bytes_equal(tag->row.value, history_tag_of(v->tag, &key)) : v->tag == 0,
            "%c has saved v%u with another tag", letter_of(process), v->number);
+}
+
+mesh_bytes history_tag_of(uint32_t version, mesh_buf *key)
+{
+    if (version % 3 == 0)
+        EXPECT_OK(mesh_key_buildf(key, "~u", version * 1000));
+    else if (version % 3 == 1)
+        EXPECT_OK(mesh_key_buildf(key, "~f", version * 1000.0));
+    else
+        EXPECT_OK(mesh_key_buildf(key, "{~u, :second}", version));
+    return mesh_buf_bytes(key);
 }
 
 static void on_snapshot(int process, uint32_t head)

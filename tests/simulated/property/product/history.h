@@ -164,6 +164,9 @@ void history_on_state(int process, uint32_t version);
 /* A reply, message or event of this version has arrived. */
 void history_on_output(uint32_t version);
 
+/* Encodes the tag that a version sets: as many seconds, in a type and unit that vary. */
+mesh_bytes history_tag_of(uint32_t version, mesh_buf *key);
+
 void history_on_run(struct op *op, int node);
 void history_on_outcome(struct op *op, int error, const mesh_result *result);
 void history_on_save(int node, const struct store_save *save, const struct memory *memory);

@@ -113,6 +113,7 @@ defmodule Typed do
     for node <- [@c, @d] do
       find = &GenServer.call({:mesh, node}, {:find, Enum.into(&1, query)})
       {:ok, %{matches: [{"a", 3}], next: nil}} = find.(from: 3)
+      {:ok, %{matches: [{"a", 3}], next: nil}} = find.(from: 2.5, to: {3001, :microsecond})
       {:ok, %{matches: [{"a", 3}], next: cursor}} = find.(reverse: true, limit: 1)
       {:ok, %{matches: [{_, 2}, {_, 2}], next: nil}} = find.(reverse: true, cursor: cursor)
       {:error, :inval} = find.(limit: -1)

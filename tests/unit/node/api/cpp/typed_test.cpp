@@ -410,6 +410,11 @@ void tags()
     for (const auto &one : totals.from(0))
         sum += one.call(&cart::total) + one.tag_value<int>();
     CHECK(sum == 610.0);
+    CHECK(totals.from(4.5).before(std::chrono::microseconds(5001)).ids() == ids{"5"});
+    const mesh::tagged<cart> five = *totals.equal(5.0).begin();
+    CHECK(five.tag_value<double>() == 5.0 && five.tag_value<std::chrono::microseconds>().count() == 5000);
+    CHECK(error_of([&] { five.tag_value<std::chrono::seconds>(); }) == MESH_ENOMATCH);
+    CHECK(error_of([&] { five.tag_value<std::string>(); }) == MESH_ENOMATCH);
 }
 
 // ---- Read-only steps ----

@@ -1,0 +1,62 @@
+/* The order of keys (key.c) by value, in which 20 equals 20.0, and {1, :hour} equals 3600000. Pure functions, which
+ * accept any bytes.
+ *
+ * A *quantity* is a number, or a time as in mesh/cpp/durations.hpp. Quantities compare exactly, and precede atoms,
+ * other tuples and strings. The *form* of a key is the types and units of its elements. Keys of one form have the same
+ * order by bytes as by value. */
+#ifndef BASE_TERM_KEY_ORDER_H
+#define BASE_TERM_KEY_ORDER_H
+
+#include <mesh/table.h>
+
+/* The first byte of an element. */
+enum { KEY_END, KEY_ESCAPE, KEY_INT, KEY_FLOAT, KEY_ATOM, KEY_TUPLE, KEY_BINARY };
+enum { KEY_INT_ZERO = 128, KEY_INT_BYTES_MAX = 32 };
+
+#define KEY_TOO_MANY_FORMS "the tag has too many types and units: set it in restore, and run `mesh activate`"
+
+/* A position among keys. Further bytes would not change it, and are dropped. */
+struct key_bound {
+    size_t len;
+    uint8_t bytes[MESH_TABLE_KEY_MAX + 1];
+};
+
+void key_bound_append(struct key_bound *bound, const void *bytes, size_t len);
+void key_bound_set(struct key_bound *bound, mesh_bytes key);
+
+static inline mesh_bytes key_bound_bytes(const struct key_bound *bound)
+{
+    return (mesh_bytes){bound->bytes, bound->len};
+}
+
+/* Returns -1 beyond the end. */
+static inline int key_byte_at(mesh_bytes key, size_t at)
+{
+    return at < key.len ? ((const uint8_t *)key.data)[at] : -1;
+}
+
+/* A quantity, an atom, a string, or the beginning or end of a tuple. */
+struct key_token {
+    unsigned kind; /* KEY_INT for every quantity. KEY_ESCAPE: all remaining bytes, which encode nothing */
+    mesh_bytes bytes;
+    mesh_bytes count, unit; /* of a quantity. A number has no unit, and counts as milliseconds */
+    uint64_t num, den;      /* the unit in seconds */
+};
+
+/* Returns the token that begins at an offset, or an empty KEY_END at the end of the key. */
+struct key_token key_token_at(mesh_bytes key, size_t at);
+
+/* Returns < 0, 0 or > 0. */
+int key_compare(mesh_bytes a, mesh_bytes b);
+
+bool key_has_quantity(mesh_bytes key);
+bool key_same_form(mesh_bytes a, mesh_bytes b);
+
+/* Whether the elements that both keys have are of the same kinds. */
+bool key_same_kinds(mesh_bytes a, mesh_bytes b);
+
+/* Sets `bound` so that the keys of the sample's form compare with it by bytes as they do with `key` by value.
+ * Returns false if it had to round or met another kind: then `bound` is only the position before the greater keys. */
+bool key_convert(mesh_bytes key, mesh_bytes sample, struct key_bound *bound);
+
+#endif
