@@ -8,14 +8,14 @@
 // The tag of an alternative is the name of its struct or enum, or bool, integer, float, string, atom, list, tuple, map,
 // duration, time or none (std::monostate). It is the alternative's index if the type has no such name, or an earlier
 // alternative has the same. Reading also accepts names as binaries, and a scalar without a tag, which becomes the first
-// alternative that it fits. An unknown name is a mismatch.
+// alternative that it fits. An unknown name is a mismatch. MESH_SAVED_AS overrides a name or a tag.
 #ifndef MESH_CPP_CHOICES_HPP
 #define MESH_CPP_CHOICES_HPP
 
 #include <variant>
 
 #include <mesh/cpp/codec.hpp>
-#include <mesh/cpp/declare.hpp>
+#include <mesh/cpp/saved_as.hpp>
 
 // MESH_VALUES(type, value…) lists up to 64 values of an enum. Writing any other value fails with MESH_EINVAL.
 #define MESH_VALUES(...) MESH_DECLARE_(mesh_values_of, members_of, MESH_VALUES_ONE_, __VA_ARGS__)
@@ -38,6 +38,9 @@ template <class T, class... Members> struct MESH_HIDDEN_ enumerated<T, members<M
     static constexpr auto list = mesh_values_of(tag<T>{});
     static constexpr T values[] = {Members::value...};
 };
+template <class T> struct MESH_HIDDEN_ saved_values : saved_names<T, enumerated<T>> {
+    static_assert(are_distinct(saved_values::value, enumerated<T>::list.names), "two values have the same saved name");
+};
 
 template <class T> struct default_codec<T, void_of<values_of<T>>> {
     static constexpr bool owns = true;
@@ -46,7 +49,7 @@ template <class T> struct default_codec<T, void_of<values_of<T>>> {
     {
         for (std::size_t i = 0; i < values_of<T>::count; i++)
             if (enumerated<T>::values[i] == value)
-                return put_name(buf, enumerated<T>::list.names[i]);
+                return put_name(buf, saved_values<T>::value[i]);
         return MESH_EINVAL;
     }
     static int get(mesh_reader *r, T &out, reading *how = nullptr) noexcept
@@ -56,7 +59,7 @@ template <class T> struct default_codec<T, void_of<values_of<T>>> {
         if (!read_name(&ahead, name))
             return MESH_ENOMATCH;
         for (std::size_t i = 0; i < values_of<T>::count; i++) {
-            if (name == enumerated<T>::list.names[i]) {
+            if (name == saved_values<T>::value[i]) {
                 out = enumerated<T>::values[i];
                 *r = ahead;
                 return MESH_OK;
@@ -82,25 +85,16 @@ template <> struct default_codec<std::monostate> {
     }
 };
 
-// Returns the tag of the alternative with this index, or null if its tag is the index.
-inline const char *variant_tag(const char *const *kinds, std::size_t index) noexcept
-{
-    for (std::size_t i = 0; i < index; i++)
-        if (same_name(kinds[i], kinds[index]))
-            return nullptr;
-    return kinds[index][0] != '\0' ? kinds[index] : nullptr;
-}
-
-// Reads the tag of an alternative and returns its index, or count if it is unknown.
-inline std::size_t read_variant_tag(mesh_reader *r, const char *const *kinds, std::size_t count) noexcept
+// Reads the tag of an alternative and returns its index, or N if it is unknown. A gateway of release 0.3 sends the
+// number of a MESH_SAVED_AS as a name.
+template <std::size_t N> std::size_t read_variant_tag(mesh_reader *r, const tag_list<N> &tags) noexcept
 {
     std::string_view name;
-    std::uint64_t index = 0;
-    if (mesh_read_uint(r, &index) == MESH_OK)
-        return index < count && variant_tag(kinds, index) == nullptr ? index : count;
-    if (!read_name(r, name) || name.empty())
-        return count;
-    while (index < count && name != kinds[index])
+    std::uint64_t number = 0;
+    if (mesh_read_uint(r, &number) == MESH_OK ? number == tags.named : !read_name(r, name) || name.empty())
+        return N;
+    std::size_t index = 0;
+    while (index < N && (name.empty() ? number != tags.numbers[index] : name != tags.labels[index]))
         index++;
     return index;
 }
@@ -113,11 +107,11 @@ template <class Variant, std::size_t... I, class... T> struct variant_codec<Vari
     {
         if (value.valueless_by_exception())
             return MESH_EINVAL;
-        const char *const kinds[] = {kind_of<T>...};
-        const char *name = variant_tag(kinds, value.index());
+        const auto &tags = variant_tags<Variant>::value;
+        const std::uint64_t number = tags.numbers[value.index()];
         int error = mesh_put_tuple(buf, 2);
         if (error == MESH_OK)
-            error = name != nullptr ? put_name(buf, name) : mesh_put_uint(buf, value.index());
+            error = number == tags.named ? put_name(buf, tags.labels[value.index()]) : mesh_put_uint(buf, number);
         ((error = error == MESH_OK && value.index() == I ? write_as<T>(buf, *std::get_if<I>(&value)) : error), ...);
         return error;
     }
@@ -132,8 +126,7 @@ template <class Variant, std::size_t... I, class... T> struct variant_codec<Vari
         if (arity != 2)
             return MESH_ENOMATCH;
         const mesh_reader at_tag = *r;
-        const char *const kinds[] = {kind_of<T>...};
-        const std::size_t index = read_variant_tag(r, kinds, sizeof...(T));
+        const std::size_t index = read_variant_tag(r, variant_tags<Variant>::value);
         if (index == sizeof...(T))
             return mesh_cpp_describe_term(why_of(how), MESH_ENOMATCH, ": unknown alternative ", &at_tag, "");
         int error = MESH_OK;

@@ -57,13 +57,8 @@ template <class... T> struct MESH_HIDDEN_ shapes {
 
 } // namespace with_details
 
-template <class T> struct MESH_HIDDEN_ field_labels {
-    static constexpr auto list = mesh_fields_of(tag<T>{});
-};
-
-template <class... T> struct MESH_HIDDEN_ variant_labels {
-    static constexpr const char *types[] = {qualified_name<T>::value.text...};
-    static constexpr const char *value[] = {kind_of<T>...};
+template <class... T> struct MESH_HIDDEN_ qualified_names {
+    static constexpr const char *value[] = {qualified_name<T>::value.text...};
 };
 
 constexpr detailed_shape shape_with(mesh_shape_kind kind, std::size_t count = 0,
@@ -111,9 +106,9 @@ template <class Map> constexpr detailed_shape shape_of_codec(const map_codec<Map
 template <class V, class I, class... T>
 constexpr detailed_shape shape_of_codec(const variant_codec<V, I, T...> *) noexcept
 {
-    detailed_shape made =
-        shape_with(MESH_SHAPE_VARIANT_, sizeof...(T), shapes<T...>::value, 0, 0, nullptr, variant_labels<T...>::value);
-    made.details.alternatives = variant_labels<T...>::types;
+    detailed_shape made = shape_with(MESH_SHAPE_VARIANT_, sizeof...(T), shapes<T...>::value, 0, 0, nullptr,
+                                     variant_tags<V>::value.labels);
+    made.details.alternatives = qualified_names<T...>::value;
     return made;
 }
 template <class Rep, class Period>
@@ -168,7 +163,7 @@ template <class T> constexpr detailed_shape shape_of_type(T *) noexcept
         return shape_of_struct<T>(mesh_fields_of(tag<T>{}));
     else if constexpr (is_detected<values_of, T> && std::is_base_of_v<default_codec<T>, codec<T>>)
         return shape_with(MESH_SHAPE_ENUM_, values_of<T>::count, nullptr, 0, 0, enumerated<T>::list.type_name,
-                          enumerated<T>::list.names)
+                          saved_values<T>::value)
             .named(qualified_name<T>::value.text)
             .declares(enumerated<T>::list.names);
     else if constexpr (is_detected<known_codec_of, T>)
@@ -213,10 +208,6 @@ template <class T> constexpr detailed_shape shape_of_type(state_of<T> *) noexcep
 }
 
 template <class Of> using signature_of = signature<Of::is_const, typename Of::returned, typename Of::arguments>;
-
-template <class T> struct MESH_HIDDEN_ method_labels {
-    static constexpr auto list = mesh_methods_of(tag<T>{});
-};
 
 // Describes the exception that is being handled, and returns its code.
 [[gnu::cold, gnu::noinline]] inline int failed_trial(mesh_reason *why) noexcept
@@ -324,8 +315,7 @@ template <class T> constexpr detailed_shape shape_of_type(untyped_module_of<T> *
 template <class T, class State, class... Members>
 constexpr detailed_shape shape_of_type(module_of<T, State, members<Members...>> *) noexcept
 {
-    return shape_of_module<T, true, signature_of<shape<decltype(Members::value)>>..., State>(
-               method_labels<T>::list.names)
+    return shape_of_module<T, true, signature_of<shape<decltype(Members::value)>>..., State>(saved_methods<T>::value)
         .declares(method_labels<T>::list.names);
 }
 

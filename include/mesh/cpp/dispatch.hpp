@@ -279,8 +279,7 @@ template <class T, bool Constant, class List = methods_of<T>, class = std::make_
 struct MESH_HIDDEN_ dispatch_table;
 template <class T, bool Constant, class... Members, std::size_t... I>
 struct MESH_HIDDEN_ dispatch_table<T, Constant, members<Members...>, std::index_sequence<I...>> {
-    static constexpr method methods[] = {{mesh_methods_of(tag<T>{}).names[I], &serve<T, Members::value, Constant>}...,
-                                         {}};
+    static constexpr method methods[] = {{saved_methods<T>::value[I], &serve<T, Members::value, Constant>}..., {}};
     static constexpr dispatcher value = {methods, sizeof...(I)};
 };
 

@@ -22,8 +22,8 @@
 #define MESH_CPP_FIELDS_HPP
 
 #include <mesh/cpp/containers.hpp>
-#include <mesh/cpp/declare.hpp>
 #include <mesh/cpp/rest.hpp>
+#include <mesh/cpp/saved_as.hpp>
 
 // MESH_FIELDS(type, member…) lists up to 64 data members of a struct.
 #define MESH_FIELDS(...) MESH_DECLARE_(mesh_fields_of, checked_fields, MESH_FIELDS_ONE_, __VA_ARGS__)
@@ -42,15 +42,6 @@
 #x                                                                                                             \
     }
 
-// MESH_SAVED_AS(type, member, name) keeps the former name of a renamed member in terms, so that all versions agree.
-#define MESH_SAVED_AS(type, x, name)                                                                                   \
-    constexpr __attribute__((unused))                                                                                  \
-    const char *mesh_name_of(::mesh::detail::tag<type>, ::mesh::detail::member<&type::x>) noexcept                     \
-    {                                                                                                                  \
-        return #name;                                                                                                  \
-    }                                                                                                                  \
-    static_assert(true, "")
-
 namespace mesh
 {
 
@@ -61,7 +52,6 @@ template <class Reference> constexpr bool is_mutable = !std::is_const_v<std::rem
 
 template <class T> using fields_of = decltype(mesh_fields_of(tag<T>{}));
 template <class T> using dropped_of = decltype(mesh_dropped_of(tag<T>{}));
-template <class T, class Member> using saved_name_of = decltype(mesh_name_of(tag<T>{}, member<Member::value>{}));
 template <class T> using upgrade_name = decltype(&T::upgrade_fields);
 template <class T> using upgrade_of = decltype(static_cast<void (*)(rest &)>(&T::upgrade_fields));
 template <class T> using table_mark_of = typename T::is_mesh_table;
@@ -179,13 +169,9 @@ struct struct_access {
 
 // ---- The description of each struct ----
 
-template <class T, class Member> constexpr const char *name_of(const char *declared) noexcept
-{
-    if constexpr (is_detected<saved_name_of, T, Member>)
-        return mesh_name_of(tag<T>{}, member<Member::value>{});
-    else
-        return declared;
-}
+template <class T> struct MESH_HIDDEN_ field_labels {
+    static constexpr auto list = mesh_fields_of(tag<T>{});
+};
 
 // True if a member of this type can be saved and restored.
 template <class F>
@@ -235,7 +221,7 @@ template <class T, class Member, std::size_t At, class Array> constexpr void add
 {
     using type = type_of<Member>;
     if constexpr (is_field<type> && !std::is_function_v<type>) {
-        const char *name = name_of<T, Member>(mesh_fields_of(tag<T>{}).names[At]);
+        const char *name = saved_names<T, field_labels<T>>::value[At];
         for (std::size_t i = 0; i < to.count; i++)
             to.distinct = to.distinct && !same_name(to.at[i].name, name);
         to.at[to.count++] = {name, std::string_view(name).size(), &put_field<T, Member::value, type>,

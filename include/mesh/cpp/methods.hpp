@@ -12,7 +12,7 @@
 #include <stdexcept>
 
 #include <mesh/cpp/containers.hpp>
-#include <mesh/cpp/declare.hpp>
+#include <mesh/cpp/saved_as.hpp>
 
 // MESH_METHODS(type, method…) lists up to 64 methods of a class, none of them overloaded. Write it where MESH_FIELDS
 // may stand.
@@ -182,17 +182,24 @@ template <class T, class M> constexpr bool is_unlisted(M, long) noexcept
 
 // ---- Building the message ----
 
+template <class T> struct MESH_HIDDEN_ method_labels {
+    static constexpr auto list = mesh_methods_of(tag<T>{});
+};
+template <class T> struct MESH_HIDDEN_ saved_methods : saved_names<T, method_labels<T>> {
+    static_assert(are_distinct(saved_methods::value, method_labels<T>::list.names),
+                  "two methods have the same saved name");
+};
+
 template <class T, class List = methods_of<T>> struct MESH_HIDDEN_ method_names;
 template <class T, class... Members> struct MESH_HIDDEN_ method_names<T, members<Members...>> {
-    template <std::size_t I>
-    static constexpr std::size_t length = std::string_view(mesh_methods_of(tag<T>{}).names[I]).size();
+    template <std::size_t I> static constexpr std::size_t length = std::string_view(saved_methods<T>::value[I]).size();
 
     template <class M, std::size_t... I>
     static std::string_view of([[maybe_unused]] M method, std::index_sequence<I...>) noexcept
     {
-        [[maybe_unused]] constexpr auto list = mesh_methods_of(tag<T>{});
         std::string_view found;
-        ((found = is_method<M, Members>(method) ? std::string_view(list.names[I], length<I>) : found), ...);
+        ((found = is_method<M, Members>(method) ? std::string_view(saved_methods<T>::value[I], length<I>) : found),
+         ...);
         return found;
     }
 };

@@ -22,14 +22,14 @@ namespace mesh
 namespace detail
 {
 
-// Writes a name, or only measures it if `out` is null.
+// Writes a name, and measures the part that does not fit.
 struct name_writer {
     char *out;
-    std::size_t len;
+    std::size_t size, len;
 
     constexpr void put(char c) noexcept
     {
-        if (out != nullptr)
+        if (len < size)
             out[len] = c;
         len++;
     }
@@ -144,9 +144,9 @@ template <std::intmax_t Num> struct spelling<std::ratio<Num, 1>> {
     }
 };
 
-template <class T> constexpr std::size_t write_name(char *out) noexcept
+template <class T> constexpr std::size_t write_name(char *out, std::size_t size) noexcept
 {
-    name_writer to{out, 0};
+    name_writer to{out, size, 0};
     spelling<T>::write(to);
     return to.len;
 }
@@ -154,9 +154,9 @@ template <class T> constexpr std::size_t write_name(char *out) noexcept
 template <class T> struct name_text {
     constexpr name_text() noexcept
     {
-        write_name<T>(text);
+        write_name<T>(text, sizeof text);
     }
-    char text[write_name<T>(nullptr) + 1] = {};
+    char text[write_name<T>(nullptr, 0) + 1] = {};
 };
 
 template <class T> struct MESH_HIDDEN_ qualified_name {

@@ -3,6 +3,8 @@
 #ifndef BASE_JSON_CATALOG_TYPE_H
 #define BASE_JSON_CATALOG_TYPE_H
 
+#include <stdlib.h>
+
 #include <mesh/describe.h>
 
 #include "base/util/bytes.h"
@@ -29,6 +31,24 @@ static inline const struct catalog_part *catalog_find_part(const struct catalog_
     for (const struct catalog_part *p = type->parts; p != type->parts + type->count && label.len > 0; p++)
         if (bytes_equal_text(label, p->label))
             return p;
+    return NULL;
+}
+
+/* Returns the number that is the tag of a variant's alternative, or -1 if its tag is a name. */
+static inline int64_t catalog_tag_number(const struct catalog_type *type, uint32_t at)
+{
+    const char *label = type->parts[at].label;
+    if (type->kind != MESH_SHAPE_VARIANT_ || label[strspn(label, "0123456789")] != '\0')
+        return -1;
+    return label[0] != '\0' ? strtoll(label, NULL, 10) : at;
+}
+
+/* Returns the alternative whose tag is this number, or NULL. */
+static inline const struct catalog_part *catalog_find_numbered(const struct catalog_type *type, int64_t number)
+{
+    for (uint32_t i = 0; i < type->count && number >= 0; i++)
+        if (catalog_tag_number(type, i) == number)
+            return &type->parts[i];
     return NULL;
 }
 

@@ -182,9 +182,10 @@ static int convert_typed_no_label(struct convert_typed *t, const struct catalog_
     size_t len = 0;
     uint32_t i = 0;
     for (; i < type->count && len + strlen(type->parts[i].label) + 16 < sizeof labels; i++)
-        len += (size_t)(type->parts[i].label[0] != '\0'
-                            ? snprintf(labels + len, sizeof labels - len, "\"%s\", ", type->parts[i].label)
-                            : snprintf(labels + len, sizeof labels - len, "%" PRIu32 ", ", i));
+        len +=
+            (size_t)(catalog_tag_number(type, i) < 0
+                         ? snprintf(labels + len, sizeof labels - len, "\"%s\", ", type->parts[i].label)
+                         : snprintf(labels + len, sizeof labels - len, "%" PRId64 ", ", catalog_tag_number(type, i)));
     return convert_typed_fail(t, given, "expected one of %s%sgot", labels, i < type->count ? "..., " : "");
 }
 
@@ -309,7 +310,7 @@ static int convert_typed_variant(struct convert_typed *t, const struct catalog_t
     const mesh_reader given = *r;
     const struct catalog_part *part = NULL;
     uint32_t count;
-    uint64_t index = 0;
+    int64_t number = -1;
     mesh_bytes name;
     if (mesh_read_list(r, &count) != MESH_OK || count != 2)
         return convert_typed_is_untagged(t, type, given) ? convert_typed_copy(t, r)
@@ -317,12 +318,12 @@ static int convert_typed_variant(struct convert_typed *t, const struct catalog_t
     const mesh_reader tag = *r;
     if (mesh_read_binary(r, &name) == MESH_OK)
         part = catalog_find_part(type, name);
-    else if (mesh_read_uint(r, &index) == MESH_OK && index < type->count && type->parts[index].label[0] == '\0')
-        part = &type->parts[index];
+    else if (mesh_read_int(r, &number) == MESH_OK)
+        part = catalog_find_numbered(type, number);
     if (part == NULL)
         return convert_typed_in(t, convert_typed_no_label(t, type, tag), "[0]");
     int rc = mesh_put_tuple(t->out, 2);
-    rc = rc ? rc : part->label[0] != '\0' ? mesh_put_atom(t->out, mesh_str(part->label)) : mesh_put_uint(t->out, index);
+    rc = rc ? rc : number < 0 ? mesh_put_atom(t->out, mesh_str(part->label)) : mesh_put_int(t->out, number);
     rc = rc ? rc : convert_typed_in(t, convert_typed_value(t, part->type, r), "[1]");
     return rc ? rc : mesh_read_empty(r);
 }

@@ -52,11 +52,11 @@ static const struct catalog_type *convert_result_named(const struct catalog_type
 {
     const struct catalog_part *part = NULL;
     mesh_bytes name;
-    uint64_t index;
+    int64_t number;
     if (mesh_read_atom(&r, &name) == MESH_OK || mesh_read_binary(&r, &name) == MESH_OK)
         part = catalog_find_part(type, name);
-    else if (mesh_read_uint(&r, &index) == MESH_OK && index < type->count)
-        part = &type->parts[index];
+    else if (mesh_read_int(&r, &number) == MESH_OK)
+        part = catalog_find_numbered(type, number);
     return part != NULL ? part->type : NULL;
 }
 

@@ -135,12 +135,12 @@ static json_t *openapi_parts(struct openapi *o, const struct catalog_type *type,
     json_t *all = json_array();
     for (uint32_t i = first; i < type->count; i++) {
         const char *label = type->parts[i].label;
+        const json_int_t number = catalog_tag_number(type, i);
         json_t *one = openapi_schema(o, type->parts[i].type, is_input);
         if (type->kind == MESH_SHAPE_VARIANT_)
-            one =
-                openapi_fixed_array(label[0] != '\0' ? json_pack("[{ss ss}o]", "type", "string", "const", label, one)
-                                                     : json_pack("[{ss si}o]", "type", "integer", "const", (int)i, one),
-                                    2);
+            one = openapi_fixed_array(number < 0 ? json_pack("[{ss ss}o]", "type", "string", "const", label, one)
+                                                 : json_pack("[{ss sI}o]", "type", "integer", "const", number, one),
+                                      2);
         openapi_append(o, all, one);
     }
     return all;

@@ -51,6 +51,17 @@ void use(mesh::node_ref node, const mesh::actor<cart> &ada) {
 }
 END
 }
+# Prints each misuse of MESH_SAVED_AS.
+wrong_saved_names() {
+    cat <<END
+enum class e { a, b }; MESH_VALUES(e, a, b); MESH_SAVED_AS(e, b, a); MESH_SAVED_AS(e, misspelled, c);
+struct s { void f(); void g(); }; MESH_METHODS(s, f, g); MESH_SAVED_AS(s, g, f);
+using v = std::variant<bool, int, long>; MESH_SAVED_AS(v, (bool), 2); MESH_SAVED_AS(v, (float), x);
+using w = std::variant<int>; MESH_SAVED_AS(w, (0), 01);
+namespace elsewhere { MESH_SAVED_AS(v, (int), y); }
+mesh::value all[] = {e::a, v(), w(), mesh::message_for(&s::f)};
+END
+}
 # module MEMBERS: the module of a class with these members.
 module() {
     echo "struct m { $1 }; mesh::module<m> module(\"M\");"
@@ -90,6 +101,11 @@ END
     actor 'private: static void upgrade_fields(mesh::rest &);' '' '' 'node.add<cart>("Cart")' |
         refused 'public: static void'
     [ $compiler = g++ ] || actor 'int take(item);' '' '' 'ada.call(&cart::take, item{})' | names cart::take 'not listed'
+    wrong_saved_names | refused 'two values have the same saved name'
+    for words in 'two methods have the same' 'two alternatives have the same' 'no such alternative' \
+        'in the namespace of an alternative' 'no leading zero' misspelled; do
+        grep -q "error.*$words" "$dir/said" || { echo "$compiler does not say '$words': $(cat "$dir/said")" && exit 1; }
+    done
     actor 'std::vector<handle> files;' ', files' '' '' | names cart::files 'has no mesh::codec'
     actor 'void open(handle);' '' ', open' 'node.add<cart>("Cart")' | names cart::open 'has no mesh::codec'
 done

@@ -33,6 +33,7 @@ FIELDS: dict[str, list[tuple[Any, str]]] = {
     "single": [(2, "2.0"), (0.5, "0.5")],
     "maybe": [(None, "nil"), ("", '""')],
     "boxed": [({"qty": True}, "%{qty: true}")],
+    "pinned": [([7, 2000], "{7, {2, :second}}")],
     "choice": [(["integer", 1.0], "{:integer, 1}"), ([2, "5"], "{2, 5}"), (7, "{:integer, 7}")],
     "two": [([1.0, 2], "[1, 2]")],
     "unique": [(["b", "a"], '["a", "b"]')],

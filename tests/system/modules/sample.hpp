@@ -9,8 +9,9 @@
 
 namespace chrono = std::chrono;
 
-enum class status { open, paid };
-MESH_VALUES(status, open, paid);
+enum class status { open, settled };
+MESH_VALUES(status, open, settled);
+MESH_SAVED_AS(status, settled, paid);
 
 struct item {
     std::string sku;
@@ -49,6 +50,9 @@ template <> struct mesh::codec<point> : mesh::codec_by<point, std::pair<int, int
     }
 };
 
+using reordered = std::variant<chrono::seconds, chrono::minutes>;
+MESH_SAVED_AS(reordered, (chrono::seconds), 7);
+
 // Each field is set by one request, so that a single method covers them all.
 struct sample {
     std::int64_t wide = 0;
@@ -70,8 +74,9 @@ struct sample {
     chrono::system_clock::time_point when;
     tree nested;
     mesh::kept_term anything;
+    reordered pinned;
 };
 MESH_FIELDS(sample, wide, huge, tiny, single, name, maybe, boxed, choice, two, unique, waits, places, by_number,
-            by_pair, fine, real, when, nested, anything);
+            by_pair, fine, real, when, nested, anything, pinned);
 
 #endif

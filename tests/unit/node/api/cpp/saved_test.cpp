@@ -1,0 +1,185 @@
+// Tests of what keeps saved data readable in C++: saved names, the details of shapes, and trial decoders.
+#include <set>
+
+#include <mesh_test.hpp>
+
+#include "check.hpp"
+
+namespace
+{
+
+namespace charge
+{
+struct created {
+    int cents = 0;
+};
+MESH_FIELDS(created, cents);
+} // namespace charge
+
+namespace refund
+{
+struct created {
+    int cents = 0;
+    mesh::rest rest;
+};
+MESH_FIELDS(created, cents, rest);
+} // namespace refund
+
+struct voucher {
+};
+MESH_FIELDS(voucher);
+MESH_SAVED_AS(voucher, coupon);
+
+enum class phase { open, settled, ended, nil };
+MESH_VALUES(phase, open, settled, ended, nil);
+MESH_SAVED_AS(phase, settled, paid);
+MESH_SAVED_AS(phase, ended, EOF);
+
+class till
+{
+  public:
+    void deposit(float amount)
+    {
+        total_ += amount;
+    }
+    float total() const
+    {
+        return total_;
+    }
+
+  private:
+    float total_ = 0;
+    friend MESH_FIELDS(till, total_);
+    friend MESH_SAVED_AS(till, total_, sum);
+};
+MESH_METHODS(till, deposit, total);
+MESH_SAVED_AS(till, deposit, add);
+
+struct untyped {
+    charge::created snapshot(mesh::process &) const
+    {
+        return {};
+    }
+    void restore(mesh::process &, mesh::term)
+    {
+    }
+};
+
+template <class T, class = long> struct box;
+template <phase, unsigned long, class> struct mixed;
+
+} // namespace
+
+using swapped = std::variant<refund::created, charge::created>;
+MESH_SAVED_AS(swapped, (refund::created), 1);
+using extended = std::variant<charge::created, refund::created, voucher>;
+MESH_SAVED_AS(extended, (refund::created), created);
+using plain = std::variant<long, int, int, std::pair<int, int>, voucher>;
+MESH_SAVED_AS(plain, (long), 1);
+MESH_SAVED_AS(plain, (2), other);
+MESH_SAVED_AS(plain, (std::pair<int, int>), point);
+MESH_SAVED_AS(plain, (voucher), gift);
+
+namespace
+{
+
+std::string text_of(const mesh::value &value)
+{
+    char text[200];
+    return mesh_inspect_text(value.view(), text, sizeof text);
+}
+
+mesh::kept_term parsed(std::string_view text)
+{
+    mesh::buffer out;
+    mesh::check(mesh_parse(text.data(), text.size(), &out, nullptr));
+    return mesh::kept_term(out.view());
+}
+
+template <class T> T reread(const mesh::value &value)
+{
+    return mesh::from_saved<T>(value.view());
+}
+
+template <class V> void check_tag(const V &value, const char *text)
+{
+    CHECK_TEXT(text_of(value), text);
+    CHECK(reread<V>(value).index() == value.index());
+}
+
+void saved_names()
+{
+    CHECK_TEXT(text_of(std::tuple(phase::open, phase::settled, phase::ended, till())),
+               "{:open, :paid, :EOF, %{sum: 0.0}}");
+    CHECK(reread<phase>(mesh::atom("paid")) == phase::settled);
+    CHECK(error_of([] { reread<phase>(mesh::atom("settled")); }) == MESH_ENOMATCH);
+    CHECK_TEXT(text_of(mesh::message_for(&till::deposit, 2.0F)), "{:add, 2.0}");
+
+    using original = std::variant<charge::created, refund::created>;
+    check_tag(original(refund::created()), "{1, %{cents: 0}}");
+    check_tag(swapped(refund::created()), "{1, %{cents: 0}}");
+    check_tag(original(charge::created()), "{:created, %{cents: 0}}");
+    check_tag(swapped(charge::created()), "{:created, %{cents: 0}}");
+    check_tag(extended(refund::created()), "{:created, %{cents: 0}}");
+    check_tag(extended(charge::created()), "{0, %{cents: 0}}");
+    check_tag(extended(voucher()), "{:coupon, %{}}");
+    check_tag(plain(5L), "{1, 5}");
+    check_tag(plain(std::in_place_index<1>, 5), "{:integer, 5}");
+    check_tag(plain(std::in_place_index<2>, 5), "{:other, 5}");
+    check_tag(plain(std::pair(1, 2)), "{:point, {1, 2}}");
+    check_tag(plain(voucher()), "{:gift, %{}}");
+    for (const char *unknown : {"{0, 5}", "{2, 5}", "{18446744073709551615, 5}"})
+        CHECK(error_of([&] { reread<plain>(parsed(unknown)); }) == MESH_ENOMATCH);
+}
+
+template <class T> const mesh_shape_details &details_of()
+{
+    return mesh::detail::shaped<T>::value.details;
+}
+
+void details()
+{
+    using mesh::detail::qualified_name;
+    CHECK_TEXT(details_of<swapped>().alternatives[0], "refund::created");
+    CHECK_TEXT(details_of<phase>().declared[1], "settled");
+    CHECK_TEXT(qualified_name<box<std::vector<std::string>>>::value.text, "box<std::vector<std::string>,int64_t>");
+    CHECK_TEXT((qualified_name<mixed<phase::open, 5, unsigned short>>::value.text), "mixed<phase::open,5,uint16_t>");
+    CHECK_TEXT(qualified_name<std::chrono::minutes>::value.text, "std::chrono::duration<int64_t,std::ratio<60>>");
+    CHECK(details_of<float>().flags == MESH_SHAPE_SINGLE_ && details_of<double>().flags == 0);
+    CHECK(details_of<refund::created>().flags == MESH_SHAPE_KEEPS_ && details_of<charge::created>().flags == 0);
+    CHECK(details_of<std::multiset<int>>().flags == MESH_SHAPE_REPEATS_ && details_of<std::set<int>>().flags == 0);
+    CHECK(details_of<mesh_pid>().flags == MESH_SHAPE_HAND_WRITTEN_ && details_of<mesh::kept_term>().flags == 0);
+    CHECK(details_of<std::chrono::system_clock::time_point>().flags == MESH_SHAPE_SYSTEM_CLOCK_);
+}
+
+const mesh_module_details &saved_by(const mesh_module &module)
+{
+    return *static_cast<const mesh::detail::detailed_shape *>(module.shape)->details.module;
+}
+
+std::string tried(mesh_trial_fn trial, const char *text)
+{
+    mesh_reason why;
+    return trial(parsed(text).view(), &why) == MESH_OK ? "ok" : why.text;
+}
+
+void trials()
+{
+    const mesh_module_details saved = saved_by(mesh::typed_module<till>("Till"));
+    CHECK_TEXT(tried(saved.try_state, "%{sum: 1.5, later: 1}"), "ok");
+    CHECK_TEXT(tried(saved.try_state, "%{sum: :x}"), "sum: expected float, got :x");
+    CHECK_TEXT(tried(saved.try_message, "{:add, 1.5}"), "ok");
+    CHECK_TEXT(tried(saved.try_message, "{:add, :x}"), "argument 1: expected float, got :x");
+    CHECK_TEXT(tried(saved.try_message, "{:deposit, 1.5}"), "unknown method");
+    CHECK_TEXT(saved_by(mesh::module<untyped>("Untyped")).state->name, "created");
+}
+
+} // namespace
+
+int main()
+{
+    saved_names();
+    details();
+    trials();
+    return failures != 0;
+}
