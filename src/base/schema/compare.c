@@ -170,18 +170,22 @@ static void compare_opaque(struct comparison *c, const struct catalog_type *save
         compare_report_change(c, SCHEMA_UNCHECKED, "only the saved values can tell whether they fit");
 }
 
+static bool compare_shares_label(struct comparison *c, const struct catalog_type *a, const struct catalog_type *b)
+{
+    for (uint32_t i = 0; i < a->count && compare_spend(c, b->count + 1); i++)
+        if (catalog_find_part(b, mesh_str(a->parts[i].label)) != NULL)
+            return true;
+    return false;
+}
+
 /* A scalar without a tag becomes the first alternative that reads it. */
 static void compare_untagged(struct comparison *c, const struct catalog_type *saved, const struct catalog_type *next)
 {
     const struct catalog_type *first = NULL, *own = NULL;
     for (uint32_t i = 0; i < next->count && fit_plain(saved)->kind <= MESH_SHAPE_ENUM_ && own == NULL; i++) {
         const struct catalog_type *type = catalog_unwrap(next->parts[i].type);
-        bool reads = fit_of(saved, type) != FIT_NONE;
-        if (saved->kind == MESH_SHAPE_ENUM_ && type->kind == MESH_SHAPE_ENUM_) {
-            reads = false;
-            for (uint32_t j = 0; j < saved->count && !reads && compare_spend(c, type->count + 1); j++)
-                reads = catalog_find_part(type, mesh_str(saved->parts[j].label)) != NULL;
-        }
+        const bool are_enums = saved->kind == MESH_SHAPE_ENUM_ && type->kind == MESH_SHAPE_ENUM_;
+        const bool reads = are_enums ? compare_shares_label(c, saved, type) : fit_of(saved, type) != FIT_NONE;
         first = first == NULL && reads ? type : first;
         own = reads && schema_hash(type) == schema_hash(saved) ? type : NULL;
     }
@@ -192,20 +196,23 @@ static void compare_untagged(struct comparison *c, const struct catalog_type *sa
         compare_report(c, SCHEMA_MISREADS, NULL, "saved values have no tag, and are read as an earlier alternative");
     } else {
         compare_report_change(c, SCHEMA_ONE_WAY, COMPARE_OLDER_REFUSES);
-        compare_queue(c, &(struct catalog_part){.type = (struct catalog_type *)saved}, first, "%s", "")->place =
-            c->at->place;
+        const struct catalog_part itself = {.type = (struct catalog_type *)saved};
+        compare_queue(c, &itself, first, "%s", "")->place = c->at->place;
     }
 }
 
 /* Returns whether positions have exchanged their types, and each reads what the other wrote. */
-static bool compare_is_reordered(const struct catalog_type *saved, const struct catalog_type *next)
+static bool compare_is_reordered(struct comparison *c, const struct catalog_type *saved,
+                                 const struct catalog_type *next)
 {
     uint64_t balance = 0;
     bool has_moved = false;
     for (uint32_t i = 0; i < saved->count; i++) {
         const struct catalog_type *was = catalog_unwrap(saved->parts[i].type),
                                   *is = catalog_unwrap(next->parts[i].type);
-        if (fit_of(was, is) == FIT_NONE)
+        const bool needs_names =
+            FIT_IS(is, STRUCT, ENUM) && was->kind == is->kind && was->count > 0 && !(is->flags & MESH_SHAPE_KEEPS_);
+        if (fit_of(was, is) == FIT_NONE || (needs_names && !compare_shares_label(c, was, is)))
             return false;
         has_moved |= schema_hash(was) != schema_hash(is);
         balance += schema_hash(was) - schema_hash(is);
@@ -233,7 +240,7 @@ static void compare_elements(struct comparison *c, const struct catalog_type *sa
         for (uint32_t i = 0; i < saved->count; i++)
             if (saved->parts[i].declared[0] != '\0')
                 compare_queue(c, &saved->parts[i], next->parts[1].type, ".%s", saved->parts[i].label);
-    } else if (FIT_IS(next, TUPLE, METHOD) && is_same && compare_is_reordered(saved, next)) {
+    } else if (FIT_IS(next, TUPLE, METHOD) && is_same && compare_is_reordered(c, saved, next)) {
         reason_write(&c->remedy, "restore their order");
         compare_report(c, SCHEMA_MISREADS, NULL, "its types have changed places, so each reads the values of another");
     } else if (FIT_IS(next, TUPLE, METHOD)) {
@@ -254,6 +261,8 @@ static void compare_values(struct comparison *c, const struct catalog_type *save
         compare_report_change(c, fit == FIT_ALL ? SCHEMA_ORPHANS : SCHEMA_UNREADABLE,
                               fit == FIT_ALL ? "saved lists lose their order"
                                              : "saved lists lose their order, and those with duplicates are refused");
+    else if (fit == FIT_SOME && next->flags & MESH_SHAPE_SINGLE_ && c->saved.id.kind == SCHEMA_METHOD)
+        compare_report_change(c, SCHEMA_ORPHANS, "saved values are rounded");
     else if (fit != FIT_ALL)
         compare_report_change(c, SCHEMA_UNREADABLE,
                               fit == FIT_NONE ? "saved values are refused"

@@ -179,7 +179,7 @@ static unsigned compare_likeness(const struct catalog_part *a, const struct cata
     unsigned shared = 0;
     for (size_t i = strlen(x), j = strlen(y); i > 0 && j > 0 && x[--i] == y[--j];)
         shared += x[i] != ':' && (i == 0 || x[i - 1] == ':') && (j == 0 || y[j - 1] == ':');
-    return shared;
+    return a->type->kind == b->type->kind ? shared : 0;
 }
 
 /* Returns the alternative that is most like `writer`, unless it is as much like the one that had its tag. */
@@ -197,13 +197,40 @@ static const struct catalog_part *compare_counterpart(const struct compare_pair 
     return best;
 }
 
+/* A type that occurs twice is selected by its position. */
 static void compare_suggest_tag(struct comparison *c, const struct catalog_part *p, const char *tag)
 {
-    if (p->type->name[0] != '\0' && !isdigit((unsigned char)tag[0]))
-        reason_write(&c->remedy, "write `MESH_SAVED_AS(%s, %s);`", p->type->name, tag);
+    char position[COMPARE_TAG_BYTES];
+    const bool is_repeated = compare_declared(c->at->next, p->declared) != p;
+    (void)snprintf(position, sizeof position, "%u", (unsigned)(p - c->at->next->parts));
+    if (p->type->name[0] != '\0' && strchr(p->declared, ',') == NULL && !isdigit((unsigned char)tag[0]))
+        reason_write(&c->remedy, "write `MESH_SAVED_AS(%s, %s);`", p->declared, tag);
     else
-        reason_write(&c->remedy, "write `MESH_SAVED_AS(V, (%s), %s);`, where V is an alias of the variant", p->declared,
-                     tag);
+        reason_write(&c->remedy, "write `MESH_SAVED_AS(V, (%s), %s);`, where V is an alias of the variant",
+                     is_repeated ? position : p->declared, tag);
+}
+
+/* Judges a tag that has passed to another type. If a new namesake could have had it too, only their order chose. */
+static void compare_renamed(struct comparison *c, const struct catalog_part *writer, const struct catalog_part *reader,
+                            const char *tag, const bool *is_new)
+{
+    const unsigned likeness = compare_likeness(writer, reader);
+    c->loses_facts |= likeness < COMPARE_SAME_TYPE;
+    if (likeness >= COMPARE_SAME_TYPE || writer->type->name[0] == '\0' || (likeness == 0 && reader->label[0] != '\0'))
+        return;
+    for (uint32_t i = 0; i < c->at->next->count && likeness > 0; i++) {
+        const struct catalog_part *rival = &c->at->next->parts[i];
+        if (is_new[i] && rival->label[0] == '\0' && compare_likeness(writer, rival) == likeness) {
+            reason_write(&c->remedy,
+                         "write `MESH_SAVED_AS(TYPE, %s);` for the former %s, and another tag for the other", tag,
+                         writer->declared);
+            compare_report(c, SCHEMA_MISREADS, tag, "values of %s are read as %s, but may be %s", writer->declared,
+                           reader->declared, rival->declared);
+            return;
+        }
+    }
+    compare_report(c, SCHEMA_UNCHECKED, tag, "values of %s are read as %s, which is right if it was renamed",
+                   writer->declared, reader->declared);
 }
 
 static void compare_alternative(struct comparison *c, const struct catalog_part *writer, bool *is_new)
@@ -214,7 +241,9 @@ static void compare_alternative(struct comparison *c, const struct catalog_part 
     const struct catalog_part *reader = compare_tagged(next, tag), *heir = compare_counterpart(c->at, writer, reader);
     if (heir != reader) {
         compare_suggest_tag(c, heir, tag);
-        compare_report(c, SCHEMA_MISREADS, tag, "%s now has the tag %s, so its saved values are %s%s", heir->declared,
+        const bool is_convertible = reader == NULL && c->at->mode == COMPARE_CONVERTED;
+        compare_report(c, is_convertible ? SCHEMA_UNREADABLE : SCHEMA_MISREADS, tag,
+                       "%s now has the tag %s, so its saved values are %s%s", heir->declared,
                        compare_tag(next, heir, new_index), reader != NULL ? "read as " : "not recognized",
                        reader != NULL ? reader->declared : "");
     } else if (reader == NULL) {
@@ -226,11 +255,7 @@ static void compare_alternative(struct comparison *c, const struct catalog_part 
         compare_report(c, SCHEMA_UNREADABLE, tag, "%s is gone%s%s%s, so its saved values are refused", writer->declared,
                        heir != NULL ? " and " : "", heir != NULL ? heir->declared : "", heir != NULL ? " is new" : "");
     } else {
-        const unsigned likeness = compare_likeness(writer, reader);
-        c->loses_facts |= likeness < COMPARE_SAME_TYPE;
-        if (writer->type->name[0] != '\0' && (likeness == 1 || (likeness == 0 && reader->label[0] == '\0')))
-            compare_report(c, SCHEMA_UNCHECKED, tag, "values of %s are read as %s, which is right if it was renamed",
-                           writer->declared, reader->declared);
+        compare_renamed(c, writer, reader, tag, is_new);
         if (reader->label[0] == '\0' && c->advises) {
             compare_suggest_tag(c, reader, tag);
             compare_report(c, SCHEMA_ADVICE, tag, "the tag of %s depends on the order of the alternatives",

@@ -21,40 +21,64 @@ mesh_term schema_find(mesh_term schema, enum schema_kind kind, mesh_bytes name)
     return (mesh_term){0};
 }
 
-/* Reports that the schema `next` lacks the part c->saved of the list `saved`. A new part of the same types may be it.
- */
+static bool schema_have_same_types(const struct schema_part *a, const struct schema_part *b)
+{
+    return a->version == b->version && mesh_term_equal(a->encoded_types, b->encoded_types);
+}
+
+/* What a schema says about a part that it lacks. */
+struct schema_survey {
+    uint32_t flags;      /* of all its parts */
+    mesh_reason owner;   /* the module's class */
+    mesh_reason heir;    /* a new part of the same types */
+    mesh_reason dropped; /* the arguments of its MESH_DROPPED_TABLES, each after a comma */
+};
+
+#define SCHEMA_PRINTED(bytes) (int)(bytes).len, (bytes).len > 0 ? (const char *)(bytes).data : ""
+
+static void schema_survey(const struct schema_part *gone, mesh_term saved, mesh_term next, struct schema_survey *out)
+{
+    struct schema_part part;
+    mesh_term item;
+    mesh_bytes name;
+    struct item_cursor at = items_of(next);
+    *out = (struct schema_survey){.flags = next.len > 0 && at.left == 0 ? SCHEMA_IN_C | SCHEMA_OWN_HANDLERS : 0,
+                                  .owner = {"CLASS"}};
+    while (items_next(&at, &item) && schema_part_open(&part, item)) {
+        out->flags |= part.flags;
+        if (part.id.is_dropped)
+            reason_write(&out->dropped, "%s, \"%.*s\"", out->dropped.text, SCHEMA_PRINTED(part.id.name));
+        else if (part.id.kind == SCHEMA_STATE && !(part.flags & SCHEMA_OWN_RESTORE) &&
+                 mesh_match(part.encoded_types, "[[_, ~b | _] | _]", &name) == MESH_OK)
+            reason_write(&out->owner, "%.*s", SCHEMA_PRINTED(name));
+        else if (part.id.kind == gone->id.kind && out->heir.text[0] == '\0' && schema_have_same_types(&part, gone) &&
+                 schema_find(saved, part.id.kind, part.id.name).len == 0)
+            reason_write(&out->heir, "%.*s", SCHEMA_PRINTED(part.id.name));
+    }
+}
+
 static void schema_report_gone(struct comparison *c, mesh_term saved, mesh_term next)
 {
     const struct schema_id *id = &c->saved.id;
-    const int len = (int)id->name.len;
-    const char *name = id->name.data;
-    mesh_reason heir = {""};
-    struct schema_part part;
-    mesh_term item;
-    struct item_cursor at = items_of(next);
-    uint32_t flags = next.len > 0 && at.left == 0 ? SCHEMA_IN_C | SCHEMA_OWN_HANDLERS : 0;
-    while (items_next(&at, &item) && schema_part_open(&part, item)) {
-        flags |= part.flags;
-        if (part.id.kind == id->kind && mesh_term_equal(part.encoded_types, c->saved.encoded_types) &&
-            heir.text[0] == '\0' && schema_find(saved, id->kind, part.id.name).len == 0)
-            reason_write(&heir, "%.*s", (int)part.id.name.len, (const char *)part.id.name.data);
-    }
-    const bool is_table = id->kind == SCHEMA_TABLE, has_heir = heir.text[0] != '\0';
-    if (id->kind == SCHEMA_STATE || flags & (is_table ? SCHEMA_IN_C | SCHEMA_OLD_BINARY : SCHEMA_OWN_HANDLERS)) {
+    struct schema_survey found;
+    schema_survey(&c->saved, saved, next, &found);
+    const bool is_table = id->kind == SCHEMA_TABLE, has_heir = found.heir.text[0] != '\0';
+    if (id->kind == SCHEMA_STATE || found.flags & (is_table ? SCHEMA_IN_C | SCHEMA_OLD_BINARY : SCHEMA_OWN_HANDLERS)) {
         compare_report(c, SCHEMA_UNCHECKED, NULL,
                        "the new build does not describe it, so only its own code can read it");
         return;
     }
     if (is_table)
         reason_write(&c->remedy,
-                     "keep a table named \"%.*s\" in MESH_TABLES, or write `MESH_DROPPED_TABLES(CLASS, \"%.*s\");`",
-                     len, name, len, name);
+                     "keep a table of that name in MESH_TABLES, or write `MESH_DROPPED_TABLES(%s%s, \"%.*s\");`",
+                     found.owner.text, found.dropped.text, SCHEMA_PRINTED(id->name));
     else if (has_heir)
-        reason_write(&c->remedy, "write `MESH_SAVED_AS(CLASS, %s, %.*s);`", heir.text, len, name);
+        reason_write(&c->remedy, "write `MESH_SAVED_AS(%s, %s, %.*s);`", found.owner.text, found.heir.text,
+                     SCHEMA_PRINTED(id->name));
     else
         reason_write(&c->remedy, "keep the method until they are delivered");
-    compare_report(c, is_table ? SCHEMA_ORPHANS : SCHEMA_UNREADABLE, NULL, "%.*s is gone%s%s%s, so its saved %s", len,
-                   name, has_heir ? " and " : "", heir.text, has_heir ? " is new" : "",
+    compare_report(c, is_table ? SCHEMA_ORPHANS : SCHEMA_UNREADABLE, NULL, "%.*s is gone%s%s%s, so its saved %s",
+                   SCHEMA_PRINTED(id->name), has_heir ? " and " : "", found.heir.text, has_heir ? " is new" : "",
                    is_table ? "rows are no longer read" : "posts and reminders are refused");
 }
 
@@ -106,7 +130,7 @@ bool schema_subsumes(mesh_term next, mesh_term saved)
     if (!schema_part_open(&c.saved, saved) || !schema_part_open(&c.next, next) || c.saved.id.kind != c.next.id.kind ||
         !bytes_equal(c.saved.id.name, c.next.id.name) || (c.saved.id.is_listed && !c.next.id.is_listed))
         return false;
-    if (!mesh_term_equal(c.saved.encoded_types, c.next.encoded_types))
+    if (!schema_have_same_types(&c.saved, &c.next))
         compare_walk(&c);
     return !c.loses_facts;
 }
@@ -116,8 +140,7 @@ bool schema_subsumes(mesh_term next, mesh_term saved)
 const char *schema_path(const struct schema_id *id, char *text, size_t size)
 {
     static const char *const roots[] = {"state", "methods.", "tables."};
-    (void)snprintf(text, size, "%s%.*s", roots[id->kind], (int)id->name.len,
-                   id->name.len > 0 ? (const char *)id->name.data : "");
+    (void)snprintf(text, size, "%s%.*s", roots[id->kind], SCHEMA_PRINTED(id->name));
     return text;
 }
 
