@@ -1,0 +1,342 @@
+// Tests of the store's records of schemas: builds with different types start on one store, in turn or side by side.
+#include <mesh_test.hpp>
+
+#include "unit/node/api/cpp/check.hpp"
+
+extern "C" {
+#include "simulated/kit/schemas_store.h"
+#include "support/logged.h"
+}
+
+using namespace std::chrono_literals;
+
+namespace
+{
+
+// Each order of the alternatives reads the other's data as the wrong one.
+using right = std::variant<std::int64_t, std::int32_t>;
+using wrong = std::variant<std::int32_t, std::int64_t>;
+
+#define TILL(till, State, Argument, Key)                                                                               \
+    struct till {                                                                                                      \
+        State last{};                                                                                                  \
+        int paid = 0;                                                                                                  \
+        bool repeats = false;                                                                                          \
+        int get() const                                                                                                \
+        {                                                                                                              \
+            return paid;                                                                                               \
+        }                                                                                                              \
+        void pay(Argument)                                                                                             \
+        {                                                                                                              \
+            paid++;                                                                                                    \
+        }                                                                                                              \
+        void remind(mesh::process &self)                                                                               \
+        {                                                                                                              \
+            self.remind(1min, &till::pay, Argument());                                                                 \
+        }                                                                                                              \
+        void repeat(mesh::process &self)                                                                               \
+        {                                                                                                              \
+            repeats = true;                                                                                            \
+            after_restore(self);                                                                                       \
+        }                                                                                                              \
+        void post(mesh::process &self)                                                                                 \
+        {                                                                                                              \
+            post_later(self);                                                                                          \
+        }                                                                                                              \
+        int put(const std::string &name)                                                                               \
+        {                                                                                                              \
+            mesh::table<Key, int>(name.c_str()).put(Key(1), 1);                                                        \
+            return ++paid;                                                                                             \
+        }                                                                                                              \
+        void put_later(mesh::process &self)                                                                            \
+        {                                                                                                              \
+            self.remind(1min, &till::put, std::string("rows"));                                                        \
+        }                                                                                                              \
+        void after_restore(mesh::process &self)                                                                        \
+        {                                                                                                              \
+            if (repeats)                                                                                               \
+                self.remind(mesh::every(1h), &till::pay, Argument());                                                  \
+        }                                                                                                              \
+    };                                                                                                                 \
+    MESH_FIELDS(till, last, paid, repeats);                                                                            \
+    MESH_METHODS(till, get, pay, remind, repeat, post, put, put_later)
+
+// The post waits until a node has the capability.
+void post_later(mesh::process &self)
+{
+    mesh_request request{};
+    const mesh::value message = std::tuple(mesh::atom("pay"), right());
+    request.capability = "later";
+    request.module = "Till";
+    request.id = mesh_str("a");
+    request.payload = message.view();
+    mesh::check(mesh_post(self.get(), &request));
+}
+
+TILL(first, right, right, std::chrono::seconds);
+TILL(other_state, wrong, right, std::chrono::seconds);
+TILL(other_parts, right, wrong, std::chrono::minutes);
+TILL(unreadable, std::string, right, std::chrono::seconds);
+
+struct lab {
+    explicit lab(bool is_database) : is_database(is_database)
+    {
+        logged_clear();
+        mesh_test_begin(1);
+    }
+    ~lab()
+    {
+        mesh_test_end();
+        lab_close_stores();
+    }
+    void start(const mesh_module &module)
+    {
+        mesh::node_options options{};
+        options.log = logged_sink;
+        options.log_level = MESH_LOG_INFO;
+        options.store = lab_open_store(is_database);
+        mesh::check(mesh_node_start(&options, &node));
+        *lab_failing_loads() = std::exchange(failing_loads, 0);
+        mesh::check(mesh_register_module(node, &module));
+        mesh_test_settle();
+        mesh::check(mesh_register_capability(node, "shop", nullptr));
+    }
+    template <class T> void start()
+    {
+        start(durable ? mesh::typed_module<T>("Till", mesh::durable) : mesh::typed_module<T>("Till"));
+    }
+    template <class T> void restart()
+    {
+        mesh::check(mesh_node_stop(node));
+        logged_clear();
+        start<T>();
+    }
+    std::string call(const std::string &message, const char *id = "a", const char *capability = "shop") const
+    {
+        return mesh_test_call(node, capability, "Till", id, message.c_str());
+    }
+
+    bool is_database, durable = true;
+    std::uint32_t failing_loads = 0;
+    mesh_node *node = nullptr;
+};
+
+void a_misread_state_is_refused_and_kept()
+{
+    for (int variant = 0; variant < 4; variant++) {
+        lab l(variant & 1);
+        l.durable = variant & 2;
+        l.start<first>();
+        CHECK(l.call("{:pay, {0, 1}}") == ":ok");
+        l.restart<other_state>();
+        assert_logged("ERROR changed types would misread saved data change=\"misreads: Till state.last*");
+        CHECK(l.call(":get") == "MESH_EINIT" && l.call(":get", "new") == "MESH_EINIT");
+        assert_logged("ERROR access to saved data refused change=\"misreads: Till state.last*");
+        CHECK(mesh::node_ref(l.node).stats().schema_refusals == 2);
+        l.restart<unreadable>();
+        assert_logged("WARN changed types do not read all saved data change=\"unreadable: Till state.last*");
+        CHECK(l.call(":get") == "MESH_EINIT");
+        l.restart<first>();
+        CHECK(l.call(":get") == "1" && lab_count_records() == 1 && logged_count("*change=*") == 0);
+    }
+}
+
+struct boxed {
+    int size = 0;
+};
+MESH_FIELDS(boxed, size);
+struct labeled {
+    int size = 0, label = 0;
+};
+MESH_FIELDS(labeled, size, label);
+
+template <class State> struct holder {
+    State last{};
+    int get() const
+    {
+        return 0;
+    }
+    friend MESH_FIELDS(holder, last);
+    friend MESH_METHODS(holder, get);
+};
+
+struct bare {
+    int other = 0;
+    int get() const
+    {
+        return 0;
+    }
+};
+MESH_FIELDS(bare, other);
+MESH_METHODS(bare, get);
+
+void a_record_stays_until_a_later_one_subsumes_it()
+{
+    lab l(false);
+    l.start<holder<boxed>>();
+    CHECK(lab_count_commits() == 0 && l.call(":get") == "0");
+    l.restart<holder<labeled>>();
+    assert_logged("INFO types of saved data have changed change=\"one-way: Till state.last*");
+    CHECK(l.call(":get") == "0" && lab_count_records() == 1);
+    l.restart<holder<boxed>>();
+    assert_logged("WARN changed types do not read all saved data *");
+}
+
+void a_build_in_between_hides_no_misread()
+{
+    lab l(false);
+    l.start<first>();
+    CHECK(l.call(":get") == "0");
+    l.restart<bare>();
+    CHECK(l.call(":get") == "0");
+    l.restart<other_state>();
+    CHECK(l.call(":get") == "MESH_EINIT");
+}
+
+void misread_messages_wait_for_the_right_build()
+{
+    for (const bool is_database : {false, true}) {
+        lab l(is_database);
+        l.start<first>();
+        CHECK(l.call(":remind") == ":ok" && l.call(":repeat", "b") == ":ok" && l.call(":post") == ":ok");
+        l.restart<other_parts>();
+        assert_logged("ERROR changed types would misread saved data change=\"misreads: Till methods.pay*");
+        mesh::check(mesh_register_capability(l.node, "later", nullptr));
+        CHECK(l.call(":remind", "c") == "MESH_ECRASHED" && l.call("{:pay, {0, 1}}", "d") == ":ok");
+        mesh_test_advance(70 * 60000);
+        CHECK(l.call(":get") == "0" && l.call(":get", "b") == "0" && l.call(":get", "a", "later") == "0");
+        l.restart<first>();
+        mesh::check(mesh_register_capability(l.node, "later", nullptr));
+        mesh_test_advance(2 * 60000);
+        CHECK(l.call(":get") == "1" && l.call(":get", "b") == "1" && l.call(":get", "a", "later") == "1");
+    }
+}
+
+void a_method_without_saved_messages_may_change()
+{
+    for (const bool is_database : {false, true}) {
+        lab l(is_database);
+        l.start<first>();
+        CHECK(l.call(":remind") == ":ok");
+        mesh_test_advance(61000);
+        l.restart<other_parts>();
+        CHECK(l.call(":remind") == ":ok");
+        mesh_test_advance(61000);
+        CHECK(l.call(":get") == "2" && lab_count_records() == 2 && logged_count("*change=*") == 0);
+    }
+}
+
+void a_refused_table_uses_up_no_attempts()
+{
+    lab l(true);
+    l.start<first>();
+    CHECK(l.call("{:put, \"rows\"}") == "1" && l.call(":put_later") == ":ok");
+    l.restart<other_parts>();
+    CHECK(l.call("{:put, \"rows\"}") == "MESH_ECRASHED" && l.call("{:put, \"more\"}") == "2");
+    mesh_test_advance(10 * 60000);
+    CHECK(mesh::node_ref(l.node).stats().failed_attempts == 0);
+    l.restart<first>();
+    mesh_test_advance(60000);
+    CHECK(l.call(":get") == "3");
+}
+
+void the_names_of_unlisted_tables_are_bounded()
+{
+    lab l(false);
+    l.start<first>();
+    for (int i = 1; i <= 260; i++)
+        CHECK(l.call("{:put, \"t" + std::to_string(i) + "\"}") == std::to_string(i));
+    CHECK(lab_count_records() == 257);
+    l.restart<first>();
+    CHECK(l.call("{:put, \"late\"}") == "261" && lab_count_records() == 257);
+    lab_retire_table("t1");
+    mesh_test_advance(1000);
+    CHECK(lab_count_records() == 256 && l.call("{:put, \"late\"}", "b") == "1" && lab_count_records() == 257);
+    lab_note_recovery(l.node);
+}
+
+void only_one_of_two_racing_builds_writes_until_an_accept()
+{
+    lab l(true);
+    l.start<other_state>();
+    mesh_node *loser = l.node;
+    mesh::node_ref(loser).get<other_state>("shop", "b").cast(&other_state::get);
+    lab_delay_commits();
+    mesh_test_settle();
+    l.start<first>();
+    CHECK(l.call(":get") == "0");
+    mesh_node *winner = std::exchange(l.node, loser);
+    mesh_test_advance(10000);
+    CHECK(mesh::node_ref(loser).stats().schema_refusals > 0 && lab_count_records() == 1 && !lab_has_state("b"));
+    const mesh_module next = mesh::typed_module<other_state>("Till");
+    lab_accept_state(&next);
+    mesh_test_advance(1000);
+    CHECK(l.call(":get", "b") == "0");
+    l.node = winner;
+    CHECK(l.call(":get", "c") == "MESH_EINIT");
+}
+
+// lab_open_store checks at every save that the record is there.
+void a_failing_store_only_delays_the_record()
+{
+    for (int variant = 0; variant < 4; variant++) {
+        lab l(variant & 1);
+        l.durable = variant & 2;
+        l.start<first>();
+        lab_delay_commits();
+        CHECK(l.call("{:pay, {0, 1}}") == (l.durable ? "MESH_ETIMEOUT" : ":ok"));
+        CHECK(lab_count_records() == 0);
+        mesh_test_advance(30000);
+        CHECK(l.call("{:pay, {0, 1}}", "b") == ":ok");
+        l.failing_loads = 1;
+        l.restart<other_state>();
+        CHECK(logged_count("*change=*") == 0 && l.call(":get", "b") == "MESH_EINIT");
+        mesh_test_settle();
+        assert_logged("ERROR changed types would misread saved data *");
+    }
+}
+
+void a_damaged_record_is_skipped()
+{
+    lab l(false);
+    l.start<first>();
+    CHECK(l.call(":get") == "0");
+    lab_damage_record();
+    l.restart<first>();
+    assert_logged("WARN ignoring invalid schema records in the store module=Till records=1");
+    CHECK(l.call(":get") == "0" && lab_count_records() == 1);
+}
+
+struct stateless {
+    int get() const
+    {
+        return 0;
+    }
+};
+MESH_METHODS(stateless, get);
+
+void a_module_that_saves_nothing_leaves_the_store_alone()
+{
+    lab l(false);
+    l.failing_loads = 1;
+    l.start(mesh::typed_module<stateless>("Till"));
+    CHECK(l.call(":get") == "0" && *lab_failing_loads() == 1 && lab_count_commits() == 0);
+}
+
+} // namespace
+
+int main()
+{
+    a_misread_state_is_refused_and_kept();
+    a_record_stays_until_a_later_one_subsumes_it();
+    a_build_in_between_hides_no_misread();
+    misread_messages_wait_for_the_right_build();
+    a_method_without_saved_messages_may_change();
+    a_refused_table_uses_up_no_attempts();
+    the_names_of_unlisted_tables_are_bounded();
+    only_one_of_two_racing_builds_writes_until_an_accept();
+    a_failing_store_only_delays_the_record();
+    a_damaged_record_is_skipped();
+    a_module_that_saves_nothing_leaves_the_store_alone();
+    return failures != 0;
+}
