@@ -137,6 +137,13 @@ groups:
           summary: Snapshots were not saved, or were dropped
           runbook: docs/runbook.md#meshstatelost
 
+      - alert: MeshTypesRefused
+        expr: increase(mesh_schema_refusals_total[15m]) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: A build's types would misread saved data
+          runbook: docs/runbook.md#meshtypesrefused
+
       - alert: MeshLettersStuck
         expr: max by (job, kind) (mesh_letters_oldest_seconds{kind!="dead"}) > 300
         for: 5m

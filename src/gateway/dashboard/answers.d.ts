@@ -12,6 +12,7 @@ type Times = [ns: number, count: number][];
 type Stats = Record<"calls" | "timeouts" | "busy" | "refused" | "crashes" | "processes", number> & {
     cluster: {held: number};
     errors?: number;
+    schema_refusals?: number;
     call_times?: Times;
     handler_times?: Times;
     health?: {

@@ -61,6 +61,13 @@ function ofStore({node, value}, health) {
     return [{...common, kind, level: "error", what: `${what} Calls to durable processes wait.`}];
 }
 
+/** @param {Answer<Stats>} answer @returns {Finding[]} */
+function ofTypes({node, value}) {
+    if (!value?.schema_refusals) return [];
+    const what = `Has refused ${counted(value.schema_refusals, "time")} since its start to misread saved data.`;
+    return [{kind: "types changed", level: "error", who: nodeCell(node), what, screen: "Log"}];
+}
+
 /** A drain is intended, and ofStore says more about a store that it sees failing.
  * @param {Answer<Health>[]} answers @param {Answer<Stats>[]} stats @returns {Finding[]} */
 function ofHealth(answers, stats) {
@@ -273,6 +280,7 @@ export function findingsOf({stats = [], health = [], busy = [], ...reports}) {
         ...stats.flatMap(ofNode),
         ...ofHealth(health, stats),
         ...stats.flatMap((answer) => ofStore(answer, health)),
+        ...stats.flatMap(ofTypes),
         ...ofQuarantines(reports.quarantined ?? []),
         ...ofBusy(busy),
         ...ofCrashes(reports.crashes ?? []),
