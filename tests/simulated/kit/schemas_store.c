@@ -1,6 +1,8 @@
 /* See schemas_store.h. The library's internal headers are not for C++. */
 #include "simulated/kit/schemas_store.h"
 
+#include <mesh_test.h>
+
 #include "actor/durable/schemas/schema_rows.h"
 #include "actor/state/store_adapter.h"
 #include "base/term/local_buf.h"
@@ -57,6 +59,7 @@ uint32_t lab_count_commits(void)
 uint32_t lab_count_records(void)
 {
     struct schema_rows rows;
+    mesh_test_settle();
     assert_int_equal(schema_rows_load(latest->fake.front, "Till", &rows), MESH_OK);
     schema_rows_fini(&rows);
     return rows.count;

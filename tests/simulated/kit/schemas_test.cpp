@@ -127,7 +127,7 @@ void a_misread_state_is_refused_and_kept()
         lab l(variant & 1);
         l.durable = variant & 2;
         l.start<first>();
-        CHECK(l.call("{:pay, {0, 1}}") == ":ok");
+        CHECK(l.call("{:pay, {:integer, 1}}") == ":ok");
         l.restart<other_state>();
         assert_logged("ERROR changed types would misread saved data change=\"misreads: Till state.last*");
         CHECK(l.call(":get") == "MESH_EINIT" && l.call(":get", "new") == "MESH_EINIT");
@@ -202,7 +202,7 @@ void misread_messages_wait_for_the_right_build()
         l.restart<other_parts>();
         assert_logged("ERROR changed types would misread saved data change=\"misreads: Till methods.pay*");
         mesh::check(mesh_register_capability(l.node, "later", nullptr));
-        CHECK(l.call(":remind", "c") == "MESH_ECRASHED" && l.call("{:pay, {0, 1}}", "d") == ":ok");
+        CHECK(l.call(":remind", "c") == "MESH_ECRASHED" && l.call("{:pay, {:integer, 1}}", "d") == ":ok");
         mesh_test_advance(70 * 60000);
         CHECK(l.call(":get") == "0" && l.call(":get", "b") == "0" && l.call(":get", "a", "later") == "0");
         l.restart<first>();
@@ -284,10 +284,10 @@ void a_failing_store_only_delays_the_record()
         l.durable = variant & 2;
         l.start<first>();
         lab_delay_commits();
-        CHECK(l.call("{:pay, {0, 1}}") == (l.durable ? "MESH_ETIMEOUT" : ":ok"));
+        CHECK(l.call("{:pay, {:integer, 1}}") == (l.durable ? "MESH_ETIMEOUT" : ":ok"));
         CHECK(lab_count_records() == 0);
         mesh_test_advance(30000);
-        CHECK(l.call("{:pay, {0, 1}}", "b") == ":ok");
+        CHECK(l.call("{:pay, {:integer, 1}}", "b") == ":ok");
         l.failing_loads = 1;
         l.restart<other_state>();
         CHECK(logged_count("*change=*") == 0 && l.call(":get", "b") == "MESH_EINIT");
@@ -333,10 +333,10 @@ int main()
     misread_messages_wait_for_the_right_build();
     a_method_without_saved_messages_may_change();
     a_refused_table_uses_up_no_attempts();
-    the_names_of_unlisted_tables_are_bounded();
     only_one_of_two_racing_builds_writes_until_an_accept();
     a_failing_store_only_delays_the_record();
     a_damaged_record_is_skipped();
     a_module_that_saves_nothing_leaves_the_store_alone();
+    the_names_of_unlisted_tables_are_bounded();
     return failures != 0;
 }

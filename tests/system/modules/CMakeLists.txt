@@ -9,6 +9,8 @@ foreach(version 1 2)
 endforeach()
 mesh_module(mirror mirror.cpp)
 mesh_module(reader reader.cpp)
+mesh_module(purse purse.cpp)
+mesh_module(purse_swapped purse.cpp DEFINE SWAPPED)
 mesh_module(courier ${support}/courier.c)
 target_include_directories(courier PRIVATE ${PROJECT_SOURCE_DIR}/tests)
 

@@ -6,6 +6,7 @@
 #include "actor/durable/delivery/letter_rows.h"
 #include "actor/durable/gate.h"
 #include "actor/durable/posts/posts.h"
+#include "actor/durable/schemas/schema_rows.h"
 #include "base/term/local_buf.h"
 #include "base/util/bytes.h"
 #include "base/util/minmax.h"
@@ -369,6 +370,11 @@ void history_on_save(int node, const struct store_save *save, const struct memor
     const struct memory_row *state = memory_find_row(stored, STORE_STATE, mesh_str(""));
     const uint32_t head = state != NULL ? number_in(state->row.value) : 0;
     run_trace("[%c] n%d saves v%u, in %u rows", letter_of(process), node, head, save->row_count);
+    if (head != 0 && run.has[USES_SCHEMAS]) {
+        const struct store_id records = schema_rows_id(request_to(process).module);
+        EXPECT(memory_find_process(memory, &records) != NULL, "%c is saved before its type", letter_of(process));
+        run_note(USES_SCHEMAS);
+    }
     if (!is_durable(process)) {
         on_snapshot(process, head);
         return;
