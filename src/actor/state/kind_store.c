@@ -299,6 +299,8 @@ static void kind_prepare_move(struct runtime *rt, struct actor *a, struct saved_
     const struct ancestor ancestor = kind_ancestor(a);
     const uint32_t changed = state->version.changed;
     uint64_t epoch;
+    /* The receiver does not know this build's types. A failure must not keep the state from moving. */
+    (void)kind_prepare_write(rt, &key, &(struct unsaved_write){.snapshot = state->snapshot});
     if (ancestor.epoch == 0 && changed <= STATE_LONG_AGO)
         return;
     if (ancestor.epoch == 0 && kind_store_has(rt, &key, ancestor.hash)) {

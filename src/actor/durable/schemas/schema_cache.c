@@ -237,8 +237,7 @@ static int schema_cache_record(struct schema_job *job, bool replaces)
     for (uint32_t i = 0; i < rows->count; i++) {
         struct schema_row *row = &rows->at[i];
         const bool is_own = schema_row_is_of(row, &job->use->access.id);
-        if (is_own && !replaces && row->id.is_listed >= job->use->access.id.is_listed &&
-            schema_subsumes(row->part, job->use->part))
+        if (is_own && !replaces && schema_subsumes(row->part, job->use->part))
             return MESH_OK;
         row->is_obsolete = is_own && (replaces || schema_subsumes(job->use->part, row->part));
         kept += !row->is_obsolete;

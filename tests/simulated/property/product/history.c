@@ -370,7 +370,10 @@ void history_on_save(int node, const struct store_save *save, const struct memor
     const struct memory_row *state = memory_find_row(stored, STORE_STATE, mesh_str(""));
     const uint32_t head = state != NULL ? number_in(state->row.value) : 0;
     run_trace("[%c] n%d saves v%u, in %u rows", letter_of(process), node, head, save->row_count);
-    if (head != 0 && run.has[USES_SCHEMAS]) {
+    /* A state that is not durable also moves on from a node that could not record its type. */
+    const bool may_owe =
+        !is_durable(process) && (run.has[FAULT_STORE_STALL] || run.has[FAULT_STORE_ERROR] || run.has[FAULT_SLOW_STORE]);
+    if (head != 0 && run.has[USES_SCHEMAS] && !may_owe) {
         const struct store_id records = schema_rows_id(request_to(process).module);
         EXPECT(memory_find_process(memory, &records) != NULL, "%c is saved before its type", letter_of(process));
         run_note(USES_SCHEMAS);
