@@ -36,7 +36,8 @@ struct schema_survey {
 
 #define SCHEMA_PRINTED(bytes) (int)(bytes).len, (bytes).len > 0 ? (const char *)(bytes).data : ""
 
-static void schema_survey(const struct schema_part *gone, mesh_term saved, mesh_term next, struct schema_survey *out)
+static void schema_take_survey(const struct schema_part *gone, mesh_term saved, mesh_term next,
+                               struct schema_survey *out)
 {
     struct schema_part part;
     mesh_term item;
@@ -61,7 +62,7 @@ static void schema_report_gone(struct comparison *c, mesh_term saved, mesh_term 
 {
     const struct schema_id *id = &c->saved.id;
     struct schema_survey found;
-    schema_survey(&c->saved, saved, next, &found);
+    schema_take_survey(&c->saved, saved, next, &found);
     const bool is_table = id->kind == SCHEMA_TABLE, has_heir = found.heir.text[0] != '\0';
     if (id->kind == SCHEMA_STATE || found.flags & (is_table ? SCHEMA_IN_C | SCHEMA_OLD_BINARY : SCHEMA_OWN_HANDLERS)) {
         compare_report(c, SCHEMA_UNCHECKED, NULL,

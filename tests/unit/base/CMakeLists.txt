@@ -17,6 +17,9 @@ mesh_test(unit placement_capped placement/capped_test.c DETERMINISTIC)
 mesh_test(unit placement_phash2 placement/phash2_test.c DETERMINISTIC)
 mesh_test(unit placement_ring placement/ring_test.c)
 
+mesh_test(unit schema_compare schema/compare_test.cpp DETERMINISTIC COSTLY)
+mesh_test(unit schema_part schema/part_test.c DETERMINISTIC)
+
 mesh_test(unit term_block term/block_test.c DETERMINISTIC)
 mesh_test(unit term_buf term/buf_test.c DETERMINISTIC)
 mesh_test(unit term_build term/build_test.c DETERMINISTIC)
