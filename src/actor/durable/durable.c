@@ -31,6 +31,7 @@
 #include "actor/state/merge.h"
 #include "actor/state/release.h"
 #include "actor/state/state.h"
+#include "base/term/fields.h"
 #include "base/term/local_buf.h"
 #include "base/term/snapshot.h"
 #include "base/util/clock.h"
@@ -441,11 +442,20 @@ static const struct state_ops durable_ops = {
     .release_gate = gate_release,
 };
 
+static enum fields_source durable_locate(const void *at)
+{
+    const struct coroutine *c = coroutine_here();
+    if (c == NULL || c->gate == NULL)
+        return FIELDS_MESSAGE;
+    return delivery_is_in_message(c, at) ? FIELDS_POST : tables_is_in_row(c, at) ? FIELDS_SAVED : FIELDS_MESSAGE;
+}
+
 void durable_init(struct durable *durable, struct runtime *rt, const mesh_store *store)
 {
     *durable = (struct durable){.store = store_of(store), .log_posts = LOG_LIMIT(10), .log_void = LOG_LIMIT(10)};
     list_init(&durable->gates);
     overlay_cache_init(&durable->cache, rt->options.max_table_cache);
+    fields_set_locator(durable_locate);
     rt->durable = durable;
     rt->kinds.durable = &durable_ops;
     if (durable->store != NULL)

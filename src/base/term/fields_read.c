@@ -5,6 +5,8 @@
 #include <float.h>
 #include <inttypes.h>
 #include <math.h>
+#include <stdatomic.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -21,15 +23,29 @@ struct fields_map {
     const mesh_field *fields;
     void *object;
     mesh_term *rest; /* receives the unknown fields; NULL: they are refused */
-    bool exact;      /* a number that a float member would round is refused */
+    enum fields_source source;
     bool has_conversions;
     bool needs_second_pass;
     const mesh_field *next; /* the row that the next key probably names */
     uint64_t seen[MESH_FIELDS_MAX_ROWS / 64];
 };
 
-static int fields_read_struct(const mesh_field *fields, void *object, mesh_reader *r, mesh_term *rest, bool exact,
-                              struct fields_fault *fault);
+static int fields_read_struct(const mesh_field *fields, void *object, mesh_reader *r, mesh_term *rest,
+                              enum fields_source source, struct fields_fault *fault);
+
+/* Relaxed: it publishes no data, and a node sets it before it runs a handler. */
+static _Atomic(fields_locator) fields_locate;
+
+void fields_set_locator(fields_locator locate)
+{
+    atomic_store_explicit(&fields_locate, locate, memory_order_relaxed);
+}
+
+static enum fields_source fields_source_at(enum fields_source assumed, const void *at)
+{
+    const fields_locator locate = atomic_load_explicit(&fields_locate, memory_order_relaxed);
+    return assumed == FIELDS_MESSAGE && locate != NULL ? locate(at) : assumed;
+}
 
 /* Fails with a text that ends in the reader's next term. */
 __attribute__((noinline, cold)) static int fields_refuse(struct fields_fault *fault, const char *text, mesh_reader r)
@@ -86,7 +102,19 @@ static bool fields_read_rounded(mesh_reader *r, double *value, bool *rounded)
     return true;
 }
 
-static int fields_read_float(const mesh_field *row, void *at, mesh_reader *r, bool exact, struct fields_fault *fault)
+/* Whether the nearest float has all decimal digits of a number. */
+static bool fields_float_keeps_digits(double value)
+{
+    char text[32];
+    for (int digits = FLT_DIG; digits <= FLT_DECIMAL_DIG; digits++)
+        if (snprintf(text, sizeof text, "%.*g", digits, (double)(float)value) > 0 &&
+            !islessgreater(strtod(text, NULL), value))
+            return true;
+    return false;
+}
+
+static int fields_read_float(const mesh_field *row, void *at, mesh_reader *r, enum fields_source source,
+                             struct fields_fault *fault)
 {
     const mesh_reader start = *r;
     double value;
@@ -95,8 +123,11 @@ static int fields_read_float(const mesh_field *row, void *at, mesh_reader *r, bo
         return fields_refuse(fault, "expected a number, got", start);
     if (row->size == sizeof(float) ? !isfinite((float)value) : !isfinite(value))
         return fields_refuse(fault, "out of range:", start);
-    if (exact && (rounded || (row->size == sizeof(float) && islessgreater((double)(float)value, value))))
-        return fields_refuse(fault, "the member would round", start);
+    if (rounded || (row->size == sizeof(float) && islessgreater((double)(float)value, value))) {
+        source = fields_source_at(source, start.at);
+        if (source == FIELDS_POST ? rounded || !fields_float_keeps_digits(value) : source != FIELDS_MESSAGE)
+            return fields_refuse(fault, "the member would round", start);
+    }
     if (row->size == sizeof(float))
         *(float *)at = (float)value;
     else
@@ -159,14 +190,15 @@ static int fields_read_enum(const mesh_field *row, void *at, mesh_reader *r, str
     return fields_refuse(fault, "unknown enum value", start);
 }
 
-static int fields_read_value(const mesh_field *row, void *at, mesh_reader *r, bool exact, struct fields_fault *fault)
+static int fields_read_value(const mesh_field *row, void *at, mesh_reader *r, enum fields_source source,
+                             struct fields_fault *fault)
 {
     switch (row->kind) {
     case MESH_FIELD_INT_:
     case MESH_FIELD_UINT_:
         return fields_read_integer(row, at, r, fault);
     case MESH_FIELD_FLOAT_:
-        return fields_read_float(row, at, r, exact, fault);
+        return fields_read_float(row, at, r, source, fault);
     case MESH_FIELD_BOOL_:
         return mesh_read_bool(r, at) == MESH_OK ? MESH_OK : fields_refuse(fault, "expected true or false, got", *r);
     case MESH_FIELD_CHARS_:
@@ -177,14 +209,14 @@ static int fields_read_value(const mesh_field *row, void *at, mesh_reader *r, bo
     case MESH_FIELD_ENUM_:
         return fields_read_enum(row, at, r, fault);
     default:
-        return fields_read_struct(row->details, at, r, NULL, exact, fault);
+        return fields_read_struct(row->details, at, r, NULL, source, fault);
     }
 }
 
 /* ---- Arrays ---- */
 
 /* The elements are zeroed. The count is stored first, so that they are freed after an error. */
-static int fields_read_array(const mesh_field *row, void *object, mesh_reader *r, bool exact,
+static int fields_read_array(const mesh_field *row, void *object, mesh_reader *r, enum fields_source source,
                              struct fields_fault *fault)
 {
     const mesh_reader start = *r;
@@ -201,7 +233,7 @@ static int fields_read_array(const mesh_field *row, void *object, mesh_reader *r
     for (size_t i = 0; i < count; i++) {
         void *at = (char *)object + row->offset + i * row->size;
         const bool ready = row->kind != MESH_FIELD_STRUCT_ || fields_set_defaults(row->details, at) == MESH_OK;
-        const int error = ready ? fields_read_value(row, at, r, exact, fault) : fields_no_memory(fault);
+        const int error = ready ? fields_read_value(row, at, r, source, fault) : fields_no_memory(fault);
         if (error != MESH_OK)
             return fields_fail_at(fault, error, i);
     }
@@ -232,6 +264,15 @@ static const mesh_field *fields_read_key(struct fields_map *map, mesh_reader *r)
     return found;
 }
 
+static int fields_read_member(const struct fields_map *map, const mesh_field *row, mesh_reader *r,
+                              struct fields_fault *fault)
+{
+    const int error = row->count_size != 0
+                          ? fields_read_array(row, map->object, r, map->source, fault)
+                          : fields_read_value(row, (char *)map->object + row->offset, r, map->source, fault);
+    return error == MESH_OK ? MESH_OK : fields_fail_in(fault, error, row->name);
+}
+
 static int fields_read_pair(struct fields_map *map, mesh_reader *r, struct fields_fault *fault)
 {
     mesh_reader key = *r;
@@ -250,10 +291,7 @@ static int fields_read_pair(struct fields_map *map, mesh_reader *r, struct field
         map->needs_second_pass |= row == NULL ? map->rest != NULL : row->kind == MESH_FIELD_CONVERT_;
         return mesh_read_skip(r) == MESH_OK ? MESH_OK : fields_refuse(fault, "expected a value, got", *r);
     }
-    const int error = row->count_size != 0
-                          ? fields_read_array(row, map->object, r, map->exact, fault)
-                          : fields_read_value(row, (char *)map->object + row->offset, r, map->exact, fault);
-    return error == MESH_OK ? MESH_OK : fields_fail_in(fault, error, row->name);
+    return fields_read_member(map, row, r, fault);
 }
 
 static int fields_convert(const mesh_field *row, void *object, mesh_reader *r, struct fields_fault *fault)
@@ -269,6 +307,65 @@ static int fields_convert(const mesh_field *row, void *object, mesh_reader *r, s
     return row->name != NULL ? fields_fail_in(fault, error, row->name) : error;
 }
 
+/* Returns the member that writes the field of a conversion, or NULL. */
+static const mesh_field *fields_converted_member(const mesh_field *fields, const mesh_field *conversion)
+{
+    const mesh_field *member = NULL;
+    for (const mesh_field *row = fields; row->kind != MESH_FIELD_END_ && conversion->name != NULL; row++) {
+        member = fields_is_member(row) ? row : row->kind == MESH_FIELD_RENAMED_ ? member : NULL;
+        if (member != NULL && row[1].kind != MESH_FIELD_RENAMED_ && strcmp(row->name, conversion->name) == 0)
+            return member;
+    }
+    return NULL;
+}
+
+/* Whether a conversion has just changed an integer member's own value because it took that for a float, as ~f does. */
+static bool fields_took_for_float(const mesh_field *row, const mesh_field *member, void *object, mesh_reader r)
+{
+    void *at = (char *)object + member->offset;
+    const bool is_signed = member->kind == MESH_FIELD_INT_;
+    int64_t saved;
+    if (member->kind > MESH_FIELD_UINT_ || member->count_size != 0 || mesh_read_int(&r, &saved) != MESH_OK)
+        return false;
+    const uint64_t converted = fields_load(at, member->size, is_signed);
+    LOCAL_BUF(real);
+    const bool is_same = converted != (uint64_t)saved && mesh_put_float(&real, (double)saved) == MESH_OK &&
+                         row->convert(object, mesh_buf_term(&real)) == MESH_OK &&
+                         fields_load(at, member->size, is_signed) == converted;
+    fields_store(at, member->size, converted);
+    return is_same;
+}
+
+/* In saved data, the member of the same name reads its own values if the function is only for its former type. */
+static int fields_convert_field(const struct fields_map *map, const mesh_field *row, mesh_reader *r,
+                                struct fields_fault *fault)
+{
+    const mesh_field *member = fields_converted_member(map->fields, row);
+    mesh_reader start = *r;
+    int error = fields_convert(row, map->object, r, fault);
+    if (member == NULL || error == MESH_ENOMEM || fields_source_at(map->source, start.at) == FIELDS_MESSAGE)
+        return error;
+    const mesh_field alone[] = {*member, {0}};
+    const bool is_declined = error != MESH_OK || fields_took_for_float(row, member, map->object, start);
+    if (is_declined) {
+        mesh_reader own = start;
+        fields_clear(alone, map->object, true);
+        error = fields_set_defaults(alone, map->object);
+        error = error ? error : fields_read_member(map, member, &own, fault);
+    } else if (map->source != FIELDS_WRITTEN) {
+        return MESH_OK;
+    }
+    const size_t len = (size_t)(r->at - start.at);
+    LOCAL_BUF(again); /* ends with the same bytes, if the value is the member's own */
+    error = error ? error : fields_write(alone, map->object, (mesh_term){0}, &again, fault);
+    if (error == MESH_ENOMEM)
+        return fields_no_memory(fault);
+    if (error == MESH_OK && again.len > len && memcmp(again.data + again.len - len, start.at, len) == 0)
+        return MESH_OK;
+    const char *text = is_declined ? "the conversion refused" : "MESH_CONVERT would convert the member's own value";
+    return fields_fail_in(fault, fields_refuse(fault, text, start), row->name);
+}
+
 /* Runs the conversions, and collects the unknown pairs. r is at the first key. */
 __attribute__((noinline)) static int fields_read_others(struct fields_map *map, mesh_reader r, uint32_t pairs,
                                                         struct fields_fault *fault)
@@ -280,7 +377,7 @@ __attribute__((noinline)) static int fields_read_others(struct fields_map *map, 
         const uint8_t *pair = r.at;
         const mesh_field *row = fields_read_key(map, &r);
         if (row != NULL && row->kind == MESH_FIELD_CONVERT_) {
-            error = fields_convert(row, map->object, &r, fault);
+            error = fields_convert_field(map, row, &r, fault);
             continue;
         }
         (void)mesh_read_skip(&r); /* the first pass has read it */
@@ -296,10 +393,10 @@ __attribute__((noinline)) static int fields_read_others(struct fields_map *map, 
     return error;
 }
 
-static int fields_read_struct(const mesh_field *fields, void *object, mesh_reader *r, mesh_term *rest, bool exact,
-                              struct fields_fault *fault)
+static int fields_read_struct(const mesh_field *fields, void *object, mesh_reader *r, mesh_term *rest,
+                              enum fields_source source, struct fields_fault *fault)
 {
-    struct fields_map map = {.fields = fields, .object = object, .rest = rest, .exact = exact, .next = fields};
+    struct fields_map map = {.fields = fields, .object = object, .rest = rest, .source = source, .next = fields};
     const mesh_field *whole = NULL;
     uint32_t pairs;
     for (const mesh_field *row = fields; row->kind != MESH_FIELD_END_; row++) {
@@ -324,12 +421,13 @@ int fields_read_state(const mesh_field *fields, void *object, mesh_term term, me
                       struct fields_fault *fault)
 {
     mesh_reader r = mesh_reader_of(term);
-    return fields_read_struct(fields, object, &r, rest, true, fault);
+    return fields_read_struct(fields, object, &r, rest, FIELDS_SAVED, fault);
 }
 
 /* ---- Atomic reads ---- */
 
-int fields_stage(const mesh_arg *value, mesh_term term, void **copy, struct fields_fault *fault)
+static int fields_read_copy(const mesh_arg *value, mesh_term term, mesh_term *rest, enum fields_source source,
+                            void **copy, struct fields_fault *fault)
 {
     const mesh_field *fields = value->as.object.fields;
     const size_t size = fields_size(fields);
@@ -340,12 +438,40 @@ int fields_stage(const mesh_arg *value, mesh_term term, void **copy, struct fiel
     fields_clear(fields, object, false);
     mesh_reader r = mesh_reader_of(term);
     const int error = fields_set_defaults(fields, object) == MESH_OK
-                          ? fields_read_struct(fields, object, &r, NULL, false, fault)
+                          ? fields_read_struct(fields, object, &r, rest, source, fault)
                           : fields_no_memory(fault);
     if (error == MESH_OK)
         *copy = object;
     else
         fields_settle(value, object, false);
+    return error;
+}
+
+int fields_stage(const mesh_arg *value, mesh_term term, void **copy, struct fields_fault *fault)
+{
+    return fields_read_copy(value, term, NULL, FIELDS_MESSAGE, copy, fault);
+}
+
+static bool fields_converts_members(const mesh_field *fields)
+{
+    for (const mesh_field *row = fields; row->kind != MESH_FIELD_END_; row++)
+        if ((row->kind == MESH_FIELD_STRUCT_ && fields_converts_members(row->details)) ||
+            (row->kind == MESH_FIELD_CONVERT_ && fields_converted_member(fields, row) != NULL))
+            return true;
+    return false;
+}
+
+int fields_check_written(const mesh_field *fields, const void *object, mesh_term written, struct fields_fault *fault)
+{
+    if (!fields_converts_members(fields))
+        return MESH_OK;
+    const mesh_arg value = {.as.object = {fields, object}};
+    mesh_term rest = {0};
+    void *copy = NULL;
+    const int error = fields_read_copy(&value, written, &rest, FIELDS_WRITTEN, &copy, fault);
+    if (copy != NULL)
+        fields_settle(&value, copy, false);
+    mesh_term_release(&rest);
     return error;
 }
 

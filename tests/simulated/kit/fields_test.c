@@ -87,11 +87,48 @@ static int user_table_call(mesh_process *self, mesh_from from, mesh_term message
     return mesh_replyf(from, "{~i, ~s}", spot.y, (const char *)why.text);
 }
 
+static const mesh_field narrow_fields[] = {MESH_FIELD(struct user, narrow), {0}};
+static int narrowed_letters;
+
+static bool narrows(mesh_term map)
+{
+    struct user u = {0};
+    return mesh_match(map, "~m", mesh_struct(narrow_fields, &u)) == MESH_OK;
+}
+
+/* Saves a map as a row, a post and a reminder. Replies whether it is read as a message, by a get and by a scan. */
+static int user_narrow_call(mesh_process *self, mesh_from from, mesh_term map)
+{
+    const mesh_request other = {.capability = "c", .module = "User", .id = mesh_str("other")};
+    mesh_result got;
+    mesh_cursor cursor;
+    mesh_row row;
+    assert_int_equal(mesh_postf(self, &other, "~t", map), MESH_OK);
+    assert_int_equal(mesh_remind(self, "r", mesh_now_ms(), 0, map), MESH_OK);
+    assert_int_equal(mesh_table_put(self, "t", mesh_str("a"), map), MESH_OK);
+    assert_int_equal(mesh_table_get(self, "t", mesh_str("a"), &got), MESH_OK);
+    assert_int_equal(mesh_table_scan(self, "t", NULL, &cursor), MESH_OK);
+    assert_int_equal(mesh_table_next(self, &cursor, &row), MESH_OK);
+    return mesh_replyf(from, "{~o, ~o, ~o}", narrows(map), narrows(got.value), narrows(row.value));
+}
+
+static int user_letter(mesh_process *self, void *state, mesh_term message)
+{
+    (void)self, (void)state;
+    (void)mesh_match(message, "{:reminder, _, _, _, ~t}", &message);
+    narrowed_letters += narrows(message);
+    return MESH_OK;
+}
+
 static int user_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
 {
     struct user *u = state;
     if (mesh_match(message, "{:table, ~t}", &message) == MESH_OK)
         return user_table_call(self, from, message);
+    if (mesh_match(message, "{:narrow, ~t}", &message) == MESH_OK)
+        return user_narrow_call(self, from, message);
+    if (mesh_match(message, ":serial") == MESH_OK)
+        return mesh_replyf(from, "~i", u->serial);
     if (mesh_match(message, ":visit") == MESH_OK) /* only the second version has a limit */
         return mesh_replyf(from, "~i", u->limit > 0 ? ++u->visits : ++u->level);
     if (mesh_match(message, ":about") == MESH_OK)
@@ -110,7 +147,9 @@ static const mesh_module user = {.size = sizeof user,
                                  .init = user_init,
                                  .restore = user_restore,
                                  .terminate = user_terminate,
-                                 .handle_call = user_call};
+                                 .handle_call = user_call,
+                                 .handle_cast = user_letter,
+                                 .handle_info = user_letter};
 
 static mesh_store *store;
 static bool durable;
@@ -249,6 +288,81 @@ static void a_retyped_number_is_never_rounded(void **state)
                    "{:restore, {:MESH_ENOMATCH, \"field narrow: the member would round 0.1\"}}");
 }
 
+static void rows_and_saved_messages_keep_their_digits(void **state)
+{
+    mesh_node *node = start("a@h", first_fields);
+    (void)state;
+    expect(node, "u", "{:narrow, %{narrow: 0.5}}", "{true, true, true}");
+    expect(node, "v", "{:narrow, %{narrow: 0.1}}", "{true, false, false}");
+    mesh_test_advance(3000);
+    assert_int_equal(narrowed_letters, 4);
+    expect(node, "w", "{:narrow, %{narrow: 1234567.89}}", "{true, false, false}");
+    mesh_test_advance(3000);
+    assert_int_equal(narrowed_letters, 4);
+}
+
+static int cents_from_euros(void *object, mesh_term value)
+{
+    double euros = 0;
+    const int error = mesh_match(value, "~f", &euros);
+    ((struct user *)object)->serial = (int64_t)(euros * 100);
+    return error;
+}
+
+static int length_from_name(void *object, mesh_term value)
+{
+    mesh_bytes name = {0};
+    const int error = mesh_match(value, "~b", &name);
+    ((struct user *)object)->limit = (int)name.len;
+    return error;
+}
+
+static const mesh_field unconverted_fields[] = {
+    MESH_FIELD(struct user, wide), MESH_FIELD(struct user, name), MESH_DEFAULT(struct user, name, "ada"), {0}};
+
+static void a_conversion_runs_once(void **state)
+{
+    static const mesh_field after[] = {MESH_FIELD(struct user, serial),
+                                       MESH_RENAMED("wide"),
+                                       MESH_CONVERT("wide", cents_from_euros),
+                                       MESH_FIELD(struct user, limit),
+                                       MESH_RENAMED("name"),
+                                       MESH_CONVERT("name", length_from_name),
+                                       MESH_FIELD(struct user, visits),
+                                       {0}};
+    mesh_node *node = start("a@h", unconverted_fields);
+    (void)state;
+    expect(node, "u", "{0, 2.0}", "0");
+    for (int i = 0; i < 2; i++) {
+        node = restart(node, after);
+        expect(node, "u", ":serial", "200");
+        expect(node, "u", ":limit", "3");
+        expect(node, "u", ":visit", i == 0 ? "1" : "2");
+    }
+}
+
+static int ms_from_seconds(void *object, mesh_term value)
+{
+    struct user *u = object;
+    const int error = mesh_match(value, "~i", &u->serial);
+    u->serial *= 1000;
+    return error;
+}
+
+static void a_conversion_that_would_repeat_saves_nothing(void **state)
+{
+    static const mesh_field before[] = {MESH_FIELD(struct user, serial), {0}};
+    static const mesh_field after[] = {MESH_FIELD(struct user, serial), MESH_CONVERT("serial", ms_from_seconds), {0}};
+    mesh_node *node = start("a@h", before);
+    (void)state;
+    expect(node, "u", "{5, 0.0}", "0");
+    node = restart(node, after);
+    expect_failure(
+        node, "u", ":serial", MESH_ECRASHED,
+        "{:snapshot, {:MESH_ENOMATCH, \"field serial: MESH_CONVERT would convert the member's own value 5000\"}}");
+    expect(restart(node, before), "u", ":serial", "5");
+}
+
 static int fail_to_load(void *context, const mesh_store_key *key, mesh_buf *out)
 {
     (void)context, (void)key, (void)out;
@@ -341,6 +455,9 @@ int main(void)
         DURABLE(an_invalid_member_is_never_saved),
         PLAIN(a_failed_load_is_named),
         PLAIN(a_retyped_number_is_never_rounded),
+        DURABLE(rows_and_saved_messages_keep_their_digits),
+        DURABLE(a_conversion_runs_once),
+        DURABLE(a_conversion_that_would_repeat_saves_nothing),
         DURABLE(a_table_holds_structs),
         PLAIN(registration_checks_the_table),
     };

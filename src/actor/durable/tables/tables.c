@@ -161,6 +161,7 @@ static int tables_make_result(struct coroutine *c, mesh_bytes value, mesh_result
     const mesh_term term = {.data = value.data, .len = value.len};
     const int rc = m != NULL ? payload_set(&m->reply, m->inline_reply, term) : MESH_ENOMEM;
     if (rc == MESH_OK) {
+        m->kind = MESSAGE_INFO; /* unlike every reply */
         m->waiter = WAITER_COROUTINE;
         result_track(c, m);
         result->value = (mesh_term){.data = m->reply.data, .len = m->reply.len};
@@ -287,6 +288,20 @@ int tables_next_row(struct coroutine *c, const mesh_cursor *cursor, mesh_row *ro
     scan->left--;
     *row = (mesh_row){overlay_key(scan->reader.row), {.data = value.data, .len = value.len}};
     return MESH_OK;
+}
+
+bool tables_is_in_row(const struct coroutine *c, const void *at)
+{
+    const struct overlay *o = c->gate->overlay;
+    for (const struct tables_cursor *scan = o != NULL ? o->cursors : NULL; scan != NULL; scan = scan->next) {
+        const mesh_bytes value = scan->reader.row != NULL ? overlay_value(scan->reader.row) : (mesh_bytes){0};
+        if ((uintptr_t)at - (uintptr_t)value.data < value.len)
+            return true;
+    }
+    for (const struct message *m = c->results; m != NULL; m = m->list_next)
+        if (m->kind == MESSAGE_INFO && (uintptr_t)at - (uintptr_t)m->reply.data < m->reply.len)
+            return true;
+    return false;
 }
 
 void tables_close_cursor(struct coroutine *c, const mesh_cursor *cursor)

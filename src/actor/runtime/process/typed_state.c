@@ -60,7 +60,9 @@ static int typed_state_snapshot(mesh_process *self, const void *state, mesh_buf 
     const mesh_term unknown = relations != NULL ? relations->unknown_fields : (mesh_term){0};
     struct fields_fault fault;
     mesh_buf_clear(out);
-    const int rc = fields_write(typed_state_module(self)->fields, state, unknown, out, &fault);
+    const mesh_field *fields = typed_state_module(self)->fields;
+    int rc = fields_write(fields, state, unknown, out, &fault);
+    rc = rc ? rc : fields_check_written(fields, state, mesh_buf_term(out), &fault);
     if (rc != MESH_OK)
         typed_state_report(self, rc, &fault);
     return rc;
