@@ -24,6 +24,47 @@
 namespace mesh
 {
 
+namespace detail
+{
+
+// The content of an optional or a pointer may itself be nil. It then gets an obsolete encoding of that atom, which
+// nothing else writes. Every other reader, including those of earlier releases, sees a plain nil.
+template <class T> constexpr bool may_be_nil = !std::is_arithmetic_v<T> && !std::is_same_v<T, std::string>;
+
+// Marks the term from `start` on, if it is nil. A second mark cannot be represented.
+[[gnu::noinline]] inline int mark_inner_nil(mesh_buf *buf, std::size_t start) noexcept
+{
+    const std::uint8_t marked[] = {wire::latin1_atom, 3, 'n', 'i', 'l'};
+    mesh_reader r = mesh_reader_of(mesh_term{buf->data + start, buf->len - start, nullptr});
+    if (mesh_read_atom_named(&r, "nil") != MESH_OK)
+        return MESH_OK;
+    if (buf->data[start] == wire::latin1_atom)
+        return MESH_EINVAL;
+    buf->len = start;
+    return mesh_buf_append(buf, marked, sizeof marked);
+}
+
+template <class T> int put_content(mesh_buf *buf, const T &content) noexcept
+{
+    const std::size_t start = buf->len, longest_nil = 6;
+    const int error = write_as<T>(buf, content);
+    return may_be_nil<T> && error == MESH_OK && buf->len - start <= longest_nil ? mark_inner_nil(buf, start) : error;
+}
+
+// Reads the content of an optional or a pointer into the T that make() puts there.
+template <class T, class Holder, class Make> int get_content(mesh_reader *r, Holder &out, reading *how, Make make)
+{
+    const bool is_marked = may_be_nil<T> && wire::begins(r, wire::latin1_atom, 1);
+    if (mesh_read_atom_named(r, "nil") != MESH_OK)
+        return read_as(r, make(), how);
+    mesh_reader plain = mesh_reader_of(mesh_term{reinterpret_cast<const std::uint8_t *>("\x77\x03nil"), 5, nullptr});
+    if (!is_marked || read_as(&plain, make(), nullptr) != MESH_OK)
+        out.reset();
+    return MESH_OK;
+}
+
+} // namespace detail
+
 template <> struct codec<std::nullopt_t> {
     static int put(mesh_buf *buf, std::nullopt_t) noexcept
     {
@@ -35,15 +76,11 @@ template <class T> struct codec<std::optional<T>, std::enable_if_t<is_writable<T
     static constexpr bool owns = detail::owns<T>;
     static int put(mesh_buf *buf, const std::optional<T> &value) noexcept
     {
-        return value ? detail::write_as<T>(buf, *value) : mesh_put_nil(buf);
+        return value ? detail::put_content<T>(buf, *value) : mesh_put_nil(buf);
     }
     static int get(mesh_reader *r, std::optional<T> &out, detail::reading *how = nullptr)
     {
-        if (mesh_read_atom_named(r, "nil") == MESH_OK) {
-            out.reset();
-            return MESH_OK;
-        }
-        return detail::read_as(r, out.emplace(), how);
+        return detail::get_content<T>(r, out, how, [&]() -> T & { return out.emplace(); });
     }
 };
 
@@ -55,15 +92,13 @@ template <class Pointer, class T> struct pointer_codec {
     static constexpr bool owns = detail::owns<T>;
     static int put(mesh_buf *buf, const Pointer &value) noexcept
     {
-        return value ? write_as<T>(buf, *value) : mesh_put_nil(buf);
+        return value ? put_content<T>(buf, *value) : mesh_put_nil(buf);
     }
     static int get(mesh_reader *r, Pointer &out, reading *how = nullptr)
     {
         out.reset();
-        if (mesh_read_atom_named(r, "nil") == MESH_OK)
-            return MESH_OK;
-        std::unique_ptr<T> made(new T());
-        const int error = read_as(r, *made, how);
+        std::unique_ptr<T> made;
+        const int error = get_content<T>(r, made, how, [&]() -> T & { return *(made = std::unique_ptr<T>(new T())); });
         out = std::move(made);
         return error;
     }

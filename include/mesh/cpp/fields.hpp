@@ -14,7 +14,7 @@
 //
 //     static void upgrade_fields(mesh::rest &fields);
 //
-// which receives all fields of each term before they are read.
+// which receives all fields of each term before they are read. It must leave the current form as it is.
 //
 // Only two small functions are instantiated for each field. The loops over the fields are shared by all structs, which
 // keeps compilation fast.
@@ -135,7 +135,10 @@ struct struct_access {
             return mesh_cpp_describe(why_of(how), MESH_ENOMATCH, ".%s", e.problem());
         }
         mesh_reader upgraded = mesh_reader_of(fields.view());
-        return get(&upgraded, of, object, unknown, how);
+        const int error = get(&upgraded, of, object, unknown, how);
+        if (error != MESH_OK || !is_saved(how) || changed_field(of, given, fields.view()) == nullptr)
+            return error;
+        return check_upgraded(upgrade, of, object, unknown, how);
     }
 
     // Adds the fields of `other` that `own` lacks.
@@ -155,6 +158,47 @@ struct struct_access {
     }
 
   private:
+    // Returns the name of a field that both maps have with different values, or null.
+    static const char *changed_field(const mesh_cpp_layout &of, term before, term after) noexcept
+    {
+        if (before.len == after.len && std::memcmp(before.data, after.data, before.len) == 0)
+            return nullptr;
+        for (const mesh_cpp_field *f = of.fields; f != of.fields + of.count; f++) {
+            const term was = field_in(before, f->name), is = field_in(after, f->name);
+            if (!was.empty() && !is.empty() && was != is)
+                return f->name;
+        }
+        return nullptr;
+    }
+
+    // Refuses an object that the hook has converted, if it would do so again after the object is saved.
+    [[gnu::cold, gnu::noinline]] static int check_upgraded(void (*upgrade)(rest &), const mesh_cpp_layout &of,
+                                                           void *object, rest *unknown, reading *how)
+    {
+        buffer saved, again;
+        if (const int error = put(&saved, of, object, unknown))
+            return error;
+        rest fields;
+        fields.map_ = kept_term(saved.view());
+        try {
+            upgrade(fields);
+        } catch (const unreadable &) {
+            return MESH_OK; // that read will report it
+        }
+        if (changed_field(of, saved.view(), fields.view()) == nullptr)
+            return MESH_OK;
+        // The hook may have put the same value in another form, such as another unit.
+        mesh_reader r = mesh_reader_of(fields.view());
+        int error = get(&r, of, object, unknown, how);
+        error = error != MESH_OK ? error : put(&again, of, object, unknown);
+        const char *name = error == MESH_OK ? changed_field(of, saved.view(), again.view()) : nullptr;
+        return name == nullptr
+                   ? error
+                   : mesh_cpp_describe(
+                         why_of(how), MESH_ENOMATCH,
+                         ".%s: upgrade_fields would convert its own result again; put it under a new name", name);
+    }
+
     // Finds a field by name, or returns the count. Fields usually arrive in order, so the search begins at `at`.
     static std::size_t index_of(const mesh_cpp_layout &of, std::string_view name, std::size_t at) noexcept
     {

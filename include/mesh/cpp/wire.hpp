@@ -23,6 +23,7 @@ enum : std::uint8_t {
     integer = 98,
     small_tuple = 104,
     binary = 109,
+    latin1_atom = 115,
     map = 116,
     long_atom = 118,
     small_atom = 119,

@@ -1,4 +1,4 @@
-// Tests of what keeps saved data readable in C++: saved names, the details of shapes, and trial decoders.
+// Tests of what keeps saved data readable in C++: saved names, shapes, trials, conversions and nested nil.
 #include <set>
 
 #include <mesh_test.hpp>
@@ -46,13 +46,17 @@ class till
     {
         return total_;
     }
+    void plan(mesh::process &self, double amount)
+    {
+        self.post({"shop", "Till", "b"}, std::tuple(mesh::atom("add"), amount));
+    }
 
   private:
     float total_ = 0;
     friend MESH_FIELDS(till, total_);
     friend MESH_SAVED_AS(till, total_, sum);
 };
-MESH_METHODS(till, deposit, total);
+MESH_METHODS(till, deposit, total, plan);
 MESH_SAVED_AS(till, deposit, add);
 
 struct untyped {
@@ -174,6 +178,62 @@ void trials()
     CHECK_TEXT(saved_by(mesh::module<untyped>("Untyped")).state->name, "created");
 }
 
+void posts_lose_no_digits()
+{
+    mesh::test test;
+    test.add<till>("Till", mesh::durable);
+    test.add_capability("shop");
+    test.get<till>("shop", "a").call(&till::plan, 0.1);
+    test.get<till>("shop", "a").call(&till::plan, 1234567.89);
+    test.advance(std::chrono::milliseconds(100));
+    CHECK(text_of(test.get<till>("shop", "b").call(&till::total)) == text_of(0.1F));
+}
+
+template <class T> void check_inner_nil(const T &filled)
+{
+    CHECK_TEXT(text_of(filled), "nil");
+    CHECK(mesh_match(mesh::value(filled).view(), "nil") == MESH_OK);
+    CHECK(reread<T>(filled) && !reread<T>(T()) && !reread<std::optional<voucher>>(filled));
+}
+
+void inner_nil()
+{
+    using twice = std::optional<std::optional<int>>;
+    check_inner_nil(twice(std::in_place));
+    CHECK(reread<twice>(twice(std::in_place)) == twice(std::in_place) && reread<twice>(twice(3)) == 3);
+    check_inner_nil(std::optional(std::monostate()));
+    check_inner_nil(std::optional(std::unique_ptr<int>()));
+    check_inner_nil(std::make_shared<std::optional<int>>());
+    check_inner_nil(std::optional(phase::nil));
+    check_inner_nil(std::optional(parsed("nil")));
+    CHECK(mesh::value().assign(std::optional<twice>(std::in_place, std::in_place)) == MESH_EINVAL);
+}
+
+struct priced {
+    std::int64_t price = 0, size = 0;
+    int version = 2;
+    double ratio = 0;
+
+    static void upgrade_fields(mesh::rest &fields)
+    {
+        if (const auto euros = fields.take<double>("price")) // wrong: it takes cents too
+            fields.put("price", std::llround(*euros * 100));
+        if (fields.has("size") && !fields.has("version"))
+            fields.put("size", *fields.take<int>("size") * 1024);
+        if (const auto any = fields.take<double>("ratio"))
+            fields.put("ratio", std::llround(*any));
+    }
+};
+MESH_FIELDS(priced, price, size, version, ratio);
+
+void conversions_run_once()
+{
+    CHECK_TEXT(tried(&mesh::detail::try_state<priced>, "%{price: 1.5}"),
+               "price: upgrade_fields would convert its own result again; put it under a new name");
+    CHECK(reread<priced>(reread<priced>(parsed("%{size: 2, ratio: 2.5}"))).size == 2048);
+    CHECK(parsed("%{price: 1.5}").view().as<priced>().price == 150);
+}
+
 } // namespace
 
 int main()
@@ -181,5 +241,8 @@ int main()
     saved_names();
     details();
     trials();
+    posts_lose_no_digits();
+    inner_nil();
+    conversions_run_once();
     return failures != 0;
 }
