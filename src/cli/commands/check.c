@@ -57,11 +57,13 @@ static int cli_types_retire(struct client *c, const char *store, mesh_term recor
     return client_call(c, "accept", CLIENT_ARGS(&args, "[~s, ~t]", path, records), c->timeout_ms, &reply);
 }
 
-static void cli_types_print(mesh_term differences, mesh_term data, mesh_term accepted)
+/* Returns whether anything is unchecked. */
+static bool cli_types_print(mesh_term differences, mesh_term data, mesh_term accepted)
 {
     mesh_bytes text, module, path;
     mesh_term item;
     uint64_t count;
+    bool is_partial = false;
     for (struct item_cursor at = items_of(accepted); items_next(&at, &item);)
         if (mesh_match(item, "%{module: ~b, path: ~b}", &module, &path) == MESH_OK)
             printf("accepted: %.*s %.*s\n", (int)module.len, (const char *)module.data, (int)path.len,
@@ -71,9 +73,12 @@ static void cli_types_print(mesh_term differences, mesh_term data, mesh_term acc
                        &count, &text) == MESH_OK)
             printf("%.*s %.*s: %" PRIu64 " %.*s\n", (int)module.len, (const char *)module.data, (int)path.len,
                    (const char *)path.data, count, (int)text.len, (const char *)text.data);
-    for (struct item_cursor at = items_of(differences); items_next(&at, &item);)
+    for (struct item_cursor at = items_of(differences); items_next(&at, &item);) {
+        is_partial |= mesh_match(item, "%{verdict: \"unchecked\"}") == MESH_OK;
         if (mesh_match(item, "%{text: ~b}", &text) == MESH_OK)
             printf("%.*s\n", (int)text.len, (const char *)text.data);
+    }
+    return is_partial;
 }
 
 static int cli_types_run(struct invocation *in)
@@ -106,8 +111,11 @@ static int cli_types_run(struct invocation *in)
     if (c->json) {
         JSON_PRINT(stdout, "%{ok: ~o, differences: ~t, data: ~t, accepted: ~t}", ok, differences, data, accepted);
     } else {
-        cli_types_print(differences, data, accepted);
-        puts(ok ? "The check has found no problem." : "The check has failed.");
+        const bool is_partial = cli_types_print(differences, data, accepted);
+        if (store != NULL && items_of(data).left == 0)
+            puts("The store has no data of these modules.");
+        printf("The check has %s%s.\n", ok ? "found no problem" : "failed",
+               ok && is_partial ? ", but does not cover what is unchecked" : "");
     }
     return ok ? EXIT_DONE : EXIT_DIFFERENCES;
 }

@@ -36,6 +36,8 @@ done
 expect "call capabilities cast" ca
 expect "--epmd-port" nodes --ep
 expect "CMakeLists.txt CMakePresets.json" check-config CM
+expect "CMakeLists.txt CMakePresets.json" check CM
+expect "--accept" check --acc
 expect "CMakeLists.txt CMakePresets.json" run --config CM
 expect "debug" run --log-level d
 expect "" run --port CM

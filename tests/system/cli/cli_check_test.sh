@@ -30,6 +30,8 @@ has_error 'is not a store'
 [ -z "$(ls "$dir/store")" ] || fail "a store was created"
 start a "$store"
 node=$!
+run 0 check "$till_2" --store "$store"
+has_line "The store has no data of these modules."
 run 0 online call shop Till ann :fill
 run 0 online call shop Till bob :fill
 for reading in a=1 b=-1 c=13 d=2; do
@@ -42,13 +44,13 @@ lacks unchecked
 run 3 check "$till_2" --store "$store"
 has '^misreads: Till tables.sales.key'
 has '^orphans data: Till tables.drafts'
-has '^orphans data: Till state: 2 saved values.*the field nickname'
+has '^orphans data: Till state: 2 saved values.*the field "nickname"'
 has '^orphans data: Meter state: 4 saved values.*\["a", "b", "c"\]: the module is gone'
 for path in tables.notes methods.ring methods.forward; do has "^unreadable: Till $path: 2 saved.*\"ann\", \"bob\""; done
-lacks 'unsaved|the field euros|does not return'
+lacks 'unsaved|the field "euros"|does not return'
 run 3 check "$meter_2" --store "$store" --module Meter
 has_line 'Meter state: 1 decoded'
-has '^orphans data: Meter state: .*the field tariff'
+has '^orphans data: Meter state: .*the field "tariff"'
 has '^unreadable: Meter state: 1 .*"b".*kwh'
 has '^unreadable: Meter state: 1 .*"c".*crashes.*Segmentation fault'
 has '^unchecked: Meter state: 1 .*"d".*not tried'
@@ -93,12 +95,13 @@ lacks '^misreads|^orphans data: Till tables.drafts'
 
 # ---- A store without records, with more tables than the report names ----
 {
+    printf '%s\n' '{"kind":"state","capability":"shop","module":"Till","id":"\u0000\u0001","state":{"coins":5}}'
     echo '{"kind":"state","capability":"shop","module":"Till","id":"eve","state":{"euros":1,"coins":5}}'
     seq -f '{"kind":"table_row","capability":"shop","module":"Till","id":"eve","table":"day%g","key":1,"value":1}' 1030
 } >"$dir/old.jsonl"
 run 0 "$program" import "$dir/old.jsonl" --edited --store "$dir/old.db"
 run 3 check "$till_2" --store "$dir/old.db"
-has '^orphans data: Till state: .*"eve".*the field coins'
+has '^orphans data: Till state: 2 .*<<0, 1>>, "eve".*the field "coins"'
 has '^unchecked: Till state: the store has no record'
 has '^orphans data: Till tables.day1: .*MESH_DROPPED_TABLES'
 has '^orphans data: \* \*: 8 saved values'
@@ -114,6 +117,7 @@ run 0 check "$till_2"
 has '^unchecked: Till state.*upgrade_fields'
 run 0 check "$meter_1"
 has '^unchecked: Meter tables'
+has 'no problem, but does not cover'
 run 1 check "$till_1" "$dir/old.jsonl"
 run 1 check "$till_1" --module Meter
 run 2 check "$till_1" "$till_2" --store "$store"

@@ -14,6 +14,7 @@
 #include "base/util/alloc.h"
 #include "base/util/bytes.h"
 #include "base/util/os/os_clock.h"
+#include "base/util/quote.h"
 #include "base/util/reason.h"
 #include "node/api/plugin_table.h"
 #include "node/core/services/live.h"
@@ -59,6 +60,9 @@ static void trial_count(const struct trial_step *s, enum trial_outcome outcome, 
 {
     struct trial_tally *y = trial_find(s, outcome, detail);
     const struct trial_value *v = &s->value;
+    if (y->last == v->number) /* a list may repeat an unknown field */
+        return;
+    y->last = v->number;
     if (y->count++ == 0) {
         const bool fits = s->shared->tally_count++ < TRIAL_TALLIES;
         snprintf(y->module, sizeof y->module, "%.*s", (int)v->module.len, fits ? (const char *)v->module.data : "*");
@@ -66,10 +70,11 @@ static void trial_count(const struct trial_step *s, enum trial_outcome outcome, 
         reason_write(&y->detail, "%s", detail);
         y->outcome = outcome;
     }
+    const mesh_bytes id = {v->id.data, v->id.len < sizeof y->space[0] ? v->id.len : sizeof y->space[0]};
     for (size_t i = 0; i < TRIAL_EXAMPLES; i++) {
-        if (y->examples[i][0] == '\0')
-            snprintf(y->examples[i], sizeof y->examples[i], "%.*s", (int)v->id.len, (const char *)v->id.data);
-        if (bytes_equal(mesh_str(y->examples[i]), v->id) || strlen(y->examples[i]) + 1 == sizeof y->examples[i])
+        if (y->examples[i].len == 0)
+            y->examples[i] = (mesh_bytes){memcpy(y->space[i], id.data, id.len), id.len};
+        if (bytes_equal(y->examples[i], id))
             break;
     }
 }
@@ -81,12 +86,12 @@ static struct plugin_table trial_modules;
 
 static void trial_on_unknown_field(mesh_reader key)
 {
-    mesh_bytes name = mesh_str("without a name");
-    mesh_reason text;
+    mesh_bytes name = mesh_str("?");
+    char quoted[MESH_NAME_SIZE];
     fields_read_name(&key, &name);
-    reason_write(&text, "%.*s", (int)name.len, (const char *)name.data);
-    if (strcmp(text.text, "__struct__") != 0)
-        trial_count(&trial_current, TRIAL_UNKNOWN_FIELD, text.text);
+    quoted[quote_json(name, quoted, sizeof quoted - 1)] = '\0';
+    if (!bytes_equal(name, mesh_str("__struct__")))
+        trial_count(&trial_current, TRIAL_UNKNOWN_FIELD, quoted);
 }
 
 static void trial_on_table(void *context, const mesh_table_shape *table)

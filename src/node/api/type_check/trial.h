@@ -28,9 +28,10 @@ enum trial_outcome {
 struct trial_tally {
     char module[MESH_NAME_SIZE], path[TRIAL_PATH_SIZE];
     enum trial_outcome outcome;
-    mesh_reason detail; /* the first value's problem, or the unknown field */
-    uint64_t count;
-    char examples[TRIAL_EXAMPLES][80]; /* the beginnings of ids, or "" */
+    mesh_reason detail;                  /* the first value's problem, or the unknown field */
+    uint64_t count, last;                /* of values, and the number of the last one */
+    mesh_bytes examples[TRIAL_EXAMPLES]; /* the beginnings of ids, in `space`; or empty */
+    char space[TRIAL_EXAMPLES][80];
 };
 
 /* The memory that the children write. */
@@ -52,6 +53,7 @@ struct trial {
 
 /* A state, a row, or a message for `module`, which the process `id` has saved. */
 struct trial_value {
+    uint64_t number; /* unique, and not 0 */
     struct schema_id part;
     mesh_bytes module, id, key, bytes;
 };

@@ -117,8 +117,10 @@ static int type_check_on_row(void *context, const struct store_scanned *found)
             ITEMS_ADD(&c->records, "{~b, ~b, nil}", found->of.id, row->value);
         return c->records.rc;
     }
+    v.number = ++c->rows;
+    c->processes += store_is_state(row);
     if (c->options->progress != NULL)
-        c->options->progress(c->options->context, c->processes += store_is_state(row), ++c->rows);
+        c->options->progress(c->options->context, c->processes, c->rows);
     const char *end = row->part == STORE_TABLE_ROW ? memchr(row->name.data, '\0', row->name.len) : NULL;
     if (end != NULL) {
         v.part = (struct schema_id){.kind = SCHEMA_TABLE, .name = mesh_str(row->name.data)};
@@ -274,8 +276,8 @@ static void type_check_report_tally(struct type_check *c, const struct trial_tal
     mesh_reason reason;
     mesh_term list = {0};
     LOCAL_ITEMS(examples);
-    for (size_t i = 0; i < TRIAL_EXAMPLES && y->examples[i][0] != '\0'; i++)
-        ITEMS_ADD(&examples, "~s", y->examples[i]);
+    for (size_t i = 0; i < TRIAL_EXAMPLES && y->examples[i].len > 0; i++)
+        ITEMS_ADD(&examples, "~b", y->examples[i]);
     (void)items_list(&examples, &list); /* an empty term fails below */
     reason_write(&reason, "%s%s", type_check_outcomes[y->outcome].effect, y->detail.text);
     ITEMS_ADD(&c->data, "%{verdict: ~s, module: ~s, path: ~s, count: ~u, examples: ~t, reason: ~s}",
