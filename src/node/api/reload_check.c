@@ -26,7 +26,7 @@ struct reload_check {
     struct module_version *serving; /* NULL if the module is new */
     mesh_term running, next;        /* schemas */
     mesh_buf *known;                /* the texts of the running code's differences, each with its NUL */
-    bool may_refuse;
+    bool may_refuse, misreads;
     int rc;
     mesh_reason *refusal; /* the first of the reload, or empty */
 };
@@ -64,7 +64,7 @@ static void reload_check_compare(struct reload_check *c, struct item_list *parts
     if (c->rc == MESH_OK && c->serving != NULL)
         schema_compare(saved, c->running, reload_check_note_known, c);
     if (c->rc == MESH_OK)
-        schema_compare(saved, c->next, reload_check_report, c);
+        c->misreads |= schema_compare(saved, c->next, reload_check_report, c) == SCHEMA_MISREADS;
 }
 
 /* Without records, a snapshot may be from any version that has served. */
@@ -140,12 +140,13 @@ static int reload_check_module(struct reload_check c, const mesh_module *definit
     c.running = mesh_buf_term(&running);
     c.next = mesh_buf_term(&next);
     c.known = &known;
-    schema_advise(c.running, reload_check_note_known, &c);
-    schema_advise(c.next, reload_check_report, &c);
     if (c.node->durable.store != NULL)
         rc = task_blocking(&c.node->runtime, reload_check_against_store, &c);
     else
         reload_check_against_versions(&c);
+    schema_advise(c.running, reload_check_note_known, &c);
+    if (rc == MESH_OK && c.rc == MESH_OK && !c.misreads) /* the advice would pin the wrong tags */
+        schema_advise(c.next, reload_check_report, &c);
     return rc ? rc : c.rc;
 }
 

@@ -84,12 +84,12 @@ mesh::node_options reloadable()
 
 enum mode { usual, strict, dry };
 
-// Returns the verdicts and parts of the new differences without advice, and then "ok" or "refused".
+// Returns the verdicts and parts of the new differences, and then "ok" or "refused".
 std::string reload(mesh::node_ref node, const mesh_module &module, mode how)
 {
     std::string said;
     const auto report = [](void *to, const mesh_type_difference *d) {
-        if (d->is_new && std::strcmp(d->verdict, "advice") != 0)
+        if (d->is_new)
             *static_cast<std::string *>(to) +=
                 d->verdict + (" " + std::string(d->path, std::strcspn(d->path, "."))) + ", ";
     };
@@ -139,11 +139,12 @@ void a_misread_is_refused_before_any_process_switches(bool has_records)
 void types_without_data_change_freely()
 {
     fixture t;
-    CHECK_TEXT(t.reload<other_state>(dry), "ok");
+    CHECK_TEXT(t.reload<other_state>(dry), "advice state, ok");
     t.ledger().call(&first::plan);
     t.advance(25h);
     CHECK_TEXT(t.reload<other_key>(strict), "ok");
-    CHECK_TEXT(t.reload<other_argument>(strict), "ok");
+    CHECK_TEXT(t.reload<other_argument>(strict), "advice methods, ok");
+    CHECK_TEXT(t.reload<other_argument>(dry), "ok");
     CHECK_TEXT(t.ledger().call(&first::version), "other_argument");
 }
 
@@ -200,7 +201,7 @@ void without_a_store_every_earlier_state_counts()
     const mesh::node node(reloadable());
     node.add<first>("Ledger");
     CHECK_TEXT(reload(node, mesh::typed_module<other_state>("Ledger"), usual), "misreads state, refused");
-    CHECK_TEXT(reload(node, mesh::typed_module<other_argument>("Ledger"), strict), "ok");
+    CHECK_TEXT(reload(node, mesh::typed_module<other_argument>("Ledger"), strict), "advice methods, ok");
     CHECK_TEXT(reload(node, mesh::typed_module<stateless>("Ledger"), strict), "orphans data state, ok");
     CHECK_TEXT(reload(node, mesh::typed_module<other_state>("Ledger"), usual), "misreads state, refused");
 
