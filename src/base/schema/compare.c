@@ -141,7 +141,13 @@ static bool compare_has_nil(const struct catalog_type *type)
 /* Returns false if no other values remain to be compared. */
 static bool compare_nil(struct comparison *c, const struct catalog_type *saved, const struct catalog_type *next)
 {
-    if (saved->kind == MESH_SHAPE_OPTIONAL_ && !compare_has_nil(next)) {
+    if (saved->kind == MESH_SHAPE_OPTIONAL_ && next->kind == saved->kind) {
+        const bool was_nested = saved->parts[0].type->kind == saved->kind;
+        if (was_nested != (next->parts[0].type->kind == saved->kind))
+            compare_report(c, was_nested ? SCHEMA_ORPHANS : SCHEMA_ONE_WAY, NULL,
+                           "the %s build has one optional fewer, and reads an empty inner one as no value",
+                           was_nested ? "new" : "older");
+    } else if (saved->kind == MESH_SHAPE_OPTIONAL_ && !compare_has_nil(next)) {
         compare_suggest_conversion(c, c->next.flags & SCHEMA_IN_C ? "keep the old type" : "make it a std::optional");
         compare_report(c, SCHEMA_UNREADABLE, NULL, "it is no longer optional, so saved values of nil are refused");
     } else if (next->kind == MESH_SHAPE_OPTIONAL_ && saved->kind != MESH_SHAPE_OPTIONAL_) {
@@ -261,8 +267,6 @@ static void compare_values(struct comparison *c, const struct catalog_type *save
         compare_report_change(c, fit == FIT_ALL ? SCHEMA_ORPHANS : SCHEMA_UNREADABLE,
                               fit == FIT_ALL ? "saved lists lose their order"
                                              : "saved lists lose their order, and those with duplicates are refused");
-    else if (fit == FIT_SOME && next->flags & MESH_SHAPE_SINGLE_ && c->saved.id.kind == SCHEMA_METHOD)
-        compare_report_change(c, SCHEMA_ORPHANS, "saved values are rounded");
     else if (fit != FIT_ALL)
         compare_report_change(c, SCHEMA_UNREADABLE,
                               fit == FIT_NONE ? "saved values are refused"
@@ -288,7 +292,7 @@ static void compare_visit(struct comparison *c, struct compare_pair *pair)
     c->steps += saved->count + next->count;
     if (!compare_is_first(&c->visited, identity, sizeof identity))
         return;
-    c->loses_facts |= saved->kind != next->kind;
+    c->loses_facts |= saved->kind != next->kind && saved->kind != fit_plain(next)->kind;
     if (next->flags & TYPE_GRAPH_CONVERTS_WHOLE && !FIT_IS(saved, STRUCT, MAP))
         pair->mode |= COMPARE_CONVERTED;
     if (next->flags & MESH_SHAPE_UPGRADES_ && FIT_IS(saved, STRUCT, MAP))

@@ -75,6 +75,8 @@ static void compare_gone(struct comparison *c, const struct catalog_part *gone, 
     else if (next->kind == MESH_SHAPE_STRUCT_)
         reason_write(remedy, "%s%sdiscard it with `MESH_DROPPED_FIELDS(%s%s);`", remedy->text, before, next->name,
                      c->unread.text);
+    else if (heir != NULL)
+        reason_write(remedy, "%s if it was renamed, or else keep the value", remedy->text);
     compare_report(c,
                    moves_rows ? SCHEMA_MISREADS
                    : keeps    ? SCHEMA_ORPHANS
@@ -102,6 +104,11 @@ static void compare_kept(struct comparison *c, const struct catalog_part *writer
 
 static void compare_added(struct comparison *c, const struct catalog_part *added)
 {
+    /* The other names of a MESH_RENAMED precede the one that is written. */
+    for (const struct catalog_part *p = added; p != c->at->next->parts && p[-1].declared[0] == '\0'; p--)
+        if (p[-1].type == added->type && compare_reader(c->at->saved, p[-1].label) != NULL)
+            compare_report(c, SCHEMA_ONE_WAY, p[-1].label, "it is now saved as %s, where the older build misses it",
+                           added->label);
     if (c->at->saved->flags & MESH_SHAPE_KEEPS_)
         return;
     if (c->at->next->kind == MESH_SHAPE_STRUCT_)
@@ -120,7 +127,10 @@ void compare_members(struct comparison *c)
     bool *is_new = must_calloc(next->count + 1, sizeof *is_new);
     c->unread.text[0] = '\0';
     for (const struct catalog_part *p = next->parts; p != next->parts + next->count; p++) {
-        is_new[p - next->parts] = p->declared[0] != '\0' && compare_reader(saved, p->label) == NULL;
+        const struct catalog_part *older = compare_reader(saved, p->label);
+        is_new[p - next->parts] = p->declared[0] != '\0' && older == NULL;
+        if (older != NULL && older->type->kind == MESH_SHAPE_VOID_ && p->type->kind != MESH_SHAPE_VOID_)
+            compare_report(c, SCHEMA_ONE_WAY, p->label, "the older build lists it as dropped, and discards its values");
         if (p->declared[0] == '\0')
             reason_write(&c->unread, "%s, %s", c->unread.text, p->label);
     }

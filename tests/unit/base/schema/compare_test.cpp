@@ -194,6 +194,7 @@ void times_and_positions()
     expect(value<tuple<purse, pouch>, tuple<pouch, purse>>() == SCHEMA_MISREADS);
     expect(value<tuple<purse, renamed>, tuple<renamed, purse>>() == SCHEMA_UNREADABLE);
     expect(value<tuple<int, string>, tuple<string, int>>() == SCHEMA_UNREADABLE && says("value[1]"));
+    expect(value<optional<optional<int>>, optional<int>>() == SCHEMA_ORPHANS);
     expect(value<mesh::kept_term, int>() == SCHEMA_UNCHECKED);
     expect(value<tuple<mesh::kept_term, mesh_pid>, tuple<mesh::kept_term, mesh_pid>>() == SCHEMA_SAFE);
 }
@@ -217,7 +218,7 @@ void fields_and_values()
     expect(value<purse, renamed>() == SCHEMA_UNREADABLE && says("`MESH_SAVED_AS(renamed, gold, coins);`"));
     expect(value<purse, kept>() == SCHEMA_SAFE);
     expect(value<grown, purse>() == SCHEMA_UNREADABLE && says("`MESH_DROPPED_FIELDS(purse, gold);`"));
-    expect(value<grown, shrunk>() == SCHEMA_SAFE);
+    expect(value<grown, shrunk>() == SCHEMA_SAFE && value<shrunk, grown>() == SCHEMA_ONE_WAY);
     expect(value<created, shrunk>() == SCHEMA_UNREADABLE && says("`MESH_DROPPED_FIELDS(shrunk, gold, cents);`"));
     expect(value<roomy, grown>() == SCHEMA_SAFE && value<grown, roomy>() == SCHEMA_ORPHANS);
     expect(value<grown, swapped>() == SCHEMA_MISREADS && value<purse, reused>() == SCHEMA_ONE_WAY);
@@ -263,6 +264,7 @@ void tables_and_methods()
 void subsumption()
 {
     expect(is_subsumed<purse, grown>() && is_subsumed<status, longer>() && is_subsumed<int, optional<int64_t>>());
+    expect(is_subsumed<int64_t, milliseconds>() && !is_subsumed<milliseconds, int64_t>());
     expect(!is_subsumed<grown, shrunk>() && !is_subsumed<purse, hooked>() && !is_subsumed<int64_t, int>());
     expect(!is_subsumed<int, double>() && !is_subsumed<seconds, milliseconds>());
     expect(!is_subsumed<variant<refund::created>, variant<charge::created>>());

@@ -70,7 +70,7 @@ static void each_remedy_for_a_field_silences_its_warning(void **state)
         "orphans data: Player state.coins: coins is gone and gold is new, so its saved values are no longer read; add "
         "`MESH_RENAMED(\"coins\")` after the row of gold, or discard it with the row `MESH_DROPPED(\"coins\")`");
     assert_int_equal(judge(coins, TABLE(FIELD(gold), MESH_RENAMED("coins"))), SCHEMA_SAFE);
-    assert_int_equal(judge(TABLE(FIELD(gold)), TABLE(FIELD(gold), MESH_RENAMED("coins"))), SCHEMA_SAFE);
+    assert_int_equal(judge(TABLE(FIELD(gold)), TABLE(FIELD(gold), MESH_RENAMED("coins"))), SCHEMA_ONE_WAY);
     assert_int_equal(judge(coins, TABLE(FIELD(gold), MESH_DROPPED("coins"))), SCHEMA_SAFE);
 
     const mesh_field *fractional = TABLE(MESH_FIELD(struct wider, coins));
