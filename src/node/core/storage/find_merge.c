@@ -171,19 +171,27 @@ static void find_begin_stream(struct find_merge *m, struct find_read *r)
     }
 }
 
-/* Lets the store omit the durations whose units have streams. head: the bytes up to the type of their count. */
+/* Lets the store omit the durations that other streams read. head: the bytes up to the type of their count. */
 static void find_omit_known(const struct find_merge *m, struct find_read *r, mesh_bytes head)
 {
     for (uint32_t i = 0, count = 0; i < m->read_count && count < STORE_KNOWN_TAILS; i++) {
         const struct key_bound *sample = &m->reads[i]->key;
-        if (m->reads[i]->is_survey || !m->reads[i]->is_seen || memcmp(sample->bytes, head.data, head.len) != 0)
+        if (m->reads[i] == r || m->reads[i]->is_survey || !m->reads[i]->is_seen ||
+            memcmp(sample->bytes, head.data, head.len) != 0)
             continue;
-        const struct key_token t = key_token_at(key_bound_bytes(sample), r->key.len);
+        const struct key_token t = key_token_at(key_bound_bytes(sample), head.len - 2);
         if (t.unit.len > 0) {
             r->query.known.head = head;
-            r->query.known.tails[count++] = (mesh_bytes){t.unit.data, sample->len - r->key.len - 1 - t.count.len};
+            r->query.known.tails[count++] = (mesh_bytes){t.unit.data, sample->len + 1 - head.len - t.count.len};
         }
     }
+}
+
+static void find_skip_other_form(const struct find_merge *m, struct find_read *r)
+{
+    find_narrow(r, r->query.reverse, r->last->value, r->query.reverse ? NULL : "");
+    if (!r->query.reverse && key_token_at(key_bound_bytes(&r->key), 0).unit.len > 0)
+        find_omit_known(m, r, (mesh_bytes){r->key.bytes, 2});
 }
 
 /* Moves a survey past the values that cannot have another type than its last one. */
@@ -253,13 +261,22 @@ static struct find_read *find_see(struct find_read *by, mesh_bytes value)
     return stream;
 }
 
+static bool find_is_known(const struct store_known_tags *known, mesh_bytes value)
+{
+    for (const mesh_bytes *tail = known->tails; tail < known->tails + STORE_KNOWN_TAILS && tail->len > 0; tail++)
+        if (value.len > known->head.len + tail->len && memcmp(value.data, known->head.data, known->head.len) == 0 &&
+            memcmp((const char *)value.data + value.len - tail->len, tail->data, tail->len) == 0)
+            return true;
+    return false;
+}
+
 static void find_on_row(void *context, const struct store_tagged *found)
 {
     struct find_read *r = context;
     if (r->adopts)
         key_bound_set(&r->key, found->value);
     r->adopts = false;
-    if (find_see(r, found->value) == r && !r->is_done)
+    if (!find_is_known(&r->query.known, found->value) && find_see(r, found->value) == r && !r->is_done)
         r->is_done = !find_keep(r->merge, found);
     if (++r->rows == r->query.limit)
         r->newest = find_copy_match(found);
@@ -299,7 +316,7 @@ static bool find_prepare(struct find_merge *m, struct find_read *r)
         if (r->is_survey)
             find_advance_survey(m, r);
         else if (!key_same_form(r->last->value, key_bound_bytes(&r->key)))
-            find_narrow(r, q->reverse, r->last->value, q->reverse ? NULL : "");
+            find_skip_other_form(m, r);
         if (r->is_seen)
             r->query.limit = (uint32_t)min_u64((uint64_t)r->query.limit * FIND_ROWS_GROWTH, FIND_ROWS_MAX);
     }
