@@ -110,6 +110,7 @@ void a_lookup_finds_a_rounded_float_and_a_hash()
     mesh::table<std::int64_t, int> hashes("hashes");
     floats.put(0.1F, 1);
     hashes.put(-1, 1);
+    hashes.erase({0});
     CHECK(floats.contains(0.1) && hashes.contains(UINT64_MAX) && hashes.from(UINT64_MAX).empty());
 }
 
