@@ -127,7 +127,12 @@ template <class K, class V> class table : public detail::table_reads<table<K, V>
     // Inserts or replaces a row.
     void put(const K &key, const V &value)
     {
-        detail::put_row<K, V>(this->name(), detail::bytes_of(detail::key_bytes(key)), value);
+        if constexpr (detail::is_integer<K> && std::is_signed_v<K>)
+            detail::put_row<K, V>(this->name(), mesh_key_int(key), value);
+        else if constexpr (detail::is_integer<K>)
+            detail::put_row<K, V>(this->name(), mesh_key_uint(key), value);
+        else
+            detail::put_row<K, V>(this->name(), detail::bytes_of(detail::key_bytes(key)), value);
     }
     // Calls change(V &) with the value of a key, or with V{} if it is missing. Saves and returns the result.
     template <class F> V update(const K &key, F change)

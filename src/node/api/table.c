@@ -80,6 +80,9 @@ int mesh_cpp_table_put(const char *table, const mesh_cpp_row_types *types, mesh_
 int mesh_cpp_table_admit(mesh_process *self, const char *table, const mesh_cpp_row_types *types,
                          enum mesh_cpp_access access, mesh_bytes key, mesh_reason *why)
 {
+    if (table != NULL && api_table_check_step(self) == MESH_OK &&
+        tables_is_admitted(self->coroutine->gate, table, types, access))
+        return MESH_OK;
     const int rc = api_table_check(self, table, key);
     return rc == MESH_OK
                ? tables_admit(self->coroutine, &(struct tables_access){mesh_str(table), key, types, access}, why)

@@ -35,7 +35,7 @@ static void overlay_release_table(struct overlay *o, struct overlay_table *t)
 
 static struct overlay_table *overlay_add_table(struct overlay *o, mesh_bytes name)
 {
-    struct overlay_table *t = must_calloc(1, sizeof *t + name.len);
+    struct overlay_table *t = must_calloc(1, sizeof *t + name.len + 1);
     t->name_len = (uint8_t)name.len;
     bytes_put((uint8_t *)t->name, name.data, name.len);
     tree_insert(&o->tables, &t->by_name, &name, overlay_order_tables);

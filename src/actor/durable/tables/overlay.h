@@ -78,7 +78,7 @@ struct overlay_table {
     uint8_t admitted; /* the bits of enum mesh_cpp_access that `types` may use. Owner only, like is_cleared */
     bool has_count, is_used, is_cleared;
     uint8_t name_len;
-    char name[];
+    char name[]; /* ends with a NUL */
 };
 
 struct overlay {

@@ -36,8 +36,6 @@ int tables_check_step(struct coroutine *c)
 struct overlay_table *tables_use(struct coroutine *c, mesh_bytes table)
 {
     struct overlay *o = gate_overlay(c->gate, 0);
-    if (o->used != NULL && bytes_equal(table, (mesh_bytes){o->used->name, o->used->name_len}))
-        return o->used;
     spin_lock(&o->lock);
     struct overlay_table *t = overlay_use_table(o, table);
     overlay_unlock(o);

@@ -49,6 +49,10 @@ struct tables_access {
     enum mesh_cpp_access kind;
 };
 
+/* A fast path for tables_admit, among the tables that the running step has used. The name need not be valid. */
+bool tables_is_admitted(const struct gate *g, const char *table, const mesh_cpp_row_types *types,
+                        enum mesh_cpp_access kind);
+
 /* See mesh_cpp_table_admit. */
 int tables_admit(struct coroutine *c, const struct tables_access *access, mesh_reason *why);
 

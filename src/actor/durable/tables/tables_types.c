@@ -39,9 +39,9 @@ static int tables_check_end(struct coroutine *c, struct overlay_table *t, bool t
         return rc;
     (void)mesh_inspect_text(mesh_buf_term(&key), printed, sizeof printed);
     return reason_set(why, MESH_ENOMATCH,
-                      "table %.*s, key %s: the key is of another type or unit; read the rows with their old types, and "
+                      "table %s, key %s: the key is of another type or unit; read the rows with their old types, and "
                       "move them to a table with a new name",
-                      t->name_len, t->name, printed);
+                      t->name, printed);
 }
 
 /* Whether the saved keys must be looked at, although no record contradicts the key's type. */
@@ -57,7 +57,7 @@ static bool tables_must_check_ends(const struct tables_access *a, bool may_lack_
 }
 
 static int tables_check_keys(struct coroutine *c, struct overlay_table *t, const struct tables_access *a,
-                             const struct schemas_refusal *records, mesh_reason *why)
+                             struct schemas_refusal *records, mesh_reason *why)
 {
     const bool predates = c->gate->overlay->generation % 2 == 1, is_string = a->types->key->kind == MESH_SHAPE_STRING_;
     if (!records->doubts_key && !tables_must_check_ends(a, predates || !records->knows_key))
@@ -66,11 +66,13 @@ static int tables_check_keys(struct coroutine *c, struct overlay_table *t, const
     int rc = tables_check_end(c, t, takes_text, false, why);
     if (rc == (is_string ? MESH_ENOMATCH : MESH_OK)) /* one real string is enough */
         rc = tables_check_end(c, t, takes_text, true, why);
-    /* A second type is recorded only if it fits rows that predate the records, or replaces all rows. */
-    if (records->in_key && !records->knows_key &&
-        (rc == MESH_ENOROW ? a->kind == MESH_CPP_PUT && !t->is_cleared : rc == MESH_OK && !predates))
-        rc = MESH_ENOMATCH;
-    return rc == MESH_ENOROW ? MESH_OK : rc;
+    if (!records->in_key || records->knows_key || (rc != MESH_OK && rc != MESH_ENOROW))
+        return rc == MESH_ENOROW ? MESH_OK : rc;
+    /* All records contradict this key. It is right only if it replaces all rows, or fits some that predate them. */
+    if (rc == MESH_ENOROW)
+        return a->kind != MESH_CPP_PUT || t->is_cleared ? MESH_OK : MESH_ENOMATCH;
+    return predates ? schemas_judge_table(c, a->table, a->types->key, a->types->value, SCHEMAS_ADD_KEY, records)
+                    : MESH_ENOMATCH;
 }
 
 static int tables_judge(struct coroutine *c, struct overlay_table *t, const struct tables_access *a, mesh_reason *why)
@@ -89,6 +91,15 @@ static int tables_judge(struct coroutine *c, struct overlay_table *t, const stru
     if (rc == MESH_ENOMATCH)
         schemas_note_refusal(c, why->text);
     return rc;
+}
+
+bool tables_is_admitted(const struct gate *g, const char *table, const mesh_cpp_row_types *types,
+                        enum mesh_cpp_access kind)
+{
+    for (const struct overlay_table *t = g->overlay != NULL ? g->overlay->used : NULL; t != NULL; t = t->next_used)
+        if (t->types == types && strcmp(t->name, table) == 0)
+            return (t->admitted & kind) != 0;
+    return false;
 }
 
 int tables_admit(struct coroutine *c, const struct tables_access *access, mesh_reason *why)

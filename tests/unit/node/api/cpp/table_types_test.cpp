@@ -56,11 +56,9 @@ template <class Old, class New> void a_changed_key_is_refused(const Old &old_key
         });
         test.run("old", meet_old_rows);
         test.restart();
-        test.run("old", [&] {
-            CHECK(rows<Old>().from(old_key).first()->second == 1);
-            rows<Old>().put(old_key, 3);
-        });
-        test.run("newer", [&] { rows<Old>().put(old_key, 3); });
+        test.run("old", [&] { CHECK(rows<Old>().from(old_key).first()->second == 1); });
+        for (const char *id : {"newer", "old"})
+            test.run(id, [&] { rows<Old>().put(old_key, 3); });
         if (!is_recorded)
             test.run("new", [&] { CHECK_REFUSED("rows", rows<Old>().put(old_key, 3)) });
     }
