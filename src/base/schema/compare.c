@@ -143,7 +143,10 @@ static bool compare_nil(struct comparison *c, const struct catalog_type *saved, 
 {
     if (saved->kind == MESH_SHAPE_OPTIONAL_ && next->kind == saved->kind) {
         const bool was_nested = saved->parts[0].type->kind == saved->kind;
-        if (was_nested != (next->parts[0].type->kind == saved->kind))
+        const bool is_nested = next->parts[0].type->kind == saved->kind;
+        if (was_nested && !is_nested)
+            compare_suggest_conversion(c, "keep the old type");
+        if (was_nested != is_nested)
             compare_report(c, was_nested ? SCHEMA_ORPHANS : SCHEMA_ONE_WAY, NULL,
                            "the %s build has one optional fewer, and reads an empty inner one as no value",
                            was_nested ? "new" : "older");
