@@ -5,19 +5,10 @@
 #   upgrade.sh MESH [OLD]    OLD: where that commit is installed; by default it is built in build/chaos/0d41853
 . "$(dirname "$0")/../support/lib.sh"
 . "$(dirname "$0")/../support/postgres.sh"
+. "$(dirname "$0")/../support/release.sh"
 root=$(cd "$(dirname "$0")/../.." && pwd)
-old="${2:-$root/build/chaos/0d41853/installed}"
+if [ $# = 1 ]; then install_release 0d41853; else old="$2"; fi
 
-if [ $# = 1 ] && [ ! -x "$old/bin/mesh" ]; then
-    git -C "$root" cat-file -e 0d41853 2>/dev/null || skip "the history lacks commit 0d41853"
-    tree="$(dirname "$old")"
-    mkdir -p "$tree"
-    git -C "$root" archive 0d41853 | tar -x -C "$tree"
-    run 0 cmake -S "$tree" -B "$tree/build" -G Ninja -D CMAKE_INSTALL_PREFIX="$old" -D MESH_TESTS=OFF \
-        -D MESH_WERROR=OFF -D CMAKE_BUILD_TYPE=Debug
-    run 0 cmake --build "$tree/build" --target programs
-    run 0 cmake --install "$tree/build"
-fi
 run 0 cc -shared -fPIC -I "$old/include" "$root/tests/chaos/modules/upgrade_module.c" -o "$dir/old.so"
 run 0 cc -shared -fPIC -I "$root/include" -D WITH_TABLES "$root/tests/chaos/modules/upgrade_module.c" -o "$dir/new.so"
 

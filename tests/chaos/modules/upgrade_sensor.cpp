@@ -1,0 +1,42 @@
+// The module of upgrade_types.sh. It also compiles with the headers of release 0.3. FINER_KEY changes the unit of its
+// table's key.
+#include <mesh.hpp>
+
+#ifdef FINER_KEY
+using moment = std::chrono::system_clock::time_point;
+#else
+using moment = mesh::clock::time_point;
+#endif
+
+struct sensor {
+    std::int64_t count = 0;
+    mesh::table<moment, double> readings{"readings"};
+
+    // Returns the number of readings according to the state, and according to the table.
+    std::pair<std::int64_t, std::size_t> record(mesh::process &self)
+    {
+        count++;
+        readings.put(moment(std::chrono::milliseconds(1800000000000 + count)), 0.5);
+        self.tag("uptime", std::chrono::seconds(count * 1800));
+        self.remind(std::chrono::hours(24), &sensor::prune, moment());
+        return {count, readings.all().rows().size()};
+    }
+    bool has(moment at) const
+    {
+        return readings.contains(at);
+    }
+    void prune(moment before)
+    {
+        readings.erase(readings.before(before));
+    }
+    std::string host(mesh::process &self) const
+    {
+        return self.node().name();
+    }
+};
+MESH_FIELDS(sensor, count);
+MESH_METHODS(sensor, record, has, prune, host);
+#ifdef MESH_TABLES
+MESH_TABLES(sensor, readings);
+#endif
+MESH_ACTOR(sensor, "Sensor", mesh::durable);

@@ -1,0 +1,135 @@
+#!/bin/sh
+# shellcheck disable=SC1091,SC2154 # lib.sh and postgres.sh, which set program, dir and postgres_url
+# Exchanges typed modules, stores and exports with release 0.3, which knows no records of types, and runs beside it.
+#   upgrade_types.sh MESH [OLD]    OLD: where that release is installed; by default it is built in build/chaos/ac8cc1fb
+. "$(dirname "$0")/../support/lib.sh"
+. "$(dirname "$0")/../support/postgres.sh"
+. "$(dirname "$0")/../support/release.sh"
+root=$(cd "$(dirname "$0")/../.." && pwd)
+if [ $# = 1 ]; then install_release ac8cc1fb; else old="$2"; fi
+old_program="$old/bin/mesh"
+
+compile() { run 0 c++ -std=c++17 -shared -fPIC "$root/tests/chaos/modules/upgrade_sensor.cpp" "$@"; }
+compile -I "$old/include" -o "$dir/old.so"
+compile -I "$root/include" -o "$dir/new.so"
+compile -I "$root/include" -D FINER_KEY -o "$dir/finer.so"
+
+ERL_EPMD_PORT=$("$root/tests/support/free_ports.pl" 1 $$)
+ERL_EPMD_ADDRESS=127.0.0.1
+HOME="$dir"
+export ERL_EPMD_PORT ERL_EPMD_ADDRESS HOME
+
+program_of() { if [ "$1" = old ]; then echo "$old_program"; else echo "$program"; fi; }
+# start old|new MODULE [FLAG…]: starts a node of that release on $store.
+start() {
+    node="$1" module="$2"
+    shift 2
+    : >"$dir/$node.out"
+    "$(program_of "$node")" run --cookie mesh --name "$node@127.0.0.1" --listen 127.0.0.1 --module "$dir/$module.so" \
+        --capability iot --store "$store" "$@" >"$dir/$node.out" 2>"$dir/$node.err" &
+    echo $! >"$dir/$node.pid"
+    await grep -q 'is ready' "$dir/$node.out"
+}
+stop() {
+    pid=$(cat "$dir/$1.pid")
+    kill "$pid"
+    wait "$pid" || fail "the $1 node has failed: $(cat "$dir/$1.err")"
+}
+stop_without_complaint() {
+    stop "$1"
+    if grep -iE 'error|misreads|unreadable|orphans' "$dir/$1.err"; then fail "the $1 node has complained"; fi
+}
+# ask old|new COMMAND…: runs a command of that release against its node.
+ask() {
+    node="$1"
+    shift
+    "$(program_of "$node")" "$@" --cookie mesh --node "$node@127.0.0.1"
+}
+
+ids=$(seq 1 8)
+count=0
+# Adds a reading to each sensor, which must have all earlier ones and be found by its tag.
+record_all() {
+    count=$((count + 1))
+    for id in $ids; do
+        run 0 ask "$1" call iot Sensor "$id" :record
+        has_line "{$count, $count}"
+    done
+    finds_all "$1" "{$((count * 1800)), :second}"
+}
+finds_all() {
+    run 0 ask "$1" ids iot --module Sensor --tag "uptime=$2"
+    [ "$(grep -c Sensor "$dir/out")" = 8 ] || fail "the $1 node does not find every sensor by $2"
+}
+# serve old|new MODULE
+serve() {
+    start "$1" "$2"
+    record_all "$1"
+    stop_without_complaint "$1"
+}
+# The build with another key neither prunes nor misses the fresh rows. The next record_all shows that they are intact.
+refuses_finer_key() {
+    start new finer
+    for message in '{:prune, 1700000000000}' '{:has, 1800000000001}' :record; do
+        if ask new call iot Sensor 1 "$message" >"$dir/out" 2>"$dir/err"; then fail "$message is answered"; fi
+        has_error readings
+    done
+    stop new
+}
+has_records() {
+    run 0 "$program" check "$dir/new.so" --store "$store"
+    "$program" check "$dir/finer.so" --store "$store" --json >"$dir/out" 2>"$dir/err" && fail "another key passes"
+    has '"differences": ?\[[^]]*"misreads"'
+}
+
+# A store and a module of the old release work unchanged, and its rows are protected although they have no record.
+store="$dir/first.db"
+serve old old
+refuses_finer_key
+serve new old
+serve new new
+has_records
+
+# After a roll-back, the old release skips the records, and keeps them in the store and in its backups.
+start old old
+record_all old
+run 0 ask old backup "$dir/backup.db"
+stop_without_complaint old
+has_records
+store="$dir/backup.db"
+has_records
+refuses_finer_key
+serve new new
+
+# Each release imports what the other exports from a store with records.
+run 0 "$program" export "$dir/new.jsonl" --store "$store"
+run 0 "$old_program" export "$dir/old.jsonl" --store "$store"
+exported=$count
+store="$dir/imported.db"
+run 0 "$old_program" import "$dir/new.jsonl" --store "$store"
+serve old old
+start_postgres
+store="$postgres_url" count=$exported
+run 0 "$program" import "$dir/old.jsonl" --store "$store"
+
+# Both releases serve one database, and then each remains alone.
+both_serve() {
+    hosts=""
+    for id in $ids; do hosts="$hosts $(ask old call iot Sensor "$id" :host)"; done
+    case "$hosts" in *old*new* | *new*old*) ;; *) return 1 ;; esac
+}
+start old old
+record_all old
+start new new --connect old@127.0.0.1
+await both_serve
+record_all old
+record_all new
+finds_all new "{$((count * 30)), :minute}"
+stop_without_complaint new
+record_all old
+stop_without_complaint old
+serve old old
+has_records
+refuses_finer_key
+serve new new
+echo "upgrade: modules, stores and exports of release 0.3 work, and it keeps the records of types"
