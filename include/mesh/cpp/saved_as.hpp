@@ -47,7 +47,8 @@
 // No expression fits both a member and an enum's value, so they are identified by name. The lambda checks that name.
 #define MESH_SAVED_MEMBER_(type, text, x)                                                                              \
     constexpr __attribute__((unused)) const char *mesh_name_of(                                                        \
-        ::mesh::detail::tag<type>, ::mesh::detail::member<::mesh::detail::hash_of_name(#x)>) noexcept                  \
+        ::mesh::detail::tag<type>,                                                                                     \
+        ::mesh::detail::spelled<::mesh::detail::hash_of_name(#x), ::mesh::detail::hash_of_name(#x, true)>) noexcept    \
     {                                                                                                                  \
         [](auto *mesh_none) {                                                                                          \
             using mesh_declared = ::std::remove_pointer_t<decltype(mesh_none)>;                                        \
@@ -66,23 +67,39 @@ namespace mesh
 namespace detail
 {
 
+// Returns the second of a macro's two arguments.
 constexpr const char *last_argument(const char *text) noexcept
 {
-    const char *last = text;
-    for (; *text != '\0'; text++)
-        if (*text == ',')
-            last = text + (text[1] == ' ' ? 2 : 1);
-    return last;
+    for (int depth = 0; *text != ',' || depth > 0; text++)
+        depth += int{*text == '('} - int{*text == ')'};
+    return text + (text[1] == ' ' ? 2 : 1);
 }
 
-// FNV-1a of a name without its qualifiers.
-constexpr std::uint64_t hash_of_name(const char *name) noexcept
+// FNV-1a of a name such as base::id.
+constexpr std::uint64_t hash_of_name(const char *name, bool with_qualifiers = false) noexcept
 {
     constexpr std::uint64_t basis = 0xcbf29ce484222325, prime = 0x100000001b3;
     std::uint64_t hash = basis;
     for (; *name != '\0'; name++)
-        hash = *name == ':' || *name == ' ' ? basis : (hash ^ static_cast<unsigned char>(*name)) * prime;
+        if (*name != ' ')
+            hash = *name == ':' && !with_qualifiers ? basis : (hash ^ static_cast<unsigned char>(*name)) * prime;
     return hash;
+}
+
+// A member as MESH_SAVED_AS spells it. Its name alone selects it too.
+template <std::uint64_t Name, std::uint64_t Qualified> struct spelled {
+    spelled() = default;
+    constexpr spelled(member<Name>) noexcept
+    {
+    }
+};
+
+template <std::size_t N> constexpr bool is_repeated(const std::uint64_t (&hashes)[N], std::size_t at) noexcept
+{
+    for (std::size_t i = 0; i < N; i++)
+        if (i != at && hashes[i] == hashes[at])
+            return true;
+    return false;
 }
 
 template <class T, class Part> using saved_name_of = decltype(mesh_name_of(tag<T>{}, Part{}));
@@ -102,8 +119,14 @@ template <class T, class Declared, class = std::make_index_sequence<Declared::li
 struct MESH_HIDDEN_ saved_names;
 template <class T, class Declared, std::size_t... I>
 struct MESH_HIDDEN_ saved_names<T, Declared, std::index_sequence<I...>> {
-    static constexpr const char *value[sizeof...(I) + 1] = {
-        saved_name_or<T, member<hash_of_name(Declared::list.names[I])>>(Declared::list.names[I])..., nullptr};
+    static constexpr std::uint64_t hashes[sizeof...(I) + 1] = {hash_of_name(Declared::list.names[I])..., 0};
+    // Qualifiers matter only between namesakes, such as the members of two base classes.
+    template <std::size_t At>
+    using part =
+        std::conditional_t<is_repeated(hashes, At), spelled<hashes[At], hash_of_name(Declared::list.names[At], true)>,
+                           member<hashes[At]>>;
+    static constexpr const char *value[sizeof...(I) + 1] = {saved_name_or<T, part<I>>(Declared::list.names[I])...,
+                                                            nullptr};
 };
 
 // A member that is merely listed twice does no harm.
