@@ -90,6 +90,9 @@ MESH_API int mesh_cpp_crash(mesh_process *self, const char *tag, const mesh_term
 MESH_API int mesh_cpp_snapshot_failed(mesh_process *self, int error, const mesh_cpp_layout *of, const void *object);
 MESH_API int mesh_cpp_restore_failed(mesh_process *self, int error, const mesh_reason *why);
 
+/* Logs that a value would change when it is read back. Returns false outside a process, where there is no log. */
+MESH_API bool mesh_cpp_warn(const char *problem);
+
 /* ---- Typed tables. These functions also have the errors of mesh/table.h ---- */
 
 /* The types with which a table is opened. The library identifies them by this constant's address. */

@@ -23,7 +23,7 @@
  * MESH_DEFAULT. An unknown field is kept and written back at the top of a module's state, and in a struct with a
  * MESH_REST. Elsewhere it makes the read fail, as do a wrong type, an unknown enum value, a number that is out of
  * range, and a string or list that is too long. Only the key __struct__, which Elixir adds to its structs, is ignored.
- * A number is rounded to fit a float or double, except in saved data (docs/reference/types.md#rounding).
+ * A number is rounded to fit a float or double, except in a state or a row (docs/reference/types.md#rounding).
  *
  * Define tables at file scope, and end each with {0}. The macros are for C; C++ has MESH_FIELDS. The functions are
  * thread-safe. */
@@ -62,7 +62,7 @@ enum mesh_field_kind {
 
 /* A conversion for MESH_CONVERT: sets members of the struct `object` from value, which is valid until it returns. It
  * runs after the other fields are read, possibly on a copy of the struct, and must change only listed members. It may
- * run more than once. Any result but MESH_OK refuses the value. */
+ * run more than once. Any result but MESH_OK makes the read fail. */
 typedef int (*mesh_convert_fn)(void *object, mesh_term value);
 
 /* A row of a field table. Create it with one of the macros below; the members are private. */
@@ -157,9 +157,9 @@ MESH_API void mesh_struct_free(mesh_arg value);
 #define MESH_DROPPED(old_name) {.name = (old_name), .kind = MESH_FIELD_DROPPED_}
 
 /* A field that a mesh_convert_fn reads. If a member has the same name, the function also gets the values that the
- * member wrote, and should refuse them: in saved data, the member then reads them. A state is not saved if the function
- * would convert it again. If no member has the name, the field is not written, and after a roll-back the function gets
- * the earlier version's default. With the name NULL, it gets the whole term if that is not a map. */
+ * member wrote, and must not convert them again (docs/reference/types.md#conversions). If none has, the field is not
+ * written, and after a roll-back the function gets the earlier version's default. With the name NULL, it gets the whole
+ * term if that is not a map. */
 #define MESH_CONVERT(old_name, function) {.name = (old_name), .kind = MESH_FIELD_CONVERT_, .convert = (function)}
 
 /* The helpers of the macros. Internal. */

@@ -242,7 +242,7 @@ template <class T> struct codec<T, std::enable_if_t<std::is_same_v<T, double> ||
         if (error != MESH_OK)
             return error;
         if (std::fabs(value) > static_cast<double>(std::numeric_limits<T>::max()) ||
-            (std::islessgreater(static_cast<double>(static_cast<T>(value)), value) && !detail::may_round(how, value))) {
+            (detail::is_saved(how) && std::islessgreater(static_cast<double>(static_cast<T>(value)), value))) {
             *r = before;
             return MESH_ENOMATCH;
         }

@@ -28,10 +28,11 @@ namespace detail
 {
 
 // The content of an optional or a pointer may itself be nil. It then gets an obsolete encoding of that atom, which
-// nothing else writes. Every other reader, including those of earlier releases, sees a plain nil.
+// OTP sends only to a peer without UTF-8 atoms. Every other reader, even of an earlier release, sees a plain nil.
 template <class T> constexpr bool may_be_nil = !std::is_arithmetic_v<T> && !std::is_same_v<T, std::string>;
 
-// Marks the term from `start` on, if it is nil. A second mark cannot be represented.
+// Marks the term from `start` on, if it is nil. A second mark cannot be represented. In a process that is only a
+// warning, because a failed snapshot would lose the whole state.
 [[gnu::noinline]] inline int mark_inner_nil(mesh_buf *buf, std::size_t start) noexcept
 {
     const std::uint8_t marked[] = {wire::latin1_atom, 3, 'n', 'i', 'l'};
@@ -39,7 +40,7 @@ template <class T> constexpr bool may_be_nil = !std::is_arithmetic_v<T> && !std:
     if (mesh_read_atom_named(&r, "nil") != MESH_OK)
         return MESH_OK;
     if (buf->data[start] == wire::latin1_atom)
-        return MESH_EINVAL;
+        return mesh_cpp_warn("a nil inside two optionals or pointers loses the inner one") ? MESH_OK : MESH_EINVAL;
     buf->len = start;
     return mesh_buf_append(buf, marked, sizeof marked);
 }

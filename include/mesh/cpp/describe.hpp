@@ -181,6 +181,8 @@ using cast_of = decltype(std::declval<T &>().handle_cast(std::declval<process &>
 template <class T>
 using info_of = decltype(std::declval<T &>().handle_info(std::declval<process &>(), std::declval<term>()));
 template <class T> using snapshot_of = decltype(std::declval<const T &>().snapshot(std::declval<process &>()));
+template <class T> using after_restore_of = decltype(std::declval<T &>().after_restore(std::declval<process &>()));
+template <class T> constexpr source source_of_state = is_detected<after_restore_of, T> ? source::saved : source::final;
 
 template <bool Const, class R, class Parameters> struct signature;
 template <class T> struct state_of;
@@ -243,7 +245,7 @@ template <class T> [[gnu::cold]] int try_state(mesh_term saved, mesh_reason *why
             rest unknown;
         };
         scratch<state> read;
-        reading how(source::saved);
+        reading how(source_of_state<T>);
         const mesh_reader start = mesh_reader_of(saved);
         mesh_reader r = start;
         if (const int error = described<T>::get(&r, read.value.object, &read.value.unknown, &how))

@@ -228,8 +228,6 @@ struct dispatcher {
     [[gnu::noinline]] bool dispatch(void *object, process &self, from &call, term message) const
     {
         invocation in(self, call, message);
-        if (!call && self.attempt() > 0)
-            in.how.set_source(source::post);
         std::string_view name;
         if (!read_method(in, name))
             return false;
@@ -257,7 +255,6 @@ struct dispatcher {
         from nobody;
         invocation in(none, nobody, message);
         in.is_trial = true;
-        in.how.set_source(source::post);
         std::string_view name;
         read_method(in, name);
         for (const method *m = methods; m != methods + count; m++)

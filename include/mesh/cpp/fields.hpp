@@ -136,9 +136,12 @@ struct struct_access {
         }
         mesh_reader upgraded = mesh_reader_of(fields.view());
         const int error = get(&upgraded, of, object, unknown, how);
-        if (error != MESH_OK || !is_saved(how) || changed_field(of, given, fields.view()) == nullptr)
+        const term once = fields.view();
+        if (error != MESH_OK || !is_saved(how) ||
+            (once.len == given.len && std::memcmp(once.data, given.data, given.len) == 0))
             return error;
-        return check_upgraded(upgrade, of, object, unknown, how);
+        const char *name = converted_again(upgrade, of, object, unknown, given, once);
+        return name == nullptr ? MESH_OK : report_conversion(name, how);
     }
 
     // Adds the fields of `other` that `own` lacks.
@@ -158,45 +161,48 @@ struct struct_access {
     }
 
   private:
-    // Returns the name of a field that both maps have with different values, or null.
-    static const char *changed_field(const mesh_cpp_layout &of, term before, term after) noexcept
+    static bool differs(const char *name, term a, term b) noexcept
     {
-        if (before.len == after.len && std::memcmp(before.data, after.data, before.len) == 0)
+        const term in_a = field_in(a, name), in_b = field_in(b, name);
+        return !in_a.empty() && !in_b.empty() && in_a != in_b;
+    }
+
+    // Returns a field that the hook has changed from `given` to `once`, and would change again if the object were saved
+    // and read, or null. A failure of that write or read is left for the real one to report.
+    [[gnu::noinline]] static const char *converted_again(void (*upgrade)(rest &), const mesh_cpp_layout &of,
+                                                         const void *object, const rest *unknown, term given, term once)
+    {
+        const mesh_cpp_field *f = of.fields, *const end = f + of.count;
+        while (f != end && !differs(f->name, given, once))
+            f++;
+        buffer saved;
+        if (f == end || put(&saved, of, object, unknown) != MESH_OK)
             return nullptr;
-        for (const mesh_cpp_field *f = of.fields; f != of.fields + of.count; f++) {
-            const term was = field_in(before, f->name), is = field_in(after, f->name);
-            if (!was.empty() && !is.empty() && was != is)
-                return f->name;
+        rest twice;
+        twice.map_ = kept_term(saved.view());
+        try {
+            upgrade(twice);
+        } catch (const std::exception &) {
+            return nullptr;
         }
+        // The hook and the member may write one value in two forms, such as two units.
+        for (; f != end; f++)
+            if (differs(f->name, given, once) && differs(f->name, once, twice.view()) &&
+                differs(f->name, saved.view(), twice.view()))
+                return f->name;
         return nullptr;
     }
 
-    // Refuses an object that the hook has converted, if it would do so again after the object is saved.
-    [[gnu::cold, gnu::noinline]] static int check_upgraded(void (*upgrade)(rest &), const mesh_cpp_layout &of,
-                                                           void *object, rest *unknown, reading *how)
+    // Only a final state is refused: elsewhere the program may yet raise a version number that stops the conversion.
+    [[gnu::cold]] static int report_conversion(const char *name, reading *how) noexcept
     {
-        buffer saved, again;
-        if (const int error = put(&saved, of, object, unknown))
-            return error;
-        rest fields;
-        fields.map_ = kept_term(saved.view());
-        try {
-            upgrade(fields);
-        } catch (const unreadable &) {
-            return MESH_OK; // that read will report it
-        }
-        if (changed_field(of, saved.view(), fields.view()) == nullptr)
-            return MESH_OK;
-        // The hook may have put the same value in another form, such as another unit.
-        mesh_reader r = mesh_reader_of(fields.view());
-        int error = get(&r, of, object, unknown, how);
-        error = error != MESH_OK ? error : put(&again, of, object, unknown);
-        const char *name = error == MESH_OK ? changed_field(of, saved.view(), again.view()) : nullptr;
-        return name == nullptr
-                   ? error
-                   : mesh_cpp_describe(
-                         why_of(how), MESH_ENOMATCH,
-                         ".%s: upgrade_fields would convert its own result again; put it under a new name", name);
+        const char *const problem = "upgrade_fields would convert its own result again; put it under a new name";
+        if (how->from() == source::final)
+            return mesh_cpp_describe(why_of(how), MESH_ENOMATCH, ".%s: %s", name, problem);
+        mesh_reason why = {};
+        mesh_cpp_describe(&why, MESH_OK, "field %s: %s", name, problem);
+        mesh_cpp_warn(why.text);
+        return MESH_OK;
     }
 
     // Finds a field by name, or returns the count. Fields usually arrive in order, so the search begins at `at`.

@@ -5,9 +5,7 @@
 #ifndef MESH_CPP_READING_HPP
 #define MESH_CPP_READING_HPP
 
-#include <cmath>
 #include <cstdio>
-#include <cstdlib>
 
 #include <mesh/cpp/wire.hpp>
 #include <mesh/cpp_support.h>
@@ -44,7 +42,7 @@ enum class source {
     message, // an unknown field is a mismatch
     reply,   // an unknown field is skipped, so that a newer version may return more
     saved,   // an unknown field is a mismatch, and so is a float that would be rounded
-    post,    // or a reminder: like a message, but a float must not lose a decimal digit
+    final,   // the same, for a state that may be saved again just as it was read
 };
 
 class reading
@@ -57,10 +55,6 @@ class reading
     source from() const noexcept
     {
         return from_;
-    }
-    void set_source(source from) noexcept
-    {
-        from_ = from;
     }
     void forget() noexcept
     {
@@ -90,21 +84,7 @@ class reading
 
 inline bool is_saved(const reading *how) noexcept
 {
-    return how != nullptr && how->from() == source::saved;
-}
-
-// Returns whether a number may be read as the nearest float, which differs from it.
-[[gnu::noinline]] inline bool may_round(const reading *how, double value) noexcept
-{
-    if (how == nullptr || how->from() != source::post)
-        return !is_saved(how);
-    char text[32];
-    for (int digits = 6; digits <= 9; digits++) {
-        std::snprintf(text, sizeof text, "%.*g", digits, static_cast<double>(static_cast<float>(value)));
-        if (!std::islessgreater(std::strtod(text, nullptr), value))
-            return true;
-    }
-    return false;
+    return how != nullptr && (how->from() == source::saved || how->from() == source::final);
 }
 
 // Reads an integer that a double holds exactly. JSON does not distinguish 3 from 3.0.

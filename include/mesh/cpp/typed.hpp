@@ -115,7 +115,6 @@ namespace detail
 {
 
 template <class T> using plain_init_of = decltype(std::declval<T &>().init(std::declval<process &>()));
-template <class T> using after_restore_of = decltype(std::declval<T &>().after_restore(std::declval<process &>()));
 template <class T>
 using returned_of =
     decltype(std::declval<T &>().handle_returned(std::declval<process &>(), std::declval<const returned_post &>()));
@@ -125,11 +124,11 @@ template <class T> using after_restore_name = decltype(&T::after_restore);
 template <class T> using returned_name = decltype(&T::handle_returned);
 
 // Reads a saved state. A mismatch gives the same reason as it does with a field table in C.
-[[gnu::noinline]] inline void restore_fields(process &self, term saved,
+[[gnu::noinline]] inline void restore_fields(process &self, term saved, source origin,
                                              int (*get)(mesh_reader *, void *, rest *, reading *), void *object,
                                              rest *unknown)
 {
-    reading how(source::saved);
+    reading how(origin);
     mesh_reader r = mesh_reader_of(saved);
     if (const int failed = get(&r, object, unknown, &how)) {
         r = mesh_reader_of(saved);
@@ -222,7 +221,7 @@ template <class T> class host
         if constexpr (is_detected<restore_of, T>)
             object_.restore(self, saved);
         else if constexpr (is_detected<fields_of, T>)
-            restore_fields(self, saved, &get_fields, std::addressof(object_), &unknown_);
+            restore_fields(self, saved, source_of_state<T>, &get_fields, std::addressof(object_), &unknown_);
         if constexpr (is_detected<after_restore_of, T>)
             object_.after_restore(self);
     }
@@ -247,7 +246,8 @@ template <class T> class host
                 own.object_.conflict(self, saved);
             } else {
                 const auto other = std::make_unique<host>();
-                restore_fields(self, saved, &get_fields, std::addressof(other->object_), &other->unknown_);
+                restore_fields(self, saved, source::saved, &get_fields, std::addressof(other->object_),
+                               &other->unknown_);
                 const rest unknown = *described<T>::rest_of(other->object_, &other->unknown_);
                 own.object_.conflict(self, std::move(other->object_));
                 struct_access::merge(*described<T>::rest_of(own.object_, &own.unknown_), unknown);

@@ -26,6 +26,7 @@
 #include "actor/runtime/process/process.h"
 #include "actor/runtime/process/process_activation.h"
 #include "actor/runtime/process/relations.h"
+#include "actor/runtime/process/typed_state.h"
 #include "actor/runtime/runtime.h"
 #include "actor/state/load_slots.h"
 #include "actor/state/merge.h"
@@ -442,20 +443,14 @@ static const struct state_ops durable_ops = {
     .release_gate = gate_release,
 };
 
-static enum fields_source durable_locate(const void *at)
-{
-    const struct coroutine *c = coroutine_here();
-    if (c == NULL || c->gate == NULL)
-        return FIELDS_MESSAGE;
-    return delivery_is_in_message(c, at) ? FIELDS_POST : tables_is_in_row(c, at) ? FIELDS_SAVED : FIELDS_MESSAGE;
-}
+static const struct fields_host durable_fields_host = {.is_in_row = tables_is_in_row, .warn = typed_state_warn};
 
 void durable_init(struct durable *durable, struct runtime *rt, const mesh_store *store)
 {
     *durable = (struct durable){.store = store_of(store), .log_posts = LOG_LIMIT(10), .log_void = LOG_LIMIT(10)};
     list_init(&durable->gates);
     overlay_cache_init(&durable->cache, rt->options.max_table_cache);
-    fields_set_locator(durable_locate);
+    fields_set_host(&durable_fields_host);
     rt->durable = durable;
     rt->kinds.durable = &durable_ops;
     if (durable->store != NULL)

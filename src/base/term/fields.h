@@ -65,27 +65,17 @@ int fields_write(const mesh_field *fields, const void *object, mesh_term rest, m
                  struct fields_fault *fault);
 
 /* Reads a saved state into a struct that has its defaults, and rounds no number. After an error the struct is valid,
- * but partly read. rest: an empty term that receives the unknown fields, if the table has no MESH_REST. The caller
- * releases it. */
-int fields_read_state(const mesh_field *fields, void *object, mesh_term term, mesh_term *rest,
+ * but partly read. is_final: no restore follows. rest: an empty term that receives the unknown fields, if the table has
+ * no MESH_REST. The caller releases it. */
+int fields_read_state(const mesh_field *fields, void *object, mesh_term term, bool is_final, mesh_term *rest,
                       struct fields_fault *fault);
 
-/* Checks that the conversions of a table leave the members in `written`, the map of `object`, as they are. Otherwise
- * every start would convert them again. MESH_ENOMATCH, MESH_ENOMEM. */
-int fields_check_written(const mesh_field *fields, const void *object, mesh_term written, struct fields_fault *fault);
-
-/* Where a term comes from. */
-enum fields_source {
-    FIELDS_MESSAGE, /* a number is rounded to fit its member */
-    FIELDS_POST,    /* or a reminder: only if no decimal digit is lost, since its sender may have written 0.1 with ~f */
-    FIELDS_SAVED,   /* a state or a row: no number is rounded */
-    FIELDS_WRITTEN  /* the same, in fields_check_written */
+/* A pattern gets only bytes, so the runtime tells it about the process that runs on the reading thread. */
+struct fields_host {
+    bool (*is_in_row)(const void *at); /* asked only before a number is rounded or a member is converted */
+    bool (*warn)(const char *problem);
 };
-
-/* A pattern gets only bytes, so the runtime provides a function that finds their source by their address. It runs on
- * the reading thread, and only before a number is rounded or a member is converted. */
-typedef enum fields_source (*fields_locator)(const void *at);
-void fields_set_locator(fields_locator locate);
+void fields_set_host(const struct fields_host *host);
 
 /* An atomic read of a checked argument. fields_stage reads into an allocated copy of the struct, and sets *copy only on
  * success. fields_settle then replaces the struct with the copy, or discards the copy. */

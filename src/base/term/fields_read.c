@@ -6,7 +6,6 @@
 #include <inttypes.h>
 #include <math.h>
 #include <stdatomic.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -17,6 +16,14 @@
 enum { FIELDS_SHOWN_BYTES = 80 }; /* of a term in a fault's text */
 
 void (*fields_on_unknown)(mesh_reader key);
+
+/* Where a term comes from. Only in a message is a number rounded to fit its member. */
+enum fields_source {
+    FIELDS_MESSAGE,
+    FIELDS_SAVED,  /* a row, or a state that goes to the module's restore */
+    FIELDS_FINAL,  /* a state that may be saved again just as it was read */
+    FIELDS_WRITTEN /* by fields_converts_again */
+};
 
 /* The state of reading one map. */
 struct fields_map {
@@ -32,19 +39,21 @@ struct fields_map {
 
 static int fields_read_struct(const mesh_field *fields, void *object, mesh_reader *r, mesh_term *rest,
                               enum fields_source source, struct fields_fault *fault);
+static int fields_read_copy(const mesh_arg *value, mesh_term term, enum fields_source source, void **copy,
+                            struct fields_fault *fault);
 
-/* Relaxed: it publishes no data, and a node sets it before it runs a handler. */
-static _Atomic(fields_locator) fields_locate;
+/* Relaxed: it points to a constant, and a node sets it before it runs a handler. */
+static _Atomic(const struct fields_host *) fields_host;
 
-void fields_set_locator(fields_locator locate)
+void fields_set_host(const struct fields_host *host)
 {
-    atomic_store_explicit(&fields_locate, locate, memory_order_relaxed);
+    atomic_store_explicit(&fields_host, host, memory_order_relaxed);
 }
 
-static enum fields_source fields_source_at(enum fields_source assumed, const void *at)
+static bool fields_is_saved(enum fields_source source, const void *at)
 {
-    const fields_locator locate = atomic_load_explicit(&fields_locate, memory_order_relaxed);
-    return assumed == FIELDS_MESSAGE && locate != NULL ? locate(at) : assumed;
+    const struct fields_host *host = atomic_load_explicit(&fields_host, memory_order_relaxed);
+    return source != FIELDS_MESSAGE || (host != NULL && host->is_in_row(at));
 }
 
 /* Fails with a text that ends in the reader's next term. */
@@ -102,17 +111,6 @@ static bool fields_read_rounded(mesh_reader *r, double *value, bool *rounded)
     return true;
 }
 
-/* Whether the nearest float has all decimal digits of a number. */
-static bool fields_float_keeps_digits(double value)
-{
-    char text[32];
-    for (int digits = FLT_DIG; digits <= FLT_DECIMAL_DIG; digits++)
-        if (snprintf(text, sizeof text, "%.*g", digits, (double)(float)value) > 0 &&
-            !islessgreater(strtod(text, NULL), value))
-            return true;
-    return false;
-}
-
 static int fields_read_float(const mesh_field *row, void *at, mesh_reader *r, enum fields_source source,
                              struct fields_fault *fault)
 {
@@ -123,11 +121,9 @@ static int fields_read_float(const mesh_field *row, void *at, mesh_reader *r, en
         return fields_refuse(fault, "expected a number, got", start);
     if (row->size == sizeof(float) ? !isfinite((float)value) : !isfinite(value))
         return fields_refuse(fault, "out of range:", start);
-    if (rounded || (row->size == sizeof(float) && islessgreater((double)(float)value, value))) {
-        source = fields_source_at(source, start.at);
-        if (source == FIELDS_POST ? rounded || !fields_float_keeps_digits(value) : source != FIELDS_MESSAGE)
-            return fields_refuse(fault, "the member would round", start);
-    }
+    rounded |= row->size == sizeof(float) && islessgreater((double)(float)value, value);
+    if (rounded && fields_is_saved(source, start.at))
+        return fields_refuse(fault, "the member would round", start);
     if (row->size == sizeof(float))
         *(float *)at = (float)value;
     else
@@ -264,15 +260,6 @@ static const mesh_field *fields_read_key(struct fields_map *map, mesh_reader *r)
     return found;
 }
 
-static int fields_read_member(const struct fields_map *map, const mesh_field *row, mesh_reader *r,
-                              struct fields_fault *fault)
-{
-    const int error = row->count_size != 0
-                          ? fields_read_array(row, map->object, r, map->source, fault)
-                          : fields_read_value(row, (char *)map->object + row->offset, r, map->source, fault);
-    return error == MESH_OK ? MESH_OK : fields_fail_in(fault, error, row->name);
-}
-
 static int fields_read_pair(struct fields_map *map, mesh_reader *r, struct fields_fault *fault)
 {
     mesh_reader key = *r;
@@ -291,7 +278,10 @@ static int fields_read_pair(struct fields_map *map, mesh_reader *r, struct field
         map->needs_second_pass |= row == NULL ? map->rest != NULL : row->kind == MESH_FIELD_CONVERT_;
         return mesh_read_skip(r) == MESH_OK ? MESH_OK : fields_refuse(fault, "expected a value, got", *r);
     }
-    return fields_read_member(map, row, r, fault);
+    const int error = row->count_size != 0
+                          ? fields_read_array(row, map->object, r, map->source, fault)
+                          : fields_read_value(row, (char *)map->object + row->offset, r, map->source, fault);
+    return error == MESH_OK ? MESH_OK : fields_fail_in(fault, error, row->name);
 }
 
 static int fields_convert(const mesh_field *row, void *object, mesh_reader *r, struct fields_fault *fault)
@@ -311,7 +301,7 @@ static int fields_convert(const mesh_field *row, void *object, mesh_reader *r, s
 static const mesh_field *fields_converted_member(const mesh_field *fields, const mesh_field *conversion)
 {
     const mesh_field *member = NULL;
-    for (const mesh_field *row = fields; row->kind != MESH_FIELD_END_ && conversion->name != NULL; row++) {
+    for (const mesh_field *row = fields; row->kind != MESH_FIELD_END_; row++) {
         member = fields_is_member(row) ? row : row->kind == MESH_FIELD_RENAMED_ ? member : NULL;
         if (member != NULL && row[1].kind != MESH_FIELD_RENAMED_ && strcmp(row->name, conversion->name) == 0)
             return member;
@@ -319,51 +309,49 @@ static const mesh_field *fields_converted_member(const mesh_field *fields, const
     return NULL;
 }
 
-/* Whether a conversion has just changed an integer member's own value because it took that for a float, as ~f does. */
-static bool fields_took_for_float(const mesh_field *row, const mesh_field *member, void *object, mesh_reader r)
+/* Whether a member that was converted from `saved` would change again if its struct were saved and read. A failure of
+ * that write or read is left for the real one to report. */
+static bool fields_converts_again(const struct fields_map *map, const mesh_field *member, mesh_term saved,
+                                  struct fields_fault *fault)
 {
-    void *at = (char *)object + member->offset;
-    const bool is_signed = member->kind == MESH_FIELD_INT_;
-    int64_t saved;
-    if (member->kind > MESH_FIELD_UINT_ || member->count_size != 0 || mesh_read_int(&r, &saved) != MESH_OK)
+    const mesh_field alone[] = {*member, {0}};
+    const mesh_arg value = {.as.object = {map->fields, map->object}};
+    void *copy = NULL;
+    LOCAL_BUF(once);
+    LOCAL_BUF(again);
+    if (fields_write(alone, map->object, (mesh_term){0}, &once, fault) != MESH_OK ||
+        (once.len > saved.len && memcmp(once.data + once.len - saved.len, saved.data, saved.len) == 0) ||
+        fields_write(map->fields, map->object, (mesh_term){0}, &again, fault) != MESH_OK ||
+        fields_read_copy(&value, mesh_buf_term(&again), FIELDS_WRITTEN, &copy, fault) != MESH_OK)
         return false;
-    const uint64_t converted = fields_load(at, member->size, is_signed);
-    LOCAL_BUF(real);
-    const bool is_same = converted != (uint64_t)saved && mesh_put_float(&real, (double)saved) == MESH_OK &&
-                         row->convert(object, mesh_buf_term(&real)) == MESH_OK &&
-                         fields_load(at, member->size, is_signed) == converted;
-    fields_store(at, member->size, converted);
-    return is_same;
+    mesh_buf_clear(&again);
+    const int error = fields_write(alone, copy, (mesh_term){0}, &again, fault);
+    fields_settle(&value, copy, false);
+    return error == MESH_OK && !mesh_term_equal(mesh_buf_term(&once), mesh_buf_term(&again));
 }
 
-/* In saved data, the member of the same name reads its own values if the function is only for its former type. */
-static int fields_convert_field(const struct fields_map *map, const mesh_field *row, mesh_reader *r,
-                                struct fields_fault *fault)
+/* Reports the conversions that would compound. Only a final state is refused: elsewhere the module may yet raise a
+ * version number that stops them. r is at the first key. */
+__attribute__((noinline)) static int fields_check_conversions(struct fields_map *map, mesh_reader r, uint32_t pairs,
+                                                              struct fields_fault *fault)
 {
-    const mesh_field *member = fields_converted_member(map->fields, row);
-    mesh_reader start = *r;
-    int error = fields_convert(row, map->object, r, fault);
-    if (member == NULL || error == MESH_ENOMEM || fields_source_at(map->source, start.at) == FIELDS_MESSAGE)
-        return error;
-    const mesh_field alone[] = {*member, {0}};
-    const bool is_declined = error != MESH_OK || fields_took_for_float(row, member, map->object, start);
-    if (is_declined) {
-        mesh_reader own = start;
-        fields_clear(alone, map->object, true);
-        error = fields_set_defaults(alone, map->object);
-        error = error ? error : fields_read_member(map, member, &own, fault);
-    } else if (map->source != FIELDS_WRITTEN) {
-        return MESH_OK;
+    const struct fields_host *host = atomic_load_explicit(&fields_host, memory_order_relaxed);
+    for (mesh_term saved; pairs > 0; pairs--) {
+        const mesh_field *row = fields_read_key(map, &r);
+        if (mesh_read_term(&r, &saved) != MESH_OK || row == NULL || row->kind != MESH_FIELD_CONVERT_)
+            continue;
+        const mesh_field *member = fields_converted_member(map->fields, row);
+        if (member == NULL || !fields_converts_again(map, member, saved, fault))
+            continue;
+        mesh_reason why;
+        const int error = fields_fail(fault, MESH_ENOMATCH, "MESH_CONVERT would convert its own result again");
+        (void)fields_explain(fault, fields_fail_in(fault, error, row->name), &why);
+        if (map->source == FIELDS_FINAL)
+            return error;
+        if (host != NULL)
+            (void)host->warn(why.text);
     }
-    const size_t len = (size_t)(r->at - start.at);
-    LOCAL_BUF(again); /* ends with the same bytes, if the value is the member's own */
-    error = error ? error : fields_write(alone, map->object, (mesh_term){0}, &again, fault);
-    if (error == MESH_ENOMEM)
-        return fields_no_memory(fault);
-    if (error == MESH_OK && again.len > len && memcmp(again.data + again.len - len, start.at, len) == 0)
-        return MESH_OK;
-    const char *text = is_declined ? "the conversion refused" : "MESH_CONVERT would convert the member's own value";
-    return fields_fail_in(fault, fields_refuse(fault, text, start), row->name);
+    return MESH_OK;
 }
 
 /* Runs the conversions, and collects the unknown pairs. r is at the first key. */
@@ -377,7 +365,7 @@ __attribute__((noinline)) static int fields_read_others(struct fields_map *map, 
         const uint8_t *pair = r.at;
         const mesh_field *row = fields_read_key(map, &r);
         if (row != NULL && row->kind == MESH_FIELD_CONVERT_) {
-            error = fields_convert_field(map, row, &r, fault);
+            error = fields_convert(row, map->object, &r, fault);
             continue;
         }
         (void)mesh_read_skip(&r); /* the first pass has read it */
@@ -414,20 +402,25 @@ static int fields_read_struct(const mesh_field *fields, void *object, mesh_reade
     int error = MESH_OK;
     for (uint32_t i = 0; i < pairs && error == MESH_OK; i++)
         error = fields_read_pair(&map, r, fault);
-    return error == MESH_OK && map.needs_second_pass ? fields_read_others(&map, first, pairs, fault) : error;
+    if (error != MESH_OK || !map.needs_second_pass)
+        return error;
+    error = fields_read_others(&map, first, pairs, fault);
+    if (error == MESH_OK && map.has_conversions && source != FIELDS_WRITTEN && fields_is_saved(source, first.at))
+        error = fields_check_conversions(&map, first, pairs, fault);
+    return error;
 }
 
-int fields_read_state(const mesh_field *fields, void *object, mesh_term term, mesh_term *rest,
+int fields_read_state(const mesh_field *fields, void *object, mesh_term term, bool is_final, mesh_term *rest,
                       struct fields_fault *fault)
 {
     mesh_reader r = mesh_reader_of(term);
-    return fields_read_struct(fields, object, &r, rest, FIELDS_SAVED, fault);
+    return fields_read_struct(fields, object, &r, rest, is_final ? FIELDS_FINAL : FIELDS_SAVED, fault);
 }
 
 /* ---- Atomic reads ---- */
 
-static int fields_read_copy(const mesh_arg *value, mesh_term term, mesh_term *rest, enum fields_source source,
-                            void **copy, struct fields_fault *fault)
+static int fields_read_copy(const mesh_arg *value, mesh_term term, enum fields_source source, void **copy,
+                            struct fields_fault *fault)
 {
     const mesh_field *fields = value->as.object.fields;
     const size_t size = fields_size(fields);
@@ -438,7 +431,7 @@ static int fields_read_copy(const mesh_arg *value, mesh_term term, mesh_term *re
     fields_clear(fields, object, false);
     mesh_reader r = mesh_reader_of(term);
     const int error = fields_set_defaults(fields, object) == MESH_OK
-                          ? fields_read_struct(fields, object, &r, rest, source, fault)
+                          ? fields_read_struct(fields, object, &r, NULL, source, fault)
                           : fields_no_memory(fault);
     if (error == MESH_OK)
         *copy = object;
@@ -449,30 +442,7 @@ static int fields_read_copy(const mesh_arg *value, mesh_term term, mesh_term *re
 
 int fields_stage(const mesh_arg *value, mesh_term term, void **copy, struct fields_fault *fault)
 {
-    return fields_read_copy(value, term, NULL, FIELDS_MESSAGE, copy, fault);
-}
-
-static bool fields_converts_members(const mesh_field *fields)
-{
-    for (const mesh_field *row = fields; row->kind != MESH_FIELD_END_; row++)
-        if ((row->kind == MESH_FIELD_STRUCT_ && fields_converts_members(row->details)) ||
-            (row->kind == MESH_FIELD_CONVERT_ && fields_converted_member(fields, row) != NULL))
-            return true;
-    return false;
-}
-
-int fields_check_written(const mesh_field *fields, const void *object, mesh_term written, struct fields_fault *fault)
-{
-    if (!fields_converts_members(fields))
-        return MESH_OK;
-    const mesh_arg value = {.as.object = {fields, object}};
-    mesh_term rest = {0};
-    void *copy = NULL;
-    const int error = fields_read_copy(&value, written, &rest, FIELDS_WRITTEN, &copy, fault);
-    if (copy != NULL)
-        fields_settle(&value, copy, false);
-    mesh_term_release(&rest);
-    return error;
+    return fields_read_copy(value, term, FIELDS_MESSAGE, copy, fault);
 }
 
 void fields_settle(const mesh_arg *value, void *copy, bool commit)

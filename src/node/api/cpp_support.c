@@ -356,6 +356,11 @@ int mesh_cpp_snapshot_failed(mesh_process *self, int error, const mesh_cpp_layou
     return error;
 }
 
+bool mesh_cpp_warn(const char *problem)
+{
+    return typed_state_warn(problem);
+}
+
 int mesh_cpp_restore_failed(mesh_process *self, int error, const mesh_reason *why)
 {
     mesh_reason told = *why;

@@ -35,11 +35,17 @@ struct tally {
     std::string text;
 };
 
-// A float parameter takes a double whose decimal digits it holds (docs/reference/types.md#rounding), because posts
-// such as {:set, 0.1} must reach it. Nothing else may be rounded.
-static bool is_same_decimal(std::set<std::string> had, std::set<std::string> has)
+// A post's number is rounded to fit its parameter (docs/reference/types.md#rounding). That must get the verdict and the
+// warning of a refusal. Nothing else may be rounded.
+template <class Float> static bool is_rounded(const std::set<std::string> &had, const std::set<std::string> &has)
 {
-    return had.erase(meaning(0.1)) == 1 && has.erase(meaning(0.1F)) == 1 && had == has;
+    std::set<std::string> rounded;
+    for (const std::string &word : had) {
+        char *end = nullptr;
+        const long double number = std::strtold(word.c_str(), &end);
+        rounded.insert(*end == '\0' && has.count(word) == 0 ? meaning(static_cast<Float>(number)) : word);
+    }
+    return had != has && rounded == has;
 }
 
 static tally load_all(build &node, const saved_values &saved, place where)
@@ -48,9 +54,9 @@ static tally load_all(build &node, const saved_values &saved, place where)
     for (const auto &[id, before] : saved) {
         const std::optional<std::string> after = node.load(id, before);
         const auto had = words_of(before), has = words_of(after.value_or(""));
-        if (!after)
+        if (!after || (where == place::post && (is_rounded<float>(had, has) || is_rounded<double>(had, has))))
             made.refused++;
-        else if (has == had || (where == place::post && is_same_decimal(had, has)))
+        else if (has == had)
             made.equal++;
         else if (std::includes(had.begin(), had.end(), has.begin(), has.end()))
             made.reduced++;

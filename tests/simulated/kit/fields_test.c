@@ -88,12 +88,13 @@ static int user_table_call(mesh_process *self, mesh_from from, mesh_term message
 }
 
 static const mesh_field narrow_fields[] = {MESH_FIELD(struct user, narrow), {0}};
+static const mesh_field *row_fields;
 static int narrowed_letters;
 
 static bool narrows(mesh_term map)
 {
     struct user u = {0};
-    return mesh_match(map, "~m", mesh_struct(narrow_fields, &u)) == MESH_OK;
+    return mesh_match(map, "~m", mesh_struct(row_fields, &u)) == MESH_OK;
 }
 
 /* Saves a map as a row, a post and a reminder. Replies whether it is read as a message, by a get and by a scan. */
@@ -152,12 +153,15 @@ static const mesh_module user = {.size = sizeof user,
                                  .handle_info = user_letter};
 
 static mesh_store *store;
-static bool durable;
+static bool durable, has_restore;
 
 static int begin(void **state)
 {
     durable = *state != NULL;
     restore_error = MESH_OK;
+    has_restore = true;
+    row_fields = narrow_fields;
+    narrowed_letters = 0;
     logged_clear();
     mesh_test_begin(1);
     store = mesh_test_store();
@@ -178,6 +182,7 @@ static mesh_node *start(const char *name, const mesh_field *fields)
     mesh_node *node;
     module.fields = fields;
     module.durable = durable;
+    module.restore = has_restore ? user_restore : NULL;
     assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
     mesh_test_join(node);
     assert_int_equal(mesh_register_module(node, &module), MESH_OK);
@@ -288,7 +293,7 @@ static void a_retyped_number_is_never_rounded(void **state)
                    "{:restore, {:MESH_ENOMATCH, \"field narrow: the member would round 0.1\"}}");
 }
 
-static void rows_and_saved_messages_keep_their_digits(void **state)
+static void messages_are_rounded_but_rows_are_not(void **state)
 {
     mesh_node *node = start("a@h", first_fields);
     (void)state;
@@ -298,7 +303,7 @@ static void rows_and_saved_messages_keep_their_digits(void **state)
     assert_int_equal(narrowed_letters, 4);
     expect(node, "w", "{:narrow, %{narrow: 1234567.89}}", "{true, false, false}");
     mesh_test_advance(3000);
-    assert_int_equal(narrowed_letters, 4);
+    assert_int_equal(narrowed_letters, 6);
 }
 
 static int cents_from_euros(void *object, mesh_term value)
@@ -309,58 +314,48 @@ static int cents_from_euros(void *object, mesh_term value)
     return error;
 }
 
-static int length_from_name(void *object, mesh_term value)
+static void a_conversion_that_would_compound_is_reported(void **state)
 {
-    mesh_bytes name = {0};
-    const int error = mesh_match(value, "~b", &name);
-    ((struct user *)object)->limit = (int)name.len;
-    return error;
-}
-
-static const mesh_field unconverted_fields[] = {
-    MESH_FIELD(struct user, wide), MESH_FIELD(struct user, name), MESH_DEFAULT(struct user, name, "ada"), {0}};
-
-static void a_conversion_runs_once(void **state)
-{
-    static const mesh_field after[] = {MESH_FIELD(struct user, serial),
-                                       MESH_RENAMED("wide"),
-                                       MESH_CONVERT("wide", cents_from_euros),
-                                       MESH_FIELD(struct user, limit),
-                                       MESH_RENAMED("name"),
-                                       MESH_CONVERT("name", length_from_name),
-                                       MESH_FIELD(struct user, visits),
-                                       {0}};
-    mesh_node *node = start("a@h", unconverted_fields);
-    (void)state;
-    expect(node, "u", "{0, 2.0}", "0");
-    for (int i = 0; i < 2; i++) {
-        node = restart(node, after);
-        expect(node, "u", ":serial", "200");
-        expect(node, "u", ":limit", "3");
-        expect(node, "u", ":visit", i == 0 ? "1" : "2");
-    }
-}
-
-static int ms_from_seconds(void *object, mesh_term value)
-{
-    struct user *u = object;
-    const int error = mesh_match(value, "~i", &u->serial);
-    u->serial *= 1000;
-    return error;
-}
-
-static void a_conversion_that_would_repeat_saves_nothing(void **state)
-{
-    static const mesh_field before[] = {MESH_FIELD(struct user, serial), {0}};
-    static const mesh_field after[] = {MESH_FIELD(struct user, serial), MESH_CONVERT("serial", ms_from_seconds), {0}};
+    static const mesh_field before[] = {MESH_FIELD(struct user, wide), {0}};
+    static const mesh_field after[] = {
+        MESH_FIELD(struct user, serial), MESH_RENAMED("wide"), MESH_CONVERT("wide", cents_from_euros), {0}};
     mesh_node *node = start("a@h", before);
     (void)state;
-    expect(node, "u", "{5, 0.0}", "0");
+    expect(node, "u", "{0, 2.0}", "0");
+    has_restore = false;
     node = restart(node, after);
-    expect_failure(
-        node, "u", ":serial", MESH_ECRASHED,
-        "{:snapshot, {:MESH_ENOMATCH, \"field serial: MESH_CONVERT would convert the member's own value 5000\"}}");
-    expect(restart(node, before), "u", ":serial", "5");
+    expect_failure(node, "u", ":serial", MESH_EINIT,
+                   "{:restore, {:MESH_ENOMATCH, \"field wide: MESH_CONVERT would convert its own result again\"}}");
+    has_restore = true; /* which might raise a version number */
+    node = restart(node, after);
+    expect(node, "u", ":serial", "200");
+    assert_int_equal(logged_count("WARN value would change *id=\"u\"*field wide: MESH_CONVERT*"), 1);
+    row_fields = after;
+    expect(node, "v", "{:narrow, %{wide: 2.0}}", "{true, true, true}");
+    assert_int_equal(logged_count("WARN value would change *id=\"v\"*field wide: MESH_CONVERT*"), 2);
+}
+
+static int clamp_serial(void *object, mesh_term value)
+{
+    double serial = 0;
+    const int error = mesh_match(value, "~f", &serial);
+    ((struct user *)object)->serial = serial < 100 ? (int64_t)serial : 100;
+    return serial < 0 ? MESH_ENOMATCH : error;
+}
+
+static void a_conversion_may_normalise_and_refuse(void **state)
+{
+    static const mesh_field fields[] = {MESH_FIELD(struct user, serial), MESH_CONVERT("serial", clamp_serial), {0}};
+    has_restore = false;
+    mesh_node *node = start("a@h", fields);
+    (void)state;
+    expect(node, "u", "{500, 0.0}", "0");
+    expect(node, "v", "{-1, 0.0}", "0");
+    node = restart(node, fields);
+    expect(node, "u", ":serial", "100");
+    expect_failure(node, "v", ":serial", MESH_EINIT,
+                   "{:restore, {:MESH_ENOMATCH, \"field serial: the conversion refused -1\"}}");
+    assert_int_equal(logged_count("WARN value would change *"), 0);
 }
 
 static int fail_to_load(void *context, const mesh_store_key *key, mesh_buf *out)
@@ -455,9 +450,9 @@ int main(void)
         DURABLE(an_invalid_member_is_never_saved),
         PLAIN(a_failed_load_is_named),
         PLAIN(a_retyped_number_is_never_rounded),
-        DURABLE(rows_and_saved_messages_keep_their_digits),
-        DURABLE(a_conversion_runs_once),
-        DURABLE(a_conversion_that_would_repeat_saves_nothing),
+        DURABLE(messages_are_rounded_but_rows_are_not),
+        DURABLE(a_conversion_that_would_compound_is_reported),
+        PLAIN(a_conversion_may_normalise_and_refuse),
         DURABLE(a_table_holds_structs),
         PLAIN(registration_checks_the_table),
     };

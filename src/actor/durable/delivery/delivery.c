@@ -189,12 +189,6 @@ static struct delivery *delivery_of_handler(const struct coroutine *c)
     return c->gate != NULL && c->gate->delivery != NULL && c->gate->delivery->in_handler ? c->gate->delivery : NULL;
 }
 
-bool delivery_is_in_message(const struct coroutine *c, const void *at)
-{
-    const struct delivery *d = delivery_of_handler(c);
-    return d != NULL && (uintptr_t)at - (uintptr_t)d->term.data < d->term.len;
-}
-
 uint32_t delivery_attempt(const struct coroutine *c)
 {
     const struct delivery *d = delivery_of_handler(c);
@@ -435,7 +429,6 @@ int delivery_run(struct coroutine *c, struct message *m, mesh_term term)
     if (schemas_admit_delivery(c, term, d->name_space[0] != LETTER_INCOMING, d->attempt.reason,
                                sizeof d->attempt.reason) != MESH_OK)
         return delivery_hold(c->gate);
-    d->term = term;
     d->in_handler = true;
     rc = process_run_handler(c->worker, c, c->self.actor, m, term);
     d->in_handler = false;

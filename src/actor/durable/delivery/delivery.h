@@ -41,7 +41,6 @@ struct delivery_message {
 
 /* The delivery of the running step, which the gate owns until the step ends. */
 struct delivery {
-    mesh_term term; /* a view of the message, while its handler runs */
     struct letter_attempt attempt;
     struct attempts_policy policy;
     uint64_t wait_ms;  /* until the message should be offered again */
@@ -120,8 +119,5 @@ int delivery_reset_reminder(struct gate *g, mesh_bytes name, uint64_t at_ms);
 uint32_t delivery_attempt(const struct coroutine *c);
 int delivery_read_key(struct coroutine *c, uint8_t key[LETTER_KEY_BYTES]); /* also MESH_ENOMEM */
 int delivery_request_retry(struct coroutine *c, uint32_t delay_ms);
-
-/* Whether an address is in the saved message that the handler on c has received. */
-bool delivery_is_in_message(const struct coroutine *c, const void *at);
 
 #endif

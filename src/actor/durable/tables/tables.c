@@ -288,8 +288,11 @@ int tables_next_row(struct coroutine *c, const mesh_cursor *cursor, mesh_row *ro
     return MESH_OK;
 }
 
-bool tables_is_in_row(const struct coroutine *c, const void *at)
+bool tables_is_in_row(const void *at)
 {
+    const struct coroutine *c = coroutine_here();
+    if (c == NULL || c->gate == NULL)
+        return false;
     const struct overlay *o = c->gate->overlay;
     for (const struct tables_cursor *scan = o != NULL ? o->cursors : NULL; scan != NULL; scan = scan->next) {
         const mesh_bytes value = scan->reader.row != NULL ? overlay_value(scan->reader.row) : (mesh_bytes){0};

@@ -35,8 +35,8 @@ int tables_open_cursor(struct coroutine *c, mesh_bytes table, const mesh_range *
 int tables_next_row(struct coroutine *c, const mesh_cursor *cursor, mesh_row *row);
 void tables_close_cursor(struct coroutine *c, const mesh_cursor *cursor);
 
-/* Whether an address is in the value of a row that the step on c has read, and still holds. */
-bool tables_is_in_row(const struct coroutine *c, const void *at);
+/* Whether an address is in the value of a row that the running step has read, and still holds. */
+bool tables_is_in_row(const void *at);
 
 /* Closes the cursors of a step that has ended or failed. Runs inside the runtime, if g->overlay is not NULL. */
 void tables_end_step(struct gate *g);

@@ -7,9 +7,11 @@
 #include "actor/runtime/process/relations.h"
 #include "actor/runtime/process/state_pins.h"
 #include "actor/runtime/reload/instance.h"
+#include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/coroutine.h"
 #include "base/term/fields.h"
 #include "base/term/local_buf.h"
+#include "base/util/clock.h"
 
 static const mesh_module *typed_state_module(const mesh_process *self)
 {
@@ -46,6 +48,19 @@ void typed_state_report_text(mesh_process *self, int rc, const char *problem)
         process_log(self->runtime, MESH_LOG_ERROR, "state has an invalid field", self->actor, mesh_buf_term(&reason));
 }
 
+bool typed_state_warn(const char *problem)
+{
+    const struct coroutine *c = coroutine_here();
+    if (c == NULL || c->self.actor == NULL)
+        return false;
+    static struct log_limit limit = LOG_LIMIT(10); /* for all nodes of the program */
+    struct actor *a = c->self.actor;
+    log_limited(&c->self.runtime->log, &limit, clock_now_ns(), MESH_LOG_WARN, "value would change when it is read back",
+                log_name("module", a->class->module_name), log_name("capability", a->class->capability_name),
+                log_bytes("id", (mesh_bytes){actor_id(a), a->id_len}), log_bytes("reason", mesh_str(problem)));
+    return true;
+}
+
 __attribute__((noinline, cold)) static void typed_state_report(mesh_process *self, int rc,
                                                                const struct fields_fault *fault)
 {
@@ -60,9 +75,7 @@ static int typed_state_snapshot(mesh_process *self, const void *state, mesh_buf 
     const mesh_term unknown = relations != NULL ? relations->unknown_fields : (mesh_term){0};
     struct fields_fault fault;
     mesh_buf_clear(out);
-    const mesh_field *fields = typed_state_module(self)->fields;
-    int rc = fields_write(fields, state, unknown, out, &fault);
-    rc = rc ? rc : fields_check_written(fields, state, mesh_buf_term(out), &fault);
+    const int rc = fields_write(typed_state_module(self)->fields, state, unknown, out, &fault);
     if (rc != MESH_OK)
         typed_state_report(self, rc, &fault);
     return rc;
@@ -78,8 +91,8 @@ __attribute__((noinline)) static int typed_state_read(mesh_process *self, void *
     int rc = fields_set_defaults(fields, state);
     if (rc != MESH_OK)
         return rc;
-    rc = fields_explain(&fault, fields_read_state(fields, state, snapshot, &unknown, &fault), &why);
-    if (rc != MESH_OK)
+    rc = fields_read_state(fields, state, snapshot, typed_state_module(self)->restore == NULL, &unknown, &fault);
+    if (fields_explain(&fault, rc, &why) != MESH_OK)
         process_blame(self, "restore", rc, why.text);
     if (unknown.len > 0)
         relations_of(self->actor)->unknown_fields = unknown;

@@ -17,4 +17,7 @@ void typed_state_wrap(mesh_module *ops);
 /* Reports a snapshot that has failed with rc because of an invalid field. */
 void typed_state_report_text(mesh_process *self, int rc, const char *problem);
 
+/* Logs that a value of the running process would change when it is read back. False: no process runs here. */
+bool typed_state_warn(const char *problem);
+
 #endif

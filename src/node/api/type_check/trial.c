@@ -101,14 +101,17 @@ static void trial_on_table(void *context, const mesh_table_shape *table)
         s->table = *table;
 }
 
-static enum trial_outcome trial_read_struct(const mesh_field *fields, mesh_term term, bool is_state, mesh_reason *why)
+static enum trial_outcome trial_read_struct(const mesh_field *fields, mesh_term term, const mesh_module *state_of,
+                                            mesh_reason *why)
 {
+    const bool is_state = state_of != NULL;
     void *object = must_calloc(1, fields_size(fields) + 1);
     struct fields_fault fault;
     mesh_term unknown = {0};
     int rc = is_state ? fields_set_defaults(fields, object) : mesh_struct_read(term, mesh_struct(fields, object), why);
     if (is_state && rc == MESH_OK)
-        rc = fields_explain(&fault, fields_read_state(fields, object, term, &unknown, &fault), why);
+        rc = fields_explain(&fault,
+                            fields_read_state(fields, object, term, state_of->restore == NULL, &unknown, &fault), why);
     mesh_term_release(&unknown);
     mesh_struct_free(mesh_struct(fields, object));
     free(object);
@@ -134,11 +137,11 @@ static enum trial_outcome trial_decode(struct trial_step *s, const mesh_module *
         return s->table.try_row(v->key, term, why) == MESH_OK ? TRIAL_READ : TRIAL_REFUSED;
     }
     if (is_state && m->fields != NULL)
-        return trial_read_struct(m->fields, term, true, why);
+        return trial_read_struct(m->fields, term, m, why);
     for (const mesh_method *each = m->methods; !is_state && each != NULL && each->name != NULL; each++)
         if (each->argument != NULL && bytes_equal(mesh_str(each->name), v->part.name) &&
             mesh_match(term, "{_, ~t}", &term) == MESH_OK)
-            return trial_read_struct(each->argument, term, false, why);
+            return trial_read_struct(each->argument, term, NULL, why);
     const mesh_trial_fn decode = details == NULL ? NULL : is_state ? details->try_state : details->try_message;
     return decode == NULL ? TRIAL_NO_DECODER : decode(term, why) == MESH_OK ? TRIAL_READ : TRIAL_REFUSED;
 }

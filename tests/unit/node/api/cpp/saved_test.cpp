@@ -178,15 +178,14 @@ void trials()
     CHECK_TEXT(saved_by(mesh::module<untyped>("Untyped")).state->name, "created");
 }
 
-void posts_lose_no_digits()
+void posts_are_rounded()
 {
     mesh::test test;
     test.add<till>("Till", mesh::durable);
     test.add_capability("shop");
-    test.get<till>("shop", "a").call(&till::plan, 0.1);
-    test.get<till>("shop", "a").call(&till::plan, 1234567.89);
+    test.get<till>("shop", "a").call(&till::plan, 1.0 / 3);
     test.advance(std::chrono::milliseconds(100));
-    CHECK(text_of(test.get<till>("shop", "b").call(&till::total)) == text_of(0.1F));
+    CHECK(text_of(test.get<till>("shop", "b").call(&till::total)) == text_of(1.0F / 3));
 }
 
 template <class T> void check_inner_nil(const T &filled)
@@ -234,6 +233,89 @@ void conversions_run_once()
     CHECK(parsed("%{price: 1.5}").view().as<priced>().price == 150);
 }
 
+using twice_optional = std::optional<std::optional<int>>;
+
+struct guarded {
+    int version = 1, cents = 5;
+    std::set<twice_optional> marks;
+    std::optional<twice_optional> deep{std::in_place, std::in_place};
+
+    static void upgrade_fields(mesh::rest &fields)
+    {
+        const int saved = *fields.take<int>("version");
+        fields.put("version", saved);
+        if (saved < 2)
+            fields.put("cents", *fields.take<int>("cents") * 100);
+        fields.rename("marks", "moved");
+        fields.rename("moved", "marks");
+    }
+    void after_restore(mesh::process &)
+    {
+        version = 2;
+    }
+    void mark(twice_optional with)
+    {
+        marks.insert(with);
+    }
+    void mark_all(mesh::process &self, int count)
+    {
+        for (int i = 0; i < count; i++)
+            for (const twice_optional &with : {twice_optional(), twice_optional(std::in_place)})
+                self.post({"shop", "Guarded", std::to_string(i)}, std::tuple(mesh::atom("mark"), with));
+    }
+    std::pair<int, std::size_t> summary()
+    {
+        return {cents, marks.size()};
+    }
+};
+MESH_FIELDS(guarded, version, cents, marks, deep);
+MESH_METHODS(guarded, mark, mark_all, summary);
+
+void late_versions_and_inner_nil_in_a_cluster()
+{
+    constexpr int count = 6;
+    mesh::test_options options;
+    options.servers = 2;
+    static std::string warnings;
+    options.node.log = [](void *, const mesh_log_event *event) {
+        if (std::string_view(event->message) == "value would change when it is read back")
+            warnings += mesh::detail::view_of(event->fields[event->count - 1].bytes);
+    };
+    mesh::test test(options);
+    test.add<guarded>("Guarded", mesh::durable);
+    test.add_capability("shop");
+    test.get<guarded>("shop", "0").call(&guarded::mark_all, count);
+    test.advance(std::chrono::seconds(5));
+    for (int round = 0; round < 2; round++) {
+        test.passivate("shop");
+        test.restart();
+        for (int i = 0; i < count; i++)
+            CHECK_TEXT(text_of(test.get<guarded>("shop", std::to_string(i)).call(&guarded::summary)), "{500, 2}");
+    }
+    CHECK(warnings.find("field cents: upgrade_fields") != std::string::npos);
+    CHECK(warnings.find("a nil inside two optionals") != std::string::npos);
+}
+
+struct buyer {
+    int id = 1, rank = 2;
+};
+struct seller {
+    int id = 3;
+};
+template <class T> class deal : public buyer, public seller
+{
+    T id = 4;
+    friend MESH_FIELDS(deal, buyer::id, rank, seller::id, id);
+    friend MESH_SAVED_AS(deal, buyer::id, from);
+    friend MESH_SAVED_AS(deal, buyer::rank, level);
+    friend MESH_SAVED_AS(deal, seller::id, to);
+};
+
+void namesakes()
+{
+    CHECK(mesh::value(deal<int>()).view() == parsed("%{from: 1, level: 2, to: 3, id: 4}").view());
+}
+
 } // namespace
 
 int main()
@@ -241,8 +323,10 @@ int main()
     saved_names();
     details();
     trials();
-    posts_lose_no_digits();
+    posts_are_rounded();
     inner_nil();
     conversions_run_once();
+    late_versions_and_inner_nil_in_a_cluster();
+    namesakes();
     return failures != 0;
 }
