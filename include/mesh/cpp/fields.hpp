@@ -168,7 +168,7 @@ struct struct_access {
     }
 
     // Returns a field that the hook has changed from `given` to `once`, and would change again if the object were saved
-    // and read, or null. A failure of that write or read is left for the real one to report.
+    // and read, or null. A failure of that write is left for the real one to report; one of the hook is a warning.
     [[gnu::noinline]] static const char *converted_again(void (*upgrade)(rest &), const mesh_cpp_layout &of,
                                                          const void *object, const rest *unknown, term given, term once)
     {
@@ -183,6 +183,10 @@ struct struct_access {
         try {
             upgrade(twice);
         } catch (const std::exception &) {
+            mesh_reason why = {};
+            mesh_cpp_describe(&why, MESH_OK,
+                              "field %s: upgrade_fields would refuse its own result; call holds before take", f->name);
+            mesh_cpp_warn(why.text);
             return nullptr;
         }
         // The hook and the member may write one value in two forms, such as two units.

@@ -273,7 +273,9 @@ static void compare_values(struct comparison *c, const struct catalog_type *save
     else if (fit != FIT_ALL)
         compare_report_change(c, SCHEMA_UNREADABLE,
                               fit == FIT_NONE ? "saved values are refused"
-                                              : "saved values that do not fit are refused");
+                              : c->saved.id.kind == SCHEMA_METHOD && next->kind == MESH_SHAPE_FLOAT_
+                                  ? "saved values that do not fit are rounded or refused"
+                                  : "saved values that do not fit are refused");
     else if (compare_fit(c, next, saved) != FIT_ALL)
         compare_report_change(c, SCHEMA_ONE_WAY, COMPARE_OLDER_REFUSES);
     if (is_time && FIT_IS(saved, DURATION, TIME) && saved->kind != next->kind)
@@ -317,6 +319,7 @@ void compare_walk(struct comparison *c)
     c->steps = 0;
     if ((c->saved.flags | c->next.flags) & SCHEMA_OLD_BINARY) {
         problem = "one of the builds was compiled with a release before 0.4, which does not describe saved types";
+        reason_write(&c->remedy, "compile its source again, and compare the builds with `mesh check`");
     } else if (!schema_part_decode(&c->saved) || !schema_part_decode(&c->next)) {
         problem = "the description of its types is too large, damaged, or from a later release";
     } else {

@@ -61,7 +61,10 @@ static void compare_gone(struct comparison *c, const struct catalog_part *gone, 
     const bool in_c = c->next.flags & SCHEMA_IN_C, keeps = next->flags & MESH_SHAPE_KEEPS_;
     const bool moves_rows = heir != NULL && c->at->mode & COMPARE_IN_KEY;
     mesh_reason *remedy = &c->remedy;
-    if (heir != NULL && fit_of(catalog_unwrap(gone->type), catalog_unwrap(heir->type)) == FIT_ALL)
+    if (heir != NULL && keeps && strcmp(heir->declared, gone->label) == 0) /* MESH_SAVED_AS came a build late */
+        reason_write(remedy, "if no build has saved %s, remove that MESH_SAVED_AS; else merge %s in upgrade_fields",
+                     heir->label, gone->label);
+    else if (heir != NULL && fit_of(catalog_unwrap(gone->type), catalog_unwrap(heir->type)) == FIT_ALL)
         compare_suggest_name(c, heir->declared, gone->label);
     else if (next->kind == MESH_SHAPE_ENUM_)
         compare_suggest_conversion(c, "keep the value");
@@ -106,9 +109,12 @@ static void compare_added(struct comparison *c, const struct catalog_part *added
 {
     /* The other names of a MESH_RENAMED precede the one that is written. */
     for (const struct catalog_part *p = added; p != c->at->next->parts && p[-1].declared[0] == '\0'; p--)
-        if (p[-1].type == added->type && compare_reader(c->at->saved, p[-1].label) != NULL)
+        if (p[-1].type == added->type && compare_reader(c->at->saved, p[-1].label) != NULL) {
+            reason_write(&c->remedy, "if a value has both fields, merge them with `MESH_CONVERT(\"%s\", function)`",
+                         p[-1].label);
             compare_report(c, SCHEMA_ONE_WAY, p[-1].label, "it is now saved as %s, where the older build misses it",
                            added->label);
+        }
     if (c->at->saved->flags & MESH_SHAPE_KEEPS_)
         return;
     if (c->at->next->kind == MESH_SHAPE_STRUCT_)

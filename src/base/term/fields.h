@@ -72,10 +72,11 @@ int fields_read_state(const mesh_field *fields, void *object, mesh_term term, bo
 
 /* A pattern gets only bytes, so the runtime tells it about the process that runs on the reading thread. */
 struct fields_host {
-    bool (*is_in_row)(const void *at); /* asked only before a number is rounded or a member is converted */
+    bool (*is_in_row)(const void *at); /* may be NULL; asked only before a number is rounded or a member is converted */
     bool (*warn)(const char *problem);
 };
 void fields_set_host(const struct fields_host *host);
+bool fields_warn(const char *problem); /* false without a host */
 
 /* An atomic read of a checked argument. fields_stage reads into an allocated copy of the struct, and sets *copy only on
  * success. fields_settle then replaces the struct with the copy, or discards the copy. */

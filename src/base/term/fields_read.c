@@ -50,10 +50,16 @@ void fields_set_host(const struct fields_host *host)
     atomic_store_explicit(&fields_host, host, memory_order_relaxed);
 }
 
+bool fields_warn(const char *problem)
+{
+    const struct fields_host *host = atomic_load_explicit(&fields_host, memory_order_relaxed);
+    return host != NULL && host->warn(problem);
+}
+
 static bool fields_is_saved(enum fields_source source, const void *at)
 {
     const struct fields_host *host = atomic_load_explicit(&fields_host, memory_order_relaxed);
-    return source != FIELDS_MESSAGE || (host != NULL && host->is_in_row(at));
+    return source != FIELDS_MESSAGE || (host != NULL && host->is_in_row != NULL && host->is_in_row(at));
 }
 
 /* Fails with a text that ends in the reader's next term. */
@@ -260,7 +266,26 @@ static const mesh_field *fields_read_key(struct fields_map *map, mesh_reader *r)
     return found;
 }
 
-static int fields_read_pair(struct fields_map *map, mesh_reader *r, struct fields_fault *fault)
+/* A build that renamed a member without MESH_RENAMED has saved its default before the old field. Returns whether the
+ * pair at r is such a default. `later` counts the pairs after it. */
+__attribute__((noinline)) static bool fields_is_superseded(struct fields_map *map, const mesh_field *row, mesh_reader r,
+                                                           uint32_t later, struct fields_fault *fault)
+{
+    const mesh_field alone[] = {*row, {0}};
+    mesh_term saved, preset;
+    LOCAL_BUF(own);
+    if (mesh_read_atom_named(&r, row->name) != MESH_OK || !fields_is_saved(map->source, r.at) ||
+        mesh_read_term(&r, &saved) != MESH_OK ||
+        fields_write(alone, map->object, (mesh_term){0}, &own, fault) != MESH_OK)
+        return false;
+    while (later > 0 && fields_read_key(map, &r) != row && mesh_read_skip(&r) == MESH_OK)
+        later--;
+    r = mesh_reader_of(mesh_buf_term(&own));
+    return later > 0 && mesh_read_map(&r, &later) == MESH_OK && mesh_read_skip(&r) == MESH_OK &&
+           mesh_read_term(&r, &preset) == MESH_OK && mesh_term_equal(saved, preset);
+}
+
+static int fields_read_pair(struct fields_map *map, mesh_reader *r, uint32_t later, struct fields_fault *fault)
 {
     mesh_reader key = *r;
     const mesh_field *row = fields_read_key(map, r);
@@ -268,6 +293,8 @@ static int fields_read_pair(struct fields_map *map, mesh_reader *r, struct field
         return fields_refuse(fault, "unknown field", key);
     if (row == NULL && map->rest != NULL && fields_on_unknown != NULL)
         fields_on_unknown(key);
+    if (row != NULL && row[1].kind == MESH_FIELD_RENAMED_ && fields_is_superseded(map, row, key, later, fault))
+        return mesh_read_skip(r);
     if (row != NULL) {
         const size_t index = (size_t)(row - map->fields);
         if (map->seen[index / 64] >> index % 64 & 1)
@@ -310,7 +337,7 @@ static const mesh_field *fields_converted_member(const mesh_field *fields, const
 }
 
 /* Whether a member that was converted from `saved` would change again if its struct were saved and read. A failure of
- * that write or read is left for the real one to report. */
+ * that write is left for the real one to report, and one of that read is a warning. */
 static bool fields_converts_again(const struct fields_map *map, const mesh_field *member, mesh_term saved,
                                   struct fields_fault *fault)
 {
@@ -321,9 +348,13 @@ static bool fields_converts_again(const struct fields_map *map, const mesh_field
     LOCAL_BUF(again);
     if (fields_write(alone, map->object, (mesh_term){0}, &once, fault) != MESH_OK ||
         (once.len > saved.len && memcmp(once.data + once.len - saved.len, saved.data, saved.len) == 0) ||
-        fields_write(map->fields, map->object, (mesh_term){0}, &again, fault) != MESH_OK ||
-        fields_read_copy(&value, mesh_buf_term(&again), FIELDS_WRITTEN, &copy, fault) != MESH_OK)
+        fields_write(map->fields, map->object, (mesh_term){0}, &again, fault) != MESH_OK)
         return false;
+    mesh_reason why;
+    if (fields_explain(fault, fields_read_copy(&value, mesh_buf_term(&again), FIELDS_WRITTEN, &copy, fault), &why)) {
+        (void)fields_warn(why.text);
+        return false;
+    }
     mesh_buf_clear(&again);
     const int error = fields_write(alone, copy, (mesh_term){0}, &again, fault);
     fields_settle(&value, copy, false);
@@ -335,7 +366,6 @@ static bool fields_converts_again(const struct fields_map *map, const mesh_field
 __attribute__((noinline)) static int fields_check_conversions(struct fields_map *map, mesh_reader r, uint32_t pairs,
                                                               struct fields_fault *fault)
 {
-    const struct fields_host *host = atomic_load_explicit(&fields_host, memory_order_relaxed);
     for (mesh_term saved; pairs > 0; pairs--) {
         const mesh_field *row = fields_read_key(map, &r);
         if (mesh_read_term(&r, &saved) != MESH_OK || row == NULL || row->kind != MESH_FIELD_CONVERT_)
@@ -348,8 +378,7 @@ __attribute__((noinline)) static int fields_check_conversions(struct fields_map 
         (void)fields_explain(fault, fields_fail_in(fault, error, row->name), &why);
         if (map->source == FIELDS_FINAL)
             return error;
-        if (host != NULL)
-            (void)host->warn(why.text);
+        (void)fields_warn(why.text);
     }
     return MESH_OK;
 }
@@ -401,7 +430,7 @@ static int fields_read_struct(const mesh_field *fields, void *object, mesh_reade
     const mesh_reader first = *r;
     int error = MESH_OK;
     for (uint32_t i = 0; i < pairs && error == MESH_OK; i++)
-        error = fields_read_pair(&map, r, fault);
+        error = fields_read_pair(&map, r, pairs - i - 1, fault);
     if (error != MESH_OK || !map.needs_second_pass)
         return error;
     error = fields_read_others(&map, first, pairs, fault);

@@ -358,7 +358,7 @@ int mesh_cpp_snapshot_failed(mesh_process *self, int error, const mesh_cpp_layou
 
 bool mesh_cpp_warn(const char *problem)
 {
-    return typed_state_warn(problem);
+    return fields_warn(problem);
 }
 
 int mesh_cpp_restore_failed(mesh_process *self, int error, const mesh_reason *why)

@@ -25,6 +25,10 @@ STRUCT(reused, old, coins);   MESH_SAVED_AS(reused, old, coins); MESH_SAVED_AS(r
 STRUCT(pouch, coins);         MESH_SAVED_AS(pouch, purse);
 struct roomy { int coins; mesh::rest rest; };
 MESH_FIELDS(roomy, coins, rest);
+struct early { int gold; mesh::rest rest; };
+MESH_FIELDS(early, gold, rest);
+struct late { int gold; mesh::rest rest; };
+MESH_FIELDS(late, gold, rest); MESH_SAVED_AS(late, gold, coins);
 struct hooked { string coins; static void upgrade_fields(mesh::rest &) {} };
 MESH_FIELDS(hooked, coins);
 template <class T> struct tree { vector<T> a, b; vector<tree> below; };
@@ -216,6 +220,7 @@ void keys()
 void fields_and_values()
 {
     expect(value<purse, renamed>() == SCHEMA_UNREADABLE && says("`MESH_SAVED_AS(renamed, gold, coins);`"));
+    expect(value<early, late>() == SCHEMA_ORPHANS && says("(late, gold);`") && !says("gold, gold"));
     expect(value<purse, kept>() == SCHEMA_SAFE);
     expect(value<grown, purse>() == SCHEMA_UNREADABLE && says("`MESH_DROPPED_FIELDS(purse, gold);`"));
     expect(value<grown, shrunk>() == SCHEMA_SAFE && value<shrunk, grown>() == SCHEMA_ONE_WAY);
