@@ -1,6 +1,7 @@
 # The commands of the `mesh` program.
 foreach(engine file postgres)
-    mesh_script_test(cli_check_${engine} cli_check_test.sh mesh till_1 till_2 meter_1 meter_2 ARGS ${engine} SLOW_IN tsan)
+    mesh_script_test(cli_check_${engine} cli_check_test.sh mesh till_1 till_2 meter_1 meter_2 purse purse_swapped
+                     ARGS ${engine} SLOW_IN tsan)
 endforeach()
 mesh_script_test(cli_check_config cli_check_config_test.sh mesh greeter SLOW_IN release tsan)
 mesh_script_test(cli_cluster cli_cluster_test.sh mesh greeter SLOW_IN asan tsan)

@@ -1,10 +1,10 @@
 #!/bin/sh
 # shellcheck disable=SC1091,SC2154 # lib.sh and postgres.sh, which set program, dir and postgres_url
 # Tests `mesh check`.
-#   cli_check_test.sh MESH TILL-1 TILL-2 METER-1 METER-2 file|postgres    the builds of till.cpp and meter.c
+#   cli_check_test.sh MESH TILL-1 TILL-2 METER-1 METER-2 PURSE PURSE-SWAPPED file|postgres
 . "$(dirname "$0")/../../support/lib.sh"
 . "$(dirname "$0")/../../support/postgres.sh"
-till_1="$2" till_2="$3" meter_1="$4" meter_2="$5" engine="$6" store="$dir/store/a.db"
+till_1="$2" till_2="$3" meter_1="$4" meter_2="$5" purse="$6" swapped="$7" engine="$8" store="$dir/store/a.db"
 ERL_EPMD_PORT=$("$(dirname "$0")/../../support/free_ports.pl" 1 $$)
 export ERL_EPMD_PORT ERL_EPMD_ADDRESS=127.0.0.1 HOME="$dir" MESH_COOKIE=mesh
 mkdir "$dir/store" "$dir/tmp"
@@ -17,6 +17,7 @@ check() { TMPDIR="$dir/tmp" "$program" check "$@"; }
 online() { "$program" "$@" --node a@127.0.0.1 --timeout-ms 60000; }
 accept() { online check "$till_2" --store "$store" --accept "$@"; }
 lacks() { ! grep -qE -e "$1" "$dir/out" || fail "unexpected '$1'"; }
+has_dead_letter() { online letters shop Meter | grep -q ^dead; }
 # start NAME STORE
 start() {
     "$program" run --name "$1@127.0.0.1" --listen 127.0.0.1 --module "$till_1" --module "$meter_1" --capability shop \
@@ -37,19 +38,28 @@ run 0 online call shop Till bob :fill
 for reading in a=1 b=-1 c=13 d=2; do
     run 0 "$program" call --node a@127.0.0.1 --timeout-ms 60000 -- shop Meter "${reading%=*}" "${reading#*=}"
 done
+run 0 online call shop Meter a :plan
+await has_dead_letter
 
 run 0 check "$till_1" --store "$store" --module Till
-for path in state tables.sales methods.ring methods.forward; do has_line "Till $path: 2 decoded"; done
-lacks unchecked
+for path in state tables.sales tables.seals methods.ring methods.forward; do has_line "Till $path: 2 decoded"; done
+has '^unchecked: Till tables.seals.value: the code of seal'
+lacks '^unchecked: Till (state|methods|tables.(sales|notes|drafts))|mesh check --store'
 run 3 check "$till_2" --store "$store"
 has '^misreads: Till tables.sales.key'
 has '^orphans data: Till tables.drafts'
 has '^orphans data: Till state: 2 saved values.*the field "nickname"'
 has '^orphans data: Meter state: 4 saved values.*\["a", "b", "c"\]: the module is gone'
-for path in tables.notes methods.ring methods.forward; do has "^unreadable: Till $path: 2 saved.*\"ann\", \"bob\""; done
-lacks 'unsaved|the field "euros"|does not return'
+for path in tables.notes tables.seals methods.ring methods.forward; do
+    has "^unreadable: Till $path: 2 saved.*\"ann\", \"bob\""
+done
+has '^unreadable: Till tables.labels: 2 .*after the next save, field text: .*holds'
+lacks 'unsaved|the field "euros"|does not return|--accept'
 run 3 check "$meter_2" --store "$store" --module Meter
 has_line 'Meter state: 1 decoded'
+has_line 'Meter methods.inspect: 1 decoded'
+has '^unreadable: Meter methods.bill.*cents: it was int64_t'
+has '^unreadable: Meter methods.bill: 1 .*"a".*out of range: 300$'
 has '^orphans data: Meter state: .*the field "tariff"'
 has '^unreadable: Meter state: 1 .*"b".*kwh'
 has '^unreadable: Meter state: 1 .*"c".*crashes.*Segmentation fault'
@@ -61,10 +71,14 @@ has '^\{"ok": true, "differences": \[\], "data": \[\{"verdict": "safe", "module"
 run 1 accept tables.sales.key
 has_error 'tables.sales still has data'
 run 1 accept tables.drafts
+run 1 online check "$till_1" --store "$store" --accept tables.seals # its codec may be converting older values
+has_error 'tables.seals still has data'
 run 1 accept state
 has_error 'several modules'
 run 0 online call shop Till ann :empty
 run 0 online call shop Till bob :empty
+run 3 check "$till_2" --store "$store"
+has '^misreads: Till tables.sales.key.*allows .--accept tables.sales.$'
 run 1 accept tables.sales --accept tables.sales.kye
 has_error 'no record matches tables.sales.kye'
 run 3 accept tables.sales.key
@@ -113,6 +127,11 @@ has '^misreads: Till tables.sales.key'
 has '^unreadable: Till methods.unsaved'
 run 3 check "$till_1" "$meter_1"
 has '^orphans data: Meter state: the module is gone'
+run 0 check "$purse"
+has '^advice: Purse state.last.1: .*MESH_SAVED_AS'
+run 3 check "$swapped" "$purse"
+has '^misreads: Purse state.last'
+lacks '^advice'
 run 0 check "$till_2"
 has '^unchecked: Till state.*upgrade_fields'
 run 0 check "$meter_1"

@@ -13,6 +13,12 @@ build() {
     cat >wallet.c <<END
 #include <mesh.h>
 struct wallet { $1 $2; };
+static int merge(void *state, mesh_term value)
+{
+    int more = 0, rc = mesh_match(value, "~i", &more);
+    ((struct wallet *)state)->$2 += more;
+    return rc;
+}
 static const mesh_field fields[] = {MESH_FIELD(struct wallet, $2), ${3:-} {0}};
 static int add(mesh_process *self, void *state, mesh_from from, mesh_term message)
 {
@@ -69,3 +75,29 @@ await grep -q 'coins is gone and gold is new' b.log
 build int coins
 reload 0 a@127.0.0.1 --all --strict
 adds 4
+
+# The remedy works after the build that lacks it has run.
+build int gold
+reload 0 a@127.0.0.1 --all
+build int gold 'MESH_RENAMED("coins"),'
+reload 0 a@127.0.0.1 --all --strict
+adds 5
+
+# If that build has changed the member, the two values must be merged.
+build int gold
+reload 0 a@127.0.0.1 --all
+adds 1
+build int gold 'MESH_RENAMED("coins"),'
+reload 1 a@127.0.0.1
+has_error 'merge them with .MESH_CONVERT\("gold", function\)'
+build int gold 'MESH_RENAMED("coins"), MESH_CONVERT("gold", merge),'
+reload 0 a@127.0.0.1 --all --strict
+adds 7
+
+# A conversion that reads only the old type would refuse the next snapshot.
+build double gold 'MESH_RENAMED("coins"), MESH_CONVERT("coins", merge),'
+run 0 "$program" import - --edited --store old.db <<END
+{"kind":"state","capability":"a","module":"Wallet","id":"id","state":{"coins":5}}
+END
+run 3 "$program" check wallet.so --store old.db
+has 'after the next save, field coins: the conversion refused 5.0'

@@ -16,11 +16,40 @@ using note = std::int64_t;
 MESH_FIELDS(owner, name, rest);
 #endif
 
+struct label {
+    note text{};
+#if VERSION == 2
+    static void upgrade_fields(mesh::rest &fields)
+    {
+        if (fields.take<std::string>("text")) // wrong: it throws for a number
+            fields.put("text", 0);
+    }
+#endif
+};
+MESH_FIELDS(label, text);
+
+struct seal {
+};
+
+template <> struct mesh::codec<seal> {
+    static constexpr bool owns = true;
+    static int put(mesh_buf *buf, const seal &) noexcept
+    {
+        return mesh_put_atom(buf, mesh_str(VERSION == 1 ? "wax" : "lead"));
+    }
+    static int get(mesh_reader *r, seal &)
+    {
+        return mesh_read_atom_named(r, VERSION == 1 ? "wax" : "lead");
+    }
+};
+
 struct till {
     std::int64_t euros = 0, cents = 0;
     owner keeper;
     mesh::table<age, std::int64_t> sales{"sales"};
     mesh::table<std::int64_t, note> notes{"notes"}, drafts{"drafts"};
+    mesh::table<int, seal> seals{"seals"};
+    mesh::table<int, label> labels{"labels"};
 
     void fill(mesh::process &self);
     void empty()
@@ -51,10 +80,10 @@ struct till {
 
 #if VERSION == 1
 MESH_FIELDS(till, euros, keeper);
-MESH_TABLES(till, sales, notes, drafts);
+MESH_TABLES(till, sales, notes, seals, labels, drafts);
 #else
 MESH_FIELDS(till, cents, keeper);
-MESH_TABLES(till, sales, notes);
+MESH_TABLES(till, sales, notes, seals, labels);
 #endif
 MESH_METHODS(till, fill, empty, ring, forward, unsaved);
 MESH_ACTOR(till, "Till", mesh::durable);
@@ -63,6 +92,8 @@ void till::fill(mesh::process &self)
 {
     sales.put(age(5), ++euros);
     notes.put(1, note());
+    seals.put(1, seal());
+    labels.put(1, label());
     drafts.put(1, note());
     self.remind("ring", std::chrono::hours(24), &till::ring, note());
     self.get<till>("nowhere", "other").post(&till::forward, note());

@@ -94,6 +94,12 @@ static void trial_on_unknown_field(mesh_reader key)
         trial_count(&trial_current, TRIAL_UNKNOWN_FIELD, quoted);
 }
 
+static bool trial_on_warning(const char *problem)
+{
+    trial_count(&trial_current, TRIAL_UNSTABLE, problem);
+    return true;
+}
+
 static void trial_on_table(void *context, const mesh_table_shape *table)
 {
     struct trial_step *s = context;
@@ -139,18 +145,21 @@ static enum trial_outcome trial_decode(struct trial_step *s, const mesh_module *
     if (is_state && m->fields != NULL)
         return trial_read_struct(m->fields, term, m, why);
     for (const mesh_method *each = m->methods; !is_state && each != NULL && each->name != NULL; each++)
-        if (each->argument != NULL && bytes_equal(mesh_str(each->name), v->part.name) &&
-            mesh_match(term, "{_, ~t}", &term) == MESH_OK)
-            return trial_read_struct(each->argument, term, NULL, why);
+        if (bytes_equal_text(v->part.name, each->name) &&
+            (each->argument != NULL ? mesh_match(term, "{_, ~t}", &term) : mesh_match(term, "~a", &(mesh_bytes){0})) ==
+                MESH_OK)
+            return each->argument != NULL ? trial_read_struct(each->argument, term, NULL, why) : TRIAL_READ;
     const mesh_trial_fn decode = details == NULL ? NULL : is_state ? details->try_state : details->try_message;
     return decode == NULL ? TRIAL_NO_DECODER : decode(term, why) == MESH_OK ? TRIAL_READ : TRIAL_REFUSED;
 }
 
 static int trial_decode_batch(struct trial *t)
 {
+    static const struct fields_host host = {.warn = trial_on_warning};
     struct trial_step *s = &trial_current;
     s->shared = t->shared;
     fields_on_unknown = trial_on_unknown_field;
+    fields_set_host(&host);
     for (const uint64_t until_ns = os_now_ns() + TRIAL_SLICE_NS;
          t->shared->next < t->batch.len && os_now_ns() < until_ns;) {
         const size_t after = trial_take(t, s);

@@ -19,6 +19,7 @@ enum trial_outcome {
     TRIAL_UNLISTED,
     TRIAL_NO_MODULE,
     TRIAL_UNKNOWN_FIELD, /* in addition to another outcome */
+    TRIAL_UNSTABLE,      /* likewise: a conversion would change or refuse its own result */
     TRIAL_REFUSED,
     TRIAL_CRASHED,
     TRIAL_OUTCOMES

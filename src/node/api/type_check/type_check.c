@@ -31,6 +31,7 @@ static const struct {
     [TRIAL_NO_MODULE] = {SCHEMA_ORPHANS, "the module is gone, or saves nothing", TYPE_CHECK_REMOVED},
     [TRIAL_UNKNOWN_FIELD] = {SCHEMA_ORPHANS, "no member reads the field ",
                              "write MESH_SAVED_AS or MESH_DROPPED_FIELDS for it (in C, MESH_RENAMED or MESH_DROPPED)"},
+    [TRIAL_UNSTABLE] = {SCHEMA_UNREADABLE, "after the next save, ", ""},
     [TRIAL_REFUSED] = {SCHEMA_UNREADABLE, "", "keep the old type, or convert the data"},
     [TRIAL_CRASHED] = {SCHEMA_UNREADABLE, "the decoder does not return: ", "fix the codec or the conversion"},
 };
@@ -43,7 +44,7 @@ struct type_check {
     struct item_list differences, data, accepted;
     uint64_t processes, rows;
     char module[MESH_NAME_SIZE]; /* that is being reported */
-    bool fails;
+    enum schema_verdict worst;
 };
 
 struct type_check_module {
@@ -208,25 +209,21 @@ static mesh_term type_check_successor(const struct type_check *c, const struct t
     return schema_identify(next, &id) && !id.is_dropped ? next : (mesh_term){0};
 }
 
-/* Data that decodes may still be misread, so only its absence shows that a misread part has been migrated. */
-static int type_check_retire(struct type_check *c, const struct type_check_record *chosen)
+static void type_check_note_doubt(void *doubts, const struct schema_difference *d)
 {
-    const mesh_term next = type_check_successor(c, chosen);
+    *(bool *)doubts |= d->verdict == SCHEMA_MISREADS || d->verdict == SCHEMA_UNCHECKED;
+}
+
+/* Returns a tally of data that still needs the records of a part, or NULL. Data that decodes may have been misread or
+ * converted, and then only its absence shows that it has been migrated. */
+static const struct trial_tally *type_check_obstacle(const struct type_check *c, const struct type_check_record *of)
+{
     struct type_check_record r;
-    bool misreads = false;
+    bool doubts = false;
     for (struct item_cursor at = type_check_records_of(&c->records); type_check_next_record(&at, &r);)
-        misreads |= bytes_equal(r.module, chosen->module) && strcmp(r.path, chosen->path) == 0 &&
-                    schema_compare_parts(r.part, next, NULL, NULL) == SCHEMA_MISREADS;
-    const struct trial_tally *left = type_check_data_of(c, chosen, misreads ? TRIAL_READ : TRIAL_DROPPED);
-    if (left != NULL && !c->options->force)
-        return reason_set(c->why, MESH_EEXISTS,
-                          "%s %s still has data (count %" PRIu64 ") that could be misread without its record: migrate "
-                          "or delete it, or add --force if you know that it has the new types",
-                          left->module, left->path, left->count);
-    ITEMS_ADD(&c->retire, "{~b, ~b, ~b}", chosen->module, ((mesh_bytes){chosen->part.data, chosen->part.len}),
-              ((mesh_bytes){next.data, next.len}));
-    ITEMS_ADD(&c->accepted, "%{module: ~b, path: ~s}", chosen->module, chosen->path);
-    return MESH_OK;
+        if (bytes_equal(r.module, of->module) && strcmp(r.path, of->path) == 0)
+            schema_compare_parts(r.part, type_check_successor(c, of), type_check_note_doubt, &doubts);
+    return type_check_data_of(c, of, doubts ? TRIAL_READ : TRIAL_DROPPED);
 }
 
 static int type_check_accept(struct type_check *c, const char *given)
@@ -246,8 +243,18 @@ static int type_check_accept(struct type_check *c, const char *given)
         chosen = r;
     }
     if (chosen.path[0] == '\0')
-        return reason_set(c->why, MESH_EINVAL, "no record matches %s: expected a path such as tables.orders", given);
-    return type_check_retire(c, &chosen);
+        return reason_set(c->why, MESH_EINVAL, "no record matches %s, so there is nothing to retire", given);
+    const struct trial_tally *left = type_check_obstacle(c, &chosen);
+    const mesh_term next = type_check_successor(c, &chosen);
+    if (left != NULL && !c->options->force)
+        return reason_set(c->why, MESH_EEXISTS,
+                          "%s %s still has data (count %" PRIu64 ") that could be misread without its record: migrate "
+                          "or delete it, or add --force if you know that it has the new types",
+                          left->module, left->path, left->count);
+    ITEMS_ADD(&c->retire, "{~b, ~b, ~b}", chosen.module, ((mesh_bytes){chosen.part.data, chosen.part.len}),
+              ((mesh_bytes){next.data, next.len}));
+    ITEMS_ADD(&c->accepted, "%{module: ~b, path: ~s}", chosen.module, chosen.path);
+    return MESH_OK;
 }
 
 /* ---- The report ---- */
@@ -256,7 +263,7 @@ static void type_check_report(void *context, const struct schema_difference *d)
 {
     struct type_check *c = context;
     char text[SCHEMA_TEXT_BYTES];
-    c->fails |= d->verdict >= SCHEMA_ORPHANS;
+    c->worst = d->verdict > c->worst ? d->verdict : c->worst;
     ITEMS_ADD(&c->differences, "%{verdict: ~s, module: ~s, path: ~s, effect: ~s, remedy: ~s, text: ~s}",
               schema_verdict_name(d->verdict), c->module, d->path, d->effect, d->remedy,
               schema_format(c->module, d, text, sizeof text));
@@ -272,6 +279,7 @@ static void type_check_report_tally(struct type_check *c, const struct trial_tal
 {
     const bool is_unknown = y->outcome == TRIAL_UNLISTED && type_check_lists(&c->records, y->module, NULL);
     const enum schema_verdict verdict = is_unknown ? SCHEMA_UNCHECKED : type_check_outcomes[y->outcome].verdict;
+    const bool is_recorded = type_check_lists(&c->records, y->module, y->path); /* then a difference has the remedy */
     char effect[SCHEMA_TEXT_BYTES], ids[256];
     mesh_reason reason;
     mesh_term list = {0};
@@ -283,13 +291,30 @@ static void type_check_report_tally(struct type_check *c, const struct trial_tal
     ITEMS_ADD(&c->data, "%{verdict: ~s, module: ~s, path: ~s, count: ~u, examples: ~t, reason: ~s}",
               schema_verdict_name(verdict), y->module, y->path, y->count, list, reason.text);
     memcpy(c->module, y->module, sizeof c->module);
-    snprintf(effect, sizeof effect, "%" PRIu64 " saved value%s, of ids such as %s: %s", y->count,
-             y->count == 1 ? "" : "s", mesh_inspect_text(list, ids, sizeof ids), reason.text);
+    snprintf(effect, sizeof effect, "%" PRIu64 " saved %s %s: %s", y->count,
+             y->count == 1 ? "value, of the id" : "values, of ids such as", mesh_inspect_text(list, ids, sizeof ids),
+             reason.text);
     if (verdict != SCHEMA_SAFE)
-        type_check_note(c, verdict, y->path, effect, type_check_outcomes[y->outcome].remedy);
-    else if (y->outcome == TRIAL_READ && !type_check_lists(&c->records, y->module, y->path))
+        type_check_note(c, verdict, y->path, effect,
+                        y->outcome == TRIAL_REFUSED && is_recorded ? "" : type_check_outcomes[y->outcome].remedy);
+    else if (y->outcome == TRIAL_READ && !is_recorded)
         type_check_note(c, SCHEMA_UNCHECKED, y->path, "the store has no record of its types, so a misread may not show",
-                        "also compare with the build that wrote it");
+                        "also compare with a build of the source that wrote it");
+}
+
+/* Adapts a remedy to what the trial has shown. That of an unchecked difference is to run the trial. */
+static void type_check_report_recorded(void *context, const struct schema_difference *d)
+{
+    struct type_check *c = context;
+    struct type_check_record r = {mesh_str(c->module), .id = d->part};
+    char remedy[SCHEMA_TEXT_BYTES];
+    snprintf(remedy, sizeof remedy, "%s; the saved data also allows `--accept %s`", d->remedy,
+             schema_path(&r.id, r.path, sizeof r.path));
+    const bool can_accept = d->verdict >= SCHEMA_ORPHANS && type_check_obstacle(c, &r) == NULL;
+    type_check_note(c, d->verdict, d->path, d->effect,
+                    can_accept                       ? remedy
+                    : d->verdict == SCHEMA_UNCHECKED ? ""
+                                                     : d->remedy);
 }
 
 /* A method's record matters only while a saved message names the method. */
@@ -307,7 +332,7 @@ static void type_check_compare_records(struct type_check *c, const struct type_c
             ITEMS_ADD(&parts, "~t", r.part);
     }
     if (items_list(&parts, &list) == MESH_OK)
-        schema_compare(list, m->schema, type_check_report, c);
+        schema_compare(list, m->schema, type_check_report_recorded, c);
     else
         c->differences.rc = MESH_ENOMEM;
 }
@@ -353,7 +378,7 @@ static int type_check_run(struct type_check *c)
         type_check_report_tally(c, &c->next.shared->tallies[i]);
     for (struct item_cursor at = items_of(c->next.modules); type_check_next_module(&at, &m);) {
         snprintf(c->module, sizeof c->module, "%.*s", (int)m.name.len, (const char *)m.name.data);
-        if (m.saves && type_check_selects(c, m.name))
+        if (m.saves && type_check_selects(c, m.name) && c->worst < SCHEMA_MISREADS) /* it would pin the wrong tags */
             schema_advise(m.schema, type_check_report, c);
     }
     return MESH_OK;
@@ -373,8 +398,8 @@ int mesh_check_types(const mesh_check_options *options, mesh_buf *report, mesh_r
     for (size_t i = 0; lists[i] != NULL && rc == MESH_OK; i++)
         rc = items_list(lists[i], &terms[i]);
     if (rc == MESH_OK)
-        rc = mesh_build(report, "%{ok: ~o, differences: ~t, data: ~t, accepted: ~t, retire: ~t}", (bool)!c.fails,
-                        terms[0], terms[1], terms[2], terms[3]);
+        rc = mesh_build(report, "%{ok: ~o, differences: ~t, data: ~t, accepted: ~t, retire: ~t}",
+                        (bool)(c.worst < SCHEMA_ORPHANS), terms[0], terms[1], terms[2], terms[3]);
     for (size_t i = 0; lists[i] != NULL; i++)
         items_fini(lists[i]);
     trial_close(&c.next);
