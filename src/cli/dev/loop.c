@@ -289,11 +289,15 @@ static bool dev_loop_reload(struct dev_loop *l, uint64_t build_ms, mesh_reason *
     dev_libraries_learn(&l->libraries, l->node->pid);
     if (can_reload)
         *why = l->reload->why;
-    if (l->reload->is_refused)
-        dev_say("the node keeps the old code; change the source as shown, or %s",
-                l->node->has_own_store ? "discard the saved data and go on: rm -r " DEV_FOLDER_STORE
-                                       : "start mesh dev again to run this build anyway");
-    return applied || l->reload->is_refused;
+    if (!l->reload->is_refused)
+        return applied;
+    dev_say("the node keeps the old code; change the source as shown, or see which saved values are affected: "
+            "mesh check '%s' --store %s",
+            l->modules.count == 1 ? l->modules.at[0] : "MODULE.so",
+            l->node->has_own_store ? DEV_FOLDER_DATABASE : "STORE");
+    dev_say("to run this build anyway, start mesh dev again%s",
+            l->node->has_own_store ? ", or discard the saved data: rm -r " DEV_FOLDER_STORE : "");
+    return true;
 }
 
 /* Brings the node to the current module files: by a reload, or else by a restart, unless they are broken. */

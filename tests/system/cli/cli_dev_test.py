@@ -227,7 +227,9 @@ def reloads_after_each_kind_of_save(dev: Dev) -> None:
 def explains_refusals(dev: Dev) -> None:
     edit("char last[256]", "char last[2]")
     dev.expect("^mesh dev: unreadable: Votes state.last: ")
-    dev.expect("the node keeps the old code; .*rm -r .mesh/store")
+    module, store = dev.expect("the node keeps the old code; .*: mesh check '(.*)' --store (.*)$").groups()
+    dev.expect("start mesh dev again, or .*rm -r .mesh/store")
+    mesh("check", module, "--store", store, code=3)
     edit("char last[2]", "char last[256]")
     dev.expect("the code is unchanged")
     edit("static int add(", f"{REFUSES}\nstatic int add(")
