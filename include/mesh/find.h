@@ -75,6 +75,10 @@ MESH_API int mesh_find(mesh_node *node, const mesh_query *query, mesh_found *fou
  * Errors: those of mesh_find. */
 MESH_API int mesh_find_next(mesh_node *node, mesh_found *found);
 
+/* Returns a constant text if the tag has values of another kind than the page's query, such as :off beside "off", which
+ * never equal it. Returns NULL otherwise, and if `found` is NULL. */
+MESH_API const char *mesh_found_warning(const mesh_found *found);
+
 /* Frees a page and leaves it empty. NULL is ignored. Thread-safe. */
 MESH_API void mesh_found_release(mesh_found *found);
 

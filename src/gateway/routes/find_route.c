@@ -138,20 +138,28 @@ static int find_route_query(mesh_node *node, void *arg)
     return MESH_OK;
 }
 
-/* An id is a string as in a path, without the escape of a leading colon. */
-static int find_route_put_page(const mesh_found *found, mesh_buf *json)
+/* An id is a string as in a path, without the escape of a leading colon. A tag may mix kinds on purpose, so a page with
+ * a match of the query's kind has no warning. */
+static int find_route_put_page(const mesh_query *q, const mesh_found *found, mesh_buf *json)
 {
+    const char *warning = mesh_found_warning(found);
     mesh_term matches;
     LOCAL_BUF(value);
     LOCAL_BUF(next);
     LOCAL_ITEMS(items);
     int rc = found->next.len > 0 ? mesh_put_binary(&next, found->next) : mesh_put_nil(&next);
     for (size_t i = 0; i < found->count && rc == MESH_OK; i++) {
-        rc = mesh_key_to_term(found->match[i].value, &value);
+        const mesh_bytes key = found->match[i].value;
+        if (warning != NULL && key_same_kinds(key, q->equal) && key_same_kinds(key, q->from) &&
+            key_same_kinds(key, q->to))
+            warning = NULL;
+        rc = mesh_key_to_term(key, &value);
         if (rc == MESH_OK)
             ITEMS_ADD(&items, "%{id: {:plain, ~b}, value: {:term, ~t}}", found->match[i].id, mesh_buf_term(&value));
     }
     rc = rc ? rc : items_list(&items, &matches);
+    if (rc == MESH_OK && warning != NULL)
+        return JSON_PUT_LINE(json, "%{matches: ~t, next: ~t, warning: ~s}", matches, mesh_buf_term(&next), warning);
     return rc ? rc : JSON_PUT_LINE(json, "%{matches: ~t, next: ~t}", matches, mesh_buf_term(&next));
 }
 
@@ -175,7 +183,8 @@ void find_route_run(struct exchange *x)
             exchange_spawn(x, find_route_query);
         return;
     }
-    const int rc = x->error != MESH_OK ? x->error : find_route_put_page(&x->find->found, &x->json);
+    const int rc =
+        x->error != MESH_OK ? x->error : find_route_put_page(&x->find->text.query, &x->find->found, &x->json);
     if (rc == MESH_OK)
         exchange_respond_json(x, 200);
     else

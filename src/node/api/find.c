@@ -15,6 +15,7 @@
 /* The `held` of a page. All bytes follow the matches in the same allocation. */
 struct api_find_page {
     mesh_query next; /* the query of the next page */
+    bool has_warning;
     mesh_tagged match[];
 };
 
@@ -126,6 +127,7 @@ static int api_find_convert(mesh_term term, mesh_query next, mesh_found *found)
     if (page == NULL)
         return MESH_ENOMEM;
     layout = (struct api_find_layout){(uint8_t *)(page->match + count), 0};
+    page->has_warning = mesh_match(term, "%{warning: _}") == MESH_OK;
     page->next = api_find_keep_query(&layout, next);
     rc = api_find_keep_matches(&layout, at, page->match);
     if (rc == MESH_OK)
@@ -162,6 +164,12 @@ int mesh_find_next(mesh_node *node, mesh_found *found)
     mesh_found_release(found);
     *found = next;
     return MESH_OK;
+}
+
+const char *mesh_found_warning(const mesh_found *found)
+{
+    const struct api_find_page *page = found != NULL ? found->held : NULL;
+    return page != NULL && page->has_warning ? FIND_WARNING : NULL;
 }
 
 void mesh_found_release(mesh_found *found)

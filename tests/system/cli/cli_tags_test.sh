@@ -122,6 +122,11 @@ lists 'mid' online ids mail --tag level=7.0
 has_error 'another kind.*mesh activate'
 get 200 'mail/Mailer/idle?from={1,:hour}&to=7200000'
 has_line '{"matches":[{"id":"mid","value":3600000.5}],"next":null}'
+get 200 'mail/Mailer/idle?from=1h'
+has '^\{"matches":\[\],"next":null,"warning":"a tag has values of another kind.*\{1, :hour\}'
+tag low delay 7200000
+get 200 'mail/Mailer/delay?from=0&to=1h'
+has '"id":"low".*"warning":'
 for seconds in 5 60 7200; do
     run 0 online call mail Mailer low "{:put, \"waits\", {$seconds, :second}, 0}"
 done

@@ -37,10 +37,6 @@ enum {
     FIND_WARN_MS = 3600 * 1000,
 };
 
-#define FIND_REMEDY                                                                                                    \
-    "\"7\" is not 7, \"off\" is not :off, and a time is {1, :hour}; if the tag's type has changed, set it in restore " \
-    "and run `mesh activate`"
-
 /* ---- Reading a page ---- */
 
 struct find_page {
@@ -74,7 +70,7 @@ static int find_build_page(struct find_page *p, const char *name, mesh_buf *page
     rc = rc ? rc : items_list(&p->matches, &matches);
     if (rc == MESH_OK && p->has_other_kind)
         return mesh_build(page, "%{node: ~s, matches: ~t, next: ~t, warning: ~s}", name, matches, mesh_buf_term(&next),
-                          "a tag has values of another kind than its query: " FIND_REMEDY);
+                          FIND_WARNING);
     return rc ? rc : mesh_build(page, "%{node: ~s, matches: ~t, next: ~t}", name, matches, mesh_buf_term(&next));
 }
 

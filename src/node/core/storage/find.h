@@ -11,6 +11,11 @@
 
 #include <mesh/call.h>
 
+#define FIND_WARNING "a tag has values of another kind than its query: " FIND_REMEDY
+#define FIND_REMEDY                                                                                                    \
+    "\"7\" is not 7, \"off\" is not :off, and a time is {1, :hour}; if the tag's type has changed, set it in restore " \
+    "and run `mesh activate`"
+
 struct find_query;
 struct mesh_node;
 struct runtime;

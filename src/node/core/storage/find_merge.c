@@ -254,7 +254,8 @@ static struct find_read *find_see(struct find_read *by, mesh_bytes value)
     struct find_read *stream = m->by_value ? find_read_of(m, false, value) : m->reads[0];
     if (stream != NULL && (!stream->is_seen || (by->is_survey && !m->by_value))) {
         stream->is_seen = true;
-        m->has_other_kind |= !key_same_kinds(value, m->example);
+        for (int c = 0; c < FIND_CONDITIONS; c++)
+            m->has_other_kind |= !key_same_kinds(value, find_query_condition(m->query, c));
         find_note_elements(m, value);
     }
     by->is_seen |= by->is_survey && key_token_at(value, by->key.len).unit.len > 0;
