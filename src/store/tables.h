@@ -100,10 +100,11 @@ struct store_tag_read {
     void *context;
 };
 
-/* The values that begin with `head` and end with one of the tails whose data is not NULL. */
-enum { STORE_KNOWN_TAILS = 3 };
+/* The values that have a time (base/term/key_order.h) in one of the units whose data is not NULL. `head` is their bytes
+ * up to the type of its count. */
+enum { STORE_KNOWN_UNITS = 3, STORE_UNIT_MAX = 24 };
 struct store_known_tags {
-    mesh_bytes head, tails[STORE_KNOWN_TAILS];
+    mesh_bytes head, units[STORE_KNOWN_UNITS];
 };
 
 struct store_tag_query {
@@ -112,7 +113,7 @@ struct store_tag_query {
     const struct store_tagged *after; /* continues from the last result; NULL at first */
     bool reverse;
     uint32_t limit;
-    struct store_known_tags known; /* an ascending query may begin at the first value that is not among these */
+    struct store_known_tags known; /* an ascending query may skip these values at its beginning */
     struct store_tag_read next;    /* a further query of the same tag, which shares the round trip */
 };
 

@@ -7,7 +7,7 @@
 #include "base/util/load.h"
 #include "base/util/siphash.h"
 
-static uint64_t tag_key_hash(const struct store_id *of, mesh_bytes tag)
+uint64_t tag_key_hash(const struct store_id *of, mesh_bytes tag)
 {
     const mesh_bytes names[] = {of->capability, of->module, tag};
     uint64_t hash = 0;

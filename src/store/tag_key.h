@@ -19,6 +19,8 @@ static inline bool tag_key_fits(mesh_bytes id, mesh_bytes value)
     return id.len <= MESH_ID_MAX && value.len <= STORE_TABLE_KEY_MAX;
 }
 
+uint64_t tag_key_hash(const struct store_id *of, mesh_bytes tag);
+
 /* Encodes a key into `to`, and returns it. */
 mesh_bytes tag_key_write(uint8_t to[TAG_KEY_MAX], const struct store_id *of, mesh_bytes tag, mesh_bytes value);
 

@@ -4,6 +4,7 @@
 
 #include <sys/stat.h>
 
+#include "base/term/key_order.h"
 #include "base/util/siphash.h"
 #include "base/util/threads/threads.h"
 #include "store/engine.h"
@@ -13,8 +14,20 @@
 #include "store/file/version_cache.h"
 
 enum { FILE_PATHS = 4 }; /* the table, the journal, and the -wal file of each */
+enum { FILE_PASSES = 64 };
 
 #define FILE_NO_TABLES "the store has the format of an earlier version: start a node with it, which upgrades it"
+
+/* The result of a pass over a tag's times: all values from `head` to `until` have one of these units. */
+struct file_pass {
+    struct file_pass_key {
+        uint64_t tag; /* from tag_key_hash */
+        size_t head_len;
+        uint8_t head[STORE_TABLE_KEY_MAX], units[STORE_KNOWN_UNITS][STORE_UNIT_MAX];
+    } key;
+    struct key_bound until;
+    uint64_t used, changes;
+};
 
 struct file {
     struct journal journal; /* store thread only, like the next four fields */
@@ -46,6 +59,8 @@ struct file {
     size_t growth;     /* the memory that the last commit added to them */
     uint64_t written;  /* total size of the commits since the store was opened */
     store_reason why;  /* error of the last merge, or "" */
+    uint64_t pass_uses;
+    struct file_pass passes[FILE_PASSES]; /* the least recently used one is replaced */
 };
 
 /* References to the unmerged changes at one moment, from file_pin until file_unpin. */
@@ -115,6 +130,9 @@ const char *file_check(void *context, bool idle);
  * file_verify_ms (0 in tests), which is safe for a moved file because it still receives the writes. */
 extern uint32_t file_verify_ms;
 int file_verify_paths(struct file *f, store_reason *why);
+
+/* Shortens the passes that the tags of a save contradict. The caller holds the lock. */
+void file_revise_passes(struct file *f, const struct store_save *save);
 
 /* Returns an empty set of changes with one reference. */
 struct unmerged *file_new_unmerged(const struct file *f);

@@ -200,6 +200,8 @@ int file_commit(void *context, struct store_save *batch, bool retry, store_reaso
     unmerged_prefetch(f->active, f->hashes, taken);
     const size_t before = unmerged_memory(f->active);
     unmerged_add(f->active, commit, len, f->next, f->hashes);
+    for (const struct store_save *save = batch; save != NULL && f->pass_uses > 0; save = save->next)
+        file_revise_passes(f, save);
     f->growth = unmerged_memory(f->active) - before;
     f->written += len;
     pthread_mutex_unlock(&f->lock);

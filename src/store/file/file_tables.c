@@ -155,8 +155,19 @@ static struct store_key_range file_tag_range(const struct store_tag_query *query
     return keys;
 }
 
-static int file_walk_tags(struct file *file, const struct store_tag_query *query, store_tagged_fn found,
-                          void *found_context, store_reason *why)
+/* The value must have the head. No unit is the beginning of another. */
+static bool file_has_known_unit(const struct file_pass_key *key, mesh_bytes value)
+{
+    const mesh_bytes unit = key_token_at(value, key->head_len - 2).unit;
+    for (int i = 0; i < STORE_KNOWN_UNITS && unit.len > 0; i++)
+        if (memcmp(unit.data, key->units[i], unit.len) == 0)
+            return true;
+    return false;
+}
+
+/* omitted may be NULL. */
+static int file_walk_tags(struct file *file, const struct store_tag_query *query, const struct file_pass_key *omitted,
+                          store_tagged_fn found, void *found_context, store_reason *why)
 {
     struct file_view view;
     struct file_tag_bounds bounds;
@@ -168,6 +179,8 @@ static int file_walk_tags(struct file *file, const struct store_tag_query *query
     for (uint32_t count = 0; count < query->limit && (entry = file_view_next(&view)).exists;) {
         if (entry.value.len != STORE_GENERATION_BYTES || !tag_key_read(entry.name, value, &one)) {
             query_report_damage(view.query);
+        } else if (omitted != NULL && file_has_known_unit(omitted, one.value)) {
+            continue;
         } else if (file_is_tag_superseded(&view, &entry, &(struct store_id){query->capability, query->module, one.id},
                                           query->tag)) {
             view.waste++;
@@ -179,12 +192,79 @@ static int file_walk_tags(struct file *file, const struct store_tag_query *query
     return file_view_close(&view, why);
 }
 
+void file_revise_passes(struct file *f, const struct store_save *save)
+{
+    for (size_t i = 0; i < save->row_count; i++) {
+        const mesh_bytes value = save->rows[i].value;
+        if (save->rows[i].part != STORE_TAG || key_byte_at(value, 0) != KEY_TUPLE)
+            continue;
+        const uint64_t tag = tag_key_hash(&save->of, save->rows[i].name);
+        for (struct file_pass *p = f->passes; p < f->passes + FILE_PASSES && p->used > 0; p++) {
+            if (p->key.tag != tag || value.len < p->key.head_len ||
+                memcmp(value.data, p->key.head, p->key.head_len) != 0 || file_has_known_unit(&p->key, value))
+                continue;
+            p->changes++;
+            if (bytes_compare(value, key_bound_bytes(&p->until)) < 0)
+                key_bound_set(&p->until, value);
+        }
+    }
+}
+
+/* Finds or adds the pass for a query's known values. The caller holds the lock. */
+static struct file_pass *file_pass_of(struct file *f, const struct store_tag_query *query)
+{
+    struct file_pass *p = f->passes, *oldest = p;
+    const struct store_id of = {query->capability, query->module, {NULL, 0}};
+    struct file_pass_key key = {tag_key_hash(&of, query->tag), .head_len = query->known.head.len};
+    bytes_put(key.head, query->known.head.data, key.head_len);
+    for (int i = 0; i < STORE_KNOWN_UNITS; i++)
+        bytes_put(key.units[i], query->known.units[i].data, query->known.units[i].len);
+    for (; p < f->passes + FILE_PASSES; p++) {
+        if (memcmp(&p->key, &key, sizeof key) == 0)
+            return p;
+        oldest = p->used < oldest->used ? p : oldest;
+    }
+    *oldest = (struct file_pass){key, .changes = oldest->changes + 1};
+    key_bound_set(&oldest->until, query->known.head);
+    return oldest;
+}
+
+static void file_on_other_unit(void *until, const struct store_tagged *found)
+{
+    key_bound_set(until, found->value);
+}
+
+/* Continues a pass up to the first value that is not known, and begins the query there. The pass is registered before
+ * its view opens, so each commit is either in the view or revises the pass. */
+static int file_walk_other_units(struct file *f, struct store_tag_read read, store_reason *why)
+{
+    struct store_tag_query query = *read.query, rest = {query.capability, query.module, query.tag, .limit = 1};
+    struct key_bound until;
+    key_bound_set(&until, query.known.head);
+    until.bytes[until.len - 1]++;
+    pthread_mutex_lock(&f->lock);
+    struct file_pass *pass = file_pass_of(f, &query);
+    const struct file_pass before = *pass;
+    pass->used = ++f->pass_uses;
+    pthread_mutex_unlock(&f->lock);
+    rest.values = (struct store_key_range){key_bound_bytes(&before.until), key_bound_bytes(&until)};
+    const int rc = file_walk_tags(f, &rest, &before.key, file_on_other_unit, &until, why);
+    pthread_mutex_lock(&f->lock);
+    if (rc == MESH_OK && pass->changes == before.changes)
+        pass->until = until;
+    pthread_mutex_unlock(&f->lock);
+    if (bytes_compare(query.values.from, key_bound_bytes(&until)) < 0)
+        query.values.from = key_bound_bytes(&until);
+    return rc ? rc : file_walk_tags(f, &query, NULL, read.found, read.context, why);
+}
+
 int file_find_tagged(void *context, const struct store_tag_query *query, store_tagged_fn found, void *found_context,
                      store_reason *why)
 {
     int rc = MESH_OK;
     for (struct store_tag_read read = {query, found, found_context}; read.query != NULL && rc == MESH_OK;
          read = read.query->next)
-        rc = file_walk_tags(context, read.query, read.found, read.context, why);
+        rc = read.query->known.head.len > 0 ? file_walk_other_units(context, read, why)
+                                            : file_walk_tags(context, read.query, NULL, read.found, read.context, why);
     return rc;
 }

@@ -29,11 +29,18 @@ struct postgres_writer {
     bool done;     /* its part of the current commit has its outcomes */
 };
 
+enum { POSTGRES_INDEX_OTHERS, POSTGRES_INDEX_UNITS, POSTGRES_INDEXES };
+
 /* Warnings from opening the store, kept until a node attaches its logger. */
 struct postgres_findings {
-    store_reason other_store, no_index; /* "": nothing */
-    uint64_t index_ms;                  /* how long mesh_rows_others took to build; 0: it was not built */
-    _Atomic bool logged;                /* relaxed: the other fields are constant after open */
+    store_reason other_store; /* "": nothing, like why_not */
+    struct postgres_index {
+        const char *name;
+        bool is_valid;
+        store_reason why_not;
+        uint64_t build_ms; /* 0: it was not built */
+    } indexes[POSTGRES_INDEXES];
+    _Atomic bool logged; /* relaxed: the other fields are constant after open */
 };
 
 /* How far this role can use tables and tags (postgres_tables.h). Constant after open. */
@@ -113,6 +120,9 @@ int postgres_review_risk(struct postgres *p, store_reason *why);
 
 /* Creates or upgrades the schema if necessary. Unless may_create is set, that need is MESH_EINVAL. */
 int postgres_prepare_tables(struct postgres *p, bool may_create, store_reason *why);
+
+/* Sets p->findings.indexes[which]. An index that cannot be built is no error. */
+int postgres_prepare_index(struct postgres *p, int which, bool may_create, store_reason *why);
 
 /* Logs the findings of postgres_prepare_tables, the first time that there is a logger. Thread-safe. */
 void postgres_log_findings(struct postgres *p);

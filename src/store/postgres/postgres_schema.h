@@ -13,6 +13,18 @@ enum { POSTGRES_FORMAT = 2 };
  */
 #define POSTGRES_OTHERS_INDEX "mesh_rows_others ON mesh_rows(key) WHERE " POSTGRES_OTHER_PARTS
 
+/* Lets a query find the units of a tag's times (base/term/key_order.h) without a pass, whichever release wrote them. It
+ * has the values with a tuple that begins with a number, by their hex digits from the first unit to the last. The
+ * pattern with fractions is ten times slower, so only values that may have one get it. */
+#define POSTGRES_UNITS_INDEX                                                                                           \
+    "mesh_tags_units ON mesh_tags(scope, (" POSTGRES_UNITS "), value) WHERE " POSTGRES_MAY_BE_TIME
+#define POSTGRES_MAY_BE_TIME "position(decode('0502', 'hex') IN value)+position(decode('0503', 'hex') IN value)>0"
+#define POSTGRES_UNITS                                                                                                 \
+    "coalesce(left(substring(encode(value, 'hex')||'00', replace('(?:U)0000(?:.*(?:U)0000)?', 'U', "                   \
+    "'04(?:[67].){3,}'||"                                                                                              \
+    "CASE WHEN encode(value, 'hex')~'050[23].+05028...+028' THEN"                                                      \
+    " '|05(?:028(?:1..|2.{4}|3.{6}|4.{8}|5.{10}|6.{12}|7.{14}|8.{16})){2}' ELSE '' END)), 48), '-')::bytea"
+
 /* The first $2 rows that match a condition. Keys beyond $3 bytes have no value. The order keeps the planner on the
  * index mesh_rows_process, and so does the subquery, which hides the limit's size. */
 #define POSTGRES_SOME_ROWS(condition)                                                                                  \

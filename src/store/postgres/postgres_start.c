@@ -184,34 +184,41 @@ static int postgres_find_other_stores(struct postgres *p, bool is_new, store_rea
     return error;
 }
 
-/* ---- The index mesh_rows_others ---- */
+/* ---- Optional indexes ---- */
 
 /* Commits wait for the build, so it is tried only if that is brief. The next node that starts tries again. */
-static const char postgres_build_index[] =
-    "SET LOCAL lock_timeout='1s'; DO $$ BEGIN"
-    " IF pg_relation_size('mesh_rows')>64*1024*1024 THEN"
-    "  RAISE 'mesh_rows is over 64 MiB, so commits would wait too long for the build'; END IF;"
-    " PERFORM " POSTGRES_SCHEMA_LOCK "; CREATE INDEX IF NOT EXISTS " POSTGRES_OTHERS_INDEX "; END $$";
+#define POSTGRES_INDEX(name, table, max_mib, definition)                                                               \
+    {                                                                                                                  \
+        name,                                                                                                          \
+            POSTGRES_PATIENT "SELECT indisvalid FROM pg_index JOIN pg_class c ON c.oid=indexrelid"                     \
+                             " WHERE relname='" name "' AND indrelid='" table "'::regclass",                           \
+            "SET LOCAL lock_timeout='1s'; DO $$ BEGIN IF pg_relation_size('" table "')>" max_mib "*1024*1024 THEN"     \
+            " RAISE '" table " is over " max_mib " MiB, so commits would wait too long for the build'; END IF;"        \
+            " PERFORM " POSTGRES_SCHEMA_LOCK "; CREATE INDEX IF NOT EXISTS " definition "; END $$"                     \
+    }
 
-static int postgres_add_index(struct postgres *p, store_reason *why)
+int postgres_prepare_index(struct postgres *p, int which, bool may_create, store_reason *why)
 {
-    PGresult *result = postgres_ask(p,
-                                    POSTGRES_PATIENT "SELECT indisvalid FROM pg_index JOIN pg_class c"
-                                                     " ON c.oid=indexrelid WHERE relname='mesh_rows_others'"
-                                                     " AND indrelid='mesh_rows'::regclass",
-                                    why);
+    static const struct {
+        const char *name, *check, *build;
+    } indexes[] = {POSTGRES_INDEX("mesh_rows_others", "mesh_rows", "64", POSTGRES_OTHERS_INDEX),
+                   POSTGRES_INDEX("mesh_tags_units", "mesh_tags", "32", POSTGRES_UNITS_INDEX)};
+    struct postgres_index *index = &p->findings.indexes[which];
+    index->name = indexes[which].name;
+    PGresult *result = postgres_ask(p, indexes[which].check, why);
     if (result == NULL)
         return MESH_ESYSTEM;
     const bool exists = pq.ntuples(result) > 0;
-    if (exists && !postgres_is_true(result, 0, 0))
-        store_explain(&p->findings.no_index, "%s: the index is invalid: unless it is being built, drop it", p->name);
+    index->is_valid = exists && postgres_is_true(result, 0, 0);
+    if (exists && !index->is_valid)
+        store_explain(&index->why_not, "%s: the index is invalid: unless it is being built, drop it", p->name);
     pq.clear(result);
-    if (exists)
+    if (exists || !may_create)
         return MESH_OK;
     const uint64_t began_ns = clock_now_ns();
-    result = postgres_change_schema(p, p->conn, postgres_build_index, NULL, &p->findings.no_index);
-    if (result != NULL)
-        p->findings.index_ms = (clock_now_ns() - began_ns) / 1000000 + 1;
+    result = postgres_change_schema(p, p->conn, indexes[which].build, NULL, &index->why_not);
+    index->is_valid = result != NULL;
+    index->build_ms = index->is_valid ? (clock_now_ns() - began_ns) / 1000000 + 1 : 0;
     pq.clear(result);
     return MESH_OK;
 }
@@ -236,7 +243,7 @@ int postgres_prepare_tables(struct postgres *p, bool may_create, store_reason *w
         error = postgres_create(p, condition, why);
     if (error == MESH_OK)
         error = postgres_find_other_stores(p, condition == POSTGRES_ABSENT, why);
-    return error == MESH_OK && may_create ? postgres_add_index(p, why) : error;
+    return error == MESH_OK && may_create ? postgres_prepare_index(p, POSTGRES_INDEX_OTHERS, true, why) : error;
 }
 
 void postgres_log_findings(struct postgres *p)
@@ -252,15 +259,20 @@ void postgres_log_findings(struct postgres *p)
     if (first && f->other_store.text[0] != '\0')
         log_write(logger, MESH_LOG_WARN, "database has another store; check the search_path",
                   log_bytes("why", mesh_str(f->other_store.text)));
-    if (first && f->no_index.text[0] != '\0')
+    if (first && f->indexes[POSTGRES_INDEX_OTHERS].why_not.text[0] != '\0')
         log_write(logger, MESH_LOG_WARN, "store lacks an index; processes with many keys start slowly",
-                  log_bytes("why", mesh_str(f->no_index.text)),
+                  log_bytes("why", mesh_str(f->indexes[POSTGRES_INDEX_OTHERS].why_not.text)),
                   log_bytes("remedy", mesh_str("CREATE INDEX CONCURRENTLY " POSTGRES_OTHERS_INDEX)));
+    if (first && f->indexes[POSTGRES_INDEX_UNITS].why_not.text[0] != '\0')
+        log_write(logger, MESH_LOG_WARN, "store lacks an index; queries of tags with times are slow",
+                  log_bytes("why", mesh_str(f->indexes[POSTGRES_INDEX_UNITS].why_not.text)),
+                  log_bytes("remedy", mesh_str("CREATE INDEX CONCURRENTLY " POSTGRES_UNITS_INDEX)));
     if (first && p->tables.is_wanted && !p->tables.can_write)
         log_write(logger, MESH_LOG_WARN, "store cannot hold tables or tags",
                   log_bytes("why", mesh_str(p->tables.why_not.text)));
-    if (first && f->index_ms != 0)
-        log_write(logger, MESH_LOG_INFO, "store index built; commits waited meanwhile",
-                  log_bytes("index", mesh_str("mesh_rows_others")), log_number("after_ms", (int64_t)f->index_ms));
+    for (const struct postgres_index *i = f->indexes; first && i < f->indexes + POSTGRES_INDEXES; i++)
+        if (i->build_ms != 0)
+            log_write(logger, MESH_LOG_INFO, "store index built; commits waited meanwhile",
+                      log_bytes("index", mesh_str(i->name)), log_number("after_ms", (int64_t)i->build_ms));
     store_log_end(store);
 }

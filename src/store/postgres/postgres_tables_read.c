@@ -1,5 +1,6 @@
 /* Queries of the PostgreSQL store for tables and tags. Each is one statement on a caller's thread, with a connection
  * from the pool. Reads and counts of many processes arrive together after a move, so they are combined. */
+#include "store/postgres/postgres_schema.h"
 #include "store/postgres/postgres_tables.h"
 
 static PGresult *postgres_query_tables(struct postgres *p, const char *query, postgres_fill_fn fill,
@@ -192,29 +193,42 @@ static void postgres_fill_tagged(struct params *params, const void *context)
         }
         params_add_bytes(params, (mesh_bytes){key, sizeof key});
         params_add_bytes(params, query->known.head);
-        for (int i = 0; i < STORE_KNOWN_TAILS; i++)
-            params_add_bytes(params, query->known.tails[i]);
+        for (int i = 0; i < STORE_KNOWN_UNITS; i++)
+            params_add_bytes(params, query->known.units[i]);
     }
 }
 
 #define POSTGRES_FIND_FROM(low)                                                                                        \
     "SELECT n::int8, a, b FROM generate_series(1, cardinality($1)/2) n, mesh_find_tagged($2[1], " low ","              \
     " $2[8*n-5], $2[8*n-4], $2[8*n-3], $1[2*n-1]<>0, $1[2*n]) WITH ORDINALITY ORDER BY 1, ordinality"
-#define POSTGRES_IS_KNOWN                                                                                              \
-    "substr(value, 1, length(head))=head AND (substr(value, length(value)-length(x)+1)=x"                              \
-    " OR substr(value, length(value)-length(y)+1)=y OR substr(value, length(value)-length(z)+1)=z)"
-#define POSTGRES_FIRST_UNKNOWN                                                                                         \
+/* Passes over the values from `low`. A unit follows a count, whose length is in its first byte unless it is a float. */
+#define POSTGRES_FIRST_UNKNOWN(low)                                                                                    \
     "CASE WHEN $2[8*n-2] IS NULL THEN $2[8*n-6] ELSE (SELECT coalesce((SELECT value FROM mesh_tags WHERE scope=$2[1]"  \
-    " AND value>=$2[8*n-6] AND (" POSTGRES_IS_KNOWN ") IS NOT TRUE ORDER BY value LIMIT 1), $2[8*n-5])"                \
-    " FROM (SELECT $2[8*n-2], $2[8*n-1], $2[8*n], $2[8*n+1] OFFSET 0) known(head, x, y, z)) END"
+    " AND value>=" low " AND value<$2[8*n-5] AND CASE WHEN length(value)>h AND substr(value, 1, h)=head THEN"          \
+    " h+CASE get_byte(head, h-1) WHEN 3 THEN 9 ELSE 2+abs(get_byte(value, h)-128) END"                                 \
+    " IN (position(x IN value||e), position(y IN value||e), position(z IN value||e)) END IS NOT TRUE"                  \
+    " ORDER BY value LIMIT 1), $2[8*n-5]) FROM (SELECT $2[8*n-2], length($2[8*n-2]), $2[8*n-1]||e, $2[8*n]||e,"        \
+    " $2[8*n+1]||e, e FROM " POSTGRES_NUL " e OFFSET 0) known(head, h, x, y, z, e)) END"
+/* Seeks the lowest value of each unit in mesh_tags_units, unless they are too many. */
+#define POSTGRES_PAST_KNOWN                                                                                            \
+    "(WITH RECURSIVE u(units, lowest) AS (SELECT ''::bytea, head||decode('ff', 'hex') UNION ALL SELECT t.* "           \
+    "FROM u,"                                                                                                          \
+    " LATERAL (SELECT " POSTGRES_UNITS ", value FROM mesh_tags WHERE scope=$2[1] AND " POSTGRES_MAY_BE_TIME            \
+    " AND " POSTGRES_UNITS ">units ORDER BY 1, 2 LIMIT 1) t) SELECT greatest($2[8*n-6], CASE WHEN count(*)<32 THEN"    \
+    " (array_agg(lowest ORDER BY lowest))[1] END) FROM (SELECT lowest FROM u"                                          \
+    " WHERE encode(units, 'escape') IN (encode(x, 'hex'), encode(y, 'hex'), encode(z, 'hex')) IS NOT TRUE LIMIT 32) "  \
+    "others)"
 
 int postgres_find_tagged(void *context, const struct store_tag_query *query, store_tagged_fn found, void *found_context,
                          store_reason *why)
 {
+    const struct postgres *p = context;
     const char *statement = POSTGRES_FIND_FROM("$2[8*n-6]");
     for (const struct store_tag_query *q = query; q != NULL; q = q->next.query)
         if (q->known.head.data != NULL)
-            statement = POSTGRES_FIND_FROM(POSTGRES_FIRST_UNKNOWN);
+            statement = p->findings.indexes[POSTGRES_INDEX_UNITS].is_valid
+                            ? POSTGRES_FIND_FROM(POSTGRES_FIRST_UNKNOWN(POSTGRES_PAST_KNOWN))
+                            : POSTGRES_FIND_FROM(POSTGRES_FIRST_UNKNOWN("$2[8*n-6]"));
     PGresult *result = postgres_query_tables(context, statement, postgres_fill_tagged, query, why);
     if (result == NULL)
         return MESH_ESYSTEM;

@@ -50,6 +50,7 @@ static const char postgres_table_relations[] =
     " CREATE TABLE mesh_tags(key bytea, name bytea, scope bytea NOT NULL, value bytea NOT NULL,"
     "  PRIMARY KEY(key, name));\n"
     " CREATE INDEX mesh_tags_values ON mesh_tags(scope, value, " POSTGRES_TAG_ORDER ");\n"
+    " CREATE INDEX " POSTGRES_UNITS_INDEX ";\n"
     " FOR g IN SELECT a.* FROM pg_class, aclexplode(coalesce(relacl, acldefault('r', relowner))) a"
     "  WHERE oid='mesh_states'::regclass LOOP\n"
     "  EXECUTE format('GRANT %s ON mesh_tables, mesh_table_rows, mesh_gaps, mesh_tags TO %s', g.privilege_type,"

@@ -383,8 +383,9 @@ static void queries_take_few_round_trips(void **state)
     expect_round_trips(node, QUERY(.to = key_of("2")), "01|", 1);
     expect_round_trips(node, QUERY(.to = key_of("1.5")), "01|", 2);
     tag_many(node, 300, "{", 1800000000, ", :second}");
-    expect_round_trips(node, QUERY(.to = key_of("{1800000002, :second}")), "01|", 1);
-    expect_round_trips(node, QUERY(.to = key_of("1800000001001")), "01|", 2);
+    expect_round_trips(node, QUERY(.to = key_of("{1800000002, :second}")), "01|", 3);
+    tag_many(node, 300, "{", 1800000000000000000, ", :nanosecond}");
+    expect_round_trips(node, QUERY(.to = key_of("{1800000000000000002, :nanosecond}")), "01|", 1);
     tag_many(node, 300, "{", 0, ", :second}");
     tag(node, "hidden", "{150, :minute}");
     expect_round_trips(node, QUERY(.from = key_of("{1, :hour}")), "hidden|", 5);

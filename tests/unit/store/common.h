@@ -34,6 +34,8 @@ void common_generations_empty_tables_and_tags(void **state);
 void common_refused_saves_change_no_table(void **state);
 void common_tags_are_found_by_range(void **state);
 void common_equal_tags_are_paginated(void **state);
+void common_known_times_are_skipped(void **state); /* not by the store in memory */
+void common_tags_reveal_a_rare_unit(void **state);
 void common_tags_compare_by_value(void **state);
 void common_tables_follow_a_model(void **state);
 
@@ -44,6 +46,7 @@ void common_tables_follow_a_model(void **state);
         cmocka_unit_test_setup_teardown(common_refused_saves_change_no_table, setup, teardown),                        \
         cmocka_unit_test_setup_teardown(common_tags_are_found_by_range, setup, teardown),                              \
         cmocka_unit_test_setup_teardown(common_equal_tags_are_paginated, setup, teardown),                             \
+        cmocka_unit_test_setup_teardown(common_tags_reveal_a_rare_unit, setup, teardown),                              \
         cmocka_unit_test_setup_teardown(common_tags_compare_by_value, setup, teardown),                                \
         cmocka_unit_test_setup_teardown(common_tables_follow_a_model, setup, teardown)
 

@@ -182,6 +182,83 @@ static void check_query(struct store *store, const char *module, int t)
     }
 }
 
+/* ---- A rare unit among many times ---- */
+
+struct times {
+    const char *module, *before, *unit, *after;
+    long long first;
+};
+
+static void make_time(struct value *v, const struct times *t, long long count, const char *unit)
+{
+    LOCAL_BUF(key);
+    snprintf(v->text, sizeof v->text, "%s{%lld, %s}%s", t->before, count, unit, t->after);
+    assert_int_equal(mesh_key_parse(mesh_str(v->text), &key), MESH_OK);
+    key_bound_set(&v->key, mesh_buf_bytes(&key));
+}
+
+static void save_time(struct store *store, const struct times *t, uint8_t id, uint64_t step, const char *unit)
+{
+    make_time(&values[0][id], t, t->first + id, unit);
+    struct store_row row = {STORE_TAG, mesh_str("t"), key_bound_bytes(&values[0][id].key), 0};
+    struct store_save save = {.of = {mesh_str("cap"), mesh_str(t->module), {&id, 1}},
+                              .expected = step_version(step - 1),
+                              .version = step_version(step),
+                              .rows = &row,
+                              .row_count = 1,
+                              .generation = 7};
+    step_save(store, &save, MESH_OK);
+}
+
+/* Each query follows one that has seen all units, and a commit that adds another in the middle of the index. */
+static void check_rare_units(struct store *store, const struct times *t)
+{
+    static const char *const rare[] = {":day", "{604800, 1}", ":hour", ":minute"};
+    struct value above;
+    make_time(&above, t, t->first + PROCESSES, t->unit);
+    const mesh_query q = {"cap", t->module, "t", .from = key_bound_bytes(&above.key), .limit = 2, .timeout_ms = 60000};
+    for (uint8_t id = 0; id < 40; id++)
+        save_time(store, t, id, 1, t->unit);
+    for (uint8_t i = 0; i < 4; i++) {
+        assert_int_equal(list_pages(store, q, values[0]).count, i);
+        save_time(store, t, (uint8_t)(30 - i), 2, rare[i]);
+    }
+    assert_int_equal(list_pages(store, q, values[0]).count, 4);
+}
+
+void common_known_times_are_skipped(void **state)
+{
+    const struct times t = {"Known", "", ":second", "", 0};
+    const struct store_tag_query query = {
+        mesh_str("cap"), mesh_str(t.module),
+        mesh_str("t"),   {mesh_str("\5\2"), mesh_str("\6")},
+        .limit = 1,      .known = {mesh_str("\5\2"), {{"\4second", sizeof "\4second"}}}};
+    struct store *store = common_open();
+    struct listing l = {0};
+    (void)state;
+    for (uint8_t id = 0; id < 4; id++)
+        save_time(store, &t, id, 1, id == 2 ? ":hour" : t.unit);
+    assert_int_equal(store_find_tagged(store, &query, on_match, &l), MESH_OK);
+    save_time(store, &t, 2, 2, t.unit);
+    assert_int_equal(store_find_tagged(store, &query, on_match, &l), MESH_OK);
+    assert_int_equal(l.count, 1);
+    assert_int_equal(l.ids[0], 2);
+    store_close(store, 10000);
+}
+
+void common_tags_reveal_a_rare_unit(void **state)
+{
+    static const struct times cases[] = {{"Durations", "", ":second", "", 0},
+                                         {"Dates", "", ":second", "", INT32_MAX - 30},
+                                         {"Frames", "{", "{1, 60}", ", \"a\"}", 0},
+                                         {"Second", "{{1, :second}, ", ":second", "}", 0}};
+    struct store *store = common_open();
+    (void)state;
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++)
+        check_rare_units(store, &cases[i]);
+    store_close(store, 10000);
+}
+
 void common_tags_compare_by_value(void **state)
 {
     struct store *store = common_open();

@@ -5,8 +5,8 @@
  * - A *stream* reads the values of one form, between the bounds as converted to that form. The page keeps the best
  *   matches of all streams, and once it is full, its last match is a bound too.
  * - A *survey* looks for the types of one element, among the values that agree with a bound up to that element. Other
- *   values are on the same side of the bound in both orders. It skips from type to type, but has to pass all durations,
- *   whose unit follows their count.
+ *   values are on the same side of the bound in both orders. It skips from type to type. A time's unit follows its
+ *   count, so among times it lets the store skip to the first unit that has no stream yet.
  *
  * Each form that a read meets gets a stream. All unfinished reads go to the store together, so a tag that has only the
  * form of the bounds usually costs one round trip. */
@@ -22,9 +22,9 @@
 
 enum { FIND_READS_MAX = 1024, FIND_SURVEY_ROWS = 8, FIND_ROWS_GROWTH = 8, FIND_ROWS_MAX = 32768 };
 
-/* The years 2001 and 2096. Between them, the counts of different named units do not overlap. */
-#define FIND_DATES_FROM_MS INT64_C(1000000000000)
-#define FIND_DATES_TO_MS INT64_C(4000000000000)
+/* The first of the 8 bytes of a date in nanoseconds, from 2002 to 2040. In any other named unit such a count is over
+ * 30,000 years, and no limit of a type. */
+enum { FIND_DATES_FROM = 0x0e, FIND_DATES_TO = 0x1f };
 
 struct find_read {
     struct find_merge *merge;
@@ -174,7 +174,7 @@ static void find_begin_stream(struct find_merge *m, struct find_read *r)
 /* Lets the store omit the durations that other streams read. head: the bytes up to the type of their count. */
 static void find_omit_known(const struct find_merge *m, struct find_read *r, mesh_bytes head)
 {
-    for (uint32_t i = 0, count = 0; i < m->read_count && count < STORE_KNOWN_TAILS; i++) {
+    for (uint32_t i = 0, count = 0; i < m->read_count && count < STORE_KNOWN_UNITS; i++) {
         const struct key_bound *sample = &m->reads[i]->key;
         if (m->reads[i] == r || m->reads[i]->is_survey || !m->reads[i]->is_seen ||
             memcmp(sample->bytes, head.data, head.len) != 0)
@@ -182,7 +182,7 @@ static void find_omit_known(const struct find_merge *m, struct find_read *r, mes
         const struct key_token t = key_token_at(key_bound_bytes(sample), head.len - 2);
         if (t.unit.len > 0) {
             r->query.known.head = head;
-            r->query.known.tails[count++] = (mesh_bytes){t.unit.data, sample->len + 1 - head.len - t.count.len};
+            r->query.known.units[count++] = t.unit;
         }
     }
 }
@@ -203,18 +203,12 @@ static void find_advance_survey(const struct find_merge *m, struct find_read *r)
     find_narrow(r, false, last, "");
     if (!is_tuple || !r->is_seen)
         find_narrow_to_type(r, false, last, r->key.len + 1 + is_tuple);
-    if (t.unit.len == 0)
-        return;
-    const mesh_bytes time = {t.bytes.data, 1 + t.count.len + t.unit.len};
-    if (key_compare(time, mesh_key_int(FIND_DATES_FROM_MS)) >= 0 &&
-        key_compare(time, mesh_key_int(FIND_DATES_TO_MS)) < 0) {
-        struct key_bound end, from = r->key;
-        key_convert(mesh_key_int(FIND_DATES_TO_MS), time, &end);
-        key_bound_append(&from, end.bytes, end.len);
-        find_narrow(r, false, key_bound_bytes(&from), NULL);
-    } else if (r->query.limit > FIND_SURVEY_ROWS) {
+    if (t.den == 1000 * NS_PER_MS && key_byte_at(t.unit, 0) == KEY_ATOM && t.count.len == 10 &&
+        key_byte_at(t.count, 1) > KEY_INT_ZERO && key_byte_at(t.count, 2) >= FIND_DATES_FROM &&
+        key_byte_at(t.count, 2) < FIND_DATES_TO)
+        find_narrow(r, false, (mesh_bytes){last.data, r->key.len + 3}, &(char){FIND_DATES_TO});
+    else if (t.unit.len > 0)
         find_omit_known(m, r, (mesh_bytes){last.data, r->key.len + 2});
-    }
 }
 
 /* ---- Rows ---- */
@@ -262,22 +256,13 @@ static struct find_read *find_see(struct find_read *by, mesh_bytes value)
     return stream;
 }
 
-static bool find_is_known(const struct store_known_tags *known, mesh_bytes value)
-{
-    for (const mesh_bytes *tail = known->tails; tail < known->tails + STORE_KNOWN_TAILS && tail->len > 0; tail++)
-        if (value.len > known->head.len + tail->len && memcmp(value.data, known->head.data, known->head.len) == 0 &&
-            memcmp((const char *)value.data + value.len - tail->len, tail->data, tail->len) == 0)
-            return true;
-    return false;
-}
-
 static void find_on_row(void *context, const struct store_tagged *found)
 {
     struct find_read *r = context;
     if (r->adopts)
         key_bound_set(&r->key, found->value);
     r->adopts = false;
-    if (!find_is_known(&r->query.known, found->value) && find_see(r, found->value) == r && !r->is_done)
+    if (find_see(r, found->value) == r && !r->is_done)
         r->is_done = !find_keep(r->merge, found);
     if (++r->rows == r->query.limit)
         r->newest = find_copy_match(found);

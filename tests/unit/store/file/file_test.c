@@ -660,6 +660,7 @@ int main(void)
     common_open = open_file;
     const struct CMUnitTest tests[] = {
         COMMON_TESTS(folder_make, folder_remove),
+        cmocka_unit_test_setup_teardown(common_known_times_are_skipped, folder_make, folder_remove),
         cmocka_unit_test_setup_teardown(many_deleted_keys_trigger_a_merge, folder_make, folder_remove),
         COMMON_KEY_TESTS(folder_make, folder_remove),
         COMMON_LIST_TESTS(folder_make, folder_remove),

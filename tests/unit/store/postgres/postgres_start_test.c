@@ -376,7 +376,7 @@ static void a_ready_store_needs_no_ddl(void **state)
     assert_works(2);
 }
 
-/* ---- The index mesh_rows_others ---- */
+/* ---- Optional indexes ---- */
 
 static void a_missing_index_is_built_or_reported(void **state)
 {
@@ -388,6 +388,10 @@ static void a_missing_index_is_built_or_reported(void **state)
     assert_contains(log_of_a_start(), "store lacks an index");
     server_ask("ALTER TABLE mesh_rows OWNER TO app");
     assert_contains(log_of_a_start(), "store index built; commits waited meanwhile: mesh_rows_others");
+    server_ask("DROP INDEX mesh_tags_units; ALTER TABLE mesh_tags OWNER TO postgres; GRANT ALL ON mesh_tags TO app");
+    assert_contains(log_of_a_start(), "store lacks an index; queries of tags with times are slow");
+    server_ask("ALTER TABLE mesh_tags OWNER TO app");
+    assert_contains(log_of_a_start(), "store index built; commits waited meanwhile: mesh_tags_units");
     assert_string_equal(log_of_a_start(), "");
 }
 

@@ -637,6 +637,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup(all_nodes_see_the_same_identity, clear),
         COMMON_TESTS(empty, NULL),
+        cmocka_unit_test_setup_teardown(common_known_times_are_skipped, empty, NULL),
         COMMON_KEY_TESTS(empty, NULL),
         cmocka_unit_test_setup(common_digests_match_the_keys, empty),
         cmocka_unit_test_setup(the_index_of_other_rows_is_added_by_its_owner, clear),
