@@ -69,6 +69,9 @@ static int durable_begin(struct worker *w, struct coroutine *c, struct actor *a,
 
 static int durable_commit(struct coroutine *c, const struct gate_step *step)
 {
+    const int rc = c->gate->checks != NULL ? schemas_run_checks(c) : MESH_OK;
+    if (rc != MESH_OK)
+        return rc;
     posts_end_step(c);
     reminders_end_step(c);
     if (!step->partial)
@@ -178,6 +181,7 @@ static struct gate *durable_abort(struct coroutine *c, int error, mesh_term reas
     struct gate *g = c->gate;
     c->self.forget = false;
     undo_end(c);
+    schemas_drop_checks(g);
     gate_abort(g, error, reason);
     if (g->overlay != NULL)
         tables_end_step(g);
@@ -385,6 +389,7 @@ static void durable_flush(struct coroutine *c, struct actor *a)
         const mesh_term reason =
             why.reason.data != NULL ? why.reason : process_atom_term(mesh_error_name(rc), why.space);
         process_log(c->self.runtime, MESH_LOG_ERROR, "cannot save snapshot", a, reason);
+        c->step_error = MESH_OK;
         delivery_record_failure(c, reason, true);
         durable_finish_abort(durable_abort(c, MESH_ECRASHED, reason), c->worker);
     }

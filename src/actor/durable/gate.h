@@ -37,6 +37,7 @@ struct posts;
 struct reload_timers;
 struct rows;
 struct runtime;
+struct schemas_check;
 struct worker;
 
 /* Pending output, oldest first. A reply is its call's message; anything else is a struct pending_output. */
@@ -88,6 +89,7 @@ struct gate {
     bool superseded;                    /* a lookup has seen another activation's save */
     bool handles_call;                  /* the step handles a call. Owner only */
     bool loading;                       /* the step is suspended in a load. Owner only */
+    bool writing;                       /* a write is being checked, and must not suspend. Owner only */
     bool check_reminders;               /* check the reminders after this step. Owner only */
     bool retries_letters;               /* it may have a dead letter to retry. Owner only */
     bool indivisible;                   /* no partial save: it consumes a post, reminder or key. Owner only */
@@ -110,6 +112,7 @@ struct gate {
     struct keys *keys;                     /* idempotency keys, or NULL. Owner only */
     struct delivery *delivery;             /* of the running step's saved message, or NULL. Owner only */
     struct reload_timers *timers;          /* that restores have set after undone steps, or NULL. Owner only */
+    struct schemas_check *checks;          /* that must pass before the step is saved. Owner only */
     mesh_bytes dormant_state;              /* owned: the loaded state, until the module starts. Owner only */
     struct store_version loaded;           /* when the activation began. Owner only */
     struct list in_node;                   /* in durable->gates, in the test kit */

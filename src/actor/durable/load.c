@@ -91,7 +91,13 @@ static void durable_run_lookup(void *arg)
 int durable_look_up(struct coroutine *c, struct durable_lookup *lookup)
 {
     lookup->store = c->self.runtime->durable->store;
-    durable_read(c, durable_run_lookup, lookup);
+    if (c->gate->writing) { /* only with a file store */
+        user_begin(c->worker);
+        durable_run_lookup(lookup);
+        (void)user_end(c);
+    } else {
+        durable_read(c, durable_run_lookup, lookup);
+    }
     gate_note_lookup(c->gate, lookup->version);
     return lookup->rc;
 }

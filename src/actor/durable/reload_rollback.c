@@ -9,6 +9,7 @@
 #include "actor/durable/gate.h"
 #include "actor/durable/posts/posts_queues.h"
 #include "actor/durable/rows.h"
+#include "actor/durable/schemas/schemas.h"
 #include "actor/durable/tables/overlay.h"
 #include "actor/durable/tables/tables.h"
 #include "actor/runtime/reload/reload.h"
@@ -56,6 +57,9 @@ bool reload_rollback_changes(struct coroutine *c, struct reload_rollback_savepoi
     struct gate *g = c->gate;
     if (c->step_error == MESH_ENOSTORE) /* the version needs tables, which this store lacks */
         c->step_error = MESH_OK;
+    if (g->checks != NULL && g->overlay != NULL)
+        tables_forget_types(g);
+    schemas_drop_checks(g);
     if (g->posts != NULL)
         posts_truncate(g->posts, s->posts != NULL ? s->posts : &g->posts->steps);
     if (g->rows != NULL && !s->had_rows)

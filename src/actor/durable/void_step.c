@@ -58,7 +58,7 @@ bool void_step_discard(struct coroutine *c, struct message *m, bool started)
     struct actor *a = c->self.actor;
     const struct state_ops *kind = coroutine_step_ops(c);
     const bool outdated = c->gate->outdated = c->step_error == MESH_ENOTSAVED;
-    const bool retries = void_step_may_retry(c, m);
+    const bool retries = m != NULL && void_step_may_retry(c, m);
     uint8_t space[MESSAGE_INLINE];
     const struct process_ending e = {.counter = COUNT_STOPS,
                                      .reason = process_atom_term(outdated ? "shutdown" : "load_failed", space),
@@ -68,7 +68,12 @@ bool void_step_discard(struct coroutine *c, struct message *m, bool started)
         void_step_log(c->self.runtime, a);
     if (!retries)
         tracing_fail(c, MESH_ENOTSAVED, e.reason);
-    void_step_refuse(c, m, e.reason, retries);
+    if (m != NULL) {
+        void_step_refuse(c, m, e.reason, retries);
+    } else { /* a check of types has failed after the handler */
+        gate_abort(c->gate, MESH_ENOTSAVED, (mesh_term){0});
+        delivery_record_failure(c, e.reason, false);
+    }
     struct gate *aborted = kind->abort(c, MESH_ENOTSAVED, (mesh_term){0});
     const bool gone = process_end(c->self.runtime, c->worker, c, a, &e);
     kind->finish_abort(aborted, c->worker);

@@ -37,7 +37,7 @@ int mesh_post(mesh_process *self, const mesh_request *request)
     if (rc == MESH_OK)
         rc = check_name(request->capability);
     if (rc == MESH_OK)
-        rc = schemas_admit_saving(self->coroutine, request->module, request->payload);
+        rc = schemas_admit_saving(self->coroutine, request->module, request->payload, false);
     return rc == MESH_OK && !reload_has_retired(self) ? posts_add(self->coroutine, request) : rc;
 }
 
@@ -45,9 +45,9 @@ int mesh_post(mesh_process *self, const mesh_request *request)
 static bool api_durable_may_remind(mesh_process *self, const char *name, mesh_term message, int *rc)
 {
     struct coroutine *c = self->coroutine;
-    *rc = schemas_admit_saving(c, NULL, message);
-    if (*rc != MESH_ENOMATCH || !durable_is_starting(c) ||
-        rows_find(c->gate->rows, STORE_REMINDER, mesh_str(name)) == NULL)
+    const bool is_repeat = durable_is_starting(c) && rows_find(c->gate->rows, STORE_REMINDER, mesh_str(name)) != NULL;
+    *rc = schemas_admit_saving(c, NULL, message, is_repeat);
+    if (*rc != MESH_ENOMATCH || !is_repeat)
         return *rc == MESH_OK && !reload_has_retired(self);
     payload_drop(&self->reason);
     *rc = MESH_OK;

@@ -51,6 +51,16 @@ uint32_t *lab_failing_loads(void)
     return &latest->fake.load_fails;
 }
 
+uint32_t lab_count_loads(void)
+{
+    return latest->fake.loads;
+}
+
+void lab_fail_read(void)
+{
+    latest->fake.read_fails = 1;
+}
+
 uint32_t lab_count_commits(void)
 {
     return latest->fake.commits;
@@ -61,8 +71,11 @@ uint32_t lab_count_records(void)
     struct schema_rows rows;
     mesh_test_settle();
     assert_int_equal(schema_rows_load(latest->fake.front, "Till", &rows), MESH_OK);
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < rows.count; i++)
+        count += rows.at[i].id.kind != SCHEMA_METHOD;
     schema_rows_fini(&rows);
-    return rows.count;
+    return count;
 }
 
 bool lab_has_state(const char *id)

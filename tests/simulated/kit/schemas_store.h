@@ -10,8 +10,10 @@ void lab_close_stores(void);
 
 /* These use the latest connection. */
 uint32_t *lab_failing_loads(void);
+uint32_t lab_count_loads(void);
+void lab_fail_read(void); /* of a table, once */
 uint32_t lab_count_commits(void);
-uint32_t lab_count_records(void);
+uint32_t lab_count_records(void); /* of the state and the tables */
 bool lab_has_state(const char *id);
 void lab_delay_commits(void); /* for about eight seconds */
 void lab_accept_state(const mesh_module *module);

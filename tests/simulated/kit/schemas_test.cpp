@@ -1,4 +1,6 @@
 // Tests of the store's records of schemas: builds with different types start on one store, in turn or side by side.
+#include <mutex>
+
 #include <mesh_test.hpp>
 
 #include "unit/node/api/cpp/check.hpp"
@@ -62,10 +64,9 @@ using wrong = std::variant<std::int32_t, std::int64_t>;
     MESH_METHODS(till, get, pay, remind, repeat, post, put, put_later)
 
 // The post waits until a node has the capability.
-void post_later(mesh::process &self)
+void post_later(mesh::process &self, const mesh::value &message = std::tuple(mesh::atom("pay"), right()))
 {
     mesh_request request{};
-    const mesh::value message = std::tuple(mesh::atom("pay"), right());
     request.capability = "later";
     request.module = "Till";
     request.id = mesh_str("a");
@@ -222,7 +223,7 @@ void a_method_without_saved_messages_may_change()
         l.restart<other_parts>();
         CHECK(l.call(":remind") == ":ok");
         mesh_test_advance(61000);
-        CHECK(l.call(":get") == "2" && lab_count_records() == 2 && logged_count("*change=*") == 0);
+        CHECK(l.call(":get") == "2" && lab_count_records() == 1 && logged_count("*change=*") == 0);
     }
 }
 
@@ -307,6 +308,131 @@ void a_damaged_record_is_skipped()
     CHECK(l.call(":get") == "0" && lab_count_records() == 1);
 }
 
+// Its step is the function that a test gives it.
+struct scripted {
+    static inline std::function<void(mesh::process &)> step;
+    int steps = 0;
+    int run(mesh::process &self)
+    {
+        step(self);
+        return ++steps;
+    }
+    void pay(right)
+    {
+    }
+};
+MESH_FIELDS(scripted, steps);
+MESH_METHODS(scripted, run, pay);
+
+template <class Key> mesh::table<Key, int> rows()
+{
+    return mesh::table<Key, int>("rows");
+}
+
+void put_unrecorded(mesh::process &self)
+{
+    mesh::check(mesh_table_put(self.get(), "rows", mesh_key_int(5), mesh::value(1).view()));
+}
+
+void a_handler_may_hold_a_mutex_while_it_writes()
+{
+    for (const bool is_database : {false, true}) {
+        const char *const ids[] = {"a", "b", "c", "d", "e", "f"};
+        lab l(is_database);
+        l.start<scripted>();
+        scripted::step = put_unrecorded;
+        for (const char *id : ids)
+            CHECK(l.call(":run", id) == "1");
+        l.restart<scripted>();
+        std::mutex mutex;
+        scripted::step = [&](mesh::process &self) {
+            const std::unique_lock held(mutex, std::try_to_lock);
+            CHECK(held.owns_lock());
+            rows<int>().put(1, 1);
+            rows<int>().erase(2);
+            rows<int>().erase(rows<int>().from(9));
+            post_later(self);
+            self.remind(1h, &scripted::pay, right());
+        };
+        for (const unsigned pause_ms : {3000U, 70000U, 0U}) {
+            for (const char *id : ids)
+                mesh::node_ref(l.node).get<scripted>("shop", id).cast(&scripted::run);
+            mesh_test_advance(pause_ms);
+        }
+        CHECK(l.call(":run") == "5" && lab_count_records() == 2);
+    }
+}
+
+void a_step_that_fails_its_late_check_saves_nothing()
+{
+    lab l(true);
+    l.start<scripted>();
+    scripted::step = put_unrecorded;
+    CHECK(l.call(":run") == "1");
+    l.restart<scripted>();
+    for (const bool splits : {false, true}) {
+        scripted::step = [&](mesh::process &self) {
+            rows<double>().erase(rows<double>().before(9));
+            rows<double>().put(1, 1);
+            post_later(self);
+            if (splits) {
+                const auto other = mesh::node_ref(l.node).get<scripted>("shop", "b");
+                other.cast(&scripted::pay, right());
+                other.call(&scripted::pay, right());
+            }
+        };
+        CHECK(l.call(":run") == "MESH_ECRASHED" && lab_count_records() == 1);
+        mesh_test_advance(10000);
+    }
+    scripted::step = [](mesh::process &) { rows<int>().put(1, 1); };
+    lab_fail_read();
+    CHECK(l.call(":run") == "MESH_ENOTSAVED");
+    scripted::step = [](mesh::process &) { CHECK(rows<int>().size() == 1 && rows<int>().at(5) == 1); };
+    CHECK(l.call(":run") == "2");
+}
+
+void occasional_calls_load_no_records()
+{
+    lab l(true);
+    l.start<first>();
+    CHECK(l.call(":remind") == ":ok");
+    for (int i = 0; i < 20; i++) {
+        mesh_test_advance(5010);
+        const std::uint32_t loads = lab_count_loads();
+        CHECK(l.call(":remind") == ":ok" && lab_count_loads() == loads);
+    }
+    mesh_test_advance(180000);
+    const std::uint32_t loads = lab_count_loads();
+    mesh_test_advance(5000);
+    CHECK(lab_count_loads() == loads); // the renewals have ended
+}
+
+void a_post_from_a_node_without_the_module_is_not_misread()
+{
+    const mesh::value name = std::string("pay"), argument = right();
+    const mesh::value messages[] = {std::tuple(mesh::atom("pay"), right()), std::tuple(std::string("pay"), right()),
+                                    std::vector<mesh::term>{name.view(), argument.view()}};
+    for (const mesh::value &message : messages) {
+        lab l(true);
+        const mesh_module sender = mesh::typed_module<scripted>("Sender", mesh::durable);
+        const auto deliver = [&] {
+            mesh::check(mesh_register_module(l.node, &sender));
+            mesh::check(mesh_register_capability(l.node, "later", nullptr));
+            mesh_test_advance(2 * 60000);
+            return l.call(":get", "a", "later");
+        };
+        l.start(sender);
+        scripted::step = [&](mesh::process &self) { post_later(self, message); };
+        CHECK(std::string(mesh_test_call(l.node, "shop", "Sender", "a", ":run")) == "1");
+        l.restart<first>();
+        CHECK(l.call(":get") == "0");
+        l.restart<other_parts>();
+        CHECK(deliver() == "0");
+        l.restart<first>();
+        CHECK(deliver() == "1");
+    }
+}
+
 struct stateless {
     int get() const
     {
@@ -338,5 +464,9 @@ int main()
     a_damaged_record_is_skipped();
     a_module_that_saves_nothing_leaves_the_store_alone();
     the_names_of_unlisted_tables_are_bounded();
+    a_handler_may_hold_a_mutex_while_it_writes();
+    a_step_that_fails_its_late_check_saves_nothing();
+    occasional_calls_load_no_records();
+    a_post_from_a_node_without_the_module_is_not_misread();
     return failures != 0;
 }

@@ -60,3 +60,21 @@ pays a 2
 pays b 1
 stop -TERM
 ! grep 'change=' "$dir/node" || fail "the refused build has left a record"
+
+# Of two conflicting builds that race for the first write to a database, exactly one serves.
+[ "$engine" = postgres ] || exit 0
+run 0 "$postgres_bin/psql" "$store" -c 'create database race'
+racer() {
+    "$program" run --name "$1@127.0.0.1" --listen 127.0.0.1 --module "$2" --capability "$1" \
+        --store "$store&dbname=race" >"$dir/$1" 2>&1 &
+    await grep -q 'is ready' "$dir/$1"
+}
+race() { "$program" call "$1" Purse a :pay --node "$1@127.0.0.1" --timeout-ms 60000 >>"$dir/race" 2>&1 || true; }
+racer left "$purse"
+racer right "$swapped"
+race left &
+race right
+wait $!
+run 0 cat "$dir/race"
+has_line 1
+has 'misreads: Purse state\.last'

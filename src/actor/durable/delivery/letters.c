@@ -11,6 +11,7 @@
 #include "actor/durable/delivery/letter_rows.h"
 #include "actor/durable/posts/posts.h"
 #include "actor/durable/posts/posts_rows.h"
+#include "base/term/fields.h"
 #include "base/term/local_buf.h"
 #include "base/term/nil.h"
 #include "base/util/bytes.h"
@@ -294,17 +295,22 @@ struct letters_search {
     bool found;
 };
 
+bool letters_read_method(mesh_term message, mesh_bytes *name)
+{
+    mesh_reader r = mesh_reader_of(message);
+    if (mesh_read_tuple(&r, &(uint32_t){0}) != MESH_OK)
+        (void)mesh_read_list(&r, &(uint32_t){0});
+    return fields_read_name(&r, name);
+}
+
 static void letters_match_method(void *context, const struct letter *letter)
 {
     struct letters_search *search = context;
     mesh_bytes module = letter->kind == LETTERS_POST ? letter->to.module : letter->of.module, name;
     mesh_term message = letter->payload;
-    uint32_t arity;
     if (letter->kind == LETTERS_DEAD && mesh_match(message, "{:reminder, _, _, _, ~t}", &message) != MESH_OK)
         (void)mesh_match(message, "{:returned, _, {_, ~b, _}, ~t}", &module, &message);
-    mesh_reader reader = mesh_reader_of(message);
-    (void)mesh_read_tuple(&reader, &arity); /* a method without arguments is only an atom */
-    if (bytes_equal(module, search->module) && mesh_read_atom(&reader, &name) == MESH_OK)
+    if (bytes_equal(module, search->module) && letters_read_method(message, &name))
         search->found = search->found || bytes_equal(name, search->method);
 }
 

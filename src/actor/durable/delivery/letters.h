@@ -69,6 +69,9 @@ static inline uint64_t letters_age_ms(const struct letter *letter, uint64_t now_
  * MESH_ENOMEM, and those of store_list_rows. */
 int letters_list(struct store *store, const struct letters_query *query, mesh_buf *cursor);
 
+/* Reads the name of the method that a message invokes, in any form that a typed module accepts. */
+bool letters_read_method(mesh_term message, mesh_bytes *name);
+
 /* Returns false if no post, reminder or dead letter in the store, due or not, is for this method of the module. True
  * also means that the store has failed, or that LETTERS_SEARCH_PAGES did not suffice. Blocks. */
 bool letters_may_call(struct store *store, const char *module, mesh_bytes method);

@@ -2,7 +2,8 @@
  *
  * A record must be durable before its data. A store that has no other writer cannot reject it, and commits in order,
  * so enqueuing it is enough. In a shared store the writer waits for the compare-and-swap, so that only one of two
- * conflicting builds succeeds. There the copy also expires, which is how a node learns of other nodes' records. */
+ * conflicting builds succeeds. There a task also renews a copy that is in use, so that the node learns of other
+ * records. */
 #include "actor/durable/schemas/schema_cache.h"
 
 #include <stdlib.h>
@@ -10,16 +11,19 @@
 #include "actor/durable/delivery/letters.h"
 #include "actor/durable/durable.h"
 #include "actor/runtime/runtime.h"
+#include "actor/runtime/scheduler/coroutine.h"
 #include "actor/runtime/scheduler/task.h"
 #include "actor/state/load_slots.h"
 #include "base/term/items.h"
 #include "base/term/local_buf.h"
 #include "base/util/alloc.h"
 #include "base/util/clock.h"
+#include "base/util/container_of.h"
 #include "base/util/durations.h"
 #include "base/util/log/limits.h"
 
 enum { SCHEMA_CACHE_SEARCH_SHARE = 10 }; /* the pause after a search for saved messages, in multiples of its time */
+enum { SCHEMA_CACHE_RENEWALS = 60 };     /* after the last access */
 
 struct schema_judgement {
     uint64_t generation;             /* of the records */
@@ -47,7 +51,10 @@ struct schema_job {
     struct schema_use *use;
     struct schema_rows rows;
     struct schema_judgement judged;
+    struct item_list *added; /* the parts to record */
     int rc;
+    bool is_shared;   /* the store */
+    bool stays_local; /* it is shared, and the access never waits */
     bool has_letters;
     bool key_differs; /* from that of the record being compared */
 };
@@ -140,7 +147,7 @@ void schemas_free(struct schema_cache *all)
 
 static void schema_cache_query(struct schema_job *job, void (*query)(void *job))
 {
-    if (!store_is_shared(job->store) || task_blocking_as(HELPER_STORE, query, job) != MESH_OK)
+    if (!job->is_shared || task_blocking_as(HELPER_STORE, query, job) != MESH_OK)
         query(job);
 }
 
@@ -170,7 +177,7 @@ static int schema_cache_update(struct schema_job *job, bool is_ahead)
         unused = cache->rows;
         cache->rows = job->rows;
         cache->is_ahead = is_ahead;
-        cache->was_shared = store_is_shared(job->store);
+        cache->was_shared = job->is_shared;
     }
     cache->expires_ns = clock_now_ns() + SCHEMA_CACHE_MS * NS_PER_MS;
     spin_unlock(&cache->lock);
@@ -228,54 +235,109 @@ static bool schema_cache_judge(struct schema_job *job)
     return differs;
 }
 
-/* Records the job's part, unless a record subsumes it. replaces: no data of the other records is left. */
-static int schema_cache_record(struct schema_job *job, bool replaces)
+/* Plans the record of the job's part, unless one subsumes it. replaces: no data of the other records is left. */
+static void schema_cache_plan(struct schema_job *job, bool replaces)
 {
-    const struct schema_build *b = job->build;
-    struct schema_rows *rows = &b->cache->rows;
-    uint32_t kept = 0;
+    struct schema_rows *rows = &job->build->cache->rows;
+    const struct schema_use *use = job->use;
+    uint32_t kept = job->added->count;
+    for (uint32_t i = 0; i < rows->count && !replaces; i++)
+        if (schema_row_is_of(&rows->at[i], &use->access.id) && schema_subsumes(rows->at[i].part, use->part))
+            return;
     for (uint32_t i = 0; i < rows->count; i++) {
         struct schema_row *row = &rows->at[i];
-        const bool is_own = schema_row_is_of(row, &job->use->access.id);
-        if (is_own && !replaces && schema_subsumes(row->part, job->use->part))
-            return MESH_OK;
-        row->is_obsolete = is_own && (replaces || schema_subsumes(job->use->part, row->part));
+        row->is_obsolete |=
+            schema_row_is_of(row, &use->access.id) && (replaces || schema_subsumes(use->part, row->part));
         kept += !row->is_obsolete;
     }
     if (kept == SCHEMA_ROWS_MAX)
-        return limit_refuse(b->runtime->limits, LIMIT_SCHEMA_RECORDS, MESH_OK);
-    const enum schema_rows_wait wait = !store_is_shared(job->store) ? SCHEMA_ROWS_NO_WAIT
-                                       : b->module->ops.durable     ? SCHEMA_ROWS_UNTIL_OUTCOME
-                                                                    : SCHEMA_ROWS_UNTIL_STALL;
-    job->rc = schema_rows_save(job->store, b->cache->name, rows, job->use->part, wait, &job->rows);
+        limit_reached(job->build->runtime->limits, LIMIT_SCHEMA_RECORDS);
+    else
+        ITEMS_ADD(job->added, "~t", use->part);
+}
+
+static int schema_cache_record(struct schema_job *job)
+{
+    const struct schema_build *b = job->build;
+    const enum schema_rows_wait wait = !job->is_shared          ? SCHEMA_ROWS_NO_WAIT
+                                       : b->module->ops.durable ? SCHEMA_ROWS_UNTIL_OUTCOME
+                                                                : SCHEMA_ROWS_UNTIL_STALL;
+    mesh_term parts;
+    if (items_list(job->added, &parts) != MESH_OK)
+        return MESH_ENOMEM;
+    job->rc = schema_rows_save(job->store, b->cache->name, &b->cache->rows, parts, wait, &job->rows);
     job->use->has_made_record |= job->rc == MESH_OK;
     return schema_cache_update(job, wait == SCHEMA_ROWS_NO_WAIT);
 }
 
-/* Renews the judgement of the job's use. */
-static int schema_cache_decide(struct schema_job *job, bool writes, bool adds_key)
+/* Sets job->judged to what holds once the planned records are saved. False: that takes a search, which must wait. */
+static bool schema_cache_prepare(struct schema_job *job, bool writes, bool adds_key)
 {
-    struct schema_cache *cache = job->build->cache;
     struct schema_judgement *judged = &job->judged;
-    int rc = MESH_OK;
+    const bool searches = schema_cache_judge(job) && writes && job->use->access.id.kind == SCHEMA_METHOD &&
+                          (judged->refusal != NULL || !judged->is_recorded);
     job->has_letters = true;
-    if (schema_cache_judge(job) && writes && job->use->access.id.kind == SCHEMA_METHOD &&
-        (judged->refusal != NULL || !judged->is_recorded))
+    if (searches && !job->stays_local)
         schema_cache_query(job, schema_cache_run_search);
     if (!job->has_letters || (writes && judged->refusal == NULL && !judged->is_recorded) ||
         (adds_key && !judged->in_value)) {
-        rc = schema_cache_record(job, !job->has_letters);
+        schema_cache_plan(job, !job->has_letters);
         free(judged->refusal);
         *judged = (struct schema_judgement){.is_recorded = true, .knows_key = true, .doubts_key = judged->doubts_key};
     }
-    if (rc != MESH_OK)
-        return rc;
-    judged->generation = cache->generation;
-    spin_lock(&cache->lock);
+    return !searches || !job->stays_local;
+}
+
+static void schema_cache_publish(struct schema_job *job, uint64_t generation)
+{
+    job->judged.generation = generation;
+    spin_lock(&job->build->cache->lock);
     free(job->use->judged.refusal);
-    job->use->judged = *judged;
-    spin_unlock(&cache->lock);
-    return MESH_OK;
+    job->use->judged = job->judged;
+    spin_unlock(&job->build->cache->lock);
+}
+
+/* The methods are judged and recorded with the state, since a node that lacks the module may post to them. Their
+ * judgements get no generation, because the records are only planned. */
+static void schema_cache_prepare_methods(struct schema_job job, bool writes)
+{
+    struct schema_access a = {0};
+    mesh_term part;
+    for (struct item_cursor at = items_of(mesh_buf_term(&job.build->schema)); items_next(&at, &part);) {
+        job.use = schema_identify(part, &a.id) && a.id.kind == SCHEMA_METHOD ? schema_cache_find(job.build, &a) : NULL;
+        if (job.use != NULL && schema_cache_prepare(&job, writes, false))
+            schema_cache_publish(&job, 0);
+    }
+}
+
+/* Renews the judgement of the job's use. */
+static int schema_cache_decide(struct schema_job *job, const struct schema_access *a)
+{
+    struct schema_build *b = job->build;
+    LOCAL_ITEMS(added);
+    job->added = &added;
+    for (uint32_t i = 0; i < b->cache->rows.count; i++)
+        b->cache->rows.at[i].is_obsolete = false;
+    int rc = schema_cache_prepare(job, a->writes, a->adds_key) ? MESH_OK : MESH_EBUSY;
+    const bool serves = a->id.kind == SCHEMA_STATE && b->module->ops.durable && job->judged.refusal == NULL;
+    if (serves)
+        schema_cache_prepare_methods(*job, a->writes && !b->has_served);
+    if (rc == MESH_OK && (added.count > 0 || added.rc != MESH_OK))
+        rc = job->stays_local ? MESH_EBUSY : schema_cache_record(job);
+    job->added = NULL;
+    b->has_served |= serves && a->writes && rc == MESH_OK;
+    job->judged.is_recorded &= !serves || b->has_served;
+    if (rc == MESH_OK)
+        schema_cache_publish(job, b->cache->generation);
+    else
+        free(job->judged.refusal);
+    return rc;
+}
+
+/* A copy that has just expired serves while it is renewed. */
+static bool schema_cache_is_fresh(const struct schema_cache *cache)
+{
+    return clock_now_ns() < cache->expires_ns + (cache->is_renewing ? SCHEMA_CACHE_MS * NS_PER_MS : 0);
 }
 
 static bool schema_cache_is_judged(const struct schema_cache *cache, const struct schema_use *use,
@@ -297,17 +359,17 @@ static int schema_cache_try(struct schema_job *job, const struct schema_access *
     if (rc != MESH_OK || ((job->use = schema_cache_find(b, a)) == NULL && a->id.kind != SCHEMA_TABLE))
         return rc;
     /* A save that is not awaited must not be rejected, and the store may have been shared a moment ago. */
-    if (reloads || b->cache->generation == 0 || (b->cache->was_shared && !store_is_shared(job->store)) ||
-        clock_now_ns() >= b->cache->expires_ns) {
+    if (reloads || b->cache->generation == 0 || (b->cache->was_shared && !job->is_shared) ||
+        !schema_cache_is_fresh(b->cache)) {
+        if (job->stays_local)
+            return MESH_EBUSY;
         schema_cache_query(job, schema_cache_run_load);
         if (schema_cache_update(job, false) != MESH_OK && (reloads || b->cache->generation == 0))
             return job->rc;
     }
     if (job->use == NULL && (rc = schema_cache_add_table(b, a)) == MESH_OK)
         job->use = schema_cache_find(b, a);
-    return job->use == NULL || schema_cache_is_judged(b->cache, job->use, a)
-               ? rc
-               : schema_cache_decide(job, a->writes, a->adds_key);
+    return job->use == NULL || schema_cache_is_judged(b->cache, job->use, a) ? rc : schema_cache_decide(job, a);
 }
 
 /* ---- The turn ---- */
@@ -344,21 +406,73 @@ static void schema_cache_await_turn(void *arg, struct task_job *waiter)
         task_end(waiter);
 }
 
+/* MESH_EBUSY: the job has not got the turn. */
+static int schema_cache_begin(struct schema_job *job, struct schema_build *b, bool never_waits)
+{
+    *job = (struct schema_job){.build = b, .store = b->runtime->durable->store};
+    if (!schema_cache_take_turn(job) && (never_waits || task_suspend(schema_cache_await_turn, job) != MESH_OK))
+        return MESH_EBUSY;
+    job->is_shared = store_is_shared(job->store);
+    job->stays_local = job->is_shared && never_waits;
+    return MESH_OK;
+}
+
+static void schema_cache_pass_turn(struct schema_cache *cache)
+{
+    spin_lock(&cache->lock);
+    const struct schema_job *next = (struct schema_job *)fair_queue_pop(&cache->waiters);
+    cache->has_turn = next != NULL;
+    spin_unlock(&cache->lock);
+    if (next != NULL)
+        task_end(next->waiter);
+}
+
+static void schema_cache_on_renewal(struct worker *w, struct deadline *d);
+
+static void schema_cache_schedule_renewal(struct schema_cache *cache)
+{
+    struct worker *w = user_end(coroutine_here());
+    cache->renewal.expired = schema_cache_on_renewal;
+    wheel_add(&w->deadlines, &cache->renewal.timer, worker_clock(w) + SCHEMA_CACHE_MS * NS_PER_MS);
+    user_begin(w);
+}
+
+static int schema_cache_renew(mesh_node *node, void *arg)
+{
+    struct schema_cache *cache = arg;
+    struct schema_job job;
+    (void)node;
+    if (schema_cache_begin(&job, cache->builds, false) == MESH_OK) {
+        schema_cache_query(&job, schema_cache_run_load);
+        (void)schema_cache_update(&job, false);
+        schema_cache_pass_turn(cache);
+    }
+    schema_cache_schedule_renewal(cache);
+    return MESH_OK;
+}
+
+static void schema_cache_on_renewal(struct worker *w, struct deadline *d)
+{
+    struct schema_cache *cache = container_of(d, struct schema_cache, renewal);
+    spin_lock(&cache->lock);
+    const bool is_used = cache->idle_renewals++ < SCHEMA_CACHE_RENEWALS;
+    spin_unlock(&cache->lock);
+    if (!is_used || !task_start_unless_stopping(w->runtime, w, schema_cache_renew, cache))
+        cache->is_renewing = false;
+}
+
 static int schema_cache_settle(struct schema_build *b, const struct schema_access *a, struct schemas_refusal *why)
 {
-    struct schema_job job = {.build = b, .store = b->runtime->durable->store};
-    if (!schema_cache_take_turn(&job) && task_suspend(schema_cache_await_turn, &job) != MESH_OK)
+    struct schema_job job;
+    if (schema_cache_begin(&job, b, a->never_waits) != MESH_OK)
         return MESH_EBUSY;
     int rc = MESH_ENOTSAVED;
     for (int attempt = 0; attempt < SCHEMA_ROWS_ATTEMPTS && rc == MESH_ENOTSAVED; attempt++)
         rc = schema_cache_try(&job, a, attempt > 0);
-    spin_lock(&b->cache->lock);
     rc = rc == MESH_OK ? schema_cache_answer(job.use, why) : rc;
-    const struct schema_job *next = (struct schema_job *)fair_queue_pop(&b->cache->waiters);
-    b->cache->has_turn = next != NULL;
-    spin_unlock(&b->cache->lock);
-    if (next != NULL)
-        task_end(next->waiter);
+    schema_cache_pass_turn(b->cache);
+    if (job.is_shared && !a->never_waits && coroutine_here() != NULL && !atomic_exchange(&b->cache->is_renewing, true))
+        schema_cache_schedule_renewal(b->cache);
     return rc;
 }
 
@@ -366,17 +480,17 @@ int schema_cache_admit(struct schema_build *b, const struct schema_access *acces
 {
     struct schema_cache *cache = b->cache;
     const struct store *store = b->runtime->durable->store;
-    const uint64_t now_ns = store_is_shared(store) ? clock_now_ns() : 0;
     spin_lock(&cache->lock);
+    cache->idle_renewals = 0;
     const struct schema_use *use = schema_cache_find(b, access);
-    /* A copy that has just expired serves while it is renewed. */
-    const bool is_fresh = now_ns < cache->expires_ns + (cache->has_turn ? SCHEMA_CACHE_MS * NS_PER_MS : 0);
-    const bool is_known = use != NULL ? is_fresh && schema_cache_is_judged(cache, use, access)
+    const bool is_fresh = !store_is_shared(store) || schema_cache_is_fresh(cache);
+    const bool is_known = use != NULL ? (is_fresh && schema_cache_is_judged(cache, use, access)) ||
+                                            (access->is_repeat && use->judged.refusal != NULL)
                                       : b->has_all_methods && access->id.kind != SCHEMA_TABLE;
     int rc = is_known ? schema_cache_answer(use, why) : MESH_OK;
     spin_unlock(&cache->lock);
-    if (is_known)
-        return rc;
+    if (is_known || access->never_waits)
+        return is_known ? rc : schema_cache_settle(b, access, why);
     if (!load_slots_try(b->runtime, store)) /* the slots bound the waiters */
         load_slots_await(b->runtime, store);
     rc = schema_cache_settle(b, access, why);

@@ -7,6 +7,7 @@
 
 #include "actor/durable/schemas/schema_rows.h"
 #include "actor/durable/schemas/schemas.h"
+#include "actor/runtime/scheduler/worker.h"
 #include "base/containers/fair_queue.h"
 #include "base/util/hash_table.h"
 #include "base/util/log/log.h"
@@ -27,6 +28,9 @@ struct schema_cache {
     bool was_shared;     /* the store, when `rows` was set */
     uint64_t generation; /* of `rows`; 0: never loaded */
     uint64_t expires_ns;
+    struct deadline renewal; /* on any worker */
+    uint32_t idle_renewals;  /* since the last access */
+    atomic_bool is_renewing; /* `renewal` or its task is pending */
     struct log_limit log_refusals;
 };
 
@@ -40,6 +44,7 @@ struct schema_build {
     bool is_typed;                        /* apart from its tables */
     mesh_buf schema;                      /* empty until the first access; for the caller that has the turn */
     uint32_t tables;                      /* likewise: the uses that count towards SCHEMA_CACHE_TABLES_MAX */
+    bool has_served;                      /* likewise: its methods were recorded */
     struct hash_table uses;               /* under cache->lock, like the next field */
     bool has_all_methods;                 /* `uses` has those of `schema`, and the state */
     atomic_bool owes_report, owes_record; /* the store has failed at the start, or at the record of the state */
@@ -49,6 +54,8 @@ struct schema_access {
     struct schema_id id;
     const mesh_shape *key, *value; /* of a table */
     bool writes, adds_key;
+    bool never_waits; /* MESH_EBUSY instead */
+    bool is_repeat;   /* of a saved message, so an earlier refusal still holds */
 };
 
 /* Compares a part with the records, and records it if the access writes. May suspend. MESH_ENOMATCH sets *why. Other

@@ -75,10 +75,11 @@ static int schema_rows_enqueue(struct store *store, const struct store_save *sav
     return MESH_OK;
 }
 
-int schema_rows_save(struct store *store, const char *module, const struct schema_rows *rows, mesh_term part,
+int schema_rows_save(struct store *store, const char *module, const struct schema_rows *rows, mesh_term parts,
                      enum schema_rows_wait wait, struct schema_rows *next)
 {
-    struct store_row *changes = must_calloc(rows->count + 1, sizeof *changes);
+    mesh_term part;
+    struct store_row *changes = must_calloc(rows->count + items_of(parts).left + 1, sizeof *changes);
     *next = (struct schema_rows){.version = {rows->version.count + 1, store_unique_number()}, .skipped = rows->skipped};
     struct store_save save = {.of = schema_rows_id(module),
                               .expected = rows->version,
@@ -89,12 +90,17 @@ int schema_rows_save(struct store *store, const char *module, const struct schem
         const struct schema_row *row = &rows->at[i];
         if (!row->is_obsolete)
             (void)schema_rows_append(next, row->part);
-        else if (!schema_row_has(row, part))
+        else if (!schema_row_has(row, schema_find(parts, row->id.kind, row->id.name)))
             changes[save.row_count++] = (struct store_row){.part = STORE_SCHEMA, .name = {row->name, sizeof row->name}};
     }
-    if (part.len > 0 && schema_rows_append(next, part))
-        changes[save.row_count++] = (struct store_row){
-            STORE_SCHEMA, {next->at[next->count - 1].name, sizeof(uint64_t)}, {part.data, part.len}, 0};
+    const uint32_t kept = next->count;
+    for (struct item_cursor at = items_of(parts); items_next(&at, &part);)
+        (void)schema_rows_append(next, part);
+    for (uint32_t i = kept; i < next->count; i++) {
+        const struct schema_row *row = &next->at[i];
+        changes[save.row_count++] =
+            (struct store_row){STORE_SCHEMA, {row->name, sizeof row->name}, {row->part.data, row->part.len}, 0};
+    }
     const int rc = wait == SCHEMA_ROWS_NO_WAIT ? schema_rows_enqueue(store, &save)
                                                : store_adapter_commit(store, &save, wait == SCHEMA_ROWS_UNTIL_STALL);
     free(changes);
@@ -104,9 +110,11 @@ int schema_rows_save(struct store *store, const char *module, const struct schem
 int schema_rows_accept(struct store *store, const char *module, const struct schema_id *id, mesh_term part)
 {
     struct schema_id own;
-    if (!schema_identify(part, &own) || own.is_dropped)
-        part = (mesh_term){0};
-    int rc = MESH_ENOTSAVED;
+    LOCAL_ITEMS(parts);
+    if (schema_identify(part, &own) && !own.is_dropped)
+        ITEMS_ADD(&parts, "~t", part);
+    mesh_term list;
+    int rc = items_list(&parts, &list) == MESH_OK ? MESH_ENOTSAVED : MESH_ENOMEM;
     for (int attempt = 0; attempt < SCHEMA_ROWS_ATTEMPTS && rc == MESH_ENOTSAVED; attempt++) {
         struct schema_rows rows, next = {0};
         bool found = false;
@@ -114,7 +122,7 @@ int schema_rows_accept(struct store *store, const char *module, const struct sch
         for (uint32_t i = 0; i < rows.count; i++)
             found |= rows.at[i].is_obsolete = schema_row_is_of(&rows.at[i], id);
         if (rc == MESH_OK)
-            rc = found ? schema_rows_save(store, module, &rows, part, SCHEMA_ROWS_UNTIL_STALL, &next) : MESH_ENOROW;
+            rc = found ? schema_rows_save(store, module, &rows, list, SCHEMA_ROWS_UNTIL_STALL, &next) : MESH_ENOROW;
         schema_rows_fini(&rows);
         schema_rows_fini(&next);
     }

@@ -42,9 +42,9 @@ int schema_rows_list(const struct schema_rows *rows, mesh_buf *out);
 
 enum schema_rows_wait { SCHEMA_ROWS_NO_WAIT, SCHEMA_ROWS_UNTIL_STALL, SCHEMA_ROWS_UNTIL_OUTCOME };
 
-/* Deletes the obsolete records, and adds `part` unless that is empty. Always sets *next to the intended result. Waits
+/* Deletes the obsolete records, and adds the list `parts`. Always sets *next to the intended result. Waits
  * and fails like store_adapter_commit. */
-int schema_rows_save(struct store *store, const char *module, const struct schema_rows *rows, mesh_term part,
+int schema_rows_save(struct store *store, const char *module, const struct schema_rows *rows, mesh_term parts,
                      enum schema_rows_wait wait, struct schema_rows *next);
 
 /* Replaces the records with id's kind and name by `part`, which is empty if the module no longer has it. Errors:

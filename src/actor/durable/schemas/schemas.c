@@ -3,6 +3,7 @@
 #include "actor/durable/schemas/schemas.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 
 #include "actor/durable/delivery/delivery.h"
 #include "actor/durable/delivery/letters.h"
@@ -140,20 +141,81 @@ static int schemas_fail_step(struct coroutine *c, int rc)
     return MESH_ESYSTEM;
 }
 
-int schemas_judge_table(struct coroutine *c, mesh_bytes name, const mesh_shape *key, const mesh_shape *value,
+int schemas_postpone(struct gate *g, const struct schemas_check *check)
+{
+    struct schemas_check **at = &g->checks;
+    for (; *at != NULL; at = &(*at)->next)
+        if ((*at)->subject == check->subject && (*at)->types == check->types && (*at)->kind == check->kind &&
+            bytes_equal((*at)->name, check->name))
+            return MESH_OK;
+    struct schemas_check *copy = *at = malloc(sizeof *copy + check->name.len);
+    if (copy == NULL)
+        return MESH_ENOMEM;
+    *copy = *check;
+    copy->name = bytes_pack(&(uint8_t *){(uint8_t *)(copy + 1)}, check->name);
+    return MESH_OK;
+}
+
+void schemas_drop_checks(struct gate *g)
+{
+    for (struct schemas_check *check; (check = g->checks) != NULL; free(check))
+        g->checks = check->next;
+}
+
+int schemas_run_checks(struct coroutine *c)
+{
+    int rc = MESH_OK;
+    user_begin(c->worker);
+    for (const struct schemas_check *check = c->gate->checks; check != NULL && rc == MESH_OK; check = check->next)
+        rc = check->run(c, check);
+    (void)user_end(c);
+    if (rc == MESH_OK)
+        schemas_drop_checks(c->gate);
+    return rc;
+}
+
+static struct schema_access schemas_access_of(const struct schemas_check *check, bool never_waits)
+{
+    const mesh_cpp_row_types types = check->types != NULL ? *check->types : (mesh_cpp_row_types){0};
+    return (struct schema_access){{.kind = check->types != NULL ? SCHEMA_TABLE : SCHEMA_METHOD, .name = check->name},
+                                  types.key,
+                                  types.value,
+                                  check->kind != SCHEMAS_READ,
+                                  check->kind == SCHEMAS_ADD_KEY,
+                                  .never_waits = never_waits};
+}
+
+static int schemas_record_late(struct coroutine *c, const struct schemas_check *check)
+{
+    struct schemas_refusal why;
+    const struct schema_access access = schemas_access_of(check, false);
+    const int rc = schemas_admit(c, check->subject, &access, &why);
+    if (rc == MESH_ENOMATCH && check->types != NULL)
+        schemas_note_refusal(c, why.text);
+    if (rc == MESH_ENOMATCH)
+        process_blame(&c->self, "save", rc, why.text);
+    return schemas_fail_step(c, rc);
+}
+
+int schemas_judge_table(struct coroutine *c, mesh_bytes name, const mesh_cpp_row_types *types,
                         enum schemas_table_use use, struct schemas_refusal *why)
 {
-    const struct schema_access access = {
-        {.kind = SCHEMA_TABLE, .name = name}, key, value, use != SCHEMAS_READ, use == SCHEMAS_ADD_KEY};
+    const struct schemas_check check = {schemas_record_late, actor_module(c->self.actor)->schemas, name, types,
+                                        .kind = use};
+    const struct schema_access access = schemas_access_of(&check, c->gate->writing);
     why->in_key = why->in_value = why->knows_key = why->doubts_key = false;
-    return schemas_fail_step(c, schemas_admit(c, actor_module(c->self.actor)->schemas, &access, why));
+    const int rc = schemas_admit(c, check.subject, &access, why);
+    if (rc != MESH_EBUSY || !access.never_waits)
+        return schemas_fail_step(c, rc);
+    why->in_key = use == SCHEMAS_ADD_KEY; /* until the check has run */
+    return access.writes ? schemas_postpone(c->gate, &check) : rc;
 }
 
 /* A message without arguments cannot be misread, but its method can be removed or gain parameters. */
-static int schemas_admit_message(struct coroutine *c, mesh_bytes module, mesh_term message, bool writes,
+static int schemas_admit_message(struct coroutine *c, mesh_bytes module, mesh_term message, struct schema_access access,
                                  struct schemas_refusal *why)
 {
-    struct schema_access access = {.id.kind = SCHEMA_METHOD, .writes = writes};
+    access.id.kind = SCHEMA_METHOD;
     struct schema_build *b = actor_module(c->self.actor)->schemas;
     if (module.data != NULL && !bytes_equal(module, c->self.actor->class->module_name)) {
         const struct schema_cache *cache = schemas_find(c->self.runtime, module);
@@ -161,19 +223,20 @@ static int schemas_admit_message(struct coroutine *c, mesh_bytes module, mesh_te
         if (b != NULL && b->is_typed && b->next != NULL) /* the newest version may be rejected */
             b = versions_serving(runtime_module(c->self.runtime, cache->name))->schemas;
     }
-    if (b == NULL || !b->is_typed)
+    if (b == NULL || !b->is_typed || !letters_read_method(message, &access.id.name))
         return MESH_OK;
-    mesh_reader r = mesh_reader_of(message);
-    (void)mesh_read_tuple(&r, &(uint32_t){0});
-    return mesh_read_atom(&r, &access.id.name) == MESH_OK ? schemas_admit(c, b, &access, why) : MESH_OK;
+    const int rc = schemas_admit(c, b, &access, why);
+    const struct schemas_check check = {schemas_record_late, b, access.id.name, .kind = SCHEMAS_WRITE};
+    return rc == MESH_EBUSY && access.writes ? schemas_postpone(c->gate, &check) : rc;
 }
 
-int schemas_admit_saving(struct coroutine *c, const char *module, mesh_term message)
+int schemas_admit_saving(struct coroutine *c, const char *module, mesh_term message, bool is_repeat)
 {
+    const struct schema_access access = {.writes = true, .never_waits = true, .is_repeat = is_repeat};
     struct schemas_refusal why;
     if (reload_has_retired(&c->self)) /* the message is ignored */
         return MESH_OK;
-    const int rc = schemas_admit_message(c, module != NULL ? mesh_str(module) : (mesh_bytes){0}, message, true, &why);
+    const int rc = schemas_admit_message(c, module != NULL ? mesh_str(module) : (mesh_bytes){0}, message, access, &why);
     if (rc == MESH_ENOMATCH && !c->self.ending)
         process_blame(&c->self, module != NULL ? "post" : "remind", rc, why.text);
     return schemas_fail_step(c, rc);
@@ -186,7 +249,7 @@ int schemas_admit_delivery(struct coroutine *c, mesh_term message, bool is_info,
     if (is_info && mesh_match(message, "{:reminder, _, _, _, ~t}", &message) != MESH_OK)
         (void)mesh_match(message, "{:returned, _, {_, ~b, _}, ~t}", &module, &message);
     user_begin(c->worker);
-    const int rc = schemas_admit_message(c, module, message, false, &why);
+    const int rc = schemas_admit_message(c, module, message, (struct schema_access){0}, &why);
     (void)user_end(c);
     if (rc != MESH_OK)
         (void)snprintf(reason, size, "%.*s", (int)size - 1, rc == MESH_ENOMATCH ? why.text : mesh_strerror(rc));

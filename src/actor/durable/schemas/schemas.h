@@ -7,9 +7,12 @@
 #ifndef ACTOR_DURABLE_SCHEMAS_SCHEMAS_H
 #define ACTOR_DURABLE_SCHEMAS_SCHEMAS_H
 
+#include <mesh/cpp_support.h>
+
 #include "base/schema/schema.h"
 
 struct coroutine;
+struct gate;
 struct runtime;
 struct schema_cache;
 
@@ -31,7 +34,24 @@ void schemas_log(struct runtime *rt, const char *module, const struct schema_dif
  *
  * With a shared store these may suspend c like a load of rows, which does not end the step. MESH_ENOMATCH: the access
  * would misread, or write data that another build misreads; it is counted and logged. After any other error the store
- * has failed. */
+ * has failed. A write never suspends: what would wait becomes a check that precedes the save of its step. */
+
+struct schemas_check {
+    int (*run)(struct coroutine *c, const struct schemas_check *check); /* sets the process's reason if it refuses */
+    void *subject;
+    mesh_bytes name;                 /* of a table or method */
+    const mesh_cpp_row_types *types; /* of a table */
+    unsigned kind;                   /* of the access */
+    bool has_plain_key;              /* the key of the access is printable text */
+    struct schemas_check *next;
+};
+
+/* Adds a copy to the step, unless that has an equal one. Errors: MESH_ENOMEM. */
+int schemas_postpone(struct gate *g, const struct schemas_check *check);
+
+/* Runs the step's checks, and drops them if all pass. Inside the runtime. */
+int schemas_run_checks(struct coroutine *c);
+void schemas_drop_checks(struct gate *g);
 
 struct schemas_refusal {
     bool in_key, in_value;      /* of a table */
@@ -43,13 +63,14 @@ struct schemas_refusal {
 enum schemas_table_use { SCHEMAS_READ, SCHEMAS_WRITE, SCHEMAS_ADD_KEY };
 
 /* Judges an access to a typed table. Only a write makes a record. A failure of the store makes the step void. The
- * caller decides whether MESH_ENOMATCH affects its access, and then counts and logs it with schemas_note_refusal. */
-int schemas_judge_table(struct coroutine *c, mesh_bytes name, const mesh_shape *key, const mesh_shape *value,
+ * caller decides whether MESH_ENOMATCH affects its access, and then counts and logs it with schemas_note_refusal.
+ * MESH_EBUSY: SCHEMAS_READ would wait, which gate.writing forbids. */
+int schemas_judge_table(struct coroutine *c, mesh_bytes name, const mesh_cpp_row_types *types,
                         enum schemas_table_use use, struct schemas_refusal *why);
 void schemas_note_refusal(struct coroutine *c, const char *text);
 
-/* Admits the saving of a post for a module, or with NULL of a reminder. A failure of the store makes the step void. */
-int schemas_admit_saving(struct coroutine *c, const char *module, mesh_term message);
+/* Admits the saving of a post for a module, or with NULL of a reminder. is_repeat: it is saved already. */
+int schemas_admit_saving(struct coroutine *c, const char *module, mesh_term message, bool is_repeat);
 
 /* Admits the delivery of a post, or of the info of a reminder or a returned post. Inside the runtime.
  * Explains any error in `reason`. */

@@ -72,7 +72,7 @@ void overlay_leave_tables(struct overlay *o)
     while (o->used != NULL) {
         struct overlay_table *t = o->used;
         o->used = t->next_used;
-        t->is_used = false;
+        t->is_used = t->is_cleared = t->is_unchecked = false;
         overlay_release_table(o, t);
     }
     o->used_count = 0;

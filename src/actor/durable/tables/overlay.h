@@ -75,8 +75,9 @@ struct overlay_table {
     uint32_t doubts;                        /* … and their number */
     uint32_t refs;                          /* its entries, and the running step */
     uint32_t cached;                        /* entries */
-    uint8_t admitted; /* the bits of enum mesh_cpp_access that `types` may use. Owner only, like is_cleared */
-    bool has_count, is_used, is_cleared;
+    uint8_t admitted; /* the bits of enum mesh_cpp_access that `types` may use. Owner only, like the next line */
+    bool is_cleared, is_unchecked; /* by the running step; it has written before its keys were checked */
+    bool has_count, is_used;
     uint8_t name_len;
     char name[]; /* ends with a NUL */
 };

@@ -36,6 +36,8 @@ static int tables_load(struct coroutine *c, struct durable_lookup *lookup)
     o->is_loading = true;
     if (o->generation == 0) /* the process has never had a row */
         return MESH_OK;
+    if (g->writing && store_is_shared(g->runtime->durable->store))
+        return MESH_EBUSY;
     overlay_unlock(o);
     atomic_fetch_add_explicit(&o->cache->loads, 1, memory_order_relaxed);
     (void)user_end(c);
@@ -138,6 +140,17 @@ static int tables_load_page(struct coroutine *c, struct tables_reader *r)
         tables_free_page(&page);
     overlay_end_load(c->gate->overlay);
     return rc;
+}
+
+int tables_read_saved(struct coroutine *c, const struct tables_reader *r, struct overlay_entry **row)
+{
+    struct tables_page page;
+    tables_init_page(&page, c->gate, r->table, r->keys, 1);
+    page.query.reverse = r->reverse;
+    const int rc = tables_load(c, &page.lookup);
+    overlay_end_load(c->gate->overlay);
+    *row = page.count > 0 ? overlay_entry_in(page.rows.next) : NULL;
+    return rc == MESH_OK && *row == NULL ? MESH_ENOROW : rc;
 }
 
 static mesh_bytes tables_copy_position(uint8_t space[TABLES_POSITION_BYTES], mesh_bytes position)

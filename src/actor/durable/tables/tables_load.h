@@ -1,7 +1,8 @@
 /* Reads of a table that the overlay may not be able to answer alone. They run in user code on c, and may suspend it.
  *
  * The caller holds the overlay's lock, which is released during each load. So the result of a load is used before any
- * thread can evict it. Errors: MESH_ENOMEM; MESH_ESYSTEM and MESH_ENOTSAVED, which make the step void. */
+ * thread can evict it. Errors: MESH_ENOMEM; MESH_ESYSTEM and MESH_ENOTSAVED, which make the step void;
+ * MESH_EBUSY, if gate.writing forbids the load. */
 #ifndef ACTOR_DURABLE_TABLES_TABLES_LOAD_H
 #define ACTOR_DURABLE_TABLES_TABLES_LOAD_H
 
@@ -29,6 +30,9 @@ void tables_set_keys(struct tables_reader *r, struct store_key_range keys);
 
 /* Advances r->row to the next row. MESH_ENOROW: there is none. */
 int tables_read_next(struct coroutine *c, struct tables_reader *r);
+
+/* Sets *row, which the caller frees, to the first row that the store has in r's range. MESH_ENOROW. */
+int tables_read_saved(struct coroutine *c, const struct tables_reader *r, struct overlay_entry **row);
 
 /* Makes t->count exact. */
 int tables_read_count(struct coroutine *c, struct overlay_table *t);

@@ -3,12 +3,18 @@
  * The store's records say which types have written a table in any process of the module. That decides about values.
  * For keys, the process's own first and last key decide, because the records may be incomplete: rows may predate them,
  * and a wrong build may have made the only record in a new process. Two keys are enough, since no put is admitted
- * beside keys of another encoding. A process with an even generation has no rows that predate the records. */
+ * beside keys of another encoding. A process with an even generation has no rows that predate the records.
+ *
+ * A write whose check would wait is admitted, and checked before its step is saved. The overlay then has that write,
+ * so the two keys come from the store. */
+#include <stdlib.h>
+
 #include "actor/durable/gate.h"
 #include "actor/durable/schemas/schemas.h"
 #include "actor/durable/tables/overlay_cache.h"
 #include "actor/durable/tables/tables.h"
 #include "actor/durable/tables/tables_load.h"
+#include "actor/runtime/process/process_activation.h"
 #include "actor/runtime/scheduler/coroutine.h"
 #include "base/term/local_buf.h"
 #include "base/util/reason.h"
@@ -21,21 +27,32 @@ static bool tables_is_text(mesh_bytes key)
 
 /* Checks the first or last key, apart from the empty one, which a log uses. takes_text: UTF-8 is a string, even if it
  * encodes a term. Errors: MESH_ENOROW; MESH_ENOMATCH, which sets `why`; those of a read. */
-static int tables_check_end(struct coroutine *c, struct overlay_table *t, bool takes_text, bool last, mesh_reason *why)
+static int tables_check_end(struct coroutine *c, const struct schemas_check *a, bool takes_text, bool last,
+                            mesh_reason *why)
 {
+    struct overlay_table *t = a->subject;
     struct overlay *o = c->gate->overlay;
     struct tables_reader r = {.table = t, .keys.from = {"", 1}, .page_rows = 1, .reverse = last};
     char printed[48];
     LOCAL_BUF(key);
+    if (t->is_unchecked && (t->is_cleared || c->gate->writing))
+        return t->is_cleared ? MESH_ENOROW : MESH_EBUSY;
+    if (t->is_unchecked) {
+        gate_wait(c->gate, user_end(c), c);
+        user_begin(c->worker);
+    }
     spin_lock(&o->lock);
-    int rc = tables_read_next(c, &r);
-    if (rc == MESH_OK) {
+    int rc = t->is_unchecked ? tables_read_saved(c, &r, &r.row) : tables_read_next(c, &r);
+    if (rc == MESH_OK && r.row != NULL) {
         rc = mesh_key_to_term(overlay_key(r.row), &key);
         takes_text = takes_text && tables_is_text(overlay_key(r.row));
-        overlay_release(o, r.row);
     }
+    if (t->is_unchecked)
+        free(r.row);
+    else if (r.row != NULL)
+        overlay_release(o, r.row);
     overlay_unlock(o);
-    if (rc != MESH_OK || takes_text || t->types->has_encoding(mesh_buf_term(&key)))
+    if (rc != MESH_OK || takes_text || a->types->has_encoding(mesh_buf_term(&key)))
         return rc;
     (void)mesh_inspect_text(mesh_buf_term(&key), printed, sizeof printed);
     return reason_set(why, MESH_ENOMATCH,
@@ -45,51 +62,59 @@ static int tables_check_end(struct coroutine *c, struct overlay_table *t, bool t
 }
 
 /* Whether the saved keys must be looked at, although no record contradicts the key's type. */
-static bool tables_must_check_ends(const struct tables_access *a, bool may_lack_record)
+static bool tables_must_check_ends(const struct schemas_check *a, bool may_lack_record)
 {
     const uint32_t key = a->types->key->kind;
     if (key == MESH_SHAPE_STRING_) /* any bytes are a string, so only plain text beside encoded terms tells */
-        return may_lack_record && tables_is_text(a->key) && *(const uint8_t *)a->key.data >= ' ';
+        return may_lack_record && a->has_plain_key;
     if (a->kind == MESH_CPP_ERASE_RANGE) /* a record may have been retired before this process was migrated */
         return true;
     /* No record shows that a hand-written codec has changed. */
     return a->kind != MESH_CPP_DECODE && (may_lack_record || key == MESH_SHAPE_ANY_);
 }
 
-static int tables_check_keys(struct coroutine *c, struct overlay_table *t, const struct tables_access *a,
-                             struct schemas_refusal *records, mesh_reason *why)
+static int tables_check_keys(struct coroutine *c, const struct schemas_check *a, struct schemas_refusal *records,
+                             mesh_reason *why)
 {
+    const struct overlay_table *t = a->subject;
     const bool predates = c->gate->overlay->generation % 2 == 1, is_string = a->types->key->kind == MESH_SHAPE_STRING_;
     if (!records->doubts_key && !tables_must_check_ends(a, predates || !records->knows_key))
         return MESH_OK;
     const bool takes_text = is_string && records->knows_key && !records->doubts_key;
-    int rc = tables_check_end(c, t, takes_text, false, why);
+    int rc = tables_check_end(c, a, takes_text, false, why);
     if (rc == (is_string ? MESH_ENOMATCH : MESH_OK)) /* one real string is enough */
-        rc = tables_check_end(c, t, takes_text, true, why);
+        rc = tables_check_end(c, a, takes_text, true, why);
     if (!records->in_key || records->knows_key || (rc != MESH_OK && rc != MESH_ENOROW))
         return rc == MESH_ENOROW ? MESH_OK : rc;
     /* All records contradict this key. It is right only if it replaces all rows, or fits some that predate them. */
     if (rc == MESH_ENOROW)
         return a->kind != MESH_CPP_PUT || t->is_cleared ? MESH_OK : MESH_ENOMATCH;
-    return predates ? schemas_judge_table(c, a->table, a->types->key, a->types->value, SCHEMAS_ADD_KEY, records)
-                    : MESH_ENOMATCH;
+    return predates ? schemas_judge_table(c, a->name, a->types, SCHEMAS_ADD_KEY, records) : MESH_ENOMATCH;
 }
 
-static int tables_judge(struct coroutine *c, struct overlay_table *t, const struct tables_access *a, mesh_reason *why)
+static int tables_judge(struct coroutine *c, const struct schemas_check *a, mesh_reason *why)
 {
     struct schemas_refusal records;
-    const mesh_shape *key = a->types->key, *value = a->types->value;
-    int rc = schemas_judge_table(c, a->table, key, value, SCHEMAS_READ, &records);
+    int rc = schemas_judge_table(c, a->name, a->types, SCHEMAS_READ, &records);
     if (rc == MESH_OK || rc == MESH_ENOMATCH)
-        rc = tables_check_keys(c, t, a, &records, why);
+        rc = tables_check_keys(c, a, &records, why);
     if (rc == MESH_OK && a->kind == MESH_CPP_DECODE && records.in_value)
         rc = MESH_ENOMATCH;
     if (rc == MESH_OK && a->kind == MESH_CPP_PUT)
-        rc = schemas_judge_table(c, a->table, key, value, records.in_key ? SCHEMAS_ADD_KEY : SCHEMAS_WRITE, &records);
+        rc = schemas_judge_table(c, a->name, a->types, records.in_key ? SCHEMAS_ADD_KEY : SCHEMAS_WRITE, &records);
     if (rc == MESH_ENOMATCH && (records.in_key || records.in_value))
         reason_write(why, "%s", records.text);
     if (rc == MESH_ENOMATCH)
         schemas_note_refusal(c, why->text);
+    return rc;
+}
+
+static int tables_judge_late(struct coroutine *c, const struct schemas_check *a)
+{
+    mesh_reason why;
+    const int rc = tables_judge(c, a, &why);
+    if (rc == MESH_ENOMATCH)
+        process_blame(&c->self, "save", rc, why.text);
     return rc;
 }
 
@@ -110,7 +135,16 @@ int tables_admit(struct coroutine *c, const struct tables_access *access, mesh_r
     if (t->types != access->types)
         t->admitted = 0;
     t->types = access->types;
-    const int rc = (t->admitted & access->kind) != 0 ? MESH_OK : tables_judge(c, t, access, why);
+    if ((t->admitted & access->kind) != 0)
+        return MESH_OK;
+    const bool is_plain = tables_is_text(access->key) && *(const uint8_t *)access->key.data >= ' ';
+    const struct schemas_check check = {tables_judge_late, t,        access->table, access->types,
+                                        access->kind,      is_plain, NULL};
+    c->gate->writing = access->kind >= MESH_CPP_PUT;
+    int rc = tables_judge(c, &check, why);
+    c->gate->writing = false;
+    t->is_unchecked = t->is_unchecked || rc == MESH_EBUSY;
+    rc = rc == MESH_EBUSY ? schemas_postpone(c->gate, &check) : rc;
     if (rc == MESH_OK)
         t->admitted |= (uint8_t)access->kind;
     return rc;

@@ -5,9 +5,9 @@
 #include <inttypes.h>
 
 #include "actor/durable/delivery/letter_rows.h"
+#include "actor/durable/delivery/letters.h"
 #include "actor/durable/posts/posts_rows.h"
 #include "actor/durable/schemas/schema_rows.h"
-#include "base/term/fields.h"
 #include "base/term/items.h"
 #include "base/util/reason.h"
 #include "node/api/type_check/trial.h"
@@ -86,7 +86,6 @@ static bool type_check_read_message(const struct store_row *row, struct trial_va
     mesh_term term = {.data = row->value.data, .len = row->value.len};
     struct posts_view post;
     struct letter_dead dead;
-    uint32_t count;
     int rc = MESH_ENOMATCH;
     if (row->part == STORE_POST && (rc = posts_read(row, &post)) == MESH_OK) {
         v->module = post.module;
@@ -99,12 +98,10 @@ static bool type_check_read_message(const struct store_row *row, struct trial_va
         rc = mesh_match(dead.info, "{:reminder, _, _, _, ~t}", &term);
         rc = rc ? mesh_match(dead.info, "{:returned, _, {_, ~b, _}, ~t}", &v->module, &term) : rc;
     }
-    mesh_reader r = mesh_reader_of(term);
     v->part = (struct schema_id){.kind = SCHEMA_METHOD, .name = mesh_str("*")};
     v->bytes = (mesh_bytes){term.data, term.len};
-    if (rc == MESH_OK && !fields_read_name(&r, &v->part.name) &&
-        (mesh_read_tuple(&r, &count) == MESH_OK || mesh_read_list(&r, &count) == MESH_OK))
-        fields_read_name(&r, &v->part.name);
+    if (rc == MESH_OK)
+        (void)letters_read_method(term, &v->part.name);
     return rc == MESH_OK;
 }
 
