@@ -111,7 +111,8 @@ enum mesh_cpp_access {
 };
 
 /* Returns MESH_ENOMATCH, and sets `why`, if an access would misread the table or mix two encodings in it. The first
- * call for a read may suspend; a write may instead be checked when its step is saved. key: that of the access, or one of its bounds. */
+ * call for a read may suspend; a write may instead be checked when its step is saved. key: that of the access, or one
+ * of its bounds. */
 MESH_API int mesh_cpp_table_admit(mesh_process *self, const char *table, const mesh_cpp_row_types *types,
                                   enum mesh_cpp_access access, mesh_bytes key, mesh_reason *why);
 

@@ -11,8 +11,9 @@ enum { API_TRANSFER_CLOSE_MS = 5000 };
 static int api_transfer_begin(const mesh_transfer_options *options, bool has_callback, mesh_transfer_result *result,
                               mesh_reason *why)
 {
+    const size_t first = offsetof(mesh_transfer_options, with_types); /* the struct's size up to release 0.3 */
     why->text[0] = '\0';
-    if (options == NULL || options->size != sizeof *options || options->store == NULL ||
+    if (options == NULL || (options->size != sizeof *options && options->size != first) || options->store == NULL ||
         (unsigned)options->existing > MESH_EXISTING_OVERWRITE || (options->id.data == NULL && options->id.len > 0) ||
         !has_callback || result == NULL || result->size != sizeof *result)
         return reason_set(why, MESH_EINVAL, "%s", mesh_strerror(MESH_EINVAL));

@@ -1,4 +1,5 @@
 /* An export: one scan of the store, whose rows become records. */
+#include "actor/durable/schemas/schema_rows.h"
 #include "base/util/reason.h"
 #include "node/transfer/records.h"
 #include "node/transfer/transfer.h"
@@ -12,14 +13,18 @@ struct export_job {
     mesh_reason *why;
     struct records_space space;
     mesh_buf record;
+    bool with_types;
 };
 
 static int export_on_row(void *context, const struct store_scanned *found)
 {
     struct export_job *e = context;
-    const struct records_row row = {.of = found->of, .row = found->row, .version = found->version.count};
+    struct records_row row = {.of = found->of, .row = found->row, .version = found->version.count};
     mesh_reason process;
-    if (found->of.capability.len > 0 && *(const char *)found->of.capability.data == '\0')
+    const struct store_id types = schema_rows_id(NULL);
+    if (e->with_types && store_id_matches(&row.of, &types))
+        row.of.capability = mesh_str(TRANSFER_TYPES);
+    else if (found->of.capability.len > 0 && *(const char *)found->of.capability.data == '\0')
         return MESH_OK; /* system rows describe this store and its nodes: store/system_rows.h */
     if (store_is_state(&row.row) && bytes_equal(row.row.value, store_importing_state()))
         return reason_set(e->why, MESH_ESYSTEM, "the import of %s was interrupted: run `mesh import` again",
@@ -37,6 +42,9 @@ int export_run(struct store *store, const mesh_transfer_options *options, mesh_r
 {
     const struct store_scan_query query = {.like = transfer_selection(options)};
     struct export_job e = {.sink = sink, .context = context, .result = result, .why = why};
+    e.with_types = options->size == sizeof *options && options->with_types;
+    if (e.with_types && (options->capability != NULL || options->module != NULL || options->id.data != NULL))
+        return reason_set(why, MESH_EINVAL, "only the export of a whole store can have its types");
     struct store_clients clients;
     int rc = store_count_clients(store, &clients, why);
     if (rc != MESH_OK)

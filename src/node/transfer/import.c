@@ -7,6 +7,7 @@
 
 #include "actor/durable/posts/posts_marks.h"
 #include "actor/durable/posts/posts_rows.h"
+#include "actor/durable/schemas/schema_rows.h"
 #include "base/placement/phash2.h"
 #include "base/util/alloc.h"
 #include "base/util/array.h"
@@ -196,6 +197,9 @@ static int import_add_record(struct import *im, mesh_term record, uint64_t line)
         return rc == MESH_EBADTERM ? import_refuse(im, line) : rc;
     if (!store_id_matches(&r.of, &selection))
         return MESH_OK;
+    const struct store_id types = schema_rows_id(NULL);
+    if (bytes_equal_text(r.of.capability, TRANSFER_TYPES) && bytes_equal(r.of.module, types.module))
+        r.of.capability = types.capability;
     rc = import_check_order(im, &r, line);
     if (rc == MESH_OK && store_is_state(&r.row))
         rc = import_begin_process(im, &r, line);

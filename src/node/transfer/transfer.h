@@ -23,4 +23,7 @@ static inline struct store_id transfer_selection(const mesh_transfer_options *op
     return (struct store_id){mesh_str(options->capability), mesh_str(options->module), options->id};
 }
 
+/* Stands in an export for the reserved capability of schema_rows.h, which release 0.3 would not import. */
+#define TRANSFER_TYPES "mesh:types"
+
 #endif

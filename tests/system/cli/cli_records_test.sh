@@ -49,6 +49,16 @@ stop -TERM
 
 run 0 "$program" export --store "$store"
 [ "$(grep -c Purse "$dir/out")" = 1 ] || fail "the export has more than the state"
+run 0 "$program" export "$dir/typed.jsonl" --with-types --store "$store"
+copy="$dir/copy.db"
+if [ "$engine" = postgres ]; then
+    run 0 "$postgres_bin/psql" "$store" -c 'create database copied'
+    copy="$store&dbname=copied"
+fi
+for _ in first resumed; do run 0 "$program" import "$dir/typed.jsonl" --store "$copy"; done
+"$program" export --with-types --store "$copy" | cmp - "$dir/typed.jsonl" || fail "the copy differs"
+refuses "$copy"
+stop -TERM
 if [ "$engine" = file ]; then
     run 0 "$program" rescue "$dir/backup.db" "$dir/rescued.db"
     refuses "$dir/rescued.db"

@@ -32,6 +32,11 @@ struct cli_export {
     mesh_reason why;     /* of the sink's error, or "" */
 };
 
+static const struct flag cli_export_flags[] = {{"with-types", NULL,
+                                                "add the records of the types that have written the data",
+                                                FLAG_FIELD(struct cli_export, transfer.options.with_types)},
+                                               {0}};
+
 /* ---- The file ---- */
 
 static char cli_export_part[PATH_MAX]; /* the temporary name; set before the handlers are installed */
@@ -202,5 +207,6 @@ const struct command command_export = {"export",
                                        .traits = COMMAND_UNCHECKED_OUTPUT,
                                        .words = {.max = 1, .are_files = true, .surplus = TRANSFER_SURPLUS},
                                        .shared_flags = transfer_flags,
+                                       .flags = cli_export_flags,
                                        .options_size = sizeof(struct cli_export),
                                        .run = cli_export_run};
