@@ -39,7 +39,7 @@ struct schema_use {
     struct schema_access access;
     mesh_term part; /* owned */
     struct schema_judgement judged;
-    bool has_made_record;
+    bool has_written, is_mixed; /* of a table; see struct schemas_refusal */
 };
 
 /* An access that needs the turn. */
@@ -207,7 +207,7 @@ static bool schema_cache_is_sibling(const struct schema_job *job, const struct s
 {
     for (struct hash_node *n = hash_table_find(&job->build->uses, job->use->hashed.hash); n;
          n = hash_table_find_next(n))
-        if (((struct schema_use *)n)->has_made_record && schema_row_has(row, ((struct schema_use *)n)->part))
+        if (((struct schema_use *)n)->has_written && schema_row_has(row, ((struct schema_use *)n)->part))
             return true;
     return job->judged.is_recorded && schema_compare_parts(job->use->part, row->part, NULL, NULL) == SCHEMA_MISREADS;
 }
@@ -266,7 +266,6 @@ static int schema_cache_record(struct schema_job *job)
     if (items_list(job->added, &parts) != MESH_OK)
         return MESH_ENOMEM;
     job->rc = schema_rows_save(job->store, b->cache->name, &b->cache->rows, parts, wait, &job->rows);
-    job->use->has_made_record |= job->rc == MESH_OK;
     return schema_cache_update(job, wait == SCHEMA_ROWS_NO_WAIT);
 }
 
@@ -310,6 +309,20 @@ static void schema_cache_prepare_methods(struct schema_job job, bool writes)
     }
 }
 
+/* Notes whether the build writes the job's table with another type of key. A first write outdates all judgements. */
+static void schema_cache_note_siblings(struct schema_job *job, bool writes)
+{
+    struct schema_use *use = job->use;
+    spin_lock(&job->build->cache->lock);
+    for (struct hash_node *n = hash_table_find(&job->build->uses, use->hashed.hash); n; n = hash_table_find_next(n)) {
+        struct schema_use *other = (struct schema_use *)n;
+        use->is_mixed |= other->has_written && other->access.key != use->access.key;
+    }
+    job->build->cache->generation += writes && !use->has_written;
+    use->has_written |= writes;
+    spin_unlock(&job->build->cache->lock);
+}
+
 /* Renews the judgement of the job's use. */
 static int schema_cache_decide(struct schema_job *job, const struct schema_access *a)
 {
@@ -325,6 +338,8 @@ static int schema_cache_decide(struct schema_job *job, const struct schema_acces
     if (rc == MESH_OK && (added.count > 0 || added.rc != MESH_OK))
         rc = job->stays_local ? MESH_EBUSY : schema_cache_record(job);
     job->added = NULL;
+    if (a->id.kind == SCHEMA_TABLE)
+        schema_cache_note_siblings(job, a->writes && job->judged.refusal == NULL);
     b->has_served |= serves && a->writes && rc == MESH_OK;
     job->judged.is_recorded &= !serves || b->has_served;
     if (rc == MESH_OK)
@@ -346,7 +361,7 @@ static bool schema_cache_is_judged(const struct schema_cache *cache, const struc
     if (use->judged.generation != cache->generation || cache->generation == 0)
         return false;
     if (use->judged.refusal == NULL)
-        return !a->writes || use->judged.is_recorded;
+        return !a->writes || (use->judged.is_recorded && (use->has_written || a->id.kind != SCHEMA_TABLE));
     return !a->adds_key && (!a->writes || a->id.kind != SCHEMA_METHOD || clock_now_ns() < use->judged.search_ns);
 }
 
@@ -381,6 +396,7 @@ static int schema_cache_answer(const struct schema_use *use, struct schemas_refu
     if (use->judged.refusal != NULL)
         *why = *use->judged.refusal;
     why->in_value = use->judged.in_value;
+    why->is_mixed = use->is_mixed;
     why->knows_key = use->judged.knows_key;
     why->doubts_key = use->judged.doubts_key;
     return use->judged.refusal != NULL ? MESH_ENOMATCH : MESH_OK;

@@ -203,7 +203,7 @@ int schemas_judge_table(struct coroutine *c, mesh_bytes name, const mesh_cpp_row
     const struct schemas_check check = {schemas_record_late, actor_module(c->self.actor)->schemas, name, types,
                                         .kind = use};
     const struct schema_access access = schemas_access_of(&check, c->gate->writing);
-    why->in_key = why->in_value = why->knows_key = why->doubts_key = false;
+    why->in_key = why->in_value = why->knows_key = why->doubts_key = why->is_mixed = false;
     const int rc = schemas_admit(c, check.subject, &access, why);
     if (rc != MESH_EBUSY || !access.never_waits)
         return schemas_fail_step(c, rc);

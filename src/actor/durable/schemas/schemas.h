@@ -56,6 +56,7 @@ void schemas_drop_checks(struct gate *g);
 struct schemas_refusal {
     bool in_key, in_value;      /* of a table */
     bool knows_key, doubts_key; /* also after MESH_OK: one of its records has this key; one may have another */
+    bool is_mixed;              /* likewise: this build has also written the table with another type of key */
     char text[SCHEMA_TEXT_BYTES];
 };
 

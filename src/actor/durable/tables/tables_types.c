@@ -2,8 +2,9 @@
  *
  * The store's records say which types have written a table in any process of the module. That decides about values.
  * For keys, the process's own first and last key decide, because the records may be incomplete: rows may predate them,
- * and a wrong build may have made the only record in a new process. Two keys are enough, since no put is admitted
- * beside keys of another encoding. A process with an even generation has no rows that predate the records.
+ * and a wrong build may have made the only record in a new process. Two keys are enough, since a build with one type of
+ * key cannot put beside keys of another encoding. A process with an even generation has no rows that predate the
+ * records.
  *
  * A write whose check would wait is admitted, and checked before its step is saved. The overlay then has that write,
  * so the two keys come from the store. */
@@ -25,10 +26,18 @@ static bool tables_is_text(mesh_bytes key)
     return key.len > 0 && utf8_count(key.data, key.len, &(size_t){0});
 }
 
+/* A time is a number too, with or without its unit. */
+static bool tables_is_number(mesh_term key)
+{
+    (void)mesh_match(key, "{~t, ~a}", &key, &(mesh_bytes){0});
+    return mesh_match(key, "~i", &(int64_t){0}) == MESH_OK || mesh_match(key, "~f", &(double){0}) == MESH_OK;
+}
+
 /* Checks the first or last key, apart from the empty one, which a log uses. takes_text: UTF-8 is a string, even if it
- * encodes a term. Errors: MESH_ENOROW; MESH_ENOMATCH, which sets `why`; those of a read. */
+ * encodes a term. Counts a number in *numbers. Errors: MESH_ENOROW; MESH_ENOMATCH, which sets `why`; those of a read.
+ */
 static int tables_check_end(struct coroutine *c, const struct schemas_check *a, bool takes_text, bool last,
-                            mesh_reason *why)
+                            unsigned *numbers, mesh_reason *why)
 {
     struct overlay_table *t = a->subject;
     struct overlay *o = c->gate->overlay;
@@ -46,6 +55,7 @@ static int tables_check_end(struct coroutine *c, const struct schemas_check *a, 
     if (rc == MESH_OK && r.row != NULL) {
         rc = mesh_key_to_term(overlay_key(r.row), &key);
         takes_text = takes_text && tables_is_text(overlay_key(r.row));
+        *numbers += rc == MESH_OK && tables_is_number(mesh_buf_term(&key));
     }
     if (t->is_unchecked)
         free(r.row);
@@ -78,12 +88,19 @@ static int tables_check_keys(struct coroutine *c, const struct schemas_check *a,
 {
     const struct overlay_table *t = a->subject;
     const bool predates = c->gate->overlay->generation % 2 == 1, is_string = a->types->key->kind == MESH_SHAPE_STRING_;
+    if (records->is_mixed && !records->in_key)
+        return MESH_OK;
     if (!records->doubts_key && !tables_must_check_ends(a, predates || !records->knows_key))
         return MESH_OK;
     const bool takes_text = is_string && records->knows_key && !records->doubts_key;
-    int rc = tables_check_end(c, a, takes_text, false, why);
-    if (rc == (is_string ? MESH_ENOMATCH : MESH_OK)) /* one real string is enough */
-        rc = tables_check_end(c, a, takes_text, true, why);
+    unsigned numbers = 0;
+    int rc = tables_check_end(c, a, takes_text, false, &numbers, why);
+    /* A table may mix kinds of keys on purpose, so one end is enough. Two encodings of numbers are an accident. */
+    if (rc == MESH_ENOMATCH || (rc == MESH_OK && numbers > 0)) {
+        const int last = tables_check_end(c, a, takes_text, true, &numbers, why);
+        const bool differ = last == (rc == MESH_OK ? MESH_ENOMATCH : MESH_OK);
+        rc = !differ ? last : numbers == 2 && !is_string ? MESH_ENOMATCH : MESH_OK;
+    }
     if (!records->in_key || records->knows_key || (rc != MESH_OK && rc != MESH_ENOROW))
         return rc == MESH_ENOROW ? MESH_OK : rc;
     /* All records contradict this key. It is right only if it replaces all rows, or fits some that predate them. */

@@ -88,6 +88,26 @@ void keys_of_the_same_encoding_stay_usable()
     test.run("text", [] { rows<std::string>().put("a", 1); }); // one build may use a name with several types
 }
 
+template <class A, class B> void a_table_may_mix_kinds_of_keys(const A &a, const B &b)
+{
+    for (const bool is_recorded : {true, false}) {
+        table_steps test;
+        test.run("a", [&] {
+            is_recorded ? rows<A>().put(a, 1) : put_unrecorded(a);
+            is_recorded ? rows<B>().put(b, 1) : put_unrecorded(b);
+        });
+        test.restart();
+        for (const char *id : {"a", "b"})
+            test.run(id, [&] {
+                rows<B>().put(b, 2);
+                rows<A>().put(a, 3);
+                CHECK(rows<B>().at(b) == 2 && rows<A>().at(a) == 3);
+                rows<A>().erase(a);
+                CHECK(!rows<A>().get(a));
+            });
+    }
+}
+
 void a_string_may_look_like_another_key()
 {
     table_steps test;
@@ -191,6 +211,8 @@ int main()
     a_changed_key_is_refused(std::pair(1, 60s), std::pair(1, 1min));
     a_scan_refuses_a_key_that_does_not_encode_back();
     keys_of_the_same_encoding_stay_usable();
+    a_table_may_mix_kinds_of_keys(7, std::string("meta"));
+    a_table_may_mix_kinds_of_keys(std::tuple(1, 2), std::tuple(1, 2, 3));
     a_string_may_look_like_another_key();
     a_cleared_table_takes_another_key();
     changed_values_leave_the_keys_usable();
