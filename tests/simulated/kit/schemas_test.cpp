@@ -80,7 +80,7 @@ TILL(other_parts, right, wrong, std::chrono::minutes);
 TILL(unreadable, std::string, right, std::chrono::seconds);
 
 struct lab {
-    explicit lab(bool is_database) : is_database(is_database)
+    explicit lab(bool on_database) : is_database(on_database)
     {
         logged_clear();
         mesh_test_begin(1);
