@@ -174,7 +174,9 @@ static int end(void **state)
 static mesh_node *begin_alone(void)
 {
     begin();
-    return start("a@test", false);
+    mesh_node *node = start("a@test", false);
+    mesh_test_settle(); /* the registrations read the records of types */
+    return node;
 }
 
 static bool order(mesh_node *node, const char *id)

@@ -83,7 +83,7 @@ static void schemas_report(void *arg)
 static int schemas_run_report(mesh_node *node, void *arg)
 {
     (void)node;
-    if (task_blocking_as(HELPER_STORE, schemas_report, arg) != MESH_OK)
+    if (task_blocking_as(HELPER_SERVICE, schemas_report, arg) != MESH_OK)
         ((struct schema_build *)arg)->owes_report = true;
     return MESH_OK;
 }
