@@ -59,7 +59,8 @@ static inline void assert_says(const struct end *end, const char *part)
 
 static inline void assert_killed(const struct end *end, int number)
 {
-    assert_true(WIFSIGNALED(end->status));
+    if (!WIFSIGNALED(end->status))
+        fail_msg("the child exited with %d:\n%s", WEXITSTATUS(end->status), end->text);
     assert_int_equal(WTERMSIG(end->status), number);
 }
 
