@@ -3,6 +3,7 @@
 #include "simulated/property/product/modules.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 #include <mesh_test.h>
 
@@ -420,7 +421,11 @@ void modules_reload(mesh_node *node)
     settings.builds++;
     for (enum kind kind = 0; kind < KINDS; kind++) {
         const mesh_module module = define(kind), *const one = &module;
-        if (run.has[USES_DURABLE + kind])
-            EXPECT_OK(mesh_replace_modules(node, &one, 1, NULL));
+        mesh_reason why;
+        const int rc = run.has[USES_DURABLE + kind] ? mesh_replace_modules(node, &one, 1, &why) : MESH_OK;
+        /* A reload that changes types has to read the store. */
+        const bool may_fail = run.has[USES_SCHEMAS] && (run.has[FAULT_STORE_ERROR] || run.has[FAULT_STORE_STALL]);
+        if (rc != MESH_ESYSTEM || !may_fail || strstr(why.text, "cannot compare its types") == NULL)
+            EXPECT_OK(rc);
     }
 }
