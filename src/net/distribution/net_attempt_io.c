@@ -117,6 +117,8 @@ static void attempt_close(struct attempt *s, bool redials, struct net_reason rea
         dial_continue(net, s->name, redials, reason);
     if (s->resumes != 0)
         resume_on_attempt_ended(net, s->resumes);
+    if (s->checks != 0)
+        locate_on_check_ended(s);
     attempt_release(s);
 }
 
@@ -142,6 +144,10 @@ void attempt_end(struct attempt *s, enum net_end_reason why, enum refusal refusa
     struct net_reason reason = {.why = why, .refusal = refusal, .no_route = s->no_route};
     if (s->stage == ATTEMPT_ENDED)
         return;
+    if (s->checks != 0) { /* a wrong address is no refusal by the peer */
+        attempt_close(s, true, reason);
+        return;
+    }
     const bool resuming = s->resumes != 0 || s->resumed_first != 0;
     bool falls_back = false;
     if (refusal == REFUSAL_SUPERSEDED) {
@@ -164,7 +170,7 @@ void attempt_fail(struct attempt *s, int error, enum net_end_reason why, enum re
     if (reset)
         attempt_save_offer(s);
     s->no_route = error == -ENETUNREACH || error == -EHOSTUNREACH;
-    struct dial_request *request = reset && s->dialling ? dial_find(s->net, s->name) : NULL;
+    struct dial_request *request = reset && s->dialling && s->checks == 0 ? dial_find(s->net, s->name) : NULL;
     if (request != NULL && request->redials++ < NET_REDIALS_MAX)
         attempt_close(s, true, (struct net_reason){.why = why});
     else
@@ -235,7 +241,7 @@ struct net_link *attempt_find_link(struct net *net, uint64_t conn)
     return link != NULL && !atomic_load_explicit(&link->end_requested, memory_order_relaxed) ? link : NULL;
 }
 
-/* Records where to redial the peer. The accepting side can only guess, and must probe the address once. */
+/* Records where to redial the peer. The accepting side can only guess (net_locate_io.c). */
 static void attempt_save_peer_address(const struct attempt *s, struct net_link *link)
 {
     link->number = s->link_request.link;
@@ -260,7 +266,7 @@ static void attempt_become_link(struct attempt *s)
     dial_complete(net, s->name);
     link_start(link);
     if (link->resumable && !link->reached)
-        resume_dial(link);
+        locate_start(link);
     attempt_release(s);
 }
 
@@ -298,6 +304,7 @@ static void attempt_resume_link(struct attempt *s, struct net_link *link)
     struct net *net = s->net;
     attempt_detach(s);
     link->address_confirmed |= s->dialling;
+    link->reached |= s->dialling;
     link_resume(link, s->channel, s->conn, s->dialling, s->link_request.received, mesh_buf_bytes(&s->in));
     peers_closed(&net->peers, mesh_str(s->name), s->conn);
     attempt_release(s);
@@ -445,6 +452,10 @@ static void attempt_process_input(struct attempt *s)
     if (in.len > 0)
         memmove(s->in.data, in.data, in.len);
     s->in.len = in.len;
+    if (s->checks != 0 && s->handshake.state == HANDSHAKE_AWAITS_ACK) {
+        locate_on_challenge(s);
+        return;
+    }
     if (s->handshake.any_name && strcmp(s->name, s->handshake.peer) != 0 && !attempt_adopt_name(s)) {
         attempt_end(s, NET_HANDSHAKE, REFUSAL_OTHER_NAME);
         return;
@@ -580,7 +591,8 @@ void attempt_start_handshake(struct attempt *s, int fd)
         handshake_dial(&s->handshake, &s->config, mesh_str(s->name), s->challenge, clock_now_ms());
     s->handshake.old_cookie = s->plan.old_cookie;
     s->handshake.old_cookie_creation = s->resumes != 0 ? s->creation : 0;
-    s->handshake.any_name = net->options.unregistered && s->resumes == 0; /* a client; epmd does not store hosts */
+    /* For a client, because epmd does not store hosts. */
+    s->handshake.any_name = net->options.unregistered && s->resumes == 0 && s->checks == 0;
     if (event == HANDSHAKE_FAILED) {
         attempt_end(s, NET_HANDSHAKE, s->handshake.why);
         return;
@@ -601,13 +613,17 @@ static struct attempt *attempt_find_resuming(struct net *net, uint64_t conn)
     return s;
 }
 
+void attempt_end_resuming(struct net *net, uint64_t conn)
+{
+    for (struct attempt *s; (s = attempt_find_resuming(net, conn)) != NULL;) /* there may be two (net_resume_io.c) */
+        attempt_end(s, NET_HANDSHAKE, REFUSAL_NONE);
+}
+
 void attempt_on_link_ended(struct net *net, const char *name, uint64_t conn)
 {
     peers_closed(&net->peers, mesh_str(name), conn);
-    struct attempt *s;
-    while ((s = attempt_find_resuming(net, conn)) != NULL) /* there may be two (net_resume_io.c) */
-        attempt_end(s, NET_HANDSHAKE, REFUSAL_NONE);
-    s = net->attempts;
+    attempt_end_resuming(net, conn);
+    struct attempt *s = net->attempts;
     while (s != NULL && (s->stage != ATTEMPT_AWAITS_OLD || strcmp(s->name, name) != 0))
         s = s->next;
     if (s != NULL)

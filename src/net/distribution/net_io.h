@@ -1,8 +1,8 @@
 /* Internal types and functions of the net, a node's connections to other nodes (overview in net.h).
  *
  * Worker 0 runs start and stop (net_io.c), dialling (net_dial_io.c), handshakes (net_attempt_io.c) and reconnection
- * (net_resume_io.c). Each worker runs its links (net_link_io.c, net_read_io.c, net_write_io.c, net_worker_io.c).
- * Any thread sends (net_send_io.c). */
+ * (net_resume_io.c, net_locate_io.c). Each worker runs its links (net_link_io.c, net_read_io.c, net_write_io.c,
+ * net_worker_io.c). Any thread sends (net_send_io.c). */
 #ifndef NET_DISTRIBUTION_NET_IO_H
 #define NET_DISTRIBUTION_NET_IO_H
 
@@ -88,6 +88,9 @@ struct attempt {
     uint64_t resumes;                 /* `conn` of the broken link to resume; 0 for a new link */
     uint64_t resumed_first;           /* `resumes` when the handshake began; that becomes 0 if the peer has restarted */
     uint32_t creation;                /* of that link's peer */
+    uint64_t checks;                  /* `conn` of the link whose peer's address this attempt checks, or 0 */
+    bool checks_source;               /* the address is the one that the peer has dialled from */
+    char alias[NAME_MAX_BYTES + 1];   /* this node's name in such a check */
     struct link_request link_request; /* sent by the dialler */
     bool request_sent;
     bool no_route;                /* the attempt has failed for that reason */
@@ -177,7 +180,7 @@ struct net_link {
     /* Worker 0 only, for a resumable link. */
     union socket_address peer_address; /* the peer's listening address */
     bool address_confirmed;            /* the peer has answered there; otherwise guessed from its connection */
-    bool reached;                      /* a dial from here has connected, so a refusal means that the peer is down */
+    bool reached;                      /* the peer's port has accepted a dial from here: a refusal means it is down */
     bool broken;                       /* has no connection, and is being redialled */
     enum net_end_reason break_reason;
     uint64_t broken_at; /* bytes received before the break */
@@ -337,7 +340,29 @@ void attempt_on_link_ended(struct net *net, const char *name, uint64_t conn);
 /* Returns NULL if there is no such link, or if it is ending. */
 struct net_link *attempt_find_link(struct net *net, uint64_t conn);
 
+/* Ends the attempts to resume a link. */
+void attempt_end_resuming(struct net *net, uint64_t conn);
+
+/* ---- net_locate_io.c, on worker 0 ---- */
+
+/* Whether the host in the peer's name is link->peer_address in numeric form. */
+bool locate_is_named(const struct net_link *link);
+
+/* Starts the search for the listening address of a peer that has dialled this node. */
+void locate_start(struct net_link *link);
+
+/* Ends a check that has received a challenge with the peer's name. */
+void locate_on_challenge(struct attempt *s);
+
+void locate_log_failure(const struct net_link *link);
+
+/* Continues the search after a check has ended, unless the address is known. */
+void locate_on_check_ended(const struct attempt *s);
+
 /* ---- net_resume_io.c ---- */
+
+/* Creates an attempt to dial the link's peer, for which the caller starts the connector. NULL: none may start now. */
+struct attempt *resume_create_attempt(const struct net_link *link);
 
 /* Reports a broken connection to worker 0. Called on the link's worker; the following functions run on worker 0. */
 void resume_notify_broken(struct net_link *link, enum net_end_reason why);

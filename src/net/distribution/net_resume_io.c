@@ -2,9 +2,9 @@
  * listening port until one succeeds or the peer is known to be down.
  *
  * A refused connection means that the peer has exited, but only if this node has reached that port before: some
- * networks never allow it. The accepting side therefore probes the port once while the link is healthy. epmd is not
- * queried, because it may have exited with the peer or restarted empty. Unanswered dials are repeated until the link
- * times out (net_worker_io.c). */
+ * networks never allow it. The accepting side therefore looks for the port while the link is healthy
+ * (net_locate_io.c). epmd is not queried, because it may have exited with the peer or restarted empty. Unanswered
+ * dials are repeated until the link times out (net_worker_io.c). */
 #include <errno.h>
 #include <stdlib.h>
 
@@ -53,14 +53,13 @@ static void resume_on_connected(void *context, int fd, const union socket_addres
         attempt_end(s, NET_UNREACHED, REFUSAL_NONE);
         return;
     }
-    if (link != NULL)
+    if (link != NULL && locate_is_named(link))
         link->reached = true;
     if (link != NULL && link->broken &&
         peers_redial(&s->net->peers, mesh_str(s->name), s->conn, s->challenge) == PEERS_GO) {
         s->link_request =
             (struct link_request){.link = link->number, .received = link->broken_at, .port = s->net->port};
         s->creation = link->creation;
-        s->plan = resume_plan_of(link);
         s->address = *address;
         attempt_start_handshake(s, fd);
     } else {
@@ -85,31 +84,40 @@ static enum resume_attempts resume_attempts_of(const struct net_link *link)
     return found;
 }
 
-void resume_dial(struct net_link *link)
+struct attempt *resume_create_attempt(const struct net_link *link)
 {
     struct net *net = link->net;
-    const mesh_bytes name = mesh_str(link->peer);
     uint32_t challenge;
-    link->dialled_ms = clock_now_ms();
-    if (net_is_stopping(net) || resume_attempts_of(link) == RESUME_ENOUGH ||
-        random_bytes(&challenge, sizeof challenge) != MESH_OK || !peers_admit(&net->peers))
-        return;
+    if (net_is_stopping(net) || random_bytes(&challenge, sizeof challenge) != MESH_OK || !peers_admit(&net->peers))
+        return NULL;
     net->last_conn++;
     struct attempt *s = attempt_create(net, challenge);
     s->dialling = true;
-    s->resumes = link->conn;
+    s->plan = resume_plan_of(link);
     s->stage = ATTEMPT_CONNECTING;
-    s->deadline_ms = link->dialled_ms + RESUME_CONNECT_MS;
-    memcpy(s->name, name.data, name.len);
+    s->deadline_ms = clock_now_ms() + RESUME_CONNECT_MS;
+    memcpy(s->name, link->peer, sizeof s->name);
     s->handles++;
     net_count(&net->dialled, 1);
-    s->connector = connect_start_to(net->deadline_timer.loop, &link->peer_address, &resume_connect_fns, s);
+    return s;
+}
+
+void resume_dial(struct net_link *link)
+{
+    link->dialled_ms = clock_now_ms();
+    struct attempt *s = resume_attempts_of(link) != RESUME_ENOUGH ? resume_create_attempt(link) : NULL;
+    if (s == NULL)
+        return;
+    s->resumes = link->conn;
+    s->connector = connect_start_to(link->net->deadline_timer.loop, &link->peer_address, &resume_connect_fns, s);
 }
 
 /* An exiting node may accept one last connection and drop it. Retry once without delay, to see the refusal early. */
 void resume_on_attempt_ended(struct net *net, uint64_t conn)
 {
     struct net_link *link = attempt_find_link(net, conn);
+    if (link != NULL && !link->broken && !link->reached && locate_is_named(link))
+        locate_log_failure(link);
     if (link == NULL || !link->broken || link->retried)
         return;
     link->retried = true;

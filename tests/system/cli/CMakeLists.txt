@@ -1,4 +1,5 @@
 # The commands of the `mesh` program.
+mesh_script_test(cli_addresses cli_addresses_test.sh mesh SLOW_IN release tsan)
 foreach(engine file postgres)
     mesh_script_test(cli_check_${engine} cli_check_test.sh mesh till_1 till_2 meter_1 meter_2 purse purse_swapped
                      ARGS ${engine} SLOW_IN tsan)

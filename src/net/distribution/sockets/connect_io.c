@@ -121,6 +121,11 @@ static void connect_on_writable(uv_poll_t *poll, int status, int events)
 
 static void connect_try_next(struct connector *c)
 {
+    if (c->fns->resolved != NULL) {
+        connect_close(c);
+        c->fns->resolved(c->context, c->addresses, c->count);
+        return;
+    }
     for (; c->tried < c->count; c->error = c->fd) {
         c->fd = socket_connect(&c->addresses[c->tried++]);
         if (c->fd < 0)

@@ -14,6 +14,9 @@ struct connect_fns {
      * libuv's error for an unknown host. address is the remote address, valid during the call. */
     void (*connected)(void *context, int fd, const union socket_address *address);
 
+    /* If set, it is called instead of `connected`, with the addresses that would be tried, which may be none. */
+    void (*resolved)(void *context, const union socket_address *addresses, unsigned count);
+
     /* Always called last, after the connector has been freed. */
     void (*closed)(void *context);
 };
@@ -26,7 +29,7 @@ struct connector *connect_start(uv_loop_t *loop, const char *host, uint16_t port
 struct connector *connect_start_to(uv_loop_t *loop, const union socket_address *address, const struct connect_fns *fns,
                                    void *context);
 
-/* Must not be called after `connected`. */
+/* Must not be called after `connected` or `resolved`. */
 void connect_cancel(struct connector *c);
 
 #endif

@@ -25,6 +25,11 @@ bool socket_parse(const char *text, uint16_t port, union socket_address *out)
     return true;
 }
 
+uint16_t socket_port_of(const union socket_address *address)
+{
+    return ntohs(address->any.sa_family == AF_INET6 ? address->v6.sin6_port : address->v4.sin_port);
+}
+
 void socket_set_port(union socket_address *address, uint16_t port)
 {
     if (address->any.sa_family == AF_INET6)
@@ -84,9 +89,7 @@ uint16_t socket_port(int fd)
 {
     union socket_address a = {.v4 = {.sin_family = AF_UNSPEC}};
     socklen_t len = sizeof a;
-    if (getsockname(fd, &a.any, &len) != 0)
-        return 0;
-    return ntohs(a.any.sa_family == AF_INET6 ? a.v6.sin6_port : a.v4.sin_port);
+    return getsockname(fd, &a.any, &len) == 0 ? socket_port_of(&a) : 0;
 }
 
 int socket_accept(int listener)

@@ -21,6 +21,7 @@ union socket_address {
 /* Parses a numeric address into *out, with the port. Returns false for anything else, such as a host name. */
 bool socket_parse(const char *text, uint16_t port, union socket_address *out);
 
+uint16_t socket_port_of(const union socket_address *address);
 void socket_set_port(union socket_address *address, uint16_t port);
 
 /* Port 0 selects any free port. */

@@ -1,4 +1,5 @@
 /* Tests of resuming links between C nodes: repeated connection breaks, breaks under load, and a peer that is down. */
+#include <sched.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/socket.h>
@@ -113,6 +114,39 @@ static void a_disconnect_during_a_break_reaches_the_peer(void **state)
         assert_int_not_equal(party_reason(i % 2 ? &b : &a).why, NET_SILENT);
         stop_both();
         assert_int_equal(a.ups + b.ups, 2);
+    }
+}
+
+static uint64_t accepted_by(struct party *p)
+{
+    struct net_stats stats;
+    net_read_stats(p->net, &stats);
+    return stats.accepted;
+}
+
+/* b dials from 127.0.0.1, where another node has b's port. The redials race, so one round may not show a fault. */
+static void the_exit_of_a_node_at_the_source_address_ends_no_link(void **state)
+{
+    static struct party other;
+    (void)state;
+    for (int i = 0; i < 10; i++) {
+        party_start(&a, "a@127.0.0.1", &(struct net_options){.no_epmd = true, .listen = "127.0.0.1"});
+        options = (struct net_options){.no_epmd = true, .listen = "127.0.0.1"};
+        party_start(&other, "other@127.0.0.1", &options);
+        options = (struct net_options){
+            .no_epmd = true, .listen = "127.0.0.3", .port = net_port(other.net), .dial_port = net_port(a.net)};
+        party_start(&b, "b@127.0.0.3", &options);
+        party_connect(&b, &a);
+        for (const uint64_t until_ms = party_now_ms() + WAIT_MS; accepted_by(&other) == 0; sched_yield())
+            assert_true(party_now_ms() < until_ms);
+        party_stop(&other);
+        cut_connections(0);
+        for (const uint64_t until_ms = party_now_ms() + WAIT_MS; agains_of(&a) == 0; sched_yield()) {
+            assert_int_equal(party_count(&a, &a.downs), 0);
+            assert_true(party_now_ms() < until_ms);
+        }
+        stop_both();
+        assert_int_equal(a.ups + b.ups + other.ups, 2);
     }
 }
 
@@ -346,6 +380,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(everything_arrives_over_broken_connections),
         cmocka_unit_test(a_disconnect_during_a_break_reaches_the_peer),
+        cmocka_unit_test(the_exit_of_a_node_at_the_source_address_ends_no_link),
         cmocka_unit_test(a_refused_redial_ends_the_link_immediately),
         cmocka_unit_test(an_unanswered_dial_gets_a_parallel_one),
         cmocka_unit_test(silence_across_connections_ends_the_link),
