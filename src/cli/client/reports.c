@@ -188,9 +188,30 @@ static const char *report_infer_release(const struct view_node *s, const struct 
     return asked != NULL && admin_client_is_undefined(mesh_buf_term(&asked->value)) ? "0.1.0" : "<0.3.0";
 }
 
-struct columns *table_nodes(const struct view *view, const struct view *probe)
+/* Appends the capabilities that a node has registered, or no value if the reply is of an older release. */
+static void report_put_registered(struct columns *t, const char *node, mesh_term capabilities)
 {
-    enum { FIRST_FIELD = 3, VERSION_FIELD = 3, FIRST_ROTATION = 8 };
+    mesh_bytes names[MESH_CLUSTER_CAPABILITIES_MAX], name, registrant;
+    size_t count = 0;
+    struct item_cursor at = items_of(capabilities);
+    for (mesh_term row, nodes, item; items_next(&at, &row);) {
+        if (mesh_match(row, "%{name: ~b, registered_by: ~t}", &name, &nodes) != MESH_OK) {
+            columns_none(t);
+            return;
+        }
+        for (struct item_cursor by = items_of(nodes); count < ARRAY_LENGTH(names) && items_next(&by, &item);)
+            if (mesh_match(item, "~b", &registrant) == MESH_OK && bytes_equal_text(registrant, node))
+                names[count++] = name;
+    }
+    if (at.rc == MESH_OK)
+        columns_texts(t, names, count);
+    else
+        columns_none(t);
+}
+
+struct columns *table_nodes(const struct view *view, const struct view *probe, mesh_term capabilities)
+{
+    enum { FIRST_FIELD = 3, VERSION_FIELD = 3, CAPABILITIES_FIELD = 7, FIRST_ROTATION = 8 };
     struct report_column columns[REPORT_COLUMNS_MAX] = {{.heading = "node"},
                                                         {.heading = "kind"},
                                                         {.heading = "state"},
@@ -216,7 +237,9 @@ struct columns *table_nodes(const struct view *view, const struct view *probe)
         columns_text(t, mesh_str(s->beam ? "beam" : "c"));
         columns_text(t, mesh_str(state));
         for (size_t c = FIRST_FIELD; c < count; c++)
-            if (!s->answered || (c >= FIRST_ROTATION && !report_find_rotation(s, columns[c].key, &peers)))
+            if (s->beam && c == CAPABILITIES_FIELD)
+                report_put_registered(t, s->name, capabilities);
+            else if (!s->answered || (c >= FIRST_ROTATION && !report_find_rotation(s, columns[c].key, &peers)))
                 columns_none(t);
             else if (c == VERSION_FIELD && report_is_unnumbered(s))
                 columns_text(t, mesh_str(report_infer_release(s, probe)));

@@ -14,8 +14,9 @@ const char *table_state_of(mesh_term info);
 bool table_release_is_ambiguous(const struct view_node *node);
 
 /* Formats `info` replies: one row per node, including unresponsive nodes. probe has the same nodes or none, with the
- * replies to `crashing` of those whose release is ambiguous. */
-struct columns *table_nodes(const struct view *view, const struct view *probe);
+ * replies to `crashing` of those whose release is ambiguous. BEAM nodes get their capabilities from a `capabilities`
+ * reply, which may be empty. */
+struct columns *table_nodes(const struct view *view, const struct view *probe, mesh_term capabilities);
 
 struct columns *table_capabilities(mesh_term capabilities);
 

@@ -1,22 +1,33 @@
 /* mesh nodes: lists the nodes of a cluster and their states. */
+#include "base/term/local_buf.h"
 #include "cli/client/reports.h"
 #include "cli/commands/invocation.h"
 
 static const char cli_nodes_description[] =
     "Queries the selected node and each of its peers, and prints one row per node. BEAM nodes are shown as\n"
-    "\"connected\". If a node does not respond, it is shown as \"no answer\" and the exit code is 1.\n"
+    "\"connected\", with the capabilities that they have registered in Elixir Mesh. If a node does not respond,\n"
+    "it is shown as \"no answer\" and the exit code is 1.\n"
     "The version is the node's release of Mesh, also for 0.2 and 0.3, which call themselves 0.1.0.\n"
     "While nodes run with --allow-plain or --old-cookie, the columns plain and old_cookie list the peers whose\n"
     "links have no TLS, or were made with the old cookie.\n";
 
-static struct columns *cli_nodes_table(const struct view *info, struct client *c)
+/* BEAM nodes are not queried, so the selected node reports their capabilities. Returns an exit code. */
+static int cli_nodes_query_capabilities(const struct view *view, struct client *c, mesh_buf *capabilities)
+{
+    for (size_t i = 0; i < view->count; i++)
+        if (view->nodes[i].beam)
+            return client_call(c, "capabilities", client_no_args(), c->timeout_ms, capabilities);
+    return EXIT_DONE;
+}
+
+static struct columns *cli_nodes_table(const struct view *info, struct client *c, mesh_term capabilities)
 {
     struct view probe;
     view_copy_nodes(&probe, info);
     for (size_t i = 0; i < probe.count; i++)
         probe.nodes[i].silent = !table_release_is_ambiguous(&info->nodes[i]);
     view_query(&probe, c, "crashing", client_no_args());
-    struct columns *t = table_nodes(info, &probe);
+    struct columns *t = table_nodes(info, &probe, capabilities);
     view_fini(&probe);
     return t;
 }
@@ -25,10 +36,13 @@ static int cli_nodes_run(struct invocation *in)
 {
     struct client *c = in->client;
     struct view view;
+    LOCAL_BUF(capabilities);
     int code = view_begin(&view, c);
+    if (code == EXIT_DONE)
+        code = cli_nodes_query_capabilities(&view, c, &capabilities);
     if (code == EXIT_DONE) {
         view_query(&view, c, "info", client_no_args());
-        struct columns *t = cli_nodes_table(&view, c);
+        struct columns *t = cli_nodes_table(&view, c, mesh_buf_term(&capabilities));
         if (t != NULL)
             client_print(c, t);
         code = t != NULL ? view_report_failures(&view, c) : client_bad_reply(c, "info");

@@ -99,7 +99,7 @@ interface ClusterQueries {
 
 /** Queries that go to one node. */
 interface NodeQueries {
-    capabilities: {name: Binary}[];
+    capabilities: {name: Binary; registered_by?: Binary[]}[];
     ring: {shards: number; strategy: Binary; disagree: boolean; nodes: {name: Binary; owned: number}[]; owners: Binary};
     leave: {moved: number; nodes: {name: Binary; after: number; gains: number}[]};
     ids: {ids: [module: Binary, id: Binary][]};

@@ -1,16 +1,17 @@
 /* Overview screen for all nodes, or for one (#overview/NODE). Rates and latencies cover the last polling interval. */
-import {queryAll} from "./api.js";
+import {queryAll, queryOne} from "./api.js";
 import {Attention} from "./attention.js";
 import {element, Summary, Table} from "./dom.js";
 import {Hour} from "./history.js";
 import {HotIds} from "./hot.js";
 import {buildsOf, releaseOf} from "./usage.js";
-import {byName, bytes, count, duration, millis, NONE, path, quantile, rate, sum, text} from "./values.js";
+import {byName, bytes, count, duration, listed, millis, NONE, path, quantile, rate, sum, text} from "./values.js";
 
 /** @typedef {{calls: number, errors: number, callTimes: Times, handlerTimes: Times}} Work */
 /** @typedef {Answer<Stats> & Work} Row */
 
 const HOT_IDS_SHOWN = 5;
+const CAPABILITIES_SHOWN = 3;
 
 /** @type {Work} */
 const UNKNOWN = {calls: NaN, errors: NaN, callTimes: [], handlerTimes: []};
@@ -66,6 +67,13 @@ function storeOf({value}) {
     return `${count(store.waiting)} to save${unsavedMs >= 1000 ? `, oldest ${millis(unsavedMs)}` : ""}`;
 }
 
+/** A node of an older version does not say who has registered a capability.
+ * @param {string} node @param {NodeQueries["capabilities"]} capabilities */
+function capabilitiesOf(node, capabilities) {
+    const names = capabilities.filter((c) => c.registered_by?.map(text).includes(node)).map((c) => text(c.name));
+    return listed(names, CAPABILITIES_SHOWN) || NONE;
+}
+
 /** @param {number} errors */
 function errorCell(errors) {
     return {text: rate(errors), look: errors > 0 ? "error" : ""};
@@ -78,6 +86,8 @@ export class Overview {
     versions = new Map();
     /** By node. @type {Map<string, Health | undefined>} */
     health = new Map();
+    /** @type {NodeQueries["capabilities"]} */
+    capabilities = [];
     hot = new HotIds();
     sums = new Summary();
     hour = new Hour();
@@ -85,6 +95,7 @@ export class Overview {
     table = new Table("Nodes", "No such node is connected.", (n) => n.node, [
         {title: "node", look: "whole", value: (n) => ({text: n.node, href: `#overview/${path(n.node)}`})},
         {title: "state", value: (n) => stateOf(n, this.health.get(n.node))},
+        {title: "capabilities", value: (n) => capabilitiesOf(n.node, this.capabilities)},
         {title: "calls/s", look: "number", value: (n) => rate(n.calls)},
         {title: "call p99", look: "number", value: (n) => duration(quantile(n.callTimes, 0.99))},
         {title: "handler p99", look: "number wide", value: (n) => duration(quantile(n.handlerTimes, 0.99))},
@@ -127,7 +138,12 @@ export class Overview {
     }
 
     async refresh() {
-        const [answers] = await Promise.all([queryAll("stats"), this.hour.refresh(this.only)]);
+        const [answers, capabilities] = await Promise.all([
+            queryAll("stats"),
+            queryOne("capabilities"),
+            this.hour.refresh(this.only),
+        ]);
+        this.capabilities = capabilities;
         const before = this.rows;
         this.rows = new Map([...before.keys()].map((node) => [node, {node, ...UNKNOWN}]));
         for (const answer of answers) this.rows.set(answer.node, rowOf(before.get(answer.node), answer));

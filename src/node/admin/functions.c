@@ -94,17 +94,31 @@ static enum spawn_outcome functions_info(struct functions *f, mesh_term args, me
 
 /* ---- capabilities ------------------------------------------------------------------------------------------------ */
 
+static int functions_put_registrants(mesh_buf *out, struct mesh_node *node, const char *capability)
+{
+    mesh_names *names = NULL;
+    int rc = view_registrants(node, capability, &names);
+    rc = rc ? rc : functions_put_names(out, names);
+    free(names);
+    return rc;
+}
+
 static enum spawn_outcome functions_capabilities(struct functions *f, mesh_term args, mesh_buf *result)
 {
     mesh_names *names = NULL;
     struct cluster_view s;
     (void)args;
     LOCAL_ITEMS(items);
-    const int rc = view_names(f->node, &names);
-    for (size_t i = 0; rc == MESH_OK && i < names->count; i++)
-        if (view_placement(f->node, names->name[i], &s, NULL)) /* false: the capability has gone meanwhile */
-            ITEMS_ADD(&items, "%{name: ~s, shards: ~u, strategy: ~a, nodes: ~u, held: ~u, disagree: ~o}",
-                      names->name[i], s.shards, strategy_of(s.strategy)->name, s.nodes, s.held, s.disagree);
+    int rc = view_names(f->node, &names);
+    for (size_t i = 0; rc == MESH_OK && i < names->count; i++) {
+        LOCAL_BUF(registrants);
+        rc = functions_put_registrants(&registrants, f->node, names->name[i]);
+        if (rc == MESH_OK && view_placement(f->node, names->name[i], &s, NULL)) /* false: it has gone meanwhile */
+            ITEMS_ADD(&items,
+                      "%{name: ~s, shards: ~u, strategy: ~a, nodes: ~u, held: ~u, disagree: ~o, registered_by: ~t}",
+                      names->name[i], s.shards, strategy_of(s.strategy)->name, s.nodes, s.held, s.disagree,
+                      mesh_buf_term(&registrants));
+    }
     free(names);
     return outcome_of(rc ? rc : items_finish(&items, result), result);
 }

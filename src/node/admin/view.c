@@ -7,11 +7,20 @@
 #include "base/util/threads/wait.h"
 #include "node/admin/live_process.h"
 #include "node/core/membership.h"
+#include "node/core/services/name_list.h"
 
 int view_names(struct mesh_node *node, mesh_names **names)
 {
     return node->membership != NULL ? membership_names(node->membership, names)
                                     : capabilities_names(&node->capabilities, names);
+}
+
+int view_registrants(struct mesh_node *node, const char *capability, mesh_names **names)
+{
+    const bool own = capabilities_has(&node->capabilities, capability);
+    const char *self = own ? node->runtime.name : NULL;
+    return node->membership != NULL ? membership_registrants(node->membership, capability, self, names)
+                                    : name_list_create(&self, own, names);
 }
 
 bool view_placement(struct mesh_node *node, const char *capability, struct cluster_view *view, struct ring **ring)

@@ -10,6 +10,9 @@
 /* Lists the capabilities of all nodes. The caller frees the list. May return MESH_ENOMEM. */
 int view_names(struct mesh_node *node, mesh_names **names);
 
+/* Lists the nodes that have registered a capability, whether or not they get shards. Otherwise like view_names. */
+int view_registrants(struct mesh_node *node, const char *capability, mesh_names **names);
+
 /* Gets a capability's placement; returns false if no node has it. If ring is not NULL, *ring receives a ring that the
  * caller releases, or NULL. */
 bool view_placement(struct mesh_node *node, const char *capability, struct cluster_view *view, struct ring **ring);

@@ -58,6 +58,20 @@ int membership_names(struct membership *m, mesh_names **names)
     return name_list_take_sorted(list, count, names);
 }
 
+int membership_registrants(struct membership *m, const char *capability, const char *self, mesh_names **names)
+{
+    char **list = must_calloc(CLUSTER_MEMBERS_MAX + 1, sizeof *list);
+    size_t count = 0;
+    if (self != NULL)
+        list[count++] = must_strdup(self);
+    pthread_mutex_lock(&m->lock);
+    for (uint16_t peer = 0; peer < CLUSTER_MEMBERS_MAX; peer++)
+        if (m->links[peer] != NULL && cluster_peer_has(m->cluster, mesh_str(capability), peer))
+            list[count++] = must_strdup(m->links[peer]->self.node);
+    pthread_mutex_unlock(&m->lock);
+    return name_list_take_sorted(list, count, names);
+}
+
 /* Requires the lock. */
 static int membership_count_shards(struct membership *m, mesh_bytes capability, uint32_t *shards)
 {

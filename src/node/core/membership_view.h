@@ -24,6 +24,10 @@ int membership_nodes_for(struct membership *m, const char *capability, mesh_name
 int membership_names(struct membership *m, mesh_names **names);
 int membership_owner(struct membership *m, const char *capability, uint32_t shard, char *owner, size_t size);
 
+/* Lists the peers that have registered a capability, even if they are leaving or excluded, and `self` unless it is
+ * NULL. The caller frees the sorted list. Errors: MESH_ENOMEM. */
+int membership_registrants(struct membership *m, const char *capability, const char *self, mesh_names **names);
+
 /* Gets the peer on which a process is still busy although its shard has moved. False: none is known. */
 bool membership_busy_node(struct membership *m, const mesh_store_key *key, char node[MESH_NAME_SIZE]);
 

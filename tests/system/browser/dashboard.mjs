@@ -57,6 +57,7 @@ await test("processes that stand out", async (page) => {
 
 await test("overview, with lines from before it was opened", async (page) => {
     await sees(card(page, "Nodes"), "a@127.0.0.1", "c@127.0.0.1", /^[\d.]+ (µs|ms)$/, /MiB$/, "all saved");
+    await sees(card(page, "Nodes").locator("tr", {hasText: "vault@127.0.0.1"}), "bank");
     await sees(page.getByRole("figure").first(), /^peak [1-9]/);
     await click(page, "vault@127.0.0.1");
     await sees(page.locator("dl"), /^1$/);

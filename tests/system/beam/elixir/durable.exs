@@ -16,8 +16,11 @@ defmodule Durable do
     :ok = Mesh.register_capabilities([:saved, :fresh, :chat])
     await([@c, node()], fn -> :erpc.call(@c, Mesh, :nodes_for, [:chat]) end)
     for capability <- [:saved, :fresh], id <- 1..6, do: 100 = call(capability, id, :balance)
-    {table, 0} = System.cmd(program, ["capabilities", "--node", "#{@c}"])
-    IO.write(table)
+
+    for command <- [["capabilities"], ["nodes"], ["nodes", "--json"], ["ring", "chat"], ["top", "--once"]] do
+      {output, 0} = System.cmd(program, command ++ ["--node", "#{@c}"])
+      IO.write(output)
+    end
   end
 
   # A call that the C node routes.

@@ -86,6 +86,7 @@ static void capabilities_cover_the_cluster(void **state)
                                 &held),
                      MESH_OK);
     assert_int_equal(held, memnet_read_stats(p.a).cluster.held);
+    assert_int_equal(mesh_match(list, "[%{registered_by: [_]}, %{registered_by: [_, _]}]"), MESH_OK);
     pair_fini(&p);
 }
 
