@@ -25,7 +25,7 @@ function finish_session(    name, lines, n, i, printed)
     name = OUT "/line" first ".iex"
     n = split(text, lines, "\n")
     for (i = 1; i < n; i++)
-        if (sub(/^(iex|\.\.\.)> ?/, "", lines[i]))
+        if (sub(/^(iex|mesh|\.\.\.)> ?/, "", lines[i]))
             print lines[i] >name
         else
             printed = printed lines[i] "\n"
@@ -49,7 +49,7 @@ function finish(    name, extension)
         printf "%s", text >name
         close(name)
         print saved_kind " " first " " name " " save
-    } else if (kind == "elixir" && text ~ /^iex> /) {
+    } else if (kind == "elixir" && text ~ /^(iex|mesh)> /) {
         finish_session()
     } else if (kind == "code" || kind == "file" || kind == "sh") {
         if (kind == "code")

@@ -23,11 +23,12 @@ blame() {
     failed=1
 }
 
-# compare LINE EXPECTED FILE: an empty name expects nothing. Pids of Elixir are all the same.
+# compare LINE EXPECTED FILE: an empty name expects nothing. Pids differ only in their node's name, if they show one.
+any_pid='s/\(#PID<[^>]*[^0-9.>]\|#PID<\)[0-9.]*>/\1>/g'
 compare() {
     [ -n "$2" ] || return 0
-    sed 's/#PID<[0-9.]*>/#PID<>/g' "$2" >"$out/wanted"
-    sed 's/#PID<[0-9.]*>/#PID<>/g' "$3" | diff -u "$out/wanted" -
+    sed "$any_pid" "$2" >"$out/wanted"
+    sed "$any_pid" "$3" | diff -u "$out/wanted" -
 }
 
 # Runs a command for the block at line $1; compares its output with file $2 unless that is empty.
@@ -91,21 +92,27 @@ background() {
 }
 
 # What is typed into the session ends with a mark; what was printed since the mark before is its result.
-session="" mark=0
+session="" mark=0 shell=""
 type_in() {
     mark=$((mark + 1))
     { [ -z "$1" ] || cat "$1"; } >&3
-    echo "IO.puts(\"#mark $mark\"); IEx.dont_display_result()" >&3
-    await grep -q "#mark $mark\$" "$session"
+    if [ "$shell" = mesh ]; then
+        echo "\"#mark $mark\"" >&3
+    else
+        echo "IO.puts(\"#mark $mark\"); IEx.dont_display_result()" >&3
+    fi
+    await grep -q "#mark $mark\"*\$" "$session"
 }
 
-# session LINE FILE: an iex, into which the blocks after it are typed.
+# session LINE FILE: an iex or a mesh shell, into which the blocks after it are typed. An earlier session keeps running,
+# because the new one inherits the descriptor of its input.
 begin_session() {
     session="$out/line$1.stdout"
-    mkfifo "$out/typed"
+    read -r shell _ <"$2"
+    mkfifo "$out/line$1.typed"
     : >"$session"
-    start "$1" "$2" "$out/typed"
-    exec 3>"$out/typed"
+    start "$1" "$2" "$out/line$1.typed"
+    exec 3>"$out/line$1.typed"
     type_in "" || {
         cat "$session" "$out/line$1.stderr" >&2
         blame "$1" "the session does not begin"
@@ -118,7 +125,7 @@ iex() {
         blame "$1" "there is no session, or it does not go on"
         return 0
     fi
-    sed -n "/#mark $((mark - 1))\$/,/#mark $mark\$/p" "$session" | sed '1d;$d' |
+    sed -n "/#mark $((mark - 1))\"*\$/,/#mark $mark\"*\$/p" "$session" | sed '1d;$d' |
         sed -E ':again; s/^(iex|\.\.\.)\([^)]*\)[0-9]*> //; t again' >"$out/line$1.printed"
     if [ -n "$3" ]; then
         compare "$1" "$3" "$out/line$1.printed"

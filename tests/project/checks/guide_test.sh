@@ -3,13 +3,13 @@
 # output.
 #   guide_test.sh DOCUMENT FOLDER TREE BUILD [FLAG…]
 # The flags go to the compiler, for code blocks that the reader does not save as files. The setup differs from a
-# reader's: PATH, MESH and pkg-config point to the build; epmd is private, as is PostgreSQL for a guide that creates a
-# database; C++ is not optimised, to save time; and Elixir Mesh is emulated (see elixir/mix).
+# reader's: PATH, MESH and pkg-config point to the build; epmd and the port of gossip are private, as is PostgreSQL for
+# a guide that creates a database; C++ is not optimised, to save time; and Elixir Mesh is emulated (elixir/mix).
 # Exits with 77 (skipped) if the guide needs Elixir or PostgreSQL and it is not installed.
 set -eu
 document="$1" folder="$2" tree="$3" build="$4"
 shift 4
-! grep -q '^<!-- session -->$' "$document" || command -v iex >/dev/null || {
+! grep -q '^iex> ' "$document" || command -v iex >/dev/null || {
     echo "skipped: there is no iex"
     exit 77
 }
@@ -56,6 +56,10 @@ ERL_EPMD_PORT=$("$tree/tests/support/free_ports.pl" 1 $$)
 ERL_EPMD_ADDRESS=127.0.0.1
 no_proxy=127.0.0.1
 export no_proxy PATH PKG_CONFIG_PATH LD_LIBRARY_PATH MESH MESH_BUILD HOME ERL_EPMD_PORT ERL_EPMD_ADDRESS
+if grep -q '^mesh .* --gossip ' "$document"; then # epmd's number is still free for UDP
+    sed "/^mesh .* --gossip /s/\$/ --gossip-port $ERL_EPMD_PORT/" "$document" >"$folder/${document##*/}"
+    document="$folder/${document##*/}"
+fi
 # A precompiled header pays off only after several builds. With its OUT, make reuses the objects of mesh dev.
 export CXXFLAGS=-O0 MAKEFLAGS='PRECOMPILED= OUT=.mesh/build'
 mesh epmd >../epmd.log 2>&1 &
