@@ -27,7 +27,6 @@ extra:
     architecture.md: internals/architecture.md
     discovery.md: reference/discovery.md
     errors.md: reference/errors.md
-    from-elixir.md: elixir.md
     internals.md: internals/architecture.md
     languages.md: http.md
     log.md: reference/log-messages.md

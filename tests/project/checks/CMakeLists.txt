@@ -39,7 +39,7 @@ endforeach()
 
 # One test for each document that may hold code. Guides are played in a folder of their own, as their readers would.
 set(guides README.md docs/elixir.md docs/http.md docs/live.md docs/operate.md docs/install.md docs/tutorial.md
-    docs/stores.md docs/query.md docs/changes.md)
+    docs/stores.md docs/query.md docs/changes.md docs/from-elixir.md)
 foreach(library UV SSL CARES)
     get_target_property(of_library PkgConfig::${library} INTERFACE_LINK_LIBRARIES)
     list(APPEND needed_libraries ${of_library})
