@@ -2,6 +2,7 @@ mesh_sources(
     block.c
     buf.c
     build.c
+    canonical.c
     check.c
     fields.c
     fields_read.c

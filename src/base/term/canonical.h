@@ -1,0 +1,14 @@
+/* The canonical encoding of terms: two terms have the same one exactly if they are equal (mesh_term_equal). Stores hold
+ * hashes of it (actor/durable/keys/keys.h), so it never changes.
+ *
+ * It is what the writer of mesh/term.h produces, with each list in one segment and each map sorted by key. */
+#ifndef BASE_TERM_CANONICAL_H
+#define BASE_TERM_CANONICAL_H
+
+#include <mesh/term.h>
+
+/* Replaces the content of out with the canonical encoding of a sequence of validated terms. Takes linear time, apart
+ * from sorting the keys of each map. Errors: those of mesh_buf_reserve. */
+int canonical_encode(mesh_bytes terms, mesh_buf *out);
+
+#endif
