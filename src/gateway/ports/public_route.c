@@ -392,7 +392,7 @@ static int public_route_send(struct public_exchange *p, mesh_term payload)
     return rc;
 }
 
-/* A process compares the payloads of an idempotency key byte for byte, so the members of objects are sorted. */
+/* A node of 0.3 compares the payloads of an idempotency key byte for byte, so the members of objects are sorted. */
 static int public_route_read_body(const struct exchange *x, mesh_buf *payload, mesh_reason *reason)
 {
     const mesh_bytes json = x->body.len > 0 ? mesh_buf_bytes(&x->body) : mesh_str("null");

@@ -3,10 +3,10 @@
  * A call suspends its exchange. The completion callback, on a worker, stores the reply and resumes it; the loop thread,
  * whose stack is deep enough, encodes it as JSON. A client's disconnect does not cancel a call.
  *
- * A process compares the payloads of an idempotency key byte for byte, but the order of members has no meaning in JSON.
- * So a call with a key is sent with its members sorted. If the key is known with another payload, the call is repeated
- * with the members as they came, which is how earlier releases stored it. Their gateways do not sort, so
- * while one is in the cluster, the two attempts change places. */
+ * Before release 0.4, a process compares the payloads of an idempotency key byte for byte, but the order of members has
+ * no meaning in JSON. So a call with a key is sent with its members sorted. If the key is known with another payload,
+ * the call is repeated with the members as they came, which is how releases before 0.3 stored it. Their gateways do not
+ * sort, so while one is in the cluster, the two attempts change places. */
 #include <string.h>
 
 #include <mesh/endpoint.h>

@@ -17,6 +17,7 @@
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/coroutine.h"
 #include "actor/runtime/scheduler/worker.h"
+#include "base/term/canonical.h"
 #include "base/term/local_buf.h"
 #include "base/term/nil.h"
 #include "base/term/wire.h"
@@ -25,7 +26,7 @@
 #include "base/util/load.h"
 #include "base/util/log/limits.h"
 
-enum { KEYS_HASH_BYTES = 8 };
+enum { KEYS_HASH_BYTES = 8, KEYS_COMPANION_BYTES = 2 + KEYS_HASH_BYTES };
 
 struct keys *keys_of(struct gate *g)
 {
@@ -84,8 +85,25 @@ struct keys_call {
     mesh_bytes key;
     mesh_bytes bare; /* the key's alias, or else the key */
     mesh_term payload;
-    uint64_t hash; /* of the payload; the same on every node */
+    mesh_bytes compared; /* the terms of the payload that a repeat must have too */
+    uint64_t hash;       /* of those bytes */
 };
+
+/* It is the same on every node. */
+static uint64_t keys_hash_payload(mesh_bytes bytes)
+{
+    return siphash13((struct siphash_key){0, 0}, bytes.data, bytes.len);
+}
+
+/* Hashes the canonical encoding of a call's payload. MESH_ENOMEM. */
+static int keys_hash_canonical(const struct keys_call *call, uint64_t *hash)
+{
+    LOCAL_BUF(canonical);
+    const int rc = canonical_encode(call->compared, &canonical);
+    if (rc == MESH_OK)
+        *hash = keys_hash_payload(mesh_buf_bytes(&canonical));
+    return rc;
+}
 
 static bool keys_decode(const struct message *m, struct keys_call *call)
 {
@@ -98,7 +116,8 @@ static bool keys_decode(const struct message *m, struct keys_call *call)
     uint32_t arity;
     if (m->client && mesh_read_tuple(&rest, &arity) == MESH_OK && mesh_read_skip(&rest) == MESH_OK)
         (void)mesh_read_skip(&rest); /* the client of {:request, Client, Name, Payload}, whose token may be renewed */
-    call->hash = siphash13((struct siphash_key){0, 0}, rest.at, (size_t)(rest.end - rest.at));
+    call->compared = (mesh_bytes){rest.at, (size_t)(rest.end - rest.at)};
+    call->hash = keys_hash_payload(call->compared);
     return true;
 }
 
@@ -110,8 +129,34 @@ static uint64_t keys_hash(const struct gate *g, mesh_bytes key)
     return siphash13(g->runtime->key, key.data, key.len);
 }
 
-/* Writes a key's row. reply.data NULL: there is no reply yet. */
-static int keys_put(struct gate *g, const struct keys_call *call, mesh_term reply)
+/* Returns the name of the companion of a key whose row has this hash. A client's key begins with only one NUL. */
+static mesh_bytes keys_companion_name(mesh_bytes bare, uint64_t hash, uint8_t name[KEYS_COMPANION_BYTES])
+{
+    name[0] = name[1] = '\0';
+    store_le64(name + 2, siphash13((struct siphash_key){hash, 0}, bare.data, bare.len));
+    return (mesh_bytes){name, KEYS_COMPANION_BYTES};
+}
+
+/* Writes a key's companion row, unless its payload is canonical. */
+static int keys_put_companion(struct gate *g, const struct keys_call *call, uint64_t due_ms, bool is_tentative)
+{
+    uint8_t name[KEYS_COMPANION_BYTES], value[KEYS_HASH_BYTES];
+    uint64_t canonical;
+    const int rc = keys_hash_canonical(call, &canonical);
+    if (rc != MESH_OK || canonical == call->hash)
+        return rc;
+    store_le64(value, canonical);
+    const struct store_row row = {.part = STORE_KEY,
+                                  .name = keys_companion_name(call->bare, call->hash, name),
+                                  .value = {value, sizeof value},
+                                  .due_ms = due_ms};
+    if (is_tentative)
+        keys_note_tentative(g, row.name);
+    return keys_put_row(g, &row);
+}
+
+/* Writes a key's rows. reply.data NULL: there is no reply yet. is_tentative: keys_drop_tentative may delete them. */
+static int keys_put(struct gate *g, const struct keys_call *call, mesh_term reply, bool is_tentative)
 {
     uint8_t hash[KEYS_HASH_BYTES];
     store_le64(hash, call->hash);
@@ -121,6 +166,10 @@ static int keys_put(struct gate *g, const struct keys_call *call, mesh_term repl
         rc = mesh_buf_append(&value, reply.data, reply.len);
     struct store_row row = {
         .part = STORE_KEY, .name = call->key, .value = mesh_buf_bytes(&value), .due_ms = keys_expiry_ms(g)};
+    if (is_tentative)
+        keys_note_tentative(g, call->key);
+    if (rc == MESH_OK)
+        rc = keys_put_companion(g, call, row.due_ms, is_tentative);
     if (rc == MESH_OK)
         rc = keys_put_row(g, &row);
     row.name = call->bare;
@@ -168,6 +217,31 @@ static bool keys_is_live(const struct store_row *row)
     return row != NULL && row->value.len >= KEYS_HASH_BYTES && row->due_ms > clock_wall_ms();
 }
 
+/* Sets *row to the live row of a call's key or alias, or to NULL. May suspend c. */
+static int keys_find_live(struct coroutine *c, const struct keys_call *call, const struct store_row **row)
+{
+    int rc = keys_find(c, call->key, row);
+    if (rc == MESH_OK && !keys_is_live(*row) && call->bare.len != call->key.len)
+        rc = keys_find(c, call->bare, row);
+    if (rc == MESH_OK && !keys_is_live(*row))
+        *row = NULL;
+    return rc;
+}
+
+/* Gives a call the hash that its key was saved with, if that is of an equal payload. May suspend c. */
+static int keys_adopt_hash(struct coroutine *c, struct keys_call *call, uint64_t saved)
+{
+    uint8_t name[KEYS_COMPANION_BYTES];
+    const struct store_row *companion = NULL;
+    uint64_t canonical;
+    int rc = keys_hash_canonical(call, &canonical);
+    if (rc == MESH_OK && canonical != saved)
+        rc = keys_find(c, keys_companion_name(call->bare, saved, name), &companion);
+    if (rc == MESH_OK && canonical == (keys_is_live(companion) ? load_le64(companion->value.data) : saved))
+        call->hash = saved;
+    return rc;
+}
+
 /* Returns true and the payload if the handler must run. Otherwise m has been answered, or waits for the first call. May
  * suspend c. */
 static bool keys_begin(struct coroutine *c, struct message *m, mesh_term *payload)
@@ -175,10 +249,12 @@ static bool keys_begin(struct coroutine *c, struct message *m, mesh_term *payloa
     struct keys *keys = keys_of(c->gate);
     struct keys_call call;
     const struct store_row *row = NULL;
-    int rc = keys_decode(m, &call) ? keys_find(c, call.key, &row) : MESH_EINVAL;
-    if (rc == MESH_OK && !keys_is_live(row) && call.bare.len != call.key.len)
-        rc = keys_find(c, call.bare, &row);
-    if (rc == MESH_OK && keys_is_live(row)) {
+    int rc = keys_decode(m, &call) ? keys_find_live(c, &call, &row) : MESH_EINVAL;
+    if (rc == MESH_OK && row != NULL && load_le64(row->value.data) != call.hash) {
+        rc = keys_adopt_hash(c, &call, load_le64(row->value.data));
+        rc = rc ? rc : keys_find_live(c, &call, &row); /* the companion's lookup may have evicted the row */
+    }
+    if (rc == MESH_OK && row != NULL) {
         keys_handle_repeat(c, m, &call, row);
         return false;
     }
@@ -213,11 +289,10 @@ static int keys_end(struct coroutine *c, struct message *m)
         return MESH_OK;
     if (has_reply && m->client)
         keys_count_outcome(g, call.payload, is_refusal);
-    if (actor_is_tentative(c->self.actor))
-        keys_note_tentative(g, call.key);
     if (!has_reply)
         keys_waiters_add_first(&g->keys->waiters, c->worker, keys_hash(g, call.bare), keys_expiry_ms(g), m);
-    return keys_put(g, &call, has_reply && m->error == MESH_OK ? payload_term(&m->reply) : (mesh_term){0});
+    return keys_put(g, &call, has_reply && m->error == MESH_OK ? payload_term(&m->reply) : (mesh_term){0},
+                    actor_is_tentative(c->self.actor));
 }
 
 bool keys_receive(struct runtime *rt, struct coroutine *c, struct actor *a, struct message *m)
@@ -242,11 +317,11 @@ void keys_store_reply(struct gate *g, struct worker *w, struct message *m)
 {
     struct keys_call call;
     const mesh_term reply = payload_term(&m->reply);
-    if (keys_decode(m, &call) && keys_put(g, &call, reply) == MESH_OK) {
+    const bool is_tentative =
+        m->once == MESSAGE_ONCE_KEY /* a failed step */ && actor_is_tentative(worker_running(w)->self.actor);
+    if (keys_decode(m, &call) && keys_put(g, &call, reply, is_tentative) == MESH_OK) {
         if (m->client)
             keys_count_outcome(g, call.payload, keys_is_refusal(m));
-        if (m->once == MESSAGE_ONCE_KEY && actor_is_tentative(worker_running(w)->self.actor)) /* a failed step */
-            keys_note_tentative(g, call.key);
         keys_waiters_reply(&g->keys->waiters, g->runtime, w, keys_hash(g, call.bare), reply);
         return;
     }

@@ -11,6 +11,15 @@
  * reply is written to the row in a later step, and sent when that is saved. If it never comes, the key is still used
  * up, and repeats get MESH_ENOREPLY.
  *
+ * A repeat needs an equal payload, which may be encoded otherwise: a BEAM orders a map's atoms as it has loaded them.
+ * But releases before 0.4 compare the hash of the payload's bytes, and take the rest of the value for the reply. So the
+ * row stays as they know it. Unless those bytes are canonical (base/term/canonical.h), it gets a companion, which they
+ * take for an unused key. That is read only if a repeat has other bytes:
+ *
+ *     name   two NULs, and a hash of the key and of the payload's hash
+ *     value  the hash of the payload's canonical encoding
+ *     due    the same expiry time
+ *
  * Keys are compared byte for byte. Only a key from an HTTP header, in quotes or with trailing spaces, has a second row
  * for an alias: its bare form, which every spelling finds. Earlier releases look up the first row. The body of such a
  * call is marked by the long encoding of its tuple, which their nodes read like the short one.
