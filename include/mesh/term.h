@@ -289,10 +289,14 @@ MESH_API int mesh_read_map(mesh_reader *r, uint32_t *pairs);
 
 /* Each of these advances past one whole term of any type; mesh_read_term also sets *out to a view of it. An integer
  * inside an Erlang string (STRING_EXT) has no encoding of its own, so mesh_read_term gives MESH_ENOMATCH there: use
- * mesh_read_int.
+ * mesh_read_element.
  * Errors: MESH_ENOMATCH (also at the end of the input), MESH_EBADTERM. */
 MESH_API int mesh_read_skip(mesh_reader *r);
 MESH_API int mesh_read_term(mesh_reader *r, mesh_term *out);
+
+/* Like mesh_read_term, for the elements of a list. A BEAM sends a list of integers from 0 to 255 as an Erlang string;
+ * for one of those, *out becomes a view of a constant term. */
+MESH_API int mesh_read_element(mesh_reader *r, mesh_term *out);
 
 /* ---- Text ---- */
 

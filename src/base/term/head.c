@@ -233,6 +233,21 @@ int head_read(const uint8_t *at, const uint8_t *end, struct head *h)
     return MESH_OK;
 }
 
+const uint8_t *head_character_term(uint8_t c)
+{
+#define HEAD_ONE(n) TAG_SMALL_INTEGER, (n)
+#define HEAD_FOUR(n) HEAD_ONE(n), HEAD_ONE((n) + 1), HEAD_ONE((n) + 2), HEAD_ONE((n) + 3)
+#define HEAD_SIXTEEN(n) HEAD_FOUR(n), HEAD_FOUR((n) + 4), HEAD_FOUR((n) + 8), HEAD_FOUR((n) + 12)
+#define HEAD_SIXTY_FOUR(n) HEAD_SIXTEEN(n), HEAD_SIXTEEN((n) + 16), HEAD_SIXTEEN((n) + 32), HEAD_SIXTEEN((n) + 48)
+    static const uint8_t terms[512] = {HEAD_SIXTY_FOUR(0), HEAD_SIXTY_FOUR(64), HEAD_SIXTY_FOUR(128),
+                                       HEAD_SIXTY_FOUR(192)};
+#undef HEAD_ONE
+#undef HEAD_FOUR
+#undef HEAD_SIXTEEN
+#undef HEAD_SIXTY_FOUR
+    return terms + (size_t)2 * c;
+}
+
 /* Returns the encoded size of a common scalar, or 0 if head_read is needed. */
 static size_t head_common_size(const uint8_t *p, size_t left)
 {

@@ -45,6 +45,9 @@ static inline bool head_is_string(const struct head *h)
     return h->type == MESH_TYPE_LIST && h->next != h->data;
 }
 
+/* Returns a constant term of two bytes for a character of a STRING_EXT. */
+const uint8_t *head_character_term(uint8_t c);
+
 /* Advances *at past one term. On MESH_EBADTERM, *at is unchanged. */
 int head_skip(const uint8_t **at, const uint8_t *end);
 

@@ -39,7 +39,7 @@ struct item_cursor {
 struct item_cursor items_of(mesh_term list);
 
 /* Sets *item to a view of the next element. False: there is none, or rc is set.
- * A BEAM sends a list of integers from 0 to 255 as a string, whose elements have no view: use mesh_read_list for it. */
+ * A BEAM sends a list of integers from 0 to 255 as a string, whose elements need mesh_read_element instead. */
 bool items_next(struct item_cursor *at, mesh_term *item);
 
 /* Whether the cursor has read all elements of a proper list. */

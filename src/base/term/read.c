@@ -267,3 +267,12 @@ int mesh_read_term(mesh_reader *r, mesh_term *out)
         *out = (mesh_term){start, (size_t)(r->at - start), NULL};
     return error;
 }
+
+int mesh_read_element(mesh_reader *r, mesh_term *out)
+{
+    uint8_t c;
+    if (!term_read_char(r, &c))
+        return mesh_read_term(r, out);
+    *out = (mesh_term){head_character_term(c), 2, NULL};
+    return MESH_OK;
+}

@@ -4,23 +4,6 @@
 #include "base/term/order.h"
 #include "base/term/wire.h"
 
-/* Returns a static integer term for a character of a STRING_EXT. */
-static const uint8_t *structure_character_term(uint8_t c)
-{
-#define STRUCTURE_ONE(n) TAG_SMALL_INTEGER, (n)
-#define STRUCTURE_FOUR(n) STRUCTURE_ONE(n), STRUCTURE_ONE((n) + 1), STRUCTURE_ONE((n) + 2), STRUCTURE_ONE((n) + 3)
-#define STRUCTURE_SIXTEEN(n)                                                                                           \
-    STRUCTURE_FOUR(n), STRUCTURE_FOUR((n) + 4), STRUCTURE_FOUR((n) + 8), STRUCTURE_FOUR((n) + 12)
-#define SIXTY_FOUR(n)                                                                                                  \
-    STRUCTURE_SIXTEEN(n), STRUCTURE_SIXTEEN((n) + 16), STRUCTURE_SIXTEEN((n) + 32), STRUCTURE_SIXTEEN((n) + 48)
-    static const uint8_t terms[512] = {SIXTY_FOUR(0), SIXTY_FOUR(64), SIXTY_FOUR(128), SIXTY_FOUR(192)};
-#undef STRUCTURE_ONE
-#undef STRUCTURE_FOUR
-#undef STRUCTURE_SIXTEEN
-#undef SIXTY_FOUR
-    return terms + (size_t)2 * c;
-}
-
 static bool structure_skip_list(struct list_iterator *l)
 {
     uint8_t c;
@@ -66,7 +49,7 @@ static bool structure_match_element(struct match *m, const uint8_t **p, struct l
     case LIST_ELEMENT:
         return match_structure(m, p, &l->at, l->end);
     case LIST_CHAR: {
-        const uint8_t *term = structure_character_term(c);
+        const uint8_t *term = head_character_term(c);
         return match_structure(m, p, &term, term + 2);
     }
     default:

@@ -104,6 +104,11 @@ static void strings_read_as_lists(void **state)
     assert_int_equal(n, 3);
     assert_int_equal(mesh_read_type(&r), MESH_TYPE_INT);
     assert_int_equal(mesh_read_term(&r, &t), MESH_ENOMATCH);
+    mesh_reader elements = r;
+    for (const char *const *text = (const char *const[]){"1", "0", "255", "[]", NULL}; *text != NULL; text++) {
+        assert_int_equal(mesh_read_element(&elements, &t), MESH_OK);
+        assert_inspects(t, *text);
+    }
     assert_int_equal(mesh_read_int(&r, &i), MESH_OK);
     assert_int_equal(i, 1);
     assert_int_equal(mesh_read_bigint(&r, &negative, &magnitude, scratch), MESH_OK);
