@@ -4,6 +4,7 @@ mesh_sources(
     build.c
     canonical.c
     check.c
+    elixir_values.c
     fields.c
     fields_read.c
     fields_write.c

@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/term/elixir_values.h"
 #include "base/term/fields.h"
 #include "base/term/local_buf.h"
 #include "base/util/load.h"
@@ -67,11 +68,8 @@ __attribute__((noinline, cold)) static int fields_refuse(struct fields_fault *fa
 {
     char shown[FIELDS_SHOWN_BYTES];
     mesh_term term;
-    int64_t character;
-    if (mesh_read_term(&r, &term) == MESH_OK)
+    if (mesh_read_element(&r, &term) == MESH_OK)
         return fields_fail(fault, MESH_ENOMATCH, "%s %s", text, mesh_inspect_text(term, shown, sizeof shown));
-    if (mesh_read_int(&r, &character) == MESH_OK) /* in an Erlang string */
-        return fields_fail(fault, MESH_ENOMATCH, "%s %" PRId64, text, character);
     return fields_fail(fault, MESH_ENOMATCH, "%s a malformed term", text);
 }
 
@@ -165,14 +163,9 @@ static int fields_read_string(const mesh_field *row, void *at, mesh_reader *r, s
 
 static int fields_read_term(mesh_term *at, mesh_reader *r, struct fields_fault *fault)
 {
-    uint8_t character[2] = {MESH_TAG_BYTE_, 0};
-    mesh_term view = {character, sizeof character, NULL};
-    uint64_t value;
-    if (mesh_read_term(r, &view) != MESH_OK) {
-        if (mesh_read_uint(r, &value) != MESH_OK) /* an element of an Erlang string has no encoding of its own */
-            return fields_refuse(fault, "expected a term, got", *r);
-        character[1] = (uint8_t)value;
-    }
+    mesh_term view;
+    if (mesh_read_element(r, &view) != MESH_OK)
+        return fields_refuse(fault, "expected a term, got", *r);
     return mesh_term_keep(view, at) == MESH_OK ? MESH_OK : fields_no_memory(fault);
 }
 
@@ -315,7 +308,7 @@ static int fields_convert(const mesh_field *row, void *object, mesh_reader *r, s
 {
     const mesh_reader start = *r;
     mesh_term value;
-    int error = mesh_read_term(r, &value);
+    int error = mesh_read_element(r, &value);
     if (error == MESH_OK)
         error = row->convert(object, value);
     if (error == MESH_OK)
@@ -410,6 +403,24 @@ __attribute__((noinline)) static int fields_read_others(struct fields_map *map, 
     return error;
 }
 
+/* Reads a term that is no map. A message may have a keyword list in its place. Patterns also tell the forms of messages
+ * apart, so [] is not taken for one. */
+__attribute__((noinline)) static int fields_read_keywords(const struct fields_map *map, mesh_reader *r,
+                                                          struct fields_fault *fault)
+{
+    mesh_reason why = {""};
+    LOCAL_BUF(pairs);
+    const bool may_be_keywords = mesh_read_type(r) == MESH_TYPE_LIST && !fields_is_saved(map->source, r->at);
+    const int error = may_be_keywords ? elixir_values_read_keywords(r, &pairs, &why) : MESH_ENOMATCH;
+    if (error == MESH_ENOMEM)
+        return fields_no_memory(fault);
+    if (error != MESH_OK)
+        return why.text[0] != '\0' ? fields_fail(fault, MESH_ENOMATCH, "%s", why.text)
+                                   : fields_refuse(fault, "expected a map, got", *r);
+    mesh_reader converted = mesh_reader_of(mesh_buf_term(&pairs));
+    return fields_read_struct(map->fields, map->object, &converted, map->rest, map->source, fault);
+}
+
 static int fields_read_struct(const mesh_field *fields, void *object, mesh_reader *r, mesh_term *rest,
                               enum fields_source source, struct fields_fault *fault)
 {
@@ -425,8 +436,7 @@ static int fields_read_struct(const mesh_field *fields, void *object, mesh_reade
             map.has_conversions = true;
     }
     if (mesh_read_map(r, &pairs) != MESH_OK)
-        return whole != NULL ? fields_convert(whole, object, r, fault)
-                             : fields_refuse(fault, "expected a map, got", *r);
+        return whole != NULL ? fields_convert(whole, object, r, fault) : fields_read_keywords(&map, r, fault);
     const mesh_reader first = *r;
     int error = MESH_OK;
     for (uint32_t i = 0; i < pairs && error == MESH_OK; i++)

@@ -4,6 +4,7 @@
 #include <math.h>
 
 #include "base/json/convert.h"
+#include "base/term/fields.h"
 #include "simulated/property/term/sample.h"
 #include "support/random.h"
 
@@ -163,6 +164,10 @@ static void other_forms_of_a_value_are_read(void **state)
         mesh_struct_read(TERM(116, 0, 0, 0, 1, 119, 5, 'b', 'y', 't', 'e', 's', 107, 0, 1, 9), SAMPLE(&s), NULL),
         MESH_OK);
     assert_true(s.byte_count == 1 && s.bytes[0] == 9);
+    assert_int_equal(read_text("[i8: 1, parts: [[size: 2], %{}], part: [label: \"x\"]]", &s), MESH_OK);
+    assert_true(s.i8 == 1 && s.part_count == 2 && s.parts[0].size == 2 && s.part.label[0] == 'x');
+    assert_int_equal(mesh_match(mesh_constant("{:set, [i8: 2]}"), "{:set, ~m}", SAMPLE(&s)), MESH_OK);
+    assert_int_equal(s.i8, 2);
     mesh_struct_free(SAMPLE(&s));
 }
 
@@ -181,10 +186,41 @@ static void old_and_later_versions_are_read(void **state)
     mesh_struct_free(SAMPLE(&s));
 }
 
+struct extras {
+    struct extra at[2];
+    int count;
+};
+
+static void a_conversion_gets_the_integers_of_an_erlang_string(void **state)
+{
+    static const mesh_field fields[] = {MESH_ARRAY(struct extras, at, count, extra_fields), {0}};
+    struct extras e = {.count = 0};
+    (void)state;
+    assert_int_equal(
+        mesh_struct_read(TERM(116, 0, 0, 0, 1, 119, 2, 'a', 't', 107, 0, 2, 8, 9), mesh_struct(fields, &e), NULL),
+        MESH_OK);
+    assert_true(e.count == 2 && e.at[0].known == 8 && e.at[1].known == 9);
+}
+
+static void a_saved_keyword_list_is_no_struct(void **state)
+{
+    struct part part = {0};
+    struct fields_fault fault;
+    mesh_term rest = {0};
+    (void)state;
+    assert_int_equal(fields_read_state(part_fields, &part, mesh_constant("[size: 1]"), true, &rest, &fault),
+                     MESH_ENOMATCH);
+}
+
 static void a_refusal_names_the_field_and_changes_nothing(void **state)
 {
     static const char *const rows[][2] = {
         {"[]", "expected a map, got []"},
+        {"[1, 2]", "expected a map, got [1, 2]"},
+        {"[i8: 1, i8: 1]", "the keyword list has a key twice"},
+        {"[{:i8, 1}, 2]", "an element of the keyword list is not {atom, value}"},
+        {"[part: [{:size, 1} | 2]]", "field part: the keyword list is improper"},
+        {"[part: [size: :x]]", "field part.size: expected an integer, got :x"},
         {"%{text: \"x\", unlisted: 1}", "unknown field :unlisted"},
         {"%{parts: [%{}, %{\"mass\" => 1}]}", "field parts[1]: unknown field \"mass\""},
         {"%{parts: [%{label: \"x\", size: 1.0}]}", "field parts[0].size: expected an integer, got 1.0"},
@@ -321,6 +357,8 @@ int main(void)
         cmocka_unit_test(missing_fields_get_their_defaults),
         cmocka_unit_test(other_forms_of_a_value_are_read),
         cmocka_unit_test(old_and_later_versions_are_read),
+        cmocka_unit_test(a_conversion_gets_the_integers_of_an_erlang_string),
+        cmocka_unit_test(a_saved_keyword_list_is_no_struct),
         cmocka_unit_test(a_refusal_names_the_field_and_changes_nothing),
         cmocka_unit_test(a_pattern_writes_all_holes_or_none),
         cmocka_unit_test(invalid_members_are_not_written),

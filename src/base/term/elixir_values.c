@@ -1,0 +1,201 @@
+/* The terms of Elixir's own values: see elixir_values.h. A struct is a map in any order, and may have further keys. */
+#include "base/term/elixir_values.h"
+
+#include <string.h>
+
+#include "base/util/bytes.h"
+#include "base/util/reason.h"
+
+enum { ELIXIR_VALUES_YEAR_MAX = 99999, ELIXIR_VALUES_DAY_S = 86400, ELIXIR_VALUES_SECOND_US = 1000000 };
+
+/* ---- Keyword lists ---- */
+
+int elixir_values_enter_keyword(mesh_reader *r, mesh_reason *why)
+{
+    mesh_reader ahead = *r;
+    uint32_t arity;
+    if (mesh_read_tuple(&ahead, &arity) != MESH_OK || arity != 2 || mesh_read_type(&ahead) != MESH_TYPE_ATOM)
+        return reason_set(why, MESH_ENOMATCH, "an element of the keyword list is not {atom, value}");
+    *r = ahead;
+    return MESH_OK;
+}
+
+int elixir_values_read_keywords(mesh_reader *r, mesh_buf *out, mesh_reason *why)
+{
+    mesh_reader ahead = *r;
+    uint32_t count;
+    if (mesh_read_list(&ahead, &count) != MESH_OK)
+        return MESH_ENOMATCH;
+    mesh_buf_clear(out);
+    int rc = mesh_put_map(out, count);
+    for (uint32_t i = 0; i < count && rc == MESH_OK; i++) {
+        rc = elixir_values_enter_keyword(&ahead, i > 0 ? why : NULL);
+        const uint8_t *pair = ahead.at;
+        rc = rc ? rc : mesh_read_skip(&ahead);
+        rc = rc ? rc : mesh_read_skip(&ahead);
+        rc = rc ? rc : mesh_buf_append(out, pair, (size_t)(ahead.at - pair));
+    }
+    if (rc == MESH_OK && mesh_read_empty(&ahead) != MESH_OK)
+        return reason_set(why, MESH_ENOMATCH, "the keyword list is improper");
+    const mesh_limits limits = {.bytes = MESH_BUF_MAX_BYTES, .elements = UINT32_MAX};
+    if (rc == MESH_OK && (rc = mesh_term_check(out->data, out->len, &limits, NULL)) == MESH_EBADTERM)
+        return reason_set(why, MESH_ENOMATCH, "the keyword list has a key twice");
+    if (rc == MESH_OK)
+        *r = ahead;
+    return rc;
+}
+
+/* ---- Structs ---- */
+
+/* Returns the value of an atom key in a map, or an empty term. */
+static mesh_term elixir_values_field(mesh_term map, const char *name)
+{
+    mesh_reader r = mesh_reader_of(map);
+    mesh_term value;
+    uint32_t pairs = 0;
+    for ((void)mesh_read_map(&r, &pairs); pairs > 0; pairs--) {
+        const bool is_named = mesh_read_atom_named(&r, name) == MESH_OK;
+        if ((!is_named && mesh_read_skip(&r) != MESH_OK) || mesh_read_term(&r, &value) != MESH_OK)
+            break;
+        if (is_named)
+            return value;
+    }
+    return (mesh_term){0};
+}
+
+static bool elixir_values_has_atom(mesh_term map, const char *name, const char *atom)
+{
+    mesh_reader r = mesh_reader_of(elixir_values_field(map, name));
+    return mesh_read_atom_named(&r, atom) == MESH_OK;
+}
+
+/* ---- Sets. The MapSet of an earlier Elixir may have a member `version`, or the values `true` ---- */
+
+int elixir_values_read_set(mesh_reader *r, bool takes_bare, mesh_reader *members, uint32_t *count)
+{
+    mesh_reader ahead = *r;
+    mesh_term whole;
+    uint32_t pairs;
+    if (mesh_read_type(r) != MESH_TYPE_MAP || mesh_read_term(&ahead, &whole) != MESH_OK)
+        return MESH_ENOMATCH;
+    const bool is_struct = elixir_values_has_atom(whole, "__struct__", "Elixir.MapSet");
+    mesh_reader first = mesh_reader_of(is_struct ? elixir_values_field(whole, "map") : whole);
+    if ((!is_struct && !takes_bare) || mesh_read_map(&first, &pairs) != MESH_OK)
+        return MESH_ENOMATCH;
+    mesh_reader at = first;
+    for (uint32_t i = 0; i < pairs; i++)
+        if (mesh_read_skip(&at) != MESH_OK ||
+            (mesh_read_empty(&at) != MESH_OK && (!is_struct || mesh_read_atom_named(&at, "true") != MESH_OK)))
+            return MESH_ENOMATCH;
+    *r = ahead;
+    *members = first;
+    *count = pairs;
+    return MESH_OK;
+}
+
+/* ---- Times ---- */
+
+/* A struct that is being read as a number of microseconds. */
+struct elixir_values_time {
+    mesh_term map;
+    int64_t sum_us;
+    const char *invalid; /* the first member that is missing or out of range */
+};
+
+static void elixir_values_require(struct elixir_values_time *t, const char *name, bool is_valid)
+{
+    if (!is_valid && t->invalid == NULL)
+        t->invalid = name;
+}
+
+/* Returns a member, or `min` if it is invalid. A member in microseconds is {Value, Precision}. */
+static int64_t elixir_values_number(struct elixir_values_time *t, const char *name, int64_t min, int64_t max)
+{
+    mesh_reader r = mesh_reader_of(elixir_values_field(t->map, name));
+    uint32_t arity;
+    int64_t value = min;
+    const bool is_valid =
+        (strcmp(name, "microsecond") != 0 || (mesh_read_tuple(&r, &arity) == MESH_OK && arity == 2)) &&
+        mesh_read_int(&r, &value) == MESH_OK && value >= min && value <= max;
+    elixir_values_require(t, name, is_valid);
+    return is_valid ? value : min;
+}
+
+static void elixir_values_add(struct elixir_values_time *t, const char *name, int64_t min, int64_t max, int64_t unit_us)
+{
+    int64_t part_us;
+    elixir_values_require(t, name,
+                          !__builtin_mul_overflow(elixir_values_number(t, name, min, max), unit_us, &part_us) &&
+                              !__builtin_add_overflow(t->sum_us, part_us, &t->sum_us));
+}
+
+/* Adds the days since 1970 in the proleptic Gregorian calendar. The year is counted from March, so that a leap day is
+ * its last, and shifted by whole cycles of 400 years, so that it is positive. */
+static void elixir_values_add_date(struct elixir_values_time *t)
+{
+    static const uint8_t month_days[] = {31, 28, 31, 30, 31, 30, 31, 31, 30, 31, 30, 31};
+    enum { CYCLES = ELIXIR_VALUES_YEAR_MAX / 400 + 1, CYCLE_DAYS = 146097, DAYS_TO_1970 = 719468 };
+    const int64_t year = elixir_values_number(t, "year", -ELIXIR_VALUES_YEAR_MAX, ELIXIR_VALUES_YEAR_MAX);
+    const int64_t month = elixir_values_number(t, "month", 1, 12);
+    const bool has_leap_day = month == 2 && year % 4 == 0 && (year % 100 != 0 || year % 400 == 0);
+    const int64_t day = elixir_values_number(t, "day", 1, month_days[month - 1] + has_leap_day);
+    const int64_t years = year - (month <= 2) + INT64_C(400) * CYCLES;
+    const int64_t days = 365 * years + years / 4 - years / 100 + years / 400 + (153 * ((month + 9) % 12) + 2) / 5 + day;
+    t->sum_us +=
+        (days - 1 - (int64_t)CYCLES * CYCLE_DAYS - DAYS_TO_1970) * ELIXIR_VALUES_DAY_S * ELIXIR_VALUES_SECOND_US;
+}
+
+/* is_free: the members are those of a Duration, which have any size and sign. */
+static void elixir_values_add_clock(struct elixir_values_time *t, bool is_free)
+{
+    const int64_t min = is_free ? INT64_MIN : 0, second_us = ELIXIR_VALUES_SECOND_US;
+    elixir_values_add(t, "hour", min, is_free ? INT64_MAX : 23, 3600 * second_us);
+    elixir_values_add(t, "minute", min, is_free ? INT64_MAX : 59, 60 * second_us);
+    elixir_values_add(t, "second", min, is_free ? INT64_MAX : 59, second_us);
+    elixir_values_add(t, "microsecond", min, is_free ? INT64_MAX : second_us - 1, 1);
+}
+
+int elixir_values_read_time(mesh_reader *r, bool is_point, int64_t *time_us, mesh_reason *why)
+{
+    const int64_t day_s = ELIXIR_VALUES_DAY_S, second_us = ELIXIR_VALUES_SECOND_US;
+    struct elixir_values_time t = {.invalid = NULL};
+    mesh_reader ahead = *r;
+    mesh_bytes name;
+    if (mesh_read_type(r) != MESH_TYPE_MAP || mesh_read_term(&ahead, &t.map) != MESH_OK)
+        return MESH_ENOMATCH;
+    mesh_reader at_name = mesh_reader_of(elixir_values_field(t.map, "__struct__"));
+    if (mesh_read_atom(&at_name, &name) != MESH_OK)
+        return MESH_ENOMATCH;
+    const bool has_zone = bytes_equal_text(name, "Elixir.DateTime"), is_date = bytes_equal_text(name, "Elixir.Date");
+    const bool is_duration = bytes_equal_text(name, "Elixir.Duration");
+    const bool has_date = has_zone || is_date || bytes_equal_text(name, "Elixir.NaiveDateTime");
+    if (!has_date && !is_duration && !bytes_equal_text(name, "Elixir.Time"))
+        return MESH_ENOMATCH;
+    const int len = (int)(name.len - strlen("Elixir."));
+    const char *kind = (const char *)name.data + strlen("Elixir.");
+    if (has_date != is_point)
+        return reason_set(why, MESH_ENOMATCH, "expected %s, got a %.*s", is_point ? "time" : "duration", len, kind);
+    if (!is_duration && !elixir_values_has_atom(t.map, "calendar", "Elixir.Calendar.ISO"))
+        return reason_set(why, MESH_ENOMATCH, "the calendar of the %.*s is not Calendar.ISO", len, kind);
+    if (has_date)
+        elixir_values_add_date(&t);
+    if (!is_date)
+        elixir_values_add_clock(&t, is_duration);
+    if (has_zone) {
+        elixir_values_add(&t, "utc_offset", -day_s, day_s, -second_us);
+        elixir_values_add(&t, "std_offset", -day_s, day_s, -second_us);
+    }
+    if (is_duration) {
+        elixir_values_add(&t, "day", INT64_MIN, INT64_MAX, day_s * second_us);
+        elixir_values_add(&t, "week", INT64_MIN, INT64_MAX, 7 * day_s * second_us);
+        if ((elixir_values_number(&t, "month", INT64_MIN, INT64_MAX) != 0 ||
+             elixir_values_number(&t, "year", INT64_MIN, INT64_MAX) != 0) &&
+            t.invalid == NULL)
+            return reason_set(why, MESH_ENOMATCH, "a Duration with months or years has no exact length");
+    }
+    if (t.invalid != NULL)
+        return reason_set(why, MESH_ENOMATCH, "the %s of the %.*s is missing or out of range", t.invalid, len, kind);
+    *r = ahead;
+    *time_us = t.sum_us;
+    return MESH_OK;
+}

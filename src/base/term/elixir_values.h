@@ -1,0 +1,25 @@
+/* The terms of Elixir's own values: keyword lists, sets, and the structs of its calendar.
+ *
+ * These pure functions accept any bytes, and advance the reader only on success. They return MESH_ENOMATCH for a term
+ * of another kind, and also for a malformed value of their kind. Only then do they set `why`, which may be NULL. */
+#ifndef BASE_TERM_ELIXIR_VALUES_H
+#define BASE_TERM_ELIXIR_VALUES_H
+
+#include <mesh/term.h>
+
+/* Advances past the header of a keyword list's element, to its key. */
+int elixir_values_enter_keyword(mesh_reader *r, mesh_reason *why);
+
+/* Reads a keyword list without repeated keys, and replaces the content of out with the map of its pairs.
+ * Other errors: those of mesh_term_check and mesh_buf_reserve. */
+int elixir_values_read_keywords(mesh_reader *r, mesh_buf *out, mesh_reason *why);
+
+/* Reads a MapSet. If takes_bare is true, it also reads version 2 of :sets, which is a map whose values are all [].
+ * Sets *members to the first of *count pairs, whose keys are the elements. */
+int elixir_values_read_set(mesh_reader *r, bool takes_bare, mesh_reader *members, uint32_t *count);
+
+/* Reads a DateTime, or a NaiveDateTime or Date in UTC, as the time since 1970, if is_point is true. Otherwise reads a
+ * Time as the time since midnight, or a Duration without months and years. */
+int elixir_values_read_time(mesh_reader *r, bool is_point, int64_t *time_us, mesh_reason *why);
+
+#endif
