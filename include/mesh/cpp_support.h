@@ -71,6 +71,22 @@ MESH_API int mesh_cpp_keep_fields(const mesh_reader *at, const mesh_cpp_layout *
 MESH_API int mesh_cpp_put_fields(mesh_buf *buf, const mesh_cpp_layout *of, const void *object,
                                  const mesh_cpp_rest *rest);
 
+/* ---- Values of Elixir. MESH_ENOMATCH describes the problem in `why`, unless the term is of another kind ---- */
+
+/* Advances to the key of the next element of a keyword list. */
+MESH_API int mesh_cpp_enter_keyword(mesh_reader *r, mesh_reason *why);
+
+/* Reads a keyword list, and replaces the content of out with the map of its pairs. */
+MESH_API int mesh_cpp_read_keywords(mesh_reader *r, mesh_buf *out, mesh_reason *why);
+
+/* Reads a MapSet, or if takes_bare is true also a set of :sets. Sets *members to the first of *count pairs, whose keys
+ * are the elements. */
+MESH_API int mesh_cpp_read_set(mesh_reader *r, bool takes_bare, mesh_reader *members, uint32_t *count);
+
+/* Reads a DateTime, NaiveDateTime or Date if is_point is true, and otherwise a Time or Duration. Replaces the content
+ * of out with {count, unit}. */
+MESH_API int mesh_cpp_read_time(mesh_reader *r, bool is_point, mesh_buf *out, mesh_reason *why);
+
 /* ---- Handlers. A result other than MESH_OK is for the handler to return ---- */
 
 /* Replies {:error, reason} to a call, in which case self may be NULL. If call is NULL, fails the attempt of a saved

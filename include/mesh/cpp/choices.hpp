@@ -14,7 +14,7 @@
 
 #include <variant>
 
-#include <mesh/cpp/codec.hpp>
+#include <mesh/cpp/containers.hpp>
 #include <mesh/cpp/saved_as.hpp>
 
 // MESH_VALUES(type, value…) lists up to 64 values of an enum. Writing any other value fails with MESH_EINVAL.
@@ -130,7 +130,7 @@ template <class Variant, std::size_t... I, class... T> struct variant_codec<Vari
         if (index == sizeof...(T))
             return mesh_cpp_describe_term(why_of(how), MESH_ENOMATCH, ": unknown alternative ", &at_tag, "");
         int error = MESH_OK;
-        ((error = index == I ? read_as(r, out.template emplace<I>(), how) : error), ...);
+        ((error = index == I ? read_listed(r, out.template emplace<I>(), how) : error), ...);
         return error != MESH_OK ? error : read_sequence_end(r, is_list);
     }
 

@@ -8,8 +8,9 @@
 //     std::set, std::unordered_set                    a list without duplicates
 //     std::map, std::unordered_map                    a map; atom keys are read as strings and integers too
 //
-// The additional forms are those in which JSON arrives. Deques, lists and sets are recognized by their members, so that
-// programs which do not use them need not compile their headers.
+// The additional forms are those in which JSON arrives. A message may also have Elixir's: a MapSet for a set, and a
+// keyword list for a map. Deques, lists and sets are recognized by their members, so that programs which do not use
+// them need not compile their headers.
 #ifndef MESH_CPP_CONTAINERS_HPP
 #define MESH_CPP_CONTAINERS_HPP
 
@@ -114,10 +115,30 @@ template <class T>
 struct default_codec<std::shared_ptr<T>, if_pointee<T>> : pointer_codec<std::shared_ptr<T>, std::remove_const_t<T>> {
 };
 
+// Like read_as, for a term that may be in a list. An integer in an Erlang string has no encoding of its own, so a codec
+// that needs one gets a second attempt. The first decides the alternative of a variant if it can.
+template <class T> int read_listed(mesh_reader *r, T &out, reading *how)
+{
+    if constexpr (is_sound<T>) {
+        return read_as(r, out, how);
+    } else {
+        mesh_reader before = *r;
+        const int error = read_as(r, out, how);
+        mesh_term number;
+        if (error != MESH_ENOMATCH || before.chars < 2 || mesh_read_element(&before, &number) != MESH_OK)
+            return error;
+        if (how != nullptr)
+            how->forget();
+        *r = before;
+        mesh_reader alone = mesh_reader_of(number);
+        return read_as(&alone, out, how);
+    }
+}
+
 // Reads the element with this index of a list or tuple.
 template <class T> int read_element(mesh_reader *r, T &out, std::uint32_t index, reading *how)
 {
-    const int error = read_as(r, out, how);
+    const int error = read_listed(r, out, how);
     return error == MESH_OK ? MESH_OK : mesh_cpp_describe(why_of(how), error, "[%u]", index);
 }
 
@@ -200,9 +221,13 @@ template <class Map> struct map_codec {
     {
         std::uint32_t pairs = 0;
         int error = mesh_read_map(r, &pairs);
-        if (error == MESH_OK)
-            out.clear();
-        for (std::uint32_t i = 0; error == MESH_OK && i < pairs; i++) {
+        const bool is_keywords = error == MESH_ENOMATCH && begin_keywords(r, pairs, how);
+        if (error != MESH_OK && !is_keywords)
+            return error;
+        out.clear();
+        for (std::uint32_t i = 0; i < pairs; i++) {
+            if (is_keywords && mesh_cpp_enter_keyword(r, why_of(how)) != MESH_OK)
+                return MESH_ENOMATCH;
             const mesh_reader at_key = *r;
             scratch<key> k;
             scratch<mapped> v;
@@ -212,9 +237,9 @@ template <class Map> struct map_codec {
                 error = mesh_cpp_describe(why_of(how), MESH_ENOMATCH,
                                           ": duplicate key"); // distinct in the term, but not in C++
             if (error != MESH_OK)
-                mesh_cpp_describe_term(why_of(how), error, "[", &at_key, "]");
+                return mesh_cpp_describe_term(why_of(how), error, "[", &at_key, "]");
         }
-        return error;
+        return is_keywords ? end_keywords(r, how) : MESH_OK;
     }
 };
 
@@ -242,9 +267,17 @@ template <class List, class T> struct list_codec {
     }
     static int get(mesh_reader *r, List &out, reading *how = nullptr)
     {
+        constexpr bool is_set = is_detected<key_type_of, List>;
         std::uint32_t count = 0;
-        if (const int error = mesh_read_list(r, &count))
-            return error;
+        mesh_reader members;
+        bool is_map = false; // the elements are its keys
+        if (const int error = mesh_read_list(r, &count)) {
+            is_map = is_set && takes_elixir_values(how) &&
+                     mesh_cpp_read_set(r, !is_from_client(how), &members, &count) == MESH_OK;
+            if (!is_map)
+                return error;
+            r = &members;
+        }
         out.clear();
         if constexpr (is_detected<capacity_of, List>) // no more than the remaining bytes could encode
             out.reserve(std::min<std::size_t>(count, static_cast<std::size_t>(r->end - r->at)));
@@ -252,14 +285,16 @@ template <class List, class T> struct list_codec {
             scratch<T> element;
             if (const int error = read_element(r, element.value, i, how))
                 return error;
-            if constexpr (is_detected<key_type_of, List>)
+            if (is_map)
+                mesh_read_skip(r);
+            if constexpr (is_set)
                 out.insert(out.end(), std::move(element.value));
             else
                 out.push_back(std::move(element.value));
             if (out.size() == i)
                 return mesh_cpp_describe(why_of(how), MESH_ENOMATCH, "[%u]: duplicate element", i);
         }
-        return mesh_read_empty(r);
+        return is_map ? MESH_OK : mesh_read_empty(r);
     }
 };
 

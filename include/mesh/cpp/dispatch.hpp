@@ -53,8 +53,8 @@ template <class T, class... Seen> constexpr bool has_pointer() noexcept
 
 // A message whose name has been read.
 struct invocation {
-    invocation(process &self_, from &call_, term message) noexcept
-        : self(self_), call(call_), r(mesh_reader_of(message))
+    invocation(process &self_, from &call_, term message, source origin = source::message) noexcept
+        : self(self_), call(call_), r(mesh_reader_of(message)), how(origin)
     {
     }
     // Numbers a parameter for the caller. A live client does not pass the first one.
@@ -69,7 +69,7 @@ struct invocation {
     bool is_list = false;
     bool is_public = false; // the caller is a live client: public.hpp
     bool is_trial = false;  // the arguments are only read, and there is no object
-    reading how{source::message};
+    reading how;
 };
 
 struct method {

@@ -5,6 +5,8 @@
 //     any other period                    {90, {1, 60}}, with the period in seconds as a fraction
 //     a time of mesh::clock or system_clock   its duration since 1970
 //
+// In a message, a time may be a DateTime, NaiveDateTime or Date of Elixir, and a duration a Time or Duration.
+//
 // Reading converts between units. It is a mismatch if an integer count would be rounded or overflow. The times of other
 // clocks have no codec, because they mean nothing on another node or after a restart.
 #ifndef MESH_CPP_DURATIONS_HPP
@@ -90,6 +92,27 @@ inline bool read_duration(mesh_reader *r, time_unit wanted, mesh_reader &count, 
     return true;
 }
 
+// Whether the next term may be a struct of Elixir's calendar.
+inline bool may_be_elixir_time(const mesh_reader *r, const reading *how) noexcept
+{
+    return wire::begins(r, wire::map, 1) && takes_elixir_values(how);
+}
+
+// Reads such a struct, as the time since 1970 if is_point is true.
+template <class Duration>
+[[gnu::cold, gnu::noinline]] int read_elixir_time(mesh_reader *r, bool is_point, Duration &out, reading *how) noexcept
+{
+    buffer converted;
+    if (const int error = mesh_cpp_read_time(r, is_point, &converted, why_of(how)))
+        return error;
+    const mesh_reader exact = mesh_reader_of(converted.view());
+    mesh_reader at = exact;
+    return default_codec<Duration>::get(&at, out) == MESH_OK
+               ? MESH_OK
+               : mesh_cpp_describe_term(why_of(how), MESH_ENOMATCH, ": ", &exact,
+                                        " is out of range or would be rounded (truncate it to the unit of the type)");
+}
+
 template <class Rep, class Period>
 struct default_codec<std::chrono::duration<Rep, Period>, std::enable_if_t<is_writable<Rep>>> {
     using duration = std::chrono::duration<Rep, Period>;
@@ -105,6 +128,8 @@ struct default_codec<std::chrono::duration<Rep, Period>, std::enable_if_t<is_wri
     }
     static int get(mesh_reader *r, duration &out, reading *how = nullptr) noexcept
     {
+        if (may_be_elixir_time(r, how))
+            return read_elixir_time(r, false, out, how);
         const mesh_reader before = *r;
         mesh_reader at_count = *r;
         time_unit factor{};
@@ -144,7 +169,11 @@ struct default_codec<
     static int get(mesh_reader *r, time_point &out, reading *how = nullptr)
     {
         Duration since{};
-        const int error = read_as(r, since, how);
+        int error;
+        if constexpr (std::is_base_of_v<default_codec<Duration>, codec<Duration>>)
+            error = may_be_elixir_time(r, how) ? read_elixir_time(r, true, since, how) : read_as(r, since, how);
+        else
+            error = read_as(r, since, how);
         if (error == MESH_OK)
             out = time_point(since);
         return error;

@@ -9,8 +9,9 @@
 // Write the macros of this header in the namespace of the struct or in the global one, before the first use of the
 // codec. For private members, write `friend MESH_FIELDS(…);` inside the class. Tables and logs need not be listed.
 //
-// Reading accepts binary keys too. A missing field keeps its default. An unknown field goes to the struct's mesh::rest
-// if it lists one, and is otherwise a mismatch, except in a reply. A struct may convert older forms of itself with
+// Reading accepts binary keys too, and in a message a keyword list. A missing field keeps its default. An unknown field
+// goes to the struct's mesh::rest if it lists one, and is otherwise a mismatch, except in a reply. A struct may convert
+// older forms of itself with
 //
 //     static void upgrade_fields(mesh::rest &fields);
 //
@@ -81,17 +82,24 @@ struct struct_access {
         return error;
     }
 
-    // Reads a map into an object. Its unknown fields replace *unknown, if that is not null.
+    // Reads a map or a keyword list into an object. Its unknown fields replace *unknown, if that is not null.
+    template <bool IsKeywords = false>
     [[gnu::noinline]] static int get(mesh_reader *r, const mesh_cpp_layout &of, void *object, rest *unknown,
                                      reading *how)
     {
         const mesh_reader map = *r;
         std::uint32_t pairs = 0;
-        if (const int error = wire::read_map(r, &pairs))
-            return error;
+        if constexpr (IsKeywords) {
+            if (!begin_keywords(r, pairs, how))
+                return MESH_ENOMATCH;
+        } else if (const int error = wire::read_map(r, &pairs)) {
+            return error == MESH_ENOMATCH ? get<true>(r, of, object, unknown, how) : error;
+        }
         std::uint64_t seen = 0;
         bool has_others = unknown != nullptr && !unknown->map_.empty();
         for (std::size_t next = 0; pairs > 0; pairs--) {
+            if (IsKeywords && mesh_cpp_enter_keyword(r, why_of(how)) != MESH_OK)
+                return MESH_ENOMATCH;
             const mesh_reader first = *r;
             std::string_view name;
             const std::size_t at = read_name(r, name) ? index_of(of, name, next) : of.count;
@@ -111,13 +119,9 @@ struct struct_access {
             seen |= bit;
             next = at + 1;
         }
-        if (!has_others)
-            return MESH_OK;
-        mesh_cpp_rest kept;
-        const int error = mesh_cpp_keep_fields(&map, &of, is_saved(how), object, &kept);
-        unknown->map_ = kept_term::adopt(kept.unknown);
-        unknown->absent_ = kept_term::adopt(kept.absent);
-        return error;
+        if (IsKeywords && end_keywords(r, how) != MESH_OK)
+            return MESH_ENOMATCH;
+        return has_others ? keep_unknown(map, of, object, *unknown, how) : MESH_OK;
     }
 
     // Like get, after the struct's hook has converted the fields.
@@ -125,8 +129,9 @@ struct struct_access {
                                rest *unknown, reading *how)
     {
         term given;
-        if (mesh_read_type(r) != MESH_TYPE_MAP || mesh_read_term(r, &given) != MESH_OK)
-            return MESH_ENOMATCH;
+        buffer converted;
+        if (const int error = read_as_map(r, converted, given, how))
+            return error;
         rest fields;
         fields.map_ = kept_term(given);
         try {
@@ -161,6 +166,35 @@ struct struct_access {
     }
 
   private:
+    // Sets `map` to a view of the next term, or for a keyword list of its pairs in `converted`.
+    [[gnu::noinline]] static int read_as_map(mesh_reader *r, buffer &converted, term &map, reading *how) noexcept
+    {
+        if (mesh_read_type(r) == MESH_TYPE_MAP)
+            return mesh_read_term(r, &map) == MESH_OK ? MESH_OK : MESH_ENOMATCH;
+        mesh_reader ahead = *r;
+        std::uint32_t pairs = 0;
+        const int error =
+            begin_keywords(&ahead, pairs, how) ? mesh_cpp_read_keywords(r, &converted, why_of(how)) : MESH_ENOMATCH;
+        map = converted.view();
+        return error;
+    }
+
+    // Replaces `unknown` with the unknown fields of the term at r, which has been read into the object.
+    [[gnu::noinline]] static int keep_unknown(mesh_reader r, const mesh_cpp_layout &of, const void *object,
+                                              rest &unknown, reading *how) noexcept
+    {
+        term map;
+        buffer converted;
+        if (const int error = read_as_map(&r, converted, map, how))
+            return error;
+        r = mesh_reader_of(map);
+        mesh_cpp_rest kept;
+        const int error = mesh_cpp_keep_fields(&r, &of, is_saved(how), object, &kept);
+        unknown.map_ = kept_term::adopt(kept.unknown);
+        unknown.absent_ = kept_term::adopt(kept.absent);
+        return error;
+    }
+
     static bool differs(const char *name, term a, term b) noexcept
     {
         const term in_a = field_in(a, name), in_b = field_in(b, name);

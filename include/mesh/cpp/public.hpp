@@ -79,10 +79,7 @@ inline int invoke_public(const method &to, void *object, invocation &in, term wh
     check(mesh_put_term(&given, who));
     for (std::uint32_t i = 0; i < count; i++) {
         term each;
-        std::int64_t number = 0; // inside an Erlang string
-        check(mesh_read_term(&r, &each) == MESH_OK    ? mesh_put_term(&given, each)
-              : mesh_read_int(&r, &number) == MESH_OK ? mesh_put_int(&given, number)
-                                                      : MESH_EBADTERM);
+        check(mesh_read_element(&r, &each) == MESH_OK ? mesh_put_term(&given, each) : MESH_EBADTERM);
     }
     in.r = mesh_reader_of(mesh_term{given.data, given.len, nullptr});
     in.count = count + 1;
@@ -146,7 +143,7 @@ inline bool may_invoke(const public_call &of, audience open_to) noexcept
         at++;
     if (at == all.count)
         return false;
-    invocation in(self, call, without_wrapper(methods[at], of.payload));
+    invocation in(self, call, without_wrapper(methods[at], of.payload), source::client);
     in.is_public = true;
     std::uint32_t count = methods[at].arity;
     try {

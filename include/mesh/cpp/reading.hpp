@@ -43,6 +43,8 @@ enum class source {
     reply,   // an unknown field is skipped, so that a newer version may return more
     saved,   // an unknown field is a mismatch, and so is a float that would be rounded
     final,   // the same, for a state that may be saved again just as it was read
+    client,  // a message that may come from JSON, whose [] is no keyword list and whose objects are no sets
+    probe,   // a message without the values of Elixir, for rest::holds
 };
 
 class reading
@@ -85,6 +87,38 @@ class reading
 inline bool is_saved(const reading *how) noexcept
 {
     return how != nullptr && (how->from() == source::saved || how->from() == source::final);
+}
+
+// Whether keyword lists, sets and times are read in the forms of Elixir. Saved data is read only as Mesh writes it, so
+// that an empty list of one version is no struct in the next.
+inline bool takes_elixir_values(const reading *how) noexcept
+{
+    return how == nullptr || (!is_saved(how) && how->from() != source::probe);
+}
+
+inline bool is_from_client(const reading *how) noexcept
+{
+    return how != nullptr && how->from() == source::client;
+}
+
+// Reads the header of a keyword list. Call mesh_cpp_enter_keyword before each pair, and end_keywords after the last.
+[[gnu::cold]] inline bool begin_keywords(mesh_reader *r, std::uint32_t &pairs, const reading *how) noexcept
+{
+    mesh_reader ahead = *r;
+    if (!takes_elixir_values(how) || mesh_read_list(&ahead, &pairs) != MESH_OK)
+        return false;
+    mesh_reader first = ahead;
+    if (pairs > 0 ? mesh_cpp_enter_keyword(&first, nullptr) != MESH_OK : is_from_client(how))
+        return false;
+    *r = ahead;
+    return true;
+}
+
+inline int end_keywords(mesh_reader *r, reading *how) noexcept
+{
+    return mesh_read_empty(r) == MESH_OK
+               ? MESH_OK
+               : mesh_cpp_describe(why_of(how), MESH_ENOMATCH, ": the keyword list is improper");
 }
 
 // Reads an integer that a double holds exactly. JSON does not distinguish 3 from 3.0.

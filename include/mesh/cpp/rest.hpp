@@ -88,7 +88,9 @@ class rest
     template <class T> bool holds(std::string_view name) const
     {
         T ignored{};
-        return has(name) && detail::field_in(view(), name).read(ignored) == MESH_OK;
+        mesh_reader r = mesh_reader_of(detail::field_in(view(), name));
+        detail::reading how(detail::source::probe);
+        return r.at != r.end && detail::read_as(&r, ignored, &how) == MESH_OK && r.at == r.end;
     }
 
     // Removes a field, and returns its value if it existed. Throws mesh::unreadable if that is not a T.

@@ -16,6 +16,7 @@
 #include "actor/runtime/scheduler/coroutine.h"
 #include "base/containers/stack.h"
 #include "base/json/status_mark.h"
+#include "base/term/elixir_values.h"
 #include "base/term/fields.h"
 #include "base/term/local_buf.h"
 #include "base/term/nil.h"
@@ -49,11 +50,8 @@ int mesh_cpp_describe_term(mesh_reason *why, int error, const char *before, cons
     char text[CPP_EXCERPT_BYTES] = "nothing";
     mesh_reader r = *at;
     mesh_term found;
-    int64_t number;
-    if (mesh_read_term(&r, &found) == MESH_OK)
+    if (mesh_read_element(&r, &found) == MESH_OK)
         mesh_inspect_text(found, text, sizeof text);
-    else if (mesh_read_int(&r, &number) == MESH_OK) /* inside an Erlang string */
-        (void)snprintf(text, sizeof text, "%d", (int)number);
     return mesh_cpp_describe(why, error, "%s%s%s", before, text, after);
 }
 
@@ -248,6 +246,44 @@ int mesh_cpp_put_fields(mesh_buf *buf, const mesh_cpp_layout *of, const void *ob
         cpp_map_copy(&map, &pair);
     }
     return cpp_map_end(&map);
+}
+
+/* ---- Values of Elixir ---- */
+
+static int cpp_describe_problem(mesh_reason *why, int error, const mesh_reason *problem)
+{
+    return problem->text[0] != '\0' ? mesh_cpp_describe(why, error, ": %s", problem->text) : error;
+}
+
+int mesh_cpp_enter_keyword(mesh_reader *r, mesh_reason *why)
+{
+    mesh_reason problem;
+    const int rc = elixir_values_enter_keyword(r, &problem);
+    return rc ? cpp_describe_problem(why, rc, &problem) : rc;
+}
+
+int mesh_cpp_read_keywords(mesh_reader *r, mesh_buf *out, mesh_reason *why)
+{
+    mesh_reason problem = {""};
+    return cpp_describe_problem(why, elixir_values_read_keywords(r, out, &problem), &problem);
+}
+
+int mesh_cpp_read_set(mesh_reader *r, bool takes_bare, mesh_reader *members, uint32_t *count)
+{
+    return elixir_values_read_set(r, takes_bare, members, count);
+}
+
+int mesh_cpp_read_time(mesh_reader *r, bool is_point, mesh_buf *out, mesh_reason *why)
+{
+    const int64_t second_us = 1000000;
+    mesh_reason problem = {""};
+    int64_t time_us;
+    const int rc = elixir_values_read_time(r, is_point, &time_us, &problem);
+    if (rc != MESH_OK)
+        return cpp_describe_problem(why, rc, &problem);
+    /* A double holds the seconds of any date exactly, but not its microseconds. */
+    return time_us % second_us == 0 ? mesh_build(out, "{~i, :second}", time_us / second_us)
+                                    : mesh_build(out, "{~i, :microsecond}", time_us);
 }
 
 /* ---- Handlers ---- */

@@ -2,7 +2,8 @@
 # shellcheck disable=SC1091,SC2154 # lib.sh, which sets program and dir
 # Tests calls from Elixir to typed modules, with a key, a timeout and a trace, and with payloads that nest too deeply.
 # Exits with 77 if Elixir is not installed.
-#   cli_elixir_typed_test.sh MESH SHELF CHECKOUT    SHELF: shelf.c; CHECKOUT: the C++ modules of examples/checkout
+#   cli_elixir_typed_test.sh MESH SHELF CHECKOUT MIRROR BAG
+# SHELF: shelf.c; CHECKOUT: the C++ modules of examples/checkout; MIRROR: mirror.cpp; BAG: bag.cpp
 . "$(dirname "$0")/../../support/lib.sh"
 command -v elixir >/dev/null || skip "there is no elixir"
 
@@ -13,13 +14,15 @@ export ERL_EPMD_PORT ERL_EPMD_ADDRESS MESH_COOKIE
 "$program" epmd >"$dir/epmd.log" 2>&1 &
 await test -s "$dir/epmd.log"
 
-"$program" run --name c@127.0.0.1 --module "$2" --module "$3" --store "$dir/shop.db" --capability shop \
-    >"$dir/c.out" 2>"$dir/c.err" &
+"$program" run --name c@127.0.0.1 --module "$2" --module "$3" --module "$4" --module "$5" \
+    --store "$dir/shop.db" --capability shop >"$dir/c.out" 2>"$dir/c.err" &
 await grep -q 'is ready' "$dir/c.out"
 
 # A node without the capability, which forwards requests.
 "$program" run --name d@127.0.0.1 --connect c@127.0.0.1 --wait-for 1 >"$dir/d.out" 2>"$dir/d.err" &
 await grep -q 'is ready' "$dir/d.out"
+
+run 0 "$program" call shop Mirror keyed '{:add, %{qty: 2, price: 1.5, sku: "tea"}}' --key order --node c@127.0.0.1
 
 run 0 elixir --name e@127.0.0.1 --cookie secret --erl '-start_epmd false -kernel inet_dist_use_interface {127,0,0,1}' \
     "$(dirname "$0")/elixir/typed.exs"

@@ -45,6 +45,7 @@ mesh_test(unit api_watchdog api/watchdog_test.c)
 
 mesh_test(unit cpp_clients api/cpp/clients_test.cpp DETERMINISTIC COSTLY)
 mesh_test(unit cpp_depth api/cpp/depth_test.cpp NOT_UNDER thread)
+mesh_test(unit cpp_elixir api/cpp/elixir_test.cpp DETERMINISTIC COSTLY)
 mesh_test(unit cpp_exceptions api/cpp/exceptions_test.cpp SLOW_IN tsan)
 mesh_test(unit cpp_kit api/cpp/kit_test.cpp DETERMINISTIC COSTLY)
 mesh_test(unit cpp_module api/cpp/module_test.cpp SLOW_IN tsan)

@@ -12,9 +12,13 @@ defmodule Typed do
   def main do
     structs()
     methods()
+    keywords()
+    collections()
+    times()
 
     for node <- [@c, @d] do
       key(node)
+      repeated_key(node)
       timeout(node)
       trace(node)
       depth(node)
@@ -43,6 +47,60 @@ defmodule Typed do
     :open = mesh_call(@d, Cart, :status)
     {:error, {:unknown_method, :steal}} = mesh_call(@c, Stock, :steal)
     {:error, {:bad_argument, :take, _text}} = mesh_call(@c, Stock, {:take, "two"})
+  end
+
+  @spec keywords() :: term
+  defp keywords do
+    1 = mesh_call(@c, Mirror, {:add, sku: "tea", qty: 2})
+    2 = mesh_call(@d, Mirror, {:add, []})
+    [%{sku: "tea", qty: 2}, %{sku: "", qty: 1}] = mesh_call(@c, Mirror, :list)
+    %{"home" => {1, 2}} = echo(places: [home: [1, 2]])
+    {:error, {:bad_argument, :add, "argument 1.qty: duplicate field"}} = mesh_call(@c, Mirror, {:add, qty: 1, qty: 2})
+    {:error, "field kind: unknown enum value :toy"} = mesh_call(@c, Shelf, {:add, sku: "tea", kind: :toy})
+  end
+
+  @spec collections() :: term
+  defp collections do
+    for labels <- [[], ["a"], Enum.sort(Enum.map(1..100, &"#{&1}"))] do
+      ^labels = echo(unique: MapSet.new(labels))
+      ^labels = echo(unique: :sets.from_list(labels, version: 2))
+    end
+
+    [3, 2, 1] = mesh_call(@c, Bag, {:reverse, [1, 2, 3]})
+  end
+
+  @spec times() :: term
+  defp times do
+    now = DateTime.utc_now()
+    summer = %{now | time_zone: "Europe/Berlin", zone_abbr: "CEST", utc_offset: 3600, std_offset: 3600}
+
+    for time <- [now, summer, ~U[1900-03-01 00:00:00.5Z]] do
+      expected = {DateTime.to_unix(time, :nanosecond), :nanosecond}
+      ^expected = echo(when: time)
+    end
+
+    for days <- -100_000..100_000//997 do
+      expected = {days * 86_400_000_000_000, :nanosecond}
+      ^expected = echo(when: Date.add(~D[1970-01-01], days))
+    end
+
+    {61_000_000_000, :nanosecond} = echo(when: ~N[1970-01-01 00:01:01])
+    {3_723_000_004, :microsecond} = echo(fine: ~T[01:02:03.000004])
+    if Code.ensure_loaded?(Duration), do: [{90, :minute}] = echo(waits: [struct!(Duration, hour: 2, minute: -30)])
+    {:error, {:bad_argument, :echo, "argument 1.fine: expected duration, got a DateTime"}} = echo(fine: now)
+  end
+
+  # Returns one field of a struct in C++, as it has been read and written.
+  @spec echo(keyword) :: term
+  defp echo([{name, _value}] = fields) do
+    with %{^name => value} <- mesh_call(@c, Mirror, {:echo, fields}), do: value
+  end
+
+  # The test's script has used this key, with the map in another order.
+  @spec repeated_key(node) :: term
+  defp repeated_key(node) do
+    request = {:call, :shop, Mirror, "keyed", {:add, %{sku: "tea", qty: 2, price: 1.5}}, nil, key: "order"}
+    {:ok, _pid, 1} = GenServer.call({:mesh, node}, request, :infinity)
   end
 
   @spec key(node) :: term
