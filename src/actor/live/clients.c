@@ -1,6 +1,9 @@
 /* A node's part in live clients, and the terms that both sides share: see clients.h. */
 #include "actor/live/clients.h"
 
+#include <string.h>
+
+#include "actor/durable/keys/keys.h"
 #include "actor/live/endpoint.h"
 #include "actor/live/join_data.h"
 #include "actor/live/presence.h"
@@ -8,8 +11,10 @@
 #include "actor/live/turns.h"
 #include "actor/runtime/actor.h"
 #include "actor/runtime/runtime.h"
+#include "base/term/local_buf.h"
 #include "base/term/nil.h"
 #include "base/util/bytes.h"
+#include "base/util/utf8.h"
 
 enum { CLIENTS_WRAPPING = 8 }; /* the levels and elements that a message adds to a term */
 
@@ -73,6 +78,49 @@ int clients_put_client(mesh_buf *out, uint64_t id, const mesh_identity *who)
     if (who->subject.len == 0)
         return mesh_build(out, "%{id: ~u, subject: nil, claims: ~t}", id, claims);
     return mesh_build(out, "%{id: ~u, subject: ~b, claims: ~t}", id, who->subject, claims);
+}
+
+/* The two prefixes are reserved by Phoenix's protocol and clients. */
+bool clients_is_event_name(mesh_bytes name)
+{
+    size_t characters;
+    return name.data != NULL && name.len > 0 && name.len <= MESH_EVENT_MAX &&
+           utf8_count(name.data, name.len, &characters) && !bytes_have_prefix(name, "phx_") &&
+           !bytes_have_prefix(name, "chan_reply_");
+}
+
+/* A stored public key is a NUL, the subject's length, the subject and the key. No HTTP header can have that form, and
+ * no two subjects share one. */
+static int clients_add_key(mesh_request request, mesh_bytes subject, mesh_bytes key, struct keys_request *made)
+{
+    uint8_t scoped[MESH_KEY_MAX] = {0, (uint8_t)subject.len};
+    if (subject.len == 0 || key.len > MESH_PUBLIC_KEY_MAX || subject.len > MESH_PUBLIC_KEY_MAX - key.len)
+        return MESH_EINVAL;
+    key = keys_bare(key);
+    memcpy(scoped + 2, subject.data, subject.len);
+    memcpy(scoped + 2 + subject.len, key.data, key.len);
+    return keys_make_request(&request, (mesh_bytes){scoped, 2 + subject.len + key.len}, made);
+}
+
+int clients_make_request(const struct runtime *rt, const mesh_request *to, const mesh_identity *who, mesh_bytes name,
+                         mesh_bytes key, struct keys_request *made)
+{
+    LOCAL_BUF(client);
+    LOCAL_BUF(unkeyed);
+    mesh_buf *body = key.len > 0 ? &unkeyed : &made->body;
+    mesh_buf_init(&made->body);
+    int rc = clients_put_client(&client, 0, who);
+    if (rc == MESH_OK)
+        rc = mesh_build(body, "{:request, ~t, ~b, ~t}", mesh_buf_term(&client), name, term_or_nil(to->payload));
+    made->request = *to;
+    made->request.payload = mesh_buf_term(body);
+    made->request.reserved = 0;
+    if (rc == MESH_OK)
+        rc = clients_check_size(rt, made->request.payload);
+    if (rc == MESH_OK && key.len > 0)
+        rc = clients_add_key(made->request, who->subject, key, made);
+    made->request.reserved |= MESSAGE_FROM_CLIENT;
+    return rc;
 }
 
 int clients_read_client(mesh_term term, mesh_client *client)

@@ -35,6 +35,7 @@
 #define ENDPOINT_MODULE "mesh_endpoint"
 
 struct class;
+struct keys_request;
 struct runtime;
 struct worker;
 
@@ -81,6 +82,15 @@ void clients_on_dropped(struct runtime *rt, struct worker *w, uint64_t number, m
 
 /* Appends the `client` of a message. who is validated. Errors: MESH_ENOMEM, MESH_ETOOBIG. */
 int clients_put_client(mesh_buf *out, uint64_t id, const mesh_identity *who);
+
+/* Whether an event or a request may have this name. */
+bool clients_is_event_name(mesh_bytes name);
+
+/* Builds a public request from validated arguments; to->payload is its payload, and `key` may be empty. The caller
+ * frees made->body, even after an error. Errors: MESH_ENOMEM, MESH_ETOOBIG, MESH_EINVAL (the key has no subject, or
+ * both together are over MESH_PUBLIC_KEY_MAX bytes). */
+int clients_make_request(const struct runtime *rt, const mesh_request *to, const mesh_identity *who, mesh_bytes name,
+                         mesh_bytes key, struct keys_request *made);
 
 /* Implements mesh_client_read. */
 int clients_read_client(mesh_term term, mesh_client *client);

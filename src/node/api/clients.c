@@ -2,8 +2,6 @@
 #include <mesh/clients.h>
 #include <mesh/endpoint.h>
 
-#include <string.h>
-
 #include "actor/durable/keys/keys.h"
 #include "actor/live/audience.h"
 #include "actor/live/clients.h"
@@ -12,22 +10,13 @@
 #include "actor/runtime/call/call_async.h"
 #include "actor/runtime/reload/reload.h"
 #include "actor/runtime/scheduler/coroutine.h"
-#include "base/term/local_buf.h"
 #include "base/term/nil.h"
-#include "base/util/bytes.h"
-#include "base/util/utf8.h"
 #include "node/api/check.h"
 #include "node/core/node.h"
 
-/* The two prefixes are reserved by Phoenix's protocol and clients. */
 static int api_clients_check_event(struct runtime *rt, const char *function, mesh_bytes name, mesh_term payload)
 {
-    size_t characters;
-    if (name.data == NULL || name.len == 0 || name.len > MESH_EVENT_MAX ||
-        !utf8_count(name.data, name.len, &characters) || bytes_have_prefix(name, "phx_") ||
-        bytes_have_prefix(name, "chan_reply_"))
-        return MESH_EBADNAME;
-    return check_term_argument(rt, function, "payload", payload);
+    return clients_is_event_name(name) ? check_term_argument(rt, function, "payload", payload) : MESH_EBADNAME;
 }
 
 /* Checks an event that a process sends. */
@@ -184,27 +173,6 @@ int mesh_endpoint_push(mesh_join *join, mesh_bytes name, mesh_term payload, uint
     return rc == MESH_OK ? endpoint_push(join, name, term_or_nil(payload), timeout_ms, done, context) : rc;
 }
 
-/* Sends a request whose payload is complete. A stored public key is a NUL, the subject's length, the subject and the
- * key. No HTTP header can have that form, and no two subjects share one. */
-static int api_clients_send_request(struct runtime *rt, mesh_request *request, mesh_bytes subject, mesh_bytes key,
-                                    mesh_done_fn done, void *context)
-{
-    uint8_t scoped[MESH_KEY_MAX] = {0, (uint8_t)subject.len};
-    struct keys_request once;
-    request->reserved = MESSAGE_FROM_CLIENT;
-    if (key.len == 0)
-        return call_async(rt, request, done, context);
-    key = keys_bare(key);
-    memcpy(scoped + 2, subject.data, subject.len);
-    memcpy(scoped + 2 + subject.len, key.data, key.len);
-    int rc = keys_make_request(request, (mesh_bytes){scoped, 2 + subject.len + key.len}, &once);
-    once.request.reserved |= MESSAGE_FROM_CLIENT;
-    if (rc == MESH_OK)
-        rc = call_async(rt, &once.request, done, context);
-    mesh_buf_fini(&once.body);
-    return rc;
-}
-
 int mesh_public_request(mesh_node *node, const mesh_request *to, const mesh_identity *who, mesh_bytes name,
                         mesh_bytes key, mesh_done_fn done, void *context)
 {
@@ -212,20 +180,13 @@ int mesh_public_request(mesh_node *node, const mesh_request *to, const mesh_iden
     rc = rc == MESH_OK ? api_clients_check_event(&node->runtime, "mesh_public_request", name, (mesh_term){0}) : rc;
     if (rc != MESH_OK)
         return rc;
-    if (done == NULL || (key.len > 0 && (key.data == NULL || who->subject.len == 0 || key.len > MESH_PUBLIC_KEY_MAX ||
-                                         who->subject.len > MESH_PUBLIC_KEY_MAX - key.len)))
+    if (done == NULL || (key.len > 0 && key.data == NULL))
         return MESH_EINVAL;
-    mesh_request request = *to;
-    LOCAL_BUF(client);
-    LOCAL_BUF(body);
-    rc = clients_put_client(&client, 0, who);
+    struct keys_request made;
+    rc = clients_make_request(&node->runtime, to, who, name, key, &made);
     if (rc == MESH_OK)
-        rc = mesh_build(&body, "{:request, ~t, ~b, ~t}", mesh_buf_term(&client), name, term_or_nil(to->payload));
-    request.payload = mesh_buf_term(&body);
-    if (rc == MESH_OK)
-        rc = clients_check_size(&node->runtime, request.payload);
-    if (rc == MESH_OK)
-        rc = api_clients_send_request(&node->runtime, &request, who->subject, key, done, context);
+        rc = call_async(&node->runtime, &made.request, done, context);
+    mesh_buf_fini(&made.body);
     return rc == MESH_EMOVED ? MESH_ENOCAPABILITY : rc;
 }
 
