@@ -1,4 +1,5 @@
 mesh_sources(
+    named_request.c
     ref_tag.c
     remote.c
     remote_client.c

@@ -4,7 +4,7 @@
  * OTP, a failed call to a process gets no reply: the caller's monitor reports the exit. The name `mesh` replies to
  * every call, and to sys requests with an error:
  *
- *      {call, …}             {ok, Pid, Reply} | {error, Reason}; see struct named_request
+ *      {call, …}             {ok, Pid, Reply} | {error, Reason}; see named_request.h
  *      {cast, …}             sent as a cast; no reply
  *      {find, Query}         {ok, Page} | {error, Reason}
  *      {find_here, Query}    the same from a C node; it is not forwarded. Also named find_by_value */
@@ -23,115 +23,12 @@
 #include "actor/runtime/routing/route_pid.h"
 #include "actor/runtime/scheduler/worker.h"
 #include "base/term/local_buf.h"
-#include "base/term/text/name.h"
+#include "base/term/nil.h"
 #include "base/util/bytes.h"
 #include "base/util/half_quota.h"
 #include "base/util/log/limits.h"
+#include "net/remote/named_request.h"
 #include "net/remote/remote_state.h"
-
-/* ---- Parsing ---- */
-
-/* The requests that BEAM nodes send to the registered name `mesh`:
- *
- *      {Op, Capability, Module, Id, Payload [, InitArg [, Options]]}
- *
- * Op is `call` or `cast`. Options is a keyword list or a map:
- *
- *      key            a call's idempotency key: a binary
- *      timeout        of a call: milliseconds, or `infinity`
- *      traceparent    the text of a W3C traceparent header; a malformed one is ignored, as that standard requires
- *
- * An option with the value nil is absent. */
-
-/* A parsed request. Its terms and bytes are views of the input, and it must not be moved. */
-struct named_request {
-    char module[MESH_NAME_SIZE], capability[MESH_NAME_SIZE];
-    mesh_request request;
-    mesh_bytes key;          /* data is NULL without one */
-    const mesh_trace *trace; /* NULL, or trace_space */
-    mesh_trace trace_space;
-    mesh_term bad_option; /* after MESH_EINVAL: the name of the unknown or invalid option */
-};
-
-static int remote_server_copy_name(mesh_bytes name, char text[MESH_NAME_SIZE])
-{
-    if (name.len == 0 || name.len >= MESH_NAME_SIZE || memchr(name.data, '\0', name.len) != NULL)
-        return MESH_EBADNAME;
-    bytes_to_text(text, name);
-    return MESH_OK;
-}
-
-static bool remote_server_set_timeout(mesh_term value, uint32_t *timeout_ms)
-{
-    uint64_t ms = MESH_NEVER;
-    if (mesh_match(value, ":infinity") != MESH_OK && mesh_match(value, "~u", &ms) != MESH_OK)
-        return false;
-    *timeout_ms = ms == 0 ? 1 : ms < MESH_NEVER ? (uint32_t)ms : MESH_NEVER; /* 0 would select the default */
-    return true;
-}
-
-/* Returns false if the option is unknown or invalid. */
-static bool remote_server_set_option(struct named_request *parsed, bool is_call, mesh_term name, mesh_term value)
-{
-    const bool is_nil = mesh_match(value, "nil") == MESH_OK;
-    mesh_bytes text;
-    if (is_call && mesh_match(name, ":key") == MESH_OK)
-        return is_nil || (mesh_match(value, "~b", &parsed->key) == MESH_OK && parsed->key.len - 1 < MESH_KEY_MAX);
-    if (is_call && mesh_match(name, ":timeout") == MESH_OK)
-        return is_nil || remote_server_set_timeout(value, &parsed->request.timeout_ms);
-    if (mesh_match(name, ":traceparent") != MESH_OK)
-        return false;
-    if (mesh_match(value, "~b", &text) != MESH_OK)
-        return is_nil;
-    if (mesh_trace_parse(text, &parsed->trace_space) == MESH_OK)
-        parsed->trace = &parsed->trace_space;
-    return true;
-}
-
-static int remote_server_read_options(struct named_request *parsed, bool is_call, mesh_reader *r)
-{
-    uint32_t count, arity;
-    const bool is_map = mesh_read_map(r, &count) == MESH_OK;
-    if (!is_map && mesh_read_list(r, &count) != MESH_OK)
-        return MESH_ENOMATCH;
-    for (uint32_t i = 0; i < count; i++) {
-        mesh_term value;
-        if ((!is_map && (mesh_read_tuple(r, &arity) != MESH_OK || arity != 2)) ||
-            mesh_read_term(r, &parsed->bad_option) != MESH_OK || mesh_read_term(r, &value) != MESH_OK)
-            return MESH_ENOMATCH;
-        if (!remote_server_set_option(parsed, is_call, parsed->bad_option, value))
-            return MESH_EINVAL;
-    }
-    parsed->bad_option = (mesh_term){0};
-    return is_map || mesh_read_empty(r) == MESH_OK ? MESH_OK : MESH_ENOMATCH;
-}
-
-/* Errors: MESH_ENOMATCH (the request is malformed), MESH_EBADID, MESH_EBADNAME, MESH_EINVAL. */
-static int remote_server_parse(mesh_term term, bool is_call, struct named_request *parsed)
-{
-    mesh_reader r = mesh_reader_of(term);
-    mesh_request *request = &parsed->request;
-    mesh_bytes capability, module;
-    uint32_t arity;
-    *request = (mesh_request){.module = parsed->module, .capability = parsed->capability};
-    parsed->key = (mesh_bytes){NULL, 0};
-    parsed->trace = NULL;
-    parsed->bad_option = (mesh_term){0};
-    if (mesh_read_tuple(&r, &arity) != MESH_OK || arity < 5 || arity > 7 ||
-        mesh_read_atom_named(&r, is_call ? "call" : "cast") != MESH_OK || mesh_read_atom(&r, &capability) != MESH_OK ||
-        mesh_read_atom(&r, &module) != MESH_OK || mesh_read_binary(&r, &request->id) != MESH_OK ||
-        mesh_read_term(&r, &request->payload) != MESH_OK ||
-        (arity > 5 && mesh_read_term(&r, &request->init_arg) != MESH_OK))
-        return MESH_ENOMATCH;
-    if (request->id.len == 0 || request->id.len > MESH_ID_MAX)
-        return MESH_EBADID;
-    int rc = remote_server_copy_name(capability, parsed->capability);
-    if (rc == MESH_OK)
-        rc = remote_server_copy_name(name_without_elixir(module), parsed->module);
-    return rc == MESH_OK && arity == 7 ? remote_server_read_options(parsed, is_call, &r) : rc;
-}
-
-/* ---- Serving ---- */
 
 /* An incoming call in flight. */
 struct incoming_call {
@@ -333,32 +230,27 @@ static int remote_put_error(mesh_buf *out, int error, mesh_term reason)
     return mesh_build(out, "{:error, ~a}", atom);
 }
 
-static void remote_on_mesh_reply(void *context, int error, const mesh_result *result)
+static void remote_answer(struct incoming_call *a, int built, const mesh_buf *value)
 {
-    struct incoming_call *a = context;
     const struct service_call call = remote_service_call_of(a);
-    LOCAL_BUF(value);
-    int built = error == MESH_OK ? mesh_build(&value, "{:ok, ~p, ~t}", &result->pid, result->value)
-                                 : remote_put_error(&value, error, result->value);
-    remote_server_reply(a->remote, PIDS_MESH, &call, built, &value);
+    remote_server_reply(a->remote, PIDS_MESH, &call, built, value);
     remote_free_incoming(a);
 }
 
-static int remote_authorize(const struct remote *f, mesh_bytes peer, const struct named_request *parsed)
+static void remote_on_mesh_reply(void *context, int error, const mesh_result *result)
 {
-    const bool may = f->ops.may_call == NULL || f->ops.may_call(f->context, peer, mesh_str(parsed->capability));
-    return may ? MESH_OK : MESH_EDENIED;
+    LOCAL_BUF(value);
+    int built = error == MESH_OK ? mesh_build(&value, "{:ok, ~p, ~t}", &result->pid, result->value)
+                                 : remote_put_error(&value, error, result->value);
+    remote_answer(context, built, &value);
 }
 
 static void remote_on_found(void *context, int error, const mesh_result *result)
 {
-    struct incoming_call *a = context;
-    const struct service_call call = remote_service_call_of(a);
     LOCAL_BUF(value);
     const int built = error == MESH_OK ? mesh_build(&value, "{:ok, ~t}", result->value)
                                        : remote_put_error(&value, error, (mesh_term){0});
-    remote_server_reply(a->remote, PIDS_MESH, &call, built, &value);
-    remote_free_incoming(a);
+    remote_answer(context, built, &value);
 }
 
 /* Returns MESH_ENOMATCH unless the request is a query by tag. The decoder of queries rejects a second capability. */
@@ -384,9 +276,30 @@ static int remote_find(struct remote *f, mesh_bytes peer, const struct service_c
     return rc;
 }
 
+/* Calls a method on behalf of a client, as a gateway does for a public request. */
+static int remote_call_as_client(struct remote *f, struct worker *w, const struct named_request *parsed,
+                                 struct incoming_call *a)
+{
+    mesh_request to = parsed->request;
+    mesh_bytes name;
+    struct keys_request made;
+    LOCAL_BUF(argument);
+    int rc = named_request_split_method(to.payload, &name, &argument);
+    if (rc != MESH_OK)
+        return rc;
+    to.payload = mesh_buf_term(&argument);
+    rc = clients_make_request(f->runtime, &to, &parsed->who, name, parsed->key, &made);
+    if (rc == MESH_OK)
+        rc = call_async_on(f->runtime, w, &made.request, parsed->trace, remote_on_mesh_reply, a);
+    mesh_buf_fini(&made.body);
+    return rc;
+}
+
 static int remote_begin_call(struct remote *f, struct worker *w, const struct named_request *parsed,
                              struct incoming_call *a)
 {
+    if (named_request_has_client(parsed))
+        return remote_call_as_client(f, w, parsed, a);
     if (parsed->key.data == NULL)
         return call_async_on(f->runtime, w, &parsed->request, parsed->trace, remote_on_mesh_reply, a);
     struct keys_request keyed;
@@ -397,54 +310,78 @@ static int remote_begin_call(struct remote *f, struct worker *w, const struct na
     return rc;
 }
 
+/* Checks a parsed request. */
+static int remote_admit(struct remote *f, mesh_bytes peer, const struct named_request *parsed)
+{
+    if (f->ops.may_call != NULL && !f->ops.may_call(f->context, peer, mesh_str(parsed->capability)))
+        return MESH_EDENIED;
+    return MESH_OK;
+}
+
+/* Starts a call. After MESH_OK, its reply follows. */
+static int remote_begin_request(struct remote *f, struct worker *w, mesh_bytes peer, const struct service_call *call,
+                                const struct named_request *parsed)
+{
+    int rc = remote_admit(f, peer, parsed);
+    if (rc != MESH_OK)
+        return rc;
+    const bool durable = runtime_is_durable(f->runtime, parsed->module, parsed->capability);
+    struct incoming_call *a = remote_create_incoming(f, PIDS_MESH, durable, call);
+    if (a == NULL)
+        return MESH_EBUSY;
+    rc = remote_begin_call(f, w, parsed, a);
+    if (rc != MESH_OK)
+        remote_free_incoming(a);
+    return rc;
+}
+
 static void remote_call_mesh(struct remote *f, struct worker *w, mesh_bytes peer, const struct service_call *call)
 {
     struct named_request parsed;
-    struct incoming_call *a = NULL;
-    int rc = remote_server_parse(call->request, true, &parsed);
-    if (rc == MESH_OK)
-        rc = remote_authorize(f, peer, &parsed);
-    if (rc == MESH_OK) {
-        a = remote_create_incoming(f, PIDS_MESH, runtime_is_durable(f->runtime, parsed.module, parsed.capability),
-                                   call);
-        rc = a != NULL ? remote_begin_call(f, w, &parsed, a) : MESH_EBUSY;
-    } else if (rc == MESH_ENOMATCH) {
+    LOCAL_BUF(value);
+    int rc = named_request_parse(call->request, &parsed);
+    if (rc == MESH_ENOMATCH)
         rc = remote_find(f, peer, call);
-    }
+    else if (parsed.op == NAMED_CAST)
+        rc = MESH_ENOMATCH;
+    else if (rc == MESH_OK)
+        rc = remote_begin_request(f, w, peer, call, &parsed);
     if (rc == MESH_OK)
         return;
-    if (a != NULL)
-        remote_free_incoming(a);
-    LOCAL_BUF(value);
-    const int built = rc == MESH_EINVAL && parsed.bad_option.len > 0
-                          ? mesh_build(&value, "{:error, {:bad_option, ~t}}", parsed.bad_option)
-                          : remote_put_error(&value, rc, (mesh_term){0});
+    int built;
+    if (rc == MESH_EINVAL && parsed.bad_option.len > 0)
+        built = mesh_build(&value, "{:error, {:bad_option, ~t}}", parsed.bad_option);
+    else
+        built = remote_put_error(&value, rc, (mesh_term){0});
     remote_server_reply(f, PIDS_MESH, call, built, &value);
+}
+
+static void remote_cast_mesh(struct remote *f, struct worker *w, mesh_bytes peer, mesh_term message)
+{
+    struct named_request parsed;
+    mesh_term request = term_nil();
+    (void)mesh_match(message, "{:\"$gen_cast\", ~t}", &request);
+    int rc = named_request_parse(request, &parsed);
+    if (parsed.op != NAMED_CAST)
+        rc = MESH_ENOMATCH;
+    if (rc == MESH_OK)
+        rc = remote_admit(f, peer, &parsed);
+    if (rc == MESH_OK)
+        rc = call_cast_traced(f->runtime, w, &parsed.request, parsed.trace);
+    if (rc != MESH_OK)
+        count_dropped(f);
 }
 
 void remote_serve_mesh(struct remote *f, struct worker *w, mesh_bytes peer, mesh_term message)
 {
     struct service_call call;
-    struct named_request parsed;
-    mesh_term request;
-    int rc;
     if (service_is_call(message, &call)) {
         remote_call_mesh(f, w, peer, &call);
-        return;
-    }
-    if (service_is_system(message, &call)) {
+    } else if (service_is_system(message, &call)) {
         LOCAL_BUF(value);
-        rc = mesh_build(&value, "{:error, {:unknown_system_msg, ~t}}", call.request);
-        remote_server_reply(f, PIDS_MESH, &call, rc, &value);
-        return;
+        const int built = mesh_build(&value, "{:error, {:unknown_system_msg, ~t}}", call.request);
+        remote_server_reply(f, PIDS_MESH, &call, built, &value);
+    } else {
+        remote_cast_mesh(f, w, peer, message);
     }
-    rc = mesh_match(message, "{:\"$gen_cast\", ~t}", &request);
-    if (rc == MESH_OK)
-        rc = remote_server_parse(request, false, &parsed);
-    if (rc == MESH_OK)
-        rc = remote_authorize(f, peer, &parsed);
-    if (rc == MESH_OK)
-        rc = call_cast_traced(f->runtime, w, &parsed.request, parsed.trace);
-    if (rc != MESH_OK)
-        count_dropped(f);
 }

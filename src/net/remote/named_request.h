@@ -1,0 +1,46 @@
+/* Parsing of the requests that BEAM nodes send to the registered name `mesh`:
+ *
+ *      {call | cast, Capability, Module, Id, Payload [, InitArg [, Options]]}
+ *
+ * Options is a keyword list or a map. An option with the value nil is absent.
+ *
+ *      key            call               an idempotency key: a binary
+ *      timeout        call               milliseconds, or `infinity`
+ *      traceparent    call, cast         a W3C traceparent header; a malformed one is ignored, as the standard requires
+ *      as, claims     call               the client's subject, in UTF-8; a map
+ *
+ * The functions are pure. */
+#ifndef NET_REMOTE_NAMED_REQUEST_H
+#define NET_REMOTE_NAMED_REQUEST_H
+
+#include <mesh/endpoint.h>
+#include <mesh/trace.h>
+
+enum named_op { NAMED_CALL, NAMED_CAST, NAMED_OPS };
+
+/* A parsed request. Its terms and bytes are views of the input, and it must not be moved. */
+struct named_request {
+    enum named_op op;
+    char module[MESH_NAME_SIZE], capability[MESH_NAME_SIZE];
+    mesh_request request;
+    mesh_identity who;       /* each part's data is NULL without its option */
+    mesh_bytes key;          /* data is NULL without one */
+    const mesh_trace *trace; /* NULL, or trace_space */
+    mesh_trace trace_space;
+    mesh_term bad_option; /* after MESH_EINVAL: the name of the unknown or invalid option */
+};
+
+/* Errors: MESH_ENOMATCH (the request is malformed), MESH_EBADID, MESH_EBADNAME, MESH_EINVAL. */
+int named_request_parse(mesh_term term, struct named_request *parsed);
+
+/* Whether a call is made on behalf of a client. */
+static inline bool named_request_has_client(const struct named_request *parsed)
+{
+    return parsed->who.subject.data != NULL || parsed->who.claims.data != NULL;
+}
+
+/* Splits the payload of such a call, Name or {Name, Argument…}, and appends what a client would send: an empty map, the
+ * one argument, or a list of several. Errors: MESH_ENOMATCH, MESH_EBADNAME, MESH_ENOMEM. */
+int named_request_split_method(mesh_term payload, mesh_bytes *name, mesh_buf *argument);
+
+#endif
