@@ -119,6 +119,28 @@ static int named_read_options(struct named_request *parsed, mesh_reader *r)
     return named_close_pairs(&pairs) ? MESH_OK : MESH_ENOMATCH;
 }
 
+/* Among other names only `key` is suspect, because a real argument often has a `timeout`. */
+static void named_find_misplaced(struct named_request *parsed)
+{
+    struct named_pairs pairs;
+    mesh_term name, value, key = {0};
+    mesh_bytes text;
+    const struct named_option *last = NULL;
+    bool has_others = false;
+    if (!named_open_pairs(parsed->request.init_arg, &pairs))
+        return;
+    while (named_next_pair(&pairs, &name, &value)) {
+        last = named_find_option(name, NAMED_CALL);
+        has_others |= last == NULL;
+        key = last != NULL && last->set == named_set_key ? value : key;
+    }
+    if (!named_close_pairs(&pairs) || (key.data == NULL && (has_others || last == NULL)))
+        return;
+    parsed->misplaced = mesh_str(key.data != NULL ? "key" : last->name);
+    parsed->is_misplaced_key =
+        parsed->op == NAMED_CALL && !has_others && key.data != NULL && mesh_match(key, "~b", &text) == MESH_OK;
+}
+
 /* ---- Requests ---- */
 
 static int named_copy_name(mesh_bytes name, char text[MESH_NAME_SIZE])
@@ -181,7 +203,8 @@ int named_request_parse(mesh_term term, struct named_request *parsed)
         rc = mesh_read_term(&r, &parsed->request.payload);
     if (rc == MESH_OK && optional > 0) {
         rc = mesh_read_term(&r, &parsed->request.init_arg);
-        optional--;
+        if (--optional == 0 && rc == MESH_OK)
+            named_find_misplaced(parsed);
     }
     return rc == MESH_OK && optional > 0 ? named_read_options(parsed, &r) : rc;
 }

@@ -28,6 +28,10 @@ struct named_request {
     const mesh_trace *trace; /* NULL, or trace_space */
     mesh_trace trace_space;
     mesh_term bad_option; /* after MESH_EINVAL: the name of the unknown or invalid option */
+
+    /* An InitArg without Options may be options that lack the nil before them. */
+    mesh_bytes misplaced;  /* the name of such an option, or empty */
+    bool is_misplaced_key; /* the InitArg of a call has a valid key, and nothing but options */
 };
 
 /* Errors: MESH_ENOMATCH (the request is malformed), MESH_EBADID, MESH_EBADNAME, MESH_EINVAL. */

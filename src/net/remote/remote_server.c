@@ -25,10 +25,13 @@
 #include "base/term/local_buf.h"
 #include "base/term/nil.h"
 #include "base/util/bytes.h"
+#include "base/util/clock.h"
 #include "base/util/half_quota.h"
 #include "base/util/log/limits.h"
 #include "net/remote/named_request.h"
 #include "net/remote/remote_state.h"
+
+enum { REMOTE_LOGS_PER_SECOND = 5 };
 
 /* An incoming call in flight. */
 struct incoming_call {
@@ -71,6 +74,7 @@ void remote_server_init(struct remote *f)
 {
     f->service = (struct service){.actions = &remote_server_actions, .context = f, .creation = f->runtime->creation};
     memcpy(f->service.self, f->runtime->name, f->runtime->name_size);
+    f->log_misplaced.per_second = REMOTE_LOGS_PER_SECOND;
 }
 
 static void remote_server_reply(struct remote *f, uint64_t from, const struct service_call *call, int built,
@@ -310,12 +314,29 @@ static int remote_begin_call(struct remote *f, struct worker *w, const struct na
     return rc;
 }
 
+/* Warns of an init_arg that looks like options. It may be a real one, so the request is refused, with MESH_EINVAL, only
+ * if a retry could otherwise be saved twice. */
+static int remote_check_init_arg(struct remote *f, mesh_bytes peer, const struct named_request *parsed)
+{
+    struct runtime *rt = f->runtime;
+    struct class *class;
+    if (parsed->misplaced.len == 0)
+        return MESH_OK;
+    log_limited(&rt->log, &f->log_misplaced, clock_now_ns(), MESH_LOG_WARN, "options in the place of init_arg",
+                log_name("peer", peer), log_name("module", mesh_str(parsed->module)),
+                log_name("option", parsed->misplaced));
+    if (!parsed->is_misplaced_key)
+        return MESH_OK;
+    const bool is_known = runtime_class_here(rt, parsed->module, parsed->capability, &class) == MESH_OK;
+    return is_known && !class->durable ? MESH_OK : MESH_EINVAL;
+}
+
 /* Checks a parsed request. */
 static int remote_admit(struct remote *f, mesh_bytes peer, const struct named_request *parsed)
 {
     if (f->ops.may_call != NULL && !f->ops.may_call(f->context, peer, mesh_str(parsed->capability)))
         return MESH_EDENIED;
-    return MESH_OK;
+    return remote_check_init_arg(f, peer, parsed);
 }
 
 /* Starts a call. After MESH_OK, its reply follows. */
@@ -351,6 +372,8 @@ static void remote_call_mesh(struct remote *f, struct worker *w, mesh_bytes peer
     int built;
     if (rc == MESH_EINVAL && parsed.bad_option.len > 0)
         built = mesh_build(&value, "{:error, {:bad_option, ~t}}", parsed.bad_option);
+    else if (rc == MESH_EINVAL && parsed.is_misplaced_key)
+        built = mesh_build(&value, "{:error, {:misplaced_option, :key}}");
     else
         built = remote_put_error(&value, rc, (mesh_term){0});
     remote_server_reply(f, PIDS_MESH, call, built, &value);

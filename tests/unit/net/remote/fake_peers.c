@@ -7,6 +7,7 @@
 #include "base/util/bytes.h"
 #include "net/otp/service.h"
 #include "net/remote/remote.h"
+#include "support/logged.h"
 #include "support/net/remote_count.h"
 
 enum { LINES_MAX = 4096, LINE_MAX_BYTES = 400, LABELS_MAX = 64 };
@@ -222,11 +223,12 @@ static const struct remote_ops ops = {.send = on_send, .connect = on_connect, .o
 
 static void start(const struct remote_limits *limits)
 {
+    logged_clear();
     label_count = 0;
     wire.count = wire.expected = wire.connects = wire.gone = 0;
     wire.beam_up = true;
     wire.far_up = false;
-    node = agent_node(&(mesh_node_options){.name = "c@host"});
+    node = agent_node(&(mesh_node_options){.name = "c@host", .log = logged_sink});
     remote = node->remote = remote_create(&node->runtime, &ops, NULL, limits);
 }
 

@@ -7,6 +7,7 @@
 #include <stdio.h>
 
 #include "support/limits.h"
+#include "support/logged.h"
 #include "support/net/remote_count.h"
 
 /* A request as GenServer.call makes it. */
@@ -506,6 +507,47 @@ static void test_mesh_casts(void **state)
     expect_nothing();
 }
 
+static void come_text(const char *text)
+{
+    mesh_buf message;
+    mesh_buf_init(&message);
+    assert_int_equal(mesh_parse(text, strlen(text), &message, NULL), MESH_OK);
+    assert_true(come_to_name("mesh", mesh_buf_term(&message)));
+    mesh_buf_fini(&message);
+}
+
+/* The module is not durable, so each of these may be a real argument. */
+static void test_options_as_init_arg(void **state)
+{
+    static const struct {
+        const char *init_arg, *warning;
+    } cases[] = {{"[size: 3]", NULL},         {"[size: 3, timeout: 5]", NULL}, {"[]", NULL},
+                 {"[key: \"k\"]", "key"},     {"%{key: \"k\"}", "key"},        {"[size: 3, key: 7]", "key"},
+                 {"[timeout: 5]", "timeout"}, {"[as: \"ada\"]", "as"}};
+    (void)state;
+    caller();
+    remote->log_misplaced.per_second = UINT16_MAX;
+    script.on_init = refuse;
+    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+        char id[8], reply[80];
+        mesh_buf init_arg;
+        mesh_buf_init(&init_arg);
+        assert_int_equal(mesh_parse(cases[i].init_arg, strlen(cases[i].init_arg), &init_arg, NULL), MESH_OK);
+        snprintf(id, sizeof id, "x%zu", i);
+        snprintf(reply, sizeof reply, "{:error, {:init, %s}}", cases[i].init_arg);
+        come_start(id, mesh_buf_term(&init_arg));
+        expect(answer("c@host/11", 7, reply));
+        if (cases[i].warning != NULL)
+            assert_logged("WARN options in the place of init_arg peer=beam@host module=Agent option=%s",
+                          cases[i].warning);
+        assert_int_equal(logged_count("WARN options*"), 0);
+        mesh_buf_fini(&init_arg);
+    }
+    come_text("{:\"$gen_cast\", {:cast, :test, :Agent, \"y\", :hi, [key: \"k\"]}}");
+    assert_logged("WARN options in the place of init_arg peer=beam@host module=Agent option=key");
+    assert_int_equal(dropped(), 0);
+}
+
 static void test_mesh_is_a_process(void **state)
 {
     (void)state;
@@ -575,12 +617,26 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, remote_set_up, remote_tear_down)
-        TEST(test_call),           TEST(test_callers_time_out),    TEST(test_large_reply),
-        TEST(test_aliases),        TEST(test_cast_and_info),       TEST(test_monitor_reports_crash),
-        TEST(test_deferred_reply), TEST(test_reply_precedes_down), TEST(test_exit_without_reply),
-        TEST(test_bounds),         TEST(test_durable_call_limit),  TEST(test_full_mailbox),
-        TEST(test_local_caller),   TEST(test_mesh_calls),          TEST(test_mesh_starts),
-        TEST(test_mesh_casts),     TEST(test_mesh_is_a_process),   TEST(test_on_a_worker),
+        TEST(test_call),
+        TEST(test_callers_time_out),
+        TEST(test_large_reply),
+        TEST(test_aliases),
+        TEST(test_cast_and_info),
+        TEST(test_monitor_reports_crash),
+        TEST(test_deferred_reply),
+        TEST(test_reply_precedes_down),
+        TEST(test_exit_without_reply),
+        TEST(test_bounds),
+        TEST(test_durable_call_limit),
+        TEST(test_full_mailbox),
+        TEST(test_local_caller),
+        TEST(test_mesh_calls),
+        TEST(test_mesh_starts),
+        TEST(test_mesh_casts),
+        TEST(test_mesh_is_a_process),
+        TEST(test_on_a_worker),
+
+        TEST(test_options_as_init_arg),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
