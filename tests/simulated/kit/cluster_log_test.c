@@ -374,6 +374,16 @@ static void a_peer_that_cannot_prove_its_store_is_logged(void **state)
     assert_logged("WARN peer's store is unproven; accepted by its identity peer=old@test capability=test *");
 }
 
+static void a_dropped_cast_is_logged(void **state)
+{
+    (void)state;
+    join_three();
+    const mesh_request to = {.capability = "test", .module = "Nobody", .id = mesh_str(id_on(b))};
+    assert_int_equal(mesh_cast(a, &to), MESH_OK);
+    mesh_test_settle();
+    assert_logged("WARN cast dropped capability=test module=Nobody error=MESH_ENOMODULE");
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
 #define TEST_WITH_STORES(name) cmocka_unit_test_setup_teardown(name, set_up_stores, tear_down_stores)
 
@@ -390,6 +400,7 @@ int main(void)
         TEST(an_unanswered_claim_is_logged),
         TEST(an_unanswered_recall_is_logged),
         TEST(an_unconfirmed_quarantine_is_logged),
+        TEST(a_dropped_cast_is_logged),
         TEST(an_incomplete_handover_is_logged),
         TEST_WITH_STORES(a_wait_for_the_proof_of_a_store_is_logged),
         TEST(an_incompatible_peer_is_logged_and_disconnected),

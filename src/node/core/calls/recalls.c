@@ -539,10 +539,11 @@ void recalls_return(struct membership *m, struct link_event *recall)
         char node[MESH_NAME_SIZE];
         next = at->next;
         recall_name_target(m, q, node);
+        const int rc = q->cast ? relay_return_cast(m, q, mesh_str(node)) : MESH_OK;
         if (!q->cast)
             relay_send_moved(m, q->from, q->from_number, q->trace, mesh_str(node));
-        else if (relay_return_cast(m, q, mesh_str(node)) != MESH_OK)
-            request_count_dropped(m);
+        else if (rc != MESH_OK)
+            request_report_dropped(m, q->capability, q->module, rc);
         request_free(q);
     }
     list_init(&recall->returned);

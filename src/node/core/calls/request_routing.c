@@ -347,7 +347,7 @@ static bool request_serve_at_once(struct node_link *from, struct worker *w, cons
     else if (e->op == ENVELOPE_CALL)
         relay_reject(m, from, e->number, e->trace, rc);
     else
-        request_count_dropped(m);
+        request_report_dropped(m, e->capability, e->module, rc);
     return true;
 }
 
@@ -378,7 +378,7 @@ void request_receive(struct node_link *from, struct worker *w, mesh_bytes bytes,
         if (e->op == ENVELOPE_CALL)
             relay_reject(m, from, e->number, e->trace, MESH_EDENIED);
         else
-            request_count_dropped(m);
+            request_report_dropped(m, e->capability, e->module, MESH_EDENIED);
         return;
     }
     if (request_serve_at_once(from, w, e))

@@ -30,6 +30,7 @@ void requests_init(struct requests *requests)
     for (size_t i = 0; i < REQUEST_BUCKETS; i++)
         list_init(&requests->parked[i]);
     wheel_init(&requests->deadlines, clock_now_ns());
+    requests->log_dropped.per_second = 1;
 }
 
 static struct request *request_alloc(size_t room)
@@ -141,11 +142,14 @@ struct request *request_from_peer(struct node_link *from, mesh_bytes bytes, cons
 
 /* ---- ending ---- */
 
-void request_count_dropped(struct membership *m)
+void request_report_dropped(struct membership *m, mesh_bytes capability, mesh_bytes module, int error)
 {
     pthread_mutex_lock(&m->lock);
     m->stats.dropped++;
     pthread_mutex_unlock(&m->lock);
+    log_limited(&m->runtime->log, &m->requests.log_dropped, clock_now_ns(), MESH_LOG_WARN, "cast dropped",
+                log_name("capability", capability), log_name("module", module),
+                log_name("error", mesh_str(mesh_error_name(error))));
 }
 
 bool request_is_remote_call(const struct message *call)
@@ -161,7 +165,7 @@ bool request_has_remote_caller(const struct request *q)
 void request_end(struct membership *m, struct worker *w, struct request *q, int error)
 {
     if (q->cast) {
-        request_count_dropped(m);
+        request_report_dropped(m, q->capability, q->module, error);
         if (q->message != NULL)
             stats_note(m->runtime, w, class_index_of(q->class), COUNT_DROPPED);
     } else if (q->from != NULL) {

@@ -20,6 +20,7 @@
 #include "actor/runtime/message/message.h"
 #include "base/containers/wheel.h"
 #include "base/util/list.h"
+#include "base/util/log/log.h"
 #include "node/core/runner.h"
 #include "node/core/wire/envelope.h"
 
@@ -103,6 +104,8 @@ struct requests {
     /* Counts, by id hash or by shard, the requests that the lock-free paths must not overtake. A collision only sends a
      * request down the slow path. elsewhere.waiting is the sum. */
     _Atomic uint32_t waiting[REQUEST_CELLS];
+
+    struct log_limit log_dropped; /* needs no lock */
 };
 
 void requests_init(struct requests *requests);
@@ -131,7 +134,8 @@ void request_end(struct membership *m, struct worker *w, struct request *q, int 
 /* Fails all requests of a private list, linked by item.in. */
 void request_end_all(struct membership *m, struct list *requests, int error);
 
-void request_count_dropped(struct membership *m);
+/* Counts and logs a cast that is dropped after its sender has returned. */
+void request_report_dropped(struct membership *m, mesh_bytes capability, mesh_bytes module, int error);
 
 /* Queues an owned request for rerouting. Returns false, and leaves q with the caller, if the membership is closed. */
 bool request_reroute(struct membership *m, struct request *q);
