@@ -5,7 +5,7 @@
  * every call, and to sys requests with an error:
  *
  *      {call, …}             {ok, Pid, Reply} | {error, Reason}; see named_request.h
- *      {cast, …}             sent as a cast; no reply
+ *      {cast, …}             sent as a cast; no reply, so a failure is logged
  *      {find, Query}         {ok, Page} | {error, Reason}
  *      {find_here, Query}    the same from a C node; it is not forwarded. Also named find_by_value */
 #include <stdlib.h>
@@ -20,6 +20,7 @@
 #include "actor/runtime/call/incoming.h"
 #include "actor/runtime/classes.h"
 #include "actor/runtime/message/signals.h"
+#include "actor/runtime/metrics/stats.h"
 #include "actor/runtime/routing/route_pid.h"
 #include "actor/runtime/scheduler/worker.h"
 #include "base/term/local_buf.h"
@@ -74,7 +75,7 @@ void remote_server_init(struct remote *f)
 {
     f->service = (struct service){.actions = &remote_server_actions, .context = f, .creation = f->runtime->creation};
     memcpy(f->service.self, f->runtime->name, f->runtime->name_size);
-    f->log_misplaced.per_second = REMOTE_LOGS_PER_SECOND;
+    f->log_dropped.per_second = f->log_misplaced.per_second = REMOTE_LOGS_PER_SECOND;
 }
 
 static void remote_server_reply(struct remote *f, uint64_t from, const struct service_call *call, int built,
@@ -379,6 +380,21 @@ static void remote_call_mesh(struct remote *f, struct worker *w, mesh_bytes peer
     remote_server_reply(f, PIDS_MESH, call, built, &value);
 }
 
+/* Reports a message that gets no reply. The log omits its content, which may be private. */
+static void remote_report_dropped(struct remote *f, mesh_bytes peer, const struct named_request *parsed, int error)
+{
+    struct runtime *rt = f->runtime;
+    mesh_bytes option = {"", 0};
+    if (parsed->bad_option.len > 0)
+        (void)mesh_match(parsed->bad_option, "~a", &option);
+    count_dropped(f);
+    stats_note_shared(rt, CLASS_UNLISTED, COUNT_DROPPED);
+    log_limited(&rt->log, &f->log_dropped, clock_now_ns(), MESH_LOG_WARN, "message to the server mesh dropped",
+                log_name("peer", peer), log_name("error", mesh_str(mesh_error_name(error))),
+                log_name("capability", mesh_str(parsed->capability)), log_name("module", mesh_str(parsed->module)),
+                log_name("option", option));
+}
+
 static void remote_cast_mesh(struct remote *f, struct worker *w, mesh_bytes peer, mesh_term message)
 {
     struct named_request parsed;
@@ -392,7 +408,7 @@ static void remote_cast_mesh(struct remote *f, struct worker *w, mesh_bytes peer
     if (rc == MESH_OK)
         rc = call_cast_traced(f->runtime, w, &parsed.request, parsed.trace);
     if (rc != MESH_OK)
-        count_dropped(f);
+        remote_report_dropped(f, peer, &parsed, rc == MESH_EMOVED ? MESH_ENOCAPABILITY : rc);
 }
 
 void remote_serve_mesh(struct remote *f, struct worker *w, mesh_bytes peer, mesh_term message)

@@ -90,7 +90,7 @@ struct remote {
     size_t waiting_bytes;
 
     struct outgoing_calls outgoing;
-    struct log_limit log_misplaced; /* thread-safe */
+    struct log_limit log_dropped, log_misplaced; /* thread-safe */
 
     _Atomic uint32_t waiting; /* written under the lock; senders read it without, and skip the lock if it is 0 */
     _Atomic uint32_t calls;

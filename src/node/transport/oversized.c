@@ -8,6 +8,8 @@
  *    a C node's call          MESH_ETOOBIG
  *    a C node's reply         MESH_ENOREPLY, because the call was handled; an error loses only its reason
  *    any other message        dropped */
+#include "actor/runtime/classes.h"
+#include "actor/runtime/metrics/stats.h"
 #include "base/term/local_buf.h"
 #include "net/distribution/net.h"
 #include "node/core/calls/relay.h"
@@ -92,6 +94,8 @@ bool oversized_replace(struct join_peer *p, const struct control *c, struct cont
     case CONTROL_SEND:
     case CONTROL_SEND_NAME:
     case CONTROL_SEND_ALIAS:
+        if (c->kind == CONTROL_SEND_NAME && !service_is_call(c->message, &call))
+            stats_note_shared(&p->join->node->runtime, CLASS_UNLISTED, COUNT_DROPPED);
         if (!service_is_call(c->message, &call))
             return oversized_fail_reply(p, c, instead, toobig, buf);
         oversized_refuse_call(p, c, &call, toobig);

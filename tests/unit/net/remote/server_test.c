@@ -516,6 +516,34 @@ static void come_text(const char *text)
     mesh_buf_fini(&message);
 }
 
+static void test_dropped_messages_are_reported(void **state)
+{
+    static const struct {
+        const char *message, *fields;
+    } cases[] = {
+        {"{:\"$gen_cast\", {:cast, :test, :Agent, 17, :hi}}", "MESH_ENOMATCH *"},
+        {"{:\"$gen_cast\", {:cast, :test, :Agent, \"\", :hi}}", "MESH_EBADID *"},
+        {"{:\"$gen_cast\", {:cast, :test, :Nobody, \"x\", :hi}}", "MESH_ENOMODULE capability=test module=Nobody *"},
+        {"{:\"$gen_cast\", {:cast, :test, :Agent, \"x\", :hi, nil, [{:key, \"k\"}]}}", "MESH_EINVAL * option=key"},
+        {"{:\"$gen_cast\", {:call, :test, :Agent, \"x\", :hi}}", "MESH_ENOMATCH *"},
+        {":hello", "MESH_ENOMATCH *"},
+    };
+    enum { CASES = sizeof cases / sizeof cases[0], FLOOD = 1000 };
+    mesh_stats stats = {.size = sizeof stats};
+    (void)state;
+    remote->log_dropped.per_second = CASES;
+    for (size_t i = 0; i < CASES; i++) {
+        come_text(cases[i].message);
+        assert_logged("WARN message to the server mesh dropped peer=beam@host error=%s", cases[i].fields);
+    }
+    for (int i = 0; i < FLOOD; i++)
+        come_text(":hello");
+    assert_logged("WARN log messages suppressed by rate limit *");
+    assert_int_equal(mesh_stats_read(node, NULL, NULL, &stats), MESH_OK);
+    assert_int_equal(stats.dropped, CASES + FLOOD);
+    expect_nothing();
+}
+
 /* The module is not durable, so each of these may be a real argument. */
 static void test_options_as_init_arg(void **state)
 {
@@ -635,7 +663,7 @@ int main(void)
         TEST(test_mesh_casts),
         TEST(test_mesh_is_a_process),
         TEST(test_on_a_worker),
-
+        TEST(test_dropped_messages_are_reported),
         TEST(test_options_as_init_arg),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
