@@ -45,25 +45,41 @@ static mesh_endpoint *endpoint_find(struct clients *clients, uint64_t number)
 
 /* ---- Commands ---- */
 
-static int endpoint_wake(struct runtime *rt, uint64_t number)
-{
-    return signal_send(rt, number, &(struct signal){.kind = MESSAGE_CLIENTS, .ref = CLIENTS_COMMANDS});
-}
+static const struct signal endpoint_wake = {.kind = MESSAGE_CLIENTS, .ref = CLIENTS_COMMANDS};
 
-bool endpoint_submit(mesh_endpoint *e, struct endpoint_command *command)
+/* Returns false if the endpoint is closed. Sets *sleeper to its process if that must be woken, because once the command
+ * is queued, the endpoint may be freed. */
+static bool endpoint_enqueue(mesh_endpoint *e, struct endpoint_command *command, uint64_t *sleeper)
 {
-    struct runtime *rt = e->runtime; /* once the command is queued, the endpoint may be freed */
-    const uint64_t number = e->pid.number;
     command->next = NULL;
     spin_lock(&e->lock);
-    const bool is_open = !e->is_closed, wakes = is_open && !e->is_woken;
+    const bool is_open = !e->is_closed;
+    *sleeper = is_open && !e->is_woken ? e->pid.number : 0;
     if (is_open) {
         *e->last = command;
         e->last = &command->next;
         e->is_woken = true;
     }
     spin_unlock(&e->lock);
-    while (wakes && endpoint_wake(rt, number) == MESH_ENOMEM) /* any message that is handled frees enough */
+    return is_open;
+}
+
+bool endpoint_submit(mesh_endpoint *e, struct endpoint_command *command)
+{
+    struct runtime *rt = e->runtime;
+    uint64_t sleeper;
+    const bool is_open = endpoint_enqueue(e, command, &sleeper);
+    while (sleeper != 0 && signal_send(rt, sleeper, &endpoint_wake) == MESH_ENOMEM)
+        wait_ns(ENDPOINT_POLL_NS); /* any message that is handled frees enough */
+    return is_open;
+}
+
+bool endpoint_submit_on(mesh_endpoint *e, struct worker *w, struct endpoint_command *command)
+{
+    struct runtime *rt = e->runtime;
+    uint64_t sleeper;
+    const bool is_open = endpoint_enqueue(e, command, &sleeper);
+    while (sleeper != 0 && signal_push(rt, w, sleeper, &endpoint_wake) == MESH_ENOMEM)
         wait_ns(ENDPOINT_POLL_NS);
     return is_open;
 }
@@ -85,7 +101,8 @@ static void endpoint_run_commands(mesh_endpoint *e)
     struct endpoint_command *command;
     for (uint32_t n = 1; (command = endpoint_next_command(e)) != NULL; n++) {
         command->run(e, command);
-        if (n % ENDPOINT_BATCH == 0 && !e->is_closing && endpoint_wake(e->runtime, e->pid.number) == MESH_OK)
+        if (n % ENDPOINT_BATCH == 0 && !e->is_closing &&
+            signal_send(e->runtime, e->pid.number, &endpoint_wake) == MESH_OK)
             return;
     }
 }
@@ -268,13 +285,15 @@ static int endpoint_start(mesh_endpoint *e)
     return rc;
 }
 
-int endpoint_open(struct runtime *rt, const mesh_endpoint_options *options, mesh_endpoint **endpoint)
+int endpoint_open(struct runtime *rt, const mesh_endpoint_options *options, endpoint_down_fn on_down,
+                  mesh_endpoint **endpoint)
 {
     int rc = supervisor_ensure_capability(rt);
     if (rc != MESH_OK)
         return rc;
     modules_add_builtin(rt, &endpoint_module);
     mesh_endpoint *e = endpoint_create(rt, options);
+    e->on_down = on_down;
     rc = endpoint_start(e);
     if (rc != MESH_OK) {
         endpoint_unlist(e);

@@ -22,6 +22,7 @@ struct actor;
 struct coroutine;
 struct message;
 struct runtime;
+struct worker;
 
 /* `run` is called once in the endpoint's handler, even if the endpoint closes first. */
 struct endpoint_command {
@@ -29,10 +30,14 @@ struct endpoint_command {
     void (*run)(mesh_endpoint *e, struct endpoint_command *command);
 };
 
+/* Reports the DOWN of a monitor that a command has created, by the number of its reference. Runs like a callback. */
+typedef void (*endpoint_down_fn)(void *context, uint64_t monitor);
+
 struct mesh_endpoint {
     /* Constant once it is open. */
     struct runtime *runtime;
     mesh_endpoint_options options;
+    endpoint_down_fn on_down; /* may be NULL */
     mesh_pid pid;
 
     _Atomic uint32_t refs;       /* the user, the process, and each call in flight */
@@ -63,7 +68,8 @@ struct mesh_endpoint {
 };
 
 /* Implement the functions of mesh/endpoint.h, with validated arguments, in user code. */
-int endpoint_open(struct runtime *rt, const mesh_endpoint_options *options, mesh_endpoint **endpoint);
+int endpoint_open(struct runtime *rt, const mesh_endpoint_options *options, endpoint_down_fn on_down,
+                  mesh_endpoint **endpoint);
 void endpoint_close(mesh_endpoint *e);
 int endpoint_join(mesh_endpoint *e, const mesh_request *to, const mesh_identity *who, void *client, mesh_join **join);
 void endpoint_leave(mesh_join *join);
@@ -72,13 +78,16 @@ int endpoint_push(mesh_join *join, mesh_bytes name, mesh_term payload, uint32_t 
 
 mesh_endpoint *endpoint_of(const mesh_join *join);
 
+/* Queues a command, in user code on any thread. False: the endpoint is closed, and `run` is not called. */
+bool endpoint_submit(mesh_endpoint *e, struct endpoint_command *command);
+
+/* The same inside the runtime. w: the running worker, entered, or NULL. */
+bool endpoint_submit_on(mesh_endpoint *e, struct worker *w, struct endpoint_command *command);
+
 /* client_hooks.handle for an endpoint. */
 bool endpoint_handle(struct coroutine *c, struct actor *a, struct message *m);
 
 /* ---- Between endpoint.c and joins.c ---- */
-
-/* Queues a command, in user code on any thread. False: the endpoint is closed, and `run` is not called. */
-bool endpoint_submit(mesh_endpoint *e, struct endpoint_command *command);
 
 void endpoint_release(mesh_endpoint *e);
 

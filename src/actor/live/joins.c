@@ -268,10 +268,13 @@ static void joins_on_down(mesh_endpoint *e, mesh_term message)
     mesh_term reason;
     if (mesh_match(message, "{:DOWN, ~r, :process, _, ~t}", &monitor, &reason) != MESH_OK)
         return;
-    struct hash_node *n = hash_table_find(&e->monitors, runtime_ref_number(e->runtime, &monitor));
+    const uint64_t number = runtime_ref_number(e->runtime, &monitor);
+    struct hash_node *n = hash_table_find(&e->monitors, number);
     if (n != NULL)
         joins_lose_all(e, &container_of(n, struct endpoint_room, by_monitor)->joins,
                        mesh_match(reason, ":noconnection") == MESH_OK ? MESH_ELOST : MESH_ENOPROCESS);
+    else if (e->on_down != NULL)
+        e->on_down(e->options.context, number);
 }
 
 void joins_on_message(mesh_endpoint *e, mesh_term message)

@@ -124,7 +124,7 @@ int mesh_endpoint_open(mesh_node *node, const mesh_endpoint_options *options, me
         options->joined == NULL || options->broadcast == NULL || options->message == NULL || options->ended == NULL ||
         options->emptied == NULL)
         return MESH_EINVAL;
-    return coroutine_here() != NULL ? MESH_ECONTEXT : endpoint_open(&node->runtime, options, endpoint);
+    return coroutine_here() != NULL ? MESH_ECONTEXT : endpoint_open(&node->runtime, options, NULL, endpoint);
 }
 
 void mesh_endpoint_close(mesh_endpoint *endpoint)
