@@ -3,6 +3,7 @@ mesh_sources(
     ref_tag.c
     remote.c
     remote_client.c
+    remote_joins.c
     remote_relations.c
     remote_send.c
     remote_server.c)

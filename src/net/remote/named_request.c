@@ -50,16 +50,23 @@ static bool named_set_claims(struct named_request *parsed, mesh_term value)
     return mesh_match(value, "%{}") == MESH_OK;
 }
 
+static bool named_set_init_arg(struct named_request *parsed, mesh_term value)
+{
+    parsed->request.init_arg = value;
+    return true;
+}
+
 static const struct named_option {
     const char *name;
     bool (*set)(struct named_request *parsed, mesh_term value); /* false: the value is invalid */
     bool is_allowed[NAMED_OPS];
 } named_options[] = {
     {"key", named_set_key, {[NAMED_CALL] = true}},
-    {"timeout", named_set_timeout, {[NAMED_CALL] = true}},
+    {"timeout", named_set_timeout, {[NAMED_CALL] = true, [NAMED_JOIN] = true, [NAMED_PUSH] = true}},
     {"traceparent", named_set_trace, {[NAMED_CALL] = true, [NAMED_CAST] = true}},
-    {"as", named_set_subject, {[NAMED_CALL] = true}},
-    {"claims", named_set_claims, {[NAMED_CALL] = true}},
+    {"as", named_set_subject, {[NAMED_CALL] = true, [NAMED_JOIN] = true}},
+    {"claims", named_set_claims, {[NAMED_CALL] = true, [NAMED_JOIN] = true}},
+    {"init_arg", named_set_init_arg, {[NAMED_JOIN] = true}},
 };
 
 static const struct named_option *named_find_option(mesh_term name, enum named_op op)
@@ -170,13 +177,19 @@ static int named_read_event_name(mesh_reader *r, mesh_bytes *name)
     return clients_is_event_name(*name) ? MESH_OK : MESH_EBADNAME;
 }
 
+static int named_read_ref(struct named_request *parsed, mesh_reader *r)
+{
+    mesh_ref ref;
+    return mesh_read_term(r, &parsed->ref) == MESH_OK ? mesh_match(parsed->ref, "~r", &ref) : MESH_ENOMATCH;
+}
+
 /* Reads the operation, and sets *optional to the number of optional elements. */
 static int named_read_op(struct named_request *parsed, mesh_reader *r, uint32_t *optional)
 {
     static const struct {
         const char *name;
         uint32_t least, most; /* elements */
-    } forms[NAMED_OPS] = {{"call", 5, 7}, {"cast", 5, 7}};
+    } forms[NAMED_OPS] = {{"call", 5, 7}, {"cast", 5, 7}, {"join", 6, 7}, {"push", 4, 5}, {"leave", 2, 2}};
     uint32_t arity;
     mesh_bytes name;
     if (mesh_read_tuple(r, &arity) != MESH_OK || arity == 0 || mesh_read_atom(r, &name) != MESH_OK)
@@ -197,11 +210,14 @@ int named_request_parse(mesh_term term, struct named_request *parsed)
     uint32_t optional = 0;
     *parsed = (struct named_request){.request = {.module = parsed->module, .capability = parsed->capability}};
     int rc = named_read_op(parsed, &r, &optional);
-    if (rc == MESH_OK)
-        rc = named_read_address(parsed, &r);
+    if (rc == MESH_OK && parsed->op >= NAMED_JOIN)
+        rc = named_read_ref(parsed, &r);
+    if (rc != MESH_OK || parsed->op == NAMED_LEAVE)
+        return rc;
+    rc = parsed->op == NAMED_PUSH ? named_read_event_name(&r, &parsed->name) : named_read_address(parsed, &r);
     if (rc == MESH_OK)
         rc = mesh_read_term(&r, &parsed->request.payload);
-    if (rc == MESH_OK && optional > 0) {
+    if (rc == MESH_OK && parsed->op <= NAMED_CAST && optional > 0) {
         rc = mesh_read_term(&r, &parsed->request.init_arg);
         if (--optional == 0 && rc == MESH_OK)
             named_find_misplaced(parsed);

@@ -1,13 +1,17 @@
 /* Parsing of the requests that BEAM nodes send to the registered name `mesh`:
  *
  *      {call | cast, Capability, Module, Id, Payload [, InitArg [, Options]]}
+ *      {join, Ref, Capability, Module, Id, Params [, Options]}
+ *      {push, Ref, Name, Payload [, Options]}
+ *      {leave, Ref}
  *
  * Options is a keyword list or a map. An option with the value nil is absent.
  *
  *      key            call               an idempotency key: a binary
- *      timeout        call               milliseconds, or `infinity`
+ *      timeout        call, join, push   milliseconds, or `infinity`
  *      traceparent    call, cast         a W3C traceparent header; a malformed one is ignored, as the standard requires
- *      as, claims     call               the client's subject, in UTF-8; a map
+ *      as, claims     call, join         the client's subject, in UTF-8; a map
+ *      init_arg       join               any term
  *
  * The functions are pure. */
 #ifndef NET_REMOTE_NAMED_REQUEST_H
@@ -16,13 +20,15 @@
 #include <mesh/endpoint.h>
 #include <mesh/trace.h>
 
-enum named_op { NAMED_CALL, NAMED_CAST, NAMED_OPS };
+enum named_op { NAMED_CALL, NAMED_CAST, NAMED_JOIN, NAMED_PUSH, NAMED_LEAVE, NAMED_OPS };
 
 /* A parsed request. Its terms and bytes are views of the input, and it must not be moved. */
 struct named_request {
     enum named_op op;
     char module[MESH_NAME_SIZE], capability[MESH_NAME_SIZE];
-    mesh_request request;
+    mesh_request request;    /* of a push, only the payload and the timeout */
+    mesh_term ref;           /* identifies a join */
+    mesh_bytes name;         /* of a push */
     mesh_identity who;       /* each part's data is NULL without its option */
     mesh_bytes key;          /* data is NULL without one */
     const mesh_trace *trace; /* NULL, or trace_space */

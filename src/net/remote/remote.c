@@ -15,6 +15,7 @@
 #include "net/remote/remote_state.h"
 
 enum { REMOTE_RELATIONS_MAX = 1 << 20, CALLS_MAX = 1 << 16, WAITING_MAX = 1 << 14, WAITING_BYTES_MAX = 64 << 20 };
+enum { REMOTE_JOINS_MAX = 1 << 18 };
 
 static const uint8_t remote_noconnection_atom[] = {119, 12, 'n', 'o', 'c', 'o', 'n', 'n', 'e', 'c', 't', 'i', 'o', 'n'};
 static const uint8_t remote_system_limit_atom[] = {119, 12, 's', 'y', 's', 't', 'e', 'm', '_', 'l', 'i', 'm', 'i', 't'};
@@ -41,9 +42,12 @@ struct remote *remote_create(struct runtime *rt, const struct remote_ops *ops, v
         f->limits.waiting = WAITING_MAX;
     if (f->limits.waiting_bytes == 0)
         f->limits.waiting_bytes = WAITING_BYTES_MAX;
+    if (f->limits.joins == 0)
+        f->limits.joins = REMOTE_JOINS_MAX;
     pthread_mutex_init(&f->lock, NULL);
     remote_relations_init(f);
     remote_server_init(f);
+    remote_joins_init(f);
     remote_send_init(f);
     return f;
 }
@@ -52,6 +56,7 @@ void remote_destroy(struct remote *f)
 {
     if (f == NULL)
         return;
+    remote_joins_fini(f);
     f->runtime->remote = (struct remote_hooks){0};
     remote_client_fini(f);
     remote_relations_fini(f);

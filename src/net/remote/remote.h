@@ -51,6 +51,7 @@ struct remote_limits {
     uint32_t calls;       /* calls in flight, in each direction: 65,536 */
     uint32_t waiting;     /* messages queued for connections: 16,384 */
     size_t waiting_bytes; /* their total size: 64 MiB */
+    uint32_t joins;       /* of live clients on other nodes: 262,144 */
 };
 
 struct remote;

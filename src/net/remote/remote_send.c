@@ -176,11 +176,16 @@ void remote_send_follow_up(struct remote *f, mesh_bytes peer, const struct contr
     pthread_mutex_unlock(&f->lock);
 }
 
+bool remote_link_is_full(const struct remote *f, mesh_bytes peer)
+{
+    return f->ops.queued_bytes != NULL && f->ops.queued_bytes(f->context, peer) >= CLIENTS_LINK_MAX_BYTES;
+}
+
 /* Whether a signal is a message for live clients whose gateway does not keep up. */
 static bool remote_must_drop(const struct remote *f, const mesh_pid *pid, const struct signal *signal)
 {
-    return signal->kind == MESSAGE_INFO && signal->ref == CLIENTS_DROPPABLE && f->ops.queued_bytes != NULL &&
-           f->ops.queued_bytes(f->context, mesh_str(pid->node)) >= CLIENTS_LINK_MAX_BYTES;
+    return signal->kind == MESSAGE_INFO && signal->ref == CLIENTS_DROPPABLE &&
+           remote_link_is_full(f, mesh_str(pid->node));
 }
 
 static int remote_hook_send(void *context, const mesh_pid *pid, const struct signal *signal)

@@ -6,6 +6,7 @@
  *
  *      {call, …}             {ok, Pid, Reply} | {error, Reason}; see named_request.h
  *      {cast, …}             sent as a cast; no reply, so a failure is logged
+ *      join, push, leave     see remote_joins.c
  *      {find, Query}         {ok, Page} | {error, Reason}
  *      {find_here, Query}    the same from a C node; it is not forwarded. Also named find_by_value */
 #include <stdlib.h>
@@ -121,7 +122,7 @@ static void remote_free_incoming(struct incoming_call *a)
     free(a);
 }
 
-static struct service_call remote_service_call_of(const struct incoming_call *a)
+struct service_call remote_service_call_of(const struct incoming_call *a)
 {
     return (struct service_call){.from = {a->bytes, a->from_len, NULL},
                                  .tag = {a->bytes + a->from_len, a->tag_len, NULL}};
@@ -235,7 +236,7 @@ static int remote_put_error(mesh_buf *out, int error, mesh_term reason)
     return mesh_build(out, "{:error, ~a}", atom);
 }
 
-static void remote_answer(struct incoming_call *a, int built, const mesh_buf *value)
+void remote_answer(struct incoming_call *a, int built, const mesh_buf *value)
 {
     const struct service_call call = remote_service_call_of(a);
     remote_server_reply(a->remote, PIDS_MESH, &call, built, value);
@@ -332,26 +333,31 @@ static int remote_check_init_arg(struct remote *f, mesh_bytes peer, const struct
     return is_known && !class->durable ? MESH_OK : MESH_EINVAL;
 }
 
-/* Checks a parsed request. */
+/* Checks a parsed request. A push and a leave have the right of their join. */
 static int remote_admit(struct remote *f, mesh_bytes peer, const struct named_request *parsed)
 {
+    if (parsed->op == NAMED_PUSH || parsed->op == NAMED_LEAVE)
+        return MESH_OK;
     if (f->ops.may_call != NULL && !f->ops.may_call(f->context, peer, mesh_str(parsed->capability)))
         return MESH_EDENIED;
     return remote_check_init_arg(f, peer, parsed);
 }
 
-/* Starts a call. After MESH_OK, its reply follows. */
+/* Starts a call, a join, a push or a leave. After MESH_OK, its reply follows. */
 static int remote_begin_request(struct remote *f, struct worker *w, mesh_bytes peer, const struct service_call *call,
                                 const struct named_request *parsed)
 {
     int rc = remote_admit(f, peer, parsed);
     if (rc != MESH_OK)
         return rc;
-    const bool durable = runtime_is_durable(f->runtime, parsed->module, parsed->capability);
+    const bool durable =
+        parsed->op == NAMED_PUSH || /* only the endpoint knows its process */
+        (parsed->op != NAMED_LEAVE && runtime_is_durable(f->runtime, parsed->module, parsed->capability));
     struct incoming_call *a = remote_create_incoming(f, PIDS_MESH, durable, call);
     if (a == NULL)
         return MESH_EBUSY;
-    rc = remote_begin_call(f, w, parsed, a);
+    rc = parsed->op == NAMED_CALL ? remote_begin_call(f, w, parsed, a)
+                                  : remote_joins_request(f, w, peer, call->request, a);
     if (rc != MESH_OK)
         remote_free_incoming(a);
     return rc;
@@ -401,11 +407,13 @@ static void remote_cast_mesh(struct remote *f, struct worker *w, mesh_bytes peer
     mesh_term request = term_nil();
     (void)mesh_match(message, "{:\"$gen_cast\", ~t}", &request);
     int rc = named_request_parse(request, &parsed);
-    if (parsed.op != NAMED_CAST)
+    if (parsed.op != NAMED_CAST && parsed.op != NAMED_LEAVE)
         rc = MESH_ENOMATCH;
     if (rc == MESH_OK)
         rc = remote_admit(f, peer, &parsed);
-    if (rc == MESH_OK)
+    if (rc == MESH_OK && parsed.op == NAMED_LEAVE)
+        rc = remote_joins_request(f, w, peer, request, NULL);
+    else if (rc == MESH_OK)
         rc = call_cast_traced(f->runtime, w, &parsed.request, parsed.trace);
     if (rc != MESH_OK)
         remote_report_dropped(f, peer, &parsed, rc == MESH_EMOVED ? MESH_ENOCAPABILITY : rc);

@@ -3,7 +3,10 @@
 #ifndef NET_REMOTE_REMOTE_STATE_H
 #define NET_REMOTE_REMOTE_STATE_H
 
+#include <mesh/endpoint.h>
+
 #include "base/containers/handle_table.h"
+#include "base/util/hash_table.h"
 #include "base/util/list.h"
 #include "net/otp/service.h"
 #include "net/remote/remote.h"
@@ -70,6 +73,17 @@ struct outgoing_calls {
     bool closed;
 };
 
+/* The live clients on other nodes: remote_joins.c. */
+struct remote_joins {
+    pthread_mutex_t lock;    /* guards the next four fields. No handler takes it */
+    mesh_endpoint *endpoint; /* NULL until the first request. While is_opening, only that task uses it */
+    bool is_opening;
+    struct endpoint_command *waiting, **last; /* requests, while is_opening */
+
+    _Atomic uint32_t queued;              /* requests that have not run; relaxed */
+    struct hash_table by_ref, by_monitor; /* the endpoint's process only */
+};
+
 struct remote {
     /* Immutable. */
     struct runtime *runtime;
@@ -90,6 +104,7 @@ struct remote {
     size_t waiting_bytes;
 
     struct outgoing_calls outgoing;
+    struct remote_joins joins;
     struct log_limit log_dropped, log_misplaced; /* thread-safe */
 
     _Atomic uint32_t waiting; /* written under the lock; senders read it without, and skip the lock if it is 0 */
@@ -142,6 +157,9 @@ static inline mesh_term block_term(const struct block *block)
 
 void remote_send_init(struct remote *f);
 
+/* Whether the link to a peer refuses messages for live clients. The lock is optional. */
+bool remote_link_is_full(const struct remote *f, mesh_bytes peer);
+
 /* Sends a reply, or drops it if the peer is not connected. The lock is optional. */
 void remote_send_reply(struct remote *f, mesh_bytes peer, const struct control *message, uint64_t sender);
 
@@ -186,6 +204,25 @@ bool remote_serve_process(struct remote *f, struct worker *w, uint64_t number, m
 
 /* Handles a message to the registered name `mesh`. */
 void remote_serve_mesh(struct remote *f, struct worker *w, mesh_bytes peer, mesh_term message);
+
+/* A call from another node that is in flight. */
+struct incoming_call;
+
+/* The terms point into the call. */
+struct service_call remote_service_call_of(const struct incoming_call *a);
+
+/* Replies to a call to the name `mesh`, and frees it. `built` is the result of building the value. */
+void remote_answer(struct incoming_call *a, int built, const mesh_buf *value);
+
+/* ---- remote_joins.c; call without the lock ---- */
+
+void remote_joins_init(struct remote *f);
+void remote_joins_fini(struct remote *f);
+
+/* Starts a valid and authorized join, push or leave. MESH_OK takes over the call, which is NULL for a cast.
+ * Errors: MESH_EBUSY, MESH_ENOMEM. */
+int remote_joins_request(struct remote *f, struct worker *w, mesh_bytes peer, mesh_term request,
+                         struct incoming_call *call);
 
 /* ---- remote_client.c; call without the lock ---- */
 

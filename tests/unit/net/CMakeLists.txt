@@ -41,6 +41,7 @@ mesh_test(unit otp_spawn otp/spawn_test.c otp/fabric.c DETERMINISTIC)
 mesh_test(unit otp_system otp/system_test.c otp/fabric.c DETERMINISTIC)
 
 mesh_test(unit remote_client remote/client_test.c remote/fake_peers.c)
+mesh_test(unit remote_joins remote/joins_test.c remote/fake_peers.c)
 mesh_test(unit remote_links remote/links_test.c remote/fake_peers.c)
 mesh_test(unit remote_memory remote/memory_test.c remote/fake_peers.c REFUSES)
 mesh_test(unit remote remote/remote_test.c remote/fake_peers.c)

@@ -72,6 +72,7 @@ struct logger;
     X(LIMIT_UNANSWERED_JOINS, "unanswered_joins")                                                                      \
     X(LIMIT_HELD_EVENTS, "held_events")                                                                                \
     X(LIMIT_ENDPOINT_QUEUE, "endpoint_queue")                                                                          \
+    X(LIMIT_BEAM_JOINS, "beam_joins")                                                                                  \
     X(LIMIT_RELOADS, "reloads")                                                                                        \
     X(LIMIT_STACK, "stack_bytes")                                                                                      \
     X(LIMIT_SCHEMA_RECORDS, "schema_records")                                                                          \

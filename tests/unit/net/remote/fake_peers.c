@@ -2,6 +2,7 @@
  * ones. */
 #include "unit/net/remote/fake_peers.h"
 
+#include <fnmatch.h>
 #include <stdio.h>
 
 #include "base/util/bytes.h"
@@ -198,6 +199,15 @@ void expect(const char *line)
     if (!await_more(&wire.count, wire.expected))
         fail_msg("waited in vain for: %s", line);
     assert_string_equal(wire.line[wire.expected], line);
+    wire.expected++;
+}
+
+void expect_like(const char *pattern)
+{
+    if (!await_more(&wire.count, wire.expected))
+        fail_msg("waited in vain for: %s", pattern);
+    if (fnmatch(pattern, wire.line[wire.expected], 0) != 0)
+        fail_msg("expected %s, got %s", pattern, wire.line[wire.expected]);
     wire.expected++;
 }
 

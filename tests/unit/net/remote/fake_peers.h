@@ -38,6 +38,8 @@ void label(const mesh_pid *pid, const char *name);
 /* The next message: "NODE KIND FROM TO", then, as far as there are any, the reference ("own", if it is of the node),
  * and the message. Waits for it. */
 void expect(const char *line);
+/* The same for a pattern of fnmatch. */
+void expect_like(const char *pattern);
 /* The last message that was in a block, whole, which the line calls "block"; the caller releases it. */
 mesh_term take_block(void);
 /* Nothing has been sent that was not expected. */
