@@ -5,6 +5,7 @@
 
 #include "base/util/alloc.h"
 #include "base/util/bytes.h"
+#include "simulated/property/product/beam.h"
 
 /* An endpoint's record of the joins that one life of a process has accepted. */
 struct room {
@@ -77,29 +78,32 @@ static void on_presence(struct client *c, mesh_bytes name, mesh_term payload)
 
 /* ---- Callbacks ---- */
 
-static void on_joined(void *context, void *client, void **room, mesh_term reply)
+void browsers_on_joined(struct client *c, mesh_term reply)
 {
-    struct client *c = client;
-    (void)context;
     EXPECT(c->state == CLIENT_WAITS, "the join op%u is accepted twice", c->op->number);
     EXPECT_OK(mesh_match(reply, "~u", &c->heard));
     run_trace("[%c] op%u has joined at v%u", letter_of(c->op->process), c->op->number, c->heard);
     run_note(USES_CLIENTS);
     history_on_output(c->heard);
+    c->state = CLIENT_LISTENS;
+}
+
+static void on_joined(void *context, void *client, void **room, mesh_term reply)
+{
+    struct client *c = client;
+    (void)context;
+    browsers_on_joined(c, reply);
     if (*room == NULL) {
         *room = must_calloc(1, sizeof(struct room));
         rooms++;
     }
-    c->state = CLIENT_LISTENS;
     c->room = *room;
     c->room->members++;
 }
 
-static void on_message(void *context, void *client, mesh_bytes name, mesh_term payload)
+void browsers_on_event(struct client *c, mesh_bytes name, mesh_term payload)
 {
-    struct client *c = client;
     uint32_t version = 0;
-    (void)context;
     if (bytes_have_prefix(name, "presence_")) {
         on_presence(c, name, payload);
         return;
@@ -113,6 +117,12 @@ static void on_message(void *context, void *client, mesh_bytes name, mesh_term p
     c->heard = version;
 }
 
+static void on_message(void *context, void *client, mesh_bytes name, mesh_term payload)
+{
+    (void)context;
+    browsers_on_event(client, name, payload);
+}
+
 static void on_broadcast(void *context, void *room, mesh_bytes name, mesh_term payload)
 {
     for (struct client *c = clients; c < clients_end; c++)
@@ -120,18 +130,22 @@ static void on_broadcast(void *context, void *room, mesh_bytes name, mesh_term p
             on_message(context, c, name, payload);
 }
 
-static void on_ended(void *context, void *client, mesh_join_end how, const mesh_outcome *outcome)
+void browsers_on_ended(struct client *c, mesh_join_end how, int error)
 {
-    struct client *c = client;
-    (void)context;
     run_trace("[%c] the join op%u ends: %d, %s", letter_of(c->op->process), c->op->number, (int)how,
-              mesh_error_name(outcome->error));
+              mesh_error_name(error));
     EXPECT(c->state == CLIENT_WAITS || (c->state == CLIENT_LISTENS && how != MESH_JOIN_REFUSED),
            "the join op%u ends twice", c->op->number);
     if (c->room != NULL)
         c->room->members--;
     c->room = NULL;
     c->state = CLIENT_ENDED;
+}
+
+static void on_ended(void *context, void *client, mesh_join_end how, const mesh_outcome *outcome)
+{
+    (void)context;
+    browsers_on_ended(client, how, outcome->error);
 }
 
 static void on_emptied(void *context, void *room)
@@ -150,6 +164,7 @@ void browsers_open(struct node *node)
                                            on_message,     on_ended, on_emptied};
     if (run.has[USES_CLIENTS])
         EXPECT_OK(mesh_endpoint_open(node->handle, &options, &node->endpoint));
+    beam_connect(node);
 }
 
 void browsers_close(struct node *node)
@@ -161,9 +176,17 @@ void browsers_close(struct node *node)
 void browsers_join(struct node *node, struct op *op, const mesh_request *to)
 {
     struct client *c = clients_end;
-    *c = (struct client){.op = op, .node = node};
-    if (mesh_endpoint_join(node->endpoint, to, &(mesh_identity){.subject = {"", 0}}, c, &c->join) == MESH_OK)
+    *c = (struct client){.op = op, .node = node, .index = (uint32_t)(c - clients)};
+    c->is_beam = run.has[USES_BEAM_CLIENTS] && !run_one_in(3);
+    if (c->is_beam)
+        beam_join(clients_end++, to);
+    else if (mesh_endpoint_join(node->endpoint, to, &(mesh_identity){.subject = {"", 0}}, c, &c->join) == MESH_OK)
         clients_end++;
+}
+
+struct client *browsers_at(uint32_t index)
+{
+    return clients + index < clients_end ? &clients[index] : NULL;
 }
 
 static bool is_present(const struct client *c)
@@ -176,7 +199,7 @@ struct client *browsers_pick(void)
     struct client *picked = NULL;
     uint32_t count = 0;
     for (struct client *c = clients; c < clients_end; c++)
-        if (c->join != NULL && is_present(c) && run_one_in(++count))
+        if (!c->has_left && is_present(c) && run_one_in(++count))
             picked = c;
     return picked;
 }
@@ -184,8 +207,11 @@ struct client *browsers_pick(void)
 void browsers_leave(struct client *client)
 {
     run_trace("[%c] op%u leaves", letter_of(client->op->process), client->op->number);
-    mesh_endpoint_leave(client->join);
-    client->join = NULL;
+    if (client->is_beam)
+        beam_leave(client);
+    else
+        mesh_endpoint_leave(client->join);
+    client->has_left = true;
 }
 
 static bool has_heard(const struct client *c, uint32_t version)

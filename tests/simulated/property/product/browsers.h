@@ -8,8 +8,11 @@
 enum { BROWSERS_SEEN_MAX = 64 };
 
 struct client {
-    mesh_join *join; /* NULL once it has left */
-    struct op *op;   /* of the join */
+    uint32_t index;
+    bool is_beam, has_left;
+    mesh_join *join;  /* of a browser */
+    mesh_ref monitor; /* under which the node monitors a BEAM process */
+    struct op *op;    /* of the join */
     struct node *node;
     enum { CLIENT_WAITS, CLIENT_LISTENS, CLIENT_ENDED } state;
     struct room *room;
@@ -28,6 +31,14 @@ void browsers_open(struct node *node);
 void browsers_close(struct node *node);
 
 void browsers_join(struct node *node, struct op *op, const mesh_request *to);
+
+/* Returns NULL after the last client. */
+struct client *browsers_at(uint32_t index);
+
+/* Check and record what a client hears. */
+void browsers_on_joined(struct client *c, mesh_term reply);
+void browsers_on_event(struct client *c, mesh_bytes name, mesh_term payload);
+void browsers_on_ended(struct client *c, mesh_join_end how, int error);
 
 /* Returns a client that has a join, or NULL. */
 struct client *browsers_pick(void);

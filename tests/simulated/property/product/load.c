@@ -7,7 +7,7 @@
 
 #include "base/util/alloc.h"
 #include "simulated/property/product/actions.h"
-#include "simulated/property/product/browsers.h"
+#include "simulated/property/product/beam.h"
 #include "simulated/property/product/modules.h"
 
 enum { LATE_MAX_MS = 100, LONG_TIMEOUT_MS = 30000, BURST_MAX = 24, CROWD = 24, KEY_SIZE = 16 };
@@ -51,12 +51,12 @@ static mesh_bytes key_of(const struct op *op, char key[KEY_SIZE])
     return mesh_str(key);
 }
 
-static void start_call(const struct node *node, struct op *op, const mesh_request *to, mesh_join *join)
+static void start_call(const struct node *node, struct op *op, const mesh_request *to, const struct client *client)
 {
     const mesh_identity who = {.subject = mesh_str(op->subject != NULL ? op->subject : "ada")};
     struct call *call = calls_end++;
     char key[KEY_SIZE];
-    int rc;
+    int rc = MESH_OK;
     *call = (struct call){op, node, mesh_test_now_ms() + to->timeout_ms};
     op->calls++;
     if (op->via == VIA_KEY)
@@ -64,8 +64,10 @@ static void start_call(const struct node *node, struct op *op, const mesh_reques
     else if (op->via == VIA_REQUEST)
         rc = mesh_public_request(node->handle, to, &who, mesh_str("do"),
                                  op->is_keyed_request ? key_of(op, key) : mesh_str(""), on_done, call);
-    else if (op->via == VIA_PUSH)
-        rc = mesh_endpoint_push(join, mesh_str("do"), to->payload, to->timeout_ms, on_done, call);
+    else if (client != NULL && client->is_beam)
+        beam_push(client, to, on_done, call);
+    else if (client != NULL)
+        rc = mesh_endpoint_push(client->join, mesh_str("do"), to->payload, to->timeout_ms, on_done, call);
     else
         rc = mesh_call_async(node->handle, to, on_done, call);
     if (rc != MESH_OK)
@@ -91,7 +93,7 @@ static void send_from(struct node *node, struct op *op, const struct client *cli
     else if (op->via == VIA_JOIN)
         browsers_join(node, op, &to);
     else
-        start_call(node, op, &to, client != NULL ? client->join : NULL);
+        start_call(node, op, &to, client);
     mesh_buf_fini(&payload);
 }
 

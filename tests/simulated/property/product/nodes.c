@@ -13,6 +13,7 @@
 #include "actor/runtime/crash/quarantine.h"
 #include "actor/state/store_adapter.h"
 #include "base/util/log/limits.h"
+#include "net/remote/remote_state.h"
 #include "node/admin/functions.h"
 #include "node/core/membership.h"
 #include "node/core/node.h"
@@ -68,6 +69,7 @@ static void lower_limits(mesh_node *n)
     LOWER(TINY_UNSAVED_SNAPSHOTS, n->state.unsaved.max_bytes);
     LOWER(TINY_CLIENTS, n->clients.max_clients);
     LOWER(TINY_UNANSWERED_JOINS, n->clients.max_unanswered);
+    LOWER(TINY_BEAM_JOINS, n->remote->limits.joins);
     LOWER(TINY_WAITING_REQUESTS, n->membership->max_requests);
 }
 
