@@ -129,6 +129,8 @@ typedef struct mesh_module {
 
     /* Tells the live clients of each process who has joined it (mesh/clients.h). A reload may change this. */
     bool presence;
+
+    bool ignores_init_arg; /* private: the init of a C++ class does not pass on its argument */
 } mesh_module;
 
 /* The identity of a process whose snapshot a mesh_store saves or loads. */

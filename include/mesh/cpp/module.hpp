@@ -255,6 +255,7 @@ template <class T> struct module : mesh_module {
         name = name_;
         state_size = sizeof(T);
         init = &e::init;
+        ignores_init_arg = !detail::is_detected<detail::init_of, T>;
         if constexpr (detail::is_detected<detail::call_of, T> || detail::is_detected<detail::call_with_from_of, T>)
             handle_call = &e::handle_call;
         if constexpr (detail::is_detected<detail::cast_of, T>)

@@ -307,6 +307,7 @@ template <class T, class... Settings> mesh_module typed_module(const char *name,
     detail::check_typed_module<T>();
     static_assert(saves || !(std::is_same_v<Settings, durable_setting> || ...), "a durable class needs MESH_FIELDS");
     mesh_module made = module<host>(name);
+    made.ignores_init_arg = !detail::is_detected<detail::init_of, T>;
     if constexpr (saves)
         made.snapshot = &host::save;
     else

@@ -22,6 +22,7 @@
 #include "actor/runtime/classes.h"
 #include "actor/runtime/message/signals.h"
 #include "actor/runtime/metrics/stats.h"
+#include "actor/runtime/reload/versions.h"
 #include "actor/runtime/routing/route_pid.h"
 #include "actor/runtime/scheduler/worker.h"
 #include "base/term/local_buf.h"
@@ -316,21 +317,24 @@ static int remote_begin_call(struct remote *f, struct worker *w, const struct na
     return rc;
 }
 
-/* Warns of an init_arg that looks like options. It may be a real one, so the request is refused, with MESH_EINVAL, only
- * if a retry could otherwise be saved twice. */
+/* Whether a call has a key in the place of an init_arg that its durable module cannot read. */
+static bool remote_refuses_key(struct remote *f, const struct named_request *parsed)
+{
+    const struct module *m = parsed->is_misplaced_key ? runtime_module(f->runtime, parsed->module) : NULL;
+    const mesh_module *declared = m != NULL ? &versions_serving(m)->declared : NULL;
+    return declared != NULL && declared->durable && (declared->init == NULL || declared->ignores_init_arg);
+}
+
+/* Warns of an init_arg that looks like options. MESH_EINVAL: it cannot be a real one, and a retry would be saved
+ * twice. */
 static int remote_check_init_arg(struct remote *f, mesh_bytes peer, const struct named_request *parsed)
 {
-    struct runtime *rt = f->runtime;
-    struct class *class;
     if (parsed->misplaced.len == 0)
         return MESH_OK;
-    log_limited(&rt->log, &f->log_misplaced, clock_now_ns(), MESH_LOG_WARN, "options in the place of init_arg",
+    log_limited(&f->runtime->log, &f->log_misplaced, clock_now_ns(), MESH_LOG_WARN, "options in the place of init_arg",
                 log_name("peer", peer), log_name("module", mesh_str(parsed->module)),
                 log_name("option", parsed->misplaced));
-    if (!parsed->is_misplaced_key)
-        return MESH_OK;
-    const bool is_known = runtime_class_here(rt, parsed->module, parsed->capability, &class) == MESH_OK;
-    return is_known && !class->durable ? MESH_OK : MESH_EINVAL;
+    return remote_refuses_key(f, parsed) ? MESH_EINVAL : MESH_OK;
 }
 
 /* Checks a parsed request. A push and a leave have the right of their join. */
@@ -379,7 +383,7 @@ static void remote_call_mesh(struct remote *f, struct worker *w, mesh_bytes peer
     int built;
     if (rc == MESH_EINVAL && parsed.bad_option.len > 0)
         built = mesh_build(&value, "{:error, {:bad_option, ~t}}", parsed.bad_option);
-    else if (rc == MESH_EINVAL && parsed.is_misplaced_key)
+    else if (rc == MESH_EINVAL && remote_refuses_key(f, &parsed))
         built = mesh_build(&value, "{:error, {:misplaced_option, :key}}");
     else
         built = remote_put_error(&value, rc, (mesh_term){0});

@@ -80,7 +80,9 @@ defmodule Live do
   @spec misplaced_key(node, String.t()) :: term
   defp misplaced_key(node, id) do
     for options <- [[key: "k"], %{key: "k"}, [timeout: 100, key: "k"]] do
-      {:error, {:misplaced_option, :key}} = call(node, {:call, :chat, Room, id, :x, options})
+      reply = call(node, {:call, :chat, Room, id, :x, options})
+      # Only c has the module, and so knows that it reads no init_arg.
+      if node == @c, do: {:error, {:misplaced_option, :key}} = reply, else: {:ok, _, _} = reply
     end
 
     {:ok, _, _} = call(node, {:call, :chat, Room, id, :x, [key: "k"], []})

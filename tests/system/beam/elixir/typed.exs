@@ -25,6 +25,7 @@ defmodule Typed do
     end
 
     bad_options()
+    key_as_init_arg()
     queries()
     IO.puts("passed")
   end
@@ -185,6 +186,17 @@ defmodule Typed do
     end
 
     for options <- [nil, [:key], [{:key, "k"} | :tail]], do: {:error, :nomatch} = call(@c, :hello, options)
+  end
+
+  @spec key_as_init_arg() :: term
+  defp key_as_init_arg do
+    for module <- [Shelf, Mirror, Stamp] do
+      {:error, {:misplaced_option, :key}} = GenServer.call({:mesh, @c}, {:call, :shop, module, "k", :x, key: "x"})
+    end
+
+    for node <- [@c, @d] do
+      {:ok, _, "x"} = GenServer.call({:mesh, node}, {:call, :shop, Lock, "#{node}", :read, key: "x"}, :infinity)
+    end
   end
 
   @spec call(node, term, term) :: term

@@ -231,14 +231,14 @@ uint64_t last_id(void)
 
 static const struct remote_ops ops = {.send = on_send, .connect = on_connect, .on_exit = on_gone};
 
-static void start(const struct remote_limits *limits)
+static void start(const struct remote_limits *limits, bool is_reloadable)
 {
     logged_clear();
     label_count = 0;
     wire.count = wire.expected = wire.connects = wire.gone = 0;
     wire.beam_up = true;
     wire.far_up = false;
-    node = agent_node(&(mesh_node_options){.name = "c@host", .log = logged_sink});
+    node = agent_node(&(mesh_node_options){.name = "c@host", .log = logged_sink, .reloadable = is_reloadable});
     remote = node->remote = remote_create(&node->runtime, &ops, NULL, limits);
 }
 
@@ -264,7 +264,7 @@ static void stop(void)
 int remote_set_up(void **state)
 {
     (void)state;
-    start(NULL);
+    start(NULL, false);
     return 0;
 }
 
@@ -278,7 +278,13 @@ int remote_tear_down(void **state)
 void remote_restart(const struct remote_limits *limits)
 {
     stop();
-    start(limits);
+    start(limits, false);
+}
+
+void remote_restart_reloadable(void)
+{
+    stop();
+    start(NULL, true);
 }
 
 static mesh_pid pid_on(const char *name, uint64_t number)

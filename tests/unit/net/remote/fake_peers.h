@@ -19,6 +19,7 @@ int remote_tear_down(void **state);
 
 /* A node with other limits in place of the one that was set up. */
 void remote_restart(const struct remote_limits *limits);
+void remote_restart_reloadable(void);
 
 /* A process of the node beam@host, which is linked; of far@host, which is not before far_up. */
 mesh_pid beam(uint64_t number);

@@ -576,6 +576,47 @@ static void test_options_as_init_arg(void **state)
     assert_int_equal(dropped(), 0);
 }
 
+/* The node lacks the capability, so a request that is passed on fails for that reason. */
+static void expect_key_as_init_arg(const char *module, bool is_refused)
+{
+    const mesh_pid b = beam(1);
+    mesh_buf request;
+    mesh_buf_init(&request);
+    assert_int_equal(mesh_build(&request, "{:call, :other, ~a, \"a\", :hi, [{:key, \"k\"}]}", mesh_str(module)),
+                     MESH_OK);
+    assert_true(come_call(&b, NULL, TAG_PLAIN, 7, mesh_buf_term(&request)));
+    mesh_buf_fini(&request);
+    expect(answer("c@host/11", 7, is_refused ? "{:error, {:misplaced_option, :key}}" : "{:error, :nocapability}"));
+    assert_logged("WARN options in the place of init_arg peer=beam@host module=%s option=key", module);
+}
+
+static void test_only_an_unreadable_key_is_refused(void **state)
+{
+    struct fake fake;
+    mesh_module reads = agent_module(true), lacks = reads, plain = reads;
+    (void)state;
+    remote_restart_reloadable();
+    caller();
+    remote->log_misplaced.per_second = UINT16_MAX;
+    fake_init(&fake);
+    struct store *store = node->durable.store = fake_open(&fake, false);
+    reads.name = lacks.name = "Keeper";
+    reads.durable = lacks.durable = true;
+    plain.name = "Plain";
+    lacks.init = plain.init = NULL;
+    assert_int_equal(mesh_register_module(node, &plain), MESH_OK);
+    expect_key_as_init_arg("Plain", false);
+    assert_int_equal(mesh_register_module(node, &reads), MESH_OK);
+    expect_key_as_init_arg("Keeper", false);
+    assert_int_equal(mesh_replace_modules(node, (const mesh_module *[]){&lacks}, 1, NULL), MESH_OK);
+    expect_key_as_init_arg("Keeper", true);
+    assert_int_equal(mesh_replace_modules(node, (const mesh_module *[]){&reads}, 1, NULL), MESH_OK);
+    expect_key_as_init_arg("Keeper", false);
+    remote_restart(NULL); /* the store's node has stopped */
+    store_close(store, PATIENCE_MS);
+    fake_fini(&fake);
+}
+
 static void test_mesh_is_a_process(void **state)
 {
     (void)state;
@@ -665,6 +706,7 @@ int main(void)
         TEST(test_on_a_worker),
         TEST(test_dropped_messages_are_reported),
         TEST(test_options_as_init_arg),
+        TEST(test_only_an_unreadable_key_is_refused),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -51,7 +51,7 @@ constexpr mesh::module<nothing> bare("Bare");
 static_assert(bare.size == sizeof(mesh_module) && bare.state_size == sizeof(nothing));
 static_assert(none_set(bare.handle_call, bare.handle_cast, bare.handle_info, bare.terminate, bare.snapshot,
                        bare.restore, bare.conflict));
-static_assert(bare.idle_timeout_ms == 0 && bare.max_mailbox == 0);
+static_assert(bare.idle_timeout_ms == 0 && bare.max_mailbox == 0 && bare.ignores_init_arg);
 
 // ---- And what it has is; gcc does not say so when compiling, with -fno-delete-null-pointer-checks ----
 
