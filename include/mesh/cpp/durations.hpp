@@ -5,10 +5,11 @@
 //     any other period                    {90, {1, 60}}, with the period in seconds as a fraction
 //     a time of mesh::clock or system_clock   its duration since 1970
 //
-// In a message, a time may be a DateTime, NaiveDateTime or Date of Elixir, and a duration a Time or Duration.
+// In a message, a time may be a DateTime, NaiveDateTime or Date of Elixir, which is rounded down to the unit of its
+// type. A duration may be a Time or Duration.
 //
-// Reading converts between units. It is a mismatch if an integer count would be rounded or overflow. The times of other
-// clocks have no codec, because they mean nothing on another node or after a restart.
+// Reading converts between units. It is a mismatch if an integer count would overflow, or would be rounded in any other
+// case. The times of other clocks have no codec, because they mean nothing on another node or after a restart.
 #ifndef MESH_CPP_DURATIONS_HPP
 #define MESH_CPP_DURATIONS_HPP
 
@@ -92,6 +93,25 @@ inline bool read_duration(mesh_reader *r, time_unit wanted, mesh_reader &count, 
     return true;
 }
 
+// Reads a duration with an integer count, and rounds it down. Returns false if it is out of range.
+template <class Rep, class Period> bool read_floor(mesh_reader *r, std::chrono::duration<Rep, Period> &out) noexcept
+{
+    mesh_reader at_count = *r;
+    time_unit factor{};
+    std::int64_t given = 0, whole = 0, part = 0;
+    Rep count{};
+    if (!read_duration(r, {Period::num, Period::den, nullptr}, at_count, factor) ||
+        mesh_read_int(&at_count, &given) != MESH_OK)
+        return false;
+    const bool borrows = given % factor.den < 0;
+    if (__builtin_mul_overflow(given / factor.den - (borrows ? 1 : 0), factor.num, &whole) ||
+        __builtin_mul_overflow(given % factor.den + (borrows ? factor.den : 0), factor.num, &part) ||
+        __builtin_add_overflow(whole, part / factor.den, &count))
+        return false;
+    out = std::chrono::duration<Rep, Period>(count);
+    return true;
+}
+
 // Whether the next term may be a struct of Elixir's calendar.
 inline bool may_be_elixir_time(const mesh_reader *r, const reading *how) noexcept
 {
@@ -107,6 +127,11 @@ template <class Duration>
         return error;
     const mesh_reader exact = mesh_reader_of(converted.view());
     mesh_reader at = exact;
+    if constexpr (std::is_integral_v<typename Duration::rep>)
+        if (is_point)
+            return read_floor(&at, out)
+                       ? MESH_OK
+                       : mesh_cpp_describe_term(why_of(how), MESH_ENOMATCH, ": ", &exact, " is out of range");
     return default_codec<Duration>::get(&at, out) == MESH_OK
                ? MESH_OK
                : mesh_cpp_describe_term(why_of(how), MESH_ENOMATCH, ": ", &exact,

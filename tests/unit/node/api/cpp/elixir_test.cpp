@@ -174,9 +174,6 @@ void times_are_read()
     CHECK_TEXT(read<milliseconds>(date("Time", "hour: 1, minute: 0, second: 1, microsecond: {500000, 1}")), "3601500");
     CHECK_TEXT(read<milliseconds>(length("second: 90, microsecond: {-1000, 3}")), "149999");
 
-    CHECK_TEXT(read<mesh::clock::time_point>(date("NaiveDateTime", noon + "{3, 6}")),
-               "{1709208062000003, :microsecond} is out of range or would be rounded (truncate it to the unit of the "
-               "type)");
     CHECK(read<system_clock::time_point>(day(9999, 1, 1)).find("is out of range") != string::npos);
     CHECK_TEXT(read<precise>(day(1900, 2, 29)), "the day of the Date is missing or out of range");
     CHECK_TEXT(read<precise>(day(2000, 13, 1)), "the month of the Date is missing or out of range");
@@ -193,6 +190,28 @@ void times_are_read()
     CHECK_TEXT(read<seconds>(length("second: 9223372036854775807, microsecond: {0, 0}")),
                "the second of the Duration is missing or out of range");
     CHECK_TEXT(read<precise>("%{year: 1}"), "expected time, got %{year: 1}");
+}
+
+void only_instants_are_rounded_down()
+{
+    using in_frames = time_point<system_clock, duration<std::int64_t, std::ratio<1, 60>>>;
+    using narrow = time_point<system_clock, duration<std::uint16_t>>;
+    const auto last_second = [](int year) {
+        return date("NaiveDateTime", "year: " + std::to_string(year) +
+                                         ", month: 12, day: 31, hour: 23, minute: 59, second: 59, "
+                                         "microsecond: {999999, 6}");
+    };
+    CHECK_TEXT(read<mesh::clock::time_point>(last_second(1970)), "31535999999");
+    CHECK_TEXT(read<mesh::clock::time_point>(last_second(1969)), "-1");
+    CHECK_TEXT(read<in_days>(last_second(1970)), "{364, :day}");
+    CHECK_TEXT(read<in_days>(last_second(1969)), "{-1, :day}");
+    CHECK_TEXT(read<in_frames>(last_second(1970)), "{1892159999, {1, 60}}");
+    CHECK_TEXT(read<in_frames>(last_second(1969)), "{-1, {1, 60}}");
+    CHECK(read<narrow>(last_second(1970)).find("is out of range") != string::npos);
+    CHECK(read<narrow>(last_second(1969)).find("is out of range") != string::npos);
+    CHECK(read<mesh::clock::time_point>("{1001, :microsecond}").find("would be rounded") != string::npos);
+    CHECK_TEXT(read<milliseconds>(date("Time", "hour: 0, minute: 0, second: 0, microsecond: {1001, 6}")),
+               "{1001, :microsecond} is out of range or would be rounded (truncate it to the unit of the type)");
 }
 
 void elements_of_erlang_strings_are_terms()
@@ -239,6 +258,7 @@ int main()
     keyword_lists_are_maps();
     sets_are_read();
     times_are_read();
+    only_instants_are_rounded_down();
     elements_of_erlang_strings_are_terms();
     saved_data_has_no_values_of_elixir();
     clients_send_json();
