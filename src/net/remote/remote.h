@@ -43,6 +43,10 @@ struct remote_ops {
     /* Starts a query by tag (node/core/storage/find.h), and after MESH_OK calls `done` once with its page. Unless it
      * `forwards`, a node that cannot answer it reports MESH_EMOVED. May be NULL. */
     int (*find)(struct runtime *rt, mesh_term query, bool forwards, mesh_done_fn done, void *context);
+    /* Bracket a call or a push to the name `mesh`, until its reply is sent, so that a stop can wait for it. False: the
+     * node is stopping. Both may be NULL. */
+    bool (*enter_call)(void *context);
+    void (*leave_call)(void *context);
 };
 
 /* Zero selects the default. */

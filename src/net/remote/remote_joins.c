@@ -251,8 +251,8 @@ static int remote_joins_add(mesh_endpoint *e, const struct remote_join_request *
 /* Any worker. */
 static void remote_joins_on_pushed(void *context, int error, const mesh_result *result)
 {
-    remote_joins_answer(context,
-                        error == MESH_OK ? clients_read_outcome(result->value) : (mesh_outcome){.error = error});
+    remote_joins_answer(context, error == MESH_OK ? clients_read_outcome(result->value)
+                                                  : (mesh_outcome){.error = remote_late_error(error)});
 }
 
 /* Any thread. Frees a request. Unless rc is an error, a join or a push has passed its call on. */

@@ -42,6 +42,7 @@ struct incoming_call {
     uint64_t number;  /* the process that replies */
     bool plain_state; /* reply with the bare state, for sys before OTP 26.1 */
     bool durable;     /* the process is durable */
+    bool delays_stop; /* ops.enter_call has admitted it */
     size_t from_len, tag_len;
     uint8_t bytes[]; /* from and tag */
 };
@@ -120,6 +121,8 @@ static struct incoming_call *remote_create_incoming(struct remote *f, uint64_t n
 static void remote_free_incoming(struct incoming_call *a)
 {
     remote_uncount_incoming(a->remote, a->durable);
+    if (a->delays_stop)
+        a->remote->ops.leave_call(a->remote->context);
     free(a);
 }
 
@@ -248,7 +251,7 @@ static void remote_on_mesh_reply(void *context, int error, const mesh_result *re
 {
     LOCAL_BUF(value);
     int built = error == MESH_OK ? mesh_build(&value, "{:ok, ~p, ~t}", &result->pid, result->value)
-                                 : remote_put_error(&value, error, result->value);
+                                 : remote_put_error(&value, remote_late_error(error), result->value);
     remote_answer(context, built, &value);
 }
 
@@ -360,8 +363,14 @@ static int remote_begin_request(struct remote *f, struct worker *w, mesh_bytes p
     struct incoming_call *a = remote_create_incoming(f, PIDS_MESH, durable, call);
     if (a == NULL)
         return MESH_EBUSY;
-    rc = parsed->op == NAMED_CALL ? remote_begin_call(f, w, parsed, a)
-                                  : remote_joins_request(f, w, peer, call->request, a);
+    const bool must_enter = f->ops.enter_call != NULL && (parsed->op == NAMED_CALL || parsed->op == NAMED_PUSH);
+    a->delays_stop = must_enter && f->ops.enter_call(f->context);
+    if (must_enter && !a->delays_stop)
+        rc = MESH_ESTOPPING;
+    else if (parsed->op == NAMED_CALL)
+        rc = remote_begin_call(f, w, parsed, a);
+    else
+        rc = remote_joins_request(f, w, peer, call->request, a);
     if (rc != MESH_OK)
         remote_free_incoming(a);
     return rc;

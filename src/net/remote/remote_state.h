@@ -214,6 +214,13 @@ struct service_call remote_service_call_of(const struct incoming_call *a);
 /* Replies to a call to the name `mesh`, and frees it. `built` is the result of building the value. */
 void remote_answer(struct incoming_call *a, int built, const mesh_buf *value);
 
+/* Returns the error to report for a call or a push that has begun. The reply `stopping` is kept for those that have
+ * not, and so are safe to repeat. */
+static inline int remote_late_error(int error)
+{
+    return error == MESH_ESTOPPING ? MESH_ELOST : error;
+}
+
 /* ---- remote_joins.c; call without the lock ---- */
 
 void remote_joins_init(struct remote *f);

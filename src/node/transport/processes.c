@@ -44,6 +44,16 @@ static bool processes_on_may_call(void *context, mesh_bytes peer, mesh_bytes cap
     return rights_may_call(j->node->rights, peer, capability);
 }
 
+static bool processes_on_enter_call(void *context)
+{
+    return node_enter_rpc(((struct join *)context)->node);
+}
+
+static void processes_on_leave_call(void *context)
+{
+    node_leave_rpc(((struct join *)context)->node);
+}
+
 void processes_begin(struct join *j)
 {
     const struct remote_ops ops = {.send = processes_on_send,
@@ -51,7 +61,9 @@ void processes_begin(struct join *j)
                                    .connect = processes_on_connect,
                                    .on_exit = processes_on_gone,
                                    .may_call = processes_on_may_call,
-                                   .find = find_serve};
+                                   .find = find_serve,
+                                   .enter_call = processes_on_enter_call,
+                                   .leave_call = processes_on_leave_call};
     j->node->remote = remote_create(&j->node->runtime, &ops, j, NULL);
 }
 
