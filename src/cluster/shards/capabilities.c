@@ -496,6 +496,7 @@ void cluster_beam_capabilities(struct cluster *c, uint16_t peer, const mesh_byte
             cap->entries++;
     }
     capabilities_set_entries(c, &c->members[peer], entries, kept);
+    yield_end_all(c);
 }
 
 /* ---- the hello ---- */

@@ -178,14 +178,16 @@ void cluster_beam_capabilities(struct cluster *c, uint16_t peer, const mesh_byte
 
 /* Releases shards to a BEAM node, which starts processes without claiming and announces its capabilities afterwards.
  * bits is a bitmap of `shards` bits; the call is ignored if the shard count differs or BEAM nodes are excluded. The
- * shards are not claimed again, and their requests wait, until the view changes or until_ms. */
+ * shards are not claimed again, and their requests wait, until until_ms, a change of the view, or the announcement or
+ * loss of a BEAM node. */
 void cluster_yield(struct cluster *c, mesh_bytes capability, const uint64_t *bits, uint32_t shards, uint64_t until_ms);
 
-/* Moves the deadline of cluster_yield, unless the view has changed since. */
+/* Moves the deadline of cluster_yield, unless the yield has ended. */
 void cluster_yield_until(struct cluster *c, mesh_bytes capability, uint64_t until_ms);
 
-/* Returns whether this node holds none of these shards and runs none of their processes, not even a busy one. */
-bool cluster_is_vacant(const struct cluster *c, mesh_bytes capability, const uint64_t *bits, uint32_t shards);
+/* Returns whether the processes that cluster_yield found in these shards have ended, including the busy ones. The node
+ * may hold a shard again by then, if the yield has ended early. */
+bool cluster_has_yielded(const struct cluster *c, mesh_bytes capability, const uint64_t *bits, uint32_t shards);
 
 /* Hands over all shards and claims no more. CLUSTER_DRAINED reports the end. */
 void cluster_drain(struct cluster *c);
@@ -416,9 +418,10 @@ struct cluster_view {
     mesh_place_fn place; /* of MESH_CUSTOM; NULL: this node lacks it */
     void *context;
     uint32_t shards;
-    uint32_t nodes; /* active ones, which are not leaving */
-    uint32_t held;  /* shards that this node holds */
-    bool disagree;  /* some nodes have other options, and are excluded */
+    uint32_t nodes;  /* active ones, which are not leaving */
+    uint32_t held;   /* shards that this node holds */
+    bool disagree;   /* some nodes have other options, and are excluded */
+    uint64_t digest; /* equal on nodes with the same active nodes and placement */
 };
 
 /* Returns false if no node has the capability, not even as leaving. */

@@ -590,6 +590,7 @@ void cluster_link_down(struct cluster *c, uint16_t peer)
         members_check_quorum(c);
     } else if (m->kind == CLUSTER_BEAM) {
         grants_link_down(c, peer);
+        yield_end_all(c);
     }
     c->dirty = true;
 }

@@ -83,7 +83,8 @@ bool cluster_get_view(struct cluster *c, mesh_bytes capability, struct cluster_v
                                   .shards = cap->shards,
                                   .nodes = cap->node_count,
                                   .held = cap->held,
-                                  .disagree = cap->disagree};
+                                  .disagree = cap->disagree,
+                                  .digest = cap->view};
     return true;
 }
 

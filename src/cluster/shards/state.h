@@ -186,7 +186,7 @@ enum record_flags {
     SHARD_ORPHANS = 1,   /* orphaned snapshots are stored here */
     SHARD_DEFERRED = 2,  /* the claim was dropped; `promise` holds the shard, and gets the orphans once it ends */
     SHARD_CONTESTED = 4, /* a peer has announced that it holds the shard too */
-    SHARD_YIELDED = 8,   /* not to be claimed before the view changes, or yield_ms */
+    SHARD_YIELDED = 8,   /* not to be claimed before the yield ends: yield.c */
     SHARD_GIVEN = 16,    /* handed to `promise`, which has not announced its hold yet */
     SHARD_PAUSED = 32,   /* a heal awaits a peer's snapshots: serving and the end of a release wait */
     SHARD_MIXED = 64,    /* snapshots of other nodes have arrived since an older cluster was found */
@@ -523,6 +523,7 @@ bool plan_has_next_batch(const struct cluster_cap *cap); /* enough moves have fi
 
 /* yield.c */
 void yield_end(struct cluster_cap *cap);                    /* the view has changed */
+void yield_end_all(struct cluster *c);                      /* a BEAM node has announced its capabilities, or is lost */
 void yield_run(struct cluster *c, struct cluster_cap *cap); /* before the plan */
 
 /* claims.c */

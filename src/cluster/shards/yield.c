@@ -2,8 +2,8 @@
  *
  * Elixir Mesh 0.1.4 first makes the old owner stop its actors, and announces its new capabilities last. In between,
  * this node's view still names itself, so it would claim the shards again at once. Yielded shards are therefore not
- * claimed until the view changes, or a deadline passes because the registration has failed. After an unrelated view
- * change they are claimed early, and released again when the announcement arrives. */
+ * claimed until the view changes, a BEAM node announces its capabilities or is lost, or a deadline passes. After an
+ * unrelated change they are claimed early, and released again when the announcement arrives. */
 #include "cluster/shards/busy.h"
 #include "cluster/shards/state.h"
 
@@ -52,14 +52,13 @@ void cluster_yield_until(struct cluster *c, mesh_bytes capability, uint64_t unti
     c->dirty = true;
 }
 
-bool cluster_is_vacant(const struct cluster *c, mesh_bytes capability, const uint64_t *bits, uint32_t shards)
+bool cluster_has_yielded(const struct cluster *c, mesh_bytes capability, const uint64_t *bits, uint32_t shards)
 {
     const struct cluster_cap *cap = capability_find(c, capability);
     if (!cluster_yield_applies(c, cap, shards))
         return true; /* nothing was yielded */
     for (uint32_t s = 0; s < cap->record_count; s++)
-        if (cluster_yield_is_named(bits, shards, s) &&
-            (cap->records[s].state == SHARD_HELD || cap->records[s].state == SHARD_RELEASING))
+        if (cluster_yield_is_named(bits, shards, s) && cap->records[s].state == SHARD_RELEASING)
             return false;
     for (size_t i = 0; cap->busy != NULL && i < BUSY_BUCKETS; i++)
         for (const struct busy *b = cap->busy[i]; b != NULL; b = b->next)
@@ -76,6 +75,13 @@ void yield_end(struct cluster_cap *cap)
     for (uint32_t s = 0; s < cap->record_count; s++)
         cap->records[s].flags &= (uint8_t)~SHARD_YIELDED;
     cap->replan = true;
+}
+
+void yield_end_all(struct cluster *c)
+{
+    for (uint32_t i = 0; i < c->capability_count; i++)
+        yield_end(c->capabilities[i]);
+    c->dirty = true;
 }
 
 void yield_run(struct cluster *c, struct cluster_cap *cap)

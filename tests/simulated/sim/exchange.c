@@ -150,7 +150,7 @@ static bool exchange_is_vacant(const struct sim *sim, const struct node *n, cons
     bool vacant = true;
     for (uint32_t cap = 0; cap < sim->caps; cap++)
         vacant =
-            vacant && cluster_is_vacant(n->cluster, sim_capability(cap), mixed_words(stop->bits, cap), ELIXIR_SHARDS);
+            vacant && cluster_has_yielded(n->cluster, sim_capability(cap), mixed_words(stop->bits, cap), ELIXIR_SHARDS);
     return vacant;
 }
 

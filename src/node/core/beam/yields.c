@@ -1,4 +1,4 @@
-/* Shard hand-offs to Elixir Mesh nodes: each completes when its shards have no local process, or times out. */
+/* Shard hand-offs to Elixir Mesh nodes: each completes when the processes of its shards have ended, or times out. */
 #include "node/core/beam/yields.h"
 
 #include <stdlib.h>
@@ -46,7 +46,7 @@ static void yields_free(struct yields_waiter *y)
 static bool yields_is_vacant(const struct membership *m, const struct yields_waiter *y)
 {
     for (size_t i = 0; i < y->count; i++)
-        if (!cluster_is_vacant(m->cluster, y->sets[i].capability, y->sets[i].bits, y->sets[i].shards))
+        if (!cluster_has_yielded(m->cluster, y->sets[i].capability, y->sets[i].bits, y->sets[i].shards))
             return false;
     return true;
 }

@@ -1,6 +1,6 @@
 /* Yields: handing shards to a node that takes them without a claim (cluster_yield), as Elixir Mesh 0.1.4 does.
  *
- * The peer requests the shards, and waits until none of their processes is left here. No local thread blocks for that:
+ * The peer requests the shards, and waits until their processes have ended. No local thread blocks for that:
  * progress in a shard starts the runner, which checks the yields before it goes idle. */
 #ifndef NODE_CORE_BEAM_YIELDS_H
 #define NODE_CORE_BEAM_YIELDS_H
@@ -25,7 +25,7 @@ struct yield_shards {
     uint32_t shards;
 };
 
-/* Yields shards; copies the sets. After MESH_OK, `done` is called once: when the shards have no local process (vacant),
+/* Yields shards; copies the sets. After MESH_OK, `done` is called once: when the shards' processes have ended (vacant),
  * on timeout, or when the membership closes. It runs on another thread without a lock, possibly before this returns.
  * After MESH_ESTOPPING it is not called. Any thread, without the lock. */
 int yields_begin(struct membership *m, const struct yield_shards *sets, size_t count, uint32_t timeout_ms,

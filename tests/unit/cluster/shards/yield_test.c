@@ -39,7 +39,7 @@ static void has_game(struct pair *p, uint32_t i, uint16_t peer)
 
 static bool is_vacant(const struct pair *p)
 {
-    return cluster_is_vacant(p->node[0].cluster, mesh_str("game"), odd, SHARDS);
+    return cluster_has_yielded(p->node[0].cluster, mesh_str("game"), odd, SHARDS);
 }
 
 static enum cluster_decision route(struct pair *p, uint32_t shard, uint16_t *peer)
@@ -57,7 +57,7 @@ static void shards_are_given_up_at_once(void **state)
     (void)state;
     begin(&p, 1);
     const uint16_t beam = link_beam(&p, 0);
-    assert_false(is_vacant(&p));
+    assert_int_equal(pair_stats(&p, 0).held, SHARDS);
     yield(&p, 0);
     assert_true(is_vacant(&p));
     assert_int_equal(pair_stats(&p, 0).held, SHARDS / 2);
@@ -85,8 +85,26 @@ static void shards_are_reclaimed_after_the_deadline(void **state)
     pair_wait(&p, YIELD_MS + 100);
     assert_int_equal(pair_stats(&p, 0).held, SHARDS);
     assert_int_equal(route(&p, 1, &peer), CLUSTER_SERVE);
-    assert_false(is_vacant(&p));
+    assert_true(is_vacant(&p)); /* the processes that it found have ended */
     cluster_yield_until(p.node[0].cluster, mesh_str("game"), p.now_ms + YIELD_MS); /* it is over */
+    pair_run(&p);
+    assert_int_equal(pair_stats(&p, 0).held, SHARDS);
+    pair_fini(&p);
+}
+
+/* The registering node dies, or announces what this node knows already. Neither changes the view. */
+static void shards_are_reclaimed_when_the_registration_ends(void **state)
+{
+    struct pair p;
+    (void)state;
+    begin(&p, 1);
+    const uint16_t beam = link_beam(&p, 0);
+    yield(&p, 0);
+    cluster_beam_capabilities(p.node[0].cluster, beam, NULL, 0, 4096);
+    pair_run(&p);
+    assert_int_equal(pair_stats(&p, 0).held, SHARDS);
+    yield(&p, 0);
+    cluster_link_down(p.node[0].cluster, beam);
     pair_run(&p);
     assert_int_equal(pair_stats(&p, 0).held, SHARDS);
     pair_fini(&p);
@@ -137,7 +155,7 @@ static void yielding_unknown_shards_has_no_effect(void **state)
     begin(&p, 1);
     cluster_yield(p.node[0].cluster, mesh_str("chat"), odd, SHARDS, p.now_ms + YIELD_MS);
     cluster_yield_until(p.node[0].cluster, mesh_str("chat"), p.now_ms + YIELD_MS);
-    assert_true(cluster_is_vacant(p.node[0].cluster, mesh_str("chat"), odd, SHARDS));
+    assert_true(cluster_has_yielded(p.node[0].cluster, mesh_str("chat"), odd, SHARDS));
     cluster_yield(p.node[0].cluster, mesh_str("game"), odd, SHARDS / 2,
                   p.now_ms + YIELD_MS); /* others count otherwise */
     pair_run(&p);
@@ -242,7 +260,7 @@ static void a_beam_node_gets_no_shard_of_a_durable_capability(void **state)
     p.node[0].count = 0;
     const uint16_t peers[] = {link_beam(&p, 0), link_beam(&p, 1)};
     yield(&p, 0);
-    assert_true(cluster_is_vacant(p.node[0].cluster, mesh_str("game"), odd, SHARDS));
+    assert_true(cluster_has_yielded(p.node[0].cluster, mesh_str("game"), odd, SHARDS));
     has_game(&p, 0, peers[0]);
     has_game(&p, 1, peers[1]);
     assert_null(pair_saw(&p, 0, CLUSTER_RELEASE));
@@ -301,6 +319,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(shards_are_given_up_at_once),
         cmocka_unit_test(shards_are_reclaimed_after_the_deadline),
+        cmocka_unit_test(shards_are_reclaimed_when_the_registration_ends),
         cmocka_unit_test(the_deadline_can_be_extended),
         cmocka_unit_test(a_shard_with_a_busy_process_is_not_vacant),
         cmocka_unit_test(yielding_unknown_shards_has_no_effect),

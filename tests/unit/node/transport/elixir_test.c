@@ -207,12 +207,38 @@ static void stop_waits_for_a_running_handler(void **state)
     assert_true(stops(t, 0, 1)); /* with nothing left to wait for */
 }
 
+/* The node that joins changes the view, so this one claims shards again while the stop is waiting for the handler. */
+static void stop_succeeds_although_a_node_joins_meanwhile(void **state)
+{
+    struct two *t = *state;
+    pthread_t stopper, holder;
+    void *stopped, *answered;
+    const struct timespec moment = {0, 1000000};
+    atomic_store(&may_end, false);
+    assert_int_equal(pthread_create(&holder, NULL, run_hold, t->a), 0);
+    gate_await(&held, 2);
+    assert_int_equal(pthread_create(&stopper, NULL, run_stop, t), 0);
+    for (const uint64_t until_ms = now_ms() + PATIENCE_MS; count_held(t->a) > 0; nanosleep(&moment, NULL))
+        assert_true(now_ms() < until_ms);
+    assert_int_equal(mesh_register_capability(t->b, "test", NULL), MESH_OK);
+    for (const uint64_t until_ms = now_ms() + PATIENCE_MS; count_held(t->a) == 0; nanosleep(&moment, NULL))
+        assert_true(now_ms() < until_ms);
+    atomic_store(&may_end, true);
+    assert_int_equal(pthread_join(stopper, &stopped), 0);
+    assert_int_equal(pthread_join(holder, &answered), 0);
+    assert_ptr_equal(stopped, t);
+    assert_ptr_equal(answered, t->a);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(queries_return_node_data),          cmocka_unit_test(bad_arguments_are_rejected),
-        cmocka_unit_test(updates_about_c_nodes_are_ignored), cmocka_unit_test(actors_of_yielded_shards_stop),
+        cmocka_unit_test(queries_return_node_data),
+        cmocka_unit_test(bad_arguments_are_rejected),
+        cmocka_unit_test(updates_about_c_nodes_are_ignored),
+        cmocka_unit_test(actors_of_yielded_shards_stop),
         cmocka_unit_test(stop_waits_for_a_running_handler),
+        cmocka_unit_test(stop_succeeds_although_a_node_joins_meanwhile),
     };
     return cmocka_run_group_tests(tests, begin, end);
 }
