@@ -123,7 +123,7 @@ static int start(void **state)
     s.c = start_node(C_NODE);
     beam_expect(&s.beam, "Mesh.Supervisor.start()", ":ok");
     beam_expect(&s.beam, "Node.ping(:\"" C_NODE "\")", ":pong");
-    beam_expect(&s.beam, "Mesh.Cluster.Capabilities.put(:\"" C_NODE "\", [:pricing])", ":ok");
+    beam_await(&s.beam, "Mesh.nodes_for(:pricing)", "[:\"" C_NODE "\"]");
     *state = &s;
     return 0;
 }

@@ -33,7 +33,7 @@ static void await_owners(struct pair *p, size_t wanted)
 
 /* How the BEAM node comes to its capability: with owners of its shards, or without. */
 #define REGISTER "Mesh.register_capabilities([:counter])"
-#define REGISTER_WITHOUT_OWNERS "Mesh.Cluster.Capabilities.put(node(), [:counter])"
+#define REGISTER_WITHOUT_OWNERS "GenServer.call(Mesh.Cluster.Capabilities, {:register, node(), MapSet.new([:counter])})"
 
 static void begin(struct pair *p, const char *registration)
 {
@@ -193,7 +193,8 @@ static void call_restarts_a_terminated_process(void **state)
     struct pair *p = *state;
     expect(p, "e", INC, "1");
     expect(p, "e", INC, "2");
-    beam_expect(&p->beam, "for {{\"e\", _, _}, pid} <- :ets.tab2list(:mesh_actors), do: Process.exit(pid, :kill)",
+    beam_expect(&p->beam,
+                "for {{_, _, \"e\"}, pid, _} <- Mesh.Actors.ActorTable.entries(), do: Process.exit(pid, :kill)",
                 "[true]");
     /* The signal and its DOWN are there before this answer. */
     expect(p, "sync", INC, "1");
