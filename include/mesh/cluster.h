@@ -212,7 +212,7 @@ typedef struct mesh_cluster_stats {
     uint64_t bytes_out;   /* bytes sent on all connections */
     uint64_t connections; /* connections established */
     uint64_t refused;     /* connections rejected, or closed because of invalid input */
-    uint64_t unheeded;    /* requests during shard moves that Elixir Mesh nodes did not carry out */
+    uint64_t unheeded;    /* requests that Elixir Mesh nodes did not carry out */
     uint64_t retold;      /* times this node resent its capabilities to Elixir Mesh nodes that had a different list */
 
     uint64_t drained; /* drain state (see mesh_drain): 0 serving, 1 draining, 2 fully drained */
@@ -233,6 +233,8 @@ typedef struct mesh_cluster_stats {
     uint64_t plain_allowed;          /* 1 if allow_plain is set, else 0 */
 
     uint64_t earlier_nodes; /* connected C nodes of releases that precede live clients */
+
+    uint64_t differing_views; /* Elixir Mesh nodes whose view of a capability differs from this node's */
 } mesh_cluster_stats;
 
 /* Reads a node's cluster statistics. Set stats->size first; with the size of an earlier version of the struct, only

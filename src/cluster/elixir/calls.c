@@ -1,160 +1,216 @@
 /* Encoding of the rpcs that this node makes to Elixir Mesh nodes. A call that cannot be encoded for lack of memory is
- * not sent, and times out. */
-
+ * not sent, and times out.
+ *
+ * Elixir Mesh has no functions for several capabilities or shards at once, so those calls pass one of its functions to
+ * lists:map or lists:zipwith. Shared capabilities are placed by modulo: of n nodes sorted by name, node `shard rem n`
+ * owns a shard. */
 #include "base/term/items.h"
 #include "base/term/local_buf.h"
+#include "base/term/wire.h"
 #include "cluster/elixir/state.h"
 
 #define ELIXIR_CALL_CAPABILITIES "Elixir.Mesh.Cluster.Capabilities"
 #define ELIXIR_CALL_REBALANCING "Elixir.Mesh.Cluster.Rebalancing"
+#define ELIXIR_CALL_OWNERS "Elixir.Mesh.Actors.ActorOwnerSupervisor"
+#define ELIXIR_CALL_UPDATE "update_capabilities_from_remote"
 
-static const struct elixir_call elixir_call_steps[] = {
-    [STEP_ENTER] = {.module = ELIXIR_CALL_REBALANCING, .function = "enter_rebalancing_mode_local"},
-    [STEP_STOP] = {.module = ELIXIR_CALL_REBALANCING, .function = "stop_actors_for_shards_local"},
-    [STEP_SYNC] = {.module = "Elixir.Mesh.Actors.ActorOwnerSupervisor", .function = "sync_shards"},
-    [STEP_EXIT] = {.module = ELIXIR_CALL_REBALANCING, .function = "exit_rebalancing_mode_local"},
+static const struct {
+    const char *module, *function;
+    const char *applied; /* the function that it is given to apply, or NULL */
+} elixir_call_targets[] = {
+    [CALL_PROBE] = {"Elixir.Process", "whereis", NULL},
+    [CALL_SETTINGS] = {"Elixir.Application", "get_all_env", NULL},
+    [CALL_ANNOUNCE] = {ELIXIR_CALL_CAPABILITIES, ELIXIR_CALL_UPDATE, NULL},
+    [CALL_AWAIT_LINKS] = {"sys", "get_state", NULL},
+    [CALL_AWAIT_LOCK] = {"global", "trans", NULL},
+    [CALL_START_OWNERS] = {"lists", "zipwith", "start_child"},
+    [CALL_NAMES] = {"Elixir.Mesh", "all_capabilities", NULL},
+    [CALL_MODES] = {"lists", "map", "rebalancing?"},
+    [CALL_ROWS] = {"lists", "map", "nodes_for"},
+    [CALL_CONNECTED] = {"Elixir.Node", "list", NULL},
+    [CALL_STOP] = {ELIXIR_CALL_REBALANCING, "stop_actors_for_shards_local", NULL},
+    [CALL_SYNC] = {ELIXIR_CALL_OWNERS, "sync_shards", NULL},
 };
 
-const char *call_name(enum call_kind kind, enum elixir_step step)
+const char *elixir_call_name(enum call_kind kind)
 {
-    if (kind == CALL_ANNOUNCE)
-        return "update_capabilities_from_remote";
-    return elixir_call_steps[kind == CALL_STOP ? STEP_STOP : step].function;
+    return elixir_call_targets[kind].applied != NULL ? elixir_call_targets[kind].applied
+                                                     : elixir_call_targets[kind].function;
 }
 
-static void elixir_call_start(struct elixir *e, struct elixir_peer *p, enum call_kind kind, uint64_t until_ms,
-                              struct elixir_call call, int built, const mesh_buf *args)
+/* Returns the call's number. built: the result of encoding args. */
+static uint32_t elixir_call_send(struct elixir *e, const struct elixir_peer *p, const char *module,
+                                 const char *function, int built, const mesh_buf *args)
 {
-    p->call = kind;
-    p->number = e->last_number += e->last_number == UINT32_MAX ? 2 : 1;
-    p->until_ms = until_ms;
-    call.peer = mesh_str(p->name);
-    call.number = p->number;
-    call.args = mesh_buf_term(args);
+    e->last_number += e->last_number == UINT32_MAX ? 2 : 1;
+    const struct elixir_call call = {mesh_str(p->name), e->last_number, module, function, mesh_buf_term(args)};
     if (built == MESH_OK)
         e->ops.call(e->context, &call);
+    return call.number;
 }
 
-void call_probe(struct elixir *e, struct elixir_peer *p, uint64_t now_ms)
+/* ---- arguments ---- */
+
+/* Encodes the external fun Module:Function/Arity. */
+static int elixir_call_put_fun(mesh_buf *out, const char *module, const char *function, uint8_t arity)
 {
-    LOCAL_BUF(args);
-    int rc = mesh_build(&args, "[~a]", ELIXIR_CALL_CAPABILITIES);
-    elixir_call_start(e, p, CALL_PROBE, now_ms + STEP_MS,
-                      (struct elixir_call){.module = "Elixir.Process", .function = "whereis"}, rc, &args);
+    const uint8_t tag = TAG_EXPORT;
+    int rc = mesh_buf_append(out, &tag, 1);
+    rc = rc ? rc : mesh_put_atom(out, mesh_str(module));
+    rc = rc ? rc : mesh_put_atom(out, mesh_str(function));
+    return rc ? rc : mesh_put_uint(out, arity);
 }
 
-void call_settings(struct elixir *e, struct elixir_peer *p, uint64_t now_ms)
+/* NULL stands for no names. */
+static int elixir_call_put_names(const struct elixir_names *names, mesh_buf *out)
 {
-    LOCAL_BUF(args);
-    int rc = mesh_build(&args, "[:mesh]");
-    elixir_call_start(e, p, CALL_SETTINGS, now_ms + STEP_MS,
-                      (struct elixir_call){.module = "Elixir.Application", .function = "get_all_env"}, rc, &args);
+    struct item_list atoms;
+    items_init(&atoms);
+    for (size_t i = 0; names != NULL && i < names->count; i++)
+        ITEMS_ADD(&atoms, "~a", names->at[i]);
+    return items_finish(&atoms, out);
 }
 
-/* A round covers its capabilities even if one was unregistered since. Other calls cover the registered ones. */
-static int elixir_call_put_own(const struct elixir *e, bool round, mesh_buf *out)
+/* [Node, Capabilities] */
+static int elixir_call_put_update(mesh_bytes node, const struct elixir_names *has, mesh_buf *out)
 {
-    struct item_list names;
-    items_init(&names);
-    for (const struct elixir_own *own = e->own; own != NULL; own = own->next)
-        if (round ? own->round : own->count > 0)
-            ITEMS_ADD(&names, "~a", mesh_str(own->name));
-    return items_finish(&names, out);
-}
-
-void call_update(struct elixir *e, struct elixir_peer *p, uint64_t now_ms)
-{
-    LOCAL_BUF(args);
     LOCAL_BUF(list);
-    p->announcing = e->version;
-    int rc = elixir_call_put_own(e, false, &list);
-    rc = rc ? rc : mesh_build(&args, "[~a, ~t]", (const char *)e->self, mesh_buf_term(&list));
-    elixir_call_start(
-        e, p, CALL_ANNOUNCE, now_ms + STEP_MS,
-        (struct elixir_call){.module = ELIXIR_CALL_CAPABILITIES, .function = "update_capabilities_from_remote"}, rc,
-        &args);
+    const int rc = elixir_call_put_names(has, &list);
+    return rc ? rc : mesh_build(out, "[~a, ~t]", node, mesh_buf_term(&list));
 }
 
-void call_audit(struct elixir *e, struct elixir_peer *p, const struct elixir_own *own, uint64_t now_ms)
+static int elixir_call_put_own(const struct elixir *e, mesh_buf *out)
 {
-    LOCAL_BUF(args);
-    p->audited = own;
-    int rc = mesh_build(&args, "[~a]", (const char *)own->name);
-    elixir_call_start(e, p, CALL_AUDIT, now_ms + STEP_MS,
-                      (struct elixir_call){.module = ELIXIR_CALL_CAPABILITIES, .function = "nodes_for"}, rc, &args);
+    struct elixir_names names = {.count = 0};
+    for (const struct elixir_own *own = e->own; own != NULL && names.count < ELIXIR_CAPABILITIES_MAX; own = own->next)
+        if (own->active)
+            names.at[names.count++] = mesh_str(own->name);
+    return elixir_call_put_update(mesh_str(e->self), &names, out);
 }
 
-/* Encodes [Node, Capabilities]; NULL stands for no capabilities. */
-static int elixir_call_put_update(const char *node, const struct elixir_names *has, mesh_buf *out)
+/* [Fun, Capabilities] */
+static int elixir_call_put_map(const struct elixir_peer *p, const char *module, enum call_kind kind, mesh_buf *out)
 {
-    LOCAL_ITEMS(names);
+    LOCAL_BUF(fun);
+    const int rc = elixir_call_put_fun(&fun, module, elixir_call_name(kind), 1);
+    return rc ? rc : mesh_build(out, "[~t, ~t]", mesh_buf_term(&fun), mesh_buf_term(&p->checkup.names));
+}
+
+/* [Id, Fun, Nodes, Retries]: takes the lock of sync_shards and frees it, or returns `aborted`. */
+static int elixir_call_put_lock(const struct elixir *e, const struct elixir_peer *p, mesh_buf *out)
+{
+    LOCAL_BUF(fun);
+    const int rc = elixir_call_put_fun(&fun, "erlang", "node", 0);
+    return rc ? rc
+              : mesh_build(out, "[{{~a, :sync_shards, ~a}, ~a}, ~t, [~a], 0]", ELIXIR_CALL_OWNERS, mesh_str(p->name),
+                           mesh_str(e->self), mesh_buf_term(&fun), mesh_str(p->name));
+}
+
+/* [Fun, Supervisors, Children], for the shards that the peer owns after the announcement. One owner serves a shard for
+ * all capabilities. */
+static int elixir_call_put_owners(const struct elixir *e, const struct elixir_peer *p, mesh_buf *out)
+{
+    uint64_t owned[ELIXIR_WORDS] = {0};
+    for (const struct elixir_own *own = e->own; own != NULL; own = own->next) {
+        const size_t at = elixir_own_index(own, p->name);
+        for (size_t s = at; own->unprepared && at < own->count && s < p->shards; s += own->count)
+            owned[s / 64] |= UINT64_C(1) << s % 64;
+    }
+    LOCAL_ITEMS(supervisors);
+    LOCAL_ITEMS(children);
+    for (uint32_t s = 0; s < p->shards; s++) {
+        if (!(owned[s / 64] >> s % 64 & 1))
+            continue;
+        ITEMS_ADD(&supervisors, "~a", ELIXIR_CALL_OWNERS);
+        ITEMS_ADD(&children, "{Mesh.Actors.ActorOwner, ~u}", s);
+    }
+    mesh_term first, second;
+    LOCAL_BUF(fun);
+    int rc = elixir_call_put_fun(&fun, "Elixir.DynamicSupervisor", elixir_call_name(CALL_START_OWNERS), 2);
+    rc = rc ? rc : items_list(&supervisors, &first);
+    rc = rc ? rc : items_list(&children, &second);
+    return rc ? rc : mesh_build(out, "[~t, ~t, ~t]", mesh_buf_term(&fun), first, second);
+}
+
+/* [[{Shard, Capability}], Epoch], for the shards that the peer does not own. The epoch only appears in its log. */
+static int elixir_call_put_misplaced(const struct elixir *e, const struct elixir_peer *p, mesh_buf *out)
+{
     mesh_term list;
-    for (size_t i = 0; has != NULL && i < has->count; i++)
-        ITEMS_ADD(&names, "~a", has->at[i]);
-    const int rc = items_list(&names, &list);
-    return rc ? rc : mesh_build(out, "[~a, ~t]", node, list);
-}
-
-void call_checkup(struct elixir *e, struct elixir_peer *p, uint64_t now_ms)
-{
-    static const struct elixir_call calls[] = {
-        [CHECKUP_COMPARE] = {.module = "Elixir.Mesh", .function = "nodes_for"},
-        [CHECKUP_CONNECTED] = {.module = "Elixir.Node", .function = "list"},
-        [CHECKUP_REMOVE] = {.module = ELIXIR_CALL_CAPABILITIES, .function = "update_capabilities_from_remote"},
-        [CHECKUP_RESTORE] = {.module = ELIXIR_CALL_CAPABILITIES, .function = "update_capabilities_from_remote"},
-        [CHECKUP_RELEASE] = {.module = ELIXIR_CALL_REBALANCING, .function = "exit_rebalancing_mode_local"},
-    };
-    const struct elixir_checkup *c = &p->checkup;
-    LOCAL_BUF(args);
-    int rc;
-    if (c->step == CHECKUP_COMPARE) {
-        rc = mesh_build(&args, "[~a]", mesh_str(c->own->name));
-    } else if (c->step == CHECKUP_CONNECTED) {
-        rc = mesh_put_empty(&args);
-    } else if (c->step == CHECKUP_REMOVE || c->step == CHECKUP_RESTORE) {
-        const struct elixir_peer *disputed =
-            c->step == CHECKUP_RESTORE ? elixir_peer_find(e, mesh_str(c->disputed)) : NULL;
-        rc = elixir_call_put_update(c->disputed, disputed != NULL ? disputed->has : NULL, &args);
-    } else {
-        rc = mesh_put_list(&args, 1);
-        rc = rc ? rc : elixir_call_put_own(e, false, &args);
-        rc = rc ? rc : mesh_put_empty(&args);
+    LOCAL_ITEMS(shards);
+    for (const struct elixir_own *own = e->own; own != NULL; own = own->next) {
+        if (!checkup_settles(e, p, own))
+            continue;
+        const size_t at = elixir_own_index(own, p->name);
+        for (uint32_t s = 0; s < p->shards; s++)
+            if (s % own->count != at)
+                ITEMS_ADD(&shards, "{~u, ~a}", s, mesh_str(own->name));
     }
-    elixir_call_start(e, p, CALL_CHECKUP, now_ms + STEP_MS, calls[c->step], rc, &args);
+    const int rc = items_list(&shards, &list);
+    return rc ? rc : mesh_build(out, "[~t, ~u]", list, e->version);
 }
 
-/* [{Shard, Capability}] */
-static int elixir_call_put_moved(const struct elixir_peer *p, mesh_buf *out)
+static int elixir_call_put_arguments(const struct elixir *e, const struct elixir_peer *p, enum call_kind kind,
+                                     mesh_buf *out)
 {
-    struct item_list shards;
-    items_init(&shards);
-    for (const struct elixir_moved *m = p->moved; m != NULL; m = m->next)
-        for (uint32_t s = 0; s < p->shards && move_is_due(m); s++)
-            if (m->bits[s / 64] >> s % 64 & 1)
-                ITEMS_ADD(&shards, "{~u, ~a}", s, mesh_str(m->own->name));
-    return items_finish(&shards, out);
-}
-
-void call_stop(struct elixir *e, struct elixir_peer *p, enum call_kind kind, uint64_t now_ms)
-{
-    LOCAL_BUF(args);
-    LOCAL_BUF(list);
-    int rc = elixir_call_put_moved(p, &list);
-    rc = rc ? rc : mesh_build(&args, "[~t, ~u]", mesh_buf_term(&list), e->epoch);
-    moves_drop_due(p);
-    elixir_call_start(e, p, kind, now_ms + STOP_MS, elixir_call_steps[STEP_STOP], rc, &args);
-}
-
-void call_step(struct elixir *e, struct elixir_peer *p, uint64_t now_ms)
-{
-    LOCAL_BUF(args);
-    LOCAL_BUF(list);
-    int rc = MESH_OK;
-    if (e->step == STEP_SYNC) {
-        rc = mesh_put_empty(&args);
-    } else {
-        rc = elixir_call_put_own(e, true, &list);
-        rc = rc ? rc : mesh_build(&args, "[~t]", mesh_buf_term(&list));
+    switch (kind) {
+    case CALL_PROBE:
+        return mesh_build(out, "[~a]", ELIXIR_CALL_CAPABILITIES);
+    case CALL_SETTINGS:
+        return mesh_build(out, "[:mesh]");
+    case CALL_ANNOUNCE:
+        return elixir_call_put_own(e, out);
+    case CALL_AWAIT_LINKS:
+        return mesh_build(out, "[Mesh.Cluster.Membership]");
+    case CALL_AWAIT_LOCK:
+        return elixir_call_put_lock(e, p, out);
+    case CALL_START_OWNERS:
+        return elixir_call_put_owners(e, p, out);
+    case CALL_MODES:
+        return elixir_call_put_map(p, ELIXIR_CALL_REBALANCING, kind, out);
+    case CALL_ROWS:
+        return elixir_call_put_map(p, "Elixir.Mesh", kind, out);
+    case CALL_STOP:
+        return elixir_call_put_misplaced(e, p, out);
+    default:
+        return mesh_put_empty(out);
     }
-    elixir_call_start(e, p, CALL_STEP, now_ms + STEP_MS, elixir_call_steps[e->step], rc, &args);
+}
+
+/* ---- calls ---- */
+
+void elixir_call_start(struct elixir *e, struct elixir_peer *p, enum call_kind kind, uint64_t now_ms)
+{
+    LOCAL_BUF(args);
+    const int rc = elixir_call_put_arguments(e, p, kind, &args);
+    p->call = kind;
+    p->until_ms = now_ms + (kind == CALL_STOP || kind == CALL_SYNC ? SETTLE_CALL_MS : ELIXIR_CALL_MS);
+    p->number = elixir_call_send(e, p, elixir_call_targets[kind].module, elixir_call_targets[kind].function, rc, &args);
+}
+
+void elixir_call_correct(struct elixir *e, const struct elixir_peer *p, mesh_bytes node, const struct elixir_names *has)
+{
+    LOCAL_BUF(args);
+    const int rc = elixir_call_put_update(node, has, &args);
+    elixir_call_send(e, p, ELIXIR_CALL_CAPABILITIES, ELIXIR_CALL_UPDATE, rc, &args);
+}
+
+void elixir_call_republish(struct elixir *e, const struct elixir_peer *p, mesh_term nodes,
+                           const struct elixir_names *has)
+{
+    LOCAL_BUF(update);
+    LOCAL_BUF(args);
+    int rc = elixir_call_put_update(mesh_str(p->name), has, &update);
+    rc = rc ? rc
+            : mesh_build(&args, "[~t, ~a, ~a, ~t]", nodes, ELIXIR_CALL_CAPABILITIES, ELIXIR_CALL_UPDATE,
+                         mesh_buf_term(&update));
+    elixir_call_send(e, p, "erpc", "multicast", rc, &args);
+}
+
+void elixir_call_release(struct elixir *e, const struct elixir_peer *p, const struct elixir_names *names)
+{
+    LOCAL_BUF(list);
+    LOCAL_BUF(args);
+    int rc = elixir_call_put_names(names, &list);
+    rc = rc ? rc : mesh_build(&args, "[~t]", mesh_buf_term(&list));
+    elixir_call_send(e, p, ELIXIR_CALL_REBALANCING, "exit_rebalancing_mode_local", rc, &args);
 }

@@ -1,9 +1,11 @@
-/* State machine for the capability exchange with Elixir Mesh nodes: events, timeouts and registration rounds. See
- * peers.h. */
+/* State machine for the capability exchange with Elixir Mesh nodes: events, timeouts, and the preparation and sending
+ * of announcements. See peers.h. */
+#include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/util/alloc.h"
+#include "base/util/bytes.h"
 #include "cluster/elixir/state.h"
 
 struct elixir *elixir_create(const char *self, const struct elixir_ops *ops, void *context)
@@ -16,18 +18,28 @@ struct elixir *elixir_create(const char *self, const struct elixir_ops *ops, voi
     return e;
 }
 
-static void elixir_peer_free_nodes(char **nodes, size_t count)
+static void elixir_peer_free(struct elixir *e, struct elixir_peer *p)
 {
-    while (count > 0)
-        free(nodes[--count]);
-    free(nodes);
-}
-
-static void elixir_peer_free(struct elixir_peer *p)
-{
-    moves_drop(p, NULL);
+    checkup_reset(e, p);
     free(p->has);
     free(p);
+}
+
+static void elixir_own_free_nodes(struct elixir_own *own)
+{
+    while (own->count > 0)
+        free(own->nodes[--own->count]);
+    free(own->nodes);
+}
+
+/* Unlinks and frees *at. */
+static void elixir_own_remove(struct elixir_own **at)
+{
+    struct elixir_own *own = *at;
+    *at = own->next;
+    elixir_own_free_nodes(own);
+    free(own->name);
+    free(own);
 }
 
 void elixir_destroy(struct elixir *e)
@@ -37,39 +49,92 @@ void elixir_destroy(struct elixir *e)
     while (e->peers != NULL) {
         struct elixir_peer *p = e->peers;
         e->peers = p->next;
-        elixir_peer_free(p);
+        elixir_peer_free(e, p);
     }
-    while (e->own != NULL) {
-        struct elixir_own *own = e->own;
-        e->own = own->next;
-        elixir_peer_free_nodes(own->nodes, own->count);
-        free(own->name);
-        free(own);
-    }
+    while (e->own != NULL)
+        elixir_own_remove(&e->own);
     free(e);
 }
 
 struct elixir_peer *elixir_peer_find(const struct elixir *e, mesh_bytes name)
 {
     struct elixir_peer *p = e->peers;
-    while (p != NULL && (strlen(p->name) != name.len || memcmp(p->name, name.data, name.len) != 0))
+    while (p != NULL && !bytes_equal(mesh_str(p->name), name))
         p = p->next;
     return p;
 }
 
-/* value is empty after a timeout. */
-static void elixir_peer_note_failure(struct elixir *e, const struct elixir_peer *p, const char *function,
-                                     mesh_term value)
+const struct elixir_own *elixir_own_find(const struct elixir *e, mesh_bytes name)
 {
-    e->counts.failed++;
+    const struct elixir_own *own = e->own;
+    while (own != NULL && !(own->active && bytes_equal(mesh_str(own->name), name)))
+        own = own->next;
+    return own;
+}
+
+size_t elixir_own_index(const struct elixir_own *own, const char *node)
+{
+    size_t i = 0;
+    while (i < own->count && strcmp(own->nodes[i], node) != 0)
+        i++;
+    return i;
+}
+
+struct elixir_names *elixir_names_copy(const struct elixir_names *names)
+{
+    size_t bytes = 0;
+    if (names->count == 0)
+        return NULL;
+    for (size_t i = 0; i < names->count; i++)
+        bytes += names->at[i].len;
+    struct elixir_names *copy = must_calloc(1, sizeof *copy + bytes);
+    char *text = (char *)(copy + 1);
+    for (; copy->count < names->count; copy->count++) {
+        const mesh_bytes name = names->at[copy->count];
+        copy->at[copy->count] = (mesh_bytes){memcpy(text, name.data, name.len), name.len};
+        text += name.len;
+    }
+    return copy;
+}
+
+bool elixir_names_contain(const struct elixir_names *names, mesh_bytes name)
+{
+    for (size_t i = 0; names != NULL && i < names->count; i++)
+        if (bytes_equal(names->at[i], name))
+            return true;
+    return false;
+}
+
+/* ---- notes ---- */
+
+/* Returns NULL if the queue is full. */
+static struct elixir_note *elixir_peer_add_note(struct elixir *e, const struct elixir_peer *p,
+                                                enum elixir_note_kind kind)
+{
     if (e->note_count == NOTES_MAX)
-        return;
+        return NULL;
     struct elixir_note *note = &e->notes[e->note_count++];
+    *note = (struct elixir_note){.kind = kind};
     memcpy(note->peer, p->name, sizeof note->peer);
-    note->function = function;
-    note->why[0] = '\0';
+    return note;
+}
+
+void elixir_queue_note(struct elixir *e, const struct elixir_peer *p, enum elixir_note_kind kind, mesh_bytes text)
+{
+    struct elixir_note *note = elixir_peer_add_note(e, p, kind);
+    if (note != NULL)
+        bytes_to_text(note->text, text);
+}
+
+void elixir_queue_failure(struct elixir *e, const struct elixir_peer *p, enum call_kind kind, mesh_term value)
+{
+    struct elixir_note *note = elixir_peer_add_note(e, p, ELIXIR_NOTE_FAILED);
+    e->counts.failed++;
+    if (note == NULL)
+        return;
+    note->function = elixir_call_name(kind);
     if (value.len > 0)
-        mesh_inspect_text(value, note->why, sizeof note->why);
+        mesh_inspect_text(value, note->text, sizeof note->text);
 }
 
 bool elixir_take_note(struct elixir *e, struct elixir_note *note)
@@ -83,26 +148,14 @@ bool elixir_take_note(struct elixir *e, struct elixir_note *note)
 
 /* ---- a peer's capabilities and settings ---- */
 
-static struct elixir_names *elixir_peer_copy_names(const struct elixir_names *names)
-{
-    size_t bytes = 0;
-    for (size_t i = 0; i < names->count; i++)
-        bytes += names->at[i].len;
-    struct elixir_names *copy = must_calloc(1, sizeof *copy + bytes);
-    char *text = (char *)(copy + 1);
-    for (; copy->count < names->count; copy->count++) {
-        const mesh_bytes name = names->at[copy->count];
-        copy->at[copy->count] = (mesh_bytes){memcpy(text, name.data, name.len), name.len};
-        text += name.len;
-    }
-    return copy;
-}
-
 /* Waits for the peer's settings: a guessed shard count would briefly exclude C nodes with the right one. */
 static void elixir_peer_set_capabilities(struct elixir *e, struct elixir_peer *p, const struct elixir_names *names)
 {
+    for (size_t i = 0; p->has != NULL && i < p->has->count; i++)
+        p->checkup.shrunk |= !elixir_names_contain(names, p->has->at[i]);
     free(p->has);
-    p->has = names->count > 0 ? elixir_peer_copy_names(names) : NULL;
+    p->has = elixir_names_copy(names);
+    p->registered_ms = 0;
     if (p->configured || p->has == NULL)
         e->ops.capabilities(e->context, mesh_str(p->name), names, p->shards);
 }
@@ -123,37 +176,23 @@ static void elixir_peer_end_settings(struct elixir *e, struct elixir_peer *p, bo
 
 /* ---- results of calls ---- */
 
-/* A new node broadcasts its possibly empty entry for this node, so all peers are audited soon. */
-static void elixir_peer_audit_soon(struct elixir *e, uint64_t now_ms)
-{
-    for (struct elixir_peer *p = e->peers; p != NULL; p = p->next) {
-        p->since_ms = now_ms;
-        if (p->audit_ms > now_ms + AUDIT_NEW_MS)
-            p->audit_ms = now_ms + AUDIT_NEW_MS;
-    }
-}
-
 static void elixir_peer_starts_mesh(struct elixir *e, struct elixir_peer *p, uint64_t now_ms)
 {
     if (p->runs)
         return;
     p->runs = true;
-    p->audit_ms = now_ms + AUDIT_NEW_MS;
-    elixir_peer_audit_soon(e, now_ms);
-    checkup_plan(e, false, now_ms);
     p->announced = ANNOUNCED_NOTHING;
-    for (const struct elixir_own *own = e->own; own != NULL; own = own->next)
-        if (own->count > 0 && !own->fresh)
-            moves_plan(e, p, own, NULL, 0, now_ms);
+    e->met_ms = now_ms;
+    checkup_plan(e, now_ms);
 }
 
-static void elixir_peer_stops_mesh(struct elixir_peer *p, uint64_t now_ms)
+static void elixir_peer_stops_mesh(struct elixir *e, struct elixir_peer *p, uint64_t now_ms)
 {
     p->runs = p->configured = false;
     p->announced = ANNOUNCED_NOTHING;
     p->probe_ms = now_ms;
     p->backoff_ms = PROBE_MIN_MS;
-    moves_drop(p, NULL);
+    checkup_reset(e, p);
 }
 
 static void elixir_peer_end_probe(struct elixir *e, struct elixir_peer *p, bool ok, mesh_term value, uint64_t now_ms)
@@ -165,9 +204,9 @@ static void elixir_peer_end_probe(struct elixir *e, struct elixir_peer *p, bool 
         elixir_peer_starts_mesh(e, p, now_ms);
         return;
     }
-    if (ok && p->first_hand) { /* Elixir Mesh has stopped there */
+    p->first_hand &= !ok;
+    if (ok && p->has != NULL) { /* Elixir Mesh has stopped there */
         const struct elixir_names none = {.count = 0};
-        p->first_hand = false;
         elixir_peer_set_capabilities(e, p, &none);
     }
     p->probe_ms = now_ms + p->backoff_ms;
@@ -177,38 +216,28 @@ static void elixir_peer_end_probe(struct elixir *e, struct elixir_peer *p, bool 
 static void elixir_peer_end_announce(struct elixir *e, struct elixir_peer *p, bool ok, mesh_term value, uint64_t now_ms)
 {
     if (!ok) {
-        elixir_peer_note_failure(e, p, call_name(CALL_ANNOUNCE, STEP_IDLE), value);
+        elixir_queue_failure(e, p, CALL_ANNOUNCE, value);
         p->retry_ms = now_ms + ELIXIR_RETRY_MS;
         if (value.len > 0)
-            elixir_peer_stops_mesh(p, now_ms);
+            elixir_peer_stops_mesh(e, p, now_ms);
         return;
     }
     e->counts.announced++;
     e->counts.corrections += p->announced == ANNOUNCED_WRONG;
-    for (const struct elixir_own *own = e->own; own != NULL && p->announced == ANNOUNCED_WRONG; own = own->next)
-        if (own->count > 0)
-            moves_plan_all(p, own);
+    if (p->announced != ANNOUNCED_WRONG) /* a peer that ignores corrections gets them ever more rarely */
+        checkup_plan(e, now_ms);
     p->announced = p->announcing;
-    p->announced_ms = now_ms;
 }
 
-static void elixir_peer_end_audit(struct elixir *e, struct elixir_peer *p, bool ok, mesh_term value, uint64_t now_ms)
+/* If the lock is taken, the call stays open, and is repeated when it times out. */
+static void elixir_peer_end_lock(struct elixir *e, struct elixir_peer *p, mesh_term value, uint64_t now_ms)
 {
-    bool listed;
-    p->audit_ms = now_ms + (now_ms - p->since_ms < NEW_MS ? AUDIT_NEW_MS : AUDIT_MS);
-    if (!ok && value.len > 0)
-        elixir_peer_stops_mesh(p, now_ms);
-    else if (ok && p->announced == e->version && elixir_read_listed(value, e->self, &listed) &&
-             listed != (p->audited->count > 0))
-        p->announced = ANNOUNCED_WRONG;
-}
-
-static void elixir_peer_end_step(struct elixir *e, struct elixir_peer *p, enum call_kind kind, bool ok, mesh_term value)
-{
-    if (ok && mesh_match(value, ":ok") == MESH_OK)
-        return;
-    elixir_peer_note_failure(e, p, call_name(kind, e->step), value);
-    p->slow |= kind == CALL_STEP && value.len == 0;
+    if (value.len > 0 && mesh_match(value, ":aborted") == MESH_OK) {
+        p->call = CALL_AWAIT_LOCK;
+        p->until_ms = now_ms + LOCK_POLL_MS;
+    } else {
+        elixir_call_start(e, p, value.len > 0 ? CALL_START_OWNERS : CALL_AWAIT_LOCK, now_ms);
+    }
 }
 
 /* Ends the open call. value is empty after a timeout. */
@@ -226,90 +255,91 @@ static void elixir_peer_end_call(struct elixir *e, struct elixir_peer *p, bool o
     case CALL_ANNOUNCE:
         elixir_peer_end_announce(e, p, ok, value, now_ms);
         break;
-    case CALL_AUDIT:
-        elixir_peer_end_audit(e, p, ok, value, now_ms);
+    case CALL_AWAIT_LINKS:
+        elixir_call_start(e, p, CALL_AWAIT_LOCK, now_ms);
         break;
-    case CALL_CHECKUP:
-        checkup_handle_reply(e, p, ok, value);
+    case CALL_AWAIT_LOCK:
+        elixir_peer_end_lock(e, p, value, now_ms);
         break;
-    case CALL_STOP:
-    case CALL_STEP:
-        elixir_peer_end_step(e, p, kind, ok, value);
+    case CALL_START_OWNERS:
+        if (!ok)
+            elixir_queue_failure(e, p, kind, value);
         break;
-    case CALL_NONE:
-        break;
+    default:
+        if (!checkup_handle_reply(e, p, ok, value, now_ms))
+            elixir_peer_stops_mesh(e, p, now_ms);
     }
 }
 
-/* ---- registration rounds ---- */
+/* ---- the preparation ---- */
 
-static bool elixir_peer_round_is_due(const struct elixir *e)
+static bool elixir_peer_is_prepared(const struct elixir_peer *p)
 {
-    for (const struct elixir_own *own = e->own; own != NULL; own = own->next)
-        if (own->fresh)
-            return true;
-    return false;
+    return p->call != CALL_AWAIT_LINKS && p->call != CALL_AWAIT_LOCK && p->call != CALL_START_OWNERS;
 }
 
-/* Selects the peers that share a newly registered capability. Returns false if there are none. */
-static bool elixir_peer_begin_round(struct elixir *e)
+/* Check-ups give way to any other call, because one of their steps waits for the end of a registration. */
+static bool elixir_peer_is_available(const struct elixir_peer *p)
 {
-    bool any = false;
-    for (struct elixir_own *own = e->own; own != NULL; own = own->next) {
-        own->round = own->fresh;
-        own->fresh = false;
-        for (struct elixir_peer *p = e->peers; p != NULL && own->round; p = p->next)
-            p->in_round |= p->runs && moves_find(own->nodes, own->count, p->name) < own->count;
-    }
-    for (const struct elixir_peer *p = e->peers; p != NULL; p = p->next)
-        any |= p->in_round;
-    e->epoch += any;
-    e->counts.rounds += any;
-    return any;
+    return p->call == CALL_NONE || p->call == p->checkup.step;
 }
 
-static void elixir_peer_begin_step(struct elixir *e, uint64_t now_ms)
+static void elixir_peer_interrupt(struct elixir *e, struct elixir_peer *p, enum call_kind kind, uint64_t now_ms)
 {
+    checkup_abandon(p);
+    elixir_call_start(e, p, kind, now_ms);
+}
+
+static void elixir_peer_begin_preparation(struct elixir *e, uint64_t now_ms)
+{
+    e->preparing = true;
     for (struct elixir_peer *p = e->peers; p != NULL; p = p->next) {
-        if (!p->in_round)
-            continue;
-        p->call = CALL_NONE; /* abandon an open audit or similar call; it is repeated */
-        if (e->step != STEP_STOP)
-            call_step(e, p, now_ms);
-        else if (moves_are_due(p))
-            call_stop(e, p, CALL_STEP, now_ms);
-        if (p->slow)
-            p->call = CALL_NONE;
+        const struct elixir_own *own = e->own;
+        while (own != NULL && !(own->unprepared && elixir_own_index(own, p->name) < own->count))
+            own = own->next;
+        if (own != NULL && p->runs && p->configured && elixir_peer_is_available(p))
+            elixir_peer_interrupt(e, p, CALL_AWAIT_LINKS, now_ms);
     }
 }
 
-static bool elixir_peer_step_is_open(const struct elixir *e)
+/* Also forgets the capabilities that this node has given up. */
+static void elixir_peer_end_preparation(struct elixir *e)
 {
-    for (const struct elixir_peer *p = e->peers; p != NULL; p = p->next)
-        if (p->call == CALL_STEP)
-            return true;
-    return false;
-}
-
-static void elixir_peer_end_round(struct elixir *e)
-{
-    e->step = STEP_IDLE;
-    for (struct elixir_own *own = e->own; own != NULL; own = own->next)
-        own->round = false;
+    e->preparing = false;
+    e->delayed_ms = 0;
     for (struct elixir_peer *p = e->peers; p != NULL; p = p->next)
-        p->in_round = p->slow = false;
+        if (!elixir_peer_is_prepared(p))
+            p->call = CALL_NONE;
+    for (struct elixir_own **at = &e->own; *at != NULL;) {
+        (*at)->unprepared = false;
+        if ((*at)->active)
+            at = &(*at)->next;
+        else
+            elixir_own_remove(at);
+    }
 }
 
-static void elixir_peer_run_round(struct elixir *e, uint64_t now_ms)
+/* Returns whether announcements may be sent. Each peer routes to the others, so all are prepared first. A node that has
+ * not met Elixir Mesh yet prepares the first peers that run it. */
+static bool elixir_peer_run_preparation(struct elixir *e, uint64_t now_ms)
 {
-    while (!elixir_peer_step_is_open(e)) {
-        if (e->step == STEP_IDLE && (!elixir_peer_round_is_due(e) || !elixir_peer_begin_round(e)))
-            return;
-        if (++e->step == STEP_END)
-            elixir_peer_end_round(e);
-        else
-            elixir_peer_begin_step(e, now_ms);
-    }
+    bool due = false, runs = false, prepared = true;
+    for (const struct elixir_own *own = e->own; own != NULL; own = own->next)
+        due |= own->unprepared;
+    for (const struct elixir_peer *p = e->peers; p != NULL; p = p->next)
+        runs |= p->runs;
+    if (!due || (!runs && e->delayed_ms == 0))
+        return !due;
+    if (e->delayed_ms == 0)
+        e->delayed_ms = now_ms;
+    if (!e->preparing && now_ms - e->met_ms >= MEET_MS)
+        elixir_peer_begin_preparation(e, now_ms);
+    for (const struct elixir_peer *p = e->peers; p != NULL; p = p->next)
+        prepared &= elixir_peer_is_prepared(p);
+    if (!(e->preparing && prepared) && now_ms - e->delayed_ms < PREPARE_MS)
+        return false;
+    elixir_peer_end_preparation(e);
+    return true;
 }
 
 /* ---- scheduling ---- */
@@ -320,30 +350,22 @@ static bool elixir_peer_needs_update(const struct elixir *e, const struct elixir
     return p->announced != e->version && (p->announced != ANNOUNCED_NOTHING || e->present > 0);
 }
 
-/* Audits the capabilities in turn. */
-static const struct elixir_own *elixir_peer_next_audit(const struct elixir *e, const struct elixir_peer *p)
+static void elixir_peer_start_call(struct elixir *e, struct elixir_peer *p, bool may_announce, uint64_t now_ms)
 {
-    return p->audited != NULL && p->audited->next != NULL ? p->audited->next : e->own;
-}
-
-static void elixir_peer_start_call(struct elixir *e, struct elixir_peer *p, uint64_t now_ms)
-{
-    const bool idle = e->step == STEP_IDLE;
-    if (p->call != CALL_NONE || (!idle && p->in_round))
+    if (!elixir_peer_is_available(p))
         return;
     if (!p->configured && (p->runs || (p->has != NULL && !p->first_hand))) {
-        call_settings(e, p, now_ms);
+        elixir_call_start(e, p, CALL_SETTINGS, now_ms);
     } else if (!p->runs) {
-        if (e->present > 0 && now_ms >= p->probe_ms)
-            call_probe(e, p, now_ms);
-    } else if (elixir_peer_needs_update(e, p)) {
-        if (idle && now_ms >= p->retry_ms)
-            call_update(e, p, now_ms);
-    } else if (moves_are_due(p)) {
-        e->epoch++;
-        call_stop(e, p, CALL_STOP, now_ms);
-    } else if (!checkup_run(e, p, now_ms) && p->announced != ANNOUNCED_NOTHING && now_ms >= p->audit_ms) {
-        call_audit(e, p, elixir_peer_next_audit(e, p), now_ms);
+        if ((e->knows_any || p->has != NULL) && now_ms >= p->probe_ms)
+            elixir_call_start(e, p, CALL_PROBE, now_ms);
+    } else if (!elixir_peer_needs_update(e, p)) {
+        if (p->call == CALL_NONE)
+            checkup_run(e, p, now_ms);
+    } else if (may_announce && now_ms >= p->retry_ms) {
+        p->announcing = e->version;
+        p->checkup.unlisted_ms = 0;
+        elixir_peer_interrupt(e, p, CALL_ANNOUNCE, now_ms);
     }
 }
 
@@ -353,9 +375,9 @@ static void elixir_peer_run(struct elixir *e, uint64_t now_ms)
     for (struct elixir_peer *p = e->peers; p != NULL; p = p->next)
         if (p->call != CALL_NONE && now_ms >= p->until_ms)
             elixir_peer_end_call(e, p, false, nothing, now_ms);
-    elixir_peer_run_round(e, now_ms);
+    const bool may_announce = elixir_peer_run_preparation(e, now_ms);
     for (struct elixir_peer *p = e->peers; p != NULL; p = p->next)
-        elixir_peer_start_call(e, p, now_ms);
+        elixir_peer_start_call(e, p, may_announce, now_ms);
 }
 
 /* ---- events ---- */
@@ -369,8 +391,13 @@ void elixir_peer_up(struct elixir *e, mesh_bytes peer, uint64_t now_ms)
     p->probe_ms = now_ms;
     p->backoff_ms = PROBE_MIN_MS;
     p->shards = ELIXIR_SHARDS;
+    mesh_buf_init(&p->checkup.names);
+    mesh_buf_init(&p->checkup.modes);
+    mesh_buf_init(&p->checkup.rows);
     p->next = e->peers;
     e->peers = p;
+    e->met_ms = now_ms;
+    checkup_plan(e, now_ms);
     elixir_peer_run(e, now_ms);
 }
 
@@ -382,9 +409,8 @@ void elixir_peer_down(struct elixir *e, mesh_bytes peer, uint64_t now_ms)
     while (*at != p)
         at = &(*at)->next;
     *at = p->next;
-    if (p->runs)
-        checkup_plan(e, true, now_ms);
-    elixir_peer_free(p);
+    elixir_peer_free(e, p);
+    checkup_plan(e, now_ms);
     elixir_peer_run(e, now_ms);
 }
 
@@ -399,7 +425,7 @@ void elixir_update(struct elixir *e, mesh_bytes from, mesh_bytes origin, const s
     } else {
         p->first_hand |= p == sender;
         elixir_peer_set_capabilities(e, p, names);
-        checkup_plan(e, false, now_ms);
+        checkup_plan(e, now_ms);
     }
     elixir_peer_run(e, now_ms);
 }
@@ -411,6 +437,17 @@ void elixir_handle_lookup(struct elixir *e, mesh_bytes from, uint64_t now_ms)
         return;
     p->probe_ms = now_ms;
     p->backoff_ms = PROBE_MIN_MS;
+    elixir_peer_run(e, now_ms);
+}
+
+void elixir_handle_registration(struct elixir *e, mesh_bytes from, uint64_t now_ms)
+{
+    struct elixir_peer *p = elixir_peer_find(e, from);
+    if (p == NULL)
+        return;
+    p->registered_ms = now_ms;
+    elixir_peer_starts_mesh(e, p, now_ms);
+    checkup_plan(e, now_ms);
     elixir_peer_run(e, now_ms);
 }
 
@@ -432,7 +469,7 @@ void elixir_tick(struct elixir *e, uint64_t now_ms)
 
 /* ---- this node's capabilities ---- */
 
-static struct elixir_own *elixir_peer_own_of(struct elixir *e, const char *name)
+static struct elixir_own *elixir_own_get(struct elixir *e, const char *name)
 {
     struct elixir_own *own = e->own;
     while (own != NULL && strcmp(own->name, name) != 0)
@@ -446,45 +483,33 @@ static struct elixir_own *elixir_peer_own_of(struct elixir *e, const char *name)
     return own;
 }
 
-static bool elixir_peer_same_nodes(const struct elixir_own *own, const struct elixir_view *view)
+/* Returns whether the nodes have changed. */
+static bool elixir_own_set_nodes(struct elixir_own *own, const struct elixir_view *view)
 {
     bool same = own->count == view->count;
     for (size_t i = 0; i < view->count && same; i++)
         same = strcmp(own->nodes[i], view->nodes[i]) == 0;
-    return same;
-}
-
-static void elixir_peer_set_nodes(struct elixir *e, struct elixir_own *own, const struct elixir_view *view,
-                                  uint64_t now_ms)
-{
-    char **before = own->nodes;
-    const size_t count = own->count;
-    own->fresh |= count == 0;
+    if (same)
+        return false;
+    elixir_own_free_nodes(own);
     own->nodes = must_calloc(view->count, sizeof *own->nodes);
-    own->count = view->count;
-    for (size_t i = 0; i < view->count; i++)
-        own->nodes[i] = must_copy(view->nodes[i], strlen(view->nodes[i]));
-    for (struct elixir_peer *p = e->peers; p != NULL; p = p->next)
-        if (p->runs)
-            moves_plan(e, p, own, before, count, now_ms);
-    bool lost = false;
-    for (size_t i = 0; i < count && !lost; i++)
-        lost = moves_find(own->nodes, own->count, before[i]) == own->count;
-    checkup_plan(e, lost, now_ms);
-    elixir_peer_free_nodes(before, count);
+    for (; own->count < view->count; own->count++)
+        own->nodes[own->count] = must_strdup(view->nodes[own->count]);
+    return true;
 }
 
-static void elixir_peer_give_up(struct elixir *e, struct elixir_own *own)
+/* The remaining nodes are kept for the preparation. */
+static void elixir_own_give_up(const struct elixir *e, struct elixir_own *own)
 {
-    elixir_peer_free_nodes(own->nodes, own->count);
-    own->nodes = NULL;
-    own->count = 0;
-    own->fresh = false;
-    for (struct elixir_peer *p = e->peers; p != NULL; p = p->next)
-        moves_drop(p, own);
+    const size_t at = elixir_own_index(own, e->self);
+    assert(at < own->count);
+    free(own->nodes[at]);
+    memmove(&own->nodes[at], &own->nodes[at + 1], (--own->count - at) * sizeof *own->nodes);
+    own->active = false;
+    own->unprepared = true;
 }
 
-static bool elixir_peer_is_among(const struct elixir_own *own, const struct elixir_view *views, size_t count)
+static bool elixir_own_is_among(const struct elixir_own *own, const struct elixir_view *views, size_t count)
 {
     for (size_t i = 0; i < count; i++)
         if (strcmp(own->name, views[i].capability) == 0)
@@ -492,51 +517,37 @@ static bool elixir_peer_is_among(const struct elixir_own *own, const struct elix
     return false;
 }
 
-static bool elixir_peer_refers_to(const struct elixir *e, const struct elixir_own *own)
+void elixir_set_own(struct elixir *e, const struct elixir_view *views, size_t count, bool knows_any, uint64_t now_ms)
 {
-    bool refers = own->round;
-    for (const struct elixir_peer *p = e->peers; p != NULL && !refers; p = p->next)
-        refers = p->audited == own || p->checkup.own == own;
-    return refers;
-}
-
-static void elixir_peer_forget_oldest(struct elixir *e)
-{
-    size_t former = 0;
-    for (struct elixir_own *own, **at = &e->own; (own = *at) != NULL;) {
-        if (own->count > 0 || ++former <= ELIXIR_CAPABILITIES_MAX || elixir_peer_refers_to(e, own)) {
-            at = &own->next;
+    bool renamed = false, changed = false;
+    for (struct elixir_own **at = &e->own, *own; (own = *at) != NULL;) {
+        const bool lost = own->active && !elixir_own_is_among(own, views, count);
+        renamed |= lost;
+        if (lost && own->unprepared) { /* it has not been announced */
+            elixir_own_remove(at);
             continue;
         }
-        *at = own->next;
-        free(own->name);
-        free(own);
-    }
-}
-
-void elixir_set_own(struct elixir *e, const struct elixir_view *views, size_t count, uint64_t now_ms)
-{
-    bool changed = false;
-    for (struct elixir_own *own = e->own; own != NULL; own = own->next) {
-        if (own->count == 0 || elixir_peer_is_among(own, views, count))
-            continue;
-        elixir_peer_give_up(e, own);
-        checkup_plan(e, false, now_ms);
-        changed = true;
+        if (lost)
+            elixir_own_give_up(e, own);
+        at = &own->next;
     }
     for (size_t i = 0; i < count; i++) {
-        struct elixir_own *own = elixir_peer_own_of(e, views[i].capability);
-        changed |= own->count == 0;
-        if (views[i].count > 0 && !elixir_peer_same_nodes(own, &views[i]))
-            elixir_peer_set_nodes(e, own, &views[i], now_ms);
+        struct elixir_own *own = elixir_own_get(e, views[i].capability);
+        renamed |= !own->active;
+        own->unprepared |= !own->active;
+        own->active = true;
+        changed |= elixir_own_set_nodes(own, &views[i]);
     }
-    elixir_peer_forget_oldest(e);
-    e->version += changed;
-    e->present = 0;
-    for (const struct elixir_own *own = e->own; own != NULL; own = own->next)
-        e->present += own->count > 0;
+    e->present = count;
+    e->knows_any = knows_any;
+    e->version += renamed;
+    e->preparing &= !renamed; /* it begins again */
+    if (renamed || changed)
+        checkup_plan(e, now_ms);
     elixir_peer_run(e, now_ms);
 }
+
+/* ---- queries ---- */
 
 bool elixir_has_peers(const struct elixir *e)
 {
@@ -547,6 +558,26 @@ uint32_t elixir_shards_of(const struct elixir *e, mesh_bytes peer)
 {
     const struct elixir_peer *p = elixir_peer_find(e, peer);
     return p != NULL && p->shards != 0 ? p->shards : ELIXIR_SHARDS;
+}
+
+bool elixir_differs(const struct elixir *e, mesh_bytes capability)
+{
+    const struct elixir_peer *p = e->peers;
+    while (p != NULL && !elixir_names_contain(p->checkup.differing, capability))
+        p = p->next;
+    return p != NULL;
+}
+
+/* A caller that has just read the old table sends its request a moment later. So a second check-up must follow the one
+ * that found this node unlisted. Either also shows that no registration from before the announcement continues. */
+const char *elixir_find_dependent(const struct elixir *e)
+{
+    for (const struct elixir_peer *p = e->peers; p != NULL; p = p->next) {
+        const struct elixir_checkup *c = &p->checkup;
+        if (p->runs && (e->present > 0 || c->unlisted_ms == 0 || c->read_ms < c->unlisted_ms + CONFIRM_MS))
+            return p->name;
+    }
+    return NULL;
 }
 
 const struct elixir_counts *elixir_count(const struct elixir *e)

@@ -6,22 +6,18 @@
  * Mesh.Cluster.Capabilities within two seconds. This node therefore works as follows:
  *
  * - It probes each connected BEAM node for that process, backing off to five seconds, since Elixir Mesh may start much
- *   later. A message from the peer shortens the wait. A node without capabilities sends no probes.
+ *   later. A message from the peer shortens the wait. It sends no probes while it knows of no capability.
  * - It reads the peer's `config :mesh`, which determines placement, before announcing anything or using the peer's
  *   capabilities.
- * - It announces only its own capabilities, and again at each change.
+ * - It announces only its own capabilities, and again at each change. An update costs the peer a pass over all shards.
  * - It accepts a second-hand update only about a connected node that has not sent its own on this connection.
- * - Elixir nodes do accept stale second-hand updates about this node. So it audits each peer with nodes_for, every
- *   second at first and then every seven, and announces again only on a mismatch: an update costs the peer a pass over
- *   all shards.
+ * - Updates get lost and overwritten, so it reads each peer's table again and again, and repairs it (checkup.c).
  *
- * Registering a shared capability starts a round with Elixir Mesh's own steps: the peers enter rebalancing mode, stop
- * the actors of lost shards, sync their shards and leave the mode; then the capability is announced. Each step goes to
- * all peers at once, with a timeout. A failure is counted and logged, and the round continues: at worst an actor runs
- * twice until its node's cleanup within a minute. If this node gains shards because another node appears or stops,
- * their previous owner is made to stop its actors after the announcement. checkup.c repairs the rest.
+ * An Elixir node routes by a new table at once, but starts the owner processes of its new shards only afterwards, and
+ * calls fail in between. So before this node announces that it has gained or lost a shared capability, it *prepares*
+ * the peers by starting those owners. It never uses the rebalancing mode, in which an Elixir node refuses every call.
  *
- * Memory is bounded: a peer has at most ELIXIR_CAPABILITIES_MAX names and one open call. */
+ * Memory is bounded: a peer has at most ELIXIR_CAPABILITIES_MAX names, one awaited call, and three of its answers. */
 #ifndef CLUSTER_ELIXIR_PEERS_H
 #define CLUSTER_ELIXIR_PEERS_H
 
@@ -41,6 +37,10 @@ struct elixir_ops {
     void (*call)(void *context, const struct elixir_call *call);
     /* Replaces a peer's capabilities. shards is the result of elixir_read_settings. */
     void (*capabilities)(void *context, mesh_bytes peer, const struct elixir_names *names, uint32_t shards);
+    /* Reports that a change has ended for a peer with these capabilities, whose actors must be looked up again. An
+     * actor that restarts while it is being stopped can drop out of the peer's table, and live on beside its successor.
+     */
+    void (*settled)(void *context, const struct elixir_names *names);
 };
 
 /* The nodes, sorted by name, of a capability in which this node is active. */
@@ -50,19 +50,27 @@ struct elixir_view {
     size_t count;
 };
 
-/* A failed call, to be logged. */
+enum elixir_note_kind {
+    ELIXIR_NOTE_FAILED,      /* a call of `function` has failed with `text`, which is empty after a timeout */
+    ELIXIR_NOTE_UNANNOUNCED, /* the peer has not announced its registration of the capability in `text` */
+    ELIXIR_NOTE_DIFFERS,     /* its view of the capability in `text` has differed from this node's for a while */
+    ELIXIR_NOTE_AGREES,      /* that difference has ended */
+};
+
+/* An event to be logged. */
 struct elixir_note {
+    enum elixir_note_kind kind;
     char peer[ELIXIR_NAME_MAX_BYTES + 1];
     const char *function;
-    char why[128]; /* the answer as text; empty after a timeout */
+    char text[ELIXIR_NAME_MAX_BYTES + 1];
 };
 
 struct elixir_counts {
     uint64_t announced;   /* updates that peers have accepted */
     uint64_t corrections; /* of these, corrections of a wrong entry */
-    uint64_t rounds;      /* registrations of shared capabilities */
-    uint64_t failed;      /* failed steps, stops and updates */
+    uint64_t failed;      /* failed calls */
     uint64_t stale;       /* ignored updates */
+    uint64_t differing;   /* a gauge: peers whose view differed from this node's at their last check-up */
 };
 
 struct elixir;
@@ -70,7 +78,7 @@ struct elixir;
 struct elixir *elixir_create(const char *self, const struct elixir_ops *ops, void *context);
 void elixir_destroy(struct elixir *e); /* NULL is allowed */
 
-/* ---- events; now_ms never decreases ---- */
+/* ---- events; now_ms is positive, and never decreases ---- */
 
 /* A visible BEAM node has connected (report it before its first message), or disconnected. */
 void elixir_peer_up(struct elixir *e, mesh_bytes peer, uint64_t now_ms);
@@ -83,8 +91,12 @@ void elixir_update(struct elixir *e, mesh_bytes from, mesh_bytes origin, const s
 /* A node has looked up our Mesh.Cluster.Capabilities process, so it is about to send its table. */
 void elixir_handle_lookup(struct elixir *e, mesh_bytes from, uint64_t now_ms);
 
-/* Replaces this node's capabilities with a copy of views. Names have at most ELIXIR_NAME_MAX_BYTES. */
-void elixir_set_own(struct elixir *e, const struct elixir_view *views, size_t count, uint64_t now_ms);
+/* A node has begun a registration, of which it announces nothing if it fails. */
+void elixir_handle_registration(struct elixir *e, mesh_bytes from, uint64_t now_ms);
+
+/* Replaces this node's capabilities with a copy of views. Names have at most ELIXIR_NAME_MAX_BYTES. knows_any: some
+ * node has a capability, whose shards this one grants by its own view. */
+void elixir_set_own(struct elixir *e, const struct elixir_view *views, size_t count, bool knows_any, uint64_t now_ms);
 
 /* Delivers a call's return value, or unless ok its error. Unknown numbers are ignored. */
 void elixir_handle_reply(struct elixir *e, uint32_t number, bool ok, mesh_term value, uint64_t now_ms);
@@ -98,6 +110,13 @@ bool elixir_has_peers(const struct elixir *e);
 
 /* Returns a peer's shard count, or ELIXIR_SHARDS if it is unknown or unsupported. */
 uint32_t elixir_shards_of(const struct elixir *e, mesh_bytes peer);
+
+/* Returns whether a peer's view of a capability differed from this node's at its last check-up. */
+bool elixir_differs(const struct elixir *e, mesh_bytes capability);
+
+/* Returns the name of a peer that may still send requests to this node, or count on it in a registration; or NULL if
+ * the node can leave without failing either. The name is valid until the next event. */
+const char *elixir_find_dependent(const struct elixir *e);
 
 /* Takes the oldest note, or returns false. New notes are dropped while the queue is full. */
 bool elixir_take_note(struct elixir *e, struct elixir_note *note);

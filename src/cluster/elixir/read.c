@@ -53,6 +53,16 @@ bool elixir_read_listed(mesh_term list, const char *name, bool *listed)
     return true;
 }
 
+bool elixir_read_next(struct item_cursor *at, mesh_bytes *name)
+{
+    mesh_term item;
+    if (!items_next(at, &item))
+        return false;
+    if (mesh_match(item, "~a", name) != MESH_OK || !elixir_read_is_name(*name))
+        at->rc = MESH_ENOMATCH;
+    return at->rc == MESH_OK;
+}
+
 bool elixir_read_update(mesh_term args, mesh_bytes *origin, struct elixir_names *names)
 {
     mesh_bytes node;

@@ -7,6 +7,8 @@
 
 #include <mesh/term.h>
 
+struct item_cursor;
+
 enum {
     ELIXIR_CAPABILITIES_MAX = 256, /* per node; equals CLUSTER_ENTRIES_MAX */
     ELIXIR_NAME_MAX_BYTES = 255,
@@ -32,6 +34,9 @@ bool elixir_read_names(mesh_term list, struct elixir_names *names);
 
 /* Sets *listed to whether name is in a proper list of atoms. */
 bool elixir_read_listed(mesh_term list, const char *name, bool *listed);
+
+/* Reads the next element of a list of names. Returns false at the end, or with at->rc set for another element. */
+bool elixir_read_next(struct item_cursor *at, mesh_bytes *name);
 
 /* Reads [Origin, Capabilities], for update_capabilities_from_remote. */
 bool elixir_read_update(mesh_term args, mesh_bytes *origin, struct elixir_names *names);

@@ -266,7 +266,9 @@ int mesh_cluster_stats_read(mesh_node *node, mesh_cluster_stats *stats)
     struct join *j = node != NULL ? join_of(node) : NULL;
     const size_t first = offsetof(mesh_cluster_stats, drained); /* the struct's sizes in earlier releases */
     const size_t second = offsetof(mesh_cluster_stats, certificate_expires_ms);
-    if (j == NULL || stats == NULL || (stats->size != sizeof *stats && stats->size != first && stats->size != second))
+    const size_t third = offsetof(mesh_cluster_stats, differing_views);
+    if (j == NULL || stats == NULL ||
+        (stats->size != sizeof *stats && stats->size != first && stats->size != second && stats->size != third))
         return MESH_EINVAL;
     const size_t size = stats->size;
     mesh_cluster_stats all;

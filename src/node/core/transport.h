@@ -62,6 +62,11 @@ struct transport_ops {
     /* Lists the peers, hidden ones too, whose links have the trait. The caller frees *names. Errors: MESH_ENOMATCH (the
      * node is not changing that secret), MESH_ENOMEM. May be NULL. */
     int (*list_peers)(void *context, enum transport_trait trait, mesh_names **names);
+    /* Whether an Elixir Mesh node has another view of a capability than this node. NULL means never. */
+    bool (*view_differs)(void *context, const char *capability);
+    /* Whether an Elixir Mesh node may still route requests to this node, and if so the name of one. Such a node takes
+     * no part in the handover, and does not repeat a failed request. NULL means never. */
+    bool (*has_dependent)(void *context, char peer[MESH_NAME_SIZE]);
     /* Closes every link, and returns once no node_link_ function is running or will be called. Called on a plain
      * thread, while the workers still run. */
     void (*stop)(void *context);
@@ -71,7 +76,7 @@ struct transport_ops {
 
 struct transport {
     const struct transport_ops *ops; /* NULL if there is no transport */
-    void *context;                   /* passed to list_peers, stop and destroy */
+    void *context;                   /* passed to the functions that have no peer */
 };
 
 /* Called by the transport when a link is up, after node_link_down for any earlier link to that name. peer is the

@@ -22,6 +22,7 @@
 #include "node/core/beam/yields.h"
 #include "node/core/capabilities.h"
 #include "node/core/links.h"
+#include "node/core/membership.h"
 #include "node/core/membership_view.h"
 #include "node/transport/join.h"
 
@@ -153,19 +154,27 @@ static int join_elixir_invalidate(mesh_node *node, void *arg)
 
 /* Invalidates the cached pids of remote processes that may move. This runs in a task because it can complete calls,
  * whose application callbacks must not run under the services' lock. */
+static void join_elixir_forget(void *context, const struct elixir_names *names)
+{
+    struct join *j = context;
+    for (size_t i = 0; i < names->count; i++) {
+        struct join_elixir_moving *moving = must_calloc(1, sizeof *moving + names->at[i].len + 1);
+        moving->m = j->node->membership;
+        moving->len = names->at[i].len;
+        memcpy(moving->name, names->at[i].data, names->at[i].len);
+        if (!task_start_unless_stopping(&j->node->runtime, NULL, join_elixir_invalidate, moving))
+            free(moving);
+    }
+}
+
 static enum spawn_outcome join_elixir_enter(void *context, const struct spawn_call *call, mesh_buf *result)
 {
     struct join *j = context;
     struct elixir_names names;
     if (!elixir_read_mode(call->args, &names))
         return outcome_badarg(result);
-    for (size_t i = 0; i < names.count; i++) {
-        struct join_elixir_moving *moving = must_calloc(1, sizeof *moving + names.at[i].len + 1);
-        moving->m = j->node->membership;
-        moving->len = names.at[i].len;
-        memcpy(moving->name, names.at[i].data, names.at[i].len);
-        task_start(&j->node->runtime, join_elixir_invalidate, moving);
-    }
+    elixir_handle_registration(j->elixir, call->peer, clock_now_ms());
+    join_elixir_forget(j, &names);
     return join_elixir_put_ok(result);
 }
 
@@ -203,8 +212,7 @@ static void join_elixir_stopped(void *context, bool vacant)
 }
 
 /* Waits up to STOP_TIMEOUT_MS for running handlers, then replies with an error. The shards stay yielded for YIELD_MS
- * afterwards. If the caller has not announced itself by then, its registration has failed, and this node reclaims the
- * shards and restarts their processes. */
+ * afterwards, unless the caller announces itself or is lost. */
 static enum spawn_outcome join_elixir_stop_actors(void *context, const struct spawn_call *call, mesh_buf *result)
 {
     struct join *j = context;
@@ -319,7 +327,9 @@ static void join_elixir_refresh(struct join *j)
     mesh_names **nodes = must_calloc(names->count + 1, sizeof(mesh_names *));
     for (size_t i = 0; i < names->count; i++)
         count += join_elixir_get_view(j, names->name[i], &views[count], &nodes[count]);
-    elixir_set_own(j->elixir, views, count, clock_now_ms());
+    struct membership_stats stats;
+    membership_read_stats(j->node->membership, &stats);
+    elixir_set_own(j->elixir, views, count, stats.cluster.capabilities > 0, clock_now_ms());
     while (count > 0)
         free(nodes[--count]);
     free(nodes);
@@ -331,7 +341,7 @@ static void join_elixir_refresh(struct join *j)
 
 void elixir_begin(struct join *j)
 {
-    const struct elixir_ops ops = {join_elixir_on_call, join_elixir_on_capabilities};
+    const struct elixir_ops ops = {join_elixir_on_call, join_elixir_on_capabilities, join_elixir_forget};
     j->elixir = elixir_create(j->node->runtime.name, &ops, j);
     j->elixir_table = must_calloc(JOIN_ELIXIR_COUNT, sizeof *j->elixir_table);
     for (size_t i = 0; i < JOIN_ELIXIR_COUNT; i++) {
@@ -365,8 +375,10 @@ void elixir_message(struct join *j, uint64_t pid, mesh_term message)
 {
     mesh_term value;
     bool ok;
-    if (j->elixir != NULL && rpc_read(pid, message, &ok, &value))
-        elixir_handle_reply(j->elixir, (uint32_t)(pid >> 32), ok, value, clock_now_ms());
+    if (j->elixir == NULL || !rpc_read(pid, message, &ok, &value))
+        return;
+    join_elixir_refresh(j); /* the answer is compared with the current views */
+    elixir_handle_reply(j->elixir, (uint32_t)(pid >> 32), ok, value, clock_now_ms());
 }
 
 void elixir_poll(struct join *j)
@@ -375,6 +387,31 @@ void elixir_poll(struct join *j)
         return;
     join_elixir_refresh(j);
     elixir_tick(j->elixir, clock_now_ms());
+}
+
+static void join_elixir_log_note(struct join *j, const struct elixir_note *note)
+{
+    struct logger *log = &j->node->runtime.log;
+    const mesh_bytes peer = mesh_str(note->peer), text = mesh_str(note->text);
+    switch (note->kind) {
+    case ELIXIR_NOTE_FAILED:
+        log_limited(log, &j->log_elixir, clock_now_ns(), MESH_LOG_WARN, "request to Elixir Mesh node failed",
+                    log_name("peer", peer), log_name("function", mesh_str(note->function)),
+                    log_bytes("answer", text.len > 0 ? text : mesh_str("none")));
+        break;
+    case ELIXIR_NOTE_UNANNOUNCED:
+        log_limited(log, &j->log_elixir, clock_now_ns(), MESH_LOG_WARN,
+                    "Elixir Mesh node has not announced its registration", log_name("peer", peer),
+                    log_name("capability", text));
+        break;
+    case ELIXIR_NOTE_DIFFERS:
+        log_write(log, MESH_LOG_WARN, "view of Elixir Mesh node differs", log_name("peer", peer),
+                  log_name("capability", text));
+        break;
+    case ELIXIR_NOTE_AGREES:
+        log_write(log, MESH_LOG_INFO, "view of Elixir Mesh node agrees again", log_name("peer", peer));
+        break;
+    }
 }
 
 void elixir_log(struct join *j)
@@ -386,11 +423,29 @@ void elixir_log(struct join *j)
         any = elixir_take_note(j->elixir, &note);
         pthread_mutex_unlock(&j->services_lock);
         if (any)
-            log_limited(&j->node->runtime.log, &j->log_elixir, clock_now_ns(), MESH_LOG_WARN,
-                        "request to Elixir Mesh node failed", log_name("peer", mesh_str(note.peer)),
-                        log_name("function", mesh_str(note.function)),
-                        log_bytes("answer", note.why[0] != '\0' ? mesh_str(note.why) : mesh_str("none")));
+            join_elixir_log_note(j, &note);
     }
+}
+
+bool elixir_view_differs(void *context, const char *capability)
+{
+    struct join *j = context;
+    pthread_mutex_lock(&j->services_lock);
+    const bool differs = j->elixir != NULL && elixir_differs(j->elixir, mesh_str(capability));
+    pthread_mutex_unlock(&j->services_lock);
+    return differs;
+}
+
+bool elixir_has_dependent(void *context, char peer[MESH_NAME_SIZE])
+{
+    struct join *j = context;
+    pthread_mutex_lock(&j->services_lock);
+    elixir_poll(j); /* sooner than the next tick */
+    const char *name = j->elixir != NULL ? elixir_find_dependent(j->elixir) : NULL;
+    if (name != NULL)
+        bytes_to_text(peer, mesh_str(name));
+    pthread_mutex_unlock(&j->services_lock);
+    return name != NULL;
 }
 
 void elixir_read_counts(struct join *j, struct elixir_counts *counts)

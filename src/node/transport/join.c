@@ -353,6 +353,7 @@ void join_stats(struct join *j, mesh_cluster_stats *stats)
                                   .connections = n.ups,
                                   .unheeded = counts.failed,
                                   .retold = counts.corrections,
+                                  .differing_views = counts.differing,
                                   .drained = m.drained ? 2 : m.draining,
                                   .certificate_expires_ms = n.expires_ms[EXPIRY_CERTIFICATE],
                                   .chain_expires_ms = n.expires_ms[EXPIRY_CHAIN],

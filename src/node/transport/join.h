@@ -248,7 +248,7 @@ void rpc_fail(struct join *j, const char *name, int error);
 int rpc_write(struct join *j, uint64_t pid, const char *module, const char *function, mesh_term args, mesh_buf *out);
 bool rpc_read(uint64_t pid, mesh_term message, bool *ok, mesh_term *value);
 
-/* elixir.c: compatibility with Mesh 0.1.4. These require services_lock, except the last two, which take it. */
+/* elixir.c: compatibility with Mesh 0.1.4. These require services_lock, except the last four, which take it. */
 void elixir_begin(struct join *j);
 void elixir_end(struct join *j);
 const struct spawn_function *elixir_functions(struct join *j, size_t *count);
@@ -256,8 +256,10 @@ void elixir_up(struct join_peer *p);
 void elixir_down(struct join *j, const char *name);
 void elixir_message(struct join *j, uint64_t pid, mesh_term message); /* to a pid of PIDS_ELIXIR */
 void elixir_poll(struct join *j);                                     /* every JOIN_TICK_MS */
-void elixir_log(struct join *j);                                      /* logs failed calls */
+void elixir_log(struct join *j);                                      /* logs its notes */
 void elixir_read_counts(struct join *j, struct elixir_counts *counts);
+bool elixir_view_differs(void *context, const char *capability); /* for transport_ops, like the next */
+bool elixir_has_dependent(void *context, char peer[MESH_NAME_SIZE]);
 
 /* Waits briefly for `changed`; requires join->lock. Returns MESH_OK if the caller should check its condition again,
  * MESH_ETIMEOUT once until_ns (clock_now_ns) has passed, or MESH_ESTOPPING. */

@@ -347,6 +347,8 @@ const struct transport_ops join_transport_ops = {.send = join_link_transport_sen
                                                  .close = join_link_transport_close,
                                                  .release = join_link_transport_release,
                                                  .list_peers = rotation_list_peers,
+                                                 .view_differs = elixir_view_differs,
+                                                 .has_dependent = elixir_has_dependent,
                                                  .stop = join_stop,
                                                  .destroy = join_destroy};
 

@@ -3,6 +3,7 @@
 
 #include <stdlib.h>
 
+#include "base/term/items.h"
 #include "cluster/elixir/read.h"
 
 static void must(bool ok)
@@ -67,6 +68,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         check_name(args, name);
     if (elixir_read_names(args, &names) && names.count < ELIXIR_CAPABILITIES_MAX)
         must(elixir_read_listed(args, "a@h", &listed));
+    for (struct item_cursor at = items_of(args); elixir_read_next(&at, &name);)
+        check_name(args, name);
     must(elixir_read_settings(args) <= ELIXIR_SHARDS_MAX);
     check_stop(args);
     return 0;

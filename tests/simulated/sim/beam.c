@@ -4,7 +4,8 @@
  * node clears that peer's entry and, once Elixir Mesh runs there, sends it the whole table. Shard ownership is a
  * function of the table, without claims. A per-shard process starts actors if this node has any of the shard's
  * capabilities, even for a request to a capability that it lacks. A registration makes the old owners stop their
- * actors, and is announced last.
+ * actors, and is announced last. It fails if a node is lost while it is called: the entry then stays unannounced, and
+ * the nodes stay in the rebalancing mode.
  *
  * Not modelled: timeouts of ten seconds or more, and the cleanup of misplaced actors once a minute. */
 #include <stdlib.h>
@@ -17,6 +18,7 @@ enum {
     BEAM_AGAIN_MS = 50,     /* between two questions whether Mesh runs there … */
     BEAM_GIVE_UP_MS = 2000, /* … before what was to be told is dropped */
     BEAM_SYNC_MS = 60,      /* a look at all shards takes up to this */
+    BEAM_ASK_MS = 5,        /* between two checks whether a registration has ended */
     BEAM_STEPS = 4,
 };
 
@@ -33,8 +35,9 @@ struct beam_task {
 struct beam_round {
     bool on;
     uint32_t caps;
-    uint32_t step; /* 0 enter, 1 stop, 2 sync, 3 exit */
-    uint32_t left; /* nodes that this step still has to be done at, as bits */
+    uint32_t step;           /* 0 enter, 1 stop, 2 sync, 3 exit */
+    uint32_t left;           /* nodes that this step still has to be done at, as bits */
+    uint32_t called, failed; /* counts of this step */
     uint32_t number;
     struct block *moved[MIXED_NODES]; /* what each loses */
 };
@@ -46,6 +49,7 @@ struct beam {
     uint32_t has[MIXED_NODES];
     uint32_t moving; /* capabilities that it does not serve at the moment */
     uint64_t owners[MIXED_WORDS];
+    uint32_t syncs; /* passes over all shards that have not ended */
     bool actors[SIM_CAPS_MAX][SIM_IDS_MAX];
     struct beam_task *tasks;
     struct beam_round round;
@@ -53,6 +57,7 @@ struct beam {
 };
 
 static void beam_go_on(struct sim *sim, struct node *n);
+static void beam_called(struct sim *sim, struct node *n, bool ok);
 
 void sim_beam_start(struct sim *sim, uint16_t number, uint32_t from_ms)
 {
@@ -123,6 +128,7 @@ uint32_t beam_believes(const struct node *n, uint16_t other)
 static void beam_sync_later(struct sim *sim, const struct node *n, uint32_t call, uint16_t from)
 {
     struct event *e = plan(sim, sim->now_ms + sim_between(sim, 5, BEAM_SYNC_MS), EVENT_MIXED, n->number);
+    n->beam->syncs++;
     e->generation = n->creation;
     e->a = MIXED_SYNCED;
     e->b = call;
@@ -158,6 +164,11 @@ static void beam_stop(struct sim *sim, struct beam *b, uint16_t self, const stru
             trace(sim, "%s: stops %u/%u", sim->nodes[self].name, cap, id);
             b->actors[cap][id] = false;
         }
+}
+
+bool beam_is_paused(const struct node *n, uint32_t cap)
+{
+    return n->beam->moving >> cap & 1;
 }
 
 bool beam_lives(const struct node *n, uint32_t cap, uint32_t id)
@@ -226,10 +237,8 @@ void beam_link(struct sim *sim, struct node *n, uint16_t other, bool up)
     b->known[other] = up;
     b->has[other] = 0;
     beam_sync_later(sim, n, 0, 0);
-    if (!up && b->round.on && b->round.left >> other & 1) { /* its call fails, and the others go on */
-        b->round.left &= ~(1U << other);
-        beam_go_on(sim, n);
-    }
+    if (!up && b->round.on && beam_callee(n) == other)
+        beam_called(sim, n, false);
 }
 
 /* ---- a registration ---- */
@@ -237,6 +246,11 @@ void beam_link(struct sim *sim, struct node *n, uint16_t other, bool up)
 bool beam_registers(const struct node *n)
 {
     return n->beam->round.on;
+}
+
+uint16_t beam_callee(const struct node *n)
+{
+    return (uint16_t)__builtin_ctz(n->beam->round.left);
 }
 
 /* Those that have one of the capabilities and answer. */
@@ -277,21 +291,23 @@ void beam_register(struct sim *sim, struct node *n, uint32_t caps)
     b->has[n->number] = caps;
     b->round.on = true;
     b->round.caps = caps;
-    b->round.step = 0;
+    b->round.step = b->round.called = b->round.failed = 0;
     beam_plan_moves(sim, b, before);
     b->round.left = beam_affected(n);
     beam_go_on(sim, n);
 }
 
-static void beam_end_round(struct sim *sim, struct node *n)
+static void beam_end_round(struct sim *sim, struct node *n, bool ok)
 {
     struct beam *b = n->beam;
+    trace(sim, "%s: registration %s", n->name, ok ? "succeeds" : "fails");
+    sim->result.failed_registrations += !ok;
     b->round.on = false;
     for (uint16_t i = 0; i < sim->node_count; i++) {
         if (b->round.moved[i] != NULL)
             block_release(b->round.moved[i]);
         b->round.moved[i] = NULL;
-        if (b->up[i])
+        if (ok && b->up[i])
             beam_propagate(sim, n, i, n->number, b->round.caps);
     }
 }
@@ -302,20 +318,36 @@ static void beam_go_on(struct sim *sim, struct node *n)
     static const enum mixed_function functions[BEAM_STEPS] = {FUNCTION_ENTER, FUNCTION_STOP, FUNCTION_SYNC,
                                                               FUNCTION_EXIT};
     struct beam_round *r = &n->beam->round;
-    while (r->left == 0 && ++r->step < BEAM_STEPS) {
-        r->left = beam_affected(n);
+    while (r->left == 0) {
+        /* Half of the nodes are enough to stop actors, and leaving the mode cannot fail. */
+        const bool fails = r->step == 1 ? 2 * r->failed > r->called : r->failed > 0 && r->step < BEAM_STEPS - 1;
+        if (fails || ++r->step == BEAM_STEPS) {
+            beam_end_round(sim, n, !fails);
+            return;
+        }
+        r->called = r->failed = 0;
+        r->left = r->step == 1 ? 0 : beam_affected(n);
         for (uint32_t i = 0; i < MIXED_NODES && r->step == 1; i++)
-            r->left = (r->left & ~(1U << i)) | (uint32_t)(r->moved[i] != NULL && (i == n->number || n->beam->up[i]))
-                                                   << i;
+            r->left |= (uint32_t)(r->moved[i] != NULL) << i;
     }
-    if (r->step >= BEAM_STEPS) {
-        beam_end_round(sim, n);
+    const uint16_t to = beam_callee(n);
+    if (to != n->number && !n->beam->up[to]) {
+        beam_called(sim, n, false);
         return;
     }
-    const uint16_t to = (uint16_t)__builtin_ctz(r->left);
     r->number = ++n->beam->last_number;
     mixed_ask(sim, n->number, to, r->number, functions[r->step], 0, r->caps,
               r->step == 1 ? block_hold(r->moved[to]) : NULL);
+}
+
+/* The call to the first remaining node of the step has ended. */
+static void beam_called(struct sim *sim, struct node *n, bool ok)
+{
+    struct beam_round *r = &n->beam->round;
+    r->left &= r->left - 1;
+    r->called++;
+    r->failed += !ok;
+    beam_go_on(sim, n);
 }
 
 /* ---- what others ask ---- */
@@ -361,7 +393,7 @@ void beam_call(struct sim *sim, struct node *n, uint32_t number)
     struct beam *b = n->beam;
     const struct call *call = &sim->calls[number % SIM_CALLS_KEPT];
     const uint16_t owner = beam_owner(beam_nodes_for(b, call->cap), sim_shard(sim, call->id));
-    if (b->moving >> call->cap & 1) {
+    if (b->round.on || beam_is_paused(n, call->cap)) {
         load_reply(sim, number, MESH_EBUSY, 0);
     } else if (owner == UINT16_MAX || (owner != n->number && !b->up[owner])) {
         load_reply(sim, number, owner == UINT16_MAX ? MESH_ENOCAPABILITY : MESH_ELOST, 0);
@@ -375,6 +407,29 @@ void beam_call(struct sim *sim, struct node *n, uint32_t number)
     }
 }
 
+/* A byte for each of the capabilities: its nodes, or whether it is in the rebalancing mode. */
+static uint32_t beam_list(const struct node *n, uint32_t caps, bool modes)
+{
+    uint32_t value = caps << MIXED_ASKED_SHIFT;
+    for (uint32_t cap = 0; cap < SIM_CAPS_MAX; cap++)
+        value |= (modes ? beam_is_paused(n, cap) : beam_nodes_for(n->beam, cap)) << 8 * cap;
+    return value;
+}
+
+/* The process that knows the mode is the one that registers. */
+static void beam_tell_modes(struct sim *sim, const struct node *n, uint16_t from, uint32_t number, uint32_t caps)
+{
+    if (!n->beam->round.on) {
+        mixed_tell(sim, n->number, from, number, FUNCTION_MODES, true, beam_list(n, caps, true));
+        return;
+    }
+    struct event *e = plan(sim, sim->now_ms + BEAM_ASK_MS, EVENT_MIXED, n->number);
+    e->generation = n->creation;
+    e->a = MIXED_ASKED;
+    e->b = caps << MIXED_ASKED_SHIFT | number;
+    e->other = from;
+}
+
 static void beam_asked(struct sim *sim, struct node *n, uint16_t from, const struct packet *p)
 {
     struct beam *b = n->beam;
@@ -386,6 +441,19 @@ static void beam_asked(struct sim *sim, struct node *n, uint16_t from, const str
     switch ((enum mixed_function)p->error) {
     case FUNCTION_WHEREIS:
     case FUNCTION_SETTINGS:
+    case FUNCTION_LINKS:
+        break;
+    case FUNCTION_LOCK:
+        value = b->syncs == 0;
+        break;
+    case FUNCTION_OWNERS:
+        for (size_t i = 0; i < MIXED_WORDS; i++)
+            b->owners[i] |= mixed_words(p->bytes, 0)[i];
+        break;
+    case FUNCTION_MULTICAST:
+        for (uint16_t i = 0; i < sim->node_count; i++)
+            if (p->node >> i & 1 && b->up[i])
+                mixed_ask(sim, n->number, i, 0, FUNCTION_UPDATE, n->number, p->version, NULL);
         break;
     case FUNCTION_UPDATE: /* also about a node that is not connected */
         trace(sim, "%s: update from %s: %s has %x", n->name, sim->nodes[from].name, sim->nodes[p->node].name,
@@ -394,8 +462,16 @@ static void beam_asked(struct sim *sim, struct node *n, uint16_t from, const str
         b->has[p->node] = p->version;
         beam_sync_later(sim, n, 0, 0);
         break;
-    case FUNCTION_NODES_FOR:
-        value = beam_nodes_for(b, p->version);
+    case FUNCTION_NAMES:
+        value = 0;
+        for (uint32_t cap = 0; cap < sim->caps; cap++)
+            value |= (uint32_t)(beam_nodes_for(b, cap) != 0) << cap;
+        break;
+    case FUNCTION_MODES:
+        beam_tell_modes(sim, n, from, p->call, p->version);
+        return;
+    case FUNCTION_ROWS:
+        value = beam_list(n, p->version, false);
         break;
     case FUNCTION_CONNECTED:
         value = 0;
@@ -424,8 +500,7 @@ static void beam_told(struct sim *sim, struct node *n, const struct packet *p)
     if (task != NULL) {
         beam_told_task(sim, n, task, p->version == 1);
     } else if (n->beam->round.on && n->beam->round.number == p->call) {
-        n->beam->round.left &= n->beam->round.left - 1;
-        beam_go_on(sim, n);
+        beam_called(sim, n, p->epoch != 0);
     }
 }
 
@@ -444,8 +519,13 @@ void beam_packet(struct sim *sim, struct node *n, uint16_t from, const struct pa
 void beam_event(struct sim *sim, struct node *n, const struct event *e)
 {
     if (e->a == MIXED_SYNCED) {
+        n->beam->syncs--;
         beam_sync(sim, n->beam, n->number);
         mixed_tell(sim, n->number, e->other, e->b, FUNCTION_SYNC, true, 1);
+        return;
+    }
+    if (e->a == MIXED_ASKED) {
+        beam_tell_modes(sim, n, e->other, e->b % (1U << MIXED_ASKED_SHIFT), e->b >> MIXED_ASKED_SHIFT);
         return;
     }
     if (e->a == MIXED_BEGINS) {

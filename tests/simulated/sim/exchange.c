@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/term/items.h"
 #include "base/util/alloc.h"
 #include "simulated/sim/mixed.h"
 
@@ -61,39 +62,86 @@ static struct block *exchange_read_stop(mesh_term args)
     return bits;
 }
 
-static void exchange_on_call(void *context, const struct elixir_call *call)
+static struct block *exchange_read_owners(mesh_term args)
+{
+    struct block *bits = mixed_bits();
+    mesh_term children, child;
+    uint32_t shard;
+    if (mesh_match(args, "[_, _, ~t]", &children) != MESH_OK)
+        abort();
+    for (struct item_cursor at = items_of(children); items_next(&at, &child);)
+        if (mesh_match(child, "{Mesh.Actors.ActorOwner, ~u}", &shard) == MESH_OK)
+            mixed_words(bits, 0)[shard / 64] |= UINT64_C(1) << shard % 64;
+    return bits;
+}
+
+static uint16_t exchange_read_nodes(const struct sim *sim, mesh_term list)
+{
+    struct elixir_names names;
+    uint32_t nodes = 0;
+    if (!elixir_read_names(list, &names))
+        abort();
+    for (size_t i = 0; i < names.count; i++)
+        nodes |= 1U << exchange_node(sim, names.at[i]);
+    return (uint16_t)nodes;
+}
+
+static enum mixed_function exchange_function(const struct elixir_call *call)
 {
     static const char *const functions[] = {
         [FUNCTION_WHEREIS] = "whereis",
         [FUNCTION_SETTINGS] = "get_all_env",
         [FUNCTION_UPDATE] = "update_capabilities_from_remote",
-        [FUNCTION_NODES_FOR] = "nodes_for",
+        [FUNCTION_MULTICAST] = "multicast",
+        [FUNCTION_NAMES] = "all_capabilities",
+        [FUNCTION_MODES] = "map",
+        [FUNCTION_ROWS] = "map",
+        [FUNCTION_LINKS] = "get_state",
+        [FUNCTION_LOCK] = "trans",
+        [FUNCTION_OWNERS] = "zipwith",
         [FUNCTION_CONNECTED] = "list",
         [FUNCTION_ENTER] = "enter_rebalancing_mode_local",
         [FUNCTION_STOP] = "stop_actors_for_shards_local",
         [FUNCTION_SYNC] = "sync_shards",
         [FUNCTION_EXIT] = "exit_rebalancing_mode_local",
     };
-    const struct speaker *s = context;
-    struct elixir_names names = {.count = 0};
-    struct block *bits = NULL;
-    mesh_bytes about = {NULL, 0};
-    uint32_t function = 0, caps = 0;
+    char args[128];
+    uint32_t function = 0;
     while (strcmp(functions[function], call->function) != 0)
         function++;
-    if (function == FUNCTION_UPDATE)
-        (void)elixir_read_update(call->args, &about, &names);
-    else if (function == FUNCTION_ENTER || function == FUNCTION_EXIT)
+    if (function == FUNCTION_MODES)
+        mesh_inspect_text(call->args, args, sizeof args);
+    return function == FUNCTION_MODES && strstr(args, "nodes_for") != NULL ? FUNCTION_ROWS
+                                                                           : (enum mixed_function)function;
+}
+
+static void exchange_on_call(void *context, const struct elixir_call *call)
+{
+    const struct speaker *s = context;
+    const enum mixed_function function = exchange_function(call);
+    struct elixir_names names = {.count = 0};
+    struct block *bits = NULL;
+    mesh_bytes origin;
+    mesh_term list, update;
+    uint16_t about = 0;
+    if (function == FUNCTION_UPDATE && elixir_read_update(call->args, &origin, &names))
+        about = exchange_node(s->sim, origin);
+    else if (function == FUNCTION_MULTICAST && mesh_match(call->args, "[~t, _, _, ~t]", &list, &update) == MESH_OK &&
+             elixir_read_update(update, &origin, &names))
+        about = exchange_read_nodes(s->sim, list);
+    else if (function == FUNCTION_EXIT)
         (void)elixir_read_mode(call->args, &names);
     else if (function == FUNCTION_STOP)
         bits = exchange_read_stop(call->args);
-    caps = exchange_caps(&names);
-    if (function == FUNCTION_NODES_FOR && elixir_read_name(call->args, &about))
-        caps = (uint32_t)(((const char *)about.data)[0] - 'a');
+    else if (function == FUNCTION_OWNERS)
+        bits = exchange_read_owners(call->args);
+    else if ((function == FUNCTION_MODES || function == FUNCTION_ROWS) &&
+             mesh_match(call->args, "[_, ~t]", &list) == MESH_OK)
+        (void)elixir_read_names(list, &names);
+    const uint32_t caps = exchange_caps(&names);
     trace(s->sim, "%s: calls %s of %.*s, %x", s->node->name, call->function, (int)call->peer.len,
           (const char *)call->peer.data, caps);
-    mixed_ask(s->sim, s->node->number, exchange_node(s->sim, call->peer), call->number, (enum mixed_function)function,
-              function == FUNCTION_UPDATE ? exchange_node(s->sim, about) : 0, caps, bits);
+    mixed_ask(s->sim, s->node->number, exchange_node(s->sim, call->peer), call->number, function, about, caps, bits);
 }
 
 static void exchange_on_capabilities(void *context, mesh_bytes peer, const struct elixir_names *names, uint32_t shards)
@@ -104,26 +152,54 @@ static void exchange_on_capabilities(void *context, mesh_bytes peer, const struc
         cluster_beam_capabilities(s->node->cluster, slot, names->at, names->count, shards);
 }
 
-/* What a function has given, as the term that it is. */
+/* The model caches no pids. */
+static void exchange_on_settled(void *context, const struct elixir_names *names)
+{
+    (void)context;
+    (void)names;
+}
+
+static void exchange_put_nodes(const struct sim *sim, uint32_t nodes, mesh_buf *out)
+{
+    (void)mesh_put_list(out, (uint32_t)__builtin_popcount(nodes));
+    for (uint16_t i = 0; i < sim->node_count; i++)
+        if (nodes >> i & 1)
+            (void)mesh_put_atom(out, mesh_str(sim->nodes[i].name));
+    (void)mesh_put_empty(out);
+}
+
+/* A list with the name, the mode or the nodes of each capability. */
+static void exchange_put_capabilities(const struct sim *sim, const struct packet *p, mesh_buf *out)
+{
+    const uint32_t caps = p->error == FUNCTION_NAMES ? p->version : p->version >> MIXED_ASKED_SHIFT;
+    (void)mesh_put_list(out, (uint32_t)__builtin_popcount(caps));
+    for (uint32_t cap = 0; cap < sim->caps; cap++) {
+        const uint32_t byte = p->version >> 8 * cap & 0xff;
+        if (caps >> cap & 1 && p->error == FUNCTION_ROWS)
+            exchange_put_nodes(sim, byte, out);
+        else if (caps >> cap & 1)
+            (void)mesh_put_atom(out,
+                                p->error == FUNCTION_NAMES ? sim_capability(cap) : mesh_str(byte ? "true" : "false"));
+    }
+    (void)mesh_put_empty(out);
+}
+
+/* Passes a function's result on as the term that it is. */
 static void exchange_answered(const struct speaker *s, const struct packet *p)
 {
     mesh_buf value;
     const mesh_pid pid = {.number = 1, .creation = 1, .node = "x@h"};
     mesh_buf_init(&value);
-    uint32_t count = (uint32_t)__builtin_popcount(p->version);
-    if (p->error == FUNCTION_WHEREIS) {
+    if (p->error == FUNCTION_WHEREIS)
         (void)(p->version ? mesh_put_pid(&value, &pid) : mesh_put_nil(&value));
-    } else if (p->error == FUNCTION_SETTINGS) {
+    else if (p->error == FUNCTION_SETTINGS)
         (void)mesh_put_empty(&value);
-    } else if (p->error == FUNCTION_NODES_FOR || p->error == FUNCTION_CONNECTED) {
-        (void)mesh_put_list(&value, count);
-        for (uint16_t i = 0; i < s->sim->node_count; i++)
-            if (p->version >> i & 1)
-                (void)mesh_put_atom(&value, mesh_str(s->sim->nodes[i].name));
-        (void)mesh_put_empty(&value);
-    } else {
-        (void)mesh_put_atom(&value, mesh_str("ok"));
-    }
+    else if (p->error == FUNCTION_CONNECTED)
+        exchange_put_nodes(s->sim, p->version, &value);
+    else if (p->error == FUNCTION_NAMES || p->error == FUNCTION_MODES || p->error == FUNCTION_ROWS)
+        exchange_put_capabilities(s->sim, p, &value);
+    else
+        (void)mesh_put_atom(&value, mesh_str(p->error == FUNCTION_LOCK && p->version == 0 ? "aborted" : "ok"));
     elixir_handle_reply(s->elixir, p->call, p->epoch != 0, mesh_buf_term(&value), s->sim->now_ms);
     mesh_buf_fini(&value);
 }
@@ -143,6 +219,7 @@ static void exchange_yield(struct sim *sim, struct node *n, uint16_t from, const
     e->generation = n->creation;
     e->a = MIXED_VACANT;
     e->b = p->call;
+    e->other = from;
 }
 
 static bool exchange_is_vacant(const struct sim *sim, const struct node *n, const struct exchange_stop *stop)
@@ -157,7 +234,7 @@ static bool exchange_is_vacant(const struct sim *sim, const struct node *n, cons
 static void exchange_look_at_stops(struct sim *sim, struct node *n, const struct event *e)
 {
     struct exchange_stop **at = &n->speaker->stops, *stop;
-    while ((stop = *at) != NULL && stop->number != e->b)
+    while ((stop = *at) != NULL && (stop->number != e->b || stop->from != e->other))
         at = &stop->next;
     if (stop == NULL)
         return;
@@ -167,8 +244,11 @@ static void exchange_look_at_stops(struct sim *sim, struct node *n, const struct
         next->generation = e->generation;
         next->a = e->a;
         next->b = e->b;
+        next->other = e->other;
         return;
     }
+    if (!vacant)
+        check_broken(sim, &sim->result.unserved, "%s fails a registration of %s", n->name, sim->nodes[stop->from].name);
     for (uint32_t cap = 0; cap < sim->caps; cap++)
         cluster_yield_until(n->cluster, sim_capability(cap), sim->now_ms + EXCHANGE_YIELD_MS);
     mixed_tell(sim, n->number, stop->from, stop->number, FUNCTION_STOP, vacant, 1);
@@ -186,6 +266,8 @@ static void exchange_asked(struct sim *sim, struct node *n, uint16_t from, const
     }
     if (p->error == FUNCTION_WHEREIS) {
         elixir_handle_lookup(n->speaker->elixir, mesh_str(sim->nodes[from].name), sim->now_ms);
+    } else if (p->error == FUNCTION_ENTER) {
+        elixir_handle_registration(n->speaker->elixir, mesh_str(sim->nodes[from].name), sim->now_ms);
     } else if (p->error == FUNCTION_UPDATE) {
         for (uint32_t cap = 0; cap < sim->caps; cap++)
             if (p->version >> cap & 1)
@@ -217,7 +299,9 @@ static void exchange_look(struct sim *sim, struct node *n)
             count++;
         }
     }
-    elixir_set_own(n->speaker->elixir, views, count, sim->now_ms);
+    struct cluster_stats stats;
+    cluster_read_stats(n->cluster, &stats);
+    elixir_set_own(n->speaker->elixir, views, count, stats.capabilities > 0, sim->now_ms);
 }
 
 static void exchange_plan(struct sim *sim, const struct node *n)
@@ -229,7 +313,7 @@ static void exchange_plan(struct sim *sim, const struct node *n)
 
 void exchange_start(struct sim *sim, struct node *n)
 {
-    const struct elixir_ops ops = {exchange_on_call, exchange_on_capabilities};
+    const struct elixir_ops ops = {exchange_on_call, exchange_on_capabilities, exchange_on_settled};
     n->speaker = must_calloc(1, sizeof *n->speaker);
     n->speaker->sim = sim;
     n->speaker->node = n;
@@ -250,6 +334,11 @@ void exchange_end(struct node *n)
     elixir_destroy(n->speaker->elixir);
     free(n->speaker);
     n->speaker = NULL;
+}
+
+bool exchange_has_dependent(const struct node *n)
+{
+    return elixir_find_dependent(n->speaker->elixir) != NULL;
 }
 
 void exchange_link(struct sim *sim, struct node *n, uint16_t other, bool up)
@@ -275,6 +364,7 @@ void exchange_packet(struct sim *sim, struct node *n, uint16_t from, const struc
     if (p->kind == PACKET_ASK) {
         exchange_asked(sim, n, from, p);
     } else if (p->kind == PACKET_TOLD) {
+        exchange_look(sim, n);
         exchange_answered(n->speaker, p);
     } else if (p->kind == PACKET_AGAIN) {
         struct event *e = plan(sim, sim->now_ms + sim_between(sim, 10, 320), EVENT_MIXED, n->number);

@@ -20,7 +20,7 @@ static const char usage[] =
     "  --majority N      policy `majority` of N nodes (default: `available`)\n"
     "  --varied          derive nodes, shards, time and faults from the seed, as in the tests\n"
     "  --rules-off LIST  rules of docs/internals/protocol.md to disable, to test the checks: 3, 5, 6, 9, 11\n"
-    "  --elixir          a mixed cluster: four C and four Elixir Mesh nodes join and leave in any order\n"
+    "  --elixir          a mixed cluster: four C and four Elixir Mesh nodes join and leave at the same time\n"
     "  --changes N       a large cluster: it starts converged, then one node changes each second, N times\n"
     "  --json            print the result as one line of JSON\n"
     "  --trace           print every step\n"

@@ -1,20 +1,23 @@
 /* Simulation of mixed clusters: up to four C nodes and four Elixir Mesh nodes start, register, unregister, drain and
- * crash in any order. Links between live nodes never fail.
+ * crash in any order. Changes overlap, and some handlers take seconds meanwhile. Links between live nodes never fail.
  *
  * Two seconds after each burst of changes, every node calls every id. Each id must answer, and have exactly one
- * process. */
+ * process. No live C node may fail a registration, and no Elixir node may list a C node that exits after its drain. */
 #include <stdio.h>
 #include <string.h>
 
 #include "simulated/sim/mixed.h"
 
 enum {
-    MIXED_EACH = 4,       /* nodes of each kind, at most */
-    MIXED_GAP_MS = 1500,  /* between two changes, at most */
+    MIXED_EACH = 4,        /* nodes of each kind, at most */
+    MIXED_GAP_MS = 1500,   /* between two changes, at most */
+    MIXED_RUSH_MS = 60,    /* the same for most changes */
+    MIXED_LEAVE_MS = 3000, /* from a drain's beginning to the end of its wait for the Elixir nodes */
+    MIXED_POLL_MS = 10,
     MIXED_TOLD_MS = 300,  /* so long after a change the Elixir nodes have told each other */
     MIXED_CALM_MS = 2000, /* from the last change to the promise */
     MIXED_ANSWER_MS = 1000,
-    MIXED_CHANGES = 3,      /* before the promise is looked at, at most */
+    MIXED_CHANGES = 5,      /* before the promise is looked at, at most */
     MIXED_MOVED_MS = 20000, /* after so long everything is where it belongs */
 };
 
@@ -101,6 +104,31 @@ static void mixed_kill(struct sim *sim, uint16_t number)
     exchange_end(n);
 }
 
+/* An Elixir node that has just started may still spread an older entry, so the check is made only without one. */
+static void mixed_check_unlisted(struct sim *sim, const struct node *leaver)
+{
+    const struct node *lists = NULL;
+    for (const struct node *n = sim->nodes; n < sim->nodes + sim->node_count; n++) {
+        if (mixed_is_beam(sim, n->number) && n->state != NODE_ABSENT && sim->now_ms - n->started_ms < MIXED_CALM_MS)
+            return;
+        if (n->beam != NULL && beam_believes(n, leaver->number) != 0)
+            lists = n;
+    }
+    if (lists != NULL)
+        check_broken(sim, &sim->result.unserved, "%s exits while %s routes to it", leaver->name, lists->name);
+}
+
+/* A drained node exits once no Elixir node depends on it, as in node/core/handover.c. */
+static void mixed_leave(struct sim *sim, struct node *n)
+{
+    if (exchange_has_dependent(n) && sim->now_ms - n->drain_ms < MIXED_LEAVE_MS) {
+        plan(sim, sim->now_ms + MIXED_POLL_MS, EVENT_RESTART, n->number)->generation = n->creation;
+        return;
+    }
+    mixed_check_unlisted(sim, n);
+    mixed_kill(sim, n->number);
+}
+
 static bool mixed_is_meant(const struct sim *sim, const struct event *e)
 {
     if (e->kind == EVENT_LINK_UP || e->kind == EVENT_LINK_DOWN)
@@ -119,7 +147,7 @@ bool mixed_takes(struct sim *sim, const struct event *e)
     if (n->state != NODE_UP || (own && e->generation != n->creation))
         return true;
     if (e->kind == EVENT_RESTART) { /* it has drained */
-        mixed_kill(sim, e->node);
+        mixed_leave(sim, n);
         return true;
     }
     if (n->cluster != NULL)
@@ -163,12 +191,12 @@ static void mixed_start(struct sim *sim, uint16_t number)
             sim_net_dial(sim, number, other, sim_between(sim, 1, 60));
 }
 
-/* A C node registers or gives up one capability. An Elixir node gives none up: Mesh 0.1.4 lets the processes go on. */
+/* A C node registers or gives up one capability. An Elixir node mostly keeps those that it has. */
 static void mixed_register(struct sim *sim, struct node *n)
 {
     if (n->beam != NULL) {
-        if (beam_runs(n))
-            beam_register(sim, n, beam_has(n) | sim_below(sim, mixed_all(sim) + 1));
+        if (beam_runs(n) && !beam_registers(n))
+            beam_register(sim, n, (sim_chance(sim, 80) ? beam_has(n) : 0) | sim_below(sim, mixed_all(sim) + 1));
         return;
     }
     node_begin(sim, n);
@@ -189,12 +217,35 @@ static void mixed_change(struct sim *sim)
     } else if (up > 2 && sim_chance(sim, 40)) {
         mixed_kill(sim, number);
     } else if (up > 2 && n->cluster != NULL && sim_chance(sim, 30)) {
+        n->drain_ms = n->draining ? n->drain_ms : sim->now_ms;
         node_begin(sim, n);
         node_drain(sim, number);
         node_settle(sim, n);
     } else {
         mixed_register(sim, n);
     }
+}
+
+/* Few registrations meet another change by chance. So this begins one, and while it waits for a node, kills that node
+ * or starts another. */
+static void mixed_disturb_registration(struct sim *sim)
+{
+    struct node *n = sim->nodes;
+    while (n < sim->nodes + sim->node_count &&
+           (n->beam == NULL || !beam_runs(n) || beam_registers(n) || beam_has(n) == mixed_all(sim)))
+        n++;
+    if (n == sim->nodes + sim->node_count)
+        return;
+    beam_register(sim, n, mixed_all(sim));
+    sim_run_until(sim, sim->now_ms + sim_below(sim, 2 * MIXED_RUSH_MS));
+    if (beam_registers(n) && beam_callee(n) != n->number && sim->nodes[beam_callee(n)].state == NODE_UP &&
+        sim_chance(sim, 50)) {
+        mixed_kill(sim, beam_callee(n));
+        return;
+    }
+    for (uint16_t i = 0; i < sim->node_count && beam_registers(n); i++)
+        if (sim->nodes[i].state != NODE_UP && sim_chance(sim, 50))
+            mixed_start(sim, i);
 }
 
 /* Whether somebody is inside a registration, or leaves: a change that has not ended. */
@@ -256,19 +307,32 @@ static void mixed_call_all(struct sim *sim)
                     mixed_call(sim, &sim->nodes[i], cap, id);
 }
 
-static void mixed_check_calls(struct sim *sim, uint32_t first)
+/* The capabilities of dead nodes that an Elixir node lists, as bits. Only a C node with the capability removes those.
+ */
+static uint32_t mixed_listed_dead(const struct sim *sim)
 {
+    uint32_t caps = 0;
+    for (uint16_t i = 0; i < sim->node_count; i++)
+        for (uint16_t dead = 0; dead < sim->node_count && sim->nodes[i].beam != NULL; dead++)
+            caps |= sim->nodes[dead].state != NODE_UP ? beam_believes(&sim->nodes[i], dead) : 0;
+    return caps;
+}
+
+static void mixed_check_calls(struct sim *sim, uint32_t first, uint32_t in_c)
+{
+    const uint32_t promised = in_c | ~mixed_listed_dead(sim);
     for (uint32_t i = first; i != sim->next_call; i++) {
         struct call *call = &sim->calls[i % SIM_CALLS_KEPT];
-        if (!call->done || call->error != MESH_OK)
+        if ((!call->done || call->error != MESH_OK) && promised >> call->cap & 1)
             check_broken(sim, &sim->result.unserved, "%s gets no answer from %u/%u: %s", sim->nodes[call->origin].name,
                          call->cap, call->id, call->done ? mesh_error_name(call->error) : "it waits");
         call->done = true;
     }
 }
 
-/* Two Elixir nodes may have a process each: Mesh 0.1.4 finds that once a minute. One of a C node is the only one. */
-static void mixed_check_lives(struct sim *sim)
+/* Without a C node, two Elixir nodes may have a process each: Mesh 0.1.4 finds that once a minute. The
+ * same holds for the idle processes of a capability that a node has given up before it met a C node. */
+static void mixed_check_lives(struct sim *sim, uint32_t in_c)
 {
     for (uint32_t cap = 0; cap < sim->caps; cap++)
         for (uint32_t id = 0; id < sim->ids; id++) {
@@ -276,13 +340,14 @@ static void mixed_check_lives(struct sim *sim)
             char where[200] = "";
             for (uint16_t i = 0; i < sim->node_count; i++) {
                 struct node *n = &sim->nodes[i];
-                if (n->beam != NULL ? !beam_lives(n, cap, id) : n->cluster == NULL || !process_of(n, cap, id)->live)
+                if (n->beam != NULL ? !beam_lives(n, cap, id) || !(beam_has(n) >> cap & 1)
+                                    : n->cluster == NULL || !process_of(n, cap, id)->live)
                     continue;
                 live++;
                 here += n->cluster != NULL;
                 snprintf(where + strlen(where), sizeof where - strlen(where), " %s", n->name);
             }
-            if (live > 1 && here > 0)
+            if (live > 1 && (here > 0 || in_c >> cap & 1))
                 check_broken(sim, &sim->result.doubled_processes, "%u/%u runs %u times:%s", cap, id, live, where);
         }
 }
@@ -327,13 +392,17 @@ static bool mixed_is_forgotten(const struct sim *sim, uint16_t number)
     const uint32_t in_c = mixed_in_c(sim);
     bool any = false;
     for (uint16_t i = 0; i < sim->node_count; i++)
-        any = any || (sim->nodes[i].beam != NULL &&
-                      (beam_believes(&sim->nodes[i], number) | in_c) != (beam_has(&sim->nodes[number]) | in_c));
+        for (uint32_t cap = 0; cap < sim->caps && sim->nodes[i].beam != NULL; cap++)
+            any = any ||
+                  (!(in_c >> cap & 1) && beam_is_paused(&sim->nodes[i], cap) &&
+                   beam_has(&sim->nodes[number]) >> cap & 1) ||
+                  (beam_believes(&sim->nodes[i], number) | in_c) != (beam_has(&sim->nodes[number]) | in_c);
     return any;
 }
 
 /* A node with Mesh 0.1.4 that comes up may tell the others that one of them has nothing, if it has not heard of that
- * itself yet. Where no C node has the capability, that one has to register again. Whether one did. */
+ * itself yet, and a registration may fail. Where no C node has the capability, that one has to register again. Whether
+ * one did. */
 static bool mixed_remind(struct sim *sim)
 {
     for (uint16_t i = 0; i < sim->node_count; i++) {
@@ -355,10 +424,12 @@ static void mixed_look(struct sim *sim)
     } while (mixed_remind(sim));
     sim_run_until(sim, sim->now_ms + MIXED_CALM_MS - MIXED_TOLD_MS);
     const uint32_t first = sim->next_call;
+    for (size_t i = 0; i < SIM_CALLS_KEPT; i++)
+        sim->calls[i].done = true; /* those of the changes are past their deadlines */
     mixed_call_all(sim);
     sim_run_until(sim, sim->now_ms + MIXED_ANSWER_MS);
-    mixed_check_calls(sim, first);
-    mixed_check_lives(sim);
+    mixed_check_calls(sim, first, mixed_in_c(sim));
+    mixed_check_lives(sim, mixed_in_c(sim));
 }
 
 void mixed_run(struct sim *sim)
@@ -367,13 +438,20 @@ void mixed_run(struct sim *sim)
     sim->quiet_ms = 0; /* a node that has drained stays away until it is started */
     while (__builtin_popcount(sim->beams) < MIXED_EACH)
         sim->beams |= 1U << sim_below(sim, sim->node_count);
+    for (uint16_t i = 0; i < sim->node_count; i++)
+        if (sim_chance(sim, 60))
+            mixed_start(sim, i);
     for (const uint64_t end_ms = sim->end_ms; sim->now_ms < end_ms && !sim_broken(&sim->result);) {
+        sim->options.faults |= SIM_BUSY;
         for (uint32_t left = 1 + sim_below(sim, MIXED_CHANGES); left > 0; left--) {
-            mixed_change(sim);
             if (sim_chance(sim, 50))
                 mixed_call_all(sim);
-            sim_run_until(sim, sim->now_ms + sim_below(sim, MIXED_GAP_MS));
+            sim_run_until(sim, sim->now_ms + sim_below(sim, sim_chance(sim, 70) ? MIXED_RUSH_MS : MIXED_GAP_MS));
+            if (sim_chance(sim, 30))
+                mixed_disturb_registration(sim);
+            mixed_change(sim);
         }
+        sim->options.faults &= ~(uint32_t)SIM_BUSY;
         mixed_look(sim);
     }
     if (sim_broken(&sim->result))

@@ -142,20 +142,20 @@ static void nodes_that_flapped_get_their_shards_back(void **state)
     assert_true(flapped > 0);
 }
 
-/* Two seconds after the last change every id answers from every node, whoever came first. */
+/* Two seconds after the last change every id answers from every node, also after a registration has failed. */
 static void beside_elixir_nodes_every_id_is_served(void **state)
 {
+    uint64_t failed_registrations = 0;
     (void)state;
-    for (uint64_t seed = 1; seed <= seed_count(2, 9); seed++) {
-        const struct sim_options options = sim_with_elixir(seed, false);
-        struct sim *sim = sim_create(&options);
-        sim_run(sim);
-        if (sim_broken(&sim->result))
-            print_error("mesh-sim --elixir --seed %llu: %s\n", (unsigned long long)seed, sim->result.first);
-        assert_false(sim_broken(&sim->result));
-        assert_true(sim->result.calls > 0);
-        sim_destroy(sim);
+    for (uint64_t seed = 1; seed <= seed_count(8, 100); seed++) {
+        const struct sim_result result = sim_play(sim_with_elixir(seed, false));
+        if (sim_broken(&result))
+            print_error("mesh-sim --elixir --seed %llu: %s\n", (unsigned long long)seed, result.first);
+        assert_false(sim_broken(&result));
+        assert_true(result.calls > 0);
+        failed_registrations += result.failed_registrations;
     }
+    assert_true(failed_registrations > 0);
 }
 
 static void the_same_seed_is_the_same_run(void **state)

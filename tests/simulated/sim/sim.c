@@ -354,6 +354,7 @@ void sim_print(const struct sim_options *options, const struct sim_result *r, bo
                 {"echoes", r->echoes},
                 {"unsettled", r->unsettled},
                 {"unserved", r->unserved},
+                {"failed_registrations", r->failed_registrations},
                 {"protocol_errors", r->protocol_errors},
                 {"invariants", r->invariants},
                 {"rings_built", r->rings_built}};

@@ -73,7 +73,8 @@ struct sim_result {
     uint64_t replaced;                         /* of these: a newcomer's stays, and others had the process before it */
     uint64_t echoes;                           /* a process met its own past: for its module that is another's state */
     uint64_t unsettled;                        /* I6: shards, members */
-    uint64_t unserved; /* ids that a node got no answer from, two seconds after the last change */
+    uint64_t unserved;             /* ids that a node got no answer from, two seconds after the last change */
+    uint64_t failed_registrations; /* of Elixir nodes, because another node was lost */
     uint64_t protocol_errors;
     uint64_t invariants; /* violations that cluster_check found */
     uint64_t rings_built;
@@ -204,7 +205,7 @@ struct node {
     struct cluster *cluster;
     bool unchecked;              /* it may have changed since cluster_check */
     uint16_t *peer_of, *node_of; /* link numbers of this node's cluster; by node, and back */
-    uint64_t tick_ms, started_ms;
+    uint64_t tick_ms, started_ms, drain_ms;
     uint64_t founded_ms;           /* since when there is the cluster that it is in */
     uint64_t joined_ms;            /* when it came into an older one */
     uint64_t told_ms;              /* when all has arrived that was on its way to it when it last met a node */

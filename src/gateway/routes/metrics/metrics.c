@@ -53,6 +53,8 @@ static const struct stat_def metrics_of_cluster[] = {
     METRICS_CLUSTER(plain_links, "cluster_plain_links", "Links without TLS."),
     METRICS_CLUSTER(plain_allowed, "cluster_plain_allowed", "1 if links without TLS are allowed beside TLS."),
     METRICS_CLUSTER(earlier_nodes, "cluster_earlier_nodes", "Connected C nodes of releases before live clients."),
+    METRICS_CLUSTER(differing_views, "cluster_differing_views",
+                    "Elixir Mesh nodes whose view differs from this node's."),
     METRICS_CLUSTER(unheeded, "cluster_unheeded_total", "Requests that Elixir Mesh nodes did not carry out."),
     METRICS_CLUSTER(retold, "cluster_retold_total", "Capability lists resent to Elixir Mesh nodes."),
     METRICS_CLUSTER(certificate_expires_ms, NULL, NULL),

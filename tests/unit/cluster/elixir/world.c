@@ -1,76 +1,302 @@
 /* Fixture for src/cluster/elixir: see world.h. */
 #include "unit/cluster/elixir/world.h"
 
+#include <stdarg.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
+
+#include "base/term/items.h"
+#include "base/term/local_buf.h"
+
+struct world_peer *world_peer(struct world *w, char peer)
+{
+    return &w->peers[peer - 'a'];
+}
+
+char *world_entry(struct world *w, char peer, char node)
+{
+    return world_peer(w, peer)->table[node - 'a'];
+}
+
+static mesh_bytes name_of(char node, char text[4])
+{
+    snprintf(text, 4, "%c@h", node);
+    return mesh_str(text);
+}
+
+static char first_of(mesh_bytes name)
+{
+    return *(const char *)name.data;
+}
+
+/* The sorted first letters of up to seven names. */
+static void letters_of(const struct elixir_names *names, char text[8])
+{
+    size_t count = 0;
+    for (int letter = 'a'; letter <= 'z'; letter++)
+        for (size_t i = 0; i < names->count; i++)
+            if (first_of(names->at[i]) == letter && count < 7)
+                text[count++] = (char)letter;
+    text[count] = '\0';
+}
+
+static void read_letters(mesh_term list, char text[8])
+{
+    struct elixir_names names;
+    assert_true(elixir_read_names(list, &names));
+    letters_of(&names, text);
+}
+
+static void put_letters(mesh_buf *out, const char *letters, const char *suffix)
+{
+    struct item_list names;
+    char name[8];
+    items_init(&names);
+    for (; *letters != '\0'; letters++) {
+        snprintf(name, sizeof name, "%c%s", *letters, suffix);
+        ITEMS_ADD(&names, "~a", mesh_str(name));
+    }
+    assert_int_equal(items_finish(&names, out), MESH_OK);
+}
+
+__attribute__((format(printf, 3, 4))) static void add_effect(struct world *w, char peer, const char *format, ...)
+{
+    char text[64];
+    va_list arguments;
+    va_start(arguments, format);
+    vsnprintf(text, sizeof text, format, arguments);
+    va_end(arguments);
+    const size_t len = strlen(w->effects);
+    snprintf(w->effects + len, sizeof w->effects - len, "%c: %s; ", peer, text);
+}
+
+/* ---- the functions of a peer ---- */
+
+/* The nodes of a capability or, for 0, all capabilities. */
+static void list_table(const struct world_peer *p, char capability, char text[WORLD_LETTERS + 1])
+{
+    for (int letter = 'a'; letter <= 'z'; letter++) {
+        bool listed = capability != 0 && strchr(p->table[letter - 'a'], capability) != NULL;
+        for (size_t node = 0; capability == 0 && node < WORLD_LETTERS; node++)
+            listed |= strchr(p->table[node], letter) != NULL;
+        if (listed)
+            *text++ = (char)letter;
+    }
+    *text = '\0';
+}
+
+static bool reads_rows(const struct world_call *c)
+{
+    char args[200];
+    mesh_inspect_text(mesh_buf_term(&c->args), args, sizeof args);
+    return strstr(args, "&Mesh.nodes_for/1") != NULL;
+}
+
+static void run_map(const struct world_peer *p, const struct world_call *c, mesh_buf *out)
+{
+    char capabilities[8], nodes[WORLD_LETTERS + 1];
+    mesh_term list;
+    struct item_list results;
+    items_init(&results);
+    assert_int_equal(mesh_match(mesh_buf_term(&c->args), "[_, ~t]", &list), MESH_OK);
+    read_letters(list, capabilities);
+    for (const char *at = capabilities; *at != '\0'; at++) {
+        LOCAL_BUF(row);
+        list_table(p, *at, nodes);
+        put_letters(&row, nodes, "@h");
+        if (reads_rows(c))
+            ITEMS_ADD(&results, "~t", mesh_buf_term(&row));
+        else
+            ITEMS_ADD(&results, "~o", (bool)(strchr(p->paused, *at) != NULL));
+    }
+    assert_int_equal(items_finish(&results, out), MESH_OK);
+}
+
+static void run_start(struct world_peer *p, mesh_term args)
+{
+    mesh_term children, child;
+    uint32_t shard;
+    memset(p->started, 0, sizeof p->started);
+    assert_int_equal(mesh_match(args, "[_, _, ~t]", &children), MESH_OK);
+    for (struct item_cursor at = items_of(children); items_next(&at, &child);) {
+        assert_int_equal(mesh_match(child, "{Mesh.Actors.ActorOwner, ~u}", &shard), MESH_OK);
+        p->started[shard / 64] |= UINT64_C(1) << shard % 64;
+    }
+}
+
+static void run_stop(struct world_peer *p, mesh_term args)
+{
+    struct elixir_shards *sets;
+    size_t count;
+    assert_true(elixir_read_stop(args, &sets, &count));
+    assert_int_equal(count, 1);
+    memcpy(p->stopped, sets[0].bits, sizeof p->stopped);
+    free(sets);
+}
+
+/* Runs a function that changes the peer, and records that. */
+static void run_change(struct world *w, const struct world_call *c)
+{
+    struct world_peer *p = world_peer(w, c->peer);
+    const mesh_term args = mesh_buf_term(&c->args);
+    char letters[8], nodes[8];
+    mesh_bytes origin;
+    mesh_term first, second;
+    if (strcmp(c->function, "update_capabilities_from_remote") == 0) {
+        assert_int_equal(mesh_match(args, "[~a, ~t]", &origin, &first), MESH_OK);
+        read_letters(first, letters);
+        add_effect(w, c->peer, "%c has %s", first_of(origin), letters[0] != '\0' ? letters : "none");
+        if (!p->deaf)
+            memcpy(world_entry(w, c->peer, first_of(origin)), letters, sizeof letters);
+    } else if (strcmp(c->function, "multicast") == 0) {
+        assert_int_equal(mesh_match(args, "[~t, Mesh.Cluster.Capabilities, :update_capabilities_from_remote, [_, ~t]]",
+                                    &first, &second),
+                         MESH_OK);
+        read_letters(first, nodes);
+        read_letters(second, letters);
+        add_effect(w, c->peer, "announces %s to %s", letters, nodes);
+    } else if (strcmp(c->function, "exit_rebalancing_mode_local") == 0) {
+        assert_int_equal(mesh_match(args, "[~t]", &first), MESH_OK);
+        read_letters(first, letters);
+        add_effect(w, c->peer, "releases %s", letters);
+        p->paused[0] = '\0';
+    } else if (strcmp(c->function, "zipwith") == 0) {
+        run_start(p, args);
+        add_effect(w, c->peer, "owners");
+    } else if (strcmp(c->function, "stop_actors_for_shards_local") == 0) {
+        run_stop(p, args);
+        add_effect(w, c->peer, "stops");
+    } else {
+        assert_string_equal(c->function, "sync_shards");
+        add_effect(w, c->peer, "syncs");
+    }
+}
+
+static void put_text(mesh_buf *out, const char *text)
+{
+    assert_int_equal(mesh_parse(text, strlen(text), out, NULL), MESH_OK);
+}
+
+/* Returns false if the function raises. */
+static bool run(struct world *w, const struct world_call *c, mesh_buf *out)
+{
+    const struct world_peer *p = world_peer(w, c->peer);
+    const mesh_pid pid = {.number = 7, .creation = 1, .node = "x@h"};
+    const bool probes = strcmp(c->function, "whereis") == 0;
+    char letters[WORLD_LETTERS + 1];
+    if ((p->fails != NULL && strcmp(c->function, p->fails) == 0) || (!p->runs && !probes)) {
+        put_text(out, "{:EXIT, :noproc}");
+        return false;
+    }
+    if (probes) {
+        assert_int_equal(p->runs ? mesh_put_pid(out, &pid) : mesh_put_nil(out), MESH_OK);
+    } else if (strcmp(c->function, "get_all_env") == 0) {
+        put_text(out, p->settings != NULL ? p->settings : "[]");
+    } else if (strcmp(c->function, "get_state") == 0 || strcmp(c->function, "trans") == 0) {
+        put_text(out, p->locked ? ":aborted" : "nil");
+    } else if (strcmp(c->function, "all_capabilities") == 0) {
+        list_table(p, 0, letters);
+        put_letters(out, letters, "");
+    } else if (strcmp(c->function, "map") == 0) {
+        p->rows != NULL &&reads_rows(c) ? put_text(out, p->rows) : run_map(p, c, out);
+    } else if (strcmp(c->function, "list") == 0) {
+        snprintf(letters, sizeof letters, "a%s", p->connected);
+        put_letters(out, letters, "@h");
+    } else {
+        run_change(w, c);
+        put_text(out, ":ok");
+    }
+    return true;
+}
+
+static struct world_call *take_call(struct world *w, size_t i)
+{
+    struct world_call *c = w->call[i];
+    for (w->count--; i < w->count; i++)
+        w->call[i] = w->call[i + 1];
+    return c;
+}
+
+static void free_call(struct world_call *c)
+{
+    mesh_buf_fini(&c->args);
+    free(c);
+}
+
+static void answer_calls(struct world *w)
+{
+    for (size_t i = 0; i < w->count;) {
+        const struct world_peer *p = world_peer(w, w->call[i]->peer);
+        if (p->up &&
+            (p->frozen || (p->registering && strcmp(w->call[i]->function, "map") == 0 && !reads_rows(w->call[i])))) {
+            i++;
+            continue;
+        }
+        struct world_call *c = take_call(w, i);
+        LOCAL_BUF(value);
+        if (p->up) {
+            const bool ok = run(w, c, &value);
+            elixir_handle_reply(w->elixir, c->number, ok, mesh_buf_term(&value), w->now_ms);
+        }
+        free_call(c);
+    }
+}
+
+/* ---- the state machine's side ---- */
 
 static void on_call(void *context, const struct elixir_call *call)
 {
     struct world *w = context;
-    assert_in_range(w->count + w->aside_count, 0, WORLD_CALLS - 1);
-    if (!w->by_hand && (strcmp(call->module, "Elixir.Application") == 0 || strcmp(call->module, "Elixir.Mesh") == 0)) {
-        w->aside[w->aside_count++] = call->number;
-        return;
-    }
-    struct world_call *c = &w->call[w->count++];
+    assert_in_range(w->count, 0, WORLD_CALLS - 1);
     assert_int_not_equal(call->number, 0);
-    snprintf(c->peer, sizeof c->peer, "%.*s", (int)call->peer.len, (const char *)call->peer.data);
-    snprintf(c->function, sizeof c->function, "%s", call->function);
+    struct world_call *c = w->call[w->count++] = calloc(1, sizeof *c);
+    assert_non_null(c);
+    c->peer = first_of(call->peer);
     c->number = call->number;
+    snprintf(c->function, sizeof c->function, "%s", call->function);
     mesh_buf_init(&c->args);
+    assert_int_equal(mesh_term_check(call->args.data, call->args.len, NULL, NULL), MESH_OK);
     assert_int_equal(mesh_put_term(&c->args, call->args), MESH_OK);
-    assert_int_equal(strncmp(call->module, "Elixir.", 7), 0);
-    w->made++;
+    w->probes += strcmp(c->function, "whereis") == 0;
+    w->reads += strcmp(c->function, "all_capabilities") == 0;
 }
 
 static void on_capabilities(void *context, mesh_bytes peer, const struct elixir_names *names, uint32_t shards)
 {
     struct world *w = context;
-    int at = snprintf(w->heard, sizeof w->heard, "%.*s:", (int)peer.len, (const char *)peer.data);
-    for (size_t i = 0; i < names->count; i++)
-        at += snprintf(w->heard + at, sizeof w->heard - (size_t)at, " %.*s", (int)names->at[i].len,
-                       (const char *)names->at[i].data);
+    char letters[8];
+    letters_of(names, letters);
+    snprintf(w->heard, sizeof w->heard, "%c: %s", first_of(peer), letters);
     w->heard_count++;
     w->heard_shards = shards;
 }
 
-void world_begin(struct world *w)
+static void on_settled(void *context, const struct elixir_names *names)
 {
-    static const struct elixir_ops ops = {on_call, on_capabilities};
-    memset(w, 0, sizeof *w);
-    w->now_ms = 1000;
-    w->elixir = elixir_create("a@h", &ops, w);
+    struct world *w = context;
+    assert_true(names->count > 0);
+    w->settled++;
 }
 
-static void forget(struct world *w, size_t i)
+int world_begin(void **state)
 {
-    mesh_buf_fini(&w->call[i].args);
-    for (w->count--; i < w->count; i++) { /* a buffer may hold its bytes in itself: they move by copying */
-        struct world_call *to = &w->call[i], *from = &w->call[i + 1];
-        memcpy(to->peer, from->peer, sizeof to->peer);
-        memcpy(to->function, from->function, sizeof to->function);
-        to->number = from->number;
-        mesh_buf_init(&to->args);
-        assert_int_equal(mesh_put_term(&to->args, mesh_buf_term(&from->args)), MESH_OK);
-        mesh_buf_fini(&from->args);
-    }
+    static const struct elixir_ops ops = {on_call, on_capabilities, on_settled};
+    static struct world w;
+    memset(&w, 0, sizeof w);
+    w.now_ms = 1000;
+    w.elixir = elixir_create("a@h", &ops, &w);
+    *state = &w;
+    return 0;
 }
 
-void world_end(struct world *w)
+int world_end(void **state)
 {
+    struct world *w = *state;
     while (w->count > 0)
-        forget(w, 0);
+        free_call(take_call(w, 0));
     elixir_destroy(w->elixir);
-}
-
-static void refuse_asides(struct world *w)
-{
-    mesh_buf why;
-    mesh_buf_init(&why);
-    assert_int_equal(mesh_build(&why, ":undef"), MESH_OK);
-    while (w->aside_count > 0)
-        elixir_handle_reply(w->elixir, w->aside[--w->aside_count], false, mesh_buf_term(&why), w->now_ms);
-    mesh_buf_fini(&why);
+    return 0;
 }
 
 void world_wait(struct world *w, uint64_t ms)
@@ -78,123 +304,52 @@ void world_wait(struct world *w, uint64_t ms)
     for (const uint64_t until_ms = w->now_ms + ms; w->now_ms < until_ms;) {
         w->now_ms += WORLD_STEP_MS;
         elixir_tick(w->elixir, w->now_ms);
-        refuse_asides(w);
+        answer_calls(w);
     }
 }
 
-void world_up(struct world *w, const char *peer)
+void world_up(struct world *w, char peer, bool runs)
 {
-    elixir_peer_up(w->elixir, mesh_str(peer), w->now_ms);
+    char name[4];
+    world_peer(w, peer)->up = true;
+    world_peer(w, peer)->runs = runs;
+    elixir_peer_up(w->elixir, name_of(peer, name), w->now_ms);
+    answer_calls(w);
 }
 
-void world_down(struct world *w, const char *peer)
+void world_down(struct world *w, char peer)
 {
-    for (size_t i = w->count; i > 0; i--)
-        if (strcmp(w->call[i - 1].peer, peer) == 0)
-            forget(w, i - 1);
-    elixir_peer_down(w->elixir, mesh_str(peer), w->now_ms);
+    char name[4];
+    *world_peer(w, peer) = (struct world_peer){.up = false};
+    elixir_peer_down(w->elixir, name_of(peer, name), w->now_ms);
+    answer_calls(w);
 }
 
-static void parse(const char *text, mesh_buf *out)
+void world_update(struct world *w, char from, char origin, const char *capabilities)
 {
-    mesh_buf_init(out);
-    if (mesh_parse(text, strlen(text), out, NULL) != MESH_OK)
-        fail_msg("not a term: %s", text);
-}
-
-void world_update(struct world *w, const char *from, const char *origin, const char *names)
-{
+    char names[2][4];
     struct elixir_names list;
-    mesh_buf term;
-    parse(names, &term);
+    LOCAL_BUF(term);
+    put_letters(&term, capabilities, "");
     assert_true(elixir_read_names(mesh_buf_term(&term), &list));
-    elixir_update(w->elixir, mesh_str(from), mesh_str(origin), &list, w->now_ms);
-    mesh_buf_fini(&term);
-    refuse_asides(w);
+    elixir_update(w->elixir, name_of(from, names[0]), name_of(origin, names[1]), &list, w->now_ms);
+    answer_calls(w);
 }
 
 void world_own(struct world *w, const char *views)
 {
     struct elixir_view view[8];
     const char *nodes[8][8];
-    char text[256];
+    char text[64], names[8][8][4];
     size_t count = 0;
     snprintf(text, sizeof text, "%s", views);
-    for (char *more, *one = strtok_r(text, ";", &more); one != NULL; one = strtok_r(NULL, ";", &more)) {
-        char *rest, *name = strtok_r(one, ": ", &rest);
-        view[count] = (struct elixir_view){name, nodes[count], 0};
-        for (char *node = strtok_r(NULL, " ", &rest); node != NULL; node = strtok_r(NULL, " ", &rest))
-            nodes[count][view[count].count++] = node;
-        count++;
+    for (char *more, *one = strtok_r(text, " ", &more); one != NULL; one = strtok_r(NULL, " ", &more), count++) {
+        char *letters = strchr(one, ':');
+        *letters++ = '\0';
+        view[count] = (struct elixir_view){one, nodes[count], strlen(letters)};
+        for (size_t i = 0; i < view[count].count; i++)
+            nodes[count][i] = name_of(letters[i], names[count][i]).data;
     }
-    elixir_set_own(w->elixir, view, count, w->now_ms);
-}
-
-static size_t oldest(const struct world *w, const char *peer)
-{
-    size_t i = 0;
-    while (i < w->count && strcmp(w->call[i].peer, peer) != 0)
-        i++;
-    return i;
-}
-
-bool world_asks(const struct world *w, const char *peer)
-{
-    return oldest(w, peer) < w->count;
-}
-
-void world_expect(struct world *w, const char *peer, const char *function, const char *args)
-{
-    const size_t i = oldest(w, peer);
-    mesh_buf text;
-    if (i == w->count)
-        fail_msg("%s was asked nothing, wanted %s", peer, function);
-    assert_string_equal(w->call[i].function, function);
-    mesh_buf_init(&text);
-    assert_int_equal(mesh_inspect(mesh_buf_term(&w->call[i].args), &text), MESH_OK);
-    if (args != NULL)
-        assert_string_equal((const char *)text.data, args);
-    mesh_buf_fini(&text);
-}
-
-static void answer(struct world *w, const char *peer, bool ok, const char *value)
-{
-    const mesh_pid pid = {.number = 7, .creation = 1, .node = "x@h"};
-    const size_t i = oldest(w, peer);
-    mesh_buf term;
-    assert_in_range(i, 0, w->count - 1);
-    const uint32_t number = w->call[i].number;
-    forget(w, i);
-    if (strcmp(value, ":pid") == 0) {
-        mesh_buf_init(&term);
-        assert_int_equal(mesh_put_pid(&term, &pid), MESH_OK);
-    } else {
-        parse(value, &term);
-    }
-    elixir_handle_reply(w->elixir, number, ok, mesh_buf_term(&term), w->now_ms);
-    mesh_buf_fini(&term);
-    refuse_asides(w);
-}
-
-void world_answer(struct world *w, const char *peer, const char *value)
-{
-    answer(w, peer, true, value);
-}
-
-void elixir_world_fail(struct world *w, const char *peer, const char *why)
-{
-    answer(w, peer, false, why);
-}
-
-void world_play(struct world *w, const char *peer, const char *function, const char *args, const char *value)
-{
-    world_expect(w, peer, function, args);
-    world_answer(w, peer, value);
-}
-
-void world_meet(struct world *w, const char *peer)
-{
-    world_up(w, peer);
-    world_play(w, peer, "whereis", "[Mesh.Cluster.Capabilities]", ":pid");
-    world_play(w, peer, "update_capabilities_from_remote", NULL, ":ok");
+    elixir_set_own(w->elixir, view, count, count > 0, w->now_ms);
+    answer_calls(w);
 }

@@ -1,4 +1,6 @@
-/* Fixture for src/cluster/elixir: a logical clock, and a record of the rpcs that it makes. */
+/* Fixture for src/cluster/elixir: a logical clock, and scripted Elixir Mesh nodes that answer its rpcs at once.
+ *
+ * Nodes and capabilities have one letter: this node is a@h, and "gm" stands for [:g, :m]. */
 #ifndef TESTS_UNIT_ELIXIR_WORLD_H
 #define TESTS_UNIT_ELIXIR_WORLD_H
 
@@ -6,11 +8,24 @@
 
 #include "cluster/elixir/peers.h"
 
-enum { WORLD_CALLS = 64, WORLD_STEP_MS = 100 };
+enum { WORLD_CALLS = 64, WORLD_STEP_MS = 100, WORLD_LETTERS = 26 };
+
+struct world_peer {
+    bool up, runs;
+    bool frozen;                  /* it answers nothing */
+    bool registering;             /* it does not say whether it is rebalancing */
+    bool locked;                  /* a pass over all shards is running */
+    bool deaf;                    /* it confirms updates, and ignores them */
+    const char *fails;            /* a function that raises, or NULL */
+    const char *settings, *rows;  /* replace the answers, unless NULL */
+    char table[WORLD_LETTERS][8]; /* the capabilities of each node */
+    char paused[8], connected[8]; /* capabilities in the rebalancing mode; its peers besides this node */
+    uint64_t stopped[ELIXIR_SHARDS / 64], started[ELIXIR_SHARDS / 64]; /* shards of the latest such calls */
+};
 
 /* A call that has not been answered. */
 struct world_call {
-    char peer[64], function[64];
+    char peer, function[40];
     uint32_t number;
     mesh_buf args;
 };
@@ -18,47 +33,36 @@ struct world_call {
 struct world {
     struct elixir *elixir;
     uint64_t now_ms;
-    struct world_call call[WORLD_CALLS]; /* the oldest first */
+    struct world_peer peers[WORLD_LETTERS];
+    struct world_call *call[WORLD_CALLS]; /* the oldest first */
     size_t count;
-    uint64_t made;  /* calls, ever */
-    char heard[80]; /* the last that a peer was said to have: "peer: [:a]" */
-    size_t heard_count;
+    uint64_t probes, reads;      /* calls of whereis and all_capabilities */
+    char effects[1024];          /* the calls that have changed a peer, for world_expect */
+    char heard[80];              /* the last capabilities that a peer was reported with: "x: gm" */
+    size_t heard_count, settled; /* calls of those two callbacks */
     uint32_t heard_shards;
-    bool by_hand; /* the test answers questions for settings, and check-ups; else peers refuse both at once */
-    uint32_t aside[WORLD_CALLS]; /* such calls, until then */
-    size_t aside_count;
 };
 
-/* This node is a@h. */
-void world_begin(struct world *w);
-void world_end(struct world *w);
+/* A cmocka set-up and teardown. */
+int world_begin(void **state);
+int world_end(void **state);
 
-/* Lets so much time go on, in steps. */
+struct world_peer *world_peer(struct world *w, char peer);
+char *world_entry(struct world *w, char peer, char node); /* in the peer's table */
+
+/* Advances the clock in steps, with a tick after each. */
 void world_wait(struct world *w, uint64_t ms);
 
-void world_up(struct world *w, const char *peer);
-void world_down(struct world *w, const char *peer); /* what it was asked is forgotten */
+void world_up(struct world *w, char peer, bool runs);
+void world_down(struct world *w, char peer);
 
-/* A node says what origin has: a list in Elixir's form. */
-void world_update(struct world *w, const char *from, const char *origin, const char *names);
+/* A peer reports the capabilities of `origin`. */
+void world_update(struct world *w, char from, char origin, const char *capabilities);
 
-/* This node's capabilities, each with its nodes: "game: a@h c@h; chat: a@h". */
+/* Sets this node's capabilities, each with its nodes: "g:ac m:a". */
 void world_own(struct world *w, const char *views);
 
-/* The oldest open call to a peer must be of this function, and with these arguments unless args is NULL. */
-void world_expect(struct world *w, const char *peer, const char *function, const char *args);
-
-/* Whether a call to the peer is open. */
-bool world_asks(const struct world *w, const char *peer);
-
-/* Answers the oldest call to a peer, with a value in Elixir's form, or :pid for a pid; or {:badrpc, why}. */
-void world_answer(struct world *w, const char *peer, const char *value);
-void elixir_world_fail(struct world *w, const char *peer, const char *why);
-
-/* The same after world_expect. */
-void world_play(struct world *w, const char *peer, const char *function, const char *args, const char *value);
-
-/* A peer that is up, runs Mesh, and has been told what this node has. */
-void world_meet(struct world *w, const char *peer);
+/* Checks and clears the effects: "x: owners; x: a has g; x: announces g to ay; x: releases g; x: stops; x: syncs; ". */
+#define world_expect(w, wanted) (assert_string_equal((w)->effects, wanted), (w)->effects[0] = '\0')
 
 #endif

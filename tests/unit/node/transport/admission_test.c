@@ -333,6 +333,9 @@ static void options_are_checked_and_earlier_sizes_are_accepted(void **state)
     mesh_node *a = nodes_start(names[A], &o, NULL);
     assert_int_equal(mesh_cluster_stats_read(a, &stats), MESH_OK);
     assert_int_equal(stats.refusing_peers, 7);
+    stats = (mesh_cluster_stats){.size = offsetof(mesh_cluster_stats, differing_views), .differing_views = 7};
+    assert_int_equal(mesh_cluster_stats_read(a, &stats), MESH_OK);
+    assert_int_equal(stats.differing_views, 7);
     stop(a);
 }
 
