@@ -8,12 +8,14 @@
 #include "base/util/clock.h"
 #include "base/util/minmax.h"
 #include "base/util/threads/simulation.h"
+#include "base/util/threads/wait.h"
 #include "node/core/adoption.h"
 #include "node/core/links.h"
 #include "node/core/membership.h"
 #include "node/core/node.h"
 
 #define HANDOVER_POLL_NS UINT64_C(100000000)
+#define HANDOVER_DEPENDENTS_POLL_NS UINT64_C(10000000)
 
 void handover_begin(struct membership *m)
 {
@@ -56,6 +58,27 @@ void handover_poll(struct membership *m)
     const bool ends = m->handover.polled_ns >= handover_deadline_ns(m);
     pthread_mutex_unlock(&m->lock);
     overdue_interrupt(m->runtime, ends ? 0 : handover_patience_ns(m));
+}
+
+/* A frozen Elixir node gets three fifths of drain_ms, so that a stop has time left for its other steps. */
+bool handover_await_dependents(struct membership *m, uint64_t until_ns)
+{
+    char peer[MESH_NAME_SIZE];
+    pthread_mutex_lock(&m->lock);
+    const uint64_t overdue_ns = m->handover.began_ns + m->runtime->options.drain_ms * UINT64_C(1000000) / 5 * 3;
+    pthread_mutex_unlock(&m->lock);
+    while (m->transport.ops->has_dependent != NULL && m->transport.ops->has_dependent(m->transport.context, peer)) {
+        const uint64_t now_ns = clock_now_ns();
+        if (now_ns >= overdue_ns) {
+            log_write(&m->runtime->log, MESH_LOG_WARN, "Elixir Mesh node has not confirmed the drain",
+                      log_name("peer", mesh_str(peer)));
+            break;
+        }
+        if (now_ns >= until_ns)
+            return false;
+        wait_ns(HANDOVER_DEPENDENTS_POLL_NS);
+    }
+    return true;
 }
 
 /* Returns the approximate number of states in memory that a peer has yet to take. */

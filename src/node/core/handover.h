@@ -28,6 +28,10 @@ uint64_t handover_due_ns(const struct membership *m);
 /* Interrupts the overdue processes (actor/runtime/routing/overdue.h). Runner only. */
 void handover_poll(struct membership *m);
 
+/* Waits until no Elixir Mesh node routes requests to this drained node, or else logs the one that does. Returns false
+ * if until_ns comes before either. */
+bool handover_await_dependents(struct membership *m, uint64_t until_ns);
+
 /* Drains a stopping node, and returns whether that is complete. States in memory have no other copy, so it waits for
  * them beyond drain_ms, until none has left for that long. */
 bool handover_finish(struct membership *m);

@@ -357,10 +357,12 @@ bool membership_drain(struct membership *m, uint32_t timeout_ms)
     while ((!m->drained || m->syncs > 0) && rc == 0 && !m->closed)
         rc = wait_for_change(&m->changed, &m->lock, until_ns);
     bool drained = m->drained && m->syncs == 0;
-    if (drained) {
-        membership_linger(m);
-        drained = membership_await_forwarded(m, until_ns);
-    }
+    pthread_mutex_unlock(&m->lock);
+    if (!drained || !handover_await_dependents(m, until_ns))
+        return false;
+    pthread_mutex_lock(&m->lock);
+    membership_linger(m);
+    drained = membership_await_forwarded(m, until_ns);
     pthread_mutex_unlock(&m->lock);
     return drained;
 }

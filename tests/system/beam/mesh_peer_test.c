@@ -314,7 +314,7 @@ static void departed_nodes_are_removed_from_views(void **state)
     await_nodes(f->node[1], "beams", "y");
     beam_await(&f->beam[Y], "Mesh.nodes_for(:beams)", "[:\"y@127.0.0.1\"]");
     assert_int_equal(mesh_drain(f->node[1], PATIENCE_MS), MESH_OK);
-    beam_await(&f->beam[Y], "Mesh.nodes_for(:late)", "[]"); /* while it is still connected */
+    beam_expect(&f->beam[Y], "Mesh.nodes_for(:late)", "[]"); /* as soon as the drain returns */
     beam_expect(&f->beam[Y], "Enum.sort(Node.list())", "[:\"a@127.0.0.1\", :\"b@127.0.0.1\"]");
     stop_node(f, 1);
     beam_await(&f->beam[Y], "Node.list()", "[:\"a@127.0.0.1\"]");
@@ -367,6 +367,8 @@ static void a_beam_takes_shards_of_a_c_node(void **state)
     assert_int_equal(script_count(&script.inits), before);
 }
 
+#define COUNT_ACTORS "DynamicSupervisor.count_children(Mesh.Actors.ActorSupervisor).active"
+
 /* The other way round: x has actors of all ids; a registers, and those that are a's now end there. */
 static void a_c_node_takes_shards_of_a_beam(void **state)
 {
@@ -379,12 +381,12 @@ static void a_c_node_takes_shards_of_a_beam(void **state)
                "Enum.count(0..299, fn i -> match?({:ok, _, _}, Mesh.call(%Mesh.Request{module: MyApp.Counter, id: "
                "\"id_#{i}\", payload: :where, capability: :test})) end)",
                "300");
-    beam_expect(&f->beam[X], "DynamicSupervisor.count_children(ActorSupervisor).active", "300");
+    beam_expect(&f->beam[X], COUNT_ACTORS, "300");
     assert_int_equal(mesh_register_capability(f->node[0], "test", NULL), MESH_OK);
     beam_await(&f->beam[X], "Mesh.nodes_for(:test)", "[:\"a@127.0.0.1\", :\"x@127.0.0.1\"]");
     snprintf(wanted, sizeof wanted, "%d", count_owned(f->node[0], "x@127.0.0.1"));
-    beam_expect(&f->beam[X], "DynamicSupervisor.count_children(ActorSupervisor).active", wanted);
-    beam_expect(&f->beam[X], ":sys.get_state(Mesh.Cluster.Rebalancing).entered", "[]");
+    beam_await(&f->beam[X], COUNT_ACTORS, wanted);
+    beam_expect(&f->beam[X], "Mesh.Cluster.Rebalancing.mode()", ":active");
 }
 
 #define STOP(shards)                                                                                                   \

@@ -294,27 +294,38 @@ static void an_oversized_message_is_skipped(void **state)
 
 /* ---- Elixir Mesh ---- */
 
-/* Answers the node's next rpc as a node would whose Elixir Mesh fails. Returns whether it was a capability update. */
-static bool answer_rpc(void)
+/* Answers the node's next rpc as an Elixir Mesh node would whose table has this row for :test, or for NULL as one whose
+ * Elixir Mesh fails. Returns whether it was a call of `wanted`. */
+static bool answer_rpc(const char *row, const char *wanted)
 {
     struct control call;
-    mesh_term from;
+    mesh_term from, args;
     mesh_bytes function;
-    mesh_buf reply;
+    mesh_buf reply, value;
     int64_t tag;
+    char text[200];
     do
         assert_true(link_next(&peer, &call));
     while (call.kind != CONTROL_SEND_NAME ||
-           mesh_match(call.message, "{:\"$gen_call\", {~t, ~i}, {:call, _, ~a, _, _}}", &from, &tag, &function) !=
-               MESH_OK);
-    const bool is_update = bytes_equal_text(function, "update_capabilities_from_remote");
+           mesh_match(call.message, "{:\"$gen_call\", {~t, ~i}, {:call, _, ~a, ~t, _}}", &from, &tag, &function,
+                      &args) != MESH_OK);
+    const bool is_wanted = bytes_equal_text(function, wanted);
+    mesh_inspect_text(args, text, sizeof text);
+    const char *answer = row == NULL                                      ? "{:badrpc, :broken}"
+                         : bytes_equal_text(function, "all_capabilities") ? "[:test]"
+                         : strstr(text, "rebalancing?") != NULL           ? "[false]"
+                         : strstr(text, "nodes_for") != NULL              ? row
+                                                                          : "[]";
     mesh_buf_init(&reply);
-    assert_int_equal(bytes_equal_text(function, "whereis") ? mesh_build(&reply, "{~i, ~t}", tag, from)
-                                                           : mesh_build(&reply, "{~i, {:badrpc, :broken}}", tag),
-                     MESH_OK);
+    mesh_buf_init(&value);
+    assert_int_equal(mesh_parse(answer, strlen(answer), &value, NULL), MESH_OK);
+    assert_int_equal(
+        mesh_build(&reply, "{~i, ~t}", tag, bytes_equal_text(function, "whereis") ? from : mesh_buf_term(&value)),
+        MESH_OK);
     link_send(&peer, &(struct control){.kind = CONTROL_SEND, .to = from, .message = mesh_buf_term(&reply)});
+    mesh_buf_fini(&value);
     mesh_buf_fini(&reply);
-    return is_update;
+    return is_wanted;
 }
 
 static void a_refused_update_of_elixir_mesh_is_logged(void **state)
@@ -323,10 +334,42 @@ static void a_refused_update_of_elixir_mesh_is_logged(void **state)
     node_start((mesh_cluster_options){0});
     assert_int_equal(mesh_register_capability(node, "test", NULL), MESH_OK);
     peer_connect(&peer, 0);
-    for (int calls = 0; !answer_rpc(); calls++)
+    for (int calls = 0; !answer_rpc(NULL, "update_capabilities_from_remote"); calls++)
         assert_true(calls < 100);
     assert_logged("WARN request to Elixir Mesh node failed peer=" PEER
                   " function=update_capabilities_from_remote answer=\":broken\"");
+    finish();
+}
+
+static uint64_t count_differing_views(void)
+{
+    mesh_cluster_stats stats = {.size = sizeof stats};
+    assert_int_equal(mesh_cluster_stats_read(node, &stats), MESH_OK);
+    return stats.differing_views;
+}
+
+/* The peer has registered the capability, and ignores the requests to announce that. In the end it is frozen. */
+static void a_differing_view_of_elixir_mesh_is_reported(void **state)
+{
+    static const char differs[] = "WARN view of Elixir Mesh node differs peer=" PEER " capability=test";
+    (void)state;
+    node_start((mesh_cluster_options){0});
+    assert_int_equal(mesh_register_capability(node, "test", NULL), MESH_OK);
+    peer_connect(&peer, 0);
+    for (int calls = 0; logged_count(differs) == 0; calls++) {
+        assert_true(calls < 1000);
+        answer_rpc("[[:\"" NODE "\", :\"" PEER "\"]]", "");
+    }
+    assert_logged("WARN Elixir Mesh node has not announced its registration peer=" PEER " capability=test");
+    assert_int_equal(count_differing_views(), 1);
+    for (int calls = 0; count_differing_views() > 0; calls++) {
+        assert_true(calls < 100);
+        answer_rpc("[[:\"" NODE "\"]]", "");
+    }
+    assert_logged("INFO view of Elixir Mesh node agrees again peer=" PEER);
+    assert_int_equal(mesh_drain(node, 1), MESH_ETIMEOUT);
+    assert_int_equal(mesh_drain(node, 60000), MESH_OK);
+    assert_logged("WARN Elixir Mesh node has not confirmed the drain peer=" PEER);
     finish();
 }
 
@@ -344,6 +387,7 @@ int main(void)
         cmocka_unit_test(too_many_unfinished_messages_end_the_link),
         cmocka_unit_test(an_oversized_message_is_skipped),
         cmocka_unit_test(a_refused_update_of_elixir_mesh_is_logged),
+        cmocka_unit_test(a_differing_view_of_elixir_mesh_is_reported),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
