@@ -67,6 +67,14 @@ groups:
           summary: Some nodes are not connected to each other
           runbook: docs/runbook.md#meshclustersplit
 
+      - alert: MeshViewsDiffer
+        expr: mesh_cluster_differing_views > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: An Elixir node routes calls by another list of nodes than the C nodes
+          runbook: docs/runbook.md#meshviewsdiffer
+
       - alert: MeshCallsFailing
         expr: |
           (rate(mesh_call_timeouts_total[5m]) + rate(mesh_busy_total[5m]) + rate(mesh_refused_total[5m])

@@ -257,7 +257,8 @@ static bool report_put_agreement(struct columns *t, mesh_term capability)
     bool disagree;
     if (mesh_match(capability, "%{nodes: ~u, disagree: ~o}", &nodes, &disagree) != MESH_OK)
         return false;
-    columns_text(t, mesh_str(disagree ? "nodes disagree" : nodes == 0 ? "leaving" : "ok"));
+    const bool differs = mesh_match(capability, "%{differs: true}") == MESH_OK;
+    columns_text(t, mesh_str(disagree ? "nodes disagree" : differs ? "views differ" : nodes == 0 ? "leaving" : "ok"));
     return true;
 }
 

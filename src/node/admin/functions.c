@@ -103,6 +103,12 @@ static int functions_put_registrants(mesh_buf *out, struct mesh_node *node, cons
     return rc;
 }
 
+static bool functions_view_differs(const struct mesh_node *node, const char *capability)
+{
+    const struct transport *t = &node->transport;
+    return t->ops != NULL && t->ops->view_differs != NULL && t->ops->view_differs(t->context, capability);
+}
+
 static enum spawn_outcome functions_capabilities(struct functions *f, mesh_term args, mesh_buf *result)
 {
     mesh_names *names = NULL;
@@ -115,9 +121,10 @@ static enum spawn_outcome functions_capabilities(struct functions *f, mesh_term 
         rc = functions_put_registrants(&registrants, f->node, names->name[i]);
         if (rc == MESH_OK && view_placement(f->node, names->name[i], &s, NULL)) /* false: it has gone meanwhile */
             ITEMS_ADD(&items,
-                      "%{name: ~s, shards: ~u, strategy: ~a, nodes: ~u, held: ~u, disagree: ~o, registered_by: ~t}",
+                      "%{name: ~s, shards: ~u, strategy: ~a, nodes: ~u, held: ~u, disagree: ~o, registered_by: ~t, "
+                      "view: ~u, differs: ~o}",
                       names->name[i], s.shards, strategy_of(s.strategy)->name, s.nodes, s.held, s.disagree,
-                      mesh_buf_term(&registrants));
+                      mesh_buf_term(&registrants), s.digest >> 32, functions_view_differs(f->node, names->name[i]));
     }
     free(names);
     return outcome_of(rc ? rc : items_finish(&items, result), result);
@@ -284,7 +291,7 @@ static const struct functions_row {
     unsigned flags; /* of enum admin_flag */
 } functions_all[] = {
     {"info", 0, functions_info, ADMIN_QUICK},
-    {"capabilities", 0, functions_capabilities, ADMIN_QUICK},
+    {"capabilities", 0, functions_capabilities, ADMIN_BLOCKS},
     {"ring", 1, admin_ring, ADMIN_BLOCKS},
     {"leave", 2, admin_leave, ADMIN_BLOCKS},
     {"call", 6, admin_send_call, ADMIN_IN_TASK | ADMIN_NEEDS_CLUSTER},

@@ -3,8 +3,9 @@
  *
  *    info()                     %{name, creation, version, uptime_ms, workers, processes, draining, drained,
  *                                 capabilities: [Name], links: [%{name, creation, kind: :c | :beam}]}
- *    capabilities()             [%{name, shards, strategy, nodes, held, disagree, registered_by: [Node]}] for the
- *                                 whole cluster. `nodes` counts only those that get shards
+ *    capabilities()             [%{name, shards, strategy, nodes, held, disagree, registered_by: [Node], view,
+ *                                 differs}] for the whole cluster. `nodes` counts only those that get shards. `view` is
+ *                                 equal on nodes that agree, and `differs` if an Elixir Mesh node does not
  *    ring(Capability)           %{shards, strategy, disagree, nodes: [%{name, weight, owned}], owners}
  *                                 owners: a 16-bit, zero-based index into nodes for each shard
  *    leave(Capability, Node)    %{moved, least, nodes: [%{name, owned, after, gains}]}: the effect if Node left

@@ -20,6 +20,7 @@ mesh_test(system tls_beam tls_beam_test.c SLOW_IN release tsan)
 
 if(MESH_PRESET MATCHES "^(release|coverage)$")
     mesh_script_test(cli_elixir cli_elixir_test.sh mesh greeter LABELS beam)
+    mesh_script_test(cli_elixir_views cli_elixir_views_test.sh mesh greeter LABELS beam)
     mesh_script_test(cli_elixir_durable cli_elixir_durable_test.sh mesh account greeter LABELS beam)
     mesh_script_test(cli_elixir_typed cli_elixir_typed_test.sh mesh shelf checkout mirror bag LABELS beam)
     mesh_script_test(cli_elixir_live cli_elixir_live_test.sh mesh chat plaza LABELS beam)

@@ -96,6 +96,16 @@ tests:
 
   - interval: 1m
     input_series:
+      - {series: 'mesh_cluster_differing_views', values: '0x29 1x30'}
+    promql_expr_test:
+      - {expr: ALERTS, eval_time: 29m, exp_samples: []}
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 34m, exp_samples: []}
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 35m
+        exp_samples: [{labels: '{alertname="MeshViewsDiffer"}', value: 1}]
+
+  - interval: 1m
+    input_series:
       - {series: 'mesh_call_timeouts_total', values: '0+995x30 30855+1005x29'}
       - {series: 'mesh_busy_total', values: '0x60'}
       - {series: 'mesh_refused_total', values: '0x60'}
