@@ -15,6 +15,9 @@ mesh_module(chaos_poison modules/poison_module.cpp AS chaos/poison)
 mesh_module(chaos_live_room modules/live_room.c AS chaos/live_room)
 add_dependencies(chaos_programs chaos_live_room)
 
+mesh_module(chaos_sleeper modules/sleeper.c AS chaos/sleeper)
+add_dependencies(chaos_programs chaos_sleeper)
+
 mesh_module(chaos_wall_clock modules/wall_clock.c AS chaos/wall_clock)
 
 add_library(chaos_kit STATIC direct.c fleet.c history.c history_durable.c history_order.c load.c load_durable.c router.c
@@ -61,6 +64,8 @@ if(MESH_TESTS)
             --out ${CMAKE_BINARY_DIR}/chaos/brief_failover failover_pooled)
         mesh_add_test(chaos brief_poison mesh_poison --brief --mesh $<TARGET_FILE:mesh>
             --module $<TARGET_FILE:chaos_poison> --out ${CMAKE_BINARY_DIR}/chaos/brief_poison)
+        mesh_add_test(chaos brief_mixed ${CMAKE_CURRENT_SOURCE_DIR}/mixed/run.sh ${CMAKE_BINARY_DIR}
+            ${CMAKE_BINARY_DIR}/chaos/brief_mixed --brief --untimed --seed 1 --shared-stops 0)
         mesh_add_test(chaos demo_cluster ${PROJECT_SOURCE_DIR}/tests/system/examples/demo_cluster_test.sh
             $<TARGET_FILE:mesh_demo_cluster> $<TARGET_FILE:mesh> $<TARGET_FILE:chaos_account>)
         mesh_add_test(layers elixir ${CMAKE_CURRENT_SOURCE_DIR}/mixed/check.sh ${CMAKE_BINARY_DIR}/chaos/checked)

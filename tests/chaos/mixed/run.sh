@@ -1,10 +1,15 @@
 #!/bin/sh
-# Runs the chaos scenario with Elixir and C nodes (scenario.ex), on loopback with a private epmd.
-#   run.sh BUILD FOLDER [--seed N] [--seconds N] [--shards N] [--brief] [--untimed]
-# FOLDER receives the logs. --seconds: duration of the random changes, 80 unless --brief. --untimed: a check may take
-# thirty attempts. The nodes use the packages Mesh and libcluster if ERL_LIBS points to them, for example to an
-# application's _build/dev/lib.
+# Runs the chaos scenario with Elixir and C nodes, on loopback with a private epmd.
+#   run.sh BUILD FOLDER [--seed N] [--shards N] [--seconds N | --brief] [--untimed] [--elixir-only] [PARTS]
+# FOLDER receives the logs. --untimed: the cluster gets 30 s to converge instead of two. --elixir-only: no C node takes
+# part, which shows what Elixir Mesh does by itself. Each part is repeated 20 times, or as its flag says:
+#   --rounds N          overlapping changes (overlap.ex)
+#   --stops N           stops of a C node under load (stops.ex)
+#   --shared-stops N    the same for a capability that an Elixir node has too
+# The nodes use the packages Mesh and libcluster if ERL_LIBS points to them, for example to an application's
+# _build/dev/lib.
 set -eu
+command -v elixir >/dev/null || { echo "skipped: there is no elixir" && exit 77; }
 here=$(cd "$(dirname "$0")" && pwd)
 build=$(cd "$1" && pwd)
 mkdir -p "$2/ebin"
@@ -32,4 +37,4 @@ else
 fi
 elixirc --warnings-as-errors -o ebin "$here"/*.ex
 elixir --hidden --name scenario@127.0.0.1 --cookie "$(od -An -N16 -tx1 /dev/urandom | tr -d ' ')" -pa ebin \
-    -e 'Mixed.Scenario.main(System.argv())' -- --mesh "$build/mesh" --module "$build/examples/greeter.so" "$@"
+    -e 'Mixed.Scenario.main(System.argv())' -- --mesh "$build/mesh" --module "$build/chaos/sleeper.so" "$@"
