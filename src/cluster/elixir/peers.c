@@ -336,7 +336,7 @@ static bool elixir_peer_run_preparation(struct elixir *e, uint64_t now_ms)
         elixir_peer_begin_preparation(e, now_ms);
     for (const struct elixir_peer *p = e->peers; p != NULL; p = p->next)
         prepared &= elixir_peer_is_prepared(p);
-    if (!(e->preparing && prepared) && now_ms - e->delayed_ms < PREPARE_MS)
+    if (!(e->preparing && prepared) && now_ms - e->delayed_ms < (e->present > 0 ? PREPARE_MS : PREPARE_LEAVE_MS))
         return false;
     elixir_peer_end_preparation(e);
     return true;

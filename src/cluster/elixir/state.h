@@ -7,13 +7,14 @@
 enum {
     PROBE_MIN_MS = 50,
     PROBE_MAX_MS = 5000,
-    ELIXIR_CALL_MS = 5000,  /* timeout of a call */
-    ELIXIR_RETRY_MS = 1000, /* after a failed update */
-    UNUSUAL_MS = 500,       /* delays the first update to a peer with non-default settings */
-    MEET_MS = 150,          /* from a new peer to the preparation, so that the peer's own peers connect first */
-    PREPARE_MS = 700,       /* the longest delay of an announcement by its preparation */
-    LOCK_POLL_MS = 20,      /* between two tries of a peer's lock; waiting for it there would sleep far longer */
-    CHECKUP_MIN_MS = 50,    /* between two check-ups of a peer: a quarter of the time since the last change */
+    ELIXIR_CALL_MS = 5000,   /* timeout of a call */
+    ELIXIR_RETRY_MS = 1000,  /* after a failed update */
+    UNUSUAL_MS = 500,        /* delays the first update to a peer with non-default settings */
+    MEET_MS = 150,           /* from a new peer to the preparation, so that the peer's own peers connect first */
+    PREPARE_MS = 700,        /* the longest delay of an announcement by its preparation */
+    PREPARE_LEAVE_MS = 2500, /* the same when the node has nothing left to serve, and can afford to wait */
+    LOCK_POLL_MS = 20,       /* between two tries of a peer's lock; waiting for it there would sleep far longer */
+    CHECKUP_MIN_MS = 50,     /* between two check-ups of a peer: a quarter of the time since the last change */
     CHECKUP_MAX_MS = 7000,
     CONFIRM_MS = 150,      /* a difference that lasts this long is no update in flight */
     STANDBY_MS = 1000,     /* how long the other C nodes leave a repair to the first one */

@@ -64,8 +64,8 @@ struct transport_ops {
     int (*list_peers)(void *context, enum transport_trait trait, mesh_names **names);
     /* Whether an Elixir Mesh node has another view of a capability than this node. NULL means never. */
     bool (*view_differs)(void *context, const char *capability);
-    /* Whether an Elixir Mesh node may still route requests to this node, and if so the name of one. Such a node takes
-     * no part in the handover, and does not repeat a failed request. NULL means never. */
+    /* Whether an Elixir Mesh node may still route requests to this node or awaits an answer, and if so the name of one.
+     * Such a node takes no part in the handover, and does not repeat a failed request. NULL means never. */
     bool (*has_dependent)(void *context, char peer[MESH_NAME_SIZE]);
     /* Closes every link, and returns once no node_link_ function is running or will be called. Called on a plain
      * thread, while the workers still run. */

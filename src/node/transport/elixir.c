@@ -445,7 +445,7 @@ bool elixir_has_dependent(void *context, char peer[MESH_NAME_SIZE])
     if (name != NULL)
         bytes_to_text(peer, mesh_str(name));
     pthread_mutex_unlock(&j->services_lock);
-    return name != NULL;
+    return name != NULL || incoming_find_caller(j, peer);
 }
 
 void elixir_read_counts(struct join *j, struct elixir_counts *counts)

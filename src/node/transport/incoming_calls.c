@@ -418,6 +418,21 @@ void incoming_expire(struct join *j, uint64_t now_ns)
     }
 }
 
+bool incoming_find_caller(struct join *j, char peer[MESH_NAME_SIZE])
+{
+    bool found = false;
+    pthread_mutex_lock(&j->lock);
+    for (struct join_peer *p = j->peers; p != NULL && !found; p = p->next) {
+        spin_lock(&p->incoming.lock);
+        found = !list_is_empty(&p->incoming.timed);
+        spin_unlock(&p->incoming.lock);
+        if (found)
+            bytes_to_text(peer, mesh_str(net_link_peer(p->link)));
+    }
+    pthread_mutex_unlock(&j->lock);
+    return found;
+}
+
 void incoming_close(struct join_peer *p)
 {
     struct incoming_calls *incoming = &p->incoming;

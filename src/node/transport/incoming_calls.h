@@ -10,6 +10,8 @@
 #ifndef NODE_TRANSPORT_INCOMING_CALLS_H
 #define NODE_TRANSPORT_INCOMING_CALLS_H
 
+#include <mesh/node.h>
+
 #include "base/util/list.h"
 #include "base/util/threads/lock.h"
 #include "net/otp/spawn.h"
@@ -43,6 +45,9 @@ bool incoming_handle(struct join_peer *p, struct worker *w, const struct control
 
 /* Drops all calls when the link is down. Runs on the link's worker. */
 void incoming_close(struct join_peer *p);
+
+/* Returns whether a call with a deadline is in flight, as those of Mesh.call are, and if so the name of its node. */
+bool incoming_find_caller(struct join *j, char peer[MESH_NAME_SIZE]);
 
 /* Fails the calls whose deadline has passed. */
 void incoming_expire(struct join *j, uint64_t now_ns);

@@ -38,6 +38,7 @@ defmodule Mixed.Stops do
     Fleet.start(name, options)
     if options[:elixir_only], do: :ok = register(name, [capability])
     await(callers, capability, 2)
+    if capability == :shared, do: await_owners(hd(callers))
     Process.sleep(Enum.random(@serving_ms))
   end
 
@@ -65,6 +66,10 @@ defmodule Mixed.Stops do
       counts -> Map.merge(counts, :erpc.call(node, Member, :outcomes, [load]), fn _, a, b -> a + b end)
     end
   end
+
+  # The join has ended once the Elixir node has passed over its shards, which takes it seconds.
+  @spec await_owners(Fleet.name()) :: :ok
+  defp await_owners(name), do: :erpc.call(Fleet.node_of(name), Mesh.Actors.ActorOwnerSupervisor, :sync_shards, [])
 
   @spec register(Fleet.name(), [atom]) :: term
   defp register(name, capabilities), do: :erpc.call(Fleet.node_of(name), Mesh, :register_capabilities, [capabilities])

@@ -264,8 +264,10 @@ static void a_peer_delays_an_announcement_only_briefly(void **state)
     struct world *w = share(state);
     world_peer(w, 'x')->frozen = true;
     world_own(w, "");
-    world_wait(w, PREPARE_MS);
-    world_expect(w, "y: owners; y: a has none; ");
+    world_wait(w, PREPARE_LEAVE_MS - 100);
+    world_expect(w, "y: owners; ");
+    world_wait(w, 100);
+    world_expect(w, "y: a has none; ");
     world_peer(w, 'x')->frozen = false;
     settle(w);
     assert_string_equal(world_entry(w, 'x', 'a'), "");
