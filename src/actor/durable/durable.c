@@ -426,6 +426,7 @@ static const struct state_ops durable_ops = {
     .is_busy = durable_is_busy,
     .flush = durable_flush,
     .on_dropped = durable_on_dropped,
+    .is_follower = posts_is_follower,
     .release = release_process,
     .refuse = durable_refuse,
     .merge = merge_handle,
@@ -465,6 +466,7 @@ void durable_init(struct durable *durable, struct runtime *rt, const mesh_store 
 void durable_fini(struct durable *durable)
 {
     assert(durable->gate_count == 0); /* counted in the test kit only */
+    assert(atomic_load_explicit(&durable->posts_weight, memory_order_relaxed) == 0);
     schemas_free(durable->schemas);
     due_free(atomic_load_explicit(&durable->scheduler, memory_order_acquire));
 }

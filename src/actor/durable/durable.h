@@ -47,6 +47,8 @@ struct durable {
 
     struct store *store; /* from mesh_store_open; NULL: the node cannot have durable processes. Constant */
     int64_t unsaved_max; /* a limit for `unsaved` in tests; 0: GATE_UNSAVED_MAX */
+    /* POSTS_WINDOW_MAX, except in tests. With 0 the node treats followers as earlier releases do. */
+    uint32_t posts_window;
     struct due_scheduler *_Atomic scheduler; /* NULL until it is first needed */
     struct log_limit log_posts;              /* for posts that wait or are given up */
     struct log_limit log_void;               /* for steps whose load has failed */
@@ -58,7 +60,8 @@ struct durable {
     struct awake_scans awake;
     _Atomic bool scans_keys; /* a task is building a filter of keys: keys_cache.c. Relaxed: it orders no other data */
     _Atomic int64_t unsaved; /* bytes of output and table changes that wait for the store: gate_output.c */
-    struct overlay_cache cache; /* of the rows of tables */
+    _Atomic uint32_t posts_weight; /* of the followers in flight: posts_window.h */
+    struct overlay_cache cache;    /* of the rows of tables */
 
     /* The gates, for durable_check. Empty outside the test kit. The lock is taken before that of a gate. */
     struct spin gates_lock;

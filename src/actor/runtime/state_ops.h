@@ -72,13 +72,15 @@ struct state_ops {
     /* Returns the conflicting state in m to the cluster, because its process has ended. Does not consume m. */
     void (*requeue)(struct runtime *rt, const struct class *class, mesh_bytes id, const struct message *m);
 
-    /* ---- Durable steps. The runtime calls all but `step` only while the coroutine or the message has a gate ---- */
+    /* ---- Durable steps. The runtime calls most of them only while the coroutine or the message has a gate ---- */
 
     /* Handles m as a step: sets c->gate, calls process_handle, and saves. False: the actor is gone. */
     bool (*step)(struct coroutine *c, struct actor *a, struct message *m);
     /* Handles a post, a call with a key, a MESSAGE_EDIT, MESSAGE_ANSWER, MESSAGE_POSTS or MESSAGE_DUE. False: the actor
      * is gone. */
     bool (*handle)(struct coroutine *c, struct actor *a, struct message *m);
+    /* Whether the post m was sent ahead of its turn, so that refusing it costs no delay. Any thread. */
+    bool (*is_follower)(const struct message *m);
     /* Discards the step's output. Its callers get the error from finish_abort, after the process has ended, so that
      * their next request finds the next activation. */
     struct gate *(*abort)(struct coroutine *c, int error, mesh_term reason);

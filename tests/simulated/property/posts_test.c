@@ -4,8 +4,8 @@
  * Posts are numbered as they are made, and one that is handled after a later one is entered as the payment MISORDERED.
  * Now and then all nodes die, and the rows of closed accounts are reclaimed; their ids are then used again.
  *
- * The test also plays frozen nodes: it copies posts from the store in each of their phases, and sends the copies at any
- * later time. By seed, the module is `.short_lived` on no node, on all, or on some. */
+ * The test also plays frozen nodes: it copies posts from the store in each of their phases, also as followers, and
+ * sends the copies at any later time. By seed, the module is `.short_lived` on no node, on all, or on some. */
 #include "support/check.h"
 
 #include <string.h>
@@ -23,7 +23,7 @@
 #include "node/core/node.h"
 #include "simulated/property/testbed.h"
 
-enum { SEEDS = 14, IDS = 5, OPS = 200, FUNDS = 1000, STEPS = 150, CALL_MS = 3000, COPIES = 1024 };
+enum { SEEDS = 14, IDS = 5, OPS = 200, FUNDS = 1000, STEPS = 150, CALL_MS = 3000, COPIES = 2048 };
 
 enum { MISORDERED = 0 }; /* the others count from 1 */
 
@@ -190,9 +190,10 @@ static struct fake frozen; /* the frozen nodes' connection, which has no faults 
 static struct store *frozen_store;
 static uint64_t reserved_copies[POSTS_RELEASING + 1]; /* by phase, of all seeds */
 
-static void copy_post(void *context, const struct store_row *row)
+/* predecessor: 0 for the head of a queue. */
+static void copy_post(char id, const struct store_row *row, uint64_t predecessor)
 {
-    const char from[] = {*(const char *)context, '\0'};
+    const char from[] = {id, '\0'};
     struct posts_view v;
     if (row->part != STORE_POST || copy_count == COPIES)
         return;
@@ -202,7 +203,10 @@ static void copy_post(void *context, const struct store_row *row)
     copy->is_reserved = v.tag != 0;
     mesh_buf_init(&copy->message);
     int rc;
-    if (v.tag == 0)
+    if (predecessor != 0)
+        rc = mesh_build(&copy->message, "{~s, ~s, ~s, ~u, false, ~t, {:after, ~u}}", "bank", "Account", from,
+                        posts_number_of(row->name), v.payload, predecessor);
+    else if (v.tag == 0)
         rc = mesh_build(&copy->message, "{~s, ~s, ~s, ~u, false, ~t}", "bank", "Account", from,
                         posts_number_of(row->name), v.payload);
     else if (posts_phase_of(&v) == POSTS_DELIVERING)
@@ -215,27 +219,34 @@ static void copy_post(void *context, const struct store_row *row)
     reserved_copies[posts_phase_of(&v)] += copy->is_reserved;
 }
 
-/* The fake's rows stay valid until they change. */
-static void find_first_post(void *context, const struct store_row *row)
+/* Finds the two oldest posts. The fake's rows stay valid until they change. */
+static void find_first_posts(void *context, const struct store_row *row)
 {
-    struct store_row *first = context;
-    if (row->part == STORE_POST &&
-        (first->part != STORE_POST || posts_number_of(row->name) < posts_number_of(first->name)))
-        *first = *row;
+    struct store_row *first = context, later = *row;
+    for (int i = 0; i < 2 && later.part == STORE_POST; i++) {
+        if (first[i].part != STORE_POST || posts_number_of(later.name) < posts_number_of(first[i].name)) {
+            const struct store_row displaced = first[i];
+            first[i] = later;
+            later = displaced;
+        }
+    }
 }
 
-/* Copies the message that a node which loads each account now would send first, unless it is the last one copied. */
+/* Copies the messages that a node which loads each account now would send first, unless they were copied last. */
 static void copy_first_posts(void)
 {
     static uint64_t copied[IDS];
     for (int place = 0; place < IDS; place++) {
-        char id = (char)('a' + place);
+        const char id = (char)('a' + place);
         const struct store_id of = {mesh_str("bank"), mesh_str("Account"), {&id, 1}};
-        struct store_row first = {.part = STORE_STATE};
+        struct store_row first[2] = {{.part = STORE_STATE}, {.part = STORE_STATE}};
         struct store_version version;
-        assert_int_equal(store_load(frozen_store, &of, &version, find_first_post, &first), MESH_OK);
-        if (copied[place] != version.count + version.activation)
-            copy_post(&id, &first);
+        assert_int_equal(store_load(frozen_store, &of, &version, find_first_posts, first), MESH_OK);
+        if (copied[place] != version.count + version.activation) {
+            copy_post(id, &first[0], 0);
+            if (posts_number_of(first[1].name) < POSTS_RESERVED)
+                copy_post(id, &first[1], posts_number_of(first[0].name));
+        }
         copied[place] = version.count + version.activation;
     }
 }

@@ -1,8 +1,8 @@
 /* The sending side of posts (exactly-once casts between durable processes). posts_receive.c is the receiving side.
  *
- * A post is a row (posts_rows.h). In memory, posts are queued per receiver in the order of their numbers, and only the
- * head of a queue is in flight. After a failure the queue backs off exponentially, or for the time that the receiver
- * names. */
+ * A post is a row (posts_rows.h). In memory, posts are queued per receiver in the order of their numbers. Followers may
+ * be in flight behind the head of a queue, but only the outcome of the head is acted on: any other post is sent again.
+ * After a failure the queue backs off exponentially, or for the time that the receiver names. */
 #include "actor/durable/posts/posts.h"
 
 #include <stdio.h>
@@ -16,6 +16,7 @@
 #include "actor/durable/posts/posts_marks.h"
 #include "actor/durable/posts/posts_queues.h"
 #include "actor/durable/posts/posts_rows.h"
+#include "actor/durable/posts/posts_window.h"
 #include "actor/durable/rows.h"
 #include "actor/durable/start.h"
 #include "actor/runtime/actor.h"
@@ -38,7 +39,7 @@
 #include "base/util/log/limits.h"
 
 enum {
-    POSTS_IN_FLIGHT_MAX = 256, /* per process, each to a different receiver */
+    POSTS_IN_FLIGHT_MAX = 256, /* heads of queues, per process */
     POSTS_DOUBLINGS = 9,       /* maximum doublings of the back-off */
     /* the maximum if the store may be the cause, so that posts resume soon after an outage */
     POSTS_DOUBLINGS_SHORT = 6,
@@ -101,13 +102,27 @@ static void posts_notify(struct runtime *rt, struct worker *w, uint64_t process,
 static void posts_on_completed(void *context, const uint64_t tags[2], int error, const mesh_result *result)
 {
     struct signal signal = {.kind = MESSAGE_POSTS, .from = POSTS_COMPLETED + (uint64_t)error, .ref = tags[1]};
-    if (error == MESH_OK && mesh_match(result->value, ":refused") == MESH_OK)
+    if (error == MESH_OK && mesh_match(result->value, ":more") == MESH_OK)
+        signal.term = result->value;
+    else if (error == MESH_OK && mesh_match(result->value, ":skipped") == MESH_OK)
+        signal.from = POSTS_SKIPPED;
+    else if (error == MESH_OK && mesh_match(result->value, ":refused") == MESH_OK)
         signal.from = POSTS_REFUSED;
     else if (error == MESH_OK && mesh_match(result->value, "{:reserved, _}") == MESH_OK)
         signal.from = POSTS_NONCE;
     if (error == MESH_EBACKOFF || signal.from == POSTS_NONCE)
         signal.term = result->value;
     (void)signal_push_reliably(context, NULL, tags[0], signal);
+}
+
+/* A follower's error may be due to its form, so it decides nothing, unless the handler has run and asks for a delay. */
+static void posts_on_follower_completed(void *context, const uint64_t tags[2], int error, const mesh_result *result)
+{
+    if (error == MESH_OK || error == MESH_EBACKOFF)
+        posts_on_completed(context, tags, error, result);
+    else
+        (void)signal_push_reliably(context, NULL, tags[0],
+                                   (struct signal){.kind = MESSAGE_POSTS, .from = POSTS_SKIPPED, .ref = tags[1]});
 }
 
 /* Copies a name from a stored row, which may be too long for a module or capability. */
@@ -120,12 +135,16 @@ static int posts_copy_name(char to[MESH_NAME_SIZE], mesh_bytes name)
     return MESH_OK;
 }
 
-/* posts_receive.c has the forms of the message. */
-static int posts_build_message(struct actor *a, uint64_t number, const struct posts_view *v, mesh_buf *out)
+/* posts_receive.c has the forms of the message. predecessor: 0 unless the post is a follower. */
+static int posts_build_message(struct actor *a, uint64_t number, uint64_t predecessor, const struct posts_view *v,
+                               mesh_buf *out)
 {
     const char *capability = a->class->capability->name, *module = a->class->module->ops.name;
     const mesh_bytes id = {actor_id(a), a->id_len};
     const bool withdrawn = v->crashes >= POSTS_CRASHES;
+    if (predecessor != 0)
+        return mesh_build(out, "{~s, ~s, ~b, ~u, ~o, ~t, {:after, ~u}}", capability, module, id, number, withdrawn,
+                          v->payload, predecessor);
     if (v->tag == 0)
         return mesh_build(out, "{~s, ~s, ~b, ~u, ~o, ~t}", capability, module, id, number, withdrawn, v->payload);
     if (posts_phase_of(v) == POSTS_DELIVERING)
@@ -135,7 +154,8 @@ static int posts_build_message(struct actor *a, uint64_t number, const struct po
                       posts_phase_of(v) == POSTS_RESERVING ? "reserve" : "release");
 }
 
-static int posts_send_view(struct worker *w, struct actor *a, uint64_t number, const struct posts_view *v)
+static int posts_send_view(struct worker *w, struct actor *a, uint64_t number, uint64_t predecessor,
+                           const struct posts_view *v)
 {
     char module[MESH_NAME_SIZE], capability[MESH_NAME_SIZE];
     struct runtime *rt = w->runtime;
@@ -143,7 +163,7 @@ static int posts_send_view(struct worker *w, struct actor *a, uint64_t number, c
     struct incoming_request s = {.id = v->id,
                                  .once = MESSAGE_ONCE_POST,
                                  .trace = delivers ? v->trace : NULL,
-                                 .done = posts_on_completed,
+                                 .done = predecessor != 0 ? posts_on_follower_completed : posts_on_completed,
                                  .context = rt,
                                  .deadline_ns = worker_clock(w) + POSTS_TIMEOUT_NS,
                                  .tags = {actor_number(a), number}};
@@ -155,7 +175,7 @@ static int posts_send_view(struct worker *w, struct actor *a, uint64_t number, c
     if (rc != MESH_OK)
         return rc;
     LOCAL_BUF(payload);
-    rc = posts_build_message(a, number, v, &payload);
+    rc = posts_build_message(a, number, predecessor, v, &payload);
     s.payload = mesh_buf_term(&payload);
     if (delivers && mesh_match(v->init_arg, "nil") != MESH_OK)
         s.init_arg = v->init_arg;
@@ -163,6 +183,22 @@ static int posts_send_view(struct worker *w, struct actor *a, uint64_t number, c
         rc = incoming_send_to_id(rt, w, &s);
     class_release(s.class);
     return rc;
+}
+
+/* Fills the window. Reserved posts come after all others, and are never followers. */
+static void posts_send_followers(struct coroutine *c, struct posts_queue *queue)
+{
+    struct posts *p = c->gate->posts;
+    for (struct posts_item *item; (item = posts_window_next(p, queue)) != NULL; queue->newest_sent = item) {
+        const struct store_row *row = posts_row(c->gate->rows, item->number);
+        struct posts_view v;
+        if (posts_read(row, &v) != MESH_OK || v.tag != 0 || !posts_window_enter(c->gate, item, row->value.len))
+            return;
+        if (posts_send_view(c->worker, c->self.actor, item->number, queue->newest_sent->number, &v) != MESH_OK) {
+            posts_window_leave(p, item);
+            return;
+        }
+    }
 }
 
 static void posts_send(struct coroutine *c, struct posts_queue *queue)
@@ -179,9 +215,13 @@ static void posts_send(struct coroutine *c, struct posts_queue *queue)
     }
     int rc = posts_read(posts_row(c->gate->rows, number), &v);
     if (rc == MESH_OK)
-        rc = posts_send_view(w, a, number, &v);
-    if (rc != MESH_OK)
+        rc = posts_send_view(w, a, number, 0, &v);
+    if (rc != MESH_OK) {
         posts_notify(w->runtime, w, actor_number(a), POSTS_COMPLETED + (uint64_t)rc, number);
+        return;
+    }
+    queue->newest_sent = queue->first;
+    posts_send_followers(c, queue);
 }
 
 static void posts_send_ready(struct coroutine *c)
@@ -196,12 +236,18 @@ static void posts_send_ready(struct coroutine *c)
     }
 }
 
-/* Sends the head of the queue if its step is saved and the queue is idle. Frees an empty queue. */
+/* Sends the posts of the queue whose steps are saved, as far as it may. Frees an empty queue. While other queues wait
+ * for their turn, a window is not refilled, so that its queue becomes idle. */
 static void posts_advance(struct coroutine *c, struct posts_queue *queue)
 {
     struct posts *p = c->gate->posts;
     if (queue->first == NULL) {
         posts_drop_queue(p, queue);
+    } else if (queue->state == POSTS_QUEUE_IN_FLIGHT || queue->first->weight > 0) {
+        p->in_flight += queue->state != POSTS_QUEUE_IN_FLIGHT; /* a follower has become the head */
+        queue->state = POSTS_QUEUE_IN_FLIGHT;
+        if (p->ready == NULL)
+            posts_send_followers(c, queue);
     } else if (queue->state == POSTS_QUEUE_IDLE && queue->first->step <= p->saved && !queue->first->returned) {
         queue->state = POSTS_QUEUE_READY;
         queue->next = NULL;
@@ -232,6 +278,7 @@ static void posts_pause(struct coroutine *c, struct posts_queue *queue, uint64_t
     struct posts *p = c->gate->posts;
     struct worker *w = c->worker;
     queue->state = POSTS_QUEUE_PAUSED;
+    queue->window = 0;
     queue->retry_ns = worker_clock(w) + (delay_ms < POSTS_PAUSE_MAX_MS ? delay_ms : POSTS_PAUSE_MAX_MS) * 1000000;
     queue->next = p->paused;
     p->paused = queue;
@@ -539,15 +586,45 @@ static int posts_end_phase(struct coroutine *c, const struct message *m, struct 
     return rc;
 }
 
-static int posts_end_delivery(struct coroutine *c, struct posts_queue *queue)
+static int posts_end_delivery(struct coroutine *c, const struct message *m, struct posts_queue *queue, size_t bytes)
 {
     const int rc = posts_drop(c->gate->rows, queue->first->number);
     if (rc == MESH_OK) {
+        if (m->body.data != NULL) /* :more */
+            posts_window_widen(c->gate, queue, bytes);
+        else
+            queue->window = 0;
         queue->failures = 0;
         posts_pop(c->gate->posts, queue);
         posts_advance(c, queue);
     }
     return rc;
+}
+
+/* Handles the outcome of the head of a queue, and consumes m. */
+static bool posts_complete_head(struct coroutine *c, struct message *m, struct posts_queue *queue, struct posts_view *v)
+{
+    const bool is_final = posts_is_final(m->from);
+    const bool must_release = is_final && v->tag != 0 && posts_phase_of(v) == POSTS_DELIVERING;
+    bool advanced = false;
+    c->gate->posts->in_flight--;
+    queue->state = POSTS_QUEUE_IDLE;
+    if (m->from != POSTS_COMPLETED)
+        posts_window_interrupt(queue);
+    if (m->from == POSTS_SKIPPED) {
+        posts_advance(c, queue);
+        advanced = true;
+    } else if (m->from == POSTS_NONCE || must_release) {
+        advanced = posts_end_phase(c, m, queue, *v) == MESH_OK;
+    } else if (is_final) {
+        return posts_return_traced(c, m, queue, v);
+    } else if (m->from == POSTS_COMPLETED) {
+        advanced = posts_end_delivery(c, m, queue, v->payload.len + v->init_arg.len) == MESH_OK;
+    }
+    if (!advanced)
+        posts_fail(c, m, queue, v);
+    message_unref(c->self.runtime, c->worker, m);
+    return true;
 }
 
 static bool posts_handle_completion(struct runtime *rt, struct coroutine *c, struct message *m)
@@ -556,21 +633,17 @@ static bool posts_handle_completion(struct runtime *rt, struct coroutine *c, str
     const struct store_row *row = posts_row(c->gate->rows, m->ref);
     struct posts_view v;
     struct posts_queue *queue = row != NULL && posts_read(row, &v) == MESH_OK ? posts_queue_of(rt, p, &v) : NULL;
-    if (queue != NULL && queue->state == POSTS_QUEUE_IN_FLIGHT && queue->first->number == m->ref &&
-        !posts_is_outdated(m->from, posts_phase_of(&v))) {
-        const bool is_final = posts_is_final(m->from);
-        const bool must_release = is_final && v.tag != 0 && posts_phase_of(&v) == POSTS_DELIVERING;
-        bool advanced = false;
-        p->in_flight--;
-        queue->state = POSTS_QUEUE_IDLE;
-        if (m->from == POSTS_NONCE || must_release)
-            advanced = posts_end_phase(c, m, queue, v) == MESH_OK;
-        else if (is_final)
-            return posts_return_traced(c, m, queue, &v);
-        else if (m->from == POSTS_COMPLETED)
-            advanced = posts_end_delivery(c, queue) == MESH_OK;
-        if (!advanced)
-            posts_fail(c, m, queue, &v);
+    struct posts_item *item = queue != NULL ? queue->first : NULL;
+    while (item != NULL && item->number != m->ref) /* it was sent, so it is within a window of the head */
+        item = item->next;
+    if (item != NULL) {
+        const bool was_follower = item->weight > 0;
+        posts_window_leave(p, item);
+        if (item == queue->first && queue->state == POSTS_QUEUE_IN_FLIGHT &&
+            !posts_is_outdated(m->from, posts_phase_of(&v)))
+            return posts_complete_head(c, m, queue, &v);
+        if (was_follower)
+            posts_window_interrupt(queue);
     }
     message_unref(rt, c->worker, m);
     return true;

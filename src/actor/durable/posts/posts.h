@@ -6,8 +6,9 @@
  *
  * - A sender's numbers never restart, even after mesh_forget: the last one is in a row that only
  *   posts_reclaim.h deletes.
- * - Posts to one receiver are sent in order, each after the previous one is acknowledged. So a number up to the mark is
- *   always a duplicate, never an overtaken post.
+ * - Posts to one receiver are handled in order. A post is either sent after the previous one is acknowledged, or it is
+ *   a *follower* (posts_window.h), which is handled only if the mark is its predecessor and no refusal. So a number up
+ *   to the mark is always a duplicate, never an overtaken post.
  * - A post is given up or taken back only by the receiver recording it as refused. Later posts to that receiver
  *   wait until the sender has saved the return, because a higher mark would hide the refusal.
  *
@@ -46,6 +47,7 @@ enum posts_event {
     POSTS_SAVED,
     POSTS_REFUSED, /* the receiver has refused the post permanently, or its return is being retried */
     POSTS_NONCE,   /* the receiver has a reservation; the term is {:reserved, Nonce} */
+    POSTS_SKIPPED, /* a follower was not handled, or its outcome is unknown */
     POSTS_EVENT_END,
 };
 #define POSTS_COMPLETED ((uint64_t)POSTS_EVENT_END) /* plus the error code */
@@ -74,6 +76,9 @@ bool posts_handle_event(struct runtime *rt, struct coroutine *c, struct message 
 
 /* Handles and consumes an incoming post. Returns false if the process has ended. */
 bool posts_receive(struct runtime *rt, struct coroutine *c, struct actor *a, struct message *m);
+
+/* state_ops.is_follower. */
+bool posts_is_follower(const struct message *m);
 
 /* Whether a post has been sent and awaits its acknowledgement; whether there is any; whether one waits for the running
  * step. These and posts_free accept NULL. */

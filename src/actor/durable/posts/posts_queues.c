@@ -1,6 +1,7 @@
 /* Per-receiver queues of a process's unacknowledged posts (exactly-once casts). */
 #include "actor/durable/posts/posts_queues.h"
 
+#include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -43,7 +44,10 @@ struct posts_item *posts_append(struct posts *p, struct posts_queue *queue, uint
 void posts_pop(struct posts *p, struct posts_queue *queue)
 {
     struct posts_item *item = queue->first;
+    assert(item->weight == 0);
     queue->first = item->next;
+    if (queue->newest_sent == item)
+        queue->newest_sent = NULL;
     if (queue->first == NULL)
         queue->last = &queue->first;
     p->count--;
@@ -120,6 +124,8 @@ void posts_free(struct posts *posts)
 {
     if (posts == NULL)
         return;
+    if (posts->weight > 0)
+        atomic_fetch_sub_explicit(posts->node_weight, posts->weight, memory_order_relaxed);
     hash_table_fini(&posts->queues, posts_free_queue);
     free(posts);
 }

@@ -3,6 +3,7 @@
 #ifndef ACTOR_DURABLE_POSTS_POSTS_QUEUES_H
 #define ACTOR_DURABLE_POSTS_POSTS_QUEUES_H
 
+#include <stdatomic.h>
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -20,7 +21,8 @@ struct posts_item {
     struct posts_queue *queue;
     uint64_t number;
     uint64_t step;
-    bool returned; /* returned to the sender; later posts wait until that is saved */
+    uint32_t weight; /* while it is in flight as a follower (posts_window.h), else 0 */
+    bool returned;   /* returned to the sender; later posts wait until that is saved */
 };
 
 /* The posts to one receiver. */
@@ -28,8 +30,10 @@ struct posts_queue {
     struct hash_node hashed;
     struct posts_queue *next; /* in the ready or the paused list */
     struct posts_item *first, **last;
-    enum posts_state state;
+    struct posts_item *newest_sent; /* the posts up to it are in flight; NULL: no follower may be sent */
+    enum posts_state state;         /* of its head */
     uint32_t failures;
+    uint32_t window, weight; /* the limit for its followers in flight, and their weight */
     uint64_t retry_ns;
     size_t key_len;
     char key[]; /* posts_key */
@@ -37,10 +41,12 @@ struct posts_queue {
 
 struct posts {
     struct hash_table queues;
-    uint32_t count, in_flight;
-    uint64_t step, saved; /* the running step and the last saved step; a post that need not wait has step 0 */
-    bool fresh;           /* the running step has added items */
-    uint64_t reserved;    /* the highest number of a reserved post in this activation; 0: none */
+    uint32_t count, in_flight;     /* posts; queues whose head is in flight */
+    uint32_t weight;               /* of the followers in flight */
+    _Atomic uint32_t *node_weight; /* includes that; NULL before the first follower */
+    uint64_t step, saved;          /* the running step and the last saved step; a post that need not wait has step 0 */
+    bool fresh;                    /* the running step has added items */
+    uint64_t reserved;             /* the highest number of a reserved post in this activation; 0: none */
     struct posts_item *steps, **steps_last;
     struct posts_queue *ready, **ready_last;
     struct posts_queue *paused;

@@ -2,7 +2,11 @@
  *
  * A post travels as a call, to reuse routing and replies, but the handler sees a cast. The payload is {Capability,
  * Module, Id, Number, Withdrawn, Payload}: the sender, the post's number, and whether the sender is taking it back. The
- * acknowledgement is sent when the step is saved. It is :refused if the post will never be handled, else nil.
+ * acknowledgement is sent when the step is saved. It is :refused if the post will never be handled, else :more, which
+ * also says that followers are understood. Earlier releases, and reserved posts, have nil.
+ *
+ * A follower (posts_window.h) has {:after, Number} of its predecessor as a seventh element. It is answered with
+ * :skipped if it is not the next post, or if it has waited so long that more followers would delay the callers.
  *
  * A reserved post has its tag for a number, and a seventh element: :reserve, which is answered with {:reserved, Nonce};
  * that nonce, to deliver it; or :release, which is answered with :refused.
@@ -20,6 +24,7 @@
 #include "actor/runtime/message/message.h"
 #include "actor/runtime/metrics/tracing.h"
 #include "actor/runtime/process/process.h"
+#include "actor/runtime/process/process_activation.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/coroutine.h"
 #include "actor/runtime/scheduler/worker.h"
@@ -27,12 +32,15 @@
 #include "base/util/clock.h"
 #include "base/util/log/limits.h"
 
+#define POSTS_FOLLOWER_WAIT_NS UINT64_C(100000000)
+
 uint32_t posts_marks_cached = 4096;
 uint32_t posts_reservations_max = POSTS_MAX;
 
 struct posts_incoming {
     mesh_bytes sender; /* posts_key, or the name of its reservation */
     uint64_t number;
+    uint64_t predecessor; /* 0: it is no follower */
     bool withdrawn;
     mesh_term payload;
     mesh_term phase; /* of a reserved post; otherwise data is NULL */
@@ -42,6 +50,7 @@ static int posts_decode_incoming(mesh_term term, char key[POSTS_KEY_BYTES], stru
 {
     mesh_bytes capability, module, id;
     post->phase = (mesh_term){0};
+    post->predecessor = 0;
     int rc = mesh_match(term, "{~b, ~b, ~b, ~u, ~o, ~t}", &capability, &module, &id, &post->number, &post->withdrawn,
                         &post->payload);
     if (rc != MESH_OK)
@@ -49,8 +58,16 @@ static int posts_decode_incoming(mesh_term term, char key[POSTS_KEY_BYTES], stru
                         &post->withdrawn, &post->payload, &post->phase);
     if (rc != MESH_OK || capability.len > 255 || module.len > 255 || id.len > MESH_ID_MAX)
         return MESH_EBADTERM;
+    if (post->phase.data != NULL && mesh_match(post->phase, "{:after, ~u}", &post->predecessor) == MESH_OK &&
+        post->predecessor != 0)
+        post->phase = (mesh_term){0};
     post->sender = (mesh_bytes){key, posts_key(key, capability, module, id)};
     return MESH_OK;
+}
+
+bool posts_is_follower(const struct message *m)
+{
+    return mesh_match(payload_term(&m->body), "{_, _, _, _, _, _, {:after, _}}") == MESH_OK;
 }
 
 static void posts_reply(struct coroutine *c, struct message *m, mesh_term reply)
@@ -61,10 +78,11 @@ static void posts_reply(struct coroutine *c, struct message *m, mesh_term reply)
     (void)user_end(c);
 }
 
-static void posts_acknowledge(struct coroutine *c, struct message *m, bool refused)
+static void posts_acknowledge(struct coroutine *c, struct message *m, const struct posts_incoming *post, bool refused)
 {
-    static const uint8_t atom[] = {119, 7, 'r', 'e', 'f', 'u', 's', 'e', 'd'};
-    posts_reply(c, m, refused ? (mesh_term){.data = atom, .len = sizeof atom} : (mesh_term){0});
+    uint8_t space[MESSAGE_INLINE];
+    const bool has_window = post->phase.data == NULL && c->self.runtime->durable->posts_window > 0;
+    posts_reply(c, m, process_atom_term(refused ? "refused" : has_window ? "more" : "nil", space));
 }
 
 static int posts_advance_mark(struct rows *rows, const struct posts_incoming *post, bool refused)
@@ -91,7 +109,7 @@ static int posts_accept(struct coroutine *c, struct message *m, const struct pos
     else if (refused)
         rc = posts_refuse_reservation(c->gate->rows, post);
     if (rc == MESH_OK)
-        posts_acknowledge(c, m, refused);
+        posts_acknowledge(c, m, post, refused);
     return rc;
 }
 
@@ -188,14 +206,14 @@ __attribute__((noinline)) static bool posts_receive_reserved(struct coroutine *c
     } else if (mesh_match(post.phase, ":release") == MESH_OK) {
         rc = delivery_drop_row(c->gate->rows, LETTER_INCOMING, post.sender);
         if (rc == MESH_OK)
-            posts_acknowledge(c, m, true);
+            posts_acknowledge(c, m, &post, true);
     } else if (mesh_match(post.phase, "~u", &nonce) != MESH_OK || nonce == 0) {
         rc = MESH_EBADTERM;
     } else if (nonce == reservation.nonce && reservation.returned == LETTER_NOT_RETURNED) {
         return posts_receive_new(c, m, &post);
     } else {
         tracing_note_repeat(c);
-        posts_acknowledge(c, m, nonce == reservation.nonce);
+        posts_acknowledge(c, m, &post, nonce == reservation.nonce);
     }
     return rc == MESH_OK ? process_after_handler(c->self.runtime, c, c->self.actor, m, MESH_OK)
                          : posts_reject(c, m, rc);
@@ -218,6 +236,14 @@ static int posts_find_mark(struct coroutine *c, mesh_bytes sender, struct posts_
     return rc;
 }
 
+/* A mark that is a refusal must stay until the sender has saved the return. Only a head proves that. */
+static bool posts_is_due(struct coroutine *c, const struct message *m, const struct posts_incoming *post,
+                         struct posts_mark mark)
+{
+    return post->predecessor == 0 || (mark.number == post->predecessor && !mark.refused &&
+                                      worker_clock(c->worker) < m->since_ns + POSTS_FOLLOWER_WAIT_NS);
+}
+
 bool posts_receive(struct runtime *rt, struct coroutine *c, struct actor *a, struct message *m)
 {
     char key[POSTS_KEY_BYTES];
@@ -226,13 +252,20 @@ bool posts_receive(struct runtime *rt, struct coroutine *c, struct actor *a, str
     int rc = posts_decode_incoming(payload_term(&m->body), key, &post);
     if (rc == MESH_OK && post.phase.data != NULL)
         return posts_receive_reserved(c, m, post);
+    if (rc == MESH_OK && post.predecessor != 0 && rt->durable->posts_window == 0)
+        rc = MESH_EBADTERM;
     if (rc == MESH_OK)
         rc = posts_find_mark(c, post.sender, &mark);
     if (rc != MESH_OK)
         return posts_reject(c, m, rc);
-    if (post.number > mark.number)
+    if (post.number <= mark.number) {
+        tracing_note_repeat(c);
+        posts_acknowledge(c, m, &post, mark.refused && mark.number == post.number);
+    } else if (posts_is_due(c, m, &post, mark)) {
         return posts_receive_new(c, m, &post);
-    tracing_note_repeat(c);
-    posts_acknowledge(c, m, mark.refused && mark.number == post.number);
+    } else {
+        tracing_postpone(c);
+        posts_reply(c, m, process_atom_term("skipped", (uint8_t[MESSAGE_INLINE]){0}));
+    }
     return process_after_handler(rt, c, a, m, MESH_OK);
 }

@@ -154,6 +154,9 @@ int route_admit(struct runtime *rt, struct actor *a, struct message *m)
         return limit_refuse(rt->limits, LIMIT_MAILBOX, MESH_EBUSY);
     if (queued < BACKLOG_SHORT)
         return MESH_OK;
+    if (queued >= max / 4 && m->kind == MESSAGE_CALL && m->once == MESSAGE_ONCE_POST &&
+        a->class->state_ops->is_follower(m))
+        return MESH_EBUSY; /* leaves the room to callers */
     if (m->kind == MESSAGE_CALL && m->client && queued >= max - max / 4)
         return route_admit_to_last_quarter(rt, a, m);
     return backlog_admit(rt, a, m);

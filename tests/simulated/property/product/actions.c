@@ -14,6 +14,7 @@ enum {
     OPS_BUDGET = 1500, /* after which handlers send nothing */
     REMIND_MAX_MS = 100000,
     CLIENTS_LISTED = 16,
+    POSTS_BURST_MAX = 16,
 };
 
 static const enum trait trait_of[ACTIONS] = {
@@ -35,7 +36,7 @@ static bool has_poison;
 void actions_begin(void)
 {
     ids = 1 + run_below(IDS - 1); /* the others are left to new clients */
-    favourite = (enum action)run_below(ACTIONS);
+    favourite = run.has[USES_POST_WINDOWS] && run_one_in(2) ? ACT_POST : (enum action)run_below(ACTIONS);
     has_poison = false;
 }
 
@@ -181,14 +182,26 @@ static int cast(struct step *s)
     return mesh_castf(s->node, &to, "~u", op->number);
 }
 
-static int post(struct step *s)
+static int post_to(struct step *s, int process, bool is_last_hop)
 {
-    struct op *op = step_add_op(s, VIA_POST, actions_pick_process(true));
+    struct op *op = step_add_op(s, VIA_POST, process);
+    op->depth = is_last_hop ? DEPTH_MAX : op->depth;
     const mesh_request to = request_to(op->process);
     const int rc = mesh_postf(s->self, &to, "~u", op->number);
     op->is_cancelled = rc != MESH_OK;
     version_at(*s->state)->is_confirmed |=
         rc == MESH_OK && s->op != NULL && s->op->via == VIA_REQUEST && !s->script->refuses;
+    return rc;
+}
+
+/* A burst fills the window of its receiver. Its posts send nothing, or they would use up the seed's ops. */
+static int post(struct step *s)
+{
+    const int process = actions_pick_process(true);
+    int rc = post_to(s, process, false);
+    if (run.has[USES_POST_WINDOWS] && run_one_in(2))
+        for (uint32_t more = run_below(POSTS_BURST_MAX); more > 0 && rc == MESH_OK; more--)
+            rc = post_to(s, process, true);
     return rc;
 }
 

@@ -236,9 +236,13 @@ static void on_handled(struct op *op)
     EXPECT(!op->is_given_up && !op->is_cancelled, "%c has saved op%u, which was given up", id, op->number);
     if (op->via != VIA_POST)
         return;
-    uint32_t *last = &history.processes[op->process].posted[versions[op->origin].process];
-    EXPECT(op->number > *last, "%c has saved the post op%u after op%u", id, op->number, *last);
-    *last = op->number;
+    for (const struct op *other = &ops[1]; other <= &ops[history.op_count]; other++) {
+        if (other->via != VIA_POST || other->process != op->process ||
+            versions[other->origin].process != versions[op->origin].process)
+            continue;
+        EXPECT(other > op ? other->saves == 0 : !op_is_pending(other),
+               "%c has saved the post op%u out of order with op%u", id, op->number, other->number);
+    }
 }
 
 /* Marks the versions up to `head` as saved, oldest first. */

@@ -117,7 +117,6 @@ struct process {
     uint32_t answered;            /* the latest version that a caller has seen */
     uint32_t accepted;            /* the latest one that has answered without refusing */
     uint32_t running[STARTS_MAX]; /* its version on each node, or 0 */
-    uint32_t posted[PROCESSES];   /* the last post that it has saved from each sender */
     uint64_t excused_until_ms;    /* unless it is durable, earlier changes may be lost */
     uint64_t ticked_ms;           /* when its repeating reminder was last saved as handled */
     uint32_t deaths;              /* of nodes since then */

@@ -197,6 +197,7 @@ static int handle_op(mesh_process *self, void *state, mesh_from from, struct op 
     s.may_split = op->via != VIA_KEY && op->via < VIA_POST && !op->is_keyed_request;
     op->has_started |= op->is_keyed_request && !self->coroutine->gate->has_snapshot;
     history_on_run(op, nodes_find(mesh_process_node(self))->number);
+    nodes_note_windows();
     if (ending == END_KILL_NODE)
         return kill_node(&s);
     if (ending == END_RETRY && op->runs <= op->script.times)

@@ -10,6 +10,7 @@
 #include "actor/durable/keys/keys.h"
 #include "actor/durable/keys/keys_waiters.h"
 #include "actor/durable/posts/posts.h"
+#include "actor/durable/posts/posts_window.h"
 #include "actor/runtime/crash/quarantine.h"
 #include "actor/state/store_adapter.h"
 #include "base/util/log/limits.h"
@@ -71,6 +72,9 @@ static void lower_limits(mesh_node *n)
     LOWER(TINY_UNANSWERED_JOINS, n->clients.max_unanswered);
     LOWER(TINY_BEAM_JOINS, n->remote->limits.joins);
     LOWER(TINY_WAITING_REQUESTS, n->membership->max_requests);
+    n->durable.posts_window = run.has[USES_PEERS_WITHOUT_WINDOWS] && run_one_in(2) ? 0
+                              : run_one_in(3)                                      ? 1 + run_below(4)
+                                                                                   : POSTS_WINDOW_MAX;
 }
 
 static void note_limits(const struct node *node)
@@ -79,6 +83,17 @@ static void note_limits(const struct node *node)
     const struct limits *limits = node->handle->runtime.limits;
     TINY_LIMITS(NOTE)
     run.occurred[TINY_CACHES] |= run.has[TINY_CACHES] && node->fake.finds + node->fake.reads > 0;
+}
+
+void nodes_note_windows(void)
+{
+    bool has_followers = false, lacks_window = false;
+    FOR_EACH_NODE (NODE_DRAINING) {
+        has_followers |= atomic_load(&node->handle->durable.posts_weight) > 0;
+        lacks_window |= node->handle->durable.posts_window == 0;
+    }
+    run.occurred[USES_POST_WINDOWS] |= has_followers;
+    run.occurred[USES_PEERS_WITHOUT_WINDOWS] |= has_followers && lacks_window;
 }
 
 /* ---- Lookups ---- */

@@ -69,6 +69,9 @@ void nodes_kill(struct node *node);
 /* Starts a function of mesh_admin, as a command of an operator does. */
 void nodes_command(struct node *node, const char *function, mesh_term args);
 
+/* Records whether a post is in flight as a follower, and whether a node without a window serves meanwhile. */
+void nodes_note_windows(void);
+
 /* Takes over a task that its handler could not await. */
 void nodes_adopt_task(mesh_task *task);
 

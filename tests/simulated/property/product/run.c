@@ -74,6 +74,7 @@ static void draw_traits(void)
     has[USES_DATABASE] = store > 2;
     has[USES_DURABLE] = !has[USES_MEMORY] && !run_one_in(8);
     has[USES_POSTS] |= has[TINY_POSTS]; /* the limit is on the reserved posts of short-lived processes */
+    has[USES_POSTS] |= has[USES_POST_WINDOWS];
     has[USES_SHORT_LIVED] |= has[TINY_POSTS];
     has[USES_SHORT_LIVED] &= has[USES_DURABLE];
     has[USES_SNAPSHOTS] |= !has[USES_DURABLE];
