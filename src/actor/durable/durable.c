@@ -13,6 +13,7 @@
 #include "actor/durable/keys/keys.h"
 #include "actor/durable/pending_output.h"
 #include "actor/durable/posts/posts.h"
+#include "actor/durable/posts/posts_window.h"
 #include "actor/durable/reload_rollback.h"
 #include "actor/durable/retry.h"
 #include "actor/durable/rows.h"
@@ -453,7 +454,10 @@ static const struct fields_host durable_fields_host = {.is_in_row = tables_is_in
 
 void durable_init(struct durable *durable, struct runtime *rt, const mesh_store *store)
 {
-    *durable = (struct durable){.store = store_of(store), .log_posts = LOG_LIMIT(10), .log_void = LOG_LIMIT(10)};
+    *durable = (struct durable){.store = store_of(store),
+                                .posts_window = POSTS_WINDOW_MAX,
+                                .log_posts = LOG_LIMIT(10),
+                                .log_void = LOG_LIMIT(10)};
     list_init(&durable->gates);
     overlay_cache_init(&durable->cache, rt->options.max_table_cache);
     fields_set_host(&durable_fields_host);
