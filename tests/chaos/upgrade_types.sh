@@ -1,49 +1,22 @@
 #!/bin/sh
-# shellcheck disable=SC1091,SC2154 # lib.sh and postgres.sh, which set program, dir and postgres_url
+# shellcheck disable=SC1091,SC2034,SC2154 # the sourced files, which set program, dir, old and postgres_url
 # Exchanges typed modules, stores and exports with release 0.3, which knows no records of types, and runs beside it.
 #   upgrade_types.sh MESH [OLD]    OLD: where that release is installed; by default it is built in build/chaos/ac8cc1fb
 . "$(dirname "$0")/../support/lib.sh"
 . "$(dirname "$0")/../support/postgres.sh"
 . "$(dirname "$0")/../support/release.sh"
 root=$(cd "$(dirname "$0")/../.." && pwd)
-if [ $# = 1 ]; then install_release ac8cc1fb; else old="$2"; fi
-old_program="$old/bin/mesh"
+. "$root/tests/chaos/upgrade_nodes.sh"
 
 compile() { run 0 c++ -std=c++17 -shared -fPIC "$root/tests/chaos/modules/upgrade_sensor.cpp" "$@"; }
 compile -I "$old/include" -o "$dir/old.so"
 compile -I "$root/include" -o "$dir/new.so"
 compile -I "$root/include" -D FINER_KEY -o "$dir/finer.so"
 
-ERL_EPMD_PORT=$("$root/tests/support/free_ports.pl" 1 $$)
-ERL_EPMD_ADDRESS=127.0.0.1
-HOME="$dir"
-export ERL_EPMD_PORT ERL_EPMD_ADDRESS HOME
-
-program_of() { if [ "$1" = old ]; then echo "$old_program"; else echo "$program"; fi; }
-# start old|new MODULE [FLAG…]: starts a node of that release on $store.
-start() {
-    node="$1" module="$2"
-    shift 2
-    : >"$dir/$node.out"
-    "$(program_of "$node")" run --cookie mesh --name "$node@127.0.0.1" --listen 127.0.0.1 --module "$dir/$module.so" \
-        --capability iot --store "$store" "$@" >"$dir/$node.out" 2>"$dir/$node.err" &
-    echo $! >"$dir/$node.pid"
-    await grep -q 'is ready' "$dir/$node.out"
-}
-stop() {
-    pid=$(cat "$dir/$1.pid")
-    kill "$pid"
-    wait "$pid" || fail "the $1 node has failed: $(cat "$dir/$1.err")"
-}
+capability=iot
 stop_without_complaint() {
     stop "$1"
     if grep -iE 'error|misreads|unreadable|orphans' "$dir/$1.err"; then fail "the $1 node has complained"; fi
-}
-# ask old|new COMMAND…: runs a command of that release against its node.
-ask() {
-    node="$1"
-    shift
-    "$(program_of "$node")" "$@" --cookie mesh --node "$node@127.0.0.1"
 }
 
 ids=$(seq 1 8)
