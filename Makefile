@@ -1,12 +1,12 @@
 # The commands of this project; CMake does the work (CMakePresets.json).
 .DEFAULT_GOAL := help
-.PHONY: help deps build all dev demo demo-cluster demo-beam demo-durable demo-chat check test test-aarch64 test-newer-otp chaos benchmark benchmark-cluster benchmark-beam benchmark-durable benchmark-gateway fuzz format lint exports clean
+.PHONY: help deps build all dev demo demo-cluster demo-beam demo-durable demo-chat check test test-aarch64 test-newer-otp chaos benchmark benchmark-cluster benchmark-beam benchmark-durable benchmark-conditions benchmark-gateway fuzz format lint exports clean
 export JOBS ?= $(shell nproc)
 SECONDS ?= 60
 PREFIX ?= /usr/local
 
 help: ## Show these commands
-	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  make %-17s %s\n", $$1, $$2 }' $(firstword $(MAKEFILE_LIST))
+	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  make %-20s %s\n", $$1, $$2 }' $(firstword $(MAKEFILE_LIST))
 
 deps: ## Install the Debian packages that build and test need; other commands install their own
 	@scripts/deps.sh test
@@ -87,6 +87,9 @@ benchmark-beam: ## Benchmark calls between C and a BEAM
 
 benchmark-durable: ## Benchmark calls to durable processes
 	@scripts/benchmark.sh --suite durable
+
+benchmark-conditions: ## Benchmark overload, a distant database and skewed ids
+	@scripts/benchmark.sh --suite conditions
 
 benchmark-gateway: ## Benchmark the CPU time of the HTTP server
 	@scripts/benchmark.sh --suite gateway

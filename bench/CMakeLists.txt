@@ -16,14 +16,17 @@ target_link_libraries(mesh_bench_kit PUBLIC mesh_static PRIVATE mesh_flags)
 
 add_executable(mesh_bench baselines/bare_table.c baselines/yardsticks.c cluster/beam.c cluster/join_1m.c cluster/many.c
     cluster/pair.c cluster/remote_tcp.c cluster/ring_1000.c durable/asleep.c durable/durable.c durable/heartbeat.c
-    durable/post.c durable/read_only.c durable/remind.c durable/stall.c durable/store_memory.c durable/store_node.c
+    durable/read_only.c durable/remind.c durable/stall.c durable/store_memory.c durable/store_node.c
     durable/table_process.c durable/tables.c durable/tag_find.c local/calls.c local/crash.c local/idle.c local/latency.c
     support/main.c)
 # These use internal interfaces: the ring, the store's, and the declarations of libpq.
 set_source_files_properties(cluster/ring_1000.c durable/stall.c baselines/bare_table.c durable/tables.c durable/tag_find.c
     PROPERTIES INCLUDE_DIRECTORIES ${PROJECT_SOURCE_DIR}/src)
+set(conditions conditions/ledger.c conditions/load.c conditions/relay.c conditions/transfers.c)
+target_sources(mesh_bench PRIVATE ${conditions})
+set_source_files_properties(${conditions} PROPERTIES INCLUDE_DIRECTORIES ${PROJECT_SOURCE_DIR}/src)
 target_include_directories(mesh_bench PRIVATE ${PROJECT_SOURCE_DIR}/tests)
-target_link_libraries(mesh_bench PRIVATE mesh_bench_kit mesh_static mesh_flags sqlite3)
+target_link_libraries(mesh_bench PRIVATE mesh_bench_kit mesh_static mesh_flags sqlite3 m)
 
 # Both languages, each as users have it.
 add_executable(mesh_bench_cpp local/cpp_calls.cpp)

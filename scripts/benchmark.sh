@@ -10,7 +10,8 @@ usage() {
 usage: benchmark.sh [--suite SUITE] [--only BENCH[,BENCH]] [--runs N] [--quick]
 
   --suite SUITE     local (default): one node; cluster: nodes of two programs; beam: C and a BEAM;
-                    durable: states that are saved; gateway: HTTP and WebSocket clients
+                    durable: states that are saved; conditions: overload, distance and skew;
+                    gateway: HTTP and WebSocket clients
   --only BENCH,...  these benchmarks only; bench/README.md lists the rows of each suite
   --runs N          how often each program runs, 1 to 99 (default 5)
   --quick           once and shorter, to try things out: writes SUITE-quick.jsonl and SUITE-quick.svg

@@ -72,6 +72,13 @@ void bench_store_node_close(struct bench_store_node *b)
         bench_die("%s: %s", b->folder, strerror(errno));
 }
 
+uint64_t bench_commits(mesh_node *node)
+{
+    mesh_store_stats stats = {.size = sizeof stats};
+    bench_must(mesh_store_stats_read(node, &stats), "reading the store's statistics");
+    return stats.commits;
+}
+
 int bench_restore_bytes(void *state, size_t size, mesh_term saved)
 {
     mesh_bytes all;

@@ -29,6 +29,7 @@ static const struct panel panels[] = {
     {"ms", "Milliseconds: shorter is better"},
     {"B", "Bytes: shorter is better"},
     {"x", "Ratios: shorter is better"},
+    {"share", "Shares: longer is better"},
     {"%", "Per cent of a core, idle: shorter is better"},
 };
 enum { PANELS = sizeof panels / sizeof panels[0] };
@@ -50,6 +51,7 @@ static const char *const titles[SUITE_COUNT] = {
     [SUITE_CLUSTER] = "between two programs on one machine",
     [SUITE_BEAM] = "between C and a BEAM on one machine",
     [SUITE_DURABLE] = "with states that are saved",
+    [SUITE_CONDITIONS] = "under overload, distance and skew",
     [SUITE_GATEWAY] = "as a gateway",
 };
 

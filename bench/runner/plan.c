@@ -80,7 +80,6 @@ const struct job plan_jobs[] = {
     {"heartbeat", {"heartbeat"}, MESH, true, 300, SUITE_DURABLE},
     {"heartbeat_any", {"heartbeat_any"}, MESH, true, 300, SUITE_DURABLE},
     {"heartbeat_1g", {"heartbeat_1g"}, MESH, true, 300, SUITE_DURABLE},
-    {"post", {"post"}, MESH | DURABLE_CALL, false, 180, SUITE_DURABLE},
     {"read_only", {"read_only"}, MESH, false, 60, SUITE_DURABLE},
     {"read_only_pg", {"read_only_pg"}, MESH, false, 120, SUITE_DURABLE},
     {"table_put_many", {"table_put_many"}, MESH | DURABLE_CALL | SQLITE_ROWS, false, 60, SUITE_DURABLE},
@@ -105,6 +104,14 @@ const struct job plan_jobs[] = {
     {"table_memory", {"table_memory"}, MESH, true, 300, SUITE_DURABLE},
     {"restart", {"restart"}, MESH | DURABLE_100K, false, 180, SUITE_DURABLE},
     {"remind", {"remind", "remind_late", "remind_p99"}, MESH | DURABLE_100K | PREEMPT, false, 120, SUITE_DURABLE},
+    {"transfers", {"transfers", "transfers_uniform", "transfers_zipf"}, MESH, false, 300, SUITE_CONDITIONS},
+    {"transfers_pg", {"transfers_pg", "transfers_pg_uniform", "transfers_pg_zipf"}, MESH, false, 300, SUITE_CONDITIONS},
+    {"transfers_far",
+     {"transfers_far", "transfers_far_uniform", "transfers_far_zipf"},
+     MESH,
+     false,
+     300,
+     SUITE_CONDITIONS},
     {"http_call", {"http_call"}, MESH | BARE | OLD | WORKERD, false, 120, SUITE_GATEWAY},
     {"ws_call", {"ws_call"}, MESH | BARE | WORKERD, false, 120, SUITE_GATEWAY},
     {"ws_fanout", {"ws_fanout"}, MESH | BARE | NODE | WORKERD, false, 120, SUITE_GATEWAY},
@@ -166,7 +173,6 @@ const struct target plan_targets[] = {
     {"durable_lone", "append", AT_MOST, 1.5},
     {"durable_pg", "statements", AT_LEAST, 7},
     {"heartbeat", NULL, BELOW, 800},
-    {"post", "durable_call", AT_LEAST, 0.35},
     {"read_only", NULL, AT_MOST, 1.5},
     {"read_only_pg", NULL, AT_MOST, 1.5},
     {"table_put_many", "durable_call", AT_LEAST, 0.6},
@@ -187,6 +193,9 @@ const struct target plan_targets[] = {
     {"restart", "durable_100k", AT_MOST, 3},
     {"remind_late", "durable_100k", AT_MOST, 3},
     {"remind_p99", "preempt", AT_MOST, 5},
+    {"transfers", NULL, AT_LEAST, 1},
+    {"transfers_pg", NULL, AT_LEAST, 0.6},
+    {"transfers_far", NULL, AT_LEAST, 0.6},
     {"http_call", "bare", AT_MOST, 1.3},
     {"http_call", "0d41853", AT_MOST, 0.65},
     {"ws_call", "bare", AT_MOST, 1.3},
@@ -244,11 +253,9 @@ const char *plan_who_name(enum who who)
 
 const char *plan_suite_name(enum suite suite)
 {
-    static const char *const names[SUITE_COUNT] = {[SUITE_LOCAL] = "local",
-                                                   [SUITE_CLUSTER] = "cluster",
-                                                   [SUITE_BEAM] = "beam",
-                                                   [SUITE_DURABLE] = "durable",
-                                                   [SUITE_GATEWAY] = "gateway"};
+    static const char *const names[SUITE_COUNT] = {
+        [SUITE_LOCAL] = "local",     [SUITE_CLUSTER] = "cluster",       [SUITE_BEAM] = "beam",
+        [SUITE_DURABLE] = "durable", [SUITE_CONDITIONS] = "conditions", [SUITE_GATEWAY] = "gateway"};
     return suite < SUITE_COUNT ? names[suite] : NULL;
 }
 

@@ -32,7 +32,8 @@ static void usage(FILE *to)
         "  --programs DIR    where mesh_bench and the contenders are\n"
         "  --out DIR         where SUITE.jsonl and SUITE.svg go (with --quick: SUITE-quick.jsonl, SUITE-quick.svg)\n"
         "  --suite SUITE     local (default): one node; cluster: nodes of two programs; beam: C and a BEAM;\n"
-        "                    durable: states that are saved; gateway: HTTP and WebSocket clients\n"
+        "                    durable: states that are saved; conditions: overload, distance and skew;\n"
+        "                    gateway: HTTP and WebSocket clients\n"
         "  --only BENCH,...  these benchmarks only\n"
         "  --runs N          how often each program runs, 1 to 99 (default 5; with --quick 1)\n"
         "  --quick           shorter, to try things out: no results to show\n",
@@ -85,7 +86,7 @@ static enum suite parse_suite(const char *text)
     while (suite < SUITE_COUNT && strcmp(plan_suite_name(suite), text) != 0)
         suite++;
     if (suite == SUITE_COUNT)
-        misuse("--suite takes local, cluster, beam, durable or gateway, not", text);
+        misuse("--suite takes local, cluster, beam, durable, conditions or gateway, not", text);
     return suite;
 }
 
@@ -194,7 +195,7 @@ static unsigned run_job(const struct options *options, struct state *state, cons
                 left &= ~(1u << who);
             failed += ending == FAILED;
             if (ending == FAILED && who == WHO_MESH)
-                results->failed |= 1ul << (job - plan_jobs);
+                results->failed[job - plan_jobs] = true;
             state->done++;
         }
     }

@@ -13,7 +13,8 @@
 #include <stddef.h>
 #include <stdio.h>
 
-enum { MAX_RUNS = 99, MAX_RESULTS = 64, MAX_ARGS = 8, TEXT_BYTES = 16384, NAME_BYTES = 32, JOB_REPORTS = 7 };
+enum { MAX_JOBS = 128, MAX_RUNS = 99, MAX_RESULTS = 64, MAX_ARGS = 8 };
+enum { TEXT_BYTES = 16384, NAME_BYTES = 32, JOB_REPORTS = 7 };
 
 /* ---- plan.c ---- */
 
@@ -49,7 +50,7 @@ enum who {
 };
 
 /* Benchmarks that run together, and have files of their own. */
-enum suite { SUITE_LOCAL, SUITE_CLUSTER, SUITE_BEAM, SUITE_DURABLE, SUITE_GATEWAY, SUITE_COUNT };
+enum suite { SUITE_LOCAL, SUITE_CLUSTER, SUITE_BEAM, SUITE_DURABLE, SUITE_CONDITIONS, SUITE_GATEWAY, SUITE_COUNT };
 
 /* One benchmark: it runs as `mesh_bench name`, and each contender by the same name. */
 struct job {
@@ -122,7 +123,7 @@ struct result {
 
 struct results {
     size_t count;
-    unsigned long failed; /* bits of jobs, by their place in the plan: Mesh's own program failed */
+    bool failed[MAX_JOBS]; /* by the place of a job in the plan: Mesh's own program failed */
     enum suite suite;
     struct result list[MAX_RESULTS];
 };

@@ -95,7 +95,9 @@ static void suites_are_named_and_found_by_benchmark(void **state)
     assert_string_equal(plan_suite_name(SUITE_LOCAL), "local");
     assert_string_equal(plan_suite_name(SUITE_CLUSTER), "cluster");
     assert_string_equal(plan_suite_name(SUITE_BEAM), "beam");
+    assert_string_equal(plan_suite_name(SUITE_CONDITIONS), "conditions");
     assert_null(plan_suite_name(SUITE_COUNT));
+    assert_int_equal(plan_find("transfers_pg_zipf", 17)->suite, SUITE_CONDITIONS);
     assert_int_equal(plan_find("remote_call", 11)->suite, SUITE_CLUSTER);
     assert_ptr_equal(plan_find("join_1m_failed", 14), plan_find("join_1m", 7));
 }
@@ -107,7 +109,7 @@ static void missed_targets_are_counted(void **state)
     add("mesh", "{\"bench\":\"call_hot\",\"who\":\"mesh\",\"value\":400,\"unit\":\"1/s\"}");
     add("caf", "{\"bench\":\"call_hot\",\"who\":\"caf\",\"value\":100,\"unit\":\"1/s\"}");
     add("mesh", "{\"bench\":\"idle_bytes\",\"who\":\"mesh\",\"value\":200.5,\"unit\":\"B\"}");
-    results.failed |= 1ul << (plan_find("crash_survivors", strlen("crash_survivors")) - plan_jobs);
+    results.failed[plan_find("crash_survivors", strlen("crash_survivors")) - plan_jobs] = true;
     results_summarize(&results);
     char *text = NULL;
     size_t size = 0;
@@ -133,7 +135,7 @@ static void every_target_belongs_to_a_job(void **state)
             takes_part = job->who & 1u << who && strcmp(plan_who_name(who), plan_targets[i].against) == 0;
         assert_true(takes_part);
     }
-    assert_true(plan_jobs_count <= 8 * sizeof results.failed);
+    assert_true(plan_jobs_count <= MAX_JOBS);
     assert_null(plan_find("call", 4));
     assert_null(plan_find("", 0));
     assert_ptr_equal(plan_find("neighbour_max,x", 13), plan_find("neighbour", 9));
@@ -169,9 +171,9 @@ static void commands_name_the_benchmark(void **state)
     assert_string_equal(c.argv[0], "/there/tcp_floor");
     assert_string_equal(c.argv[1], "tcp_polling");
     assert_null(c.argv[2]);
-    assert_true(plan_command(plan_find("post", 4), WHO_DURABLE_CALL, "/there", false, &c));
+    assert_true(plan_command(plan_find("table_put_many", 14), WHO_DURABLE_CALL, "/there", false, &c));
     assert_string_equal(c.argv[1], "durable_call");
-    assert_string_equal(c.argv[2], "post");
+    assert_string_equal(c.argv[2], "table_put_many");
     assert_true(plan_command(plan_find("chat", 4), WHO_MESH, "/there", false, &c));
     assert_string_equal(c.argv[0], "/there/gateway");
     assert_string_equal(c.argv[1], "mesh");

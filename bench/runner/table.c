@@ -69,7 +69,7 @@ static bool print_target(const struct results *results, const struct target *tar
     static const char *const signs[] = {[AT_LEAST] = ">=", [AT_MOST] = "<=", [BELOW] = "< "};
     const struct job *job = plan_find(target->bench, strlen(target->bench));
     const struct result *mesh = results_find(results, target->bench, "mesh");
-    bool failed = (results->failed >> (job - plan_jobs) & 1) != 0;
+    bool failed = results->failed[job - plan_jobs];
     char wanted[NAME_BYTES], got[NAME_BYTES] = "-";
     double value;
     bool known = reached(results, target, &value);
@@ -95,8 +95,7 @@ unsigned table_print(const struct results *results, FILE *to)
     for (size_t i = 0; i < plan_targets_count; i++) {
         const struct target *target = &plan_targets[i];
         const struct job *job = plan_find(target->bench, strlen(target->bench));
-        bool ran =
-            results_find(results, target->bench, "mesh") != NULL || (results->failed >> (job - plan_jobs) & 1) != 0;
+        bool ran = results_find(results, target->bench, "mesh") != NULL || results->failed[job - plan_jobs];
         if (ran && !print_target(results, target, to))
             missed++;
     }

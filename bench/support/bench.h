@@ -86,7 +86,6 @@ void bench_table_put_many_pg(const struct bench_options *options);
 void bench_heartbeat(const struct bench_options *options); /* heartbeat.c */
 void bench_heartbeat_any(const struct bench_options *options);
 void bench_heartbeat_1g(const struct bench_options *options);
-void bench_post(const struct bench_options *options);   /* post.c */
 void bench_tables(const struct bench_options *options); /* tables.c */
 void bench_tables_pg(const struct bench_options *options);
 void bench_tag_find(const struct bench_options *options); /* tag_find.c */
@@ -98,6 +97,12 @@ void bench_table_memory_pg(const struct bench_options *options);
 
 /* The durable counter of durable_call, with 100 bytes of state. */
 extern const mesh_module bench_account;
+
+/* ---- under real conditions, by file: transfers.c ---- */
+
+void bench_transfers(const struct bench_options *options);
+void bench_transfers_pg(const struct bench_options *options);
+void bench_transfers_far(const struct bench_options *options);
 
 /* ---- contenders in this program, which return their value; main.c describes them ---- */
 
@@ -188,6 +193,9 @@ void bench_store_node_open(struct bench_store_node *b);
 void bench_store_node_stop(struct bench_store_node *b);
 void bench_store_node_close(struct bench_store_node *b);
 
+/* The number of commits since the node's store was opened. */
+uint64_t bench_commits(mesh_node *node);
+
 /* Restores a state of `size` bytes from a snapshot that has them as a binary. */
 int bench_restore_bytes(void *state, size_t size, mesh_term saved);
 
@@ -196,6 +204,9 @@ int bench_restore_bytes(void *state, size_t size, mesh_term saved);
 /* Makes it, on the disk, and returns its address for a store. */
 const char *bench_start_database(void);
 void bench_stop_database(void);
+
+/* The folder of its Unix socket. */
+const char *bench_database_folder(void);
 
 /* Runs a statement, and returns its first value. */
 const char *bench_database_run(const char *statement);

@@ -20,6 +20,11 @@ void bench_stop_database(void)
     database_remove(&bench_database);
 }
 
+const char *bench_database_folder(void)
+{
+    return bench_database.folder;
+}
+
 const char *bench_database_run(const char *statement)
 {
     const char *answer = database_query(&bench_database, statement);

@@ -49,7 +49,6 @@ static const struct bench benches[] = {
     {"heartbeat", "bytes written for a state of 300 bytes and its reminder, 200,000 ids in turn", bench_heartbeat},
     {"heartbeat_any", "the same in an order that is unrelated to the ids", bench_heartbeat_any},
     {"heartbeat_1g", "the same with a max_store_memory of 1 GiB", bench_heartbeat_1g},
-    {"post", "500 callers, transfers between 10,000 durable accounts", bench_post},
     {"tables", "table_put, table_scan and table_start, with 1,000,000 rows", bench_tables},
     {"tables_pg", "the same in PostgreSQL", bench_tables_pg},
     {"tag_find", "100 hits among 1,000,000 ids, relative to 100,000", bench_tag_find},
@@ -61,6 +60,9 @@ static const struct bench benches[] = {
     {"restart", "the first answer from a store with 1,000,000 ids, after kill -9", bench_restart},
     {"remind", "100,000 sleeping processes have a reminder in one second, while calls go on", bench_remind},
     {"echo_1mb", "the same with 8 callers and 1 MB", bench_echo_1mb},
+    {"transfers", "transfers among 100,000 accounts, drawn uniformly and by Zipf's law", bench_transfers},
+    {"transfers_pg", "the same in PostgreSQL", bench_transfers_pg},
+    {"transfers_far", "the same with PostgreSQL 5 ms away", bench_transfers_far},
 };
 
 static const struct {
