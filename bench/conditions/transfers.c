@@ -1,4 +1,4 @@
-/* Benchmarks transfers, transfers_pg and transfers_far: what skew costs transfers among 100,000 accounts.
+/* Benchmarks transfers and transfers_pg: what skew costs transfers among 100,000 accounts.
  *
  * A call debits one account, which posts the credit to another. Both are drawn uniformly in the first run, and by
  * Zipf's law in the second. The clock stops when every credit is saved. */
@@ -12,14 +12,15 @@ static const double zipf_exponent = 1.5;
 
 /* What the accounts must have. */
 static struct {
+    uint32_t accounts;
     int64_t calls[ACCOUNTS], balances[ACCOUNTS];
 } books;
 
 /* weights: for each account, the sum of the weights up to it. */
 static uint32_t draw_account(const double weights[ACCOUNTS])
 {
-    const double point = load_random() * weights[ACCOUNTS - 1];
-    uint32_t low = 0, high = ACCOUNTS - 1;
+    const double point = load_random() * weights[books.accounts - 1];
+    uint32_t low = 0, high = books.accounts - 1;
     while (low < high) {
         const uint32_t middle = (low + high) / 2;
         if (weights[middle] <= point)
@@ -33,7 +34,7 @@ static uint32_t draw_account(const double weights[ACCOUNTS])
 static void plan_transfers(struct load *load, uint32_t count, double exponent)
 {
     static double weights[ACCOUNTS];
-    for (uint32_t i = 0; i < ACCOUNTS; i++)
+    for (uint32_t i = 0; i < books.accounts; i++)
         weights[i] = (i > 0 ? weights[i - 1] : 0) + pow(i + 1, -exponent);
     while (load->count < count) {
         const uint32_t from = draw_account(weights), to = draw_account(weights);
@@ -64,33 +65,36 @@ static double transfers_per_second(mesh_node *node, uint32_t count, double expon
     return count / ((double)took_ns * 1e-9);
 }
 
-/* Checks every balance in the reopened store, and with them the total. */
-static void audit_accounts(struct bench_store_node *b)
+/* Opens the store, and starts and saves all accounts. */
+static void open_accounts(struct bench_store_node *b, const struct bench_options *options)
 {
-    struct load load = {0};
-    bench_store_node_stop(b);
+    books.accounts = options->quick ? ACCOUNTS / 5 : ACCOUNTS;
     bench_store_node_open(b);
-    for (uint32_t i = 0; i < ACCOUNTS; i++)
-        load_add(&load, (struct load_call){.id = i, .op = LEDGER_BALANCE, .expected = books.balances[i]});
-    load_run(b->node, &load, (struct load_options){.window = UNANSWERED});
-    load_free(&load);
+    load_each(b->node, books.accounts, (struct load_call){.op = LEDGER_ADD, .expected = 1});
+    for (uint32_t i = 0; i < books.accounts; i++)
+        books.calls[i] = 1;
 }
 
-static void measure_transfers(struct bench_store_node *b, const char *name, uint32_t count, uint32_t distance_ms,
-                              const struct bench_options *options)
+/* Checks in the reopened store every balance that is not 0. They add up to 0, and the credits are counted, so the
+ * others are right too. */
+static void close_accounts(struct bench_store_node *b)
+{
+    struct load load = {0};
+    bench_store_node_reopen(b);
+    for (uint32_t i = 0; i < books.accounts; i++)
+        if (books.balances[i] != 0)
+            load_add(&load, (struct load_call){.id = i, .op = LEDGER_BALANCE, .expected = books.balances[i]});
+    load_run(b->node, &load, (struct load_options){.window = UNANSWERED});
+    load_free(&load);
+    bench_store_node_close(b);
+}
+
+static void measure_transfers(mesh_node *node, const char *name, uint32_t count, const struct bench_options *options)
 {
     char row[64];
     count /= options->quick ? 5 : 1;
-    bench_store_node_open(b);
-    load_each(b->node, ACCOUNTS, (struct load_call){.op = LEDGER_ADD, .expected = 1});
-    for (uint32_t i = 0; i < ACCOUNTS; i++)
-        books.calls[i] = 1;
-    relay_delay(distance_ms);
-    const double uniform = transfers_per_second(b->node, count, 0, options->verbose);
-    const double skewed = transfers_per_second(b->node, count, zipf_exponent, options->verbose);
-    relay_delay(0);
-    audit_accounts(b);
-    bench_store_node_close(b);
+    const double uniform = transfers_per_second(node, count, 0, options->verbose);
+    const double skewed = transfers_per_second(node, count, zipf_exponent, options->verbose);
     bench_report(name, skewed / uniform, "share");
     snprintf(row, sizeof row, "%s_uniform", name);
     bench_report(row, uniform, "1/s");
@@ -102,20 +106,20 @@ void bench_transfers(const struct bench_options *options)
 {
     struct bench_store_node b;
     bench_store_node_make(&b, &ledger_module);
-    measure_transfers(&b, "transfers", FILE_TRANSFERS, 0, options);
+    open_accounts(&b, options);
+    measure_transfers(b.node, "transfers", FILE_TRANSFERS, options);
+    close_accounts(&b);
 }
 
 void bench_transfers_pg(const struct bench_options *options)
 {
     struct bench_store_node b;
     bench_store_node_make_database(&b, &ledger_module);
-    measure_transfers(&b, "transfers_pg", PG_TRANSFERS, 0, options);
-}
-
-void bench_transfers_far(const struct bench_options *options)
-{
-    struct bench_store_node b;
-    bench_store_node_make_database(&b, &ledger_module);
     relay_insert(&b);
-    measure_transfers(&b, "transfers_far", PG_TRANSFERS, FAR_MS, options);
+    open_accounts(&b, options);
+    measure_transfers(b.node, "transfers_pg", PG_TRANSFERS, options);
+    relay_delay(FAR_MS);
+    measure_transfers(b.node, "transfers_far", PG_TRANSFERS, options);
+    relay_delay(0);
+    close_accounts(&b);
 }

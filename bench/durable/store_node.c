@@ -55,6 +55,12 @@ void bench_store_node_stop(struct bench_store_node *b)
     bench_must(mesh_store_close(b->store), "closing the store");
 }
 
+void bench_store_node_reopen(struct bench_store_node *b)
+{
+    bench_store_node_stop(b);
+    bench_store_node_open(b);
+}
+
 void bench_store_node_close(struct bench_store_node *b)
 {
     static const char *const rest[] = {"", "-wal", "-shm", ".journal", ".journal-wal", ".journal-shm", "-lock"};

@@ -102,7 +102,6 @@ extern const mesh_module bench_account;
 
 void bench_transfers(const struct bench_options *options);
 void bench_transfers_pg(const struct bench_options *options);
-void bench_transfers_far(const struct bench_options *options);
 
 /* ---- contenders in this program, which return their value; main.c describes them ---- */
 
@@ -192,6 +191,9 @@ void bench_store_node_make_database(struct bench_store_node *b, const mesh_modul
 void bench_store_node_open(struct bench_store_node *b);
 void bench_store_node_stop(struct bench_store_node *b);
 void bench_store_node_close(struct bench_store_node *b);
+
+/* Stops and opens, which leaves nothing of the processes in memory, as when they have moved to another node. */
+void bench_store_node_reopen(struct bench_store_node *b);
 
 /* The number of commits since the node's store was opened. */
 uint64_t bench_commits(mesh_node *node);

@@ -61,8 +61,7 @@ static const struct bench benches[] = {
     {"remind", "100,000 sleeping processes have a reminder in one second, while calls go on", bench_remind},
     {"echo_1mb", "the same with 8 callers and 1 MB", bench_echo_1mb},
     {"transfers", "transfers among 100,000 accounts, drawn uniformly and by Zipf's law", bench_transfers},
-    {"transfers_pg", "the same in PostgreSQL", bench_transfers_pg},
-    {"transfers_far", "the same with PostgreSQL 5 ms away", bench_transfers_far},
+    {"transfers_pg", "the same in PostgreSQL, local and 5 ms away", bench_transfers_pg},
 };
 
 static const struct {
