@@ -33,6 +33,7 @@ mesh_sources(
     posts/posts_receive.c
     posts/posts_reclaim.c
     posts/posts_rows.c
+    posts/posts_send.c
     posts/posts_window.c
     delivery/reminders.c
     delivery/reminders_order.c

@@ -47,7 +47,7 @@ struct durable {
 
     struct store *store; /* from mesh_store_open; NULL: the node cannot have durable processes. Constant */
     int64_t unsaved_max; /* a limit for `unsaved` in tests; 0: GATE_UNSAVED_MAX */
-    /* POSTS_WINDOW_MAX, except in tests. With 0 the node treats followers as earlier releases do. */
+    /* POSTS_WINDOW_MAX, except in tests. With 0 the node sends and accepts posts as earlier releases do. */
     uint32_t posts_window;
     struct due_scheduler *_Atomic scheduler; /* NULL until it is first needed */
     struct log_limit log_posts;              /* for posts that wait or are given up */

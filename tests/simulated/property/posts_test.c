@@ -204,7 +204,7 @@ static void copy_post(char id, const struct store_row *row, uint64_t predecessor
     mesh_buf_init(&copy->message);
     int rc;
     if (predecessor != 0)
-        rc = mesh_build(&copy->message, "{~s, ~s, ~s, ~u, false, ~t, {:after, ~u}}", "bank", "Account", from,
+        rc = mesh_build(&copy->message, "{~s, ~s, ~s, ~u, false, ~t, 0, ~u, false}", "bank", "Account", from,
                         posts_number_of(row->name), v.payload, predecessor);
     else if (v.tag == 0)
         rc = mesh_build(&copy->message, "{~s, ~s, ~s, ~u, false, ~t}", "bank", "Account", from,

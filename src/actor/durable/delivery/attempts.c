@@ -148,7 +148,7 @@ struct attempts_decision attempts_decide(struct attempts *a, const struct attemp
         attempts_delay(a, suspect_wait_ms, s->now_ms); /* saved, so that the process's other messages go first */
         return (struct attempts_decision){ATTEMPTS_WAIT, true, suspect_wait_ms};
     }
-    a->started = a->signals > 0 || s->since_unclean_ms < (uint64_t)ATTEMPTS_NOTE_PERIODS * policy->suspect_ms;
+    a->started = a->signals > 0 || (!s->is_first && attempts_need_notes(s->since_unclean_ms, policy->suspect_ms));
     assert(a->started || !changed);
     if (a->started && policy->probe_ms > 0)
         attempts_note(a, policy, 0, s->now_ms);

@@ -10,7 +10,8 @@
  * A crash report names the message. A node that is killed names none, so for a while after an unclean end a "started"
  * note is committed before each handler, and a note that was never cleared counts as a signal. Many innocent messages
  * are in progress at such a time. So a suspect runs only when no node has died for a while, and only alone,
- * unless the previous one has run for as long.
+ * unless the previous one has run for as long. A message that has never run has ended no node, and needs no note: if it
+ * ends this one, the period begins again, and its next attempt has a note.
  *
  * In a shared store, a note may also be that of a live node beyond a partition. A node that finds one therefore
  * *probes* it: at intervals, it raises a count in the note, which a live writer resets (notes.h). The note is a signal
@@ -63,6 +64,7 @@ struct attempts_situation {
     uint64_t since_unclean_ms; /* time since the last unclean end of a node; UINT64_MAX: none is known */
     uint32_t blamed;           /* crash reports that name this message */
     uint32_t random;           /* for jitter */
+    bool is_first;             /* the message has never reached a handler, on any node */
     bool suspect_running;      /* an attempt of another suspect is in progress on this node */
 };
 
@@ -79,6 +81,12 @@ struct attempts_decision {
     bool changed;     /* the history must be saved */
     uint64_t wait_ms; /* when to decide again: at least 1 for ATTEMPTS_PROBE and ATTEMPTS_WAIT, else 0 */
 };
+
+/* Whether notes are written so long after an unclean end. */
+static inline bool attempts_need_notes(uint64_t since_unclean_ms, uint32_t suspect_ms)
+{
+    return since_unclean_ms < (uint64_t)ATTEMPTS_NOTE_PERIODS * suspect_ms;
+}
 
 /* Decides about the next attempt, and updates the history. */
 struct attempts_decision attempts_decide(struct attempts *a, const struct attempts_policy *policy,

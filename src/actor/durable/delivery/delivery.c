@@ -318,7 +318,7 @@ static uint64_t delivery_identity(const struct delivery *d)
     return (load_le64(d->key) + (d->name_space[0] == LETTER_DEAD ? d->attempt.subject << 1 : 0)) | 1;
 }
 
-static struct attempts_decision delivery_decide(struct coroutine *c, struct delivery *d)
+static struct attempts_decision delivery_decide(struct coroutine *c, struct delivery *d, bool is_first)
 {
     struct runtime *rt = c->self.runtime;
     struct actor *a = c->self.actor;
@@ -334,6 +334,7 @@ static struct attempts_decision delivery_decide(struct coroutine *c, struct deli
         .since_unclean_ms = quarantine_since_unclean_ms(rt),
         .blamed = blame.signals,
         .random = (uint32_t)((c->gate->version.activation + c->gate->step) * UINT64_C(0x9e3779b97f4a7c15) >> 32),
+        .is_first = is_first,
         .suspect_running = suspect && d->turn_ns == 0};
     const struct attempts_decision decision = attempts_decide(history, &d->policy, &situation);
     if (history->signals > signals)
@@ -383,7 +384,7 @@ enum delivery_verdict delivery_begin(struct coroutine *c, struct message *m, con
         return DELIVERY_GIVE_UP;
     }
     const uint32_t failed_starts = d->attempt.history.started ? 0 : d->attempt.history.failed_starts;
-    const struct attempts_decision decision = delivery_decide(c, d);
+    const struct attempts_decision decision = delivery_decide(c, d, message->is_first);
     d->wait_ms = decision.wait_ms > 0 ? decision.wait_ms : DELIVERY_NO_MEMORY_MS;
     /* An attempt that ended its node may have read the key. An equal reminder must not inherit that, nor the blame. */
     if (message->kind == LETTER_REMINDER && d->attempt.history.signals > 0 && !delivery_reads_keys(g->rows) &&

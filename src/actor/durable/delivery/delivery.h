@@ -36,6 +36,7 @@ struct delivery_message {
     const uint8_t *key;        /* of a dead letter; NULL: derive it */
     uint8_t returned;          /* enum letter_return */
     const char *undeliverable; /* why it is given up without an attempt; or NULL */
+    bool is_first;             /* as in struct attempts_situation */
     bool is_reminder;          /* selects the module's settings for reminders, instead of those for posts */
 };
 

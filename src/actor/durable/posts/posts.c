@@ -16,19 +16,19 @@
 #include "actor/durable/posts/posts_marks.h"
 #include "actor/durable/posts/posts_queues.h"
 #include "actor/durable/posts/posts_rows.h"
+#include "actor/durable/posts/posts_send.h"
 #include "actor/durable/posts/posts_window.h"
 #include "actor/durable/rows.h"
 #include "actor/durable/start.h"
 #include "actor/runtime/actor.h"
-#include "actor/runtime/call/incoming.h"
 #include "actor/runtime/classes.h"
+#include "actor/runtime/crash/quarantine.h"
 #include "actor/runtime/message/signals.h"
 #include "actor/runtime/message/timers.h"
 #include "actor/runtime/metrics/stats.h"
 #include "actor/runtime/metrics/tracing.h"
 #include "actor/runtime/process/process.h"
 #include "actor/runtime/reload/instance.h"
-#include "actor/runtime/routing/absent.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/coroutine.h"
 #include "actor/runtime/scheduler/worker.h"
@@ -47,8 +47,6 @@ enum {
     POSTS_PAUSE_MAX_MS = 30000, /* whatever the receiver names, since an operator may shorten its delay */
     POSTS_WAITING_MS = 1000,    /* a post that pauses this long is reported as waiting */
 };
-
-#define POSTS_TIMEOUT_NS UINT64_C(30000000000) /* an unacknowledged post is then resent */
 
 /* ---- Rows ---- */
 
@@ -98,91 +96,14 @@ static void posts_notify(struct runtime *rt, struct worker *w, uint64_t process,
     (void)signal_push(rt, w, process, &signal); /* fails only if no process needs the event */
 }
 
-/* Completion callback of a post's call. tags: the sender's process number and the post's number. */
-static void posts_on_completed(void *context, const uint64_t tags[2], int error, const mesh_result *result)
+/* A first copy spares the receiver a note (attempts.h). Older receivers reject it, so it is declared only while notes
+ * are written. */
+static struct posts_copy posts_copy_of(struct runtime *rt, const struct posts_item *item, const struct posts_view *v,
+                                       uint64_t predecessor)
 {
-    struct signal signal = {.kind = MESSAGE_POSTS, .from = POSTS_COMPLETED + (uint64_t)error, .ref = tags[1]};
-    if (error == MESH_OK && mesh_match(result->value, ":more") == MESH_OK)
-        signal.term = result->value;
-    else if (error == MESH_OK && mesh_match(result->value, ":skipped") == MESH_OK)
-        signal.from = POSTS_SKIPPED;
-    else if (error == MESH_OK && mesh_match(result->value, ":refused") == MESH_OK)
-        signal.from = POSTS_REFUSED;
-    else if (error == MESH_OK && mesh_match(result->value, "{:reserved, _}") == MESH_OK)
-        signal.from = POSTS_NONCE;
-    if (error == MESH_EBACKOFF || signal.from == POSTS_NONCE)
-        signal.term = result->value;
-    (void)signal_push_reliably(context, NULL, tags[0], signal);
-}
-
-/* A follower's error may be due to its form, so it decides nothing, unless the handler has run and asks for a delay. */
-static void posts_on_follower_completed(void *context, const uint64_t tags[2], int error, const mesh_result *result)
-{
-    if (error == MESH_OK || error == MESH_EBACKOFF)
-        posts_on_completed(context, tags, error, result);
-    else
-        (void)signal_push_reliably(context, NULL, tags[0],
-                                   (struct signal){.kind = MESSAGE_POSTS, .from = POSTS_SKIPPED, .ref = tags[1]});
-}
-
-/* Copies a name from a stored row, which may be too long for a module or capability. */
-static int posts_copy_name(char to[MESH_NAME_SIZE], mesh_bytes name)
-{
-    if (name.len >= MESH_NAME_SIZE)
-        return MESH_EBADNAME;
-    memcpy(to, name.data, name.len);
-    to[name.len] = '\0';
-    return MESH_OK;
-}
-
-/* posts_receive.c has the forms of the message. predecessor: 0 unless the post is a follower. */
-static int posts_build_message(struct actor *a, uint64_t number, uint64_t predecessor, const struct posts_view *v,
-                               mesh_buf *out)
-{
-    const char *capability = a->class->capability->name, *module = a->class->module->ops.name;
-    const mesh_bytes id = {actor_id(a), a->id_len};
-    const bool withdrawn = v->crashes >= POSTS_CRASHES;
-    if (predecessor != 0)
-        return mesh_build(out, "{~s, ~s, ~b, ~u, ~o, ~t, {:after, ~u}}", capability, module, id, number, withdrawn,
-                          v->payload, predecessor);
-    if (v->tag == 0)
-        return mesh_build(out, "{~s, ~s, ~b, ~u, ~o, ~t}", capability, module, id, number, withdrawn, v->payload);
-    if (posts_phase_of(v) == POSTS_DELIVERING)
-        return mesh_build(out, "{~s, ~s, ~b, ~u, ~o, ~t, ~u}", capability, module, id, v->tag, withdrawn, v->payload,
-                          v->nonce);
-    return mesh_build(out, "{~s, ~s, ~b, ~u, false, nil, ~a}", capability, module, id, v->tag,
-                      posts_phase_of(v) == POSTS_RESERVING ? "reserve" : "release");
-}
-
-static int posts_send_view(struct worker *w, struct actor *a, uint64_t number, uint64_t predecessor,
-                           const struct posts_view *v)
-{
-    char module[MESH_NAME_SIZE], capability[MESH_NAME_SIZE];
-    struct runtime *rt = w->runtime;
-    const bool delivers = posts_phase_of(v) == POSTS_DELIVERING;
-    struct incoming_request s = {.id = v->id,
-                                 .once = MESSAGE_ONCE_POST,
-                                 .trace = delivers ? v->trace : NULL,
-                                 .done = predecessor != 0 ? posts_on_follower_completed : posts_on_completed,
-                                 .context = rt,
-                                 .deadline_ns = worker_clock(w) + POSTS_TIMEOUT_NS,
-                                 .tags = {actor_number(a), number}};
-    int rc = posts_copy_name(module, v->module);
-    if (rc == MESH_OK)
-        rc = posts_copy_name(capability, v->capability);
-    if (rc == MESH_OK)
-        rc = runtime_class(rt, w, module, capability, &s.class);
-    if (rc != MESH_OK)
-        return rc;
-    LOCAL_BUF(payload);
-    rc = posts_build_message(a, number, predecessor, v, &payload);
-    s.payload = mesh_buf_term(&payload);
-    if (delivers && mesh_match(v->init_arg, "nil") != MESH_OK)
-        s.init_arg = v->init_arg;
-    if (rc == MESH_OK)
-        rc = incoming_send_to_id(rt, w, &s);
-    class_release(s.class);
-    return rc;
+    const bool is_first = item->is_untried && posts_phase_of(v) == POSTS_DELIVERING && rt->durable->posts_window > 0 &&
+                          attempts_need_notes(quarantine_since_unclean_ms(rt), rt->options.quarantine_ms);
+    return (struct posts_copy){item->number, predecessor, is_first};
 }
 
 /* Fills the window. Reserved posts come after all others, and are never followers. */
@@ -194,7 +115,8 @@ static void posts_send_followers(struct coroutine *c, struct posts_queue *queue)
         struct posts_view v;
         if (posts_read(row, &v) != MESH_OK || v.tag != 0 || !posts_window_enter(c->gate, item, row->value.len))
             return;
-        if (posts_send_view(c->worker, c->self.actor, item->number, queue->newest_sent->number, &v) != MESH_OK) {
+        const struct posts_copy copy = posts_copy_of(c->worker->runtime, item, &v, queue->newest_sent->number);
+        if (posts_send_copy(c->worker, c->self.actor, copy, &v) != MESH_OK) {
             posts_window_leave(p, item);
             return;
         }
@@ -214,10 +136,12 @@ static void posts_send(struct coroutine *c, struct posts_queue *queue)
         return;
     }
     int rc = posts_read(posts_row(c->gate->rows, number), &v);
+    const struct posts_copy copy =
+        rc == MESH_OK ? posts_copy_of(w->runtime, queue->first, &v, 0) : (struct posts_copy){0};
     if (rc == MESH_OK)
-        rc = posts_send_view(w, a, number, 0, &v);
+        rc = posts_send_copy(w, a, copy, &v);
     if (rc != MESH_OK) {
-        posts_notify(w->runtime, w, actor_number(a), POSTS_COMPLETED + (uint64_t)rc, number);
+        posts_notify(w->runtime, w, actor_number(a), posts_failure_event(copy, rc), number);
         return;
     }
     queue->newest_sent = queue->first;
@@ -381,7 +305,9 @@ int posts_add(struct coroutine *c, const mesh_request *request)
         rc = posts_write(rows, number, &v);
     if (rc != MESH_OK)
         return rc; /* an empty queue stays until the next post or the end of the process */
-    posts_await_step(p, posts_append(p, queue, number));
+    struct posts_item *item = posts_append(p, queue, number);
+    item->is_untried = true;
+    posts_await_step(p, item);
     return MESH_OK;
 }
 
@@ -611,7 +537,7 @@ static bool posts_complete_head(struct coroutine *c, struct message *m, struct p
     queue->state = POSTS_QUEUE_IDLE;
     if (m->from != POSTS_COMPLETED)
         posts_window_interrupt(queue);
-    if (m->from == POSTS_SKIPPED) {
+    if (m->from == POSTS_SKIPPED || m->from == POSTS_UNDECIDED) {
         posts_advance(c, queue);
         advanced = true;
     } else if (m->from == POSTS_NONCE || must_release) {
@@ -639,6 +565,8 @@ static bool posts_handle_completion(struct runtime *rt, struct coroutine *c, str
     if (item != NULL) {
         const bool was_follower = item->weight > 0;
         posts_window_leave(p, item);
+        if (m->from != POSTS_NONCE && m->from != POSTS_SKIPPED && m->from != POSTS_COMPLETED + MESH_EBUSY)
+            item->is_untried = false;
         if (item == queue->first && queue->state == POSTS_QUEUE_IN_FLIGHT &&
             !posts_is_outdated(m->from, posts_phase_of(&v)))
             return posts_complete_head(c, m, queue, &v);

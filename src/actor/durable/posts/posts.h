@@ -45,9 +45,10 @@ enum {
 enum posts_event {
     POSTS_RETRY, /* a back-off has ended; must be 0, which timers_signal_at sends */
     POSTS_SAVED,
-    POSTS_REFUSED, /* the receiver has refused the post permanently, or its return is being retried */
-    POSTS_NONCE,   /* the receiver has a reservation; the term is {:reserved, Nonce} */
-    POSTS_SKIPPED, /* a follower was not handled, or its outcome is unknown */
+    POSTS_REFUSED,   /* the receiver has refused the post permanently, or its return is being retried */
+    POSTS_NONCE,     /* the receiver has a reservation; the term is {:reserved, Nonce} */
+    POSTS_SKIPPED,   /* a follower was not handled */
+    POSTS_UNDECIDED, /* a copy has failed, perhaps because its receiver is of an earlier release */
     POSTS_EVENT_END,
 };
 #define POSTS_COMPLETED ((uint64_t)POSTS_EVENT_END) /* plus the error code */

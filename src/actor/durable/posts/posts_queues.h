@@ -23,6 +23,7 @@ struct posts_item {
     uint64_t step;
     uint32_t weight; /* while it is in flight as a follower (posts_window.h), else 0 */
     bool returned;   /* returned to the sender; later posts wait until that is saved */
+    bool is_untried; /* no copy that has ended can have reached a handler */
 };
 
 /* The posts to one receiver. */

@@ -5,11 +5,12 @@
  * acknowledgement is sent when the step is saved. It is :refused if the post will never be handled, else :more, which
  * also says that followers are understood. Earlier releases, and reserved posts, have nil.
  *
- * A follower (posts_window.h) has {:after, Number} of its predecessor as a seventh element. It is answered with
- * :skipped if it is not the next post, or if it has waited so long that more followers would delay the callers.
- *
  * A reserved post has its tag for a number, and a seventh element: :reserve, which is answered with {:reserved, Nonce};
  * that nonce, to deliver it; or :release, which is answered with :refused.
+ *
+ * A follower (posts_window.h) or a first copy (posts_send.h) has three elements after the payload: the nonce or 0, the
+ * predecessor or 0, and whether it is a first copy. A follower is answered with :skipped if it is not the next post, or
+ * if it has waited so long that more followers would delay the callers.
  *
  * The receiver counts the attempts (delivery.h), because only it knows of its signals and its module's settings. After
  * the last one it records the post as refused, exactly as if the sender had taken it back. */
@@ -41,7 +42,7 @@ struct posts_incoming {
     mesh_bytes sender; /* posts_key, or the name of its reservation */
     uint64_t number;
     uint64_t predecessor; /* 0: it is no follower */
-    bool withdrawn;
+    bool withdrawn, is_first;
     mesh_term payload;
     mesh_term phase; /* of a reserved post; otherwise data is NULL */
 };
@@ -49,25 +50,29 @@ struct posts_incoming {
 static int posts_decode_incoming(mesh_term term, char key[POSTS_KEY_BYTES], struct posts_incoming *post)
 {
     mesh_bytes capability, module, id;
-    post->phase = (mesh_term){0};
-    post->predecessor = 0;
+    *post = (struct posts_incoming){0};
     int rc = mesh_match(term, "{~b, ~b, ~b, ~u, ~o, ~t}", &capability, &module, &id, &post->number, &post->withdrawn,
                         &post->payload);
     if (rc != MESH_OK)
         rc = mesh_match(term, "{~b, ~b, ~b, ~u, ~o, ~t, ~t}", &capability, &module, &id, &post->number,
                         &post->withdrawn, &post->payload, &post->phase);
+    if (rc != MESH_OK) {
+        rc = mesh_match(term, "{~b, ~b, ~b, ~u, ~o, ~t, ~t, ~u, ~o}", &capability, &module, &id, &post->number,
+                        &post->withdrawn, &post->payload, &post->phase, &post->predecessor, &post->is_first);
+        if (rc == MESH_OK && mesh_match(post->phase, "0") == MESH_OK)
+            post->phase = (mesh_term){0};
+    }
     if (rc != MESH_OK || capability.len > 255 || module.len > 255 || id.len > MESH_ID_MAX)
         return MESH_EBADTERM;
-    if (post->phase.data != NULL && mesh_match(post->phase, "{:after, ~u}", &post->predecessor) == MESH_OK &&
-        post->predecessor != 0)
-        post->phase = (mesh_term){0};
     post->sender = (mesh_bytes){key, posts_key(key, capability, module, id)};
     return MESH_OK;
 }
 
 bool posts_is_follower(const struct message *m)
 {
-    return mesh_match(payload_term(&m->body), "{_, _, _, _, _, _, {:after, _}}") == MESH_OK;
+    uint64_t predecessor;
+    return mesh_match(payload_term(&m->body), "{_, _, _, _, _, _, _, ~u, _}", &predecessor) == MESH_OK &&
+           predecessor != 0;
 }
 
 static void posts_reply(struct coroutine *c, struct message *m, mesh_term reply)
@@ -147,7 +152,8 @@ static bool posts_reject(struct coroutine *c, struct message *m, int error)
 static bool posts_receive_new(struct coroutine *c, struct message *m, const struct posts_incoming *post)
 {
     struct runtime *rt = c->self.runtime;
-    const struct delivery_message message = {.kind = LETTER_INCOMING, .name = post->sender, .subject = post->number};
+    const struct delivery_message message = {
+        .kind = LETTER_INCOMING, .name = post->sender, .subject = post->number, .is_first = post->is_first};
     int rc = MESH_OK;
     switch (post->withdrawn ? DELIVERY_GIVE_UP : delivery_begin(c, m, &message)) {
     case DELIVERY_FAILED_START:
@@ -250,10 +256,10 @@ bool posts_receive(struct runtime *rt, struct coroutine *c, struct actor *a, str
     struct posts_incoming post;
     struct posts_mark mark;
     int rc = posts_decode_incoming(payload_term(&m->body), key, &post);
+    if (rc == MESH_OK && (post.predecessor != 0 || post.is_first) && rt->durable->posts_window == 0)
+        rc = MESH_EBADTERM;
     if (rc == MESH_OK && post.phase.data != NULL)
         return posts_receive_reserved(c, m, post);
-    if (rc == MESH_OK && post.predecessor != 0 && rt->durable->posts_window == 0)
-        rc = MESH_EBADTERM;
     if (rc == MESH_OK)
         rc = posts_find_mark(c, post.sender, &mark);
     if (rc != MESH_OK)

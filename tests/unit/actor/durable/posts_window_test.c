@@ -7,9 +7,13 @@
 #include <mesh.h>
 #include <mesh_test.h>
 
+#include "actor/durable/delivery/delivery.h"
+#include "actor/durable/gate.h"
 #include "actor/durable/posts/posts_window.h"
 #include "actor/runtime/call/incoming.h"
+#include "actor/runtime/crash/quarantine.h"
 #include "actor/runtime/routing/absent.h"
+#include "actor/runtime/scheduler/coroutine.h"
 #include "actor/runtime/scheduler/thread_slot.h"
 #include "base/term/local_buf.h"
 #include "base/util/durations.h"
@@ -24,7 +28,7 @@ static struct {
     int64_t poison;    /* the number of a post whose handler always fails */
     int64_t slow_from; /* the first post whose handler takes HANDLER_MS, or 0 */
     uint32_t padding;  /* bytes in each post */
-    uint32_t runs, returned;
+    uint32_t runs, noted_runs, returned;
     uint32_t most_weight; /* of the senders' node, in any handler */
 } scene;
 
@@ -69,6 +73,7 @@ static int receiver_cast(mesh_process *self, void *state, mesh_term message)
     int64_t number;
     assert_int_equal(mesh_match(message, "{~i, _}", &number), MESH_OK);
     scene.runs++;
+    scene.noted_runs += self->coroutine->gate->delivery->attempt.history.started;
     scene.most_weight = weight > scene.most_weight ? weight : scene.most_weight;
     if (scene.slow_from != 0 && number >= scene.slow_from)
         assert_int_equal(mesh_call(mesh_process_node(self), &silent, &result), MESH_ETIMEOUT);
@@ -239,6 +244,45 @@ static void a_receiver_without_a_window_gets_no_followers(void **state)
     assert_int_equal(scene.most_weight, 0);
 }
 
+/* ---- After a death without a report ---- */
+
+static void begin_markers(void)
+{
+    quarantine_note_unclean(&senders->runtime);
+    quarantine_note_unclean(&receivers->runtime);
+    mesh_test_advance(1000);
+}
+
+static void new_posts_need_no_markers(void **state)
+{
+    (void)state;
+    begin_markers();
+    assert_in_range(deliver_all(), 2, 30);
+    assert_int_equal(count_handled(), POSTS);
+}
+
+static void a_post_that_may_have_run_has_a_marker(void **state)
+{
+    (void)state;
+    begin_markers();
+    scene.poison = 2;
+    send_posts("s", 3);
+    mesh_test_advance(SETTLE_MS);
+    assert_int_equal(scene.runs, 4);
+    assert_int_equal(scene.noted_runs, 1);
+}
+
+static void a_receiver_without_a_window_gets_a_plain_copy_of_a_new_post(void **state)
+{
+    (void)state;
+    receivers->durable.posts_window = 0;
+    begin_markers();
+    send_posts("s", 3);
+    mesh_test_advance(1000);
+    assert_int_equal(count_handled(), 3);
+    assert_int_equal(scene.noted_runs, 3);
+}
+
 /* ---- Callers ---- */
 
 static void followers_do_not_delay_the_callers_of_a_slow_receiver(void **state)
@@ -275,12 +319,9 @@ static int offer(char reply[REPLY_SIZE], int number, int predecessor, bool withd
     struct incoming_request request = {
         .id = mesh_str("r"), .once = MESSAGE_ONCE_POST, .done = keep_reply, .context = reply};
     LOCAL_BUF(post);
-    assert_int_equal(
-        predecessor == 0
-            ? mesh_build(&post, "{\"out\", \"Sender\", \"x\", ~i, ~o, {~i, nil}}", number, withdrawn, number)
-            : mesh_build(&post, "{\"out\", \"Sender\", \"x\", ~i, ~o, {~i, nil}, {:after, ~i}}", number, withdrawn,
-                         number, predecessor),
-        MESH_OK);
+    assert_int_equal(mesh_build(&post, "{\"out\", \"Sender\", \"x\", ~i, ~o, {~i, nil}, 0, ~i, false}", number,
+                                withdrawn, number, predecessor),
+                     MESH_OK);
     request.payload = mesh_buf_term(&post);
     assert_int_equal(runtime_class_here(&receivers->runtime, "Receiver", "in", &request.class), MESH_OK);
     return incoming_send_to_id(&receivers->runtime, NULL, &request);
@@ -338,6 +379,9 @@ int main(void)
         TEST(large_posts_share_commits_within_a_bound),
         TEST(a_returned_post_holds_up_its_followers_only_briefly),
         TEST(a_receiver_without_a_window_gets_no_followers),
+        TEST(new_posts_need_no_markers),
+        TEST(a_post_that_may_have_run_has_a_marker),
+        TEST(a_receiver_without_a_window_gets_a_plain_copy_of_a_new_post),
         TEST(followers_do_not_delay_the_callers_of_a_slow_receiver),
         TEST(a_follower_is_handled_only_after_its_predecessor),
         TEST(a_follower_does_not_hide_a_refusal),

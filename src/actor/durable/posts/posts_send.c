@@ -1,0 +1,126 @@
+/* Sending one copy of a post: see posts_send.h. posts_receive.c has the forms of the message. The completion callbacks
+ * run on any thread. */
+#include "actor/durable/posts/posts_send.h"
+
+#include <string.h>
+
+#include "actor/durable/posts/posts.h"
+#include "actor/durable/posts/posts_rows.h"
+#include "actor/runtime/actor.h"
+#include "actor/runtime/call/incoming.h"
+#include "actor/runtime/classes.h"
+#include "actor/runtime/message/signals.h"
+#include "actor/runtime/routing/absent.h"
+#include "actor/runtime/runtime.h"
+#include "actor/runtime/scheduler/worker.h"
+#include "base/term/local_buf.h"
+
+#define POSTS_TIMEOUT_NS UINT64_C(30000000000) /* an unacknowledged post is then resent */
+
+/* ---- Outcomes ---- */
+
+/* Whether the message has elements that earlier releases reject. */
+static bool posts_is_extended(struct posts_copy copy)
+{
+    return copy.predecessor != 0 || copy.is_first;
+}
+
+/* Any other error may be due to those elements, so only a plain copy can decide about the post. */
+static uint64_t posts_extended_event(int error)
+{
+    const bool is_certain = error == MESH_OK || error == MESH_EBACKOFF || error == MESH_EBUSY;
+    return is_certain ? POSTS_COMPLETED + (uint64_t)error : POSTS_UNDECIDED;
+}
+
+uint64_t posts_failure_event(struct posts_copy copy, int error)
+{
+    return posts_is_extended(copy) ? posts_extended_event(error) : POSTS_COMPLETED + (uint64_t)error;
+}
+
+/* tags: the sender's process number and the post's number. */
+static void posts_report(struct runtime *rt, const uint64_t tags[2], uint64_t event, const mesh_result *result)
+{
+    struct signal signal = {.kind = MESSAGE_POSTS, .from = event, .ref = tags[1]};
+    if (event == POSTS_COMPLETED + MESH_EBACKOFF ||
+        (event == POSTS_COMPLETED && mesh_match(result->value, ":more") == MESH_OK)) {
+        signal.term = result->value;
+    } else if (event == POSTS_COMPLETED && mesh_match(result->value, "{:reserved, _}") == MESH_OK) {
+        signal.from = POSTS_NONCE;
+        signal.term = result->value;
+    } else if (event == POSTS_COMPLETED && mesh_match(result->value, ":skipped") == MESH_OK) {
+        signal.from = POSTS_SKIPPED;
+    } else if (event == POSTS_COMPLETED && mesh_match(result->value, ":refused") == MESH_OK) {
+        signal.from = POSTS_REFUSED;
+    }
+    (void)signal_push_reliably(rt, NULL, tags[0], signal);
+}
+
+static void posts_on_completed(void *context, const uint64_t tags[2], int error, const mesh_result *result)
+{
+    posts_report(context, tags, POSTS_COMPLETED + (uint64_t)error, result);
+}
+
+static void posts_on_extended_completed(void *context, const uint64_t tags[2], int error, const mesh_result *result)
+{
+    posts_report(context, tags, posts_extended_event(error), result);
+}
+
+/* ---- Messages ---- */
+
+/* Copies a name from a stored row, which may be too long for a module or capability. */
+static int posts_copy_name(char to[MESH_NAME_SIZE], mesh_bytes name)
+{
+    if (name.len >= MESH_NAME_SIZE)
+        return MESH_EBADNAME;
+    memcpy(to, name.data, name.len);
+    to[name.len] = '\0';
+    return MESH_OK;
+}
+
+static int posts_build_message(struct actor *a, struct posts_copy copy, const struct posts_view *v, mesh_buf *out)
+{
+    const char *capability = a->class->capability->name, *module = a->class->module->ops.name;
+    const mesh_bytes id = {actor_id(a), a->id_len};
+    const uint64_t number = v->tag != 0 ? v->tag : copy.number;
+    const bool withdrawn = v->crashes >= POSTS_CRASHES;
+    if (posts_phase_of(v) != POSTS_DELIVERING)
+        return mesh_build(out, "{~s, ~s, ~b, ~u, false, nil, ~a}", capability, module, id, number,
+                          posts_phase_of(v) == POSTS_RESERVING ? "reserve" : "release");
+    if (posts_is_extended(copy))
+        return mesh_build(out, "{~s, ~s, ~b, ~u, ~o, ~t, ~u, ~u, ~o}", capability, module, id, number, withdrawn,
+                          v->payload, v->nonce, copy.predecessor, copy.is_first);
+    if (v->tag != 0)
+        return mesh_build(out, "{~s, ~s, ~b, ~u, ~o, ~t, ~u}", capability, module, id, number, withdrawn, v->payload,
+                          v->nonce);
+    return mesh_build(out, "{~s, ~s, ~b, ~u, ~o, ~t}", capability, module, id, number, withdrawn, v->payload);
+}
+
+int posts_send_copy(struct worker *w, struct actor *a, struct posts_copy copy, const struct posts_view *v)
+{
+    char module[MESH_NAME_SIZE], capability[MESH_NAME_SIZE];
+    struct runtime *rt = w->runtime;
+    const bool delivers = posts_phase_of(v) == POSTS_DELIVERING;
+    struct incoming_request s = {.id = v->id,
+                                 .once = MESSAGE_ONCE_POST,
+                                 .trace = delivers ? v->trace : NULL,
+                                 .done = posts_is_extended(copy) ? posts_on_extended_completed : posts_on_completed,
+                                 .context = rt,
+                                 .deadline_ns = worker_clock(w) + POSTS_TIMEOUT_NS,
+                                 .tags = {actor_number(a), copy.number}};
+    int rc = posts_copy_name(module, v->module);
+    if (rc == MESH_OK)
+        rc = posts_copy_name(capability, v->capability);
+    if (rc == MESH_OK)
+        rc = runtime_class(rt, w, module, capability, &s.class);
+    if (rc != MESH_OK)
+        return rc;
+    LOCAL_BUF(payload);
+    rc = posts_build_message(a, copy, v, &payload);
+    s.payload = mesh_buf_term(&payload);
+    if (delivers && mesh_match(v->init_arg, "nil") != MESH_OK)
+        s.init_arg = v->init_arg;
+    if (rc == MESH_OK)
+        rc = incoming_send_to_id(rt, w, &s);
+    class_release(s.class);
+    return rc;
+}
