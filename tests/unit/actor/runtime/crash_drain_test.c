@@ -17,7 +17,6 @@
 static volatile bool endless = true;
 static atomic_int parked;
 static atomic_bool printing;
-static mesh_from owed;
 static mesh_node *node;
 
 static void say(const char *what, mesh_bytes id)
@@ -66,9 +65,8 @@ static int handle_call(mesh_process *self, void *state, mesh_from from, mesh_ter
     } else if (mesh_match(message, ":abort") == MESH_OK) {
         abort();
     } else if (mesh_match(message, ":owe") == MESH_OK) {
-        owed = from;
         atomic_fetch_add(&parked, 1);
-        return MESH_OK;
+        return MESH_OK; /* without a reply */
     } else if (mesh_match(message, ":wait") == MESH_OK) {
         atomic_fetch_add(&parked, 1);
         int rc = call("silent", ":owe", &result);
