@@ -38,7 +38,7 @@ defmodule Mixed.Fleet do
     receive do
       {:ready, ^keeper} -> :ok
     after
-      @patience_ms -> raise "#{name} does not start"
+      @patience_ms -> raise "#{name} does not start; its log:\n" <> File.read!("#{name}.log")
     end
   end
 
