@@ -79,6 +79,7 @@ mesh_sources(
     store_health.c
     store_open.c
     store_queries.c
+    store_reads.c
     store_stop.c
     system_rows.c
     tag_key.c

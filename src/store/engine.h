@@ -7,6 +7,7 @@
 
 #include "base/util/bytes.h"
 #include "base/util/log/log.h"
+#include "store/reads.h"
 #include "store/reason.h"
 #include "store/scan.h"
 #include "store/store.h"
@@ -68,6 +69,9 @@ bool store_admit_row(struct store_loaded *loaded, const struct store_row *row);
 
 /* Delivers the pseudo-rows for the parts that the load has cut short. */
 void store_report_omitted(const struct store_loaded *loaded, store_row_fn row, void *context);
+
+/* A store_row_fn that passes a stored row to a struct store_read. */
+void store_deliver_row(void *context, const struct store_row *stored);
 
 /* Arguments of store_list_due. */
 struct store_due_query {
@@ -147,6 +151,11 @@ struct store_engine {
      * without `retry` abandons the previous list. Called by one thread at a time. */
     int (*commit)(void *context, struct store_save *batch, bool retry, store_reason *why);
 
+    /* Optional, for a database. It replaces `load`, `find`, `read_table` and `count_table`. Serves the first one or
+     * more of *count reads of one kind, and sets *count to their number. It sets their results except `error`, and
+     * passes their rows to store_deliver_row or `table_row`. After an error it has delivered nothing. Thread-safe. */
+    int (*read)(void *context, struct store_read *const *reads, uint32_t *count, store_reason *why);
+
     /* Implements store_load. Thread-safe, also during a commit. After an error, discard the rows delivered. */
     int (*load)(void *context, const struct store_id *of, struct store_version *version, store_row_fn row,
                 void *row_context, store_reason *why);
@@ -197,6 +206,9 @@ struct store_engine {
 };
 
 extern const struct store_engine file_engine, postgres_engine;
+
+/* Runs a read with the single operations of an engine. Of several names, it looks up only the first. */
+int store_read_singly(const struct store_engine *engine, void *context, struct store_read *read, store_reason *why);
 
 /* Hooks for an engine. They are thread-safe. Those that log must not be called with a lock of the engine held. */
 

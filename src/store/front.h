@@ -2,6 +2,7 @@
  *
  *   store.c           the queue of saves, and commits
  *   store_queries.c   loads and listings
+ *   store_reads.c     the queue of a database's reads
  *   store_health.c    counters, stalls and the log
  *   store_stop.c      the deadline of a stop
  *   trouble.c         the kind of a failure, and the probe of a database
@@ -39,6 +40,22 @@ struct store_stop {
     uint64_t expired_ns;           /* when that reached the patience; 0: it has not, or no node is stopping */
 };
 
+enum { STORE_READERS = 6 }; /* threads; fewer than the connections of a database, which listings need too */
+
+/* Guarded by the store's lock, except `threads`. */
+struct store_reads {
+    struct store_read_queue {
+        struct fair_queue waiting;
+        unsigned readers; /* that have a batch of this kind */
+        uint32_t limit;   /* of its next batch; 0: the initial one */
+    } queues[STORE_READ_KINDS];
+    unsigned turn;       /* selects the queue that is tried first */
+    unsigned completing; /* readers that are calling `done` */
+    unsigned jobs;       /* simulation: readers that are running or scheduled */
+    pthread_cond_t work; /* signaled when a queue needs a reader, and on closing */
+    struct threads threads;
+};
+
 struct store {
     const struct store_engine *engine; /* constant while it is open, like the next eight fields */
     void *context;
@@ -67,7 +84,7 @@ struct store {
 
     pthread_mutex_t lock; /* guards the fields below; a leaf lock, except for lanes and in store_check */
     pthread_cond_t work;  /* signaled on the first queued save, a new give_up_ns, or closing */
-    pthread_cond_t idle;  /* signaled when health.waiting or `logging` reaches 0, and on `closed` */
+    pthread_cond_t idle;  /* signaled when health.waiting, `logging` or reads.completing reaches 0; on `closed` */
     struct store_save *first, **last;
     uint64_t in_flight;              /* saves taken from the queue and not yet completed */
     struct store_save *batch, *rest; /* the saves of the running commit, and those that were taken with them */
@@ -111,6 +128,7 @@ struct store {
     /* See store_session. Its increment releases the two counters, and store_session acquires them. */
     _Atomic uint64_t session, setbacks, replacements;
 
+    struct store_reads reads;
     struct store_lane lanes[STORE_LANES];
 };
 
@@ -127,6 +145,24 @@ void store_expire_watches(struct store *store);
 
 /* After the deadline of a stop, fails the saves that wait for a commit that cannot be interrupted. */
 void store_abandon_commit(struct store *store);
+
+/* ---- store_queries.c ---- */
+
+/* Runs one query for the first *count reads, which are of one kind. If query->error is MESH_OK, *count is the number
+ * that it has served. A read whose kind has changed must run again. */
+void store_query_reads(struct store *store, struct store_read *const *reads, uint32_t *count,
+                       struct store_query *query);
+
+/* Sets the error of a read after its query, and logs it. */
+void store_report_read(struct store *store, struct store_read *read, const struct store_query *query);
+
+/* ---- store_reads.c ---- */
+
+/* Starts the readers, if the engine needs them. They end when the store is closing. */
+int store_start_readers(struct store *store);
+
+/* Part of store_check. The lock must be held. */
+const char *store_check_reads(const struct store *store);
 
 /* ---- store_health.c ---- */
 

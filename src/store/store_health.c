@@ -68,7 +68,7 @@ void store_detach(struct store *store, struct logger *logger)
     atomic_store_explicit(&store->has_several_users, store->users > 1, memory_order_relaxed);
     if (store->logger == logger)
         store->logger = NULL;
-    while (store->logging > 0)
+    while (store->logging > 0 || (store->reads.completing > 0 && !store->simulated))
         wait_for_change(&store->idle, &store->lock, UINT64_MAX);
     pthread_mutex_unlock(&store->lock);
 }

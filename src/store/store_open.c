@@ -107,9 +107,12 @@ static int store_start_threads(struct store *store)
 {
     threads_init(&store->threads, &(struct threads_options){.name = "mesh-store", .max = 1});
     threads_init(&store->monitor, &(struct threads_options){.name = "mesh-stalls", .max = 1});
+    threads_init(&store->reads.threads, &(struct threads_options){.name = "mesh-reads", .max = STORE_READERS});
     if (store->simulated)
         return MESH_OK;
     int error = threads_run(&store->monitor, store_monitor, store);
+    if (error == MESH_OK)
+        error = store_start_readers(store);
     if (error == MESH_OK)
         error = threads_run(&store->threads, store_run, store);
     store->has_thread = error == MESH_OK;
@@ -150,6 +153,7 @@ static int store_create(const struct store_engine *engine, const char *where, bo
     wait_init_cond(&store->work);
     wait_init_cond(&store->idle);
     wait_init_cond(&store->watch);
+    wait_init_cond(&store->reads.work);
     pthread_mutex_init(&store->lock, NULL);
     if (engine->bind != NULL)
         engine->bind(context, store);
@@ -237,6 +241,9 @@ static void store_begin_close(struct store *store, uint64_t give_up_ns)
     store_update_deadline(store);
     pthread_cond_signal(&store->work);
     pthread_cond_signal(&store->watch);
+    pthread_cond_broadcast(&store->reads.work);
+    while (store->reads.jobs > 0)
+        wait_for_change(&store->idle, &store->lock, UINT64_MAX);
     pthread_mutex_unlock(&store->lock);
     threads_fini(&store->monitor);
 }
@@ -249,10 +256,11 @@ static void store_close_engine(struct store *store)
     store_restore_sigxfsz(&before);
 }
 
-/* Waits for the store thread, and frees the store. */
+/* Waits for the threads, and frees the store. */
 static void *store_finish_close(void *arg)
 {
     struct store *store = arg;
+    threads_fini(&store->reads.threads);
     threads_fini(&store->threads);
     if (!store->has_thread)
         store_close_engine(store);
@@ -261,6 +269,7 @@ static void *store_finish_close(void *arg)
     pthread_cond_destroy(&store->work);
     pthread_cond_destroy(&store->idle);
     pthread_cond_destroy(&store->watch);
+    pthread_cond_destroy(&store->reads.work);
     free(store->name);
     free(store->created_path);
     free(store);

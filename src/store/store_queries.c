@@ -22,79 +22,129 @@ static int store_report_query(struct store *store, const struct store_query *que
     return query->error;
 }
 
-struct store_reader {
-    store_row_fn row;
-    void *context;
-    bool importing; /* the state is STORE_IMPORTING */
-};
+/* ---- Reads of one process ---- */
 
-static void store_deliver_row(void *context, const struct store_row *stored)
+void store_deliver_row(void *context, const struct store_row *stored)
 {
-    struct store_reader *reader = context;
+    struct store_read *read = context;
     const struct store_row row = store_unpark(stored);
-    reader->importing |= store_is_state(&row) && bytes_equal(row.value, store_importing_state());
-    if (reader->row != NULL)
-        reader->row(reader->context, &row);
+    read->is_importing |= store_is_state(&row) && bytes_equal(row.value, store_importing_state());
+    if (read->row != NULL)
+        read->row(read->context, &row);
 }
 
-static void store_run_load(struct store *store, struct store_query *running, const struct store_id *of,
-                           struct store_version *version, store_row_fn row, void *context)
+int store_read_singly(const struct store_engine *engine, void *context, struct store_read *read, store_reason *why)
 {
-    struct store_reader reader = {.row = row, .context = context};
-    *running = (struct store_query){.is_load = true};
-    if (store_begin_query(store, running))
-        store_end_query(store, running,
-                        store->engine->load(store->context, of, version, store_deliver_row, &reader, &running->why));
-    if (running->error == MESH_OK && reader.importing)
-        running->error =
-            store_explain(&running->why, "the import of this process was interrupted: run `mesh import` again");
+    switch (read->kind) {
+    case STORE_READ_NAMED:
+        read->count = 1;
+        return engine->find(context, read->of, read->named->part, read->named->names[0], &read->version,
+                            store_deliver_row, read, why);
+    case STORE_READ_TABLE:
+        return engine->read_table(context, read->table, &read->version, read->table_row, read->context, why);
+    case STORE_READ_COUNT:
+        return engine->count_table(context, read->counted, &read->version, &read->count, why);
+    default:
+        return engine->load(context, read->of, &read->version, store_deliver_row, read, why);
+    }
+}
+
+void store_query_reads(struct store *store, struct store_read *const *reads, uint32_t *count, struct store_query *query)
+{
+    const struct store_engine *engine = store->engine;
+    *query = (struct store_query){.is_load = true};
+    if (!store_begin_query(store, query))
+        return;
+    if (engine->read == NULL)
+        *count = 1;
+    store_end_query(store, query,
+                    engine->read != NULL ? engine->read(store->context, reads, count, &query->why)
+                                         : store_read_singly(engine, store->context, reads[0], &query->why));
+}
+
+void store_report_read(struct store *store, struct store_read *read, const struct store_query *query)
+{
+    struct store_query refused;
+    if (query->error == MESH_OK && read->is_importing) {
+        refused.error =
+            store_explain(&refused.why, "the import of this process was interrupted: run `mesh import` again");
+        query = &refused;
+    }
+    read->error = store_report_query(store, query, read->of);
+}
+
+static void store_read_alone(struct store *store, struct store_read *read, struct store_query *query)
+{
+    enum store_read_kind kind;
+    do {
+        kind = read->kind;
+        store_query_reads(store, &read, &(uint32_t){1}, query);
+    } while (read->kind != kind);
+}
+
+int store_read_now(struct store *store, struct store_read *read)
+{
+    struct store_query query;
+    if (read->kind == STORE_READ_NAMED && !store_can_find(store))
+        return read->error = MESH_OK;
+    store_read_alone(store, read, &query);
+    store_report_read(store, read, &query);
+    return read->error;
+}
+
+/* Runs a read, and copies its version unless `version` is NULL. */
+static int store_read_version(struct store *store, struct store_read *read, struct store_version *version)
+{
+    const int error = store_read_now(store, read);
+    if (version != NULL)
+        *version = read->version;
+    return error;
 }
 
 int store_load(struct store *store, const struct store_id *of, struct store_version *version, store_row_fn row,
                void *context)
 {
-    struct store_query running;
-    store_run_load(store, &running, of, version, row, context);
-    return store_report_query(store, &running, of);
+    struct store_read read = {.kind = STORE_READ_PROCESS, .of = of, .row = row, .context = context};
+    return store_read_version(store, &read, version);
+}
+
+static int store_load_system(struct store *store, struct store_read *read)
+{
+    struct store_query query;
+    store_read_alone(store, read, &query);
+    store_record_system_load(store, query.error, &query.why);
+    return query.error;
 }
 
 int system_rows_load(struct store *store, struct store_version *version, store_row_fn row, void *context)
 {
-    struct store_query running;
-    store_run_load(store, &running, &system_rows_id, version, row, context);
-    store_record_system_load(store, running.error, &running.why);
-    return running.error;
+    struct store_read read = {.kind = STORE_READ_PROCESS, .of = &system_rows_id, .row = row, .context = context};
+    const int error = store_load_system(store, &read);
+    if (error == MESH_OK)
+        *version = read.version;
+    return error;
 }
 
 int store_probe(struct store *store)
 {
     const struct store_id absent = {mesh_str(""), mesh_str("system"), mesh_str("probe")};
-    struct store_query running;
-    store_run_load(store, &running, &absent, &(struct store_version){0}, NULL, NULL);
-    store_record_system_load(store, running.error, &running.why);
-    return running.error;
+    return store_load_system(store, &(struct store_read){.kind = STORE_READ_PROCESS, .of = &absent});
 }
 
 int store_find(struct store *store, const struct store_id *of, enum store_part part, mesh_bytes name,
                struct store_version *version, store_row_fn row, void *context)
 {
-    struct store_reader reader = {.row = row, .context = context};
-    struct store_version unused;
-    version = version != NULL ? version : &unused;
-    if (!store_can_find(store))
-        return MESH_OK;
-    struct store_query running = {.is_load = true};
-    if (store_begin_query(store, &running))
-        store_end_query(
-            store, &running,
-            store->engine->find(store->context, of, part, name, version, store_deliver_row, &reader, &running.why));
-    return store_report_query(store, &running, of);
+    const struct store_named_query query = {part, &name, 1};
+    struct store_read read = {.kind = STORE_READ_NAMED, .of = of, .named = &query, .row = row, .context = context};
+    return store_read_version(store, &read, version);
 }
 
 bool store_can_find(const struct store *store)
 {
-    return store->engine->find != NULL;
+    return store->engine->find != NULL || store->engine->read != NULL;
 }
+
+/* ---- Listings ---- */
 
 int store_list_expired(struct store *store, const struct store_id *of, uint64_t until_ms, uint32_t limit,
                        struct store_cursor *cursor, store_row_fn row, void *context)
@@ -213,25 +263,19 @@ int store_copy(struct store *store, const char *to, mesh_reason *why)
 int store_read_table(struct store *store, const struct store_table_query *query, struct store_version *version,
                      store_table_fn row, void *context)
 {
-    assert(store->engine->read_table != NULL && query->limit > 0);
-    struct store_query running = {.is_load = true};
-    *version = (struct store_version){0};
-    if (store_begin_query(store, &running))
-        store_end_query(store, &running,
-                        store->engine->read_table(store->context, query, version, row, context, &running.why));
-    return store_report_query(store, &running, &query->table.of);
+    struct store_read read = {
+        .kind = STORE_READ_TABLE, .of = &query->table.of, .table = query, .table_row = row, .context = context};
+    assert(query->limit > 0);
+    return store_read_version(store, &read, version);
 }
 
 int store_count_table(struct store *store, const struct store_count_query *query, struct store_version *version,
                       uint64_t *count)
 {
-    assert(store->engine->count_table != NULL);
-    struct store_query running = {.is_load = true};
-    *version = (struct store_version){0};
-    if (store_begin_query(store, &running))
-        store_end_query(store, &running,
-                        store->engine->count_table(store->context, query, version, count, &running.why));
-    return store_report_query(store, &running, &query->table.of);
+    struct store_read read = {.kind = STORE_READ_COUNT, .of = &query->table.of, .counted = query};
+    if (store_read_version(store, &read, version) == MESH_OK)
+        *count = read.count;
+    return read.error;
 }
 
 int store_list_tables(struct store *store, const struct store_id *of, store_summary_fn item, void *context)

@@ -18,8 +18,10 @@
 #include "store/store.h"
 
 struct coroutine;
+struct message;
 struct rows;
 struct runtime;
+struct store_read;
 
 /* Which other nodes have a capability. */
 enum durable_peers {
@@ -96,19 +98,13 @@ int durable_load(struct coroutine *c, mesh_buf *state);
 /* Waits for the saves of the running process, and reads its state back. False: the store does not deliver it. */
 bool durable_read_state(struct coroutine *c, mesh_buf *state);
 
-/* Runs query(arg), which reads the store, within the limit on concurrent loads. Runs in a step, and may suspend c. */
+/* Runs query(arg), which lists rows of the store, within the limit on concurrent loads. Runs in a step, and may suspend
+ * c. */
 void durable_read(struct coroutine *c, void (*query)(void *arg), void *arg);
 
-/* A read of rows that are loaded on demand: marks, keys, and those of tables. */
-struct durable_lookup {
-    int (*query)(struct durable_lookup *lookup, struct store *store); /* may run on another thread */
-    struct store_version version;                                     /* set by the query, if the store reports it */
-    struct store *store;
-    int rc;
-};
-
-/* Runs the query as durable_read does, passes its version to gate_note_lookup, and returns its result. */
-int durable_look_up(struct coroutine *c, struct durable_lookup *lookup);
+/* Likewise reads rows that are loaded on demand: marks, keys, and those of tables. Passes the version to
+ * gate_note_lookup, and returns the read's error. */
+int durable_look_up(struct coroutine *c, struct store_read *read);
 
 /* Loads a row of the process on c that may be in the store but not in memory. A missing row is no error. Runs in a
  * step, and may suspend c. MESH_ENOMEM, MESH_ESYSTEM. */

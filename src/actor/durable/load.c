@@ -11,16 +11,12 @@
 #include "actor/runtime/scheduler/worker.h"
 #include "actor/state/load_slots.h"
 #include "base/util/clock.h"
-#include "store/tables.h"
+#include "store/reads.h"
 
 #define DURABLE_READ_SLICE_NS UINT64_C(2000000)
 
 struct durable_query {
-    struct durable_lookup lookup; /* first */
     struct gate *gate;
-    struct store_id of;
-    enum store_part part; /* only for durable_find */
-    mesh_bytes name;      /* only for durable_find */
     mesh_buf *state;
     bool only_state;
     int rc;
@@ -39,74 +35,92 @@ static void durable_on_row(void *context, const struct store_row *row)
         q->rc = rows_add_loaded(gate_rows(q->gate), row);
 }
 
-static void durable_query_process(void *arg)
-{
-    struct durable_query *q = arg;
-    int rc = store_load(q->gate->runtime->durable->store, &q->of, &q->lookup.version, durable_on_row, q);
-    if (rc != MESH_OK)
-        q->rc = rc;
-}
-
-static int durable_query_row(struct durable_lookup *lookup, struct store *store)
-{
-    struct durable_query *q = (struct durable_query *)lookup;
-    const int rc = store_find(store, &q->of, q->part, q->name, &lookup->version, durable_on_row, q);
-    return rc != MESH_OK ? rc : q->rc;
-}
-
 /* Whether the step has kept its worker for long. The watchdog takes each load for progress, so a scan must yield. */
 static bool durable_should_yield(const struct coroutine *c)
 {
     return c->gate->overlay != NULL && clock_now_ns() > c->worker->now_ns + DURABLE_READ_SLICE_NS;
 }
 
-/* Runs a query. The file store usually responds from memory, so it is queried in place; if it is slow, the worker gets
- * a new thread. A database is queried on another thread while the worker continues. */
+/* Takes a load slot. Under overload, this is where a step waits before its read begins. */
+static void durable_begin_read(struct coroutine *c, bool is_queued)
+{
+    struct runtime *rt = c->self.runtime;
+    const struct store *store = rt->durable->store;
+    c->gate->loading = true;
+    if (is_queued ? load_slots_try_queued(rt, store) : load_slots_try(rt, store))
+        return;
+    user_begin(c->worker);
+    load_slots_await(rt, store);
+    (void)user_end(c);
+}
+
+static void durable_end_read(struct coroutine *c)
+{
+    load_slots_release(c->self.runtime);
+    c->gate->loading = false;
+}
+
+/* The file store usually responds from memory, so it is queried in place; if it is slow, the worker gets a new thread.
+ * A shared store is queried on another thread while the worker continues. */
 void durable_read(struct coroutine *c, void (*query)(void *arg), void *arg)
 {
-    c->gate->loading = true;
-    const struct store *store = c->worker->runtime->durable->store;
-    if (!load_slots_try(c->worker->runtime, store)) {
-        user_begin(c->worker);
-        load_slots_await(c->worker->runtime, store);
-        (void)user_end(c);
-    }
+    durable_begin_read(c, false);
     struct worker *w = c->worker;
-    const bool suspends = store_is_shared(store) || durable_should_yield(c);
+    const bool suspends = store_is_shared(w->runtime->durable->store) || durable_should_yield(c);
     if (!suspends || task_block(w, c, HELPER_STORE, query, arg) != MESH_OK) {
         user_begin(w);
         query(arg);
         (void)user_end(c);
     }
-    load_slots_release(c->worker->runtime);
-    c->gate->loading = false;
+    durable_end_read(c);
 }
 
-static void durable_run_lookup(void *arg)
+/* Runs a read through the queue of a database, or else like any other query. Returns its error. */
+static int durable_run_read(struct coroutine *c, struct store_read *read)
 {
-    struct durable_lookup *lookup = arg;
-    lookup->rc = lookup->query(lookup, lookup->store);
+    struct load_slots_reading reading = {c->self.runtime->durable->store, read};
+    if (!store_queues_reads(reading.store)) {
+        durable_read(c, load_slots_read_now, &reading);
+        return read->error;
+    }
+    durable_begin_read(c, true);
+    user_begin(c->worker);
+    load_slots_read(&reading);
+    (void)user_end(c);
+    durable_end_read(c);
+    return read->error;
 }
 
-int durable_look_up(struct coroutine *c, struct durable_lookup *lookup)
+int durable_look_up(struct coroutine *c, struct store_read *read)
 {
-    lookup->store = c->self.runtime->durable->store;
     if (c->gate->writing) { /* only with a file store */
         user_begin(c->worker);
-        durable_run_lookup(lookup);
+        (void)store_read_now(c->self.runtime->durable->store, read);
         (void)user_end(c);
     } else {
-        durable_read(c, durable_run_lookup, lookup);
+        (void)durable_run_read(c, read);
     }
-    gate_note_lookup(c->gate, lookup->version);
-    return lookup->rc;
+    gate_note_lookup(c->gate, read->version);
+    return read->error;
 }
 
 int durable_find(struct coroutine *c, enum store_part part, mesh_bytes name)
 {
-    struct durable_query q = {
-        .lookup.query = durable_query_row, .gate = c->gate, .of = gate_id(c->gate), .part = part, .name = name};
-    return durable_look_up(c, &q.lookup);
+    const struct store_id of = gate_id(c->gate);
+    const struct store_named_query named = {part, &name, 1};
+    struct durable_query q = {.gate = c->gate};
+    struct store_read read = {
+        .kind = STORE_READ_NAMED, .of = &of, .named = &named, .row = durable_on_row, .context = &q};
+    return durable_look_up(c, &read) != MESH_OK ? read.error : q.rc;
+}
+
+static int durable_read_process(struct coroutine *c, struct durable_query *q, struct store_version *version)
+{
+    const struct store_id of = gate_id(c->gate);
+    struct store_read read = {.kind = STORE_READ_PROCESS, .of = &of, .row = durable_on_row, .context = q};
+    const int rc = durable_run_read(c, &read);
+    *version = read.version;
+    return rc != MESH_OK ? rc : q->rc;
 }
 
 static void durable_note_load(struct gate *g)
@@ -122,26 +136,25 @@ static void durable_note_load(struct gate *g)
 int durable_load(struct coroutine *c, mesh_buf *state)
 {
     struct gate *g = c->gate;
-    struct durable_query q = {.gate = g, .of = gate_id(g), .state = state};
+    struct store_version version;
     durable_note_load(g);
-    durable_read(c, durable_query_process, &q);
-    const int rc = q.rc;
+    const int rc = durable_read_process(c, &(struct durable_query){.gate = g, .state = state}, &version);
     c->load_failed = rc != MESH_OK;
     if (rc != MESH_OK)
         return rc;
     g->retries_letters = rows_count(g->rows, STORE_DEAD_LETTER) > 0;
     (void)delivery_drop_stale_rows(g->rows); /* without memory: at the next load */
     posts_resume(c);
-    const bool found = q.lookup.version.count > 0 && state->len > 0;
-    gate_set_loaded(g, q.lookup.version, found ? mesh_buf_bytes(state) : (mesh_bytes){0});
+    const bool found = version.count > 0 && state->len > 0;
+    gate_set_loaded(g, version, found ? mesh_buf_bytes(state) : (mesh_bytes){0});
     return found ? MESH_OK : MESH_ENOPROCESS;
 }
 
 bool durable_read_state(struct coroutine *c, mesh_buf *state)
 {
     struct gate *g = c->gate;
-    struct durable_query q = {.gate = g, .of = gate_id(g), .state = state, .only_state = true};
+    struct durable_query q = {.gate = g, .state = state, .only_state = true};
     gate_wait(g, c->worker, c);
-    durable_read(c, durable_query_process, &q);
-    return q.rc == MESH_OK && gate_has_state(g, mesh_buf_bytes(state));
+    return durable_read_process(c, &q, &(struct store_version){0}) == MESH_OK &&
+           gate_has_state(g, mesh_buf_bytes(state));
 }

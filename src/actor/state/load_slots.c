@@ -12,7 +12,9 @@
 #include "base/util/clock.h"
 #include "base/util/half_quota.h"
 #include "base/util/log/limits.h"
-#include "store/store.h"
+#include "store/reads.h"
+
+enum { LOAD_SLOTS_BORROWED_MAX = 2048 }; /* enough to fill the batches of a distant database */
 
 uint32_t load_slots_stall_ms = 250;
 
@@ -82,6 +84,19 @@ bool load_slots_try(struct runtime *rt, const struct store *store)
     return has_slot;
 }
 
+bool load_slots_try_queued(struct runtime *rt, const struct store *store)
+{
+    struct load_slots *loads = &rt->state->loads;
+    spin_lock(&loads->lock);
+    const bool has_room = load_slots_has_room(rt, store);
+    const bool borrows = !has_room && loads->borrowed < LOAD_SLOTS_BORROWED_MAX &&
+                         half_quota_acquire(&rt->on_durable, rt->options.max_suspended);
+    loads->count += has_room || borrows;
+    loads->borrowed += borrows;
+    spin_unlock(&loads->lock);
+    return has_room || borrows;
+}
+
 void load_slots_await(struct runtime *rt, const struct store *store)
 {
     struct load_slots *loads = &rt->state->loads;
@@ -146,6 +161,10 @@ void load_slots_release(struct runtime *rt)
         loads->advanced_ns = clock_now_ns();
     else
         loads->count--;
+    if (waiter == NULL && loads->borrowed > 0) {
+        loads->borrowed--;
+        half_quota_release(&rt->on_durable);
+    }
     struct load_slots_deferred *deferred = load_slots_take_deferred(loads);
     spin_unlock(&loads->lock);
     if (waiter != NULL)
@@ -155,4 +174,32 @@ void load_slots_release(struct runtime *rt)
         worker_queue(rt, NULL, (struct work){.actor = deferred->actor});
         free(deferred);
     }
+}
+
+/* ---- Queued reads ---- */
+
+void load_slots_read_now(void *arg)
+{
+    const struct load_slots_reading *reading = arg;
+    (void)store_read_now(reading->store, reading->read);
+}
+
+static void load_slots_resume(void *job)
+{
+    task_end(job);
+}
+
+static void load_slots_queue_read(void *arg, struct task_job *job)
+{
+    const struct load_slots_reading *reading = arg;
+    reading->read->done = load_slots_resume;
+    reading->read->done_context = job;
+    store_queue_read(reading->store, reading->read);
+}
+
+void load_slots_read(struct load_slots_reading *reading)
+{
+    reading->read->item.holder = task_holder(coroutine_here());
+    if (task_suspend(load_slots_queue_read, reading) != MESH_OK)
+        load_slots_read_now(reading);
 }

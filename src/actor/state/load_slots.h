@@ -1,8 +1,9 @@
 /* The limit on concurrent loads from the node's store, and on the stacks that wait for them.
  *
- * While the store is stalled, each load blocks a thread. So a load needs a slot, and otherwise waits in a queue, which
- * costs only its stack. Once half of the stacks wait for the store, further processes wait without one, before they
- * start. Processes that need no store thus always find threads and stacks. All functions are thread-safe. */
+ * While the store is stalled, each load keeps its stack, and one that the store does not queue also blocks a thread. So
+ * a load needs a slot, and otherwise waits in a queue. Once half of the stacks wait for the store, further processes
+ * wait without one, before they start. Processes that need no store thus always find threads and stacks. All functions
+ * are thread-safe. */
 #ifndef ACTOR_STATE_LOAD_SLOTS_H
 #define ACTOR_STATE_LOAD_SLOTS_H
 
@@ -17,10 +18,12 @@ struct coroutine;
 struct message;
 struct runtime;
 struct store;
+struct store_read;
 
 struct load_slots {
     struct spin lock;
-    uint32_t count; /* loads in progress */
+    uint32_t count;    /* loads in progress */
+    uint32_t borrowed; /* those of them that count among the stacks that wait for the store */
     struct fair_queue waiters;
     uint64_t advanced_ns; /* when the first waiter came, or the last one got a slot */
     struct load_slots_deferred *first_deferred, *last_deferred; /* only while there are waiters */
@@ -34,6 +37,20 @@ extern uint32_t load_slots_stall_ms;
 bool load_slots_try(struct runtime *rt, const struct store *store);
 void load_slots_await(struct runtime *rt, const struct store *store);
 void load_slots_release(struct runtime *rt);
+
+/* Like load_slots_try, for a read that the store queues. Since that needs no thread, there are more slots. */
+bool load_slots_try_queued(struct runtime *rt, const struct store *store);
+
+struct load_slots_reading {
+    struct store *store;
+    struct store_read *read;
+};
+
+/* Queues a read that has a slot, and suspends until its end, in user code. If the caller cannot suspend, it blocks. */
+void load_slots_read(struct load_slots_reading *reading);
+
+/* store_read_now for a struct load_slots_reading, as a job for a helper thread. */
+void load_slots_read_now(void *arg);
 
 /* Members of struct state_ops. A call may not start a process while loads are stalled and half of the stacks wait. */
 bool load_slots_may_start(struct runtime *rt);

@@ -15,7 +15,7 @@
 #include "base/util/random.h"
 #include "base/util/siphash.h"
 #include "store/awaited_save.h"
-#include "store/store.h"
+#include "store/reads.h"
 
 enum { ADAPTER_LARGE_BYTES = 1 << 20 }; /* of a snapshot whose stored predecessor is too costly to fetch */
 enum { ADAPTER_ATTEMPTS = 32 };         /* of a save that finds the version changed by a concurrent one */
@@ -59,25 +59,39 @@ struct adapter_query {
     int rc;
 };
 
-/* Loads only the stored version. */
-static void adapter_run_version(void *arg)
+/* Runs a read of the query's process. The file store usually responds from memory, so it is read in place unless
+ * several nodes use it. Otherwise the process is suspended. */
+static int adapter_read(struct adapter_query *q, struct store_read read)
 {
-    struct adapter_query *q = arg;
-    q->rc = store_load(q->store, &q->of, &q->version, NULL, NULL);
+    struct load_slots_reading reading = {q->store, &read};
+    struct worker *w = store_is_shared(q->store) ? coroutine_enter() : NULL;
+    read.of = &q->of;
+    read.context = q;
+    if (w == NULL) {
+        load_slots_read_now(&reading);
+    } else {
+        struct runtime *rt = w->runtime;
+        const bool is_queued = store_queues_reads(q->store);
+        user_begin(w);
+        if (!(is_queued ? load_slots_try_queued(rt, q->store) : load_slots_try(rt, q->store)))
+            load_slots_await(rt, q->store);
+        if (is_queued)
+            load_slots_read(&reading);
+        else if (task_blocking_as(HELPER_STORE, load_slots_read_now, &reading) != MESH_OK)
+            load_slots_read_now(&reading);
+        load_slots_release(rt);
+    }
+    q->version = read.version;
+    return read.error != MESH_OK ? read.error : q->rc;
 }
 
-static void adapter_ignore_row(void *context, const struct store_row *row)
+/* Loads only the stored version. With `skips_state`, a database does not fetch the state, and so does not refuse an
+ * unfinished import. */
+static int adapter_load_version(struct adapter_query *q, bool skips_state)
 {
-    (void)context;
-    (void)row;
-}
-
-/* Loads the version without fetching the stored state, but also without sharing a query with other loads. A database
- * only. */
-static void adapter_run_lone_version(void *arg)
-{
-    struct adapter_query *q = arg;
-    q->rc = store_find(q->store, &q->of, STORE_MARK, mesh_str(""), &q->version, adapter_ignore_row, NULL);
+    const struct store_named_query any = {STORE_MARK, &(mesh_bytes){"", 0}, 1};
+    return adapter_read(q, skips_state ? (struct store_read){.kind = STORE_READ_NAMED, .named = &any}
+                                       : (struct store_read){.kind = STORE_READ_PROCESS});
 }
 
 static void adapter_on_row(void *context, const struct store_row *row)
@@ -89,33 +103,10 @@ static void adapter_on_row(void *context, const struct store_row *row)
     q->rc = mesh_buf_append(q->out, row->value.data, row->value.len);
 }
 
-static void adapter_run_load(void *arg)
+static int adapter_load_snapshot(struct adapter_query *q)
 {
-    struct adapter_query *q = arg;
-    const int rc = store_load(q->store, &q->of, &q->version, adapter_on_row, q);
-    if (rc == MESH_OK && q->rc == MESH_OK)
-        q->rc = q->found ? term_check_snapshot(mesh_buf_bytes(q->out)) : MESH_ENOPROCESS;
-    else if (rc != MESH_OK)
-        q->rc = rc;
-}
-
-/* Runs a query. The file store usually responds from memory, so it is queried in place. A database is queried on
- * another thread while the process is suspended, or in place if the system refuses a thread. */
-static int adapter_run_query(struct adapter_query *q, void (*run)(void *arg))
-{
-    struct worker *w = store_is_shared(q->store) ? coroutine_enter() : NULL;
-    if (w == NULL) {
-        run(q);
-        return q->rc;
-    }
-    struct runtime *rt = w->runtime;
-    user_begin(w);
-    if (!load_slots_try(rt, q->store))
-        load_slots_await(rt, q->store);
-    if (task_blocking_as(HELPER_STORE, run, q) != MESH_OK)
-        run(q);
-    load_slots_release(rt);
-    return q->rc;
+    const int rc = adapter_read(q, (struct store_read){.kind = STORE_READ_PROCESS, .row = adapter_on_row});
+    return rc != MESH_OK ? rc : q->found ? term_check_snapshot(mesh_buf_bytes(q->out)) : MESH_ENOPROCESS;
 }
 
 static struct store_id adapter_id_of(const mesh_store_key *key)
@@ -128,7 +119,7 @@ static bool adapter_has(const struct adapter_query *known, mesh_term snapshot)
 {
     LOCAL_BUF(stored);
     struct adapter_query q = {.store = known->store, .of = known->of, .out = &stored};
-    return adapter_run_query(&q, adapter_run_load) == MESH_OK && store_version_same(q.version, known->version) &&
+    return adapter_load_snapshot(&q) == MESH_OK && store_version_same(q.version, known->version) &&
            bytes_equal(mesh_buf_bytes(&stored), (mesh_bytes){snapshot.data, snapshot.len});
 }
 
@@ -143,7 +134,7 @@ static int adapter_write(struct store *store, uint16_t group, const mesh_store_k
     int rc = MESH_ENOTSAVED;
     const bool is_large = snapshot.len >= ADAPTER_LARGE_BYTES && store_is_database(store) && store_can_find(store);
     for (int i = 0; i < ADAPTER_ATTEMPTS && rc == MESH_ENOTSAVED; i++) {
-        rc = adapter_run_query(&q, is_large ? adapter_run_lone_version : adapter_run_version);
+        rc = adapter_load_version(&q, is_large);
         if (rc == MESH_OK && q.version.count > next.count)
             rc = MESH_EMOVED;
         if (rc == MESH_OK)
@@ -215,7 +206,7 @@ __attribute__((noinline)) static bool adapter_take_cached_version(struct adapter
 static int adapter_load(void *context, const mesh_store_key *key, mesh_buf *out)
 {
     struct adapter_query q = {.store = context, .of = adapter_id_of(key), .out = out};
-    const int rc = adapter_run_query(&q, adapter_run_load);
+    const int rc = adapter_load_snapshot(&q);
     if (rc == MESH_OK)
         adapter_cache_version(&q);
     return rc;
@@ -224,7 +215,7 @@ static int adapter_load(void *context, const mesh_store_key *key, mesh_buf *out)
 static int adapter_epoch_of(void *context, const mesh_store_key *key, uint64_t *epoch)
 {
     struct adapter_query q = {.store = context, .of = adapter_id_of(key)};
-    const int rc = adapter_take_cached_version(&q) ? MESH_OK : adapter_run_query(&q, adapter_run_version);
+    const int rc = adapter_take_cached_version(&q) ? MESH_OK : adapter_load_version(&q, false);
     if (rc == MESH_OK && q.version.count == 0)
         return MESH_ENOPROCESS;
     *epoch = rc == MESH_OK ? q.version.count - 1 : *epoch;
@@ -251,13 +242,6 @@ static void adapter_on_other_row(void *context, const struct store_row *row)
         q->query.rc = mesh_buf_append(q->query.out, row->value.data, row->value.len);
 }
 
-static void adapter_run_load_row(void *arg)
-{
-    struct adapter_query *q = arg;
-    const int rc = store_load(q->store, &q->of, &q->version, adapter_on_other_row, q);
-    q->rc = rc != MESH_OK ? rc : q->rc;
-}
-
 /* A process without a snapshot gets the count of epoch 0, which any snapshot replaces. It goes with its row. */
 static int adapter_save_row(const struct adapter_row_query *q, const mesh_buf *value)
 {
@@ -278,7 +262,7 @@ int store_adapter_edit_row(struct store *store, const mesh_store_key *key, uint8
         LOCAL_BUF(old);
         LOCAL_BUF(value);
         struct adapter_row_query q = {{.store = store, .of = adapter_id_of(key), .out = &old}, part};
-        rc = adapter_run_query(&q.query, adapter_run_load_row);
+        rc = adapter_read(&q.query, (struct store_read){.kind = STORE_READ_PROCESS, .row = adapter_on_other_row});
         if (rc == MESH_OK && edit(old.len > 0 ? mesh_buf_bytes(&old) : (mesh_bytes){NULL, 0}, &value))
             rc = adapter_save_row(&q, &value);
     }

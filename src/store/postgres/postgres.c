@@ -65,7 +65,6 @@ static void postgres_close(void *context)
     postgres_pool_shrink(p);
     postgres_primary_stop(p);
     pthread_mutex_destroy(&p->lock);
-    postgres_combine_fini(p);
     free(p->where);
     free(p);
 }
@@ -79,7 +78,6 @@ static int postgres_open_with(const char *where, bool may_create, void **context
     p->times = postgres_default_times;
     pthread_mutex_init(&p->lock, NULL);
     list_init(&p->pool.waiters);
-    postgres_combine_init(p);
     int error = postgres_primary_start(p, why);
     if (error == MESH_OK)
         error = postgres_read_address(p, why);
@@ -142,7 +140,11 @@ static const char *postgres_check(void *context, bool idle)
         if (w->in_doubt && (w->fence != 0 || w->done))
             return "PostgreSQL: a batch in doubt has no outcome, and its writer has no fence";
     }
-    return postgres_check_reads(p);
+    pthread_mutex_lock(&p->lock);
+    const bool fits =
+        p->pool.idle_count <= POSTGRES_POOL_MAX && p->pool.used_count <= POSTGRES_POOL_MAX - p->pool.idle_count;
+    pthread_mutex_unlock(&p->lock);
+    return fits ? NULL : "PostgreSQL: idle and used connections fit the pool";
 }
 
 const struct store_engine postgres_engine = {.shared = true,
@@ -153,8 +155,7 @@ const struct store_engine postgres_engine = {.shared = true,
                                              .bind = postgres_bind,
                                              .describe = postgres_describe,
                                              .commit = postgres_commit,
-                                             .load = postgres_load,
-                                             .find = postgres_find,
+                                             .read = postgres_read,
                                              .list_expired = postgres_list_expired,
                                              .measure_keys = postgres_measure_keys,
                                              .digest_keys = postgres_digest_keys,
@@ -162,8 +163,6 @@ const struct store_engine postgres_engine = {.shared = true,
                                              .list_due = postgres_list_due,
                                              .list_ids = postgres_list_ids,
                                              .list_rows = postgres_list_rows,
-                                             .read_table = postgres_read_table,
-                                             .count_table = postgres_count_table,
                                              .list_tables = postgres_list_tables,
                                              .find_tagged = postgres_find_tagged,
                                              .scan = postgres_scan,

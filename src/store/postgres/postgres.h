@@ -84,7 +84,6 @@ struct postgres {
     pthread_mutex_t lock; /* guards the fields below; a leaf lock */
     struct postgres_primary primary;
     struct postgres_pool pool;
-    struct postgres_read_queue reads[POSTGRES_READ_KINDS];
 };
 
 /* Validates the address, and sets p->name without the password. May return MESH_EINVAL or MESH_ESYSTEM. */
@@ -164,10 +163,6 @@ enum { POSTGRES_ID_PREFIX_BYTES = 1000 };
 
 /* Operations of struct store_engine. */
 int postgres_commit(void *context, struct store_save *batch, bool retry, store_reason *why);
-int postgres_load(void *context, const struct store_id *of, struct store_version *version, store_row_fn row,
-                  void *row_context, store_reason *why);
-int postgres_find(void *context, const struct store_id *of, enum store_part part, mesh_bytes name,
-                  struct store_version *version, store_row_fn row, void *row_context, store_reason *why);
 int postgres_list_expired(void *context, const struct store_expired_query *query, store_row_fn row, void *row_context,
                           store_reason *why);
 int postgres_measure_keys(void *context, const struct store_id *of, uint32_t limit, struct store_size *size,

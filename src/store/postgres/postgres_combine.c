@@ -1,157 +1,71 @@
-/* Combined reads of the PostgreSQL store: see postgres_combine.h. */
+/* Batches of reads from the PostgreSQL store: see postgres_combine.h. Runs on the store's readers, or on a caller. */
 #include "store/postgres/postgres_combine.h"
 
-#include <stdlib.h>
-
-#include "base/util/alloc.h"
-#include "base/util/threads/wait.h"
+#include "base/util/minmax.h"
 #include "store/postgres/postgres.h"
 
-enum { POSTGRES_QUERIES_MAX = 4, POSTGRES_READS_MAX = 64 /* per query */ };
+enum { POSTGRES_POSITIONS_MAX = 4096 }; /* with many more, the server would compile the statement, which takes longer */
 
-struct postgres_shared_result {
-    PGresult *result; /* NULL on failure, with why */
-    store_reason why;
-    unsigned refs; /* guarded by the store's lock */
-};
-
-void postgres_combine_init(struct postgres *p)
+/* Returns NULL if the role cannot run such reads. */
+static const struct postgres_read_form *postgres_form_of(struct postgres *p, enum store_read_kind kind)
 {
-    for (struct postgres_read_queue *q = p->reads; q < p->reads + POSTGRES_READ_KINDS; q++) {
-        q->tail = &q->first;
-        wait_init_cond(&q->query_done);
+    switch (kind) {
+    case STORE_READ_PROCESS:
+        postgres_log_findings(p); /* a node's start loads its system rows */
+        return &postgres_load_forms[p->tables.can_read];
+    case STORE_READ_LARGE:
+        return &postgres_large_forms[p->tables.can_read];
+    case STORE_READ_NAMED:
+        return &postgres_named_form;
+    default:
+        return !p->tables.can_read ? NULL : kind == STORE_READ_TABLE ? &postgres_table_form : &postgres_count_form;
     }
 }
 
-void postgres_combine_fini(struct postgres *p)
+static uint32_t postgres_positions_of(const struct store_read *read)
 {
-    for (struct postgres_read_queue *q = p->reads; q < p->reads + POSTGRES_READ_KINDS; q++)
-        pthread_cond_destroy(&q->query_done);
+    return read->kind == STORE_READ_NAMED ? read->named->count : 1;
 }
 
-/* Dequeues up to POSTGRES_READS_MAX reads, and numbers them. The lock must be held. */
-static struct postgres_read *postgres_dequeue_reads(struct postgres_read_queue *q)
+/* Delivers the rows of the positions before `omitted`. Returns the number of reads that have at least one of those. */
+static uint32_t postgres_deliver_batch(const struct postgres_read_form *form, const struct postgres_reads *batch,
+                                       const PGresult *result, uint64_t omitted)
 {
-    struct postgres_read *first = q->first, *end = first;
-    for (end->n = 1; end->next != NULL && end->n < POSTGRES_READS_MAX; end = end->next)
-        end->next->n = end->n + 1;
-    q->first = end->next;
-    if (q->first == NULL)
-        q->tail = &q->first;
-    end->next = NULL;
-    return first;
-}
-
-/* Runs one query for queued reads, and attaches the result to each. Releases the held lock during the query. */
-static void postgres_run_reads(struct postgres *p, struct postgres_read_queue *q, const char *statement,
-                               postgres_fill_fn fill)
-{
-    struct postgres_read *reads = postgres_dequeue_reads(q);
-    q->queries++;
-    pthread_mutex_unlock(&p->lock);
-    struct postgres_shared_result *shared = must_calloc(1, sizeof *shared);
-    shared->result = postgres_query(p, statement, fill, reads, &shared->why);
-    pthread_mutex_lock(&p->lock);
-    for (; reads != NULL; reads = reads->next, shared->refs++)
-        reads->shared = shared;
-    q->queries--;
-    pthread_cond_broadcast(&q->query_done);
-}
-
-/* Removes a read that no query has taken. The lock must be held. */
-static void postgres_unqueue_read(struct postgres_read_queue *q, const struct postgres_read *read)
-{
-    struct postgres_read **link = &q->first;
-    while (*link != read)
-        link = &(*link)->next;
-    *link = read->next;
-    if (read->next == NULL)
-        q->tail = link;
-}
-
-/* Waits until the read has a result. It fails if it stays in the queue for too long; a query has its own deadline. */
-static int postgres_await_read(struct postgres *p, struct postgres_read_queue *q, const char *statement,
-                               postgres_fill_fn fill, struct postgres_read *read, store_reason *why)
-{
-    const struct postgres_wait wait = postgres_wait_begin(0);
-    int error = MESH_OK;
-    pthread_mutex_lock(&p->lock);
-    *q->tail = read;
-    q->tail = &read->next;
-    while (read->shared == NULL && error == MESH_OK) {
-        if (q->first != NULL && q->queries < POSTGRES_QUERIES_MAX)
-            postgres_run_reads(p, q, statement, fill);
-        else
-            postgres_sleep(&q->query_done, &p->lock, os_now_ms() + STORE_GIVE_UP_POLL_MS);
-        if (read->n == 0)
-            error = postgres_wait_check(p, &wait, why);
+    struct postgres_slice slice = {.result = result, .position = 1};
+    uint32_t served = 0;
+    for (; served < batch->count && slice.position < omitted; served++) {
+        struct store_read *read = batch->reads[served];
+        const uint64_t next = min_u64(slice.position + postgres_positions_of(read), omitted);
+        slice.first = slice.end;
+        while (slice.end < pq.ntuples(result) && postgres_number(result, slice.end, 0) < next)
+            slice.end++;
+        read->count = next - slice.position;
+        form->deliver(read, &slice);
+        slice.position = next;
     }
-    if (error)
-        postgres_unqueue_read(q, read);
-    pthread_mutex_unlock(&p->lock);
-    return error;
+    return served;
 }
 
-/* Returns the index of the first result row whose position is at least n. */
-static int postgres_find_rows(const PGresult *result, uint64_t n)
+int postgres_read(void *context, struct store_read *const *reads, uint32_t *count, store_reason *why)
 {
-    int low = 0, high = pq.ntuples(result);
-    while (low < high) {
-        const int middle = low + (high - low) / 2;
-        if (postgres_number(result, middle, 0) < n)
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    return low;
-}
-
-int postgres_combine(struct postgres *p, enum postgres_read_kind kind, const char *statement, postgres_fill_fn fill,
-                     struct postgres_read *read, store_reason *why)
-{
-    if (postgres_await_read(p, &p->reads[kind], statement, fill, read, why) != MESH_OK)
-        return MESH_ESYSTEM;
-    read->result = read->shared->result;
-    if (read->result == NULL) {
-        *why = read->shared->why;
-        postgres_read_release(p, read);
+    struct postgres *p = context;
+    const struct postgres_read_form *form = postgres_form_of(p, reads[0]->kind);
+    if (form == NULL) {
+        *why = p->tables.why_not;
         return MESH_ESYSTEM;
     }
-    read->first = postgres_find_rows(read->result, read->n);
-    read->end = postgres_find_rows(read->result, read->n + 1);
+    struct postgres_reads batch = {reads, 0};
+    uint32_t positions = 0;
+    while (batch.count < *count && positions < POSTGRES_POSITIONS_MAX)
+        positions += postgres_positions_of(reads[batch.count++]);
+    const bool is_bounded = positions > 1 && form->bounded != NULL;
+    PGresult *result = postgres_query(p, is_bounded ? form->bounded : form->statement, form->fill, &batch, why);
+    if (result == NULL)
+        return MESH_ESYSTEM;
+    const int last = pq.ntuples(result) - 1;
+    const bool is_cut = is_bounded && last >= 0 && pq.getisnull(result, last, form->columns) == 0;
+    *count = postgres_deliver_batch(form, &batch, result,
+                                    is_cut ? postgres_number(result, last, form->columns) : UINT64_MAX);
+    pq.clear(result);
     return MESH_OK;
-}
-
-void postgres_read_release(struct postgres *p, struct postgres_read *read)
-{
-    struct postgres_shared_result *shared = read->shared;
-    pthread_mutex_lock(&p->lock);
-    const bool last = --shared->refs == 0;
-    pthread_mutex_unlock(&p->lock);
-    if (!last)
-        return;
-    pq.clear(shared->result);
-    free(shared);
-}
-
-static bool postgres_queue_is_valid(const struct postgres_read_queue *q)
-{
-    struct postgres_read *const *link = &q->first;
-    while (*link != NULL && (*link)->shared == NULL)
-        link = &(*link)->next;
-    return *link == NULL && link == q->tail && q->queries <= POSTGRES_QUERIES_MAX;
-}
-
-const char *postgres_check_reads(struct postgres *p)
-{
-    bool queues_ok = true;
-    pthread_mutex_lock(&p->lock);
-    for (const struct postgres_read_queue *q = p->reads; q < p->reads + POSTGRES_READ_KINDS; q++)
-        queues_ok = queues_ok && postgres_queue_is_valid(q);
-    const bool pool_ok =
-        p->pool.idle_count <= POSTGRES_POOL_MAX && p->pool.used_count <= POSTGRES_POOL_MAX - p->pool.idle_count;
-    pthread_mutex_unlock(&p->lock);
-    if (!queues_ok)
-        return "PostgreSQL: the queues hold the unsent reads, and queries stay within their limit";
-    return pool_ok ? NULL : "PostgreSQL: idle and used connections fit the pool";
 }

@@ -1,44 +1,48 @@
-/* Combines the concurrent reads of a PostgreSQL store, because a query costs the server more than its rows do.
+/* Serves a batch of reads (store/reads.h) from PostgreSQL with one statement.
  *
- * Reads of one kind queue while POSTGRES_QUERIES_MAX queries of that kind are in flight. The next free caller runs one
- * query for the queued reads, and each read takes its rows from the shared result. All functions are thread-safe. */
+ * Each read has a *position* in the batch, counted from 1; a lookup has one for each name. The first column of a result
+ * is the position of its row, in ascending order. */
 #ifndef STORE_POSTGRES_POSTGRES_COMBINE_H
 #define STORE_POSTGRES_POSTGRES_COMBINE_H
 
 #include "store/postgres/postgres_pool.h"
+#include "store/reads.h"
 
-enum postgres_read_kind { POSTGRES_READ_PROCESS, POSTGRES_READ_ROWS, POSTGRES_READ_COUNT, POSTGRES_READ_KINDS };
+/* The context of a form's `fill`. */
+struct postgres_reads {
+    struct store_read *const *reads;
+    uint32_t count;
+};
 
-struct postgres_read {
-    const void *query; /* the caller's, for `fill` */
-
-    /* Set by postgres_combine: the rows from `first` up to `end` belong to this read. */
+/* The rows of a result that belong to one read. */
+struct postgres_slice {
     const PGresult *result;
     int first, end;
-
-    struct postgres_read *next; /* in the queue, and then in the query */
-    uint64_t n;                 /* 1-based position in the query; 0 while it is queued */
-    struct postgres_shared_result *shared;
+    uint64_t position; /* the read's first */
 };
 
-/* Guarded by the store's lock. */
-struct postgres_read_queue {
-    struct postgres_read *first, **tail;
-    unsigned queries; /* in flight */
-    pthread_cond_t query_done;
+/* How one kind of read is run. */
+struct postgres_read_form {
+    const char *statement;
+    const char *bounded; /* its POSTGRES_BOUNDED, or NULL if results are small */
+    int columns;         /* of `statement` */
+    postgres_fill_fn fill;
+    void (*deliver)(struct store_read *read, const struct postgres_slice *slice);
 };
 
-void postgres_combine_init(struct postgres *p);
-void postgres_combine_fini(struct postgres *p);
+/* Ends a result at 8 MiB, except for the rows of its first position. `columns` names the position `n`, and the columns
+ * of the expression `size`. The next column after the statement's is the position of the following row, even if that is
+ * omitted. The server does not fetch a large value for its length. */
+#define POSTGRES_BOUNDED(statement, columns, size)                                                                     \
+    "SELECT * FROM (SELECT *, lead(n) OVER w AS following, n=first_value(n) OVER w OR"                                 \
+    " sum(64+coalesce(" size ", 0)) OVER w<=8388608 AS fits FROM (" statement ") r(" columns ")"                       \
+    " WINDOW w AS (ROWS UNBOUNDED PRECEDING)) b WHERE fits"
 
-/* Waits for the rows of a read. The statement and `fill` are the same for all reads of a kind. `fill` gets the first of
- * the reads. The statement's first column is the position of a read, in ascending order. After MESH_OK, call
- * postgres_read_release. */
-int postgres_combine(struct postgres *p, enum postgres_read_kind kind, const char *statement, postgres_fill_fn fill,
-                     struct postgres_read *read, store_reason *why);
-void postgres_read_release(struct postgres *p, struct postgres_read *read);
+/* Those of loads are indexed by whether the role can read tables. */
+extern const struct postgres_read_form postgres_load_forms[2], postgres_large_forms[2];
+extern const struct postgres_read_form postgres_named_form, postgres_table_form, postgres_count_form;
 
-/* Part of store_check. */
-const char *postgres_check_reads(struct postgres *p);
+/* The operation `read` of struct store_engine. */
+int postgres_read(void *context, struct store_read *const *reads, uint32_t *count, store_reason *why);
 
 #endif

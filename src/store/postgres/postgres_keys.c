@@ -1,50 +1,62 @@
-/* Queries of the PostgreSQL store for the rows that a load omits: single marks and keys, and the idempotency keys of
- * one process. Each runs on the caller's thread. */
+/* Queries of the PostgreSQL store for the rows that a load omits: marks and keys by name, in batches
+ * (postgres_combine.h), and the idempotency keys of one process, on the caller's thread. */
 #include <openssl/evp.h>
 #include <stdlib.h>
 
 #include "base/util/load.h"
 #include "store/postgres/postgres.h"
 
-/* ---- One row ---- */
+/* ---- Rows by name ---- */
 
-static void postgres_fill_key(struct params *params, const void *context)
+/* $1 has the key of each process, $2 its first position, and $3 the key of each row. */
+static void postgres_fill_named(struct params *params, const void *context)
 {
+    const struct postgres_reads *batch = context;
+    uint8_t process[POSTGRES_KEY_BYTES], row[POSTGRES_KEY_BYTES];
     params_array(params, PARAMS_BYTES);
-    params_add_bytes(params, (mesh_bytes){context, POSTGRES_KEY_BYTES});
+    for (uint32_t i = 0; i < batch->count; i++) {
+        postgres_key(batch->reads[i]->of, process);
+        params_add_bytes(params, (mesh_bytes){process, sizeof process});
+    }
+    params_array(params, PARAMS_INT8);
+    for (uint32_t i = 0, position = 1; i < batch->count; position += batch->reads[i++]->named->count)
+        params_add_number(params, position);
+    params_array(params, PARAMS_BYTES);
+    for (uint32_t i = 0; i < batch->count; i++) {
+        const struct store_named_query *query = batch->reads[i]->named;
+        postgres_key(batch->reads[i]->of, process);
+        for (uint32_t k = 0; k < query->count; k++) {
+            postgres_row_key(process, &(struct store_row){.part = (uint8_t)query->part, .name = query->names[k]}, row);
+            params_add_bytes(params, (mesh_bytes){row, sizeof row});
+        }
+    }
 }
 
-/* context: the keys of a process and of its row. */
-static void postgres_fill_row(struct params *params, const void *context)
+static void postgres_deliver_named(struct store_read *read, const struct postgres_slice *slice)
 {
-    postgres_fill_key(params, context);
-    params_add_bytes(params, (mesh_bytes){(const uint8_t *)context + POSTGRES_KEY_BYTES, POSTGRES_KEY_BYTES});
+    const PGresult *result = slice->result;
+    for (int i = slice->first; i < slice->end; i++) {
+        const struct store_row found = {.part = (uint8_t)read->named->part,
+                                        .name = read->named->names[postgres_number(result, i, 0) - slice->position],
+                                        .value = postgres_bytes(result, i, 1),
+                                        .due_ms = postgres_number(result, i, 2)};
+        if (found.value.data != NULL)
+            store_deliver_row(read, &found);
+        else
+            read->version = (struct store_version){postgres_number(result, i, 2), postgres_number(result, i, 3)};
+    }
 }
 
-int postgres_find(void *context, const struct store_id *of, enum store_part part, mesh_bytes name,
-                  struct store_version *version, store_row_fn row, void *row_context, store_reason *why)
-{
-    struct store_row found = {.part = (uint8_t)part, .name = name};
-    static const char query[] = "SELECT value, due, count, life FROM mesh_states s"
-                                " LEFT JOIN mesh_rows ON row=($1::bytea[])[2] WHERE s." POSTGRES_OF;
-    uint8_t keys[2][POSTGRES_KEY_BYTES];
-    postgres_key(of, keys[0]);
-    postgres_row_key(keys[0], &found, keys[1]);
-    PGresult *result = postgres_query(context, query, postgres_fill_row, keys, why);
-    if (result == NULL)
-        return MESH_ESYSTEM;
-    *version = (struct store_version){0};
-    if (pq.ntuples(result) > 0) {
-        *version = (struct store_version){postgres_number(result, 0, 2), postgres_number(result, 0, 3)};
-        found.value = postgres_bytes(result, 0, 0);
-    }
-    if (found.value.data != NULL) {
-        found.due_ms = postgres_number(result, 0, 1);
-        row(row_context, &found);
-    }
-    pq.clear(result);
-    return MESH_OK;
-}
+/* A row without a value has the version of a process. */
+#define POSTGRES_NAMED_ROWS                                                                                            \
+    "SELECT n, NULL::bytea, count, life FROM unnest($1::bytea[], $2::int8[]) k(process, n)"                            \
+    " CROSS JOIN LATERAL (SELECT count, life FROM mesh_states WHERE key=process LIMIT 1) s"                            \
+    " UNION ALL SELECT n, value, due, 0 FROM unnest($3::bytea[]) WITH ORDINALITY k(wanted, n)"                         \
+    " CROSS JOIN LATERAL (SELECT value, due FROM mesh_rows WHERE row=wanted LIMIT 1) f ORDER BY 1"
+
+const struct postgres_read_form postgres_named_form = {
+    POSTGRES_NAMED_ROWS, POSTGRES_BOUNDED(POSTGRES_NAMED_ROWS, "n, value", "length(value)"), 4, postgres_fill_named,
+    postgres_deliver_named};
 
 /* ---- The keys of a process ---- */
 
@@ -59,7 +71,8 @@ static void postgres_fill_key_range(struct params *params, const void *context)
     const struct postgres_key_range *range = context;
     uint8_t key[POSTGRES_KEY_BYTES];
     postgres_key(range->of, key);
-    postgres_fill_key(params, key);
+    params_array(params, PARAMS_BYTES);
+    params_add_bytes(params, (mesh_bytes){key, sizeof key});
     params_number(params, range->limit);
     params_number(params, range->from_ms > 0 ? range->from_ms : 1);
     params_number(params, range->until_ms);

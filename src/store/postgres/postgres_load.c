@@ -1,4 +1,6 @@
-/* Loads of processes from the PostgreSQL store. They run on the callers' threads (postgres_combine.h). */
+/* Loads of processes from the PostgreSQL store. They run in batches: postgres_combine.h. */
+#include <assert.h>
+
 #include "base/util/load.h"
 #include "store/postgres/postgres_schema.h"
 
@@ -22,24 +24,24 @@ enum { POSTGRES_ROWS_MAX = STORE_KEYS_LOADED + 1 }; /* per process in a combined
 
 static void postgres_fill_loads(struct params *params, const void *context)
 {
+    const struct postgres_reads *batch = context;
     params_array(params, PARAMS_BYTES);
-    for (const struct postgres_read *load = context; load != NULL; load = load->next) {
+    for (uint32_t i = 0; i < batch->count; i++) {
         uint8_t key[POSTGRES_KEY_BYTES];
-        postgres_key(load->query, key);
+        postgres_key(batch->reads[i]->of, key);
         params_add_bytes(params, (mesh_bytes){key, sizeof key});
     }
     params_number(params, POSTGRES_ROWS_MAX);
     params_number(params, STORE_KEY_BYTES_LOADED);
 }
 
-/* By whether the role can read tables. */
-static const char *const postgres_rows[] = {POSTGRES_ROWS("NULL::int8"), "SELECT * FROM mesh_load($1, $2, $3)"};
-
 /* $1 has the keys of the process and of its mark with an empty name. */
 static void postgres_fill_large_load(struct params *params, const void *context)
 {
+    const struct postgres_reads *batch = context;
     uint8_t process[POSTGRES_KEY_BYTES], mark[POSTGRES_KEY_BYTES];
-    postgres_key(context, process);
+    assert(batch->count == 1);
+    postgres_key(batch->reads[0]->of, process);
     postgres_row_key(process, &(struct store_row){.part = STORE_MARK}, mark);
     params_array(params, PARAMS_BYTES);
     params_add_bytes(params, (mesh_bytes){process, sizeof process});
@@ -53,7 +55,7 @@ _Static_assert(STORE_MARKS_LOADED + 1 == POSTGRES_ROWS_MAX, "a load reads one ma
 #define POSTGRES_SOME_MARKS POSTGRES_SOME_ROWS(POSTGRES_OF " AND due=0 AND part=2 AND name<>''")
 #define POSTGRES_SOME_KEYS POSTGRES_SOME_ROWS(POSTGRES_OF " AND due>0 AND part=4")
 
-/* The columns are those of postgres_rows. The second branch uses the index mesh_rows_others. */
+/* The columns are those of POSTGRES_ROWS. The second branch uses the index mesh_rows_others. */
 #define POSTGRES_LARGE_ROWS(generation)                                                                                \
     "SELECT 1::int8, count, life, 0::int8, ''::bytea, state, note, " generation                                        \
     " FROM mesh_states s WHERE " POSTGRES_OF                                                                           \
@@ -63,64 +65,54 @@ _Static_assert(STORE_MARKS_LOADED + 1 == POSTGRES_ROWS_MAX, "a load reads one ma
     " UNION ALL SELECT 1, 0, 0, m.*, NULL FROM " POSTGRES_SOME_MARKS " m"                                              \
     " UNION ALL SELECT 1, 0, 0, k.*, NULL FROM " POSTGRES_SOME_KEYS " k"
 
-static const char *const postgres_large_rows[] = {POSTGRES_LARGE_ROWS("NULL::int8"),
-                                                  POSTGRES_LARGE_ROWS(POSTGRES_GENERATION)};
-
-static void postgres_deliver_generation(uint64_t generation, store_row_fn row, void *context)
+static void postgres_deliver_generation(struct store_read *read, uint64_t generation)
 {
     uint8_t value[STORE_GENERATION_BYTES];
     store_le64(value, generation);
-    row(context, &(struct store_row){.part = STORE_GENERATION, .name = mesh_str(""), .value = {value, sizeof value}});
+    store_deliver_row(
+        read, &(struct store_row){.part = STORE_GENERATION, .name = mesh_str(""), .value = {value, sizeof value}});
 }
 
-/* Delivers the rows of a result from `first` up to `end`. */
-static void postgres_deliver_rows(const PGresult *result, int first, int end, struct store_version *version,
-                                  store_row_fn row, void *context)
+static void postgres_deliver_rows(struct store_read *read, const struct postgres_slice *slice)
 {
+    const PGresult *result = slice->result;
     struct store_loaded loaded = {0};
     bool omitted = false;
-    *version = (struct store_version){0};
-    for (int i = first; i < end; i++) {
+    for (int i = slice->first; i < slice->end; i++) {
         const struct store_row found = {.part = (uint8_t)postgres_number(result, i, 3),
                                         .name = postgres_bytes(result, i, 4),
                                         .value = postgres_bytes(result, i, 5),
                                         .due_ms = postgres_number(result, i, 6)};
         if (postgres_number(result, i, 1) != 0)
-            *version = (struct store_version){postgres_number(result, i, 1), postgres_number(result, i, 2)};
+            read->version = (struct store_version){postgres_number(result, i, 1), postgres_number(result, i, 2)};
         if (found.value.data == NULL)
             omitted = omitted || found.part == STORE_KEY;
         else if (store_admit_row(&loaded, &found))
-            row(context, &found);
+            store_deliver_row(read, &found);
         if (pq.getisnull(result, i, 7) == 0)
-            postgres_deliver_generation(postgres_number(result, i, 7), row, context);
+            postgres_deliver_generation(read, postgres_number(result, i, 7));
     }
     loaded.more_keys = loaded.more_keys || omitted;
-    store_report_omitted(&loaded, row, context);
+    store_report_omitted(&loaded, store_deliver_row, read);
 }
 
-static int postgres_load_large(struct postgres *p, const struct store_id *of, struct store_version *version,
-                               store_row_fn row, void *context, store_reason *why)
+static void postgres_deliver_load(struct store_read *read, const struct postgres_slice *slice)
 {
-    PGresult *result = postgres_query(p, postgres_large_rows[p->tables.can_read], postgres_fill_large_load, of, why);
-    if (result == NULL)
-        return MESH_ESYSTEM;
-    postgres_deliver_rows(result, 0, pq.ntuples(result), version, row, context);
-    pq.clear(result);
-    return MESH_OK;
+    if (slice->end - slice->first <= POSTGRES_ROWS_MAX) /* one of them is the state */
+        postgres_deliver_rows(read, slice);
+    else
+        read->kind = STORE_READ_LARGE;
 }
 
-int postgres_load(void *context, const struct store_id *of, struct store_version *version, store_row_fn row,
-                  void *row_context, store_reason *why)
-{
-    struct postgres *p = context;
-    struct postgres_read load = {.query = of};
-    postgres_log_findings(p); /* a node's start loads its system rows */
-    const char *statement = postgres_rows[p->tables.can_read];
-    if (postgres_combine(p, POSTGRES_READ_PROCESS, statement, postgres_fill_loads, &load, why) != MESH_OK)
-        return MESH_ESYSTEM;
-    const bool complete = load.end - load.first <= POSTGRES_ROWS_MAX; /* one of them is the state */
-    if (complete)
-        postgres_deliver_rows(load.result, load.first, load.end, version, row, row_context);
-    postgres_read_release(p, &load);
-    return complete ? MESH_OK : postgres_load_large(p, of, version, row, row_context, why);
-}
+#define POSTGRES_LOAD_FORM(statement)                                                                                  \
+    {                                                                                                                  \
+        statement, POSTGRES_BOUNDED(statement, "n, a, b, c, name, value", "length(name)+length(value)"), 8,            \
+            postgres_fill_loads, postgres_deliver_load                                                                 \
+    }
+
+const struct postgres_read_form postgres_load_forms[2] = {POSTGRES_LOAD_FORM(POSTGRES_ROWS("NULL::int8")),
+                                                          POSTGRES_LOAD_FORM("SELECT * FROM mesh_load($1, $2, $3)")};
+
+const struct postgres_read_form postgres_large_forms[2] = {
+    {POSTGRES_LARGE_ROWS("NULL::int8"), .fill = postgres_fill_large_load, .deliver = postgres_deliver_rows},
+    {POSTGRES_LARGE_ROWS(POSTGRES_GENERATION), .fill = postgres_fill_large_load, .deliver = postgres_deliver_rows}};

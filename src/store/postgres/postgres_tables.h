@@ -49,10 +49,6 @@ void postgres_tag_scope(mesh_bytes capability, mesh_bytes module, mesh_bytes tag
 
 /* ---- Operations of struct store_engine ---- */
 
-int postgres_read_table(void *context, const struct store_table_query *query, struct store_version *version,
-                        store_table_fn row, void *row_context, store_reason *why);
-int postgres_count_table(void *context, const struct store_count_query *query, struct store_version *version,
-                         uint64_t *count, store_reason *why);
 int postgres_list_tables(void *context, const struct store_id *of, store_summary_fn item, void *item_context,
                          store_reason *why);
 int postgres_find_tagged(void *context, const struct store_tag_query *query, store_tagged_fn found, void *found_context,

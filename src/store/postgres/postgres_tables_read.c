@@ -1,5 +1,5 @@
-/* Queries of the PostgreSQL store for tables and tags. Each is one statement on a caller's thread, with a connection
- * from the pool. Reads and counts of many processes arrive together after a move, so they are combined. */
+/* Queries of the PostgreSQL store for tables and tags. Each is one statement, with a connection from the pool. Reads
+ * and counts of many processes arrive together after a move, so they run in batches (postgres_combine.h). */
 #include "store/postgres/postgres_schema.h"
 #include "store/postgres/postgres_tables.h"
 
@@ -10,15 +10,6 @@ static PGresult *postgres_query_tables(struct postgres *p, const char *query, po
         return postgres_query(p, query, fill, context, why);
     *why = p->tables.why_not;
     return NULL;
-}
-
-static int postgres_combine_tables(struct postgres *p, enum postgres_read_kind kind, const char *statement,
-                                   postgres_fill_fn fill, struct postgres_read *read, store_reason *why)
-{
-    if (p->tables.can_read)
-        return postgres_combine(p, kind, statement, fill, read, why);
-    *why = p->tables.why_not;
-    return MESH_ESYSTEM;
 }
 
 static void postgres_add_process(struct params *params, const struct store_id *of)
@@ -38,17 +29,18 @@ static void postgres_fill_process(struct params *params, const void *context)
 
 static void postgres_fill_reads(struct params *params, const void *context)
 {
+    const struct postgres_reads *batch = context;
     params_array(params, PARAMS_BYTES);
-    for (const struct postgres_read *read = context; read != NULL; read = read->next) {
-        const struct store_table_query *query = read->query;
+    for (uint32_t n = 0; n < batch->count; n++) {
+        const struct store_table_query *query = batch->reads[n]->table;
         postgres_add_process(params, &query->table.of);
         params_add_bytes(params, query->table.name);
         params_add_not_null(params, query->keys.from);
         params_add_bytes(params, query->keys.to);
     }
     params_array(params, PARAMS_INT8);
-    for (const struct postgres_read *read = context; read != NULL; read = read->next) {
-        const struct store_table_query *query = read->query;
+    for (uint32_t n = 0; n < batch->count; n++) {
+        const struct store_table_query *query = batch->reads[n]->table;
         params_add_number(params, query->table.generation);
         params_add_number(params, query->reverse);
         params_add_number(params, query->limit);
@@ -56,25 +48,24 @@ static void postgres_fill_reads(struct params *params, const void *context)
     }
 }
 
-int postgres_read_table(void *context, const struct store_table_query *query, struct store_version *version,
-                        store_table_fn row, void *row_context, store_reason *why)
+static void postgres_deliver_table(struct store_read *read, const struct postgres_slice *slice)
 {
-    static const char statement[] = "SELECT * FROM mesh_read_tables($1, $2)";
-    struct postgres_read read = {.query = query};
-    if (postgres_combine_tables(context, POSTGRES_READ_ROWS, statement, postgres_fill_reads, &read, why) != MESH_OK)
-        return MESH_ESYSTEM;
-    const PGresult *result = read.result;
-    *version = (struct store_version){0};
-    if (read.first < read.end)
-        *version =
-            (struct store_version){postgres_number(result, read.first, 1), postgres_number(result, read.first, 2)};
-    for (int i = read.first + 1; i < read.end; i++) {
+    const PGresult *result = slice->result;
+    if (slice->first < slice->end)
+        read->version =
+            (struct store_version){postgres_number(result, slice->first, 1), postgres_number(result, slice->first, 2)};
+    for (int i = slice->first + 1; i < slice->end; i++) {
         const mesh_bytes name = postgres_bytes(result, i, 1);
-        row(row_context, (mesh_bytes){(const char *)name.data + 1, name.len - 1}, postgres_bytes(result, i, 2));
+        read->table_row(read->context, (mesh_bytes){(const char *)name.data + 1, name.len - 1},
+                        postgres_bytes(result, i, 2));
     }
-    postgres_read_release(context, &read);
-    return MESH_OK;
 }
+
+#define POSTGRES_READ_TABLES "SELECT * FROM mesh_read_tables($1, $2)"
+
+const struct postgres_read_form postgres_table_form = {
+    POSTGRES_READ_TABLES, POSTGRES_BOUNDED(POSTGRES_READ_TABLES, "n, name, value", "length(name)+length(value)"), 3,
+    postgres_fill_reads, postgres_deliver_table};
 
 /* ---- Counts ---- */
 
@@ -82,24 +73,25 @@ int postgres_read_table(void *context, const struct store_table_query *query, st
  * in $3 and $4. */
 static void postgres_fill_counts(struct params *params, const void *context)
 {
+    const struct postgres_reads *batch = context;
     params_array(params, PARAMS_BYTES);
-    for (const struct postgres_read *read = context; read != NULL; read = read->next) {
-        const struct store_count_query *query = read->query;
+    for (uint32_t n = 0; n < batch->count; n++) {
+        const struct store_count_query *query = batch->reads[n]->counted;
         postgres_add_process(params, &query->table.of);
         params_add_bytes(params, query->table.name);
     }
     params_array(params, PARAMS_INT8);
     uint64_t ranges = 0;
-    for (const struct postgres_read *read = context; read != NULL; read = read->next) {
-        const struct store_count_query *query = read->query;
+    for (uint32_t n = 0; n < batch->count; n++) {
+        const struct store_count_query *query = batch->reads[n]->counted;
         params_add_number(params, query->table.generation);
         params_add_number(params, ranges + 1);
         params_add_number(params, ranges += query->except_count);
     }
     for (int is_end = 0; is_end <= 1; is_end++) {
         params_array(params, PARAMS_BYTES);
-        for (const struct postgres_read *read = context; read != NULL; read = read->next) {
-            const struct store_count_query *query = read->query;
+        for (uint32_t n = 0; n < batch->count; n++) {
+            const struct store_count_query *query = batch->reads[n]->counted;
             for (uint32_t i = 0; i < query->except_count; i++)
                 if (is_end)
                     params_add_bytes(params, query->except[i].to);
@@ -109,21 +101,18 @@ static void postgres_fill_counts(struct params *params, const void *context)
     }
 }
 
-int postgres_count_table(void *context, const struct store_count_query *query, struct store_version *version,
-                         uint64_t *count, store_reason *why)
+static void postgres_deliver_count(struct store_read *read, const struct postgres_slice *slice)
 {
-    static const char statement[] =
-        "SELECT n::int8, c.* FROM generate_series(1, cardinality($2)/3) n, mesh_count_table($1[2*n-1], $2[3*n-2],"
-        " $1[2*n], $3[$2[3*n-1]:$2[3*n]], $4[$2[3*n-1]:$2[3*n]]) c ORDER BY 1";
-    struct postgres_read read = {.query = query};
-    if (postgres_combine_tables(context, POSTGRES_READ_COUNT, statement, postgres_fill_counts, &read, why) != MESH_OK)
-        return MESH_ESYSTEM;
-    const PGresult *result = read.result;
-    *version = (struct store_version){postgres_number(result, read.first, 1), postgres_number(result, read.first, 2)};
-    *count = postgres_number(result, read.first, 3);
-    postgres_read_release(context, &read);
-    return MESH_OK;
+    const PGresult *result = slice->result;
+    read->version =
+        (struct store_version){postgres_number(result, slice->first, 1), postgres_number(result, slice->first, 2)};
+    read->count = postgres_number(result, slice->first, 3);
 }
+
+const struct postgres_read_form postgres_count_form = {
+    "SELECT n::int8, c.* FROM generate_series(1, cardinality($2)/3) n, mesh_count_table($1[2*n-1], $2[3*n-2],"
+    " $1[2*n], $3[$2[3*n-1]:$2[3*n]], $4[$2[3*n-1]:$2[3*n]]) c ORDER BY 1",
+    .fill = postgres_fill_counts, .deliver = postgres_deliver_count};
 
 /* ---- The tables and tags of a process ---- */
 

@@ -239,6 +239,7 @@ static void a_flood_of_new_ids_leaves_loads_to_others(void **state)
     store = store_adapter_of(front);
     mesh_node *node = begin((mesh_node_options){.max_threads = 8, .store = &store});
     database.reach = reach_slowly;
+    database.batch_max = 1;
     expect_others_served(node, 20, NULL, "hello");
     database.reach = NULL;
 }

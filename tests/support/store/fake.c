@@ -27,7 +27,11 @@ static bool fake_is_away(const struct fake *f)
 
 static bool fake_reach(struct fake *f)
 {
-    return f->reach == NULL || f->reach(f);
+    if (f->reach == NULL)
+        return true;
+    const bool is_reached = f->is_reached;
+    f->is_reached = false;
+    return is_reached || f->reach(f);
 }
 
 /* The lock is held. */
@@ -264,6 +268,48 @@ static int fake_find_tagged(void *context, const struct store_tag_query *query, 
                                  why);
 }
 
+/* ---- Batches of reads ---- */
+
+static bool fake_is_damaged(const struct fake *f, const struct store_read *read)
+{
+    bool is_damaged = f->damaged != NULL && bytes_equal_text(read->of->id, f->damaged);
+    for (uint32_t i = 0; f->damaged != NULL && read->kind == STORE_READ_NAMED && i < read->named->count; i++)
+        is_damaged = is_damaged || bytes_equal_text(read->named->names[i], f->damaged);
+    return is_damaged;
+}
+
+static int fake_read_one(struct fake *f, struct store_read *read, bool is_first, store_reason *why)
+{
+    static const struct store_engine single = {
+        .load = fake_load, .find = fake_find, .read_table = fake_read_table, .count_table = fake_count_table};
+    if (f->reach != NULL)
+        f->is_reached = !is_first;
+    int error = store_read_singly(&single, f, read, why);
+    while (error == MESH_OK && read->kind == STORE_READ_NAMED && read->count < read->named->count)
+        error = memory_engine.find(fake_memory(f), read->of, read->named->part, read->named->names[read->count++],
+                                   &read->version, store_deliver_row, read, why);
+    return error;
+}
+
+/* A fault in a later read ends the batch before it. */
+static int fake_read(void *context, struct store_read *const *reads, uint32_t *count, store_reason *why)
+{
+    struct fake *f = context;
+    bool is_damaged = false;
+    pthread_mutex_lock(&f->lock);
+    f->batches++;
+    const uint32_t most = f->batch_max > 0 && f->batch_max < *count ? f->batch_max : *count;
+    for (uint32_t i = 0; i < most; i++)
+        is_damaged = is_damaged || fake_is_damaged(f, reads[i]);
+    pthread_mutex_unlock(&f->lock);
+    const int error = is_damaged ? store_explain(why, "damaged") : fake_read_one(f, reads[0], true, why);
+    uint32_t served = 1;
+    while (error == MESH_OK && served < most && fake_read_one(f, reads[served], false, why) == MESH_OK)
+        served++;
+    *count = served;
+    return error;
+}
+
 /* ---- The engine ---- */
 
 static int fake_begin(const char *where, void **context, store_reason *why)
@@ -298,7 +344,8 @@ struct store *fake_open(struct fake *f, bool shared)
     .list_capabilities = fake_list_capabilities, .list_due = fake_list_due, .list_ids = fake_list_ids,                 \
     .read_table = fake_read_table, .count_table = fake_count_table, .list_tables = fake_list_tables,                   \
     .find_tagged = fake_find_tagged, .list_rows = fake_list_rows, .scan = fake_scan
-#define FAKE_SHARED .shared = true, .describe = fake_describe, .digest_keys = fake_digest_keys, FAKE_ENGINE
+#define FAKE_SHARED                                                                                                    \
+    .shared = true, .read = fake_read, .describe = fake_describe, .digest_keys = fake_digest_keys, FAKE_ENGINE
     static const struct store_engine one = {FAKE_ENGINE}, many = {FAKE_SHARED},
                                      database = {.is_database = true, FAKE_SHARED};
     struct store *store = NULL;

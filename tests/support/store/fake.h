@@ -27,6 +27,8 @@ struct fake {
     uint32_t marks, keys;    /* maximum loaded with a process; 0: as in the real engines */
     struct fake *at;         /* another fake whose states it shares, or NULL; set before opening */
     struct fake *next_at;    /* replaces `at` before the next commit, as in a failover; or NULL */
+    uint32_t batch_max;      /* reads that one query serves, as if they were large; 0: all. Only if it is shared */
+    const char *damaged;     /* an id or a row's name that fails each batch that reads it, or NULL. Likewise */
     bool is_database;        /* nodes leave holder rows in it; set before opening */
 
     /* Faults for simulated tests, whose code cannot run while a commit waits. These end by themselves. */
@@ -46,7 +48,8 @@ struct fake {
     uint32_t commits;      /* commits acknowledged */
     uint32_t largest;      /* saves in the largest commit */
     uint32_t largest_save; /* rows in the largest save, without the state */
-    uint32_t loads, finds;
+    uint32_t loads, finds; /* a lookup of several names is one */
+    uint32_t batches;      /* queries for loads, lookups, and reads and counts of tables, if it is shared */
     uint32_t reads;        /* reads and counts of tables, and queries of tags, started */
     uint32_t scans, polls; /* queries for the keys of a process; for due rows */
 
@@ -54,7 +57,8 @@ struct fake {
     pthread_cond_t changed;
     struct store *front;
     struct memory *memory;
-    bool landed; /* the batch being retried was already saved */
+    bool is_reached; /* the next operation is part of a batch that has passed `reach` */
+    bool landed;     /* the batch being retried was already saved */
 };
 
 /* fake_open opens a store with f as its engine; `shared` makes it behave like a database. States survive closing. */

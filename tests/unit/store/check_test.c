@@ -142,11 +142,9 @@ static void wrong_bookkeeping_of_a_postgres_store_is_caught(void **state)
 {
     (void)state;
     struct postgres p = {.lock = PTHREAD_MUTEX_INITIALIZER, .pool.idle_count = 1};
-    postgres_combine_init(&p);
     p.writers[0].done = true;
     ASSERT_CAUGHT(postgres_engine.check(&p, true), p.writers[1].fence, 1, "ends with its connection");
     ASSERT_CAUGHT(postgres_engine.check(&p, true), p.writers[0].in_doubt, true, "in doubt");
-    ASSERT_CAUGHT(postgres_engine.check(&p, true), p.reads[POSTGRES_READ_ROWS].tail, NULL, "unsent reads");
     ASSERT_CAUGHT(postgres_engine.check(&p, true), p.pool.used_count, POSTGRES_POOL_MAX, "fit the pool");
 }
 

@@ -10,6 +10,7 @@
 #include "actor/durable/tables/overlay_cache.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/coroutine.h"
+#include "store/reads.h"
 
 enum {
     TABLES_PAGE_BYTES = 256 << 10,
@@ -29,7 +30,7 @@ static struct store_table tables_stored(const struct gate *g, const struct overl
 }
 
 /* Runs a query without the overlay's lock. The caller uses the result, and then calls overlay_end_load. */
-static int tables_load(struct coroutine *c, struct durable_lookup *lookup)
+static int tables_load(struct coroutine *c, struct store_read *read, const int *rows_error)
 {
     struct gate *g = c->gate;
     struct overlay *o = g->overlay;
@@ -42,8 +43,9 @@ static int tables_load(struct coroutine *c, struct durable_lookup *lookup)
     atomic_fetch_add_explicit(&o->cache->loads, 1, memory_order_relaxed);
     (void)user_end(c);
     const struct gate_history before = gate_read_history(g);
-    int rc = durable_look_up(c, lookup);
-    if (rc == MESH_OK && !gate_is_current(g, &before, lookup->version))
+    int rc = durable_look_up(c, read);
+    rc = rc == MESH_OK && rows_error != NULL ? *rows_error : rc;
+    if (rc == MESH_OK && !gate_is_current(g, &before, read->version))
         rc = MESH_ENOTSAVED;
     user_begin(c->worker);
     spin_lock(&o->lock);
@@ -55,12 +57,12 @@ static int tables_load(struct coroutine *c, struct durable_lookup *lookup)
 /* ---- Rows ---- */
 
 struct tables_page {
-    struct durable_lookup lookup; /* first */
+    struct store_read read;
     struct store_table_query query;
     struct list rows; /* of entries, in the order of the query */
     uint32_t count;
     size_t bytes;
-    int rc;
+    int rc; /* of tables_on_row */
 };
 
 static void tables_on_row(void *context, mesh_bytes key, mesh_bytes value)
@@ -77,13 +79,6 @@ static void tables_on_row(void *context, mesh_bytes key, mesh_bytes value)
     page->bytes += value.len;
 }
 
-static int tables_query_page(struct durable_lookup *lookup, struct store *store)
-{
-    struct tables_page *page = (struct tables_page *)lookup;
-    const int rc = store_read_table(store, &page->query, &lookup->version, tables_on_row, page);
-    return rc != MESH_OK ? rc : page->rc;
-}
-
 /* No key lies between a longer position and its beginning. */
 static mesh_bytes tables_as_bound(mesh_bytes position)
 {
@@ -95,7 +90,8 @@ static void tables_init_page(struct tables_page *page, const struct gate *g, con
                              struct store_key_range keys, uint32_t rows)
 {
     const uint64_t share = g->overlay->cache->max_bytes / 16, fitting = share / sizeof(struct overlay_entry) + 1;
-    *page = (struct tables_page){.lookup.query = tables_query_page,
+    *page = (struct tables_page){.read = {STORE_READ_TABLE, &page->query.table.of, .table = &page->query,
+                                          .table_row = tables_on_row, .context = page},
                                  .query = {.table = tables_stored(g, t),
                                            .keys = {tables_as_bound(keys.from), tables_as_bound(keys.to)},
                                            .limit = rows < fitting ? rows : (uint32_t)fitting,
@@ -133,7 +129,7 @@ static int tables_load_page(struct coroutine *c, struct tables_reader *r)
     tables_init_page(&page, c->gate, r->table, r->keys, r->page_rows);
     page.query.reverse = r->reverse;
     r->page_rows = r->page_rows < TABLES_PAGE_ROWS_MAX / 2 ? 2 * r->page_rows : TABLES_PAGE_ROWS_MAX;
-    const int rc = tables_load(c, &page.lookup);
+    const int rc = tables_load(c, &page.read, &page.rc);
     if (rc == MESH_OK)
         tables_fill(c->gate->overlay, r, &page);
     else
@@ -147,7 +143,7 @@ int tables_read_saved(struct coroutine *c, const struct tables_reader *r, struct
     struct tables_page page;
     tables_init_page(&page, c->gate, r->table, r->keys, 1);
     page.query.reverse = r->reverse;
-    const int rc = tables_load(c, &page.lookup);
+    const int rc = tables_load(c, &page.read, &page.rc);
     overlay_end_load(c->gate->overlay);
     *row = page.count > 0 ? overlay_entry_in(page.rows.next) : NULL;
     return rc == MESH_OK && *row == NULL ? MESH_ENOROW : rc;
@@ -197,32 +193,25 @@ int tables_read_next(struct coroutine *c, struct tables_reader *r)
 
 /* ---- Counts ---- */
 
-struct tables_census {
-    struct durable_lookup lookup; /* first */
-    struct store_table table;
-    struct overlay_pending pending;
-    uint64_t stored;
-};
-
-static int tables_query_count(struct durable_lookup *lookup, struct store *store)
-{
-    struct tables_census *census = (struct tables_census *)lookup;
-    const struct overlay_pending *p = &census->pending;
-    const struct store_count_query query = {census->table, p->ranges, overlay_join_ranges(p->ranges, p->count)};
-    return store_count_table(store, &query, &lookup->version, &census->stored);
-}
-
 static int tables_load_count(struct coroutine *c, struct overlay_table *t)
 {
     struct overlay *o = c->gate->overlay;
-    struct tables_census census = {.lookup.query = tables_query_count, .table = tables_stored(c->gate, t)};
-    int rc = overlay_list_pending(o, t, &census.pending);
+    struct overlay_pending pending = {0};
+    struct store_count_query query = {.table = tables_stored(c->gate, t)};
+    struct store_read read = {STORE_READ_COUNT, &query.table.of, .counted = &query};
+    int rc = overlay_list_pending(o, t, &pending);
+    if (rc == MESH_OK) {
+        o->is_loading = true; /* keeps the keys of the ranges, which are sorted without the lock */
+        overlay_unlock(o);
+        query.except = pending.ranges;
+        query.except_count = overlay_join_ranges(pending.ranges, pending.count);
+        spin_lock(&o->lock);
+        rc = tables_load(c, &read, NULL);
+    }
     if (rc == MESH_OK)
-        rc = tables_load(c, &census.lookup);
-    if (rc == MESH_OK)
-        overlay_set_count(o, t, census.stored + census.pending.rows);
+        overlay_set_count(o, t, read.count + pending.rows);
     overlay_end_load(o);
-    free(census.pending.ranges);
+    free(pending.ranges);
     return rc;
 }
 
@@ -233,7 +222,7 @@ static int tables_resolve_doubt(struct coroutine *c, struct overlay_entry *e)
     struct overlay_table *t = e->table;
     struct tables_page page;
     tables_init_page(&page, c->gate, t, (struct store_key_range){overlay_key(e), overlay_successor(e)}, 1);
-    const int rc = tables_load(c, &page.lookup);
+    const int rc = tables_load(c, &page.read, &page.rc);
     e->is_doubt = false;
     t->doubts--;
     t->count -= page.count;

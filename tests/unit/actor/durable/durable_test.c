@@ -380,10 +380,10 @@ static int call_and_cast_at_the_load_limit(uint32_t stall_ms)
     durable_open(&d, true);
     other.name = "Other";
     assert_int_equal(mesh_register_module(d.node, &other), MESH_OK);
-    const int calls = fill_load_slots(&d, &o);
-    await_load_waiters(&d, false);
     const uint32_t half = d.node->runtime.options.max_suspended / 2;
     d.node->runtime.on_durable += half;
+    const int calls = fill_load_slots(&d, &o);
+    await_load_waiters(&d, false);
     act_message(&message, act_call_then_cast, &o);
     mesh_request r = act_request("a", &message);
     r.module = "Other";

@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <time.h>
 
 #include "base/util/load.h"
 #include "base/util/log/log.h"
@@ -469,70 +470,159 @@ static void no_query_overtakes_one_that_waits_for_a_connection(void **state)
     postgres_engine.close(p);
 }
 
-enum { READERS = 24 };
+/* ---- Batches of reads ---- */
 
-struct reader {
-    struct store *store;
-    int rows; /* of its process */
-    struct keys keys;
-    uint64_t count;
-};
+enum { READERS = 24, LARGE_BYTES = 3 << 20 };
 
-static void *read_and_count(void *arg)
-{
-    struct reader *r = arg;
+static struct reader {
+    struct store_read read;
+    struct store_id of;
     char id[16];
-    snprintf(id, sizeof id, "%d", r->rows);
-    if (r->rows % 2 == 0)
-        r->keys = read_keys(r->store, id, 1, END, r->rows % 4 == 0, 8);
-    else
-        r->count = count_except(r->store, id, 0, r->rows % 3);
-    return NULL;
+    struct keys keys;
+    struct store_size size;
+} readers[READERS];
+
+/* Prepares reads of the processes "0", "1" and so on. */
+static void init_readers(enum store_read_kind kind)
+{
+    for (struct reader *r = readers; r < readers + READERS; r++) {
+        *r = (struct reader){.read = {kind, &r->of, .row = store_measure_row, .context = &r->size}};
+        snprintf(r->id, sizeof r->id, "%d", (int)(r - readers));
+        r->of = step_id(r->id);
+    }
 }
 
-static int queued_reads(struct postgres *p)
+/* Runs one query for the readers from `first` on. Returns the number that it has served. */
+static uint32_t run_readers(struct store *store, uint32_t first)
 {
-    int count = 0;
-    pthread_mutex_lock(&p->lock);
-    for (const struct postgres_read_queue *q = p->reads; q < p->reads + POSTGRES_READ_KINDS; q++) {
-        count += (int)q->queries;
-        for (const struct postgres_read *read = q->first; read != NULL; read = read->next)
-            count++;
-    }
-    pthread_mutex_unlock(&p->lock);
+    struct store_read *reads[READERS];
+    struct store_query query;
+    uint32_t count = READERS - first;
+    for (uint32_t i = 0; i < count; i++)
+        reads[i] = &readers[first + i].read;
+    store_query_reads(store, reads, &count, &query);
+    assert_string_equal(query.why.text, "");
     return count;
 }
 
-/* A lock holds the first queries up, so that the other reads queue and share a query. Process 0 does not exist. */
+/* Process 0 does not exist. */
 static void combined_reads_and_counts_get_their_own_results(void **state)
 {
-    (void)state;
     struct store *store = open_as("app");
-    struct reader readers[READERS];
-    pthread_t threads[READERS];
-    char id[16];
-    for (int i = 1; i < READERS; i++) {
-        snprintf(id, sizeof id, "%d", i);
-        fill(store, id, i);
-    }
-    PGconn *holder =
-        pq.connectdbParams((const char *const[]){"dbname", NULL}, (const char *const[]){address_of("app"), NULL}, 1);
-    pq.clear(pq.exec(holder, "BEGIN; LOCK mesh_tables"));
+    struct store_table_query pages[READERS];
+    struct store_count_query counts[READERS];
+    struct store_key_range except[3];
+    uint8_t space[4][2][4];
+    (void)state;
+    init_readers(STORE_READ_TABLE);
     for (int i = 0; i < READERS; i++) {
-        readers[i] = (struct reader){.store = store, .rows = i};
-        assert_int_equal(pthread_create(&threads[i], NULL, read_and_count, &readers[i]), 0);
+        if (i > 0)
+            fill(store, readers[i].id, i);
+        pages[i] = (struct store_table_query){
+            {readers[i].of, GENERATION, mesh_str("t")}, range_of(1, END, space[3]), i % 2 == 0, 8, SIZE_MAX};
+        readers[i].read = (struct store_read){STORE_READ_TABLE, &readers[i].of, .table = &pages[i],
+                                              .table_row = note_key, .context = &readers[i].keys};
     }
-    for (const uint64_t until_ms = os_now_ms() + LONG_MS; queued_reads(store->context) < READERS; sched_yield())
-        assert_true(os_now_ms() < until_ms);
-    pq.finish(holder);
+    assert_int_equal(run_readers(store, 0), READERS);
     for (int i = 0; i < READERS; i++) {
-        pthread_join(threads[i], NULL);
-        assert_int_equal(readers[i].count, i % 2 == 0 ? 0 : i - i % 3);
-        assert_int_equal(readers[i].keys.count, i % 2 != 0 || i == 0 ? 0 : i > 8 ? 8 : i - 1);
+        assert_int_equal(readers[i].keys.count, i == 0 ? 0 : i > 8 ? 8 : i - 1);
         for (int k = 0; k < readers[i].keys.count; k++)
-            assert_int_equal(readers[i].keys.found[k], i % 4 == 0 ? i - 1 - k : 1 + k);
+            assert_int_equal(readers[i].keys.found[k], i % 2 == 0 ? i - 1 - k : 1 + k);
+        except[i % 3] = range_of(0, i % 3, space[i % 3]);
+        counts[i] = (struct store_count_query){pages[i].table, &except[i % 3], i % 3 != 0};
+        readers[i].read = (struct store_read){STORE_READ_COUNT, &readers[i].of, .counted = &counts[i]};
+    }
+    assert_int_equal(run_readers(store, 0), READERS);
+    for (int i = 0; i < READERS; i++)
+        assert_int_equal(readers[i].read.count, i - i % 3);
+    close_store(store);
+}
+
+static const char *text_of(size_t len)
+{
+    static char text[3 * LARGE_BYTES + 1];
+    memset(text, 'x', sizeof text - 1);
+    return text + sizeof text - 1 - len;
+}
+
+/* Process 1 exceeds the limit alone, and the next three together. */
+static void a_batch_of_loads_ends_at_its_bytes(void **state)
+{
+    struct store *store = open_as("app");
+    (void)state;
+    init_readers(STORE_READ_PROCESS);
+    for (size_t i = 1; i <= 5; i++) {
+        add_row(STORE_STATE, "", text_of(i == 1 ? 3 * LARGE_BYTES : LARGE_BYTES - i));
+        save(store, readers[i].id);
+    }
+    assert_int_equal(run_readers(store, 0), 2);
+    assert_int_equal(run_readers(store, 2), 2);
+    assert_int_equal(run_readers(store, 4), READERS - 4);
+    for (size_t i = 0; i < READERS; i++) {
+        const size_t bytes = i == 1 ? 3 * LARGE_BYTES : LARGE_BYTES - i;
+        assert_int_equal(readers[i].size.bytes, i >= 1 && i <= 5 ? bytes + STORE_GENERATION_BYTES : 0);
+        assert_int_equal(readers[i].read.version.count, i >= 1 && i <= 5);
     }
     close_store(store);
+}
+
+/* Each process is asked for the marks "none", "a", "b" and "c". Those of process 3 are large. */
+static void a_batch_of_lookups_ends_at_its_bytes(void **state)
+{
+    const mesh_bytes names[] = {mesh_str("none"), mesh_str("a"), mesh_str("b"), mesh_str("c")};
+    const struct store_named_query query = {STORE_MARK, names, 4};
+    struct store *store = open_as("app");
+    (void)state;
+    init_readers(STORE_READ_NAMED);
+    for (size_t i = 0; i < READERS; i++) {
+        readers[i].read.named = &query;
+        for (int k = 1; k < 4 && i >= 1 && i <= 4; k++)
+            add_row(STORE_MARK, names[k].data, text_of(i == 3 ? LARGE_BYTES : i));
+        if (pending.count > 0)
+            save(store, readers[i].id);
+    }
+    assert_int_equal(run_readers(store, 0), 4);
+    assert_int_equal(run_readers(store, 4), READERS - 4);
+    for (size_t i = 0; i < READERS; i++) {
+        assert_int_equal(readers[i].read.count, i == 3 ? 3 : 4);
+        assert_int_equal(readers[i].size.bytes, i == 3 ? 2 * (1 + LARGE_BYTES) : i >= 1 && i <= 4 ? 3 * (1 + i) : 0);
+        assert_int_equal(readers[i].read.version.count, i >= 1 && i <= 4);
+    }
+    close_store(store);
+}
+
+static void post_done(void *done)
+{
+    sem_post(done);
+}
+
+static void a_queued_load_of_many_rows_gets_a_query_of_its_own(void **state)
+{
+    static char names[STORE_MARKS_LOADED + 10][8];
+    struct store *store = open_as("app");
+    sem_t done;
+    (void)state;
+    sem_init(&done, 0, 0);
+    init_readers(STORE_READ_PROCESS);
+    for (int i = 0; i < STORE_MARKS_LOADED + 10; i++) {
+        snprintf(names[i], sizeof names[i], "%d", i);
+        add_row(STORE_MARK, names[i], "mark");
+    }
+    for (int i = 0; i < READERS; i++)
+        fill(store, readers[READERS - 1 - i].id, 0);
+    for (int i = 0; i < READERS; i++) {
+        readers[i].read.done = post_done;
+        readers[i].read.done_context = &done;
+        store_queue_read(store, &readers[i].read);
+    }
+    for (int i = 0; i < READERS; i++)
+        assert_int_equal(sem_timedwait(&done, &(struct timespec){time(NULL) + LONG_MS / 1000, 0}), 0);
+    for (int i = 0; i < READERS; i++) { /* a state and a generation; the marks and STORE_MORE_MARKS */
+        assert_int_equal(readers[i].read.error, MESH_OK);
+        assert_int_equal(readers[i].size.count, i < READERS - 1 ? 2 : 2 + STORE_MARKS_LOADED + 1);
+    }
+    close_store(store);
+    sem_destroy(&done);
 }
 
 /* ---- Roles, and older nodes ---- */
@@ -692,6 +782,9 @@ int postgres_tables_run_tests(void)
         cmocka_unit_test(plans_use_indexes_whatever_the_statistics),
         cmocka_unit_test_setup(no_query_overtakes_one_that_waits_for_a_connection, reset),
         cmocka_unit_test_setup(combined_reads_and_counts_get_their_own_results, reset),
+        cmocka_unit_test_setup(a_batch_of_loads_ends_at_its_bytes, reset),
+        cmocka_unit_test_setup(a_batch_of_lookups_ends_at_its_bytes, reset),
+        cmocka_unit_test_setup(a_queued_load_of_many_rows_gets_a_query_of_its_own, reset),
         cmocka_unit_test_setup(an_older_node_keeps_and_forgets_tables, reset),
         cmocka_unit_test_setup(a_role_that_cannot_add_tables_still_saves, reset),
         cmocka_unit_test_setup(nodes_add_tables_together_during_a_dump, reset),

@@ -1,0 +1,63 @@
+/* Reads of one process, as values that a database can queue and serve in batches.
+ *
+ * A query costs a database a round trip and more work than its rows do. So the reads of one kind that wait share one
+ * query, on one of a few threads of the store, and their callers need no thread. The caller bounds their number. */
+#ifndef STORE_READS_H
+#define STORE_READS_H
+
+#include "base/containers/fair_queue.h"
+#include "store/tables.h"
+
+enum store_read_kind {
+    STORE_READ_PROCESS, /* store_load */
+    STORE_READ_NAMED,   /* store_find, for one or more names */
+    STORE_READ_TABLE,   /* store_read_table */
+    STORE_READ_COUNT,   /* store_count_table */
+    STORE_READ_LARGE,   /* private: an engine turns a load into this if it needs a query of its own */
+    STORE_READ_KINDS
+};
+
+struct store_named_query {
+    enum store_part part;
+    const mesh_bytes *names;
+    uint32_t count; /* at least 1 */
+};
+
+/* Zero the fields that do not apply. */
+struct store_read {
+    enum store_read_kind kind;
+    const struct store_id *of;
+    union {
+        const struct store_named_query *named;
+        const struct store_table_query *table;
+        const struct store_count_query *counted;
+    };
+    store_row_fn row;         /* for a load or named rows; may be NULL */
+    store_table_fn table_row; /* for the rows of a table */
+    void *context;            /* of those two */
+
+    /* Results. */
+    int error;
+    struct store_version version;
+    uint64_t count; /* of a table's rows; or of the names that were looked up, which are the first one or more */
+
+    /* For store_queue_read. `done` runs on a thread of the store, like the callbacks above, and must not block. */
+    void (*done)(void *done_context);
+    void *done_context;
+    struct fair_item item; /* set its holder: holders take turns */
+
+    uint64_t queued_ns; /* private, like the next field */
+    bool is_importing;
+};
+
+/* Runs a read on the calling thread, and returns its error. Threads and errors are as for store_load. */
+int store_read_now(struct store *store, struct store_read *read);
+
+/* Whether the store is a database, which supports store_queue_read. */
+bool store_queues_reads(const struct store *store);
+
+/* Enqueues a read, which the store owns until it calls `done`. A read that fails, or that is very large, does not fail
+ * the others of its batch. Thread-safe and non-blocking. */
+void store_queue_read(struct store *store, struct store_read *read);
+
+#endif
