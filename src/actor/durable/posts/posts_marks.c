@@ -1,9 +1,14 @@
-/* Encoding of the sequence numbers of posts (exactly-once casts), and their high-water marks, in a process's rows. */
+/* The sequence numbers of posts (exactly-once casts), and their high-water marks: encoding, eviction and lookup. */
 #include "actor/durable/posts/posts_marks.h"
 
 #include <string.h>
 
+#include "actor/durable/durable.h"
+#include "actor/durable/gate.h"
+#include "actor/durable/posts/posts.h"
 #include "actor/durable/rows.h"
+#include "actor/runtime/runtime.h"
+#include "actor/runtime/scheduler/coroutine.h"
 
 enum { POSTS_MARK_BYTES = POSTS_NUMBER_BYTES + 1 };
 
@@ -54,6 +59,20 @@ struct posts_mark posts_mark_of(const struct rows *rows, mesh_bytes sender)
         return (struct posts_mark){0};
     const uint8_t *data = row->value.data;
     return (struct posts_mark){posts_number_of((mesh_bytes){data, POSTS_NUMBER_BYTES}), data[POSTS_NUMBER_BYTES] != 0};
+}
+
+int posts_load_mark(struct coroutine *c, mesh_bytes sender, struct posts_mark *mark)
+{
+    struct rows *rows = c->gate->rows;
+    int rc = MESH_OK;
+    /* A post adds at most one mark, so the count cannot skip a multiple of the limit. */
+    if (rows != NULL && rows_count(rows, STORE_MARK) % posts_marks_cached == 0 &&
+        store_can_find(c->gate->runtime->durable->store))
+        rows_evict(rows, STORE_MARK);
+    if (rows != NULL && rows->incomplete && rows_find(rows, STORE_MARK, sender) == NULL)
+        rc = durable_find(c, STORE_MARK, sender);
+    *mark = posts_mark_of(rows, sender);
+    return rc;
 }
 
 int posts_put_mark(struct rows *rows, mesh_bytes sender, struct posts_mark mark)

@@ -10,6 +10,7 @@
 #include <mesh/bytes.h>
 #include <mesh/module.h>
 
+struct coroutine;
 struct rows;
 
 enum { POSTS_NUMBER_BYTES = 8, POSTS_KEY_BYTES = 2 * 256 + 4096 };
@@ -38,6 +39,9 @@ struct posts_mark {
 
 /* rows may be NULL. */
 struct posts_mark posts_mark_of(const struct rows *rows, mesh_bytes sender);
+/* Likewise for the process on c, from the store if the mark is not in memory. It evicts marks if there are many. Runs
+ * in a step, and may suspend c. MESH_ENOMEM, MESH_ESYSTEM. */
+int posts_load_mark(struct coroutine *c, mesh_bytes sender, struct posts_mark *mark);
 /* Errors: MESH_ENOMEM. */
 int posts_put_mark(struct rows *rows, mesh_bytes sender, struct posts_mark mark);
 

@@ -227,21 +227,6 @@ __attribute__((noinline)) static bool posts_receive_reserved(struct coroutine *c
 
 /* ---- Marked posts ---- */
 
-/* Gets a sender's mark, from the store if it was evicted from memory. */
-static int posts_find_mark(struct coroutine *c, mesh_bytes sender, struct posts_mark *mark)
-{
-    struct rows *rows = c->gate->rows;
-    int rc = MESH_OK;
-    /* A post adds at most one mark, so the count cannot skip a multiple of the limit. */
-    if (rows != NULL && rows_count(rows, STORE_MARK) % posts_marks_cached == 0 &&
-        store_can_find(c->gate->runtime->durable->store))
-        rows_evict(rows, STORE_MARK);
-    if (rows != NULL && rows->incomplete && rows_find(rows, STORE_MARK, sender) == NULL)
-        rc = durable_find(c, STORE_MARK, sender);
-    *mark = posts_mark_of(rows, sender);
-    return rc;
-}
-
 /* A mark that is a refusal must stay until the sender has saved the return. Only a head proves that. */
 static bool posts_is_due(struct coroutine *c, const struct message *m, const struct posts_incoming *post,
                          struct posts_mark mark)
@@ -261,7 +246,7 @@ bool posts_receive(struct runtime *rt, struct coroutine *c, struct actor *a, str
     if (rc == MESH_OK && post.phase.data != NULL)
         return posts_receive_reserved(c, m, post);
     if (rc == MESH_OK)
-        rc = posts_find_mark(c, post.sender, &mark);
+        rc = posts_load_mark(c, post.sender, &mark);
     if (rc != MESH_OK)
         return posts_reject(c, m, rc);
     if (post.number <= mark.number) {
