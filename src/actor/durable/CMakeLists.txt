@@ -21,6 +21,7 @@ mesh_sources(
     delivery/letter_rows.c
     delivery/letters.c
     load.c
+    lookup.c
     delivery/notes.c
     tables/overlay.c
     tables/overlay_cache.c

@@ -18,6 +18,7 @@
 #include "store/store.h"
 
 struct coroutine;
+struct gate;
 struct message;
 struct rows;
 struct runtime;
@@ -106,9 +107,15 @@ void durable_read(struct coroutine *c, void (*query)(void *arg), void *arg);
  * gate_note_lookup, and returns the read's error. */
 int durable_look_up(struct coroutine *c, struct store_read *read);
 
-/* Loads a row of the process on c that may be in the store but not in memory. A missing row is no error. Runs in a
- * step, and may suspend c. MESH_ENOMEM, MESH_ESYSTEM. */
-int durable_find(struct coroutine *c, enum store_part part, mesh_bytes name);
+/* Passes the names of the rows that a waiting call will need to durable_add_name. */
+struct durable_names;
+typedef void (*durable_names_fn)(struct gate *g, const struct message *m, struct durable_names *names);
+void durable_add_name(struct durable_names *names, mesh_bytes name);
+
+/* Loads a row of the process on c that may be in the store but not in memory. A missing row is no error. A database is
+ * also asked for the rows of the calls in the mailbox, unless `ahead` is NULL: see rows_was_looked_up. Runs in a step,
+ * and may suspend c. MESH_ENOMEM, MESH_ESYSTEM. */
+int durable_find(struct coroutine *c, enum store_part part, mesh_bytes name, durable_names_fn ahead);
 
 /* Deletes the rows that a forgotten process loses with its state. rows may be NULL. Errors: MESH_ENOMEM. */
 int durable_forget_rows(struct rows *rows);

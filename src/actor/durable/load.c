@@ -104,16 +104,6 @@ int durable_look_up(struct coroutine *c, struct store_read *read)
     return read->error;
 }
 
-int durable_find(struct coroutine *c, enum store_part part, mesh_bytes name)
-{
-    const struct store_id of = gate_id(c->gate);
-    const struct store_named_query named = {part, &name, 1};
-    struct durable_query q = {.gate = c->gate};
-    struct store_read read = {
-        .kind = STORE_READ_NAMED, .of = &of, .named = &named, .row = durable_on_row, .context = &q};
-    return durable_look_up(c, &read) != MESH_OK ? read.error : q.rc;
-}
-
 static int durable_read_process(struct coroutine *c, struct durable_query *q, struct store_version *version)
 {
     const struct store_id of = gate_id(c->gate);

@@ -236,6 +236,7 @@ static void rows_evict_part(struct rows *rows, enum store_part part, store_row_f
         *(part == STORE_KEY ? &rows->keys_incomplete : &rows->incomplete) = true;
     }
     rows_shrink(rows, part);
+    rows_forget_looked_up(rows, part, (mesh_bytes){0});
 }
 
 void rows_evict(struct rows *rows, enum store_part part)
@@ -246,6 +247,28 @@ void rows_evict(struct rows *rows, enum store_part part)
 void rows_evict_keys(struct rows *rows, store_row_fn evicted, void *context)
 {
     rows_evict_part(rows, STORE_KEY, evicted, context);
+}
+
+mesh_bytes rows_note_looked_up(struct rows *rows, enum store_part part, mesh_bytes name)
+{
+    if (rows->looked_up == NULL)
+        rows->looked_up = rows_create(rows->key);
+    const struct rows_entry *k = rows_add(rows->looked_up, &(struct store_row){.part = (uint8_t)part, .name = name});
+    return k != NULL ? k->row.name : (mesh_bytes){0};
+}
+
+bool rows_was_looked_up(const struct rows *rows, enum store_part part, mesh_bytes name)
+{
+    return rows_lookup(rows->looked_up, part, name) != NULL;
+}
+
+void rows_forget_looked_up(struct rows *rows, enum store_part part, mesh_bytes name)
+{
+    struct rows_entry *k = name.data != NULL ? rows_lookup(rows->looked_up, part, name) : NULL;
+    if (k != NULL)
+        rows_remove(rows->looked_up, k);
+    else if (name.data == NULL && rows->looked_up != NULL)
+        rows_evict(rows->looked_up, part);
 }
 
 bool rows_is_of_step(const struct rows *rows, const struct store_row *row)
@@ -391,6 +414,7 @@ void rows_free(struct rows *rows)
     for (int part = 0; part < ROWS_PARTS; part++)
         hash_table_fini(&rows->table[part], rows_release_node);
     reminders_order_fini(&rows->reminders);
+    rows_free(rows->looked_up);
     rows_release_all(&rows->current);
     rows_release_all(&rows->queued);
     rows_end_save(rows);

@@ -43,9 +43,11 @@ struct rows {
     struct rows_changes in_flight;       /* of the save in flight */
     struct store_row *list;              /* the same as an array, for the store */
     struct rows_undo *undo;              /* being recorded, or NULL */
+    struct rows *looked_up;              /* the names of rows_note_looked_up, or NULL */
     bool incomplete;                     /* the store has more rows: evicted marks, or parts unknown to this release */
     bool keys_incomplete;                /* the store may have more keys */
     uint32_t reservations;               /* of posts, among the attempts in the table */
+    uint32_t kept_marks;                 /* those that the last eviction left, because they were unsaved */
     uint64_t key_bytes;                  /* of the names and values of the keys in the table */
 };
 
@@ -85,6 +87,14 @@ void rows_evict(struct rows *rows, enum store_part part);
 
 /* rows_evict for the keys, which passes each to `evicted` first. */
 void rows_evict_keys(struct rows *rows, store_row_fn evicted, void *context);
+
+/* Records that the table has the row of this name if the store has one. That holds until the part's next eviction, or
+ * until rows_forget_looked_up. Returns a copy of the name that is valid as long, or data NULL if out of memory. */
+mesh_bytes rows_note_looked_up(struct rows *rows, enum store_part part, mesh_bytes name);
+bool rows_was_looked_up(const struct rows *rows, enum store_part part, mesh_bytes name);
+
+/* Forgets one of those names, or all of a part if name.data is NULL. */
+void rows_forget_looked_up(struct rows *rows, enum store_part part, mesh_bytes name);
 
 /* ---- For durable.c and the gate ---- */
 

@@ -105,13 +105,21 @@ static int keys_hash_canonical(const struct keys_call *call, uint64_t *hash)
     return rc;
 }
 
-static bool keys_decode(const struct message *m, struct keys_call *call)
+/* Sets the key, its alias and the payload. */
+static bool keys_decode_body(const struct message *m, struct keys_call *call)
 {
     const mesh_term body = payload_term(&m->body);
     if (mesh_match(body, "{~b, ~t}", &call->key, &call->payload) != MESH_OK || call->key.len == 0 ||
         call->key.len > MESH_KEY_MAX)
         return false;
     call->bare = body.data[0] == TAG_LARGE_TUPLE ? keys_bare(call->key) : call->key;
+    return true;
+}
+
+static bool keys_decode(const struct message *m, struct keys_call *call)
+{
+    if (!keys_decode_body(m, call))
+        return false;
     mesh_reader rest = mesh_reader_of(call->payload);
     uint32_t arity;
     if (m->client && mesh_read_tuple(&rest, &arity) == MESH_OK && mesh_read_skip(&rest) == MESH_OK)
@@ -217,12 +225,23 @@ static bool keys_is_live(const struct store_row *row)
     return row != NULL && row->value.len >= KEYS_HASH_BYTES && row->due_ms > clock_wall_ms();
 }
 
+/* A durable_names_fn. */
+static void keys_name_ahead(struct gate *g, const struct message *m, struct durable_names *names)
+{
+    struct keys_call call;
+    if (m->once != MESSAGE_ONCE_KEY || !keys_decode_body(m, &call))
+        return;
+    keys_add_name(g, call.key, names);
+    if (call.bare.len != call.key.len)
+        keys_add_name(g, call.bare, names);
+}
+
 /* Sets *row to the live row of a call's key or alias, or to NULL. May suspend c. */
 static int keys_find_live(struct coroutine *c, const struct keys_call *call, const struct store_row **row)
 {
-    int rc = keys_find(c, call->key, row);
+    int rc = keys_find(c, call->key, keys_name_ahead, row);
     if (rc == MESH_OK && !keys_is_live(*row) && call->bare.len != call->key.len)
-        rc = keys_find(c, call->bare, row);
+        rc = keys_find(c, call->bare, NULL, row);
     if (rc == MESH_OK && !keys_is_live(*row))
         *row = NULL;
     return rc;
@@ -236,7 +255,7 @@ static int keys_adopt_hash(struct coroutine *c, struct keys_call *call, uint64_t
     uint64_t canonical;
     int rc = keys_hash_canonical(call, &canonical);
     if (rc == MESH_OK && canonical != saved)
-        rc = keys_find(c, keys_companion_name(call->bare, saved, name), &companion);
+        rc = keys_find(c, keys_companion_name(call->bare, saved, name), NULL, &companion);
     if (rc == MESH_OK && canonical == (keys_is_live(companion) ? load_le64(companion->value.data) : saved))
         call->hash = saved;
     return rc;

@@ -171,6 +171,18 @@ static bool keys_should_evict(const struct gate *g)
            store_can_find(g->runtime->durable->store);
 }
 
+static bool keys_have_filter(const struct keys_uncached *u)
+{
+    return u->filtering && u->scan == NULL;
+}
+
+void keys_add_name(struct gate *g, mesh_bytes key, struct durable_names *names)
+{
+    const struct keys_uncached *u = g->keys->uncached;
+    if (!keys_have_filter(u) || keys_filter_may_have(&u->filter, keys_filter_hash(g, key)))
+        durable_add_name(names, key);
+}
+
 /* Whether the store may have a key that is not in memory. */
 static bool keys_need_lookup(struct coroutine *c, mesh_bytes key)
 {
@@ -178,21 +190,22 @@ static bool keys_need_lookup(struct coroutine *c, mesh_bytes key)
         return false;
     struct keys_uncached *u = keys_uncached_of(c->gate);
     keys_adopt_scan(u);
-    if (u->filtering && u->scan == NULL)
+    if (keys_have_filter(u))
         return keys_filter_may_have(&u->filter, keys_filter_hash(c->gate, key));
     keys_count_lookup(c, u);
     return true;
 }
 
-int keys_find(struct coroutine *c, mesh_bytes key, const struct store_row **row)
+int keys_find(struct coroutine *c, mesh_bytes key, durable_names_fn ahead, const struct store_row **row)
 {
     struct gate *g = c->gate;
     const struct store_row *found = rows_find(g->rows, STORE_KEY, key);
     if (found == NULL && g->rows != NULL) {
-        if (keys_should_evict(g))
+        const bool is_absent = rows_was_looked_up(g->rows, STORE_KEY, key);
+        if (!is_absent && keys_should_evict(g))
             keys_evict(g);
-        const bool look_up = keys_need_lookup(c, key);
-        const int rc = look_up ? durable_find(c, STORE_KEY, key) : MESH_OK;
+        const bool look_up = keys_need_lookup(c, key) && !is_absent;
+        const int rc = look_up ? durable_find(c, STORE_KEY, key, ahead) : MESH_OK;
         if (rc != MESH_OK)
             return rc;
         found = look_up ? rows_find(g->rows, STORE_KEY, key) : NULL;

@@ -5,6 +5,7 @@
 
 #include <stdatomic.h>
 
+#include "actor/durable/durable.h"
 #include "actor/durable/keys/keys.h"
 #include "actor/durable/keys/keys_filter.h"
 #include "actor/durable/keys/keys_waiters.h"
@@ -52,8 +53,12 @@ struct keys *keys_of(struct gate *g);
 struct keys_uncached *keys_uncached_of(struct gate *g);
 void keys_free_uncached(struct keys *keys);
 
-/* Sets *row to the key's row, which may have expired, or to NULL. May suspend c. MESH_ENOMEM, MESH_ESYSTEM. */
-int keys_find(struct coroutine *c, mesh_bytes key, const struct store_row **row);
+/* Sets *row to the key's row, which may have expired, or to NULL. May suspend c. `ahead` and errors are as
+ * for durable_find. */
+int keys_find(struct coroutine *c, mesh_bytes key, durable_names_fn ahead, const struct store_row **row);
+
+/* Adds a key to a lookup, unless the filter shows that the store lacks it. */
+void keys_add_name(struct gate *g, mesh_bytes key, struct durable_names *names);
 
 /* Whether the process may have another key. May suspend c. MESH_EBUSY: KEYS_BYTES_MAX applies. MESH_ESYSTEM. */
 int keys_check_room(struct coroutine *c);

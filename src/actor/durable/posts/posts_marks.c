@@ -61,16 +61,35 @@ struct posts_mark posts_mark_of(const struct rows *rows, mesh_bytes sender)
     return (struct posts_mark){posts_number_of((mesh_bytes){data, POSTS_NUMBER_BYTES}), data[POSTS_NUMBER_BYTES] != 0};
 }
 
+/* A durable_names_fn. The message of a post begins with its sender: posts_receive.c. */
+static void posts_name_ahead(struct gate *g, const struct message *m, struct durable_names *names)
+{
+    char key[POSTS_KEY_BYTES];
+    mesh_bytes capability, module, id;
+    uint32_t arity;
+    (void)g;
+    if (m->once != MESSAGE_ONCE_POST)
+        return;
+    mesh_reader r = mesh_reader_of(payload_term(&m->body));
+    if (mesh_read_tuple(&r, &arity) == MESH_OK && mesh_read_binary(&r, &capability) == MESH_OK &&
+        mesh_read_binary(&r, &module) == MESH_OK && mesh_read_binary(&r, &id) == MESH_OK &&
+        capability.len + module.len + id.len + 2 <= sizeof key)
+        durable_add_name(names, (mesh_bytes){key, posts_key(key, capability, module, id)});
+}
+
 int posts_load_mark(struct coroutine *c, mesh_bytes sender, struct posts_mark *mark)
 {
     struct rows *rows = c->gate->rows;
-    int rc = MESH_OK;
-    /* A post adds at most one mark, so the count cannot skip a multiple of the limit. */
-    if (rows != NULL && rows_count(rows, STORE_MARK) % posts_marks_cached == 0 &&
-        store_can_find(c->gate->runtime->durable->store))
+    *mark = posts_mark_of(rows, sender);
+    if (rows == NULL || mark->number != 0 || rows_find(rows, STORE_MARK, sender) != NULL ||
+        rows_was_looked_up(rows, STORE_MARK, sender))
+        return MESH_OK;
+    if (rows_count(rows, STORE_MARK) >= posts_marks_cached + rows->kept_marks &&
+        store_can_find(c->gate->runtime->durable->store)) {
         rows_evict(rows, STORE_MARK);
-    if (rows != NULL && rows->incomplete && rows_find(rows, STORE_MARK, sender) == NULL)
-        rc = durable_find(c, STORE_MARK, sender);
+        rows->kept_marks = rows_count(rows, STORE_MARK);
+    }
+    const int rc = rows->incomplete ? durable_find(c, STORE_MARK, sender, posts_name_ahead) : MESH_OK;
     *mark = posts_mark_of(rows, sender);
     return rc;
 }
