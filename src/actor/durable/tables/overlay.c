@@ -162,6 +162,7 @@ void overlay_move(struct overlay *o, struct overlay_entry *e, enum overlay_place
 
 static void overlay_touch(struct overlay *o, struct overlay_entry *e)
 {
+    e->is_unused = false;
     if (e->place != OVERLAY_CACHED)
         return;
     list_unlink(&e->link);
@@ -220,9 +221,19 @@ void overlay_settle(struct overlay *o, struct overlay_entry *e)
         overlay_free_if_unused(o, e);
 }
 
+static void overlay_count_waste(struct overlay *o, struct overlay_table *t)
+{
+    if (t->misses > -OVERLAY_WASTE_MAX)
+        t->misses = (int16_t)((t->misses < 0 ? t->misses : 0) - OVERLAY_WASTE_COST);
+    if (atomic_load_explicit(&o->cache->waste, memory_order_relaxed) < OVERLAY_WASTE_MAX)
+        atomic_fetch_add_explicit(&o->cache->waste, OVERLAY_WASTE_COST, memory_order_relaxed);
+}
+
 void overlay_evict(struct overlay *o)
 {
     struct overlay_entry *e = overlay_entry_in(o->cached.next);
+    if (e->is_unused)
+        overlay_count_waste(o, e->table);
     if (e->until <= o->released) {
         struct overlay_entry *previous = overlay_previous(e);
         if (previous != NULL)

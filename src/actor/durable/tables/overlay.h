@@ -33,6 +33,9 @@
 struct overlay_cache;
 struct tables_cursor;
 
+/* A row that was read ahead in vain suspends that for some misses, up to a maximum. */
+enum { OVERLAY_WASTE_COST = 2, OVERLAY_WASTE_MAX = 1024 };
+
 /* The knowledge about one key. */
 enum overlay_point { OVERLAY_UNKNOWN, OVERLAY_ABSENT, OVERLAY_ROW };
 
@@ -60,6 +63,7 @@ struct overlay_entry {
     bool gap_empty;  /* no row lies between this key and that of the next entry, or the end of the table */
     bool is_range;   /* it deletes the keys up to its value or, if that is empty, to the end */
     bool is_doubt;   /* the table's count assumes that this key had no row before */
+    bool is_unused;  /* it was read ahead, and no search has passed it */
     uint8_t bytes[]; /* the key, a NUL, and the value */
 };
 
@@ -75,6 +79,7 @@ struct overlay_table {
     uint32_t doubts;                        /* … and their number */
     uint32_t refs;                          /* its entries, and the running step */
     uint32_t cached;                        /* entries */
+    int16_t misses;   /* of single keys, which size the read-ahead; negative while that is suspended */
     uint8_t admitted; /* the bits of enum mesh_cpp_access that `types` may use. Owner only, like the next line */
     bool is_cleared, is_unchecked; /* by the running step; it has written before its keys were checked */
     bool has_count, is_used;

@@ -18,8 +18,9 @@ struct overlay;
 struct overlay_cache {
     uint64_t max_bytes; /* constant */
     _Atomic uint64_t bytes, evictions, loads;
-    struct spin lock;     /* guards the two fields below. Under it, an overlay's lock is only tried */
-    struct list overlays; /* those that may have cached entries; the next to be evicted from is first */
+    _Atomic int32_t waste; /* like the negative of overlay_table.misses, for the whole node */
+    struct spin lock;      /* guards the two fields below. Under it, an overlay's lock is only tried */
+    struct list overlays;  /* those that may have cached entries; the next to be evicted from is first */
     size_t count;
 };
 

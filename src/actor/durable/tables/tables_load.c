@@ -8,6 +8,7 @@
 #include "actor/durable/durable.h"
 #include "actor/durable/gate.h"
 #include "actor/durable/tables/overlay_cache.h"
+#include "actor/runtime/process/process.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/coroutine.h"
 #include "store/reads.h"
@@ -29,8 +30,9 @@ static struct store_table tables_stored(const struct gate *g, const struct overl
     return (struct store_table){gate_id(g), g->overlay->generation, {t->name, t->name_len}};
 }
 
-/* Runs a query without the overlay's lock. The caller uses the result, and then calls overlay_end_load. */
-static int tables_load(struct coroutine *c, struct store_read *read, const int *rows_error)
+/* Runs a read without the overlay's lock. rows_error may be NULL. The caller uses the result, and then calls
+ * overlay_end_load. */
+static int tables_try_load(struct coroutine *c, struct store_read *read, const int *rows_error)
 {
     struct gate *g = c->gate;
     struct overlay *o = g->overlay;
@@ -51,7 +53,14 @@ static int tables_load(struct coroutine *c, struct store_read *read, const int *
     spin_lock(&o->lock);
     if (rc == MESH_OK && o->is_stale)
         rc = MESH_ENOTSAVED;
-    return rc == MESH_OK ? rc : tables_void_step(c, rc == MESH_ENOTSAVED ? rc : MESH_ESYSTEM);
+    return rc == MESH_OK || rc == MESH_ENOTSAVED ? rc : MESH_ESYSTEM;
+}
+
+/* Like tables_try_load, but a failure of the store makes the step void. */
+static int tables_load(struct coroutine *c, struct store_read *read, const int *rows_error)
+{
+    const int rc = tables_try_load(c, read, rows_error);
+    return rc == MESH_OK || rc == MESH_EBUSY ? rc : tables_void_step(c, rc);
 }
 
 /* ---- Rows ---- */
@@ -108,10 +117,10 @@ static void tables_free_page(struct tables_page *page)
 }
 
 /* Adds a page to the overlay. If it is full, it covers the keys only as far as its last row. */
-static void tables_fill(struct overlay *o, const struct tables_reader *r, struct tables_page *page)
+static void tables_fill(struct overlay *o, const struct tables_reader *r, struct store_key_range covered,
+                        struct tables_page *page)
 {
     uint8_t end[TABLES_POSITION_BYTES];
-    struct store_key_range covered = r->keys;
     if (page->count >= page->query.limit || page->bytes >= page->query.limit_bytes) {
         const mesh_bytes after = overlay_successor(overlay_entry_in(page->rows.prev));
         memcpy(end, after.data, after.len);
@@ -131,11 +140,58 @@ static int tables_load_page(struct coroutine *c, struct tables_reader *r)
     r->page_rows = r->page_rows < TABLES_PAGE_ROWS_MAX / 2 ? 2 * r->page_rows : TABLES_PAGE_ROWS_MAX;
     const int rc = tables_load(c, &page.read, &page.rc);
     if (rc == MESH_OK)
-        tables_fill(c->gate->overlay, r, &page);
+        tables_fill(c->gate->overlay, r, r->keys, &page);
     else
         tables_free_page(&page);
     overlay_end_load(c->gate->overlay);
     return rc;
+}
+
+static bool tables_is_single_key(struct store_key_range keys)
+{
+    const uint8_t *to = keys.to.data;
+    return keys.to.len == keys.from.len + 1 && to[keys.from.len] == 0 &&
+           bytes_equal(keys.from, (mesh_bytes){to, keys.from.len});
+}
+
+/* Counts a miss of a single key, and returns the rows to read from that key on. Their number doubles with every second
+ * miss, until the cache evicts such rows unused. If those were of other tables, only a busy process continues. */
+static uint32_t tables_count_miss(const struct coroutine *c, struct overlay_table *t)
+{
+    _Atomic int32_t *waste = &c->gate->overlay->cache->waste;
+    if (atomic_load_explicit(waste, memory_order_relaxed) > 0) {
+        atomic_fetch_sub_explicit(waste, 1, memory_order_relaxed);
+        if (t->misses >= 0 && (c->self.actor == NULL || !process_has_messages(c->self.actor)))
+            return 1;
+    }
+    const uint32_t rows = t->misses < 0 ? 1 : UINT32_C(1) << t->misses / 2;
+    t->misses = (int16_t)(t->misses + (rows < TABLES_PAGE_ROWS_MAX));
+    return rows;
+}
+
+/* Loads the key that r has missed, with the rows after it. False: the key needs a load of its own. That also follows a
+ * failure, whose cause may be another row. */
+static bool tables_load_ahead(struct coroutine *c, struct tables_reader *r)
+{
+    const bool is_get = !r->reverse && tables_is_single_key(r->keys);
+    const uint32_t rows =
+        is_get && store_queues_reads(c->self.runtime->durable->store) ? tables_count_miss(c, r->table) : 1;
+    const struct store_key_range keys = {.from = r->keys.from};
+    struct tables_page page;
+    if (rows == 1)
+        return false;
+    tables_init_page(&page, c->gate, r->table, keys, rows);
+    const int rc = tables_try_load(c, &page.read, &page.rc);
+    for (struct list *link = page.rows.next; link != &page.rows; link = link->next)
+        overlay_entry_in(link)->is_unused = true;
+    if (rc == MESH_OK)
+        tables_fill(c->gate->overlay, r, keys, &page);
+    else
+        tables_free_page(&page);
+    if (rc == MESH_ESYSTEM)
+        r->table->misses = -OVERLAY_WASTE_MAX;
+    overlay_end_load(c->gate->overlay);
+    return rc == MESH_OK;
 }
 
 int tables_read_saved(struct coroutine *c, const struct tables_reader *r, struct overlay_entry **row)
@@ -172,7 +228,7 @@ int tables_read_next(struct coroutine *c, struct tables_reader *r)
         return tables_void_step(c, MESH_ENOTSAVED);
     while ((outcome = overlay_seek(o, r->table, &keys, r->reverse, &row)) == OVERLAY_MISS) {
         tables_set_keys(r, keys);
-        const int rc = tables_load_page(c, r);
+        const int rc = tables_load_ahead(c, r) ? MESH_OK : tables_load_page(c, r);
         if (rc != MESH_OK)
             return rc;
         keys = r->keys;
