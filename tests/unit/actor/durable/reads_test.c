@@ -1,0 +1,438 @@
+/* Reads from a database share their queries: those of many processes, and those of one process's waiting messages. */
+#include "support/check.h"
+
+#include <stdio.h>
+
+#include <mesh.h>
+#include <mesh_test.h>
+
+#include "actor/durable/keys/keys.h"
+#include "actor/durable/posts/posts.h"
+#include "actor/state/store_adapter.h"
+#include "base/util/durations.h"
+#include "base/util/threads/wait.h"
+#include "support/random.h"
+#include "support/store/fake.h"
+
+enum { PATIENCE_MS = 30000, ROUND_TRIP_MS = 5, ROWS = 2000 };
+
+static struct fake fake;
+static struct store *front;
+static mesh_node *node;
+static int answered, failed;
+static int64_t sum; /* of the answers */
+
+/* ---- Counters ---- */
+
+static mesh_bytes key_of(int64_t number, char text[24])
+{
+    return (mesh_bytes){text, (size_t)snprintf(text, 24, "%05d", (int)number)};
+}
+
+static int counter_get_row(mesh_process *self, mesh_from from, int64_t number)
+{
+    char key[24];
+    mesh_result row;
+    int rc = mesh_table_get(self, "t", key_of(number, key), &row);
+    if (rc != MESH_OK)
+        return rc == MESH_ENOROW ? mesh_replyf(from, "0") : rc;
+    rc = mesh_reply(from, row.value);
+    mesh_result_release(&row);
+    return rc;
+}
+
+static int counter_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
+{
+    const mesh_request total = {.module = "Counter", .capability = "test", .id = mesh_str("total")};
+    int64_t *count = state, n;
+    char key[24];
+    int rc = MESH_OK;
+    if (mesh_match(message, "{:get, ~i}", &n) == MESH_OK)
+        return counter_get_row(self, from, n);
+    if (mesh_match(message, "{:delete, ~i}", &n) == MESH_OK)
+        rc = mesh_table_delete(self, "t", key_of(n, key));
+    else if (mesh_match(message, "{:add, _}") == MESH_OK)
+        ++*count;
+    else if (mesh_match(message, "{:post, _}") == MESH_OK)
+        rc = mesh_postf(self, &total, "1");
+    else if (mesh_match(message, "{:fill, ~i}", &n) == MESH_OK)
+        while (n-- > 0 && rc == MESH_OK)
+            rc = mesh_table_putf(self, "t", key_of(n, key), "~i", n);
+    return rc != MESH_OK ? rc : mesh_replyf(from, "~i", *count);
+}
+
+static int counter_cast(mesh_process *self, void *state, mesh_term message)
+{
+    (void)self;
+    (void)message;
+    ++*(int64_t *)state;
+    return MESH_OK;
+}
+
+static int counter_snapshot(mesh_process *self, const void *state, mesh_buf *out)
+{
+    (void)self;
+    return mesh_build(out, "~i", *(const int64_t *)state);
+}
+
+static int counter_restore(mesh_process *self, void *state, mesh_term saved)
+{
+    (void)self;
+    return mesh_match(saved, "~i", (int64_t *)state);
+}
+
+/* ---- A node with a distant database ---- */
+
+static bool reach_slowly(struct fake *f)
+{
+    (void)f;
+    wait_ns(ROUND_TRIP_MS * NS_PER_MS);
+    return true;
+}
+
+static void ignore_log(void *context, const mesh_log_event *event)
+{
+    (void)context;
+    (void)event;
+}
+
+static void begin_with(mesh_node_options options, bool is_durable)
+{
+    static mesh_store store;
+    const mesh_module counter = {.size = sizeof counter,
+                                 .name = "Counter",
+                                 .state_size = sizeof(int64_t),
+                                 .handle_call = counter_call,
+                                 .handle_cast = counter_cast,
+                                 .snapshot = counter_snapshot,
+                                 .restore = counter_restore,
+                                 .durable = is_durable};
+    mesh_test_begin(1);
+    fake_init(&fake);
+    fake.reach = reach_slowly;
+    front = fake_open(&fake, true);
+    store = store_adapter_of(front);
+    options.size = sizeof options;
+    options.store = &store;
+    options.log = ignore_log;
+    assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
+    assert_int_equal(mesh_register_module(node, &counter), MESH_OK);
+    assert_int_equal(mesh_register_capability(node, "test", NULL), MESH_OK);
+    mesh_test_advance(1000);
+}
+
+static void begin(void)
+{
+    begin_with((mesh_node_options){0}, true);
+}
+
+static int end(void **state)
+{
+    (void)state;
+    fake.reach = NULL;
+    mesh_test_end();
+    store_close(front, PATIENCE_MS);
+    fake_fini(&fake);
+    return 0;
+}
+
+static void start_counting(void)
+{
+    fake.batches = fake.finds = fake.reads = 0;
+    sum = answered = failed = 0;
+}
+
+/* Ends all processes, as a move does. */
+static void move(void)
+{
+    mesh_test_advance(1000);
+    assert_int_equal(mesh_passivate(node, "test", 0, &(uint64_t){0}), MESH_OK);
+    mesh_test_advance(1000);
+    start_counting();
+}
+
+static void on_answer(void *context, int error, const mesh_result *result)
+{
+    int64_t n = 0;
+    (void)context;
+    if (error == MESH_OK)
+        assert_int_equal(mesh_match(result->value, "~i", &n), MESH_OK);
+    ++*(error == MESH_OK ? &answered : &failed);
+    sum += n;
+}
+
+/* Sends {action, number}. id NULL: the number is the id. */
+static void send(const char *id, const char *action, int64_t number, bool has_key)
+{
+    char text[24];
+    mesh_buf message;
+    mesh_buf_init(&message);
+    assert_int_equal(mesh_build(&message, "{~a, ~i}", action, number), MESH_OK);
+    const mesh_bytes key = key_of(number, text);
+    const mesh_request r = {.module = "Counter",
+                            .capability = "test",
+                            .id = id != NULL ? mesh_str(id) : key,
+                            .payload = mesh_buf_term(&message),
+                            .timeout_ms = PATIENCE_MS};
+    assert_int_equal(has_key ? mesh_call_once_async(node, &r, key, on_answer, NULL)
+                             : mesh_call_async(node, &r, on_answer, NULL),
+                     MESH_OK);
+    mesh_buf_fini(&message);
+}
+
+static void send_all(const char *id, const char *action, int from, int to, bool has_key)
+{
+    for (int i = from; i < to; i++)
+        send(id, action, i, has_key);
+}
+
+static void await_answers(int count)
+{
+    for (int ms = 0; answered + failed < count; ms += ROUND_TRIP_MS) {
+        assert_true(ms < PATIENCE_MS);
+        mesh_test_advance(ROUND_TRIP_MS);
+    }
+}
+
+static const char *count_of(const char *id)
+{
+    return mesh_test_call(node, "test", "Counter", id, ":read");
+}
+
+/* ---- Loads ---- */
+
+/* There are more of them than slots for loads on threads. */
+static void expect_shared_loads(bool is_durable)
+{
+    enum { IDS = 300 };
+    begin_with((mesh_node_options){.max_threads = 4}, is_durable);
+    start_counting();
+    send_all(NULL, "add", 0, IDS, false);
+    await_answers(IDS);
+    assert_int_equal(answered, IDS);
+    assert_in_range(fake.batches, 1, IDS / 10);
+}
+
+static void cold_ids_share_their_loads(void **state)
+{
+    (void)state;
+    expect_shared_loads(true);
+}
+
+static void snapshots_share_their_loads(void **state)
+{
+    (void)state;
+    expect_shared_loads(false);
+}
+
+static void large_loads_take_several_queries(void **state)
+{
+    (void)state;
+    begin();
+    send_all(NULL, "add", 0, 100, false);
+    move();
+    fake.batch_max = 3;
+    send_all(NULL, "add", 0, 100, false);
+    await_answers(100);
+    assert_int_equal(sum, 200);
+    assert_in_range(fake.batches, 34, 50);
+}
+
+static void a_damaged_process_fails_alone(void **state)
+{
+    (void)state;
+    begin();
+    start_counting();
+    fake.damaged = "00050";
+    send_all(NULL, "add", 0, 100, false);
+    await_answers(100);
+    assert_int_equal(failed, 1);
+    assert_in_range(fake.batches, 7, 40);
+    fake.damaged = NULL;
+    assert_string_equal(count_of("00050"), "0");
+}
+
+static bool fail_slowly(struct fake *f)
+{
+    (void)f;
+    wait_ns(store_stall_ms * NS_PER_MS);
+    return false;
+}
+
+static void queued_loads_fail_with_the_query_that_they_waited_for(void **state)
+{
+    enum { IDS = 400 };
+    (void)state;
+    begin();
+    start_counting();
+    fake.reach = fail_slowly;
+    send_all(NULL, "add", 0, IDS, false);
+    await_answers(IDS);
+    assert_int_equal(failed, IDS);
+    assert_in_range(fake.batches, 1, 6);
+    fake.reach = reach_slowly;
+    mesh_test_advance(PATIENCE_MS);
+    assert_string_equal(count_of("00001"), "0");
+}
+
+/* ---- Keys and marks ---- */
+
+/* Leaves the process "a" with 100 keys, of which it loads one. */
+static void begin_with_keys(void)
+{
+    begin();
+    fake.keys = 1;
+    send_all("a", "add", 0, 100, true);
+    move();
+}
+
+static void waiting_calls_share_the_lookup_of_their_keys(void **state)
+{
+    (void)state;
+    begin_with_keys();
+    send_all("a", "add", 50, 300, true);
+    send_all("a", "add", 200, 250, true);
+    await_answers(300);
+    assert_int_equal(answered, 300);
+    assert_string_equal(count_of("a"), "300");
+    assert_in_range(fake.finds, 1, 4);
+}
+
+/* The store lacks each key when it is first asked, and has it after the eviction. */
+static void an_evicted_key_does_not_count_as_absent(void **state)
+{
+    const uint32_t usual = keys_cached;
+    (void)state;
+    begin_with_keys();
+    keys_cached = 8;
+    for (int round = 0; round < 3; round++) {
+        start_counting();
+        send_all("a", "add", 100 + 10 * round, 150, true);
+        await_answers(50 - 10 * round);
+        mesh_test_advance(1000); /* the filter is built, so a new key evicts the others without a lookup */
+        send("a", "add", 150 + round, true);
+        await_answers(51 - 10 * round);
+    }
+    keys_cached = usual;
+    assert_string_equal(count_of("a"), "153");
+}
+
+static void a_damaged_key_fails_only_its_own_call(void **state)
+{
+    (void)state;
+    begin_with_keys();
+    fake.damaged = "00060";
+    send_all("a", "add", 50, 110, true);
+    await_answers(60);
+    assert_int_equal(failed, 1);
+    assert_string_equal(count_of("a"), "110");
+}
+
+static void waiting_posts_share_the_lookup_of_their_marks(void **state)
+{
+    const uint32_t usual = posts_marks_cached;
+    (void)state;
+    begin();
+    fake.marks = 1;
+    posts_marks_cached = 16;
+    send_all(NULL, "post", 0, 100, false);
+    move();
+    send_all(NULL, "post", 50, 250, false);
+    mesh_test_advance(1000);
+    posts_marks_cached = usual;
+    assert_string_equal(count_of("total"), "300");
+    assert_in_range(fake.finds, 1, 20);
+}
+
+/* ---- Tables ---- */
+
+/* Gets random rows of the process "a", one after the other. */
+static void get_rows(int count)
+{
+    uint64_t random = 1;
+    int64_t expected = 0;
+    assert_string_equal(mesh_test_call(node, "test", "Counter", "a", "{:fill, 2000}"), "0");
+    move();
+    send("a", "delete", 1000, false);
+    for (int i = 0; i < count; i++) {
+        const int64_t number = i == count / 2 ? 1000 : (int64_t)random_below(&random, ROWS + 10);
+        expected += number < ROWS && number != 1000 ? number : 0;
+        send("a", "get", number, false);
+    }
+    await_answers(count + 1);
+    assert_int_equal(failed, 0);
+    assert_int_equal(sum, expected);
+}
+
+static void repeated_misses_read_growing_pages(void **state)
+{
+    (void)state;
+    begin();
+    get_rows(500);
+    assert_in_range(fake.reads, 3, 50);
+}
+
+static void reading_ahead_stops_when_rows_are_evicted_unused(void **state)
+{
+    enum { GETS = 400 };
+    mesh_stats before = {.size = sizeof before}, after = before;
+    (void)state;
+    begin_with((mesh_node_options){.max_table_cache = 32 << 10}, true);
+    assert_string_equal(mesh_test_call(node, "test", "Counter", "a", "{:fill, 2000}"), "0");
+    move();
+    assert_int_equal(mesh_stats_read(node, NULL, NULL, &before), MESH_OK);
+    for (int i = 0; i < GETS; i++)
+        send("a", "get", i * 997 % ROWS, false);
+    await_answers(GETS);
+    assert_int_equal(mesh_stats_read(node, NULL, NULL, &after), MESH_OK);
+    assert_in_range(after.table_evictions - before.table_evictions, 1, 3 * GETS);
+}
+
+static void idle_processes_stop_reading_ahead_when_others_waste_rows(void **state)
+{
+    enum { IDS = 10, GETS = 14 };
+    mesh_stats before = {.size = sizeof before}, after = before;
+    char id[24], message[24];
+    (void)state;
+    begin_with((mesh_node_options){.max_table_cache = 64 << 10}, true);
+    for (int i = 0; i < IDS; i++)
+        assert_string_equal(mesh_test_call(node, "test", "Counter", key_of(i, id).data, "{:fill, 500}"), "0");
+    move();
+    assert_int_equal(mesh_stats_read(node, NULL, NULL, &before), MESH_OK);
+    for (int i = 0; i < IDS * GETS; i++) {
+        snprintf(message, sizeof message, "{:get, %d}", 450 - i % GETS * 34);
+        (void)mesh_test_call(node, "test", "Counter", key_of(i / GETS, id).data, message);
+    }
+    assert_int_equal(mesh_stats_read(node, NULL, NULL, &after), MESH_OK);
+    assert_in_range(after.table_evictions - before.table_evictions, 1, 3 * IDS * GETS);
+}
+
+static void a_failed_page_does_not_void_the_step(void **state)
+{
+    (void)state;
+    begin();
+    get_rows(4);
+    fake.read_fails = 1;
+    assert_string_equal(mesh_test_call(node, "test", "Counter", "a", "{:get, 1}"), "1");
+    assert_int_equal(fake.read_fails, 0);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_teardown(cold_ids_share_their_loads, end),
+        cmocka_unit_test_teardown(snapshots_share_their_loads, end),
+        cmocka_unit_test_teardown(large_loads_take_several_queries, end),
+        cmocka_unit_test_teardown(a_damaged_process_fails_alone, end),
+        cmocka_unit_test_teardown(queued_loads_fail_with_the_query_that_they_waited_for, end),
+        cmocka_unit_test_teardown(waiting_calls_share_the_lookup_of_their_keys, end),
+        cmocka_unit_test_teardown(an_evicted_key_does_not_count_as_absent, end),
+        cmocka_unit_test_teardown(a_damaged_key_fails_only_its_own_call, end),
+        cmocka_unit_test_teardown(waiting_posts_share_the_lookup_of_their_marks, end),
+        cmocka_unit_test_teardown(repeated_misses_read_growing_pages, end),
+        cmocka_unit_test_teardown(reading_ahead_stops_when_rows_are_evicted_unused, end),
+        cmocka_unit_test_teardown(idle_processes_stop_reading_ahead_when_others_waste_rows, end),
+        cmocka_unit_test_teardown(a_failed_page_does_not_void_the_step, end),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
