@@ -187,7 +187,7 @@ static const mesh_store *open_store(struct node *node)
         return NULL;
     node->fake.at = &nodes.states;
     node->fake.is_database = run.has[USES_DATABASE];
-    node->fake.keys = node->fake.marks = tiny[TINY_CACHES];
+    node->fake.keys = node->fake.marks = node->fake.batch_max = tiny[TINY_CACHES];
     node->fake.on_save = on_save;
     faults_attach(node);
     node->store = fake_open(&node->fake, run.has[USES_DATABASE]);
