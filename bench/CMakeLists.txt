@@ -22,7 +22,8 @@ add_executable(mesh_bench baselines/bare_table.c baselines/yardsticks.c cluster/
 # These use internal interfaces: the ring, the store's, and the declarations of libpq.
 set_source_files_properties(cluster/ring_1000.c durable/stall.c baselines/bare_table.c durable/tables.c durable/tag_find.c
     PROPERTIES INCLUDE_DIRECTORIES ${PROJECT_SOURCE_DIR}/src)
-set(conditions conditions/ledger.c conditions/load.c conditions/relay.c conditions/transfers.c)
+set(conditions conditions/growth.c conditions/instructions.c conditions/ledger.c conditions/load.c conditions/merge.c
+    conditions/overload.c conditions/relay.c conditions/round_trips.c conditions/tick.c conditions/transfers.c)
 target_sources(mesh_bench PRIVATE ${conditions})
 set_source_files_properties(${conditions} PROPERTIES INCLUDE_DIRECTORIES ${PROJECT_SOURCE_DIR}/src)
 target_include_directories(mesh_bench PRIVATE ${PROJECT_SOURCE_DIR}/tests)
@@ -33,6 +34,11 @@ add_executable(mesh_bench_cpp local/cpp_calls.cpp)
 target_link_libraries(mesh_bench_cpp PRIVATE mesh_bench_kit mesh_static mesh_flags)
 add_executable(mesh_bench_typed EXCLUDE_FROM_ALL local/typed_calls.cpp) # for scripts/test/typed-cost.sh
 target_link_libraries(mesh_bench_typed PRIVATE mesh_static mesh_flags)
+
+add_executable(bench_typed_state EXCLUDE_FROM_ALL conditions/typed_state.cpp) # mesh_bench runs it under callgrind
+set_target_properties(bench_typed_state PROPERTIES OUTPUT_NAME typed_state)
+target_link_libraries(bench_typed_state PRIVATE mesh_static mesh_flags)
+add_dependencies(benchmarks bench_typed_state)
 
 add_executable(mesh_bench_suspended local/suspended.c)
 target_link_libraries(mesh_bench_suspended PRIVATE mesh_static mesh_flags)

@@ -129,6 +129,7 @@ static int64_t ledger_perform(mesh_process *self, struct ledger *l, enum ledger_
         l->padding = b < LEDGER_PADDING_MAX ? (size_t)b : LEDGER_PADDING_MAX;
         return ++l->count;
     case LEDGER_COUNT:
+        bench_must(mesh_read_only(self), "declaring a read");
         return l->count;
     case LEDGER_BALANCE:
         return l->balance;

@@ -61,11 +61,10 @@ void bench_store_node_reopen(struct bench_store_node *b)
     bench_store_node_open(b);
 }
 
-void bench_store_node_close(struct bench_store_node *b)
+void bench_store_node_remove(struct bench_store_node *b)
 {
     static const char *const rest[] = {"", "-wal", "-shm", ".journal", ".journal-wal", ".journal-shm", "-lock"};
     char name[sizeof b->file + 16];
-    bench_store_node_stop(b);
     if (b->in_database) {
         bench_stop_database();
         return;
@@ -76,6 +75,12 @@ void bench_store_node_close(struct bench_store_node *b)
     }
     if (rmdir(b->folder) != 0)
         bench_die("%s: %s", b->folder, strerror(errno));
+}
+
+void bench_store_node_close(struct bench_store_node *b)
+{
+    bench_store_node_stop(b);
+    bench_store_node_remove(b);
 }
 
 uint64_t bench_commits(mesh_node *node)

@@ -29,6 +29,7 @@ static const struct panel panels[] = {
     {"ms", "Milliseconds: shorter is better"},
     {"B", "Bytes: shorter is better"},
     {"x", "Ratios: shorter is better"},
+    {"count", "Queries, commits, threads or instructions: shorter is better"},
     {"share", "Shares: longer is better"},
     {"%", "Per cent of a core, idle: shorter is better"},
 };

@@ -98,8 +98,15 @@ void bench_table_memory_pg(const struct bench_options *options);
 /* The durable counter of durable_call, with 100 bytes of state. */
 extern const mesh_module bench_account;
 
-/* ---- under real conditions, by file: transfers.c ---- */
+/* ---- under real conditions, in the file of each name; instructions.c has typed_state ---- */
 
+void bench_overload(const struct bench_options *options);
+void bench_round_trips(const struct bench_options *options);
+void bench_tick(const struct bench_options *options);
+void bench_typed_state(const struct bench_options *options);
+void bench_merge(const struct bench_options *options);
+void bench_growth(const struct bench_options *options);
+void bench_growth_pg(const struct bench_options *options);
 void bench_transfers(const struct bench_options *options);
 void bench_transfers_pg(const struct bench_options *options);
 
@@ -135,6 +142,9 @@ void bench_must(int error, const char *doing);
 /* Starts a node with default options but for its log, which is thrown away (crashes and stuck handlers
  * are what some benchmarks are about), and with the capability and module that bench_request names. */
 mesh_node *bench_start(void);
+
+/* The same with another module of that name. */
+mesh_node *bench_start_with(const mesh_module *module);
 
 /* The module of the counters: they add one for each call or cast that says so. */
 mesh_module bench_module(void);
@@ -187,9 +197,11 @@ struct bench_store_node {
 void bench_store_node_make(struct bench_store_node *b, const mesh_module *module);
 void bench_store_node_make_database(struct bench_store_node *b, const mesh_module *module);
 
-/* Opens the store, and starts a node with the module and the capability "bench"; ends both; also deletes the store. */
+/* Opens the store, and starts a node with the module and the capability "bench"; ends both; deletes the store; does
+ * the last two. */
 void bench_store_node_open(struct bench_store_node *b);
 void bench_store_node_stop(struct bench_store_node *b);
+void bench_store_node_remove(struct bench_store_node *b);
 void bench_store_node_close(struct bench_store_node *b);
 
 /* Stops and opens, which leaves nothing of the processes in memory, as when they have moved to another node. */
@@ -226,7 +238,11 @@ uint64_t bench_resident_bytes(void);
 uint64_t bench_peak_bytes(void);
 uint64_t bench_written_bytes(void);
 uint64_t bench_cpu_ns(void); /* of this program's threads */
+uint64_t bench_threads(void);
 unsigned bench_usable_cores(void);
+
+/* Returns zeroed memory, for free, or dies. */
+void *bench_calloc(size_t count, size_t size);
 
 /* Confines the calling thread, and those that it starts, to the first `count` usable cores. Skips if it has fewer. */
 void bench_use_cores(unsigned count);

@@ -83,15 +83,20 @@ static void ignore_log(void *context, const mesh_log_event *event)
     (void)event;
 }
 
-mesh_node *bench_start(void)
+mesh_node *bench_start_with(const mesh_module *module)
 {
     mesh_node_options options = {.size = sizeof options, .name = "bench@127.0.0.1", .log = ignore_log};
-    mesh_module module = bench_module();
     mesh_node *node = NULL;
     bench_must(mesh_node_start(&options, &node), "starting the node");
-    bench_must(mesh_register_module(node, &module), "registering the module");
+    bench_must(mesh_register_module(node, module), "registering the module");
     bench_must(mesh_register_capability(node, "bench", NULL), "registering the capability");
     return node;
+}
+
+mesh_node *bench_start(void)
+{
+    const mesh_module module = bench_module();
+    return bench_start_with(&module);
 }
 
 void bench_stop(mesh_node *node)

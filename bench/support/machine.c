@@ -94,6 +94,19 @@ uint64_t bench_written_bytes(void)
     return read_labelled("/proc/self/io", "wchar:");
 }
 
+uint64_t bench_threads(void)
+{
+    return read_labelled("/proc/self/status", "Threads:");
+}
+
+void *bench_calloc(size_t count, size_t size)
+{
+    void *memory = calloc(count, size);
+    if (memory == NULL)
+        bench_die("no memory for %zu items of %zu bytes", count, size);
+    return memory;
+}
+
 uint64_t bench_cpu_ns(void)
 {
     struct timespec t;

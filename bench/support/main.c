@@ -60,6 +60,13 @@ static const struct bench benches[] = {
     {"restart", "the first answer from a store with 1,000,000 ids, after kill -9", bench_restart},
     {"remind", "100,000 sleeping processes have a reminder in one second, while calls go on", bench_remind},
     {"echo_1mb", "the same with 8 callers and 1 MB", bench_echo_1mb},
+    {"overload", "a slow process is offered twice its capacity for a minute", bench_overload},
+    {"round_trips", "queries and commits of busy processes and cold ids, with a distant database", bench_round_trips},
+    {"tick", "the lateness of a timer of 16 ms that is set in each tick", bench_tick},
+    {"typed_state", "instructions of a durable step with a typed state of 100 KB", bench_typed_state},
+    {"merge", "the p99 of 20,000 saves a second during the merges of a file, and between them", bench_merge},
+    {"growth", "the cost of ten times the work: a sliding window of rows, and overdue reminders", bench_growth},
+    {"growth_pg", "the same in PostgreSQL, for deleted rows and for commits during a dump", bench_growth_pg},
     {"transfers", "transfers among 100,000 accounts, drawn uniformly and by Zipf's law", bench_transfers},
     {"transfers_pg", "the same in PostgreSQL, local and 5 ms away", bench_transfers_pg},
 };
