@@ -16,11 +16,11 @@ target_link_libraries(mesh_bench_kit PUBLIC mesh_static PRIVATE mesh_flags)
 
 add_executable(mesh_bench baselines/bare_table.c baselines/yardsticks.c cluster/beam.c cluster/join_1m.c cluster/many.c
     cluster/pair.c cluster/remote_tcp.c cluster/ring_1000.c durable/asleep.c durable/durable.c durable/heartbeat.c
-    durable/read_only.c durable/remind.c durable/stall.c durable/store_memory.c durable/store_node.c
+    durable/read_only.c durable/remind.c durable/store_memory.c durable/store_node.c
     durable/table_process.c durable/tables.c durable/tag_find.c local/calls.c local/crash.c local/idle.c local/latency.c
     support/main.c)
 # These use internal interfaces: the ring, the store's, and the declarations of libpq.
-set_source_files_properties(cluster/ring_1000.c durable/stall.c baselines/bare_table.c durable/tables.c durable/tag_find.c
+set_source_files_properties(cluster/ring_1000.c baselines/bare_table.c durable/tables.c durable/tag_find.c
     PROPERTIES INCLUDE_DIRECTORIES ${PROJECT_SOURCE_DIR}/src)
 set(conditions conditions/growth.c conditions/instructions.c conditions/ledger.c conditions/load.c conditions/merge.c
     conditions/overload.c conditions/relay.c conditions/round_trips.c conditions/tick.c conditions/transfers.c)

@@ -1,5 +1,5 @@
-/* Benchmarks of the cost of passivating and stopping many processes: asleep, ended. Also implements the background
- * latency measurement of background_calls.h, which runs during both. */
+/* Benchmarks of the cost of passivating and stopping many processes: asleep_1m, ended_1m. Also implements the
+ * background latency measurement of background_calls.h, which runs during both. */
 #include <pthread.h>
 #include <stdatomic.h>
 #include <stdio.h>
@@ -8,7 +8,6 @@
 #include "support/background_calls.h"
 
 enum {
-    HUNDRED_THOUSAND = 100000,
     MILLION = 1000000,
     PROBES_MAX = 60000, /* a minute of them */
 };
@@ -117,13 +116,6 @@ static void end_all(mesh_node *node, uint32_t count)
         bench_die("processes live on without their capability");
 }
 
-static void report(const char *what, const char *suffix, double value, const char *unit)
-{
-    char name[64];
-    snprintf(name, sizeof name, "%s%s", what, suffix);
-    bench_report(name, value, unit);
-}
-
 static mesh_node *start(bool moving)
 {
     mesh_node *node = NULL;
@@ -136,87 +128,31 @@ static mesh_node *start(bool moving)
     return node;
 }
 
-static void go_to_sleep(uint32_t count, const char *suffix, bool verbose)
+void bench_asleep_1m(const struct bench_options *options)
 {
+    const uint32_t count = MILLION;
     const double before = (double)bench_resident_bytes();
     mesh_node *node = start(true);
     bench_populate(node, count);
     const double alive = (double)bench_resident_bytes();
-    if (verbose)
+    if (options->verbose)
         fprintf(stderr, "%.1f ms beside as many calls\n", probe_beside(node, read_all, count));
-    report("asleep_p99", suffix, probe_beside(node, put_to_sleep, count), "ms");
+    bench_report("asleep_p99_1m", probe_beside(node, put_to_sleep, count), "ms");
     const double asleep = (double)bench_resident_bytes();
-    report("asleep_bytes", suffix, (asleep - before) / count, "B");
-    if (verbose)
+    bench_report("asleep_bytes_1m", (asleep - before) / count, "B");
+    if (options->verbose)
         fprintf(stderr, "%.1f B alive, %.1f B asleep\n", (alive - before) / count, (asleep - before) / count);
     bench_stop(node);
 }
 
-static void end(uint32_t count, const char *suffix)
+void bench_ended_1m(const struct bench_options *options)
 {
+    const uint32_t count = MILLION;
+    (void)options;
     const double before = (double)bench_resident_bytes();
     mesh_node *node = start(false);
     bench_populate(node, count);
-    report("ended_p99", suffix, probe_beside(node, end_all, count), "ms");
-    report("ended_bytes", suffix, ((double)bench_resident_bytes() - before) / count, "B");
+    bench_report("ended_p99_1m", probe_beside(node, end_all, count), "ms");
+    bench_report("ended_bytes_1m", ((double)bench_resident_bytes() - before) / count, "B");
     bench_stop(node);
-}
-
-/* ---- crowded: a full node, where one leaves for each that comes ---- */
-
-enum { CROWD = 10000, NEWCOMERS = 200000 };
-
-static void call_newcomers(mesh_node *node, uint32_t index, void *arg)
-{
-    char text[BENCH_ID_BYTES];
-    for (uint32_t i = index; i < NEWCOMERS; i += BENCH_CALLERS)
-        if (bench_increment(node, bench_actor_id(*(uint32_t *)arg + i, text)) != 1)
-            bench_die("%s is no new process", text);
-}
-
-static void crowd(uint32_t count, const char *suffix)
-{
-    mesh_node *node = NULL;
-    const mesh_node_options options = {
-        .size = sizeof options, .log_level = MESH_LOG_ERROR, .max_processes = count + BENCH_CALLERS};
-    const mesh_module module = bench_module();
-    bench_must(mesh_node_start(&options, &node), "starting a node");
-    bench_must(mesh_register_module(node, &module), "registering the module");
-    bench_must(mesh_register_capability(node, "bench", NULL), "registering the capability");
-    bench_populate(node, count + BENCH_CALLERS);
-    uint32_t first = count + BENCH_CALLERS;
-    report("crowded", suffix, (double)NEWCOMERS / ((double)bench_run_callers(node, call_newcomers, &first) * 1e-9),
-           "1/s");
-    if (bench_stats(node).refused != 0)
-        bench_die("calls were refused although others were idle");
-    bench_stop(node);
-}
-
-void bench_crowded(const struct bench_options *options)
-{
-    (void)options;
-    crowd(CROWD, "");
-    crowd(10 * CROWD, "_10x");
-}
-
-void bench_asleep(const struct bench_options *options)
-{
-    go_to_sleep(HUNDRED_THOUSAND, "", options->verbose);
-}
-
-void bench_asleep_1m(const struct bench_options *options)
-{
-    go_to_sleep(MILLION, "_1m", options->verbose);
-}
-
-void bench_ended(const struct bench_options *options)
-{
-    (void)options;
-    end(HUNDRED_THOUSAND, "");
-}
-
-void bench_ended_1m(const struct bench_options *options)
-{
-    (void)options;
-    end(MILLION, "_1m");
 }

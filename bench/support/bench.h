@@ -40,10 +40,7 @@ void bench_activate(const struct bench_options *options);
 void bench_idle_bytes(const struct bench_options *options);
 void bench_idle_10m(const struct bench_options *options);
 void bench_idle_cpu(const struct bench_options *options);
-void bench_asleep(const struct bench_options *options);
 void bench_asleep_1m(const struct bench_options *options);
-void bench_crowded(const struct bench_options *options);
-void bench_ended(const struct bench_options *options);
 void bench_ended_1m(const struct bench_options *options);
 void bench_thread_call(const struct bench_options *options);
 void bench_thread_call_busy(const struct bench_options *options);
@@ -60,7 +57,6 @@ void bench_remote_sequential(const struct bench_options *options);
 void bench_join_1m(const struct bench_options *options);
 void bench_ring_1000(const struct bench_options *options);
 void bench_many(const struct bench_options *options);
-void bench_capabilities(const struct bench_options *options);
 
 /* ---- with a BEAM: beam.c ---- */
 
@@ -79,8 +75,7 @@ void bench_durable_pg(const struct bench_options *options);
 void bench_read_only(const struct bench_options *options); /* read_only.c */
 void bench_read_only_pg(const struct bench_options *options);
 void bench_restart(const struct bench_options *options);
-void bench_remind(const struct bench_options *options);       /* remind.c */
-void bench_beside_stall(const struct bench_options *options); /* stall.c */
+void bench_remind(const struct bench_options *options); /* remind.c */
 void bench_table_put_many(const struct bench_options *options);
 void bench_table_put_many_pg(const struct bench_options *options);
 void bench_heartbeat(const struct bench_options *options); /* heartbeat.c */
