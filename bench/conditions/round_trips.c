@@ -2,7 +2,9 @@
  *
  * Each case has ids of its own, is prepared without a delay, and then counts what passes the relay. A query is a round
  * trip that is not a commit, so the store's own polls count too. */
+#include "actor/runtime/crash/quarantine.h"
 #include "conditions.h"
+#include "node/core/node.h"
 
 enum { FAR_MS = 5, VERY_FAR_MS = 20, CALLERS = 100, CASE_IDS = 100000 };
 enum { OLD_SENDERS = 5000, NEW_SENDERS = 400, SAVED_KEYS = 1500, NEW_KEYS = 500, ROWS = 2000, UPDATES = 500 };
@@ -107,10 +109,23 @@ static void count_cold_ids(struct bench_store_node *b, uint32_t id)
     bench_report("cold_threads", (double)bench_threads() - 1, "count"); /* without the relay's */
 }
 
+/* The node is told that a peer has vanished, which affects saved messages for the next five minutes. */
+static void count_failover(struct bench_store_node *b, uint32_t id)
+{
+    struct load load = {0};
+    load_each(b->node, 1 + POSTS, (struct load_call){.id = id, .op = LEDGER_ADD, .expected = 1});
+    quarantine_note_unclean(&b->node->runtime);
+    for (uint32_t i = 1; i <= POSTS; i++)
+        load_add(&load, (struct load_call){.id = id + i, .op = LEDGER_TRANSFER, .a = id, .b = 1, .expected = 2});
+    const struct trips t = count_trips(b->node, FAR_MS, &load, (struct load_options){.window = POSTS}, POSTS);
+    load_each(b->node, 1, (struct load_call){.id = id, .op = LEDGER_BALANCE, .expected = POSTS});
+    bench_report("commits_failover", t.commits, "count");
+}
+
 void bench_round_trips(const struct bench_options *options)
 {
     static void (*const cases[])(struct bench_store_node * b, uint32_t id) = {
-        count_keys, count_rows, count_posts, count_reminders, count_senders, count_cold_ids};
+        count_keys, count_rows, count_posts, count_reminders, count_senders, count_cold_ids, count_failover};
     struct bench_store_node b;
     (void)options;
     bench_store_node_make_database(&b, &ledger_module);

@@ -14,7 +14,7 @@
 #include <stdio.h>
 
 enum { MAX_JOBS = 128, MAX_RUNS = 99, MAX_RESULTS = 64, MAX_ARGS = 8 };
-enum { TEXT_BYTES = 16384, NAME_BYTES = 32, JOB_REPORTS = 7 };
+enum { TEXT_BYTES = 16384, NAME_BYTES = 32, JOB_REPORTS = 8 };
 
 /* ---- plan.c ---- */
 
