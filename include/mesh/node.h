@@ -91,8 +91,8 @@ typedef struct mesh_node_options {
      * that grows it further fails. Another process is then not passivated and makes no checkpoints, but is still saved
      * when it moves or the node stops. A saved snapshot is loaded whatever its size. */
     uint32_t max_state;
-    /* Takes the snapshot even after mesh_read_only, and fails the step if the state has changed. For development.
-     * Always on in the test kit. */
+    /* Takes the snapshot even after mesh_read_only, and fails the step if the state has changed. Also validates
+     * typed snapshots. For development. Always on in the test kit. */
     bool check_read_only;
     /* Maximum bytes of memory for the cached rows of all tables; default 16 MiB. Rows that were not used recently are
      * evicted. */

@@ -52,7 +52,7 @@ typedef struct mesh_buf {
     uint8_t *data; /* the content; points to local or to heap memory */
     size_t len;
     size_t cap;   /* capacity of data, in bytes */
-    size_t sound; /* private: while len equals this, the content is one valid term; 0 if unknown */
+    size_t sound; /* private: len, or ~len for a typed snapshot, while the content is one valid term; 0 if unknown */
     uint8_t local[128];
 } mesh_buf;
 

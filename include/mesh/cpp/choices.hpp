@@ -43,6 +43,7 @@ template <class T> struct MESH_HIDDEN_ saved_values : saved_names<T, enumerated<
 };
 
 template <class T> struct default_codec<T, void_of<values_of<T>>> {
+    using parts = made_of<T, names_in<saved_values<T>>>;
     static constexpr bool owns = true;
     static constexpr const char *term_kind = mesh_values_of(tag<T>{}).type_name;
     static int put(mesh_buf *buf, T value) noexcept
@@ -70,9 +71,10 @@ template <class T> struct default_codec<T, void_of<values_of<T>>> {
 };
 
 template <class T>
-constexpr bool is_sound_declared<T, void_of<values_of<T>>> = std::is_base_of_v<default_codec<T>, codec<T>>;
+constexpr bool is_flat_declared<T, void_of<values_of<T>>> = std::is_base_of_v<default_codec<T>, codec<T>>;
 
 template <> struct default_codec<std::monostate> {
+    using parts = made_of<std::monostate>;
     static constexpr bool owns = true;
     static constexpr const char *term_kind = "none";
     static int put(mesh_buf *buf, std::monostate) noexcept
@@ -99,8 +101,13 @@ template <std::size_t N> std::size_t read_variant_tag(mesh_reader *r, const tag_
     return index;
 }
 
+template <class Variant> struct MESH_HIDDEN_ variant_labels {
+    static constexpr auto &value = variant_tags<Variant>::value.labels;
+};
+
 template <class Variant, class Indexes, class... T> struct variant_codec;
 template <class Variant, std::size_t... I, class... T> struct variant_codec<Variant, std::index_sequence<I...>, T...> {
+    using parts = made_of<Variant, names_in<variant_labels<Variant>>, T...>;
     static constexpr bool owns = (detail::owns<T> && ...);
     static constexpr const char *term_kind = "variant";
     static int put(mesh_buf *buf, const Variant &value) noexcept
@@ -109,7 +116,7 @@ template <class Variant, std::size_t... I, class... T> struct variant_codec<Vari
             return MESH_EINVAL;
         const auto &tags = variant_tags<Variant>::value;
         const std::uint64_t number = tags.numbers[value.index()];
-        int error = mesh_put_tuple(buf, 2);
+        int error = wire::put_tuple(buf, 2);
         if (error == MESH_OK)
             error = number == tags.named ? put_name(buf, tags.labels[value.index()]) : mesh_put_uint(buf, number);
         ((error = error == MESH_OK && value.index() == I ? write_as<T>(buf, *std::get_if<I>(&value)) : error), ...);

@@ -43,6 +43,7 @@ inline void presence(mesh_module &module) noexcept
 }
 
 template <> struct codec<client> {
+    using parts = detail::made_of<client>;
     static constexpr bool owns = true;
     static constexpr const char *term_kind = "client";
     static int put(mesh_buf *buf, const client &who) noexcept
@@ -72,6 +73,7 @@ template <> struct codec<requester> : codec<client> {
 };
 
 template <> struct codec<binary> {
+    using parts = detail::made_of<binary>;
     static constexpr bool owns = true;
     static constexpr const char *term_kind = "binary frame";
     static int put(mesh_buf *buf, const binary &frame) noexcept

@@ -98,23 +98,68 @@ template <class T>
 constexpr bool is_integer = std::is_integral_v<T> && !std::is_same_v<T, bool> && !std::is_same_v<T, char> &&
                             !std::is_same_v<T, wchar_t> && !std::is_same_v<T, char16_t> && !std::is_same_v<T, char32_t>;
 
-// True if every value of T encodes to a valid term, so that the library can skip validation. Lists and maps do not
-// qualify, because they can be too long or have duplicate keys; nor do user codecs and foreign terms.
-template <class T, class = void> constexpr bool is_sound_declared = false;
-template <class T>
-constexpr bool is_sound = is_sound_declared<T> || std::is_arithmetic_v<T> || std::is_same_v<T, std::string> ||
-                          std::is_same_v<T, std::string_view> || std::is_same_v<T, atom> ||
-                          std::is_same_v<T, kept_atom> || std::is_same_v<T, nil_type>;
-template <class T> constexpr bool is_sound<std::optional<T>> = is_sound<T>;
-template <class A, class B> constexpr bool is_sound<std::pair<A, B>> = is_sound<A> &&is_sound<B>;
-template <class... T> constexpr bool is_sound<std::tuple<T...>> = (is_sound<T> && ...);
+// ---- Sound types, whose every value encodes to a valid term or fails, so that the library can skip validation ----
 
-// ---- Nested values. A sound type cannot contain itself, so only the others check the stack ----
+// A codec of the library declares `using parts = made_of<T, Parts...>` if it writes a valid term for a T whenever the
+// codecs of Parts do. It names T, so that a program's codec for another type does not inherit the promise.
+template <class T, class... Parts> struct made_of;
+
+// A part that stands for the names in Names::value, which put_name does not check.
+template <class Names> struct names_in {
+};
+
+template <std::size_t N> constexpr bool are_ascii(const char *const (&names)[N]) noexcept
+{
+    for (const char *name : names)
+        for (; name != nullptr && *name != '\0'; name++)
+            if (static_cast<unsigned char>(*name) > 0x7f)
+                return false;
+    return true;
+}
+
+// Levels counts down the nesting of types, which keeps a term far below MESH_TERM_MAX_DEPTH, and excludes recursion.
+template <class T, int Levels = 24, class = void> constexpr bool is_sound = false;
+template <class T, class Parts, int Levels> constexpr bool has_sound_parts = false;
+template <class T, class... Parts, int Levels>
+constexpr bool has_sound_parts<T, made_of<T, Parts...>, Levels> = (is_sound<Parts, Levels - 1> && ...);
+template <class T, int Levels>
+constexpr bool is_sound<T, Levels, void_of<std::enable_if_t<(Levels > 0)>, typename codec<T>::parts>> =
+    has_sound_parts<T, typename codec<T>::parts, Levels>;
+template <class Names, int Levels> constexpr bool is_sound<names_in<Names>, Levels> = are_ascii(Names::value);
+
+// True if T has no list, map or pointer, so that it cannot contain itself and has few elements.
+template <class T, class = void> constexpr bool is_flat_declared = false;
+template <class T>
+constexpr bool is_flat = is_flat_declared<T> || std::is_arithmetic_v<T> || std::is_same_v<T, std::string> ||
+                         std::is_same_v<T, std::string_view> || std::is_same_v<T, atom> ||
+                         std::is_same_v<T, kept_atom> || std::is_same_v<T, nil_type>;
+template <class T> constexpr bool is_flat<std::optional<T>> = is_flat<T>;
+template <class A, class B> constexpr bool is_flat<std::pair<A, B>> = is_flat<A> &&is_flat<B>;
+template <class... T> constexpr bool is_flat<std::tuple<T...>> = (is_flat<T> && ...);
+
+// The size up to which the encoding of these types is a valid message. An element takes at least one byte.
+template <class... T>
+constexpr std::size_t sound_bytes = !(is_sound<T> && ...) ? 0
+                                    : (is_flat<T> && ...) ? SIZE_MAX
+                                                          : MESH_TERM_MAX_ELEMENTS;
+
+inline void mark_message(mesh_buf *buf, std::size_t max_bytes) noexcept
+{
+    buf->sound = buf->len <= max_bytes ? buf->len : 0;
+}
+
+// A snapshot may have any number of elements, so its mark differs from that of a message. Release 0.3 ignores it.
+template <class T> void mark_snapshot(mesh_buf *buf) noexcept
+{
+    buf->sound = is_sound<T> ? ~buf->len : 0;
+}
+
+// ---- Nested values. Only a type that is not flat checks the stack ----
 
 // Reads one term with the codec of T, and describes a mismatch in `how`, which may be null.
 template <class T> int read_as(mesh_reader *r, T &out, reading *how)
 {
-    if constexpr (!is_sound<T>)
+    if constexpr (!is_flat<T>)
         if (const int full = mesh_cpp_check_stack(0, why_of(how)))
             return full;
     const mesh_reader before = *r;
@@ -129,7 +174,7 @@ template <class T> int read_as(mesh_reader *r, T &out, reading *how)
 // Appends one term with the codec of T.
 template <class T, class From> int write_as(mesh_buf *buf, const From &from) noexcept
 {
-    if constexpr (!is_sound<T>)
+    if constexpr (!is_flat<T>)
         if (const int full = mesh_cpp_check_stack(0, nullptr))
             return full;
     return codec<T>::put(buf, from);
@@ -183,11 +228,12 @@ template <class T> constexpr bool is_writable = detail::is_detected<detail::put_
 template <class T> constexpr bool is_readable = detail::is_detected<detail::get_of, std::decay_t<T>>;
 
 template <> struct codec<bool> {
+    using parts = detail::made_of<bool>;
     static constexpr bool owns = true;
     static constexpr const char *term_kind = "bool";
     static int put(mesh_buf *buf, bool value) noexcept
     {
-        return mesh_put_bool(buf, value);
+        return value ? detail::put_name(buf, "true") : detail::put_name(buf, "false");
     }
     static int get(mesh_reader *r, bool &out) noexcept
     {
@@ -196,6 +242,7 @@ template <> struct codec<bool> {
 };
 
 template <class T> struct codec<T, std::enable_if_t<detail::is_integer<T> && sizeof(T) <= 8>> {
+    using parts = detail::made_of<T>;
     static constexpr bool owns = true;
     static constexpr const char *term_kind = "integer";
     using wide = std::conditional_t<std::is_signed_v<T>, std::int64_t, std::uint64_t>;
@@ -226,6 +273,7 @@ template <class T> struct codec<T, std::enable_if_t<detail::is_integer<T> && siz
 };
 
 template <class T> struct codec<T, std::enable_if_t<std::is_same_v<T, double> || std::is_same_v<T, float>>> {
+    using parts = detail::made_of<T>;
     static constexpr bool owns = true;
     static constexpr const char *term_kind = "float";
     static int put(mesh_buf *buf, T value) noexcept
@@ -252,6 +300,7 @@ template <class T> struct codec<T, std::enable_if_t<std::is_same_v<T, double> ||
 };
 
 template <> struct codec<bytes> {
+    using parts = detail::made_of<bytes>;
     static constexpr bool owns = false;
     static int put(mesh_buf *buf, mesh_bytes value) noexcept
     {
@@ -264,6 +313,7 @@ template <> struct codec<bytes> {
 };
 
 template <> struct codec<std::string_view> {
+    using parts = detail::made_of<std::string_view>;
     static constexpr bool owns = false;
     static constexpr const char *term_kind = "string";
     static int put(mesh_buf *buf, std::string_view value) noexcept
@@ -281,6 +331,7 @@ template <> struct codec<std::string_view> {
 };
 
 template <> struct codec<std::string> {
+    using parts = detail::made_of<std::string>;
     static constexpr bool owns = true;
     static constexpr const char *term_kind = "string";
     static int put(mesh_buf *buf, const std::string &value) noexcept
@@ -305,6 +356,7 @@ template <class T> struct codec<T, std::enable_if_t<std::is_same_v<T, const char
 };
 
 template <> struct codec<atom> {
+    using parts = detail::made_of<atom>;
     static constexpr bool owns = false;
     static constexpr const char *term_kind = "atom";
     static int put(mesh_buf *buf, atom value) noexcept
@@ -322,6 +374,7 @@ template <> struct codec<atom> {
 };
 
 template <> struct codec<kept_atom> {
+    using parts = detail::made_of<kept_atom>;
     static constexpr bool owns = true;
     static constexpr const char *term_kind = "atom";
     static int put(mesh_buf *buf, const kept_atom &value) noexcept
@@ -339,6 +392,7 @@ template <> struct codec<kept_atom> {
 };
 
 template <> struct codec<nil_type> {
+    using parts = detail::made_of<nil_type>;
     static constexpr bool owns = true;
     static int put(mesh_buf *buf, nil_type) noexcept
     {
@@ -351,6 +405,7 @@ template <> struct codec<nil_type> {
 };
 
 template <> struct codec<mesh_pid> {
+    using parts = detail::made_of<mesh_pid>;
     static constexpr bool owns = true;
     static int put(mesh_buf *buf, const mesh_pid &value) noexcept
     {
@@ -363,6 +418,7 @@ template <> struct codec<mesh_pid> {
 };
 
 template <> struct codec<mesh_ref> {
+    using parts = detail::made_of<mesh_ref>;
     static constexpr bool owns = true;
     static int put(mesh_buf *buf, const mesh_ref &value) noexcept
     {
@@ -462,8 +518,8 @@ class value : public buffer
         int error = codec<std::decay_t<T>>::put(this, from);
         if (error != MESH_OK)
             mesh_buf_clear(this);
-        else if constexpr (detail::is_sound<std::decay_t<T>>)
-            sound = len;
+        else
+            detail::mark_message(this, detail::sound_bytes<std::decay_t<T>>);
         return error;
     }
 };

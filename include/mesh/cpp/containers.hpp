@@ -75,10 +75,11 @@ template <> struct codec<std::nullopt_t> {
 };
 
 template <class T> struct codec<std::optional<T>, std::enable_if_t<is_writable<T>>> {
+    using parts = detail::made_of<std::optional<T>, T>;
     static constexpr bool owns = detail::owns<T>;
     static int put(mesh_buf *buf, const std::optional<T> &value) noexcept
     {
-        return value ? detail::put_content<T>(buf, *value) : mesh_put_nil(buf);
+        return value ? detail::put_content<T>(buf, *value) : detail::put_name(buf, "nil");
     }
     static int get(mesh_reader *r, std::optional<T> &out, detail::reading *how = nullptr)
     {
@@ -91,6 +92,7 @@ namespace detail
 
 // The codec for smart pointers. Two pointers to one object are read as two objects.
 template <class Pointer, class T> struct pointer_codec {
+    using parts = made_of<Pointer, T>;
     static constexpr bool owns = detail::owns<T>;
     static int put(mesh_buf *buf, const Pointer &value) noexcept
     {
@@ -119,7 +121,7 @@ struct default_codec<std::shared_ptr<T>, if_pointee<T>> : pointer_codec<std::sha
 // that needs one gets a second attempt. The first decides the alternative of a variant if it can.
 template <class T> int read_listed(mesh_reader *r, T &out, reading *how)
 {
-    if constexpr (is_sound<T>) {
+    if constexpr (is_flat<T>) {
         return read_as(r, out, how);
     } else {
         mesh_reader before = *r;
@@ -149,11 +151,12 @@ inline int wrong_length(reading *how, std::size_t expected, std::uint32_t found)
 
 // The codec for std::pair and std::tuple.
 template <class Tuple, class... Elements> struct tuple_codec {
+    using parts = made_of<Tuple, Elements...>;
     static constexpr bool owns = (detail::owns<Elements> && ...);
     static constexpr const char *term_kind = "tuple";
     static int put(mesh_buf *buf, const Tuple &value) noexcept
     {
-        int error = mesh_put_tuple(buf, sizeof...(Elements));
+        int error = wire::put_tuple(buf, sizeof...(Elements));
         std::apply(
             [&](const Elements &...elements) {
                 ((error = error != MESH_OK ? error : write_as<Elements>(buf, elements)), ...);
@@ -201,16 +204,25 @@ template <class K> int read_key(mesh_reader *r, K &out, reading *how)
     return read_as(r, out, how);
 }
 
-template <class Map> struct map_codec {
+// Keys that differ in C++ then differ as terms, and the validator's search for duplicates stays within its budget,
+// which it may exceed for compound keys. Compare are the map's function objects.
+template <class K, class... Compare>
+constexpr bool are_plain_keys = (std::is_integral_v<K> || std::is_enum_v<K> || std::is_same_v<K, std::string>)&&(
+    (std::is_same_v<Compare, std::less<K>> || std::is_same_v<Compare, std::less<>> ||
+     std::is_same_v<Compare, std::greater<K>> || std::is_same_v<Compare, std::greater<>> ||
+     std::is_same_v<Compare, std::hash<K>> || std::is_same_v<Compare, std::equal_to<K>>)&&...);
+
+template <class Map, class... Compare> struct map_codec {
     using key = typename Map::key_type;
     using mapped = typename Map::mapped_type;
+    using parts = std::conditional_t<are_plain_keys<key, Compare...>, made_of<Map, key, mapped>, void>;
     static constexpr bool owns = detail::owns<key> && detail::owns<mapped>;
     static constexpr const char *term_kind = "map";
     static int put(mesh_buf *buf, const Map &map) noexcept
     {
         if (map.size() > std::numeric_limits<std::uint32_t>::max())
             return MESH_ETOOBIG;
-        int error = mesh_put_map(buf, static_cast<std::uint32_t>(map.size()));
+        int error = wire::put_map(buf, static_cast<std::uint32_t>(map.size()));
         for (auto at = map.begin(); error == MESH_OK && at != map.end(); ++at) {
             error = write_as<key>(buf, at->first);
             error = error != MESH_OK ? error : write_as<mapped>(buf, at->second);
@@ -243,14 +255,16 @@ template <class Map> struct map_codec {
     }
 };
 
+// The container may be the program's own, so its size is checked against its elements.
 template <class List> int put_list(mesh_buf *buf, const List &list) noexcept
 {
     if (list.size() > std::numeric_limits<std::uint32_t>::max())
         return MESH_ETOOBIG;
-    int error = mesh_put_list(buf, static_cast<std::uint32_t>(list.size()));
-    for (auto at = list.begin(); error == MESH_OK && at != list.end(); ++at)
+    auto left = static_cast<std::uint32_t>(list.size());
+    int error = wire::put_list(buf, left);
+    for (auto at = list.begin(); error == MESH_OK && at != list.end(); ++at, left--)
         error = write_as<typename List::value_type>(buf, *at);
-    return error != MESH_OK ? error : mesh_put_empty(buf);
+    return error != MESH_OK ? error : left != 0 ? MESH_EINVAL : wire::put_empty(buf);
 }
 
 template <class T> using capacity_of = decltype(std::declval<T &>().capacity());
@@ -259,6 +273,7 @@ template <class T> using pop_front_of = decltype(std::declval<T &>().pop_front()
 
 // The codec for sequences and sets.
 template <class List, class T> struct list_codec {
+    using parts = made_of<List, typename List::value_type>;
     static constexpr bool owns = detail::owns<T>;
     static constexpr const char *term_kind = "list";
     static int put(mesh_buf *buf, const List &list) noexcept
@@ -312,6 +327,7 @@ struct default_codec<Set<T, A, B, More...>,
 };
 
 template <class T, std::size_t N> struct default_codec<std::array<T, N>, std::enable_if_t<is_writable<T>>> {
+    using parts = made_of<std::array<T, N>, T>;
     static constexpr bool owns = detail::owns<T>;
     static constexpr const char *term_kind = "list";
     static int put(mesh_buf *buf, const std::array<T, N> &list) noexcept
@@ -337,10 +353,10 @@ template <class... T> struct codec<std::tuple<T...>> : detail::tuple_codec<std::
 template <class A, class B> struct codec<std::pair<A, B>> : detail::tuple_codec<std::pair<A, B>, A, B> {
 };
 template <class K, class V, class C, class A>
-struct codec<std::map<K, V, C, A>> : detail::map_codec<std::map<K, V, C, A>> {
+struct codec<std::map<K, V, C, A>> : detail::map_codec<std::map<K, V, C, A>, C> {
 };
 template <class K, class V, class H, class E, class A>
-struct codec<std::unordered_map<K, V, H, E, A>> : detail::map_codec<std::unordered_map<K, V, H, E, A>> {
+struct codec<std::unordered_map<K, V, H, E, A>> : detail::map_codec<std::unordered_map<K, V, H, E, A>, H, E> {
 };
 template <class T, class A> struct codec<std::vector<T, A>> : detail::list_codec<std::vector<T, A>, T> {
 };

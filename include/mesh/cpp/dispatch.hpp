@@ -135,14 +135,14 @@ template <auto Method, class T, class... Args> decltype(auto) invoke(T &object, 
 
 // Replies if the message is a call. Only `put` is instantiated for each type of result.
 [[gnu::noinline]] inline void reply_with(invocation &in, int (*put)(mesh_buf *, const void *), const void *result,
-                                         bool sound)
+                                         std::size_t max_sound_bytes)
 {
     if (!in.call)
         return;
     buffer encoded;
     if (const int error = put(&encoded, result))
         throw_error(mesh_cpp_crash(in.self.get(), "bad_result", nullptr, mesh_error_name(error)), nullptr);
-    encoded.sound = sound ? encoded.len : 0;
+    mark_message(&encoded, max_sound_bytes);
     if (in.is_public)
         reply_to_client(in.call, accepts, encoded.view());
     else
@@ -156,7 +156,7 @@ template <class R> int put_result(mesh_buf *buf, const void *result) noexcept
 
 template <class R> void reply_to(invocation &in, const R &result)
 {
-    reply_with(in, &put_result<R>, std::addressof(result), is_sound<R>);
+    reply_with(in, &put_result<R>, std::addressof(result), sound_bytes<R>);
 }
 
 template <class P>

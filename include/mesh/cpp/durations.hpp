@@ -141,6 +141,7 @@ template <class Duration>
 template <class Rep, class Period>
 struct default_codec<std::chrono::duration<Rep, Period>, std::enable_if_t<is_writable<Rep>>> {
     using duration = std::chrono::duration<Rep, Period>;
+    using parts = made_of<duration, Rep>;
     static constexpr bool owns = true;
     static constexpr const char *term_kind = "duration";
     static int put(mesh_buf *buf, duration value) noexcept
@@ -185,6 +186,7 @@ struct default_codec<
     std::chrono::time_point<Clock, Duration>,
     std::enable_if_t<std::is_same_v<Clock, clock> || std::is_same_v<Clock, std::chrono::system_clock>>> {
     using time_point = std::chrono::time_point<Clock, Duration>;
+    using parts = made_of<time_point, Duration>;
     static constexpr bool owns = true;
     static constexpr const char *term_kind = "time";
     static int put(mesh_buf *buf, time_point value) noexcept

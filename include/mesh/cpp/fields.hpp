@@ -370,7 +370,14 @@ template <class T, class... Members> struct MESH_HIDDEN_ described<T, members<Me
     }
 };
 
+// A table is not written, so it is no part. A mesh::rest is one, and is never sound.
+template <class T, class... Members>
+made_of<T, names_in<saved_names<T, field_labels<T>>>,
+        std::conditional_t<is_detected<table_mark_of, type_of<Members>>, nil_type, type_of<Members>>...> *
+    parts_of(members<Members...>);
+
 template <class T> struct default_codec<T, void_of<fields_of<T>>> {
+    using parts = std::remove_pointer_t<decltype(parts_of<T>(fields_of<T>{}))>;
     static constexpr bool owns = true;
     static constexpr const char *term_kind = mesh_fields_of(tag<T>{}).type_name;
     static int put(mesh_buf *buf, const T &value) noexcept
@@ -383,11 +390,11 @@ template <class T> struct default_codec<T, void_of<fields_of<T>>> {
     }
 };
 
-template <class List> constexpr bool all_sound = false;
-template <class... Members> constexpr bool all_sound<members<Members...>> = (is_sound<type_of<Members>> && ...);
+template <class List> constexpr bool all_flat = false;
+template <class... Members> constexpr bool all_flat<members<Members...>> = (is_flat<type_of<Members>> && ...);
 template <class T>
-constexpr bool is_sound_declared<T, void_of<fields_of<T>>> =
-    std::is_base_of_v<default_codec<T>, codec<T>> &&all_sound<fields_of<T>>;
+constexpr bool is_flat_declared<T, void_of<fields_of<T>>> =
+    std::is_base_of_v<default_codec<T>, codec<T>> &&all_flat<fields_of<T>>;
 
 } // namespace detail
 

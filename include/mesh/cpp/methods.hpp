@@ -243,8 +243,7 @@ void put_invocation(value &out, std::string_view name, parameters<P...>, Args &&
     int error = put_name(&out, name);
     ((error = error != MESH_OK ? error : put_argument<std::decay_t<P>>(&out, std::forward<Args>(args))), ...);
     check(error, "encoding the arguments of a method");
-    if constexpr ((is_sound<std::decay_t<P>> && ...))
-        out.sound = out.len;
+    mark_message(&out, sound_bytes<std::decay_t<P>...>);
 }
 
 // Returns the message that invokes a method of T.

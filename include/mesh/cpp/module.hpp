@@ -197,6 +197,7 @@ template <class T> struct entries {
             using written = std::decay_t<snapshot_of<T>>;
             const T &of = *std::launder(static_cast<const T *>(state));
             check(codec<written>::put(out, of.snapshot(self)), "writing a snapshot");
+            mark_snapshot<written>(out);
         });
     }
 

@@ -232,6 +232,8 @@ template <class T> class host
         const T *object = std::addressof(of.object_);
         if constexpr (saves_fields) {
             const int error = described<T>::put(out, *object, const_cast<rest *>(&of.unknown_));
+            if (error == MESH_OK && of.unknown_.empty())
+                mark_snapshot<T>(out);
             return error == MESH_OK ? MESH_OK : mesh_cpp_snapshot_failed(raw, error, &described<T>::value, object);
         } else {
             return entries<T>::snapshot(raw, object, out);

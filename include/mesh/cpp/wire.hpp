@@ -22,6 +22,8 @@ enum : std::uint8_t {
     small_integer = 97,
     integer = 98,
     small_tuple = 104,
+    empty = 106,
+    list = 108,
     binary = 109,
     latin1_atom = 115,
     map = 116,
@@ -161,6 +163,31 @@ inline int put_map(mesh_buf *buf, std::uint32_t pairs) noexcept
     if (!has_room(buf, 5))
         return mesh_put_map(buf, pairs);
     store32(append(buf, map, 5), pairs);
+    return MESH_OK;
+}
+
+inline int put_tuple(mesh_buf *buf, std::uint32_t arity) noexcept
+{
+    if (!has_room(buf, 2) || arity > UINT8_MAX)
+        return mesh_put_tuple(buf, arity);
+    *append(buf, small_tuple, 2) = static_cast<std::uint8_t>(arity);
+    return MESH_OK;
+}
+
+inline int put_list(mesh_buf *buf, std::uint32_t count) noexcept
+{
+    if (!has_room(buf, 5))
+        return mesh_put_list(buf, count);
+    if (count > 0)
+        store32(append(buf, list, 5), count);
+    return MESH_OK;
+}
+
+inline int put_empty(mesh_buf *buf) noexcept
+{
+    if (!has_room(buf, 1))
+        return mesh_put_empty(buf);
+    append(buf, empty, 1);
     return MESH_OK;
 }
 

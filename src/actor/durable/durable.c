@@ -35,7 +35,6 @@
 #include "actor/state/state.h"
 #include "base/term/fields.h"
 #include "base/term/local_buf.h"
-#include "base/term/snapshot.h"
 #include "base/util/clock.h"
 #include "base/util/log/limits.h"
 
@@ -110,9 +109,11 @@ static bool durable_is_read_only(const struct coroutine *c)
 }
 
 /* A state that is over the limit already may stay as large, so that the limit can be lowered. */
-static int durable_check_snapshot(struct coroutine *c, struct actor *a, mesh_bytes state, struct durable_refusal *why)
+static int durable_check_snapshot(struct coroutine *c, struct actor *a, const mesh_buf *snapshot,
+                                  struct durable_refusal *why)
 {
     struct runtime *rt = c->self.runtime;
+    const mesh_bytes state = mesh_buf_bytes(snapshot);
     if (durable_is_read_only(c) && !gate_has_state(c->gate, state)) {
         why->reason = process_atom_term("not_read_only", why->space);
         return MESH_EINVAL;
@@ -121,7 +122,7 @@ static int durable_check_snapshot(struct coroutine *c, struct actor *a, mesh_byt
         why->reason = state_size_reason(state.len, rt->options.max_state, why->space);
         return MESH_ETOOBIG;
     }
-    return term_check_snapshot(state);
+    return state_check_snapshot(rt, snapshot);
 }
 
 /* partial: the handler continues after this save. */
@@ -139,7 +140,7 @@ static int durable_save(struct coroutine *c, struct actor *a, bool partial, stru
     if (!durable_is_read_only(c) || c->self.runtime->options.check_read_only) {
         rc = state_take_snapshot(c, a, &state);
         step.state = mesh_buf_bytes(&state);
-        rc = rc == MESH_OK ? durable_check_snapshot(c, a, step.state, why) : rc;
+        rc = rc == MESH_OK ? durable_check_snapshot(c, a, &state, why) : rc;
     }
     if (rc == MESH_OK && a->class->module->ops.awake)
         rc = awake_end_step(c, a);

@@ -242,6 +242,12 @@ int state_take_snapshot(struct coroutine *c, struct actor *a, mesh_buf *out)
     return rc;
 }
 
+int state_check_snapshot(const struct runtime *rt, const mesh_buf *snapshot)
+{
+    const bool is_sound = snapshot->sound == ~snapshot->len && snapshot->len <= MESH_SNAPSHOT_MAX_BYTES;
+    return is_sound && !rt->options.check_read_only ? MESH_OK : term_check_snapshot(mesh_buf_bytes(snapshot));
+}
+
 int state_restore(struct coroutine *c, struct actor *a, bool discard)
 {
     const struct state_ops *kind = a->class->state_ops;
@@ -327,7 +333,7 @@ static bool state_take(struct coroutine *c, struct actor *a, bool is_last, mesh_
         return false;
     }
     if (rc == MESH_OK)
-        rc = term_check_snapshot(mesh_buf_bytes(out));
+        rc = state_check_snapshot(rt, out);
     if (rc != MESH_OK) {
         state_report_failure(c, a, "cannot save snapshot", rc);
         return false;

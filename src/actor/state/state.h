@@ -95,6 +95,10 @@ mesh_store_key state_key_of(struct actor *a);
  */
 int state_take_snapshot(struct coroutine *c, struct actor *a, mesh_buf *out);
 
+/* Like term_check_snapshot, for what state_take_snapshot has written. Trusts the mark of a typed snapshot, except with
+ * check_read_only. */
+int state_check_snapshot(const struct runtime *rt, const mesh_buf *snapshot);
+
 /* Returns whether a snapshot of this size is within max_state, and counts it if not. Logs the first of an activation
  * that is over half of that. */
 bool state_check_size(struct runtime *rt, struct actor *a, size_t bytes);

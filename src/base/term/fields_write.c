@@ -51,6 +51,8 @@ static int fields_write_value(const mesh_field *row, const void *at, mesh_buf *o
     }
     case MESH_FIELD_TERM_: {
         const mesh_term *term = at;
+        if (term->len > 0)
+            out->sound = 0;
         return fields_wrote(fault, term->len > 0 ? mesh_put_term(out, *term) : mesh_put_nil(out));
     }
     case MESH_FIELD_ENUM_:
@@ -97,6 +99,7 @@ static int fields_write_rest(mesh_term rest, uint32_t *pairs, mesh_buf *out, str
     if (mesh_read_map(&r, &more) != MESH_OK)
         return fields_fail(fault, MESH_EINVAL, "the member of MESH_REST is not a map");
     *pairs += more;
+    out->sound = 0;
     return fields_wrote(fault, mesh_buf_append(out, r.at, (size_t)(r.end - r.at)));
 }
 

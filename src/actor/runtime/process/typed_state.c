@@ -75,7 +75,9 @@ static int typed_state_snapshot(mesh_process *self, const void *state, mesh_buf 
     const mesh_term unknown = relations != NULL ? relations->unknown_fields : (mesh_term){0};
     struct fields_fault fault;
     mesh_buf_clear(out);
+    out->sound = ~out->len; /* stays unless a term is copied */
     const int rc = fields_write(typed_state_module(self)->fields, state, unknown, out, &fault);
+    out->sound = rc == MESH_OK && out->sound != 0 ? ~out->len : 0;
     if (rc != MESH_OK)
         typed_state_report(self, rc, &fault);
     return rc;
