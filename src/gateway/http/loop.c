@@ -4,6 +4,7 @@
 #include <sched.h>
 #include <stdlib.h>
 
+#include "base/util/container_of.h"
 #include "base/util/os/os_clock.h"
 #include "base/util/os/os_thread.h"
 
@@ -53,6 +54,20 @@ static void loop_on_turn_end(uv_check_t *handle)
     stream_flush_all(handle->data);
 }
 
+/* The loop may block before its next turn_end. */
+static void loop_on_delay_end(uv_timer_t *handle)
+{
+    struct loop_task *task = handle->data;
+    task->run(task);
+    stream_flush_all(container_of(handle, struct loop, delay));
+}
+
+void loop_delay(struct loop *loop, struct loop_task *task)
+{
+    loop->delay.data = task;
+    uv_timer_start(&loop->delay, loop_on_delay_end, 1, 0);
+}
+
 /* Completes the closing of all handles, and frees the loop. */
 static void loop_free(struct loop *loop)
 {
@@ -75,6 +90,7 @@ static struct loop *loop_create(struct loops *all)
         loop_free(loop);
         return NULL;
     }
+    uv_timer_init(&loop->uv, &loop->delay);
     uv_check_init(&loop->uv, &loop->turn_end);
     uv_check_start(&loop->turn_end, loop_on_turn_end);
     loop->wakeup.data = loop->turn_end.data = loop;
@@ -93,6 +109,7 @@ static void loop_destroy(struct loop *loop)
     loop_run_tasks(loop);
     uv_close((uv_handle_t *)&loop->wakeup, NULL);
     uv_close((uv_handle_t *)&loop->turn_end, NULL);
+    uv_close((uv_handle_t *)&loop->delay, NULL);
     loop_free(loop);
 }
 

@@ -27,6 +27,7 @@ struct loop {
     uv_loop_t uv;
     uv_async_t wakeup;
     uv_check_t turn_end;
+    uv_timer_t delay;
     struct loops *all;
     pthread_t thread;
 
@@ -58,6 +59,10 @@ struct loops {
 /* Makes the loop run a task, after those posted before it. Any thread may call it until loops_fini, which runs the
  * remaining tasks. */
 void loop_post(struct loop *loop, struct loop_task *task);
+
+/* Runs a task after about a millisecond, in place of one that is delayed already, unless the loop ends first. The
+ * loop's thread only. */
+void loop_delay(struct loop *loop, struct loop_task *task);
 
 /* Creates the first loop, whose handles the caller may add until loops_start. max_threads 0 selects the number of
  * cores. Both return false if descriptors or threads are exhausted; after loops_init has succeeded, call loops_fini. */

@@ -28,6 +28,7 @@ struct stream_protocol {
 struct stream_block {
     size_t refs, len;
     struct loop *loop;
+    bool is_corked; /* it is sent only with other output, or after stream_mark_unsent */
     uint8_t bytes[];
 };
 
@@ -59,6 +60,9 @@ void stream_lend(struct stream *s, mesh_bytes bytes);
 
 /* Queues a reference to a block. The output must consist of blocks only. */
 void stream_share(struct stream *s, struct stream_block *block);
+
+/* Sends the queued output at the end of the turn. */
+void stream_mark_unsent(struct stream *s);
 
 /* Whether blocks are queued, and the memory that those behind the first take. */
 bool stream_has_blocks(const struct stream *s);

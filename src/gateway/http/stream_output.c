@@ -14,7 +14,7 @@ enum { STREAM_BLOCK_OVERHEAD_BYTES = 32 /* its header, its allocation and its pl
 
 /* ---- Bytes ---- */
 
-static void stream_mark_unsent(struct stream *s)
+void stream_mark_unsent(struct stream *s)
 {
     if (s->unsent || s->closing || (s->events & UV_WRITABLE) != 0)
         return;
@@ -134,7 +134,8 @@ void stream_share(struct stream *s, struct stream_block *block)
         stream_make_room(s);
     s->blocks[s->end_block++] = block;
     block->refs++;
-    stream_mark_unsent(s);
+    if (!block->is_corked)
+        stream_mark_unsent(s);
 }
 
 bool stream_has_blocks(const struct stream *s)

@@ -19,6 +19,7 @@ struct ws_push {
     mesh_outcome outcome; /* its value points into `value` */
     mesh_buf value;
     struct ws_ref ref;
+    bool is_burst;
 };
 
 static void ws_channel_release(struct ws_channel *c)
@@ -235,6 +236,9 @@ static void ws_push_finish(struct loop_task *task)
     struct ws_channel *c = push->channel;
     if (push->ref.len > 0)
         ws_channel_answer(ws_channel_reply_to(c, &push->ref), &push->outcome);
+    c->pushes--;
+    if (push->is_burst && --c->burst_pushes == 0)
+        ws_room_note_burst(c, true);
     mesh_buf_fini(&push->value);
     free(push);
     ws_window_end_call(c);
@@ -256,6 +260,20 @@ static void ws_push_done(void *context, int error, const mesh_result *result)
     atomic_fetch_sub_explicit(&lane->calls, 1, memory_order_release);
 }
 
+/* A push continues a burst if it was sent with the one before, or has waited in the socket behind others. */
+static void ws_push_begin(struct ws_push *push, struct ws_channel *c)
+{
+    const uint64_t now_ms = ws_lane_now_ms(c->lane);
+    push->is_burst = (c->pushes > 0 && now_ms <= c->pushed_ms + 1) || c->socket->unread != NULL;
+    c->pushed_ms = now_ms;
+    c->pushes++;
+    c->burst_pushes += push->is_burst;
+    if (push->is_burst)
+        ws_room_note_burst(c, false);
+    c->refs++;
+    ws_window_begin_call(c);
+}
+
 static void ws_channel_push(struct ws_reply_to to, const struct ws_message *m, struct ws_channel *c)
 {
     struct ws_push *push = must_malloc(sizeof *push);
@@ -265,8 +283,7 @@ static void ws_channel_push(struct ws_reply_to to, const struct ws_message *m, s
     atomic_fetch_add_explicit(&c->lane->calls, 1, memory_order_relaxed);
     const int rc = mesh_endpoint_push(c->join, m->event, m->payload, 0, ws_push_done, push);
     if (rc == MESH_OK) {
-        c->refs++;
-        ws_window_begin_call(c);
+        ws_push_begin(push, c);
         return;
     }
     atomic_fetch_sub_explicit(&c->lane->calls, 1, memory_order_relaxed);

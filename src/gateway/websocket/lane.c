@@ -92,6 +92,8 @@ static void ws_lane_shed(struct ws_lane *lane)
 {
     const uint64_t now_ms = ws_lane_now_ms(lane);
     uint64_t worst_ms = 0;
+    ws_room_uncork_all(lane); /* a corked socket is not behind */
+    stream_flush_all(lane->loop);
     if (!ws_lane_report_queues(lane, 0))
         return;
     const size_t spared_bytes = ws_lane_weigh_holders(lane) / 2;

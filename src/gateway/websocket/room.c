@@ -5,23 +5,38 @@
  * for. An event that cannot be posted becomes a gap, which ends those joins with phx_error.
  *
  * In a large room, the endpoint passes the very same presence_state to all clients that join before the next diff. The
- * first gets it like any event. The others share one frame, which has no join_ref and adds nothing to the backlog. */
+ * first gets it like any event. The others share one frame, which has no join_ref and adds nothing to the backlog.
+ *
+ * A write to each member costs far more than a push. So while a socket's *burst* of pushes is being answered, a large
+ * group is *corked*: its broadcasts are queued, but sent only when the burst ends, or with a member's own output. */
 #include <assert.h>
 #include <string.h>
 
 #include "base/util/alloc.h"
 #include "base/util/array.h"
 #include "base/util/bytes.h"
+#include "base/util/container_of.h"
+#include "base/util/minmax.h"
 #include "gateway/websocket/state.h"
 
-enum { WS_ROOM_RESERVE_PARTS = 8 /* one of which is the reserve of the backlog */ };
+enum {
+    WS_ROOM_RESERVE_PARTS = 8, /* one of which is the reserve of the backlog */
+    WS_CORK_MIN_MEMBERS = 32,
+    WS_CORK_MEMBERS_PER_MS = 10, /* so a cork lasts at most as long as about ten writes to each member */
+    WS_CORK_MAX_MS = 50,
+    WS_CORK_TAIL_MS = 2,      /* an event may follow the reply to its push */
+    WS_CORK_QUEUE_PARTS = 16, /* one of which corked frames may fill */
+};
 
 struct ws_room {
     struct ws_group *groups;
+    _Atomic uint64_t burst_end_ms; /* relaxed; the lanes write it */
+    atomic_size_t refs;            /* the endpoint and each group; acq_rel orders their last uses before the free */
 };
 
 struct ws_group {
     struct ws_lane *lane;
+    struct ws_room *room;
     atomic_size_t backlog_bytes; /* relaxed */
 
     /* The callbacks only. */
@@ -38,6 +53,9 @@ struct ws_group {
     } * members;
     uint32_t count, cap;
     struct stream_block *state_frame; /* of a repeated presence_state, or NULL */
+    struct list corked;               /* in the lane */
+    uint64_t cork_end_ms;
+    size_t corked_bytes;
 
     enum ws_version version;
     uint8_t topic_len;
@@ -58,6 +76,82 @@ struct ws_notice {
     char name[];
 };
 
+static struct ws_room *ws_room_create(void)
+{
+    struct ws_room *room = must_calloc(1, sizeof *room);
+    atomic_init(&room->refs, 1);
+    return room;
+}
+
+static void ws_room_release(struct ws_room *room)
+{
+    if (atomic_fetch_sub_explicit(&room->refs, 1, memory_order_acq_rel) == 1)
+        free(room);
+}
+
+/* ---- Bursts, on the lane ---- */
+
+void ws_room_note_burst(const struct ws_channel *c, bool is_answered)
+{
+    const uint64_t end_ms = ws_lane_now_ms(c->lane) + (is_answered ? WS_CORK_TAIL_MS : WS_CORK_MAX_MS);
+    if (c->is_member)
+        atomic_store_explicit(&c->group->room->burst_end_ms, end_ms, memory_order_relaxed);
+}
+
+static bool ws_room_has_burst(const struct ws_group *g)
+{
+    return ws_lane_now_ms(g->lane) < atomic_load_explicit(&g->room->burst_end_ms, memory_order_relaxed);
+}
+
+static void ws_room_uncork(struct ws_group *g)
+{
+    for (uint32_t i = 0; g->corked_bytes > 0 && i < g->count; i++)
+        stream_mark_unsent(g->members[i].socket->stream);
+    g->corked_bytes = 0;
+    list_remove(&g->corked);
+}
+
+void ws_room_uncork_all(struct ws_lane *lane)
+{
+    while (!list_is_empty(&lane->corked))
+        ws_room_uncork(container_of(lane->corked.next, struct ws_group, corked));
+}
+
+/* Polls, because the burst may be that of another lane. */
+static void ws_room_uncork_due(struct loop_task *task)
+{
+    struct ws_lane *lane = container_of(task, struct ws_lane, uncork);
+    for (struct list *at = lane->corked.next; at != &lane->corked;) {
+        struct ws_group *g = container_of(at, struct ws_group, corked);
+        at = at->next;
+        if (!ws_room_has_burst(g) || ws_lane_now_ms(lane) >= g->cork_end_ms)
+            ws_room_uncork(g);
+    }
+    if (!list_is_empty(&lane->corked))
+        loop_delay(lane->loop, task);
+}
+
+/* Returns whether a broadcast of this size waits for more. */
+static bool ws_room_cork(struct ws_group *g, size_t bytes)
+{
+    struct ws_lane *lane = g->lane;
+    if (g->count < WS_CORK_MIN_MEMBERS || !ws_room_has_burst(g) ||
+        g->corked_bytes + bytes > lane->server->limits[WS_LIMIT_QUEUE] / WS_CORK_QUEUE_PARTS) {
+        ws_room_uncork(g);
+        return false;
+    }
+    if (list_is_empty(&lane->corked)) {
+        lane->uncork.run = ws_room_uncork_due;
+        loop_delay(lane->loop, &lane->uncork);
+    }
+    if (g->corked_bytes == 0) {
+        g->cork_end_ms = ws_lane_now_ms(lane) + min_u64(g->count / WS_CORK_MEMBERS_PER_MS, WS_CORK_MAX_MS);
+        list_append(&lane->corked, &g->corked);
+    }
+    g->corked_bytes += bytes;
+    return true;
+}
+
 /* ---- On the lane ---- */
 
 void ws_room_add(struct ws_channel *c)
@@ -75,6 +169,8 @@ void ws_room_remove(struct ws_channel *c)
 {
     struct ws_group *g = c->group;
     assert(g->members[c->place].channel == c);
+    if (g->corked_bytes > 0)
+        stream_mark_unsent(c->socket->stream);
     g->members[c->place] = g->members[--g->count];
     g->members[c->place].channel->place = c->place;
     c->is_member = false;
@@ -119,8 +215,10 @@ static void ws_room_drop_state_frame(struct ws_group *g)
 static void ws_notice_run_broadcast(struct loop_task *task)
 {
     struct ws_notice *n = (struct ws_notice *)task;
-    const struct ws_group *g = n->group;
+    struct ws_group *g = n->group;
     struct stream_block *frame = n->gap == NULL ? ws_notice_encode(n) : NULL;
+    if (frame != NULL)
+        frame->is_corked = ws_room_cork(g, frame->len);
     for (uint32_t i = g->count; i-- > 0;) {
         if (frame != NULL)
             ws_socket_send(g->members[i].socket, frame);
@@ -130,7 +228,7 @@ static void ws_notice_run_broadcast(struct loop_task *task)
     if (frame != NULL)
         stream_block_release(frame);
     if (g->state_frame != NULL && bytes_equal_text((mesh_bytes){n->name, n->name_len}, "presence_diff"))
-        ws_room_drop_state_frame(n->group);
+        ws_room_drop_state_frame(g);
     ws_notice_free(n);
 }
 
@@ -171,6 +269,8 @@ static void ws_notice_run_ended(struct loop_task *task)
     if (n->group != NULL) {
         assert(n->group->count == 0);
         ws_room_drop_state_frame(n->group);
+        list_remove(&n->group->corked);
+        ws_room_release(n->group->room);
         free(n->group->members);
         free(n->group);
     }
@@ -227,6 +327,8 @@ static struct ws_group *ws_room_group_for(struct ws_room *room, const struct ws_
     g = must_malloc(sizeof *g + c->topic_len);
     *g = (struct ws_group){.lane = c->lane, .next = room->groups, .link = &room->groups, .topic_len = c->topic_len};
     g->version = c->socket->version;
+    g->room = room;
+    atomic_fetch_add_explicit(&room->refs, 1, memory_order_relaxed);
     memcpy(g->topic, c->topic, c->topic_len);
     if (g->next != NULL)
         g->next->link = &g->next;
@@ -240,7 +342,7 @@ static void ws_room_on_joined(void *context, void *client, void **room, mesh_ter
     struct ws_notice *n = ws_notice_create(c->lane, ws_notice_run_joined, mesh_str(""), reply, NULL);
     (void)context;
     if (*room == NULL)
-        *room = must_calloc(1, sizeof(struct ws_room));
+        *room = ws_room_create();
     c->group = ws_room_group_for(*room, c);
     atomic_size_t *account = &c->window->holder->backlog_bytes;
     c->group->account = c->group->joins == 0 || c->group->account == account ? account : &c->group->backlog_bytes;
@@ -318,7 +420,7 @@ static void ws_room_on_emptied(void *context, void *room)
 {
     (void)context;
     assert(((struct ws_room *)room)->groups == NULL);
-    free(room);
+    ws_room_release(room);
 }
 
 int ws_room_open_endpoint(struct ws_server *server)

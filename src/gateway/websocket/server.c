@@ -178,6 +178,7 @@ static struct ws_lane *ws_server_add_lane(struct ws_server *server, struct loop 
     *lane = (struct ws_lane){.server = server, .loop = loop, .next = server->lanes};
     lane->swept_s = ws_lane_now_ms(lane) / 1000;
     list_init(&lane->evicted);
+    list_init(&lane->corked);
     mesh_buf_init(&lane->input);
     mesh_buf_init(&lane->output);
     server->lanes = lane;

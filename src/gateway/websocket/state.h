@@ -65,6 +65,8 @@ struct ws_lane {
     bool is_closed;                         /* the endpoint may be gone */
     size_t reported_bytes;                  /* a recent value of loop->queued_bytes */
     bool is_shedding;                       /* a WS_ORDER_SHED is posted */
+    struct list corked;                     /* groups that wait for the end of a burst */
+    struct loop_task uncork;                /* delayed while there are any */
     mesh_buf input, output;                 /* scratch space for one message */
     _Atomic uint64_t counters[WS_COUNTERS]; /* relaxed; other threads only read them */
 
@@ -142,6 +144,8 @@ struct ws_channel {
     uint32_t place;          /* in the group */
     uint32_t refs;           /* the endpoint until `ended`, and each push */
     bool is_pending, is_member;
+    uint16_t pushes, burst_pushes; /* unanswered: all, and those that continue a burst */
+    uint64_t pushed_ms;
 
     /* Constant. */
     struct ws_window *window;
@@ -278,5 +282,11 @@ int ws_room_open_endpoint(struct ws_server *server);
 /* Add a channel to its group's members, and remove it. The lane only. */
 void ws_room_add(struct ws_channel *c);
 void ws_room_remove(struct ws_channel *c);
+
+/* Notes that a burst of the channel's pushes continues, or has been answered. The lane only. */
+void ws_room_note_burst(const struct ws_channel *c, bool is_answered);
+
+/* Sends the events that wait for the end of a burst. The lane only. */
+void ws_room_uncork_all(struct ws_lane *lane);
 
 #endif

@@ -17,6 +17,7 @@ mesh_test(unit http_admin_client routes/admin_client_test.c LIBRARIES mesh_http 
 mesh_test(unit http_gateway routes/gateway_test.c LIBRARIES mesh_http SLOW_IN tsan)
 mesh_test(unit http_server routes/server_test.c LIBRARIES mesh_http)
 
+mesh_test(unit ws_burst websocket/burst_test.c LIBRARIES mesh_http WRAP uv_now send sendmsg SLOW_IN tsan)
 mesh_test(unit ws_server websocket/server_test.c LIBRARIES mesh_http SLOW_IN tsan)
 mesh_test(unit ws_shares websocket/shares_test.c LIBRARIES mesh_http WRAP mesh_endpoint_join mesh_endpoint_push
     SLOW_IN tsan)
