@@ -57,18 +57,23 @@ target_link_libraries(bench_statements PRIVATE mesh_bench_kit mesh_static mesh_f
 add_dependencies(benchmarks bench_statements)
 
 # The clients of the gateway's benchmarks, and the modules that `mesh run` serves to them.
-add_executable(bench_gateway gateway/gateway.c gateway/gateway_http.c gateway/gateway_ws.c)
+add_executable(bench_gateway gateway/gateway.c gateway/gateway_http.c gateway/gateway_json.c gateway/gateway_ws.c)
 set_target_properties(bench_gateway PROPERTIES OUTPUT_NAME gateway)
 target_link_libraries(bench_gateway PRIVATE mesh_bench_kit mesh_flags)
 foreach(module gateway_counter gateway_room gateway_chat)
     mesh_module(${module} gateway/${module}.c AS bench/${module})
 endforeach()
+mesh_module(gateway_hall gateway/gateway_room.c AS bench/gateway_hall)
+target_compile_definitions(gateway_hall PRIVATE DURABLE)
+mesh_module(gateway_echo gateway/gateway_echo.cpp AS bench/gateway_echo)
 mesh_module(gateway_listing gateway/gateway_listing.cpp AS bench/gateway_listing)
 mesh_module(gateway_presence ../examples/chat/chat.cpp AS bench/gateway_presence)
-foreach(file baselines/ws_node.cjs baselines/workerd/workerd.capnp baselines/workerd/workerd.mjs)
+foreach(file baselines/json_node.cjs baselines/ws_node.cjs baselines/bun/bun.mjs baselines/workerd/workerd.capnp
+    baselines/workerd/workerd.mjs)
     configure_file(${file} . COPYONLY)
 endforeach()
-add_dependencies(benchmarks bench_gateway gateway_counter gateway_room gateway_chat gateway_listing gateway_presence)
+add_dependencies(benchmarks bench_gateway gateway_counter gateway_room gateway_hall gateway_chat gateway_echo
+    gateway_listing gateway_presence)
 
 add_executable(mesh_benchmark runner/runner.c runner/plan.c runner/child.c runner/results.c runner/table.c runner/chart.c)
 target_link_libraries(mesh_benchmark PRIVATE mesh_terminal mesh_flags m)

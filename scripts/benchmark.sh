@@ -46,26 +46,17 @@ done
 
 scripts/deps.sh benchmark
 mkdir -p build/benchmark
-log=build/benchmark/build.log
 TARGET=benchmarks scripts/build.sh release >&2
 
-# The contender 0d41853 of the gateway's suite: that commit's release build, and the module for it.
-build_old() {
-    [ -x "$old/bin/mesh" ] || {
-        mkdir -p "$old/source" && git archive 0d41853 | tar -x -C "$old/source" &&
-            cmake -S "$old/source" --preset release -D CMAKE_INSTALL_PREFIX="$old" -D MESH_TESTS=OFF -D MESH_WERROR=OFF &&
-            cmake --build "$old/source/build/release" --target programs && cmake --install "$old/source/build/release"
-    } && cc -O3 -shared -fPIC -I "$old/include" bench/gateway/gateway_counter.c -o "$old/gateway_counter.so"
-}
-old="$PWD/build/release/bench/0d41853"
 case " $* " in
 *" --suite gateway "*)
-    build_old >"$log" 2>&1 || echo "benchmark.sh: cannot build commit 0d41853: see $log" >&2
     scripts/test/npm.sh clients || echo "benchmark.sh: cannot install the package ws for Node.js" >&2
     export NODE_PATH="$PWD/build/clients/node_modules"
-    # The package's own command is a wrapper in Node.js, whose CPU time is not the server's.
+    # The packages' own commands are wrappers, whose CPU time is not the server's.
     { scripts/test/npm.sh workerd && ln -sf "$PWD"/build/workerd/node_modules/@cloudflare/*/bin/workerd build/release/bench; } ||
         echo "benchmark.sh: cannot install workerd" >&2
+    { scripts/test/npm.sh bun && ln -sf "$PWD"/build/bun/node_modules/@oven/bun-linux-*64/bin/bun build/release/bench; } ||
+        echo "benchmark.sh: cannot install Bun" >&2
     ;;
 esac
 exec build/release/bench/mesh_benchmark --programs build/release/bench --out build/benchmark "$@"

@@ -34,8 +34,7 @@ tests="$quick $linters llvm lld dnsmasq-base erlang-crypto curl jq libcurl4 post
 test_tools="$linter_tools curl jq gcc g++ dnsmasq"
 
 # libboost-context-dev: the switch of bench/baselines/floor.c
-# libmicrohttpd-dev: commit 0d41853, a contender of the gateway's benchmarks
-benchmark="libcaf-dev libboost-context-dev libmicrohttpd-dev"
+benchmark="libcaf-dev libboost-context-dev"
 
 # What CPack makes packages with.
 packages="dpkg-dev file"

@@ -1,5 +1,5 @@
 /* ws_floor PORT: the floor of the WebSocket rows. A server on libuv, on one thread, that echoes each message. A message
- * that asks for a burst makes it write each event to each client. It expects one short frame per read, sends a constant
+ * that asks for an event makes it write that to each client. It expects one short frame per read, sends a constant
  * handshake, and has no JSON, limits or timeouts. */
 #include <stdlib.h>
 #include <string.h>
@@ -18,14 +18,12 @@ static void put(uv_tcp_t *to, char *bytes, size_t len)
         exit(1);
 }
 
-static void send_burst(long n)
+static void send_tick(void)
 {
     char frame[2 + TICK_BYTES + 8] = {(char)0x81, TICK_BYTES};
-    while (n-- > 0) {
-        snprintf(frame + 2, sizeof frame - 2, TICK_FORMAT, TICK_FIRST + ticks++);
-        for (unsigned i = 0; i < count; i++)
-            put(&clients[i], frame, 2 + TICK_BYTES);
-    }
+    snprintf(frame + 2, sizeof frame - 2, TICK_FORMAT, "Room", TICK_FIRST + ticks++);
+    for (unsigned i = 0; i < count; i++)
+        put(&clients[i], frame, 2 + TICK_BYTES);
 }
 
 static void on_allocate(uv_handle_t *handle, size_t wanted, uv_buf_t *buffer)
@@ -49,9 +47,8 @@ static void on_read(uv_stream_t *stream, ssize_t len, const uv_buf_t *buffer)
         exit(len != UV_EOF);
     for (int i = 0; i < out[1]; i++)
         out[2 + i] = in[HEAD_BYTES + i] ^ in[2 + i % 4];
-    const char *burst = strstr(out + 2, "\"burst\",");
-    if (burst != NULL)
-        send_burst(atol(burst + 8));
+    if (strstr(out + 2, "\"tick\",") != NULL)
+        send_tick();
     else
         put((uv_tcp_t *)stream, out, 2 + (size_t)out[1]);
 }

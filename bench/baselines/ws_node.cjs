@@ -1,5 +1,5 @@
 // node ws_node.cjs PORT: the contender of ws_fanout on Node.js, with the package `ws`. It echoes each message, except one
-// that asks for a burst. It encodes each event once.
+// that asks for an event. It encodes each event once.
 const { WebSocketServer } = require("ws");
 
 const text = "The quick brown fox jumps over the lazy dog, and back";
@@ -8,11 +8,9 @@ let n = 1000000;
 
 server.on("connection", (socket) =>
   socket.on("message", (data) => {
-    const [, , topic, event, count] = JSON.parse(data);
-    if (event !== "burst") return socket.send(data, { binary: false });
-    for (let i = 0; i < count; i++) {
-      const tick = Buffer.from(JSON.stringify([null, null, topic, "tick", { n: n++, text }]));
-      for (const client of server.clients) client.send(tick, { binary: false });
-    }
+    const [, , topic, event] = JSON.parse(data);
+    if (event !== "tick") return socket.send(data, { binary: false });
+    const tick = Buffer.from(JSON.stringify([null, null, topic, "tick", { n: n++, text }]));
+    for (const client of server.clients) client.send(tick, { binary: false });
   }),
 );

@@ -24,9 +24,17 @@ static const struct {
     const char *name;
     void (*run)(struct gateway_run *run);
 } rows[] = {
-    {"http_call", gateway_http_call}, {"ws_call", gateway_ws_call},   {"ws_fanout", gateway_ws_fanout},
-    {"ws_burst", gateway_ws_burst},   {"ws_idle", gateway_ws_idle},   {"ws_idle_100k", gateway_ws_idle_100k},
-    {"chat", gateway_chat},           {"presence", gateway_presence}, {"presence_burst", gateway_presence_burst},
+    {"http_call", gateway_http_call},
+    {"ws_call", gateway_ws_call},
+    {"ws_fanout", gateway_ws_fanout},
+    {"ws_pushes", gateway_ws_pushes},
+    {"http_paced", gateway_http_paced},
+    {"json_echo", gateway_json_echo},
+    {"ws_idle", gateway_ws_idle},
+    {"ws_idle_100k", gateway_ws_idle_100k},
+    {"chat", gateway_chat},
+    {"presence", gateway_presence},
+    {"presence_burst", gateway_presence_burst},
 };
 
 bool gateway_is(const struct gateway_run *run, const char *who)
@@ -96,16 +104,6 @@ void gateway_start(struct gateway_run *run, const char *const argv[])
             bench_die("%s ended before it was ready", argv[0]);
 }
 
-void gateway_start_mesh(struct gateway_run *run)
-{
-    const bool is_old = gateway_is(run, "0d41853");
-    char address[32];
-    snprintf(address, sizeof address, "127.0.0.1:%u", (unsigned)run->port);
-    gateway_start(run, (const char *const[]){is_old ? "0d41853/bin/mesh" : "../mesh", "run", "--http", address,
-                                             "--module", is_old ? "0d41853/gateway_counter.so" : "./gateway_counter.so",
-                                             "--capability", "bench", NULL});
-}
-
 void gateway_start_workerd(struct gateway_run *run)
 {
     char address[64], disk[PATH_MAX + 32];
@@ -125,8 +123,10 @@ void gateway_kill(struct gateway_run *run)
 int gateway_connect(const struct gateway_run *run)
 {
     const struct sockaddr_in to = loopback(run->port);
+    const struct timeval patience = {.tv_sec = 10};
     const int on = 1, fd = socket(AF_INET, SOCK_STREAM, 0);
     if (fd < 0 || setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on) != 0 ||
+        setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &patience, sizeof patience) != 0 ||
         connect(fd, (const struct sockaddr *)&to, sizeof to) != 0)
         bench_die("cannot connect: %s", strerror(errno));
     return fd;
@@ -153,8 +153,12 @@ static void run_row(struct gateway_run *run, void (*row)(struct gateway_run *run
 {
     static char data[PATH_MAX];
     char pattern[PATH_MAX];
-    if (!isolate() && gateway_is(run, "workerd"))
-        bench_skip("workerd runs only in a network namespace, and this user cannot create one");
+    const bool is_from_npm = gateway_is(run, "workerd") || gateway_is(run, "bun");
+    snprintf(pattern, sizeof pattern, "%s/%s", run->folder, run->who);
+    if (is_from_npm && access(pattern, X_OK) != 0)
+        bench_skip("it is not installed; scripts/benchmark.sh installs it from npm");
+    if (!isolate() && is_from_npm)
+        bench_skip("it runs only in a network namespace, and this user cannot create one");
     snprintf(pattern, sizeof pattern, "%s/gateway-XXXXXX", run->folder);
     if (mkdtemp(pattern) == NULL || (run->data = realpath(pattern, data)) == NULL)
         bench_die("%s: %s", pattern, strerror(errno));

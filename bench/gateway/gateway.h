@@ -8,7 +8,7 @@
 #include "support/bench.h"
 
 struct gateway_run {
-    const char *who;    /* the contender: "mesh", "bare", "node", "0d41853", "workerd" or "in_memory" */
+    const char *who;    /* the contender: "mesh", "bare", "node", "bun", "workerd" or "in_memory" */
     const char *folder; /* of this program */
     const char *module; /* of the rooms that WebSockets join */
     const char *data;   /* a temporary folder for the server's files */
@@ -27,9 +27,6 @@ uint16_t gateway_free_port(void);
 /* Starts the server, and waits until it prints a line. argv[0] is relative to the folder. */
 void gateway_start(struct gateway_run *run, const char *const argv[]);
 
-/* Starts `mesh run` of this build, or of commit 0d41853, with gateway_counter.c as the capability "bench". */
-void gateway_start_mesh(struct gateway_run *run);
-
 void gateway_start_workerd(struct gateway_run *run);
 
 /* Kills the server, if it runs. */
@@ -38,15 +35,20 @@ void gateway_kill(struct gateway_run *run);
 /* Returns a blocking socket that is connected to the server. */
 int gateway_connect(const struct gateway_run *run);
 
+/* Makes a connected socket a WebSocket that has joined this room of the run's module. Returns fd. */
+int gateway_join(const struct gateway_run *run, int fd, unsigned room);
+
 /* Returns the CPU time of all threads of the server. */
 uint64_t gateway_cpu_ns(const struct gateway_run *run);
 
 /* ---- The rows ---- */
 
 void gateway_http_call(struct gateway_run *run);
+void gateway_http_paced(struct gateway_run *run);
+void gateway_json_echo(struct gateway_run *run);
 void gateway_ws_call(struct gateway_run *run);
 void gateway_ws_fanout(struct gateway_run *run);
-void gateway_ws_burst(struct gateway_run *run);
+void gateway_ws_pushes(struct gateway_run *run);
 void gateway_ws_idle(struct gateway_run *run);
 void gateway_ws_idle_100k(struct gateway_run *run);
 void gateway_chat(struct gateway_run *run);

@@ -1,4 +1,4 @@
-/* The module of http_call. It also compiles with the headers of commit 0d41853. */
+/* The module of http_call and http_paced. */
 #include <mesh.h>
 
 static int counter_call(mesh_process *self, void *state, mesh_from from, mesh_term message)

@@ -40,14 +40,20 @@ static void need_files(rlim_t count)
 
 static void start_server(struct gateway_run *run)
 {
-    char address[32], *port = address + strlen("127.0.0.1:");
+    char address[32], *port = address + strlen("127.0.0.1:"), store[PATH_MAX + 16];
+    const bool is_durable = strcmp(run->module, "Hall") == 0;
     snprintf(address, sizeof address, "127.0.0.1:%u", (unsigned)run->port);
+    snprintf(store, sizeof store, "%s/hall.db", run->data);
     if (gateway_is(run, "mesh"))
-        gateway_start(run, (const char *const[]){"../mesh", "run", "--http", address, "--module", "./gateway_room.so",
-                                                 "--module", "./gateway_counter.so", "--capability", "bench",
-                                                 "--socket-rate", "1000000", "--socket-heartbeat-ms", "600000", NULL});
+        gateway_start(run, (const char *const[]){"../mesh", "run", "--http", address, "--module",
+                                                 is_durable ? "./gateway_hall.so" : "./gateway_room.so", "--module",
+                                                 "./gateway_counter.so", "--capability", "bench", "--socket-rate",
+                                                 "1000000", "--socket-heartbeat-ms", "600000",
+                                                 is_durable ? "--store" : NULL, store, NULL});
     else if (gateway_is(run, "workerd"))
         gateway_start_workerd(run);
+    else if (gateway_is(run, "bun"))
+        gateway_start(run, (const char *const[]){"./bun", "bun.mjs", port, NULL});
     else if (gateway_is(run, "bare"))
         gateway_start(run, (const char *const[]){"./ws_floor", port, NULL});
     else
@@ -62,13 +68,22 @@ static void send_all(int fd, const void *bytes, size_t len)
         bench_die("cannot send: %s", strerror(errno));
 }
 
-static void send_text(int fd, const char *text)
+/* Sends up to BURST frames with this text in one write. */
+static void send_texts(int fd, const char *text, unsigned count)
 {
     const size_t len = strlen(text);
-    uint8_t frame[6 + SHORT_BYTES] = {0x81, (uint8_t)(0x80 | len), 1, 2, 3, 4};
+    uint8_t frames[BURST * (6 + SHORT_BYTES)];
+    memcpy(frames, (const uint8_t[]){0x81, (uint8_t)(0x80 | len), 1, 2, 3, 4}, 6);
     for (size_t i = 0; i < len; i++)
-        frame[6 + i] = (uint8_t)text[i] ^ frame[2 + i % 4];
-    send_all(fd, frame, 6 + len);
+        frames[6 + i] = (uint8_t)text[i] ^ frames[2 + i % 4];
+    for (unsigned i = 1; i < count; i++)
+        memcpy(frames + i * (6 + len), frames, 6 + len);
+    send_all(fd, frames, count * (6 + len));
+}
+
+static void send_text(int fd, const char *text)
+{
+    send_texts(fd, text, 1);
 }
 
 static void expect_bytes(int fd, const void *wanted, size_t len)
@@ -128,7 +143,7 @@ static int upgrade(const struct gateway_run *run, int fd, unsigned room)
     return fd;
 }
 
-static int join_room(const struct gateway_run *run, int fd, unsigned room)
+int gateway_join(const struct gateway_run *run, int fd, unsigned room)
 {
     char text[SHORT_BYTES];
     upgrade(run, fd, room);
@@ -180,7 +195,7 @@ void gateway_ws_call(struct gateway_run *run)
     start_server(run);
     for (unsigned i = 0; i < CALLERS; i++) {
         struct caller *c = &callers[i];
-        *c = (struct caller){.fd = join_room(run, gateway_connect(run), i), .room = i};
+        *c = (struct caller){.fd = gateway_join(run, gateway_connect(run), i), .room = i};
         snprintf(c->push, sizeof c->push, "[\"1\",\"2\",\"bench:Room:%u\",\"add\",{\"add\":1}]", i);
         if (epoll_ctl(poller, EPOLL_CTL_ADD, c->fd, &(struct epoll_event){.events = EPOLLIN, .data.ptr = c}) != 0)
             bench_die("epoll: %s", strerror(errno));
@@ -191,58 +206,79 @@ void gateway_ws_call(struct gateway_run *run)
     bench_report_as(run->who, "ws_call", cpu_us_each(run, before_ns, gateway_share(run, CALLS)), "us");
 }
 
-/* ---- ws_fanout and ws_burst: one client asks for a burst, and all hear it before the next ---- */
+/* ---- ws_fanout and ws_pushes: one client's pushes each cause an event, and all hear them before the next ---- */
+
+/* The replies may come anywhere between the events. */
+static void expect_events_and_replies(const struct gateway_run *run, int fd, const char *events, unsigned count)
+{
+    char reply[3 + SHORT_BYTES], got[2 * BURST * (2 + SHORT_BYTES)] = "";
+    const size_t reply_len = put_reply(reply, run, 0, "{}"), event_len = 2 + TICK_BYTES;
+    const size_t len = count * (event_len + reply_len);
+    size_t at = 0, heard = 0;
+    const bool is_whole = recv(fd, got, len, MSG_WAITALL) == (ssize_t)len;
+    while (is_whole && at < len) {
+        const bool is_reply = memcmp(got + at, reply, reply_len) == 0;
+        if (!is_reply && (heard == count || memcmp(got + at, events + heard++ * event_len, event_len) != 0))
+            break;
+        at += is_reply ? reply_len : event_len;
+    }
+    if (at != len || heard != count)
+        bench_die("wrong messages for the pusher: %s", got + at + 2);
+}
 
 /* Waking this program costs the server time. So it waits for the first and the last socket, which in any order of
- * sending leaves no other to wait for. */
-static void hear_rounds(const int *fds, unsigned burst, unsigned rounds, unsigned *ticks)
+ * sending leaves no other to wait for. A lone push has no reference, and so no reply. */
+static void hear_rounds(const struct gateway_run *run, const int *fds, unsigned pushes, unsigned rounds,
+                        unsigned *ticks)
 {
-    char order[SHORT_BYTES], frames[BURST * (2 + TICK_BYTES) + SHORT_BYTES];
-    snprintf(order, sizeof order, "[\"1\",null,\"bench:Room:0\",\"burst\",%u]", burst);
+    char push[SHORT_BYTES], frames[BURST * (2 + TICK_BYTES) + SHORT_BYTES];
+    snprintf(push, sizeof push, "[\"1\",%s,\"bench:%s:0\",\"tick\",{}]", pushes > 1 ? "\"2\"" : "null", run->module);
     for (unsigned round = 0; round < rounds; round++) {
         size_t len = 0;
-        for (unsigned i = 0; i < burst; i++)
-            len += put_frame(frames + len, TICK_FORMAT, TICK_FIRST + (*ticks)++);
-        send_text(fds[0], order);
-        expect_bytes(fds[0], frames, len);
+        for (unsigned i = 0; i < pushes; i++)
+            len += put_frame(frames + len, TICK_FORMAT, run->module, TICK_FIRST + (*ticks)++);
+        send_texts(fds[0], push, pushes);
+        if (pushes > 1)
+            expect_events_and_replies(run, fds[0], frames, pushes);
+        else
+            expect_bytes(fds[0], frames, len);
         for (unsigned i = HEARERS - 1; i > 0; i--)
             expect_bytes(fds[i], frames, len);
     }
 }
 
-/* Returns the CPU time per delivery. */
-static double measure_rounds(const struct gateway_run *run, const int *fds, unsigned burst, unsigned *ticks)
-{
-    const unsigned rounds = gateway_share(run, ROUNDS);
-    hear_rounds(fds, burst, ROUNDS / (run->quick ? 50u : 10u), ticks);
-    const uint64_t before_ns = gateway_cpu_ns(run);
-    hear_rounds(fds, burst, rounds, ticks);
-    return cpu_us_each(run, before_ns, rounds * burst * HEARERS);
-}
-
-static const int *start_hearers(struct gateway_run *run)
+/* Returns the CPU time per delivery of a new server. */
+static double measure_rounds(struct gateway_run *run, unsigned pushes, unsigned rounds)
 {
     static int fds[HEARERS];
+    unsigned ticks = 0;
     need_files((rlim_t)4 * HEARERS);
+    run->port = gateway_free_port();
     start_server(run);
     for (unsigned i = 0; i < HEARERS; i++)
-        fds[i] = join_room(run, gateway_connect(run), 0);
-    return fds;
+        fds[i] = gateway_join(run, gateway_connect(run), 0);
+    hear_rounds(run, fds, pushes, ROUNDS / (run->quick ? 50u : 10u), &ticks);
+    const uint64_t before_ns = gateway_cpu_ns(run);
+    hear_rounds(run, fds, pushes, rounds, &ticks);
+    const double cpu_us = cpu_us_each(run, before_ns, rounds * pushes * HEARERS);
+    gateway_kill(run);
+    for (unsigned i = 0; i < HEARERS; i++)
+        close(fds[i]);
+    return cpu_us;
 }
 
 void gateway_ws_fanout(struct gateway_run *run)
 {
-    unsigned ticks = 0;
-    const int *fds = start_hearers(run);
-    bench_report_as(run->who, "ws_fanout", measure_rounds(run, fds, 1, &ticks), "us");
+    bench_report_as(run->who, "ws_fanout", measure_rounds(run, 1, gateway_share(run, ROUNDS)), "us");
 }
 
-void gateway_ws_burst(struct gateway_run *run)
+/* Bun saves nothing in either row. */
+void gateway_ws_pushes(struct gateway_run *run)
 {
-    unsigned ticks = 0;
-    const int *fds = start_hearers(run);
-    const double single_us = measure_rounds(run, fds, 1, &ticks);
-    bench_report_as(run->who, "ws_burst", measure_rounds(run, fds, BURST, &ticks) / single_us, "x");
+    const unsigned rounds = gateway_share(run, ROUNDS / 2);
+    bench_report_as(run->who, "ws_pushes", measure_rounds(run, BURST, rounds), "us");
+    run->module = "Hall";
+    bench_report_as(run->who, "ws_pushes_durable", measure_rounds(run, BURST, rounds), "us");
 }
 
 /* ---- chat: the members of each room speak in turn, and all hear a line before the next ---- */
@@ -302,7 +338,7 @@ static void check_histories(struct gateway_run *run, unsigned lines)
     }
     snprintf(count, sizeof count, "%u", lines);
     for (unsigned room = 0; room < CHATS; room++) {
-        const int fd = join_room(run, gateway_connect(run), room);
+        const int fd = gateway_join(run, gateway_connect(run), room);
         snprintf(push, sizeof push, "[\"1\",\"2\",\"bench:%s:%u\",\"history\",{}]", run->module, room);
         send_text(fd, push);
         expect_reply(run, fd, room, push, count);
@@ -317,7 +353,7 @@ void gateway_chat(struct gateway_run *run)
     need_files((rlim_t)4 * CHATS * MEMBERS);
     start_chat(run);
     for (unsigned i = 0; i < CHATS * MEMBERS; i++)
-        members[i / MEMBERS][i % MEMBERS] = join_room(run, gateway_connect(run), i / MEMBERS);
+        members[i / MEMBERS][i % MEMBERS] = gateway_join(run, gateway_connect(run), i / MEMBERS);
     say_lines(run, members, 1, warm_up);
     const uint64_t before_ns = gateway_cpu_ns(run), began_ns = bench_now_ns();
     say_lines(run, members, warm_up + 1, warm_up + lines);
@@ -474,7 +510,7 @@ static void measure_idle(struct gateway_run *run, unsigned clients, const char *
     start_server(run);
     for (unsigned i = 0; i < clients; i++) {
         before = i == ROOMS ? resident_bytes(run) : before;
-        join_room(run, connect_from(run, i / CLIENTS_PER_ADDRESS), i % ROOMS);
+        gateway_join(run, connect_from(run, i / CLIENTS_PER_ADDRESS), i % ROOMS);
     }
     bench_report_as(run->who, bytes_row, (resident_bytes(run) - before) / (clients - ROOMS), "B");
     bench_report_as(run->who, call_row, compare_lone_calls(run), "x");

@@ -41,7 +41,7 @@ static const char *const colour[WHO_COUNT] = {
     [WHO_TCP_POLLING] = "#2da37a",  [WHO_TCP_BLOCKING] = "#c9b458", [WHO_BEAM] = "#a371d6",
     [WHO_BEAM_LIMIT] = "#8b949e",   [WHO_APPEND] = "#8b949e",       [WHO_SQLITE_ROWS] = "#e0861a",
     [WHO_STATEMENTS] = "#e0861a",   [WHO_DURABLE_CALL] = "#2da37a", [WHO_DURABLE_PG] = "#a371d6",
-    [WHO_BARE] = "#8b949e",         [WHO_0D41853] = "#e0861a",      [WHO_NODE] = "#2da37a",
+    [WHO_BARE] = "#8b949e",         [WHO_BUN] = "#e0861a",          [WHO_NODE] = "#2da37a",
     [WHO_ONE_CORE] = "#8b949e",     [WHO_PREEMPT] = "#c9b458",      [WHO_TICKER] = "#c9b458",
     [WHO_REMOTE_CALL] = "#e0861a",  [WHO_REMOTE_500K] = "#e0861a",  [WHO_RENDEZVOUS] = "#8b949e",
     [WHO_DURABLE_100K] = "#2da37a", [WHO_IN_MEMORY] = "#a371d6",    [WHO_WORKERD] = "#c9b458",

@@ -35,7 +35,7 @@ enum who {
     WHO_DURABLE_CALL,
     WHO_DURABLE_PG,
     WHO_BARE,
-    WHO_0D41853,
+    WHO_BUN,
     WHO_NODE,
     WHO_ONE_CORE,
     WHO_PREEMPT,

@@ -1,6 +1,6 @@
 #!/bin/sh
 # Installs the pinned npm packages of NAME into build/NAME; does nothing when they are there.
-#   npm.sh [browser | clients | workerd]    default: browser, the packages that check and test the dashboard
+#   npm.sh [browser | clients | workerd | bun]    default: browser, the packages that check and test the dashboard
 set -eu
 cd "$(dirname "$0")/../.."
 name="${1:-browser}"

@@ -38,7 +38,7 @@ export class Room extends DurableObject {
       this.count += payload.add;
       return this.count;
     }
-    if (event === "burst") for (let i = 0; i < payload; i++) this.broadcast(topic, "tick", { n: this.ticks++, text });
+    if (event === "tick") this.broadcast(topic, "tick", { n: this.ticks++, text });
   }
 
   broadcast(topic, event, payload) {
