@@ -5,12 +5,30 @@
 #include <string.h>
 
 #include "base/term/fields.h"
+#include "base/term/wire.h"
 #include "base/util/load.h"
+#include "base/util/minmax.h"
 
 /* Passes on the result of a mesh_put function. */
 static int fields_wrote(struct fields_fault *fault, int error)
 {
     return error == MESH_OK ? MESH_OK : fields_fail(fault, error, "%s", mesh_strerror(error));
+}
+
+/* Names are half of the terms, and nearly always short ASCII. */
+static int fields_write_name(const char *name, mesh_buf *out, struct fields_fault *fault)
+{
+    uint8_t *to = out->data + out->len;
+    const size_t room = min_u64(out->cap - out->len, UINT8_MAX);
+    size_t end = 2;
+    for (; end < room && (signed char)name[end - 2] > 0; end++)
+        to[end] = (uint8_t)name[end - 2];
+    if (end >= room || name[end - 2] != '\0')
+        return fields_wrote(fault, mesh_put_atom(out, mesh_str(name)));
+    to[0] = TAG_SMALL_ATOM_UTF8;
+    to[1] = (uint8_t)(end - 2);
+    out->len += end;
+    return MESH_OK;
 }
 
 static int fields_write_enum(const mesh_field *row, const void *at, mesh_buf *out, struct fields_fault *fault)
@@ -19,7 +37,7 @@ static int fields_write_enum(const mesh_field *row, const void *at, mesh_buf *ou
     const uint64_t value = fields_load(at, row->size, false);
     if (value >= row->name_count || names[value] == NULL)
         return fields_fail(fault, MESH_EINVAL, "the enum value %" PRIu64 " has no name", value);
-    return fields_wrote(fault, mesh_put_atom(out, mesh_str(names[value])));
+    return fields_write_name(names[value], out, fault);
 }
 
 static int fields_write_float(const mesh_field *row, const void *at, mesh_buf *out, struct fields_fault *fault)
@@ -40,7 +58,7 @@ static int fields_write_value(const mesh_field *row, const void *at, mesh_buf *o
     case MESH_FIELD_FLOAT_:
         return fields_write_float(row, at, out, fault);
     case MESH_FIELD_BOOL_:
-        return fields_wrote(fault, mesh_put_bool(out, fields_load(at, row->size, false) != 0));
+        return fields_write_name(fields_load(at, row->size, false) != 0 ? "true" : "false", out, fault);
     case MESH_FIELD_CHARS_:
         if (memchr(at, '\0', row->size) == NULL)
             return fields_fail(fault, MESH_EINVAL, "the string has no NUL in its %" PRIu32 " bytes", row->size);
@@ -83,7 +101,7 @@ static int fields_write_member(const mesh_field *row, const void *object, mesh_b
     const mesh_field *oldest = row;
     while (oldest[1].kind == MESH_FIELD_RENAMED_)
         oldest++;
-    int error = fields_wrote(fault, mesh_put_atom(out, mesh_str(oldest->name)));
+    int error = fields_write_name(oldest->name, out, fault);
     if (error == MESH_OK && row->count_size != 0)
         error = fields_write_array(row, object, out, fault);
     else if (error == MESH_OK)
