@@ -16,7 +16,6 @@ mesh_sources(
     text/literal.c
     match.c
     text/name.c
-    text/number.c
     order.c
     text/parse.c
     pattern.c
@@ -27,4 +26,4 @@ mesh_sources(
     sort.c
     structure.c
     write.c)
-mesh_helper_sources(items.c key_order.c)
+mesh_helper_sources(items.c key_order.c text/decimal.c text/number.c)

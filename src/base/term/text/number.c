@@ -3,71 +3,75 @@
 #include "base/term/text/number.h"
 
 #include <float.h>
+#include <inttypes.h>
 #include <math.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/term/local_buf.h"
+#include "base/term/text/decimal.h"
 
-/* Finds the fewest digits that round-trip: value = 0.d1d2d3… × 10^place. The search starts at DBL_DIG digits, which a
- * normal double always preserves; a shorter result appears there with trailing zeros. */
-static size_t number_shortest_digits(double value, char digits[24], int *place)
+/* Does what decimal_of_double has declined. The search starts at DBL_DIG digits, which a normal double always
+ * preserves; a shorter result appears there with trailing zeros. */
+static struct decimal number_search_digits(double value)
 {
-    for (int precision = isnormal(value) ? DBL_DIG - 1 : 0; precision < 17; precision++) {
+    for (int precision = isnormal(value) ? DBL_DIG - 1 : 0;; precision++) {
         char text[48];
         snprintf(text, sizeof text, "%.*e", precision, value);
-        size_t n = 0;
+        struct decimal d = {0};
         const char *p = text;
         for (; *p && *p != 'e'; p++)
             if (*p >= '0' && *p <= '9')
-                digits[n++] = *p;
-        int exponent = (int)strtol(p + 1, NULL, 10);
-        digits[n] = '\0';
-        snprintf(text, sizeof text, "%se%d", digits, exponent - precision);
-        if (precision < 16 && strtod(text, NULL) != value)
-            continue;
-        while (n > 1 && digits[n - 1] == '0')
-            n--;
-        *place = exponent + 1;
-        return n;
+                d.digits = d.digits * 10 + (uint64_t)(*p - '0');
+        d.exponent = strtol(p + 1, NULL, 10) - precision;
+        snprintf(text, sizeof text, "%" PRIu64 "e%ld", d.digits, d.exponent);
+        if (precision == 16 || strtod(text, NULL) == value)
+            return d;
     }
-    return 0;
 }
 
-static size_t number_scientific(char *out, const char *digits, size_t n, int place)
+/* Returns the fewest digits that round-trip. value is not negative. */
+static struct decimal number_shortest_digits(double value)
 {
-    return (size_t)snprintf(out, NUMBER_FLOAT_MAX - 1, "%c.%.*se%d", digits[0], n > 1 ? (int)n - 1 : 1,
-                            n > 1 ? digits + 1 : "0", place - 1);
+    struct decimal d = {0};
+    if (value == 0)
+        return d;
+    if (!decimal_of_double(value, &d))
+        d = number_search_digits(value);
+    for (; d.digits % 10000 == 0; d.digits /= 10000)
+        d.exponent += 4;
+    for (; d.digits % 10 == 0; d.digits /= 10)
+        d.exponent++;
+    return d;
+}
+
+static char *number_put(char *out, const char *from, long len)
+{
+    return len > 0 ? mempcpy(out, from, (size_t)len) : out;
 }
 
 /* Follows Erlang's float_to_binary(short): no exponent below 10^16, unless it shortens a small number. */
 size_t number_float_text(double value, char text[NUMBER_FLOAT_MAX])
 {
-    char digits[24];
-    int place;
-    char *out = text;
+    static const char zeros[] = "0000000000000000";
+    char space[20], *const end = space + sizeof space, *out = text;
+    const struct decimal d = number_shortest_digits(fabs(value));
+    const char *digits = decimal_put_digits(end, d.digits);
+    const long n = end - digits, place = n + d.exponent; /* value = 0.digits × 10^place */
+    const bool has_exponent = place > 16 || place < (n == 1 ? -3 : -2);
+    const long point = has_exponent ? 1 : place, whole = point < 0 ? 0 : point < n ? point : n;
     if (signbit(value))
         *out++ = '-';
-    if (value == 0) {
-        memcpy(out, "0.0", 4);
-        return (size_t)(out - text) + 3;
+    out = number_put(number_put(out, digits, whole), zeros, point > 0 ? point - whole : 1);
+    *out++ = '.';
+    out = number_put(number_put(out, zeros, point < 0 ? -point : whole == n), digits + whole, n - whole);
+    if (has_exponent) {
+        digits = decimal_put_digits(end, (uint64_t)labs(place - 1));
+        out = number_put(number_put(out, "e-", place < 1 ? 2 : 1), digits, end - digits);
     }
-    value = fabs(value);
-    size_t n = number_shortest_digits(value, digits, &place);
-    char exponent[12];
-    int cost = snprintf(exponent, sizeof exponent, "%d", place - 1) + 1 + (n == 1 ? 2 : 1);
-    if (place > 16 || (place < 0 && 2 - place > cost))
-        return (size_t)(out - text) + number_scientific(out, digits, n, place);
-    size_t room = NUMBER_FLOAT_MAX - 1;
-    int len;
-    if (place <= 0)
-        len = snprintf(out, room, "0.%.*s%.*s", -place, "00000000", (int)n, digits);
-    else if (place >= (int)n)
-        len = snprintf(out, room, "%.*s%.*s.0", (int)n, digits, place - (int)n, "0000000000000000");
-    else
-        len = snprintf(out, room, "%.*s.%.*s", place, digits, (int)n - place, digits + place);
-    return (size_t)(out - text) + (size_t)len;
+    *out = '\0';
+    return (size_t)(out - text);
 }
 
 bool number_float(const char *text, size_t len, double *out)
