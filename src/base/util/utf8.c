@@ -3,28 +3,33 @@
 
 #include "base/util/load.h"
 
+/* Decodes a character whose first byte is not ASCII. Each subtraction removes the bits that mark a byte. */
+static ON_PATH size_t utf8_read_long(const uint8_t *text, size_t len, uint32_t *c)
+{
+    if (len < 2 || (text[1] & 0xC0) != 0x80)
+        return 0;
+    *c = (text[0] - 0xC0u) << 6 | (text[1] - 0x80u);
+    if (text[0] < 0xE0)
+        return text[0] >= 0xC2 ? 2 : 0;
+    if (len < 3 || (text[2] & 0xC0) != 0x80)
+        return 0;
+    *c = (*c - 0x800) << 6 | (text[2] - 0x80u);
+    if (text[0] < 0xF0)
+        return *c >= 0x800 && (*c < 0xD800 || *c > 0xDFFF) ? 3 : 0;
+    if (len < 4 || (text[3] & 0xC0) != 0x80)
+        return 0;
+    *c = (*c - 0x10000) << 6 | (text[3] - 0x80u);
+    return *c >= 0x10000 && *c <= 0x10FFFF ? 4 : 0;
+}
+
 size_t utf8_read(const uint8_t *text, size_t len, uint32_t *character)
 {
     if (len == 0)
         return 0;
-    uint8_t first = text[0];
-    if (first < 0x80) {
-        *character = first;
-        return 1;
-    }
-    size_t n = first >= 0xF0 ? 4 : first >= 0xE0 ? 3 : 2;
-    if (first < 0xC2 || first > 0xF4 || len < n)
-        return 0;
-    uint32_t c = first & (0xFFu >> (n + 1));
-    for (size_t i = 1; i < n; i++) {
-        if ((text[i] & 0xC0) != 0x80)
-            return 0;
-        c = c << 6 | (text[i] & 0x3F);
-    }
-    bool overlong = (n == 3 && c < 0x800) || (n == 4 && c < 0x10000);
-    if (overlong || c > 0x10FFFF || (c >= 0xD800 && c <= 0xDFFF))
-        return 0;
-    *character = c;
+    uint32_t c = text[0];
+    const size_t n = c < 0x80 ? 1 : utf8_read_long(text, len, &c);
+    if (n > 0)
+        *character = c;
     return n;
 }
 
@@ -46,18 +51,17 @@ size_t utf8_write(uint32_t c, uint8_t out[4])
 bool utf8_count(const uint8_t *text, size_t len, size_t *characters)
 {
     const uint64_t high_bits = UINT64_C(0x8080808080808080);
-    size_t i = 0;
-    while (len - i >= 8 && (load_le64(text + i) & high_bits) == 0)
-        i += 8;
-    if (len > i && len - i < 8 && (load_le_part(text + i, len - i) & high_bits) == 0)
-        i = len; /* the common case: all ASCII */
-    size_t count = i;
-    for (; i < len; count++) {
-        uint32_t c;
-        size_t n = utf8_read(text + i, len - i, &c);
-        if (n == 0)
+    size_t count = len;
+    uint32_t c;
+    for (size_t i = 0, n; i < len; i += n) {
+        if (text[i] < 0x80) {
+            const uint64_t high = (len - i >= 8 ? load_le64(text + i) : load_le_part(text + i, len - i)) & high_bits;
+            n = high == 0 ? 8 : (size_t)__builtin_ctzll(high) / 8;
+        } else if ((n = utf8_read_long(text + i, len - i, &c)) > 0) {
+            count -= n - 1;
+        } else {
             return false;
-        i += n;
+        }
     }
     *characters = count;
     return true;
