@@ -11,6 +11,7 @@
 #include "actor/live/turns.h"
 #include "actor/runtime/actor.h"
 #include "actor/runtime/runtime.h"
+#include "base/term/head.h"
 #include "base/term/local_buf.h"
 #include "base/term/nil.h"
 #include "base/util/bytes.h"
@@ -164,7 +165,8 @@ int clients_check_size(const struct runtime *rt, mesh_term term)
     const mesh_limits limits = {.bytes = rt->options.max_message,
                                 .depth = MESH_TERM_MAX_DEPTH - CLIENTS_WRAPPING,
                                 .elements = MESH_TERM_MAX_ELEMENTS - CLIENTS_WRAPPING};
-    if (term.len <= limits.bytes && term.len / 2 < limits.depth) /* each level takes two bytes or more */
+    if (term.len <= limits.bytes &&
+        (term.len / 2 < limits.depth /* a level takes two bytes */ || head_is_shallow(term)))
         return MESH_OK;
     return mesh_term_check(term.data, term.len, &limits, NULL);
 }

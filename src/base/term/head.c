@@ -248,48 +248,59 @@ const uint8_t *head_character_term(uint8_t c)
     return terms + (size_t)2 * c;
 }
 
-/* Returns the encoded size of a common scalar, or 0 if head_read is needed. */
-static size_t head_common_size(const uint8_t *p, size_t left)
+/* Returns the end of the head at p, or NULL if it is malformed. Sets *children as head_children would. */
+static ON_PATH const uint8_t *head_step(const uint8_t *p, const uint8_t *end, uint64_t *children)
 {
-    size_t n = 0;
-    if (left < 5)
-        return 0;
-    switch (*p) {
-    case TAG_SMALL_INTEGER:
-        return 2;
-    case TAG_INTEGER:
-        return 5;
-    case TAG_NIL:
-        return 1;
-    case TAG_SMALL_ATOM_UTF8:
-        n = 2 + (size_t)p[1];
-        break;
-    case TAG_BINARY:
-        n = 5 + (size_t)load_be32(p + 1);
-        break;
-    default:
-        break;
+    const size_t left = (size_t)(end - p);
+    const uint8_t tag = left >= 5 ? *p : 0;
+    struct head h;
+    *children = 0;
+    if (tag == TAG_BINARY && left - 5 >= load_be32(p + 1))
+        return p + 5 + load_be32(p + 1);
+    if (tag == TAG_SMALL_ATOM_UTF8 && left - 2 >= p[1])
+        return p + 2 + p[1];
+    if (tag == TAG_SMALL_INTEGER || tag == TAG_INTEGER)
+        return p + (tag == TAG_INTEGER ? 5 : 2);
+    if (tag == TAG_NIL || (tag == TAG_NEW_FLOAT && left >= 9))
+        return p + (tag == TAG_NIL ? 1 : 9);
+    if (tag == TAG_SMALL_BIG && left - 3 >= p[1])
+        return p + 3 + p[1];
+    if (tag == TAG_MAP || (tag == TAG_LIST && load_be32(p + 1) > 0)) {
+        *children = tag == TAG_MAP ? 2 * (uint64_t)load_be32(p + 1) : (uint64_t)load_be32(p + 1) + 1;
+        return *children <= left - 5 ? p + 5 : NULL;
     }
-    return n <= left ? n : 0;
+    if (head_read(p, end, &h) != MESH_OK)
+        return NULL;
+    *children = head_children(&h);
+    return h.next;
 }
 
 int head_skip(const uint8_t **at, const uint8_t *end)
 {
     const uint8_t *p = *at;
-    for (uint64_t left = 1; left > 0; left--) {
-        struct head h;
-        size_t n = head_common_size(p, (size_t)(end - p));
-        if (n > 0) {
-            p += n;
-            continue;
-        }
-        if (head_read(p, end, &h) != MESH_OK)
+    for (uint64_t left = 1, children; left > 0; left += children - 1)
+        if ((p = head_step(p, end, &children)) == NULL)
             return MESH_EBADTERM;
-        p = h.next;
-        left += head_children(&h);
-    }
     *at = p;
     return MESH_OK;
+}
+
+bool head_is_shallow(mesh_term term)
+{
+    uint64_t outer[HEAD_SHALLOW_DEPTH], left = 1, children; /* the unread terms of each level */
+    size_t depth = 0, elements = 0;
+    for (const uint8_t *p = term.data, *end = p + term.len; p != end; elements++) {
+        while (left == 0 && depth > 0)
+            left = outer[--depth];
+        if (*p == TAG_NEW_FUN || depth == HEAD_SHALLOW_DEPTH || (p = head_step(p, end, &children)) == NULL)
+            return false;
+        left--;
+        if (children > 0) {
+            outer[depth++] = left;
+            left = children;
+        }
+    }
+    return elements <= MESH_TERM_MAX_ELEMENTS / 2;
 }
 
 void head_integer(const struct head *h, struct integer *out)

@@ -51,6 +51,11 @@ const uint8_t *head_character_term(uint8_t c);
 /* Advances *at past one term. On MESH_EBADTERM, *at is unchanged. */
 int head_skip(const uint8_t **at, const uint8_t *end);
 
+/* Whether a valid term is far within the default limits on depth and elements, so that it remains valid inside a
+ * message. This is several times faster than mesh_term_check, which decides the other cases. */
+#define HEAD_SHALLOW_DEPTH 64
+bool head_is_shallow(mesh_term term);
+
 /* head_skip with an inline fast path for small atoms and integers. */
 static inline int head_skip_short(const uint8_t **at, const uint8_t *end)
 {

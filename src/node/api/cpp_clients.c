@@ -6,6 +6,9 @@
 #include <mesh/durable.h>
 #include <mesh/messages.h>
 
+#include "base/term/head.h"
+#include "base/term/local_buf.h"
+
 bool mesh_cpp_read_client_call(mesh_term message, mesh_cpp_client_call *out)
 {
     mesh_client ignored;
@@ -35,6 +38,16 @@ static int cpp_replied(int rc)
     return rc == MESH_EREPLIED ? MESH_OK : rc;
 }
 
+/* A sound value is not validated again for its wrapper. */
+static int cpp_accept(mesh_from call, mesh_term value)
+{
+    LOCAL_BUF(reply);
+    const int rc = mesh_build(&reply, "{:ok, ~t}", value);
+    if (value.owner == MESH_TERM_SOUND && head_is_shallow(value))
+        reply.sound = reply.len;
+    return rc ? rc : mesh_reply(call, mesh_buf_term(&reply));
+}
+
 int mesh_cpp_reply_to_client(mesh_process *self, const mesh_from *call, int status, mesh_term value)
 {
     (void)self;
@@ -43,7 +56,7 @@ int mesh_cpp_reply_to_client(mesh_process *self, const mesh_from *call, int stat
     if (value.len == 0)
         value = mesh_constant("nil");
     if (status == MESH_CPP_ACCEPTS)
-        return cpp_replied(mesh_replyf(*call, "{:ok, ~t}", value));
+        return cpp_replied(cpp_accept(*call, value));
     if (status == 0)
         return cpp_replied(mesh_replyf(*call, "{:error, ~t}", value));
     return cpp_replied(mesh_replyf(*call, "{:error, ~i, ~t}", status, value));
