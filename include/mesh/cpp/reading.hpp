@@ -152,7 +152,7 @@ inline bool read_name(mesh_reader *r, std::string_view &name) noexcept
         return true;
     }
     mesh_bytes found;
-    if (mesh_read_atom(r, &found) != MESH_OK && mesh_read_binary(r, &found) != MESH_OK)
+    if (wire::read_binary(r, &found) != MESH_OK && mesh_read_atom(r, &found) != MESH_OK)
         return false;
     name = view_of(found);
     return true;
