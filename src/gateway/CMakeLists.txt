@@ -23,7 +23,6 @@ add_library(mesh_http STATIC
     routes/catalog.c
     routes/catalog_cache.c
     http/connection.c
-    routes/convert_typed_write.c
     routes/dashboard.c
     http/listen_address.c
     http/eviction.c

@@ -25,13 +25,24 @@ struct catalog_type {
     uint32_t flags;         /* only in a schema: those of a mesh_shape_details */
 };
 
-/* Returns NULL if there is none. */
+/* Returns NULL if there is none. The search begins at the part `at`, and wraps around. */
+static inline const struct catalog_part *catalog_find_from(const struct catalog_type *type, mesh_bytes label, size_t at)
+{
+    for (uint32_t left = label.len > 0 ? type->count : 0; left > 0; left--, at++) {
+        at = at < type->count ? at : 0;
+        const char *own = type->parts[at].label;
+        size_t i = 0;
+        while (i < label.len && own[i] == ((const char *)label.data)[i] && own[i] != '\0')
+            i++;
+        if (i == label.len && own[i] == '\0')
+            return &type->parts[at];
+    }
+    return NULL;
+}
+
 static inline const struct catalog_part *catalog_find_part(const struct catalog_type *type, mesh_bytes label)
 {
-    for (const struct catalog_part *p = type->parts; p != type->parts + type->count && label.len > 0; p++)
-        if (bytes_equal_text(label, p->label))
-            return p;
-    return NULL;
+    return catalog_find_from(type, label, 0);
 }
 
 /* Returns the number that is the tag of a variant's alternative, or -1 if its tag is a name. */

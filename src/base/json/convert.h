@@ -37,6 +37,7 @@
 
 #include <mesh/term.h>
 
+#include "base/json/catalog_type.h"
 #include "base/util/quote.h"
 
 enum {
@@ -48,8 +49,9 @@ enum {
     CONVERT_EXACT_MAX_ELEMENTS = 1 << 18,
 };
 
-/* Parses JSON and replaces the content of out with the term. Size, depth and element count are checked before any
- * allocation. On failure, out is empty and reason describes the error and its position, in ASCII.
+/* Parses JSON and replaces the content of out with the term. It is marked as sound, so that calls do not validate it
+ * again, unless it has a form that begins with $. On failure, out is empty and reason describes the error and its
+ * position, in ASCII.
  * Errors: MESH_EBADTERM (invalid JSON or UTF-8, duplicate or unknown key, number too large), MESH_ETOOBIG,
  * MESH_ENOMEM. */
 int convert_read(mesh_bytes json, mesh_buf *out, mesh_reason *reason);
@@ -73,6 +75,13 @@ int convert_write_exact(mesh_term term, mesh_buf *out);
 int convert_read_plain(mesh_bytes json, mesh_buf *out, mesh_reason *reason);
 int convert_write_plain(mesh_term term, mesh_buf *out);
 
+/* Like convert_write_plain, with the typed mapping of convert_typed_read.h. Parts that do not fit the type, such as the
+ * fields of a later version, are written with the plain mapping. */
+int convert_write_typed(const struct catalog_type *type, mesh_term term, mesh_buf *out);
+
+/* Appends the milliseconds of a duration as a term, or the term itself if it is no {count, unit}. */
+int convert_put_milliseconds(mesh_term duration, mesh_buf *out);
+
 /* Like convert_write_plain, with the instructions, spacing and errors that print.h describes. */
 int convert_write_template(mesh_term term, enum quote_style style, mesh_buf *out);
 
@@ -86,12 +95,18 @@ int convert_read_client(mesh_bytes json, size_t outer, mesh_buf *out, mesh_reaso
 int convert_read_client_sorted(mesh_bytes json, mesh_buf *out, mesh_reason *reason);
 
 /* The first step of the other mappings. Like convert_read_plain, but it rejects integers beyond int64_t, lone
- * surrogates and NUL in keys, and the caller limits the size and the element count. Its reasons name the offending
- * token, and have hints for common mistakes. */
-int convert_read_strict(mesh_bytes json, mesh_buf *out, mesh_reason *reason);
+ * surrogates and NUL in keys. The caller limits the size, and words the reason for MESH_ETOOBIG. Other reasons name the
+ * offending token, and have hints for common mistakes. */
+int convert_read_strict(mesh_bytes json, size_t max_elements, mesh_buf *out, mesh_reason *reason);
 
 /* Appends a term of the plain mapping, with the members of each object sorted by name. Recurses to its depth. */
 int convert_sort_plain(mesh_term term, mesh_buf *out);
+
+/* Never returns 0. */
+uint64_t convert_hash_key(const uint8_t *key, size_t len);
+
+/* Removes the last count hashes, at least one. Returns true if they are distinct, and false if that is not certain. */
+bool convert_pop_distinct_hashes(mesh_buf *hashes, uint32_t count);
 
 /* Returns the first key of the next map that equals an earlier one. NULL: there is none, or memory is exhausted. */
 const uint8_t *convert_find_repeated_key(mesh_reader map);

@@ -1,7 +1,10 @@
 /* JSON-to-term decoder for the plain mapping, which convert.h defines.
  *
  * It reads every request and message, so it writes the term in one pass, without a tree. The external term format
- * has a container's count before its elements; the count is filled in when the container ends. */
+ * has a container's count before its elements; the count is filled in when the container ends.
+ *
+ * That pass is also the term's validation, so the result is marked as sound. The keys of an object are compared by
+ * their hashes, and only if two may be equal does mesh_term_check decide. */
 #include <assert.h>
 #include <ctype.h>
 #include <math.h>
@@ -10,20 +13,24 @@
 #include <string.h>
 
 #include "base/json/convert.h"
+#include "base/json/cursor.h"
 #include "base/term/local_buf.h"
+#include "base/term/text/decimal.h"
 #include "base/util/load.h"
 #include "base/util/reason.h"
 #include "base/util/utf8.h"
 
 enum { CONVERT_PLAIN_HEADER_BYTES = 5, CONVERT_PLAIN_MAX_EXPONENT = 100000000, CONVERT_PLAIN_SHOWN_BYTES = 20 };
+enum { CONVERT_PLAIN_EXACT_DIGITS = 19 /* fit uint64_t; one fewer fit int64_t */ };
 
 enum convert_plain_place { CONVERT_PLAIN_VALUE, CONVERT_PLAIN_KEY, CONVERT_PLAIN_AFTER };
 
 struct convert_plain {
     const uint8_t *begin, *at, *end;
     mesh_buf *out;
+    mesh_buf *keys; /* the hashes of those in the open objects */
     mesh_reason *reason;
-    size_t depth, max_depth, elements;
+    size_t depth, max_depth, elements, max_elements;
     size_t repeated_at; /* the offset in out of a key that an earlier pass has found repeated, or 0 */
     bool is_strict;     /* see convert_read_strict */
     bool may_repeat_keys;
@@ -49,27 +56,27 @@ __attribute__((cold, format(printf, 3, 4))) static int convert_plain_fail(const 
 }
 
 /* Returns the next byte, or -1 at the end. */
-static int convert_plain_peek(const struct convert_plain *p)
+static ON_PATH int convert_plain_peek(const struct convert_plain *p)
 {
     return p->at < p->end ? *p->at : -1;
 }
 
-static bool convert_plain_accept(struct convert_plain *p, int c)
+static ON_PATH bool convert_plain_accept(struct convert_plain *p, int c)
 {
     const bool found = convert_plain_peek(p) == c;
     p->at += found;
     return found;
 }
 
-static int convert_plain_skip_blanks(struct convert_plain *p)
+static ON_PATH int convert_plain_skip_blanks(struct convert_plain *p)
 {
     int c;
-    while ((c = convert_plain_peek(p)) == ' ' || c == '\n' || c == '\r' || c == '\t')
+    while ((c = convert_plain_peek(p)) <= ' ' && (c == ' ' || c == '\n' || c == '\r' || c == '\t'))
         p->at++;
     return c;
 }
 
-static bool convert_plain_accept_word(struct convert_plain *p, const char *word)
+static ON_PATH bool convert_plain_accept_word(struct convert_plain *p, const char *word)
 {
     const size_t len = strlen(word);
     const bool found = (size_t)(p->end - p->at) >= len && memcmp(p->at, word, len) == 0;
@@ -101,20 +108,24 @@ static void convert_plain_set_count(struct convert_plain *p, size_t header_at, s
 /* Reads \uXXXX. Returns -1, without advancing, for anything else. */
 static long convert_plain_code_unit(struct convert_plain *p)
 {
-    char digits[5] = "";
+    long unit = 0;
     if (p->end - p->at < 6 || memcmp(p->at, "\\u", 2) != 0)
         return -1;
-    memcpy(digits, p->at + 2, 4);
-    if (strspn(digits, "0123456789abcdefABCDEF") != 4)
-        return -1;
+    for (int i = 2; i < 6; i++) {
+        const int digit = utf8_hex_value((char)p->at[i]);
+        if (digit < 0)
+            return -1;
+        unit = unit * 16 + digit;
+    }
     p->at += 6;
-    return strtol(digits, NULL, 16);
+    return unit;
 }
 
 static int convert_plain_put_character(mesh_buf *out, uint32_t c)
 {
-    uint8_t bytes[4];
-    return mesh_buf_append(out, bytes, utf8_write(c, bytes));
+    const int rc = cursor_reserve(out, 4);
+    out->len += rc == MESH_OK ? utf8_write(c, out->data + out->len) : 0;
+    return rc;
 }
 
 /* Fails at the backslash or, if is_strict, at the character that is wrong. */
@@ -131,11 +142,11 @@ static int convert_plain_bad_escape(struct convert_plain *p)
 /* JavaScript writes a lone surrogate when a string was cut inside an emoji. It becomes U+FFFD, as in TextEncoder. */
 static int convert_plain_escape(struct convert_plain *p)
 {
-    static const char names[] = "\"\\/bfnrt", values[] = "\"\\/\b\f\n\r\t";
-    const char *name = p->end - p->at >= 2 ? memchr(names, p->at[1], sizeof names - 1) : NULL;
-    if (name != NULL) {
+    static const uint8_t values[256] = {
+        ['"'] = '"', ['\\'] = '\\', ['/'] = '/', ['b'] = '\b', ['f'] = '\f', ['n'] = '\n', ['r'] = '\r', ['t'] = '\t'};
+    if (p->end - p->at >= 2 && values[p->at[1]] != 0) {
         p->at += 2;
-        return mesh_buf_append(p->out, &values[name - names], 1);
+        return cursor_put_byte(p->out, values[p->at[-1]]);
     }
     const long unit = convert_plain_code_unit(p);
     if (unit < 0)
@@ -152,19 +163,16 @@ static int convert_plain_escape(struct convert_plain *p)
 }
 
 /* Reads up to the next quote, backslash or control character. */
-static int convert_plain_run(struct convert_plain *p, mesh_bytes *run)
+static ON_PATH int convert_plain_run(struct convert_plain *p, mesh_bytes *run)
 {
-    const uint8_t *begin = p->at, *at = begin;
-    unsigned bits = 0;
-    for (; at < p->end && *at != '"' && *at != '\\' && *at >= ' '; at++)
-        bits |= *at;
-    *run = (mesh_bytes){begin, (size_t)(at - begin)};
-    if (bits >= 0x80 && !convert_is_utf8(*run)) {
+    bool is_ascii;
+    *run = (mesh_bytes){p->at, cursor_unescaped_len(p->at, (size_t)(p->end - p->at), &is_ascii)};
+    if (!is_ascii && !convert_is_utf8(*run)) {
         while (p->is_strict && convert_plain_skip_character(p))
             ;
         return convert_plain_fail(p, MESH_EBADTERM, "expected UTF-8");
     }
-    p->at = at;
+    p->at += run->len;
     return MESH_OK;
 }
 
@@ -179,19 +187,15 @@ static int convert_plain_unterminated(const struct convert_plain *p)
                           : convert_plain_fail(p, MESH_EBADTERM, "control character 0x%x", (unsigned)*p->at);
 }
 
-/* Reads a string whose opening quote is consumed. */
-static int convert_plain_string(struct convert_plain *p)
+/* Reads the rest of a string, from its first escape, into the binary at this offset. */
+static OFF_PATH int convert_plain_escapes(struct convert_plain *p, size_t header_at)
 {
-    const size_t header_at = p->out->len;
     mesh_bytes run;
-    int rc = convert_plain_run(p, &run);
-    rc = rc ? rc : mesh_put_binary(p->out, run);
-    if (rc != MESH_OK || convert_plain_accept(p, '"'))
-        return rc;
+    int rc = MESH_OK;
     while (rc == MESH_OK && convert_plain_peek(p) == '\\') {
         rc = convert_plain_escape(p);
-        rc = rc ? rc : convert_plain_run(p, &run);
-        rc = rc ? rc : mesh_buf_append(p->out, run.data, run.len);
+        if (rc == MESH_OK && convert_plain_peek(p) != '\\' && (rc = convert_plain_run(p, &run)) == MESH_OK)
+            rc = cursor_append(p->out, run.data, run.len);
     }
     if (rc == MESH_OK && !convert_plain_accept(p, '"'))
         return convert_plain_unterminated(p);
@@ -199,14 +203,26 @@ static int convert_plain_string(struct convert_plain *p)
     return rc;
 }
 
+/* Reads a string whose opening quote is consumed. */
+static ON_PATH int convert_plain_string(struct convert_plain *p)
+{
+    const size_t header_at = p->out->len;
+    mesh_bytes run;
+    int rc = convert_plain_run(p, &run);
+    rc = rc ? rc : cursor_put_binary(p->out, run);
+    return rc != MESH_OK || convert_plain_accept(p, '"') ? rc : convert_plain_escapes(p, header_at);
+}
+
 /* ---- Numbers ---- */
 
-static mesh_bytes convert_plain_digits(struct convert_plain *p)
+/* Appends the digits to *value, modulo 2^64. */
+static ON_PATH mesh_bytes convert_plain_digits(struct convert_plain *p, uint64_t *value)
 {
-    const uint8_t *begin = p->at;
-    while (p->at < p->end && *p->at >= '0' && *p->at <= '9')
-        p->at++;
-    return (mesh_bytes){begin, (size_t)(p->at - begin)};
+    const uint8_t *begin = p->at, *at = begin;
+    for (; at < p->end && *at - (unsigned)'0' <= 9; at++)
+        *value = *value * 10 + (*at - (unsigned)'0');
+    p->at = at;
+    return (mesh_bytes){begin, (size_t)(at - begin)};
 }
 
 /* Returns false if the value exceeds max. */
@@ -222,8 +238,18 @@ static bool convert_plain_value_of(mesh_bytes digits, uint64_t max, uint64_t *va
     return true;
 }
 
+/* Whether 64 bits hold the digits of a number. Zeros at the beginning do not count. */
+static bool convert_plain_is_short(mesh_bytes whole, mesh_bytes part)
+{
+    size_t len = whole.len + part.len;
+    for (const char *at = whole.data; len > CONVERT_PLAIN_EXACT_DIGITS && (*at == '0' || *at == '.'); at++)
+        len -= *at == '0';
+    return len <= CONVERT_PLAIN_EXACT_DIGITS;
+}
+
 /* strtod gets the digits without a decimal point, which depends on the locale. */
-static int convert_plain_float(struct convert_plain *p, bool negative, mesh_bytes whole, mesh_bytes part, long exponent)
+static OFF_PATH int convert_plain_float(struct convert_plain *p, bool negative, mesh_bytes whole, mesh_bytes part,
+                                        long exponent)
 {
     char tail[32];
     LOCAL_BUF(text);
@@ -238,18 +264,17 @@ static int convert_plain_float(struct convert_plain *p, bool negative, mesh_byte
     return rc ? rc : mesh_put_float(p->out, negative ? -value : value);
 }
 
-/* If is_strict, a malformed number is MESH_ENOMATCH, without a reason. */
-static int convert_plain_number(struct convert_plain *p)
+/* Reads the rest of a number that is no short integer. digits: the value of `whole`. */
+static OFF_PATH int convert_plain_fraction(struct convert_plain *p, bool negative, mesh_bytes whole, uint64_t digits)
 {
-    const bool negative = convert_plain_accept(p, '-');
-    const mesh_bytes whole = convert_plain_digits(p);
+    uint64_t n = 0;
+    double value;
     const bool has_part = convert_plain_accept(p, '.');
-    const mesh_bytes part = convert_plain_digits(p);
+    const mesh_bytes part = convert_plain_digits(p, &digits);
     const bool has_power = convert_plain_accept(p, 'e') || convert_plain_accept(p, 'E');
     const bool divides = has_power && !convert_plain_accept(p, '+') && convert_plain_accept(p, '-');
-    const mesh_bytes power = convert_plain_digits(p);
+    const mesh_bytes power = convert_plain_digits(p, &n);
     const uint64_t max = negative ? UINT64_C(1) << 63 : p->is_strict ? INT64_MAX : UINT64_MAX;
-    uint64_t n;
     if (whole.len == 0 || (whole.len > 1 && *(const char *)whole.data == '0') || (has_part && part.len == 0) ||
         (has_power && power.len == 0))
         return p->is_strict ? MESH_ENOMATCH
@@ -260,7 +285,24 @@ static int convert_plain_number(struct convert_plain *p)
         return convert_plain_fail(p, MESH_EBADTERM, "an integer beyond 64 bits is written as {\"$term\": \"...\"}");
     if (!convert_plain_value_of(power, CONVERT_PLAIN_MAX_EXPONENT, &n))
         n = CONVERT_PLAIN_MAX_EXPONENT;
-    return convert_plain_float(p, negative, whole, part, divides ? -(long)n : (long)n);
+    const long exponent = divides ? -(long)n : (long)n;
+    if (convert_plain_is_short(whole, part) &&
+        decimal_to_double((struct decimal){digits, exponent - (long)part.len}, &value))
+        return mesh_put_float(p->out, negative ? -value : value);
+    return convert_plain_float(p, negative, whole, part, exponent);
+}
+
+/* If is_strict, a malformed number is MESH_ENOMATCH, without a reason. */
+static ON_PATH int convert_plain_number(struct convert_plain *p)
+{
+    uint64_t n = 0;
+    const bool negative = convert_plain_accept(p, '-');
+    const mesh_bytes whole = convert_plain_digits(p, &n);
+    const int next = convert_plain_peek(p);
+    if (next == '.' || (next | 32) == 'e' || whole.len - 1 >= CONVERT_PLAIN_EXACT_DIGITS - 1 ||
+        (whole.len > 1 && convert_starts(whole, '0')))
+        return convert_plain_fraction(p, negative, whole, n);
+    return cursor_put_int(p->out, negative ? -(int64_t)n : (int64_t)n);
 }
 
 /* ---- Unexpected tokens ---- */
@@ -300,7 +342,8 @@ static int convert_plain_skip_token(struct convert_plain *p)
 }
 
 /* Fails at the next token. If is_strict, the reason quotes a token that is short and ASCII. */
-static int convert_plain_unexpected(struct convert_plain *p, enum convert_plain_place place, const char *expected)
+static OFF_PATH int convert_plain_unexpected(struct convert_plain *p, enum convert_plain_place place,
+                                             const char *expected)
 {
     const uint8_t *begin = p->at;
     char token[CONVERT_PLAIN_SHOWN_BYTES + 1] = "";
@@ -335,8 +378,10 @@ static int convert_plain_key(struct convert_plain *p)
     if (name_at == p->repeated_at + CONVERT_PLAIN_HEADER_BYTES)
         return convert_plain_fail(p, MESH_EBADTERM, "duplicate object key");
     convert_plain_skip_blanks(p);
-    return convert_plain_accept(p, ':') ? MESH_OK
-                                        : convert_plain_unexpected(p, CONVERT_PLAIN_AFTER, "a : after the key");
+    if (!convert_plain_accept(p, ':'))
+        return convert_plain_unexpected(p, CONVERT_PLAIN_AFTER, "a : after the key");
+    const uint64_t hash = convert_hash_key(p->out->data + name_at, p->out->len - name_at);
+    return cursor_append(p->keys, &hash, sizeof hash);
 }
 
 /* Reads an empty container, or the beginning of another up to its first value. */
@@ -346,30 +391,34 @@ static int convert_plain_open(struct convert_plain *p, bool is_object)
         return convert_plain_fail(p, MESH_ETOOBIG, "expected at most %d levels",
                                   p->depth == CONVERT_MAX_DEPTH ? CONVERT_MAX_DEPTH : CONVERT_CLIENT_DEPTH);
     convert_plain_skip_blanks(p);
-    if (convert_plain_accept(p, is_object ? '}' : ']'))
-        return is_object ? mesh_put_map(p->out, 0) : mesh_put_empty(p->out);
+    if (convert_plain_accept(p, is_object ? '}' : ']')) {
+        if (p->is_strict && ++p->elements > p->max_elements) /* as convert_read.c counts them */
+            return MESH_ETOOBIG;
+        return is_object ? cursor_put_header(p->out, TAG_MAP, 0) : cursor_put_byte(p->out, TAG_NIL);
+    }
     p->open[p->depth++] = (struct convert_plain_container){(uint32_t)p->out->len, 0, is_object};
-    const int rc = is_object ? mesh_put_map(p->out, 1) : mesh_put_list(p->out, 1);
+    const int rc = cursor_put_header(p->out, is_object ? TAG_MAP : TAG_LIST, 1);
     return rc == MESH_OK && is_object ? convert_plain_key(p) : rc;
 }
 
 /* Reads from the end of a value to the beginning of the next, or to the end of the outermost container. */
-static int convert_plain_advance(struct convert_plain *p)
+static ON_PATH int convert_plain_advance(struct convert_plain *p)
 {
     int rc = MESH_OK;
     for (; rc == MESH_OK && p->depth > 0; p->depth--) {
         struct convert_plain_container *c = &p->open[p->depth - 1];
         c->count++;
         convert_plain_skip_blanks(p);
-        if (convert_plain_accept(p, ',')) {
-            p->may_repeat_keys = p->may_repeat_keys || c->is_object;
+        if (convert_plain_accept(p, ','))
             return c->is_object ? convert_plain_key(p) : MESH_OK;
-        }
         if (!convert_plain_accept(p, c->is_object ? '}' : ']'))
             return convert_plain_unexpected(
                 p, CONVERT_PLAIN_AFTER, c->is_object ? "a comma or } after the value" : "a comma or ] after the value");
         convert_plain_set_count(p, c->header_at, c->count);
-        rc = c->is_object ? MESH_OK : mesh_put_empty(p->out);
+        if (c->is_object)
+            p->may_repeat_keys |= !convert_pop_distinct_hashes(p->keys, c->count);
+        else
+            rc = cursor_put_byte(p->out, TAG_NIL);
     }
     return rc;
 }
@@ -382,13 +431,15 @@ static int convert_plain_literal(struct convert_plain *p, int first)
         return MESH_ENOMATCH;
     if (p->is_strict && convert_plain_is_letter(convert_plain_peek(p)))
         return MESH_ENOMATCH;
-    return first == 'n' ? mesh_put_nil(p->out) : mesh_put_bool(p->out, first == 't');
+    return cursor_put_atom(p->out, first == 'n'   ? mesh_str("nil")
+                                   : first == 't' ? mesh_str("true")
+                                                  : mesh_str("false"));
 }
 
-static int convert_plain_value(struct convert_plain *p)
+static ON_PATH int convert_plain_value(struct convert_plain *p)
 {
     const int c = convert_plain_skip_blanks(p);
-    if (++p->elements > CONVERT_MAX_ELEMENTS && !p->is_strict)
+    if (++p->elements > p->max_elements)
         return convert_plain_fail(p, MESH_ETOOBIG, "expected at most 65536 elements");
     if (convert_plain_accept(p, '"'))
         return convert_plain_string(p);
@@ -411,6 +462,7 @@ static int convert_plain_values(struct convert_plain *p)
 {
     int rc;
     mesh_buf_clear(p->out);
+    p->elements = 0;
     do {
         const size_t depth = p->depth;
         rc = convert_plain_value(p);
@@ -449,19 +501,25 @@ static int convert_plain_document(struct convert_plain *p)
     return rc == MESH_OK && p->may_repeat_keys ? convert_plain_check_keys(p) : rc;
 }
 
-static int convert_plain_read(mesh_bytes json, size_t max_depth, bool is_strict, mesh_buf *out, mesh_reason *reason)
+/* strict_elements: the limit of convert_read_strict, or 0 for the plain mapping. */
+static int convert_plain_read(mesh_bytes json, size_t max_depth, size_t strict_elements, mesh_buf *out,
+                              mesh_reason *reason)
 {
+    LOCAL_BUF(keys);
     struct convert_plain p; /* `open` stays uninitialized */
     p.begin = p.at = json.len > 0 ? json.data : (const uint8_t *)"";
     p.end = p.begin + json.len;
     p.out = out;
+    p.keys = &keys;
     p.reason = reason;
-    p.depth = p.elements = p.repeated_at = 0;
+    p.depth = p.repeated_at = 0;
     p.max_depth = max_depth;
-    p.is_strict = is_strict;
+    p.is_strict = strict_elements > 0;
+    p.max_elements = p.is_strict ? strict_elements : CONVERT_MAX_ELEMENTS;
     p.may_repeat_keys = false;
     reason->text[0] = '\0';
     const int rc = convert_plain_document(&p);
+    out->sound = out->len;
     if (rc == MESH_OK)
         return rc;
     mesh_buf_clear(out);
@@ -470,26 +528,28 @@ static int convert_plain_read(mesh_bytes json, size_t max_depth, bool is_strict,
 
 int convert_read_plain(mesh_bytes json, mesh_buf *out, mesh_reason *reason)
 {
-    return convert_plain_read(json, CONVERT_MAX_DEPTH, false, out, reason);
+    return convert_plain_read(json, CONVERT_MAX_DEPTH, 0, out, reason);
 }
 
-int convert_read_strict(mesh_bytes json, mesh_buf *out, mesh_reason *reason)
+int convert_read_strict(mesh_bytes json, size_t max_elements, mesh_buf *out, mesh_reason *reason)
 {
-    return convert_plain_read(json, CONVERT_MAX_DEPTH, true, out, reason);
+    return convert_plain_read(json, CONVERT_MAX_DEPTH, max_elements, out, reason);
 }
 
 int convert_read_client(mesh_bytes json, size_t outer, mesh_buf *out, mesh_reason *reason)
 {
     assert(outer < CONVERT_CLIENT_DEPTH);
-    return convert_plain_read(json, CONVERT_CLIENT_DEPTH - outer, false, out, reason);
+    return convert_plain_read(json, CONVERT_CLIENT_DEPTH - outer, 0, out, reason);
 }
 
 static int convert_plain_read_sorted(mesh_bytes json, size_t max_depth, mesh_buf *out, mesh_reason *reason)
 {
     LOCAL_BUF(as_sent);
     mesh_buf_clear(out);
-    int rc = convert_plain_read(json, max_depth, false, &as_sent, reason);
-    return rc ? rc : convert_sort_plain(mesh_buf_term(&as_sent), out);
+    int rc = convert_plain_read(json, max_depth, 0, &as_sent, reason);
+    rc = rc ? rc : convert_sort_plain(mesh_buf_term(&as_sent), out);
+    out->sound = rc == MESH_OK ? out->len : 0;
+    return rc;
 }
 
 int convert_read_plain_sorted(mesh_bytes json, mesh_buf *out, mesh_reason *reason)

@@ -1,12 +1,13 @@
 /* JSON-to-term decoder; convert.h defines the mapping.
  *
- * The text is read with the plain mapping first (convert_plain.c), and that term is translated. A scan checks depth and
- * element count before anything is allocated. It counts delimiters, and may overcount in invalid JSON. */
+ * The text is read with the plain mapping first (convert_plain.c), and that term is translated. If reading fails, a
+ * scan tells whether a limit is the reason. It counts delimiters, and may overcount in invalid JSON. */
 #include "base/json/convert.h"
 
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/json/cursor.h"
 #include "base/term/local_buf.h"
 #include "base/util/bytes.h"
 #include "base/util/reason.h"
@@ -16,6 +17,7 @@ struct convert_reader {
     mesh_buf *out;
     mesh_reason *reason;
     bool exact;
+    bool *is_sound; /* cleared by a special object, whose term may exceed a limit */
 };
 
 /* ---- Limits ---- */
@@ -166,7 +168,7 @@ static int convert_read_pairs(uint32_t count, const struct convert_reader *r)
 }
 
 /* Translates the value of a key that begins with $, in an object of `pairs` members. */
-static int convert_read_special(mesh_bytes key, uint32_t pairs, const struct convert_reader *r)
+static OFF_PATH int convert_read_special(mesh_bytes key, uint32_t pairs, const struct convert_reader *r)
 {
     static const struct {
         const char *key;
@@ -180,6 +182,7 @@ static int convert_read_special(mesh_bytes key, uint32_t pairs, const struct con
                  {"$etf", convert_read_etf, NULL, true}};
     mesh_bytes text;
     uint32_t count;
+    *r->is_sound = false;
     for (size_t i = 0; i < sizeof forms / sizeof forms[0] && pairs == 1; i++) {
         if (!bytes_equal_text(key, forms[i].key) || (forms[i].exact_only && !r->exact))
             continue;
@@ -199,7 +202,7 @@ static int convert_read_special(mesh_bytes key, uint32_t pairs, const struct con
 
 static int convert_read_atom(mesh_bytes name, const struct convert_reader *r)
 {
-    int rc = mesh_put_atom(r->out, name);
+    int rc = cursor_put_atom(r->out, name);
     return rc == MESH_EINVAL ? reason_set(r->reason, MESH_EBADTERM,
                                           "expected an atom or a key of at most %u characters", MESH_ATOM_MAX_CHARS)
                              : rc;
@@ -209,7 +212,7 @@ static int convert_read_string(mesh_bytes text, const struct convert_reader *r)
 {
     const char *at = text.data;
     if (text.len == 0 || at[0] != ':')
-        return mesh_put_binary(r->out, text);
+        return cursor_put_binary(r->out, text);
     const mesh_bytes rest = {at + 1, text.len - 1};
     if (text.len > 1 && at[1] == ':')
         return mesh_put_binary(r->out, rest);
@@ -233,7 +236,7 @@ static int convert_read_map(const struct convert_reader *r)
     int rc = mesh_read_map(r->in, &pairs);
     if (rc == MESH_OK && pairs == 0)
         return mesh_put_map(r->out, 0);
-    for (uint32_t i = 0; i < pairs && rc == MESH_OK && (rc = mesh_read_binary(r->in, &key)) == MESH_OK; i++) {
+    for (uint32_t i = 0; i < pairs && rc == MESH_OK && (rc = cursor_read_binary(r->in, &key)) == MESH_OK; i++) {
         const char *name = key.data;
         const size_t dollar = key.len > 0 && name[0] == '$';
         if (dollar > 0 && (key.len == 1 || name[1] != '$'))
@@ -247,15 +250,18 @@ static int convert_read_map(const struct convert_reader *r)
 
 static int convert_read_value(const struct convert_reader *r)
 {
-    const enum mesh_type type = mesh_read_type(r->in);
+    const enum mesh_type type = cursor_type(r->in);
     mesh_bytes text;
+    int64_t number;
     mesh_term scalar;
     if (type == MESH_TYPE_MAP)
         return convert_read_map(r);
     if (type == MESH_TYPE_LIST)
         return convert_read_list(r);
-    if (type == MESH_TYPE_BINARY && mesh_read_binary(r->in, &text) == MESH_OK)
+    if (type == MESH_TYPE_BINARY && cursor_read_binary(r->in, &text) == MESH_OK)
         return convert_read_string(text, r);
+    if (type == MESH_TYPE_INT && cursor_read_int(r->in, &number) == MESH_OK)
+        return cursor_put_int(r->out, number);
     const int rc = mesh_read_term(r->in, &scalar);
     return rc ? rc : mesh_put_term(r->out, scalar);
 }
@@ -273,7 +279,10 @@ static bool convert_read_is_utf16(mesh_bytes json)
 static int convert_read_translate(const mesh_buf *plain, bool exact, mesh_buf *out, mesh_reason *reason)
 {
     mesh_reader in = mesh_reader_of(mesh_buf_term(plain));
-    return convert_read_value(&(struct convert_reader){&in, out, reason, exact});
+    bool is_sound = true;
+    const int rc = convert_read_value(&(struct convert_reader){&in, out, reason, exact, &is_sound});
+    out->sound = is_sound ? out->len : 0;
+    return rc;
 }
 
 static int convert_read_translate_sorted(const mesh_buf *plain, bool *reordered, mesh_buf *out, mesh_reason *reason)
@@ -289,10 +298,12 @@ static int convert_read_with(mesh_bytes json, bool exact, bool *reordered, mesh_
 {
     LOCAL_BUF(plain);
     mesh_buf_clear(out);
-    int rc = convert_read_check_bounds(json, exact, reason);
+    int rc = json.len > (exact ? CONVERT_EXACT_MAX_BYTES : CONVERT_MAX_BYTES) ? MESH_ETOOBIG : MESH_OK;
     if (rc == MESH_OK && convert_read_is_utf16(json))
         rc = reason_set(reason, MESH_EBADTERM, "line 1, column 1: expected UTF-8, got UTF-16");
-    rc = rc ? rc : convert_read_strict(json, &plain, reason);
+    rc = rc ? rc : convert_read_strict(json, exact ? CONVERT_EXACT_MAX_ELEMENTS : CONVERT_MAX_ELEMENTS, &plain, reason);
+    if (rc != MESH_OK && convert_read_check_bounds(json, exact, reason) != MESH_OK)
+        rc = MESH_ETOOBIG;
     if (rc == MESH_OK)
         rc = reordered != NULL ? convert_read_translate_sorted(&plain, reordered, out, reason)
                                : convert_read_translate(&plain, exact, out, reason);

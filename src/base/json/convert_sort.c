@@ -1,7 +1,9 @@
-/* Sorts the members of objects by name, so that an idempotency key does not depend on their order. */
+/* Compares the keys of objects: to find a repeated one, and to sort the members by name, so that an idempotency key
+ * does not depend on their order. */
 #include <stdlib.h>
 
 #include "base/json/convert.h"
+#include "base/util/load.h"
 
 struct convert_member {
     mesh_term name;
@@ -71,6 +73,39 @@ int convert_sort_plain(mesh_term term, mesh_buf *out)
 {
     mesh_reader r = mesh_reader_of(term);
     return convert_sort_members(&r, out);
+}
+
+uint64_t convert_hash_key(const uint8_t *key, size_t len)
+{
+    const uint64_t factor = UINT64_C(0x9e3779b97f4a7c15);
+    uint64_t hash = (uint64_t)len << 56;
+    for (; len >= 8; key += 8, len -= 8) {
+        hash = (hash ^ load_le64(key)) * factor;
+        hash ^= hash >> 32;
+    }
+    return (hash ^ load_le_part(key, len)) * factor | 1;
+}
+
+/* The hash has no secret, so the number of probes is bounded. */
+bool convert_pop_distinct_hashes(mesh_buf *hashes, uint32_t count)
+{
+    uint64_t local[64];
+    const int shift = __builtin_clzll(count) - 1;
+    const size_t slots = (size_t)1 << (64 - shift); /* two to four for each key */
+    uint64_t *table = slots <= 64 ? memset(local, 0, slots * sizeof *local) : calloc(slots, sizeof *table);
+    size_t probes = table != NULL ? 8 * (size_t)count : 0;
+    hashes->len -= count * sizeof *table;
+    for (size_t i = 0; i < count && probes > 0; i++) {
+        uint64_t hash;
+        memcpy(&hash, hashes->data + hashes->len + i * sizeof hash, sizeof hash);
+        size_t at = hash >> shift;
+        for (; table[at] != 0 && probes > 0; at = (at + 1) & (slots - 1))
+            probes = table[at] == hash ? 0 : probes - 1;
+        table[at] = hash;
+    }
+    if (table != local)
+        free(table);
+    return probes > 0;
 }
 
 const uint8_t *convert_find_repeated_key(mesh_reader map)

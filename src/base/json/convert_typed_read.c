@@ -9,8 +9,10 @@
 #include <mesh/pattern.h>
 
 #include "base/json/convert.h"
+#include "base/json/cursor.h"
 #include "base/term/local_buf.h"
 #include "base/util/reason.h"
+#include "base/util/utf8.h"
 
 enum { CONVERT_TYPED_SHOWN_BYTES = 40 /* of a key or value in a reason */ };
 
@@ -21,6 +23,7 @@ struct convert_typed {
     char path[200];   /* built from the inside out, as a mismatch returns; a long one keeps its inner end */
     char problem[200];
     bool is_cut;
+    bool needs_check; /* the result may have equal keys, or be too deep */
 };
 
 /* ---- Reasons ---- */
@@ -80,15 +83,18 @@ __attribute__((format(printf, 3, 4))) static int convert_typed_in(struct convert
 
 static int convert_typed_copy(struct convert_typed *t, mesh_reader *r)
 {
+    const enum mesh_type found = cursor_type(r);
     mesh_term term;
+    t->needs_check |=
+        found != MESH_TYPE_INT && found != MESH_TYPE_FLOAT && found != MESH_TYPE_ATOM && found != MESH_TYPE_BINARY;
     return mesh_read_term(r, &term) == MESH_OK ? mesh_put_term(t->out, term)
                                                : convert_typed_fail(t, *r, "expected a value of JSON");
 }
 
 /* The test kit and `mesh call --as` may send an atom where JSON has a string. */
-static bool convert_typed_name(mesh_reader *r, mesh_bytes *name)
+static ON_PATH bool convert_typed_name(mesh_reader *r, mesh_bytes *name)
 {
-    return mesh_read_binary(r, name) == MESH_OK || mesh_read_atom(r, name) == MESH_OK;
+    return cursor_read_binary(r, name) == MESH_OK || mesh_read_atom(r, name) == MESH_OK;
 }
 
 static bool convert_typed_number(mesh_reader *r, long double *value)
@@ -107,6 +113,11 @@ static bool convert_typed_number(mesh_reader *r, long double *value)
     return true;
 }
 
+static bool convert_typed_holds(const struct catalog_type *type, int64_t whole)
+{
+    return whole >= type->min && (whole < 0 || (uint64_t)whole <= type->max);
+}
+
 /* Appends the next number, if it is an integer of the type. A float beyond 2^53 may have been rounded. */
 static int convert_typed_whole(mesh_buf *out, const struct catalog_type *type, mesh_reader *r)
 {
@@ -120,10 +131,12 @@ static int convert_typed_whole(mesh_buf *out, const struct catalog_type *type, m
     } else if (mesh_read_int(r, &whole) != MESH_OK) {
         return mesh_read_uint(r, &large) == MESH_OK && large <= type->max ? mesh_put_uint(out, large) : MESH_ENOMATCH;
     }
-    return whole >= type->min && (whole < 0 || (uint64_t)whole <= type->max) ? mesh_put_int(out, whole) : MESH_ENOMATCH;
+    return convert_typed_holds(type, whole) ? mesh_put_int(out, whole) : MESH_ENOMATCH;
 }
 
-static int convert_typed_integer(struct convert_typed *t, const struct catalog_type *type, mesh_reader *r)
+/* Reads an integer in any of its forms. */
+static OFF_PATH int convert_typed_other_integer(struct convert_typed *t, const struct catalog_type *type,
+                                                mesh_reader *r)
 {
     const mesh_reader given = *r;
     mesh_bytes text;
@@ -141,6 +154,35 @@ static int convert_typed_integer(struct convert_typed *t, const struct catalog_t
                               type->max);
 }
 
+static ON_PATH int convert_typed_integer(struct convert_typed *t, const struct catalog_type *type, mesh_reader *r)
+{
+    const mesh_reader given = *r;
+    int64_t whole;
+    if (cursor_read_int(r, &whole) == MESH_OK && convert_typed_holds(type, whole))
+        return cursor_put_int(t->out, whole);
+    *r = given;
+    return convert_typed_other_integer(t, type, r);
+}
+
+static OFF_PATH int convert_typed_float(struct convert_typed *t, mesh_reader *r)
+{
+    long double number;
+    if (!cursor_begins(r, TAG_NEW_FLOAT, 9))
+        return convert_typed_number(r, &number) ? mesh_put_float(t->out, (double)number)
+                                                : convert_typed_fail(t, *r, "expected a number, got");
+    r->at += 9;
+    return cursor_append(t->out, r->at - 9, 9);
+}
+
+static OFF_PATH int convert_typed_bool(struct convert_typed *t, mesh_reader *r)
+{
+    const mesh_reader given = *r;
+    mesh_bytes name;
+    if (cursor_read_atom(r, &name) == MESH_OK && (bytes_equal_text(name, "true") || bytes_equal_text(name, "false")))
+        return cursor_put_atom(t->out, name);
+    return convert_typed_fail(t, given, "expected true or false, got");
+}
+
 /* Whether the next term is [count, unit], as live clients receive a duration. The codec converts the unit. */
 static bool convert_typed_has_unit(mesh_reader r)
 {
@@ -151,7 +193,7 @@ static bool convert_typed_has_unit(mesh_reader r)
 }
 
 /* A whole number of milliseconds is passed on. A fraction is rounded to a finer unit, since a double is not exact. */
-static int convert_typed_duration(struct convert_typed *t, const struct catalog_type *type, mesh_reader *r)
+static OFF_PATH int convert_typed_duration(struct convert_typed *t, const struct catalog_type *type, mesh_reader *r)
 {
     const mesh_reader given = *r;
     const struct catalog_type *rep = type->parts[0].type;
@@ -176,7 +218,7 @@ static int convert_typed_duration(struct convert_typed *t, const struct catalog_
     return rc ? rc : mesh_put_uint(t->out, type->max);
 }
 
-static int convert_typed_no_label(struct convert_typed *t, const struct catalog_type *type, mesh_reader given)
+static OFF_PATH int convert_typed_no_label(struct convert_typed *t, const struct catalog_type *type, mesh_reader given)
 {
     char labels[100] = "";
     size_t len = 0;
@@ -189,7 +231,7 @@ static int convert_typed_no_label(struct convert_typed *t, const struct catalog_
     return convert_typed_fail(t, given, "expected one of %s%sgot", labels, i < type->count ? "..., " : "");
 }
 
-static int convert_typed_text(struct convert_typed *t, const struct catalog_type *type, mesh_reader *r)
+static OFF_PATH int convert_typed_text(struct convert_typed *t, const struct catalog_type *type, mesh_reader *r)
 {
     const mesh_reader given = *r;
     mesh_bytes text;
@@ -198,7 +240,7 @@ static int convert_typed_text(struct convert_typed *t, const struct catalog_type
     if (type->kind == MESH_SHAPE_ATOM_ && t->name == NULL)
         return convert_typed_fail(t, given, "a client cannot create an atom, so declare an enum or a string for");
     const bool is_text =
-        type->kind == MESH_SHAPE_ENUM_ ? convert_typed_name(r, &text) : mesh_read_binary(r, &text) == MESH_OK;
+        type->kind == MESH_SHAPE_ENUM_ ? convert_typed_name(r, &text) : cursor_read_binary(r, &text) == MESH_OK;
     if (type->kind == MESH_SHAPE_ENUM_ && (!is_text || catalog_find_part(type, text) == NULL))
         return convert_typed_no_label(t, type, given);
     if (!is_text)
@@ -206,7 +248,7 @@ static int convert_typed_text(struct convert_typed *t, const struct catalog_type
     if (type->kind == MESH_SHAPE_STRING_ && type->max != 0 && text.len > type->max)
         return convert_typed_fail(t, given, "expected at most %" PRIu64 " bytes, got", type->max);
     if (type->kind == MESH_SHAPE_STRING_)
-        return mesh_put_binary(t->out, text);
+        return cursor_put_binary(t->out, text);
     const int rc = mesh_put_atom(t->out, text);
     return rc == MESH_OK || rc == MESH_ENOMEM ? rc
                                               : convert_typed_fail(t, given, "expected at most 255 characters, got");
@@ -229,26 +271,31 @@ static int convert_typed_array(struct convert_typed *t, const struct catalog_typ
         return convert_typed_fail(t, given, "expected %s%" PRIu64 " elements, got", min < max ? "at most " : "", max);
     int rc = is_tuple ? mesh_put_tuple(t->out, count) : mesh_put_list(t->out, count);
     for (uint32_t i = 0; i < count && rc == MESH_OK; i++)
-        rc = convert_typed_in(t, convert_typed_value(t, type->parts[is_tuple ? i : 0].type, r), "[%" PRIu32 "]", i);
+        if ((rc = convert_typed_value(t, type->parts[is_tuple ? i : 0].type, r)) != MESH_OK)
+            return convert_typed_in(t, rc, "[%" PRIu32 "]", i);
     rc = rc ? rc : mesh_read_empty(r);
-    return rc != MESH_OK || is_tuple ? rc : mesh_put_empty(t->out);
+    return rc != MESH_OK || is_tuple ? rc : cursor_put_byte(t->out, TAG_NIL);
 }
 
-static int convert_typed_field(struct convert_typed *t, const struct catalog_type *type, mesh_reader *r)
+/* Fields usually come in their order, so the search begins at *next. */
+static int convert_typed_field(struct convert_typed *t, const struct catalog_type *type, size_t *next, mesh_reader *r)
 {
     const mesh_reader key = *r;
     mesh_bytes name;
+    t->needs_check |= !cursor_begins(r, TAG_BINARY, 1); /* an atom may repeat a string */
     if (!convert_typed_name(r, &name))
         return convert_typed_fail(t, key, "expected the name of a field, got");
-    const struct catalog_part *field = catalog_find_part(type, name);
+    const struct catalog_part *field = catalog_find_from(type, name, *next);
     if (field == NULL && type->min == 0)
         return convert_typed_fail(t, key, "unknown field");
     if (field == NULL) {
         const int rc = mesh_put_binary(t->out, name);
         return rc ? rc : convert_typed_copy(t, r);
     }
-    const int rc = mesh_put_atom(t->out, name);
-    return rc ? rc : convert_typed_in(t, convert_typed_value(t, field->type, r), ".%s", field->label);
+    *next = (size_t)(field - type->parts) + 1;
+    int rc = cursor_put_atom(t->out, name);
+    rc = rc ? rc : convert_typed_value(t, field->type, r);
+    return rc ? convert_typed_in(t, rc, ".%s", field->label) : rc;
 }
 
 /* The JSON in a client's key counts toward the depth of its payload. */
@@ -260,7 +307,38 @@ static bool convert_typed_read_key(const struct convert_typed *t, mesh_bytes tex
     return t->depth < CONVERT_CLIENT_DEPTH && convert_read_client(text, t->depth, out, &ignored) == MESH_OK;
 }
 
-static int convert_typed_pair(struct convert_typed *t, const struct catalog_type *type, mesh_reader *r)
+/* Reads an integer below 10^18 in its one shortest form. Other keys, such as "1.0" and "-0", may become equal. */
+static bool convert_typed_read_digits(mesh_bytes text, int64_t *whole)
+{
+    const char *at = text.data;
+    const size_t sign = convert_starts(text, '-');
+    if (text.len == sign || text.len - sign > 18 || (at[sign] == '0' && text.len > 1))
+        return false;
+    *whole = 0;
+    for (size_t i = sign; i < text.len; i++) {
+        if (!utf8_is_digit(at[i]))
+            return false;
+        *whole = *whole * 10 + (sign > 0 ? '0' - at[i] : at[i] - '0');
+    }
+    return true;
+}
+
+/* Converts a key that is the text of its JSON, or else a string. */
+static OFF_PATH int convert_typed_key(struct convert_typed *t, const struct catalog_type *type, mesh_bytes text,
+                                      mesh_reader key)
+{
+    int64_t whole;
+    if (type->kind == MESH_SHAPE_INTEGER_ && t->depth < CONVERT_CLIENT_DEPTH &&
+        convert_typed_read_digits(text, &whole) && convert_typed_holds(type, whole))
+        return cursor_put_int(t->out, whole);
+    LOCAL_BUF(parsed);
+    t->needs_check = true;
+    if (convert_typed_read_key(t, text, &parsed))
+        key = mesh_reader_of(mesh_buf_term(&parsed));
+    return convert_typed_value(t, type, &key);
+}
+
+static OFF_PATH int convert_typed_pair(struct convert_typed *t, const struct catalog_type *type, mesh_reader *r)
 {
     const enum mesh_shape_kind kind = type->parts[0].type->kind;
     const bool is_text =
@@ -269,11 +347,10 @@ static int convert_typed_pair(struct convert_typed *t, const struct catalog_type
     char shown[CONVERT_TYPED_SHOWN_BYTES + 4];
     mesh_reader key = *r;
     mesh_bytes text;
-    LOCAL_BUF(parsed);
-    int rc = mesh_read_binary(r, &text) == MESH_OK ? MESH_OK : convert_typed_fail(t, given, "expected a string, got");
-    if (rc == MESH_OK && !is_text && convert_typed_read_key(t, text, &parsed))
-        key = mesh_reader_of(mesh_buf_term(&parsed));
-    rc = rc ? rc : convert_typed_value(t, type->parts[0].type, &key);
+    int rc = cursor_read_binary(r, &text) == MESH_OK ? MESH_OK : convert_typed_fail(t, given, "expected a string, got");
+    if (rc == MESH_OK)
+        rc = is_text ? convert_typed_value(t, type->parts[0].type, &key)
+                     : convert_typed_key(t, type->parts[0].type, text, key);
     rc = rc ? rc : convert_typed_value(t, type->parts[1].type, r);
     return rc == MESH_ENOMATCH ? convert_typed_in(t, rc, "[%s]", convert_typed_show(given, shown)) : rc;
 }
@@ -281,11 +358,12 @@ static int convert_typed_pair(struct convert_typed *t, const struct catalog_type
 static int convert_typed_object(struct convert_typed *t, const struct catalog_type *type, mesh_reader *r)
 {
     uint32_t pairs;
+    size_t next = 0;
     if (mesh_read_map(r, &pairs) != MESH_OK)
         return convert_typed_fail(t, *r, "expected an object, got");
-    int rc = mesh_put_map(t->out, pairs);
+    int rc = cursor_put_header(t->out, TAG_MAP, pairs);
     for (uint32_t i = 0; i < pairs && rc == MESH_OK; i++)
-        rc = type->kind == MESH_SHAPE_STRUCT_ ? convert_typed_field(t, type, r) : convert_typed_pair(t, type, r);
+        rc = type->kind == MESH_SHAPE_STRUCT_ ? convert_typed_field(t, type, &next, r) : convert_typed_pair(t, type, r);
     return rc;
 }
 
@@ -305,7 +383,7 @@ static bool convert_typed_is_untagged(const struct convert_typed *t, const struc
     return false;
 }
 
-static int convert_typed_variant(struct convert_typed *t, const struct catalog_type *type, mesh_reader *r)
+static OFF_PATH int convert_typed_variant(struct convert_typed *t, const struct catalog_type *type, mesh_reader *r)
 {
     const mesh_reader given = *r;
     const struct catalog_part *part = NULL;
@@ -328,10 +406,10 @@ static int convert_typed_variant(struct convert_typed *t, const struct catalog_t
     return rc ? rc : mesh_read_empty(r);
 }
 
-static int convert_typed_container(struct convert_typed *t, const struct catalog_type *type, mesh_reader *r)
+static OFF_PATH int convert_typed_container(struct convert_typed *t, const struct catalog_type *type, mesh_reader *r)
 {
     const bool is_object = type->kind == MESH_SHAPE_STRUCT_ || type->kind == MESH_SHAPE_MAP_;
-    t->depth++;
+    t->needs_check |= ++t->depth > MESH_TERM_MAX_DEPTH - 3; /* the message adds a level, and a duration two */
     const int rc = is_object                           ? convert_typed_object(t, type, r)
                    : type->kind == MESH_SHAPE_VARIANT_ ? convert_typed_variant(t, type, r)
                                                        : convert_typed_array(t, type, r);
@@ -341,23 +419,19 @@ static int convert_typed_container(struct convert_typed *t, const struct catalog
 
 static int convert_typed_value(struct convert_typed *t, const struct catalog_type *type, mesh_reader *r)
 {
-    long double number;
-    bool truth;
-    if ((type->kind == MESH_SHAPE_OPTIONAL_ || type->kind == MESH_SHAPE_NIL_) &&
+    if ((type->kind == MESH_SHAPE_OPTIONAL_ || type->kind == MESH_SHAPE_NIL_) && cursor_type(r) == MESH_TYPE_ATOM &&
         mesh_read_atom_named(r, "nil") == MESH_OK)
-        return mesh_put_nil(t->out);
+        return cursor_put_atom(t->out, mesh_str("nil"));
     type = catalog_unwrap(type);
     switch (type->kind) {
     case MESH_SHAPE_NIL_:
         return convert_typed_fail(t, *r, "expected null, got");
     case MESH_SHAPE_BOOL_:
-        return mesh_read_bool(r, &truth) == MESH_OK ? mesh_put_bool(t->out, truth)
-                                                    : convert_typed_fail(t, *r, "expected true or false, got");
+        return convert_typed_bool(t, r);
     case MESH_SHAPE_INTEGER_:
         return convert_typed_integer(t, type, r);
     case MESH_SHAPE_FLOAT_:
-        return convert_typed_number(r, &number) ? mesh_put_float(t->out, (double)number)
-                                                : convert_typed_fail(t, *r, "expected a number, got");
+        return convert_typed_float(t, r);
     case MESH_SHAPE_STRING_:
     case MESH_SHAPE_ATOM_:
     case MESH_SHAPE_ENUM_:
@@ -417,6 +491,8 @@ static int convert_typed_body(const struct catalog_type *method, const char *nam
         rc = mesh_put_atom(out, mesh_str(name));
     while (rc == MESH_OK && done < count)
         rc = convert_typed_value(&t, method->parts[++done].type, &r);
+    if (rc == MESH_OK && !t.needs_check && out->len <= MESH_TERM_MAX_ELEMENTS) /* each takes a byte or more */
+        out->sound = out->len;
     reason->text[0] = '\0';
     if (rc == MESH_ENOMATCH && done > 0)
         return reason_set(reason, rc, "argument %" PRIu32 "%s%s: %s", done, t.is_cut ? "..." : "", t.path, t.problem);

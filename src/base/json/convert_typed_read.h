@@ -20,7 +20,8 @@
 
 #include "base/json/catalog_type.h"
 
-/* Replaces the content of out with the message of a method.
+/* Replaces the content of out with the message of a method. It is marked as sound, unless its keys or its size still
+ * need mesh_term_check.
  * Errors: MESH_ENOMATCH, with a reason in UTF-8 that names the argument and field; MESH_ENOMEM. */
 int convert_typed_message(const struct catalog_part *method, mesh_term body, mesh_buf *out, mesh_reason *reason);
 

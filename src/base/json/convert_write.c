@@ -1,15 +1,20 @@
 /* Term-to-JSON encoder; convert.h defines the mapping.
  *
- * The encoder looks ahead to check that a list is proper and that a map's keys suit a JSON object. Each look-ahead
- * rescans all nested bytes, which is quadratic for large, deeply nested terms. A budget limits this: once it is spent,
- * the remaining lists and maps are encoded as $term, which is always valid. */
+ * A parameter `type` is that of the next term in the typed mapping, or NULL. Only durations and void depend on it.
+ *
+ * In the mapping of convert_write, the encoder looks ahead to check that a list is proper and that a map's keys suit a
+ * JSON object. Each look-ahead rescans all nested bytes, which is quadratic for large, deeply nested terms. A budget
+ * limits this: once it is spent, the remaining lists and maps are encoded as $term, which is always valid. */
 #include "base/json/convert.h"
 
 #include <stdbool.h>
 #include <stdio.h>
 #include <string.h>
 
+#include "base/json/cursor.h"
 #include "base/term/local_buf.h"
+#include "base/term/text/decimal.h"
+#include "base/term/text/number.h"
 #include "base/util/bytes.h"
 #include "base/util/utf8.h"
 
@@ -29,26 +34,60 @@ bool convert_is_utf8(mesh_bytes text)
     return utf8_count(text.data, text.len, &characters);
 }
 
-static int convert_write_string(mesh_buf *out, enum quote_style style, const char *prefix, mesh_bytes text)
+/* Appends text with the escapes of QUOTE_MINIMAL, up to one that has no short form, and consumes that much. */
+static ON_PATH int convert_write_runs(mesh_buf *out, mesh_bytes *text)
+{
+    static const uint8_t names[] = {
+        ['"'] = '"', ['\\'] = '\\', ['\b'] = 'b', ['\f'] = 'f', ['\n'] = 'n', ['\r'] = 'r', ['\t'] = 't'};
+    for (const uint8_t *at = text->data, *end = at + text->len;; at++) {
+        bool is_ascii;
+        const mesh_bytes run = {at, cursor_unescaped_len(at, (size_t)(end - at), &is_ascii)};
+        int rc = is_ascii || convert_is_utf8(run) ? cursor_append(out, at, run.len) : MESH_EINVAL;
+        at += run.len;
+        if (rc != MESH_OK || at == end || names[*at] == 0 ||
+            (rc = cursor_append(out, (uint8_t[]){'\\', names[*at]}, 2)) != MESH_OK) {
+            *text = (mesh_bytes){at, (size_t)(end - at)};
+            return rc;
+        }
+    }
+}
+
+static OFF_PATH int convert_write_escaped(mesh_buf *out, enum quote_style style, const char *prefix, mesh_bytes text)
 {
     char escape[QUOTE_ESCAPE_SIZE];
     const size_t begin = out->len;
-    int rc = convert_put_raw(out, "\"");
+    int rc = cursor_put_byte(out, '"');
     if (rc == MESH_OK && prefix[0] != '\0')
         rc = convert_put_raw(out, prefix);
     while (rc == MESH_OK && text.len > 0) {
+        if (style == QUOTE_MINIMAL && ((rc = convert_write_runs(out, &text)) != MESH_OK || text.len == 0))
+            break;
         const mesh_bytes piece = quote_next(style, &text, escape);
         rc = piece.len > 0 ? mesh_buf_append(out, piece.data, piece.len) : MESH_EINVAL;
     }
-    rc = rc ? rc : convert_put_raw(out, "\"");
+    rc = rc ? rc : cursor_put_byte(out, '"');
     if (rc != MESH_OK)
         out->len = begin;
     return rc;
 }
 
+/* Most strings are short names that need no escape. */
+static ON_PATH int convert_write_string(mesh_buf *out, enum quote_style style, const char *prefix, mesh_bytes text)
+{
+    bool is_ascii;
+    if (style != QUOTE_MINIMAL || prefix[0] != '\0' || text.len > COPY_FEW_MAX || text.len + 2 > out->cap - out->len ||
+        text.len == 0 || cursor_unescaped_len(text.data, text.len, &is_ascii) < text.len || !is_ascii)
+        return convert_write_escaped(out, style, prefix, text);
+    uint8_t *at = out->data + out->len;
+    out->len += text.len + 2;
+    at[0] = at[text.len + 1] = '"';
+    copy_few(at + 1, text.data, text.len);
+    return MESH_OK;
+}
+
 int convert_put_prefixed(mesh_buf *out, const char *prefix, mesh_bytes text)
 {
-    return convert_write_string(out, QUOTE_MINIMAL, prefix, text);
+    return convert_write_escaped(out, QUOTE_MINIMAL, prefix, text);
 }
 
 int convert_text(mesh_bytes text, mesh_buf *out)
@@ -86,7 +125,7 @@ int convert_put_inspected(mesh_buf *out, mesh_bytes text)
 
 /* Consumes the next term and appends its mesh_inspect form: as $term, or verbatim if `bare` (numbers, which are valid
  * JSON). */
-static int convert_write_other(mesh_buf *out, mesh_reader *r, bool bare)
+static OFF_PATH int convert_write_other(mesh_buf *out, mesh_reader *r, bool bare)
 {
     mesh_term term;
     LOCAL_BUF(text);
@@ -97,19 +136,31 @@ static int convert_write_other(mesh_buf *out, mesh_reader *r, bool bare)
     return bare ? mesh_buf_append(out, text.data, text.len) : convert_put_inspected(out, mesh_buf_bytes(&text));
 }
 
-static int convert_write_integer(const struct convert_writer *writer, mesh_reader *r)
+static OFF_PATH int convert_write_integer(const struct convert_writer *writer, mesh_reader *r)
 {
-    char text[20], *at = text + sizeof text;
+    char text[COPY_FEW_MAX], *const end = text + sizeof text;
     int64_t number;
-    if (mesh_read_int(r, &number) != MESH_OK)
+    if (cursor_read_int(r, &number) != MESH_OK)
         return convert_write_other(writer->out, r, writer->plain);
-    uint64_t rest = number < 0 ? 0 - (uint64_t)number : (uint64_t)number;
-    do
-        *--at = (char)('0' + rest % 10);
-    while ((rest /= 10) > 0);
+    char *at = decimal_put_digits(end, number < 0 ? 0 - (uint64_t)number : (uint64_t)number);
     if (number < 0)
         *--at = '-';
-    return mesh_buf_append(writer->out, at, (size_t)(text + sizeof text - at));
+    return cursor_append(writer->out, at, (size_t)(end - at));
+}
+
+static OFF_PATH int convert_write_float(mesh_buf *out, mesh_reader *r)
+{
+    double number;
+    int rc = mesh_read_float(r, &number);
+    rc = rc ? rc : cursor_reserve(out, NUMBER_FLOAT_MAX);
+    out->len += rc == MESH_OK ? number_float_text(number, (char *)out->data + out->len) : 0;
+    return rc;
+}
+
+/* Removes the optional wrappers of a type, and returns its kind. */
+static enum mesh_shape_kind convert_write_kind(const struct catalog_type **type)
+{
+    return *type != NULL ? (*type = catalog_unwrap(*type))->kind : MESH_SHAPE_ANY_;
 }
 
 /* Consumes a term that has no JSON form. */
@@ -121,24 +172,26 @@ static int convert_write_foreign(const struct convert_writer *writer, mesh_reade
     return rc ? rc : convert_put_raw(writer->out, "null");
 }
 
-static int convert_write_atom(const struct convert_writer *writer, mesh_reader *r)
+static OFF_PATH int convert_write_atom(const struct convert_writer *writer, const struct catalog_type *type,
+                                       mesh_reader *r)
 {
     mesh_reader at = *r;
     mesh_bytes name;
-    if (mesh_read_atom(&at, &name) != MESH_OK || (!writer->plain && convert_starts(name, ':')))
+    if (cursor_read_atom(&at, &name) != MESH_OK || (!writer->plain && convert_starts(name, ':')))
         return convert_write_foreign(writer, r);
     *r = at;
-    if (bytes_equal_text(name, "nil"))
-        return convert_put_raw(writer->out, "null");
+    if (bytes_equal_text(name, "nil") ||
+        (bytes_equal_text(name, "ok") && convert_write_kind(&type) == MESH_SHAPE_VOID_))
+        return cursor_append(writer->out, "null", 4);
     if (bytes_equal_text(name, "true") || bytes_equal_text(name, "false"))
-        return mesh_buf_append(writer->out, name.data, name.len);
+        return cursor_append(writer->out, name.data, name.len);
     return convert_write_string(writer->out, writer->style, writer->plain ? "" : ":", name);
 }
 
-static int convert_write_binary(const struct convert_writer *writer, mesh_reader *r)
+static OFF_PATH int convert_write_binary(const struct convert_writer *writer, mesh_reader *r)
 {
     mesh_bytes bytes;
-    int rc = mesh_read_binary(r, &bytes);
+    int rc = cursor_read_binary(r, &bytes);
     if (rc != MESH_OK)
         return rc;
     rc = convert_write_string(writer->out, writer->style, !writer->plain && convert_starts(bytes, ':') ? ":" : "",
@@ -148,36 +201,61 @@ static int convert_write_binary(const struct convert_writer *writer, mesh_reader
 
 /* ---- Containers ---- */
 
-static int convert_write_value(struct convert_writer *writer, mesh_reader *r);
+static int convert_write_value(struct convert_writer *writer, const struct catalog_type *type, mesh_reader *r);
 
-/* Appends ", " or ": ", with its space only for a terminal. */
-static int convert_write_separator(const struct convert_writer *writer, const char *spaced)
+/* Appends a comma or a colon, with a space only for a terminal. */
+static ON_PATH int convert_write_separator(const struct convert_writer *writer, uint8_t separator)
 {
-    return mesh_buf_append(writer->out, spaced, writer->style == QUOTE_TERMINAL ? 2 : 1);
+    const int rc = cursor_put_byte(writer->out, separator);
+    return rc == MESH_OK && writer->style == QUOTE_TERMINAL ? cursor_put_byte(writer->out, ' ') : rc;
 }
 
-/* Appends count comma-separated values. `first` omits the leading comma. */
-static int convert_write_values(struct convert_writer *writer, mesh_reader *r, uint32_t count, bool first)
+/* Appends an element of an array. */
+static ON_PATH int convert_write_element(struct convert_writer *writer, const struct catalog_type *type, mesh_reader *r,
+                                         bool is_first)
 {
-    int rc = MESH_OK;
-    for (uint32_t i = 0; i < count && rc == MESH_OK; i++) {
-        if (i > 0 || !first)
-            rc = convert_write_separator(writer, ", ");
-        if (rc == MESH_OK)
-            rc = convert_write_value(writer, r);
-    }
-    return rc;
+    const int rc = is_first ? MESH_OK : convert_write_separator(writer, ',');
+    return rc ? rc : convert_write_value(writer, type, r);
 }
 
-static int convert_write_tuple(struct convert_writer *writer, mesh_reader *r)
+/* Returns the type of the field or alternative that the next term names, or NULL. */
+static const struct catalog_type *convert_write_named(const struct catalog_type *type, mesh_reader r)
 {
-    uint32_t arity;
+    const struct catalog_part *part = NULL;
+    mesh_bytes name;
+    int64_t number;
+    if (cursor_read_atom(&r, &name) == MESH_OK || mesh_read_binary(&r, &name) == MESH_OK)
+        part = catalog_find_part(type, name);
+    else if (mesh_read_int(&r, &number) == MESH_OK)
+        part = catalog_find_numbered(type, number);
+    return part != NULL ? part->type : NULL;
+}
+
+static OFF_PATH int convert_write_duration(const struct convert_writer *writer, mesh_reader *r)
+{
+    mesh_term duration;
+    LOCAL_BUF(ms);
+    int rc = mesh_read_term(r, &duration);
+    rc = rc ? rc : convert_put_milliseconds(duration, &ms);
+    return rc ? rc : convert_write_plain(mesh_buf_term(&ms), writer->out);
+}
+
+static OFF_PATH int convert_write_tuple(struct convert_writer *writer, const struct catalog_type *type, mesh_reader *r)
+{
+    const enum mesh_shape_kind kind = convert_write_kind(&type);
+    uint32_t arity = 0;
+    if (kind == MESH_SHAPE_DURATION_ || kind == MESH_SHAPE_TIME_)
+        return convert_write_duration(writer, r);
     int rc = mesh_read_tuple(r, &arity);
-    if (rc == MESH_OK)
-        rc = convert_put_raw(writer->out, "[");
-    if (rc == MESH_OK)
-        rc = convert_write_values(writer, r, arity, true);
-    return rc == MESH_OK ? convert_put_raw(writer->out, "]") : rc;
+    const bool is_tagged = kind == MESH_SHAPE_VARIANT_ && arity == 2;
+    const struct catalog_type *alternative = is_tagged ? convert_write_named(type, *r) : NULL;
+    rc = rc ? rc : cursor_put_byte(writer->out, '[');
+    for (uint32_t i = 0; i < arity && rc == MESH_OK; i++) {
+        const bool has_part =
+            (kind == MESH_SHAPE_TUPLE_ || kind == MESH_SHAPE_VARIANT_) && !is_tagged && i < type->count;
+        rc = convert_write_element(writer, has_part ? type->parts[i].type : i == 1 ? alternative : NULL, r, i == 0);
+    }
+    return rc ? rc : cursor_put_byte(writer->out, ']');
 }
 
 /* Charges a look-ahead to the budget. Returns false if the budget is exhausted. */
@@ -203,25 +281,28 @@ static bool convert_write_is_proper(struct convert_writer *writer, const mesh_re
     return convert_write_charge(writer, r, &at) && ok && mesh_read_empty(&at) == MESH_OK;
 }
 
-static int convert_write_list(struct convert_writer *writer, mesh_reader *r)
+static OFF_PATH int convert_write_list(struct convert_writer *writer, const struct catalog_type *type, mesh_reader *r)
 {
+    const enum mesh_shape_kind kind = convert_write_kind(&type);
+    const struct catalog_type *element =
+        kind == MESH_SHAPE_LIST_ || kind == MESH_SHAPE_SET_ ? type->parts[0].type : NULL;
     uint32_t count;
     if (!writer->plain && !convert_write_is_proper(writer, r))
         return convert_write_other(writer->out, r, false);
-    int rc = convert_put_raw(writer->out, "[");
-    for (bool first = true; rc == MESH_OK && mesh_read_type(r) == MESH_TYPE_LIST; first = false) {
+    int rc = cursor_put_byte(writer->out, '[');
+    for (bool first = true; rc == MESH_OK && cursor_type(r) == MESH_TYPE_LIST; first = false) {
         rc = mesh_read_list(r, &count);
-        if (rc == MESH_OK)
-            rc = convert_write_values(writer, r, count, first);
+        for (uint32_t i = 0; rc == MESH_OK && i < count; i++)
+            rc = convert_write_element(writer, element, r, first && i == 0);
     }
     if (rc == MESH_OK && mesh_read_empty(r) != MESH_OK) /* the tail of an improper list */
-        rc = convert_write_values(writer, r, 1, false);
-    return rc == MESH_OK ? convert_put_raw(writer->out, "]") : rc;
+        rc = convert_write_element(writer, NULL, r, false);
+    return rc ? rc : cursor_put_byte(writer->out, ']');
 }
 
-static int convert_write_read_key(mesh_reader *at, bool atom_wanted, mesh_bytes *text)
+static ON_PATH int convert_write_read_key(mesh_reader *at, bool atom_wanted, mesh_bytes *text)
 {
-    return atom_wanted ? mesh_read_atom(at, text) : mesh_read_binary(at, text);
+    return atom_wanted ? cursor_read_atom(at, text) : cursor_read_binary(at, text);
 }
 
 /* Returns true if the text can be an object key that decodes as an atom. */
@@ -245,21 +326,27 @@ static bool convert_write_is_object(struct convert_writer *writer, const mesh_re
 }
 
 /* A key that is neither an atom nor text becomes a string with its JSON. Only the plain mapping has such keys. */
-static int convert_write_key(const struct convert_writer *writer, mesh_reader *r)
+static OFF_PATH int convert_write_other_key(mesh_buf *out, const struct catalog_type *type, mesh_reader *r)
 {
-    mesh_reader at = *r;
+    LOCAL_BUF(json);
+    const int rc = convert_write_value(&(struct convert_writer){.out = &json, .plain = true}, type, r);
+    return rc ? rc : convert_text(mesh_buf_bytes(&json), out);
+}
+
+static int convert_write_key(const struct convert_writer *writer, const struct catalog_type *type, mesh_reader *r)
+{
+    const mesh_reader key = *r;
+    const enum mesh_type found = cursor_type(r);
     mesh_bytes name;
-    if (mesh_read_atom(&at, &name) == MESH_OK || mesh_read_binary(&at, &name) == MESH_OK) {
+    if ((found == MESH_TYPE_ATOM || found == MESH_TYPE_BINARY) &&
+        convert_write_read_key(r, found == MESH_TYPE_ATOM, &name) == MESH_OK) {
         const char *prefix = !writer->plain && convert_starts(name, '$') ? "$" : "";
         const int rc = convert_write_string(writer->out, writer->style, prefix, name);
-        if (rc != MESH_EINVAL || writer->is_template) {
-            *r = at;
+        if (rc != MESH_EINVAL || writer->is_template)
             return rc;
-        }
+        *r = key;
     }
-    LOCAL_BUF(json);
-    int rc = convert_write_value(&(struct convert_writer){.out = &json, .plain = true}, r);
-    return rc ? rc : convert_text(mesh_buf_bytes(&json), writer->out);
+    return convert_write_other_key(writer->out, type, r);
 }
 
 /* Consumes the beginning of {:if, CONDITION, VALUE}, if that is next. Returns whether the value is to be written. */
@@ -274,44 +361,53 @@ static bool convert_write_condition(mesh_reader *r)
     return holds;
 }
 
-/* Appends a key and its value to an object whose members begin at the offset `first`. */
-static int convert_write_member(struct convert_writer *writer, mesh_reader *r, size_t first)
+/* Appends a key and its value to an object whose members begin at the offset `first`. type: that of the object. */
+static int convert_write_member(struct convert_writer *writer, const struct catalog_type *type, mesh_reader *r,
+                                size_t first)
 {
+    const enum mesh_shape_kind kind = convert_write_kind(&type);
     const size_t begin = writer->out->len;
-    int rc = begin > first ? convert_write_separator(writer, ", ") : MESH_OK;
-    rc = rc ? rc : convert_write_key(writer, r);
+    const mesh_reader key = *r;
+    int rc = begin > first ? convert_write_separator(writer, ',') : MESH_OK;
+    rc = rc ? rc : convert_write_key(writer, kind == MESH_SHAPE_MAP_ ? type->parts[0].type : NULL, r);
     if (rc == MESH_OK && writer->is_template && !convert_write_condition(r)) {
         writer->out->len = begin;
         return mesh_read_skip(r);
     }
-    rc = rc ? rc : convert_write_separator(writer, ": ");
-    return rc ? rc : convert_write_value(writer, r);
+    const enum mesh_type found = cursor_type(r);
+    if (kind == MESH_SHAPE_STRUCT_ && found != MESH_TYPE_INT && found != MESH_TYPE_FLOAT && found != MESH_TYPE_BINARY)
+        type = convert_write_named(type, key);
+    else
+        type = kind == MESH_SHAPE_MAP_ ? type->parts[1].type : NULL;
+    rc = rc ? rc : convert_write_separator(writer, ':');
+    return rc ? rc : convert_write_value(writer, type, r);
 }
 
 /* Appends the next pairs as an object: those of a map, or the tuples of a list. */
-static int convert_write_object(struct convert_writer *writer, mesh_reader *r, uint32_t pairs, bool in_tuples)
+static int convert_write_object(struct convert_writer *writer, const struct catalog_type *type, mesh_reader *r,
+                                uint32_t pairs, bool in_tuples)
 {
-    int rc = convert_put_raw(writer->out, "{");
+    int rc = cursor_put_byte(writer->out, '{');
     const size_t first = writer->out->len;
     for (uint32_t i = 0, arity; i < pairs && rc == MESH_OK; i++) {
         if (in_tuples && (mesh_read_tuple(r, &arity) != MESH_OK || arity != 2))
             return MESH_EINVAL;
-        rc = convert_write_member(writer, r, first);
+        rc = convert_write_member(writer, type, r, first);
     }
-    return rc ? rc : convert_put_raw(writer->out, "}");
+    return rc ? rc : cursor_put_byte(writer->out, '}');
 }
 
-static int convert_write_map(struct convert_writer *writer, mesh_reader *r)
+static OFF_PATH int convert_write_map(struct convert_writer *writer, const struct catalog_type *type, mesh_reader *r)
 {
     uint32_t pairs;
     if (!writer->plain && !convert_write_is_object(writer, r))
         return convert_write_other(writer->out, r, false);
     const int rc = mesh_read_map(r, &pairs);
-    return rc ? rc : convert_write_object(writer, r, pairs, false);
+    return rc ? rc : convert_write_object(writer, type, r, pairs, false);
 }
 
 /* Follows a tuple of a template. */
-static int convert_write_instruction(struct convert_writer *writer, mesh_reader *r)
+static OFF_PATH int convert_write_instruction(struct convert_writer *writer, mesh_reader *r)
 {
     mesh_bytes name, json;
     mesh_term term;
@@ -326,28 +422,28 @@ static int convert_write_instruction(struct convert_writer *writer, mesh_reader 
         return convert_write_plain(term, writer->out);
     if (!bytes_equal_text(name, "object") || mesh_read_list(r, &count) != MESH_OK)
         return MESH_EINVAL;
-    const int rc = convert_write_object(writer, r, count, true);
+    const int rc = convert_write_object(writer, NULL, r, count, true);
     return rc ? rc : mesh_read_empty(r);
 }
 
-static int convert_write_value(struct convert_writer *writer, mesh_reader *r)
+static int convert_write_value(struct convert_writer *writer, const struct catalog_type *type, mesh_reader *r)
 {
-    switch (mesh_read_type(r)) {
+    switch (cursor_type(r)) {
     case MESH_TYPE_INT:
         return convert_write_integer(writer, r);
     case MESH_TYPE_FLOAT:
-        return convert_write_other(writer->out, r, true);
+        return convert_write_float(writer->out, r);
     case MESH_TYPE_ATOM:
-        return convert_write_atom(writer, r);
+        return convert_write_atom(writer, type, r);
     case MESH_TYPE_BINARY:
         return convert_write_binary(writer, r);
     case MESH_TYPE_TUPLE:
-        return writer->is_template ? convert_write_instruction(writer, r) : convert_write_tuple(writer, r);
+        return writer->is_template ? convert_write_instruction(writer, r) : convert_write_tuple(writer, type, r);
     case MESH_TYPE_LIST:
     case MESH_TYPE_EMPTY:
-        return convert_write_list(writer, r);
+        return convert_write_list(writer, type, r);
     case MESH_TYPE_MAP:
-        return convert_write_map(writer, r);
+        return convert_write_map(writer, type, r);
     default:
         return convert_write_foreign(writer, r);
     }
@@ -357,18 +453,23 @@ int convert_write(mesh_term term, mesh_buf *out)
 {
     struct convert_writer writer = {.out = out, .budget = CONVERT_WRITE_MAX_SCANS * (term.len + 1)};
     mesh_reader r = mesh_reader_of(term);
-    return convert_write_value(&writer, &r);
+    return convert_write_value(&writer, NULL, &r);
+}
+
+int convert_write_typed(const struct catalog_type *type, mesh_term term, mesh_buf *out)
+{
+    mesh_reader r = mesh_reader_of(term);
+    return convert_write_value(&(struct convert_writer){.out = out, .plain = true}, type, &r);
 }
 
 int convert_write_plain(mesh_term term, mesh_buf *out)
 {
-    mesh_reader r = mesh_reader_of(term);
-    return convert_write_value(&(struct convert_writer){.out = out, .plain = true}, &r);
+    return convert_write_typed(NULL, term, out);
 }
 
 int convert_write_template(mesh_term term, enum quote_style style, mesh_buf *out)
 {
     struct convert_writer writer = {.out = out, .plain = true, .is_template = true, .style = style};
     mesh_reader r = mesh_reader_of(term);
-    return convert_write_value(&writer, &r);
+    return convert_write_value(&writer, NULL, &r);
 }

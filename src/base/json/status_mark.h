@@ -36,6 +36,7 @@ static inline int status_mark_set(mesh_buf *buf)
     const int rc = mesh_buf_append(buf, "", 1);
     if (rc != MESH_OK)
         return rc;
+    buf->sound += buf->sound == buf->len - 1;
     memmove(buf->data + at + 2, buf->data + at + 1, buf->len - at - 2);
     buf->data[at] = TAG_ATOM_UTF8;
     buf->data[at + 1] = 0;

@@ -14,7 +14,6 @@
 #include "base/json/convert.h"
 #include "base/json/status_mark.h"
 #include "base/term/local_buf.h"
-#include "gateway/routes/convert_typed.h"
 #include "gateway/routes/exchange.h"
 
 /* Completion callback. result is valid only during the call. */
@@ -142,7 +141,7 @@ static void call_route_respond(struct exchange *x)
         exchange_respond_refusal(x);
         return;
     }
-    const int rc = x->result != NULL ? convert_typed_write(x->result, mesh_buf_term(&x->reply), &x->json)
+    const int rc = x->result != NULL ? convert_write_typed(x->result, mesh_buf_term(&x->reply), &x->json)
                    : x->is_plain     ? convert_write_plain(mesh_buf_term(&x->reply), &x->json)
                                      : convert_write(mesh_buf_term(&x->reply), &x->json);
     if (rc == MESH_OK && mesh_buf_append(&x->json, "\n", 1) == MESH_OK)

@@ -12,11 +12,11 @@
 #include <mesh/process.h>
 
 #include "base/json/convert.h"
+#include "base/json/convert_typed_read.h"
 #include "base/json/status_mark.h"
 #include "base/util/container_of.h"
 #include "base/util/os/os_clock.h"
 #include "base/util/reason.h"
-#include "gateway/routes/convert_typed.h"
 #include "gateway/routes/exchange.h"
 #include "gateway/routes/openapi.h"
 

@@ -1,4 +1,4 @@
-/* Writes a catalog as OpenAPI 3.1, with the mapping of convert_typed.h.
+/* Writes a catalog as OpenAPI 3.1, with the mapping of convert_typed_read.h.
  *
  * Each struct and enum is a component named MODULE.TYPE. A result has all its fields, but an argument may omit any, so
  * a struct in an argument is another component, MODULE.TYPE.input. Each module is a tag, which has its state.

@@ -176,6 +176,8 @@ int ws_message_read(enum ws_version version, enum ws_opcode opcode, mesh_bytes b
     const int rc = version == WS_VERSION_1 ? ws_message_read_object(bytes, term, message, reason)
                    : opcode == WS_TEXT     ? ws_message_read_text(bytes, term, message, reason)
                                            : ws_message_read_binary(bytes, term, message);
+    if (rc == MESH_OK)
+        message->payload.owner = MESH_TERM_SOUND; /* a part of a sound term */
     if (rc == MESH_OK || reason->text[0] != '\0')
         return rc;
     if (rc == MESH_EBADTERM)

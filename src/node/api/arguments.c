@@ -20,7 +20,7 @@ static int api_arguments_convert(enum type_graph_form form, const void *method, 
     int rc = graph.problem != NULL ? reason_set(why, MESH_ENOMATCH, "the method cannot be described: %s", graph.problem)
                                    : convert_typed_arguments(&graph.root.type, payload, out, why);
     type_graph_fini(&graph);
-    if (rc == MESH_OK)
+    if (rc == MESH_OK && out->sound != out->len)
         rc = mesh_term_check(out->data, out->len, NULL, NULL); /* the keys "1" and "1.0" have become equal */
     if (rc == MESH_OK || rc == MESH_ENOMATCH)
         return rc;

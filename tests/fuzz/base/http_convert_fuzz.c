@@ -15,7 +15,7 @@ static void check_plain(mesh_bytes input, mesh_buf *term, mesh_buf *json, mesh_b
         if (reason.text[0] == '\0' || term->len != 0 ||
             (rc == MESH_EBADTERM && !has_nul && convert_read(input, term, &reason) == MESH_OK))
             abort();
-    } else if (mesh_term_check(term->data, term->len, NULL, NULL) == MESH_EBADTERM ||
+    } else if (mesh_term_check(term->data, term->len, NULL, NULL) != MESH_OK ||
                convert_write_plain(mesh_buf_term(term), json) != MESH_OK ||
                convert_read_plain(mesh_buf_bytes(json), again, &reason) != MESH_OK || again->len != term->len ||
                memcmp(again->data, term->data, term->len) != 0) {
@@ -46,6 +46,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         } else if (json.len <= size) {
             abort(); /* what has grown may be over a bound */
         }
+    } else if (mesh_buf_term(&term).owner == MESH_TERM_SOUND) {
+        abort();
     }
     mesh_buf_fini(&again);
     mesh_buf_fini(&json);

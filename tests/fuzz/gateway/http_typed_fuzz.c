@@ -4,9 +4,17 @@
 #include <stdlib.h>
 
 #include "base/json/convert.h"
+#include "base/json/convert_typed_read.h"
 #include "fuzz/fuzz.h"
-#include "gateway/routes/convert_typed.h"
+#include "gateway/routes/catalog.h"
 #include "gateway/routes/openapi.h"
+
+/* Nothing validates a sound term later. */
+static void check_mark(const mesh_buf *term)
+{
+    if (mesh_buf_term(term).owner == MESH_TERM_SOUND && mesh_term_check(term->data, term->len, NULL, NULL) != MESH_OK)
+        abort();
+}
 
 static void check_method(const struct catalog_part *method, mesh_term body)
 {
@@ -17,12 +25,14 @@ static void check_method(const struct catalog_part *method, mesh_term body)
     const int of_client = convert_typed_arguments(method->type, body, &message, &reason);
     if (of_client == MESH_ENOMATCH && (reason.text[0] == '\0' || !convert_is_utf8(mesh_str(reason.text))))
         abort();
+    check_mark(&message);
     const int rc = convert_typed_message(method, body, &message, &reason);
+    check_mark(&message);
     if (rc == MESH_ENOMATCH && (reason.text[0] == '\0' || !convert_is_utf8(mesh_str(reason.text))))
         abort();
     if (rc == MESH_OK && mesh_term_check(message.data, message.len, NULL, NULL) == MESH_OK)
         body = mesh_buf_term(&message);
-    if (convert_typed_write(method->type->parts[0].type, body, &json) == MESH_OK &&
+    if (convert_write_typed(method->type->parts[0].type, body, &json) == MESH_OK &&
         !convert_is_utf8(mesh_buf_bytes(&json)))
         abort();
     mesh_buf_fini(&json);

@@ -2,6 +2,7 @@
 mesh_test(property placement_moves moves_test.c ONE_THREAD RELEASE_TOO NOT_UNDER address)
 mesh_test(property placement_phash2 phash2_test.c ONE_THREAD)
 mesh_test(property term_random term/random_test.c DETERMINISTIC RELEASE_TOO)
+mesh_test(property term_decimal term/decimal_test.c DETERMINISTIC RELEASE_TOO LIBRARIES mesh_http)
 mesh_test(property term_erl term/erl_test.c ONE_THREAD)
 mesh_test(property term_fields term/fields_test.c DETERMINISTIC LIBRARIES mesh_http)
 mesh_test(property term_inline_pattern term/inline_pattern_test.c DETERMINISTIC)

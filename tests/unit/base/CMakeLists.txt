@@ -11,6 +11,7 @@ mesh_test(unit containers_stack containers/stack_test.c)
 mesh_test(unit containers_wheel containers/wheel_test.c DETERMINISTIC)
 
 mesh_test(unit http_convert_exact json/convert_exact_test.c DETERMINISTIC LIBRARIES mesh_http)
+mesh_test(unit http_convert_sound json/convert_sound_test.c DETERMINISTIC LIBRARIES mesh_http)
 mesh_test(unit http_convert json/convert_test.c DETERMINISTIC LIBRARIES mesh_http)
 
 mesh_test(unit placement_capped placement/capped_test.c DETERMINISTIC)

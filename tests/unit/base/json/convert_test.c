@@ -223,7 +223,7 @@ static void common_mistakes_get_a_hint(void **state)
     refuses_bytes("\0[\0]", 4, MESH_EBADTERM, "expected UTF-8, got UTF-16");
 }
 
-static void bounds_are_checked_first(void **state)
+static void bounds_are_reported_first(void **state)
 {
     (void)state;
     char *text = calloc(1, CONVERT_MAX_BYTES + 1);
@@ -414,7 +414,7 @@ int main(void)
         cmocka_unit_test(pids_are_text),
         cmocka_unit_test(invalid_json_is_rejected_with_its_position),
         cmocka_unit_test(common_mistakes_get_a_hint),
-        cmocka_unit_test(bounds_are_checked_first),
+        cmocka_unit_test(bounds_are_reported_first),
         cmocka_unit_test(looking_ahead_is_bounded),
         cmocka_unit_test(random_terms_round_trip),
         cmocka_unit_test(plain_json_has_no_special_strings_or_keys),

@@ -180,6 +180,7 @@ static void echoes(enum ws_opcode opcode, mesh_bytes message, bool ok, mesh_byte
     const enum ws_version version = ws_message_version_of(message);
     assert_int_equal(ws_message_read(version, opcode, message, &term, &m, &reason), MESH_OK);
     assert_bytes(m.event, BYTES("e"));
+    assert_ptr_equal(m.payload.owner, MESH_TERM_SOUND); /* so it is validated once */
     assert_int_equal(ws_message_write_reply(version, &m.join_ref, &m.ref, m.topic, ok, m.payload, &out, &written),
                      MESH_OK);
     assert_int_equal(written, version == WS_VERSION_1 ? WS_TEXT : opcode);

@@ -1,0 +1,147 @@
+/* Inline forms of mesh_read_… and mesh_put_…, with their results and errors. A document has an element for every few
+ * bytes, so a call into libmesh for each would cost more than the conversion. Rare encodings still take that call. */
+#ifndef BASE_JSON_CURSOR_H
+#define BASE_JSON_CURSOR_H
+
+#include <mesh/term.h>
+
+#include "base/term/wire.h"
+#include "base/util/bytes.h"
+
+/* Whether the next term has this tag, and at least len bytes are left. */
+static ON_PATH bool cursor_begins(const mesh_reader *r, enum tag tag, size_t len)
+{
+    return (size_t)(r->end - r->at) >= len && r->at[0] == tag && r->chars == 0;
+}
+
+/* Unlike mesh_read_type, it leaves it to the read to notice a truncated term. */
+static ON_PATH enum mesh_type cursor_type(const mesh_reader *r)
+{
+    static const uint8_t types[256] = {[TAG_SMALL_INTEGER] = MESH_TYPE_INT,
+                                       [TAG_INTEGER] = MESH_TYPE_INT,
+                                       [TAG_SMALL_BIG] = MESH_TYPE_INT,
+                                       [TAG_NEW_FLOAT] = MESH_TYPE_FLOAT,
+                                       [TAG_SMALL_ATOM_UTF8] = MESH_TYPE_ATOM,
+                                       [TAG_BINARY] = MESH_TYPE_BINARY,
+                                       [TAG_NIL] = MESH_TYPE_EMPTY,
+                                       [TAG_LIST] = MESH_TYPE_LIST,
+                                       [TAG_MAP] = MESH_TYPE_MAP};
+    return r->chars == 0 && r->at != r->end && types[*r->at] != 0 ? (enum mesh_type)types[*r->at] : mesh_read_type(r);
+}
+
+static ON_PATH int cursor_advance(mesh_reader *r, size_t len)
+{
+    r->at += len;
+    return MESH_OK;
+}
+
+static ON_PATH int cursor_read_int(mesh_reader *r, int64_t *out)
+{
+    if (!cursor_begins(r, TAG_SMALL_INTEGER, 2) && !cursor_begins(r, TAG_INTEGER, 5))
+        return mesh_read_int(r, out);
+    *out = r->at[0] == TAG_INTEGER ? (int32_t)load_be32(r->at + 1) : r->at[1];
+    return cursor_advance(r, r->at[0] == TAG_INTEGER ? 5 : 2);
+}
+
+static ON_PATH int cursor_read_binary(mesh_reader *r, mesh_bytes *out)
+{
+    if (!cursor_begins(r, TAG_BINARY, 5) || (size_t)(r->end - r->at) - 5 < load_be32(r->at + 1))
+        return mesh_read_binary(r, out);
+    *out = (mesh_bytes){r->at + 5, load_be32(r->at + 1)};
+    return cursor_advance(r, 5 + out->len);
+}
+
+static ON_PATH int cursor_read_atom(mesh_reader *r, mesh_bytes *out)
+{
+    if (!cursor_begins(r, TAG_SMALL_ATOM_UTF8, 2) || (size_t)(r->end - r->at) - 2 < r->at[1])
+        return mesh_read_atom(r, out);
+    *out = (mesh_bytes){r->at + 2, r->at[1]};
+    return cursor_advance(r, 2 + out->len);
+}
+
+static ON_PATH int cursor_reserve(mesh_buf *out, size_t more)
+{
+    return more <= out->cap - out->len ? MESH_OK : mesh_buf_reserve(out, more);
+}
+
+static ON_PATH int cursor_append(mesh_buf *out, const void *data, size_t len)
+{
+    if (len > out->cap - out->len)
+        return mesh_buf_append(out, data, len);
+    copy_bytes(out->data + out->len, data, len);
+    out->len += len;
+    return MESH_OK;
+}
+
+static ON_PATH int cursor_put_byte(mesh_buf *out, uint8_t byte)
+{
+    const int rc = cursor_reserve(out, 1);
+    if (rc == MESH_OK)
+        out->data[out->len++] = byte;
+    return rc;
+}
+
+/* Appends the header of a map, or of a list that is not empty. */
+static ON_PATH int cursor_put_header(mesh_buf *out, enum tag tag, uint32_t count)
+{
+    const int rc = cursor_reserve(out, 5);
+    if (rc != MESH_OK)
+        return rc;
+    uint8_t *at = out->data + out->len;
+    out->len += 5;
+    at[0] = (uint8_t)tag;
+    store_be32(at + 1, count);
+    return MESH_OK;
+}
+
+static ON_PATH int cursor_put_binary(mesh_buf *out, mesh_bytes bytes)
+{
+    if (5 + bytes.len > out->cap - out->len)
+        return mesh_put_binary(out, bytes);
+    uint8_t *at = out->data + out->len;
+    out->len += 5 + bytes.len;
+    at[0] = TAG_BINARY;
+    store_be32(at + 1, (uint32_t)bytes.len);
+    copy_bytes(at + 5, bytes.data, bytes.len);
+    return MESH_OK;
+}
+
+/* name must be UTF-8. */
+static ON_PATH int cursor_put_atom(mesh_buf *out, mesh_bytes name)
+{
+    if (name.len > UINT8_MAX || 2 + name.len > out->cap - out->len)
+        return mesh_put_atom(out, name);
+    uint8_t *at = out->data + out->len;
+    out->len += 2 + name.len;
+    at[0] = TAG_SMALL_ATOM_UTF8;
+    at[1] = (uint8_t)name.len;
+    copy_bytes(at + 2, name.data, name.len);
+    return MESH_OK;
+}
+
+static ON_PATH int cursor_put_int(mesh_buf *out, int64_t value)
+{
+    const int rc = cursor_reserve(out, WIRE_INT_MAX);
+    if (rc == MESH_OK)
+        out->len = (size_t)(wire_put_int(out->data + out->len, value) - out->data);
+    return rc;
+}
+
+/* Returns the length of the text at `at` before its first quote, backslash or control character, testing eight bytes at
+ * a time. Sets *is_ascii for that part. */
+static ON_PATH size_t cursor_unescaped_len(const uint8_t *at, size_t len, bool *is_ascii)
+{
+    const uint64_t ones = UINT64_MAX / 255, high_bits = ones * 0x80;
+    for (uint64_t n = 0, before = 0;; n += 8) {
+        const uint64_t word = len - n >= 8 ? load_le64(at + n) : load_le_part(at + n, len - n); /* zeros follow */
+        const uint64_t borrows = (word - ones * ' ') | ((word ^ ones * '"') - ones) | ((word ^ ones * '\\') - ones);
+        const uint64_t stops = borrows & ~word & high_bits;
+        before |= word & (stops ^ (stops - 1));
+        if (stops != 0) {
+            *is_ascii = (before & high_bits) == 0;
+            return n + (size_t)__builtin_ctzll(stops) / 8;
+        }
+    }
+}
+
+#endif
