@@ -15,6 +15,7 @@
 #define MESH_CPP_CONTAINERS_HPP
 
 #include <array>
+#include <charconv>
 #include <map>
 #include <memory>
 #include <unordered_map>
@@ -194,8 +195,12 @@ template <class K> int read_key(mesh_reader *r, K &out, reading *how)
     } else if constexpr (is_integer<K>) {
         if (mesh_reader ahead = *r; read_name(&ahead, name)) {
             buffer parsed;
-            if (mesh_parse(name.data(), name.size(), &parsed, nullptr) == MESH_OK &&
-                parsed.view().read(out) == MESH_OK) {
+            std::int64_t number = 0;
+            const auto [end, problem] = std::from_chars(name.data(), name.data() + name.size(), number);
+            const int error = problem == std::errc() && end == name.data() + name.size()
+                                  ? wire::put_int(&parsed, number)
+                                  : mesh_parse(name.data(), name.size(), &parsed, nullptr);
+            if (error == MESH_OK && parsed.view().read(out) == MESH_OK) {
                 *r = ahead;
                 return MESH_OK;
             }
