@@ -99,7 +99,8 @@ template <class Tuple, class... T> constexpr detailed_shape shape_of_codec(const
 {
     return shape_with(MESH_SHAPE_TUPLE_, sizeof...(T), shapes<std::decay_t<T>...>::value);
 }
-template <class Map> constexpr detailed_shape shape_of_codec(const map_codec<Map> *) noexcept
+template <class Map, class... Compare>
+constexpr detailed_shape shape_of_codec(const map_codec<Map, Compare...> *) noexcept
 {
     return shape_with(MESH_SHAPE_MAP_, 2, shapes<typename Map::key_type, typename Map::mapped_type>::value);
 }
