@@ -246,6 +246,10 @@ static int fake_read_table(void *context, const struct store_table_query *query,
 static int fake_count_table(void *context, const struct store_count_query *query, struct store_version *version,
                             uint64_t *count, store_reason *why)
 {
+    struct fake *f = context;
+    pthread_mutex_lock(&f->lock);
+    f->counts++;
+    pthread_mutex_unlock(&f->lock);
     const int error = fake_begin_read(context, why);
     return error ? error
                  : fake_end_read(context, memory_count_table(fake_memory(context), query, version, count, why), why);

@@ -51,6 +51,7 @@ struct fake {
     uint32_t loads, finds; /* a lookup of several names is one */
     uint32_t batches;      /* queries for loads, lookups, and reads and counts of tables, if it is shared */
     uint32_t reads;        /* reads and counts of tables, and queries of tags, started */
+    uint32_t counts;       /* the counts among those */
     uint32_t scans, polls; /* queries for the keys of a process; for due rows */
 
     pthread_mutex_t lock;

@@ -29,6 +29,7 @@ static void overlay_release_table(struct overlay *o, struct overlay_table *t)
         return;
     o->is_fresh = o->generation == 0;
     assert(t->runs.count == 0);
+    overlay_drop_count(t);
     tree_remove(&o->tables, &t->by_name);
     free(t);
 }
@@ -36,6 +37,7 @@ static void overlay_release_table(struct overlay *o, struct overlay_table *t)
 static struct overlay_table *overlay_add_table(struct overlay *o, mesh_bytes name)
 {
     struct overlay_table *t = must_calloc(1, sizeof *t + name.len + 1);
+    list_init(&t->doubts);
     t->name_len = (uint8_t)name.len;
     bytes_put((uint8_t *)t->name, name.data, name.len);
     tree_insert(&o->tables, &t->by_name, &name, overlay_order_tables);
@@ -73,6 +75,7 @@ void overlay_leave_tables(struct overlay *o)
         struct overlay_table *t = o->used;
         o->used = t->next_used;
         t->is_used = t->is_cleared = t->is_unchecked = false;
+        t->recounts = 0;
         overlay_release_table(o, t);
     }
     o->used_count = 0;
@@ -353,15 +356,6 @@ void overlay_fill(struct overlay *o, struct overlay_table *t, struct store_key_r
         e->gap_empty = e->gap_empty || next != NULL || covers_last_gap;
         overlay_remove_if_redundant(o, e);
     }
-}
-
-void overlay_set_count(struct overlay *o, struct overlay_table *t, uint64_t count)
-{
-    t->count = count;
-    t->has_count = true;
-    t->doubts = 0;
-    if (t->entries.count == 0)
-        (void)overlay_split(o, t, mesh_str(""));
 }
 
 /* ---- The overlay ---- */

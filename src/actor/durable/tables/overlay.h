@@ -11,6 +11,7 @@
  *
  *   overlay.c           entries, searches, and the results of loads
  *   overlay_changes.c   changes, and the rows of their saves
+ *   overlay_counts.c    counts, and the unknown keys that changes have covered
  *   overlay_runs.c      runs of deleted keys, which searches skip
  *   overlay_cache.c     the node's limit on cached entries
  *
@@ -62,7 +63,6 @@ struct overlay_entry {
     bool in_set;     /* false: replaced or evicted */
     bool gap_empty;  /* no row lies between this key and that of the next entry, or the end of the table */
     bool is_range;   /* it deletes the keys up to its value or, if that is empty, to the end */
-    bool is_doubt;   /* the table's count assumes that this key had no row before */
     bool is_unused;  /* it was read ahead, and no search has passed it */
     uint8_t bytes[]; /* the key, a NUL, and the value */
 };
@@ -75,13 +75,15 @@ struct overlay_table {
     struct overlay_table *next_used;        /* by the running step */
     const struct mesh_cpp_row_types *types; /* of the last admission, or NULL. Owner only */
     uint64_t count;                         /* of rows, if has_count; of the tags that this activation has set */
-    uint64_t doubt_batch;                   /* the batch of the entries with is_doubt, … */
-    uint32_t doubts;                        /* … and their number */
-    uint32_t refs;                          /* its entries, and the running step */
-    uint32_t cached;                        /* entries */
+    struct list doubts;                     /* see overlay_counts.c; oldest first */
+    uint64_t doubt_batch;                   /* the batch of the oldest */
+    uint32_t doubt_count;
+    uint32_t refs;    /* its entries, and the running step */
+    uint32_t cached;  /* entries */
     int16_t misses;   /* of single keys, which size the read-ahead; negative while that is suspended */
     uint8_t admitted; /* the bits of enum mesh_cpp_access that `types` may use. Owner only, like the next line */
     bool is_cleared, is_unchecked; /* by the running step; it has written before its keys were checked */
+    uint8_t recounts;              /* counts of the running step whose doubts have had too many rows */
     bool has_count, is_used;
     uint8_t name_len;
     char name[]; /* ends with a NUL */
@@ -99,7 +101,8 @@ struct overlay {
     struct list log;                     /* oldest first */
     struct list cached, retained;        /* least recently used first */
     size_t logged;                       /* entries */
-    uint64_t confirmed;                  /* the last batch that is saved, … */
+    uint64_t submitted;                  /* the last batch that the store may have, … */
+    uint64_t confirmed;                  /* … the last that is saved, … */
     uint64_t released;                   /* … and the last that has left the log */
     size_t cached_bytes, reported_bytes; /* the latter is its share of cache->bytes */
     struct overlay_cache *cache;         /* constant */
@@ -133,6 +136,13 @@ static inline mesh_bytes overlay_successor(const struct overlay_entry *e)
 static inline mesh_bytes overlay_value(const struct overlay_entry *e)
 {
     return (mesh_bytes){e->bytes + e->key_len + 1, e->value_len};
+}
+
+/* The keys that a change or a doubt covers. */
+static inline struct store_key_range overlay_range_of(const struct overlay_entry *e)
+{
+    const mesh_bytes end = e->value_len > 0 ? overlay_value(e) : (mesh_bytes){0};
+    return (struct store_key_range){overlay_key(e), e->is_range ? end : overlay_successor(e)};
 }
 
 /* The memory of an entry, with the allocator's overhead. */
@@ -196,16 +206,13 @@ enum overlay_outcome overlay_seek(struct overlay *o, struct overlay_table *t, st
 /* Adds the result of a load: `rows` has all rows that the store has in this range. Takes over the entries. */
 void overlay_fill(struct overlay *o, struct overlay_table *t, struct store_key_range keys, struct list *rows);
 
-/* Records the number of rows, and keeps it in the cache after the step. */
-void overlay_set_count(struct overlay *o, struct overlay_table *t, uint64_t count);
-
 /* Evicts the least recently used entry. There must be one. */
 void overlay_evict(struct overlay *o);
 
 /* Returns the text of a violated invariant, or NULL. */
 const char *overlay_check(const struct overlay *o);
 
-/* For overlay_changes.c. */
+/* For overlay_changes.c and overlay_counts.c. */
 struct overlay_entry *overlay_floor(const struct overlay_table *t, mesh_bytes key); /* the last entry <= key, or NULL */
 struct overlay_entry *overlay_split(struct overlay *o, struct overlay_table *t, mesh_bytes key); /* finds or adds one */
 void overlay_insert(struct overlay *o, struct overlay_table *t, struct overlay_entry *e, enum overlay_place place);
@@ -222,13 +229,30 @@ void overlay_settle(struct overlay *o, struct overlay_entry *e); /* moves it fro
 bool overlay_write(struct overlay *o, struct overlay_table *t, struct overlay_entry *e);
 bool overlay_erase(struct overlay *o, struct overlay_table *t, struct overlay_entry *e);
 
+/* Sorts ranges and joins those that touch. Returns their new number. Needs no lock. */
+uint32_t overlay_join_ranges(struct store_key_range *ranges, uint32_t count);
+
+/* Ends a load, which began by setting is_loading. */
+void overlay_end_load(struct overlay *o);
+
+/* ---- overlay_counts.c ---- */
+
+/* Records the number of rows, and keeps it in the cache after the step. */
+void overlay_set_count(struct overlay *o, struct overlay_table *t, uint64_t count);
+void overlay_drop_count(struct overlay_table *t);
+
 /* Whether t->count is the number of rows, once its doubts are resolved. */
 bool overlay_has_count(const struct overlay *o, const struct overlay_table *t);
 
-/* Returns the newest entry with is_doubt that precedes `before` in the log or, if that is NULL, the newest of all.
- * There must be one, and overlay_has_count must be true. */
-struct overlay_entry *overlay_last_doubt(struct overlay *o, const struct overlay_table *t,
-                                         const struct overlay_entry *before);
+/* A change of the running step covers unknown keys: `from` alone or, with is_range, those before `to` (data NULL: the
+ * end of the table). */
+void overlay_add_doubt(struct overlay *o, struct overlay_table *t, mesh_bytes from, mesh_bytes to, bool is_range);
+
+/* Returns how many loads of doubts are cheaper than a new count. */
+size_t overlay_doubt_budget(const struct overlay *o, const struct overlay_table *t);
+
+/* Resolves the oldest doubt, as far as `rows` reach: the first rows that the store has from its key on. */
+void overlay_resolve_doubt(struct overlay *o, struct overlay_table *t, const struct list *rows);
 
 /* The logged changes of a table, for a count. The keys point into the log. */
 struct overlay_pending {
@@ -239,12 +263,6 @@ struct overlay_pending {
 
 /* Lists them, and discards the table's count. Errors: MESH_ENOMEM. */
 int overlay_list_pending(struct overlay *o, struct overlay_table *t, struct overlay_pending *pending);
-
-/* Sorts ranges and joins those that touch. Returns their new number. Needs no lock. */
-uint32_t overlay_join_ranges(struct store_key_range *ranges, uint32_t count);
-
-/* Ends a load, which began by setting is_loading. */
-void overlay_end_load(struct overlay *o);
 
 /* ---- For the gate. These three need its lock instead of the overlay's ---- */
 

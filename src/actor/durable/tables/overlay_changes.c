@@ -3,7 +3,6 @@
  * A change replaces older entries in its table's set, but those of earlier batches stay in the log, since its own step
  * may yet fail. A save omits the entries that one of its own batches has replaced. The remaining rows are therefore
  * newer than all of its ranges that contain them, as the store expects. */
-#include <assert.h>
 #include <stdlib.h>
 
 #include <mesh/table.h>
@@ -18,12 +17,6 @@
 static size_t overlay_cost(const struct overlay_table *t, const struct overlay_entry *e)
 {
     return (size_t)t->name_len + e->key_len + e->value_len + 32;
-}
-
-static struct store_key_range overlay_range_of(const struct overlay_entry *e)
-{
-    const mesh_bytes end = e->value_len > 0 ? overlay_value(e) : (mesh_bytes){0};
-    return (struct store_key_range){overlay_key(e), e->is_range ? end : overlay_successor(e)};
 }
 
 static void overlay_log(struct overlay *o, struct overlay_table *t, struct overlay_entry *e)
@@ -51,23 +44,6 @@ static void overlay_replace(struct overlay *o, struct overlay_entry *e)
     overlay_remove(o, e);
 }
 
-/* A doubt can be resolved only until its batch ends: afterwards the store may have the new row instead of the old. */
-bool overlay_has_count(const struct overlay *o, const struct overlay_table *t)
-{
-    return t->has_count && (t->doubts == 0 || t->doubt_batch == o->batch);
-}
-
-static void overlay_count_write(struct overlay *o, struct overlay_table *t, struct overlay_entry *e, unsigned before)
-{
-    t->has_count = overlay_has_count(o, t);
-    t->count += (uint64_t)(e->point == OVERLAY_ROW) - (before == OVERLAY_ROW);
-    if (t->has_count && before == OVERLAY_UNKNOWN && t->name_len > 0) {
-        e->is_doubt = true;
-        t->doubts++;
-        t->doubt_batch = o->batch;
-    }
-}
-
 bool overlay_write(struct overlay *o, struct overlay_table *t, struct overlay_entry *e)
 {
     struct overlay_entry *at = overlay_floor(t, overlay_key(e));
@@ -80,27 +56,27 @@ bool overlay_write(struct overlay *o, struct overlay_table *t, struct overlay_en
         free(e);
         return is_needless;
     }
-    if (is_same) {
-        e->is_doubt = at->is_doubt;
+    if (is_same)
         overlay_replace(o, at);
-    }
-    overlay_count_write(o, t, e, before);
+    t->count += (uint64_t)(e->point == OVERLAY_ROW) - (before == OVERLAY_ROW);
+    if (before == OVERLAY_UNKNOWN && t->name_len > 0)
+        overlay_add_doubt(o, t, overlay_key(e), (mesh_bytes){0}, false);
     overlay_log(o, t, e);
     return true;
 }
 
-/* Replaces the entries from `from` up to `end`, which may be NULL. Returns whether all of their rows were known. */
-static bool overlay_clear(struct overlay *o, struct overlay_table *t, mesh_bytes from, const struct overlay_entry *end)
+/* Replaces the entries from `from` up to `end`, which may be NULL. */
+static void overlay_clear(struct overlay *o, struct overlay_table *t, mesh_bytes from, const struct overlay_entry *end)
 {
-    bool is_known = true;
     for (struct overlay_entry *next, *e = overlay_split(o, t, from); e != end; e = next) {
         next = overlay_next(e);
-        is_known = is_known && e->point != OVERLAY_UNKNOWN && !e->is_doubt &&
-                   (e->gap_empty || (next != NULL && bytes_equal(overlay_successor(e), overlay_key(next))));
+        const struct store_key_range rest = {e->point == OVERLAY_UNKNOWN ? overlay_key(e) : overlay_successor(e),
+                                             next != NULL ? overlay_key(next) : (mesh_bytes){0}};
+        if (!e->gap_empty && overlay_is_before(rest.from, rest.to))
+            overlay_add_doubt(o, t, rest.from, rest.to, true);
         t->count -= e->point == OVERLAY_ROW;
         overlay_replace(o, e);
     }
-    return is_known;
 }
 
 bool overlay_erase(struct overlay *o, struct overlay_table *t, struct overlay_entry *e)
@@ -118,41 +94,11 @@ bool overlay_erase(struct overlay *o, struct overlay_table *t, struct overlay_en
     struct overlay_entry *bound = keys.to.data != NULL ? overlay_split(o, t, keys.to) : NULL;
     if (bound != NULL)
         bound->until = o->batch;
-    t->has_count = overlay_clear(o, t, keys.from, bound) && t->has_count;
+    overlay_clear(o, t, keys.from, bound);
     overlay_log(o, t, e);
     if (keys.from.len == 0 && bound == NULL)
         overlay_set_count(o, t, 0);
     return true;
-}
-
-/* ---- Counts ---- */
-
-struct overlay_entry *overlay_last_doubt(struct overlay *o, const struct overlay_table *t,
-                                         const struct overlay_entry *before)
-{
-    for (struct list *link = before != NULL ? before->link.prev : o->log.prev;; link = link->prev) {
-        assert(link != &o->log);
-        struct overlay_entry *e = overlay_entry_in(link);
-        if (e->table == t && e->in_set && e->is_doubt)
-            return e;
-    }
-}
-
-int overlay_list_pending(struct overlay *o, struct overlay_table *t, struct overlay_pending *pending)
-{
-    *pending = (struct overlay_pending){.ranges = malloc((o->logged + 1) * sizeof *pending->ranges)};
-    if (pending->ranges == NULL)
-        return MESH_ENOMEM;
-    t->has_count = false;
-    for (struct list *link = o->log.next; link != &o->log; link = link->next) {
-        struct overlay_entry *e = overlay_entry_in(link);
-        if (e->table != t || (!e->in_set && !e->is_range))
-            continue;
-        e->is_doubt = false;
-        pending->rows += e->point == OVERLAY_ROW;
-        pending->ranges[pending->count++] = overlay_range_of(e);
-    }
-    return MESH_OK;
 }
 
 static int overlay_order_ranges(const void *a, const void *b)
@@ -210,10 +156,8 @@ static void overlay_release_confirmed(struct overlay *o)
     if (o->is_loading || o->released == o->confirmed)
         return;
     o->released = o->confirmed;
-    while (!list_is_empty(&o->log) && overlay_entry_in(o->log.next)->batch <= o->released) {
-        overlay_entry_in(o->log.next)->is_doubt = false;
+    while (!list_is_empty(&o->log) && overlay_entry_in(o->log.next)->batch <= o->released)
         overlay_settle(o, overlay_entry_in(o->log.next));
-    }
     for (struct list *next, *link = o->retained.next; link != &o->retained; link = next) {
         next = link->next;
         if (overlay_entry_in(link)->until <= o->released)
@@ -326,6 +270,7 @@ void *overlay_add_to_save(struct overlay *o, struct store_save *save)
     for (e = overlay_next_to_save(o, &o->log); e != NULL; e = overlay_next_to_save(o, &e->link))
         overlay_add_change(&s, e);
     save->generation = o->generation;
+    o->submitted = o->in_flight;
     spin_unlock(&o->lock);
     overlay_add_deletions(&s);
     save->rows = s.rows;

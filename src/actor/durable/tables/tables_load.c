@@ -15,7 +15,7 @@
 
 enum {
     TABLES_PAGE_BYTES = 256 << 10,
-    TABLES_DOUBT_COST = 64, /* a load of one row takes about as long as a count with this many exceptions */
+    TABLES_DOUBT_ROWS = 32, /* in the first page that is read of a deleted range */
 };
 
 /* ---- One load ---- */
@@ -271,33 +271,47 @@ static int tables_load_count(struct coroutine *c, struct overlay_table *t)
     return rc;
 }
 
-/* Asks whether a key that the running step has written had a row before. No unsaved change precedes that write. */
-static int tables_resolve_doubt(struct coroutine *c, struct overlay_entry *e)
+/* Reads the old rows of the oldest doubt. The page may reach beyond it, so that the next changes of a log or a queue
+ * find their keys known. */
+static int tables_resolve_doubt(struct coroutine *c, struct overlay_table *t, uint32_t rows)
 {
     struct overlay *o = c->gate->overlay;
-    struct overlay_table *t = e->table;
+    struct tables_reader r = {.table = t};
     struct tables_page page;
-    tables_init_page(&page, c->gate, t, (struct store_key_range){overlay_key(e), overlay_successor(e)}, 1);
+    tables_set_keys(&r, (struct store_key_range){.from = overlay_key(overlay_entry_in(t->doubts.next))});
+    tables_init_page(&page, c->gate, t, r.keys, rows);
     const int rc = tables_load(c, &page.read, &page.rc);
-    e->is_doubt = false;
-    t->doubts--;
-    t->count -= page.count;
-    tables_free_page(&page);
+    if (rc == MESH_OK) {
+        overlay_resolve_doubt(o, t, &page.rows);
+        tables_fill(o, &r, r.keys, &page);
+    } else {
+        tables_free_page(&page);
+    }
     overlay_end_load(o);
     return rc;
 }
 
+/* A range may need several pages, so it is begun only with a load to spare. The budget doubles with each count of the
+ * step that exceeds it, since a new count passes all rows that the step has deleted. */
 int tables_read_count(struct coroutine *c, struct overlay_table *t)
 {
     struct overlay *o = c->gate->overlay;
     if (o->is_stale)
         return tables_void_step(c, MESH_ENOTSAVED);
-    if (!overlay_has_count(o, t) || t->doubts > o->logged / TABLES_DOUBT_COST + 1)
-        return tables_load_count(c, t);
-    int rc = MESH_OK;
-    for (struct overlay_entry *e = NULL; rc == MESH_OK && t->doubts > 0;) {
-        e = overlay_last_doubt(o, t, e);
-        rc = tables_resolve_doubt(c, e);
+    size_t loads = overlay_doubt_budget(o, t) + ((size_t)1 << t->recounts) - 1;
+    for (uint32_t rows = TABLES_DOUBT_ROWS; overlay_has_count(o, t); loads--) {
+        if (t->doubt_count == 0)
+            return MESH_OK;
+        const bool is_range = overlay_entry_in(t->doubts.next)->is_range;
+        if (loads <= is_range) {
+            t->recounts++;
+            break;
+        }
+        const int rc = tables_resolve_doubt(c, t, is_range ? rows : 1);
+        if (rc != MESH_OK)
+            return rc;
+        if (is_range && rows < TABLES_PAGE_ROWS_MAX)
+            rows *= 2;
     }
-    return rc;
+    return tables_load_count(c, t);
 }

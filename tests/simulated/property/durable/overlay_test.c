@@ -25,6 +25,8 @@ static struct model {
 
 static const char *const names[TABLES] = {"t", "t\1"};
 
+static bool has_long_logs;
+
 static mesh_bytes key_at(size_t i)
 {
     return (mesh_bytes){keys[i].bytes, keys[i].len};
@@ -134,14 +136,25 @@ static struct model *model_of(const mesh_process *self)
     return &models[*(const char *)mesh_id(self).data - 'a'];
 }
 
+/* Many unsaved changes make counts read the old rows of their keys, even those of earlier steps. */
+static void lengthen_log(mesh_process *self)
+{
+    for (int i = 0; i < 300; i++)
+        assert_int_equal(mesh_table_putf(self, "ballast", mesh_key_int(i), "nil"), MESH_OK);
+}
+
 static int step(mesh_process *self)
 {
     struct model *m = model_of(self);
+    if (has_long_logs && chance(m, 3))
+        lengthen_log(self);
     for (size_t left = 1 + random_below(&m->random, 6); left > 0; left--) {
         const size_t t = chance(m, 4), kind = random_below(&m->random, 10);
         mesh_range range = random_range(m);
         range.limit = chance(m, 2) ? random_below(&m->random, 5) : 0;
-        if (kind < 5)
+        if (has_long_logs && chance(m, 3))
+            count(self, m, t);
+        else if (kind < 5)
             change(self, m, t);
         else if (kind < 7)
             scan(self, m, t, range, chance(m, 4));
@@ -228,6 +241,15 @@ static void a_handler_sees_all_earlier_changes(void **state)
         play(seed);
 }
 
+static void counts_are_exact_behind_many_unsaved_changes(void **state)
+{
+    (void)state;
+    has_long_logs = true;
+    for (uint64_t seed = 1; seed <= 8 * random_seeds(1); seed++)
+        play(seed);
+    has_long_logs = false;
+}
+
 static void threads_evict_rows_of_running_processes(void **state)
 {
     (void)state;
@@ -248,6 +270,7 @@ static void threads_evict_rows_of_running_processes(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(a_handler_sees_all_earlier_changes),
+                                       cmocka_unit_test(counts_are_exact_behind_many_unsaved_changes),
                                        cmocka_unit_test(threads_evict_rows_of_running_processes)};
     make_keys((struct key){0}, &(size_t){0});
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -221,6 +221,94 @@ static void a_count_looks_up_a_few_written_keys(void **state)
     assert_int_equal(counted, ROWS + 1);
 }
 
+/* A count by the store passes all unsaved changes, so a loop must not ask for one in each round. */
+static struct {
+    int64_t first, end; /* of its keys */
+    int64_t rounds, expired, added;
+} window;
+
+static int add_to_window(mesh_process *self)
+{
+    for (int64_t i = 0; i < window.added; i++)
+        OK(mesh_table_putf(self, "t", mesh_key_int(window.end++), "nil"));
+    return MESH_OK;
+}
+
+static int move_window(mesh_process *self)
+{
+    window.first += window.expired;
+    OK(add_to_window(self));
+    return mesh_table_delete_range(self, "t", &(mesh_range){.to = mesh_key_int(window.first)});
+}
+
+static int count_window(mesh_process *self)
+{
+    OK(count(self));
+    assert_int_equal(counted, window.end - window.first);
+    return MESH_OK;
+}
+
+static int slide_window(mesh_process *self)
+{
+    for (int64_t i = 0; i < window.rounds; i++) {
+        OK(move_window(self));
+        OK(count_window(self));
+    }
+    return MESH_OK;
+}
+
+/* Leaves the rows uncached. */
+static void open_window(int64_t rounds, int64_t expired, int64_t added)
+{
+    window.first = window.end = 0;
+    window.added = rounds * expired + 10;
+    OK(shelf_call("x", add_to_window));
+    restart();
+    window.rounds = rounds;
+    window.expired = expired;
+    window.added = added;
+}
+
+static void a_loop_of_changes_and_counts_reads_each_row_once(void **state)
+{
+    (void)state;
+    open_window(2000, 1, 1);
+    assert_in_range(reads_of(slide_window), 1, 2000 / 10);
+    assert_in_range(shelf.fake.counts, 1, 40);
+    restart();
+    OK(shelf_call("x", count_window));
+}
+
+static void a_loop_of_large_deletions_needs_few_counts(void **state)
+{
+    (void)state;
+    open_window(30, 300, 0);
+    OK(shelf_call("x", slide_window));
+    assert_in_range(shelf.fake.counts, 1, 5);
+}
+
+static void slide_in_steps(struct fake *f)
+{
+    for (int64_t i = 0; i < window.rounds; i++) {
+        shelf_cast("x", move_window);
+        shelf_cast("x", count_window);
+    }
+    shelf_wait_ms(100);
+    assert_int_equal(window.first, window.rounds);
+    assert_in_range(f->counts, 1, 70);
+}
+
+static void steps_behind_a_slow_save_need_few_counts(void **state)
+{
+    (void)state;
+    open_window(400, 1, 1);
+    shelf.fake.meanwhile = slide_in_steps;
+    shelf.fake.late = 1;
+    OK(shelf_call("x", add_to_window));
+    OK(shelf_call("x", count_window));
+    assert_int_equal(window.first, window.rounds);
+}
+
 static int release_from_the_oldest(mesh_process *self)
 {
     mesh_result rows[8];
@@ -593,15 +681,26 @@ static int tear_down(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST(only_unknown_rows_are_loaded),      TEST(a_table_serves_as_a_queue),
-        TEST(only_unknown_rows_are_loaded),      TEST(searches_skip_all_runs_of_unsaved_deletions),
-        TEST(only_unknown_rows_are_loaded),      TEST(a_count_looks_up_a_few_written_keys),
-        TEST(only_unknown_rows_are_loaded),      TEST(releasing_results_in_order_needs_one_search),
-        TEST(idle_processes_give_up_their_rows), TEST(a_known_tag_is_not_written_again),
-        TEST(init_and_restore_may_use_tables),   TEST(a_read_only_step_saves_its_rows),
-        TEST(a_forgotten_id_begins_empty),       TEST(bad_input_changes_nothing),
-        TEST(a_cursor_ends_with_its_step),       TEST(a_step_has_limits),
+        TEST(only_unknown_rows_are_loaded),
+        TEST(a_table_serves_as_a_queue),
+        TEST(only_unknown_rows_are_loaded),
+        TEST(searches_skip_all_runs_of_unsaved_deletions),
+        TEST(only_unknown_rows_are_loaded),
+        TEST(a_count_looks_up_a_few_written_keys),
+        TEST(only_unknown_rows_are_loaded),
+        TEST(releasing_results_in_order_needs_one_search),
+        TEST(idle_processes_give_up_their_rows),
+        TEST(a_known_tag_is_not_written_again),
+        TEST(init_and_restore_may_use_tables),
+        TEST(a_read_only_step_saves_its_rows),
+        TEST(a_forgotten_id_begins_empty),
+        TEST(bad_input_changes_nothing),
+        TEST(a_cursor_ends_with_its_step),
+        TEST(a_step_has_limits),
         TEST(a_process_waits_for_a_slow_store),
+        TEST(a_loop_of_changes_and_counts_reads_each_row_once),
+        TEST(a_loop_of_large_deletions_needs_few_counts),
+        TEST(steps_behind_a_slow_save_need_few_counts),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
