@@ -214,13 +214,32 @@ static void reminders_on_step_done(struct worker *w, struct pending_output *out,
     free(out);
 }
 
+/* Whether the next reminder may fire before the running step is saved, and so share its commit. After a handler that
+ * may have acted outside Mesh it waits, so that a stale activation or a node's death repeats only one such effect. It
+ * also waits after a note, which would blame this reminder for the death that the next one causes. */
+static bool reminders_can_run_ahead(struct gate *g)
+{
+    const struct delivery *d = g->delivery;
+    if (d == NULL || d->name_space[0] != LETTER_REMINDER || !g->indivisible || d->key_read ||
+        d->attempt.history.started || d->retry_requested || g->effect_step == g->step || gate_is_full(g->runtime))
+        return false;
+    const uint64_t now_ms = clock_wall_ms();
+    uint64_t at_ms;
+    const struct store_row *next = reminders_next(g, now_ms, &at_ms);
+    return next != NULL && next->part == STORE_REMINDER && at_ms <= now_ms && !rows_is_unsaved(next);
+}
+
 void reminders_end_step(struct coroutine *c)
 {
+    const struct signal due = {.kind = MESSAGE_DUE};
     if (!c->gate->check_reminders)
         return;
-    struct reminders_step *step = must_calloc(1, sizeof *step);
-    *step = (struct reminders_step){{.emit = reminders_on_step_done}, actor_number(c->self.actor)};
     c->gate->check_reminders = false;
+    const uint64_t process = actor_number(c->self.actor);
+    if (reminders_can_run_ahead(c->gate) && signal_push(c->self.runtime, c->worker, process, &due) == MESH_OK)
+        return;
+    struct reminders_step *step = must_calloc(1, sizeof *step);
+    *step = (struct reminders_step){{.emit = reminders_on_step_done}, process};
     gate_add_output(c->gate, &step->output, sizeof *step);
 }
 
@@ -321,7 +340,7 @@ bool reminders_continue(struct coroutine *c, struct message *m)
     struct runtime *rt = c->self.runtime;
     struct actor *a = c->self.actor;
     struct gate *g = c->gate;
-    if (g->indivisible || rows_are_changed(g->rows) || g->delivery->has_probed) /* the next one fires after this save */
+    if (g->indivisible || rows_are_changed(g->rows) || g->delivery->has_probed) /* see reminders_end_step */
         g->check_reminders = rows_count(g->rows, STORE_REMINDER) > 0 || g->retries_letters;
     else
         due_add(rt, a->class, (mesh_bytes){actor_id(a), a->id_len}, clock_wall_ms() + g->delivery->wait_ms);

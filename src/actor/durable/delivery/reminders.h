@@ -1,8 +1,8 @@
 /* Reminders: persistent timers that send a durable process a message at a wall-clock time, even if it is passivated.
  *
  * Each reminder is a row of its process. The scheduler (due.h) sends a MESSAGE_DUE when the earliest is due. One
- * reminder fires per step, in reminders_fire, and the next only after that step is saved. A reminder that waits for a
- * retry (delivery.h) keeps its time, and lets the others pass.
+ * reminder fires per step, in reminders_fire, and only when its row is saved. A reminder that waits for a retry
+ * (delivery.h) keeps its time, and lets the others pass.
  *
  * A start does not replace a reminder that is due, or one that sets it each time would keep it from ever firing. The
  * new setting is saved as its *successor* (letter_rows.h), which takes effect when the due one is handled or given up.
@@ -42,7 +42,8 @@ int reminders_forget(struct rows *rows);
  * false if the process has ended. */
 bool reminders_continue(struct coroutine *c, struct message *m);
 
-/* If the running step has set or fired a reminder, arranges a MESSAGE_DUE after its save. Call it before gate_save. */
+/* If the running step has set or fired a reminder, arranges a MESSAGE_DUE: after its save, or at once if the next
+ * reminder may share its commit. Call it before gate_save. */
 void reminders_end_step(struct coroutine *c);
 
 /* Handles and consumes a MESSAGE_DUE: fires a due reminder, or else expires keys and schedules the next wake-up.

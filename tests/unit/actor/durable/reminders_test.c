@@ -12,6 +12,7 @@
 #include "actor/durable/delivery/reminders.h"
 #include "actor/durable/rows.h"
 #include "base/util/clock.h"
+#include "base/util/threads/simulation.h"
 #include "node/core/node.h"
 #include "node/testkit/world.h"
 #include "support/store/fake.h"
@@ -215,6 +216,176 @@ static void firing_does_not_search_all_reminders_of_the_process(void **state)
     mesh_test_advance(2000);
     assert_int_equal(crowd.fired, REMINDERS_MAX);
     assert_in_range(crowd.reads, REMINDERS_MAX, 5 * REMINDERS_MAX);
+    shelf_close(&s);
+}
+
+/* Reminders that are due together, while each commit takes 5 ms. */
+enum { BURST = 50 };
+
+static struct {
+    enum { BURST_PLAIN, BURST_READS_KEY, BURST_BLOCKS } manner;
+    uint64_t every_ms;
+    bool stops;    /* a reminder is cancelled at its first repeat */
+    int64_t fails; /* this reminder fails once */
+    uint32_t runs;
+    int64_t order[2 * BURST];
+} burst;
+
+static int burst_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
+{
+    char name[16];
+    for (int i = 0; i < BURST && mesh_match(message, ":set") == MESH_OK; i++) {
+        snprintf(name, sizeof name, "%02d", i);
+        assert_int_equal(mesh_remindf(self, name, begun_ms + 1000, burst.every_ms, "~i", i), MESH_OK);
+    }
+    return mesh_replyf(from, "~u", *(uint64_t *)state);
+}
+
+static void do_nothing(void *arg)
+{
+    (void)arg;
+}
+
+static int burst_info(mesh_process *self, void *state, mesh_term message)
+{
+    char key[MESH_ATTEMPT_KEY_SIZE];
+    assert_in_range(burst.runs, 0, 2 * BURST - 1);
+    assert_int_equal(mesh_match(message, "{:reminder, _, _, _, ~i}", &burst.order[burst.runs]), MESH_OK);
+    ++*(uint64_t *)state;
+    if (burst.order[burst.runs++] == burst.fails && mesh_attempt(self) == 1)
+        return MESH_EINVAL;
+    snprintf(key, sizeof key, "%02d", (int)burst.order[burst.runs - 1]);
+    if (burst.stops && burst.runs > BURST)
+        return mesh_cancel_reminder(self, key);
+    if (burst.manner == BURST_BLOCKS)
+        return mesh_blocking(mesh_process_node(self), do_nothing, NULL);
+    return burst.manner == BURST_READS_KEY ? mesh_attempt_key(self, key) : MESH_OK;
+}
+
+static int burst_snapshot(mesh_process *self, const void *state, mesh_buf *out)
+{
+    (void)self;
+    return mesh_build(out, "~u", *(const uint64_t *)state);
+}
+
+static int burst_restore(mesh_process *self, void *state, mesh_term saved)
+{
+    (void)self;
+    return mesh_match(saved, "~u", (uint64_t *)state);
+}
+
+static void wait_ms(uint64_t ms)
+{
+    struct simulation *s = simulation_here();
+    for (const uint64_t until_ns = s->now_ns + ms * 1000000; s->now_ns < until_ns;)
+        s->turn(s, until_ns, true);
+}
+
+static void take_5_ms(struct fake *f)
+{
+    (void)f;
+    wait_ms(5);
+}
+
+static void burst_open(struct shelf *s, bool shared)
+{
+    mesh_module module = diary;
+    module.name = "Burst";
+    module.state_size = sizeof(uint64_t);
+    module.handle_call = burst_call;
+    module.handle_info = burst_info;
+    module.snapshot = burst_snapshot;
+    module.restore = burst_restore;
+    burst.runs = 0;
+    shelf_open(s, shared);
+    assert_int_equal(mesh_register_module(s->node, &module), MESH_OK);
+    assert_string_equal(mesh_test_call(s->node, "home", "Burst", "a", ":set"), "0");
+    s->fake.meanwhile = take_5_ms;
+    s->fake.late = UINT32_MAX;
+    s->fake.commits = 0;
+}
+
+/* Each reminder has had one effect. */
+static void burst_close(struct shelf *s)
+{
+    assert_int_equal(mesh_passivate(s->node, "home", 0, NULL), MESH_OK);
+    assert_string_equal(mesh_test_call(s->node, "home", "Burst", "a", ":get"), "50");
+    assert_int_equal(fake_count_due(&s->fake, STORE_REMINDER, clock_wall_ms()), 0);
+    s->fake.late = 0;
+    shelf_close(s);
+}
+
+static int burst_reset(void **state)
+{
+    (void)state;
+    memset(&burst, 0, sizeof burst);
+    burst.fails = -1;
+    return 0;
+}
+
+static void due_reminders_of_one_process_share_commits(void **state)
+{
+    struct shelf s = {.apart = false};
+    (void)state;
+    for (int i = 0; i < 4; i++) {
+        burst.every_ms = i / 2 == 0 ? 0 : 3600000;
+        burst_open(&s, i % 2 != 0);
+        mesh_test_advance(2000);
+        assert_int_equal(burst.runs, BURST);
+        for (int n = 0; n < BURST; n++)
+            assert_int_equal(burst.order[n], n);
+        assert_in_range(s.fake.commits, 1, 4);
+        burst_close(&s);
+    }
+}
+
+static void a_failed_reminder_keeps_the_unsaved_steps_before_it(void **state)
+{
+    struct shelf s = {.apart = false};
+    (void)state;
+    burst.fails = 20;
+    burst_open(&s, true);
+    mesh_test_advance(5000);
+    assert_int_equal(burst.runs, BURST + 1);
+    assert_int_equal(burst.order[BURST], 20);
+    assert_in_range(s.fake.commits, 1, 10);
+    burst_close(&s);
+}
+
+/* The activation is stale, so all that it runs is run again. */
+static void only_one_outside_effect_is_repeated_after_a_refused_save(void **state)
+{
+    static const struct store_id of = {{"home", 4}, {"Burst", 5}, {"a", 1}};
+    struct shelf s = {.apart = false};
+    (void)state;
+    for (burst.manner = BURST_PLAIN; burst.manner <= BURST_BLOCKS; burst.manner++) {
+        burst_open(&s, true);
+        mesh_test_advance(500);
+        fake_write(&s.fake, &of, (struct store_version){7, 99}, (mesh_bytes){"\x61\x00", 2});
+        mesh_test_advance(5000);
+        assert_int_equal(burst.runs, BURST + (burst.manner == BURST_PLAIN ? BURST : 1));
+        burst_close(&s);
+    }
+}
+
+static void expect_no_repeat(struct fake *f)
+{
+    (void)f;
+    wait_ms(100);
+    assert_int_equal(burst.runs, BURST);
+}
+
+static void a_repeat_waits_for_the_save_of_the_previous_one(void **state)
+{
+    struct shelf s = {.apart = false};
+    (void)state;
+    burst.every_ms = 10;
+    burst_open(&s, false);
+    s.fake.meanwhile = expect_no_repeat;
+    s.fake.late = 1;
+    burst.stops = true;
+    mesh_test_advance(2000);
+    assert_int_equal(burst.runs, 2 * BURST);
     shelf_close(&s);
 }
 
@@ -428,6 +599,10 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(reminders_fire_in_order_and_on_time),
         cmocka_unit_test(firing_does_not_search_all_reminders_of_the_process),
+        cmocka_unit_test_setup(due_reminders_of_one_process_share_commits, burst_reset),
+        cmocka_unit_test_setup(a_failed_reminder_keeps_the_unsaved_steps_before_it, burst_reset),
+        cmocka_unit_test_setup(only_one_outside_effect_is_repeated_after_a_refused_save, burst_reset),
+        cmocka_unit_test_setup(a_repeat_waits_for_the_save_of_the_previous_one, burst_reset),
         cmocka_unit_test(reminders_wake_a_passivated_process),
         cmocka_unit_test(reminders_survive_a_node_restart),
         cmocka_unit_test(reminders_move_with_their_shards),
