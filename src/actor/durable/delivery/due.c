@@ -50,6 +50,13 @@ struct due_item {
     char id[];
 };
 
+/* The position of a listing. */
+struct due_cursor {
+    struct capability *capability;
+    struct store_due last; /* the last result, whose bytes are in `names`; due_ms 0: none */
+    mesh_buf names;
+};
+
 struct due_scheduler {
     struct runtime *runtime;      /* constant */
     struct deadline alarm;        /* used only by worker 0 */
@@ -57,6 +64,7 @@ struct due_scheduler {
     struct sweep_job job;         /* wakes the processes that are due */
     int64_t offset_ms;            /* wall clock minus monotonic clock; used only by worker 0 */
     struct due_unserved unserved; /* used only by the running poll */
+    struct due_cursor pause;      /* where a poll has paused; likewise, and by worker 0 before it starts one */
 
     struct spin lock; /* guards all fields below */
     struct wheel wheel;
@@ -65,7 +73,7 @@ struct due_scheduler {
     _Atomic uint64_t poll_ns; /* due_poll_after reads it without the lock; sequentially consistent */
     uint64_t postpone_ns;     /* polls are postponed until then while processes are being woken; 0: not set */
     uint64_t behind_ns;       /* the start of the first poll since one succeeded; UINT64_MAX: there was none */
-    bool rearm_pending, waking, polling;
+    bool rearm_pending, waking, polling, paused;
     bool scan_needed, scanning;        /* due_scan_posts is needed; is running */
     uint64_t scan_ns, scan_backoff_ms; /* earliest start of the next scan; its current back-off */
 };
@@ -163,6 +171,7 @@ static struct due_scheduler *due_create(struct runtime *rt)
     s->alarm.expired = due_on_alarm;
     s->rearm.deliver = due_on_rearm;
     wheel_init(&s->wheel, clock_now_ns());
+    mesh_buf_init(&s->pause.names);
     s->alarm_ns = s->behind_ns = UINT64_MAX;
     atomic_init(&s->poll_ns, UINT64_MAX);
     s->offset_ms = (int64_t)clock_wall_ms() - (int64_t)(clock_now_ns() / NS_PER_MS);
@@ -194,6 +203,7 @@ void due_free(struct due_scheduler *s)
     }
     hash_table_fini(&s->items, NULL);
     due_unserved_fini(&s->unserved);
+    mesh_buf_fini(&s->pause.names);
     free(s);
 }
 
@@ -399,25 +409,29 @@ static bool due_wake_batch(struct runtime *rt, struct worker *w, struct sweep_jo
 
 struct due_query {
     struct due_scheduler *scheduler;
-    struct capability *capability;
-    struct store_due last; /* the last result, as the cursor; its bytes are in `names` */
+    struct due_cursor at;
     uint32_t received;
     bool at_once;      /* ignore the stored times */
     bool full;         /* the scheduler has refused an item, and arranged another poll */
     uint64_t later_ms; /* the earliest time beyond the horizon; 0: none */
-    mesh_buf names;
 };
 
-static void due_set_cursor(struct due_query *q, const struct store_due *due)
+static void due_set_cursor(struct due_cursor *at, const struct store_due *due)
 {
-    mesh_buf_clear(&q->names);
-    if (mesh_buf_append(&q->names, due->of.module.data, due->of.module.len) != MESH_OK ||
-        mesh_buf_append(&q->names, due->of.id.data, due->of.id.len) != MESH_OK)
-        return; /* the result will be listed again */
-    q->last = (struct store_due){.of = {mesh_str(q->capability->name),
-                                        {q->names.data, due->of.module.len},
-                                        {q->names.data + due->of.module.len, due->of.id.len}},
-                                 .due_ms = due->due_ms};
+    mesh_buf_clear(&at->names);
+    at->last.due_ms = 0;
+    if (mesh_buf_append(&at->names, due->of.module.data, due->of.module.len) != MESH_OK ||
+        mesh_buf_append(&at->names, due->of.id.data, due->of.id.len) != MESH_OK)
+        return; /* the results will be listed again */
+    at->last = (struct store_due){.of = {mesh_str(at->capability->name),
+                                         {at->names.data, due->of.module.len},
+                                         {at->names.data + due->of.module.len, due->of.id.len}},
+                                  .due_ms = due->due_ms};
+}
+
+static const struct store_due *due_after(const struct due_query *q)
+{
+    return q->at.last.due_ms != 0 ? &q->at.last : NULL;
 }
 
 static void due_on_result(void *context, const struct store_due *due)
@@ -427,12 +441,12 @@ static void due_on_result(void *context, const struct store_due *due)
     char module[MESH_NAME_SIZE];
     struct class *class;
     q->received++;
-    due_set_cursor(q, due);
+    due_set_cursor(&q->at, due);
     if (due->of.module.len >= sizeof module || q->full)
         return;
     memcpy(module, due->of.module.data, due->of.module.len);
     module[due->of.module.len] = '\0';
-    const int rc = runtime_class_here(rt, module, q->capability->name, &class);
+    const int rc = runtime_class_here(rt, module, q->at.capability->name, &class);
     if (rc == MESH_OK && class->durable)
         q->full = !due_add_or_poll(q->scheduler, class, due->of.id, q->at_once ? 0 : due->due_ms);
     else if (!q->at_once && (rc == MESH_OK || rc == MESH_ENOMODULE))
@@ -495,7 +509,7 @@ static struct capability *due_next_capability(struct runtime *rt, struct capabil
 struct due_poll {
     uint64_t until_ms; /* the horizon: work that is due by then is scheduled */
     uint64_t next_ms;  /* the earliest time of any other work; UINT64_MAX: there is none */
-    bool postponed;    /* the poll was cut short, because processes are being woken */
+    bool postponed;    /* the poll pauses, because processes are being woken */
     bool failed;
 };
 
@@ -503,23 +517,29 @@ struct due_poll {
 static void due_poll_capability(struct due_scheduler *s, struct capability *cap, struct due_poll *o)
 {
     struct store *store = s->runtime->durable->store;
-    struct due_query q = {.scheduler = s, .capability = cap};
+    struct due_query q = {.scheduler = s, .at.capability = cap};
     uint64_t held[STORE_SHARD_WORDS];
     const mesh_bytes name = mesh_str(cap->name);
     if (!due_held_shards(cap, held))
         return;
-    mesh_buf_init(&q.names);
+    mesh_buf_init(&q.at.names);
+    if (s->pause.capability == cap && s->pause.last.due_ms != 0)
+        due_set_cursor(&q.at, &s->pause.last);
     int rc;
     do {
         q.received = 0;
-        rc = store_list_due(store, name, held, o->until_ms, q.last.due_ms != 0 ? &q.last : NULL, due_on_result, &q);
+        rc = store_list_due(store, name, held, o->until_ms, due_after(&q), due_on_result, &q);
         o->postponed = due_has_next_page(&q, rc) && due_poll_is_postponed(s);
     } while (due_has_next_page(&q, rc) && !o->postponed);
-    if (q.last.due_ms != 0 || store_is_shared(store))
+    if (o->postponed && due_after(&q) != NULL) {
+        s->pause.capability = cap;
+        due_set_cursor(&s->pause, &q.at.last);
+    }
+    if (due_after(&q) != NULL || store_is_shared(store))
         q.later_ms = o->until_ms; /* a listed process hides its later rows, and other nodes may add some */
     else if (rc == MESH_OK)
         rc = store_find_next_due(store, name, held, due_on_later_result, &q);
-    mesh_buf_fini(&q.names);
+    mesh_buf_fini(&q.at.names);
     o->failed = o->failed || rc != MESH_OK;
     if (q.later_ms != 0 && q.later_ms < o->next_ms)
         o->next_ms = q.later_ms;
@@ -529,10 +549,12 @@ static void due_poll_capability(struct due_scheduler *s, struct capability *cap,
 static uint64_t due_next_poll_ns(const struct due_poll *o, uint64_t began_ms)
 {
     const uint64_t now_ns = clock_now_ns();
-    if (o->postponed || o->next_ms <= began_ms + DUE_POLL_MS)
+    if (o->next_ms <= began_ms + DUE_POLL_MS)
         return now_ns; /* due_run postpones it if necessary */
     if (o->failed)
         return now_ns + DUE_RETRY_MS * NS_PER_MS;
+    if (o->postponed) /* however long the backlog lasts */
+        return now_ns + DUE_POLL_MS * NS_PER_MS;
     const uint64_t delay_ms = o->next_ms - began_ms - DUE_POLL_MS;
     return delay_ms < UINT64_MAX / NS_PER_MS / 2 ? now_ns + delay_ms * NS_PER_MS : UINT64_MAX;
 }
@@ -540,18 +562,18 @@ static uint64_t due_next_poll_ns(const struct due_poll *o, uint64_t began_ms)
 /* Wakes the senders of posts that an older release saved with a wall-clock time instead of STORE_DUE_AT_ONCE. */
 static int due_wake_dated_posts(struct due_scheduler *s, struct capability *cap)
 {
-    struct due_query q = {.scheduler = s, .capability = cap, .at_once = true};
+    struct due_query q = {.scheduler = s, .at.capability = cap, .at_once = true};
     uint64_t held[STORE_SHARD_WORDS];
     if (!due_held_shards(cap, held))
         return MESH_OK;
-    mesh_buf_init(&q.names);
+    mesh_buf_init(&q.at.names);
     int rc;
     do {
         q.received = 0;
-        rc = store_list_dated_posts(s->runtime->durable->store, mesh_str(cap->name), held,
-                                    q.last.due_ms != 0 ? &q.last : NULL, due_on_result, &q);
+        rc = store_list_dated_posts(s->runtime->durable->store, mesh_str(cap->name), held, due_after(&q), due_on_result,
+                                    &q);
     } while (due_has_next_page(&q, rc));
-    mesh_buf_fini(&q.names);
+    mesh_buf_fini(&q.at.names);
     return q.full ? MESH_EBUSY : rc;
 }
 
@@ -590,11 +612,15 @@ static void due_end_poll(struct due_scheduler *s, const struct due_poll *o, uint
     spin_lock(&s->lock);
     assert(s->polling && s->behind_ns != UINT64_MAX);
     s->polling = false;
+    s->paused = o->postponed;
+    const bool rearm = s->paused && due_needs_rearm(s, 0);
     if (!o->postponed)
         s->postpone_ns = 0;
     if (!o->failed)
         s->behind_ns = UINT64_MAX;
     spin_unlock(&s->lock);
+    if (rearm)
+        due_request_rearm(s);
     due_poll_by(s, due_next_poll_ns(o, began_ms));
 }
 
@@ -603,7 +629,8 @@ static void due_poll_all(void *arg)
     struct due_scheduler *s = arg;
     const uint64_t now_ms = clock_wall_ms();
     struct due_poll o = {.until_ms = now_ms + DUE_HORIZON_MS, .next_ms = UINT64_MAX};
-    for (struct capability *cap = NULL; !o.postponed && (cap = due_next_capability(s->runtime, cap)) != NULL;)
+    struct capability *cap = s->pause.capability != NULL ? s->pause.capability : due_next_capability(s->runtime, NULL);
+    for (; cap != NULL && !o.postponed; cap = due_next_capability(s->runtime, cap))
         due_poll_capability(s, cap, &o);
     const uint64_t awake_ns = awake_scan(s->runtime);
     const uint64_t report_ms = o.postponed || o.failed ? UINT64_MAX : due_unserved_report(&s->unserved, s->runtime);
@@ -629,6 +656,17 @@ static int due_poll_task(mesh_node *node, void *arg)
     return MESH_OK;
 }
 
+/* Continues the poll that has paused, unless a new one is due. Lock held. */
+static void due_begin_poll(struct due_scheduler *s, uint64_t now_ns)
+{
+    if (s->poll_ns <= now_ns) {
+        s->poll_ns = UINT64_MAX;
+        s->pause.capability = NULL;
+    }
+    s->polling = true;
+    s->behind_ns = min_u64(s->behind_ns, now_ns);
+}
+
 /* Starts the waking job and the poll if they are due, and rearms the alarm. Runs on worker 0. */
 static void due_run(struct worker *w, struct due_scheduler *s)
 {
@@ -639,16 +677,13 @@ static void due_run(struct worker *w, struct due_scheduler *s)
         s->poll_ns = now_ns;
     wheel_advance_exactly(&s->wheel, now_ns);
     uint64_t item_ns = s->waking ? UINT64_MAX : wheel_first_ns(&s->wheel);
-    const bool wake = item_ns <= now_ns, poll_due = !s->polling && s->poll_ns <= now_ns;
+    const bool wake = item_ns <= now_ns, poll_due = !s->polling && (s->paused || s->poll_ns <= now_ns);
     s->waking = s->waking || wake;
     const bool later = poll_due && due_should_postpone(s, now_ns), poll = poll_due && !later;
-    s->polling = s->polling || poll;
     if (wake)
         item_ns = UINT64_MAX; /* due_wake_batch rearms the alarm */
-    if (poll) {
-        s->poll_ns = UINT64_MAX;
-        s->behind_ns = min_u64(s->behind_ns, now_ns);
-    }
+    if (poll)
+        due_begin_poll(s, now_ns);
     const uint64_t poll_ns = s->polling ? UINT64_MAX : later ? s->postpone_ns : s->poll_ns;
     const uint64_t next_ns = s->alarm_ns = item_ns < poll_ns ? item_ns : poll_ns;
     spin_unlock(&s->lock);

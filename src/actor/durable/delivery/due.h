@@ -10,7 +10,9 @@
  * compared every second, and a step of the wall clock triggers a poll.
  *
  * Processes are woken in small batches (sweep.h), so that calls are served in between. Polls are postponed meanwhile,
- * for a few seconds at most, because they would list the same processes again. */
+ * for a few seconds at most, because they would list the same processes again. A running poll pauses between two pages,
+ * so that work which becomes due does not wait behind a whole backlog. It continues at its cursor, unless another poll
+ * is due by then: a new beginning passes all that the store still keeps of the finished work. */
 #ifndef ACTOR_DURABLE_DELIVERY_DUE_H
 #define ACTOR_DURABLE_DELIVERY_DUE_H
 

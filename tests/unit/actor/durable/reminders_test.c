@@ -9,12 +9,15 @@
 #include <mesh.h>
 #include <mesh_test.h>
 
+#include "actor/durable/delivery/due.h"
 #include "actor/durable/delivery/reminders.h"
 #include "actor/durable/rows.h"
+#include "base/term/local_buf.h"
 #include "base/util/clock.h"
 #include "base/util/threads/simulation.h"
 #include "node/core/node.h"
 #include "node/testkit/world.h"
+#include "store/memory/memory.h"
 #include "support/store/fake.h"
 #include "unit/actor/durable/own_rows.h"
 
@@ -389,6 +392,68 @@ static void a_repeat_waits_for_the_save_of_the_previous_one(void **state)
     shelf_close(&s);
 }
 
+/* A backlog of three pages. Most of it is of a module that no node has, which costs no activations. */
+enum { BACKLOG = 2 * STORE_DUE_MAX + 100, SERVED = 600 };
+
+static uint32_t backlog_fired;
+
+static int backlog_info(mesh_process *self, void *state, mesh_term message)
+{
+    (void)self, (void)state, (void)message;
+    backlog_fired++;
+    return MESH_OK;
+}
+
+static void write_backlog(struct fake *f)
+{
+    LOCAL_BUF(value);
+    assert_int_equal(mesh_build(&value, "{0, nil}"), MESH_OK);
+    for (uint32_t i = 0; i < BACKLOG; i++) {
+        char id[16];
+        snprintf(id, sizeof id, "%u", i);
+        const struct store_row rows[] = {{.part = STORE_STATE, .value = mesh_buf_bytes(&value)},
+                                         {STORE_REMINDER, mesh_str("r"), mesh_buf_bytes(&value), 1000 + i}};
+        const char *module = i < SERVED || i == BACKLOG - 1 ? "Backlog" : "Absent";
+        struct store_save save = {
+            .of = {mesh_str("home"), mesh_str(module), mesh_str(id)}, .version = {1, 1}, .rows = rows, .row_count = 2};
+        memory_apply(f->memory, &save);
+    }
+}
+
+static uint32_t first_poll;
+
+/* The second page takes until processes of the first are being woken. */
+static bool delay_second_page(struct fake *f)
+{
+    struct simulation *s = simulation_here();
+    if (f->polls != first_poll + 1)
+        return true;
+    f->reach = NULL;
+    while (backlog_fired == 0)
+        s->turn(s, s->now_ns + 1000000, true);
+    return true;
+}
+
+static void a_poll_that_pauses_lists_each_page_once(void **state)
+{
+    struct shelf s = {.apart = false};
+    mesh_module module = diary;
+    (void)state;
+    module.name = "Backlog";
+    module.handle_info = backlog_info;
+    shelf_open(&s, false);
+    assert_int_equal(mesh_register_module(s.node, &module), MESH_OK);
+    mesh_test_advance(1000);
+    write_backlog(&s.fake);
+    first_poll = s.fake.polls;
+    s.fake.reach = delay_second_page;
+    due_poll_soon(&s.node->runtime);
+    mesh_test_advance(1000);
+    assert_int_equal(backlog_fired, SERVED + 1);
+    assert_int_equal(s.fake.polls - first_poll, 3 + 1); /* and the scan for posts */
+    shelf_close(&s);
+}
+
 /* Hours later nobody runs but the node. */
 static void reminders_wake_a_passivated_process(void **state)
 {
@@ -603,6 +668,7 @@ int main(void)
         cmocka_unit_test_setup(a_failed_reminder_keeps_the_unsaved_steps_before_it, burst_reset),
         cmocka_unit_test_setup(only_one_outside_effect_is_repeated_after_a_refused_save, burst_reset),
         cmocka_unit_test_setup(a_repeat_waits_for_the_save_of_the_previous_one, burst_reset),
+        cmocka_unit_test(a_poll_that_pauses_lists_each_page_once),
         cmocka_unit_test(reminders_wake_a_passivated_process),
         cmocka_unit_test(reminders_survive_a_node_restart),
         cmocka_unit_test(reminders_move_with_their_shards),
