@@ -81,8 +81,10 @@ static int postgres_open_with(const char *where, bool may_create, void **context
     int error = postgres_primary_start(p, why);
     if (error == MESH_OK)
         error = postgres_read_address(p, why);
-    for (int i = 0; i < POSTGRES_WRITERS && error == MESH_OK; i++)
+    for (int i = 0; i < POSTGRES_WRITERS && error == MESH_OK; i++) {
         error = random_bytes(&p->writers[i].number, sizeof p->writers[i].number);
+        p->writers[i].number -= p->writers[i].number % POSTGRES_WRITER_KEYS;
+    }
     if (error == MESH_OK)
         error = postgres_connect_anew(p, &p->conn, why);
     if (error == MESH_OK)

@@ -17,11 +17,13 @@
 #include "store/postgres/pq.h"
 #include "store/store.h"
 
-enum { POSTGRES_KEY_BYTES = 32 };
+enum { POSTGRES_KEY_BYTES = 32, POSTGRES_WRITER_KEYS = 4096 /* a power of two */ };
 
 /* The fencing state of a sequence of commits (see postgres_fence.c). Only the store thread changes it. */
 struct postgres_writer {
-    uint64_t number; /* random; its key in mesh_writers */
+    uint64_t number; /* a random multiple of POSTGRES_WRITER_KEYS: the first of its keys in mesh_writers. Constant */
+    uint64_t key;    /* that of its row, while it has a fence */
+    uint32_t uses;   /* batches since it last tried to move that row */
     uint64_t fence;  /* 0 if it has to be raised. Its column is "session" */
     /* The number of the last confirmed batch. The monitor reads it, relaxed: any earlier value was confirmed too. */
     _Atomic uint64_t batch;

@@ -225,7 +225,7 @@ static int postgres_send(struct postgres *p, struct postgres_conn *conn, struct 
     assert(w->fence != 0 && !w->in_doubt); /* a new batch number must not follow an unknown outcome */
     batch->writes = p->replicated || postgres_writes(batch);
     params_init(&params);
-    params_number(&params, w->number);
+    params_number(&params, w->key);
     params_number(&params, w->fence);
     params_number(&params, w->batch + 1);
     postgres_put_batch(&params, batch);
@@ -261,6 +261,7 @@ static int postgres_receive(struct postgres *p, struct postgres_conn *conn, stru
     if (w->done) {
         postgres_set_outcomes(result, batch);
         w->batch += batch->writes;
+        w->uses += batch->writes;
     }
     pq.clear(result);
     return w->done ? MESH_OK : MESH_EMOVED;
@@ -300,7 +301,9 @@ static int postgres_try(struct postgres *p, struct postgres_batch *batches, stor
     int error = postgres_reconnect(p, why);
     for (int i = 0; i < POSTGRES_WRITERS && error == MESH_OK; i++) {
         struct postgres_writer *w = &p->writers[i];
-        if (w->fence == 0 && (batches[i].count > 0 || w->batch > 0))
+        if (w->fence != 0 && postgres_is_due(w, &batches[i]))
+            error = postgres_move_writer(p, w, why);
+        if (error == MESH_OK && w->fence == 0 && (batches[i].count > 0 || w->batch > 0))
             error = postgres_resume(p, w, &batches[i], why);
     }
     if (error)

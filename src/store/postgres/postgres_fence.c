@@ -3,9 +3,14 @@
  * Retries must be idempotent, although a commit can succeed while its response is lost, and an old attempt can arrive
  * late. So each writer has a fence, a number in its row, and each batch carries the fence and a sequence number that is
  * committed with it. After an unknown outcome the writer raises its fence. That rejects all older batches, and the
- * server reports the last committed batch and which of its saves were rejected. Any connection can use a fence. */
+ * server reports the last committed batch and which of its saves were rejected. Any connection can use a fence.
+ *
+ * While an old snapshot is open, such as that of pg_dump, the server keeps every version of the row, and a lookup
+ * passes all that have its key. So a writer owns a range of keys, and moves its row on after some batches. A move needs
+ * the fence like a batch, and a raise finds the row anywhere in the range, so no move needs to have a known outcome. */
 #include "store/postgres/postgres_fence.h"
 
+#include <assert.h>
 #include <string.h>
 
 #include "base/util/log/log.h"
@@ -56,17 +61,22 @@ void postgres_doubt(struct postgres_writer *w)
 }
 
 /* Waits for the synchronous standby whatever the role's settings are, and so confirms the batch that it reports. The
- * backend of an abandoned attempt may still hold the row, hence the lock_timeout. Returns no row for another store. */
+ * backend of an abandoned attempt may still hold the row, hence the lock_timeout. Returns no row for another store.
+ * An update that has waited for a move follows the row. A first raise that is delayed until after a move can leave a
+ * second row, which has no batches, and a key that no move takes. */
 static const char postgres_fence_sql[] =
-    "INSERT INTO mesh_writers AS w(writer, session, batch) SELECT $1, 1, 0 FROM mesh_store WHERE id=$2"
-    " AND (SELECT set_config('lock_timeout', $3::text, true) || " POSTGRES_SHOW_WARNINGS
-    "  || set_config('synchronous_commit', CASE current_setting('synchronous_commit') WHEN 'remote_apply'"
-    "  THEN 'remote_apply' ELSE 'on' END, true))<>'' LIMIT 1"
-    " ON CONFLICT(writer) DO UPDATE SET session=w.session+1, seen=now()"
-    " RETURNING session, batch, " POSTGRES_IS_REPLICATED;
+    "WITH s AS (SELECT FROM mesh_store WHERE id=$2"
+    "  AND (SELECT set_config('lock_timeout', $3::text, true) || " POSTGRES_SHOW_WARNINGS
+    "   || set_config('synchronous_commit', CASE current_setting('synchronous_commit') WHEN 'remote_apply'"
+    "   THEN 'remote_apply' ELSE 'on' END, true))<>'' LIMIT 1),"
+    " u AS (UPDATE mesh_writers SET session=session+1, seen=now() WHERE EXISTS(TABLE s) AND writer BETWEEN $1 AND $4"
+    "  RETURNING session, batch, writer),"
+    " i AS (INSERT INTO mesh_writers AS w(writer, session, batch) SELECT $1, 1, 0 FROM s WHERE NOT EXISTS(TABLE u)"
+    "  ON CONFLICT(writer) DO UPDATE SET session=w.session+1, seen=now() RETURNING session, batch, writer)"
+    " SELECT *, " POSTGRES_IS_REPLICATED " FROM (TABLE u UNION ALL TABLE i) r ORDER BY batch DESC";
 
-/* Raises the fence, and returns it and the number of the last committed batch. */
-static int postgres_raise_fence(struct postgres *p, const struct postgres_writer *w, uint64_t *fence, uint64_t *last,
+/* Raises the fence, and returns it and the number of the last committed batch. Sets w->key. */
+static int postgres_raise_fence(struct postgres *p, struct postgres_writer *w, uint64_t *fence, uint64_t *last,
                                 store_reason *why)
 {
     struct params params;
@@ -75,6 +85,7 @@ static int postgres_raise_fence(struct postgres *p, const struct postgres_writer
     params_number(&params, w->number);
     params_number(&params, p->id);
     params_number(&params, p->times.lock_ms);
+    params_number(&params, w->number + (POSTGRES_WRITER_KEYS - 1));
     if (postgres_begin_run(p, p->conn, postgres_fence_sql, &params, NULL, why) != MESH_OK)
         return MESH_ESYSTEM;
     PGresult *result = postgres_end_commit(p, p->conn, state, why);
@@ -84,7 +95,8 @@ static int postgres_raise_fence(struct postgres *p, const struct postgres_writer
     if (raised) {
         *fence = postgres_number(result, 0, 0);
         *last = postgres_number(result, 0, 1);
-        p->replicated = postgres_number(result, 0, 2) != 0;
+        w->key = postgres_number(result, 0, 2);
+        p->replicated = postgres_number(result, 0, 3) != 0;
     }
     pq.clear(result);
     if (raised)
@@ -100,7 +112,7 @@ static int postgres_fetch_outcomes(struct postgres *p, const struct postgres_wri
 {
     struct params params;
     params_init(&params);
-    params_number(&params, w->number);
+    params_number(&params, w->key);
     params_number(&params, w->batch + 1);
     PGresult *result =
         postgres_run(p, p->conn, "SELECT save FROM mesh_refused WHERE writer=$1 AND batch=$2", &params, NULL, why);
@@ -141,6 +153,38 @@ int postgres_resume(struct postgres *p, struct postgres_writer *w, const struct 
     return MESH_OK;
 }
 
+/* It does not wait for the disk or a standby: the next batch does. The last batch's outcomes are known, so its rejected
+ * saves can go. */
+static const char postgres_move_sql[] =
+    "WITH m AS (UPDATE mesh_writers SET writer=$4 WHERE writer=$1 AND session=$2 AND batch=$3 RETURNING writer),"
+    " r AS (DELETE FROM mesh_refused WHERE writer=$1 AND EXISTS(TABLE m))"
+    " SELECT set_config('synchronous_commit', 'off', true) FROM m";
+
+int postgres_move_writer(struct postgres *p, struct postgres_writer *w, store_reason *why)
+{
+    assert(w->fence != 0 && !w->in_doubt);
+    if (w->uses < POSTGRES_KEY_USES)
+        return MESH_OK;
+    w->uses = 0; /* a move that keeps failing must not stop the commits */
+    const uint64_t key = w->number + 1 + (w->key - w->number) % (POSTGRES_WRITER_KEYS - 1);
+    struct params params;
+    char state[6];
+    params_init(&params);
+    params_number(&params, w->key);
+    params_number(&params, w->fence);
+    params_number(&params, w->batch);
+    params_number(&params, key);
+    const bool is_sent = postgres_begin_run(p, p->conn, postgres_move_sql, &params, NULL, why) == MESH_OK;
+    PGresult *result = is_sent ? postgres_end_commit(p, p->conn, state, why) : NULL;
+    const int error = result != NULL ? MESH_OK : MESH_ESYSTEM;
+    if (result != NULL && pq.ntuples(result) > 0)
+        w->key = key;
+    else
+        w->fence = 0;
+    pq.clear(result);
+    return error;
+}
+
 void postgres_delete_writers(struct postgres *p)
 {
     static const char statement[] =
@@ -155,7 +199,7 @@ void postgres_delete_writers(struct postgres *p)
     params_array(&params, PARAMS_INT8);
     for (int i = 0; i < POSTGRES_WRITERS; i++)
         if (p->writers[i].fence != 0)
-            params_add_number(&params, p->writers[i].number);
+            params_add_number(&params, p->writers[i].key);
     p->conn->limit_ms = POSTGRES_CLOSE_MS;
     pq.clear(postgres_run(p, p->conn, statement, &params, NULL, &why));
 }

@@ -12,6 +12,8 @@ struct postgres_batch {
     bool writes; /* as last sent, it takes a batch number and waits for the synchronous standby */
 };
 
+enum { POSTGRES_KEY_USES = 256 }; /* batches under one key of a writer's row */
+
 /* Expressions for a statement that commits. The role's client_min_messages may hide the warning of a cancelled wait. */
 #define POSTGRES_IS_REPLICATED "(current_setting('synchronous_standby_names')<>'')::int::int8"
 #define POSTGRES_SHOW_WARNINGS "set_config('client_min_messages', 'warning', true)"
@@ -29,6 +31,9 @@ void postgres_doubt(struct postgres_writer *w);
 /* Raises the writer's fence over p->conn. If the batch in doubt was committed, sets its outcomes and w->done. */
 int postgres_resume(struct postgres *p, struct postgres_writer *w, const struct postgres_batch *batch,
                     store_reason *why);
+
+/* Gives the row of a writer that has a fence its next key, if that is due. The writer may lose its fence. */
+int postgres_move_writer(struct postgres *p, struct postgres_writer *w, store_reason *why);
 
 /* Deletes the rows of the writers that have a fence, if that is quick. */
 void postgres_delete_writers(struct postgres *p);

@@ -125,6 +125,8 @@ static const char postgres_catalog_question[] =
  * is no substitute, because it has a new timeline only after the next checkpoint. */
 static const char postgres_timeline_question[] = "SELECT ('x' || substr(pg_walfile_name('0/1'), 1, 8))::bit(32)::int8";
 
+#define POSTGRES_HAS_BATCH "writer BETWEEN '%" PRId64 "' AND '%" PRId64 "' AND batch>=nullif(%" PRIu64 ", 0)"
+
 /* Asks for the id of the store, and how many writers have all their confirmed batches. */
 static void postgres_ask_store(struct postgres_probe *probe)
 {
@@ -137,9 +139,9 @@ static void postgres_ask_store(struct postgres_probe *probe)
     }
     if (e->batches[0] + e->batches[1] > 0)
         snprintf(complete, sizeof complete,
-                 "(SELECT count(*) FROM mesh_writers WHERE writer='%" PRId64 "' AND batch>=nullif(%" PRIu64 ", 0)"
-                 " OR writer='%" PRId64 "' AND batch>=nullif(%" PRIu64 ", 0))",
-                 (int64_t)e->writers[0], e->batches[0], (int64_t)e->writers[1], e->batches[1]);
+                 "(SELECT count(*) FROM mesh_writers WHERE " POSTGRES_HAS_BATCH " OR " POSTGRES_HAS_BATCH ")",
+                 (int64_t)e->writers[0], (int64_t)e->writers[0] + (POSTGRES_WRITER_KEYS - 1), e->batches[0],
+                 (int64_t)e->writers[1], (int64_t)e->writers[1] + (POSTGRES_WRITER_KEYS - 1), e->batches[1]);
     snprintf(question, sizeof question, "SET LOCAL lock_timeout='1s'; SELECT id, %s FROM mesh_store", complete);
     postgres_probe_ask(probe, POSTGRES_ASKING_STORE, question);
 }

@@ -7,7 +7,7 @@
  *   of the capability, and shard the process's; all three are 0 if the row is never due. See also
  *   STORE_DUE_PARKED.
  *   A node adds the index mesh_rows_others to tables that lack it; the format is the same with and without.
- * - mesh_writers: each writer's fence, in the column "session", and last committed batch.
+ * - mesh_writers: each writer's fence, in the column "session", and last committed batch. Its key varies.
  * - mesh_refused: the rejected saves of a writer's last batch, in case the response is lost.
  * - mesh_commit(): commits a batch. Planning costs more than a small batch. A function's plans are cached per server
  *   connection, whereas a client's prepared statements are lost behind a transaction pooler.

@@ -7,6 +7,7 @@
 #include "base/util/log/log.h"
 #include "store/engine.h"
 #include "store/postgres/postgres.h"
+#include "store/postgres/postgres_fence.h"
 #include "store/trouble.h"
 #include "support/rounds.h"
 #include "support/shortage.h"
@@ -474,6 +475,99 @@ static void a_lost_response_is_recovered(void **state)
     postgres_engine.close(p);
 }
 
+/* ---- The moves of a writer's row ---- */
+
+static struct postgres *open_engine(void)
+{
+    struct postgres *p = NULL;
+    assert_int_equal(postgres_engine.open(server_address(DATABASE_DIRECT), (void **)&p, &(store_reason){0}), MESH_OK);
+    return p;
+}
+
+/* Commits a save of a new process, and one that is refused. */
+static int commit_pair(struct postgres *p, int n, bool retry)
+{
+    char id[16];
+    snprintf(id, sizeof id, "%d", n);
+    const struct store_row row = {.part = STORE_STATE, .value = mesh_str("state")};
+    struct store_save refused = {
+        .of = step_id("b"), .expected = {5, 5}, .version = {6, 1}, .rows = &row, .row_count = 1};
+    struct store_save taken = {.next = &refused, .of = step_id(id), .version = {1, 1}, .rows = &row, .row_count = 1};
+    const int error = postgres_engine.commit(p, &taken, retry, &(store_reason){0});
+    assert_true(error || (taken.outcome == MESH_OK && refused.outcome == MESH_ENOTSAVED));
+    return error;
+}
+
+/* Returns the pages of mesh_writers that the next commit's lookup reads. */
+static long pages_of_lookup(const struct postgres *p)
+{
+    char query[512];
+    snprintf(query, sizeof query,
+             "SET LOCAL enable_seqscan=off; CREATE OR REPLACE FUNCTION pg_temp.pages() RETURNS text LANGUAGE plpgsql AS"
+             " $$ DECLARE plan json; BEGIN EXPLAIN (ANALYZE, BUFFERS, FORMAT JSON) SELECT * FROM mesh_writers"
+             " WHERE writer='%lld' INTO plan; RETURN plan#>>'{0,Plan,Shared Hit Blocks}'; END $$;"
+             "SELECT pg_temp.pages()",
+             (long long)p->writers[0].key);
+    return atol(server_ask(query));
+}
+
+static void an_old_snapshot_does_not_slow_commits_down(void **state)
+{
+    (void)state;
+    struct postgres *p = open_engine();
+    const char *const keys[] = {"dbname", NULL}, *const values[] = {server_address(DATABASE_DIRECT), NULL};
+    PGconn *dump = pq.connectdbParams(keys, values, 1);
+    pq.clear(pq.exec(dump, "BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT FROM mesh_store"));
+    long first = 0;
+    for (int n = 1; n <= 4 * POSTGRES_KEY_USES; n++) {
+        assert_int_equal(commit_pair(p, n, false), MESH_OK);
+        first = n == POSTGRES_KEY_USES ? pages_of_lookup(p) : first;
+    }
+    const long last = pages_of_lookup(p);
+    pq.finish(dump);
+    assert_in_range(last, 1, first + 2);
+    assert_string_equal(server_ask("SELECT count(*) FROM mesh_writers, mesh_refused"), "1");
+    postgres_engine.close(p);
+    assert_string_equal(server_ask("SELECT count(*) FROM mesh_writers FULL JOIN mesh_refused USING(writer)"), "0");
+}
+
+static void a_move_needs_no_known_outcome(void **state)
+{
+    (void)state;
+    struct postgres *p = open_engine();
+    struct postgres_writer *w = &p->writers[0];
+    int n = 0;
+    assert_int_equal(commit_pair(p, ++n, false), MESH_OK);
+    for (int lost = -1; lost <= 1; lost += 2) { /* a crash has undone the move; its response was lost */
+        w->uses = POSTGRES_KEY_USES;
+        assert_int_equal(postgres_move_writer(p, w, &(store_reason){0}), MESH_OK);
+        server_ask(lost < 0 ? "UPDATE mesh_writers SET writer=writer-1" : "UPDATE mesh_writers SET writer=writer+1");
+        assert_int_equal(commit_pair(p, ++n, false), MESH_OK);
+        assert_int_equal(w->batch, n);
+    }
+
+    /* The last key is followed by the second, since a late first raise may have left a row at the first. */
+    server_ask("WITH u AS (UPDATE mesh_writers SET writer=writer|4095 RETURNING writer)"
+               " INSERT INTO mesh_writers SELECT writer-4095, 1, 0 FROM u");
+    for (int i = 0; i < 2; i++) {
+        w->uses = POSTGRES_KEY_USES;
+        assert_int_equal(commit_pair(p, ++n, false), MESH_OK);
+    }
+    assert_true(w->key == w->number + 1 && w->batch == (uint64_t)n);
+
+    w->batch--; /* the response to the first batch after that move is lost */
+    postgres_doubt(w);
+    w->done = false;
+    assert_int_equal(commit_pair(p, n, true), MESH_OK);
+
+    server_ask("ALTER TABLE mesh_writers ADD CHECK(writer&4095<2)"); /* no move succeeds */
+    w->uses = POSTGRES_KEY_USES;
+    assert_int_equal(commit_pair(p, ++n, false), MESH_ESYSTEM);
+    assert_int_equal(commit_pair(p, n, true), MESH_OK);
+    assert_int_equal(w->batch, n);
+    postgres_engine.close(p);
+}
+
 /* ---- Where it cannot be opened ---- */
 
 static void the_store_recovers_from_a_shortage_of_threads(void **state)
@@ -655,6 +749,8 @@ int main(void)
         cmocka_unit_test_setup(a_server_may_be_restarted, clear),
         cmocka_unit_test_setup(the_store_works_through_a_pooler, clear),
         cmocka_unit_test_setup(a_database_may_have_any_encoding, clear),
+        cmocka_unit_test_setup(an_old_snapshot_does_not_slow_commits_down, clear),
+        cmocka_unit_test_setup(a_move_needs_no_known_outcome, clear),
         cmocka_unit_test_setup(a_lost_response_is_recovered, clear),
         cmocka_unit_test_setup(the_store_recovers_from_a_shortage_of_threads, clear),
         cmocka_unit_test_setup(the_store_recovers_from_a_shortage_of_descriptors, clear),
