@@ -35,7 +35,8 @@ enum { POSTGRES_INDEX_OTHERS, POSTGRES_INDEX_UNITS, POSTGRES_INDEXES };
 
 /* Warnings from opening the store, kept until a node attaches its logger. */
 struct postgres_findings {
-    store_reason other_store; /* "": nothing, like why_not */
+    store_reason other_store;  /* "": nothing, like the other reasons */
+    store_reason old_function; /* why an earlier release's mesh_commit_tables remains */
     struct postgres_index {
         const char *name;
         bool is_valid;

@@ -267,6 +267,9 @@ void postgres_log_findings(struct postgres *p)
         log_write(logger, MESH_LOG_WARN, "store lacks an index; queries of tags with times are slow",
                   log_bytes("why", mesh_str(f->indexes[POSTGRES_INDEX_UNITS].why_not.text)),
                   log_bytes("remedy", mesh_str("CREATE INDEX CONCURRENTLY " POSTGRES_UNITS_INDEX)));
+    if (first && f->old_function.text[0] != '\0')
+        log_write(logger, MESH_LOG_WARN, "store has an outdated function; deleting rows of large tables is slow",
+                  log_bytes("why", mesh_str(f->old_function.text)));
     if (first && p->tables.is_wanted && !p->tables.can_write)
         log_write(logger, MESH_LOG_WARN, "store cannot hold tables or tags",
                   log_bytes("why", mesh_str(p->tables.why_not.text)));

@@ -15,7 +15,8 @@
  * touches only tables with gaps. Both lock such a table's row in mesh_tables first. The sweeper locks at most one, and
  * waits for nothing afterwards, so they cannot deadlock.
  *
- * Nodes of different versions share the functions, so changed behavior needs a new name. */
+ * Nodes of different versions share the functions, so changed behavior needs a new name. A better plan for the
+ * same behavior replaces the function: see postgres_tables_start.c. */
 #include "store/postgres/postgres_schema.h"
 #include "store/postgres/postgres_tables.h"
 
@@ -124,7 +125,8 @@ static const char postgres_delete_ranges[] =
 
 /* Follows mesh_commit in one statement, and passes on its result, `outcome`. The first four arrays have an element for
  * each table that a save changes, or one with an empty name if it changes none. The other changes refer to those by
- * position. A NULL value deletes a row or a tag. xmax is 0 in a row that an upsert has inserted. */
+ * position. A NULL value deletes a row or a tag. xmax is 0 in a row that an upsert has inserted. Only the first
+ * column of an index gets "=ANY": up to version 16, the planner may leave it to a filter on a later one. */
 static const char postgres_commit_tables_head[] =
     "CREATE OR REPLACE FUNCTION mesh_commit_tables(outcome int8[], saves int8[], owners bytea[], names bytea[],"
     " generations int8[], range_tables int8[], range_lows bytea[], range_highs bytea[],"
@@ -167,7 +169,7 @@ static const char postgres_commit_tables_tail[] =
     " END IF;\n"
     " IF array_position(row_values, NULL) IS NOT NULL THEN\n"
     "  WITH d AS (DELETE FROM mesh_table_rows m USING unnest(row_tables, row_names, row_values) b(n, row, value)"
-    "    WHERE b.value IS NULL AND m.id=ANY(ARRAY[ids[b.n]]) AND m.row=ANY(ARRAY[b.row]) RETURNING m.id)"
+    "    WHERE b.value IS NULL AND m.id=ANY(ARRAY[ids[b.n]]) AND m.row=b.row RETURNING m.id)"
     "   UPDATE mesh_tables t SET count=t.count-c.count FROM (SELECT id, count(*) FROM d GROUP BY id) c"
     "   WHERE t.id=ANY(ARRAY[c.id]);\n"
     " END IF;\n"
@@ -188,7 +190,7 @@ static const char postgres_commit_tables_tail[] =
     "   WHERE value IS NOT NULL AND ids[n]<>0"
     "   ON CONFLICT(key, name) DO UPDATE SET value=excluded.value WHERE t.value<>excluded.value;\n"
     "  DELETE FROM mesh_tags t USING unnest(tag_tables, tag_owners, tag_names, tag_values) b(n, key, name, value)"
-    "   WHERE b.value IS NULL AND ids[b.n]<>0 AND t.key=ANY(ARRAY[b.key]) AND t.name=ANY(ARRAY[b.name]);\n"
+    "   WHERE b.value IS NULL AND ids[b.n]<>0 AND t.key=ANY(ARRAY[b.key]) AND t.name=b.name;\n"
     " END IF;\n"
     " RETURN QUERY SELECT unnest(outcome);\n"
     "END $$;";

@@ -86,6 +86,24 @@ static void postgres_explain_additions(struct postgres *p, bool exist, const cha
             failure->text[0] != '\0' ? failure->text : p->name);
 }
 
+/* Whether mesh_commit_tables is that of release 0.3, which can read a whole table to delete a row. */
+static const char postgres_has_old_function[] =
+    POSTGRES_PATIENT "SELECT strpos(pg_get_functiondef(to_regproc('mesh_commit_tables')), 'm.row=ANY(ARRAY[b.row])')>0";
+
+/* The old function gives the same results, so a role that cannot replace it only warns. No table is locked. */
+static int postgres_renew_functions(struct postgres *p, store_reason *why)
+{
+    char state[6];
+    store_reason failure = {0};
+    PGresult *result = postgres_run_script(p, p->conn, postgres_has_old_function, state, &failure);
+    const bool failed = result == NULL && postgres_is_transient(p, state);
+    const bool is_old = result != NULL && postgres_is_true(result, 0, 0);
+    pq.clear(result);
+    if (failed)
+        return store_explain_as(why, failure.cause, "%s", failure.text);
+    return is_old ? postgres_add_additions(p, &(bool){false}, state, &p->findings.old_function, why) : MESH_OK;
+}
+
 int postgres_prepare_additions(struct postgres *p, bool may_create, store_reason *why)
 {
     char state[6] = "";
@@ -98,6 +116,8 @@ int postgres_prepare_additions(struct postgres *p, bool may_create, store_reason
         error = postgres_add_additions(p, &exist, state, &failure, why);
         tries = strcmp(state, "55P03") == 0 && attempt + 1 < POSTGRES_ADD_ATTEMPTS;
     }
+    if (error == MESH_OK && may_create && p->tables.can_write)
+        error = postgres_renew_functions(p, why);
     p->tables.is_wanted = may_create;
     if (!p->tables.can_write)
         postgres_explain_additions(p, exist, state, &failure);

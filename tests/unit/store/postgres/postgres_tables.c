@@ -418,6 +418,44 @@ static void plans_use_indexes_whatever_the_statistics(void **state)
     }
 }
 
+/* Returns the entries that closed stores have read from an index. */
+static long entries_read(const char *index)
+{
+    char query[128];
+    await_answer("SELECT count(*) FROM pg_stat_activity WHERE usename IN ('app', 'clerk')", "0");
+    snprintf(query, sizeof query, "SELECT idx_tup_read FROM pg_stat_user_indexes WHERE indexrelname='%s'", index);
+    return atol(server_ask(query));
+}
+
+/* The statistics promise one row for each table. The store has the function of release 0.3 at first. */
+static void deleting_a_row_reads_no_other(void **state)
+{
+    enum { LARGE = 500, DELETED = 20 };
+    (void)state;
+    struct store *store = open_as("app");
+    fill(store, "large", LARGE);
+    close_store(store);
+    server_ask("INSERT INTO mesh_table_rows SELECT 2*i, '', '' FROM generate_series(1, 20000) i;"
+               "ANALYZE mesh_table_rows; DO $$ BEGIN EXECUTE replace(pg_get_functiondef('mesh_commit_tables'::regproc),"
+               " 'm.row=b.row', 'm.row=ANY(ARRAY[b.row])'); END $$");
+    store = open_as("clerk");
+    put(LARGE - 1, NULL);
+    save(store, "large");
+    assert_logged("WARN store has an outdated function; deleting rows of large tables is slow why=*denied*");
+    close_store(store);
+    close_store(open_as("app"));
+
+    const long before = entries_read("mesh_table_rows_pkey");
+    store = open_as("clerk");
+    for (int key = 0; key < DELETED; key++)
+        put(key, NULL);
+    save(store, "large");
+    assert_int_equal(list_rows(store, "large"), LARGE - 1 - DELETED);
+    close_store(store);
+    await_answer("SELECT n_tup_del>=21 FROM pg_stat_user_tables WHERE relname='mesh_table_rows'", "true");
+    assert_in_range(entries_read("mesh_table_rows_pkey") - before, DELETED, 2 * DELETED);
+}
+
 /* ---- The pool ---- */
 
 static uint64_t draw_number(struct postgres *p)
@@ -780,6 +818,7 @@ int postgres_tables_run_tests(void)
         cmocka_unit_test_setup(a_failing_sweep_is_logged, reset),
         cmocka_unit_test_setup(the_longest_names_fit_even_if_incompressible, reset),
         cmocka_unit_test(plans_use_indexes_whatever_the_statistics),
+        cmocka_unit_test_setup(deleting_a_row_reads_no_other, reset),
         cmocka_unit_test_setup(no_query_overtakes_one_that_waits_for_a_connection, reset),
         cmocka_unit_test_setup(combined_reads_and_counts_get_their_own_results, reset),
         cmocka_unit_test_setup(a_batch_of_loads_ends_at_its_bytes, reset),
