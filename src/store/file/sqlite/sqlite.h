@@ -25,6 +25,7 @@
     X(column_int64)                                                                                                    \
     X(column_type)                                                                                                     \
     X(create_function)                                                                                                 \
+    X(database_file_object)                                                                                            \
     X(db_config)                                                                                                       \
     X(db_readonly)                                                                                                     \
     X(errmsg)                                                                                                          \

@@ -1,9 +1,12 @@
-/* SQLite VFS shim that adds and verifies page checksums (see vfs.h), and forwards all else to the default VFS. Only
- * main database files are wrapped, because -wal and -journal files have their own checksums. */
+/* SQLite VFS shim that adds and verifies page checksums and paces writes (see vfs.h), and forwards all else to the
+ * default VFS. It wraps main database files, and -wal files only to pace them: they have their own checksums. */
 #include "store/file/sqlite/vfs.h"
 
+#include <errno.h>
+#include <fcntl.h>
 #include <stdbool.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "base/util/load.h"
 #include "base/util/minmax.h"
@@ -15,6 +18,10 @@ enum { VFS_HEADER_BYTES = 100 }; /* of a database, at the start of its first pag
 struct vfs_file {
     sqlite3_file base;  /* must be first */
     sqlite3_file *real; /* stored after this struct */
+    const char *name;   /* SQLite keeps it until the file is closed */
+    int pace_fd;        /* SQLite does not reveal its own descriptor. -1: none yet */
+    size_t unpaced;     /* bytes written since the last sync or vfs_pace */
+    bool is_wal, is_paced;
     bool uses_marks;
     bool in_checkpoint; /* SQLite is copying pages from the -wal file */
     unsigned marks;     /* a bit for each page that is marked */
@@ -71,10 +78,10 @@ static int vfs_read_page(sqlite3_file *real, uint8_t page[VFS_PAGE_BYTES], sqlit
 static int vfs_read(sqlite3_file *file, void *to, int len, sqlite3_int64 offset)
 {
     sqlite3_file *real = vfs_real(file);
+    if (((struct vfs_file *)file)->is_wal || offset + len <= VFS_HEADER_BYTES)
+        return real->pMethods->xRead(real, to, len, offset);
     if (vfs_is_page(len, offset))
         return vfs_read_page(real, to, offset);
-    if (offset + len <= VFS_HEADER_BYTES)
-        return real->pMethods->xRead(real, to, len, offset);
     uint8_t page[VFS_PAGE_BYTES];
     for (sqlite3_int64 at = offset, end = offset + len; at < end;) {
         const sqlite3_int64 skipped = at % VFS_PAGE_BYTES;
@@ -88,12 +95,38 @@ static int vfs_read(sqlite3_file *file, void *to, int len, sqlite3_int64 offset)
     return SQLITE_OK;
 }
 
+/* Waits for the part that the disk is writing, and starts the next. It makes nothing durable, so it is skipped where
+ * the system lacks the call or a descriptor. Any other error fails the write, since the sync may not report it again.
+ */
+static int vfs_pace(struct vfs_file *own)
+{
+    own->unpaced = 0;
+    if (own->pace_fd < 0)
+        own->pace_fd = open(own->name, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+    if (own->pace_fd < 0 ||
+        sync_file_range(own->pace_fd, 0, 0, SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE) == 0)
+        return SQLITE_OK;
+    if (errno != ENOSYS && errno != EINVAL && errno != ESPIPE && errno != EOPNOTSUPP && errno != EPERM)
+        return errno == ENOSPC ? SQLITE_FULL : SQLITE_IOERR_WRITE;
+    own->is_paced = false;
+    return SQLITE_OK;
+}
+
+void vfs_pace_writes(sqlite3_file *file)
+{
+    ((struct vfs_file *)file)->is_paced = true;
+}
+
 /* A checkpoint writes its pages in ascending order, so the marked ones come first. */
 static int vfs_write(sqlite3_file *file, const void *from, int len, sqlite3_int64 offset)
 {
     struct vfs_file *own = (struct vfs_file *)file;
     sqlite3_file *real = own->real;
-    if (!vfs_is_page(len, offset))
+    const int paced = own->is_paced && own->unpaced >= VFS_PACE_BYTES ? vfs_pace(own) : SQLITE_OK;
+    if (paced != SQLITE_OK)
+        return paced;
+    own->unpaced += (size_t)len;
+    if (own->is_wal || !vfs_is_page(len, offset))
         return real->pMethods->xWrite(real, from, len, offset);
     const bool mark = own->uses_marks && own->in_checkpoint && offset / VFS_PAGE_BYTES < VFS_MARKED_PAGES;
     if (!mark && own->marks != 0 && !own->marks_synced) {
@@ -139,6 +172,7 @@ static int vfs_sync(sqlite3_file *file, int flags)
     struct vfs_file *own = (struct vfs_file *)file;
     sqlite3_file *real = own->real;
     int rc = real->pMethods->xSync(real, flags);
+    own->unpaced = 0;
     if (own->marks == 0)
         return rc;
     for (sqlite3_int64 i = 0; i < VFS_MARKED_PAGES && rc == SQLITE_OK; i++)
@@ -153,7 +187,11 @@ static int vfs_sync(sqlite3_file *file, int flags)
 
 static int vfs_close(sqlite3_file *file)
 {
-    return vfs_real(file)->pMethods->xClose(vfs_real(file));
+    const struct vfs_file *own = (struct vfs_file *)file;
+    const int rc = own->real->pMethods->xClose(own->real);
+    if (own->pace_fd >= 0)
+        close(own->pace_fd);
+    return rc;
 }
 
 static int vfs_truncate(sqlite3_file *file, sqlite3_int64 size)
@@ -227,10 +265,16 @@ static int vfs_open(sqlite3_vfs *self, const char *name, sqlite3_file *file, int
         vfs_device, vfs_shm_map, vfs_shm_lock, vfs_shm_barrier, vfs_shm_unmap, NULL,
         NULL};
     sqlite3_vfs *below = vfs_below(self);
-    if ((flags & SQLITE_OPEN_MAIN_DB) == 0)
+    const bool is_paced_wal =
+        (flags & SQLITE_OPEN_WAL) != 0 && ((struct vfs_file *)sql.database_file_object(name))->is_paced;
+    if ((flags & SQLITE_OPEN_MAIN_DB) == 0 && !is_paced_wal)
         return below->xOpen(below, name, file, flags, out_flags);
     struct vfs_file *own = (struct vfs_file *)file;
-    *own = (struct vfs_file){.real = (sqlite3_file *)(own + 1)};
+    *own = (struct vfs_file){.real = (sqlite3_file *)(own + 1),
+                             .name = name,
+                             .pace_fd = -1,
+                             .is_wal = is_paced_wal,
+                             .is_paced = is_paced_wal};
     const int rc = below->xOpen(below, name, own->real, flags, out_flags);
     if (own->real->pMethods != NULL)
         own->base.pMethods = &methods; /* SQLite then closes it, even after an error */

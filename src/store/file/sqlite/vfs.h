@@ -12,7 +12,10 @@
  * A main file is inconsistent during a checkpoint, and only its -wal file can complete it. To make the loss of that
  * file detectable, a checkpoint can write pages 1 to 3 with their checksums inverted, and sync them before it writes
  * any other. When all pages are synced, it corrects the checksums. Any program that repeats the checkpoint overwrites
- * these marks, because the marked pages are in the -wal file. */
+ * these marks, because the marked pages are in the -wal file.
+ *
+ * A sync can wait for the large sync of another file on its disk. So the writes of a database can be *paced*: its main
+ * and -wal files then pass them to the disk in small parts, and leave little to their syncs. */
 #ifndef STORE_FILE_SQLITE_VFS_H
 #define STORE_FILE_SQLITE_VFS_H
 
@@ -23,7 +26,7 @@ struct sqlite3_file;
 
 #define VFS_NAME "mesh"
 
-enum { VFS_PAGE_BYTES = 4096, VFS_SUM_BYTES = 8, VFS_MARKED_PAGES = 3 };
+enum { VFS_PAGE_BYTES = 4096, VFS_SUM_BYTES = 8, VFS_MARKED_PAGES = 3, VFS_PACE_BYTES = 512 << 10 };
 
 enum vfs_page {
     VFS_PAGE_INTACT,
@@ -37,6 +40,10 @@ enum vfs_page vfs_verify_page(const uint8_t page[VFS_PAGE_BYTES], int64_t offset
 
 /* Makes the checkpoints of a main file of this VFS leave marks while they run. */
 void vfs_mark_checkpoints(struct sqlite3_file *file);
+
+/* Paces such a file, and the -wal file that it opens afterwards. This takes further descriptors, and closing one drops
+ * the program's locks on its file, so the program's other connections to the database must be closed first. */
+void vfs_pace_writes(struct sqlite3_file *file);
 
 /* Adds or removes the checksum of a page in such a file, without a sync. A torn write leaves either state. Returns an
  * SQLite code. */
