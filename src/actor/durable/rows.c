@@ -16,6 +16,7 @@ struct rows_entry {
     struct store_row row;  /* first member. value.data NULL: a deletion */
     _Atomic uint16_t refs; /* the table and a list of changes */
     bool is_undone;        /* it was added by changes that rows_roll_back takes back */
+    bool is_own;           /* this activation has written it */
     uint32_t order;        /* position in its save */
     struct hash_node hashed;
     struct rows_entry *in_changes;
@@ -198,6 +199,7 @@ int rows_put(struct rows *rows, const struct store_row *row)
         return MESH_ENOMEM;
     if (old != NULL)
         rows_remove(rows, old);
+    k->is_own = true;
     atomic_fetch_add_explicit(&k->refs, 1, memory_order_relaxed);
     rows_append(&rows->current, k);
     return MESH_OK;
@@ -283,6 +285,11 @@ bool rows_is_of_step(const struct rows *rows, const struct store_row *row)
 bool rows_is_unsaved(const struct store_row *row)
 {
     return atomic_load_explicit(&((const struct rows_entry *)row)->refs, memory_order_acquire) > 1;
+}
+
+bool rows_is_own(const struct store_row *row)
+{
+    return ((const struct rows_entry *)row)->is_own;
 }
 
 bool rows_are_changed(const struct rows *rows)

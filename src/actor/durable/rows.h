@@ -70,6 +70,9 @@ bool rows_is_of_step(const struct rows *rows, const struct store_row *row);
 /* Whether the save of a row of the table has not ended yet. */
 bool rows_is_unsaved(const struct store_row *row);
 
+/* Whether this activation has written a row of the table, as opposed to loading it. */
+bool rows_is_own(const struct store_row *row);
+
 /* Inserts or replaces a row, by copy. Its value.data must not be NULL. Errors: MESH_ENOMEM. */
 int rows_put(struct rows *rows, const struct store_row *row);
 

@@ -352,8 +352,12 @@ bool reminders_continue(struct coroutine *c, struct message *m)
 
 static bool reminders_deliver(struct coroutine *c, struct message *m, const struct store_row *row, uint64_t now_ms)
 {
-    const struct delivery_message message = {
-        .kind = LETTER_REMINDER, .name = row->name, .subject = row->due_ms, .content = row->value, .is_reminder = true};
+    const struct delivery_message message = {.kind = LETTER_REMINDER,
+                                             .name = row->name,
+                                             .subject = row->due_ms,
+                                             .content = row->value,
+                                             .is_first = rows_is_own(row),
+                                             .is_reminder = true};
     const enum delivery_verdict verdict = delivery_begin(c, m, &message);
     if (verdict == DELIVERY_FAILED_START)
         return delivery_fail(c, m, MESH_EINIT, false);

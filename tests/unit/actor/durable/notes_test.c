@@ -7,7 +7,10 @@
 #include <mesh.h>
 #include <mesh_test.h>
 
+#include "actor/durable/delivery/delivery.h"
+#include "actor/durable/gate.h"
 #include "actor/runtime/crash/quarantine.h"
+#include "actor/runtime/scheduler/coroutine.h"
 #include "node/core/node.h"
 #include "support/logged.h"
 #include "support/store/fake.h"
@@ -20,6 +23,7 @@ static struct {
     mesh_node *nodes[NODES];
     mesh_node *running; /* the node of the latest handler, until a handler returns */
     uint32_t work_ms, highest_attempt;
+    uint32_t notes;    /* handlers that have run with one */
     uint32_t failures; /* this many handlers fail */
 } t;
 
@@ -35,6 +39,7 @@ static int meter_handle(mesh_process *self, void *state, mesh_term message)
     (void)message;
     if (mesh_attempt(self) > t.highest_attempt)
         t.highest_attempt = mesh_attempt(self);
+    t.notes += self->coroutine->gate->delivery->attempt.history.started;
     t.running = mesh_process_node(self);
     const int rc = mesh_call(t.running, &silent, &result);
     t.running = NULL;
@@ -97,6 +102,7 @@ static void start_node(int i)
         .size = sizeof options, .name = name, .log = logged_sink, .quarantine_ms = QUARANTINE_MS};
     assert_int_equal(mesh_node_start(&options, &t.nodes[i]), MESH_OK);
     t.nodes[i]->durable.store = t.stores[i];
+    t.nodes[i]->durable.posts_window = 0; /* so that the first copy of a post has a note too */
     mesh_test_join(t.nodes[i]);
     assert_int_equal(mesh_register_module(t.nodes[i], &meter_module), MESH_OK);
     assert_int_equal(mesh_register_module(t.nodes[i], &silent_module), MESH_OK);
@@ -123,6 +129,7 @@ static int set_up(void **state)
 static int tear_down(void **state)
 {
     (void)state;
+    assert_true(t.notes > 0);
     mesh_test_end();
     for (int i = NODES; i-- > 0;) {
         store_close(t.stores[i], 0);
@@ -134,6 +141,14 @@ static int tear_down(void **state)
 static const char *call(const char *message)
 {
     return mesh_test_call(t.nodes[0], "c", "Meter", "x", message);
+}
+
+/* A reminder has a note only if its process has loaded it. */
+static void set_reminder(const char *message)
+{
+    call(message);
+    for (int i = 0; i < NODES; i++)
+        assert_int_equal(mesh_passivate(t.nodes[i], "c", 0, NULL), MESH_OK);
 }
 
 /* Returns the index of the node on which the next handler runs. */
@@ -172,7 +187,7 @@ static void a_partition_does_not_stop_a_repeating_reminder(void **state)
     char before[32];
     (void)state;
     t.work_ms = 300;
-    call(":repeat");
+    set_reminder(":repeat");
     isolate_all_and_heal();
     snprintf(before, sizeof before, "%s", call("nil"));
     mesh_test_advance(2000);
@@ -194,7 +209,7 @@ static void a_partition_is_no_second_death(void **state)
 {
     (void)state;
     t.work_ms = 5 * QUARANTINE_MS;
-    call(":remind");
+    set_reminder(":remind");
     kill_during_handler();
     await_handler();
     isolate_all_and_heal();
@@ -206,12 +221,26 @@ static void two_deaths_give_a_message_up(void **state)
 {
     (void)state;
     t.work_ms = 1000;
-    call(":remind");
+    set_reminder(":remind");
     kill_during_handler();
     kill_during_handler();
     mesh_test_advance(UINT64_C(3) * QUARANTINE_MS);
     assert_int_equal(logged_count("ERROR message given up*its node died*"), 1);
     assert_string_equal(call("nil"), "0");
+}
+
+static void a_reminder_has_no_note_in_the_activation_that_has_set_it(void **state)
+{
+    (void)state;
+    t.work_ms = 1000;
+    call(":remind");
+    kill_during_handler();
+    assert_int_equal(t.notes, 0);
+    kill_during_handler();
+    kill_during_handler();
+    assert_int_equal(t.notes, 2);
+    mesh_test_advance(UINT64_C(3) * QUARANTINE_MS);
+    assert_int_equal(logged_count("ERROR message given up*its node died*"), 1);
 }
 
 /* Has another writer save the process during a handler. Returns the index of that handler's node. */
@@ -220,7 +249,7 @@ static int refuse_an_attempt(void)
     const struct store_id of = {mesh_str("c"), mesh_str("Meter"), mesh_str("x")};
     const mesh_term saved = mesh_constant("%{handled: 10}");
     t.work_ms = 300;
-    call(":remind");
+    set_reminder(":remind");
     const int i = await_handler();
     fake_write(&t.fakes[0], &of, (struct store_version){100, 1}, (mesh_bytes){saved.data, saved.len});
     return i;
@@ -251,7 +280,7 @@ static void a_handler_whose_shard_is_closed_is_no_attempt(void **state)
 {
     (void)state;
     t.work_ms = 1000;
-    call(":remind");
+    set_reminder(":remind");
     const int i = await_handler();
     runtime_close_shards(&t.nodes[i]->runtime);
     mesh_test_advance(100);
@@ -268,7 +297,7 @@ static void a_handler_that_fails_during_a_move_is_an_attempt(void **state)
     (void)state;
     t.work_ms = 1000;
     t.failures = 1;
-    call(":remind");
+    set_reminder(":remind");
     assert_int_equal(mesh_drain(t.nodes[await_handler()], 5000), MESH_OK);
     mesh_test_advance(UINT64_C(3) * QUARANTINE_MS);
     assert_string_equal(call("nil"), "1");
@@ -282,6 +311,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_partition_does_not_count_against_a_slow_post, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_partition_is_no_second_death, set_up, tear_down),
         cmocka_unit_test_setup_teardown(two_deaths_give_a_message_up, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_reminder_has_no_note_in_the_activation_that_has_set_it, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_refused_save_is_no_death, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_note_that_cannot_be_withdrawn_is_logged, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_handler_whose_shard_is_closed_is_no_attempt, set_up, tear_down),
