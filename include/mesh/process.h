@@ -159,7 +159,7 @@ typedef struct mesh_timer {
 } mesh_timer;
 
 /* Starts a timer that sends message to the handle_info of a local process after delay_ms, which may be up to 100 years.
- * The timer fires at most 16 ms late, unless its worker is blocked. If the mailbox is full then, the message is dropped
+ * The timer fires about 1 ms late, unless its worker is busy. If the mailbox is full then, the message is dropped
  * and counted. The timers of a process that has ended are freed.
  * timer: may be NULL; receives a handle for mesh_cancel_timer.
  * Errors: MESH_EINVAL (NULL, or a longer delay), MESH_EBADTERM, MESH_ETOOBIG, MESH_ENOMEM, MESH_ESTOPPING,

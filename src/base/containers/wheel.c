@@ -1,9 +1,9 @@
-/* Hashed timer wheel with 1,024 slots of 16 ms: see wheel.h.
+/* Hashed timer wheel with 1,024 slots: see wheel.h.
  *
- * A call adds a deadline and cancels it microseconds later, so both must be cheap, while 16 ms of lateness is harmless
- * for a timeout. A tick is 16 ms of absolute time, and a timer of tick t is in slot t % 1024. A timer more than one
- * revolution (16.4 s) away stays in its slot; each slot records its lowest tick, so earlier revolutions cost one
- * comparison. A bitmap skips empty slots. The overall lowest tick is cached, and recomputed only when it is reached.
+ * A call adds a deadline and cancels it microseconds later, so both must be cheap. A tick is one slot's width of
+ * absolute time, and a timer of tick t is in slot t % 1024. A timer more than one revolution away stays in its slot;
+ * each slot records its lowest tick, so earlier revolutions cost one comparison unless another timer of that slot is
+ * due. A bitmap skips empty slots. The overall lowest tick is cached, and recomputed only when it is reached.
  *
  * Deadlines are rounded up to a tick, so a timer is never early and less than one slot late. */
 #include "base/containers/wheel.h"
@@ -44,9 +44,9 @@ static unsigned wheel_distance(const struct wheel *wheel, unsigned from)
     return WHEEL_SLOTS;
 }
 
-void wheel_init(struct wheel *wheel, uint64_t now_ns)
+void wheel_init(struct wheel *wheel, enum wheel_resolution resolution, uint64_t now_ns)
 {
-    *wheel = (struct wheel){.tick = now_ns / WHEEL_SLOT_NS};
+    *wheel = (struct wheel){.tick = now_ns >> resolution, .resolution = resolution};
     list_init(&wheel->due);
     for (unsigned slot = 0; slot < WHEEL_SLOTS; slot++)
         list_init(&wheel->slots[slot]);
@@ -55,7 +55,7 @@ void wheel_init(struct wheel *wheel, uint64_t now_ns)
 void wheel_add(struct wheel *wheel, struct timer *timer, uint64_t deadline_ns)
 {
     wheel_remove(wheel, timer);
-    uint64_t tick = deadline_ns / WHEEL_SLOT_NS + (deadline_ns % WHEEL_SLOT_NS != 0);
+    uint64_t tick = deadline_ns > 0 ? ((deadline_ns - 1) >> wheel->resolution) + 1 : 0;
     if (tick <= wheel->tick)
         tick = wheel->tick + 1;
     unsigned slot = wheel_slot_of(tick);
@@ -188,7 +188,7 @@ static uint64_t wheel_search(const struct wheel *wheel)
 
 void wheel_advance(struct wheel *wheel, uint64_t now_ns)
 {
-    uint64_t tick = now_ns / WHEEL_SLOT_NS;
+    uint64_t tick = now_ns >> wheel->resolution;
     if (tick <= wheel->tick)
         return;
     if (wheel->count == 0 || tick < wheel->soonest) {
@@ -235,26 +235,26 @@ struct timer *wheel_pop(struct wheel *wheel)
     return wheel_timer_of(link);
 }
 
-static uint64_t wheel_ns_of(uint64_t tick)
+static uint64_t wheel_ns_of(const struct wheel *wheel, uint64_t tick)
 {
-    return tick > UINT64_MAX / WHEEL_SLOT_NS ? UINT64_MAX : tick * WHEEL_SLOT_NS;
+    return tick > UINT64_MAX >> wheel->resolution ? UINT64_MAX : tick << wheel->resolution;
 }
 
 uint64_t wheel_next_ns(const struct wheel *wheel)
 {
     if (!list_is_empty(&wheel->due))
         return 0;
-    return wheel->count > 0 ? wheel_ns_of(wheel->soonest) : UINT64_MAX;
+    return wheel->count > 0 ? wheel_ns_of(wheel, wheel->soonest) : UINT64_MAX;
 }
 
 uint64_t wheel_first_ns(const struct wheel *wheel)
 {
     if (!list_is_empty(&wheel->due))
         return 0;
-    uint64_t next = wheel_ns_of(wheel_search(wheel));
+    uint64_t next = wheel_ns_of(wheel, wheel_search(wheel));
     if (next == UINT64_MAX)
         return next;
-    const struct list *head = &wheel->slots[wheel_slot_of(next / WHEEL_SLOT_NS)];
+    const struct list *head = &wheel->slots[wheel_slot_of(next >> wheel->resolution)];
     for (const struct list *link = head->next; link != head; link = link->next)
         if (((const struct timer *)link)->deadline_ns < next)
             next = ((const struct timer *)link)->deadline_ns;

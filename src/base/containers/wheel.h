@@ -2,7 +2,7 @@
  * time.
  *
  * Each worker has its own wheel, which is not thread-safe. The caller supplies the time, in nanoseconds of any
- * monotonic clock. A timer is never due before its deadline, and at most WHEEL_SLOT_NS after it if wheel_advance is
+ * monotonic clock. A timer is never due before its deadline, and at most one slot after it if wheel_advance is
  * called on time. */
 #ifndef BASE_CONTAINERS_WHEEL_H
 #define BASE_CONTAINERS_WHEEL_H
@@ -13,7 +13,11 @@
 
 #include "base/util/list.h"
 
-#define WHEEL_SLOT_NS UINT64_C(16000000)
+/* The width of a slot, as a power of two of nanoseconds. */
+enum wheel_resolution {
+    WHEEL_FINE = 20,   /* 1.05 ms; a revolution takes 1.07 s */
+    WHEEL_COARSE = 24, /* 16.8 ms; 17.2 s */
+};
 
 enum { WHEEL_SLOTS = 1024, WHEEL_WORDS = WHEEL_SLOTS / 64 };
 
@@ -29,6 +33,7 @@ struct wheel {
     uint64_t tick;    /* timers up to this tick are due or removed */
     size_t count;     /* pending timers, including due ones */
     uint64_t soonest; /* lower bound on the ticks in all slots; undefined if count is 0 */
+    enum wheel_resolution resolution;
     struct list due;
     uint64_t filled[WHEEL_WORDS]; /* bit s is set if slots[s] is not empty */
     uint64_t first[WHEEL_SLOTS];  /* lower bound on the ticks in slots[s]; undefined if it is empty */
@@ -36,7 +41,7 @@ struct wheel {
 };
 
 /* Initializes an empty wheel, which must not move afterwards. */
-void wheel_init(struct wheel *wheel, uint64_t now_ns);
+void wheel_init(struct wheel *wheel, enum wheel_resolution resolution, uint64_t now_ns);
 
 /* Schedules or reschedules a timer. A past deadline becomes due at the next tick, not immediately, so that a loop of
  * wheel_pop and wheel_add terminates. */

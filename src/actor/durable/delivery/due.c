@@ -170,7 +170,7 @@ static struct due_scheduler *due_create(struct runtime *rt)
     s->runtime = rt;
     s->alarm.expired = due_on_alarm;
     s->rearm.deliver = due_on_rearm;
-    wheel_init(&s->wheel, clock_now_ns());
+    wheel_init(&s->wheel, WHEEL_COARSE, clock_now_ns());
     mesh_buf_init(&s->pause.names);
     s->alarm_ns = s->behind_ns = UINT64_MAX;
     atomic_init(&s->poll_ns, UINT64_MAX);

@@ -1,5 +1,8 @@
 /* Message timers: see timers.h. A timer is a message in a worker's wheel, under timers_lock, so that any thread may add
- * or cancel one. Like a call, it is identified by the message and its ticket. */
+ * or cancel one. Like a call, it is identified by the message and its ticket.
+ *
+ * Expiring a slot visits all its timers, and the fine wheel does that every millisecond. So it holds only those of one
+ * revolution. The others wait in a coarse wheel, where they expire TIMERS_NEAR_NS early, and then move. */
 #include "actor/runtime/message/timers.h"
 
 #include <stdlib.h>
@@ -16,7 +19,10 @@
 #include "base/util/clock.h"
 #include "base/util/container_of.h"
 #include "base/util/log/limits.h"
+#include "base/util/minmax.h"
 #include "base/util/threads/shortage.h"
+
+#define TIMERS_NEAR_NS UINT64_C(1000000000)
 
 struct timers_signal {
     struct timers_signal *next;
@@ -52,18 +58,43 @@ static void timers_wake_worker(struct runtime *rt, struct worker *w)
     worker_defer(w, &m->item);
 }
 
+static struct message *timers_message_of(const struct timer *timer)
+{
+    return container_of(timer, struct message, deadline.timer);
+}
+
+/* Under timers_lock, like the next function. */
+static void timers_publish_count(struct worker *w)
+{
+    atomic_store_explicit(&w->timer_count, (uint32_t)(w->timers.count + w->far_timers.count), memory_order_relaxed);
+}
+
+static uint64_t timers_next_locked_ns(const struct worker *w)
+{
+    return min_u64(wheel_next_ns(&w->timers), wheel_next_ns(&w->far_timers));
+}
+
+uint64_t timers_next_ns(struct worker *w)
+{
+    spin_lock(&w->timers_lock);
+    const uint64_t next_ns = timers_next_locked_ns(w);
+    spin_unlock(&w->timers_lock);
+    return next_ns;
+}
+
 /* Schedules m for a process. w: the running worker of this runtime, or NULL. timer may be NULL. */
 static void timers_start(struct runtime *rt, struct worker *w, uint64_t number, struct message *m, uint64_t at_ns,
                          mesh_timer *timer)
 {
     struct worker *at = w != NULL ? w : &rt->workers[number % rt->worker_count];
     m->pid = number;
+    m->is_far = at_ns > clock_now_ns() + TIMERS_NEAR_NS;
     spin_lock(&at->timers_lock);
-    uint64_t before = wheel_next_ns(&at->timers);
+    uint64_t before = timers_next_locked_ns(at);
     timers_count_ticket(m);
-    wheel_add(&at->timers, &m->deadline.timer, at_ns);
-    atomic_store_explicit(&at->timer_count, (uint32_t)at->timers.count, memory_order_relaxed);
-    bool earlier = wheel_next_ns(&at->timers) < before;
+    wheel_add(m->is_far ? &at->far_timers : &at->timers, &m->deadline.timer, at_ns - (m->is_far ? TIMERS_NEAR_NS : 0));
+    timers_publish_count(at);
+    bool earlier = timers_next_locked_ns(at) < before;
     if (timer != NULL)
         *timer = (mesh_timer){
             .timer = m, .ticket = atomic_load_explicit(&m->ticket, memory_order_relaxed), .worker = at->index};
@@ -158,9 +189,9 @@ int timers_cancel(struct runtime *rt, mesh_timer timer)
     spin_lock(&at->timers_lock);
     if (atomic_load_explicit(&m->ticket, memory_order_relaxed) == timer.ticket &&
         (rt->reloads == NULL || reload_phase_of(rt, m->pid) != RELOAD_TERMINATE)) {
-        cancelled = wheel_remove(&at->timers, &m->deadline.timer);
+        cancelled = wheel_remove(m->is_far ? &at->far_timers : &at->timers, &m->deadline.timer);
         timers_close_ticket(m);
-        atomic_store_explicit(&at->timer_count, (uint32_t)at->timers.count, memory_order_relaxed);
+        timers_publish_count(at);
     }
     spin_unlock(&at->timers_lock);
     if (cancelled) {
@@ -172,18 +203,31 @@ int timers_cancel(struct runtime *rt, mesh_timer timer)
     return cancelled ? MESH_OK : MESH_ENOPROCESS;
 }
 
-void timers_fire(struct worker *w)
+/* Moves the far timers that have expired to the fine wheel. Under timers_lock. */
+static void timers_move_near(struct worker *w)
 {
-    for (;;) {
+    for (struct timer *t; (t = wheel_pop(&w->far_timers)) != NULL;) {
+        timers_message_of(t)->is_far = false;
+        wheel_add(&w->timers, t, t->deadline_ns + TIMERS_NEAR_NS);
+    }
+}
+
+void timers_fire(struct worker *w, void (*advance)(struct wheel *wheel, uint64_t now_ns))
+{
+    for (bool is_first = true;; is_first = false) {
         spin_lock(&w->timers_lock);
-        wheel_advance(&w->timers, w->now_ns);
+        if (is_first) {
+            advance(&w->far_timers, w->now_ns);
+            timers_move_near(w);
+            advance(&w->timers, w->now_ns);
+        }
         struct message *m = NULL;
         struct timer *t = wheel_pop(&w->timers);
         if (t != NULL) {
-            m = container_of(t, struct message, deadline.timer);
+            m = timers_message_of(t);
             timers_close_ticket(m);
         }
-        atomic_store_explicit(&w->timer_count, (uint32_t)w->timers.count, memory_order_relaxed);
+        timers_publish_count(w);
         spin_unlock(&w->timers_lock);
         if (m == NULL)
             return;
@@ -201,7 +245,7 @@ void timers_fire(struct worker *w)
 static bool timers_is_orphan(void *context, const struct timer *timer)
 {
     const struct runtime *rt = context;
-    struct message *m = container_of(timer, struct message, deadline.timer);
+    struct message *m = timers_message_of(timer);
     const struct pid_slot *slot = pids_slot(&rt->pids, (uint32_t)m->pid);
     if (slot != NULL && atomic_load_explicit(&slot->serial, memory_order_relaxed) == (uint32_t)(m->pid >> 32))
         return false;
@@ -215,7 +259,8 @@ static void timers_drop_orphans_in(struct worker *w, unsigned slot)
     list_init(&orphans);
     spin_lock(&w->timers_lock);
     wheel_remove_if(&w->timers, slot, timers_is_orphan, w->runtime, &orphans);
-    atomic_store_explicit(&w->timer_count, (uint32_t)w->timers.count, memory_order_relaxed);
+    wheel_remove_if(&w->far_timers, slot, timers_is_orphan, w->runtime, &orphans);
+    timers_publish_count(w);
     spin_unlock(&w->timers_lock);
     while (!list_is_empty(&orphans)) {
         struct list *link = orphans.next;
@@ -235,7 +280,9 @@ void timers_drop_all(struct worker *w)
 {
     for (struct timers_signal *signal; (signal = w->unscheduled) != NULL; free(signal))
         w->unscheduled = signal->next;
+    wheel_advance(&w->far_timers, UINT64_MAX / 2);
+    timers_move_near(w);
     wheel_advance(&w->timers, UINT64_MAX / 2);
     for (struct timer *t; (t = wheel_pop(&w->timers)) != NULL;)
-        message_put(&w->runtime->messages, NULL, container_of(t, struct message, deadline.timer));
+        message_put(&w->runtime->messages, NULL, timers_message_of(t));
 }

@@ -31,8 +31,11 @@ MUST_CHECK int timers_send_unlimited(struct runtime *rt, uint64_t delay_ms, uint
 void timers_signal_at(struct worker *w, uint64_t at_ns, uint64_t number, enum message_kind kind);
 void timers_retry_signals(struct worker *w);
 
-/* Sends the messages that are due on the running worker. */
-void timers_fire(struct worker *w);
+/* Sends the messages that are due on the running worker. advance: wheel_advance or wheel_advance_exactly. */
+void timers_fire(struct worker *w, void (*advance)(struct wheel *wheel, uint64_t now_ns));
+
+/* Returns when the worker must call timers_fire next, or UINT64_MAX. Thread-safe. */
+uint64_t timers_next_ns(struct worker *w);
 
 /* Returns the number of pending timers. Thread-safe, under any lock. */
 uint64_t timers_count(struct runtime *rt);

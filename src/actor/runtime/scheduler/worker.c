@@ -144,7 +144,7 @@ static void worker_poll_once(struct worker *w)
     if (w->unscheduled != NULL)
         timers_retry_signals(w);
     if (atomic_load_explicit(&w->timer_count, memory_order_relaxed) > 0)
-        timers_fire(w);
+        timers_fire(w, wheel_advance);
     if (w->index == 0 && w->now_ns >= w->sweep_ns)
         w->sweep_ns = sweep_turn(w);
     worker_run_poll_callbacks(w);
@@ -222,12 +222,7 @@ static uint64_t worker_retry_ns(const struct worker *w)
 
 static uint64_t worker_next_event_ns(struct worker *w)
 {
-    uint64_t next = min_u64(wheel_next_ns(&w->deadlines), worker_retry_ns(w));
-    spin_lock(&w->timers_lock);
-    uint64_t timer = wheel_next_ns(&w->timers);
-    spin_unlock(&w->timers_lock);
-    if (timer < next)
-        next = timer;
+    uint64_t next = min_u64(min_u64(wheel_next_ns(&w->deadlines), timers_next_ns(w)), worker_retry_ns(w));
     if (w->index == 0 && w->sweep_ns < next)
         next = w->sweep_ns;
     return w->trim_stacks_ns < next ? w->trim_stacks_ns : next;
@@ -379,9 +374,8 @@ enum worker_turn_result worker_turn(struct worker *w, uint64_t any)
     worker_poll_once(w);
     /* Tests need timers to fire at the exact nanosecond, not at the wheel's granularity. */
     wheel_advance_exactly(&w->deadlines, w->now_ns);
-    wheel_advance_exactly(&w->timers, w->now_ns);
     worker_fire_deadlines(w);
-    timers_fire(w);
+    timers_fire(w, wheel_advance_exactly);
     if (worker_has_work(w) || worker_is_stackless(w)) {
         runq_choose_next(&w->queue, any);
         w->turns = POLL_TURNS - 1;
@@ -401,8 +395,8 @@ uint64_t worker_next_ns(struct worker *w)
 {
     if (worker_is_stackless(w))
         return worker_retry_ns(w);
-    uint64_t deadline = wheel_first_ns(&w->deadlines), timer = wheel_first_ns(&w->timers);
-    uint64_t next = min_u64(min_u64(deadline, timer), worker_retry_ns(w));
+    const uint64_t timer = min_u64(wheel_first_ns(&w->timers), wheel_first_ns(&w->far_timers));
+    const uint64_t next = min_u64(min_u64(wheel_first_ns(&w->deadlines), timer), worker_retry_ns(w));
     return sweep_is_needed(w) && w->sweep_ns < next ? w->sweep_ns : next;
 }
 
@@ -457,8 +451,9 @@ int worker_init(struct worker *w, struct runtime *rt, uint32_t index)
     call_batch_init(&w->call_batch);
     cycles_init(&w->clock);
     worker_clock(w);
-    wheel_init(&w->deadlines, w->now_ns);
-    wheel_init(&w->timers, w->now_ns);
+    wheel_init(&w->deadlines, WHEEL_COARSE, w->now_ns);
+    wheel_init(&w->timers, WHEEL_FINE, w->now_ns);
+    wheel_init(&w->far_timers, WHEEL_COARSE, w->now_ns);
     sweep_init(&w->sweep);
     handler_sampler_init(&w->sampler, siphash13(rt->key, &index, sizeof index), w->now_ns);
     struct worker_opening opening = {.worker = w};

@@ -145,8 +145,9 @@ struct worker {
     _Atomic bool naps;        /* it sleeps for at most NAP_NS, so it need not be woken to steal */
     _Atomic uint64_t busy_ns; /* from when others may steal its work */
 
-    struct spin timers_lock;      /* guards timers; a leaf lock */
-    struct wheel timers;          /* of mesh_send_after: timers.h */
+    struct spin timers_lock;      /* guards the next two fields; a leaf lock */
+    struct wheel timers;          /* of mesh_send_after: timers.c */
+    struct wheel far_timers;      /* those that are not due within a second */
     _Atomic uint32_t timer_count; /* written under the lock */
 
     /* Upper layers use the loop only in poll callbacks and in its own callbacks. The worker polls it, and sleeps in it,

@@ -29,7 +29,7 @@ void requests_init(struct requests *requests)
 {
     for (size_t i = 0; i < REQUEST_BUCKETS; i++)
         list_init(&requests->parked[i]);
-    wheel_init(&requests->deadlines, clock_now_ns());
+    wheel_init(&requests->deadlines, WHEEL_COARSE, clock_now_ns());
     requests->log_dropped.per_second = 1;
 }
 

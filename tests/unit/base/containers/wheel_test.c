@@ -5,7 +5,9 @@
 #include "base/containers/wheel.h"
 #include "support/check.h"
 
-#define SLOT WHEEL_SLOT_NS
+static enum wheel_resolution resolution;
+
+#define SLOT (UINT64_C(1) << resolution)
 #define ROUND (SLOT * WHEEL_SLOTS)
 
 static uint64_t next_random(uint64_t *state)
@@ -20,7 +22,7 @@ static void an_empty_wheel_has_no_timers(void **state)
 {
     (void)state;
     struct wheel w;
-    wheel_init(&w, 12345);
+    wheel_init(&w, resolution, 12345);
     assert_null(wheel_pop(&w));
     assert_true(wheel_next_ns(&w) == UINT64_MAX);
     wheel_advance(&w, UINT64_MAX);
@@ -36,7 +38,7 @@ static void a_timer_is_never_early_and_at_most_a_slot_late(void **state)
     for (size_t i = 0; i < sizeof deadlines / sizeof *deadlines; i++) {
         struct wheel w;
         struct timer t = {.deadline_ns = 0};
-        wheel_init(&w, 0);
+        wheel_init(&w, resolution, 0);
         wheel_add(&w, &t, deadlines[i]);
         assert_true(timer_pending(&t));
         wheel_advance(&w, deadlines[i] - 1);
@@ -61,7 +63,7 @@ static void exact_advance_has_nanosecond_precision(void **state)
     enum { COUNT = sizeof deadlines / sizeof *deadlines };
     struct wheel w;
     struct timer timers[COUNT] = {{.deadline_ns = 0}}, other = {.deadline_ns = 0};
-    wheel_init(&w, 0);
+    wheel_init(&w, resolution, 0);
     for (size_t i = COUNT; i-- > 0;)
         wheel_add(&w, &timers[i], deadlines[i]);
     for (size_t i = 0; i < COUNT; i++) {
@@ -83,7 +85,7 @@ static void removing_is_idempotent(void **state)
     (void)state;
     struct wheel w;
     struct timer a = {.deadline_ns = 0}, b = {.deadline_ns = 0};
-    wheel_init(&w, 0);
+    wheel_init(&w, resolution, 0);
     assert_false(wheel_remove(&w, &a));
     wheel_add(&w, &a, SLOT);
     wheel_add(&w, &b, SLOT);
@@ -102,7 +104,7 @@ static void adding_again_moves_a_timer(void **state)
     (void)state;
     struct wheel w;
     struct timer t = {.deadline_ns = 0};
-    wheel_init(&w, 0);
+    wheel_init(&w, resolution, 0);
     wheel_add(&w, &t, SLOT);
     wheel_add(&w, &t, 9 * SLOT);
     assert_int_equal(w.count, 1);
@@ -120,7 +122,7 @@ static void a_past_deadline_waits_for_the_next_tick(void **state)
     (void)state;
     struct wheel w;
     struct timer t = {.deadline_ns = 0};
-    wheel_init(&w, 100 * SLOT);
+    wheel_init(&w, resolution, 100 * SLOT);
     unsigned fired = 0;
     wheel_add(&w, &t, 0);
     for (uint64_t now = 100 * SLOT; now <= 110 * SLOT; now += SLOT) {
@@ -136,7 +138,7 @@ static void a_far_timer_does_not_wake_each_round(void **state)
     (void)state;
     struct wheel w;
     struct timer t = {.deadline_ns = 0};
-    wheel_init(&w, 0);
+    wheel_init(&w, resolution, 0);
     wheel_add(&w, &t, 100 * ROUND);
     assert_true(wheel_next_ns(&w) == 100 * ROUND);
     wheel_add(&w, &t, UINT64_MAX); /* for ever */
@@ -154,7 +156,7 @@ static void the_next_deadline_is_cached(void **state)
     enum { COUNT = 100 };
     struct wheel w;
     struct timer t[COUNT] = {{.deadline_ns = 0}};
-    wheel_init(&w, 0);
+    wheel_init(&w, resolution, 0);
     for (uint64_t i = 0; i < COUNT; i++) { /* all of them beyond this round */
         wheel_add(&w, &t[i], (COUNT - i) * 3 * ROUND);
         struct wheel wiped = w;
@@ -173,7 +175,7 @@ static void timers_in_one_slot_expire_in_order(void **state)
     struct wheel w;
     struct timer *t = calloc(COUNT, sizeof *t);
     assert_non_null(t);
-    wheel_init(&w, 0);
+    wheel_init(&w, resolution, 0);
     uint64_t seed = 7;
     for (int i = 0; i < COUNT; i++)
         wheel_add(&w, &t[i], 1 + next_random(&seed) % 2000); /* one tick, many equal deadlines */
@@ -191,7 +193,7 @@ static void timers_are_added_and_removed_during_expiry(void **state)
     (void)state;
     struct wheel w;
     struct timer t[4] = {{.deadline_ns = 0}};
-    wheel_init(&w, 0);
+    wheel_init(&w, resolution, 0);
     for (int i = 0; i < 3; i++)
         wheel_add(&w, &t[i], SLOT + (uint64_t)i);
     wheel_advance(&w, 2 * SLOT);
@@ -278,7 +280,7 @@ static void random_use_agrees_with_a_plain_array(void **state)
         uint64_t seed = round;
         memset(m, 0, sizeof *m);
         m->now_ns = next_random(&seed) % (5 * ROUND);
-        wheel_init(&m->wheel, m->now_ns);
+        wheel_init(&m->wheel, resolution, m->now_ns);
         for (int step = 0; step < 1500; step++) {
             size_t i = next_random(&seed) % TIMERS;
             switch (next_random(&seed) % 4) {
@@ -317,5 +319,8 @@ int main(void)
         cmocka_unit_test(timers_are_added_and_removed_during_expiry),
         cmocka_unit_test(random_use_agrees_with_a_plain_array),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    resolution = WHEEL_FINE;
+    const int failed = cmocka_run_group_tests_name("fine", tests, NULL, NULL);
+    resolution = WHEEL_COARSE;
+    return failed + cmocka_run_group_tests_name("coarse", tests, NULL, NULL);
 }
