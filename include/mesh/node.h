@@ -60,8 +60,8 @@ typedef struct mesh_node_options {
      * this; default: never. */
     uint32_t idle_timeout_ms;
     uint32_t drain_ms; /* time in ms that a stop waits for running handlers, then MESH_ESTUCK; default 5,000 */
-    /* Time in microseconds that an idle worker busy-polls before it sleeps. 0 selects the default: 50, or none on a
-     * single core. To disable polling, set no_spin. */
+    /* Time in microseconds that an idle worker busy-polls before it sleeps, while work tends to arrive that soon. 0
+     * selects the default: 50, or none on a single core. To disable polling, set no_spin. */
     uint32_t spin_us;
     bool no_spin;      /* idle workers sleep immediately instead of busy-polling, which saves power */
     uint32_t stuck_ms; /* run time in ms after which a handler is logged as stuck; default 1,000 */

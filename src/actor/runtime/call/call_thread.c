@@ -1,7 +1,7 @@
 /* Blocking calls from plain threads: see call_thread.h.
  *
- * The thread spins for spin_us, because most replies arrive sooner than the kernel could wake it. It then sleeps on a
- * futex word in the message. If it gives up at its deadline, the replying thread drops its reference. */
+ * The thread spins for spin_us while its replies tend to arrive that soon (spin_backoff.h). It then sleeps on a futex
+ * word in the message. If it gives up at its deadline, the replying thread drops its reference. */
 #include "actor/runtime/call/call_thread.h"
 
 #include <linux/futex.h>
@@ -19,11 +19,14 @@
 #include "actor/runtime/routing/absent.h"
 #include "actor/runtime/routing/route.h"
 #include "actor/runtime/runtime.h"
+#include "actor/runtime/scheduler/spin_backoff.h"
 #include "base/util/clock.h"
 #include "base/util/threads/wait.h"
 
 /* Values of message->thread, which starts at 0. */
 enum { CALL_THREAD_SPINS, CALL_THREAD_SLEEPS, CALL_THREAD_ANSWERED, CALL_THREAD_GAVE_UP };
+
+static _Thread_local struct spin_backoff call_thread_spins;
 
 void call_thread_wake(struct runtime *rt, struct worker *w, struct message *m)
 {
@@ -46,10 +49,18 @@ static bool call_thread_answered_soon(struct message *m)
     return false;
 }
 
-/* Waits for the reply, spinning first if `spins`. Returns false at the deadline; the thread has then lost m. */
-static bool call_thread_wait(struct runtime *rt, struct message *m, bool spins)
+static void call_thread_spin(const struct runtime *rt, struct message *m)
 {
-    uint64_t spin_until = spins ? clock_now_ns() + (uint64_t)rt->options.spin_us * 1000 : 0;
+    const uint64_t until_ns = min_u64(clock_now_ns() + rt->options.spin_us * UINT64_C(1000), m->deadline_ns - 1);
+    bool is_answered;
+    while (!(is_answered = call_thread_answered_soon(m)) && clock_now_ns() < until_ns)
+        sched_yield();
+    call_thread_spins = spin_backoff_after_spin(call_thread_spins, is_answered);
+}
+
+/* Sleeps until the reply. Returns false at the deadline; the thread has then lost m. */
+static bool call_thread_wait(struct message *m)
+{
     uint32_t state;
     for (;;) {
         /* Acquire: pairs with call_thread_wake, so that the reply is visible. */
@@ -62,10 +73,7 @@ static bool call_thread_wait(struct runtime *rt, struct message *m, bool spins)
             return atomic_exchange_explicit(&m->thread, CALL_THREAD_GAVE_UP, memory_order_acq_rel) ==
                    CALL_THREAD_ANSWERED;
         }
-        if (now < spin_until) {
-            if (!call_thread_answered_soon(m))
-                sched_yield();
-        } else if (state == CALL_THREAD_SLEEPS) {
+        if (state == CALL_THREAD_SLEEPS) {
             wait_on_word(&m->thread, CALL_THREAD_SLEEPS, m->deadline_ns != 0 ? m->deadline_ns : UINT64_MAX);
         } else {
             atomic_compare_exchange_strong_explicit(&m->thread, &state, CALL_THREAD_SLEEPS, memory_order_relaxed,
@@ -74,10 +82,13 @@ static bool call_thread_wait(struct runtime *rt, struct message *m, bool spins)
     }
 }
 
-static int call_thread_finish(struct runtime *rt, const struct route *r, bool spins, mesh_result *result)
+static int call_thread_finish(struct runtime *rt, const struct route *r, bool wants_spin, mesh_result *result)
 {
     struct message *m = r->message;
-    bool answered = call_thread_wait(rt, m, spins);
+    const bool skips_spin = wants_spin && call_thread_spins.skips > 0;
+    if (wants_spin && !skips_spin)
+        call_thread_spin(rt, m);
+    bool answered = call_thread_wait(m);
     int rc = answered ? m->error : MESH_ETIMEOUT; /* the callee may notice the timeout first */
     if (rc == MESH_ETIMEOUT && r->class != NULL)
         stats_note(rt, NULL, class_index_of(r->class), COUNT_TIMEOUTS);
@@ -85,8 +96,11 @@ static int call_thread_finish(struct runtime *rt, const struct route *r, bool sp
         dispatch_abandon(rt, NULL, r);
         return rc;
     }
+    const uint64_t took_ns = clock_now_ns() - m->since_ns;
+    if (skips_spin)
+        call_thread_spins = spin_backoff_after_skip(call_thread_spins, took_ns, rt->options.spin_us);
     if (r->class != NULL)
-        stats_note_call(rt, m->class_index, clock_now_ns() - m->since_ns);
+        stats_note_call(rt, m->class_index, took_ns);
     if (rc == MESH_OK || m->reply.data != NULL)
         result_read(rt, m, result);
     else
@@ -108,11 +122,12 @@ static int call_thread_run(struct runtime *rt, const struct dispatch *d, uint64_
     atomic_store_explicit(&m->refs, 2, memory_order_relaxed);
     ticket_open(m);
     /* Do not spin if all workers sleep: the one that is woken may need this core. */
-    bool spins = atomic_load_explicit(&rt->sleepers, memory_order_relaxed) < rt->worker_count;
+    const bool wants_spin =
+        rt->options.spin_us > 0 && atomic_load_explicit(&rt->sleepers, memory_order_relaxed) < rt->worker_count;
     class_hold(r.class); /* the route may outlive the message */
     rc = dispatch_send(rt, NULL, NULL, &r);
     if (rc == MESH_OK) {
-        rc = call_thread_finish(rt, &r, spins, result);
+        rc = call_thread_finish(rt, &r, wants_spin, result);
     } else {
         stats_note_refused(rt, NULL, r.class, rc);
         message_put(&rt->messages, NULL, m);

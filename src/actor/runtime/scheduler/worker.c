@@ -1,9 +1,10 @@
 /* The main loop of a worker: polling, spinning and sleeping. See worker.h for the design.
  *
  * An idle worker spins for spin_us before it blocks, because a reply to a sleeping thread takes twice as long. Only one
- * worker of a node spins, plus those that read connections, and only after worker_expect_more. It then sets `sleeping`,
- * checks once more for work, and blocks on a futex, or in its libuv loop if that has active handles. worker_queue.c has
- * the waking side. While other workers have work that it may not steal yet, it only naps. */
+ * worker of a node spins, plus those that read connections, only after worker_expect_more, and only while that pays
+ * (spin_backoff.h). It then sets `sleeping`, checks once more for work, and blocks on a futex, or in its libuv loop if
+ * that has active handles. worker_queue.c has the waking side. While other workers have work that it may not steal yet,
+ * it only naps. */
 #include "actor/runtime/scheduler/worker.h"
 
 #include <linux/futex.h>
@@ -191,20 +192,19 @@ static void worker_spin_for_work(struct worker *w)
 {
     struct runtime *rt = w->runtime;
     uint32_t none = 0;
-    if (rt->options.spin_us == 0 || !w->expects_more)
-        return;
-    w->expects_more = false;
     bool alone = atomic_compare_exchange_strong_explicit(&rt->polling, &none, w->index + 1, memory_order_seq_cst,
                                                          memory_order_relaxed);
     if (!alone && w->streams == NULL)
         return;
     uint64_t until = worker_clock(w) + (uint64_t)rt->options.spin_us * 1000;
     w->polls = true;
-    while (!worker_has_work(w) && worker_clock(w) < until) {
+    bool has_work;
+    while (!(has_work = worker_has_work(w)) && worker_clock(w) < until) {
         sched_yield();
         worker_poll_streams(w);
     }
     w->polls = false;
+    w->spins = spin_backoff_after_spin(w->spins, has_work || w->expects_more); /* a message for another worker */
     if (alone)
         atomic_store_explicit(&rt->polling, 0, memory_order_seq_cst);
 }
@@ -293,6 +293,20 @@ static void worker_block(struct worker *w)
     atomic_fetch_sub_explicit(sleepers, 1, memory_order_seq_cst);
 }
 
+static void worker_idle(struct worker *w)
+{
+    const uint32_t spin_us = w->runtime->options.spin_us;
+    const bool wants_spin = spin_us > 0 && w->expects_more, skips_spin = wants_spin && w->spins.skips > 0;
+    const uint64_t began_ns = w->now_ns;
+    w->expects_more = false;
+    if (wants_spin && !skips_spin)
+        worker_spin_for_work(w);
+    if (!worker_has_work(w))
+        worker_block(w);
+    if (skips_spin)
+        w->spins = spin_backoff_after_skip(w->spins, worker_clock(w) - began_ns, spin_us);
+}
+
 /* ---- The loop ---- */
 
 static void worker_hand_back(struct worker *w, struct deferred *p)
@@ -347,9 +361,7 @@ void worker_run(void *arg)
         worker_poll_once(w);
         worker_trim_stacks(w);
         if (!worker_has_work(w)) {
-            worker_spin_for_work(w);
-            if (!worker_has_work(w))
-                worker_block(w);
+            worker_idle(w);
             if (!worker_has_runnable(w))
                 continue;
             worker_keep_work(w); /* it has just polled, so skip another poll */

@@ -22,6 +22,7 @@
 #include "actor/runtime/classes.h"
 #include "actor/runtime/message/message.h"
 #include "actor/runtime/metrics/handler_samples.h"
+#include "actor/runtime/scheduler/spin_backoff.h"
 #include "actor/runtime/scheduler/thread_slot.h"
 #include "base/containers/pids.h"
 #include "base/containers/runq.h"
@@ -130,6 +131,7 @@ struct worker {
     _Atomic uint32_t stream_count;        /* read by others */
     bool polls;                           /* it is polling, and will run what it finds next */
     bool expects_more;                    /* see worker_expect_more */
+    struct spin_backoff spins;
     struct poll_callback *poll_callbacks, **poll_callbacks_tail;
     uint32_t batch; /* ACTOR_BATCH and ACTOR_BATCH_NS, but in a simulation one message */
     uint64_t batch_ns;

@@ -1,0 +1,83 @@
+/* Tests of the decision to poll before a sleep, on sequences of waits. */
+#include "support/check.h"
+
+#include "actor/runtime/scheduler/spin_backoff.h"
+
+enum { SPIN_US = 50, SOON_US = 10, WAKE_US = 10, SLOW_WAKE_US = 100, WAITS = 10000 };
+
+struct thread {
+    struct spin_backoff backoff;
+    unsigned hits, misses, sleeps;
+};
+
+/* The next event comes after gap_us. A thread that sleeps sees it wake_us later. */
+static void wait_for(struct thread *t, uint64_t gap_us, uint64_t wake_us)
+{
+    const bool spins = t->backoff.skips == 0, finds = spins && gap_us <= SPIN_US;
+    t->hits += finds;
+    t->misses += spins && !finds;
+    t->sleeps += !finds;
+    t->backoff = spins ? spin_backoff_after_spin(t->backoff, finds)
+                       : spin_backoff_after_skip(t->backoff, (gap_us + wake_us) * 1000, SPIN_US);
+}
+
+/* Each round has `soon` events in a row, and then a gap. */
+static struct thread play(unsigned soon, uint64_t gap_us)
+{
+    struct thread t = {0};
+    for (unsigned round = 0; round < WAITS; round++) {
+        for (unsigned i = 0; i < soon; i++)
+            wait_for(&t, SOON_US, WAKE_US);
+        wait_for(&t, gap_us, WAKE_US);
+    }
+    return t;
+}
+
+static void evenly_spaced_events_cause_few_spins(void **state)
+{
+    (void)state;
+    assert_in_range(play(0, 100).misses, 1, WAITS / 60);
+    assert_in_range(play(0, 5000).misses, 1, 3);
+}
+
+/* A request often wakes a worker more than once. */
+static void a_quick_event_within_each_request_does_not_keep_it_spinning(void **state)
+{
+    (void)state;
+    for (unsigned soon = 1; soon <= 3; soon++)
+        assert_in_range(play(soon, 100).misses, 1, WAITS / 10);
+}
+
+static void pauses_between_runs_of_events_cost_no_spin(void **state)
+{
+    (void)state;
+    assert_int_equal(play(4, 100).hits, 4 * WAITS);
+    assert_int_equal(play(20, 1000000).hits, 20 * WAITS);
+}
+
+static void back_to_back_events_bring_the_spin_back(void **state)
+{
+    (void)state;
+    const uint64_t gaps_us[] = {100, 5000};
+    for (size_t i = 0; i < sizeof gaps_us / sizeof *gaps_us; i++) {
+        struct thread quick = {.backoff = play(0, gaps_us[i]).backoff}, slow = quick;
+        for (unsigned n = 0; n < WAITS; n++) {
+            wait_for(&quick, SOON_US, WAKE_US);
+            wait_for(&slow, SOON_US, SLOW_WAKE_US);
+        }
+        assert_in_range(quick.sleeps, 1, 5);
+        assert_in_range(slow.sleeps, 1, 63);
+        assert_int_equal(quick.backoff.debt + slow.backoff.debt, 0);
+    }
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(evenly_spaced_events_cause_few_spins),
+        cmocka_unit_test(a_quick_event_within_each_request_does_not_keep_it_spinning),
+        cmocka_unit_test(pauses_between_runs_of_events_cost_no_spin),
+        cmocka_unit_test(back_to_back_events_bring_the_spin_back),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
