@@ -41,7 +41,7 @@ typedef struct mesh_request {
 typedef struct mesh_result {
     /* The reply. After MESH_ECRASHED or MESH_EINIT: the exit reason. After MESH_ECYCLE: the deadlocked processes as
      * [{Module, Id}, ...], or nil if the deadlock was detected immediately. After MESH_EBACKOFF: the signal, such as
-     * :SIGSEGV, if the id is in quarantine. After MESH_EBUSY for a call with a key: the limit, if it is one of keys.
+     * :SIGSEGV, if the id is in quarantine. After MESH_EBUSY: the limit, if it is :overload or one of keys.
      * Otherwise nil. */
     mesh_term value;
     mesh_pid pid; /* the process that replied; pid.number is 0 after an error */

@@ -27,6 +27,7 @@ mesh_sources(
     message/message_pool.c
     modules.c
     routing/overdue.c
+    process/overload.c
     call/probe.c
     process/process.c
     process/process_activation.c

@@ -106,7 +106,7 @@ enum actor_flags {
     ACTOR_RESTARTED = 8,      /* fresh after an earlier activation: the conditions for a start are checked again */
     ACTOR_ENDED = 16,         /* monitors and links have been notified of its end */
     ACTOR_PAUSED = 32,        /* requests go to routing.take first: shard_pause */
-    ACTOR_SLOW = 64,          /* no message takes the fast path: the class is durable or reloadable */
+    ACTOR_SLOW = 64,          /* no message takes the fast path: durable, reloadable or overloaded */
     ACTOR_SAVED = 128,        /* this activation has saved a snapshot */
     ACTOR_EVICTING = 256,     /* chosen for eviction, and not counted against the limit: lru.h */
     ACTOR_COMPARES = 512,     /* checks the store for a later state before its next message: state_ops.compare */

@@ -25,6 +25,7 @@ mesh_test(unit kit_reload_types reload_types_test.cpp retire_records.c DETERMINI
 mesh_test(unit kit_store store_test.c DETERMINISTIC)
 mesh_test(unit kit_find find_test.c DETERMINISTIC)
 mesh_test(unit kit_turns turns_test.c DETERMINISTIC)
+mesh_test(unit kit_overload overload_test.c DETERMINISTIC)
 mesh_test(unit kit_clients clients_test.c DETERMINISTIC)
 mesh_test(unit kit_presence presence_test.cpp DETERMINISTIC COSTLY)
 mesh_test(unit kit_live_limits live_limits_test.c DETERMINISTIC COSTLY)

@@ -22,6 +22,7 @@
 #include "actor/runtime/message/signals.h"
 #include "actor/runtime/metrics/stats.h"
 #include "actor/runtime/metrics/tracing.h"
+#include "actor/runtime/process/overload.h"
 #include "actor/runtime/routing/absent.h"
 #include "actor/runtime/routing/route.h"
 #include "actor/runtime/runtime.h"
@@ -104,12 +105,23 @@ static ON_PATH bool call_must_stop(struct runtime *rt, struct coroutine *c)
            (a != NULL && (atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_ENDING) != 0);
 }
 
+/* A handler whose calls inherit its deadline ends at that deadline, so in an overload no call expires in its mailbox.
+ */
+static void call_note_timeout(struct worker *w, struct actor *a)
+{
+    const struct coroutine *c = worker_running(w);
+    if (c->current != NULL && c->deadline_ns != 0 && worker_clock(w) >= c->deadline_ns && ticket_is_open(c->current))
+        overload_note_expired(w, a, c->current);
+}
+
 /* Counts an error, and logs a timeout. Cycles through deferred replies or a BEAM node show only in this log message. */
 __attribute__((noinline, cold)) static void call_note_error(struct runtime *rt, struct worker *w, struct actor *a,
                                                             const struct route *r, int error)
 {
     if (r->permit == 0) /* otherwise it is no call: see struct dispatch */
         stats_note_error(rt, w, r->class, error);
+    if (a != NULL && error == MESH_ETIMEOUT)
+        call_note_timeout(w, a);
     if (r->class == NULL || error != MESH_ETIMEOUT)
         return;
     stats_count(worker_stats(w, class_index_of(r->class)), COUNT_TIMEOUTS);

@@ -11,6 +11,7 @@
 #include <mesh/stats.h>
 
 #include "actor/runtime/message/message.h"
+#include "actor/runtime/process/overload.h"
 #include "actor/runtime/scheduler/worker.h"
 #include "base/util/defs/stat_defs.h"
 #include "base/util/histogram.h"
@@ -25,6 +26,7 @@ struct class_stats {
     struct histogram handler_ns;
     struct histogram call_ns;
     _Atomic uint64_t errors[MESH_ERROR_SLOTS]; /* by code: stats_note_error */
+    struct overload_starts starts;             /* that worker's only */
 };
 
 /* Increments a counter of the running worker, its only writer. */

@@ -8,7 +8,9 @@
 #include "actor/runtime/message/message.h"
 #include "actor/runtime/metrics/stats.h"
 #include "actor/runtime/metrics/tracing.h"
+#include "actor/runtime/process/overload.h"
 #include "actor/runtime/process/process_activation.h"
+#include "actor/runtime/process/relations.h"
 #include "actor/runtime/reload/reload.h"
 #include "actor/runtime/routing/route.h"
 #include "actor/runtime/routing/shard.h"
@@ -16,6 +18,7 @@
 #include "actor/runtime/scheduler/coroutine.h"
 #include "actor/runtime/scheduler/worker.h"
 #include "base/util/hot_path.h"
+#include "base/util/log/limits.h"
 
 /* Returns the time at which a long handler counts as having changed its state. If the node was paused meanwhile, the
  * state must not look later than the changes that other nodes made. */
@@ -155,9 +158,27 @@ __attribute__((noinline)) static bool process_reject_stale_pid(struct runtime *r
 __attribute__((noinline)) static bool process_reject_expired(struct runtime *rt, struct worker *w, struct actor *a,
                                                              struct message *m)
 {
+    overload_note_expired(w, a, m);
     tracing_fail(worker_running(w), MESH_ETIMEOUT, (mesh_term){0});
     ticket_fail(rt, w, m, MESH_ETIMEOUT, (mesh_term){0});
     message_unref(rt, w, m);
+    return process_keep_or_remove(rt, w, a);
+}
+
+static ON_PATH bool process_is_overloaded(const struct actor *a)
+{
+    return a->relations != NULL && a->relations->overload != NULL;
+}
+
+/* Refuses a call that would be late. False: the actor is gone. */
+static OFF_PATH bool process_shed(struct worker *w, struct actor *a, struct message *m)
+{
+    struct runtime *rt = w->runtime;
+    uint8_t space[MESSAGE_INLINE];
+    const mesh_term reason = process_atom_term(limit_name(LIMIT_OVERLOAD), space);
+    limit_reached(rt->limits, LIMIT_OVERLOAD);
+    tracing_fail(worker_running(w), MESH_EBUSY, reason);
+    process_refuse(rt, w, a->class, m, stats_note_refused(rt, w, a->class, MESH_EBUSY), reason);
     return process_keep_or_remove(rt, w, a);
 }
 
@@ -281,6 +302,9 @@ bool process_handle(struct worker *w, struct coroutine *c, struct actor *a, stru
             return process_keep_or_remove(rt, w, a);
         if (m->client && c->gate == NULL && !rt->clients.admit(c, a, m))
             return process_keep_or_remove(rt, w, a);
+        if (c->gate == NULL && ((flags & ACTOR_FRESH) != 0 || process_is_overloaded(a)) && m->kind == MESSAGE_CALL &&
+            overload_refuses(w, a, m))
+            return process_shed(w, a, m);
         if ((m->kind <= MESSAGE_CAST && !m->client) || (flags & ACTOR_COMPARES) != 0)
             actor_confirm(a);
         if ((flags & ACTOR_COMPARES) != 0 && m->kind != MESSAGE_RELOAD)
@@ -338,6 +362,8 @@ static ON_PATH bool process_take(struct worker *w, struct coroutine *c, struct a
         alive = process_after_handler(c->self.runtime, c, a, m, rc);
     } else {
         alive = m->traced ? process_handle_traced(w, c, a, m) : process_handle(w, c, a, m);
+        if (alive && process_is_overloaded(a))
+            overload_after_message(c->worker, a);
     }
     tracing_set(c, NULL);
     return alive;

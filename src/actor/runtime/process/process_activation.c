@@ -19,6 +19,7 @@
 #include "actor/runtime/message/signals.h"
 #include "actor/runtime/metrics/stats.h"
 #include "actor/runtime/metrics/tracing.h"
+#include "actor/runtime/process/overload.h"
 #include "actor/runtime/process/process.h"
 #include "actor/runtime/process/relations.h"
 #include "actor/runtime/reload/instance.h"
@@ -92,6 +93,14 @@ int process_run_init(struct coroutine *c, struct actor *a, const struct message 
     return rc;
 }
 
+static int process_restore(struct coroutine *c, struct actor *a, const struct message *m)
+{
+    overload_begin_load(c->worker, a, m);
+    const int rc = a->class->state_ops->restore(c, a, false);
+    overload_end_load(c->worker, a, m);
+    return rc;
+}
+
 /* Not inlined, like the other starts and ends: their buffers would enlarge the frame of every call. */
 __attribute__((noinline)) int process_start(struct runtime *rt, struct worker *w, struct coroutine *c, struct actor *a,
                                             struct message *m)
@@ -113,7 +122,7 @@ __attribute__((noinline)) int process_start(struct runtime *rt, struct worker *w
     atomic_fetch_and_explicit(&a->flags, (uint16_t) ~(ACTOR_FRESH | ACTOR_RESTARTED), memory_order_relaxed);
     c->current = m;
     c->deadline_ns = message_inherited_deadline_ns(m);
-    rc = kind->restore != NULL ? kind->restore(c, a, false) : MESH_ENOPROCESS;
+    rc = kind->restore != NULL ? process_restore(c, a, m) : MESH_ENOPROCESS;
     if (rc == MESH_ENOPROCESS)
         rc = process_run_init(c, a, m);
     c->current = NULL;

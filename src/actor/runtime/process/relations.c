@@ -29,6 +29,7 @@ void relations_free(struct relations *relations)
     if (relations->parent != NULL)
         block_release(relations->parent);
     mesh_term_release(&relations->unknown_fields);
+    free(relations->overload);
     free(relations);
 }
 

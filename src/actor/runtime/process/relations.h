@@ -15,6 +15,7 @@ struct block;
 struct gate;
 struct message;
 struct audience;
+struct overload_process;
 
 /* The limit for each of a process's subscriptions, groups in a scope, and monitors. Links need none, because there is
  * at most one to each process. */
@@ -50,6 +51,7 @@ struct relations {
     struct gate *gate;         /* of a durable process, or NULL */
     uint64_t since_ms;         /* the Unix time at which a durable process started, or 0 */
     mesh_term unknown_fields;  /* the restored fields that its module does not know, as an owned map: typed_state.h */
+    struct overload_process *overload; /* owned; NULL unless calls have expired lately: overload.h */
 };
 
 /* Returns the actor's relations, and allocates them on first use. */

@@ -17,6 +17,7 @@ struct logger;
 /* X(enumerator, name in the log and in metrics). A limit that has an option is named like it. */
 #define LIMITS(X)                                                                                                      \
     X(LIMIT_MAILBOX, "max_mailbox")                                                                                    \
+    X(LIMIT_OVERLOAD, "overload")                                                                                      \
     X(LIMIT_SUSPENDED, "max_suspended")                                                                                \
     X(LIMIT_PROCESSES, "max_processes")                                                                                \
     X(LIMIT_SHARD, "max_shard")                                                                                        \

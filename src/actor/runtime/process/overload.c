@@ -1,0 +1,189 @@
+/* Load shedding: see overload.h. */
+#include "actor/runtime/process/overload.h"
+
+#include <stdlib.h>
+
+#include "actor/runtime/metrics/stats.h"
+#include "actor/runtime/process/process.h"
+#include "actor/runtime/process/relations.h"
+#include "actor/runtime/runtime.h"
+#include "base/util/alloc.h"
+#include "base/util/minmax.h"
+
+enum {
+    OVERLOAD_SAMPLES = 8,
+    OVERLOAD_LOOK_AHEAD = 32,    /* messages at each end of a mailbox */
+    OVERLOAD_STEP_NS = 10000000, /* of the time between two misses, this much counts, or one handler's if more */
+};
+
+/* Callers that retry at once can keep a margin alive after the overload has passed. */
+#define OVERLOAD_RESET_NS UINT64_C(30000000000)
+
+struct overload_process {
+    struct overload overload;
+    uint64_t began_ns; /* of the running call, or 0 */
+    uint64_t count;    /* of all samples */
+    uint64_t took_ns[OVERLOAD_SAMPLES];
+};
+
+/* Whether a call would be answered in time. */
+enum overload_chance { OVERLOAD_LATE, OVERLOAD_TIGHT, OVERLOAD_SAFE };
+
+static uint64_t overload_timeout_ns(const struct message *m)
+{
+    return m->deadline_ns - min_u64(m->since_ns, m->deadline_ns);
+}
+
+/* The margin grows by a quarter of the time, up to half of the call's timeout. */
+static void overload_note_miss(struct overload *o, const struct message *m, uint64_t handler_ns, uint64_t now_ns)
+{
+    if (now_ns >= min_u64(o->until_ns, o->reset_ns))
+        *o = (struct overload){.missed_ns = now_ns, .reset_ns = now_ns + OVERLOAD_RESET_NS};
+    const uint64_t step_ns = min_u64(now_ns - min_u64(o->missed_ns, now_ns), max_u64(handler_ns, OVERLOAD_STEP_NS));
+    o->margin_ns = max_u64(o->margin_ns, min_u64(o->margin_ns + step_ns / 4, overload_timeout_ns(m) / 2));
+    o->missed_ns = now_ns;
+    o->until_ns = max_u64(o->until_ns, now_ns + overload_timeout_ns(m) + OVERLOAD_SAMPLES * handler_ns);
+}
+
+/* earliest_ns: when the call's handler would end. */
+static enum overload_chance overload_chance_of(const struct overload *o, const struct message *m, uint64_t earliest_ns)
+{
+    if (m->deadline_ns == 0 || m->deadline_ns >= earliest_ns + min_u64(o->margin_ns, overload_timeout_ns(m) / 2))
+        return OVERLOAD_SAFE;
+    return m->deadline_ns >= earliest_ns ? OVERLOAD_TIGHT : OVERLOAD_LATE;
+}
+
+/* Posts are saved messages, a retried call has run, and an endpoint's own calls have no holder. */
+static bool overload_may_refuse(const struct runtime *rt, const struct actor *a, const struct message *m)
+{
+    return (m->once == MESSAGE_ONCE_NONE || m->once == MESSAGE_ONCE_KEY) &&
+           (!m->client || rt->clients.holder(a, m) != 0);
+}
+
+/* ---- Starts ---- */
+
+static struct overload_starts *overload_starts_of(struct worker *w, const struct actor *a)
+{
+    return &worker_stats(w, class_index_of(a->class))->starts;
+}
+
+/* The rate of loads is measured anew, because the cause may be a stall that has ended. */
+static void overload_note_missed_start(struct overload_starts *s, const struct message *m, uint64_t now_ns)
+{
+    if (now_ns >= s->overload.until_ns) {
+        s->since_ns = now_ns;
+        s->loaded = 0;
+    }
+    overload_note_miss(&s->overload, m, 0, now_ns);
+}
+
+/* The loads of live clients take turns by subject, so they are left out here: they form no common queue. */
+void overload_begin_load(struct worker *w, const struct actor *a, const struct message *m)
+{
+    struct overload_starts *s = overload_starts_of(w, a);
+    if (!m->client && s->loading++ == 0) {
+        s->since_ns = w->now_ns;
+        s->loaded = 0;
+    }
+}
+
+void overload_end_load(struct worker *w, const struct actor *a, const struct message *m)
+{
+    struct overload_starts *s = overload_starts_of(w, a);
+    if (m->client)
+        return;
+    s->loading--;
+    if (++s->loaded / OVERLOAD_SAMPLES > s->loading) { /* older loads count half */
+        s->since_ns += (w->now_ns - s->since_ns) / s->loaded * (s->loaded / 2);
+        s->loaded -= s->loaded / 2;
+    }
+    if (m->kind == MESSAGE_CALL && m->deadline_ns != 0 && w->now_ns > m->deadline_ns)
+        overload_note_missed_start(s, m, w->now_ns);
+}
+
+static bool overload_refuses_start(struct worker *w, struct actor *a, const struct message *m)
+{
+    struct overload_starts *s = overload_starts_of(w, a);
+    if (w->now_ns >= s->overload.until_ns || (s->loading == 0 && runq_count(&w->queue) == 0))
+        return false;
+    const uint64_t wait_ns = s->loaded > 0 && !m->client ? (w->now_ns - s->since_ns) / s->loaded * s->loading : 0;
+    if (overload_chance_of(&s->overload, m, w->now_ns + wait_ns) == OVERLOAD_SAFE ||
+        !overload_may_refuse(w->runtime, a, m))
+        return false;
+    overload_note_missed_start(s, m, w->now_ns);
+    return true;
+}
+
+/* ---- Running processes ---- */
+
+/* Returns the second longest of the recent handler times, so that one slow call changes nothing. */
+static uint64_t overload_handler_ns(const struct overload_process *p)
+{
+    uint64_t longest_ns = 0, second_ns = 0;
+    for (size_t i = 0; i < OVERLOAD_SAMPLES; i++) {
+        second_ns = max_u64(second_ns, min_u64(longest_ns, p->took_ns[i]));
+        longest_ns = max_u64(longest_ns, p->took_ns[i]);
+    }
+    return second_ns;
+}
+
+/* Whether one of the first messages of a list is a call with a better chance. */
+static bool overload_has_better(const struct overload *o, const struct message *m, uint64_t earliest_ns,
+                                enum overload_chance chance)
+{
+    for (int i = 0; i < OVERLOAD_LOOK_AHEAD && !inbox_is_empty(m); i++, m = (const struct message *)m->item.next)
+        if (m->kind == MESSAGE_CALL && overload_chance_of(o, m, earliest_ns) > chance)
+            return true;
+    return false;
+}
+
+static bool overload_is_fresh(const struct actor *a)
+{
+    return (atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_FRESH) != 0;
+}
+
+void overload_note_expired(struct worker *w, struct actor *a, const struct message *m)
+{
+    if (overload_is_fresh(a)) {
+        overload_note_missed_start(overload_starts_of(w, a), m, w->now_ns);
+    } else if (process_has_messages(a)) {
+        struct relations *relations = relations_of(a);
+        if (relations->overload == NULL)
+            relations->overload = must_calloc(1, sizeof *relations->overload);
+        atomic_fetch_or_explicit(&a->flags, ACTOR_SLOW, memory_order_relaxed);
+        overload_note_miss(&relations->overload->overload, m, overload_handler_ns(relations->overload), w->now_ns);
+    }
+}
+
+bool overload_refuses(struct worker *w, struct actor *a, const struct message *m)
+{
+    if (overload_is_fresh(a))
+        return overload_refuses_start(w, a, m);
+    struct overload_process *p = a->relations->overload;
+    struct overload *o = &p->overload;
+    const uint64_t handler_ns = overload_handler_ns(p), earliest_ns = w->now_ns + handler_ns;
+    const enum overload_chance chance = overload_chance_of(o, m, earliest_ns);
+    /* Acquire: pairs with the release in actor_push. */
+    const struct message *newest = atomic_load_explicit(&a->inbox, memory_order_acquire);
+    const bool refuses = chance != OVERLOAD_SAFE && w->now_ns < o->until_ns && overload_may_refuse(w->runtime, a, m) &&
+                         (overload_has_better(o, newest, earliest_ns, chance) ||
+                          overload_has_better(o, a->pending, earliest_ns, chance));
+    if (refuses)
+        overload_note_miss(o, m, handler_ns, w->now_ns);
+    p->began_ns = refuses ? 0 : w->now_ns;
+    return refuses;
+}
+
+void overload_after_message(struct worker *w, struct actor *a)
+{
+    struct overload_process *p = a->relations->overload;
+    if (p->began_ns != 0)
+        p->took_ns[p->count++ % OVERLOAD_SAMPLES] = worker_clock(w) - p->began_ns;
+    p->began_ns = 0;
+    if (w->now_ns < p->overload.until_ns)
+        return;
+    free(p);
+    a->relations->overload = NULL;
+    if (!a->class->durable && !a->class->reloadable)
+        atomic_fetch_and_explicit(&a->flags, (uint16_t)~ACTOR_SLOW, memory_order_relaxed);
+}
