@@ -201,6 +201,18 @@ void load_start_stream(uint64_t duration_ms)
     run_spawn(stream, must_copy(&c, sizeof c));
 }
 
+/* Offers one process several times its capacity, for long enough that calls expire and it sheds load. */
+static void start_overload(void)
+{
+    struct caller c = draw_caller();
+    c.via = c.via == VIA_CAST ? VIA_CALL : c.via;
+    c.process = actions_pick_process(c.via == VIA_KEY);
+    c.script = (struct script){.actions = {ACT_BLOCK}, .delay_ms = 800};
+    c.interval_ms = 250;
+    c.until_ms = mesh_test_now_ms() + 12000;
+    run_spawn(stream, must_copy(&c, sizeof c));
+}
+
 static void repeat_some_key(void)
 {
     for (uint32_t number = history.op_count; number > 0; number--) {
@@ -272,6 +284,8 @@ void load_add(void)
         send_keyed_request();
     } else if (choice == 17 && run.has[USES_TURNS]) {
         send_crowd(node);
+    } else if (choice == 18 && run.has[USES_OVERLOAD] && run_one_in(4)) {
+        start_overload();
     } else {
         const struct caller c = draw_caller();
         for (uint32_t count = run_one_in(12) ? 1 + run_below(BURST_MAX) : 1; count > 0; count--)

@@ -82,6 +82,7 @@ static void note_limits(const struct node *node)
 #define NOTE(name) run.occurred[TINY_##name] |= run.has[TINY_##name] && limit_count(limits, LIMIT_##name) > 0;
     const struct limits *limits = node->handle->runtime.limits;
     TINY_LIMITS(NOTE)
+    run.occurred[USES_OVERLOAD] |= run.has[USES_OVERLOAD] && limit_count(limits, LIMIT_OVERLOAD) > 0;
     run.occurred[TINY_CACHES] |= run.has[TINY_CACHES] && node->fake.finds + node->fake.reads > 0;
 }
 
