@@ -47,16 +47,16 @@ static void durable_begin_read(struct coroutine *c, bool is_queued)
     struct runtime *rt = c->self.runtime;
     const struct store *store = rt->durable->store;
     c->gate->loading = true;
-    if (is_queued ? load_slots_try_queued(rt, store) : load_slots_try(rt, store))
+    if (load_slots_try(rt, store, is_queued))
         return;
     user_begin(c->worker);
-    load_slots_await(rt, store);
+    load_slots_await(rt, store, is_queued);
     (void)user_end(c);
 }
 
-static void durable_end_read(struct coroutine *c)
+static void durable_end_read(struct coroutine *c, bool is_queued)
 {
-    load_slots_release(c->self.runtime);
+    load_slots_release(c->self.runtime, is_queued);
     c->gate->loading = false;
 }
 
@@ -72,7 +72,7 @@ void durable_read(struct coroutine *c, void (*query)(void *arg), void *arg)
         query(arg);
         (void)user_end(c);
     }
-    durable_end_read(c);
+    durable_end_read(c, false);
 }
 
 /* Runs a read through the queue of a database, or else like any other query. Returns its error. */
@@ -87,7 +87,7 @@ static int durable_run_read(struct coroutine *c, struct store_read *read)
     user_begin(c->worker);
     load_slots_read(&reading);
     (void)user_end(c);
-    durable_end_read(c);
+    durable_end_read(c, true);
     return read->error;
 }
 

@@ -1,6 +1,7 @@
 /* Slots for loads from the store, and the processes that wait for them: see load_slots.h. */
 #include "actor/state/load_slots.h"
 
+#include <assert.h>
 #include <stdlib.h>
 
 #include "actor/runtime/process/process.h"
@@ -24,6 +25,7 @@ struct load_slots_waiter {
     struct runtime *runtime;
     const struct store *store;
     struct task_job *job;
+    bool is_queued;
 };
 
 /* A process that waits for its start without a coroutine. The list owns the actor. */
@@ -65,6 +67,7 @@ static void load_slots_enqueue(void *arg, struct task_job *job)
     spin_lock(&loads->lock);
     const bool has_slot = load_slots_has_room(waiter->runtime, waiter->store);
     loads->count += has_slot;
+    loads->queued += has_slot && waiter->is_queued;
     if (loads->waiters.count == 0)
         loads->advanced_ns = clock_now_ns();
     if (!has_slot)
@@ -74,33 +77,25 @@ static void load_slots_enqueue(void *arg, struct task_job *job)
         task_end(job);
 }
 
-bool load_slots_try(struct runtime *rt, const struct store *store)
-{
-    struct load_slots *loads = &rt->state->loads;
-    spin_lock(&loads->lock);
-    const bool has_slot = load_slots_has_room(rt, store);
-    loads->count += has_slot;
-    spin_unlock(&loads->lock);
-    return has_slot;
-}
-
-bool load_slots_try_queued(struct runtime *rt, const struct store *store)
+bool load_slots_try(struct runtime *rt, const struct store *store, bool is_queued)
 {
     struct load_slots *loads = &rt->state->loads;
     spin_lock(&loads->lock);
     const bool has_room = load_slots_has_room(rt, store);
-    const bool borrows = !has_room && loads->borrowed < LOAD_SLOTS_BORROWED_MAX &&
+    const bool borrows = !has_room && is_queued && loads->borrowed < LOAD_SLOTS_BORROWED_MAX &&
                          half_quota_acquire(&rt->on_durable, rt->options.max_suspended);
     loads->count += has_room || borrows;
+    loads->queued += is_queued && (has_room || borrows);
     loads->borrowed += borrows;
     spin_unlock(&loads->lock);
     return has_room || borrows;
 }
 
-void load_slots_await(struct runtime *rt, const struct store *store)
+void load_slots_await(struct runtime *rt, const struct store *store, bool is_queued)
 {
     struct load_slots *loads = &rt->state->loads;
-    struct load_slots_waiter waiter = {.item.holder = task_holder(coroutine_here()), .runtime = rt, .store = store};
+    struct load_slots_waiter waiter = {
+        .item.holder = task_holder(coroutine_here()), .runtime = rt, .store = store, .is_queued = is_queued};
     atomic_fetch_add_explicit(&rt->on_durable, 1, memory_order_relaxed);
     const int rc = task_suspend(load_slots_enqueue, &waiter);
     atomic_fetch_sub_explicit(&rt->on_durable, 1, memory_order_relaxed);
@@ -108,6 +103,7 @@ void load_slots_await(struct runtime *rt, const struct store *store)
         return;
     spin_lock(&loads->lock);
     loads->count++;
+    loads->queued += is_queued;
     spin_unlock(&loads->lock);
 }
 
@@ -152,19 +148,25 @@ static struct load_slots_deferred *load_slots_take_deferred(struct load_slots *l
     return taken;
 }
 
-void load_slots_release(struct runtime *rt)
+/* The next waiter may need a thread. So while all slots for threads are used by threads, a borrowed one is returned. */
+void load_slots_release(struct runtime *rt, bool is_queued)
 {
     struct load_slots *loads = &rt->state->loads;
     spin_lock(&loads->lock);
-    const struct load_slots_waiter *waiter = (struct load_slots_waiter *)fair_queue_pop(&loads->waiters);
-    if (waiter != NULL)
+    loads->queued -= is_queued;
+    const struct load_slots_waiter *waiter =
+        loads->borrowed <= loads->queued ? (struct load_slots_waiter *)fair_queue_pop(&loads->waiters) : NULL;
+    if (waiter != NULL) {
         loads->advanced_ns = clock_now_ns();
-    else
+        loads->queued += waiter->is_queued;
+    } else {
         loads->count--;
+    }
     if (waiter == NULL && loads->borrowed > 0) {
         loads->borrowed--;
         half_quota_release(&rt->on_durable);
     }
+    assert(loads->borrowed <= loads->queued && loads->queued <= loads->count);
     struct load_slots_deferred *deferred = load_slots_take_deferred(loads);
     spin_unlock(&loads->lock);
     if (waiter != NULL)

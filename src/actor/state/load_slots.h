@@ -23,7 +23,8 @@ struct store_read;
 struct load_slots {
     struct spin lock;
     uint32_t count;    /* loads in progress */
-    uint32_t borrowed; /* those of them that count among the stacks that wait for the store */
+    uint32_t queued;   /* those of them that the store queues */
+    uint32_t borrowed; /* slots beyond those for threads, at most `queued`; they count among the stacks that wait */
     struct fair_queue waiters;
     uint64_t advanced_ns; /* when the first waiter came, or the last one got a slot */
     struct load_slots_deferred *first_deferred, *last_deferred; /* only while there are waiters */
@@ -33,13 +34,11 @@ struct load_slots {
 extern uint32_t load_slots_stall_ms;
 
 /* Takes a slot for a load from `store`, if one is free. If not, load_slots_await takes one, in user code. It exceeds
- * the limit if the caller cannot suspend. */
-bool load_slots_try(struct runtime *rt, const struct store *store);
-void load_slots_await(struct runtime *rt, const struct store *store);
-void load_slots_release(struct runtime *rt);
-
-/* Like load_slots_try, for a read that the store queues. Since that needs no thread, there are more slots. */
-bool load_slots_try_queued(struct runtime *rt, const struct store *store);
+ * the limit if the caller cannot suspend. is_queued: the store queues the read. Since that needs no thread, there are
+ * more slots. */
+bool load_slots_try(struct runtime *rt, const struct store *store, bool is_queued);
+void load_slots_await(struct runtime *rt, const struct store *store, bool is_queued);
+void load_slots_release(struct runtime *rt, bool is_queued);
 
 struct load_slots_reading {
     struct store *store;

@@ -73,13 +73,13 @@ static int adapter_read(struct adapter_query *q, struct store_read read)
         struct runtime *rt = w->runtime;
         const bool is_queued = store_queues_reads(q->store);
         user_begin(w);
-        if (!(is_queued ? load_slots_try_queued(rt, q->store) : load_slots_try(rt, q->store)))
-            load_slots_await(rt, q->store);
+        if (!load_slots_try(rt, q->store, is_queued))
+            load_slots_await(rt, q->store, is_queued);
         if (is_queued)
             load_slots_read(&reading);
         else if (task_blocking_as(HELPER_STORE, load_slots_read_now, &reading) != MESH_OK)
             load_slots_read_now(&reading);
-        load_slots_release(rt);
+        load_slots_release(rt, is_queued);
     }
     q->version = read.version;
     return read.error != MESH_OK ? read.error : q->rc;

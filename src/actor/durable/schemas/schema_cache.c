@@ -507,9 +507,9 @@ int schema_cache_admit(struct schema_build *b, const struct schema_access *acces
     spin_unlock(&cache->lock);
     if (is_known || access->never_waits)
         return is_known ? rc : schema_cache_settle(b, access, why);
-    if (!load_slots_try(b->runtime, store)) /* the slots bound the waiters */
-        load_slots_await(b->runtime, store);
+    if (!load_slots_try(b->runtime, store, false)) /* the slots bound the waiters */
+        load_slots_await(b->runtime, store, false);
     rc = schema_cache_settle(b, access, why);
-    load_slots_release(b->runtime);
+    load_slots_release(b->runtime, false);
     return rc;
 }

@@ -20,7 +20,8 @@ static struct fake fake;
 static struct store *front;
 static mesh_node *node;
 static int answered, failed;
-static int64_t sum; /* of the answers */
+static int64_t sum;                 /* of the answers */
+static int querying, most_querying; /* threads */
 
 /* ---- Counters ---- */
 
@@ -41,6 +42,15 @@ static int counter_get_row(mesh_process *self, mesh_from from, int64_t number)
     return rc;
 }
 
+static int counter_find(mesh_process *self)
+{
+    const mesh_query query = {.capability = "test", .module = "Counter", .tag = "any"};
+    mesh_found found;
+    const int rc = mesh_find(mesh_process_node(self), &query, &found);
+    mesh_found_release(&found);
+    return rc;
+}
+
 static int counter_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
 {
     const mesh_request total = {.module = "Counter", .capability = "test", .id = mesh_str("total")};
@@ -53,6 +63,8 @@ static int counter_call(mesh_process *self, void *state, mesh_from from, mesh_te
         rc = mesh_table_delete(self, "t", key_of(n, key));
     else if (mesh_match(message, "{:add, _}") == MESH_OK)
         ++*count;
+    else if (mesh_match(message, "{:find, _}") == MESH_OK)
+        rc = counter_find(self);
     else if (mesh_match(message, "{:post, _}") == MESH_OK)
         rc = mesh_postf(self, &total, "1");
     else if (mesh_match(message, "{:fill, ~i}", &n) == MESH_OK)
@@ -86,7 +98,10 @@ static int counter_restore(mesh_process *self, void *state, mesh_term saved)
 static bool reach_slowly(struct fake *f)
 {
     (void)f;
+    querying++;
+    most_querying = querying > most_querying ? querying : most_querying;
     wait_ns(ROUND_TRIP_MS * NS_PER_MS);
+    querying--;
     return true;
 }
 
@@ -139,7 +154,7 @@ static int end(void **state)
 static void start_counting(void)
 {
     fake.batches = fake.finds = fake.reads = 0;
-    sum = answered = failed = 0;
+    sum = answered = failed = most_querying = 0;
 }
 
 /* Ends all processes, as a move does. */
@@ -223,6 +238,20 @@ static void snapshots_share_their_loads(void **state)
 {
     (void)state;
     expect_shared_loads(false);
+}
+
+/* The store's readers and its commit have seven threads, and the queries of tags one per worker and two more. */
+static void the_slots_of_queued_loads_allow_no_further_threads(void **state)
+{
+    enum { IDS = 300 };
+    (void)state;
+    begin_with((mesh_node_options){.workers = 1, .max_threads = 4}, true);
+    start_counting();
+    fake.batch_max = 16; /* so that loads end while queries wait */
+    send_all(NULL, "find", 0, IDS, false);
+    await_answers(IDS);
+    assert_int_equal(answered, IDS);
+    assert_in_range(most_querying, 3, 10);
 }
 
 static void large_loads_take_several_queries(void **state)
@@ -422,6 +451,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_teardown(cold_ids_share_their_loads, end),
         cmocka_unit_test_teardown(snapshots_share_their_loads, end),
+        cmocka_unit_test_teardown(the_slots_of_queued_loads_allow_no_further_threads, end),
         cmocka_unit_test_teardown(large_loads_take_several_queries, end),
         cmocka_unit_test_teardown(a_damaged_process_fails_alone, end),
         cmocka_unit_test_teardown(queued_loads_fail_with_the_query_that_they_waited_for, end),
