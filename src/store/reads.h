@@ -56,8 +56,8 @@ int store_read_now(struct store *store, struct store_read *read);
 /* Whether the store is a database, which supports store_queue_read. */
 bool store_queues_reads(const struct store *store);
 
-/* Enqueues a read, which the store owns until it calls `done`. A read that fails, or that is very large, does not fail
- * the others of its batch. Thread-safe and non-blocking. */
+/* Enqueues a read, which the store owns until it calls `done`. A read that fails at once, or that is very large, does
+ * not fail the others of its batch; a query that stalls fails them all. Thread-safe and non-blocking. */
 void store_queue_read(struct store *store, struct store_read *read);
 
 #endif

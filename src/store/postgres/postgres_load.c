@@ -20,7 +20,7 @@ uint64_t postgres_number(const PGresult *result, int row, int column)
  *
  * A process with many rows is loaded again by a query of its own, which limits only its marks and keys. */
 
-enum { POSTGRES_ROWS_MAX = STORE_KEYS_LOADED + 1 }; /* per process in a combined query, without the state */
+enum { POSTGRES_ROWS_MAX = STORE_KEYS_LOADED + 1 }; /* per process in a batch, without the state */
 
 static void postgres_fill_loads(struct params *params, const void *context)
 {
