@@ -96,6 +96,11 @@ static void posts_notify(struct runtime *rt, struct worker *w, uint64_t process,
     (void)signal_push(rt, w, process, &signal); /* fails only if no process needs the event */
 }
 
+static void posts_count_retry(const struct coroutine *c)
+{
+    stats_count(worker_stats(c->worker, class_index_of(c->self.actor->class)), COUNT_POST_RETRIES);
+}
+
 /* A first copy spares the receiver a note (attempts.h). Older receivers reject it, so it is declared only while notes
  * are written. */
 static struct posts_copy posts_copy_of(struct runtime *rt, const struct posts_item *item, const struct posts_view *v,
@@ -118,6 +123,7 @@ static void posts_send_followers(struct coroutine *c, struct posts_queue *queue)
         const struct posts_copy copy = posts_copy_of(c->worker->runtime, item, &v, queue->newest_sent->number);
         if (posts_send_copy(c->worker, c->self.actor, copy, &v) != MESH_OK) {
             posts_window_leave(p, item);
+            posts_count_retry(c);
             return;
         }
     }
@@ -476,7 +482,7 @@ static void posts_fail(struct coroutine *c, const struct message *m, struct post
         text = mesh_str(mesh_error_name(error));
     snprintf(reason, sizeof reason, "%.*s", (int)(text.len < sizeof reason ? text.len : sizeof reason),
              (const char *)text.data);
-    stats_count(worker_stats(c->worker, class_index_of(c->self.actor->class)), COUNT_POST_RETRIES);
+    posts_count_retry(c);
     if (queue->failures == POSTS_DOUBLINGS || delay_ms >= POSTS_WAITING_MS)
         posts_report_waiting(c, number, v, reason);
     if (error == MESH_ECRASHED && v->crashes < POSTS_CRASHES) {
@@ -538,6 +544,7 @@ static bool posts_complete_head(struct coroutine *c, struct message *m, struct p
     if (m->from != POSTS_COMPLETED)
         posts_window_interrupt(queue);
     if (m->from == POSTS_SKIPPED || m->from == POSTS_UNDECIDED) {
+        posts_count_retry(c);
         posts_advance(c, queue);
         advanced = true;
     } else if (m->from == POSTS_NONCE || must_release) {
@@ -570,8 +577,10 @@ static bool posts_handle_completion(struct runtime *rt, struct coroutine *c, str
         if (item == queue->first && queue->state == POSTS_QUEUE_IN_FLIGHT &&
             !posts_is_outdated(m->from, posts_phase_of(&v)))
             return posts_complete_head(c, m, queue, &v);
-        if (was_follower)
+        if (was_follower) {
+            posts_count_retry(c);
             posts_window_interrupt(queue);
+        }
     }
     message_unref(rt, c->worker, m);
     return true;

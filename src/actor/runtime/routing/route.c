@@ -156,7 +156,7 @@ int route_admit(struct runtime *rt, struct actor *a, struct message *m)
         return MESH_OK;
     if (queued >= max / 4 && m->kind == MESSAGE_CALL && m->once == MESSAGE_ONCE_POST &&
         a->class->state_ops->is_follower(m))
-        return MESH_EBUSY; /* leaves the room to callers */
+        return MESH_EBUSY; /* leaves the room to callers; its sender counts a retry */
     if (m->kind == MESSAGE_CALL && m->client && queued >= max - max / 4)
         return route_admit_to_last_quarter(rt, a, m);
     return backlog_admit(rt, a, m);

@@ -302,6 +302,9 @@ static void followers_do_not_delay_the_callers_of_a_slow_receiver(void **state)
     scene.slow_from = 0;
     mesh_test_advance(SETTLE_MS);
     assert_int_equal(count_handled(), 3 * POSTS);
+    mesh_stats stats = {.size = sizeof stats};
+    assert_int_equal(mesh_stats_read(senders, NULL, NULL, &stats), MESH_OK);
+    assert_in_range(stats.post_retries, POSTS_WINDOW_MAX / 2, 2 * POSTS); /* the skipped followers */
 }
 
 /* ---- The receiver's rule ---- */
