@@ -25,7 +25,7 @@ static struct scene {
     mesh_request to; /* without an id, each call goes to a new process */
     enum caller kind;
     const char *work; /* how the handler takes its time */
-    bool varies;
+    bool varies, loads_overlap;
     uint32_t store_ms;
     mesh_endpoint *gateway;
     mesh_join *join;
@@ -311,12 +311,12 @@ static void a_room_keeps_answering_pushes(void **state)
     expect_goodput(1000 / WORK_MS, 2, WORK_MS, RUN_MS);
 }
 
-/* A store that reads one state at a time. */
+/* A store that reads one state at a time, unless loads overlap. */
 static int load_in_turn(void *context, const mesh_store_key *key, mesh_buf *out)
 {
     const uint64_t now_ms = mesh_test_now_ms();
     (void)context, (void)key, (void)out;
-    s.store_free_ms = (s.store_free_ms > now_ms ? s.store_free_ms : now_ms) + LOAD_MS;
+    s.store_free_ms = (s.store_free_ms > now_ms && !s.loads_overlap ? s.store_free_ms : now_ms) + LOAD_MS;
     slow_store_wait((uint32_t)(s.store_free_ms - now_ms));
     return MESH_ENOPROCESS;
 }
@@ -407,6 +407,60 @@ static void quick_calls_behind_a_slow_one_are_answered(void **state)
     assert_int_equal(s.answered, s.sent - 1);
 }
 
+static void send_impatient_call(uint32_t timeout_ms)
+{
+    s.to.timeout_ms = timeout_ms;
+    send_call(1);
+    s.to.timeout_ms = TIMEOUT_MS;
+}
+
+/* The burst's last calls just fit, and have later ones behind them. */
+static void an_impatient_caller_costs_patient_ones_nothing(void **state)
+{
+    enum { BURST = 37, ROUNDS = 30, ROUND_MS = 40 };
+    (void)state;
+    begin("Memory", "wait", 0);
+    for (int i = 0; i < BURST; i++) {
+        send_call(27);
+        send_impatient_call(20 + 10 * (uint32_t)i);
+    }
+    for (int i = 0; i < ROUNDS; i++) {
+        mesh_test_advance(ROUND_MS);
+        send_call(1);
+    }
+    mesh_test_advance(TIMEOUT_MS);
+    assert_int_equal(s.refused, 0);
+    assert_int_equal(s.answered, BURST + ROUNDS);
+}
+
+/* While a store keeps up, the rate of its loads is that of the calls, and says nothing about its capacity. */
+static void an_impatient_caller_costs_a_burst_of_cold_ids_nothing(void **state)
+{
+    (void)state;
+    begin_cold();
+    s.loads_overlap = true;
+    for (int i = 0; i < 20; i++) {
+        send_impatient_call(LOAD_MS - 10);
+        mesh_test_advance(10);
+    }
+    const uint64_t answered = s.answered;
+    for (int i = 0; i < 300; i++)
+        send_call(1);
+    mesh_test_advance(TIMEOUT_MS);
+    assert_int_equal(s.answered, answered + 300);
+}
+
+static void patient_callers_are_shed_beside_an_impatient_one(void **state)
+{
+    (void)state;
+    begin("Memory", "wait", 0);
+    for (int i = 0; i < RUN_MS / 200; i++) {
+        send_impatient_call(50);
+        offer(2000 / WORK_MS, WORK_MS, 200);
+    }
+    assert_in_range(s.answered, RUN_MS / WORK_MS * 8 / 10, s.sent);
+}
+
 /* The calls of the stall's first two seconds expire. Of the others, hardly any may be lost. */
 static void a_process_catches_up_after_a_stall(void **state)
 {
@@ -452,6 +506,9 @@ int main(void)
         cmocka_unit_test_teardown(a_burst_that_just_fits_is_answered_before_and_after_an_overload, end),
         cmocka_unit_test_teardown(a_burst_of_cold_ids_that_just_fits_is_answered, end),
         cmocka_unit_test_teardown(quick_calls_behind_a_slow_one_are_answered, end),
+        cmocka_unit_test_teardown(an_impatient_caller_costs_patient_ones_nothing, end),
+        cmocka_unit_test_teardown(an_impatient_caller_costs_a_burst_of_cold_ids_nothing, end),
+        cmocka_unit_test_teardown(patient_callers_are_shed_beside_an_impatient_one, end),
         cmocka_unit_test_teardown(a_process_catches_up_after_a_stall, end),
         cmocka_unit_test_teardown(casts_and_posts_are_handled_in_an_overload, end),
     };

@@ -42,13 +42,17 @@ static void overload_note_miss(struct overload *o, const struct message *m, uint
     const uint64_t step_ns = min_u64(now_ns - min_u64(o->missed_ns, now_ns), max_u64(handler_ns, OVERLOAD_STEP_NS));
     o->margin_ns = max_u64(o->margin_ns, min_u64(o->margin_ns + step_ns / 4, overload_timeout_ns(m) / 2));
     o->missed_ns = now_ns;
+    if (o->timeout_ns == 0 || now_ns >= m->deadline_ns)
+        o->timeout_ns = max_u64(o->timeout_ns, overload_timeout_ns(m));
     o->until_ns = max_u64(o->until_ns, now_ns + overload_timeout_ns(m) + OVERLOAD_SAMPLES * handler_ns);
 }
 
-/* earliest_ns: when the call's handler would end. */
+/* earliest_ns: when the call's handler would end. The timeouts of one caller vary a little on their way here. */
 static enum overload_chance overload_chance_of(const struct overload *o, const struct message *m, uint64_t earliest_ns)
 {
-    if (m->deadline_ns == 0 || m->deadline_ns >= earliest_ns + min_u64(o->margin_ns, overload_timeout_ns(m) / 2))
+    const uint64_t timeout_ns = overload_timeout_ns(m);
+    if (m->deadline_ns == 0 || timeout_ns > o->timeout_ns + o->timeout_ns / 4 ||
+        m->deadline_ns >= earliest_ns + min_u64(o->margin_ns, timeout_ns / 2))
         return OVERLOAD_SAFE;
     return m->deadline_ns >= earliest_ns ? OVERLOAD_TIGHT : OVERLOAD_LATE;
 }

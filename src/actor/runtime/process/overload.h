@@ -1,10 +1,11 @@
 /* Load shedding. A process that is offered more than it can handle would always run the call that is about to expire,
  * and so answer none in time. Instead it refuses a call that will probably be late, in favour of one that will not.
  *
- * Shedding begins only when a call has expired, so a backlog that is answered in time sees none. From then on, a call
- * needs as much time as recent handlers have taken, plus a margin for what the process cannot measure: its commit, and
- * the way to a remote caller. The margin grows only while calls keep missing, so a process that is catching up after a
- * stall has almost none. Shedding ends when no call has missed for about one timeout.
+ * Shedding begins only when a call has expired, and spares calls with longer timeouts. So a backlog that is answered in
+ * time sees none, even beside an impatient caller. While shedding lasts, a call needs as much time as recent handlers
+ * have taken, plus a margin for what the process cannot measure: its commit, and the way to a remote caller. The margin
+ * grows only while calls keep missing, so a process that is catching up after a stall has almost none. Shedding ends
+ * when no call has missed for about one timeout.
  *
  * The calls that start the processes of a class are judged in the same way on each worker. They need the time until
  * the earlier loads have ended.
@@ -25,7 +26,8 @@ struct overload {
     uint64_t until_ns;  /* its end, unless another call misses */
     uint64_t missed_ns; /* when the last one did */
     uint64_t margin_ns;
-    uint64_t reset_ns; /* when the margin starts again from 0 */
+    uint64_t timeout_ns; /* the longest of a call that has expired */
+    uint64_t reset_ns;   /* when those two start again */
 };
 
 /* The starts of one class on one worker. Zeroed at first. */
