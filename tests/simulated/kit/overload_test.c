@@ -450,6 +450,25 @@ static void an_impatient_caller_costs_a_burst_of_cold_ids_nothing(void **state)
     assert_int_equal(s.answered, answered + 300);
 }
 
+/* Each quick call has 40 ms left when its turn comes, and a slow call behind it. Only the first expires. */
+static void quick_calls_are_not_judged_by_the_handlers_of_patient_ones(void **state)
+{
+    (void)state;
+    begin("Memory", "wait", 0);
+    send_call(400);
+    send_impatient_call(300);
+    send_call(WORK_MS);
+    mesh_test_advance(400 + WORK_MS / 2);
+    for (int i = 0; i < 20; i++) {
+        send_impatient_call(WORK_MS / 2 + 40);
+        send_call(WORK_MS - 1);
+        mesh_test_advance(WORK_MS);
+    }
+    mesh_test_advance(TIMEOUT_MS);
+    assert_int_equal(s.late, 1);
+    assert_int_equal(s.answered, s.sent - 1);
+}
+
 static void patient_callers_are_shed_beside_an_impatient_one(void **state)
 {
     (void)state;
@@ -508,6 +527,7 @@ int main(void)
         cmocka_unit_test_teardown(quick_calls_behind_a_slow_one_are_answered, end),
         cmocka_unit_test_teardown(an_impatient_caller_costs_patient_ones_nothing, end),
         cmocka_unit_test_teardown(an_impatient_caller_costs_a_burst_of_cold_ids_nothing, end),
+        cmocka_unit_test_teardown(quick_calls_are_not_judged_by_the_handlers_of_patient_ones, end),
         cmocka_unit_test_teardown(patient_callers_are_shed_beside_an_impatient_one, end),
         cmocka_unit_test_teardown(a_process_catches_up_after_a_stall, end),
         cmocka_unit_test_teardown(casts_and_posts_are_handled_in_an_overload, end),

@@ -21,7 +21,7 @@ enum {
 
 struct overload_process {
     struct overload overload;
-    uint64_t began_ns; /* of the running call, or 0 */
+    uint64_t began_ns; /* of the running call; 0 if it is spared, or there is none */
     uint64_t count;    /* of all samples */
     uint64_t took_ns[OVERLOAD_SAMPLES];
 };
@@ -47,12 +47,16 @@ static void overload_note_miss(struct overload *o, const struct message *m, uint
     o->until_ns = max_u64(o->until_ns, now_ns + overload_timeout_ns(m) + OVERLOAD_SAMPLES * handler_ns);
 }
 
-/* earliest_ns: when the call's handler would end. The timeouts of one caller vary a little on their way here. */
+/* Whether m is more patient than the calls that have expired. The timeouts of one caller vary on their way here. */
+static bool overload_spares(const struct overload *o, const struct message *m)
+{
+    return m->deadline_ns == 0 || overload_timeout_ns(m) > o->timeout_ns + o->timeout_ns / 4;
+}
+
+/* earliest_ns: when the call's handler would end. */
 static enum overload_chance overload_chance_of(const struct overload *o, const struct message *m, uint64_t earliest_ns)
 {
-    const uint64_t timeout_ns = overload_timeout_ns(m);
-    if (m->deadline_ns == 0 || timeout_ns > o->timeout_ns + o->timeout_ns / 4 ||
-        m->deadline_ns >= earliest_ns + min_u64(o->margin_ns, timeout_ns / 2))
+    if (overload_spares(o, m) || m->deadline_ns >= earliest_ns + min_u64(o->margin_ns, overload_timeout_ns(m) / 2))
         return OVERLOAD_SAFE;
     return m->deadline_ns >= earliest_ns ? OVERLOAD_TIGHT : OVERLOAD_LATE;
 }
@@ -174,7 +178,7 @@ bool overload_refuses(struct worker *w, struct actor *a, const struct message *m
                           overload_has_better(o, a->pending, earliest_ns, chance));
     if (refuses)
         overload_note_miss(o, m, handler_ns, w->now_ns);
-    p->began_ns = refuses ? 0 : w->now_ns;
+    p->began_ns = refuses || overload_spares(o, m) ? 0 : w->now_ns;
     return refuses;
 }
 
