@@ -26,7 +26,7 @@ static struct scene {
     enum caller kind;
     const char *work; /* how the handler takes its time */
     bool varies, loads_overlap;
-    uint32_t store_ms;
+    uint32_t store_ms, stall_ms; /* of the next load */
     mesh_endpoint *gateway;
     mesh_join *join;
     uint64_t store_free_ms, random, sent, ran, answered, refused, late, casts;
@@ -317,7 +317,9 @@ static int load_in_turn(void *context, const mesh_store_key *key, mesh_buf *out)
     const uint64_t now_ms = mesh_test_now_ms();
     (void)context, (void)key, (void)out;
     s.store_free_ms = (s.store_free_ms > now_ms && !s.loads_overlap ? s.store_free_ms : now_ms) + LOAD_MS;
-    slow_store_wait((uint32_t)(s.store_free_ms - now_ms));
+    const uint32_t wait_ms = (uint32_t)(s.store_free_ms - now_ms) + s.stall_ms;
+    s.stall_ms = 0;
+    slow_store_wait(wait_ms);
     return MESH_ENOPROCESS;
 }
 
@@ -433,6 +435,17 @@ static void an_impatient_caller_costs_patient_ones_nothing(void **state)
     assert_int_equal(s.answered, BURST + ROUNDS);
 }
 
+static void one_stalled_load_costs_a_burst_of_cold_ids_nothing(void **state)
+{
+    (void)state;
+    begin_cold();
+    s.loads_overlap = true;
+    s.stall_ms = TIMEOUT_MS;
+    offer(100, 1, TIMEOUT_MS + 300);
+    expect_burst_answered(300, 1);
+    assert_int_equal(s.late, 1);
+}
+
 /* While a store keeps up, the rate of its loads is that of the calls, and says nothing about its capacity. */
 static void an_impatient_caller_costs_a_burst_of_cold_ids_nothing(void **state)
 {
@@ -526,6 +539,7 @@ int main(void)
         cmocka_unit_test_teardown(a_burst_of_cold_ids_that_just_fits_is_answered, end),
         cmocka_unit_test_teardown(quick_calls_behind_a_slow_one_are_answered, end),
         cmocka_unit_test_teardown(an_impatient_caller_costs_patient_ones_nothing, end),
+        cmocka_unit_test_teardown(one_stalled_load_costs_a_burst_of_cold_ids_nothing, end),
         cmocka_unit_test_teardown(an_impatient_caller_costs_a_burst_of_cold_ids_nothing, end),
         cmocka_unit_test_teardown(quick_calls_are_not_judged_by_the_handlers_of_patient_ones, end),
         cmocka_unit_test_teardown(patient_callers_are_shed_beside_an_impatient_one, end),

@@ -101,6 +101,7 @@ void overload_end_load(struct worker *w, const struct actor *a, const struct mes
     if (m->client)
         return;
     s->loading--;
+    s->took_ns = m->kind == MESSAGE_CALL ? w->now_ns - min_u64(m->since_ns, w->now_ns) : s->took_ns;
     if (++s->loaded / OVERLOAD_SAMPLES > s->loading) { /* older loads count half */
         s->since_ns += (w->now_ns - s->since_ns) / s->loaded * (s->loaded / 2);
         s->loaded -= s->loaded / 2;
@@ -109,12 +110,19 @@ void overload_end_load(struct worker *w, const struct actor *a, const struct mes
         overload_note_missed_start(s, m, w->now_ns);
 }
 
+/* While the store keeps up, loads end at the rate at which they begin, which says nothing about its capacity. So the
+ * estimate is bounded by the time that a load has really taken. */
+static uint64_t overload_load_wait_ns(const struct overload_starts *s, uint64_t now_ns)
+{
+    return s->loaded > 0 ? min_u64((now_ns - s->since_ns) / s->loaded * s->loading, 4 * s->took_ns) : 0;
+}
+
 static bool overload_refuses_start(struct worker *w, struct actor *a, const struct message *m)
 {
     struct overload_starts *s = overload_starts_of(w, a);
     if (w->now_ns >= s->overload.until_ns || (s->loading == 0 && runq_count(&w->queue) == 0))
         return false;
-    const uint64_t wait_ns = s->loaded > 0 && !m->client ? (w->now_ns - s->since_ns) / s->loaded * s->loading : 0;
+    const uint64_t wait_ns = m->client ? 0 : overload_load_wait_ns(s, w->now_ns);
     if (overload_chance_of(&s->overload, m, w->now_ns + wait_ns) == OVERLOAD_SAFE ||
         !overload_may_refuse(w->runtime, a, m))
         return false;

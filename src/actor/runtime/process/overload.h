@@ -36,6 +36,7 @@ struct overload_starts {
     uint32_t loading; /* loads that have not ended */
     uint32_t loaded;  /* loads that have ended since since_ns, while some were always waiting */
     uint64_t since_ns;
+    uint64_t took_ns; /* from a call to the end of its load, for the latest one */
 };
 
 /* The call m has expired in a's mailbox or handler. A process that has started then leaves the fast path, and gets
