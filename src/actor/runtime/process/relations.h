@@ -47,10 +47,12 @@ struct relations {
     bool is_large;             /* it was logged that its snapshot is over half of max_state */
     uint32_t unsaved_tick;     /* when its passivation last failed to save it, or 0 */
     uint32_t baseline_changed; /* the tick of its last change, if its snapshot still has baseline_hash */
-    uint64_t baseline_hash;    /* 0: none */
-    struct gate *gate;         /* of a durable process, or NULL */
-    uint64_t since_ms;         /* the Unix time at which a durable process started, or 0 */
-    mesh_term unknown_fields;  /* the restored fields that its module does not know, as an owned map: typed_state.h */
+    union {
+        uint64_t baseline_hash; /* without a gate; 0: none */
+        uint64_t since_ms;      /* with a gate: the Unix time at which the process started */
+    };
+    struct gate *gate;        /* of a durable process, or NULL */
+    mesh_term unknown_fields; /* the restored fields that its module does not know, as an owned map: typed_state.h */
     struct overload_process *overload; /* owned; NULL unless calls have expired lately: overload.h */
 };
 

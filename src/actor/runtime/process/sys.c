@@ -52,7 +52,8 @@ static int sys_build_status(const struct mesh_process *self, mesh_term state, me
 static int sys_build_inspection(const struct mesh_process *self, mesh_term state, mesh_buf *out)
 {
     const struct relations *relations = self->actor->relations;
-    return mesh_build(out, "{:ok, ~t, ~u}", state, relations != NULL ? relations->since_ms : 0);
+    return mesh_build(out, "{:ok, ~t, ~u}", state,
+                      relations != NULL && relations->gate != NULL ? relations->since_ms : 0);
 }
 
 enum { SYS_RELATIONS_MAX = 1000 };
