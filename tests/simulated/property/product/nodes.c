@@ -89,6 +89,8 @@ static void note_limits(const struct node *node)
 void nodes_note_windows(void)
 {
     bool has_followers = false, lacks_window = false;
+    if (run.phase == PHASE_OVER) /* some nodes are freed */
+        return;
     FOR_EACH_NODE (NODE_DRAINING) {
         has_followers |= atomic_load(&node->handle->durable.posts_weight) > 0;
         lacks_window |= node->handle->durable.posts_window == 0;
