@@ -47,9 +47,9 @@ void exchange_respond_json(struct exchange *x, unsigned status)
 
 void exchange_respond_refusal(struct exchange *x)
 {
-    const bool has_reason =
-        x->error == MESH_ECRASHED || x->error == MESH_EINIT ||
-        (x->error == MESH_EBACKOFF && x->reply.len > 0 && mesh_match(mesh_buf_term(&x->reply), "nil") != MESH_OK);
+    const bool has_reason = x->error == MESH_ECRASHED || x->error == MESH_EINIT ||
+                            ((x->error == MESH_EBACKOFF || x->error == MESH_EBUSY) && x->reply.len > 0 &&
+                             mesh_match(mesh_buf_term(&x->reply), "nil") != MESH_OK);
     const mesh_term reason = has_reason ? mesh_buf_term(&x->reply) : x->refusal_reason;
     mesh_buf_clear(&x->json);
     /* If this fails, the body stays empty, and the status alone still says whether to retry. */

@@ -48,6 +48,7 @@ static void errors_have_statuses(void **state)
     answers(w, "POST /call/lab/Probe/1", "\":crash\"", 500, "\"MESH_ECRASHED\"");
     assert_non_null(strstr(w->body, "\"reason\":\":crash\""));
     answers(w, "POST /call/lab/Probe/1", "\":drop\"", 500, "MESH_ENOREPLY");
+    answers(w, "POST /call/lab/Probe/1", "\":overload\"", 429, "\"reason\":\":overload\"");
     answers(w, "POST /call/lab/Refuses/1", "", 500, "\"reason\":null");
     memset(line + strlen(line), 'x', 4097);
     answers(w, line, "1", 400, "MESH_EBADID");

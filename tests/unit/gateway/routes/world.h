@@ -14,6 +14,7 @@
 
 #include <mesh.h>
 
+#include "actor/runtime/call/ticket.h"
 #include "gateway/routes/server.h"
 
 enum { ANSWER_MS = 60000 };
@@ -59,6 +60,11 @@ static inline int probe_call(mesh_process *self, void *state, mesh_from from, me
         return mesh_reply(from, value);
     if (mesh_match(message, ":drop") == MESH_OK)
         return mesh_from_drop(from);
+    if (mesh_match(message, ":overload") == MESH_OK) { /* as the runtime refuses a call */
+        struct message *call = from.call;
+        ticket_fail(call->runtime, NULL, call, MESH_EBUSY, message);
+        return MESH_OK;
+    }
     if (mesh_match(message, ":hold") != MESH_OK)
         return mesh_crash(self, message);
     p->held = from;
