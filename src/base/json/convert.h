@@ -37,8 +37,9 @@
 
 #include <mesh/term.h>
 
-#include "base/json/catalog_type.h"
 #include "base/util/quote.h"
+
+struct catalog_type;
 
 enum {
     CONVERT_MAX_BYTES = 1 << 20,    /* of the JSON text */

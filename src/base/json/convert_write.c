@@ -11,6 +11,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/json/catalog_type.h"
 #include "base/json/cursor.h"
 #include "base/term/local_buf.h"
 #include "base/term/text/decimal.h"
