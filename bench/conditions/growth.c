@@ -49,7 +49,9 @@ static double overdue_cpu_ns(uint32_t ids)
     const uint64_t from_ns = bench_cpu_ns();
     bench_store_node_open(&b);
     ledger_await(b.node, arrived + ids);
+    bench_store_node_stop(&b); /* or only the larger run would include the merge of its changes */
     const uint64_t took_ns = bench_cpu_ns() - from_ns;
+    bench_store_node_open(&b);
     load_each(b.node, ids, (struct load_call){.op = LEDGER_BALANCE, .expected = 1});
     bench_store_node_close(&b);
     return (double)took_ns;

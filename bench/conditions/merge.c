@@ -1,13 +1,15 @@
-/* Benchmark merge: the p99 of saved calls while a file store merges its journal, relative to the time between merges.
+/* Benchmarks merge and merge_large: the p99 of saved calls while a file store merges its journal, relative to the time
+ * between merges.
  *
  * Both come from one open loop. No public function tells when a merge runs, so this reads the engine's own flag. */
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "conditions.h"
 #include "store/file/file.h"
 #include "store/front.h"
 
-enum { MERGE_IDS = 100000, MERGE_STATE_BYTES = 500, MERGE_RATE = 20000, MERGE_RUN_S = 20 };
+enum { MERGE_IDS = 200000, MERGE_RATE = 20000, MERGE_RUN_S = 20 };
 enum { MERGE_BACKLOG_MS = 200 }; /* calls that leave so soon after a merge may still wait for those that it delayed */
 
 struct merge_watch {
@@ -42,18 +44,19 @@ static double merge_p99_ms(const struct load *load, const struct merge_watch *wa
     return p99_ms;
 }
 
-void bench_merge(const struct bench_options *options)
+static void measure_merges(const struct bench_options *options, const char *name, uint32_t ids, int64_t state_bytes)
 {
+    char row[64];
     static int64_t counts[MERGE_IDS];
     const size_t calls = (size_t)MERGE_RATE * (options->quick ? MERGE_RUN_S / 2 : MERGE_RUN_S);
-    struct load_call add = {.op = LEDGER_ADD, .b = MERGE_STATE_BYTES, .expected = 1};
+    struct load_call add = {.op = LEDGER_ADD, .b = state_bytes, .expected = 1};
     struct load load = {0};
     struct bench_store_node b;
     bench_store_node_make(&b, &ledger_module);
     bench_store_node_open(&b);
-    load_each(b.node, MERGE_IDS, add);
+    load_each(b.node, ids, add);
     while (load.count < calls) {
-        add.id = (uint32_t)(load_random() * MERGE_IDS);
+        add.id = (uint32_t)(load_random() * ids);
         add.expected = 1 + ++counts[add.id];
         load_add(&load, add);
     }
@@ -63,9 +66,21 @@ void bench_merge(const struct bench_options *options)
     const double during_ms = merge_p99_ms(&load, &watch, true), between_ms = merge_p99_ms(&load, &watch, false);
     if (between_ms > MERGE_BACKLOG_MS)
         bench_skip("this machine does not keep up with the rate of saves even between merges");
-    bench_report("merge", during_ms / between_ms, "x");
-    bench_report("merge_p99_during", during_ms, "ms");
-    bench_report("merge_p99_between", between_ms, "ms");
+    bench_report(name, during_ms / between_ms, "x");
+    snprintf(row, sizeof row, "%s_during", name);
+    bench_report(row, during_ms, "ms");
+    snprintf(row, sizeof row, "%s_between", name);
+    bench_report(row, between_ms, "ms");
     free(watch.is_during);
     load_free(&load);
+}
+
+void bench_merge(const struct bench_options *options)
+{
+    measure_merges(options, "merge", MERGE_IDS, 100);
+}
+
+void bench_merge_large(const struct bench_options *options)
+{
+    measure_merges(options, "merge_large", MERGE_IDS / 2, 500);
 }

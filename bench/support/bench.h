@@ -100,6 +100,7 @@ void bench_round_trips(const struct bench_options *options);
 void bench_tick(const struct bench_options *options);
 void bench_typed_state(const struct bench_options *options);
 void bench_merge(const struct bench_options *options);
+void bench_merge_large(const struct bench_options *options);
 void bench_growth(const struct bench_options *options);
 void bench_growth_pg(const struct bench_options *options);
 void bench_transfers(const struct bench_options *options);

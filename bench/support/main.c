@@ -60,6 +60,7 @@ static const struct bench benches[] = {
     {"tick", "the lateness of a timer of 16 ms that is set in each tick", bench_tick},
     {"typed_state", "instructions of a durable step with a typed state of 100 KB", bench_typed_state},
     {"merge", "the p99 of 20,000 saves a second during the merges of a file, and between them", bench_merge},
+    {"merge_large", "the same with states of 500 bytes", bench_merge_large},
     {"growth", "the cost of ten times the work: a sliding window of rows, and overdue reminders", bench_growth},
     {"growth_pg", "the same in PostgreSQL, for deleted rows and for commits during a dump", bench_growth_pg},
     {"transfers", "transfers among 100,000 accounts, drawn uniformly and by Zipf's law", bench_transfers},
