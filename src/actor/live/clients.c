@@ -135,9 +135,20 @@ int clients_read_client(mesh_term term, mesh_client *client)
     return MESH_OK;
 }
 
+bool clients_open_tuple(mesh_term term, const char *tag, uint32_t arity, mesh_reader *r)
+{
+    uint32_t found;
+    *r = mesh_reader_of(term);
+    return mesh_read_tuple(r, &found) == MESH_OK && found == arity && mesh_read_atom_named(r, tag) == MESH_OK;
+}
+
 bool clients_is_acceptance(mesh_term reply, mesh_term *value)
 {
-    return mesh_match(reply, "{:ok, ~t}", value) == MESH_OK;
+    mesh_reader r;
+    if (!clients_open_tuple(reply, "ok", 2, &r))
+        return false;
+    *value = clients_last_element(&r);
+    return true;
 }
 
 mesh_outcome clients_read_outcome(mesh_term reply)

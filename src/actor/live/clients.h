@@ -101,6 +101,15 @@ mesh_outcome clients_read_outcome(mesh_term reply);
 /* Whether a reply accepts a join. If so, sets *value to a view into it. */
 bool clients_is_acceptance(mesh_term reply, mesh_term *value);
 
+/* Whether a valid term is a tuple that begins with this atom. If so, *r is at its second element. */
+bool clients_open_tuple(mesh_term term, const char *tag, uint32_t arity, mesh_reader *r);
+
+/* Returns the last element of that tuple, at which r is. Unlike a pattern, it does not walk a large payload. */
+static inline mesh_term clients_last_element(const mesh_reader *r)
+{
+    return (mesh_term){.data = r->at, .len = (size_t)(r->end - r->at)};
+}
+
 /* Checks that a term which the library has wrapped is within the node's limits. Errors: MESH_ETOOBIG, MESH_ENOMEM. */
 int clients_check_size(const struct runtime *rt, mesh_term term);
 

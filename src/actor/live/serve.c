@@ -167,8 +167,11 @@ static int serve_prepare(struct coroutine *c, struct actor *a, struct message *m
     mesh_bytes name;
     mesh_pid endpoint;
     uint64_t id;
-    if (mesh_match(term, "{:event, ~u, ~b, ~t}", &id, &name, &payload) == MESH_OK) {
+    mesh_reader r;
+    if (clients_open_tuple(term, "event", 4, &r) && mesh_read_uint(&r, &id) == MESH_OK &&
+        mesh_read_binary(&r, &name) == MESH_OK) {
         const struct audience_client *joined = serve_find_joined(a, id);
+        payload = clients_last_element(&r);
         return joined != NULL ? mesh_build(message, "{:event, ~t, ~b, ~t}", audience_term_of(joined), name, payload)
                               : MESH_ENOPROCESS;
     }

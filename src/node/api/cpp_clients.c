@@ -6,16 +6,19 @@
 #include <mesh/durable.h>
 #include <mesh/messages.h>
 
+#include "actor/live/clients.h"
 #include "base/term/head.h"
 #include "base/term/local_buf.h"
 
 bool mesh_cpp_read_client_call(mesh_term message, mesh_cpp_client_call *out)
 {
     mesh_client ignored;
-    if (mesh_match(message, "{:event, ~t, ~b, ~t}", &out->who, &out->name, &out->payload) == MESH_OK) {
-        out->kind = MESH_CPP_EVENT;
-    } else if (mesh_match(message, "{:request, ~t, ~b, ~t}", &out->who, &out->name, &out->payload) == MESH_OK) {
-        out->kind = MESH_CPP_REQUEST;
+    mesh_reader r;
+    const bool is_event = clients_open_tuple(message, "event", 4, &r);
+    if ((is_event || clients_open_tuple(message, "request", 4, &r)) && mesh_read_term(&r, &out->who) == MESH_OK &&
+        mesh_read_binary(&r, &out->name) == MESH_OK) {
+        out->kind = is_event ? MESH_CPP_EVENT : MESH_CPP_REQUEST;
+        out->payload = clients_last_element(&r);
     } else if (mesh_match(message, "{:join, ~t, ~t}", &out->who, &out->payload) == MESH_OK) {
         out->kind = MESH_CPP_JOIN;
         out->name = mesh_str("join");
