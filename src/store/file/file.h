@@ -55,10 +55,11 @@ struct file {
     bool watching;            /* a thread waits for the store to become idle */
     bool sweeps;              /* the table has holes (table_rows.h), and no sweep has failed since the last merge */
     bool closing;
-    size_t max_memory; /* of the unmerged changes */
-    size_t growth;     /* the memory that the last commit added to them */
-    uint64_t written;  /* total size of the commits since the store was opened */
-    store_reason why;  /* error of the last merge, or "" */
+    size_t max_memory;                      /* of the unmerged changes */
+    size_t growth;                          /* the memory that the last commit added to them */
+    uint64_t merge_began_ns, merge_took_ns; /* of the last merge */
+    uint64_t written;                       /* total size of the commits since the store was opened */
+    store_reason why;                       /* error of the last merge, or "" */
     uint64_t pass_uses;
     struct file_pass passes[FILE_PASSES]; /* the least recently used one is replaced */
 };

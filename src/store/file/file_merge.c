@@ -4,8 +4,9 @@
  * meanwhile. If that fills before the merge ends, commits are delayed more and more, so that a slow merge costs each
  * caller a little instead of stopping all at once. A commit is never split, so a large one can exceed its share.
  *
- * A store that becomes idle merges early, and returns the memory to the system. Merges and the wait for idleness are
- * jobs of file->threads. */
+ * Under a steady load that would meet those delays, a merge begins at half of the limit instead. A store that becomes
+ * idle merges early, and returns the memory to the system. Merges and the wait for idleness are jobs of file->threads.
+ */
 
 #include <assert.h>
 #include <stdlib.h>
@@ -55,12 +56,23 @@ static void file_trim_heap(void)
 #endif
 }
 
+/* Whether commits arrive so fast that a merge like the last needs more room than a third, but not so fast that they
+ * would fill half too: then only large merges help. `active` dates from that merge. file->lock must be held. */
+static bool file_needs_early_merge(const struct file *f)
+{
+    if (unmerged_memory(f->active) < f->max_memory / 2)
+        return false;
+    const uint64_t filled_ns = clock_now_ns() - f->merge_began_ns;
+    return filled_ns > f->merge_took_ns / 4 * 5 && filled_ns < 3 * f->merge_took_ns;
+}
+
 /* Whether enough commits have accumulated. file->lock must be held. */
 static bool file_needs_merge(const struct file *f)
 {
     const size_t factor = max_u64(f->max_memory / DEFAULT_MAX_STORE_MEMORY, 1);
     return unmerged_memory(f->active) >= f->max_memory / 3 * 2 || f->active->bytes / factor >= file_merge_bytes ||
-           f->active->deleted_keys >= FILE_MERGE_DELETIONS || (f->active->last != 0 && f->merged < f->wanted);
+           file_needs_early_merge(f) || f->active->deleted_keys >= FILE_MERGE_DELETIONS ||
+           (f->active->last != 0 && f->merged < f->wanted);
 }
 
 /* Waits until a time, or until the store closes. file->lock must be held. */
@@ -122,6 +134,7 @@ static void file_merge_all(struct file *f)
         if (f->merging == NULL) {
             f->merging = f->active;
             f->active = file_new_unmerged(f);
+            f->merge_began_ns = clock_now_ns();
             pthread_cond_broadcast(&f->changed);
         }
         if (file_try_merge(f) != MESH_OK) {
@@ -131,6 +144,7 @@ static void file_merge_all(struct file *f)
         struct file_pinned old = {.of = {f->merging}};
         f->merged = f->merging->last;
         f->merging = NULL;
+        f->merge_took_ns = clock_now_ns() - f->merge_began_ns;
         f->sweeps = f->database.has_holes;
         const size_t bytes = old.of[0]->bytes;
         const bool is_large = unmerged_memory(old.of[0]) >= FILE_TRIM_BYTES;

@@ -8,6 +8,7 @@
 
 #include <mesh.h>
 
+#include "base/util/clock.h"
 #include "base/util/defs/defaults.h"
 #include "store/file/file.h"
 #include "store/file/sqlite/sqlite.h"
@@ -212,6 +213,36 @@ static void more_memory_allows_a_longer_journal(void **state)
     file_merge_bytes = usual;
     assert_in_range(half, MERGE_BYTES, MERGE_BYTES + ROUND_BYTES);
     assert_in_range(triple, 3 * MERGE_BYTES, 3 * MERGE_BYTES + ROUND_BYTES);
+}
+
+/* Whether a store merges at 55 % of its memory, which has taken so many times as long to fill as its last merge. */
+static bool merges_early(const char *name, uint64_t times)
+{
+    const uint64_t hour_ns = UINT64_C(3600000000000);
+    struct store *store = open_store(name);
+    struct file *f = store->context;
+    save_many(store, 0, 2000);
+    store_limit_memory(store, unmerged_bytes(store) * 100 / 55);
+    pthread_mutex_lock(&f->lock);
+    const uint64_t first = f->merged;
+    f->merge_took_ns = hour_ns;
+    f->merge_began_ns = clock_now_ns() - times * hour_ns;
+    pthread_mutex_unlock(&f->lock);
+    file_begin_merge(f);
+    pthread_mutex_lock(&f->lock);
+    const bool merges = f->busy || f->merged != first;
+    pthread_mutex_unlock(&f->lock);
+    store_close(store, LONG_MS);
+    return merges;
+}
+
+static void a_merge_begins_early_only_if_that_spares_commits_a_delay(void **state)
+{
+    (void)state;
+    file_idle_ms = LONG_MS;
+    assert_false(merges_early("saturated.db", 1));
+    assert_true(merges_early("steady.db", 2));
+    assert_false(merges_early("light.db", 4));
 }
 
 static void start_merge(struct file *f)
@@ -469,6 +500,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(the_limit_counts_the_index_and_is_kept, set_up, folder_remove),
         cmocka_unit_test_setup_teardown(saving_the_same_states_again_adds_no_memory, set_up, folder_remove),
         cmocka_unit_test_setup_teardown(more_memory_allows_a_longer_journal, set_up, folder_remove),
+        cmocka_unit_test_setup_teardown(a_merge_begins_early_only_if_that_spares_commits_a_delay, set_up,
+                                        folder_remove),
         cmocka_unit_test_setup_teardown(the_journal_is_bounded_while_a_merge_hangs, set_up, folder_remove),
         cmocka_unit_test_setup_teardown(listing_unmerged_ids_is_linear, set_up, folder_remove),
         cmocka_unit_test_setup_teardown(listing_unmerged_reminders_is_linear, set_up, folder_remove),
