@@ -52,5 +52,6 @@ for signal in TERM KILL; do
         await_posts "$leaving"
     done
 done
-[ "$returned" = $((4 * posts / 97 * 64)) ] || fail "$returned posts were returned"
+poisoned=$((4 * posts / 97)) # for each of 64 pairs of processes
+[ "$returned" = $((poisoned * 64)) ] || fail "$returned posts were returned"
 echo "upgrade: of $sent posts between both releases, $handled were handled and $returned returned, each once"
