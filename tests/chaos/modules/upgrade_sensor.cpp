@@ -1,5 +1,5 @@
 // The module of upgrade_types.sh. It also compiles with the headers of release 0.3. FINER_KEY changes the unit of its
-// table's key.
+// table's key, but no method's type: its start would record that, and the next build would rightly warn.
 #include <mesh.hpp>
 
 #ifdef FINER_KEY
@@ -18,16 +18,16 @@ struct sensor {
         count++;
         readings.put(moment(std::chrono::milliseconds(1800000000000 + count)), 0.5);
         self.tag("uptime", std::chrono::seconds(count * 1800));
-        self.remind(std::chrono::hours(24), &sensor::prune, moment());
+        self.remind(std::chrono::hours(24), &sensor::prune, std::int64_t{0});
         return {count, readings.all().rows().size()};
     }
-    bool has(moment at) const
+    bool has(std::int64_t at) const
     {
-        return readings.contains(at);
+        return readings.contains(moment(moment::duration(at)));
     }
-    void prune(moment before)
+    void prune(std::int64_t before)
     {
-        readings.erase(readings.before(before));
+        readings.erase(readings.before(moment(moment::duration(before))));
     }
     std::string host(mesh::process &self) const
     {
