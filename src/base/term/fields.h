@@ -60,8 +60,8 @@ void fields_clear(const mesh_field *fields, void *object, bool release);
 /* Gives a cleared struct its defaults. MESH_ENOMEM; the struct is valid then too. */
 int fields_set_defaults(const mesh_field *fields, void *object);
 
-/* Appends the map of a struct. rest: further pairs, as a map or empty, for a table without MESH_REST. What it
- * writes is valid, unless it copies such pairs or a member that is a term; it then clears out->sound. */
+/* Appends the map of a struct. rest: further pairs, as a map or empty, for a table without MESH_REST. The map is
+ * a valid term, unless it includes such pairs or a member that is a term. In that case out->sound is cleared. */
 int fields_write(const mesh_field *fields, const void *object, mesh_term rest, mesh_buf *out,
                  struct fields_fault *fault);
 
