@@ -68,6 +68,12 @@ typedef struct mesh_stats {
     uint64_t lost_joins;      /* joins that these endpoints have reported as lost */
 
     uint64_t schema_refusals; /* accesses to saved data that were refused, because changed types would misread it */
+
+    uint64_t fetch_attempts;    /* attempts of fetches that have ended */
+    uint64_t fetch_errors;      /* those without a response, or with a status that calls for a retry */
+    uint64_t failed_fetches;    /* fetches whose last attempt was such an error */
+    uint64_t open_transfers;    /* of the whole node */
+    uint64_t waiting_transfers; /* attempts that wait because their service has max_transfers */
 } mesh_stats;
 
 /* Reads a node's statistics, optionally filtered by capability, by module or by both; pass NULL for no filter. Set

@@ -17,10 +17,10 @@ for top in src include tests scripts bench examples; do
     [ ! -d $top ] || find $top \( -name '.*' -o -name '*~' -o -name corpus -o -name __pycache__ \) -prune -o -type f -print
 done | LC_ALL=C sort | awk '
     BEGIN {
-        part("base", "", "util term placement containers json schema")
+        part("base", "", "util term placement containers json schema web")
         part("store", "base", ".")
         part("cluster", "base", "shards elixir")
-        part("actor", "base store", "trace runtime state durable supervisor live inspect loader")
+        part("actor", "base store", "trace runtime state durable fetch supervisor live inspect loader")
         part("net", "base actor", "distribution otp discovery remote groups")
         part("node", "base store cluster actor net",
              "core/wire core/services core transfer admin beam_tools transport testkit api")

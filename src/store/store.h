@@ -55,6 +55,8 @@ enum store_part {
     STORE_TABLE_ROW = 12,
     STORE_TAG = 13,
     STORE_SCHEMA = 14, /* system rows: actor/durable/schemas/schema_rows.h */
+    STORE_CRON = 15,   /* a reminder that repeats by the calendar */
+    STORE_FETCH = 16,  /* an HTTP request of the process, or its outcome: actor/fetch/record.h */
     STORE_PART_MAX = 127,
     STORE_MORE_MARKS, /* pseudo-rows from store_load: further marks or keys may exist, which store_find can fetch */
     STORE_MORE_KEYS,
@@ -74,7 +76,8 @@ struct store_row {
     uint64_t due_ms;
 };
 
-enum { STORE_DUE_AT_ONCE = 1 }; /* a due_ms that has passed on every clock */
+/* Values of due_ms that have passed on every clock. The second marks a fetch that some activation may be sending. */
+enum { STORE_DUE_AT_ONCE = 1, STORE_DUE_CLAIMED = 2 };
 
 enum { STORE_SHARDS = 4096 };
 

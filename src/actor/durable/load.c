@@ -123,12 +123,25 @@ static void durable_note_load(struct gate *g)
     durable->on_first_load(durable->peers_context, g->class->capability_name);
 }
 
+static int durable_drop_outdated_rows(struct gate *g)
+{
+    uint32_t orphans = 0;
+    const int rc = rows_drop_outdated(g->rows, &orphans);
+    if (orphans > 0)
+        log_write(&g->runtime->log, MESH_LOG_INFO, "dropping the fetches and cron reminders of a forgotten process",
+                  log_name("module", g->class->module_name), log_name("capability", g->class->capability_name),
+                  log_bytes("id", gate_id(g).id), log_number("count", orphans));
+    return rc;
+}
+
 int durable_load(struct coroutine *c, mesh_buf *state)
 {
     struct gate *g = c->gate;
     struct store_version version;
     durable_note_load(g);
-    const int rc = durable_read_process(c, &(struct durable_query){.gate = g, .state = state}, &version);
+    int rc = durable_read_process(c, &(struct durable_query){.gate = g, .state = state}, &version);
+    if (rc == MESH_OK)
+        rc = durable_drop_outdated_rows(g);
     c->load_failed = rc != MESH_OK;
     if (rc != MESH_OK)
         return rc;

@@ -25,6 +25,38 @@ struct rows_entry {
 
 /* ---- Rows ---- */
 
+static const char rows_anchor_name[] = "\0anchor";
+static const uint8_t rows_anchor_value[] = {104, 2, 97, 0, 119, 3, 'n', 'i', 'l'}; /* {0, nil} */
+
+/* It is due in the last millisecond of the year 9999. */
+const struct store_row rows_anchor = {STORE_REMINDER,
+                                      {rows_anchor_name, sizeof rows_anchor_name - 1},
+                                      {rows_anchor_value, sizeof rows_anchor_value},
+                                      UINT64_C(253402300799999)};
+
+bool rows_is_anchor(const struct store_row *row)
+{
+    return row->part == STORE_REMINDER && bytes_equal(row->name, rows_anchor.name);
+}
+
+static bool rows_needs_anchor(const struct store_row *row)
+{
+    return row->part == STORE_CRON || row->part == STORE_FETCH;
+}
+
+/* Returns the index of a part's table, or ROWS_PARTS for a part that is not kept in memory. */
+static unsigned rows_table_of_part(unsigned part)
+{
+    if (part <= STORE_AWAKE)
+        return part;
+    return part == STORE_CRON ? STORE_REMINDER : part == STORE_FETCH ? ROWS_FETCHES : ROWS_PARTS;
+}
+
+static unsigned rows_table_of(const struct store_row *row)
+{
+    return rows_is_anchor(row) ? ROWS_ANCHOR : rows_table_of_part(row->part);
+}
+
 static struct rows_entry *rows_copy(const struct rows *rows, const struct store_row *row)
 {
     struct rows_entry *k = malloc(sizeof *k + row->name.len + row->value.len + 1);
@@ -59,17 +91,31 @@ static int rows_compare_names(const struct rows_entry *a, const struct rows_entr
 
 /* ---- The table ---- */
 
-static struct rows_entry *rows_lookup(const struct rows *rows, enum store_part part, mesh_bytes name)
+/* Continues a search for a name at the node n, which may be NULL. */
+static struct rows_entry *rows_search(struct hash_node *n, mesh_bytes name)
 {
-    if (rows_count(rows, part) == 0)
-        return NULL;
-    const uint64_t hash = siphash13(rows->key, name.data, name.len);
-    for (struct hash_node *n = hash_table_find(&rows->table[part], hash); n != NULL; n = hash_table_find_next(n)) {
+    for (; n != NULL; n = hash_table_find_next(n)) {
         struct rows_entry *k = container_of(n, struct rows_entry, hashed);
         if (bytes_equal(k->row.name, name))
             return k;
     }
     return NULL;
+}
+
+static struct rows_entry *rows_lookup(const struct rows *rows, enum store_part part, mesh_bytes name)
+{
+    const unsigned table = rows_table_of(&(struct store_row){.part = (uint8_t)part, .name = name});
+    if (rows == NULL || table == ROWS_PARTS || rows->table[table].count == 0)
+        return NULL;
+    return rows_search(hash_table_find(&rows->table[table], siphash13(rows->key, name.data, name.len)), name);
+}
+
+/* Whether a row is in rows->reminders. A fetch that this activation sends needs nothing until its transfer ends. */
+static bool rows_is_ordered(const struct rows_entry *k)
+{
+    if (k->row.part == STORE_FETCH)
+        return !k->is_own || k->row.due_ms != STORE_DUE_CLAIMED;
+    return rows_table_of(&k->row) == STORE_REMINDER;
 }
 
 static uint64_t rows_key_bytes(const struct store_row *row)
@@ -80,8 +126,9 @@ static uint64_t rows_key_bytes(const struct store_row *row)
 /* Takes a row out of the table. The caller gets the table's reference. */
 static void rows_unlink(struct rows *rows, struct rows_entry *k)
 {
-    hash_table_remove(&rows->table[k->row.part], &k->hashed);
-    if (k->row.part == STORE_REMINDER)
+    hash_table_remove(&rows->table[rows_table_of(&k->row)], &k->hashed);
+    rows->anchored -= rows_needs_anchor(&k->row);
+    if (rows_is_ordered(k))
         reminders_order_remove(&rows->reminders, &k->row);
     rows->key_bytes -= rows_key_bytes(&k->row);
     rows->reservations -= letter_is_reservation(&k->row);
@@ -103,28 +150,30 @@ static void rows_remove(struct rows *rows, struct rows_entry *k)
 /* Completes the insertion of a row that is in its hash table. */
 static void rows_index(struct rows *rows, struct rows_entry *k)
 {
-    if (k->row.part == STORE_REMINDER)
+    rows->anchored += rows_needs_anchor(&k->row);
+    if (rows_is_ordered(k))
         reminders_order_add(&rows->reminders, &k->row);
     rows->key_bytes += rows_key_bytes(&k->row);
     rows->reservations += letter_is_reservation(&k->row);
 }
 
 /* Adds a copy of a row, even if its name exists. Returns NULL if out of memory. */
-static struct rows_entry *rows_add(struct rows *rows, const struct store_row *row)
+static struct rows_entry *rows_add(struct rows *rows, const struct store_row *row, bool is_own)
 {
     struct rows_entry *k = rows_copy(rows, row);
-    if (k == NULL || !hash_table_add(&rows->table[row->part], &k->hashed)) {
+    if (k == NULL || !hash_table_add(&rows->table[rows_table_of(row)], &k->hashed)) {
         free(k);
         return NULL;
     }
+    k->is_own = is_own;
     rows_index(rows, k);
     return k;
 }
 
 int rows_add_loaded(struct rows *rows, const struct store_row *row)
 {
-    if (row->part < ROWS_PARTS)
-        return rows_add(rows, row) != NULL ? MESH_OK : MESH_ENOMEM;
+    if (rows_table_of(row) < ROWS_PARTS)
+        return rows_add(rows, row, false) != NULL ? MESH_OK : MESH_ENOMEM;
     if (row->part == STORE_MORE_KEYS)
         rows->keys_incomplete = true;
     else if (row->part != STORE_GENERATION) /* it ends with the state */
@@ -134,7 +183,7 @@ int rows_add_loaded(struct rows *rows, const struct store_row *row)
 
 void rows_shrink(struct rows *rows, enum store_part part)
 {
-    hash_table_shrink(&rows->table[part]);
+    hash_table_shrink(&rows->table[rows_table_of_part(part)]);
 }
 
 const struct store_row *rows_find(const struct rows *rows, enum store_part part, mesh_bytes name)
@@ -145,7 +194,7 @@ const struct store_row *rows_find(const struct rows *rows, enum store_part part,
 
 uint32_t rows_count(const struct rows *rows, enum store_part part)
 {
-    return rows != NULL ? rows->table[part].count : 0;
+    return rows != NULL ? rows->table[rows_table_of_part(part)].count : 0;
 }
 
 const struct store_row *rows_next(const struct rows *rows, enum store_part part, const struct store_row *row)
@@ -153,7 +202,8 @@ const struct store_row *rows_next(const struct rows *rows, enum store_part part,
     if (rows_count(rows, part) == 0)
         return NULL;
     const struct hash_node *n =
-        hash_table_iterate(&rows->table[part], row != NULL ? &container_of(row, struct rows_entry, row)->hashed : NULL);
+        hash_table_iterate(&rows->table[rows_table_of_part(part)],
+                           row != NULL ? &container_of(row, struct rows_entry, row)->hashed : NULL);
     return n != NULL ? &container_of(n, struct rows_entry, hashed)->row : NULL;
 }
 
@@ -189,22 +239,6 @@ static void rows_release_all(struct rows_changes *changes)
     rows_clear(changes);
 }
 
-int rows_put(struct rows *rows, const struct store_row *row)
-{
-    if (row->part == STORE_POST)
-        rows_shrink(rows, STORE_POST); /* after a backlog */
-    struct rows_entry *old = rows_lookup(rows, row->part, row->name);
-    struct rows_entry *k = rows_add(rows, row);
-    if (k == NULL)
-        return MESH_ENOMEM;
-    if (old != NULL)
-        rows_remove(rows, old);
-    k->is_own = true;
-    atomic_fetch_add_explicit(&k->refs, 1, memory_order_relaxed);
-    rows_append(&rows->current, k);
-    return MESH_OK;
-}
-
 int rows_drop_uncached(struct rows *rows, enum store_part part, mesh_bytes name)
 {
     struct rows_entry *deletion = rows_copy(rows, &(struct store_row){.part = (uint8_t)part, .name = name});
@@ -214,12 +248,87 @@ int rows_drop_uncached(struct rows *rows, enum store_part part, mesh_bytes name)
     return MESH_OK;
 }
 
+/* k may be NULL. */
+static int rows_delete(struct rows *rows, struct rows_entry *k)
+{
+    const int rc = k != NULL ? rows_drop_uncached(rows, k->row.part, k->row.name) : MESH_OK;
+    if (k != NULL && rc == MESH_OK)
+        rows_remove(rows, k);
+    return rc;
+}
+
+/* Without memory the anchor stays, which is harmless. */
+static void rows_drop_unused_anchor(struct rows *rows)
+{
+    if (rows->anchored == 0 && rows->table[ROWS_ANCHOR].count > 0)
+        (void)rows_delete(rows, rows_lookup(rows, rows_anchor.part, rows_anchor.name));
+}
+
+static int rows_replace(struct rows *rows, const struct store_row *row)
+{
+    struct rows_entry *old = rows_lookup(rows, row->part, row->name);
+    struct rows_entry *k = rows_add(rows, row, true);
+    if (k == NULL)
+        return MESH_ENOMEM;
+    if (old != NULL && old->row.part != row->part && rows_drop_uncached(rows, old->row.part, row->name) != MESH_OK) {
+        rows_unlink(rows, k);
+        rows_release(k);
+        return MESH_ENOMEM;
+    }
+    if (old != NULL)
+        rows_remove(rows, old);
+    atomic_fetch_add_explicit(&k->refs, 1, memory_order_relaxed);
+    rows_append(&rows->current, k);
+    return MESH_OK;
+}
+
+int rows_put(struct rows *rows, const struct store_row *row)
+{
+    if (row->part == STORE_POST)
+        rows_shrink(rows, STORE_POST); /* after a backlog */
+    const bool lacks_anchor = rows_needs_anchor(row) && rows->table[ROWS_ANCHOR].count == 0;
+    int rc = lacks_anchor ? rows_replace(rows, &rows_anchor) : MESH_OK;
+    if (rc == MESH_OK)
+        rc = rows_replace(rows, row);
+    rows_drop_unused_anchor(rows);
+    return rc;
+}
+
 int rows_drop(struct rows *rows, enum store_part part, mesh_bytes name)
 {
     struct rows_entry *k = rows_lookup(rows, part, name);
-    const int rc = k != NULL ? rows_drop_uncached(rows, part, name) : MESH_OK;
-    if (k != NULL && rc == MESH_OK)
-        rows_remove(rows, k);
+    if (k == NULL)
+        return MESH_OK;
+    const int rc = rows_delete(rows, k);
+    rows_drop_unused_anchor(rows);
+    return rc;
+}
+
+/* Whether a loaded row has the name of another in its table. */
+static bool rows_has_namesake(const struct rows *rows, struct rows_entry *k)
+{
+    return rows_lookup(rows, k->row.part, k->row.name) != k ||
+           rows_search(hash_table_find_next(&k->hashed), k->row.name) != NULL;
+}
+
+int rows_drop_outdated(struct rows *rows, uint32_t *orphans)
+{
+    static const enum store_part parts[] = {STORE_REMINDER, STORE_FETCH};
+    if (rows == NULL)
+        return MESH_OK;
+    const bool has_anchor = rows->table[ROWS_ANCHOR].count > 0;
+    int rc = MESH_OK;
+    for (size_t i = 0; i < sizeof parts / sizeof *parts && rows->anchored > 0; i++)
+        for (const struct store_row *row, *next = rows_next(rows, parts[i], NULL);
+             rc == MESH_OK && (row = next) != NULL;) {
+            struct rows_entry *k = container_of(row, struct rows_entry, row);
+            next = rows_next(rows, parts[i], row);
+            if (!rows_needs_anchor(row) || (has_anchor && !rows_has_namesake(rows, k)))
+                continue;
+            *orphans += !has_anchor;
+            rc = rows_delete(rows, k);
+        }
+    rows_drop_unused_anchor(rows);
     return rc;
 }
 
@@ -255,7 +364,8 @@ mesh_bytes rows_note_looked_up(struct rows *rows, enum store_part part, mesh_byt
 {
     if (rows->looked_up == NULL)
         rows->looked_up = rows_create(rows->key);
-    const struct rows_entry *k = rows_add(rows->looked_up, &(struct store_row){.part = (uint8_t)part, .name = name});
+    const struct rows_entry *k =
+        rows_add(rows->looked_up, &(struct store_row){.part = (uint8_t)part, .name = name}, false);
     return k != NULL ? k->row.name : (mesh_bytes){0};
 }
 
@@ -332,7 +442,7 @@ void rows_roll_back(struct rows *rows, struct rows_undo *undo)
             rows_release(k);
             continue;
         }
-        hash_table_must_add(&rows->table[k->row.part], &k->hashed);
+        hash_table_must_add(&rows->table[rows_table_of(&k->row)], &k->hashed);
         rows_index(rows, k);
     }
     rows_release_all(&undone);

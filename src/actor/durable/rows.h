@@ -1,9 +1,17 @@
-/* The rows that a durable process stores beside its state: posts, marks, reminders, idempotency keys, attempts and dead
- * letters.
+/* The rows that a durable process stores beside its state: posts, marks, reminders, fetches, idempotency keys, attempts
+ * and dead letters.
  *
  * They are loaded with the process and stay in memory, except marks and keys if there are many. A step's
  * changes are saved atomically with its state, even if that is unchanged, or discarded if the step fails. The gate owns
  * the rows (gate_rows), and has NULL if there are none.
+ *
+ * Reminders and cron reminders share their names, so the functions that find, count or drop rows take STORE_REMINDER
+ * for both.
+ *
+ * Releases before 0.4 keep rows of the parts STORE_CRON and STORE_FETCH even when they forget a process, but they
+ * delete all its reminders. So a process with such rows also has an *anchor*: a reminder that is never due, under a
+ * name that no program can use. Rows that have lost their anchor belong to a forgotten process. rows_put and rows_drop
+ * maintain the anchor, and no other function shows it.
  *
  * Rows are immutable: an update makes a new row, so a save in flight is not affected. The table needs ownership of the
  * process, the queued changes need the gate's lock, and the changes in flight belong to their save. */
@@ -18,7 +26,12 @@
 #include "base/util/siphash.h"
 #include "store/store.h"
 
-enum { ROWS_PARTS = STORE_AWAKE + 1 };
+/* The tables in memory. Up to STORE_AWAKE, a part is its own index. */
+enum { ROWS_FETCHES = STORE_AWAKE + 1, ROWS_ANCHOR, ROWS_PARTS };
+
+/* The anchor, as it is stored. */
+extern const struct store_row rows_anchor;
+bool rows_is_anchor(const struct store_row *row);
 
 struct rows_entry;
 
@@ -37,7 +50,7 @@ struct rows_undo {
 struct rows {
     struct siphash_key key;
     struct hash_table table[ROWS_PARTS]; /* the rows of each part, by name */
-    struct reminders_order reminders;    /* the reminders of the table, by due time */
+    struct reminders_order reminders;    /* reminders and fetches by due time, without those being sent */
     struct rows_changes current;         /* of the running step */
     struct rows_changes queued;          /* of the queued save */
     struct rows_changes in_flight;       /* of the save in flight */
@@ -47,6 +60,7 @@ struct rows {
     bool incomplete;                     /* the store has more rows: evicted marks, or parts unknown to this release */
     bool keys_incomplete;                /* the store may have more keys */
     uint32_t reservations;               /* of posts, among the attempts in the table */
+    uint32_t anchored;                   /* the rows that need the anchor */
     uint32_t kept_marks;                 /* those that the last eviction left, because they were unsaved */
     uint64_t key_bytes;                  /* of the names and values of the keys in the table */
 };
@@ -103,6 +117,10 @@ void rows_forget_looked_up(struct rows *rows, enum store_part part, mesh_bytes n
 
 /* Adds a row that was loaded from the store, of any part except the state. Errors: MESH_ENOMEM. */
 int rows_add_loaded(struct rows *rows, const struct store_row *row);
+
+/* Deletes the loaded rows that an earlier release has outdated: all that have lost their anchor, whose number it adds
+ * to *orphans, and cron reminders whose name a reminder has taken. rows may be NULL. Errors: MESH_ENOMEM. */
+int rows_drop_outdated(struct rows *rows, uint32_t *orphans);
 
 /* Whether the running step has changed a row; whether the process has no rows at all. rows may be NULL. */
 bool rows_are_changed(const struct rows *rows);

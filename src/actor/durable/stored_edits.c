@@ -69,7 +69,9 @@ static bool stored_forgets(const struct stored_edit *edit)
 
 static int stored_apply(const struct stored_edit *edit, struct rows *rows)
 {
-    int rc = delivery_drop_stale_rows(rows);
+    int rc = rows_drop_outdated(rows, &(uint32_t){0});
+    if (rc == MESH_OK)
+        rc = delivery_drop_stale_rows(rows);
     if (rc == MESH_OK && edit->letters.len > 0)
         rc = letter_edits_apply(rows, edit->letters, edit->result);
     if (rc == MESH_OK && stored_forgets(edit))

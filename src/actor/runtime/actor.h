@@ -140,6 +140,7 @@ struct actor {
     _Atomic uint32_t unreplied; /* number of deferred replies: deferred_reply.h */
     uint16_t id_len;
     _Atomic bool has_clients;    /* relations->audience exists. Written by the owner; relaxed */
+    _Atomic bool has_transfers;  /* an attempt of a fetch is pending: fetch_hooks.h. Likewise */
     struct relations *relations; /* usually NULL; owner only */
 };
 
@@ -178,10 +179,15 @@ static inline bool actor_has_clients(const struct actor *a)
     return atomic_load_explicit(&a->has_clients, memory_order_relaxed);
 }
 
+static inline bool actor_has_transfers(const struct actor *a)
+{
+    return atomic_load_explicit(&a->has_transfers, memory_order_relaxed);
+}
+
 /* Whether an idle process is exempt from passivation. */
 static inline bool actor_has_listeners(const struct actor *a)
 {
-    return actor_is_member(a) || actor_has_clients(a);
+    return actor_is_member(a) || actor_has_clients(a) || actor_has_transfers(a);
 }
 
 static inline bool actor_is_tentative(const struct actor *a)

@@ -18,6 +18,7 @@
 #include "actor/runtime/classes.h"
 #include "actor/runtime/client_hooks.h"
 #include "actor/runtime/crash/crash_drain.h"
+#include "actor/runtime/fetch_hooks.h"
 #include "actor/runtime/message/backlog.h"
 #include "actor/runtime/message/message.h"
 #include "actor/runtime/metrics/samples.h"
@@ -144,6 +145,7 @@ struct runtime {
     struct routing_hooks routing;
     struct remote_hooks remote;
     struct client_hooks clients;
+    struct fetch_hooks fetches;
 
     struct logger log;
     struct limits *limits;           /* counts refusals: base/util/log/limits.h */

@@ -37,6 +37,7 @@ struct mesh_node {
     struct membership *_Atomic membership;
     struct remote *remote;         /* may be NULL; set before the first process, and destroyed with the node */
     struct groups *groups;         /* process groups and topics */
+    struct services *services;     /* that fetches may use, and the secrets */
     struct exports *exports;       /* functions that other nodes may call */
     struct rights *rights;         /* NULL allows everything; immutable from the first link on */
     struct stats_history *history; /* statistics of the last hour */

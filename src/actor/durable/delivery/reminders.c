@@ -185,7 +185,7 @@ static uint64_t reminders_time_of(const struct rows *rows, const struct store_ro
 static const struct store_row *reminders_next(struct gate *g, uint64_t now_ms, uint64_t *at_ms)
 {
     const struct store_row *next = dead_letters_next(g, now_ms, at_ms);
-    for (uint32_t i = 0; i < rows_count(g->rows, STORE_REMINDER); i++) {
+    for (uint32_t i = 0; g->rows != NULL && i < g->rows->reminders.count; i++) {
         const struct store_row *row = reminders_order_at(&g->rows->reminders, i);
         if (next != NULL && row->due_ms >= *at_ms)
             break; /* only a reminder that waits for a retry lets later ones pass */

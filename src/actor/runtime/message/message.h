@@ -68,6 +68,7 @@ enum message_kind {
     MESSAGE_POSTS,    /* news about posts that the process has sent; `from` is its kind: posts.c */
     MESSAGE_DUE,      /* scheduled durable work of the process is due */
     MESSAGE_CLIENTS,  /* news about the live clients of a process, for client_hooks.handle */
+    MESSAGE_FETCH,    /* news about a transfer of the process, for fetch_hooks.handle */
     MESSAGE_RELOAD,   /* switch to the current version of the module: reload.h */
     MESSAGE_SHORT,    /* an info in a mailbox, of which only MESSAGE_SHORT_BYTES exist: fanout.h */
     MESSAGE_ANSWERED, /* a call that another node has answered; init_arg names that node (result_encode_node) */

@@ -47,6 +47,12 @@
     STAT(lost_joins, "lost_joins_total", "Clients of that gateway that were told to join again.")                      \
     COUNTER(COUNT_SCHEMA_REFUSALS, schema_refusals, "schema_refusals_total",                                           \
             "Accesses to saved data that changed types would misread.")                                                \
+    COUNTER(COUNT_FETCH_ATTEMPTS, fetch_attempts, "fetch_attempts_total", "Attempts of fetches that have ended.")      \
+    COUNTER(COUNT_FETCH_ERRORS, fetch_errors, "fetch_errors_total",                                                    \
+            "Attempts without a response, or with a status that calls for a retry.")                                   \
+    COUNTER(COUNT_FAILED_FETCHES, failed_fetches, "failed_fetches_total", "Fetches whose last attempt has failed.")    \
+    STAT(open_transfers, "open_transfers", "Attempts of fetches that are in progress.")                                \
+    STAT(waiting_transfers, "waiting_transfers", "Attempts that wait because their service has max_transfers.")        \
     STAT(handler_p50_ns, NULL, NULL)                                                                                   \
     STAT(handler_p90_ns, NULL, NULL)                                                                                   \
     STAT(handler_p99_ns, NULL, NULL)                                                                                   \

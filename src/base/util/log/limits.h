@@ -77,6 +77,9 @@ struct logger;
     X(LIMIT_RELOADS, "reloads")                                                                                        \
     X(LIMIT_STACK, "stack_bytes")                                                                                      \
     X(LIMIT_SCHEMA_RECORDS, "schema_records")                                                                          \
+    X(LIMIT_FETCHES, "fetches")                                                                                        \
+    X(LIMIT_FETCH_BYTES, "fetch_bytes")                                                                                \
+    X(LIMIT_TRANSFERS, "max_transfers")                                                                                \
     X(LIMIT_TAG_FORMS, "tag_forms")                                                                                    \
     /* end of LIMITS */
 

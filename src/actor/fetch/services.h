@@ -1,0 +1,56 @@
+/* The services and secrets of a node, and the validation of requests.
+ *
+ * A saved request names its service and has only a path. The address and the credentials are added by
+ * services_prepare, just before a send, so they reach no store, export, log or span. No reason contains a secret or the
+ * value of a header. All functions are thread-safe. */
+#ifndef ACTOR_FETCH_SERVICES_H
+#define ACTOR_FETCH_SERVICES_H
+
+#include <stdint.h>
+
+#include <mesh/node.h>
+#include <mesh/term.h>
+
+#include "base/web/web_engine.h"
+
+struct logger;
+struct services;
+
+enum { SERVICES_URL_MAX = 8192, SERVICES_HEADERS_BYTES_MAX = 32 << 10, SERVICES_LANE_SIZE = 320 };
+
+/* The part of a request that its service completes. */
+struct services_request {
+    mesh_bytes service; /* empty: url is absolute, and untrusted */
+    mesh_bytes method;
+    mesh_bytes url;    /* for a service: a path that begins with "/", with an optional query */
+    mesh_term headers; /* a valid term, which must be a list of {Name, Value} */
+};
+
+/* The transfers that share a limit: those of one service, or those to one origin of absolute URLs. */
+struct services_lane {
+    char name[SERVICES_LANE_SIZE]; /* that of the service, or else "scheme://host:port" in lower case */
+    uint32_t max_transfers;        /* of a service; 0 for an origin */
+};
+
+/* A request as it is sent. */
+struct services_prepared {
+    char *method, *url;
+    mesh_buf headers;       /* those of the request, and then the service's, which replace any of the same name */
+    struct web_route route; /* its pointers are valid as long as the services */
+};
+
+struct services *services_create(struct logger *log);
+void services_destroy(struct services *services);
+
+/* Validates a request, and sets *lane. Errors, which fill why: MESH_ENOSERVICE, MESH_EBADURL, MESH_EBADHEADER, and
+ * MESH_EINVAL for the method. */
+int services_check(struct services *services, const struct services_request *request, struct services_lane *lane,
+                   mesh_reason *why);
+
+/* Completes a request that has passed services_check. It may reread the file of a secret, so hold no lock. Errors,
+ * which fill why: MESH_ENOSECRET, MESH_ENOMEM. services_release follows only a success, and wipes the credentials. */
+int services_prepare(struct services *services, const struct services_request *request,
+                     struct services_prepared *prepared, mesh_reason *why);
+void services_release(struct services_prepared *prepared);
+
+#endif

@@ -1,0 +1,88 @@
+/* Concurrent HTTP transfers on one thread, over libcurl's multi interface.
+ *
+ * A transfer is one request, which is sent at most once: the engine never repeats it, and follows no redirect. It
+ * always verifies certificates. Queues, retries and limits on concurrency are the caller's. */
+#ifndef BASE_WEB_WEB_ENGINE_H
+#define BASE_WEB_WEB_ENGINE_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include <mesh/term.h>
+
+struct web_engine;
+struct web_job;
+struct web_ranges;
+struct web_transfer;
+
+enum { WEB_HEAD_BYTES_MAX = 64 << 10 }; /* of the headers of a response */
+
+/* How a request reaches its server. Each pointer may be NULL. */
+struct web_route {
+    const char *ca_file;              /* replaces the system's CAs */
+    const char *cert_file, *key_file; /* of the client */
+    /* Connects only to addresses that web_address_is_allowed accepts with `allowed`, ignores proxy variables, and
+     * shares no connection with a trusted route. */
+    bool is_untrusted;
+    const struct web_ranges *allowed;
+};
+
+/* The caller has validated every field. The views must stay valid until on_end. */
+struct web_request {
+    const char *method, *url;
+    mesh_term headers; /* a list of {Name, Value}, which are binaries */
+    mesh_bytes body;
+    struct web_route route;
+    uint32_t timeout_ms; /* of the whole transfer; not 0 */
+    uint32_t silence_ms; /* without a byte in either direction, unless the transfer is paused; not 0 */
+};
+
+enum web_error {
+    WEB_OK,             /* the response is complete, with any status */
+    WEB_ERROR_CONNECT,  /* the name was not resolved, or no connection was made; nothing was sent */
+    WEB_ERROR_TLS,      /* a certificate was refused or is unreadable; nothing was sent */
+    WEB_ERROR_ADDRESS,  /* an untrusted route has led to an address that is not allowed; nothing was sent */
+    WEB_ERROR_TIMEOUT,  /* timeout_ms or silence_ms has passed */
+    WEB_ERROR_BROKEN,   /* the connection has ended early, or the response is malformed */
+    WEB_ERROR_TOO_BIG,  /* the head exceeds WEB_HEAD_BYTES_MAX */
+    WEB_ERROR_CANCELLED /* by web_engine_cancel or web_engine_destroy */
+};
+
+struct web_end {
+    enum web_error error;
+    const char *detail;      /* a constant text for people, without any part of the request; "" for WEB_OK */
+    uint64_t retry_after_ms; /* from the response's Retry-After; or 0 */
+};
+
+/* These run on the engine's thread without its lock, and must not block. They may call the functions below, except
+ * web_engine_destroy. The arguments are valid during the call. */
+struct web_callbacks {
+    /* At most once, for the final head. headers: a list of {Name, Value} in their order, with names in lower case. */
+    void (*on_head)(struct web_transfer *t, unsigned status, mesh_term headers);
+    /* The next bytes of the decoded body. False leaves them with the engine, and pauses until web_engine_resume. */
+    bool (*on_data)(struct web_transfer *t, mesh_bytes data);
+    /* Exactly once, and last. Afterwards the engine uses t only in web_engine_cancel and web_engine_resume. */
+    void (*on_end)(struct web_transfer *t, const struct web_end *end);
+};
+
+/* The caller owns it. */
+struct web_transfer {
+    struct web_request request;
+    const struct web_callbacks *callbacks;
+    struct web_job *job; /* private to the engine; NULL at the start */
+};
+
+/* Loads libcurl, and starts the thread. MESH_ESYSTEM fills why. agent: the default User-Agent; copied. */
+int web_engine_create(const char *agent, struct web_engine **engine, mesh_reason *why);
+
+/* Ends the open transfers with WEB_ERROR_CANCELLED, and joins the thread. NULL is allowed. */
+void web_engine_destroy(struct web_engine *engine);
+
+/* These are thread-safe, take only a leaf lock, and run no callback themselves. Every failure is reported through
+ * on_end. A transfer is started once; cancelling or resuming it does nothing before that or after its end. A resume
+ * that races with the on_data that returns false is not lost. */
+void web_engine_start(struct web_engine *engine, struct web_transfer *t);
+void web_engine_cancel(struct web_engine *engine, struct web_transfer *t);
+void web_engine_resume(struct web_engine *engine, struct web_transfer *t);
+
+#endif
