@@ -63,9 +63,11 @@ defmodule Mixed.Fleet do
       ["--capability", "shared,shards=#{options[:shards]}" | Enum.flat_map(others, &["--connect", &1])]
   end
 
+  # The node gets calls while it boots, so the VM must know the code path. Elixir adds that of its own -pa only later,
+  # and until then each call makes the code server search for Mesh, which can keep the boot from ever finishing.
   defp command("e" <> _ = name, others, options) do
-    ~w(elixir --name #{node_of(name)} --cookie #{Node.get_cookie()} -pa ebin) ++
-      ["-e", "Mixed.Member.main(System.argv())", "--", "#{options[:shards]}" | others]
+    ~w(elixir --name #{node_of(name)} --cookie #{Node.get_cookie()}) ++
+      ["--erl", "-pa ebin", "-e", "Mixed.Member.main(System.argv())", "--", "#{options[:shards]}" | others]
   end
 
   # A node that exits without a signal ends the scenario.

@@ -5,7 +5,6 @@ defmodule Mixed.Member do
   """
   @compile {:no_warn_undefined, [Mesh, Mesh.Supervisor, Cluster.Supervisor]}
   @reconnect_ms 1000
-  @dial_ms 10_000
 
   @doc "Starts Mesh with so many shards, connects to the nodes that run, says so, and stays."
   @spec main([String.t()]) :: no_return
@@ -25,19 +24,8 @@ defmodule Mixed.Member do
       {:ok, _} = Application.ensure_all_started(:libcluster)
       {:ok, _} = Cluster.Supervisor.start_link([[all: topology]])
     else
-      Enum.each(nodes, &dial/1)
-      :timer.apply_interval(@reconnect_ms, Enum, :each, [nodes, &dial/1])
-    end
-  end
-
-  # Node.connect/1 has no deadline of its own. Whether the nodes connect after all is the scenario's to check.
-  @spec dial(node) :: term
-  defp dial(node) do
-    task = Task.async(Node, :connect, [node])
-
-    with nil <- Task.yield(task, @dial_ms) || Task.shutdown(task, :brutal_kill) do
-      kernel = Process.info(Process.whereis(:net_kernel), :current_stacktrace)
-      IO.puts("no answer from net_kernel about #{node}: #{inspect({:ets.lookup(:sys_dist, node), kernel})}")
+      Enum.each(nodes, &Node.connect/1)
+      :timer.apply_interval(@reconnect_ms, Enum, :each, [nodes, &Node.connect/1])
     end
   end
 
