@@ -53,7 +53,6 @@ add_library(mesh_http STATIC
     http/stream.c
     http/stream_output.c
     http/tokens.c
-    http/secret_file.c
     ${CMAKE_CURRENT_BINARY_DIR}/embedded_dashboard.c)
 mesh_unit(mesh_http)
 target_include_directories(mesh_http PUBLIC ${PROJECT_SOURCE_DIR}/include PRIVATE ${PROJECT_SOURCE_DIR}/src)

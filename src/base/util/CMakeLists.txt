@@ -5,6 +5,7 @@ mesh_helper_sources(
     os/journal.c
     os/loopback.c
     os/os_file.c
+    os/secret_file.c
     os/web_client.c
     quote.c
     reason.c

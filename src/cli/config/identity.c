@@ -12,8 +12,8 @@
 #include <unistd.h>
 
 #include "base/util/os/loopback.h"
+#include "base/util/os/secret_file.h"
 #include "base/util/reason.h"
-#include "gateway/http/secret_file.h"
 
 /* ---- Names ---- */
 

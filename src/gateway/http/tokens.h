@@ -10,7 +10,7 @@
 
 #include <mesh/bytes.h>
 
-#include "gateway/http/secret_file.h"
+#include "base/util/os/secret_file.h"
 
 enum { TOKENS_MAX = 64, TOKENS_LENGTH_MAX = 255 };
 

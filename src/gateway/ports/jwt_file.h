@@ -3,7 +3,7 @@
 #ifndef GATEWAY_PORTS_JWT_FILE_H
 #define GATEWAY_PORTS_JWT_FILE_H
 
-#include "gateway/http/secret_file.h"
+#include "base/util/os/secret_file.h"
 #include "gateway/ports/jwt_keyring.h"
 
 struct jwt_file;

@@ -9,7 +9,7 @@
 #include <mesh/gateway.h>
 
 #include "base/util/list.h"
-#include "gateway/http/secret_file.h"
+#include "base/util/os/secret_file.h"
 #include "gateway/ports/jwt_keyring.h"
 
 enum {

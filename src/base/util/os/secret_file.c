@@ -1,5 +1,5 @@
 /* Reading and rereading of a file with secrets: see secret_file.h. */
-#include "gateway/http/secret_file.h"
+#include "base/util/os/secret_file.h"
 
 #include <errno.h>
 #include <fcntl.h>

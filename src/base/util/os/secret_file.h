@@ -1,8 +1,8 @@
 /* A file with secrets, which is read once or again and again. A file that is being written may hold a part of a secret,
  * so a change has to settle before it is used. Comparing the contents notices a write in place, a rename and a replaced
  * symbolic link alike. Not thread-safe. A failed allocation aborts. */
-#ifndef GATEWAY_HTTP_SECRET_FILE_H
-#define GATEWAY_HTTP_SECRET_FILE_H
+#ifndef BASE_UTIL_OS_SECRET_FILE_H
+#define BASE_UTIL_OS_SECRET_FILE_H
 
 #include <stdbool.h>
 #include <stddef.h>
