@@ -23,6 +23,7 @@
 #include <mesh/process.h>
 #include <mesh/quarantine.h>
 #include <mesh/reload.h>
+#include <mesh/services.h>
 #include <mesh/stats.h>
 #include <mesh/store.h>
 #include <mesh/supervisor.h>

@@ -9,20 +9,22 @@
 #include <stdint.h>
 
 #include <mesh/node.h>
+#include <mesh/services.h>
 #include <mesh/term.h>
 
 #include "base/web/web_engine.h"
+#include "base/web/web_url.h"
 
 struct logger;
 struct services;
 
-enum { SERVICES_URL_MAX = 8192, SERVICES_HEADERS_BYTES_MAX = 32 << 10, SERVICES_LANE_SIZE = 320 };
+enum { SERVICES_URL_MAX = WEB_URL_MAX, SERVICES_HEADERS_BYTES_MAX = 32 << 10, SERVICES_LANE_SIZE = 320 };
 
 /* The part of a request that its service completes. */
 struct services_request {
     mesh_bytes service; /* empty: url is absolute, and untrusted */
     mesh_bytes method;
-    mesh_bytes url;    /* for a service: a path that begins with "/", with an optional query */
+    mesh_bytes url;    /* for a service: a path that begins with "/", with an optional query; or empty */
     mesh_term headers; /* a valid term, which must be a list of {Name, Value} */
 };
 
@@ -42,13 +44,19 @@ struct services_prepared {
 struct services *services_create(struct logger *log);
 void services_destroy(struct services *services);
 
+/* These implement the functions of mesh/services.h, whose pointers are checked. A secret has a path or else a value. */
+int services_add_secret(struct services *services, const char *name, const char *path, mesh_bytes value,
+                        mesh_reason *why);
+int services_read_secret(struct services *services, const char *name, mesh_buf *value);
+int services_add(struct services *services, const char *name, const mesh_service_options *options, mesh_reason *why);
+
 /* Validates a request, and sets *lane. Errors, which fill why: MESH_ENOSERVICE, MESH_EBADURL, MESH_EBADHEADER, and
  * MESH_EINVAL for the method. */
 int services_check(struct services *services, const struct services_request *request, struct services_lane *lane,
                    mesh_reason *why);
 
 /* Completes a request that has passed services_check. It may reread the file of a secret, so hold no lock. Errors,
- * which fill why: MESH_ENOSECRET, MESH_ENOMEM. services_release follows only a success, and wipes the credentials. */
+ * which fill why: MESH_ENOSERVICE, MESH_ENOMEM. services_release follows only a success, and wipes the credentials. */
 int services_prepare(struct services *services, const struct services_request *request,
                      struct services_prepared *prepared, mesh_reason *why);
 void services_release(struct services_prepared *prepared);

@@ -24,6 +24,7 @@ mesh_sources(
     reclaim.c
     reload.c
     reload_check.c
+    services.c
     stats.c
     store.c
     store_errors.c

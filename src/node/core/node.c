@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "actor/durable/delivery/letter_census.h"
+#include "actor/fetch/services.h"
 #include "actor/loader/plugin_set.h"
 #include "actor/runtime/crash/quarantine.h"
 #include "actor/runtime/metrics/stats.h"
@@ -37,6 +38,7 @@ static void node_free(struct mesh_node *node)
     exporter_stop(node_exporter(node));
     state_close(&node->runtime);
     runtime_fini(&node->runtime);
+    services_destroy(node->services);
     quarantine_store_destroy(node->quarantine_store);
     durable_fini(&node->durable);
     state_fini(&node->state);
@@ -70,6 +72,7 @@ int node_create(const mesh_node_options *options, struct mesh_node **node)
     state_init(&n->state, &n->runtime, options->store);
     durable_init(&n->durable, &n->runtime, options->store);
     clients_init(&n->clients, &n->runtime);
+    n->services = services_create(&n->runtime.log);
     n->exports = exports_create(&n->runtime);
     n->groups = groups_create(&n->runtime);
     n->census = letter_census_create();

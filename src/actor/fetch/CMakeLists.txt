@@ -1,0 +1,3 @@
+mesh_sources(
+    secret.c
+    services.c)

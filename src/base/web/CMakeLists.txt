@@ -1,0 +1,3 @@
+mesh_sources(
+    web_stream.c
+    web_url.c)

@@ -1,0 +1,41 @@
+/* Validation of the URL, the method and the headers of a request. Pure.
+ *
+ * It accepts only spellings that libcurl and servers read in one way. A function that returns a text returns NULL for
+ * valid input, and otherwise a constant that describes the problem, so no part of the input reaches a log. */
+#ifndef BASE_WEB_WEB_URL_H
+#define BASE_WEB_WEB_URL_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include <mesh/term.h>
+
+enum { WEB_URL_MAX = 8192, WEB_HOST_SIZE = 256 };
+
+struct web_url {
+    const char *scheme;       /* "http" or "https" */
+    char host[WEB_HOST_SIZE]; /* in lower case; an IPv6 address has its shortest form, in brackets */
+    uint16_t port;
+    mesh_bytes target; /* a view of the path and the query; may be empty */
+};
+
+const char *web_url_parse(mesh_bytes text, struct web_url *url);
+
+/* Validates a path with an optional query, which stays below any base URL to which it is appended. It may be empty. */
+const char *web_url_check_path(mesh_bytes path);
+
+/* Appends text with every byte percent-encoded, except letters, digits and "-._~", and leaves room for one more.
+ * Errors: those of mesh_buf_reserve. */
+int web_url_encode(mesh_bytes text, mesh_buf *out);
+
+/* Whether text is a token of RFC 9110, such as the name of a header. */
+bool web_is_token(mesh_bytes text);
+
+/* Compares tokens, ignoring case. */
+bool web_token_equal(mesh_bytes a, mesh_bytes b);
+
+const char *web_check_method(mesh_bytes method);
+const char *web_check_header_name(mesh_bytes name);
+bool web_is_header_value(mesh_bytes value);
+
+#endif

@@ -1,0 +1,48 @@
+/* The functions of mesh/services.h. They validate their pointers and forward to src/actor/fetch. */
+#include <mesh/services.h>
+
+#include "actor/fetch/services.h"
+#include "base/util/reason.h"
+#include "node/api/check.h"
+#include "node/core/node.h"
+
+static int api_services_check(const mesh_node *node, bool has_arguments, mesh_reason *why)
+{
+    const int rc = is_stopped(node) ? MESH_ESTOPPED : node == NULL || !has_arguments ? MESH_EINVAL : MESH_OK;
+    return rc == MESH_OK ? rc : reason_set(why, rc, "%s", mesh_strerror(rc));
+}
+
+int mesh_add_secret_file(mesh_node *node, const char *name, const char *path, mesh_reason *why)
+{
+    const int rc = api_services_check(node, name != NULL && path != NULL, why);
+    return rc == MESH_OK ? services_add_secret(node->services, name, path, mesh_str(NULL), why) : rc;
+}
+
+int mesh_set_secret(mesh_node *node, const char *name, mesh_bytes value, mesh_reason *why)
+{
+    const int rc = api_services_check(node, name != NULL && (value.data != NULL || value.len == 0), why);
+    return rc == MESH_OK ? services_add_secret(node->services, name, NULL, value, why) : rc;
+}
+
+int mesh_secret(const mesh_process *self, const char *name, mesh_buf *value)
+{
+    if (self == NULL || name == NULL || value == NULL)
+        return MESH_EINVAL;
+    return services_read_secret(mesh_process_node(self)->services, name, value);
+}
+
+int mesh_add_service(mesh_node *node, const char *name, const mesh_service_options *options, mesh_reason *why)
+{
+    const int rc = api_services_check(node, name != NULL && options != NULL && options->size == sizeof *options, why);
+    return rc == MESH_OK ? services_add(node->services, name, options, why) : rc;
+}
+
+int mesh_url_encode(mesh_bytes text, mesh_buf *out)
+{
+    if (out == NULL || (text.data == NULL && text.len > 0))
+        return MESH_EINVAL;
+    const int rc = web_url_encode(text, out);
+    if (rc == MESH_OK)
+        out->data[out->len] = '\0';
+    return rc;
+}
