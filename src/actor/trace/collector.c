@@ -10,8 +10,8 @@
 #include "actor/trace/gzip.h"
 #include "base/util/alloc.h"
 #include "base/util/clock.h"
-#include "base/util/os/web_client.h"
 #include "base/util/reason.h"
+#include "base/web/web_client.h"
 
 enum { COLLECTOR_RESPONSE_BYTES = 1 << 20 }; /* the rest of a longer response is not read */
 

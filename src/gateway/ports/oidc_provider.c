@@ -12,8 +12,8 @@
 #include "base/util/minmax.h"
 #include "base/util/os/os_clock.h"
 #include "base/util/os/os_thread.h"
-#include "base/util/os/web_client.h"
 #include "base/util/reason.h"
+#include "base/web/web_client.h"
 #include "gateway/ports/oidc.h"
 
 #define OIDC_DISCOVERY_PATH "/.well-known/openid-configuration"

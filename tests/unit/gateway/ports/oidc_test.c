@@ -5,7 +5,7 @@
 #include <semaphore.h>
 
 #include "base/util/os/os_clock.h"
-#include "base/util/os/web_client.h"
+#include "base/web/web_client.h"
 #include "gateway/ports/oidc.h"
 #include "gateway/ports/oidc_provider.h"
 #include "unit/gateway/ports/vectors.h"

@@ -1,8 +1,8 @@
 /* The HTTP client for outside services, on libcurl. A client sends one request at a time to one URL, and reuses its
  * connection. It always verifies certificates. It follows no redirect, because headers may hold secrets, and the caller
  * has checked only this URL. One thread at a time uses a client. */
-#ifndef BASE_UTIL_OS_WEB_CLIENT_H
-#define BASE_UTIL_OS_WEB_CLIENT_H
+#ifndef BASE_WEB_WEB_CLIENT_H
+#define BASE_WEB_WEB_CLIENT_H
 
 #include <mesh/term.h>
 

@@ -1,0 +1,92 @@
+/* Loads libcurl on first use, and never unloads it. libmesh and libmesh-gateway each have a copy of this file, which is
+ * harmless: its only state is the table of libcurl's functions. */
+#include "base/web/web_curl.h"
+
+#include <dlfcn.h>
+#include <pthread.h>
+#include <string.h>
+
+#include "base/term/local_buf.h"
+#include "base/util/minmax.h"
+
+struct web_curl libcurl;
+static pthread_once_t web_curl_once = PTHREAD_ONCE_INIT;
+static bool web_curl_is_loaded;
+
+bool web_curl_find(const char *name, void *place)
+{
+    void *function = dlsym(libcurl.library, name);
+    memcpy(place, &function, sizeof function);
+    return function != NULL;
+}
+
+static void web_curl_open(void)
+{
+    libcurl.library = dlopen("libcurl.so.4", RTLD_NOW | RTLD_LOCAL);
+#define FIND(name) web_curl_find("curl_" #name, &libcurl.name)
+    web_curl_is_loaded = libcurl.library != NULL && FIND(global_init) && FIND(easy_init) && FIND(easy_setopt) &&
+                         FIND(easy_perform) && FIND(easy_pause) && FIND(easy_getinfo) && FIND(easy_strerror) &&
+                         FIND(easy_cleanup) && FIND(multi_init) && FIND(multi_setopt) && FIND(multi_add_handle) &&
+                         FIND(multi_remove_handle) && FIND(multi_socket_action) && FIND(multi_info_read) &&
+                         FIND(multi_cleanup) && FIND(share_init) && FIND(share_setopt) && FIND(share_cleanup) &&
+                         FIND(slist_append) && FIND(slist_free_all) && FIND(url) && FIND(url_set) &&
+                         FIND(url_cleanup) && libcurl.global_init(CURL_GLOBAL_DEFAULT) == 0;
+#undef FIND
+}
+
+bool web_curl_load(void)
+{
+    pthread_once(&web_curl_once, web_curl_open);
+    return web_curl_is_loaded;
+}
+
+bool web_curl_configure(void *easy, const char *agent, const char *ca_file, const char *cert_file, const char *key_file,
+                        bool ignores_proxy)
+{
+    /* Since libcurl 7.87: a timeout or a stop does not wait for a name server that is silent. */
+    (void)libcurl.easy_setopt(easy, CURLOPT_QUICK_EXIT, 1L);
+    if (ca_file != NULL)
+        (void)libcurl.easy_setopt(easy, CURLOPT_CAPATH, (const char *)NULL); /* not all TLS libraries have it */
+    return libcurl.easy_setopt(easy, CURLOPT_USERAGENT, agent) == 0 &&
+           libcurl.easy_setopt(easy, CURLOPT_NOSIGNAL, 1L) == 0 &&
+           (!ignores_proxy || libcurl.easy_setopt(easy, CURLOPT_PROXY, "") == 0) &&
+           (ca_file == NULL || libcurl.easy_setopt(easy, CURLOPT_CAINFO, ca_file) == 0) &&
+           libcurl.easy_setopt(easy, CURLOPT_SSLCERT, cert_file) == 0 &&
+           libcurl.easy_setopt(easy, CURLOPT_SSLKEY, key_file) == 0 &&
+           libcurl.easy_setopt(easy, CURLOPT_KEYPASSWD, "") == 0; /* or OpenSSL would ask at the terminal */
+}
+
+/* For libcurl, "Name;" is an empty header, and "Name:" none. */
+bool web_curl_add_header(void *easy, struct curl_slist **list, mesh_bytes name, mesh_bytes value)
+{
+    const char *separator = value.len > 0 ? ": " : value.data != NULL ? ";" : ":";
+    LOCAL_BUF(line);
+    if (mesh_buf_append(&line, name.data, name.len) != MESH_OK ||
+        mesh_buf_append(&line, separator, strlen(separator)) != MESH_OK ||
+        mesh_buf_append(&line, value.data, value.len) != MESH_OK || mesh_buf_append(&line, "", 1) != MESH_OK)
+        return false;
+    struct curl_slist *longer = libcurl.slist_append(*list, (const char *)line.data);
+    if (longer != NULL)
+        *list = longer;
+    return longer != NULL && libcurl.easy_setopt(easy, CURLOPT_HTTPHEADER, longer) == 0;
+}
+
+uint64_t web_curl_retry_after_ms(void *easy)
+{
+    int64_t seconds = 0; /* libcurl converts a date */
+    (void)libcurl.easy_getinfo(easy, CURLINFO_RETRY_AFTER, &seconds);
+    return seconds > 0 ? min_u64((uint64_t)seconds, INT32_MAX) * 1000 : 0;
+}
+
+bool web_curl_is_connection_error(int code)
+{
+    return code == CURLE_COULDNT_RESOLVE_PROXY || code == CURLE_COULDNT_RESOLVE_HOST || code == CURLE_COULDNT_CONNECT ||
+           code == CURLE_HTTP2 || code == CURLE_OPERATION_TIMEDOUT || code == CURLE_SSL_CONNECT_ERROR ||
+           code == CURLE_GOT_NOTHING || code == CURLE_SEND_ERROR || code == CURLE_RECV_ERROR ||
+           code == CURLE_HTTP2_STREAM;
+}
+
+bool web_curl_is_certificate_error(int code)
+{
+    return code == CURLE_SSL_CERTPROBLEM || code == CURLE_PEER_FAILED_VERIFICATION || code == CURLE_SSL_CACERT_BADFILE;
+}
