@@ -14,6 +14,7 @@ mesh_test_library(test_support STATIC
     net/nodes.c
     net/pair.c
     net/party.c
+    net/web_server.c
     store/fake.c
     store/folder.c
     store/server.c

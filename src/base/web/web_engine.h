@@ -31,7 +31,7 @@ struct web_route {
 struct web_request {
     const char *method, *url;
     mesh_term headers; /* a list of {Name, Value}, which are binaries */
-    mesh_bytes body;
+    mesh_bytes body;   /* not sent with HEAD */
     struct web_route route;
     uint32_t timeout_ms; /* of the whole transfer; not 0 */
     uint32_t silence_ms; /* without a byte in either direction, unless the transfer is paused; not 0 */

@@ -51,3 +51,9 @@ mesh_test(unit base_siphash util/siphash_test.c DETERMINISTIC)
 mesh_test(unit base_threads util/threads_test.c)
 mesh_test(unit base_tree util/tree_test.c DETERMINISTIC)
 mesh_test(unit base_wait util/wait_test.c)
+
+mesh_test(unit web_address web/web_address_test.c DETERMINISTIC)
+if(NOT CMAKE_CROSSCOMPILING) # it loads libcurl, which the root for qemu lacks
+    mesh_test(unit web_engine web/web_engine_test.c)
+    set_target_properties(unit_web_engine PROPERTIES ENABLE_EXPORTS ON) # libcurl calls its getaddrinfo
+endif()

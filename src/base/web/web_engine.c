@@ -1,0 +1,467 @@
+/* The engine's thread, its sockets and timers, and the reuse of connections: see web_engine.h.
+ *
+ * Each job has a libcurl handle with a connection cache of its own, because libcurl scans a cache in every transfer.
+ * A job that has succeeded stays idle for a while, and the next one with the same key takes over its handle. So routes
+ * never share a connection or a TLS session, and libcurl can repeat a request only on a new socket, which is refused.
+ *
+ * libcurl starts a thread for each name that is not in its cache. While a job resolves, new ones with its key wait. It
+ * outlives its transfer until the lookup ends, so a silent name server costs one thread for each key. */
+#include "base/web/web_engine.h"
+
+#include <netinet/in.h>
+#include <stdlib.h>
+#include <sys/epoll.h>
+#include <sys/eventfd.h>
+#include <unistd.h>
+
+#include "base/util/alloc.h"
+#include "base/util/bytes.h"
+#include "base/util/container_of.h"
+#include "base/util/minmax.h"
+#include "base/util/os/os_clock.h"
+#include "base/util/reason.h"
+#include "base/util/threads/threads.h"
+#include "base/web/web_address.h"
+#include "base/web/web_client.h"
+#include "base/web/web_curl.h"
+#include "base/web/web_job.h"
+
+enum { WEB_IDLE_MAX = 256, WEB_IDLE_MS = 30000, WEB_BATCH = 64 };
+
+/* A multi handle, with its DNS cache. */
+struct web_lane {
+    struct web_engine *engine;
+    void *multi;
+    uint64_t due_ns;
+};
+
+struct web_engine {
+    char *agent;
+    int epoll, wakeup;
+    pthread_t thread;
+
+    pthread_mutex_t lock; /* a leaf, for these fields and the `job` of each transfer */
+    struct list queue;    /* jobs to begin, resume or cancel */
+    bool is_asleep, is_stopping;
+
+    struct web_lane lanes[2];         /* by is_untrusted */
+    struct list all, resolving, idle; /* idle: the oldest first */
+    size_t idle_count, socket_count;
+    struct web_socket {
+        struct web_lane *lane;
+        struct web_job *job; /* NULL unless it is polled */
+    } * sockets;             /* by descriptor */
+    uint64_t now_ns;
+    struct wheel wheel;
+};
+
+/* ---- Requests from any thread ---- */
+
+/* Queues the transfer's job, if it has one. */
+static void web_engine_notify(struct web_engine *e, struct web_transfer *t, struct web_job *created, bool cancels)
+{
+    pthread_mutex_lock(&e->lock);
+    struct web_job *job = t->job = created != NULL ? created : t->job;
+    if (job != NULL && cancels)
+        atomic_store_explicit(&job->is_cancelled, true, memory_order_relaxed);
+    if (job != NULL && job->queued.next == NULL)
+        list_append(&e->queue, &job->queued);
+    const bool wakes = job != NULL && e->is_asleep;
+    e->is_asleep &= !wakes;
+    pthread_mutex_unlock(&e->lock);
+    if (wakes)
+        (void)eventfd_write(e->wakeup, 1);
+}
+
+void web_engine_start(struct web_engine *engine, struct web_transfer *t)
+{
+    struct web_job *job = must_malloc(sizeof *job);
+    *job = (struct web_job){.engine = engine, .transfer = t, .end.detail = ""};
+    mesh_buf_init(&job->key);
+    mesh_buf_init(&job->head);
+    list_init(&job->waiters);
+    web_engine_notify(engine, t, job, false);
+}
+
+void web_engine_cancel(struct web_engine *engine, struct web_transfer *t)
+{
+    web_engine_notify(engine, t, NULL, true);
+}
+
+void web_engine_resume(struct web_engine *engine, struct web_transfer *t)
+{
+    web_engine_notify(engine, t, NULL, false);
+}
+
+/* ---- Callbacks of libcurl ---- */
+
+static int web_engine_on_timer(void *multi, long timeout_ms, void *context)
+{
+    struct web_lane *lane = context;
+    (void)multi;
+    lane->due_ns = timeout_ms < 0 ? UINT64_MAX : lane->engine->now_ns + (uint64_t)timeout_ms * NS_PER_MS;
+    return 0;
+}
+
+/* If epoll refuses a socket, its transfer times out. A failure of this callback would end all transfers. */
+static int web_engine_on_socket(void *easy, int fd, int wanted, void *context, void *unused)
+{
+    struct web_lane *lane = context;
+    struct web_engine *e = lane->engine;
+    (void)unused;
+    if ((size_t)fd >= e->socket_count) {
+        const size_t count = 2 * (size_t)fd + 1;
+        e->sockets = must_realloc(e->sockets, count * sizeof *e->sockets);
+        memset(e->sockets + e->socket_count, 0, (count - e->socket_count) * sizeof *e->sockets);
+        e->socket_count = count;
+    }
+    struct web_job *job = NULL; /* libcurl's internal handles have none */
+    if (wanted != CURL_POLL_REMOVE)
+        (void)libcurl.easy_getinfo(easy, CURLINFO_PRIVATE, &job);
+    const int change = job == NULL ? EPOLL_CTL_DEL : e->sockets[fd].job != NULL ? EPOLL_CTL_MOD : EPOLL_CTL_ADD;
+    const uint32_t events = (wanted & CURL_POLL_IN ? EPOLLIN : 0U) | (wanted & CURL_POLL_OUT ? EPOLLOUT : 0U);
+    e->sockets[fd] = (struct web_socket){lane, job};
+    (void)epoll_ctl(e->epoll, change, fd, &(struct epoll_event){.events = events, .data.fd = fd});
+    return 0;
+}
+
+static int web_engine_on_lookup(void *resolver, void *reserved, void *context)
+{
+    struct web_job *job = context;
+    (void)resolver;
+    (void)reserved;
+    if (!job->is_resolving && !job->has_socket) {
+        list_append(&job->engine->resolving, &job->link);
+        job->is_resolving = true;
+    }
+    return 0;
+}
+
+/* Queues the jobs that have waited for this one's lookup. They share its failure, unless that is NULL. */
+static void web_engine_end_lookup(struct web_job *job, const char *failure)
+{
+    list_remove(&job->link);
+    job->is_resolving = false;
+    while (!list_is_empty(&job->waiters)) {
+        struct web_job *waiter = container_of(job->waiters.next, struct web_job, link);
+        list_unlink(&waiter->link);
+        if (failure != NULL)
+            web_job_fail(waiter, WEB_ERROR_CONNECT, failure);
+        web_engine_resume(job->engine, waiter->transfer);
+    }
+}
+
+struct web_curl_address {
+    int family, type, protocol;
+    unsigned len;
+    union {
+        struct sockaddr_in v4;
+        struct sockaddr_in6 v6;
+    };
+};
+
+static int web_engine_on_connect(void *context, int purpose, const struct web_curl_address *to)
+{
+    struct web_job *job = context;
+    (void)purpose;
+    web_engine_end_lookup(job, NULL);
+    if (job->transfer == NULL)
+        return -1;
+    if (web_job_has_sent(job)) {
+        web_job_fail(job, WEB_ERROR_BROKEN, "the connection was closed without a response");
+        return -1;
+    }
+    struct web_address address = {{[10] = 0xff, 0xff}};
+    if (to->family == AF_INET)
+        memcpy(address.bytes + 12, &to->v4.sin_addr, 4);
+    else if (to->family == AF_INET6)
+        memcpy(address.bytes, &to->v6.sin6_addr, 16);
+    const struct web_route *route = &job->transfer->request.route;
+    if (route->is_untrusted && !web_address_is_allowed(&address, route->allowed)) {
+        job->has_refused_address = true;
+        return -1;
+    }
+    job->has_socket = true;
+    return socket(to->family, to->type | SOCK_CLOEXEC, to->protocol);
+}
+
+/* ---- The life of a job ---- */
+
+static void web_engine_detach(struct web_job *job)
+{
+    if (job->multi != NULL)
+        (void)libcurl.multi_remove_handle(job->multi, job->easy);
+    job->multi = NULL;
+}
+
+/* Frees a job whose transfer has ended. */
+static void web_engine_discard(struct web_engine *e, struct web_job *job)
+{
+    e->idle_count -= job->link.next != NULL && !job->is_resolving;
+    web_engine_end_lookup(job, NULL);
+    web_engine_detach(job);
+    libcurl.easy_cleanup(job->easy);
+    if (job->share != NULL)
+        (void)libcurl.share_cleanup(job->share);
+    wheel_remove(&e->wheel, &job->timer);
+    list_unlink(&job->all);
+    mesh_buf_fini(&job->key);
+    free(job);
+}
+
+static void web_engine_end(struct web_engine *e, struct web_job *job, int code)
+{
+    struct web_transfer *t = job->transfer;
+    pthread_mutex_lock(&e->lock);
+    t->job = NULL;
+    list_remove(&job->queued);
+    pthread_mutex_unlock(&e->lock);
+    web_job_conclude(job, code);
+    const struct web_end end = job->end;
+    const size_t idle_max = job->lacks_descriptors ? 0 : WEB_IDLE_MAX;
+    job->transfer = NULL;
+    wheel_remove(&e->wheel, &job->timer);
+    if (end.error == WEB_OK) {
+        web_engine_detach(job);
+        list_append(&e->idle, &job->link);
+        e->idle_count++;
+        wheel_add(&e->wheel, &job->timer, e->now_ns + (uint64_t)WEB_IDLE_MS * NS_PER_MS);
+    } else if (!job->is_resolving) {
+        list_remove(&job->link);
+        web_engine_discard(e, job);
+    }
+    while (e->idle_count > idle_max)
+        web_engine_discard(e, container_of(e->idle.next, struct web_job, link));
+    t->callbacks->on_end(t, &end);
+}
+
+/* Lets libcurl serve a socket or its timers, and ends the transfers that it has finished. */
+static void web_engine_drive(struct web_lane *lane, int fd, int events)
+{
+    int count;
+    if (fd == CURL_SOCKET_TIMEOUT)
+        lane->due_ns = UINT64_MAX;
+    (void)libcurl.multi_socket_action(lane->multi, fd, events, &count);
+    for (const struct web_curl_message *m; (m = libcurl.multi_info_read(lane->multi, &count)) != NULL;) {
+        struct web_job *job;
+        (void)libcurl.easy_getinfo(m->easy, CURLINFO_PRIVATE, &job);
+        web_engine_end_lookup(job, job->is_resolving ? libcurl.easy_strerror(m->result) : NULL);
+        if (job->transfer != NULL)
+            web_engine_end(lane->engine, job, m->result);
+        else
+            web_engine_discard(lane->engine, job);
+    }
+}
+
+static bool web_engine_make_key(mesh_buf *key, const struct web_request *r)
+{
+    const size_t scheme_len = min_u64(strcspn(r->url, "/") + 2, strlen(r->url));
+    const struct web_ranges *allowed = r->route.allowed;
+    const mesh_bytes origin = {r->url, scheme_len + strcspn(r->url + scheme_len, "/?#")};
+    const mesh_bytes ranges = {allowed ? allowed->range : NULL, allowed ? allowed->count * sizeof *allowed->range : 0};
+    return mesh_build(key, "{~b, ~o, ~b, ~b, ~b, ~b}", origin, r->route.is_untrusted, ranges,
+                      mesh_str(r->route.ca_file), mesh_str(r->route.cert_file), mesh_str(r->route.key_file)) == MESH_OK;
+}
+
+/* Returns the latest job of a list that has the same key, or NULL. */
+static struct web_job *web_engine_find(struct list *jobs, const struct web_job *job)
+{
+    for (struct list *at = jobs->prev; at != jobs; at = at->prev)
+        if (bytes_equal(mesh_buf_bytes(&container_of(at, struct web_job, link)->key), mesh_buf_bytes(&job->key)))
+            return container_of(at, struct web_job, link);
+    return NULL;
+}
+
+static void web_engine_begin(struct web_engine *e, struct web_job *job)
+{
+    struct web_lane *lane = &e->lanes[job->transfer->request.route.is_untrusted];
+    struct web_job *other = web_engine_find(&e->idle, job);
+    if (other != NULL) {
+        job->easy = other->easy;
+        job->share = other->share;
+        other->easy = other->share = NULL;
+        web_engine_discard(e, other);
+    } else if ((other = web_engine_find(&e->resolving, job)) != NULL) {
+        list_append(&other->waiters, &job->link);
+        return;
+    }
+    if (!web_job_prepare(job, e->agent) ||
+        libcurl.easy_setopt(job->easy, CURLOPT_OPENSOCKETFUNCTION, web_engine_on_connect) != 0 ||
+        libcurl.easy_setopt(job->easy, CURLOPT_RESOLVER_START_FUNCTION, web_engine_on_lookup) != 0 ||
+        libcurl.multi_add_handle(lane->multi, job->easy) != 0) {
+        web_engine_end(e, job, CURLE_OUT_OF_MEMORY);
+        return;
+    }
+    job->multi = lane->multi;
+    web_engine_drive(lane, CURL_SOCKET_TIMEOUT, 0);
+}
+
+/* Activity does not move a job's timer, so an expired one is checked against this. */
+static uint64_t web_engine_deadline_ns(const struct web_job *job)
+{
+    const uint64_t silence_ns = (uint64_t)job->transfer->request.silence_ms * NS_PER_MS;
+    return job->is_paused ? job->deadline_ns : min_u64(job->deadline_ns, job->active_ns + silence_ns);
+}
+
+/* Serves a job from the queue. */
+static void web_engine_serve(struct web_engine *e, struct web_job *job)
+{
+    const bool is_new = job->all.next == NULL, resumes = job->is_paused;
+    int code = 0;
+    if (is_new) {
+        list_append(&e->all, &job->all);
+        job->deadline_ns = e->now_ns + (uint64_t)job->transfer->request.timeout_ms * NS_PER_MS;
+        code = web_engine_make_key(&job->key, &job->transfer->request) ? 0 : CURLE_OUT_OF_MEMORY;
+    }
+    if (is_new || resumes) {
+        job->is_paused = false;
+        job->active_ns = e->now_ns;
+        wheel_add(&e->wheel, &job->timer, web_engine_deadline_ns(job));
+    }
+    if (code != 0 || job->end.error != WEB_OK || atomic_load_explicit(&job->is_cancelled, memory_order_relaxed) ||
+        (resumes && (code = libcurl.easy_pause(job->easy, 0)) != 0))
+        web_engine_end(e, job, code);
+    else if (job->multi == NULL && job->link.next == NULL)
+        web_engine_begin(e, job);
+}
+
+static void web_engine_expire(struct web_engine *e, struct web_job *job)
+{
+    if (job->transfer == NULL) {
+        web_engine_discard(e, job);
+    } else if (web_engine_deadline_ns(job) > e->now_ns) {
+        wheel_add(&e->wheel, &job->timer, web_engine_deadline_ns(job));
+    } else {
+        web_job_fail(job, WEB_ERROR_TIMEOUT,
+                     job->deadline_ns <= e->now_ns ? "the transfer took too long"
+                                                   : "the server was silent for too long");
+        web_engine_end(e, job, 0);
+    }
+}
+
+/* ---- The thread ---- */
+
+/* Serves a batch of the queue. Returns whether more is queued. Otherwise the next request wakes the thread. */
+static bool web_engine_serve_queue(struct web_engine *e, bool *is_stopping)
+{
+    for (int i = 0; i < WEB_BATCH; i++) {
+        pthread_mutex_lock(&e->lock);
+        struct web_job *job = list_is_empty(&e->queue) ? NULL : container_of(e->queue.next, struct web_job, queued);
+        if (job != NULL)
+            list_unlink(&job->queued);
+        e->is_asleep = job == NULL;
+        *is_stopping = e->is_stopping;
+        pthread_mutex_unlock(&e->lock);
+        if (job == NULL)
+            return false;
+        if (*is_stopping)
+            atomic_store_explicit(&job->is_cancelled, true, memory_order_relaxed);
+        web_engine_serve(e, job);
+    }
+    return true;
+}
+
+static void web_engine_poll(struct web_engine *e, bool is_busy)
+{
+    struct epoll_event events[WEB_BATCH];
+    const uint64_t due_ns = min_u64(wheel_next_ns(&e->wheel), min_u64(e->lanes[0].due_ns, e->lanes[1].due_ns));
+    const uint64_t wait_ms = is_busy || due_ns <= e->now_ns ? 0 : (due_ns - e->now_ns - 1) / NS_PER_MS + 1;
+    const int count = epoll_wait(e->epoll, events, WEB_BATCH, (int)min_u64(wait_ms, INT32_MAX));
+    e->now_ns = os_now_ns();
+    pthread_mutex_lock(&e->lock);
+    e->is_asleep = false;
+    pthread_mutex_unlock(&e->lock);
+    for (int i = 0; i < count; i++) {
+        const int fd = events[i].data.fd;
+        if (fd == e->wakeup || e->sockets[fd].job == NULL)
+            continue;
+        e->sockets[fd].job->active_ns = e->now_ns;
+        web_engine_drive(e->sockets[fd].lane, fd,
+                         (events[i].events & ~(uint32_t)EPOLLOUT ? CURL_POLL_IN : 0) |
+                             (events[i].events & EPOLLOUT ? CURL_POLL_OUT : 0));
+    }
+    for (int i = 0; i < 2; i++)
+        if (e->lanes[i].due_ns <= e->now_ns)
+            web_engine_drive(&e->lanes[i], CURL_SOCKET_TIMEOUT, 0);
+    wheel_advance(&e->wheel, e->now_ns);
+    for (struct timer *timer; (timer = wheel_pop(&e->wheel)) != NULL;)
+        web_engine_expire(e, container_of(timer, struct web_job, timer));
+}
+
+/* The thread blocks SIGPIPE, so it also closes the connections. */
+static void *web_engine_run(void *engine)
+{
+    struct web_engine *e = engine;
+    for (bool is_stopping = false;;) {
+        const bool is_busy = web_engine_serve_queue(e, &is_stopping);
+        struct web_job *job = list_is_empty(&e->all) ? NULL : container_of(e->all.next, struct web_job, all);
+        if (!is_stopping)
+            web_engine_poll(e, is_busy);
+        else if (job != NULL && job->transfer != NULL)
+            web_engine_cancel(e, job->transfer);
+        else if (job != NULL)
+            web_engine_discard(e, job);
+        else if (!is_busy)
+            return NULL;
+    }
+}
+
+static void web_engine_free(struct web_engine *e)
+{
+    for (int i = 0; i < 2; i++)
+        (void)libcurl.multi_cleanup(e->lanes[i].multi);
+    close(e->epoll);
+    close(e->wakeup);
+    pthread_mutex_destroy(&e->lock);
+    free(e->sockets);
+    free(e->agent);
+    free(e);
+}
+
+static bool web_engine_init_lane(struct web_engine *e, struct web_lane *lane)
+{
+    *lane = (struct web_lane){.engine = e, .multi = libcurl.multi_init(), .due_ns = UINT64_MAX};
+    return lane->multi != NULL &&
+           libcurl.multi_setopt(lane->multi, CURLMOPT_SOCKETFUNCTION, web_engine_on_socket) == 0 &&
+           libcurl.multi_setopt(lane->multi, CURLMOPT_SOCKETDATA, lane) == 0 &&
+           libcurl.multi_setopt(lane->multi, CURLMOPT_TIMERFUNCTION, web_engine_on_timer) == 0 &&
+           libcurl.multi_setopt(lane->multi, CURLMOPT_TIMERDATA, lane) == 0;
+}
+
+int web_engine_create(const char *agent, struct web_engine **engine, mesh_reason *why)
+{
+    if (!web_curl_load())
+        return reason_set(why, MESH_ESYSTEM, "fetches need " WEB_CLIENT_LIBRARY);
+    struct web_engine *e = must_calloc(1, sizeof *e);
+    e->agent = must_strdup(agent);
+    e->epoll = epoll_create1(EPOLL_CLOEXEC);
+    e->wakeup = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+    e->now_ns = os_now_ns();
+    pthread_mutex_init(&e->lock, NULL);
+    list_init(&e->queue);
+    list_init(&e->all);
+    list_init(&e->resolving);
+    list_init(&e->idle);
+    wheel_init(&e->wheel, WHEEL_FINE, e->now_ns);
+    struct epoll_event wakeup = {.events = EPOLLIN | EPOLLET, .data.fd = e->wakeup}; /* so it needs no read */
+    if (epoll_ctl(e->epoll, EPOLL_CTL_ADD, e->wakeup, &wakeup) != 0 || !web_engine_init_lane(e, &e->lanes[0]) ||
+        !web_engine_init_lane(e, &e->lanes[1]) || !threads_start(&e->thread, NULL, web_engine_run, e)) {
+        web_engine_free(e);
+        return reason_set(why, MESH_ESYSTEM, "no file descriptor or thread is available for fetches");
+    }
+    pthread_setname_np(e->thread, "mesh-fetch");
+    *engine = e;
+    return MESH_OK;
+}
+
+void web_engine_destroy(struct web_engine *engine)
+{
+    if (engine == NULL)
+        return;
+    pthread_mutex_lock(&engine->lock);
+    engine->is_stopping = true;
+    pthread_mutex_unlock(&engine->lock);
+    (void)eventfd_write(engine->wakeup, 1);
+    pthread_join(engine->thread, NULL);
+    web_engine_free(engine);
+}

@@ -1,0 +1,266 @@
+/* The request and the response of one transfer, on the engine's thread.
+ *
+ * Transfers use HTTP/1.1, where a paused one stops its sender through TCP. With HTTP/2, libcurl buffers up to a
+ * stream's window of many megabytes. It also decompresses all that it has read, even during a pause, so this file does
+ * that instead, with the zlib that libcurl has loaded. */
+#include "base/web/web_job.h"
+
+#include <stdlib.h>
+#include <strings.h>
+
+#include "base/term/items.h"
+#include "base/util/alloc.h"
+#include "base/util/bytes.h"
+#include "base/util/minmax.h"
+#include "base/util/threads/descriptors.h"
+#include "base/web/web_curl.h"
+
+enum { WEB_Z_STREAM_END = 1, WEB_Z_BUF_ERROR = -5, WEB_Z_GZIP_OR_ZLIB = 15 + 32 };
+
+struct web_inflater {
+    struct { /* zlib's z_stream */
+        const void *next_in;
+        unsigned avail_in;
+        unsigned long total_in;
+        void *next_out;
+        unsigned avail_out;
+        unsigned long total_out, others[8];
+    } z;
+    int (*init)(void *z, int window, const char *version, int size), (*run)(void *z, int flush);
+    int (*reset)(void *z), (*end)(void *z);
+    bool has_ended;
+    size_t consumed; /* of the input that libcurl repeats after a pause */
+    size_t out_len;  /* not delivered yet */
+    uint8_t out[4096];
+};
+
+size_t web_job_fail(struct web_job *job, enum web_error error, const char *detail)
+{
+    if (job->end.error == WEB_OK)
+        job->end = (struct web_end){.error = error, .detail = detail};
+    return 0;
+}
+
+/* ---- The body ---- */
+
+static void web_job_begin_inflating(struct web_job *job)
+{
+    struct web_inflater *f = must_calloc(1, sizeof *f);
+    if (web_curl_find("inflateInit2_", &f->init) && web_curl_find("inflate", &f->run) &&
+        web_curl_find("inflateReset", &f->reset) && web_curl_find("inflateEnd", &f->end) &&
+        f->init(&f->z, WEB_Z_GZIP_OR_ZLIB, "1", sizeof f->z) == 0) {
+        job->inflater = f;
+        return;
+    }
+    free(f);
+    web_job_fail(job, WEB_ERROR_BROKEN, "the response is compressed, and zlib is not available");
+}
+
+/* Returns len, or the result of a write callback that pauses or ends the transfer. */
+static size_t web_job_deliver(struct web_job *job, const void *data, size_t len)
+{
+    if (atomic_load_explicit(&job->is_cancelled, memory_order_relaxed))
+        return 0;
+    job->is_paused = len > 0 && !job->transfer->callbacks->on_data(job->transfer, (mesh_bytes){data, len});
+    return job->is_paused ? CURL_WRITEFUNC_PAUSE : len;
+}
+
+static size_t web_job_inflate(struct web_job *job, const char *data, size_t len)
+{
+    struct web_inflater *f = job->inflater;
+    const size_t skipped = min_u64(f->consumed, len);
+    f->consumed -= skipped;
+    f->z.next_in = data + skipped;
+    f->z.avail_in = (unsigned)(len - skipped);
+    do {
+        const size_t taken = web_job_deliver(job, f->out, f->out_len);
+        if (taken != f->out_len) {
+            f->consumed += len - f->z.avail_in;
+            return taken;
+        }
+        if (f->has_ended && f->z.avail_in > 0) /* gzip may have several members */
+            (void)f->reset(&f->z);
+        f->z.next_out = f->out;
+        f->z.avail_out = sizeof f->out;
+        const int rc = f->run(&f->z, 0);
+        if (rc != 0 && rc != WEB_Z_STREAM_END && rc != WEB_Z_BUF_ERROR)
+            return web_job_fail(job, WEB_ERROR_BROKEN, "the compressed body is malformed");
+        f->has_ended = rc == WEB_Z_STREAM_END;
+        f->out_len = sizeof f->out - f->z.avail_out;
+    } while (f->out_len > 0 || f->z.avail_in > 0);
+    return len;
+}
+
+static size_t web_job_on_body(const char *data, size_t size, size_t count, void *context)
+{
+    struct web_job *job = context;
+    if (!job->has_head)
+        return web_job_fail(job, WEB_ERROR_BROKEN, "the response has no final head");
+    return job->inflater != NULL ? web_job_inflate(job, data, size * count) : web_job_deliver(job, data, size * count);
+}
+
+/* ---- The head ---- */
+
+static mesh_bytes web_job_trim(const char *from, const char *to)
+{
+    while (from < to && (*from == ' ' || *from == '\t'))
+        from++;
+    while (to > from && (to[-1] == ' ' || to[-1] == '\t' || to[-1] == '\r' || to[-1] == '\n'))
+        to--;
+    return (mesh_bytes){from, (size_t)(to - from)};
+}
+
+static bool web_job_is_word(mesh_bytes text, const char *word)
+{
+    return text.len == strlen(word) && strncasecmp(text.data, word, text.len) == 0;
+}
+
+static void web_job_report_head(struct web_job *job, unsigned status)
+{
+    LOCAL_ITEMS(items);
+    char *const end = (char *)job->head.data + job->head.len;
+    for (char *line = (char *)job->head.data, *next; line < end; line = next + 1) {
+        next = memchr(line, '\n', (size_t)(end - line));
+        char *colon = line;
+        for (; colon < next && *colon != ':'; colon++)
+            *colon = (char)(*colon >= 'A' && *colon <= 'Z' ? *colon - 'A' + 'a' : *colon);
+        if (line == (char *)job->head.data || colon == next) /* the status line, or no header */
+            continue;
+        const mesh_bytes name = web_job_trim(line, colon), value = web_job_trim(colon + 1, next);
+        ITEMS_ADD(&items, "{~b, ~b}", name, value);
+        if (job->inflater == NULL && bytes_equal_text(name, "content-encoding") &&
+            (web_job_is_word(value, "gzip") || web_job_is_word(value, "x-gzip") || web_job_is_word(value, "deflate")))
+            web_job_begin_inflating(job);
+    }
+    mesh_term headers;
+    job->has_head = true;
+    if (items_list(&items, &headers) != MESH_OK)
+        web_job_fail(job, WEB_ERROR_TOO_BIG, "no memory for the head of the response");
+    else if (!atomic_load_explicit(&job->is_cancelled, memory_order_relaxed))
+        job->transfer->callbacks->on_head(job->transfer, status, headers);
+}
+
+static size_t web_job_on_line(const char *data, size_t size, size_t count, void *context)
+{
+    struct web_job *job = context;
+    const size_t len = size * count;
+    const mesh_bytes line = web_job_trim(data, data + len);
+    job->head_bytes += len;
+    if (job->head_bytes > WEB_HEAD_BYTES_MAX || mesh_buf_reserve(&job->head, len + 1) != MESH_OK)
+        return web_job_fail(job, WEB_ERROR_TOO_BIG, "the head of the response is too large");
+    if (job->has_head) /* a trailer */
+        return len;
+    if (data[0] == '\r' || data[0] == '\n') {
+        long status = 0;
+        (void)libcurl.easy_getinfo(job->easy, CURLINFO_RESPONSE_CODE, &status);
+        if (status >= 200)
+            web_job_report_head(job, (unsigned)status);
+        mesh_buf_fini(&job->head);
+        mesh_buf_init(&job->head);
+        return job->end.error == WEB_OK ? len : 0;
+    }
+    if (line.data != data && job->head.len > 0) /* a folded line (RFC 9112, section 5.2) */
+        job->head.data[job->head.len - 1] = ' ';
+    *bytes_put(job->head.data + job->head.len, line.data, line.len) = '\n';
+    job->head.len += line.len + 1;
+    return len;
+}
+
+/* ---- The request and the result ---- */
+
+static bool web_job_create_handle(struct web_job *job, const char *agent)
+{
+    static const int numbers[][2] = {{CURLOPT_PROTOCOLS, CURLPROTO_HTTP | CURLPROTO_HTTPS},
+                                     {CURLOPT_HTTP_VERSION, CURL_HTTP_VERSION_1_1},
+                                     {CURLOPT_DISALLOW_USERNAME_IN_URL, 1},
+                                     {CURLOPT_PATH_AS_IS, 1},
+                                     {CURLOPT_SUPPRESS_CONNECT_HEADERS, 1},
+                                     {CURLOPT_HTTP_CONTENT_DECODING, 0},
+                                     {CURLOPT_UPLOAD_BUFFERSIZE, 16 << 10}};
+    const struct web_route *r = &job->transfer->request.route;
+    void *easy = job->easy = libcurl.easy_init();
+    job->share = libcurl.share_init();
+    bool is_set = easy != NULL && job->share != NULL &&
+                  libcurl.share_setopt(job->share, CURLSHOPT_SHARE, CURL_LOCK_DATA_CONNECT) == 0 &&
+                  libcurl.share_setopt(job->share, CURLSHOPT_SHARE, CURL_LOCK_DATA_SSL_SESSION) == 0 &&
+                  libcurl.easy_setopt(easy, CURLOPT_SHARE, job->share) == 0 &&
+                  web_curl_configure(easy, agent, r->ca_file, r->cert_file, r->key_file, r->is_untrusted) &&
+                  libcurl.easy_setopt(easy, CURLOPT_ACCEPT_ENCODING, "gzip") == 0 &&
+                  libcurl.easy_setopt(easy, CURLOPT_HEADERFUNCTION, web_job_on_line) == 0 &&
+                  libcurl.easy_setopt(easy, CURLOPT_WRITEFUNCTION, web_job_on_body) == 0;
+    for (size_t i = 0; is_set && i < sizeof numbers / sizeof numbers[0]; i++)
+        is_set = libcurl.easy_setopt(easy, numbers[i][0], (long)numbers[i][1]) == 0;
+    if (is_set)
+        web_trust_attach(easy);
+    return is_set;
+}
+
+bool web_job_prepare(struct web_job *job, const char *agent)
+{
+    static const int contexts[] = {CURLOPT_PRIVATE,      CURLOPT_HEADERDATA,     CURLOPT_WRITEDATA,
+                                   CURLOPT_SSL_CTX_DATA, CURLOPT_OPENSOCKETDATA, CURLOPT_RESOLVER_START_DATA};
+    static const char *const with_length[] = {"POST", "PUT", "PATCH"}; /* even if it is 0 */
+    const struct web_request *r = &job->transfer->request;
+    if (job->easy == NULL && !web_job_create_handle(job, agent))
+        return false;
+    void *easy = job->easy;
+    for (size_t i = 0; i < sizeof contexts / sizeof contexts[0]; i++)
+        (void)libcurl.easy_setopt(easy, contexts[i], job);
+    /* Each of these options overrides the kind of request that the previous ones imply. */
+    (void)libcurl.easy_setopt(easy, CURLOPT_HTTPGET, 1L);
+    (void)libcurl.easy_setopt(easy, CURLOPT_NOBODY, (long)(strcmp(r->method, "HEAD") == 0));
+    if (r->body.len > 0 || bytes_text_is_among(r->method, with_length, 3)) {
+        (void)libcurl.easy_setopt(easy, CURLOPT_POSTFIELDSIZE, (long)r->body.len);
+        (void)libcurl.easy_setopt(easy, CURLOPT_POSTFIELDS, r->body.len > 0 ? r->body.data : "");
+    }
+    bool is_set = libcurl.easy_setopt(easy, CURLOPT_CUSTOMREQUEST, r->method) == 0 &&
+                  libcurl.easy_setopt(easy, CURLOPT_URL, r->url) == 0 &&
+                  web_curl_add_header(easy, &job->headers, mesh_str("Expect"), mesh_str(NULL));
+    mesh_term header;
+    mesh_bytes name, value;
+    for (struct item_cursor at = items_of(r->headers); is_set && items_next(&at, &header);)
+        is_set = mesh_match(header, "{~b, ~b}", &name, &value) == MESH_OK &&
+                 web_curl_add_header(easy, &job->headers, name,
+                                     web_job_trim(value.data, (const char *)value.data + value.len));
+    return is_set && web_curl_add_header(easy, &job->headers, mesh_str("Content-Type"), mesh_str(NULL));
+}
+
+bool web_job_has_sent(const struct web_job *job)
+{
+    long bytes = 0;
+    return job->multi != NULL && (libcurl.easy_getinfo(job->easy, CURLINFO_REQUEST_SIZE, &bytes) != 0 || bytes > 0);
+}
+
+static size_t web_job_explain(struct web_job *job, int code)
+{
+    if (web_job_has_sent(job) && !web_curl_is_certificate_error(code)) { /* a proxy's CONNECT counts as sent */
+        if (code == CURLE_OUT_OF_MEMORY || code == CURLE_TOO_LARGE)      /* libcurl's own limit on a line */
+            return web_job_fail(job, WEB_ERROR_TOO_BIG, "the head of the response is too large");
+        return web_job_fail(job, WEB_ERROR_BROKEN,
+                            code != 0 ? libcurl.easy_strerror(code) : "the response is incomplete");
+    }
+    if (job->has_refused_address && !job->has_socket)
+        return web_job_fail(job, WEB_ERROR_ADDRESS, "the address of the host is not public");
+    job->lacks_descriptors = descriptors_exhausted(descriptors_probe(2)); /* a name lookup needs two */
+    if (job->lacks_descriptors)
+        return web_job_fail(job, WEB_ERROR_CONNECT, "out of file descriptors: raise the limit (ulimit -n)");
+    return web_job_fail(job, web_curl_is_certificate_error(code) ? WEB_ERROR_TLS : WEB_ERROR_CONNECT,
+                        libcurl.easy_strerror(code));
+}
+
+void web_job_conclude(struct web_job *job, int code)
+{
+    struct web_inflater *f = job->inflater;
+    if (atomic_load_explicit(&job->is_cancelled, memory_order_relaxed))
+        job->end = (struct web_end){.error = WEB_ERROR_CANCELLED, .detail = "cancelled"};
+    if (job->end.error == WEB_OK && (code != 0 || !job->has_head || (f != NULL && f->z.total_in > 0 && !f->has_ended)))
+        web_job_explain(job, code);
+    job->end.retry_after_ms = job->has_head ? web_curl_retry_after_ms(job->easy) : 0;
+    if (f != NULL)
+        (void)f->end(&f->z);
+    free(f);
+    mesh_buf_fini(&job->head);
+    if (job->headers != NULL)
+        (void)libcurl.easy_setopt(job->easy, CURLOPT_HTTPHEADER, (struct curl_slist *)NULL);
+    libcurl.slist_free_all(job->headers);
+}

@@ -1,0 +1,43 @@
+/* The engine's state for one transfer. Only the engine's thread uses it, unless a field says otherwise. */
+#ifndef BASE_WEB_WEB_JOB_H
+#define BASE_WEB_WEB_JOB_H
+
+#include <stdatomic.h>
+
+#include "base/containers/wheel.h"
+#include "base/web/web_engine.h"
+
+struct web_job {
+    struct web_engine *engine;
+    struct web_transfer *transfer; /* NULL after its end */
+    struct list queued;            /* under the engine's lock */
+    atomic_bool is_cancelled;      /* relaxed: it publishes nothing, and the job is also queued under the lock */
+    struct list all, link;         /* link: among the idle or the resolving jobs, or in another job's waiters */
+    struct list waiters;           /* the jobs that wait for this one's name lookup */
+    struct timer timer;
+    uint64_t deadline_ns, active_ns;
+    mesh_buf key;               /* the origin and the route; jobs with equal keys may use the same connection */
+    void *easy, *share, *multi; /* multi: while easy is added to it */
+    bool is_resolving, is_paused, has_head, has_socket, has_refused_address, lacks_descriptors;
+    struct curl_slist *headers;
+    mesh_buf head;     /* the lines so far, each ended by LF */
+    size_t head_bytes; /* including interim heads and trailers */
+    struct web_inflater *inflater;
+    struct web_end end; /* the first failure */
+};
+
+/* Sets the request and the callbacks of the response. Creates a handle if the job has none. False: no memory. */
+bool web_job_prepare(struct web_job *job, const char *agent);
+
+/* Records a failure, unless there is one. Returns 0, which ends the transfer as the result of a write callback. */
+size_t web_job_fail(struct web_job *job, enum web_error error, const char *detail);
+
+bool web_job_has_sent(const struct web_job *job);
+
+/* Completes job->end from libcurl's result, and frees the state of the response. */
+void web_job_conclude(struct web_job *job, int code);
+
+/* Makes a new handle verify with the shared CA stores, if libcurl uses the same OpenSSL as Mesh. */
+void web_trust_attach(void *easy);
+
+#endif
