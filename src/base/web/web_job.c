@@ -1,8 +1,8 @@
 /* The request and the response of one transfer, on the engine's thread.
  *
- * Transfers use HTTP/1.1, where a paused one stops its sender through TCP. With HTTP/2, libcurl buffers up to a
- * stream's window of many megabytes. It also decompresses all that it has read, even during a pause, so this file does
- * that instead, with the zlib that libcurl has loaded. */
+ * Transfers use HTTP/1.1, where a paused one stops its sender through TCP. With HTTP/2, libcurl keeps buffering
+ * during a pause. It also decompresses all that it has read, even during a pause, so this file does that instead, with
+ * the zlib that libcurl has loaded. */
 #include "base/web/web_job.h"
 
 #include <stdlib.h>
@@ -190,8 +190,11 @@ static bool web_job_create_handle(struct web_job *job, const char *agent)
                   libcurl.easy_setopt(easy, CURLOPT_WRITEFUNCTION, web_job_on_body) == 0;
     for (size_t i = 0; is_set && i < sizeof numbers / sizeof numbers[0]; i++)
         is_set = libcurl.easy_setopt(easy, numbers[i][0], (long)numbers[i][1]) == 0;
-    if (is_set)
+    if (is_set && strncasecmp(job->transfer->request.url, "https:", 6) == 0) {
+        /* TLS buffers a record anyway, so this adds no system call. A paused transfer holds twice this size. */
+        (void)libcurl.easy_setopt(easy, CURLOPT_BUFFERSIZE, 2048L);
         web_trust_attach(easy);
+    }
     return is_set;
 }
 

@@ -37,7 +37,6 @@ static pthread_cond_t changed = PTHREAD_COND_INITIALIZER;
 static unsigned lookups, lookups_allowed, lookups_ended;
 static struct web_engine *engine;
 static struct web_server *server;
-static mesh_bytes canned; /* the response to /raw */
 static struct call *calls[1024];
 static size_t call_count;
 
@@ -108,7 +107,7 @@ static void script(struct web_peer *peer, const struct web_seen *request, void *
 {
     (void)context;
     if (strcmp(request->path, "/raw") == 0) {
-        web_peer_send(peer, canned);
+        web_peer_send(peer, request->body);
         web_peer_cut(peer);
     } else if (strcmp(request->path, "/cut") == 0) {
         web_peer_cut(peer);
@@ -182,10 +181,10 @@ static enum web_error run(struct call *c)
     return finish(start(c));
 }
 
+/* Has the server send exactly these bytes, and close the connection. */
 static struct call *run_raw(mesh_bytes response)
 {
-    canned = response;
-    struct call *c = call("/raw");
+    struct call *c = post("/raw", response);
     run(c);
     return c;
 }
@@ -572,6 +571,25 @@ static void verifies_certificates(void **state)
     }
 }
 
+static void loses_no_byte_in_pauses_over_tls(void **state)
+{
+    static char body[300 << 10];
+    char path[CERTIFICATES_PATH];
+    (void)state;
+    for (size_t i = 0; i < sizeof body; i++)
+        body[i] = (char)(i % 251);
+    struct web_server *s = serve_tls("127.0.0.1", 1, false);
+    for (int pauses = 0; pauses < 2; pauses++) {
+        struct call *c = call_at(web_server_url(s), "/");
+        c->transfer.request.body = (mesh_bytes){body, sizeof body};
+        c->transfer.request.route.ca_file = certificates_path("ca.pem", path);
+        c->manner = pauses ? ALTERNATES : TAKES;
+        assert_int_equal(run(c), WEB_OK);
+        assert_body(c, c->transfer.request.body);
+    }
+    web_server_stop(s);
+}
+
 static void presents_a_client_certificate(void **state)
 {
     (void)state;
@@ -614,6 +632,7 @@ int main(void)
         TEST(destroy_does_not_wait_for_a_lookup),
         TEST(names_a_lack_of_descriptors),
         TEST(verifies_certificates),
+        TEST(loses_no_byte_in_pauses_over_tls),
         TEST(presents_a_client_certificate),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
