@@ -60,6 +60,10 @@ typedef struct mesh_service_options {
  * unreadable). */
 MESH_API int mesh_add_service(mesh_node *node, const char *name, const mesh_service_options *options, mesh_reason *why);
 
+/* Lets absolute URLs lead to these ranges, such as "10.0.0.0/8" or "::1", besides public addresses. Call it once.
+ * Errors: MESH_EEXISTS, MESH_EINVAL (a range is malformed, or count exceeds 64). */
+MESH_API int mesh_allow_fetch_ranges(mesh_node *node, const char *const *ranges, size_t count, mesh_reason *why);
+
 /* Appends text to *out, percent-encoded for a segment of a path, or a name or value in a query or a form. Only letters,
  * digits and "-._~" stay as they are. A NUL follows the content, which len does not count.
  * Errors: MESH_EINVAL (NULL), and those of mesh_buf_reserve. */

@@ -17,6 +17,7 @@
 #include "base/util/alloc.h"
 #include "base/util/bytes.h"
 #include "base/util/reason.h"
+#include "base/web/web_address.h"
 
 enum { SERVICES_NAME_MAX = 64, SERVICES_HEADERS_MAX = 32, SERVICES_SHOWN_MAX = 20, SERVICES_DEFAULT_TRANSFERS = 256 };
 
@@ -36,10 +37,11 @@ struct services_entry {
     struct services_header headers[];
 };
 
-/* The release in services_insert pairs with the acquire loads of the heads. */
+/* The releases in services_insert and services_allow pair with the acquire loads of these pointers. */
 struct services {
     struct logger *log;
     struct services_entry *_Atomic secrets, *_Atomic services;
+    struct web_ranges *_Atomic allowed; /* set once; or NULL */
 };
 
 struct services *services_create(struct logger *log)
@@ -72,6 +74,7 @@ void services_destroy(struct services *s)
         return;
     services_free_list(s->services);
     services_free_list(s->secrets);
+    free(s->allowed);
     free(s);
 }
 
@@ -213,6 +216,21 @@ int services_add(struct services *s, const char *name, const mesh_service_option
     return services_insert(&s->services, e, rc, why);
 }
 
+int services_allow(struct services *s, const char *const *ranges, size_t count, mesh_reason *why)
+{
+    struct web_ranges *allowed = must_calloc(1, sizeof *allowed), *none = NULL;
+    int rc = count <= WEB_RANGES_MAX ? MESH_OK : reason_set(why, MESH_EINVAL, "expected at most 64 ranges");
+    for (size_t i = 0; i < count && rc == MESH_OK; i++)
+        if (ranges[i] == NULL || !web_range_parse(mesh_str(ranges[i]), &allowed->range[allowed->count++]))
+            rc = reason_set(why, MESH_EINVAL, "range %zu: expected an address such as 10.0.0.0/8 or ::1", i + 1);
+    if (rc == MESH_OK && !atomic_compare_exchange_strong_explicit(&s->allowed, &none, allowed, memory_order_release,
+                                                                  memory_order_relaxed))
+        rc = reason_set(why, MESH_EEXISTS, "the ranges are already set");
+    if (rc != MESH_OK)
+        free(allowed);
+    return rc;
+}
+
 /* ---- Requests ---- */
 
 /* Sets *service to that of a request, or to NULL for an absolute URL. */
@@ -322,7 +340,7 @@ int services_prepare(struct services *s, const struct services_request *r, struc
     if (service != NULL)
         p->route = (struct web_route){service->ca_file, service->cert_file, service->key_file, false, NULL};
     else
-        p->route = (struct web_route){.is_untrusted = true};
+        p->route = (struct web_route){NULL, NULL, NULL, true, atomic_load_explicit(&s->allowed, memory_order_acquire)};
     mesh_buf_init(&p->headers);
     if (services_put_headers(s, service, r->headers, &p->headers) == MESH_OK)
         return MESH_OK;

@@ -49,6 +49,7 @@ int services_add_secret(struct services *services, const char *name, const char 
                         mesh_reason *why);
 int services_read_secret(struct services *services, const char *name, mesh_buf *value);
 int services_add(struct services *services, const char *name, const mesh_service_options *options, mesh_reason *why);
+int services_allow(struct services *services, const char *const *ranges, size_t count, mesh_reason *why);
 
 /* Validates a request, and sets *lane. Errors, which fill why: MESH_ENOSERVICE, MESH_EBADURL, MESH_EBADHEADER, and
  * MESH_EINVAL for the method. */

@@ -37,6 +37,12 @@ int mesh_add_service(mesh_node *node, const char *name, const mesh_service_optio
     return rc == MESH_OK ? services_add(node->services, name, options, why) : rc;
 }
 
+int mesh_allow_fetch_ranges(mesh_node *node, const char *const *ranges, size_t count, mesh_reason *why)
+{
+    const int rc = api_services_check(node, ranges != NULL || count == 0, why);
+    return rc == MESH_OK ? services_allow(node->services, ranges, count, why) : rc;
+}
+
 int mesh_url_encode(mesh_bytes text, mesh_buf *out)
 {
     if (out == NULL || (text.data == NULL && text.len > 0))

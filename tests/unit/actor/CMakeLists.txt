@@ -49,6 +49,8 @@ mesh_test(unit state_winner state/winner_test.c DETERMINISTIC)
 
 mesh_test(unit supervisor_supervise supervisor/supervise_test.c DETERMINISTIC)
 
+mesh_test(unit fetch_services fetch/services_test.c DETERMINISTIC)
+
 mesh_test(unit trace_config trace/config_test.c DETERMINISTIC)
 if(NOT CMAKE_CROSSCOMPILING) # it loads libcurl, which the root for qemu lacks
     mesh_test(unit trace_exporter trace/exporter_test.c ${support}/courier.c)
