@@ -57,3 +57,5 @@ if(NOT CMAKE_CROSSCOMPILING) # it loads libcurl, which the root for qemu lacks
     mesh_test(unit web_engine web/web_engine_test.c)
     set_target_properties(unit_web_engine PROPERTIES ENABLE_EXPORTS ON) # libcurl calls its getaddrinfo
 endif()
+mesh_test(unit web_stream web/web_stream_test.c DETERMINISTIC)
+mesh_test(unit web_url web/web_url_test.c DETERMINISTIC)
