@@ -229,6 +229,33 @@ class test : private detail::simulation, public node_ref
         });
     }
 
+    // ---- Services and secrets. Every server gets them first, also one that is started with `instead`. ----
+
+    void set_secret(std::string name, std::string value)
+    {
+        configure([name = std::move(name), value = std::move(value)](node_ref server) {
+            server.set_secret(name.c_str(), value);
+        });
+    }
+    void add_secret_file(std::string name, std::string path)
+    {
+        configure([name = std::move(name), path = std::move(path)](node_ref server) {
+            server.add_secret_file(name.c_str(), path.c_str());
+        });
+    }
+    // The strings and headers of the options are not copied.
+    void add_service(std::string name, const service_options &options)
+    {
+        configure([name = std::move(name), options](node_ref server) { server.add_service(name.c_str(), options); });
+    }
+    void allow_fetch_ranges(std::vector<const char *> ranges)
+    {
+        configure([ranges = std::move(ranges)](node_ref server) {
+            mesh_reason why;
+            check(mesh_allow_fetch_ranges(server.get(), ranges.data(), ranges.size(), &why), why.text);
+        });
+    }
+
     // Returns a live client whose gateway is the test's own node, and so survives the servers.
     // subject: null for an anonymous client. claims: a map, such as a std::map with strings as keys.
     test_client connect(const char *subject, const value &claims = {})
@@ -269,6 +296,8 @@ class test : private detail::simulation, public node_ref
         check(number < servers_.size() && servers_[number] == nullptr ? MESH_OK : MESH_EINVAL, "starting a server");
         mesh_test_settle(); // the other nodes notice the kill
         servers_[number] = join(options_, ("server" + std::to_string(number) + "@test").c_str(), store_);
+        for (const setup &prepare : settings_)
+            prepare(servers_[number]);
         for (const setup &prepare : instead ? std::vector<setup>{instead} : setups_)
             prepare(servers_[number]);
         await_shards();
@@ -297,6 +326,13 @@ class test : private detail::simulation, public node_ref
         mesh_test_join(started);
         return started;
     }
+    void configure(setup prepare)
+    {
+        for (mesh_node *server : servers_)
+            if (server != nullptr)
+                prepare(server);
+        settings_.push_back(std::move(prepare));
+    }
     // Shards move between several servers only after a second without changes.
     void await_shards()
     {
@@ -306,7 +342,7 @@ class test : private detail::simulation, public node_ref
     node_options options_;
     const mesh_store *store_;
     std::vector<mesh_node *> servers_; // null: killed
-    std::vector<setup> setups_;
+    std::vector<setup> settings_, setups_;
 };
 
 } // namespace mesh

@@ -9,6 +9,8 @@
 #define MESH_CPP_NODE_HPP
 
 #include <exception>
+#include <initializer_list>
+#include <memory>
 #include <optional>
 
 #include <mesh/cluster.h>
@@ -16,6 +18,7 @@
 #include <mesh/groups.h>
 #include <mesh/process.h>
 #include <mesh/reload.h>
+#include <mesh/services.h>
 #include <mesh/stats.h>
 
 namespace mesh
@@ -32,6 +35,37 @@ struct node_options : mesh_node_options {
         size = sizeof(mesh_node_options);
     }
 };
+
+// A mesh_service_options with size and url already set, and all other fields at their defaults.
+struct service_options : mesh_service_options {
+    service_options(const char *base_url) noexcept : mesh_service_options{}
+    {
+        size = sizeof(mesh_service_options);
+        url = base_url;
+    }
+};
+
+namespace detail
+{
+
+// Returns the bytes that fill(mesh_buf *) writes, or throws its error.
+template <class F> std::string filled_string(const char *doing, F fill)
+{
+    mesh_buf buf;
+    mesh_buf_init(&buf);
+    const std::unique_ptr<mesh_buf, void (*)(mesh_buf *)> owner(&buf, mesh_buf_fini);
+    check(fill(&buf), doing);
+    return std::string(reinterpret_cast<const char *>(buf.data), buf.len);
+}
+
+} // namespace detail
+
+// Percent-encodes text for a segment of a path, or a name or value in a query or a form; see mesh_url_encode.
+inline std::string url_encoded(std::string_view text)
+{
+    return detail::filled_string("encoding a URL",
+                                 [&](mesh_buf *out) { return mesh_url_encode(detail::bytes_of(text), out); });
+}
 
 // A non-owning, copyable reference to a node, which provides its operations.
 class node_ref
@@ -104,6 +138,30 @@ class node_ref
         stats.size = sizeof stats;
         check(mesh_stats_read(node_, nullptr, nullptr, &stats), "reading statistics");
         return stats;
+    }
+
+    // ---- Services and secrets (see mesh/services.h). The exceptions have the reason. ----
+
+    void add_secret_file(const char *name, const char *path) const
+    {
+        mesh_reason why;
+        check(mesh_add_secret_file(node_, name, path, &why), why.text);
+    }
+    void set_secret(const char *name, std::string_view value) const
+    {
+        mesh_reason why;
+        check(mesh_set_secret(node_, name, detail::bytes_of(value), &why), why.text);
+    }
+    // Adds a service, given its options or only its URL.
+    void add_service(const char *name, const service_options &options) const
+    {
+        mesh_reason why;
+        check(mesh_add_service(node_, name, &options, &why), why.text);
+    }
+    void allow_fetch_ranges(std::initializer_list<const char *> ranges) const
+    {
+        mesh_reason why;
+        check(mesh_allow_fetch_ranges(node_, ranges.begin(), ranges.size(), &why), why.text);
     }
 
     // ---- Typed actors (defined in mesh/cpp/actor.hpp and tags.hpp) ----

@@ -330,6 +330,12 @@ class process
         mesh_trap_exits(self_, trap);
     }
 
+    // Returns a secret of this node, or throws MESH_ENOSECRET; see mesh_secret.
+    std::string secret(const char *name) const
+    {
+        return detail::filled_string(name, [&](mesh_buf *value) { return mesh_secret(self_, name, value); });
+    }
+
     // Subscribes to a topic, whose messages then arrive in handle_info; see mesh_subscribe.
     void subscribe(std::string_view topic)
     {
