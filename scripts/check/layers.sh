@@ -30,7 +30,7 @@ done | LC_ALL=C sort | awk '
         stateless = "^base/(json/.*|web/web_client|term/(items|key_order|local_buf)|util/(os/.*|alloc|array|bytes|container_of|defs/.*" \
             "|durations|hash_table|list|load|minmax|phrases|quote|reason|utf8))\\.h$"
         # These are stateless too, but only the program links them.
-        for_cli = "node/api/epmd_daemon.h actor/loader/module_file.h base/schema/schema.h"
+        for_cli = "node/api/epmd_daemon.h actor/loader/module_file.h base/schema/schema.h base/web/web_url.h"
         chooses_engine = "^src/store/(store_open|scan|address.*)\\.c$"
         pure = "^src/(base/(term|placement|json|schema)|cluster|net/otp)/"
         io = "^(uv|ares|pthread|threads|semaphore|time|sys/time|sys/timerfd|sys/epoll|sys/eventfd|poll|netdb|ifaddrs" \

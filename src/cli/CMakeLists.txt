@@ -71,6 +71,7 @@ add_library(mesh_cli STATIC
     config/identity.c
     config/items.c
     config/options.c
+    config/outside.c
     config/resolve.c
     config/setting_defs.c
     config/settings.c

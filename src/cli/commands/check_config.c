@@ -21,6 +21,7 @@
 #include "cli/config/env.h"
 #include "cli/config/items.h"
 #include "cli/config/options.h"
+#include "cli/config/outside.h"
 #include "cli/config/resolve.h"
 #include "cli/text/columns.h"
 #include "cli/text/secrets.h"
@@ -145,6 +146,9 @@ static bool check_config_files(const struct resolved *r, bool strict)
     }
     check_files_tls(&c);
     check_files_collector(&c);
+    struct outside_problem problem;
+    if (!outside_check(r, true, &problem))
+        check_files_report(&c, problem.which, NULL, false, problem.reason.text);
     return c.usable;
 }
 
@@ -168,7 +172,9 @@ static void check_config_put_capability(const struct capability_setting *c, FILE
 /* Returns a valid text of a setting without its secrets. The caller frees it. */
 static char *check_config_hide(enum setting which, const char *text)
 {
-    const size_t len = strlen(text), visible = setting_defs[which].secret ? 0 : secrets_visible_in_url(text, len);
+    const char *headers = which == SETTING_SERVICES ? strstr(text, ",headers.") : NULL; /* their text may be a key */
+    const size_t len = strlen(text), end = headers != NULL ? (size_t)(headers - text) + 1 : len;
+    const size_t visible = setting_defs[which].secret ? 0 : secrets_visible_in_url(text, end);
     LOCAL_BUF(address);
     if (which == SETTING_STORE)
         return mesh_store_check_address(text, &address, NULL) == MESH_OK ? must_copy(address.data, address.len)
@@ -362,6 +368,12 @@ static int check_config_run(struct invocation *in)
     items_warn_atoms(&c->resolved->settings, command_check_config.name, stderr);
     if (code == EXIT_DONE)
         code = check_config_validate_store(&c->resolved->settings);
+    struct outside_problem problem;
+    if (code == EXIT_DONE && !outside_check(c->resolved, false, &problem)) {
+        resolve_print_problem_at(MESH_LOG_ERROR, c->resolved, &command_check_config, problem.which, problem.line,
+                                 &problem.reason);
+        code = EXIT_USAGE;
+    }
     if (code == EXIT_DONE && c->strict)
         code = resolve_start(c->resolved, &command_check_config);
     const bool can_start = code == EXIT_DONE && check_config_files(c->resolved, c->strict) &&

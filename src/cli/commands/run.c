@@ -147,7 +147,9 @@ static int cli_run_serve(mesh_node *node, const struct resolved *r, mesh_gateway
 {
     const struct settings *s = &r->settings;
     const bool listens_late = settings_u32(s, SETTING_HTTP_WHEN_READY) != 0;
-    int code = start_modules(node, s, &command_run);
+    int code = start_services(node, r, &command_run);
+    if (code == EXIT_DONE)
+        code = start_modules(node, s, &command_run);
     if (code == EXIT_DONE)
         code = start_traces(node, s, &command_run);
     if (code == EXIT_DONE && !listens_late)

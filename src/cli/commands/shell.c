@@ -420,7 +420,9 @@ static int cli_shell_serve(mesh_node *node, const struct resolved *r)
 {
     const struct settings *s = &r->settings;
     int rc = shell_modules_register(node);
-    int code = rc == MESH_OK ? start_modules(node, s, &command_shell) : cli_shell_fail("modules", mesh_strerror(rc));
+    int code = rc == MESH_OK ? start_services(node, r, &command_shell) : cli_shell_fail("modules", mesh_strerror(rc));
+    if (code == EXIT_DONE)
+        code = start_modules(node, s, &command_shell);
     if (code == EXIT_DONE)
         code = start_traces(node, s, &command_shell);
     if (code == EXIT_DONE && r->node[0] != '\0')

@@ -8,9 +8,11 @@
 
 #include <mesh/cluster.h>
 
+#include "base/util/os/web_client.h"
 #include "cli/config/env.h"
 #include "cli/config/items.h"
 #include "cli/config/options.h"
+#include "cli/config/outside.h"
 #include "cli/shell/functions.h"
 #include "cli/text/notice.h"
 #include "node/api/epmd_daemon.h"
@@ -79,6 +81,18 @@ int start_traces(mesh_node *node, const struct settings *s, const struct command
     if (mesh_trace_export(node, &options.trace, &reason) == MESH_OK)
         return EXIT_DONE;
     return start_fail(command, "--otlp", reason.text);
+}
+
+int start_services(mesh_node *node, const struct resolved *r, const struct command *command)
+{
+    struct outside_problem problem;
+    if (!outside_add(node, r, true, &problem)) {
+        resolve_print_problem_at(MESH_LOG_ERROR, r, command, problem.which, problem.line, &problem.reason);
+        return EXIT_USAGE;
+    }
+    return r->settings.values[SETTING_SERVICES].count == 0 || web_client_load()
+               ? EXIT_DONE
+               : start_fail(command, "--service", "fetches need " WEB_CLIENT_LIBRARY);
 }
 
 int start_modules(mesh_node *node, const struct settings *s, const struct command *command)

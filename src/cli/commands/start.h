@@ -29,6 +29,9 @@ mesh_node_options start_options(const struct resolved *r, const mesh_store *stor
 /* Starts the trace exporter if the settings or OpenTelemetry's variables name a collector. */
 int start_traces(mesh_node *node, const struct settings *s, const struct command *command);
 
+/* Adds the secrets, the services and the allowed ranges. Call it before any process can run. */
+int start_services(mesh_node *node, const struct resolved *r, const struct command *command);
+
 /* Loads the configured shared objects. */
 int start_modules(mesh_node *node, const struct settings *s, const struct command *command);
 

@@ -10,11 +10,13 @@
 
 #include <yaml.h>
 
+#include "base/term/local_buf.h"
 #include "base/util/alloc.h"
 #include "base/util/os/os_file.h"
 #include "base/util/reason.h"
 #include "cli/config/env.h"
 #include "cli/config/items.h"
+#include "cli/config/outside.h"
 #include "cli/text/secrets.h"
 #include "cli/text/text.h"
 
@@ -359,6 +361,73 @@ static bool config_read_capabilities(struct config_reader *r)
     return !r->failed;
 }
 
+/* Appends a separator and the current scalar to an item in the syntax of outside.h, which a NUL follows. */
+static bool config_append(struct config_reader *r, enum setting which, const char *separator, mesh_buf *item)
+{
+    mesh_reason why = {"out of memory"};
+    size_t len = 0;
+    if (!config_is_scalar(r) || config_is_null(r))
+        return config_unexpected(r, which, "a name or a value");
+    char *text = env_expand((const char *)r->event.data.scalar.value, r->event.data.scalar.length, &len, &why);
+    bool ok = text != NULL && mesh_buf_append(item, separator, strlen(separator)) == MESH_OK &&
+              mesh_buf_reserve(item, 2 * len + 1) == MESH_OK;
+    for (size_t i = 0; ok && i < len; i++) {
+        if (which == SETTING_SERVICES && (text[i] == ',' || text[i] == '\\' || text[i] == ' '))
+            item->data[item->len++] = '\\';
+        item->data[item->len++] = (uint8_t)text[i];
+    }
+    free(text);
+    if (ok)
+        item->data[item->len] = '\0';
+    if (ok && which == SETTING_SERVICES && separator[0] == '=' && r->s->values[which].problem == NULL)
+        ok = outside_check_service((const char *)item->data, &why);
+    return ok || config_defer(r, which, &why) ||
+           config_fail_in(r, config_line_of(r), "%s: %.300s", setting_defs[which].key, why.text);
+}
+
+/* Appends a service's options. The current event is the start of their mapping. */
+static bool config_read_service(struct config_reader *r, mesh_buf *item)
+{
+    const char *prefix = NULL; /* within a mapping of headers */
+    if (r->event.type != YAML_MAPPING_START_EVENT)
+        return config_unexpected(r, SETTING_SERVICES, "options such as {url: URL}");
+    while (config_next(r) && (r->event.type != YAML_MAPPING_END_EVENT || prefix != NULL)) {
+        char key[16] = "";
+        const bool is_option = prefix == NULL && config_copy_key(r, key, sizeof key);
+        if (r->event.type == YAML_MAPPING_END_EVENT) {
+            prefix = NULL;
+        } else if (is_option && (setting_is_key("headers", key) || setting_is_key("secret-headers", key))) {
+            prefix = setting_is_key("headers", key) ? ",headers." : ",secret-headers.";
+            if (!config_next(r) || r->event.type != YAML_MAPPING_START_EVENT)
+                return !r->failed && config_fail_in(r, config_line_of(r), "services: %s: expected a mapping", key);
+        } else if (!config_append(r, SETTING_SERVICES, prefix != NULL ? prefix : ",", item) || !config_next(r) ||
+                   !config_append(r, SETTING_SERVICES, "=", item)) {
+            return false;
+        }
+    }
+    return !r->failed;
+}
+
+/* Parses a mapping from names to the files of secrets, or to the options of services. */
+static bool config_read_outside(struct config_reader *r, enum setting which)
+{
+    struct setting_value *v = &r->s->values[which];
+    while (config_next(r) && r->event.type != YAML_MAPPING_END_EVENT) {
+        const size_t line = config_line_of(r);
+        mesh_reason why;
+        LOCAL_BUF(item);
+        if (!config_append(r, which, "", &item) || !config_next(r) ||
+            !(which == SETTING_SECRETS ? config_append(r, which, "=", &item) : config_read_service(r, &item)))
+            return false;
+        if (v->problem != NULL)
+            continue;
+        if (!settings_put(r->s, which, (const char *)item.data, item.len, &why))
+            return config_fail_in(r, line, "%s: %.300s", setting_defs[which].key, why.text);
+        v->lines[v->count - 1] = (unsigned)line;
+    }
+    return !r->failed;
+}
+
 /* A null value selects the default. An empty secret does not, so that it fails instead of using another secret. */
 static bool config_selects_default(const struct config_reader *r, enum setting which)
 {
@@ -372,6 +441,8 @@ static bool config_read_value(struct config_reader *r, enum setting which)
         r->s->values[which].origin = FROM_DEFAULT;
         return true;
     }
+    if ((which == SETTING_SECRETS || which == SETTING_SERVICES) && r->event.type == YAML_MAPPING_START_EVENT)
+        return config_read_outside(r, which);
     switch (setting_defs[which].kind) {
     case SETTING_KIND_LIST:
         return config_read_list(r, which);

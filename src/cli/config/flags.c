@@ -38,7 +38,8 @@ enum flags_result flags_parse(struct settings *s, struct args *args, const struc
 bool flags_has_secret(const struct arg *arg)
 {
     const enum setting which = setting_by_flag(arg->flag);
-    return which != SETTING_COUNT && (setting_defs[which].secret || which == SETTING_STORE);
+    return which != SETTING_COUNT && (setting_defs[which].secret || which == SETTING_STORE ||
+                                      which == SETTING_SECRETS || which == SETTING_SERVICES);
 }
 
 static void flags_help_setting(FILE *to, const struct setting_def *def)

@@ -55,7 +55,11 @@ bool items_put_capability(struct settings *s, const char *text, size_t len, mesh
 /* Returns the length of the first item, including a capability's options. */
 static size_t items_length(enum setting which, const char *text, size_t len)
 {
-    size_t end = items_span(text, len, setting_defs[which].syntax == SYNTAX_HEADER ? "\r\n" : " ,\t\r\n");
+    const bool is_service = which == SETTING_SERVICES;
+    const char *ends = setting_defs[which].syntax == SYNTAX_HEADER ? "\r\n" : is_service ? " \t\r\n" : " ,\t\r\n";
+    size_t end = items_span(text, len, ends);
+    while (is_service && end > 0 && end < len && text[end - 1] == '\\')
+        end += 1 + items_span(text + end + 1, len - end - 1, ends);
     while (setting_defs[which].kind == SETTING_KIND_CAPABILITIES && end < len && text[end] == ',') {
         const size_t next = items_span(text + end + 1, len - end - 1, " ,\t\r\n");
         if (memchr(text + end + 1, '=', next) == NULL)

@@ -11,7 +11,7 @@ bool items_put_capability(struct settings *s, const char *text, size_t len, mesh
 
 /* Adds all items to a list setting of any kind. Requires settings_begin. Accepts the output of check-config: items
  * separated by spaces or commas, options after their capability ("game,weight=2 chat"), and "none" for no items.
- * HTTP headers contain both, and are separated by line breaks. */
+ * HTTP headers contain both, and are separated by line breaks. Services are separated by unescaped spaces. */
 bool items_put_all(struct settings *s, enum setting which, const char *text, size_t len, mesh_reason *reason);
 
 /* Warns about capabilities written as atoms (":game"). The colon becomes part of the name, unlike in Elixir. */

@@ -35,6 +35,12 @@ void resolved_fini(struct resolved *r)
 void resolve_print_problem(mesh_log_level level, const struct resolved *r, const struct command *command,
                            enum setting which, const mesh_reason *reason)
 {
+    resolve_print_problem_at(level, r, command, which, r->settings.values[which].line, reason);
+}
+
+void resolve_print_problem_at(mesh_log_level level, const struct resolved *r, const struct command *command,
+                              enum setting which, unsigned line, const mesh_reason *reason)
+{
     static const mesh_reason hidden = {"expected a path, got a URL"};
     const struct setting_def *def = &setting_defs[which];
     const struct setting_value *v = &r->settings.values[which];
@@ -43,7 +49,7 @@ void resolve_print_problem(mesh_log_level level, const struct resolved *r, const
         strstr(reason->text, SECRETS_HIDDEN) == NULL)
         reason = &hidden; /* the reader of the file has repeated its path */
     if (v->origin == FROM_FILE)
-        fprintf(stderr, "%s%s:%u: %s: %s\n", journal_prefix(level), r->file, v->line, def->key, reason->text);
+        fprintf(stderr, "%s%s:%u: %s: %s\n", journal_prefix(level), r->file, line, def->key, reason->text);
     else if (v->origin == FROM_VARIABLE)
         fprintf(stderr, "%smesh %s: %s: %s\n", journal_prefix(level), command->name, env_name(which, name, sizeof name),
                 reason->text);
@@ -85,7 +91,7 @@ static char *resolve_join_path(const char *folder, size_t len, const char *name)
     return path;
 }
 
-static void resolve_path(char **written, const char *config)
+void resolve_path(char **written, const char *config)
 {
     const char *home = getenv("HOME"), *slash = config != NULL ? strrchr(config, '/') : NULL;
     char *path = NULL;
@@ -101,8 +107,6 @@ static void resolve_path(char **written, const char *config)
     *written = path;
 }
 
-/* Expands ~/ in path settings. A relative path from the configuration file (`config`, or NULL) is resolved against that
- * file's directory if it exists there, and otherwise against the working directory. */
 static void resolve_paths(struct settings *s, const char *config)
 {
     for (enum setting i = 0; i < SETTING_COUNT; i++) {

@@ -43,4 +43,12 @@ int resolve_start(const struct resolved *r, const struct command *command);
 void resolve_print_problem(mesh_log_level level, const struct resolved *r, const struct command *command,
                            enum setting which, const mesh_reason *reason);
 
+/* Likewise, for the item of a list that is on this line. */
+void resolve_print_problem_at(mesh_log_level level, const struct resolved *r, const struct command *command,
+                              enum setting which, unsigned line, const mesh_reason *reason);
+
+/* Expands ~/ in an allocated path. A relative path from the configuration file (`config`, or NULL) is resolved against
+ * that file's directory if it exists there, and otherwise against the working directory. */
+void resolve_path(char **written, const char *config);
+
 #endif

@@ -52,8 +52,7 @@ enum setting setting_by_flag(const char *flag)
     return i;
 }
 
-/* Compares keys, ignoring case and the difference between _ and -. */
-static bool setting_is_key(const char *key, const char *text)
+bool setting_is_key(const char *key, const char *text)
 {
     while (*key != '\0' && (*key == '_' ? '-' : *key) == (*text == '_' ? '-' : tolower((unsigned char)*text))) {
         key++;

@@ -25,6 +25,7 @@ enum setting {
     X(SUBJECT_HTTP, "HTTP")                                                                                            \
     X(SUBJECT_PUBLIC, "Public port")                                                                                   \
     X(SUBJECT_SOCKETS, "WebSockets")                                                                                   \
+    X(SUBJECT_FETCHES, "Services and secrets")                                                                         \
     X(SUBJECT_TRACES, "Traces")                                                                                        \
     X(SUBJECT_RUNTIME, "Workers and handlers")                                                                         \
     X(SUBJECT_LIMITS, "Limits")
@@ -75,6 +76,9 @@ extern const struct setting_def setting_defs[SETTING_COUNT];
  * keys too. Keys ignore case and treat _ as -. */
 enum setting setting_by_flag(const char *flag);
 enum setting setting_by_key(const char *section, const char *key);
+
+/* Compares keys, ignoring case and the difference between _ and -. */
+bool setting_is_key(const char *key, const char *text);
 
 /* Formats a setting's qualified key, such as "gossip.port". Returns `out`. */
 const char *setting_path(enum setting which, char *out, size_t size);

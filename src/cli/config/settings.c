@@ -37,6 +37,7 @@ void settings_reset(struct settings *s, enum setting which)
     for (size_t i = 0; i < v->count; i++)
         free(v->list[i]);
     free(v->list);
+    free(v->lines);
     free(v->text);
     free(v->problem);
     *v = (struct setting_value){.origin = FROM_DEFAULT};
@@ -147,6 +148,8 @@ static bool settings_put_item(struct setting_value *v, enum setting which, const
             return reason_fail(reason, "%s is given twice",
                                setting_defs[which].secret ? "a value" : secrets_quote(text, len, quote, sizeof quote));
     v->list = array_must_resize(v->list, v->count, v->count + 1, sizeof *v->list);
+    v->lines = array_must_resize(v->lines, v->count, v->count + 1, sizeof *v->lines);
+    v->lines[v->count] = v->line;
     v->list[v->count++] = must_copy(text, len);
     return true;
 }
@@ -221,8 +224,7 @@ bool settings_put(struct settings *s, enum setting which, const char *text, size
 
 /* ---- Capabilities ---- */
 
-static bool settings_put_count(const char *key, uint32_t max, const char *text, size_t len, uint32_t *out,
-                               mesh_reason *reason)
+bool settings_put_count(const char *key, uint32_t max, const char *text, size_t len, uint32_t *out, mesh_reason *reason)
 {
     char quote[QUOTE_SIZE];
     uint64_t number;

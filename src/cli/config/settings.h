@@ -22,8 +22,9 @@ struct setting_value {
     uint64_t number;
     char *text;
     char **list;
-    size_t count;  /* length of list */
-    char *problem; /* why the file's value has no valid expansion here, or NULL; see defers_variables */
+    unsigned *lines; /* of the items of list */
+    size_t count;    /* length of list */
+    char *problem;   /* why the file's value has no valid expansion here, or NULL; see defers_variables */
 };
 
 struct capability_setting {
@@ -57,6 +58,10 @@ bool settings_put(struct settings *s, enum setting which, const char *text, size
 
 /* Describes the valid values, such as "a number from 1 to 65535". Returns `out`. */
 const char *setting_expected(enum setting which, char *out, size_t size);
+
+/* Parses the value of the option `key`, a number from 1 to max. */
+bool settings_put_count(const char *key, uint32_t max, const char *text, size_t len, uint32_t *out,
+                        mesh_reason *reason);
 
 /* Parses the option "name", "strategy", "shards" or "weight" into an initially zeroed capability. Returns false and
  * sets `reason` for an invalid key or value. The caller detects duplicates. */

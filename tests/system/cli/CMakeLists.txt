@@ -17,6 +17,7 @@ mesh_script_test(cli_postgres cli_postgres_test.sh mesh account tally SLOW_IN re
 mesh_script_test(cli_reload cli_reload_test.sh mesh reloaded_1 reloaded_2 SLOW_IN tsan)
 mesh_script_test(cli_reload_types cli_reload_types_test.sh mesh ARGS ${PROJECT_SOURCE_DIR} SLOW_IN release tsan)
 mesh_script_test(cli_run cli_run_test.sh mesh greeter)
+mesh_script_test(cli_services cli_services_test.sh mesh SLOW_IN release tsan)
 mesh_script_test(cli_secrets cli_secrets_test.py mesh tally SLOW_IN release tsan)
 mesh_script_test(cli_shared_config cli_shared_config_test.sh mesh greeter SLOW_IN release tsan)
 mesh_script_test(cli_shell cli_shell_test.sh mesh SLOW_IN tsan)
