@@ -98,6 +98,12 @@
                  (node, delay_ms, pid, timer), __VA_ARGS__)
 #define mesh_send_laterf(...) mesh_send_afterf(__VA_ARGS__)
 
+/* int mesh_send_everyf(mesh_node *node, uint64_t interval_ms, const mesh_pid *pid, mesh_timer *timer,
+ * const char *pattern, …): see mesh_send_every. */
+#define mesh_send_everyf(node, interval_ms, pid, timer, ...)                                                           \
+    MESH_FORMAT_(mesh_send_everyf_args, 4, (mesh_node *, uint64_t, const mesh_pid *, mesh_timer *), default,           \
+                 (node, interval_ms, pid, timer), __VA_ARGS__)
+
 /* int mesh_remindf(mesh_process *self, const char *name, uint64_t at_ms, uint64_t every_ms, const char *pattern, …):
  * see mesh_remind. */
 #define mesh_remindf(self, name, at_ms, every_ms, ...)                                                                 \
@@ -167,6 +173,9 @@ MESH_API int mesh_sendf_args(struct mesh_pattern *site, mesh_node *node, const m
                              const mesh_arg *args, size_t count);
 MESH_API int mesh_send_afterf_args(struct mesh_pattern *site, mesh_node *node, uint64_t delay_ms, const mesh_pid *pid,
                                    mesh_timer *timer, const char *pattern, const mesh_arg *args, size_t count);
+MESH_API int mesh_send_everyf_args(struct mesh_pattern *site, mesh_node *node, uint64_t interval_ms,
+                                   const mesh_pid *pid, mesh_timer *timer, const char *pattern, const mesh_arg *args,
+                                   size_t count);
 MESH_API int mesh_remindf_args(struct mesh_pattern *site, mesh_process *self, const char *name, uint64_t at_ms,
                                uint64_t every_ms, const char *pattern, const mesh_arg *args, size_t count);
 MESH_API int mesh_remind_everyf_args(struct mesh_pattern *site, mesh_process *self, const char *name, uint64_t every_ms,

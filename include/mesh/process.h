@@ -175,8 +175,16 @@ MESH_API int mesh_send_after(mesh_node *node, uint32_t delay_ms, const mesh_pid 
                              mesh_timer *timer);
 #define mesh_send_after(...) mesh_send_later(__VA_ARGS__)
 
-/* Cancels a timer. Returns MESH_OK if the timer will not fire.
- * Errors: MESH_ENOPROCESS (it has already fired or been cancelled), MESH_EINVAL (node is NULL). */
+/* Starts a timer that sends message to the handle_info of a local process at each multiple of interval_ms from now,
+ * until it is cancelled or the process ends. A late tick does not delay the later ones. A tick is skipped while the
+ * previous one is queued or being handled, and is dropped and counted if the mailbox is full.
+ * timer: may be NULL; receives a handle for mesh_cancel_timer.
+ * Errors: those of mesh_send_later; MESH_EINVAL also for an interval of 0. */
+MESH_API int mesh_send_every(mesh_node *node, uint64_t interval_ms, const mesh_pid *pid, mesh_term message,
+                             mesh_timer *timer);
+
+/* Cancels a timer. Returns MESH_OK if the timer will not fire. The queued tick of a repeating timer is discarded too.
+ * Errors: MESH_ENOPROCESS (it has fired its only time, or has been cancelled or freed), MESH_EINVAL (node is NULL). */
 MESH_API int mesh_cancel_timer(mesh_node *node, mesh_timer timer);
 
 /* ---- Tasks ---- */

@@ -283,7 +283,18 @@ class node_ref
         check(mesh_send_later(node_, delay_ms, &to, encoded.view(), &timer), "setting a timer");
         return timer;
     }
-    // Cancels a timer. Returns false if it has already fired or been cancelled.
+    // Starts a repeating timer; see mesh_send_every.
+    template <class M> mesh_timer send_every(detail::saturating_ms interval, const mesh_pid &to, const M &message) const
+    {
+        check(interval.count() > 0 ? MESH_OK : MESH_EINVAL, "the interval of a timer is not positive");
+        const detail::message_of<M> encoded(message);
+        check(encoded.error(), "setting a timer");
+        mesh_timer timer{};
+        check(mesh_send_every(node_, static_cast<std::uint64_t>(interval.count()), &to, encoded.view(), &timer),
+              "setting a timer");
+        return timer;
+    }
+    // Cancels a timer. Returns false if it has fired its only time, or has been cancelled.
     bool cancel(mesh_timer timer) const noexcept
     {
         return mesh_cancel_timer(node_, timer) == MESH_OK;

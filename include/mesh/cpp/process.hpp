@@ -358,6 +358,17 @@ class process
     {
         return send_after(delay, message_for(method, std::forward<Args>(args)...));
     }
+    // The same at each multiple of an interval, until node().cancel or the end of the process; see mesh_send_every.
+    template <class M, class = std::enable_if_t<!std::is_member_function_pointer_v<M>>>
+    mesh_timer every(detail::saturating_ms interval, const M &message)
+    {
+        return node().send_every(interval, pid(), message);
+    }
+    template <class M, class... Args, class = typename detail::checked_call<detail::owner_of<M>, M, Args...>::is_valid>
+    mesh_timer every(detail::saturating_ms interval, M method, Args &&...args) MESH_IF_LISTED_(detail::owner_of<M>)
+    {
+        return every(interval, message_for(method, std::forward<Args>(args)...));
+    }
 
   private:
     friend struct detail::process_access;

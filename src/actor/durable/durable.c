@@ -305,7 +305,7 @@ static bool durable_step(struct coroutine *c, struct actor *a, struct message *m
     struct runtime *rt = c->self.runtime;
     const char *signal = NULL;
     if (m->kind == MESSAGE_INFO && a->relations != NULL && a->relations->gate != NULL &&
-        reload_timers_have_replaced(rt, a->relations->gate->timers, m)) {
+        reload_timers_end_replaced(rt, a->relations->gate->timers, m)) {
         message_unref(rt, c->worker, m);
         return true;
     }

@@ -187,7 +187,8 @@ int supervisor_send_self(struct mesh_process *self, uint32_t delay_ms, const cha
     LOCAL_BUF(term);
     int rc = mesh_build(&term, "{~a, ~u, ~u}", tag, (uint64_t)child, number);
     if (rc == MESH_OK && timer != NULL)
-        rc = timers_send_unlimited(self->runtime, delay_ms, supervisor_own_number(self), mesh_buf_term(&term), timer);
+        rc = timers_send_unlimited(self->runtime, (struct timers_delay){.ms = delay_ms}, supervisor_own_number(self),
+                                   mesh_buf_term(&term), timer);
     else if (rc == MESH_OK)
         rc = signal_send(self->runtime, supervisor_own_number(self),
                          &(struct signal){.kind = MESSAGE_INFO, .term = mesh_buf_term(&term)});

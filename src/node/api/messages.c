@@ -165,6 +165,15 @@ int mesh_send_afterf_args(struct mesh_pattern *site, mesh_node *node, uint64_t d
                             rc == MESH_OK ? mesh_send_after(node, delay_ms, pid, mesh_buf_term(&buf), timer) : rc);
 }
 
+int mesh_send_everyf_args(struct mesh_pattern *site, mesh_node *node, uint64_t interval_ms, const mesh_pid *pid,
+                          mesh_timer *timer, const char *pattern, const mesh_arg *args, size_t count)
+{
+    mesh_buf buf;
+    const int rc = api_messages_begin(&buf, site, pattern, args, count);
+    return api_messages_end(&buf,
+                            rc == MESH_OK ? mesh_send_every(node, interval_ms, pid, mesh_buf_term(&buf), timer) : rc);
+}
+
 int mesh_remindf_args(struct mesh_pattern *site, mesh_process *self, const char *name, uint64_t at_ms,
                       uint64_t every_ms, const char *pattern, const mesh_arg *args, size_t count)
 {

@@ -178,17 +178,30 @@ void mesh_trap_exits(mesh_process *self, bool trap)
         atomic_fetch_and_explicit(flags, (uint16_t)~ACTOR_TRAPS, memory_order_relaxed);
 }
 
-int mesh_send_later(mesh_node *node, uint64_t delay_ms, const mesh_pid *pid, mesh_term message, mesh_timer *timer)
+static int api_process_start_timer(mesh_node *node, struct timers_delay delay, const mesh_pid *pid, mesh_term message,
+                                   mesh_timer *timer)
 {
     if (is_stopped(node))
         return MESH_ESTOPPED;
-    if (node == NULL || pid == NULL || delay_ms > API_PROCESS_DELAY_MAX_MS)
+    if (node == NULL || pid == NULL || delay.ms > API_PROCESS_DELAY_MAX_MS || (delay.repeats && delay.ms == 0))
         return MESH_EINVAL;
-    int rc = check_term_argument(&node->runtime, "mesh_send_later", "message", message);
+    int rc =
+        check_term_argument(&node->runtime, delay.repeats ? "mesh_send_every" : "mesh_send_later", "message", message);
     uint64_t number = runtime_number(&node->runtime, pid);
     if (rc == MESH_OK && number == 0)
         rc = MESH_ENOPROCESS;
-    return rc == MESH_OK ? reload_timers_send_after(&node->runtime, delay_ms, number, message, timer) : rc;
+    return rc == MESH_OK ? reload_timers_send_after(&node->runtime, delay, number, message, timer) : rc;
+}
+
+int mesh_send_later(mesh_node *node, uint64_t delay_ms, const mesh_pid *pid, mesh_term message, mesh_timer *timer)
+{
+    return api_process_start_timer(node, (struct timers_delay){.ms = delay_ms}, pid, message, timer);
+}
+
+int mesh_send_every(mesh_node *node, uint64_t interval_ms, const mesh_pid *pid, mesh_term message, mesh_timer *timer)
+{
+    return api_process_start_timer(node, (struct timers_delay){.ms = interval_ms, .repeats = true}, pid, message,
+                                   timer);
 }
 
 /* The parentheses suppress the macro of the same name. */

@@ -25,6 +25,7 @@ int f(mesh_process *self, mesh_node *n, mesh_bytes id, mesh_result *r, mesh_done
            mesh_gen_castf(n, &(mesh_server){.name = "a", .node = "b@c"}, "~i", 1) +
            mesh_sendf(n, &(mesh_pid){1, 2, "a@b"}, "~i", 1) + mesh_exitf(n, &(mesh_pid){1, 2, "a@b"}, ":kill") +
            mesh_send_afterf(n, 5, &(mesh_pid){1, 2, "a@b"}, NULL, ":tick") +
+           mesh_send_everyf(n, 5, &(mesh_pid){1, 2, "a@b"}, NULL, ":tick") +
            mesh_group_sendf(n, NULL, (mesh_term){NULL, 0, NULL}, "~i", 1) +
            mesh_publishf(n, (mesh_bytes){"a", 1}, "~i", 1) + mesh_table_putf(self, "t", (mesh_bytes){"a", 1}, "~i", 1) +
            mesh_castf(n, TO, "[~i,~i,~i,~i,~i,~i,~i,~i,~i,~i,~i,~i,~i,~i,~i,~i]", 1, 2, 3, 4, 5, 6, 7, 8, 9, 0, 1, 2, 3,

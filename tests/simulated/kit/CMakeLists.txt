@@ -1,5 +1,6 @@
 # Tests of the test kit (mesh_test.h), with the helpers in diary.c.
 mesh_test(unit kit_time time_test.c diary.c DETERMINISTIC SLOW_IN tsan)
+mesh_test(unit kit_repeating repeating_test.c DETERMINISTIC)
 mesh_test(unit kit_misuse misuse_test.c diary.c)
 mesh_test(unit kit_fields fields_test.c DETERMINISTIC)
 mesh_test(unit kit_guard guard_test.c SLOW_IN tsan)

@@ -2,10 +2,16 @@
  * or cancel one. Like a call, it is identified by the message and its ticket.
  *
  * Expiring a slot visits all its timers, and the fine wheel does that every millisecond. So it holds only those of one
- * revolution. The others wait in a coarse wheel, where they expire TIMERS_NEAR_NS early, and then move. */
+ * revolution. The others wait in a coarse wheel, where they expire TIMERS_NEAR_NS early, and then move.
+ *
+ * A repeating timer never enters a mailbox. It sends copies of itself, its *ticks*, which share a block with it. The
+ * block's reference count tells whether a tick still exists, however that tick ends, so no other code has to report
+ * back. */
 #include "actor/runtime/message/timers.h"
 
+#include <stddef.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "actor/runtime/message/message.h"
 #include "actor/runtime/metrics/stats.h"
@@ -20,6 +26,7 @@
 #include "base/util/container_of.h"
 #include "base/util/log/limits.h"
 #include "base/util/minmax.h"
+#include "base/util/threads/perturb.h"
 #include "base/util/threads/shortage.h"
 
 #define TIMERS_NEAR_NS UINT64_C(1000000000)
@@ -29,6 +36,43 @@ struct timers_signal {
     uint64_t at_ns, number;
     enum message_kind kind;
 };
+
+/* The content of the block in the init_arg of a repeating timer and its tick. init_arg.data stays NULL. */
+struct timers_series {
+    uint64_t interval_ns;
+    atomic_bool has_ended; /* relaxed: it publishes nothing, and a process sees its own store in its next handler */
+};
+
+/* Returns NULL for a timer that fires once. */
+static struct timers_series *timers_series_of(const struct message *m)
+{
+    return m->init_arg.block != NULL ? (struct timers_series *)(void *)m->init_arg.block->bytes : NULL;
+}
+
+static int timers_create_series(struct message *m, uint64_t interval_ns)
+{
+    _Static_assert(offsetof(struct block, bytes) % _Alignof(struct timers_series) == 0, "a block can hold a series");
+    m->init_arg = (struct payload){.block = block_create(sizeof(struct timers_series))};
+    struct timers_series *series = timers_series_of(m);
+    if (series == NULL)
+        return MESH_ENOMEM;
+    series->interval_ns = interval_ns;
+    atomic_init(&series->has_ended, false);
+    return MESH_OK;
+}
+
+void timers_end_series(const struct message *m)
+{
+    struct timers_series *series = timers_series_of(m);
+    if (series != NULL)
+        atomic_store_explicit(&series->has_ended, true, memory_order_relaxed);
+}
+
+bool timers_series_has_ended(const struct message *m)
+{
+    const struct timers_series *series = timers_series_of(m);
+    return series != NULL && atomic_load_explicit(&series->has_ended, memory_order_relaxed);
+}
 
 /* Advances the ticket, which is odd while the timer is pending. Under timers_lock. */
 static void timers_count_ticket(struct message *m)
@@ -82,18 +126,25 @@ uint64_t timers_next_ns(struct worker *w)
     return next_ns;
 }
 
+/* Under timers_lock. */
+static void timers_insert(struct worker *w, struct message *m, uint64_t at_ns, uint64_t now_ns)
+{
+    m->is_far = at_ns > now_ns + TIMERS_NEAR_NS;
+    wheel_add(m->is_far ? &w->far_timers : &w->timers, &m->deadline.timer, at_ns - (m->is_far ? TIMERS_NEAR_NS : 0));
+    timers_publish_count(w);
+}
+
 /* Schedules m for a process. w: the running worker of this runtime, or NULL. timer may be NULL. */
 static void timers_start(struct runtime *rt, struct worker *w, uint64_t number, struct message *m, uint64_t at_ns,
                          mesh_timer *timer)
 {
     struct worker *at = w != NULL ? w : &rt->workers[number % rt->worker_count];
     m->pid = number;
-    m->is_far = at_ns > clock_now_ns() + TIMERS_NEAR_NS;
+    const uint64_t now_ns = clock_now_ns();
     spin_lock(&at->timers_lock);
     uint64_t before = timers_next_locked_ns(at);
     timers_count_ticket(m);
-    wheel_add(m->is_far ? &at->far_timers : &at->timers, &m->deadline.timer, at_ns - (m->is_far ? TIMERS_NEAR_NS : 0));
-    timers_publish_count(at);
+    timers_insert(at, m, at_ns, now_ns);
     bool earlier = timers_next_locked_ns(at) < before;
     if (timer != NULL)
         *timer = (mesh_timer){
@@ -122,13 +173,14 @@ static int timers_admit(struct runtime *rt, mesh_term term)
     return shortage_strikes(SHORTAGE_TIMER) ? limit_refuse(rt->limits, LIMIT_TIMERS, MESH_ELIMIT) : MESH_OK;
 }
 
-int timers_send_after(struct runtime *rt, uint64_t delay_ms, uint64_t number, mesh_term term, mesh_timer *timer)
+int timers_send_after(struct runtime *rt, struct timers_delay delay, uint64_t number, mesh_term term, mesh_timer *timer)
 {
     const int rc = timers_admit(rt, term);
-    return rc == MESH_OK ? timers_send_unlimited(rt, delay_ms, number, term, timer) : rc;
+    return rc == MESH_OK ? timers_send_unlimited(rt, delay, number, term, timer) : rc;
 }
 
-int timers_send_unlimited(struct runtime *rt, uint64_t delay_ms, uint64_t number, mesh_term term, mesh_timer *timer)
+int timers_send_unlimited(struct runtime *rt, struct timers_delay delay, uint64_t number, mesh_term term,
+                          mesh_timer *timer)
 {
     if (atomic_load_explicit(&rt->stopping, memory_order_relaxed))
         return MESH_ESTOPPING;
@@ -138,12 +190,14 @@ int timers_send_unlimited(struct runtime *rt, uint64_t delay_ms, uint64_t number
     struct worker *own = w != NULL && w->runtime == rt ? w : NULL;
     struct message_cache *cache = own != NULL ? &own->messages : NULL;
     struct message *m = message_get(&rt->messages, cache);
-    const int rc = m == NULL ? MESH_ENOMEM : payload_set(&m->body, m->inline_body, term);
+    int rc = m == NULL ? MESH_ENOMEM : payload_set(&m->body, m->inline_body, term);
+    if (rc == MESH_OK && delay.repeats)
+        rc = timers_create_series(m, delay.ms * 1000000);
     if (rc == MESH_OK) {
         m->kind = MESSAGE_INFO;
         m->ref = rt->reloads != NULL || (c != NULL && c->gate != NULL) ? runtime_ref(rt) : 0; /* its serial: reload.h */
         backlog_charge_payload(rt, m);
-        timers_start(rt, own, number, m, clock_now_ns() + delay_ms * 1000000, timer);
+        timers_start(rt, own, number, m, clock_now_ns() + delay.ms * 1000000, timer);
     } else if (m != NULL) {
         message_put(&rt->messages, cache, m);
     }
@@ -185,19 +239,21 @@ int timers_cancel(struct runtime *rt, mesh_timer timer)
     struct worker *w = worker_enter();
     struct worker *at = &rt->workers[timer.worker];
     struct message *m = timer.timer;
-    bool cancelled = false;
+    bool cancelled = false, is_removed = false; /* a repeating timer is in no wheel while it sends a tick */
     spin_lock(&at->timers_lock);
     if (atomic_load_explicit(&m->ticket, memory_order_relaxed) == timer.ticket &&
         (rt->reloads == NULL || reload_phase_of(rt, m->pid) != RELOAD_TERMINATE)) {
-        cancelled = wheel_remove(m->is_far ? &at->far_timers : &at->timers, &m->deadline.timer);
+        is_removed = wheel_remove(m->is_far ? &at->far_timers : &at->timers, &m->deadline.timer);
+        cancelled = true;
+        timers_end_series(m);
         timers_close_ticket(m);
         timers_publish_count(at);
     }
     spin_unlock(&at->timers_lock);
-    if (cancelled) {
+    if (cancelled)
         coroutine_note_effect(coroutine_here());
+    if (is_removed)
         message_unref(rt, w != NULL && w->runtime == rt ? w : NULL, m);
-    }
     if (w != NULL)
         worker_leave(w);
     return cancelled ? MESH_OK : MESH_ENOPROCESS;
@@ -212,6 +268,59 @@ static void timers_move_near(struct worker *w)
     }
 }
 
+/* Consumes m. Returns the error of route_to_pid. */
+static int timers_deliver(struct worker *w, struct message *m)
+{
+    m->expired = true;
+    const int rc = route_to_pid(w->runtime, w, m->pid, m);
+    if (rc == MESH_EBUSY)
+        stats_note(w->runtime, w, m->class_index, COUNT_DROPPED);
+    if (rc != MESH_OK)
+        message_unref(w->runtime, w, m);
+    return rc;
+}
+
+/* Sends a tick of a repeating timer, and ends the timer if its process is gone. */
+static void timers_send_tick(struct worker *w, const struct message *timer)
+{
+    struct message *tick = message_get(&w->runtime->messages, &w->messages);
+    if (tick == NULL) {
+        limit_reached(w->runtime->limits, LIMIT_TIMERS);
+        return;
+    }
+    tick->kind = MESSAGE_INFO;
+    tick->pid = timer->pid;
+    tick->ref = timer->ref;
+    tick->init_arg = (struct payload){.block = block_hold(timer->init_arg.block)};
+    tick->body = timer->body;
+    if (tick->body.block != NULL)
+        block_hold(tick->body.block);
+    else if (tick->body.data != NULL)
+        tick->body.data = memcpy(tick->inline_body, timer->body.data, timer->body.len);
+    if (timers_deliver(w, tick) == MESH_ENOPROCESS)
+        timers_end_series(timer);
+}
+
+/* Sends a tick unless the previous one is still queued or being handled. Then schedules the timer for the next multiple
+ * of its interval that lies ahead, or frees it if it has ended. */
+static void timers_repeat(struct worker *w, struct message *m)
+{
+    if (!timers_series_has_ended(m) && block_is_unique(m->init_arg.block))
+        timers_send_tick(w, m);
+    const uint64_t interval_ns = timers_series_of(m)->interval_ns, due_ns = m->deadline.timer.deadline_ns;
+    const uint64_t missed = (max_u64(w->now_ns, due_ns) - due_ns) / interval_ns;
+    perturb();
+    spin_lock(&w->timers_lock);
+    const bool has_ended = timers_series_has_ended(m); /* timers_cancel sets it under this lock */
+    if (has_ended)
+        timers_close_ticket(m);
+    else
+        timers_insert(w, m, due_ns + (missed + 1) * interval_ns, w->now_ns);
+    spin_unlock(&w->timers_lock);
+    if (has_ended)
+        message_unref(w->runtime, w, m);
+}
+
 void timers_fire(struct worker *w, void (*advance)(struct wheel *wheel, uint64_t now_ns))
 {
     for (bool is_first = true;; is_first = false) {
@@ -221,22 +330,19 @@ void timers_fire(struct worker *w, void (*advance)(struct wheel *wheel, uint64_t
             timers_move_near(w);
             advance(&w->timers, w->now_ns);
         }
-        struct message *m = NULL;
-        struct timer *t = wheel_pop(&w->timers);
-        if (t != NULL) {
-            m = timers_message_of(t);
+        const struct timer *t = wheel_pop(&w->timers);
+        struct message *m = t != NULL ? timers_message_of(t) : NULL;
+        const bool repeats = m != NULL && timers_series_of(m) != NULL;
+        if (m != NULL && !repeats)
             timers_close_ticket(m);
-        }
         timers_publish_count(w);
         spin_unlock(&w->timers_lock);
         if (m == NULL)
             return;
-        m->expired = true;
-        const int rc = route_to_pid(w->runtime, w, m->pid, m);
-        if (rc == MESH_EBUSY)
-            stats_note(w->runtime, w, m->class_index, COUNT_DROPPED);
-        if (rc != MESH_OK)
-            message_unref(w->runtime, w, m);
+        if (repeats)
+            timers_repeat(w, m);
+        else
+            (void)timers_deliver(w, m);
     }
 }
 

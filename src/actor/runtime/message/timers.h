@@ -1,4 +1,4 @@
-/* Timers that send a message to a process at a given time. */
+/* Timers that send a message to a process at a given time, once or at an interval. */
 #ifndef ACTOR_RUNTIME_MESSAGE_TIMERS_H
 #define ACTOR_RUNTIME_MESSAGE_TIMERS_H
 
@@ -16,15 +16,31 @@ struct worker;
 /* A node may have this many timers, and more for each live process. */
 enum { TIMERS_MAX = 1 << 20, TIMERS_PER_PROCESS = 4 };
 
-/* Implement mesh_send_after (timer may be NULL) and mesh_cancel_timer, in user code on any thread. MESH_ENOMEM,
- * MESH_ESTOPPING, MESH_ELIMIT, MESH_EBUSY; MESH_ENOPROCESS: the timer has fired, or never existed. */
-MUST_CHECK int timers_send_after(struct runtime *rt, uint64_t delay_ms, uint64_t number, mesh_term term,
+struct timers_delay {
+    uint64_t ms;
+    bool repeats; /* ms is then also the interval, and not 0 */
+};
+
+/* Implement mesh_send_after, mesh_send_every (timer may be NULL) and mesh_cancel_timer, in user code on any thread.
+ * MESH_ENOMEM, MESH_ESTOPPING, MESH_ELIMIT, MESH_EBUSY; MESH_ENOPROCESS: the timer has fired, or never existed. */
+MUST_CHECK int timers_send_after(struct runtime *rt, struct timers_delay delay, uint64_t number, mesh_term term,
                                  mesh_timer *timer);
 int timers_cancel(struct runtime *rt, mesh_timer timer);
 
 /* timers_send_after for the library's own processes. The limits, which user code can reach, do not apply. */
-MUST_CHECK int timers_send_unlimited(struct runtime *rt, uint64_t delay_ms, uint64_t number, mesh_term term,
+MUST_CHECK int timers_send_unlimited(struct runtime *rt, struct timers_delay delay, uint64_t number, mesh_term term,
                                      mesh_timer *timer);
+
+/* For the message of a timer; the first does nothing and the second is false unless that repeats. An ended timer sends
+ * no more ticks, and is freed when it is due next. Thread-safe. */
+void timers_end_series(const struct message *m);
+bool timers_series_has_ended(const struct message *m);
+
+/* Whether m, from a mailbox, is a tick whose timer has been cancelled since. */
+static inline bool timers_is_cancelled_tick(const struct message *m)
+{
+    return m->kind == MESSAGE_INFO && m->expired && timers_series_has_ended(m);
+}
 
 /* Schedules a signal without a body. w: the running worker. If the message pool cannot grow, the signal waits in
  * w->unscheduled for timers_retry_signals, so it may be late but is never lost. */

@@ -6,6 +6,7 @@
 #include "actor/runtime/call/deferred_reply.h"
 #include "actor/runtime/call/ticket.h"
 #include "actor/runtime/message/message.h"
+#include "actor/runtime/message/timers.h"
 #include "actor/runtime/metrics/stats.h"
 #include "actor/runtime/metrics/tracing.h"
 #include "actor/runtime/process/overload.h"
@@ -154,6 +155,12 @@ __attribute__((noinline)) static bool process_reject_stale_pid(struct runtime *r
     return process_keep_or_remove(rt, w, a);
 }
 
+static OFF_PATH bool process_skip_tick(struct runtime *rt, struct worker *w, struct actor *a, struct message *m)
+{
+    message_unref(rt, w, m);
+    return process_keep_or_remove(rt, w, a);
+}
+
 /* Skips a call whose caller has already timed out. */
 __attribute__((noinline)) static bool process_reject_expired(struct runtime *rt, struct worker *w, struct actor *a,
                                                              struct message *m)
@@ -286,8 +293,12 @@ static ON_PATH void process_accept_call(struct worker *w, struct actor *a, struc
 bool process_handle(struct worker *w, struct coroutine *c, struct actor *a, struct message *m)
 {
     struct runtime *rt = w->runtime;
-    if (__builtin_expect(m->by_pid && m->pid != actor_number(a), 0))
-        return process_reject_stale_pid(rt, w, a, m);
+    if (__builtin_expect(m->by_pid, 0)) {
+        if (m->pid != actor_number(a))
+            return process_reject_stale_pid(rt, w, a, m);
+        if (timers_is_cancelled_tick(m))
+            return process_skip_tick(rt, w, a, m);
+    }
     if (__builtin_expect(m->kind == MESSAGE_CALL && process_call_has_expired(w, m), 0))
         return process_reject_expired(rt, w, a, m);
     const uint16_t flags = atomic_load_explicit(&a->flags, memory_order_relaxed);

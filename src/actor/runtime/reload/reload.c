@@ -326,7 +326,7 @@ bool reload_intercept(struct coroutine *c, struct actor *a, struct message *m, b
     *alive = true;
     if (m->kind == MESSAGE_RELOAD)
         return reload_postpones(c, a, m);
-    if (reload_timers_have_replaced(rt, instance_of(a)->timers, m)) {
+    if (reload_timers_end_replaced(rt, instance_of(a)->timers, m)) {
         message_unref(rt, c->worker, m);
         return true;
     }

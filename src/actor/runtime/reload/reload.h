@@ -15,6 +15,7 @@
 
 #include <mesh/process.h>
 
+#include "actor/runtime/message/timers.h"
 #include "actor/runtime/scheduler/coroutine.h"
 #include "base/util/threads/shortage.h"
 
@@ -53,7 +54,7 @@ int reload_try_restore(struct coroutine *c, struct module_version *v, mesh_term 
 
 /* Replaces the state of a durable process with a saved one, like a switch to its own version, on any node. Runs in a
  * step. False: the activation must end; *has_state is cleared if nothing is left to terminate.
- * timers: the process's list for reload_timers_have_replaced, unless the node is reloadable. */
+ * timers: the process's list for reload_timers_end_replaced, unless the node is reloadable. */
 bool reload_restore_state(struct coroutine *c, mesh_term snapshot, struct reload_timers **timers, bool *has_state);
 
 /* Sends a MESSAGE_RELOAD to every process that is behind, at the pace of sweep.h. Any thread without a runtime lock. */
@@ -68,15 +69,15 @@ void reload_start_sweep(struct runtime *rt);
 
 /* timers_send_after for user code. It records the timers that a trial sets for its own process, and ignores
  * those of an old terminate. */
-MUST_CHECK int reload_timers_send_after(struct runtime *rt, uint64_t delay_ms, uint64_t number, mesh_term message,
-                                        mesh_timer *timer);
+MUST_CHECK int reload_timers_send_after(struct runtime *rt, struct timers_delay delay, uint64_t number,
+                                        mesh_term message, mesh_timer *timer);
 
 /* The first cancels the timers of a trial, and returns whether all were still pending. The second makes them replace
  * the earlier ones, and takes over the trial's list. Both run as user code. */
 bool reload_timers_cancel(struct runtime *rt, struct reload_trial *trial);
 void reload_timers_replace(struct runtime *rt, struct reload_timers **kept, struct reload_trial *trial);
 
-/* Whether m is the message of a timer that was replaced. */
-bool reload_timers_have_replaced(const struct runtime *rt, const struct reload_timers *list, const struct message *m);
+/* Returns whether m is the message of a timer that was replaced, and ends that timer if it repeats. */
+bool reload_timers_end_replaced(const struct runtime *rt, const struct reload_timers *list, const struct message *m);
 
 #endif

@@ -50,14 +50,14 @@ static void reload_timers_append(struct reload_timers **list, struct reload_time
     (*list)->at[(*list)->count++] = timer;
 }
 
-int reload_timers_send_after(struct runtime *rt, uint64_t delay_ms, uint64_t number, mesh_term message,
+int reload_timers_send_after(struct runtime *rt, struct timers_delay delay, uint64_t number, mesh_term message,
                              mesh_timer *timer)
 {
     const struct coroutine *c = coroutine_here();
     mesh_timer set = {0};
     int rc = MESH_OK;
     if (reload_phase_of(rt, number) != RELOAD_TERMINATE)
-        rc = timers_send_after(rt, delay_ms, number, message, &set);
+        rc = timers_send_after(rt, delay, number, message, &set);
     if (rc != MESH_OK)
         return rc;
     if (c != NULL && c->trial != NULL && signal_running(rt) == number)
@@ -96,11 +96,14 @@ void reload_timers_replace(struct runtime *rt, struct reload_timers **kept, stru
     *kept = list;
 }
 
-bool reload_timers_have_replaced(const struct runtime *rt, const struct reload_timers *list, const struct message *m)
+bool reload_timers_end_replaced(const struct runtime *rt, const struct reload_timers *list, const struct message *m)
 {
     if (list == NULL || m->kind != MESSAGE_INFO || !m->expired || m->ref == 0)
         return false;
     const struct reload_timer *later =
         reload_timers_find(list->at, list->count, reload_timers_hash(rt, payload_term(&m->body)));
-    return later != NULL && m->ref < later->first_serial;
+    const bool is_replaced = later != NULL && m->ref < later->first_serial;
+    if (is_replaced)
+        timers_end_series(m);
+    return is_replaced;
 }
