@@ -1,41 +1,42 @@
-/* Benchmark tick: the median lateness of a timer of 16 ms that a process sets again in each tick. */
+/* Benchmark tick: 5,000 rooms tick at 20 Hz. Reports by how much the rate of the slowest one is below that. */
 #include <stdatomic.h>
 
 #include "conditions.h"
 
-enum { TICK_MS = 16, TICKS = 150, EARLY_NS_MAX = 1000000, TICK_PATIENCE_MS = 1000 };
+enum { TICK_ROOMS = 5000, TICK_MS = 50, TICKS = 200, TICK_POLL_MS = 100, TICK_PATIENCE_MS = 20000 };
 
 struct room {
-    uint64_t due_ns;
+    uint64_t began_ns;
+    uint32_t number, ticks;
 };
 
-static uint64_t tick_late_ns[TICKS];
-static _Atomic uint32_t tick_count; /* its increment publishes an element of tick_late_ns to the main thread */
-
-static int room_set_timer(mesh_process *self, struct room *room)
-{
-    mesh_pid pid;
-    mesh_self(self, &pid);
-    room->due_ns = bench_now_ns() + TICK_MS * UINT64_C(1000000);
-    return mesh_send_after(mesh_process_node(self), TICK_MS, &pid, (mesh_term){0}, NULL);
-}
+static uint32_t tick_goal;
+static uint64_t tick_took_ns[TICK_ROOMS];
+static _Atomic uint32_t tick_started;
+static _Atomic uint32_t tick_finished; /* its increment publishes an element of tick_took_ns to the main thread */
 
 static int room_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
 {
+    struct room *room = state;
+    mesh_pid pid;
     (void)message;
-    bench_must(room_set_timer(self, state), "setting a timer");
+    mesh_self(self, &pid);
+    room->number = tick_started++;
+    room->began_ns = bench_now_ns();
+    bench_must(mesh_send_everyf(mesh_process_node(self), TICK_MS, &pid, NULL, ":tick"), "setting a timer");
     return mesh_replyf(from, "0");
 }
 
+/* A room keeps ticking after its goal, so that the last ones are measured under the full load too. */
 static int room_tick(mesh_process *self, void *state, mesh_term message)
 {
     struct room *room = state;
-    const uint64_t now_ns = bench_now_ns();
-    (void)message;
-    if (now_ns + EARLY_NS_MAX < room->due_ns)
-        bench_die("a timer has fired early");
-    tick_late_ns[tick_count] = now_ns > room->due_ns ? now_ns - room->due_ns : 0;
-    return ++tick_count < TICKS ? room_set_timer(self, room) : MESH_OK;
+    (void)self, (void)message;
+    if (++room->ticks == tick_goal) {
+        tick_took_ns[room->number] = bench_now_ns() - room->began_ns;
+        tick_finished++;
+    }
+    return MESH_OK;
 }
 
 static const mesh_module room_module = {.size = sizeof room_module,
@@ -46,14 +47,17 @@ static const mesh_module room_module = {.size = sizeof room_module,
 
 void bench_tick(const struct bench_options *options)
 {
-    const uint32_t ticks = options->quick ? TICKS / 5 : TICKS;
+    tick_goal = options->quick ? TICKS / 10 : TICKS;
+    const double exact_ns = (double)tick_goal * TICK_MS * 1e6;
     mesh_node *node = bench_start_with(&room_module);
-    load_each(node, 1, (struct load_call){0});
-    for (uint32_t seen = 0; seen < ticks; seen = tick_count) {
-        bench_sleep_ms(TICK_PATIENCE_MS);
-        if (tick_count == seen)
+    load_each(node, TICK_ROOMS, (struct load_call){0});
+    for (uint32_t waited_ms = 0; tick_finished < TICK_ROOMS; waited_ms += TICK_POLL_MS) {
+        if (waited_ms > tick_goal * TICK_MS + TICK_PATIENCE_MS)
             bench_die("a timer is lost");
+        bench_sleep_ms(TICK_POLL_MS);
     }
     bench_stop(node);
-    bench_report("tick", (double)bench_percentile(tick_late_ns, ticks, 0.5) * 1e-6, "ms");
+    if ((double)bench_percentile(tick_took_ns, TICK_ROOMS, 0) < exact_ns - 1e6)
+        bench_die("a timer has fired early");
+    bench_report("tick", 100 * (1 - exact_ns / (double)bench_percentile(tick_took_ns, TICK_ROOMS, 1)), "%");
 }

@@ -203,7 +203,7 @@ const struct target plan_targets[] = {
     {"cold_queries", NULL, AT_MOST, 100},
     {"cold_threads", NULL, AT_MOST, 40},
     {"commits_failover", NULL, AT_MOST, 30},
-    {"tick", NULL, AT_MOST, 2},
+    {"tick", NULL, AT_MOST, 1},
     {"typed_state", NULL, AT_MOST, 30},
     {"merge", NULL, AT_MOST, 2},
     {"merge_large", NULL, AT_MOST, 2},

@@ -57,7 +57,7 @@ static const struct bench benches[] = {
     {"echo_1mb", "the same with 8 callers and 1 MB", bench_echo_1mb},
     {"overload", "a slow process is offered twice its capacity for a minute", bench_overload},
     {"round_trips", "queries and commits of busy processes and cold ids, with a distant database", bench_round_trips},
-    {"tick", "the lateness of a timer of 16 ms that is set in each tick", bench_tick},
+    {"tick", "the rate of the slowest of 5,000 rooms that tick at 20 Hz", bench_tick},
     {"typed_state", "instructions of a durable step with a typed state of 100 KB", bench_typed_state},
     {"merge", "the p99 of 20,000 saves a second during the merges of a file, and between them", bench_merge},
     {"merge_large", "the same with states of 500 bytes", bench_merge_large},
