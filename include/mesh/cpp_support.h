@@ -109,6 +109,9 @@ MESH_API int mesh_cpp_restore_failed(mesh_process *self, int error, const mesh_r
 /* Logs that a value would change when it is read back. Returns false outside a process, where there is no log. */
 MESH_API bool mesh_cpp_warn(const char *problem);
 
+/* Logs the exception of a task that nobody has taken, or prints it to standard error if the node has stopped. */
+MESH_API void mesh_cpp_task_failed(mesh_node *node, const char *reason);
+
 /* ---- Typed tables. These functions also have the errors of mesh/table.h ---- */
 
 /* The types with which a table is opened. The library identifies them by this constant's address. */

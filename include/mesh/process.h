@@ -197,7 +197,8 @@ typedef struct mesh_task mesh_task;
 typedef int (*mesh_task_fn)(mesh_node *node, void *arg);
 
 /* Starts a task that runs fn(node, arg).
- * task: receives a handle, which must be passed to mesh_await until that succeeds. Pass NULL for a detached task.
+ * task: receives a handle, which must be passed to mesh_await until that succeeds, or to mesh_detach. Pass NULL for a
+ * detached task.
  * Errors: MESH_EINVAL, MESH_ESUSPENDED (max_suspended tasks already exist), MESH_ESTOPPING. */
 MESH_API int mesh_spawn(mesh_node *node, mesh_task_fn fn, void *arg, mesh_task **task);
 
@@ -215,6 +216,9 @@ MESH_API int mesh_spawn_service(mesh_node *node, mesh_task_fn fn, void *arg, mes
  * MESH_ESUSPENDED, MESH_ECONTEXT (called from snapshot or a completion callback), MESH_ESTOPPING (the calling process
  * must end; this is reported once, and a second mesh_await waits for the task). */
 MESH_API int mesh_await(mesh_task *task, uint32_t timeout_ms, int *value);
+
+/* Gives up the handle of a task, which continues and is freed when it returns. Does not wait. Ignores NULL. */
+MESH_API void mesh_detach(mesh_task *task);
 
 /* Runs fn(arg) on a helper thread, where it may make blocking system calls, and waits for it to return. The calling
  * handler is suspended meanwhile: its process handles no other message, but other processes are not delayed. In a plain

@@ -2,18 +2,31 @@
 #ifndef MESH_CPP_TASK_HPP
 #define MESH_CPP_TASK_HPP
 
+#include <atomic>
 #include <exception>
 #include <memory>
 #include <optional>
 #include <type_traits>
 
 #include <mesh/cpp/node.hpp>
+#include <mesh/cpp_support.h>
 
 namespace mesh
 {
 
 namespace detail
 {
+
+[[gnu::cold, gnu::noinline]] inline void log_task_failure(mesh_node *node, const std::exception_ptr &failed) noexcept
+{
+    try {
+        std::rethrow_exception(failed);
+    } catch (const std::exception &e) {
+        mesh_cpp_task_failed(node, e.what());
+    } catch (...) {
+        mesh_cpp_task_failed(node, "not a std::exception");
+    }
+}
 
 // Stores the result of a callable, or the exception that it threw.
 template <class R> class outcome
@@ -37,6 +50,11 @@ template <class R> class outcome
         if constexpr (!std::is_void_v<R>)
             return std::move(*result_);
     }
+    // Returns the exception, unless take() has thrown it.
+    const std::exception_ptr &failure() const noexcept
+    {
+        return failed_;
+    }
 
   private:
     std::optional<std::conditional_t<std::is_void_v<R>, char, R>> result_;
@@ -47,6 +65,7 @@ template <class R> class outcome
 
 // The move-only handle of a running task; empty if default-constructed. Like std::jthread, its destructor waits for the
 // task, so the callable may refer to local variables. Only one thread, handler or task may use it at a time.
+// An exception that get() does not rethrow is logged, once the task has ended and its handle is gone.
 template <class R> class task
 {
   public:
@@ -83,18 +102,41 @@ template <class R> class task
             throw error(MESH_EINVAL, "awaiting a task");
         check(detail::suspending(mesh_await, raw_, 0u, static_cast<int *>(nullptr)), "awaiting a task");
         raw_ = nullptr;
-        const std::unique_ptr<state> ended = std::move(state_);
+        const state_ptr ended = std::move(state_);
         return ended->outcome.take();
+    }
+
+    // Lets the task continue alone, and empties this handle. The task may then outlive the calling handler and its
+    // process, so the callable must own all that it uses. Its result is discarded. Does nothing if the handle is empty.
+    void detach() noexcept
+    {
+        mesh_detach(std::exchange(raw_, nullptr));
+        state_.reset();
     }
 
   private:
     friend class node_ref;
 
     struct state {
-        virtual ~state() = default;
+        virtual ~state()
+        {
+            if (outcome.failure())
+                detail::log_task_failure(node, outcome.failure());
+        }
         virtual void run() noexcept = 0;
         detail::outcome<R> outcome;
+        mesh_node *node = nullptr;
+        std::atomic<bool> is_shared{false}; // by the handle and the running task
     };
+    // The owner that lets go last deletes the state. The two exchanges order the other's accesses before that.
+    struct release {
+        void operator()(state *shared) const noexcept
+        {
+            if (!shared->is_shared.exchange(false, std::memory_order_acq_rel))
+                delete shared;
+        }
+    };
+    using state_ptr = std::unique_ptr<state, release>;
     template <class F> struct state_of final : state {
         explicit state_of(F &&given) : fn(std::move(given))
         {
@@ -106,13 +148,17 @@ template <class R> class task
         F fn;
     };
 
-    template <class F> task(mesh_node *node, F &&fn) : state_(std::make_unique<state_of<F>>(std::move(fn)))
+    template <class F> task(mesh_node *node, F &&fn)
     {
-        check(mesh_spawn(node, &main, state_.get(), &raw_), "starting a task");
+        std::unique_ptr<state> made = std::make_unique<state_of<F>>(std::move(fn));
+        made->node = node;
+        made->is_shared.store(true, std::memory_order_relaxed); // mesh_spawn publishes it
+        check(mesh_spawn(node, &main, made.get(), &raw_), "starting a task");
+        state_.reset(made.release());
     }
     static int main(mesh_node *, void *arg) noexcept
     {
-        static_cast<state *>(arg)->run();
+        state_ptr(static_cast<state *>(arg))->run();
         return MESH_OK;
     }
     // Waits for the task, retrying after MESH_ESTOPPING, which is reported only once, and MESH_ESUSPENDED, which clears
@@ -131,7 +177,7 @@ template <class R> class task
         raw_ = nullptr;
     }
 
-    std::unique_ptr<state> state_;
+    state_ptr state_;
     mesh_task *raw_ = nullptr;
 };
 

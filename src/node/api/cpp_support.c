@@ -24,6 +24,8 @@
 #include "base/util/clock.h"
 #include "base/util/log/limits.h"
 #include "base/util/reason.h"
+#include "node/api/check.h"
+#include "node/core/node.h"
 
 enum { CPP_EXCERPT_BYTES = 64, CPP_CRASH_TEXT_BYTES = 1024, CPP_LOGS_PER_SECOND = 20 };
 
@@ -395,6 +397,16 @@ int mesh_cpp_snapshot_failed(mesh_process *self, int error, const mesh_cpp_layou
 bool mesh_cpp_warn(const char *problem)
 {
     return fields_warn(problem);
+}
+
+void mesh_cpp_task_failed(mesh_node *node, const char *reason)
+{
+    static struct log_limit limit = LOG_LIMIT(CPP_LOGS_PER_SECOND);
+    if (is_stopped(node))
+        fprintf(stderr, "mesh: task failed with an exception: %s\n", reason);
+    else
+        log_limited(&node->runtime.log, &limit, clock_now_ns(), MESH_LOG_ERROR, "task failed with an exception",
+                    log_bytes("reason", mesh_str(reason)));
 }
 
 int mesh_cpp_restore_failed(mesh_process *self, int error, const mesh_reason *why)

@@ -236,6 +236,12 @@ int mesh_await(mesh_task *task, uint32_t timeout_ms, int *value)
     return task == NULL ? MESH_EINVAL : task_await(task, timeout_ms, value);
 }
 
+void mesh_detach(mesh_task *task)
+{
+    if (task != NULL)
+        task_drop(task);
+}
+
 int mesh_blocking(mesh_node *node, void (*fn)(void *arg), void *arg)
 {
     if (is_stopped(node))
