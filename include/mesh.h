@@ -14,6 +14,7 @@
 #include <mesh/find.h>
 #include <mesh/groups.h>
 #include <mesh/health.h>
+#include <mesh/json.h>
 #include <mesh/log.h>
 #include <mesh/messages.h>
 #include <mesh/module.h>

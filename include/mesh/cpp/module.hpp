@@ -22,6 +22,7 @@
 //     mesh::crash        the reason that it carries
 //     mesh::refusal      {:refused, reason}, from a typed call; the same for mesh::refuse outside a typed call or cast
 //     mesh::unreadable   {:unreadable, <<"the field and its problem">>}
+//     mesh::bad_json     {:bad_json, <<"the place and its problem">>}
 //     mesh::error        the code's name, such as :MESH_ENOMATCH, as if a C handler had returned the code;
 //                        MESH_ESTOPPING from a call, in a process that must end, is not a crash
 //     std::exception     {:cpp_exception, <<"what()">>}, truncated to a kilobyte
@@ -40,6 +41,7 @@
 #include <new>
 
 #include <mesh/cpp/describe.hpp>
+#include <mesh/cpp/json.hpp>
 #include <mesh/cpp/process.hpp>
 #include <mesh/module.h>
 
@@ -101,6 +103,9 @@ inline int crash_unknown(mesh_process *self) noexcept
         return mesh_cpp_crash(self, "refused", &(reason = e.reason()), nullptr);
     } catch (const unreadable &e) {
         return mesh_cpp_crash(self, "unreadable", nullptr, e.problem());
+    } catch (const bad_json &e) {
+        mesh_cpp_crash(self, "bad_json", nullptr, e.problem());
+        return MESH_EBADJSON; // by which the library knows that a client's value may be the cause
     } catch (const error &e) {
         return e.number() != MESH_OK ? e.number() : MESH_EINVAL;
     } catch (const std::exception &e) {

@@ -67,7 +67,7 @@ static bool undo_is_typed(const struct coroutine *c)
 
 static bool undo_is_bad_value(int rc)
 {
-    return rc == MESH_ETOOBIG || rc == MESH_EBADID || rc == MESH_EBADNAME;
+    return rc == MESH_ETOOBIG || rc == MESH_EBADID || rc == MESH_EBADNAME || rc == MESH_EBADJSON;
 }
 
 /* Returns the HTTP status of the refusal, or 0 for a crash. A typed method passes on every error that it does not
@@ -78,7 +78,7 @@ static unsigned undo_status_of(const struct coroutine *c, int rc)
         [MESH_EBADID] = 400,   [MESH_EBADNAME] = 400, [MESH_EBADTERM] = 400, [MESH_EINVAL] = 400,
         [MESH_ENOMATCH] = 400, [MESH_ECYCLE] = 400,   [MESH_ENOROW] = 404,   [MESH_ETOOBIG] = 413,
         [MESH_ELIMIT] = 429,   [MESH_EBUSY] = 429,    [MESH_EBACKOFF] = 429, [MESH_ESUSPENDED] = 429,
-        [MESH_ENOREPLY] = 500, [MESH_ECRASHED] = 500, [MESH_EINIT] = 500};
+        [MESH_ENOREPLY] = 500, [MESH_ECRASHED] = 500, [MESH_EINIT] = 500,    [MESH_EBADJSON] = 400};
     const bool is_listed = rc > 0 && (size_t)rc < sizeof statuses / sizeof *statuses;
     return is_listed && (undo_is_bad_value(rc) || undo_is_typed(c)) ? statuses[rc] : 0;
 }

@@ -80,6 +80,9 @@ int convert_write_plain(mesh_term term, mesh_buf *out);
  * fields of a later version, are written with the plain mapping. */
 int convert_write_typed(const struct catalog_type *type, mesh_term term, mesh_buf *out);
 
+/* Like convert_write_typed, without the fields of structs that are nil. */
+int convert_write_without_nulls(const struct catalog_type *type, mesh_term term, mesh_buf *out);
+
 /* Appends the milliseconds of a duration as a term, or the term itself if it is no {count, unit}. */
 int convert_put_milliseconds(mesh_term duration, mesh_buf *out);
 
@@ -94,6 +97,9 @@ int convert_read_client(mesh_bytes json, size_t outer, mesh_buf *out, mesh_reaso
 
 /* Like convert_read_client without outer levels, with the members of each object sorted by name. */
 int convert_read_client_sorted(mesh_bytes json, mesh_buf *out, mesh_reason *reason);
+
+/* Like convert_read_plain, with the limits of mesh/json.h. */
+int convert_read_document(mesh_bytes json, mesh_buf *out, mesh_reason *reason);
 
 /* The first step of the other mappings. Like convert_read_plain, but it rejects integers beyond int64_t, lone
  * surrogates and NUL in keys. The caller limits the size, and words the reason for MESH_ETOOBIG. Other reasons name the

@@ -12,6 +12,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include <mesh/json.h>
+
 #include "base/json/convert.h"
 #include "base/json/cursor.h"
 #include "base/term/local_buf.h"
@@ -25,6 +27,11 @@ enum { CONVERT_PLAIN_EXACT_DIGITS = 19 /* fit uint64_t; one fewer fit int64_t */
 
 enum convert_plain_place { CONVERT_PLAIN_VALUE, CONVERT_PLAIN_KEY, CONVERT_PLAIN_AFTER };
 
+struct convert_plain_limits {
+    size_t bytes, depth, elements;
+    bool is_strict; /* see convert_read_strict */
+};
+
 struct convert_plain {
     const uint8_t *begin, *at, *end;
     mesh_buf *out;
@@ -32,7 +39,7 @@ struct convert_plain {
     mesh_reason *reason;
     size_t depth, max_depth, elements, max_elements;
     size_t repeated_at; /* the offset in out of a key that an earlier pass has found repeated, or 0 */
-    bool is_strict;     /* see convert_read_strict */
+    bool is_strict;
     bool may_repeat_keys;
     struct convert_plain_container {
         uint32_t header_at, count;
@@ -440,7 +447,7 @@ static ON_PATH int convert_plain_value(struct convert_plain *p)
 {
     const int c = convert_plain_skip_blanks(p);
     if (++p->elements > p->max_elements)
-        return convert_plain_fail(p, MESH_ETOOBIG, "expected at most 65536 elements");
+        return convert_plain_fail(p, MESH_ETOOBIG, "expected at most %zu elements", p->max_elements);
     if (convert_plain_accept(p, '"'))
         return convert_plain_string(p);
     if (convert_plain_accept(p, '[') || convert_plain_accept(p, '{'))
@@ -491,19 +498,18 @@ static int convert_plain_check_keys(struct convert_plain *p)
     return rc;
 }
 
-static int convert_plain_document(struct convert_plain *p)
+static int convert_plain_document(struct convert_plain *p, size_t max_bytes)
 {
-    if (p->end - p->at > CONVERT_MAX_BYTES && !p->is_strict)
-        return convert_plain_fail(p, MESH_ETOOBIG, "expected at most 1048576 bytes of JSON");
+    if ((size_t)(p->end - p->at) > max_bytes)
+        return convert_plain_fail(p, MESH_ETOOBIG, "expected at most %zu bytes of JSON", max_bytes);
     if (convert_plain_accept_word(p, "\xef\xbb\xbf") && p->is_strict) /* a byte order mark is no character */
         p->begin = p->at;
     const int rc = convert_plain_values(p);
     return rc == MESH_OK && p->may_repeat_keys ? convert_plain_check_keys(p) : rc;
 }
 
-/* strict_elements: the limit of convert_read_strict, or 0 for the plain mapping. */
-static int convert_plain_read(mesh_bytes json, size_t max_depth, size_t strict_elements, mesh_buf *out,
-                              mesh_reason *reason)
+static int convert_plain_read_within(mesh_bytes json, struct convert_plain_limits max, mesh_buf *out,
+                                     mesh_reason *reason)
 {
     LOCAL_BUF(keys);
     struct convert_plain p; /* `open` stays uninitialized */
@@ -513,12 +519,12 @@ static int convert_plain_read(mesh_bytes json, size_t max_depth, size_t strict_e
     p.keys = &keys;
     p.reason = reason;
     p.depth = p.repeated_at = 0;
-    p.max_depth = max_depth;
-    p.is_strict = strict_elements > 0;
-    p.max_elements = p.is_strict ? strict_elements : CONVERT_MAX_ELEMENTS;
+    p.max_depth = max.depth;
+    p.is_strict = max.is_strict;
+    p.max_elements = max.elements;
     p.may_repeat_keys = false;
     reason->text[0] = '\0';
-    const int rc = convert_plain_document(&p);
+    const int rc = convert_plain_document(&p, max.bytes);
     out->sound = out->len;
     if (rc == MESH_OK)
         return rc;
@@ -526,27 +532,44 @@ static int convert_plain_read(mesh_bytes json, size_t max_depth, size_t strict_e
     return reason->text[0] != '\0' ? rc : convert_plain_fail(&p, rc, "%s", mesh_strerror(rc));
 }
 
+static int convert_plain_read(mesh_bytes json, size_t max_depth, mesh_buf *out, mesh_reason *reason)
+{
+    const struct convert_plain_limits max = {CONVERT_MAX_BYTES, max_depth, CONVERT_MAX_ELEMENTS, false};
+    return convert_plain_read_within(json, max, out, reason);
+}
+
 int convert_read_plain(mesh_bytes json, mesh_buf *out, mesh_reason *reason)
 {
-    return convert_plain_read(json, CONVERT_MAX_DEPTH, 0, out, reason);
+    return convert_plain_read(json, CONVERT_MAX_DEPTH, out, reason);
+}
+
+int convert_read_document(mesh_bytes json, mesh_buf *out, mesh_reason *reason)
+{
+    static_assert(MESH_JSON_MAX_DEPTH == CONVERT_CLIENT_DEPTH, "the reason of convert_plain_open names this limit");
+    static_assert(2 * MESH_JSON_MAX_ELEMENTS <= MESH_TERM_MAX_ELEMENTS &&
+                      MESH_JSON_MAX_BYTES + 16 * MESH_JSON_MAX_ELEMENTS <= MESH_TERM_MAX_BYTES,
+                  "the term is marked as sound, so it must be within the limits of a message");
+    const struct convert_plain_limits max = {MESH_JSON_MAX_BYTES, MESH_JSON_MAX_DEPTH, MESH_JSON_MAX_ELEMENTS, false};
+    return convert_plain_read_within(json, max, out, reason);
 }
 
 int convert_read_strict(mesh_bytes json, size_t max_elements, mesh_buf *out, mesh_reason *reason)
 {
-    return convert_plain_read(json, CONVERT_MAX_DEPTH, max_elements, out, reason);
+    const struct convert_plain_limits max = {SIZE_MAX, CONVERT_MAX_DEPTH, max_elements, true};
+    return convert_plain_read_within(json, max, out, reason);
 }
 
 int convert_read_client(mesh_bytes json, size_t outer, mesh_buf *out, mesh_reason *reason)
 {
     assert(outer < CONVERT_CLIENT_DEPTH);
-    return convert_plain_read(json, CONVERT_CLIENT_DEPTH - outer, 0, out, reason);
+    return convert_plain_read(json, CONVERT_CLIENT_DEPTH - outer, out, reason);
 }
 
 static int convert_plain_read_sorted(mesh_bytes json, size_t max_depth, mesh_buf *out, mesh_reason *reason)
 {
     LOCAL_BUF(as_sent);
     mesh_buf_clear(out);
-    int rc = convert_plain_read(json, max_depth, 0, &as_sent, reason);
+    int rc = convert_plain_read(json, max_depth, &as_sent, reason);
     rc = rc ? rc : convert_sort_plain(mesh_buf_term(&as_sent), out);
     out->sound = rc == MESH_OK ? out->len : 0;
     return rc;

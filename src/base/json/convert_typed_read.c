@@ -23,6 +23,7 @@ struct convert_typed {
     char path[200];   /* built from the inside out, as a mismatch returns; a long one keeps its inner end */
     char problem[200];
     bool is_cut;
+    bool is_document; /* see convert_typed_document; `name` is then empty */
     bool needs_check; /* the result may have equal keys, or be too deep */
 };
 
@@ -277,7 +278,26 @@ static int convert_typed_array(struct convert_typed *t, const struct catalog_typ
     return rc != MESH_OK || is_tuple ? rc : cursor_put_byte(t->out, TAG_NIL);
 }
 
-/* Fields usually come in their order, so the search begins at *next. */
+/* Whether a type reads null, apart from the alternatives of a variant. */
+static bool convert_typed_is_nullable(const struct catalog_type *type)
+{
+    return type->kind == MESH_SHAPE_OPTIONAL_ || type->kind == MESH_SHAPE_NIL_ || type->kind == MESH_SHAPE_ANY_;
+}
+
+/* Whether a document's member, whose value is at r, is left out of the struct. field is NULL if it is unknown. */
+static bool convert_typed_is_skipped(const struct catalog_type *type, const struct catalog_part *field, mesh_reader r)
+{
+    if (field == NULL)
+        return (type->flags & (MESH_SHAPE_KEEPS_ | MESH_SHAPE_UPGRADES_)) == 0;
+    if (cursor_type(&r) != MESH_TYPE_ATOM || mesh_read_atom_named(&r, "nil") != MESH_OK)
+        return false;
+    for (uint32_t i = 0; field->type->kind == MESH_SHAPE_VARIANT_ && i < field->type->count; i++)
+        if (convert_typed_is_nullable(field->type->parts[i].type))
+            return false;
+    return !convert_typed_is_nullable(field->type);
+}
+
+/* Fields usually come in their order, so the search begins at *next. A skipped member appends nothing. */
 static int convert_typed_field(struct convert_typed *t, const struct catalog_type *type, size_t *next, mesh_reader *r)
 {
     const mesh_reader key = *r;
@@ -286,7 +306,9 @@ static int convert_typed_field(struct convert_typed *t, const struct catalog_typ
     if (!convert_typed_name(r, &name))
         return convert_typed_fail(t, key, "expected the name of a field, got");
     const struct catalog_part *field = catalog_find_from(type, name, *next);
-    if (field == NULL && type->min == 0)
+    if (t->is_document && convert_typed_is_skipped(type, field, *r))
+        return mesh_read_skip(r);
+    if (field == NULL && type->min == 0 && !t->is_document)
         return convert_typed_fail(t, key, "unknown field");
     if (field == NULL) {
         const int rc = mesh_put_binary(t->out, name);
@@ -302,7 +324,7 @@ static int convert_typed_field(struct convert_typed *t, const struct catalog_typ
 static bool convert_typed_read_key(const struct convert_typed *t, mesh_bytes text, mesh_buf *out)
 {
     mesh_reason ignored;
-    if (t->name != NULL)
+    if (t->name != NULL && !t->is_document)
         return convert_read_plain(text, out, &ignored) == MESH_OK;
     return t->depth < CONVERT_CLIENT_DEPTH && convert_read_client(text, t->depth, out, &ignored) == MESH_OK;
 }
@@ -357,13 +379,19 @@ static OFF_PATH int convert_typed_pair(struct convert_typed *t, const struct cat
 
 static int convert_typed_object(struct convert_typed *t, const struct catalog_type *type, mesh_reader *r)
 {
-    uint32_t pairs;
+    uint32_t pairs, written = 0;
     size_t next = 0;
     if (mesh_read_map(r, &pairs) != MESH_OK)
         return convert_typed_fail(t, *r, "expected an object, got");
+    const size_t header_at = t->out->len;
     int rc = cursor_put_header(t->out, TAG_MAP, pairs);
-    for (uint32_t i = 0; i < pairs && rc == MESH_OK; i++)
+    for (uint32_t i = 0; i < pairs && rc == MESH_OK; i++) {
+        const size_t before = t->out->len;
         rc = type->kind == MESH_SHAPE_STRUCT_ ? convert_typed_field(t, type, &next, r) : convert_typed_pair(t, type, r);
+        written += t->out->len > before;
+    }
+    if (rc == MESH_OK && written < pairs)
+        store_be32(t->out->data + header_at + 1, written);
     return rc;
 }
 
@@ -383,6 +411,27 @@ static bool convert_typed_is_untagged(const struct convert_typed *t, const struc
     return false;
 }
 
+/* Returns the first alternative for an object or an array without a tag, or NULL. Only the kinds are compared, because
+ * trying each alternative of a recursive type would take exponential time. */
+static const struct catalog_part *convert_typed_alternative_for(const struct catalog_type *type, enum mesh_type found)
+{
+    const bool is_object = found == MESH_TYPE_MAP, is_array = found == MESH_TYPE_LIST || found == MESH_TYPE_EMPTY;
+    for (uint32_t i = 0; i < type->count && (is_object || is_array); i++) {
+        const enum mesh_shape_kind kind = catalog_unwrap(type->parts[i].type)->kind;
+        if (kind == MESH_SHAPE_ANY_ || (is_object && (kind == MESH_SHAPE_STRUCT_ || kind == MESH_SHAPE_MAP_)) ||
+            (is_array && (kind == MESH_SHAPE_LIST_ || kind == MESH_SHAPE_SET_ || kind == MESH_SHAPE_TUPLE_)))
+            return &type->parts[i];
+    }
+    return NULL;
+}
+
+/* Appends the beginning of {tag, value}. number: the tag, or -1 if that is the alternative's name. */
+static int convert_typed_put_tag(mesh_buf *out, const struct catalog_part *part, int64_t number)
+{
+    const int rc = mesh_put_tuple(out, 2);
+    return rc ? rc : number < 0 ? mesh_put_atom(out, mesh_str(part->label)) : mesh_put_int(out, number);
+}
+
 static OFF_PATH int convert_typed_variant(struct convert_typed *t, const struct catalog_type *type, mesh_reader *r)
 {
     const mesh_reader given = *r;
@@ -390,18 +439,24 @@ static OFF_PATH int convert_typed_variant(struct convert_typed *t, const struct 
     uint32_t count;
     int64_t number = -1;
     mesh_bytes name;
-    if (mesh_read_list(r, &count) != MESH_OK || count != 2)
-        return convert_typed_is_untagged(t, type, given) ? convert_typed_copy(t, r)
-                                                         : convert_typed_fail(t, given, "expected [tag, value], got");
+    const bool is_pair = mesh_read_list(r, &count) == MESH_OK && count == 2;
     const mesh_reader tag = *r;
-    if (mesh_read_binary(r, &name) == MESH_OK)
+    if (is_pair && mesh_read_binary(r, &name) == MESH_OK)
         part = catalog_find_part(type, name);
-    else if (mesh_read_int(r, &number) == MESH_OK)
+    else if (is_pair && mesh_read_int(r, &number) == MESH_OK)
         part = catalog_find_numbered(type, number);
+    if (part == NULL && t->is_document && (part = convert_typed_alternative_for(type, cursor_type(&given))) != NULL) {
+        *r = given;
+        const int rc = convert_typed_put_tag(t->out, part, catalog_tag_number(type, (uint32_t)(part - type->parts)));
+        return rc ? rc : convert_typed_value(t, part->type, r);
+    }
+    if (!is_pair && convert_typed_is_untagged(t, type, given))
+        return convert_typed_copy(t, r);
+    if (!is_pair)
+        return convert_typed_fail(t, given, "expected %s, got", t->is_document ? "an alternative" : "[tag, value]");
     if (part == NULL)
         return convert_typed_in(t, convert_typed_no_label(t, type, tag), "[0]");
-    int rc = mesh_put_tuple(t->out, 2);
-    rc = rc ? rc : number < 0 ? mesh_put_atom(t->out, mesh_str(part->label)) : mesh_put_int(t->out, number);
+    int rc = convert_typed_put_tag(t->out, part, number);
     rc = rc ? rc : convert_typed_in(t, convert_typed_value(t, part->type, r), "[1]");
     return rc ? rc : mesh_read_empty(r);
 }
@@ -449,6 +504,23 @@ static int convert_typed_value(struct convert_typed *t, const struct catalog_typ
     default:
         return convert_typed_copy(t, r);
     }
+}
+
+int convert_typed_document(const struct catalog_type *type, mesh_term document, mesh_buf *out, mesh_reason *reason)
+{
+    struct convert_typed t = {.out = out, .name = "", .is_document = true};
+    mesh_reader r = mesh_reader_of(document);
+    mesh_buf_clear(out);
+    const int rc = convert_typed_value(&t, type, &r);
+    if (rc == MESH_ENOMATCH)
+        return reason_set(reason, rc, "%s%s%s%s", t.is_cut ? "..." : "", t.path + (t.path[0] == '.'),
+                          t.path[0] != '\0' ? ": " : "", t.problem);
+    if (rc != MESH_OK || !t.needs_check)
+        return rc;
+    const int invalid = mesh_term_check(out->data, out->len, &(mesh_limits){.bytes = MESH_BUF_MAX_BYTES}, NULL);
+    return invalid == MESH_OK || invalid == MESH_ENOMEM
+               ? invalid
+               : reason_set(reason, MESH_ENOMATCH, "two keys of an object have the same value, or it is too large");
 }
 
 /* ---- Messages ---- */

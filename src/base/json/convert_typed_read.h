@@ -29,6 +29,12 @@ int convert_typed_message(const struct catalog_part *method, mesh_term body, mes
  * the tuple of the arguments. The body may be any valid term. */
 int convert_typed_arguments(const struct catalog_type *method, mesh_term body, mesh_buf *out, mesh_reason *reason);
 
+/* Replaces the content of out with a value of the type, which must be from a schema, since its flags are used. The
+ * document was written for another program (docs/reference/json.md): unknown members are skipped, so are those that are
+ * null against their type, and no variant needs a tag.
+ * Errors: MESH_ENOMATCH, with a reason in UTF-8 that names the place; MESH_ENOMEM. */
+int convert_typed_document(const struct catalog_type *type, mesh_term document, mesh_buf *out, mesh_reason *reason);
+
 /* Whether a body is {"value": x}. If so, sets *value to a view of x. */
 bool convert_typed_unwrap(mesh_term body, mesh_term *value);
 

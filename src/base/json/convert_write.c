@@ -26,6 +26,7 @@ struct convert_writer {
     size_t budget; /* remaining look-ahead, in bytes */
     bool plain;
     bool is_template; /* see print.h; implies plain */
+    bool omits_nulls; /* among the fields of a struct */
     enum quote_style style;
 };
 
@@ -375,6 +376,11 @@ static int convert_write_member(struct convert_writer *writer, const struct cata
         writer->out->len = begin;
         return mesh_read_skip(r);
     }
+    if (rc == MESH_OK && writer->omits_nulls && kind == MESH_SHAPE_STRUCT_ &&
+        mesh_read_atom_named(r, "nil") == MESH_OK) {
+        writer->out->len = begin;
+        return MESH_OK;
+    }
     const enum mesh_type found = cursor_type(r);
     if (kind == MESH_SHAPE_STRUCT_ && found != MESH_TYPE_INT && found != MESH_TYPE_FLOAT && found != MESH_TYPE_BINARY)
         type = convert_write_named(type, key);
@@ -461,6 +467,12 @@ int convert_write_typed(const struct catalog_type *type, mesh_term term, mesh_bu
 {
     mesh_reader r = mesh_reader_of(term);
     return convert_write_value(&(struct convert_writer){.out = out, .plain = true}, type, &r);
+}
+
+int convert_write_without_nulls(const struct catalog_type *type, mesh_term term, mesh_buf *out)
+{
+    mesh_reader r = mesh_reader_of(term);
+    return convert_write_value(&(struct convert_writer){.out = out, .plain = true, .omits_nulls = true}, type, &r);
 }
 
 int convert_write_plain(mesh_term term, mesh_buf *out)

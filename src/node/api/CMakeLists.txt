@@ -12,6 +12,7 @@ mesh_sources(
     find.c
     groups.c
     health.c
+    json.c
     letters.c
     log.c
     messages.c

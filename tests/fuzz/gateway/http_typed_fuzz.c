@@ -1,10 +1,11 @@
 /* Fuzz target for descriptions and typed JSON. The first line of the input is a module's types in Elixir syntax, and
- * the rest is the body of a request to each method. A mismatch must have a reason in UTF-8, and all output must be
- * JSON. */
+ * the rest is the body of a request to each method, and a document of each of its types. A mismatch must have a
+ * reason in UTF-8, and all output must be JSON. */
 #include <stdlib.h>
 
 #include "base/json/convert.h"
 #include "base/json/convert_typed_read.h"
+#include "base/term/local_buf.h"
 #include "fuzz/fuzz.h"
 #include "gateway/routes/catalog.h"
 #include "gateway/routes/openapi.h"
@@ -16,12 +17,36 @@ static void check_mark(const mesh_buf *term)
         abort();
 }
 
+/* The lenient reading gives a valid term. If it succeeds for a type that keeps unknown members, it also does for one
+ * that skips them. */
+static void check_document(const struct catalog_type *type, mesh_term document)
+{
+    struct catalog_type keeping = *type;
+    mesh_reason reason;
+    LOCAL_BUF(value);
+    LOCAL_BUF(json);
+    keeping.flags = MESH_SHAPE_KEEPS_;
+    const int kept = convert_typed_document(&keeping, document, &value, &reason);
+    if (kept == MESH_OK && mesh_term_check(value.data, value.len, NULL, NULL) != MESH_OK)
+        abort();
+    if (convert_typed_document(type, document, &value, &reason) != MESH_OK) {
+        if (kept == MESH_OK || reason.text[0] == '\0' || !convert_is_utf8(mesh_str(reason.text)))
+            abort();
+    } else if (mesh_term_check(value.data, value.len, NULL, NULL) != MESH_OK ||
+               convert_write_without_nulls(type, mesh_buf_term(&value), &json) != MESH_OK ||
+               !convert_is_utf8(mesh_buf_bytes(&json))) {
+        abort();
+    }
+}
+
 static void check_method(const struct catalog_part *method, mesh_term body)
 {
     mesh_buf message, json;
     mesh_reason reason;
     mesh_buf_init(&message);
     mesh_buf_init(&json);
+    for (uint32_t i = 0; i < method->type->count; i++)
+        check_document(method->type->parts[i].type, body);
     const int of_client = convert_typed_arguments(method->type, body, &message, &reason);
     if (of_client == MESH_ENOMATCH && (reason.text[0] == '\0' || !convert_is_utf8(mesh_str(reason.text))))
         abort();

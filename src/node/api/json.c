@@ -1,0 +1,169 @@
+/* The functions of mesh/json.h, which run on any thread. A document passes through a term in both directions: the
+ * mapping of typed routes converts between JSON and that term, and a field table or a codec does the rest.
+ *
+ * The types of a C++ shape are cached in its plugin's own memory, so no reload can leave a stale entry. Those of a
+ * field table are derived for each call, because a table has no such place. */
+#include <assert.h>
+#include <stdatomic.h>
+
+#include <mesh/json.h>
+
+#include "base/json/convert.h"
+#include "base/json/convert_typed_read.h"
+#include "base/schema/type_graph.h"
+#include "base/term/fields.h"
+#include "base/term/local_buf.h"
+#include "base/term/nil.h"
+#include "base/util/reason.h"
+
+/* ---- The types of a shape ---- */
+
+enum { API_JSON_EMPTY, API_JSON_CLAIMED, API_JSON_READY };
+
+/* The content of a mesh_json_site. One whose types do not fit stays claimed. */
+struct api_json_site {
+    _Atomic uint64_t state;      /* the release of READY pairs with the acquire in api_json_type_of */
+    struct catalog_type types[]; /* in the graph's order; their parts follow them */
+};
+
+static void api_json_cache(struct api_json_site *site, const struct type_graph *graph)
+{
+    size_t types = 0, parts = 0;
+    for (const struct type_graph_node *n = &graph->root; n != NULL; n = n->next, types++)
+        parts += n->type.count;
+    if (sizeof *site + types * sizeof *site->types + parts * sizeof(struct catalog_part) > sizeof(mesh_json_site))
+        return;
+    struct catalog_part *part = (struct catalog_part *)(site->types + types);
+    for (const struct type_graph_node *n = &graph->root; n != NULL; n = n->next) {
+        assert(n->index < types);
+        site->types[n->index] = n->type;
+        site->types[n->index].parts = part;
+        for (uint32_t i = 0; i < n->type.count; i++, part++) {
+            *part = n->type.parts[i];
+            part->type = &site->types[((const struct type_graph_node *)part->type)->index];
+        }
+    }
+    atomic_store_explicit(&site->state, API_JSON_READY, memory_order_release);
+}
+
+/* Sets *type to that of a shape, or of a field table if `memory` is NULL. Unless it is cached, it is built in the
+ * zeroed graph, which needs type_graph_fini in any case. Errors: MESH_EINVAL. */
+static int api_json_type_of(mesh_json_site *memory, const void *source, struct type_graph *graph,
+                            const struct catalog_type **type, mesh_reason *why)
+{
+    struct api_json_site *site = (struct api_json_site *)memory;
+    if (site != NULL && atomic_load_explicit(&site->state, memory_order_acquire) == API_JSON_READY) {
+        *type = site->types;
+        return MESH_OK;
+    }
+    type_graph_init_schema(graph, site != NULL ? TYPE_GRAPH_SHAPE : TYPE_GRAPH_TABLE, source);
+    if (graph->problem != NULL)
+        return reason_set(why, MESH_EINVAL, "the type cannot be described: %s", graph->problem);
+    if (site != NULL && atomic_compare_exchange_strong(&site->state, &(uint64_t){API_JSON_EMPTY}, API_JSON_CLAIMED))
+        api_json_cache(site, graph);
+    *type = &graph->root.type;
+    return MESH_OK;
+}
+
+/* ---- Reading ---- */
+
+/* Returns the error of the public functions for that of a conversion. */
+static int api_json_error(int error)
+{
+    return error == MESH_EBADTERM || error == MESH_ETOOBIG || error == MESH_ENOMATCH ? MESH_EBADJSON : error;
+}
+
+/* Like mesh_cpp_from_json, with the site and source of api_json_type_of. */
+static int api_json_read(mesh_json_site *site, const void *source, mesh_bytes json, mesh_buf *buf, mesh_reason *why)
+{
+    struct type_graph graph = {0};
+    const struct catalog_type *type = NULL;
+    LOCAL_BUF(document);
+    int rc = convert_read_document(json, &document, why);
+    rc = rc ? rc : api_json_type_of(site, source, &graph, &type, why);
+    rc = rc ? rc : convert_typed_document(type, mesh_buf_term(&document), buf, why);
+    type_graph_fini(&graph);
+    if (rc == MESH_ENOMEM)
+        return reason_set(why, rc, "%s", mesh_strerror(rc));
+    return rc == MESH_EBADTERM ? MESH_EBADJSON : rc == MESH_ETOOBIG ? MESH_ENOMATCH : rc;
+}
+
+int mesh_cpp_from_json(mesh_json_site *site, const mesh_shape *shape, mesh_bytes json, mesh_buf *buf, mesh_reason *why)
+{
+    return api_json_read(site, shape, json, buf, why);
+}
+
+int mesh_from_json(mesh_bytes json, mesh_arg value, mesh_reason *why)
+{
+    struct fields_fault fault;
+    mesh_reason ignored;
+    LOCAL_BUF(map);
+    if (json.data == NULL && json.len > 0)
+        return reason_set(why, MESH_EINVAL, "the text is NULL");
+    int rc = fields_explain(&fault, fields_check_argument(&value, true, &fault), why);
+    rc = rc ? rc : api_json_read(NULL, value.as.object.fields, json, &map, why != NULL ? why : &ignored);
+    return api_json_error(rc ? rc : mesh_struct_read(mesh_buf_term(&map), value, why));
+}
+
+int mesh_term_from_json(mesh_bytes json, mesh_buf *buf, mesh_reason *why)
+{
+    mesh_reason ignored;
+    if (buf == NULL || (json.data == NULL && json.len > 0))
+        return reason_set(why, MESH_EINVAL, "the buffer or the text is NULL");
+    return api_json_error(convert_read_document(json, buf, why != NULL ? why : &ignored));
+}
+
+/* ---- Writing ---- */
+
+/* Writes a term whose type has this site and source, or no type if the source is NULL. error: that of making the term,
+ * which is returned if it is not MESH_OK. The check of the term bounds the recursion of the encoder. */
+static int api_json_write(int error, mesh_json_site *site, const void *source, mesh_term term, unsigned flags,
+                          mesh_buf *buf, mesh_reason *why)
+{
+    static const mesh_limits limits = {MESH_BUF_MAX_BYTES, MESH_JSON_MAX_DEPTH, UINT32_MAX};
+    struct type_graph graph = {0};
+    const struct catalog_type *type = NULL;
+    if (buf != NULL)
+        mesh_buf_clear(buf);
+    if (buf == NULL || (flags & ~MESH_JSON_OMIT_NULL) != 0)
+        return reason_set(why, MESH_EINVAL, "the buffer is NULL, or a flag is unknown");
+    if (error != MESH_OK)
+        return error;
+    term = term.len > 0 ? term : term_nil();
+    int rc = mesh_term_check(term.data, term.len, &limits, NULL);
+    if (rc == MESH_ETOOBIG)
+        return reason_set(why, rc, "the value is nested more than %d levels deep", MESH_JSON_MAX_DEPTH);
+    rc = rc != MESH_OK || source == NULL ? rc : api_json_type_of(site, source, &graph, &type, why);
+    rc = rc ? rc : flags != 0 ? convert_write_without_nulls(type, term, buf) : convert_write_typed(type, term, buf);
+    rc = rc ? rc : mesh_buf_append(buf, "", 1);
+    buf->len = rc == MESH_OK ? buf->len - 1 : 0;
+    type_graph_fini(&graph);
+    return rc == MESH_OK || graph.problem != NULL ? rc : reason_set(why, rc, "%s", mesh_strerror(rc));
+}
+
+int mesh_cpp_to_json(mesh_json_site *site, const mesh_shape *shape, mesh_term term, unsigned flags, mesh_buf *buf,
+                     mesh_reason *why)
+{
+    return api_json_write(MESH_OK, site, shape, term, flags, buf, why);
+}
+
+int mesh_to_json(mesh_buf *buf, mesh_arg value, unsigned flags, mesh_reason *why)
+{
+    LOCAL_BUF(map);
+    const int rc = mesh_struct_build(&map, value, why);
+    const mesh_field *fields =
+        flags != 0 ? value.as.object.fields : NULL; /* without a flag, no type changes the text */
+    return api_json_write(rc, NULL, fields, mesh_buf_term(&map), flags, buf, why);
+}
+
+int mesh_term_to_json(mesh_buf *buf, mesh_term term, mesh_reason *why)
+{
+    return api_json_write(MESH_OK, NULL, NULL, term, 0, buf, why);
+}
+
+int mesh_jsonf_args(struct mesh_pattern *site, mesh_buf *buf, const char *pattern, const mesh_arg *args, size_t count)
+{
+    LOCAL_BUF(term);
+    const int rc = mesh_build_compiled(site, NULL, &term, pattern, args, count);
+    return api_json_write(rc, NULL, NULL, mesh_buf_term(&term), 0, buf, NULL);
+}
