@@ -6,7 +6,6 @@ mesh_helper_sources(
     os/loopback.c
     os/os_file.c
     os/secret_file.c
-    os/web_client.c
     quote.c
     reason.c
     defs/stat_defs.c

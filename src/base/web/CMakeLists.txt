@@ -1,5 +1,8 @@
-mesh_sources(
-    web_stream.c
-    web_url.c)
 mesh_helper_sources(web_client.c web_curl.c)
-mesh_sources(web_address.c web_engine.c web_job.c web_trust.c)
+mesh_sources(
+    web_address.c
+    web_engine.c
+    web_job.c
+    web_stream.c
+    web_trust.c
+    web_url.c)

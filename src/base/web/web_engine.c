@@ -142,9 +142,10 @@ static void web_engine_end_lookup(struct web_job *job, const char *failure)
 {
     list_remove(&job->link);
     job->is_resolving = false;
-    while (!list_is_empty(&job->waiters)) {
-        struct web_job *waiter = container_of(job->waiters.next, struct web_job, link);
-        list_unlink(&waiter->link);
+    for (struct list *at = job->waiters.next, *next; at != &job->waiters; at = next) {
+        struct web_job *waiter = container_of(at, struct web_job, link);
+        next = at->next;
+        list_unlink(at);
         if (failure != NULL)
             web_job_fail(waiter, WEB_ERROR_CONNECT, failure);
         web_engine_resume(job->engine, waiter->transfer);

@@ -8,7 +8,7 @@
 
 #include <mesh/cluster.h>
 
-#include "base/util/os/web_client.h"
+#include "base/web/web_client.h"
 #include "cli/config/env.h"
 #include "cli/config/items.h"
 #include "cli/config/options.h"

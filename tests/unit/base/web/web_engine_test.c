@@ -7,6 +7,7 @@
 #include <sys/resource.h>
 
 #include "base/util/alloc.h"
+#include "base/util/bytes.h"
 #include "base/util/container_of.h"
 #include "base/util/os/os_clock.h"
 #include "base/web/web_address.h"
@@ -60,10 +61,8 @@ static bool reaches(const unsigned *count, unsigned least)
 }
 
 /* Once the test allows it, here.test is 127.0.0.1, and other names are unknown. */
-__attribute__((visibility("default"))) int
-getaddrinfo(const char *name, const char *service,
-            const struct addrinfo *hints, /* NOLINT(readability-inconsistent-*) */
-            struct addrinfo **result)
+__attribute__((visibility("default"))) int getaddrinfo(const char *name, const char *service,
+                                                       const struct addrinfo *req, struct addrinfo **pai)
 {
     int (*real)(const char *, const char *, const struct addrinfo *, struct addrinfo **);
     void *symbol = dlsym(RTLD_NEXT, "getaddrinfo");
@@ -71,7 +70,7 @@ getaddrinfo(const char *name, const char *service,
     count_up(&lookups);
     const bool is_known = reaches(&lookups_allowed, 1) && strcmp(name, "here.test") == 0;
     count_up(&lookups_ended);
-    return is_known ? real("127.0.0.1", service, hints, result) : EAI_NONAME;
+    return is_known ? real("127.0.0.1", service, req, pai) : EAI_NONAME;
 }
 
 static void on_head(struct web_transfer *t, unsigned status, mesh_term headers)
@@ -264,12 +263,14 @@ static void passes_only_the_final_head(void **state)
     (void)state;
     const struct call *c = run_raw(mesh_str(
         "HTTP/1.1 103 Early\r\nLink: x\r\n\r\nHTTP/1.1 302 a:b\r\nLocation:  /B \r\nEmpty:\r\nFolded: a\r\n\tb\r\n"
-        "Retry-After: 7\r\nSet-Cookie: a=b\r\nTransfer-Encoding: chunked\r\n\r\n2\r\nok\r\n0\r\nTrailer: x\r\n\r\n"));
+        "Retry-After: 7\r\nSet-Cookie: a=b\r\nConnection: close\r\nTransfer-Encoding: "
+        "chunked\r\n\r\n2\r\nok\r\n0\r\nTrailer: x\r\n\r\n"));
     assert_int_equal(c->end.error, WEB_OK);
     assert_int_equal(c->status, 302);
-    assert_string_equal(c->headers,
-                        "[{\"location\", \"/B\"}, {\"empty\", \"\"}, {\"folded\", \"a b\"}, {\"retry-after\", "
-                        "\"7\"}, {\"set-cookie\", \"a=b\"}, {\"transfer-encoding\", \"chunked\"}]");
+    assert_string_equal(
+        c->headers,
+        "[{\"location\", \"/B\"}, {\"empty\", \"\"}, {\"folded\", \"a b\"}, {\"retry-after\", "
+        "\"7\"}, {\"set-cookie\", \"a=b\"}, {\"connection\", \"close\"}, {\"transfer-encoding\", \"chunked\"}]");
     assert_int_equal(c->end.retry_after_ms, 7000);
     assert_body(c, mesh_str("ok"));
     struct call *next = call("/");
@@ -305,7 +306,7 @@ static void bounds_the_head(void **state)
         memset(response, 'a', sizeof response);
         for (size_t at = 15; at + 4 < sizeof response; at += line_bytes)
             memcpy(response + at, (char[]){'\r', '\n', 'a', ':'}, 4);
-        memcpy(response, mesh_str("HTTP/1.1 200 OK").data, 15);
+        bytes_put((uint8_t *)response, "HTTP/1.1 200 OK", 15);
         const struct call *c = run_raw((mesh_bytes){response, sizeof response});
         assert_int_equal(c->end.error, WEB_ERROR_TOO_BIG);
         assert_int_equal(c->heads, 0);
