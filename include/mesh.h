@@ -10,6 +10,7 @@
 #include <mesh/discovery.h>
 #include <mesh/durable.h>
 #include <mesh/error.h>
+#include <mesh/fetch.h>
 #include <mesh/fields.h>
 #include <mesh/find.h>
 #include <mesh/groups.h>

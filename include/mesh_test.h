@@ -125,6 +125,41 @@ MESH_API const char *mesh_test_client_presence(mesh_test_client *client);
 /* Ends the client's join, if it has one, and runs mesh_test_settle. */
 MESH_API void mesh_test_client_leave(mesh_test_client *client);
 
+/* ---- Fetches ----
+ *
+ * No request of mesh_fetch reaches the network: the test plays every server. Services, secrets, retries and limits work
+ * as in production, and a request without a response times out on the simulated clock. */
+
+/* A request, as its server sees it. It is valid until mesh_test_end. */
+typedef struct mesh_test_fetch {
+    const char *method;
+    const char *url;   /* absolute */
+    mesh_term headers; /* a list of {name, value}, with those that the node adds; see mesh_http_header */
+    mesh_bytes body;   /* a NUL follows it */
+    bool is_open;      /* the node still waits for the response */
+} mesh_test_fetch;
+
+/* Runs mesh_test_settle, and returns the oldest request that it has not returned yet, or NULL. */
+MESH_API mesh_test_fetch *mesh_test_next_fetch(void);
+
+/* Sets a function that sees each request as it arrives, even during a blocking call; NULL removes it. It may use the
+ * next three functions, at once or later, but must run no steps. */
+typedef void (*mesh_test_serve_fn)(mesh_test_fetch *fetch, void *context);
+MESH_API void mesh_test_serve(mesh_test_serve_fn serve, void *context);
+
+typedef enum mesh_test_ending {
+    MESH_TEST_COMPLETE, /* the stream is complete */
+    MESH_TEST_CUT,      /* the connection breaks */
+    MESH_TEST_REFUSED,  /* the connection is not accepted */
+} mesh_test_ending;
+
+/* Send a whole response, a part of one with the status 200, or the end. Outside the function of mesh_test_serve, they
+ * then run mesh_test_settle. They have no effect on a request that is not open. headers may be NULL. */
+MESH_API void mesh_test_respond(mesh_test_fetch *fetch, unsigned status, const mesh_fetch_header *headers,
+                                mesh_bytes body);
+MESH_API void mesh_test_stream(mesh_test_fetch *fetch, mesh_bytes part);
+MESH_API void mesh_test_end_fetch(mesh_test_fetch *fetch, mesh_test_ending ending);
+
 /* ---- Clusters ----
  *
  * The nodes of a test can form a cluster, with in-memory links and a common clock. Placement, shard claims, hand-off

@@ -76,8 +76,7 @@ struct store_row {
     uint64_t due_ms;
 };
 
-/* Values of due_ms that have passed on every clock. The second marks a fetch that some activation may be sending. */
-enum { STORE_DUE_AT_ONCE = 1, STORE_DUE_CLAIMED = 2 };
+enum { STORE_DUE_AT_ONCE = 1 }; /* a due_ms that has passed on every clock */
 
 enum { STORE_SHARDS = 4096 };
 

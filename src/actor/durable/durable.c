@@ -85,7 +85,7 @@ int durable_forget_rows(struct rows *rows)
     return rc == MESH_OK ? rows_drop(rows, STORE_AWAKE, mesh_str("")) : rc;
 }
 
-/* Saves a step that called mesh_forget: deletes the state and the reminders, but keeps posts, marks and keys. */
+/* Saves a step that called mesh_forget: deletes the state, reminders and fetches, but keeps posts, marks and keys. */
 static int durable_save_deletion(struct coroutine *c)
 {
     const int rc = durable_forget_rows(c->gate->rows);
@@ -178,6 +178,15 @@ static int durable_end(struct coroutine *c, struct actor *a, bool ran, struct du
     return rc;
 }
 
+/* Follows the abort of a step. Without memory, the claims stay. */
+static void durable_withdraw_claims(struct coroutine *c)
+{
+    rows_discard_step(c->gate->rows);
+    c->self.runtime->fetches.withdraw(c, true);
+    if (rows_are_changed(c->gate->rows))
+        (void)gate_save(c->gate, c->worker, &(struct gate_step){0});
+}
+
 static struct gate *durable_abort(struct coroutine *c, int error, mesh_term reason)
 {
     struct gate *g = c->gate;
@@ -185,6 +194,8 @@ static struct gate *durable_abort(struct coroutine *c, int error, mesh_term reas
     undo_end(c);
     schemas_drop_checks(g);
     gate_abort(g, error, reason);
+    if (actor_has_transfers(c->self.actor))
+        durable_withdraw_claims(c);
     if (g->overlay != NULL)
         tables_end_step(g);
     c->gate = NULL;
@@ -386,6 +397,8 @@ static bool durable_is_busy(struct runtime *rt, const struct actor *a)
 static void durable_flush(struct coroutine *c, struct actor *a)
 {
     struct durable_refusal why;
+    if (c->gate != NULL && actor_has_transfers(a))
+        c->self.runtime->fetches.withdraw(c, false);
     const int rc = c->gate != NULL ? durable_end(c, a, true, &why) : MESH_OK;
     if (rc != MESH_OK) {
         const mesh_term reason =

@@ -12,11 +12,13 @@
 #include "base/util/bytes.h"
 #include "base/util/container_of.h"
 
+enum rows_origin { ROWS_LOADED, ROWS_OWN, ROWS_OWN_CLAIM };
+
 struct rows_entry {
     struct store_row row;  /* first member. value.data NULL: a deletion */
     _Atomic uint16_t refs; /* the table and a list of changes */
     bool is_undone;        /* it was added by changes that rows_roll_back takes back */
-    bool is_own;           /* this activation has written it */
+    uint8_t origin;        /* enum rows_origin */
     uint32_t order;        /* position in its save */
     struct hash_node hashed;
     struct rows_entry *in_changes;
@@ -110,12 +112,10 @@ static struct rows_entry *rows_lookup(const struct rows *rows, enum store_part p
     return rows_search(hash_table_find(&rows->table[table], siphash13(rows->key, name.data, name.len)), name);
 }
 
-/* Whether a row is in rows->reminders. A fetch that this activation sends needs nothing until its transfer ends. */
+/* Whether a row is in rows->reminders. */
 static bool rows_is_ordered(const struct rows_entry *k)
 {
-    if (k->row.part == STORE_FETCH)
-        return !k->is_own || k->row.due_ms != STORE_DUE_CLAIMED;
-    return rows_table_of(&k->row) == STORE_REMINDER;
+    return k->row.part == STORE_FETCH ? k->origin != ROWS_OWN_CLAIM : rows_table_of(&k->row) == STORE_REMINDER;
 }
 
 static uint64_t rows_key_bytes(const struct store_row *row)
@@ -158,14 +158,14 @@ static void rows_index(struct rows *rows, struct rows_entry *k)
 }
 
 /* Adds a copy of a row, even if its name exists. Returns NULL if out of memory. */
-static struct rows_entry *rows_add(struct rows *rows, const struct store_row *row, bool is_own)
+static struct rows_entry *rows_add(struct rows *rows, const struct store_row *row, enum rows_origin origin)
 {
     struct rows_entry *k = rows_copy(rows, row);
     if (k == NULL || !hash_table_add(&rows->table[rows_table_of(row)], &k->hashed)) {
         free(k);
         return NULL;
     }
-    k->is_own = is_own;
+    k->origin = (uint8_t)origin;
     rows_index(rows, k);
     return k;
 }
@@ -173,7 +173,7 @@ static struct rows_entry *rows_add(struct rows *rows, const struct store_row *ro
 int rows_add_loaded(struct rows *rows, const struct store_row *row)
 {
     if (rows_table_of(row) < ROWS_PARTS)
-        return rows_add(rows, row, false) != NULL ? MESH_OK : MESH_ENOMEM;
+        return rows_add(rows, row, ROWS_LOADED) != NULL ? MESH_OK : MESH_ENOMEM;
     if (row->part == STORE_MORE_KEYS)
         rows->keys_incomplete = true;
     else if (row->part != STORE_GENERATION) /* it ends with the state */
@@ -264,10 +264,10 @@ static void rows_drop_unused_anchor(struct rows *rows)
         (void)rows_delete(rows, rows_lookup(rows, rows_anchor.part, rows_anchor.name));
 }
 
-static int rows_replace(struct rows *rows, const struct store_row *row)
+static int rows_replace(struct rows *rows, const struct store_row *row, enum rows_origin origin)
 {
     struct rows_entry *old = rows_lookup(rows, row->part, row->name);
-    struct rows_entry *k = rows_add(rows, row, true);
+    struct rows_entry *k = rows_add(rows, row, origin);
     if (k == NULL)
         return MESH_ENOMEM;
     if (old != NULL && old->row.part != row->part && rows_drop_uncached(rows, old->row.part, row->name) != MESH_OK) {
@@ -282,16 +282,26 @@ static int rows_replace(struct rows *rows, const struct store_row *row)
     return MESH_OK;
 }
 
-int rows_put(struct rows *rows, const struct store_row *row)
+static int rows_put_as(struct rows *rows, const struct store_row *row, enum rows_origin origin)
 {
     if (row->part == STORE_POST)
         rows_shrink(rows, STORE_POST); /* after a backlog */
     const bool lacks_anchor = rows_needs_anchor(row) && rows->table[ROWS_ANCHOR].count == 0;
-    int rc = lacks_anchor ? rows_replace(rows, &rows_anchor) : MESH_OK;
+    int rc = lacks_anchor ? rows_replace(rows, &rows_anchor, ROWS_OWN) : MESH_OK;
     if (rc == MESH_OK)
-        rc = rows_replace(rows, row);
+        rc = rows_replace(rows, row, origin);
     rows_drop_unused_anchor(rows);
     return rc;
+}
+
+int rows_put(struct rows *rows, const struct store_row *row)
+{
+    return rows_put_as(rows, row, ROWS_OWN);
+}
+
+int rows_put_claim(struct rows *rows, const struct store_row *row)
+{
+    return rows_put_as(rows, row, ROWS_OWN_CLAIM);
 }
 
 int rows_drop(struct rows *rows, enum store_part part, mesh_bytes name)
@@ -365,7 +375,7 @@ mesh_bytes rows_note_looked_up(struct rows *rows, enum store_part part, mesh_byt
     if (rows->looked_up == NULL)
         rows->looked_up = rows_create(rows->key);
     const struct rows_entry *k =
-        rows_add(rows->looked_up, &(struct store_row){.part = (uint8_t)part, .name = name}, false);
+        rows_add(rows->looked_up, &(struct store_row){.part = (uint8_t)part, .name = name}, ROWS_LOADED);
     return k != NULL ? k->row.name : (mesh_bytes){0};
 }
 
@@ -399,7 +409,12 @@ bool rows_is_unsaved(const struct store_row *row)
 
 bool rows_is_own(const struct store_row *row)
 {
-    return ((const struct rows_entry *)row)->is_own;
+    return ((const struct rows_entry *)row)->origin != ROWS_LOADED;
+}
+
+bool rows_is_own_claim(const struct store_row *row)
+{
+    return ((const struct rows_entry *)row)->origin == ROWS_OWN_CLAIM;
 }
 
 bool rows_are_changed(const struct rows *rows)
@@ -461,6 +476,16 @@ void rows_end_undo(struct rows *rows, struct rows_undo *undo)
 void rows_discard_step(struct rows *rows)
 {
     rows_release_all(&rows->current);
+}
+
+void rows_discard_step_except(struct rows *rows, const struct store_row *kept)
+{
+    struct rows_entry *k = rows_is_of_step(rows, kept) ? container_of(kept, struct rows_entry, row) : NULL;
+    if (k != NULL)
+        atomic_fetch_add_explicit(&k->refs, 1, memory_order_relaxed);
+    rows_discard_step(rows);
+    if (k != NULL)
+        rows_append(&rows->current, k);
 }
 
 void rows_end_step(struct rows *rows)

@@ -50,7 +50,7 @@ struct rows_undo {
 struct rows {
     struct siphash_key key;
     struct hash_table table[ROWS_PARTS]; /* the rows of each part, by name */
-    struct reminders_order reminders;    /* reminders and fetches by due time, without those being sent */
+    struct reminders_order reminders;    /* reminders and fetches by due time, without own claims */
     struct rows_changes current;         /* of the running step */
     struct rows_changes queued;          /* of the queued save */
     struct rows_changes in_flight;       /* of the save in flight */
@@ -90,6 +90,10 @@ bool rows_is_own(const struct store_row *row);
 /* Inserts or replaces a row, by copy. Its value.data must not be NULL. Errors: MESH_ENOMEM. */
 int rows_put(struct rows *rows, const struct store_row *row);
 
+/* rows_put for a fetch that this activation sends. Its due time is only for others, so it is not in rows->reminders. */
+int rows_put_claim(struct rows *rows, const struct store_row *row);
+bool rows_is_own_claim(const struct store_row *row);
+
 /* Deletes a row, if it exists. MESH_ENOMEM: the row remains. */
 int rows_drop(struct rows *rows, enum store_part part, mesh_bytes name);
 
@@ -128,6 +132,9 @@ bool rows_are_empty(const struct rows *rows);
 
 /* Discards the changes of a failed step. The table keeps them, so afterwards it is good only for rows_put. */
 void rows_discard_step(struct rows *rows);
+
+/* The same, but keeps the insertion of one row, if the step has that. */
+void rows_discard_step_except(struct rows *rows, const struct store_row *kept);
 
 /* Begin and end the recording of changes. In between, rows_roll_back restores the table and the step to the beginning,
  * with the same addresses of rows. */

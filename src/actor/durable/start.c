@@ -24,7 +24,7 @@ enum { DURABLE_QUARANTINE_POLL_MS = 5000, DURABLE_BACKOFF_POLL_MS = 1000 };
 
 bool durable_is_housekeeping(const struct message *m)
 {
-    return m->kind == MESSAGE_DUE || m->kind == MESSAGE_POSTS || m->kind == MESSAGE_EDIT ||
+    return m->kind == MESSAGE_DUE || m->kind == MESSAGE_POSTS || m->kind == MESSAGE_EDIT || m->kind == MESSAGE_FETCH ||
            m->once == MESSAGE_ONCE_POST || m->once == MESSAGE_ONCE_KEY;
 }
 

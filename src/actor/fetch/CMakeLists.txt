@@ -1,3 +1,9 @@
 mesh_sources(
+    fetch.c
+    owned.c
+    record.c
+    report.c
+    saved.c
     secret.c
-    services.c)
+    services.c
+    transfer.c)

@@ -274,6 +274,14 @@ static inline struct message *actor_next(struct actor *a)
     return actor_next_on(a, NULL);
 }
 
+/* Makes m the next message. Owner only. */
+static inline void actor_put_first(struct actor *a, struct message *m)
+{
+    m->item.next = (struct deferred *)a->pending;
+    a->pending = m;
+    atomic_fetch_add_explicit(&a->queued, 1, memory_order_relaxed);
+}
+
 /* Gives up ownership; `pending` must be empty. Fails, keeping ownership, if a message has arrived. */
 static inline bool actor_rest(struct actor *a)
 {

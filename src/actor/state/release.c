@@ -155,7 +155,7 @@ static void release_visit(struct runtime *rt, struct worker *w, const struct sha
     const mesh_store_key key = {
         .capability = r->capability->name, .module = info.class->module->ops.name, .id = {id, info.id_len}};
     const struct signal request = {.kind = MESSAGE_RELEASE, .term = {.data = (const uint8_t *)id, .len = key.id.len}};
-    const bool busy = p->busy || p->has_deferred;
+    const bool busy = p->busy || p->has_deferred || p->has_transfers;
     if (busy)
         r->ops->busy(r->context, &key);
     if (!shard_request_end(rt, w, p->number, request, busy ? scan->group : scan->second) && busy)

@@ -16,7 +16,7 @@ struct release_ops {
     /* The state of a process that has ended, or that was passivated in the node's memory. It is valid during the call.
      * Its snapshot has data NULL if the process leaves none. */
     void (*snapshot)(void *context, const mesh_store_key *key, const struct saved_state *state);
-    /* The process is in a handler, has messages or deferred replies, or ends slowly: its state comes later. */
+    /* The process is in a handler, has messages, deferred replies or transfers, or ends slowly. Its state follows. */
     void (*busy)(void *context, const mesh_store_key *key);
     /* All states except those of busy processes have been passed. May be NULL. */
     void (*idle)(void *context);

@@ -3,10 +3,11 @@
 
 #include <assert.h>
 #include <stdio.h>
+#include <string.h>
 
 #include "actor/trace/traceparent.h"
 
-enum { OTLP_KIND_SERVER = 2, OTLP_KIND_CONSUMER = 5 };
+enum { OTLP_KIND_SERVER = 2, OTLP_KIND_CLIENT = 3, OTLP_KIND_CONSUMER = 5 };
 
 static void otlp_add(struct otlp_span *out, struct otlp_attribute attribute)
 {
@@ -19,13 +20,26 @@ static void otlp_add_text(struct otlp_span *out, const char *key, mesh_bytes tex
     otlp_add(out, (struct otlp_attribute){.key = key, .type = OTLP_STRING, .text = text});
 }
 
+static void otlp_describe_fetch(const struct span *span, struct otlp_span *out)
+{
+    const size_t method_len = strcspn(span->request, " ");
+    snprintf(out->name, sizeof out->name, "%s", span->request);
+    out->kind = OTLP_KIND_CLIENT;
+    otlp_add_text(out, "http.request.method", (mesh_bytes){span->request, method_len});
+    otlp_add_text(out, "peer.service", mesh_str(span->request + method_len + 1));
+    if (span->status != 0)
+        otlp_add(out,
+                 (struct otlp_attribute){.key = "http.response.status_code", .type = OTLP_INT, .number = span->status});
+    if (span->attempt > 1)
+        otlp_add(out, (struct otlp_attribute){
+                          .key = "http.request.resend_count", .type = OTLP_INT, .number = span->attempt - 1});
+}
+
 void otlp_describe(const struct otlp_source *source, const struct span *span, struct otlp_span *out)
 {
-    static const char *const verbs[] = {[SPAN_CALL] = "call",
-                                        [SPAN_CAST] = "cast",
-                                        [SPAN_POST] = "post",
-                                        [SPAN_REMINDER] = "reminder",
-                                        [SPAN_RETURNED] = "returned"};
+    static const char *const verbs[] = {
+        [SPAN_CALL] = "call",         [SPAN_CAST] = "cast",   [SPAN_POST] = "post",      [SPAN_REMINDER] = "reminder",
+        [SPAN_RETURNED] = "returned", [SPAN_FETCH] = "fetch", [SPAN_FETCHED] = "fetched"};
     snprintf(out->name, sizeof out->name, "%s %s/%s", verbs[span->kind], span->capability, span->module);
     out->kind = span->kind == SPAN_CALL ? OTLP_KIND_SERVER : OTLP_KIND_CONSUMER;
     out->has_parent = traceparent_is_id(span->parent.span_id, sizeof span->parent.span_id);
@@ -40,6 +54,8 @@ void otlp_describe(const struct otlp_source *source, const struct span *span, st
         otlp_add(out, (struct otlp_attribute){.key = "mesh.started", .type = OTLP_TRUE});
     if (span->repeat)
         otlp_add(out, (struct otlp_attribute){.key = "mesh.repeat", .type = OTLP_TRUE});
+    if (span->kind == SPAN_FETCH)
+        otlp_describe_fetch(span, out);
     if (span->error != MESH_OK)
         otlp_add_text(out, "error.type", mesh_str(mesh_error_name(span->error)));
 }

@@ -45,7 +45,7 @@ struct otlp_attribute {
     uint64_t number;
 };
 
-enum { OTLP_STATUS_ERROR = 2, OTLP_SPAN_ATTRIBUTES = 8 };
+enum { OTLP_STATUS_ERROR = 2, OTLP_SPAN_ATTRIBUTES = 10 };
 
 /* The fields of a span that need more than copying. They point into the span and the source. */
 struct otlp_span {

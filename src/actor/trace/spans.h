@@ -7,11 +7,11 @@
 
 #include <mesh/trace.h>
 
-enum { SPAN_ID_BYTES = 128, SPAN_REASON_BYTES = 128, SPANS_BATCH = 512 };
+enum { SPAN_ID_BYTES = 128, SPAN_REASON_BYTES = 128, SPAN_REQUEST_BYTES = 80, SPANS_BATCH = 512 };
 
-enum span_kind { SPAN_CALL, SPAN_CAST, SPAN_POST, SPAN_REMINDER, SPAN_RETURNED };
+enum span_kind { SPAN_CALL, SPAN_CAST, SPAN_POST, SPAN_REMINDER, SPAN_RETURNED, SPAN_FETCH, SPAN_FETCHED };
 
-/* The handling of one message by a process (actor). */
+/* The handling of one message by a process (actor), or one attempt of its fetch. */
 struct span {
     const char *capability, *module; /* valid as long as the node */
     uint64_t start_ns, end_ns;       /* Unix time */
@@ -25,6 +25,11 @@ struct span {
     uint8_t id_len;
     char id[SPAN_ID_BYTES];         /* process id, possibly truncated */
     char reason[SPAN_REASON_BYTES]; /* error text, NUL-terminated; may be empty */
+
+    /* Of SPAN_FETCH. */
+    uint16_t status; /* or 0 */
+    uint32_t attempt;
+    char request[SPAN_REQUEST_BYTES]; /* the method, a space, and the service or origin; NUL-terminated */
 };
 
 struct spans;

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "base/term/items.h"
 #include "base/util/alloc.h"
 #include "base/util/bytes.h"
 #include "base/util/utf8.h"
@@ -194,4 +195,14 @@ bool web_is_header_value(mesh_bytes value)
         if ((bytes[i] < ' ' && bytes[i] != '\t') || bytes[i] == 0x7F)
             return false;
     return true;
+}
+
+mesh_bytes web_find_header(mesh_term headers, const char *name)
+{
+    struct item_cursor at = items_of(headers);
+    mesh_bytes key, value;
+    for (mesh_term header; items_next(&at, &header);)
+        if (mesh_match(header, "{~b, ~b}", &key, &value) == MESH_OK && web_token_equal(key, mesh_str(name)))
+            return value;
+    return (mesh_bytes){NULL, 0};
 }

@@ -34,6 +34,9 @@ bool web_is_token(mesh_bytes text);
 /* Compares tokens, ignoring case. */
 bool web_token_equal(mesh_bytes a, mesh_bytes b);
 
+/* Returns the first value for a name in a list of {Name, Value}, ignoring case; data is NULL if there is none. */
+mesh_bytes web_find_header(mesh_term headers, const char *name);
+
 const char *web_check_method(mesh_bytes method);
 const char *web_check_header_name(mesh_bytes name);
 bool web_is_header_value(mesh_bytes value);

@@ -9,6 +9,7 @@ mesh_sources(
     cpp_support.c
     durable.c
     epmd_daemon.c
+    fetch.c
     find.c
     groups.c
     health.c
@@ -33,6 +34,7 @@ mesh_sources(
     table.c
     test.c
     test_clients.c
+    test_fetches.c
     tls.c
     trace.c
     transfer.c

@@ -4,7 +4,9 @@
 #include <stdlib.h>
 
 #include "actor/durable/delivery/letter_census.h"
+#include "actor/fetch/fetch.h"
 #include "actor/fetch/services.h"
+#include "actor/fetch/transfer.h"
 #include "actor/loader/plugin_set.h"
 #include "actor/runtime/crash/quarantine.h"
 #include "actor/runtime/metrics/stats.h"
@@ -34,9 +36,11 @@ static void node_free(struct mesh_node *node)
     groups_destroy(node->groups);
     rights_destroy(node->rights);
     exports_destroy(node->exports);
+    transfers_stop(node->runtime.fetches.context);
     runtime_end_threads(&node->runtime); /* a process's last span is recorded after it ends */
     exporter_stop(node_exporter(node));
     state_close(&node->runtime);
+    transfers_destroy(node->runtime.fetches.context);
     runtime_fini(&node->runtime);
     services_destroy(node->services);
     quarantine_store_destroy(node->quarantine_store);
@@ -73,6 +77,7 @@ int node_create(const mesh_node_options *options, struct mesh_node **node)
     durable_init(&n->durable, &n->runtime, options->store);
     clients_init(&n->clients, &n->runtime);
     n->services = services_create(&n->runtime.log);
+    fetch_init(&n->runtime, n->services);
     n->exports = exports_create(&n->runtime);
     n->groups = groups_create(&n->runtime);
     n->census = letter_census_create();
@@ -123,6 +128,7 @@ int node_read_stats(struct mesh_node *node, const char *capability, const char *
         state_read_stats(&node->runtime, stats);
         durable_read_stats(&node->durable, stats);
         clients_read_stats(&node->clients, stats);
+        transfers_read_stats(node->runtime.fetches.context, stats);
         quarantine_read_stats(&node->runtime, stats);
     }
     return rc;

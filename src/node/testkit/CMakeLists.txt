@@ -1,4 +1,5 @@
 mesh_sources(
     fibers.c
+    servers.c
     wires.c
     world.c)

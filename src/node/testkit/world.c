@@ -15,6 +15,7 @@
 #include "base/util/threads/simulation.h"
 #include "node/core/node.h"
 #include "node/testkit/fibers.h"
+#include "node/testkit/servers.h"
 #include "node/testkit/wires.h"
 #include "store/store.h"
 
@@ -52,7 +53,8 @@ struct world {
     struct world_cleanup *cleanups;
     struct fibers *fibers;
     struct wires *wires;
-    uint32_t source; /* next event source to try: 0 jobs, 1 links, then the nodes */
+    struct servers *servers;
+    uint32_t source; /* next event source to try: 0 jobs, 1 links and servers, then the nodes */
     uint64_t steps, stepped_ns;
     uint64_t user_code_ns; /* when the program's own code last ran */
     mesh_buf text;
@@ -168,7 +170,8 @@ static enum worker_turn_result world_take_turn(struct world *world, uint32_t sou
     if (source == 0)
         return fibers_step(world->fibers) ? TURN_USER : TURN_IDLE;
     if (source == 1)
-        return wires_step(world->wires, world->simulation.now_ns, choice) ? TURN_USER : TURN_IDLE;
+        return wires_step(world->wires, world->simulation.now_ns, choice) || servers_step(world->servers) ? TURN_USER
+                                                                                                          : TURN_IDLE;
     const struct world_member *m = world_member_at(world, source - 2);
     world->simulation.skew_ms = m->skew_ms;
     world->simulation.origin = m->number;
@@ -223,6 +226,7 @@ bool world_step(struct world *world)
 static uint64_t world_next_ns(const struct world *world)
 {
     uint64_t next = min_u64(wires_next_ns(world->wires), fibers_next_ns(world->fibers));
+    next = min_u64(next, servers_next_ns(world->servers));
     for (struct world_member *m = world->members; m != NULL; m = m->next) {
         const uint64_t at = m->frozen ? UINT64_MAX : worker_next_ns(m->runtime->workers);
         next = at < next ? at : next;
@@ -281,6 +285,7 @@ static void world_begin(struct simulation *s, void *runtime)
         .next = world->members, .runtime = runtime, .skew_ms = s->skew_ms, .number = world->started};
     world->members = m;
     world->member_count++;
+    servers_attach(world->servers, runtime);
 }
 
 static void world_end(struct simulation *s, void *runtime)
@@ -338,6 +343,7 @@ void world_create(uint64_t seed)
                                             .is_killed = world_is_killed};
     world->fibers = fibers_create(&world->simulation);
     world->wires = wires_create();
+    world->servers = servers_create();
     mesh_buf_init(&world->text);
     simulation_set(&world->simulation);
 }
@@ -373,6 +379,7 @@ void world_destroy(struct world *world)
         world_step_or_advance(world, UINT64_MAX);
     fibers_destroy(world->fibers);
     wires_destroy(world->wires);
+    servers_destroy(world->servers);
     simulation_set(NULL);
     mesh_buf_fini(&world->text);
     free(world);
@@ -386,6 +393,11 @@ mesh_buf *world_text(struct world *world)
 struct wires *world_wires(const struct world *world)
 {
     return world->wires;
+}
+
+struct servers *world_servers(const struct world *world)
+{
+    return world->servers;
 }
 
 static int world_save_nothing(void *context, const mesh_store_key *key, uint64_t epoch, mesh_term snapshot)

@@ -17,6 +17,7 @@
 #include <mesh/term.h>
 
 struct mesh_node;
+struct servers;
 struct wires;
 struct world;
 
@@ -37,6 +38,7 @@ void world_model_threads(struct world *world);
 void world_destroy(struct world *world);
 
 struct wires *world_wires(const struct world *world);
+struct servers *world_servers(const struct world *world);
 
 /* Returns an empty store in memory, which world_destroy closes. */
 mesh_store *world_add_store(struct world *world);

@@ -535,7 +535,7 @@ static void a_process_with_clients_does_not_sleep(void **state)
     mesh_test_client_leave(ada);
     mesh_test_advance(15000);
     assert_int_equal(stats_of(k.node, "Room").processes, 0);
-    assert_int_equal(sizeof(struct relations), 136); /* as without live clients, like struct actor */
+    assert_int_equal(sizeof(struct relations), 128); /* as without live clients, like struct actor */
 }
 
 static void a_join_that_times_out_is_left(void **state)

@@ -82,9 +82,11 @@ bool dead_letters_add(struct coroutine *c, mesh_term info, mesh_bytes repeating,
     return false;
 }
 
+/* The outcome of a fetch counts as a reminder: it has the same retries, and ends with the state. */
 static bool dead_letters_is_reminder(const struct letter_dead *dead)
 {
-    return mesh_match(dead->info, "{:reminder, _, _, _, _}") == MESH_OK;
+    return mesh_match(dead->info, "{:reminder, _, _, _, _}") == MESH_OK ||
+           mesh_match(dead->info, "{:fetched, _, _, _}") == MESH_OK;
 }
 
 int dead_letters_forget(struct rows *rows)

@@ -91,6 +91,8 @@ static bool delivery_is_stale(const struct rows *rows, const struct store_row *r
     case LETTER_REMINDER:
     case LETTER_SUCCESSOR:
         return rows_find(rows, STORE_REMINDER, name) == NULL;
+    case LETTER_FETCH:
+        return rows_find(rows, STORE_FETCH, name) == NULL;
     case LETTER_OUTGOING:
         return rows_find(rows, STORE_POST, name) == NULL;
     case LETTER_INCOMING:
@@ -150,24 +152,30 @@ static int delivery_note_reads_keys(struct rows *rows)
     return rows_put(rows, &(struct store_row){.part = STORE_ATTEMPT, .name = mesh_str(""), .value = mesh_str("")});
 }
 
-/* Whether the running step delivers the reminder with this name. */
-static bool delivery_is_of_reminder(const struct delivery *d, mesh_bytes name)
+/* Whether the running step delivers this message. */
+static bool delivery_is_of(const struct delivery *d, enum letter_kind kind, mesh_bytes name)
 {
-    return d != NULL && d->name_space[0] == LETTER_REMINDER &&
+    return d != NULL && d->name_space[0] == (char)kind &&
            bytes_equal((mesh_bytes){d->name_space + 1, d->name.len - 1}, name);
 }
 
 bool delivery_handles_reminder(const struct gate *g, mesh_bytes name)
 {
-    return delivery_is_of_reminder(g->delivery, name) && g->delivery->in_handler;
+    return delivery_is_of(g->delivery, LETTER_REMINDER, name) && g->delivery->in_handler;
+}
+
+int delivery_supersede(struct gate *g, enum letter_kind kind, mesh_bytes name)
+{
+    if (delivery_is_of(g->delivery, kind, name))
+        g->delivery->superseded = true;
+    return delivery_drop_row(g->rows, kind, name);
 }
 
 int delivery_reset_reminder(struct gate *g, mesh_bytes name, uint64_t at_ms)
 {
-    if (delivery_is_of_reminder(g->delivery, name))
-        g->delivery->superseded = true;
-    if (at_ms == 0 || !delivery_reads_keys(g->rows) || at_ms > clock_wall_ms() + DELIVERY_SKEW_MS)
-        return delivery_drop_row(g->rows, LETTER_REMINDER, name);
+    const int rc = delivery_supersede(g, LETTER_REMINDER, name);
+    if (rc != MESH_OK || at_ms == 0 || !delivery_reads_keys(g->rows) || at_ms > clock_wall_ms() + DELIVERY_SKEW_MS)
+        return rc;
     const struct letter_attempt attempt = {.subject = at_ms, .nonce = g->version.activation + g->step};
     return delivery_put_row(g->rows, LETTER_REMINDER, name, &attempt);
 }
@@ -305,6 +313,7 @@ static struct delivery *delivery_create(struct coroutine *c, const struct delive
     d->policy = delivery_policy(c->self.runtime, &actor_module(c->self.actor)->ops, message->is_reminder);
     (void)delivery_read_named(c->gate->rows, d->name, message->subject, &d->attempt);
     d->attempt.returned = message->returned;
+    d->unsaved = message->unsaved;
     if (message->key != NULL)
         memcpy(d->key, message->key, sizeof d->key);
     else
@@ -352,6 +361,7 @@ static int delivery_commit_row(struct coroutine *c)
     const int rc = gate_save(c->gate, c->worker, &(struct gate_step){.partial = true});
     if (rc != MESH_OK)
         return rc;
+    c->gate->delivery->unsaved = NULL;
     gate_wait(c->gate, c->worker, c);
     return gate_refusal(c->gate);
 }
@@ -471,7 +481,7 @@ void delivery_record_failure(struct coroutine *c, mesh_term reason, bool started
     mesh_inspect_text(reason, d->attempt.reason, sizeof d->attempt.reason);
     const bool has_work = d->name_space[0] != LETTER_INCOMING || rows_are_changed(g->rows);
     gate_abort(g, started ? MESH_ECRASHED : MESH_EINIT, reason);
-    rows_discard_step(gate_rows(g));
+    rows_discard_step_except(gate_rows(g), d->unsaved);
     delivery_end_step(g);
     /* Without memory, the attempt is not counted. */
     if ((!d->key_read || delivery_note_reads_keys(g->rows) == MESH_OK) && delivery_save_attempt(g) == MESH_OK)

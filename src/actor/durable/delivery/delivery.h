@@ -1,4 +1,5 @@
-/* Delivery of a saved message to its handler: a post, a returned post, a reminder, or a dead letter that is retried.
+/* Delivery of a saved message to its handler: a post, a returned post, a reminder, the outcome of a fetch, or a dead
+ * letter that is retried.
  *
  * This applies the retry rule (attempts.h) to the running step, and keeps its state in the message's attempt row
  * (letter_rows.h). A failed attempt ends the activation like any crash, and discards its step, except for that row. But
@@ -32,21 +33,23 @@ struct delivery_message {
     enum letter_kind kind;
     mesh_bytes name;
     uint64_t subject;
-    mesh_bytes content;        /* tells it from another message with the same name and subject; may be empty */
-    const uint8_t *key;        /* of a dead letter; NULL: derive it */
-    uint8_t returned;          /* enum letter_return */
-    const char *undeliverable; /* why it is given up without an attempt; or NULL */
-    bool is_first;             /* as in struct attempts_situation */
-    bool is_reminder;          /* selects the module's settings for reminders, instead of those for posts */
+    mesh_bytes content;              /* tells it from another message with the same name and subject; may be empty */
+    const uint8_t *key;              /* of a dead letter; NULL: derive it */
+    const struct store_row *unsaved; /* its row, if this step has put that: a failure saves it. Or NULL */
+    uint8_t returned;                /* enum letter_return */
+    const char *undeliverable;       /* why it is given up without an attempt; or NULL */
+    bool is_first;                   /* as in struct attempts_situation */
+    bool is_reminder;                /* selects the module's settings for reminders, instead of those for posts */
 };
 
 /* The delivery of the running step, which the gate owns until the step ends. */
 struct delivery {
     struct letter_attempt attempt;
     struct attempts_policy policy;
-    uint64_t wait_ms;  /* until the message should be offered again */
-    uint64_t turn_ns;  /* its value of durable->suspect_until_ns; 0: it has no turn */
-    struct note *note; /* from note_begin until note_end, or NULL */
+    uint64_t wait_ms;                /* until the message should be offered again */
+    uint64_t turn_ns;                /* its value of durable->suspect_until_ns; 0: it has no turn */
+    struct note *note;               /* from note_begin until note_end, or NULL */
+    const struct store_row *unsaved; /* of the message, until a commit */
     uint8_t key[LETTER_KEY_BYTES];
     bool active;          /* an attempt has begun: a failure of the step is recorded */
     bool has_probed;      /* the step has committed a probe of another attempt's note */
@@ -54,7 +57,7 @@ struct delivery {
     bool is_refused;      /* an access would have misread saved data, so a failure uses up no attempt */
     bool key_read;        /* by the handler */
     bool retry_requested; /* by the handler, after wait_ms */
-    bool superseded;      /* the process has set or cancelled this reminder during the attempt */
+    bool superseded;      /* the process has set or cancelled this reminder or fetch during the attempt */
     mesh_bytes name;      /* of the attempt row */
     char name_space[];
 };
@@ -111,6 +114,9 @@ int delivery_drop_stale_rows(struct rows *rows);
 
 /* Whether the handler of the reminder with this name is running. */
 bool delivery_handles_reminder(const struct gate *g, mesh_bytes name);
+
+/* The running step has replaced or cancelled a message, which loses its attempts. Errors: MESH_ENOMEM. */
+int delivery_supersede(struct gate *g, enum letter_kind kind, mesh_bytes name);
 
 /* The running step has set a reminder for at_ms, or with 0 cancelled it: it is a new message. Errors: MESH_ENOMEM. */
 int delivery_reset_reminder(struct gate *g, mesh_bytes name, uint64_t at_ms);

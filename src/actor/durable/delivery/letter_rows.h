@@ -39,6 +39,7 @@ enum letter_kind {
     LETTER_INCOMING = 'i',  /* a post, at its receiver. name: the sender's posts_key. Subject: the post's number */
     LETTER_OUTGOING = 'o',  /* a post that waits or is returned, at its sender. name: that of its row. Subject: 0 */
     LETTER_DEAD = 'd',      /* a dead letter that is retried. name: that of its row. Subject: when it died */
+    LETTER_FETCH = 'f',     /* the outcome of a fetch. name: the fetch's. Subject: the due time of its row */
     LETTER_SUCCESSOR = 's', /* name and subject: as for LETTER_REMINDER */
 };
 
@@ -63,7 +64,7 @@ struct letter_attempt {
 
 /* The views point into the row. */
 struct letter_dead {
-    mesh_term info;    /* for handle_info: {:reminder, …} or {:returned, …} */
+    mesh_term info;    /* for handle_info: {:reminder, …}, {:fetched, …} or {:returned, …} */
     mesh_bytes key;    /* the attempt key: LETTER_KEY_BYTES */
     uint64_t every_ms; /* the interval of a repeating reminder that was stopped with it; 0: none */
     uint32_t attempts;

@@ -163,6 +163,13 @@ int reminders_forget(struct rows *rows)
         if (rc == MESH_OK)
             rc = rows_drop(rows, STORE_REMINDER, row->name);
     }
+    next = rows_next(rows, STORE_FETCH, NULL);
+    for (const struct store_row *row; rc == MESH_OK && (row = next) != NULL;) {
+        next = rows_next(rows, STORE_FETCH, row);
+        rc = delivery_drop_row(rows, LETTER_FETCH, row->name);
+        if (rc == MESH_OK)
+            rc = rows_drop(rows, STORE_FETCH, row->name);
+    }
     return rc;
 }
 
@@ -171,7 +178,8 @@ static uint64_t reminders_time_of(const struct rows *rows, const struct store_ro
 {
     struct letter_attempt attempt;
     if (rows_count(rows, STORE_ATTEMPT) == 0 ||
-        !delivery_read_row(rows, LETTER_REMINDER, row->name, row->due_ms, &attempt))
+        !delivery_read_row(rows, row->part == STORE_FETCH ? LETTER_FETCH : LETTER_REMINDER, row->name, row->due_ms,
+                           &attempt))
         return row->due_ms;
     const uint64_t remaining_ms = attempts_remaining_ms(&attempt.history, now_ms);
     if (remaining_ms > 0)
@@ -341,13 +349,25 @@ bool reminders_continue(struct coroutine *c, struct message *m)
     struct actor *a = c->self.actor;
     struct gate *g = c->gate;
     if (g->indivisible || rows_are_changed(g->rows) || g->delivery->has_probed) /* see reminders_end_step */
-        g->check_reminders = rows_count(g->rows, STORE_REMINDER) > 0 || g->retries_letters;
+        g->check_reminders = g->rows->reminders.count > 0 || g->retries_letters;
     else
         due_add(rt, a->class, (mesh_bytes){actor_id(a), a->id_len}, clock_wall_ms() + g->delivery->wait_ms);
     if (!g->indivisible)
         tracing_postpone(c);
     reminders_watch_step(rt, c, a);
     return process_after_handler(rt, c, a, m, MESH_OK);
+}
+
+bool reminders_continue_at_once(struct coroutine *c, struct message *m, int rc)
+{
+    struct runtime *rt = c->self.runtime;
+    struct actor *a = c->self.actor;
+    if (rc != MESH_OK)
+        reminders_retry_due(rt, a);
+    else if (signal_push(rt, c->worker, actor_number(a), &(struct signal){.kind = MESSAGE_DUE}) != MESH_OK)
+        c->gate->check_reminders = true;
+    reminders_watch_step(rt, c, a);
+    return process_after_handler(rt, c, a, m, rc);
 }
 
 static bool reminders_deliver(struct coroutine *c, struct message *m, const struct store_row *row, uint64_t now_ms)
@@ -404,7 +424,7 @@ bool reminders_handle_due(struct runtime *rt, struct coroutine *c, struct actor 
     uint64_t at_ms;
     const struct store_row *next = reminders_next(c->gate, now_ms, &at_ms);
     if (next != NULL && at_ms <= now_ms && reminders_await_save(c, next))
-        return reminders_deliver_traced(c, m, next, now_ms);
+        return next->part == STORE_FETCH ? rt->fetches.fire(c, m, next) : reminders_deliver_traced(c, m, next, now_ms);
     keys_expire(c);
     if (!m->by_pid) /* a shared store may have work that this activation lacks */
         reminders_watch_step(rt, c, a);
@@ -422,8 +442,12 @@ void reminders_on_exit(struct runtime *rt, struct actor *a, struct gate *g)
     uint64_t at_ms = UINT64_MAX;
     if (reminders_next(g, now_ms, &at_ms) != NULL && at_ms <= now_ms)
         at_ms = now_ms + durable_start_delay_ms(rt, a);
-    /* After an aborted step the rows differ from the store's, so the next activation must check. */
-    if ((rows_are_changed(g->rows) || rows_count(g->rows, STORE_POST) > 0) && at_ms > now_ms + REMINDERS_RETRY_MS)
+    /* After an aborted step the rows differ from the store's, so the next activation must check. The rows of posts and
+     * claimed fetches are not in the order. */
+    const bool has_claims =
+        g->rows->reminders.count < rows_count(g->rows, STORE_REMINDER) + rows_count(g->rows, STORE_FETCH);
+    if ((rows_are_changed(g->rows) || rows_count(g->rows, STORE_POST) > 0 || has_claims || actor_has_transfers(a)) &&
+        at_ms > now_ms + REMINDERS_RETRY_MS)
         at_ms = now_ms + REMINDERS_RETRY_MS;
     if (at_ms != UINT64_MAX)
         due_add(rt, a->class, (mesh_bytes){actor_id(a), a->id_len}, at_ms);

@@ -4,6 +4,8 @@
  * reminder fires per step, in reminders_fire, and only when its row is saved. A reminder that waits for a retry
  * (delivery.h) keeps its time, and lets the others pass.
  *
+ * Fetches that are not being sent are in the same order, and fetch_hooks.fire handles them.
+ *
  * A start does not replace a reminder that is due, or one that sets it each time would keep it from ever firing. The
  * new setting is saved as its *successor* (letter_rows.h), which takes effect when the due one is handled or given up.
  *
@@ -35,12 +37,15 @@ int reminders_cancel(struct coroutine *c, mesh_bytes name);
 /* Sets a repeating reminder again, from the info message of one of its occurrences, unless its name is in use. */
 int reminders_resume(struct coroutine *c, mesh_term info, uint64_t every_ms);
 
-/* Deletes all reminders, with their attempts and dead letters. rows may be NULL. Errors: MESH_ENOMEM. */
+/* Deletes all reminders and fetches, with their attempts and dead letters. rows may be NULL. Errors: MESH_ENOMEM. */
 int reminders_forget(struct rows *rows);
 
 /* Ends the handling of a MESSAGE_DUE after a delivery that has not failed, and arranges the next. Consumes m. Returns
  * false if the process has ended. */
 bool reminders_continue(struct coroutine *c, struct message *m);
+
+/* The same after work that has run no handler, so the next may share its commit. With an error, the process crashes. */
+bool reminders_continue_at_once(struct coroutine *c, struct message *m, int rc);
 
 /* If the running step has set or fired a reminder, arranges a MESSAGE_DUE: after its save, or at once if the next
  * reminder may share its commit. Call it before gate_save. */

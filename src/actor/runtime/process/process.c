@@ -232,17 +232,16 @@ __attribute__((noinline, cold)) static bool process_divert_paused(struct runtime
 void process_put_back(struct coroutine *c, struct actor *a, struct message *m)
 {
     tracing_postpone(c);
-    m->item.next = (struct deferred *)a->pending;
-    a->pending = m;
-    atomic_fetch_add_explicit(&a->queued, 1, memory_order_relaxed);
+    actor_put_first(a, m);
 }
 
 /* Whether m would run a handler of a process that the cluster places. A process that has not started, in a shard that
  * is not held, only passes its messages on. */
 static OFF_PATH bool process_needs_lease(const struct coroutine *c, struct actor *a, const struct message *m)
 {
-    const bool runs_handler =
-        m->kind <= MESSAGE_INFO || m->kind == MESSAGE_DOWN || m->kind == MESSAGE_EXIT || m->kind == MESSAGE_RELOAD;
+    const bool is_superseded = (atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_SUPERSEDED) != 0;
+    const bool runs_handler = m->kind <= MESSAGE_INFO || m->kind == MESSAGE_DOWN || m->kind == MESSAGE_EXIT ||
+                              m->kind == MESSAGE_RELOAD || (m->kind == MESSAGE_FETCH && !is_superseded);
     if (!runs_handler || m->conflict || c->gate != NULL || a->class->capability->supervised)
         return false;
     return (atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_FRESH) == 0 ||

@@ -83,11 +83,20 @@ static bool process_postpones_release(struct runtime *rt, struct worker *w, stru
            route_to_pid(rt, w, actor_number(a), m) == MESH_OK;
 }
 
+static bool process_waits_for_transfers(struct coroutine *c, struct actor *a, struct message *m)
+{
+    return a->relations != NULL && a->relations->transfers != NULL &&
+           (atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_SUPERSEDED) == 0 &&
+           c->self.runtime->fetches.delays_end(c, m);
+}
+
 __attribute__((noinline)) static bool process_release(struct runtime *rt, struct worker *w, struct coroutine *c,
                                                       struct actor *a, struct message *m)
 {
     uint8_t space[MESSAGE_INLINE];
     bool shutdown = m->kind == MESSAGE_SHUTDOWN;
+    if (process_waits_for_transfers(c, a, m))
+        return true;
     if (!shutdown && process_postpones_release(rt, w, a, m))
         return true;
     const struct process_ending e = {.error = shutdown ? MESH_ESTOPPING : MESH_EMOVED,
@@ -276,6 +285,8 @@ __attribute__((noinline)) bool process_handle_signal(struct runtime *rt, struct 
         return process_after_handler(rt, c, a, m, process_run_info(w, c, a, m));
     case MESSAGE_CLIENTS:
         return rt->clients.handle(c, a, m);
+    case MESSAGE_FETCH:
+        return rt->fetches.handle(c, m);
     case MESSAGE_SYSTEM:
         return process_run_system(rt, w, c, a, m);
     case MESSAGE_START:

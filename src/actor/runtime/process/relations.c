@@ -18,6 +18,15 @@ struct relations *relations_of(struct actor *a)
     return a->relations;
 }
 
+void relations_drop_unknown_fields(struct relations *relations)
+{
+    if (relations == NULL || relations->unknown_fields == NULL)
+        return;
+    mesh_term_release(relations->unknown_fields);
+    free(relations->unknown_fields);
+    relations->unknown_fields = NULL;
+}
+
 void relations_free(struct relations *relations)
 {
     if (relations == NULL)
@@ -28,7 +37,7 @@ void relations_free(struct relations *relations)
     free(relations->links.relation);
     if (relations->parent != NULL)
         block_release(relations->parent);
-    mesh_term_release(&relations->unknown_fields);
+    relations_drop_unknown_fields(relations);
     free(relations->overload);
     free(relations);
 }

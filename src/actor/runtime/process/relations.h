@@ -16,6 +16,7 @@ struct gate;
 struct message;
 struct audience;
 struct overload_process;
+struct owned_transfers;
 
 /* The limit for each of a process's subscriptions, groups in a scope, and monitors. Links need none, because there is
  * at most one to each process. */
@@ -51,14 +52,18 @@ struct relations {
         uint64_t baseline_hash; /* without a gate; 0: none */
         uint64_t since_ms;      /* with a gate: the Unix time at which the process started */
     };
-    struct gate *gate;        /* of a durable process, or NULL */
-    mesh_term unknown_fields; /* the restored fields that its module does not know, as an owned map: typed_state.h */
+    struct gate *gate;         /* of a durable process, or NULL */
+    mesh_term *unknown_fields; /* a map of the restored fields that its module does not know, or NULL: typed_state.h */
+    struct owned_transfers *transfers; /* of its fetches, or NULL: fetch_hooks.h */
     struct overload_process *overload; /* owned; NULL unless calls have expired lately: overload.h */
 };
 
 /* Returns the actor's relations, and allocates them on first use. */
 struct relations *relations_of(struct actor *a);
 void relations_free(struct relations *relations);
+
+/* relations may be NULL. */
+void relations_drop_unknown_fields(struct relations *relations);
 
 void relation_add(struct relation_list *list, uint64_t pid, uint64_t ref);
 /* Removes the relation with this pid (0: any) and ref, and returns whether it existed. Reorders the list. */

@@ -11,6 +11,7 @@
 #include "actor/runtime/scheduler/coroutine.h"
 #include "base/term/fields.h"
 #include "base/term/local_buf.h"
+#include "base/util/alloc.h"
 #include "base/util/clock.h"
 
 static const mesh_module *typed_state_module(const mesh_process *self)
@@ -21,8 +22,7 @@ static const mesh_module *typed_state_module(const mesh_process *self)
 static void typed_state_release(mesh_process *self, void *state)
 {
     state_pins_free_fields(self->runtime, state, typed_state_module(self)->fields);
-    if (self->actor->relations != NULL)
-        mesh_term_release(&self->actor->relations->unknown_fields);
+    relations_drop_unknown_fields(self->actor->relations);
 }
 
 static int typed_state_init(mesh_process *self, void *state, mesh_term init_arg)
@@ -72,7 +72,8 @@ __attribute__((noinline, cold)) static void typed_state_report(mesh_process *sel
 static int typed_state_snapshot(mesh_process *self, const void *state, mesh_buf *out)
 {
     const struct relations *relations = self->actor->relations;
-    const mesh_term unknown = relations != NULL ? relations->unknown_fields : (mesh_term){0};
+    const mesh_term unknown =
+        relations != NULL && relations->unknown_fields != NULL ? *relations->unknown_fields : (mesh_term){0};
     struct fields_fault fault;
     mesh_buf_clear(out);
     out->sound = ~out->len; /* stays unless a term is copied */
@@ -97,7 +98,7 @@ __attribute__((noinline)) static int typed_state_read(mesh_process *self, void *
     if (fields_explain(&fault, rc, &why) != MESH_OK)
         process_blame(self, "restore", rc, why.text);
     if (unknown.len > 0)
-        relations_of(self->actor)->unknown_fields = unknown;
+        relations_of(self->actor)->unknown_fields = memcpy(must_malloc(sizeof unknown), &unknown, sizeof unknown);
     return rc;
 }
 

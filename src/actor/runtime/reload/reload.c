@@ -122,13 +122,13 @@ int reload_try_restore(struct coroutine *c, struct module_version *v, mesh_term 
 struct reload_side {
     struct module_version *version;
     void *state;
-    mesh_term unknown_fields; /* typed_state.h */
+    mesh_term *unknown_fields; /* typed_state.h */
 };
 
 /* Gives the process another side, and returns its previous one. */
 static struct reload_side reload_exchange(struct actor *a, struct reload_side side)
 {
-    struct reload_side previous = {instance_version(a), instance_of(a)->state, {0}};
+    struct reload_side previous = {instance_version(a), instance_of(a)->state, NULL};
     instance_set(a, side.version, side.state);
     if (a->relations != NULL) {
         previous.unknown_fields = a->relations->unknown_fields;

@@ -56,7 +56,7 @@ struct shard_member {
     uint32_t last_use;
     bool busy;         /* it is in a handler, or has messages */
     bool has_deferred; /* replies */
-    bool has_clients;
+    bool has_clients, has_transfers;
 };
 
 /* Visits every process in the shards of a capability that are not held, on the calling thread and without a lock. */

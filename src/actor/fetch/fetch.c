@@ -1,0 +1,231 @@
+/* Starting and cancelling fetches, and turning the news of their transfers into messages: see fetch.h. Runs on the
+ * coroutine of the process. */
+#include "actor/fetch/fetch.h"
+
+#include <string.h>
+
+#include "actor/durable/delivery/delivery.h"
+#include "actor/durable/rows.h"
+#include "actor/fetch/owned.h"
+#include "actor/fetch/report.h"
+#include "actor/fetch/saved.h"
+#include "actor/runtime/metrics/tracing.h"
+#include "actor/runtime/process/process.h"
+#include "actor/runtime/runtime.h"
+#include "base/term/local_buf.h"
+#include "base/util/clock.h"
+#include "base/util/log/limits.h"
+#include "base/util/random.h"
+#include "base/util/reason.h"
+
+/* ---- Starting and cancelling ---- */
+
+bool fetch_is_pending(const struct coroutine *c, mesh_bytes name)
+{
+    return c->gate != NULL ? rows_find(c->gate->rows, STORE_FETCH, name) != NULL
+                           : owned_find(c->self.runtime, c->self.actor, name, NULL) != NULL;
+}
+
+static uint32_t fetch_count(const struct coroutine *c)
+{
+    if (c->gate != NULL)
+        return rows_count(c->gate->rows, STORE_FETCH);
+    return owned_of(c->self.actor) != NULL ? owned_of(c->self.actor)->by_name.count : 0;
+}
+
+int fetch_cancel(struct coroutine *c, mesh_bytes name)
+{
+    if (c->gate != NULL)
+        return fetch_saved_cancel(c, name);
+    struct transfer *t = owned_find(c->self.runtime, c->self.actor, name, NULL);
+    if (t != NULL)
+        owned_remove(c->self.actor, t);
+    return MESH_OK;
+}
+
+/* Adds the next attempt of a fetch that is not saved, which a tick submits. It replaces `previous`, unless NULL. */
+static int fetch_add_attempt(struct coroutine *c, mesh_bytes name, struct fetch_record record,
+                             const struct services_lane *lane, struct transfer *previous, uint64_t start_ns)
+{
+    struct actor *a = c->self.actor;
+    struct transfer *t;
+    record.attempts++;
+    const int rc = transfer_create(c->self.runtime->fetches.context, lane, actor_number(a), name, &record,
+                                   record.attempts > 1, &t);
+    if (rc != MESH_OK)
+        return rc;
+    owned_add(a, t);
+    t->start_ns = start_ns;
+    list_append(&owned_of(a)->unsubmitted, &t->unsubmitted);
+    if (previous != NULL)
+        owned_remove(a, previous);
+    return MESH_OK;
+}
+
+/* A process that answers each interruption with a new fetch could never end. */
+static int fetch_start_unsaved(struct coroutine *c, mesh_bytes name, const struct fetch_record *record,
+                               const struct services_lane *lane)
+{
+    struct runtime *rt = c->self.runtime;
+    struct actor *a = c->self.actor;
+    if (owned_is_leaving(a) && (owned_of(a)->handles_interruption || owned_is_overdue(rt, a))) {
+        fetch_report_dropped(c, name);
+        return fetch_cancel(c, name);
+    }
+    const int rc = owned_tick_next(rt, a);
+    return rc == MESH_OK ? fetch_add_attempt(c, name, *record, lane, owned_find(rt, a, name, NULL), 0) : rc;
+}
+
+int fetch_start(struct coroutine *c, mesh_bytes name, struct fetch_record record, bool replaces, mesh_reason *why)
+{
+    struct runtime *rt = c->self.runtime;
+    struct services_lane lane;
+    uint8_t key[FETCH_KEY_BYTES];
+    int rc = transfer_check(rt->fetches.context, &record, &lane, why);
+    if (rc != MESH_OK)
+        return rc;
+    const bool is_pending = fetch_is_pending(c, name);
+    if (is_pending && !replaces)
+        return reason_set(why, MESH_EEXISTS, "a fetch of this name is pending");
+    if (!is_pending && fetch_count(c) >= FETCHES_MAX)
+        return reason_set(why, limit_refuse(rt->limits, LIMIT_FETCHES, MESH_ELIMIT),
+                          "the process has %d fetches (the limit \"fetches\")", FETCHES_MAX);
+    if (random_bytes(key, sizeof key) != MESH_OK)
+        return MESH_ESYSTEM;
+    record.key = (mesh_bytes){key, sizeof key};
+    record.since_ms = clock_wall_ms();
+    rc = c->gate != NULL ? fetch_saved_start(c, name, &record, &lane) : fetch_start_unsaved(c, name, &record, &lane);
+    if (rc == MESH_ELIMIT)
+        return reason_set(why, rc, "too many requests wait for %s (the limit \"fetch_bytes\")", lane.name);
+    return rc;
+}
+
+/* ---- News ---- */
+
+/* Runs handle_info, unless `info` could not be built, and consumes m. A durable process that fails loses only its
+ * attempts, not the messages that are queued for it. */
+static bool fetch_run_handler(struct coroutine *c, struct message *m, const mesh_buf *info, int rc)
+{
+    struct actor *a = c->self.actor;
+    if (c->gate != NULL)
+        c->gate->indivisible = true;
+    if (rc == MESH_OK)
+        rc = process_run_handler(c->worker, c, a, m, mesh_buf_term(info));
+    owned_of(a)->handles_interruption = false;
+    if (c->gate != NULL && rc != MESH_OK && rc != MESH_EREPLIED)
+        return delivery_fail(c, m, rc, true);
+    return process_after_handler(c->self.runtime, c, a, m, rc);
+}
+
+/* event: NULL for the start of the attempt. */
+static bool fetch_deliver_news(struct coroutine *c, struct message *m, const struct transfer *t,
+                               const struct web_event *event)
+{
+    LOCAL_BUF(info);
+    const int rc = event != NULL ? mesh_build(&info, "{:fetch_event, ~b, %{data: ~b, name: ~b, id: ~b}, ~t}", t->name,
+                                              event->data, event->name, event->id, t->record.event_message)
+                                 : mesh_build(&info, "{:fetch_started, ~b, ~u, ~t}", t->name, t->record.attempts,
+                                              t->record.start_message);
+    tracing_set(c, t->record.trace.len > 0 ? &t->trace : NULL);
+    return fetch_run_handler(c, m, &info, rc);
+}
+
+static bool fetch_retry_unsaved(struct coroutine *c, struct transfer *t)
+{
+    struct actor *a = c->self.actor;
+    struct services_lane lane;
+    const uint64_t delay_ms = owned_is_leaving(a) ? 0 : fetch_retry_delay_ms(&t->record, t->result.retry_after_ms);
+    const uint64_t start_ns = clock_now_ns() + delay_ms * 1000000;
+    if (transfer_check(t->fetches, &t->record, &lane, NULL) != MESH_OK ||
+        fetch_add_attempt(c, t->name, t->record, &lane, t, start_ns) != MESH_OK)
+        return false;
+    owned_tick_at(c->worker, a, start_ns);
+    return true;
+}
+
+/* Retries a fetch that is not saved, or delivers its outcome. The caller has a reference to t. */
+static bool fetch_end_unsaved(struct coroutine *c, struct message *m, struct transfer *t)
+{
+    struct actor *a = c->self.actor;
+    const bool is_interrupted = t->result.error == FETCH_INTERRUPTED;
+    const bool retries = !is_interrupted && fetch_result_is_transient(&t->result) &&
+                         t->record.attempts < t->record.max_attempts && fetch_retry_unsaved(c, t);
+    fetch_report_attempt(c, t->name, &t->record, &t->result, !retries);
+    if (retries)
+        return process_after_handler(c->self.runtime, c, a, m, MESH_OK);
+    LOCAL_BUF(response);
+    LOCAL_BUF(info);
+    int rc = fetch_result_build(&t->result, t->record.attempts - (is_interrupted && !t->is_sent), &response);
+    if (rc == MESH_OK)
+        rc = mesh_build(&info, "{:fetched, ~b, ~t, ~t}", t->name, mesh_buf_term(&response), t->record.message);
+    owned_remove(a, t);
+    owned_of(a)->handles_interruption = is_interrupted;
+    return fetch_run_handler(c, m, &info, rc);
+}
+
+/* Not inlined: the span would enlarge the frame of every event. */
+__attribute__((noinline)) static bool fetch_end(struct coroutine *c, struct message *m, struct transfer *t)
+{
+    struct span span;
+    mesh_trace trace;
+    if (t->record.trace.len > 0)
+        tracing_begin_saved(c, memcpy(&trace, t->record.trace.data, sizeof trace), SPAN_FETCHED, &span);
+    const bool alive = c->gate != NULL ? fetch_saved_end(c, m, t) : fetch_end_unsaved(c, m, t);
+    tracing_end(c);
+    return alive;
+}
+
+/* The transfer gets m back for its next notification, so a lack of memory cannot lose one. */
+static bool fetch_handle_news(struct coroutine *c, struct message *m, struct transfer *t)
+{
+    struct web_event event;
+    if (c->gate != NULL && gate_is_full(c->self.runtime)) /* events cannot be refused, as calls are */
+        gate_wait(c->gate, c->worker, c);
+    transfer_hold(t);
+    atomic_fetch_add_explicit(&m->refs, 1, memory_order_relaxed);
+    const enum transfer_news news = transfer_poll(t, &event);
+    const bool alive = news == TRANSFER_ENDED     ? fetch_end(c, m, t)
+                       : news == TRANSFER_NOTHING ? process_after_handler(c->self.runtime, c, c->self.actor, m, MESH_OK)
+                                                  : fetch_deliver_news(c, m, t, news == TRANSFER_EVENT ? &event : NULL);
+    transfer_continue(t, c->worker, m);
+    transfer_release(t);
+    return alive;
+}
+
+/* A superseded process runs no more handlers, so it only lets its release go on. */
+static void fetch_abandon_all(struct coroutine *c)
+{
+    struct actor *a = c->self.actor;
+    if (c->gate != NULL)
+        fetch_saved_withdraw(c, false);
+    for (struct transfer *t, *next = owned_next(a, NULL); (t = next) != NULL;) {
+        next = owned_next(a, t);
+        owned_remove(a, t);
+    }
+}
+
+static bool fetch_handle(struct coroutine *c, struct message *m)
+{
+    struct actor *a = c->self.actor;
+    struct transfer *t = m->from != 0 ? owned_find_subject(a, m) : NULL;
+    if ((atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_SUPERSEDED) != 0)
+        fetch_abandon_all(c);
+    else if (m->from == 0)
+        owned_on_tick(c->worker, a);
+    else if (t != NULL && c->gate != NULL && !fetch_saved_is_current(c, t))
+        owned_remove(a, t);
+    else if (t != NULL)
+        return fetch_handle_news(c, m, t);
+    message_unref(c->self.runtime, c->worker, m);
+    return true;
+}
+
+void fetch_init(struct runtime *rt, struct services *services)
+{
+    rt->fetches = (struct fetch_hooks){.handle = fetch_handle,
+                                       .fire = fetch_saved_fire,
+                                       .delays_end = owned_delays_end,
+                                       .withdraw = fetch_saved_withdraw,
+                                       .on_exit = owned_on_exit,
+                                       .context = transfers_create(rt, services)};
+}

@@ -1,0 +1,28 @@
+/* Fetches: named HTTP requests of a process, whose results are its messages. See mesh/fetch.h.
+ *
+ * A fetch is a record (record.h), and each attempt a transfer (transfer.h). In a durable process the row of the record
+ * is the truth, and a transfer whose row has changed is dropped (saved.h). Any other process has only the transfer,
+ * which a retry replaces with a delayed one. */
+#ifndef ACTOR_FETCH_FETCH_H
+#define ACTOR_FETCH_FETCH_H
+
+#include <mesh/process.h>
+
+#include "actor/fetch/record.h"
+
+struct coroutine;
+struct runtime;
+struct services;
+
+enum { FETCHES_MAX = 1000 }; /* per process */
+
+/* Attaches the layer to an initialized runtime. transfers_destroy ends rt->fetches.context. */
+void fetch_init(struct runtime *rt, struct services *services);
+
+/* Implement mesh_fetch, mesh_cancel_fetch and mesh_is_fetching, in user code and with validated names and terms.
+ * record: without key, attempts and since_ms. Some errors fill why. */
+int fetch_start(struct coroutine *c, mesh_bytes name, struct fetch_record record, bool replaces, mesh_reason *why);
+int fetch_cancel(struct coroutine *c, mesh_bytes name);
+bool fetch_is_pending(const struct coroutine *c, mesh_bytes name);
+
+#endif

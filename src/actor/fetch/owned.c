@@ -1,0 +1,252 @@
+/* The transfers of a process: see owned.h. */
+#include "actor/fetch/owned.h"
+
+#include <assert.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "actor/runtime/message/timers.h"
+#include "actor/runtime/process/process_activation.h"
+#include "actor/runtime/routing/route.h"
+#include "actor/runtime/routing/route_pid.h"
+#include "actor/runtime/runtime.h"
+#include "actor/runtime/scheduler/coroutine.h"
+#include "base/util/alloc.h"
+#include "base/util/bytes.h"
+#include "base/util/clock.h"
+#include "base/util/container_of.h"
+#include "base/util/minmax.h"
+
+#define OWNED_CLOSED_WAIT_NS UINT64_C(2000000000)
+
+/* ---- Spans ---- */
+
+/* Without a span, the server gets the trace unchanged, so that nothing refers to a missing parent. */
+static void owned_begin_span(struct transfer *t)
+{
+    struct spans *spans = atomic_load_explicit(&t->fetches->runtime->spans, memory_order_acquire);
+    if (t->record.trace.len == 0)
+        return;
+    memcpy(&t->trace, t->record.trace.data, sizeof t->trace);
+    t->has_span = spans != NULL && spans_records(spans, &t->trace);
+    if (!t->has_span)
+        return;
+    const uint64_t id = spans_random(spans);
+    memcpy(t->trace.span_id, &id, sizeof id);
+    t->trace.flags |= MESH_TRACE_SAMPLED;
+}
+
+/* The span has neither path nor headers, which may be private. */
+static void owned_end_span(struct actor *a, const struct transfer *t)
+{
+    const bool has_failed = t->result.error != FETCH_OK || t->result.status >= 400;
+    struct span span = {.capability = a->class->capability->name,
+                        .module = a->class->module->ops.name,
+                        .start_ns = t->sent_ns,
+                        .end_ns = max_u64(t->sent_ns, t->ended_ns),
+                        .wait_ns = t->sent_ns - min_u64(t->sent_ns, t->submitted_ns),
+                        .kind = SPAN_FETCH,
+                        .error = has_failed ? MESH_ESYSTEM : MESH_OK,
+                        .id_len = (uint8_t)min_u64(a->id_len, SPAN_ID_BYTES),
+                        .status = (uint16_t)t->result.status,
+                        .attempt = (uint32_t)t->record.attempts};
+    memcpy(&span.parent, t->record.trace.data, sizeof span.parent);
+    memcpy(span.span_id, t->trace.span_id, sizeof span.span_id);
+    memcpy(span.id, actor_id(a), span.id_len);
+    snprintf(span.request, sizeof span.request, "%.*s %.*s", (int)min_u64(t->record.method.len, 15),
+             (const char *)t->record.method.data, (int)sizeof span.request - 17, transfer_lane_name(t));
+    if (has_failed)
+        (void)fetch_result_describe(&t->result, span.reason, sizeof span.reason);
+    spans_add(atomic_load_explicit(&t->fetches->runtime->spans, memory_order_acquire), &span);
+}
+
+/* ---- The table ---- */
+
+static struct owned_transfers *owned_create(struct actor *a)
+{
+    struct relations *relations = relations_of(a);
+    if (relations->transfers == NULL) {
+        relations->transfers = must_calloc(1, sizeof *relations->transfers);
+        list_init(&relations->transfers->unsubmitted);
+    }
+    return relations->transfers;
+}
+
+void owned_add(struct actor *a, struct transfer *t)
+{
+    owned_begin_span(t);
+    hash_table_must_add(&owned_create(a)->by_name, &t->hashed);
+    atomic_store_explicit(&a->has_transfers, true, memory_order_relaxed);
+}
+
+static void owned_release(struct actor *a, struct transfer *t)
+{
+    if (transfer_interrupt(t, false) && t->has_span)
+        owned_end_span(a, t);
+    list_remove(&t->unsubmitted);
+    hash_table_remove(&owned_of(a)->by_name, &t->hashed);
+    transfer_release(t);
+}
+
+void owned_remove(struct actor *a, struct transfer *t)
+{
+    struct runtime *rt = t->fetches->runtime;
+    struct owned_transfers *owned = owned_of(a);
+    owned_release(a, t);
+    if (owned->by_name.count > 0)
+        return;
+    hash_table_shrink(&owned->by_name);
+    atomic_store_explicit(&a->has_transfers, false, memory_order_relaxed);
+    for (struct message *m; (m = owned->requests) != NULL;) {
+        owned->requests = m->reply_next;
+        if (route_to_pid(rt, NULL, actor_number(a), m) != MESH_OK)
+            process_refuse(rt, NULL, a->class, m, MESH_EMOVED, (mesh_term){0});
+    }
+}
+
+static struct transfer *owned_transfer_at(struct hash_node *node)
+{
+    return node != NULL ? container_of(node, struct transfer, hashed) : NULL;
+}
+
+struct transfer *owned_find(const struct runtime *rt, const struct actor *a, mesh_bytes name,
+                            const struct transfer *after)
+{
+    if (!actor_has_transfers(a))
+        return NULL;
+    const uint64_t hash = siphash13(rt->key, name.data, name.len);
+    struct hash_node *n =
+        after != NULL ? hash_table_find_next(&after->hashed) : hash_table_find(&owned_of(a)->by_name, hash);
+    while (n != NULL && !bytes_equal(owned_transfer_at(n)->name, name))
+        n = hash_table_find_next(n);
+    return owned_transfer_at(n);
+}
+
+struct transfer *owned_next(const struct actor *a, const struct transfer *after)
+{
+    if (!actor_has_transfers(a))
+        return NULL;
+    return owned_transfer_at(hash_table_iterate(&owned_of(a)->by_name, after != NULL ? &after->hashed : NULL));
+}
+
+struct transfer *owned_find_subject(const struct actor *a, const struct message *m)
+{
+    struct hash_node *n = hash_table_find(&owned_of(a)->by_name, m->ref);
+    while (n != NULL && owned_transfer_at(n)->number != m->from)
+        n = hash_table_find_next(n);
+    return owned_transfer_at(n);
+}
+
+/* ---- Ticks ---- */
+
+int owned_tick_next(struct runtime *rt, struct actor *a)
+{
+    if (owned_create(a)->has_tick)
+        return MESH_OK;
+    struct message *m = message_get(&rt->messages, NULL);
+    if (m == NULL)
+        return MESH_ENOMEM;
+    m->kind = MESSAGE_FETCH;
+    m->from = 0;
+    m->by_pid = true;
+    m->pid = actor_number(a);
+    m->class_index = class_index_of(a->class);
+    actor_put_first(a, m);
+    owned_of(a)->has_tick = true;
+    return MESH_OK;
+}
+
+void owned_tick_at(struct worker *w, struct actor *a, uint64_t at_ns)
+{
+    struct owned_transfers *owned = owned_of(a);
+    if (owned->tick_ns != 0 && owned->tick_ns <= at_ns)
+        return;
+    owned->tick_ns = at_ns;
+    timers_signal_at(w, at_ns, actor_number(a), MESSAGE_FETCH);
+}
+
+/* Each interrupted transfer has its outcome, or its retry, when the process handles the notification. */
+static void owned_interrupt_all(struct worker *w, struct actor *a, bool if_unsent)
+{
+    for (struct transfer *t = NULL; (t = owned_next(a, t)) != NULL;) {
+        list_remove(&t->unsubmitted);
+        if (!transfer_interrupt(t, if_unsent) || !if_unsent)
+            transfer_notify(t, w);
+    }
+}
+
+void owned_on_tick(struct worker *w, struct actor *a)
+{
+    struct owned_transfers *owned = owned_of(a);
+    const uint64_t now_ns = clock_now_ns();
+    uint64_t next_ns = UINT64_MAX;
+    owned->has_tick = false;
+    if (owned->tick_ns <= now_ns)
+        owned->tick_ns = 0;
+    if (owned->leave_ns != 0) {
+        owned_interrupt_all(w, a, now_ns < owned->leave_ns);
+        next_ns = now_ns < owned->leave_ns ? owned->leave_ns : next_ns;
+    }
+    for (struct list *at = owned->unsubmitted.next; at != &owned->unsubmitted;) {
+        struct transfer *t = container_of(at, struct transfer, unsubmitted);
+        at = at->next;
+        if (t->start_ns > now_ns) {
+            next_ns = min_u64(next_ns, t->start_ns);
+            continue;
+        }
+        list_unlink(&t->unsubmitted);
+        transfer_submit(t, w);
+    }
+    if (next_ns != UINT64_MAX)
+        owned_tick_at(w, a, next_ns);
+}
+
+/* ---- The end of the process ---- */
+
+/* After a fatal signal, the node has no time to wait. */
+static uint64_t owned_wait_ns(struct runtime *rt, const struct actor *a)
+{
+    const uint64_t wait_ns = crash_has_happened(rt) ? 0 : rt->options.drain_ms * UINT64_C(500000);
+    return a->class->durable ? wait_ns : min_u64(wait_ns, OWNED_CLOSED_WAIT_NS);
+}
+
+bool owned_is_overdue(struct runtime *rt, const struct actor *a)
+{
+    return owned_is_leaving(a) && clock_now_ns() > owned_of(a)->leave_ns + owned_wait_ns(rt, a);
+}
+
+bool owned_delays_end(struct coroutine *c, struct message *m)
+{
+    struct runtime *rt = c->self.runtime;
+    struct actor *a = c->self.actor;
+    struct owned_transfers *owned = owned_of(a);
+    assert(m->kind == MESSAGE_RELEASE || m->kind == MESSAGE_SHUTDOWN);
+    if (owned->leave_ns == 0)
+        owned->leave_ns = clock_now_ns() + owned_wait_ns(rt, a);
+    if (!actor_has_transfers(a))
+        return false;
+    m->reply_next = owned->requests;
+    owned->requests = m;
+    owned_on_tick(c->worker, a);
+    if (a->class->durable && m->kind == MESSAGE_RELEASE && rt->routing.reopened != NULL)
+        route_reopen(rt, a);
+    return true;
+}
+
+void owned_on_exit(struct worker *w, struct actor *a)
+{
+    struct owned_transfers *owned = owned_of(a);
+    for (struct transfer *t, *next = owned_next(a, NULL); (t = next) != NULL;) {
+        next = owned_next(a, t);
+        owned_release(a, t);
+    }
+    for (struct message *m; (m = owned->requests) != NULL;) {
+        owned->requests = m->reply_next;
+        process_refuse(m->runtime, w, a->class, m, MESH_EMOVED, (mesh_term){0});
+    }
+    atomic_store_explicit(&a->has_transfers, false, memory_order_relaxed);
+    hash_table_fini(&owned->by_name, NULL);
+    free(owned);
+    a->relations->transfers = NULL;
+}

@@ -1,0 +1,161 @@
+/* Encoding of fetches and their outcomes, and the delays between attempts: see record.h. */
+#include "actor/fetch/record.h"
+
+#include <assert.h>
+#include <stdio.h>
+
+#include <mesh/fetch.h>
+#include <mesh/pattern.h>
+#include <mesh/trace.h>
+
+#include "base/term/nil.h"
+#include "base/util/load.h"
+#include "base/util/minmax.h"
+#include "base/util/siphash.h"
+
+enum { FETCH_HOLD_MIN_MS = 1000, FETCH_HOLD_MAX_MS = 60 * 1000 };
+
+/* ---- The stored form ---- */
+
+enum fetch_member_type { FETCH_MEMBER_BYTES, FETCH_MEMBER_TERM, FETCH_MEMBER_NUMBER };
+
+#define FETCH_MEMBER(name, type)                                                                                       \
+    {                                                                                                                  \
+        offsetof(struct fetch_record, name), FETCH_MEMBER_##type                                                       \
+    }
+
+static const struct {
+    size_t offset;
+    enum fetch_member_type type;
+} fetch_members[] = {
+    FETCH_MEMBER(key, BYTES),         FETCH_MEMBER(attempts, NUMBER),     FETCH_MEMBER(is_claimed, NUMBER),
+    FETCH_MEMBER(since_ms, NUMBER),   FETCH_MEMBER(reason, BYTES),        FETCH_MEMBER(response, TERM),
+    FETCH_MEMBER(service, BYTES),     FETCH_MEMBER(method, BYTES),        FETCH_MEMBER(url, BYTES),
+    FETCH_MEMBER(headers, TERM),      FETCH_MEMBER(body, BYTES),          FETCH_MEMBER(trace, BYTES),
+    FETCH_MEMBER(message, TERM),      FETCH_MEMBER(start_message, TERM),  FETCH_MEMBER(event_message, TERM),
+    FETCH_MEMBER(stream, NUMBER),     FETCH_MEMBER(max_attempts, NUMBER), FETCH_MEMBER(retry_ms, NUMBER),
+    FETCH_MEMBER(timeout_ms, NUMBER), FETCH_MEMBER(silence_ms, NUMBER),   FETCH_MEMBER(max_body, NUMBER)};
+
+enum { FETCH_MEMBERS = sizeof fetch_members / sizeof *fetch_members };
+
+int fetch_record_encode(const struct fetch_record *record, mesh_buf *out)
+{
+    int rc = mesh_put_tuple(out, FETCH_MEMBERS);
+    for (size_t i = 0; i < FETCH_MEMBERS && rc == MESH_OK; i++) {
+        const void *member = (const char *)record + fetch_members[i].offset;
+        if (fetch_members[i].type == FETCH_MEMBER_BYTES)
+            rc = mesh_put_binary(out, *(const mesh_bytes *)member);
+        else if (fetch_members[i].type == FETCH_MEMBER_TERM)
+            rc = mesh_put_term(out, *(const mesh_term *)member);
+        else
+            rc = mesh_put_uint(out, *(const uint64_t *)member);
+    }
+    return rc;
+}
+
+int fetch_record_read(mesh_bytes value, struct fetch_record *record)
+{
+    mesh_reader r = mesh_reader_of((mesh_term){.data = value.data, .len = value.len});
+    uint32_t count = 0;
+    bool is_read = mesh_read_tuple(&r, &count) == MESH_OK && count == FETCH_MEMBERS;
+    for (size_t i = 0; i < FETCH_MEMBERS && is_read; i++) {
+        void *member = (char *)record + fetch_members[i].offset;
+        if (fetch_members[i].type == FETCH_MEMBER_BYTES)
+            is_read = mesh_read_binary(&r, member) == MESH_OK;
+        else if (fetch_members[i].type == FETCH_MEMBER_TERM)
+            is_read = mesh_read_term(&r, member) == MESH_OK;
+        else
+            is_read = mesh_read_uint(&r, member) == MESH_OK;
+    }
+    return is_read ? MESH_OK : MESH_EBADTERM;
+}
+
+static bool fetch_is_setting(uint64_t value)
+{
+    return value > 0 && value <= UINT32_MAX;
+}
+
+int fetch_record_decode(mesh_bytes value, struct fetch_record *record)
+{
+    struct fetch_record r;
+    if (value.len == 0 || mesh_term_check(value.data, value.len, NULL, NULL) != MESH_OK ||
+        fetch_record_read(value, &r) != MESH_OK)
+        return MESH_EBADTERM;
+    if (r.key.len != FETCH_KEY_BYTES || (r.trace.len != 0 && r.trace.len != sizeof(mesh_trace)) || r.is_claimed > 1 ||
+        r.stream > MESH_FETCH_CHUNKS || r.attempts > UINT32_MAX || !fetch_is_setting(r.max_attempts) ||
+        !fetch_is_setting(r.retry_ms) || !fetch_is_setting(r.timeout_ms) || !fetch_is_setting(r.silence_ms) ||
+        !fetch_is_setting(r.max_body))
+        return MESH_EBADTERM;
+    *record = r;
+    return MESH_OK;
+}
+
+bool fetch_record_has_response(const struct fetch_record *record)
+{
+    return mesh_match(record->response, "nil") != MESH_OK;
+}
+
+/* ---- Results ---- */
+
+const char *fetch_error_name(enum fetch_error error)
+{
+    static const char *const names[] = {[FETCH_OK] = "nil",          [FETCH_CONNECT] = "connect",
+                                        [FETCH_TLS] = "tls",         [FETCH_ADDRESS] = "address",
+                                        [FETCH_TIMEOUT] = "timeout", [FETCH_BROKEN] = "broken",
+                                        [FETCH_TOO_BIG] = "too_big", [FETCH_INTERRUPTED] = "interrupted",
+                                        [FETCH_UNKNOWN] = "unknown", [FETCH_UNAVAILABLE] = "unavailable"};
+    assert(error < sizeof names / sizeof *names);
+    return names[error];
+}
+
+bool fetch_result_is_transient(const struct fetch_result *result)
+{
+    if (result->status == 408 || result->status == 429 || result->status >= 500)
+        return true;
+    return result->error != FETCH_OK && result->error != FETCH_ADDRESS && result->error != FETCH_TOO_BIG;
+}
+
+const char *fetch_result_describe(const struct fetch_result *result, char *text, size_t size)
+{
+    if (result->error == FETCH_OK)
+        snprintf(text, size, "status %u", result->status);
+    else
+        snprintf(text, size, "%s: %s", fetch_error_name(result->error), result->detail);
+    return text;
+}
+
+/* An incomplete response has no status, so that a test of the status alone is enough. */
+int fetch_result_build(const struct fetch_result *result, uint64_t attempts, mesh_buf *out)
+{
+    const bool is_complete = result->error == FETCH_OK;
+    const mesh_term headers = is_complete && result->headers.len > 0 ? result->headers : mesh_constant("[]");
+    return mesh_build(out, "%{status: ~u, headers: ~t, body: ~b, error: ~a, detail: ~s, attempts: ~u}",
+                      is_complete ? result->status : 0U, headers,
+                      is_complete && result->body.len > 0 ? result->body : mesh_str(""),
+                      fetch_error_name(result->error), result->detail, attempts);
+}
+
+/* ---- Delays ---- */
+
+/* Returns a number from 0 to `max` that differs among fetches, and with `round`. */
+static uint64_t fetch_jitter(const struct fetch_record *record, uint64_t round, uint64_t max)
+{
+    const struct siphash_key key = {load_le64(record->key.data), round};
+    return siphash13(key, record->key.data, record->key.len) % (max + 1);
+}
+
+/* Clients that were refused together would return together after Retry-After, so that gets jitter too. */
+uint64_t fetch_retry_delay_ms(const struct fetch_record *record, uint64_t retry_after_ms)
+{
+    const uint64_t doublings = record->attempts > 0 ? min_u64(record->attempts - 1, 31) : 0;
+    const uint64_t full_ms = min_u64(record->retry_ms << doublings, max_u64(record->retry_ms, FETCH_RETRY_MAX_MS));
+    const uint64_t least_ms = max_u64(full_ms - full_ms / 2, min_u64(retry_after_ms, FETCH_RETRY_AFTER_MAX_MS));
+    return least_ms + fetch_jitter(record, record->attempts, full_ms / 2);
+}
+
+uint64_t fetch_hold_delay_ms(const struct fetch_record *record, uint64_t now_ms)
+{
+    const uint64_t age_ms = now_ms > record->since_ms ? now_ms - record->since_ms : 0;
+    const uint64_t full_ms = min_u64(max_u64(age_ms, FETCH_HOLD_MIN_MS), FETCH_HOLD_MAX_MS);
+    return full_ms - fetch_jitter(record, now_ms, full_ms / 2);
+}

@@ -1,0 +1,92 @@
+/* The record of a fetch, and the rule for its retries. Pure.
+ *
+ * A durable process stores it as a row of the part STORE_FETCH, under the fetch's name. The value is a tuple of the
+ * members of struct fetch_record, in their order. The row is due when the next attempt may begin, or when `response`
+ * is to be delivered. That of a claim is due after the delay that would follow its failure. */
+#ifndef ACTOR_FETCH_RECORD_H
+#define ACTOR_FETCH_RECORD_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include <mesh/term.h>
+
+enum {
+    FETCH_KEY_BYTES = 16,
+    FETCH_ATTEMPTS = 8,
+    FETCH_RETRY_MS = 1000,
+    FETCH_RETRY_MAX_MS = 3600 * 1000,
+    FETCH_RETRY_AFTER_MAX_MS = 24 * 3600 * 1000,
+    FETCH_TIMEOUT_MS = 60 * 1000,
+    FETCH_STREAM_TIMEOUT_MS = 3600 * 1000,
+    FETCH_BODY_BYTES = 4 << 20,
+};
+
+/* The members are views, and no term is empty. Those from `stream` on are as in mesh_fetch_request, with defaults. */
+struct fetch_record {
+    mesh_bytes key;      /* random; the Idempotency-Key */
+    uint64_t attempts;   /* that have been claimed */
+    uint64_t is_claimed; /* 1: the last of those may be in progress; else 0 */
+    uint64_t since_ms;   /* the Unix time of its creation */
+    mesh_bytes reason;   /* why it waits, for people; may be empty */
+    mesh_term response;  /* the outcome, or nil */
+    mesh_bytes service, method, url;
+    mesh_term headers;
+    mesh_bytes body;
+    mesh_bytes trace; /* a mesh_trace, or empty */
+    mesh_term message, start_message, event_message;
+    uint64_t stream, max_attempts, retry_ms, timeout_ms, silence_ms, max_body;
+};
+
+/* Appends the stored form. Errors: MESH_ENOMEM, MESH_ETOOBIG. */
+int fetch_record_encode(const struct fetch_record *record, mesh_buf *out);
+
+/* Decodes a value that fetch_record_encode has made; the second form any bytes. MESH_EBADTERM. */
+int fetch_record_read(mesh_bytes value, struct fetch_record *record);
+int fetch_record_decode(mesh_bytes value, struct fetch_record *record);
+
+bool fetch_record_has_response(const struct fetch_record *record);
+
+/* Why an attempt has no complete response. */
+enum fetch_error {
+    FETCH_OK,
+    FETCH_CONNECT,
+    FETCH_TLS,
+    FETCH_ADDRESS,
+    FETCH_TIMEOUT,
+    FETCH_BROKEN,
+    FETCH_TOO_BIG,
+    FETCH_INTERRUPTED, /* the process has to end */
+    FETCH_UNKNOWN,     /* an activation has ended without saving the result */
+    FETCH_UNAVAILABLE, /* this node cannot send the request */
+};
+
+/* The result of an attempt. */
+struct fetch_result {
+    enum fetch_error error;
+    const char *detail; /* "" for FETCH_OK */
+    unsigned status;    /* of the head, if one has arrived; else 0 */
+    mesh_term headers;  /* may be empty */
+    mesh_bytes body;
+    uint64_t retry_after_ms;
+};
+
+/* Returns the atom that stands for an error in a response. */
+const char *fetch_error_name(enum fetch_error error);
+
+/* Whether another attempt may have a better result. */
+bool fetch_result_is_transient(const struct fetch_result *result);
+
+/* Writes a result for people, such as "status 503", and returns `text`. */
+const char *fetch_result_describe(const struct fetch_result *result, char *text, size_t size);
+
+/* Builds the response map of mesh/fetch.h. Errors: those of mesh_build. */
+int fetch_result_build(const struct fetch_result *result, uint64_t attempts, mesh_buf *out);
+
+/* Returns the delay after the record's last attempt. The jitter follows from the key. */
+uint64_t fetch_retry_delay_ms(const struct fetch_record *record, uint64_t retry_after_ms);
+
+/* Returns the delay of a fetch that cannot be attempted at present, which grows with its age. */
+uint64_t fetch_hold_delay_ms(const struct fetch_record *record, uint64_t now_ms);
+
+#endif

@@ -1,0 +1,20 @@
+/* The counters and log messages of fetches. They name the service or the origin, but no path, header or body, which may
+ * be private. All functions run on the coroutine of the process, and all but the last inside the runtime. */
+#ifndef ACTOR_FETCH_REPORT_H
+#define ACTOR_FETCH_REPORT_H
+
+#include "actor/fetch/record.h"
+
+struct coroutine;
+
+/* An attempt has ended. is_last: its result is the outcome. */
+void fetch_report_attempt(struct coroutine *c, mesh_bytes name, const struct fetch_record *record,
+                          const struct fetch_result *result, bool is_last);
+
+/* This node cannot attempt a saved fetch. */
+void fetch_report_held(struct coroutine *c, mesh_bytes name, const char *why);
+
+/* A process that has to end has started a fetch too late for an outcome. */
+void fetch_report_dropped(struct coroutine *c, mesh_bytes name);
+
+#endif

@@ -1,0 +1,637 @@
+/* Lanes, and the exchange between the engine's thread and a process: see transfer.h. */
+#include "actor/fetch/transfer.h"
+
+#include <assert.h>
+#include <stdlib.h>
+#include <string.h>
+#include <strings.h>
+
+#include <mesh/fetch.h>
+#include <mesh/version.h>
+
+#include "actor/runtime/routing/route_pid.h"
+#include "actor/runtime/runtime.h"
+#include "base/term/items.h"
+#include "base/term/local_buf.h"
+#include "base/util/alloc.h"
+#include "base/util/bytes.h"
+#include "base/util/clock.h"
+#include "base/util/container_of.h"
+#include "base/util/log/limits.h"
+#include "base/util/minmax.h"
+#include "base/util/quote.h"
+#include "base/util/reason.h"
+#include "base/web/web_url.h"
+
+/* It exists while a transfer refers to it. */
+struct transfer_lane {
+    struct hash_node hashed;
+    struct transfer_lane *next; /* in which its transfers need a place too; or NULL */
+    struct list queue;
+    uint32_t open, max_open;
+    size_t bytes;
+    char name[];
+};
+
+/* ---- The node ---- */
+
+static struct transfer_lane *transfer_create_lane(const char *name, uint32_t max_open, struct transfer_lane *next)
+{
+    const size_t size = strlen(name) + 1;
+    struct transfer_lane *lane = must_calloc(1, sizeof *lane + size);
+    *lane = (struct transfer_lane){.next = next, .max_open = max_open};
+    list_init(&lane->queue);
+    memcpy(lane->name, name, size);
+    return lane;
+}
+
+struct fetches *transfers_create(struct runtime *rt, struct services *services)
+{
+    struct fetches *f = must_malloc(sizeof *f);
+    *f = (struct fetches){.runtime = rt,
+                          .services = services,
+                          .lane_bytes = TRANSFER_LANE_BYTES,
+                          .log_retry = LOG_LIMIT(10),
+                          .log_failed = LOG_LIMIT(10),
+                          .log_held = LOG_LIMIT(10),
+                          .log_dropped = LOG_LIMIT(10),
+                          .untrusted = transfer_create_lane("", TRANSFER_UNTRUSTED_MAX, NULL)};
+    pthread_mutex_init(&f->engine_lock, NULL);
+    pthread_mutex_init(&f->lock, NULL);
+    return f;
+}
+
+void transfers_stop(struct fetches *f)
+{
+    if (atomic_load_explicit(&f->has_engine, memory_order_acquire))
+        f->engine.destroy(f->engine.context);
+}
+
+void transfers_destroy(struct fetches *f)
+{
+    assert(f->lanes.count == 0 && f->open == 0 && f->waiting == 0);
+    hash_table_fini(&f->lanes, NULL);
+    free(f->untrusted);
+    pthread_mutex_destroy(&f->lock);
+    pthread_mutex_destroy(&f->engine_lock);
+    free(f);
+}
+
+void transfers_set_engine(struct fetches *f, const struct transfer_engine *engine)
+{
+    f->engine = *engine;
+    atomic_store_explicit(&f->has_engine, true, memory_order_release);
+}
+
+void transfers_read_stats(struct fetches *f, mesh_stats *stats)
+{
+    pthread_mutex_lock(&f->lock);
+    stats->open_transfers = f->open;
+    stats->waiting_transfers = f->waiting;
+    pthread_mutex_unlock(&f->lock);
+}
+
+static void transfer_engine_start(void *engine, struct web_transfer *t)
+{
+    web_engine_start(engine, t);
+}
+
+static void transfer_engine_cancel(void *engine, struct web_transfer *t)
+{
+    web_engine_cancel(engine, t);
+}
+
+static void transfer_engine_resume(void *engine, struct web_transfer *t)
+{
+    web_engine_resume(engine, t);
+}
+
+static void transfer_engine_destroy(void *engine)
+{
+    web_engine_destroy(engine);
+}
+
+static int transfer_open_engine(struct fetches *f, mesh_reason *why)
+{
+    struct web_engine *web = NULL;
+    pthread_mutex_lock(&f->engine_lock);
+    const bool has_engine = atomic_load_explicit(&f->has_engine, memory_order_acquire);
+    const int rc = has_engine ? MESH_OK : web_engine_create("mesh/" MESH_VERSION_STRING, &web, why);
+    if (web != NULL)
+        transfers_set_engine(f, &(struct transfer_engine){transfer_engine_start, transfer_engine_cancel,
+                                                          transfer_engine_resume, transfer_engine_destroy, web});
+    pthread_mutex_unlock(&f->engine_lock);
+    return rc;
+}
+
+static struct services_request transfer_request_of(const struct fetch_record *record)
+{
+    return (struct services_request){record->service, record->method, record->url, record->headers};
+}
+
+int transfer_check(struct fetches *f, const struct fetch_record *record, struct services_lane *lane, mesh_reason *why)
+{
+    const struct services_request request = transfer_request_of(record);
+    const int rc = services_check(f->services, &request, lane, why);
+    if (rc != MESH_OK || atomic_load_explicit(&f->has_engine, memory_order_acquire))
+        return rc;
+    return transfer_open_engine(f, why);
+}
+
+/* ---- Lanes. The lock is held ---- */
+
+static struct transfer_lane *transfer_find_lane(const struct fetches *f, const char *name, uint64_t hash)
+{
+    for (struct hash_node *n = hash_table_find(&f->lanes, hash); n != NULL; n = hash_table_find_next(n))
+        if (strcmp(container_of(n, struct transfer_lane, hashed)->name, name) == 0)
+            return container_of(n, struct transfer_lane, hashed);
+    return NULL;
+}
+
+/* Charges t to its lanes, and sets t->lane. An empty lane takes a transfer of any size. */
+static bool transfer_charge(struct transfer *t, const struct services_lane *wanted, bool is_retry)
+{
+    struct fetches *f = t->fetches;
+    const uint64_t hash = siphash13(f->runtime->key, wanted->name, strlen(wanted->name));
+    struct transfer_lane *lane = transfer_find_lane(f, wanted->name, hash);
+    struct transfer_lane *next = wanted->max_transfers == 0 ? f->untrusted : NULL;
+    if (!is_retry && ((lane != NULL && lane->bytes + t->bytes > f->lane_bytes) ||
+                      (next != NULL && next->bytes > 0 && next->bytes + t->bytes > 4 * f->lane_bytes)))
+        return false;
+    if (lane == NULL) {
+        lane = transfer_create_lane(wanted->name, next != NULL ? TRANSFER_ORIGIN_MAX : wanted->max_transfers, next);
+        lane->hashed.hash = hash;
+        hash_table_must_add(&f->lanes, &lane->hashed);
+    }
+    for (t->lane = lane; lane != NULL; lane = lane->next)
+        lane->bytes += t->bytes;
+    return true;
+}
+
+static void transfer_discharge(struct transfer *t)
+{
+    for (struct transfer_lane *lane = t->lane; lane != NULL; lane = lane->next)
+        lane->bytes -= t->bytes;
+    if (t->lane->bytes > 0)
+        return;
+    assert(t->lane->open == 0 && list_is_empty(&t->lane->queue));
+    hash_table_remove(&t->fetches->lanes, &t->lane->hashed);
+    free(t->lane);
+}
+
+/* Takes the places that t still needs. It ends up in the queue of a lane, or in `ready`. */
+static void transfer_advance(struct transfer *t, struct list *ready)
+{
+    struct transfer_lane *lane = t->places == 0 ? t->lane : t->lane->next;
+    for (; lane != NULL && lane->open < lane->max_open; lane = lane->next) {
+        lane->open++;
+        t->places++;
+    }
+    t->stage = lane != NULL ? TRANSFER_WAITING : TRANSFER_READY;
+    t->fetches->waiting += lane != NULL;
+    list_append(lane != NULL ? &lane->queue : ready, &t->queued);
+}
+
+static void transfer_dequeue(struct transfer *t)
+{
+    assert(t->stage == TRANSFER_WAITING);
+    list_unlink(&t->queued);
+    t->fetches->waiting--;
+}
+
+/* Passes the places of t on to the transfers that wait for them. Those that may start are added to `ready`. */
+static void transfer_close(struct transfer *t, struct list *ready)
+{
+    t->stage = TRANSFER_CLOSED;
+    for (; t->places > 0; t->places--) {
+        struct transfer_lane *lane = t->places == 1 ? t->lane : t->lane->next;
+        lane->open--;
+        if (list_is_empty(&lane->queue))
+            continue;
+        struct transfer *first = container_of(lane->queue.next, struct transfer, queued);
+        transfer_dequeue(first);
+        transfer_advance(first, ready);
+    }
+}
+
+/* ---- Results and notifications ---- */
+
+/* Lock held. The first result counts. */
+static void transfer_set_result(struct transfer *t, enum fetch_error error, const char *detail)
+{
+    if (t->has_result)
+        return;
+    t->has_result = true;
+    t->ended_ns = t->has_span ? clock_wall_ns() : 0;
+    t->result.error = error;
+    t->result.detail = detail;
+    t->result.headers = (mesh_term){.data = t->headers.data, .len = t->headers.len};
+    if (!t->is_stream)
+        t->result.body = (mesh_bytes){t->received.data, t->received.len};
+}
+
+/* Unlocks, and then notifies the process if there is news and it has returned the message. */
+static void transfer_unlock(struct transfer *t, struct worker *w, bool has_news)
+{
+    struct runtime *rt = t->fetches->runtime;
+    t->has_news = t->has_news || has_news;
+    struct message *m = t->has_news ? t->message : NULL;
+    if (m != NULL)
+        t->message = NULL;
+    pthread_mutex_unlock(&t->fetches->lock);
+    if (m != NULL && route_to_pid(rt, w, t->process, m) != MESH_OK)
+        message_unref(rt, w, m);
+}
+
+void transfer_notify(struct transfer *t, struct worker *w)
+{
+    pthread_mutex_lock(&t->fetches->lock);
+    transfer_unlock(t, w, true);
+}
+
+/* ---- Starting ---- */
+
+static void transfer_start_all(struct list *ready, struct worker *w);
+
+static bool transfer_append(struct transfer_bytes *to, mesh_bytes bytes)
+{
+    if (bytes.len > to->capacity - to->len) {
+        const size_t capacity = max_u64(to->len + bytes.len, to->len + to->len / 2);
+        uint8_t *data = realloc(to->data, capacity);
+        if (data == NULL)
+            return false;
+        *to = (struct transfer_bytes){data, to->len, capacity};
+    }
+    if (bytes.len > 0)
+        memcpy(to->data + to->len, bytes.data, bytes.len);
+    to->len += bytes.len;
+    return true;
+}
+
+/* Lock held. */
+static void transfer_refuse_size(struct transfer *t, const char *detail)
+{
+    transfer_set_result(t, FETCH_TOO_BIG, detail);
+    if (t->stage == TRANSFER_OPEN)
+        t->fetches->engine.cancel(t->fetches->engine.context, &t->web);
+}
+
+/* A server that does not stream answers a request for events with an ordinary document. */
+static bool transfer_is_stream(const struct transfer *t, unsigned status, mesh_term headers)
+{
+    static const char events[] = "text/event-stream";
+    if (t->record.stream == MESH_FETCH_WHOLE || status / 100 != 2)
+        return false;
+    const mesh_bytes type = web_find_header(headers, "content-type");
+    return t->record.stream != MESH_FETCH_EVENTS || type.data == NULL ||
+           (type.len >= sizeof events - 1 && strncasecmp(type.data, events, sizeof events - 1) == 0);
+}
+
+static void transfer_on_head(struct web_transfer *web, unsigned status, mesh_term headers)
+{
+    struct transfer *t = container_of(web, struct transfer, web);
+    const bool is_stream = transfer_is_stream(t, status, headers);
+    pthread_mutex_lock(&t->fetches->lock);
+    if (!t->has_result) {
+        t->result.status = status;
+        t->is_stream = is_stream;
+        if (!transfer_append(&t->headers, (mesh_bytes){headers.data, headers.len}))
+            transfer_refuse_size(t, "out of memory");
+    }
+    transfer_unlock(t, NULL, t->has_result);
+}
+
+static bool transfer_on_data(struct web_transfer *web, mesh_bytes data)
+{
+    struct transfer *t = container_of(web, struct transfer, web);
+    pthread_mutex_lock(&t->fetches->lock);
+    const bool pauses = t->is_paused = t->has_result || (t->is_stream && t->received.len >= TRANSFER_BUFFER_BYTES);
+    if (!pauses && !t->is_stream && data.len > t->record.max_body - t->received.len)
+        transfer_refuse_size(t, "the response exceeds max_body");
+    else if (!pauses && !transfer_append(&t->received, data))
+        transfer_refuse_size(t, "out of memory");
+    transfer_unlock(t, NULL, !pauses && (t->is_stream || t->has_result));
+    return !pauses;
+}
+
+static void transfer_on_end(struct web_transfer *web, const struct web_end *end)
+{
+    static const enum fetch_error errors[] = {[WEB_OK] = FETCH_OK,
+                                              [WEB_ERROR_CONNECT] = FETCH_CONNECT,
+                                              [WEB_ERROR_TLS] = FETCH_TLS,
+                                              [WEB_ERROR_ADDRESS] = FETCH_ADDRESS,
+                                              [WEB_ERROR_TIMEOUT] = FETCH_TIMEOUT,
+                                              [WEB_ERROR_BROKEN] = FETCH_BROKEN,
+                                              [WEB_ERROR_TOO_BIG] = FETCH_TOO_BIG,
+                                              [WEB_ERROR_CANCELLED] = FETCH_INTERRUPTED};
+    struct transfer *t = container_of(web, struct transfer, web);
+    struct list ready;
+    list_init(&ready);
+    services_release(&t->prepared);
+    pthread_mutex_lock(&t->fetches->lock);
+    const bool is_news = !t->has_result;
+    if (is_news)
+        t->result.retry_after_ms = end->retry_after_ms;
+    transfer_set_result(t, errors[end->error], end->detail);
+    t->fetches->open--;
+    transfer_close(t, &ready);
+    transfer_unlock(t, NULL, is_news);
+    transfer_start_all(&ready, NULL);
+    transfer_release(t);
+}
+
+/* Builds the list of the record's headers and those that the node adds. */
+static int transfer_complete_headers(const struct transfer *t, mesh_buf *out)
+{
+    char key[2 * FETCH_KEY_BYTES], parent[MESH_TRACE_TEXT_SIZE];
+    const mesh_term own = t->record.headers;
+    struct item_cursor at = items_of(own);
+    LOCAL_ITEMS(headers);
+    for (mesh_term header; items_next(&at, &header);)
+        ITEMS_ADD(&headers, "~t", header);
+    if (web_find_header(own, "idempotency-key").data == NULL)
+        ITEMS_ADD(&headers, "{\"Idempotency-Key\", ~b}", quote_hex(t->record.key.data, FETCH_KEY_BYTES, key));
+    if (t->record.stream == MESH_FETCH_EVENTS && web_find_header(own, "accept").data == NULL)
+        ITEMS_ADD(&headers, "{\"Accept\", \"text/event-stream, */*;q=0.1\"}");
+    if (t->record.service.len > 0 && web_find_header(own, "traceparent").data == NULL &&
+        mesh_trace_format(&t->trace, parent) == MESH_OK)
+        ITEMS_ADD(&headers, "{\"traceparent\", ~s}", (const char *)parent);
+    return items_finish(&headers, out);
+}
+
+static int transfer_prepare(struct transfer *t, mesh_reason *why)
+{
+    static const struct web_callbacks callbacks = {transfer_on_head, transfer_on_data, transfer_on_end};
+    struct services_request request = transfer_request_of(&t->record);
+    LOCAL_BUF(headers);
+    int rc = transfer_complete_headers(t, &headers);
+    request.headers = mesh_buf_term(&headers);
+    rc = rc == MESH_OK ? services_prepare(t->fetches->services, &request, &t->prepared, why)
+                       : reason_set(why, rc, "%s", mesh_strerror(rc));
+    if (rc != MESH_OK)
+        return rc;
+    t->web = (struct web_transfer){.request = {.method = t->prepared.method,
+                                               .url = t->prepared.url,
+                                               .headers = mesh_buf_term(&t->prepared.headers),
+                                               .body = t->record.body,
+                                               .route = t->prepared.route,
+                                               .timeout_ms = (uint32_t)t->record.timeout_ms,
+                                               .silence_ms = (uint32_t)t->record.silence_ms},
+                                   .callbacks = &callbacks};
+    return MESH_OK;
+}
+
+/* Gives a transfer that has its places to the engine. If that fails, its successors are added to `ready`. */
+static void transfer_start(struct transfer *t, struct list *ready, struct worker *w)
+{
+    struct fetches *f = t->fetches;
+    mesh_reason why;
+    const bool is_prepared = transfer_prepare(t, &why) == MESH_OK;
+    pthread_mutex_lock(&f->lock);
+    assert(t->stage == TRANSFER_READY);
+    const bool starts = is_prepared && !t->has_result;
+    if (starts) {
+        t->stage = TRANSFER_OPEN;
+        t->is_sent = true;
+        t->sent_ns = t->has_span ? clock_wall_ns() : 0;
+        f->open++;
+        transfer_hold(t); /* for the engine */
+        f->engine.start(f->engine.context, &t->web);
+    } else {
+        if (!t->has_result)
+            t->detail = must_copy(why.text, strlen(why.text) + 1);
+        transfer_set_result(t, FETCH_UNAVAILABLE, t->detail);
+        transfer_close(t, ready);
+    }
+    transfer_unlock(t, w, !starts || t->record.stream != MESH_FETCH_WHOLE);
+    if (is_prepared && !starts)
+        services_release(&t->prepared);
+    transfer_release(t);
+}
+
+/* `ready` belongs to this thread, and so do the links of its transfers. */
+static void transfer_start_all(struct list *ready, struct worker *w)
+{
+    while (!list_is_empty(ready)) {
+        struct transfer *t = container_of(ready->next, struct transfer, queued);
+        list_unlink(&t->queued);
+        transfer_start(t, ready, w);
+    }
+}
+
+void transfer_submit(struct transfer *t, struct worker *w)
+{
+    struct fetches *f = t->fetches;
+    struct list ready;
+    list_init(&ready);
+    pthread_mutex_lock(&f->lock);
+    assert(t->stage == TRANSFER_NEW);
+    if (!t->has_result) {
+        t->submitted_ns = t->has_span ? clock_wall_ns() : 0;
+        transfer_hold(t); /* until transfer_start has ended, or it leaves the queue */
+        transfer_advance(t, &ready);
+    }
+    const bool waits = t->stage == TRANSFER_WAITING;
+    pthread_mutex_unlock(&f->lock);
+    if (waits)
+        limit_reached(f->runtime->limits, LIMIT_TRANSFERS);
+    transfer_start_all(&ready, w);
+}
+
+static void transfer_on_saved(struct worker *w, struct pending_output *out, int outcome)
+{
+    struct transfer *t = (struct transfer *)out;
+    if (outcome == MESH_OK) {
+        transfer_submit(t, w);
+    } else {
+        pthread_mutex_lock(&t->fetches->lock);
+        transfer_set_result(t, FETCH_INTERRUPTED, "its step was not saved");
+        transfer_unlock(t, w, true);
+    }
+    transfer_release(t);
+}
+
+void transfer_submit_after_save(struct transfer *t, struct gate *g)
+{
+    t->output.emit = transfer_on_saved;
+    t->step = g->step;
+    transfer_hold(t);
+    gate_add_output(g, &t->output, t->bytes);
+}
+
+/* ---- For the process ---- */
+
+int transfer_create(struct fetches *f, const struct services_lane *lane, uint64_t process, mesh_bytes name,
+                    const struct fetch_record *record, bool is_retry, struct transfer **transfer)
+{
+    LOCAL_BUF(value);
+    int rc = fetch_record_encode(record, &value);
+    if (rc != MESH_OK)
+        return rc;
+    struct transfer *t = malloc(sizeof *t + name.len + value.len);
+    struct message *m = t != NULL ? message_get(&f->runtime->messages, NULL) : NULL;
+    if (m == NULL) {
+        free(t);
+        return MESH_ENOMEM;
+    }
+    *t = (struct transfer){.refs = 1,
+                           .fetches = f,
+                           .process = process,
+                           .number = runtime_ref(f->runtime),
+                           .bytes = sizeof *t + name.len + value.len,
+                           .message = m,
+                           .hashed.hash = siphash13(f->runtime->key, name.data, name.len)};
+    uint8_t *to = t->encoded;
+    t->name = bytes_pack(&to, name);
+    rc = fetch_record_read(bytes_pack(&to, mesh_buf_bytes(&value)), &t->record);
+    assert(rc == MESH_OK);
+    m->kind = MESSAGE_FETCH;
+    m->from = t->number;
+    m->ref = t->hashed.hash;
+    pthread_mutex_lock(&f->lock);
+    const bool has_room = transfer_charge(t, lane, is_retry);
+    pthread_mutex_unlock(&f->lock);
+    if (!has_room) {
+        message_unref(f->runtime, NULL, m);
+        free(t);
+        return limit_refuse(f->runtime->limits, LIMIT_FETCH_BYTES, MESH_ELIMIT);
+    }
+    *transfer = t;
+    return rc;
+}
+
+mesh_bytes transfer_encoded_record(const struct transfer *t)
+{
+    return (mesh_bytes){t->encoded + t->name.len, t->bytes - sizeof *t - t->name.len};
+}
+
+const char *transfer_lane_name(const struct transfer *t)
+{
+    return t->lane->name;
+}
+
+void transfer_hold(struct transfer *t)
+{
+    atomic_fetch_add_explicit(&t->refs, 1, memory_order_relaxed);
+}
+
+/* Acquire and release: the last reference sees what the others have written. */
+void transfer_release(struct transfer *t)
+{
+    if (atomic_fetch_sub_explicit(&t->refs, 1, memory_order_acq_rel) > 1)
+        return;
+    pthread_mutex_lock(&t->fetches->lock);
+    assert(t->places == 0);
+    transfer_discharge(t);
+    pthread_mutex_unlock(&t->fetches->lock);
+    if (t->message != NULL)
+        message_unref(t->fetches->runtime, NULL, t->message);
+    web_stream_destroy(t->stream);
+    free(t->taken.data);
+    free(t->received.data);
+    free(t->headers.data);
+    free(t->detail);
+    free(t);
+}
+
+/* Lock held. Ends the delivery of events, which makes an error of a complete stream. */
+static void transfer_end_stream(struct transfer *t, enum fetch_error error, const char *detail)
+{
+    t->has_result = t->has_result && t->result.error != FETCH_OK;
+    transfer_set_result(t, error, detail);
+    t->is_stream = false;
+}
+
+bool transfer_interrupt(struct transfer *t, bool if_unsent)
+{
+    static const char detail[] = "its process has moved or stopped";
+    struct fetches *f = t->fetches;
+    struct list ready;
+    list_init(&ready);
+    pthread_mutex_lock(&f->lock);
+    const bool is_sent = t->is_sent, was_waiting = t->stage == TRANSFER_WAITING;
+    if (!is_sent || !if_unsent) {
+        if (t->is_stream)
+            transfer_end_stream(t, FETCH_INTERRUPTED, detail);
+        transfer_set_result(t, FETCH_INTERRUPTED, detail);
+        if (t->stage == TRANSFER_OPEN)
+            f->engine.cancel(f->engine.context, &t->web);
+    }
+    if (was_waiting) {
+        transfer_dequeue(t);
+        transfer_close(t, &ready);
+    }
+    pthread_mutex_unlock(&f->lock);
+    transfer_start_all(&ready, NULL);
+    if (was_waiting)
+        transfer_release(t);
+    return is_sent;
+}
+
+/* Lock held. Takes the bytes that have arrived, once the earlier ones are read. */
+static void transfer_take(struct transfer *t)
+{
+    if (t->unread.len > 0)
+        return;
+    assert(t->taken.data == NULL);
+    t->taken = t->received;
+    t->received = (struct transfer_bytes){0};
+    t->unread = (mesh_bytes){t->taken.data, t->taken.len};
+    if (t->is_paused && t->stage == TRANSFER_OPEN)
+        t->fetches->engine.resume(t->fetches->engine.context, &t->web);
+    t->is_paused = false;
+}
+
+/* Reads the next event. It is called with the lock held, and releases it meanwhile. */
+static bool transfer_read_event(struct transfer *t, struct web_event *event)
+{
+    transfer_take(t);
+    const bool is_drained = t->has_result && t->received.len == 0;
+    const bool is_last = is_drained && t->result.error == FETCH_OK;
+    pthread_mutex_unlock(&t->fetches->lock);
+    if (t->stream == NULL)
+        t->stream = web_stream_create((enum web_framing)t->record.stream, t->record.max_body);
+    const enum web_stream_result read = web_stream_next(t->stream, &t->unread, is_last, event);
+    pthread_mutex_lock(&t->fetches->lock);
+    if (read == WEB_STREAM_TOO_BIG) {
+        transfer_end_stream(t, FETCH_TOO_BIG, "an event exceeds max_body");
+        transfer_refuse_size(t, "");
+    } else if (read == WEB_STREAM_CUT) {
+        transfer_end_stream(t, FETCH_BROKEN, "the stream has ended within an event");
+    } else if (read == WEB_STREAM_EMPTY && is_drained) {
+        t->is_stream = false;
+    }
+    return read == WEB_STREAM_EVENT;
+}
+
+enum transfer_news transfer_poll(struct transfer *t, struct web_event *event)
+{
+    _Static_assert((int)MESH_FETCH_EVENTS == WEB_STREAM_EVENTS && (int)MESH_FETCH_LINES == WEB_STREAM_LINES &&
+                       (int)MESH_FETCH_CHUNKS == WEB_STREAM_CHUNKS,
+                   "a record's stream is a framing");
+    enum transfer_news news = TRANSFER_NOTHING;
+    pthread_mutex_lock(&t->fetches->lock);
+    if (t->is_sent && !t->is_announced && t->record.stream != MESH_FETCH_WHOLE) {
+        t->is_announced = true;
+        news = TRANSFER_STARTED;
+    } else if (t->is_stream && transfer_read_event(t, event)) {
+        news = TRANSFER_EVENT;
+    } else if (t->has_result && !t->is_stream) {
+        news = TRANSFER_ENDED;
+    }
+    t->has_news = news != TRANSFER_ENDED && (t->has_result || (t->is_stream && t->unread.len + t->received.len > 0));
+    pthread_mutex_unlock(&t->fetches->lock);
+    return news;
+}
+
+/* An idle stream keeps no buffer. */
+void transfer_continue(struct transfer *t, struct worker *w, struct message *m)
+{
+    if (t->unread.len == 0) {
+        free(t->taken.data);
+        t->taken = (struct transfer_bytes){0};
+    }
+    pthread_mutex_lock(&t->fetches->lock);
+    t->message = m;
+    transfer_unlock(t, w, false);
+}

@@ -1,0 +1,174 @@
+/* Transfers: the attempts of fetches, between the processes that own them and the node's HTTP engine.
+ *
+ * A transfer waits in the *lane* of its service until that has room. The engine's thread then only appends the
+ * response to a buffer, and notifies the process with a MESSAGE_FETCH. At most one such message is queued for a
+ * transfer, so no mailbox refuses it, and a full buffer pauses the transfer. The process splits the bytes into events.
+ *
+ * Absolute URLs have a lane for each origin, and then share a second one. */
+#ifndef ACTOR_FETCH_TRANSFER_H
+#define ACTOR_FETCH_TRANSFER_H
+
+#include <pthread.h>
+#include <stdatomic.h>
+
+#include <mesh/stats.h>
+
+#include "actor/durable/gate.h"
+#include "actor/fetch/record.h"
+#include "actor/fetch/services.h"
+#include "actor/trace/spans.h"
+#include "base/util/hash_table.h"
+#include "base/util/list.h"
+#include "base/util/log/log.h"
+#include "base/web/web_stream.h"
+
+struct runtime;
+struct transfer_lane;
+struct worker;
+
+enum {
+    TRANSFER_ORIGIN_MAX = 32,        /* open transfers to one origin of absolute URLs */
+    TRANSFER_UNTRUSTED_MAX = 512,    /* … and to all of them */
+    TRANSFER_LANE_BYTES = 64 << 20,  /* of the transfers in a lane, open or not; four times as many in the shared one */
+    TRANSFER_BUFFER_BYTES = 8 << 10, /* unread bytes at which a stream pauses */
+};
+
+/* Has the contracts of web_engine.h. The test kit replaces the engine. */
+struct transfer_engine {
+    void (*start)(void *context, struct web_transfer *t);
+    void (*cancel)(void *context, struct web_transfer *t);
+    void (*resume)(void *context, struct web_transfer *t);
+    void (*destroy)(void *context);
+    void *context;
+};
+
+/* The transfers of one node. */
+struct fetches {
+    struct runtime *runtime;
+    struct services *services;
+    size_t lane_bytes;                                             /* TRANSFER_LANE_BYTES, except in tests */
+    struct log_limit log_retry, log_failed, log_held, log_dropped; /* report.c */
+
+    pthread_mutex_t engine_lock; /* serializes the creation of the engine */
+    struct transfer_engine engine;
+    _Atomic bool has_engine; /* release and acquire: `engine` is complete, and constant */
+
+    pthread_mutex_t lock; /* guards the rest, and the shared fields of transfers. Taken before the engine's lock */
+    struct hash_table lanes;
+    struct transfer_lane *untrusted;
+    uint64_t open, waiting;
+};
+
+enum transfer_stage {
+    TRANSFER_NEW,     /* not submitted */
+    TRANSFER_WAITING, /* in the queue of a lane */
+    TRANSFER_READY,   /* it has its places, and some thread is about to start it */
+    TRANSFER_OPEN,    /* the engine has it */
+    TRANSFER_CLOSED,
+};
+
+struct transfer_bytes {
+    uint8_t *data;
+    size_t len, capacity;
+};
+
+struct transfer {
+    struct pending_output output; /* first; submits the transfer of a durable process */
+    _Atomic uint32_t refs;        /* the process, `output`, and the lanes with the engine */
+
+    /* Constant. */
+    struct fetches *fetches;
+    struct transfer_lane *lane;
+    uint64_t process; /* the number of its pid */
+    uint64_t number;  /* a MESSAGE_FETCH has it in `from`, and hashed.hash in `ref` */
+    mesh_bytes name;
+    struct fetch_record record; /* its `attempts` is the number of this one */
+    size_t bytes;               /* charged to its lanes */
+    mesh_trace trace;           /* for the server; all zero: none. Set before it is submitted, like has_span */
+    bool has_span;
+
+    /* Owner only. */
+    struct hash_node hashed; /* by name, in its process */
+    struct list unsubmitted; /* a process that is not durable submits it at start_ns */
+    uint64_t start_ns;
+    uint64_t step;     /* of a durable process, in which it was created */
+    bool is_announced; /* the process has had its start message */
+    struct web_stream *stream;
+    struct transfer_bytes taken; /* from `received` */
+    mesh_bytes unread;           /* the rest of `taken` */
+
+    /* Under fetches->lock. Once has_result is set, the result's fields are constant. */
+    enum transfer_stage stage;
+    struct list queued;
+    uint8_t places; /* the number of lanes in which it counts as open */
+    bool is_sent;   /* it was given to the engine */
+    bool is_stream; /* the head has arrived, and the body is delivered as events */
+    bool is_paused, has_news, has_result;
+    struct message *message;                  /* for the next notification; NULL while the process has it */
+    uint64_t submitted_ns, sent_ns, ended_ns; /* Unix times */
+    struct fetch_result result;
+    struct transfer_bytes headers, received;
+    char *detail; /* owned; the result's detail if that is no constant */
+
+    /* Of the thread that starts it, and then of the engine. */
+    struct web_transfer web;
+    struct services_prepared prepared;
+
+    uint8_t encoded[]; /* the name and the record */
+};
+
+/* transfers_stop ends the engine after the last process, and transfers_destroy follows the end of the workers. */
+struct fetches *transfers_create(struct runtime *rt, struct services *services);
+void transfers_stop(struct fetches *fetches);
+void transfers_destroy(struct fetches *fetches);
+
+/* Replaces the engine, before the first fetch. */
+void transfers_set_engine(struct fetches *fetches, const struct transfer_engine *engine);
+
+/* Thread-safe. */
+void transfers_read_stats(struct fetches *fetches, mesh_stats *stats);
+
+/* Validates a request against the node's services, and starts the engine if necessary, which takes milliseconds. So
+ * call it as user code. Errors, which fill why: those of services_check, and MESH_ESYSTEM. */
+int transfer_check(struct fetches *fetches, const struct fetch_record *record, struct services_lane *lane,
+                   mesh_reason *why);
+
+/* Creates a transfer with one reference, and a copy of the record. is_retry: it replaces one that is still charged.
+ * Errors: MESH_ELIMIT (the lane is full), MESH_ETOOBIG, MESH_ENOMEM. */
+int transfer_create(struct fetches *fetches, const struct services_lane *lane, uint64_t process, mesh_bytes name,
+                    const struct fetch_record *record, bool is_retry, struct transfer **transfer);
+
+/* The stored form of its record. */
+mesh_bytes transfer_encoded_record(const struct transfer *t);
+
+/* The name of its service, or its origin. */
+const char *transfer_lane_name(const struct transfer *t);
+
+/* The next five are thread-safe. w: the running worker or NULL. */
+void transfer_hold(struct transfer *t);
+void transfer_release(struct transfer *t);
+
+/* Sends the request when its lanes have room, unless it has a result. */
+void transfer_submit(struct transfer *t, struct worker *w);
+
+/* Has the transfer submitted when the running step is saved, or else interrupted. */
+void transfer_submit_after_save(struct transfer *t, struct gate *g);
+
+/* Sends the process a MESSAGE_FETCH, unless one is queued. */
+void transfer_notify(struct transfer *t, struct worker *w);
+
+/* Ends a transfer with FETCH_INTERRUPTED, and drops its unread events. A complete response without such events stays.
+ * if_unsent: does nothing to one that was sent. Returns whether it was sent. The caller must notify or remove it. Owner
+ * only. */
+bool transfer_interrupt(struct transfer *t, bool if_unsent);
+
+enum transfer_news { TRANSFER_NOTHING, TRANSFER_STARTED, TRANSFER_EVENT, TRANSFER_ENDED };
+
+/* Takes the next news, for a MESSAGE_FETCH. *event is valid until transfer_continue. After TRANSFER_ENDED, `result` and
+ * `is_sent` may be read without the lock. Owner only. */
+enum transfer_news transfer_poll(struct transfer *t, struct web_event *event);
+
+/* Takes a reference to that message when it is handled, and sends it again when there is more. */
+void transfer_continue(struct transfer *t, struct worker *w, struct message *m);
+
+#endif

@@ -1,0 +1,135 @@
+/* The functions of mesh/fetch.h. They validate their arguments, apply the defaults, and forward to src/actor/fetch. */
+#include <mesh/fetch.h>
+
+#include <string.h>
+
+#include "actor/durable/schemas/schemas.h"
+#include "actor/durable/start.h"
+#include "actor/fetch/fetch.h"
+#include "actor/runtime/metrics/tracing.h"
+#include "actor/runtime/reload/reload.h"
+#include "actor/runtime/runtime.h"
+#include "base/term/items.h"
+#include "base/term/local_buf.h"
+#include "base/util/minmax.h"
+#include "base/util/reason.h"
+#include "node/api/check.h"
+
+static int api_fetch_check(const mesh_process *self, const char *name)
+{
+    if (self == NULL || self->actor == NULL)
+        return MESH_EINVAL;
+    const bool is_in_step = !self->actor->class->durable || self->coroutine->gate != NULL;
+    return is_in_step && !self->ending ? check_name(name) : MESH_ECONTEXT;
+}
+
+static int api_fetch_check_request(struct runtime *rt, const mesh_fetch_request *r, mesh_reason *why)
+{
+    if (r == NULL || r->size != sizeof *r)
+        return reason_set(why, MESH_EINVAL, "the request is NULL, or its size is not sizeof(mesh_fetch_request)");
+    if (r->url == NULL || (r->body.data == NULL && r->body.len > 0) || (unsigned)r->stream > MESH_FETCH_CHUNKS)
+        return reason_set(why, MESH_EINVAL, "the request has no url, or an invalid body or stream");
+    if (r->body.len > 0 && r->method != NULL && strcmp(r->method, "HEAD") == 0)
+        return reason_set(why, MESH_EINVAL, "a HEAD request has no body");
+    if (r->service != NULL && r->service[0] == '\0')
+        return reason_set(why, MESH_ENOSERVICE, "the name of the service is empty");
+    if (r->max_body > rt->options.max_message / 2)
+        return reason_set(why, MESH_EINVAL, "max_body exceeds half of the node's max_message");
+    if (r->body.len > rt->options.max_message)
+        return reason_set(why, MESH_ETOOBIG, "the body exceeds the node's max_message");
+    int rc = check_term_argument(rt, "mesh_fetch", "message", r->message);
+    if (rc == MESH_OK)
+        rc = check_term_argument(rt, "mesh_fetch", "start_message", r->start_message);
+    return rc == MESH_OK ? check_term_argument(rt, "mesh_fetch", "event_message", r->event_message) : rc;
+}
+
+static int api_fetch_list_headers(const mesh_fetch_request *r, struct item_list *headers, mesh_term *list)
+{
+    for (const mesh_fetch_header *h = r->headers; h != NULL && h->name != NULL; h++) {
+        if (h->value == NULL)
+            return MESH_EBADHEADER;
+        ITEMS_ADD(headers, "{~s, ~s}", h->name, h->value);
+    }
+    if (r->content_type != NULL)
+        ITEMS_ADD(headers, "{\"Content-Type\", ~s}", r->content_type);
+    return items_list(headers, list);
+}
+
+static uint64_t api_fetch_or(uint32_t given, uint64_t otherwise)
+{
+    return given != 0 ? given : otherwise;
+}
+
+static struct fetch_record api_fetch_record(const struct coroutine *c, const mesh_fetch_request *r)
+{
+    const mesh_term message = r->message.data != NULL ? r->message : term_nil();
+    const bool is_stream = r->stream != MESH_FETCH_WHOLE;
+    const uint64_t timeout_ms = api_fetch_or(r->timeout_ms, is_stream ? FETCH_STREAM_TIMEOUT_MS : FETCH_TIMEOUT_MS);
+    const char *method = r->body.data != NULL ? "POST" : "GET";
+    return (struct fetch_record){
+        .reason = mesh_str(""),
+        .response = term_nil(),
+        .service = mesh_str(r->service != NULL ? r->service : ""),
+        .method = mesh_str(r->method != NULL ? r->method : method),
+        .url = mesh_str(r->url),
+        .body = r->body.data != NULL ? r->body : mesh_str(""),
+        .trace = tracing_of(c) != NULL ? (mesh_bytes){tracing_of(c), sizeof(mesh_trace)} : mesh_str(""),
+        .message = message,
+        .start_message = !is_stream                      ? term_nil()
+                         : r->start_message.data != NULL ? r->start_message
+                                                         : message,
+        .event_message = !is_stream                      ? term_nil()
+                         : r->event_message.data != NULL ? r->event_message
+                                                         : message,
+        .stream = r->stream,
+        .max_attempts = api_fetch_or(r->attempts, FETCH_ATTEMPTS),
+        .retry_ms = api_fetch_or(r->retry_ms, FETCH_RETRY_MS),
+        .timeout_ms = timeout_ms,
+        .silence_ms = api_fetch_or(r->silence_ms, is_stream ? FETCH_TIMEOUT_MS : timeout_ms),
+        .max_body =
+            api_fetch_or(r->max_body, min_u64(FETCH_BODY_BYTES, (c->self.runtime->options.max_message + 1) / 2))};
+}
+
+/* Code that runs at every start would otherwise fail whenever its fetch is still pending. */
+static bool api_fetch_continues(const struct coroutine *c, const char *name, const mesh_fetch_request *r)
+{
+    const bool is_starting = c->self.reload == RELOAD_RESTORE || (c->gate != NULL && durable_is_starting(c));
+    return is_starting && !r->replace && fetch_is_pending(c, mesh_str(name));
+}
+
+static int api_fetch_start(mesh_process *self, const char *name, const mesh_fetch_request *r, mesh_reason *why)
+{
+    struct coroutine *c = self->coroutine;
+    struct fetch_record record = api_fetch_record(c, r);
+    LOCAL_ITEMS(headers);
+    int rc = api_fetch_list_headers(r, &headers, &record.headers);
+    if (rc == MESH_OK && c->gate != NULL)
+        rc = schemas_admit_saving(c, NULL, record.message, false);
+    return rc == MESH_OK ? fetch_start(c, mesh_str(name), record, r->replace, why) : rc;
+}
+
+int mesh_fetch(mesh_process *self, const char *name, const mesh_fetch_request *request, mesh_reason *why)
+{
+    mesh_reason own;
+    own.text[0] = '\0';
+    int rc = reload_has_retired(self) ? MESH_OK : api_fetch_check(self, name);
+    if (rc == MESH_OK && !reload_has_retired(self)) {
+        rc = api_fetch_check_request(self->runtime, request, &own);
+        if (rc == MESH_OK && !api_fetch_continues(self->coroutine, name, request))
+            rc = api_fetch_start(self, name, request, &own);
+    }
+    return reason_set(why, rc, "%s", rc == MESH_OK || own.text[0] != '\0' ? own.text : mesh_strerror(rc));
+}
+
+int mesh_cancel_fetch(mesh_process *self, const char *name)
+{
+    if (reload_has_retired(self))
+        return MESH_OK;
+    const int rc = api_fetch_check(self, name);
+    return rc == MESH_OK ? fetch_cancel(self->coroutine, mesh_str(name)) : rc;
+}
+
+bool mesh_is_fetching(mesh_process *self, const char *name)
+{
+    return api_fetch_check(self, name) == MESH_OK && fetch_is_pending(self->coroutine, mesh_str(name));
+}

@@ -1,0 +1,42 @@
+/* The outside servers of a test: they replace the HTTP engine of its nodes, and the test scripts their responses.
+ *
+ * A request and each part of a response take one step. Timeouts and pauses are as in the real engine. The requests of a
+ * killed node are closed. Call these functions from the world's thread. */
+#ifndef NODE_TESTKIT_SERVERS_H
+#define NODE_TESTKIT_SERVERS_H
+
+#include <mesh_test.h>
+
+#include "base/web/web_engine.h"
+
+struct runtime;
+struct servers;
+
+struct servers *servers_create(void);
+
+/* Follows the end of all nodes. */
+void servers_destroy(struct servers *servers);
+
+/* Gives a starting node its engine. */
+void servers_attach(struct servers *servers, struct runtime *rt);
+
+/* Delivers one request or part of a response, or times a request out. Returns false if nothing is ready. */
+bool servers_step(struct servers *servers);
+
+/* Returns the time of the next timeout, or UINT64_MAX. */
+uint64_t servers_next_ns(const struct servers *servers);
+
+/* Implement mesh_test_serve, and mesh_test_next_fetch without its steps. */
+void servers_set_handler(struct servers *servers, mesh_test_serve_fn serve, void *context);
+mesh_test_fetch *servers_take(struct servers *servers);
+
+/* Whether that handler is running. */
+bool servers_are_serving(const struct servers *servers);
+
+/* Append to the response; only the first head counts. headers: a list of {Name, Value}. They do nothing after the end
+ * of the response or of its transfer. */
+void servers_send_head(mesh_test_fetch *fetch, unsigned status, mesh_term headers);
+void servers_send_data(mesh_test_fetch *fetch, mesh_bytes data);
+void servers_send_end(mesh_test_fetch *fetch, enum web_error error);
+
+#endif

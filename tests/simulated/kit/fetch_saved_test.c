@@ -1,0 +1,360 @@
+/* The fetches of durable processes under kills, crashes, failing handlers and a failing store. */
+#include "simulated/kit/fetcher.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "base/util/clock.h"
+#include "support/logged.h"
+
+static void assert_saved(mesh_test_fetch *request, void *context)
+{
+    (void)request, (void)context;
+    assert_true(clock_now_ns() >= scene.database.away_until_ns);
+    assert_int_equal(fake_count_due(&scene.database, STORE_FETCH, INT64_MAX), 1);
+}
+
+static void a_request_is_sent_only_after_its_commit(void **state)
+{
+    (void)state;
+    const mesh_request to = {.capability = "shop", .module = "Saved", .id = mesh_str("ada")};
+    scene_begin("Saved");
+    assert_string_equal(ask(":outcomes"), "0");
+    scene.database.away_until_ns = clock_now_ns() + UINT64_C(2000000000);
+    mesh_test_serve(assert_saved, NULL);
+    assert_int_equal(mesh_castf(scene.node, &to, "{:fetch, \"a\"}"), MESH_OK);
+    respond(await_request(5000), 200, "paid");
+    assert_string_equal(heard(), "done 200 paid after 1");
+    scene_end();
+}
+
+static void a_step_that_the_store_refuses_sends_nothing(void **state)
+{
+    (void)state;
+    const struct store_id of = {mesh_str("shop"), mesh_str("Saved"), mesh_str("ada")};
+    const mesh_request to = {.capability = "shop", .module = "Saved", .id = of.id};
+    scene_begin("Saved");
+    assert_string_equal(ask(":outcomes"), "0");
+    const mesh_term other = mesh_constant("5");
+    fake_write(&scene.database, &of, (struct store_version){99, 99}, (mesh_bytes){other.data, other.len});
+    assert_int_equal(mesh_castf(scene.node, &to, "{:fetch, \"a\"}"), MESH_OK);
+    mesh_test_advance(600000);
+    assert_null(mesh_test_next_fetch());
+    assert_string_equal(ask(":outcomes"), "5");
+    scene_end();
+}
+
+static void a_kill_starts_the_fetch_again_unprompted(void **state)
+{
+    (void)state;
+    char key[64];
+    scene_begin("Saved");
+    scene.request.stream = MESH_FETCH_LINES;
+    assert_string_equal(ask("{:fetch, \"a\"}"), ":ok");
+    mesh_test_fetch *request = await_request(0);
+    snprintf(key, sizeof key, "%s", header_of(request, "idempotency-key"));
+    for (unsigned kills = 0; kills < 4; kills++) { /* more than make a dead letter of a reminder */
+        scene_restart();
+        request = await_request(20000);
+        assert_string_equal(header_of(request, "idempotency-key"), key);
+    }
+    respond(request, 200, "token\n");
+    const char *const expected[] = {"start 1", "start 2", "start 3",          "start 4",
+                                    "start 5", ": token", "done 200  after 5"};
+    for (size_t i = 0; i < sizeof expected / sizeof *expected; i++)
+        assert_string_equal(heard(), expected[i]);
+    assert_string_equal(scene.key, key);
+    scene_restart();
+    mesh_test_advance(600000);
+    assert_null(mesh_test_next_fetch());
+    assert_string_equal(ask(":outcomes"), "1");
+    scene_end();
+}
+
+static void one_attempt_is_sent_at_most_once(void **state)
+{
+    (void)state;
+    scene_begin("Saved");
+    scene.request.attempts = 1;
+    assert_string_equal(ask("{:fetch, \"a\"}"), ":ok");
+    (void)await_request(0);
+    scene_restart();
+    mesh_test_advance(600000);
+    assert_string_equal(heard(), "done 0 unknown after 1");
+    assert_null(mesh_test_next_fetch());
+    assert_string_equal(ask(":outcomes"), "1");
+    scene_end();
+}
+
+static void a_crash_keeps_the_attempt_of_a_request_that_waits(void **state)
+{
+    (void)state;
+    scene_begin(NULL);
+    scene.module = "Saved";
+    scene.max_transfers = 1;
+    scene.node = scene_add_node("a@test");
+    scene.request.attempts = 1;
+    assert_string_equal(ask("{:many, 2}"), ":ok");
+    mesh_test_fetch *first = await_request(0);
+    assert_string_equal(ask("{:fetch, \"a\", :crash}"), "MESH_ECRASHED");
+    respond(await_request(1100), 200, "paid");
+    assert_false(first->is_open);
+    mesh_test_advance(600000);
+    assert_null(mesh_test_next_fetch());
+    assert_int_equal(scene_stats().failed_fetches, 1);
+    assert_string_equal(ask(":outcomes"), "2");
+    scene_end();
+}
+
+static void a_fetch_outlives_a_stop_of_its_process(void **state)
+{
+    (void)state;
+    scene_begin("Saved");
+    scene.request.attempts = 1;
+    assert_string_equal(ask("{:fetch, \"a\", :stop}"), ":ok");
+    respond(await_request(1100), 200, "paid");
+    assert_string_equal(heard(), "done 200 paid after 1");
+    scene_end();
+}
+
+static void a_forgotten_fetch_delivers_nothing(void **state)
+{
+    (void)state;
+    scene_begin("Saved");
+    assert_string_equal(ask("{:fetch, \"a\"}"), ":ok");
+    mesh_test_fetch *request = await_request(0);
+    assert_string_equal(ask("{:fetch, \"b\", :forget}"), ":ok");
+    respond(request, 200, "paid");
+    mesh_test_advance(600000);
+    assert_null(mesh_test_next_fetch());
+    assert_string_equal(heard(), "");
+    assert_int_equal(stored_rows(STORE_FETCH) + stored_rows(STORE_REMINDER), 0);
+    scene_end();
+}
+
+static void only_the_delivery_of_a_failed_outcome_is_retried(void **state)
+{
+    (void)state;
+    scene_begin("Saved");
+    scene.failing = "done";
+    scene.failures = 2;
+    assert_string_equal(ask("{:fetch, \"a\"}"), ":ok");
+    respond(await_request(0), 200, "paid");
+    assert_string_equal(heard(), "done 200 paid after 1");
+    assert_string_equal(ask("{:fetch, \"a\"}"), ":MESH_EEXISTS");
+    scene_restart();
+    mesh_test_advance(600000);
+    assert_string_equal(heard(), "done 200 paid after 1");
+    assert_string_equal(heard(), "done 200 paid after 1");
+    assert_string_equal(heard(), "");
+    assert_null(mesh_test_next_fetch());
+    assert_string_equal(ask(":outcomes"), "1");
+    assert_int_equal(stored_rows(STORE_FETCH), 0);
+    scene_end();
+}
+
+static void an_outcome_may_ask_for_a_retry(void **state)
+{
+    (void)state;
+    scene_begin("Saved");
+    scene.retry_ms = 5000;
+    assert_string_equal(ask("{:fetch, \"a\"}"), ":ok");
+    respond(await_request(0), 200, "paid");
+    assert_string_equal(heard(), "done 200 paid after 1");
+    mesh_test_advance(4990);
+    assert_string_equal(heard(), "");
+    mesh_test_advance(20);
+    assert_string_equal(heard(), "done 200 paid after 1");
+    assert_null(mesh_test_next_fetch());
+    scene_end();
+}
+
+static void an_outcome_that_keeps_failing_becomes_a_dead_letter(void **state)
+{
+    (void)state;
+    scene_begin("Saved");
+    scene.failing = "done";
+    scene.failures = 3;
+    assert_string_equal(ask("{:fetch, \"a\"}"), ":ok");
+    respond(await_request(0), 200, "paid");
+    mesh_test_advance(600000);
+    assert_logged("ERROR message given up; kept as a dead letter * letter=\"{:fetched, *paid*");
+    assert_string_equal(ask("{:pending, \"a\"}"), "false");
+    assert_string_equal(ask(":outcomes"), "0");
+    assert_null(mesh_test_next_fetch());
+    assert_int_equal(stored_rows(STORE_FETCH), 0);
+    scene_end();
+}
+
+static void a_failed_event_uses_up_an_attempt(void **state)
+{
+    (void)state;
+    scene_begin("Saved");
+    scene.request.stream = MESH_FETCH_LINES;
+    scene.request.attempts = 2;
+    scene.failing = "bad";
+    scene.failures = 2;
+    assert_string_equal(ask("{:fetch, \"a\"}"), ":ok");
+    mesh_test_stream(await_request(0), mesh_str("bad\nlost\n"));
+    mesh_test_stream(await_request(2100), mesh_str("bad\nlost\n"));
+    mesh_test_advance(600000);
+    const char *const expected[] = {"start 1", ": bad", "start 2", ": bad", "done 0 unknown after 2", ""};
+    for (size_t i = 0; i < sizeof expected / sizeof *expected; i++)
+        assert_string_equal(heard(), expected[i]);
+    scene_end();
+}
+
+static void a_node_without_the_service_keeps_the_fetch(void **state)
+{
+    (void)state;
+    scene_begin("Saved");
+    scene.request.attempts = 2;
+    assert_string_equal(ask("{:fetch, \"a\"}"), ":ok");
+    respond(await_request(0), 503, "");
+    scene.lacks_service = true;
+    scene_restart();
+    mesh_test_advance(600000);
+    assert_logged("WARN cannot send a saved fetch; it waits * fetch=\"a\" why=*api*");
+    scene.lacks_service = false;
+    scene_restart();
+    respond(await_request(61000), 200, "paid");
+    assert_string_equal(heard(), "done 200 paid after 2");
+    scene_end();
+}
+
+static void a_process_that_cannot_start_sends_nothing(void **state)
+{
+    (void)state;
+    scene_begin("Saved");
+    assert_string_equal(ask("{:fetch, \"a\"}"), ":ok");
+    respond(await_request(0), 503, "");
+    scene.fails_to_restore = true;
+    scene_restart();
+    mesh_test_advance(60000);
+    assert_null(mesh_test_next_fetch());
+    assert_in_range(scene_stats().crashes, 1, 60);
+    scene.fails_to_restore = false;
+    respond(await_request(60000), 200, "paid");
+    assert_string_equal(heard(), "done 200 paid after 2");
+    scene_end();
+}
+
+static void a_start_leaves_its_pending_fetch_alone(void **state)
+{
+    (void)state;
+    char key[64];
+    scene_begin("Saved");
+    scene.fetches_at_start = true;
+    assert_string_equal(ask(":outcomes"), "0");
+    snprintf(key, sizeof key, "%s", header_of(await_request(0), "idempotency-key"));
+    scene_restart();
+    assert_string_equal(header_of(await_request(5000), "idempotency-key"), key);
+    assert_null(mesh_test_next_fetch());
+    scene_end();
+}
+
+static void a_moving_process_serves_calls_and_saves_their_fetches(void **state)
+{
+    (void)state;
+    scene_begin("Saved");
+    assert_string_equal(ask("{:fetch, \"a\"}"), ":ok");
+    mesh_test_fetch *request = await_request(0);
+    mesh_node *old = scene.node;
+    scene.node = scene_add_node("b@test");
+    assert_int_equal(mesh_drain(old, 500), MESH_ETIMEOUT);
+    const uint64_t asked_ms = mesh_test_now_ms();
+    assert_string_equal(ask("{:fetch, \"b\"}"), ":ok");
+    assert_int_equal(mesh_test_now_ms(), asked_ms);
+    assert_null(mesh_test_next_fetch());
+    respond(request, 200, "a");
+    respond(await_request(100), 200, "b");
+    assert_int_equal(scene_stats().fetch_attempts, 1);
+    assert_string_equal(ask(":outcomes"), "2");
+    scene_end();
+}
+
+static void answer(mesh_test_fetch *request, void *context)
+{
+    (void)context;
+    respond(request, 200, "later");
+}
+
+static void both_sides_of_a_partition_commit_one_outcome(void **state)
+{
+    (void)state;
+    scene_begin("Saved");
+    mesh_node *other = scene_add_node("b@test");
+    mesh_test_advance(3000);
+    assert_string_equal(ask("{:fetch, \"a\"}"), ":ok");
+    mesh_test_fetch *first = await_request(0);
+    mesh_test_cut(scene.node, other);
+    mesh_test_fetch *second = await_request(20000);
+    respond(first, 200, "first");
+    respond(second, 200, "second");
+    mesh_test_serve(answer, NULL);
+    mesh_test_advance(60000);
+    mesh_test_heal();
+    mesh_test_advance(600000);
+    assert_int_equal(stored_rows(STORE_FETCH), 0);
+    assert_string_equal(ask(":outcomes"), "1");
+    scene_end();
+}
+
+static void the_other_side_of_a_partition_lets_a_claim_finish(void **state)
+{
+    (void)state;
+    scene_begin("Saved");
+    mesh_node *other = scene_add_node("b@test");
+    mesh_test_advance(3000);
+    scene.request.attempts = 1;
+    scene.request.retry_ms = 40000;
+    assert_string_equal(ask("{:fetch, \"a\"}"), ":ok");
+    mesh_test_fetch *request = await_request(0);
+    mesh_test_cut(scene.node, other);
+    mesh_test_advance(15000);
+    respond(request, 200, "paid");
+    mesh_test_advance(60000);
+    assert_string_equal(heard(), "done 200 paid after 1");
+    assert_string_equal(heard(), "");
+    assert_int_equal(stored_rows(STORE_FETCH), 0);
+    scene_end();
+}
+
+static void all_fetches_of_a_process_resume(void **state)
+{
+    (void)state;
+    scene_begin("Saved");
+    scene.request.retry_ms = 1;
+    assert_string_equal(ask("{:many, 200}"), ":ok");
+    mesh_test_settle();
+    scene_restart();
+    mesh_test_advance(5000);
+    assert_int_equal(scene_stats().open_transfers, 200);
+    assert_int_equal(scene_stats().fetch_errors, 200);
+    scene_end();
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_request_is_sent_only_after_its_commit),
+        cmocka_unit_test(a_step_that_the_store_refuses_sends_nothing),
+        cmocka_unit_test(a_kill_starts_the_fetch_again_unprompted),
+        cmocka_unit_test(one_attempt_is_sent_at_most_once),
+        cmocka_unit_test(a_crash_keeps_the_attempt_of_a_request_that_waits),
+        cmocka_unit_test(a_fetch_outlives_a_stop_of_its_process),
+        cmocka_unit_test(a_forgotten_fetch_delivers_nothing),
+        cmocka_unit_test(only_the_delivery_of_a_failed_outcome_is_retried),
+        cmocka_unit_test(an_outcome_may_ask_for_a_retry),
+        cmocka_unit_test(an_outcome_that_keeps_failing_becomes_a_dead_letter),
+        cmocka_unit_test(a_failed_event_uses_up_an_attempt),
+        cmocka_unit_test(a_node_without_the_service_keeps_the_fetch),
+        cmocka_unit_test(a_process_that_cannot_start_sends_nothing),
+        cmocka_unit_test(a_start_leaves_its_pending_fetch_alone),
+        cmocka_unit_test(a_moving_process_serves_calls_and_saves_their_fetches),
+        cmocka_unit_test(both_sides_of_a_partition_commit_one_outcome),
+        cmocka_unit_test(the_other_side_of_a_partition_lets_a_claim_finish),
+        cmocka_unit_test(all_fetches_of_a_process_resume),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,487 @@
+/* The rules that hold for the fetches of all processes. Each test runs with a durable module and with a plain one. */
+#include "simulated/kit/fetcher.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "actor/fetch/transfer.h"
+#include "node/core/node.h"
+#include "support/limits.h"
+#include "support/logged.h"
+
+static bool is_durable(void)
+{
+    return strcmp(scene.module, "Saved") == 0;
+}
+
+static void a_request_gets_its_service_and_one_outcome(void **module)
+{
+    scene_begin(*module);
+    scene.request.body = mesh_str("{}");
+    scene.request.content_type = "application/json";
+    scene.request.headers = (mesh_fetch_header[]){{"X-Order", "7"}, {0}};
+    assert_string_equal(ask("{:fetch, \"a\"}"), ":ok");
+    mesh_test_fetch *request = await_request(0);
+    assert_string_equal(request->method, "POST");
+    assert_string_equal(request->url, "https://api.test/v1/pay");
+    assert_string_equal(request->body.data, "{}");
+    assert_string_equal(header_of(request, "authorization"), "Bearer " SECRET);
+    assert_string_equal(header_of(request, "content-type"), "application/json");
+    assert_string_equal(header_of(request, "x-order"), "7");
+    assert_int_equal(strlen(header_of(request, "idempotency-key")), 32);
+    assert_string_equal(ask("{:pending, \"a\"}"), "true");
+    assert_int_equal(scene_stats().open_transfers, 1);
+    respond(request, 404, "none");
+    assert_string_equal(heard(), "done 404 none after 1");
+    assert_string_equal(ask("{:pending, \"a\"}"), "false");
+    mesh_test_advance(600000);
+    assert_null(mesh_test_next_fetch());
+    assert_string_equal(ask(":outcomes"), "1");
+    assert_int_equal(stored_rows(STORE_FETCH) + stored_rows(STORE_REMINDER), 0);
+    assert_int_equal(scene_stats().open_transfers + scene_stats().fetch_errors, 0);
+    scene_end();
+}
+
+static void a_request_keeps_its_own_idempotency_key(void **module)
+{
+    scene_begin(*module);
+    scene.request.headers = (mesh_fetch_header[]){{"idempotency-key", "mine"}, {0}};
+    assert_string_equal(ask("{:fetch, \"a\"}"), ":ok");
+    const mesh_test_fetch *request = await_request(0);
+    assert_string_equal(request->method, "GET");
+    assert_int_equal(mesh_match(request->headers, "[{_, \"mine\"}, {\"Authorization\", _}]"), MESH_OK);
+    scene_end();
+}
+
+static void failures_are_retried_with_one_key_and_growing_delays(void **module)
+{
+    char key[64];
+    scene_begin(*module);
+    scene.request.attempts = 7;
+    scene.request.timeout_ms = 500;
+    assert_string_equal(ask("{:fetch, \"a\"}"), ":ok");
+    mesh_test_fetch *request = await_request(0);
+    snprintf(key, sizeof key, "%s", header_of(request, "idempotency-key"));
+    for (unsigned i = 0; i < 6; i++) {
+        if (i < 3)
+            respond(request, (unsigned[]){408, 429, 503}[i], "");
+        else if (i < 5)
+            mesh_test_end_fetch(request, i == 3 ? MESH_TEST_REFUSED : MESH_TEST_CUT);
+        else
+            mesh_test_advance(500);
+        const uint64_t failed_ms = mesh_test_now_ms();
+        request = await_request((1000U << i) + 20);
+        assert_true(mesh_test_now_ms() - failed_ms >= 500U << i);
+        assert_string_equal(header_of(request, "idempotency-key"), key);
+    }
+    assert_string_equal(heard(), "");
+    respond(request, 500, "sorry");
+    assert_string_equal(heard(), "done 500 sorry after 7");
+    assert_logged(
+        "INFO attempt of a fetch failed; retrying * fetch=\"a\" server=\"api\" attempts=1 why=\"status 408\"");
+    assert_logged("WARN fetch failed * fetch=\"a\" server=\"api\" attempts=7 why=\"status 500\"");
+    const mesh_stats stats = scene_stats();
+    assert_true(stats.fetch_attempts == 7 && stats.fetch_errors == 7 && stats.failed_fetches == 1);
+    scene_end();
+}
+
+static void retry_after_is_obeyed(void **module)
+{
+    scene_begin(*module);
+    assert_string_equal(ask("{:fetch, \"a\"}"), ":ok");
+    mesh_test_respond(await_request(0), 429, (mesh_fetch_header[]){{"Retry-After", "90"}, {0}}, mesh_str(""));
+    mesh_test_advance(89999);
+    assert_null(mesh_test_next_fetch());
+    respond(await_request(600), 200, "paid");
+    assert_string_equal(heard(), "done 200 paid after 2");
+    scene_end();
+}
+
+static void each_attempt_of_a_stream_begins_with_a_start(void **module)
+{
+    scene_begin(*module);
+    scene.request.stream = MESH_FETCH_EVENTS;
+    assert_string_equal(ask("{:fetch, \"a\"}"), ":ok");
+    mesh_test_fetch *request = await_request(0);
+    mesh_test_stream(request, mesh_str("data: one\n\nevent: usage\ndata: t"));
+    mesh_test_stream(request, mesh_str("wo\n\ndata: thr"));
+    mesh_test_end_fetch(request, MESH_TEST_COMPLETE); /* within an event, as a server without a length may */
+    request = await_request(1020);
+    mesh_test_stream(request, mesh_str("data: again\n\n"));
+    mesh_test_advance(60000);
+    respond(await_request(2020), 503, "data: no event\n\n");
+    mesh_test_respond(await_request(4020), 200, (mesh_fetch_header[]){{"Content-Type", "application/json"}, {0}},
+                      mesh_str("{}"));
+    const char *const expected[] = {"start 1", "message: one", "usage: two",          "start 2", "message: again",
+                                    "start 3", "start 4",      "done 200 {} after 4", ""};
+    for (size_t i = 0; i < sizeof expected / sizeof *expected; i++)
+        assert_string_equal(heard(), expected[i]);
+    scene_end();
+}
+
+static void lines_and_chunks_arrive_in_order(void **module)
+{
+    scene_begin(*module);
+    scene.request.stream = MESH_FETCH_LINES;
+    assert_string_equal(ask("{:fetch, \"a\"}"), ":ok");
+    respond(await_request(0), 200, "a\r\nb");
+    scene.request.stream = MESH_FETCH_CHUNKS;
+    assert_string_equal(ask("{:fetch, \"a\"}"), ":ok");
+    respond(await_request(0), 200, "a\nb");
+    const char *const expected[] = {"start 1",          ": a", ": b", "done 200  after 1", "start 1", ": a\nb",
+                                    "done 200  after 1"};
+    for (size_t i = 0; i < sizeof expected / sizeof *expected; i++)
+        assert_string_equal(heard(), expected[i]);
+    scene_end();
+}
+
+/* The process takes far longer than silence_ms, and serves calls between its events. */
+static void a_slow_process_pauses_its_transfer(void **module)
+{
+    enum { LINES = 200, LINE = 1000 };
+    static char text[LINES * LINE];
+    scene_begin(NULL);
+    scene.module = *module;
+    scene.options.max_mailbox = 2;
+    scene.node = scene_add_node("a@test");
+    scene.request.stream = MESH_FETCH_LINES;
+    scene.request.silence_ms = 500;
+    scene.event_ms = 100;
+    for (size_t i = 0; i < sizeof text; i++)
+        text[i] = i % LINE == LINE - 1 ? '\n' : 'x';
+    assert_string_equal(ask("{:fetch, \"a\"}"), ":ok");
+    mesh_test_fetch *request = await_request(0);
+    mesh_test_respond(request, 200, NULL, (mesh_bytes){text, sizeof text});
+    mesh_test_advance(10000);
+    assert_string_equal(ask(":outcomes"), "0");
+    assert_true(request->is_open && scene.events < 110);
+    mesh_test_advance(11000);
+    assert_string_equal(ask(":outcomes"), "1");
+    assert_int_equal(scene.event_bytes, LINES * (LINE - 1));
+    assert_int_equal(scene_stats().fetch_errors, 0);
+    scene_end();
+}
+
+static void an_oversized_response_or_event_is_an_outcome(void **module)
+{
+    scene_begin(*module);
+    scene.request.max_body = 4;
+    assert_string_equal(ask("{:fetch, \"a\"}"), ":ok");
+    respond(await_request(0), 200, "1234");
+    assert_string_equal(heard(), "done 200 1234 after 1");
+    assert_string_equal(ask("{:fetch, \"a\"}"), ":ok");
+    respond(await_request(0), 200, "12345");
+    assert_string_equal(heard(), "done 0 too_big after 1");
+    scene.request.stream = MESH_FETCH_LINES;
+    assert_string_equal(ask("{:fetch, \"a\"}"), ":ok");
+    mesh_test_fetch *request = await_request(0);
+    mesh_test_stream(request, mesh_str("123\n123\n12345\n1"));
+    const char *const expected[] = {"start 1", ": 123", ": 123", "done 0 too_big after 1"};
+    for (size_t i = 0; i < sizeof expected / sizeof *expected; i++)
+        assert_string_equal(heard(), expected[i]);
+    assert_false(request->is_open);
+    scene_end();
+}
+
+static void a_cancelled_or_replaced_fetch_delivers_nothing_more(void **module)
+{
+    scene_begin(*module);
+    assert_string_equal(ask("{:fetch, \"a\", :cancel}"), ":ok");
+    assert_null(mesh_test_next_fetch());
+    scene.request.stream = MESH_FETCH_LINES;
+    scene.event_ms = 100;
+    assert_string_equal(ask("{:fetch, \"a\"}"), ":ok");
+    mesh_test_fetch *first = await_request(0);
+    mesh_test_stream(first, mesh_str("1\n2\n3\n"));
+    assert_string_equal(ask("{:fetch, \"a\"}"), ":MESH_EEXISTS");
+    scene.request.replace = true;
+    assert_string_equal(ask("{:fetch, \"a\"}"), ":ok");
+    const uint64_t events = scene.events;
+    mesh_test_fetch *second = await_request(0);
+    assert_true(events < 3 && !first->is_open);
+    assert_string_equal(ask("{:cancel, \"a\"}"), ":ok");
+    respond(second, 200, "4\n");
+    mesh_test_advance(600000);
+    assert_int_equal(scene.events, events);
+    assert_string_equal(ask(":outcomes"), "0");
+    assert_null(mesh_test_next_fetch());
+    assert_int_equal(stored_rows(STORE_FETCH), 0);
+    scene_end();
+}
+
+static void the_outcome_may_reuse_its_name(void **module)
+{
+    char key[64];
+    scene_begin(*module);
+    scene.refetches = true;
+    assert_string_equal(ask("{:fetch, \"a\"}"), ":ok");
+    mesh_test_fetch *request = await_request(0);
+    snprintf(key, sizeof key, "%s", header_of(request, "idempotency-key"));
+    respond(request, 200, "");
+    assert_string_not_equal(header_of(await_request(0), "idempotency-key"), key);
+    scene_end();
+}
+
+static void a_failed_handler_sends_nothing(void **module)
+{
+    scene_begin(*module);
+    assert_string_equal(ask("{:fetch, \"a\", :crash}"), "MESH_ECRASHED");
+    mesh_test_advance(600000);
+    assert_null(mesh_test_next_fetch());
+    assert_string_equal(ask("{:pending, \"a\"}"), "false");
+    scene_end();
+}
+
+static void bad_requests_get_named_errors(void **module)
+{
+    scene_begin(*module);
+    const mesh_fetch_request good = scene.request;
+    scene.request.service = "nowhere";
+    assert_string_equal(ask("{:fetch, \"a\"}"), ":MESH_ENOSERVICE");
+    assert_non_null(strstr(scene.why.text, "nowhere"));
+    scene.request.service = NULL;
+    assert_string_equal(ask("{:fetch, \"a\"}"), ":MESH_EBADURL");
+    scene.request = good;
+    scene.request.url = "/../admin";
+    assert_string_equal(ask("{:fetch, \"a\"}"), ":MESH_EBADURL");
+    scene.request = good;
+    scene.request.content_type = "a\r\nb: c";
+    assert_string_equal(ask("{:fetch, \"a\"}"), ":MESH_EBADHEADER");
+    scene.request = good;
+    scene.request.max_body = UINT32_MAX;
+    assert_string_equal(ask("{:fetch, \"a\"}"), ":MESH_EINVAL");
+    scene.request = good;
+    scene.request.size = 8;
+    assert_string_equal(ask("{:fetch, \"a\"}"), ":MESH_EINVAL");
+    scene.request = good;
+    assert_string_equal(ask("{:fetch, \"\"}"), ":MESH_EBADNAME");
+    assert_int_equal(mesh_fetch(NULL, "a", &good, NULL), MESH_EINVAL);
+    assert_null(mesh_test_next_fetch());
+    assert_int_equal(stored_rows(STORE_FETCH), 0);
+    scene_end();
+}
+
+static void an_open_transfer_prevents_passivation(void **module)
+{
+    scene_begin(NULL);
+    scene.module = *module;
+    scene.options.idle_timeout_ms = 1000;
+    scene.node = scene_add_node("a@test");
+    scene.request.retry_ms = 100000;
+    assert_string_equal(ask("{:fetch, \"a\"}"), ":ok");
+    mesh_test_advance(30000);
+    assert_int_equal(scene_stats().passivations, 0);
+    respond(await_request(0), 503, "");
+    mesh_test_advance(30000);
+    assert_int_equal(scene_stats().passivations, is_durable());
+    respond(await_request(70020), 200, "late");
+    assert_string_equal(heard(), "done 200 late after 2");
+    mesh_test_advance(30000);
+    assert_int_equal(scene_stats().processes, 0);
+    scene_end();
+}
+
+/* ---- Limits ---- */
+
+static void excess_transfers_wait_and_delay_no_other_service(void **module)
+{
+    scene_begin(NULL);
+    scene.module = *module;
+    scene.max_transfers = 2;
+    scene.node = scene_add_node("a@test");
+    assert_string_equal(ask("{:many, 5}"), ":ok");
+    mesh_test_fetch *first = await_request(0), *second = await_request(0);
+    assert_null(mesh_test_next_fetch());
+    assert_int_equal(scene_stats().waiting_transfers, 3);
+    assert_int_equal(times_reached(scene.node, "max_transfers"), 3);
+    scene.request.service = "other";
+    assert_string_equal(ask("{:fetch, \"a\"}"), ":ok");
+    respond(await_request(0), 200, "other");
+    assert_string_equal(heard(), "done 200 other after 1");
+    respond(first, 200, "");
+    respond(second, 200, "");
+    for (int i = 0; i < 3; i++)
+        respond(await_request(0), 200, "");
+    assert_string_equal(ask(":outcomes"), "6");
+    record_recovery("max_transfers");
+    scene_end();
+}
+
+static void each_origin_of_absolute_urls_has_its_own_limit(void **module)
+{
+    scene_begin(*module);
+    scene.request.service = NULL;
+    scene.request.url = "https://slow.test/hook";
+    assert_string_equal(ask("{:many, 40}"), ":ok");
+    for (int i = 0; i < TRANSFER_ORIGIN_MAX; i++)
+        assert_string_equal(header_of(await_request(0), "authorization"), "");
+    scene.request.url = "https://fast.test/hook";
+    assert_string_equal(ask("{:fetch, \"a\"}"), ":ok");
+    assert_string_equal(await_request(0)->url, "https://fast.test/hook");
+    assert_null(mesh_test_next_fetch());
+    scene_end();
+}
+
+static void answer_at_once(mesh_test_fetch *request, void *count)
+{
+    ++*(unsigned *)count;
+    respond(request, 200, "");
+}
+
+static void a_process_has_at_most_1000_fetches(void **module)
+{
+    unsigned served = 0;
+    scene_begin(*module);
+    mesh_test_serve(answer_at_once, &served);
+    assert_string_equal(ask("{:many, 1001}"), ":MESH_ELIMIT");
+    assert_int_equal(times_reached(scene.node, "fetches"), 1);
+    mesh_test_settle();
+    assert_string_equal(ask("{:fetch, \"a\"}"), ":ok");
+    mesh_test_settle();
+    assert_int_equal(served, 1001);
+    assert_string_equal(ask(":outcomes"), "1001");
+    record_recovery("fetches");
+    scene_end();
+}
+
+static void a_full_lane_refuses_plain_fetches_and_holds_saved_ones(void **module)
+{
+    scene_begin(*module);
+    scene.node->runtime.fetches.context->lane_bytes = 1;
+    assert_string_equal(ask("{:fetch, \"a\"}"), ":ok");
+    assert_string_equal(ask("{:fetch, \"b\"}"), is_durable() ? ":ok" : ":MESH_ELIMIT");
+    assert_int_equal(times_reached(scene.node, "fetch_bytes"), 1);
+    mesh_test_advance(10000);
+    mesh_test_fetch *request = await_request(0);
+    assert_null(mesh_test_next_fetch());
+    respond(request, 200, "a");
+    if (!is_durable())
+        assert_string_equal(ask("{:fetch, \"b\"}"), ":ok");
+    respond(await_request(20000), 200, "b");
+    assert_string_equal(heard(), "done 200 a after 1");
+    assert_string_equal(heard(), "done 200 b after 1");
+    record_recovery("fetch_bytes");
+    scene_end();
+}
+
+/* ---- Moves and stops ---- */
+
+/* Makes scene.node a second node, and begins to drain the first, which has the process. */
+static mesh_node *begin_move(void)
+{
+    mesh_node *old = scene.node;
+    scene.node = scene_add_node("b@test");
+    assert_int_equal(mesh_drain(old, MESH_NO_WAIT), MESH_ETIMEOUT);
+    mesh_test_settle();
+    return old;
+}
+
+static void a_move_waits_for_an_open_transfer(void **module)
+{
+    scene_begin(*module);
+    assert_string_equal(ask("{:fetch, \"a\"}"), ":ok");
+    mesh_test_fetch *request = await_request(0);
+    mesh_node *old = begin_move();
+    mesh_test_advance(1900);
+    respond(request, 200, "paid");
+    assert_string_equal(heard(), "done 200 paid after 1");
+    assert_int_equal(mesh_drain(old, 50), MESH_OK);
+    assert_string_equal(ask(":node"), ":b@test");
+    assert_string_equal(ask(":outcomes"), "1");
+    scene_end();
+}
+
+static void a_move_interrupts_a_transfer_that_takes_too_long(void **module)
+{
+    scene_begin(*module);
+    scene.refetches = true;
+    assert_string_equal(ask("{:fetch, \"a\"}"), ":ok");
+    mesh_test_fetch *request = await_request(0);
+    mesh_node *old = begin_move();
+    assert_int_equal(mesh_drain(old, 2600), MESH_OK);
+    assert_false(request->is_open);
+    if (is_durable()) {
+        respond(await_request(1100), 200, "paid");
+        assert_string_equal(heard(), "done 200 paid after 2");
+    } else {
+        assert_string_equal(heard(), "done 0 interrupted after 1");
+        assert_logged("WARN fetch dropped; its process is ending * fetch=\"a\"");
+        assert_null(mesh_test_next_fetch());
+    }
+    assert_string_equal(ask(":outcomes"), "1");
+    scene_end();
+}
+
+static void a_stop_starts_no_transfer_and_uses_up_no_attempt(void **module)
+{
+    scene_begin(NULL);
+    scene.module = *module;
+    scene.max_transfers = 1;
+    scene.node = scene_add_node("a@test");
+    scene.request.attempts = 1;
+    assert_string_equal(ask("{:many, 2}"), ":ok");
+    (void)await_request(0);
+    assert_int_equal(mesh_node_stop(scene.node), MESH_OK);
+    assert_null(mesh_test_next_fetch());
+    if (!is_durable())
+        assert_string_equal(heard(), "done 0 interrupted after 0");
+    assert_string_equal(heard(), is_durable() ? "done 0 unknown after 1" : "done 0 interrupted after 1");
+    scene.node = scene_add_node("a@test");
+    if (is_durable()) {
+        respond(await_request(2000), 200, "paid");
+        assert_string_equal(heard(), "done 200 paid after 1");
+    }
+    assert_string_equal(ask(":outcomes"), "2");
+    scene_end();
+}
+
+static void a_trace_continues_at_the_service(void **module)
+{
+    static const char parent[] = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01";
+    mesh_trace trace;
+    scene_begin(*module);
+    assert_int_equal(mesh_trace_parse(mesh_str(parent), &trace), MESH_OK);
+    mesh_trace_set(&trace);
+    assert_string_equal(ask("{:fetch, \"a\"}"), ":ok");
+    scene.request.service = NULL;
+    scene.request.url = "https://customer.test/";
+    assert_string_equal(ask("{:fetch, \"b\"}"), ":ok");
+    mesh_trace_set(NULL);
+    assert_string_equal(header_of(await_request(0), "traceparent"), parent);
+    assert_string_equal(header_of(await_request(0), "traceparent"), "");
+    scene_end();
+}
+
+#define BOTH(test)                                                                                                     \
+    {#test " (durable)", test, NULL, NULL, "Saved"},                                                                   \
+    {                                                                                                                  \
+#test " (plain)", test, NULL, NULL, "Plain"                                                                    \
+    }
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        BOTH(a_request_gets_its_service_and_one_outcome),
+        BOTH(a_request_keeps_its_own_idempotency_key),
+        BOTH(failures_are_retried_with_one_key_and_growing_delays),
+        BOTH(retry_after_is_obeyed),
+        BOTH(each_attempt_of_a_stream_begins_with_a_start),
+        BOTH(lines_and_chunks_arrive_in_order),
+        BOTH(a_slow_process_pauses_its_transfer),
+        BOTH(an_oversized_response_or_event_is_an_outcome),
+        BOTH(a_cancelled_or_replaced_fetch_delivers_nothing_more),
+        BOTH(the_outcome_may_reuse_its_name),
+        BOTH(a_failed_handler_sends_nothing),
+        BOTH(bad_requests_get_named_errors),
+        BOTH(an_open_transfer_prevents_passivation),
+        BOTH(excess_transfers_wait_and_delay_no_other_service),
+        BOTH(each_origin_of_absolute_urls_has_its_own_limit),
+        BOTH(a_process_has_at_most_1000_fetches),
+        BOTH(a_full_lane_refuses_plain_fetches_and_holds_saved_ones),
+        BOTH(a_move_waits_for_an_open_transfer),
+        BOTH(a_move_interrupts_a_transfer_that_takes_too_long),
+        BOTH(a_stop_starts_no_transfer_and_uses_up_no_attempt),
+        BOTH(a_trace_continues_at_the_service),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -1,0 +1,68 @@
+/* A scene for the tests of fetches: nodes with the service "api", and a module that fetches on command.
+ *
+ * The module is registered as Saved, which is durable, and as Plain. Its state counts the outcomes. */
+#ifndef TESTS_KIT_FETCHER_H
+#define TESTS_KIT_FETCHER_H
+
+#include "support/check.h"
+
+#include <mesh_test.h>
+
+#include "store/store.h"
+#include "support/store/fake.h"
+
+#define SECRET "s3cr3t-value"
+
+extern struct scene {
+    mesh_node *node;
+    const char *module, *id;
+    mesh_node_options options;  /* of the next node */
+    uint32_t max_transfers;     /* of its service "api" */
+    bool lacks_service;         /* it has no such service */
+    mesh_fetch_request request; /* of the next fetch */
+    mesh_reason why;            /* of the last one */
+
+    const char *failing;   /* handle_info fails for the messages that contain this text, … */
+    uint32_t failures;     /* … so many times */
+    uint32_t event_ms;     /* the time that each event takes */
+    uint32_t retry_ms;     /* the next outcome asks for a retry */
+    bool refetches;        /* each outcome starts its fetch again */
+    bool fetches_at_start; /* init and restore start the fetch "boot" */
+    bool fails_to_restore;
+    uint64_t events, event_bytes;
+    char key[MESH_ATTEMPT_KEY_SIZE]; /* of the last outcome in a durable process */
+    struct fake database;
+} scene;
+
+/* Begins a test with one node, whose calls go to `module`. Without a module it starts no node. */
+void scene_begin(const char *module);
+void scene_end(void);
+
+/* Starts a node that joins the others, and lets the shards move. */
+mesh_node *scene_add_node(const char *name);
+
+/* Kills scene.node, and replaces it. */
+void scene_restart(void);
+
+/* Calls the process, and returns the reply or the name of the error. The commands are {:fetch, name}, {:fetch, name,
+ * then} with :crash, :stop, :forget or :cancel, {:cancel, "a"}, {:pending, "a"}, {:many, count}, :crash, :forget,
+ * :outcomes and :node. */
+const char *ask(const char *command);
+
+/* Runs mesh_test_settle, and takes the oldest message that handle_info has had, in brief. "" if there is none. */
+const char *heard(void);
+
+/* The same as mesh_test_next_fetch, but waits up to so many simulated ms, and fails the test if none comes. */
+mesh_test_fetch *await_request(uint64_t ms);
+
+void respond(mesh_test_fetch *request, unsigned status, const char *body);
+
+/* Returns the value of a header, or "". It is valid until the next call. */
+const char *header_of(const mesh_test_fetch *request, const char *name);
+
+/* The number of stored rows of a part. */
+uint32_t stored_rows(enum store_part part);
+
+mesh_stats scene_stats(void);
+
+#endif
