@@ -95,11 +95,17 @@ void common_rows_are_listed(void **state)
     const struct store_id any = {.id = {NULL, 0}}, a = step_id("a"),
                           b = {a.capability, mesh_str("Other"), mesh_str("b")},
                           c = {mesh_str("later"), a.module, mesh_str("c")};
-    const struct store_row of_a[] = {{STORE_POST, y, v, 1},        {STORE_POST, x, v, 1},
-                                     {STORE_REMINDER, x, v, 50},   {STORE_REMINDER, y, v, 30},
-                                     {STORE_KEY, x, v, 20},        {STORE_MARK, x, v, 0},
-                                     {STORE_DEAD_LETTER, x, v, 0}, {STORE_DEAD_LETTER, y, v, 0},
-                                     {STORE_ATTEMPT, x, v, 0}},
+    const struct store_row of_a[] = {{STORE_POST, y, v, 1},
+                                     {STORE_POST, x, v, 1},
+                                     {STORE_REMINDER, x, v, 50},
+                                     {STORE_REMINDER, y, v, 30},
+                                     {STORE_KEY, x, v, 20},
+                                     {STORE_MARK, x, v, 0},
+                                     {STORE_DEAD_LETTER, x, v, 0},
+                                     {STORE_DEAD_LETTER, y, v, 0},
+                                     {STORE_ATTEMPT, x, v, 0},
+                                     {STORE_CRON, x, v, 60},
+                                     {STORE_FETCH, x, v, STORE_DUE_CLAIMED}},
                            of_b[] = {{STORE_REMINDER, z, v, 40}, {STORE_DEAD_LETTER, z, v, 1}},
                            of_c[] = {{STORE_DEAD_LETTER, x, w, 0}};
     struct store *store = common_open();
@@ -109,6 +115,8 @@ void common_rows_are_listed(void **state)
     save_rows(store, c, 0, of_c, 1);
     for (int i = 0; i < 2; i++, store = reopen_store(store)) {
         assert_rows(store, any, STORE_POST, 100, "a.x=v@1 a.y=v@1 ");
+        assert_rows(store, any, STORE_CRON, 100, "a.x=v@60 ");
+        assert_rows(store, any, STORE_FETCH, 100, "a.x=v@2 ");
         assert_rows(store, any, STORE_REMINDER, 49, "a.y=v@30 b.z=v@40 ");
         assert_rows(store, any, STORE_DEAD_LETTER, 1, "b.z=v@1 a.x=v@0 a.y=v@0 c.x=w@0 ");
         assert_rows(store, (struct store_id){.capability = c.capability}, STORE_DEAD_LETTER, 1, "c.x=w@0 ");
@@ -124,13 +132,15 @@ void common_rows_are_listed(void **state)
                                       {STORE_POST, z, w, 1},
                                       {STORE_REMINDER, y, w, 45},
                                       {STORE_DEAD_LETTER, x, w, 1}},
-                           away[] = {{STORE_REMINDER, y, w, 46}};
+                           away[] = {{STORE_REMINDER, y, w, 46}, {STORE_CRON, x, {0}, 0}, {STORE_FETCH, x, w, 70}};
     save_rows(store, a, 1, edits, 4);
-    save_rows(store, a, 2, away, 1);
+    save_rows(store, a, 2, away, 3);
     save_rows(store, a, 3, &edits[2], 1);
     step_save(store, &(struct store_save){.of = b, .expected = step_version(1)}, MESH_OK);
     for (int i = 0; i < 2; i++, store = reopen_store(store)) {
         assert_rows(store, any, STORE_POST, 100, "a.y=v@1 a.z=w@1 ");
+        assert_rows(store, any, STORE_CRON, 100, "");
+        assert_rows(store, any, STORE_FETCH, 100, "a.x=w@70 ");
         assert_rows(store, any, STORE_REMINDER, 100, "a.y=w@45 a.x=v@50 ");
         assert_rows(store, any, STORE_DEAD_LETTER, 1, "a.x=w@1 a.y=v@0 c.x=w@0 ");
     }

@@ -63,6 +63,101 @@ static void rows_can_be_dropped_during_iteration(void **state)
     rows_free(rows);
 }
 
+/* ---- The anchor ---- */
+
+static bool has_anchor(const struct rows *rows)
+{
+    return rows_find(rows, STORE_REMINDER, rows_anchor.name) != NULL;
+}
+
+static void put(struct rows *rows, enum store_part part, const char *name)
+{
+    const struct store_row row = row_of(part, name, "v");
+    assert_int_equal(rows_put(rows, &row), MESH_OK);
+}
+
+/* Saves the step, and checks its rows: + or -, the part, and the name. */
+static void expect_save(struct rows *rows, const char *expected)
+{
+    char text[128] = "";
+    uint32_t count;
+    rows_end_step(rows);
+    rows_begin_save(rows);
+    const struct store_row *list = rows_list(rows, NULL, &count);
+    for (const struct store_row *r = list; r < list + count; r++)
+        snprintf(text + strlen(text), sizeof text - strlen(text), "%c%d%c ", r->value.data != NULL ? '+' : '-', r->part,
+                 rows_is_anchor(r) ? '@' : *(const char *)r->name.data);
+    rows_end_save(rows);
+    assert_string_equal(text, expected);
+}
+
+static void the_anchor_exists_while_a_row_needs_it(void **state)
+{
+    struct rows *rows = rows_create((struct siphash_key){1, 2});
+    (void)state;
+    put(rows, STORE_CRON, "a");
+    put(rows, STORE_FETCH, "a");
+    expect_save(rows, "+3@ +15a +16a ");
+    assert_int_equal(rows_count(rows, STORE_REMINDER), 1);
+    put(rows, STORE_REMINDER, "a");
+    expect_save(rows, "+3a -15a ");
+    assert_int_equal(rows_drop(rows, STORE_FETCH, mesh_str("a")), MESH_OK);
+    expect_save(rows, "-3@ -16a ");
+    put(rows, STORE_CRON, "a");
+    expect_save(rows, "-3a +3@ +15a ");
+    assert_int_equal(rows_drop(rows, STORE_REMINDER, mesh_str("a")), MESH_OK);
+    expect_save(rows, "-3@ -15a ");
+    assert_true(rows_are_empty(rows));
+    rows_free(rows);
+}
+
+static void a_roll_back_restores_the_anchor(void **state)
+{
+    struct rows *rows = rows_create((struct siphash_key){1, 2});
+    (void)state;
+    for (uint32_t anchored = 0; anchored < 2; anchored++) {
+        struct rows_undo undo = {0};
+        rows_begin_undo(rows, &undo);
+        put(rows, STORE_REMINDER, "a");
+        put(rows, STORE_FETCH, "b");
+        assert_int_equal(rows_drop(rows, STORE_FETCH, mesh_str("b")), MESH_OK);
+        put(rows, anchored ? STORE_REMINDER : STORE_CRON, "c");
+        assert_int_equal(has_anchor(rows), !anchored);
+        rows_roll_back(rows, &undo);
+        rows_end_undo(rows, &undo);
+        assert_int_equal(has_anchor(rows), anchored);
+        assert_int_equal(rows->anchored, anchored);
+        assert_int_equal(rows->reminders.count, anchored);
+        put(rows, STORE_CRON, "a");
+        expect_save(rows, anchored ? "+15a " : "+3@ +15a ");
+    }
+    rows_free(rows);
+}
+
+static void expect_outdated(const struct store_row *loaded, size_t count, uint32_t orphans, const char *save)
+{
+    struct rows *rows = rows_create((struct siphash_key){1, 2});
+    uint32_t dropped = 0;
+    for (size_t i = 0; i < count; i++)
+        assert_int_equal(rows_add_loaded(rows, &loaded[i]), MESH_OK);
+    assert_int_equal(rows_drop_outdated(rows, &dropped), MESH_OK);
+    assert_int_equal(dropped, orphans);
+    expect_save(rows, save);
+    rows_free(rows);
+}
+
+static void rows_that_an_earlier_release_has_outdated_are_dropped(void **state)
+{
+    const struct store_row cron = row_of(STORE_CRON, "a", "v"), fetch = row_of(STORE_FETCH, "a", "v"),
+                           plain = row_of(STORE_REMINDER, "a", "v");
+    (void)state;
+    expect_outdated((struct store_row[]){cron, fetch, rows_anchor}, 3, 0, "");
+    expect_outdated((struct store_row[]){plain, cron, fetch}, 3, 2, "-15a -16a ");
+    expect_outdated((struct store_row[]){rows_anchor, plain, cron, fetch}, 4, 0, "-15a ");
+    expect_outdated((struct store_row[]){cron, plain, rows_anchor}, 3, 0, "-3@ -15a ");
+    expect_outdated(&rows_anchor, 1, 0, "-3@ ");
+}
+
 /* Changes of several steps are one save: of each name the last one counts. */
 static void a_save_has_each_name_once(void **state)
 {
@@ -230,6 +325,9 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(rows_are_found_by_part_and_name),
         cmocka_unit_test(rows_can_be_dropped_during_iteration),
+        cmocka_unit_test(the_anchor_exists_while_a_row_needs_it),
+        cmocka_unit_test(a_roll_back_restores_the_anchor),
+        cmocka_unit_test(rows_that_an_earlier_release_has_outdated_are_dropped),
         cmocka_unit_test(a_save_has_each_name_once),
         cmocka_unit_test(rows_are_saved_and_loaded_with_their_process),
         cmocka_unit_test(marks_survive_forget),
