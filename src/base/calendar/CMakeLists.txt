@@ -1,0 +1,4 @@
+mesh_sources(
+    cron.c
+    tzif.c
+    zones.c)

@@ -1,0 +1,30 @@
+/* Cron expressions, and their times in a zone. docs/reference/cron.md has the syntax and the rules for clock changes.
+ * Thread-safe, and pure except for cron_advance, which looks up its zone. Each `why` may be NULL. */
+#ifndef BASE_CALENDAR_CRON_H
+#define BASE_CALENDAR_CRON_H
+
+#include <mesh/error.h>
+
+#include "base/calendar/tzif.h"
+
+enum { CRON_TEXT_MAX = 1024, CRON_MISSED_MAX = 10000 };
+
+enum cron_field { CRON_MINUTE, CRON_HOUR, CRON_DAY, CRON_MONTH, CRON_WEEKDAY, CRON_FIELDS };
+
+struct cron {
+    uint64_t bits[CRON_FIELDS]; /* by value; Sunday is 0 */
+    bool either_day;            /* a date needs to match only one of CRON_DAY and CRON_WEEKDAY */
+};
+
+/* Errors: MESH_EBADCRON. */
+int cron_parse(mesh_bytes text, struct cron *cron, mesh_reason *why);
+
+/* Returns the first Unix time after after_s, which is not negative; or CIVIL_END_S if there is none before that. */
+int64_t cron_next(const struct cron *cron, const struct tzif *zone, int64_t after_s);
+
+/* Sets *next_ms to the first time after now_ms. Sets *missed to the number of times after due_ms
+ * and up to now_ms, but at most CRON_MISSED_MAX. Errors: MESH_EBADCRON, MESH_ENOMEM, those of zones_read. */
+int cron_advance(mesh_bytes text, mesh_bytes zone_name, uint64_t due_ms, uint64_t now_ms, uint64_t *next_ms,
+                 uint64_t *missed, mesh_reason *why);
+
+#endif

@@ -1,0 +1,16 @@
+/* The system's time zones, by name: the files in TZDIR or /usr/share/zoneinfo. All nodes of a program share one cache
+ * of them. Thread-safe; a call may read a small file. */
+#ifndef BASE_CALENDAR_ZONES_H
+#define BASE_CALENDAR_ZONES_H
+
+#include <mesh/error.h>
+
+#include "base/calendar/tzif.h"
+
+enum { ZONES_NAME_MAX = 255, ZONES_FILE_MAX = 65536, ZONES_FRESH_MS = 60000 /* then a file is read again */ };
+
+/* Copies a zone's file, into which *zone points. "UTC" needs none. why may be NULL. Errors: MESH_ENOZONE, MESH_ESYSTEM.
+ */
+int zones_read(mesh_bytes name, char file[ZONES_FILE_MAX], struct tzif *zone, mesh_reason *why);
+
+#endif
