@@ -83,8 +83,8 @@ endforeach()
 install(DIRECTORY DESTINATION /etc/mesh COMPONENT program EXCLUDE_FROM_ALL)
 # dpkg-shlibdeps does not see the libraries that are loaded for stores, traces and identity providers. passwd has useradd.
 set(CPACK_DEBIAN_PROGRAM_PACKAGE_DEPENDS "libsqlite3-0, libpq5, libcurl4, passwd")
-set(CPACK_DEBIAN_PROGRAM_PACKAGE_RECOMMENDS ca-certificates)
-set(CPACK_DEBIAN_RUNTIME_PACKAGE_RECOMMENDS libsqlite3-0)
+set(CPACK_DEBIAN_PROGRAM_PACKAGE_RECOMMENDS "ca-certificates, tzdata")
+set(CPACK_DEBIAN_RUNTIME_PACKAGE_RECOMMENDS "libsqlite3-0, tzdata")
 set(CPACK_DEBIAN_RUNTIME_PACKAGE_SUGGESTS "libpq5, libcurl4")
 set(CPACK_DEBIAN_DEVELOPMENT_PACKAGE_DEPENDS
     "libmesh0 (= ${PROJECT_VERSION}-${revision}), libuv1-dev, libssl-dev, libc-ares-dev") # Requires.private of mesh.pc
