@@ -6,6 +6,7 @@
 #include <mesh/call.h>
 #include <mesh/clients.h>
 #include <mesh/cluster.h>
+#include <mesh/cron.h>
 #include <mesh/describe.h>
 #include <mesh/discovery.h>
 #include <mesh/durable.h>

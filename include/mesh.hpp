@@ -35,6 +35,7 @@
 #include <mesh/cpp/clock.hpp>
 #include <mesh/cpp/codec.hpp>
 #include <mesh/cpp/containers.hpp>
+#include <mesh/cpp/cron.hpp>
 #include <mesh/cpp/dispatch.hpp>
 #include <mesh/cpp/durations.hpp>
 #include <mesh/cpp/error.hpp>

@@ -29,8 +29,9 @@ linter_tools="clang clang++ clang-format clang-tidy ctags shellcheck mypy pyflak
 # llvm: names in the reports of clang's sanitizers, and the tools of coverage.sh
 # lld: links the tests, where it is there, in a third of the time
 # dnsmasq-base: a DNS server for tests of discovery; it brings no service
+# tzdata: the time zones in which cron times are compared with Python's
 # postgresql, pgbouncer: servers that the tests of stores start for themselves
-tests="$quick $linters llvm lld dnsmasq-base erlang-crypto curl jq libcurl4 postgresql libpq5 pgbouncer"
+tests="$quick $linters llvm lld dnsmasq-base erlang-crypto curl jq libcurl4 postgresql libpq5 pgbouncer tzdata"
 test_tools="$linter_tools curl jq gcc g++ dnsmasq"
 
 # libboost-context-dev: the switch of bench/baselines/floor.c

@@ -122,7 +122,7 @@ MESH_API int mesh_store_reclaim(const char *where, mesh_reclaim *reclaim, mesh_r
  *     show(Capability, Module, Id)
  *         states: [State] or []; saved_ms; reminders: [%{name, at_ms, every_ms, message}]. If the process has tables
  *         or tags, also table_count, tag_count, and the first 1,000 of tables: [%{name, count}] and of
- *         tags: [%{name, value}]
+ *         tags: [%{name, value}]. A cron reminder has every_ms 0, and schedule: %{cron, zone}.
  *     table(Capability, Module, Id, Table, Reverse, Limit, nil | From)
  *         has_state; count; rows: up to Limit (1 to 1,000) of %{key, value, bytes, truncated}, beginning at the key
  *         From; next: the From of the next page, or nil. Keys, values and the values of tags are text in Elixir

@@ -4,6 +4,7 @@
 
 #include <mesh/cpp/clients.hpp>
 #include <mesh/cpp/clock.hpp>
+#include <mesh/cpp/cron.hpp>
 #include <mesh/cpp/key.hpp>
 #include <mesh/cpp/methods.hpp>
 #include <mesh/cpp/replies.hpp>
@@ -194,6 +195,26 @@ class process
     {
         remind(detail::name_of_method<detail::owner_of<M>>(method).data(), when, method, std::forward<Args>(args)...);
     }
+    // The same for a reminder that repeats by the calendar; see mesh_remind_cron.
+    template <class M, class... Args, class = typename detail::checked_call<detail::owner_of<M>, M, Args...>::is_valid>
+    void remind(const char *name, const cron &when, M method, Args &&...args) MESH_IF_LISTED_(detail::owner_of<M>)
+    {
+        const value message = message_for(method, std::forward<Args>(args)...);
+        when.set(self_, name, message.view());
+    }
+    template <class M, class... Args, class = typename detail::checked_call<detail::owner_of<M>, M, Args...>::is_valid>
+    void remind(const cron &when, M method, Args &&...args) MESH_IF_LISTED_(detail::owner_of<M>)
+    {
+        remind(detail::name_of_method<detail::owner_of<M>>(method).data(), when, method, std::forward<Args>(args)...);
+    }
+    // The same with any message, for the handle_info of an untyped module.
+    template <class M, class = std::enable_if_t<is_writable<M>>>
+    void remind(const char *name, const cron &when, const M &message)
+    {
+        const detail::message_of<M> encoded(message);
+        check(encoded.error(), "setting a reminder");
+        when.set(self_, name, encoded.view());
+    }
     void cancel_reminder(const char *name)
     {
         check(mesh_cancel_reminder(self_, name), "cancelling a reminder");
@@ -206,6 +227,11 @@ class process
     std::uint64_t missed() const noexcept
     {
         return missed_;
+    }
+    // The time for which the reminder was due, in a method that a reminder invokes; otherwise the start of 1970.
+    clock::time_point due() const noexcept
+    {
+        return clock::time_point(clock::duration(static_cast<clock::rep>(mesh_reminder_due_ms(self_))));
     }
 
     // Sets or removes a tag, by which node.find finds the process. The value is any key of mesh/cpp/key.hpp.

@@ -41,7 +41,7 @@ bool rows_is_anchor(const struct store_row *row)
     return row->part == STORE_REMINDER && bytes_equal(row->name, rows_anchor.name);
 }
 
-static bool rows_needs_anchor(const struct store_row *row)
+bool rows_needs_anchor(const struct store_row *row)
 {
     return row->part == STORE_CRON || row->part == STORE_FETCH;
 }

@@ -32,6 +32,13 @@ enum { ROWS_FETCHES = STORE_AWAKE + 1, ROWS_ANCHOR, ROWS_PARTS };
 /* The anchor, as it is stored. */
 extern const struct store_row rows_anchor;
 bool rows_is_anchor(const struct store_row *row);
+bool rows_needs_anchor(const struct store_row *row);
+
+/* Whether a row is a program's reminder or cron reminder. */
+static inline bool rows_is_reminder(const struct store_row *row)
+{
+    return row->part == STORE_CRON || (row->part == STORE_REMINDER && !rows_is_anchor(row));
+}
 
 struct rows_entry;
 

@@ -158,7 +158,7 @@ static bool fetch_deliver_outcome(struct coroutine *c, struct message *m, const 
         return delivery_fail(c, m, MESH_EINIT, false);
     if (verdict == DELIVERY_RUN && !c->gate->delivery->superseded) /* restore may have cancelled it */
         rc = fetch_run_outcome(c, m, row, mesh_buf_term(&info));
-    else if (verdict == DELIVERY_GIVE_UP && dead_letters_add(c, mesh_buf_term(&info), (mesh_bytes){0}, 0))
+    else if (verdict == DELIVERY_GIVE_UP && dead_letters_add(c, mesh_buf_term(&info), (mesh_bytes){0}, (mesh_term){0}))
         rc = rows_drop(c->gate->rows, STORE_FETCH, row->name);
     return rc == MESH_OK ? reminders_continue(c, m) : delivery_fail(c, m, rc, true);
 }

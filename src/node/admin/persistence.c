@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "actor/durable/durable.h"
+#include "actor/durable/rows.h"
 #include "actor/durable/schemas/schema_rows.h"
 #include "actor/durable/stored_edits.h"
 #include "actor/runtime/call/call.h"
@@ -66,8 +67,8 @@ enum spawn_outcome admin_accept(struct functions *f, mesh_term args, mesh_buf *r
 struct persistence_state {
     mesh_buf term; /* empty if there is no saved state */
     uint64_t saved_ms;
-    struct item_list reminders;
-    bool has_generation;
+    struct item_list reminders, crons; /* the latter count only with the anchor */
+    bool has_anchor, has_generation;
     struct saved_tables saved;
     int rc;
 };
@@ -77,9 +78,12 @@ static int persistence_add_reminder(struct persistence_state *s, const struct st
 {
     const mesh_term value = {.data = row->value.data, .len = row->value.len};
     uint64_t every_ms;
-    mesh_term message;
-    const int rc = mesh_match(value, "{~u, ~t}", &every_ms, &message);
-    if (rc == MESH_OK)
+    mesh_term schedule, message;
+    const int rc = mesh_match(value, "{~t, ~t}", &schedule, &message);
+    if (rc == MESH_OK && mesh_match(schedule, "~u", &every_ms) != MESH_OK)
+        ITEMS_ADD(&s->crons, "%{name: ~b, at_ms: ~u, every_ms: 0, schedule: ~t, message: ~t}", row->name, row->due_ms,
+                  schedule, message);
+    else if (rc == MESH_OK)
         ITEMS_ADD(&s->reminders, "%{name: ~b, at_ms: ~u, every_ms: ~u, message: ~t}", row->name, row->due_ms, every_ms,
                   message);
     return rc ? rc : s->reminders.rc;
@@ -90,8 +94,9 @@ static void persistence_on_row(void *context, const struct store_row *row)
     struct persistence_state *s = context;
     if (s->rc != MESH_OK)
         return;
-    if (row->part == STORE_REMINDER)
+    if (rows_is_reminder(row))
         s->rc = persistence_add_reminder(s, row);
+    s->has_anchor = s->has_anchor || rows_is_anchor(row);
     s->has_generation = s->has_generation || row->part == STORE_GENERATION;
     if (row->part != STORE_STATE)
         return;
@@ -129,9 +134,12 @@ static int persistence_build_show(const char *node, const struct live_process *l
                                   mesh_buf *out)
 {
     const mesh_term state = mesh_buf_term(live->state.len > 0 ? &live->state : &s->term);
-    mesh_term reminders, tables, tags;
+    mesh_term crons, cron, reminders, tables, tags;
     LOCAL_BUF(states);
     int rc = state.len > 0 ? mesh_build(&states, "[~t]", state) : mesh_put_empty(&states);
+    if (rc == MESH_OK && s->has_anchor && (rc = items_list(&s->crons, &crons)) == MESH_OK)
+        for (struct item_cursor at = items_of(crons); items_next(&at, &cron);)
+            ITEMS_ADD(&s->reminders, "~t", cron);
     rc = rc ? rc : items_list(&s->reminders, &reminders);
     rc = rc ? rc : items_list(&s->saved.tables, &tables);
     rc = rc ? rc : items_list(&s->saved.tags, &tags);
@@ -170,6 +178,7 @@ static enum spawn_outcome persistence_show(struct functions *f, const struct pro
     mesh_buf_init(&live.state);
     mesh_buf_init(&s.term);
     items_init(&s.reminders);
+    items_init(&s.crons);
     saved_tables_init(&s.saved);
     if (f->node != NULL)
         live_inspect(&f->node->runtime, p, &live);
@@ -183,6 +192,7 @@ static enum spawn_outcome persistence_show(struct functions *f, const struct pro
                       : outcome_failed(rc, rc == MESH_ETIMEOUT ? SAVED_TABLES_UNCONFIRMED : NULL, result);
     mesh_buf_fini(&live.state);
     saved_tables_fini(&s.saved);
+    items_fini(&s.crons);
     items_fini(&s.reminders);
     mesh_buf_fini(&s.term);
     return outcome;

@@ -1,5 +1,6 @@
-/* The functions of mesh/durable.h (posts and reminders). They validate their arguments and forward to
+/* The functions of mesh/durable.h and mesh/cron.h (posts and reminders). They validate their arguments and forward to
  * src/actor/durable. */
+#include <mesh/cron.h>
 #include <mesh/durable.h>
 
 #include "actor/durable/delivery/delivery.h"
@@ -12,7 +13,9 @@
 #include "actor/runtime/actor.h"
 #include "actor/runtime/reload/reload.h"
 #include "actor/runtime/scheduler/coroutine.h"
+#include "base/calendar/cron.h"
 #include "base/util/quote.h"
+#include "base/util/reason.h"
 #include "node/api/check.h"
 #include "node/core/node.h"
 
@@ -80,6 +83,30 @@ int mesh_remind_every(mesh_process *self, const char *name, uint64_t every_ms, m
     return rc == MESH_OK && api_durable_may_remind(self, name, message, &rc)
                ? reminders_set_every(self->coroutine, mesh_str(name), every_ms, message)
                : rc;
+}
+
+int mesh_remind_cron(mesh_process *self, const char *name, const char *expression, const char *zone, mesh_term message)
+{
+    int rc = api_durable_check(self);
+    if (rc == MESH_OK)
+        rc = name != NULL && expression != NULL && zone != NULL ? check_name(name) : MESH_EINVAL;
+    if (rc == MESH_OK)
+        rc = check_term_argument(self->runtime, "mesh_remind_cron", "message", message);
+    return rc == MESH_OK && api_durable_may_remind(self, name, message, &rc)
+               ? reminders_set_cron(self->coroutine, mesh_str(name), mesh_str(expression), mesh_str(zone), message)
+               : rc;
+}
+
+int mesh_cron_next(const char *expression, const char *zone, uint64_t after_ms, uint64_t *at_ms, mesh_reason *why)
+{
+    if (expression == NULL || zone == NULL || at_ms == NULL || after_ms >= API_DURABLE_LAST_MS)
+        return reason_set(why, MESH_EINVAL, "an argument is NULL, or the time is after the year 9999");
+    return cron_advance(mesh_str(expression), mesh_str(zone), after_ms, after_ms, at_ms, &(uint64_t){0}, why);
+}
+
+uint64_t mesh_reminder_due_ms(const mesh_process *self)
+{
+    return mesh_attempt(self) > 0 ? self->coroutine->gate->delivery->due_ms : 0;
 }
 
 int mesh_cancel_reminder(mesh_process *self, const char *name)

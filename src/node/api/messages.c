@@ -1,6 +1,7 @@
 /* The functions behind the macros of mesh/messages.h, which build a term from a pattern and send it. */
 #include <mesh/clients.h>
 #include <mesh/cluster.h>
+#include <mesh/cron.h>
 #include <mesh/messages.h>
 
 #include "base/term/nil.h"
@@ -188,6 +189,14 @@ int mesh_remind_everyf_args(struct mesh_pattern *site, mesh_process *self, const
     mesh_buf buf;
     const int rc = api_messages_begin(&buf, site, pattern, args, count);
     return api_messages_end(&buf, rc == MESH_OK ? mesh_remind_every(self, name, every_ms, mesh_buf_term(&buf)) : rc);
+}
+
+int mesh_remind_cronf_args(struct mesh_pattern *site, mesh_process *self, const char *name, const char *expression,
+                           const char *zone, const char *pattern, const mesh_arg *args, size_t count)
+{
+    mesh_buf buf;
+    const int rc = api_messages_begin(&buf, site, pattern, args, count);
+    return api_messages_end(&buf, rc ? rc : mesh_remind_cron(self, name, expression, zone, mesh_buf_term(&buf)));
 }
 
 int mesh_publishf_args(struct mesh_pattern *site, mesh_node *node, mesh_bytes topic, const char *pattern,

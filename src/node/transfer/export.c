@@ -1,4 +1,5 @@
 /* An export: one scan of the store, whose rows become records. */
+#include "actor/durable/rows.h"
 #include "actor/durable/schemas/schema_rows.h"
 #include "base/util/reason.h"
 #include "node/transfer/records.h"
@@ -14,6 +15,7 @@ struct export_job {
     struct records_space space;
     mesh_buf record;
     bool with_types;
+    bool has_anchor; /* the current process; its rows come in the order of their parts */
 };
 
 static int export_on_row(void *context, const struct store_scanned *found)
@@ -29,6 +31,9 @@ static int export_on_row(void *context, const struct store_scanned *found)
     if (store_is_state(&row.row) && bytes_equal(row.row.value, store_importing_state()))
         return reason_set(e->why, MESH_ESYSTEM, "the import of %s was interrupted: run `mesh import` again",
                           records_describe(&row.of, &process));
+    e->has_anchor = !store_is_state(&row.row) && (e->has_anchor || rows_is_anchor(&row.row));
+    if (rows_needs_anchor(&row.row) && !e->has_anchor)
+        return MESH_OK; /* an import would revive this row of a forgotten process */
     const int rc = records_encode(&row, &e->space, &e->record);
     if (rc != MESH_OK)
         return reason_set(e->why, MESH_ESYSTEM, "%s: %s", records_describe(&row.of, &process), mesh_strerror(rc));

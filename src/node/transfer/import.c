@@ -7,6 +7,7 @@
 
 #include "actor/durable/posts/posts_marks.h"
 #include "actor/durable/posts/posts_rows.h"
+#include "actor/durable/rows.h"
 #include "actor/durable/schemas/schema_rows.h"
 #include "base/placement/phash2.h"
 #include "base/util/alloc.h"
@@ -153,7 +154,6 @@ static int import_add_row(struct import *im, const struct records_row *r, uint64
     import_choose_generation(im, p, row);
     im->rows++;
     im->bytes += row->name.len + row->value.len;
-    im->result->records++;
     const bool is_held_tag = row->part == STORE_TAG && p->tag_count < IMPORT_TAGS_HELD;
     const bool is_last = store_is_state(row) || import_is_sent(row) || is_held_tag;
     p->tag_count += is_held_tag;
@@ -162,6 +162,21 @@ static int import_add_row(struct import *im, const struct records_row *r, uint64
         return rc;
     rc = import_flush(im, im->count - 1);
     return rc == MESH_OK ? import_save_step(im, &im->batch[0]) : rc;
+}
+
+/* A record that needs the anchor implies it. A raw one does not: an earlier release exports the rows of forgotten
+ * processes in that form. */
+static int import_add_with_anchor(struct import *im, const struct records_row *r, uint64_t line)
+{
+    struct import_process *p = &im->batch[im->count - 1];
+    const bool is_anchor = rows_is_anchor(&r->row);
+    int rc = MESH_OK;
+    im->result->records++;
+    if (!p->has_anchor && (is_anchor || (rows_needs_anchor(&r->row) && !r->is_raw))) {
+        p->has_anchor = true;
+        rc = import_add_row(im, &(struct records_row){.row = rows_anchor}, line);
+    }
+    return rc == MESH_OK && !is_anchor ? import_add_row(im, r, line) : rc;
 }
 
 /* ---- Records ---- */
@@ -205,7 +220,7 @@ static int import_add_record(struct import *im, mesh_term record, uint64_t line)
         rc = import_begin_process(im, &r, line);
     rc = rc == MESH_OK ? import_check_owner(im, &r.row, line) : rc;
     rc = rc == MESH_OK ? import_check_store(im, &r.row) : rc;
-    return rc == MESH_OK ? import_add_row(im, &r, line) : rc;
+    return rc == MESH_OK ? import_add_with_anchor(im, &r, line) : rc;
 }
 
 /* After an error of the source, the batch is not written: its last process may lack records. */

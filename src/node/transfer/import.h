@@ -58,6 +58,7 @@ struct import_process {
     struct store_version stored_version;
     bool is_placeholder; /* the stored state is STORE_IMPORTING */
     bool in_steps;
+    bool has_anchor;      /* among the given rows */
     uint32_t given_count; /* `rows` begins with this many given rows, sorted; deletions follow */
     enum import_action action;
 };

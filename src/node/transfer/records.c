@@ -9,7 +9,9 @@
 #include <mesh/node.h>
 #include <mesh/table.h>
 
+#include "actor/durable/delivery/reminders.h"
 #include "actor/durable/posts/posts_marks.h"
+#include "base/calendar/cron.h"
 #include "base/term/snapshot.h"
 #include "base/util/bytes.h"
 #include "base/util/quote.h"
@@ -208,6 +210,8 @@ static int records_build_row(const struct records_kind *kind, const struct recor
     }
     row->row.name = mesh_buf_bytes(&space->name);
     row->row.value = kind->has_no_value ? (mesh_bytes){NULL, 0} : mesh_buf_bytes(&space->value);
+    if (kind->only_row != NULL)
+        row->row = *kind->only_row;
     row->is_raw = kind->is_raw;
     return rc;
 }
@@ -228,7 +232,7 @@ static int records_check_tables(const struct records_kind *kind, const struct st
     return MESH_OK;
 }
 
-/* Refuses the raw rows that break a rule on which the stores rely. */
+/* Refuses the raw rows that break a rule on which the stores rely, and bad cron expressions. */
 static int records_check_row(const struct records_row *r, mesh_reason *why)
 {
     const struct store_row *row = &r->row;
@@ -243,7 +247,13 @@ static int records_check_row(const struct records_row *r, mesh_reason *why)
     if (row->part == STORE_KEY && (row->due_ms == 0 || row->name.len > MESH_KEY_MAX))
         return records_fail(why, "a row of part %d is a key, which needs \"due_ms\" and a name of at most %d bytes",
                             STORE_KEY, MESH_KEY_MAX);
-    return MESH_OK;
+    if (row->part != STORE_CRON || r->is_raw)
+        return MESH_OK;
+    mesh_bytes cron, zone; /* the zone is not checked: the nodes may have others than this machine */
+    if (mesh_match(((mesh_term){.data = row->value.data, .len = row->value.len}), "{" REMINDERS_CRON ", _}", &cron,
+                   &zone) != MESH_OK)
+        return records_fail(why, "\"schedule\": expected the texts \"cron\" and \"zone\"");
+    return cron_parse(cron, &(struct cron){0}, why) == MESH_OK ? MESH_OK : MESH_EBADTERM;
 }
 
 /* Returns the place for the value of a member, or NULL if the kind lacks it. kind may be NULL. */

@@ -79,6 +79,7 @@ struct records_kind {
     uint8_t part;
     bool is_raw;
     bool has_no_value;                                      /* its data is NULL */
+    const struct store_row *only_row;                       /* of a kind that has just one; or NULL */
     struct records_member members[RECORDS_MEMBERS_MAX + 1]; /* until one without a name */
 };
 

@@ -5,6 +5,7 @@
 
 #include "actor/durable/delivery/letter_rows.h"
 #include "actor/durable/posts/posts_rows.h"
+#include "actor/durable/rows.h"
 #include "node/transfer/records.h"
 #include "store/tables.h"
 
@@ -75,7 +76,13 @@ const struct records_kind records_kinds[] = {
                  {"number", RECORDS_NUMBER, .place = RECORDS_IN_VALUE},
                  {"refused", RECORDS_BOOL, RECORDS_IN_VALUE, .presence = RECORDS_DEFAULTED}}},
 
-    /* actor/durable/delivery/reminders.c */
+    /* actor/durable/rows.h and actor/durable/delivery/reminders.c */
+    {"anchor", STORE_REMINDER, .only_row = &rows_anchor},
+    {"cron_reminder", STORE_CRON,
+     .members = {{"name", RECORDS_BYTES, RECORDS_IN_NAME, .min = 1, .max = RECORDS_NAME_MAX, .is_utf8 = true},
+                 RECORDS_DUE("at_ms", RECORDS_REQUIRED, 1),
+                 {"schedule", RECORDS_TERM, .place = RECORDS_IN_TUPLE},
+                 {"message", RECORDS_TERM, RECORDS_IN_TUPLE, .presence = RECORDS_DEFAULTED}}},
     {"reminder", STORE_REMINDER,
      .members = {{"name", RECORDS_BYTES, RECORDS_IN_NAME, .min = 1, .max = RECORDS_NAME_MAX},
                  RECORDS_DUE("at_ms", RECORDS_REQUIRED, 1),

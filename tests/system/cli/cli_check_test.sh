@@ -120,6 +120,21 @@ has '^unchecked: Till state: the store has no record'
 has '^orphans data: Till tables.day1: .*MESH_DROPPED_TABLES'
 has '^orphans data: \* \*: 8 saved values'
 
+# ---- A cron reminder that was written by hand ----
+of='"capability":"shop","module":"Meter","id":"e"'
+{
+    echo "{\"kind\":\"state\",$of,\"state\":{}}"
+    printf '{"kind":"cron_reminder",%s,"name":"r","at_ms":1000,"schedule":%s,"message":{"%s":[":bill",{"cents":300}]}}\n' \
+        "$of" '{"cron":"0 9 1 * *","zone":"Europe/Berlin"}' "\$tuple"
+} >"$dir/cron.jsonl"
+run 0 "$program" import "$dir/cron.jsonl" --edited --store "$dir/cron.db"
+run 3 check "$meter_2" --store "$dir/cron.db"
+has '^unreadable: Meter methods.bill: 1 .*"e".*out of range: 300;'
+lacks 'methods.nil'
+run 0 "$program" show shop Meter e --store "$dir/cron.db"
+has ' r 1970-01-01T00:00:01Z cron "0 9 1 \* \*" in Europe/Berlin '
+lacks anchor
+
 # ---- Builds alone ----
 run 0 check "$till_1" "$till_1"
 run 3 check "$till_2" "$till_1"

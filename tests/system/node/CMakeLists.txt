@@ -13,3 +13,7 @@ if(MESH_SANITIZE STREQUAL "") # sanitizers catch signals themselves
     target_link_libraries(aborting PRIVATE mesh_shared mesh_flags)
     mesh_script_test(pid1 pid1_test.sh mesh unruly aborting)
 endif()
+
+add_executable(cron_times cron_times.c)
+target_link_libraries(cron_times PRIVATE mesh_shared mesh_flags)
+mesh_script_test(cron_times cron_times_test.py cron_times LABELS long SLOW_IN tsan)

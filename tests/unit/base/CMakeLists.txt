@@ -1,4 +1,6 @@
 # Unit tests of src/base/.
+mesh_test(unit calendar_cron calendar/cron_test.c DETERMINISTIC)
+
 mesh_test(unit containers_backoff containers/backoff_test.c SLOW_IN tsan)
 mesh_test(unit containers_fair_queue containers/fair_queue_test.c DETERMINISTIC)
 mesh_test(unit containers_context containers/context_test.c)

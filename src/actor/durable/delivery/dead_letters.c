@@ -42,12 +42,12 @@ static void dead_letters_report(struct coroutine *c, const struct letter_dead *d
 }
 
 /* Gives up the running delivery, and writes its dead letter under this name. */
-static bool dead_letters_put(struct coroutine *c, mesh_bytes name, mesh_term info, uint64_t every_ms)
+static bool dead_letters_put(struct coroutine *c, mesh_bytes name, mesh_term info, mesh_term stopped)
 {
     const struct delivery *d = c->gate->delivery;
     struct letter_dead dead = {.info = info,
                                .key = {d->key, sizeof d->key},
-                               .every_ms = every_ms,
+                               .every = stopped,
                                .attempts = attempts_next_number(&d->attempt.history) - 1,
                                .died_ms = clock_wall_ms(),
                                .reason = mesh_str(d->attempt.reason)};
@@ -68,7 +68,7 @@ static bool dead_letters_put(struct coroutine *c, mesh_bytes name, mesh_term inf
     return rc == MESH_OK;
 }
 
-bool dead_letters_add(struct coroutine *c, mesh_term info, mesh_bytes repeating, uint64_t every_ms)
+bool dead_letters_add(struct coroutine *c, mesh_term info, mesh_bytes repeating, mesh_term stopped)
 {
     char space[DEAD_LETTERS_NAME_BYTES];
     const struct rows *rows = c->gate->rows;
@@ -76,7 +76,7 @@ bool dead_letters_add(struct coroutine *c, mesh_term info, mesh_bytes repeating,
                                 ? letter_name(LETTER_REMINDER, repeating, space)
                                 : dead_letters_new_name(c->gate, clock_wall_ms(), space);
     if (rows_count(rows, STORE_DEAD_LETTER) < DEAD_LETTERS_MAX || rows_find(rows, STORE_DEAD_LETTER, name) != NULL)
-        return dead_letters_put(c, name, info, every_ms);
+        return dead_letters_put(c, name, info, stopped);
     limit_reached(c->self.runtime->limits, LIMIT_DEAD_LETTERS);
     delivery_postpone(c, "too many dead letters");
     return false;
@@ -134,7 +134,8 @@ const struct store_row *dead_letters_next(struct gate *g, uint64_t now_ms, uint6
  * letter resumes first, so that the handler can cancel it. */
 static int dead_letters_run(struct coroutine *c, struct message *m, mesh_bytes name, const struct letter_dead *dead)
 {
-    int rc = dead->every_ms > 0 ? reminders_resume(c, dead->info, dead->every_ms) : MESH_OK;
+    (void)mesh_match(dead->info, "{:reminder, _, ~u, _, _}", &c->gate->delivery->due_ms);
+    int rc = reminders_resume(c, dead->info, dead->every);
     if (rc == MESH_OK)
         rc = delivery_run(c, m, dead->info);
     if (rc != MESH_OK || c->gate->delivery->retry_requested)
@@ -158,7 +159,7 @@ bool dead_letters_deliver(struct coroutine *c, struct message *m, const struct s
     if (verdict == DELIVERY_FAILED_START)
         return delivery_fail(c, m, MESH_EINIT, false);
     if (verdict == DELIVERY_GIVE_UP)
-        (void)dead_letters_put(c, row->name, dead.info, dead.every_ms);
+        (void)dead_letters_put(c, row->name, dead.info, dead.every);
     else if (verdict == DELIVERY_RUN)
         rc = dead_letters_run(c, m, row->name, &dead);
     return rc == MESH_OK ? reminders_continue(c, m) : delivery_fail(c, m, rc, true);

@@ -47,6 +47,7 @@ struct delivery {
     struct letter_attempt attempt;
     struct attempts_policy policy;
     uint64_t wait_ms;                /* until the message should be offered again */
+    uint64_t due_ms;                 /* of a reminder, also in the retry of its dead letter; otherwise 0 */
     uint64_t turn_ns;                /* its value of durable->suspect_until_ns; 0: it has no turn */
     struct note *note;               /* from note_begin until note_end, or NULL */
     const struct store_row *unsaved; /* of the message, until a commit */

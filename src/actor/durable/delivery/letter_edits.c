@@ -50,8 +50,8 @@ static bool letter_edits_next(struct item_cursor *refs, enum letter_action actio
     if (!items_next(refs, &term) || mesh_match(term, "{~u, ~b, ~u}", &ref->part, &ref->name, &ref->subject) != MESH_OK)
         return false;
     return ref->name.len < LETTER_NAME_BYTES &&
-           (ref->part == STORE_POST || ref->part == STORE_REMINDER || ref->part == STORE_DEAD_LETTER ||
-            (ref->part == STORE_ATTEMPT && action == LETTER_RETRY));
+           (ref->part == STORE_POST || ref->part == STORE_REMINDER || ref->part == STORE_CRON ||
+            ref->part == STORE_DEAD_LETTER || (ref->part == STORE_ATTEMPT && action == LETTER_RETRY));
 }
 
 bool letter_edits_is_valid(mesh_term edit)
@@ -122,7 +122,7 @@ static int letter_edits_apply_one(struct letter_edit *e)
     if (e->ref.part == STORE_ATTEMPT)
         return letter_edits_end_delay(e, LETTER_INCOMING);
     const struct store_row *row = rows_find(e->rows, e->ref.part, e->ref.name);
-    if (row == NULL || (row->part == STORE_REMINDER && row->due_ms != e->ref.subject))
+    if (row == NULL || rows_is_anchor(row) || (rows_is_reminder(row) && row->due_ms != e->ref.subject))
         return MESH_OK;
     if (row->part == STORE_DEAD_LETTER)
         return letter_edits_apply_dead(e, row);

@@ -40,9 +40,11 @@ int letter_decode_attempt(mesh_bytes value, struct letter_attempt *attempt)
 
 int letter_encode_dead(const struct letter_dead *dead, mesh_buf *value)
 {
+    static const uint8_t zero[] = {97, 0};
     assert(dead->key.len == LETTER_KEY_BYTES);
-    return mesh_build(value, "{~t, ~b, ~u, ~u, ~u, ~b}", dead->info, dead->key, dead->every_ms, dead->attempts,
-                      dead->died_ms, dead->reason);
+    return mesh_build(value, "{~t, ~b, ~t, ~u, ~u, ~b}", dead->info, dead->key,
+                      dead->every.len > 0 ? dead->every : ((mesh_term){.data = zero, .len = sizeof zero}),
+                      dead->attempts, dead->died_ms, dead->reason);
 }
 
 int letter_decode_dead(mesh_bytes value, struct letter_dead *dead)
@@ -50,8 +52,8 @@ int letter_decode_dead(mesh_bytes value, struct letter_dead *dead)
     const mesh_term term = {.data = value.data, .len = value.len};
     struct letter_dead read;
     if (!letter_is_term(value) ||
-        mesh_match(term, "{~t, ~b, ~u, ~u, ~u, ~b}", &read.info, &read.key, &read.every_ms, &read.attempts,
-                   &read.died_ms, &read.reason) != MESH_OK ||
+        mesh_match(term, "{~t, ~b, ~t, ~u, ~u, ~b}", &read.info, &read.key, &read.every, &read.attempts, &read.died_ms,
+                   &read.reason) != MESH_OK ||
         read.key.len != LETTER_KEY_BYTES)
         return MESH_EBADTERM;
     *dead = read;

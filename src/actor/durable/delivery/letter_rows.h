@@ -21,7 +21,9 @@
  * repeating reminder, or else LETTER_DEAD and a number (8 bytes, big-endian) that is unique in the process. The value
  * is
  *
- *     {Info, Key, Every, Attempts, Died, Reason} */
+ *     {Info, Key, Every, Attempts, Died, Reason}
+ *
+ * Every is as in a reminder's row (reminders.c). */
 #ifndef ACTOR_DURABLE_DELIVERY_LETTER_ROWS_H
 #define ACTOR_DURABLE_DELIVERY_LETTER_ROWS_H
 
@@ -64,9 +66,9 @@ struct letter_attempt {
 
 /* The views point into the row. */
 struct letter_dead {
-    mesh_term info;    /* for handle_info: {:reminder, …}, {:fetched, …} or {:returned, …} */
-    mesh_bytes key;    /* the attempt key: LETTER_KEY_BYTES */
-    uint64_t every_ms; /* the interval of a repeating reminder that was stopped with it; 0: none */
+    mesh_term info;  /* for handle_info: {:reminder, …}, {:fetched, …} or {:returned, …} */
+    mesh_bytes key;  /* the attempt key: LETTER_KEY_BYTES */
+    mesh_term every; /* of a repeating reminder that was stopped with it; otherwise 0, or empty for the encoder */
     uint32_t attempts;
     uint64_t died_ms; /* Unix time */
     mesh_bytes reason;

@@ -11,6 +11,7 @@
 #include "actor/durable/delivery/letter_rows.h"
 #include "actor/durable/posts/posts.h"
 #include "actor/durable/posts/posts_rows.h"
+#include "actor/durable/rows.h"
 #include "base/term/fields.h"
 #include "base/term/local_buf.h"
 #include "base/term/nil.h"
@@ -23,12 +24,21 @@ enum {
     LETTERS_FILTER_BYTES = 512,
 };
 
-static const uint8_t letters_parts[LETTERS_KINDS] = {STORE_POST, STORE_REMINDER, STORE_DEAD_LETTER};
+/* The parts that have letters, in the order of a listing. A cursor has the index, so new parts go last. */
+static const struct {
+    uint8_t part;
+    enum letters_kind kind;
+} letters_sources[] = {{STORE_POST, LETTERS_POST},
+                       {STORE_REMINDER, LETTERS_REMINDER},
+                       {STORE_DEAD_LETTER, LETTERS_DEAD},
+                       {STORE_CRON, LETTERS_REMINDER}};
+
+enum { LETTERS_SOURCES = sizeof letters_sources / sizeof *letters_sources };
 
 struct letters_scan {
     struct store *store;
     const struct letters_query *query;
-    uint32_t kind;
+    uint32_t source;
     bool started;            /* `last` is set */
     struct store_entry last; /* the row that was visited last */
     /* A Bloom filter of the receivers to which the current sender has a delayed post, and the latest one's hash. A
@@ -208,7 +218,8 @@ static void letters_visit_dead(struct letters_scan *s, const struct store_row *r
 
 static void letters_visit(struct letters_scan *s, const struct store_entry *entry)
 {
-    const struct letter letter = {.kind = s->kind, .of = entry->of, .ref = {entry->row.part, entry->row.name, 0}};
+    const struct letter letter = {
+        .kind = letters_sources[s->source].kind, .of = entry->of, .ref = {entry->row.part, entry->row.name, 0}};
     const struct store_id *last = &s->last.of;
     if (!bytes_equal(entry->of.id, last->id) || !bytes_equal(entry->of.module, last->module) ||
         !bytes_equal(entry->of.capability, last->capability)) {
@@ -216,11 +227,11 @@ static void letters_visit(struct letters_scan *s, const struct store_entry *entr
         s->last_blocked = 0;
     }
     s->last = *entry;
-    if (entry->row.value.data == NULL)
+    if (entry->row.value.data == NULL || rows_is_anchor(&entry->row))
         return;
-    if (s->kind == LETTERS_POST)
+    if (letter.kind == LETTERS_POST)
         letters_visit_post(s, &entry->row, letter);
-    else if (s->kind == LETTERS_REMINDER)
+    else if (letter.kind == LETTERS_REMINDER)
         letters_visit_reminder(s, &entry->row, letter);
     else
         letters_visit_dead(s, &entry->row, letter);
@@ -234,11 +245,11 @@ static int letters_read_cursor(struct letters_scan *s, mesh_term cursor)
     mesh_bytes blocked;
     if (cursor.len == 0 || mesh_match(cursor, "nil") == MESH_OK)
         return MESH_OK;
-    if (mesh_match(cursor, "{~u, ~b, ~b, ~b, ~b, ~u, ~b, ~u}", &s->kind, &e->of.capability, &e->of.module, &e->of.id,
+    if (mesh_match(cursor, "{~u, ~b, ~b, ~b, ~b, ~u, ~b, ~u}", &s->source, &e->of.capability, &e->of.module, &e->of.id,
                    &e->row.name, &e->row.due_ms, &blocked, &s->last_blocked) != MESH_OK ||
-        s->kind >= LETTERS_KINDS || e->row.due_ms > INT64_MAX || blocked.len != sizeof s->blocked)
+        s->source >= LETTERS_SOURCES || e->row.due_ms > INT64_MAX || blocked.len != sizeof s->blocked)
         return MESH_EBADTERM;
-    e->row.part = letters_parts[s->kind];
+    e->row.part = letters_sources[s->source].part;
     memcpy(s->blocked, blocked.data, sizeof s->blocked);
     s->started = true;
     return MESH_OK;
@@ -247,22 +258,23 @@ static int letters_read_cursor(struct letters_scan *s, mesh_term cursor)
 static int letters_write_cursor(const struct letters_scan *s, mesh_buf *cursor)
 {
     const struct store_entry *e = &s->last;
-    if (s->kind == LETTERS_KINDS)
+    if (s->source == LETTERS_SOURCES)
         return mesh_build(cursor, "nil");
-    return mesh_build(cursor, "{~u, ~b, ~b, ~b, ~b, ~u, ~b, ~u}", s->kind, e->of.capability, e->of.module, e->of.id,
+    return mesh_build(cursor, "{~u, ~b, ~b, ~b, ~b, ~u, ~b, ~u}", s->source, e->of.capability, e->of.module, e->of.id,
                       e->row.name, e->row.due_ms, ((mesh_bytes){s->blocked, sizeof s->blocked}), s->last_blocked);
 }
 
-/* Reads the next page that is not empty, and advances s->kind to its kind, or to LETTERS_KINDS. */
+/* Reads the next page that is not empty, and advances s->source to its source, or to LETTERS_SOURCES. */
 static int letters_read_page(struct letters_scan *s, struct store_page *page)
 {
     const uint64_t now_ms = s->query->now_ms;
     const uint64_t until_ms[LETTERS_KINDS] = {now_ms, now_ms > LETTERS_OVERDUE_MS ? now_ms - LETTERS_OVERDUE_MS : 0,
                                               STORE_DUE_AT_ONCE};
-    for (; s->kind < LETTERS_KINDS; s->kind++, s->started = false) {
-        const struct store_rows_query query = {s->query->like, letters_parts[s->kind], until_ms[s->kind],
+    for (; s->source < LETTERS_SOURCES; s->source++, s->started = false) {
+        const enum letters_kind kind = letters_sources[s->source].kind;
+        const struct store_rows_query query = {s->query->like, letters_sources[s->source].part, until_ms[kind],
                                                s->started ? &s->last : NULL, STORE_PAGE_ROWS};
-        const int rc = (s->query->kinds >> s->kind & 1) != 0 ? store_list_rows(s->store, &query, page) : MESH_OK;
+        const int rc = (s->query->kinds >> kind & 1) != 0 ? store_list_rows(s->store, &query, page) : MESH_OK;
         if (rc != MESH_OK || page->count > 0)
             return rc;
         store_page_fini(page);

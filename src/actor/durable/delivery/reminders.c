@@ -1,4 +1,5 @@
-/* Setting and firing reminders. A reminder's row has the value {Every, Message}, and is due at the reminder's time. */
+/* Setting and firing reminders. A reminder's row has the value {Every, Message}, and is due at the reminder's time.
+ * Every is an interval in milliseconds, or 0 for once. In the part STORE_CRON it is REMINDERS_CRON. */
 #include "actor/durable/delivery/reminders.h"
 
 #include <assert.h>
@@ -20,6 +21,7 @@
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/coroutine.h"
 #include "actor/runtime/scheduler/worker.h"
+#include "base/calendar/cron.h"
 #include "base/term/local_buf.h"
 #include "base/util/alloc.h"
 #include "base/util/clock.h"
@@ -29,22 +31,21 @@ enum { REMINDERS_RETRY_MS = 1000 }; /* delay before a process that ended with wo
 
 /* ---- Rows ---- */
 
-static int reminders_put(struct rows *rows, mesh_bytes name, uint64_t at_ms, uint64_t every_ms, mesh_term message)
+static int reminders_put(struct rows *rows, mesh_bytes name, uint64_t at_ms, mesh_term every, mesh_term message)
 {
     LOCAL_BUF(value);
-    int rc = mesh_build(&value, "{~u, ~t}", every_ms, message);
-    const struct store_row row = {
-        .part = STORE_REMINDER, .name = name, .value = mesh_buf_bytes(&value), .due_ms = at_ms};
+    int rc = mesh_build(&value, "{~t, ~t}", every, message);
+    const uint8_t part = mesh_match(every, "~u", &(uint64_t){0}) == MESH_OK ? STORE_REMINDER : STORE_CRON;
+    const struct store_row row = {.part = part, .name = name, .value = mesh_buf_bytes(&value), .due_ms = at_ms};
     return rc ? rc : rows_put(rows, &row);
 }
 
-/* Whether a reminder has this interval and, unless its data is NULL, this message. */
-static bool reminders_row_has(const struct store_row *row, uint64_t every_ms, mesh_term message)
+/* Whether a reminder has this Every and, unless its data is NULL, this message. */
+static bool reminders_row_has(const struct store_row *row, mesh_term every, mesh_term message)
 {
     const mesh_term value = {.data = row->value.data, .len = row->value.len};
-    uint64_t row_every_ms;
-    mesh_term row_message;
-    return mesh_match(value, "{~u, ~t}", &row_every_ms, &row_message) == MESH_OK && row_every_ms == every_ms &&
+    mesh_term row_every, row_message;
+    return mesh_match(value, "{~t, ~t}", &row_every, &row_message) == MESH_OK && mesh_term_equal(row_every, every) &&
            (message.data == NULL || mesh_term_equal(row_message, message));
 }
 
@@ -55,10 +56,10 @@ static uint64_t reminders_repeat_after(uint64_t at_ms, uint64_t every_ms, uint64
     return at_ms > now_ms ? at_ms : at_ms + ((now_ms - at_ms) / every_ms + 1) * every_ms;
 }
 
-static int reminders_replace(struct gate *g, mesh_bytes name, uint64_t at_ms, uint64_t every_ms, mesh_term message)
+static int reminders_replace(struct gate *g, mesh_bytes name, uint64_t at_ms, mesh_term every, mesh_term message)
 {
     g->has_effect = true;
-    int rc = reminders_put(g->rows, name, at_ms, every_ms, message);
+    int rc = reminders_put(g->rows, name, at_ms, every, message);
     if (rc == MESH_OK)
         rc = delivery_reset_reminder(g, name, at_ms);
     return rc == MESH_OK ? delivery_drop_row(g->rows, LETTER_SUCCESSOR, name) : rc;
@@ -66,13 +67,13 @@ static int reminders_replace(struct gate *g, mesh_bytes name, uint64_t at_ms, ui
 
 /* ---- Successors ---- */
 
-static int reminders_put_successor(struct rows *rows, const struct store_row *due, uint64_t at_ms, uint64_t every_ms,
+static int reminders_put_successor(struct rows *rows, const struct store_row *due, uint64_t at_ms, mesh_term every,
                                    mesh_term message)
 {
     char space[1 + MESH_NAME_SIZE];
     assert(due->name.len < sizeof space);
     LOCAL_BUF(value);
-    int rc = mesh_build(&value, "{~u, ~u, ~u, ~t}", due->due_ms, at_ms, every_ms, message);
+    int rc = mesh_build(&value, "{~u, ~u, ~t, ~t}", due->due_ms, at_ms, every, message);
     const struct store_row row = {.part = STORE_ATTEMPT,
                                   .name = letter_name(LETTER_SUCCESSOR, due->name, space),
                                   .value = mesh_buf_bytes(&value)};
@@ -89,17 +90,17 @@ static int reminders_promote_successor(struct gate *g, mesh_bytes name, uint64_t
     if (row == NULL)
         return MESH_OK;
     const mesh_term value = {.data = row->value.data, .len = row->value.len};
-    uint64_t subject, at_ms, every_ms;
-    mesh_term message;
+    uint64_t subject, at_ms;
+    mesh_term every, message;
     if (mesh_term_check(value.data, value.len, NULL, NULL) != MESH_OK ||
-        mesh_match(value, "{~u, ~u, ~u, ~t}", &subject, &at_ms, &every_ms, &message) != MESH_OK || subject != due_ms)
+        mesh_match(value, "{~u, ~u, ~t, ~t}", &subject, &at_ms, &every, &message) != MESH_OK || subject != due_ms)
         return delivery_drop_row(g->rows, LETTER_SUCCESSOR, name);
-    return reminders_replace(g, name, at_ms, every_ms, message);
+    return reminders_replace(g, name, at_ms, every, message);
 }
 
 /* ---- Setting ---- */
 
-int reminders_set(struct coroutine *c, mesh_bytes name, uint64_t at_ms, uint64_t every_ms, mesh_term message)
+static int reminders_schedule(struct coroutine *c, mesh_bytes name, uint64_t at_ms, mesh_term every, mesh_term message)
 {
     struct rows *rows = gate_rows(c->gate);
     const struct store_row *pending = rows_find(rows, STORE_REMINDER, name);
@@ -110,25 +111,67 @@ int reminders_set(struct coroutine *c, mesh_bytes name, uint64_t at_ms, uint64_t
     if (message.data == NULL)
         message = term_nil();
     if (pending == NULL || delivery_handles_reminder(c->gate, name))
-        return reminders_replace(c->gate, name, due_ms, every_ms, message);
+        return reminders_replace(c->gate, name, due_ms, every, message);
     const uint64_t now_ms = clock_wall_ms();
     const bool fires_first = durable_is_starting(c) && pending->due_ms <= now_ms && !rows_is_of_step(rows, pending);
     const bool has_same_time = pending->due_ms == due_ms || (fires_first && due_ms <= now_ms);
-    if (has_same_time && reminders_row_has(pending, every_ms, message)) /* it keeps its attempts and its key */
+    if (has_same_time && reminders_row_has(pending, every, message)) /* it keeps its attempts and its key */
         return delivery_drop_row(rows, LETTER_SUCCESSOR, name);
-    return fires_first ? reminders_put_successor(rows, pending, due_ms, every_ms, message)
-                       : reminders_replace(c->gate, name, due_ms, every_ms, message);
+    return fires_first ? reminders_put_successor(rows, pending, due_ms, every, message)
+                       : reminders_replace(c->gate, name, due_ms, every, message);
+}
+
+int reminders_set(struct coroutine *c, mesh_bytes name, uint64_t at_ms, uint64_t every_ms, mesh_term message)
+{
+    LOCAL_BUF(every);
+    const int rc = mesh_put_uint(&every, every_ms);
+    return rc ? rc : reminders_schedule(c, name, at_ms, mesh_buf_term(&every), message);
 }
 
 int reminders_set_every(struct coroutine *c, mesh_bytes name, uint64_t every_ms, mesh_term message)
 {
     const struct store_row *pending = rows_find(c->gate->rows, STORE_REMINDER, name);
     const uint64_t now_ms = clock_wall_ms();
-    if (pending == NULL || !durable_is_starting(c) || !reminders_row_has(pending, every_ms, (mesh_term){0}))
+    LOCAL_BUF(every);
+    (void)mesh_put_uint(&every, every_ms); /* it fits the inline space */
+    if (pending == NULL || !durable_is_starting(c) ||
+        !reminders_row_has(pending, mesh_buf_term(&every), (mesh_term){0}))
         return reminders_set(c, name, now_ms + every_ms, every_ms, message);
-    const bool is_same = reminders_row_has(pending, every_ms, message.data != NULL ? message : term_nil());
+    const bool is_same = reminders_row_has(pending, mesh_buf_term(&every), message.data != NULL ? message : term_nil());
     const uint64_t at_ms = is_same ? pending->due_ms : reminders_repeat_after(pending->due_ms, every_ms, now_ms);
     return reminders_set(c, name, at_ms, every_ms, message);
+}
+
+/* Sets a cron reminder for its first time after after_ms. */
+static int reminders_begin_cron(struct coroutine *c, mesh_bytes name, uint64_t after_ms, mesh_term every,
+                                mesh_term message)
+{
+    mesh_reason why = {"the schedule is unreadable"};
+    mesh_bytes cron, zone;
+    uint64_t at_ms;
+    int rc = mesh_match(every, REMINDERS_CRON, &cron, &zone);
+    rc = rc ? rc : cron_advance(cron, zone, after_ms, after_ms, &at_ms, &(uint64_t){0}, &why);
+    if (rc != MESH_OK)
+        log_write(&c->self.runtime->log, MESH_LOG_WARN, "cron reminder refused",
+                  log_name("module", c->gate->class->module_name),
+                  log_name("capability", c->gate->class->capability_name), log_bytes("id", gate_id(c->gate).id),
+                  log_bytes("name", name), log_bytes("why", mesh_str(why.text)));
+    return rc ? rc : reminders_schedule(c, name, at_ms, every, message);
+}
+
+/* Keeping the time needs no zone, so a process can also start on a node that lacks it. */
+int reminders_set_cron(struct coroutine *c, mesh_bytes name, mesh_bytes cron, mesh_bytes zone, mesh_term message)
+{
+    const struct store_row *pending = rows_find(c->gate->rows, STORE_REMINDER, name);
+    const uint64_t now_ms = clock_wall_ms();
+    LOCAL_BUF(built);
+    const int rc = mesh_build(&built, REMINDERS_CRON, cron, zone);
+    const mesh_term every = mesh_buf_term(&built);
+    if (rc != MESH_OK || pending == NULL || !reminders_row_has(pending, every, (mesh_term){0}) ||
+        (pending->due_ms <= now_ms && durable_is_starting(c) &&
+         !reminders_row_has(pending, every, message.data != NULL ? message : term_nil())))
+        return rc ? rc : reminders_begin_cron(c, name, now_ms, every, message);
+    return reminders_schedule(c, name, pending->due_ms, every, message);
 }
 
 int reminders_cancel(struct coroutine *c, mesh_bytes name)
@@ -139,15 +182,19 @@ int reminders_cancel(struct coroutine *c, mesh_bytes name)
     return rc == MESH_OK ? delivery_drop_row(c->gate->rows, LETTER_SUCCESSOR, name) : rc;
 }
 
-int reminders_resume(struct coroutine *c, mesh_term info, uint64_t every_ms)
+int reminders_resume(struct coroutine *c, mesh_term info, mesh_term every)
 {
     const uint64_t now_ms = clock_wall_ms();
     mesh_bytes name;
-    uint64_t at_ms;
+    uint64_t at_ms, every_ms;
     mesh_term message;
-    if (mesh_match(info, "{:reminder, ~b, ~u, _, ~t}", &name, &at_ms, &message) != MESH_OK ||
+    const bool is_cron = mesh_match(every, "~u", &every_ms) != MESH_OK;
+    if ((!is_cron && every_ms == 0) ||
+        mesh_match(info, "{:reminder, ~b, ~u, _, ~t}", &name, &at_ms, &message) != MESH_OK ||
         rows_find(c->gate->rows, STORE_REMINDER, name) != NULL)
         return MESH_OK;
+    if (is_cron)
+        return reminders_begin_cron(c, name, at_ms > now_ms ? at_ms : now_ms, every, message);
     return reminders_set(c, name, reminders_repeat_after(at_ms + every_ms, every_ms, now_ms), every_ms, message);
 }
 
@@ -234,7 +281,7 @@ static bool reminders_can_run_ahead(struct gate *g)
     const uint64_t now_ms = clock_wall_ms();
     uint64_t at_ms;
     const struct store_row *next = reminders_next(g, now_ms, &at_ms);
-    return next != NULL && next->part == STORE_REMINDER && at_ms <= now_ms && !rows_is_unsaved(next);
+    return next != NULL && rows_is_reminder(next) && at_ms <= now_ms && !rows_is_unsaved(next);
 }
 
 void reminders_end_step(struct coroutine *c)
@@ -287,42 +334,50 @@ static void reminders_watch_step(struct runtime *rt, struct coroutine *c, struct
 
 /* ---- Firing ---- */
 
-/* A reminder that is due. The views point into `info`, because the row is replaced. */
+/* A reminder that is due. The views point into the buffers, because the row is replaced. */
 struct reminders_occurrence {
-    mesh_buf info;
+    mesh_buf *info, *every;
     mesh_bytes name;
     mesh_term message;
-    uint64_t at_ms, every_ms, missed;
+    uint64_t at_ms, next_ms; /* next_ms 0: it does not repeat */
+    mesh_reason why;         /* empty, unless this node cannot tell the next time of a cron reminder */
 };
 
 static int reminders_read(const struct store_row *row, uint64_t now_ms, struct reminders_occurrence *o)
 {
-    const mesh_term value = {.data = row->value.data, .len = row->value.len};
-    o->at_ms = row->due_ms;
-    int rc = mesh_match(value, "{~u, ~t}", &o->every_ms, &o->message);
-    o->missed = rc == MESH_OK && o->every_ms > 0 ? (now_ms - o->at_ms) / o->every_ms : 0;
-    if (rc == MESH_OK)
-        rc = mesh_build(&o->info, "{:reminder, ~b, ~u, ~u, ~t}", row->name, o->at_ms, o->missed, o->message);
-    return rc == MESH_OK ? mesh_match(mesh_buf_term(&o->info), "{_, ~b, _, _, ~t}", &o->name, &o->message) : rc;
+    mesh_term every;
+    mesh_bytes cron, zone;
+    uint64_t every_ms, missed = 0;
+    int rc = mesh_match(((mesh_term){.data = row->value.data, .len = row->value.len}), "{~t, ~t}", &every, &o->message);
+    if (rc == MESH_OK && mesh_match(every, REMINDERS_CRON, &cron, &zone) == MESH_OK) {
+        rc = cron_advance(cron, zone, o->at_ms, now_ms, &o->next_ms, &missed, &o->why);
+    } else if (rc == MESH_OK && (rc = mesh_match(every, "~u", &every_ms)) == MESH_OK && every_ms > 0) {
+        missed = (now_ms - o->at_ms) / every_ms;
+        o->next_ms = o->at_ms + (missed + 1) * every_ms;
+    }
+    rc = rc ? rc : mesh_put_term(o->every, every);
+    rc = rc ? rc : mesh_build(o->info, "{:reminder, ~b, ~u, ~u, ~t}", row->name, o->at_ms, missed, o->message);
+    return rc ? rc : mesh_match(mesh_buf_term(o->info), "{_, ~b, _, _, ~t}", &o->name, &o->message);
 }
 
 /* Deletes the reminder's row, or advances it to its next time. */
 static int reminders_consume(struct rows *rows, const struct reminders_occurrence *o)
 {
-    if (o->every_ms == 0)
+    if (o->next_ms == 0)
         return rows_drop(rows, STORE_REMINDER, o->name);
-    return reminders_put(rows, o->name, o->at_ms + (o->missed + 1) * o->every_ms, o->every_ms, o->message);
+    return reminders_put(rows, o->name, o->next_ms, mesh_buf_term(o->every), o->message);
 }
 
 /* This is where a reminder fires: the handler gets it as an info message, in the step that updates its row. */
 static int reminders_fire(struct coroutine *c, struct message *m, const struct reminders_occurrence *o)
 {
     struct gate *g = c->gate;
+    g->delivery->due_ms = o->at_ms;
     int rc = reminders_consume(g->rows, o);
     if (rc == MESH_OK)
-        rc = delivery_run(c, m, mesh_buf_term(&o->info));
+        rc = delivery_run(c, m, mesh_buf_term(o->info));
     if (rc == MESH_OK && g->delivery->retry_requested)
-        rc = reminders_put(g->rows, o->name, o->at_ms, o->every_ms, o->message);
+        rc = reminders_put(g->rows, o->name, o->at_ms, mesh_buf_term(o->every), o->message);
     else if (rc == MESH_OK)
         rc = reminders_promote_successor(g, o->name, o->at_ms);
     return rc;
@@ -332,10 +387,10 @@ static int reminders_fire(struct coroutine *c, struct message *m, const struct r
 static int reminders_give_up(struct coroutine *c, struct reminders_occurrence *o)
 {
     const bool stops = c->gate->delivery->attempt.history.signals >= ATTEMPTS_SIGNALS_MAX;
-    if (!dead_letters_add(c, mesh_buf_term(&o->info), o->every_ms > 0 ? o->name : (mesh_bytes){0},
-                          stops ? o->every_ms : 0))
+    if (!dead_letters_add(c, mesh_buf_term(o->info), o->next_ms > 0 ? o->name : (mesh_bytes){0},
+                          stops ? mesh_buf_term(o->every) : (mesh_term){0}))
         return MESH_OK;
-    o->every_ms = stops ? 0 : o->every_ms;
+    o->next_ms = stops ? 0 : o->next_ms;
     const int rc = reminders_consume(c->gate->rows, o);
     if (rc != MESH_OK)
         return rc;
@@ -370,26 +425,33 @@ bool reminders_continue_at_once(struct coroutine *c, struct message *m, int rc)
     return process_after_handler(rt, c, a, m, rc);
 }
 
+/* A cron reminder whose zone this node lacks is postponed without an attempt, so it is never given up. */
 static bool reminders_deliver(struct coroutine *c, struct message *m, const struct store_row *row, uint64_t now_ms)
 {
+    LOCAL_BUF(info);
+    LOCAL_BUF(every);
+    struct reminders_occurrence o = {.info = &info, .every = &every, .at_ms = row->due_ms};
+    int rc = reminders_read(row, now_ms, &o);
     const struct delivery_message message = {.kind = LETTER_REMINDER,
                                              .name = row->name,
                                              .subject = row->due_ms,
                                              .content = row->value,
+                                             .undeliverable = o.why.text[0] != '\0' ? o.why.text : NULL,
                                              .is_first = rows_is_own(row),
                                              .is_reminder = true};
+    if (message.undeliverable != NULL)
+        log_write(&c->self.runtime->log, MESH_LOG_ERROR, "cron reminder waits",
+                  log_name("module", c->gate->class->module_name),
+                  log_name("capability", c->gate->class->capability_name), log_bytes("id", gate_id(c->gate).id),
+                  log_bytes("name", row->name), log_bytes("why", mesh_str(o.why.text)));
     const enum delivery_verdict verdict = delivery_begin(c, m, &message);
     if (verdict == DELIVERY_FAILED_START)
         return delivery_fail(c, m, MESH_EINIT, false);
     if (verdict == DELIVERY_WAIT || c->gate->delivery->superseded) /* restore has cancelled it, and freed the row */
         return reminders_continue(c, m);
-    struct reminders_occurrence o;
-    mesh_buf_init(&o.info);
-    int rc = reminders_read(row, now_ms, &o);
     const bool is_read = rc == MESH_OK;
     if (is_read)
         rc = verdict == DELIVERY_RUN ? reminders_fire(c, m, &o) : reminders_give_up(c, &o);
-    mesh_buf_fini(&o.info);
     if (rc != MESH_OK && (verdict == DELIVERY_RUN || is_read)) /* discards a dead letter whose reminder remains */
         return delivery_fail(c, m, rc, true);
     if (rc != MESH_OK)
@@ -403,8 +465,7 @@ __attribute__((noinline)) static bool reminders_deliver_traced(struct coroutine 
 {
     struct span span;
     tracing_begin_saved(c, NULL, SPAN_REMINDER, &span);
-    const bool alive =
-        row->part == STORE_REMINDER ? reminders_deliver(c, m, row, now_ms) : dead_letters_deliver(c, m, row);
+    const bool alive = rows_is_reminder(row) ? reminders_deliver(c, m, row, now_ms) : dead_letters_deliver(c, m, row);
     tracing_end(c);
     return alive;
 }

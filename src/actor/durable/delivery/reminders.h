@@ -28,14 +28,20 @@ struct runtime;
 
 enum { REMINDERS_MAX = 1000 }; /* per process */
 
+#define REMINDERS_CRON "%{cron: ~b, zone: ~b}" /* the pattern of a cron reminder's schedule */
+
 /* Implement mesh_remind, mesh_remind_every and mesh_cancel_reminder with validated arguments. Errors: MESH_ELIMIT,
  * MESH_ENOMEM. */
 int reminders_set(struct coroutine *c, mesh_bytes name, uint64_t at_ms, uint64_t every_ms, mesh_term message);
 int reminders_set_every(struct coroutine *c, mesh_bytes name, uint64_t every_ms, mesh_term message);
 int reminders_cancel(struct coroutine *c, mesh_bytes name);
 
-/* Sets a repeating reminder again, from the info message of one of its occurrences, unless its name is in use. */
-int reminders_resume(struct coroutine *c, mesh_term info, uint64_t every_ms);
+/* Implements mesh_remind_cron likewise. Further errors, whose reason it logs: those of cron_advance. */
+int reminders_set_cron(struct coroutine *c, mesh_bytes name, mesh_bytes cron, mesh_bytes zone, mesh_term message);
+
+/* Sets a repeating reminder again, from the info message of one of its occurrences, unless its name is in use or
+ * `every` is 0. */
+int reminders_resume(struct coroutine *c, mesh_term info, mesh_term every);
 
 /* Deletes all reminders and fetches, with their attempts and dead letters. rows may be NULL. Errors: MESH_ENOMEM. */
 int reminders_forget(struct rows *rows);

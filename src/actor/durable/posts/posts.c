@@ -403,7 +403,7 @@ static int posts_deliver_return(struct coroutine *c, struct message *m, enum del
         *done = !c->gate->delivery->retry_requested;
     } else {
         tracing_postpone(c);
-        *done = verdict == DELIVERY_GIVE_UP && dead_letters_add(c, info, (mesh_bytes){0}, 0);
+        *done = verdict == DELIVERY_GIVE_UP && dead_letters_add(c, info, (mesh_bytes){0}, (mesh_term){0});
     }
     return rc;
 }

@@ -283,8 +283,8 @@ static void cli_show_put_time(struct columns *t, uint64_t ms)
 /* Appends "NAME TIME", followed by "every N s" for a repeating reminder. */
 static int cli_show_add_reminder(mesh_buf *all, mesh_term reminder)
 {
-    char when[CLI_SHOW_TIME_SIZE], text[96];
-    mesh_bytes name;
+    char when[CLI_SHOW_TIME_SIZE], text[1400];
+    mesh_bytes name, cron, zone;
     uint64_t at_ms, every_ms;
     int rc = mesh_match(reminder, "%{name: ~b, at_ms: ~u, every_ms: ~u}", &name, &at_ms, &every_ms);
     if (rc == MESH_OK && all->len > 0)
@@ -296,6 +296,9 @@ static int cli_show_add_reminder(mesh_buf *all, mesh_term reminder)
     snprintf(text, sizeof text, " %s", cli_show_time(at_ms, when));
     if (every_ms > 0)
         snprintf(text, sizeof text, " %s every %" PRIu64 " s", when, (every_ms + 999) / 1000);
+    if (mesh_match(reminder, "%{schedule: %{cron: ~b, zone: ~b}}", &cron, &zone) == MESH_OK)
+        snprintf(text, sizeof text, " %s cron \"%.*s\" in %.*s", when, (int)cron.len, (const char *)cron.data,
+                 (int)zone.len, (const char *)zone.data);
     return mesh_buf_append(all, text, strlen(text));
 }
 

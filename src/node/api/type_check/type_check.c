@@ -7,6 +7,7 @@
 #include "actor/durable/delivery/letter_rows.h"
 #include "actor/durable/delivery/letters.h"
 #include "actor/durable/posts/posts_rows.h"
+#include "actor/durable/rows.h"
 #include "actor/durable/schemas/schema_rows.h"
 #include "base/term/items.h"
 #include "base/util/reason.h"
@@ -90,7 +91,7 @@ static bool type_check_read_message(const struct store_row *row, struct trial_va
     if (row->part == STORE_POST && (rc = posts_read(row, &post)) == MESH_OK) {
         v->module = post.module;
         term = post.payload;
-    } else if (row->part == STORE_REMINDER) {
+    } else if (rows_is_reminder(row)) {
         rc = mesh_match(term, "{_, ~t}", &term);
     } else if (row->part == STORE_ATTEMPT) {
         rc = mesh_match(term, "{_, _, _, ~t}", &term);

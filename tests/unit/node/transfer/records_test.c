@@ -123,7 +123,7 @@ static void letters_and_awake_marks_have_named_members(void **state)
 {
     (void)state;
     const struct letter_attempt attempt = {1, 2, {3, 4, {5}, true, 6, 7, 8}, LETTER_TOO_BIG, "why"};
-    const struct letter_dead dead = {five, mesh_str("0123456789abcdef"), 1, 2, 3, mesh_str("why")};
+    const struct letter_dead dead = {five, mesh_str("0123456789abcdef"), mesh_constant("1"), 2, 3, mesh_str("why")};
     mesh_buf value;
     mesh_buf_init(&value);
     assert_int_equal(letter_encode_attempt(&attempt, &value), MESH_OK);

@@ -53,8 +53,8 @@ static void add(const char *kind, const char *id, const char *format, ...)
     va_start(args, format);
     vsnprintf(members, sizeof members, format, args);
     va_end(args);
-    snprintf(text, sizeof text, "%%{kind: \"%s\", capability: \"cap\", module: \"Mod\", id: \"%s\", %s}", kind, id,
-             members);
+    snprintf(text, sizeof text, "%%{kind: \"%s\", capability: \"cap\", module: \"Mod\", id: \"%s\"%s%s}", kind, id,
+             members[0] != '\0' ? ", " : "", members);
     mesh_buf_init(&term);
     assert_int_equal(mesh_parse(text, strlen(text), &term, NULL), MESH_OK);
     assert_int_equal(mesh_buf_append(&input.terms, term.data, term.len), MESH_OK);
@@ -156,6 +156,36 @@ static void count_due(void *context, const struct store_due *due)
 {
     (void)due;
     ++*(int *)context;
+}
+
+static void add_cron_process(bool with_anchor)
+{
+    add("state", "a", "version: 4, saved_ms: 5, state: 1");
+    if (with_anchor)
+        add("anchor", "a", "%s", "");
+    add("tag", "a", "name: \"t\", value: 1");
+    add("cron_reminder", "a",
+        "name: \"bill\", at_ms: 9, schedule: %%{cron: \"0 9 1 * *\", zone: \"Any/Zone\"}, message: :bill");
+    add("row", "a", "part: 16, name: \"f\", value: \"?\", due_ms: 2");
+}
+
+static void a_cron_reminder_gets_its_anchor_and_an_orphan_is_not_exported(void **state)
+{
+    (void)state;
+    add_cron_process(false);
+    add("stateless", "b", "version: 1");
+    add("row", "b", "part: 15, name: \"bill\", value: \"?\", due_ms: 9");
+    assert_int_equal(import(MESH_EXISTING_REFUSE), MESH_OK);
+    assert_int_equal(result.records, 6);
+    begin(&input);
+    add_cron_process(true);
+    assert_int_equal(import(MESH_EXISTING_REFUSE), MESH_OK);
+    assert_int_equal(result.unchanged, 1);
+    add("stateless", "b", "version: 1");
+    assert_store_has_input();
+    add("cron_reminder", "b", "name: \"bill\", at_ms: 9, schedule: %%{cron: \"0 24 * * *\", zone: \"UTC\"}");
+    assert_int_equal(import(MESH_EXISTING_OVERWRITE), MESH_EBADTERM);
+    assert_why("hour: expected");
 }
 
 static void every_kind_of_row_comes_back_unchanged(void **state)
@@ -765,6 +795,8 @@ static int use_database(void **state)
 
 #define BOTH_ENGINES(setup, teardown)                                                                                  \
     cmocka_unit_test_setup_teardown(every_kind_of_row_comes_back_unchanged, setup, teardown),                          \
+        cmocka_unit_test_setup_teardown(a_cron_reminder_gets_its_anchor_and_an_orphan_is_not_exported, setup,          \
+                                        teardown),                                                                     \
         cmocka_unit_test_setup_teardown(names_select_processes, setup, teardown),                                      \
         cmocka_unit_test_setup_teardown(a_process_is_overwritten_only_on_request, setup, teardown),                    \
         cmocka_unit_test_setup_teardown(overwriting_keeps_a_higher_count_of_posts, setup, teardown),                   \
