@@ -13,15 +13,15 @@ enum { TRANSFER_BAR_MS = 100, TRANSFER_LINE_MS = 5000 };
 
 const struct flag transfer_flags[] = {
     {"store", "FILE", "the store, or its postgresql:// URL (required). A file store must not be in use",
-     FLAG_FIELD(struct transfer, options.store)},
+     FLAG_FIELD(struct transfer_run, options.store)},
     {"capability", "NAME", "select only the processes of this capability",
-     FLAG_FIELD(struct transfer, options.capability)},
-    {"module", "NAME", "select only the processes of this module", FLAG_FIELD(struct transfer, options.module)},
-    {"id", "ID", "select only the processes with this id", FLAG_FIELD(struct transfer, id)},
-    {"quiet", NULL, "print neither progress nor a summary", FLAG_FIELD(struct transfer, quiet)},
+     FLAG_FIELD(struct transfer_run, options.capability)},
+    {"module", "NAME", "select only the processes of this module", FLAG_FIELD(struct transfer_run, options.module)},
+    {"id", "ID", "select only the processes with this id", FLAG_FIELD(struct transfer_run, id)},
+    {"quiet", NULL, "print neither progress nor a summary", FLAG_FIELD(struct transfer_run, quiet)},
     {0}};
 
-int transfer_begin(struct transfer *t, const struct client *c, const char *file)
+int transfer_begin(struct transfer_run *t, const struct client *c, const char *file)
 {
     t->client = c;
     t->file = file != NULL && strcmp(file, "-") != 0 ? file : NULL;
@@ -37,12 +37,12 @@ int transfer_begin(struct transfer *t, const struct client *c, const char *file)
     return client_check_process(c, t->options.capability, t->options.module, t->id);
 }
 
-bool transfer_selects(const struct transfer *t)
+bool transfer_selects(const struct transfer_run *t)
 {
     return t->options.capability != NULL || t->options.module != NULL || t->options.id.data != NULL;
 }
 
-const char *transfer_count(const struct transfer *t, mesh_reason *text)
+const char *transfer_count(const struct transfer_run *t, mesh_reason *text)
 {
     const uint64_t processes = t->result.processes, records = t->result.records;
     snprintf(text->text, sizeof text->text, "%" PRIu64 " process%s (%" PRIu64 " record%s)", processes,
@@ -50,7 +50,7 @@ const char *transfer_count(const struct transfer *t, mesh_reason *text)
     return text->text;
 }
 
-void transfer_show_progress(struct transfer *t, const char *doing, uint64_t done, uint64_t total)
+void transfer_show_progress(struct transfer_run *t, const char *doing, uint64_t done, uint64_t total)
 {
     const uint64_t now_ns = os_now_ns();
     mesh_reason count;
@@ -66,7 +66,7 @@ void transfer_show_progress(struct transfer *t, const char *doing, uint64_t done
         fprintf(stderr, "%s %s\n", doing, count.text);
 }
 
-int transfer_fail(struct transfer *t, const char *format, ...)
+int transfer_fail(struct transfer_run *t, const char *format, ...)
 {
     char text[2 * sizeof(mesh_reason)];
     REASON_FORMAT(text, format);
@@ -74,7 +74,7 @@ int transfer_fail(struct transfer *t, const char *format, ...)
     return client_fail(t->client, text);
 }
 
-int transfer_fail_unmatched(struct transfer *t)
+int transfer_fail_unmatched(struct transfer_run *t)
 {
     const char *const names[] = {t->options.capability, t->options.module, t->options.id.data};
     char quotes[3][QUOTE_SIZE] = {"any", "any", "any"};

@@ -8,7 +8,7 @@
 #include "cli/client/client.h"
 #include "cli/text/terminal.h"
 
-struct transfer {
+struct transfer_run {
     const struct client *client; /* for errors; it is never connected */
     const char *id;              /* of --id, or NULL */
     const char *file;            /* NULL: standard input or output */
@@ -19,28 +19,28 @@ struct transfer {
     uint64_t shown_ns; /* when progress was last shown */
 };
 
-/* The flags of both commands, whose options must begin with a struct transfer. */
+/* The flags of both commands, whose options must begin with a struct transfer_run. */
 extern const struct flag transfer_flags[];
 
 #define TRANSFER_SURPLUS "unexpected argument %s: select processes with --capability, --module and --id"
 
 /* Validates the flags in t, and initializes the rest. `file` may be NULL. */
-int transfer_begin(struct transfer *t, const struct client *c, const char *file);
+int transfer_begin(struct transfer_run *t, const struct client *c, const char *file);
 
 /* Whether the flags select only some processes. */
-bool transfer_selects(const struct transfer *t);
+bool transfer_selects(const struct transfer_run *t);
 
 /* Shows the counts of t->result if it is time: as a bar on a terminal, and otherwise as an occasional line. Call it for
  * each record. total: 0 if it is unknown. */
-void transfer_show_progress(struct transfer *t, const char *doing, uint64_t done, uint64_t total);
+void transfer_show_progress(struct transfer_run *t, const char *doing, uint64_t done, uint64_t total);
 
 /* Prints an error, formatted like printf. Returns EXIT_FAILED. */
-int transfer_fail(struct transfer *t, const char *format, ...) __attribute__((format(printf, 2, 3)));
+int transfer_fail(struct transfer_run *t, const char *format, ...) __attribute__((format(printf, 2, 3)));
 
 /* Reports that nothing was selected. Returns EXIT_FAILED. */
-int transfer_fail_unmatched(struct transfer *t);
+int transfer_fail_unmatched(struct transfer_run *t);
 
 /* Formats "2 processes (5 records)" from t->result, and returns text->text. */
-const char *transfer_count(const struct transfer *t, mesh_reason *text);
+const char *transfer_count(const struct transfer_run *t, mesh_reason *text);
 
 #endif

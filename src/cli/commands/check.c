@@ -20,7 +20,7 @@ static const char cli_types_description[] =
     "Only --accept writes to the store. It needs a node only if that has the file store open.\n";
 
 struct cli_types {
-    struct transfer transfer;
+    struct transfer_run transfer;
     const char **modules, **accept;
     bool force;
 };
@@ -36,7 +36,7 @@ static const struct flag cli_types_flags[] = {
 
 static void cli_types_on_progress(void *context, uint64_t processes, uint64_t rows)
 {
-    struct transfer *t = context;
+    struct transfer_run *t = context;
     t->result.processes = processes;
     t->result.records = rows;
     transfer_show_progress(t, "checking", 0, 0);

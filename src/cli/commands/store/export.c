@@ -25,7 +25,7 @@ static const char cli_export_description[] =
     "with -, the export goes to standard output.\n";
 
 struct cli_export {
-    struct transfer transfer; /* first, for transfer_flags */
+    struct transfer_run transfer; /* first, for transfer_flags */
     FILE *to;
     mesh_buf line;
     bool shows_progress; /* the records do not go to the terminal */
@@ -48,7 +48,7 @@ static void cli_export_on_signal(int number)
     raise(number);
 }
 
-static int cli_export_refuse_existing(struct transfer *t)
+static int cli_export_refuse_existing(struct transfer_run *t)
 {
     return transfer_fail(t, "%s already exists: choose a new file, or - for standard output", t->file);
 }
@@ -63,7 +63,7 @@ static const char *cli_export_directory_of(const char *path, char name[PATH_MAX]
 static int cli_export_create(struct cli_export *e)
 {
     static const int signals[] = {SIGHUP, SIGINT, SIGTERM};
-    struct transfer *t = &e->transfer;
+    struct transfer_run *t = &e->transfer;
     struct stat s;
     if (lstat(t->file, &s) == 0)
         return cli_export_refuse_existing(t);
@@ -94,7 +94,7 @@ static bool cli_export_sync_directory(const char *path)
 }
 
 /* Renames without replacing. NFS lacks RENAME_NOREPLACE, and FAT lacks hard links. */
-static int cli_export_publish(struct transfer *t)
+static int cli_export_publish(struct transfer_run *t)
 {
     if (renameat2(AT_FDCWD, cli_export_part, AT_FDCWD, t->file, RENAME_NOREPLACE) != 0 &&
         (errno == EEXIST || link(cli_export_part, t->file) != 0))
@@ -148,7 +148,7 @@ static int cli_export_end(struct cli_export *e)
 
 static int cli_export_write(struct cli_export *e)
 {
-    struct transfer *t = &e->transfer;
+    struct transfer_run *t = &e->transfer;
     mesh_reason why;
     mesh_buf_init(&e->line);
     int rc = mesh_store_export(&t->options, cli_export_on_record, e, &t->result, &why);
@@ -165,7 +165,7 @@ static int cli_export_write(struct cli_export *e)
 }
 
 /* Prints the summary on standard error, because standard output may have the export. */
-static void cli_export_report(struct transfer *t)
+static void cli_export_report(struct transfer_run *t)
 {
     mesh_reason count;
     progress_clear(&t->progress);
@@ -179,7 +179,7 @@ static void cli_export_report(struct transfer *t)
 static int cli_export_run(struct invocation *in)
 {
     struct cli_export *e = in->options;
-    struct transfer *t = &e->transfer;
+    struct transfer_run *t = &e->transfer;
     e->to = stdout;
     int code = transfer_begin(t, in->client, in->words[0]);
     if (code == EXIT_DONE && t->file != NULL)

@@ -29,7 +29,7 @@ static const char cli_import_description[] =
     "copies it to TMPDIR first.\n";
 
 struct cli_import {
-    struct transfer transfer; /* first, for transfer_flags */
+    struct transfer_run transfer; /* first, for transfer_flags */
     bool edited, overwrite, keep;
     const char *name; /* of the input, for errors */
     FILE *from;
@@ -58,7 +58,7 @@ static const struct flag cli_import_flags[] = {
 static int cli_import_check(struct invocation *in)
 {
     struct cli_import *im = in->options;
-    struct transfer *t = &im->transfer;
+    struct transfer_run *t = &im->transfer;
     if (transfer_begin(t, in->client, in->words[0]) != EXIT_DONE)
         return EXIT_USAGE;
     if (im->overwrite && im->keep)
@@ -75,7 +75,7 @@ static int cli_import_check(struct invocation *in)
 
 static int cli_import_open(struct cli_import *im)
 {
-    struct transfer *t = &im->transfer;
+    struct transfer_run *t = &im->transfer;
     struct stat s;
     im->name = t->file != NULL ? t->file : "standard input";
     im->from = t->file != NULL ? fopen(t->file, "re") : stdin;
@@ -131,7 +131,7 @@ static int cli_import_next(void *context, mesh_term *record, uint64_t *line)
 /* wrote: the store may have been changed. */
 static int cli_import_report_error(struct cli_import *im, int rc, const mesh_reason *why, bool wrote)
 {
-    struct transfer *t = &im->transfer;
+    struct transfer_run *t = &im->transfer;
     if (im->reader.why.text[0] != '\0')
         transfer_fail(t, "%s: %s", im->name, im->reader.why.text);
     else if (t->result.line > 0)
@@ -179,7 +179,7 @@ static int cli_import_judge_cut(struct cli_import *im)
 
 static int cli_import_pass(struct cli_import *im, bool dry_run)
 {
-    struct transfer *t = &im->transfer;
+    struct transfer_run *t = &im->transfer;
     mesh_reason why = {""};
     uint64_t line;
     if (im->begin >= 0 && fseeko(im->from, im->begin, SEEK_SET) != 0)
@@ -197,7 +197,7 @@ static int cli_import_pass(struct cli_import *im, bool dry_run)
     return t->result.processes == 0 && transfer_selects(t) ? transfer_fail_unmatched(t) : EXIT_DONE;
 }
 
-static void cli_import_report(const struct transfer *t)
+static void cli_import_report(const struct transfer_run *t)
 {
     const struct {
         uint64_t count;
