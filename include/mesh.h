@@ -17,6 +17,7 @@
 #include <mesh/groups.h>
 #include <mesh/health.h>
 #include <mesh/json.h>
+#include <mesh/http.h>
 #include <mesh/log.h>
 #include <mesh/messages.h>
 #include <mesh/module.h>

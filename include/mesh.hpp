@@ -17,6 +17,8 @@
 //     typed actors      typed (modules), methods, actor (references), replies, tags, table
 //     live clients      clients, public (which methods they reach)
 //     values            term, codec, containers, fields, rest, choices, durations, key, json
+//     hooks             http
+//     values            term, codec, containers, fields, rest, choices, durations, key
 //     nodes             node, call, task, store, clock, error
 //     processes         process, module (untyped classes), suspend (exception safety in suspended handlers)
 //
@@ -41,6 +43,7 @@
 #include <mesh/cpp/error.hpp>
 #include <mesh/cpp/fields.hpp>
 #include <mesh/cpp/json.hpp>
+#include <mesh/cpp/http.hpp>
 #include <mesh/cpp/key.hpp>
 #include <mesh/cpp/module.hpp>
 #include <mesh/cpp/node.hpp>

@@ -160,6 +160,14 @@ MESH_API void mesh_test_respond(mesh_test_fetch *fetch, unsigned status, const m
 MESH_API void mesh_test_stream(mesh_test_fetch *fetch, mesh_bytes part);
 MESH_API void mesh_test_end_fetch(mesh_test_fetch *fetch, mesh_test_ending ending);
 
+/* ---- Hooks ---- */
+
+/* Sends a request to a process as a hook of this node would (mesh/http.h), and waits up to 10 s for the outcome, whose
+ * views are valid until mesh_test_end. An empty method stands for "POST", an empty path for "/", and an empty route for
+ * the path. */
+MESH_API mesh_hook_outcome mesh_test_hook(mesh_node *node, const char *capability, const char *module, const char *id,
+                                          const mesh_hook_request *request);
+
 /* ---- Clusters ----
  *
  * The nodes of a test can form a cluster, with in-memory links and a common clock. Placement, shard claims, hand-off

@@ -263,6 +263,23 @@ class test : private detail::simulation, public node_ref
         return test_client(mesh_test_connect(node_ref::get(), subject, test_client::text_of(claims).c_str()));
     }
 
+    // Sends a request to a process as a hook would. After mesh::refuse, the body is the reason in Elixir syntax.
+    // Throws mesh::error for the errors of mesh_hook_outcome.
+    http::reply hook(const char *capability, const char *module, const std::string &id,
+                     const http::request &request) const
+    {
+        const value message(request);
+        mesh_hook_request raw;
+        check(mesh_hook_read(message.view(), &raw));
+        const mesh_hook_outcome got = mesh_test_hook(node_ref::get(), capability, module, id.c_str(), &raw);
+        check(got.error, "a request to a hook");
+        if (got.reason.data == nullptr)
+            return {got.status, std::string(detail::view_of(got.body)), term(got.headers).as<http::headers>()};
+        buffer text;
+        check(mesh_inspect(got.reason, &text));
+        return {got.status, std::string(detail::view_of(mesh_buf_bytes(&text)))};
+    }
+
     // ---- Time ----
 
     // Advances the clock, and runs every event that falls due; see mesh_test_advance.

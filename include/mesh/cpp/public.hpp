@@ -5,6 +5,7 @@
 //     left(client)                    the end of a join
 //     name(client, …)                 the event `name` of a client that has joined
 //     name(requester, …)              that event, and the request `name`, which needs no join
+//     name(http::request)             a hook (http.hpp)
 //     any other                       nothing that a client sends
 //
 // The payload is the one further argument, or a list of them if there are several. It is ignored if there is none.
@@ -14,6 +15,7 @@
 
 #include <mesh/cpp/describe.hpp>
 #include <mesh/cpp/dispatch.hpp>
+#include <mesh/cpp/http.hpp>
 
 namespace mesh
 {
@@ -160,6 +162,56 @@ inline bool may_invoke(const public_call &of, audience open_to) noexcept
         reply_to_client(call, e.status(), e.reason());
     }
     return true;
+}
+
+// ---- Hooks ----
+
+template <class M, class... P> constexpr bool is_hook_method(parameters<P...>) noexcept
+{
+    constexpr bool is_hook = sizeof...(P) == 1 && is_one_of<http::request, std::decay_t<P>...>;
+    static_assert(!is_hook || std::is_same_v<std::decay_t<typename shape<M>::returned>, http::reply>,
+                  "the method of a hook returns mesh::http::reply, or takes mesh::deferred<mesh::http::reply> &");
+    static_assert(audience_of<M> == audience::internal || !is_one_of<http::request, std::decay_t<P>...>,
+                  "a hook has no mesh::client, and a live client cannot send a mesh::http::request");
+    return is_hook;
+}
+
+// Returns the place of the hook's method in the class's dispatch_table, or the number of methods if it has none.
+template <class... Members> constexpr std::size_t place_of_hook(members<Members...> *) noexcept
+{
+    constexpr bool is_hook[] = {
+        is_hook_method<decltype(Members::value)>(typename shape<decltype(Members::value)>::arguments())..., true};
+    static_assert(
+        (0 + ... + is_hook_method<decltype(Members::value)>(typename shape<decltype(Members::value)>::arguments())) <=
+            1,
+        "only one listed method may take a mesh::http::request alone; its `route` tells the hooks apart");
+    std::size_t at = 0;
+    while (!is_hook[at])
+        at++;
+    return at;
+}
+
+// The library writes a pair and an atom that begins with $.
+inline bool is_hook_call(term message) noexcept
+{
+    mesh_hook_request ignored;
+    return message.len > 16 && message.data[4] == '$' && mesh_hook_read(message, &ignored) == MESH_OK;
+}
+
+// The whole message is the method's argument.
+[[gnu::noinline]] inline void dispatch_hook(const dispatcher &all, std::size_t at, void *object, process &self,
+                                            from &call, term message)
+{
+    if (at == all.count)
+        return reject_public(self, call);
+    invocation in(self, call, message);
+    in.is_public = true;
+    in.count = 1;
+    try {
+        check(all.methods[at].serve(object, in), "reading the request of a hook");
+    } catch (const refusing &e) {
+        reply_to_client(call, e.status(), e.reason());
+    }
 }
 
 } // namespace detail

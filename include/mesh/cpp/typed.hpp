@@ -172,6 +172,9 @@ template <class T> class host
 
     void handle_call(process &self, from &call, term message)
     {
+        constexpr std::size_t hook = place_of_hook(static_cast<methods_of<T> *>(nullptr));
+        if (is_hook_call(message))
+            return dispatch_hook(methods(), hook, std::addressof(object_), self, call, message);
         public_call of_client;
         const bool is_public = is_public_call(message, of_client);
         if (is_public ? serve_public(self, call, of_client)

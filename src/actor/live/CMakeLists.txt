@@ -3,6 +3,7 @@ mesh_sources(
     audience.c
     clients.c
     endpoint.c
+    hook_terms.c
     join_data.c
     joins.c
     outlet.c

@@ -3,6 +3,7 @@
  *     endpoint.c, joins.c, rooms.c    the gateway's side: a hidden process that checks numbers and runs the callbacks
  *     serve.c, audience.c, outlet.c   the process's side: its calls, its list of clients, and its streams
  *     join_data.c, presence.c         what the process attaches to joins, and what the clients see of each other
+ *     hook_terms.c                    the requests and replies of hooks, which are served like public requests
  *
  * An endpoint calls a process by id, with MESSAGE_FROM_CLIENT. The process answers through a *stream* of numbered
  * messages to the endpoint's pid, and each side monitors the other. docs/internals/protocol.md has the messages.

@@ -19,6 +19,7 @@
 #include "actor/durable/undo.h"
 #include "actor/live/audience.h"
 #include "actor/live/clients.h"
+#include "actor/live/hook_terms.h"
 #include "actor/live/join_data.h"
 #include "actor/live/outlet.h"
 #include "actor/live/turns.h"
@@ -181,6 +182,8 @@ static int serve_prepare(struct coroutine *c, struct actor *a, struct message *m
         m->once != MESSAGE_ONCE_KEY && mesh_match(term, "{:join, ~t, ~t, ~p}", &client, &payload, &endpoint) == MESH_OK;
     if (joins || actor_is_tentative(a))
         serve_watch(c, a, m);
+    if (hook_terms_read_request(term, &(mesh_hook_request){0}))
+        return MESH_OK;
     if ((!joins && mesh_match(term, "{:request, ~t, ~b, _}", &client, &name) != MESH_OK) ||
         clients_read_client(client, &read) != MESH_OK)
         return MESH_EBADTERM;
@@ -258,6 +261,15 @@ static void serve_settle(struct coroutine *c, struct worker *w, const struct sig
     }
 }
 
+/* An invalid reply refuses a hook, since its sender gets 500. */
+static bool serve_accepts_request(mesh_term call, mesh_term reply)
+{
+    if (!hook_terms_read_request(call, &(mesh_hook_request){0}))
+        return !clients_read_outcome(reply).refused;
+    const mesh_hook_outcome outcome = hook_terms_read_reply(reply);
+    return outcome.error == MESH_OK && outcome.status < 400;
+}
+
 /* Returns the signal that describes the outcome of the watched call m. Its term is a view into the reply. */
 static struct signal serve_describe(const struct message *m)
 {
@@ -267,8 +279,8 @@ static struct signal serve_describe(const struct message *m)
     if (m->error != MESH_OK)
         return outcome;
     const mesh_term reply = payload_term(&m->reply);
-    const bool accepts =
-        outcome.from != 0 ? clients_is_acceptance(reply, &outcome.term) : !clients_read_outcome(reply).refused;
+    const bool accepts = outcome.from != 0 ? clients_is_acceptance(reply, &outcome.term)
+                                           : serve_accepts_request(payload_term(&m->body), reply);
     outcome.ref = accepts ? CLIENTS_ACCEPTED : CLIENTS_REFUSED;
     return outcome;
 }

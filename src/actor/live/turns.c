@@ -5,6 +5,7 @@
 
 #include "actor/live/audience.h"
 #include "actor/live/clients.h"
+#include "actor/live/hook_terms.h"
 #include "actor/runtime/actor.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/worker.h"
@@ -45,23 +46,32 @@ static uint64_t turns_holder_of_member(const struct runtime *rt, const struct ac
     return member != NULL ? turns_holder_of(rt, turns_read_client(audience_term_of(member))) : 0;
 }
 
-/* Matches a request without a key, or with one. */
-static bool turns_is_request(mesh_term body, mesh_term *client)
+/* Matches a request without a key, with one, or to a hook, whose route counts as its subject. */
+static bool turns_is_request(mesh_term body, mesh_client *client)
 {
-    return mesh_match(body, "{:request, ~t, _, _}", client) == MESH_OK ||
-           mesh_match(body, "{_, {:request, ~t, _, _}}", client) == MESH_OK;
+    mesh_term term;
+    mesh_hook_request hook;
+    if (mesh_match(body, "{:request, ~t, _, _}", &term) == MESH_OK ||
+        mesh_match(body, "{_, {:request, ~t, _, _}}", &term) == MESH_OK)
+        *client = turns_read_client(term);
+    else if (hook_terms_read_request(body, &hook))
+        *client = (mesh_client){.subject = hook.route};
+    else
+        return false;
+    return true;
 }
 
 uint64_t turns_holder(const struct actor *a, const struct message *m)
 {
     const mesh_term body = payload_term(&m->body);
-    mesh_term client;
+    mesh_term joining;
+    mesh_client client;
     uint64_t id;
     if (mesh_match(body, "{:event, ~u, _, _}", &id) == MESH_OK)
         return turns_holder_of_member(m->runtime, a, id);
-    const bool has_client =
-        mesh_match(body, "{:join, ~t, _, _}", &client) == MESH_OK || turns_is_request(body, &client);
-    return has_client ? turns_holder_of(m->runtime, turns_read_client(client)) : 0;
+    if (mesh_match(body, "{:join, ~t, _, _}", &joining) == MESH_OK)
+        return turns_holder_of(m->runtime, turns_read_client(joining));
+    return turns_is_request(body, &client) ? turns_holder_of(m->runtime, client) : 0;
 }
 
 /* Returns how often it has been called with the same arguments, up to 255. The count is kept in the low byte of two
@@ -93,10 +103,9 @@ void turns_note_subject(struct runtime *rt)
 bool turns_may_queue(const struct actor *a, const struct message *m)
 {
     struct runtime *rt = m->runtime;
-    mesh_term term;
-    if (a->class->max_mailbox < TURNS_RATIONED_MAILBOX || !turns_is_request(payload_term(&m->body), &term))
+    mesh_client client;
+    if (a->class->max_mailbox < TURNS_RATIONED_MAILBOX || !turns_is_request(payload_term(&m->body), &client))
         return true;
-    const mesh_client client = turns_read_client(term);
     if (client.subject.len > 0)
         turns_note_subject(rt);
     return !atomic_load_explicit(&clients_of(rt)->has_subjects, memory_order_relaxed) ||

@@ -14,6 +14,8 @@ mesh_sources(
     groups.c
     health.c
     json.c
+    http/hmac.c
+    http/http.c
     letters.c
     log.c
     messages.c

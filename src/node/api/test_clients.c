@@ -1,4 +1,4 @@
-/* The clients of mesh_test.h. Each has an endpoint of its own, and keeps what it hears as text. */
+/* The clients and hooks of mesh_test.h. Each client has an endpoint of its own, and keeps what it hears as text. */
 #include <mesh/endpoint.h>
 #include <mesh_test.h>
 
@@ -9,6 +9,7 @@
 #include "base/term/local_buf.h"
 #include "base/util/alloc.h"
 #include "base/util/bytes.h"
+#include "base/util/defs/defaults.h"
 #include "base/util/threads/wait.h"
 #include "node/api/check.h"
 #include "node/core/node.h"
@@ -313,4 +314,49 @@ const char *mesh_test_client_next(mesh_test_client *client)
     const char *text = (const char *)client->heard.data + client->read;
     client->read += strlen(text) + 1;
     return text;
+}
+
+/* ---- Hooks ---- */
+
+struct test_hook {
+    struct world_cleanup cleanup; /* first */
+    bool is_done;
+    int error;
+    mesh_term reply; /* owned */
+};
+
+static void test_hook_free(struct world_cleanup *cleanup)
+{
+    struct test_hook *h = (struct test_hook *)cleanup;
+    mesh_term_release(&h->reply);
+    free(h);
+}
+
+static void test_hook_done(void *context, int error, const mesh_result *result)
+{
+    struct test_hook *h = context;
+    h->error = error == MESH_OK ? mesh_term_keep(result->value, &h->reply) : error;
+    h->is_done = true;
+}
+
+mesh_hook_outcome mesh_test_hook(mesh_node *node, const char *capability, const char *module, const char *id,
+                                 const mesh_hook_request *request)
+{
+    struct world *world = world_here(__func__);
+    if (node == NULL || is_stopped(node) || node->runtime.simulation == NULL || world_has_killed(node) ||
+        request == NULL)
+        world_fail(world, __func__, "expected a running node of this test, and a request");
+    const mesh_request to = {
+        .capability = capability, .module = module, .id = mesh_str(id), .timeout_ms = DEFAULT_PUBLIC_TIMEOUT_MS};
+    mesh_hook_request whole = *request;
+    whole.method = whole.method.len > 0 ? whole.method : mesh_str("POST");
+    whole.path = whole.path.len > 0 ? whole.path : mesh_str("/");
+    whole.route = whole.route.len > 0 ? whole.route : whole.path;
+    struct test_hook *h = must_calloc(1, sizeof *h);
+    h->cleanup.run = test_hook_free;
+    world_add_cleanup(world, &h->cleanup);
+    const int rc = mesh_hook_call(node, &to, &whole, test_hook_done, h);
+    while (rc == MESH_OK && !h->is_done)
+        wait_ns(TEST_POLL_NS);
+    return mesh_hook_outcome_of(rc ? rc : h->error, h->reply);
 }

@@ -108,4 +108,7 @@ END
     done
     actor 'std::vector<handle> files;' ', files' '' '' | names cart::files 'has no mesh::codec'
     actor 'void open(handle);' '' ', open' 'node.add<cart>("Cart")' | names cart::open 'has no mesh::codec'
+    actor 'mesh::http::reply a(mesh::http::request), b(mesh::http::request); void c(mesh::http::request);' '' \
+        ', a, b, c' 'node.add<cart>("Cart")' | refused 'error.*the method of a hook returns'
+    grep -q 'error.*only one listed method' "$dir/said" || { echo "$compiler accepts two hooks" && exit 1; }
 done
