@@ -56,7 +56,8 @@ typedef struct mesh_gateway_options {
     uint32_t socket_heartbeat_ms;      /* silence after which a socket is closed; default 60,000 */
     /* The public port (docs/security.md), with an address like that of `http`. NULL: there is none. */
     const char *public_address;
-    const char *const *public_modules; /* "CAPABILITY:MODULE", optionally with "=any-token" or "=anonymous"; required */
+    /* "CAPABILITY:MODULE", optionally with "=any-token" or "=anonymous". Required unless there are public_hooks. */
+    const char *const *public_modules;
     size_t public_module_count;
     const char *const
         *public_origins; /* origins of the pages that may connect, such as "https://example.com", or "*" */
@@ -81,6 +82,11 @@ typedef struct mesh_gateway_options {
     size_t jwt_claim_count;
     const char *const *public_topics; /* addresses that a token opens by its claims, such as "chat:Inbox:{sub}" */
     size_t public_topic_count;
+    /* Paths whose requests go to a process as they came, such as "/hooks/pay/{id}=billing:Customer:{id}". They need no
+     * token. See docs/reference/hooks.md. */
+    const char *const *public_hooks;
+    size_t public_hook_count;
+    bool http_hooks; /* for development: `http` serves the hooks too, and they need no public_address */
 } mesh_gateway_options;
 
 /* Starts a gateway. The options are copied. The node must run until mesh_gateway_close or mesh_gateway_stop returns.

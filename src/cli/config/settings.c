@@ -14,6 +14,7 @@
 #include "cli/text/text.h"
 #include "gateway/http/listen_address.h"
 #include "gateway/ports/exposure.h"
+#include "gateway/ports/hook_rule.h"
 
 enum { SETTINGS_SHARDS_MAX = 65536, SETTINGS_WEIGHT_MAX = 100 };
 
@@ -386,16 +387,22 @@ static bool settings_check_http(const struct settings *s, enum setting *which, m
 static bool settings_check_public(const struct settings *s, enum setting *which, mesh_reason *reason)
 {
     const struct setting_value *modules = &s->values[SETTING_PUBLIC_MODULES];
+    const struct setting_value *hooks = &s->values[SETTING_PUBLIC_HOOKS];
+    const bool on_http = settings_on(s, SETTING_HTTP_HOOKS);
     size_t index;
+    *which = SETTING_PUBLIC_HOOKS;
+    if (!hook_rule_check_all((const char *const *)hooks->list, hooks->count, on_http, reason))
+        return false;
     if (settings_text(s, SETTING_PUBLIC) == NULL) {
-        for (*which = SETTING_PUBLIC_MODULES; *which <= SETTING_PUBLIC_TOPICS; ++*which)
-            if (settings_is_active(s, *which))
+        for (*which = SETTING_PUBLIC_MODULES; *which <= SETTING_PUBLIC_HOOKS; ++*which)
+            if (settings_is_active(s, *which) && !(on_http && *which == SETTING_PUBLIC_HOOKS))
                 return reason_fail(reason, "requires public");
         return true;
     }
     *which = SETTING_PUBLIC;
-    if (modules->count == 0)
-        return reason_fail(reason, "requires public-module; only the modules that it names can be reached");
+    if (modules->count == 0 && hooks->count == 0)
+        return reason_fail(reason,
+                           "requires public-module or public-hook; only the modules that they name can be reached");
     *which = SETTING_PUBLIC_MODULES;
     const bool has_keys = settings_is_active(s, SETTING_JWT_KEY_FILE) || settings_is_active(s, SETTING_JWT_ISSUER) ||
                           settings_is_active(s, SETTING_JWT_KEY_URL);

@@ -106,6 +106,8 @@ static void dev_node_add_defaults(struct dev_node *n)
     dev_node_default(n, SETTING_DRAIN_MS, "1000");
     if (stat("page", &page) == 0 && S_ISDIR(page.st_mode))
         dev_node_default(n, SETTING_HTTP_PAGE, "page");
+    if (n->resolved->settings.values[SETTING_PUBLIC_HOOKS].count > 0 && !dev_node_has(n, SETTING_PUBLIC))
+        dev_node_default(n, SETTING_HTTP_HOOKS, "true");
     n->chooses_http = dev_node_put(n, SETTING_HTTP, DEV_NODE_HOST ":1"); /* for the validation only */
 }
 
@@ -129,11 +131,12 @@ static uint16_t dev_node_try_bind(const char *address)
     return bound ? ntohs(at.address.v4.sin_port) : 0; /* IPv6 has it in the same place */
 }
 
-static bool dev_node_is_free(unsigned port)
+static bool dev_node_is_free(const struct dev_node *n, unsigned port)
 {
+    const char *of_public = settings_text(&n->resolved->settings, SETTING_PUBLIC);
     char address[32];
     snprintf(address, sizeof address, DEV_NODE_HOST ":%u", port);
-    return dev_node_try_bind(address) != 0;
+    return (of_public == NULL || dev_node_try_bind(of_public) != port) && dev_node_try_bind(address) != 0;
 }
 
 /* Binds a datagram socket to an abstract name, which vanishes with it. Returns -1 if the name is taken. */
@@ -153,7 +156,7 @@ static int dev_node_bind_name(const char *name)
 static bool dev_node_choose_http(struct dev_node *n)
 {
     char name[32];
-    if (n->http_reservation >= 0 && dev_node_is_free(n->http_port))
+    if (n->http_reservation >= 0 && dev_node_is_free(n, n->http_port))
         return true;
     for (unsigned port = DEV_NODE_FIRST_PORT; port < DEV_NODE_FIRST_PORT + DEV_NODE_PORTS; port++) {
         snprintf(name, sizeof name, "mesh-dev-port-%u", port);
@@ -161,7 +164,7 @@ static bool dev_node_choose_http(struct dev_node *n)
             close(n->http_reservation);
         n->http_reservation = dev_node_bind_name(name);
         n->http_port = (uint16_t)port;
-        if (n->http_reservation >= 0 && dev_node_is_free(port))
+        if (n->http_reservation >= 0 && dev_node_is_free(n, port))
             return true;
     }
     fprintf(stderr, "mesh dev: no port from %d to %u is free; give one with --http\n", DEV_NODE_FIRST_PORT,
@@ -201,6 +204,10 @@ void dev_node_print_addresses(const struct dev_node *n)
     const char *address = n->chooses_http ? chosen : settings_text(s, SETTING_HTTP);
     if (dev_node_has(n, SETTING_HTTP_PAGE))
         dev_say("page       http://%s/app/", address);
+    const struct setting_value *hooks = &s->values[SETTING_PUBLIC_HOOKS];
+    const char *of_hooks = settings_on(s, SETTING_HTTP_HOOKS) ? address : settings_text(s, SETTING_PUBLIC);
+    for (size_t i = 0; i < hooks->count; i++)
+        dev_say("hook       http://%s%.*s", of_hooks, (int)strcspn(hooks->list[i], "="), hooks->list[i]);
     dev_say("%s  http://%s/", settings_on(s, SETTING_HTTP_NO_DASHBOARD) ? "HTTP     " : "dashboard", address);
 }
 

@@ -26,9 +26,10 @@ enum connection_phase {
 struct connection {
     struct connections *all;
     struct stream *stream;
-    struct http_request *request; /* NULL while idle or lingering */
-    void *exchange;               /* NULL until the head is complete */
-    uint8_t *unread;              /* pipelined input */
+    struct http_request *request;             /* NULL while idle or lingering */
+    void *exchange;                           /* NULL until the head is complete */
+    const struct connection_service *service; /* of the exchange */
+    uint8_t *unread;                          /* pipelined input */
     size_t unread_at, unread_len;
     size_t received;                /* since the last head */
     uint64_t since_ms;              /* start of the phase */
@@ -80,7 +81,7 @@ struct loop *connection_loop(const struct connection *c)
 static void connection_end_request(struct connection *c)
 {
     if (c->exchange != NULL)
-        c->all->service->end(c->exchange);
+        c->service->end(c->exchange);
     if (c->request != NULL) {
         http_request_fini(c->request);
         recycler_give(&connection_loop(c)->requests, c->request);
@@ -93,7 +94,10 @@ static void connection_end_request(struct connection *c)
 
 static void connection_begin_exchange(struct connection *c)
 {
-    c->exchange = c->all->service->begin(c->all->context, c, c->request, c->over_limit);
+    const bool may_be_hook = c->all->hooks != NULL && c->request->fault == NULL;
+    const struct connection_service *of_hook = may_be_hook ? c->all->hooks(c->all->context, c->request) : NULL;
+    c->service = of_hook != NULL ? of_hook : c->all->service;
+    c->exchange = c->service->begin(c->all->context, c, c->request, c->over_limit);
 }
 
 static void connection_run(struct connection *c, const struct http_request_fault *fault)
@@ -101,7 +105,7 @@ static void connection_run(struct connection *c, const struct http_request_fault
     if (c->exchange == NULL)
         connection_begin_exchange(c);
     c->phase = CONNECTION_RECEIVING;
-    c->all->service->run(c->exchange, fault);
+    c->service->run(c->exchange, fault);
     assert(c->phase == CONNECTION_SENDING || (c->phase == CONNECTION_HELD && c->complete));
 }
 
@@ -116,7 +120,7 @@ static void connection_yield(struct connection *c)
 static void connection_on_body(void *context, mesh_bytes piece)
 {
     struct connection *c = context;
-    c->all->service->receive(c->exchange, piece);
+    c->service->receive(c->exchange, piece);
 }
 
 static void connection_on_head(struct connection *c)
@@ -124,7 +128,7 @@ static void connection_on_head(struct connection *c)
     connection_begin_exchange(c);
     if (c->request->length > CONNECTION_MAX_BODY_BYTES)
         connection_run(c, &connection_long_body);
-    else if (c->request->expects_continue && !c->all->service->wants_body(c->exchange))
+    else if (c->request->expects_continue && !c->service->wants_body(c->exchange))
         connection_run(c, NULL);
     else if (c->request->expects_continue)
         stream_write(c->stream, mesh_str("HTTP/1.1 100 Continue\r\n\r\n"));
@@ -140,6 +144,7 @@ static bool connection_begin_request(struct connection *c, mesh_bytes *input)
         return false;
     c->request = recycler_take(&connection_loop(c)->requests, sizeof *c->request);
     http_request_init(c->request, connection_on_body, c);
+    c->request->keeps_head = c->all->hooks != NULL;
     c->received = 0;
     c->complete = c->is_protected = false;
     connection_enter(c, CONNECTION_RECEIVING);
@@ -188,7 +193,7 @@ void connection_respond(struct connection *c, unsigned status, mesh_bytes header
     size_t len = response_write_head(&response, head);
     if (r->method == HTTP_REQUEST_HEAD)
         body.len = 0;
-    const bool fits = body.len <= sizeof head - len; /* one part is cheaper to send than two */
+    const bool fits = len + body.len <= CONNECTION_ONE_PART_BYTES;
     if (fits && body.len > 0) {
         memcpy(head + len, body.data, body.len);
         len += body.len;
@@ -224,13 +229,13 @@ void connection_wake(struct connection *c)
 void connection_abandon(struct eviction_entry *entry)
 {
     const struct connection *c = container_of(entry, struct connection, entry);
-    c->all->service->abandon(c->exchange);
+    c->service->abandon(c->exchange);
 }
 
 static void connection_on_hangup(void *context, bool is_reset)
 {
     struct connection *c = context;
-    const bool has_many = c->all->service->hung_up(c->exchange);
+    const bool has_many = c->service->hung_up(c->exchange);
     c->is_protected = false;
     if (is_reset)
         connection_abandon(&c->entry);
@@ -240,7 +245,8 @@ static void connection_on_hangup(void *context, bool is_reset)
 
 void connection_watch(struct connection *c)
 {
-    stream_watch(c->stream, connection_on_hangup);
+    if (c->all->evicts)
+        stream_watch(c->stream, connection_on_hangup);
 }
 
 /* A connection over the limit must free its slot, and a client that asked for the close sends nothing more. */

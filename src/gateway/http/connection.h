@@ -16,6 +16,7 @@ enum {
     CONNECTION_MAX_BODY_BYTES = 8 << 20,    /* read with their framing, also for a rejected request */
     CONNECTION_MAX_LINGER_BYTES = 16 << 20, /* read since the last head, before a close without waiting */
     CONNECTION_LINGER_MS = 2000,
+    CONNECTION_ONE_PART_BYTES = 2048, /* a response up to this size is copied: one part is cheaper to send than two */
 };
 
 struct connection;
@@ -36,6 +37,9 @@ struct connection_service {
     void (*abandon)(void *exchange);
 };
 
+/* Returns the service for a request to a hook, or NULL for any other request. */
+typedef const struct connection_service *(*connection_hooks_fn)(void *context, const struct http_request *request);
+
 enum connection_reuse {
     CONNECTION_REUSE,       /* keep-alive */
     CONNECTION_CLOSE_AFTER, /* each response has Connection: close */
@@ -45,6 +49,7 @@ enum connection_reuse {
 /* The connections of one listener. The atomics are relaxed, since they publish no other data. */
 struct connections {
     const struct connection_service *service;
+    connection_hooks_fn hooks; /* may be NULL; otherwise requests keep their heads */
     void *context;
     uint32_t idle_s;                /* the longest time between requests */
     uint32_t slow_ms;               /* the longest time to receive a request, or to send a response */
@@ -86,7 +91,7 @@ void connection_upgrade(struct connection *c, mesh_bytes headers, connection_upg
 void connection_hold(struct connection *c);
 void connection_wake(struct connection *c);
 
-/* After connection_hold, makes the service learn if the client hangs up. */
+/* After connection_hold, makes the service learn if the client hangs up. It does nothing unless the port evicts. */
 void connection_watch(struct connection *c);
 
 #endif

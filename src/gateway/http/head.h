@@ -22,6 +22,7 @@ enum target_kind {
     TARGET_DASHBOARD, /* not set by target_parse; see dashboard.c and admin_route.h */
     TARGET_SOCKET,    /* not set by target_parse; see http_sockets */
     TARGET_FOLDER,    /* not set by target_parse; see folder_route.c */
+    TARGET_HOOK,      /* not set by target_parse; see hook_rule.h */
 };
 
 enum { HEAD_NAME_SIZE = 4 * 255 + 1, HEAD_MAX_TIMEOUT_MS = 3600000 };

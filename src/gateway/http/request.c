@@ -339,6 +339,10 @@ static size_t http_request_read_head(struct http_request *r, const char *text, s
     const size_t n = r->part == HTTP_REQUEST_IN_METHOD   ? http_request_read_method(r, text, len)
                      : r->part == HTTP_REQUEST_IN_TARGET ? http_request_read_target(r, text, len)
                                                          : http_request_read_headers(r, text, len);
+    if (r->keeps_head && r->head == NULL)
+        r->head = must_malloc(HTTP_REQUEST_MAX_HEAD_BYTES);
+    if (r->keeps_head)
+        memcpy(r->head + r->head_bytes, text, n);
     r->head_bytes += n;
     return n;
 }
@@ -371,4 +375,5 @@ void http_request_fini(struct http_request *r)
 {
     if (r->text != r->short_text)
         free(r->text);
+    free(r->head);
 }

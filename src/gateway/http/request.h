@@ -1,5 +1,5 @@
 /* Incremental parser of one HTTP/1 request (RFC 9112), on llhttp. It does no I/O, keeps only the target and the headers
- * that the server uses, and passes the body on in pieces. */
+ * that the server uses, unless it is asked for the whole head, and passes the body on in pieces. */
 #ifndef GATEWAY_HTTP_REQUEST_H
 #define GATEWAY_HTTP_REQUEST_H
 
@@ -64,6 +64,9 @@ struct http_request {
     bool wants_upgrade; /* Connection lists "upgrade" */
 
     const struct http_request_fault *fault;
+
+    bool keeps_head; /* the caller may set it before the first input */
+    char *head;      /* if it has: the request line and the headers as they came, of head_bytes */
 
     /* Private. */
     llhttp_t parser;

@@ -12,6 +12,7 @@ static const char *response_reason(unsigned status)
         const char *text;
     } reasons[] = {{200, "OK"},
                    {202, "Accepted"},
+                   {204, "No Content"},
                    {307, "Temporary Redirect"},
                    {400, "Bad Request"},
                    {401, "Unauthorized"},
@@ -85,6 +86,7 @@ size_t response_write_head(const struct response *response, char out[RESPONSE_MA
     if (idle_s > 0) /* slightly below the real timeout, so that proxies do not reuse a closing connection */
         at = response_put_number(response_put(at, "\r\nKeep-Alive: timeout="), idle_s > 5 ? idle_s - 5 : idle_s);
     at = mempcpy(response_put(at, "\r\n"), response->headers.data, response->headers.len);
-    at = response_put_number(response_put(at, "Content-Length: "), response->length);
-    return (size_t)(response_put(at, "\r\n\r\n") - out);
+    if (response_has_length(response->status))
+        at = response_put(response_put_number(response_put(at, "Content-Length: "), response->length), "\r\n");
+    return (size_t)(response_put(at, "\r\n") - out);
 }

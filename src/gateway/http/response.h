@@ -7,7 +7,7 @@
 
 #include <mesh/bytes.h>
 
-enum { RESPONSE_MAX_HEADERS_BYTES = 1792, RESPONSE_MAX_BYTES = RESPONSE_MAX_HEADERS_BYTES + 256 };
+enum { RESPONSE_MAX_HEADERS_BYTES = 8448, RESPONSE_MAX_BYTES = RESPONSE_MAX_HEADERS_BYTES + 256 };
 
 struct response {
     unsigned status;
@@ -16,6 +16,12 @@ struct response {
     uint32_t idle_s;    /* the keep-alive timeout; 0: none is advertised */
     bool closes, to_http_1_0;
 };
+
+/* Whether a response has a Content-Length, and may have a body (RFC 9110, 6.4.1 and 8.6). */
+static inline bool response_has_length(unsigned status)
+{
+    return status != 204 && status != 304;
+}
 
 /* Writes the status line, the headers with Date, Content-Length, Connection and Keep-Alive, and the empty line. Returns
  * the length. */

@@ -3,6 +3,8 @@ target_sources(mesh_http PRIVATE
     address_rule.c
     exposure.c
     gateway.c
+    hook_route.c
+    hook_rule.c
     jwt.c
     jwt_claims.c
     jwt_file.c

@@ -213,6 +213,9 @@ static int gateway_check(const mesh_gateway_options *o, struct listen_address *a
 {
     if (o->public_address == NULL && (o->public_module_count > 0 || o->jwt_key_file != NULL))
         return reason_set(reason, MESH_EINVAL, "public_modules, jwt_key_file: require public_address");
+    if (o->http_hooks ? o->http == NULL : o->public_address == NULL && o->public_hook_count > 0)
+        return reason_set(reason, MESH_EINVAL, "%s",
+                          o->http_hooks ? "http_hooks: requires http" : "public_hooks: require public_address");
     if (o->http == NULL && o->public_address != NULL)
         return o->token_file == NULL && o->read_token_file == NULL && o->host_count == 0 && o->page_folder == NULL
                    ? MESH_OK
@@ -289,7 +292,7 @@ static void gateway_write_metrics(void *gateway, FILE *to)
 {
     const mesh_gateway *g = gateway;
     ws_private_route(g->sockets).write_metrics(g->sockets, to);
-    if (g->public_port != NULL)
+    if (g->servers[GATEWAY_PUBLIC] != NULL)
         public_port_write_metrics(g->public_port, g->servers[GATEWAY_PUBLIC], to);
 }
 
@@ -316,6 +319,8 @@ static int gateway_listen_privately(mesh_gateway *g, const mesh_gateway_options 
                                          .max_threads = o->max_threads,
                                          .max_connections = o->max_connections,
                                          .idle_s = o->idle_s,
+                                         .service_context = g->public_port,
+                                         .hooks = o->http_hooks && o->public_hook_count ? public_route_for_hooks : NULL,
                                          .sockets = {g, gateway_run_socket, gateway_write_metrics}};
     return gateway_listen(g, GATEWAY_PRIVATE, &options, o->http, reason);
 }
@@ -329,14 +334,20 @@ static void gateway_abandon(struct http_server *server)
 static int gateway_open(mesh_gateway *g, const mesh_gateway_options *o, const struct listen_address *at,
                         mesh_reason *reason)
 {
+    const mesh_gateway_options only_hooks = {.public_hooks = o->public_hooks,
+                                             .public_hook_count = o->public_hook_count,
+                                             .public_timeout_ms = o->public_timeout_ms,
+                                             .http_hooks = true};
     int rc = MESH_OK;
     if ((o->token_file != NULL && (g->tokens = tokens_open(o->token_file, reason)) == NULL) ||
         (o->read_token_file != NULL && (g->read_tokens = tokens_open(o->read_token_file, reason)) == NULL) ||
-        (o->public_address != NULL && (g->public_port = public_port_create(o, g->sockets, reason)) == NULL))
+        ((o->public_address != NULL || o->public_hook_count > 0) &&
+         (g->public_port = public_port_create(o->public_address != NULL ? o : &only_hooks, g->sockets, reason)) ==
+             NULL))
         return MESH_EINVAL;
     if (g->public_port != NULL && g->public_port->provider != NULL)
         rc = oidc_provider_start(g->public_port->provider, reason);
-    if (rc == MESH_OK && g->public_port != NULL)
+    if (rc == MESH_OK && o->public_address != NULL)
         rc = gateway_listen(g, GATEWAY_PUBLIC, &g->public_port->http, o->public_address, reason);
     if (rc == MESH_OK && o->http != NULL)
         rc = gateway_listen_privately(g, o, at, reason);
@@ -357,7 +368,8 @@ int mesh_gateway_start(mesh_node *node, const mesh_gateway_options *options, mes
         return reason_set(reason, MESH_EINVAL, "node, options and gateway must not be NULL");
     if (mesh_node_name(node) == NULL)
         return reason_set(reason, MESH_ESTOPPED, "the node has stopped");
-    if (options->size != sizeof *options && options->size != offsetof(mesh_gateway_options, jwt_key_url)) /* of 0.3 */
+    if (options->size != sizeof *options && options->size != offsetof(mesh_gateway_options, jwt_key_url) && /* of 0.3 */
+        options->size != offsetof(mesh_gateway_options, public_hooks))
         return reason_set(reason, MESH_EINVAL, "size: expected sizeof(mesh_gateway_options)");
     mesh_gateway_options whole = {0};
     options = memcpy(&whole, options, options->size);

@@ -198,10 +198,14 @@ void public_port_write_metrics(struct public_port *port, const struct http_serve
 static bool public_port_check(const mesh_gateway_options *o, struct listen_address *at, mesh_reason *reason)
 {
     size_t index;
+    if (!hook_rule_check_all(o->public_hooks, o->public_hook_count, o->http_hooks, reason))
+        return reason_fail(reason, "public_hooks: %.480s", reason->text);
+    if (o->public_address == NULL)
+        return true;
     if (!listen_address_parse_any_port(o->public_address, strlen(o->public_address), at))
         return reason_fail(reason, "public_address: expected an address and a port, such as 0.0.0.0:4000");
-    if (o->public_modules == NULL || o->public_module_count == 0)
-        return reason_fail(reason, "public_address: requires public_modules");
+    if (o->public_module_count > 0 ? o->public_modules == NULL : o->public_hook_count == 0)
+        return reason_fail(reason, "public_address: requires public_modules or public_hooks");
     const char *problem = exposure_check(o->public_modules, o->public_module_count,
                                          o->jwt_key_file != NULL || jwt_options_have_provider(o), &index);
     if (problem != NULL)
@@ -228,6 +232,10 @@ static void public_port_copy_lists(struct public_port *port, const mesh_gateway_
     port->origins = must_calloc(port->origin_count, sizeof *port->origins);
     for (size_t i = 0; i < port->origin_count; i++)
         snprintf(port->origins[i], sizeof port->origins[i], "%s", o->public_origins[i]);
+    port->hook_count = o->public_hook_count;
+    port->hooks = must_calloc(port->hook_count, sizeof *port->hooks);
+    for (size_t i = 0; i < port->hook_count; i++)
+        (void)hook_rule_parse(must_strdup(o->public_hooks[i]), &port->hooks[i]);
 }
 
 static bool public_port_open_keys(struct public_port *port, const mesh_gateway_options *o, mesh_reason *reason)
@@ -253,7 +261,7 @@ static void public_port_on_slow(void *server)
 struct public_port *public_port_create(const mesh_gateway_options *options, struct ws_server *sockets,
                                        mesh_reason *reason)
 {
-    struct listen_address at;
+    struct listen_address at = {0};
     if (!public_port_check(options, &at, reason))
         return NULL;
     struct public_port *port = must_calloc(1, sizeof *port);
@@ -266,6 +274,7 @@ struct public_port *public_port_create(const mesh_gateway_options *options, stru
                                        .slow_ms = ws_limit_value(sockets, WS_LIMIT_HANDSHAKE),
                                        .service = &public_route_service,
                                        .service_context = port,
+                                       .hooks = options->public_hook_count > 0 ? public_route_for_hooks : NULL,
                                        .on_slow = public_port_on_slow,
                                        .evicts = true};
     public_port_copy_lists(port, options);
@@ -283,6 +292,9 @@ void public_port_destroy(struct public_port *port)
     jwt_file_destroy(port->key_file);
     jwt_keyring_fini(&port->keys);
     jwt_options_fini(&port->jwt);
+    for (size_t i = 0; i < port->hook_count; i++)
+        free((void *)port->hooks[i].path.data);
+    free(port->hooks);
     free(port->modules);
     free(port->origins);
     free(port);

@@ -1,15 +1,17 @@
-/* The public port: a second HTTP server, for clients that are not trusted. It serves the WebSocket, POST /request/...
- * and /health. It has a service of its own (public_route.c), so no route of the private port can be reached through it.
- * docs/security.md describes its guards.
+/* The public port: a second HTTP server, for clients that are not trusted. It serves the WebSocket, POST /request/...,
+ * hooks and /health. It has a service of its own (public_route.c), so no route of the private port can be reached
+ * through it. docs/security.md describes its guards.
  *
  * The settings are constant after public_port_create, so the loop threads read them without a lock. */
 #ifndef GATEWAY_PORTS_PUBLIC_PORT_H
 #define GATEWAY_PORTS_PUBLIC_PORT_H
 
 #include <mesh/gateway.h>
+#include <mesh/http.h>
 
 #include "gateway/http/connection.h"
 #include "gateway/ports/exposure.h"
+#include "gateway/ports/hook_rule.h"
 #include "gateway/ports/jwt_file.h"
 #include "gateway/ports/jwt_options.h"
 #include "gateway/ports/oidc_provider.h"
@@ -36,7 +38,8 @@ struct public_port {
     struct oidc_provider *provider;
     struct exposure *modules;
     char (*origins)[EXPOSURE_NAME_MAX_BYTES + 1];
-    size_t module_count, origin_count;
+    struct hook_rule *hooks; /* each owns its setting, which begins with its path */
+    size_t module_count, origin_count, hook_count;
     bool admits_anonymous; /* some module does */
     uint32_t timeout_ms;
     struct http_options http;
@@ -60,7 +63,8 @@ struct public_client {
 };
 
 /* Checks the options of the public port, and reads its keys. The caller starts any provider and an HTTP server with
- * port->http, and stops that before public_port_destroy. Returns NULL with a reason. A failed allocation aborts. */
+ * port->http, and stops that before public_port_destroy. Without public_address, the port only has the hooks for
+ * the private server. Returns NULL with a reason. A failed allocation aborts. */
 struct public_port *public_port_create(const mesh_gateway_options *options, struct ws_server *sockets,
                                        mesh_reason *reason);
 
@@ -90,5 +94,15 @@ void public_port_write_metrics(struct public_port *port, const struct http_serve
 
 /* Defined in public_route.c. Its context is an http_server that was started with port->http. */
 extern const struct connection_service public_route_service;
+
+/* The connection_hooks_fn of a server whose service_context is the port. */
+const struct connection_service *public_route_for_hooks(void *server, const struct http_request *request);
+
+/* Defined in hook_route.c. Passes a request, with its head kept, to mesh_hook_call. The server must be locked. */
+int hook_route_call(const struct exchange *x, const struct hook_rule *rule, const mesh_request *to, mesh_done_fn done,
+                    void *context);
+
+/* Responds with a reply that has neither an error nor a reason. Its body must live as long as the exchange. */
+void hook_route_respond(struct exchange *x, const mesh_hook_outcome *reply);
 
 #endif

@@ -1,5 +1,5 @@
-/* The routes of the public port: the WebSocket, POST /request/CAPABILITY/MODULE/ID/NAME with its CORS preflight, and
- * /health. Runs on the loop thread of a connection, except for the completion of a request.
+/* The routes of the public port: the WebSocket, POST /request/CAPABILITY/MODULE/ID/NAME with its CORS preflight,
+ * hooks, and /health. Runs on the loop thread of a connection, except for the completion of a request.
  *
  * All guards decide on the head, so the body of a refused request is never stored. A response has only fixed texts and
  * the handler's own reply: no crash reason, pid or node name.
@@ -9,7 +9,8 @@
  * connection that is reset or evicted.
  *
  * A subject's request counts against its share (quota.h) from its head to the end of its response. An anonymous one
- * counts only during its call, and may be evicted otherwise, so slow anonymous clients do not lock out the others.
+ * counts only during its call, and may be evicted otherwise, so slow anonymous clients do not lock out the others. A
+ * request to a hook counts like an anonymous one, but against a share of that hook.
  *
  * A request whose token has an unknown key is received in full, waits for the identity provider, and meets the guards
  * afterwards. Until then its subject is unverified, so all such requests have one share together. */
@@ -47,6 +48,7 @@ struct public_exchange {
     struct http_server *server;
     struct public_port *port;
     struct public_client *client; /* NULL until it is identified, and once a socket owns it */
+    const struct hook_rule *hook; /* for TARGET_HOOK, which has no client */
     const char *origin;           /* for Access-Control-Allow-Origin; NULL: none */
     bool over_limit, called;
     bool has_timer, is_abandoned;
@@ -56,10 +58,22 @@ struct public_exchange {
     uv_timer_t timer;
     atomic_bool is_woken; /* by the completion or public_route_abandon, whichever is first */
     atomic_uint refs;     /* the exchange and the call. Acquire-release, so that all uses precede the free */
-    mesh_outcome outcome; /* written by the completion callback; owns its value */
-    size_t name_len;
+    mesh_outcome outcome; /* written by the completion callback; owns its value. For a hook, that is the whole reply */
+    size_t name_len;      /* for a hook, the name is the holder of its share */
     uint8_t name[MESH_EVENT_MAX];
 };
+
+static mesh_bytes public_route_holder(const struct public_exchange *p)
+{
+    return p->hook != NULL ? (mesh_bytes){p->name, p->name_len}
+           : p->lacks_key  ? mesh_str(PUBLIC_ROUTE_UNVERIFIED)
+                           : p->client->identity.who.subject;
+}
+
+static bool public_route_has_subject(const struct public_exchange *p)
+{
+    return p->hook == NULL && p->client->identity.who.subject.len > 0;
+}
 
 /* ---- Responses ---- */
 
@@ -78,9 +92,10 @@ static void public_route_log_refusal(const struct public_exchange *p, int error)
 {
     const struct exchange *x = p->x;
     const char *origin = p->origin == NULL && x->request->fault == NULL ? x->request->headers[HEADER_ORIGIN] : NULL;
+    const char *example = origin != NULL && exposure_is_origin(mesh_str(origin)) ? origin : NULL;
     refusal_log_note(ws_refusals(p->port->sockets), x->target.kind == TARGET_SOCKET ? "socket" : "request",
                      x->refusal.name, error != MESH_OK ? mesh_strerror(error) : x->refusal.message.text,
-                     origin != NULL && exposure_is_origin(mesh_str(origin)) ? origin : NULL);
+                     p->hook != NULL ? p->hook->capability.data : example); /* the path may be a secret */
 }
 
 static void public_route_send_refusal(struct public_exchange *p)
@@ -119,19 +134,39 @@ static int public_route_put_outcome(const mesh_outcome *o, mesh_buf *json)
     return rc ? rc : convert_put_raw(json, "\n");
 }
 
-static void public_route_respond_outcome(struct public_exchange *p)
+static void public_route_respond_value(struct public_exchange *p, const mesh_outcome *o)
 {
-    const mesh_outcome *o = &p->outcome;
-    if (!p->is_abandoned && p->client->identity.who.subject.len == 0)
-        quota_leave(&p->server->quota, &p->ticket);
-    if (p->is_abandoned)
-        public_route_respond_error(p, MESH_ETIMEOUT, NULL);
-    else if (o->error != MESH_OK)
+    if (o->error != MESH_OK)
         public_route_respond_error(p, o->error, NULL);
     else if (public_route_put_outcome(o, &p->x->json) != MESH_OK)
         public_route_respond_error(p, MESH_ENOREPLY, "the request was handled, but its reply is too large");
     else
         public_route_respond(p, !o->refused ? 200 : o->status != 0 ? o->status : PUBLIC_ROUTE_REFUSED, "");
+}
+
+static void public_route_respond_hook(struct public_exchange *p)
+{
+    const mesh_hook_outcome o = mesh_hook_outcome_of(p->outcome.error, p->outcome.value);
+    if (o.error == MESH_OK && o.reason.data == NULL)
+        hook_route_respond(p->x, &o);
+    else if (o.error == MESH_ENOMATCH)
+        public_route_respond_error(p, o.error, "the process has given no HTTP reply with a status of 200 to 599");
+    else if (o.error == MESH_EBADHEADER)
+        public_route_respond_error(p, o.error, "the headers of the process's reply are malformed or over 8192 bytes");
+    else
+        public_route_respond_value(p, &(mesh_outcome){o.error, true, (uint16_t)o.status, o.reason});
+}
+
+static void public_route_respond_outcome(struct public_exchange *p)
+{
+    if (!p->is_abandoned && !public_route_has_subject(p))
+        quota_leave(&p->server->quota, &p->ticket);
+    if (p->is_abandoned)
+        public_route_respond_error(p, MESH_ETIMEOUT, NULL);
+    else if (p->hook != NULL)
+        public_route_respond_hook(p);
+    else
+        public_route_respond_value(p, &p->outcome);
 }
 
 /* ---- The head ---- */
@@ -140,6 +175,11 @@ static void public_route_respond_outcome(struct public_exchange *p)
 static int public_route_read_path(struct public_exchange *p, const char *path)
 {
     struct target *target = &p->x->target;
+    if ((p->hook = hook_rule_find(p->port->hooks, p->port->hook_count, path)) != NULL) {
+        target->kind = TARGET_HOOK;
+        p->name_len = (size_t)sprintf((char *)p->name, PUBLIC_ROUTE_UNVERIFIED "%td", p->hook - p->port->hooks);
+        return hook_rule_resolve(p->hook, path, target);
+    }
     if (strncmp(path, PUBLIC_ROUTE_PREFIX, strlen(PUBLIC_ROUTE_PREFIX)) != 0) {
         target->kind = strcmp(path, HTTP_SOCKET_PATH) == 0 ? TARGET_SOCKET
                        : strcmp(path, "/health") == 0      ? TARGET_HEALTH
@@ -187,7 +227,7 @@ static void public_route_reject_body(struct public_exchange *p)
 /* Counts the request against its holder's share, or returns false with a refusal. */
 static bool public_route_admit(struct public_exchange *p)
 {
-    if (quota_enter(&p->server->quota, &p->ticket, p->client->identity.who.subject))
+    if (quota_enter(&p->server->quota, &p->ticket, public_route_holder(p)))
         return true;
     atomic_fetch_add_explicit(&p->server->rejected, 1, memory_order_relaxed);
     exchange_reject(p->x, 503, "HTTP_CONNECTIONS",
@@ -233,7 +273,8 @@ static void public_route_check_head(struct public_exchange *p)
     const char *origin = x->request->headers[HEADER_ORIGIN];
     const int rc = public_route_read_path(p, x->request->path);
     const enum target_kind kind = x->target.kind;
-    const bool is_page = origin != NULL && !(kind == TARGET_SOCKET && ws_handshake_is_from_program(x->request));
+    const bool is_page =
+        origin != NULL && kind != TARGET_HOOK && !(kind == TARGET_SOCKET && ws_handshake_is_from_program(x->request));
     if (is_page && (p->origin = public_port_allow_origin(p->port, origin)) == NULL) {
         public_port_describe(PUBLIC_ORIGIN, &x->refusal);
     } else if (p->over_limit && kind != TARGET_HEALTH) {
@@ -245,14 +286,17 @@ static void public_route_check_head(struct public_exchange *p)
     } else if (kind == TARGET_NONE) {
         exchange_reject(x, 404, "HTTP_PATH",
                         "expected " HTTP_SOCKET_PATH ", " PUBLIC_ROUTE_PREFIX "CAPABILITY/MODULE/ID/NAME or /health");
-    } else if (!public_route_is_expected_method(x)) {
+    } else if (kind != TARGET_HOOK && !public_route_is_expected_method(x)) {
         exchange_reject(x, 405, "HTTP_METHOD", kind == TARGET_CALL ? "expected POST" : "expected GET");
-    } else if (kind == TARGET_HEALTH || x->request->method == HTTP_REQUEST_OPTIONS) {
+    } else if (kind == TARGET_HEALTH || (kind != TARGET_HOOK && x->request->method == HTTP_REQUEST_OPTIONS)) {
         return; /* these need no token */
     } else if (rc != MESH_OK) {
         refusal_set(&x->refusal, rc, rc == MESH_EINVAL ? "the path has a % without two hexadecimal digits" : NULL);
     } else if (x->server->state == HTTP_STARTING) {
         exchange_reject(x, 503, "HTTP_STARTING", "the node is starting: clients are served when /health is 200");
+    } else if (kind == TARGET_HOOK) {
+        if (x->request->length > ws_limit_value(p->port->sockets, WS_LIMIT_MESSAGE))
+            public_route_reject_body(p);
     } else if (public_route_identify(p) && kind == TARGET_CALL) {
         public_route_check_request(p);
     }
@@ -267,7 +311,8 @@ static void public_route_health(struct public_exchange *p)
     http_lock(p->x->server);
     http_read_health(p->x->server, &health);
     http_unlock(p->x->server);
-    const bool can_admit = p->port->admits_anonymous || jwt_keyring_count(&p->port->keys) > 0;
+    const bool can_admit =
+        p->port->admits_anonymous || p->port->module_count == 0 || jwt_keyring_count(&p->port->keys) > 0;
     const bool serves = health.state == MESH_HEALTH_SERVING && can_admit && !p->over_limit &&
                         quota_is_open(&p->server->quota, !public_port_takes_tokens(p->port));
     (void)JSON_PUT_LINE(&p->x->json, "%{status: ~s}", serves ? "serving" : "unavailable");
@@ -292,7 +337,7 @@ static void public_route_socket(struct public_exchange *p)
 static uint32_t public_route_call_timeout_ms(const struct public_exchange *p)
 {
     const uint32_t timeout_ms = p->x->timeout_ms > PUBLIC_ROUTE_DEFAULT_MS ? p->x->timeout_ms : PUBLIC_ROUTE_DEFAULT_MS;
-    return timeout_ms < p->port->timeout_ms ? timeout_ms : p->port->timeout_ms;
+    return p->hook == NULL && timeout_ms < p->port->timeout_ms ? timeout_ms : p->port->timeout_ms;
 }
 
 static bool public_route_may_abandon(const struct public_exchange *p)
@@ -312,7 +357,8 @@ static void public_route_release(struct public_exchange *p)
 static void public_route_done(void *context, int error, const mesh_result *result)
 {
     struct public_exchange *p = context;
-    const mesh_outcome outcome = mesh_outcome_of(error, result);
+    const mesh_outcome outcome =
+        p->hook != NULL && error == MESH_OK ? (mesh_outcome){.value = result->value} : mesh_outcome_of(error, result);
     p->outcome = (mesh_outcome){.error = outcome.error, .refused = outcome.refused, .status = outcome.status};
     if (outcome.error == MESH_OK && mesh_term_keep(outcome.value, &p->outcome.value) != MESH_OK)
         p->outcome.error = MESH_ENOREPLY; /* the request was handled: a 503 would invite a retry */
@@ -384,8 +430,9 @@ static int public_route_send(struct public_exchange *p, mesh_term payload)
     if (http_lock(x->server) != HTTP_CLOSED) {
         if (mesh_trace_sample(x->server->node, &trace))
             mesh_trace_set(&trace);
-        rc = mesh_public_request(x->server->node, &to, &p->client->identity.who, (mesh_bytes){p->name, p->name_len},
-                                 x->key, public_route_done, p);
+        rc = p->hook != NULL ? hook_route_call(x, p->hook, &to, public_route_done, p)
+                             : mesh_public_request(x->server->node, &to, &p->client->identity.who,
+                                                   (mesh_bytes){p->name, p->name_len}, x->key, public_route_done, p);
         mesh_trace_set(NULL);
     }
     http_unlock(x->server);
@@ -402,11 +449,11 @@ static int public_route_read_body(const struct exchange *x, mesh_buf *payload, m
 
 static void public_route_request(struct public_exchange *p)
 {
+    struct exchange *x = p->x;
     mesh_reason reason;
     LOCAL_BUF(payload);
-    int rc = public_route_read_body(p->x, &payload, &reason);
-    mesh_buf_fini(&p->x->body);
-    if (rc == MESH_OK && p->client->identity.who.subject.len == 0 && !public_route_admit(p)) {
+    int rc = p->hook != NULL ? MESH_OK : public_route_read_body(x, &payload, &reason);
+    if (rc == MESH_OK && !public_route_has_subject(p) && !public_route_admit(p)) {
         public_route_respond_refusal(p);
     } else if (rc == MESH_OK) {
         public_route_suspend(p);
@@ -416,14 +463,10 @@ static void public_route_request(struct public_exchange *p)
     } else {
         public_route_respond_error(p, rc, reason.text);
     }
+    mesh_buf_fini(&x->body);
 }
 
 /* ---- Unknown keys ---- */
-
-static mesh_bytes public_route_holder(const struct public_exchange *p)
-{
-    return p->lacks_key ? mesh_str(PUBLIC_ROUTE_UNVERIFIED) : p->client->identity.who.subject;
-}
 
 static void public_route_on_keys(struct oidc_waiter *waiter)
 {
@@ -487,7 +530,7 @@ static void public_route_receive(void *exchange, mesh_bytes piece)
     struct public_exchange *p = exchange;
     struct exchange *x = p->x;
     const size_t len = x->body.len + piece.len;
-    if (x->refusal.status != 0 || (p->client == NULL && !p->lacks_key) || piece.len == 0)
+    if (x->refusal.status != 0 || (p->client == NULL && !p->lacks_key && p->hook == NULL) || piece.len == 0)
         return;
     if (len > ws_limit_value(p->port->sockets, WS_LIMIT_MESSAGE))
         public_route_reject_body(p);
@@ -522,7 +565,7 @@ static void public_route_run(void *exchange, const struct http_request_fault *fa
         public_route_health(p);
     else if (x->target.kind == TARGET_SOCKET)
         public_route_socket(p);
-    else if (x->request->method == HTTP_REQUEST_OPTIONS)
+    else if (x->request->method == HTTP_REQUEST_OPTIONS && p->hook == NULL)
         public_route_respond(p, 200, PUBLIC_ROUTE_PREFLIGHT);
     else if (p->called)
         public_route_respond_outcome(p);
@@ -548,3 +591,9 @@ static void public_route_end(void *exchange)
 const struct connection_service public_route_service = {
     public_route_begin, public_route_wants_body, public_route_receive, public_route_run,
     public_route_end,   public_route_hung_up,    public_route_abandon};
+
+const struct connection_service *public_route_for_hooks(void *server, const struct http_request *request)
+{
+    const struct public_port *port = ((const struct http_server *)server)->service_context;
+    return hook_rule_find(port->hooks, port->hook_count, request->path) != NULL ? &public_route_service : NULL;
+}

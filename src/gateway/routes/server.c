@@ -159,6 +159,7 @@ static void http_configure(struct http_server *s, const struct http_options *opt
     s->no_dashboard = options->no_dashboard;
     s->service_context = options->service_context;
     s->connections.service = options->service != NULL ? options->service : &exchange_service;
+    s->connections.hooks = options->hooks;
     s->connections.on_slow = options->on_slow;
     s->connections.context = s;
     s->connections.evicts = options->evicts;

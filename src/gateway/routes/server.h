@@ -15,6 +15,7 @@
 #include <mesh/health.h>
 #include <mesh/node.h>
 
+#include "gateway/http/connection.h"
 #include "gateway/http/listen_address.h"
 #include "gateway/http/tokens.h"
 
@@ -27,7 +28,6 @@ enum {
 
 #define HTTP_SOCKET_PATH "/socket/websocket"
 
-struct connection_service;
 struct exchange;
 struct http_server;
 
@@ -55,6 +55,7 @@ struct http_options {
 
     const struct connection_service *service; /* replaces all routes; NULL: exchange_service */
     void *service_context;                    /* for the service, which gets the server as its context */
+    connection_hooks_fn hooks;                /* as in struct connections */
     void (*on_slow)(void *server);            /* as in struct connections */
     bool evicts;                              /* at max_connections, makes room for a new one (eviction.h) */
 };

@@ -2,6 +2,8 @@
 mesh_script_test(cli_health cli_health_test.sh mesh greeter SLOW_IN tsan)
 mesh_script_test(cli_http cli_http_test.sh mesh greeter)
 mesh_script_test(cli_shares cli_shares_test.py mesh plaza SLOW_IN tsan)
+mesh_module(webhook ../modules/webhook.c)
+mesh_script_test(cli_hooks cli_hooks_test.py mesh webhook plaza SLOW_IN tsan)
 mesh_script_test(cli_arguments cli_arguments_test.py mesh reader beacon SLOW_IN tsan)
 mesh_module(probe clients/probe.c)
 mesh_script_test(cli_oidc cli_oidc_test.py mesh probe)

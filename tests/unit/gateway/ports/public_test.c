@@ -765,6 +765,31 @@ static void a_program_needs_no_private_port_and_no_keys(void **state)
     free(w);
 }
 
+/* The second size is that of the options before they had hooks. */
+static void a_program_may_have_only_hooks(void **state)
+{
+    static const char *const hooks[] = {"/hooks/{id}=lab:Probe:{id}", "/health=lab:Room:1"};
+    struct world *w = begin_node();
+    mesh_gateway_options o = {.size = sizeof o, .http = "127.0.0.1:0", .public_hooks = hooks, .public_hook_count = 2};
+    (void)state;
+    is_invalid(w, o, "public_hooks: require public_address");
+    is_invalid(w, (mesh_gateway_options){.public_address = "127.0.0.1:0", .http_hooks = true}, "requires http");
+    o.size = offsetof(mesh_gateway_options, public_hooks);
+    assert_int_equal(mesh_gateway_start(w->node, &o, &server.gateway, NULL), MESH_OK);
+    assert_int_equal(mesh_gateway_stop(server.gateway), MESH_OK);
+    o.size = sizeof o;
+    o.public_address = "127.0.0.1:0";
+    is_invalid(w, o, "public_hooks: /health=lab:Room:1: conflicts");
+    o.public_hook_count = 1;
+    assert_int_equal(mesh_gateway_start(w->node, &o, &server.gateway, NULL), MESH_OK);
+    w->port = mesh_gateway_public_port(server.gateway);
+    ask(w, "PUT /hooks/1", LOCAL, "");
+    assert_answer(w, 500, "MESH_ECRASHED"); /* as for any message that it does not know */
+    assert_int_equal(mesh_gateway_stop(server.gateway), MESH_OK);
+    assert_int_equal(mesh_node_stop(w->node), MESH_OK);
+    free(w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -788,6 +813,7 @@ int main(void)
         cmocka_unit_test(keys_change_without_a_restart),
         cmocka_unit_test(a_socket_ends_with_its_token),
         cmocka_unit_test(a_program_needs_no_private_port_and_no_keys),
+        cmocka_unit_test(a_program_may_have_only_hooks),
     };
     sem_init(&server.reloaded, 0, 0);
     sem_init(&server.warned, 0, 0);
