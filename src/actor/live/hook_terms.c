@@ -27,16 +27,6 @@ static bool hook_terms_next(mesh_reader *r, mesh_bytes *name, mesh_bytes *value)
            mesh_read_binary(r, value) == MESH_OK;
 }
 
-mesh_bytes hook_terms_find_header(mesh_term headers, const char *name)
-{
-    mesh_reader r;
-    mesh_bytes found, value;
-    for (uint32_t left = hook_terms_open(headers, &r); left > 0 && hook_terms_next(&r, &found, &value); left--)
-        if (web_text_is_named(found, name))
-            return value;
-    return (mesh_bytes){NULL, 0};
-}
-
 static int hook_terms_put_headers(mesh_buf *out, mesh_term headers)
 {
     mesh_reader r;

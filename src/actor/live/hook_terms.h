@@ -21,7 +21,4 @@ bool hook_terms_read_request(mesh_term term, mesh_hook_request *r);
 /* Interprets the reply to a request. */
 mesh_hook_outcome hook_terms_read_reply(mesh_term reply);
 
-/* Implements mesh_http_header. */
-mesh_bytes hook_terms_find_header(mesh_term headers, const char *name);
-
 #endif

@@ -162,7 +162,7 @@ bool web_is_token(mesh_bytes text)
 bool web_token_equal(mesh_bytes a, mesh_bytes b)
 {
     for (size_t i = 0; i < a.len && a.len == b.len; i++)
-        if (web_lower(((const char *)a.data)[i]) != web_lower(((const char *)b.data)[i]))
+        if (web_text_lower(((const uint8_t *)a.data)[i]) != web_text_lower(((const uint8_t *)b.data)[i]))
             return false;
     return a.len == b.len;
 }

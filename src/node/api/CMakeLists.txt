@@ -9,13 +9,14 @@ mesh_sources(
     cpp_support.c
     durable.c
     epmd_daemon.c
-    fetch.c
     find.c
     groups.c
     health.c
-    json.c
+    http/fetch.c
     http/hmac.c
     http/http.c
+    http/json.c
+    http/services.c
     letters.c
     log.c
     messages.c
@@ -28,7 +29,6 @@ mesh_sources(
     reclaim.c
     reload.c
     reload_check.c
-    services.c
     stats.c
     store.c
     store_errors.c

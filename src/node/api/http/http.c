@@ -9,12 +9,13 @@
 #include "base/term/local_buf.h"
 #include "base/term/nil.h"
 #include "base/web/web_text.h"
+#include "base/web/web_url.h"
 #include "node/api/check.h"
 #include "node/core/node.h"
 
 mesh_bytes mesh_http_header(mesh_term headers, const char *name)
 {
-    return name != NULL ? hook_terms_find_header(headers, name) : (mesh_bytes){NULL, 0};
+    return name != NULL && headers.data != NULL ? web_find_header(headers, name) : (mesh_bytes){NULL, 0};
 }
 
 mesh_bytes mesh_http_item(mesh_bytes value, const char *name)

@@ -1,5 +1,5 @@
 /* The rules that hold for the fetches of all processes. Each test runs with a durable module and with a plain one. */
-#include "simulated/kit/fetcher.h"
+#include "simulated/kit/outside/fetcher.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -1,4 +1,4 @@
-#include "simulated/kit/fetcher.h"
+#include "simulated/kit/outside/fetcher.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -1,5 +1,5 @@
 /* The fetches of durable processes under kills, crashes, failing handlers and a failing store. */
-#include "simulated/kit/fetcher.h"
+#include "simulated/kit/outside/fetcher.h"
 
 #include <stdio.h>
 #include <string.h>
