@@ -19,6 +19,7 @@
 //     values            term, codec, containers, fields, rest, choices, durations, key, json
 //     hooks             http
 //     values            term, codec, containers, fields, rest, choices, durations, key
+//     outside world     fetch, http (hooks and signatures)
 //     nodes             node, call, task, store, clock, error
 //     processes         process, module (untyped classes), suspend (exception safety in suspended handlers)
 //
@@ -41,9 +42,10 @@
 #include <mesh/cpp/dispatch.hpp>
 #include <mesh/cpp/durations.hpp>
 #include <mesh/cpp/error.hpp>
+#include <mesh/cpp/fetch.hpp>
 #include <mesh/cpp/fields.hpp>
-#include <mesh/cpp/json.hpp>
 #include <mesh/cpp/http.hpp>
+#include <mesh/cpp/json.hpp>
 #include <mesh/cpp/key.hpp>
 #include <mesh/cpp/module.hpp>
 #include <mesh/cpp/node.hpp>

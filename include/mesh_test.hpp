@@ -172,6 +172,78 @@ class test_client
     bool lost_ = false, ejected_ = false;
 };
 
+// A request of a fetch, from test::next_fetch; see mesh_test_fetch. The test answers it as its server would.
+class test_fetch
+{
+  public:
+    explicit test_fetch(mesh_test_fetch *fetch) noexcept : fetch_(fetch)
+    {
+    }
+
+    // False if there was no request. The other functions then throw MESH_ENOMATCH.
+    explicit operator bool() const noexcept
+    {
+        return fetch_ != nullptr;
+    }
+    std::string_view method() const
+    {
+        return get()->method;
+    }
+    std::string_view url() const
+    {
+        return get()->url;
+    }
+    // Returns the first value of a header, or "" if there is none.
+    std::string_view header(const char *name) const
+    {
+        const mesh_bytes found = mesh_http_header(get()->headers, name);
+        return found.data != nullptr ? detail::view_of(found) : "";
+    }
+    std::string_view body() const
+    {
+        return detail::view_of(get()->body);
+    }
+    template <class T> T json() const
+    {
+        return from_json<T>(body());
+    }
+    bool is_open() const
+    {
+        return get()->is_open;
+    }
+
+    void respond(unsigned status, std::string_view content = "", const http::headers &headers = {}) const
+    {
+        std::vector<mesh_fetch_header> all;
+        for (const auto &[name, text] : headers)
+            all.push_back({name.c_str(), text.c_str()});
+        all.push_back({});
+        mesh_test_respond(get(), status, all.data(), detail::bytes_of(content));
+    }
+    // Send a part of a response with the status 200: any bytes, or one server-sent event with a line of data.
+    void stream(std::string_view part) const
+    {
+        mesh_test_stream(get(), detail::bytes_of(part));
+    }
+    void event(std::string_view data) const
+    {
+        stream("data: " + std::string(data) + "\n\n");
+    }
+    void end(mesh_test_ending how = MESH_TEST_COMPLETE) const
+    {
+        mesh_test_end_fetch(get(), how);
+    }
+
+  private:
+    mesh_test_fetch *get() const
+    {
+        check(fetch_ != nullptr ? MESH_OK : MESH_ENOMATCH, "no process has sent a request");
+        return fetch_;
+    }
+
+    mesh_test_fetch *fetch_;
+};
+
 // One test, from mesh_test_begin to mesh_test_end. A thread has one at a time.
 class test : private detail::simulation, public node_ref
 {
@@ -188,6 +260,10 @@ class test : private detail::simulation, public node_ref
     }
     explicit test(std::uint64_t seed) : test(test_options{seed})
     {
+    }
+    ~test()
+    {
+        mesh_test_serve(nullptr, nullptr);
     }
 
     // ---- Modules and capabilities, for all servers and their successors ----
@@ -280,6 +356,28 @@ class test : private detail::simulation, public node_ref
         return {got.status, std::string(detail::view_of(mesh_buf_bytes(&text)))};
     }
 
+    // Takes the oldest request of a fetch. If there is none, it advances the clock until one comes, by `within` at
+    // most.
+    test_fetch next_fetch(std::chrono::milliseconds within = {})
+    {
+        constexpr std::chrono::milliseconds step(100);
+        mesh_test_fetch *found = mesh_test_next_fetch();
+        for (; found == nullptr && within.count() > 0; within -= step) {
+            advance(std::min(step, within));
+            found = mesh_test_next_fetch();
+        }
+        return test_fetch(found);
+    }
+    // Answers each request as it arrives, even during a call; see mesh_test_serve. `answer` must not throw.
+    void serve(std::function<void(test_fetch)> answer)
+    {
+        answer_ = std::move(answer);
+        const auto forward = [](mesh_test_fetch *fetch, void *self) {
+            static_cast<test *>(self)->answer_(test_fetch(fetch));
+        };
+        mesh_test_serve(answer_ ? static_cast<mesh_test_serve_fn>(forward) : nullptr, this);
+    }
+
     // ---- Time ----
 
     // Advances the clock, and runs every event that falls due; see mesh_test_advance.
@@ -360,6 +458,7 @@ class test : private detail::simulation, public node_ref
     const mesh_store *store_;
     std::vector<mesh_node *> servers_; // null: killed
     std::vector<setup> settings_, setups_;
+    std::function<void(test_fetch)> answer_;
 };
 
 } // namespace mesh

@@ -67,8 +67,9 @@ struct invocation {
     mesh_reader r;
     std::uint32_t count = 0; // of arguments
     bool is_list = false;
-    bool is_public = false; // the caller is a live client: public.hpp
-    bool is_trial = false;  // the arguments are only read, and there is no object
+    bool is_public = false;     // the caller is a live client: public.hpp
+    bool is_trial = false;      // the arguments are only read, and there is no object
+    const term *news = nullptr; // of a fetch, which replaces the first argument: fetch.hpp
     reading how;
 };
 
@@ -87,6 +88,33 @@ template <std::size_t... I, class... A> struct arguments<std::index_sequence<I..
 template <class A> constexpr bool is_optional = false;
 template <class A> constexpr bool is_optional<std::optional<A>> = true;
 
+// How the first argument is read from the event or response of a fetch: by its codec, as the event's data, or else as
+// JSON. on_event sets the reader for that, so that other types instantiate no code for JSON.
+template <class A> constexpr bool is_term_news = std::is_same_v<A, http::response> || std::is_same_v<A, http::event>;
+template <class A> constexpr bool is_text_news = std::is_same_v<A, std::string> || std::is_same_v<A, std::string_view>;
+template <class A> struct MESH_HIDDEN_ event_reader {
+    static inline int (*value)(invocation &in, A &out) = nullptr;
+};
+
+template <class A> [[gnu::cold]] int read_news(invocation &in, A &out)
+{
+    mesh_reader r = mesh_reader_of(*in.news);
+    mesh_bytes data;
+    if (mesh_read_atom_named(&in.r, "nil") != MESH_OK)
+        return mesh_cpp_describe(why_of(&in.how), MESH_ENOMATCH, "the fetch's message has no place for its result");
+    if constexpr (is_term_news<A>) {
+        if (codec<A>::get(&r, out) == MESH_OK)
+            return MESH_OK;
+    } else if constexpr (is_text_news<A>) {
+        if (mesh_match(*in.news, "%{data: ~b}", &data) == MESH_OK)
+            return out = view_of(data), MESH_OK;
+    } else if (event_reader<A>::value != nullptr) {
+        return event_reader<A>::value(in, out);
+    }
+    return (void)r, (void)data,
+           mesh_cpp_describe(why_of(&in.how), MESH_ENOMATCH, "it is no method for this result of a fetch");
+}
+
 // Trailing arguments of the type std::optional may be missing, so that a newer version can add them.
 template <std::size_t I, class A> int read_argument(invocation &in, argument<I, A> &out)
 {
@@ -94,6 +122,9 @@ template <std::size_t I, class A> int read_argument(invocation &in, argument<I, 
         return is_optional<A>
                    ? MESH_OK
                    : mesh_cpp_describe(why_of(&in.how), MESH_ENOMATCH, "argument %zu is missing", in.number_of(I));
+    if constexpr (I == 0)
+        if (in.news != nullptr)
+            return read_news(in, out.value);
     const int error = read_as(&in.r, out.value, &in.how);
     return error == MESH_OK ? MESH_OK : mesh_cpp_describe(why_of(&in.how), error, "argument %zu", in.number_of(I));
 }
@@ -225,9 +256,11 @@ struct dispatcher {
     std::size_t count;
 
     // Invokes the method that a message names. Returns false, and does nothing, if it names none.
-    [[gnu::noinline]] bool dispatch(void *object, process &self, from &call, term message) const
+    [[gnu::noinline]] bool dispatch(void *object, process &self, from &call, term message,
+                                    const term *news = nullptr) const
     {
         invocation in(self, call, message);
+        in.news = news;
         std::string_view name;
         if (!read_method(in, name))
             return false;

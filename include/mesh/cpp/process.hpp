@@ -10,6 +10,7 @@
 #include <mesh/cpp/replies.hpp>
 #include <mesh/cpp/task.hpp>
 #include <mesh/durable.h>
+#include <mesh/fetch.h>
 #include <mesh/reload.h>
 
 namespace mesh
@@ -71,8 +72,15 @@ template <class Rep, class Period> schedule every(std::chrono::duration<Rep, Per
 
 namespace detail
 {
+struct fetch_call;
 struct process_access;
-}
+} // namespace detail
+namespace http
+{
+class outgoing;
+struct event;
+struct response;
+} // namespace http
 
 // The handle of the process whose handler is running. It, and any views that it returns, may be used only in that
 // handler, until the handler returns.
@@ -250,7 +258,7 @@ class process
         return mesh_is_reloading(self_);
     }
 
-    // The number of the attempt, from 1, in the handler of a post, a returned post or a reminder; otherwise 0.
+    // The number of the attempt, from 1, in the handler of a saved message, such as a post; otherwise 0.
     std::uint32_t attempt() const noexcept
     {
         return mesh_attempt(self_);
@@ -270,6 +278,21 @@ class process
         const auto ms = delay.count() < 0 ? 0 : delay.count();
         check(mesh_retry_after(self_, ms < UINT32_MAX ? static_cast<std::uint32_t>(ms) : UINT32_MAX),
               "requesting a retry");
+    }
+
+    // ---- Fetches; see mesh/cpp/fetch.hpp ----
+
+    // Starts a fetch, whose outcome invokes a method. The method's further arguments follow, and then on_start and
+    // on_event for a stream. In place of the method, an untyped class passes the message of mesh_fetch_request.
+    template <class M, class... Rest>
+    void fetch(const char *name, const http::outgoing &request, M method, Rest &&...rest);
+    void cancel_fetch(const char *name)
+    {
+        check(mesh_cancel_fetch(self_, name), "cancelling a fetch");
+    }
+    bool is_fetching(const char *name) const noexcept
+    {
+        return mesh_is_fetching(self_, name);
     }
 
     // ---- Live clients; see mesh/clients.h ----

@@ -2,8 +2,8 @@
 //
 //     MESH_ACTOR(cart, "Cart", mesh::durable);     // in a plugin; or node.add<cart>("Cart", mesh::durable)
 //
-// Calls, casts, posts, reminders, timers and other messages all invoke methods. The state's unknown fields are kept and
-// written back. A class without MESH_FIELDS is not saved. These public members are optional:
+// Calls, casts, posts, reminders, timers, fetches and other messages all invoke methods. The state's unknown fields are
+// kept and written back. A class without MESH_FIELDS is not saved. These public members are optional:
 //
 //     void init(mesh::process &self);                       // or with mesh::term init_arg; runs if nothing is saved
 //     void after_restore(mesh::process &self);              // runs after the fields are read
@@ -17,6 +17,7 @@
 
 #include <mesh/cpp/actor.hpp>
 #include <mesh/cpp/describe.hpp>
+#include <mesh/cpp/fetch.hpp>
 #include <mesh/cpp/module.hpp>
 #include <mesh/cpp/public.hpp>
 #include <mesh/plugin.h>
@@ -205,8 +206,12 @@ template <class T> class host
     {
         from none;
         term message = info;
-        const bool returned = open_saved_message(self, message);
-        if (!returned && methods().dispatch(std::addressof(object_), self, none, message))
+        fetch_news news;
+        const bool is_news = news.read(info), returned = !is_news && open_saved_message(self, message);
+        if (is_news)
+            message = news.message;
+        if (!returned && methods().dispatch(std::addressof(object_), self, none, message,
+                                            is_news && news.first.len > 0 ? &news.first : nullptr))
             return;
         if constexpr (is_detected<returned_of, T>)
             if (returned)
@@ -215,7 +220,7 @@ template <class T> class host
             object_.handle_info(self, info);
         else if (returned)
             throw_error(mesh_crash(self.get(), info), nullptr); // it becomes a dead letter
-        else if (!mesh_cpp_is_left(message))
+        else if (!mesh_cpp_is_left(message) && !(is_news && news.is_unwanted_start()))
             reject(self, none, message);
     }
 

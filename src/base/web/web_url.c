@@ -9,13 +9,9 @@
 #include "base/util/alloc.h"
 #include "base/util/bytes.h"
 #include "base/util/utf8.h"
+#include "base/web/web_text.h"
 
 enum { WEB_METHOD_MAX = 32 };
-
-static char web_lower(char c)
-{
-    return (char)(c >= 'A' && c <= 'Z' ? c - 'A' + 'a' : c);
-}
 
 static bool web_is_among(char c, const char *set)
 {
@@ -91,7 +87,7 @@ static bool web_url_read_host(const char *text, size_t len, char host[WEB_HOST_S
         return false;
     size_t last_label = 0;
     for (size_t i = 0; i < len; i++) {
-        host[i] = web_lower(text[i]);
+        host[i] = (char)web_text_lower((uint8_t)text[i]);
         last_label = i > 0 && text[i - 1] == '.' ? i : last_label;
     }
     host[len] = '\0';

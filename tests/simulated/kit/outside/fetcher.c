@@ -7,6 +7,7 @@
 #include "base/web/web_url.h"
 #include "simulated/property/slow_store.h"
 #include "support/logged.h"
+#include "support/record.h"
 
 enum { HEARD_MAX = 64, HEARD_SIZE = 200 };
 

@@ -1,0 +1,239 @@
+// Fetches in C++: the request, the methods that receive the results, undone steps and reloads.
+#include <mesh_test.hpp>
+
+extern "C" {
+#include "support/check.h"
+#include "support/logged.h"
+}
+
+using namespace std::chrono_literals;
+namespace http = mesh::http;
+
+namespace
+{
+
+struct tick {
+    int n = 0;
+    std::optional<std::string> note;
+};
+MESH_FIELDS(tick, n, note);
+
+template <int Version> struct reader {
+    std::string seen;
+
+    void whole(mesh::process &self, const std::string &url)
+    {
+        self.fetch("a", http::put("api", url).json(tick{7, {}}).header("X-A", "1").attempts(2, 10s).timeout(1s),
+                   &reader::fetched, url, 42);
+    }
+    void stream(mesh::process &self, const std::string &kind)
+    {
+        const http::outgoing request = http::get("api", "/ticks").replace();
+        if (kind == "json")
+            self.fetch("a", request, &reader::ended, mesh::on_start(&reader::note, "start"),
+                       mesh::on_event(&reader::json, "j"));
+        else if (kind == "event")
+            self.fetch("a", request, &reader::ended, mesh::on_event(&reader::event));
+        else if (kind == "line")
+            self.fetch("a", request, &reader::ended, mesh::on_line(&reader::text));
+        else
+            self.fetch("a", request, &reader::ended, mesh::on_chunk(&reader::text));
+    }
+    // It has the name and the arity of the outcome's message.
+    void fetched(const http::response &r, const std::string &url, int number)
+    {
+        note(url + " " + std::to_string(number) + " " + r.error + std::string(r.header("X-B")) +
+             (r.ok() ? std::to_string(r.json<tick>().n) : ""));
+    }
+    void ended(const http::response &r)
+    {
+        note(std::to_string(r.status));
+    }
+    void json(const tick &t, const std::string &label)
+    {
+        note(label + std::to_string(t.n * Version));
+    }
+    void event(const http::event &e)
+    {
+        note(e.name + "/" + e.id + "/" + e.data);
+    }
+    void text(std::string_view data)
+    {
+        note(std::string(data));
+    }
+    void note(const std::string &more)
+    {
+        seen += more + ";";
+    }
+    std::string take()
+    {
+        return std::exchange(seen, "");
+    }
+
+    void join(const mesh::client &)
+    {
+    }
+    // Cancels the fetch, starts another, and then fails over the client's value.
+    void redirect(mesh::process &self, const mesh::client &, const std::string &path)
+    {
+        self.cancel_fetch("a");
+        self.fetch("b", http::get("api", "/b"), &reader::ended);
+        self.fetch("c", http::get("api", path), &reader::ended);
+    }
+    void again(mesh::process &self, const mesh::client &)
+    {
+        whole(self, "/again");
+    }
+};
+using first = reader<1>;
+using second = reader<10>;
+MESH_FIELDS(first, seen);
+MESH_METHODS(first, whole, stream, fetched, ended, json, event, text, note, take, join, redirect, again);
+MESH_FIELDS(second, seen);
+MESH_METHODS(second, whole, stream, fetched, ended, json, event, text, note, take, join, redirect, again);
+
+struct untyped {
+    int status = 0;
+
+    int handle_call(mesh::process &self, mesh::term)
+    {
+        if (status == 0)
+            self.fetch("a", http::del("https://other.test/x"), mesh::atom("tag"));
+        return status;
+    }
+    void handle_info(mesh::process &, mesh::term info)
+    {
+        assert_int_equal(mesh_match(info, "{:fetched, \"a\", %{status: ~i}, :tag}", &status), MESH_OK);
+    }
+};
+
+mesh::test_options options()
+{
+    mesh::test_options made;
+    made.node.reloadable = true;
+    made.node.log = logged_sink;
+    logged_clear();
+    return made;
+}
+
+mesh::actor<first> prepare(mesh::test &test, bool is_durable)
+{
+    test.add_service("api", "https://api.test");
+    test.add<first>("Reader", [=](mesh_module &module) { module.durable = is_durable; });
+    test.add_capability("c");
+    return test.get<first>("c", "ada");
+}
+
+void an_outcome_invokes_its_method_with_the_further_arguments(void **)
+{
+    for (const bool is_durable : {false, true}) {
+        mesh::test test(options());
+        const auto ada = prepare(test, is_durable);
+        ada.call(&first::whole, "/x?y=1");
+        const mesh::test_fetch request = test.next_fetch();
+        assert_true(request.method() == "PUT" && request.url() == "https://api.test/x?y=1");
+        assert_true(request.body() == R"({"n":7})" && request.header("content-type") == "application/json");
+        assert_true(request.header("x-a") == "1");
+        request.respond(200, R"({"n": 8, "other": 1})", {{"X-B", "b"}});
+        assert_string_equal(ada.call(&first::take).c_str(), "/x?y=1 42 b8;");
+        ada.call(&first::whole, "/slow");
+        test.advance(5s);
+        assert_true(test.next_fetch() && !test.next_fetch() && test.next_fetch(6s));
+        test.advance(1s);
+        assert_string_equal(ada.call(&first::take).c_str(), "/slow 42 timeout;");
+    }
+}
+
+void an_event_has_the_form_of_its_parameter(void **)
+{
+    const std::pair<const char *, const char *> cases[] = {
+        {"json", "start;j1;j2;200;"},
+        {"event", "message//{\"n\":1};e/4/{\"n\":2};message/4/[DONE];200;"},
+        {"line", "data: {\"n\":1};event: e;id: 4;data: {\"n\":2};data: [DONE];200;"}};
+    for (const auto &[kind, expected] : cases) {
+        mesh::test test(options());
+        const auto ada = prepare(test, true);
+        ada.call(&first::stream, kind);
+        test.next_fetch().respond(200, "data: {\"n\":1}\n\nevent: e\nid: 4\ndata: {\"n\":2}\n\ndata: [DONE]\n\n");
+        assert_string_equal(ada.call(&first::take).c_str(), expected);
+        assert_int_equal(logged_count("WARN *"), 0);
+    }
+}
+
+void an_event_that_does_not_fit_is_logged_and_skipped(void **)
+{
+    mesh::test test(options());
+    const auto ada = prepare(test, true);
+    ada.call(&first::stream, "json");
+    test.next_fetch().respond(200, "data: {\"n\":\"one\"}\n\ndata: ping\n\ndata: {\"n\":2}\n\n");
+    assert_string_equal(ada.call(&first::take).c_str(), "start;j2;200;");
+    assert_logged("WARN typed actor refused a message *:json*n: expected*");
+    assert_int_equal(logged_count("WARN typed actor refused a message *"), 1);
+}
+
+void a_reload_leaves_a_stream_open(void **)
+{
+    for (const bool is_durable : {false, true}) {
+        mesh::test test(options());
+        const auto ada = prepare(test, is_durable);
+        ada.call(&first::stream, "json");
+        const mesh::test_fetch request = test.next_fetch();
+        request.event(R"({"n":1})");
+        test.replace<second>("Reader", [=](mesh_module &module) { module.durable = is_durable; });
+        request.event(R"({"n":2})");
+        request.end();
+        assert_string_equal(ada.call(&first::take).c_str(), "start;j1;j20;200;");
+    }
+}
+
+void an_undone_step_neither_sends_nor_cancels(void **)
+{
+    mesh::test test(options());
+    const auto ada = prepare(test, true);
+    mesh::test_client tab = test.connect("ada");
+    ada.call(&first::stream, "chunk");
+    assert_true(static_cast<bool>(tab.join(ada)));
+    const mesh::test_fetch request = test.next_fetch();
+    assert_int_equal(tab.push("redirect", "/../x").status, 400);
+    assert_int_equal(tab.push("again").status, 409);
+    test.advance(10s);
+    assert_true(!test.next_fetch());
+    request.respond(200, "still here");
+    assert_string_equal(ada.call(&first::take).c_str(), "still here;200;");
+}
+
+void a_nul_is_refused(void **)
+{
+    mesh::test test(options());
+    assert_true(!prepare(test, false).try_call(&first::whole, std::string("/a\0/b", 5)));
+    assert_logged("WARN process crashed *MESH_EBADURL*");
+    assert_true(!test.next_fetch());
+}
+
+void an_untyped_class_gets_the_message(void **)
+{
+    mesh::test test(options());
+    test.add(mesh::module<untyped>("Untyped"));
+    test.add_capability("c");
+    assert_string_equal(mesh_test_call(test.node_ref::get(), "c", "Untyped", "u", "nil"), "0");
+    const mesh::test_fetch request = test.next_fetch();
+    assert_true(request.method() == "DELETE");
+    request.respond(204);
+    assert_string_equal(mesh_test_call(test.node_ref::get(), "c", "Untyped", "u", "nil"), "204");
+}
+
+} // namespace
+
+int main()
+{
+    const CMUnitTest tests[] = {
+        cmocka_unit_test(an_outcome_invokes_its_method_with_the_further_arguments),
+        cmocka_unit_test(an_event_has_the_form_of_its_parameter),
+        cmocka_unit_test(an_event_that_does_not_fit_is_logged_and_skipped),
+        cmocka_unit_test(a_reload_leaves_a_stream_open),
+        cmocka_unit_test(an_undone_step_neither_sends_nor_cancels),
+        cmocka_unit_test(a_nul_is_refused),
+        cmocka_unit_test(an_untyped_class_gets_the_message),
+    };
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
+}
