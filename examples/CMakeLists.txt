@@ -38,17 +38,21 @@ mesh_module(account bank/account.c AS examples/account)
 mesh_module(registry registry/registry.c AS examples/registry)
 
 # The checkout: typed C++ modules for `mesh run`.
-mesh_module(checkout checkout/checkout.cpp checkout/payments.cpp AS examples/checkout)
+mesh_module(checkout checkout/checkout.cpp AS examples/checkout)
 
 # The chat: a typed C++ module for live clients, which chat/demo.py runs.
 mesh_module(chat chat/chat.cpp AS examples/chat)
 
-set_target_properties(checkout chat PROPERTIES CXX_VISIBILITY_PRESET hidden)
-add_dependencies(programs greeter plugin account registry checkout chat)
+# The agent, which agent/demo.py runs, and the billing service: modules that talk to other services.
+mesh_module(agent agent/agent.cpp AS examples/agent)
+mesh_module(billing billing/billing.c AS examples/billing)
+
+set_target_properties(checkout chat agent PROPERTIES CXX_VISIBILITY_PRESET hidden)
+add_dependencies(programs greeter plugin account registry checkout chat agent billing)
 
 # The examples' tests. Like users' tests, they need only mesh_test.h.
 if(MESH_TESTS AND NOT MESH_FUZZ)
-    foreach(name counter game registry)
+    foreach(name counter game registry billing)
         add_executable(${name}_test ${name}/${name}_test.c)
         target_link_libraries(${name}_test PRIVATE mesh_static mesh_flags)
         mesh_add_test(unit example_${name} ${name}_test)
@@ -57,10 +61,11 @@ if(MESH_TESTS AND NOT MESH_FUZZ)
         $<TARGET_FILE:bank> SLOW_IN tsan)
     mesh_test(unit example_checkout checkout/checkout_test.cpp DETERMINISTIC)
     mesh_test(unit example_chat chat/chat_test.cpp DETERMINISTIC COSTLY)
+    mesh_test(unit example_agent agent/agent_test.cpp DETERMINISTIC)
     add_executable(greeter_test plugin/greeter_test.c)
     target_link_libraries(greeter_test PRIVATE mesh_shared mesh_flags)
     add_dependencies(greeter_test greeter)
     mesh_add_test(unit example_greeter greeter_test $<TARGET_FILE:greeter>)
-    set_target_properties(counter_test game_test registry_test greeter_test PROPERTIES
+    set_target_properties(counter_test game_test registry_test billing_test greeter_test PROPERTIES
         RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/examples)
 endif()

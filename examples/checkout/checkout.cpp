@@ -1,15 +1,14 @@
 // A checkout that takes stock once and charges once, wherever its node is killed.
 //
-//     mesh run --store shop.db --module checkout.so --capability shop
+//     mesh run --store shop.db --module checkout.so --capability shop --service payments,url=https://…
 //     mesh call shop Stock tea '{:supply, 10, 350}'
 //     mesh call shop Cart ada '{:add, "tea", 2}'
 //     mesh call shop Cart ada :buy
 //
-// Each stage of a purchase is a reminder, which is saved with the stage before it. A stage may run again after a kill,
-// so its outside effects carry the attempt key, which is the same in every run.
+// Each stage of a purchase is a reminder or a fetch, which is saved with the stage before it. A stage may run again
+// after a kill, so its effects carry a key that is the same in every run: the calls that take stock the attempt key,
+// and the request to the service "payments" its Idempotency-Key.
 #include <mesh.hpp>
-
-#include "payments.hpp"
 
 using namespace mesh::literals;
 using namespace std::chrono_literals;
@@ -41,8 +40,15 @@ MESH_FIELDS(stock, available, price);
 MESH_METHODS(stock, supply, take, left);
 MESH_ACTOR(stock, "Stock", mesh::durable);
 
-enum class stage { open, reserving, paying, paid, sold_out, declined };
-MESH_VALUES(stage, open, reserving, paying, paid, sold_out, declined);
+enum class stage { open, reserving, paying, paid, sold_out, declined, unknown };
+MESH_VALUES(stage, open, reserving, paying, paid, sold_out, declined, unknown);
+
+// The body of POST /charges.
+struct charge {
+    std::string customer;
+    std::int64_t cents = 0;
+};
+MESH_FIELDS(charge, customer, cents);
 
 // One process for each order.
 struct cart {
@@ -78,18 +84,16 @@ struct cart {
             cents += *cost;
         }
         now = stage::paying;
-        self.remind(0s, &cart::pay, cents);
+        const charge due{std::string(self.id()), cents};
+        self.fetch("charge", mesh::http::post("payments", "/charges").json(due).attempts(30), &cart::charged);
     }
-    void pay(mesh::process &self, std::int64_t cents)
+    // If the provider has not answered for hours, it may have charged all the same, and somebody has to ask.
+    void charged(mesh::process &self, const mesh::http::response &r)
     {
-        const std::string key = self.attempt_key(), customer(self.id());
-        const payment outcome = self.node().blocking([&] { return charge(key, customer, cents); });
-        if (outcome == payment::unavailable)
-            self.retry_after(5s);
-        else if (outcome == payment::declined)
+        if (r.status == 402)
             cancel(self, stage::declined, items);
         else
-            now = stage::paid;
+            now = r.ok() ? stage::paid : stage::unknown;
     }
     // The posts are saved with the new stage, and delivered exactly once.
     void cancel(mesh::process &self, stage why, const std::map<std::string, std::uint16_t> &taken)
@@ -100,5 +104,5 @@ struct cart {
     }
 };
 MESH_FIELDS(cart, items, now);
-MESH_METHODS(cart, add, buy, status, reserve, pay);
+MESH_METHODS(cart, add, buy, status, reserve, charged);
 MESH_ACTOR(cart, "Cart", mesh::durable);

@@ -9,12 +9,17 @@
 static std::map<std::string, std::int64_t> charges; // by key
 static int responses_to_lose;
 
-payment charge(const std::string &key, const std::string &customer, std::int64_t cents)
+// The provider charges once for each key.
+static void provide(mesh::test_fetch request)
 {
-    if (customer.rfind("broke", 0) == 0)
-        return payment::declined;
-    charges.emplace(key, cents);
-    return responses_to_lose-- > 0 ? payment::unavailable : payment::approved;
+    const charge due = request.json<charge>();
+    if (due.customer.rfind("broke", 0) == 0)
+        return request.respond(402);
+    charges.emplace(request.header("idempotency-key"), due.cents);
+    if (responses_to_lose-- > 0)
+        request.end(MESH_TEST_CUT);
+    else
+        request.respond(201);
 }
 
 // Buys 2 jam and some tea, of which 10 are in stock, and kills the node after this many steps. Returns whether the
@@ -52,6 +57,8 @@ int main()
     mesh::test_options options;
     options.node.log_level = MESH_LOG_ERROR;
     mesh::test test(options);
+    test.add_service("payments", "https://payments.test");
+    test.serve(provide);
     test.add<stock>();
     test.add<cart>();
     test.add_capability("shop");
