@@ -79,7 +79,8 @@ static unsigned undo_status_of(const struct coroutine *c, int rc)
         [MESH_ENOMATCH] = 400, [MESH_ECYCLE] = 400,     [MESH_ENOROW] = 404,   [MESH_ETOOBIG] = 413,
         [MESH_ELIMIT] = 429,   [MESH_EBUSY] = 429,      [MESH_EBACKOFF] = 429, [MESH_ESUSPENDED] = 429,
         [MESH_EBADURL] = 400,  [MESH_EBADHEADER] = 400, [MESH_EEXISTS] = 409,  [MESH_ENOREPLY] = 500,
-        [MESH_ECRASHED] = 500, [MESH_EINIT] = 500,      [MESH_EBADJSON] = 400};
+        [MESH_ECRASHED] = 500, [MESH_EINIT] = 500,      [MESH_EBADJSON] = 400, [MESH_EBADCRON] = 400,
+        [MESH_ENOZONE] = 400};
     const bool is_listed = rc > 0 && (size_t)rc < sizeof statuses / sizeof *statuses;
     return is_listed && (undo_is_bad_value(rc) || undo_is_typed(c)) ? statuses[rc] : 0;
 }
