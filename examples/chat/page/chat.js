@@ -1,24 +1,17 @@
 /* The page of the chat. The reply to each join replaces all that it shows, and events then update it, so a lost
  * connection needs no further handling. Users' text enters the page only as text nodes. */
-import {Presence, Socket} from "./phoenix.js";
+import {$, connect, element} from "./common.js";
+import {Presence} from "./phoenix.js";
 
-const $ = (id) => document.getElementById(id);
 const query = new URLSearchParams(location.search);
 const me = query.get("name")?.trim();
 const roomName = query.get("room")?.trim();
 const times = new Intl.DateTimeFormat(undefined, {timeStyle: "short"});
 
-let session; // the token, and the node's public port
 let channel;
 let room = {owner: "", members: [], present: []};
 
 /* ---- Rendering ---- */
-
-function element(tag, className, ...children) {
-    const created = Object.assign(document.createElement(tag), {className});
-    created.append(...children);
-    return created;
-}
 
 function renderLine({number, at, from, text}) {
     const heading = element("p", "from", element("bdi", "", from), element("time", "", times.format(at)));
@@ -112,21 +105,6 @@ function join(socket) {
         .receive("timeout", showReconnecting);
 }
 
-async function logIn() {
-    const response = await fetch(`login?${new URLSearchParams({name: me})}`, {method: "POST"});
-    if (!response.ok) throw new Error(response.statusText);
-    session = await response.json();
-}
-
-async function connect() {
-    await logIn();
-    const params = () => ({token: session.token});
-    const socket = new Socket(`ws://${location.hostname}:${session.port}/socket`, {params});
-    socket.onClose(() => logIn().catch(showReconnecting)); // the token may have expired
-    socket.connect();
-    join(socket);
-}
-
 /* ---- Input ---- */
 
 /** Sends a form's text to a method. The text returns to the form if the room does not confirm it. */
@@ -157,7 +135,9 @@ if (me && roomName) {
     $("chat").hidden = false;
     $("room").textContent = document.title = roomName;
     showStatus("waiting", "Connecting…");
-    connect().catch((error) => showStatus("excluded", `Cannot log in: ${error.message}`));
+    connect(me, showReconnecting)
+        .then(({socket}) => join(socket))
+        .catch((error) => showStatus("excluded", `Cannot log in: ${error.message}`));
 } else {
     $("login").hidden = false;
 }
