@@ -6,86 +6,86 @@
 
 #include <mesh.hpp>
 
-struct message {
-    std::string role, content;
-};
-MESH_FIELDS(message, role, content);
-
 // The parts of the API that the agent uses.
-struct prompt {
-    std::string model;
-    std::vector<message> messages;
-    bool stream = true;
-};
+// clang-format off
+struct message { std::string role, content; };
+struct prompt { std::string model; std::vector<message> messages; bool stream = true; };
+struct choice { message delta; std::optional<std::string> finish_reason; };
+struct problem { std::string message; };
+struct chunk { std::vector<choice> choices; std::optional<problem> error; };
+MESH_FIELDS(message, role, content);
 MESH_FIELDS(prompt, model, messages, stream);
-struct choice {
-    message delta;
-};
-MESH_FIELDS(choice, delta);
-struct chunk {
-    std::vector<choice> choices;
-};
-MESH_FIELDS(chunk, choices);
+MESH_FIELDS(choice, delta, finish_reason);
+MESH_FIELDS(problem, message);
+MESH_FIELDS(chunk, choices, error);
 
-// The reply to a join. The events "said", "reset", "token" and "failed" keep it up to date.
-struct conversation {
-    std::vector<message> history;
-    std::optional<std::string> answer;
-};
-MESH_FIELDS(conversation, history, answer);
+// An answer is complete only if its ending is "stop". Any other ending says why it is not.
+struct turn { std::string question, answer, ending; };
+// The reply to a join. The events "started", "token" and "ended" keep it up to date.
+struct conversation { std::vector<turn> history; turn current; };
+MESH_FIELDS(turn, question, answer, ending);
+MESH_FIELDS(conversation, history, current);
+// clang-format on
 
 struct agent {
-    mesh::log<message> history{"history", mesh::keep_last(1000)};
-    std::string answer; // as much of it as has arrived
+    mesh::log<turn> history{"history", mesh::keep_last(1000)};
+    turn current; // empty unless an answer is on its way
 
-    conversation join(mesh::process &self, const mesh::client &) const
+    conversation join(const mesh::client &) const
     {
-        return {history.last(50), self.is_fetching("answer") ? std::optional(answer) : std::nullopt};
+        return {history.last(25), current};
     }
     void ask(mesh::process &self, const mesh::client &, const std::string &text)
     {
-        if (self.is_fetching("answer"))
-            mesh::refuse(409, "Wait for the answer, or stop it.");
-        say(self, {"user", text});
+        if (text.empty() || self.is_fetching("answer"))
+            mesh::refuse(text.empty() ? 422 : 409, "Ask one question at a time.");
         const char *model = std::getenv("AGENT_MODEL");
-        const prompt request{model != nullptr ? model : "default", history.last(50)};
+        prompt request{model != nullptr ? model : "default", {}};
+        for (const turn &each : history.last(25))
+            if (!each.answer.empty())
+                request.messages.insert(request.messages.end(), {{"user", each.question}, {"assistant", each.answer}});
+        request.messages.push_back({"user", text});
         self.fetch("answer", mesh::http::post("model", "/chat/completions").json(request).attempts(5), &agent::done,
                    mesh::on_start(&agent::reset), mesh::on_event(&agent::token));
+        current.question = text;
+        reset(self);
     }
     void stop(mesh::process &self, const mesh::client &)
     {
-        if (!self.is_fetching("answer"))
-            return;
-        self.cancel_fetch("answer");
-        say(self, {"assistant", std::exchange(answer, "")});
+        if (self.is_fetching("answer"))
+            end(self, "cancelled");
     }
 
     void reset(mesh::process &self)
     {
-        answer.clear();
-        self.broadcast("reset", message{"assistant", ""});
+        current = {current.question, "", "incomplete"};
+        self.broadcast("started", current);
     }
     void token(mesh::process &self, const chunk &next)
     {
         for (const choice &each : next.choices) {
-            answer += each.delta.content;
+            current.answer += each.delta.content;
+            current.ending = each.finish_reason.value_or(current.ending);
             self.broadcast("token", each.delta);
         }
+        if (next.error)
+            end(self, "error: " + next.error->message);
     }
     void done(mesh::process &self, const mesh::http::response &r)
     {
-        const message said{"assistant", std::exchange(answer, "")};
-        if (r.ok())
-            return say(self, said);
-        self.broadcast("failed", message{"error", r.status != 0 ? "status " + std::to_string(r.status) : r.error});
+        if (!r.ok())
+            return end(self, r.status != 0 ? "status " + std::to_string(r.status) : r.error + ": " + r.detail);
+        end(self, current.answer.empty() && current.ending == "stop" ? "empty" : current.ending);
     }
-    void say(mesh::process &self, const message &said)
+    void end(mesh::process &self, const std::string &ending)
     {
-        history.append(said);
-        self.broadcast("said", said);
+        self.cancel_fetch("answer");
+        current.ending = ending;
+        history.append(current);
+        self.broadcast("ended", std::exchange(current, {}));
     }
 };
-MESH_FIELDS(agent, answer);
+MESH_FIELDS(agent, current);
 MESH_TABLES(agent, history);
 MESH_METHODS(agent, join, ask, stop, reset, token, done);
 MESH_ACTOR(agent, "Agent", mesh::durable);

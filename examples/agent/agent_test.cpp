@@ -14,12 +14,21 @@ static void send_token(const mesh::test_fetch &model, const std::string &text)
                 R"("}, "logprobs": null}]})");
 }
 
-// Takes all events of a client, as "name:content ".
+static void send_end(const mesh::test_fetch &model, const std::string &reason = "stop")
+{
+    model.event(R"({"choices": [{"index": 0, "delta": {}, "finish_reason": ")" + reason + R"("}], "usage": null})");
+    model.event(R"({"choices": [], "usage": {"total_tokens": 9}})");
+    model.event("[DONE]");
+    model.end();
+}
+
+// Takes all events of a client, as "name:text ".
 static std::string heard(mesh::test_client &client)
 {
     std::string all;
     while (const auto event = client.next())
-        all += event->name + ":" + event->as<message>().content + " ";
+        all += event->name + ":" + (event->name == "token" ? event->as<message>().content : event->as<turn>().answer) +
+               " ";
     return all;
 }
 
@@ -27,16 +36,17 @@ static void every_tab_hears_the_answer(mesh::test &test)
 {
     const auto chat = test.get<agent>("agents", "tabs");
     mesh::test_client first = test.connect("ada"), second = test.connect("ada");
-    assert(first.join(chat) && first.push("ask", "Hi"));
+    assert(first.join(chat) && first.push("ask", "").status == 422 && first.push("ask", "Hi"));
     const mesh::test_fetch model = test.next_fetch();
     assert(model.url() == "https://model.test/v1/chat/completions" && model.header("authorization") == "Bearer sk-1");
     assert(model.json<prompt>().messages.at(0).content == "Hi" && first.push("ask", "Again").status == 409);
+    model.event(R"({"choices": [{"delta": {"role": "assistant", "content": null}, "finish_reason": null}]})");
     send_token(model, "Hel");
-    assert(second.join(chat).as<conversation>().answer == "Hel");
+    assert(second.join(chat).as<conversation>().current.answer == "Hel");
     send_token(model, "lo");
-    model.event("[DONE]");
-    model.end();
-    assert(heard(first) == "said:Hi reset: token:Hel token:lo said:Hello " && heard(second) == "token:lo said:Hello ");
+    send_end(model);
+    assert(heard(first) == "started: started: token: token:Hel token:lo token: ended:Hello ");
+    assert(heard(second) == "token:lo token: ended:Hello ");
 }
 
 static void an_answer_finishes_after_a_kill(mesh::test &test)
@@ -48,20 +58,41 @@ static void an_answer_finishes_after_a_kill(mesh::test &test)
     test.restart();
     const mesh::test_fetch again = test.next_fetch(5s);
     send_token(again, "Hello");
-    again.end();
+    send_end(again);
     const conversation seen = tab.join(chat).as<conversation>();
-    assert(seen.history.size() == 2 && seen.history[1].content == "Hello" && !seen.answer);
+    assert(seen.history.size() == 1 && seen.history[0].answer == "Hello" && seen.history[0].ending == "stop");
+    assert(seen.current.question.empty());
 }
 
-static void an_answer_can_be_stopped_or_fail(mesh::test &test)
+static void the_history_says_how_each_answer_ended(mesh::test &test)
 {
-    mesh::test_client tab = test.connect("ada");
-    assert(tab.join(test.get<agent>("agents", "stop")) && tab.push("ask", "Hi"));
-    const mesh::test_fetch model = test.next_fetch();
-    send_token(model, "Hel");
-    assert(tab.push("stop") && tab.push("ask", "Bye"));
-    test.next_fetch().respond(401);
-    assert(!model.is_open() && heard(tab) == "said:Hi reset: token:Hel said:Hel said:Bye reset: failed:status 401 ");
+    const auto chat = test.get<agent>("agents", "endings");
+    mesh::test_client tab = test.connect("ada"), later = test.connect("ada");
+    const auto ask = [&](const char *question, const std::string &answer) {
+        assert(tab.push("ask", question));
+        const mesh::test_fetch model = test.next_fetch();
+        if (!answer.empty())
+            send_token(model, answer);
+        return model;
+    };
+    assert(tab.join(chat));
+    const mesh::test_fetch stopped = ask("1", "a");
+    assert(tab.push("stop") && tab.push("stop") && !stopped.is_open());
+    ask("2", "").respond(401);
+    send_end(ask("3", ""));
+    ask("4", "b").event(R"({"error": {"message": "overloaded", "type": "server_error", "code": null}})");
+    ask("5", "c").end();
+    send_end(ask("6", "d"), "length");
+
+    std::string endings, sent;
+    const conversation seen = later.join(chat).as<conversation>();
+    for (const turn &each : seen.history)
+        endings += each.ending + ",";
+    assert(endings == "cancelled,status 401,empty,error: overloaded,incomplete,length,");
+    const prompt next = ask("7", "").json<prompt>();
+    for (const message &each : next.messages)
+        sent += each.role.substr(0, 1) + ":" + each.content + " ";
+    assert(sent == "u:1 a:a u:4 a:b u:5 a:c u:6 a:d u:7 "); // many models require that the roles alternate
 }
 
 int main()
@@ -75,5 +106,5 @@ int main()
     test.add_capability("agents");
     every_tab_hears_the_answer(test);
     an_answer_finishes_after_a_kill(test);
-    an_answer_can_be_stopped_or_fail(test);
+    the_history_says_how_each_answer_ended(test);
 }
