@@ -1,6 +1,6 @@
 # The commands of this project; CMake does the work (CMakePresets.json).
 .DEFAULT_GOAL := help
-.PHONY: help deps build all dev demo demo-cluster demo-beam demo-durable demo-chat check test test-aarch64 test-newer-otp chaos benchmark benchmark-cluster benchmark-beam benchmark-durable benchmark-conditions benchmark-gateway fuzz format lint exports clean
+.PHONY: help deps build all dev demo demo-cluster demo-beam demo-durable demo-chat demo-agent check test test-aarch64 test-newer-otp chaos benchmark benchmark-cluster benchmark-beam benchmark-durable benchmark-conditions benchmark-gateway fuzz format lint exports clean
 export JOBS ?= $(shell nproc)
 SECONDS ?= 60
 PREFIX ?= /usr/local
@@ -34,6 +34,9 @@ demo-durable: ## Kill a bank ten times, and check that no acknowledged deposit i
 
 demo-chat: ## Run chat rooms for browsers, and print their address
 	@scripts/demo/chat.sh
+
+demo-agent: ## Run a chat agent on a stand-in model, or on AGENT_URL=… AGENT_MODEL=… AGENT_KEY_FILE=…
+	@scripts/demo/agent.sh
 
 check: ## Run the pre-commit checks: format, layers, names, clang-tidy on new code, unit tests
 	@scripts/deps.sh test-all

@@ -99,6 +99,11 @@ chat)
     tools="$build_tools python3"
     libs="$build_libs"
     ;;
+agent)
+    wanted="$build python3 libcurl4"
+    tools="$build_tools python3"
+    libs="$build_libs"
+    ;;
 packages)
     wanted="$build $packages"
     tools="$build_tools $packages_tools"
@@ -141,7 +146,7 @@ aarch64)
     libs=""
     ;;
 *)
-    echo "usage: deps.sh [build|test|test-all|lint|chaos|beam|chat|benchmark|packages|docs|browser|clients|fresh|deploy|oldest|aarch64]" >&2
+    echo "usage: deps.sh [build|test|test-all|lint|chaos|beam|chat|agent|benchmark|packages|docs|browser|clients|fresh|deploy|oldest|aarch64]" >&2
     exit 2
     ;;
 esac
@@ -172,6 +177,7 @@ advise_dnf() {
         libjansson-dev) rpms="$rpms jansson-devel" ;;
         libsqlite3-dev) rpms="$rpms sqlite-devel" ;;
         valgrind) rpms="$rpms valgrind-devel" ;;
+        libcurl4) rpms="$rpms libcurl" ;;
         libcmocka-dev) rpms="$rpms libcmocka-devel libasan libubsan perl" ;;
         cmake | ninja-build | python3) rpms="$rpms $package" ;;
         *) others="$others $package" ;;

@@ -7,6 +7,6 @@ scripts/test/npm.sh
 PATH="$PWD/build/browser/node_modules/.bin:$PATH"
 cd tests/system/browser
 biome check --error-on-warnings "$@" ./*.mjs ../../../src/gateway/dashboard/*.[jt]s ../../../src/gateway/dashboard/*.css \
-    ../../chaos/*.mjs ../gateway/clients/*.mjs ../../../examples/chat/page/*.js ../../../examples/chat/page/*.css \
+    ../../chaos/*.mjs ../gateway/clients/*.mjs ../../../examples/*/page/*.js ../../../examples/*/page/*.css \
     ../../../src/cli/templates/page/*.js ../../../src/cli/templates/page/*.css
 tsc

@@ -10,6 +10,7 @@ types)
     scripts/check/tested.sh mypy || exit 0
     mypy --strict --no-error-summary --cache-dir build/mypy docs/site/hooks.py examples/chat/demo.py \
         examples/support/*.py tests/system/cli/*.py tests/system/gateway/*.py
+    mypy --strict --no-error-summary --cache-dir build/mypy examples/agent/demo.py examples/support/*.py
     ;;
 *)
     echo "usage: python.sh lint | types" >&2

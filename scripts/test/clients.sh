@@ -9,6 +9,7 @@
 #   clients.sh oidc                 logs in with `oidc-provider`, through a rotation of its keys and outages
 #   clients.sh manual               runs the JavaScript of docs/live.md
 #   clients.sh chat                 uses the page and presence of examples/chat; SCREENSHOTS=FOLDER keeps pictures
+#   clients.sh agent                uses the page of examples/agent; SCREENSHOTS=FOLDER keeps pictures
 #   clients.sh downloads [WORDS]    asks for more than a socket's queue holds
 #   clients.sh slow [WORDS]         repeats the tests of sockets over a link of 2 Mbit/s with 100 ms of delay
 # MESH names a program to use instead of building one.
@@ -16,7 +17,7 @@ set -eu
 cd "$(dirname "$0")/../.."
 what="${1:-all}"
 case "$what" in
-all | openapi | websocket | phoenix | libraries | cluster | oidc | manual | chat | downloads | slow) ;;
+all | openapi | websocket | phoenix | libraries | cluster | oidc | manual | chat | agent | downloads | slow) ;;
 *)
     sed -n 's/^#   clients/usage: clients/p' scripts/test/clients.sh >&2
     exit 2
@@ -59,6 +60,11 @@ live() (
     node "tests/system/gateway/clients/$1.mjs" "${2:-}"
 )
 
+agent() {
+    "${CXX:-c++}" -std=c++17 -shared -fPIC -I include -o build/clients/agent.so examples/agent/agent.cpp
+    node tests/system/gateway/clients/agent.mjs
+}
+
 # These tests mostly wait for the link, so they run side by side.
 slow() {
     prepare_live
@@ -87,5 +93,6 @@ case "$what" in all | oidc) live oidc ;; esac
 case "$what" in all | manual) node tests/system/gateway/clients/manual.mjs ;; esac
 case "$what" in all | chat) node tests/system/gateway/clients/chat.mjs ;; esac
 case "$what" in all | chat) node tests/system/gateway/clients/presence.mjs ;; esac
+case "$what" in all | agent) agent ;; esac
 case "$what" in all | downloads) live downloads "${2:-}" ;; esac
 case "$what" in all | slow) slow "${2:-}" ;; esac

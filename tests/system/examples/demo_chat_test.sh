@@ -1,38 +1,11 @@
 #!/bin/sh
-# shellcheck disable=SC1091,SC2154 # lib.sh, which sets program and dir
+# shellcheck disable=SC1091,SC2034,SC2154 # variables shared with live_demo.sh
 # Runs the chat demo as its page uses it, and kills its node once. tests/system/gateway/clients/ has the tests with a browser.
 #   demo_chat_test.sh MESH MODULE
-. "$(dirname "$0")/../../support/lib.sh"
-ports=$("$(dirname "$0")/../../support/free_ports.pl" 2 $$)
-site="http://127.0.0.1:${ports% *}" public="127.0.0.1:${ports#* }"
+. "$(dirname "$0")/live_demo.sh"
+topic=chat:Room:den
 
-"$(dirname "$0")/../../../examples/chat/demo.py" --mesh "$program" --module "$2" --data "$dir/data" \
-    --port "${ports% *}" --public-port "${ports#* }" >"$dir/demo" &
-demo=$!
-has_started() { [ "$(grep -c 'kill -9' "$dir/demo")" = "$1" ]; }
-node_pid() { sed -n 's/.*kill -9 //p' "$dir/demo" | tail -n 1; }
-
-# converse EVENT PAYLOAD …: pushes events to a room, and prints the frames until each has its reply.
-converse() {
-    perl -MIO::Socket::INET -e '
-        my ($address, $origin, $token, @pushes) = @ARGV;
-        alarm 60;
-        my $s = IO::Socket::INET->new($address) or die $!;
-        print $s "GET /socket/websocket?vsn=2.0.0&token=$token HTTP/1.1\r\nHost: $address\r\nOrigin: $origin\r\n",
-            "Connection: Upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Version: 13\r\n",
-            "Sec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n\r\n";
-        while (<$s>) { print; last if $_ eq "\r\n" }
-        sub take { read($s, my $bytes, $_[0]) == $_[0] or die "the socket is closed\n"; $bytes }
-        while (my ($event, $payload) = splice @pushes, 0, 2) {
-            my $frame = qq(["1","1","chat:Room:den","$event",$payload]);
-            print $s pack("CCN", 0x81, 0x80 | length $frame, 0), $frame;
-            do {
-                my $len = unpack "xC", take(2);
-                print $frame = take($len == 126 ? unpack("n", take(2)) : $len), "\n";
-            } until $frame =~ /"phx_reply"/;
-        }' "$public" "$site" "$token" "$@"
-}
-
+start_demo chat "$2"
 await has_started 1
 grep -qxF "The chat is at $site/" "$dir/demo" || fail "no address: $(cat "$dir/demo")"
 run 0 curl -fsS --max-time 60 "$site/" "$site/chat.js" "$site/common.js" "$site/phoenix.js" "$site/chat.css"
@@ -46,6 +19,4 @@ await has_started 2
 run 0 converse phx_join '{}'
 has '"from":"ada".*"text":"hello"'
 
-kill "$demo"
-wait "$demo" || fail "exit code $?"
-! kill -0 "$(node_pid)" 2>/dev/null || fail "the node has outlived the demo"
+end_demo
