@@ -1,11 +1,15 @@
-/* Billing (docs/outside.md): signed webhooks report usage, and each customer gets a signed bill once a month.
+/* Billing (docs/outside.md): signed webhooks report usage, and each customer gets a signed bill once a month, at 9:00
+ * on the first in the customer's zone. X-Signature has the HMAC-SHA256 of the body. In build/release/examples:
  *
- *     mesh run --module billing.so --capability billing --store billing.db --secret in=in.key --secret out=out.key \
- *         --public 127.0.0.1:4000 --public-hook '/hooks/usage/{id}=billing:Customer:{id}'
- *
- * An event is {"id": "e1", "customer": "ada", "cents": 250, "zone": "Europe/Berlin", "url": "https://…"}, and its
- * header X-Signature has the HMAC-SHA256 of the body. A bill goes to that URL at 9:00 on the first, in that zone. */
-#include <stdio.h>
+ *     export PATH="$PWD/..:$PATH" MESH_COOKIE=secret; openssl rand -hex 32 >in.key; openssl rand -hex 32 >out.key
+ *     python3 ../../../examples/support/stand_in.py &        # the customer's server, which prints the bills
+ *     mesh run --name billing@127.0.0.1 --module ./billing.so --capability billing --store billing.db \
+ *         --secret in=in.key --secret out=out.key --fetch-allow 127.0.0.1 \
+ *         --public 127.0.0.1:4000 --public-hook '/usage/{id}=billing:Customer:{id}' &
+ *     event='{"id": "e1", "customer": "ada", "cents": 250, "zone": "Asia/Tokyo", "url": "http://127.0.0.1:4100/bills"}'
+ *     signature=$(printf %s "$event" | openssl dgst -sha256 -hmac "$(cat in.key)" -binary | base64)
+ *     curl -i -H "X-Signature: $signature" -d "$event" http://127.0.0.1:4000/usage/ada
+ *     mesh call billing Customer ada :bill                   # bills at once; any other call only shows the state */
 #include <string.h>
 
 #include <mesh.h>
@@ -20,59 +24,28 @@ static const mesh_field event_fields[] = {MESH_FIELD(struct event, id),    MESH_
 
 struct customer {
     char url[512];
-    int64_t cents; /* not billed yet */
+    int64_t cents;   /* not billed yet */
+    int64_t pending; /* the amount of the last bill, until the customer's server confirms it */
     uint32_t bills;
 };
-static const mesh_field customer_fields[] = {
-    MESH_FIELD(struct customer, url), MESH_FIELD(struct customer, cents), MESH_FIELD(struct customer, bills), {0}};
+static const mesh_field customer_fields[] = {MESH_FIELD(struct customer, url),
+                                             MESH_FIELD(struct customer, cents),
+                                             MESH_FIELD(struct customer, pending),
+                                             MESH_FIELD(struct customer, bills),
+                                             {0}};
 
-static int check_signature(mesh_process *self, const mesh_hook_request *r)
-{
-    mesh_buf key;
-    mesh_buf_init(&key);
-    int rc = mesh_secret(self, "in", &key);
-    rc = rc ? rc : mesh_hmac_check(mesh_buf_bytes(&key), mesh_http_header(r->headers, "x-signature"), &r->body, 1);
-    mesh_buf_fini(&key);
-    return rc;
-}
-
-/* Senders repeat webhooks, so a table has the ids of the events that are counted. */
-static int handle_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
-{
-    struct customer *c = state;
-    const mesh_bytes id = mesh_id(self);
-    struct event e = {0};
-    mesh_hook_request r;
-    mesh_result seen;
-    mesh_reason why;
-    if (mesh_hook_read(message, &r) != MESH_OK)
-        return mesh_replyf(from, "~m", mesh_struct(customer_fields, c));
-    int rc = check_signature(self, &r);
-    if (rc != MESH_OK)
-        return rc == MESH_EDENIED ? mesh_hook_reply(from, 401, "bad signature") : rc;
-    if (mesh_from_json(r.body, mesh_struct(event_fields, &e), &why) != MESH_OK)
-        return mesh_hook_reply(from, 400, why.text);
-    if (e.id[0] == '\0' || id.len != strlen(e.customer) || memcmp(id.data, e.customer, id.len) != 0)
-        return mesh_hook_reply(from, 400, "the event has no id, or is for another customer");
-    if (mesh_table_get(self, "events", mesh_str(e.id), &seen) == MESH_OK)
-        return mesh_hook_reply(from, 204, NULL);
-    if (mesh_remind_cronf(self, "bill", "0 9 1 * *", e.zone, ":bill") != MESH_OK)
-        return mesh_hook_reply(from, 400, "unknown zone");
-    memcpy(c->url, e.url, sizeof c->url);
-    c->cents += e.cents;
-    rc = mesh_table_putf(self, "events", mesh_str(e.id), "~u", e.cents);
-    return rc ? rc : mesh_hook_reply(from, 204, NULL);
-}
-
-/* The request is saved with the new balance, and retried for about a day. Its message is the amount. */
+/* The request is saved with the new balance, and retried for about a day. A bill that is still unconfirmed after a
+ * month may have arrived, so it is sent again with the same number and amount, in place of a new one. */
 static int send_bill(mesh_process *self, struct customer *c)
 {
-    char name[32], signature[MESH_HMAC_SIZE];
-    mesh_buf body, key, amount;
-    mesh_buf_init(&body), mesh_buf_init(&key), mesh_buf_init(&amount);
-    snprintf(name, sizeof name, "bill %u", ++c->bills);
-    int rc = mesh_jsonf(&body, "%{customer: ~b, number: ~u, cents: ~i}", mesh_id(self), c->bills, c->cents);
-    rc = rc ? rc : mesh_build(&amount, "~i", c->cents);
+    if (c->pending == 0 && c->cents == 0)
+        return MESH_OK;
+    if (c->pending == 0)
+        c->pending = c->cents, c->cents = 0, c->bills++;
+    char signature[MESH_HMAC_SIZE];
+    mesh_buf body, key;
+    mesh_buf_init(&body), mesh_buf_init(&key);
+    int rc = mesh_jsonf(&body, "%{customer: ~b, number: ~u, cents: ~i}", mesh_id(self), c->bills, c->pending);
     rc = rc ? rc : mesh_secret(self, "out", &key);
     rc = rc ? rc : mesh_hmac_hex(mesh_buf_bytes(&key), signature, MESH_PIECES(mesh_buf_bytes(&body)));
     const mesh_fetch_request request = {.size = sizeof request,
@@ -80,23 +53,61 @@ static int send_bill(mesh_process *self, struct customer *c)
                                         .content_type = "application/json",
                                         .headers = (mesh_fetch_header[]){{"X-Signature", signature}, {0}},
                                         .body = mesh_buf_bytes(&body),
-                                        .message = mesh_buf_term(&amount),
-                                        .attempts = 40};
-    rc = rc ? rc : mesh_fetch(self, name, &request, NULL);
-    c->cents = 0;
-    mesh_buf_fini(&body), mesh_buf_fini(&key), mesh_buf_fini(&amount);
+                                        .attempts = 40,
+                                        .replace = true};
+    rc = rc ? rc : mesh_fetch(self, "bill", &request, NULL);
+    mesh_buf_fini(&body), mesh_buf_fini(&key);
     return rc;
 }
 
-/* The amount of a bill that is refused goes onto the next one. Without a response, it may have arrived. */
+/* Senders repeat webhooks, so a table has the ids of the events that are counted. */
+static int count_event(mesh_process *self, struct customer *c, mesh_from from, mesh_bytes body)
+{
+    const mesh_bytes id = mesh_id(self);
+    struct event e = {0};
+    mesh_result seen;
+    mesh_reason why;
+    if (mesh_from_json(body, mesh_struct(event_fields, &e), &why) != MESH_OK)
+        return mesh_hook_reply(from, 400, why.text);
+    if (e.id[0] == '\0' || id.len != strlen(e.customer) || memcmp(id.data, e.customer, id.len) != 0)
+        return mesh_hook_reply(from, 400, "the event has no id, or is for another customer");
+    if (mesh_table_get(self, "events", mesh_str(e.id), &seen) == MESH_OK)
+        return mesh_hook_reply(from, 204, NULL);
+    /* A fetch that its own step cancels is never sent, so this only validates the URL. */
+    int rc = mesh_fetch(self, "check", &(mesh_fetch_request){.size = sizeof(mesh_fetch_request), .url = e.url}, &why);
+    rc = rc ? rc : mesh_cancel_fetch(self, "check");
+    rc = rc ? rc : mesh_remind_cronf(self, "bill", "0 9 1 * *", e.zone, ":bill");
+    if (rc == MESH_EBADURL || rc == MESH_ENOZONE)
+        return mesh_hook_reply(from, 400, rc == MESH_EBADURL ? why.text : "unknown zone");
+    memcpy(c->url, e.url, sizeof c->url);
+    c->cents += e.cents;
+    rc = rc ? rc : mesh_table_putf(self, "events", mesh_str(e.id), "~u", e.cents);
+    return rc ? rc : mesh_hook_reply(from, 204, NULL);
+}
+
+static int handle_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
+{
+    mesh_hook_request r;
+    int rc = mesh_match(message, ":bill") == MESH_OK ? send_bill(self, state) : MESH_OK;
+    if (mesh_hook_read(message, &r) != MESH_OK)
+        return rc ? rc : mesh_replyf(from, "~m", mesh_struct(customer_fields, (struct customer *)state));
+    mesh_buf key;
+    mesh_buf_init(&key);
+    rc = mesh_secret(self, "in", &key);
+    rc = rc ? rc : mesh_hmac_check(mesh_buf_bytes(&key), mesh_http_header(r.headers, "x-signature"), &r.body, 1);
+    mesh_buf_fini(&key);
+    if (rc == MESH_EDENIED)
+        return mesh_hook_reply(from, 401, "bad signature");
+    return rc ? rc : count_event(self, state, from, r.body);
+}
+
 static int handle_info(mesh_process *self, void *state, mesh_term message)
 {
     struct customer *c = state;
     unsigned status;
-    int64_t cents;
-    if (mesh_match(message, "{:fetched, _, %{status: ~u}, ~i}", &status, &cents) == MESH_OK && status >= 300)
-        c->cents += cents;
-    return mesh_match(message, "{:reminder, _, _, _, :bill}") == MESH_OK && c->cents > 0 ? send_bill(self, c) : MESH_OK;
+    if (mesh_match(message, "{:fetched, _, %{status: ~u}, _}", &status) == MESH_OK && status / 100 == 2)
+        c->pending = 0;
+    return mesh_match(message, "{:reminder, _, _, _, :bill}") == MESH_OK ? send_bill(self, c) : MESH_OK;
 }
 
 const mesh_module customer = {.size = sizeof customer,

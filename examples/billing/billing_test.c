@@ -7,6 +7,7 @@
 #include "billing.c" /* NOLINT(bugprone-suspicious-include): the test needs the module */
 
 #define ADA "\"customer\": \"ada\", \"url\": \"https://ada.test/bills\", \"zone\": \"Asia/Tokyo\""
+#define EVENT(url, zone) "{\"id\": \"e1\", \"customer\": \"ada\", \"url\": \"" url "\", \"zone\": \"" zone "\"}"
 
 static mesh_node *start(const mesh_store *store)
 {
@@ -57,20 +58,23 @@ int main(void)
     assert(report(node, "ada", "guess", "{\"id\": \"e1\", \"cents\": 250, " ADA "}") == 401);
     assert(report(node, "bob", "key-in", "{\"id\": \"e1\", \"cents\": 250, " ADA "}") == 400);
     assert(report(node, "ada", "key-in", "{\"id\": \"e1\", \"cents\": -1, " ADA "}") == 400);
-    assert(report(node, "ada", "key-in", "{\"id\": \"e1\", \"customer\": \"ada\", \"zone\": \"Mars\"}") == 400);
+    assert(report(node, "ada", "key-in", EVENT("https://ada.test", "Mars")) == 400);
+    assert(report(node, "ada", "key-in", EVENT("ada.test/bills", "UTC")) == 400);
+    assert(report(node, "ada", "key-in", EVENT("", "UTC")) == 400);
     for (int repeats = 0; repeats < 2; repeats++)
         assert(report(node, "ada", "key-in", "{\"id\": \"e1\", \"cents\": 250, \"more\": [], " ADA "}") == 204);
     mesh_test_respond(next_bill("{\"customer\":\"ada\",\"number\":1,\"cents\":250}"), 404, NULL, mesh_str(""));
 
     assert(report(node, "ada", "key-in", "{\"id\": \"e2\", \"cents\": 100, " ADA "}") == 204);
-    const mesh_test_fetch *lost = next_bill("{\"customer\":\"ada\",\"number\":2,\"cents\":350}");
+    mesh_test_respond(next_bill("{\"customer\":\"ada\",\"number\":1,\"cents\":250}"), 200, NULL, mesh_str(""));
+    const mesh_test_fetch *lost = next_bill("{\"customer\":\"ada\",\"number\":2,\"cents\":100}");
     mesh_test_crash(node);
     node = start(store);
     mesh_test_advance(2000);
     mesh_test_fetch *again = mesh_test_next_fetch();
     assert(again != NULL && mesh_term_equal(again->headers, lost->headers)); /* with the same Idempotency-Key */
     mesh_test_respond(again, 200, NULL, mesh_str(""));
-    assert(strstr(mesh_test_call(node, "billing", "Customer", "ada", ":state"), "cents: 0") != NULL);
+    assert(strstr(mesh_test_call(node, "billing", "Customer", "ada", ":state"), "cents: 0, pending: 0") != NULL);
     mesh_test_end();
     return 0;
 }
