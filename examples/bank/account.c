@@ -1,6 +1,7 @@
 /* A durable bank account. With .durable, a reply is sent only after the balance that it reports has been persisted.
  *
- *      mesh run --module ./account.so --capability accounts --store bank.db
+ *      export MESH_COOKIE=secret
+ *      mesh run --name bank@127.0.0.1 --module ./account.so --capability accounts --store bank.db &
  *      mesh call accounts Account alice '{:deposit, 100}'
  *
  *    {:deposit, Cents}         the new balance

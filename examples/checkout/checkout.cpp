@@ -1,9 +1,12 @@
-// A checkout that takes stock once and charges once, wherever its node is killed.
+// A checkout that takes stock once and charges once, wherever its node is killed. In build/release/examples:
 //
-//     mesh run --store shop.db --module checkout.so --capability shop --service payments,url=https://…
+//     export PATH="$PWD/..:$PATH" MESH_COOKIE=secret MESH_SERVICES=payments,url=http://127.0.0.1:4100
+//     python3 ../../../examples/support/stand_in.py &    # the payment provider, which prints and accepts each charge
+//     mesh run --name shop@127.0.0.1 --store shop.db --module ./checkout.so --capability shop &
 //     mesh call shop Stock tea '{:supply, 10, 350}'
 //     mesh call shop Cart ada '{:add, "tea", 2}'
 //     mesh call shop Cart ada :buy
+//     mesh call shop Cart ada :status                    # :paid
 //
 // Each stage of a purchase is a reminder or a fetch, which is saved with the stage before it. A stage may run again
 // after a kill, so its effects carry a key that is the same in every run: the calls that take stock the attempt key,
