@@ -1,15 +1,6 @@
 /* Billing (docs/outside.md): signed webhooks report usage, and each customer gets a signed bill once a month, at 9:00
- * on the first in the customer's zone. X-Signature has the HMAC-SHA256 of the body. In build/release/examples:
- *
- *     export PATH="$PWD/..:$PATH" MESH_COOKIE=secret; openssl rand -hex 32 >in.key; openssl rand -hex 32 >out.key
- *     python3 ../../../examples/support/stand_in.py &        # the customer's server, which prints the bills
- *     mesh run --name billing@127.0.0.1 --module ./billing.so --capability billing --store billing.db \
- *         --secret in=in.key --secret out=out.key --fetch-allow 127.0.0.1 \
- *         --public 127.0.0.1:4000 --public-hook '/usage/{id}=billing:Customer:{id}' &
- *     event='{"id": "e1", "customer": "ada", "cents": 250, "zone": "Asia/Tokyo", "url": "http://127.0.0.1:4100/bills"}'
- *     signature=$(printf %s "$event" | openssl dgst -sha256 -hmac "$(cat in.key)" -binary | base64)
- *     curl -i -H "X-Signature: $signature" -d "$event" http://127.0.0.1:4000/usage/ada
- *     mesh call billing Customer ada :bill                   # bills at once; any other call only shows the state */
+ * on the first in the customer's zone. X-Signature has the HMAC-SHA256 of the body. examples/README.md has the
+ * commands. */
 #include <string.h>
 
 #include <mesh.h>
@@ -73,9 +64,7 @@ static int count_event(mesh_process *self, struct customer *c, mesh_from from, m
         return mesh_hook_reply(from, 400, "the event has no id, or is for another customer");
     if (mesh_table_get(self, "events", mesh_str(e.id), &seen) == MESH_OK)
         return mesh_hook_reply(from, 204, NULL);
-    /* A fetch that its own step cancels is never sent, so this only validates the URL. */
-    int rc = mesh_fetch(self, "check", &(mesh_fetch_request){.size = sizeof(mesh_fetch_request), .url = e.url}, &why);
-    rc = rc ? rc : mesh_cancel_fetch(self, "check");
+    int rc = mesh_url_check(e.url, &why);
     rc = rc ? rc : mesh_remind_cronf(self, "bill", "0 9 1 * *", e.zone, ":bill");
     if (rc == MESH_EBADURL || rc == MESH_ENOZONE)
         return mesh_hook_reply(from, 400, rc == MESH_EBADURL ? why.text : "unknown zone");

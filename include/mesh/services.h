@@ -64,6 +64,11 @@ MESH_API int mesh_add_service(mesh_node *node, const char *name, const mesh_serv
  * Errors: MESH_EEXISTS, MESH_EINVAL (a range is malformed, or count exceeds 64). */
 MESH_API int mesh_allow_fetch_ranges(mesh_node *node, const char *const *ranges, size_t count, mesh_reason *why);
 
+/* Validates an absolute URL as mesh_fetch does, for example when a customer enters it. Whether its address is public
+ * shows only when a request is sent.
+ * Errors: MESH_EINVAL (NULL), MESH_EBADURL. */
+MESH_API int mesh_url_check(const char *url, mesh_reason *why);
+
 /* Appends text to *out, percent-encoded for a segment of a path, or a name or value in a query or a form. Only letters,
  * digits and "-._~" stay as they are. A NUL follows the content, which len does not count.
  * Errors: MESH_EINVAL (NULL), and those of mesh_buf_reserve. */

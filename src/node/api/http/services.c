@@ -43,6 +43,12 @@ int mesh_allow_fetch_ranges(mesh_node *node, const char *const *ranges, size_t c
     return rc == MESH_OK ? services_allow(node->services, ranges, count, why) : rc;
 }
 
+int mesh_url_check(const char *url, mesh_reason *why)
+{
+    const char *problem = url != NULL ? web_url_parse(mesh_str(url), &(struct web_url){0}) : "the URL is NULL";
+    return problem == NULL ? MESH_OK : reason_set(why, url != NULL ? MESH_EBADURL : MESH_EINVAL, "%s", problem);
+}
+
 int mesh_url_encode(mesh_bytes text, mesh_buf *out)
 {
     if (out == NULL || (text.data == NULL && text.len > 0))
