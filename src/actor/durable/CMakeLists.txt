@@ -16,6 +16,7 @@ mesh_sources(
     keys/keys_filter.c
     keys/keys_refusals.c
     keys/keys_waiters.c
+    delivery/fetch_record.c
     delivery/letter_census.c
     delivery/letter_edits.c
     delivery/letter_rows.c

@@ -1,7 +1,6 @@
 mesh_sources(
     fetch.c
     owned.c
-    record.c
     report.c
     saved.c
     secret.c

@@ -1,14 +1,14 @@
 /* Fetches: named HTTP requests of a process, whose results are its messages. See mesh/fetch.h.
  *
- * A fetch is a record (record.h), and each attempt a transfer (transfer.h). In a durable process the row of the record
- * is the truth, and a transfer whose row has changed is dropped (saved.h). Any other process has only the transfer,
- * which a retry replaces with a delayed one. */
+ * A fetch is a record (fetch_record.h), and each attempt a transfer (transfer.h). In a durable process the row of the
+ * record is the truth, and a transfer whose row has changed is dropped (saved.h). Any other process has only the
+ * transfer, which a retry replaces with a delayed one. */
 #ifndef ACTOR_FETCH_FETCH_H
 #define ACTOR_FETCH_FETCH_H
 
 #include <mesh/process.h>
 
-#include "actor/fetch/record.h"
+#include "actor/durable/delivery/fetch_record.h"
 
 struct coroutine;
 struct runtime;

@@ -3,7 +3,7 @@
 #ifndef ACTOR_FETCH_REPORT_H
 #define ACTOR_FETCH_REPORT_H
 
-#include "actor/fetch/record.h"
+#include "actor/durable/delivery/fetch_record.h"
 
 struct coroutine;
 

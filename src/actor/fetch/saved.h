@@ -1,4 +1,4 @@
-/* The fetches of durable processes, which are rows (record.h) and are scheduled like reminders.
+/* The fetches of durable processes, which are rows (fetch_record.h) and are scheduled like reminders.
  *
  * Each send follows a committed *claim*, which counts the attempt. The first is part of the step that starts the fetch.
  * An activation that finds another's claim cannot know whether the request was sent, so that attempt is used up. An

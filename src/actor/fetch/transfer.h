@@ -13,8 +13,8 @@
 
 #include <mesh/stats.h>
 
+#include "actor/durable/delivery/fetch_record.h"
 #include "actor/durable/gate.h"
-#include "actor/fetch/record.h"
 #include "actor/fetch/services.h"
 #include "actor/trace/spans.h"
 #include "base/util/hash_table.h"

@@ -3,8 +3,8 @@
  * A durable process stores it as a row of the part STORE_FETCH, under the fetch's name. The value is a tuple of the
  * members of struct fetch_record, in their order. The row is due when the next attempt may begin, or when `response`
  * is to be delivered. That of a claim is due after the delay that would follow its failure. */
-#ifndef ACTOR_FETCH_RECORD_H
-#define ACTOR_FETCH_RECORD_H
+#ifndef ACTOR_DURABLE_DELIVERY_FETCH_RECORD_H
+#define ACTOR_DURABLE_DELIVERY_FETCH_RECORD_H
 
 #include <stdbool.h>
 #include <stdint.h>

@@ -1,5 +1,5 @@
-/* Encoding of fetches and their outcomes, and the delays between attempts: see record.h. */
-#include "actor/fetch/record.h"
+/* Encoding of fetches and their outcomes, and the delays between attempts: see fetch_record.h. */
+#include "actor/durable/delivery/fetch_record.h"
 
 #include <assert.h>
 #include <stdio.h>
