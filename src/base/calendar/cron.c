@@ -181,6 +181,15 @@ int64_t cron_next(const struct cron *cron, const struct tzif *zone, int64_t afte
     return CIVIL_END_S;
 }
 
+/* Returns the time of the occurrence that was saved for due_s, if new rules of the zone have moved it later; or else
+ * due_s. A saved time stands for the nearest time of the schedule, and in a tie for the later one. */
+static int64_t cron_moved_time(const struct cron *cron, const struct tzif *zone, int64_t due_s)
+{
+    const int64_t later_s = cron_next(cron, zone, due_s), shift_s = later_s - due_s;
+    const bool is_near = shift_s <= CRON_SHIFT_MAX_S && shift_s <= due_s;
+    return is_near && cron_next(cron, zone, due_s - shift_s) == later_s ? later_s : due_s;
+}
+
 int cron_advance(mesh_bytes text, mesh_bytes zone_name, uint64_t due_ms, uint64_t now_ms, uint64_t *next_ms,
                  uint64_t *missed, mesh_reason *why)
 {
@@ -190,7 +199,8 @@ int cron_advance(mesh_bytes text, mesh_bytes zone_name, uint64_t due_ms, uint64_
     int rc = file == NULL ? reason_set(why, MESH_ENOMEM, "out of memory") : cron_parse(text, &cron, why);
     rc = rc ? rc : zones_read(zone_name, file, &zone, why);
     const int64_t now_s = (int64_t)(now_ms / 1000);
-    int64_t next_s = rc ? CIVIL_END_S : cron_next(&cron, &zone, (int64_t)(due_ms / 1000));
+    const int64_t from_s = rc || due_ms == 0 ? now_s : cron_moved_time(&cron, &zone, (int64_t)(due_ms / 1000));
+    int64_t next_s = rc ? CIVIL_END_S : cron_next(&cron, &zone, from_s);
     for (*missed = 0; next_s <= now_s && next_s < CIVIL_END_S;)
         next_s = cron_next(&cron, &zone, ++*missed < CRON_MISSED_MAX ? next_s : now_s);
     free(file);

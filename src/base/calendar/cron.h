@@ -7,7 +7,7 @@
 
 #include "base/calendar/tzif.h"
 
-enum { CRON_TEXT_MAX = 1024, CRON_MISSED_MAX = 10000 };
+enum { CRON_TEXT_MAX = 1024, CRON_MISSED_MAX = 10000, CRON_SHIFT_MAX_S = 3 * 3600 };
 
 enum cron_field { CRON_MINUTE, CRON_HOUR, CRON_DAY, CRON_MONTH, CRON_WEEKDAY, CRON_FIELDS };
 
@@ -22,8 +22,8 @@ int cron_parse(mesh_bytes text, struct cron *cron, mesh_reason *why);
 /* Returns the first Unix time after after_s, which is not negative; or CIVIL_END_S if there is none before that. */
 int64_t cron_next(const struct cron *cron, const struct tzif *zone, int64_t after_s);
 
-/* Sets *next_ms to the first time after now_ms. Sets *missed to the number of times after due_ms
- * and up to now_ms, but at most CRON_MISSED_MAX. Errors: MESH_EBADCRON, MESH_ENOMEM, those of zones_read. */
+/* Sets *next_ms to the first time after now_ms. due_ms: the saved time that fires, or 0. *missed counts the later
+ * times up to now_ms, but at most CRON_MISSED_MAX. Errors: MESH_EBADCRON, MESH_ENOMEM, those of zones_read. */
 int cron_advance(mesh_bytes text, mesh_bytes zone_name, uint64_t due_ms, uint64_t now_ms, uint64_t *next_ms,
                  uint64_t *missed, mesh_reason *why);
 

@@ -101,7 +101,7 @@ int mesh_cron_next(const char *expression, const char *zone, uint64_t after_ms, 
 {
     if (expression == NULL || zone == NULL || at_ms == NULL || after_ms >= API_DURABLE_LAST_MS)
         return reason_set(why, MESH_EINVAL, "an argument is NULL, or the time is after the year 9999");
-    return cron_advance(mesh_str(expression), mesh_str(zone), after_ms, after_ms, at_ms, &(uint64_t){0}, why);
+    return cron_advance(mesh_str(expression), mesh_str(zone), 0, after_ms, at_ms, &(uint64_t){0}, why);
 }
 
 uint64_t mesh_reminder_due_ms(const mesh_process *self)

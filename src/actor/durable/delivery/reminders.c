@@ -150,7 +150,7 @@ static int reminders_begin_cron(struct coroutine *c, mesh_bytes name, uint64_t a
     mesh_bytes cron, zone;
     uint64_t at_ms;
     int rc = mesh_match(every, REMINDERS_CRON, &cron, &zone);
-    rc = rc ? rc : cron_advance(cron, zone, after_ms, after_ms, &at_ms, &(uint64_t){0}, &why);
+    rc = rc ? rc : cron_advance(cron, zone, 0, after_ms, &at_ms, &(uint64_t){0}, &why);
     if (rc != MESH_OK)
         log_write(&c->self.runtime->log, MESH_LOG_WARN, "cron reminder refused",
                   log_name("module", c->gate->class->module_name),

@@ -382,6 +382,26 @@ static void it_waits_for_a_missing_zone(void **state)
     assert_int_equal(stored_rows(&after), 0);
 }
 
+/* The saved time is 8:00 UTC. The zone's new rule is an hour behind the old one, and then an hour ahead. */
+static void an_occurrence_that_new_rules_move_fires_once(void **state)
+{
+    (void)state;
+    call("{\"0 9,12 * * *\", \"Z\"}");
+    zone_file_write("Z", "GMT0");
+    mesh_test_advance(2 * MINUTE_MS); /* until the node reads the file again */
+    restart(7 * HOUR_MS);
+    mesh_test_advance(4 * HOUR_MS - 3 * MINUTE_MS);
+    expect_last(1, 7 * HOUR_MS, 0, ":bill");
+    zone_file_write("Z", ZONE_CENTRAL_EUROPE);
+    mesh_test_advance(2 * MINUTE_MS);
+    expect_last(2, 11 * HOUR_MS, 0, ":bill");
+    zone_file_write("Z", "GMT0");
+    mesh_test_advance(2 * MINUTE_MS);
+    restart(28 * HOUR_MS + 30 * MINUTE_MS); /* both the saved and the moved time have passed */
+    mesh_test_advance(MINUTE_MS);
+    expect_last(3, 31 * HOUR_MS, 0, ":bill");
+}
+
 static void on_saved(struct store_save *save, int outcome)
 {
     (void)save;
@@ -419,6 +439,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(failures_are_retried_and_become_dead_letters, begin, end),
         cmocka_unit_test_setup_teardown(one_that_has_ended_nodes_resumes_with_its_dead_letter, begin, end),
         cmocka_unit_test_setup_teardown(it_waits_for_a_missing_zone, begin, end),
+        cmocka_unit_test_setup_teardown(an_occurrence_that_new_rules_move_fires_once, begin, end),
         cmocka_unit_test_setup_teardown(one_that_an_earlier_release_has_forgotten_is_dropped, begin, end),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
