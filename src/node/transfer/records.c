@@ -93,7 +93,7 @@ static int records_read_bytes(const struct records_member *m, struct records_val
         return records_fail(why, "\"%s\": expected a string%s", m->name,
                             mesh_read_type(&r) == MESH_TYPE_ATOM ? "; if it begins with a colon, double that" : "");
     const size_t len = v->bytes.len;
-    if (m->len > 0 && len != m->len)
+    if (m->len > 0 && len != m->len && (len > 0 || m->presence != RECORDS_DEFAULTED))
         return records_fail(why, "\"%s\": expected %u bytes, got %zu", m->name, (unsigned)m->len, len);
     if (len < m->min)
         return records_fail(why, "\"%s\" is empty", m->name);

@@ -67,12 +67,12 @@ struct records_member {
     enum records_presence presence;
     uint64_t min, max; /* of a number, or of the length of bytes. max 0: no limit */
     uint64_t otherwise;
-    uint8_t len;  /* of bytes that have a fixed length */
+    uint8_t len;  /* of bytes that have a fixed length, unless they have their default */
     bool is_text; /* bytes that have no NUL, and are stored with one */
     bool is_utf8; /* bytes that are UTF-8 without a NUL */
 };
 
-enum { RECORDS_MEMBERS_MAX = 12 };
+enum { RECORDS_MEMBERS_MAX = 23 };
 
 struct records_kind {
     const char *name;

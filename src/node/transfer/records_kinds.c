@@ -1,8 +1,10 @@
 /* The kinds of records, and their layout in rows. The rows' formats belong to the files that each entry names. */
 #include <mesh/call.h>
+#include <mesh/fetch.h>
 #include <mesh/node.h>
 #include <mesh/trace.h>
 
+#include "actor/durable/delivery/fetch_record.h"
 #include "actor/durable/delivery/letter_rows.h"
 #include "actor/durable/posts/posts_rows.h"
 #include "actor/durable/rows.h"
@@ -88,6 +90,32 @@ const struct records_kind records_kinds[] = {
                  RECORDS_DUE("at_ms", RECORDS_REQUIRED, 1),
                  RECORDS_COUNT("every_ms", INT64_MAX),
                  {"message", RECORDS_TERM, RECORDS_IN_TUPLE, .presence = RECORDS_DEFAULTED}}},
+
+    /* actor/durable/delivery/fetch_record.h */
+    {"fetch", STORE_FETCH,
+     .members = {{"name", RECORDS_BYTES, RECORDS_IN_NAME, .min = 1, .max = RECORDS_NAME_MAX, .is_utf8 = true},
+                 RECORDS_DUE("due_ms", RECORDS_DEFAULTED, STORE_DUE_AT_ONCE),
+                 {"key", RECORDS_BYTES, RECORDS_IN_TUPLE, .len = FETCH_KEY_BYTES},
+                 RECORDS_COUNT("attempts", UINT32_MAX),
+                 RECORDS_COUNT("claimed", 1),
+                 RECORDS_COUNT("since_ms", 0),
+                 {"reason", RECORDS_BYTES, RECORDS_IN_TUPLE, .presence = RECORDS_DEFAULTED},
+                 {"response", RECORDS_TERM, RECORDS_IN_TUPLE, .presence = RECORDS_DEFAULTED},
+                 {"service", RECORDS_BYTES, RECORDS_IN_TUPLE, .presence = RECORDS_DEFAULTED},
+                 {"method", RECORDS_BYTES, RECORDS_IN_TUPLE, .min = 1},
+                 {"url", RECORDS_BYTES, .place = RECORDS_IN_TUPLE},
+                 {"headers", RECORDS_TERM, .place = RECORDS_IN_TUPLE},
+                 {"body", RECORDS_BYTES, RECORDS_IN_TUPLE, .presence = RECORDS_DEFAULTED},
+                 {"trace", RECORDS_BYTES, RECORDS_IN_TUPLE, RECORDS_DEFAULTED, .len = sizeof(mesh_trace)},
+                 {"message", RECORDS_TERM, RECORDS_IN_TUPLE, .presence = RECORDS_DEFAULTED},
+                 {"start_message", RECORDS_TERM, RECORDS_IN_TUPLE, .presence = RECORDS_DEFAULTED},
+                 {"event_message", RECORDS_TERM, RECORDS_IN_TUPLE, .presence = RECORDS_DEFAULTED},
+                 RECORDS_COUNT("stream", MESH_FETCH_CHUNKS),
+                 {"max_attempts", RECORDS_NUMBER, RECORDS_IN_TUPLE, .min = 1, .max = UINT32_MAX},
+                 {"retry_ms", RECORDS_NUMBER, RECORDS_IN_TUPLE, .min = 1, .max = UINT32_MAX},
+                 {"timeout_ms", RECORDS_NUMBER, RECORDS_IN_TUPLE, .min = 1, .max = UINT32_MAX},
+                 {"silence_ms", RECORDS_NUMBER, RECORDS_IN_TUPLE, .min = 1, .max = UINT32_MAX},
+                 {"max_body", RECORDS_NUMBER, RECORDS_IN_TUPLE, .min = 1, .max = UINT32_MAX}}},
 
     /* actor/durable/keys/keys.c */
     {"key", STORE_KEY,
