@@ -110,12 +110,12 @@ MESH_API int mesh_store_reclaim(const char *where, mesh_reclaim *reclaim, mesh_r
  *         store: as in mesh_letter_stats, or "" if the node has none; has_module; has_unsaved: the node has
  *         snapshots of the module that the store has not confirmed
  *     letters(%{capability, module, id, kind, in_transit}, Cursor)
- *         letters: a page of the waiting posts, overdue reminders and dead letters, possibly empty; next.
- *         nil matches any name or kind. Without a node, or with in_transit, all unacknowledged posts are listed.
- *         A Letter is %{kind: :post | :reminder | :dead, capability, module, id, name, status, age_ms, attempts,
- *         reason, to, payload, ref, receiver_ref}. age_ms, to and receiver_ref may be nil.
+ *         letters: a page of the waiting posts and fetches, overdue reminders and dead letters, possibly empty; next.
+ *         nil matches any name or kind. Without a node, or with in_transit, all posts and fetches are listed.
+ *         A Letter is %{kind: :post | :reminder | :fetch | :dead, capability, module, id, name, status, age_ms,
+ *         attempts, reason, to, payload, ref, receiver_ref}. age_ms, to and receiver_ref may be nil.
  *     edit(Capability, Module, Id, {:retry | :drop | :delete, [Ref]}, Here, TimeoutMs)
- *         outcomes: :done, :gone, :returning or :unreadable, for each of at most 1,000 refs of that process.
+ *         outcomes: :done, :gone, :returning, :sending or :unreadable, for each of at most 1,000 refs of the process.
  *         :drop has a post taken back and returned; :delete removes it, although it may have been handled. To retry a
  *         post, also retry its receiver_ref at the process `to`. A result without outcomes is a redirect to the node
  *         that runs the process. With Here true, the node edits the stored rows instead of redirecting.
@@ -123,6 +123,7 @@ MESH_API int mesh_store_reclaim(const char *where, mesh_reclaim *reclaim, mesh_r
  *         states: [State] or []; saved_ms; reminders: [%{name, at_ms, every_ms, message}]. If the process has tables
  *         or tags, also table_count, tag_count, and the first 1,000 of tables: [%{name, count}] and of
  *         tags: [%{name, value}]. A cron reminder has every_ms 0, and schedule: %{cron, zone}.
+ *         fetches: [%{name, method, server, attempts, status: :waiting | :sending | :received, reason}].
  *     table(Capability, Module, Id, Table, Reverse, Limit, nil | From)
  *         has_state; count; rows: up to Limit (1 to 1,000) of %{key, value, bytes, truncated}, beginning at the key
  *         From; next: the From of the next page, or nil. Keys, values and the values of tags are text in Elixir

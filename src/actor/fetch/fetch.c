@@ -208,6 +208,9 @@ static bool fetch_handle(struct coroutine *c, struct message *m)
 {
     struct actor *a = c->self.actor;
     struct transfer *t = m->from != 0 ? owned_find_subject(a, m) : NULL;
+    for (struct transfer *each = NULL; m->from == 0 && c->gate != NULL && (each = owned_next(a, each)) != NULL;)
+        if (!fetch_saved_is_current(c, each)) /* an operator has deleted its row */
+            transfer_notify(each, c->worker);
     if ((atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_SUPERSEDED) != 0)
         fetch_abandon_all(c);
     else if (m->from == 0)

@@ -8,7 +8,6 @@
 #include "actor/runtime/scheduler/coroutine.h"
 #include "actor/runtime/scheduler/worker.h"
 #include "base/util/clock.h"
-#include "base/web/web_url.h"
 
 #define FETCH_LOG_FIELDS(a, name)                                                                                      \
     log_name("module", (a)->class->module_name), log_name("capability", (a)->class->capability_name),                  \
@@ -24,9 +23,7 @@ void fetch_report_attempt(struct coroutine *c, mesh_bytes name, const struct fet
     if (result->error == FETCH_OK && !fetch_result_is_transient(result))
         return;
     mesh_reason text;
-    struct web_url url;
-    const bool has_host = record->service.len == 0 && web_url_parse(record->url, &url) == NULL;
-    const mesh_bytes server = has_host ? mesh_str(url.host) : record->service;
+    const mesh_bytes server = fetch_record_server(record, &(struct web_url){0});
     const mesh_bytes why = mesh_str(fetch_result_describe(result, text.text, sizeof text.text));
     stats_count(stats, COUNT_FETCH_ERRORS);
     if (is_last) {

@@ -122,6 +122,7 @@ static int fetch_encode_outcome(struct fetch_record record, const struct fetch_r
     record.is_claimed = 0;
     record.response = mesh_buf_term(&response);
     record.headers = mesh_constant("[]");
+    record.start_message = record.event_message = mesh_constant("nil"); /* their methods may now be removed */
     record.body = record.reason = mesh_str("");
     return rc == MESH_OK ? fetch_record_encode(&record, value) : rc;
 }

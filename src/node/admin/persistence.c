@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "actor/durable/delivery/fetch_record.h"
 #include "actor/durable/durable.h"
 #include "actor/durable/rows.h"
 #include "actor/durable/schemas/schema_rows.h"
@@ -67,7 +68,7 @@ enum spawn_outcome admin_accept(struct functions *f, mesh_term args, mesh_buf *r
 struct persistence_state {
     mesh_buf term; /* empty if there is no saved state */
     uint64_t saved_ms;
-    struct item_list reminders, crons; /* the latter count only with the anchor */
+    struct item_list reminders, crons, fetches; /* the last two count only with the anchor */
     bool has_anchor, has_generation;
     struct saved_tables saved;
     int rc;
@@ -96,6 +97,11 @@ static void persistence_on_row(void *context, const struct store_row *row)
         return;
     if (rows_is_reminder(row))
         s->rc = persistence_add_reminder(s, row);
+    struct fetch_record f;
+    if (row->part == STORE_FETCH && fetch_record_decode(row->value, &f) == MESH_OK)
+        ITEMS_ADD(&s->fetches, "%{name: ~b, method: ~b, server: ~b, attempts: ~u, status: ~a, reason: ~b}", row->name,
+                  f.method, fetch_record_server(&f, &(struct web_url){0}), f.attempts, fetch_record_status(&f),
+                  f.reason);
     s->has_anchor = s->has_anchor || rows_is_anchor(row);
     s->has_generation = s->has_generation || row->part == STORE_GENERATION;
     if (row->part != STORE_STATE)
@@ -128,28 +134,30 @@ static int persistence_load(struct functions *f, const struct process_argument *
     return store_adapter_confirm(f->store, &of, version, session) == MESH_OK ? MESH_OK : MESH_ETIMEOUT;
 }
 
-#define PERSISTENCE_SHOW "node: ~s, alive: ~o, busy: ~o, since_ms: ~u, saved_ms: ~u, states: ~t, reminders: ~t"
+#define PERSISTENCE_SHOW                                                                                               \
+    "node: ~s, alive: ~o, busy: ~o, since_ms: ~u, saved_ms: ~u, states: ~t, reminders: ~t, fetches: ~t"
 
 static int persistence_build_show(const char *node, const struct live_process *live, struct persistence_state *s,
                                   mesh_buf *out)
 {
     const mesh_term state = mesh_buf_term(live->state.len > 0 ? &live->state : &s->term);
-    mesh_term crons, cron, reminders, tables, tags;
+    mesh_term crons, cron, reminders, tables, tags, fetches = mesh_constant("[]");
     LOCAL_BUF(states);
     int rc = state.len > 0 ? mesh_build(&states, "[~t]", state) : mesh_put_empty(&states);
     if (rc == MESH_OK && s->has_anchor && (rc = items_list(&s->crons, &crons)) == MESH_OK)
         for (struct item_cursor at = items_of(crons); items_next(&at, &cron);)
             ITEMS_ADD(&s->reminders, "~t", cron);
     rc = rc ? rc : items_list(&s->reminders, &reminders);
+    rc = rc || !s->has_anchor ? rc : items_list(&s->fetches, &fetches);
     rc = rc ? rc : items_list(&s->saved.tables, &tables);
     rc = rc ? rc : items_list(&s->saved.tags, &tags);
     if (rc == MESH_OK && s->saved.table_count + s->saved.tag_count == 0)
         rc = mesh_build(out, "{:ok, %{" PERSISTENCE_SHOW "}}", node, live->alive, live->busy, live->since_ms,
-                        s->saved_ms, mesh_buf_term(&states), reminders);
+                        s->saved_ms, mesh_buf_term(&states), reminders, fetches);
     else if (rc == MESH_OK)
         rc = mesh_build(out, "{:ok, %{" PERSISTENCE_SHOW ", tables: ~t, table_count: ~u, tags: ~t, tag_count: ~u}}",
                         node, live->alive, live->busy, live->since_ms, s->saved_ms, mesh_buf_term(&states), reminders,
-                        tables, s->saved.table_count, tags, s->saved.tag_count);
+                        fetches, tables, s->saved.table_count, tags, s->saved.tag_count);
     return rc;
 }
 
@@ -179,6 +187,7 @@ static enum spawn_outcome persistence_show(struct functions *f, const struct pro
     mesh_buf_init(&s.term);
     items_init(&s.reminders);
     items_init(&s.crons);
+    items_init(&s.fetches);
     saved_tables_init(&s.saved);
     if (f->node != NULL)
         live_inspect(&f->node->runtime, p, &live);
@@ -192,6 +201,7 @@ static enum spawn_outcome persistence_show(struct functions *f, const struct pro
                       : outcome_failed(rc, rc == MESH_ETIMEOUT ? SAVED_TABLES_UNCONFIRMED : NULL, result);
     mesh_buf_fini(&live.state);
     saved_tables_fini(&s.saved);
+    items_fini(&s.fetches);
     items_fini(&s.crons);
     items_fini(&s.reminders);
     mesh_buf_fini(&s.term);

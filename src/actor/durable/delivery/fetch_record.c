@@ -95,6 +95,16 @@ bool fetch_record_has_response(const struct fetch_record *record)
     return mesh_match(record->response, "nil") != MESH_OK;
 }
 
+const char *fetch_record_status(const struct fetch_record *record)
+{
+    return fetch_record_has_response(record) ? "received" : record->is_claimed ? "sending" : "waiting";
+}
+
+mesh_bytes fetch_record_server(const struct fetch_record *record, struct web_url *url)
+{
+    return record->service.len == 0 && web_url_parse(record->url, url) == NULL ? mesh_str(url->host) : record->service;
+}
+
 /* ---- Results ---- */
 
 const char *fetch_error_name(enum fetch_error error)

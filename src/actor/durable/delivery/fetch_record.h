@@ -11,6 +11,8 @@
 
 #include <mesh/term.h>
 
+#include "base/web/web_url.h"
+
 enum {
     FETCH_KEY_BYTES = 16,
     FETCH_ATTEMPTS = 8,
@@ -46,6 +48,13 @@ int fetch_record_read(mesh_bytes value, struct fetch_record *record);
 int fetch_record_decode(mesh_bytes value, struct fetch_record *record);
 
 bool fetch_record_has_response(const struct fetch_record *record);
+const char *fetch_record_status(const struct fetch_record *record); /* "waiting", "sending" or "received" */
+
+/* Returns the service, or else the host, which is in *url. */
+mesh_bytes fetch_record_server(const struct fetch_record *record, struct web_url *url);
+
+/* The three messages of a record, each of which may invoke a method. */
+#define FETCH_MESSAGES(r) ((const mesh_term[3]){(r)->message, (r)->start_message, (r)->event_message})
 
 /* Why an attempt has no complete response. */
 enum fetch_error {

@@ -134,7 +134,7 @@ void letter_census_count(struct letter_census *census, struct store *store, stru
     struct census_result *r = census_result_create(clock_wall_ms()), *unused = r;
     query.now_ms = r->counted_ms;
     query.context = r;
-    for (enum letters_kind kind = 0; kind < LETTERS_KINDS; kind++)
+    for (enum letters_kind kind = 0; kind <= LETTERS_DEAD; kind++) /* fetches have counters of their own */
         census_count_kind(r, store, query, kind, stop);
     const uint64_t now_ns = clock_now_ns(), rest_ns = r->rc == MESH_OK ? (now_ns - began_ns) * CENSUS_REST_FACTOR : 0;
     pthread_mutex_lock(&census->lock);

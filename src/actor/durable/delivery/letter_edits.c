@@ -4,6 +4,7 @@
 #include <mesh/pattern.h>
 
 #include "actor/durable/delivery/delivery.h"
+#include "actor/durable/delivery/fetch_record.h"
 #include "actor/durable/delivery/letters.h"
 #include "actor/durable/gate.h"
 #include "actor/durable/posts/posts.h"
@@ -11,6 +12,7 @@
 #include "actor/durable/rows.h"
 #include "actor/runtime/call/ticket.h"
 #include "actor/runtime/message/message.h"
+#include "actor/runtime/message/signals.h"
 #include "actor/runtime/process/process_activation.h"
 #include "actor/runtime/scheduler/coroutine.h"
 #include "actor/runtime/scheduler/worker.h"
@@ -51,7 +53,8 @@ static bool letter_edits_next(struct item_cursor *refs, enum letter_action actio
         return false;
     return ref->name.len < LETTER_NAME_BYTES &&
            (ref->part == STORE_POST || ref->part == STORE_REMINDER || ref->part == STORE_CRON ||
-            ref->part == STORE_DEAD_LETTER || (ref->part == STORE_ATTEMPT && action == LETTER_RETRY));
+            ref->part == STORE_FETCH || ref->part == STORE_DEAD_LETTER ||
+            (ref->part == STORE_ATTEMPT && action == LETTER_RETRY));
 }
 
 bool letter_edits_is_valid(mesh_term edit)
@@ -116,6 +119,23 @@ static int letter_edits_apply_dead(struct letter_edit *e, const struct store_row
     return rc == MESH_OK ? rows_put(e->rows, &due) : rc;
 }
 
+/* A retry leaves a claim alone: its attempt may be in progress, and a changed row would use it up. */
+static int letter_edits_apply_fetch(struct letter_edit *e, const struct store_row *row)
+{
+    struct fetch_record f;
+    const bool readable = fetch_record_decode(row->value, &f) == MESH_OK;
+    if (e->ref.subject != (readable ? f.since_ms : 0))
+        return MESH_OK;
+    if (e->action != LETTER_RETRY)
+        return letter_edits_delete(e, LETTER_FETCH);
+    e->outcome = !readable ? "unreadable" : f.is_claimed ? "sending" : "done";
+    if (!readable || f.is_claimed)
+        return MESH_OK;
+    e->ref.subject = row->due_ms;
+    const struct store_row due = {row->part, row->name, row->value, STORE_DUE_AT_ONCE};
+    return fetch_record_has_response(&f) ? letter_edits_end_delay(e, LETTER_FETCH) : rows_put(e->rows, &due);
+}
+
 static int letter_edits_apply_one(struct letter_edit *e)
 {
     e->outcome = "gone";
@@ -126,6 +146,8 @@ static int letter_edits_apply_one(struct letter_edit *e)
         return MESH_OK;
     if (row->part == STORE_DEAD_LETTER)
         return letter_edits_apply_dead(e, row);
+    if (row->part == STORE_FETCH)
+        return letter_edits_apply_fetch(e, row);
     if (row->part == STORE_POST && e->action == LETTER_DROP)
         return letter_edits_take_back(e, row);
     const enum letter_kind kind = row->part == STORE_POST ? LETTER_OUTGOING : LETTER_REMINDER;
@@ -170,6 +192,9 @@ bool letter_edits_handle(struct coroutine *c, struct message *m)
     if (gate_is_stale(g))
         return true; /* its next message ends the activation */
     posts_reload(c);
+    const struct signal tick = {.kind = MESSAGE_FETCH}; /* ends the transfer of a deleted fetch */
+    if (actor_has_transfers(c->self.actor))
+        (void)signal_push(c->self.runtime, c->worker, actor_number(c->self.actor), &tick);
     g->retries_letters = rows_count(g->rows, STORE_DEAD_LETTER) > 0;
     g->check_reminders = true;
     return true;

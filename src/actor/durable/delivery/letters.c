@@ -8,6 +8,7 @@
 
 #include <mesh/pattern.h>
 
+#include "actor/durable/delivery/fetch_record.h"
 #include "actor/durable/delivery/letter_rows.h"
 #include "actor/durable/posts/posts.h"
 #include "actor/durable/posts/posts_rows.h"
@@ -31,7 +32,8 @@ static const struct {
 } letters_sources[] = {{STORE_POST, LETTERS_POST},
                        {STORE_REMINDER, LETTERS_REMINDER},
                        {STORE_DEAD_LETTER, LETTERS_DEAD},
-                       {STORE_CRON, LETTERS_REMINDER}};
+                       {STORE_CRON, LETTERS_REMINDER},
+                       {STORE_FETCH, LETTERS_FETCH}};
 
 enum { LETTERS_SOURCES = sizeof letters_sources / sizeof *letters_sources };
 
@@ -51,7 +53,7 @@ struct letters_scan {
 
 const char *letters_kind_name(enum letters_kind kind)
 {
-    static const char *const names[LETTERS_KINDS] = {"post", "reminder", "dead"};
+    static const char *const names[LETTERS_KINDS] = {"post", "reminder", "dead", "fetch"};
     return names[kind];
 }
 
@@ -216,6 +218,38 @@ static void letters_visit_dead(struct letters_scan *s, const struct store_row *r
     letters_report(s, &letter);
 }
 
+/* The due time of a claim says nothing, since a stream may stay open long after it. */
+static void letters_visit_fetch(struct letters_scan *s, const struct store_row *row, struct letter letter)
+{
+    struct fetch_record f;
+    struct letter_attempt attempt;
+    LOCAL_BUF(payload);
+    letter.label = row->name;
+    letter.status = "waiting";
+    if (fetch_record_decode(row->value, &f) != MESH_OK) {
+        letters_report_unreadable(s, &letter);
+        return;
+    }
+    const bool is_outcome = fetch_record_has_response(&f);
+    s->rc = is_outcome ? mesh_build(&payload, "{:fetched, ~b, ~t, ~t}", row->name, f.response, f.message)
+                       : mesh_build(&payload, "{:fetch, ~b, ~b, ~t}", f.method,
+                                    fetch_record_server(&f, &(struct web_url){0}), f.message);
+    letter.fetch = &f;
+    letter.payload = mesh_buf_term(&payload);
+    letter.status = fetch_record_status(&f);
+    letter.ref.subject = f.since_ms;
+    letter.since_ms = is_outcome ? row->due_ms : f.since_ms;
+    letter.attempts = (uint32_t)(f.attempts - (f.is_claimed && f.attempts > 0));
+    letter.reason = f.reason;
+    if (is_outcome && !s->query->brief &&
+        letters_find_attempt(s, &letter.of, LETTER_FETCH, &(struct letter_ref){0, row->name, row->due_ms}, &attempt))
+        letters_add_attempt(&letter, &attempt);
+    if (is_outcome ? row->due_ms + LETTERS_OVERDUE_MS <= s->query->now_ms : !f.is_claimed && f.reason.len > 0)
+        letters_report(s, &letter);
+    else
+        letters_report_unless_in_transit(s, &letter);
+}
+
 static void letters_visit(struct letters_scan *s, const struct store_entry *entry)
 {
     const struct letter letter = {
@@ -233,6 +267,8 @@ static void letters_visit(struct letters_scan *s, const struct store_entry *entr
         letters_visit_post(s, &entry->row, letter);
     else if (letter.kind == LETTERS_REMINDER)
         letters_visit_reminder(s, &entry->row, letter);
+    else if (letter.kind == LETTERS_FETCH)
+        letters_visit_fetch(s, &entry->row, letter);
     else
         letters_visit_dead(s, &entry->row, letter);
 }
@@ -269,7 +305,7 @@ static int letters_read_page(struct letters_scan *s, struct store_page *page)
 {
     const uint64_t now_ms = s->query->now_ms;
     const uint64_t until_ms[LETTERS_KINDS] = {now_ms, now_ms > LETTERS_OVERDUE_MS ? now_ms - LETTERS_OVERDUE_MS : 0,
-                                              STORE_DUE_AT_ONCE};
+                                              STORE_DUE_AT_ONCE, INT64_MAX - 1};
     for (; s->source < LETTERS_SOURCES; s->source++, s->started = false) {
         const enum letters_kind kind = letters_sources[s->source].kind;
         const struct store_rows_query query = {s->query->like, letters_sources[s->source].part, until_ms[kind],
@@ -320,10 +356,12 @@ static void letters_match_method(void *context, const struct letter *letter)
     struct letters_search *search = context;
     mesh_bytes module = letter->kind == LETTERS_POST ? letter->to.module : letter->of.module, name;
     mesh_term message = letter->payload;
-    if (letter->kind == LETTERS_DEAD && mesh_match(message, "{:reminder, _, _, _, ~t}", &message) != MESH_OK)
+    if (letter->kind == LETTERS_DEAD && mesh_match(message, "{:reminder, _, _, _, ~t}", &message) != MESH_OK &&
+        mesh_match(message, "{:fetched, _, _, ~t}", &message) != MESH_OK)
         (void)mesh_match(message, "{:returned, _, {_, ~b, _}, ~t}", &module, &message);
-    if (bytes_equal(module, search->module) && letters_read_method(message, &name))
-        search->found = search->found || bytes_equal(name, search->method);
+    for (unsigned i = 0; i < (letter->fetch != NULL ? 3 : 1) && bytes_equal(module, search->module); i++)
+        if (letters_read_method(letter->fetch != NULL ? FETCH_MESSAGES(letter->fetch)[i] : message, &name))
+            search->found = search->found || bytes_equal(name, search->method);
 }
 
 bool letters_may_call(struct store *store, const char *module, mesh_bytes method)
@@ -334,7 +372,7 @@ bool letters_may_call(struct store *store, const char *module, mesh_bytes method
     LOCAL_BUF(cursor);
     for (unsigned kind = 0, pages = 0; kind < LETTERS_KINDS; pages++) {
         query.kinds = 1U << kind;
-        query.like.module = kind == LETTERS_REMINDER ? search.module : (mesh_bytes){NULL, 0};
+        query.like.module = kind == LETTERS_REMINDER || kind == LETTERS_FETCH ? search.module : (mesh_bytes){NULL, 0};
         if (pages == LETTERS_SEARCH_PAGES || letters_list(store, &query, &cursor) != MESH_OK || search.found)
             return true;
         kind += mesh_match(mesh_buf_term(&cursor), "nil") == MESH_OK;

@@ -4,9 +4,10 @@
  * - A post that waits: its sender has recorded a delay (letter_rows.h), or it is queued behind such a post.
  * - A reminder that is overdue by LETTERS_OVERDUE_MS.
  * - A dead letter.
+ * - A fetch that waits for a reason, or whose outcome is overdue.
  *
- * Posts, and reminders for the time 0, have no time of their own. Without a recorded delay they are taken to be in
- * transit, and are listed only if no node runs their process, or on request. */
+ * Posts, reminders for the time 0 and claimed fetches have no deadline. Without a recorded delay they are taken to be
+ * in transit, and are listed only if no node runs their process, or on request. */
 #ifndef ACTOR_DURABLE_DELIVERY_LETTERS_H
 #define ACTOR_DURABLE_DELIVERY_LETTERS_H
 
@@ -17,7 +18,7 @@
 
 #include "store/store.h"
 
-enum letters_kind { LETTERS_POST, LETTERS_REMINDER, LETTERS_DEAD, LETTERS_KINDS };
+enum letters_kind { LETTERS_POST, LETTERS_REMINDER, LETTERS_DEAD, LETTERS_FETCH, LETTERS_KINDS };
 
 enum { LETTERS_OVERDUE_MS = 2500, LETTERS_LABEL_SIZE = 24, LETTERS_SEARCH_PAGES = 250 };
 
@@ -25,7 +26,8 @@ enum { LETTERS_OVERDUE_MS = 2500, LETTERS_LABEL_SIZE = 24, LETTERS_SEARCH_PAGES 
 struct letter_ref {
     uint8_t part; /* STORE_ATTEMPT: a post at its receiver */
     mesh_bytes name;
-    uint64_t subject; /* as in its attempt row; tells it from a later message with the same name */
+    uint64_t
+        subject; /* as in its attempt row, or when a fetch began; tells it from a later message with the same name */
 };
 
 /* The views are valid during the callback that receives it. */
@@ -33,8 +35,8 @@ struct letter {
     enum letters_kind kind;
     struct store_id of;
     struct letter_ref ref;
-    mesh_bytes label;   /* for people: the name of a reminder, or else a number */
-    const char *status; /* waiting, dropping or returning; overdue; dead or retrying */
+    mesh_bytes label;   /* for people: the name of a reminder or fetch, or else a number */
+    const char *status; /* waiting, dropping or returning; overdue; dead or retrying; fetch_record_status */
     uint64_t since_ms;  /* Unix time; 0: unknown */
     uint32_t attempts;  /* that have failed */
     mesh_bytes reason;  /* may be empty */
@@ -42,6 +44,7 @@ struct letter {
     struct store_id to; /* of a post; otherwise capability.data is NULL */
     /* The post's attempts at its receiver, if this store has any; otherwise name.data is NULL. */
     struct letter_ref at_receiver;
+    const struct fetch_record *fetch; /* of a fetch that is readable; otherwise NULL */
 };
 
 struct letters_query {
@@ -72,8 +75,8 @@ int letters_list(struct store *store, const struct letters_query *query, mesh_bu
 /* Reads the name of the method that a message invokes, in any form that a typed module accepts. */
 bool letters_read_method(mesh_term message, mesh_bytes *name);
 
-/* Returns false if no post, reminder or dead letter in the store, due or not, is for this method of the module. True
- * also means that the store has failed, or that LETTERS_SEARCH_PAGES did not suffice. Blocks. */
+/* Returns false if no post, reminder, fetch or dead letter in the store, due or not, is for this method of the module.
+ * True also means that the store has failed, or that LETTERS_SEARCH_PAGES did not suffice. Blocks. */
 bool letters_may_call(struct store *store, const char *module, mesh_bytes method);
 
 /* Builds the map that mesh/admin.h calls a Letter. Errors: those of mesh_build. */

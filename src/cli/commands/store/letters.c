@@ -18,7 +18,8 @@ static const char cli_letters_description[] =
     "  post                               a post that has been failing for seconds, or is queued behind one;\n"
     "                                     it belongs to its sender, and NAME is its number\n"
     "  reminder                           a reminder that is overdue by seconds\n"
-    "  dead                               a reminder or returned post that was given up\n"
+    "  fetch                              a fetch that waits for a retry, or whose outcome is overdue\n"
+    "  dead                               a reminder, outcome or returned post that was given up\n"
     "  quarantine                         an id that was blamed for ATTEMPTS fatal signals\n\n"
     "An action prints its RESULT for each letter. It runs no code of the module.\n";
 
@@ -38,15 +39,17 @@ struct cli_letters {
 static const struct flag cli_letters_flags[] = {
     {"kind", "KIND", "select only this kind", FLAG_FIELD(struct cli_letters, filter.kind)},
     {"all", NULL,
-     "also select the posts that may only be in transit (default with --store, with NAME, and if a node has an older "
+     "also select the posts and fetches that may only be in transit (default with --store, with NAME, and if a node "
+     "has an older "
      "version)",
      FLAG_FIELD(struct cli_letters, filter.in_transit)},
     {"limit", "N", "select at most N (default: 1000, or 1000000 for an action)", FLAG_FIELD(struct cli_letters, limit),
      .max = CLI_LETTERS_MAX},
-    {"retry", NULL, "end the delay of a post or reminder; deliver a dead letter again",
+    {"retry", NULL, "end the delay of a post, reminder or fetch; deliver a dead letter again",
      FLAG_FIELD(struct cli_letters, retry)},
     {"drop", NULL,
-     "delete a dead letter, or a reminder even if it repeats. Have a post taken back from its receiver, and returned "
+     "delete a dead letter, a fetch, or a reminder even if it repeats. Have a post taken back from its receiver, and "
+     "returned "
      "to its sender as :dropped",
      FLAG_FIELD(struct cli_letters, drop)},
     {"force", NULL,
@@ -64,8 +67,8 @@ static int cli_letters_check(struct invocation *in)
     struct cli_letters *s = in->options;
     const char *kind = s->filter.kind;
     if (kind != NULL && strcmp(kind, "post") != 0 && strcmp(kind, "reminder") != 0 && strcmp(kind, "dead") != 0 &&
-        strcmp(kind, "quarantine") != 0)
-        return command_bad_value(&command_letters, kind, "--kind: expected post, reminder, dead or quarantine");
+        strcmp(kind, "fetch") != 0 && strcmp(kind, "quarantine") != 0)
+        return command_bad_value(&command_letters, kind, "--kind: expected post, reminder, fetch, dead or quarantine");
     if (s->retry + s->drop + s->lift > 1)
         return command_usage_error(&command_letters, "expected only one of --retry, --drop and --lift");
     if ((s->retry || s->drop || s->lift) && kind != NULL && s->lift != (strcmp(kind, "quarantine") == 0))

@@ -87,7 +87,7 @@ static const char *cli_edit_result(enum cli_letters_action action, const struct 
     if (mesh_match(outcome, ":gone") == MESH_OK)
         return "gone";
     if (mesh_match(outcome, ":done") != MESH_OK)
-        return "refused";
+        return mesh_match(outcome, ":sending") == MESH_OK ? "sending" : "refused";
     if (action == CLI_LETTERS_RETRY)
         return "retried";
     return action == CLI_LETTERS_DROP && bytes_equal_text(l->kind, "post") ? "requested" : "deleted";

@@ -20,7 +20,7 @@ static const char cli_show_description[] =
     "  asleep                             passivated; the next message restores the state shown\n"
     "  stored                             read with --store; the state is the last one saved\n\n"
     "Only durable processes have SINCE (start time), SAVED (time of the last save) and reminders. Their\n"
-    "tags and tables follow the state, as last saved. --table prints a page of one table instead:\n";
+    "fetches, tags and tables follow the state, as last saved. --table prints a page of a table instead:\n";
 
 enum { SHOW_TABLES_LIMIT = 50, SHOW_TABLES_LIMIT_MAX = 1000 };
 
@@ -67,36 +67,42 @@ static void show_tables_nest(struct columns *row, struct columns *inner)
     columns_destroy(inner);
 }
 
-/* ---- The lists of tags and tables ---- */
+/* ---- The lists of fetches, tags and tables ---- */
+
+/* Makes a row of each map. The headings are its keys, except that the first column has the `name`. */
+static struct show_tables_list show_tables_read_list(mesh_term maps, const char *const *headings, size_t count,
+                                                     uint64_t total)
+{
+    struct show_tables_list list = {columns_create(headings, count), 0, total};
+    mesh_term map;
+    for (struct item_cursor at = items_of(maps); items_next(&at, &map); list.listed++)
+        for (size_t i = 0; i < count; i++) {
+            char pattern[32];
+            mesh_term cell = mesh_constant("\"\"");
+            mesh_bytes text;
+            int64_t number;
+            snprintf(pattern, sizeof pattern, "%%{%s: ~t}", i > 0 ? headings[i] : "name");
+            (void)mesh_match(map, pattern, &cell);
+            if (mesh_match(cell, "~b", &text) == MESH_OK || mesh_match(cell, "~a", &text) == MESH_OK)
+                columns_text(list.columns, text);
+            else
+                columns_number(list.columns, mesh_match(cell, "~i", &number) == MESH_OK ? number : 0);
+        }
+    return list;
+}
 
 /* Returns false if the reply has no lists, because the process has neither tables nor tags, or the node is older.
  * After true, pass them to one of the next two functions, which free them. */
 static bool show_tables_read(mesh_term reply, struct show_tables *lists)
 {
     static const char *const tag_headings[] = {"tag", "value"}, *const table_headings[] = {"table", "count"};
-    mesh_term tags, tables, item;
-    mesh_bytes name, value;
-    uint64_t tag_total, table_total, count;
+    mesh_term tags, tables;
+    uint64_t tag_total, table_total;
     if (mesh_match(reply, "{:ok, %{tags: ~t, tables: ~t, tag_count: ~u, table_count: ~u}}", &tags, &tables, &tag_total,
                    &table_total) != MESH_OK)
         return false;
-    *lists =
-        (struct show_tables){.tags = {columns_create(tag_headings, ARRAY_LENGTH(tag_headings)), 0, tag_total},
-                             .tables = {columns_create(table_headings, ARRAY_LENGTH(table_headings)), 0, table_total}};
-    for (struct item_cursor at = items_of(tags); items_next(&at, &item);) {
-        if (mesh_match(item, "%{name: ~b, value: ~b}", &name, &value) != MESH_OK)
-            continue;
-        columns_text(lists->tags.columns, name);
-        columns_text(lists->tags.columns, value);
-        lists->tags.listed++;
-    }
-    for (struct item_cursor at = items_of(tables); items_next(&at, &item);) {
-        if (mesh_match(item, "%{name: ~b, count: ~u}", &name, &count) != MESH_OK)
-            continue;
-        columns_text(lists->tables.columns, name);
-        columns_number(lists->tables.columns, (int64_t)count);
-        lists->tables.listed++;
-    }
+    lists->tags = show_tables_read_list(tags, tag_headings, ARRAY_LENGTH(tag_headings), tag_total);
+    lists->tables = show_tables_read_list(tables, table_headings, ARRAY_LENGTH(table_headings), table_total);
     return true;
 }
 
@@ -338,32 +344,41 @@ static void cli_show_put_status(const struct client *c, struct columns *t, const
     cli_show_put_time(t, process->saved_ms);
 }
 
-enum { CLI_SHOW_COLUMNS = 6 }; /* JSON has the tags and tables in further ones */
+enum { CLI_SHOW_COLUMNS = 6 }; /* JSON has the tags, tables and fetches in further ones */
 
 static int cli_show_print(const struct client *c, const struct cli_show_process *process)
 {
-    static const char *const headings[] = {"node",  "process", "since",  "saved",     "reminders",
-                                           "state", "tags",    "tables", "tag_count", "table_count"};
+    const char *headings[] = {"node", "process", "since",     "saved",       "reminders", "state",
+                              "tags", "tables",  "tag_count", "table_count", NULL};
+    static const char *const of_fetch[] = {"fetch", "method", "server", "status", "reason", "attempts"};
     struct show_tables lists;
-    mesh_term state;
+    mesh_term state, maps = mesh_constant("[]"); /* an older node lists no fetches */
     LOCAL_BUF(text);
     const bool known = mesh_match(process->states, "[~t]", &state) == MESH_OK;
     int rc = known ? mesh_inspect(state, &text) : MESH_OK;
-    if (rc == MESH_OK) {
-        const bool has_lists = show_tables_read(process->reply, &lists);
-        struct columns *t = columns_create(headings, has_lists && c->json ? ARRAY_LENGTH(headings) : CLI_SHOW_COLUMNS);
-        cli_show_put_status(c, t, process);
-        rc = cli_show_put_reminders(t, process->reminders);
-        if (known)
-            columns_text(t, mesh_buf_bytes(&text));
-        else
-            columns_none(t);
-        if (has_lists && c->json)
-            show_tables_put_json(t, &lists);
-        client_print(c, t);
-        if (has_lists && !c->json)
-            show_tables_print(c, &lists);
-    }
+    if (rc != MESH_OK)
+        return client_fail(c, mesh_strerror(rc));
+    (void)mesh_match(process->reply, "{:ok, %{fetches: ~t}}", &maps);
+    const struct show_tables_list fetches = show_tables_read_list(maps, of_fetch, ARRAY_LENGTH(of_fetch), 0);
+    const bool has_lists = show_tables_read(process->reply, &lists), nests = c->json && fetches.listed > 0;
+    const size_t count = has_lists && c->json ? ARRAY_LENGTH(headings) - 1 : CLI_SHOW_COLUMNS;
+    headings[count] = "fetches";
+    struct columns *t = columns_create(headings, count + nests);
+    cli_show_put_status(c, t, process);
+    rc = cli_show_put_reminders(t, process->reminders);
+    if (known)
+        columns_text(t, mesh_buf_bytes(&text));
+    else
+        columns_none(t);
+    if (has_lists && c->json)
+        show_tables_put_json(t, &lists);
+    if (nests)
+        show_tables_nest(t, fetches.columns);
+    client_print(c, t);
+    if (!nests)
+        show_tables_print_list(c, &fetches);
+    if (has_lists && !c->json)
+        show_tables_print(c, &lists);
     return rc == MESH_OK ? EXIT_DONE : client_fail(c, mesh_strerror(rc));
 }
 

@@ -77,20 +77,20 @@ static void a_process_is_shown_and_not_started(void **state)
     struct kept k;
     (void)state;
     kept_open(&k, false);
-    admin_call_expect(
-        &k.client, "show", "[\"test\", \"Agent\", \"x\"]",
-        "{:ok, %{alive: false, busy: false, node: \"n0@test\", reminders: [], saved_ms: 0, since_ms: 0, states: []}}");
+    admin_call_expect(&k.client, "show", "[\"test\", \"Agent\", \"x\"]",
+                      "{:ok, %{alive: false, busy: false, fetches: [], node: \"n0@test\", reminders: [], saved_ms: 0, "
+                      "since_ms: 0, states: []}}");
     assert_int_equal(add(&k, "Agent", "x"), 1);
     assert_int_equal(add(&k, "Agent", "x"), 2);
-    admin_call_expect(
-        &k.client, "show", "[\"test\", \"Agent\", \"x\"]",
-        "{:ok, %{alive: true, busy: false, node: \"n0@test\", reminders: [], saved_ms: 0, since_ms: 0, states: "
-        "[%{n: 2}]}}");
+    admin_call_expect(&k.client, "show", "[\"test\", \"Agent\", \"x\"]",
+                      "{:ok, %{alive: true, busy: false, fetches: [], node: \"n0@test\", reminders: [], saved_ms: 0, "
+                      "since_ms: 0, states: "
+                      "[%{n: 2}]}}");
     agent_passivate(k.node, 1);
-    admin_call_expect(
-        &k.client, "show", "[\"test\", \"Agent\", \"x\"]",
-        "{:ok, %{alive: false, busy: false, node: \"n0@test\", reminders: [], saved_ms: 0, since_ms: 0, states: "
-        "[%{n: 2}]}}");
+    admin_call_expect(&k.client, "show", "[\"test\", \"Agent\", \"x\"]",
+                      "{:ok, %{alive: false, busy: false, fetches: [], node: \"n0@test\", reminders: [], saved_ms: 0, "
+                      "since_ms: 0, states: "
+                      "[%{n: 2}]}}");
     assert_int_equal(script_count(&script.inits), 1);
     assert_int_equal(script_count(&script.restores), 0);
     admin_call_refused(&k.client, "show", "[\"other\", \"Agent\", \"x\"]", "MESH_ENOCAPABILITY");
