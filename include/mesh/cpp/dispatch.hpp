@@ -102,6 +102,8 @@ template <class A> [[gnu::cold]] int read_news(invocation &in, A &out)
     mesh_bytes data;
     if (mesh_read_atom_named(&in.r, "nil") != MESH_OK)
         return mesh_cpp_describe(why_of(&in.how), MESH_ENOMATCH, "the fetch's message has no place for its result");
+    if (in.is_trial && (is_term_news<A> || is_text_news<A> || event_reader<A>::value != nullptr))
+        return MESH_OK;
     if constexpr (is_term_news<A>) {
         if (codec<A>::get(&r, out) == MESH_OK)
             return MESH_OK;
@@ -286,8 +288,11 @@ struct dispatcher {
     {
         process none(nullptr);
         from nobody;
+        const bool is_event =
+            mesh_match(message, "{:fetch_event, nil, nil, ~t}", &message) == MESH_OK; // of a saved fetch
         invocation in(none, nobody, message);
         in.is_trial = true;
+        in.news = is_event ? &message : nullptr; // a trial does not read it
         std::string_view name;
         read_method(in, name);
         for (const method *m = methods; m != methods + count; m++)

@@ -135,6 +135,20 @@ run 0 "$program" show shop Meter e --store "$dir/cron.db"
 has ' r 1970-01-01T00:00:01Z cron "0 9 1 \* \*" in Europe/Berlin '
 lacks anchor
 
+# ---- The messages of a fetch, and of its dead letter ----
+tuple="\"\$tuple\""
+bill="{$tuple:[\":bill\",{\"cents\":300}]}"
+fetch='"kind":"fetch","name":"f","key":"0123456789abcdef","method":"GET","url":"/","headers":[],"stream":1'
+fetch="$fetch"',"max_attempts":1,"retry_ms":1,"timeout_ms":1,"silence_ms":1,"max_body":1'
+for record in "$fetch,\"message\":$bill" "$fetch,\"start_message\":$bill" \
+    '"kind":"dead_letter","name":"d1","attempt_key":"0123456789abcdef","message":'"{$tuple:[\":fetched\",\"f\",{},$bill]}"; do
+    printf '{"kind":"state",%s,"state":{}}\n{%s,%s}\n' "$of" "$of" "$record" >"$dir/fetch.jsonl"
+    run 0 "$program" import "$dir/fetch.jsonl" --edited --overwrite --store "$dir/fetch.db"
+    run 3 check "$meter_2" --store "$dir/fetch.db"
+    has '^unreadable: Meter methods.bill: 1 .*"e".*out of range: 300;'
+    lacks 'methods.nil'
+done
+
 # ---- Builds alone ----
 run 0 check "$till_1" "$till_1"
 run 3 check "$till_2" "$till_1"

@@ -103,8 +103,8 @@ static int api_fetch_start(mesh_process *self, const char *name, const mesh_fetc
     struct fetch_record record = api_fetch_record(c, r);
     LOCAL_ITEMS(headers);
     int rc = api_fetch_list_headers(r, &headers, &record.headers);
-    if (rc == MESH_OK && c->gate != NULL)
-        rc = schemas_admit_saving(c, NULL, record.message, false);
+    for (int i = 0; i < (r->stream != MESH_FETCH_WHOLE ? 3 : 1) && rc == MESH_OK && c->gate != NULL; i++)
+        rc = schemas_admit_saving(c, NULL, FETCH_MESSAGES(&record)[i], false);
     return rc == MESH_OK ? fetch_start(c, mesh_str(name), record, r->replace, why) : rc;
 }
 

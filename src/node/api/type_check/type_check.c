@@ -4,12 +4,14 @@
 
 #include <inttypes.h>
 
+#include "actor/durable/delivery/fetch_record.h"
 #include "actor/durable/delivery/letter_rows.h"
 #include "actor/durable/delivery/letters.h"
 #include "actor/durable/posts/posts_rows.h"
 #include "actor/durable/rows.h"
 #include "actor/durable/schemas/schema_rows.h"
 #include "base/term/items.h"
+#include "base/term/local_buf.h"
 #include "base/util/reason.h"
 #include "node/api/type_check/trial.h"
 #include "store/engine.h"
@@ -97,6 +99,7 @@ static bool type_check_read_message(const struct store_row *row, struct trial_va
         rc = mesh_match(term, "{_, _, _, ~t}", &term);
     } else if (row->part == STORE_DEAD_LETTER && letter_decode_dead(row->value, &dead) == MESH_OK) {
         rc = mesh_match(dead.info, "{:reminder, _, _, _, ~t}", &term);
+        rc = rc ? mesh_match(dead.info, "{:fetched, _, _, ~t}", &term) : rc;
         rc = rc ? mesh_match(dead.info, "{:returned, _, {_, ~b, _}, ~t}", &v->module, &term) : rc;
     }
     v->part = (struct schema_id){.kind = SCHEMA_METHOD, .name = mesh_str("*")};
@@ -104,6 +107,21 @@ static bool type_check_read_message(const struct store_row *row, struct trial_va
     if (rc == MESH_OK)
         (void)letters_read_method(term, &v->part.name);
     return rc == MESH_OK;
+}
+
+/* Tries the messages of a fetch. That of its events is marked, since no codec reads the nil in the event's place. */
+static int type_check_try_fetch(struct type_check *c, const struct fetch_record *f, struct trial_value v)
+{
+    LOCAL_BUF(event);
+    v.part.kind = SCHEMA_METHOD;
+    int rc = mesh_build(&event, "{:fetch_event, nil, nil, ~t}", f->event_message);
+    for (int i = 0; i < 3 && rc == MESH_OK; i++) {
+        const mesh_term message = FETCH_MESSAGES(f)[i];
+        v.bytes = i == 2 ? mesh_buf_bytes(&event) : (mesh_bytes){message.data, message.len};
+        if (mesh_match(message, "nil") != MESH_OK && letters_read_method(message, &v.part.name))
+            rc = trial_add(&c->next, &v, c->why);
+    }
+    return rc;
 }
 
 static int type_check_on_row(void *context, const struct store_scanned *found)
@@ -120,6 +138,9 @@ static int type_check_on_row(void *context, const struct store_scanned *found)
     c->processes += store_is_state(row);
     if (c->options->progress != NULL)
         c->options->progress(c->options->context, c->processes, c->rows);
+    struct fetch_record f;
+    if (row->part == STORE_FETCH && type_check_selects(c, v.module) && fetch_record_decode(row->value, &f) == MESH_OK)
+        return type_check_try_fetch(c, &f, v);
     const char *end = row->part == STORE_TABLE_ROW ? memchr(row->name.data, '\0', row->name.len) : NULL;
     if (end != NULL) {
         v.part = (struct schema_id){.kind = SCHEMA_TABLE, .name = mesh_str(row->name.data)};

@@ -2,6 +2,7 @@
 #include <mesh_test.hpp>
 
 extern "C" {
+#include "node/admin/functions.h"
 #include "support/check.h"
 #include "support/logged.h"
 }
@@ -17,6 +18,8 @@ struct tick {
     std::optional<std::string> note;
 };
 MESH_FIELDS(tick, n, note);
+
+bool is_broken; // the method `fetched` throws
 
 template <int Version> struct reader {
     std::string seen;
@@ -42,6 +45,8 @@ template <int Version> struct reader {
     // It has the name and the arity of the outcome's message.
     void fetched(const http::response &r, const std::string &url, int number)
     {
+        if (is_broken)
+            throw std::runtime_error("broken");
         note(url + " " + std::to_string(number) + " " + r.error + std::string(r.header("X-B")) +
              (r.ok() ? std::to_string(r.json<tick>().n) : ""));
     }
@@ -92,6 +97,20 @@ MESH_METHODS(first, whole, stream, fetched, ended, json, event, text, note, take
 MESH_FIELDS(second, seen);
 MESH_METHODS(second, whole, stream, fetched, ended, json, event, text, note, take, join, redirect, again);
 
+// A version that lacks the method `json`.
+struct deaf {
+    std::string seen;
+
+    void ended(const http::response &)
+    {
+    }
+    void note(const std::string &)
+    {
+    }
+};
+MESH_FIELDS(deaf, seen);
+MESH_METHODS(deaf, ended, note);
+
 struct untyped {
     int status = 0;
 
@@ -119,7 +138,10 @@ mesh::test_options options()
 mesh::actor<first> prepare(mesh::test &test, bool is_durable)
 {
     test.add_service("api", "https://api.test");
-    test.add<first>("Reader", [=](mesh_module &module) { module.durable = is_durable; });
+    test.add<first>("Reader", [=](mesh_module &module) {
+        module.durable = is_durable;
+        module.reminder_attempts = 2;
+    });
     test.add_capability("c");
     return test.get<first>("c", "ada");
 }
@@ -186,6 +208,70 @@ void a_reload_leaves_a_stream_open(void **)
     }
 }
 
+void a_strict_reload_keeps_the_method_of_a_saved_stream(void **)
+{
+    mesh::test test(options());
+    const auto durable = [](mesh_module &module) { module.durable = true; };
+    prepare(test, true).call(&first::stream, "json");
+    const mesh::test_fetch request = test.next_fetch();
+    const mesh_module next = mesh::typed_module<deaf>("Reader", durable);
+    const mesh_module *const list[] = {&next};
+    mesh_reload_options strict = {};
+    strict.size = sizeof strict;
+    strict.strict = true;
+    mesh_reason why;
+    assert_int_equal(mesh_replace_modules_with(test.server(0).get(), list, 1, &strict, &why), MESH_ENOMATCH);
+    assert_non_null(std::strstr(why.text, "methods.json"));
+    request.respond(200);
+    test.advance(1s);
+    assert_int_equal(mesh_replace_modules_with(test.server(0).get(), list, 1, &strict, &why), MESH_OK);
+}
+
+// The form in which mesh check passes the messages of a saved fetch.
+bool is_readable(const std::string &message)
+{
+    mesh::buffer parsed;
+    assert_int_equal(mesh_parse(message.data(), message.size(), &parsed, nullptr), MESH_OK);
+    try {
+        mesh::detail::dispatch_table<first, false>::value.try_message(parsed.view(), false);
+        return true;
+    } catch (const mesh::unreadable &) {
+        return false;
+    }
+}
+
+void a_check_reads_the_arguments_beside_a_result(void **)
+{
+    assert_true(is_readable(R"({:fetched, nil, "/x", 42})") && !is_readable(R"({:fetched, nil, "/x", "y"})"));
+    for (const std::string method : {R"({:json, nil, "j"})", "{:event, nil}", "{:text, nil}"})
+        assert_true(is_readable("{:fetch_event, nil, nil, " + method + "}") && !is_readable(method));
+    assert_true(!is_readable("{:fetch_event, nil, nil, {:json, nil, 5}}"));
+    assert_true(!is_readable("{:fetch_event, nil, nil, {:removed, nil}}"));
+}
+
+void a_dead_outcome_reaches_its_method_again(void **)
+{
+    mesh::test test(options());
+    const auto ada = prepare(test, true);
+    ada.call(&first::whole, "/x");
+    is_broken = true;
+    test.next_fetch().respond(200, R"({"n":5})");
+    test.advance(1min);
+    assert_logged("ERROR message given up*");
+    is_broken = false;
+    mesh::buffer args, reply;
+    mesh::term ref;
+    mesh_build(&args, "[%{capability: nil, module: nil, id: nil, kind: :dead, in_transit: false}, nil]");
+    assert_int_equal(functions_call_standalone(test.server(0).get(), "letters", args.view(), &reply), MESH_OK);
+    assert_int_equal(mesh_match(reply.view(), "{:ok, %{letters: [%{ref: ~t}]}}", &ref), MESH_OK);
+    mesh::buffer edit, outcomes;
+    mesh_build(&edit, "[\"c\", \"Reader\", \"ada\", {:retry, [~t]}, false, 5000]", ref);
+    assert_int_equal(functions_call_standalone(test.server(0).get(), "edit", edit.view(), &outcomes), MESH_OK);
+    test.advance(1s);
+    assert_string_equal(ada.call(&first::take).c_str(), "/x 42 5;");
+    assert_true(!test.next_fetch());
+}
+
 void an_undone_step_neither_sends_nor_cancels(void **)
 {
     mesh::test test(options());
@@ -231,6 +317,9 @@ int main()
         cmocka_unit_test(an_event_has_the_form_of_its_parameter),
         cmocka_unit_test(an_event_that_does_not_fit_is_logged_and_skipped),
         cmocka_unit_test(a_reload_leaves_a_stream_open),
+        cmocka_unit_test(a_strict_reload_keeps_the_method_of_a_saved_stream),
+        cmocka_unit_test(a_check_reads_the_arguments_beside_a_result),
+        cmocka_unit_test(a_dead_outcome_reaches_its_method_again),
         cmocka_unit_test(an_undone_step_neither_sends_nor_cancels),
         cmocka_unit_test(a_nul_is_refused),
         cmocka_unit_test(an_untyped_class_gets_the_message),
