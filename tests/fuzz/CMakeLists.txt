@@ -72,6 +72,7 @@ mesh_fuzz(actor traceparent traceparent PkgConfig::JANSSON)
 mesh_fuzz(store store_btree store_btree)
 mesh_fuzz(store store_record store_record)
 mesh_fuzz(store store_wal store_wal)
+mesh_fuzz(actor fetch_record fetch_record)
 mesh_fuzz(actor letter_rows letter_rows)
 
 # libei has no pkg-config file, and its header is in a folder of Erlang's.
