@@ -28,6 +28,7 @@ mesh_script_test(cli_tags_postgres cli_tags_test.sh mesh mailer account ARGS pos
 mesh_script_test(cli_tls cli_tls_test.sh mesh SLOW_IN release tsan)
 mesh_script_test(cli_top cli_top_test.sh mesh greeter SLOW_IN asan tsan)
 mesh_script_test(cli_traces cli_traces_test.py mesh courier SLOW_IN release tsan)
+mesh_script_test(cli_fetches cli_fetches_test.py mesh payer SLOW_IN release tsan)
 mesh_script_test(cli_two_stores cli_two_stores_test.sh mesh account SLOW_IN release tsan)
 mesh_script_test(cli_flags cli_flags_test.sh mesh SLOW_IN asan tsan)
 mesh_script_test(cli_usage cli_usage_test.sh mesh SLOW_IN tsan)

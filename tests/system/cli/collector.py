@@ -29,6 +29,10 @@ TYPES = {
     "mesh.started": "boolValue",
     "mesh.repeat": "boolValue",
     "error.type": "stringValue",
+    "http.request.method": "stringValue",
+    "peer.service": "stringValue",
+    "http.response.status_code": "intValue",
+    "http.request.resend_count": "intValue",
 }
 
 
@@ -45,6 +49,7 @@ class Span:
     start_ns: int
     started: bool
     error: tuple[str, str] | None
+    http: tuple[int | None, int | None]  # the status and the count of resends of a fetch
 
 
 def fields(value: dict[str, Any], needed: str, optional: str = "") -> list[Any]:
@@ -87,14 +92,19 @@ def read_span(span: dict[str, Any], service: str, instance: str, zone: str | Non
     trace_id, span_id, name, kind, start, end, attributes, parent_id, status = fields(
         span, "traceId spanId name kind startTimeUnixNano endTimeUnixNano attributes", "parentSpanId status"
     )
-    capability, module, process, node, wait, started, _, error = fields(
+    capability, module, process, node, wait, started, _, error, method, peer, code, resends = fields(
         read_attributes(attributes),
         "mesh.capability mesh.module mesh.id mesh.node mesh.wait_ns",
-        "mesh.started mesh.repeat error.type",
+        "mesh.started mesh.repeat error.type "
+        "http.request.method peer.service http.response.status_code http.request.resend_count",
     )
     verb, subject = name.split(" ", 1)
-    assert kind == {"call": 2, "cast": 5, "post": 5}[verb], span
-    assert subject == f"{capability}/{module}" and node == instance, span
+    if method is None:
+        assert kind == {"call": 2, "cast": 5, "post": 5, "fetched": 5}[verb], span
+        assert subject == f"{capability}/{module}" and peer is None and code is None and resends is None, span
+    else:
+        assert kind == 3 and (verb, subject) == (method, peer), span
+    assert node == instance, span
     assert BEGAN_NS <= read_number(start) <= read_number(end) <= time.time_ns(), span
     assert read_number(wait) <= time.time_ns() - BEGAN_NS, span
     return Span(
@@ -109,6 +119,7 @@ def read_span(span: dict[str, Any], service: str, instance: str, zone: str | Non
         start_ns=int(start),
         started=bool(started),
         error=read_error(error, status),
+        http=(None if code is None else read_number(code), None if resends is None else read_number(resends)),
     )
 
 
