@@ -51,6 +51,7 @@ if [ -n "$upgrade" ]; then
     tests/chaos/upgrade.sh build/release/mesh || [ $? = 77 ] || code=1
     tests/chaos/upgrade_types.sh build/release/mesh || [ $? = 77 ] || code=1
     tests/chaos/upgrade_hooks.sh build/release/mesh || [ $? = 77 ] || code=1
+    tests/chaos/upgrade_outside.sh build/release/mesh || [ $? = 77 ] || code=1
     tests/chaos/upgrade_posts.sh build/release/mesh || [ $? = 77 ] || code=1
 fi
 if [ -n "$mixed" ]; then
