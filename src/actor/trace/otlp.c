@@ -20,8 +20,10 @@ static void otlp_add_text(struct otlp_span *out, const char *key, mesh_bytes tex
     otlp_add(out, (struct otlp_attribute){.key = key, .type = OTLP_STRING, .text = text});
 }
 
+/* The reason of a failed attempt is "status CODE" or "ERROR: DETAIL", and its type that code or error. */
 static void otlp_describe_fetch(const struct span *span, struct otlp_span *out)
 {
+    const char *type = span->reason + (strncmp(span->reason, "status ", 7) == 0 ? 7 : 0);
     const size_t method_len = strcspn(span->request, " ");
     snprintf(out->name, sizeof out->name, "%s", span->request);
     out->kind = OTLP_KIND_CLIENT;
@@ -30,6 +32,8 @@ static void otlp_describe_fetch(const struct span *span, struct otlp_span *out)
     if (span->status != 0)
         otlp_add(out,
                  (struct otlp_attribute){.key = "http.response.status_code", .type = OTLP_INT, .number = span->status});
+    if (span->error != MESH_OK)
+        otlp_add_text(out, "error.type", (mesh_bytes){type, strcspn(type, ":")});
     if (span->attempt > 1)
         otlp_add(out, (struct otlp_attribute){
                           .key = "http.request.resend_count", .type = OTLP_INT, .number = span->attempt - 1});
@@ -56,6 +60,6 @@ void otlp_describe(const struct otlp_source *source, const struct span *span, st
         otlp_add(out, (struct otlp_attribute){.key = "mesh.repeat", .type = OTLP_TRUE});
     if (span->kind == SPAN_FETCH)
         otlp_describe_fetch(span, out);
-    if (span->error != MESH_OK)
+    else if (span->error != MESH_OK)
         otlp_add_text(out, "error.type", mesh_str(mesh_error_name(span->error)));
 }

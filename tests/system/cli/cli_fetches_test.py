@@ -48,7 +48,7 @@ def the_first_attempt_fails(node: Node, collector: Collector) -> Span:
     assert (call.name, call.parent_id) == ("call shop/Payer", PARENT)
     assert (attempt.name, attempt.process) == ("POST bank", "ada")
     assert (attempt.trace_id, attempt.parent_id) == (TRACE, call.span_id)
-    assert attempt.http == (503, None) and attempt.error == ("MESH_ESYSTEM", "status 503"), attempt
+    assert attempt.http == (503, None) and attempt.error == ("503", "status 503"), attempt
     assert received[0][0] == f"00-{TRACE}-{attempt.span_id}-01"
     wait_until(lambda: "status 503" in mesh("letters --node a@127.0.0.1 --kind fetch"))
     return call
