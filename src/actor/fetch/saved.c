@@ -269,6 +269,7 @@ static bool fetch_start_module(struct coroutine *c, struct message *m)
     }
     if (durable_start(c, m) != MESH_OK)
         return !process_fail_start(rt, c->worker, c, a, m, MESH_EINIT);
+    c->gate->indivisible = true; /* as after a handler, the step saves the state: the start may have sent output */
     return reminders_continue_at_once(c, m, MESH_OK);
 }
 

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/util/bytes.h"
 #include "base/util/clock.h"
 #include "support/logged.h"
 
@@ -68,6 +69,33 @@ static void a_kill_starts_the_fetch_again_unprompted(void **state)
     mesh_test_advance(600000);
     assert_null(mesh_test_next_fetch());
     assert_string_equal(ask(":outcomes"), "1");
+    scene_end();
+}
+
+/* The output of a step leaves after its save, even if that is only a version check. */
+static void assert_save_has_restored_state(struct fake *database, const struct store_save *save)
+{
+    if (!scene.has_restored || !bytes_equal_text(save->of.id, "ada"))
+        return;
+    assert_true(save->row_count > 0 && save->rows[0].part == STORE_STATE);
+    database->on_save = NULL;
+}
+
+static void a_start_for_a_retry_is_saved_with_its_output(void **state)
+{
+    (void)state;
+    scene_begin("Saved");
+    scene.request.retry_ms = 60000;
+    assert_string_equal(ask("{:fetch, \"a\"}"), ":ok");
+    respond(await_request(0), 503, "");
+    scene_restart();
+    scene.counts_restores = true;
+    scene.database.on_save = assert_save_has_restored_state;
+    (void)await_request(70000);
+    assert_null(scene.database.on_save);
+    scene.counts_restores = false;
+    scene_restart();
+    assert_string_equal(ask(":outcomes"), "100");
     scene_end();
 }
 
@@ -340,6 +368,7 @@ int main(void)
         cmocka_unit_test(a_request_is_sent_only_after_its_commit),
         cmocka_unit_test(a_step_that_the_store_refuses_sends_nothing),
         cmocka_unit_test(a_kill_starts_the_fetch_again_unprompted),
+        cmocka_unit_test(a_start_for_a_retry_is_saved_with_its_output),
         cmocka_unit_test(one_attempt_is_sent_at_most_once),
         cmocka_unit_test(a_crash_keeps_the_attempt_of_a_request_that_waits),
         cmocka_unit_test(a_fetch_outlives_a_stop_of_its_process),

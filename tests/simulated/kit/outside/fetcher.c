@@ -131,6 +131,12 @@ static int fetcher_init(mesh_process *self, void *state, mesh_term init_arg)
 static int fetcher_restore(mesh_process *self, void *state, mesh_term snapshot)
 {
     assert_int_equal(mesh_match(snapshot, "~u", (uint64_t *)state), MESH_OK);
+    if (scene.counts_restores) {
+        *(uint64_t *)state += 100;
+        scene.has_restored = true;
+        assert_int_equal(mesh_publishf(mesh_process_node(self), mesh_str("restores"), "~u", *(uint64_t *)state),
+                         MESH_OK);
+    }
     return scene.fails_to_restore ? MESH_EINVAL : fetcher_init(self, state, snapshot);
 }
 
