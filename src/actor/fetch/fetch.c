@@ -192,7 +192,17 @@ static bool fetch_handle_news(struct coroutine *c, struct message *m, struct tra
     return alive;
 }
 
-/* A superseded process runs no more handlers, so it only lets its release go on. */
+/* A superseded process runs no more handlers. But one that is only overdue moves with its state, and unless it is
+ * durable that state needs the outcomes. After a pause of the node the state may be outdated, and must not change. */
+static bool fetch_is_abandoned(struct coroutine *c)
+{
+    const struct actor *a = c->self.actor;
+    if ((atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_SUPERSEDED) == 0)
+        return false;
+    return a->class->durable || !actor_is_overdue(a) ||
+           lease_has_lapsed(&c->self.runtime->lease, owned_of(a)->since_ns, clock_now_ns());
+}
+
 static void fetch_abandon_all(struct coroutine *c)
 {
     struct actor *a = c->self.actor;
@@ -200,8 +210,19 @@ static void fetch_abandon_all(struct coroutine *c)
         fetch_saved_withdraw(c, false);
     for (struct transfer *t, *next = owned_next(a, NULL); (t = next) != NULL;) {
         next = owned_next(a, t);
+        if (!a->class->durable)
+            fetch_report_dropped(c, t->name);
         owned_remove(a, t);
     }
+}
+
+static bool fetch_delays_end(struct coroutine *c, struct message *m)
+{
+    if (!fetch_is_abandoned(c))
+        return owned_delays_end(c, m);
+    if (!c->self.actor->class->durable)
+        fetch_abandon_all(c);
+    return false;
 }
 
 static bool fetch_handle(struct coroutine *c, struct message *m)
@@ -211,7 +232,7 @@ static bool fetch_handle(struct coroutine *c, struct message *m)
     for (struct transfer *each = NULL; m->from == 0 && c->gate != NULL && (each = owned_next(a, each)) != NULL;)
         if (!fetch_saved_is_current(c, each)) /* an operator has deleted its row */
             transfer_notify(each, c->worker);
-    if ((atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_SUPERSEDED) != 0)
+    if (fetch_is_abandoned(c))
         fetch_abandon_all(c);
     else if (m->from == 0)
         owned_on_tick(c->worker, a);
@@ -227,7 +248,7 @@ void fetch_init(struct runtime *rt, struct services *services)
 {
     rt->fetches = (struct fetch_hooks){.handle = fetch_handle,
                                        .fire = fetch_saved_fire,
-                                       .delays_end = owned_delays_end,
+                                       .delays_end = fetch_delays_end,
                                        .withdraw = fetch_saved_withdraw,
                                        .on_exit = owned_on_exit,
                                        .context = transfers_create(rt, services)};

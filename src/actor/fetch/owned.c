@@ -76,7 +76,9 @@ static struct owned_transfers *owned_create(struct actor *a)
 void owned_add(struct actor *a, struct transfer *t)
 {
     owned_begin_span(t);
-    hash_table_must_add(&owned_create(a)->by_name, &t->hashed);
+    if (owned_create(a)->by_name.count == 0)
+        owned_of(a)->since_ns = clock_now_ns();
+    hash_table_must_add(&owned_of(a)->by_name, &t->hashed);
     atomic_store_explicit(&a->has_transfers, true, memory_order_relaxed);
 }
 
@@ -224,6 +226,8 @@ bool owned_delays_end(struct coroutine *c, struct message *m)
     assert(m->kind == MESSAGE_RELEASE || m->kind == MESSAGE_SHUTDOWN);
     if (owned->leave_ns == 0)
         owned->leave_ns = clock_now_ns() + owned_wait_ns(rt, a);
+    if (actor_is_overdue(a))
+        owned->leave_ns = min_u64(owned->leave_ns, clock_now_ns());
     if (!actor_has_transfers(a))
         return false;
     m->reply_next = owned->requests;

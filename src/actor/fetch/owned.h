@@ -15,6 +15,7 @@
 struct owned_transfers {
     struct hash_table by_name; /* in a durable process, a cancelled transfer may have the name of another */
     struct list unsubmitted;   /* of a process that is not durable */
+    uint64_t since_ns;         /* when by_name last ceased to be empty */
     uint64_t tick_ns;          /* when a timer sends the next tick; 0: none does */
     bool has_tick;             /* a tick is at the front of the mailbox */
     bool handles_interruption; /* the running handler has the outcome FETCH_INTERRUPTED */

@@ -85,9 +85,7 @@ static bool process_postpones_release(struct runtime *rt, struct worker *w, stru
 
 static bool process_waits_for_transfers(struct coroutine *c, struct actor *a, struct message *m)
 {
-    return a->relations != NULL && a->relations->transfers != NULL &&
-           (atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_SUPERSEDED) == 0 &&
-           c->self.runtime->fetches.delays_end(c, m);
+    return a->relations != NULL && a->relations->transfers != NULL && c->self.runtime->fetches.delays_end(c, m);
 }
 
 __attribute__((noinline)) static bool process_release(struct runtime *rt, struct worker *w, struct coroutine *c,

@@ -412,6 +412,23 @@ static void a_move_interrupts_a_transfer_that_takes_too_long(void **module)
     scene_end();
 }
 
+static void an_overdue_process_moves_with_its_outcomes(void **module)
+{
+    const mesh_request to = {.capability = "shop", .module = *module, .id = mesh_str("ada")};
+    scene_begin(*module);
+    scene.request.attempts = 1;
+    assert_string_equal(ask("{:fetch, \"a\"}"), ":ok");
+    (void)await_request(0);
+    assert_int_equal(mesh_castf(scene.node, &to, "{:block, 40000}"), MESH_OK);
+    mesh_test_advance(1);
+    assert_int_equal(mesh_drain(begin_move(), 41000), MESH_OK);
+    assert_logged("WARN process is overdue*");
+    mesh_test_advance(5000);
+    assert_string_equal(heard(), is_durable() ? "done 0 unknown after 1" : "done 0 interrupted after 1");
+    assert_string_equal(ask(":outcomes"), "1");
+    scene_end();
+}
+
 static void a_stop_starts_no_transfer_and_uses_up_no_attempt(void **module)
 {
     scene_begin(NULL);
@@ -480,6 +497,7 @@ int main(void)
         BOTH(a_full_lane_refuses_plain_fetches_and_holds_saved_ones),
         BOTH(a_move_waits_for_an_open_transfer),
         BOTH(a_move_interrupts_a_transfer_that_takes_too_long),
+        BOTH(an_overdue_process_moves_with_its_outcomes),
         BOTH(a_stop_starts_no_transfer_and_uses_up_no_attempt),
         BOTH(a_trace_continues_at_the_service),
     };

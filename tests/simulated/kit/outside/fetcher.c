@@ -47,6 +47,10 @@ static int run_command(mesh_process *self, mesh_term command)
     uint32_t count;
     if (mesh_match(command, "{:many, ~u}", &count) == MESH_OK)
         return start_many(self, count);
+    if (mesh_match(command, "{:block, ~u}", &count) == MESH_OK) {
+        slow_store_wait(count);
+        return MESH_OK;
+    }
     if (mesh_match(command, "{:fetch, ~b}", &name) == MESH_OK ||
         mesh_match(command, "{:fetch, ~b, _}", &name) == MESH_OK) {
         const int rc = start(self, name);

@@ -48,7 +48,7 @@ void scene_restart(void);
 
 /* Calls the process, and returns the reply or the name of the error. The commands are {:fetch, name}, {:fetch, name,
  * then} with :crash, :stop, :forget or :cancel, {:cancel, "a"}, {:pending, "a"}, {:many, count}, :crash, :forget,
- * :outcomes and :node. */
+ * {:block, ms}, :outcomes and :node. */
 const char *ask(const char *command);
 
 /* Runs mesh_test_settle, and takes the oldest message that handle_info has had, in brief. "" if there is none. */
