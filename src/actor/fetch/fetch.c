@@ -87,9 +87,9 @@ int fetch_start(struct coroutine *c, mesh_bytes name, struct fetch_record record
     const bool is_pending = fetch_is_pending(c, name);
     if (is_pending && !replaces)
         return reason_set(why, MESH_EEXISTS, "a fetch of this name is pending");
-    if (!is_pending && fetch_count(c) >= FETCHES_MAX)
+    if (!is_pending && fetch_count(c) >= rt->fetches.context->process_max)
         return reason_set(why, limit_refuse(rt->limits, LIMIT_FETCHES, MESH_ELIMIT),
-                          "the process has %d fetches (the limit \"fetches\")", FETCHES_MAX);
+                          "the process has %u fetches (the limit \"fetches\")", fetch_count(c));
     if (random_bytes(key, sizeof key) != MESH_OK)
         return MESH_ESYSTEM;
     record.key = (mesh_bytes){key, sizeof key};

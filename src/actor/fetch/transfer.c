@@ -9,6 +9,7 @@
 #include <mesh/fetch.h>
 #include <mesh/version.h>
 
+#include "actor/fetch/fetch.h"
 #include "actor/runtime/routing/route_pid.h"
 #include "actor/runtime/runtime.h"
 #include "base/term/items.h"
@@ -51,6 +52,7 @@ struct fetches *transfers_create(struct runtime *rt, struct services *services)
     *f = (struct fetches){.runtime = rt,
                           .services = services,
                           .lane_bytes = TRANSFER_LANE_BYTES,
+                          .process_max = FETCHES_MAX,
                           .log_retry = LOG_LIMIT(10),
                           .log_failed = LOG_LIMIT(10),
                           .log_held = LOG_LIMIT(10),

@@ -47,6 +47,7 @@ struct fetches {
     struct runtime *runtime;
     struct services *services;
     size_t lane_bytes;                                             /* TRANSFER_LANE_BYTES, except in tests */
+    uint32_t process_max;                                          /* FETCHES_MAX, likewise */
     struct log_limit log_retry, log_failed, log_held, log_dropped; /* report.c */
 
     pthread_mutex_t engine_lock; /* serializes the creation of the engine */
