@@ -7,7 +7,9 @@
 
 #include "base/term/local_buf.h"
 #include "base/util/bytes.h"
+#include "simulated/property/product/fetches.h"
 #include "simulated/property/product/nodes.h"
+#include "simulated/property/product/schedules.h"
 
 enum {
     DEPTH_MAX = 2,
@@ -18,13 +20,24 @@ enum {
 };
 
 static const enum trait trait_of[ACTIONS] = {
-    [ACT_CALL] = USES_NESTED_CALLS, [ACT_CAST] = USES_CASTS,
-    [ACT_TASK] = USES_TASKS,        [ACT_BLOCK] = USES_BLOCKING,
-    [ACT_TIMER] = USES_TIMERS,      [ACT_PUBLISH] = USES_TOPICS,
-    [ACT_BROADCAST] = USES_CLIENTS, [ACT_CHECKPOINT] = USES_CHECKPOINTS,
-    [ACT_POST] = USES_POSTS,        [ACT_REMIND] = USES_REMINDERS,
-    [ACT_WRITE_ROW] = USES_TABLES,  [ACT_READ_ROWS] = USES_TABLES,
-    [ACT_TAG] = USES_TAGS,          [ACT_FIND] = USES_TAGS,
+    [ACT_CALL] = USES_NESTED_CALLS,
+    [ACT_CAST] = USES_CASTS,
+    [ACT_TASK] = USES_TASKS,
+    [ACT_BLOCK] = USES_BLOCKING,
+    [ACT_TIMER] = USES_TIMERS,
+    [ACT_PUBLISH] = USES_TOPICS,
+    [ACT_BROADCAST] = USES_CLIENTS,
+    [ACT_CHECKPOINT] = USES_CHECKPOINTS,
+    [ACT_POST] = USES_POSTS,
+    [ACT_REMIND] = USES_REMINDERS,
+    [ACT_WRITE_ROW] = USES_TABLES,
+    [ACT_READ_ROWS] = USES_TABLES,
+    [ACT_TAG] = USES_TAGS,
+    [ACT_FIND] = USES_TAGS,
+    [ACT_FETCH] = USES_FETCHES,
+    [ACT_CANCEL_FETCH] = USES_CANCELS,
+    [ACT_REPEAT_TIMER] = USES_REPEATING_TIMERS,
+    [ACT_CRON] = USES_CRON,
 };
 
 static uint32_t ids; /* of each kind, in this seed */
@@ -37,6 +50,7 @@ void actions_begin(void)
 {
     ids = 1 + run_below(IDS - 1); /* the others are left to new clients */
     favourite = run.has[USES_POST_WINDOWS] && run_one_in(2) ? ACT_POST : (enum action)run_below(ACTIONS);
+    favourite = run.has[USES_FETCHES] && run_one_in(3) ? ACT_FETCH : favourite;
     has_poison = false;
 }
 
@@ -315,6 +329,14 @@ static int perform(struct step *s, enum action action)
         return step_broadcast(s);
     case ACT_CHECKPOINT:
         return mesh_checkpoint(s->self);
+    case ACT_FETCH:
+        return fetches_start(s);
+    case ACT_CANCEL_FETCH:
+        return fetches_cancel(s);
+    case ACT_REPEAT_TIMER:
+        return schedules_start_timer(s);
+    case ACT_CRON:
+        return schedules_change_cron(s);
     case ACT_POST:
         return post(s);
     case ACT_REMIND:
@@ -335,6 +357,8 @@ static bool is_possible(const struct step *s, enum action a)
     const bool adds_op = (a <= ACT_TIMER && a != ACT_BLOCK) || a == ACT_POST || a == ACT_REMIND;
     if (a == ACT_NOTHING || run.phase == PHASE_OVER || (a >= ACT_POST && !is_durable(s->process)))
         return false;
+    if (a == ACT_FETCH || a == ACT_REPEAT_TIMER)
+        return run.phase != PHASE_QUIET;
     if (adds_op)
         return run.phase != PHASE_QUIET && history.op_count < OPS_BUDGET && (s->op == NULL || s->op->depth < DEPTH_MAX);
     return a != ACT_CHECKPOINT || s->process / IDS != KIND_STATELESS;
@@ -342,10 +366,25 @@ static bool is_possible(const struct step *s, enum action a)
 
 int step_act(struct step *s)
 {
-    static const char *const names[ACTIONS] = {
-        "",           "calls",      "casts",       "spawns", "blocks",  "sets a timer",
-        "publishes",  "broadcasts", "checkpoints", "posts",  "reminds", "writes a row",
-        "reads rows", "tags",       "finds"};
+    static const char *const names[ACTIONS] = {"",
+                                               "calls",
+                                               "casts",
+                                               "spawns",
+                                               "blocks",
+                                               "sets a timer",
+                                               "publishes",
+                                               "broadcasts",
+                                               "checkpoints",
+                                               "fetches",
+                                               "cancels a fetch",
+                                               "repeats a timer",
+                                               "posts",
+                                               "reminds",
+                                               "changes its cron reminder",
+                                               "writes a row",
+                                               "reads rows",
+                                               "tags",
+                                               "finds"};
     for (const enum action *a = s->script->actions; a < s->script->actions + SCRIPT_ACTIONS; a++) {
         if (!is_possible(s, *a))
             continue;
@@ -353,7 +392,7 @@ int step_act(struct step *s)
         const int rc = perform(s, *a);
         if (rc != MESH_OK)
             run_trace("[%c] v%u gets %s", letter_of(s->process), *s->state, mesh_error_name(rc));
-        else if (*a != ACT_BROADCAST) /* clients count when one has joined */
+        else if (*a != ACT_BROADCAST && *a != ACT_CRON && *a != ACT_REPEAT_TIMER) /* those count on arrival */
             run_note(trait_of[*a]);
         s->is_void |= *a == ACT_READ_ROWS && rc == MESH_ESYSTEM;
         if (rc != MESH_OK && s->script->is_strict)

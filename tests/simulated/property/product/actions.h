@@ -16,6 +16,7 @@ struct step {
     uint32_t *state; /* a version */
     const struct script *script;
     struct op *op;   /* or NULL */
+    bool is_start;   /* init or restore */
     bool may_split;  /* it is no start, and consumes no key, post or reminder */
     bool has_output; /* so that a wait ends the step, if it may */
     bool is_void;    /* a load has failed, so that nothing more of it may be saved */

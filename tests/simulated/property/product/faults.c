@@ -258,6 +258,7 @@ void faults_begin(void)
 void faults_end(void)
 {
     const int64_t skew_ms = run.occurred[FAULT_CLOCK] ? SKEW_MS : 0;
+    nodes_add_services();
     faults_end_shortage();
     faults.store_delay_ms = 0;
     world_set_skew(world_here(__func__), NULL, skew_ms);

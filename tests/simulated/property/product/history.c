@@ -6,12 +6,16 @@
 #include "actor/durable/delivery/letter_rows.h"
 #include "actor/durable/gate.h"
 #include "actor/durable/posts/posts.h"
+#include "actor/durable/rows.h"
 #include "actor/durable/schemas/schema_rows.h"
 #include "base/term/local_buf.h"
 #include "base/util/bytes.h"
 #include "base/util/minmax.h"
 #include "simulated/property/fate.h"
+#include "simulated/property/product/fetches.h"
 #include "simulated/property/product/nodes.h"
+#include "simulated/property/product/provider.h"
+#include "simulated/property/product/schedules.h"
 #include "store/memory/memory.h"
 
 struct history history;
@@ -52,7 +56,7 @@ struct version *version_add(int process, uint32_t parent)
     v->made_ms = mesh_test_now_ms();
     v->op = v->returned = NULL;
     v->is_first = v->is_boundary = v->forgets = v->is_tick = false;
-    v->rank = 0;
+    v->rank = v->fetched = 0;
     return v;
 }
 
@@ -150,6 +154,27 @@ void history_on_run(struct op *op, int node)
     op->has_effect |= !is_durable(op->process);
 }
 
+static uint32_t number_in(mesh_bytes encoded)
+{
+    uint32_t number = 0;
+    EXPECT_OK(mesh_match(((mesh_term){encoded.data, encoded.len, NULL}), "~u", &number));
+    return number;
+}
+
+static uint32_t version_in_reply(const struct op *op, mesh_term reply)
+{
+    uint32_t version = 0, status = 0;
+    mesh_bytes body = {0};
+    if (!op->is_hook) {
+        EXPECT_OK(mesh_match(reply, "{_, ~u}", &version));
+        return version;
+    }
+    EXPECT_OK(mesh_match(reply, "{:http, ~u, _, ~b}", &status, &body));
+    EXPECT((status >= 400) == op->script.refuses, "the hook op%u has the status %u", op->number, status);
+    run_note(USES_HOOKS);
+    return number_in(body);
+}
+
 void history_on_outcome(struct op *op, int error, const mesh_result *result)
 {
     struct process *p = &history.processes[op->process];
@@ -163,7 +188,7 @@ void history_on_outcome(struct op *op, int error, const mesh_result *result)
         return;
     if (op->is_keyed_request && op->script.only_reads) /* it may run again */
         op->answer = 0;
-    EXPECT_OK(mesh_match(result->value, "{_, ~u}", &answer));
+    answer = version_in_reply(op, result->value);
     history_on_output(answer);
     EXPECT(op->answer == 0 || op->answer == answer, "%c has answered op%u with v%u and v%u", id, op->number, op->answer,
            answer);
@@ -185,6 +210,7 @@ void history_check_refusals(void)
 
 void history_on_death(int node)
 {
+    history.deaths++;
     for (struct op *op = &ops[1]; op <= &ops[history.op_count]; op++)
         op->deaths += op_is_pending(op);
     for (int process = 0; process < PROCESSES; process++) {
@@ -223,6 +249,10 @@ static void on_dead_letter(int process, mesh_bytes value)
     } else if (mesh_match(dead.info, "{:returned, _, _, ~u}", &number) == MESH_OK) {
         EXPECT(p->was_deleted || op_at(number)->deaths >= 2, "%c has given up the return of op%u", id, number);
         give_up(op_at(number));
+    } else if (fetches_subject_of(dead.info) != NULL) {
+        fetches_on_dead_letter(fetches_subject_of(dead.info), &dead);
+    } else if (mesh_match(dead.info, "{:reminder, \"cron\", _, _, _}") == MESH_OK) {
+        EXPECT(schedules_may_give_up(), "%c has given up its cron reminder", id);
     } else {
         EXPECT(p->deaths >= 2, "%c has given up its repeating reminder after %u deaths", id, p->deaths);
         p->has_dead_tick = true;
@@ -260,6 +290,7 @@ static void commit(int process, uint32_t head)
         v->rank = ++p->ranks;
         if (v->is_first && v->op != NULL)
             on_handled(v->op);
+        fetches_on_commit(v);
         if (v->returned != NULL)
             give_up(v->returned);
         if (v->is_tick) {
@@ -290,11 +321,15 @@ static void on_deletion(int process, int node, const struct gate *gate)
     p->was_deleted = true;
 }
 
-static uint32_t number_in(mesh_bytes encoded)
+static void check_anchor(int process, const struct memory_process *stored)
 {
-    uint32_t number = 0;
-    EXPECT_OK(mesh_match(((mesh_term){encoded.data, encoded.len, NULL}), "~u", &number));
-    return number;
+    bool has_anchor = false, needs_anchor = false;
+    for (const struct tree_node *n = stored != NULL ? tree_first(&stored->rows) : NULL; n != NULL; n = tree_next(n)) {
+        const struct store_row *row = &memory_row_at(n)->row;
+        has_anchor |= rows_is_anchor(row);
+        needs_anchor |= row->part == STORE_FETCH || row->part == STORE_CRON;
+    }
+    EXPECT(has_anchor == needs_anchor, "%c %s anchor", letter_of(process), has_anchor ? "keeps its" : "has no");
 }
 
 /* The stored table and tag must be those of the stored version. */
@@ -386,16 +421,23 @@ void history_on_save(int node, const struct store_save *save, const struct memor
         on_snapshot(process, head);
         return;
     }
+    const struct op *last = head != 0 ? versions[head].op : NULL;
+    EXPECT(last == NULL || !last->is_hook || !last->has_started, "%c is saved, although it has refused the hook op%u",
+           letter_of(process), last->number);
     if (head != 0)
         commit(process, head);
     else if (save->version.count == 0 || (save->row_count > 0 && save->rows[0].part == STORE_STATE))
         on_deletion(process, node, save->prefetch);
     check_rows(process, stored);
-    for (const struct store_row *row = save->rows; row != NULL && row < save->rows + save->row_count; row++)
+    for (const struct store_row *row = save->rows; row != NULL && row < save->rows + save->row_count; row++) {
+        provider_check_secret(row->value, "the store");
         if (row->part == STORE_DEAD_LETTER && row->value.data != NULL)
             on_dead_letter(process, row->value);
         else if (row->part == STORE_KEY && row->value.data != NULL)
             on_key(row->name);
         else if (letter_is_reservation(row) && row->value.data != NULL)
             on_reservation(row->value);
+    }
+    fetches_check_rows(process, stored);
+    check_anchor(process, stored);
 }

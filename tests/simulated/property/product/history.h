@@ -24,6 +24,7 @@ enum {
     PROCESSES = KINDS * IDS,
     STARTS_MAX = 32, /* of nodes */
     ROWS = 4,
+    FETCH_NAMES = 3,
     SCRIPT_ACTIONS = 3,
     ATTEMPTS = 3, /* of a post or reminder */
     OPS_MAX = 1 << 13,
@@ -40,8 +41,12 @@ enum action {
     ACT_PUBLISH,
     ACT_BROADCAST,
     ACT_CHECKPOINT,
+    ACT_FETCH,
+    ACT_CANCEL_FETCH,
+    ACT_REPEAT_TIMER,
     ACT_POST, /* from here on, only durable processes */
     ACT_REMIND,
+    ACT_CRON,
     ACT_WRITE_ROW,
     ACT_READ_ROWS,
     ACT_TAG,
@@ -89,9 +94,15 @@ struct op {
     uint32_t deaths;                /* of nodes, while it was saved and unfinished */
     uint32_t saves;                 /* of steps that have handled it */
     bool has_effect;                /* outside its own step */
-    bool is_keyed_request;
-    bool has_started; /* its process, in the same step */
+    bool is_keyed_request, is_hook; /* kinds of VIA_REQUEST */
+    bool has_started;               /* its process, in the same step */
     bool is_given_up, is_cancelled;
+};
+
+struct pending_fetch {
+    uint32_t number;          /* 0: the name is free */
+    uint32_t attempt, events; /* of its last start message, and since then */
+    uint32_t send;            /* that its last event came from */
 };
 
 struct version {
@@ -100,16 +111,19 @@ struct version {
     uint64_t made_ms;
     struct op *op;       /* whose handler has made it, or NULL */
     struct op *returned; /* the post whose return it handles, or NULL */
+    uint32_t fetched;    /* the fetch whose outcome it handles, or 0 */
     bool is_first;       /* of its handler */
     bool is_boundary;    /* a step may end here */
     bool forgets, is_tick;
     uint32_t rank; /* its place among the saved versions of its process; 0: not saved */
 
     /* The model of the state, which a version inherits. */
-    uint32_t rows[ROWS], tag; /* the versions that have written them; 0: none */
-    uint32_t said;            /* broadcasts */
-    bool ticks;               /* it has a repeating reminder */
-    bool is_confirmed;        /* it must outlive the client that has started it */
+    uint32_t rows[ROWS], tag;                  /* the versions that have written them; 0: none */
+    uint32_t said;                             /* broadcasts */
+    struct pending_fetch fetches[FETCH_NAMES]; /* of a durable process */
+    uint64_t cron_ms;                          /* the next time of its cron reminder; 0: it has none */
+    bool ticks;                                /* it has a repeating reminder */
+    bool is_confirmed;                         /* it must outlive the client that has started it */
 };
 
 struct process {
@@ -126,6 +140,7 @@ struct process {
 extern struct history {
     struct process processes[PROCESSES];
     uint32_t op_count, version_count, reservation_count;
+    uint32_t deaths;         /* of nodes */
     uint32_t stops;          /* in progress */
     uint32_t lost_in_a_stop; /* an answered version; one of those stops must report that */
 } history;

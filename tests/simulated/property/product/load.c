@@ -54,6 +54,11 @@ static mesh_bytes key_of(const struct op *op, char key[KEY_SIZE])
 static void start_call(const struct node *node, struct op *op, const mesh_request *to, const struct client *client)
 {
     const mesh_identity who = {.subject = mesh_str(op->subject != NULL ? op->subject : "ada")};
+    const mesh_hook_request hook = {.method = mesh_str("POST"),
+                                    .path = mesh_str("/hook"),
+                                    .route = mesh_str("/hook"),
+                                    .headers = mesh_constant("[]"),
+                                    .body = {to->payload.data, to->payload.len}};
     struct call *call = calls_end++;
     char key[KEY_SIZE];
     int rc = MESH_OK;
@@ -61,6 +66,8 @@ static void start_call(const struct node *node, struct op *op, const mesh_reques
     op->calls++;
     if (op->via == VIA_KEY)
         rc = mesh_call_once_async(node->handle, to, key_of(op, key), on_done, call);
+    else if (op->is_hook)
+        rc = mesh_hook_call(node->handle, to, &hook, on_done, call);
     else if (op->via == VIA_REQUEST)
         rc = mesh_public_request(node->handle, to, &who, mesh_str("do"),
                                  op->is_keyed_request ? key_of(op, key) : mesh_str(""), on_done, call);
@@ -72,7 +79,7 @@ static void start_call(const struct node *node, struct op *op, const mesh_reques
         rc = mesh_call_async(node->handle, to, on_done, call);
     if (rc != MESH_OK)
         on_done(call, rc, NULL);
-    else if (op->via == VIA_KEY || op->via == VIA_REQUEST)
+    else if (op->via == VIA_KEY || (op->via == VIA_REQUEST && !op->is_hook))
         run_note(op->via == VIA_KEY ? USES_KEYS : USES_PUBLIC);
 }
 
@@ -152,6 +159,17 @@ static void send_keyed_request(void)
         op->is_keyed_request = true;
         op->script = run_one_in(3) ? (struct script){.only_reads = true, .refuses = true} : script;
     }
+    send_op(op, NULL);
+}
+
+/* Half of them go to any id, which often has no state. */
+static void send_hook(void)
+{
+    const struct script script = run_one_in(3) ? (struct script){.refuses = true} : actions_draw_script(VIA_REQUEST);
+    int process = actions_pick_process(false);
+    process += run_one_in(2) ? (int)run_below((uint32_t)(IDS - process % IDS)) : 0;
+    struct op *op = op_add(VIA_REQUEST, process, script, 0);
+    op->is_hook = true;
     send_op(op, NULL);
 }
 
@@ -286,6 +304,8 @@ void load_add(void)
         send_crowd(node);
     } else if (choice == 18 && run.has[USES_OVERLOAD] && run_one_in(4)) {
         start_overload();
+    } else if (choice >= 35 && run.has[USES_HOOKS]) {
+        send_hook();
     } else {
         const struct caller c = draw_caller();
         for (uint32_t count = run_one_in(12) ? 1 + run_below(BURST_MAX) : 1; count > 0; count--)

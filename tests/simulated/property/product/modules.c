@@ -12,7 +12,9 @@
 #include "base/term/local_buf.h"
 #include "base/util/alloc.h"
 #include "simulated/property/product/actions.h"
+#include "simulated/property/product/fetches.h"
 #include "simulated/property/product/nodes.h"
+#include "simulated/property/product/schedules.h"
 
 static struct {
     struct script start, tick;
@@ -52,6 +54,11 @@ static int step_fail(struct step *s, int error)
     return error;
 }
 
+static bool has_bug(void)
+{
+    return run.phase == PHASE_FAULTS && run.has[FAULT_BUGS] && run_one_in(12);
+}
+
 /* ---- Starts and ends ---- */
 
 static int set_tick(mesh_process *self)
@@ -63,13 +70,15 @@ static int set_tick(mesh_process *self)
 
 static int start(struct step *s)
 {
+    s->is_start = true;
+    fetches_on_start(s);
     struct version *v = step_change(s);
     run_note((enum trait)(USES_DURABLE + s->process / IDS));
     if (run.has[USES_TOPICS] && run.phase == PHASE_FAULTS && run_one_in(3))
         EXPECT_OK(mesh_subscribe(s->self, mesh_str(TOPIC)));
     if (run.has[USES_REPEATS] && is_durable(s->process) && (v->parent == 0 || settings.ticks_from_restore))
         v->ticks |= set_tick(s->self) == MESH_OK;
-    const bool fails = run.phase == PHASE_FAULTS && run.has[FAULT_BUGS] && run_one_in(12);
+    const bool fails = has_bug();
     /* Only a durable process can take back the events of a start that fails. */
     if (run.has[USES_BUSY_STARTS] && run.phase != PHASE_QUIET && (!fails || is_durable(s->process))) {
         run_note(USES_BUSY_STARTS);
@@ -114,8 +123,11 @@ static void on_terminate(mesh_process *self, void *state, mesh_term reason)
     if (mesh_match(reason, ":killed") == MESH_OK ||
         (mesh_match(reason, ":normal") == MESH_OK && history.processes[process].may_be_deleted))
         history_excuse(process, mesh_test_now_ms());
-    if (!mesh_is_reloading(self))
-        history.processes[process].running[node] = 0;
+    if (mesh_is_reloading(self))
+        return;
+    history.processes[process].running[node] = 0;
+    if (self->ending) /* as opposed to a merge */
+        fetches_on_terminate(process, node, reason);
 }
 
 /* ---- Replies ---- */
@@ -129,6 +141,11 @@ struct debt {
 
 static int reply(mesh_from from, const struct op *op, uint32_t version)
 {
+    if (op->is_hook) {
+        LOCAL_BUF(body);
+        EXPECT_OK(mesh_build(&body, "~u", version));
+        return mesh_hook_reply_with(from, op->script.refuses ? 401 : 200, mesh_constant("[]"), mesh_buf_bytes(&body));
+    }
     return mesh_replyf(from, "{~a, ~u}", op->script.refuses ? "error" : "ok", version);
 }
 
@@ -186,6 +203,13 @@ static int kill_node(const struct step *s)
     return MESH_OK;
 }
 
+/* Whether the step has started a new id, and only refuses. */
+static bool is_bare_refusal(const struct step *s)
+{
+    return s->script->refuses && s->script->delay_ms == 0 && is_durable(s->process) &&
+           version_at(*s->state)->parent == 0 && !s->self->coroutine->gate->has_snapshot;
+}
+
 /* from.call is NULL unless the op is a call. */
 static int handle_op(mesh_process *self, void *state, mesh_from from, struct op *op)
 {
@@ -196,6 +220,8 @@ static int handle_op(mesh_process *self, void *state, mesh_from from, struct op 
     s.op = op;
     s.may_split = op->via != VIA_KEY && op->via < VIA_POST && !op->is_keyed_request;
     op->has_started |= op->is_keyed_request && !self->coroutine->gate->has_snapshot;
+    op->has_started |= op->is_hook && is_bare_refusal(&s);
+    fetches_check_names(&s);
     history_on_run(op, nodes_find(mesh_process_node(self))->number);
     nodes_note_windows();
     if (ending == END_KILL_NODE)
@@ -244,6 +270,7 @@ static int begin_probe(mesh_process *self, void *state, mesh_from from)
     const struct step s = step_begin(self, state, &no_script, "a probe");
     mesh_pid me;
     mesh_self(self, &me);
+    fetches_check_names(&s);
     if (mesh_blocking(s.node, do_nothing, NULL) != MESH_OK || mesh_subscribe(self, mesh_id(self)) != MESH_OK ||
         mesh_send_afterf(s.node, 1, &me, NULL, "{:publish, ~b}", ((mesh_bytes){&from, sizeof from})) != MESH_OK)
         return mesh_from_drop(from);
@@ -280,6 +307,11 @@ static void use_join_data(mesh_process *self, mesh_term message)
 static int on_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
 {
     uint32_t number = 0;
+    mesh_hook_request hook;
+    if (mesh_hook_read(message, &hook) == MESH_OK) {
+        EXPECT_OK(mesh_match(((mesh_term){hook.body.data, hook.body.len, NULL}), "~u", &number));
+        return handle_op(self, state, from, op_at(number));
+    }
     if (mesh_match(message, ":probe") == MESH_OK)
         return begin_probe(self, state, from);
     if (mesh_match(message, "~u", &number) != MESH_OK && mesh_match(message, "{:join, _, ~u}", &number) != MESH_OK)
@@ -299,6 +331,40 @@ static int on_tick(mesh_process *self, void *state)
     return step_end(&s);
 }
 
+static int on_cron(mesh_process *self, void *state, uint64_t at_ms, uint64_t missed)
+{
+    struct step s = step_begin(self, state, &no_script, "a cron reminder");
+    (void)step_change(&s);
+    schedules_on_cron(&s, at_ms, missed);
+    return mesh_attempt(self) == 1 && has_bug() ? step_fail(&s, MESH_EINVAL) : step_end(&s);
+}
+
+/* Handles the start of an attempt, an event or an outcome. Only the last runs a script. */
+static int on_fetch(mesh_process *self, void *state, struct fetch *f, mesh_term message)
+{
+    const bool is_outcome = mesh_match(message, "{:fetched, _, _, _}") == MESH_OK;
+    char name[40];
+    snprintf(name, sizeof name, "%s of fetch%u", is_outcome ? "the outcome" : "news", f->number);
+    struct step s = step_begin(self, state, is_outcome ? &f->script : &no_script, name);
+    const enum ending ending = s.script->ending;
+    if (ending == END_RETRY && is_durable(s.process) && f->runs++ < s.script->times)
+        return mesh_retry_after(self, s.script->delay_ms % DELAY_MAX_MS);
+    (void)step_change(&s);
+    fetches_on_message(&s, f, message);
+    fetches_check_names(&s);
+    const int rc = step_act(&s);
+    if (rc != MESH_OK || (is_outcome ? ending == END_FAIL && f->failures < s.script->times : has_bug())) {
+        f->failures += is_outcome;
+        history_excuse(s.process, mesh_test_now_ms());
+        version_at(*s.state)->is_boundary |= rc == MESH_ESTOPPING && !is_durable(s.process);
+        return step_fail(&s, rc != MESH_OK ? rc : MESH_EINVAL);
+    }
+    (void)step_end(&s);
+    if (ending == END_STOP || ending == END_FORGET)
+        end_process(&s);
+    return MESH_OK;
+}
+
 /* Handles a client's departure, or the return of a post. */
 static int on_notice(mesh_process *self, void *state, mesh_term message)
 {
@@ -316,6 +382,7 @@ static int on_notice(mesh_process *self, void *state, mesh_term message)
 
 static int on_message(mesh_process *self, void *state, mesh_term message)
 {
+    uint64_t at_ms, missed;
     uint32_t number;
     mesh_bytes bytes;
     struct debt debt;
@@ -324,6 +391,10 @@ static int on_message(mesh_process *self, void *state, mesh_term message)
         return handle_op(self, state, (mesh_from){0}, op_at(number));
     if (mesh_match(message, "{:reminder, \"tick\", _, _, _}") == MESH_OK)
         return on_tick(self, state);
+    if (mesh_match(message, "{:reminder, \"cron\", ~u, ~u, _}", &at_ms, &missed) == MESH_OK)
+        return on_cron(self, state, at_ms, missed);
+    if (fetches_subject_of(message) != NULL)
+        return on_fetch(self, state, fetches_subject_of(message), message);
     if (mesh_match(message, ":unsubscribe") == MESH_OK)
         return mesh_unsubscribe(self, mesh_str(TOPIC));
     if (mesh_match(message, "{:probe, ~b}", &bytes) == MESH_OK)
@@ -336,6 +407,8 @@ static int on_message(mesh_process *self, void *state, mesh_term message)
         (void)mesh_publishf(mesh_process_node(self), mesh_id(self), "{:probe, ~b}", bytes);
     else if (mesh_match(message, "{:news, ~u}", &number) == MESH_OK)
         history_on_output(number);
+    else if (mesh_match(message, "{:every, ~u}", &number) == MESH_OK)
+        schedules_on_tick(mesh_process_node(self), number);
     else
         return on_notice(self, state, message);
     return MESH_OK;
@@ -358,7 +431,7 @@ void modules_begin(void)
     settings.idle_ms = run.has[USES_PASSIVATION] ? 200 + run_duration(2000) : 0;
     settings.tick_ms = 5000 + run_duration(TICK_MAX_MS - 5000);
     settings.ticks_from_restore = run_one_in(2);
-    settings.keeps_phase = run_one_in(2);
+    settings.keeps_phase = run_one_in(2) || run.has[USES_CRON]; /* or a start each minute would postpone it forever */
     settings.builds = 0;
 }
 

@@ -11,6 +11,7 @@
 #include "actor/durable/keys/keys_waiters.h"
 #include "actor/durable/posts/posts.h"
 #include "actor/durable/posts/posts_window.h"
+#include "actor/fetch/transfer.h"
 #include "actor/runtime/crash/quarantine.h"
 #include "actor/state/store_adapter.h"
 #include "base/util/log/limits.h"
@@ -23,6 +24,7 @@
 #include "simulated/property/product/browsers.h"
 #include "simulated/property/product/faults.h"
 #include "simulated/property/product/modules.h"
+#include "simulated/property/product/provider.h"
 
 enum { SHARDS = 8, STOP_MAX_MS = 600000, MARKERS_MS = 300000 };
 
@@ -48,8 +50,9 @@ enum { GLOBAL_LIMITS = sizeof global_limits / sizeof global_limits[0] };
 static void draw_limits(void)
 {
     static const uint32_t least[TRAITS] = {
-        [TINY_SUSPENDED] = 2, [TINY_PROCESSES] = 3,       [TINY_SHARD] = 2,           [TINY_QUEUED_BYTES] = 8192,
-        [TINY_DUE_ITEMS] = 2, [TINY_UNSAVED_BYTES] = 512, [TINY_WAITING_REQUESTS] = 2};
+        [TINY_SUSPENDED] = 2,        [TINY_PROCESSES] = 3,     [TINY_SHARD] = 2,
+        [TINY_QUEUED_BYTES] = 8192,  [TINY_DUE_ITEMS] = 2,     [TINY_UNSAVED_BYTES] = 512,
+        [TINY_WAITING_REQUESTS] = 2, [TINY_FETCH_BYTES] = 2048};
     static uint32_t defaults[GLOBAL_LIMITS];
     for (int limit = FIRST_LIMIT; limit < FIRST_FAULT; limit++)
         tiny[limit] = run.has[limit] ? (least[limit] != 0 ? least[limit] : 1) * (1 + run_below(3)) : 0;
@@ -71,6 +74,8 @@ static void lower_limits(mesh_node *n)
     LOWER(TINY_CLIENTS, n->clients.max_clients);
     LOWER(TINY_UNANSWERED_JOINS, n->clients.max_unanswered);
     LOWER(TINY_BEAM_JOINS, n->remote->limits.joins);
+    LOWER(TINY_FETCHES, n->runtime.fetches.context->process_max);
+    LOWER(TINY_FETCH_BYTES, n->runtime.fetches.context->lane_bytes);
     LOWER(TINY_WAITING_REQUESTS, n->membership->max_requests);
     n->durable.posts_window = run.has[USES_PEERS_WITHOUT_WINDOWS] && run_one_in(2) ? 0
                               : run_one_in(3)                                      ? 1 + run_below(4)
@@ -168,6 +173,8 @@ void nodes_command(struct node *node, const char *function, mesh_term args)
 static void on_log(void *context, const mesh_log_event *event)
 {
     char line[1024] = "";
+    for (const mesh_log_field *f = event->fields; f < event->fields + event->count; f++)
+        provider_check_secret(f->kind != MESH_LOG_NUMBER ? f->bytes : mesh_str(""), "the log");
     for (const mesh_log_field *f = event->fields; run_is_traced() && f < event->fields + event->count; f++) {
         const size_t at = strlen(line);
         if (f->kind == MESH_LOG_NUMBER)
@@ -236,11 +243,21 @@ void nodes_start(void)
     node->handle->runtime.options.check_read_only = run_one_in(4); /* off in production */
     node->admin = functions_create(node->handle, on_command_done, node);
     modules_register(node->handle);
+    node->lacks_service = run.has[FAULT_NO_SERVICE] && run.phase == PHASE_FAULTS && run_one_in(3);
+    if (!node->lacks_service)
+        provider_add_service(node->handle, tiny[TINY_TRANSFERS]);
     join_cluster(node);
     browsers_open(node);
     node->life = NODE_SERVING;
     EXPECT_OK(mesh_register_capability(node->handle, CAPABILITY, &shards));
     mesh_test_settle();
+}
+
+void nodes_add_services(void)
+{
+    FOR_EACH_NODE (NODE_DRAINING)
+        if (node->lacks_service)
+            provider_add_service(node->handle, tiny[TINY_TRANSFERS]);
 }
 
 void nodes_supervise(void)

@@ -19,6 +19,7 @@ struct node {
     mesh_endpoint *endpoint;
     struct functions *admin;
     uint64_t stalled_until_ms; /* its store does not respond */
+    bool lacks_service;        /* until the faults end */
     bool side;                 /* of a partition */
     bool has_lost_peers;       /* while it was leaving, so its states may have had nowhere to go */
 };
@@ -57,6 +58,9 @@ void nodes_start(void);
 
 /* Starts a node if fewer than wanted are running, as a supervisor would. */
 void nodes_supervise(void);
+
+/* Gives the service of the provider to the nodes that lack it. */
+void nodes_add_services(void);
 
 void nodes_drain(struct node *node);
 

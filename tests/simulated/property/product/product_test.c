@@ -16,11 +16,16 @@
 
 #include <mesh_test.h>
 
+#include "actor/fetch/transfer.h"
+#include "node/core/node.h"
 #include "simulated/property/product/actions.h"
 #include "simulated/property/product/browsers.h"
 #include "simulated/property/product/faults.h"
+#include "simulated/property/product/fetches.h"
 #include "simulated/property/product/load.h"
 #include "simulated/property/product/modules.h"
+#include "simulated/property/product/provider.h"
+#include "simulated/property/product/schedules.h"
 #include "support/rounds.h"
 
 enum {
@@ -32,9 +37,10 @@ enum {
     DRAIN_MS = 90000,
 };
 
-static char missing[256];    /* why the last condition did not hold */
-static uint64_t quiet_ms;    /* when the last fault ended */
-static struct node *leaving; /* in the final drain */
+static char missing[256];      /* why the last condition did not hold */
+static uint64_t quiet_ms;      /* when the last fault ended */
+static uint64_t quiet_wall_ms; /* the same by the wall clock */
+static struct node *leaving;   /* in the final drain */
 
 __attribute__((format(printf, 1, 2))) static bool lacks(const char *format, ...)
 {
@@ -102,8 +108,23 @@ static bool repeats_have_fired(void)
         const struct process *p = &history.processes[process];
         if (version_at(p->stored)->ticks && !p->has_dead_tick && p->ticked_ms <= quiet_ms)
             return lacks("%c does not get its repeating reminder", letter_of(process));
+        const uint64_t cron_ms = is_durable(process) ? version_at(p->stored)->cron_ms : 0;
+        if (cron_ms != 0 && cron_ms <= quiet_wall_ms && !schedules_may_give_up())
+            return lacks("%c does not get its cron reminder", letter_of(process));
     }
     return true;
+}
+
+/* A lane exists as long as any transfer of it, even one that waits for a retry. */
+static bool fetches_have_ended(void)
+{
+    const struct fetch *f = fetches_find_pending();
+    if (f != NULL)
+        return lacks("%c gives fetch%u no outcome", letter_of(f->process), f->number);
+    FOR_EACH_NODE (NODE_DRAINING)
+        if (node->handle->runtime.fetches.context->lanes.count > 0)
+            return lacks("n%d keeps a transfer", node->number);
+    return fake_count_due(&nodes.states, STORE_FETCH, UINT64_MAX) == 0 || lacks("a fetch stays in the store");
 }
 
 static bool nodes_are_healthy(void)
@@ -207,8 +228,10 @@ static void enter(enum phase phase)
 static void await_rest(void)
 {
     quiet_ms = mesh_test_now_ms();
+    quiet_wall_ms = mesh_now_ms();
     await(calls_have_ended, PATIENCE_MS);
     await(saved_messages_are_handled, PATIENCE_MS);
+    await(fetches_have_ended, PATIENCE_MS);
     await(repeats_have_fired, PATIENCE_MS);
     await(saved_messages_are_handled, PATIENCE_MS);
     await(clients_are_current, PATIENCE_MS);
@@ -253,6 +276,9 @@ static uint64_t play(uint64_t seed)
     run_begin(seed);
     history_begin();
     actions_begin();
+    fetches_begin();
+    provider_begin();
+    schedules_begin();
     modules_begin();
     browsers_begin();
     load_begin();

@@ -77,6 +77,7 @@ static void draw_traits(void)
     has[USES_POSTS] |= has[USES_POST_WINDOWS];
     has[USES_SHORT_LIVED] |= has[TINY_POSTS];
     has[USES_SHORT_LIVED] &= has[USES_DURABLE];
+    has[USES_FETCHES] |= has[USES_STREAMS] || has[USES_CANCELS];
     has[USES_SNAPSHOTS] |= !has[USES_DURABLE];
     has[USES_PASSIVATION] |= has[TINY_SHARD]; /* nothing else makes room in a shard */
     has[FAULT_POISON] &= has[USES_DATABASE];  /* the fake file store does not record that it was left open */

@@ -1,0 +1,258 @@
+/* The model of fetches: see fetches.h. The message of a fetch, and its path, are its number. */
+#include "simulated/property/product/fetches.h"
+
+#include "actor/durable/delivery/letter_rows.h"
+#include "actor/fetch/record.h"
+#include "actor/runtime/actor.h"
+#include "actor/runtime/scheduler/coroutine.h"
+#include "base/util/bytes.h"
+#include "base/util/quote.h"
+#include "simulated/property/product/nodes.h"
+#include "simulated/property/product/provider.h"
+#include "store/memory/memory.h"
+
+enum { FETCHES_BUDGET = 200, FETCH_ATTEMPTS_MAX = 4, FETCH_EVENTS_MAX = 5 };
+
+static const char *const names[FETCH_NAMES] = {"f0", "f1", "f2"};
+
+static struct fetch fetches[1 + FETCHES_BUDGET];
+static uint32_t fetch_count;
+
+static struct activation {
+    uint64_t number;                           /* of its pid */
+    struct pending_fetch fetches[FETCH_NAMES]; /* unless it is durable */
+} activations[STARTS_MAX][PROCESSES];
+
+void fetches_begin(void)
+{
+    fetch_count = 0;
+    memset(activations, 0, sizeof activations);
+}
+
+struct fetch *fetch_at(uint32_t number)
+{
+    if (number == 0 || number > fetch_count)
+        run_fail("fetch%u does not exist", number);
+    return &fetches[number];
+}
+
+static struct pending_fetch *pending_of(const struct step *s)
+{
+    return is_durable(s->process) ? version_at(*s->state)->fetches
+                                  : activations[nodes_find(s->node)->number][s->process].fetches;
+}
+
+static bool may_be_given_up(const struct fetch *f)
+{
+    return is_durable(f->process) && (f->failures >= ATTEMPTS || history.deaths >= f->deaths_before + 2);
+}
+
+/* ---- Actions ---- */
+
+static struct fetch draw_fetch(const struct step *s)
+{
+    struct fetch f = {.number = fetch_count + 1, .process = s->process, .origin = *s->state};
+    f.name = run_below(FETCH_NAMES);
+    f.stream = run.has[USES_STREAMS] && run_one_in(2) ? (mesh_fetch_stream)(1 + run_below(2)) : MESH_FETCH_WHOLE;
+    f.attempts = 1 + run_below(FETCH_ATTEMPTS_MAX);
+    f.events = run_below(FETCH_EVENTS_MAX + 1);
+    f.is_absolute = run_one_in(5);
+    f.deaths_before = history.deaths;
+    f.script = run_one_in(2) ? actions_draw_script(VIA_REMINDER) : (struct script){0};
+    return f;
+}
+
+static int submit(const struct step *s, const struct fetch *f, bool replaces)
+{
+    char url[64];
+    mesh_buf message;
+    mesh_buf_init(&message);
+    EXPECT_OK(mesh_build(&message, "~u", f->number));
+    snprintf(url, sizeof url, "%s/%u", f->is_absolute ? PROVIDER_OTHER_ORIGIN : "", f->number);
+    mesh_fetch_request request = {.size = sizeof request,
+                                  .service = f->is_absolute ? NULL : PROVIDER_SERVICE,
+                                  .url = url,
+                                  .message = mesh_buf_term(&message),
+                                  .stream = f->stream,
+                                  .attempts = f->attempts,
+                                  .timeout_ms = PROVIDER_TIMEOUT_MS,
+                                  .replace = replaces};
+    request.retry_ms = run_duration(3000);
+    request.silence_ms = run_one_in(2) ? PROVIDER_TIMEOUT_MS / 4 : 0;
+    const int rc = mesh_fetch(s->self, names[f->name], &request, NULL);
+    mesh_buf_fini(&message);
+    return rc;
+}
+
+int fetches_start(struct step *s)
+{
+    if (fetch_count == FETCHES_BUDGET)
+        return MESH_OK;
+    const struct fetch f = draw_fetch(s);
+    const bool replaces = run.has[USES_CANCELS] && run_one_in(2);
+    const bool continues = mesh_is_fetching(s->self, names[f.name]) && !replaces;
+    const int rc = submit(s, &f, replaces);
+    EXPECT(!continues || rc != MESH_OK || s->is_start, "%c has reused the pending name %s", letter_of(s->process),
+           names[f.name]);
+    EXPECT(continues || rc != MESH_EEXISTS, "%c cannot use the free name %s", letter_of(s->process), names[f.name]);
+    if (rc == MESH_ENOSERVICE)
+        run_note(FAULT_NO_SERVICE);
+    if (rc != MESH_OK || continues)
+        return rc;
+    fetches[++fetch_count] = f;
+    /* A process that is not durable drops a fetch that would keep it from ending. */
+    const bool is_dropped = !is_durable(s->process) && !mesh_is_fetching(s->self, names[f.name]);
+    pending_of(s)[f.name] = (struct pending_fetch){.number = is_dropped ? 0 : f.number};
+    run_trace("[%c] fetch%u is %s, with %u attempts and the stream %d", letter_of(s->process), f.number,
+              is_dropped ? "dropped" : names[f.name], f.attempts, (int)f.stream);
+    return MESH_OK;
+}
+
+int fetches_cancel(struct step *s)
+{
+    const uint32_t name = run_below(FETCH_NAMES);
+    const int rc = mesh_cancel_fetch(s->self, names[name]);
+    run_trace("[%c] cancels %s", letter_of(s->process), names[name]);
+    if (rc == MESH_OK)
+        pending_of(s)[name] = (struct pending_fetch){0};
+    return rc;
+}
+
+/* ---- Messages ---- */
+
+struct fetch *fetches_subject_of(mesh_term message)
+{
+    uint32_t number = 0;
+    if (mesh_match(message, "{:fetched, _, _, ~u}", &number) == MESH_OK ||
+        mesh_match(message, "{:fetch_started, _, _, ~u}", &number) == MESH_OK ||
+        mesh_match(message, "{:fetch_event, _, _, ~u}", &number) == MESH_OK)
+        return fetch_at(number);
+    return NULL;
+}
+
+static void on_event(const struct fetch *f, struct pending_fetch *p, mesh_bytes data)
+{
+    const struct provider_event e = provider_read_event(data);
+    EXPECT(p->attempt > 0 && e.index == p->events && (e.index == 0 ? e.send > p->send : e.send == p->send),
+           "%c gets event %u of send %u of fetch%u, after %u of send %u in attempt %u", letter_of(f->process), e.index,
+           e.send, f->number, p->events, p->send, p->attempt);
+    run_note(USES_STREAMS);
+    p->send = e.send;
+    p->events++;
+}
+
+static void on_outcome(const struct fetch *f, const struct pending_fetch *p, mesh_term response)
+{
+    const char id = letter_of(f->process);
+    uint32_t status = 0, attempts = 0;
+    mesh_term error;
+    char text[200];
+    run_trace("[%c] fetch%u ends with %s", id, f->number, mesh_inspect_text(response, text, sizeof text));
+    EXPECT_OK(mesh_match(response, "%{status: ~u, error: ~t, attempts: ~u}", &status, &error, &attempts));
+    const bool is_interrupted = mesh_match(error, ":interrupted") == MESH_OK;
+    const bool is_final = status == 200 || status == 404 || is_interrupted;
+    EXPECT(attempts <= f->attempts && (attempts == f->attempts || is_final || run.occurred[FAULT_SHORTAGE]),
+           "%c gives up fetch%u after %u of %u attempts", id, f->number, attempts, f->attempts);
+    EXPECT(status == 0 || f->sends > 0, "%c has a response to fetch%u, which was not sent", id, f->number);
+    EXPECT(!is_interrupted || !is_durable(f->process), "%c is durable, but fetch%u is interrupted", id, f->number);
+    EXPECT(status != 200 || f->stream == MESH_FETCH_WHOLE || (p->attempt == attempts && p->events == f->events),
+           "%c completes fetch%u with %u of %u events, of attempt %u", id, f->number, p->events, f->events, p->attempt);
+}
+
+void fetches_on_message(const struct step *s, struct fetch *f, mesh_term message)
+{
+    struct pending_fetch *p = &pending_of(s)[f->name];
+    uint32_t attempt = 0;
+    mesh_bytes data;
+    mesh_term response;
+    EXPECT(f->process == s->process && p->number == f->number, "%c gets a message of fetch%u, which is not pending",
+           letter_of(s->process), f->number);
+    if (mesh_match(message, "{:fetch_started, _, ~u, _}", &attempt) == MESH_OK) {
+        EXPECT(attempt > p->attempt && attempt <= f->attempts, "%c starts attempt %u of fetch%u after attempt %u",
+               letter_of(s->process), attempt, f->number, p->attempt);
+        p->attempt = attempt;
+        p->events = 0;
+    } else if (mesh_match(message, "{:fetch_event, _, %{data: ~b}, _}", &data) == MESH_OK) {
+        on_event(f, p, data);
+    } else {
+        EXPECT_OK(mesh_match(message, "{:fetched, _, ~t, _}", &response));
+        on_outcome(f, p, response);
+        *p = (struct pending_fetch){0};
+        version_at(*s->state)->fetched = f->number;
+    }
+}
+
+/* ---- Activations ---- */
+
+/* A reload or a merge replaces the state, but keeps the pid and the fetches. */
+void fetches_on_start(const struct step *s)
+{
+    struct activation *a = &activations[nodes_find(s->node)->number][s->process];
+    if (a->number != actor_number(s->self->actor))
+        *a = (struct activation){.number = actor_number(s->self->actor)};
+}
+
+void fetches_on_terminate(int process, int node, mesh_term reason)
+{
+    const struct pending_fetch *pending = activations[node][process].fetches;
+    const bool is_orderly = mesh_match(reason, ":passivate") == MESH_OK || mesh_match(reason, ":shutdown") == MESH_OK;
+    for (uint32_t name = 0; name < FETCH_NAMES && is_orderly && !is_durable(process); name++)
+        EXPECT(pending[name].number == 0, "%c ends without the outcome of fetch%u", letter_of(process),
+               pending[name].number);
+}
+
+void fetches_check_names(const struct step *s)
+{
+    for (uint32_t name = 0; name < FETCH_NAMES && run.has[USES_FETCHES]; name++) {
+        const uint32_t number = pending_of(s)[name].number;
+        const bool is_pending = mesh_is_fetching(s->self, names[name]);
+        EXPECT(is_pending == (number != 0) || (!is_pending && may_be_given_up(fetch_at(number))),
+               "%c at v%u disagrees whether %s is pending, as fetch%u", letter_of(s->process), *s->state, names[name],
+               number);
+    }
+}
+
+/* ---- Saves ---- */
+
+void fetches_on_commit(const struct version *v)
+{
+    struct fetch *f = v->fetched != 0 ? fetch_at(v->fetched) : NULL;
+    EXPECT(f == NULL || (++f->outcomes == 1 && !f->is_given_up), "%c has saved a second outcome of fetch%u",
+           letter_of(v->process), v->fetched);
+}
+
+void fetches_on_dead_letter(struct fetch *f, const struct letter_dead *dead)
+{
+    EXPECT(may_be_given_up(f) && f->outcomes == 0 && !f->is_given_up, "%c has given up fetch%u after %u failures",
+           letter_of(f->process), f->number, f->failures);
+    char key[sizeof f->key];
+    EXPECT(f->sends == 0 || bytes_equal_text(quote_hex(dead->key.data, dead->key.len, key), f->key),
+           "the dead letter of fetch%u has another key", f->number);
+    f->is_given_up = true;
+}
+
+void fetches_check_rows(int process, const struct memory_process *stored)
+{
+    const struct version *v = version_at(history.processes[process].stored);
+    for (uint32_t name = 0; name < FETCH_NAMES; name++) {
+        const struct memory_row *row = memory_find_row(stored, STORE_FETCH, mesh_str(names[name]));
+        const uint32_t pending = v->fetches[name].number;
+        struct fetch_record record;
+        uint32_t number = 0;
+        if (row != NULL) {
+            EXPECT_OK(fetch_record_decode(row->row.value, &record));
+            EXPECT_OK(mesh_match(record.message, "~u", &number));
+            fetch_at(number)->claims = (uint32_t)record.attempts;
+        }
+        EXPECT(number == (pending != 0 && fetch_at(pending)->is_given_up ? 0 : pending),
+               "%c has saved v%u with fetch%u instead of fetch%u", letter_of(process), v->number, number, pending);
+    }
+}
+
+const struct fetch *fetches_find_pending(void)
+{
+    for (const struct fetch *f = &fetches[1]; f <= &fetches[fetch_count]; f++)
+        if (!f->is_given_up && version_at(history.processes[f->process].stored)->fetches[f->name].number == f->number)
+            return f;
+    return NULL;
+}

@@ -1,0 +1,61 @@
+/* The fetches of the product test: their model, and the checks of their messages and rows. provider.h plays the server.
+ *
+ * A process has a few names for fetches. The pending ones of a durable process are part of its version, so an undone or
+ * unsaved step takes them back. Those of any other process belong to its activation. */
+#ifndef TESTS_PROPERTY_PRODUCT_FETCHES_H
+#define TESTS_PROPERTY_PRODUCT_FETCHES_H
+
+#include "simulated/property/product/actions.h"
+
+struct letter_dead;
+struct memory_process;
+
+struct fetch {
+    uint32_t number;
+    int process;
+    uint32_t origin; /* the version that has started it */
+    uint32_t name;
+    mesh_fetch_stream stream;
+    uint32_t attempts, events; /* at most; in a complete stream */
+    bool is_absolute;
+    struct script script; /* of its outcome's handler */
+
+    char key[33];
+    uint32_t claims;        /* the attempts in its saved row */
+    uint32_t sends;         /* that the provider has seen */
+    uint64_t not_before_ms; /* by Retry-After */
+    uint32_t runs, failures, outcomes;
+    uint32_t deaths_before; /* of nodes, before its start */
+    bool is_given_up;
+};
+
+void fetches_begin(void);
+struct fetch *fetch_at(uint32_t number);
+
+/* Actions. */
+int fetches_start(struct step *s);
+int fetches_cancel(struct step *s);
+
+/* Returns the fetch that a message is about, or NULL. */
+struct fetch *fetches_subject_of(mesh_term message);
+
+/* Checks a message about a fetch, and applies it to the model. Call step_change first. */
+void fetches_on_message(const struct step *s, struct fetch *f, mesh_term message);
+
+/* An activation begins or ends. */
+void fetches_on_start(const struct step *s);
+void fetches_on_terminate(int process, int node, mesh_term reason);
+
+/* Checks that the process and the model agree on the pending names. */
+void fetches_check_names(const struct step *s);
+
+void fetches_on_commit(const struct version *v);
+void fetches_on_dead_letter(struct fetch *f, const struct letter_dead *dead);
+
+/* Checks that the stored fetches are those of the stored version. stored may be NULL. */
+void fetches_check_rows(int process, const struct memory_process *stored);
+
+/* Returns a saved fetch that has no outcome yet, or NULL. */
+const struct fetch *fetches_find_pending(void);
+
+#endif

@@ -1,0 +1,146 @@
+/* Plays the server of fetches: see provider.h. Each request is answered by a simulated thread. */
+#include "simulated/property/product/provider.h"
+
+#include <stdlib.h>
+
+#include <mesh_test.h>
+
+#include "base/util/alloc.h"
+#include "base/util/bytes.h"
+#include "node/testkit/servers.h"
+#include "simulated/property/product/fetches.h"
+
+#define SECRET "s3cr3t-of-the-provider"
+
+enum { RETRY_AFTER_MS = 5000, PADDING_BYTES = 9000 }; /* two padded events pause the transfer of a busy process */
+
+enum conduct { ANSWERS, REJECTS, IS_SLOW, REFUSES, FAILS, THROTTLES, CUTS, FALLS_SILENT, CONDUCTS };
+
+struct response {
+    mesh_test_fetch *request;
+    struct fetch *fetch;
+    uint32_t send;
+    enum conduct conduct;
+};
+
+void provider_add_service(mesh_node *node, uint32_t max_transfers)
+{
+    const mesh_service_options options = {
+        .size = sizeof options, .url = "http://provider.test", .bearer = "key", .max_transfers = max_transfers};
+    EXPECT_OK(mesh_set_secret(node, "key", mesh_str(SECRET), NULL));
+    EXPECT_OK(mesh_add_service(node, PROVIDER_SERVICE, &options, NULL));
+}
+
+void provider_check_secret(mesh_bytes bytes, const char *where)
+{
+    EXPECT(bytes.len == 0 || memmem(bytes.data, bytes.len, SECRET, strlen(SECRET)) == NULL, "the secret is in %s",
+           where);
+}
+
+/* ---- Responses ---- */
+
+struct provider_event provider_read_event(mesh_bytes data)
+{
+    const uint8_t *digits = data.data;
+    if (data.len != 2 && data.len != 2 + PADDING_BYTES)
+        run_fail("an event has %zu bytes", data.len);
+    return (struct provider_event){(uint32_t)digits[0] - '0', (uint32_t)digits[1] - '0'};
+}
+
+/* Returns whether the node still waits. */
+static bool linger(const struct response *r)
+{
+    if (r->conduct == IS_SLOW || run_one_in(2))
+        run_sleep(run_duration(r->conduct == IS_SLOW ? PROVIDER_TIMEOUT_MS : 500));
+    return run.phase != PHASE_OVER && r->request->is_open;
+}
+
+static void send_event(const struct response *r, uint32_t index)
+{
+    static char padding[PADDING_BYTES];
+    const bool is_line = r->fetch->stream == MESH_FETCH_LINES;
+    char text[32];
+    snprintf(text, sizeof text, "%s%u%u", is_line ? "" : "data: ", r->send, index);
+    servers_send_data(r->request, mesh_str(text));
+    if (run_one_in(6))
+        servers_send_data(r->request, (mesh_bytes){memset(padding, '.', sizeof padding), sizeof padding});
+    servers_send_data(r->request, mesh_str(is_line ? "\n" : "\n\n"));
+}
+
+static void send_body(const struct response *r)
+{
+    const bool is_complete = r->conduct != CUTS && r->conduct != FALLS_SILENT;
+    const uint32_t events = is_complete ? r->fetch->events : run_below(r->fetch->events + 1);
+    for (uint32_t i = 0; i < events; i++) {
+        send_event(r, i);
+        if (!linger(r))
+            return;
+    }
+    if (r->conduct != FALLS_SILENT)
+        servers_send_end(r->request, is_complete ? WEB_OK : WEB_ERROR_BROKEN);
+}
+
+static void send_response(const struct response *r)
+{
+    static const unsigned errors[CONDUCTS] = {[REJECTS] = 404, [FAILS] = 503, [THROTTLES] = 429};
+    if (r->conduct == REFUSES) {
+        servers_send_end(r->request, WEB_ERROR_CONNECT);
+    } else if (errors[r->conduct] == 0) {
+        servers_send_head(r->request, 200, mesh_constant("[]"));
+        send_body(r);
+    } else {
+        servers_send_head(r->request, errors[r->conduct],
+                          r->conduct == THROTTLES ? mesh_constant("[{\"retry-after\", \"5\"}]") : mesh_constant("[]"));
+        servers_send_end(r->request, WEB_OK);
+        r->fetch->not_before_ms = r->conduct == THROTTLES ? mesh_test_now_ms() + RETRY_AFTER_MS : 0;
+    }
+}
+
+static void respond(void *arg)
+{
+    struct response *r = arg;
+    if (run.phase != PHASE_OVER && linger(r))
+        send_response(r);
+    free(r);
+}
+
+/* ---- Requests ---- */
+
+/* A durable process that ends before it has saved a Retry-After cannot obey it. */
+static void check_request(const mesh_test_fetch *request, struct fetch *f)
+{
+    const char id = letter_of(f->process);
+    const mesh_bytes key = mesh_http_header(request->headers, "idempotency-key");
+    const mesh_bytes credentials = mesh_http_header(request->headers, "authorization");
+    history_on_output(f->origin);
+    EXPECT(++f->sends <= f->attempts, "%c sends fetch%u more than %u times", id, f->number, f->attempts);
+    EXPECT(!is_durable(f->process) || f->sends <= f->claims, "%c sends fetch%u without a saved claim", id, f->number);
+    EXPECT(is_durable(f->process) || mesh_test_now_ms() >= f->not_before_ms, "%c sends fetch%u before Retry-After", id,
+           f->number);
+    if (f->sends == 1)
+        snprintf(f->key, sizeof f->key, "%.*s", (int)key.len, (const char *)key.data);
+    EXPECT(key.len == 32 && bytes_equal_text(key, f->key), "%c has changed the key of fetch%u", id, f->number);
+    EXPECT(f->is_absolute ? credentials.len == 0 : bytes_equal_text(credentials, "Bearer " SECRET),
+           "%c sends fetch%u with the wrong credentials", id, f->number);
+}
+
+static void serve(mesh_test_fetch *request, void *context)
+{
+    (void)context;
+    if (run.phase == PHASE_OVER)
+        return;
+    struct fetch *f = fetch_at((uint32_t)strtoul(strrchr(request->url, '/') + 1, NULL, 10));
+    const bool misbehaves = run.has[FAULT_BAD_SERVER] && run.phase == PHASE_FAULTS && !run_one_in(3);
+    const struct response r = {request, f, f->sends + 1, misbehaves ? (enum conduct)run_below(CONDUCTS) : ANSWERS};
+    run_trace("[%c] fetch%u arrives as send %u, and meets the conduct %d", letter_of(f->process), f->number, r.send,
+              (int)r.conduct);
+    check_request(request, f);
+    if (misbehaves)
+        run_note(FAULT_BAD_SERVER);
+    run_spawn(respond, must_copy(&r, sizeof r));
+}
+
+void provider_begin(void)
+{
+    mesh_test_serve(serve, NULL);
+}
