@@ -17,6 +17,7 @@ enum {
     NODES_MAX = 4,
     OUTAGE_MAX_MS = 60000,
     MERGE_MS = 10000, /* after a heal, until each process has one state again */
+    PAUSE_MAX_MS = 3000,
     SKEW_MS = 3600000,
 };
 
@@ -190,6 +191,17 @@ void faults_end_shortage(void)
 
 /* ---- Nodes ---- */
 
+/* Only its worker stands still, so its peers leave it its shards. */
+static void pause_node(const struct node *node)
+{
+    const uint32_t ms = run_duration(PAUSE_MAX_MS);
+    run_trace("n%d is paused for %u ms", node->number, ms);
+    run_note(FAULT_PAUSE);
+    world_pause(world_here(__func__), node->handle, true);
+    mesh_test_advance(ms);
+    world_pause(world_here(__func__), node->handle, false);
+}
+
 static bool change_members(struct node *node, enum trait fault)
 {
     const bool has_heir = nodes_count(NODE_SERVING) > (node->life == NODE_SERVING);
@@ -232,6 +244,9 @@ static bool inject(enum trait fault, struct node *node, const struct node *other
     case FAULT_CLOCK:
         run_trace("n%d: the clock steps", node->number);
         world_set_skew(world_here(__func__), node->handle, (int64_t)run_below(2 * SKEW_MS) - SKEW_MS);
+        return true;
+    case FAULT_PAUSE:
+        pause_node(node);
         return true;
     case FAULT_SHORTAGE:
         begin_shortage();

@@ -30,8 +30,9 @@ static void on_done(void *context, int error, const mesh_result *result)
     struct call *call = context;
     if (call->op == NULL)
         run_fail("a call has a second outcome");
-    /* A completion needs a stack. */
-    EXPECT(mesh_test_now_ms() <= call->deadline_ms + LATE_MAX_MS || run.occurred[FAULT_SHORTAGE],
+    /* A completion needs a stack and a worker. */
+    EXPECT(mesh_test_now_ms() <= call->deadline_ms + LATE_MAX_MS || run.occurred[FAULT_SHORTAGE] ||
+               run.occurred[FAULT_PAUSE],
            "%c has ended op%u after its deadline", letter_of(call->op->process), call->op->number);
     history_on_outcome(call->op, error, result);
     call->op = NULL;
