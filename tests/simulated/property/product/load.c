@@ -163,12 +163,14 @@ static void send_keyed_request(void)
     send_op(op, NULL);
 }
 
-/* Half of them go to any id, which often has no state. */
+/* A bare refusal goes to the last id, which seldom has a state. */
 static void send_hook(void)
 {
-    const struct script script = run_one_in(3) ? (struct script){.refuses = true} : actions_draw_script(VIA_REQUEST);
-    int process = actions_pick_process(false);
-    process += run_one_in(2) ? (int)run_below((uint32_t)(IDS - process % IDS)) : 0;
+    const bool is_bare = run_one_in(2);
+    const struct script script = is_bare ? (struct script){.refuses = true} : actions_draw_script(VIA_REQUEST);
+    int process = actions_pick_process(is_bare && run.has[USES_DURABLE]);
+    if (is_bare || run_one_in(4))
+        process += IDS - 1 - process % IDS;
     struct op *op = op_add(VIA_REQUEST, process, script, 0);
     op->is_hook = true;
     send_op(op, NULL);
