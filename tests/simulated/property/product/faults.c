@@ -191,7 +191,7 @@ void faults_end_shortage(void)
 
 /* ---- Nodes ---- */
 
-/* Only its worker stands still, so its peers leave it its shards. */
+/* After the longest pauses the node has lost its lease, and gives up its running processes. */
 static void pause_node(const struct node *node)
 {
     const uint32_t ms = run_duration(PAUSE_MAX_MS);

@@ -8,6 +8,7 @@
 #include <mesh_test.h>
 
 #include "actor/durable/gate.h"
+#include "actor/runtime/actor.h"
 #include "actor/runtime/scheduler/coroutine.h"
 #include "base/term/local_buf.h"
 #include "base/util/alloc.h"
@@ -112,6 +113,12 @@ static int on_snapshot(mesh_process *self, const void *state, mesh_buf *out)
     return mesh_build(out, "~u", *(const uint32_t *)state);
 }
 
+/* Then it runs no more handlers. */
+static bool has_lost_its_shard(const mesh_process *self)
+{
+    return run.occurred[FAULT_PAUSE] && (atomic_load(&self->actor->flags) & ACTOR_SUPERSEDED) != 0;
+}
+
 static void on_terminate(mesh_process *self, void *state, mesh_term reason)
 {
     const int process = process_of(self), node = nodes_find(mesh_process_node(self))->number;
@@ -126,7 +133,7 @@ static void on_terminate(mesh_process *self, void *state, mesh_term reason)
     if (mesh_is_reloading(self))
         return;
     history.processes[process].running[node] = 0;
-    if (self->ending) /* as opposed to a merge */
+    if (self->ending && !has_lost_its_shard(self)) /* a merge does not end the process */
         fetches_on_terminate(process, node, reason);
 }
 
@@ -203,11 +210,11 @@ static int kill_node(const struct step *s)
     return MESH_OK;
 }
 
-/* Whether the step has started a new id, and only refuses. */
+/* Whether the step has started a new id, and only refuses. An init without actions makes two versions. */
 static bool is_bare_refusal(const struct step *s)
 {
     return s->script->refuses && s->script->delay_ms == 0 && is_durable(s->process) &&
-           version_at(*s->state)->parent == 0 && !s->self->coroutine->gate->has_snapshot;
+           version_at(version_at(*s->state)->parent)->parent == 0 && !s->self->coroutine->gate->has_snapshot;
 }
 
 /* from.call is NULL unless the op is a call. */
