@@ -17,3 +17,5 @@ endif()
 add_executable(cron_times cron_times.c)
 target_link_libraries(cron_times PRIVATE mesh_shared mesh_flags)
 mesh_script_test(cron_times cron_times_test.py cron_times LABELS long SLOW_IN tsan)
+
+mesh_test(system fetches fetches_test.c)
