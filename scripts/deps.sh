@@ -89,6 +89,11 @@ chaos)
     tools="$build_tools $chaos_tools $javascript_tools"
     libs="$build_libs"
     ;;
+fetches)
+    wanted="$build $chaos libcurl4 nginx-light openssl python3"
+    tools="$build_tools $chaos_tools nginx nsenter openssl pg_dump python3 setpriv"
+    libs="$build_libs"
+    ;;
 beam)
     wanted="$build $beam"
     tools="$build_tools $beam_tools"
@@ -146,7 +151,7 @@ aarch64)
     libs=""
     ;;
 *)
-    echo "usage: deps.sh [build|test|test-all|lint|chaos|beam|chat|agent|benchmark|packages|docs|browser|clients|fresh|deploy|oldest|aarch64]" >&2
+    echo "usage: deps.sh [build|test|test-all|lint|chaos|fetches|beam|chat|agent|benchmark|packages|docs|browser|clients|fresh|deploy|oldest|aarch64]" >&2
     exit 2
     ;;
 esac
@@ -227,9 +232,9 @@ fi
 # Our tests start these servers for themselves: none is to listen because it was installed here. One that was there
 # before stays as it is.
 silent=""
-for service in postgresql pgbouncer; do
+for service in postgresql pgbouncer nginx; do
     case " $missing " in
-    *" $service "*) [ -e "/etc/init.d/$service" ] || silent="$silent $service" ;;
+    *" $service "* | *" $service-light "*) [ -e "/etc/init.d/$service" ] || silent="$silent $service" ;;
     esac
 done
 policy=/usr/sbin/policy-rc.d # what packages ask before they start something

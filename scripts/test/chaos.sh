@@ -5,11 +5,12 @@
 # The scenario `durable` kills examples/bank under load 200 times with a SQLite store, and 200 times with PostgreSQL.
 # It does the same with the balances in tables. `upgrade` builds releases 0.2 and 0.3, and runs them beside this one.
 # `mixed` has Elixir and C nodes: tests/chaos/mixed/. `poison` has handlers that fail: tests/chaos/poison.c.
-# `live` has WebSocket clients: tests/chaos/live.mjs.
+# `live` has WebSocket clients: tests/chaos/live.mjs. `fetches` calls a provider behind nginx: tests/chaos/fetches/.
 # `failover` and `failover_pooled` mostly wait, so they run side by side.
 set -eu
 cd "$(dirname "$0")/../.."
-kills=200 quarantine_ms=30000 brief="" durable="" upgrade="" mixed="" poison="" live="" failovers="" others="" flags=""
+kills=200 quarantine_ms=30000 brief=""
+durable="" upgrade="" mixed="" poison="" live="" fetches="" failovers="" others="" flags=""
 for arg in "$@"; do
     case "$arg" in
     --brief) kills=20 quarantine_ms=5000 brief=--brief flags="$flags $arg" ;;
@@ -20,12 +21,13 @@ for arg in "$@"; do
     mixed) mixed=yes ;;
     poison) poison=yes ;;
     live) live=yes ;;
+    fetches) fetches=yes ;;
     failover | failover_pooled) failovers="$failovers $arg" ;;
     *) others=yes ;;
     esac
 done
-[ -n "$durable$upgrade$mixed$poison$live$failovers$others" ] ||
-    durable=yes upgrade=yes mixed=yes poison=yes live=yes failovers="failover failover_pooled" others=yes
+[ -n "$durable$upgrade$mixed$poison$live$fetches$failovers$others" ] ||
+    durable=yes upgrade=yes mixed=yes poison=yes live=yes fetches=yes failovers="failover failover_pooled" others=yes
 
 mkdir -p build/chaos
 scripts/deps.sh chaos
@@ -68,6 +70,12 @@ if [ -n "$live" ]; then
     MESH=build/release/mesh ROOM=build/release/chaos/live_room.so tests/support/workers.sh chaos.live \
         build/release/chaos/with_database "$(command -v node)" tests/chaos/live.mjs ${brief:+"$brief"} || code=1
 fi
+if [ -n "$fetches" ]; then
+    scripts/deps.sh fetches
+    tests/support/workers.sh chaos.fetches build/release/chaos/with_database "$(command -v python3)" -B \
+        tests/chaos/fetches/main.py ${brief:+"$brief"} build/release/mesh build/release/chaos/fetcher_1.so \
+        build/release/chaos/fetcher_2.so build/chaos/fetches || code=1
+fi
 pids=""
 for name in $failovers; do
     echo "$name: its events are logged in build/chaos/$name/$name/events.log" >&2
@@ -85,7 +93,7 @@ done
 for arg in "$@"; do # without these names
     shift
     case "$arg" in
-    durable | upgrade | mixed | poison | live | failover | failover_pooled) ;;
+    durable | upgrade | mixed | poison | live | fetches | failover | failover_pooled) ;;
     *) set -- "$@" "$arg" ;;
     esac
 done

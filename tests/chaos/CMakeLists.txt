@@ -15,6 +15,11 @@ mesh_module(chaos_poison modules/poison_module.cpp AS chaos/poison)
 mesh_module(chaos_live_room modules/live_room.c AS chaos/live_room)
 add_dependencies(chaos_programs chaos_live_room)
 
+foreach(build 1 2)
+    mesh_module(chaos_fetcher_${build} modules/fetcher.c AS chaos/fetcher_${build} DEFINE FETCHER_BUILD=${build})
+    add_dependencies(chaos_programs chaos_fetcher_${build})
+endforeach()
+
 mesh_module(chaos_sleeper modules/sleeper.c AS chaos/sleeper)
 add_dependencies(chaos_programs chaos_sleeper)
 
