@@ -378,7 +378,8 @@ static int transfer_prepare(struct transfer *t, mesh_reason *why)
                                                .body = t->record.body,
                                                .route = t->prepared.route,
                                                .timeout_ms = (uint32_t)t->record.timeout_ms,
-                                               .silence_ms = (uint32_t)t->record.silence_ms},
+                                               .silence_ms = (uint32_t)t->record.silence_ms,
+                                               .allows_http2 = t->record.stream == MESH_FETCH_WHOLE},
                                    .callbacks = &callbacks};
     return MESH_OK;
 }

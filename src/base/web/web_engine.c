@@ -3,6 +3,7 @@
  * Each job has a libcurl handle with a connection cache of its own, because libcurl scans a cache in every transfer.
  * A job that has succeeded stays idle for a while, and the next one with the same key takes over its handle. So routes
  * never share a connection or a TLS session, and libcurl can repeat a request only on a new socket, which is refused.
+ * A connection has one transfer at a time, also with HTTP/2, so ending a transfer affects no other.
  *
  * libcurl starts a thread for each name that is not in its cache. While a job resolves, new ones with its key wait. It
  * outlives its transfer until the lookup ends, so a silent name server costs one thread for each key. */
@@ -26,7 +27,7 @@
 #include "base/web/web_curl.h"
 #include "base/web/web_job.h"
 
-enum { WEB_IDLE_MAX = 256, WEB_IDLE_MS = 30000, WEB_BATCH = 64 };
+enum { WEB_IDLE_MAX = 256, WEB_IDLE_MS = 30000, WEB_BATCH = 64, WEB_REFUSALS_MAX = 3 };
 
 /* A multi handle, with its DNS cache. */
 struct web_lane {
@@ -77,6 +78,8 @@ void web_engine_start(struct web_engine *engine, struct web_transfer *t)
 {
     struct web_job *job = must_malloc(sizeof *job);
     *job = (struct web_job){.engine = engine, .transfer = t, .end.detail = ""};
+    /* libcurl 7.88 spins if a server answers with 2xx while the body waits for more than the initial window. */
+    job->offers_http2 = t->request.allows_http2 && t->request.body.len <= UINT16_MAX;
     mesh_buf_init(&job->key);
     mesh_buf_init(&job->head);
     list_init(&job->waiters);
@@ -183,16 +186,25 @@ static int web_engine_on_connect(void *context, int purpose, const struct web_cu
         return -1;
     }
     job->has_socket = true;
+    job->is_refused = false; /* by the GOAWAY of an idle connection */
+    job->served = 0;
     return socket(to->family, to->type | SOCK_CLOEXEC, to->protocol);
 }
 
 /* ---- The life of a job ---- */
 
-static void web_engine_detach(struct web_job *job)
+static void web_engine_detach(struct web_job *job, bool keeps_handle)
 {
     if (job->multi != NULL)
         (void)libcurl.multi_remove_handle(job->multi, job->easy);
-    job->multi = NULL;
+    libcurl.slist_free_all(job->headers); /* the handle's next request replaces its pointer */
+    job->multi = job->headers = NULL;
+    if (keeps_handle)
+        return;
+    libcurl.easy_cleanup(job->easy);
+    if (job->share != NULL)
+        (void)libcurl.share_cleanup(job->share);
+    job->easy = job->share = NULL;
 }
 
 /* Frees a job whose transfer has ended. */
@@ -200,10 +212,7 @@ static void web_engine_discard(struct web_engine *e, struct web_job *job)
 {
     e->idle_count -= job->link.next != NULL && !job->is_resolving;
     web_engine_end_lookup(job, NULL);
-    web_engine_detach(job);
-    libcurl.easy_cleanup(job->easy);
-    if (job->share != NULL)
-        (void)libcurl.share_cleanup(job->share);
+    web_engine_detach(job, false);
     wheel_remove(&e->wheel, &job->timer);
     list_unlink(&job->all);
     mesh_buf_fini(&job->key);
@@ -223,7 +232,7 @@ static void web_engine_end(struct web_engine *e, struct web_job *job, int code)
     job->transfer = NULL;
     wheel_remove(&e->wheel, &job->timer);
     if (end.error == WEB_OK) {
-        web_engine_detach(job);
+        web_engine_detach(job, true);
         list_append(&e->idle, &job->link);
         e->idle_count++;
         wheel_add(&e->wheel, &job->timer, e->now_ns + (uint64_t)WEB_IDLE_MS * NS_PER_MS);
@@ -247,21 +256,29 @@ static void web_engine_drive(struct web_lane *lane, int fd, int events)
         struct web_job *job;
         (void)libcurl.easy_getinfo(m->easy, CURLINFO_PRIVATE, &job);
         web_engine_end_lookup(job, job->is_resolving ? libcurl.easy_strerror(m->result) : NULL);
-        if (job->transfer != NULL)
-            web_engine_end(lane->engine, job, m->result);
-        else
+        if (job->transfer == NULL) {
             web_engine_discard(lane->engine, job);
+        } else if (job->is_refused && job->head_bytes == 0 && job->refusals++ < WEB_REFUSALS_MAX) {
+            web_engine_detach(job, false); /* it begins again, on a new connection */
+            job->is_refused = job->has_socket = false;
+            job->end = (struct web_end){.detail = ""};
+            web_engine_resume(lane->engine, job->transfer);
+        } else {
+            web_engine_end(lane->engine, job, m->result);
+        }
     }
 }
 
-static bool web_engine_make_key(mesh_buf *key, const struct web_request *r)
+static bool web_engine_make_key(struct web_job *job)
 {
+    const struct web_request *r = &job->transfer->request;
     const size_t scheme_len = min_u64(strcspn(r->url, "/") + 2, strlen(r->url));
     const struct web_ranges *allowed = r->route.allowed;
     const mesh_bytes origin = {r->url, scheme_len + strcspn(r->url + scheme_len, "/?#")};
     const mesh_bytes ranges = {allowed ? allowed->range : NULL, allowed ? allowed->count * sizeof *allowed->range : 0};
-    return mesh_build(key, "{~b, ~o, ~b, ~b, ~b, ~b}", origin, r->route.is_untrusted, ranges,
-                      mesh_str(r->route.ca_file), mesh_str(r->route.cert_file), mesh_str(r->route.key_file)) == MESH_OK;
+    return mesh_build(&job->key, "{~b, ~o, ~o, ~b, ~b, ~b, ~b}", origin, job->offers_http2, r->route.is_untrusted,
+                      ranges, mesh_str(r->route.ca_file), mesh_str(r->route.cert_file),
+                      mesh_str(r->route.key_file)) == MESH_OK;
 }
 
 /* Returns the latest job of a list that has the same key, or NULL. */
@@ -276,10 +293,11 @@ static struct web_job *web_engine_find(struct list *jobs, const struct web_job *
 static void web_engine_begin(struct web_engine *e, struct web_job *job)
 {
     struct web_lane *lane = &e->lanes[job->transfer->request.route.is_untrusted];
-    struct web_job *other = web_engine_find(&e->idle, job);
+    struct web_job *other = job->refusals == 0 ? web_engine_find(&e->idle, job) : NULL;
     if (other != NULL) {
         job->easy = other->easy;
         job->share = other->share;
+        job->served = other->served + 1;
         other->easy = other->share = NULL;
         web_engine_discard(e, other);
     } else if ((other = web_engine_find(&e->resolving, job)) != NULL) {
@@ -312,7 +330,7 @@ static void web_engine_serve(struct web_engine *e, struct web_job *job)
     if (is_new) {
         list_append(&e->all, &job->all);
         job->deadline_ns = e->now_ns + (uint64_t)job->transfer->request.timeout_ms * NS_PER_MS;
-        code = web_engine_make_key(&job->key, &job->transfer->request) ? 0 : CURLE_OUT_OF_MEMORY;
+        code = web_engine_make_key(job) ? 0 : CURLE_OUT_OF_MEMORY;
     }
     if (is_new || resumes) {
         job->is_paused = false;

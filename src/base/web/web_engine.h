@@ -1,7 +1,7 @@
 /* Concurrent HTTP transfers on one thread, over libcurl's multi interface.
  *
- * A transfer is one request, which is sent at most once: the engine never repeats it, and follows no redirect. It
- * always verifies certificates. Queues, retries and limits on concurrency are the caller's. */
+ * A transfer is one request. The engine repeats it only if HTTP/2 says that the server has not processed it. It follows
+ * no redirect, and always verifies certificates. Queues, retries and limits on concurrency are the caller's. */
 #ifndef BASE_WEB_WEB_ENGINE_H
 #define BASE_WEB_WEB_ENGINE_H
 
@@ -35,6 +35,7 @@ struct web_request {
     struct web_route route;
     uint32_t timeout_ms; /* of the whole transfer; not 0 */
     uint32_t silence_ms; /* without a byte in either direction, unless the transfer is paused; not 0 */
+    bool allows_http2;   /* over TLS. Only for a transfer that is not paused, since libcurl would keep buffering */
 };
 
 enum web_error {

@@ -1,8 +1,7 @@
 /* The request and the response of one transfer, on the engine's thread.
  *
- * Transfers use HTTP/1.1, where a paused one stops its sender through TCP. With HTTP/2, libcurl keeps buffering
- * during a pause. It also decompresses all that it has read, even during a pause, so this file does that instead, with
- * the zlib that libcurl has loaded. */
+ * libcurl decompresses all that it has read, even during a pause, so this file does that instead, with the zlib that
+ * libcurl has loaded. */
 #include "base/web/web_job.h"
 
 #include <stdlib.h>
@@ -168,6 +167,23 @@ static size_t web_job_on_line(const char *data, size_t size, size_t count, void 
 
 /* ---- The request and the result ---- */
 
+/* Only libcurl's log tells that an HTTP/2 server has not processed a request (RFC 9113, section 8.7). With another
+ * wording, the transfer is broken instead. The streams of a connection are numbered 1, 3, 5, and so on. */
+static int web_job_on_log(void *easy, int kind, const char *text, size_t len, void *context)
+{
+    struct web_job *job = context;
+    char line[64];
+    (void)easy;
+    if (kind != CURLINFO_TEXT || len >= sizeof line)
+        return 0;
+    bytes_to_text(line, (mesh_bytes){text, len});
+    const char *last = strstr(line, "ived GOAWAY, error=") != NULL ? strrchr(line, '=') : NULL;
+    job->offers_http2 &= strstr(line, "Downgrades to HTTP/1.1") != line;
+    job->is_refused |= !job->offers_http2 || strstr(line, "REFUSED_STREAM, retry") == line ||
+                       (last != NULL && strtoull(last + 1, NULL, 10) <= 2 * (uint64_t)job->served);
+    return 0;
+}
+
 static bool web_job_create_handle(struct web_job *job, const char *agent)
 {
     static const int numbers[][2] = {{CURLOPT_PROTOCOLS, CURLPROTO_HTTP | CURLPROTO_HTTPS},
@@ -190,18 +206,24 @@ static bool web_job_create_handle(struct web_job *job, const char *agent)
                   libcurl.easy_setopt(easy, CURLOPT_WRITEFUNCTION, web_job_on_body) == 0;
     for (size_t i = 0; is_set && i < sizeof numbers / sizeof numbers[0]; i++)
         is_set = libcurl.easy_setopt(easy, numbers[i][0], (long)numbers[i][1]) == 0;
-    if (is_set && strncasecmp(job->transfer->request.url, "https:", 6) == 0) {
-        /* TLS buffers a record anyway, so this adds no system call. A paused transfer holds twice this size. */
-        (void)libcurl.easy_setopt(easy, CURLOPT_BUFFERSIZE, 2048L);
-        web_trust_attach(easy);
-    }
-    return is_set;
+    if (!is_set || strncasecmp(job->transfer->request.url, "https:", 6) != 0)
+        return is_set;
+    web_trust_attach(easy);
+    /* TLS buffers a record anyway, so this size adds no system call. A paused transfer holds twice as much. */
+    if (!job->offers_http2)
+        return libcurl.easy_setopt(easy, CURLOPT_BUFFERSIZE, 2048L) == 0;
+    (void)libcurl.easy_setopt(easy, CURLOPT_HTTP_VERSION, (long)CURL_HTTP_VERSION_2TLS); /* if libcurl has it */
+    /* Without this, libcurl logs a refusal on a reused connection as a cut. It has no other effect on HTTP. */
+    (void)libcurl.easy_setopt(easy, CURLOPT_RTSP_REQUEST, (long)CURL_RTSPREQ_RECEIVE);
+    return libcurl.easy_setopt(easy, CURLOPT_DEBUGFUNCTION, web_job_on_log) == 0 &&
+           libcurl.easy_setopt(easy, CURLOPT_VERBOSE, 1L) == 0;
 }
 
 bool web_job_prepare(struct web_job *job, const char *agent)
 {
     static const int contexts[] = {CURLOPT_PRIVATE,      CURLOPT_HEADERDATA,     CURLOPT_WRITEDATA,
-                                   CURLOPT_SSL_CTX_DATA, CURLOPT_OPENSOCKETDATA, CURLOPT_RESOLVER_START_DATA};
+                                   CURLOPT_SSL_CTX_DATA, CURLOPT_OPENSOCKETDATA, CURLOPT_RESOLVER_START_DATA,
+                                   CURLOPT_DEBUGDATA};
     static const char *const with_length[] = {"POST", "PUT", "PATCH"}; /* even if it is 0 */
     const struct web_request *r = &job->transfer->request;
     if (job->easy == NULL && !web_job_create_handle(job, agent))
@@ -263,7 +285,4 @@ void web_job_conclude(struct web_job *job, int code)
         (void)f->end(&f->z);
     free(f);
     mesh_buf_fini(&job->head);
-    if (job->headers != NULL)
-        (void)libcurl.easy_setopt(job->easy, CURLOPT_HTTPHEADER, (struct curl_slist *)NULL);
-    libcurl.slist_free_all(job->headers);
 }

@@ -19,6 +19,8 @@ struct web_job {
     mesh_buf key;               /* the origin and the route; jobs with equal keys may use the same connection */
     void *easy, *share, *multi; /* multi: while easy is added to it */
     bool is_resolving, is_paused, has_head, has_socket, has_refused_address, lacks_descriptors;
+    bool offers_http2, is_refused; /* is_refused: by an HTTP/2 server, which has not processed the request */
+    uint32_t refusals, served;     /* served: earlier transfers on the connection */
     struct curl_slist *headers;
     mesh_buf head;     /* the lines so far, each ended by LF */
     size_t head_bytes; /* including interim heads and trailers */

@@ -15,6 +15,7 @@
 #include "support/check.h"
 #include "support/net/certificates.h"
 #include "support/net/web_server.h"
+#include "web_http2_server.h"
 
 enum { LONG_MS = 60000, INFLATED_BYTES = 20000 };
 
@@ -603,6 +604,75 @@ static void presents_a_client_certificate(void **state)
     web_server_stop(s);
 }
 
+/* ---- HTTP/2 ---- */
+
+static struct call *post_http2(const struct http2_server *to)
+{
+    static char ca[CERTIFICATES_PATH];
+    struct call *c = call_at(to->url, "/");
+    c->transfer.request.body = mesh_str("pay");
+    c->transfer.request.route.ca_file = certificates_path("ca.pem", ca);
+    c->transfer.request.allows_http2 = true;
+    return c;
+}
+
+/* Each case is on a new connection, and on a used one. web_http2_server.h explains the scripts. */
+static void repeats_only_what_http2_has_refused(void **state)
+{
+    static const struct {
+        const char *script;
+        enum web_error error;
+    } cases[] = {{"a", WEB_OK},           {"l", WEB_OK},           {"ga", WEB_OK},
+                 {"ra", WEB_OK},          {"rgra", WEB_OK},        {"rgrg", WEB_ERROR_BROKEN},
+                 {"c", WEB_ERROR_BROKEN}, {"k", WEB_ERROR_BROKEN}, {"e", WEB_ERROR_BROKEN},
+                 {"rk", WEB_ERROR_BROKEN}};
+    (void)state;
+    for (size_t i = 0; i < 2 * sizeof cases / sizeof cases[0]; i++) {
+        char script[16];
+        snprintf(script, sizeof script, "%s%s", i % 2 == 1 ? "aa" : "", cases[i / 2].script);
+        struct http2_server *s = http2_server_start(script);
+        for (size_t k = 0; k < i % 2 * 2; k++)
+            assert_int_equal(run(post_http2(s)), WEB_OK);
+        const enum web_error error = run(post_http2(s));
+        const size_t requests = http2_server_stop(s);
+        if (error != cases[i / 2].error || requests != strlen(script))
+            fail_msg("%s: error %d after %zu requests", script, error, requests);
+    }
+}
+
+static void uses_http1_unless_both_sides_allow_http2(void **state)
+{
+    static const char body[64 << 10];
+    (void)state;
+    struct http2_server *s = http2_server_start("ad");
+    assert_int_equal(run(post_http2(s)), WEB_OK);
+    struct call *stream = post_http2(s), *downgraded = post_http2(s);
+    stream->transfer.request.allows_http2 = false;
+    struct call *large = post_http2(s);
+    large->transfer.request.body = (mesh_bytes){body, sizeof body};
+    assert_int_equal(run(large), WEB_OK);
+    assert_int_equal(large->status, 204);
+    assert_int_equal(run(stream), WEB_OK);
+    assert_int_equal(run(downgraded), WEB_OK);
+    assert_int_equal(http2_server_stop(s), 2);
+    assert_int_equal(calls[0]->status, 200);
+    assert_int_equal(stream->status, 204);
+    assert_int_equal(downgraded->status, 204);
+}
+
+static void a_cancel_leaves_other_http2_transfers_alone(void **state)
+{
+    (void)state;
+    struct http2_server *s = http2_server_start("ha");
+    struct call *held = start(post_http2(s));
+    assert_true(reaches(&held->heads, 1));
+    struct call *other = start(post_http2(s));
+    web_engine_cancel(engine, &held->transfer);
+    assert_int_equal(finish(held), WEB_ERROR_CANCELLED);
+    assert_int_equal(finish(other), WEB_OK);
+    assert_int_equal(http2_server_stop(s), 2);
+}
+
 int main(void)
 {
     static const char *const proxies[] = {"http_proxy", "https_proxy", "HTTPS_PROXY", "all_proxy",
@@ -635,6 +705,9 @@ int main(void)
         TEST(verifies_certificates),
         TEST(loses_no_byte_in_pauses_over_tls),
         TEST(presents_a_client_certificate),
+        TEST(repeats_only_what_http2_has_refused),
+        TEST(uses_http1_unless_both_sides_allow_http2),
+        TEST(a_cancel_leaves_other_http2_transfers_alone),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
