@@ -18,6 +18,7 @@
 #include "base/util/bytes.h"
 #include "base/util/reason.h"
 #include "base/web/web_address.h"
+#include "base/web/web_curl.h"
 
 enum { SERVICES_NAME_MAX = 64, SERVICES_HEADERS_MAX = 32, SERVICES_SHOWN_MAX = 20, SERVICES_DEFAULT_TRANSFERS = 256 };
 
@@ -200,6 +201,7 @@ int services_add(struct services *s, const char *name, const mesh_service_option
     int rc = services_check_options(o, why);
     if (rc != MESH_OK)
         return rc;
+    (void)web_curl_load(); /* in a handler, this would hold up each worker that starts a fetch */
     struct services_entry *e = must_calloc(1, sizeof *e + (o->header_count + 1) * sizeof *e->headers);
     e->url = must_strdup(o->url);
     e->ca_file = must_strdup(o->ca_file);
