@@ -50,7 +50,8 @@ struct web_engine {
     size_t idle_count, socket_count;
     struct web_socket {
         struct web_lane *lane;
-        struct web_job *job; /* NULL unless it is polled */
+        struct web_job *job; /* NULL unless libcurl waits for it */
+        uint32_t events;     /* for which it is in the epoll set; or 0 */
     } * sockets;             /* by descriptor */
     uint64_t now_ns;
     struct wheel wheel;
@@ -106,7 +107,24 @@ static int web_engine_on_timer(void *multi, long timeout_ms, void *context)
     return 0;
 }
 
-/* If epoll refuses a socket, its transfer times out. A failure of this callback would end all transfers. */
+/* If epoll refuses a socket, its transfer times out. */
+static void web_engine_watch(struct web_engine *e, int fd, uint32_t events)
+{
+    const int change = events == 0 ? EPOLL_CTL_DEL : e->sockets[fd].events != 0 ? EPOLL_CTL_MOD : EPOLL_CTL_ADD;
+    if (events != e->sockets[fd].events)
+        (void)epoll_ctl(e->epoll, change, fd, &(struct epoll_event){.events = events, .data.fd = fd});
+    e->sockets[fd].events = events;
+}
+
+static int web_engine_on_close(void *engine, int fd)
+{
+    struct web_engine *e = engine;
+    if ((size_t)fd < e->socket_count)
+        web_engine_watch(e, fd, 0);
+    return close(fd);
+}
+
+/* A connection that has had a response stays in the epoll set until it is closed, or has an event without a job. */
 static int web_engine_on_socket(void *easy, int fd, int wanted, void *context, void *unused)
 {
     struct web_lane *lane = context;
@@ -119,12 +137,11 @@ static int web_engine_on_socket(void *easy, int fd, int wanted, void *context, v
         e->socket_count = count;
     }
     struct web_job *job = NULL; /* libcurl's internal handles have none */
-    if (wanted != CURL_POLL_REMOVE)
-        (void)libcurl.easy_getinfo(easy, CURLINFO_PRIVATE, &job);
-    const int change = job == NULL ? EPOLL_CTL_DEL : e->sockets[fd].job != NULL ? EPOLL_CTL_MOD : EPOLL_CTL_ADD;
-    const uint32_t events = (wanted & CURL_POLL_IN ? EPOLLIN : 0U) | (wanted & CURL_POLL_OUT ? EPOLLOUT : 0U);
-    e->sockets[fd] = (struct web_socket){lane, job};
-    (void)epoll_ctl(e->epoll, change, fd, &(struct epoll_event){.events = events, .data.fd = fd});
+    (void)libcurl.easy_getinfo(easy, CURLINFO_PRIVATE, &job);
+    e->sockets[fd].lane = lane;
+    e->sockets[fd].job = wanted != CURL_POLL_REMOVE ? job : NULL;
+    if (wanted != CURL_POLL_REMOVE || job == NULL || !job->has_head)
+        web_engine_watch(e, fd, (wanted & CURL_POLL_IN ? EPOLLIN : 0U) | (wanted & CURL_POLL_OUT ? EPOLLOUT : 0U));
     return 0;
 }
 
@@ -306,13 +323,16 @@ static void web_engine_begin(struct web_engine *e, struct web_job *job)
     }
     if (!web_job_prepare(job, e->agent) ||
         libcurl.easy_setopt(job->easy, CURLOPT_OPENSOCKETFUNCTION, web_engine_on_connect) != 0 ||
+        libcurl.easy_setopt(job->easy, CURLOPT_CLOSESOCKETFUNCTION, web_engine_on_close) != 0 ||
+        libcurl.easy_setopt(job->easy, CURLOPT_CLOSESOCKETDATA, e) != 0 ||
         libcurl.easy_setopt(job->easy, CURLOPT_RESOLVER_START_FUNCTION, web_engine_on_lookup) != 0 ||
         libcurl.multi_add_handle(lane->multi, job->easy) != 0) {
         web_engine_end(e, job, CURLE_OUT_OF_MEMORY);
         return;
     }
     job->multi = lane->multi;
-    web_engine_drive(lane, CURL_SOCKET_TIMEOUT, 0);
+    if (other == NULL) /* the next job with this key has to find its lookup */
+        web_engine_drive(lane, CURL_SOCKET_TIMEOUT, 0);
 }
 
 /* Activity does not move a job's timer, so an expired one is checked against this. */
@@ -360,31 +380,33 @@ static void web_engine_expire(struct web_engine *e, struct web_job *job)
 
 /* ---- The thread ---- */
 
-/* Serves a batch of the queue. Returns whether more is queued. Otherwise the next request wakes the thread. */
-static bool web_engine_serve_queue(struct web_engine *e, bool *is_stopping)
+/* Serves the first job of the queue. False: there is none. */
+static bool web_engine_serve_next(struct web_engine *e, bool *is_stopping)
 {
-    for (int i = 0; i < WEB_BATCH; i++) {
-        pthread_mutex_lock(&e->lock);
-        struct web_job *job = list_is_empty(&e->queue) ? NULL : container_of(e->queue.next, struct web_job, queued);
-        if (job != NULL)
-            list_unlink(&job->queued);
-        e->is_asleep = job == NULL;
-        *is_stopping = e->is_stopping;
-        pthread_mutex_unlock(&e->lock);
-        if (job == NULL)
-            return false;
-        if (*is_stopping)
-            atomic_store_explicit(&job->is_cancelled, true, memory_order_relaxed);
+    pthread_mutex_lock(&e->lock);
+    struct web_job *job = list_is_empty(&e->queue) ? NULL : container_of(e->queue.next, struct web_job, queued);
+    if (job != NULL)
+        list_unlink(&job->queued);
+    *is_stopping = e->is_stopping;
+    pthread_mutex_unlock(&e->lock);
+    if (job != NULL && *is_stopping)
+        atomic_store_explicit(&job->is_cancelled, true, memory_order_relaxed);
+    if (job != NULL)
         web_engine_serve(e, job);
-    }
-    return true;
+    return job != NULL;
 }
 
-static void web_engine_poll(struct web_engine *e, bool is_busy)
+static void web_engine_poll(struct web_engine *e)
 {
     struct epoll_event events[WEB_BATCH];
+    for (int i = 0; i < 2; i++)
+        if (e->lanes[i].due_ns <= e->now_ns)
+            web_engine_drive(&e->lanes[i], CURL_SOCKET_TIMEOUT, 0);
+    pthread_mutex_lock(&e->lock);
+    const bool sleeps = e->is_asleep = list_is_empty(&e->queue) && !e->is_stopping;
+    pthread_mutex_unlock(&e->lock);
     const uint64_t due_ns = min_u64(wheel_next_ns(&e->wheel), min_u64(e->lanes[0].due_ns, e->lanes[1].due_ns));
-    const uint64_t wait_ms = is_busy || due_ns <= e->now_ns ? 0 : (due_ns - e->now_ns - 1) / NS_PER_MS + 1;
+    const uint64_t wait_ms = !sleeps || due_ns <= e->now_ns ? 0 : (due_ns - e->now_ns - 1) / NS_PER_MS + 1;
     const int count = epoll_wait(e->epoll, events, WEB_BATCH, (int)min_u64(wait_ms, INT32_MAX));
     e->now_ns = os_now_ns();
     pthread_mutex_lock(&e->lock);
@@ -392,6 +414,8 @@ static void web_engine_poll(struct web_engine *e, bool is_busy)
     pthread_mutex_unlock(&e->lock);
     for (int i = 0; i < count; i++) {
         const int fd = events[i].data.fd;
+        if (fd != e->wakeup && e->sockets[fd].job == NULL)
+            web_engine_watch(e, fd, 0);
         if (fd == e->wakeup || e->sockets[fd].job == NULL)
             continue;
         e->sockets[fd].job->active_ns = e->now_ns;
@@ -399,9 +423,6 @@ static void web_engine_poll(struct web_engine *e, bool is_busy)
                          (events[i].events & ~(uint32_t)EPOLLOUT ? CURL_POLL_IN : 0) |
                              (events[i].events & EPOLLOUT ? CURL_POLL_OUT : 0));
     }
-    for (int i = 0; i < 2; i++)
-        if (e->lanes[i].due_ns <= e->now_ns)
-            web_engine_drive(&e->lanes[i], CURL_SOCKET_TIMEOUT, 0);
     wheel_advance(&e->wheel, e->now_ns);
     for (struct timer *timer; (timer = wheel_pop(&e->wheel)) != NULL;)
         web_engine_expire(e, container_of(timer, struct web_job, timer));
@@ -412,15 +433,16 @@ static void *web_engine_run(void *engine)
 {
     struct web_engine *e = engine;
     for (bool is_stopping = false;;) {
-        const bool is_busy = web_engine_serve_queue(e, &is_stopping);
+        for (int i = 0; web_engine_serve_next(e, &is_stopping) && (is_stopping || i < WEB_BATCH);)
+            i++;
         struct web_job *job = list_is_empty(&e->all) ? NULL : container_of(e->all.next, struct web_job, all);
         if (!is_stopping)
-            web_engine_poll(e, is_busy);
+            web_engine_poll(e);
         else if (job != NULL && job->transfer != NULL)
             web_engine_cancel(e, job->transfer);
         else if (job != NULL)
             web_engine_discard(e, job);
-        else if (!is_busy)
+        else
             return NULL;
     }
 }

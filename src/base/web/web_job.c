@@ -13,8 +13,10 @@
 #include "base/util/minmax.h"
 #include "base/util/threads/descriptors.h"
 #include "base/web/web_curl.h"
+#include "base/web/web_url.h"
 
 enum { WEB_Z_STREAM_END = 1, WEB_Z_BUF_ERROR = -5, WEB_Z_GZIP_OR_ZLIB = 15 + 32 };
+enum { WEB_EXPECT_BYTES = 1024 }; /* no libcurl asks for "100 Continue" before a body up to this size */
 
 struct web_inflater {
     struct { /* zlib's z_stream */
@@ -234,20 +236,24 @@ bool web_job_prepare(struct web_job *job, const char *agent)
     /* Each of these options overrides the kind of request that the previous ones imply. */
     (void)libcurl.easy_setopt(easy, CURLOPT_HTTPGET, 1L);
     (void)libcurl.easy_setopt(easy, CURLOPT_NOBODY, (long)(strcmp(r->method, "HEAD") == 0));
-    if (r->body.len > 0 || bytes_text_is_among(r->method, with_length, 3)) {
+    const bool has_length = r->body.len > 0 || bytes_text_is_among(r->method, with_length, 3);
+    if (has_length) {
         (void)libcurl.easy_setopt(easy, CURLOPT_POSTFIELDSIZE, (long)r->body.len);
         (void)libcurl.easy_setopt(easy, CURLOPT_POSTFIELDS, r->body.len > 0 ? r->body.data : "");
     }
     bool is_set = libcurl.easy_setopt(easy, CURLOPT_CUSTOMREQUEST, r->method) == 0 &&
                   libcurl.easy_setopt(easy, CURLOPT_URL, r->url) == 0 &&
-                  web_curl_add_header(easy, &job->headers, mesh_str("Expect"), mesh_str(NULL));
+                  libcurl.easy_setopt(easy, CURLOPT_HTTPHEADER, job->headers) == 0 &&
+                  (r->body.len <= WEB_EXPECT_BYTES ||
+                   web_curl_add_header(easy, &job->headers, mesh_str("Expect"), mesh_str(NULL)));
     mesh_term header;
     mesh_bytes name, value;
     for (struct item_cursor at = items_of(r->headers); is_set && items_next(&at, &header);)
         is_set = mesh_match(header, "{~b, ~b}", &name, &value) == MESH_OK &&
                  web_curl_add_header(easy, &job->headers, name,
                                      web_job_trim(value.data, (const char *)value.data + value.len));
-    return is_set && web_curl_add_header(easy, &job->headers, mesh_str("Content-Type"), mesh_str(NULL));
+    return is_set && (!has_length || web_find_header(r->headers, "content-type").data != NULL ||
+                      web_curl_add_header(easy, &job->headers, mesh_str("Content-Type"), mesh_str(NULL)));
 }
 
 bool web_job_has_sent(const struct web_job *job)
