@@ -93,26 +93,6 @@ void transfers_read_stats(struct fetches *f, mesh_stats *stats)
     pthread_mutex_unlock(&f->lock);
 }
 
-static void transfer_engine_start(void *engine, struct web_transfer *t)
-{
-    web_engine_start(engine, t);
-}
-
-static void transfer_engine_cancel(void *engine, struct web_transfer *t)
-{
-    web_engine_cancel(engine, t);
-}
-
-static void transfer_engine_resume(void *engine, struct web_transfer *t)
-{
-    web_engine_resume(engine, t);
-}
-
-static void transfer_engine_destroy(void *engine)
-{
-    web_engine_destroy(engine);
-}
-
 static int transfer_open_engine(struct fetches *f, mesh_reason *why)
 {
     struct web_engine *web = NULL;
@@ -120,8 +100,8 @@ static int transfer_open_engine(struct fetches *f, mesh_reason *why)
     const bool has_engine = atomic_load_explicit(&f->has_engine, memory_order_acquire);
     const int rc = has_engine ? MESH_OK : web_engine_create("mesh/" MESH_VERSION_STRING, &web, why);
     if (web != NULL)
-        transfers_set_engine(f, &(struct transfer_engine){transfer_engine_start, transfer_engine_cancel,
-                                                          transfer_engine_resume, transfer_engine_destroy, web});
+        transfers_set_engine(f, &(struct transfer_engine){web_engine_start, web_engine_cancel, web_engine_resume,
+                                                          web_engine_destroy, web});
     pthread_mutex_unlock(&f->engine_lock);
     return rc;
 }

@@ -40,16 +40,16 @@ struct web_engine {
     char *agent;
     int epoll, wakeup;
     pthread_t thread;
+    atomic_bool is_stopping;
+    atomic_bool is_asleep; /* set under the lock while the queue is empty; whoever clears it first ends the sleep */
 
     pthread_mutex_t lock; /* a leaf, for these fields and the `job` of each transfer */
     struct list queue;    /* jobs to begin, resume or cancel */
-    bool is_asleep, is_stopping;
 
     struct web_lane lanes[2];         /* by is_untrusted */
     struct list all, resolving, idle; /* idle: the oldest first */
     size_t idle_count, socket_count;
     struct web_socket {
-        struct web_lane *lane;
         struct web_job *job; /* NULL unless libcurl waits for it */
         uint32_t events;     /* for which it is in the epoll set; or 0 */
     } * sockets;             /* by descriptor */
@@ -68,14 +68,12 @@ static void web_engine_notify(struct web_engine *e, struct web_transfer *t, stru
         atomic_store_explicit(&job->is_cancelled, true, memory_order_relaxed);
     if (job != NULL && job->queued.next == NULL)
         list_append(&e->queue, &job->queued);
-    const bool wakes = job != NULL && e->is_asleep;
-    e->is_asleep &= !wakes;
     pthread_mutex_unlock(&e->lock);
-    if (wakes)
+    if (job != NULL && atomic_exchange(&e->is_asleep, false))
         (void)eventfd_write(e->wakeup, 1);
 }
 
-void web_engine_start(struct web_engine *engine, struct web_transfer *t)
+void web_engine_start(void *engine, struct web_transfer *t)
 {
     struct web_job *job = must_malloc(sizeof *job);
     *job = (struct web_job){.engine = engine, .transfer = t, .end.detail = ""};
@@ -87,12 +85,12 @@ void web_engine_start(struct web_engine *engine, struct web_transfer *t)
     web_engine_notify(engine, t, job, false);
 }
 
-void web_engine_cancel(struct web_engine *engine, struct web_transfer *t)
+void web_engine_cancel(void *engine, struct web_transfer *t)
 {
     web_engine_notify(engine, t, NULL, true);
 }
 
-void web_engine_resume(struct web_engine *engine, struct web_transfer *t)
+void web_engine_resume(void *engine, struct web_transfer *t)
 {
     web_engine_notify(engine, t, NULL, false);
 }
@@ -110,6 +108,12 @@ static int web_engine_on_timer(void *multi, long timeout_ms, void *context)
 /* If epoll refuses a socket, its transfer times out. */
 static void web_engine_watch(struct web_engine *e, int fd, uint32_t events)
 {
+    if ((size_t)fd >= e->socket_count) {
+        const size_t count = 2 * (size_t)fd + 1;
+        e->sockets = must_realloc(e->sockets, count * sizeof *e->sockets);
+        memset(e->sockets + e->socket_count, 0, (count - e->socket_count) * sizeof *e->sockets);
+        e->socket_count = count;
+    }
     const int change = events == 0 ? EPOLL_CTL_DEL : e->sockets[fd].events != 0 ? EPOLL_CTL_MOD : EPOLL_CTL_ADD;
     if (events != e->sockets[fd].events)
         (void)epoll_ctl(e->epoll, change, fd, &(struct epoll_event){.events = events, .data.fd = fd});
@@ -118,9 +122,7 @@ static void web_engine_watch(struct web_engine *e, int fd, uint32_t events)
 
 static int web_engine_on_close(void *engine, int fd)
 {
-    struct web_engine *e = engine;
-    if ((size_t)fd < e->socket_count)
-        web_engine_watch(e, fd, 0);
+    web_engine_watch(engine, fd, 0);
     return close(fd);
 }
 
@@ -128,28 +130,20 @@ static int web_engine_on_close(void *engine, int fd)
 static int web_engine_on_socket(void *easy, int fd, int wanted, void *context, void *unused)
 {
     struct web_lane *lane = context;
-    struct web_engine *e = lane->engine;
-    (void)unused;
-    if ((size_t)fd >= e->socket_count) {
-        const size_t count = 2 * (size_t)fd + 1;
-        e->sockets = must_realloc(e->sockets, count * sizeof *e->sockets);
-        memset(e->sockets + e->socket_count, 0, (count - e->socket_count) * sizeof *e->sockets);
-        e->socket_count = count;
-    }
     struct web_job *job = NULL; /* libcurl's internal handles have none */
+    (void)unused;
     (void)libcurl.easy_getinfo(easy, CURLINFO_PRIVATE, &job);
-    e->sockets[fd].lane = lane;
-    e->sockets[fd].job = wanted != CURL_POLL_REMOVE ? job : NULL;
     if (wanted != CURL_POLL_REMOVE || job == NULL || !job->has_head)
-        web_engine_watch(e, fd, (wanted & CURL_POLL_IN ? EPOLLIN : 0U) | (wanted & CURL_POLL_OUT ? EPOLLOUT : 0U));
+        web_engine_watch(lane->engine, fd,
+                         (wanted & CURL_POLL_IN ? EPOLLIN : 0U) | (wanted & CURL_POLL_OUT ? EPOLLOUT : 0U));
+    lane->engine->sockets[fd].job = wanted != CURL_POLL_REMOVE ? job : NULL;
     return 0;
 }
 
 static int web_engine_on_lookup(void *resolver, void *reserved, void *context)
 {
     struct web_job *job = context;
-    (void)resolver;
-    (void)reserved;
+    (void)resolver, (void)reserved;
     if (!job->is_resolving && !job->has_socket) {
         list_append(&job->engine->resolving, &job->link);
         job->is_resolving = true;
@@ -175,10 +169,7 @@ static void web_engine_end_lookup(struct web_job *job, const char *failure)
 struct web_curl_address {
     int family, type, protocol;
     unsigned len;
-    union {
-        struct sockaddr_in v4;
-        struct sockaddr_in6 v6;
-    };
+    struct sockaddr_in6 v6; /* or a sockaddr_in */
 };
 
 static int web_engine_on_connect(void *context, int purpose, const struct web_curl_address *to)
@@ -194,7 +185,7 @@ static int web_engine_on_connect(void *context, int purpose, const struct web_cu
     }
     struct web_address address = {{[10] = 0xff, 0xff}};
     if (to->family == AF_INET)
-        memcpy(address.bytes + 12, &to->v4.sin_addr, 4);
+        memcpy(address.bytes + 12, (const char *)&to->v6 + offsetof(struct sockaddr_in, sin_addr), 4);
     else if (to->family == AF_INET6)
         memcpy(address.bytes, &to->v6.sin6_addr, 16);
     const struct web_route *route = &job->transfer->request.route;
@@ -212,15 +203,15 @@ static int web_engine_on_connect(void *context, int purpose, const struct web_cu
 
 static void web_engine_detach(struct web_job *job, bool keeps_handle)
 {
-    if (job->multi != NULL)
-        (void)libcurl.multi_remove_handle(job->multi, job->easy);
+    if (job->lane != NULL)
+        (void)libcurl.multi_remove_handle(job->lane->multi, job->easy);
     libcurl.slist_free_all(job->headers); /* the handle's next request replaces its pointer */
-    job->multi = job->headers = NULL;
+    job->headers = NULL;
+    job->lane = NULL;
     if (keeps_handle)
         return;
     libcurl.easy_cleanup(job->easy);
-    if (job->share != NULL)
-        (void)libcurl.share_cleanup(job->share);
+    (void)libcurl.share_cleanup(job->share);
     job->easy = job->share = NULL;
 }
 
@@ -309,7 +300,6 @@ static struct web_job *web_engine_find(struct list *jobs, const struct web_job *
 
 static void web_engine_begin(struct web_engine *e, struct web_job *job)
 {
-    struct web_lane *lane = &e->lanes[job->transfer->request.route.is_untrusted];
     struct web_job *other = job->refusals == 0 ? web_engine_find(&e->idle, job) : NULL;
     if (other != NULL) {
         job->easy = other->easy;
@@ -321,18 +311,16 @@ static void web_engine_begin(struct web_engine *e, struct web_job *job)
         list_append(&other->waiters, &job->link);
         return;
     }
+    job->lane = &e->lanes[job->transfer->request.route.is_untrusted];
     if (!web_job_prepare(job, e->agent) ||
         libcurl.easy_setopt(job->easy, CURLOPT_OPENSOCKETFUNCTION, web_engine_on_connect) != 0 ||
         libcurl.easy_setopt(job->easy, CURLOPT_CLOSESOCKETFUNCTION, web_engine_on_close) != 0 ||
         libcurl.easy_setopt(job->easy, CURLOPT_CLOSESOCKETDATA, e) != 0 ||
         libcurl.easy_setopt(job->easy, CURLOPT_RESOLVER_START_FUNCTION, web_engine_on_lookup) != 0 ||
-        libcurl.multi_add_handle(lane->multi, job->easy) != 0) {
-        web_engine_end(e, job, CURLE_OUT_OF_MEMORY);
-        return;
-    }
-    job->multi = lane->multi;
-    if (other == NULL) /* the next job with this key has to find its lookup */
-        web_engine_drive(lane, CURL_SOCKET_TIMEOUT, 0);
+        libcurl.multi_add_handle(job->lane->multi, job->easy) != 0)
+        web_engine_end(e, job, CURLE_FAILED_INIT);
+    else if (other == NULL) /* the next job with this key has to find its lookup */
+        web_engine_drive(job->lane, CURL_SOCKET_TIMEOUT, 0);
 }
 
 /* Activity does not move a job's timer, so an expired one is checked against this. */
@@ -346,11 +334,10 @@ static uint64_t web_engine_deadline_ns(const struct web_job *job)
 static void web_engine_serve(struct web_engine *e, struct web_job *job)
 {
     const bool is_new = job->all.next == NULL, resumes = job->is_paused;
-    int code = 0;
+    int code = is_new && !web_engine_make_key(job) ? CURLE_OUT_OF_MEMORY : 0;
     if (is_new) {
         list_append(&e->all, &job->all);
         job->deadline_ns = e->now_ns + (uint64_t)job->transfer->request.timeout_ms * NS_PER_MS;
-        code = web_engine_make_key(job) ? 0 : CURLE_OUT_OF_MEMORY;
     }
     if (is_new || resumes) {
         job->is_paused = false;
@@ -360,7 +347,7 @@ static void web_engine_serve(struct web_engine *e, struct web_job *job)
     if (code != 0 || job->end.error != WEB_OK || atomic_load_explicit(&job->is_cancelled, memory_order_relaxed) ||
         (resumes && (code = libcurl.easy_pause(job->easy, 0)) != 0))
         web_engine_end(e, job, code);
-    else if (job->multi == NULL && job->link.next == NULL)
+    else if (job->lane == NULL && job->link.next == NULL)
         web_engine_begin(e, job);
 }
 
@@ -371,29 +358,24 @@ static void web_engine_expire(struct web_engine *e, struct web_job *job)
     } else if (web_engine_deadline_ns(job) > e->now_ns) {
         wheel_add(&e->wheel, &job->timer, web_engine_deadline_ns(job));
     } else {
+        const bool is_late = job->deadline_ns <= e->now_ns;
         web_job_fail(job, WEB_ERROR_TIMEOUT,
-                     job->deadline_ns <= e->now_ns ? "the transfer took too long"
-                                                   : "the server was silent for too long");
+                     is_late ? "the transfer took too long" : "the server was silent for too long");
         web_engine_end(e, job, 0);
     }
 }
 
 /* ---- The thread ---- */
 
-/* Serves the first job of the queue. False: there is none. */
-static bool web_engine_serve_next(struct web_engine *e, bool *is_stopping)
+/* Returns the first job of the queue, or NULL. */
+static struct web_job *web_engine_take(struct web_engine *e)
 {
     pthread_mutex_lock(&e->lock);
     struct web_job *job = list_is_empty(&e->queue) ? NULL : container_of(e->queue.next, struct web_job, queued);
     if (job != NULL)
         list_unlink(&job->queued);
-    *is_stopping = e->is_stopping;
     pthread_mutex_unlock(&e->lock);
-    if (job != NULL && *is_stopping)
-        atomic_store_explicit(&job->is_cancelled, true, memory_order_relaxed);
-    if (job != NULL)
-        web_engine_serve(e, job);
-    return job != NULL;
+    return job;
 }
 
 static void web_engine_poll(struct web_engine *e)
@@ -403,25 +385,22 @@ static void web_engine_poll(struct web_engine *e)
         if (e->lanes[i].due_ns <= e->now_ns)
             web_engine_drive(&e->lanes[i], CURL_SOCKET_TIMEOUT, 0);
     pthread_mutex_lock(&e->lock);
-    const bool sleeps = e->is_asleep = list_is_empty(&e->queue) && !e->is_stopping;
+    const bool sleeps = list_is_empty(&e->queue);
+    atomic_store(&e->is_asleep, sleeps);
     pthread_mutex_unlock(&e->lock);
     const uint64_t due_ns = min_u64(wheel_next_ns(&e->wheel), min_u64(e->lanes[0].due_ns, e->lanes[1].due_ns));
     const uint64_t wait_ms = !sleeps || due_ns <= e->now_ns ? 0 : (due_ns - e->now_ns - 1) / NS_PER_MS + 1;
     const int count = epoll_wait(e->epoll, events, WEB_BATCH, (int)min_u64(wait_ms, INT32_MAX));
     e->now_ns = os_now_ns();
-    pthread_mutex_lock(&e->lock);
-    e->is_asleep = false;
-    pthread_mutex_unlock(&e->lock);
+    atomic_store(&e->is_asleep, false);
     for (int i = 0; i < count; i++) {
-        const int fd = events[i].data.fd;
-        if (fd != e->wakeup && e->sockets[fd].job == NULL)
+        const int fd = events[i].data.fd, in = events[i].events & ~(uint32_t)EPOLLOUT ? CURL_POLL_IN : 0;
+        if (fd != e->wakeup && e->sockets[fd].job != NULL) {
+            e->sockets[fd].job->active_ns = e->now_ns;
+            web_engine_drive(e->sockets[fd].job->lane, fd, in | (events[i].events & EPOLLOUT ? CURL_POLL_OUT : 0));
+        } else if (fd != e->wakeup) {
             web_engine_watch(e, fd, 0);
-        if (fd == e->wakeup || e->sockets[fd].job == NULL)
-            continue;
-        e->sockets[fd].job->active_ns = e->now_ns;
-        web_engine_drive(e->sockets[fd].lane, fd,
-                         (events[i].events & ~(uint32_t)EPOLLOUT ? CURL_POLL_IN : 0) |
-                             (events[i].events & EPOLLOUT ? CURL_POLL_OUT : 0));
+        }
     }
     wheel_advance(&e->wheel, e->now_ns);
     for (struct timer *timer; (timer = wheel_pop(&e->wheel)) != NULL;)
@@ -432,19 +411,18 @@ static void web_engine_poll(struct web_engine *e)
 static void *web_engine_run(void *engine)
 {
     struct web_engine *e = engine;
-    for (bool is_stopping = false;;) {
-        for (int i = 0; web_engine_serve_next(e, &is_stopping) && (is_stopping || i < WEB_BATCH);)
-            i++;
-        struct web_job *job = list_is_empty(&e->all) ? NULL : container_of(e->all.next, struct web_job, all);
-        if (!is_stopping)
-            web_engine_poll(e);
-        else if (job != NULL && job->transfer != NULL)
-            web_engine_cancel(e, job->transfer);
-        else if (job != NULL)
-            web_engine_discard(e, job);
-        else
-            return NULL;
+    struct web_job *job;
+    while (!atomic_load(&e->is_stopping)) {
+        for (int i = 0; i < WEB_BATCH && (job = web_engine_take(e)) != NULL; i++)
+            web_engine_serve(e, job);
+        web_engine_poll(e);
     }
+    while ((job = web_engine_take(e)) != NULL || !list_is_empty(&e->all)) {
+        job = job != NULL ? job : container_of(e->all.next, struct web_job, all);
+        atomic_store_explicit(&job->is_cancelled, true, memory_order_relaxed);
+        (job->transfer != NULL ? web_engine_serve : web_engine_discard)(e, job);
+    }
+    return NULL;
 }
 
 static void web_engine_free(struct web_engine *e)
@@ -495,14 +473,11 @@ int web_engine_create(const char *agent, struct web_engine **engine, mesh_reason
     return MESH_OK;
 }
 
-void web_engine_destroy(struct web_engine *engine)
+void web_engine_destroy(void *engine)
 {
-    if (engine == NULL)
-        return;
-    pthread_mutex_lock(&engine->lock);
-    engine->is_stopping = true;
-    pthread_mutex_unlock(&engine->lock);
-    (void)eventfd_write(engine->wakeup, 1);
-    pthread_join(engine->thread, NULL);
-    web_engine_free(engine);
+    struct web_engine *e = engine;
+    atomic_store(&e->is_stopping, true);
+    (void)eventfd_write(e->wakeup, 1);
+    pthread_join(e->thread, NULL);
+    web_engine_free(e);
 }

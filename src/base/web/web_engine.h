@@ -76,14 +76,14 @@ struct web_transfer {
 /* Loads libcurl, and starts the thread. MESH_ESYSTEM fills why. agent: the default User-Agent; copied. */
 int web_engine_create(const char *agent, struct web_engine **engine, mesh_reason *why);
 
-/* Ends the open transfers with WEB_ERROR_CANCELLED, and joins the thread. NULL is allowed. */
-void web_engine_destroy(struct web_engine *engine);
+/* Ends the open transfers with WEB_ERROR_CANCELLED, and joins the thread. */
+void web_engine_destroy(void *engine);
 
 /* These are thread-safe, take only a leaf lock, and run no callback themselves. Every failure is reported through
  * on_end. A transfer is started once; cancelling or resuming it does nothing before that or after its end. A resume
- * that races with the on_data that returns false is not lost. */
-void web_engine_start(struct web_engine *engine, struct web_transfer *t);
-void web_engine_cancel(struct web_engine *engine, struct web_transfer *t);
-void web_engine_resume(struct web_engine *engine, struct web_transfer *t);
+ * that races with the on_data that returns false is not lost. `engine` is untyped so that tests can replace it. */
+void web_engine_start(void *engine, struct web_transfer *t);
+void web_engine_cancel(void *engine, struct web_transfer *t);
+void web_engine_resume(void *engine, struct web_transfer *t);
 
 #endif

@@ -13,6 +13,7 @@
 #include "base/util/minmax.h"
 #include "base/util/threads/descriptors.h"
 #include "base/web/web_curl.h"
+#include "base/web/web_text.h"
 #include "base/web/web_url.h"
 
 enum { WEB_Z_STREAM_END = 1, WEB_Z_BUF_ERROR = -5, WEB_Z_GZIP_OR_ZLIB = 15 + 32 };
@@ -104,16 +105,9 @@ static size_t web_job_on_body(const char *data, size_t size, size_t count, void 
 
 static mesh_bytes web_job_trim(const char *from, const char *to)
 {
-    while (from < to && (*from == ' ' || *from == '\t'))
-        from++;
-    while (to > from && (to[-1] == ' ' || to[-1] == '\t' || to[-1] == '\r' || to[-1] == '\n'))
+    while (to > from && (to[-1] == '\r' || to[-1] == '\n'))
         to--;
-    return (mesh_bytes){from, (size_t)(to - from)};
-}
-
-static bool web_job_is_word(mesh_bytes text, const char *word)
-{
-    return text.len == strlen(word) && strncasecmp(text.data, word, text.len) == 0;
+    return web_text_trim((mesh_bytes){from, (size_t)(to - from)});
 }
 
 static void web_job_report_head(struct web_job *job, unsigned status)
@@ -130,7 +124,8 @@ static void web_job_report_head(struct web_job *job, unsigned status)
         const mesh_bytes name = web_job_trim(line, colon), value = web_job_trim(colon + 1, next);
         ITEMS_ADD(&items, "{~b, ~b}", name, value);
         if (job->inflater == NULL && bytes_equal_text(name, "content-encoding") &&
-            (web_job_is_word(value, "gzip") || web_job_is_word(value, "x-gzip") || web_job_is_word(value, "deflate")))
+            (web_token_equal(value, mesh_str("gzip")) || web_token_equal(value, mesh_str("x-gzip")) ||
+             web_token_equal(value, mesh_str("deflate"))))
             web_job_begin_inflating(job);
     }
     mesh_term headers;
@@ -250,8 +245,7 @@ bool web_job_prepare(struct web_job *job, const char *agent)
     mesh_bytes name, value;
     for (struct item_cursor at = items_of(r->headers); is_set && items_next(&at, &header);)
         is_set = mesh_match(header, "{~b, ~b}", &name, &value) == MESH_OK &&
-                 web_curl_add_header(easy, &job->headers, name,
-                                     web_job_trim(value.data, (const char *)value.data + value.len));
+                 web_curl_add_header(easy, &job->headers, name, web_text_trim(value));
     return is_set && (!has_length || web_find_header(r->headers, "content-type").data != NULL ||
                       web_curl_add_header(easy, &job->headers, mesh_str("Content-Type"), mesh_str(NULL)));
 }
@@ -259,7 +253,7 @@ bool web_job_prepare(struct web_job *job, const char *agent)
 bool web_job_has_sent(const struct web_job *job)
 {
     long bytes = 0;
-    return job->multi != NULL && (libcurl.easy_getinfo(job->easy, CURLINFO_REQUEST_SIZE, &bytes) != 0 || bytes > 0);
+    return job->lane != NULL && (libcurl.easy_getinfo(job->easy, CURLINFO_REQUEST_SIZE, &bytes) != 0 || bytes > 0);
 }
 
 static size_t web_job_explain(struct web_job *job, int code)
@@ -267,8 +261,7 @@ static size_t web_job_explain(struct web_job *job, int code)
     if (web_job_has_sent(job) && !web_curl_is_certificate_error(code)) { /* a proxy's CONNECT counts as sent */
         if (code == CURLE_OUT_OF_MEMORY || code == CURLE_TOO_LARGE)      /* libcurl's own limit on a line */
             return web_job_fail(job, WEB_ERROR_TOO_BIG, "the head of the response is too large");
-        return web_job_fail(job, WEB_ERROR_BROKEN,
-                            code != 0 ? libcurl.easy_strerror(code) : "the response is incomplete");
+        return web_job_fail(job, WEB_ERROR_BROKEN, code ? libcurl.easy_strerror(code) : "the response is incomplete");
     }
     if (job->has_refused_address && !job->has_socket)
         return web_job_fail(job, WEB_ERROR_ADDRESS, "the address of the host is not public");

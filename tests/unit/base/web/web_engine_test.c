@@ -209,7 +209,8 @@ static int set_up(void **state)
 static int tear_down(void **state)
 {
     (void)state;
-    web_engine_destroy(engine);
+    if (engine != NULL)
+        web_engine_destroy(engine);
     web_server_stop(server);
     while (call_count > 0) {
         struct call *c = calls[--call_count];
