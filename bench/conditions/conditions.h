@@ -1,4 +1,4 @@
-/* What the benchmarks of real conditions share: a durable process, a load generator, and a distant database.
+/* What the benchmarks of real conditions share: a durable process, a load, a distant database, and a web server.
  *
  * Every function ends the program if it fails. They are for the main thread, unless noted. */
 #ifndef BENCH_CONDITIONS_H
@@ -82,5 +82,22 @@ void relay_delay(uint32_t round_trip_ms);
 
 /* The number of requests that the server has answered through the relay, including commits. */
 uint64_t relay_round_trips(void);
+
+/* ---- The server for fetches: provider.c ---- */
+
+/* The body of each response, and the data of each event. */
+#define PROVIDER_DOCUMENT                                                                                              \
+    "{\"id\":\"0123456789abcdef\",\"state\":\"paid\",\"cents\":1250,\"text\":\"This document has a length of 100 "     \
+    "B..\"}"
+
+struct provider {
+    char url[32], ca_file[32];
+    bool has_tls;
+    int pid;
+};
+
+/* It forks, so call it before a node starts. */
+struct provider provider_start(bool has_tls);
+void provider_stop(const struct provider *p);
 
 #endif

@@ -98,6 +98,10 @@ extern const mesh_module bench_account;
 void bench_overload(const struct bench_options *options);
 void bench_round_trips(const struct bench_options *options);
 void bench_tick(const struct bench_options *options);
+void bench_streams(const struct bench_options *options); /* fetches.c */
+void bench_streams_tls(const struct bench_options *options);
+void bench_fetch(const struct bench_options *options);
+void bench_fetch_lone(const struct bench_options *options);
 void bench_typed_state(const struct bench_options *options);
 void bench_merge(const struct bench_options *options);
 void bench_merge_large(const struct bench_options *options);
