@@ -37,6 +37,7 @@ REQUIRED = {
     "fetches": ["one attempt", "resent", "retract", "stumble", "chained", "ended in another build"],
     "sends": [*ANSWERS],
     "outcomes": ["200", "400", "broken", "unknown", "cancelled after a send"],
+    "nginx": ["whole HTTP/2.0", "stream HTTP/1.1"],
     "searched": ["dump with requests", "export with requests", "database file with requests", "log"],
 }
 
