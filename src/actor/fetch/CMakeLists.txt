@@ -1,5 +1,6 @@
 mesh_sources(
     fetch.c
+    lanes.c
     owned.c
     report.c
     saved.c

@@ -1,4 +1,4 @@
-/* Lanes, and the exchange between the engine's thread and a process: see transfer.h. */
+/* The exchange between the engine's thread and a process: see transfer.h. */
 #include "actor/fetch/transfer.h"
 
 #include <assert.h>
@@ -9,7 +9,7 @@
 #include <mesh/fetch.h>
 #include <mesh/version.h>
 
-#include "actor/fetch/fetch.h"
+#include "actor/fetch/lanes.h"
 #include "actor/runtime/routing/route_pid.h"
 #include "actor/runtime/runtime.h"
 #include "base/term/items.h"
@@ -24,74 +24,7 @@
 #include "base/util/reason.h"
 #include "base/web/web_url.h"
 
-/* It exists while a transfer refers to it. */
-struct transfer_lane {
-    struct hash_node hashed;
-    struct transfer_lane *next; /* in which its transfers need a place too; or NULL */
-    struct list queue;
-    uint32_t open, max_open;
-    size_t bytes;
-    char name[];
-};
-
-/* ---- The node ---- */
-
-static struct transfer_lane *transfer_create_lane(const char *name, uint32_t max_open, struct transfer_lane *next)
-{
-    const size_t size = strlen(name) + 1;
-    struct transfer_lane *lane = must_calloc(1, sizeof *lane + size);
-    *lane = (struct transfer_lane){.next = next, .max_open = max_open};
-    list_init(&lane->queue);
-    memcpy(lane->name, name, size);
-    return lane;
-}
-
-struct fetches *transfers_create(struct runtime *rt, struct services *services)
-{
-    struct fetches *f = must_malloc(sizeof *f);
-    *f = (struct fetches){.runtime = rt,
-                          .services = services,
-                          .lane_bytes = TRANSFER_LANE_BYTES,
-                          .process_max = FETCHES_MAX,
-                          .log_retry = LOG_LIMIT(10),
-                          .log_failed = LOG_LIMIT(10),
-                          .log_held = LOG_LIMIT(10),
-                          .log_dropped = LOG_LIMIT(10),
-                          .untrusted = transfer_create_lane("", TRANSFER_UNTRUSTED_MAX, NULL)};
-    pthread_mutex_init(&f->engine_lock, NULL);
-    pthread_mutex_init(&f->lock, NULL);
-    return f;
-}
-
-void transfers_stop(struct fetches *f)
-{
-    if (atomic_load_explicit(&f->has_engine, memory_order_acquire))
-        f->engine.destroy(f->engine.context);
-}
-
-void transfers_destroy(struct fetches *f)
-{
-    assert(f->lanes.count == 0 && f->open == 0 && f->waiting == 0);
-    hash_table_fini(&f->lanes, NULL);
-    free(f->untrusted);
-    pthread_mutex_destroy(&f->lock);
-    pthread_mutex_destroy(&f->engine_lock);
-    free(f);
-}
-
-void transfers_set_engine(struct fetches *f, const struct transfer_engine *engine)
-{
-    f->engine = *engine;
-    atomic_store_explicit(&f->has_engine, true, memory_order_release);
-}
-
-void transfers_read_stats(struct fetches *f, mesh_stats *stats)
-{
-    pthread_mutex_lock(&f->lock);
-    stats->open_transfers = f->open;
-    stats->waiting_transfers = f->waiting;
-    pthread_mutex_unlock(&f->lock);
-}
+/* ---- The engine ---- */
 
 static int transfer_open_engine(struct fetches *f, mesh_reason *why)
 {
@@ -118,82 +51,6 @@ int transfer_check(struct fetches *f, const struct fetch_record *record, struct 
     if (rc != MESH_OK || atomic_load_explicit(&f->has_engine, memory_order_acquire))
         return rc;
     return transfer_open_engine(f, why);
-}
-
-/* ---- Lanes. The lock is held ---- */
-
-static struct transfer_lane *transfer_find_lane(const struct fetches *f, const char *name, uint64_t hash)
-{
-    for (struct hash_node *n = hash_table_find(&f->lanes, hash); n != NULL; n = hash_table_find_next(n))
-        if (strcmp(container_of(n, struct transfer_lane, hashed)->name, name) == 0)
-            return container_of(n, struct transfer_lane, hashed);
-    return NULL;
-}
-
-/* Charges t to its lanes, and sets t->lane. An empty lane takes a transfer of any size. */
-static bool transfer_charge(struct transfer *t, const struct services_lane *wanted, bool is_retry)
-{
-    struct fetches *f = t->fetches;
-    const uint64_t hash = siphash13(f->runtime->key, wanted->name, strlen(wanted->name));
-    struct transfer_lane *lane = transfer_find_lane(f, wanted->name, hash);
-    struct transfer_lane *next = wanted->max_transfers == 0 ? f->untrusted : NULL;
-    if (!is_retry && ((lane != NULL && lane->bytes + t->bytes > f->lane_bytes) ||
-                      (next != NULL && next->bytes > 0 && next->bytes + t->bytes > 4 * f->lane_bytes)))
-        return false;
-    if (lane == NULL) {
-        lane = transfer_create_lane(wanted->name, next != NULL ? TRANSFER_ORIGIN_MAX : wanted->max_transfers, next);
-        lane->hashed.hash = hash;
-        hash_table_must_add(&f->lanes, &lane->hashed);
-    }
-    for (t->lane = lane; lane != NULL; lane = lane->next)
-        lane->bytes += t->bytes;
-    return true;
-}
-
-static void transfer_discharge(struct transfer *t)
-{
-    for (struct transfer_lane *lane = t->lane; lane != NULL; lane = lane->next)
-        lane->bytes -= t->bytes;
-    if (t->lane->bytes > 0)
-        return;
-    assert(t->lane->open == 0 && list_is_empty(&t->lane->queue));
-    hash_table_remove(&t->fetches->lanes, &t->lane->hashed);
-    free(t->lane);
-}
-
-/* Takes the places that t still needs. It ends up in the queue of a lane, or in `ready`. */
-static void transfer_advance(struct transfer *t, struct list *ready)
-{
-    struct transfer_lane *lane = t->places == 0 ? t->lane : t->lane->next;
-    for (; lane != NULL && lane->open < lane->max_open; lane = lane->next) {
-        lane->open++;
-        t->places++;
-    }
-    t->stage = lane != NULL ? TRANSFER_WAITING : TRANSFER_READY;
-    t->fetches->waiting += lane != NULL;
-    list_append(lane != NULL ? &lane->queue : ready, &t->queued);
-}
-
-static void transfer_dequeue(struct transfer *t)
-{
-    assert(t->stage == TRANSFER_WAITING);
-    list_unlink(&t->queued);
-    t->fetches->waiting--;
-}
-
-/* Passes the places of t on to the transfers that wait for them. Those that may start are added to `ready`. */
-static void transfer_close(struct transfer *t, struct list *ready)
-{
-    t->stage = TRANSFER_CLOSED;
-    for (; t->places > 0; t->places--) {
-        struct transfer_lane *lane = t->places == 1 ? t->lane : t->lane->next;
-        lane->open--;
-        if (list_is_empty(&lane->queue))
-            continue;
-        struct transfer *first = container_of(lane->queue.next, struct transfer, queued);
-        transfer_dequeue(first);
-        transfer_advance(first, ready);
-    }
 }
 
 /* ---- Results and notifications ---- */
@@ -316,7 +173,7 @@ static void transfer_on_end(struct web_transfer *web, const struct web_end *end)
         t->result.retry_after_ms = end->retry_after_ms;
     transfer_set_result(t, errors[end->error], end->detail);
     t->fetches->open--;
-    transfer_close(t, &ready);
+    lanes_close(t, &ready);
     transfer_unlock(t, NULL, is_news);
     transfer_start_all(&ready, NULL);
     transfer_release(t);
@@ -384,7 +241,7 @@ static void transfer_start(struct transfer *t, struct list *ready, struct worker
         if (!t->has_result)
             t->detail = must_copy(why.text, strlen(why.text) + 1);
         transfer_set_result(t, FETCH_UNAVAILABLE, t->detail);
-        transfer_close(t, ready);
+        lanes_close(t, ready);
     }
     transfer_unlock(t, w, !starts || t->record.stream != MESH_FETCH_WHOLE);
     if (is_prepared && !starts)
@@ -412,7 +269,7 @@ void transfer_submit(struct transfer *t, struct worker *w)
     if (!t->has_result) {
         t->submitted_ns = t->has_span ? clock_wall_ns() : 0;
         transfer_hold(t); /* until transfer_start has ended, or it leaves the queue */
-        transfer_advance(t, &ready);
+        lanes_advance(t, &ready);
     }
     const bool waits = t->stage == TRANSFER_WAITING;
     pthread_mutex_unlock(&f->lock);
@@ -472,7 +329,7 @@ int transfer_create(struct fetches *f, const struct services_lane *lane, uint64_
     m->from = t->number;
     m->ref = t->hashed.hash;
     pthread_mutex_lock(&f->lock);
-    const bool has_room = transfer_charge(t, lane, is_retry);
+    const bool has_room = lanes_charge(t, lane, is_retry);
     pthread_mutex_unlock(&f->lock);
     if (!has_room) {
         message_unref(f->runtime, NULL, m);
@@ -488,11 +345,6 @@ mesh_bytes transfer_encoded_record(const struct transfer *t)
     return (mesh_bytes){t->encoded + t->name.len, t->bytes - sizeof *t - t->name.len};
 }
 
-const char *transfer_lane_name(const struct transfer *t)
-{
-    return t->lane->name;
-}
-
 void transfer_hold(struct transfer *t)
 {
     atomic_fetch_add_explicit(&t->refs, 1, memory_order_relaxed);
@@ -505,7 +357,7 @@ void transfer_release(struct transfer *t)
         return;
     pthread_mutex_lock(&t->fetches->lock);
     assert(t->places == 0);
-    transfer_discharge(t);
+    lanes_discharge(t);
     pthread_mutex_unlock(&t->fetches->lock);
     if (t->message != NULL)
         message_unref(t->fetches->runtime, NULL, t->message);
@@ -541,8 +393,8 @@ bool transfer_interrupt(struct transfer *t, bool if_unsent)
             f->engine.cancel(f->engine.context, &t->web);
     }
     if (was_waiting) {
-        transfer_dequeue(t);
-        transfer_close(t, &ready);
+        lanes_dequeue(t);
+        lanes_close(t, &ready);
     }
     pthread_mutex_unlock(&f->lock);
     transfer_start_all(&ready, NULL);

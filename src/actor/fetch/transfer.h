@@ -1,10 +1,9 @@
 /* Transfers: the attempts of fetches, between the processes that own them and the node's HTTP engine.
  *
- * A transfer waits in the *lane* of its service until that has room. The engine's thread then only appends the
- * response to a buffer, and notifies the process with a MESSAGE_FETCH. At most one such message is queued for a
+ * A transfer waits in the *lane* of its service (lanes.h) until that has room. The engine's thread then only appends
+ * the response to a buffer, and notifies the process with a MESSAGE_FETCH. At most one such message is queued for a
  * transfer, so no mailbox refuses it, and a full buffer pauses the transfer. The process splits the bytes into events.
- *
- * Absolute URLs have a lane for each origin, and then share a second one. */
+ */
 #ifndef ACTOR_FETCH_TRANSFER_H
 #define ACTOR_FETCH_TRANSFER_H
 
