@@ -42,7 +42,7 @@ static int hmac_sign(mesh_bytes key, const mesh_bytes *pieces, size_t count, cha
     if (rc != MESH_OK)
         return rc;
     for (size_t i = 0; i < HMAC_HEX_LEN; i++) {
-        const unsigned digit = (mac[i / 2] >> (i % 2 == 0 ? 4 : 0)) & 15U;
+        const unsigned digit = ((unsigned)mac[i / 2] >> (i % 2 == 0 ? 4 : 0)) & 15U;
         hex[i] = (char)('0' + digit + (((9 - digit) >> 8) & ('a' - '0' - 10)));
     }
     hex[HMAC_HEX_LEN] = '\0';
