@@ -471,7 +471,9 @@ void durable_init(struct durable *durable, struct runtime *rt, const mesh_store 
     *durable = (struct durable){.store = store_of(store),
                                 .posts_window = POSTS_WINDOW_MAX,
                                 .log_posts = LOG_LIMIT(10),
-                                .log_void = LOG_LIMIT(10)};
+                                .log_void = LOG_LIMIT(10),
+                                .log_cron = LOG_LIMIT(10),
+                                .log_zone = LOG_LIMIT(10)};
     list_init(&durable->gates);
     overlay_cache_init(&durable->cache, rt->options.max_table_cache);
     fields_set_host(&durable_fields_host);

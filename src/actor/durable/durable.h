@@ -55,6 +55,7 @@ struct durable {
     struct due_scheduler *_Atomic scheduler; /* NULL until it is first needed */
     struct log_limit log_posts;              /* for posts that wait or are given up */
     struct log_limit log_void;               /* for steps whose load has failed */
+    struct log_limit log_cron, log_zone;     /* for cron reminders that are refused, and those that wait */
     _Atomic uint64_t suspect_until_ns;       /* the end of the running suspect's turn (attempts.h); 0: none runs */
     /* By index, which classes reuse: the class for which on_first_load was called. Relaxed: it is only compared. */
     _Atomic(const struct class *) loaded[CLASSES_MAX];

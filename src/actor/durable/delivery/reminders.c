@@ -152,10 +152,10 @@ static int reminders_begin_cron(struct coroutine *c, mesh_bytes name, uint64_t a
     int rc = mesh_match(every, REMINDERS_CRON, &cron, &zone);
     rc = rc ? rc : cron_advance(cron, zone, 0, after_ms, &at_ms, &(uint64_t){0}, &why);
     if (rc != MESH_OK)
-        log_write(&c->self.runtime->log, MESH_LOG_WARN, "cron reminder refused",
-                  log_name("module", c->gate->class->module_name),
-                  log_name("capability", c->gate->class->capability_name), log_bytes("id", gate_id(c->gate).id),
-                  log_bytes("name", name), log_bytes("why", mesh_str(why.text)));
+        log_limited(&c->self.runtime->log, &c->self.runtime->durable->log_cron, clock_now_ns(), MESH_LOG_WARN,
+                    "cron reminder refused", log_name("module", c->gate->class->module_name),
+                    log_name("capability", c->gate->class->capability_name), log_bytes("id", gate_id(c->gate).id),
+                    log_bytes("name", name), log_bytes("why", mesh_str(why.text)));
     return rc ? rc : reminders_schedule(c, name, at_ms, every, message);
 }
 
@@ -440,10 +440,10 @@ static bool reminders_deliver(struct coroutine *c, struct message *m, const stru
                                              .is_first = rows_is_own(row),
                                              .is_reminder = true};
     if (message.undeliverable != NULL)
-        log_write(&c->self.runtime->log, MESH_LOG_ERROR, "cron reminder waits",
-                  log_name("module", c->gate->class->module_name),
-                  log_name("capability", c->gate->class->capability_name), log_bytes("id", gate_id(c->gate).id),
-                  log_bytes("name", row->name), log_bytes("why", mesh_str(o.why.text)));
+        log_limited(&c->self.runtime->log, &c->self.runtime->durable->log_zone, clock_now_ns(), MESH_LOG_ERROR,
+                    "cron reminder waits", log_name("module", c->gate->class->module_name),
+                    log_name("capability", c->gate->class->capability_name), log_bytes("id", gate_id(c->gate).id),
+                    log_bytes("name", row->name), log_bytes("why", mesh_str(o.why.text)));
     const enum delivery_verdict verdict = delivery_begin(c, m, &message);
     if (verdict == DELIVERY_FAILED_START)
         return delivery_fail(c, m, MESH_EINIT, false);

@@ -301,6 +301,14 @@ static void a_start_keeps_a_due_occurrence(void **state)
     expect_last(3, 2 * HOUR_MS + 5 * MINUTE_MS, 0, ":new");
 }
 
+static void refusals_do_not_flood_the_log(void **state)
+{
+    (void)state;
+    for (int i = 0; i < 30; i++)
+        assert_string_equal(mesh_test_call(t.node, "c", "Subject", "x", "{\"@daily\", \"Y\"}"), ":MESH_ENOZONE");
+    assert_in_range(logged_count("WARN cron reminder refused *"), 1, 20);
+}
+
 static void it_shares_its_name_with_other_reminders(void **state)
 {
     struct store_version version;
@@ -435,6 +443,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(it_follows_its_process_to_another_node, begin, end),
         cmocka_unit_test_setup_teardown(downtime_and_clock_steps_repeat_no_time, begin, end),
         cmocka_unit_test_setup_teardown(a_start_keeps_a_due_occurrence, begin, end),
+        cmocka_unit_test_setup_teardown(refusals_do_not_flood_the_log, begin, end),
         cmocka_unit_test_setup_teardown(it_shares_its_name_with_other_reminders, begin, end),
         cmocka_unit_test_setup_teardown(failures_are_retried_and_become_dead_letters, begin, end),
         cmocka_unit_test_setup_teardown(one_that_has_ended_nodes_resumes_with_its_dead_letter, begin, end),
