@@ -51,9 +51,11 @@ template <class T, class... Seen> constexpr bool has_pointer() noexcept
 
 // ---- Invoking one method ----
 
-// A message whose name has been read.
-struct invocation {
-    invocation(process &self_, from &call_, term message, source origin = source::message) noexcept
+// A message whose name has been read. The ABI tags here and on dispatcher keep the functions that use it apart from
+// those of older headers, where it has another layout.
+struct [[gnu::abi_tag("news")]] invocation
+{
+    invocation(process & self_, from & call_, term message, source origin = source::message) noexcept
         : self(self_), call(call_), r(mesh_reader_of(message)), how(origin)
     {
     }
@@ -253,13 +255,14 @@ template <class T, auto Method, bool Constant> int serve(void *object, invocatio
 }
 
 // The methods of a class.
-struct dispatcher {
+struct [[gnu::abi_tag("news")]] dispatcher
+{
     const method *methods;
     std::size_t count;
 
     // Invokes the method that a message names. Returns false, and does nothing, if it names none.
-    [[gnu::noinline]] bool dispatch(void *object, process &self, from &call, term message,
-                                    const term *news = nullptr) const
+    [[gnu::noinline]] bool dispatch(void *object, process &self, from &call, term message, const term *news = nullptr)
+        const
     {
         invocation in(self, call, message);
         in.news = news;
@@ -303,7 +306,7 @@ struct dispatcher {
     }
 
   private:
-    [[gnu::always_inline]] static bool read_method(invocation &in, std::string_view &name) noexcept
+    [[gnu::always_inline]] static bool read_method(invocation & in, std::string_view & name) noexcept
     {
         if (read_sequence(&in.r, in.count, in.is_list) != MESH_OK)
             in.is_list = false; // a name alone
