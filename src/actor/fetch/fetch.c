@@ -11,6 +11,7 @@
 #include "actor/fetch/saved.h"
 #include "actor/runtime/metrics/tracing.h"
 #include "actor/runtime/process/process.h"
+#include "actor/runtime/reload/reload.h"
 #include "actor/runtime/runtime.h"
 #include "base/term/local_buf.h"
 #include "base/util/clock.h"
@@ -56,6 +57,7 @@ static int fetch_add_attempt(struct coroutine *c, mesh_bytes name, struct fetch_
         return rc;
     owned_add(a, t);
     t->start_ns = start_ns;
+    t->step = previous != NULL ? previous->step : t->number;
     list_append(&owned_of(a)->unsubmitted, &t->unsubmitted);
     if (previous != NULL)
         owned_remove(a, previous);
@@ -244,12 +246,31 @@ static bool fetch_handle(struct coroutine *c, struct message *m)
     return true;
 }
 
+/* A fetch that has replaced another stays, because the earlier state still expects an outcome of that name. */
+static void fetch_withdraw_trial(struct coroutine *c)
+{
+    struct actor *a = c->self.actor;
+    for (struct transfer *t, *next = owned_next(a, NULL); (t = next) != NULL;) {
+        next = owned_next(a, t);
+        if (t->step > c->trial->first_serial)
+            owned_remove(a, t);
+    }
+}
+
+static void fetch_withdraw(struct coroutine *c, bool has_failed)
+{
+    if (c->gate != NULL)
+        fetch_saved_withdraw(c, has_failed);
+    else
+        fetch_withdraw_trial(c);
+}
+
 void fetch_init(struct runtime *rt, struct services *services)
 {
     rt->fetches = (struct fetch_hooks){.handle = fetch_handle,
                                        .fire = fetch_saved_fire,
                                        .delays_end = fetch_delays_end,
-                                       .withdraw = fetch_saved_withdraw,
+                                       .withdraw = fetch_withdraw,
                                        .on_exit = owned_on_exit,
                                        .context = transfers_create(rt, services)};
 }

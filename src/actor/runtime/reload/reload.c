@@ -81,6 +81,8 @@ static void reload_undo_restore(struct coroutine *c, int rc, uint16_t flags)
     struct actor *a = c->self.actor;
     process_blame(&c->self, "restore", rc, NULL);
     (void)reload_timers_cancel(c->self.runtime, c->trial);
+    if (c->gate == NULL && actor_has_transfers(a))
+        c->self.runtime->fetches.withdraw(c, true);
     c->self.stop = c->self.checkpoint = c->self.forget = false;
     if ((flags & ACTOR_TRAPS) != 0)
         atomic_fetch_or_explicit(&a->flags, ACTOR_TRAPS, memory_order_relaxed);
@@ -291,7 +293,7 @@ static bool reload_is_due(struct runtime *rt, const struct actor *a)
 static bool reload_precedes(const struct message *m)
 {
     return m->kind <= MESSAGE_DOWN || m->kind == MESSAGE_SYSTEM || m->kind == MESSAGE_CLIENTS ||
-           m->kind == MESSAGE_POSTS || m->kind == MESSAGE_DUE;
+           m->kind == MESSAGE_POSTS || m->kind == MESSAGE_DUE || m->kind == MESSAGE_FETCH;
 }
 
 /* Acquire: pairs with the release by the thread that sent the last reply, which may have used the state. */

@@ -469,6 +469,45 @@ static void a_trace_continues_at_the_service(void **module)
     scene_end();
 }
 
+static void begin_reloadable(const char *module)
+{
+    scene_begin(NULL);
+    scene.module = module;
+    scene.options.reloadable = true;
+    scene.node = scene_add_node("a@test");
+    assert_string_equal(ask("{:fetch, \"a\"}"), ":ok");
+}
+
+static void a_process_switches_before_a_queued_outcome(void **module)
+{
+    begin_reloadable(*module);
+    scene.counts_restores = true;
+    mesh_test_fetch *request = await_request(0);
+    const mesh_request to = {.capability = "shop", .module = scene.module, .id = mesh_str(scene.id)};
+    assert_int_equal(mesh_castf(scene.node, &to, "{:block, 100}"), MESH_OK);
+    mesh_test_settle();
+    respond(request, 200, "");
+    scene_reload();
+    mesh_test_advance(200);
+    assert_string_equal(heard(), "done 200  after 1");
+    assert_int_equal(scene.found_state, 100);
+    scene_end();
+}
+
+static void a_refused_restore_sends_nothing_and_keeps_earlier_fetches(void **module)
+{
+    begin_reloadable(*module);
+    mesh_test_fetch *request = await_request(0);
+    scene.fetches_at_start = scene.fails_to_restore = true;
+    scene_reload();
+    assert_string_equal(ask("{:pending, \"a\"}"), "true");
+    mesh_test_advance(5000);
+    assert_null(mesh_test_next_fetch());
+    respond(request, 200, "");
+    assert_string_equal(heard(), "done 200  after 1");
+    scene_end();
+}
+
 #define BOTH(test)                                                                                                     \
     {#test " (durable)", test, NULL, NULL, "Saved"},                                                                   \
     {                                                                                                                  \
@@ -500,6 +539,8 @@ int main(void)
         BOTH(an_overdue_process_moves_with_its_outcomes),
         BOTH(a_stop_starts_no_transfer_and_uses_up_no_attempt),
         BOTH(a_trace_continues_at_the_service),
+        BOTH(a_process_switches_before_a_queued_outcome),
+        BOTH(a_refused_restore_sends_nothing_and_keeps_earlier_fetches),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -111,6 +111,7 @@ static int fetcher_info(mesh_process *self, void *state, mesh_term info)
     mesh_bytes name;
     summarize(info, summary, &name);
     const bool is_outcome = strncmp(summary, "done", 4) == 0;
+    scene.found_state = *(uint64_t *)state;
     *(uint64_t *)state += is_outcome;
     if (is_outcome)
         (void)mesh_attempt_key(self, scene.key);
@@ -141,7 +142,8 @@ static int fetcher_restore(mesh_process *self, void *state, mesh_term snapshot)
         assert_int_equal(mesh_publishf(mesh_process_node(self), mesh_str("restores"), "~u", *(uint64_t *)state),
                          MESH_OK);
     }
-    return scene.fails_to_restore ? MESH_EINVAL : fetcher_init(self, state, snapshot);
+    const int rc = fetcher_init(self, state, snapshot);
+    return scene.fails_to_restore ? MESH_EINVAL : rc;
 }
 
 static int fetcher_snapshot(mesh_process *self, const void *state, mesh_buf *out)
@@ -153,8 +155,20 @@ static int fetcher_snapshot(mesh_process *self, const void *state, mesh_buf *out
 static void fetcher_terminate(mesh_process *self, void *state, mesh_term reason)
 {
     (void)state, (void)reason;
-    assert_int_equal(mesh_fetch(self, "late", &scene.request, NULL), MESH_ECONTEXT);
+    assert_int_equal(mesh_fetch(self, "late", &scene.request, NULL), mesh_is_reloading(self) ? MESH_OK : MESH_ECONTEXT);
 }
+
+static const mesh_module fetcher_module = {.size = sizeof fetcher_module,
+                                           .name = "Plain",
+                                           .state_size = sizeof(uint64_t),
+                                           .init = fetcher_init,
+                                           .handle_call = fetcher_call,
+                                           .handle_cast = fetcher_cast,
+                                           .handle_info = fetcher_info,
+                                           .snapshot = fetcher_snapshot,
+                                           .restore = fetcher_restore,
+                                           .terminate = fetcher_terminate,
+                                           .reminder_attempts = 3};
 
 /* ---- The scene ---- */
 
@@ -171,17 +185,7 @@ static void add_services(mesh_node *node)
 
 mesh_node *scene_add_node(const char *name)
 {
-    mesh_module module = {.size = sizeof module,
-                          .name = "Plain",
-                          .state_size = sizeof(uint64_t),
-                          .init = fetcher_init,
-                          .handle_call = fetcher_call,
-                          .handle_cast = fetcher_cast,
-                          .handle_info = fetcher_info,
-                          .snapshot = fetcher_snapshot,
-                          .restore = fetcher_restore,
-                          .terminate = fetcher_terminate,
-                          .reminder_attempts = 3};
+    mesh_module module = fetcher_module;
     mesh_node *node;
     scene.options.name = name;
     assert_int_equal(mesh_node_start(&scene.options, &node), MESH_OK);
@@ -229,6 +233,15 @@ void scene_restart(void)
 {
     mesh_test_crash(scene.node);
     scene.node = scene_add_node("a@test");
+}
+
+void scene_reload(void)
+{
+    mesh_module next = fetcher_module;
+    next.name = scene.module;
+    next.durable = strcmp(scene.module, "Saved") == 0;
+    next.terminate = NULL; /* an equal definition would replace nothing */
+    assert_int_equal(mesh_replace_modules(scene.node, (const mesh_module *[]){&next}, 1, NULL), MESH_OK);
 }
 
 const char *ask(const char *command)

@@ -32,6 +32,7 @@ extern struct scene {
     bool counts_restores; /* restore adds 100 to the state, and publishes it */
     bool has_restored;    /* in that way */
     uint64_t events, event_bytes;
+    uint64_t found_state;            /* by the last handle_info */
     char key[MESH_ATTEMPT_KEY_SIZE]; /* of the last outcome in a durable process */
     struct fake database;
 } scene;
@@ -45,6 +46,9 @@ mesh_node *scene_add_node(const char *name);
 
 /* Kills scene.node, and replaces it. */
 void scene_restart(void);
+
+/* Replaces scene.module, if scene.options.reloadable was set. Does not wait for the switch. */
+void scene_reload(void);
 
 /* Calls the process, and returns the reply or the name of the error. The commands are {:fetch, name}, {:fetch, name,
  * then} with :crash, :stop, :forget or :cancel, {:cancel, "a"}, {:pending, "a"}, {:many, count}, :crash, :forget,
