@@ -150,8 +150,7 @@ static bool fetch_end_unsaved(struct coroutine *c, struct message *m, struct tra
 {
     struct actor *a = c->self.actor;
     const bool is_interrupted = t->result.error == FETCH_INTERRUPTED;
-    const bool retries = !is_interrupted && fetch_result_is_transient(&t->result) &&
-                         t->record.attempts < t->record.max_attempts && fetch_retry_unsaved(c, t);
+    const bool retries = !is_interrupted && fetch_record_retries(&t->record, &t->result) && fetch_retry_unsaved(c, t);
     fetch_report_attempt(c, t->name, &t->record, &t->result, !retries);
     if (retries)
         return process_after_handler(c->self.runtime, c, a, m, MESH_OK);

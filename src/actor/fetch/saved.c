@@ -166,11 +166,6 @@ static bool fetch_deliver_outcome(struct coroutine *c, struct message *m, const 
 
 /* ---- The end of an attempt ---- */
 
-static bool fetch_retries(const struct fetch_record *record, const struct fetch_result *result)
-{
-    return fetch_result_is_transient(result) && record->attempts < record->max_attempts;
-}
-
 static int fetch_put_retry(struct coroutine *c, mesh_bytes name, struct fetch_record record,
                            const struct fetch_result *result)
 {
@@ -208,7 +203,7 @@ bool fetch_saved_end(struct coroutine *c, struct message *m, struct transfer *t)
         fetch_report_held(c, t->name, result.detail);
     if (result.error == FETCH_INTERRUPTED) /* the same outcome as after a kill */
         result.error = FETCH_UNKNOWN;
-    const bool is_outcome = t->is_sent && !fetch_retries(&t->record, &result);
+    const bool is_outcome = t->is_sent && !fetch_record_retries(&t->record, &result);
     const int rc = is_outcome   ? fetch_put_outcome(c, &t->record, &result, &value, &row)
                    : t->is_sent ? fetch_put_retry(c, t->name, t->record, &result)
                                 : fetch_withdraw_claim(c->gate, t);
@@ -304,7 +299,7 @@ bool fetch_saved_fire(struct coroutine *c, struct message *m, const struct store
     }
     if (fetch_record_has_response(&record))
         return fetch_fire_outcome(c, m, row, record.trace);
-    if (record.is_claimed && !fetch_retries(&record, &fetch_lost))
+    if (record.is_claimed && !fetch_record_retries(&record, &fetch_lost))
         return reminders_continue_at_once(c, m, fetch_put_unknown(c, row->name, &record));
     if (fetch_is_ending(c)) /* reminders_on_exit schedules the next activation */
         return process_after_handler(c->self.runtime, c, c->self.actor, m, MESH_OK);

@@ -18,7 +18,7 @@
 struct logger;
 struct services;
 
-enum { SERVICES_URL_MAX = WEB_URL_MAX, SERVICES_HEADERS_BYTES_MAX = 32 << 10, SERVICES_LANE_SIZE = 320 };
+enum { SERVICES_HEADERS_BYTES_MAX = 32 << 10, SERVICES_LANE_SIZE = 320 };
 
 /* The part of a request that its service completes. */
 struct services_request {

@@ -5,8 +5,7 @@
 
 #include "actor/live/clients.h"
 #include "base/term/local_buf.h"
-#include "base/util/utf8.h"
-#include "base/web/web_text.h"
+#include "base/web/web_url.h"
 
 #define HOOK_TERMS_REQUEST "{:\"$hook\", %{method: ~b, path: ~b, query: ~b, route: ~b, headers: ~t, body: ~b}}"
 
@@ -43,20 +42,6 @@ static int hook_terms_put_headers(mesh_buf *out, mesh_term headers)
     return rc ? rc : mesh_read_empty(&r) == MESH_OK ? mesh_put_empty(out) : MESH_EBADHEADER;
 }
 
-/* RFC 9110, 5.1 and 5.5. */
-static bool hook_terms_is_header(mesh_bytes name, mesh_bytes value)
-{
-    const char *token = name.data;
-    const uint8_t *text = value.data;
-    for (size_t i = 0; i < name.len; i++)
-        if (!utf8_is_ascii_alnum(token[i]) && (token[i] == '\0' || strchr("!#$%&'*+-.^_`|~", token[i]) == NULL))
-            return false;
-    for (size_t i = 0; i < value.len; i++)
-        if ((text[i] < ' ' && text[i] != '\t') || text[i] == 0x7F)
-            return false;
-    return name.len > 0;
-}
-
 static bool hook_terms_may_send(mesh_term headers)
 {
     mesh_reader r;
@@ -66,7 +51,7 @@ static bool hook_terms_may_send(mesh_term headers)
         if (!hook_terms_next(&r, &name, &value))
             return false;
         bytes += name.len + value.len + strlen(": \r\n");
-        if (bytes > MESH_HOOK_HEADERS_MAX_BYTES || !hook_terms_is_header(name, value))
+        if (bytes > MESH_HOOK_HEADERS_MAX_BYTES || !web_is_token(name) || !web_is_header_value(value))
             return false;
     }
     return mesh_read_empty(&r) == MESH_OK;

@@ -11,21 +11,15 @@
 #include "base/util/alloc.h"
 #include "base/util/defs/defaults.h"
 #include "base/util/reason.h"
+#include "base/web/web_url.h"
 
 enum { TRACE_WAITING = 8192, TRACE_DELAY_MS = 1000, TRACE_RETRY_MS = 30000 };
-
-static bool trace_has_control(const char *text)
-{
-    for (; *text != '\0'; text++)
-        if (((unsigned char)*text < ' ' && *text != '\t') || *text == 0x7f)
-            return true;
-    return false;
-}
 
 bool trace_url_is_valid(const char *url)
 {
     const size_t scheme = strncasecmp(url, "http://", 7) == 0 ? 7 : strncasecmp(url, "https://", 8) == 0 ? 8 : 0;
-    return scheme != 0 && strcspn(url + scheme, ":/?#") > 0 && strpbrk(url, " \t") == NULL && !trace_has_control(url);
+    return scheme != 0 && strcspn(url + scheme, ":/?#") > 0 && strpbrk(url, " \t") == NULL &&
+           web_is_header_value(mesh_str(url));
 }
 
 static bool trace_header_describes_body(const char *name)
@@ -40,9 +34,7 @@ static bool trace_header_describes_body(const char *name)
 /* libcurl sends whatever it is given, also a line break. */
 static bool trace_header_is_well_formed(struct trace_pair header)
 {
-    static const char token[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789!#$%&'*+-.^_`|~";
-    return header.key != NULL && header.key[0] != '\0' && header.key[strspn(header.key, token)] == '\0' &&
-           !trace_has_control(header.value);
+    return web_is_token(mesh_str(header.key)) && web_is_header_value(mesh_str(header.value));
 }
 
 bool trace_header_is_valid(struct trace_pair header)

@@ -1,10 +1,10 @@
 /* Lists of key=value pairs: see pairs.h. */
 #include "actor/trace/pairs.h"
 
-#include <ctype.h>
 #include <stdbool.h>
-#include <stdlib.h>
 #include <string.h>
+
+#include "base/web/web_text.h"
 
 #define TRACE_BLANKS " \t\r\n"
 
@@ -18,18 +18,14 @@ char *trace_trim(char *text)
 
 static bool trace_unescape(char *text)
 {
+    const size_t end = strlen(text);
     size_t len = 0;
-    for (size_t at = 0; text[at] != '\0'; at++) {
-        char c = text[at];
-        if (c == '%') {
-            if (!isxdigit((unsigned char)text[at + 1]) || !isxdigit((unsigned char)text[at + 2]))
-                return false;
-            c = (char)strtoul((const char[]){text[at + 1], text[at + 2], '\0'}, NULL, 16);
-            at += 2;
-        }
-        if (c == '\0')
+    for (size_t at = 0; at < end; at++) {
+        const int byte = text[at] == '%' ? web_text_unescape(text + at, end - at) : (unsigned char)text[at];
+        if (byte <= 0)
             return false;
-        text[len++] = c;
+        at += text[at] == '%' ? 2 : 0;
+        text[len++] = (char)byte;
     }
     text[len] = '\0';
     return true;

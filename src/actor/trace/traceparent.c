@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "base/util/quote.h"
+#include "base/web/web_text.h"
 
 enum { TRACEPARENT_TRACE_AT = 3, TRACEPARENT_SPAN_AT = 36, TRACEPARENT_FLAGS_AT = 53, TRACEPARENT_END = 55 };
 
@@ -47,24 +48,13 @@ static bool traceparent_read_field(mesh_bytes text, size_t at, uint8_t *out, siz
     return true;
 }
 
-/* Strips the white space that HTTP allows around a header value. */
-static mesh_bytes traceparent_trim(mesh_bytes text)
-{
-    const char *begin = text.data, *end = begin + text.len;
-    while (begin < end && (*begin == ' ' || *begin == '\t'))
-        begin++;
-    while (begin < end && (end[-1] == ' ' || end[-1] == '\t'))
-        end--;
-    return (mesh_bytes){begin, (size_t)(end - begin)};
-}
-
 int mesh_trace_parse(mesh_bytes traceparent, mesh_trace *trace)
 {
     mesh_trace t;
     uint8_t version;
     if (traceparent.data == NULL || trace == NULL)
         return MESH_EINVAL;
-    const mesh_bytes text = traceparent_trim(traceparent);
+    const mesh_bytes text = web_text_trim(traceparent);
     if (!traceparent_read_field(text, 0, &version, 1) ||
         !traceparent_read_field(text, TRACEPARENT_TRACE_AT, t.trace_id, sizeof t.trace_id) ||
         !traceparent_read_field(text, TRACEPARENT_SPAN_AT, t.span_id, sizeof t.span_id) ||

@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "base/calendar/civil.h"
 #include "base/util/bytes.h"
 #include "base/util/reason.h"
 
@@ -129,20 +130,17 @@ static void elixir_values_add(struct elixir_values_time *t, const char *name, in
                               !__builtin_add_overflow(t->sum_us, part_us, &t->sum_us));
 }
 
-/* Adds the days since 1970 in the proleptic Gregorian calendar. The year is counted from March, so that a leap day is
- * its last, and shifted by whole cycles of 400 years, so that it is positive. */
+/* Adds the days since 1970 in the proleptic Gregorian calendar. The year is shifted by whole cycles of 400 years, so
+ * that it is positive. */
 static void elixir_values_add_date(struct elixir_values_time *t)
 {
-    static const uint8_t month_days[] = {31, 28, 31, 30, 31, 30, 31, 31, 30, 31, 30, 31};
-    enum { CYCLES = ELIXIR_VALUES_YEAR_MAX / 400 + 1, CYCLE_DAYS = 146097, DAYS_TO_1970 = 719468 };
-    const int64_t year = elixir_values_number(t, "year", -ELIXIR_VALUES_YEAR_MAX, ELIXIR_VALUES_YEAR_MAX);
-    const int64_t month = elixir_values_number(t, "month", 1, 12);
-    const bool has_leap_day = month == 2 && year % 4 == 0 && (year % 100 != 0 || year % 400 == 0);
-    const int64_t day = elixir_values_number(t, "day", 1, month_days[month - 1] + has_leap_day);
-    const int64_t years = year - (month <= 2) + INT64_C(400) * CYCLES;
-    const int64_t days = 365 * years + years / 4 - years / 100 + years / 400 + (153 * ((month + 9) % 12) + 2) / 5 + day;
-    t->sum_us +=
-        (days - 1 - (int64_t)CYCLES * CYCLE_DAYS - DAYS_TO_1970) * ELIXIR_VALUES_DAY_S * ELIXIR_VALUES_SECOND_US;
+    enum { CYCLES = ELIXIR_VALUES_YEAR_MAX / 400 + 1, CYCLE_DAYS = 146097 };
+    const int year =
+        (int)elixir_values_number(t, "year", -ELIXIR_VALUES_YEAR_MAX, ELIXIR_VALUES_YEAR_MAX) + 400 * CYCLES;
+    const int month = (int)elixir_values_number(t, "month", 1, 12);
+    const int64_t first = civil_first_day(year, month);
+    const int64_t day = first + elixir_values_number(t, "day", 1, civil_first_day(year, month + 1) - first) - 1;
+    t->sum_us += (day - (int64_t)CYCLES * CYCLE_DAYS) * ELIXIR_VALUES_DAY_S * ELIXIR_VALUES_SECOND_US;
 }
 
 /* is_free: the members are those of a Duration, which have any size and sign. */

@@ -7,6 +7,8 @@
 
 #include <mesh/bytes.h>
 
+#include "base/util/utf8.h"
+
 /* Returns the text before the first separator, or all of it, and leaves in *rest what follows that separator.
  * rest->data must not be NULL. */
 static inline mesh_bytes web_text_until(mesh_bytes *rest, const char *separators)
@@ -37,13 +39,19 @@ static inline uint8_t web_text_lower(uint8_t c)
 }
 
 /* Compares without regard to the case of ASCII letters. */
-static inline bool web_text_is_named(mesh_bytes text, const char *name)
+static inline bool web_token_equal(mesh_bytes a, mesh_bytes b)
 {
-    size_t i = 0;
-    while (i < text.len && name[i] != '\0' &&
-           web_text_lower(((const uint8_t *)text.data)[i]) == web_text_lower((uint8_t)name[i]))
-        i++;
-    return i == text.len && name[i] == '\0';
+    for (size_t i = 0; i < a.len && a.len == b.len; i++)
+        if (web_text_lower(((const uint8_t *)a.data)[i]) != web_text_lower(((const uint8_t *)b.data)[i]))
+            return false;
+    return a.len == b.len;
+}
+
+/* Returns the byte that a "%XX" at the start of text encodes, or -1. */
+static inline int web_text_unescape(const char *text, size_t len)
+{
+    const bool is_escape = len >= 3 && text[0] == '%' && utf8_hex_value(text[1]) >= 0 && utf8_hex_value(text[2]) >= 0;
+    return is_escape ? utf8_hex_value(text[1]) * 16 + utf8_hex_value(text[2]) : -1;
 }
 
 #endif

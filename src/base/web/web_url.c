@@ -8,21 +8,12 @@
 #include "base/term/items.h"
 #include "base/util/alloc.h"
 #include "base/util/bytes.h"
-#include "base/util/utf8.h"
-#include "base/web/web_text.h"
 
 enum { WEB_METHOD_MAX = 32 };
 
 static bool web_is_among(char c, const char *set)
 {
     return c != '\0' && strchr(set, c) != NULL;
-}
-
-/* Returns the byte that a "%XX" at the start of text encodes, or -1. */
-static int web_url_unescape(const char *text, size_t len)
-{
-    const bool is_escape = len >= 3 && text[0] == '%' && utf8_hex_value(text[1]) >= 0 && utf8_hex_value(text[2]) >= 0;
-    return is_escape ? utf8_hex_value(text[1]) * 16 + utf8_hex_value(text[2]) : -1;
 }
 
 /* Proxies and servers may decode a path several times, take a backslash for a slash, and end a segment at a semicolon.
@@ -34,7 +25,7 @@ static bool web_url_has_dot_segment(const char *target, size_t target_len)
     bool found = false;
     for (size_t i = 0; i < target_len && target[i] != '?'; i++) {
         path[len++] = target[i];
-        for (int byte; len >= 3 && (byte = web_url_unescape(path + len - 3, 3)) >= 0; len -= 2)
+        for (int byte; len >= 3 && (byte = web_text_unescape(path + len - 3, 3)) >= 0; len -= 2)
             path[len - 3] = (char)byte;
     }
     path[len] = '\0';
@@ -56,7 +47,7 @@ static const char *web_url_check_characters(mesh_bytes url)
             return "the URL has a space, a backslash, or a control or non-ASCII character; percent-encode it";
         if (text[i] == '#')
             return "the URL has a fragment; write a literal # as %23";
-        if (text[i] == '%' && web_url_unescape(text + i, url.len - i) < 0)
+        if (text[i] == '%' && web_text_unescape(text + i, url.len - i) < 0)
             return "the URL has a % without two hexadecimal digits; write a literal % as %25";
     }
     return web_url_has_dot_segment(text, url.len) ? "the path has a segment . or .." : NULL;
@@ -132,18 +123,6 @@ const char *web_url_parse(mesh_bytes text, struct web_url *url)
     return problem;
 }
 
-int web_url_encode(mesh_bytes text, mesh_buf *out)
-{
-    static const char digits[] = "0123456789ABCDEF";
-    int rc = text.len <= MESH_BUF_MAX_BYTES ? mesh_buf_reserve(out, 3 * text.len + 1) : MESH_ETOOBIG;
-    for (size_t i = 0; i < text.len && rc == MESH_OK; i++) {
-        const char c = ((const char *)text.data)[i], escape[] = {'%', digits[(uint8_t)c >> 4], digits[c & 15]};
-        const bool is_plain = utf8_is_ascii_alnum(c) || web_is_among(c, "-._~");
-        rc = is_plain ? mesh_buf_append(out, &c, 1) : mesh_buf_append(out, escape, sizeof escape);
-    }
-    return rc;
-}
-
 /* ---- Methods and headers ---- */
 
 bool web_is_token(mesh_bytes text)
@@ -153,14 +132,6 @@ bool web_is_token(mesh_bytes text)
         if (!utf8_is_ascii_alnum(bytes[i]) && !web_is_among(bytes[i], "!#$%&'*+-.^_`|~"))
             return false;
     return text.len > 0;
-}
-
-bool web_token_equal(mesh_bytes a, mesh_bytes b)
-{
-    for (size_t i = 0; i < a.len && a.len == b.len; i++)
-        if (web_text_lower(((const uint8_t *)a.data)[i]) != web_text_lower(((const uint8_t *)b.data)[i]))
-            return false;
-    return a.len == b.len;
 }
 
 /* The response to TRACE would repeat the credentials. */

@@ -10,6 +10,8 @@
 
 #include <mesh/term.h>
 
+#include "base/web/web_text.h"
+
 enum { WEB_URL_MAX = 8192, WEB_HOST_SIZE = 256 };
 
 struct web_url {
@@ -24,15 +26,8 @@ const char *web_url_parse(mesh_bytes text, struct web_url *url);
 /* Validates a path with an optional query, which stays below any base URL to which it is appended. It may be empty. */
 const char *web_url_check_path(mesh_bytes path);
 
-/* Appends text with every byte percent-encoded, except letters, digits and "-._~", and leaves room for one more.
- * Errors: those of mesh_buf_reserve. */
-int web_url_encode(mesh_bytes text, mesh_buf *out);
-
 /* Whether text is a token of RFC 9110, such as the name of a header. */
 bool web_is_token(mesh_bytes text);
-
-/* Compares tokens, ignoring case. */
-bool web_token_equal(mesh_bytes a, mesh_bytes b);
 
 /* Returns the first value for a name in a list of {Name, Value}, ignoring case; data is NULL if there is none. */
 mesh_bytes web_find_header(mesh_term headers, const char *name);

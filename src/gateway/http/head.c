@@ -8,6 +8,7 @@
 #include <mesh/call.h>
 
 #include "base/util/utf8.h"
+#include "base/web/web_text.h"
 
 /* ---- Paths ---- */
 
@@ -15,15 +16,10 @@ int head_decode(const char *text, size_t len, uint8_t *out, size_t size, size_t 
 {
     size_t n = 0;
     for (size_t i = 0; i < len; i++) {
-        int byte = (unsigned char)text[i];
-        if (text[i] == '%') {
-            int high = len - i > 2 ? utf8_hex_value(text[i + 1]) : -1,
-                low = len - i > 2 ? utf8_hex_value(text[i + 2]) : -1;
-            if (high < 0 || low < 0)
-                return MESH_EINVAL;
-            byte = high << 4 | low;
-            i += 2;
-        }
+        const int byte = text[i] == '%' ? web_text_unescape(text + i, len - i) : (unsigned char)text[i];
+        if (byte < 0)
+            return MESH_EINVAL;
+        i += text[i] == '%' ? 2 : 0;
         if (n == size)
             return MESH_ETOOBIG;
         out[n++] = (uint8_t)byte;

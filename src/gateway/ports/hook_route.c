@@ -40,7 +40,7 @@ static bool hook_route_is_servers_own(mesh_bytes name)
     static const char *const own[] = {"connection", "content-length", "date",    "keep-alive",       "proxy-connection",
                                       "te",         "trailer",        "upgrade", "transfer-encoding"};
     for (size_t i = 0; i < sizeof own / sizeof *own; i++)
-        if (web_text_is_named(name, own[i]))
+        if (web_token_equal(name, mesh_str(own[i])))
             return true;
     return false;
 }

@@ -149,13 +149,12 @@ static void servers_detach(void *context)
 
 void servers_attach(struct servers *servers, struct runtime *rt)
 {
+    if (rt->fetches.context == NULL)
+        return;
     struct servers_client *client = must_malloc(sizeof *client);
     *client = (struct servers_client){servers, rt->owner};
-    if (rt->fetches.context != NULL)
-        transfers_set_engine(rt->fetches.context, &(struct transfer_engine){servers_start, servers_cancel,
-                                                                            servers_resume, servers_detach, client});
-    else
-        free(client);
+    transfers_set_engine(rt->fetches.context, &(struct transfer_engine){servers_start, servers_cancel, servers_resume,
+                                                                        servers_detach, client});
 }
 
 /* ---- Steps ---- */

@@ -86,6 +86,11 @@ const char *fetch_error_name(enum fetch_error error);
 /* Whether another attempt may have a better result. */
 bool fetch_result_is_transient(const struct fetch_result *result);
 
+static inline bool fetch_record_retries(const struct fetch_record *record, const struct fetch_result *result)
+{
+    return fetch_result_is_transient(result) && record->attempts < record->max_attempts;
+}
+
 /* Writes a result for people, such as "status 503", and returns `text`. */
 const char *fetch_result_describe(const struct fetch_result *result, char *text, size_t size);
 

@@ -8,7 +8,6 @@
 #include "actor/runtime/call/call_async.h"
 #include "base/term/local_buf.h"
 #include "base/term/nil.h"
-#include "base/web/web_text.h"
 #include "base/web/web_url.h"
 #include "node/api/check.h"
 #include "node/core/node.h"
@@ -22,7 +21,7 @@ mesh_bytes mesh_http_item(mesh_bytes value, const char *name)
 {
     while (name != NULL && value.data != NULL && value.len > 0) {
         mesh_bytes item = web_text_trim(web_text_until(&value, ",;"));
-        if (web_text_is_named(web_text_until(&item, "="), name))
+        if (web_token_equal(web_text_until(&item, "="), mesh_str(name)))
             return item;
     }
     return (mesh_bytes){NULL, 0};

@@ -1,8 +1,9 @@
-/* The functions of mesh/services.h. They validate their pointers and forward to src/actor/fetch. */
+/* The functions of mesh/services.h. Most validate their pointers and forward to src/actor/fetch. */
 #include <mesh/services.h>
 
 #include "actor/fetch/services.h"
 #include "base/util/reason.h"
+#include "base/util/utf8.h"
 #include "node/api/check.h"
 #include "node/core/node.h"
 
@@ -51,9 +52,15 @@ int mesh_url_check(const char *url, mesh_reason *why)
 
 int mesh_url_encode(mesh_bytes text, mesh_buf *out)
 {
+    static const char digits[] = "0123456789ABCDEF";
     if (out == NULL || (text.data == NULL && text.len > 0))
         return MESH_EINVAL;
-    const int rc = web_url_encode(text, out);
+    int rc = text.len <= MESH_BUF_MAX_BYTES ? mesh_buf_reserve(out, 3 * text.len + 1) : MESH_ETOOBIG;
+    for (size_t i = 0; i < text.len && rc == MESH_OK; i++) {
+        const char c = ((const char *)text.data)[i], escape[] = {'%', digits[(uint8_t)c >> 4], digits[c & 15]};
+        const bool is_plain = utf8_is_ascii_alnum(c) || (c != '\0' && strchr("-._~", c) != NULL);
+        rc = is_plain ? mesh_buf_append(out, &c, 1) : mesh_buf_append(out, escape, sizeof escape);
+    }
     if (rc == MESH_OK)
         out->data[out->len] = '\0';
     return rc;
