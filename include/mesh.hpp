@@ -17,11 +17,9 @@
 //     typed actors      typed (modules), methods, actor (references), replies, tags, table
 //     live clients      clients, public (which methods they reach)
 //     values            term, codec, containers, fields, rest, choices, durations, key, json
-//     hooks             http
-//     values            term, codec, containers, fields, rest, choices, durations, key
 //     outside world     fetch, http (hooks and signatures)
 //     nodes             node, call, task, store, clock, error
-//     processes         process, module (untyped classes), suspend (exception safety in suspended handlers)
+//     processes         process, cron, module (untyped classes), suspend (exception safety in suspended handlers)
 //
 // The C functions can be mixed with these classes: mesh_match and mesh_build accept mesh::term, mesh::buffer,
 // mesh::bytes and mesh::atom, and get() returns the C handle that a class wraps. However, in a catch block, or in a

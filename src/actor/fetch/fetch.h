@@ -1,7 +1,7 @@
 /* Fetches: named HTTP requests of a process, whose results are its messages. See mesh/fetch.h.
  *
  * A fetch is a record (fetch_record.h), and each attempt a transfer (transfer.h). In a durable process the row of the
- * record is the truth, and a transfer whose row has changed is dropped (saved.h). Any other process has only the
+ * record is authoritative, and a transfer whose row has changed is dropped (saved.h). Any other process has only the
  * transfer, which a retry replaces with a delayed one. */
 #ifndef ACTOR_FETCH_FETCH_H
 #define ACTOR_FETCH_FETCH_H

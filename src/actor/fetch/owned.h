@@ -20,7 +20,7 @@ struct owned_transfers {
     bool has_tick;             /* a tick is at the front of the mailbox */
     bool handles_interruption; /* the running handler has the outcome FETCH_INTERRUPTED */
     uint64_t leave_ns;         /* when its transfers are interrupted; 0: the process need not end */
-    struct message *requests;  /* to end, which wait for them; linked by reply_next */
+    struct message *requests;  /* the requests to end that wait for its transfers; linked by reply_next */
 };
 
 /* Returns NULL if the activation has never had a transfer. */
@@ -57,7 +57,7 @@ void owned_tick_at(struct worker *w, struct actor *a, uint64_t at_ns);
 /* Handles a tick: submits the transfers whose time has come, or interrupts all at the end of a wait. */
 void owned_on_tick(struct worker *w, struct actor *a);
 
-/* Whether a process that has to end has waited as long again as it may. */
+/* Whether a process that has to end has exceeded twice its wait. */
 bool owned_is_overdue(struct runtime *rt, const struct actor *a);
 
 /* Members of struct fetch_hooks. */

@@ -14,7 +14,7 @@ void fetch_report_attempt(struct coroutine *c, mesh_bytes name, const struct fet
 /* This node cannot attempt a saved fetch. */
 void fetch_report_held(struct coroutine *c, mesh_bytes name, const char *why);
 
-/* A process that has to end has started a fetch too late for an outcome. */
+/* A fetch gets no outcome, because its process has to end or is superseded. */
 void fetch_report_dropped(struct coroutine *c, mesh_bytes name);
 
 #endif

@@ -33,7 +33,7 @@ static int fetch_put(struct gate *g, mesh_bytes name, struct fetch_record record
     return rc == MESH_OK ? rows_put(gate_rows(g), &row) : rc;
 }
 
-/* Lets a fetch wait without using up an attempt. */
+/* Postpones a fetch without using up an attempt. */
 static int fetch_hold(struct gate *g, mesh_bytes name, struct fetch_record record, const char *why)
 {
     const uint64_t now_ms = clock_wall_ms();
@@ -136,7 +136,7 @@ static int fetch_run_outcome(struct coroutine *c, struct message *m, const struc
     return rc == MESH_OK && g->delivery->retry_requested ? rows_put(g->rows, row) : rc;
 }
 
-/* row: a copy of the one in the table. is_new: this step has put that. */
+/* row: a copy of the row in the table. is_new: this step has written that row. */
 static bool fetch_deliver_outcome(struct coroutine *c, struct message *m, const struct store_row *row, bool is_new)
 {
     const struct store_row *current = rows_find(c->gate->rows, STORE_FETCH, row->name);

@@ -74,7 +74,7 @@ bool hook_terms_read_request(mesh_term term, mesh_hook_request *r)
            MESH_OK;
 }
 
-/* A bare :ok is no acceptance: a handler that gives it to all unknown calls would acknowledge what it has ignored. */
+/* A bare :ok is invalid: a handler that answers all unknown calls with it would acknowledge ignored requests. */
 mesh_hook_outcome hook_terms_read_reply(mesh_term reply)
 {
     const mesh_outcome read = clients_read_outcome(reply);

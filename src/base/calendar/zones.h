@@ -9,8 +9,8 @@
 
 enum { ZONES_NAME_MAX = 255, ZONES_FILE_MAX = 65536, ZONES_FRESH_MS = 60000 /* then a file is read again */ };
 
-/* Copies a zone's file, into which *zone points. "UTC" needs none. why may be NULL. Errors: MESH_ENOZONE, MESH_ESYSTEM.
- */
+/* Copies a zone's file, into which *zone points. "UTC" needs none. why may be NULL.
+ * Errors: MESH_ENOZONE, MESH_ESYSTEM. */
 int zones_read(mesh_bytes name, char file[ZONES_FILE_MAX], struct tzif *zone, mesh_reason *why);
 
 #endif

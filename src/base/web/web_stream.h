@@ -1,5 +1,5 @@
 /* Splits the body of a response into events, lines or chunks. Pure and incremental. The events and lines do not depend
- * on how the bytes are divided among the calls, and the work is linear in their number. */
+ * on how the bytes are divided among the calls, and the parsing is linear in their number. */
 #ifndef BASE_WEB_WEB_STREAM_H
 #define BASE_WEB_WEB_STREAM_H
 

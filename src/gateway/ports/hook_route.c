@@ -1,5 +1,4 @@
-/* Conversion between HTTP and the terms of a hook, on the loop thread of its exchange. public_route.c has the guards.
- */
+/* Conversion between HTTP and the terms of a hook, on the exchange's loop thread. public_route.c has the guards. */
 #include <assert.h>
 
 #include <mesh/pattern.h>
@@ -34,7 +33,7 @@ int hook_route_call(const struct exchange *x, const struct hook_rule *rule, cons
     return rc ? rc : mesh_hook_call(x->server->node, to, &request, done, context);
 }
 
-/* These are dropped, and are no error, so that a handler can pass on the headers of another response. */
+/* These are dropped without an error, so that a handler can pass on the headers of another response. */
 static bool hook_route_is_servers_own(mesh_bytes name)
 {
     static const char *const own[] = {"connection", "content-length", "date",    "keep-alive",       "proxy-connection",

@@ -13,7 +13,7 @@ struct hook_rule {
     mesh_bytes path, capability, module, id;
 };
 
-/* Returns NULL, or else what is wrong with the setting. */
+/* Returns NULL, or a description of the error in the setting. */
 const char *hook_rule_parse(const char *text, struct hook_rule *out);
 
 /* Checks a list of settings, also against the routes of the public port, and with on_http those of the private one.

@@ -26,8 +26,7 @@ enum { LETTERS_OVERDUE_MS = 2500, LETTERS_LABEL_SIZE = 24, LETTERS_SEARCH_PAGES 
 struct letter_ref {
     uint8_t part; /* STORE_ATTEMPT: a post at its receiver */
     mesh_bytes name;
-    uint64_t
-        subject; /* as in its attempt row, or when a fetch began; tells it from a later message with the same name */
+    uint64_t subject; /* as in its attempt row, or a fetch's start; tells it from a later one of the same name */
 };
 
 /* The views are valid during the callback that receives it. */

@@ -40,8 +40,7 @@ static const struct flag cli_letters_flags[] = {
     {"kind", "KIND", "select only this kind", FLAG_FIELD(struct cli_letters, filter.kind)},
     {"all", NULL,
      "also select the posts and fetches that may only be in transit (default with --store, with NAME, and if a node "
-     "has an older "
-     "version)",
+     "has an older version)",
      FLAG_FIELD(struct cli_letters, filter.in_transit)},
     {"limit", "N", "select at most N (default: 1000, or 1000000 for an action)", FLAG_FIELD(struct cli_letters, limit),
      .max = CLI_LETTERS_MAX},
@@ -49,8 +48,7 @@ static const struct flag cli_letters_flags[] = {
      FLAG_FIELD(struct cli_letters, retry)},
     {"drop", NULL,
      "delete a dead letter, a fetch, or a reminder even if it repeats. Have a post taken back from its receiver, and "
-     "returned "
-     "to its sender as :dropped",
+     "returned to its sender as :dropped",
      FLAG_FIELD(struct cli_letters, drop)},
     {"force", NULL,
      "with --drop: delete a post without returning it, for a receiver that is gone for good. It may or may not have "

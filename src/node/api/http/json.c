@@ -151,8 +151,7 @@ int mesh_to_json(mesh_buf *buf, mesh_arg value, unsigned flags, mesh_reason *why
 {
     LOCAL_BUF(map);
     const int rc = mesh_struct_build(&map, value, why);
-    const mesh_field *fields =
-        flags != 0 ? value.as.object.fields : NULL; /* without a flag, no type changes the text */
+    const mesh_field *fields = flags != 0 ? value.as.object.fields : NULL; /* only a flag needs the types */
     return api_json_write(rc, NULL, fields, mesh_buf_term(&map), flags, buf, why);
 }
 
