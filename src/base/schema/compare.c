@@ -163,14 +163,20 @@ static bool compare_nil(struct comparison *c, const struct catalog_type *saved, 
     return true;
 }
 
+/* The codecs of these types belong to the library, so no build of a module can change their meaning. */
+static bool compare_is_library_type(const char *name)
+{
+    return strcmp(name, "mesh_pid") == 0 || strcmp(name, "mesh_ref") == 0 ||
+           strncmp(name, "mesh::http::", strlen("mesh::http::")) == 0;
+}
+
 /* One of the types is a term, or has a codec of its own. */
 static void compare_opaque(struct comparison *c, const struct catalog_type *saved, const struct catalog_type *next)
 {
     const struct catalog_type *coded = next->flags & MESH_SHAPE_HAND_WRITTEN_ ? next : saved;
     const bool is_same = schema_hash(saved) == schema_hash(next) && saved->kind == next->kind;
     c->loses_facts |= !is_same;
-    if (is_same &&
-        (next->name[0] == '\0' || strcmp(next->name, "mesh_pid") == 0 || strcmp(next->name, "mesh_ref") == 0))
+    if (is_same && (next->name[0] == '\0' || compare_is_library_type(next->name)))
         return;
     reason_write(&c->remedy, COMPARE_TRY);
     if (coded->flags & MESH_SHAPE_HAND_WRITTEN_)

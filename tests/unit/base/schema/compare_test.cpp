@@ -201,6 +201,9 @@ void times_and_positions()
     expect(value<optional<optional<int>>, optional<int>>() == SCHEMA_ORPHANS);
     expect(value<mesh::kept_term, int>() == SCHEMA_UNCHECKED);
     expect(value<tuple<mesh::kept_term, mesh_pid>, tuple<mesh::kept_term, mesh_pid>>() == SCHEMA_SAFE);
+    using exchange = tuple<mesh::http::request, mesh::http::response, mesh::http::event>;
+    expect(value<exchange, exchange>() == SCHEMA_SAFE);
+    expect(value<mesh::http::event, mesh::http::response>() == SCHEMA_UNCHECKED);
 }
 
 void keys()
