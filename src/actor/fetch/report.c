@@ -46,6 +46,13 @@ void fetch_report_held(struct coroutine *c, mesh_bytes name, const char *why)
                 log_bytes("why", mesh_str(why)));
 }
 
+void fetch_report_refused(struct coroutine *c, mesh_bytes name, const char *why)
+{
+    struct runtime *rt = c->self.runtime;
+    log_limited(&rt->log, &rt->fetches.context->log_dropped, clock_now_ns(), MESH_LOG_WARN, "fetch refused",
+                FETCH_LOG_FIELDS(c->self.actor, name), log_bytes("why", mesh_str(why)));
+}
+
 void fetch_report_dropped(struct coroutine *c, mesh_bytes name)
 {
     struct runtime *rt = c->self.runtime;

@@ -1,5 +1,6 @@
 /* The counters and log messages of fetches. They name the service or the origin, but no path, header or body, which may
- * be private. All functions run on the coroutine of the process, and all but the last inside the runtime. */
+ * be private. All functions run on the coroutine of the process, and all but the last two inside the
+ * runtime. */
 #ifndef ACTOR_FETCH_REPORT_H
 #define ACTOR_FETCH_REPORT_H
 
@@ -13,6 +14,9 @@ void fetch_report_attempt(struct coroutine *c, mesh_bytes name, const struct fet
 
 /* This node cannot attempt a saved fetch. */
 void fetch_report_held(struct coroutine *c, mesh_bytes name, const char *why);
+
+/* mesh_fetch has refused a request. A handler that fails with the error reports only its code. */
+void fetch_report_refused(struct coroutine *c, mesh_bytes name, const char *why);
 
 /* A fetch gets no outcome, because its process has to end or is superseded. */
 void fetch_report_dropped(struct coroutine *c, mesh_bytes name);

@@ -6,6 +6,7 @@
 #include "actor/durable/schemas/schemas.h"
 #include "actor/durable/start.h"
 #include "actor/fetch/fetch.h"
+#include "actor/fetch/report.h"
 #include "actor/runtime/metrics/tracing.h"
 #include "actor/runtime/reload/reload.h"
 #include "actor/runtime/runtime.h"
@@ -117,6 +118,8 @@ int mesh_fetch(mesh_process *self, const char *name, const mesh_fetch_request *r
         rc = api_fetch_check_request(self->runtime, request, &own);
         if (rc == MESH_OK && !api_fetch_continues(self->coroutine, name, request))
             rc = api_fetch_start(self, name, request, &own);
+        if (rc != MESH_OK && rc != MESH_EEXISTS && own.text[0] != '\0')
+            fetch_report_refused(self->coroutine, mesh_str(name), own.text);
     }
     return reason_set(why, rc, "%s", rc == MESH_OK || own.text[0] != '\0' ? own.text : mesh_strerror(rc));
 }

@@ -239,6 +239,7 @@ static void bad_requests_get_named_errors(void **module)
     scene.request.service = "nowhere";
     assert_string_equal(ask("{:fetch, \"a\"}"), ":MESH_ENOSERVICE");
     assert_non_null(strstr(scene.why.text, "nowhere"));
+    assert_logged("WARN fetch refused * fetch=\"a\" why=\"this node has no service nowhere\"");
     scene.request.service = NULL;
     assert_string_equal(ask("{:fetch, \"a\"}"), ":MESH_EBADURL");
     scene.request = good;
