@@ -263,7 +263,10 @@ struct fetch_call {
     template <class A> auto take(A &&given)
     {
         if constexpr (std::is_same_v<std::decay_t<A>, fetch_option>) {
-            if (given.stream == MESH_FETCH_WHOLE)
+            const bool is_start = given.stream == MESH_FETCH_WHOLE;
+            check((is_start ? start == nullptr : events == nullptr) ? MESH_OK : MESH_EINVAL,
+                  "a fetch has one method for its start, and one for its events");
+            if (is_start)
                 start = &given.message;
             else
                 events = &given;

@@ -39,6 +39,8 @@ template <int Version> struct reader {
             self.fetch("a", request, &reader::ended, mesh::on_event(&reader::event));
         else if (kind == "line")
             self.fetch("a", request, &reader::ended, mesh::on_line(&reader::text));
+        else if (kind == "both")
+            self.fetch("a", request, &reader::ended, mesh::on_event(&reader::event), mesh::on_line(&reader::text));
         else
             self.fetch("a", request, &reader::ended, mesh::on_chunk(&reader::text));
     }
@@ -193,6 +195,16 @@ void an_event_that_does_not_fit_is_logged_and_skipped(void **)
     assert_int_equal(logged_count("WARN typed actor refused a message *"), 1);
 }
 
+void a_second_method_for_events_is_refused(void **)
+{
+    mesh::test test(options());
+    prepare(test, true);
+    assert_string_equal(mesh_test_call(test.node_ref::get(), "c", "Reader", "ada", "{:stream, \"both\"}"),
+                        "MESH_ECRASHED");
+    assert_logged("WARN process crashed * reason=*MESH_EINVAL*");
+    assert_true(!test.next_fetch());
+}
+
 void a_reload_leaves_a_stream_open(void **)
 {
     for (const bool is_durable : {false, true}) {
@@ -316,6 +328,7 @@ int main()
         cmocka_unit_test(an_outcome_invokes_its_method_with_the_further_arguments),
         cmocka_unit_test(an_event_has_the_form_of_its_parameter),
         cmocka_unit_test(an_event_that_does_not_fit_is_logged_and_skipped),
+        cmocka_unit_test(a_second_method_for_events_is_refused),
         cmocka_unit_test(a_reload_leaves_a_stream_open),
         cmocka_unit_test(a_strict_reload_keeps_the_method_of_a_saved_stream),
         cmocka_unit_test(a_check_reads_the_arguments_beside_a_result),
