@@ -95,17 +95,12 @@ void common_rows_are_listed(void **state)
     const struct store_id any = {.id = {NULL, 0}}, a = step_id("a"),
                           b = {a.capability, mesh_str("Other"), mesh_str("b")},
                           c = {mesh_str("later"), a.module, mesh_str("c")};
-    const struct store_row of_a[] = {{STORE_POST, y, v, 1},
-                                     {STORE_POST, x, v, 1},
-                                     {STORE_REMINDER, x, v, 50},
-                                     {STORE_REMINDER, y, v, 30},
-                                     {STORE_KEY, x, v, 20},
-                                     {STORE_MARK, x, v, 0},
-                                     {STORE_DEAD_LETTER, x, v, 0},
-                                     {STORE_DEAD_LETTER, y, v, 0},
-                                     {STORE_ATTEMPT, x, v, 0},
-                                     {STORE_CRON, x, v, 60},
-                                     {STORE_FETCH, x, v, STORE_DUE_CLAIMED}},
+    const struct store_row of_a[] = {{STORE_POST, y, v, 1},        {STORE_POST, x, v, 1},
+                                     {STORE_REMINDER, x, v, 50},   {STORE_REMINDER, y, v, 30},
+                                     {STORE_KEY, x, v, 20},        {STORE_MARK, x, v, 0},
+                                     {STORE_DEAD_LETTER, x, v, 0}, {STORE_DEAD_LETTER, y, v, 0},
+                                     {STORE_ATTEMPT, x, v, 0},     {STORE_CRON, x, v, 60},
+                                     {STORE_FETCH, x, v, 2}},
                            of_b[] = {{STORE_REMINDER, z, v, 40}, {STORE_DEAD_LETTER, z, v, 1}},
                            of_c[] = {{STORE_DEAD_LETTER, x, w, 0}};
     struct store *store = common_open();

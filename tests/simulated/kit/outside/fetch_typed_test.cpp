@@ -2,9 +2,11 @@
 #include <mesh_test.hpp>
 
 extern "C" {
-#include "node/admin/functions.h"
 #include "support/check.h"
 #include "support/logged.h"
+
+// From node/admin/functions.h, which is not valid C++.
+int functions_call_standalone(mesh_node *node, const char *function, mesh_term args, mesh_buf *result);
 }
 
 using namespace std::chrono_literals;

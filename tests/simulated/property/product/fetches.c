@@ -1,8 +1,8 @@
 /* The model of fetches: see fetches.h. The message of a fetch, and its path, are its number. */
 #include "simulated/property/product/fetches.h"
 
+#include "actor/durable/delivery/fetch_record.h"
 #include "actor/durable/delivery/letter_rows.h"
-#include "actor/fetch/record.h"
 #include "actor/runtime/actor.h"
 #include "actor/runtime/scheduler/coroutine.h"
 #include "base/util/bytes.h"
