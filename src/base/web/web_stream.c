@@ -12,6 +12,7 @@
 #define WEB_STREAM_BOM "\xEF\xBB\xBF"
 #define WEB_STREAM_REPLACEMENT "\xEF\xBF\xBD"
 
+enum { WEB_STREAM_ID_MAX = 4096 };   /* every later event repeats it */
 enum { WEB_STREAM_LINE_SLACK = 16 }; /* beyond max_bytes: a byte order mark, the name of a field, and a CR */
 
 struct web_stream {
@@ -158,7 +159,7 @@ static bool web_stream_put_field(struct web_stream *s, mesh_bytes line)
         ok = web_stream_append_text(&s->name, line);
     } else if (bytes_equal_text(field, "id") && memchr(line.data, '\0', line.len) == NULL) {
         mesh_buf_fini(&s->last_id);
-        ok = web_stream_append_text(&s->last_id, line);
+        ok = line.len <= WEB_STREAM_ID_MAX && web_stream_append_text(&s->last_id, line);
     }
     return ok && s->data.len - (s->data.len > 0) + s->name.len + s->last_id.len <= s->max_bytes;
 }

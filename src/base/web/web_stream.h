@@ -23,7 +23,7 @@ struct web_event {
 enum web_stream_result {
     WEB_STREAM_EVENT,   /* *event is set */
     WEB_STREAM_EMPTY,   /* the input is consumed, and has no further event */
-    WEB_STREAM_TOO_BIG, /* an event exceeds max_bytes, or memory is exhausted; the stream is unusable */
+    WEB_STREAM_TOO_BIG, /* an event exceeds max_bytes, its id 4 KiB, or memory; the stream is unusable */
     WEB_STREAM_CUT,     /* the body has ended within a line of a server-sent event */
 };
 

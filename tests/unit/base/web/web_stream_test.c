@@ -81,6 +81,14 @@ static void the_size_is_bounded(void **state)
            "[message||123][message||1\n2]too big");
     expect(WEB_STREAM_EVENTS, 3, BYTES("data\ndata\ndata\ndata\ndata\n"), "too big");
     expect(WEB_STREAM_EVENTS, 3, BYTES("id: 1234\n"), "too big");
+
+    char id[4 + 4097] = "id:";
+    memset(id + 3, 'x', sizeof id - 4);
+    id[sizeof id - 1] = '\n';
+    mesh_bytes input = {id, sizeof id};
+    struct web_stream *stream = web_stream_create(WEB_STREAM_EVENTS, 1 << 20);
+    assert_int_equal(web_stream_next(stream, &input, false, &(struct web_event){0}), WEB_STREAM_TOO_BIG);
+    web_stream_destroy(stream);
     expect(WEB_STREAM_CHUNKS, 1, BYTES("a\n"), "[||a][||\n]");
 }
 
