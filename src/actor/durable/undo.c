@@ -206,14 +206,17 @@ static bool undo_may_erase(const struct gate *g)
     return g->hash != 0 && g->posts == NULL && !g->has_effect;
 }
 
-/* A process may pass a client's value on, so other calls and casts are undone too. They fail as in a crash. */
+/* A process may pass a client's value on, so other calls and casts are undone too. They fail as in a crash. So do those
+ * whose fetch is refused, since a crash would use up the attempts of the open ones. */
 static bool undo_accepts(struct coroutine *c, const struct message *m, int rc, mesh_buf *refusal)
 {
     if (c->gate->delivery != NULL || actor_is_overdue(c->self.actor))
         return false;
     if (m == NULL || m->client)
         return undo_build_refusal(c, rc, refusal);
-    if (m->kind > MESSAGE_CAST || m->conflict || !undo_is_bad_value(rc) || !undo_is_typed(c))
+    const bool is_of_fetch =
+        actor_has_transfers(c->self.actor) && (rc == MESH_EEXISTS || rc == MESH_EBADURL || rc == MESH_EBADHEADER);
+    if (m->kind > MESSAGE_CAST || m->conflict || !(undo_is_bad_value(rc) || is_of_fetch) || !undo_is_typed(c))
         return false;
     undo_log(c, rc);
     return true;
