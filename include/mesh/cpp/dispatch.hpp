@@ -116,7 +116,8 @@ template <class A> [[gnu::cold]] int read_news(invocation &in, A &out)
         return event_reader<A>::value(in, out);
     }
     return (void)r, (void)data,
-           mesh_cpp_describe(why_of(&in.how), MESH_ENOMATCH, "the method cannot take this result of a fetch");
+           mesh_cpp_describe(why_of(&in.how), in.is_trial ? MESH_ENOMATCH : MESH_EINVAL, // which crashes
+                             "the method cannot take this result of a fetch");
 }
 
 // Trailing arguments of the type std::optional may be missing, so that a newer version can add them.

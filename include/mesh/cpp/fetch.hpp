@@ -360,7 +360,7 @@ template <class M, class... Args> fetch_option on_chunk(M method, Args &&...args
 }
 
 template <class M, class... Rest>
-void process::fetch(const char *name, const http::outgoing &request, M method, Rest &&...rest)
+void process::fetch(detail::fetch_name name, const http::outgoing &request, M method, Rest &&...rest)
 {
     detail::fetch_call call;
     auto arguments = std::tuple_cat(call.take(std::forward<Rest>(rest))...);
@@ -371,12 +371,12 @@ void process::fetch(const char *name, const http::outgoing &request, M method, R
             return detail::news_invocation(method, typename detail::shape<M>::arguments(),
                                            std::forward<decltype(args)>(args)...);
         };
-        call.send(self_, name, request, std::apply(invocation, std::move(arguments)).view());
+        call.send(self_, name.text, request, std::apply(invocation, std::move(arguments)).view());
     } else {
         static_assert(sizeof...(Rest) == 0, "a fetch with a message takes no further arguments");
         const detail::message_of<M> encoded(method);
         check(encoded.error(), "starting a fetch");
-        call.send(self_, name, request, encoded.view());
+        call.send(self_, name.text, request, encoded.view());
     }
 }
 

@@ -73,6 +73,16 @@ template <class Rep, class Period> schedule every(std::chrono::duration<Rep, Per
 namespace detail
 {
 struct fetch_call;
+// The name of a fetch, which is often computed. One with a NUL becomes the invalid name "".
+struct fetch_name {
+    fetch_name(const char *name) noexcept : text(name)
+    {
+    }
+    fetch_name(const std::string &name) noexcept : text(name.find('\0') == std::string::npos ? name.c_str() : "")
+    {
+    }
+    const char *text;
+};
 struct process_access;
 } // namespace detail
 namespace http
@@ -285,14 +295,14 @@ class process
     // Starts a fetch, whose outcome invokes a method. The method's further arguments follow, and then on_start and
     // on_event for a stream. In place of the method, an untyped class passes the message of mesh_fetch_request.
     template <class M, class... Rest>
-    void fetch(const char *name, const http::outgoing &request, M method, Rest &&...rest);
-    void cancel_fetch(const char *name)
+    void fetch(detail::fetch_name name, const http::outgoing &request, M method, Rest &&...rest);
+    void cancel_fetch(detail::fetch_name name)
     {
-        check(mesh_cancel_fetch(self_, name), "cancelling a fetch");
+        check(mesh_cancel_fetch(self_, name.text), "cancelling a fetch");
     }
-    bool is_fetching(const char *name) const noexcept
+    bool is_fetching(detail::fetch_name name) const noexcept
     {
-        return mesh_is_fetching(self_, name);
+        return mesh_is_fetching(self_, name.text);
     }
 
     // ---- Live clients; see mesh/clients.h ----

@@ -85,8 +85,8 @@ template <int Version> struct reader {
     // Cancels the fetch, starts another, and then fails over the client's value.
     void redirect(mesh::process &self, const mesh::client &, const std::string &path)
     {
-        self.cancel_fetch("a");
-        self.fetch("b", http::get("api", "/b"), &reader::ended);
+        self.cancel_fetch(std::string("a"));
+        self.fetch(std::string("b"), http::get("api", "/b"), &reader::ended);
         self.fetch("c", http::get("api", path), &reader::ended);
     }
     void again(mesh::process &self, const mesh::client &)
@@ -302,6 +302,28 @@ void an_undone_step_neither_sends_nor_cancels(void **)
     assert_string_equal(ada.call(&first::take).c_str(), "still here;200;");
 }
 
+void a_refused_fetch_of_any_caller_leaves_the_open_one_alone(void **)
+{
+    mesh::test test(options());
+    const auto ada = prepare(test, true);
+    ada.call(&first::whole, "/pay");
+    const mesh::test_fetch request = test.next_fetch();
+    assert_true(!ada.try_call(&first::whole, "/pay") && !ada.try_call(&first::whole, "no path"));
+    request.respond(200, R"({"n": 1})");
+    assert_string_equal(ada.call(&first::take).c_str(), "/pay 42 1;");
+}
+
+void an_event_without_its_method_fails_the_attempt(void **)
+{
+    mesh::test test(options());
+    prepare(test, false).call(&first::stream, "json");
+    const mesh::test_fetch request = test.next_fetch();
+    test.replace<deaf>("Reader");
+    request.event(R"({"n":1})");
+    assert_logged("WARN process crashed *:unknown_method*:json*");
+    assert_false(request.is_open());
+}
+
 void a_nul_is_refused(void **)
 {
     mesh::test test(options());
@@ -336,6 +358,8 @@ int main()
         cmocka_unit_test(a_check_reads_the_arguments_beside_a_result),
         cmocka_unit_test(a_dead_outcome_reaches_its_method_again),
         cmocka_unit_test(an_undone_step_neither_sends_nor_cancels),
+        cmocka_unit_test(a_refused_fetch_of_any_caller_leaves_the_open_one_alone),
+        cmocka_unit_test(an_event_without_its_method_fails_the_attempt),
         cmocka_unit_test(a_nul_is_refused),
         cmocka_unit_test(an_untyped_class_gets_the_message),
     };
