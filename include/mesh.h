@@ -16,8 +16,8 @@
 #include <mesh/find.h>
 #include <mesh/groups.h>
 #include <mesh/health.h>
-#include <mesh/json.h>
 #include <mesh/http.h>
+#include <mesh/json.h>
 #include <mesh/log.h>
 #include <mesh/messages.h>
 #include <mesh/module.h>
