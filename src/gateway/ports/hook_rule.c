@@ -132,6 +132,8 @@ bool hook_rule_check_all(const char *const *texts, size_t count, bool on_http, m
             return reason_fail(reason, "expected strings");
         const char *problem = hook_rule_parse(texts[i], &rule);
         problem = problem != NULL ? problem : hook_rule_check_routes(texts[i], on_http);
+        if (problem != NULL && texts[i][0] != '/') /* it may be a misplaced URL with a password */
+            return reason_fail(reason, "%s", problem);
         if (problem != NULL)
             return reason_fail(reason, "%.255s: %s", texts[i], problem);
         for (size_t k = 0; k < i; k++)
