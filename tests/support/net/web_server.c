@@ -1,6 +1,7 @@
 /* The scriptable HTTP server: see web_server.h. Its threads block SIGPIPE. */
 #include "support/net/web_server.h"
 
+#include <errno.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <poll.h>
@@ -162,10 +163,20 @@ static void *web_peer_run(void *context)
     return NULL;
 }
 
+/* Returns -1 once the listener is shut down. accept4 reserves a descriptor before it waits, so it would fail while a
+ * test lowers the limit on open files. */
+static int web_server_next(struct web_server *s)
+{
+    while (poll(&(struct pollfd){.fd = s->listener, .events = POLLIN}, 1, -1) < 0)
+        if (errno != EINTR)
+            abort();
+    return accept4(s->listener, NULL, NULL, SOCK_CLOEXEC);
+}
+
 static void *web_server_accept(void *server)
 {
     struct web_server *s = server;
-    for (int fd; (fd = accept4(s->listener, NULL, NULL, SOCK_CLOEXEC)) >= 0;) {
+    for (int fd; (fd = web_server_next(s)) >= 0;) {
         (void)setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &(int){1}, sizeof(int));
         struct web_peer *peer = must_malloc(sizeof *peer);
         pthread_mutex_lock(&s->lock);
