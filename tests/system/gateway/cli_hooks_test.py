@@ -13,7 +13,7 @@ from contextlib import ExitStack, closing, contextmanager
 from http.client import HTTPConnection, HTTPResponse
 from pathlib import Path
 
-from plaza import NEVER_MS, PATIENCE_S, PRIVATE, PUBLIC, metric, wait_until
+from plaza import NEVER_MS, PATIENCE_S, PRIVATE, PUBLIC, metric, record_recovery, wait_until
 
 MESH, WEBHOOK, PLAZA = (str(Path(path).resolve()) for path in sys.argv[1:4])
 PAY = "/hooks/pay/{id}=billing:Webhook:{id}"
@@ -131,6 +131,8 @@ def the_guards_of_the_port_apply() -> None:
     assert exchange(head + b"10001\r\n" + b"x" * 65537 + b"\r\n0\r\n\r\n").startswith(b"HTTP/1.1 413 ")
     assert metric('public_requests_total{code="413"}') == 2
     assert metric('public_requests_total{code="204"}') == 1
+    assert ask("/hooks/main", b"x" * 65536)[0].status == 200
+    record_recovery("messages of hooks")
     assert error_of("/request/billing/Webhook/main/hook") == (401, "HTTP_TOKEN")
     assert ask("/hooks/main", port=PRIVATE)[0].status == 404
     assert ask("/health", method="GET")[0].status == 200

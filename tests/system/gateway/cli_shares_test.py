@@ -6,7 +6,6 @@ Each case gets a node of its own. It shows that its limit is reached, and keeps 
 """
 
 import itertools
-import os
 import resource
 import select
 import socket
@@ -15,7 +14,20 @@ import sys
 from collections.abc import Callable
 from contextlib import suppress
 
-from plaza import PATIENCE_S, PROXY, PUBLIC, Client, call, frozen, metric, node, start_proxy, token, wait_until
+from plaza import (
+    PATIENCE_S,
+    PROXY,
+    PUBLIC,
+    Client,
+    call,
+    frozen,
+    metric,
+    node,
+    record_recovery,
+    start_proxy,
+    token,
+    wait_until,
+)
 
 MESH, PLAZA, *CHOSEN = sys.argv[1:]
 GREEDY = ("ada", "")
@@ -73,11 +85,6 @@ def fill(take: Callable[[str], object]) -> list[int]:
 def greedy_clients_recover() -> None:
     call("release")
     wait_until(lambda: all(Client(subject).post("hello").status() == 200 for subject in GREEDY))
-
-
-def record_recovery(limit: str) -> None:
-    with open(os.environ.get("MESH_TEST_SIGNALS") or os.devnull, "a", encoding="utf-8") as signals:
-        signals.write(f"recovery\t{limit}\n")
 
 
 def press_on_connections(press: Callable[[str], object]) -> None:

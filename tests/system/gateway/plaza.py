@@ -27,6 +27,11 @@ cleanup = ExitStack()
 running: list[int] = []  # the pid of the node
 
 
+def record_recovery(limit: str) -> None:
+    with open(os.environ.get("MESH_TEST_SIGNALS") or os.devnull, "a", encoding="utf-8") as signals:
+        signals.write(f"recovery\t{limit}\n")
+
+
 def wait_until(condition: Callable[[], object]) -> None:
     late = time.monotonic() + PATIENCE_S
     while not condition():
