@@ -178,6 +178,20 @@ typedef struct mesh_letter_stats {
  * Errors: MESH_EINVAL (NULL, or wrong size field), MESH_ENOSTORE (the node has no store from mesh_store_open). */
 MESH_API int mesh_letter_stats_read(mesh_node *node, mesh_letter_stats *stats);
 
+enum { MESH_REPORTS_MAX = 16, MESH_REPORT_MAX_BYTES = 1 << 20 };
+
+/* Stores a copy of a term that describes the program, from which `mesh doctor` and the dashboard derive findings. It
+ * replaces the report of the same name, and an empty term removes that. Thread-safe. `mesh run` and the gateway report
+ * their settings in this way, and other programs can report their own:
+ *
+ *     %{settings: [%{name: "currency", scope: "", value: "EUR"}]}
+ *
+ * It is a finding if two nodes have different values for the same name and scope. Anybody who may see the dashboard
+ * can read a report, so it must contain no secret.
+ * Errors: MESH_EINVAL (NULL), MESH_EBADNAME, MESH_EBADTERM, MESH_ETOOBIG, MESH_ELIMIT (the node has MESH_REPORTS_MAX
+ * other reports), MESH_ENOMEM. */
+MESH_API int mesh_report_set(mesh_node *node, const char *name, mesh_term report);
+
 #ifdef __cplusplus
 }
 #endif

@@ -45,6 +45,7 @@ struct fetches *transfers_create(struct runtime *rt, struct services *services)
                           .log_dropped = LOG_LIMIT(10),
                           .untrusted = lanes_create("", TRANSFER_UNTRUSTED_MAX, NULL)};
     pthread_mutex_init(&f->engine_lock, NULL);
+    pthread_mutex_init(&f->servers_lock, NULL);
     pthread_mutex_init(&f->lock, NULL);
     return f;
 }
@@ -62,6 +63,7 @@ void transfers_destroy(struct fetches *f)
     free(f->untrusted);
     pthread_mutex_destroy(&f->lock);
     pthread_mutex_destroy(&f->engine_lock);
+    pthread_mutex_destroy(&f->servers_lock);
     free(f);
 }
 

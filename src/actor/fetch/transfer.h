@@ -21,6 +21,7 @@
 #include "base/util/log/log.h"
 #include "base/web/web_stream.h"
 
+struct class;
 struct runtime;
 struct transfer_lane;
 struct worker;
@@ -29,6 +30,7 @@ enum {
     TRANSFER_ORIGIN_MAX = 32,        /* open transfers to one origin of absolute URLs */
     TRANSFER_UNTRUSTED_MAX = 512,    /* … and to all of them */
     TRANSFER_LANE_BYTES = 64 << 20,  /* of the transfers in a lane, open or not; four times as many in the shared one */
+    TRANSFER_FAILING_MAX = 16,       /* servers whose errors are remembered; the oldest is replaced */
     TRANSFER_BUFFER_BYTES = 8 << 10, /* unread bytes at which a stream pauses */
 };
 
@@ -41,6 +43,15 @@ struct transfer_engine {
     void *context;
 };
 
+/* A server whose attempts have failed recently: see report.h. */
+struct fetch_server {
+    const struct class *class; /* of the last process whose attempt has failed */
+    char name[SERVICES_LANE_SIZE], why[256];
+    uint32_t attempts, errors; /* since the first error; both are halved from time to time */
+    uint32_t streak;           /* errors since the last success */
+    uint64_t failed_ns;
+};
+
 /* The transfers of one node. */
 struct fetches {
     struct runtime *runtime;
@@ -48,6 +59,10 @@ struct fetches {
     size_t lane_bytes;                                             /* TRANSFER_LANE_BYTES, except in tests */
     uint32_t process_max;                                          /* FETCHES_MAX, likewise */
     struct log_limit log_retry, log_failed, log_held, log_dropped; /* report.c */
+
+    pthread_mutex_t servers_lock; /* a leaf; guards `servers` */
+    struct fetch_server servers[TRANSFER_FAILING_MAX];
+    _Atomic uint64_t servers_until_ns; /* relaxed; no entry is reported after this time */
 
     pthread_mutex_t engine_lock; /* serializes the creation of the engine */
     struct transfer_engine engine;

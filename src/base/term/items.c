@@ -64,3 +64,15 @@ bool items_ended(struct item_cursor at)
 {
     return at.rc == MESH_OK && at.left == 0 && mesh_read_empty(&at.reader) == MESH_OK;
 }
+
+bool items_find(mesh_term map, const char *key, mesh_term *value)
+{
+    mesh_reader r = mesh_reader_of(map);
+    uint32_t pairs;
+    if (mesh_read_map(&r, &pairs) != MESH_OK)
+        return false;
+    for (; pairs > 0 && mesh_read_atom_named(&r, key) != MESH_OK; pairs--)
+        if (mesh_read_skip(&r) != MESH_OK || mesh_read_term(&r, value) != MESH_OK)
+            return false;
+    return pairs > 0 && mesh_read_term(&r, value) == MESH_OK;
+}

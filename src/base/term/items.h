@@ -45,4 +45,7 @@ bool items_next(struct item_cursor *at, mesh_term *item);
 /* Whether the cursor has read all elements of a proper list. */
 bool items_ended(struct item_cursor at);
 
+/* Sets *value to a view of the value under an atom key of a map. False: there is none, or the term is no map. */
+bool items_find(mesh_term map, const char *key, mesh_term *value);
+
 #endif

@@ -5,6 +5,7 @@ mesh_helper_sources(
     os/journal.c
     os/loopback.c
     os/os_file.c
+    os/os_usage.c
     os/secret_file.c
     quote.c
     reason.c

@@ -116,6 +116,9 @@ void cluster_link_down(struct cluster *c, uint16_t peer);
  * arrived may have any. */
 bool cluster_may_share_capability(const struct cluster *c, uint16_t peer);
 
+/* Returns whether a C peer has any capability, which it has not after a drain. */
+bool cluster_peer_serves(const struct cluster *c, uint16_t peer);
+
 /* Handles a message to the registered name `mesh`: a term without its version byte. Unknown operations are ignored.
  * After MESH_EBADTERM or MESH_ETOOBIG the caller should close the link. */
 int cluster_receive(struct cluster *c, uint16_t peer, mesh_bytes bytes);

@@ -555,6 +555,11 @@ bool cluster_may_share_capability(const struct cluster *c, uint16_t peer)
     return m->link == LINK_OPEN;
 }
 
+bool cluster_peer_serves(const struct cluster *c, uint16_t peer)
+{
+    return c->members[peer].kind == CLUSTER_C && c->members[peer].entry_count > 0;
+}
+
 void cluster_link_down(struct cluster *c, uint16_t peer)
 {
     struct member *m = &c->members[peer];

@@ -1,4 +1,4 @@
-/* The mesh_admin functions health, history, log and crashing, which report a node's condition and its recent
+/* The mesh_admin functions health, vitals, history, log and crashing, which report a node's condition and its recent
  * statistics, log lines and crashes. */
 #include "actor/runtime/actor.h"
 #include "base/term/items.h"
@@ -7,6 +7,7 @@
 #include "node/admin/jobs.h"
 #include "node/core/health.h"
 #include "node/core/services/stats_history.h"
+#include "node/core/vitals.h"
 
 /* ---- health ---- */
 
@@ -27,7 +28,13 @@ enum spawn_outcome admin_health(struct functions *f, mesh_term args, mesh_buf *r
                          s.old_cookie_links);
 }
 
-/* ---- history ---- */
+/* ---- vitals and history ---- */
+
+enum spawn_outcome admin_vitals(struct functions *f, mesh_term args, mesh_buf *result)
+{
+    (void)args;
+    return outcome_of(vitals_build(f->node->vitals, clock_now_ns(), result), result);
+}
 
 enum spawn_outcome admin_history(struct functions *f, mesh_term args, mesh_buf *result)
 {
@@ -36,6 +43,7 @@ enum spawn_outcome admin_history(struct functions *f, mesh_term args, mesh_buf *
         seconds > STATS_HISTORY_SAMPLES * STATS_HISTORY_EVERY_MS / 1000)
         return outcome_badarg(result);
     stats_history_tick(f->node->history, clock_now_ns()); /* a standalone node has no periodic tick */
+    vitals_tick(f->node->vitals, clock_now_ns());
     return outcome_of(stats_history_put(f->node->history, seconds, result), result);
 }
 

@@ -12,13 +12,13 @@
 #include "base/term/local_buf.h"
 #include "base/util/alloc.h"
 #include "base/util/clock.h"
+#include "base/util/os/os_usage.h"
 #include "node/admin/arguments.h"
 #include "node/admin/jobs.h"
 #include "node/admin/view.h"
 #include "node/core/capabilities.h"
 #include "node/core/membership.h"
 #include "node/core/membership_view.h"
-#include "node/core/services/stats_history.h"
 #include "store/store.h"
 
 /* ---- info -------------------------------------------------------------------------------------------------------- */
@@ -209,7 +209,7 @@ static int functions_put_health(mesh_buf *out, struct mesh_node *node)
     int rc = functions_build_store(&store, node);
     rc = rc ? rc
             : mesh_build(&health, "%{uptime_ms: ~u, memory_bytes: ~u, draining: ~o, drained: ~o, store: ~t}",
-                         (clock_now_ns() - node->runtime.started_ns) / 1000000, stats_history_read_memory(), s.draining,
+                         (clock_now_ns() - node->runtime.started_ns) / 1000000, os_resident_bytes(), s.draining,
                          s.drained, mesh_buf_term(&store));
     rc = rc ? rc : mesh_put_atom(out, mesh_str("health"));
     return rc ? rc : mesh_put_term(out, mesh_buf_term(&health));
@@ -322,6 +322,7 @@ static const struct functions_row {
     {"accept", 2, admin_accept, ADMIN_USES_STORE | ADMIN_OFFLINE},
     {"purge", 4, admin_purge, ADMIN_USES_STORE | ADMIN_OFFLINE},
     {"health", 0, admin_health, ADMIN_BLOCKS},
+    {"vitals", 0, admin_vitals, ADMIN_BLOCKS},
     {"history", 1, admin_history, ADMIN_BLOCKS},
     {"log", 1, admin_log, ADMIN_BLOCKS},
     {"crashing", 0, admin_crashing, ADMIN_BLOCKS},

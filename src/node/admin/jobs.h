@@ -51,7 +51,7 @@ MUST_CHECK int job_run_in_background(struct mesh_node *node, void (*work)(struct
 
 /* The jobs in the table of functions.c, one line for each file. */
 extern admin_fn admin_describe;
-extern admin_fn admin_health, admin_history, admin_log, admin_crashing;
+extern admin_fn admin_health, admin_vitals, admin_history, admin_log, admin_crashing;
 extern admin_fn admin_send_call, admin_send_cast;
 extern admin_fn admin_store, admin_letters, admin_letter_counts, admin_edit;
 extern admin_fn admin_waits, admin_busy, admin_hot_ids, admin_modules, admin_crashes, admin_builds;

@@ -1,4 +1,4 @@
-/* The functions of mesh/admin.h that concern a store: mesh_store_admin and mesh_letter_stats_read. */
+/* The functions of mesh/admin.h that concern a store or the reports of a node. */
 #include <mesh/admin.h>
 
 #include <mesh/pattern.h>
@@ -8,6 +8,7 @@
 #include "node/api/check.h"
 #include "node/api/store_errors.h"
 #include "node/core/node.h"
+#include "node/core/vitals.h"
 #include "store/store.h"
 
 int mesh_letter_stats_read(mesh_node *node, mesh_letter_stats *stats)
@@ -20,6 +21,15 @@ int mesh_letter_stats_read(mesh_node *node, mesh_letter_stats *stats)
         return MESH_ENOSTORE;
     letters_read_stats(node, stats);
     return MESH_OK;
+}
+
+int mesh_report_set(mesh_node *node, const char *name, mesh_term report)
+{
+    if (is_stopped(node))
+        return MESH_ESTOPPED;
+    int rc = node != NULL ? check_name(name) : MESH_EINVAL;
+    rc = rc ? rc : check_term(report, MESH_REPORT_MAX_BYTES, NULL);
+    return rc ? rc : vitals_set_report(node->vitals, name, report);
 }
 
 int mesh_store_admin(const mesh_store *store, const char *function, mesh_term args, mesh_buf *value, mesh_reason *why)

@@ -37,6 +37,7 @@ mesh_sources(
     services/name_list.c
     services/rights.c
     services/stats_history.c
+    vitals.c
     wire/beam_outcome.c
     wire/compact.c
     wire/envelope.c

@@ -20,6 +20,7 @@
 #include "node/core/services/rights.h"
 #include "node/core/storage/quarantine_spread.h"
 #include "node/core/storage/quarantine_store.h"
+#include "node/core/vitals.h"
 
 static size_t event_size(const struct link_event *event)
 {
@@ -109,6 +110,8 @@ static void event_apply_down(struct membership *m, struct link_event *event)
     event->is_unclean = cluster_may_share_capability(m->cluster, link->slot);
     if (event->is_unclean) /* now, because the peer's busy processes may start here as soon as the lock is released */
         quarantine_note_unclean(m->runtime);
+    if (cluster_peer_serves(m->cluster, link->slot))
+        vitals_note_loss(m->node->vitals, link->self.node, link->self.creation);
     cluster_link_down(m->cluster, link->slot);
     recalls_on_link_down(m, link->slot);
     recalls_adopt(m, link);

@@ -29,6 +29,7 @@
 #include "node/core/services/stats_history.h"
 #include "node/core/storage/quarantine_spread.h"
 #include "node/core/storage/quarantine_store.h"
+#include "node/core/vitals.h"
 
 static void node_free(struct mesh_node *node)
 {
@@ -49,6 +50,7 @@ static void node_free(struct mesh_node *node)
     letter_census_destroy(node->census);
     plugin_set_destroy(node->plugins);
     stats_history_destroy(node->history);
+    vitals_destroy(node->vitals);
     capabilities_fini(&node->capabilities);
     if (node->membership != NULL)
         membership_destroy(node->membership);
@@ -83,6 +85,7 @@ int node_create(const mesh_node_options *options, struct mesh_node **node)
     n->census = letter_census_create();
     n->plugins = plugin_set_create();
     n->history = stats_history_create(&n->runtime);
+    n->vitals = vitals_create(n);
     capabilities_init(&n->capabilities, &n->runtime);
     quarantine_spread_init(n);
     if (rc == MESH_OK)

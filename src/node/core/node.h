@@ -23,6 +23,7 @@ struct membership_options;
 struct plugin_set;
 struct quarantine_store;
 struct stats_history;
+struct vitals;
 
 struct mesh_node {
     struct runtime runtime;
@@ -41,7 +42,8 @@ struct mesh_node {
     struct exports *exports;       /* functions that other nodes may call */
     struct rights *rights;         /* NULL allows everything; immutable from the first link on */
     struct stats_history *history; /* statistics of the last hour */
-    struct letter_census *census;  /* of the store's letters */
+    struct vitals *vitals;
+    struct letter_census *census; /* of the store's letters */
     struct quarantine_store *quarantine_store;
     struct plugin_set *plugins;          /* the files of mesh_load_modules */
     _Atomic(struct exporter *) exporter; /* of trace spans, or NULL; set once */

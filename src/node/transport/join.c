@@ -20,6 +20,7 @@
 #include "node/core/membership_view.h"
 #include "node/core/services/rights.h"
 #include "node/core/services/stats_history.h"
+#include "node/core/vitals.h"
 
 enum {
     DIAL_LOGS_PER_SECOND = 2,
@@ -67,6 +68,7 @@ static void join_on_tick(uv_timer_t *timer)
     rotation_tick(timer->data, now_ns / 1000000);
     incoming_expire(timer->data, now_ns);
     stats_history_tick(j->node->history, now_ns);
+    vitals_tick(j->node->vitals, now_ns);
 }
 
 void join_part_closed(void *context)

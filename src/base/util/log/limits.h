@@ -81,6 +81,7 @@ struct logger;
     X(LIMIT_FETCH_BYTES, "fetch_bytes")                                                                                \
     X(LIMIT_TRANSFERS, "max_transfers")                                                                                \
     X(LIMIT_TAG_FORMS, "tag_forms")                                                                                    \
+    X(LIMIT_REPORTS, "reports")                                                                                        \
     /* end of LIMITS */
 
 #define LIMITS_ENUMERATOR(limit, name) limit,

@@ -8,14 +8,11 @@
 #include <limits.h>
 #include <sched.h>
 #include <stdint.h>
-#include <stdio.h>
-#include <string.h>
 #include <unistd.h>
 
-#include "base/util/bytes.h"
-#include "base/util/os/os_file.h"
+#include "base/util/os/os_usage.h"
 
-enum { FILE_MAX_BYTES = 8192, AFFINITY_MAX_CPUS = 1 << 16 };
+enum { AFFINITY_MAX_CPUS = 1 << 16 };
 
 /* Parses a decimal number at *at and advances. Returns false unless it has 1 to 18 digits. */
 static bool cpus_read_number(mesh_bytes text, size_t *at, uint64_t *number)
@@ -69,90 +66,17 @@ unsigned cpus_quota_v1(mesh_bytes quota_us, mesh_bytes period_us)
     return cpus_cores(quota, period);
 }
 
-/* Returns the text before the first `mark`, or all of it, and advances *text past the mark. */
-static mesh_bytes cpus_split(mesh_bytes *text, char mark)
+static uint64_t cpus_group_quota(const char *directory, bool v2)
 {
-    const char *at = text->len > 0 ? memchr(text->data, mark, text->len) : NULL;
-    mesh_bytes head = *text;
-    if (at == NULL) {
-        text->len = 0;
-        return head;
-    }
-    head.len = (size_t)(at - (const char *)text->data);
-    text->data = at + 1;
-    text->len -= head.len + 1;
-    return head;
-}
-
-mesh_bytes cpus_group_path(mesh_bytes text, bool v2)
-{
-    while (text.len > 0) {
-        mesh_bytes path = cpus_split(&text, '\n'); /* NUMBER:CONTROLLERS:PATH; PATH may contain colons */
-        mesh_bytes number = cpus_split(&path, ':');
-        mesh_bytes controllers = cpus_split(&path, ':');
-        if (v2 && bytes_equal_text(number, "0") && controllers.len == 0)
-            return path;
-        while (!v2 && controllers.len > 0)
-            if (bytes_equal_text(cpus_split(&controllers, ','), "cpu"))
-                return path;
-    }
-    return (mesh_bytes){.data = NULL, .len = 0};
-}
-
-/* Reads a small file into buffer. The result is empty if the file cannot be read. */
-static mesh_bytes cpus_read_file(const char *name, char buffer[FILE_MAX_BYTES])
-{
-    const ssize_t len = os_file_read(name, buffer, FILE_MAX_BYTES);
-    return (mesh_bytes){buffer, len > 0 ? (size_t)len : 0};
-}
-
-static unsigned cpus_group_quota(const char *directory, bool v2)
-{
-    char name[PATH_MAX];
-    char first[FILE_MAX_BYTES], second[FILE_MAX_BYTES];
-    const char *file = v2 ? "cpu.max" : "cpu.cfs_quota_us";
-    if (snprintf(name, sizeof name, "%s/%s", directory, file) >= (int)sizeof name)
-        return 0;
-    mesh_bytes quota = cpus_read_file(name, first);
-    if (v2)
-        return cpus_quota_v2(quota);
-    if (snprintf(name, sizeof name, "%s/cpu.cfs_period_us", directory) >= (int)sizeof name)
-        return 0;
-    return cpus_quota_v1(quota, cpus_read_file(name, second));
-}
-
-/* The lower of two quotas, where 0 means unlimited. */
-static unsigned cpus_lower(unsigned a, unsigned b)
-{
-    return b == 0 || (a != 0 && a < b) ? a : b;
-}
-
-/* The lowest quota among root/path and its ancestors up to root. */
-static unsigned cpus_lowest_quota(const char *root, mesh_bytes path, bool v2)
-{
-    char directory[PATH_MAX];
-    int n = snprintf(directory, sizeof directory, "%s%.*s", root, (int)path.len, (const char *)path.data);
-    if (path.len == 0 || n < 0 || n >= (int)sizeof directory)
-        return 0;
-    unsigned lowest = 0;
-    for (size_t root_len = strlen(root);;) {
-        lowest = cpus_lower(lowest, cpus_group_quota(directory, v2));
-        char *slash = strrchr(directory, '/');
-        if (slash == NULL || slash < directory + root_len)
-            return lowest;
-        *slash = '\0';
-    }
+    char first[OS_GROUP_FILE_BYTES], second[OS_GROUP_FILE_BYTES];
+    return v2 ? cpus_quota_v2(os_group_read(directory, "cpu.max", first))
+              : cpus_quota_v1(os_group_read(directory, "cpu.cfs_quota_us", first),
+                              os_group_read(directory, "cpu.cfs_period_us", second));
 }
 
 unsigned cpus_quota(const char *root, const char *self)
 {
-    char buffer[FILE_MAX_BYTES];
-    char root_v1[PATH_MAX];
-    mesh_bytes groups = cpus_read_file(self, buffer);
-    unsigned quota = cpus_lowest_quota(root, cpus_group_path(groups, true), true);
-    if (snprintf(root_v1, sizeof root_v1, "%s/cpu", root) < (int)sizeof root_v1)
-        quota = cpus_lower(quota, cpus_lowest_quota(root_v1, cpus_group_path(groups, false), false));
-    return quota;
+    return (unsigned)os_group_lowest(root, self, "cpu", cpus_group_quota);
 }
 
 /* Counts the cores in this thread's affinity mask, which may exceed the 1,024 of a cpu_set_t. */
@@ -176,5 +100,6 @@ static unsigned cpus_affinity(void)
 
 unsigned cpus_usable(void)
 {
-    return cpus_lower(cpus_affinity(), cpus_quota("/sys/fs/cgroup", "/proc/self/cgroup"));
+    const unsigned cores = cpus_affinity(), quota = cpus_quota("/sys/fs/cgroup", "/proc/self/cgroup");
+    return quota != 0 && quota < cores ? quota : cores;
 }

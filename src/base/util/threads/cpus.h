@@ -2,8 +2,6 @@
 #ifndef BASE_UTIL_THREADS_CPUS_H
 #define BASE_UTIL_THREADS_CPUS_H
 
-#include <stdbool.h>
-
 #include <mesh/bytes.h>
 
 /* Returns at least 1. Thread-safe; reads files, so call it at startup. */
@@ -18,13 +16,7 @@ unsigned cpus_quota_v2(mesh_bytes cpu_max);
 /* Parses cgroup v1's `cpu.cfs_quota_us` ("-1" if unlimited) and `cpu.cfs_period_us`. */
 unsigned cpus_quota_v1(mesh_bytes quota_us, mesh_bytes period_us);
 
-/* Finds the cgroup path in the text of /proc/self/cgroup: in the line "0::PATH" for v2, otherwise in the line whose
- * controllers include cpu. The result points into text, and is empty if there is no such line. */
-mesh_bytes cpus_group_path(mesh_bytes text, bool v2);
-
-/* Returns the lowest v1 or v2 quota of this process's cgroup and its ancestors. root is the mount point
- * ("/sys/fs/cgroup"), self the file that names the group ("/proc/self/cgroup"). Missing directories are skipped,
- * because a container may see its own group as the root while self names the host's path. */
+/* Returns the lowest quota of this process's cgroup and its ancestors; see os_group_lowest. */
 unsigned cpus_quota(const char *root, const char *self);
 
 #endif

@@ -1,7 +1,6 @@
 /* Metrics of the operating system process, under the standard names of the Prometheus client libraries. */
 #include "gateway/routes/metrics/metrics.h"
 
-#include <dirent.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/resource.h>
@@ -9,6 +8,7 @@
 
 #include "base/util/os/os_clock.h"
 #include "base/util/os/os_file.h"
+#include "base/util/os/os_usage.h"
 
 static void metrics_put_process(FILE *to, const char *name, const char *help, const char *type, double value)
 {
@@ -26,17 +26,6 @@ static double metrics_stat(unsigned field)
     return at != NULL ? strtod(at, NULL) : 0;
 }
 
-static unsigned metrics_open_files(void)
-{
-    unsigned count = 0;
-    DIR *folder = opendir("/proc/self/fd");
-    while (folder != NULL && readdir(folder) != NULL)
-        count++;
-    if (folder != NULL)
-        closedir(folder);
-    return count > 3 ? count - 3 : 0; /* excludes ".", ".." and the directory's own descriptor */
-}
-
 /* Converts clock ticks since boot to Unix time in seconds. */
 static double metrics_start(double ticks)
 {
@@ -46,17 +35,18 @@ static double metrics_start(double ticks)
 
 void metrics_write_process(FILE *to)
 {
-    enum { METRICS_STARTTIME = 22, METRICS_VSIZE = 23, METRICS_RSS = 24 };
+    enum { METRICS_STARTTIME = 22, METRICS_VSIZE = 23 };
     struct rusage usage;
     struct rlimit files;
     if (getrusage(RUSAGE_SELF, &usage) == 0)
         metrics_put_process(to, "cpu_seconds_total", "User and system CPU time.", "counter",
                             (double)(usage.ru_utime.tv_sec + usage.ru_stime.tv_sec) +
                                 (double)(usage.ru_utime.tv_usec + usage.ru_stime.tv_usec) / 1e6);
-    metrics_put_process(to, "resident_memory_bytes", "Resident memory.", "gauge",
-                        metrics_stat(METRICS_RSS) * (double)sysconf(_SC_PAGESIZE));
+    metrics_put_process(to, "resident_memory_bytes", "Resident memory.", "gauge", (double)os_resident_bytes());
+    metrics_put_number(to, "memory_limit_bytes", "Memory limit of the control group, or memory of the machine.",
+                       os_memory_limit());
     metrics_put_process(to, "virtual_memory_bytes", "Address space in use.", "gauge", metrics_stat(METRICS_VSIZE));
-    metrics_put_process(to, "open_fds", "Open files and sockets.", "gauge", metrics_open_files());
+    metrics_put_process(to, "open_fds", "Open files and sockets.", "gauge", (double)os_open_files());
     if (getrlimit(RLIMIT_NOFILE, &files) == 0)
         metrics_put_process(to, "max_fds", "Maximum number of open descriptors.", "gauge", (double)files.rlim_cur);
     metrics_put_process(to, "start_time_seconds", "Unix time at which the program started.", "gauge",

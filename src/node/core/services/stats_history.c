@@ -14,7 +14,7 @@
 #include "base/util/alloc.h"
 #include "base/util/clock.h"
 #include "base/util/histogram.h"
-#include "base/util/os/os_file.h"
+#include "base/util/os/os_usage.h"
 #include "store/store.h"
 
 /* The sampled values. Each name is also its key in the reply. */
@@ -59,14 +59,6 @@ struct stats_history {
 
 /* ---- sampling ---- */
 
-/* The second field of /proc/self/statm is the resident size in pages. */
-uint64_t stats_history_read_memory(void)
-{
-    char text[128] = "";
-    (void)os_file_read("/proc/self/statm", text, sizeof text - 1);
-    return strtoull(text + strcspn(text, " "), NULL, 10) * (uint64_t)sysconf(_SC_PAGESIZE);
-}
-
 static uint64_t stats_history_read_unsaved(const struct runtime *rt)
 {
     struct store_health health = {.waiting = 0};
@@ -110,7 +102,7 @@ static void stats_history_take(struct stats_history *p, uint64_t now_ns)
                                     .calls = s.calls - p->calls,
                                     .errors = errors - p->errors,
                                     .processes = s.processes,
-                                    .memory_bytes = stats_history_read_memory(),
+                                    .memory_bytes = os_resident_bytes(),
                                     .unsaved = stats_history_read_unsaved(p->runtime)};
     stats_history_read_times(p, sample);
     p->calls = s.calls;

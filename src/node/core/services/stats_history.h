@@ -29,7 +29,4 @@ void stats_history_tick(struct stats_history *p, uint64_t now_ns);
 /* Encodes the samples of the last `seconds` into an empty buffer, as shown above. Errors: MESH_ENOMEM. */
 int stats_history_put(struct stats_history *p, uint32_t seconds, mesh_buf *out);
 
-/* Returns the program's resident memory in bytes, or 0 if unknown. */
-uint64_t stats_history_read_memory(void);
-
 #endif

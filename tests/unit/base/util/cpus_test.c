@@ -6,6 +6,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/util/os/os_usage.h"
 #include "base/util/threads/cpus.h"
 #include "support/check.h"
 
@@ -64,7 +65,7 @@ static void malformed_quotas_mean_unlimited(void **state)
 
 static void check_path(const char *text, bool is_v2, const char *expected)
 {
-    mesh_bytes path = cpus_group_path(mesh_str(text), is_v2);
+    mesh_bytes path = os_group_path(mesh_str(text), is_v2 ? NULL : "cpu");
     assert_int_equal(path.len, strlen(expected));
     if (path.len > 0)
         assert_memory_equal(path.data, expected, path.len);

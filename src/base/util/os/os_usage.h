@@ -1,0 +1,34 @@
+/* The resources that this OS process uses, and the limits that its control groups set. Thread-safe; reads files. */
+#ifndef BASE_UTIL_OS_OS_USAGE_H
+#define BASE_UTIL_OS_OS_USAGE_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include <mesh/bytes.h>
+
+/* Both return 0 if /proc cannot be read. */
+uint64_t os_resident_bytes(void);
+uint64_t os_open_files(void);
+
+/* Returns the lowest memory limit of the control groups, or the machine's memory if that is less. */
+uint64_t os_memory_limit(void);
+
+/* Returns the limit in the files of one group's directory, or 0 if it has none. */
+typedef uint64_t os_group_limit_fn(const char *directory, bool v2);
+
+/* Returns the lowest v1 or v2 limit of this process's group and its ancestors, or 0. root is the mount point
+ * ("/sys/fs/cgroup"), self the file that names the groups ("/proc/self/cgroup"). Missing directories are skipped,
+ * because a container may see its own group as the root while self names the host's path. */
+uint64_t os_group_lowest(const char *root, const char *self, const char *controller, os_group_limit_fn *read);
+
+/* Reads a small file of a group into buffer. The result is empty if the file cannot be read. */
+enum { OS_GROUP_FILE_BYTES = 128 };
+mesh_bytes os_group_read(const char *directory, const char *name, char buffer[OS_GROUP_FILE_BYTES]);
+
+/* Exposed for tests. os_group_path finds a path in the text of /proc/self/cgroup: in the v1 line of a controller, or
+ * for NULL in the v2 line "0::PATH". The result points into text, and is empty if there is no such line. */
+mesh_bytes os_group_path(mesh_bytes text, const char *controller);
+uint64_t os_group_memory(const char *directory, bool v2);
+
+#endif

@@ -1,0 +1,41 @@
+/* What a node knows about its recent trouble, for the findings of `mesh doctor` and the dashboard. The reply of
+ * mesh_admin:vitals() has:
+ *
+ *    span_ms                    the time that errors, limits and spans cover: the last 30 to 40 s, or since the start
+ *    errors                     [%{capability, module, error, count}]: failed calls and casts, as in mesh_module_stats
+ *    limits                     [%{limit, count}]
+ *    spans_sent, spans_dropped
+ *    lost_states, lost_ago_ms   snapshots that were given up or dropped since the start, and the age of the last
+ *    memory_bytes, memory_limit_bytes, open_files, max_files
+ *    left_open                  the previous run of the node has not closed its file store
+ *    losses                     [%{node, creation, ago_ms}]: the latest peers that have left without a drain
+ *    fetches                    the servers whose attempts fail: actor/fetch/report.h
+ *    reports                    the terms of mesh_report_set
+ *
+ * Later versions may add keys. All functions but vitals_destroy are thread-safe. */
+#ifndef NODE_CORE_VITALS_H
+#define NODE_CORE_VITALS_H
+
+#include <mesh/term.h>
+
+struct mesh_node;
+struct vitals;
+
+enum { VITALS_EVERY_MS = 10000, VITALS_SAMPLES = 4, VITALS_LOSSES = 64 };
+
+struct vitals *vitals_create(struct mesh_node *node);
+void vitals_destroy(struct vitals *v);
+
+/* Samples the counters if that is due; call it more often than VITALS_EVERY_MS. now_ns is from clock_now_ns. */
+void vitals_tick(struct vitals *v, uint64_t now_ns);
+
+/* Records that a peer has left while it had capabilities. May be called under any lock. */
+void vitals_note_loss(struct vitals *v, const char *node, uint32_t creation);
+
+/* Implements mesh_report_set for valid arguments. */
+int vitals_set_report(struct vitals *v, const char *name, mesh_term report);
+
+/* Builds the reply in an empty buffer. Reads files. Errors: MESH_ENOMEM. */
+int vitals_build(struct vitals *v, uint64_t now_ns, mesh_buf *out);
+
+#endif
