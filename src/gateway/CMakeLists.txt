@@ -30,6 +30,12 @@ add_library(mesh_http STATIC
     routes/exchange_respond.c
     routes/find_route.c
     routes/find_text.c
+    routes/findings/cluster_rules.c
+    routes/findings/findings.c
+    routes/findings/load_rules.c
+    routes/findings/node_rules.c
+    routes/findings/process_rules.c
+    routes/findings/survey.c
     routes/folder_route.c
     routes/gather.c
     http/head.c
@@ -52,6 +58,7 @@ add_library(mesh_http STATIC
     routes/status_route.c
     http/stream.c
     http/stream_output.c
+    http/subjects.c
     http/tokens.c
     ${CMAKE_CURRENT_BINARY_DIR}/embedded_dashboard.c)
 mesh_unit(mesh_http)

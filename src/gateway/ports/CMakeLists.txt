@@ -1,6 +1,7 @@
 # The public interface of the HTTP server and its WebSockets, and the public port, in their library.
 target_sources(mesh_http PRIVATE
     address_rule.c
+    client_report.c
     exposure.c
     gateway.c
     hook_route.c

@@ -9,15 +9,17 @@
 #include <string.h>
 #include <sys/resource.h>
 
+#include <mesh/admin.h>
 #include <mesh/cluster.h>
 #include <mesh/store.h>
 
+#include "base/term/local_buf.h"
 #include "base/util/alloc.h"
 #include "base/util/os/journal.h"
 #include "base/util/os/os_clock.h"
 #include "base/util/os/os_thread.h"
 #include "base/util/reason.h"
-#include "gateway/ports/public_port.h"
+#include "gateway/ports/client_report.h"
 #include "gateway/routes/exchange.h"
 #include "gateway/websocket/server.h"
 
@@ -52,6 +54,7 @@ struct mesh_gateway {
     struct gateway_reported {
         uint64_t count, next_ms;
     } reported[WS_LIMITS_COUNT], endless_tokens;
+    struct client_report report;
     const char *skipped_key; /* the last jwt_keyring_skipped */
 
     /* The caller's thread only. */
@@ -101,6 +104,8 @@ static void gateway_refresh_keys(mesh_gateway *g, struct public_port *port)
                                       : port->provider != NULL
                                           ? oidc_provider_tick(port->provider, os_now_ms(), &reason)
                                           : SECRET_UNCHANGED;
+    if (change != SECRET_UNCHANGED)
+        g->report.key_problem = change == SECRET_KEPT ? reason : (mesh_reason){""};
     const size_t count = jwt_keyring_count(&port->keys);
     const char *skipped = jwt_keyring_skipped(&port->keys);
     if (change == SECRET_RELOADED)
@@ -157,14 +162,12 @@ static void gateway_report_shortage(mesh_gateway *g)
     g->shortage_next_ms = os_now_ms() + GATEWAY_QUIET_MS;
 }
 
-/* Pauses for pending calls and vanished clients are ordinary, and are only counted. */
 static void gateway_report_limit(mesh_gateway *g, enum ws_limit limit)
 {
     struct gateway_reported *reported = &g->reported[limit];
     const uint64_t count = ws_limit_count(g->sockets, limit);
     char setting[32];
-    if (limit == WS_LIMIT_CALLS || limit == WS_LIMIT_HEARTBEAT || count == reported->count ||
-        os_now_ms() < reported->next_ms)
+    if (ws_limit_is_routine(limit) || count == reported->count || os_now_ms() < reported->next_ms)
         return;
     snprintf(setting, sizeof setting, "%s", ws_limit_name(limit));
     for (char *at = setting; (at = strchr(at, '_')) != NULL;)
@@ -179,6 +182,16 @@ static void gateway_report_refusal(void *gateway, const char *line)
     gateway_notice(gateway, MESH_LOG_WARN, NULL, "%s", line);
 }
 
+/* A report that fails is counted by the node, and the next tick repeats it. */
+static void gateway_report_clients(mesh_gateway *g, bool is_last)
+{
+    char name[48];
+    LOCAL_BUF(report);
+    snprintf(name, sizeof name, "gateway %p", (void *)g);
+    if (is_last || client_report_build(&g->report, os_now_ms(), &report) == MESH_OK)
+        (void)mesh_report_set(g->node, name, is_last ? (mesh_term){0} : mesh_buf_term(&report));
+}
+
 /* Waits for a second. Returns false if the ticks end. */
 static bool gateway_await_tick(mesh_gateway *g)
 {
@@ -189,6 +202,9 @@ static bool gateway_await_tick(mesh_gateway *g)
 static void *gateway_tick(void *gateway)
 {
     mesh_gateway *g = gateway;
+    g->report.sockets = g->sockets;
+    g->report.server = g->servers[GATEWAY_PUBLIC];
+    g->report.port = g->report.server != NULL ? g->public_port : NULL;
     while (gateway_await_tick(g)) {
         gateway_each(g, http_sweep);
         ws_sweep(g->sockets);
@@ -203,7 +219,9 @@ static void *gateway_tick(void *gateway)
         refusal_log_report(ws_refusals(g->sockets), os_now_ms(), gateway_report_refusal, g);
         for (enum ws_limit limit = 0; limit < WS_LIMITS_COUNT; limit++)
             gateway_report_limit(g, limit);
+        gateway_report_clients(g, false);
     }
+    gateway_report_clients(g, true);
     return NULL;
 }
 

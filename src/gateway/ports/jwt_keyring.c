@@ -69,6 +69,16 @@ bool jwt_keyring_has_id(struct jwt_keyring *ring, uint64_t id)
     return found;
 }
 
+uint32_t jwt_keyring_digest(struct jwt_keyring *ring)
+{
+    uint32_t digest = 0, part;
+    pthread_rwlock_rdlock(&ring->lock);
+    for (size_t i = 0; i < ring->keys->count; i++)
+        digest += *(uint32_t *)memcpy(&part, ring->keys->at[i].fingerprint.bytes, sizeof part);
+    pthread_rwlock_unlock(&ring->lock);
+    return digest;
+}
+
 size_t jwt_keyring_count(struct jwt_keyring *ring)
 {
     pthread_rwlock_rdlock(&ring->lock);

@@ -26,6 +26,9 @@ enum jwt_fault jwt_keyring_verify(struct jwt_keyring *ring, const struct jwt_rul
 bool jwt_keyring_has_key(struct jwt_keyring *ring, const struct jwt_fingerprint *key);
 bool jwt_keyring_has_id(struct jwt_keyring *ring, uint64_t id);
 
+/* Returns 32 bits that depend on the set of keys, to compare those of two nodes. */
+uint32_t jwt_keyring_digest(struct jwt_keyring *ring);
+
 /* Return these members of the keys in use. */
 size_t jwt_keyring_count(struct jwt_keyring *ring);
 const char *jwt_keyring_skipped(struct jwt_keyring *ring);

@@ -109,6 +109,8 @@ static struct public_client *public_client_create(struct public_port *port, cons
     client->port = port;
     identity->may_join = public_client_may_join;
     identity->release = public_client_release;
+    atomic_fetch_add_explicit(&port->identified, 1, memory_order_relaxed);
+    subjects_count(ws_busiest(port->sockets), token != NULL ? token->subject : mesh_str(""), 1);
     if (token == NULL)
         return client;
     memcpy(client->claims, token->claims.data, token->claims.len);
@@ -162,9 +164,17 @@ struct public_client *public_port_identify(struct public_port *port, const char 
 
 /* ---- Metrics ---- */
 
-static void public_port_put_refused(FILE *to, const char *reason, uint64_t count)
+void public_port_read_refusals(struct public_port *port, const struct http_server *server,
+                               const char *reasons[PUBLIC_REFUSALS], uint64_t counts[PUBLIC_REFUSALS])
 {
-    fprintf(to, "mesh_public_refused_total{reason=\"%s\"} %" PRIu64 "\n", reason, count);
+    size_t n = 0;
+    for (size_t i = 0; i < PUBLIC_PASSED; i++, n++)
+        reasons[n] = public_guards[i].label, counts[n] = atomic_load_explicit(&port->refused[i], memory_order_relaxed);
+    for (enum jwt_fault f = 0; f < JWT_VALID; f++, n++)
+        reasons[n] = jwt_fault_label(f),
+        counts[n] = atomic_load_explicit(&port->refused_tokens[f], memory_order_relaxed);
+    reasons[n] = "connections", counts[n] = http_rejected_connections(server);
+    reasons[n + 1] = "evicted", counts[n + 1] = http_evicted_connections(server);
 }
 
 void public_port_write_metrics(struct public_port *port, const struct http_server *server, FILE *to)
@@ -177,14 +187,13 @@ void public_port_write_metrics(struct public_port *port, const struct http_serve
     }
     metrics_put_head(to, "public_refused_total", "Requests and joins that a guard of the public port refused.",
                      "counter");
-    for (size_t i = 0; i < PUBLIC_PASSED; i++)
-        public_port_put_refused(to, public_guards[i].label,
-                                atomic_load_explicit(&port->refused[i], memory_order_relaxed));
-    for (enum jwt_fault fault = 0; fault < JWT_VALID; fault++)
-        public_port_put_refused(to, jwt_fault_label(fault),
-                                atomic_load_explicit(&port->refused_tokens[fault], memory_order_relaxed));
-    public_port_put_refused(to, "connections", http_rejected_connections(server));
-    public_port_put_refused(to, "evicted", http_evicted_connections(server));
+    const char *reasons[PUBLIC_REFUSALS];
+    uint64_t counts[PUBLIC_REFUSALS];
+    public_port_read_refusals(port, server, reasons, counts);
+    for (size_t i = 0; i < PUBLIC_REFUSALS; i++)
+        metrics_put_sample(to, "public_refused_total", METRICS_LABELS("reason", reasons[i]), counts[i]);
+    metrics_put_number(to, "public_identified_total", "Requests and sockets whose token, or lack of one, was accepted.",
+                       atomic_load_explicit(&port->identified, memory_order_relaxed));
     metrics_put_head(to, "public_keys", "Keys that verify the tokens of the public port.", "gauge");
     fprintf(to, "mesh_public_keys %zu\n", jwt_keyring_count(&port->keys));
     metrics_put_head(to, "public_key_failures_total", "Failed attempts to fetch the identity provider's keys.",

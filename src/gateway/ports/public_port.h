@@ -28,7 +28,7 @@ enum public_guard {
     PUBLIC_PASSED,
 };
 
-enum { PUBLIC_ENDLESS_YEARS = 100 };
+enum { PUBLIC_ENDLESS_YEARS = 100, PUBLIC_REFUSALS = PUBLIC_PASSED + JWT_VALID + 2 };
 
 struct public_port {
     struct ws_server *sockets;
@@ -45,7 +45,7 @@ struct public_port {
     struct http_options http;
 
     /* Relaxed counters. */
-    _Atomic uint64_t refused[PUBLIC_PASSED], refused_tokens[JWT_VALID];
+    _Atomic uint64_t refused[PUBLIC_PASSED], refused_tokens[JWT_VALID], identified;
     _Atomic uint64_t endless_tokens; /* accepted, with an expiry more than PUBLIC_ENDLESS_YEARS ahead */
 };
 
@@ -89,7 +89,9 @@ enum public_guard public_port_authorize(const struct public_client *client, cons
 /* Describes a guard that has refused. */
 void public_port_describe(enum public_guard guard, struct http_refusal *refusal);
 
-/* Writes the mesh_public_* metrics. `server` is the port's HTTP server. */
+/* Read the refusals by reason, and write the mesh_public_* metrics. `server` is the port's HTTP server. */
+void public_port_read_refusals(struct public_port *port, const struct http_server *server,
+                               const char *reasons[PUBLIC_REFUSALS], uint64_t counts[PUBLIC_REFUSALS]);
 void public_port_write_metrics(struct public_port *port, const struct http_server *server, FILE *to);
 
 /* Defined in public_route.c. Its context is an http_server that was started with port->http. */

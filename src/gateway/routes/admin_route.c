@@ -24,6 +24,8 @@ enum {
 static const char admin_route_root[] = "/admin/";
 
 static const struct admin_route admin_routes[] = {
+    {"findings", "/admin/findings", "", 0, ADMIN_ROUTE_SURVEY, false},
+    {"vitals", "/admin/vitals", "", 0, ADMIN_ROUTE_ALL, false},
     {"info", "/admin/info", "", 0, ADMIN_ROUTE_ALL, false},
     {"stats", "/admin/stats", "", 0, ADMIN_ROUTE_ALL, false},
     {"health", "/admin/health", "", 0, ADMIN_ROUTE_ALL, false},

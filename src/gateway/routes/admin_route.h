@@ -12,6 +12,7 @@
 enum admin_route_scope {
     ADMIN_ROUTE_ALL,     /* every node */
     ADMIN_ROUTE_WALK,    /* every node, with a longer timeout, because each scans its processes or store */
+    ADMIN_ROUTE_SURVEY,  /* every node, with the functions from which the findings are derived */
     ADMIN_ROUTE_ONE,     /* any one node, which answers for the cluster */
     ADMIN_ROUTE_SERVING, /* the node that serves the process; other nodes redirect */
     ADMIN_ROUTE_HOME,    /* like SERVING, unless the process still runs on another node */

@@ -12,6 +12,7 @@
 #include "base/util/durations.h"
 #include "base/util/reason.h"
 #include "gateway/routes/admin_client.h"
+#include "gateway/routes/findings/findings.h"
 #include "gateway/routes/query_cache.h"
 
 enum { GATHER_MESSAGE_MAX = 255, GATHER_TEXT_SIZE = 1 << 16 }; /* longer error messages and terms are truncated */
@@ -79,16 +80,22 @@ static int gather_call_serving(struct gather_job *w, const char *function, char 
     return rc ? rc : admin_client_follow(&request, at, reply, why);
 }
 
-/* Calls the target and all its peers. Call view_fini afterwards, even on failure. */
+/* Lists the target and all its peers. Call view_fini afterwards, even on failure. */
+static int gather_list(struct gather_job *w, struct view *view, mesh_reason *why)
+{
+    const struct admin_request request = gather_request(w, "info", mesh_constant("[]"), QUERY_ALL_TIMEOUT_MS);
+    *view = (struct view){.nodes = NULL};
+    LOCAL_BUF(info);
+    const int rc = gather_call_target(w, &request, &info, why);
+    return rc ? rc : view_list(view, mesh_buf_term(&info));
+}
+
+/* Like gather_list, and calls the nodes. */
 static int gather_call_all(struct gather_job *w, const char *function, struct view *view, mesh_reason *why)
 {
     const uint32_t timeout_ms = w->route->scope == ADMIN_ROUTE_WALK ? QUERY_ONE_TIMEOUT_MS : QUERY_ALL_TIMEOUT_MS;
-    const struct admin_request list = gather_request(w, "info", mesh_constant("[]"), QUERY_ALL_TIMEOUT_MS),
-                               request = gather_request(w, function, w->args, timeout_ms);
-    *view = (struct view){.nodes = NULL};
-    LOCAL_BUF(info);
-    int rc = gather_call_target(w, &list, &info, why);
-    rc = rc ? rc : view_list(view, mesh_buf_term(&info));
+    const struct admin_request request = gather_request(w, function, w->args, timeout_ms);
+    const int rc = gather_list(w, view, why);
     if (rc == MESH_OK)
         view_call(view, &request);
     return rc;
@@ -199,6 +206,19 @@ static int gather_put_one(mesh_buf *out, const char *node, mesh_term value)
     return JSON_PUT_LINE(out, "%{node: ~s, value: {:term, ~t}}", node, value);
 }
 
+static int gather_do_survey(struct gather_job *w, mesh_buf *out, mesh_reason *why)
+{
+    const struct admin_request request = gather_request(w, "info", w->args, QUERY_ALL_TIMEOUT_MS);
+    struct survey survey = {.info.nodes = NULL};
+    LOCAL_BUF(findings);
+    int rc = gather_list(w, &survey.info, why);
+    if (rc == MESH_OK)
+        survey_take(&survey, &request);
+    rc = rc ? rc : findings_build(&survey, &findings);
+    survey_fini(&survey);
+    return rc ? rc : gather_put_one(out, w->target, mesh_buf_term(&findings));
+}
+
 static int gather_do_one(struct gather_job *w, mesh_buf *out, mesh_reason *why)
 {
     const struct admin_request request = gather_request(w, w->route->function, w->args, QUERY_ONE_TIMEOUT_MS);
@@ -250,5 +270,7 @@ int gather_run(struct gather_job *work, mesh_buf *out, mesh_reason *why)
     const enum admin_route_scope scope = work->route->scope;
     if (scope == ADMIN_ROUTE_ALL || scope == ADMIN_ROUTE_WALK)
         return gather_do_all(work, out, why);
+    if (scope == ADMIN_ROUTE_SURVEY)
+        return gather_do_survey(work, out, why);
     return scope == ADMIN_ROUTE_ONE ? gather_do_one(work, out, why) : gather_do_serving(work, out, why);
 }

@@ -6,6 +6,7 @@
 
 #include "base/util/alloc.h"
 #include "base/util/container_of.h"
+#include "base/util/minmax.h"
 #include "base/util/os/os_clock.h"
 #include "gateway/routes/exchange.h"
 #include "gateway/websocket/handshake.h"
@@ -44,6 +45,11 @@ void ws_limit_reached(struct ws_server *server, enum ws_limit limit)
 uint64_t ws_limit_count(const struct ws_server *server, enum ws_limit limit)
 {
     return atomic_load_explicit(&server->reached[limit], memory_order_relaxed);
+}
+
+struct subjects *ws_busiest(struct ws_server *server)
+{
+    return &server->busiest;
 }
 
 struct refusal_log *ws_refusals(struct ws_server *server)
@@ -144,7 +150,8 @@ static bool ws_server_admit(struct ws_server *server, mesh_bytes name, struct sh
     if (name.len > 0)
         ws_note_subjects(server, WS_SUBJECTS_SEEN);
     *share = shares_charge(&server->shares, name, 1);
-    atomic_fetch_add_explicit(&server->sockets, 1, memory_order_relaxed);
+    server->peak = max_u64(server->peak, atomic_fetch_add_explicit(&server->sockets, 1, memory_order_relaxed) + 1);
+    atomic_fetch_add_explicit(&server->opened, 1, memory_order_relaxed);
     return true;
 }
 
@@ -232,12 +239,30 @@ static uint64_t ws_server_sum(struct ws_server *server, enum ws_counter counter)
     return sum;
 }
 
+static uint64_t ws_server_joins(struct ws_server *server)
+{
+    const uint64_t ended = ws_server_sum(server, WS_ENDED), joined = ws_server_sum(server, WS_JOINED);
+    return joined > ended ? joined - ended : 0;
+}
+
+struct ws_usage ws_take_usage(struct ws_server *server)
+{
+    struct ws_usage usage = {.joins = ws_server_joins(server)};
+    pthread_mutex_lock(&server->lock);
+    usage.opened = atomic_load_explicit(&server->opened, memory_order_relaxed);
+    usage.peak = server->peak;
+    usage.sockets = server->peak = ws_count(server);
+    pthread_mutex_unlock(&server->lock);
+    return usage;
+}
+
 void ws_server_write_metrics(void *context, FILE *to)
 {
     struct ws_server *server = context;
-    const uint64_t ended = ws_server_sum(server, WS_ENDED), joined = ws_server_sum(server, WS_JOINED);
     metrics_put_number(to, "sockets", "Open WebSockets.", ws_count(server));
-    metrics_put_number(to, "socket_joins", "Topics that the sockets have joined.", joined > ended ? joined - ended : 0);
+    metrics_put_number(to, "socket_joins", "Topics that the sockets have joined.", ws_server_joins(server));
+    metrics_put_number(to, "sockets_opened_total", "WebSockets that were accepted.",
+                       atomic_load_explicit(&server->opened, memory_order_relaxed));
     metrics_put_number(to, "socket_joins_lost_total", "Joins that ended with phx_error.",
                        ws_server_sum(server, WS_LOST));
     metrics_put_number(to, "socket_received_total", "Messages and control frames received from sockets.",
@@ -273,6 +298,7 @@ struct ws_server *ws_create(mesh_node *node, const struct ws_options *options)
     *server = (struct ws_server){.node = node};
     pthread_mutex_init(&server->lock, NULL);
     pthread_mutex_init(&server->refusals.lock, NULL);
+    pthread_mutex_init(&server->busiest.lock, NULL);
     for (enum ws_limit limit = 0; limit < WS_LIMITS_COUNT; limit++) {
         const uint32_t value = options->limits[limit] != 0 ? options->limits[limit] : ws_server_default(limit);
         server->limits[limit] = value < ws_limits[limit].max ? value : ws_limits[limit].max;
@@ -364,6 +390,7 @@ void ws_destroy(struct ws_server *server)
         free(lane);
     }
     pthread_mutex_destroy(&server->refusals.lock);
+    pthread_mutex_destroy(&server->busiest.lock);
     pthread_mutex_destroy(&server->lock);
     free(server);
 }

@@ -10,6 +10,7 @@
 #include <stdio.h>
 
 #include "gateway/http/refusal_log.h"
+#include "gateway/http/subjects.h"
 #include "gateway/routes/reply.h"
 #include "gateway/routes/server.h"
 #include "gateway/websocket/identity.h"
@@ -57,6 +58,21 @@ uint32_t ws_limit_value(const struct ws_server *server, enum ws_limit limit);
 const char *ws_limit_name(enum ws_limit limit);
 void ws_limit_reached(struct ws_server *server, enum ws_limit limit);
 uint64_t ws_limit_count(const struct ws_server *server, enum ws_limit limit);
+
+/* Whether reaching a limit is ordinary, and only counted: a pause for pending calls, or a client that has vanished. */
+static inline bool ws_limit_is_routine(enum ws_limit limit)
+{
+    return limit == WS_LIMIT_CALLS || limit == WS_LIMIT_HEARTBEAT;
+}
+
+/* Returns the current numbers. peak is the most sockets since the previous call. Thread-safe. */
+struct ws_usage {
+    uint64_t sockets, joins, opened, peak;
+};
+struct ws_usage ws_take_usage(struct ws_server *server);
+
+/* Returns the busiest subjects of the sockets and of the public port. */
+struct subjects *ws_busiest(struct ws_server *server);
 
 /* Returns the log of refusals, which the routes of both ports share. */
 struct refusal_log *ws_refusals(struct ws_server *server);

@@ -250,7 +250,10 @@ static void ws_socket_on_input(struct ws_socket *s, const struct ws_input *input
 {
     const uint64_t now_ms = ws_lane_now_ms(s->lane);
     const enum ws_pace pace = ws_socket_charge(s, now_ms);
+    enum { WS_INPUTS_PER_COUNT = 16 }; /* spares the other inputs a lock */
     ws_lane_count(s->lane, WS_RECEIVED, 1);
+    if (++s->inputs % WS_INPUTS_PER_COUNT == 0)
+        subjects_count(&s->server->busiest, s->identity->who.subject, WS_INPUTS_PER_COUNT);
     s->is_closed_by_client = input->fault == 0 && input->opcode == WS_CLOSE;
     if (input->fault == WS_CLOSE_TOO_BIG)
         ws_socket_close_at(s, WS_LIMIT_MESSAGE);

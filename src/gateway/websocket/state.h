@@ -35,6 +35,7 @@ struct ws_server {
     bool is_stopping;
     mesh_endpoint *endpoint; /* opened for the first socket; constant while any lane may use it */
     struct ws_lane *lanes;
+    size_t peak;                 /* see ws_take_usage */
     struct shares shares;        /* of the sockets that are not evicted */
     struct list ranks[WS_RANKS]; /* sockets, by the logarithm of what their holder had when they were ranked */
 
@@ -42,12 +43,13 @@ struct ws_server {
     atomic_size_t sockets;
     _Atomic enum ws_subjects subjects;
     atomic_size_t lane_count, queued_bytes; /* the sum of the lanes' reported_bytes */
-    _Atomic uint64_t reached[WS_LIMITS_COUNT], expired;
+    _Atomic uint64_t reached[WS_LIMITS_COUNT], expired, opened;
     _Atomic uint64_t ahead_ms;
 
     atomic_size_t closing_lanes; /* a lane's release decrement pairs with the load in ws_close */
 
     struct refusal_log refusals;
+    struct subjects busiest;
 };
 
 struct ws_lane {
@@ -102,6 +104,7 @@ struct ws_socket {
     uint64_t queued_ms;  /* since when its queue has not been empty */
     enum ws_phase phase;
     bool is_pinged, is_closed_by_client;
+    uint8_t inputs;      /* wraps; see ws_socket_on_input */
     bool has_last_frame; /* closing: the client has answered the close frame */
 
     struct ws_server *server;

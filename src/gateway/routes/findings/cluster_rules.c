@@ -1,0 +1,203 @@
+/* The rules that compare nodes: lost and restarted ones, missing links, and differing views, builds and settings. */
+#include "gateway/routes/findings/rules.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "base/util/array.h"
+
+enum {
+    RULES_SETTLED_MS = 10000, /* a younger node may still be connecting */
+    RULES_LOSS_MS = 900000,
+    RULES_RESTARTS_MS = 1800000,
+    RULES_NAMES_SHOWN = 3,
+};
+
+/* ---- Members ---- */
+
+static bool rules_is_listed(const struct view *view, mesh_bytes name)
+{
+    for (size_t i = 0; i < view->count; i++)
+        if (!view->nodes[i].gone && bytes_equal_text(name, view->nodes[i].name))
+            return true;
+    return false;
+}
+
+/* Counts the runs of a node that another one has lost. A link that breaks repeatedly belongs to one run. */
+static uint64_t rules_count_runs(mesh_term vitals, mesh_bytes node)
+{
+    uint64_t runs = 0, previous = UINT64_MAX, creation, ago_ms;
+    mesh_bytes name;
+    struct item_cursor losses = findings_list(vitals, "losses");
+    for (mesh_term item; items_next(&losses, &item);)
+        if (mesh_match(item, "%{node: ~b, creation: ~u, ago_ms: ~u}", &name, &creation, &ago_ms) == MESH_OK &&
+            bytes_equal(name, node) && ago_ms < RULES_RESTARTS_MS) {
+            runs += creation != previous;
+            previous = creation;
+        }
+    return runs;
+}
+
+static void rules_losses(struct findings *f, const struct survey *s, size_t i)
+{
+    const mesh_term vitals = survey_reply(&s->vitals, i);
+    struct culprit c = {.node = s->info.nodes[i].name};
+    uint64_t ago_ms;
+    if (s->info.count == 1 && mesh_match(vitals, "%{left_open: true, losses: []}") == MESH_OK &&
+        mesh_match(survey_reply(&s->info, i), "%{uptime_ms: ~u}", &ago_ms) == MESH_OK && ago_ms < RULES_LOSS_MS / 3)
+        findings_add(f, FINDING_RESTARTS, c, "Started %s ago, after it had been killed or had crashed.",
+                     findings_time(ago_ms).text);
+    struct item_cursor losses = findings_list(vitals, "losses");
+    for (mesh_term item;
+         items_next(&losses, &item) && mesh_match(item, "%{node: ~b, ago_ms: ~u}", &c.name, &ago_ms) == MESH_OK;) {
+        const uint64_t runs = rules_count_runs(vitals, c.name);
+        if (runs > 1)
+            findings_add_once(f, FINDING_RESTARTS, c,
+                              "Has been killed or has crashed %" PRIu64 " times in 30 min, last %s ago.", runs,
+                              findings_time(ago_ms).text);
+        if (ago_ms < RULES_LOSS_MS && !rules_is_listed(&s->info, c.name))
+            findings_add_once(f, FINDING_LOST_NODE, c,
+                              "Left %s ago without a drain: it has ended, or %s cannot reach it.",
+                              findings_time(ago_ms).text, c.node);
+    }
+}
+
+static bool rules_is_settled(const struct survey *s, size_t i)
+{
+    uint64_t uptime_ms;
+    return mesh_match(survey_reply(&s->info, i), "%{uptime_ms: ~u, draining: false}", &uptime_ms) == MESH_OK &&
+           uptime_ms >= RULES_SETTLED_MS;
+}
+
+/* Names the first node that lacks a link to this one. With a link to each of the others, there is nothing to search. */
+static void rules_links(struct findings *f, const struct survey *s, size_t i)
+{
+    struct view peers;
+    if (findings_list(survey_reply(&s->info, i), "links").left + 1 >= s->info.count || !rules_is_settled(s, i))
+        return;
+    const int rc = view_list(&peers, survey_reply(&s->info, i));
+    for (size_t k = i + 1; rc == MESH_OK && k < s->info.count; k++)
+        if (rules_is_settled(s, k) && !rules_is_listed(&peers, mesh_str(s->info.nodes[k].name))) {
+            findings_add(f, FINDING_MISSING_LINK, (struct culprit){.node = s->info.nodes[i].name},
+                         "Is not connected to %s, so both may run the same process.", s->info.nodes[k].name);
+            break;
+        }
+    view_fini(&peers);
+}
+
+static void rules_views(struct findings *f, const struct survey *s, size_t i)
+{
+    struct culprit c = {.node = s->info.nodes[i].name};
+    struct item_cursor at = items_of(survey_reply(&s->capabilities, i));
+    for (mesh_term item; items_next(&at, &item);)
+        if (mesh_match(item, "%{name: ~b, differs: true}", &c.name) == MESH_OK)
+            findings_add_once(f, FINDING_VIEWS_DIFFER, c,
+                              "An Elixir node lists other nodes for this capability than %s does.", c.node);
+}
+
+/* ---- Builds and settings ---- */
+
+/* Something that should have one value on all nodes that have it in the same scope. */
+struct rules_fact {
+    enum finding_kind kind;
+    mesh_bytes name, scope, value;
+    const char *node;
+};
+
+struct rules_facts {
+    struct rules_fact *at;
+    size_t count, capacity;
+};
+
+static void rules_note(struct rules_facts *facts, struct rules_fact fact)
+{
+    if (facts->count == facts->capacity && !ARRAY_GROW(facts->at, facts->capacity, 64))
+        abort();
+    facts->at[facts->count++] = fact;
+}
+
+/* Release 0.3 calls itself 0.1.0. A program that contains the library is compared with those of its name and release.
+ */
+static void rules_note_builds(struct rules_facts *facts, const char *node, mesh_term builds)
+{
+    struct rules_fact fact = {FINDING_BUILDS_DIFFER, .node = node};
+    mesh_bytes version, file;
+    if (mesh_match(builds, "%{version: ~b, file: ~b, build: ~b}", &version, &file, &fact.value) != MESH_OK)
+        return;
+    const char *slash = file.len > 0 ? memrchr(file.data, '/', file.len) : NULL;
+    const size_t folder = slash != NULL ? (size_t)(slash + 1 - (const char *)file.data) : 0;
+    rules_note(facts, (struct rules_fact){
+                          fact.kind, {(const char *)file.data + folder, file.len - folder}, version, fact.value, node});
+    rules_note(facts, (struct rules_fact){fact.kind, mesh_str("Mesh"), mesh_str("release"),
+                                          bytes_equal_text(version, "0.1.0") ? mesh_str("0.3.0") : version, node});
+    struct item_cursor modules = findings_list(builds, "modules");
+    for (mesh_term item; items_next(&modules, &item);)
+        if (mesh_match(item, "%{name: ~b, build: ~b}", &fact.name, &fact.value) == MESH_OK)
+            rules_note(facts, fact);
+}
+
+static void rules_note_settings(struct rules_facts *facts, const char *node, mesh_term vitals)
+{
+    struct rules_fact fact = {FINDING_SETTINGS_DIFFER, .node = node};
+    struct item_cursor reports = findings_list(vitals, "reports");
+    for (mesh_term report, item, scope; items_next(&reports, &report);)
+        for (struct item_cursor at = findings_list(report, "settings"); items_next(&at, &item);)
+            if (mesh_match(item, "%{name: ~b, scope: ~t, value: ~b}", &fact.name, &scope, &fact.value) == MESH_OK) {
+                fact.scope = (mesh_bytes){scope.data, scope.len};
+                rules_note(facts, fact);
+            }
+}
+
+static int rules_compare_topics(const struct rules_fact *a, const struct rules_fact *b)
+{
+    const int order = a->kind != b->kind ? (int)a->kind - (int)b->kind : bytes_compare(a->name, b->name);
+    return order != 0 ? order : bytes_compare(a->scope, b->scope);
+}
+
+static int rules_compare_facts(const void *x, const void *y)
+{
+    const struct rules_fact *a = x, *b = y;
+    int order = rules_compare_topics(a, b);
+    order = order != 0 ? order : bytes_compare(a->value, b->value);
+    return order != 0 ? order : strcmp(a->node, b->node);
+}
+
+/* Writes "VALUE on NODE, NODE; VALUE on NODE" for the sorted facts of one topic. */
+static void rules_differ(struct findings *f, const struct rules_fact *first, const struct rules_fact *end)
+{
+    char text[1024] = "";
+    FILE *to = fmemopen(text, sizeof text - 1, "w");
+    for (const struct rules_fact *run = first, *at = run; to != NULL && run < end; run = at) {
+        const size_t shown = first->kind == FINDING_BUILDS_DIFFER && run->value.len > 12 ? 8 : run->value.len;
+        fprintf(to, "%s%.*s on", run == first ? "" : "; ", FINDINGS_TEXT(((mesh_bytes){run->value.data, shown})));
+        for (; at < end && bytes_equal(at->value, run->value); at++)
+            if (at - run < RULES_NAMES_SHOWN)
+                fprintf(to, "%s %s", at == run ? "" : ",", at->node);
+        if (at - run > RULES_NAMES_SHOWN)
+            fprintf(to, " and %td more", at - run - RULES_NAMES_SHOWN);
+    }
+    if (to != NULL)
+        fclose(to);
+    findings_add(f, first->kind, (struct culprit){.name = first->name}, "Is %s.", text);
+}
+
+void rules_of_cluster(struct findings *f, const struct survey *s)
+{
+    struct rules_facts facts = {.at = NULL};
+    for (size_t i = 0; i < s->info.count; i++) {
+        rules_losses(f, s, i);
+        rules_links(f, s, i);
+        rules_views(f, s, i);
+        rules_note_builds(&facts, s->info.nodes[i].name, survey_reply(&s->builds, i));
+        rules_note_settings(&facts, s->info.nodes[i].name, survey_reply(&s->vitals, i));
+    }
+    if (facts.count > 1)
+        qsort(facts.at, facts.count, sizeof *facts.at, rules_compare_facts);
+    for (size_t first = 0, end = 0; first < facts.count; first = end) {
+        while (end < facts.count && rules_compare_topics(&facts.at[first], &facts.at[end]) == 0)
+            end++;
+        if (!bytes_equal(facts.at[first].value, facts.at[end - 1].value))
+            rules_differ(f, &facts.at[first], &facts.at[end]);
+    }
+    free(facts.at);
+}

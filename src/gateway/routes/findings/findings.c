@@ -1,0 +1,268 @@
+/* Runs the rules, and turns what they find into safe text: see findings.h. */
+#include "gateway/routes/findings/findings.h"
+
+#include <ctype.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "base/term/local_buf.h"
+#include "base/util/alloc.h"
+#include "base/util/quote.h"
+#include "gateway/routes/findings/rules.h"
+
+enum { FINDINGS_WHO_SIZE = 320, FINDINGS_WHAT_SIZE = 800, FINDINGS_WORD_MAX = 256 };
+
+#define FINDINGS_LEVEL_ERROR "error"
+#define FINDINGS_LEVEL_WARN "warn"
+
+static const struct finding_def {
+    const char *name, *level, *screen, *section, *command;
+} finding_defs[FINDING_KINDS] = {
+#define KIND(id, name, level, ...) {name, FINDINGS_LEVEL_##level, __VA_ARGS__},
+#include "gateway/routes/findings/kinds.def"
+};
+
+struct finding {
+    struct culprit culprit; /* points into the survey */
+    char who[FINDINGS_WHO_SIZE], what[FINDINGS_WHAT_SIZE];
+};
+
+struct findings {
+    struct finding *of_kind[FINDING_KINDS]; /* NULL, or room for FINDINGS_PER_KIND_MAX */
+    size_t counts[FINDING_KINDS];           /* may exceed that */
+};
+
+/* ---- For the rules ---- */
+
+struct item_cursor findings_list(mesh_term map, const char *key)
+{
+    mesh_term list;
+    return items_of(items_find(map, key, &list) ? list : mesh_constant("[]"));
+}
+
+static struct finding_figure findings_scale(double n, const double *steps, const char *const *units)
+{
+    struct finding_figure figure;
+    for (; *steps > 0 && n >= *steps; steps++, units++)
+        n /= *steps;
+    snprintf(figure.text, sizeof figure.text, n < 9.95 && n != (double)(uint64_t)n ? "%.1f %s" : "%.0f %s", n, *units);
+    return figure;
+}
+
+struct finding_figure findings_time(uint64_t ms)
+{
+    return findings_scale((double)ms, (const double[]){1000, 60, 60, 24, 0},
+                          (const char *[]){"ms", "s", "min", "h", "d"});
+}
+
+struct finding_figure findings_size(uint64_t bytes)
+{
+    return findings_scale((double)bytes, (const double[]){1024, 1024, 1024, 0},
+                          (const char *[]){"B", "KiB", "MiB", "GiB"});
+}
+
+struct finding_figure findings_count(uint64_t count, const char *noun)
+{
+    struct finding_figure figure;
+    snprintf(figure.text, sizeof figure.text, "%" PRIu64 " %s%s", count, noun, count != 1 ? "s" : "");
+    return figure;
+}
+
+enum finding_kind findings_kind_of_state(mesh_bytes state)
+{
+    for (enum finding_kind kind = FINDING_REFUSED; kind <= FINDING_STORE_UNPROVEN; kind++) {
+        const char *name = finding_defs[kind].name, *text = state.data;
+        size_t same = 0;
+        while (same < state.len && name[same] != '\0' && (name[same] == ' ' ? '_' : name[same]) == text[same])
+            same++;
+        if (same == state.len && name[same] == '\0')
+            return kind;
+    }
+    return FINDING_NOT_READY;
+}
+
+/* Appends text to a string, with escapes for invalid bytes and for the characters that could control a terminal or
+ * reorder a line. What does not fit is replaced by "...". Returns whether the text is there unchanged. */
+static bool findings_append(char *to, size_t size, mesh_bytes text)
+{
+    const size_t start = strlen(to), wanted = text.len;
+    size_t len = start;
+    while (text.len > 0) {
+        char escape[QUOTE_ESCAPE_SIZE];
+        const char *first = text.data;
+        mesh_bytes part = quote_next(QUOTE_LOG, &text, escape);
+        if (*first == '"' || *first == '\\')
+            part = (mesh_bytes){first, 1};
+        else if (part.data == escape && escape[1] == '\\') /* JSON's form of \xHH */
+            part = (mesh_bytes){escape + 1, part.len - 1};
+        if (len + part.len + sizeof "..." > size) {
+            size_t fits = part.data == first && len + sizeof "..." < size ? size - len - sizeof "..." : 0;
+            while (fits > 0 && (first[fits] & 0xc0) == 0x80)
+                fits--;
+            snprintf(to + len, size - len, "%.*s...", (int)fits, first);
+            return false;
+        }
+        bytes_to_text(to + len, part);
+        len += part.len;
+    }
+    return len - start == wanted;
+}
+
+static void findings_name(const struct culprit *c, char who[FINDINGS_WHO_SIZE])
+{
+    const bool is_process = c->id.data != NULL;
+    who[0] = '\0';
+    if (c->module.len == 0 || c->name.len > 0) {
+        (void)findings_append(who, FINDINGS_WHO_SIZE, c->name.len > 0 ? c->name : mesh_str(c->node));
+        return;
+    }
+    (void)findings_append(who, FINDINGS_WHO_SIZE / 2, c->module);
+    (void)findings_append(who, FINDINGS_WHO_SIZE, mesh_str(is_process ? " " : " in "));
+    if (findings_append(who, FINDINGS_WHO_SIZE, is_process ? c->id : c->capability) && c->is_truncated)
+        (void)findings_append(who, FINDINGS_WHO_SIZE, mesh_str("..."));
+}
+
+__attribute__((format(printf, 5, 0))) static void findings_put(struct findings *f, enum finding_kind kind,
+                                                               const struct culprit *c, bool once, const char *format,
+                                                               va_list args)
+{
+    struct finding one = {.culprit = *c};
+    char text[2 * FINDINGS_WHAT_SIZE];
+    findings_name(c, one.who);
+    for (size_t i = 0; once && i < f->counts[kind] && i < FINDINGS_PER_KIND_MAX; i++)
+        if (strcmp(f->of_kind[kind][i].who, one.who) == 0 &&
+            bytes_equal(f->of_kind[kind][i].culprit.capability, c->capability))
+            return;
+    if (f->counts[kind]++ >= FINDINGS_PER_KIND_MAX)
+        return;
+    vsnprintf(text, sizeof text, format, args);
+    (void)findings_append(one.what, sizeof one.what, mesh_str(text));
+    if (f->of_kind[kind] == NULL)
+        f->of_kind[kind] = must_calloc(FINDINGS_PER_KIND_MAX, sizeof one);
+    f->of_kind[kind][f->counts[kind] - 1] = one;
+}
+
+void findings_add(struct findings *f, enum finding_kind kind, struct culprit culprit, const char *format, ...)
+{
+    va_list args;
+    va_start(args, format);
+    findings_put(f, kind, &culprit, false, format, args);
+    va_end(args);
+}
+
+void findings_add_once(struct findings *f, enum finding_kind kind, struct culprit culprit, const char *format, ...)
+{
+    va_list args;
+    va_start(args, format);
+    findings_put(f, kind, &culprit, true, format, args);
+    va_end(args);
+}
+
+/* ---- The result ---- */
+
+/* Appends a space and a word for a shell. False: it is missing, too long or not printable, or would be taken as a flag.
+ */
+static bool findings_put_word(mesh_bytes word, char **end)
+{
+    static const char plain[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-.,:/@+";
+    char text[FINDINGS_WORD_MAX] = "";
+    if (word.len == 0 || !findings_append(text, sizeof text, word) || text[0] == '-')
+        return false;
+    const bool is_plain = text[strspn(text, plain)] == '\0';
+    *end = stpcpy(*end, is_plain ? " " : " '");
+    for (const char *at = text; *at != '\0'; at++)
+        *end = *at == '\'' ? stpcpy(*end, "'\\''") : mempcpy(*end, at, 1);
+    *end = stpcpy(*end, is_plain ? "" : "'");
+    return true;
+}
+
+/* Fills in a kind's command. One that cannot name its culprit becomes `mesh log`. */
+static void findings_write_command(const char *command, const struct culprit *c, char *out)
+{
+    const char *node = strstr(command, " NODE"), *process = strstr(command, " PROCESS");
+    const char *slot = node != NULL ? node : process;
+    char *end = mempcpy(out, command, slot != NULL ? (size_t)(slot - command) : strlen(command) + 1);
+    if (slot == NULL)
+        return;
+    if (node != NULL ? findings_put_word(mesh_str(c->node), &end)
+                     : !c->is_truncated && findings_put_word(c->capability, &end) &&
+                           findings_put_word(c->module, &end) && findings_put_word(c->id, &end))
+        (void)stpcpy(end, slot + 1 + strcspn(slot + 1, " "));
+    else
+        (void)stpcpy(out, "mesh log");
+}
+
+static int findings_build_one(const struct finding_def *def, const struct finding *one, size_t of_kind, mesh_buf *out)
+{
+    const struct culprit *c = &one->culprit;
+    char command[3 * 4 * FINDINGS_WORD_MAX + 64], runbook[96], node[MESH_NAME_SIZE] = "";
+    findings_write_command(def->command, c, command);
+    (void)findings_append(node, sizeof node, mesh_str(c->node));
+    const int len = snprintf(runbook, sizeof runbook, "docs/runbook.md#%s", def->section);
+    for (int i = 0; i < len; i++)
+        runbook[i] = runbook[i] == ' ' ? '-' : (char)tolower((unsigned char)runbook[i]);
+    LOCAL_BUF(process);
+    const int rc = c->id.data != NULL && c->module.len > 0 && !c->is_truncated
+                       ? mesh_build(&process, "%{capability: ~b, module: ~b, id: ~b}", c->capability, c->module, c->id)
+                       : mesh_put_nil(&process);
+    return rc ? rc
+              : mesh_build(out,
+                           "%{kind: ~s, level: ~s, who: ~s, what: ~s, next: ~s, node: ~s, process: ~t, screen: ~s, "
+                           "alert: ~s, runbook: ~s, of_kind: ~u}",
+                           def->name, def->level, (const char *)one->who, (const char *)one->what,
+                           (const char *)command, (const char *)node, mesh_buf_term(&process), def->screen,
+                           strncmp(def->section, "Mesh", 4) == 0 ? def->section : "", (const char *)runbook,
+                           (uint64_t)of_kind);
+}
+
+/* Reports the first query of a node that has failed, unless the node is ending. Returns whether it lacks a function. */
+static bool findings_check_replies(struct findings *f, const struct survey *s, size_t i)
+{
+    const mesh_bytes state = survey_state(s, i);
+    const bool is_ending = bytes_have_prefix(state, "drain") || bytes_equal_text(state, "crashed");
+    const char *function;
+    bool is_older = false;
+    const struct view *view;
+    for (size_t v = 0; (view = survey_view(s, v, &function)) != NULL; v++) {
+        const struct view_node *n = i < view->count ? &view->nodes[i] : NULL;
+        if (n != NULL && n->error == MESH_EINVAL)
+            is_older = true;
+        else if (n != NULL && n->error != MESH_OK && !is_ending)
+            findings_add_once(f, FINDING_CHECK_FAILED, (struct culprit){.node = n->name},
+                              "Has not reported its %s, so findings may be missing: %s.", function, n->why.text);
+    }
+    return is_older;
+}
+
+int findings_build(const struct survey *survey, mesh_buf *out)
+{
+    struct findings f = {.counts = {0}};
+    LOCAL_ITEMS(older);
+    LOCAL_ITEMS(all);
+    for (size_t i = 0; i < survey->info.count; i++) {
+        const struct view_node *n = &survey->info.nodes[i];
+        if (!n->answered && !n->beam && !n->gone)
+            findings_add(&f, FINDING_SILENT_NODE, (struct culprit){.node = n->name}, "Does not answer: %s.",
+                         n->why.text);
+        if (!n->answered)
+            continue;
+        rules_of_node(&f, survey, i);
+        rules_of_processes(&f, survey, i);
+        rules_of_clients(&f, survey, i);
+        if (findings_check_replies(&f, survey, i))
+            ITEMS_ADD(&older, "~s", (const char *)n->name);
+    }
+    rules_of_cluster(&f, survey);
+    rules_of_load(&f, survey);
+    for (enum finding_kind kind = 0; kind < FINDING_KINDS; kind++) {
+        for (size_t i = 0; i < f.counts[kind] && i < FINDINGS_PER_KIND_MAX; i++)
+            items_add_built(&all,
+                            findings_build_one(&finding_defs[kind], &f.of_kind[kind][i], f.counts[kind], &all.one));
+        free(f.of_kind[kind]);
+    }
+    mesh_term list, nodes;
+    int rc = items_list(&all, &list);
+    rc = rc ? rc : items_list(&older, &nodes);
+    return rc ? rc : mesh_build(out, "%{findings: ~t, older: ~t}", list, nodes);
+}

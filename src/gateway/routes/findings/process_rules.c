@@ -1,0 +1,209 @@
+/* The rules about the processes and modules of one node, and about what its store holds. */
+#include "gateway/routes/findings/rules.h"
+
+#include <stdio.h>
+
+enum { RULES_BACKLOG = 1000, RULES_CRASH_MS = 60000, RULES_FETCH_STREAK = 3, RULES_TABLE_BYTES = 64 << 20 };
+
+/* Decodes the names of a process. An item without them is about a task. */
+static struct culprit rules_process(const char *node, mesh_term item)
+{
+    struct culprit c = {.node = node};
+    if (mesh_match(item, "%{capability: ~b, module: ~b, id: ~b}", &c.capability, &c.module, &c.id) == MESH_OK)
+        return c;
+    return (struct culprit){.node = node, .name = mesh_str("a task")};
+}
+
+static void rules_busy(struct findings *f, const char *node, mesh_term item)
+{
+    uint64_t mailbox, max, handler_ms;
+    bool stuck;
+    if (mesh_match(item, "%{mailbox: ~u, max_mailbox: ~u, handler_ms: ~u, stuck: ~o}", &mailbox, &max, &handler_ms,
+                   &stuck) != MESH_OK)
+        return;
+    const bool is_full = max > 0 && mailbox >= max;
+    if (stuck)
+        findings_add(f, FINDING_STUCK, rules_process(node, item), "Has held a thread of %s for %s.", node,
+                     findings_time(handler_ms).text);
+    else if (mailbox >= RULES_BACKLOG || (max > 0 && mailbox >= max - max / 2))
+        findings_add(f, is_full ? FINDING_MAILBOX_FULL : FINDING_LONG_MAILBOX, rules_process(node, item),
+                     "Has %s queued on %s%s.", findings_count(mailbox, "message").text, node,
+                     is_full ? "; more are refused" : "");
+}
+
+static void rules_crash(struct findings *f, const char *node, mesh_term item)
+{
+    mesh_bytes pattern, reason;
+    uint64_t count, ago_ms;
+    char others[MESH_NAME_SIZE + 96] = "";
+    if (mesh_match(item, "%{pattern: ~b, reason: ~b, crashes: ~u, ago_ms: ~u}", &pattern, &reason, &count, &ago_ms) !=
+            MESH_OK ||
+        ago_ms >= RULES_CRASH_MS)
+        return;
+    if (count > 1)
+        snprintf(others, sizeof others, " Its module has had %" PRIu64 " crashes %s since the start of %s.", count,
+                 pattern.len > 0 ? "like this" : "of various kinds", node);
+    findings_add(f, FINDING_CRASH, rules_process(node, item), "Crashed %s ago with %.*s.%s", findings_time(ago_ms).text,
+                 FINDINGS_TEXT(reason), others);
+}
+
+static void rules_errors(struct findings *f, const char *node, mesh_term vitals)
+{
+    uint64_t span_ms, count;
+    mesh_bytes error;
+    struct item_cursor errors = findings_list(vitals, "errors");
+    for (mesh_term item; items_next(&errors, &item) && mesh_match(vitals, "%{span_ms: ~u}", &span_ms) == MESH_OK;) {
+        struct culprit c = {.node = node};
+        if (mesh_match(item, "%{capability: ~b, module: ~b, error: ~a, count: ~u}", &c.capability, &c.module, &error,
+                       &count) != MESH_OK)
+            continue;
+        c.name = mesh_str(c.module.len == 0 ? "unknown or other modules" : "");
+        findings_add(f, FINDING_CALLS_FAILING, c, "%s from %s failed with %.*s in the last %s.",
+                     findings_count(count, "message").text, node, FINDINGS_TEXT(error), findings_time(span_ms).text);
+    }
+}
+
+static void rules_fetches(struct findings *f, const char *node, mesh_term item)
+{
+    struct culprit c = {.node = node};
+    mesh_bytes why;
+    uint64_t attempts, errors, streak;
+    if (mesh_match(item, "%{server: ~b, capability: ~b, module: ~b, why: ~b, attempts: ~u, errors: ~u, streak: ~u}",
+                   &c.name, &c.capability, &c.module, &why, &attempts, &errors, &streak) != MESH_OK)
+        return;
+    if (c.name.len == 0)
+        findings_add(f, FINDING_FETCHES_FAILING, c, "Has saved fetches that %s cannot send: %.*s.", node,
+                     FINDINGS_TEXT(why));
+    else if (streak >= RULES_FETCH_STREAK || errors > attempts / 10)
+        findings_add(f, FINDING_FETCHES_FAILING, c,
+                     "%" PRIu64 " of the last %s from %s failed, the latest of %.*s: %.*s.", errors,
+                     findings_count(attempts, "attempt").text, node, FINDINGS_TEXT(c.module), FINDINGS_TEXT(why));
+}
+
+static void rules_reload(struct findings *f, const char *node, mesh_term status)
+{
+    mesh_term refusal;
+    mesh_bytes reason;
+    uint64_t refused;
+    bool rejected;
+    if (mesh_match(status, "{:ok, %{refused: ~u, rejected: ~o, refusal: ~t}}", &refused, &rejected, &refusal) !=
+            MESH_OK ||
+        (refused == 0 && !rejected))
+        return;
+    const bool is_named = mesh_match(refusal, "%{reason: ~b}", &reason) == MESH_OK;
+    reason = is_named ? reason : mesh_str("an earlier build");
+    findings_add(f, FINDING_RELOAD_REFUSED, is_named ? rules_process(node, refusal) : (struct culprit){.node = node},
+                 "Has refused the new code: %.*s. Processes that run old code on %s, and may not start after its next "
+                 "restart: %" PRIu64 "%s.",
+                 FINDINGS_TEXT(reason), node, refused, rejected ? ", and all new ones of that module" : "");
+}
+
+static void rules_quarantined(struct findings *f, const char *node, mesh_term item)
+{
+    mesh_term signal;
+    mesh_bytes name;
+    uint64_t remaining_ms;
+    if (mesh_match(item, "%{signal: ~t, remaining_ms: ~u}", &signal, &remaining_ms) == MESH_OK &&
+        (mesh_match(signal, "~b", &name) == MESH_OK || mesh_match(signal, "~a", &name) == MESH_OK))
+        findings_add_once(f, FINDING_QUARANTINED, rules_process(node, item),
+                          "Has ended a node with %.*s, and may not run for %s.", FINDINGS_TEXT(name),
+                          findings_time(remaining_ms).text);
+}
+
+/* ---- Stores ---- */
+
+/* Whether an earlier node has described the same store. */
+static bool rules_store_is_known(const struct view *view, size_t i, const char *key)
+{
+    mesh_bytes label, other;
+    mesh_term content;
+    if (mesh_match(survey_reply(view, i), "%{store: ~b}", &label) != MESH_OK)
+        return true;
+    while (i-- > 0)
+        if (mesh_match(survey_reply(view, i), "%{store: ~b}", &other) == MESH_OK && bytes_equal(label, other) &&
+            items_find(survey_reply(view, i), key, &content) && mesh_match(content, "nil") != MESH_OK)
+            return true;
+    return false;
+}
+
+static void rules_describe_letter(mesh_term letter, uint64_t age_ms, char *text, size_t size)
+{
+    mesh_bytes kind = {NULL, 0}, name = kind, reason = kind, capability, module, id;
+    (void)mesh_match(letter, "%{kind: ~a, name: ~b}", &kind, &name);
+    (void)mesh_match(letter, "%{reason: ~b}", &reason);
+    const char *colon = reason.len > 0 ? ": " : "";
+    const struct finding_figure age = age_ms > 0 ? findings_time(age_ms) : (struct finding_figure){"a while"};
+    if (bytes_equal_text(kind, "dead"))
+        snprintf(text, size, "Its message \"%.*s\" was given up%s%.*s. ", FINDINGS_TEXT(name), colon,
+                 FINDINGS_TEXT(reason));
+    else if (mesh_match(letter, "%{to: %{capability: ~b, module: ~b, id: ~b}}", &capability, &module, &id) == MESH_OK)
+        snprintf(text, size, "Its post to %.*s %.*s in %.*s has waited %s%s%.*s. ", FINDINGS_TEXT(module),
+                 FINDINGS_TEXT(id), FINDINGS_TEXT(capability), age.text, colon, FINDINGS_TEXT(reason));
+    else
+        snprintf(text, size, "Its %.*s \"%.*s\" is %s late%s%.*s. ", FINDINGS_TEXT(kind), FINDINGS_TEXT(name), age.text,
+                 colon, FINDINGS_TEXT(reason));
+}
+
+/* Names the process of the oldest listed letter of a kind. */
+static void rules_letters(struct findings *f, const char *node, mesh_term census, const char *key,
+                          enum finding_kind kind, const char *noun)
+{
+    mesh_term counted, oldest = {0};
+    uint64_t count, oldest_ms = 0;
+    bool more;
+    char text[1400] = "";
+    if (!items_find(census, key, &counted) || mesh_match(counted, "%{count: ~u, more: ~o}", &count, &more) != MESH_OK ||
+        count == 0)
+        return;
+    struct item_cursor letters = findings_list(census, "letters");
+    for (mesh_term letter; items_next(&letters, &letter);) {
+        mesh_bytes its_kind;
+        uint64_t age_ms = 0;
+        (void)mesh_match(letter, "%{age_ms: ~u}", &age_ms);
+        if (mesh_match(letter, "%{kind: ~a}", &its_kind) == MESH_OK && bytes_equal_text(its_kind, key) &&
+            (oldest.len == 0 || age_ms > oldest_ms))
+            oldest = letter, oldest_ms = age_ms;
+    }
+    if (oldest.len > 0)
+        rules_describe_letter(oldest, oldest_ms, text, sizeof text);
+    findings_add(f, kind, oldest.len > 0 ? rules_process(node, oldest) : (struct culprit){.node = node},
+                 "%sThe store has %s%s.", text, more ? "over " : "", findings_count(count, noun).text);
+}
+
+static void rules_table(struct findings *f, const char *node, mesh_term item)
+{
+    mesh_bytes table;
+    uint64_t rows, bytes;
+    if (mesh_match(item, "%{table: ~b, rows: ~u, bytes: ~u, growing: true}", &table, &rows, &bytes) == MESH_OK &&
+        bytes >= RULES_TABLE_BYTES)
+        findings_add(f, FINDING_GROWING_TABLE, rules_process(node, item),
+                     "Its table \"%.*s\" has %s in %s, and is growing.", FINDINGS_TEXT(table),
+                     findings_size(bytes).text, findings_count(rows, "row").text);
+}
+
+static void rules_each(struct findings *f, const char *node, struct item_cursor at,
+                       void (*rule)(struct findings *f, const char *node, mesh_term item))
+{
+    for (mesh_term item; items_next(&at, &item);)
+        rule(f, node, item);
+}
+
+void rules_of_processes(struct findings *f, const struct survey *s, size_t i)
+{
+    const char *node = s->info.nodes[i].name;
+    mesh_term census;
+    rules_each(f, node, items_of(survey_reply(&s->busy, i)), rules_busy);
+    rules_each(f, node, items_of(survey_reply(&s->crashes, i)), rules_crash);
+    rules_each(f, node, items_of(survey_reply(&s->quarantined, i)), rules_quarantined);
+    rules_each(f, node, findings_list(survey_reply(&s->vitals, i), "fetches"), rules_fetches);
+    rules_errors(f, node, survey_reply(&s->vitals, i));
+    rules_reload(f, node, survey_reply(&s->reload_status, i));
+    if (!rules_store_is_known(&s->largest_tables, i, "tables"))
+        rules_each(f, node, findings_list(survey_reply(&s->largest_tables, i), "tables"), rules_table);
+    if (rules_store_is_known(&s->letter_counts, i, "census") ||
+        !items_find(survey_reply(&s->letter_counts, i), "census", &census))
+        return;
+    rules_letters(f, node, census, "post", FINDING_POSTS_WAITING, "undelivered post");
+    rules_letters(f, node, census, "reminder", FINDING_REMINDERS_LATE, "overdue reminder");
+    rules_letters(f, node, census, "dead", FINDING_DEAD_LETTERS, "dead letter");
+}

@@ -1,0 +1,56 @@
+/* What the rules of the findings share. */
+#ifndef GATEWAY_ROUTES_FINDINGS_RULES_H
+#define GATEWAY_ROUTES_FINDINGS_RULES_H
+
+#include <inttypes.h>
+
+#include "base/term/items.h"
+#include "base/util/bytes.h"
+#include "gateway/routes/findings/survey.h"
+
+enum finding_kind {
+#include "gateway/routes/findings/kinds.def"
+    FINDING_KINDS
+};
+
+/* Whom a finding is about. The texts may contain any bytes. */
+struct culprit {
+    const char *node;                  /* the node that has reported it, or NULL */
+    mesh_bytes name;                   /* if it is neither that node nor a process or module */
+    mesh_bytes capability, module, id; /* a process, or without id.data a module */
+    bool is_truncated;                 /* the id is only a beginning */
+};
+
+struct findings;
+
+/* Adds a finding, whose text is a sentence about the culprit. findings_add_once drops it if the culprit has one of this
+ * kind, for what several nodes report. */
+void findings_add(struct findings *f, enum finding_kind kind, struct culprit culprit, const char *format, ...)
+    __attribute__((format(printf, 4, 5)));
+void findings_add_once(struct findings *f, enum finding_kind kind, struct culprit culprit, const char *format, ...)
+    __attribute__((format(printf, 4, 5)));
+
+/* Returns the kind that is named like a state of /health, or FINDING_NOT_READY. */
+enum finding_kind findings_kind_of_state(mesh_bytes state);
+
+/* Arguments for a format: FINDINGS_TEXT for "%.*s", and the `text` of the others for "%s". */
+#define FINDINGS_TEXT(bytes)                                                                                           \
+    (int)((bytes).len < 300 ? (bytes).len : 300), (bytes).len > 0 ? (const char *)(bytes).data : ""
+struct finding_figure {
+    char text[64];
+};
+struct finding_figure findings_time(uint64_t ms);
+struct finding_figure findings_size(uint64_t bytes);
+struct finding_figure findings_count(uint64_t count, const char *noun); /* "1 call", "2 calls" */
+
+/* Returns a cursor over the list under an atom key of a map. It has no elements if there is no such list. */
+struct item_cursor findings_list(mesh_term map, const char *key);
+
+/* The rules about the i-th node, which has answered, and those that compare all nodes. */
+void rules_of_node(struct findings *f, const struct survey *s, size_t i);
+void rules_of_processes(struct findings *f, const struct survey *s, size_t i);
+void rules_of_clients(struct findings *f, const struct survey *s, size_t i);
+void rules_of_cluster(struct findings *f, const struct survey *s);
+void rules_of_load(struct findings *f, const struct survey *s);
+
+#endif
