@@ -12,7 +12,6 @@ type Times = [ns: number, count: number][];
 type Stats = Record<"calls" | "timeouts" | "busy" | "refused" | "crashes" | "processes", number> & {
     cluster: {held: number};
     errors?: number;
-    schema_refusals?: number;
     call_times?: Times;
     handler_times?: Times;
     health?: {
@@ -46,9 +45,18 @@ type ModuleStats = Record<"calls" | "casts" | "infos" | "crashes" | "dropped" | 
     errors: [name: string, count: number][];
     handler_times: Times;
 };
-type Health = Record<"state" | "why", Binary> &
-    Record<"now_ms" | "certificate_expires_ms" | "chain_expires_ms" | "ca_expires_ms", number> &
-    Record<"tls_files_refused" | "plain_allowed" | "plain_links" | "old_cookie_links", number>;
+type Health = {state: Binary};
+type Refusal = {reason: Binary; count: number};
+type Subject = {subject: Binary; per_s: number};
+/** Programs can add reports of any other shape. */
+type Vitals = {
+    reports: (Record<"sockets" | "joins" | "span_ms" | "opened" | "identified", number> &
+        Record<"refused" | "limits", Refusal[]> & {subjects: Subject[]})[];
+};
+type Finding = Record<"kind" | "level" | "who" | "what" | "node" | "screen", string> & {
+    process: Identity | null;
+    of_kind: number;
+};
 type Move = {capability: Binary; from: Binary | null; to: Binary | null; shards: number};
 type Line = {number: number; at_ms: number; level: Binary; message: Binary; fields: Binary};
 type Reminder = {name: Binary; at_ms: number; every_ms: number; message: Binary};
@@ -81,6 +89,7 @@ type Quarantined = Identity & {signal: Binary; signals: number; remaining_ms: nu
 interface ClusterQueries {
     stats: Stats;
     health: Health;
+    vitals: Vitals;
     history: Partial<Record<Measure, number[]>> & {now_ms?: number; at_ms: number[]; span_ms: number[]};
     busy: Busy[];
     crashing: Crashing[];
@@ -99,6 +108,7 @@ interface ClusterQueries {
 
 /** Queries that go to one node. */
 interface NodeQueries {
+    findings: {findings: Finding[]; older: string[]};
     capabilities: {name: Binary; registered_by?: Binary[]}[];
     ring: {shards: number; strategy: Binary; disagree: boolean; nodes: {name: Binary; owned: number}[]; owners: Binary};
     leave: {moved: number; nodes: {name: Binary; after: number; gains: number}[]};

@@ -3,17 +3,13 @@ import {gather} from "./api.js";
 import {element, keyOfProcess, PROCESS_COLUMNS, Table} from "./dom.js";
 import {duration, linkTo, linkToSearch, rate, text} from "./values.js";
 
-/** @typedef {HotId & {node: string, perSecond: number, share: number}} Hot share: of its node's messages */
+/** @typedef {HotId & {node: string, perSecond: number}} Hot */
 
 /** Returns both lists for the whole cluster, highest first. @param {Answer<ClusterQueries["hot_ids"]>[]} answers */
-export function hotIdsOf(answers) {
+function hotIdsOf(answers) {
     const list = (/** @type {"most_called" | "slowest"} */ name) =>
         gather(answers, (report) =>
-            report[name].map((id) => ({
-                ...id,
-                perSecond: (1000 * id.messages) / report.window_ms,
-                share: id.messages / report.messages,
-            })),
+            report[name].map((id) => ({...id, perSecond: (1000 * id.messages) / report.window_ms})),
         );
     return {
         mostCalled: list("most_called").sort((a, b) => b.perSecond - a.perSecond),
@@ -22,7 +18,7 @@ export function hotIdsOf(answers) {
 }
 
 /** Of a long id whose process has ended, a node knows only the beginning. @param {HotId} hot */
-export function hotIdCell(hot) {
+function hotIdCell(hot) {
     return hot.truncated
         ? {text: `${text(hot.id)}…`, href: linkToSearch(hot.id), look: "id"}
         : {text: text(hot.id), href: linkTo(hot), look: "id"};

@@ -39,14 +39,14 @@ function totalOf(census) {
 
 /** Returns one count for each store: the highest, since a node knows only whether its own modules are missing.
  * @param {Answer<ClusterQueries["letter_counts"]>[]} answers */
-export function onePerStore(answers) {
+function onePerStore(answers) {
     const all = gather(answers, ({store, census}) => (census ? [{...census, store: text(store)}] : []));
     all.sort((a, b) => totalOf(a) - totalOf(b) || a.counted_ms - b.counted_ms);
     return [...new Map(all.map((census) => [census.store, census])).values()];
 }
 
 /** @param {Answer<Quarantined[]>[]} answers */
-export function uniqueQuarantines(answers) {
+function uniqueQuarantines(answers) {
     return [...new Map(gather(answers, (list) => list).map((q) => [linkTo(q), q])).values()];
 }
 

@@ -1,6 +1,7 @@
 /* Entry point of the dashboard: routing, keyboard shortcuts and polling. Polling slows down in large clusters and stops
  * while the tab is hidden. */
 import {ApiError, describeFailures, messageOf, promptForToken, storeToken} from "./api.js";
+import {Clients} from "./clients.js";
 import {setText} from "./dom.js";
 import {Explanation} from "./explain.js";
 import {Letters} from "./letters.js";
@@ -28,6 +29,7 @@ const SCREENS = {
     explain: {tab: "Log", Screen: Explanation},
     letters: {tab: "Letters", Screen: Letters},
     modules: {tab: "Modules", Screen: Modules},
+    clients: {tab: "Clients", Screen: Clients},
 };
 
 const [place, trouble, updated, pause] = ["screen", "trouble", "updated", "pause"].map(

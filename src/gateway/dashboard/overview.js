@@ -1,6 +1,7 @@
 /* Overview screen for all nodes, or for one (#overview/NODE). Rates and latencies cover the last polling interval. */
 import {queryAll, queryOne} from "./api.js";
 import {Attention} from "./attention.js";
+import {gatewaysOf} from "./clients.js";
 import {element, Summary, Table} from "./dom.js";
 import {Hour} from "./history.js";
 import {HotIds} from "./hot.js";
@@ -111,16 +112,22 @@ export class Overview {
     /** @param {Binary[]} args */
     constructor([only]) {
         this.only = text(only);
-        this.attention = new Attention(this.only, () => this.showReports());
+        this.attention = new Attention(this.only);
         const parts = [this.attention.table, this.sums, this.hour, this.table, this.hot];
         this.node = element("div", {}, ...parts.map((part) => part.node));
         if (this.only) this.node.prepend(element("h2", {class: "title"}, this.only));
     }
 
-    showReports() {
-        const {hot_ids, builds = [], health = []} = this.attention.reports;
+    /** Fetches a report of the nodes that are shown. The rest of the screen does without it if that fails.
+     * @template {"hot_ids" | "builds" | "health" | "vitals"} Q @param {Q} name */
+    async report(name) {
+        const answers = await queryAll(name).catch(() => []);
+        return answers.filter(({node}) => !this.only || node === this.only);
+    }
+
+    /** @param {Answer<ClusterQueries["builds"]>[]} builds @param {Answer<Health>[]} health */
+    noteStates(builds, health) {
         const differing = new Set(buildsOf(builds).flatMap((build) => (build.differs ? build.nodes : [])));
-        if (hot_ids) this.hot.show(hot_ids, HOT_IDS_SHOWN);
         this.health = new Map(health.map(({node, value}) => [node, value]));
         for (const {node, value} of builds) {
             const version = value ? releaseOf(value.version) : "unknown";
@@ -129,7 +136,6 @@ export class Overview {
                 differing.has(node) ? {text: `${version}, other build`, look: "badge warn"} : version,
             );
         }
-        this.table.show(this.shownRows());
     }
 
     shownRows() {
@@ -138,24 +144,30 @@ export class Overview {
     }
 
     async refresh() {
-        const [answers, capabilities] = await Promise.all([
+        this.attention.refresh();
+        const [answers, capabilities, hotIds, builds, health, vitals] = await Promise.all([
             queryAll("stats"),
             queryOne("capabilities"),
+            this.report("hot_ids"),
+            this.report("builds"),
+            this.report("health"),
+            this.report("vitals"),
             this.hour.refresh(this.only),
         ]);
         this.capabilities = capabilities;
         const before = this.rows;
         this.rows = new Map([...before.keys()].map((node) => [node, {node, ...UNKNOWN}]));
         for (const answer of answers) this.rows.set(answer.node, rowOf(before.get(answer.node), answer));
-        this.show(this.shownRows());
+        this.hot.show(hotIds, HOT_IDS_SHOWN);
+        this.noteStates(builds, health);
+        this.show(this.shownRows(), sum(gatewaysOf(vitals).map((gateway) => gateway.sockets)));
         return answers;
     }
 
-    /** @param {Row[]} nodes */
-    show(nodes) {
+    /** @param {Row[]} nodes @param {number} sockets */
+    show(nodes, sockets) {
         const up = nodes.filter((n) => n.value || n.beam).length;
         const times = nodes.flatMap((n) => n.callTimes);
-        this.attention.refresh(nodes);
         this.table.show(nodes);
         this.sums.show({
             nodes: up === nodes.length ? count(up) : {text: `${up} of ${nodes.length}`, look: "error"},
@@ -164,6 +176,7 @@ export class Overview {
             "call p99": duration(quantile(times, 0.99)),
             "errors/s": errorCell(sum(nodes.map((n) => n.errors))),
             processes: count(sum(nodes.map((n) => n.value?.processes ?? NaN))),
+            sockets: count(sockets),
         });
     }
 }
