@@ -34,6 +34,7 @@ add_library(mesh_cli STATIC
     commands/dashboard.c
     commands/describe.c
     commands/dev.c
+    commands/doctor.c
     commands/drain.c
     commands/epmd.c
     commands/store/export.c
@@ -43,6 +44,7 @@ add_library(mesh_cli STATIC
     commands/store/letters.c
     commands/store/letters_edit.c
     commands/invocation.c
+    commands/log.c
     commands/new.c
     commands/nodes.c
     commands/ps.c
@@ -74,6 +76,7 @@ add_library(mesh_cli STATIC
     config/outside.c
     config/resolve.c
     config/setting_defs.c
+    config/shared.c
     config/settings.c
     dev/build.c
     dev/child.c

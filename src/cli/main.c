@@ -12,7 +12,7 @@
 #include "cli/text/terminal.h"
 #include "cli/text/text.h"
 
-enum { MAIN_GROUP_MAX = 8 };
+enum { MAIN_GROUP_MAX = 9 };
 
 static const struct {
     const char *heading;
@@ -22,8 +22,8 @@ static const struct {
     {"Run nodes",
      {&command_run, &command_check_config, &command_reload, &command_drain, &command_certificates, &command_epmd}},
     {"Observe a cluster",
-     {&command_nodes, &command_capabilities, &command_ring, &command_stats, &command_ps, &command_top,
-      &command_dashboard}},
+     {&command_doctor, &command_nodes, &command_capabilities, &command_ring, &command_stats, &command_ps, &command_top,
+      &command_log, &command_dashboard}},
     {"Work with processes",
      {&command_call, &command_cast, &command_show, &command_ids, &command_letters, &command_activate, &command_forget}},
     {"Maintain a store", {&command_backup, &command_export, &command_import, &command_rescue, &command_reclaim}},

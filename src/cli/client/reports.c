@@ -8,6 +8,7 @@
 #include "base/util/array.h"
 #include "base/util/bytes.h"
 #include "base/util/defs/stat_defs.h"
+#include "gateway/routes/findings/survey.h"
 
 /* ---- Cells. Each function appends one, or returns false for a value of another type. ---- */
 
@@ -31,6 +32,14 @@ static bool report_put_name(struct columns *t, mesh_term value)
     else
         return report_put_text(t, value);
     return true;
+}
+
+static bool report_put_finding(struct columns *t, mesh_term kind)
+{
+    const bool is_text = report_put_text(t, kind);
+    if (is_text)
+        columns_highlight(t);
+    return is_text;
 }
 
 static bool report_put_number(struct columns *t, mesh_term value)
@@ -96,22 +105,10 @@ static struct columns *report_discard(struct columns *t)
     return NULL;
 }
 
-static bool report_find(mesh_term map, const char *key, mesh_term *value)
-{
-    mesh_reader r = mesh_reader_of(map);
-    uint32_t pairs;
-    if (mesh_read_map(&r, &pairs) != MESH_OK)
-        return false;
-    for (; pairs > 0 && mesh_read_atom_named(&r, key) != MESH_OK; pairs--)
-        if (mesh_read_skip(&r) != MESH_OK || mesh_read_term(&r, value) != MESH_OK)
-            return false;
-    return pairs > 0 && mesh_read_term(&r, value) == MESH_OK;
-}
-
 static bool report_put_cell(struct columns *t, const struct report_column *c, mesh_term row)
 {
     mesh_term value = row;
-    return c->put == NULL || ((c->key == NULL || report_find(row, c->key, &value)) && c->put(t, value));
+    return c->put == NULL || ((c->key == NULL || items_find(row, c->key, &value)) && c->put(t, value));
 }
 
 static bool report_put_row(struct columns *t, const struct report_column *c, mesh_term row)
@@ -133,8 +130,13 @@ static struct columns *report_of_list(const struct report_column *columns, mesh_
 
 /* ---- Nodes ---- */
 
-const char *table_state_of(mesh_term info)
+const char *table_state_of(mesh_term info, mesh_term health)
 {
+    mesh_bytes name;
+    if (mesh_match(health, "%{state: ~a}", &name) == MESH_OK)
+        for (enum mesh_health_state state = MESH_HEALTH_SERVING + 1; mesh_health_name(state) != NULL; state++)
+            if (bytes_equal_text(name, mesh_health_name(state)))
+                return mesh_health_name(state);
     const bool refused = mesh_match(info, "%{refused: true}") == MESH_OK; /* older nodes lack the key */
     bool draining, drained;
     if (mesh_match(info, "%{draining: ~o, drained: ~o}", &draining, &drained) != MESH_OK)
@@ -145,7 +147,7 @@ const char *table_state_of(mesh_term info)
 /* Finds the peers whose links have not changed yet, while a node is changing a secret. */
 static bool report_find_rotation(const struct view_node *s, const char *key, mesh_term *peers)
 {
-    return s->answered && report_find(mesh_buf_term(&s->value), key, peers) && mesh_match(*peers, "nil") != MESH_OK;
+    return s->answered && items_find(mesh_buf_term(&s->value), key, peers) && mesh_match(*peers, "nil") != MESH_OK;
 }
 
 static bool report_has_rotation(const struct view *view, const char *key)
@@ -209,7 +211,8 @@ static void report_put_registered(struct columns *t, const char *node, mesh_term
         columns_none(t);
 }
 
-struct columns *table_nodes(const struct view *view, const struct view *probe, mesh_term capabilities)
+struct columns *table_nodes(const struct view *view, const struct view *health, const struct view *probe,
+                            mesh_term capabilities)
 {
     enum { FIRST_FIELD = 3, VERSION_FIELD = 3, CAPABILITIES_FIELD = 7, FIRST_ROTATION = 8 };
     struct report_column columns[REPORT_COLUMNS_MAX] = {{.heading = "node"},
@@ -230,7 +233,9 @@ struct columns *table_nodes(const struct view *view, const struct view *probe, m
     for (size_t i = 0; i < view->count; i++) {
         const struct view_node *s = &view->nodes[i];
         const mesh_term info = mesh_buf_term(&s->value);
-        const char *state = s->answered ? table_state_of(info) : s->beam ? "connected" : "no answer";
+        const char *state = s->answered ? table_state_of(info, survey_reply(health, i))
+                            : s->beam   ? "connected"
+                                        : "no answer";
         if (state == NULL)
             return report_discard(t);
         columns_text(t, mesh_str(s->name));
@@ -305,7 +310,7 @@ struct columns *table_leave(mesh_term leave)
                                                    {"gets", "gains", report_put_number},
                                                    {0}};
     mesh_term nodes;
-    return report_find(leave, "nodes", &nodes) ? report_of_list(columns, nodes) : NULL;
+    return items_find(leave, "nodes", &nodes) ? report_of_list(columns, nodes) : NULL;
 }
 
 /* ---- Statistics ---- */
@@ -313,7 +318,7 @@ struct columns *table_leave(mesh_term leave)
 static bool report_put_held(struct columns *t, mesh_term cluster)
 {
     mesh_term held;
-    return report_find(cluster, "held", &held) && report_put_number(t, held);
+    return items_find(cluster, "held", &held) && report_put_number(t, held);
 }
 
 struct columns *table_stats(const struct view *view, bool full)
@@ -474,6 +479,16 @@ static bool report_is_repeated(const struct view *view, size_t reporter, mesh_te
             if (bytes_equal_text(source, view->nodes[i].name))
                 return i != reporter && view->nodes[i].answered;
     return false;
+}
+
+struct columns *table_findings(mesh_term result)
+{
+    static const struct report_column people[] = {{"finding", "kind", report_put_finding},
+                                                  {"who", "who", report_put_text},
+                                                  {"what", "what", report_put_text},
+                                                  {0}};
+    mesh_term list;
+    return items_find(result, "findings", &list) ? report_of_list(people, list) : NULL;
 }
 
 struct columns *table_moves(const struct view *view)

@@ -7,16 +7,17 @@
 #include "cli/client/view.h"
 #include "cli/text/columns.h"
 
-/* Returns the state of the node that sent an `info` reply. */
-const char *table_state_of(mesh_term info);
+/* Returns a node's state from its replies: "up", or the state of /health. health is nil for an older node. */
+const char *table_state_of(mesh_term info, mesh_term health);
 
 /* Whether the node's `info` reply is of release 0.1 or 0.2, which differ in that only 0.2 has `crashing`. */
 bool table_release_is_ambiguous(const struct view_node *node);
 
-/* Formats `info` replies: one row per node, including unresponsive nodes. probe has the same nodes or none, with the
- * replies to `crashing` of those whose release is ambiguous. BEAM nodes get their capabilities from a `capabilities`
- * reply, which may be empty. */
-struct columns *table_nodes(const struct view *view, const struct view *probe, mesh_term capabilities);
+/* Formats `info` replies: one row per node, including unresponsive nodes. health and probe have the same nodes or none;
+ * probe has the replies to `crashing` of those whose release is ambiguous. BEAM nodes get their capabilities from a
+ * `capabilities` reply, which may be empty. */
+struct columns *table_nodes(const struct view *view, const struct view *health, const struct view *probe,
+                            mesh_term capabilities);
 
 struct columns *table_capabilities(mesh_term capabilities);
 
@@ -35,5 +36,8 @@ struct columns *table_waits(const struct view *view, uint64_t min_ms, uint64_t *
 
 /* Formats `moves` replies. A move reported by both of its nodes appears once. */
 struct columns *table_moves(const struct view *view);
+
+/* Formats the result of findings_build. */
+struct columns *table_findings(mesh_term result);
 
 #endif

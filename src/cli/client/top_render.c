@@ -5,34 +5,36 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/json/print.h"
 #include "base/term/items.h"
 #include "cli/client/hot.h"
 #include "cli/client/reports.h"
 #include "cli/text/text.h"
+#include "gateway/routes/findings/findings.h"
 
 void top_sample_init(struct top_sample *sample)
 {
-    *sample = (struct top_sample){.info = {.nodes = NULL}};
+    *sample = (struct top_sample){.moves = {.nodes = NULL}};
+    mesh_buf_init(&sample->findings);
     mesh_buf_init(&sample->capabilities);
 }
 
 void top_sample_fini(struct top_sample *sample)
 {
-    view_fini(&sample->info);
-    view_fini(&sample->stats);
-    view_fini(&sample->waits);
-    view_fini(&sample->busy);
-    view_fini(&sample->hot_ids);
+    survey_fini(&sample->survey);
     view_fini(&sample->moves);
     busy_fini(&sample->busiest);
     mesh_buf_fini(&sample->capabilities);
+    mesh_buf_fini(&sample->findings);
 }
 
 void top_sample_finish(struct top_sample *now, const struct top_sample *before)
 {
-    if (!busy_read(&now->busiest, &now->busy))
+    if (!busy_read(&now->busiest, &now->survey.busy))
         busy_fini(&now->busiest); /* reply from another version */
     busy_stabilize(&now->busiest, &before->busiest);
+    if (findings_build(&now->survey, &now->findings) != MESH_OK)
+        abort();
 }
 
 int64_t render_rate(uint64_t before, uint64_t before_ns, uint64_t now, uint64_t now_ns)
@@ -116,9 +118,10 @@ static bool render_decode_stats(const struct view_node *s, struct render_stats *
     return known;
 }
 
-static const char *render_state_of(const struct view_node *info, bool known)
+static const char *render_state_of(const struct survey *s, size_t i, bool known)
 {
-    const char *state = known ? table_state_of(mesh_buf_term(&info->value)) : NULL;
+    const struct view_node *info = &s->info.nodes[i];
+    const char *state = known ? table_state_of(mesh_buf_term(&info->value), survey_reply(&s->health, i)) : NULL;
     return info->beam ? "connected" : info->gone ? "gone" : state != NULL ? state : "no answer";
 }
 
@@ -185,8 +188,8 @@ static struct columns *render_table_of_nodes(const struct top_sample *before, co
     for (size_t i = 0; i < RENDER_FIELDS; i++)
         headings[RENDER_FIXED + i] = full ? render_fields[i].key : render_fields[i].heading;
     struct columns *t = columns_create(headings, count);
-    for (size_t i = 0; i < now->stats.count; i++) {
-        const struct view_node *s = &now->stats.nodes[i], *then = view_find(&before->stats, s->name);
+    for (size_t i = 0; i < now->survey.stats.count; i++) {
+        const struct view_node *s = &now->survey.stats.nodes[i], *then = view_find(&before->survey.stats, s->name);
         struct render_stats n, was;
         bool known = render_decode_stats(s, &n);
         if (then != NULL && !render_decode_stats(then, &was))
@@ -196,8 +199,8 @@ static struct columns *render_table_of_nodes(const struct top_sample *before, co
             n.call_p99_ns = then != NULL ? render_latency(was.call_times, n.call_times, 99) : LATENCY_NONE;
         }
         columns_text(t, mesh_str(s->name));
-        columns_text(t, mesh_str(render_state_of(&now->info.nodes[i], known)));
-        if (!known && !now->info.nodes[i].beam)
+        columns_text(t, mesh_str(render_state_of(&now->survey, i, known)));
+        if (!known && !now->survey.info.nodes[i].beam)
             columns_highlight(t);
         for (size_t c = 0; c < count - RENDER_FIXED; c++)
             if (known)
@@ -347,13 +350,15 @@ void render_text(const struct top_sample *before, const struct top_sample *now, 
 {
     uint64_t omitted;
     const size_t width = size.width;
-    struct render_part parts[] = {render_nodes_part(before, now, width, colour),
-                                  render_part_of(busy_table(&now->busiest, false), width, colour),
-                                  render_part_of(hot_table(&now->hot_ids, HOT_MOST_CALLED, false), width, colour),
-                                  render_part_of(hot_table(&now->hot_ids, HOT_SLOWEST, false), width, colour),
-                                  render_part_of(table_waits(&now->waits, WAIT_SHOWN_MS, &omitted), width, colour),
-                                  render_part_of(table_moves(&now->moves), width, colour),
-                                  render_part_of(render_capabilities_of(now), width, colour)};
+    struct render_part parts[] = {
+        render_nodes_part(before, now, width, colour),
+        render_part_of(table_findings(mesh_buf_term(&now->findings)), width, colour),
+        render_part_of(busy_table(&now->busiest, false), width, colour),
+        render_part_of(hot_table(&now->survey.hot_ids, HOT_MOST_CALLED, false), width, colour),
+        render_part_of(hot_table(&now->survey.hot_ids, HOT_SLOWEST, false), width, colour),
+        render_part_of(table_waits(&now->survey.waits, WAIT_SHOWN_MS, &omitted), width, colour),
+        render_part_of(table_moves(&now->moves), width, colour),
+        render_part_of(render_capabilities_of(now), width, colour)};
     bool first = true;
     if (size.height > 0)
         render_fit(parts, ARRAY_LENGTH(parts), size.height);
@@ -371,8 +376,8 @@ void render_summary(const struct top_sample *before, const struct top_sample *no
     uint64_t processes = 0;
     int64_t calls = 0;
     size_t silent = 0;
-    for (size_t i = 0; i < now->stats.count; i++) {
-        const struct view_node *s = &now->stats.nodes[i], *then = view_find(&before->stats, s->name);
+    for (size_t i = 0; i < now->survey.stats.count; i++) {
+        const struct view_node *s = &now->survey.stats.nodes[i], *then = view_find(&before->survey.stats, s->name);
         struct render_stats n, was;
         if (!render_decode_stats(s, &n)) {
             silent += !s->beam;
@@ -384,7 +389,7 @@ void render_summary(const struct top_sample *before, const struct top_sample *no
                            : -1;
         calls += rate > 0 ? rate : 0;
     }
-    fprintf(to, "%zu node%s", now->stats.count, now->stats.count == 1 ? "" : "s");
+    fprintf(to, "%zu node%s", now->survey.stats.count, now->survey.stats.count == 1 ? "" : "s");
     if (silent > 0)
         fprintf(to, " (%zu silent)", silent);
     fprintf(to, ", %" PRId64 " calls/s, %" PRIu64 " processes", (calls + 5) / 10, processes);
@@ -406,14 +411,19 @@ void render_json(const struct top_sample *before, const struct top_sample *now, 
 {
     uint64_t omitted;
     struct busy_rows busy;
-    bool read = busy_read(&busy, &now->busy);
+    bool read = busy_read(&busy, &now->survey.busy);
     render_put_key("{", "nodes", render_table_of_nodes(before, now, RENDER_FIXED + RENDER_FIELDS, true), to);
-    render_put_key(", ", "most_called", hot_table(&now->hot_ids, HOT_MOST_CALLED, true), to);
-    render_put_key(", ", "slowest", hot_table(&now->hot_ids, HOT_SLOWEST, true), to);
+    render_put_key(", ", "most_called", hot_table(&now->survey.hot_ids, HOT_MOST_CALLED, true), to);
+    render_put_key(", ", "slowest", hot_table(&now->survey.hot_ids, HOT_SLOWEST, true), to);
     render_put_key(", ", "busy", read ? busy_table(&busy, true) : NULL, to);
-    render_put_key(", ", "waiting", table_waits(&now->waits, 0, &omitted), to);
+    render_put_key(", ", "waiting", table_waits(&now->survey.waits, 0, &omitted), to);
     render_put_key(", ", "moves", table_moves(&now->moves), to);
     render_put_key(", ", "capabilities", render_capabilities_of(now), to);
+    mesh_term findings;
+    if (items_find(mesh_buf_term(&now->findings), "findings", &findings)) {
+        fputs(", \"findings\": ", to);
+        JSON_PRINT(to, "{:term, ~t}", findings);
+    }
     fputs("}\n", to);
     busy_fini(&busy);
 }

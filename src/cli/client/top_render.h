@@ -9,10 +9,13 @@
 
 #include "cli/client/busy.h"
 #include "cli/client/view.h"
+#include "gateway/routes/findings/survey.h"
 
 /* The replies from one round of queries. All views list the same nodes in the same order. */
 struct top_sample {
-    struct view info, stats, waits, busy, hot_ids, moves;
+    struct survey survey;
+    struct view moves;
+    mesh_buf findings;        /* set by top_sample_finish */
     mesh_buf capabilities;    /* the target's reply; empty if there was none */
     struct busy_rows busiest; /* the significant rows of `busy`; set by top_sample_finish */
 };
@@ -21,7 +24,8 @@ struct top_sample {
 void top_sample_init(struct top_sample *sample);
 void top_sample_fini(struct top_sample *sample);
 
-/* Sorts the busy processes, staying close to the previous order. Call it once, after all replies have arrived. */
+/* Derives the findings, and sorts the busy processes close to the previous order. Call it once, after all replies have
+ * arrived. */
 void top_sample_finish(struct top_sample *now, const struct top_sample *before);
 
 /* Window size in terminal cells. */

@@ -6,7 +6,8 @@
 static const char cli_nodes_description[] =
     "Queries the selected node and each of its peers, and prints one row per node. BEAM nodes are shown as\n"
     "\"connected\", with the capabilities that they have registered in Elixir Mesh. If a node does not respond,\n"
-    "it is shown as \"no answer\" and the exit code is 1.\n"
+    "it is shown as \"no answer\" and the exit code is 1. The state of any other is \"up\" or that of /health,\n"
+    "such as store_unreachable; mesh doctor has the details.\n"
     "The version is the node's release of Mesh, also for 0.2 and 0.3, which call themselves 0.1.0.\n"
     "While nodes run with --allow-plain or --old-cookie, the columns plain and old_cookie list the peers whose\n"
     "links have no TLS, or were made with the old cookie.\n";
@@ -22,13 +23,16 @@ static int cli_nodes_query_capabilities(const struct view *view, struct client *
 
 static struct columns *cli_nodes_table(const struct view *info, struct client *c, mesh_term capabilities)
 {
-    struct view probe;
+    struct view probe, health;
+    view_copy_nodes(&health, info);
+    view_query(&health, c, "health", client_no_args());
     view_copy_nodes(&probe, info);
     for (size_t i = 0; i < probe.count; i++)
         probe.nodes[i].silent = !table_release_is_ambiguous(&info->nodes[i]);
     view_query(&probe, c, "crashing", client_no_args());
-    struct columns *t = table_nodes(info, &probe, capabilities);
+    struct columns *t = table_nodes(info, &health, &probe, capabilities);
     view_fini(&probe);
+    view_fini(&health);
     return t;
 }
 

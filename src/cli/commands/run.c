@@ -13,10 +13,12 @@
 #include <mesh.h>
 #include <mesh/gateway.h>
 
+#include "base/term/local_buf.h"
 #include "cli/commands/start.h"
 #include "cli/commands/store_wait.h"
 #include "cli/commands/systemd.h"
 #include "cli/config/options.h"
+#include "cli/config/shared.h"
 #include "cli/text/notice.h"
 #include "cli/text/shutdown.h"
 
@@ -147,6 +149,10 @@ static int cli_run_serve(mesh_node *node, const struct resolved *r, mesh_gateway
 {
     const struct settings *s = &r->settings;
     const bool listens_late = settings_u32(s, SETTING_HTTP_WHEN_READY) != 0;
+    LOCAL_BUF(shared);
+    int rc = shared_settings_build(s, &shared);
+    if ((rc = rc ? rc : mesh_report_set(node, "settings", mesh_buf_term(&shared))) != MESH_OK)
+        notice_print(MESH_LOG_WARN, command_run.name, "cannot report the settings: %s", mesh_strerror(rc));
     int code = start_services(node, r, &command_run);
     if (code == EXIT_DONE)
         code = start_modules(node, s, &command_run);

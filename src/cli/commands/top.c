@@ -33,9 +33,9 @@ struct cli_top {
 };
 
 static const char cli_top_description[] =
-    "Shows nodes, busy processes, the most called and the slowest ids, waiting processes, moving shards and\n"
-    "capabilities, refreshed every second. Tables that are empty or do not fit are omitted. Press q or Ctrl-C to\n"
-    "quit.\n\n"
+    "Shows nodes, the findings of mesh doctor, busy processes, the most called and the slowest ids, waiting\n"
+    "processes, moving shards and capabilities, refreshed every second. Tables that are empty or do not fit are\n"
+    "omitted. Press q or Ctrl-C to quit.\n\n"
     "Nodes: CALLS/S counts the calls received by the node's processes. P50 and P99 are the latencies of calls\n"
     "made on the node or received from other nodes. Rates and latencies cover the last interval. ERRORS/S is\n"
     "the sum of failed calls, refused messages and crashes. PARKED counts requests waiting for a shard. A\n"
@@ -60,16 +60,10 @@ static const struct flag cli_top_flags[] = {{"interval", "SECONDS", "refresh int
 
 /* ---- Polling ---- */
 
-static void cli_top_query(struct cli_top *top, struct view *view, const struct view *before, const char *function)
-{
-    view_copy_nodes(view, before);
-    view_query(view, top->client, function, client_no_args());
-}
-
 /* Makes the first other node that responds the new target. */
 static bool cli_top_fail_over(struct cli_top *top, mesh_buf *info)
 {
-    const struct view *known = &top->now->info;
+    const struct view *known = &top->now->survey.info;
     struct client *c = top->client;
     mesh_reason reason;
     for (size_t i = 0; i < known->count; i++) {
@@ -94,16 +88,14 @@ static bool cli_top_poll(struct cli_top *top)
     if (!client_try_call(c, c->target, "info", client_no_args(), c->timeout_ms, &info, &top->why) &&
         !cli_top_fail_over(top, &info))
         return false;
-    if (!view_read(&next->info, mesh_buf_term(&info)))
+    if (!view_read(&next->survey.info, mesh_buf_term(&info)))
         return reason_fail(&top->why, "%s: unexpected reply (incompatible version?)", c->target);
     top->why.text[0] = '\0';
-    view_keep_departed(&next->info, &top->now->info);
-    view_query(&next->info, c, "info", client_no_args());
-    cli_top_query(top, &next->stats, &next->info, "stats");
-    cli_top_query(top, &next->waits, &next->stats, "waits");
-    cli_top_query(top, &next->busy, &next->stats, "busy");
-    cli_top_query(top, &next->hot_ids, &next->stats, "hot_ids");
-    cli_top_query(top, &next->moves, &next->stats, "moves");
+    view_keep_departed(&next->survey.info, &top->now->survey.info);
+    const struct admin_request request = client_request(c, "info", client_no_args(), c->timeout_ms);
+    survey_take(&next->survey, &request);
+    view_copy_nodes(&next->moves, &next->survey.stats);
+    view_query(&next->moves, c, "moves", client_no_args());
     mesh_reason reason; /* ignored: the target's row shows the failure after the next poll */
     if (!client_try_call(c, c->target, "capabilities", client_no_args(), c->timeout_ms, &next->capabilities, &reason))
         mesh_buf_clear(&next->capabilities);
@@ -139,7 +131,7 @@ static int cli_top_show_once(struct cli_top *top)
         render_json(top->before, top->now, stdout);
     else
         render_text(top->before, top->now, (struct size){0, 0}, terminal_colours(stdout), stdout);
-    return view_report_failures(&top->now->info, top->client);
+    return view_report_failures(&top->now->survey.info, top->client);
 }
 
 /* ---- Full-screen mode ---- */

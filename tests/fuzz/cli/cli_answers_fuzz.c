@@ -85,8 +85,8 @@ static void answer(struct view *view, mesh_term term, uint64_t at_ns)
 
 static void answer_all(struct top_sample *sample, mesh_term term, uint64_t at_ns)
 {
-    struct view *const views[] = {&sample->info, &sample->stats,   &sample->waits,
-                                  &sample->busy, &sample->hot_ids, &sample->moves};
+    struct view *const views[] = {&sample->survey.info, &sample->survey.stats,   &sample->survey.waits,
+                                  &sample->survey.busy, &sample->survey.hot_ids, &sample->moves};
     top_sample_init(sample);
     for (size_t i = 0; i < sizeof views / sizeof *views; i++)
         answer(views[i], term, at_ns);
@@ -114,7 +114,7 @@ static void check_tables(const struct view *view, mesh_term term)
 {
     static const int64_t moved[] = {3, -1};
     struct view nodes;
-    check_table(table_nodes(view, view, term));
+    check_table(table_nodes(view, view, view, term));
     check_table(table_stats(view, false));
     check_table(table_ring(term, moved, 2));
     check_table(table_leave(term));
@@ -137,7 +137,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     top_sample_finish(&before, &now);
     top_sample_finish(&now, &before);
     check_picture(&before, &now);
-    check_tables(&now.info, second);
+    check_tables(&now.survey.info, second);
     top_sample_fini(&before);
     top_sample_fini(&now);
     return 0;

@@ -72,7 +72,7 @@ static void nodes_have_a_row_each(void **state)
     struct view view;
     (void)state;
     view_of(&view, given, 5);
-    expect(table_nodes(&view, &(struct view){0}, (mesh_term){0}), false,
+    expect(table_nodes(&view, &(struct view){0}, &(struct view){0}, (mesh_term){0}), false,
            "NODE  KIND  STATE      VERSION  UPTIME S  PROCESSES  LINKS  CAPABILITIES\n"
            "a@h   c     up         1.2.3          61         12      1  game chat\n"
            "b@h   beam  connected  -               -          -      -  -\n"
@@ -80,7 +80,7 @@ static void nodes_have_a_row_each(void **state)
            "d@h   c     drained    1.2.3          61         12      0  game\n"
            "e@h   c     no answer  -               -          -      -  -\n");
     view.count = 2;
-    expect(table_nodes(&view, &(struct view){0}, (mesh_term){0}), true,
+    expect(table_nodes(&view, &(struct view){0}, &(struct view){0}, (mesh_term){0}), true,
            "[{\"node\": \"a@h\", \"kind\": \"c\", \"state\": \"up\", \"version\": \"1.2.3\", \"uptime_s\": 61, "
            "\"processes\": 12, \"links\": 1, \"capabilities\": [\"game\", \"chat\"]},\n"
            " {\"node\": \"b@h\", \"kind\": \"beam\", \"state\": \"connected\", \"version\": null, \"uptime_s\": null, "
@@ -100,12 +100,12 @@ static void beam_nodes_show_what_they_have_registered(void **state)
           "[%{name: \"chat\", registered_by: [\"a@h\", \"b@h\"]}, %{name: \"game\", registered_by: [\"a@h\"]}, "
           "%{name: \"web\", registered_by: [\"b@h\"]}]");
     parse(&older, "[%{name: \"chat\", nodes: 2}]");
-    expect(table_nodes(&view, &(struct view){0}, mesh_buf_term(&current)), false,
+    expect(table_nodes(&view, &(struct view){0}, &(struct view){0}, mesh_buf_term(&current)), false,
            "NODE  KIND  STATE      VERSION  UPTIME S  PROCESSES  LINKS  CAPABILITIES\n"
            "b@h   beam  connected  -        -         -          -      chat web\n"
            "e@h   beam  connected  -        -         -          -      \n");
     view.count = 1;
-    expect(table_nodes(&view, &(struct view){0}, mesh_buf_term(&older)), true,
+    expect(table_nodes(&view, &(struct view){0}, &(struct view){0}, mesh_buf_term(&older)), true,
            "[{\"node\": \"b@h\", \"kind\": \"beam\", \"state\": \"connected\", \"version\": null, \"uptime_s\": null, "
            "\"processes\": null, \"links\": null, \"capabilities\": null}]\n");
     view.count = 2;
@@ -133,7 +133,7 @@ static void unnumbered_releases_are_told_apart(void **state)
     view_of(&view, infos, 4);
     view_of(&probe, probes, 4);
     probe.nodes[0].answered = false;
-    expect(table_nodes(&view, &probe, (mesh_term){0}), false,
+    expect(table_nodes(&view, &(struct view){0}, &probe, (mesh_term){0}), false,
            "NODE  KIND  STATE  VERSION  UPTIME S  PROCESSES  LINKS  CAPABILITIES\n"
            "a@h   c     up     0.1.0           0          0      0  \n"
            "b@h   c     up     0.2.0           0          0      0  \n"
@@ -330,7 +330,7 @@ static void malformed_replies_give_no_table(void **state)
         mesh_buf_fini(&answer);
         given.answer = bad[i];
         view_of(&view, &given, 1);
-        assert_null(table_nodes(&view, &(struct view){0}, (mesh_term){0}));
+        assert_null(table_nodes(&view, &(struct view){0}, &(struct view){0}, (mesh_term){0}));
         assert_null(table_waits(&view, 0, &left_out));
         view_fini(&view);
     }

@@ -73,7 +73,8 @@ static void add(struct view *view, const char *name, bool beam, const char *answ
 
 static void begin(struct top_sample *sample, size_t nodes)
 {
-    struct view *views[] = {&sample->info, &sample->stats, &sample->waits, &sample->busy, &sample->moves};
+    struct view *views[] = {&sample->survey.info, &sample->survey.stats, &sample->survey.waits, &sample->survey.busy,
+                            &sample->moves};
     top_sample_init(sample);
     for (size_t i = 0; i < 5; i++) {
         views[i]->nodes = calloc(nodes, sizeof *views[i]->nodes);
@@ -92,20 +93,20 @@ static void add_node(struct top_sample *sample, const char *name, unsigned calls
              "call_times: [{15999, %u}, {99000, %u}], "
              "cluster: %%{held: 2048, claiming: 5, leaving: 6, parked: 2}}",
              calls, calls, calls / 20);
-    add(&sample->info, name, false, "%{draining: true, drained: false}", at_ns);
-    add(&sample->stats, name, false, stats, at_ns);
-    add(&sample->waits, name, false, waits, at_ns);
-    add(&sample->busy, name, false, busy, at_ns);
+    add(&sample->survey.info, name, false, "%{draining: true, drained: false}", at_ns);
+    add(&sample->survey.stats, name, false, stats, at_ns);
+    add(&sample->survey.waits, name, false, waits, at_ns);
+    add(&sample->survey.busy, name, false, busy, at_ns);
     add(&sample->moves, name, false, moves, at_ns);
 }
 
 /* A node that gives nothing. */
 static void add_silent(struct top_sample *sample, const char *name, bool beam)
 {
-    add(&sample->info, name, beam, NULL, 0);
-    add(&sample->stats, name, beam, NULL, 0);
-    add(&sample->waits, name, beam, NULL, 0);
-    add(&sample->busy, name, beam, NULL, 0);
+    add(&sample->survey.info, name, beam, NULL, 0);
+    add(&sample->survey.stats, name, beam, NULL, 0);
+    add(&sample->survey.waits, name, beam, NULL, 0);
+    add(&sample->survey.busy, name, beam, NULL, 0);
     add(&sample->moves, name, beam, NULL, 0);
 }
 
@@ -364,12 +365,13 @@ static void hot_ids_of_all_nodes_are_ranked_together(void **state)
     struct top_sample before, now;
     (void)state;
     rounds(&before, &now);
-    now.hot_ids.nodes = calloc(3, sizeof *now.hot_ids.nodes);
-    assert_non_null(now.hot_ids.nodes);
-    add(&now.hot_ids, "a@h", false,
+    now.survey.hot_ids.nodes = calloc(3, sizeof *now.survey.hot_ids.nodes);
+    assert_non_null(now.survey.hot_ids.nodes);
+    add(&now.survey.hot_ids, "a@h", false,
         HOT_IDS(HOT("warm", false, 51, 2000) ", " HOT("cool", false, 49, 100), HOT("quick", false, 5, 999999)), 0);
-    add(&now.hot_ids, "b@h", false, HOT_IDS(HOT("\\e[2J", false, 500000, 100), HOT("long", true, 2, 5000000)), 0);
-    add(&now.hot_ids, "older@h", false, NULL, 0);
+    add(&now.survey.hot_ids, "b@h", false, HOT_IDS(HOT("\\e[2J", false, 500000, 100), HOT("long", true, 2, 5000000)),
+        0);
+    add(&now.survey.hot_ids, "older@h", false, NULL, 0);
     char *text = print(&before, &now, (struct size){0, 0}, false, false);
     assert_non_null(strstr(text, "\n\n"
                                  "NODE  MODULE  MOST CALLED ID  MESSAGES/S  MEAN US  MAX US\n"
