@@ -185,6 +185,8 @@ struct store_engine {
                        uint64_t *count, store_reason *why);
     int (*list_tables)(void *context, const struct store_id *of, store_summary_fn item, void *item_context,
                        store_reason *why);
+    int (*size_tables)(void *context, struct store_sizes_query *query, store_size_fn found, void *found_context,
+                       store_reason *why);
     int (*find_tagged)(void *context, const struct store_tag_query *query, store_tagged_fn found, void *found_context,
                        store_reason *why);
 

@@ -286,6 +286,15 @@ int store_list_tables(struct store *store, const struct store_id *of, store_summ
     return store_report_query(store, &running, of);
 }
 
+int store_size_tables(struct store *store, struct store_sizes_query *query, store_size_fn found, void *context)
+{
+    struct store_query running = {.is_load = false};
+    if (store->engine->size_tables != NULL && store_begin_query(store, &running))
+        store_end_query(store, &running,
+                        store->engine->size_tables(store->context, query, found, context, &running.why));
+    return store_report_query(store, &running, query->only != NULL ? &query->only->of : &(struct store_id){0});
+}
+
 int store_find_tagged(struct store *store, const struct store_tag_query *query, store_tagged_fn found, void *context)
 {
     assert(store->engine->find_tagged != NULL && query->limit > 0);

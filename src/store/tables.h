@@ -19,6 +19,7 @@
 #ifndef STORE_TABLES_H
 #define STORE_TABLES_H
 
+#include "base/util/bytes.h"
 #include "store/store.h"
 
 enum {
@@ -87,6 +88,34 @@ struct store_summary {
  * store_read_table. */
 typedef void (*store_summary_fn)(void *context, const struct store_summary *item);
 int store_list_tables(struct store *store, const struct store_id *of, store_summary_fn item, void *context);
+
+enum { STORE_SIZES_PAGE = 1000, STORE_SIZES_LARGEST = 32, STORE_SIZES_SAMPLE = 2048 };
+
+struct store_table_size {
+    struct store_id of;
+    mesh_bytes name;
+    uint64_t rows, bytes; /* of keys and values. Both may include a deleted range that is not swept yet */
+    uint64_t saved_ms;    /* with `only`: the Unix time of the last save of its process, or 0 */
+};
+
+static inline bool store_is_same_table(const struct store_table_size *a, const struct store_table_size *b)
+{
+    return bytes_equal(a->of.id, b->of.id) && bytes_equal(a->name, b->name) &&
+           bytes_equal(a->of.module, b->of.module) && bytes_equal(a->of.capability, b->of.capability);
+}
+
+struct store_sizes_query {
+    const struct store_table_size *only; /* the names of one table; NULL: a page of all tables */
+    uint64_t cursor;                     /* of the page, which advances it; 0 at first, and after the last one */
+    uint64_t min_rows;                   /* the page may omit tables that have fewer */
+    bool unmerged;                       /* the page of a file store also has the unmerged parts of all tables */
+};
+
+/* Estimates one table, if it has rows, from STORE_SIZES_SAMPLE rows at its two ends. Or passes STORE_SIZES_PAGE tables,
+ * and reports at least the STORE_SIZES_LARGEST largest, as judged by one row of each. No large value is read. Otherwise
+ * like store_read_table. */
+typedef void (*store_size_fn)(void *context, const struct store_table_size *table);
+int store_size_tables(struct store *store, struct store_sizes_query *query, store_size_fn found, void *context);
 
 struct store_tagged {
     mesh_bytes value, id;

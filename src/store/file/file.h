@@ -122,6 +122,8 @@ int file_count_table(void *context, const struct store_count_query *query, struc
                      uint64_t *count, store_reason *why);
 int file_list_tables(void *context, const struct store_id *of, store_summary_fn item, void *item_context,
                      store_reason *why);
+int file_size_tables(void *context, struct store_sizes_query *query, store_size_fn found, void *found_context,
+                     store_reason *why);
 int file_find_tagged(void *context, const struct store_tag_query *query, store_tagged_fn found, void *found_context,
                      store_reason *why);
 int file_copy(void *context, const char *to, store_reason *why);

@@ -5,6 +5,7 @@
 #include "base/util/load.h"
 #include "store/file/database/database_tables.h"
 #include "store/file/file_view.h"
+#include "store/file/sqlite/sqlite.h"
 
 /* ---- Rows and counts ---- */
 
@@ -114,6 +115,98 @@ int file_list_tables(void *context, const struct store_id *of, store_summary_fn 
     }
     file_list_tags(&view, of, item, item_context);
     return file_view_close(&view, why);
+}
+
+/* ---- Sizes ---- */
+
+static void file_on_state(void *saved_ms, const struct store_row *row)
+{
+    *(uint64_t *)saved_ms = row->due_ms;
+}
+
+static int file_size_table(struct file *f, struct store_table_size size, store_size_fn found, void *context,
+                           store_reason *why)
+{
+    struct file_view view;
+    struct table_rows_table stored;
+    uint8_t from[UNMERGED_NAME_MAX], to[UNMERGED_NAME_MAX];
+    uint64_t sampled = 0, bytes = 0;
+    size.saved_ms = 0;
+    if (file_find(f, &size.of, STORE_STATE, mesh_str(""), NULL, file_on_state, &size.saved_ms, why) != MESH_OK)
+        return MESH_ESYSTEM;
+    file_view_open(&view, f, &size.of);
+    file_view_select(&view, &size.of, size.name);
+    view.cursor.only_lengths = true;
+    size.rows = view.cursor.has_holes && table_rows_find_table(view.query, view.cursor.number, &stored)
+                    ? stored.count /* an exact count would read the holes */
+                    : file_view_count(&view, TABLE_ROWS_ALL);
+    for (uint64_t end = 1; end <= 2; end++) {
+        file_view_walk(&view, file_view_name_range(&view, TABLE_ROWS_ALL, from, to), end == 2);
+        for (struct file_view_row row;
+             sampled < size.rows && sampled < end * STORE_SIZES_SAMPLE / 2 && (row = file_view_next(&view)).exists;
+             sampled++)
+            bytes += row.name.len - size.name.len - 1 + row.value.len;
+    }
+    size.bytes = sampled > 0 ? (uint64_t)((double)bytes * ((double)size.rows / (double)sampled)) : 0;
+    if (sampled > 0 && !view.query->failed)
+        found(context, &size);
+    view.waste = 0; /* a measurement starts no merge */
+    return file_view_close(&view, why);
+}
+
+/* Sums the unmerged puts of each table of a process, without holding the lock meanwhile. */
+static void file_size_unmerged(struct file *f, const struct unmerged_process *p, store_size_fn found, void *context)
+{
+    pthread_mutex_lock(&f->lock);
+    struct unmerged_node *root =
+        p->tables != NULL && p->tables->rows.root != NULL ? unmerged_tree_freeze(&p->tables->rows) : NULL;
+    pthread_mutex_unlock(&f->lock);
+    if (root == NULL)
+        return;
+    for (const struct unmerged_node *n = unmerged_tree_first(root); n != NULL;) {
+        struct store_table_size size = {p->of, .name = unmerged_table_of(n->name)};
+        for (; n != NULL && bytes_equal(unmerged_table_of(n->name), size.name); n = unmerged_tree_after(root, n))
+            size.bytes += n->is_range ? 0 : n->name.len + n->value.len;
+        found(context, &size);
+    }
+    pthread_mutex_lock(&f->lock);
+    unmerged_tree_thaw(&p->tables->rows);
+    pthread_mutex_unlock(&f->lock);
+}
+
+int file_size_tables(void *context, struct store_sizes_query *query, store_size_fn found, void *found_context,
+                     store_reason *why)
+{
+    static const char statement[] =
+        "SELECT number, capability, module, id, name, count, CASE WHEN count>=?2 THEN count*(SELECT length(key)+"
+        " CASE WHEN typeof(value)='integer' THEN (SELECT length(l.value) FROM large_items l WHERE n=i.value)"
+        " ELSE length(value) END FROM items i WHERE number=t.number ORDER BY key DESC LIMIT 1) END"
+        " FROM tables t WHERE number>?1 ORDER BY number LIMIT ?3";
+    struct file *f = context;
+    struct file_pinned pinned;
+    if (query->only != NULL)
+        return file_size_table(f, *query->only, found, found_context, why);
+    file_pin(f, &pinned);
+    for (int i = 0; i < 2 && query->unmerged && pinned.of[i] != NULL; i++)
+        for (const struct unmerged_process *p = pinned.lists[i].processes; p != NULL; p = p->older)
+            file_size_unmerged(f, p, found, found_context);
+    file_unpin(f, &pinned);
+    struct database_reader *reader = database_get_reader(&f->database);
+    sqlite3_stmt *row = query_first(
+        &reader->query, statement,
+        QUERY_WITH(query_number(query->cursor), query_number(query->min_rows), query_number(STORE_SIZES_PAGE)));
+    query->cursor = 0;
+    for (int count = 1; row != NULL; row = query_next(&reader->query, row), count++) {
+        const struct store_id of = {sqlite_bytes(row, 1), sqlite_bytes(row, 2), sqlite_bytes(row, 3)};
+        const struct store_table_size size = {of, sqlite_bytes(row, 4), query_number_at(row, 5),
+                                              query_number_at(row, 6), 0};
+        query->cursor = count == STORE_SIZES_PAGE ? query_number_at(row, 0) : 0;
+        if (size.bytes > 0 && size.name.len <= STORE_TABLE_NAME_MAX)
+            found(found_context, &size);
+    }
+    const int error = query_end(&reader->query, why);
+    database_put_reader(&f->database, reader);
+    return error;
 }
 
 /* ---- Processes by tag ---- */

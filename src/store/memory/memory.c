@@ -258,6 +258,7 @@ const struct store_engine memory_engine = {
     .read_table = memory_read_table,
     .count_table = memory_count_table,
     .list_tables = memory_list_tables,
+    .size_tables = memory_size_tables,
     .find_tagged = memory_find_tagged,
     .list_rows = memory_list_rows,
     .scan = memory_scan,

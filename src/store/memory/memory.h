@@ -111,6 +111,8 @@ int memory_count_table(void *context, const struct store_count_query *query, str
                        uint64_t *count, store_reason *why);
 int memory_list_tables(void *context, const struct store_id *of, store_summary_fn item, void *item_context,
                        store_reason *why);
+int memory_size_tables(void *context, struct store_sizes_query *query, store_size_fn found, void *found_context,
+                       store_reason *why);
 int memory_find_tagged(void *context, const struct store_tag_query *query, store_tagged_fn found, void *found_context,
                        store_reason *why);
 

@@ -259,6 +259,29 @@ int memory_list_tables(void *context, const struct store_id *of, store_summary_f
     return MESH_OK;
 }
 
+/* A test has few rows, so all tables are one page, and their sizes are exact. */
+int memory_size_tables(void *context, struct store_sizes_query *query, store_size_fn found, void *found_context,
+                       store_reason *why)
+{
+    struct memory *memory = context;
+    (void)why;
+    pthread_mutex_lock(&memory->lock);
+    for (const struct tree_node *p = tree_first(&memory->processes); p != NULL; p = tree_next(p))
+        for (const struct tree_node *t = tree_first(&memory_process_at(p)->tables); t != NULL; t = tree_next(t)) {
+            const struct memory_table *table = memory_table_at(t);
+            struct store_table_size size = {memory_process_at(p)->of, table->name, .rows = table->rows.count};
+            const struct memory_row *state = memory_find_row(memory_process_at(p), STORE_STATE, mesh_str(""));
+            size.saved_ms = state != NULL ? state->row.due_ms : 0;
+            if (query->only != NULL && !store_is_same_table(query->only, &size))
+                continue;
+            for (const struct tree_node *row = tree_first(&table->rows); row != NULL; row = tree_next(row))
+                size.bytes += memory_key_of(row, table).len + memory_row_at(row)->row.value.len;
+            found(found_context, &size);
+        }
+    pthread_mutex_unlock(&memory->lock);
+    return MESH_OK;
+}
+
 /* Returns the first tag of a query's walk, or NULL. It may lie beyond the other bound, or be another tag. */
 static const struct tree_node *memory_enter_tags(const struct memory *memory, const struct store_tag_query *query)
 {

@@ -51,6 +51,8 @@ void postgres_tag_scope(mesh_bytes capability, mesh_bytes module, mesh_bytes tag
 
 int postgres_list_tables(void *context, const struct store_id *of, store_summary_fn item, void *item_context,
                          store_reason *why);
+int postgres_size_tables(void *context, struct store_sizes_query *query, store_size_fn found, void *found_context,
+                         store_reason *why);
 int postgres_find_tagged(void *context, const struct store_tag_query *query, store_tagged_fn found, void *found_context,
                          store_reason *why);
 

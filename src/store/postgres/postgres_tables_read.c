@@ -156,6 +156,63 @@ int postgres_list_tables(void *context, const struct store_id *of, store_summary
     return MESH_OK;
 }
 
+/* ---- Sizes ---- */
+
+static void postgres_fill_sizes(struct params *params, const void *context)
+{
+    const struct store_sizes_query *query = context;
+    if (query->only != NULL) {
+        postgres_fill_process(params, &query->only->of);
+        params_add_bytes(params, query->only->name);
+    } else {
+        params_number(params, query->cursor);
+        params_number(params, query->min_rows);
+    }
+}
+
+/* The sizes of some rows at one end of the table t. `length` does not read a large value. */
+#define POSTGRES_END_ROWS(order, limit)                                                                                \
+    "(SELECT * FROM (SELECT row, length(row)-1+length(value) AS size FROM mesh_table_rows WHERE id=t.id"               \
+    " AND row>=t.lowest ORDER BY row " order POSTGRES_IN_INDEX_ORDER ") r LIMIT " limit ")"
+#define POSTGRES_LAST_ROW POSTGRES_END_ROWS("DESC", "1")
+#define POSTGRES_BOTH_ENDS POSTGRES_END_ROWS("", "1024") " UNION " POSTGRES_END_ROWS("DESC", "1024")
+
+_Static_assert(STORE_SIZES_PAGE == 1000 && STORE_SIZES_LARGEST == 32 && STORE_SIZES_SAMPLE == 2 * 1024, "in the SQL");
+
+int postgres_size_tables(void *context, struct store_sizes_query *query, store_size_fn found, void *found_context,
+                         store_reason *why)
+{
+    static const char one[] = "SELECT count, (SELECT round(avg(size)*count)::int8 FROM (" POSTGRES_BOTH_ENDS ") e),"
+                              " coalesce((SELECT note FROM mesh_states WHERE key=t.key), 0)"
+                              " FROM mesh_tables t WHERE " POSTGRES_OF " AND name=$1[2]";
+    static const char page[] =
+        "WITH p AS (SELECT * FROM mesh_tables WHERE id>coalesce(nullif($1, 0), -9223372036854775808) ORDER BY id"
+        " LIMIT 1000) SELECT l.count, bytes, name, capability, module, s.id, next"
+        " FROM (SELECT CASE count(*) WHEN 1000 THEN max(id) ELSE 0 END AS next FROM p) c LEFT JOIN"
+        " (SELECT key, name, count, count*size AS bytes FROM p t, LATERAL " POSTGRES_LAST_ROW " e"
+        "  WHERE count>=$2 ORDER BY 4 DESC LIMIT 32) l ON true"
+        " LEFT JOIN LATERAL (SELECT capability, module, id FROM mesh_states WHERE key=l.key LIMIT 1) s ON true";
+    PGresult *r = postgres_query_tables(context, query->only != NULL ? one : page, postgres_fill_sizes, query, why);
+    if (r == NULL)
+        return MESH_ESYSTEM;
+    for (int i = 0; i < pq.ntuples(r); i++) {
+        struct store_table_size size =
+            query->only != NULL
+                ? *query->only
+                : (struct store_table_size){{postgres_bytes(r, i, 3), postgres_bytes(r, i, 4), postgres_bytes(r, i, 5)},
+                                            .name = postgres_bytes(r, i, 2)};
+        query->cursor = query->only != NULL ? 0 : postgres_number(r, i, 6);
+        if (postgres_bytes(r, i, 1).data == NULL || size.of.id.data == NULL)
+            continue;
+        size.rows = postgres_number(r, i, 0);
+        size.bytes = postgres_number(r, i, 1);
+        size.saved_ms = query->only != NULL ? postgres_number(r, i, 2) : 0;
+        found(found_context, &size);
+    }
+    pq.clear(r);
+    return MESH_OK;
+}
+
 /* ---- Processes by tag ---- */
 
 /* $1 has the direction and the limit of each query. $2 has the scope, and then 8 elements for each query. */

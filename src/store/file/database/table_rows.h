@@ -52,6 +52,7 @@ struct table_rows_cursor {
     struct sqlite3_stmt *row; /* NULL at the end */
     mesh_bytes key;           /* of that row, valid until the cursor moves */
     uint8_t resumed[STORE_TABLE_KEY_MAX + 1];
+    bool only_lengths; /* table_rows_value gives only the length of a large value */
 };
 
 /* Moves to the first row of a range, whose bounds must stay unchanged while the cursor uses it. */

@@ -155,6 +155,9 @@ mesh_bytes table_rows_value(const struct table_rows_cursor *cursor)
     struct query *q = cursor->query;
     mesh_bytes value = {NULL, 0};
     if (sql.column_type(cursor->row, 1) == SQLITE_INTEGER) {
+        if (cursor->only_lengths)
+            return (mesh_bytes){"", query_integer(q, "SELECT length(value) FROM large_items WHERE n=?1",
+                                                  QUERY_WITH(query_number(query_number_at(cursor->row, 1))))};
         sqlite3_stmt *large = query_first(q, "SELECT value FROM large_items WHERE n=?1",
                                           QUERY_WITH(query_number(query_number_at(cursor->row, 1))));
         value = large != NULL ? sqlite_bytes(large, 0) : value;
