@@ -132,6 +132,11 @@ MESH_API int mesh_store_reclaim(const char *where, mesh_reclaim *reclaim, mesh_r
  *         ids: the next page of {Module, Id} that have a state, or [] at the end
  *     saved(Capability, Module, nil | Id)
  *         ids: likewise, of one module
+ *     largest_tables()
+ *         returns %{store, counted_ms, complete, tables: [%{capability, module, id, table, rows, bytes, growing}]},
+ *         without the {:ok, ...}: the 20 largest tables, largest first. counted_ms is 0 before a node's first
+ *         measurement. complete is false if sizes are estimates, or if a table may be missing. growing: the table has
+ *         grown within an hour; at its first measurement, the last save of its process counts as growth.
  *     tagged(%{capability, module, tag, equal, from, to, prefix, reverse, limit, cursor})
  *         matches: [{Id, Value}], next: a page as of mesh_find. All keys after `tag` are optional, and values are
  *         terms, as for mesh_key_from_term. A result without matches is a redirect to a node with the capability.
@@ -177,6 +182,17 @@ typedef struct mesh_letter_stats {
  * store, and the first call gets no count. Set stats->size first. Thread-safe.
  * Errors: MESH_EINVAL (NULL, or wrong size field), MESH_ENOSTORE (the node has no store from mesh_store_open). */
 MESH_API int mesh_letter_stats_read(mesh_node *node, mesh_letter_stats *stats);
+
+/* The tables in a node's store. Set size to sizeof(mesh_table_stats). */
+typedef struct mesh_table_stats {
+    size_t size;
+    char store[MESH_STORE_LABEL_SIZE]; /* as in mesh_letter_stats */
+    uint64_t counted_ms;               /* time of the measurement, in ms since 1970; 0 if there has been none yet */
+    uint64_t largest_bytes;            /* the estimated size of the largest table's keys and values, or 0 */
+} mesh_table_stats;
+
+/* Like mesh_letter_stats_read, for the tables. */
+MESH_API int mesh_table_stats_read(mesh_node *node, mesh_table_stats *stats);
 
 enum { MESH_REPORTS_MAX = 16, MESH_REPORT_MAX_BYTES = 1 << 20 };
 

@@ -48,6 +48,7 @@ mesh_sources(
     schemas/unrecorded.c
     start.c
     stored_edits.c
+    tables/table_census.c
     tables/tables.c
     tables/tables_load.c
     tables/tables_types.c

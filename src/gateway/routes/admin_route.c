@@ -40,6 +40,7 @@ static const struct admin_route admin_routes[] = {
     {"modules", "/admin/modules", "", 0, ADMIN_ROUTE_ALL, false},
     {"builds", "/admin/builds", "", 0, ADMIN_ROUTE_ALL, false},
     {"letter_counts", "/admin/letter_counts", "", 0, ADMIN_ROUTE_WALK, false},
+    {"largest_tables", "/admin/largest_tables", "", 0, ADMIN_ROUTE_WALK, false},
     {"quarantined", "/admin/quarantined", "", 0, ADMIN_ROUTE_ALL, false},
     {"find", "/admin/find/PREFIX", "p", 1, ADMIN_ROUTE_WALK, false},
     {"largest", "/admin/largest/PART, from 0", "u", 1, ADMIN_ROUTE_WALK, false},

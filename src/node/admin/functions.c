@@ -309,6 +309,7 @@ static const struct functions_row {
     {"backup", 1, admin_backup, ADMIN_USES_STORE},
     {"show", 3, admin_show, ADMIN_USES_STORE | ADMIN_OFFLINE},
     {"table", 7, admin_table, ADMIN_USES_STORE | ADMIN_OFFLINE},
+    {"largest_tables", 0, admin_largest_tables, ADMIN_BLOCKS | ADMIN_OFFLINE},
     {"forget", 4, admin_forget, ADMIN_USES_STORE | ADMIN_OFFLINE},
     {"ids", 3, admin_ids, ADMIN_USES_STORE | ADMIN_OFFLINE},
     {"tagged", 1, admin_tagged, ADMIN_USES_STORE | ADMIN_OFFLINE},

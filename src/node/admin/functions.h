@@ -57,6 +57,7 @@
  *                                 cluster, as in mesh_quarantine_list
  *    lift(Capability, Module, Id)    :ok when the id's quarantine has ended everywhere, as by mesh_quarantine_lift
  *    letter_counts()            %{store, census}: the label of the node's store, and letter_census.h or nil
+ *    largest_tables()           %{store, counted_ms, complete, tables}: see mesh_store_admin. Waits at most a second
  *    store, letters, edit, saved, purge, accept    see mesh_store_admin in mesh/admin.h
  *    find(Prefix)               %{processes: [%{capability, module, id, alive}], more, has_store}: local processes and
  *                                 in-memory snapshots. Use ids to search a store

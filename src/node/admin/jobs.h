@@ -61,7 +61,7 @@ extern admin_fn admin_saved, admin_purge;
 extern admin_fn admin_quarantined, admin_lift;
 extern admin_fn admin_reload_status, admin_reload;
 extern admin_fn admin_ring, admin_leave, admin_drain;
-extern admin_fn admin_table;
+extern admin_fn admin_table, admin_largest_tables;
 extern admin_fn admin_find, admin_largest;
 extern admin_fn admin_tagged, admin_activate;
 

@@ -1,5 +1,5 @@
-/* The list of a process's tables and tags, and the mesh_admin function `table`: see saved_tables.h. Both read the
- * store and never the process, so they show the last save. */
+/* The list of a process's tables and tags, and the mesh_admin functions `table` and `largest_tables`: see
+ * saved_tables.h. All read the store and never the process, so they show the last save. */
 #include "node/admin/saved_tables.h"
 
 #include <stdlib.h>
@@ -8,6 +8,7 @@
 #include <mesh/find.h>
 #include <mesh/table.h>
 
+#include "actor/durable/tables/table_census.h"
 #include "actor/state/store_adapter.h"
 #include "base/term/key_order.h"
 #include "base/term/local_buf.h"
@@ -15,6 +16,7 @@
 #include "base/util/bytes.h"
 #include "node/admin/arguments.h"
 #include "node/admin/jobs.h"
+#include "node/admin/letters.h"
 #include "node/admin/view.h"
 #include "store/tables.h"
 
@@ -23,6 +25,8 @@ enum {
     SAVED_TABLES_VALUE_MIN = 128,
     SAVED_TABLES_READ_BYTES = 8 * MESH_TABLE_VALUE_MAX, /* of the values that are read for a page */
     SAVED_TABLES_CHARACTER_MAX = 4,
+    SAVED_TABLES_PASS_MS = 400,
+    SAVED_TABLES_OFFLINE_PASS_MS = 5000, /* no later count continues it */
 };
 
 int saved_tables_confirm(struct store *store, const struct store_id *of, struct store_version loaded, uint64_t session)
@@ -264,4 +268,35 @@ enum spawn_outcome admin_table(struct functions *f, mesh_term args, mesh_buf *re
     if (strcmp(owner, f->node->runtime.name) != 0)
         return outcome_node(owner, result);
     return saved_tables_reply(f, &a, MESH_OK, result);
+}
+
+/* ---- The largest tables ---- */
+
+static void saved_tables_count(struct mesh_node *node)
+{
+    (void)table_census_count(node->largest, node->durable.store, SAVED_TABLES_PASS_MS, &node->runtime.stopping);
+}
+
+void saved_tables_read_stats(struct mesh_node *node, mesh_table_stats *stats)
+{
+    if (table_census_claim(node->largest) && job_run_in_background(node, saved_tables_count) != MESH_OK)
+        (void)table_census_count(node->largest, NULL, 0, NULL); /* ends the claim */
+    table_census_read(node->largest, stats);
+    letters_label_store(node->durable.store, stats->store);
+}
+
+enum spawn_outcome admin_largest_tables(struct functions *f, mesh_term args, mesh_buf *result)
+{
+    mesh_table_stats stats;
+    (void)args;
+    letters_label_store(f->store, stats.store);
+    if (f->node != NULL && f->store != NULL)
+        saved_tables_read_stats(f->node, &stats);
+    if (f->node != NULL)
+        return outcome_of(table_census_build(f->node->largest, stats.store, result), result);
+    struct table_census *census = table_census_create();
+    int rc = table_census_count(census, f->store, SAVED_TABLES_OFFLINE_PASS_MS, NULL);
+    rc = rc ? rc : table_census_build(census, stats.store, result);
+    table_census_destroy(census);
+    return rc == MESH_OK ? SPAWN_RETURN : outcome_failed(rc, store_cannot_read_tables(f->store), result);
 }

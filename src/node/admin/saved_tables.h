@@ -3,6 +3,8 @@
 #ifndef NODE_ADMIN_SAVED_TABLES_H
 #define NODE_ADMIN_SAVED_TABLES_H
 
+#include <mesh/admin.h>
+
 #include "base/term/items.h"
 #include "store/store.h"
 
@@ -22,5 +24,8 @@ int saved_tables_list(struct store *store, const struct store_id *of, struct sav
 
 /* Like store_adapter_confirm, after reads that followed the load. Any error becomes MESH_ETIMEOUT. */
 int saved_tables_confirm(struct store *store, const struct store_id *of, struct store_version loaded, uint64_t session);
+
+/* Implements mesh_table_stats_read for a node that has a store. Unlike the others, it does not block. */
+void saved_tables_read_stats(struct mesh_node *node, mesh_table_stats *stats);
 
 #endif

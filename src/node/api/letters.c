@@ -5,6 +5,7 @@
 
 #include "node/admin/functions.h"
 #include "node/admin/letters.h"
+#include "node/admin/saved_tables.h"
 #include "node/api/check.h"
 #include "node/api/store_errors.h"
 #include "node/core/node.h"
@@ -20,6 +21,18 @@ int mesh_letter_stats_read(mesh_node *node, mesh_letter_stats *stats)
     if (node->durable.store == NULL)
         return MESH_ENOSTORE;
     letters_read_stats(node, stats);
+    return MESH_OK;
+}
+
+int mesh_table_stats_read(mesh_node *node, mesh_table_stats *stats)
+{
+    if (is_stopped(node))
+        return MESH_ESTOPPED;
+    if (node == NULL || stats == NULL || stats->size != sizeof *stats)
+        return MESH_EINVAL;
+    if (node->durable.store == NULL)
+        return MESH_ENOSTORE;
+    saved_tables_read_stats(node, stats);
     return MESH_OK;
 }
 

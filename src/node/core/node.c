@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "actor/durable/delivery/letter_census.h"
+#include "actor/durable/tables/table_census.h"
 #include "actor/fetch/fetch.h"
 #include "actor/fetch/services.h"
 #include "actor/fetch/transfer.h"
@@ -48,6 +49,7 @@ static void node_free(struct mesh_node *node)
     durable_fini(&node->durable);
     state_fini(&node->state);
     letter_census_destroy(node->census);
+    table_census_destroy(node->largest);
     plugin_set_destroy(node->plugins);
     stats_history_destroy(node->history);
     vitals_destroy(node->vitals);
@@ -83,6 +85,7 @@ int node_create(const mesh_node_options *options, struct mesh_node **node)
     n->exports = exports_create(&n->runtime);
     n->groups = groups_create(&n->runtime);
     n->census = letter_census_create();
+    n->largest = table_census_create();
     n->plugins = plugin_set_create();
     n->history = stats_history_create(&n->runtime);
     n->vitals = vitals_create(n);

@@ -42,8 +42,9 @@ struct mesh_node {
     struct exports *exports;       /* functions that other nodes may call */
     struct rights *rights;         /* NULL allows everything; immutable from the first link on */
     struct stats_history *history; /* statistics of the last hour */
-    struct vitals *vitals;
-    struct letter_census *census; /* of the store's letters */
+    struct vitals *vitals;         /* its recent trouble */
+    struct letter_census *census;  /* of the store's letters */
+    struct table_census *largest;  /* the store's largest tables */
     struct quarantine_store *quarantine_store;
     struct plugin_set *plugins;          /* the files of mesh_load_modules */
     _Atomic(struct exporter *) exporter; /* of trace spans, or NULL; set once */

@@ -2,6 +2,7 @@
 mesh_test(unit admin admin/admin_test.c SLOW_IN tsan)
 mesh_test(unit admin_functions admin/functions_test.c admin/client.c)
 mesh_test(unit admin_letters admin/letters_test.c DETERMINISTIC)
+mesh_test(unit admin_largest_tables admin/largest_tables_test.c SLOW_IN tsan)
 mesh_test(unit admin_culprits admin/load_reports_test.c admin/client.c SLOW_IN tsan)
 mesh_test(unit admin_processes admin/processes_test.c admin/client.c SLOW_IN tsan)
 
