@@ -123,6 +123,7 @@ has '"status": "waiting", "age_ms": [0-9]+, "attempts": 1, "to": \{"capability":
 await metric '^mesh_letters\{store="[0-9a-f]{16}",kind="post"\} 6$'
 await metric '^mesh_letters\{store="[0-9a-f]{16}",kind="reminder"\} 2$'
 await metric '^mesh_letters_oldest_seconds\{store="[0-9a-f]{16}",kind="dead"\} [1-9]'
+await metric '^mesh_largest_table_bytes\{store="[0-9a-f]{16}"\} [1-9]'
 # The dashboard's report names the processes behind these numbers.
 run 0 curl -fsS "http://$http/admin/letter_counts"
 perl -MJSON::PP -0ne '

@@ -100,6 +100,8 @@ int metrics_read(mesh_node *node, struct metrics *out)
     out->has_store = mesh_store_stats_read(node, &out->store) == MESH_OK;
     out->letters.size = sizeof out->letters;
     (void)mesh_letter_stats_read(node, &out->letters);
+    out->tables.size = sizeof out->tables;
+    (void)mesh_table_stats_read(node, &out->tables);
     out->spans.size = sizeof out->spans;
     metrics_read_limits(node, out);
     metrics_read_reloads(node, &out->reloads);
@@ -342,6 +344,11 @@ void metrics_write_metrics(const struct metrics *metrics, const uint64_t request
         metrics_put_store(to, &metrics->store);
     if (metrics->letters.counted_ms != 0)
         metrics_put_letters(to, &metrics->letters);
+    if (metrics->tables.counted_ms != 0) {
+        metrics_put_head(to, "largest_table_bytes", "Estimated size of the largest table in the store.", "gauge");
+        metrics_put_sample(to, "largest_table_bytes", METRICS_LABELS("store", metrics->tables.store),
+                           metrics->tables.largest_bytes);
+    }
     metrics_put_all(to, metrics_of_spans, METRICS_COUNT(metrics_of_spans), &metrics->spans);
     metrics_put_head(to, "http_requests_total", "HTTP responses, by status.", "counter");
     for (unsigned i = 0; i < METRICS_STATUSES; i++)

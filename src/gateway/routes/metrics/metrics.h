@@ -46,6 +46,7 @@ struct metrics {
     mesh_store_stats store;
     bool has_store;
     mesh_letter_stats letters; /* counted_ms 0: unknown */
+    mesh_table_stats tables;   /* likewise */
     mesh_trace_stats spans;
     struct metrics_limit limits[METRICS_MAX_LIMITS];
     size_t limit_count;
