@@ -103,8 +103,11 @@ interface ClusterQueries {
     moves: Move[];
     log: Line[];
     letter_counts: {store: Binary; census: Census | null};
+    largest_tables: {store: Binary; counted_ms: number; complete: boolean; tables: SizedTable[]};
     quarantined: Quarantined[];
 }
+
+type SizedTable = Identity & {table: Binary; rows: number; bytes: number; growing: boolean};
 
 /** Queries that go to one node. */
 interface NodeQueries {

@@ -4,7 +4,7 @@ import {gather, queryAll} from "./api.js";
 import {element, field, keyOfProcess, PROCESS_COLUMNS, Table, TYPED_EXACTLY} from "./dom.js";
 import {HotIds} from "./hot.js";
 import {Found, Largest, Tagged} from "./search.js";
-import {count, millis, path, rate, text, typed} from "./values.js";
+import {bytes, count, millis, path, rate, text, typed} from "./values.js";
 
 const LISTED_MAX = 20;
 
@@ -18,6 +18,15 @@ function mailboxOf(p) {
     return p.max_mailbox > 0 && p.mailbox >= p.max_mailbox
         ? {text: `${count(p.mailbox)}, full`, look: "error"}
         : count(p.mailbox);
+}
+
+/** Returns the tables of each store's latest measurement, largest first.
+ * @param {Answer<ClusterQueries["largest_tables"]>[]} answers */
+export function largestTables(answers) {
+    const all = gather(answers, (value) => [value]).sort((a, b) => a.counted_ms - b.counted_ms);
+    return [...new Map(all.map((value) => [text(value.store), value])).values()]
+        .flatMap(({node, store, tables}) => tables.map((table) => ({...table, node, store})))
+        .sort((a, b) => b.bytes - a.bytes);
 }
 
 export class Processes {
@@ -50,6 +59,18 @@ export class Processes {
             value: (p) => (p.backs_off ? {text: "backing off", look: "badge error"} : `${millis(p.ago_ms || 1)} ago`),
         },
     ]);
+    /** @type {Table<SizedTable & {node: string, store: Binary}>} */
+    tables = new Table(
+        "Largest tables",
+        "No table has been found.",
+        (t) => path(t.store, t.capability, t.module, t.id, t.table),
+        [
+            ...PROCESS_COLUMNS.slice(0, 2),
+            {title: "table", value: (t) => text(t.table)},
+            {title: "rows", look: "number", value: (t) => count(t.rows)},
+            {title: "size", look: "number", value: (t) => bytes(t.bytes) + (t.growing ? ", growing" : "")},
+        ],
+    );
 
     /** @param {Binary[]} args @param {() => void} refreshNow refreshes the screen immediately */
     constructor(args, refreshNow) {
@@ -78,6 +99,7 @@ export class Processes {
             this.crashing.node,
             this.busiest.node,
             new Largest().table.node,
+            this.tables.node,
         );
         this.node = element(
             "div",
@@ -102,13 +124,15 @@ export class Processes {
     }
 
     async refresh() {
-        const [busy, crashing, hot] = await Promise.all([
+        const [busy, crashing, hot, tables] = await Promise.all([
             queryAll("busy"),
             queryAll("crashing"),
             queryAll("hot_ids"),
+            queryAll("largest_tables"),
             this.search(),
         ]);
         this.hot.show(hot, LISTED_MAX / 2);
+        this.tables.show(largestTables(tables), LISTED_MAX);
         const all = gather(busy, (list) => list);
         this.stuck.show(
             all.filter((p) => p.stuck).sort((a, b) => b.handler_ms - a.handler_ms),

@@ -115,9 +115,13 @@ export class Tagged {
 export class Largest {
     table = new Table("Largest", "No process is alive.", (/** @type {Sized} */ p) => linkTo(p), [
         ...PROCESS_COLUMNS,
-        {title: "size", look: "number", value: (p) => bytes(p.bytes)},
+        {title: "memory", look: "number", value: (p) => bytes(p.bytes)},
     ]);
-    status = element("p", {class: "quiet", role: "status"}, "Takes a snapshot of every live process.");
+    status = element(
+        "p",
+        {class: "quiet", role: "status"},
+        "Measures the memory of every live process, without its rows.",
+    );
     button = element("button", {click: () => this.toggle()}, "Measure");
     /** @type {"idle" | "measuring" | "cancelled"} */
     state = "idle";
@@ -154,7 +158,7 @@ export class Largest {
             this.table.show(largest);
             setText(
                 this.status,
-                `${count(seen)} measured${part + 1 < parts ? " so far" : ""}, ${count(weighed)} with their snapshots. ${silent}`,
+                `${count(seen)} measured${part + 1 < parts ? " so far" : ""}, ${count(weighed)} with their snapshots. Rows of tables are not counted. ${silent}`,
             );
             if (part + 1 < parts) await new Promise((resolve) => setTimeout(resolve, performance.now() - began));
         }
