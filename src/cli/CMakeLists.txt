@@ -58,6 +58,7 @@ add_library(mesh_cli STATIC
     commands/shell_help.c
     commands/shell_interrupt.c
     commands/store/show.c
+    commands/store/tables.c
     commands/start.c
     commands/stats.c
     commands/store_wait.c

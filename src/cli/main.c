@@ -26,7 +26,8 @@ static const struct {
       &command_log, &command_dashboard}},
     {"Work with processes",
      {&command_call, &command_cast, &command_show, &command_ids, &command_letters, &command_activate, &command_forget}},
-    {"Maintain a store", {&command_backup, &command_export, &command_import, &command_rescue, &command_reclaim}},
+    {"Maintain a store",
+     {&command_tables, &command_backup, &command_export, &command_import, &command_rescue, &command_reclaim}},
 };
 
 static void main_usage(FILE *to)

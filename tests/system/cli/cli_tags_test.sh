@@ -1,6 +1,7 @@
 #!/bin/sh
 # shellcheck disable=SC1091,SC2154 # lib.sh and postgres.sh, which set program, dir and postgres_url
-# Tests `mesh ids --tag`, GET /find and `mesh activate`. All ask the node a, and only the node b has the capability.
+# Tests `mesh ids --tag`, GET /find, `mesh tables` and `mesh activate`. All ask the node a, and only the node b has the
+# capability.
 #   cli_tags_test.sh MESH MAILER ACCOUNT file|postgres    MAILER: mailer.c; ACCOUNT: that of examples/bank
 . "$(dirname "$0")/../../support/lib.sh"
 . "$(dirname "$0")/../../support/postgres.sh"
@@ -135,12 +136,21 @@ has '^\{7200, :second\}'
 run 0 online show mail Mailer low --table waits --from 60000.0 --limit 1 --reverse
 has '^\{60, :second\}'
 
+# ---- mesh tables ----
+has_waits() { "$@" | grep -Eq '^[0-9a-f]{16} +mail +Mailer +low +waits +3 +[1-9][0-9]+ +yes$'; }
+await has_waits online tables
+run 0 online tables --json
+has '"capability": "mail", "module": "Mailer", "id": "low", "table": "waits", "rows": 3, "bytes": [0-9]+, "growing": true'
+run 0 curl -fsS -H 'Authorization: Bearer read' "http://$http/admin/largest_tables"
+has '"table":"waits"'
+
 # ---- A tag that the saved processes lack: restore sets it, and fails for a process that has counted a reminder ----
 tag 'many[1-260]' batch 1 # more than a page of the listing
 run 0 online call mail Mailer on1 '{:remind, "r", :once}'
 counted() { [ "$(online call mail Mailer on1 :count)" = 1 ]; }
 await counted
 kill_b
+has_waits offline tables || fail "mesh tables --store lacks the table"
 lists 'low mid' offline ids mail --tag level --to 8
 lists 'mid high' offline ids mail --tag idle --from '{60, :minute}'
 touch "$MAILER_TAGS"

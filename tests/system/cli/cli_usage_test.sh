@@ -24,7 +24,7 @@ refused "$program" help empd
 has_error '^mesh: unknown command "empd"; did you mean epmd\?$'
 run 0 "$program" --version
 has '^mesh [0-9]+\.[0-9]+\.[0-9]+$'
-for command in nodes capabilities describe ring call cast show ids activate forget letters stats ps drain reload epmd check check-config new dev backup rescue export import reclaim certificates token shell; do
+for command in nodes capabilities describe ring call cast show ids activate forget letters tables stats ps drain reload epmd check check-config new dev backup rescue export import reclaim certificates token shell; do
     run 0 "$program" "$command" --help
     has "^usage: mesh $command "
     [ ! -s "$dir/err" ] || fail "help on standard error"
