@@ -39,7 +39,7 @@ typedef struct mesh_gateway_options {
     uint32_t max_threads;          /* threads that serve connections under load; default: one per core, at most 16 */
     bool no_dashboard;             /* serves neither the dashboard nor /admin/ */
     bool starting;                 /* answers calls and /health with 503 until mesh_gateway_ready */
-    mesh_gateway_notice_fn notice; /* default: text lines on standard error */
+    mesh_gateway_notice_fn notice; /* optional; the node's log gets each notice in any case */
     void *notice_context;          /* first argument of the notice callback */
     /* The limits of WebSockets (docs/reference/limits.md). A value over its maximum is lowered to it. */
     uint32_t max_sockets;              /* open sockets; default 100,000, or less if the limit on open files is low */

@@ -113,21 +113,11 @@ static void cli_run_print_ready(mesh_node *node)
     mesh_names_free(capabilities);
 }
 
-static void cli_run_notice(void *context, mesh_log_level level, const char *setting, const char *text)
-{
-    (void)context;
-    if (setting != NULL)
-        notice_print(level, command_run.name, "--%s: %s", setting, text);
-    else
-        notice_print(level, command_run.name, "%s", text);
-}
-
 static int cli_run_start_gateway(mesh_node *node, const struct settings *s, mesh_gateway **gateway)
 {
     struct settings_options options;
     mesh_reason reason;
     options_init(&options, s);
-    options.gateway.notice = cli_run_notice;
     if ((options.gateway.http == NULL && options.gateway.public_address == NULL) ||
         mesh_gateway_start(node, &options.gateway, gateway, &reason) == MESH_OK)
         return EXIT_DONE;

@@ -15,7 +15,6 @@
 
 #include "base/term/local_buf.h"
 #include "base/util/alloc.h"
-#include "base/util/os/journal.h"
 #include "base/util/os/os_clock.h"
 #include "base/util/os/os_thread.h"
 #include "base/util/reason.h"
@@ -43,7 +42,7 @@ struct mesh_gateway {
     struct tokens *tokens, *read_tokens; /* NULL if not configured */
     char **hosts;                        /* ends with NULL */
     char *page_folder;                   /* NULL if not configured */
-    mesh_gateway_notice_fn notice;
+    mesh_gateway_notice_fn notice;       /* may be NULL */
     void *notice_context;
     pthread_t ticker;
     sem_t end_of_ticks;
@@ -71,19 +70,18 @@ static void gateway_each(const mesh_gateway *g, void (*apply)(struct http_server
 
 /* ---- Periodic work ---- */
 
-static void gateway_print_notice(void *context, mesh_log_level level, const char *setting, const char *text)
-{
-    (void)context;
-    fprintf(stderr, "%smesh gateway: %s%s%s\n", journal_prefix(level), setting != NULL ? setting : "",
-            setting != NULL ? ": " : "", text);
-}
-
-__attribute__((format(printf, 4, 5))) static void gateway_notice(const mesh_gateway *g, mesh_log_level level,
-                                                                 const char *setting, const char *format, ...)
+/* Logs a constant message, with the formatted text as its field `detail`. The program's callback gets that text. */
+__attribute__((format(printf, 5, 6))) static void gateway_log(const mesh_gateway *g, mesh_log_level level,
+                                                              const char *message, const char *setting,
+                                                              const char *format, ...)
 {
     char text[sizeof(mesh_reason) + 128];
     REASON_FORMAT(text, format);
-    g->notice(g->notice_context, level, setting, text);
+    const mesh_log_field fields[] = {{"setting", MESH_LOG_NAME, mesh_str(setting != NULL ? setting : ""), 0},
+                                     {"detail", MESH_LOG_BYTES, mesh_str(text), 0}};
+    (void)mesh_log(g->node, level, message, fields, 2);
+    if (g->notice != NULL)
+        g->notice(g->notice_context, level, setting, text);
 }
 
 static void gateway_refresh_tokens(const mesh_gateway *g, struct tokens *tokens, const char *setting)
@@ -91,9 +89,11 @@ static void gateway_refresh_tokens(const mesh_gateway *g, struct tokens *tokens,
     mesh_reason reason;
     const enum secret_change change = tokens != NULL ? tokens_refresh(tokens, os_now_ms(), &reason) : SECRET_UNCHANGED;
     if (change == SECRET_RELOADED)
-        gateway_notice(g, MESH_LOG_INFO, setting, "reloaded; tokens in use: %zu", tokens_count(tokens));
+        gateway_log(g, MESH_LOG_INFO, "credentials loaded", setting, "reloaded; tokens in use: %zu",
+                    tokens_count(tokens));
     else if (change == SECRET_KEPT)
-        gateway_notice(g, MESH_LOG_ERROR, setting, "keeping the previous tokens: %s", reason.text);
+        gateway_log(g, MESH_LOG_ERROR, "cannot load credentials", setting, "keeping the previous tokens: %s",
+                    reason.text);
 }
 
 static void gateway_refresh_keys(mesh_gateway *g, struct public_port *port)
@@ -109,14 +109,16 @@ static void gateway_refresh_keys(mesh_gateway *g, struct public_port *port)
     const size_t count = jwt_keyring_count(&port->keys);
     const char *skipped = jwt_keyring_skipped(&port->keys);
     if (change == SECRET_RELOADED)
-        gateway_notice(g, MESH_LOG_INFO, setting, "%s; keys in use: %zu",
-                       port->key_file != NULL ? "reloaded" : "fetched", count);
+        gateway_log(g, MESH_LOG_INFO, "credentials loaded", setting, "%s; keys in use: %zu",
+                    port->key_file != NULL ? "reloaded" : "fetched", count);
     else if (change == SECRET_KEPT && count > 0)
-        gateway_notice(g, MESH_LOG_ERROR, setting, "keeping the previous keys: %s", reason.text);
+        gateway_log(g, MESH_LOG_ERROR, "cannot load credentials", setting, "keeping the previous keys: %s",
+                    reason.text);
     else if (change == SECRET_KEPT)
-        gateway_notice(g, MESH_LOG_ERROR, setting, "no keys yet, trying again: %s", reason.text);
+        gateway_log(g, MESH_LOG_ERROR, "cannot load credentials", setting, "no keys yet, trying again: %s",
+                    reason.text);
     if (skipped != NULL && skipped != g->skipped_key)
-        gateway_notice(g, MESH_LOG_WARN, setting, "ignoring a key: expected %s", skipped);
+        gateway_log(g, MESH_LOG_WARN, "JWT key ignored", setting, "ignoring a key: expected %s", skipped);
     g->skipped_key = skipped;
 }
 
@@ -125,10 +127,9 @@ static void gateway_report_endless_tokens(mesh_gateway *g, const struct public_p
     const uint64_t count = atomic_load_explicit(&port->endless_tokens, memory_order_relaxed);
     if (count == g->endless_tokens.count || os_now_ms() < g->endless_tokens.next_ms)
         return;
-    gateway_notice(
-        g, MESH_LOG_WARN, NULL,
-        "accepted a token that expires in over %d years: exp is in seconds, not milliseconds; times: %" PRIu64,
-        PUBLIC_ENDLESS_YEARS, count - g->endless_tokens.count);
+    gateway_log(g, MESH_LOG_WARN, "token expires improbably late", NULL,
+                "accepted a token that expires in over %d years: exp is in seconds, not milliseconds; times: %" PRIu64,
+                PUBLIC_ENDLESS_YEARS, count - g->endless_tokens.count);
     g->endless_tokens = (struct gateway_reported){count, os_now_ms() + GATEWAY_QUIET_MS};
 }
 
@@ -140,8 +141,8 @@ static void gateway_report_rejected(mesh_gateway *g)
             rejected += http_rejected_connections(g->servers[side]) + http_evicted_connections(g->servers[side]);
     if (rejected == g->rejected || os_now_ms() < g->rejected_next_ms)
         return;
-    gateway_notice(g, MESH_LOG_WARN, NULL, "%" PRIu64 " HTTP connections were rejected: too many open connections",
-                   rejected - g->rejected);
+    gateway_log(g, MESH_LOG_WARN, "gateway limit reached", NULL,
+                "%" PRIu64 " HTTP connections were rejected: too many open connections", rejected - g->rejected);
     g->rejected = rejected;
     g->rejected_next_ms = os_now_ms() + GATEWAY_QUIET_MS;
 }
@@ -155,8 +156,8 @@ static void gateway_report_shortage(mesh_gateway *g)
     if (error == 0 || os_now_ms() < g->shortage_next_ms)
         return;
     (void)getrlimit(RLIMIT_NOFILE, &files);
-    gateway_notice(
-        g, MESH_LOG_ERROR, NULL,
+    gateway_log(
+        g, MESH_LOG_ERROR, "cannot accept HTTP connections", NULL,
         "temporarily unable to accept HTTP connections: %s; the limit on open files is %ju (ulimit -n, LimitNOFILE)",
         strerror(error), (uintmax_t)files.rlim_cur);
     g->shortage_next_ms = os_now_ms() + GATEWAY_QUIET_MS;
@@ -172,14 +173,15 @@ static void gateway_report_limit(mesh_gateway *g, enum ws_limit limit)
     snprintf(setting, sizeof setting, "%s", ws_limit_name(limit));
     for (char *at = setting; (at = strchr(at, '_')) != NULL;)
         *at = '-';
-    gateway_notice(g, MESH_LOG_WARN, setting, "the limit of %" PRIu32 " was reached; times: %" PRIu64,
-                   ws_limit_value(g->sockets, limit), count - reported->count);
+    gateway_log(g, MESH_LOG_WARN, "gateway limit reached", setting,
+                "the limit of %" PRIu32 " was reached; times: %" PRIu64, ws_limit_value(g->sockets, limit),
+                count - reported->count);
     *reported = (struct gateway_reported){count, os_now_ms() + GATEWAY_QUIET_MS};
 }
 
 static void gateway_report_refusal(void *gateway, const char *line)
 {
-    gateway_notice(gateway, MESH_LOG_WARN, NULL, "%s", line);
+    gateway_log(gateway, MESH_LOG_WARN, "client refused", NULL, "%s", line);
 }
 
 /* A report that fails is counted by the node, and the next tick repeats it. */
@@ -280,7 +282,7 @@ static mesh_gateway *gateway_create(mesh_node *node, const mesh_gateway_options 
     g->page_folder = must_strdup(o->page_folder);
     g->node = node;
     g->sockets = gateway_create_sockets(node, o);
-    g->notice = o->notice != NULL ? o->notice : gateway_print_notice;
+    g->notice = o->notice;
     g->notice_context = o->notice_context;
     sem_init(&g->end_of_ticks, 0, 0);
     return g;

@@ -221,7 +221,7 @@ def change_cookie_and_tls(load: Load, nodes: list[Node]) -> None:
 def change_token(load: Load, nodes: list[Node]) -> None:
     a = nodes[0]
     Path(a.tokens).write_text("")
-    wait_until(lambda: "--http-token-file: keeping the previous tokens: a.tokens:1: " in a.log.read_text())
+    wait_until(lambda: 'setting=http-token-file detail="keeping the previous tokens: a.tokens:1: ' in a.log.read_text())
     assert a.ask("/stats", token="")[0] == 401
     for node in nodes:
         save(node.tokens, f"\ufeff{FIRST} \r\n{SECOND} ")
@@ -232,7 +232,7 @@ def change_token(load: Load, nodes: list[Node]) -> None:
     for node in nodes:
         Path(node.tokens).write_text(SECOND + "\n")
     wait_until(lambda: all(node.ask("/stats")[0] == 401 for node in nodes))
-    wait_until(lambda: "--http-token-file: reloaded; tokens in use: 1" in a.log.read_text())
+    wait_until(lambda: 'setting=http-token-file detail="reloaded; tokens in use: 1"' in a.log.read_text())
 
 
 def check_secrecy(nodes: list[Node]) -> None:

@@ -137,7 +137,8 @@ begin_call short
 prlimit --pid "$node" --nofile=3:
 curl -sS --max-time 100 "http://$http/live" >"$dir/out" &
 client=$!
-await grep -q 'unable to accept HTTP connections.*the limit on open files is 3 ' "$dir/short.err"
+await grep -q 'ERROR cannot accept HTTP connections .*the limit on open files is 3 ' "$dir/short.err"
+record 'log error' 'cannot accept HTTP connections' # the node cannot open the file of signals
 prlimit --pid "$node" --nofile=1000:
 wait "$client" || fail "the waiting client ended with $?"
 has_line '{"status":"alive"}'

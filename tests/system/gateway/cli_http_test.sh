@@ -146,7 +146,7 @@ perl -MSocket -e '
     print "$_: $seen{$_}\n" for keys %seen' "${b#*:}" >"$dir/out"
 has_line 'HTTP/1.1 200: 128'
 has_line 'HTTP/1.1 503: 72'
-await grep -qx 'mesh run: [0-9]* HTTP connections were rejected: too many open connections' "$dir/few.err"
+await grep -q 'WARN gateway limit reached .*"[0-9]* HTTP connections were rejected: too many open' "$dir/few.err"
 kill "$few"
 wait "$few" || fail "the node with few files ended with $?"
 

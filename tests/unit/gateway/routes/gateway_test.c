@@ -7,6 +7,7 @@
 #include <mesh/version.h>
 
 #include "gateway/routes/catalog.h"
+#include "support/logged.h"
 
 static struct world *begin_gateway(mesh_gateway_options options, mesh_gateway **gateway)
 {
@@ -126,6 +127,37 @@ static void tokens_are_reloaded_without_the_program(void **state)
     unlink(path);
 }
 
+static void notices_are_events_of_the_nodes_log(void **state)
+{
+    char path[] = "/tmp/mesh-gateway-XXXXXX";
+    const int fd = mkstemp(path);
+    const mesh_node_options node_options = {.size = sizeof node_options, .workers = 1, .log = logged_sink};
+    const mesh_gateway_options options = {.size = sizeof options,
+                                          .http = "127.0.0.1:0",
+                                          .public_address = "127.0.0.1:0",
+                                          .public_modules = (const char *[]){"lab:Probe"},
+                                          .public_module_count = 1,
+                                          .jwt_key_file = path};
+    struct world *w = calloc(1, sizeof *w);
+    mesh_gateway *gateway;
+    (void)state;
+    assert_true(dprintf(fd, "%064d\n", 1) > 0);
+    assert_int_equal(mesh_node_start(&node_options, &w->node), MESH_OK);
+    assert_int_equal(mesh_gateway_start(w->node, &options, &gateway, NULL), MESH_OK);
+    w->port = mesh_gateway_public_port(gateway);
+    assert_int_equal(ask(w, "POST /request/lab/Probe/1/add", LOCAL "Authorization: Bearer a.b.c\r\n", "{}"), 401);
+    assert_true(dprintf(fd, "%064d\n", 2) > 0);
+    assert_logged("WARN client refused * detail=\"refused a *HTTP_TOKEN*; times: 1\"");
+    assert_logged("INFO credentials loaded setting=jwt-key-file detail=\"reloaded; keys in use: 2\"");
+    assert_int_equal(ftruncate(fd, 0), 0);
+    assert_logged("ERROR cannot load credentials setting=jwt-key-file detail=\"keeping the previous keys: *");
+    w->port = mesh_gateway_port(gateway);
+    answers(w, "GET /admin/log/0", "", 200, "cannot load credentials");
+    end_gateway(w, gateway);
+    close(fd);
+    unlink(path);
+}
+
 static void refuses(const struct world *w, mesh_gateway_options options, int error, const char *wanted)
 {
     mesh_gateway *gateway = NULL;
@@ -167,6 +199,7 @@ int main(void)
         cmocka_unit_test(a_gateway_starts_drains_and_closes_in_steps),
         cmocka_unit_test(the_limits_of_descriptions_are_named_and_counted),
         cmocka_unit_test(tokens_are_reloaded_without_the_program),
+        cmocka_unit_test(notices_are_events_of_the_nodes_log),
         cmocka_unit_test(invalid_options_are_explained),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
