@@ -14,7 +14,7 @@ typedef struct mesh_stats {
     size_t size; /* the caller sets this to sizeof(mesh_stats) */
 
     /* Gauges: current values. */
-    uint64_t processes; /* running processes */
+    uint64_t processes; /* running processes, without the endpoints of gateways */
     uint64_t shards;    /* shards with at least one running process; 0 when filtering by module */
     uint64_t suspended; /* suspended handlers and tasks; reported only for the whole node */
     uint64_t snapshots; /* snapshots kept in memory; reported only for the whole node */

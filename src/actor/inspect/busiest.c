@@ -9,6 +9,7 @@
 #include <time.h>
 
 #include "actor/inspect/waiting.h"
+#include "actor/live/clients.h"
 #include "actor/runtime/actor.h"
 #include "actor/runtime/metrics/samples.h"
 #include "actor/runtime/routing/route_pid.h"
@@ -163,7 +164,8 @@ static void busiest_merge(struct busiest_candidates *t)
     t->count = n;
 }
 
-/* Fills in *p except for the id's bytes, which are copied only for listed processes. False: the process has ended. */
+/* Fills in *p except for the id's bytes, which are copied only for listed processes. False: the process has ended, or
+ * is an endpoint that is neither stuck nor nearly full. */
 static bool busiest_describe(struct runtime *rt, const struct busiest_candidate *t, uint64_t since_ns, uint64_t now_ns,
                              mesh_busy_process *p)
 {
@@ -184,7 +186,7 @@ static bool busiest_describe(struct runtime *rt, const struct busiest_candidate 
     p->core_permille = p->core_permille < 1000 ? p->core_permille : 1000;
     p->mailbox = info.messages;
     p->max_mailbox = info.class->max_mailbox;
-    return true;
+    return !clients_is_endpoint(info.class) || p->stuck || p->mailbox >= p->max_mailbox - p->max_mailbox / 10;
 }
 
 /* The process's share of a core or of its mailbox limit, whichever is higher, in thousandths. */

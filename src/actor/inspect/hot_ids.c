@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "actor/live/clients.h"
 #include "actor/runtime/routing/route_pid.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/worker.h"
@@ -91,12 +92,15 @@ void hot_ids_rank(struct handler_sample *samples, size_t count, struct hot_ids *
 int hot_ids_read(struct runtime *rt, struct hot_ids *hot)
 {
     struct handler_sample *samples = malloc((size_t)rt->worker_count * HANDLER_SAMPLES_MAX * sizeof *samples);
-    size_t count = 0;
+    size_t count = 0, kept = 0;
     if (samples == NULL)
         return MESH_ENOMEM;
     for (uint32_t i = 0; i < rt->worker_count; i++)
         count += handler_sampler_read(&rt->workers[i].sampler, clock_now_ns(), samples + count);
-    hot_ids_rank(samples, count, hot);
+    for (size_t i = 0; i < count; i++)
+        if (!clients_is_endpoint(samples[i].class))
+            samples[kept++] = samples[i];
+    hot_ids_rank(samples, kept, hot);
     free(samples);
     return MESH_OK;
 }

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "actor/live/clients.h"
 #include "actor/runtime/actor.h"
 #include "actor/runtime/metrics/stats.h"
 #include "actor/runtime/routing/absent.h"
@@ -52,7 +53,7 @@ int module_stats_list(struct runtime *rt, mesh_module_stats_list **list)
     pthread_mutex_lock(&rt->lock); /* so that no counts move to CLASS_UNLISTED meanwhile */
     for (uint32_t i = 0; i < classes; i++) {
         const struct class *class = runtime_class_at(rt, i);
-        if (class != NULL)
+        if (class != NULL && !clients_is_endpoint(class))
             module_stats_add_index(rt, all, i, class);
     }
     absent_each_errors(rt, module_stats_add_absent, all);

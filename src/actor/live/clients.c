@@ -71,6 +71,13 @@ bool clients_is_endpoint(const struct class *class)
     return class->capability->supervised && bytes_equal_text(class->module_name, ENDPOINT_MODULE);
 }
 
+uint64_t clients_count_user_processes(struct runtime *rt)
+{
+    const uint64_t own = atomic_load_explicit(&clients_of(rt)->running_endpoints, memory_order_relaxed);
+    const uint64_t live = runtime_live(rt);
+    return live > own ? live - own : 0;
+}
+
 /* ---- Terms ---- */
 
 int clients_put_client(mesh_buf *out, uint64_t id, const mesh_identity *who)

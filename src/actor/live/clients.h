@@ -61,6 +61,7 @@ struct clients {
     struct spin lock;                     /* a leaf; guards `endpoints` and their fields about gaps */
     struct list endpoints;
     _Atomic uint64_t joins, messages, lost;
+    _Atomic uint32_t running_endpoints;         /* between init and terminate; relaxed, since it orders nothing */
     _Atomic uint64_t turns[CLIENTS_TURN_CELLS]; /* counts of recent passes and rations: turns.c */
     atomic_bool has_subjects;                   /* a client with a subject has called a process of this node */
     struct advice advice;
@@ -73,7 +74,11 @@ struct clients *clients_of(const struct runtime *rt);
 
 void clients_read_stats(const struct clients *clients, mesh_stats *stats);
 
+/* Endpoints are the only processes that Mesh starts for itself. Reports for operators omit them. */
 bool clients_is_endpoint(const struct class *class);
+
+/* Returns runtime_live without the endpoints. Thread-safe. */
+uint64_t clients_count_user_processes(struct runtime *rt);
 
 /* Reports that a message to the local process `number` was dropped. Does nothing unless that is an endpoint. The
  * message may be truncated. Any thread; w: the running worker, entered, or NULL. */

@@ -168,6 +168,7 @@ static int endpoint_init(mesh_process *self, void *state, mesh_term init_arg)
         e->number = actor_number(self->actor);
         runtime_pid(self->runtime, e->number, &e->pid);
         atomic_fetch_add_explicit(&e->refs, 1, memory_order_relaxed);
+        atomic_fetch_add_explicit(&clients->running_endpoints, 1, memory_order_relaxed);
     }
     spin_unlock(&clients->lock);
     *(mesh_endpoint **)state = e;
@@ -213,6 +214,7 @@ static void endpoint_terminate(mesh_process *self, void *state, mesh_term reason
     e->is_closing = true;
     endpoint_run_commands(e);
     joins_end_all(e);
+    atomic_fetch_sub_explicit(&clients_of(e->runtime)->running_endpoints, 1, memory_order_relaxed);
     atomic_store_explicit(&e->has_ended, true, memory_order_release);
     endpoint_release(e);
 }

@@ -4,6 +4,7 @@
 
 #include "actor/durable/durable.h"
 #include "actor/inspect/process_scan.h"
+#include "actor/live/clients.h"
 #include "actor/runtime/actor.h"
 #include "actor/runtime/routing/route.h"
 #include "actor/state/snapshots.h"
@@ -120,6 +121,8 @@ static bool search_measure_batch(struct process_scan *scan, bool measure, struct
     struct process_scan_entry p;
     size_t count = 0;
     while (count < LIVE_MEASURE_MAX && process_scan_next(scan, &p)) {
+        if (clients_is_endpoint(p.info.class))
+            continue;
         r->seen++;
         if (measure && p.info.activity != ACTIVITY_SUSPENDED && p.info.class->module->ops.snapshot != NULL) {
             numbers[count] = p.number;

@@ -131,6 +131,7 @@ int node_read_stats(struct mesh_node *node, const char *capability, const char *
 {
     const int rc = stats_read(&node->runtime, capability, module, stats);
     if (capability == NULL && module == NULL) {
+        stats->processes = clients_count_user_processes(&node->runtime);
         state_read_stats(&node->runtime, stats);
         durable_read_stats(&node->durable, stats);
         clients_read_stats(&node->clients, stats);

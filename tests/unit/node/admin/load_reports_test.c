@@ -4,6 +4,8 @@
 #include <stdio.h>
 #include <unistd.h>
 
+#include <mesh/endpoint.h>
+
 #include "actor/runtime/routing/absent.h"
 #include "base/util/clock.h"
 #include "node/core/services/stats_history.h"
@@ -120,6 +122,58 @@ static void a_long_id_is_whole_while_its_process_lives(void **state)
         assert_int_equal(shown.len, ended ? HANDLER_SAMPLE_ID_BYTES : MESH_ID_MAX);
         assert_memory_equal(shown.data, id, shown.len);
     }
+}
+
+/* ---- Endpoints ---- */
+
+static void on_joined(void *context, void *joiner, void **room, mesh_term reply)
+{
+    (void)context, (void)joiner, (void)room, (void)reply;
+}
+
+static void on_event(void *context, void *to, mesh_bytes name, mesh_term payload)
+{
+    (void)context, (void)to, (void)name, (void)payload;
+}
+
+/* Makes the endpoint the slowest and busiest process. */
+static void on_ended(void *ended, void *joiner, mesh_join_end how, const mesh_outcome *outcome)
+{
+    (void)joiner, (void)how, (void)outcome;
+    rest(NULL);
+    gate_add(ended);
+}
+
+static void on_emptied(void *context, void *room)
+{
+    (void)context, (void)room;
+}
+
+static void endpoints_are_neither_counted_nor_listed(void **state)
+{
+    static const char *const reports[][2] = {{"hot_ids", "[]"},  {"modules", "[]"}, {"largest", "[0]"},
+                                             {"find", "[\"\"]"}, {"waits", "[]"},   {"busy", "[]"}};
+    static char text[8192];
+    struct gate ended = GATE_INIT;
+    const mesh_endpoint_options options = {sizeof options, &ended, on_joined, on_event, on_event, on_ended, on_emptied};
+    const mesh_request to = {.capability = "test", .module = "Nobody", .id = mesh_str("a")};
+    mesh_endpoint *endpoint;
+    mesh_join *join;
+    (void)state;
+    assert_int_equal(act_call(server, "a", act_ok, NULL, NULL), MESH_OK);
+    assert_int_equal(mesh_endpoint_open(server, &options, &endpoint), MESH_OK);
+    for (int i = 1; i <= 2; i++) {
+        assert_int_equal(mesh_endpoint_join(endpoint, &to, &(mesh_identity){0}, NULL, &join), MESH_OK);
+        gate_await(&ended, i);
+        mesh_endpoint_leave(join);
+    }
+    for (size_t i = 0; i < sizeof reports / sizeof *reports; i++) {
+        mesh_inspect_text(admin_call(&client, reports[i][0], reports[i][1]), text, sizeof text);
+        if (strstr(text, "mesh_endpoint") != NULL && strstr(text, "stuck: true") == NULL)
+            fail_msg("%s: %s", reports[i][0], text);
+    }
+    assert_int_equal(mesh_match(admin_call(&client, "stats", "[]"), "%{processes: 1}"), MESH_OK);
+    mesh_endpoint_close(endpoint);
 }
 
 /* ---- modules ---- */
@@ -339,6 +393,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(a_hot_id_and_a_waiting_one_are_found, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_long_id_is_whole_while_its_process_lives, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(endpoints_are_neither_counted_nor_listed, set_up, tear_down),
         cmocka_unit_test_setup_teardown(each_error_is_counted_once_under_its_module, set_up, tear_down),
         cmocka_unit_test_setup_teardown(the_total_of_errors_includes_those_without_a_counter, set_up, tear_down),
         cmocka_unit_test_setup_teardown(refused_casts_are_counted, set_up, tear_down),
