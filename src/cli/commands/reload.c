@@ -1,10 +1,13 @@
 /* mesh reload: makes a node, or each node of a cluster in turn, load its module files again. */
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/json/print.h"
 #include "base/term/items.h"
 #include "base/term/local_buf.h"
+#include "base/util/alloc.h"
+#include "base/util/bytes.h"
 #include "base/util/os/journal.h"
 #include "base/util/os/os_clock.h"
 #include "cli/client/view.h"
@@ -19,7 +22,8 @@ static const char cli_reload_description[] =
     "ones in a child process, and keeps the old code if one fails. Processes keep their state, and clients stay\n"
     "connected. The table counts the processes that have switched to the new code, are waiting to, have refused\n"
     "it, or switch at their next start because they have no snapshot. The exit code is 1 if a file fails, a\n"
-    "process refuses or hangs while switching, or the node crashes.\n\n"
+    "process refuses or hangs while switching, or the node crashes. With --all, it is also 1 if nodes end with\n"
+    "different builds of a file.\n\n"
     "Changes to the types of saved data are listed on stderr. A build that would misread such data is refused.\n\n"
     "For this command, --timeout-ms is the time that the files may take to load, and defaults to 10000.\n";
 
@@ -295,6 +299,82 @@ static int cli_reload_each(struct cli_reload *r, const struct view *view)
     return code;
 }
 
+/* What a node runs after the reload. */
+struct cli_reload_outcome {
+    const char *node;
+    struct cli_reload_reply reply;
+    mesh_term modules; /* of mesh_admin:builds; empty if the node has not told them */
+};
+
+static mesh_bytes cli_reload_base_name(mesh_bytes path)
+{
+    const char *slash = memrchr(path.data, '/', path.len), *end = (const char *)path.data + path.len;
+    return slash != NULL ? (mesh_bytes){slash + 1, (size_t)(end - slash - 1)} : path;
+}
+
+/* Whether file i of a and file k of b have a module in common, or may have. Unrelated files can have the same name. */
+static bool cli_reload_shares_module(const struct cli_reload_outcome *a, size_t i, const struct cli_reload_outcome *b,
+                                     size_t k)
+{
+    mesh_term x, y;
+    mesh_bytes names[2], builds[2];
+    for (struct item_cursor in_a = items_of(a->modules); items_next(&in_a, &x);)
+        for (struct item_cursor in_b = items_of(b->modules); items_next(&in_b, &y);)
+            if (mesh_match(x, "%{name: ~b, build: ~b}", &names[0], &builds[0]) == MESH_OK &&
+                mesh_match(y, "%{name: ~b, build: ~b}", &names[1], &builds[1]) == MESH_OK &&
+                bytes_equal(names[0], names[1]) && bytes_equal(builds[0], a->reply.builds[i]) &&
+                bytes_equal(builds[1], b->reply.builds[k]))
+                return true;
+    return a->modules.len == 0 || b->modules.len == 0;
+}
+
+/* Reports the files of which two nodes have different builds. Returns whether there is one. */
+static bool cli_reload_report_pair(const struct cli_reload *r, const struct cli_reload_outcome *a,
+                                   const struct cli_reload_outcome *b)
+{
+    char text[2 * MESH_NAME_SIZE + sizeof(mesh_reason)] = "";
+    for (size_t i = 0; i < a->reply.file_count; i++)
+        for (size_t k = 0; k < b->reply.file_count; k++) {
+            const mesh_bytes file = cli_reload_base_name(a->reply.files[i]);
+            const mesh_bytes x = a->reply.builds[i], y = b->reply.builds[k];
+            if (!bytes_equal(file, cli_reload_base_name(b->reply.files[k])) || bytes_equal(x, y) ||
+                !cli_reload_shares_module(a, i, b, k))
+                continue;
+            snprintf(text, sizeof text, "the builds of %.*s differ: %s has %.*s, but %s has %.*s", (int)file.len,
+                     (const char *)file.data, a->node, (int)x.len, (const char *)x.data, b->node, (int)y.len,
+                     (const char *)y.data);
+            client_fail(r->client, text);
+        }
+    return text[0] != '\0';
+}
+
+/* Each node reads its own files, so one that lacks the new build just stays unchanged. Reports each reloadable node
+ * against the first one from which it differs. */
+static int cli_reload_compare(const struct cli_reload *r, const struct view *view)
+{
+    struct view files, builds;
+    struct cli_reload_outcome *all = must_calloc(view->count + 1, sizeof *all);
+    int code = EXIT_DONE;
+    view_copy_nodes(&files, view);
+    view_copy_nodes(&builds, view);
+    view_query(&files, r->client, "reload_status", client_no_args());
+    view_query(&builds, r->client, "builds", client_no_args());
+    for (size_t i = 0; i < files.count && i < builds.count; i++) {
+        all[i].node = files.nodes[i].name;
+        if (!cli_reload_read(mesh_buf_term(&files.nodes[i].value), &all[i].reply) || !all[i].reply.reloadable)
+            all[i].reply.file_count = 0;
+        (void)mesh_match(mesh_buf_term(&builds.nodes[i].value), "%{modules: ~t}", &all[i].modules);
+        size_t first = 0;
+        while (first < i && !cli_reload_report_pair(r, &all[first], &all[i]))
+            first++;
+        code = first < i ? EXIT_FAILED : code;
+    }
+    view_fini(&files);
+    view_fini(&builds);
+    free(all);
+    return code;
+}
+
 static int cli_reload_cluster(struct cli_reload *r)
 {
     struct view view;
@@ -303,6 +383,8 @@ static int cli_reload_cluster(struct cli_reload *r)
         view_query(&view, r->client, "reload_status", client_no_args());
         code = cli_reload_each(r, &view);
     }
+    if (code == EXIT_DONE && !r->status)
+        code = cli_reload_compare(r, &view);
     view_fini(&view);
     return code;
 }

@@ -135,6 +135,26 @@ adds d 1 1
 run 1 "$program" call d Tally id :crash --node d@127.0.0.1
 await grep -qE '^\./d\.so\(reloaded_crash\+0x' d.log
 
+# ---- A new file that has reached only one machine ----
+# start_in NAME FLAGS…: the node has the file NAME/app.so.
+start_in() {
+    name="$1"
+    shift
+    mkdir "$name"
+    cp "$first" "$name/app.so"
+    "$program" run --name "$name@127.0.0.1" --module "$name/app.so" --capability "$name,shards=4" --reloadable \
+        --store "$name.db" "$@" >"$name.log" 2>&1 &
+    await grep -q 'is ready' "$name.log"
+}
+start_in fresh
+start_in stale --connect fresh@127.0.0.1 --wait-for 1
+cp "$second" fresh/app.so
+run 1 "$program" reload --all --node fresh@127.0.0.1 --timeout-ms 100000
+has '^stale@127.0.0.1 +unchanged '
+has_error '^mesh reload: the builds of app.so differ: fresh@127.0.0.1 has [0-9a-f]+, but stale@127.0.0.1 has [0-9a-f]+$'
+cp "$second" stale/app.so
+run 0 "$program" reload --all --node fresh@127.0.0.1 --timeout-ms 100000
+
 # ---- Builds that load, and fail later ----
 # stops_at NAME BEHAVIOUR WAIT_MS: reloads the cluster of NAME and NAME_next, which must keep the old code.
 stops_at() {
