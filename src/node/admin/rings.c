@@ -11,6 +11,7 @@
 #include "base/util/alloc.h"
 #include "node/admin/jobs.h"
 #include "node/admin/view.h"
+#include "node/core/handover.h"
 #include "node/core/membership.h"
 
 /* ---- rings ------------------------------------------------------------------------------------------------------- */
@@ -179,5 +180,9 @@ enum spawn_outcome admin_drain(struct functions *f, mesh_term args, mesh_buf *re
     bool stops = atomic_load_explicit(&f->node->runtime.stopping, memory_order_acquire);
     if (stops)
         return outcome_failed(MESH_ESTOPPING, NULL, result);
-    return outcome_failed(MESH_ETIMEOUT, "the handover is not complete; the drain continues", result);
+    char busy[HANDOVER_BUSY_SIZE];
+    handover_name_busy(&f->node->runtime, busy);
+    snprintf(text, sizeof text, "the handover is not complete; the drain continues%s%s",
+             busy[0] != '\0' ? ", waiting for " : "", busy);
+    return outcome_failed(MESH_ETIMEOUT, text, result);
 }

@@ -1,12 +1,15 @@
 /* The deadlines of a handover, and its losses: see handover.h. */
 #include "node/core/handover.h"
 
+#include <stdio.h>
+
 #include "actor/runtime/routing/overdue.h"
 #include "actor/runtime/routing/route.h"
 #include "actor/runtime/routing/route_pid.h"
 #include "actor/runtime/routing/shard.h"
 #include "base/util/clock.h"
 #include "base/util/minmax.h"
+#include "base/util/quote.h"
 #include "base/util/threads/simulation.h"
 #include "base/util/threads/wait.h"
 #include "node/core/adoption.h"
@@ -106,6 +109,43 @@ bool handover_finish(struct membership *m)
         remaining = handover_count_remaining(m);
     } while (remaining > 0 && remaining < before);
     return false;
+}
+
+/* ---- Busy processes ---- */
+
+struct handover_busy {
+    struct runtime *runtime;
+    char *text;
+    size_t len, omitted;
+};
+
+static void handover_add_busy(void *context, const struct shard_member *p)
+{
+    enum { ID_BYTES = 64, ROOM = HANDOVER_BUSY_SIZE - sizeof ", and 18446744073709551615 more" };
+    struct handover_busy *busy = context;
+    char id[MESH_ID_MAX], quoted[ID_BYTES], name[ROOM];
+    struct process_info info;
+    if (!(p->busy || p->has_deferred) || !route_is_alive(busy->runtime, p->number) ||
+        !route_inspect(busy->runtime, p->number, &info, id))
+        return;
+    const int quoted_len = (int)quote_json((mesh_bytes){id, info.id_len}, quoted, sizeof quoted);
+    const size_t len = (size_t)snprintf(name, sizeof name, "%s%.40s %.40s %.*s", busy->len > 0 ? ", " : "",
+                                        info.class->capability->name, info.class->module->ops.name, quoted_len, quoted);
+    if (busy->len + len > ROOM)
+        busy->omitted++;
+    else
+        busy->len += (size_t)snprintf(busy->text + busy->len, HANDOVER_BUSY_SIZE - busy->len, "%s", name);
+}
+
+const char *handover_name_busy(struct runtime *rt, char text[HANDOVER_BUSY_SIZE])
+{
+    struct handover_busy busy = {.runtime = rt, .text = text};
+    text[0] = '\0';
+    for (struct capability *cap = rt->capabilities; cap != NULL; cap = cap->next)
+        shard_each_remaining(cap, handover_add_busy, &busy);
+    if (busy.omitted > 0)
+        snprintf(text + busy.len, HANDOVER_BUSY_SIZE - busy.len, ", and %zu more", busy.omitted);
+    return text;
 }
 
 /* ---- Losses ---- */

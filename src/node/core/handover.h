@@ -9,6 +9,7 @@
 
 struct membership;
 struct mesh_node;
+struct runtime;
 
 /* Valid while the membership is draining, and guarded by its lock. */
 struct handover {
@@ -35,6 +36,12 @@ bool handover_await_dependents(struct membership *m, uint64_t until_ns);
 /* Drains a stopping node, and returns whether that is complete. States in memory have no other copy, so it waits for
  * them beyond drain_ms, until none has left for that long. */
 bool handover_finish(struct membership *m);
+
+enum { HANDOVER_BUSY_SIZE = 192 }; /* commands show 256 bytes of an error's text */
+
+/* Names the first few processes that have yet to move, and are busy or owe a reply, as in `rooms Room "a", and 2 more`.
+ * Returns text, which is empty if there are none. */
+const char *handover_name_busy(struct runtime *rt, char text[HANDOVER_BUSY_SIZE]);
 
 /* Logs the states that end with the node although a peer or the store should have had them. Those of processes that
  * still run may yet be saved, so it returns their number; state_end_stop counts the others. */

@@ -188,9 +188,11 @@ static void node_leave_cluster(struct mesh_node *node)
 {
     const uint32_t drain_ms = node->runtime.options.drain_ms;
     const bool drained = handover_finish(node->membership);
+    char busy[HANDOVER_BUSY_SIZE];
     if (!drained)
         log_write(&node->runtime.log, MESH_LOG_WARN, "stopping before handover is complete",
-                  log_number("drain_ms", drain_ms));
+                  log_number("drain_ms", drain_ms),
+                  log_bytes("busy", mesh_str(handover_name_busy(&node->runtime, busy))));
     if (!node_await_rpc(node, state_stop_wait_ms(&node->runtime)))
         log_write(&node->runtime.log, MESH_LOG_WARN, "stopping with rpc calls still pending",
                   log_number("drain_ms", drain_ms));

@@ -260,7 +260,7 @@ static void an_incomplete_handover_is_logged(void **state)
     mesh_test_cut(a, b);
     mesh_test_cut(a, c);
     assert_int_equal(mesh_node_stop(a), MESH_OK);
-    assert_logged("WARN stopping before handover is complete drain_ms=%d", DRAIN_MS);
+    assert_logged("WARN stopping before handover is complete drain_ms=%d busy=\"\"", DRAIN_MS);
 }
 
 /* ---- Stores ---- */

@@ -15,6 +15,7 @@
 #include "actor/runtime/routing/route.h"
 #include "actor/runtime/routing/route_pid.h"
 #include "actor/runtime/scheduler/task.h"
+#include "node/admin/jobs.h"
 #include "node/admin/live_process.h"
 #include "node/admin/view.h"
 #include "node/core/node.h"
@@ -469,6 +470,20 @@ static void a_stop_reports_a_process_that_ends_too_late(void **state)
     assert_one_loss(stop_within(3 * DRAIN_MS));
 }
 
+static void a_drain_that_times_out_names_the_busy_process(void **state)
+{
+    char text[512];
+    mesh_buf value;
+    (void)state;
+    mesh_buf_init(&value);
+    cast(run.b, "{:block, 12000}");
+    assert_int_equal(admin_drain(&(struct functions){.node = run.a}, mesh_constant("[500]"), &value), SPAWN_RETURN);
+    assert_non_null(strstr(mesh_inspect_text(mesh_buf_term(&value), text, sizeof text), "for rooms Room \\\"r\\\""));
+    mesh_buf_fini(&value);
+    (void)stop_within(3 * DRAIN_MS);
+    assert_logged("WARN stopping before handover is complete * busy=\"rooms Room ?\"r?\"\"");
+}
+
 static void a_stop_reports_a_process_that_is_stuck(void **state)
 {
     uint64_t unsaved;
@@ -518,6 +533,7 @@ int main(void)
         TESTS(overlapping_replies_move_without_a_failed_call),
         TESTS(a_closed_mailbox_reopens_before_casts_are_dropped),
         TESTS(a_move_gives_up_a_reply_that_never_comes),
+        TEST(a_drain_that_times_out_names_the_busy_process, MEMORY),
         TESTS(a_drain_interrupts_a_handler_that_never_ends),
         TESTS(an_overdue_process_with_a_deferred_reply_passes_its_requests_on),
         TEST(a_drain_waits_for_a_mailbox_that_makes_progress, MEMORY),
