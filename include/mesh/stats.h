@@ -74,6 +74,8 @@ typedef struct mesh_stats {
     uint64_t failed_fetches;    /* fetches whose last attempt was such an error */
     uint64_t open_transfers;    /* of the whole node */
     uint64_t waiting_transfers; /* attempts that wait because their service has max_transfers */
+
+    uint64_t stuck_handlers; /* handlers and tasks that are stuck now; reported only for the whole node */
 } mesh_stats;
 
 /* Reads a node's statistics, optionally filtered by capability, by module or by both; pass NULL for no filter. Set

@@ -203,6 +203,7 @@ static void stats_read_now(struct runtime *rt, struct capability *only, const st
     if (only != NULL || module != NULL)
         return;
     out->processes = runtime_live(rt);
+    out->stuck_handlers = atomic_load_explicit(&rt->watchdog.stuck, memory_order_relaxed);
     for (uint32_t i = 0; i < rt->worker_count; i++)
         out->suspended += atomic_load_explicit(&rt->workers[i].suspended, memory_order_relaxed);
 }

@@ -127,6 +127,7 @@ static bool watchdog_watch_all(struct runtime *rt)
 {
     uint64_t now_ns = clock_now_ns();
     uint64_t passed_ns = now_ns - rt->watchdog.turn_ns, blocked_ns = 0;
+    uint32_t stuck = 0;
     bool sampled = samples_are_requested(&rt->samples, now_ns);
     bool busy = atomic_load_explicit(&rt->sleepers, memory_order_relaxed) < rt->worker_count;
     rt->watchdog.turn_ns = now_ns;
@@ -135,11 +136,14 @@ static bool watchdog_watch_all(struct runtime *rt)
     spin_unlock(&rt->thread_slots_lock);
     for (; thread != NULL; thread = thread->next) {
         watchdog_discount_pause(thread, passed_ns);
-        busy = watchdog_watch(rt, thread, now_ns, &blocked_ns) || busy;
+        const bool runs = watchdog_watch(rt, thread, now_ns, &blocked_ns);
+        busy = busy || runs;
+        stuck += runs && thread->watched_reported;
         if (sampled)
             samples_take(&rt->samples, thread, now_ns, passed_ns);
     }
     atomic_store_explicit(&rt->watchdog.blocked_ns, blocked_ns, memory_order_relaxed);
+    atomic_store_explicit(&rt->watchdog.stuck, stuck, memory_order_relaxed);
     return busy;
 }
 

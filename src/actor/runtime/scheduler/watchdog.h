@@ -33,6 +33,7 @@ struct watchdog {
     _Atomic bool parked;
     uint64_t turn_ns;            /* the time of the last turn; watchdog only */
     _Atomic uint64_t blocked_ns; /* the longest that a running handler has kept its worker; relaxed */
+    _Atomic uint32_t stuck;      /* handlers that were reported, and still ran at the last turn; relaxed */
 };
 
 /* Start the thread (MESH_ESYSTEM on failure), and stop it if it was started. */

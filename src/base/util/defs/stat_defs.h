@@ -53,6 +53,7 @@
     COUNTER(COUNT_FAILED_FETCHES, failed_fetches, "failed_fetches_total", "Fetches whose last attempt has failed.")    \
     STAT(open_transfers, "open_transfers", "Attempts of fetches that are in progress.")                                \
     STAT(waiting_transfers, "waiting_transfers", "Attempts that wait because their service has max_transfers.")        \
+    STAT(stuck_handlers, "stuck_handlers", "Handlers that are stuck now.")                                             \
     STAT(handler_p50_ns, NULL, NULL)                                                                                   \
     STAT(handler_p90_ns, NULL, NULL)                                                                                   \
     STAT(handler_p99_ns, NULL, NULL)                                                                                   \

@@ -128,6 +128,16 @@ static int block_thread(struct scene *s)
     return MESH_OK;
 }
 
+static void await_stuck_handlers(uint64_t count)
+{
+    const uint64_t until_ms = now_ms() + PATIENCE_MS;
+    mesh_stats stats = {.size = sizeof stats};
+    do {
+        assert_true(now_ms() < until_ms);
+        assert_int_equal(mesh_stats_read(node, NULL, NULL, &stats), MESH_OK);
+    } while (stats.stuck_handlers != count);
+}
+
 static void stuck_processes_are_listed_first(void **state)
 {
     static struct gate ended = GATE_INIT;
@@ -146,9 +156,11 @@ static void stuck_processes_are_listed_first(void **state)
     assert_memory_equal(busy->process[0].id.data, "blocks", 6); /* for longer */
     assert_memory_equal(busy->process[1].id.data, "computes", 8);
     mesh_busiest_free(busy);
+    await_stuck_handlers(2);
     atomic_store(&over, true);
     gate_add(&opened);
     gate_await(&ended, 2);
+    await_stuck_handlers(0);
 }
 
 static int compute(mesh_node *n, void *arg)
