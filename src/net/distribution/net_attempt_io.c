@@ -158,7 +158,8 @@ void attempt_end(struct attempt *s, enum net_end_reason why, enum refusal refusa
         else if (s->resumes == 0 || refusal == REFUSAL_NO_TLS || refusal == REFUSAL_NO_OWN_TLS)
             attempt_give_up_link(s);
     }
-    if (!falls_back && reason.refusal != REFUSAL_NONE && reason.refusal != REFUSAL_SUPERSEDED &&
+    const bool vanished = s->dialling && reason.refusal == REFUSAL_TLS_ENDED; /* this node has rejected nothing */
+    if (!falls_back && !vanished && reason.refusal != REFUSAL_NONE && reason.refusal != REFUSAL_SUPERSEDED &&
         reason.refusal != REFUSAL_PEER_NOK && !attempt_is_upgraded(s, refusal))
         attempt_log_refusal(s, reason.refusal);
     attempt_close(s, !s->dialling || resuming || falls_back, reason);

@@ -30,7 +30,7 @@
     X(NO_TLS, "this node requires TLS, but the peer does not use it")                                                  \
     X(NO_OWN_TLS, "the peer requires TLS, but this node has no certificate")                                           \
     X(TLS, "TLS failed")                                                                                               \
-    X(TLS_ENDED, "the peer closed the TLS handshake: it does not use TLS, or rejects this node")                       \
+    X(TLS_ENDED, "the connection closed during the TLS handshake")                                                     \
     X(NO_CERTIFICATE, "the peer sent no certificate")                                                                  \
     X(CERTIFICATE, "the peer's certificate is invalid")                                                                \
     X(CERTIFICATE_AUTHORITY, "the peer's certificate is not signed by a trusted CA")                                   \

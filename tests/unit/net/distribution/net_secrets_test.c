@@ -182,6 +182,9 @@ static struct net_reason dial_mute_server(enum transport transport, mesh_bytes a
     assert_int_equal(serve_once(listener, answer), 0);
     party_await(&b, &b.failures, 1);
     const struct net_reason reason = party_reason(&b);
+    struct net_stats stats;
+    net_read_stats(b.net, &stats);
+    assert_int_equal(stats.refusals[REFUSAL_TLS_ENDED], 0); /* "peer rejected" would be untrue */
     party_stop(&b);
     close(listener);
     return reason;
@@ -196,7 +199,7 @@ static void a_closed_connection_alone_is_no_refusal(void **state)
     assert_int_equal(reason.refusal, REFUSAL_NO_TLS);
     reason = dial_mute_server(TLS, mesh_str(""));
     assert_false(reason.mismatch);
-    assert_int_equal(reason.refusal, REFUSAL_TLS_ENDED);
+    assert_string_equal(refusal_text(reason.refusal), "the connection closed during the TLS handshake");
     assert_false(dial_mute_server(PLAIN, mesh_str("")).mismatch);
 }
 
