@@ -27,7 +27,17 @@ void json_print_pattern(FILE *to, const char *end, struct mesh_pattern *site, co
         fprintf(stderr, "mesh: cannot write JSON: %s\n", mesh_strerror(rc));
         abort();
     }
-    fwrite(json.data, 1, json.len, to);
+    /* Embedded terms and JSON have minimal escapes. A byte above '~' can only be within a string. */
+    char escape[QUOTE_ESCAPE_SIZE];
+    for (mesh_bytes rest = mesh_buf_bytes(&json); rest.len > 0;) {
+        const uint8_t *at = rest.data;
+        size_t plain = 0;
+        while (plain < rest.len && at[plain] <= '~')
+            plain++;
+        rest = (mesh_bytes){at + plain, rest.len - plain};
+        const mesh_bytes piece = plain > 0 ? (mesh_bytes){at, plain} : quote_next(QUOTE_TERMINAL, &rest, escape);
+        fwrite(piece.data, 1, piece.len, to);
+    }
 }
 
 const char *json_text_or_empty(const char *text)

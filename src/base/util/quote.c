@@ -11,7 +11,7 @@ static bool quote_is_escaped(enum quote_style style, uint32_t c)
 {
     if (c < 0x7f || style == QUOTE_MINIMAL)
         return c < 0x20 || c == '"' || c == '\\';
-    return c <= 0x9f || (style == QUOTE_LOG && ((c >= 0x2028 && c <= 0x202e) || (c >= 0x2066 && c <= 0x2069)));
+    return c <= 0x9f || utf8_is_invisible(c);
 }
 
 static mesh_bytes quote_escape(enum quote_style style, uint32_t c, char *out)
@@ -21,8 +21,11 @@ static mesh_bytes quote_escape(enum quote_style style, uint32_t c, char *out)
     const char *value = c < 0x80 ? memchr(values, (int)c, style == QUOTE_MINIMAL ? sizeof values - 1 : 2) : NULL;
     if (value != NULL)
         return (mesh_bytes){memcpy(out, (char[]){'\\', names[value - values]}, 2), 2};
-    const char unit[] = {'\\', 'u', hex[c >> 12 & 15], hex[c >> 8 & 15], hex[c >> 4 & 15], hex[c & 15]};
-    return (mesh_bytes){memcpy(out, unit, sizeof unit), sizeof unit};
+    const uint32_t units[] = {c > 0xffff ? 0xd7c0 + (c >> 10) : c, 0xdc00 + (c & 0x3ff)}; /* UTF-16 */
+    size_t len = 0;
+    for (const uint32_t *u = units; u <= units + (c > 0xffff); u++, len += 6)
+        memcpy(out + len, (char[]){'\\', 'u', hex[*u >> 12], hex[*u >> 8 & 15], hex[*u >> 4 & 15], hex[*u & 15]}, 6);
+    return (mesh_bytes){out, len};
 }
 
 static mesh_bytes quote_invalid(enum quote_style style, uint8_t byte, char *out)

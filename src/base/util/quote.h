@@ -10,11 +10,11 @@
 /* The characters to escape besides quotes and backslashes. The styles differ to keep released output unchanged. */
 enum quote_style {
     QUOTE_MINIMAL,  /* characters below U+0020, in the short form if there is one; invalid UTF-8 is an error */
-    QUOTE_TERMINAL, /* all control characters; an invalid byte becomes U+FFFD */
-    QUOTE_LOG,      /* also line separators and bidirectional controls; an invalid byte becomes the text \xHH */
+    QUOTE_TERMINAL, /* all control and invisible characters; an invalid byte becomes U+FFFD */
+    QUOTE_LOG,      /* the same characters; an invalid byte becomes the text \xHH */
 };
 
-enum { QUOTE_ESCAPE_SIZE = 8 };
+enum { QUOTE_ESCAPE_SIZE = 12 };
 
 /* Consumes the beginning of a text that is not empty, and returns what stands for it in a JSON string: either a run of
  * its own characters, or one escape, which is stored in `escape`. The result is empty for an error. */

@@ -66,3 +66,16 @@ bool utf8_count(const uint8_t *text, size_t len, size_t *characters)
     *characters = count;
     return true;
 }
+
+bool utf8_is_invisible(uint32_t character)
+{
+    static const uint32_t ranges[][2] = {{0xAD, 0xAD},      {0x34F, 0x34F},     {0x61C, 0x61C},     {0x115F, 0x1160},
+                                         {0x17B4, 0x17B5},  {0x180B, 0x180F},   {0x200B, 0x200F},   {0x2028, 0x202E},
+                                         {0x2060, 0x206F},  {0x3164, 0x3164},   {0xFEFF, 0xFEFF},   {0xFFA0, 0xFFA0},
+                                         {0xFFF0, 0xFFFB},  {0x13430, 0x1343F}, {0x1BCA0, 0x1BCA3}, {0x1D173, 0x1D17A},
+                                         {0xE0000, 0xE0FFF}};
+    for (size_t i = 0; i < sizeof ranges / sizeof *ranges && character >= ranges[i][0]; i++)
+        if (character <= ranges[i][1])
+            return true;
+    return false;
+}

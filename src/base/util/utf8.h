@@ -15,6 +15,10 @@ size_t utf8_write(uint32_t character, uint8_t out[4]);
 /* Counts the characters. Returns false if the text is invalid. */
 bool utf8_count(const uint8_t *text, size_t len, size_t *characters);
 
+/* Whether a character changes the direction or the layout of a text, or shows as nothing, so that it can disguise an
+ * id. Control characters are not included, nor are the variation selectors of emoji. */
+bool utf8_is_invisible(uint32_t character);
+
 /* ---- Classes of bytes, which unlike those of <ctype.h> ignore the locale ---- */
 
 static inline bool utf8_is_digit(char c)

@@ -87,10 +87,12 @@ static int cli_call_print_reply(const struct client *c, mesh_term reply)
     int rc = mesh_inspect(value, &text);
     if (rc != MESH_OK)
         return client_fail(c, mesh_strerror(rc));
-    if (c->json)
+    if (c->json) {
         JSON_PRINT(stdout, "%{node: ~b, reply: ~b}", node, mesh_buf_bytes(&text));
-    else
-        printf("%s\n", (const char *)text.data);
+    } else {
+        client_write(stdout, mesh_buf_bytes(&text));
+        putchar('\n');
+    }
     return EXIT_DONE;
 }
 

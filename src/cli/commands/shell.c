@@ -167,10 +167,11 @@ static void cli_shell_print(struct cli_shell *s, const mesh_buf *value)
         size_t len = SHOWN_BYTES;
         while (cli_shell_is_continuation((char)text.data[len]))
             len--;
-        printf("%.*s…\n(%zu more bytes; redirect the output to see all of it)\n", (int)len, (const char *)text.data,
-               text.len - len);
+        client_write(stdout, (mesh_bytes){text.data, len});
+        printf("…\n(%zu more bytes; redirect the output to see all of it)\n", text.len - len);
     } else {
-        printf("%s\n", (const char *)text.data);
+        client_write(stdout, mesh_buf_bytes(&text));
+        putchar('\n');
     }
     fflush(stdout);
 }

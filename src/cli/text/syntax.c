@@ -16,8 +16,10 @@ bool syntax_is_text(const char *text, size_t len)
     if (len == 0 || len > SYNTAX_TEXT_MAX_BYTES)
         return false;
     for (size_t at = 0; at < len;) {
+        uint32_t c = 0;
+        (void)utf8_read((const uint8_t *)text + at, len - at, &c);
         at += text_next_char(text + at, len - at, &width);
-        if (width < 0)
+        if (width < 0 && (!utf8_is_invisible(c) || c == 0x2028 || c == 0x2029)) /* some scripts need joiners */
             return false;
     }
     return true;

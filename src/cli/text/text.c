@@ -9,6 +9,8 @@
 #include <sys/random.h>
 #include <wchar.h>
 
+#include "base/util/utf8.h"
+
 void *text_check_alloc(void *memory)
 {
     if (memory == NULL) {
@@ -42,7 +44,7 @@ size_t text_next_char(const char *text, size_t len, int *width)
         *width = -1;
         return 1;
     }
-    *width = wcwidth(c);
+    *width = utf8_is_invisible((uint32_t)c) ? -1 : wcwidth(c);
     return n;
 }
 

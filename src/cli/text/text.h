@@ -10,7 +10,7 @@
 void text_use_utf8(void);
 
 /* Returns the byte length of the first character of a non-empty text and stores its display width. The width is -1 for
- * a control character or an invalid byte (length 1), which must not reach a terminal. */
+ * a control or invisible character, or an invalid byte (length 1), which must not reach a terminal. */
 size_t text_next_char(const char *text, size_t len, int *width);
 
 /* Quotes untrusted bytes, escaping unprintable ones as \xHH and truncating with "...". Returns `out` (size >= 8). */

@@ -246,6 +246,10 @@ has '^c@127\.0\.0\.1 +c +up '
 await without_b stats --json
 has '^ \{"node": "b@127\.0\.0\.1", "held": null, '
 
+# A reply cannot reverse the line.
+run 0 "$program" call hall Echo x '"a\u202Eb"'
+has 'a\\xe2\\x80\\xaeb'
+
 # A drain; what was there goes on elsewhere.
 await settled
 run 0 "$program" drain b@127.0.0.1

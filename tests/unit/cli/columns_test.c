@@ -58,6 +58,19 @@ static void columns_align_by_display_width(void **state)
     columns_destroy(t);
 }
 
+static void invisible_characters_are_escaped(void **state)
+{
+    (void)state;
+    struct columns *t = columns_create(headings, 1);
+    columns_text(t, mesh_str("a\342\200\256\342\200\254")); /* U+202E, U+202C */
+    columns_text(t, mesh_str("b\342\200\213"));             /* U+200B */
+    columns_text(t, mesh_str("c\363\240\201\201"));         /* U+E0041 */
+    expect(t, PLAIN, "NODE\na\\xe2\\x80\\xae\\xe2\\x80\\xac\nb\\xe2\\x80\\x8b\nc\\xf3\\xa0\\x81\\x81\n");
+    expect(t, JSON,
+           "[{\"node\": \"a\\u202e\\u202c\"},\n {\"node\": \"b\\u200b\"},\n {\"node\": \"c\\udb40\\udc41\"}]\n");
+    columns_destroy(t);
+}
+
 static void a_table_without_rows_has_headings(void **state)
 {
     (void)state;
@@ -204,13 +217,10 @@ int main(void)
 {
     text_use_utf8();
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(columns_align_by_display_width),
-        cmocka_unit_test(a_table_without_rows_has_headings),
-        cmocka_unit_test(a_wide_table_is_split),
-        cmocka_unit_test(an_oversized_column_is_truncated),
-        cmocka_unit_test(decimals_and_nulls_are_right_aligned),
-        cmocka_unit_test(string_lists_are_json_arrays),
-        cmocka_unit_test(invalid_bytes_are_escaped),
+        cmocka_unit_test(columns_align_by_display_width),    cmocka_unit_test(invisible_characters_are_escaped),
+        cmocka_unit_test(a_table_without_rows_has_headings), cmocka_unit_test(a_wide_table_is_split),
+        cmocka_unit_test(an_oversized_column_is_truncated),  cmocka_unit_test(decimals_and_nulls_are_right_aligned),
+        cmocka_unit_test(string_lists_are_json_arrays),      cmocka_unit_test(invalid_bytes_are_escaped),
         cmocka_unit_test(progress_is_not_written_to_files),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -67,8 +67,7 @@ static void log_line_put_escaped(struct log_line_writer *l, unsigned char c)
 /* Whether a non-ASCII character is safe to print: not a control, invisible, bidirectional or private-use character. */
 static bool log_line_is_printable(uint32_t c)
 {
-    return c > 0xA0 && c != 0xAD && c != 0xFEFF && (c < 0x200B || c > 0x200F) && (c < 0x2028 || c > 0x202E) &&
-           (c < 0x2060 || c > 0x206F) && (c < 0xE000 || c > 0xF8FF) && c < 0xE0000;
+    return c > 0xA0 && !utf8_is_invisible(c) && (c < 0xE000 || c > 0xF8FF) && c < 0xE0000;
 }
 
 /* Invalid UTF-8 is escaped byte by byte. */
