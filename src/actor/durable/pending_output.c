@@ -10,6 +10,7 @@
 #include "actor/runtime/classes.h"
 #include "actor/runtime/message/signals.h"
 #include "actor/runtime/metrics/tracing.h"
+#include "actor/runtime/process/process_activation.h"
 #include "actor/runtime/routing/absent.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/coroutine.h"
@@ -41,8 +42,10 @@ struct output_cast_copy {
 static void output_emit_cast(struct worker *w, struct pending_output *out, int outcome)
 {
     struct output_cast_copy *cast = (struct output_cast_copy *)out;
-    if (outcome == MESH_OK) /* the callee counts any error */
-        (void)call_cast_traced(w->runtime, w, &cast->request, tracing_from_copy(&cast->trace));
+    const mesh_request *r = &cast->request;
+    const int rc = outcome == MESH_OK ? call_cast_traced(w->runtime, w, r, tracing_from_copy(&cast->trace)) : MESH_OK;
+    if (rc != MESH_OK) /* the callee has counted it */
+        process_log_dropped_cast(w->runtime, mesh_str(r->capability), mesh_str(r->module), rc);
     free(cast);
 }
 

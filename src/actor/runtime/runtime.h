@@ -148,11 +148,13 @@ struct runtime {
     struct fetch_hooks fetches;
 
     struct logger log;
-    struct limits *limits;           /* counts refusals: base/util/log/limits.h */
-    struct log_limit log_unanswered; /* for timeouts of handlers' calls */
-    struct log_limit log_overdue;    /* overdue.h */
-    struct log_limit log_cycles;     /* for deadlocks */
-    struct id_table table;           /* of processes, by class and id */
+    struct limits *limits;                    /* counts refusals: base/util/log/limits.h */
+    struct log_limit log_unanswered;          /* for timeouts of handlers' calls */
+    struct log_limit log_overdue;             /* overdue.h */
+    struct log_limit log_cycles;              /* for deadlocks */
+    struct log_limit log_crashes, log_errors; /* for warnings and errors about one process */
+    struct log_limit log_dropped;             /* for casts */
+    struct id_table table;                    /* of processes, by class and id */
     struct pids pids;
     _Alignas(64) struct slab_pool cells;  /* of actors */
     _Alignas(64) struct slab_pool arrays; /* of the id table and the shard lists */

@@ -69,6 +69,33 @@ static void a_crash_and_a_failed_start_are_logged(void **state)
     assert_logged("WARN process failed to start module=Agent capability=test id=\"b\" reason=*MESH_EINVAL*");
 }
 
+static void crashes_and_failed_starts_are_rate_limited(void **state)
+{
+    enum { IDS = 25, PER_SECOND = 20 };
+    (void)state;
+    for (char id[] = "a"; id[0] < 'a' + IDS; id[0]++)
+        assert_int_equal(act_cast(node, id, act_crash, NULL), MESH_OK);
+    mesh_test_advance(2000);
+    assert_int_equal(logged_count("WARN process crashed *"), PER_SECOND);
+    assert_logged("WARN log messages suppressed * message=\"process crashed\" dropped=%d", IDS - PER_SECOND);
+    script.on_init = act_crash;
+    for (char id[] = "A"; id[0] < 'A' + IDS; id[0]++)
+        assert_int_equal(act_cast(node, id, act_ok, NULL), MESH_OK);
+    mesh_test_advance(2000);
+    assert_int_equal(logged_count("WARN process failed to start *"), PER_SECOND);
+}
+
+static void dropped_casts_are_logged(void **state)
+{
+    (void)state;
+    script.on_init = act_crash;
+    assert_int_equal(act_cast(node, "a", act_ok, NULL), MESH_OK);
+    assert_int_equal(act_cast(node, "b", act_ok, NULL), MESH_OK);
+    mesh_test_advance(2000);
+    assert_int_equal(logged_count("WARN cast dropped capability=test module=Agent error=MESH_EINIT"), 1);
+    assert_logged("WARN log messages suppressed * message=\"cast dropped\" dropped=1");
+}
+
 /* Makes a call that times out after 10 ms. */
 static int call_in_vain(struct scene *s)
 {
@@ -301,6 +328,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(a_crash_and_a_failed_start_are_logged),
+        TEST(crashes_and_failed_starts_are_rate_limited),
+        TEST(dropped_casts_are_logged),
         TEST(a_timeout_in_a_handler_and_a_deadlock_are_logged),
         TEST(a_rejected_term_is_logged),
         TEST(suppressed_messages_are_counted),

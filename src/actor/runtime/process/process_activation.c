@@ -32,6 +32,7 @@
 #include "base/containers/backoff.h"
 #include "base/term/local_buf.h"
 #include "base/util/alloc.h"
+#include "base/util/clock.h"
 
 mesh_term process_atom_term(const char *text, uint8_t space[MESSAGE_INLINE])
 {
@@ -44,13 +45,21 @@ mesh_term process_atom_term(const char *text, uint8_t space[MESSAGE_INLINE])
 
 void process_log(struct runtime *rt, mesh_log_level level, const char *text, struct actor *a, mesh_term reason)
 {
-    if (!log_enabled(&rt->log, level))
+    struct log_limit *limit = level == MESH_LOG_ERROR ? &rt->log_errors : &rt->log_crashes;
+    if (!log_enabled(&rt->log, level) || !log_admit(&rt->log, limit, clock_now_ns(), level, text))
         return;
     char printed[512];
     mesh_inspect_text(reason, printed, sizeof printed);
     log_write(&rt->log, level, text, log_name("module", mesh_str(a->class->module->ops.name)),
               log_name("capability", mesh_str(a->class->capability->name)),
               log_bytes("id", (mesh_bytes){actor_id(a), a->id_len}), log_bytes("reason", mesh_str(printed)));
+}
+
+OFF_PATH void process_log_dropped_cast(struct runtime *rt, mesh_bytes capability, mesh_bytes module, int error)
+{
+    log_limited(&rt->log, &rt->log_dropped, clock_now_ns(), MESH_LOG_WARN, "cast dropped",
+                log_name("capability", capability), log_name("module", module),
+                log_name("error", mesh_str(mesh_error_name(error))));
 }
 
 /* ---- Starting ---- */
@@ -154,6 +163,8 @@ __attribute__((noinline)) void process_refuse(struct runtime *rt, struct worker 
     case MESSAGE_CAST:
     case MESSAGE_INFO:
         stats_note(rt, w, class_index_of(class), COUNT_DROPPED);
+        if (m->kind == MESSAGE_CAST && m->once != MESSAGE_ONCE_POST && !m->conflict) /* a post is sent again */
+            process_log_dropped_cast(rt, class->capability_name, class->module_name, error);
         break;
     case MESSAGE_RELEASE:
     case MESSAGE_ANSWER:

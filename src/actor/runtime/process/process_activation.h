@@ -86,7 +86,10 @@ mesh_term process_reason_of(struct coroutine *c, int rc, uint8_t space[MESSAGE_I
  * or {stage, {error name, detail}} if detail is not NULL. Without memory, the reason stays the error's name. */
 void process_blame(mesh_process *self, const char *stage, int error, const char *detail);
 
-/* Logs text with the names and the id of a process, and a reason. */
+/* Logs a cast that has failed after its sender had returned. Rate-limited. Any thread, without a lock. */
+void process_log_dropped_cast(struct runtime *rt, mesh_bytes capability, mesh_bytes module, int error);
+
+/* Logs text, a string literal, with the names and the id of a process, and a reason. Rate-limited. */
 void process_log(struct runtime *rt, mesh_log_level level, const char *text, struct actor *a, mesh_term reason);
 
 #endif

@@ -233,6 +233,8 @@ static OFF_PATH int route_refuse_quarantined(struct runtime *rt, struct worker *
     stats_note(rt, w, class_index_of(r->class), m->kind == MESSAGE_CALL ? COUNT_REFUSED : COUNT_DROPPED);
     if (m->kind == MESSAGE_CALL)
         ticket_fail(rt, NULL, m, MESH_EBACKOFF, process_atom_term(signal, space));
+    else if (m->once != MESSAGE_ONCE_POST)
+        process_log_dropped_cast(rt, r->class->capability_name, r->class->module_name, MESH_EBACKOFF);
     message_unref(rt, w, m);
     return MESH_OK;
 }

@@ -19,7 +19,7 @@
 #define LOG_LINE_MAX_BYTES 1024
 #define LOG_JSON_MAX_BYTES 2048
 
-#define LOG_LIMITED_MAX 64 /* at least the number of log_limited calls in the sources */
+#define LOG_LIMITED_MAX 96 /* at least the number of log_limited and process_log calls in the sources */
 
 struct log_tail;
 

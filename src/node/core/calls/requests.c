@@ -8,6 +8,7 @@
 #include "actor/runtime/call/ticket.h"
 #include "actor/runtime/metrics/stats.h"
 #include "actor/runtime/metrics/tracing.h"
+#include "actor/runtime/process/process_activation.h"
 #include "actor/runtime/routing/route.h"
 #include "actor/runtime/runtime.h"
 #include "actor/trace/traceparent.h"
@@ -30,7 +31,6 @@ void requests_init(struct requests *requests)
     for (size_t i = 0; i < REQUEST_BUCKETS; i++)
         list_init(&requests->parked[i]);
     wheel_init(&requests->deadlines, WHEEL_COARSE, clock_now_ns());
-    requests->log_dropped.per_second = 1;
 }
 
 static struct request *request_alloc(size_t room)
@@ -147,9 +147,7 @@ void request_report_dropped(struct membership *m, mesh_bytes capability, mesh_by
     pthread_mutex_lock(&m->lock);
     m->stats.dropped++;
     pthread_mutex_unlock(&m->lock);
-    log_limited(&m->runtime->log, &m->requests.log_dropped, clock_now_ns(), MESH_LOG_WARN, "cast dropped",
-                log_name("capability", capability), log_name("module", module),
-                log_name("error", mesh_str(mesh_error_name(error))));
+    process_log_dropped_cast(m->runtime, capability, module, error);
 }
 
 bool request_is_remote_call(const struct message *call)

@@ -104,8 +104,6 @@ struct requests {
     /* Counts, by id hash or by shard, the requests that the lock-free paths must not overtake. A collision only sends a
      * request down the slow path. elsewhere.waiting is the sum. */
     _Atomic uint32_t waiting[REQUEST_CELLS];
-
-    struct log_limit log_dropped; /* needs no lock */
 };
 
 void requests_init(struct requests *requests);
