@@ -11,6 +11,14 @@ groups:
           summary: A node does not answer
           runbook: docs/runbook.md#meshnodedown
 
+      # Before release 0.4, which added the second metric, the start time was not constant.
+      - alert: MeshNodeRestarting
+        expr: changes(process_start_time_seconds[30m]) > 2 and on (job, instance) mesh_memory_limit_bytes
+        labels: {severity: critical}
+        annotations:
+          summary: A node has started three times in 30 minutes
+          runbook: docs/runbook.md#meshnoderestarting
+
       - alert: MeshNodeNotServing
         expr: mesh_node_state{state="serving"} == 0
         for: 15m
@@ -109,10 +117,10 @@ groups:
           runbook: docs/runbook.md#meshprocessescrashing
 
       - alert: MeshHandlerStuck
-        expr: increase(mesh_stuck_total[15m]) > 0
+        expr: mesh_stuck_handlers > 0 or increase(mesh_stuck_total[15m]) > 0
         labels: {severity: warning}
         annotations:
-          summary: A handler has kept its thread for longer than stuck-ms
+          summary: A handler keeps its thread for longer than stuck-ms
           runbook: docs/runbook.md#meshhandlerstuck
 
       - alert: MeshStoreStalled
@@ -152,6 +160,22 @@ groups:
           summary: A build's types would misread saved data
           runbook: docs/runbook.md#meshtypesrefused
 
+      - alert: MeshReloadRefused
+        expr: mesh_old_code_processes{reason="refused"} > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: Processes have refused a reload, and may not start after the next restart
+          runbook: docs/runbook.md#meshreloadrefused
+
+      - alert: MeshBuildsDiffer
+        expr: count by (job, file) (count by (job, file, build) (mesh_module_file_info)) > 1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: Nodes run different builds of a module file
+          runbook: docs/runbook.md#meshbuildsdiffer
+
       - alert: MeshLettersStuck
         expr: max by (job, kind) (mesh_letters_oldest_seconds{kind!="dead"}) > 300
         for: 5m
@@ -167,12 +191,56 @@ groups:
           summary: Reminders or returned posts were given up
           runbook: docs/runbook.md#meshdeadletters
 
+      - alert: MeshFetchesFailing
+        expr: rate(mesh_fetch_errors_total[5m]) > 0.1 * rate(mesh_fetch_attempts_total[5m])
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: Over 10 % of a node's attempts to call outside services fail
+          runbook: docs/runbook.md#meshfetchesfailing
+
       - alert: MeshIdQuarantined
         expr: max by (job) (max_over_time(mesh_quarantined_ids[15m])) > 0
         labels: {severity: critical}
         annotations:
           summary: A handler has ended a node with a fatal signal
           runbook: docs/runbook.md#meshidquarantined
+
+      - alert: MeshClientsRefused
+        expr: |
+          sum by (job, instance) (rate(mesh_public_refused_total[5m])) > 0.1
+          > sum by (job, instance) (rate(mesh_public_identified_total[5m])) / 4
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: The public port of a node refuses over 20 % of its clients
+          runbook: docs/runbook.md#meshclientsrefused
+
+      - alert: MeshTokenKeysFailing
+        expr: mesh_public_keys_failing > 0
+        for: 10m
+        labels: {severity: critical}
+        annotations:
+          summary: A node cannot read or fetch the keys that verify tokens
+          runbook: docs/runbook.md#meshtokenkeysfailing
+
+      - alert: MeshReconnectStorm
+        expr: increase(mesh_sockets_opened_total[5m]) > 400 > 15 * max_over_time(mesh_sockets[5m])
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: The sockets of a node last less than 20 seconds
+          runbook: docs/runbook.md#meshreconnectstorm
+
+      - alert: MeshSocketLimitReached
+        expr: |
+          increase(mesh_socket_limit_reached_total{limit!~"socket_calls|socket_heartbeat_ms|socket_handshake_ms"}[5m])
+          > on (job, instance) group_left () mesh_sockets / 100
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: Sockets keep reaching a limit
+          runbook: docs/runbook.md#meshsocketlimitreached
 
       - alert: MeshCertificateExpiring
         expr: (mesh_tls_expiry_timestamp_seconds - time() > 0) < 28 * 86400
@@ -205,6 +273,31 @@ groups:
         annotations:
           summary: Over 10 % of the trace spans of a node are lost
           runbook: docs/runbook.md#meshspansdropped
+
+      - alert: MeshMemoryRunningOut
+        expr: process_resident_memory_bytes / mesh_memory_limit_bytes > 0.8
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: A node uses over 80 % of the memory that it may use
+          runbook: docs/runbook.md#meshmemoryrunningout
+
+      - alert: MeshLimitReached
+        expr: increase(mesh_limit_reached_total[5m]) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: A node keeps reaching a limit
+          runbook: docs/runbook.md#meshlimitreached
+
+      - alert: MeshTableGrowing
+        expr: |
+          max by (job, store) (mesh_largest_table_bytes) > 64 * 1024 * 1024
+          > 1.05 * max by (job, store) (mesh_largest_table_bytes offset 15m)
+        labels: {severity: warning}
+        annotations:
+          summary: A table has over 64 MiB, and has grown by 5 % in 15 minutes
+          runbook: docs/runbook.md#meshtablegrowing
 
       - alert: MeshFilesRunningOut
         expr: process_open_fds / process_max_fds > 0.8 and on (job, instance) mesh_node_info

@@ -25,10 +25,10 @@ static const struct client_report_sample *client_report_rotate(struct client_rep
 
 static int client_report_put_settings(struct public_port *port, mesh_buf *out)
 {
-    char digest[16];
+    char digest[24];
     if (port == NULL || port->key_file == NULL)
         return mesh_put_empty(out);
-    snprintf(digest, sizeof digest, "keys %08" PRIx32, jwt_keyring_digest(&port->keys));
+    snprintf(digest, sizeof digest, "key set %08" PRIx32, jwt_keyring_digest(&port->keys));
     return mesh_build(out, "[%{name: \"jwt-key-file\", scope: \"\", value: ~s}]", (const char *)digest);
 }
 

@@ -106,6 +106,7 @@ static void gateway_refresh_keys(mesh_gateway *g, struct public_port *port)
                                           : SECRET_UNCHANGED;
     if (change != SECRET_UNCHANGED)
         g->report.key_problem = change == SECRET_KEPT ? reason : (mesh_reason){""};
+    atomic_store_explicit(&port->keys_failing, g->report.key_problem.text[0] != '\0', memory_order_relaxed);
     const size_t count = jwt_keyring_count(&port->keys);
     const char *skipped = jwt_keyring_skipped(&port->keys);
     if (change == SECRET_RELOADED)

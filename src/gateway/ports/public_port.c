@@ -196,6 +196,8 @@ void public_port_write_metrics(struct public_port *port, const struct http_serve
                        atomic_load_explicit(&port->identified, memory_order_relaxed));
     metrics_put_head(to, "public_keys", "Keys that verify the tokens of the public port.", "gauge");
     fprintf(to, "mesh_public_keys %zu\n", jwt_keyring_count(&port->keys));
+    metrics_put_number(to, "public_keys_failing", "1 while these keys cannot be read or fetched, else 0.",
+                       atomic_load_explicit(&port->keys_failing, memory_order_relaxed));
     metrics_put_head(to, "public_key_failures_total", "Failed attempts to fetch the identity provider's keys.",
                      "counter");
     fprintf(to, "mesh_public_key_failures_total %" PRIu64 "\n",

@@ -46,6 +46,7 @@ struct public_port {
 
     /* Relaxed counters. */
     _Atomic uint64_t refused[PUBLIC_PASSED], refused_tokens[JWT_VALID], identified;
+    atomic_bool keys_failing;        /* the last attempt to read or fetch them */
     _Atomic uint64_t endless_tokens; /* accepted, with an expiry more than PUBLIC_ENDLESS_YEARS ahead */
 };
 

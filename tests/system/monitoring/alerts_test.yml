@@ -362,3 +362,123 @@ tests:
       - expr: count by (alertname) (ALERTS{alertstate="firing"})
         eval_time: 60m
         exp_samples: [{labels: '{alertname="MeshIdQuarantined"}', value: 1}]
+
+  - interval: 1m
+    input_series:
+      - {series: 'process_start_time_seconds', values: '1x9 2x9 3x14 4x9 5x4 6x10'}
+      - {series: 'mesh_memory_limit_bytes', values: '1000x60'}
+    promql_expr_test:
+      - {expr: ALERTS, eval_time: 29m, exp_samples: []}
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 60m
+        exp_samples: [{labels: '{alertname="MeshNodeRestarting"}', value: 1}]
+
+  - interval: 1m
+    input_series:
+      - {series: 'mesh_old_code_processes{reason="refused"}', values: '0x29 1x30'}
+      - {series: 'mesh_old_code_processes{reason="waiting"}', values: '1x60'}
+    promql_expr_test:
+      - {expr: ALERTS, eval_time: 29m, exp_samples: []}
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 60m
+        exp_samples: [{labels: '{alertname="MeshReloadRefused"}', value: 1}]
+
+  - interval: 1m
+    input_series:
+      - {series: 'mesh_module_file_info{instance="a",file="f",build="1"}', values: '1x60'}
+      - {series: 'mesh_module_file_info{instance="b",file="f",build="1"}', values: '1x29 stale'}
+      - {series: 'mesh_module_file_info{instance="b",file="f",build="2"}', values: '_x30 1x30'}
+    promql_expr_test:
+      - {expr: ALERTS, eval_time: 29m, exp_samples: []}
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 60m
+        exp_samples: [{labels: '{alertname="MeshBuildsDiffer"}', value: 1}]
+
+  - interval: 1m
+    input_series:
+      - {series: 'mesh_fetch_errors_total', values: '0+99x30 3071+101x29'}
+      - {series: 'mesh_fetch_attempts_total', values: '0+1000x60'}
+    promql_expr_test:
+      - {expr: ALERTS, eval_time: 29m, exp_samples: []}
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 60m
+        exp_samples: [{labels: '{alertname="MeshFetchesFailing"}', value: 1}]
+
+  - interval: 1m
+    input_series:
+      - {series: 'mesh_public_refused_total{reason="signature"}', values: '0+249x30 7721+251x29'}
+      - {series: 'mesh_public_identified_total', values: '0+1000x60'}
+    promql_expr_test:
+      - {expr: ALERTS, eval_time: 29m, exp_samples: []}
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 60m
+        exp_samples: [{labels: '{alertname="MeshClientsRefused"}', value: 1}]
+
+  - interval: 1m
+    input_series:
+      - {series: 'mesh_public_keys_failing', values: '0x29 1x30'}
+    promql_expr_test:
+      - {expr: ALERTS, eval_time: 29m, exp_samples: []}
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 60m
+        exp_samples: [{labels: '{alertname="MeshTokenKeysFailing"}', value: 1}]
+
+  - interval: 1m
+    input_series:
+      - {series: 'mesh_sockets_opened_total', values: '0+299x30 9271+301x29'}
+      - {series: 'mesh_sockets', values: '100x60'}
+    promql_expr_test:
+      - {expr: ALERTS, eval_time: 29m, exp_samples: []}
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 60m
+        exp_samples: [{labels: '{alertname="MeshReconnectStorm"}', value: 1}]
+
+  - interval: 1m
+    input_series:
+      - {series: 'mesh_socket_limit_reached_total{limit="socket_rate"}', values: '0+1x30 33+3x29'}
+      - {series: 'mesh_socket_limit_reached_total{limit="socket_calls"}', values: '0+100x60'}
+      - {series: 'mesh_sockets', values: '1000x60'}
+    promql_expr_test:
+      - {expr: ALERTS, eval_time: 29m, exp_samples: []}
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 60m
+        exp_samples: [{labels: '{alertname="MeshSocketLimitReached"}', value: 1}]
+
+  - interval: 1m
+    input_series:
+      - {series: 'process_resident_memory_bytes', values: '799x29 801x30'}
+      - {series: 'mesh_memory_limit_bytes', values: '1000x60'}
+    promql_expr_test:
+      - {expr: ALERTS, eval_time: 29m, exp_samples: []}
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 60m
+        exp_samples: [{labels: '{alertname="MeshMemoryRunningOut"}', value: 1}]
+
+  - interval: 1m
+    input_series:
+      - {series: 'mesh_limit_reached_total{limit="max_processes"}', values: '0x9 1x20 2+1x29'}
+    promql_expr_test:
+      - {expr: ALERTS, eval_time: 29m, exp_samples: []}
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 60m
+        exp_samples: [{labels: '{alertname="MeshLimitReached"}', value: 1}]
+
+  - interval: 1m
+    input_series:
+      - {series: 'mesh_largest_table_bytes{store="s"}', values: '70000000x29 70000000+1000000x30'}
+    promql_expr_test:
+      - {expr: ALERTS, eval_time: 29m, exp_samples: []}
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 60m
+        exp_samples: [{labels: '{alertname="MeshTableGrowing"}', value: 1}]
+
+  # The alert lasts as long as the handler is stuck.
+  - interval: 1m
+    input_series:
+      - {series: 'mesh_stuck_total', values: '0x9 1x80'}
+      - {series: 'mesh_stuck_handlers', values: '0x9 1x59 0x20'}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 60m
+        exp_samples: [{labels: '{alertname="MeshHandlerStuck"}', value: 1}]
+      - {expr: ALERTS, eval_time: 80m, exp_samples: []}

@@ -14,7 +14,7 @@ import yaml
 SELECTOR = re.compile(r"\b((?:mesh|process)_[a-z_]+)(?:\{([^}]*)\})?")
 MATCHER = re.compile(r'(\w+)\s*(=~|!~|!=|=)\s*"([^"]*)"')
 SCRAPE_LABELS = {"job", "instance"}  # Prometheus adds them
-FREE_LABELS = {"capability", "node", "store"}  # users choose their values
+FREE_LABELS = {"capability", "node", "store", "file", "build"}  # users choose their values
 
 
 def read_scrape(text):

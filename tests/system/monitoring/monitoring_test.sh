@@ -7,10 +7,10 @@ module="$2" root="$(cd "$(dirname "$0")/../../.." && pwd)"
 alerts="$root/deploy/prometheus/alerts.yml" grafana="$root/deploy/grafana/mesh.json"
 command -v promtool >/dev/null || command -v apt-get >/dev/null || skip "there is no promtool"
 promtool=$("$root/scripts/test/promtool.sh")
-# shellcheck disable=SC2046 # three words
-set -- $("$root/tests/support/free_ports.pl" 3 $$)
+# shellcheck disable=SC2046 # four words
+set -- $("$root/tests/support/free_ports.pl" 4 $$)
 export ERL_EPMD_PORT="$1" ERL_EPMD_ADDRESS=127.0.0.1 HOME="$dir"
-server="127.0.0.1:$2" gateway="127.0.0.1:$3"
+server="127.0.0.1:$2" gateway="127.0.0.1:$3" public="127.0.0.1:$4"
 
 # start NAME FLAGS…: a node in the background.
 start() {
@@ -28,7 +28,8 @@ scrape() {
 
 run 0 "$program" certificates 127.0.0.1 --folder "$dir" --days 100
 export MESH_TLS_CERT="$dir/127.0.0.1.pem" MESH_TLS_KEY="$dir/127.0.0.1.key" MESH_TLS_CA="$dir/ca.pem"
-start server --http "$server" --module "$module" --capability hall --store "$dir/store.db"
+start server --http "$server" --module "$module" --capability hall --store "$dir/store.db" --reloadable \
+    --public "$public" --public-module hall:Echo=anonymous
 scrape "$server"
 has_line 'mesh_node_state{state="starting"} 1'
 start gateway --http "$gateway"
@@ -38,7 +39,10 @@ scrape "$gateway"
 has '^mesh_capability_call_seconds_bucket\{capability="hall",le="\+Inf"\} [1-9]'
 await sh -c "curl -s http://$server/metrics | grep '^mesh_capability_handler_seconds_count{capability=\"hall\"} [1-9]'"
 await sh -c "curl -s http://$server/metrics | grep '^mesh_letters{'"
+await sh -c "curl -s http://$server/metrics | grep '^mesh_largest_table_bytes{'"
+started=$(curl -fsS "http://$server/metrics" | grep '^process_start_time_seconds')
 scrape "$server"
+has_line "$started" # MeshNodeRestarting counts its changes
 has_line 'mesh_node_state{state="serving"} 1'
 has '^mesh_call_duration_seconds\{quantile="0.99"\} '
 

@@ -1,6 +1,7 @@
 /* Metrics of the operating system process, under the standard names of the Prometheus client libraries. */
 #include "gateway/routes/metrics/metrics.h"
 
+#include <stdatomic.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/resource.h>
@@ -26,11 +27,15 @@ static double metrics_stat(unsigned field)
     return at != NULL ? strtod(at, NULL) : 0;
 }
 
-/* Converts clock ticks since boot to Unix time in seconds. */
+/* Converts the clock ticks between boot and the start to Unix time in seconds. The first result is kept, because alerts
+ * take any change for a restart. */
 static double metrics_start(double ticks)
 {
-    return ((double)os_clock_ns(CLOCK_REALTIME) - (double)os_clock_ns(CLOCK_BOOTTIME)) / 1e9 +
-           ticks / (double)sysconf(_SC_CLK_TCK);
+    static _Atomic uint64_t boot_ns; /* relaxed, since it orders nothing */
+    (void)atomic_compare_exchange_strong_explicit(&boot_ns, &(uint64_t){0},
+                                                  os_clock_ns(CLOCK_REALTIME) - os_clock_ns(CLOCK_BOOTTIME),
+                                                  memory_order_relaxed, memory_order_relaxed);
+    return (double)atomic_load_explicit(&boot_ns, memory_order_relaxed) / 1e9 + ticks / (double)sysconf(_SC_CLK_TCK);
 }
 
 void metrics_write_process(FILE *to)

@@ -1,0 +1,44 @@
+#!/bin/sh
+# shellcheck disable=SC1091,SC2154,SC2016 # lib.sh, which sets program and dir; backquotes are Markdown
+# Checks that findings, alerts and the runbook are in step, that the check notices each kind of difference, and that the
+# findings name commands and screens that exist.
+#   findings_test.sh MESH
+. "$(dirname "$0")/../../support/lib.sh"
+root="$(cd "$(dirname "$0")/../../.." && pwd)"
+kinds=src/gateway/routes/findings/kinds.def alerts=deploy/prometheus/alerts.yml
+runbook=docs/runbook.md reference=docs/reference/findings.md
+cd "$root"
+
+# check EXIT-CODE FILE SED-SCRIPT: checks the four files, after that edit of one.
+check() {
+    sed "$3" "$2" >"$dir/edited"
+    # shellcheck disable=SC2046 # four paths
+    run "$1" python3 -B tests/system/monitoring/check_findings.py \
+        $(echo "$kinds $alerts $runbook $reference" | sed "s|$2|$dir/edited|")
+}
+
+check 0 "$kinds" ''
+check 1 "$kinds" '/^KIND(MEMORY,/d'
+has_line 'MeshMemoryRunningOut: no finding corresponds to this alert'
+has '^memory: the reference has .*, and the source None$'
+check 1 "$kinds" '/^KIND(STUCK,/s/ERROR/WARN/'
+has '^stuck: the reference has'
+check 1 "$alerts" 's/alert: MeshNodeStalled/alert: MeshFrozen/'
+has_line 'stalled: there is no alert MeshNodeStalled'
+has_line 'MeshNodeStalled: the runbook describes an alert that does not exist'
+check 1 "$runbook" '/^### When settings differ/d'
+has_line 'settings differ: the runbook has no entry When settings differ'
+check 1 "$reference" '/^| `hot id`/d'
+has '^hot id: the reference has None'
+
+sed -n 's/^KIND(.*"mesh \(.*\)")$/\1/p' "$kinds" | sort -u >"$dir/commands"
+while read -r command words; do
+    run 0 "$program" "$command" --help
+    for word in $words; do
+        case $word in --*) has "^  $word( |$)" ;; esac
+    done
+done <"$dir/commands"
+sed -n 's/^KIND([^"]*"[^"]*", [A-Z]*, "\([^"]*\)".*/\1/p' "$kinds" | sort -u >"$dir/screens"
+while read -r screen; do
+    run 0 grep -F ">$screen</a>" src/gateway/dashboard/index.html
+done <"$dir/screens"
