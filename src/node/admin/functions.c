@@ -87,8 +87,8 @@ static enum spawn_outcome functions_info(struct functions *f, mesh_term args, me
                  "%{name: ~s, creation: ~u, version: ~s, uptime_ms: ~u, workers: ~u, processes: ~u, "
                  "draining: ~o, drained: ~o, refused: ~o, capabilities: ~t, links: ~t, plain: ~t, old_cookie: ~t}",
                  (const char *)rt->name, rt->creation, MESH_VERSION_STRING, (clock_now_ns() - rt->started_ns) / 1000000,
-                 rt->worker_count, runtime_live(rt), stats.draining, stats.drained, refused, mesh_buf_term(&own),
-                 mesh_buf_term(&links), mesh_buf_term(&plain), mesh_buf_term(&old_cookie));
+                 rt->worker_count, clients_count_user_processes(rt), stats.draining, stats.drained, refused,
+                 mesh_buf_term(&own), mesh_buf_term(&links), mesh_buf_term(&plain), mesh_buf_term(&old_cookie));
     return outcome_of(rc, result);
 }
 

@@ -85,11 +85,12 @@ static void answer(struct view *view, mesh_term term, uint64_t at_ns)
 
 static void answer_all(struct top_sample *sample, mesh_term term, uint64_t at_ns)
 {
-    struct view *const views[] = {&sample->survey.info, &sample->survey.stats,   &sample->survey.waits,
-                                  &sample->survey.busy, &sample->survey.hot_ids, &sample->moves};
+    const char *function;
+    struct view *view;
     top_sample_init(sample);
-    for (size_t i = 0; i < sizeof views / sizeof *views; i++)
-        answer(views[i], term, at_ns);
+    for (size_t i = 0; (view = survey_view(&sample->survey, i, &function)) != NULL; i++)
+        answer(view, term, at_ns);
+    answer(&sample->moves, term, at_ns);
     must(mesh_buf_append(&sample->capabilities, term.data, term.len) == MESH_OK);
 }
 

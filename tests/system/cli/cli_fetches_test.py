@@ -51,6 +51,7 @@ def the_first_attempt_fails(node: Node, collector: Collector) -> Span:
     assert attempt.http == (503, None) and attempt.error == ("503", "status 503"), attempt
     assert received[0][0] == f"00-{TRACE}-{attempt.span_id}-01"
     wait_until(lambda: "status 503" in mesh("letters --node a@127.0.0.1 --kind fetch"))
+    assert "fetches failing: bank\n    1 of the last 1 attempt " in mesh("doctor --node a@127.0.0.1", 1)
     return call
 
 

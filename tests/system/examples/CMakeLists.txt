@@ -9,4 +9,6 @@ mesh_script_test(routing routing_test.sh routing SLOW_IN asan tsan)
 if(MESH_PRESET MATCHES "^(release|coverage)$")
     mesh_script_test(demo_chat demo_chat_test.sh mesh chat)
     mesh_script_test(demo_agent demo_agent_test.sh mesh agent)
+    # A starved machine is a finding, so this one depends on timing.
+    mesh_script_test(healthy healthy_test.py mesh greeter registry account checkout chat agent billing SLOW_IN release)
 endif()

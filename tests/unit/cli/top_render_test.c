@@ -152,6 +152,7 @@ static void expect(struct size size, bool colour, bool json, const char *wanted)
 {
     struct top_sample before, now;
     rounds(&before, &now);
+    mesh_buf_clear(&now.findings); /* they have their own test */
     char *text = print(&before, &now, size, colour, json);
     assert_string_equal(text, wanted);
     free(text);
@@ -176,6 +177,19 @@ static void expect(struct size size, bool colour, bool json, const char *wanted)
     "\n"                                                                                                               \
     "CAPABILITY  NODES  SHARDS  STRATEGY  STATE\n"                                                                     \
     "game            2    4096  capped    ok\n"
+
+static void the_findings_follow_the_nodes(void **state)
+{
+    struct top_sample before, now;
+    (void)state;
+    rounds(&before, &now);
+    char *text = print(&before, &now, (struct size){80, 24}, false, false);
+    assert_non_null(strstr(text, "... 2 more\n\nFINDING      WHO         WHAT\nsilent node  c@h  "));
+    assert_non_null(strstr(text, "\nstuck        Room stuck  Has held a thread of b@h for 5 s.\n\nNODE  MODULE"));
+    free(text);
+    top_sample_fini(&before);
+    top_sample_fini(&now);
+}
 
 static void a_wide_window_has_every_column(void **state)
 {
@@ -279,9 +293,9 @@ static void errors_are_the_total_that_a_node_reports(void **state)
                      changes[i][s]);
             begin(&samples[s], 1);
             add_node(&samples[s], "a@h", 0, (1 + 2 * s) * SECOND, NO_WAITS, "[]", "[]");
-            mesh_buf_fini(&samples[s].stats.nodes[0].value);
-            mesh_buf_init(&samples[s].stats.nodes[0].value);
-            parse(&samples[s].stats.nodes[0].value, stats);
+            mesh_buf_fini(&samples[s].survey.stats.nodes[0].value);
+            mesh_buf_init(&samples[s].survey.stats.nodes[0].value);
+            parse(&samples[s].survey.stats.nodes[0].value, stats);
         }
         top_sample_finish(&samples[1], &samples[0]);
         char *text = print(&samples[0], &samples[1], (struct size){0, 0}, false, true);
@@ -321,7 +335,9 @@ static void json_has_all_fields(void **state)
         " {\"capability\": \"game\", \"from\": null, \"to\": \"b@h\", \"shards_under_way\": 7}]\n"
         ", \"capabilities\": [{\"capability\": \"game\", \"nodes\": 2, \"shards\": 4096, "
         "\"strategy\": \"capped\", \"state\": \"ok\"}]\n"
-        "}\n",
+        ", \"findings\": [{\"kind\":\"silent node\",",
+        "},{\"kind\":\"stuck\",",
+        "\"of_kind\":1}]\n}\n",
     };
     const char *at = text;
     for (size_t i = 0; i < sizeof parts / sizeof parts[0]; i++) {
@@ -471,7 +487,7 @@ static void output_fits_every_window(void **state)
                     assert_int_equal(bold, 0);
                     lines++;
                     places = 0;
-                } else {
+                } else if ((*c & 0xc0) != 0x80) {
                     assert_true(++places <= width);
                 }
             assert_in_range(lines, 1, height);
@@ -487,6 +503,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(rates_are_differences),
         cmocka_unit_test(latencies_cover_only_new_calls),
+        cmocka_unit_test(the_findings_follow_the_nodes),
         cmocka_unit_test(a_wide_window_has_every_column),
         cmocka_unit_test(a_narrow_window_has_the_first_columns),
         cmocka_unit_test(a_short_window_has_the_first_tables),

@@ -5,6 +5,7 @@ mesh_test(unit http_refusal_log http/refusal_log_test.c DETERMINISTIC LIBRARIES 
 mesh_test(unit http_shares http/shares_test.c DETERMINISTIC LIBRARIES mesh_http)
 mesh_test(unit http_shortage http/shortage_test.c LIBRARIES mesh_http WRAP pthread_create accept4 uv_loop_init
     SLOW_IN tsan)
+mesh_test(unit http_subjects http/subjects_test.c DETERMINISTIC LIBRARIES mesh_http)
 mesh_test(unit http_tokens http/tokens_test.c DETERMINISTIC LIBRARIES mesh_http)
 
 mesh_test(unit gateway_address_rule ports/address_rule_test.c DETERMINISTIC LIBRARIES mesh_http)
@@ -15,6 +16,7 @@ mesh_test(unit gateway_oidc ports/oidc_test.c LIBRARIES mesh_http
 mesh_test(unit gateway_public ports/public_test.c LIBRARIES mesh_http SLOW_IN tsan)
 
 mesh_test(unit http_admin_client routes/admin_client_test.c LIBRARIES mesh_http WRAP mesh_rpc DETERMINISTIC)
+mesh_test(unit http_findings routes/findings_test.c DETERMINISTIC LIBRARIES mesh_http)
 mesh_test(unit http_gateway routes/gateway_test.c LIBRARIES mesh_http SLOW_IN tsan)
 mesh_test(unit http_server routes/server_test.c LIBRARIES mesh_http)
 

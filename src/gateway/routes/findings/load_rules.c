@@ -13,6 +13,7 @@ enum {
     RULES_HOT_TIMES_TENTH = 20,
     RULES_HOT_BUSY_PERCENT = 50,
     RULES_SLOW_MS = 100,
+    RULES_SLOW_TOTAL_MS = 500, /* a single slow start is no finding */
     RULES_WAIT_MS = 2000,
     RULES_WAITS_MAX = 512,    /* for the cluster; following them takes quadratic time */
     RULES_WAIT_ID_BYTES = 64, /* nodes truncate the id of a callee to this */
@@ -61,7 +62,7 @@ static void rules_hot_ids(struct findings *f, const char *node, mesh_term report
                          100 * (double)hot.messages / (double)total, node, busy_percent < 100 ? busy_percent : 100);
     }
     for (at = findings_list(report, "slowest"); rules_next_hot(&at, node, &hot);)
-        if (hot.mean_ns >= RULES_SLOW_MS * NS_PER_MS)
+        if (hot.mean_ns >= RULES_SLOW_MS * NS_PER_MS && hot.mean_ns / NS_PER_MS * hot.messages >= RULES_SLOW_TOTAL_MS)
             findings_add(f, FINDING_SLOW_HANDLER, hot.who, "Takes %s per message on %s, waits included.",
                          findings_time(hot.mean_ns / NS_PER_MS).text, node);
 }

@@ -270,7 +270,8 @@ static void command_process(void)
 
 static void command(struct node *node)
 {
-    static const char *const functions[] = {"health", "waits", "stats", "letter_counts", "moves", "quarantined"};
+    static const char *const functions[] = {"health", "waits",       "stats",  "letter_counts",
+                                            "moves",  "quarantined", "vitals", "largest_tables"};
     run_note(USES_ADMIN);
     if (!run_one_in(3)) {
         command_process();
@@ -279,7 +280,7 @@ static void command(struct node *node)
         nodes_command(node, "undrain", mesh_constant("[]"));
         node->life = NODE_SERVING;
     } else {
-        nodes_command(node, functions[run_below(6)], mesh_constant("[]"));
+        nodes_command(node, functions[run_below(8)], mesh_constant("[]"));
     }
 }
 

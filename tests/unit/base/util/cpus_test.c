@@ -137,6 +137,28 @@ static void the_lowest_ancestor_quota_applies(void **state)
     tree_remove(&tree);
 }
 
+static uint64_t memory_limit_of(const struct tree *tree)
+{
+    return os_group_lowest(tree->root, tree->self, "memory", os_group_memory);
+}
+
+static void the_lowest_memory_limit_applies(void **state)
+{
+    (void)state;
+    struct tree tree;
+    tree_init(&tree, "4:memory:/m\n0::/a/b\n");
+    write_file(&tree, "a/b/memory.max", "max\n");
+    assert_int_equal(memory_limit_of(&tree), 0);
+    write_file(&tree, "a/memory.max", "8589934592\n");
+    assert_int_equal(memory_limit_of(&tree), 8589934592);
+    write_file(&tree, "a/b/memory.high", "5000\n");
+    assert_int_equal(memory_limit_of(&tree), 5000);
+    write_file(&tree, "memory/m/memory.limit_in_bytes", "4096\n");
+    assert_int_equal(memory_limit_of(&tree), 4096);
+    assert_true(os_memory_limit() > os_resident_bytes() && os_resident_bytes() > 0);
+    tree_remove(&tree);
+}
+
 static void a_path_of_the_host_falls_back_to_the_root(void **state)
 {
     (void)state;
@@ -189,6 +211,7 @@ int main(void)
         cmocka_unit_test(malformed_quotas_mean_unlimited),
         cmocka_unit_test(the_group_path_is_found),
         cmocka_unit_test(the_lowest_ancestor_quota_applies),
+        cmocka_unit_test(the_lowest_memory_limit_applies),
         cmocka_unit_test(a_path_of_the_host_falls_back_to_the_root),
         cmocka_unit_test(the_lower_of_the_v1_and_v2_quotas_applies),
         cmocka_unit_test(the_affinity_mask_limits_the_cores),

@@ -1,14 +1,19 @@
-/* Tests of the mesh_admin functions hot_ids, modules, crashes, builds and health, and of mesh_module_stats_read, on a
- * server and a gateway that lacks its capability and its module Worker. */
+/* Tests of the mesh_admin functions hot_ids, modules, crashes, builds, health and vitals, and of
+ * mesh_module_stats_read, on a server and a gateway that lacks its capability and its module Worker. */
 #include <poll.h>
 #include <stdio.h>
 #include <unistd.h>
 
+#include <mesh/admin.h>
+
 #include <mesh/endpoint.h>
 
 #include "actor/runtime/routing/absent.h"
+#include "base/term/local_buf.h"
 #include "base/util/clock.h"
 #include "node/core/services/stats_history.h"
+#include "node/core/vitals.h"
+#include "support/limits.h"
 #include "support/net/memnet.h"
 #include "unit/node/admin/client.h"
 
@@ -388,6 +393,51 @@ static void health_names_the_state_and_its_cause(void **state)
                      MESH_OK);
 }
 
+/* ---- vitals ---- */
+
+static void vitals_count_only_recent_errors(void **state)
+{
+    static const char one_crash[] = "%{errors: [%{module: \"Agent\", error: :MESH_ECRASHED, count: 1}]}";
+    (void)state;
+    LOCAL_BUF(reply);
+    assert_int_equal(call_from(server, &(struct attempt){"test", "Agent", "a", act_crash}), MESH_ECRASHED);
+    limit_reached(server->runtime.limits, LIMIT_TIMERS);
+    uint64_t now_ns = clock_now_ns();
+    for (int i = 0; i <= VITALS_SAMPLES; i++, now_ns += VITALS_EVERY_MS * UINT64_C(1000000)) {
+        mesh_buf_clear(&reply);
+        assert_int_equal(vitals_build(server->vitals, now_ns, &reply), MESH_OK);
+        const mesh_term vitals = mesh_buf_term(&reply);
+        assert_int_equal(mesh_match(vitals, one_crash) == MESH_OK, i < VITALS_SAMPLES);
+        assert_int_equal(mesh_match(vitals, "%{limits: [%{limit: \"timers\", count: 1}]}") == MESH_OK,
+                         i < VITALS_SAMPLES);
+    }
+    assert_int_equal(mesh_match(mesh_buf_term(&reply), "%{span_ms: 30000, errors: [], limits: []}"), MESH_OK);
+    assert_int_equal(call_from(server, &(struct attempt){"test", "Agent", "b", act_crash}), MESH_ECRASHED);
+    assert_int_equal(mesh_match(admin_call(&client, "vitals", "[]"), one_crash), MESH_OK);
+}
+
+static void reports_are_replaced_and_bounded(void **state)
+{
+    char name[16];
+    (void)state;
+    assert_int_equal(mesh_report_set(NULL, "a", mesh_constant("1")), MESH_EINVAL);
+    assert_int_equal(mesh_report_set(server, "", mesh_constant("1")), MESH_EBADNAME);
+    assert_int_equal(mesh_report_set(server, "a", (mesh_term){(const uint8_t *)"junk", 4, NULL}), MESH_EBADTERM);
+    assert_int_equal(mesh_report_set(server, "a", mesh_constant(":old")), MESH_OK);
+    assert_int_equal(mesh_report_set(server, "a", mesh_constant(":new")), MESH_OK);
+    assert_int_equal(mesh_match(admin_call(&client, "vitals", "[]"), "%{reports: [:new]}"), MESH_OK);
+    for (int i = 1; i <= MESH_REPORTS_MAX; i++) {
+        snprintf(name, sizeof name, "r%d", i);
+        assert_int_equal(mesh_report_set(server, name, mesh_constant(":more")),
+                         i < MESH_REPORTS_MAX ? MESH_OK : MESH_ELIMIT);
+    }
+    assert_int_equal(limit_count(server->runtime.limits, LIMIT_REPORTS), 1);
+    assert_int_equal(mesh_report_set(server, "a", (mesh_term){0}), MESH_OK);
+    assert_int_equal(mesh_report_set(server, name, mesh_constant(":last")), MESH_OK);
+    assert_int_equal(mesh_match(admin_call(&client, "vitals", "[]"), "%{reports: [:last, :more | _]}"), MESH_OK);
+    record_recovery("reports");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -401,6 +451,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(crashes_are_grouped_by_module_and_reason, set_up, tear_down),
         cmocka_unit_test_setup_teardown(builds_name_the_object_of_each_module, set_up, tear_down),
         cmocka_unit_test_setup_teardown(health_names_the_state_and_its_cause, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(vitals_count_only_recent_errors, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(reports_are_replaced_and_bounded, set_up, tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,0 +1,85 @@
+#!/bin/sh
+# shellcheck disable=SC1091,SC2154 # lib.sh, which sets program and dir
+# Tests mesh doctor and mesh log, and the findings of mesh top and the states of mesh nodes, on real nodes.
+#   cli_doctor_test.sh MESH MODULE    MODULE: a shared object with the module Greeter
+. "$(dirname "$0")/../../support/lib.sh"
+module="$2"
+ERL_EPMD_PORT=$("$(dirname "$0")/../../support/free_ports.pl" 1 $$)
+export ERL_EPMD_PORT ERL_EPMD_ADDRESS=127.0.0.1 HOME="$dir" MESH_COOKIE=mesh
+
+# start NAME FLAGS…: waits until the node is ready, and sets $pid.
+start() {
+    name="$1"
+    shift
+    : >"$dir/$name.out"
+    "$program" run --name "$name@127.0.0.1" --listen 127.0.0.1 --module "$module" --capability hall "$@" \
+        >"$dir/$name.out" 2>"$dir/$name.err" &
+    pid=$!
+    await grep -q ' is ready; ' "$dir/$name.out"
+}
+on_a() { "$program" "$@" --node a@127.0.0.1; }
+finds() { on_a doctor --timeout-ms 60000 | grep -E -e "$1"; }
+kill_node() {
+    kill -KILL "$pid"
+    wait "$pid" || true
+}
+
+run 1 on_a doctor
+has_error '^mesh doctor: '
+start a
+start b --connect a@127.0.0.1 --wait-for 1
+await finds '^0 findings on 2 nodes$'
+run 0 on_a doctor --json
+has_line '{"findings":[],"older":[]}'
+
+# A stop is no finding, but a kill is. So is a setting that differs within a role.
+kill "$pid"
+wait "$pid"
+await finds '^0 findings on 1 node$'
+start b --connect a@127.0.0.1 --wait-for 1 --stuck-ms 77777 --workers 1
+await finds '^1 finding on 2 nodes$'
+run 1 on_a doctor
+has_line 'warn: settings differ: stuck-ms'
+has '^    Is [0-9]+ on a@127.0.0.1; 77777 on b@127.0.0.1\.$'
+has_line '    see:  docs/runbook.md#when-settings-differ'
+kill_node
+await finds '^error: lost node: b@127.0.0.1$'
+start b --connect a@127.0.0.1 --wait-for 1
+await finds '^0 findings on 2 nodes$'
+kill_node
+start b --connect a@127.0.0.1 --wait-for 1
+await finds '^error: restarts: b@127.0.0.1$'
+run 1 on_a doctor --json
+has '"kind":"restarts","level":"error","who":"b@127.0.0.1",.*"next":"mesh log a@127.0.0.1",.*"alert":"MeshNodeRestarting"'
+await sh -c '"$1" top --once --node a@127.0.0.1 | grep -E "^restarts +b@127.0.0.1 +Has been killed"' sh "$program"
+await sh -c '"$1" top --once --json --node a@127.0.0.1 | grep "\"findings\": \[{\"kind\":\"restarts\""' sh "$program"
+
+# The next command works, also for an id that needs quotes.
+run 1 on_a call hall Greeter "it's \$HOME" :wave
+await finds "^error: crash: Greeter it's .HOME$"
+next=$(finds 'next: mesh show' | sed 's/.*next: mesh //')
+eval "set -- $next"
+[ "$*" = "show hall Greeter it's \$HOME" ] || fail "the command is $next"
+await finds '^    1 message from [ab]@127.0.0.1 failed with MESH_ECRASHED in the last '
+run 0 on_a log
+has '^[0-9-]{10}T[0-9:.]{12}Z [ab]@127.0.0.1 warn process crashed .*reason=":wave"'
+run 0 sort -c -k 1,1 "$dir/out"
+run 0 "$program" log b@127.0.0.1 --json
+has '"node": "b@127.0.0.1", "level": "info", "message": "connected"'
+! grep -q '"node": "a@' "$dir/out" || fail "mesh log NODE prints the lines of another"
+
+# A node that does not serve is not up.
+"$program" run --name c@127.0.0.1 --listen 127.0.0.1 --majority-of 5 --module "$module" --capability hall >/dev/null 2>&1 &
+await sh -c '"$1" nodes --node c@127.0.0.1 | grep " no_majority "' sh "$program"
+await sh -c '"$1" top --once --node c@127.0.0.1 | grep "^c@127.0.0.1  *no_majority "' sh "$program"
+
+# A lone node knows that it was killed by its file store.
+start d --store "$dir/d.db"
+kill_node
+start d --store "$dir/d.db"
+run 1 "$program" doctor --node d@127.0.0.1
+has_line 'error: restarts: d@127.0.0.1'
+kill "$pid"
+wait "$pid"
+start d --store "$dir/d.db"
+run 0 "$program" doctor --node d@127.0.0.1 --timeout-ms 60000

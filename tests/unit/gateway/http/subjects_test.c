@@ -1,0 +1,46 @@
+/* The busiest subjects. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stdint.h>
+#include <stdio.h>
+#include <string.h>
+
+#include <cmocka.h>
+#include <mesh/pattern.h>
+
+#include "base/term/local_buf.h"
+#include "gateway/http/subjects.h"
+
+static struct subjects all = {.lock = PTHREAD_MUTEX_INITIALIZER};
+
+static void a_heavy_subject_is_found_among_many_and_then_fades(void **state)
+{
+    char name[200];
+    uint64_t per_s;
+    (void)state;
+    LOCAL_BUF(report);
+    for (unsigned second = 0; second < 20; second++) {
+        for (unsigned i = 0; i < 1000; i++) {
+            snprintf(name, sizeof name, "user-%u-%0*u", 1000 * second + i, (int)(i % 150), 0);
+            subjects_count(&all, mesh_str(name), 1);
+            if (i % 100 == 0)
+                subjects_count(&all, mesh_str("eve"), 16);
+        }
+        mesh_buf_clear(&report);
+        assert_int_equal(subjects_report(&all, &report), MESH_OK);
+    }
+    assert_int_equal(mesh_match(mesh_buf_term(&report), "[%{subject: \"eve\", per_s: ~u}]", &per_s), MESH_OK);
+    assert_in_range(per_s, 160 - 1160 / SUBJECTS_TRACKED - 1, 160);
+    for (unsigned second = 0; second < 25; second++) {
+        subjects_count(&all, mesh_str(""), 5);
+        mesh_buf_clear(&report);
+        assert_int_equal(subjects_report(&all, &report), MESH_OK);
+    }
+    assert_int_equal(mesh_match(mesh_buf_term(&report), "[%{subject: \"\", per_s: 5}]"), MESH_OK);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {cmocka_unit_test(a_heavy_subject_is_found_among_many_and_then_fades)};
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
