@@ -1,8 +1,9 @@
 #!/bin/sh
 # Tests the dashboard of a real cluster in Debian's chromium.
-#   browser.sh                           runs the next two
+#   browser.sh                           runs the next three
 #   browser.sh dashboard [WORDS]         clicks through every screen, and checks its text
 #   browser.sh incidents [WORDS]         stages incidents, and finds each from the first screen
+#   browser.sh operations [WORDS]        the same for incidents of clients, deployments and resources
 #   browser.sh pictures                  generates docs/pictures/dashboard-*.png; five minutes
 #   browser.sh cost [NODES PROCESSES]    measures the cost of each screen; default 3 nodes, 600000 processes
 # MESH names a program to use instead of building one.
@@ -10,9 +11,9 @@ set -eu
 cd "$(dirname "$0")/../.."
 what="${1:-all}"
 case "$what" in
-all | dashboard | incidents | pictures | cost) [ $# = 0 ] || shift ;;
+all | dashboard | incidents | operations | pictures | cost) [ $# = 0 ] || shift ;;
 *)
-    echo "usage: browser.sh [dashboard [WORDS] | incidents [WORDS] | pictures | cost [NODES PROCESSES]]" >&2
+    echo "usage: browser.sh [dashboard [WORDS] | incidents [WORDS] | operations [WORDS] | pictures | cost [NODES PROCESSES]]" >&2
     exit 2
     ;;
 esac
@@ -21,14 +22,16 @@ scripts/test/npm.sh >&2
 [ -n "${MESH:-}" ] || TARGET=mesh scripts/build.sh release >&2
 shared() { "${CC:-cc}" -std=c11 -shared -fPIC -I include "$@"; }
 shared -o build/browser/clerk.so tests/system/browser/clerk.c
-shared -o build/browser/clerk-patched.so -O1 tests/system/browser/clerk.c
+shared -o build/browser/clerk-patched.so -D CLERK_PATCHED=true tests/system/browser/clerk.c
 shared -o build/browser/teller.so -D CLERK_DURABLE=true tests/system/browser/clerk.c
 shared -o build/browser/slow_disk.so -D _GNU_SOURCE tests/system/browser/slow_disk.c
+shared -o build/browser/small_machine.so -D _GNU_SOURCE tests/system/browser/small_machine.c -ldl
 MESH="${MESH:-build/release/mesh}" CHROMIUM="$(command -v chromium)"
 export MESH CHROMIUM
 if [ "$what" = all ]; then
     node tests/system/browser/dashboard.mjs
     node tests/system/browser/incidents.mjs
+    node tests/system/browser/operations.mjs
 else
     node "tests/system/browser/$what.mjs" "$@"
 fi

@@ -6,18 +6,28 @@
  *    {:file, Bytes}         grows its state by Bytes      {:round, From, To}    calls the clerks with these numbers
  *    :dawdle                never finishes a snapshot     {:hire, From, To}     starts them by casts
  *    {:nap, Ms}             waits in mesh_blocking        {:pester, Id, N}      calls that clerk N times
+ *    {:leak, Bytes}         never frees that memory       {:announce, N}        broadcasts N events
+ *    :pay                   calls the service "payments"
  *    :remind                sets a reminder; only with CLERK_DURABLE, which builds the module Teller
  *    {:post, Id}            posts to a capability that no node has; likewise
  *    {:backlog, N}          sets N reminders that are due now, and take half a second each; likewise
  *    :doom                  sets a reminder that fails, and so becomes a dead letter; likewise
  *    {:book, N}             writes N rows to the table "entries", and one with markup to another table; likewise
- *    {:tag, Name, Value}    sets a tag to a string; likewise */
+ *    {:pile, From, To}      writes rows of 100 KB with these numbers to the table "pile"; likewise
+ *    {:tag, Name, Value}    sets a tag to a string; likewise
+ *
+ * Live clients may join and push. With CLERK_PATCHED, the ids that begin with "old" refuse their state. */
 #include <errno.h>
 #include <poll.h>
 #include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
 
 #include <mesh.h>
 
+#ifndef CLERK_PATCHED
+#define CLERK_PATCHED false
+#endif
 #ifndef CLERK_DURABLE
 #define CLERK_DURABLE false
 #endif
@@ -97,6 +107,37 @@ static int book(mesh_process *self, uint32_t count)
     return error;
 }
 
+static int pile(mesh_process *self, uint32_t from, uint32_t to)
+{
+    static const char page[100000];
+    int error = MESH_OK;
+    for (uint32_t n = from; n < to && error == MESH_OK; n++)
+        error = mesh_table_putf(self, "pile", mesh_key_int(n), "~b", ((mesh_bytes){page, sizeof page}));
+    return error;
+}
+
+static int leak(uint32_t bytes)
+{
+    static void *volatile kept;
+    void *memory = malloc(bytes);
+    kept = memory != NULL ? memset(memory, 1, bytes) : NULL;
+    return kept != NULL ? MESH_OK : MESH_ENOMEM;
+}
+
+static int announce(mesh_process *self, uint32_t count)
+{
+    int error = MESH_OK;
+    for (uint32_t n = 0; n < count && error == MESH_OK; n++)
+        error = mesh_broadcastf(self, "news", "%{number: ~u}", n);
+    return error;
+}
+
+static int pay(mesh_process *self)
+{
+    const mesh_fetch_request request = {.size = sizeof request, .service = "payments", .url = "/", .attempts = 1};
+    return mesh_fetch(self, "pay", &request, NULL);
+}
+
 static int tag(mesh_process *self, mesh_bytes name, mesh_bytes value)
 {
     char text[MESH_NAME_SIZE];
@@ -116,6 +157,8 @@ static int remind(mesh_process *self, void *state, mesh_term message)
 {
     mesh_term doom;
     (void)state;
+    if (mesh_match(message, "{:reminder, _, _, _, _}") != MESH_OK)
+        return MESH_OK;
     if (mesh_match(message, "{:reminder, \"audit\", _, _, ~t}", &doom) == MESH_OK)
         return mesh_crash(self, doom);
     return mesh_blocking(mesh_process_node(self), rest, &(int){LATER_MS});
@@ -129,6 +172,14 @@ static int work(mesh_process *self, struct clerk *clerk, mesh_term message)
     uint32_t n, to;
     if (mesh_match(message, "{:book, ~u}", &n) == MESH_OK)
         return book(self, n);
+    if (mesh_match(message, "{:pile, ~u, ~u}", &n, &to) == MESH_OK)
+        return pile(self, n, to);
+    if (mesh_match(message, "{:leak, ~u}", &n) == MESH_OK)
+        return leak(n);
+    if (mesh_match(message, "{:announce, ~u}", &n) == MESH_OK)
+        return announce(self, n);
+    if (mesh_match(message, ":pay") == MESH_OK)
+        return pay(self);
     if (mesh_match(message, "{:tag, ~b, ~b}", &id, &value) == MESH_OK)
         return tag(self, id, value);
     if (mesh_match(message, "{:ask, ~b, ~t}", &id, &what) == MESH_OK)
@@ -175,6 +226,8 @@ static int answer(mesh_process *self, void *state, mesh_from from, mesh_term mes
     clerk->asked++;
     if (mesh_match(message, "{:fail, ~t}", &reason) == MESH_OK)
         return mesh_crash(self, reason);
+    if (mesh_match(message, "{:join, _, _}") == MESH_OK || mesh_match(message, "{:event, _, _, _}") == MESH_OK)
+        return mesh_replyf(from, "{:ok, %{}}");
     const int error = work(self, clerk, message);
     return error == MESH_OK ? mesh_replyf(from, "~i", clerk->asked) : mesh_replyf(from, "~a", mesh_error_name(error));
 }
@@ -193,7 +246,8 @@ static int keep(mesh_process *self, const void *state, mesh_buf *out)
 static int restore(mesh_process *self, void *state, mesh_term kept)
 {
     struct clerk *clerk = state;
-    (void)self;
+    if (CLERK_PATCHED && mesh_id(self).len >= 3 && memcmp(mesh_id(self).data, "old", 3) == 0)
+        return MESH_ENOMATCH;
     return mesh_match(kept, "%{asked: ~i}", &clerk->asked);
 }
 

@@ -288,6 +288,7 @@ await test("on a phone, in the dark", async (page) => {
         Log: "crashed",
         Letters: "ledger",
         Modules: ":out_of_paper",
+        Clients: "Busiest subjects",
         Processes: "printer",
         printer: "too busy",
     };

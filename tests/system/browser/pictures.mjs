@@ -8,22 +8,34 @@ import {
     browser,
     call,
     click,
+    connect,
     find,
     front,
     keepBusy,
     makeTrouble,
     OFFICE,
     open,
+    publicAt,
+    publicFlags,
     sees,
     startCluster,
+    tokenFor,
     tuple,
 } from "./stage.mjs";
 
 const WIDTH = 1200;
 const workMs = 1000 * Number(process.argv[2] ?? 280);
 
-await startCluster({a: OFFICE, b: OFFICE, c: OFFICE, vault: BANK});
+const tokens = ["ada", "grace", "linus"].map((subject) => tokenFor(subject));
+const stranger = tokenFor("mallory", "other.key");
+await startCluster({a: [...OFFICE, ...publicFlags(0)], b: [...OFFICE, ...publicFlags(1)], c: OFFICE, vault: BANK});
 keepBusy();
+for (let i = 0; i < 24; i++) {
+    const socket = await connect(publicAt[i % 2], tokens[i % 3]);
+    socket.push(`office:Clerk:desk-${i}`, "phx_join");
+    setInterval(() => socket.push(`office:Clerk:desk-${i}`, "note"), 150 * (1 + (i % 3)) + 10 * i);
+}
+setInterval(() => connect(publicAt[1], stranger).catch(() => {}), 12000);
 await sleep(0.7 * workMs);
 await call("manager");
 await admin("sleep/office/Clerk/manager", "POST");
@@ -64,6 +76,8 @@ await click(page, "Waiting");
 await take("waiting", "holds up");
 await click(page, "Modules");
 await take("modules", /^< /);
+await click(page, "Clients");
+await take("clients", "linus");
 await click(page, "Log");
 await take("log", "process crashed", 620);
 await browser.close();

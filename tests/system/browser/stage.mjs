@@ -1,8 +1,9 @@
 /* Fixture of the browser tests: real local nodes, load and faults from clerk.c, and a browser. Runs from the root of
  * the repository (scripts/test/browser.sh). Every process that it starts exits with this program. */
 import {strict as assert} from "node:assert";
-import {execFileSync, spawn} from "node:child_process";
+import {execFile, execFileSync, spawn} from "node:child_process";
 import {mkdtempSync, openSync, readFileSync, rmSync, writeFileSync} from "node:fs";
+import {get} from "node:http";
 import {createRequire} from "node:module";
 import {tmpdir} from "node:os";
 import {setTimeout as sleep} from "node:timers/promises";
@@ -12,22 +13,24 @@ import {setTimeout as sleep} from "node:timers/promises";
 /** @type {typeof import("playwright-core")} */
 const {chromium} = createRequire(`${process.cwd()}/build/browser/`)("playwright-core");
 const PATIENCE_MS = 60000;
-const home = mkdtempSync(`${tmpdir()}/mesh-`);
-const [epmdPort, ...ports] = execFileSync("tests/support/free_ports.pl", ["4", `${process.pid}`])
+export const home = mkdtempSync(`${tmpdir()}/mesh-`);
+const [epmdPort, ...ports] = execFileSync("tests/support/free_ports.pl", ["6", `${process.pid}`])
     .toString()
     .trim()
     .split(" ");
-const env = {
+/** @type {NodeJS.ProcessEnv} */
+export const env = {
     ...process.env,
     HOME: home,
     ERL_EPMD_PORT: epmdPort,
     ERL_EPMD_ADDRESS: "127.0.0.1",
-    LD_PRELOAD: `${process.cwd()}/build/browser/slow_disk.so`,
+    LD_PRELOAD: `${process.cwd()}/build/browser/slow_disk.so ${process.cwd()}/build/browser/small_machine.so`,
     STALL_FILE: `${home}/stall`,
 };
 
-/** Where the first node serves HTTP, and two more addresses. */
+/** Where the first node serves HTTP, and further addresses, of which the last two are for public ports. */
 export const [front, ...spare] = ports.map((port) => `127.0.0.1:${port}`);
+export const publicAt = spare.slice(-2);
 export const MARKUP = '<img src=x onerror="alert(1)">';
 export const OFFICE = ["--module", "build/browser/clerk.so", "--capability", "office"];
 export const BANK = ["--module", "build/browser/teller.so", "--capability", "bank", "--store", `${home}/bank.db`];
@@ -49,6 +52,15 @@ export function mesh(...args) {
         child.stdout?.once("data", (line) => resolve({pid: Number(child.pid), line: String(line).trim()}));
         child.on("close", () => reject(new Error(`mesh ${args.join(" ")} has ended:\n${readFileSync(log)}`)));
     });
+}
+
+/** Runs a command on the cluster of the node a to its end.
+ * @param {string[]} args @returns {Promise<{code: unknown, text: string}>} */
+export function command(...args) {
+    const all = [...args, "--cookie", "mesh", ...(args[1]?.includes("@") ? [] : ["--node", "a@127.0.0.1"])];
+    return new Promise((resolve) =>
+        execFile(String(process.env.MESH), all, {env}, (error, text) => resolve({code: error?.code ?? 0, text})),
+    );
 }
 
 /** Looks again and again, for a time. @param {string} what @param {() => Promise<boolean>} holds */
@@ -100,8 +112,47 @@ export function tokenFile(token) {
 
 /** Holds up the syncs of all nodes, or lets them continue: see slow_disk.c. @param {boolean} stalled */
 export function stallStores(stalled) {
-    if (stalled) writeFileSync(env.STALL_FILE, "");
-    else rmSync(env.STALL_FILE);
+    if (stalled) writeFileSync(`${home}/stall`, "");
+    else rmSync(`${home}/stall`);
+}
+
+/* ---- live clients ---- */
+
+/** Signs a token, and creates the key file if necessary. @param {string} subject */
+export function tokenFor(subject, keyFile = "jwt.key") {
+    const args = ["token", subject, "--jwt-key-file", `${home}/${keyFile}`, "--create-key"];
+    return String(execFileSync(String(process.env.MESH), args, {env, stdio: "pipe"})).trim();
+}
+
+/** The flags of a node whose clerks are public. @param {number} index in publicAt */
+export function publicFlags(index, keyFile = "jwt.key") {
+    const keys = ["--jwt-key-file", `${home}/${keyFile}`];
+    return ["--public", publicAt[index], "--public-module", "office:Clerk=any-token", ...keys];
+}
+
+/** Opens a WebSocket that ignores its input. @param {string} address @param {string} token
+ * @returns {Promise<{push: (topic: string, event: string) => void, close: () => void}>} */
+export function connect(address, token) {
+    const headers = {
+        Connection: "Upgrade",
+        Upgrade: "websocket",
+        "Sec-WebSocket-Version": "13",
+        "Sec-WebSocket-Key": "dGhlIHNhbXBsZSBub25jZQ==",
+    };
+    return new Promise((resolve, reject) =>
+        get(`http://${address}/socket/websocket?vsn=2.0.0&token=${token}`, {headers, agent: false})
+            .on("error", reject)
+            .on("response", (response) => reject(new Error(`status ${response.resume().statusCode}`)))
+            .on("upgrade", (_, socket) => {
+                socket.on("error", () => {}).resume();
+                /** @param {string} topic @param {string} event */
+                const push = (topic, event) => {
+                    const text = Buffer.from(JSON.stringify(["1", "1", topic, event, {}]));
+                    socket.write(Buffer.concat([Buffer.from([0x81, 0x80 + text.length, 0, 0, 0, 0]), text]));
+                };
+                resolve({push, close: () => socket.destroy()});
+            }),
+    );
 }
 
 /* ---- work ---- */
