@@ -121,9 +121,9 @@ struct handover_busy {
 
 static void handover_add_busy(void *context, const struct shard_member *p)
 {
-    enum { ID_BYTES = 64, ROOM = HANDOVER_BUSY_SIZE - sizeof ", and 18446744073709551615 more" };
+    enum { SHOWN_ID_BYTES = 64, ROOM = HANDOVER_BUSY_SIZE - sizeof ", and 18446744073709551615 more" };
     struct handover_busy *busy = context;
-    char id[MESH_ID_MAX], quoted[ID_BYTES], name[ROOM];
+    char id[MESH_ID_MAX], quoted[SHOWN_ID_BYTES], name[ROOM];
     struct process_info info;
     if (!(p->busy || p->has_deferred) || !route_is_alive(busy->runtime, p->number) ||
         !route_inspect(busy->runtime, p->number, &info, id))

@@ -58,7 +58,7 @@ mesh_bytes os_group_path(mesh_bytes text, const char *controller)
             if (bytes_equal_text(os_split(&controllers, ','), controller))
                 return path;
     }
-    return (mesh_bytes){.data = NULL, .len = 0};
+    return mesh_str("");
 }
 
 mesh_bytes os_group_read(const char *directory, const char *name, char buffer[OS_GROUP_FILE_BYTES])
