@@ -15,6 +15,7 @@
 #include "base/util/clock.h"
 #include "net/remote/remote.h"
 #include "node/core/handover.h"
+#include "node/core/links.h"
 #include "node/core/membership.h"
 #include "node/core/membership_view.h"
 #include "node/core/node.h"
@@ -61,6 +62,7 @@ static bool emergency_is_last_holder(struct mesh_node *node)
 static void emergency_hand_over(void *arg)
 {
     struct mesh_node *node = arg;
+    links_announce_crash(node->membership);
     if (!emergency_is_last_holder(node) && membership_drain(node->membership, CRASH_DRAIN_MS))
         return;
     spares_save(&node->runtime); /* a normal stop may be releasing shards */

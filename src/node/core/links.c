@@ -6,9 +6,12 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include <mesh/pattern.h>
+
 #include "actor/runtime/call/result.h"
 #include "actor/runtime/runtime.h"
 #include "base/util/alloc.h"
+#include "base/util/bytes.h"
 #include "base/util/os/os_clock.h"
 #include "net/groups/groups.h"
 #include "node/core/beam/beam.h"
@@ -93,6 +96,7 @@ void node_link_up(struct mesh_node *node, mesh_bytes name, uint32_t creation, en
     memcpy(up->self.node, name.data, name.len < MESH_NAME_SIZE ? name.len : MESH_NAME_SIZE - 1);
     up->hash = membership_hash_node(up->self.node, creation);
     atomic_init(&up->refs, 1);
+    atomic_init(&up->has_crashed, false);
     atomic_init(&up->calls, NULL);
     *link = up;
     pthread_mutex_lock(&m->lock);
@@ -219,8 +223,25 @@ static int link_receive_recall(struct node_link *link, const struct envelope *e)
     return rc;
 }
 
+static mesh_bytes link_crash_message(void)
+{
+    const mesh_term message = mesh_constant("{:mesh, 1, :crashed, %{}}");
+    return (mesh_bytes){message.data, message.len};
+}
+
+void links_announce_crash(struct membership *m)
+{
+    size_t count;
+    struct node_link **links = membership_hold_peers(m, &count);
+    for (size_t i = 0; i < count; i++) /* a peer that misses it only lacks a finding */
+        (void)m->transport.ops->send(links[i]->peer, link_crash_message(), NULL, (struct send_options){.force = true});
+    membership_drop_peers(links, count);
+}
+
 static int link_receive_other(struct node_link *link, struct worker *w, mesh_bytes message)
 {
+    if (bytes_equal(message, link_crash_message()))
+        atomic_store_explicit(&link->has_crashed, true, memory_order_relaxed);
     int rc = probes_receive(link, w, message);
     if (rc == MESH_ENOMATCH)
         rc = quarantine_spread_receive(link, message);

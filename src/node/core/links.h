@@ -37,6 +37,7 @@ struct node_link {
 
     _Atomic(struct pending_calls *) calls; /* see link_pending */
     _Atomic bool is_down;                  /* node_link_down was called; written under membership->lock */
+    _Atomic bool has_crashed;              /* the peer has said so; relaxed */
     _Atomic uint32_t features;             /* the enum cluster_feature that relay_supports has confirmed; relaxed */
 
     /* Written for each call that the peer makes, so apart from the fields above, which all senders read. */
@@ -86,5 +87,8 @@ struct block *link_place_of(const struct node_link *link, const mesh_pid *pid);
 
 /* Handles a reply from w's reply batch. */
 void link_handle_reply(struct node_link *link, struct worker *w, mesh_bytes message);
+
+/* Tells the C peers that this node ends for a fatal signal, since its drain looks like that of a stop. */
+void links_announce_crash(struct membership *m);
 
 #endif
