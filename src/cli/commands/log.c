@@ -76,7 +76,7 @@ static int cli_log_show(const struct client *c, const struct view *view)
 static int cli_log_check(struct invocation *in)
 {
     mesh_reason reason;
-    if (in->words[0] != NULL && !client_set_target(in->client, in->words[0], &reason))
+    if (in->words[0] != NULL && in->client->node_name == NULL && !client_set_target(in->client, in->words[0], &reason))
         return command_usage_error(&command_log, "%s", reason.text);
     return EXIT_DONE;
 }
@@ -86,9 +86,12 @@ static int cli_log_run(struct invocation *in)
     struct client *c = in->client;
     struct view view;
     int code = view_begin(&view, c);
+    const char *only = in->words[0] != NULL && c->node_name == NULL ? c->target : in->words[0];
+    if (code == EXIT_DONE && only != NULL && view_find(&view, only) == NULL)
+        code = client_fail(c, "the node of --node has no peer with this name");
     if (code == EXIT_DONE) {
-        for (size_t i = 0; in->words[0] != NULL && i < view.count; i++)
-            view.nodes[i].beam = strcmp(view.nodes[i].name, c->target) != 0; /* neither called nor reported */
+        for (size_t i = 0; only != NULL && i < view.count; i++)
+            view.nodes[i].beam |= strcmp(view.nodes[i].name, only) != 0; /* neither called nor reported */
         view_query(&view, c, "log", mesh_constant("[0]"));
         code = cli_log_show(c, &view);
     }

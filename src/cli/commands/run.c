@@ -39,12 +39,15 @@ static int cli_run_fail(const char *what, const char *why)
 static bool cli_run_await_peers(mesh_node *node, const struct resolved *r)
 {
     const uint32_t others = settings_u32(&r->settings, SETTING_WAIT_FOR);
-    if (others > 0 && mesh_wait_for(node, others + 1, CLI_RUN_POLL_MS) == MESH_ETIMEOUT)
+    if (others > 0 && mesh_wait_for(node, others + 1, CLI_RUN_POLL_MS) == MESH_ETIMEOUT) {
         notice_print(MESH_LOG_INFO, command_run.name, "waiting for a connection to %" PRIu32 " nodes (--wait-for)",
                      others);
+        (void)mesh_report_set(node, "start", mesh_constant("%{starting: \"it waits for the peers of --wait-for\"}"));
+    }
     while (others > 0 && mesh_wait_for(node, others + 1, CLI_RUN_POLL_MS) == MESH_ETIMEOUT)
         if (shutdown_await(0))
             return false;
+    (void)mesh_report_set(node, "start", (mesh_term){0});
     return true;
 }
 

@@ -9,6 +9,8 @@
 #include "base/term/items.h"
 #include "base/util/bytes.h"
 
+enum { SHARED_SHOWN_MAX = 200 }; /* bytes of a value; a finding would cut off the difference between longer ones */
+
 static const enum setting shared_by_cluster[] = {SETTING_MAJORITY_OF, SETTING_NET_TICKTIME, SETTING_PREVENT_OVERLAPPING,
                                                  SETTING_MAX_MESSAGE, SETTING_MAY_CALL,     SETTING_MAY_SERVE,
                                                  SETTING_PUBSUB,      SETTING_QUARANTINE_MS};
@@ -53,20 +55,25 @@ static void shared_add(const struct settings *s, const enum setting *which, size
         FILE *to = open_memstream(&text, &len);
         if (to != NULL)
             shared_write(s, which[i], to);
-        if (to != NULL && fclose(to) == 0)
-            ITEMS_ADD(items, "%{name: ~s, scope: ~u, value: ~s}", setting_defs[which[i]].flag, scope, text);
-        else
-            items->rc = MESH_ENOMEM;
+        if (to == NULL || fclose(to) != 0)
+            abort();
+        char digest[64];
+        snprintf(digest, sizeof digest, "a value with the digest %08" PRIx32, mesh_phash2(mesh_str(text), UINT32_MAX));
+        const bool is_secret = which[i] == SETTING_PUBLIC_HOOKS && s->values[which[i]].count > 0; /* a path may be */
+        ITEMS_ADD(items, "%{name: ~s, scope: ~u, value: ~s}", setting_defs[which[i]].flag, scope,
+                  is_secret || len > SHARED_SHOWN_MAX ? (const char *)digest : text);
         free(text);
     }
 }
 
 int shared_settings_build(const struct settings *s, mesh_buf *out)
 {
-    uint64_t role = 1; /* a hash of the capabilities in any order */
+    uint64_t role = 1; /* a hash of the capabilities in any order; for a pure gateway, of its public modules */
     mesh_term list;
     for (size_t i = 0; i < s->capability_count; i++)
         role += mesh_phash2(mesh_str(s->capabilities[i].name), UINT32_MAX);
+    for (size_t i = 0; s->capability_count == 0 && i < s->values[SETTING_PUBLIC_MODULES].count; i++)
+        role += mesh_phash2(mesh_str(s->values[SETTING_PUBLIC_MODULES].list[i]), UINT32_MAX);
     LOCAL_ITEMS(items);
     shared_add(s, shared_by_cluster, sizeof shared_by_cluster / sizeof *shared_by_cluster, 0, &items);
     shared_add(s, shared_by_role, sizeof shared_by_role / sizeof *shared_by_role, role, &items);

@@ -89,6 +89,7 @@ static int event_apply_up(struct membership *m, struct node_link *link)
     if (rc != MESH_OK)
         return rc;
     link->slot = slot;
+    vitals_note_link(m->node->vitals, link->self.node);
     m->links[slot] = link_hold(link);
     m->stats.links++;
     if (link->kind != CLUSTER_HIDDEN) {
@@ -110,7 +111,7 @@ static void event_apply_down(struct membership *m, struct link_event *event)
     event->is_unclean = cluster_may_share_capability(m->cluster, link->slot);
     if (event->is_unclean) /* now, because the peer's busy processes may start here as soon as the lock is released */
         quarantine_note_unclean(m->runtime);
-    if (cluster_peer_serves(m->cluster, link->slot))
+    if (cluster_peer_serves(m->cluster, link->slot) || atomic_load_explicit(&link->has_crashed, memory_order_relaxed))
         vitals_note_loss(m->node->vitals, link->self.node, link->self.creation);
     cluster_link_down(m->cluster, link->slot);
     recalls_on_link_down(m, link->slot);

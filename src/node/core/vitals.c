@@ -21,8 +21,14 @@
 #include "node/core/node.h"
 #include "store/store.h"
 
+/* A counter of rare events, and the time of the sample in which it has last risen. */
+struct vitals_rare {
+    uint64_t count, rose_ns;
+};
+
 struct vitals_sample {
-    uint64_t at_ns, lost_states, limits[LIMITS_COUNT];
+    uint64_t at_ns, limits[LIMITS_COUNT];
+    struct vitals_rare lost_states, schema_refusals;
     mesh_trace_stats spans;
     mesh_module_stats_list *modules; /* NULL in the sample of the start */
 };
@@ -32,7 +38,6 @@ struct vitals {
 
     pthread_mutex_t samples_lock;                 /* taken before the runtime's locks */
     struct vitals_sample samples[VITALS_SAMPLES]; /* the newest first */
-    uint64_t lost_ns;                             /* of the sample in which lost_states has last risen */
 
     pthread_mutex_t lock; /* a leaf; guards the fields below */
     size_t loss_count;    /* ever recorded; indexes the ring */
@@ -40,6 +45,7 @@ struct vitals {
         char node[MESH_NAME_SIZE];
         uint32_t creation;
         uint64_t at_ns;
+        bool is_back;
     } losses[VITALS_LOSSES];
     struct vitals_report {
         char name[MESH_NAME_SIZE]; /* "": unused */
@@ -73,14 +79,24 @@ void vitals_destroy(struct vitals *v)
 
 /* ---- Recording ---- */
 
-static int vitals_read_sample(struct mesh_node *node, uint64_t now_ns, struct vitals_sample *sample)
+static struct vitals_rare vitals_follow(struct vitals_rare before, uint64_t count, uint64_t now_ns)
 {
+    return count > before.count ? (struct vitals_rare){count, now_ns} : before;
+}
+
+/* Requires samples_lock. */
+static int vitals_read_sample(struct vitals *v, uint64_t now_ns, struct vitals_sample *sample)
+{
+    struct mesh_node *node = v->node;
     const struct exporter *exporter = node_exporter(node);
     mesh_stats stats;
     const int rc = node_read_stats(node, NULL, NULL, &stats);
     if (rc != MESH_OK)
         return rc;
-    *sample = (struct vitals_sample){.at_ns = now_ns, .lost_states = stats.save_failures + stats.snapshots_dropped};
+    *sample = (struct vitals_sample){.at_ns = now_ns};
+    sample->lost_states =
+        vitals_follow(v->samples[0].lost_states, stats.save_failures + stats.snapshots_dropped, now_ns);
+    sample->schema_refusals = vitals_follow(v->samples[0].schema_refusals, stats.schema_refusals, now_ns);
     for (enum limit limit = 0; limit < LIMITS_COUNT; limit++)
         sample->limits[limit] = limit_count(node->runtime.limits, limit);
     if (exporter != NULL)
@@ -93,9 +109,7 @@ void vitals_tick(struct vitals *v, uint64_t now_ns)
     struct vitals_sample sample;
     pthread_mutex_lock(&v->samples_lock);
     if (now_ns >= v->samples[0].at_ns + VITALS_EVERY_MS * NS_PER_MS &&
-        vitals_read_sample(v->node, now_ns, &sample) == MESH_OK) {
-        if (sample.lost_states > v->samples[0].lost_states)
-            v->lost_ns = now_ns;
+        vitals_read_sample(v, now_ns, &sample) == MESH_OK) {
         free(v->samples[VITALS_SAMPLES - 1].modules);
         memmove(v->samples + 1, v->samples, sizeof v->samples - sizeof sample);
         v->samples[0] = sample;
@@ -109,6 +123,14 @@ void vitals_note_loss(struct vitals *v, const char *node, uint32_t creation)
     struct vitals_loss *loss = &v->losses[v->loss_count++ % VITALS_LOSSES];
     *loss = (struct vitals_loss){.creation = creation, .at_ns = clock_now_ns()};
     snprintf(loss->node, sizeof loss->node, "%s", node);
+    pthread_mutex_unlock(&v->lock);
+}
+
+void vitals_note_link(struct vitals *v, const char *node)
+{
+    pthread_mutex_lock(&v->lock);
+    for (size_t i = 0; i < v->loss_count && i < VITALS_LOSSES; i++)
+        v->losses[i].is_back = v->losses[i].is_back || strcmp(v->losses[i].node, node) == 0;
     pthread_mutex_unlock(&v->lock);
 }
 
@@ -170,6 +192,11 @@ static int vitals_put_limits(const struct vitals_sample *then, const struct vita
     return items_finish(&items, out);
 }
 
+static int vitals_put_rare(struct vitals_rare rare, uint64_t now_ns, mesh_buf *out)
+{
+    return mesh_build(out, "%{count: ~u, ago_ms: ~u}", rare.count, vitals_ms_between(rare.rose_ns, now_ns));
+}
+
 static int vitals_put_records(struct vitals *v, uint64_t now_ns, mesh_buf *losses_out, mesh_buf *reports_out)
 {
     LOCAL_ITEMS(losses);
@@ -177,8 +204,8 @@ static int vitals_put_records(struct vitals *v, uint64_t now_ns, mesh_buf *losse
     pthread_mutex_lock(&v->lock);
     for (size_t i = 0; i < v->loss_count && i < VITALS_LOSSES; i++) {
         const struct vitals_loss *loss = &v->losses[(v->loss_count - 1 - i) % VITALS_LOSSES];
-        ITEMS_ADD(&losses, "%{node: ~s, creation: ~u, ago_ms: ~u}", (const char *)loss->node, loss->creation,
-                  vitals_ms_between(loss->at_ns, now_ns));
+        ITEMS_ADD(&losses, "%{node: ~s, creation: ~u, ago_ms: ~u, is_back: ~o}", (const char *)loss->node,
+                  loss->creation, vitals_ms_between(loss->at_ns, now_ns), loss->is_back);
     }
     for (const struct vitals_report *r = v->reports; r < v->reports + MESH_REPORTS_MAX; r++)
         if (r->name[0] != '\0')
@@ -197,25 +224,30 @@ int vitals_build(struct vitals *v, uint64_t now_ns, mesh_buf *out)
     LOCAL_BUF(losses);
     LOCAL_BUF(reports);
     LOCAL_BUF(fetches);
+    LOCAL_BUF(lost);
+    LOCAL_BUF(refusals);
     vitals_tick(v, now_ns);
     pthread_mutex_lock(&v->samples_lock);
     const struct vitals_sample then = v->samples[VITALS_SAMPLES - 1];
-    int rc = vitals_read_sample(v->node, now_ns, &now);
+    int rc = vitals_read_sample(v, now_ns, &now);
     rc = rc ? rc : vitals_put_errors(&then, &now, &errors);
-    const uint64_t lost_ns = now.lost_states > v->samples[0].lost_states ? now_ns : v->lost_ns;
     pthread_mutex_unlock(&v->samples_lock);
     free(now.modules);
     rc = rc ? rc : vitals_put_limits(&then, &now, &limits);
+    rc = rc ? rc : vitals_put_rare(now.lost_states, now_ns, &lost);
+    rc = rc ? rc : vitals_put_rare(now.schema_refusals, now_ns, &refusals);
     rc = rc ? rc : vitals_put_records(v, now_ns, &losses, &reports);
     rc = rc ? rc : fetch_report_servers(v->node->runtime.fetches.context, now_ns, &fetches);
     return rc ? rc
               : mesh_build(out,
-                           "%{span_ms: ~u, errors: ~t, limits: ~t, spans_sent: ~u, spans_dropped: ~u, lost_states: ~u, "
-                           "lost_ago_ms: ~u, memory_bytes: ~u, memory_limit_bytes: ~u, open_files: ~u, max_files: ~u, "
+                           "%{span_ms: ~u, errors: ~t, limits: ~t, spans_sent: ~u, spans_dropped: ~u, "
+                           "lost_states: ~t, schema_refusals: ~t, "
+                           "memory_bytes: ~u, memory_limit_bytes: ~u, open_files: ~u, max_files: ~u, stopping: ~o, "
                            "left_open: ~o, losses: ~t, fetches: ~t, reports: ~t}",
                            vitals_ms_between(then.at_ns, now_ns), mesh_buf_term(&errors), mesh_buf_term(&limits),
-                           now.spans.sent - then.spans.sent, now.spans.dropped - then.spans.dropped, now.lost_states,
-                           vitals_ms_between(lost_ns, now_ns), os_resident_bytes(), os_memory_limit(), os_open_files(),
-                           descriptors_limit(), store != NULL && store_was_left_open(store), mesh_buf_term(&losses),
-                           mesh_buf_term(&fetches), mesh_buf_term(&reports));
+                           now.spans.sent - then.spans.sent, now.spans.dropped - then.spans.dropped,
+                           mesh_buf_term(&lost), mesh_buf_term(&refusals), os_resident_bytes(), os_memory_limit(),
+                           os_open_files(), descriptors_limit(), state_stop_began_ns(&v->node->runtime) != 0,
+                           store != NULL && store_was_left_open(store), mesh_buf_term(&losses), mesh_buf_term(&fetches),
+                           mesh_buf_term(&reports));
 }

@@ -5,10 +5,12 @@
  *    errors                     [%{capability, module, error, count}]: failed calls and casts, as in mesh_module_stats
  *    limits                     [%{limit, count}]
  *    spans_sent, spans_dropped
- *    lost_states, lost_ago_ms   snapshots that were given up or dropped since the start, and the age of the last
+ *    lost_states,               %{count, ago_ms}: the snapshots that were given up or dropped since the start, and the
+ *    schema_refusals            field of mesh_stats; the last was in the 10 s before ago_ms
+ *    stopping
  *    memory_bytes, memory_limit_bytes, open_files, max_files
  *    left_open                  the previous run of the node has not closed its file store
- *    losses                     [%{node, creation, ago_ms}]: the latest peers that have left without a drain
+ *    losses                     [%{node, creation, ago_ms, is_back}]: the latest peers that have crashed or vanished
  *    fetches                    the servers whose attempts fail: actor/fetch/report.h
  *    reports                    the terms of mesh_report_set
  *
@@ -29,8 +31,10 @@ void vitals_destroy(struct vitals *v);
 /* Samples the counters if that is due; call it more often than VITALS_EVERY_MS. now_ns is from clock_now_ns. */
 void vitals_tick(struct vitals *v, uint64_t now_ns);
 
-/* Records that a peer has left while it had capabilities. May be called under any lock. */
+/* Record that a peer has crashed, or has left while it had capabilities; and that one has connected. May be called
+ * under any lock. */
 void vitals_note_loss(struct vitals *v, const char *node, uint32_t creation);
+void vitals_note_link(struct vitals *v, const char *node);
 
 /* Implements mesh_report_set for valid arguments. */
 int vitals_set_report(struct vitals *v, const char *name, mesh_term report);

@@ -207,7 +207,7 @@ await test("a node that was left drained", async (page) => {
 
 await test("a node that is killed again and again", async (page) => {
     for (let i = 0; i < 3; i++) await end("phoenix", await join("phoenix"), "SIGKILL");
-    await named(page, "lost node", "phoenix@127.0.0.1", /without a drain/);
+    await named(page, "lost node", "phoenix@127.0.0.1", /without a stop/);
     await join("phoenix");
     await finding(page, "lost node").waitFor({state: "detached"});
     await named(page, "restarts", "phoenix@127.0.0.1", /3 times in 30 min/);

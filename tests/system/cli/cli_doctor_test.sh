@@ -1,11 +1,14 @@
 #!/bin/sh
 # shellcheck disable=SC1091,SC2154 # lib.sh, which sets program and dir
 # Tests mesh doctor and mesh log, and the findings of mesh top and the states of mesh nodes, on real nodes.
-#   cli_doctor_test.sh MESH MODULE    MODULE: a shared object with the module Greeter
+#   cli_doctor_test.sh MESH GREETER FAULTY    two shared objects with modules
 . "$(dirname "$0")/../../support/lib.sh"
-module="$2"
+module="$2" faulty="$3"
 ERL_EPMD_PORT=$("$(dirname "$0")/../../support/free_ports.pl" 1 $$)
 export ERL_EPMD_PORT ERL_EPMD_ADDRESS=127.0.0.1 HOME="$dir" MESH_COOKIE=mesh
+export ASAN_OPTIONS="${ASAN_OPTIONS:-}:handle_segv=0" TSAN_OPTIONS="${TSAN_OPTIONS:-}:handle_segv=0"
+# shellcheck disable=SC3045 # dash has it
+ulimit -c 0
 
 # start NAME FLAGS…: waits until the node is ready, and sets $pid.
 start() {
@@ -54,12 +57,13 @@ has '"kind":"restarts","level":"error","who":"b@127.0.0.1",.*"next":"mesh log a@
 await sh -c '"$1" top --once --node a@127.0.0.1 | grep -E "^restarts +b@127.0.0.1 +Has been killed"' sh "$program"
 await sh -c '"$1" top --once --json --node a@127.0.0.1 | grep "\"findings\": \[{\"kind\":\"restarts\""' sh "$program"
 
-# The next command works, also for an id that needs quotes.
-run 1 on_a call hall Greeter "it's \$HOME" :wave
-await finds "^error: crash: Greeter it's .HOME$"
-next=$(finds 'next: mesh show' | sed 's/.*next: mesh //')
-eval "set -- $next"
-[ "$*" = "show hall Greeter it's \$HOME" ] || fail "the command is $next"
+# The next command works with the flags of the doctor.
+run 1 on_a call hall Greeter door :wave
+await finds '^error: crash: Greeter door$'
+# shellcheck disable=SC2046 # the words of a command
+run 0 on_a $(on_a doctor | grep -A 2 '^error: crash' | sed -n 's/.*next: mesh //p')
+has ' warn process crashed '
+run 1 on_a log nobody@127.0.0.1
 await finds '^    1 message from [ab]@127.0.0.1 failed with MESH_ECRASHED in the last '
 run 0 on_a log
 has '^[0-9-]{10}T[0-9:.]{12}Z [ab]@127.0.0.1 warn process crashed .*reason=":wave"'
@@ -68,7 +72,18 @@ run 0 "$program" log b@127.0.0.1 --json
 has '"node": "b@127.0.0.1", "level": "info", "message": "connected"'
 ! grep -q '"node": "a@' "$dir/out" || fail "mesh log NODE prints the lines of another"
 
+# A node that stops after it has come back is not lost. One that drains after a fatal signal is.
+kill "$pid"
+wait "$pid"
+await finds ' on 1 node$'
+! finds 'lost node' || fail "a stop is taken for a loss"
+start e --connect a@127.0.0.1 --wait-for 1 --module "$faulty" --capability pit
+"$program" call pit Faulty bad --node e@127.0.0.1 >/dev/null 2>&1 || true
+await finds '^error: lost node: e@127.0.0.1$'
+
 # A node that does not serve is not up.
+"$program" run --name f@127.0.0.1 --listen 127.0.0.1 --connect a@127.0.0.1 --wait-for 9 >/dev/null 2>&1 &
+await finds '^error: not ready: f@127.0.0.1$'
 "$program" run --name c@127.0.0.1 --listen 127.0.0.1 --majority-of 5 --module "$module" --capability hall >/dev/null 2>&1 &
 await sh -c '"$1" nodes --node c@127.0.0.1 | grep " no_majority "' sh "$program"
 await sh -c '"$1" top --once --node c@127.0.0.1 | grep "^c@127.0.0.1  *no_majority "' sh "$program"

@@ -13,6 +13,7 @@ from contextlib import ExitStack, closing
 from http.server import BaseHTTPRequestHandler, HTTPServer
 from pathlib import Path
 from typing import Any
+from urllib.request import urlopen
 
 from collector import PATIENCE_S, Collector, Span
 from traced_node import PARENT, SAMPLED, TRACE, Node, wait_until
@@ -51,7 +52,9 @@ def the_first_attempt_fails(node: Node, collector: Collector) -> Span:
     assert attempt.http == (503, None) and attempt.error == ("503", "status 503"), attempt
     assert received[0][0] == f"00-{TRACE}-{attempt.span_id}-01"
     wait_until(lambda: "status 503" in mesh("letters --node a@127.0.0.1 --kind fetch"))
-    assert "fetches failing: bank\n    1 of the last 1 attempt " in mesh("doctor --node a@127.0.0.1", 1)
+    with urlopen(f"http://127.0.0.1:{node.port}/admin/vitals", timeout=PATIENCE_S) as vitals:
+        (failing,) = json.load(vitals)["nodes"][0]["value"]["fetches"]
+    assert failing.items() >= {"server": "bank", "module": "Payer", "why": "status 503", "streak": 1}.items()
     return call
 
 

@@ -4,8 +4,10 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/term/local_buf.h"
 #include "cli/config/flags.h"
 #include "cli/config/options.h"
+#include "cli/config/shared.h"
 #include "cli/text/text.h"
 
 /* Takes all words as flags. The reason of the first that is refused; NULL when none is. */
@@ -430,10 +432,37 @@ static void the_collector_url_is_validated(void **state)
     assert_false(syntax_is_valid(SYNTAX_HEADER, "key=value", 9));
 }
 
+static void put_setting(struct settings *s, enum setting which, const char *text)
+{
+    mesh_reason reason;
+    assert_true(settings_begin(s, which, FROM_FLAG, 0, &reason) && settings_put(s, which, text, strlen(text), &reason));
+}
+
+static void the_report_of_shared_settings_has_no_secret(void **state)
+{
+    struct settings s;
+    char text[4096];
+    (void)state;
+    LOCAL_BUF(report);
+    settings_init(&s);
+    put_setting(&s, SETTING_PUBLIC, "127.0.0.1:4000");
+    put_setting(&s, SETTING_PUBLIC_HOOKS, "/s3cret=a:B:c");
+    put_setting(&s, SETTING_SERVICES, "bank,url=https://s3cret.test");
+    put_setting(&s, SETTING_STORE, "postgresql://me:s3cret@db/");
+    put_setting(&s, SETTING_COOKIE, "s3cret");
+    assert_int_equal(shared_settings_build(&s, &report), MESH_OK);
+    mesh_inspect_text(mesh_buf_term(&report), text, sizeof text);
+    assert_non_null(strstr(text, "\"bank\""));
+    assert_non_null(strstr(text, "\"a value with the digest "));
+    assert_null(memmem(report.data, report.len, "s3cret", 6));
+    settings_fini(&s);
+}
+
 int main(void)
 {
     text_use_utf8();
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(the_report_of_shared_settings_has_no_secret),
         cmocka_unit_test(the_definitions_are_consistent),
         cmocka_unit_test(each_destination_fits_its_setting),
         cmocka_unit_test(settings_become_options),

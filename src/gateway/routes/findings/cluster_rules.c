@@ -8,7 +8,6 @@
 
 enum {
     RULES_SETTLED_MS = 10000, /* a younger node may still be connecting */
-    RULES_LOSS_MS = 900000,
     RULES_RESTARTS_MS = 1800000,
     RULES_NAMES_SHOWN = 3,
 };
@@ -44,7 +43,7 @@ static void rules_losses(struct findings *f, const struct survey *s, size_t i)
     struct culprit c = {.node = s->info.nodes[i].name};
     uint64_t ago_ms;
     if (s->info.count == 1 && mesh_match(vitals, "%{left_open: true, losses: []}") == MESH_OK &&
-        mesh_match(survey_reply(&s->info, i), "%{uptime_ms: ~u}", &ago_ms) == MESH_OK && ago_ms < RULES_LOSS_MS / 3)
+        mesh_match(survey_reply(&s->info, i), "%{uptime_ms: ~u}", &ago_ms) == MESH_OK && ago_ms < RULES_EVENT_MS / 3)
         findings_add(f, FINDING_RESTARTS, c, "Started %s ago, after it had been killed or had crashed.",
                      findings_time(ago_ms).text);
     struct item_cursor losses = findings_list(vitals, "losses");
@@ -55,9 +54,10 @@ static void rules_losses(struct findings *f, const struct survey *s, size_t i)
             findings_add_once(f, FINDING_RESTARTS, c,
                               "Has been killed or has crashed %" PRIu64 " times in 30 min, last %s ago.", runs,
                               findings_time(ago_ms).text);
-        if (ago_ms < RULES_LOSS_MS && !rules_is_listed(&s->info, c.name))
+        if (ago_ms < RULES_EVENT_MS && mesh_match(item, "%{is_back: false}") == MESH_OK &&
+            !rules_is_listed(&s->info, c.name))
             findings_add_once(f, FINDING_LOST_NODE, c,
-                              "Left %s ago without a drain: it has ended, or %s cannot reach it.",
+                              "Left %s ago without a stop: it has crashed or was killed, or %s cannot reach it.",
                               findings_time(ago_ms).text, c.node);
     }
 }

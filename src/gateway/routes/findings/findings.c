@@ -134,6 +134,9 @@ __attribute__((format(printf, 5, 0))) static void findings_put(struct findings *
         if (strcmp(f->of_kind[kind][i].who, one.who) == 0 &&
             bytes_equal(f->of_kind[kind][i].culprit.capability, c->capability))
             return;
+    if (once && f->counts[kind] >= FINDINGS_PER_KIND_MAX && c->module.len > 0 &&
+        c->node != f->of_kind[kind][0].culprit.node)
+        return; /* it may repeat one of those that were not kept */
     if (f->counts[kind]++ >= FINDINGS_PER_KIND_MAX)
         return;
     vsnprintf(text, sizeof text, format, args);
@@ -216,7 +219,8 @@ static int findings_build_one(const struct finding_def *def, const struct findin
                            (uint64_t)of_kind);
 }
 
-/* Reports the first query of a node that has failed, unless the node is ending. Returns whether it lacks a function. */
+/* Reports the first query of a node that has failed, unless the node is leaving. Returns whether it lacks a function.
+ */
 static bool findings_check_replies(struct findings *f, const struct survey *s, size_t i)
 {
     const mesh_bytes state = survey_state(s, i);
@@ -228,7 +232,7 @@ static bool findings_check_replies(struct findings *f, const struct survey *s, s
         const struct view_node *n = i < view->count ? &view->nodes[i] : NULL;
         if (n != NULL && n->error == MESH_EINVAL)
             is_older = true;
-        else if (n != NULL && n->error != MESH_OK && !is_ending)
+        else if (n != NULL && n->error != MESH_OK && n->error != MESH_ESTOPPING && n->error != MESH_ELOST && !is_ending)
             findings_add_once(f, FINDING_CHECK_FAILED, (struct culprit){.node = n->name},
                               "Has not reported its %s, so findings may be missing: %s.", function, n->why.text);
     }
@@ -249,7 +253,7 @@ int findings_build(const struct survey *survey, mesh_buf *out)
             continue;
         rules_of_node(&f, survey, i);
         rules_of_processes(&f, survey, i);
-        rules_of_clients(&f, survey, i);
+        rules_of_reports(&f, survey, i);
         if (findings_check_replies(&f, survey, i))
             ITEMS_ADD(&older, "~s", (const char *)n->name);
     }

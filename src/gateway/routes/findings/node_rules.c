@@ -5,7 +5,6 @@
 
 enum {
     RULES_SLOW_STORE_MS = 2000,
-    RULES_LOST_MS = 900000,
     RULES_FULL_PERCENT = 80,
     RULES_EXPIRY_DAYS = 28,
     RULES_REFUSALS_MIN = 5,
@@ -33,26 +32,26 @@ static void rules_state(struct findings *f, const struct survey *s, size_t i, st
                      unsaved);
     else if (unsaved_ms >= RULES_SLOW_STORE_MS && !names_store)
         findings_add(f, FINDING_SLOW_STORE, node, "%s", unsaved + 1);
-    if (bytes_equal_text(state, "drained"))
+    if (bytes_equal_text(state, "drained") && mesh_match(survey_reply(&s->vitals, i), "%{stopping: false}") == MESH_OK)
         findings_add(f, FINDING_DRAINED, node,
                      "Has handed its shards over, and serves none until it is restarted or undrained.");
     else if (mesh_match(survey_reply(&s->health, i), "%{why: ~b}", &why) == MESH_OK &&
-             !bytes_equal_text(state, "serving") && !bytes_equal_text(state, "draining"))
+             !bytes_equal_text(state, "serving") && !bytes_have_prefix(state, "drain"))
         findings_add(f, findings_kind_of_state(state), node, "Is not ready: %.*s.%s", FINDINGS_TEXT(why),
                      names_store ? unsaved : "");
 }
 
-static void rules_saved_data(struct findings *f, const struct survey *s, size_t i, struct culprit node)
+static void rules_saved_data(struct findings *f, mesh_term vitals, struct culprit node)
 {
     uint64_t count, ago_ms;
-    if (mesh_match(survey_reply(&s->stats, i), "%{schema_refusals: ~u}", &count) == MESH_OK && count > 0)
+    if (mesh_match(vitals, "%{schema_refusals: %{count: ~u, ago_ms: ~u}}", &count, &ago_ms) == MESH_OK && count > 0 &&
+        ago_ms < RULES_EVENT_MS)
         findings_add(f, FINDING_TYPES_CHANGED, node, "Has refused %s since its start to misread saved data.",
                      findings_count(count, "time").text);
-    if (mesh_match(survey_reply(&s->vitals, i), "%{lost_states: ~u, lost_ago_ms: ~u}", &count, &ago_ms) == MESH_OK &&
-        count > 0 && ago_ms < RULES_LOST_MS)
-        findings_add(f, FINDING_STATES_LOST, node,
-                     "Has dropped or failed to save %s since its start, the last in the past %s.",
-                     findings_count(count, "snapshot").text, findings_time(ago_ms + 10000).text);
+    if (mesh_match(vitals, "%{lost_states: %{count: ~u, ago_ms: ~u}}", &count, &ago_ms) == MESH_OK && count > 0 &&
+        ago_ms < RULES_EVENT_MS)
+        findings_add(f, FINDING_STATES_LOST, node, "Has dropped or failed to save %s since its start.",
+                     findings_count(count, "snapshot").text);
 }
 
 /* ---- Resources ---- */
@@ -124,7 +123,7 @@ void rules_of_node(struct findings *f, const struct survey *s, size_t i)
 {
     const struct culprit node = {.node = s->info.nodes[i].name};
     rules_state(f, s, i, node);
-    rules_saved_data(f, s, i, node);
+    rules_saved_data(f, survey_reply(&s->vitals, i), node);
     rules_resources(f, survey_reply(&s->vitals, i), node);
     rules_secrets(f, survey_reply(&s->health, i), node);
 }
@@ -187,9 +186,14 @@ static void rules_gateway(struct findings *f, mesh_term report, struct culprit n
                          busiest);
 }
 
-void rules_of_clients(struct findings *f, const struct survey *s, size_t i)
+void rules_of_reports(struct findings *f, const struct survey *s, size_t i)
 {
     struct item_cursor reports = findings_list(survey_reply(&s->vitals, i), "reports");
-    for (mesh_term report; items_next(&reports, &report);)
-        rules_gateway(f, report, (struct culprit){.node = s->info.nodes[i].name});
+    const struct culprit node = {.node = s->info.nodes[i].name};
+    for (mesh_term report; items_next(&reports, &report);) {
+        mesh_bytes why;
+        if (mesh_match(report, "%{starting: ~b}", &why) == MESH_OK)
+            findings_add_once(f, FINDING_NOT_READY, node, "Is not ready: %.*s.", FINDINGS_TEXT(why));
+        rules_gateway(f, report, node);
+    }
 }

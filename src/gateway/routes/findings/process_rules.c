@@ -3,7 +3,13 @@
 
 #include <stdio.h>
 
-enum { RULES_BACKLOG = 1000, RULES_CRASH_MS = 60000, RULES_FETCH_STREAK = 3, RULES_TABLE_BYTES = 64 << 20 };
+enum {
+    RULES_BACKLOG = 1000,
+    RULES_CRASH_MS = 60000,
+    RULES_FETCH_ERRORS = 3,
+    RULES_TYPOS = 5,
+    RULES_TABLE_BYTES = 64 << 20
+};
 
 /* Decodes the names of a process. An item without them is about a task. */
 static struct culprit rules_process(const char *node, mesh_term item)
@@ -55,7 +61,8 @@ static void rules_errors(struct findings *f, const char *node, mesh_term vitals)
     for (mesh_term item; items_next(&errors, &item) && mesh_match(vitals, "%{span_ms: ~u}", &span_ms) == MESH_OK;) {
         struct culprit c = {.node = node};
         if (mesh_match(item, "%{capability: ~b, module: ~b, error: ~a, count: ~u}", &c.capability, &c.module, &error,
-                       &count) != MESH_OK)
+                       &count) != MESH_OK ||
+            (c.module.len == 0 && count < RULES_TYPOS))
             continue;
         c.name = mesh_str(c.module.len == 0 ? "unknown or other modules" : "");
         findings_add(f, FINDING_CALLS_FAILING, c, "%s from %s failed with %.*s in the last %s.",
@@ -74,7 +81,7 @@ static void rules_fetches(struct findings *f, const char *node, mesh_term item)
     if (c.name.len == 0)
         findings_add(f, FINDING_FETCHES_FAILING, c, "Has saved fetches that %s cannot send: %.*s.", node,
                      FINDINGS_TEXT(why));
-    else if (streak >= RULES_FETCH_STREAK || errors > attempts / 10)
+    else if (streak >= RULES_FETCH_ERRORS || (errors >= RULES_FETCH_ERRORS && errors > attempts / 10))
         findings_add(f, FINDING_FETCHES_FAILING, c,
                      "%" PRIu64 " of the last %s from %s failed, the latest of %.*s: %.*s.", errors,
                      findings_count(attempts, "attempt").text, node, FINDINGS_TEXT(c.module), FINDINGS_TEXT(why));

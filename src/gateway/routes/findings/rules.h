@@ -13,6 +13,8 @@ enum finding_kind {
     FINDING_KINDS
 };
 
+enum { RULES_EVENT_MS = 900000 }; /* for which a serious event remains a finding */
+
 /* Whom a finding is about. The texts may contain any bytes. */
 struct culprit {
     const char *node;                  /* the node that has reported it, or NULL */
@@ -49,7 +51,7 @@ struct item_cursor findings_list(mesh_term map, const char *key);
 /* The rules about the i-th node, which has answered, and those that compare all nodes. */
 void rules_of_node(struct findings *f, const struct survey *s, size_t i);
 void rules_of_processes(struct findings *f, const struct survey *s, size_t i);
-void rules_of_clients(struct findings *f, const struct survey *s, size_t i);
+void rules_of_reports(struct findings *f, const struct survey *s, size_t i);
 void rules_of_cluster(struct findings *f, const struct survey *s);
 void rules_of_load(struct findings *f, const struct survey *s);
 

@@ -27,6 +27,8 @@
 #define GATEWAY(opened, peak, identified, more)                                                                        \
     "%{reports: [:other, %{span_ms: 35000, opened: " #opened ", peak: " #peak ", identified: " #identified ", " more   \
     "}]}"
+#define RARE(count, ago)                                                                                               \
+    "%{lost_states: %{count: " #count ", ago_ms: " #ago "}, schema_refusals: %{count: " #count ", ago_ms: " #ago "}}"
 #define KEYS_WORK "key_problem: \"\""
 #define REFUSED(n) KEYS_WORK ", refused: [%{reason: \"expired\", count: 1}, %{reason: \"signature\", count: " #n "}]"
 #define GREEDY(n)                                                                                                      \
@@ -50,7 +52,7 @@
 #define WAIT(id, on, since) "%{" ROOM "id: \"" id "\", since_ms: " #since ", " on "}"
 #define ON(id) "on: :call, on_capability: \"chat\", on_module: \"Room\", on_id: \"" id "\""
 #define BLOCKING "on: :blocking, on_capability: nil, on_module: nil, on_id: \"\""
-#define LOSS(node, creation, ago) "%{node: \"" node "\", creation: " #creation ", ago_ms: " #ago "}"
+#define LOSS(node, creation, ago) "%{node: \"" node "\", creation: " #creation ", ago_ms: " #ago ", is_back: false}"
 #define BUILDS(version, own, room)                                                                                     \
     "%{version: \"" version "\", file: \"/bin/mesh\", build: \"" own "\", modules: [%{name: \"Room\", build: \"" room  \
     "\"}]}"
@@ -62,8 +64,7 @@ static const struct example {
     const char *function, *a, *b, *findings;
 } examples[] = {
     {"health", STATE("serving"), STATE("draining"), ""},
-    {"health", STATE("drained"), NULL,
-     "drained|a@h|Has handed its shards over, and serves none until it is restarted or undrained.\n"},
+    {"vitals", "%{reports: [%{starting: \"it waits\"}]}", NULL, "not ready|a@h|Is not ready: it waits.\n"},
     {"health", STATE("starting"), STATE("store"),
      "not ready|a@h|Is not ready: no way.\nnot ready|b@h|Is not ready: no way.\n"},
     {"health", STATE("no_majority"), STATE("refused"),
@@ -77,10 +78,10 @@ static const struct example {
     {"health", STATE("store_unproven"), NULL, "store unproven|a@h|Is not ready: no way.\n"},
     {"stats", STORE(0, 1999), STORE(0, 2500), "slow store|b@h|The oldest unsaved change is 2.5 s old.\n"},
     {"stats", STORE(1, 0), NULL, "store failing|a@h|Calls to durable processes wait: I/O.\n"},
-    {"stats", "%{schema_refusals: 0}", "%{schema_refusals: 1}",
-     "types changed|b@h|Has refused 1 time since its start to misread saved data.\n"},
-    {"vitals", "%{lost_states: 2, lost_ago_ms: 900000}", "%{lost_states: 2, lost_ago_ms: 110000}",
-     "states lost|b@h|Has dropped or failed to save 2 snapshots since its start, the last in the past 2 min.\n"},
+    {"vitals", RARE(0, 0), RARE(2, 900000), ""},
+    {"vitals", RARE(1, 899999), NULL,
+     "states lost|a@h|Has dropped or failed to save 1 snapshot since its start.\n"
+     "types changed|a@h|Has refused 1 time since its start to misread saved data.\n"},
     {"vitals", USAGE(8192, 80, 10, ""), USAGE(8193, 81, 11, "%{limit: \"timers\", count: 3}"),
      "memory|b@h|Uses 8.0 KiB of its limit of 10 KiB.\nopen files|b@h|Has 81 of at most 100 files open.\n"
      "limit reached|b@h|Has reached the limit timers 3 times in the last 35 s.\n"
@@ -115,9 +116,11 @@ static const struct example {
     {"crashes", CRASH(60000), CRASH(40),
      "crash|Room lobby|Crashed 40 ms ago with :oops. Its module has had 2 crashes like this since the start of b@h.\n"},
     {"vitals", "%{span_ms: 35000, errors: [%{" ROOM "error: :MESH_EBUSY, count: 1}]}",
-     "%{span_ms: 35000, errors: [%{capability: \"\", module: \"\", error: :MESH_ENOMODULE, count: 2}]}",
+     "%{span_ms: 35000, errors: [%{capability: \"\", module: \"\", error: :MESH_ENOMODULE, count: 5}]}",
      "calls failing|Room in chat|1 message from a@h failed with MESH_EBUSY in the last 35 s.\n"
-     "calls failing|unknown or other modules|2 messages from b@h failed with MESH_ENOMODULE in the last 35 s.\n"},
+     "calls failing|unknown or other modules|5 messages from b@h failed with MESH_ENOMODULE in the last 35 s.\n"},
+    {"vitals", FETCHES("pay", 3, 2, 2),
+     "%{span_ms: 1, errors: [%{capability: \"\", module: \"\", error: :x, count: 4}]}", ""},
     {"vitals", FETCHES("pay", 100, 10, 2), FETCHES("pay", 100, 11, 0),
      "fetches failing|pay|11 of the last 100 attempts from b@h failed, the latest of Room: status 503.\n"},
     {"vitals", FETCHES("pay", 100, 3, 3), FETCHES("", 1, 1, 0),
@@ -164,8 +167,9 @@ static const struct example {
      NULL, ""},
     {"vitals", "%{losses: [" LOSS("c@h", 2, 1000) ", " LOSS("c@h", 1, 9000) "]}",
      "%{losses: [" LOSS("c@h", 2, 1000) "]}",
-     "lost node|c@h|Left 1 s ago without a drain: it has ended, or a@h cannot reach it.\n"
+     "lost node|c@h|Left 1 s ago without a stop: it has crashed or was killed, or a@h cannot reach it.\n"
      "restarts|c@h|Has been killed or has crashed 2 times in 30 min, last 1 s ago.\n"},
+    {"vitals", "%{losses: [%{node: \"c@h\", creation: 1, ago_ms: 5, is_back: true}]}", NULL, ""},
     {"info", INFO("a@h", ""), INFO("b@h", ""),
      "missing link|a@h|Is not connected to b@h, so both may run the same process.\n"},
     {"capabilities", "[%{name: \"chat\", differs: false}]", "[%{name: \"chat\", differs: true}]",
@@ -278,6 +282,18 @@ static void a_missing_reply_is_never_taken_for_health(void **state)
     expect("");
 }
 
+static void a_node_that_stops_is_no_finding(void **state)
+{
+    (void)state;
+    node_of("busy", 0)->error = MESH_ESTOPPING;
+    node_of("builds", 0)->error = MESH_ELOST;
+    reply("health", 1, STATE("drained"));
+    reply("vitals", 1, "%{stopping: true}");
+    expect("");
+    reply("vitals", 1, "%{stopping: false}");
+    expect("drained|b@h|Has handed its shards over, and serves none until it is restarted or undrained.\n");
+}
+
 static void a_stuck_handler_is_not_also_a_long_wait(void **state)
 {
     (void)state;
@@ -286,21 +302,19 @@ static void a_stuck_handler_is_not_also_a_long_wait(void **state)
     expect("stuck|Room lobby|Has held a thread of b@h for 2.5 s.\n");
 }
 
-static void expect_crash_of(mesh_bytes id, const char *who, const char *next)
+static void expect_refusal_of(mesh_bytes id, const char *who, const char *next)
 {
     mesh_bytes shown, command, raw;
     mesh_term item;
-    struct view_node *n = node_of("crashes", 0);
+    struct view_node *n = node_of("reload_status", 0);
     n->answered = true;
     mesh_buf_clear(&n->value);
-    assert_int_equal(
-        mesh_build(&n->value, "[%{" ROOM "id: ~b, pattern: \"\", reason: ~b, crashes: 1, ago_ms: 1}]", id, id),
-        MESH_OK);
+    assert_int_equal(mesh_build(&n->value, RELOAD(1, "%{" ROOM "id: ~b, reason: ~b}"), id, id), MESH_OK);
     struct item_cursor at = build();
     assert_true(items_next(&at, &item));
     assert_int_equal(mesh_match(item,
-                                "%{who: ~b, next: ~b, process: %{id: ~b}, alert: \"MeshProcessesCrashing\", "
-                                "runbook: \"docs/runbook.md#meshprocessescrashing\"}",
+                                "%{who: ~b, next: ~b, process: %{id: ~b}, alert: \"MeshReloadRefused\", "
+                                "runbook: \"docs/runbook.md#meshreloadrefused\"}",
                                 &shown, &command, &raw),
                      MESH_OK);
     if (!bytes_equal_text(shown, who) || !bytes_equal_text(command, next) || !bytes_equal(raw, id))
@@ -311,15 +325,15 @@ static void an_id_stays_text_in_findings_and_commands(void **state)
 {
     char id[MESH_ID_MAX + 1] = "", who[512] = "Room ";
     (void)state;
-    expect_crash_of(mesh_str("user-1@x"), "Room user-1@x", "mesh show chat Room user-1@x");
-    expect_crash_of(mesh_str("a'; $(b) \"\\é"), "Room a'; $(b) \"\\é", "mesh show chat Room 'a'\\''; $(b) \"\\é'");
-    expect_crash_of(mesh_str("--store"), "Room --store", "mesh log");
-    expect_crash_of((mesh_bytes){"a\0\n\033\xff\xe2\x80\xae", 8}, "Room a\\u0000\\u000a\\u001b\\xff\\u202e",
-                    "mesh log");
+    expect_refusal_of(mesh_str("user-1@x"), "Room user-1@x", "mesh show chat Room user-1@x");
+    expect_refusal_of(mesh_str("a'; $(b) \"\\é"), "Room a'; $(b) \"\\é", "mesh show chat Room 'a'\\''; $(b) \"\\é'");
+    expect_refusal_of(mesh_str("--store"), "Room --store", "mesh log");
+    expect_refusal_of((mesh_bytes){"a\0\n\033\xff\xe2\x80\xae", 8}, "Room a\\u0000\\u000a\\u001b\\xff\\u202e",
+                      "mesh log");
     for (size_t i = 0; i < MESH_ID_MAX; i += 2)
         memcpy(id + i, "é", 2);
     snprintf(who + 5, sizeof who - 5, "%.310s...", id);
-    expect_crash_of(mesh_str(id), who, "mesh log");
+    expect_refusal_of(mesh_str(id), who, "mesh log");
 }
 
 static void each_kind_is_listed_up_to_a_bound(void **state)
@@ -348,6 +362,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(each_rule_has_its_threshold),
         cmocka_unit_test_setup_teardown(a_missing_reply_is_never_taken_for_health, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_node_that_stops_is_no_finding, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_stuck_handler_is_not_also_a_long_wait, set_up, tear_down),
         cmocka_unit_test_setup_teardown(an_id_stays_text_in_findings_and_commands, set_up, tear_down),
         cmocka_unit_test_setup_teardown(each_kind_is_listed_up_to_a_bound, set_up, tear_down),
