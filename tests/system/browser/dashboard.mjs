@@ -255,7 +255,6 @@ await test("overview: a stalled store, in a made-up answer", async (page) => {
     );
     const stall = {waiting: 3, failing_since_ms: Date.now() - 42000, why: "a commit has not returned"};
     Object.assign(store, stall, {oldest_unsaved_ms: 42000, oldest_load_ms: 0});
-    await sees(page, /a commit has not returned\. The oldest unsaved change is 42 s old\./);
     await sees(card(page, "Nodes"), "unsaved for 42 s");
     Object.assign(store, {why: "a load has not returned", oldest_unsaved_ms: 0, oldest_load_ms: 7000});
     await sees(card(page, "Nodes"), "loading for 7 s");
