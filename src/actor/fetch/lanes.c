@@ -112,6 +112,7 @@ bool lanes_charge(struct transfer *t, const struct services_lane *wanted, bool i
 
 void lanes_discharge(struct transfer *t)
 {
+    assert(t->lane != NULL);
     for (struct transfer_lane *lane = t->lane; lane != NULL; lane = lane->next)
         lane->bytes -= t->bytes;
     if (t->lane->bytes > 0)

@@ -255,6 +255,7 @@ static void transfer_start_all(struct list *ready, struct worker *w)
     while (!list_is_empty(ready)) {
         struct transfer *t = container_of(ready->next, struct transfer, queued);
         list_unlink(&t->queued);
+        assert(ready->next != &t->queued);
         transfer_start(t, ready, w);
     }
 }

@@ -7,7 +7,7 @@
 root="$(cd "$(dirname "$0")/../../.." && pwd)"
 kinds=src/gateway/routes/findings/kinds.def alerts=deploy/prometheus/alerts.yml
 runbook=docs/runbook.md reference=docs/reference/findings.md
-cd "$root"
+cd "$root" || exit
 
 # check EXIT-CODE FILE SED-SCRIPT: checks the four files, after that edit of one.
 check() {
