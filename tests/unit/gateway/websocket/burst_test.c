@@ -31,7 +31,13 @@ ssize_t __wrap_sendmsg(int fd, const struct msghdr *message, int flags)
     return __real_sendmsg(fd, message, flags);
 }
 
-/* Returns how many descriptors have been written that many times since the room was filled. */
+static void forget_writes(void)
+{
+    for (size_t fd = 0; fd < MAX_FD; fd++)
+        writes[fd] = 0;
+}
+
+/* Returns how many descriptors have been written that many times since the last burst began. */
 static int count_written(int times)
 {
     int count = 0;
@@ -46,8 +52,6 @@ static struct world *begin_room(void)
     for (size_t i = 0; i < HEARERS; i++)
         hearers[i] = join(w);
     pusher = join(w);
-    for (size_t fd = 0; fd < MAX_FD; fd++)
-        writes[fd] = 0;
     return w;
 }
 
@@ -66,16 +70,27 @@ static void gather_pushes(int on)
 }
 
 /* The room broadcasts the numbers from 0 on, and leaves `held` more pushes unanswered. Returns when every client has
- * the events in its queue. */
+ * the events in its queue.
+ *
+ * The server recognises a burst by its second push. The room waits at the gate until then, or the other loop could send
+ * the first event alone. */
 static void push_burst(struct world *w, int count, int held)
 {
-    const uint64_t sent = counted(WS_SENT);
+    const uint64_t sent = counted(WS_SENT), received = counted(WS_RECEIVED);
+    const int entered = gate.entered;
+    set_gate(false, entered);
+    say(hearers[0], "['1',null," ROOM ",'wait','gate']");
+    set_gate(false, entered + 1);
+    forget_writes();
     gather_pushes(1);
     for (int i = 0; i < count; i++)
         say(pusher, "['1','%d'," ROOM ",'all',%d]", i, i);
     for (int i = 0; i < held; i++)
         say(pusher, "['1',null," ROOM ",'wait','hold']");
     gather_pushes(0);
+    AWAIT(counted(WS_RECEIVED) > received + (count > 1 ? 2 : 1));
+    pass_time(w, 0);
+    set_gate(true, 0);
     AWAIT(counted(WS_SENT) == sent + (uint64_t)count * (HEARERS + 2));
     pass_time(w, 0);
 }

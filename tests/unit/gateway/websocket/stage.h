@@ -72,6 +72,8 @@ static inline int room_call(mesh_process *self, void *state, mesh_from from, mes
     int rc = mesh_client_read(who, &client);
     if (mesh_match(payload, "\"refuse\"") == MESH_OK)
         return mesh_replyf(from, "{:error, :refused}");
+    if (mesh_match(payload, "\"gate\"") == MESH_OK)
+        pass(NULL);
     if (mesh_match(payload, "\"hold\"") == MESH_OK) {
         room->held[room->holds++] = from;
         return MESH_OK;
