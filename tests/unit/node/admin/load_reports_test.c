@@ -431,7 +431,7 @@ static void reports_are_replaced_and_bounded(void **state)
         assert_int_equal(mesh_report_set(server, name, mesh_constant(":more")),
                          i < MESH_REPORTS_MAX ? MESH_OK : MESH_ELIMIT);
     }
-    assert_int_equal(limit_count(server->runtime.limits, LIMIT_REPORTS), 1);
+    assert_int_equal(times_reached(server, "reports"), 1);
     assert_int_equal(mesh_report_set(server, "a", (mesh_term){0}), MESH_OK);
     assert_int_equal(mesh_report_set(server, name, mesh_constant(":last")), MESH_OK);
     assert_int_equal(mesh_match(admin_call(&client, "vitals", "[]"), "%{reports: [:last, :more | _]}"), MESH_OK);
