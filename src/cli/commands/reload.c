@@ -332,7 +332,7 @@ static bool cli_reload_shares_module(const struct cli_reload_outcome *a, size_t 
 static bool cli_reload_report_pair(const struct cli_reload *r, const struct cli_reload_outcome *a,
                                    const struct cli_reload_outcome *b)
 {
-    char text[2 * MESH_NAME_SIZE + sizeof(mesh_reason)] = "";
+    char text[(size_t)2 * MESH_NAME_SIZE + sizeof(mesh_reason)] = "";
     for (size_t i = 0; i < a->reply.file_count; i++)
         for (size_t k = 0; k < b->reply.file_count; k++) {
             const mesh_bytes file = cli_reload_base_name(a->reply.files[i]);
