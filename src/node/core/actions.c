@@ -25,6 +25,7 @@
 #include "node/core/membership.h"
 #include "node/core/node.h"
 #include "node/core/storage/quarantine_store.h"
+#include "node/core/vitals.h"
 
 /* ---- releasing ---- */
 
@@ -352,6 +353,8 @@ void action_perform(struct membership *m, const struct cluster_action *a, struct
         break;
     case CLUSTER_LOG:
         action_log(m, a, link);
+        if (a->note == CLUSTER_NOTE_PARTIAL || a->note == CLUSTER_NOTE_HEALED)
+            vitals_note_partition(m->node->vitals, a->note == CLUSTER_NOTE_PARTIAL);
         break;
     case CLUSTER_DRAINED:
         membership_send_syncs(m);

@@ -1,6 +1,7 @@
 /* The vitals of a node: see vitals.h. A recent count is the difference from the oldest of a few samples. */
 #include "node/core/vitals.h"
 
+#include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -35,6 +36,7 @@ struct vitals_sample {
 
 struct vitals {
     struct mesh_node *node;
+    atomic_bool is_partitioned; /* relaxed */
 
     pthread_mutex_t samples_lock;                 /* taken before the runtime's locks */
     struct vitals_sample samples[VITALS_SAMPLES]; /* the newest first */
@@ -134,6 +136,11 @@ void vitals_note_link(struct vitals *v, const char *node)
     pthread_mutex_unlock(&v->lock);
 }
 
+void vitals_note_partition(struct vitals *v, bool is_partial)
+{
+    atomic_store_explicit(&v->is_partitioned, is_partial, memory_order_relaxed);
+}
+
 int vitals_set_report(struct vitals *v, const char *name, mesh_term report)
 {
     struct vitals_report *at = NULL;
@@ -221,6 +228,7 @@ int vitals_build(struct vitals *v, uint64_t now_ns, mesh_buf *out)
     struct vitals_sample now = {.modules = NULL};
     LOCAL_BUF(errors);
     LOCAL_BUF(limits);
+    LOCAL_BUF(spans);
     LOCAL_BUF(losses);
     LOCAL_BUF(reports);
     LOCAL_BUF(fetches);
@@ -234,20 +242,23 @@ int vitals_build(struct vitals *v, uint64_t now_ns, mesh_buf *out)
     pthread_mutex_unlock(&v->samples_lock);
     free(now.modules);
     rc = rc ? rc : vitals_put_limits(&then, &now, &limits);
+    rc = rc ? rc
+            : mesh_build(&spans, "%{sent: ~u, dropped: ~u}", now.spans.sent - then.spans.sent,
+                         now.spans.dropped - then.spans.dropped);
     rc = rc ? rc : vitals_put_rare(now.lost_states, now_ns, &lost);
     rc = rc ? rc : vitals_put_rare(now.schema_refusals, now_ns, &refusals);
     rc = rc ? rc : vitals_put_records(v, now_ns, &losses, &reports);
     rc = rc ? rc : fetch_report_servers(v->node->runtime.fetches.context, now_ns, &fetches);
     return rc ? rc
               : mesh_build(out,
-                           "%{span_ms: ~u, errors: ~t, limits: ~t, spans_sent: ~u, spans_dropped: ~u, "
+                           "%{span_ms: ~u, errors: ~t, limits: ~t, spans: ~t, "
                            "lost_states: ~t, schema_refusals: ~t, "
                            "memory_bytes: ~u, memory_limit_bytes: ~u, open_files: ~u, max_files: ~u, stopping: ~o, "
-                           "left_open: ~o, losses: ~t, fetches: ~t, reports: ~t}",
+                           "left_open: ~o, losses: ~t, partial_partition: ~o, fetches: ~t, reports: ~t}",
                            vitals_ms_between(then.at_ns, now_ns), mesh_buf_term(&errors), mesh_buf_term(&limits),
-                           now.spans.sent - then.spans.sent, now.spans.dropped - then.spans.dropped,
-                           mesh_buf_term(&lost), mesh_buf_term(&refusals), os_resident_bytes(), os_memory_limit(),
-                           os_open_files(), descriptors_limit(), state_stop_began_ns(&v->node->runtime) != 0,
-                           store != NULL && store_was_left_open(store), mesh_buf_term(&losses), mesh_buf_term(&fetches),
-                           mesh_buf_term(&reports));
+                           mesh_buf_term(&spans), mesh_buf_term(&lost), mesh_buf_term(&refusals), os_resident_bytes(),
+                           os_memory_limit(), os_open_files(), descriptors_limit(),
+                           state_stop_began_ns(&v->node->runtime) != 0, store != NULL && store_was_left_open(store),
+                           mesh_buf_term(&losses), atomic_load_explicit(&v->is_partitioned, memory_order_relaxed),
+                           mesh_buf_term(&fetches), mesh_buf_term(&reports));
 }

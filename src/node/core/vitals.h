@@ -4,19 +4,22 @@
  *    span_ms                    the time that errors, limits and spans cover: the last 30 to 40 s, or since the start
  *    errors                     [%{capability, module, error, count}]: failed calls and casts, as in mesh_module_stats
  *    limits                     [%{limit, count}]
- *    spans_sent, spans_dropped
+ *    spans                      %{sent, dropped}
  *    lost_states,               %{count, ago_ms}: the snapshots that were given up or dropped since the start, and the
  *    schema_refusals            field of mesh_stats; the last was in the 10 s before ago_ms
  *    stopping
  *    memory_bytes, memory_limit_bytes, open_files, max_files
  *    left_open                  the previous run of the node has not closed its file store
  *    losses                     [%{node, creation, ago_ms, is_back}]: the latest peers that have crashed or vanished
+ *    partial_partition          for some time, peers have had other links than this node
  *    fetches                    the servers whose attempts fail: actor/fetch/report.h
  *    reports                    the terms of mesh_report_set
  *
  * Later versions may add keys. All functions but vitals_destroy are thread-safe. */
 #ifndef NODE_CORE_VITALS_H
 #define NODE_CORE_VITALS_H
+
+#include <stdbool.h>
 
 #include <mesh/term.h>
 
@@ -35,6 +38,9 @@ void vitals_tick(struct vitals *v, uint64_t now_ns);
  * under any lock. */
 void vitals_note_loss(struct vitals *v, const char *node, uint32_t creation);
 void vitals_note_link(struct vitals *v, const char *node);
+
+/* Records that a partial partition has begun or has healed. May be called under any lock. */
+void vitals_note_partition(struct vitals *v, bool is_partial);
 
 /* Implements mesh_report_set for valid arguments. */
 int vitals_set_report(struct vitals *v, const char *name, mesh_term report);

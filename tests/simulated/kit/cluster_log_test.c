@@ -8,6 +8,7 @@
 
 #include "actor/runtime/crash/quarantine.h"
 #include "actor/state/store_adapter.h"
+#include "base/term/local_buf.h"
 #include "base/util/clock.h"
 #include "cluster/shards/state.h"
 #include "node/core/membership.h"
@@ -131,6 +132,16 @@ static void too_many_capabilities_are_logged(void **state)
 
 /* ---- Partitions and pauses ---- */
 
+static bool reports_partial_partition(mesh_node *node)
+{
+    bool is_partial;
+    LOCAL_BUF(reply);
+    assert_int_equal(mesh_rpc(node, mesh_node_name(node), "mesh_admin", "vitals", mesh_constant("[]"), 0, &reply),
+                     MESH_OK);
+    assert_int_equal(mesh_match(mesh_buf_term(&reply), "%{partial_partition: ~o}", &is_partial), MESH_OK);
+    return is_partial;
+}
+
 static void a_partial_partition_is_logged_until_it_heals(void **state)
 {
     (void)state;
@@ -140,9 +151,11 @@ static void a_partial_partition_is_logged_until_it_heals(void **state)
     assert_logged("WARN partial partition detected * number=2 *");
     assert_logged("WARN peer is linked to other nodes but not to this one peer=a@test *");
     assert_logged("WARN peer is linked to other nodes but not to this one peer=b@test *");
+    assert_true(reports_partial_partition(c));
     mesh_test_heal();
     mesh_test_advance(SETTLE_MS);
     assert_logged("INFO partial partition healed *");
+    assert_false(reports_partial_partition(c));
 }
 
 static void the_end_of_a_partition_is_logged(void **state)

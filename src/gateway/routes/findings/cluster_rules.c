@@ -85,6 +85,19 @@ static void rules_links(struct findings *f, const struct survey *s, size_t i)
     view_fini(&peers);
 }
 
+/* Names this node's peers that the survey lacks, because the node that was asked for the list has no link to them. */
+static void rules_unlisted_peers(struct findings *f, const struct survey *s, size_t i)
+{
+    struct culprit c = {.node = s->info.nodes[i].name};
+    if (mesh_match(survey_reply(&s->vitals, i), "%{partial_partition: true}") != MESH_OK)
+        return;
+    struct item_cursor links = findings_list(survey_reply(&s->info, i), "links");
+    for (mesh_term item; items_next(&links, &item);)
+        if (mesh_match(item, "%{name: ~b}", &c.name) == MESH_OK && !rules_is_listed(&s->info, c.name))
+            findings_add_once(f, FINDING_MISSING_LINK, c,
+                              "Is connected to %s, but not to every node, so a process may run twice.", c.node);
+}
+
 static void rules_views(struct findings *f, const struct survey *s, size_t i)
 {
     struct culprit c = {.node = s->info.nodes[i].name};
@@ -187,6 +200,7 @@ void rules_of_cluster(struct findings *f, const struct survey *s)
     for (size_t i = 0; i < s->info.count; i++) {
         rules_losses(f, s, i);
         rules_links(f, s, i);
+        rules_unlisted_peers(f, s, i);
         rules_views(f, s, i);
         rules_note_builds(&facts, s->info.nodes[i].name, survey_reply(&s->builds, i));
         rules_note_settings(&facts, s->info.nodes[i].name, survey_reply(&s->vitals, i));

@@ -67,7 +67,7 @@ static void rules_resources(struct findings *f, mesh_term vitals, struct culprit
     mesh_bytes name;
     if (mesh_match(vitals,
                    "%{span_ms: ~u, memory_bytes: ~u, memory_limit_bytes: ~u, open_files: ~u, max_files: ~u, "
-                   "spans_sent: ~u, spans_dropped: ~u}",
+                   "spans: %{sent: ~u, dropped: ~u}}",
                    &span_ms, &memory, &memory_limit, &files, &max_files, &sent, &dropped) != MESH_OK)
         return;
     if (rules_is_nearly_full(memory, memory_limit))

@@ -19,7 +19,7 @@
     "%{health: %{store: %{failing_since_ms: " #since ", why: \"I/O\", oldest_unsaved_ms: " #unsaved "}}}"
 #define USAGE(memory, files, dropped, limits)                                                                          \
     "%{span_ms: 35000, memory_bytes: " #memory ", memory_limit_bytes: 10240, open_files: " #files ", max_files: 100, " \
-    "spans_sent: 90, spans_dropped: " #dropped ", limits: [" limits "]}"
+    "spans: %{sent: 90, dropped: " #dropped "}, limits: [" limits "]}"
 #define SECRETS(expiry, files, plain, old)                                                                             \
     "%{now_ms: 1000000, certificate_expires_ms: " #expiry                                                              \
     ", chain_expires_ms: 0, ca_expires_ms: 0, tls_files_refused: " #files ", plain_allowed: " #plain                   \
@@ -294,6 +294,16 @@ static void a_node_that_stops_is_no_finding(void **state)
     expect("drained|b@h|Has handed its shards over, and serves none until it is restarted or undrained.\n");
 }
 
+static void a_node_that_the_asked_one_does_not_reach_is_named(void **state)
+{
+    (void)state;
+    reply("info", 1, INFO("b@h", LINK("a@h") ", " LINK("c@h")));
+    reply("vitals", 1, "%{partial_partition: false}");
+    expect(""); /* it may be joining */
+    reply("vitals", 1, "%{partial_partition: true}");
+    expect("missing link|c@h|Is connected to b@h, but not to every node, so a process may run twice.\n");
+}
+
 static void a_stuck_handler_is_not_also_a_long_wait(void **state)
 {
     (void)state;
@@ -363,6 +373,7 @@ int main(void)
         cmocka_unit_test(each_rule_has_its_threshold),
         cmocka_unit_test_setup_teardown(a_missing_reply_is_never_taken_for_health, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_node_that_stops_is_no_finding, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_node_that_the_asked_one_does_not_reach_is_named, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_stuck_handler_is_not_also_a_long_wait, set_up, tear_down),
         cmocka_unit_test_setup_teardown(an_id_stays_text_in_findings_and_commands, set_up, tear_down),
         cmocka_unit_test_setup_teardown(each_kind_is_listed_up_to_a_bound, set_up, tear_down),
