@@ -28,7 +28,7 @@ enum public_guard {
     PUBLIC_PASSED,
 };
 
-enum { PUBLIC_ENDLESS_YEARS = 100, PUBLIC_REFUSALS = PUBLIC_PASSED + JWT_VALID + 2 };
+enum { PUBLIC_ENDLESS_YEARS = 100, PUBLIC_REFUSALS = (int)PUBLIC_PASSED + (int)JWT_VALID + 2 };
 
 struct public_port {
     struct ws_server *sockets;

@@ -54,9 +54,9 @@ static void rules_hot_ids(struct findings *f, const char *node, mesh_term report
     for (at = findings_list(report, "most_called"); rules_next_hot(&at, node, &hot);) {
         const double per_s = 1000 * (double)hot.messages / (double)window_ms,
                      busy_percent = per_s * (double)hot.mean_ns / 1e7;
-        const bool stands_out = has_many && per_s >= RULES_HOT_PER_S && hot.messages / RULES_HOT_TIMES_TENTH >= tenth &&
-                                hot.messages >= total / 10;
-        if (stands_out || (busy_percent >= RULES_HOT_BUSY_PERCENT && hot.mean_ns < RULES_SLOW_MS * NS_PER_MS))
+        const bool stands_out = has_many && per_s >= (double)RULES_HOT_PER_S &&
+                                hot.messages / RULES_HOT_TIMES_TENTH >= tenth && hot.messages >= total / 10;
+        if (stands_out || (busy_percent >= (double)RULES_HOT_BUSY_PERCENT && hot.mean_ns < RULES_SLOW_MS * NS_PER_MS))
             findings_add(f, FINDING_HOT_ID, hot.who,
                          "Gets %.0f messages/s, %.0f %% of all on %s, and is busy %.0f %% of the time.", per_s,
                          100 * (double)hot.messages / (double)total, node, busy_percent < 100 ? busy_percent : 100);

@@ -58,7 +58,7 @@ static void rules_saved_data(struct findings *f, mesh_term vitals, struct culpri
 
 static bool rules_is_nearly_full(uint64_t used, uint64_t limit)
 {
-    return limit > 0 && (double)used * 100 > (double)limit * RULES_FULL_PERCENT;
+    return limit > 0 && (double)used * 100 > (double)limit * (double)RULES_FULL_PERCENT;
 }
 
 static void rules_resources(struct findings *f, mesh_term vitals, struct culprit node)
