@@ -152,16 +152,14 @@ static int step(mesh_process *self)
         const size_t t = chance(m, 4), kind = random_below(&m->random, 10);
         mesh_range range = random_range(m);
         range.limit = chance(m, 2) ? random_below(&m->random, 5) : 0;
-        if (has_long_logs && chance(m, 3))
+        if ((has_long_logs && chance(m, 3)) || kind == 9)
             count(self, m, t);
         else if (kind < 5)
             change(self, m, t);
         else if (kind < 7)
             scan(self, m, t, range, chance(m, 4));
-        else if (kind < 9)
-            get(self, m, t);
         else
-            count(self, m, t);
+            get(self, m, t);
     }
     return MESH_OK;
 }

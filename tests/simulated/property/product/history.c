@@ -352,7 +352,7 @@ static void check_rows(int process, const struct memory_process *stored)
 mesh_bytes history_tag_of(uint32_t version, mesh_buf *key)
 {
     if (version % 3 == 0)
-        EXPECT_OK(mesh_key_buildf(key, "~u", version * 1000));
+        EXPECT_OK(mesh_key_buildf(key, "~u", version * UINT64_C(1000)));
     else if (version % 3 == 1)
         EXPECT_OK(mesh_key_buildf(key, "~f", version * 1000.0));
     else

@@ -295,7 +295,7 @@ static void followers_do_not_delay_the_callers_of_a_slow_receiver(void **state)
     assert_int_equal(scene.most_weight, POSTS_WINDOW_MAX);
     for (int call = 0; call < 10; call++) {
         const uint64_t began_ms = mesh_test_now_ms();
-        assert_true(count_handled() < 2 * POSTS);
+        assert_true(count_handled() < INT64_C(2) * POSTS);
         assert_in_range(mesh_test_now_ms() - began_ms, 0, 5 * HANDLER_MS);
         mesh_test_advance(70);
     }
@@ -316,8 +316,8 @@ static void keep_reply(void *context, const uint64_t tags[2], int error, const m
     mesh_inspect_text(result->value, context, REPLY_SIZE);
 }
 
-/* Queues a post of the sender "x". predecessor 0: as the head of its queue. */
-static int offer(char reply[REPLY_SIZE], int number, int predecessor, bool withdrawn)
+/* Queues a post of the sender "x". reply: REPLY_SIZE bytes. predecessor 0: as the head of its queue. */
+static int offer(void *reply, int number, int predecessor, bool withdrawn)
 {
     struct incoming_request request = {
         .id = mesh_str("r"), .once = MESSAGE_ONCE_POST, .done = keep_reply, .context = reply};

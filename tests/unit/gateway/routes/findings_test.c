@@ -1,5 +1,6 @@
 /* The rules of the findings, on made-up replies: each kind on both sides of its threshold, and the safety of the text.
  */
+#include <assert.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -193,7 +194,7 @@ static struct view_node *node_of(const char *function, size_t node)
     struct view *view;
     for (size_t i = 0; (view = survey_view(&survey, i, &name)) != NULL && strcmp(name, function) != 0;)
         i++;
-    assert_non_null(view);
+    assert(view != NULL);
     return &view->nodes[node];
 }
 
@@ -338,10 +339,11 @@ static void an_id_stays_text_in_findings_and_commands(void **state)
     expect_refusal_of(mesh_str("user-1@x"), "Room user-1@x", "mesh show chat Room user-1@x");
     expect_refusal_of(mesh_str("a'; $(b) \"\\é"), "Room a'; $(b) \"\\é", "mesh show chat Room 'a'\\''; $(b) \"\\é'");
     expect_refusal_of(mesh_str("--store"), "Room --store", "mesh log");
-    expect_refusal_of((mesh_bytes){"a\0\n\033\xff\xe2\x80\xae", 8}, "Room a\\u0000\\u000a\\u001b\\xff\\u202e",
+    static const uint8_t unprintable[] = {'a', 0, '\n', 0x1b, 0xff, 0xe2, 0x80, 0xae};
+    expect_refusal_of((mesh_bytes){unprintable, sizeof unprintable}, "Room a\\u0000\\u000a\\u001b\\xff\\u202e",
                       "mesh log");
     for (size_t i = 0; i < MESH_ID_MAX; i += 2)
-        memcpy(id + i, "é", 2);
+        memcpy(id + i, "é", sizeof "é");
     snprintf(who + 5, sizeof who - 5, "%.310s...", id);
     expect_refusal_of(mesh_str(id), who, "mesh log");
 }

@@ -165,11 +165,11 @@ static void merged_and_unmerged_rows_count_once(void **state)
 static void only_recent_growth_counts(void **state)
 {
     (void)state;
-    write_rows((struct writing){"a", 1, 0, 10, 96, 2 * HOUR_MS});
+    write_rows((struct writing){"a", 1, 0, 10, 96, UINT64_C(2) * HOUR_MS});
     assert_string_equal(count_all(), "complete: a/0000 10 1000;");
     write_rows((struct writing){"a", 1, 0, 10, 96, 0});
     assert_string_equal(count_all(), "complete: a/0000 10 1000;");
-    write_rows((struct writing){"a", 1, 10, 10, 96, 2 * HOUR_MS});
+    write_rows((struct writing){"a", 1, 10, 10, 96, UINT64_C(2) * HOUR_MS});
     assert_string_equal(count_all(), "complete: a/0000 20 2000;");
     write_rows((struct writing){"a", 1, 20, 1, 96, 0});
     assert_string_equal(count_all(), "complete: a/0000 21 2100 growing;");

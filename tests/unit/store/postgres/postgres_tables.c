@@ -590,14 +590,14 @@ static void a_batch_of_loads_ends_at_its_bytes(void **state)
     (void)state;
     init_readers(STORE_READ_PROCESS);
     for (size_t i = 1; i <= 5; i++) {
-        add_row(STORE_STATE, "", text_of(i == 1 ? 3 * LARGE_BYTES : LARGE_BYTES - i));
+        add_row(STORE_STATE, "", text_of(i == 1 ? (size_t)3 * LARGE_BYTES : LARGE_BYTES - i));
         save(store, readers[i].id);
     }
     assert_int_equal(run_readers(store, 0), 2);
     assert_int_equal(run_readers(store, 2), 2);
     assert_int_equal(run_readers(store, 4), READERS - 4);
     for (size_t i = 0; i < READERS; i++) {
-        const size_t bytes = i == 1 ? 3 * LARGE_BYTES : LARGE_BYTES - i;
+        const size_t bytes = i == 1 ? (size_t)3 * LARGE_BYTES : LARGE_BYTES - i;
         assert_int_equal(readers[i].size.bytes, i >= 1 && i <= 5 ? bytes + STORE_GENERATION_BYTES : 0);
         assert_int_equal(readers[i].read.version.count, i >= 1 && i <= 5);
     }
@@ -623,7 +623,9 @@ static void a_batch_of_lookups_ends_at_its_bytes(void **state)
     assert_int_equal(run_readers(store, 4), READERS - 4);
     for (size_t i = 0; i < READERS; i++) {
         assert_int_equal(readers[i].read.count, i == 3 ? 3 : 4);
-        assert_int_equal(readers[i].size.bytes, i == 3 ? 2 * (1 + LARGE_BYTES) : i >= 1 && i <= 4 ? 3 * (1 + i) : 0);
+        assert_int_equal(readers[i].size.bytes, i == 3             ? (size_t)2 * (1 + LARGE_BYTES)
+                                                : i >= 1 && i <= 4 ? 3 * (1 + i)
+                                                                   : 0);
         assert_int_equal(readers[i].read.version.count, i >= 1 && i <= 4);
     }
     close_store(store);
