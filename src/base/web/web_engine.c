@@ -36,6 +36,14 @@ struct web_lane {
     uint64_t due_ns;
 };
 
+/* libcurl may wait for a socket after its transfer has ended: from 8.9 on, it closes TLS gracefully. */
+struct web_socket {
+    struct web_lane *lane; /* NULL unless libcurl waits for it */
+    struct web_job *job;   /* whose silence its events end; or NULL */
+    struct list link;      /* in the job */
+    uint32_t events;       /* for which it is in the epoll set; or 0 */
+};
+
 struct web_engine {
     char *agent;
     int epoll, wakeup;
@@ -49,10 +57,7 @@ struct web_engine {
     struct web_lane lanes[2];         /* by is_untrusted */
     struct list all, resolving, idle; /* idle: the oldest first */
     size_t idle_count, socket_count;
-    struct web_socket {
-        struct web_job *job; /* NULL unless libcurl waits for it */
-        uint32_t events;     /* for which it is in the epoll set; or 0 */
-    } * sockets;             /* by descriptor */
+    struct web_socket **sockets; /* by descriptor; NULL before its first use */
     uint64_t now_ns;
     struct wheel wheel;
 };
@@ -82,6 +87,7 @@ void web_engine_start(void *engine, struct web_transfer *t)
     mesh_buf_init(&job->key);
     mesh_buf_init(&job->head);
     list_init(&job->waiters);
+    list_init(&job->sockets);
     web_engine_notify(engine, t, job, false);
 }
 
@@ -105,19 +111,35 @@ static int web_engine_on_timer(void *multi, long timeout_ms, void *context)
     return 0;
 }
 
-/* If epoll refuses a socket, its transfer times out. */
-static void web_engine_watch(struct web_engine *e, int fd, uint32_t events)
+static struct web_socket *web_engine_socket(struct web_engine *e, int fd)
 {
     if ((size_t)fd >= e->socket_count) {
         const size_t count = 2 * (size_t)fd + 1;
-        e->sockets = must_realloc(e->sockets, count * sizeof *e->sockets);
-        memset(e->sockets + e->socket_count, 0, (count - e->socket_count) * sizeof *e->sockets);
-        e->socket_count = count;
+        e->sockets = must_realloc(e->sockets, count * sizeof(struct web_socket *));
+        while (e->socket_count < count)
+            e->sockets[e->socket_count++] = NULL;
     }
-    const int change = events == 0 ? EPOLL_CTL_DEL : e->sockets[fd].events != 0 ? EPOLL_CTL_MOD : EPOLL_CTL_ADD;
-    if (events != e->sockets[fd].events)
+    if (e->sockets[fd] == NULL)
+        e->sockets[fd] = must_calloc(1, sizeof(struct web_socket));
+    return e->sockets[fd];
+}
+
+static void web_socket_assign(struct web_socket *s, struct web_job *job)
+{
+    list_remove(&s->link);
+    s->job = job;
+    if (job != NULL)
+        list_append(&job->sockets, &s->link);
+}
+
+/* If epoll refuses a socket, its transfer times out. */
+static void web_engine_watch(struct web_engine *e, int fd, uint32_t events)
+{
+    struct web_socket *s = web_engine_socket(e, fd);
+    const int change = events == 0 ? EPOLL_CTL_DEL : s->events != 0 ? EPOLL_CTL_MOD : EPOLL_CTL_ADD;
+    if (events != s->events)
         (void)epoll_ctl(e->epoll, change, fd, &(struct epoll_event){.events = events, .data.fd = fd});
-    e->sockets[fd].events = events;
+    s->events = events;
 }
 
 static int web_engine_on_close(void *engine, int fd)
@@ -126,7 +148,8 @@ static int web_engine_on_close(void *engine, int fd)
     return close(fd);
 }
 
-/* A connection that has had a response stays in the epoll set until it is closed, or has an event without a job. */
+/* A connection that has had a response stays in the epoll set until it is closed, or has an event that libcurl does not
+ * wait for. */
 static int web_engine_on_socket(void *easy, int fd, int wanted, void *context, void *unused)
 {
     struct web_lane *lane = context;
@@ -136,7 +159,9 @@ static int web_engine_on_socket(void *easy, int fd, int wanted, void *context, v
     if (wanted != CURL_POLL_REMOVE || job == NULL || !job->has_head)
         web_engine_watch(lane->engine, fd,
                          (wanted & CURL_POLL_IN ? EPOLLIN : 0U) | (wanted & CURL_POLL_OUT ? EPOLLOUT : 0U));
-    lane->engine->sockets[fd].job = wanted != CURL_POLL_REMOVE ? job : NULL;
+    struct web_socket *s = web_engine_socket(lane->engine, fd);
+    s->lane = wanted != CURL_POLL_REMOVE ? lane : NULL;
+    web_socket_assign(s, wanted != CURL_POLL_REMOVE ? job : NULL);
     return 0;
 }
 
@@ -205,6 +230,8 @@ static void web_engine_detach(struct web_job *job, bool keeps_handle)
 {
     if (job->lane != NULL)
         (void)libcurl.multi_remove_handle(job->lane->multi, job->easy);
+    while (!list_is_empty(&job->sockets))
+        web_socket_assign(container_of(job->sockets.next, struct web_socket, link), NULL);
     libcurl.slist_free_all(job->headers); /* the handle's next request replaces its pointer */
     job->headers = NULL;
     job->lane = NULL;
@@ -378,6 +405,18 @@ static struct web_job *web_engine_take(struct web_engine *e)
     return job;
 }
 
+static void web_engine_on_event(struct web_engine *e, int fd, uint32_t events)
+{
+    const struct web_socket *s = e->sockets[fd];
+    const int ready = (events & ~(uint32_t)EPOLLOUT ? CURL_POLL_IN : 0) | (events & EPOLLOUT ? CURL_POLL_OUT : 0);
+    if (s->job != NULL)
+        s->job->active_ns = e->now_ns;
+    if (s->lane != NULL)
+        web_engine_drive(s->lane, fd, ready);
+    else
+        web_engine_watch(e, fd, 0);
+}
+
 static void web_engine_poll(struct web_engine *e)
 {
     struct epoll_event events[WEB_BATCH];
@@ -393,15 +432,9 @@ static void web_engine_poll(struct web_engine *e)
     const int count = epoll_wait(e->epoll, events, WEB_BATCH, (int)min_u64(wait_ms, INT32_MAX));
     e->now_ns = os_now_ns();
     atomic_store(&e->is_asleep, false);
-    for (int i = 0; i < count; i++) {
-        const int fd = events[i].data.fd, in = events[i].events & ~(uint32_t)EPOLLOUT ? CURL_POLL_IN : 0;
-        if (fd != e->wakeup && e->sockets[fd].job != NULL) {
-            e->sockets[fd].job->active_ns = e->now_ns;
-            web_engine_drive(e->sockets[fd].job->lane, fd, in | (events[i].events & EPOLLOUT ? CURL_POLL_OUT : 0));
-        } else if (fd != e->wakeup) {
-            web_engine_watch(e, fd, 0);
-        }
-    }
+    for (int i = 0; i < count; i++)
+        if (events[i].data.fd != e->wakeup)
+            web_engine_on_event(e, events[i].data.fd, events[i].events);
     wheel_advance(&e->wheel, e->now_ns);
     for (struct timer *timer; (timer = wheel_pop(&e->wheel)) != NULL;)
         web_engine_expire(e, container_of(timer, struct web_job, timer));
@@ -432,6 +465,8 @@ static void web_engine_free(struct web_engine *e)
     close(e->epoll);
     close(e->wakeup);
     pthread_mutex_destroy(&e->lock);
+    for (size_t fd = 0; fd < e->socket_count; fd++)
+        free(e->sockets[fd]);
     free(e->sockets);
     free(e->agent);
     free(e);
