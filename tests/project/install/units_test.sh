@@ -4,7 +4,7 @@
 # shellcheck source=tests/support/lib.sh
 . "$(dirname "$0")/../../support/lib.sh"
 prefix="$dir/prefix"
-run 0 cmake --install "$1" --prefix "$prefix" --component program
+run 0 cmake --install "$1" --prefix "$prefix"
 units="$prefix/lib/systemd/system"
 
 run 0 find "$prefix" -name '*.service' -exec grep -h ^Exec {} +
