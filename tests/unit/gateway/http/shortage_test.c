@@ -114,6 +114,7 @@ static void all_services_resume_after_any_shortage(void **state)
 {
     static const enum shortage_kind kinds[] = {SHORTAGE_THREAD, SHORTAGE_TASK, SHORTAGE_DESCRIPTOR};
     (void)state;
+    may_lack_threads = true;
     set_gate(true);
     for (size_t i = 0; i < sizeof kinds / sizeof *kinds; i++) {
         uint32_t n = 0;

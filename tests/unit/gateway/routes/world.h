@@ -5,6 +5,7 @@
 #include "support/check.h"
 
 #include <arpa/inet.h>
+#include <errno.h>
 #include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -184,14 +185,19 @@ static inline void send_bytes(int fd, const void *bytes, size_t len)
     assert_int_equal(send(fd, bytes, len, MSG_NOSIGNAL), (ssize_t)len);
 }
 
+/* Without a spare thread, a loop is closed on the caller's, and its io_uring later interrupts a blocking call there. */
+static bool may_lack_threads;
+
 /* Reads until end of input and closes the socket. */
 static inline void receive(struct world *w, int fd)
 {
     ssize_t n;
     w->len = 0;
-    while ((n = recv(fd, w->answer + w->len, sizeof w->answer - 1 - w->len, 0)) > 0)
-        w->len += (size_t)n;
-    assert_int_equal(n, 0);
+    do {
+        n = recv(fd, w->answer + w->len, sizeof w->answer - 1 - w->len, 0);
+        w->len += n > 0 ? (size_t)n : 0;
+    } while (n > 0 || (n < 0 && errno == EINTR && may_lack_threads));
+    assert_int_equal(n < 0 ? errno : 0, 0);
     close(fd);
     w->answer[w->len] = '\0';
     w->status = w->len > 12 ? atoi(w->answer + 9) : 0;
