@@ -189,6 +189,7 @@ static void web_engine_end_lookup(struct web_job *job, const char *failure)
             web_job_fail(waiter, WEB_ERROR_CONNECT, failure);
         web_engine_resume(job->engine, waiter->transfer);
     }
+    list_init(&job->waiters); /* already empty, which the analyser cannot deduce */
 }
 
 struct web_curl_address {
