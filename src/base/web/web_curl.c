@@ -15,16 +15,16 @@ static bool web_curl_is_loaded;
 
 bool web_curl_find(const char *name, void *place)
 {
-    void *function = dlsym(libcurl.library, name);
+    void *function = dlsym(libcurl.handle, name);
     memcpy(place, &function, sizeof function);
     return function != NULL;
 }
 
 static void web_curl_open(void)
 {
-    libcurl.library = dlopen("libcurl.so.4", RTLD_NOW | RTLD_LOCAL);
+    libcurl.handle = dlopen("libcurl.so.4", RTLD_NOW | RTLD_LOCAL);
 #define FIND(name) web_curl_find("curl_" #name, &libcurl.name)
-    web_curl_is_loaded = libcurl.library != NULL && FIND(global_init) && FIND(easy_init) && FIND(easy_setopt) &&
+    web_curl_is_loaded = libcurl.handle != NULL && FIND(global_init) && FIND(easy_init) && FIND(easy_setopt) &&
                          FIND(easy_perform) && FIND(easy_pause) && FIND(easy_getinfo) && FIND(easy_strerror) &&
                          FIND(easy_cleanup) && FIND(multi_init) && FIND(multi_setopt) && FIND(multi_add_handle) &&
                          FIND(multi_remove_handle) && FIND(multi_socket_action) && FIND(multi_info_read) &&

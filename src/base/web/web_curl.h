@@ -47,7 +47,7 @@ struct web_curl_message {
 
 /* The member easy_init is curl_easy_init, and so on. An int result is 0 on success. Immutable once loaded. */
 struct web_curl {
-    void *library; /* for dlsym, which also finds the symbols of its dependencies */
+    void *handle; /* for dlsym, which also finds the symbols of its dependencies */
     int (*global_init)(long flags);
     void *(*easy_init)(void), *(*multi_init)(void), *(*share_init)(void), *(*url)(void);
     int (*easy_setopt)(void *easy, int option, ...), (*easy_getinfo)(void *easy, int info, ...);

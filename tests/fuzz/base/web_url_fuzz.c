@@ -13,7 +13,7 @@
 enum { PART_URL = 0, PART_HOST = 5, PART_PORT = 6, PART_PATH = 7, DEFAULT_PORT = 1 };
 
 static struct {
-    void *library;
+    void *handle;
     void *(*url)(void);
     int (*set)(void *url, int part, const char *text, unsigned flags);
     int (*get)(void *url, int part, char **text, unsigned flags);
@@ -22,14 +22,14 @@ static struct {
 
 static bool load_curl(void)
 {
-    if (curl.library == NULL && (curl.library = dlopen("libcurl.so.4", RTLD_NOW)) != NULL) {
-        *(void **)&curl.url = dlsym(curl.library, "curl_url");
-        *(void **)&curl.set = dlsym(curl.library, "curl_url_set");
-        *(void **)&curl.get = dlsym(curl.library, "curl_url_get");
-        *(void **)&curl.cleanup = dlsym(curl.library, "curl_url_cleanup");
-        *(void **)&curl.release = dlsym(curl.library, "curl_free");
+    if (curl.handle == NULL && (curl.handle = dlopen("libcurl.so.4", RTLD_NOW)) != NULL) {
+        *(void **)&curl.url = dlsym(curl.handle, "curl_url");
+        *(void **)&curl.set = dlsym(curl.handle, "curl_url_set");
+        *(void **)&curl.get = dlsym(curl.handle, "curl_url_get");
+        *(void **)&curl.cleanup = dlsym(curl.handle, "curl_url_cleanup");
+        *(void **)&curl.release = dlsym(curl.handle, "curl_free");
     }
-    return curl.library != NULL;
+    return curl.handle != NULL;
 }
 
 static void expect_part(void *handle, int part, mesh_bytes expected)
