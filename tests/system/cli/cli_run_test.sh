@@ -93,8 +93,9 @@ start h --name h@127.0.0.1 --listen 127.0.0.1
 unset NOTIFY_SOCKET
 await grep -q 'is ready' "$dir/h.out"
 await grep -qx READY=1 "$dir/told"
-kill -HUP "$pid"
-kill -TERM "$pid"
+for signal in STOP HUP TERM CONT; do # frozen, so that it cannot exit before the second signal
+    kill -"$signal" "$pid"
+done
 code=0
 wait "$pid" || code=$?
 [ "$code" = 0 ] || fail "exit code $code after SIGHUP and SIGTERM"
