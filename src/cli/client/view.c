@@ -54,6 +54,17 @@ struct view_node *view_find(const struct view *view, const char *name)
     return NULL;
 }
 
+bool view_keep_only(struct view *view, const char *name)
+{
+    const struct view_node *kept = view_find(view, name);
+    if (kept == NULL)
+        return false;
+    view->nodes[0] = *kept;
+    view->count = 1;
+    mesh_buf_init(&view->nodes[0].value); /* the buffer has moved */
+    return true;
+}
+
 void view_keep_departed(struct view *view, const struct view *before)
 {
     const uint64_t now = os_now_ns();

@@ -13,6 +13,9 @@ bool view_read(struct view *view, mesh_term info);
 /* Returns the node of this name, or NULL. */
 struct view_node *view_find(const struct view *view, const char *name);
 
+/* Removes all other nodes. Returns false if none has this name. Call before view_query. */
+bool view_keep_only(struct view *view, const char *name);
+
 /* Adds the nodes of `before` that left within the last minute, so that they stay visible. Call before view_query. */
 void view_keep_departed(struct view *view, const struct view *before);
 

@@ -1,6 +1,5 @@
 /* mesh log: prints the recent log lines of the nodes. */
 #include <stdlib.h>
-#include <string.h>
 #include <time.h>
 
 #include "base/term/items.h"
@@ -87,11 +86,9 @@ static int cli_log_run(struct invocation *in)
     struct view view;
     int code = view_begin(&view, c);
     const char *only = in->words[0] != NULL && c->node_name == NULL ? c->target : in->words[0];
-    if (code == EXIT_DONE && only != NULL && view_find(&view, only) == NULL)
+    if (code == EXIT_DONE && only != NULL && !view_keep_only(&view, only))
         code = client_fail(c, "the node of --node has no peer with this name");
     if (code == EXIT_DONE) {
-        for (size_t i = 0; only != NULL && i < view.count; i++)
-            view.nodes[i].beam |= strcmp(view.nodes[i].name, only) != 0; /* neither called nor reported */
         view_query(&view, c, "log", mesh_constant("[0]"));
         code = cli_log_show(c, &view);
     }
