@@ -346,6 +346,7 @@ static void posts_queue_rows(struct coroutine *c, bool confirmed)
         if (posts_read(posts_row(rows, numbers[i]), &v) != MESH_OK)
             continue;
         struct posts_item *item = posts_append(p, posts_queue_of(c->worker->runtime, p, &v), numbers[i]);
+        item->is_untried = posts_phase_of(&v) == POSTS_RESERVING; /* a delivery follows the save of its nonce */
         if (!confirmed)
             posts_await_step(p, item);
     }

@@ -28,6 +28,8 @@ static struct {
     int64_t poison;    /* the number of a post whose handler always fails */
     int64_t slow_from; /* the first post whose handler takes HANDLER_MS, or 0 */
     uint32_t padding;  /* bytes in each post */
+    bool short_lived;  /* the setting of the modules of new nodes */
+    bool has_markers;  /* new nodes know of an unclean end */
     uint32_t runs, noted_runs, returned;
     uint32_t most_weight; /* of the senders' node, in any handler */
 } scene;
@@ -119,10 +121,13 @@ static mesh_node *start(const char *name, const char *capability, uint32_t max_m
                           .snapshot = save_number,
                           .restore = restore_number,
                           .durable = true,
+                          .short_lived = scene.short_lived,
                           .post_attempts = 2};
     mesh_node *node;
     assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
     node->durable.store = store;
+    if (scene.has_markers)
+        quarantine_note_unclean(&node->runtime);
     mesh_test_join(node);
     assert_int_equal(mesh_register_module(node, &silent), MESH_OK);
     assert_int_equal(mesh_register_module(node, &module), MESH_OK);
@@ -248,6 +253,7 @@ static void a_receiver_without_a_window_gets_no_followers(void **state)
 
 static void begin_markers(void)
 {
+    scene.has_markers = true;
     quarantine_note_unclean(&senders->runtime);
     quarantine_note_unclean(&receivers->runtime);
     mesh_test_advance(1000);
@@ -269,6 +275,26 @@ static void a_post_that_may_have_run_has_a_marker(void **state)
     send_posts("s", 3);
     mesh_test_advance(SETTLE_MS);
     assert_int_equal(scene.runs, 4);
+    assert_int_equal(scene.noted_runs, 1);
+}
+
+/* Of the posts that a killed sender leaves, only the one with a saved nonce can have reached a handler. */
+static void reserved_posts_that_were_never_sent_need_no_markers(void **state)
+{
+    (void)state;
+    scene.short_lived = true;
+    scene.poison = 1;
+    assert_int_equal(mesh_node_stop(senders), MESH_OK);
+    senders = start("c@test", "out", 0);
+    begin_markers();
+    send_posts("s", 20);
+    for (int ms = 0; ms < SETTLE_MS && scene.runs == 0; ms++)
+        mesh_test_advance(1);
+    mesh_test_crash(senders);
+    senders = start("d@test", "out", 0);
+    mesh_test_advance(SETTLE_MS);
+    assert_int_equal(count_handled(), 19);
+    assert_int_equal(scene.runs, 21);
     assert_int_equal(scene.noted_runs, 1);
 }
 
@@ -384,6 +410,7 @@ int main(void)
         TEST(a_receiver_without_a_window_gets_no_followers),
         TEST(new_posts_need_no_markers),
         TEST(a_post_that_may_have_run_has_a_marker),
+        TEST(reserved_posts_that_were_never_sent_need_no_markers),
         TEST(a_receiver_without_a_window_gets_a_plain_copy_of_a_new_post),
         TEST(followers_do_not_delay_the_callers_of_a_slow_receiver),
         TEST(a_follower_is_handled_only_after_its_predecessor),
