@@ -61,6 +61,22 @@ void context_init_thread(struct context *ctx)
 #endif
 }
 
+#if !defined(CONTEXT_TSAN)
+/* ASan keeps local variables on a fake stack, which it frees only at a coroutine's last switch. For one that stays
+ * suspended, this announces a switch to it and a last one back. */
+static void context_free_fake_stack(struct context *ctx)
+{
+    void *own;
+    const void *low;
+    size_t size_bytes;
+    __sanitizer_start_switch_fiber(&own, ctx->low, ctx->size_bytes);
+    __sanitizer_finish_switch_fiber(ctx->fake_stack, &low, &size_bytes);
+    __sanitizer_start_switch_fiber(NULL, low, size_bytes);
+    __sanitizer_finish_switch_fiber(own, NULL, NULL);
+    ctx->fake_stack = NULL;
+}
+#endif
+
 void context_fini(struct context *ctx)
 {
     if (ctx->stack == NULL)
@@ -73,6 +89,8 @@ void context_fini(struct context *ctx)
      * whole stack would make its shadow resident. */
     if (CONTEXT_CHECKED)
         __asan_unpoison_memory_region(ctx->point.sp, (size_t)(ctx->stack->top - (char *)ctx->point.sp));
+    if (ctx->fake_stack != NULL)
+        context_free_fake_stack(ctx);
     VALGRIND_STACK_DEREGISTER(ctx->valgrind);
 #endif
     ctx->point.pc = NULL;
@@ -92,6 +110,9 @@ _Noreturn void context_exit(struct context *from, struct context *to, void *data
     to->point.pc = NULL;
     to->peer = from;
     to->data = data;
+#if !defined(CONTEXT_TSAN)
+    from->fake_stack = NULL; /* the switch frees it */
+#endif
     context_leave(from, to, true);
     switch_stack(&from->point, &to->point, pc);
     abort(); /* resumed after exit */

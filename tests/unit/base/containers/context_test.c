@@ -4,11 +4,17 @@
 #include <pthread.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/mman.h>
+#include <unistd.h>
 
 #include <mesh/error.h>
 
 #include "base/containers/context.h"
 #include "support/check.h"
+
+#if defined(CONTEXT_ASAN)
+#include <sanitizer/asan_interface.h>
+#endif
 
 static struct stack_pool pool;
 
@@ -299,6 +305,35 @@ static void the_rounding_mode_belongs_to_the_context_or_the_thread(void **state)
     context_fini(&thread);
 }
 
+#if defined(CONTEXT_ASAN)
+static void report_fake_stack(void *arg, void *data)
+{
+    struct adder *self = arg;
+    (void)data;
+    context_switch(&self->context, self->caller, __asan_get_current_fake_stack());
+}
+
+static void a_suspended_context_leaves_no_fake_stack(void **state)
+{
+    (void)state;
+    void *own = __asan_get_current_fake_stack();
+    if (own == NULL) /* without detect_stack_use_after_return */
+        skip();
+    struct context thread;
+    context_init_thread(&thread);
+    struct adder a = {.caller = &thread, .stack = stack_pool_get(&pool)};
+    assert_non_null(a.stack);
+    context_init(&a.context, a.stack, report_fake_stack, &a);
+    char *page = context_switch(&thread, &a.context, NULL);
+    page -= (uintptr_t)page % (uintptr_t)sysconf(_SC_PAGESIZE);
+    assert_int_equal(msync(page, 1, MS_ASYNC), 0);
+    adder_fini(&a);
+    assert_int_equal(msync(page, 1, MS_ASYNC), -1); /* it is unmapped */
+    assert_ptr_equal(__asan_get_current_fake_stack(), own);
+    context_fini(&thread);
+}
+#endif
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -310,6 +345,9 @@ int main(void)
         cmocka_unit_test(coroutines_switch_to_each_other),
         cmocka_unit_test(coroutines_migrate_between_threads),
         cmocka_unit_test(the_rounding_mode_belongs_to_the_context_or_the_thread),
+#if defined(CONTEXT_ASAN)
+        cmocka_unit_test(a_suspended_context_leaves_no_fake_stack),
+#endif
     };
     return cmocka_run_group_tests(tests, set_up, tear_down);
 }
