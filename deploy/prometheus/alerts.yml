@@ -188,7 +188,7 @@ groups:
         expr: sum by (job) (max by (job, store) (mesh_letters{kind="dead"})) > 0
         labels: {severity: warning}
         annotations:
-          summary: Reminders or returned posts were given up
+          summary: Reminders, returned posts or outcomes of fetches were given up
           runbook: docs/runbook.md#meshdeadletters
 
       - alert: MeshFetchesFailing

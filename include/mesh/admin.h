@@ -175,7 +175,7 @@ typedef struct mesh_letter_stats {
     uint64_t counted_ms;               /* time of the count, in ms since 1970; 0 if there has been none yet */
     mesh_letter_count posts;           /* that have been failing for seconds, or wait behind one that has */
     mesh_letter_count reminders;       /* that are overdue by seconds */
-    mesh_letter_count dead;            /* reminders and returned posts that were given up */
+    mesh_letter_count dead;            /* reminders, returned posts and outcomes of fetches that were given up */
 } mesh_letter_stats;
 
 /* Reads the latest count, and starts a new one in the background if that is some seconds old. So it never waits for the

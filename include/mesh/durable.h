@@ -3,9 +3,9 @@
  * Call these functions only from a handler of the process self, in the thread that runs the handler. Their effect is
  * saved atomically with the state that the handler leaves, and is discarded if that save fails.
  *
- * Posts, returned posts and reminders are saved messages. One whose handler fails is retried, as mesh_module sets.
- * After the last attempt a post is returned, and the others become dead letters. docs/reference/durability.md has the
- * rules. */
+ * Posts, returned posts, reminders and the outcomes of fetches are saved messages. One whose handler fails is retried,
+ * as mesh_module sets. After the last attempt a post is returned, and the others become dead letters.
+ * docs/reference/durability.md has the rules. */
 #ifndef MESH_DURABLE_H
 #define MESH_DURABLE_H
 

@@ -30,7 +30,7 @@ typedef struct mesh_stats {
     uint64_t crashes;      /* processes ended by a failing handler or init */
     uint64_t stops;        /* processes ended other than by passivation or a crash */
     uint64_t timeouts;     /* calls that timed out */
-    uint64_t busy;         /* messages rejected because a mailbox was full */
+    uint64_t busy;         /* messages rejected by a full mailbox or an overloaded process */
     uint64_t refused;      /* messages rejected because of a limit, crash back-off or a deadlock */
     uint64_t dropped;      /* casts and infos discarded without an error to the sender, as when the process had ended */
     uint64_t save_failures; /* snapshots that were given up without being saved */
@@ -45,9 +45,9 @@ typedef struct mesh_stats {
     uint64_t snapshot_bytes;    /* bytes that in-memory snapshots currently occupy */
     uint64_t snapshots_dropped; /* snapshots evicted because of max_snapshot_bytes since the node started */
 
-    /* Counters of saved messages: posts, returned posts and reminders. */
+    /* Counters of saved messages: posts, returned posts, reminders and outcomes of fetches. */
     uint64_t failed_attempts; /* handlers that failed on one */
-    uint64_t dead_letters;    /* reminders and returned posts that were given up */
+    uint64_t dead_letters;    /* reminders, returned posts and outcomes that were given up */
     uint64_t post_retries;    /* sends of a post that were not acknowledged */
 
     /* Ids that ended a node with a fatal signal, as far as this node knows; reported only for the whole node. */

@@ -9,9 +9,8 @@
 //
 // These objects hold no rows, and act on the table of the running process. They are members of its class, listed in
 // MESH_TABLES. Reads return copies and may suspend the handler. So may the changes of a log and `update`, which read
-// first, and a change that must first check the saved keys (docs/reference/tables.md). Errors are thrown as
-// mesh::error, with the codes of mesh/table.h. A row that does not fit its types, and an access that would misread the
-// rows of other types, throw mesh::unreadable.
+// first. Errors are thrown as mesh::error, with the codes of mesh/table.h. A row that does not fit its types, and an
+// access that would misread the rows of other types, throw mesh::unreadable.
 //
 // A parameter of the type sought<K> takes anything that converts to K, and compares it with the keys by value.
 #ifndef MESH_CPP_TABLE_HPP

@@ -27,15 +27,15 @@
     COUNTER(COUNT_CRASHES, crashes, "crashes_total", "Processes terminated by a handler failure.")                     \
     COUNTER(COUNT_STOPS, stops, "stops_total", "Processes terminated for other reasons.")                              \
     COUNTER(COUNT_TIMEOUTS, timeouts, "call_timeouts_total", "Calls that timed out.")                                  \
-    COUNTER(COUNT_BUSY, busy, "busy_total", "Messages rejected because the mailbox was full.")                         \
+    COUNTER(COUNT_BUSY, busy, "busy_total", "Messages rejected by a full mailbox or an overloaded process.")           \
     COUNTER(COUNT_REFUSED, refused, "refused_total", "Messages rejected for limits, back-off or deadlocks.")           \
     COUNTER(COUNT_DROPPED, dropped, "dropped_total", "Messages dropped without notifying a sender.")                   \
     COUNTER(COUNT_SAVE_FAILURES, save_failures, "save_failures_total", "Snapshots that could not be saved.")           \
     COUNTER(COUNT_STUCK, stuck, "stuck_total", "Handlers reported as stuck.")                                          \
     COUNTER(COUNT_FAILED_ATTEMPTS, failed_attempts, "failed_attempts_total",                                           \
-            "Handlers that failed on a post, returned post or reminder.")                                              \
+            "Handlers that failed on a post, returned post, reminder or outcome of a fetch.")                          \
     COUNTER(COUNT_DEAD_LETTERS, dead_letters, "dead_letters_total",                                                    \
-            "Reminders and returned posts that were given up.")                                                        \
+            "Reminders, returned posts and outcomes of fetches that were given up.")                                   \
     COUNTER(COUNT_POST_RETRIES, post_retries, "post_retries_total", "Sends of a post that were not acknowledged.")     \
     STAT(quarantined, "quarantined_ids", "Ids of the whole cluster that are in quarantine.")                           \
     STAT(quarantines, "quarantines_total", "Quarantines that this node has imposed or learned of.")                    \

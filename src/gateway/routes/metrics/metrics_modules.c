@@ -10,7 +10,7 @@ static const struct stat_def metrics_module_counters[] = {
     STAT_DEF(mesh_module_stats, crashes, "module_crashes_total", "Processes of a module that crashed."),
     STAT_DEF(mesh_module_stats, dropped, "module_dropped_total", "Messages to a module that were dropped."),
     STAT_DEF(mesh_module_stats, failed_attempts, "module_failed_attempts_total",
-             "Handlers of a module that failed on a post, returned post or reminder."),
+             "Handlers of a module that failed on a post, returned post, reminder or outcome of a fetch."),
 };
 
 /* The entry without names is always written. */
