@@ -102,5 +102,6 @@ run 0 "$program" doctor --node d@127.0.0.1 --timeout-ms 60000
 # Two nodes with different cookies reach only the one that knows both. The missing link shows from an end of it too.
 start h --cookie new --old-cookie mesh
 start g --connect h@127.0.0.1 --wait-for 1
-start i --cookie new --connect h@127.0.0.1 --wait-for 1
+"$program" run --name i@127.0.0.1 --listen 127.0.0.1 --cookie new --connect h@127.0.0.1 --module "$module" \
+    --capability hall >/dev/null 2>&1 & # never ready if g holds some of its shards
 await sh -c '"$1" doctor --node g@127.0.0.1 | grep "^error: missing link: i@127.0.0.1$"' sh "$program"
