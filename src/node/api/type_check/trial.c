@@ -2,6 +2,7 @@
 #include "node/api/type_check/trial.h"
 
 #include <limits.h>
+#include <stdatomic.h>
 #include <stdlib.h>
 #include <sys/mman.h>
 
@@ -56,27 +57,44 @@ static struct trial_tally *trial_find(const struct trial_step *s, enum trial_out
     return y;
 }
 
+static void trial_add_example(struct trial_tally *y, mesh_bytes id)
+{
+    id.len = id.len < sizeof y->space[0] ? id.len : sizeof y->space[0];
+    for (size_t i = 0; i < TRIAL_EXAMPLES; i++) {
+        if (y->examples[i].len == 0) {
+            y->examples[i].data = memcpy(y->space[i], id.data, id.len);
+            atomic_signal_fence(memory_order_release);
+            y->examples[i].len = id.len;
+        }
+        if (bytes_equal(y->examples[i], id))
+            break;
+    }
+}
+
+/* Counts a value once, however often it is called: a list may repeat an unknown field, and a slow child is killed at
+ * any instruction and replaced (child_trial.h). So each store after a fence commits the stores before it. */
 static void trial_count(const struct trial_step *s, enum trial_outcome outcome, const char *detail)
 {
     struct trial_tally *y = trial_find(s, outcome, detail);
     const struct trial_value *v = &s->value;
-    if (y->last == v->number) /* a list may repeat an unknown field */
-        return;
-    y->last = v->number;
-    if (y->count++ == 0) {
-        const bool fits = s->shared->tally_count++ < TRIAL_TALLIES;
+    const bool is_new = y == s->shared->tallies + s->shared->tally_count;
+    if (is_new) {
+        const bool fits = s->shared->tally_count < TRIAL_TALLIES;
+        *y = (struct trial_tally){.outcome = outcome};
         snprintf(y->module, sizeof y->module, "%.*s", (int)v->module.len, fits ? (const char *)v->module.data : "*");
         snprintf(y->path, sizeof y->path, "%s", fits ? s->path : "*");
         reason_write(&y->detail, "%s", detail);
-        y->outcome = outcome;
     }
-    const mesh_bytes id = {v->id.data, v->id.len < sizeof y->space[0] ? v->id.len : sizeof y->space[0]};
-    for (size_t i = 0; i < TRIAL_EXAMPLES; i++) {
-        if (y->examples[i].len == 0)
-            y->examples[i] = (mesh_bytes){memcpy(y->space[i], id.data, id.len), id.len};
-        if (bytes_equal(y->examples[i], id))
-            break;
+    if (y->last != v->number) {
+        y->before_last = y->count;
+        atomic_signal_fence(memory_order_release);
+        y->last = v->number;
     }
+    atomic_signal_fence(memory_order_release);
+    y->count = y->before_last + 1;
+    trial_add_example(y, v->id);
+    atomic_signal_fence(memory_order_release);
+    s->shared->tally_count += is_new;
 }
 
 /* ---- In a child ---- */
@@ -170,6 +188,7 @@ static int trial_decode_batch(struct trial *t)
             if (bytes_equal(mesh_str(trial_modules.modules[i]->name), s->value.module))
                 module = runtime_read_module(trial_modules.modules[i]);
         trial_count(s, skips ? TRIAL_SKIPPED : trial_decode(s, &module, &why), why.text);
+        atomic_signal_fence(memory_order_release);
         t->shared->next = after;
     }
     return MESH_OK;

@@ -31,6 +31,7 @@ struct trial_tally {
     enum trial_outcome outcome;
     mesh_reason detail;                  /* the first value's problem, or the unknown field */
     uint64_t count, last;                /* of values, and the number of the last one */
+    uint64_t before_last;                /* the count without that one */
     mesh_bytes examples[TRIAL_EXAMPLES]; /* the beginnings of ids, in `space`; or empty */
     char space[TRIAL_EXAMPLES][80];
 };
