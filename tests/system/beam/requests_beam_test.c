@@ -5,8 +5,10 @@
 #include <string.h>
 #include <sys/wait.h>
 
+#include "cluster/elixir/state.h"
 #include "node/core/beam/beam.h"
 #include "node/core/node.h"
+#include "node/transport/join.h"
 #include "support/beam_counts.h"
 #include "support/net/pair.h"
 
@@ -67,10 +69,23 @@ static void await_nothing(const struct pair *p)
     } while (counts.actors > 0 || counts.known > 0 || counts.bytes > 0 || stats.waiting > 0);
 }
 
+/* Whether the task has ended that empties the cache of pids, some time after a connection (elixir_ops.settled). */
+static bool is_settled(const struct pair *p)
+{
+    struct join *j = join_of(p->node);
+    pthread_mutex_lock(&j->services_lock);
+    const struct elixir_checkup *checkup = &elixir_peer_find(j->elixir, mesh_str(BEAM))->checkup;
+    const bool has_started = checkup->read_ms != 0 && !checkup->unsettled;
+    pthread_mutex_unlock(&j->services_lock);
+    return has_started && atomic_load(&p->node->runtime.tasks) == 0;
+}
+
 static int start(void **state)
 {
     static struct pair p;
     begin(&p, REGISTER);
+    for (const uint64_t until_ms = now_ms() + PATIENCE_MS; !is_settled(&p); sched_yield())
+        assert_true(now_ms() < until_ms);
     *state = &p;
     return 0;
 }
