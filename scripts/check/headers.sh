@@ -43,9 +43,10 @@ compile() {
 headers() { (cd "$1" && shift && find . "$@" | sed 's|^\./||'); }
 headers include -name '*.h' | alone public c
 # The parts of mesh.hpp take seconds each: they are compiled alone only with LONG_TESTS, else through mesh.hpp.
+# Programs include gateway.hpp themselves.
 cxx=mesh.hpp
 [ -z "${LONG_TESTS:-}" ] || cxx='*.hpp'
-headers include -name '*.h' -o -name "$cxx" | alone public_cxx cpp
+headers include -name '*.h' -o -name "$cxx" -o -name gateway.hpp | alone public_cxx cpp
 headers src -name '*.h' | alone internal c
 # shellcheck disable=SC2086 # a list of words
 {

@@ -15,6 +15,7 @@
 
 #include <mesh/cluster.h>
 #include <mesh/cpp/call.hpp>
+#include <mesh/cpp/clock.hpp>
 #include <mesh/groups.h>
 #include <mesh/process.h>
 #include <mesh/reload.h>
