@@ -19,6 +19,7 @@ enum {
     MIXED_ANSWER_MS = 1000,
     MIXED_CHANGES = 5,      /* before the promise is looked at, at most */
     MIXED_MOVED_MS = 20000, /* after so long everything is where it belongs */
+    MIXED_ENDED_MS = 60000, /* a burst of changes must have ended by then */
 };
 
 /* ---- calls of functions ---- */
@@ -402,12 +403,12 @@ static bool mixed_is_forgotten(const struct sim *sim, uint16_t number)
 
 /* A node with Mesh 0.1.4 that comes up may tell the others that one of them has nothing, if it has not heard of that
  * itself yet, and a registration may fail. Where no C node has the capability, that one has to register again. Whether
- * one did. */
-static bool mixed_remind(struct sim *sim)
+ * one did. The nodes take turns, because only its own registration ends the mode of a node that is unannounced. */
+static bool mixed_remind(struct sim *sim, uint32_t *turn)
 {
-    for (uint16_t i = 0; i < sim->node_count; i++) {
-        struct node *n = &sim->nodes[i];
-        if (n->beam == NULL || !mixed_is_forgotten(sim, i))
+    for (uint16_t left = sim->node_count; left > 0; left--) {
+        struct node *n = &sim->nodes[(*turn)++ % sim->node_count];
+        if (n->beam == NULL || !mixed_is_forgotten(sim, n->number))
             continue;
         beam_register(sim, n, beam_has(n));
         return true;
@@ -415,13 +416,22 @@ static bool mixed_remind(struct sim *sim)
     return false;
 }
 
-static void mixed_look(struct sim *sim)
+static void mixed_await_calm(struct sim *sim)
 {
+    const uint64_t until_ms = sim->now_ms + MIXED_ENDED_MS;
+    uint32_t turn = 0;
     do {
-        while (mixed_changes(sim))
+        while (mixed_changes(sim) && sim->now_ms < until_ms)
             sim_run_until(sim, sim->now_ms + 1);
         sim_run_until(sim, sim->now_ms + MIXED_TOLD_MS);
-    } while (mixed_remind(sim));
+    } while (sim->now_ms < until_ms && mixed_remind(sim, &turn));
+    if (sim->now_ms >= until_ms)
+        check_broken(sim, &sim->result.unsettled, "registrations or drains continue after %d ms", MIXED_ENDED_MS);
+}
+
+static void mixed_look(struct sim *sim)
+{
+    mixed_await_calm(sim);
     sim_run_until(sim, sim->now_ms + MIXED_CALM_MS - MIXED_TOLD_MS);
     const uint32_t first = sim->next_call;
     for (size_t i = 0; i < SIM_CALLS_KEPT; i++)
