@@ -7,6 +7,7 @@ defmodule Rights do
   @spec main() :: :ok
   def main do
     for node <- [@host, @relay] do
+      connect(node, System.monotonic_time(:millisecond) + @patience_ms)
       allowed(node, :open)
       denied(node, :closed)
     end
@@ -15,6 +16,16 @@ defmodule Rights do
     allowed(@host, :direct)
     denied(@relay, :direct)
     IO.puts("passed")
+  end
+
+  # The BEAM loads its TLS code during the first handshake. On a busy machine, that outlasts the 7 s of one attempt.
+  @spec connect(node, integer) :: :ok
+  defp connect(node, until_ms) do
+    cond do
+      Node.connect(node) == true -> :ok
+      System.monotonic_time(:millisecond) > until_ms -> raise "no connection to #{node}"
+      true -> with :ok <- Process.sleep(100), do: connect(node, until_ms)
+    end
   end
 
   @spec allowed(node, atom) :: term
