@@ -19,6 +19,8 @@ defmodule Greeter do
 end
 
 defmodule Demo do
+  alias Mesh.Cluster.Rebalancing
+
   @kinds [:elixir, :native]
   @callers 8
   @ids 500
@@ -30,7 +32,7 @@ defmodule Demo do
     IO.puts("up")
     IO.gets("")
     await(fn -> Enum.all?(nodes, &(Node.connect(&1) == true)) end)
-    :ok = Mesh.register_capabilities([:elixir])
+    register()
     await(fn -> Enum.all?(@kinds, &(length(Mesh.nodes_for(&1)) == 2)) end)
     :ets.new(:served, [:named_table, :public, write_concurrency: true])
     IO.puts("ready")
@@ -39,6 +41,15 @@ defmodule Demo do
     spawn(&report/0)
     IO.gets("")
     System.halt(0)
+  end
+
+  # Elixir Mesh allows 10 s for starting the shards' owners, which a busy machine can exceed. The C nodes then complete
+  # the registration.
+  defp register do
+    case Mesh.register_capabilities([:elixir]) do
+      :ok -> :ok
+      {:error, {:sync_shards_failed, [{_, {:badrpc, :timeout}} | _]}} -> await(fn -> Rebalancing.mode() == :active end)
+    end
   end
 
   defp await(there, left_ms \\ @patience_ms) do

@@ -8,7 +8,7 @@ code=0
 "$program" --mesh "$2" --module "$3" --script "$4" --out "$dir/nodes" --json --brief >"$dir/out.json" 2>"$dir/err" ||
     code=$?
 cp "$dir/out.json" "$dir/out"
-[ "$code" = 0 ] || fail "exit code $code"
+[ "$code" = 0 ] || fail "exit code $code: $(tail -n 20 "$dir"/nodes/demo/*.log)"
 perl -MJSON::PP -0777 -e '
     my $rows = decode_json(<>);
     die "not twelve rows\n" if @$rows != 12;
