@@ -14,6 +14,9 @@
 #define ELIXIR_CALL_OWNERS "Elixir.Mesh.Actors.ActorOwnerSupervisor"
 #define ELIXIR_CALL_UPDATE "update_capabilities_from_remote"
 
+/* The pattern of the id of a node's lock of sync_shards. All C nodes are one requester, so they share the lock. */
+#define ELIXIR_CALL_LOCK "{{Mesh.Actors.ActorOwnerSupervisor, :sync_shards, ~a}, :mesh}"
+
 static const struct {
     const char *module, *function;
     const char *applied; /* the function that it is given to apply, or NULL */
@@ -97,13 +100,13 @@ static int elixir_call_put_map(const struct elixir_peer *p, const char *module, 
 }
 
 /* [Id, Fun, Nodes, Retries]: takes the lock of sync_shards and frees it, or returns `aborted`. */
-static int elixir_call_put_lock(const struct elixir *e, const struct elixir_peer *p, mesh_buf *out)
+static int elixir_call_put_lock(const struct elixir_peer *p, mesh_buf *out)
 {
     LOCAL_BUF(fun);
     const int rc = elixir_call_put_fun(&fun, "erlang", "node", 0);
     return rc ? rc
-              : mesh_build(out, "[{{~a, :sync_shards, ~a}, ~a}, ~t, [~a], 0]", ELIXIR_CALL_OWNERS, mesh_str(p->name),
-                           mesh_str(e->self), mesh_buf_term(&fun), mesh_str(p->name));
+              : mesh_build(out, "[" ELIXIR_CALL_LOCK ", ~t, [~a], 0]", mesh_str(p->name), mesh_buf_term(&fun),
+                           mesh_str(p->name));
 }
 
 /* [Fun, Supervisors, Children], for the shards that the peer owns after the announcement. One owner serves a shard for
@@ -130,6 +133,24 @@ static int elixir_call_put_owners(const struct elixir *e, const struct elixir_pe
     rc = rc ? rc : items_list(&supervisors, &first);
     rc = rc ? rc : items_list(&children, &second);
     return rc ? rc : mesh_build(out, "[~t, ~t, ~t]", mesh_buf_term(&fun), first, second);
+}
+
+/* [Apply, Funs, Arguments]: takes the lock of sync_shards if it is still free, and starts the owners. A pass that has
+ * been sleeping would otherwise wake up meanwhile and stop them. The lock is freed when the rpc's process ends. */
+static int elixir_call_put_locked_owners(const struct elixir *e, const struct elixir_peer *p, mesh_buf *out)
+{
+    LOCAL_BUF(apply);
+    LOCAL_BUF(lock);
+    LOCAL_BUF(start);
+    LOCAL_BUF(owners);
+    int rc = elixir_call_put_fun(&apply, "erlang", "apply", 2);
+    rc = rc ? rc : elixir_call_put_fun(&lock, "global", "set_lock", 3);
+    rc = rc ? rc : elixir_call_put_fun(&start, "lists", "zipwith", 3);
+    rc = rc ? rc : elixir_call_put_owners(e, p, &owners);
+    return rc ? rc
+              : mesh_build(out, "[~t, [~t, ~t], [[" ELIXIR_CALL_LOCK ", [~a], 0], ~t]]", mesh_buf_term(&apply),
+                           mesh_buf_term(&lock), mesh_buf_term(&start), mesh_str(p->name), mesh_str(p->name),
+                           mesh_buf_term(&owners));
 }
 
 /* [[{Shard, Capability}], Epoch], for the shards that the peer does not own. The epoch only appears in its log. */
@@ -162,9 +183,9 @@ static int elixir_call_put_arguments(const struct elixir *e, const struct elixir
     case CALL_AWAIT_LINKS:
         return mesh_build(out, "[Mesh.Cluster.Membership]");
     case CALL_AWAIT_LOCK:
-        return elixir_call_put_lock(e, p, out);
+        return elixir_call_put_lock(p, out);
     case CALL_START_OWNERS:
-        return elixir_call_put_owners(e, p, out);
+        return elixir_call_put_locked_owners(e, p, out);
     case CALL_MODES:
         return elixir_call_put_map(p, ELIXIR_CALL_REBALANCING, kind, out);
     case CALL_ROWS:

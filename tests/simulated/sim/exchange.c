@@ -67,7 +67,7 @@ static struct block *exchange_read_owners(mesh_term args)
     struct block *bits = mixed_bits();
     mesh_term children, child;
     uint32_t shard;
-    if (mesh_match(args, "[_, _, ~t]", &children) != MESH_OK)
+    if (mesh_match(args, "[_, _, [_, [_, _, ~t]]]", &children) != MESH_OK)
         abort();
     for (struct item_cursor at = items_of(children); items_next(&at, &child);)
         if (mesh_match(child, "{Mesh.Actors.ActorOwner, ~u}", &shard) == MESH_OK)

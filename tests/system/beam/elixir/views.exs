@@ -18,6 +18,7 @@ defmodule Views do
     a_difference_is_shown_until_it_ends(program)
     a_failed_registration_is_completed()
     a_leaked_process_is_abandoned()
+    owners_start_under_the_lock(program)
     await("ok", fn -> state(program, hd(@nodes)) end)
   end
 
@@ -67,6 +68,40 @@ defmodule Views do
       :ets.delete(Mesh.Actors.ActorTable, {:game, Echo, id})
       where(id) == node()
     end)
+  end
+
+  # A pass over the shards would stop the owners that a C node starts before its announcement. The node starts none
+  # while a pass is running, so it drains and returns until it has.
+  @spec owners_start_under_the_lock(String.t()) :: :ok
+  defp owners_start_under_the_lock(program) do
+    starts = :counters.new(1, [])
+    :ok = :sys.install(ActorOwnerSupervisor, {:starts, &count_locked_start/3, starts})
+    mover = "#{List.last(@nodes)}"
+
+    await(true, fn ->
+      for {flags, count} <- [{[], 2}, {["--undo"], 3}] do
+        :ok = ActorOwnerSupervisor.sync_shards()
+        {_, 0} = System.cmd(program, ["drain", mover | flags], stderr_to_stdout: true)
+        await(count, fn -> length(Mesh.nodes_for(:game)) end)
+      end
+
+      :counters.get(starts, 1) > 0
+    end)
+
+    :ok = ActorOwnerSupervisor.sync_shards()
+  end
+
+  # Runs in the owners' supervisor. C nodes request the lock as :mesh, and passes with their pid.
+  @spec count_locked_start(:counters.counters_ref(), term, term) :: :counters.counters_ref()
+  defp count_locked_start(starts, event, _name) do
+    lock = {ActorOwnerSupervisor, :sync_shards, node()}
+
+    with {:in, {:"$gen_call", {caller, _}, {:start_child, _}}} <- event,
+         [{_, :mesh, holders}] <- :ets.lookup(:global_locks, lock),
+         true <- List.keymember?(holders, caller, 0),
+         do: :counters.add(starts, 1, 1)
+
+    starts
   end
 
   @spec state(String.t(), node) :: String.t()

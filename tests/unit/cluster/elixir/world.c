@@ -118,7 +118,7 @@ static void run_start(struct world_peer *p, mesh_term args)
     mesh_term children, child;
     uint32_t shard;
     memset(p->started, 0, sizeof p->started);
-    assert_int_equal(mesh_match(args, "[_, _, ~t]", &children), MESH_OK);
+    assert_int_equal(mesh_match(args, "[_, _, [_, [_, _, ~t]]]", &children), MESH_OK);
     for (struct item_cursor at = items_of(children); items_next(&at, &child);) {
         assert_int_equal(mesh_match(child, "{Mesh.Actors.ActorOwner, ~u}", &shard), MESH_OK);
         p->started[shard / 64] |= UINT64_C(1) << shard % 64;
