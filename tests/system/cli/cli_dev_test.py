@@ -82,6 +82,18 @@ def other_processes_here() -> list[str]:
     return found
 
 
+def occupy_next_port() -> socket.socket:
+    """Listens on the port that a new `mesh dev` would choose.
+
+    It reserves the port as `mesh dev` does, because a parallel test may have chosen one that its node has yet to bind.
+    """
+    for port in range(4000, 4100):
+        with suppress(OSError), socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as reservation:
+            reservation.bind(f"\0mesh-dev-port-{port}")
+            return socket.create_server(("127.0.0.1", port))
+    raise AssertionError("no port is free")
+
+
 class Dev:
     """A running `mesh dev`, whose stdout and stderr are read as one stream."""
 
@@ -169,9 +181,7 @@ def waits_for_a_first_build() -> Dev:
     dev.expect("the build failed; save a file")
     assert "has not started its node" in call(":read", code=1)
     assert f"already running in this folder, as process {dev.process.pid}" in mesh("dev", code=1)
-    with socket.socket() as usual:
-        with suppress(OSError):  # another program has it
-            usual.bind(("127.0.0.1", 4000))
+    with occupy_next_port() as usual:
         edit("nonsense", READ)
         dev.expect_ready()
         assert dev.port != usual.getsockname()[1]
