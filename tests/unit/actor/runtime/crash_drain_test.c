@@ -204,6 +204,7 @@ static void crash_without_threads(const char *text)
 {
     start(2, 200);
     node->runtime.crash.threads.max = 0;
+    node->runtime.worker_threads.max = 0; /* or the watchdog could move the worker during a slow stack trace */
     call_async("crasher", text, "nobody");
     for (;;)
         pause();
