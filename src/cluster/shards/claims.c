@@ -584,10 +584,11 @@ static uint64_t claims_run_request(struct cluster *c, struct cluster_cap *cap, s
             due = c->now_ms + CLAIMS_RETRY_MS;
         }
     }
-    if (open && c->now_ms >= request->waited_ms + c->config.claim_ms)
+    const uint64_t late_ms = members_deadline_ms(c, request->waited_ms);
+    if (open && c->now_ms >= late_ms)
         claims_time_out(c, cap, claim, request);
-    else if (open && request->waited_ms + c->config.claim_ms < due)
-        due = request->waited_ms + c->config.claim_ms;
+    else if (open && late_ms < due)
+        due = late_ms;
     return due;
 }
 

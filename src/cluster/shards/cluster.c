@@ -68,6 +68,11 @@ void cluster_begin(struct cluster *c, uint64_t now_ms, uint64_t wall_ms)
         members_suspect(c, gap);
 }
 
+void cluster_set_backlog(struct cluster *c, uint64_t age_ms)
+{
+    c->backlog_ms = age_ms;
+}
+
 static void cluster_run_capability(struct cluster *c, struct cluster_cap *cap)
 {
     views_refresh(c, cap);

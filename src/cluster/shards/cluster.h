@@ -69,6 +69,9 @@ void cluster_destroy(struct cluster *c); /* NULL is allowed */
 void cluster_begin(struct cluster *c, uint64_t now_ms, uint64_t wall_ms);
 void cluster_run(struct cluster *c);
 
+/* Sets the age of the oldest message that has arrived but was not passed to cluster_receive yet; 0 if there is none. */
+void cluster_set_backlog(struct cluster *c, uint64_t age_ms);
+
 /* Returns the deadline for the next cluster_run, or UINT64_MAX. */
 uint64_t cluster_wake_ms(const struct cluster *c);
 
@@ -278,6 +281,7 @@ enum cluster_note {
     CLUSTER_NOTE_UNPROVEN, /* peer is too old to prove that it shares the store */
     CLUSTER_NOTE_PROVING,  /* capability has waited `number` ms for the proof of its store */
     CLUSTER_NOTE_PROVEN,   /* that wait has ended, or a refuted store was proven */
+    CLUSTER_NOTE_UNMERGED, /* the wait for peer's snapshots of `number` shards has timed out */
 };
 
 /* The bytes in an action are valid until the next call of cluster_next. */

@@ -91,6 +91,13 @@ void heal_progress(struct cluster *c, struct cluster_cap *cap, uint16_t peer)
         r->progress_ms = c->now_ms;
 }
 
+void heal_extend_timeouts(struct cluster *c, uint64_t gap_ms)
+{
+    for (uint32_t i = 0; i < c->capability_count; i++)
+        for (struct peer_set *r = c->capabilities[i]->heals; r != NULL; r = r->next)
+            r->progress_ms += gap_ms;
+}
+
 static void heal_end(struct cluster *c, struct cluster_cap *cap, struct peer_set **at)
 {
     for (uint32_t s = 0; (*at)->count > 0 && s < cap->record_count; s++)
@@ -117,8 +124,10 @@ void heal_forget(struct cluster *c, struct cluster_cap *cap, uint32_t shard, uin
 void heal_run(struct cluster *c, struct cluster_cap *cap)
 {
     for (struct peer_set **at = &cap->heals; *at != NULL;) {
-        const uint64_t late_ms = (*at)->progress_ms + c->config.claim_ms;
+        const uint64_t late_ms = members_deadline_ms(c, (*at)->progress_ms);
         if ((*at)->count == 0 || c->now_ms >= late_ms) {
+            if ((*at)->count > 0)
+                action_note(c, CLUSTER_NOTE_UNMERGED, (*at)->peer, cap, (*at)->count, "");
             heal_end(c, cap, at);
             continue;
         }

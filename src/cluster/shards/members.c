@@ -628,6 +628,12 @@ uint64_t cluster_partitioned_ms(const struct cluster *c)
     return c->lost > 0 || c->now_ms < c->healed_ms ? c->lost_ms : 0;
 }
 
+/* The peer's next message may be in this node's backlog, behind those of other peers. */
+uint64_t members_deadline_ms(const struct cluster *c, uint64_t progress_ms)
+{
+    return progress_ms + c->config.claim_ms + c->backlog_ms;
+}
+
 /* ---- probes ---- */
 
 static void members_send_probe(struct cluster *c, uint16_t slot, uint64_t ask, uint64_t nonce)
@@ -659,6 +665,7 @@ void members_suspect(struct cluster *c, uint64_t gap_ms)
     for (uint32_t i = 0; i < c->unlinked_count; i++)
         c->unlinked[i].since_ms += gap_ms;
     claims_extend_timeouts(c, gap_ms);
+    heal_extend_timeouts(c, gap_ms);
     c->dirty = true;
     c->expects_peers = c->probes > 0 || (c->config.discovery && c->ever_linked) || (was_suspect && c->expects_peers);
     if (c->probes > 0 || c->config.discovery)

@@ -356,6 +356,7 @@ struct cluster {
     struct origin origin, oldest; /* of this node's cluster; of the oldest one found, which it is joining */
     uint64_t oldest_seen_ms;
 
+    uint64_t backlog_ms;           /* see cluster_set_backlog */
     uint64_t pause_ms, resumed_ms; /* length and end of this node's last pause */
     bool suspect;
     uint32_t probes; /* unanswered */
@@ -455,6 +456,8 @@ void members_set_digest(struct cluster *c, uint16_t slot, uint64_t digest);
 int members_receive_links(struct cluster *c, uint16_t slot, const struct cluster_message *m);
 int members_receive_list(struct cluster *c, uint16_t slot, const struct cluster_message *m);
 int members_receive_probe(struct cluster *c, uint16_t slot, const struct cluster_message *m);
+/* Returns when a wait for a peer's grants or snapshots times out, given the time of its last progress. */
+uint64_t members_deadline_ms(const struct cluster *c, uint64_t progress_ms);
 void members_suspect(struct cluster *c, uint64_t gap_ms);
 void members_update_delay(struct cluster *c, uint16_t slot, uint64_t sent_ms, uint64_t clock);
 bool members_may_claim(const struct cluster *c); /* rules 3 and 8, quorum, not suspect, not draining */
@@ -650,6 +653,7 @@ bool heal_await(struct cluster *c, struct cluster_cap *cap, uint32_t shard, uint
 /* All of the peer's snapshots of these shards have arrived. */
 void heal_granted(struct cluster *c, struct cluster_cap *cap, uint16_t peer, const struct shards *set);
 void heal_progress(struct cluster *c, struct cluster_cap *cap, uint16_t peer);
+void heal_extend_timeouts(struct cluster *c, uint64_t gap_ms);
 void heal_link_down(struct cluster *c, uint16_t peer);
 bool heal_is_pending(const struct cluster_cap *cap); /* any shard is awaited */
 bool heal_awaits(const struct cluster_cap *cap, uint32_t shard);

@@ -284,6 +284,7 @@ static const struct {
     [CLUSTER_NOTE_UNPROVEN] = {MESH_LOG_WARN, "peer's store is unproven; accepted by its identity"},
     [CLUSTER_NOTE_PROVING] = {MESH_LOG_ERROR, "store is not proven to be shared; durable processes wait"},
     [CLUSTER_NOTE_PROVEN] = {MESH_LOG_INFO, "store is proven to be shared"},
+    [CLUSTER_NOTE_UNMERGED] = {MESH_LOG_WARN, "wait for a peer's states timed out; continuing without them"},
 };
 
 static void action_log(struct membership *m, const struct cluster_action *a, const struct node_link *link)

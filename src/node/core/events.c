@@ -8,6 +8,7 @@
 #include "actor/runtime/crash/quarantine.h"
 #include "actor/runtime/runtime.h"
 #include "base/util/alloc.h"
+#include "base/util/clock.h"
 #include "base/util/log/limits.h"
 #include "base/util/log/log.h"
 #include "node/core/calls/pending_calls.h"
@@ -45,6 +46,9 @@ static struct link_event *event_queue(struct node_link *link, enum event_kind ki
     event->block = block;
     event->number = number;
     event->capability_len = (uint32_t)capability_len;
+    event->queued_ms = clock_boot_ms();
+    if (link->m->runner.events++ == 0)
+        link->m->runner.events_since_ms = event->queued_ms;
     link->event_bytes += event_size(event);
     list_init(&event->returned);
     list_append(&link->m->runner.queue, &event->item.in);
@@ -149,6 +153,9 @@ void event_apply(struct membership *m, struct link_event *event)
 {
     struct node_link *link = event->link;
     int rc = MESH_OK;
+    assert(m->runner.events > 0);
+    m->runner.events--;
+    m->runner.events_since_ms = event->queued_ms;
     link->event_bytes -= event_size(event);
     if (event->kind == EVENT_RECALL)
         recalls_collect(m, event);

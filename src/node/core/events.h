@@ -34,6 +34,7 @@ struct link_event {
     enum event_kind kind;
     struct node_link *link; /* holds a reference */
     struct block *block;    /* may be NULL */
+    uint64_t queued_ms;
     uint64_t number;
     uint32_t shard;
     uint32_t capability_len;

@@ -58,7 +58,9 @@ void membership_update_clocks(struct membership *m)
     m->updated_ns = clock_now_ns(); /* first, so that the cluster or the lease detects any later pause */
     const uint64_t clock = membership_clock(m);
     epochs_observe(m->runtime, clock);
-    cluster_begin(m->cluster, clock_boot_ms(), epochs_ms_at(m->runtime, m->updated_ns));
+    const uint64_t now_ms = clock_boot_ms();
+    cluster_begin(m->cluster, now_ms, epochs_ms_at(m->runtime, m->updated_ns));
+    cluster_set_backlog(m->cluster, m->runner.events > 0 ? now_ms - m->runner.events_since_ms : 0);
     cluster_clock_seen(m->cluster, clock);
     cluster_clock_seen(m->cluster, epochs_latest(m->runtime));
     membership_update_lease(m, false);

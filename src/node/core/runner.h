@@ -29,6 +29,8 @@ struct runner {
     bool needs_run;           /* the cluster has new input, and needs cluster_run */
     bool changed;             /* the cluster may have changed since the route cache last opened */
     struct list queue;        /* of struct runner_item */
+    size_t events;            /* link events in the queue */
+    uint64_t events_since_ms; /* none of them was queued before this time */
     uint64_t tick_ns;         /* UINT64_MAX if the tick is not set */
     bool posted;              /* the deferred callback is in flight */
     struct deferred deferred; /* sets the tick, which only worker 0 can do */

@@ -231,6 +231,26 @@ static void an_unanswered_claim_is_logged(void **state)
                   "number=[1-9]*");
 }
 
+static void states_that_do_not_arrive_are_logged(void **state)
+{
+    (void)state;
+    a = join("a@test", NULL);
+    b = join("b@test", NULL);
+    mesh_test_cut(a, b);
+    mesh_test_advance(SETTLE_MS);
+    mesh_test_heal();
+    mesh_test_delay(a, b, 100);
+    for (int ms = 0; !heal_is_pending(capability_find(a->membership->cluster, mesh_str("test"))); ms++) {
+        assert_true(ms < SETTLE_MS);
+        mesh_test_advance(1);
+    }
+    pause_node(b, true);
+    mesh_test_advance(SETTLE_MS);
+    pause_node(b, false);
+    assert_logged("WARN wait for a peer's states timed out; continuing without them peer=b@test capability=test "
+                  "number=[1-9]*");
+}
+
 static void an_unanswered_recall_is_logged(void **state)
 {
     (void)state;
@@ -411,6 +431,7 @@ int main(void)
         TEST(a_lost_lease_is_logged),
         TEST(a_pause_is_logged_until_the_peers_answer),
         TEST(an_unanswered_claim_is_logged),
+        TEST(states_that_do_not_arrive_are_logged),
         TEST(an_unanswered_recall_is_logged),
         TEST(an_unconfirmed_quarantine_is_logged),
         TEST(a_dropped_cast_is_logged),

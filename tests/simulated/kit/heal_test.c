@@ -1,4 +1,4 @@
-/* Tests through the public API that the latest state of each process survives the healing of a partition. */
+/* Tests that the latest state of each process survives the healing of a partition. */
 #include "support/check.h"
 
 #include <stddef.h>
@@ -9,6 +9,9 @@
 #include <mesh.h>
 #include <mesh_test.h>
 
+#include "cluster/shards/state.h"
+#include "node/core/membership.h"
+#include "node/core/node.h"
 #include "support/rounds.h"
 
 enum { CUT_MS = 5000, MOVED_MS = 6000, SLOW_MS = 2000, IDS = 30 };
@@ -229,6 +232,83 @@ static void a_call_waits_for_the_conflicting_state(void **state)
     }
     assert_true(waited > 0);
     mesh_test_end();
+}
+
+static int increment(mesh_process *self, void *state, mesh_term message)
+{
+    (void)self;
+    (void)message;
+    ++*(int64_t *)state;
+    return MESH_OK;
+}
+
+/* Acts as a runner that is busy with earlier messages: the cluster's clock advances, and new messages are queued. */
+static void occupy_runner(struct membership *m, uint32_t ms)
+{
+    assert_false(m->runner.running);
+    m->runner.running = true;
+    for (uint32_t passed = 0; passed < ms; passed += 100) {
+        mesh_test_advance(100);
+        membership_refresh(m);
+    }
+    m->runner.running = false;
+    runner_wake_for_cluster(m);
+}
+
+static bool has_claims(const struct cluster_cap *cap)
+{
+    return cap->claims != NULL;
+}
+
+/* Each counter is 5 on the second node. Once the first node waits for some of them, it casts to all and gets busy. */
+static void expect_states_despite_backlog(bool (*waits)(const struct cluster_cap *))
+{
+    struct membership *m = nodes[0]->membership;
+    mesh_test_delay(nodes[0], nodes[1], 100);
+    mesh_test_delay(nodes[1], nodes[0], 100);
+    for (int ms = 0; !waits(capability_find(m->cluster, mesh_str("math"))); ms++) {
+        assert_true(ms < MOVED_MS);
+        mesh_test_advance(1);
+    }
+    for (int id = 0; id < IDS; id++) {
+        char name[16];
+        snprintf(name, sizeof name, "id%d", id);
+        const mesh_request request = {.module = "Counter", .capability = "math", .id = mesh_str(name)};
+        assert_int_equal(mesh_cast(nodes[0], &request), MESH_OK);
+    }
+    mesh_test_advance(1);
+    occupy_runner(m, CLUSTER_CLAIM_MS + 500);
+    mesh_test_advance(MOVED_MS);
+    for (int id = 0; id < IDS; id++)
+        assert_int_equal(add(nodes[0], id, 0), 6);
+    mesh_test_end();
+}
+
+static void a_backlog_does_not_time_out_a_heal(void **state)
+{
+    mesh_module module = counter;
+    (void)state;
+    module.handle_cast = increment;
+    begin(&module);
+    cut();
+    for (int id = 0; id < IDS; id++)
+        assert_int_equal(add(nodes[1], id, 5), 5);
+    mesh_test_heal();
+    expect_states_despite_backlog(heal_is_pending);
+}
+
+static void a_backlog_does_not_time_out_a_claim(void **state)
+{
+    mesh_module module = counter;
+    (void)state;
+    module.handle_cast = increment;
+    mesh_test_begin(0);
+    nodes[1] = start("b@test", &module);
+    mesh_test_advance(MOVED_MS);
+    for (int id = 0; id < IDS; id++)
+        assert_int_equal(add(nodes[1], id, 5), 5);
+    nodes[0] = start("a@test", &module);
+    expect_states_despite_backlog(has_claims);
 }
 
 static int never_answer(mesh_process *self, void *state, mesh_from from, mesh_term message)
@@ -495,6 +575,8 @@ int main(void)
         cmocka_unit_test(the_later_of_two_passivated_states_wins),
         cmocka_unit_test(an_old_state_does_not_replace_a_later_one),
         cmocka_unit_test(a_call_waits_for_the_conflicting_state),
+        cmocka_unit_test(a_backlog_does_not_time_out_a_heal),
+        cmocka_unit_test(a_backlog_does_not_time_out_a_claim),
         cmocka_unit_test(a_crash_does_not_lose_the_conflicting_state),
         cmocka_unit_test(a_checkpoint_does_not_lose_the_conflicting_state),
         cmocka_unit_test(a_duplicate_snapshot_is_not_a_conflict),

@@ -65,6 +65,24 @@ static void a_silent_node_is_not_waited_for_long(void **state)
     pair_fini(&p);
 }
 
+static void a_pause_and_a_backlog_extend_the_wait_by_their_length(void **state)
+{
+    (void)state;
+    struct pair p;
+    const uint32_t shard = meet(&p);
+    pair_hold_back(&p, 1, 0);
+    p.now_ms += 10000;
+    cluster_set_backlog(p.node[0].cluster, 1000);
+    pair_wait(&p, CLUSTER_CLAIM_MS + 900);
+    assert_true(cluster_needs_routing(p.node[0].cluster, mesh_str("game"), shard));
+    assert_null(pair_told(&p, 0, CLUSTER_NOTE_UNMERGED));
+    pair_wait(&p, 200);
+    assert_false(cluster_needs_routing(p.node[0].cluster, mesh_str("game"), shard));
+    assert_non_null(pair_told(&p, 0, CLUSTER_NOTE_UNMERGED));
+    pair_let_go(&p, 1, 0);
+    pair_fini(&p);
+}
+
 static void a_lost_node_is_not_waited_for(void **state)
 {
     (void)state;
@@ -269,6 +287,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(nothing_is_served_before_the_snapshots_arrive),
         cmocka_unit_test(a_silent_node_is_not_waited_for_long),
+        cmocka_unit_test(a_pause_and_a_backlog_extend_the_wait_by_their_length),
         cmocka_unit_test(a_lost_node_is_not_waited_for),
         cmocka_unit_test(a_holder_waits_for_announced_orphans),
         cmocka_unit_test(snapshots_of_a_vanished_capability_are_kept),
