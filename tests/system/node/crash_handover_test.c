@@ -125,8 +125,9 @@ static void smash(void)
     fault(NULL);
 }
 
-/* Like memset, but unseen by AddressSanitizer. */
-__attribute__((no_sanitize_address)) static void overrun(volatile char *state, size_t len)
+/* Like memset, but unseen by the sanitizers. They would end the victim for this deliberate fault: it is out of bounds,
+ * and races with the watchdog, which reads the id of a slow handler. */
+__attribute__((no_sanitize_address, no_sanitize_thread)) static void overrun(volatile char *state, size_t len)
 {
     for (size_t i = 0; i < len; i++)
         state[i] = '?';
@@ -558,7 +559,11 @@ static void crash_in_call(const char *id, const char *message, int expected, int
     char text[128];
     int64_t error = MESH_OK;
     snprintf(text, sizeof text, "{:relay, \"%s\", %s}", id, message);
-    assert_int_equal(call(waiter, text, &error), MESH_OK);
+    const int rc = call(waiter, text, &error);
+    if (rc != MESH_OK) {
+        await_death(signal, false);
+        fail_msg("the neighbour's call failed with %s:\n%s", mesh_error_name(rc), victim.end.text);
+    }
     assert_int_equal(error, expected);
     await_death(signal, true);
     assert_nobody_noticed();
