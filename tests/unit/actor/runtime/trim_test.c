@@ -4,28 +4,31 @@
 #include <stdio.h>
 #include <unistd.h>
 
+#include "actor/runtime/message/message.h"
 #include "base/util/threads/wait.h"
+#include "node/core/node.h"
 
 enum { MESSAGES = 60000, MESSAGES_BYTES = MESSAGES * 512, PAYLOAD_BYTES = 400 };
 
-/* A sanitizer keeps freed heap memory and the shadow of released pages, so only the messages themselves return. */
 #ifdef MESH_PERTURB
+/* A sanitizer keeps freed heap memory, and its own memory grows by megabytes with each worker that runs a handler. So
+ * only the message pool is measured. message_pool_test.c checks that the pool's pages reach the system. */
 static const bool measures_heap = false;
+
+static int64_t resident_bytes(mesh_node *node)
+{
+    struct message_pool *pool = &node->runtime.messages;
+    spin_lock(&pool->lock);
+    const uint64_t messages = pool->resident;
+    spin_unlock(&pool->lock);
+    return (int64_t)(messages * sizeof(struct message));
+}
 #else
 static const bool measures_heap = true;
-#endif
 
-#ifdef __SANITIZE_ADDRESS__
-/* ASan's copy of a stack grows with the stack's size and is never returned, which would hide the memory that is. */
-const char *__asan_default_options(void);
-const char *__asan_default_options(void)
+static int64_t resident_bytes(mesh_node *node)
 {
-    return "max_uar_stack_size_log=16";
-}
-#endif
-
-static int64_t resident_bytes(void)
-{
+    (void)node;
     char text[128];
     FILE *file = fopen("/proc/self/statm", "r");
     assert_non_null(file);
@@ -33,12 +36,13 @@ static int64_t resident_bytes(void)
     fclose(file);
     return strtoll(strchr(text, ' '), NULL, 10) * sysconf(_SC_PAGESIZE);
 }
+#endif
 
 /* No event marks the end of a trim, so this polls. */
-static void await_resident_below(int64_t bytes)
+static void await_resident_below(mesh_node *node, int64_t bytes)
 {
     const uint64_t until_ms = now_ms() + PATIENCE_MS;
-    while (resident_bytes() >= bytes) {
+    while (resident_bytes(node) >= bytes) {
         assert_true(now_ms() < until_ms);
         wait_ns(20000000);
     }
@@ -72,7 +76,7 @@ static void the_memory_of_a_long_mailbox_returns(void **state)
     mesh_node *node = agent_node(&(mesh_node_options){.max_mailbox = 2 * MESSAGES});
     assert_int_equal(act_cast(node, "a", act_block, NULL), MESH_OK);
     gate_await(&entered, 1);
-    const int64_t before = resident_bytes();
+    const int64_t before = resident_bytes(node);
     act_message(&message, act_nothing, NULL);
     const mesh_request request = act_request("a", &message);
     for (int i = 0; i < MESSAGES; i++) {
@@ -82,11 +86,11 @@ static void the_memory_of_a_long_mailbox_returns(void **state)
     }
     mesh_buf_fini(&message);
     reply_late(parked.from[0]);
-    const int64_t peak = resident_bytes();
+    const int64_t peak = resident_bytes(node);
     assert_true(peak > before + (int64_t)MESSAGES_BYTES / 4 * 3);
 
     gate_add(&released);
-    await_resident_below(peak - (int64_t)MESSAGES_BYTES / 4 * 3);
+    await_resident_below(node, peak - (int64_t)MESSAGES_BYTES / 4 * 3);
     assert_int_equal(reply_number(parked.from[0], 1), MESH_EREPLIED);
     assert_int_equal(act_number(node, "a", act_add, NULL), 1);
     agent_stop(node);
@@ -106,10 +110,11 @@ static void the_timers_of_an_ended_process_return_with_their_payloads(void **sta
         assert_int_equal(mesh_send_later(node, 3600000, &pid, mesh_buf_term(&message), NULL), MESH_OK);
     mesh_buf_fini(&message);
     void *top = malloc(PAYLOAD_BYTES); /* keeps the heap from shrinking by itself */
-    const int64_t peak = resident_bytes();
+    const int64_t peak = resident_bytes(node);
 
     assert_int_equal(act_call(node, "a", act_stop, NULL, NULL), MESH_OK);
-    await_resident_below(peak - (int64_t)(MESSAGES_BYTES + (measures_heap ? MESSAGES * PAYLOAD_BYTES : 0)) / 4 * 3);
+    await_resident_below(node,
+                         peak - (int64_t)(MESSAGES_BYTES + (measures_heap ? MESSAGES * PAYLOAD_BYTES : 0)) / 4 * 3);
     free(top);
     agent_stop(node);
 }
