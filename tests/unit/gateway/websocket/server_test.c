@@ -417,7 +417,7 @@ static void clients_that_never_read_share_a_limit(void **state)
         say(fd, "['1',null," ROOM ",'flood',[1,1000,false]]");
         hears(w, fd, "'n',[0,'xxx");
         hears(w, on_other_loop, "'n',[0,'xxx");
-        ws_advance(sockets, 10);
+        pass_time(w, 10);
     }
     close(on_other_loop);
     was_reached(w, WS_LIMIT_ALL_QUEUES);

@@ -222,15 +222,30 @@ static inline void count_turn(struct loop_task *task)
     turns++;
 }
 
-/* Moves the clock, and waits until both loops have checked their deadlines. */
+static _Atomic bool is_clock_moving;
+
+static inline void await_clock(struct loop_task *task)
+{
+    count_turn(task);
+    AWAIT(!is_clock_moving);
+}
+
+/* Moves the clock, and waits until both loops have checked their deadlines. The loops pause meanwhile, because the
+ * server relies on a clock that is constant within a task, as the real one is. */
 static inline void pass_time(struct world *w, uint32_t ms)
 {
+    struct loop_task pauses[] = {{.run = await_clock}, {.run = await_clock}};
     struct loop_task tasks[] = {{.run = count_turn}, {.run = count_turn}};
     turns = 0;
+    is_clock_moving = true;
+    for (size_t i = 0; i < 2; i++)
+        loop_post(w->http->loops.at[i], &pauses[i]);
+    AWAIT(turns == 2);
     ws_advance(sockets, ms);
+    is_clock_moving = false;
     for (size_t i = 0; i < 2; i++)
         loop_post(w->http->loops.at[i], &tasks[i]);
-    AWAIT(turns == 2);
+    AWAIT(turns == 4);
 }
 
 /* Opens a socket of whose output the kernel holds at most 300 KB, as on a slow link. */
