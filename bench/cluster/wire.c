@@ -128,14 +128,17 @@ static void wire_release(void *peer)
     (void)peer;
 }
 
-static void wire_stop(void *context)
+static uint64_t wire_stop(void *context, uint64_t until_ns, char peer[MESH_NAME_SIZE])
 {
+    (void)until_ns;
+    peer[0] = '\0';
     struct end *e = context;
     (void)say(e->other, DOWN, NULL);
     spin_lock(&e->lock);
     e->stopped = true;
     spin_unlock(&e->lock);
     end_link(e, NULL);
+    return 0;
 }
 
 static bool wire_has_compact(void *peer)

@@ -128,8 +128,10 @@ static void emergency_flush_program(void *arg)
 static void emergency_flush_links(void *arg)
 {
     struct mesh_node *node = arg;
+    const uint64_t until_ns = crash_deadline_ns(&node->runtime, (CRASH_REPORTED + CRASH_FLUSHED) / 2);
+    char peer[MESH_NAME_SIZE];
     exports_close(node->exports);
-    node->transport.ops->stop(node->transport.context);
+    (void)node->transport.ops->stop(node->transport.context, until_ns, peer);
 }
 
 void emergency_drain(struct runtime *rt)

@@ -221,8 +221,10 @@ int node_destroy(struct mesh_node *node, uint64_t *unsaved)
     if (rc != MESH_OK)
         return rc;
     /* The last handlers have sent their replies, and the workers, which the transport needs, still run. */
+    char peer[MESH_NAME_SIZE];
+    const uint64_t until_ns = clock_now_ns() + (uint64_t)state_stop_wait_ms(&node->runtime) * 1000000;
     if (transport.ops != NULL)
-        transport.ops->stop(transport.context);
+        (void)transport.ops->stop(transport.context, until_ns, peer);
     if (node->membership != NULL)
         membership_unlink(node->membership);
     live_remove(node);

@@ -67,9 +67,15 @@ struct transport_ops {
     /* Whether an Elixir Mesh node may still route requests to this node or awaits an answer, and if so the name of one.
      * Such a node takes no part in the handover, and does not repeat a failed request. NULL means never. */
     bool (*has_dependent)(void *context, char peer[MESH_NAME_SIZE]);
-    /* Closes every link, and returns once no node_link_ function is running or will be called. Called on a plain
-     * thread, while the workers still run. */
-    void (*stop)(void *context);
+    /* Marks the messages sent so far, for count_untaken. A drained node may keep sending. May be NULL. */
+    void (*mark_output)(void *context);
+    /* Returns the bytes that connected peers, hidden ones too, must still take to have all messages before the last
+     * mark. Unless that is 0, it names one such peer. NULL means 0. */
+    uint64_t (*count_untaken)(void *context, char peer[MESH_NAME_SIZE]);
+    /* Closes each link once its peer has taken all output, or at until_ns (clock_now_ns). Returns the bytes of messages
+     * that peers have not taken, and unless that is 0, names one such peer. On return, no node_link_ function is
+     * running or will be called. Called on a plain thread, while the workers still run. */
+    uint64_t (*stop)(void *context, uint64_t until_ns, char peer[MESH_NAME_SIZE]);
     /* Frees the context, as the last call. If NULL, the transport's creator frees it after the node. */
     void (*destroy)(void *context);
 };

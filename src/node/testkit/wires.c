@@ -434,8 +434,10 @@ uint64_t wires_next_ns(const struct wires *wires)
 /* ---- Members ---- */
 
 /* Closes all links of a stopping node, which receives nothing afterwards. */
-static void wires_on_stop(void *context)
+static uint64_t wires_on_stop(void *context, uint64_t until_ns, char peer[MESH_NAME_SIZE])
 {
+    (void)until_ns;
+    peer[0] = '\0';
     struct wires_node *m = context;
     m->stopped = true;
     for (struct wire_end *e = m->wires->ends; e != NULL; e = e->next) {
@@ -446,6 +448,7 @@ static void wires_on_stop(void *context)
             wires_free_packet(wires_dequeue(e));
         wires_notify_down(e);
     }
+    return 0;
 }
 
 static const struct transport_ops wires_transport_ops = {

@@ -296,8 +296,10 @@ struct join *join_of(const struct mesh_node *node)
 
 /* ---- shutdown ---------------------------------------------------------------------------------------------------- */
 
-void join_stop(void *context)
+uint64_t join_stop(void *context, uint64_t until_ns, char peer[MESH_NAME_SIZE])
 {
+    (void)until_ns;
+    peer[0] = '\0';
     struct join *j = context;
     pthread_mutex_lock(&j->lock);
     j->stopping = true;
@@ -307,6 +309,7 @@ void join_stop(void *context)
     services_shutdown(j);
     join_close_parts(j);
     (void)net_stop(j->net); /* mesh_node_stop checked that this is not a worker */
+    return 0;
 }
 
 void join_destroy(void *context)

@@ -181,7 +181,7 @@ int join_created(void *context, struct net *net, uint32_t creation);
 int join_expect(struct net_link *link);
 
 /* transport_ops callbacks. */
-void join_stop(void *context);
+uint64_t join_stop(void *context, uint64_t until_ns, char peer[MESH_NAME_SIZE]);
 void join_destroy(void *context);
 
 /* services.c */

@@ -363,11 +363,18 @@ static void old_ignore(void *context)
     (void)context;
 }
 
+static uint64_t old_stop(void *context, uint64_t until_ns, char peer[MESH_NAME_SIZE])
+{
+    (void)context, (void)until_ns;
+    peer[0] = '\0';
+    return 0;
+}
+
 /* Links a node to old@test, whose hello has these versions and entries. Returns whether the node ended the link. */
 static bool meet(const mesh_store *store, const char *versions, const char *entries)
 {
     static const struct transport_ops ops = {
-        .send = old_send, .close = old_close, .release = old_ignore, .stop = old_ignore};
+        .send = old_send, .close = old_close, .release = old_ignore, .stop = old_stop};
     char text[256];
     mesh_buf hello;
     a = start("a@test", store);

@@ -191,8 +191,10 @@ static void memnet_release(void *peer)
     ((struct end *)peer)->link = NULL;
 }
 
-static void memnet_stop(void *context)
+static uint64_t memnet_stop(void *context, uint64_t until_ns, char peer[MESH_NAME_SIZE])
 {
+    (void)until_ns;
+    peer[0] = '\0';
     struct memnet_node *n = context;
     struct memnet *net = n->net;
     pthread_mutex_lock(&net->lock);
@@ -203,6 +205,7 @@ static void memnet_stop(void *context)
         pthread_cond_wait(&net->changed, &net->lock);
     n->node = NULL;
     pthread_mutex_unlock(&net->lock);
+    return 0;
 }
 
 static bool memnet_has_room(void *peer, size_t bytes)

@@ -86,10 +86,13 @@ static void lose_link(void)
         node_link_down(link, NULL);
 }
 
-static void on_stop(void *context)
+static uint64_t on_stop(void *context, uint64_t until_ns, char name[MESH_NAME_SIZE])
 {
+    (void)until_ns;
+    name[0] = '\0';
     (void)context;
     lose_link();
+    return 0;
 }
 
 static const struct transport_ops ops = {

@@ -1208,9 +1208,12 @@ static void mute_end(void *link_or_peer)
     (void)link_or_peer;
 }
 
-static void mute_stop(void *context)
+static uint64_t mute_stop(void *context, uint64_t until_ns, char peer[MESH_NAME_SIZE])
 {
+    (void)until_ns;
+    peer[0] = '\0';
     node_link_down(*(struct node_link **)context, NULL);
+    return 0;
 }
 
 static void quiet(void *context, const mesh_log_event *event)
