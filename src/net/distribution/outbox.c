@@ -52,6 +52,7 @@ void outbox_init(struct outbox *o, const struct outbox_limits *limits)
     outbox_list_init(&o->active);
     outbox_list_init(&o->queued);
     outbox_list_init(&o->fences);
+    outbox_list_init(&o->urgent);
     outbox_list_init(&o->sent);
     outbox_list_init(&o->resend);
 }
@@ -63,10 +64,12 @@ void outbox_fini(struct outbox *o)
     outbox_free_list(&o->active);
     outbox_free_list(&o->queued);
     outbox_free_list(&o->fences);
+    outbox_free_list(&o->urgent);
     outbox_free_list(&o->sent);
     outbox_free_list(&o->resend);
     o->bytes = o->large_bytes = o->sent_bytes = 0;
     o->active_count = o->large_count = 0;
+    o->last_urgent = NULL;
 }
 
 static struct outbox_item *outbox_find_large(const struct outbox_list *list, uint64_t sender)
@@ -77,15 +80,25 @@ static struct outbox_item *outbox_find_large(const struct outbox_list *list, uin
     return item;
 }
 
-/* Returns the list that follows the sender's pending large message, or NULL if it has none. */
+/* Returns the list that follows the sender's large message that is not urgent, or NULL if it has none. */
 static struct outbox_list *outbox_following(const struct outbox *o, uint64_t sender)
 {
-    if (o->large_count == 0)
-        return NULL;
     struct outbox_item *item = outbox_find_large(&o->active, sender);
     if (item == NULL)
         item = outbox_find_large(&o->queued, sender);
     return item != NULL ? &item->following : NULL;
+}
+
+/* Returns the list in which a new message must wait, or NULL if it is ready. */
+static ON_PATH struct outbox_list *outbox_list_for(struct outbox *o, const struct outbox_message *m)
+{
+    if (m->urgent)
+        return &o->urgent;
+    if (o->large_count == 0)
+        return NULL;
+    if (o->last_urgent != NULL && o->last_urgent->sender == m->sender)
+        return &o->last_urgent->following;
+    return outbox_following(o, m->sender);
 }
 
 /* Allocates an empty chunk for at least len bytes. Returns NULL if out of memory. */
@@ -124,10 +137,10 @@ static size_t outbox_whole_bytes(const struct outbox_message *m)
  * no check. */
 static bool outbox_has_large_before(const struct outbox *o, uint64_t sequence)
 {
-    const struct outbox_item *const lists[] = {o->active.first, o->queued.first};
-    for (size_t i = 0; i < 2; i++)
+    const struct outbox_item *const lists[] = {o->active.first, o->queued.first, o->urgent.first};
+    for (size_t i = 0; i < sizeof lists / sizeof lists[0]; i++)
         for (const struct outbox_item *item = lists[i]; item != NULL; item = item->next)
-            if (item->sequence < sequence)
+            if (item->large && item->sequence < sequence)
                 return true;
     return false;
 }
@@ -158,7 +171,7 @@ static ON_PATH int outbox_put_whole(struct outbox *o, const struct outbox_messag
 {
     if (o->large_count > 0 && m->fence)
         return outbox_put_fence(o, m);
-    struct outbox_list *list = outbox_following(o, m->sender);
+    struct outbox_list *list = outbox_list_for(o, m);
     const size_t len = outbox_whole_bytes(m);
     uint8_t *to = outbox_reserve(list ? list : &o->ready, len);
     if (to == NULL)
@@ -207,7 +220,9 @@ static OFF_PATH int outbox_put_large(struct outbox *o, const struct outbox_messa
     (void)error;
     o->large_count++;
     o->large_bytes += item->len;
-    struct outbox_list *list = outbox_following(o, m->sender);
+    struct outbox_list *list = outbox_list_for(o, m);
+    if (m->urgent)
+        o->last_urgent = item;
     if (list != NULL)
         outbox_list_append(list, item);
     else
@@ -304,28 +319,28 @@ void outbox_put_raw(struct outbox *o, mesh_bytes bytes)
     chunk->raw = true;
     chunk->len = chunk->cap = bytes.len;
     bytes_put(chunk->bytes, bytes.data, bytes.len);
-    outbox_list_append(&o->ready, chunk);
+    outbox_list_prepend(&o->urgent, chunk);
     o->bytes += bytes.len;
-    o->enqueued += bytes.len;
 }
 
 /* ---- dequeueing -------------------------------------------------------------------------------------------------- */
 
-static void outbox_take_chunks(struct outbox *o, struct outbox_batch *batch)
+/* Adds the chunks at the head of a list, as far as they fit. Returns their size. */
+static size_t outbox_take_chunks(struct outbox_list *list, struct outbox_batch *batch)
 {
-    while (o->ready.first != NULL && outbox_batch_has_room(batch)) {
-        struct outbox_item *chunk = outbox_list_take(&o->ready);
+    const size_t before = batch->chunk_bytes;
+    while (list->first != NULL && !list->first->large && outbox_batch_has_room(batch)) {
+        struct outbox_item *chunk = outbox_list_take(list);
         outbox_add_segment(batch, (mesh_bytes){chunk->bytes, chunk->len});
-        o->dequeued += chunk->len;
         batch->chunk_bytes += chunk->len;
         outbox_list_append(&batch->chunks, chunk);
     }
+    return batch->chunk_bytes - before;
 }
 
 /* After a large message's last fragment, releases the items that waited for it. */
 static void outbox_deactivate(struct outbox *o, struct outbox_item *item)
 {
-    o->active_count--;
     while (item->following.first != NULL) {
         struct outbox_item *next = outbox_list_take(&item->following);
         if (next->large) {
@@ -345,6 +360,17 @@ static void outbox_deactivate(struct outbox *o, struct outbox_item *item)
     o->finished = item;
 }
 
+/* Adds the next fragment of a large message. Returns whether more remain. */
+static bool outbox_add_fragment(struct outbox *o, struct outbox_batch *batch, struct outbox_item *item)
+{
+    batch->large = item;
+    batch->fragment_at = batch->count;
+    outbox_add_packet(batch, &item->writer);
+    if (o->retains)
+        outbox_sent_record(batch, item);
+    return item->writer.left > 0;
+}
+
 /* Adds one fragment of the next large message that may start, in round-robin order. */
 static void outbox_take_fragment(struct outbox *o, struct outbox_batch *batch)
 {
@@ -354,17 +380,36 @@ static void outbox_take_fragment(struct outbox *o, struct outbox_batch *batch)
             outbox_list_append(&o->active, item);
             continue;
         }
-        batch->large = item;
-        batch->fragment_at = batch->count;
-        outbox_add_packet(batch, &item->writer);
-        if (o->retains)
-            outbox_sent_record(batch, item);
-        if (item->writer.left > 0)
+        if (outbox_add_fragment(o, batch, item)) {
             outbox_list_append(&o->active, item);
-        else
+        } else {
+            o->active_count--;
             outbox_deactivate(o, item);
+        }
         return;
     }
+}
+
+/* Adds the next urgent messages. Returns whether that completes the batch. */
+static OFF_PATH bool outbox_take_urgent(struct outbox *o, struct outbox_batch *batch)
+{
+    outbox_take_chunks(&o->urgent, batch);
+    struct outbox_item *item = o->urgent.first;
+    if (item == NULL || !item->large)
+        return item != NULL;
+    const bool others_wait = o->ready.first != NULL || o->active.first != NULL;
+    if (others_wait && ++o->urgent_turn % OUTBOX_URGENT_TURNS == 0)
+        return false;
+    if (outbox_add_fragment(o, batch, item))
+        return true;
+    outbox_list_take(&o->urgent);
+    if (o->last_urgent == item)
+        o->last_urgent = NULL;
+    struct outbox_list *overtaken = outbox_following(o, item->sender);
+    if (overtaken != NULL)
+        outbox_list_move(overtaken, &item->following);
+    outbox_deactivate(o, item);
+    return true;
 }
 
 bool outbox_fill(struct outbox *o, struct outbox_batch *batch)
@@ -376,7 +421,9 @@ bool outbox_fill(struct outbox *o, struct outbox_batch *batch)
     outbox_list_init(&batch->chunks);
     if (outbox_sent_fill(o, batch))
         return true;
-    outbox_take_chunks(o, batch);
+    if (o->urgent.first != NULL && outbox_take_urgent(o, batch))
+        return true;
+    o->dequeued += outbox_take_chunks(&o->ready, batch);
     outbox_take_fragment(o, batch);
     return batch->count > 0;
 }

@@ -8,6 +8,9 @@
  * after all packets that were ready before it. Other senders overtake it, except with a *fence*: a small message that
  * follows everything enqueued earlier. Later messages may overtake a fence.
  *
+ * *Urgent* messages have their own queue, and overtake all others, even those of their sender. A large one is in flight
+ * beside the OUTBOX_ACTIVE_MAX others, and leaves them one batch in OUTBOX_URGENT_TURNS.
+ *
  * Limits: small and large messages have separate limits, so that a large one cannot shut out the small ones. A limit
  * applies to the bytes already queued, so one more message always fits unless the queue is full.
  *
@@ -26,6 +29,7 @@
 #define OUTBOX_LARGE_BYTES (64u << 20)    /* default of outbox_limits.large_bytes */
 #define OUTBOX_LARGE_MAX 64u              /* large messages queued */
 #define OUTBOX_ACTIVE_MAX 8u              /* large messages in flight: half of FRAME_UNFINISHED_MESSAGES */
+#define OUTBOX_URGENT_TURNS 8u            /* so that a huge state does not stop all calls */
 #define OUTBOX_SEGMENTS 32u               /* per batch */
 #define OUTBOX_IN_FLIGHT_BYTES (1u << 20) /* unacknowledged bytes above this count as queued */
 #define OUTBOX_BATCH_BYTES 262144u        /* of small messages per batch; exceeded by one chunk at most */
@@ -45,10 +49,13 @@ struct outbox_list {
 
 struct outbox {
     struct outbox_limits limits;
-    struct outbox_list ready;  /* chunks */
-    struct outbox_list active; /* large messages in flight, in round-robin order */
-    struct outbox_list queued; /* large messages that wait to become active */
-    struct outbox_list fences; /* fences that wait for earlier large messages */
+    struct outbox_list ready;        /* chunks */
+    struct outbox_list active;       /* large messages in flight, in round-robin order */
+    struct outbox_list queued;       /* large messages that wait to become active */
+    struct outbox_list fences;       /* fences that wait for earlier large messages */
+    struct outbox_list urgent;       /* chunks and large messages */
+    struct outbox_item *last_urgent; /* the last large message in `urgent`, or NULL */
+    uint32_t urgent_turn;
     uint32_t active_count, large_count;
     uint64_t enqueued, dequeued;  /* total bytes that have entered and left `ready` */
     size_t bytes, large_bytes;    /* counted toward the limits, including the current batch */
@@ -72,6 +79,7 @@ struct outbox_message {
     uint64_t sender;     /* ordering key: any number, including 0 */
     bool force;          /* ignores the queue limits; the sender bounds it otherwise */
     bool fence;          /* overtakes no message of any sender; must be small */
+    bool urgent;         /* all urgent messages must have the same sender */
 };
 
 /* The next bytes to write: segments at..count-1, of which the first may be partly written. All zero means empty. */
@@ -115,7 +123,7 @@ void outbox_put_pack(struct outbox *o, struct outbox_pack *pack);
 
 void outbox_pack_fini(struct outbox_pack *pack);
 
-/* Enqueues framed packets or handshake bytes unchanged, regardless of the limits. */
+/* Enqueues framed packets or handshake bytes unchanged, ahead of everything and regardless of the limits. */
 void outbox_put_raw(struct outbox *o, mesh_bytes bytes);
 
 /* Fills an empty batch. Returns false if there is nothing to write. */
@@ -153,7 +161,8 @@ bool outbox_rewind(struct outbox *o, uint64_t bytes);
 /* Ignores the current batch. */
 static inline bool outbox_is_empty(const struct outbox *o)
 {
-    return o->resend.first == NULL && o->ready.first == NULL && o->active.first == NULL && o->queued.first == NULL;
+    return o->resend.first == NULL && o->urgent.first == NULL && o->ready.first == NULL && o->active.first == NULL &&
+           o->queued.first == NULL;
 }
 
 bool outbox_has_room(const struct outbox *o, size_t body_bytes);

@@ -44,6 +44,14 @@ static inline void outbox_list_append(struct outbox_list *list, struct outbox_it
     list->tail = &item->next;
 }
 
+static inline void outbox_list_prepend(struct outbox_list *list, struct outbox_item *item)
+{
+    item->next = list->first;
+    list->first = item;
+    if (item->next == NULL)
+        list->tail = &item->next;
+}
+
 static inline struct outbox_item *outbox_list_take(struct outbox_list *list)
 {
     struct outbox_item *item = list->first;

@@ -301,8 +301,8 @@ static void action_log(struct membership *m, const struct cluster_action *a, con
 void action_send_message(const struct node_link *link, struct block *block)
 {
     const struct transport_ops *ops = link->m->transport.ops;
-    if (ops->send(link->peer, (mesh_bytes){block->bytes, block->len}, block, (struct send_options){.force = true}) !=
-        MESH_OK)
+    if (ops->send(link->peer, (mesh_bytes){block->bytes, block->len}, block,
+                  (struct send_options){.force = true, .urgent = true}) != MESH_OK)
         ops->close(link->peer);
 }
 

@@ -234,7 +234,8 @@ void links_announce_crash(struct membership *m)
     size_t count;
     struct node_link **links = membership_hold_peers(m, &count);
     for (size_t i = 0; i < count; i++) /* a peer that misses it only lacks a finding */
-        (void)m->transport.ops->send(links[i]->peer, link_crash_message(), NULL, (struct send_options){.force = true});
+        (void)m->transport.ops->send(links[i]->peer, link_crash_message(), NULL,
+                                     (struct send_options){.force = true, .urgent = true});
     membership_drop_peers(links, count);
 }
 

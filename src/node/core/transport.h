@@ -25,10 +25,11 @@ struct worker;
 struct node_link;
 
 struct send_options {
-    uint64_t order; /* messages with the same value arrive in order; 0 for cluster messages */
+    uint64_t order; /* messages with the same value arrive in order; 0 if not a request or a reply */
     bool force;     /* never reject with MESH_EBUSY; the node bounds such messages */
     bool frame;     /* a compact frame (compact.h), not a term */
     bool fence;     /* a short message that arrives after all earlier ones, whatever their order */
+    bool urgent;    /* the cluster's own message, of order 0: it may overtake all that are not urgent */
     /* If set, the message may be batched until this worker's next poll; NULL sends at once. Only for a call sent by
      * that worker from inside the runtime, whose caller sends nothing more before the reply. */
     struct worker *batch;

@@ -302,7 +302,8 @@ static int join_link_transport_send(void *peer, mesh_bytes message, struct block
                                      .block = block,
                                      .sender = opts.order != 0 ? SENDER_REQUESTS | opts.order : SENDER_MEMBERSHIP,
                                      .force = opts.force,
-                                     .fence = opts.fence};
+                                     .fence = opts.fence,
+                                     .urgent = opts.urgent};
     return join_link_map_error(opts.batch != NULL ? net_send_packed(p->link, opts.batch, &m)
                                                   : net_send(p->link, &m, 0));
 }

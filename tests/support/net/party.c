@@ -300,7 +300,7 @@ static int send_term(struct party *p, struct net_link *link, struct worker *w, u
     c.from = (mesh_term){.data = from.data, .len = from.len};
     c.to = (mesh_term){.data = to.data, .len = to.len};
     assert_int_equal(control_put(&tuple, &c, net_link_flags(link), &body), MESH_OK);
-    const struct outbox_message m = {mesh_buf_bytes(&tuple), body, block, sender, false, false};
+    const struct outbox_message m = {mesh_buf_bytes(&tuple), body, block, .sender = sender};
     int error = w != NULL ? net_send_packed(link, w, &m) : net_send(link, &m, wait_ms);
     mesh_buf_fini(&from);
     mesh_buf_fini(&to);

@@ -42,7 +42,7 @@ static void quarantine_spread_send(struct node_link *const *links, size_t count,
             !rights_may_call(m->node->rights, peer, r->key.capability))
             continue;
         if (block == NULL || m->transport.ops->send(links[i]->peer, (mesh_bytes){block->bytes, block->len}, block,
-                                                    (struct send_options){.force = true}) != MESH_OK)
+                                                    (struct send_options){.force = true, .urgent = true}) != MESH_OK)
             m->transport.ops->close(links[i]->peer);
     }
     if (block != NULL)

@@ -9,7 +9,8 @@
 #include "support/check.h"
 
 enum { PIECE = FRAME_PIECE_BYTES, LARGE = 10 * PIECE + 7 };
-enum { FENCE = 1000 }; /* the sender whose messages are fences */
+enum { FENCE = 1000 };  /* the sender whose messages are fences */
+enum { URGENT = 1001 }; /* stands for the urgent messages of sender 0 */
 
 /* The other end: reads what batches carry, and hands each message to seen(). */
 struct wire {
@@ -87,7 +88,12 @@ static int put(struct wire *w, char c, size_t len, uint64_t sender)
     assert_non_null(bytes);
     memset(bytes, c, len);
     memset(control, c, sizeof control);
-    const struct outbox_message m = {{control, sizeof control}, {bytes, len}, block, sender, false, sender == FENCE};
+    const struct outbox_message m = {{control, sizeof control},
+                                     {bytes, len},
+                                     block,
+                                     .sender = sender == URGENT ? 0 : sender,
+                                     .fence = sender == FENCE,
+                                     .urgent = sender == URGENT};
     int error = outbox_put(&w->box, &m);
     memset(control, 0, sizeof control); /* copied by now */
     if (block) {
@@ -179,6 +185,75 @@ static void a_fence_waits_for_earlier_messages_only(void **state)
     write_all(&w);
     assert_string_equal(w.order, "xABcfZ");
     end(&w);
+}
+
+static void urgent_messages_overtake_any_backlog(void **state)
+{
+    (void)state;
+    struct wire w;
+    begin(&w, NULL);
+    for (uint32_t i = 0; i < 2 * OUTBOX_ACTIVE_MAX; i++)
+        assert_int_equal(put(&w, 'L', LARGE, i), MESH_OK);
+    assert_true(write_one(&w));
+    for (uint32_t i = 0; i < 60; i++)
+        assert_int_equal(put(&w, 's', 50000, 99), MESH_OK);
+    put(&w, 'f', 10, FENCE);
+    put(&w, 'a', 10, URGENT);
+    put(&w, 'B', (size_t)2 * PIECE, URGENT);
+    put(&w, 'c', 10, URGENT);
+    for (int i = 0; i < 4; i++)
+        assert_true(write_one(&w));
+    assert_memory_equal(w.order, "aBcs", 4);
+    write_all(&w);
+    end(&w);
+}
+
+static void a_large_urgent_message_leaves_others_a_share(void **state)
+{
+    (void)state;
+    struct wire w;
+    begin(&w, NULL);
+    put(&w, 'U', (size_t)2 * LARGE, URGENT);
+    put(&w, 'a', 10, 1);
+    put(&w, 'B', PIECE + 1, 2);
+    put(&w, 'C', LARGE, 2);
+    write_all(&w);
+    assert_string_equal(w.order, "aBUC");
+    end(&w);
+}
+
+static bool must_follow(uint64_t sender, uint64_t earlier)
+{
+    return sender == earlier || sender == FENCE || (sender == 0 && earlier == URGENT);
+}
+
+static void random_traffic_keeps_every_order(void **state)
+{
+    (void)state;
+    enum { COUNT = 40 };
+    static const uint64_t choices[] = {0, 0, 1, 2, URGENT, URGENT, FENCE};
+    static const size_t sizes[] = {10, 10, 60000, PIECE + 1, (size_t)4 * PIECE};
+    for (uint32_t seed = 1; seed <= 60; seed++) {
+        struct wire w;
+        uint64_t senders[COUNT];
+        begin(&w, NULL);
+        w.random = seed;
+        for (int i = 0; i < COUNT; i++) {
+            w.random = w.random * 1103515245 + 12345;
+            senders[i] = choices[(w.random >> 8) % 7];
+            const size_t size = senders[i] == FENCE ? 10 : sizes[(w.random >> 16) % 5];
+            assert_int_equal(put(&w, (char)('A' + i), size, senders[i]), MESH_OK);
+            if (w.random >> 31)
+                write_one(&w);
+        }
+        write_all(&w);
+        assert_int_equal(w.count, COUNT);
+        for (int i = 0; i < COUNT; i++)
+            for (int k = 0; k < i; k++)
+                if (must_follow(senders[i], senders[k]))
+                    assert_true(strchr(w.order, 'A' + k) < strchr(w.order, 'A' + i));
+        end(&w);
+    }
 }
 
 static void small_and_large_messages_have_separate_limits(void **state)
@@ -352,6 +427,9 @@ int main(void)
         cmocka_unit_test(each_sender_keeps_its_order),
         cmocka_unit_test(a_large_message_starts_after_earlier_packets),
         cmocka_unit_test(a_fence_waits_for_earlier_messages_only),
+        cmocka_unit_test(urgent_messages_overtake_any_backlog),
+        cmocka_unit_test(a_large_urgent_message_leaves_others_a_share),
+        cmocka_unit_test(random_traffic_keeps_every_order),
         cmocka_unit_test(small_and_large_messages_have_separate_limits),
         cmocka_unit_test(large_messages_in_flight_are_limited),
         cmocka_unit_test(pending_messages_are_freed),
