@@ -19,6 +19,7 @@ mesh_sources(
     codec/link_request.c
     codec/names.c
     net_attempt_io.c
+    net_close_io.c
     net_dial_io.c
     net_io.c
     net_link_io.c
@@ -29,6 +30,7 @@ mesh_sources(
     net_worker_io.c
     net_write_io.c
     outbox.c
+    outbox_owed.c
     outbox_sent.c
     peers.c
     read_delay.c

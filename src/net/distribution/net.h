@@ -69,6 +69,7 @@ struct net_reason {
     bool mismatch;
     enum handshake_standing standing; /* of such a peer */
     bool no_route;                    /* for a failed dial: the peer's host or network is unreachable */
+    uint64_t untaken;                 /* for an ended link: the bytes of lost messages, without housekeeping */
 };
 
 /* Returns the text of the refusal, if any, or else of `why`: a static string without a full stop. */
@@ -142,10 +143,10 @@ int net_create(struct runtime *rt, const struct net_options *options, const stru
                struct net **out, mesh_reason *detail);
 
 /* Stops the net. New dials and sends are rejected, pending dials fail (dial_failed), and waiting senders return. Links
- * close after their output is flushed, within 2 s (`down` with NET_STOPPING). On return, no callback is running or will
- * run, and all descriptors are closed; this includes waiting for host lookups in progress. Call once, before
+ * close once their peers have taken the output, or at until_ns (clock_now_ns). On return, no callback is running or
+ * will run, and all descriptors are closed; this includes waiting for host lookups in progress. Call once, before
  * runtime_fini, from a plain thread (else MESH_ECONTEXT). */
-int net_stop(struct net *net);
+int net_stop(struct net *net, uint64_t until_ns);
 
 /* Frees a stopped net. Links that are still referenced remain valid, and net_send on them gives MESH_ESTOPPED. */
 void net_destroy(struct net *net);
@@ -217,6 +218,10 @@ bool net_has_room(struct net_link *link, size_t body_bytes);
 
 /* Returns the size of the messages in the send queue. Thread-safe. */
 size_t net_queued_bytes(struct net_link *link);
+
+/* Returns the bytes of marked messages that the peer has not taken, without housekeeping. With `mark`, it first marks
+ * all messages so far. The result may be too high; each call has the link's worker update it. Thread-safe. */
+uint64_t net_count_untaken(struct net_link *link, bool mark);
 
 /* Records that a received reply took READ_DELAY_SLOW_NS or longer. If most do, the link is read less often
  * (read_delay.h). Thread-safe. */

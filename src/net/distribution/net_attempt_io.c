@@ -290,6 +290,10 @@ static void attempt_accept_resume(struct attempt *s)
 static void attempt_establish(struct attempt *s)
 {
     struct net *net = s->net;
+    if (net->closing) {
+        attempt_end(s, NET_STOPPING, REFUSAL_NONE);
+        return;
+    }
     peers_set_up(&net->peers, mesh_str(s->name), s->conn);
     attempt_finish(s);
     if (attempt_write_out(s) != 0) /* the link's first read reports the error */
@@ -445,6 +449,10 @@ static void attempt_process_input(struct attempt *s)
     }
     do {
         event = handshake_feed(&s->handshake, &in, clock_now_ms());
+        if (event == HANDSHAKE_NAMED && net->closing && peers_find(&net->peers, mesh_str(s->handshake.peer)) == NULL) {
+            attempt_end(s, NET_STOPPING, REFUSAL_NONE); /* any later, the peer would infer a wrong cookie */
+            return;
+        }
         if (event == HANDSHAKE_NAMED)
             event = attempt_on_name(s);
         else if (event == HANDSHAKE_MUST_CONFIRM)

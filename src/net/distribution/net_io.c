@@ -1,7 +1,7 @@
 /* Start, stop and accessors of the net, a node's connections to other nodes.
  *
- * Stopping has three steps: worker 0 closes its handles and ends all links; then each worker closes its own part;
- * finally the last worker wakes net_stop. */
+ * Stopping has four steps: the links close (net_close_io.c); worker 0 closes its handles; each worker closes its own
+ * part; and the last worker wakes net_stop. */
 #include "net/distribution/net_io.h"
 
 #include <assert.h>
@@ -200,30 +200,42 @@ static void net_on_timer_closed(uv_handle_t *handle)
     net_note_closed(handle->data);
 }
 
-static void net_run_stop(struct worker *w, struct poll_callback *e)
+/* The port stays open as long as the links, because a peer that is refused gives up resuming. */
+static void net_close_handles(struct net *net)
 {
-    struct net *net = container_of(e, struct net, stop);
-    (void)w;
+    uv_close((uv_handle_t *)&net->reload_timer, net_on_timer_closed);
+    uv_close((uv_handle_t *)&net->deadline_timer, net_on_timer_closed);
     if (net->listener >= 0)
         socket_close(net->listener);
     else
         acceptor_close(&net->acceptor);
+    attempt_end_all(net);
+}
+
+static void net_continue_stop(struct net *net)
+{
+    if (!net->closing || net->links != NULL)
+        return;
+    if (!uv_is_closing((uv_handle_t *)&net->deadline_timer))
+        net_close_handles(net);
+    if (net->open_count > 0)
+        return;
+    for (uint32_t i = 0; i < net->part_count; i++)
+        worker_defer_to_poll(net->parts[i].worker, &net->parts[i].close);
+}
+
+static void net_run_stop(struct worker *w, struct poll_callback *e)
+{
+    struct net *net = container_of(e, struct net, stop);
+    (void)w;
     if (net->registration != NULL)
         epmd_register_stop(net->registration);
     attempt_end_all(net);
     dial_stop(net);
     for (struct net_link *link = net->links; link != NULL; link = link->next)
-        link_schedule_end(link, NET_STOPPING);
-    uv_close((uv_handle_t *)&net->reload_timer, net_on_timer_closed);
-    uv_close((uv_handle_t *)&net->deadline_timer, net_on_timer_closed);
-}
-
-static void net_continue_stop(struct net *net)
-{
-    if (!net_is_stopping(net) || net->open_count > 0 || net->links != NULL)
-        return;
-    for (uint32_t i = 0; i < net->part_count; i++)
-        worker_defer_to_poll(net->parts[i].worker, &net->parts[i].close);
+        worker_defer_to_poll(link->part->worker, &net_link_hold(link)->close);
+    net->closing = true;
+    net_continue_stop(net);
 }
 
 void net_note_closed(struct net *net)
@@ -411,17 +423,18 @@ int net_create(struct runtime *rt, const struct net_options *options, const stru
         return MESH_OK;
     error = net_explain(net, error, detail);
     *out = NULL;
-    net_stop(net);
+    net_stop(net, 0);
     net_destroy(net);
     return error;
 }
 
-int net_stop(struct net *net)
+int net_stop(struct net *net, uint64_t until_ns)
 {
     if (thread_slot_current() != NULL)
         return MESH_ECONTEXT;
     pthread_mutex_lock(&net->lock);
     assert(!net->stopping);
+    net->stop_until_ns = until_ns;
     atomic_store_explicit(&net->stopping, true, memory_order_release);
     worker_defer_to_poll(&net->runtime->workers[0], &net->stop); /* runs after every accepted dial */
     while (!net->stopped)

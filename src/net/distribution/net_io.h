@@ -2,7 +2,7 @@
  *
  * Worker 0 runs start and stop (net_io.c), dialling (net_dial_io.c), handshakes (net_attempt_io.c) and reconnection
  * (net_resume_io.c, net_locate_io.c). Each worker runs its links (net_link_io.c, net_read_io.c, net_write_io.c,
- * net_worker_io.c). Any thread sends (net_send_io.c). */
+ * net_close_io.c, net_worker_io.c). Any thread sends (net_send_io.c). */
 #ifndef NET_DISTRIBUTION_NET_IO_H
 #define NET_DISTRIBUTION_NET_IO_H
 
@@ -34,7 +34,6 @@ enum {
     NET_REDIALS_MAX = 4,       /* per dial request, after resets */
     NET_RESUME_STEP_MS = 1000, /* per step of a resuming handshake; shorter than the link's timeout */
     NET_PROBE_STEP_MS = 1000,  /* for the answer to a plain probe (fallback.h) */
-    NET_LINGER_MS = 2000,      /* for flushing output when the node stops */
     NET_DIALS_MAX = 512
 };
 
@@ -129,7 +128,10 @@ struct net {
     struct net_link *links; /* from handshake to end of link; only worker 0 modifies the list */
     _Atomic bool stopping;  /* written under the lock; read without it by net_is_stopping */
 
+    uint64_t stop_until_ns; /* constant once `stopping` is set */
+
     /* Worker 0 only. */
+    bool closing; /* the links are closing: they may resume, but no new one starts */
     struct poll_callback start, stop;
     int listener; /* -1 once the acceptor owns it */
     struct acceptor acceptor;
@@ -189,10 +191,11 @@ struct net_link {
     uint64_t assigned_conn; /* the connection last handed to the link's worker */
 
     /* Any thread. */
-    _Alignas(64) struct spin lock; /* a leaf lock; guards the next three fields */
+    _Alignas(64) struct spin lock; /* a leaf lock; guards the next four fields */
     struct outbox outbox;
     bool closed;
     bool flush_queued; /* the `flush` callback is queued */
+    bool measure_due;  /* that callback must call link_measure_taken */
 
     pthread_mutex_t room_lock;     /* taken before `lock` */
     pthread_cond_t room;           /* signalled when the outbox may have room, or the link ends */
@@ -213,12 +216,14 @@ struct net_link {
     X509 *certificate; /* the peer's, from the first connection; NULL without TLS */
     int polled;        /* the events being polled */
     bool paused;       /* not read until part->pause fires */
+    bool closing;      /* the node stops: net_close_io.c */
+    bool output_ended; /* nothing follows the batch on this connection */
     bool ended;
     bool out_of_memory; /* an allocation in link_create failed */
     bool wrote;         /* since the last tick */
     uint64_t received_ms;
-    uint64_t closing_ms; /* when the final flush began; 0 if the link is not closing */
-    uint64_t ticked_ms;  /* last check of whether a tick is due */
+    uint64_t busy_ms;   /* when the connection last had owed bytes, or a backlog that moved */
+    uint64_t ticked_ms; /* last check of whether a tick is due */
     struct frame_reader reader;
     struct outbox_batch batch;
     struct atoms_out *atoms; /* NULL: the cache is not negotiated */
@@ -233,7 +238,7 @@ struct net_link {
     bool early_delivered;               /* for the current connection */
     struct read_pace pace;
 
-    struct poll_callback start, flush, end, unlist;
+    struct poll_callback start, flush, close, end, unlist;
 };
 
 static inline void net_count(_Atomic uint64_t *n, uint64_t by)
@@ -285,6 +290,25 @@ void link_read_stream(struct reply_stream *s);
 void link_run_flush(struct worker *w, struct poll_callback *e);
 void link_run_end(struct worker *w, struct poll_callback *e);
 
+static inline bool link_is_congested(const struct net_link *link)
+{
+    return link->poll != NULL && (link->polled & UV_WRITABLE) != 0;
+}
+
+/* ---- net_close_io.c, on the link's worker ---- */
+
+/* Asks the kernel how much the peer has taken. Only this worker changes outbox.owed.written. */
+void link_measure_taken(struct net_link *link);
+
+/* Returns the bytes of all messages that the peer has not taken. */
+uint64_t link_count_owed(struct net_link *link);
+
+/* The callback of link->close. */
+void link_run_close(struct worker *w, struct poll_callback *e);
+
+/* Whether a closing link should wait no longer for its peer. */
+bool link_may_close(struct net_link *link, uint64_t now_ms);
+
 /* ---- net_send_io.c ---- */
 
 /* Wakes senders that wait for room. Call after changing the outbox and releasing the lock. */
@@ -306,6 +330,7 @@ void link_run_pack(struct worker *w, struct poll_callback *e);
 uint32_t net_worker_silence_ms(const struct net_link *link);
 
 /* Call on the link's worker. */
+void net_worker_arm_timer(struct net_worker *part);
 void net_worker_add_link(struct net_link *link);
 void net_worker_remove_link(struct net_link *link);
 

@@ -61,6 +61,7 @@ struct net_link *link_create(struct net *net, struct channel channel, const stru
     link->stream.read = link_read_stream;
     link->start.run = net_link_start;
     link->flush.run = link_run_flush;
+    link->close.run = link_run_close;
     link->end.run = link_run_end;
     link->unlist.run = net_unlist_link;
     return link;
@@ -189,7 +190,7 @@ static void net_link_close_channel(struct net_link *link)
     }
     channel_close(&link->channel);
     link->poll = NULL;
-    link->paused = false;
+    link->paused = link->output_ended = false;
 }
 
 /* ---- ending ------------------------------------------------------------------------------------------------------ */
@@ -199,16 +200,21 @@ static void net_link_close_channel(struct net_link *link)
 static void net_link_send_end(struct net_link *link, enum net_end_reason why)
 {
     const mesh_bytes end = {FRAME_END_BYTES, sizeof FRAME_END_BYTES - 1};
-    if (link->resumable && link->poll != NULL && link->batch.at == link->batch.count && why != NET_REPLACED)
+    if (link->resumable && link->poll != NULL && !link->output_ended && link->batch.at == link->batch.count &&
+        why != NET_REPLACED)
         (void)channel_write(&link->channel, &end, 1);
 }
 
 void link_end(struct net_link *link, enum net_end_reason why, enum refusal refusal)
 {
     struct net *net = link->net;
-    const struct net_reason reason = {.why = why, .refusal = refusal};
     if (link->ended)
         return;
+    /* A peer that keeps up and ends the link itself has declined the messages that crossed its last packet. */
+    const bool declined = why == NET_CLOSED && link->poll != NULL && !link->awaits_ack && !link_is_congested(link);
+    const struct net_reason reason = {.why = link->closing && declined ? NET_STOPPING : why,
+                                      .refusal = refusal,
+                                      .untaken = declined ? 0 : link_count_owed(link)};
     link->ended = true;
     atomic_store_explicit(&link->end_requested, true, memory_order_relaxed); /* suppresses later requests */
     atomic_store_explicit(&link->up, false, memory_order_release);
@@ -233,15 +239,16 @@ void link_end(struct net_link *link, enum net_end_reason why, enum refusal refus
     worker_defer_to_poll(&net->runtime->workers[0], &link->unlist);
 }
 
-/* Handles a lost connection. A resumable link survives, unless this node is stopping or the peer has been silent for
+/* Handles a lost connection. A resumable link survives, unless the peer has been silent for
  * half its limit. In that case the peer has probably ended the link itself, and is unreachable from here. */
 void link_break(struct net_link *link, enum net_end_reason why)
 {
     const uint64_t silent_ms = uv_now(&link->part->worker->loop) - link->received_ms;
-    if (!link->resumable || link->closing_ms != 0 || silent_ms >= net_worker_silence_ms(link) / 2) {
+    if (!link->resumable || silent_ms >= net_worker_silence_ms(link) / 2) {
         link_end(link, why, REFUSAL_NONE);
         return;
     }
+    link_measure_taken(link);
     net_link_close_channel(link);
     link->broken_ms = uv_now(&link->part->worker->loop);
     resume_notify_broken(link, why);

@@ -88,7 +88,8 @@ struct attempt *resume_create_attempt(const struct net_link *link)
 {
     struct net *net = link->net;
     uint32_t challenge;
-    if (net_is_stopping(net) || random_bytes(&challenge, sizeof challenge) != MESH_OK || !peers_admit(&net->peers))
+    if ((net_is_stopping(net) && !link->broken) || random_bytes(&challenge, sizeof challenge) != MESH_OK ||
+        !peers_admit(&net->peers))
         return NULL;
     net->last_conn++;
     struct attempt *s = attempt_create(net, challenge);

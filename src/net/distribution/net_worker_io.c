@@ -10,6 +10,8 @@
 #include "net/distribution/codec/flags.h"
 #include "net/distribution/net_io.h"
 
+enum { NET_CLOSE_CHECK_MS = 10 };
+
 /* C nodes have the shorter limit, because a failed node's shards are unavailable until the failure is detected. */
 uint32_t net_worker_silence_ms(const struct net_link *link)
 {
@@ -70,11 +72,12 @@ static void net_worker_discount_pause(struct net_worker *part, uint64_t now_ms)
 
 static void net_worker_on_tick(uv_timer_t *timer);
 
-/* Arms the timer for the next aligned moment that is at least half an interval away. */
-static void net_worker_arm_timer(struct net_worker *part)
+/* Arms the timer for the next aligned moment that is at least half an interval away, or sooner during a stop. */
+void net_worker_arm_timer(struct net_worker *part)
 {
     const uint64_t interval_ms = net_worker_interval_ms(part), left_ms = interval_ms - clock_wall_ms() % interval_ms;
-    uv_timer_start(&part->tick, net_worker_on_tick, left_ms > interval_ms / 2 ? left_ms : left_ms + interval_ms, 0);
+    const uint64_t aligned_ms = left_ms > interval_ms / 2 ? left_ms : left_ms + interval_ms;
+    uv_timer_start(&part->tick, net_worker_on_tick, net_is_stopping(part->net) ? NET_CLOSE_CHECK_MS : aligned_ms, 0);
 }
 
 static void net_worker_on_tick(uv_timer_t *timer)
@@ -87,10 +90,11 @@ static void net_worker_on_tick(uv_timer_t *timer)
     buffer_pool_expire(&part->pool);
     for (struct net_link *link = part->links; link != NULL; link = next) {
         next = link->part_next;
+        link_measure_taken(link);
         if (net_worker_link_is_silent(link, now_ms))
             link_end(link, NET_SILENT, REFUSAL_NONE);
-        else if (link->closing_ms != 0 && now_ms - link->closing_ms >= NET_LINGER_MS)
-            link_end(link, link->end_reason, REFUSAL_NONE);
+        else if (link->closing && link_may_close(link, now_ms))
+            link_end(link, NET_STOPPING, REFUSAL_NONE);
         else if (!link->ended)
             net_worker_tick_link(link, now_ms);
     }

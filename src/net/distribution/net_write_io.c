@@ -1,4 +1,4 @@
-/* The output of a link: writes its outbox to the connection, and what remains when it ends. Runs on the link's worker.
+/* The output of a link: writes its outbox to the connection. Runs on the link's worker.
  *
  * The worker flushes at its next poll after a send (net_send_io.c), so everything sent until then shares one writev; an
  * idle worker polls immediately. Output that the socket does not accept waits until it is writable. */
@@ -19,11 +19,26 @@ static void net_link_put_ack(struct net_link *link)
     outbox_put_raw(&link->outbox, (mesh_bytes){packet, sizeof packet});
 }
 
+/* Returns whether there is a last batch: the end packet, without which the peer would resume the link. */
+static bool net_link_end_output(struct net_link *link)
+{
+    link->output_ended = true;
+    if (link->resumable)
+        outbox_begin(&link->batch, (mesh_bytes){FRAME_END_BYTES, sizeof FRAME_END_BYTES - 1});
+    return link->resumable;
+}
+
 /* Replaces the written batch with the next. Returns false if nothing is pending. */
 static bool net_link_next_batch(struct net_link *link)
 {
+    if (link->output_ended)
+        return false;
     spin_lock(&link->lock);
     bool had = link->batch.count > 0;
+    if (link->outbox.owed.batch > 0) {
+        outbox_note_written(&link->outbox, channel_offset(&link->channel));
+        link->busy_ms = uv_now(&link->part->worker->loop);
+    }
     outbox_finish(&link->outbox, &link->batch);
     if (link->ack_due)
         net_link_put_ack(link);
@@ -34,7 +49,7 @@ static bool net_link_next_batch(struct net_link *link)
         link_notify_room(link);
     if (more && link->atoms != NULL)
         outbox_cache_atoms(&link->batch, link->atoms, link->part->buffer);
-    return more;
+    return more || (link->closing && !link->awaits_ack && net_link_end_output(link));
 }
 
 void link_flush(struct net_link *link)
@@ -42,14 +57,12 @@ void link_flush(struct net_link *link)
     struct outbox_batch *batch = &link->batch;
     if (link->poll == NULL)
         return;
-    for (size_t written = 0; written < FLUSH_BYTES;) {
+    size_t written = 0;
+    while (written < FLUSH_BYTES) {
         if (batch->at == batch->count && !net_link_next_batch(link)) {
-            if (channel_flush(&link->channel) != 0)
+            if ((link->output_ended ? channel_end_output(&link->channel) : channel_flush(&link->channel)) != 0)
                 break; /* the next read reports any error */
-            if (link->closing_ms != 0)
-                link_end(link, link->end_reason, REFUSAL_NONE);
-            else
-                link_set_polled(link, UV_READABLE);
+            link_set_polled(link, UV_READABLE);
             return;
         }
         ssize_t n = channel_write(&link->channel, batch->segments + batch->at, batch->count - batch->at);
@@ -64,6 +77,8 @@ void link_flush(struct net_link *link)
         link->wrote = true;
         net_count(&link->net->bytes_out, (uint64_t)n);
     }
+    if (written > 0)
+        link->busy_ms = uv_now(&link->part->worker->loop);
     link_set_polled(link, UV_READABLE | UV_WRITABLE);
 }
 
@@ -72,31 +87,14 @@ void link_run_flush(struct worker *w, struct poll_callback *e)
     struct net_link *link = container_of(e, struct net_link, flush);
     (void)w;
     spin_lock(&link->lock);
-    link->flush_queued = false;
+    const bool measures = link->measure_due;
+    link->flush_queued = link->measure_due = false;
     spin_unlock(&link->lock);
     if (!link->ended)
         link_flush(link);
+    if (measures)
+        link_measure_taken(link);
     net_link_release(link);
-}
-
-static bool net_link_has_output(struct net_link *link)
-{
-    spin_lock(&link->lock);
-    bool any = link->batch.at < link->batch.count || !outbox_is_empty(&link->outbox);
-    spin_unlock(&link->lock);
-    return any || channel_has_output(&link->channel);
-}
-
-/* Starts the final flush when the node stops with output pending, such as a large reply. No more messages are accepted,
- * and the link ends when all are written or after NET_LINGER_MS. */
-static void net_link_linger(struct net_link *link)
-{
-    spin_lock(&link->lock);
-    link_close_outbox(link);
-    spin_unlock(&link->lock);
-    link_notify_room(link);
-    uv_update_time(&link->part->worker->loop);
-    link->closing_ms = uv_now(&link->part->worker->loop);
 }
 
 void link_run_end(struct worker *w, struct poll_callback *e)
@@ -105,9 +103,6 @@ void link_run_end(struct worker *w, struct poll_callback *e)
     (void)w;
     if (!link->ended && link->end_reason != NET_REPLACED)
         link_flush(link);
-    if (link->poll != NULL && link->end_reason == NET_STOPPING && net_link_has_output(link))
-        net_link_linger(link);
-    else
-        link_end(link, link->end_reason, REFUSAL_NONE);
+    link_end(link, link->end_reason, REFUSAL_NONE);
     net_link_release(link);
 }

@@ -70,6 +70,7 @@ void outbox_fini(struct outbox *o)
     o->bytes = o->large_bytes = o->sent_bytes = 0;
     o->active_count = o->large_count = 0;
     o->last_urgent = NULL;
+    o->owed = (struct outbox_owed){0};
 }
 
 static struct outbox_item *outbox_find_large(const struct outbox_list *list, uint64_t sender)
@@ -108,14 +109,19 @@ static OFF_PATH struct outbox_item *outbox_create_chunk(size_t len)
     struct outbox_item *chunk = malloc(sizeof *chunk + cap);
     if (chunk == NULL)
         return NULL;
-    chunk->large = chunk->raw = chunk->piece = false;
-    chunk->len = 0;
+    chunk->large = chunk->raw = chunk->marked = chunk->piece = false;
+    chunk->len = chunk->owed = 0;
     chunk->cap = cap;
     return chunk;
 }
 
-/* Reserves len bytes at the end of a list of chunks. Returns NULL if out of memory. */
-static ON_PATH uint8_t *outbox_reserve(struct outbox_list *list, size_t len)
+static size_t outbox_owed_of(const struct outbox_message *m, size_t len)
+{
+    return m->housekeeping ? 0 : len;
+}
+
+/* Reserves len bytes for m at the end of a list of chunks. Returns NULL if out of memory. */
+static ON_PATH uint8_t *outbox_reserve(struct outbox_list *list, const struct outbox_message *m, size_t len)
 {
     struct outbox_item *last = outbox_list_last(list);
     if (last == NULL || last->large || last->cap - last->len < len) {
@@ -125,6 +131,7 @@ static ON_PATH uint8_t *outbox_reserve(struct outbox_list *list, size_t len)
         outbox_list_append(list, last);
     }
     last->len += len;
+    last->owed += outbox_owed_of(m, len);
     return last->bytes + last->len - len;
 }
 
@@ -159,7 +166,7 @@ static OFF_PATH int outbox_put_fence(struct outbox *o, const struct outbox_messa
     struct outbox_item *fence = malloc(sizeof *fence + len);
     if (fence == NULL)
         return MESH_ENOMEM;
-    *fence = (struct outbox_item){.len = len, .cap = len, .sequence = o->sequence + 1};
+    *fence = (struct outbox_item){.owed = outbox_owed_of(m, len), .len = len, .cap = len, .sequence = o->sequence + 1};
     frame_put_whole(fence->bytes, m->control, m->message);
     o->bytes += len;
     outbox_list_append(&o->fences, fence);
@@ -173,7 +180,7 @@ static ON_PATH int outbox_put_whole(struct outbox *o, const struct outbox_messag
         return outbox_put_fence(o, m);
     struct outbox_list *list = outbox_list_for(o, m);
     const size_t len = outbox_whole_bytes(m);
-    uint8_t *to = outbox_reserve(list ? list : &o->ready, len);
+    uint8_t *to = outbox_reserve(list ? list : &o->ready, m, len);
     if (to == NULL)
         return MESH_ENOMEM;
     frame_put_whole(to, m->control, m->message);
@@ -208,9 +215,10 @@ static OFF_PATH int outbox_put_large(struct outbox *o, const struct outbox_messa
         bytes_put(end, m->message.data, m->message.len);
     }
     item->large = true;
-    item->raw = item->piece = false;
+    item->raw = item->marked = item->piece = false;
     item->atoms = NULL;
     item->len = control.len + message.len;
+    item->owed = outbox_owed_of(m, item->len);
     item->cap = copied;
     item->sender = m->sender;
     item->sequence = sequence;
@@ -252,7 +260,7 @@ bool outbox_has_room(const struct outbox *o, size_t body_bytes)
 static OFF_PATH int outbox_put_plain(struct outbox *o, const struct outbox_message *m)
 {
     const size_t len = frame_plain_bytes(m->control, m->message);
-    uint8_t *to = outbox_reserve(&o->ready, len);
+    uint8_t *to = outbox_reserve(&o->ready, m, len);
     if (to == NULL)
         return MESH_ENOMEM;
     frame_put_plain(to, m->control, m->message);
@@ -301,6 +309,7 @@ bool outbox_takes_packs(const struct outbox *o)
 void outbox_put_pack(struct outbox *o, struct outbox_pack *pack)
 {
     const size_t len = pack->chunk->len;
+    pack->chunk->owed = len;
     outbox_list_append(&o->ready, pack->chunk);
     pack->chunk = NULL;
     o->bytes += len;
@@ -326,12 +335,13 @@ void outbox_put_raw(struct outbox *o, mesh_bytes bytes)
 /* ---- dequeueing -------------------------------------------------------------------------------------------------- */
 
 /* Adds the chunks at the head of a list, as far as they fit. Returns their size. */
-static size_t outbox_take_chunks(struct outbox_list *list, struct outbox_batch *batch)
+static size_t outbox_take_chunks(struct outbox *o, struct outbox_list *list, struct outbox_batch *batch)
 {
     const size_t before = batch->chunk_bytes;
     while (list->first != NULL && !list->first->large && outbox_batch_has_room(batch)) {
         struct outbox_item *chunk = outbox_list_take(list);
         outbox_add_segment(batch, (mesh_bytes){chunk->bytes, chunk->len});
+        outbox_add_owed(o, chunk->owed, chunk->marked);
         batch->chunk_bytes += chunk->len;
         outbox_list_append(&batch->chunks, chunk);
     }
@@ -366,8 +376,11 @@ static bool outbox_add_fragment(struct outbox *o, struct outbox_batch *batch, st
     batch->large = item;
     batch->fragment_at = batch->count;
     outbox_add_packet(batch, &item->writer);
+    const size_t owed = item->owed > 0 ? batch->packet.control.len + batch->packet.message.len : 0;
+    item->owed -= owed;
+    outbox_add_owed(o, owed, item->marked);
     if (o->retains)
-        outbox_sent_record(batch, item);
+        outbox_sent_record(batch, item, owed);
     return item->writer.left > 0;
 }
 
@@ -393,7 +406,7 @@ static void outbox_take_fragment(struct outbox *o, struct outbox_batch *batch)
 /* Adds the next urgent messages. Returns whether that completes the batch. */
 static OFF_PATH bool outbox_take_urgent(struct outbox *o, struct outbox_batch *batch)
 {
-    outbox_take_chunks(&o->urgent, batch);
+    outbox_take_chunks(o, &o->urgent, batch);
     struct outbox_item *item = o->urgent.first;
     if (item == NULL || !item->large)
         return item != NULL;
@@ -423,7 +436,7 @@ bool outbox_fill(struct outbox *o, struct outbox_batch *batch)
         return true;
     if (o->urgent.first != NULL && outbox_take_urgent(o, batch))
         return true;
-    o->dequeued += outbox_take_chunks(&o->ready, batch);
+    o->dequeued += outbox_take_chunks(o, &o->ready, batch);
     outbox_take_fragment(o, batch);
     return batch->count > 0;
 }

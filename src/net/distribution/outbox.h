@@ -47,6 +47,18 @@ struct outbox_list {
     struct outbox_item **tail;
 };
 
+/* At most `bytes` owed bytes in the connection, all before the offset `end`. */
+struct outbox_span {
+    uint64_t bytes, end;
+};
+
+/* The owed bytes that have left the queues (outbox_owed.c). */
+struct outbox_owed {
+    size_t batch;
+    bool batch_marked;
+    struct outbox_span written, marked;
+};
+
 struct outbox {
     struct outbox_limits limits;
     struct outbox_list ready;        /* chunks */
@@ -62,6 +74,7 @@ struct outbox {
     uint64_t sequence;            /* of the last message */
     struct outbox_item *finished; /* large messages whose last fragment is in the batch */
     struct buffer_pool *pool;     /* receives released blocks; or NULL */
+    struct outbox_owed owed;
 
     bool plain;                /* the peer lacks fragments; set by the owner before the first message */
     bool retains;              /* written data is retained until acknowledged */
@@ -80,6 +93,7 @@ struct outbox_message {
     bool force;          /* ignores the queue limits; the sender bounds it otherwise */
     bool fence;          /* overtakes no message of any sender; must be small */
     bool urgent;         /* all urgent messages must have the same sender */
+    bool housekeeping;   /* not owed: the end of the link makes it obsolete */
 };
 
 /* The next bytes to write: segments at..count-1, of which the first may be partly written. All zero means empty. */
@@ -157,6 +171,15 @@ void outbox_acknowledge(struct outbox *o, uint64_t bytes);
 /* Resends from stream offset `bytes` on a new connection. Call after outbox_finish. Returns false if the offset is
  * beyond the written data, or below an earlier acknowledgement. */
 bool outbox_rewind(struct outbox *o, uint64_t bytes);
+
+/* Returns the bytes of marked messages that the peer has not taken. With `mark`, it first marks all. Messages that
+ * share a chunk or the connection's queue with a marked one may count too. */
+uint64_t outbox_count_owed(struct outbox *o, bool mark);
+
+/* Record that a batch with owed bytes has ended at this offset of the connection, and that the peer has taken all
+ * before an offset. outbox_rewind starts a new connection. */
+void outbox_note_written(struct outbox *o, uint64_t offset);
+void outbox_note_taken(struct outbox *o, uint64_t offset);
 
 /* Ignores the current batch. */
 static inline bool outbox_is_empty(const struct outbox *o)

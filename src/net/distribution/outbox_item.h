@@ -1,4 +1,4 @@
-/* Items and item lists of the outbox (a link's send queue), shared by outbox.c and outbox_sent.c. */
+/* Items and item lists of the outbox (a link's send queue), shared by its source files. */
 #ifndef NET_DISTRIBUTION_OUTBOX_ITEM_H
 #define NET_DISTRIBUTION_OUTBOX_ITEM_H
 
@@ -10,8 +10,10 @@
 struct outbox_item {
     struct outbox_item *next;
     bool large;
-    bool raw;   /* not to be encoded with cached atoms; for a large message, from now on */
-    size_t len; /* used part of `bytes`; for a large message, control plus message */
+    bool raw;    /* not to be encoded with cached atoms; for a large message, from now on */
+    bool marked; /* by outbox_count_owed */
+    size_t owed; /* bytes that are not housekeeping, without the fragments already written */
+    size_t len;  /* used part of `bytes`; for a large message, control plus message */
     size_t cap;
     uint64_t sequence; /* of a large message or a fence */
 
@@ -94,6 +96,12 @@ static inline void outbox_add_segment(struct outbox_batch *batch, mesh_bytes byt
         batch->segments[batch->count++] = bytes;
 }
 
+static inline void outbox_add_owed(struct outbox *o, size_t bytes, bool marked)
+{
+    o->owed.batch += bytes;
+    o->owed.batch_marked |= marked && bytes > 0;
+}
+
 static inline void outbox_add_packet(struct outbox_batch *batch, struct frame_writer *writer)
 {
     frame_writer_next(writer, &batch->packet);
@@ -108,7 +116,7 @@ static inline void outbox_add_packet(struct outbox_batch *batch, struct frame_wr
 void outbox_free_sent(struct outbox_item *item, struct buffer_pool *pool);
 
 /* Adds a record of batch->packet, a fragment of item, to the batch. */
-void outbox_sent_record(struct outbox_batch *batch, struct outbox_item *item);
+void outbox_sent_record(struct outbox_batch *batch, struct outbox_item *item, size_t owed);
 
 /* Retains the batch's items. */
 void outbox_sent_retain(struct outbox *o, struct outbox_batch *batch);

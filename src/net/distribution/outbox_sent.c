@@ -23,13 +23,14 @@ void outbox_free_sent(struct outbox_item *item, struct buffer_pool *pool)
     free(item);
 }
 
-void outbox_sent_record(struct outbox_batch *batch, struct outbox_item *item)
+void outbox_sent_record(struct outbox_batch *batch, struct outbox_item *item, size_t owed)
 {
     const size_t body = batch->packet.control.len + batch->packet.message.len;
     struct outbox_item *piece = must_calloc(1, sizeof *piece);
     piece->piece = true;
     piece->len = batch->packet.header_len + body;
     piece->cap = body;
+    piece->owed = owed;
     piece->ends = item->writer.left == 0 ? item : NULL;
     piece->writer = item->writer;
     piece->writer.at -= body;
@@ -49,6 +50,7 @@ static void outbox_sent_add(struct outbox *o, struct outbox_item *item)
     }
     memcpy(last->bytes + last->len, item->bytes, item->len);
     last->len += item->len;
+    last->owed += item->owed;
     free(item);
 }
 
@@ -90,6 +92,7 @@ bool outbox_rewind(struct outbox *o, uint64_t bytes)
 {
     if (bytes < o->acked)
         return false;
+    o->owed = (struct outbox_owed){0};
     outbox_list_move(&o->sent, &o->resend);
     outbox_acknowledge(o, bytes);
     outbox_list_move(&o->resend, &o->sent);
@@ -111,6 +114,7 @@ bool outbox_sent_fill(struct outbox *o, struct outbox_batch *batch)
     while (o->resend.first != NULL && outbox_batch_has_room(batch)) {
         struct outbox_item *item = outbox_list_take(&o->resend);
         outbox_list_append(&batch->chunks, item);
+        outbox_add_owed(o, item->owed, true);
         if (item->piece) {
             struct frame_writer writer = item->writer;
             outbox_add_packet(batch, &writer);

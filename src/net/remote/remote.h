@@ -82,6 +82,10 @@ void remote_peer_up(struct remote *f, struct worker *w, mesh_bytes peer);
 /* Fires a peer's monitors and links with :noconnection. Call after its link's last message, or if connecting fails. */
 void remote_peer_down(struct remote *f, struct worker *w, mesh_bytes peer);
 
+/* Returns the bytes of the messages that wait for a connection to a peer, or to any if peer.data is NULL. Calls do not
+ * count, because their callers get an error. */
+size_t remote_count_queued(struct remote *f, mesh_bytes peer);
+
 /* Whether the local process with this number is alive. */
 bool remote_is_alive(struct remote *f, uint64_t number);
 

@@ -12,6 +12,7 @@
 #include "actor/live/clients.h"
 #include "actor/runtime/message/signals.h"
 #include "base/term/local_buf.h"
+#include "base/util/bytes.h"
 #include "base/util/log/limits.h"
 
 static int remote_put_local_pid(const struct remote *f, mesh_buf *out, uint64_t number)
@@ -68,7 +69,7 @@ static int remote_enqueue(struct remote *f, struct remote_peer *peer, const stru
 
 static bool remote_is_message(enum control_kind kind)
 {
-    return kind == CONTROL_SEND || kind == CONTROL_EXIT2;
+    return kind == CONTROL_SEND || kind == CONTROL_SEND_NAME || kind == CONTROL_EXIT2;
 }
 
 /* Ends a connection attempt: sends or drops the queued messages. */
@@ -100,6 +101,28 @@ void remote_flush_queue(struct remote *f, struct remote_peer *peer)
 void remote_drop_queue(struct remote *f, struct remote_peer *peer)
 {
     remote_empty_queue(f, peer, false);
+}
+
+static size_t remote_count_queue(const struct remote_peer *peer)
+{
+    size_t bytes = 0;
+    struct service_call call;
+    for (const struct queued_control *w = peer->waiting; w != NULL; w = w->next)
+        if (remote_is_message(w->control.kind) && !service_is_call(w->control.message, &call))
+            bytes += w->len;
+    return bytes;
+}
+
+size_t remote_count_queued(struct remote *f, mesh_bytes peer)
+{
+    size_t bytes = 0;
+    pthread_mutex_lock(&f->lock);
+    for (size_t i = 0; i < PEER_BUCKETS; i++)
+        for (const struct remote_peer *p = f->peers[i]; p != NULL; p = p->next)
+            if (peer.data == NULL || bytes_equal(remote_peer_name(p), peer))
+                bytes += remote_count_queue(p);
+    pthread_mutex_unlock(&f->lock);
+    return bytes;
 }
 
 /* Sends c, or queues it and requests a connection. */

@@ -74,8 +74,9 @@ struct transport_ops {
      * mark. Unless that is 0, it names one such peer. NULL means 0. */
     uint64_t (*count_untaken)(void *context, char peer[MESH_NAME_SIZE]);
     /* Closes each link once its peer has taken all output, or at until_ns (clock_now_ns). Returns the bytes of messages
-     * that peers have not taken, and unless that is 0, names one such peer. On return, no node_link_ function is
-     * running or will be called. Called on a plain thread, while the workers still run. */
+     * that peers have not taken, also on links that have failed since the node began to stop, and unless that is 0,
+     * names one such peer. On return, no node_link_ function is running or will be called. Called on a plain thread,
+     * while the workers still run. */
     uint64_t (*stop)(void *context, uint64_t until_ns, char peer[MESH_NAME_SIZE]);
     /* Frees the context, as the last call. If NULL, the transport's creator frees it after the node. */
     void (*destroy)(void *context);

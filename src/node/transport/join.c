@@ -16,6 +16,7 @@
 #include "base/util/threads/wait.h"
 #include "cluster/elixir/peers.h"
 #include "net/distribution/sockets/socket_io.h"
+#include "net/remote/remote.h"
 #include "node/core/membership.h"
 #include "node/core/membership_view.h"
 #include "node/core/services/rights.h"
@@ -25,6 +26,7 @@
 enum {
     DIAL_LOGS_PER_SECOND = 2,
     TOOL_DIAL_LOGS_PER_SECOND = 4096, /* a tool dials only on request, and learns from the log why that fails */
+    JOIN_DIAL_POLL_NS = 5000000,      /* interval at which a stop checks the messages that wait for a connection */
     JOIN_POLL_MS = 100                /* interval at which waiters check for shutdown */
 };
 
@@ -298,8 +300,6 @@ struct join *join_of(const struct mesh_node *node)
 
 uint64_t join_stop(void *context, uint64_t until_ns, char peer[MESH_NAME_SIZE])
 {
-    (void)until_ns;
-    peer[0] = '\0';
     struct join *j = context;
     pthread_mutex_lock(&j->lock);
     j->stopping = true;
@@ -308,8 +308,11 @@ uint64_t join_stop(void *context, uint64_t until_ns, char peer[MESH_NAME_SIZE])
     rpc_fail(j, NULL, MESH_ESTOPPING);
     services_shutdown(j);
     join_close_parts(j);
-    (void)net_stop(j->net); /* mesh_node_stop checked that this is not a worker */
-    return 0;
+    while (remote_count_queued(j->node->remote, (mesh_bytes){NULL, 0}) > 0 && clock_now_ns() < until_ns)
+        wait_ns(JOIN_DIAL_POLL_NS);
+    (void)net_stop(j->net, until_ns); /* mesh_node_stop checked that this is not a worker */
+    memcpy(peer, j->lost_peer, MESH_NAME_SIZE);
+    return j->lost_bytes;
 }
 
 void join_destroy(void *context)

@@ -81,7 +81,7 @@ struct join {
     struct join_startup *startup; /* set only during join_begin */
     mesh_buf to_mesh;             /* the control tuple of all membership messages */
 
-    pthread_mutex_t lock; /* protects the next eight fields; only the net's lock nests inside */
+    pthread_mutex_t lock; /* protects the fields of this group; only the net's locks nest inside */
     pthread_cond_t changed;
     struct join_peer *peers;
     struct waiter *waiters;
@@ -90,6 +90,8 @@ struct join {
     uint32_t last_call;
     uint64_t last_name_token;
     bool stopping;
+    uint64_t lost_bytes;            /* of messages that peers have not taken since the node began to stop */
+    char lost_peer[MESH_NAME_SIZE]; /* one of those peers */
 
     pthread_mutex_t services_lock; /* taken before `lock` and before the node's lock */
     struct system system;
@@ -152,7 +154,7 @@ struct join_peer *peer_hold(struct join_peer *p);
 void peer_release(struct join_peer *p);
 
 /* Sender ids. Message order is kept per sender; processes use their numbers, and requests their order keys. */
-enum { SENDER_MEMBERSHIP, SENDER_SERVICES };
+enum { SENDER_MEMBERSHIP, SENDER_SERVICES, SENDER_HOUSEKEEPING };
 #define SENDER_REQUESTS (UINT64_C(1) << 63)
 
 /* Sends a control message from any thread. Errors: MESH_ENOPROCESS (the link is down), MESH_ENOMEM, MESH_ETOOBIG, and
@@ -164,8 +166,9 @@ int link_send_control(struct net_link *link, const struct control *message, uint
 int link_send_block(struct net_link *link, const struct control *message, struct block *block, uint64_t sender);
 
 /* Sends a message that the receiver awaits without a timeout: ignores the queue limit, and closes the link if sending
- * fails. MESH_ENOPROCESS: there is no link. */
-int link_send_or_close(struct join *j, mesh_bytes peer, const struct control *message, uint64_t sender);
+ * fails. MESH_ENOPROCESS: there is no link. housekeeping: as in struct outbox_message. */
+int link_send_or_close(struct join *j, mesh_bytes peer, const struct control *message, uint64_t sender,
+                       bool housekeeping);
 
 /* Returns a counted reference to the membership's link to a peer, or NULL. */
 struct node_link *link_member(struct join *j, mesh_bytes peer);

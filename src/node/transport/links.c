@@ -5,6 +5,7 @@
 
 #include "actor/runtime/scheduler/thread_slot.h"
 #include "actor/runtime/scheduler/worker.h"
+#include "actor/state/state.h"
 #include "base/term/local_buf.h"
 #include "base/util/alloc.h"
 #include "base/util/bytes.h"
@@ -168,6 +169,17 @@ static void join_link_on_skipped(void *context, struct net_link *link, const str
         join_link_on_message(context, link, &instead, NULL);
 }
 
+/* Adds to the result of the stop, if one has begun. */
+static void join_link_note_lost(struct join *j, const char *peer, uint64_t bytes)
+{
+    pthread_mutex_lock(&j->lock);
+    if (bytes > 0 && (j->stopping || state_stop_began_ns(&j->node->runtime) != 0)) {
+        j->lost_bytes += bytes;
+        bytes_to_text(j->lost_peer, mesh_str(peer));
+    }
+    pthread_mutex_unlock(&j->lock);
+}
+
 static void join_link_on_down(void *context, struct net_link *link, const struct net_reason *reason)
 {
     struct join *j = context;
@@ -175,6 +187,9 @@ static void join_link_on_down(void *context, struct net_link *link, const struct
     const bool notable = p->visible && reason->why != NET_STOPPING;
     log_write(&j->node->runtime.log, notable ? MESH_LOG_INFO : MESH_LOG_DEBUG, "disconnected",
               log_name("peer", mesh_str(net_link_peer(link))), log_bytes("why", mesh_str(net_reason_text(reason))));
+    const bool client_left = !p->visible && !j->hidden && (reason->why == NET_CLOSED || reason->why == NET_BROKEN);
+    if (!client_left)
+        join_link_note_lost(j, net_link_peer(link), reason->untaken);
     /* The services come first: their notice of this loss must be sent before local code can see the loss and restart
      * the node. Peers would apply a later notice to the new incarnation. */
     services_down(j, net_link_peer(link));
@@ -200,6 +215,8 @@ static void join_link_on_dial_failed(void *context, const char *name, const stru
     if (reason->why != NET_STOPPING)
         log_limited(&j->node->runtime.log, &j->log_dial, clock_now_ns(), MESH_LOG_WARN, "cannot connect to node",
                     log_name("peer", mesh_str(name)), log_bytes("why", mesh_str(net_reason_text(reason))));
+    if (reason->why == NET_STOPPING || reason->why == NET_TIMEOUT) /* otherwise there is no such recipient */
+        join_link_note_lost(j, name, remote_count_queued(j->node->remote, mesh_str(name)));
     admission_on_dial_failed(j, name, reason);
     join_discovery_failed(j, name);
     services_down(j, name);
@@ -262,12 +279,15 @@ int link_send_block(struct net_link *link, const struct control *message, struct
     return join_link_send(link, NULL, message, &m, 0);
 }
 
-int link_send_or_close(struct join *j, mesh_bytes peer, const struct control *message, uint64_t sender)
+int link_send_or_close(struct join *j, mesh_bytes peer, const struct control *message, uint64_t sender,
+                       bool housekeeping)
 {
     struct net_link *link = net_find(j->net, peer);
     if (link == NULL)
         return MESH_ENOPROCESS;
-    int rc = link_send_control(link, message, sender, true, 0);
+    struct outbox_message m = {
+        .block = join_link_block_of(message), .sender = sender, .force = true, .housekeeping = housekeeping};
+    int rc = join_link_send(link, NULL, message, &m, 0);
     if (rc != MESH_OK && rc != MESH_ENOPROCESS) {
         net_disconnect(link);
         rc = MESH_OK; /* the disconnect notifies the waiter */
@@ -303,15 +323,18 @@ static int join_link_transport_send(void *peer, mesh_bytes message, struct block
                                      .sender = opts.order != 0 ? SENDER_REQUESTS | opts.order : SENDER_MEMBERSHIP,
                                      .force = opts.force,
                                      .fence = opts.fence,
-                                     .urgent = opts.urgent};
+                                     .urgent = opts.urgent,
+                                     .housekeeping = opts.urgent | opts.fence};
     return join_link_map_error(opts.batch != NULL ? net_send_packed(p->link, opts.batch, &m)
                                                   : net_send(p->link, &m, 0));
 }
 
 static int join_link_transport_send_control(void *peer, const struct control *message, struct send_options opts)
 {
-    struct outbox_message m = {
-        .block = join_link_block_of(message), .sender = SENDER_REQUESTS | opts.order, .force = opts.force};
+    struct outbox_message m = {.block = join_link_block_of(message),
+                               .sender = SENDER_REQUESTS | opts.order,
+                               .force = opts.force,
+                               .housekeeping = control_is_relation(message->kind)};
     return join_link_send(((struct join_peer *)peer)->link, opts.batch, message, &m, 0);
 }
 
@@ -340,6 +363,30 @@ static void join_link_transport_on_slow_reply(void *peer)
     net_note_slow_reply(((struct join_peer *)peer)->link);
 }
 
+static void join_link_transport_mark_output(void *context)
+{
+    struct join *j = context;
+    pthread_mutex_lock(&j->lock);
+    for (const struct join_peer *p = j->peers; p != NULL; p = p->next)
+        (void)net_count_untaken(p->link, true);
+    pthread_mutex_unlock(&j->lock);
+}
+
+static uint64_t join_link_transport_count_untaken(void *context, char peer[MESH_NAME_SIZE])
+{
+    struct join *j = context;
+    uint64_t total = 0;
+    pthread_mutex_lock(&j->lock);
+    for (const struct join_peer *p = j->peers; p != NULL; p = p->next) {
+        const uint64_t bytes = net_count_untaken(p->link, false);
+        if (bytes > 0)
+            bytes_to_text(peer, mesh_str(net_link_peer(p->link)));
+        total += bytes;
+    }
+    pthread_mutex_unlock(&j->lock);
+    return total;
+}
+
 const struct transport_ops join_transport_ops = {.send = join_link_transport_send,
                                                  .send_control = join_link_transport_send_control,
                                                  .has_room = join_link_transport_has_room,
@@ -350,6 +397,8 @@ const struct transport_ops join_transport_ops = {.send = join_link_transport_sen
                                                  .list_peers = rotation_list_peers,
                                                  .view_differs = elixir_view_differs,
                                                  .has_dependent = elixir_has_dependent,
+                                                 .mark_output = join_link_transport_mark_output,
+                                                 .count_untaken = join_link_transport_count_untaken,
                                                  .stop = join_stop,
                                                  .destroy = join_destroy};
 

@@ -14,7 +14,8 @@
 
 static int processes_on_send(void *context, mesh_bytes peer, const struct control *message, uint64_t sender)
 {
-    return link_send_or_close(context, peer, message, sender != 0 ? sender : SENDER_SERVICES);
+    return link_send_or_close(context, peer, message, sender != 0 ? sender : SENDER_SERVICES,
+                              sender == PIDS_GROUPS || control_is_relation(message->kind));
 }
 
 static size_t processes_on_queued_bytes(void *context, mesh_bytes peer)

@@ -16,13 +16,16 @@
 
 /* ---- actions: called under the lock; must not reenter the services ----------------------------------------------- */
 
-/* The only messages to the local node are replies to its own calls (rpc.c). */
+/* The only messages to the local node are replies to its own calls (rpc.c). All but the replies to calls are
+ * housekeeping, which has its own order so that it overtakes large ones. */
 static void services_on_send(void *context, mesh_bytes peer, const struct control *message)
 {
     struct join *j = context;
     uint64_t number;
+    const bool housekeeping =
+        service_is_own(&j->system.service, message->from, &number) && (uint32_t)number != PIDS_CALLS;
     if (!bytes_equal(peer, mesh_str(j->node->runtime.name)))
-        (void)link_send_or_close(j, peer, message, SENDER_SERVICES);
+        (void)link_send_or_close(j, peer, message, housekeeping ? SENDER_HOUSEKEEPING : SENDER_SERVICES, housekeeping);
     else if (service_is_own(&j->system.service, message->to, &number))
         rpc_on_reply(j, number, message->message);
 }

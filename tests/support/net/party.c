@@ -198,7 +198,8 @@ void party_start(struct party *p, const char *name, const struct net_options *op
 
 void party_stop(struct party *p)
 {
-    assert_int_equal(net_stop(p->net), MESH_OK);
+    if (!net_is_stopping(p->net))
+        assert_int_equal(net_stop(p->net, 0), MESH_OK);
     assert_int_equal(p->ups, p->downs);
     net_destroy(p->net);
     end(p);

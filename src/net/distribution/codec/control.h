@@ -44,6 +44,12 @@ enum control_kind {
     CONTROL_SPAWN_REPLY,  /* ref, to, flags, result (a pid, or an atom: the reason) */
 };
 
+/* Whether a kind makes, removes or fires a monitor or a link. The end of the connection fires them all. */
+static inline bool control_is_relation(enum control_kind kind)
+{
+    return (kind >= CONTROL_LINK && kind <= CONTROL_EXIT) || (kind >= CONTROL_MONITOR && kind <= CONTROL_DOWN);
+}
+
 #define CONTROL_SPAWN_LINKED 1u /* flags of CONTROL_SPAWN_REPLY */
 #define CONTROL_SPAWN_MONITORED 2u
 

@@ -9,19 +9,24 @@
 struct channel {
     int fd;          /* -1: none */
     struct tls *tls; /* NULL without TLS */
+    uint64_t sent;   /* without TLS: the bytes written */
+    bool shut;       /* by channel_end_output */
 };
 
-#define CHANNEL_NONE ((struct channel){-1, NULL})
+#define CHANNEL_NONE ((struct channel){.fd = -1})
 
 static inline bool channel_is_open(const struct channel *channel)
 {
     return channel->fd >= 0;
 }
 
-static inline ssize_t channel_write(const struct channel *channel, const mesh_bytes *segments, uint32_t count)
+static inline ssize_t channel_write(struct channel *channel, const mesh_bytes *segments, uint32_t count)
 {
-    return channel->tls != NULL ? tls_write(channel->tls, channel->fd, segments, count)
-                                : socket_write(channel->fd, segments, count);
+    if (channel->tls != NULL)
+        return tls_write(channel->tls, channel->fd, segments, count);
+    const ssize_t n = socket_write(channel->fd, segments, count);
+    channel->sent += n > 0 ? (size_t)n : 0;
+    return n;
 }
 
 static inline size_t channel_read_min_bytes(const struct channel *channel)
@@ -59,6 +64,30 @@ static inline int channel_flush(const struct channel *channel)
 static inline bool channel_has_output(const struct channel *channel)
 {
     return channel->tls != NULL && tls_has_output(channel->tls);
+}
+
+/* Offsets in the TCP stream: the end of all output so far, and of the part that the peer's host has acknowledged. */
+static inline uint64_t channel_offset(const struct channel *channel)
+{
+    return channel->tls != NULL ? tls_produced(channel->tls) : channel->sent;
+}
+
+static inline uint64_t channel_taken(const struct channel *channel)
+{
+    const uint64_t sent = (channel->tls != NULL ? tls_sent(channel->tls) : channel->sent) + channel->shut;
+    const size_t unacknowledged = socket_unacknowledged(channel->fd);
+    return sent > unacknowledged ? sent - unacknowledged : 0;
+}
+
+/* Like channel_flush, and then shuts down writing. Idempotent. */
+static inline int channel_end_output(struct channel *channel)
+{
+    if (channel->tls != NULL)
+        tls_end_output(channel->tls);
+    const int error = channel_flush(channel);
+    if (error == 0 && !channel->shut)
+        channel->shut = shutdown(channel->fd, SHUT_WR) == 0;
+    return error;
 }
 
 static inline enum refusal channel_refusal(const struct channel *channel)

@@ -52,6 +52,9 @@ bool socket_is_local(int fd);
  * because nothing can overtake data there. Data unacknowledged for timeout_ms breaks the connection. */
 void socket_tune(int fd, uint32_t timeout_ms);
 
+/* The written bytes that the peer's host has not acknowledged, also after a reset. A FIN counts as one. */
+size_t socket_unacknowledged(int fd);
+
 /* Resets the connection immediately, discarding unsent and unacknowledged data. Call before socket_close. */
 void socket_abort(int fd);
 

@@ -37,6 +37,7 @@ struct tls {
     mesh_bytes in; /* ciphertext that OpenSSL has not read; valid only within tls_read */
     mesh_buf out;
     size_t out_at;
+    uint64_t sent;
     bool got_bytes; /* any bytes from the peer */
     bool got_data;  /* any application data from the peer */
     bool more;
@@ -197,11 +198,17 @@ struct tls *tls_create(const struct credentials *credentials, mesh_bytes host)
     return NULL;
 }
 
+void tls_end_output(struct tls *t)
+{
+    ERR_clear_error();
+    if (!t->ended && SSL_is_init_finished(t->ssl) && !(SSL_get_shutdown(t->ssl) & SSL_SENT_SHUTDOWN))
+        SSL_shutdown(t->ssl);
+}
+
 void tls_destroy(struct tls *t, int fd)
 {
-    if (fd >= 0 && !t->ended && !tls_has_output(t) && SSL_is_init_finished(t->ssl)) {
-        ERR_clear_error();
-        SSL_shutdown(t->ssl);
+    if (fd >= 0 && !tls_has_output(t)) {
+        tls_end_output(t);
         (void)tls_flush(t, fd);
     }
     SSL_free(t->ssl);
@@ -217,6 +224,16 @@ bool tls_has_output(const struct tls *t)
     return t->out_at < t->out.len;
 }
 
+uint64_t tls_produced(const struct tls *t)
+{
+    return t->sent + (t->out.len - t->out_at);
+}
+
+uint64_t tls_sent(const struct tls *t)
+{
+    return t->sent;
+}
+
 int tls_flush(struct tls *t, int fd)
 {
     while (tls_has_output(t)) {
@@ -225,6 +242,7 @@ int tls_flush(struct tls *t, int fd)
         if (n < 0)
             return (int)n;
         t->out_at += (size_t)n;
+        t->sent += (size_t)n;
     }
     t->out_at = 0;
     mesh_buf_clear(&t->out);

@@ -37,6 +37,13 @@ int tls_flush(struct tls *t, int fd);
 
 bool tls_has_output(const struct tls *t);
 
+/* The encrypted bytes so far: all, and those that the socket has accepted. */
+uint64_t tls_produced(const struct tls *t);
+uint64_t tls_sent(const struct tls *t);
+
+/* Adds close_notify to the buffered output, once. Reading continues. */
+void tls_end_output(struct tls *t);
+
 /* Like socket_read; -EPROTO: TLS failed. size must be at least TLS_READ_MIN_BYTES. No plaintext stays buffered. */
 ssize_t tls_read(struct tls *t, int fd, void *into, size_t size);
 

@@ -374,7 +374,7 @@ static void pending_dials_fail_when_the_node_stops(void **state)
         assert_int_equal(net_dial(b.net, "x@127.0.0.1"), MESH_OK); /* one attempt for those that came by now */
     int fd = accept(listener, NULL, NULL);
     assert_true(fd >= 0);
-    assert_int_equal(net_stop(b.net), MESH_OK);
+    assert_int_equal(net_stop(b.net, 0), MESH_OK);
     assert_true(net_is_stopping(b.net));
     assert_int_equal(net_dial(b.net, "x@127.0.0.1"), MESH_ESTOPPED);
     assert_in_range(party_count(&b, &b.failures), 1, 10); /* dials that come behind the stop are told each */
