@@ -315,7 +315,7 @@ bool client_adopt_peer_name(struct client *c)
 {
     struct failure *t = &c->failure;
     pthread_mutex_lock(&t->lock);
-    const bool is = t->name[0] != '\0' && strcmp(t->peer, c->target) == 0;
+    const bool is = strcmp(t->peer, c->target) == 0 && strncmp(t->name, c->target, strcspn(c->target, "@") + 1) == 0;
     if (is)
         memcpy(c->target, t->name, sizeof c->target);
     pthread_mutex_unlock(&t->lock);

@@ -43,7 +43,8 @@ struct client {
     struct failure failure;
 };
 
-/* If the node at the dialed address reported another name, makes that name the target and returns true. */
+/* If the node at the dialed address has the target's name with another host, makes it the target and returns true.
+ * Without epmd, any node may answer at that address. */
 bool client_adopt_peer_name(struct client *c);
 
 void client_init(struct client *c, const struct command *command);

@@ -109,8 +109,19 @@ printf 'capabilities: [hall]\nconnect: [e@127.0.0.3]\nwait-for: 1\n' >>"$dir/d.y
 d=$!
 start e --name e@127.0.0.3 --listen 127.0.0.3 --no-epmd --port "${ports#* }" --connect d@127.0.0.2 --wait-for 1
 await grep -q 'd@127.0.0.2 is ready; connected to 1 nodes' "$dir/d.out"
+run 1 "$program" drain f --config "$dir/d.yml"
 stop "$pid"
 stop "$d"
+
+# Without an epmd, a name without a host reaches whichever node has the port. Only the named node is accepted.
+start f --name f@127.0.0.1 --listen 127.0.0.1 --no-epmd --port "${ports#* }"
+for command in 'drain g' 'drain ff' 'log g' 'reload g' 'nodes --node g' 'forget hall Greeter a --node g'; do
+    # shellcheck disable=SC2086 # several words
+    run 1 "$program" $command --cookie mesh --no-epmd --port "${ports#* }"
+    has_error 'cannot connect to (g|ff)@'
+done
+run 0 "$program" nodes --node f --cookie mesh --no-epmd --port "${ports#* }"
+stop "$pid"
 
 # What is refused, and how.
 run 2 "$program" run --name a@127.0.0.1 --cookie mesh --wait-fro 2
