@@ -149,6 +149,16 @@ template <class T> using returned_name = decltype(&T::handle_returned);
     return !is_reminder;
 }
 
+// Whether a message is an atom, or a tuple or list that begins with one.
+[[gnu::noinline]] inline bool begins_with_atom(term message) noexcept
+{
+    mesh_reader r = mesh_reader_of(message);
+    mesh_bytes name;
+    std::uint32_t count = 0;
+    bool is_list;
+    return (read_sequence(&r, count, is_list) != MESH_OK || count > 0) && mesh_read_atom(&r, &name) == MESH_OK;
+}
+
 inline returned_post returned_post_of(term info)
 {
     bytes reason, capability, module, id;
@@ -210,8 +220,10 @@ template <class T> class host
         const bool is_news = news.read(info), returned = !is_news && open_saved_message(self, message);
         if (is_news)
             message = news.message;
-        if (!returned && methods().dispatch(std::addressof(object_), self, none, message,
-                                            is_news && news.first.len > 0 ? &news.first : nullptr))
+        // A string in a message for the class's own handler is data, which a user may have written.
+        const bool may_invoke = !returned && (!is_detected<info_of, T> || begins_with_atom(message));
+        if (may_invoke && methods().dispatch(std::addressof(object_), self, none, message,
+                                             is_news && news.first.len > 0 ? &news.first : nullptr))
             return;
         if constexpr (is_detected<returned_of, T>)
             if (returned)

@@ -734,6 +734,51 @@ void other_handlers()
     CHECK_TEXT(ask(a, "Mixed", ":other"), "{:other, 9, true}");
 }
 
+struct forum {
+    int promotions = 0, lines = 0;
+
+    void init(mesh::process &self)
+    {
+        self.subscribe("all");
+    }
+    void promote(std::optional<std::string>)
+    {
+        promotions++;
+    }
+    void repeat(mesh::process &self, const std::string &text)
+    {
+        self.send_after(std::chrono::milliseconds(1), text);
+        self.remind("again", std::chrono::milliseconds(1), std::chrono::milliseconds(0), text);
+    }
+    void handle_info(mesh::process &, mesh::term)
+    {
+        lines++;
+    }
+    std::pair<int, int> counts() const
+    {
+        return {promotions, lines};
+    }
+};
+MESH_FIELDS(forum, promotions, lines);
+MESH_METHODS(forum, promote, repeat, counts);
+
+void text_in_an_info_names_no_method()
+{
+    world w;
+    const mesh::node_ref node = w.start([](mesh::node_ref to) { to.add<forum>("Forum", mesh::durable); });
+    const std::string name = "promote";
+    CHECK_TEXT(ask(node, "Forum", R"(["repeat", "promote"])"), ":ok");
+    node.publish("all", name);
+    node.publish("all", std::pair(name, name));
+    node.publish("all", std::vector{name, name});
+    mesh_test_advance(2000);
+    CHECK_TEXT(ask(node, "Forum", ":counts"), "{0, 5}");
+    node.publish("all", mesh::message_for(&forum::promote, name));
+    node.publish("all", "promote"_atom);
+    mesh_test_advance(1);
+    CHECK_TEXT(ask(node, "Forum", ":counts"), "{2, 5}");
+}
+
 // ---- Plugins ----
 
 // Two copies of a plugin stand for two versions of it, and must not share their tables.
@@ -770,6 +815,7 @@ int main()
     to_c_and_back();
     values_without_a_term();
     other_handlers();
+    text_in_an_info_names_no_method();
     plugins(TYPED_PLUGIN);
     return failures != 0;
 }
