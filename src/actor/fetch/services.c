@@ -16,6 +16,7 @@
 #include "base/term/local_buf.h"
 #include "base/util/alloc.h"
 #include "base/util/bytes.h"
+#include "base/util/os/secret_file.h"
 #include "base/util/reason.h"
 #include "base/web/web_address.h"
 #include "base/web/web_curl.h"
@@ -156,7 +157,13 @@ static bool services_has_header(const struct services_entry *e, mesh_bytes name)
     return false;
 }
 
-/* The long name of an unknown secret is not shown, because it may be a value that was written in its place. */
+/* The name of an unknown secret may be a value that was written in its place, so only short, plain words are shown. */
+static const char *services_shown_name(const char *name)
+{
+    const size_t len = strspn(name, "abcdefghijklmnopqrstuvwxyz-_");
+    return len < SERVICES_SHOWN_MAX && name[len] == '\0' ? name : "(not shown)";
+}
+
 static int services_add_header(struct services *s, struct services_entry *e, mesh_service_header h, bool is_base64,
                                mesh_reason *why)
 {
@@ -170,7 +177,7 @@ static int services_add_header(struct services *s, struct services_entry *e, mes
         return reason_set(why, MESH_EBADHEADER, "the header %s has neither a text nor a secret", h.name);
     if (h.secret != NULL && named == NULL)
         return reason_set(why, MESH_ENOSECRET, "unknown secret %s for the header %s; expected the name of a secret",
-                          strlen(h.secret) < SERVICES_SHOWN_MAX ? h.secret : "(not shown)", h.name);
+                          services_shown_name(h.secret), h.name);
     e->headers[e->header_count++] = (struct services_header){must_strdup(h.name), must_strdup(h.text ? h.text : ""),
                                                              named != NULL ? named->secret : NULL, is_base64};
     return named != NULL && !is_base64 ? secret_use_in_header(named->secret, why) : MESH_OK;
@@ -191,7 +198,8 @@ static int services_check_options(const mesh_service_options *o, mesh_reason *wh
         if (files[i] != NULL && strcmp(url.scheme, "https") != 0)
             return reason_set(why, MESH_EINVAL, "TLS files require an https:// URL");
         if (files[i] != NULL && access(files[i], R_OK) != 0)
-            return reason_set(why, MESH_EINVAL, "%s: %s", files[i], strerror(errno));
+            return reason_set(why, MESH_EINVAL, "%s: %s",
+                              files[i] == o->key_file ? secret_shown_path(files[i]) : files[i], strerror(errno));
     }
     return MESH_OK;
 }

@@ -10,6 +10,7 @@
 
 #include "base/util/alloc.h"
 #include "base/util/defs/defaults.h"
+#include "base/util/os/secret_file.h"
 #include "base/util/reason.h"
 #include "base/web/web_url.h"
 
@@ -162,7 +163,8 @@ static bool trace_config_can_read_files(const mesh_trace_options *o, mesh_reason
     const char *const files[] = {o->ca_file, o->cert_file, o->key_file};
     for (size_t i = 0; i < sizeof files / sizeof *files; i++)
         if (files[i] != NULL && access(files[i], R_OK) != 0)
-            return reason_fail(why, "expected a readable file at %.300s: %s", files[i], strerror(errno));
+            return reason_fail(why, "expected a readable file at %.300s: %s",
+                               files[i] == o->key_file ? secret_shown_path(files[i]) : files[i], strerror(errno));
     return true;
 }
 

@@ -15,6 +15,7 @@
 #include "base/term/local_buf.h"
 #include "base/util/alloc.h"
 #include "base/util/os/journal.h"
+#include "base/util/os/secret_file.h"
 #include "base/util/reason.h"
 #include "cli/commands/invocation.h"
 #include "cli/config/certificate.h"
@@ -81,7 +82,8 @@ static void check_files_path(struct check_files *c, enum setting which, const ch
         check_files_report(c, which, path, passed, why.text);
     } else {
         const char *unreadable = check_files_why_unreadable(path);
-        check_files_report(c, which, path, unreadable[0] == '\0', unreadable);
+        check_files_report(c, which, setting_defs[which].secret_file ? secret_shown_path(path) : path,
+                           unreadable[0] == '\0', unreadable);
     }
 }
 
@@ -170,17 +172,25 @@ static void check_config_put_capability(const struct capability_setting *c, FILE
 }
 
 /* Returns a valid text of a setting without its secrets. The caller frees it. */
-static char *check_config_hide(enum setting which, const char *text)
+static char *check_config_hide(const struct resolved *r, enum setting which, const char *text)
 {
-    const char *headers = which == SETTING_SERVICES ? strstr(text, ",headers.") : NULL; /* their text may be a key */
-    const size_t len = strlen(text), end = headers != NULL ? (size_t)(headers - text) + 1 : len;
-    const size_t visible = setting_defs[which].secret ? 0 : secrets_visible_in_url(text, end);
+    const struct setting_def *def = &setting_defs[which];
+    const bool is_secret = def->secret || (def->secret_file && secret_shown_path(text) != text);
+    const size_t len = strlen(text), visible = is_secret ? 0 : secrets_visible_in_url(text, len);
+    char *shown = NULL;
+    size_t shown_len;
     LOCAL_BUF(address);
     if (which == SETTING_STORE)
         return mesh_store_check_address(text, &address, NULL) == MESH_OK ? must_copy(address.data, address.len)
                                                                          : must_strdup("");
-    char *shown = must_calloc(visible + sizeof SECRETS_HIDDEN, 1);
-    snprintf(shown, visible + sizeof SECRETS_HIDDEN, "%.*s%s", (int)visible, text, visible < len ? SECRETS_HIDDEN : "");
+    FILE *to = open_memstream(&shown, &shown_len);
+    if (to == NULL)
+        abort();
+    if (which == SETTING_SECRETS || which == SETTING_SERVICES)
+        outside_print(r, which, text, to);
+    else
+        fprintf(to, "%.*s%s", (int)visible, text, visible < len ? SECRETS_HIDDEN : "");
+    fclose(to);
     return shown;
 }
 
@@ -190,8 +200,9 @@ static void check_config_add_cell(struct columns *table, const char *text, const
     columns_json(table, json);
 }
 
-static void check_config_add_list(struct columns *table, const struct settings *s, enum setting which)
+static void check_config_add_list(struct columns *table, const struct resolved *r, enum setting which)
 {
+    const struct settings *s = &r->settings;
     const struct setting_value *v = &s->values[which];
     char *text = NULL, *json = NULL;
     size_t text_len, json_len;
@@ -201,7 +212,7 @@ static void check_config_add_list(struct columns *table, const struct settings *
     if (words == NULL || array == NULL)
         abort();
     for (size_t i = 0; i < v->count; i++) {
-        char *shown = check_config_hide(which, v->list[i]);
+        char *shown = check_config_hide(r, which, v->list[i]);
         fprintf(words, "%s%s", i > 0 ? " " : "", shown);
         ITEMS_ADD(&items, "~b", mesh_str(shown));
         free(shown);
@@ -220,20 +231,21 @@ static void check_config_add_list(struct columns *table, const struct settings *
     free(json);
 }
 
-static void check_config_add_value(struct columns *table, const struct settings *s, enum setting which)
+static void check_config_add_value(struct columns *table, const struct resolved *r, enum setting which)
 {
+    const struct settings *s = &r->settings;
     const struct setting_def *def = &setting_defs[which];
     const struct setting_value *v = &s->values[which];
     char digits[24];
     if (def->kind == SETTING_KIND_LIST || def->kind == SETTING_KIND_CAPABILITIES) {
-        check_config_add_list(table, s, which);
+        check_config_add_list(table, r, which);
     } else if (def->kind == SETTING_KIND_SWITCH) {
         const char *word = settings_on(s, which) ? "true" : "false";
         check_config_add_cell(table, word, word);
     } else if (def->kind == SETTING_KIND_WORD) {
         columns_text(table, mesh_str(def->words[settings_number(s, which) - 1]));
     } else if (v->text != NULL) {
-        char *shown = check_config_hide(which, v->text);
+        char *shown = check_config_hide(r, which, v->text);
         columns_text(table, mesh_str(shown));
         free(shown);
     } else if (def->default_text != NULL && v->number == 0) { /* the library or the system chooses the value */
@@ -265,13 +277,12 @@ static const char *check_config_origin(const struct settings *s, enum setting wh
     return out;
 }
 
-static void check_config_add_setting(struct columns *table, const struct settings *s, enum setting which,
-                                     const char *file)
+static void check_config_add_setting(struct columns *table, const struct resolved *r, enum setting which)
 {
     char name[64], from[4200];
     columns_text(table, mesh_str(setting_path(which, name, sizeof name)));
-    check_config_add_value(table, s, which);
-    columns_text(table, mesh_str(check_config_origin(s, which, file, from, sizeof from)));
+    check_config_add_value(table, r, which);
+    columns_text(table, mesh_str(check_config_origin(&r->settings, which, r->file, from, sizeof from)));
 }
 
 /* Hides unset strings and the options of disabled sections. */
@@ -350,7 +361,7 @@ static void check_config_print(const struct check_config_result *c)
         check_config_add_row(table, "cookie", "(not shown)", r->cookie_file);
     for (enum setting i = 0; i < SETTING_COUNT; i++)
         if (check_config_is_shown(&r->settings, i))
-            check_config_add_setting(table, &r->settings, i, r->file);
+            check_config_add_setting(table, r, i);
     if (c->json)
         columns_print_json(table, stdout);
     else

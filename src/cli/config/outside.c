@@ -7,6 +7,7 @@
 
 #include "base/util/alloc.h"
 #include "base/util/bytes.h"
+#include "base/util/os/secret_file.h"
 #include "base/util/reason.h"
 #include "base/web/web_url.h"
 #include "cli/text/secrets.h"
@@ -45,14 +46,21 @@ static bool outside_put_option(struct outside_service *s, char *key, mesh_reason
     return true;
 }
 
+/* Copies a service's name and options without their escapes, each with a NUL. Returns the last NUL. */
+static const char *outside_split(const char *item, char *to)
+{
+    for (; *item != '\0'; item++)
+        *to++ = (char)(*item == '\\' && item[1] != '\0' ? *++item : *item == ',' ? '\0' : *item);
+    *to = '\0';
+    return to;
+}
+
 static bool outside_parse_service(const char *item, struct outside_service *s, mesh_reason *reason)
 {
     *s = (struct outside_service){.options = {.size = sizeof s->options, .headers = s->headers}};
-    char *end = s->name;
     if (!syntax_is_text(item, strlen(item)))
         return reason_fail(reason, "expected at most %u bytes without control characters", SYNTAX_TEXT_MAX_BYTES);
-    for (; *item != '\0'; item++)
-        *end++ = (char)(*item == '\\' && item[1] != '\0' ? *++item : *item == ',' ? '\0' : *item);
+    const char *end = outside_split(item, s->name);
     for (char *option = strchr(s->name, '\0') + 1, *next; option <= end; option = next) {
         next = strchr(option, '\0') + 1;
         if (!outside_put_option(s, option, reason))
@@ -79,6 +87,36 @@ static char *outside_path(const struct resolved *r, enum setting which, const ch
     if (path != NULL)
         resolve_path(&path, r->settings.values[which].origin == FROM_FILE ? r->file : NULL);
     return path;
+}
+
+/* Prints a text that begins with NAME= and ends with the path of a secret's file. */
+static void outside_print_file(const struct resolved *r, enum setting which, const char *text, FILE *to)
+{
+    const char *written = strchr(text, '=') + 1;
+    char *path = outside_path(r, which, written);
+    fprintf(to, "%.*s%s", (int)(written - text), text, secret_shown_path(path) == path ? written : SECRETS_HIDDEN);
+    free(path);
+}
+
+void outside_print(const struct resolved *r, enum setting which, const char *item, FILE *to)
+{
+    char options[SYNTAX_TEXT_MAX_BYTES + 1];
+    if (which == SETTING_SECRETS) {
+        outside_print_file(r, which, item, to);
+        return;
+    }
+    const char *end = outside_split(item, options);
+    for (const char *option = options; option <= end; option += strlen(option) + 1) {
+        const mesh_bytes text = mesh_str(option);
+        const size_t visible = bytes_have_prefix(text, "headers.") ? 0 : secrets_visible_before_path(option, text.len);
+        fputs(option != options ? "," : "", to);
+        if (bytes_have_prefix(text, "key="))
+            outside_print_file(r, which, option, to);
+        else
+            fprintf(to, "%.*s%s", (int)visible, option, visible < text.len ? SECRETS_HIDDEN : "");
+        if (visible == 0) /* an unescaped comma may have split the header */
+            break;
+    }
 }
 
 static bool outside_add_service(mesh_node *node, const struct resolved *r, bool reads_files, const char *item,

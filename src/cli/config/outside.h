@@ -5,6 +5,8 @@
 #ifndef CLI_CONFIG_OUTSIDE_H
 #define CLI_CONFIG_OUTSIDE_H
 
+#include <stdio.h>
+
 #include "cli/config/resolve.h"
 
 struct outside_problem {
@@ -21,5 +23,8 @@ bool outside_add(mesh_node *node, const struct resolved *r, bool reads_files, st
 
 /* Like outside_add, with a temporary node. */
 bool outside_check(const struct resolved *r, bool reads_files, struct outside_problem *problem);
+
+/* Prints a secret or a service that outside_check has accepted, without the parts that may be a key. */
+void outside_print(const struct resolved *r, enum setting which, const char *item, FILE *to);
 
 #endif

@@ -62,6 +62,7 @@ struct setting_def {
     const char *help;
     unsigned group;          /* settings with the same nonzero group are mutually exclusive */
     bool secret;             /* never printed */
+    bool secret_file;        /* the path of a file with a secret: see secret_shown_path */
     bool cluster_only;       /* has no effect on a node without a name */
     const char *required_by; /* the flag of a switch that needs this setting, or NULL */
     struct {

@@ -112,12 +112,19 @@ bool settings_begin(struct settings *s, enum setting which, enum setting_origin 
     return true;
 }
 
+/* A secret's value may stand in place of its file, and a service has keys in its URL and headers. */
+static bool settings_may_quote(enum setting which)
+{
+    const struct setting_def *def = &setting_defs[which];
+    return !def->secret && !def->secret_file && which != SETTING_SECRETS && which != SETTING_SERVICES;
+}
+
 static bool settings_unexpected(enum setting which, const char *text, size_t len, mesh_reason *reason)
 {
     char expected[128], quote[QUOTE_SIZE];
     setting_expected(which, expected, sizeof expected);
     const bool is_address = setting_defs[which].syntax == SYNTAX_URL || which == SETTING_STORE;
-    if (setting_defs[which].secret || (is_address && memchr(text, '@', len) != NULL))
+    if (!settings_may_quote(which) || (is_address && memchr(text, '@', len) != NULL))
         return reason_fail(reason, "expected %s", expected);
     return reason_fail(reason, "expected %s, got %s", expected, secrets_quote(text, len, quote, sizeof quote));
 }
@@ -147,7 +154,7 @@ static bool settings_put_item(struct setting_value *v, enum setting which, const
     for (size_t i = 0; i < v->count; i++)
         if (strlen(v->list[i]) == len && memcmp(text, v->list[i], len) == 0)
             return reason_fail(reason, "%s is given twice",
-                               setting_defs[which].secret ? "a value" : secrets_quote(text, len, quote, sizeof quote));
+                               settings_may_quote(which) ? secrets_quote(text, len, quote, sizeof quote) : "a value");
     v->list = array_must_resize(v->list, v->count, v->count + 1, sizeof *v->list);
     v->lines = array_must_resize(v->lines, v->count, v->count + 1, sizeof *v->lines);
     v->lines[v->count] = v->line;

@@ -21,6 +21,14 @@ size_t secrets_visible_in_url(const char *text, size_t len)
     return (size_t)(at - text) + (at < end);
 }
 
+size_t secrets_visible_before_path(const char *text, size_t len)
+{
+    const size_t visible = secrets_visible_in_url(text, len);
+    const char *scheme = memmem(text, visible, "://", 3);
+    const char *path = scheme != NULL ? memchr(scheme + 3, '/', (size_t)(text + visible - scheme - 3)) : NULL;
+    return path != NULL ? (size_t)(path - text) + 1 : visible;
+}
+
 static bool secrets_is_in_word(char c)
 {
     return isalnum((unsigned char)c) || c == '_' || c == '-' || c == '%';
@@ -42,7 +50,7 @@ static bool secrets_is_keyword(const char *word, size_t len)
 
 size_t secrets_visible(const char *text, size_t len)
 {
-    size_t visible = secrets_visible_in_url(text, len);
+    size_t visible = secrets_visible_before_path(text, len);
     for (size_t at = 0, word = 0; at < visible; at++) {
         if (secrets_is_in_word(text[at]))
             continue;
@@ -67,7 +75,7 @@ const char *secrets_quote(const char *text, size_t len, char *out, size_t size)
 const char *secrets_quote_value(const char *value, char *out, size_t size)
 {
     const size_t len = strlen(value);
-    const bool is_address = secrets_visible_in_url(value, len) < len || strstr(value, "password=") != NULL;
+    const bool is_address = secrets_visible_before_path(value, len) < len || strstr(value, "password=") != NULL;
     return (is_address ? secrets_quote : text_quote)(value, len, out, size);
 }
 

@@ -11,13 +11,16 @@
 /* Returns the number of leading bytes that may be shown of a URL or a path: it stops before credentials and a query. */
 size_t secrets_visible_in_url(const char *text, size_t len);
 
+/* Likewise, but it also stops before a URL's path, where webhooks and bots have their key. */
+size_t secrets_visible_before_path(const char *text, size_t len);
+
 /* Likewise for any text: it also stops after a word such as "password" or "cookie". */
 size_t secrets_visible(const char *text, size_t len);
 
 /* Like text_quote, for the part that secrets_visible allows. */
 const char *secrets_quote(const char *text, size_t len, char *out, size_t size);
 
-/* Like secrets_quote for what may be the address of a database. Quotes other values, such as "token-x", in full. */
+/* Like secrets_quote for what may be a URL or a store. Quotes other values, such as "token-x", in full. */
 const char *secrets_quote_value(const char *value, char *out, size_t size);
 
 /* Whether the text is a URL with credentials or a query. */

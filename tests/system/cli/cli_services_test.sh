@@ -18,7 +18,7 @@ cat >app/mesh.yml <<'YAML'
 services:
   model: {url: "https://model.test", bearer: model-key, max-transfers: 200}
   other:
-    url: ${OTHER_URL:-https://other.test/v1/}
+    url: ${OTHER_URL:-https://other.test/v1,s3cret/s3cret}
     max_transfers: 1_000
     ca: ca.pem
     secret-headers: {x-api-key: hook-key}
@@ -30,7 +30,7 @@ YAML
 run 0 "$program" check-config --strict app/mesh.yml
 [ ! -s err ] || fail "a warning about good settings"
 has '^secrets +model-key=key.txt hook-key=key.txt +app/mesh.yml:10$'
-has '^services +model,url=https://model.test,bearer=model-key,max-transfers=200 other,url=https://other.test/v1/,'
+has '^services +model,url=https://model.test,bearer=model-key,max-transfers=200 other,url=https://other.test/\(not shown\),max'
 hides_secret
 run 0 "$program" check-config --json app/mesh.yml
 hides_secret
@@ -95,6 +95,37 @@ refused 'secrets:\n  k: none.txt' '2: secrets: k: none.txt: No such file'
 run 0 "$program" check-config app/bad.yml
 has_error 'secrets: warning: k: none.txt: No such file'
 run 2 "$program" check-config app/bad.yml --service a,url=http://a.test,bearer=m
+
+# ---- A key in a URL's path, or in place of a name or a file
+
+url=https://a.test/T01/s3cret
+refused "services:\n  a: $url" '2: services: expected options such as'
+refused "services: $url" '1: services: '
+refused "services:\n  a: {$url}" '2: services: '
+refused "$service    basic: me:s3cret" '3: services: a: unknown secret \(not shown\)'
+refused 'secrets:\n  k: "s3cret\\n"' '2: secrets: '
+for value in s3cret /s3cret a/s3cret+b== SG.s3cret.x $url.json; do
+    refused "secrets:\n  k: $value" '2: secrets: k: \(not shown\): No such file'
+    run 0 "$program" check-config --json app/bad.yml
+    hides_secret
+done
+
+# never_shown FLAG...: a node refuses the flags, and neither it nor check-config repeats the secret.
+never_shown() {
+    ! timeout 100 "$program" run "$@" >out 2>err || fail "a node accepts $*"
+    hides_secret
+    "$program" check-config none.yml "$@" >out 2>err || true
+    hides_secret
+}
+never_shown --service a,url=$url --service a,url=$url
+never_shown --service a url=$url
+never_shown --service a,url=https://a.test,cert=app/ca.pem,key=s3cret
+never_shown --secret k=s3cret --secret k=s3cret
+never_shown --name a@127.0.0.1 --cookie-file s3cret
+never_shown --name a@127.0.0.1 --cookie c --tls-cert app/key.txt --tls-ca app/key.txt --tls-key s3cret
+never_shown --otlp https://127.0.0.1:1 --otlp-cert app/ca.pem --otlp-key s3cret
+never_shown --http 127.0.0.1:1 --http-token-file s3cret
+never_shown --public 127.0.0.1:1 --public-module M --jwt-key-file s3cret
 
 # ---- Without libcurl
 

@@ -12,6 +12,20 @@
 #include "base/util/os/os_file.h"
 #include "base/util/reason.h"
 
+const char *secret_shown_path(const char *path)
+{
+    static const char *const suffixes[] = {".txt", ".key", ".pem", ".json"};
+    const char *slash = strrchr(path, '/'), *dot = strrchr(path, '.');
+    const int error = errno;
+    char *folder = must_copy(path, slash != NULL ? (size_t)(slash - path) : 0);
+    bool is_path = access(path, F_OK) == 0 || access(folder, F_OK) == 0 || errno == EACCES;
+    free(folder);
+    errno = error;
+    for (size_t i = 0; dot != NULL && strchr(path, ':') == NULL && i < sizeof suffixes / sizeof *suffixes; i++)
+        is_path |= strcmp(dot, suffixes[i]) == 0;
+    return is_path ? path : "(not shown)";
+}
+
 /* Checks the descriptor rather than the path, so that the file cannot be swapped before it is read. */
 static bool secret_read_from(int fd, const char *path, enum secret_access rule, struct secret_reading *r)
 {
@@ -35,8 +49,9 @@ static bool secret_read_from(int fd, const char *path, enum secret_access rule, 
 struct secret_reading *secret_read(const char *path, enum secret_access rule)
 {
     struct secret_reading *r = must_calloc(1, sizeof *r);
+    const char *shown = secret_shown_path(path);
     const int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK | O_NOCTTY);
-    if (!secret_read_from(fd, path, rule, r))
+    if (!secret_read_from(fd, shown, rule, r))
         explicit_bzero(r->bytes, sizeof r->bytes);
     if (fd >= 0)
         close(fd);

@@ -28,6 +28,10 @@ struct secret_reading {
     char bytes[SECRET_FILE_MAX_BYTES + 1];
 };
 
+/* Returns the path of a secret's file for a message, or "(not shown)" if it may be the secret itself, given by mistake:
+ * neither the file nor its directory exists, and it has no usual suffix. Keeps errno. */
+const char *secret_shown_path(const char *path);
+
 /* secret_reading_destroy wipes and frees the result of secret_read, or does nothing for NULL. */
 struct secret_reading *secret_read(const char *path, enum secret_access rule);
 void secret_reading_destroy(struct secret_reading *r);

@@ -18,6 +18,7 @@
 
 #include "base/util/alloc.h"
 #include "base/util/bytes.h"
+#include "base/util/os/secret_file.h"
 #include "base/util/reason.h"
 #include "net/distribution/codec/names.h"
 #include "net/distribution/sockets/tls_selftest_io.h"
@@ -169,7 +170,8 @@ static int credentials_read_stamps(const struct credentials *c, struct credentia
         const int fd = open(c->paths[i], O_RDONLY | O_CLOEXEC | O_NONBLOCK);
         memset(&stamps[i], 0, sizeof stamps[i]);
         if (fd < 0 || fstat(fd, &s) != 0)
-            rc = credentials_fail(error, c->paths[i], strerror(errno));
+            rc = credentials_fail(error, i == CREDENTIALS_KEY ? secret_shown_path(c->paths[i]) : c->paths[i],
+                                  strerror(errno));
         else if (!S_ISREG(s.st_mode))
             rc = credentials_fail(error, c->paths[i], "not a regular file");
         else
