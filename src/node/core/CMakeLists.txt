@@ -4,6 +4,7 @@ mesh_sources(
     beam/beam.c
     beam/beam_receive.c
     beam/beam_requests.c
+    beam/beam_window.c
     beam/beam_write.c
     capabilities.c
     storage/durable_capabilities.c

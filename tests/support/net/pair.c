@@ -28,7 +28,8 @@ int pair_stop(void **state)
     struct pair *p = *state;
     if (p == NULL)
         return 0;
-    agent_stop(p->node);
+    if (p->node != NULL)
+        agent_stop(p->node);
     beam_stop(&p->beam);
     beam_kill_program(p->epmd);
     return 0;

@@ -180,10 +180,13 @@ static void calls_and_casts_reach_a_gen_server(void **state)
         cast(p, "a", INC);
     expect(p, "a", INC, "103");
     assert_int_equal(counts_of(p).owner, before + 1);
-    /* Casts that come first go one after the other, and the call behind them. */
-    for (int i = 0; i < 20; i++)
+    /* Of the casts that wait together, only the first takes a round trip. */
+    kill(p->beam.pid, SIGSTOP);
+    for (int i = 0; i < MANY; i++)
         cast(p, "casts", INC);
-    expect(p, "casts", INC, "21");
+    kill(p->beam.pid, SIGCONT);
+    expect(p, "casts", INC, "1001");
+    assert_in_range(counts_of(p).owner, before + 2, before + MANY / 2);
     expect_for(p, "MyApp.Counter", "init", INC, "100", MESH_OK, "101");
     expect_for(p, "Elixir.MyApp.Counter", "init", INC, NULL, MESH_OK, "102");
 }
@@ -372,6 +375,24 @@ static void calls_to_a_paused_beam_time_out(void **state)
     await_owners(p, 1);
 }
 
+static void a_stop_delivers_the_waiting_casts(void **state)
+{
+    struct pair *p = *state;
+    kill(p->beam.pid, SIGSTOP);
+    for (int i = 0; i < MANY; i++) {
+        char id[16];
+        snprintf(id, sizeof id, "stop%d", i % (2 * BEAM_WINDOW_CASTS));
+        cast(p, id, INC);
+    }
+    kill(p->beam.pid, SIGCONT);
+    agent_stop(p->node);
+    p->node = NULL;
+    beam_await(&p->beam,
+               "Enum.sum(for {{_, _, \"stop\" <> _}, pid, _} <- Mesh.Actors.ActorTable.entries(), "
+               "do: elem(:sys.get_state(pid), 1))",
+               "1000");
+}
+
 /* The last: nothing comes after it. */
 static void pending_calls_fail_when_the_beam_is_killed(void **state)
 {
@@ -396,7 +417,8 @@ int main(void)
                                        cmocka_unit_test(named_and_global_servers_are_called),
                                        cmocka_unit_test(calls_to_a_paused_beam_time_out),
                                        cmocka_unit_test(pending_calls_fail_when_the_beam_is_killed)};
-    const struct CMUnitTest without_owners[] = {cmocka_unit_test(call_is_retried_until_the_shard_owner_starts)};
+    const struct CMUnitTest without_owners[] = {cmocka_unit_test(call_is_retried_until_the_shard_owner_starts),
+                                                cmocka_unit_test(a_stop_delivers_the_waiting_casts)};
     beam_require_elixir();
     int failed = cmocka_run_group_tests(usual, start, pair_stop);
     return cmocka_run_group_tests(without_owners, start_without_owners, pair_stop) + failed;

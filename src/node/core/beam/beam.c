@@ -23,6 +23,8 @@ struct beams *beams_create(struct membership *m, uint32_t known_max)
     mesh_pid pid;
     b->m = m;
     b->known_max = known_max != 0 ? known_max : BEAM_KNOWN_MAX;
+    for (size_t i = 0; i < CLUSTER_MEMBERS_MAX; i++)
+        list_init(&b->windows[i].throttled);
     mesh_buf_init(&b->self);
     mesh_buf_init(&b->leader);
     runtime_pid(m->runtime, PIDS_REQUESTS, &pid);
@@ -87,6 +89,7 @@ static struct beam_actor *beam_create_actor(struct beams *b, const struct beam_k
     if (a == NULL)
         return NULL;
     a->beams = b;
+    a->window = &b->windows[link_pending(k->link)->slot];
     a->hash = k->hash;
     a->order = order;
     a->size = size;
@@ -149,7 +152,8 @@ struct beam_monitor beam_cleanup(struct beam_actor *a)
 static void beam_free_monitor(const struct beam_actor *a, struct beam_monitor monitor)
 {
     struct beam_actor *slot_ref = beam_slot_free(a->beams, monitor.number);
-    block_release(monitor.pid);
+    if (monitor.pid != NULL)
+        block_release(monitor.pid);
     if (slot_ref != NULL)
         beam_drop(slot_ref);
 }
@@ -158,25 +162,22 @@ void beam_end_monitor(const struct beam_actor *a, struct beam_monitor monitor)
 {
     if (monitor.number == 0)
         return;
-    beam_send_monitor(a, (mesh_term){monitor.pid->bytes, monitor.pid->len, MESH_TERM_SOUND}, monitor.number, true);
+    if (monitor.pid != NULL)
+        beam_send_monitor(a, (mesh_term){monitor.pid->bytes, monitor.pid->len, MESH_TERM_SOUND}, monitor.number, true);
     beam_free_monitor(a, monitor);
 }
 
 /* ---- eviction ---- */
 
-/* Removes an entry from the table and reroutes its unsent requests. Call without a lock. */
+/* Forgets an actor's pid. Call without a lock. */
 static void beam_evict(struct beam_actor *a)
 {
-    struct list waited;
-    list_init(&waited);
     beam_lock(a);
     a->known = a->checking = false;
-    beam_take_waiting(a, &waited);
-    beam_unlist(a);
     const struct beam_monitor unused = beam_cleanup(a);
     beam_unlock(a);
     beam_end_monitor(a, unused);
-    beam_reroute(a->beams->m, &waited);
+    beam_advance_or_reroute(a);
 }
 
 void beam_forget(struct membership *m, mesh_bytes capability)
@@ -244,16 +245,11 @@ uint64_t beam_resume(struct membership *m, uint64_t now_ns)
 {
     uint64_t next_ns = UINT64_MAX;
     for (struct beam_actor *next, *a = beam_take_due(m->beams, now_ns, &next_ns); a != NULL; a = next) {
-        struct list waited;
-        list_init(&waited);
         next = a->next_pausing;
         beam_lock(a);
         a->pausing = false;
-        beam_take_waiting(a, &waited);
-        const struct beam_monitor unused = beam_cleanup(a);
         beam_unlock(a);
-        beam_end_monitor(a, unused);
-        beam_reroute(m, &waited);
+        beam_advance_or_reroute(a);
         beam_drop(a); /* the list's reference */
     }
     return next_ns;

@@ -3,6 +3,8 @@
  *    out   29 spawn {erpc, execute_call, 4}     [Ref, 'Elixir.Mesh.Actors.ActorOwner', call | cast,
  *                                                [Id, Payload, Module, Capability, InitArg]]
  *    in    31 Pid, then 28 DOWN                 {Ref, return, {ok, Pid, Reply} | ok | {error, Reason}}
+ *    out   29 spawn {erpc, execute_call, 4}     [Ref, ets, lookup, ['Elixir.Mesh.Actors.ActorTable', Key]], after `ok`
+ *    in    31, then 28 DOWN                     {Ref, return, [{Key, Pid, Node}]}
  *    out   19 monitor Pid
  *          29 spawn {erpc, execute_call, 4}     [Ref, erlang, is_process_alive, [Pid]]
  *    in    31, then 28 DOWN                     {Ref, return, true}
@@ -12,10 +14,14 @@
  * The tag in {Self, Number} is a plain integer, because decoding and encoding on the BEAM dominate a call's cost.
  *
  * An actor's first request goes to the shard's owner process, which starts or finds the actor. The owner handles one
- * request at a time, so once a reply reveals the pid, this node caches and monitors it and sends directly. The pid is
- * evicted when the actor exits, the link ends, beam_forget is called or the cache is full.
+ * request at a time, so once a reply reveals the pid, this node caches and monitors it and sends directly. The reply to
+ * a cast has no pid, which is therefore looked up if more requests wait. The pid is evicted when the actor exits, the
+ * link ends, beam_forget is called or the cache is full.
  *
- * Order: while the owner has a request for an actor, later ones wait here, and none goes directly ahead of them.
+ * Order: while the owner has a request for an actor, later ones wait here, and none goes directly ahead of them. They
+ * stay in that queue unless the actor's shard moves.
+ *
+ * Limits apply when a request arrives. One that has waited keeps its table entry, and ignores the link's backlog.
  *
  * At most once: a request is retried only if it was never sent, or the owner was absent (GenServer.call exited with
  * noproc). Any other unknown outcome is an error. When an actor exits, its direct requests fail with MESH_ECRASHED even
@@ -46,6 +52,8 @@ enum {
     /* Back-off while a shard's owner is absent: doubles from the first value to the second. */
     BEAM_RETRY_MS = 10,
     BEAM_RETRY_MAX_MS = 320,
+    BEAM_WINDOW_CASTS = 128,   /* unconfirmed casts at one peer's shard owners (beam_window.c) */
+    BEAM_CAST_WAIT_MS = 60000, /* for the actor's earlier requests, each of which may take the owner 5 s */
 };
 
 /* known_max: size of the pid cache; 0 for BEAM_KNOWN_MAX. */
@@ -65,13 +73,17 @@ void beam_detach(struct request *q);
 /* Whether a request that the caller took from the pending-call table was never sent. */
 bool beam_is_unsent(const struct request *q);
 
+/* Returns the number of casts that wait here, or that a shard's owner has not confirmed. membership->changed is
+ * signalled when it reaches 0. Any thread. */
+uint32_t beam_count_casts(const struct membership *m);
+
 /* Evicts the actors of a link that went down. Call without a lock, before failing its requests. */
 void beam_link_down(struct membership *m, const struct node_link *link);
 
 /* Evicts all actors of a capability, which their node is about to move or stop. Any thread, without a lock. */
 void beam_forget(struct membership *m, mesh_bytes capability);
 
-/* Reroutes requests whose back-off has expired. Returns the next expiry, or UINT64_MAX. Runner only; no lock. */
+/* Retries requests whose back-off has expired. Returns the next expiry, or UINT64_MAX. Runner only; no lock. */
 uint64_t beam_resume(struct membership *m, uint64_t now_ns);
 
 /* Handles a BEAM node's message or signal to PIDS_REQUESTS. Runs on the link's thread. */

@@ -38,14 +38,12 @@ static void beam_finish(struct membership *m, struct worker *w, struct request *
 }
 
 /* Requeues a request at the front after the owner was absent, and backs off. MESH_EMOVED: the link is down. */
-static int beam_wait_for_owner(struct membership *m, struct request *q)
+static int beam_wait_for_owner(struct membership *m, struct request *q, const struct reservation *res)
 {
     struct beam_actor *a = q->actor;
     uint64_t due_ns = UINT64_MAX, wait_ms = (uint64_t)BEAM_RETRY_MS << q->pauses;
-    struct reservation res;
-    int rc = pending_reserve(link_pending(a->link), NULL, true, PENDING_CALLS_MAX, &res);
-    if (rc != MESH_OK)
-        return rc;
+    const bool in_window = q->cast;
+    int rc = MESH_OK;
     if (wait_ms < BEAM_RETRY_MAX_MS)
         q->pauses++;
     beam_hold(a); /* once q is in the pending-call table, it may end and drop its reference */
@@ -53,7 +51,7 @@ static int beam_wait_for_owner(struct membership *m, struct request *q)
     a->at_owner = NULL;
     q->stage = BEAM_STAGE_QUEUED;
     list_append(a->waiting.next, &q->of_actor);
-    if (!pending_insert(&res, q, &due_ns)) {
+    if (!pending_insert(res, q, &due_ns)) {
         list_remove(&q->of_actor);
         rc = MESH_EMOVED;
     } else if (!a->pausing) {
@@ -65,86 +63,98 @@ static int beam_wait_for_owner(struct membership *m, struct request *q)
     beam_unlock(a);
     beam_end_monitor(a, unused);
     runner_schedule(m, due_ns);
-    pending_release(&res);
+    if (in_window)
+        beam_window_leave(a->beams, a->window);
     beam_drop(a);
     return rc;
 }
 
-static void beam_retry_later(struct membership *m, struct worker *w, struct request *q)
-{
-    int rc = beam_wait_for_owner(m, q);
-    if (rc == MESH_EMOVED) {
-        beam_detach(q);
-        rc = request_reroute(m, q) ? MESH_OK : MESH_ESTOPPING;
-    }
-    if (rc != MESH_OK)
-        request_end(m, w, q, rc);
-}
-
 /* ---- results from the owner ---- */
 
-/* Monitors the actor that replied, if it is on that peer, and sends a liveness check. beam_on_check then marks it
- * known. */
-static void beam_cache_pid(struct beam_actor *a, const mesh_pid *pid, mesh_term term)
+/* Replaces an actor's monitor. If its lookup or liveness check was sent, requests wait for beam_on_check. */
+static void beam_await_check(struct beam_actor *a, struct beam_monitor monitor, uint64_t pid_number, bool sent)
 {
-    if (pid->creation != a->link->self.creation || strcmp(pid->node, a->link->self.node) != 0)
-        return;
+    beam_lock(a);
+    const struct beam_monitor lookup = a->monitor;
+    a->checking = sent && a->listed;
+    a->monitor = monitor;
+    a->number = pid_number;
+    const struct beam_monitor unused = beam_cleanup(a);
+    beam_unlock(a);
+    beam_end_monitor(a, lookup);
+    beam_end_monitor(a, unused);
+}
+
+/* Monitors an actor, and sends a liveness check. Returns false if term is no pid of that peer, or memory is short. */
+static bool beam_cache_pid(struct beam_actor *a, mesh_term term)
+{
+    mesh_pid pid;
+    if (mesh_match(term, "~p", &pid) != MESH_OK || pid.creation != a->link->self.creation ||
+        strcmp(pid.node, a->link->self.node) != 0)
+        return false;
     struct block *copy = block_create(term.len);
     uint64_t monitor = copy != NULL ? beam_slot_take(a->beams, a) : 0;
     if (monitor == 0) {
         if (copy != NULL)
             block_release(copy);
-        return;
+        return false;
     }
     memcpy(copy->bytes, term.data, term.len);
     beam_send_monitor(a, term, monitor, false);
-    bool checking = beam_send_check(a, term, monitor) == MESH_OK;
-    beam_lock(a);
-    a->checking = checking && a->listed;
-    a->monitor = (struct beam_monitor){monitor, copy};
-    a->number = pid->number;
-    const struct beam_monitor unused = beam_cleanup(a); /* returns the new monitor if `a` was evicted meanwhile */
-    beam_unlock(a);
-    beam_end_monitor(a, unused);
+    beam_await_check(a, (struct beam_monitor){monitor, copy}, pid.number, beam_send_check(a, term, monitor) == MESH_OK);
+    return true;
 }
 
-static bool beam_has_monitor(struct beam_actor *a)
+/* Caches the pid of the actor to which the owner has passed q. After a cast, pid is empty. */
+static void beam_learn_pid(const struct request *q, mesh_term pid)
 {
+    struct beam_actor *a = q->actor;
     beam_lock(a);
-    bool has = a->monitor.number != 0;
+    const bool is_wanted = a->monitor.number == 0 && (pid.len > 0 || !list_is_empty(&a->waiting));
     beam_unlock(a);
-    return has;
+    if (is_wanted && pid.len > 0) {
+        (void)beam_cache_pid(a, pid);
+    } else if (is_wanted) {
+        const uint64_t number = beam_slot_take(a->beams, a);
+        beam_await_check(a, (struct beam_monitor){number, NULL}, 0,
+                         number != 0 && beam_send_lookup(q, number) == MESH_OK);
+    }
 }
 
-/* down: the exit reason of the erpc process that called the owner. */
-static void beam_on_owner(struct node_link *link, struct worker *w, struct request *q, mesh_term down)
+/* down: the exit reason of the erpc process that called the owner. res: from pending_reclaim. */
+static void beam_on_owner(struct worker *w, struct request *q, const struct reservation *res, mesh_term down)
 {
-    struct membership *m = link->m;
+    struct membership *m = res->link->m;
     struct beam_outcome o = {.error = MESH_OK};
     struct block *place = NULL;
     mesh_pid pid = {.number = 0};
     LOCAL_BUF(space);
     beam_outcome_read(down, &o, &space);
-    mesh_reader r = mesh_reader_of(o.pid);
-    if (o.pid.len > 0 && mesh_read_pid(&r, &pid) == MESH_OK) {
-        place = link_place_of(link, &pid);
-        if (!beam_has_monitor(q->actor))
-            beam_cache_pid(q->actor, &pid, o.pid);
+    if (o.retry) {
+        beam_reroute_or_end(m, w, q, beam_wait_for_owner(m, q, res));
+        return;
     }
-    if (o.retry)
-        beam_retry_later(m, w, q);
-    else
-        beam_finish(m, w, q, &o, pid.number, place);
+    pending_cancel(res);
+    mesh_reader r = mesh_reader_of(o.pid);
+    if (o.pid.len > 0 && mesh_read_pid(&r, &pid) == MESH_OK)
+        place = link_place_of(res->link, &pid);
+    if (o.error == MESH_OK)
+        beam_learn_pid(q, o.pid);
+    beam_finish(m, w, q, &o, pid.number, place);
 }
 
 /* ---- incoming messages ---- */
 
-/* Takes a request from the pending-call table by its short number. Returns NULL if it has ended. */
-static struct request *beam_take_request(struct node_link *link, uint64_t number)
+/* Takes a request from the pending-call table by its short number, with pending_reclaim unless res is NULL. Returns
+ * NULL if it has ended. */
+static struct request *beam_take_request(struct node_link *link, uint64_t number, struct reservation *res)
 {
     struct pending_calls *calls = link_pending(link);
-    struct request *q =
-        calls != NULL ? pending_take(calls, (uint64_t)calls->slot << PENDING_SLOT_SHIFT | number) : NULL;
+    struct request *q = NULL;
+    if (calls != NULL) {
+        number |= (uint64_t)calls->slot << PENDING_SLOT_SHIFT;
+        q = res != NULL ? pending_reclaim(calls, number, res) : pending_take(calls, number);
+    }
     if (q == NULL)
         atomic_fetch_add_explicit(&link->m->beams->late_replies, 1, memory_order_relaxed);
     return q;
@@ -172,7 +182,7 @@ static void beam_report_slow_reply(const struct node_link *link, const struct wo
 static void beam_end_direct(struct node_link *link, struct worker *w, uint64_t number, mesh_term value)
 {
     const struct beam_outcome o = {.error = MESH_OK, .value = value};
-    struct request *q = beam_take_request(link, number);
+    struct request *q = beam_take_request(link, number, NULL);
     if (q == NULL)
         return;
     beam_report_slow_reply(link, w, q->message);
@@ -206,18 +216,23 @@ static struct beam_actor *beam_find_monitored(const struct node_link *link, uint
     return NULL;
 }
 
-/* Handles the result of a liveness check. If the actor was alive, its monitor will report the exit. */
-static void beam_on_check(struct node_link *link, struct worker *w, uint64_t number, bool lives)
+/* Handles the result of a lookup or a liveness check. If the actor was alive, its monitor will report the exit. After
+ * any failure, the next request goes to the owner. */
+static void beam_on_check(struct node_link *link, struct worker *w, uint64_t number, mesh_term result)
 {
     struct beam_actor *a = beam_find_monitored(link, number);
-    if (a == NULL) /* its DOWN arrived first */
+    mesh_term pid;
+    if (a == NULL) /* its DOWN arrived first, or it was evicted */
         return;
-    beam_lock(a);
-    a->known = lives && a->checking;
-    a->checking = false;
-    const struct beam_monitor unused = beam_cleanup(a);
-    beam_unlock(a);
-    beam_end_monitor(a, unused);
+    if (mesh_match(result, "{_, :return, [{_, ~t, _}]}", &pid) != MESH_OK || !beam_cache_pid(a, pid)) {
+        const bool lives = mesh_match(result, "{_, :return, :true}") == MESH_OK;
+        beam_lock(a);
+        a->known = lives && a->checking && a->monitor.pid != NULL;
+        a->checking = false;
+        const struct beam_monitor unused = beam_cleanup(a);
+        beam_unlock(a);
+        beam_end_monitor(a, unused);
+    }
     beam_advance(a, w);
     beam_drop(a);
 }
@@ -258,13 +273,16 @@ static void beam_on_down(struct node_link *link, struct worker *w, const struct 
     mesh_reader r = mesh_reader_of(c->ref);
     uint64_t number = 0;
     enum ref_tag_kind kind = ref_tag_read(&r, link->m->runtime, &number);
-    struct request *q = kind == REF_TAG_REQUEST ? beam_take_request(link, number) : NULL;
-    if (q != NULL)
-        beam_on_owner(link, w, q, c->message);
-    else if (kind == REF_TAG_MONITOR)
+    struct reservation res;
+    struct request *q = kind == REF_TAG_REQUEST ? beam_take_request(link, number, &res) : NULL;
+    if (q != NULL) {
+        beam_on_owner(w, q, &res, c->message);
+        pending_release(&res);
+    } else if (kind == REF_TAG_MONITOR) {
         beam_on_exit(link, w, number, c->message);
-    else if (kind == REF_TAG_CHECK)
-        beam_on_check(link, w, number, mesh_match(c->message, "{_, :return, :true}") == MESH_OK);
+    } else if (kind == REF_TAG_CHECK) {
+        beam_on_check(link, w, number, c->message);
+    }
 }
 
 /* Handles a failed spawn of an erpc process. After a successful one, the DOWN carries the result. */
@@ -275,11 +293,11 @@ static void beam_on_spawned(struct node_link *link, struct worker *w, const stru
     if (mesh_read_type(&result) == MESH_TYPE_PID)
         return;
     enum ref_tag_kind kind = ref_tag_read(&r, link->m->runtime, &number);
-    struct request *q = kind == REF_TAG_REQUEST ? beam_take_request(link, number) : NULL;
+    struct request *q = kind == REF_TAG_REQUEST ? beam_take_request(link, number, NULL) : NULL;
     if (q != NULL)
         request_end(link->m, w, q, MESH_EBUSY); /* system_limit: the peer's process table is full */
     else if (kind == REF_TAG_CHECK)
-        beam_on_check(link, w, number, false);
+        beam_on_check(link, w, number, c->result);
 }
 
 void beam_receive(struct node_link *link, struct worker *w, const struct control *c)

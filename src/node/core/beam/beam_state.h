@@ -14,6 +14,7 @@
 #include "net/remote/ref_tag.h"
 #include "node/core/beam/beam.h"
 #include "node/core/calls/pending_calls.h"
+#include "node/core/transport.h"
 
 struct block;
 
@@ -22,19 +23,27 @@ enum beam_stage {
     BEAM_STAGE_NONE,
     BEAM_STAGE_QUEUED, /* not sent yet; in actor->waiting */
     BEAM_STAGE_OWNER,  /* sent to the shard's owner; actor->at_owner */
-    BEAM_STAGE_DIRECT, /* sent to the actor; in actor->direct */
+    BEAM_STAGE_DIRECT, /* a call that was sent to the actor; in actor->direct */
 };
 
 struct beam_monitor {
     uint64_t number;   /* 0 if there is no monitor */
-    struct block *pid; /* the encoded pid, reference-counted; or NULL */
+    struct block *pid; /* the encoded pid, reference-counted; NULL also while it is looked up */
+};
+
+/* The casts at one peer's shard owners. Guarded by beams->lock. */
+struct beam_window {
+    uint32_t casts;
+    bool admitting;        /* a thread is taking actors from the queue */
+    struct list throttled; /* actors by in_window, each with a reference */
 };
 
 /* Local entry for an actor on a BEAM node, keyed by link, capability, module and id. References are held by each
  * request, the table, the monitor's slot, the back-off list and each thread that works on it. */
 struct beam_actor {
     struct id_table_entry entry; /* must be first */
-    struct beams *beams;         /* immutable, like the next four */
+    struct beams *beams;         /* immutable, like the next five */
+    struct beam_window *window;
     uint64_t hash;
     struct node_link *link; /* holds a reference */
     uint64_t order;         /* send_options.order of its messages */
@@ -46,9 +55,10 @@ struct beam_actor {
     /* Guarded by the stripe's lock. */
     bool listed;              /* in the table */
     bool known;               /* alive and monitored: requests go directly */
-    bool checking;            /* monitored, with a liveness check in flight */
+    bool checking;            /* a lookup of the pid or a liveness check is in flight */
     bool sending;             /* a thread is in beam_advance */
     bool pausing;             /* backing off until resume_ns; in beams->pausing */
+    bool throttled;           /* waits for room in the window */
     struct request *at_owner; /* the request in flight to the owner, or NULL */
     struct list waiting;      /* unsent requests, by of_actor, oldest first */
     struct list direct;       /* requests in flight to the actor, by of_actor */
@@ -58,6 +68,7 @@ struct beam_actor {
     /* Guarded by beams->lock. */
     struct beam_actor *next_pausing;
     uint64_t resume_ns;
+    struct list in_window;
 
     size_t capability_len, module_len, id_len;
     char key[]; /* capability, module, id */
@@ -78,12 +89,14 @@ struct beams {
 
     struct id_table actors;
 
-    struct spin lock; /* leaf lock; guards the fields up to `pausing` */
+    struct spin lock;                                /* leaf lock; guards the fields up to `pausing` */
+    struct beam_window windows[CLUSTER_MEMBERS_MAX]; /* by peer slot */
     struct beam_slot *slots;
     uint32_t slot_count, slot_free, used_slots; /* slot_free: head of the free list, or 0 */
     uint32_t cursor;                            /* the slot that eviction examined last */
     struct beam_actor *pausing;                 /* actors in back-off, by next_pausing */
 
+    _Atomic uint32_t casts; /* whose stage is not BEAM_STAGE_NONE */
     _Atomic uint32_t actor_count;
     _Atomic size_t bytes;
     _Atomic uint64_t owner, late_replies; /* totals: requests via a shard's owner; replies to ended requests */
@@ -135,13 +148,26 @@ void beam_pause(struct beam_actor *a, uint64_t resume_ns);
 /* Sends an actor's queued requests in order, as far as allowed. Call without a lock. */
 void beam_advance(struct beam_actor *a, struct worker *w);
 
-/* Move an actor's unsent or direct requests to `out`, by item.in, for the caller to end or reroute. Require the
- * lock. */
-void beam_take_waiting(struct beam_actor *a, struct list *out);
+/* Like beam_advance, but reroutes the requests if the actor's shard has left the peer. */
+void beam_advance_or_reroute(struct beam_actor *a);
+
+/* Reroutes an unsent request if rc is MESH_EMOVED, and ends it on any other error. Call without a lock. */
+void beam_reroute_or_end(struct membership *m, struct worker *w, struct request *q, int rc);
+
+/* Moves an actor's direct requests to `out`, by item.in, for the caller to end. Requires the lock. */
 void beam_take_direct(struct beam_actor *a, struct list *out);
 
-/* Reroutes such a list in order. Call without a lock. */
-void beam_reroute(struct membership *m, struct list *requests);
+/* ---- beam_window.c ---- */
+
+/* Counts a cast that is about to go to the owner, or else throttles its actor and returns false. A cast that has waited
+ * always enters. Requires the actor's lock. */
+bool beam_window_enter(struct beam_actor *a, bool has_waited);
+
+/* Moves a throttled actor to the front, because a caller waits for it. Requires the actor's lock. */
+void beam_window_prefer(struct beam_actor *a);
+
+/* Uncounts a cast that has left the owner, and admits throttled actors. Call without a lock. */
+void beam_window_leave(struct beams *b, struct beam_window *window);
 
 /* ---- monitor slots, in beam.c; call without a lock ---- */
 
@@ -168,10 +194,11 @@ int beam_write_direct(const struct beams *b, const struct request *q, uint64_t n
 /* Encodes the erpc arguments for the owner. Also fails with MESH_EBADNAME if a name is not a valid atom. */
 int beam_write_owner(const struct beams *b, const struct request *q, uint64_t number, mesh_buf *out);
 
-/* The send functions return the transport's errors. Call them without a lock. batch: as in struct send_options. */
-int beam_send_direct(const struct beam_actor *a, struct worker *batch, mesh_term pid, mesh_term message);
-int beam_send_owner(const struct beam_actor *a, uint64_t number, mesh_term arguments);
-/* Sends a liveness check. number is that of the actor's monitor. */
+/* The send functions return the transport's errors. Call them without a lock. */
+int beam_send_direct(const struct beam_actor *a, mesh_term pid, mesh_term message, struct send_options opts);
+int beam_send_owner(const struct beam_actor *a, uint64_t number, mesh_term arguments, bool force);
+/* Send a lookup of the pid of q's actor, or a liveness check. number is that of the actor's monitor. */
+int beam_send_lookup(const struct request *q, uint64_t number);
 int beam_send_check(const struct beam_actor *a, mesh_term pid, uint64_t number);
 /* Sends a monitor or, with `end`, a demonitor. Closes the link if that fails. */
 void beam_send_monitor(const struct beam_actor *a, mesh_term pid, uint64_t number, bool end);

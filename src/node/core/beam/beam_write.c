@@ -58,16 +58,16 @@ int beam_write_owner(const struct beams *b, const struct request *q, uint64_t nu
     return rc == MESH_EINVAL ? MESH_EBADNAME : rc; /* names from a C peer are not validated earlier */
 }
 
-/* force: as in struct send_options. The size of the pid cache bounds such messages. */
+/* force: as in struct send_options. The pid cache and the pending-call table bound such messages. */
 static int beam_send_control(const struct beam_actor *a, const struct control *c, bool force)
 {
     return a->beams->m->transport.ops->send_control(a->link->peer, c, (struct send_options){a->order, .force = force});
 }
 
-int beam_send_direct(const struct beam_actor *a, struct worker *batch, mesh_term pid, mesh_term message)
+int beam_send_direct(const struct beam_actor *a, mesh_term pid, mesh_term message, struct send_options opts)
 {
     const struct control c = {.kind = CONTROL_SEND, .to = pid, .message = message};
-    return a->beams->m->transport.ops->send_control(a->link->peer, &c, (struct send_options){a->order, .batch = batch});
+    return a->beams->m->transport.ops->send_control(a->link->peer, &c, opts);
 }
 
 /* Spawns an erpc process on the peer to call a function. Its DOWN carries the result. */
@@ -86,12 +86,24 @@ static int beam_spawn(const struct beam_actor *a, mesh_term tag, mesh_term argum
     return beam_send_control(a, &c, force);
 }
 
-int beam_send_owner(const struct beam_actor *a, uint64_t number, mesh_term arguments)
+int beam_send_owner(const struct beam_actor *a, uint64_t number, mesh_term arguments, bool force)
 {
     LOCAL_BUF(tag);
     int rc = beam_put_request_ref(a->beams, number, &tag);
     atomic_fetch_add_explicit(&a->beams->owner, 1, memory_order_relaxed);
-    return rc ? rc : beam_spawn(a, mesh_buf_term(&tag), arguments, false);
+    return rc ? rc : beam_spawn(a, mesh_buf_term(&tag), arguments, force);
+}
+
+int beam_send_lookup(const struct request *q, uint64_t number)
+{
+    char space[MESH_NAME_SIZE];
+    LOCAL_BUF(tag);
+    LOCAL_BUF(arguments);
+    int rc = ref_tag_put(&tag, q->actor->beams->m->runtime, REF_TAG_CHECK, number);
+    if (rc == MESH_OK)
+        rc = mesh_build(&arguments, "[~t, :ets, :lookup, [:\"Elixir.Mesh.Actors.ActorTable\", {~a, ~a, ~b}]]",
+                        mesh_buf_term(&tag), q->capability, beam_module_atom(q->module, space), q->id);
+    return rc ? rc : beam_spawn(q->actor, mesh_buf_term(&tag), mesh_buf_term(&arguments), true);
 }
 
 int beam_send_check(const struct beam_actor *a, mesh_term pid, uint64_t number)

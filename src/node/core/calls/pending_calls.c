@@ -196,16 +196,19 @@ void pending_synchronize(struct pending_calls *calls)
 
 /* ---- one request ---- */
 
+uint64_t pending_count(const struct pending_calls *calls)
+{
+    uint64_t count = 0;
+    for (uint32_t i = 0; i < calls->part_count; i++)
+        count += atomic_load_explicit(&calls->parts[i].count, memory_order_relaxed);
+    return count;
+}
+
 /* Sums all parts only if this one exceeds its share. Requires t->lock. */
 static ON_PATH bool pending_is_full(const struct pending_calls *calls, const struct pending_part *t, uint32_t max)
 {
-    uint64_t count = atomic_load_explicit(&t->count, memory_order_relaxed);
-    if (count * calls->part_count < max)
-        return false;
-    count = 0;
-    for (uint32_t i = 0; i < calls->part_count; i++)
-        count += atomic_load_explicit(&calls->parts[i].count, memory_order_relaxed);
-    return count >= max;
+    const uint64_t count = atomic_load_explicit(&t->count, memory_order_relaxed);
+    return count * calls->part_count >= max && pending_count(calls) >= max;
 }
 
 static OFF_PATH int pending_refuse(const struct pending_part *t)
@@ -345,6 +348,21 @@ struct request *pending_take(struct pending_calls *calls, uint64_t number)
     struct pending_entry *entry = pending_find_entry(t, number);
     if (entry != NULL && pending_has_call(entry))
         q = pending_take_entry(t, entry);
+    spin_unlock(&t->lock);
+    return q;
+}
+
+struct request *pending_reclaim(struct pending_calls *calls, uint64_t number, struct reservation *res)
+{
+    struct pending_part *t = pending_part_of(calls, number);
+    spin_lock(&t->lock);
+    struct pending_entry *entry = pending_find_entry(t, number);
+    struct request *q = entry != NULL ? entry->request : NULL;
+    if (q != NULL) {
+        entry->request = NULL;
+        *res = (struct reservation){.calls = calls, .part = t, .link = t->link, .number = number, .call = true};
+        link_hold_share(t->link, (uint32_t)(t - calls->parts));
+    }
     spin_unlock(&t->lock);
     return q;
 }

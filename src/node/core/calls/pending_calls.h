@@ -144,11 +144,18 @@ void pending_cancel(const struct reservation *res);
 /* Removes and returns a call, or NULL if another thread has taken it. */
 struct request *pending_take(struct pending_calls *calls, uint64_t number);
 
+/* Like pending_take, but turns the entry back into a reservation, so that a full table cannot refuse the call. Sets
+ * *res, as pending_reserve does, unless it returns NULL. */
+struct request *pending_reclaim(struct pending_calls *calls, uint64_t number, struct reservation *res);
+
 /* Like pending_take, on a reply. For a local caller it sets *message instead, and returns NULL. */
 struct request *pending_take_replied(struct pending_calls *calls, uint64_t number, struct message **message);
 
 /* Moves expired calls to `out`, by item.in. Runner only. */
 void pending_collect_expired(struct pending_calls *calls, uint64_t now_ns, struct list *out);
+
+/* Returns the number of entries in use. */
+uint64_t pending_count(const struct pending_calls *calls);
 
 /* Returns a lower bound of all deadlines. */
 uint64_t pending_due_ns(const struct pending_calls *calls);

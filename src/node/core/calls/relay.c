@@ -11,6 +11,7 @@
 #include "actor/runtime/scheduler/worker.h"
 #include "base/util/clock.h"
 #include "base/util/hot_path.h"
+#include "base/util/log/limits.h"
 #include "node/core/beam/beam.h"
 #include "node/core/calls/recalls.h"
 #include "node/core/calls/request_routing.h"
@@ -70,7 +71,14 @@ static uint64_t relay_left_ms(uint64_t deadline_ns, uint64_t now_ns)
     return deadline_ns > now_ns ? (deadline_ns - now_ns + 999999) / 1000000 : 1;
 }
 
-/* force: as in struct send_options. Used for casts that were queued here, which request_may_wait bounds. */
+int relay_check_room(const struct node_link *link, const struct request *q)
+{
+    const struct transport_ops *ops = link->m->transport.ops;
+    const bool has_room = ops->has_room == NULL || ops->has_room(link->peer, q->payload.len);
+    return has_room ? MESH_OK : limit_refuse(link->m->runtime->limits, LIMIT_SEND_QUEUE, MESH_EBUSY);
+}
+
+/* force: as in struct send_options. Used for casts that were queued here, which relay_check_room bounds. */
 static int relay_send_cast(struct membership *m, const struct reservation *res, uint32_t hash,
                            const struct encoded_message *encoded, bool force)
 {

@@ -31,6 +31,10 @@ struct worker;
 int relay_send(struct membership *m, struct worker *w, const struct route *r, uint32_t hash,
                struct pending_calls *calls, uint64_t version);
 
+/* Returns MESH_EBUSY if the link's backlog has no room for a request. Call it before queueing one that will be sent
+ * regardless of the backlog. Takes only a leaf lock. */
+int relay_check_room(const struct node_link *link, const struct request *q);
+
 /* Sends a request and releases its reservation. follow: as in struct request_decision. MESH_OK takes ownership of q.
  * MESH_EMOVED: the link is down, and nothing was sent. */
 int relay_forward(struct membership *m, struct request *q, const struct reservation *res, bool follow);

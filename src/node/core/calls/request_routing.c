@@ -197,30 +197,33 @@ void request_submit(struct membership *m, struct request *q, struct request_deci
     }
 }
 
-/* Applies backpressure before a cast is queued, since queued casts are sent regardless of the peer's backlog. */
-static bool request_may_wait(struct membership *m, struct request *q)
+/* Applies backpressure before a cast is queued, since queued casts are sent regardless of the peer's backlog. One to a
+ * BEAM node will also need an entry in the peer's table. Errors: MESH_EBUSY. */
+static int request_check_room(struct membership *m, struct request *q)
 {
     uint16_t peer = 0;
     uint32_t shards;
     int error;
+    if (m->requests.count >= m->max_requests)
+        return limit_refuse(m->runtime->limits, LIMIT_WAITING_REQUESTS, MESH_EBUSY);
     if (!m->runner.running || !q->cast || q->from != NULL)
-        return true;
+        return MESH_OK;
     const enum cluster_decision where = request_query_cluster(m, q, &shards, &peer, &error);
     const struct node_link *link = where == CLUSTER_TO || where == CLUSTER_FOLLOW ? m->links[peer] : NULL;
-    return link == NULL || m->transport.ops->has_room == NULL || m->transport.ops->has_room(link->peer, q->payload.len);
+    if (link == NULL)
+        return MESH_OK;
+    if (link->kind == CLUSTER_BEAM && pending_count(link_pending(link)) + m->requests.count >= m->max_requests)
+        return limit_refuse(m->runtime->limits, LIMIT_PEER_CALLS, MESH_EBUSY);
+    return relay_check_room(link, q);
 }
 
-/* Like request_submit, but enforces max_requests. */
+/* Like request_submit, but enforces the limits. */
 static void request_submit_new(struct membership *m, struct request *q, struct request_decision *d)
 {
-    if (!m->closed && (m->requests.count >= m->max_requests || !request_may_wait(m, q))) {
-        d->kind = DECISION_REFUSED;
-        d->error = MESH_EBUSY;
-        limit_reached(m->runtime->limits,
-                      m->requests.count >= m->max_requests ? LIMIT_WAITING_REQUESTS : LIMIT_SEND_QUEUE);
-    } else {
+    d->kind = DECISION_REFUSED;
+    d->error = m->closed ? MESH_ESTOPPING : request_check_room(m, q);
+    if (d->error == MESH_OK)
         request_submit(m, q, d);
-    }
 }
 
 /* ---- executing; without the lock ---- */

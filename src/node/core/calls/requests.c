@@ -327,7 +327,7 @@ bool request_any_unsettled(struct membership *m)
         for (const struct list *at = bucket->next; at != bucket; at = at->next)
             if (((const struct request *)at)->cast || ((const struct request *)at)->redirected)
                 return true;
-    return m->recalls.suspended > 0;
+    return m->recalls.suspended > 0 || beam_count_casts(m) > 0;
 }
 
 /* Appends a shard's requests from a bucket to `woken`, in order. */

@@ -4,6 +4,7 @@
 #include <sched.h>
 #include <stdio.h>
 
+#include "base/term/local_buf.h"
 #include "node/core/beam/beam.h"
 #include "node/core/membership.h"
 #include "node/core/membership_view.h"
@@ -67,6 +68,13 @@ static int on_tell(void *context, const struct control *c, struct send_options o
     return rc;
 }
 
+static bool on_has_room(void *context, size_t bytes)
+{
+    (void)context;
+    (void)bytes;
+    return peer.refuse != MESH_EBUSY;
+}
+
 static void on_close(void *context)
 {
     (void)context;
@@ -95,8 +103,12 @@ static uint64_t on_stop(void *context, uint64_t until_ns, char name[MESH_NAME_SI
     return 0;
 }
 
-static const struct transport_ops ops = {
-    .send = on_send, .send_control = on_tell, .close = on_close, .release = on_release, .stop = on_stop};
+static const struct transport_ops ops = {.send = on_send,
+                                         .send_control = on_tell,
+                                         .has_room = on_has_room,
+                                         .close = on_close,
+                                         .release = on_release,
+                                         .stop = on_stop};
 
 /* ---- what comes from there ---- */
 
@@ -252,6 +264,8 @@ static int set_up(void **state)
 static int tear_down(void **state)
 {
     (void)state;
+    if (beam_count_casts(node->membership) > 0) /* the stop would wait for them */
+        lose_link();
     agent_stop(node);
     assert_true(peer.released);
     for (int i = 0; i < peer.count; i++) {
@@ -546,7 +560,9 @@ static void test_casts(void **state)
     cast("x");
     call(&a, "x", PATIENCE_MS);
     come_return(expect(CONTROL_SPAWN), mesh_buf_term(&ok));
+    come_text(expect(CONTROL_SPAWN), "{1, :return, []}"); /* the lookup finds that the actor has ended */
     come_return(expect(CONTROL_SPAWN), mesh_buf_term(&ok));
+    come_text(expect(CONTROL_SPAWN), "{1, :error, :badarg, []}"); /* the lookup fails */
     come_owned(expect(CONTROL_SPAWN), 5, 3);
     expect_end(&a, MESH_OK, 3);
     (void)expect(CONTROL_MONITOR);
@@ -559,6 +575,156 @@ static void test_casts(void **state)
     (void)expect(CONTROL_SEND);
     expect_nothing();
     mesh_buf_fini(&ok);
+}
+
+/* ---- casts to an actor that was never called ---- */
+
+static int cast_number(int number)
+{
+    const mesh_request r = request_to("x", 0);
+    return mesh_castf(node, &r, "~i", number);
+}
+
+/* Casts 0 to count - 1, and returns once none of them waits for the runner. */
+static void cast_numbers(int count)
+{
+    struct membership *m = node->membership;
+    for (int i = 0; i < count; i++)
+        assert_int_equal(cast_number(i), MESH_OK);
+    pthread_mutex_lock(&m->lock);
+    while (m->runner.running)
+        pthread_cond_wait(&m->changed, &m->lock);
+    pthread_mutex_unlock(&m->lock);
+}
+
+static const struct said *expect_number(enum control_kind kind, int number)
+{
+    const struct said *s = expect(kind);
+    const char *pattern = kind == CONTROL_SEND ? "{:\"$gen_cast\", ~i}" : "[_, _, :cast, [_, ~i, _, _, _]]";
+    int got = -1;
+    assert_int_equal(mesh_match(mesh_buf_term(&s->message), pattern, &got), MESH_OK);
+    assert_int_equal(got, number);
+    return s;
+}
+
+/* Confirms the cast `first` as the owner, reveals the pid, and expects the casts below `end` at the actor. */
+static void deliver_numbers(int first, int end)
+{
+    const mesh_pid pid = process(5);
+    LOCAL_BUF(rows);
+    come_text(expect_number(CONTROL_SPAWN, first), "{1, :return, :ok}");
+    const struct said *lookup = expect(CONTROL_SPAWN);
+    assert_int_equal(mesh_match(mesh_buf_term(&lookup->message), "[_, :ets, :lookup, [_, {:counter, _, \"x\"}]]"),
+                     MESH_OK);
+    assert_int_equal(mesh_build(&rows, "[{:key, ~p, :node}]", &pid), MESH_OK);
+    come_return(lookup, mesh_buf_term(&rows));
+    (void)expect(CONTROL_MONITOR);
+    come_lives(expect(CONTROL_SPAWN), true);
+    for (int i = first + 1; i < end; i++)
+        (void)expect_number(CONTROL_SEND, i);
+}
+
+static void test_a_single_cast_needs_no_pid(void **state)
+{
+    (void)state;
+    cast_numbers(1);
+    assert_int_equal(beam_count_casts(node->membership), 1);
+    come_text(expect_number(CONTROL_SPAWN, 0), "{1, :return, :ok}");
+    expect_nothing();
+    assert_int_equal(beam_count_casts(node->membership), 0);
+    assert_int_equal(counts().actors, 0);
+}
+
+static void test_a_full_link_refuses_only_new_requests(void **state)
+{
+    (void)state;
+    cast_numbers(100);
+    assert_int_equal(beam_count_casts(node->membership), 100);
+    peer.refuse = MESH_EBUSY;
+    assert_int_equal(cast_number(100), MESH_EBUSY);
+    deliver_numbers(0, 100);
+    expect_nothing();
+    assert_int_equal(beam_count_casts(node->membership), 0);
+    assert_int_equal(counts().known, 1);
+}
+
+static void test_a_full_table_refuses_only_new_requests(void **state)
+{
+    (void)state;
+    struct membership *m = node->membership;
+    pthread_mutex_lock(&m->lock);
+    m->max_requests = 10;
+    pthread_mutex_unlock(&m->lock);
+    cast_numbers(10);
+    for (int i = 0; i < 100; i++) { /* also while new requests queue for the runner */
+        pthread_mutex_lock(&m->lock);
+        runner_wake(m);
+        pthread_mutex_unlock(&m->lock);
+        assert_int_equal(cast_number(10), MESH_EBUSY);
+    }
+    deliver_numbers(0, 10);
+}
+
+static void test_casts_keep_their_order_through_a_back_off_and_an_eviction(void **state)
+{
+    (void)state;
+    cast_numbers(10);
+    come_text(expect_number(CONTROL_SPAWN, 0), "{1, :return, {:error, {:rebalancing, :counter}}}");
+    come_text(expect_number(CONTROL_SPAWN, 0), "{1, :return, :ok}");
+    const struct said *lookup = expect(CONTROL_SPAWN);
+    beam_forget(node->membership, mesh_str("counter"));
+    assert_int_equal(beam_count_casts(node->membership), 9); /* they have not left their queue */
+    assert_int_equal(cast_number(10), MESH_OK);
+    come_text(lookup, "{1, :return, []}");
+    deliver_numbers(1, 11);
+}
+
+static void expect_cast_to(int number, const struct said **s)
+{
+    char wanted[16];
+    mesh_bytes id;
+    snprintf(wanted, sizeof wanted, "%03d", number);
+    *s = expect(CONTROL_SPAWN);
+    assert_int_equal(mesh_match(mesh_buf_term(&(*s)->message), "[_, _, :cast, [~b, _, _, _, _]]", &id), MESH_OK);
+    assert_memory_equal(id.data, wanted, 3);
+}
+
+static void test_casts_to_many_ids_have_a_window(void **state)
+{
+    (void)state;
+    enum { COUNT = 3 * BEAM_WINDOW_CASTS };
+    const struct said *sent[COUNT];
+    struct call last;
+    char id[16];
+    for (int i = 0; i < COUNT; i++) {
+        snprintf(id, sizeof id, "%03d", i);
+        cast(id);
+    }
+    call(&last, id, PATIENCE_MS);
+    cast_numbers(0);
+    for (int i = 0; i < BEAM_WINDOW_CASTS; i++)
+        expect_cast_to(i, &sent[i]);
+    for (int i = 0; i < BEAM_WINDOW_CASTS; i++) { /* the id with the call is admitted first */
+        expect_nothing();
+        come_text(sent[i], "{1, :return, :ok}");
+        expect_cast_to(i == 0 ? COUNT - 1 : BEAM_WINDOW_CASTS + i - 1, &sent[i]);
+    }
+    assert_int_equal(beam_count_casts(node->membership), COUNT - BEAM_WINDOW_CASTS);
+    lose_link();
+    expect_end(&last, MESH_ENOCAPABILITY, -1);
+    assert_int_equal(beam_count_casts(node->membership), 0);
+    assert_int_equal(counts().actors, 0);
+}
+
+static void test_queued_requests_follow_their_shard(void **state)
+{
+    (void)state;
+    struct call a;
+    call(&a, "x", PATIENCE_MS);
+    const struct said *s = expect(CONTROL_SPAWN);
+    assert_int_equal(node_link_capabilities(link_up, NULL, 0, MESH_DEFAULT_SHARDS), MESH_OK);
+    come_text(s, "{1, :return, {:error, {:rebalancing, :counter}}}");
+    expect_end(&a, MESH_ENOCAPABILITY, -1);
 }
 
 static void test_pid_cache_is_bounded(void **state)
@@ -664,6 +830,12 @@ int main(void)
         BEAM_TEST(test_deadlines_and_refusals),
         BEAM_TEST(test_a_link_that_breaks),
         BEAM_TEST(test_casts),
+        BEAM_TEST(test_a_single_cast_needs_no_pid),
+        BEAM_TEST(test_a_full_link_refuses_only_new_requests),
+        BEAM_TEST(test_a_full_table_refuses_only_new_requests),
+        BEAM_TEST(test_casts_keep_their_order_through_a_back_off_and_an_eviction),
+        BEAM_TEST(test_casts_to_many_ids_have_a_window),
+        BEAM_TEST(test_queued_requests_follow_their_shard),
         BEAM_TEST(test_pid_cache_is_bounded),
         BEAM_TEST(test_concurrent_requests),
     };
