@@ -1,7 +1,7 @@
 /* Restarts the processes of `.awake` modules on their shard's new holder.
  *
- * The marker is the `awake` flag of the process's in-memory snapshot. With a mesh_store, that entry exists only as a
- * marker, until the process has started. If the shard moves on first, the marker moves with it. */
+ * The mark that a process was running is the `awake` flag of its entry in snapshots.h. That entry has no snapshot if
+ * the process has left none, or if the node has a store. If the shard moves on before the start, so does the mark. */
 #include "actor/state/awake.h"
 
 #include <stdlib.h>
@@ -17,6 +17,7 @@
 #include "actor/state/state.h"
 #include "base/term/nil.h"
 #include "base/util/alloc.h"
+#include "base/util/clock.h"
 
 enum { AWAKE_CHUNK = 8 };
 
@@ -27,7 +28,7 @@ struct awake_job {
 };
 
 /* Starts one process with a MESSAGE_WAKE, whose body tells it from a restart (awake_mark.c). MESH_EMOVED: the shard has
- * moved on, and so has the marker. */
+ * moved on, and so has the mark. */
 static void awake_start_one(struct runtime *rt, const mesh_store_key *key)
 {
     struct incoming_request s = {.id = key->id, .payload = term_nil(), .signal = MESSAGE_WAKE, .permit = 1};
@@ -36,8 +37,11 @@ static void awake_start_one(struct runtime *rt, const mesh_store_key *key)
         rc = incoming_send_to_id(rt, NULL, &s);
     if (rc == MESH_EMOVED)
         return;
-    const bool keep = rc != MESH_OK || (s.class->module->ops.restore != NULL && s.class->state_ops->in_memory);
-    snapshots_clear_awake(&rt->state->snapshots, key, keep);
+    snapshots_clear_awake(&rt->state->snapshots, key);
+    if (rc != MESH_OK && rc != MESH_ESTOPPING)
+        log_limited(&rt->log, &rt->state->log_awake, clock_now_ns(), MESH_LOG_WARN, "cannot restart awake process",
+                    log_name("module", mesh_str(key->module)), log_name("capability", mesh_str(key->capability)),
+                    log_bytes("id", key->id), log_name("error", mesh_str(mesh_error_name(rc))));
 }
 
 static bool awake_step(struct runtime *rt, struct worker *w, struct sweep_job *at)

@@ -352,11 +352,10 @@ int state_store_adopt(struct runtime *rt, const mesh_store_key *key, const struc
 
 bool state_store_mark(struct runtime *rt, const mesh_store_key *key, const struct saved_state *state)
 {
-    if (!state->awake)
-        return true;
-    (void)snapshots_adopt(&rt->state->snapshots, key, state, &(bool){false}); /* a marker until the start: awake.c */
-    const struct module *module = runtime_module(rt, key->module);
-    return module != NULL && module->ops.restore != NULL && !module->ops.durable;
+    const struct saved_state mark = saved_mark(state->version.epoch);
+    if (state->awake)
+        (void)snapshots_adopt(&rt->state->snapshots, key, &mark, &(bool){false});
+    return !saved_is_mark(state);
 }
 
 static int kind_adopt(struct runtime *rt, const mesh_store_key *key, const struct saved_state *state, bool *conflict)

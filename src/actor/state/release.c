@@ -17,7 +17,6 @@
 #include "actor/state/spares.h"
 #include "actor/state/state.h"
 #include "base/term/local_buf.h"
-#include "base/term/nil.h"
 #include "base/util/alloc.h"
 #include "base/util/clock.h"
 #include "base/util/container_of.h"
@@ -62,12 +61,11 @@ static void release_emit(const struct release *r, const struct class *class, mes
         has_own || !shard_is_held(r->capability, r->shard) ? snapshots_take(&rt->state->snapshots, &key, &saved) : NULL;
     /* A snapshot that the process saved is older. One that was adopted since it started may be newer. */
     const bool two = has_own && saved.adopted && class->state_ops->in_memory && class->module->ops.restore != NULL;
-    const bool saved_wins = entry != NULL && (!has_own || (two && state_version_wins(&saved.version, &own.version)));
+    const bool saved_wins =
+        saved.snapshot.data != NULL && (!has_own || (two && state_version_wins(&saved.version, &own.version)));
     struct saved_state winner = saved_wins ? saved : own, loser = saved_wins ? own : saved;
     winner.awake = own.awake;
     loser.awake = false;
-    if (winner.awake && winner.snapshot.data == NULL)
-        winner.snapshot = term_nil(); /* a module without `restore` never receives it */
     r->ops->snapshot(r->context, &key, &winner);
     if (two)
         merge_defer(rt, class, id, &winner, &loser);

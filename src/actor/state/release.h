@@ -14,7 +14,7 @@ struct capability;
  * not block. */
 struct release_ops {
     /* The state of a process that has ended, or that was passivated in the node's memory. It is valid during the call.
-     * Its snapshot has data NULL if the process leaves none. */
+     * Its snapshot has data NULL if the process leaves none, which does not rule out `awake`. */
     void (*snapshot)(void *context, const mesh_store_key *key, const struct saved_state *state);
     /* The process is in a handler, has messages, deferred replies or transfers, or ends slowly. Its state follows. */
     void (*busy)(void *context, const mesh_store_key *key);

@@ -16,6 +16,17 @@ struct saved_state {
     bool adopted;       /* in the node's memory: it came from another node, and no process has started from it */
 };
 
+/* Whether it only says that the process was running. */
+static inline bool saved_is_mark(const struct saved_state *state)
+{
+    return state->awake && state->snapshot.data == NULL;
+}
+
+static inline struct saved_state saved_mark(uint64_t epoch)
+{
+    return (struct saved_state){.version.epoch = epoch, .awake = true};
+}
+
 static inline bool saved_snapshots_equal(const struct saved_state *a, const struct saved_state *b)
 {
     return a->snapshot.len == b->snapshot.len && memcmp(a->snapshot.data, b->snapshot.data, a->snapshot.len) == 0;

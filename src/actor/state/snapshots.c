@@ -21,7 +21,7 @@ struct snapshot_entry {
     uint32_t phash2;             /* of the id, all 32 bits */
     uint64_t epoch;
     uint32_t changed; /* as in struct state_version */
-    uint32_t len;
+    uint32_t len;     /* 0: the entry is only an awake mark */
     uint16_t id_len;
     uint8_t capability_len, module_len;     /* without their NULs */
     bool awake : 1, exact : 1, adopted : 1; /* as in struct saved_state */
@@ -110,7 +110,8 @@ static struct snapshot_entry *snapshots_copy_in(struct snapshots *s, const struc
     fresh->awake = state->awake;
     fresh->exact = state->version.exact;
     memcpy(fresh->bytes, flat->bytes, flat->len);
-    memcpy(fresh->bytes + flat->len, state->snapshot.data, state->snapshot.len);
+    if (fresh->len > 0)
+        memcpy(fresh->bytes + flat->len, state->snapshot.data, state->snapshot.len);
     return fresh;
 }
 
@@ -128,6 +129,8 @@ void snapshots_free(struct snapshots *s, struct snapshot_entry *taken)
 
 struct saved_state snapshots_view(const struct snapshot_entry *k)
 {
+    if (k->len == 0)
+        return saved_mark(k->epoch);
     return (struct saved_state){.version = {.epoch = k->epoch, .changed = k->changed, .exact = k->exact},
                                 .snapshot = {.data = (const uint8_t *)k->bytes + snapshots_key_bytes(k), .len = k->len},
                                 .awake = k->awake,
@@ -321,9 +324,11 @@ static bool snapshots_same(const struct snapshot_entry *entry, const struct save
 }
 
 /* Whether `state` replaces `old`. A local save (conflict NULL) needs at least the same epoch; an adopted state must win
- * the comparison of versions. */
+ * the comparison of versions. A mark yields to any snapshot. */
 static bool snapshots_is_replaced(const struct snapshot_entry *old, const struct saved_state *state, bool *conflict)
 {
+    if (old->len == 0 || saved_is_mark(state))
+        return old->len == 0;
     if (conflict == NULL)
         return old->epoch <= state->version.epoch;
     const struct saved_state present = snapshots_view(old);
@@ -348,6 +353,8 @@ static int snapshots_put(struct snapshots *s, const mesh_store_key *key, const s
     struct id_table_stripe *stripe = id_table_stripe_of(&s->table, flat.hash);
     id_table_lock(stripe);
     struct snapshot_entry *old = snapshots_find(stripe, &flat);
+    if (old != NULL && old->awake && fresh->adopted)
+        fresh->awake = true;
     rc = old == NULL || snapshots_is_replaced(old, state, conflict) ? snapshots_add(s, stripe, flat.hash, fresh)
                                                                     : MESH_EMOVED;
     if (rc == MESH_OK) {
@@ -395,13 +402,24 @@ static struct snapshot_entry *snapshots_lock(struct snapshots *s, const mesh_sto
     return k;
 }
 
+/* Like snapshots_lock, but ignores an entry that is only a mark. */
+static struct snapshot_entry *snapshots_lock_state(struct snapshots *s, const mesh_store_key *key,
+                                                   struct flat_key *flat, struct id_table_stripe **stripe)
+{
+    struct snapshot_entry *k = snapshots_lock(s, key, flat, stripe);
+    if (k == NULL || k->len > 0)
+        return k;
+    id_table_unlock(*stripe);
+    return NULL;
+}
+
 int snapshots_load(struct snapshots *s, const mesh_store_key *key, mesh_buf *out, uint32_t *changed)
 {
     struct flat_key flat;
     struct id_table_stripe *stripe;
     size_t capacity = out->cap;
     for (;;) {
-        struct snapshot_entry *k = snapshots_lock(s, key, &flat, &stripe);
+        struct snapshot_entry *k = snapshots_lock_state(s, key, &flat, &stripe);
         if (k == NULL)
             return MESH_ENOPROCESS;
         bool fits = k->len <= capacity; /* else allocate without the lock, and retry */
@@ -425,7 +443,7 @@ bool snapshots_has_other(struct snapshots *s, const mesh_store_key *key, const s
 {
     struct flat_key flat;
     struct id_table_stripe *stripe;
-    const struct snapshot_entry *k = snapshots_lock(s, key, &flat, &stripe);
+    const struct snapshot_entry *k = snapshots_lock_state(s, key, &flat, &stripe);
     if (k == NULL)
         return false;
     bool other = !snapshots_same(k, state);
@@ -437,7 +455,7 @@ bool snapshots_is_unmerged(struct snapshots *s, const mesh_store_key *key)
 {
     struct flat_key flat;
     struct id_table_stripe *stripe;
-    const struct snapshot_entry *k = snapshots_lock(s, key, &flat, &stripe);
+    const struct snapshot_entry *k = snapshots_lock_state(s, key, &flat, &stripe);
     if (k == NULL)
         return false;
     const bool unmerged = k->adopted && k->changed != STATE_UNCHANGED;
@@ -449,7 +467,7 @@ uint64_t snapshots_epoch_of(struct snapshots *s, const mesh_store_key *key, mesh
 {
     struct flat_key flat;
     struct id_table_stripe *stripe;
-    const struct snapshot_entry *k = snapshots_lock(s, key, &flat, &stripe);
+    const struct snapshot_entry *k = snapshots_lock_state(s, key, &flat, &stripe);
     if (k == NULL)
         return 0;
     const uint64_t epoch =
@@ -464,7 +482,7 @@ void snapshots_restored(struct snapshots *s, const mesh_store_key *key)
     struct id_table_stripe *stripe;
     if (s->max_bytes == 0)
         return;
-    struct snapshot_entry *k = snapshots_lock(s, key, &flat, &stripe);
+    struct snapshot_entry *k = snapshots_lock_state(s, key, &flat, &stripe);
     if (k == NULL)
         return;
     spin_lock(&s->list_lock);
@@ -505,14 +523,14 @@ int snapshots_forget(struct snapshots *s, const mesh_store_key *key, uint64_t ep
     return newer ? MESH_EMOVED : MESH_OK;
 }
 
-void snapshots_clear_awake(struct snapshots *s, const mesh_store_key *key, bool keep)
+void snapshots_clear_awake(struct snapshots *s, const mesh_store_key *key)
 {
     struct flat_key flat;
     struct id_table_stripe *stripe;
     struct snapshot_entry *k = snapshots_lock(s, key, &flat, &stripe);
     if (k == NULL)
         return;
-    const bool deletes = k->awake && !keep;
+    const bool deletes = k->len == 0;
     if (deletes)
         snapshots_remove(s, stripe, flat.hash, k);
     else

@@ -42,7 +42,8 @@ void state_init(struct state *state, struct runtime *rt, const mesh_store *store
                             .log_failures = LOG_LIMIT(10),
                             .log_lost = LOG_LIMIT(1000),
                             .log_undone = LOG_LIMIT(10),
-                            .log_large = LOG_LIMIT(10)};
+                            .log_large = LOG_LIMIT(10),
+                            .log_awake = LOG_LIMIT(10)};
     unsaved_init(&state->unsaved);
     arrivals_init(&state->arrivals);
     snapshots_init(&state->snapshots, rt->key);

@@ -216,6 +216,7 @@ struct cluster_state {
     uint64_t age_ms;     /* since the last change; CLUSTER_UNCHANGED: none since `init` */
     mesh_bytes snapshot; /* a validated term; empty if there is no state */
     bool awake;          /* start it at the next holder; implies a snapshot */
+    bool stateless;      /* it has no state, and only carries `awake`; implies an unused snapshot */
     bool exact;          /* a store must save it under exactly this epoch */
     bool deleted;        /* a store must delete the state; implies `exact` and an unused snapshot */
 };
@@ -369,9 +370,11 @@ enum cluster_feature {
     CLUSTER_KEY_LOOKUP = 16, /* looks idempotency keys up in the store, and so can serve a process with many */
     CLUSTER_DURABLE = 32,    /* excludes BEAM nodes from a capability with durable processes */
     CLUSTER_CLIENTS = 64,    /* actor/live/clients.h */
+    CLUSTER_MARKS = 128,     /* tells the mark of a running process from a snapshot: actor/state/awake.h */
 };
 
 bool cluster_supports(const struct cluster *c, uint16_t peer, enum cluster_feature feature);
+bool cluster_all_support(const struct cluster *c, enum cluster_feature feature);
 
 bool cluster_supports_deadlock_probes(const struct cluster *c, uint16_t peer);
 

@@ -18,6 +18,7 @@
 
 #include "base/term/nil.h"
 #include "base/term/snapshot.h"
+#include "base/util/bytes.h"
 #include "base/util/log/limits.h"
 #include "base/util/minmax.h"
 #include "cluster/shards/busy.h"
@@ -145,7 +146,8 @@ static size_t handoff_send_pieces(struct cluster *c, uint16_t to, const struct m
 }
 
 /* sent: the bytes of its snapshot that have gone in pieces. */
-static void handoff_put_item(const struct cluster *c, struct writer *w, const struct migration *p, size_t sent)
+static void handoff_put_item(const struct cluster *c, uint16_t to, struct writer *w, const struct migration *p,
+                             size_t sent)
 {
     const struct cluster_state state = migration_state(c, p);
     const mesh_bytes rest = {(const uint8_t *)state.snapshot.data + sent, state.snapshot.len - sent};
@@ -156,7 +158,8 @@ static void handoff_put_item(const struct cluster *c, struct writer *w, const st
     writer_must(mesh_put_uint(&w->buf, p->epoch));
     if (p->snapshot_len == 0)
         return;
-    writer_must(mesh_put_binary(&w->buf, p->deleted ? mesh_str("") : rest)); /* older nodes skip it */
+    const bool is_empty = p->deleted || (p->stateless && cluster_supports(c, to, CLUSTER_MARKS));
+    writer_must(mesh_put_binary(&w->buf, is_empty ? mesh_str("") : rest)); /* older nodes skip an empty one */
     writer_must(mesh_put_uint(&w->buf, state.age_ms));
     if (p->awake || p->exact)
         writer_must(mesh_put_uint(&w->buf, p->awake));
@@ -192,7 +195,7 @@ static void handoff_send_items(struct cluster *c, uint16_t to, struct handoff *o
     origin_put_oldest(c, &w);
     writer_list(&w, F_ITEMS, count);
     for (; out->unsent != end; out->unsent = out->unsent->next) {
-        handoff_put_item(c, &w, out->unsent, sent);
+        handoff_put_item(c, to, &w, out->unsent, sent);
         out->unsent->run = out->run;
         if (out->priority == out->unsent)
             out->priority = NULL;
@@ -605,6 +608,19 @@ static int handoff_read_state(const struct cluster *c, uint64_t late_ms, struct 
     return error;
 }
 
+/* An earlier release sends a mark as a nil that has not changed since `init`. If it could not start the process, it
+ * passes that nil on without `awake`. */
+static void handoff_detect_mark(const struct cluster *c, uint16_t from, struct cluster_state *state)
+{
+    const mesh_bytes nil = {term_nil().data, term_nil().len};
+    if (cluster_supports(c, from, CLUSTER_MARKS))
+        state->stateless = state->awake && state->snapshot.len == 0;
+    else
+        state->stateless = !state->deleted && state->age_ms == CLUSTER_UNCHANGED && bytes_equal(state->snapshot, nil);
+    if (state->stateless)
+        state->snapshot = state->awake ? nil : (mesh_bytes){0};
+}
+
 /* This node has drained and may exit at any moment, so the sender must keep these snapshots. */
 static void handoff_decline(struct cluster *c, struct cluster_cap *cap, uint16_t slot, const struct cluster_message *m)
 {
@@ -656,6 +672,7 @@ int handoff_receive(struct cluster *c, uint16_t slot, const struct cluster_messa
         struct cluster_state state;
         error = error ? error : handoff_read_state(c, late_ms, &it, arity, c->members[slot].pieces, &state);
         if (!error) {
+            handoff_detect_mark(c, slot, &state);
             handoff_demote_foreign(cap, views_visible(c, cap, slot), &state);
             handoff_receive_item(c, cap, slot, &key, &state);
         }

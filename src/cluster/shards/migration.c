@@ -19,6 +19,7 @@ struct migration *migration_create(const struct cluster *c, struct cluster_cap *
     p->id_len = (uint32_t)key->id.len;
     p->snapshot_len = (uint32_t)snapshot.len;
     p->awake = state->awake;
+    p->stateless = state->stateless;
     p->exact = state->exact;
     p->deleted = state->deleted;
     memcpy(p->bytes, key->module.data, key->module.len);
@@ -42,6 +43,7 @@ struct cluster_state migration_state(const struct cluster *c, const struct migra
                                                 : (uint64_t)((int64_t)c->now_ms - p->changed_ms),
                                   .snapshot = {p->bytes + p->module_len + p->id_len, p->snapshot_len},
                                   .awake = p->awake,
+                                  .stateless = p->stateless,
                                   .exact = p->exact,
                                   .deleted = p->deleted};
 }

@@ -17,7 +17,7 @@ struct migration {
     uint32_t run;             /* its `parcel` message; marker: cap->orphan_releases at the time */
     uint32_t module_len, id_len, snapshot_len; /* snapshot_len 0: only reports that the process has ended */
     bool marker;
-    bool awake, exact, deleted; /* as in struct cluster_state */
+    bool awake, stateless, exact, deleted; /* as in struct cluster_state */
     uint8_t bytes[];
 };
 

@@ -16,6 +16,14 @@ bool cluster_supports(const struct cluster *c, uint16_t peer, enum cluster_featu
     return linked(c, peer) && (c->members[peer].features & feature) != 0;
 }
 
+bool cluster_all_support(const struct cluster *c, enum cluster_feature feature)
+{
+    for (uint16_t slot = 1; slot < c->member_count; slot++)
+        if (is_ready(c, slot) && !cluster_supports(c, slot, feature))
+            return false;
+    return true;
+}
+
 bool cluster_supports_deadlock_probes(const struct cluster *c, uint16_t peer)
 {
     return linked(c, peer) && c->members[peer].shift_ms != INT64_MAX; /* its hello had `now` */

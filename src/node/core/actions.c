@@ -16,6 +16,7 @@
 #include "actor/state/release.h"
 #include "actor/state/state.h"
 #include "base/placement/phash2.h"
+#include "base/term/nil.h"
 #include "base/util/alloc.h"
 #include "base/util/array.h"
 #include "base/util/bytes.h"
@@ -56,10 +57,12 @@ _Static_assert(STATE_AGE_UNCHANGED == CLUSTER_UNCHANGED && STATE_AGE_LONG_AGO ==
 
 static struct cluster_state action_state_of(const struct saved_state *saved)
 {
+    const mesh_term snapshot = saved_is_mark(saved) ? term_nil() : saved->snapshot;
     return (struct cluster_state){.epoch = saved->version.epoch,
                                   .age_ms = state_age_ms(saved->version.changed),
-                                  .snapshot = {saved->snapshot.data, saved->snapshot.len},
+                                  .snapshot = {snapshot.data, snapshot.len},
                                   .awake = saved->awake,
+                                  .stateless = saved_is_mark(saved),
                                   .exact = saved->version.exact,
                                   .deleted = saved->deleted};
 }

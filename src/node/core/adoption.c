@@ -24,11 +24,18 @@ static mesh_bytes adoption_sender(const struct membership *m, const struct node_
 
 static struct saved_state adoption_state(const struct cluster_action *a)
 {
+    if (a->state.stateless)
+        return saved_mark(a->state.epoch);
     return (struct saved_state){
         .version = {.epoch = a->state.epoch, .changed = state_changed_of_age(a->state.age_ms), .exact = a->state.exact},
         .snapshot = {.data = a->state.snapshot.data, .len = a->state.snapshot.len},
         .awake = a->state.awake,
         .deleted = a->state.deleted};
+}
+
+static bool adoption_has_snapshot(const struct cluster_action *a)
+{
+    return !a->state.deleted && !a->state.stateless;
 }
 
 static void adoption_log_failure(struct membership *m, const mesh_store_key *key, int rc)
@@ -198,7 +205,7 @@ void adoption_perform(struct membership *m, const struct cluster_action *a, cons
 {
     if (a->stranded)
         adoption_report_stranded(m, a, link);
-    if (a->state.deleted || a->stranded || !adoption_queue_merge(m, a))
+    if (!adoption_has_snapshot(a) || a->stranded || !adoption_queue_merge(m, a))
         adoption_save(m, a, link);
 }
 
@@ -212,7 +219,7 @@ static bool adoption_needs_process(struct membership *m, const struct cluster_ac
         runtime_class_here(m->runtime, key->module, key->capability, &class) != MESH_OK)
         return false;
     return shard_has_process(cap, a->shard, key) ||
-           (!saved->deleted && merge_needs_process(m->runtime, class, key, saved));
+           (adoption_has_snapshot(a) && merge_needs_process(m->runtime, class, key, saved));
 }
 
 void adoption_resolve_conflict(struct membership *m, const struct cluster_action *a, const struct node_link *link)
@@ -225,8 +232,8 @@ void adoption_resolve_conflict(struct membership *m, const struct cluster_action
     pthread_mutex_unlock(&m->lock);
     if (!action_store_key(&a->key, &names, &key))
         return;
-    /* A running process outlives a deletion. */
+    /* A running process outlives a deletion, and needs no mark. */
     if (!adoption_needs_process(m, a, &key, &saved) ||
-        (!saved.deleted && merge_send(m->runtime, &key, &saved, adoption_sender(m, link)) != MESH_OK))
+        (adoption_has_snapshot(a) && merge_send(m->runtime, &key, &saved, adoption_sender(m, link)) != MESH_OK))
         adoption_save(m, a, link);
 }
