@@ -435,7 +435,7 @@ static void durable_refuse(struct runtime *rt, struct worker *w, const struct cl
 
 static const struct state_ops durable_ops = {
     .may_start = load_slots_may_start,
-    .defer_start = load_slots_defer_start,
+    .defer_start = state_store_defer_start,
     .restore = durable_restore,
     .forget = durable_forget,
     .is_busy = durable_is_busy,

@@ -10,6 +10,7 @@
 #include "actor/runtime/scheduler/task.h"
 #include "actor/runtime/scheduler/worker.h"
 #include "actor/state/load_slots.h"
+#include "actor/state/state.h"
 #include "base/util/clock.h"
 #include "store/reads.h"
 
@@ -134,12 +135,29 @@ static int durable_drop_outdated_rows(struct gate *g)
     return rc;
 }
 
+/* A node on which the module is not durable may have handed over a snapshot that the store has yet to take. */
+static int durable_settle_snapshot(struct coroutine *c)
+{
+    const struct class *class = c->gate->class;
+    const mesh_store_key key = {class->capability->name, class->module->ops.name, gate_id(c->gate).id};
+    if (!unsaved_has(c->self.runtime, &key))
+        return MESH_OK;
+    c->gate->loading = true;
+    user_begin(c->worker);
+    const int rc = unsaved_settle(c->self.runtime, &key);
+    (void)user_end(c);
+    c->gate->loading = false;
+    return rc;
+}
+
 int durable_load(struct coroutine *c, mesh_buf *state)
 {
     struct gate *g = c->gate;
     struct store_version version;
     durable_note_load(g);
-    int rc = durable_read_process(c, &(struct durable_query){.gate = g, .state = state}, &version);
+    int rc = durable_settle_snapshot(c);
+    if (rc == MESH_OK)
+        rc = durable_read_process(c, &(struct durable_query){.gate = g, .state = state}, &version);
     if (rc == MESH_OK)
         rc = durable_drop_outdated_rows(g);
     c->load_failed = rc != MESH_OK;

@@ -114,7 +114,7 @@ static int kind_load(struct runtime *rt, struct actor *a, mesh_buf *out, uint32_
     return rc;
 }
 
-static bool kind_defer_start(struct coroutine *c, struct actor *a, struct message *m, bool *owned)
+bool state_store_defer_start(struct coroutine *c, struct actor *a, struct message *m, bool *owned)
 {
     return arrivals_defer_start(c, a, m, owned) || load_slots_defer_start(c, a, m, owned);
 }
@@ -463,7 +463,7 @@ static bool kind_compare(struct coroutine *c, struct actor *a, struct message *m
 
 const struct state_ops state_store_ops = {
     .extra_bytes = sizeof(struct ancestor),
-    .defer_start = kind_defer_start,
+    .defer_start = state_store_defer_start,
     .restore = kind_restore,
     .save = kind_save,
     .forget = state_forget,
