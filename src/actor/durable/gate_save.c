@@ -14,6 +14,7 @@
 #include "actor/runtime/actor.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/worker.h"
+#include "actor/state/awake_mark.h"
 #include "actor/state/state.h"
 #include "base/util/clock.h"
 #include "base/util/container_of.h"
@@ -211,6 +212,8 @@ static struct gate_save_request *gate_queue_changes(struct gate *g, struct gate_
     if (g->overlay != NULL)
         gate_count_unsaved(g, (int64_t)overlay_end_batch(g->overlay));
     g->version.count++;
+    if (g->version.count < AWAKE_FIRST_VERSION && g->class != NULL && g->class->module->ops.awake)
+        g->version.count = AWAKE_FIRST_VERSION;
     g->changes = true;
     return gate_queue_save(g, s, newer);
 }

@@ -24,6 +24,10 @@ enum {
     AWAKE_STABLE_MS = 60000, /* a restart that comes this much later than it could starts a new count */
 };
 
+/* An earlier release may save nil for a process that moves to it, under the version 2. The versions of a durable awake
+ * process begin above that, so that the store refuses it. */
+enum { AWAKE_FIRST_VERSION = 3 };
+
 struct awake_mark {
     uint64_t restarts, at_ms;
 };

@@ -30,7 +30,8 @@ struct state {
     struct unsaved unsaved;
     struct arrivals arrivals;
     struct load_slots loads;
-    uint16_t retry_group; /* of the built-in store, for the retries of `unsaved`. Constant */
+    atomic_bool has_earlier_peer; /* one without CLUSTER_MARKS. Relaxed: it is set before a release is requested */
+    uint16_t retry_group;         /* of the built-in store, for the retries of `unsaved`. Constant */
     /* The beginning of the node's stop, or 0, and the changes that it has not saved. Relaxed: they order nothing. */
     _Atomic uint64_t stop_ns, lost;
     _Atomic uint64_t

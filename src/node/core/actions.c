@@ -115,6 +115,8 @@ static void action_release(struct membership *m, const struct cluster_action *a)
     pthread_mutex_lock(&m->lock);
     if (is_here) {
         m->actions.releasing++;
+        atomic_store_explicit(&m->runtime->state->has_earlier_peer, !cluster_all_support(m->cluster, CLUSTER_MARKS),
+                              memory_order_relaxed);
     } else {
         cluster_released(m->cluster, a->capability, a->shard);
         runner_wake_for_cluster(m);
