@@ -94,6 +94,7 @@ struct gate {
     bool retries_letters;               /* it may have a dead letter to retry. Owner only */
     bool indivisible;                   /* no partial save: it consumes a post, reminder or key. Owner only */
     bool has_snapshot;                  /* the newest state is a snapshot of this activation. Owner only */
+    bool may_be_mark;                   /* of the loaded state: actor/state/stray_mark.h. Owner only */
     bool outdated;                      /* the aborted step has loaded rows of another history. Owner only */
     bool has_effect;                    /* it has sent, called or scheduled something: serve.c. Owner only */
     _Atomic bool has_sent;              /* see gate_note_send. Relaxed: it orders no other data */

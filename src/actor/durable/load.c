@@ -11,6 +11,7 @@
 #include "actor/runtime/scheduler/worker.h"
 #include "actor/state/load_slots.h"
 #include "actor/state/state.h"
+#include "actor/state/stray_mark.h"
 #include "base/util/clock.h"
 #include "store/reads.h"
 
@@ -19,6 +20,7 @@
 struct durable_query {
     struct gate *gate;
     mesh_buf *state;
+    uint64_t saved_ms; /* of the state; 0 unless a durable step has saved it */
     bool only_state;
     int rc;
 };
@@ -28,6 +30,7 @@ static void durable_on_row(void *context, const struct store_row *row)
     struct durable_query *q = context;
     if (q->rc != MESH_OK || (q->only_state && row->part != STORE_STATE))
         return;
+    q->saved_ms = row->part == STORE_STATE ? row->due_ms : q->saved_ms;
     if (row->part == STORE_STATE)
         q->rc = mesh_buf_append(q->state, row->value.data, row->value.len);
     else if (row->part == STORE_GENERATION && row->value.len == STORE_GENERATION_BYTES)
@@ -154,10 +157,11 @@ int durable_load(struct coroutine *c, mesh_buf *state)
 {
     struct gate *g = c->gate;
     struct store_version version;
+    struct durable_query q = {.gate = g, .state = state};
     durable_note_load(g);
     int rc = durable_settle_snapshot(c);
     if (rc == MESH_OK)
-        rc = durable_read_process(c, &(struct durable_query){.gate = g, .state = state}, &version);
+        rc = durable_read_process(c, &q, &version);
     if (rc == MESH_OK)
         rc = durable_drop_outdated_rows(g);
     c->load_failed = rc != MESH_OK;
@@ -167,6 +171,7 @@ int durable_load(struct coroutine *c, mesh_buf *state)
     (void)delivery_drop_stale_rows(g->rows); /* without memory: at the next load */
     posts_resume(c);
     const bool found = version.count > 0 && state->len > 0;
+    g->may_be_mark = q.saved_ms == 0 && stray_mark_is_possible(mesh_buf_term(state), version.count);
     gate_set_loaded(g, version, found ? mesh_buf_bytes(state) : (mesh_bytes){0});
     return found ? MESH_OK : MESH_ENOPROCESS;
 }

@@ -15,6 +15,7 @@
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/coroutine.h"
 #include "actor/runtime/scheduler/worker.h"
+#include "actor/state/stray_mark.h"
 #include "base/containers/backoff.h"
 #include "base/term/local_buf.h"
 #include "base/util/alloc.h"
@@ -28,11 +29,14 @@ bool durable_is_housekeeping(const struct message *m)
            m->once == MESSAGE_ONCE_POST || m->once == MESSAGE_ONCE_KEY;
 }
 
-static int durable_run_restore(struct coroutine *c, struct actor *a, mesh_term state)
+static int durable_run_restore(struct coroutine *c, struct actor *a, const struct message *m, mesh_term state)
 {
     user_begin(c->worker);
-    const int rc = a->class->module->ops.restore(&c->self, actor_state(a), state);
+    const int rc =
+        c->gate->may_be_mark ? stray_mark_restore(c) : a->class->module->ops.restore(&c->self, actor_state(a), state);
     struct worker *w = process_after_user(c);
+    if (rc != MESH_OK && c->gate->may_be_mark)
+        return process_run_init(c, a, m);
     if (rc != MESH_OK) {
         process_blame(&c->self, "restore", rc, NULL);
         return MESH_EINIT;
@@ -61,7 +65,7 @@ int durable_restore(struct coroutine *c, struct actor *a, bool discard)
         durable_make_dormant(c, a, rc == MESH_OK ? &saved : NULL);
         rc = MESH_OK;
     } else if (rc == MESH_OK && !discard) {
-        rc = durable_run_restore(c, a, mesh_buf_term(&saved));
+        rc = durable_run_restore(c, a, c->current, mesh_buf_term(&saved));
     } else if (rc != MESH_ENOPROCESS && !discard) {
         process_blame(&c->self, "load", rc, NULL);
     }
@@ -78,7 +82,7 @@ int durable_start(struct coroutine *c, struct message *m)
     c->load_failed = false;
     c->current = m;
     c->deadline_ns = message_inherited_deadline_ns(m);
-    c->refused = state.data != NULL ? durable_run_restore(c, a, (mesh_term){.data = state.data, .len = state.len})
+    c->refused = state.data != NULL ? durable_run_restore(c, a, m, (mesh_term){.data = state.data, .len = state.len})
                                     : process_run_init(c, a, m);
     c->current = NULL;
     c->gate->dormant_state = (mesh_bytes){0};

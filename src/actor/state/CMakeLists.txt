@@ -11,5 +11,6 @@ mesh_sources(
     spares.c
     state.c
     store_adapter.c
+    stray_mark.c
     unsaved.c
     version.c)

@@ -19,6 +19,7 @@
 #include "actor/state/release.h"
 #include "actor/state/state.h"
 #include "actor/state/store_adapter.h"
+#include "actor/state/stray_mark.h"
 #include "base/term/local_buf.h"
 #include "base/util/clock.h"
 #include "base/util/log/limits.h"
@@ -111,6 +112,8 @@ static int kind_load(struct runtime *rt, struct actor *a, mesh_buf *out, uint32_
     const bool partitioned = atomic_load_explicit(&rt->partition_tick, memory_order_relaxed) != 0;
     kind_set_ancestor(rt, a, rc == MESH_OK ? mesh_buf_term(out) : (mesh_term){0}, epoch);
     *changed = partitioned ? state_changed_of_epoch(rt, epoch) : STATE_LONG_AGO;
+    if (rc == MESH_OK && stray_mark_is_possible(mesh_buf_term(out), epoch))
+        *changed = STATE_UNCHANGED;
     return rc;
 }
 

@@ -17,6 +17,7 @@
 #include "actor/state/merge.h"
 #include "actor/state/release.h"
 #include "actor/state/store_adapter.h"
+#include "actor/state/stray_mark.h"
 #include "base/term/local_buf.h"
 #include "base/term/snapshot.h"
 #include "base/util/clock.h"
@@ -259,9 +260,13 @@ int state_restore(struct coroutine *c, struct actor *a, bool discard)
     LOCAL_BUF(saved);
     user_begin(c->worker);
     int rc = kind->load(c->self.runtime, a, &saved, &changed);
-    const bool found = rc == MESH_OK;
+    const bool may_be_mark =
+        rc == MESH_OK && changed == STATE_UNCHANGED && stray_mark_is_possible(mesh_buf_term(&saved), 0);
+    const bool found = rc == MESH_OK && !may_be_mark;
     if (found)
         rc = module->restore(&c->self, actor_state(a), mesh_buf_term(&saved));
+    else if (may_be_mark)
+        rc = stray_mark_restore(c);
     if (rc != MESH_OK && (found || rc != MESH_ENOPROCESS)) {
         process_blame(&c->self, found ? "restore" : "load", rc, NULL);
         rc = MESH_EINIT; /* MESH_ENOPROCESS from `restore` would run `init`, and lose the snapshot */

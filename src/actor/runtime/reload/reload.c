@@ -98,7 +98,8 @@ int reload_try_restore(struct coroutine *c, struct module_version *v, mesh_term 
     struct actor *a = c->self.actor;
     const uint16_t flags = atomic_load_explicit(&a->flags, memory_order_relaxed);
     struct reload_trial trial = {.first_serial = runtime_ref(rt)};
-    assert(c->trial == NULL && instance_of(a)->state == NULL);
+    struct reload_trial *outer = c->trial; /* of a start that may yet fall back to `init` */
+    assert((outer == NULL || c->self.reload == RELOAD_NONE) && instance_of(a)->state == NULL);
     c->trial = &trial;
     if (c->gate != NULL)
         coroutine_step_ops(c)->begin_trial(c);
@@ -114,7 +115,7 @@ int reload_try_restore(struct coroutine *c, struct module_version *v, mesh_term 
         atomic_store_explicit(&v->has_accepted, true, memory_order_relaxed);
     free(trial.timers);
     *is_undone = c->gate == NULL || reload_end_trial_step(c, rc == MESH_OK);
-    c->trial = NULL;
+    c->trial = outer;
     return rc;
 }
 

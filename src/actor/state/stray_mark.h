@@ -1,0 +1,23 @@
+/* Marks of awake processes that an earlier release has saved as states.
+ *
+ * Up to 0.4, a running process without a snapshot moves with nil in its place, and the receiver may save that under the
+ * lowest epoch. Since nil can be a real snapshot, it counts as such a mark only if the store has no time for it, and
+ * `restore` refuses it. The process then starts with `init`, and its next save replaces the nil. */
+#ifndef ACTOR_STATE_STRAY_MARK_H
+#define ACTOR_STATE_STRAY_MARK_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include <mesh/term.h>
+
+struct coroutine;
+
+/* Whether a stored state may be a mark. epoch: its store epoch or its version; 0 if unknown. */
+bool stray_mark_is_possible(mesh_term state, uint64_t epoch);
+
+/* Calls `restore` with nil, as user code of the starting process. MESH_ENOPROCESS: it has refused, which is logged, and
+ * `init` may run. There is no other error. */
+int stray_mark_restore(struct coroutine *c);
+
+#endif
