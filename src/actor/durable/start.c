@@ -12,6 +12,7 @@
 #include "actor/runtime/process/process.h"
 #include "actor/runtime/process/process_activation.h"
 #include "actor/runtime/process/relations.h"
+#include "actor/runtime/routing/shard.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/coroutine.h"
 #include "actor/runtime/scheduler/worker.h"
@@ -84,6 +85,7 @@ int durable_start(struct coroutine *c, struct message *m)
     c->deadline_ns = message_inherited_deadline_ns(m);
     c->refused = state.data != NULL ? durable_run_restore(c, a, m, (mesh_term){.data = state.data, .len = state.len})
                                     : process_run_init(c, a, m);
+    shard_note_start(a);
     c->current = NULL;
     c->gate->dormant_state = (mesh_bytes){0};
     free((void *)state.data);

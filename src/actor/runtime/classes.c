@@ -193,6 +193,8 @@ static void class_lay_out(const struct runtime *rt, struct class *c)
         c->guard_bytes = 0;
     }
     c->id_at = c->state_at + size + c->guard_bytes + c->state_ops->extra_bytes;
+    if (c->module->ops.awake)
+        c->id_at += (uint32_t)sizeof(uint32_t); /* for shard_note_start */
 }
 
 /* Applies the node's defaults, and enables the passivation scan if the class has an idle timeout. */

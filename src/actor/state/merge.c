@@ -13,6 +13,7 @@
 #include "actor/runtime/process/relations.h"
 #include "actor/runtime/process/state_pins.h"
 #include "actor/runtime/reload/instance.h"
+#include "actor/runtime/routing/shard.h"
 #include "actor/runtime/routing/shard_table.h"
 #include "actor/runtime/runtime.h"
 #include "actor/state/snapshots.h"
@@ -155,6 +156,7 @@ static int merge_replace_state(struct coroutine *c, struct actor *a, const struc
     process_after_user(c);
     if (rc != MESH_OK)
         process_blame(&c->self, "restore", rc, NULL);
+    shard_note_start(a);
     /* Of a state in a store without epoch_of, it is only known that it was changed no earlier than the loser. */
     const bool undated = merge->incoming.version.epoch == 0 && own > incoming;
     atomic_store_explicit(&a->last_use, undated ? own : incoming, memory_order_relaxed);

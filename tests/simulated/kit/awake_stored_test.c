@@ -16,6 +16,7 @@ static bool durable, not_durable;
 static mesh_module module;
 static mesh_store *store;
 static int starts, heard, failing_starts;
+static bool subscribes;
 
 static int listener_start(mesh_process *self, void *state, mesh_term term)
 {
@@ -23,7 +24,7 @@ static int listener_start(mesh_process *self, void *state, mesh_term term)
     if (failing_starts > 0)
         return failing_starts--, MESH_EINVAL;
     starts++;
-    return mesh_subscribe(self, mesh_str("news"));
+    return subscribes ? mesh_subscribe(self, mesh_str("news")) : MESH_OK;
 }
 
 static int listener_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
@@ -101,6 +102,7 @@ static int set_up(void **state)
                            .durable = *state == &durable,
                            .awake = true};
     starts = failing_starts = 0;
+    subscribes = true;
     folder_make(state);
     mesh_test_begin(1);
     assert_int_equal(mesh_store_open(folder_path("awake.db"), &store, NULL), MESH_OK);
@@ -178,6 +180,30 @@ static void a_durable_start_that_fails_is_repeated(void **state)
     assert_int_equal(count_listeners(start("a@test")), 1);
 }
 
+static uint64_t count_processes(mesh_node *node)
+{
+    mesh_stats stats = {.size = sizeof stats};
+    assert_int_equal(mesh_stats_read(node, NULL, NULL, &stats), MESH_OK);
+    return stats.processes;
+}
+
+static void the_idle_time_counts_from_a_restart(void **state)
+{
+    (void)state;
+    enum { IDLE_MS = 4 * SETTLE_MS };
+    uint64_t passivated;
+    subscribes = false;
+    module.idle_timeout_ms = IDLE_MS;
+    mesh_test_advance(IDLE_MS);
+    mesh_node *a = start_with_listeners("a@test"), *b = start("b@test");
+    mesh_test_crash(a); /* some have moved, and the others restart from the store */
+    mesh_test_advance(IDLE_MS / 2);
+    assert_int_equal(mesh_passivate(b, "radio", IDLE_MS, &passivated), MESH_OK);
+    assert_int_equal(count_processes(b), LISTENERS);
+    mesh_test_advance(IDLE_MS);
+    assert_int_equal(count_processes(b), 0);
+}
+
 #define WITH(test, kind)                                                                                               \
     {                                                                                                                  \
 #test " (" #kind ")", test, set_up, tear_down, &(kind)                                                         \
@@ -195,6 +221,8 @@ int main(void)
         WITH(a_node_that_keeps_dying_restarts_them_ever_later, durable),
         WITH(a_node_that_keeps_dying_restarts_them_ever_later, not_durable),
         WITH(a_durable_start_that_fails_is_repeated, durable),
+        WITH(the_idle_time_counts_from_a_restart, durable),
+        WITH(the_idle_time_counts_from_a_restart, not_durable),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -134,6 +134,7 @@ __attribute__((noinline)) int process_start(struct runtime *rt, struct worker *w
     rc = kind->restore != NULL ? process_restore(c, a, m) : MESH_ENOPROCESS;
     if (rc == MESH_ENOPROCESS)
         rc = process_run_init(c, a, m);
+    shard_note_start(a);
     c->current = NULL;
     c->refused = rc;
     return rc == MESH_OK && c->step_error == MESH_OK ? MESH_OK : MESH_EINIT;

@@ -9,6 +9,7 @@
 #include "actor/runtime/actor.h"
 #include "actor/runtime/message/message.h"
 #include "actor/runtime/message/signals.h"
+#include "actor/runtime/routing/shard.h"
 #include "actor/runtime/routing/shard_table.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/trim.h"
@@ -167,7 +168,8 @@ static uint32_t sweep_collect(struct capability *cap, uint32_t shard, uint32_t *
         uint32_t limit = now_tick - (uint32_t)((uint64_t)idle * 1000000 >> TICK_SHIFT);
         if (idle == MESH_NEVER || actor_has_listeners(a))
             continue;
-        if (atomic_load_explicit(&a->inbox, memory_order_relaxed) == INBOX_IDLE && (int32_t)(limit - used) > 0)
+        if (atomic_load_explicit(&a->inbox, memory_order_relaxed) == INBOX_IDLE &&
+            (int32_t)(limit - shard_idle_since(a, used)) > 0)
             found[n++] = (struct sweep_candidate){actor_number(a), used};
     }
     spin_unlock(&local->lock);

@@ -12,6 +12,31 @@
 
 enum { SHARD_CHUNK = 8 };
 
+/* The tick of an awake process's start. It lies unaligned before the bytes of its kind, under the shard's lock. */
+static char *shard_start_tick(struct actor *a)
+{
+    return actor_id(a) - a->class->state_ops->extra_bytes - sizeof(uint32_t);
+}
+
+void shard_note_start(struct actor *a)
+{
+    if (!a->class->module->ops.awake)
+        return;
+    const uint32_t tick = tick_now();
+    struct local_shard *local = actor_shard(a);
+    spin_lock(&local->lock);
+    memcpy(shard_start_tick(a), &tick, sizeof tick);
+    spin_unlock(&local->lock);
+}
+
+uint32_t shard_idle_since(struct actor *a, uint32_t last_use)
+{
+    uint32_t started = 0;
+    if (a->class->module->ops.awake)
+        memcpy(&started, shard_start_tick(a), sizeof started);
+    return started > last_use ? started : last_use;
+}
+
 /* Reads up to SHARD_CHUNK processes below *place. Scans run backwards: a process that ends between two chunks is
  * replaced by the last one, so none is missed. */
 static uint32_t shard_read_members(struct capability *cap, uint32_t shard, uint32_t *place, struct shard_member *seen)
@@ -25,6 +50,7 @@ static uint32_t shard_read_members(struct capability *cap, uint32_t shard, uint3
         seen[n].number = actor_number(a);
         seen[n].last_use = atomic_load_explicit(&a->last_use, memory_order_relaxed);
         seen[n].busy = atomic_load_explicit(&a->inbox, memory_order_relaxed) != INBOX_IDLE;
+        seen[n].idle_since = seen[n].busy ? 0 : shard_idle_since(a, seen[n].last_use);
         seen[n].has_deferred = atomic_load_explicit(&a->unreplied, memory_order_relaxed) > 0;
         seen[n].has_clients = actor_has_clients(a);
         seen[n].has_transfers = actor_has_transfers(a);
@@ -199,7 +225,7 @@ void shard_close(struct runtime *rt, struct capability *cap, uint32_t shard, str
 static void shard_visit_to_passivate(struct runtime *rt, struct worker *w, const struct shard_scan *scan,
                                      const struct shard_member *p)
 {
-    if (!p->busy && scan->now_tick - p->last_use >= scan->idle_ticks)
+    if (!p->busy && scan->now_tick - p->idle_since >= scan->idle_ticks)
         shard_request_end(rt, w, p->number, (struct signal){.kind = MESSAGE_PASSIVATE, .ref = p->last_use},
                           scan->group);
 }

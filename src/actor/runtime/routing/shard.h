@@ -50,12 +50,18 @@ bool shard_has_process(struct capability *cap, uint32_t shard, const mesh_store_
 
 /* ---- Scans ---- */
 
+/* An awake process starts without a message, and its last_use still dates its state. So its idle time counts from its
+ * start, which its owner records after `init` or `restore`. shard_idle_since needs the shard's lock. */
+void shard_note_start(struct actor *a);
+uint32_t shard_idle_since(struct actor *a, uint32_t last_use);
+
 /* A process as a scan found it. It may have ended since. */
 struct shard_member {
     uint64_t number;
     uint32_t last_use;
-    bool busy;         /* it is in a handler, or has messages */
-    bool has_deferred; /* replies */
+    uint32_t idle_since; /* unless it is busy */
+    bool busy;           /* it is in a handler, or has messages */
+    bool has_deferred;   /* replies */
     bool has_clients, has_transfers;
 };
 
