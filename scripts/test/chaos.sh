@@ -55,6 +55,7 @@ if [ -n "$upgrade" ]; then
     tests/chaos/upgrade_hooks.sh build/release/mesh || [ $? = 77 ] || code=1
     tests/chaos/upgrade_outside.sh build/release/mesh || [ $? = 77 ] || code=1
     tests/chaos/upgrade_posts.sh build/release/mesh || [ $? = 77 ] || code=1
+    tests/chaos/upgrade_awake.sh build/release/mesh || [ $? = 77 ] || code=1
 fi
 if [ -n "$mixed" ]; then
     scripts/deps.sh beam
