@@ -204,6 +204,24 @@ static void the_idle_time_counts_from_a_restart(void **state)
     assert_int_equal(count_processes(b), 0);
 }
 
+static void forget_at_the_end(mesh_process *self, void *state, mesh_term reason)
+{
+    (void)state, (void)reason;
+    assert_int_equal(mesh_forget(self), MESH_OK);
+}
+
+static void a_forget_in_terminate_affects_no_process(void **state)
+{
+    (void)state;
+    module.terminate = forget_at_the_end;
+    mesh_node *node = start_with_listeners("a@test");
+    tell(node, 0, ":stop");
+    for (int i = 1; i < LISTENERS; i++)
+        tell(node, i, ":hello");
+    mesh_test_crash(node);
+    assert_int_equal(count_listeners(start("a@test")), LISTENERS - 1);
+}
+
 #define WITH(test, kind)                                                                                               \
     {                                                                                                                  \
 #test " (" #kind ")", test, set_up, tear_down, &(kind)                                                         \
@@ -223,6 +241,7 @@ int main(void)
         WITH(a_durable_start_that_fails_is_repeated, durable),
         WITH(the_idle_time_counts_from_a_restart, durable),
         WITH(the_idle_time_counts_from_a_restart, not_durable),
+        WITH(a_forget_in_terminate_affects_no_process, durable),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -326,7 +326,7 @@ __attribute__((noinline)) bool process_end(struct runtime *rt, struct worker *w,
     }
     free((void *)id.data);
     payload_drop(&c->self.reason);
-    c->self.stop = c->self.checkpoint = c->self.ending = false;
+    c->self.stop = c->self.checkpoint = c->self.forget = c->self.ending = false;
     c->saved_message = 0;
     c->ending = NULL;
     return gone;
