@@ -222,6 +222,28 @@ static void a_forget_in_terminate_affects_no_process(void **state)
     assert_int_equal(count_listeners(start("a@test")), LISTENERS - 1);
 }
 
+static int stop_if_even(mesh_process *self, void *state, mesh_term snapshot)
+{
+    const mesh_bytes id = mesh_id(self);
+    const bool is_even = (((const char *)id.data)[id.len - 1] - '0') % 2 == 0;
+    return is_even ? mesh_stop(self, (mesh_term){0}) : listener_start(self, state, snapshot);
+}
+
+static void a_stop_in_restore_ends_only_its_process(void **state)
+{
+    (void)state;
+    module.restore = stop_if_even;
+    mesh_node *a = start_with_listeners("a@test"), *b = start("b@test");
+    if (module.durable) /* then the rest restart from the store */
+        mesh_test_crash(a);
+    else
+        assert_int_equal(mesh_node_stop(a), MESH_OK);
+    mesh_test_advance(SETTLE_MS);
+    assert_int_equal(count_processes(b), LISTENERS / 2);
+    assert_int_equal(count_listeners(b), LISTENERS / 2);
+    assert_int_equal(count_processes(b), LISTENERS / 2);
+}
+
 #define WITH(test, kind)                                                                                               \
     {                                                                                                                  \
 #test " (" #kind ")", test, set_up, tear_down, &(kind)                                                         \
@@ -242,6 +264,8 @@ int main(void)
         WITH(the_idle_time_counts_from_a_restart, durable),
         WITH(the_idle_time_counts_from_a_restart, not_durable),
         WITH(a_forget_in_terminate_affects_no_process, durable),
+        WITH(a_stop_in_restore_ends_only_its_process, durable),
+        WITH(a_stop_in_restore_ends_only_its_process, not_durable),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

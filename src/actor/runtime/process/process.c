@@ -130,13 +130,18 @@ __attribute__((noinline)) static bool process_checkpoint_or_stop(struct runtime 
     return !process_end(rt, c->worker, c, a, &e);
 }
 
+static ON_PATH bool process_apply_requests(struct runtime *rt, struct coroutine *c, struct actor *a)
+{
+    return __builtin_expect(!c->self.checkpoint && !c->self.stop, 1) || process_checkpoint_or_stop(rt, c, a);
+}
+
 ON_PATH bool process_after_handler(struct runtime *rt, struct coroutine *c, struct actor *a, struct message *m, int rc)
 {
     struct worker *w = c->worker;
     if (__builtin_expect(rc != MESH_OK, 0) && !process_is_no_crash(c, a, rc))
         return !process_crash(rt, w, c, a, m, rc);
     deferred_reply_on_return(rt, w, a, m);
-    return __builtin_expect(!c->self.checkpoint && !c->self.stop, 1) || process_checkpoint_or_stop(rt, c, a);
+    return process_apply_requests(rt, c, a);
 }
 
 __attribute__((noinline)) bool process_keep_or_remove(struct runtime *rt, struct worker *w, struct actor *a)
@@ -330,8 +335,8 @@ bool process_handle(struct worker *w, struct coroutine *c, struct actor *a, stru
         if (m->once == MESSAGE_ONCE_POST || m->once == MESSAGE_ONCE_KEY)
             return a->class->state_ops->handle(c, a, m);
     }
-    if (__builtin_expect(m->kind > MESSAGE_INFO, 0))
-        return process_handle_signal(rt, w, c, a, m);
+    if (__builtin_expect(m->kind > MESSAGE_INFO, 0)) /* a signal may run `init` or `restore`, and no handler */
+        return process_handle_signal(rt, w, c, a, m) && process_apply_requests(rt, c, a);
     if (m->kind == MESSAGE_CALL)
         process_accept_call(w, a, m);
     else if (__builtin_expect(m->conflict, 0))
