@@ -62,8 +62,9 @@ static void lru_splice(struct lru *lru, uint32_t to, uint32_t from)
     links[from].next = links[from].prev = from;
 }
 
-/* Moves the window so that it includes `now`. */
-static void lru_advance(struct lru *lru, uint32_t now)
+/* Moves the window so that it includes `now`, and returns its last tick. That is later than `now` if another thread
+ * has read the clock later and taken the lock first. */
+static uint32_t lru_advance(struct lru *lru, uint32_t now)
 {
     if ((int32_t)(now - lru->first_tick) >= 2 * LRU_TICKS) /* after a long gap, splice each list once */
         for (; lru->first_tick % LRU_TICKS != 0; lru->first_tick++)
@@ -72,6 +73,7 @@ static void lru_advance(struct lru *lru, uint32_t now)
         lru_splice(lru, lru_old(lru), lru_head(lru, lru->first_tick++));
     if ((int32_t)(now - lru->first_tick) >= LRU_TICKS)
         lru->first_tick = now - LRU_TICKS + 1;
+    return lru->first_tick + LRU_TICKS - 1;
 }
 
 static void lru_put(struct lru *lru, uint32_t at, uint32_t tick, uint32_t now)
@@ -124,8 +126,7 @@ void lru_add(struct lru *lru, const struct actor *a, uint64_t now_ns)
     if (a->slot >= lru->slots || a->class->capability->supervised)
         return;
     spin_lock(&lru->lock);
-    lru_advance(lru, now);
-    lru_put(lru, a->slot, now, now);
+    lru_put(lru, a->slot, now, lru_advance(lru, now));
     lru->count++;
     spin_unlock(&lru->lock);
 }
@@ -158,7 +159,7 @@ static struct actor *lru_choose(struct runtime *rt, uint32_t now)
     struct lru *lru = &rt->lru;
     struct actor *best = NULL;
     uint32_t best_use = 0;
-    lru_advance(lru, now);
+    now = lru_advance(lru, now);
     for (uint32_t examined = 0; examined < lru->count && examined < LRU_SCAN_MAX; examined++) {
         const uint32_t at = lru_first(lru, now);
         assert(at < lru->slots);

@@ -5,6 +5,9 @@
 #include <stdio.h>
 #include <time.h>
 
+#include "actor/runtime/runtime.h"
+#include "actor/runtime/scheduler/coroutine.h"
+#include "base/util/clock.h"
 #include "support/limits.h"
 #include "support/record.h"
 
@@ -263,6 +266,25 @@ static void test_the_longest_idle_process_is_evicted(void **state)
         assert_string_equal(gone[i], leaves[i]);
     }
     assert_int_equal(act_number(node, "id0", act_add, NULL), 3);
+}
+
+/* Lists the running process as would a thread that has read the clock a second later. */
+static int evict_with_a_stale_clock(struct scene *s)
+{
+    struct runtime *rt = s->self->runtime;
+    assert_false(lru_remove(&rt->lru, s->self->actor));
+    lru_add(&rt->lru, s->self->actor, clock_now_ns() + 1000000000);
+    assert_false(lru_evict(rt, NULL));
+    return act_add(s);
+}
+
+static void test_eviction_with_a_stale_clock(void **state)
+{
+    (void)state;
+    mesh_node_options o = {.max_processes = 1};
+    restart(&o);
+    assert_int_equal(act_number(node, "busy", evict_with_a_stale_clock, NULL), 1);
+    assert_int_equal(act_number(node, "next", act_add, NULL), 1);
 }
 
 /* A refusal only when all are busy. */
@@ -874,6 +896,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_passivate_in_a_handler, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_idle_timeout, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_the_longest_idle_process_is_evicted, set_up_clock, tear_down_clock),
+        cmocka_unit_test_setup_teardown(test_eviction_with_a_stale_clock, set_up_clock, tear_down_clock),
         cmocka_unit_test_setup_teardown(test_max_processes, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_max_shard, set_up, tear_down),
         cmocka_unit_test_setup_teardown(test_full_mailbox, set_up, tear_down),
