@@ -1,5 +1,6 @@
 mesh_sources(
     fibers.c
     servers.c
+    throttle.c
     wires.c
     world.c)

@@ -8,6 +8,8 @@
 #include "base/util/alloc.h"
 #include "base/util/bytes.h"
 #include "base/util/clock.h"
+#include "base/util/minmax.h"
+#include "base/util/threads/wait.h"
 #include "net/distribution/codec/flags.h"
 #include "net/groups/groups.h"
 #include "net/otp/service.h"
@@ -15,14 +17,18 @@
 #include "node/core/membership.h"
 #include "node/core/node.h"
 #include "node/core/storage/find.h"
+#include "node/testkit/throttle.h"
 
 #define SILENCE_NS (UINT64_C(1000000) * WIRES_SILENCE_MS)
+#define WIRES_FLUSH_POLL_NS UINT64_C(1000000)
 
 struct wires_node {
     struct wires_node *next;
     struct wires *wires;
     struct mesh_node *node;
     struct service service; /* the node's name and creation; its only action is send */
+    uint64_t lost_bytes;    /* untaken on links that have ended during its stop */
+    const struct service *lost_peer;
     bool stopped, crashed;
 };
 
@@ -55,6 +61,7 @@ struct wire_end {
     struct wire_end *other;
     struct node_link *link;            /* the membership's handle for this link */
     struct wire_packet *first, **last; /* FIFO of packets in flight to this end */
+    struct throttle *throttle;         /* for the messages from this end; NULL without a bandwidth */
     bool up;                           /* the node was notified that the link is up */
     bool down;                         /* the node was notified that the link is down, or never will be */
     bool closed;                       /* this end accepts no more sends */
@@ -74,6 +81,8 @@ struct wires {
     struct wire_end *ends; /* including those of ended links */
     struct wires_dial *dials;
     uint64_t packets;
+    uint64_t bytes_per_s; /* of new links; 0: unlimited */
+    struct outbox_limits limits;
     bool relink; /* a new link may have become possible */
     bool ended;  /* the test is ending: create no more links */
 };
@@ -151,11 +160,28 @@ static void wires_free_packet(struct wire_packet *p)
     free(p);
 }
 
+/* Returns the marked bytes in the throttle of a live link. With `mark`, it first marks all. */
+static uint64_t wires_count_owed(const struct wire_end *e, bool mark)
+{
+    return e->throttle != NULL && !e->lost && !e->down ? outbox_count_owed(&e->throttle->outbox, mark) : 0;
+}
+
+/* Call it when e's link ends. */
+static void wires_note_loss(const struct wire_end *e)
+{
+    const uint64_t bytes = wires_count_owed(e, true);
+    if (bytes == 0 || state_stop_began_ns(&e->at->node->runtime) == 0)
+        return;
+    e->at->lost_bytes += bytes;
+    e->at->lost_peer = &e->other->at->service;
+}
+
 /* Drops the packets in flight to e, and enqueues the notice that its link is down. */
 static void wires_drop_link(struct wire_end *e)
 {
     while (e->first != NULL)
         wires_free_packet(wires_dequeue(e));
+    wires_note_loss(e);
     e->closed = e->lost = true;
     if (!e->down)
         wires_enqueue(e, PACKET_DOWN, NULL, 0);
@@ -175,34 +201,56 @@ static void wires_close_link(struct wire_end *e)
 
 /* ---- Transport callbacks ---- */
 
-static int wires_send_block(struct wire_end *e, enum packet_kind kind, struct block *block)
+static int wires_send_copy(struct wire_end *from, enum packet_kind kind, mesh_bytes a, mesh_bytes b)
 {
+    struct block *block = block_create(a.len + b.len);
     if (block == NULL)
         return MESH_ENOMEM;
-    if (e->closed || e->other->lost) { /* if only the peer's end is lost, e does not know yet */
-        block_release(block);
-        return e->closed ? MESH_ENOPROCESS : MESH_OK;
-    }
-    wires_send_packet(e, kind, block);
+    bytes_put(bytes_put(block->bytes, a.data, a.len), b.data, b.len);
+    wires_send_packet(from, kind, block);
     return MESH_OK;
 }
 
-static struct block *wires_copy(mesh_bytes a, mesh_bytes b)
+/* In a throttle, the kind of the packet precedes the message. */
+static int wires_send(struct wire_end *e, uint8_t kind, struct outbox_message m)
 {
-    struct block *block = block_create(a.len + b.len);
-    if (block != NULL) {
-        memcpy(block->bytes, a.data, a.len);
-        if (b.len > 0)
-            memcpy(block->bytes + a.len, b.data, b.len);
-    }
-    return block;
+    if (e->closed || e->other->lost) /* if only the peer's end is lost, e does not know yet */
+        return e->closed ? MESH_ENOPROCESS : MESH_OK;
+    if (e->throttle == NULL)
+        return wires_send_copy(e, kind, m.control, m.message);
+    uint8_t *head = must_calloc(1, 1 + m.control.len);
+    head[0] = kind;
+    bytes_put(head + 1, m.control.data, m.control.len);
+    m.control = (mesh_bytes){head, 1 + m.control.len};
+    const int rc = throttle_put(e->throttle, &m);
+    free(head);
+    return rc;
+}
+
+static void wires_on_passed(void *context, mesh_bytes body)
+{
+    struct wire_end *e = context;
+    const uint8_t *kind = body.data;
+    if (wires_send_copy(e, *kind, (mesh_bytes){kind + 1, body.len - 1}, (mesh_bytes){0}) != MESH_OK)
+        wires_close_link(e);
 }
 
 static int wires_on_send(void *peer, mesh_bytes message, struct block *block, struct send_options opts)
 {
-    (void)block; /* may contain more than the message, so copy instead of sharing it */
-    (void)opts;
-    return wires_send_block(peer, PACKET_MESSAGE, wires_copy(message, (mesh_bytes){NULL, 0}));
+    const struct outbox_message m = {.message = message,
+                                     .block = block,
+                                     .sender = opts.order,
+                                     .force = opts.force,
+                                     .fence = opts.fence,
+                                     .urgent = opts.urgent,
+                                     .housekeeping = opts.urgent || opts.fence};
+    return wires_send(peer, PACKET_MESSAGE, m);
+}
+
+static bool wires_on_has_room(void *peer, size_t bytes)
+{
+    const struct wire_end *e = peer;
+    return e->throttle == NULL || outbox_has_room(&e->throttle->outbox, bytes);
 }
 
 static void wires_on_close(void *peer)
@@ -227,13 +275,14 @@ static struct wire_end *wires_find_end(const struct wires_node *at, mesh_bytes p
 static int wires_on_control(void *context, mesh_bytes peer, const struct control *message, uint64_t sender)
 {
     struct wire_end *e = wires_find_end(context, peer);
-    mesh_bytes rest;
-    (void)sender;
+    struct outbox_message m = {.sender = ~sender, .force = true}; /* apart from the orders of requests */
     if (e == NULL || !e->up)
         return MESH_ENOPROCESS;
     LOCAL_BUF(control);
-    int rc = control_put(&control, message, DIST_OFFERED | DIST_MESH, &rest);
-    return rc ? rc : wires_send_block(e, PACKET_CONTROL, wires_copy(mesh_buf_bytes(&control), rest));
+    int rc = control_put(&control, message, DIST_OFFERED | DIST_MESH, &m.message);
+    m.control = mesh_buf_bytes(&control);
+    m.housekeeping = sender == PIDS_GROUPS || control_is_relation(message->kind);
+    return rc ? rc : wires_send(e, PACKET_CONTROL, m);
 }
 
 static void wires_on_connect(void *context, mesh_bytes peer)
@@ -275,6 +324,7 @@ static void wires_deliver_control(struct wires_node *at, mesh_bytes peer, mesh_b
 static void wires_notify_down(struct wire_end *e)
 {
     struct wires_node *at = e->at;
+    wires_note_loss(e);
     at->wires->relink = e->down = true;
     if (!e->up)
         return;
@@ -314,6 +364,8 @@ static struct wire_end *wires_make_end(struct wires_node *at)
     struct wire_end *e = must_calloc(1, sizeof *e);
     *e = (struct wire_end){.next = at->wires->ends, .at = at};
     e->last = &e->first;
+    if (at->wires->bytes_per_s != 0)
+        e->throttle = throttle_create(at->wires->bytes_per_s, &at->wires->limits);
     at->wires->ends = e;
     return e;
 }
@@ -392,6 +444,13 @@ static bool wires_is_blocked(const struct wire_end *e)
     return wires_is_gone(e->at) || (!e->lost && wires_cut_since(e->at->wires, e->other->at, e->at) != 0);
 }
 
+/* Returns when the throttle of the messages to e advances next, or UINT64_MAX. */
+static uint64_t wires_throttle_due_ns(const struct wire_end *e)
+{
+    return e->other->throttle == NULL || e->other->lost || e->lost || wires_is_blocked(e) ? UINT64_MAX
+                                                                                          : e->other->throttle->due_ns;
+}
+
 bool wires_step(struct wires *wires, uint64_t now_ns, uint64_t random)
 {
     struct wire_end *chosen = NULL;
@@ -404,6 +463,8 @@ bool wires_step(struct wires *wires, uint64_t now_ns, uint64_t random)
         return true;
     }
     for (struct wire_end *e = wires->ends; e != NULL; e = e->next) {
+        while (wires_throttle_due_ns(e) <= now_ns)
+            throttle_advance(e->other->throttle, wires_on_passed, e->other);
         if (e->first == NULL || e->first->due_ns > now_ns || wires_is_blocked(e))
             continue;
         count++;
@@ -426,19 +487,41 @@ uint64_t wires_next_ns(const struct wires *wires)
         uint64_t at = since != 0 ? since + SILENCE_NS : UINT64_MAX;
         if (e->first != NULL && !wires_is_blocked(e))
             at = e->first->due_ns;
-        next = at < next ? at : next;
+        next = min_u64(next, min_u64(at, wires_throttle_due_ns(e)));
     }
     return next;
 }
 
 /* ---- Members ---- */
 
+static void wires_on_mark_output(void *context)
+{
+    const struct wires_node *m = context;
+    for (struct wire_end *e = m->wires->ends; e != NULL; e = e->next)
+        if (e->at == m)
+            (void)wires_count_owed(e, true);
+}
+
+static uint64_t wires_on_count_untaken(void *context, char peer[MESH_NAME_SIZE])
+{
+    const struct wires_node *m = context;
+    uint64_t bytes = 0;
+    for (const struct wire_end *e = m->wires->ends; e != NULL; e = e->next) {
+        if (e->at != m || wires_count_owed(e, false) == 0)
+            continue;
+        bytes += wires_count_owed(e, false);
+        bytes_to_text(peer, service_self(&e->other->at->service));
+    }
+    return bytes;
+}
+
 /* Closes all links of a stopping node, which receives nothing afterwards. */
 static uint64_t wires_on_stop(void *context, uint64_t until_ns, char peer[MESH_NAME_SIZE])
 {
-    (void)until_ns;
-    peer[0] = '\0';
     struct wires_node *m = context;
+    for (wires_on_mark_output(m); wires_on_count_untaken(m, peer) > 0 && clock_now_ns() < until_ns;
+         wires_on_mark_output(m))
+        wait_ns(WIRES_FLUSH_POLL_NS);
     m->stopped = true;
     for (struct wire_end *e = m->wires->ends; e != NULL; e = e->next) {
         if (e->at != m || e->down)
@@ -448,11 +531,18 @@ static uint64_t wires_on_stop(void *context, uint64_t until_ns, char peer[MESH_N
             wires_free_packet(wires_dequeue(e));
         wires_notify_down(e);
     }
-    return 0;
+    if (m->lost_bytes > 0)
+        bytes_to_text(peer, service_self(m->lost_peer));
+    return m->lost_bytes;
 }
 
-static const struct transport_ops wires_transport_ops = {
-    .send = wires_on_send, .close = wires_on_close, .release = wires_on_release, .stop = wires_on_stop};
+static const struct transport_ops wires_transport_ops = {.send = wires_on_send,
+                                                         .has_room = wires_on_has_room,
+                                                         .close = wires_on_close,
+                                                         .release = wires_on_release,
+                                                         .mark_output = wires_on_mark_output,
+                                                         .count_untaken = wires_on_count_untaken,
+                                                         .stop = wires_on_stop};
 static const struct remote_ops wires_remote_ops = {
     .send = wires_on_control, .connect = wires_on_connect, .find = find_serve};
 static const struct service_actions wires_service_actions = {.send = wires_on_reply};
@@ -482,6 +572,12 @@ bool wires_has(const struct wires *wires, const struct mesh_node *node)
 }
 
 /* ---- Faults ---- */
+
+void wires_set_bandwidth(struct wires *wires, uint64_t bytes_per_s, size_t backlog_bytes)
+{
+    wires->bytes_per_s = bytes_per_s;
+    wires->limits = (struct outbox_limits){.bytes = backlog_bytes, .large_bytes = backlog_bytes};
+}
 
 void wires_cut(struct wires *wires, struct mesh_node *from, struct mesh_node *to)
 {
@@ -547,6 +643,7 @@ void wires_destroy(struct wires *wires)
         wires->ends = e->next;
         while (e->first != NULL)
             wires_free_packet(wires_dequeue(e));
+        throttle_destroy(e->throttle);
         free(e);
     }
     for (struct wires_node *m; (m = wires->members) != NULL;) {

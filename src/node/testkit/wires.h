@@ -4,11 +4,13 @@
  * between two nodes is a path, which can be delayed or cut. Packets on a cut path stay queued. After WIRES_SILENCE_MS
  * of silence the link ends on both sides and they are dropped. No new link comes up while either path is cut.
  *
- * Packets are delivered one at a time, in order for each end of a link. */
+ * Packets are delivered one at a time, in order for each end of a link. If links have a bandwidth, a message first
+ * passes a throttle (throttle.h), where others may overtake it. It counts as taken by the peer once it has passed. */
 #ifndef NODE_TESTKIT_WIRES_H
 #define NODE_TESTKIT_WIRES_H
 
 #include <stdbool.h>
+#include <stddef.h>
 #include <stdint.h>
 
 enum { WIRES_SILENCE_MS = 3000 }; /* equals NET_PROBE_MS in net/distribution/net.h */
@@ -20,6 +22,10 @@ struct wires *wires_create(void);
 
 /* All nodes must have stopped. */
 void wires_destroy(struct wires *wires);
+
+/* Gives each direction of later links a bandwidth. backlog_bytes limits its queued small messages, and likewise the
+ * large ones; 0: as on a real link. */
+void wires_set_bandwidth(struct wires *wires, uint64_t bytes_per_s, size_t backlog_bytes);
 
 /* Adds a node to the cluster. Returns false if it has already joined one or has had a capability. */
 bool wires_join(struct wires *wires, struct mesh_node *node);
