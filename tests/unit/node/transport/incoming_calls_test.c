@@ -427,6 +427,7 @@ static void calls_in_flight_are_bounded(void **state)
     next(&s, &c);
     assert_int_equal(c.kind, CONTROL_DOWN);
     silence(&s);
+    shutdown(s.link.fd, SHUT_WR); /* or the stop would wait for this peer to read all the replies */
     finish(&s);
 }
 
