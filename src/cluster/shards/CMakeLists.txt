@@ -17,6 +17,7 @@ mesh_sources(
     migration.c
     origin.c
     orphans.c
+    pacing.c
     partial.c
     plan.c
     progress.c

@@ -56,6 +56,7 @@ static void capabilities_reindex(struct cluster *c)
 static void capabilities_free_capability(struct cluster_cap *cap)
 {
     claims_fini(cap);
+    pacing_drop(cap, NO_MEMBER);
     heal_fini(cap);
     backing_fini(cap);
     orphans_fini(cap);
@@ -549,7 +550,8 @@ void capabilities_send_hello(struct cluster *c, uint16_t slot)
     writer_number(&w, F_ROOM, handoff_own_room(c));
     writer_number(&w, F_KNOWS,
                   CLUSTER_POSTS | CLUSTER_KEYS | CLUSTER_RECALLS | CLUSTER_KEY_LOOKUP | CLUSTER_DURABLE |
-                      CLUSTER_CLIENTS | CLUSTER_MARKS | (c->config.majority_of != 0 ? CLUSTER_BACKING : 0));
+                      CLUSTER_CLIENTS | CLUSTER_MARKS | CLUSTER_PACING |
+                      (c->config.majority_of != 0 ? CLUSTER_BACKING : 0));
     capabilities_put_entries(c, &w);
     capabilities_put_sets(c, &w, F_HOLDS);
     capabilities_put_sets(c, &w, F_LEFT);

@@ -134,6 +134,17 @@ static const char *check_claims(const struct cluster *c, const struct cluster_ca
     return NULL;
 }
 
+static const char *check_pacing(const struct cluster *c, const struct cluster_cap *cap)
+{
+    uint32_t shards = 0;
+    for (const struct queued_claim *claim = cap->pacing.claims; claim != NULL; claim = claim->next) {
+        INVARIANT(is_ready(c, claim->peer) && claim->set.count > 0, "a queued claim has shards and a ready peer");
+        shards += claim->set.count;
+    }
+    INVARIANT(shards == cap->pacing.shards, "queued shards are counted");
+    return NULL;
+}
+
 static const char *check_busy(const struct cluster *c, const struct cluster_cap *cap)
 {
     uint32_t counts[2] = {0, 0};
@@ -211,6 +222,7 @@ const char *cluster_check(const struct cluster *c)
         violated = check_references(c, cap);
         violated = violated ? violated : check_shards(c, cap);
         violated = violated ? violated : check_claims(c, cap);
+        violated = violated ? violated : check_pacing(c, cap);
         violated = violated ? violated : check_busy(c, cap);
         violated = violated ? violated : check_peer_sets(c, cap, true);
         violated = violated ? violated : check_peer_sets(c, cap, false);

@@ -105,7 +105,8 @@ void claims_open(struct cluster *c, struct cluster_cap *cap, struct shards *set)
 
 static bool claims_is_open(const struct claim_request *request, uint32_t i)
 {
-    return request->answers[i] == ANSWER_OPEN || request->answers[i] == ANSWER_MOVING;
+    return request->answers[i] == ANSWER_OPEN || request->answers[i] == ANSWER_QUEUED ||
+           request->answers[i] == ANSWER_MOVING;
 }
 
 /* A shard is never requested while an answer is open: one answer could be a refusal that ends the claim, while the
@@ -331,7 +332,11 @@ int claims_receive_grant(struct cluster *c, uint16_t slot, const struct cluster_
     if (!error)
         error = claims_read_answer(cap, claim, request, m, F_MOVING, ANSWER_MOVING);
     if (!error)
+        error = claims_read_answer(cap, claim, request, m, F_QUEUED, ANSWER_QUEUED);
+    if (!error)
         error = claims_read_promised(c, cap, claim, request, m);
+    if (message_has(m, F_QUEUED))
+        action_shard(c, CLUSTER_WAKE, cap, CLUSTER_ALL, 0);
     c->dirty = true;
     return error;
 }
@@ -649,6 +654,8 @@ static uint16_t claims_best_relay(const struct cluster *c, const struct claim *c
         const struct claim_request *request = &claim->requests[j];
         if (request->answers[i] == ANSWER_MOVING)
             return NO_MEMBER;
+        if (request->answers[i] == ANSWER_QUEUED)
+            return request->peer;
         if (request->peer == holder && request->answers[i] == ANSWER_REFUSED &&
             (c->partitioned || partial_differs(c, holder)))
             return holder;
@@ -660,7 +667,7 @@ static uint16_t claims_best_relay(const struct cluster *c, const struct claim *c
 
 uint16_t claims_find_relay(const struct cluster *c, const struct cluster_cap *cap, uint32_t shard)
 {
-    for (const struct claim *claim = cap->claims; c->differing > 0 && claim != NULL; claim = claim->next) {
+    for (const struct claim *claim = cap->claims; claim != NULL; claim = claim->next) {
         const int32_t i = shards_find(&claim->set, shard);
         if (i >= 0 && claim->status[i] != CLAIM_ENDED)
             return claims_best_relay(c, claim, (uint32_t)i, cap->records[shard].promise);

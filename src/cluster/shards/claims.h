@@ -9,6 +9,7 @@ enum claim_answer {
     ANSWER_OPEN, /* sent and unanswered */
     ANSWER_REFUSED,
     ANSWER_PROMISED,
+    ANSWER_QUEUED,
     ANSWER_MOVING,
     ANSWER_GRANTED,
 };

@@ -106,6 +106,8 @@ void cluster_run(struct cluster *c)
         for (uint16_t slot = 1; slot < c->member_count; slot++)
             if (c->members[slot].out.unsent != NULL)
                 handoff_run(c, slot);
+        for (uint32_t i = 0; i < c->capability_count; i++)
+            pacing_run(c, c->capabilities[i]);
     }
     if (c->dirty)
         c->wake_ms = c->now_ms;

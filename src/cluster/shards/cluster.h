@@ -371,6 +371,7 @@ enum cluster_feature {
     CLUSTER_DURABLE = 32,    /* excludes BEAM nodes from a capability with durable processes */
     CLUSTER_CLIENTS = 64,    /* actor/live/clients.h */
     CLUSTER_MARKS = 128,     /* tells the mark of a running process from a snapshot: actor/state/awake.h */
+    CLUSTER_PACING = 256,    /* releases claimed shards in batches: pacing.c */
 };
 
 bool cluster_supports(const struct cluster *c, uint16_t peer, enum cluster_feature feature);

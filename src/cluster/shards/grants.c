@@ -2,8 +2,8 @@
  *
  * A node grants a shard only if its own view names the claimer (rule 4). A grant is a promise (rule 5): no other node
  * gets the shard until a later claimer reports that the grantee has released it, or the grantee's link is down. One
- * answer has a verdict for every shard of the claim. A held shard is handed over first, and its grant follows its last
- * snapshot.
+ * answer has a verdict for every shard of the claim. A held shard is queued for its hand-off (pacing.c), and its grant
+ * follows its last snapshot.
  *
  * Nodes that hold nothing promise too, so a claimer that cannot reach the holder is blocked by any common peer.
  * Requests are routed by the promises. */
@@ -18,6 +18,8 @@ enum grants_verdict {
     VERDICT_REFUSED,
     VERDICT_MOVING,
     VERDICT_PROMISED,
+    VERDICT_QUEUED,
+    VERDICT_COUNT,
 };
 
 /* Shards that, according to the claimer, another node has renounced. */
@@ -112,6 +114,8 @@ static enum grants_verdict grants_decide(struct cluster *c, struct cluster_cap *
     if (!grants_view_names(c, cap, shard, slot) || record->flags & SHARD_PAUSED)
         return VERDICT_REFUSED;
     if (record->state == SHARD_HELD) {
+        if (!leaving && cap->pacing.shards < cap->record_count) /* which bounds the queue */
+            return VERDICT_QUEUED;
         grants_release(c, cap, shard, slot, seq);
         return VERDICT_MOVING;
     }
@@ -225,8 +229,9 @@ static void grants_put_promised(struct cluster *c, const struct cluster_cap *cap
     shards_fini(&group);
 }
 
-static void grants_answer(struct cluster *c, struct cluster_cap *cap, uint16_t slot, const struct cluster_message *m,
-                          const struct shards *verdicts)
+/* cap is NULL if this node does not know the capability with `total` shards. */
+static void grants_answer(struct cluster *c, struct cluster_cap *cap, uint16_t slot, mesh_bytes name, uint32_t total,
+                          uint32_t seq, const struct shards *verdicts)
 {
     struct writer w;
     if (cap != NULL)
@@ -236,26 +241,57 @@ static void grants_answer(struct cluster *c, struct cluster_cap *cap, uint16_t s
     writer_begin(&w, MESSAGE_VERSION, OP_GRANT);
     writer_number(&w, F_CLOCK, cluster_clock(c));
     writer_number(&w, F_DIGEST, c->digest);
-    writer_bytes(&w, F_CAP, message_bytes(m, F_CAP));
-    writer_number(&w, F_SHARDS, message_number(m, F_SHARDS));
-    writer_number(&w, F_SEQ, message_number(m, F_SEQ));
+    writer_bytes(&w, F_CAP, name);
+    writer_number(&w, F_SHARDS, total);
+    writer_number(&w, F_SEQ, seq);
     writer_number(&w, F_MINE, c->claim_seq);
-    grants_put_verdict(&w, F_SET, &verdicts[VERDICT_GRANTED], (uint32_t)message_number(m, F_SHARDS));
-    grants_put_verdict(&w, F_REFUSED, &verdicts[VERDICT_REFUSED], (uint32_t)message_number(m, F_SHARDS));
-    grants_put_verdict(&w, F_MOVING, &verdicts[VERDICT_MOVING], (uint32_t)message_number(m, F_SHARDS));
+    grants_put_verdict(&w, F_SET, &verdicts[VERDICT_GRANTED], total);
+    grants_put_verdict(&w, F_REFUSED, &verdicts[VERDICT_REFUSED], total);
+    grants_put_verdict(&w, F_MOVING, &verdicts[VERDICT_MOVING], total);
+    grants_put_verdict(&w, F_QUEUED, &verdicts[VERDICT_QUEUED], total);
     if (cap != NULL) {
         grants_put_promised(c, cap, &w, &verdicts[VERDICT_PROMISED]);
         busy_put(c, &w, cap, &verdicts[VERDICT_GRANTED], slot);
     }
     action_send(c, slot, &w);
+    if (cap != NULL && verdicts[VERDICT_REFUSED].count + verdicts[VERDICT_PROMISED].count > 0)
+        bit_set(cap->blocked, slot);
+}
+
+void grants_answer_queued(struct cluster *c, struct cluster_cap *cap, struct queued_claim *claim, uint32_t batch)
+{
+    struct shards verdicts[VERDICT_COUNT] = {{NULL, 0, 0}};
+    struct shards *moving = &verdicts[VERDICT_MOVING], *refused = &verdicts[VERDICT_REFUSED];
+    uint32_t kept = 0;
+    for (uint32_t i = 0; i < claim->set.count; i++) {
+        const uint16_t shard = claim->set.at[i];
+        const struct shard_record *record = &cap->records[shard];
+        if (record->state != SHARD_HELD || record->flags & SHARD_PAUSED ||
+            (claim->view != cap->view && !grants_view_names(c, cap, shard, claim->peer))) {
+            shards_push(refused, shard);
+            cap->notify = c->dirty = true; /* a repeated claim may get another verdict */
+        } else if (moving->count < batch) {
+            grants_release(c, cap, shard, claim->peer, claim->seq);
+            shards_push(moving, shard);
+        } else {
+            claim->set.at[kept++] = shard;
+        }
+    }
+    if (kept < claim->set.count)
+        grants_answer(c, cap, claim->peer, capability_name(cap), cap->record_count, claim->seq, verdicts);
+    cap->pacing.shards -= claim->set.count - kept;
+    claim->set.count = kept;
+    claim->view = cap->view;
+    shards_fini(moving);
+    shards_fini(refused);
 }
 
 int grants_receive_claim(struct cluster *c, uint16_t slot, const struct cluster_message *m)
 {
-    uint64_t total = message_number(m, F_SHARDS);
-    struct shards requested = {NULL, 0, 0}, verdicts[4] = {{NULL, 0, 0}};
+    const uint64_t total = message_number(m, F_SHARDS), seq = message_number(m, F_SEQ);
+    struct shards requested = {NULL, 0, 0}, verdicts[VERDICT_COUNT] = {{NULL, 0, 0}};
     struct grants_released_list releases = {NULL, 0};
-    if (total == 0 || total > RING_SHARDS_MAX || message_number(m, F_SEQ) > UINT32_MAX)
+    if (total == 0 || total > RING_SHARDS_MAX || seq > UINT32_MAX)
         return MESH_EBADTERM;
     int error = shards_read(message_bytes(m, F_SET), (uint32_t)total, &requested);
     struct cluster_cap *cap = capability_find(c, message_bytes(m, F_CAP));
@@ -269,18 +305,17 @@ int grants_receive_claim(struct cluster *c, uint16_t slot, const struct cluster_
         error = grants_read_releases(c, cap, m, &releases);
     }
     if (!error && cap != NULL)
-        grants_decide_all(c, cap, slot, (uint32_t)message_number(m, F_SEQ), &requested, &releases, verdicts);
+        grants_decide_all(c, cap, slot, (uint32_t)seq, &requested, &releases, verdicts);
     for (uint32_t i = 0; !error && cap == NULL && i < requested.count; i++)
         shards_push(&verdicts[VERDICT_REFUSED], requested.at[i]);
-    if (!error) {
-        grants_answer(c, cap, slot, m, verdicts);
-        if (cap != NULL && verdicts[VERDICT_REFUSED].count + verdicts[VERDICT_PROMISED].count > 0)
-            bit_set(cap->blocked, slot);
-        if (cap != NULL)
-            action_shard(c, CLUSTER_WAKE, cap, CLUSTER_ALL, 0);
+    if (!error)
+        grants_answer(c, cap, slot, message_bytes(m, F_CAP), (uint32_t)total, (uint32_t)seq, verdicts);
+    if (!error && cap != NULL) {
+        pacing_add(c, cap, slot, (uint32_t)seq, &verdicts[VERDICT_QUEUED]);
+        action_shard(c, CLUSTER_WAKE, cap, CLUSTER_ALL, 0);
     }
     grants_free_releases(&releases);
-    for (size_t v = 0; v < 4; v++)
+    for (size_t v = 0; v < VERDICT_COUNT; v++)
         shards_fini(&verdicts[v]);
     shards_fini(&requested);
     return error;
@@ -333,6 +368,7 @@ static void grants_end_promise(struct cluster_cap *cap, uint32_t shard, struct s
 static void grants_end_promises(struct cluster *c, struct cluster_cap *cap, uint16_t slot)
 {
     struct shards given = {NULL, 0, 0};
+    pacing_drop(cap, slot);
     for (uint32_t s = 0; s < cap->record_count; s++) {
         if (cap->records[s].promise != slot)
             continue;

@@ -71,6 +71,7 @@ static void handoff_put(struct cluster *c, struct handoff *out, struct migration
     *at = p;
     out->count++;
     p->cap->queued++;
+    p->cap->pacing.bytes += migration_cost(p);
     c->dirty = true;
 }
 

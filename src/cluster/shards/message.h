@@ -59,6 +59,7 @@
     X(RELEASES, "releases", LIST) /* [{Node, Seq, Set}]: shards that Node has renounced */                             \
     X(REFUSED, "refused", BYTES)  /* a set: the granter's view names another node */                                   \
     X(MOVING, "moving", BYTES)    /* a set: granted after the hand-off */                                              \
+    X(QUEUED, "queued", BYTES)    /* a set: still served by the granter, which answers again */                        \
     X(PROMISED, "promised", LIST) /* [{Node, Seq, Set}]: promised to another */                                        \
     X(MINE, "mine", NUMBER)       /* the granter renounces its claims up to this one */                                \
     X(BUSY, "busy", LIST)         /* [{Shard, Module, Id, Node}]: still inside a handler at Node */                    \

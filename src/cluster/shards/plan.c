@@ -2,7 +2,11 @@
  *
  * Shards without a live holder are claimed at once. Other shards move when the view has been stable for quiet_ms (or
  * after ten times that), so ten joining nodes cause one rebalancing instead of ten; flap damping (members.c) may delay
- * it further. The old holder serves meanwhile. Shards move in batches, because a shard in transit serves no calls. */
+ * it further. The old holder serves meanwhile. They are claimed in batches, which limits what a claim that times
+ * out takes.
+ *
+ * The shards of a leaving node are claimed at once, and it paces their release (pacing.c). A node of an earlier release
+ * does not, so its shards are claimed in batches too. */
 #include "cluster/shards/state.h"
 
 enum {
@@ -39,11 +43,11 @@ static void plan_collect_wanted(struct cluster *c, struct cluster_cap *cap, stru
         const struct shard_record *record = &cap->records[s];
         if (ring_owner(ring, s) != cap->my_index || record->state != SHARD_FREE || record->flags & SHARD_YIELDED)
             continue;
-        bool settled =
-            record->promise != NO_MEMBER && linked(c, record->promise) && bit_get(cap->active, record->promise);
+        const bool served = linked(c, record->promise), settled = served && bit_get(cap->active, record->promise);
+        const bool batched = settled || (served && !cluster_supports(c, record->promise, CLUSTER_PACING));
         if (settled && c->now_ms < move_ms)
             waits = true;
-        else if (settled && cap->claiming + set->count >= MOVES_MAX)
+        else if (batched && cap->claiming + set->count >= MOVES_MAX)
             cap->moves_pending = true;
         else
             shards_push(set, s);

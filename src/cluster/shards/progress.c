@@ -22,6 +22,8 @@ static bool progress_protects(const struct cluster *c, uint32_t seq)
  * other's wait. */
 static void progress_collect_releases(const struct cluster *c, const struct cluster_cap *cap, uint64_t *peers)
 {
+    for (const struct queued_claim *claim = cap->pacing.claims; claim != NULL; claim = claim->next)
+        bit_set(peers, claim->peer); /* with either policy, since its shards are served */
     for (uint32_t s = 0; cap->releasing > 0 && s < cap->record_count; s++) {
         const struct shard_record *record = &cap->records[s];
         if (record->state != SHARD_RELEASING || record->flags & SHARD_PAUSED)
@@ -61,7 +63,7 @@ static void progress_report(struct cluster *c, const struct cluster_cap *cap)
 
 void progress_run(struct cluster *c, struct cluster_cap *cap)
 {
-    if (cap->releasing == 0 && cap->queued == 0) {
+    if (cap->releasing == 0 && cap->queued == 0 && cap->pacing.claims == NULL) {
         cap->report_ms = 0;
         cap->reports = 0;
         return;

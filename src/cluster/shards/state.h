@@ -231,6 +231,27 @@ struct conflicts {
     struct migration *of_shard[];
 };
 
+/* The shards of a peer's claim that this node has answered with `queued`. */
+struct queued_claim {
+    struct queued_claim *next;
+    struct shards set;
+    uint64_t view; /* of the capability, at the last answer */
+    uint32_t seq;
+    uint16_t peer;
+};
+
+struct pacing {
+    struct queued_claim *claims;
+    uint32_t shards; /* in all of them */
+
+    /* The last batch. */
+    uint32_t batch;  /* its limit, in shards */
+    uint32_t ending; /* the releases and busy processes from before it */
+    uint16_t peer;
+    uint64_t began_ms;
+    uint64_t bytes; /* of the snapshots that were queued since */
+};
+
 /* The treatment of BEAM nodes that have a capability with durable processes. */
 enum durable_beam {
     DURABLE_BEAM_NONE,     /* there are no such nodes */
@@ -289,6 +310,7 @@ struct cluster_cap {
     bool promises_changed;           /* since backing_report */
     struct backing *backing;         /* or NULL */
     struct claim *claims;
+    struct pacing pacing;
     struct peer_set *heals;
     struct peer_set *copies;       /* shards being released whose snapshots are copied to a peer */
     struct busy **busy;            /* BUSY_BUCKETS chains, or NULL */
@@ -524,6 +546,12 @@ static inline void standings_touch(struct cluster *c)
 void plan_run(struct cluster *c, struct cluster_cap *cap);
 bool plan_has_next_batch(const struct cluster_cap *cap); /* enough moves have finished to start more */
 
+/* pacing.c */
+/* takes ownership of set's contents */
+void pacing_add(struct cluster *c, struct cluster_cap *cap, uint16_t peer, uint32_t seq, struct shards *set);
+void pacing_drop(struct cluster_cap *cap, uint16_t peer);    /* forgets the peer's claims; NO_MEMBER: all */
+void pacing_run(struct cluster *c, struct cluster_cap *cap); /* after handoff_run, which may make room */
+
 /* yield.c */
 void yield_end(struct cluster_cap *cap);                    /* the view has changed */
 void yield_end_all(struct cluster *c);                      /* a BEAM node has announced its capabilities, or is lost */
@@ -537,7 +565,8 @@ void claims_request_again(struct cluster *c, struct cluster_cap *cap, uint32_t s
 void claims_drop_one(struct cluster *c, struct cluster_cap *cap, uint32_t shard);
 /* Drops the shards that a peer has refused or promised elsewhere, from the claims opened up to since_ms. */
 void claims_drop_blocked(struct cluster *c, struct cluster_cap *cap, uint64_t since_ms);
-/* Returns the peer that blocks this shard's claim and can route towards its holder, or NO_MEMBER. */
+/* Returns the peer that still serves a claimed shard, or blocks the claim and can route towards the holder; or
+ * NO_MEMBER. */
 uint16_t claims_find_relay(const struct cluster *c, const struct cluster_cap *cap, uint32_t shard);
 void claims_run(struct cluster *c, struct cluster_cap *cap);
 int claims_receive_grant(struct cluster *c, uint16_t slot, const struct cluster_message *m);
@@ -556,6 +585,8 @@ int grants_receive_unclaimed(struct cluster *c, struct cluster_cap *cap, uint16_
                              const struct cluster_message *m); /* a late grant, or one without a claim */
 int grants_receive_hold(struct cluster *c, uint16_t slot, const struct cluster_message *m);
 int grants_receive_yield(struct cluster *c, uint16_t slot, const struct cluster_message *m);
+/* Releases up to `batch` shards of the claim, refuses those that it can no longer get, and removes both from it. */
+void grants_answer_queued(struct cluster *c, struct cluster_cap *cap, struct queued_claim *claim, uint32_t batch);
 void grants_notify(struct cluster *c, struct cluster_cap *cap);
 void grants_link_down(struct cluster *c, uint16_t slot);
 void grants_resume_deferred(struct cluster *c, struct cluster_cap *cap, uint32_t shard); /* a dropped claim has ended */

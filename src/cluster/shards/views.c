@@ -49,6 +49,7 @@ struct shard_record *views_records(struct cluster_cap *cap)
 static void views_reset_records(struct cluster *c, struct cluster_cap *cap)
 {
     claims_fini(cap);
+    pacing_drop(cap, NO_MEMBER);
     heal_fini(cap);
     orphans_fini(cap);
     backing_fini(cap);

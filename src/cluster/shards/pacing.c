@@ -1,0 +1,124 @@
+/* Pacing: releases claimed shards in batches, no faster than their snapshots leave.
+ *
+ * A shard in transit serves no calls, so its snapshots must not wait behind those of all other shards. The holder
+ * answers a claim with `queued`, keeps serving, and releases a batch whenever the claimer's window has room. Only the
+ * holder can do that without a round trip for each batch.
+ *
+ * The size of a state is unknown until its process ends. So the first batch is one shard, and each later one is sized
+ * to fill a window, judging by the previous one. */
+#include <assert.h>
+#include <stdlib.h>
+
+#include "base/util/minmax.h"
+#include "cluster/shards/state.h"
+
+enum {
+    PACING_PARTS = 64,        /* a batch is at most this part of all shards, since any of them may be large */
+    PACING_SPREAD_MS = 500,   /* how long processes that end slowly may delay the batches of all shards, in total */
+    PACING_LARGE_WINDOWS = 8, /* a batch of this size does not share the node's bandwidth with the next one */
+};
+
+static void pacing_append(struct pacing *p, struct queued_claim *claim)
+{
+    struct queued_claim **at = &p->claims;
+    while (*at != NULL)
+        at = &(*at)->next;
+    claim->next = NULL;
+    *at = claim;
+}
+
+void pacing_add(struct cluster *c, struct cluster_cap *cap, uint16_t peer, uint32_t seq, struct shards *set)
+{
+    struct pacing *p = &cap->pacing;
+    if (set->count == 0)
+        return;
+    if (p->claims == NULL && c->now_ms >= p->began_ms + PACING_SPREAD_MS)
+        *p = (struct pacing){0}; /* the last batch belongs to an earlier move */
+    struct queued_claim *claim = must_calloc(1, sizeof *claim);
+    *claim = (struct queued_claim){.peer = peer, .seq = seq, .view = cap->view, .set = *set};
+    *set = (struct shards){NULL, 0, 0};
+    p->shards += claim->set.count;
+    pacing_append(p, claim);
+    c->dirty = true;
+}
+
+static void pacing_remove(struct pacing *p, struct queued_claim **at)
+{
+    struct queued_claim *claim = *at;
+    assert(p->shards >= claim->set.count);
+    *at = claim->next;
+    p->shards -= claim->set.count;
+    shards_fini(&claim->set);
+    free(claim);
+}
+
+void pacing_drop(struct cluster_cap *cap, uint16_t peer)
+{
+    for (struct queued_claim **at = &cap->pacing.claims; *at != NULL;)
+        if (peer == NO_MEMBER || (*at)->peer == peer)
+            pacing_remove(&cap->pacing, at);
+        else
+            at = &(*at)->next;
+}
+
+static bool pacing_has_room(const struct cluster *c, uint16_t peer)
+{
+    const struct handoff *out = &c->members[peer].out;
+    return out->unsent == NULL && out->in_flight_bytes < c->config.window_bytes;
+}
+
+/* Returns until when the last batch delays the next one: while it is large and in transit, or its size is unknown. */
+static uint64_t pacing_due_ms(const struct cluster *c, const struct cluster_cap *cap)
+{
+    const struct pacing *p = &cap->pacing;
+    if (p->bytes >= (uint64_t)PACING_LARGE_WINDOWS * c->config.window_bytes && !pacing_has_room(c, p->peer))
+        return p->began_ms + c->config.claim_ms;
+    if (p->batch > 0 && cap->releasing + cap->busy_local > p->ending)
+        return p->began_ms + PACING_SPREAD_MS / min_u64(cap->record_count, PACING_PARTS);
+    return 0;
+}
+
+static uint32_t pacing_next_size(const struct cluster *c, const struct cluster_cap *cap)
+{
+    const uint64_t last = cap->pacing.batch, fitting = last * c->config.window_bytes / (cap->pacing.bytes + 1);
+    return (uint32_t)max_u64(1, min_u64(min_u64(fitting, 2 * last), cap->record_count / PACING_PARTS));
+}
+
+/* Starts a batch for the first claimer that has room, which then goes to the end of the list. */
+static void pacing_start_batch(struct cluster *c, struct cluster_cap *cap)
+{
+    struct pacing *p = &cap->pacing;
+    struct queued_claim *claim, **at = &p->claims;
+    while ((claim = *at) != NULL && !pacing_has_room(c, claim->peer))
+        at = &claim->next;
+    if (claim == NULL)
+        return;
+    *at = claim->next;
+    pacing_append(p, claim);
+    p->batch = pacing_next_size(c, cap);
+    p->peer = claim->peer;
+    p->began_ms = c->now_ms;
+    p->bytes = 0;
+    p->ending = cap->releasing + cap->busy_local;
+    grants_answer_queued(c, cap, claim, p->batch);
+    c->dirty = true;
+}
+
+void pacing_run(struct cluster *c, struct cluster_cap *cap)
+{
+    if (cap->pacing.claims == NULL)
+        return;
+    const uint64_t due_ms = pacing_due_ms(c, cap);
+    if (c->now_ms >= due_ms)
+        pacing_start_batch(c, cap);
+    else
+        wake_by(c, due_ms);
+    for (struct queued_claim **at = &cap->pacing.claims; *at != NULL;) {
+        if ((*at)->view != cap->view) /* a refusal does not wait for its turn: the claimer may be leaving too */
+            grants_answer_queued(c, cap, *at, 0);
+        if ((*at)->set.count == 0)
+            pacing_remove(&cap->pacing, at);
+        else
+            at = &(*at)->next;
+    }
+}
