@@ -547,7 +547,7 @@ void capabilities_send_hello(struct cluster *c, uint16_t slot)
     writer_number(&w, F_DOWNS, recent ? m->downs : 0);
     writer_number(&w, F_NOW, c->now_ms);
     origin_put(c, &w);
-    writer_number(&w, F_ROOM, handoff_own_room(c));
+    writer_number(&w, F_ROOM, handoff_announced_room(c));
     writer_number(&w, F_KNOWS,
                   CLUSTER_POSTS | CLUSTER_KEYS | CLUSTER_RECALLS | CLUSTER_KEY_LOOKUP | CLUSTER_DURABLE |
                       CLUSTER_CLIENTS | CLUSTER_MARKS | CLUSTER_PACING |

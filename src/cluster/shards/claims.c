@@ -353,15 +353,6 @@ int claims_receive_again(struct cluster *c, uint16_t slot, const struct cluster_
     return MESH_OK;
 }
 
-void claims_progress(struct cluster *c, struct cluster_cap *cap, uint16_t slot)
-{
-    for (struct claim *claim = cap->claims; claim != NULL; claim = claim->next) {
-        struct claim_request *request = claims_find_request(claim, slot);
-        if (request != NULL)
-            request->waited_ms = c->now_ms;
-    }
-}
-
 void claims_link_up(struct cluster *c, uint16_t slot)
 {
     for (uint32_t n = 0; n < c->capability_count; n++)
@@ -589,7 +580,7 @@ static uint64_t claims_run_request(struct cluster *c, struct cluster_cap *cap, s
             due = c->now_ms + CLAIMS_RETRY_MS;
         }
     }
-    const uint64_t late_ms = members_deadline_ms(c, request->waited_ms);
+    const uint64_t late_ms = progress_deadline_ms(c, request->peer, request->waited_ms);
     if (open && c->now_ms >= late_ms)
         claims_time_out(c, cap, claim, request);
     else if (open && late_ms < due)

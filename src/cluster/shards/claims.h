@@ -26,7 +26,7 @@ struct claim_request {
     bool sent, again;
     bool named;           /* other peers have promised shards to this peer */
     uint64_t sent_ms;     /* the last transmission */
-    uint64_t waited_ms;   /* start of the timeout: the last progress */
+    uint64_t waited_ms;   /* start of the timeout: the last request or answer */
     uint8_t *answers;     /* enum claim_answer */
     uint32_t *last_claim; /* the peer's last claim when it answered, which it has thereby renounced */
 };

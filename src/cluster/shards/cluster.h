@@ -385,6 +385,9 @@ uint64_t cluster_epoch(const struct cluster *c, mesh_bytes capability, uint32_t 
 /* Returns whether the shard is being released, and its idle processes have not all ended. */
 bool cluster_is_releasing(const struct cluster *c, mesh_bytes capability, uint32_t shard);
 
+/* Returns when a hand-off to or from this node last made or reported progress, or 0. */
+uint64_t cluster_progress_ms(const struct cluster *c);
+
 /* Returns whether a peer is linked and has the capability, even as leaving. */
 bool cluster_peer_has(const struct cluster *c, mesh_bytes capability, uint16_t peer);
 

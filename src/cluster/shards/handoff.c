@@ -26,23 +26,27 @@
 #include "cluster/shards/state.h"
 
 enum {
-    HANDOFF_CHUNK_BYTES = 64 << 10, /* per message, unless a single snapshot is larger */
+    HANDOFF_CHUNK_BYTES = 64 << 10, /* per message, so that progress shows on a slow link too */
     CHUNK_ITEMS = 1024,
-    HANDOFF_PIECE_BYTES = 1 << 20,
     HANDOFF_FIELDS_BYTES = 2048, /* of a message, besides its snapshots and their keys */
     HANDOFF_ROOM_MIN = 8192,     /* holds any key, and a part of its snapshot */
 };
 
-uint32_t handoff_own_room(const struct cluster *c)
+static uint32_t handoff_own_room(const struct cluster *c)
 {
     return (uint32_t)min_u64(c->config.message_bytes, MESH_TERM_MAX_BYTES) - HANDOFF_FIELDS_BYTES;
+}
+
+uint32_t handoff_announced_room(const struct cluster *c)
+{
+    return (uint32_t)min_u64(handoff_own_room(c), HANDOFF_CHUNK_BYTES);
 }
 
 /* The limit of one message to a peer, in units of migration_cost. A peer that names none is assumed to have ours. */
 static size_t handoff_room(const struct cluster *c, uint16_t to)
 {
-    const uint64_t theirs = c->members[to].room, own = handoff_own_room(c);
-    return theirs == 0 ? own : min_u64(min_u64(max_u64(theirs, HANDOFF_ROOM_MIN), own), HANDOFF_PIECE_BYTES);
+    const uint64_t theirs = c->members[to].room;
+    return theirs == 0 ? handoff_own_room(c) : min_u64(max_u64(theirs, HANDOFF_ROOM_MIN), handoff_announced_room(c));
 }
 
 /* Creates the entry for a peer's queue. If the peer would close the link on the snapshot, it has none. */
@@ -304,6 +308,8 @@ void handoff_run(struct cluster *c, uint16_t slot)
 int handoff_receive_ack(struct cluster *c, uint16_t slot, const struct cluster_message *m)
 {
     struct handoff *out = &c->members[slot].out;
+    if (out->in_flight_bytes > 0) /* otherwise it only answers a report */
+        progress_note(c, slot);
     while (out->first != NULL && out->first != out->unsent && out->first->run <= message_number(m, F_SEQ)) {
         struct cluster_cap *cap = out->first->cap;
         assert(!out->first->marker && out->in_flight_bytes >= migration_cost(out->first));
@@ -564,19 +570,24 @@ static void handoff_drop_pieces(struct member *from)
     from->pieces = NULL;
 }
 
-/* A piece counts as progress, so that a claim does not time out behind a large snapshot. */
+static void handoff_send_ack(struct cluster *c, uint16_t slot, uint64_t seq)
+{
+    struct writer w;
+    writer_begin(&w, MESSAGE_VERSION, OP_ACK);
+    writer_number(&w, F_SEQ, seq);
+    action_send_ack(c, slot, &w);
+}
+
+/* A piece counts as progress at both nodes, so that no wait times out behind a large snapshot. */
 int handoff_receive_piece(struct cluster *c, uint16_t slot, const struct cluster_message *m)
 {
-    struct cluster_cap *cap = capability_find(c, message_bytes(m, F_CAP));
     struct member *from = &c->members[slot];
     if (from->pieces == NULL) {
         from->pieces = must_calloc(1, sizeof *from->pieces);
         mesh_buf_init(from->pieces);
     }
-    if (cap != NULL) {
-        claims_progress(c, cap, slot);
-        heal_progress(c, cap, slot);
-    }
+    progress_note(c, slot);
+    handoff_send_ack(c, slot, 0);
     return handoff_append_piece(from->pieces, message_bytes(m, F_DATA));
 }
 
@@ -682,20 +693,14 @@ int handoff_receive(struct cluster *c, uint16_t slot, const struct cluster_messa
     handoff_drop_pieces(&c->members[slot]); /* of a snapshot that was skipped */
     if (error)
         return error;
-    if (cap != NULL) {
-        claims_progress(c, cap, slot);
-        heal_progress(c, cap, slot);
-    }
+    progress_note(c, slot);
     if (known && c->drained && c->members[slot].merges) {
         handoff_decline(c, cap, slot, m);
         return MESH_OK;
     }
     if (known)
         handoff_announce_orphans(c, cap); /* before the `ack`, after which a claiming sender holds them */
-    struct writer w;
-    writer_begin(&w, MESSAGE_VERSION, OP_ACK);
-    writer_number(&w, F_SEQ, message_number(m, F_SEQ));
-    action_send_ack(c, slot, &w);
+    handoff_send_ack(c, slot, message_number(m, F_SEQ));
     return MESH_OK;
 }
 

@@ -18,7 +18,7 @@ bool heal_await(struct cluster *c, struct cluster_cap *cap, uint32_t shard, uint
     if (rule_off(c, RULE_HEAL))
         return true;
     const bool added = peer_set_add(&cap->heals, peer, shard, cap->record_count);
-    heal_progress(c, cap, peer);
+    (*peer_set_find(&cap->heals, peer))->progress_ms = c->now_ms;
     if (!added)
         return false;
     if (!(record->flags & SHARD_PAUSED))
@@ -84,13 +84,6 @@ void heal_granted(struct cluster *c, struct cluster_cap *cap, uint16_t peer, con
         peer_set_remove(at);
 }
 
-void heal_progress(struct cluster *c, struct cluster_cap *cap, uint16_t peer)
-{
-    struct peer_set *r = *peer_set_find(&cap->heals, peer);
-    if (r != NULL)
-        r->progress_ms = c->now_ms;
-}
-
 void heal_extend_timeouts(struct cluster *c, uint64_t gap_ms)
 {
     for (uint32_t i = 0; i < c->capability_count; i++)
@@ -124,7 +117,7 @@ void heal_forget(struct cluster *c, struct cluster_cap *cap, uint32_t shard, uin
 void heal_run(struct cluster *c, struct cluster_cap *cap)
 {
     for (struct peer_set **at = &cap->heals; *at != NULL;) {
-        const uint64_t late_ms = members_deadline_ms(c, (*at)->progress_ms);
+        const uint64_t late_ms = progress_deadline_ms(c, (*at)->peer, (*at)->progress_ms);
         if ((*at)->count == 0 || c->now_ms >= late_ms) {
             if ((*at)->count > 0)
                 action_note(c, CLUSTER_NOTE_UNMERGED, (*at)->peer, cap, (*at)->count, "");

@@ -628,12 +628,6 @@ uint64_t cluster_partitioned_ms(const struct cluster *c)
     return c->lost > 0 || c->now_ms < c->healed_ms ? c->lost_ms : 0;
 }
 
-/* The peer's next message may be in this node's backlog, behind those of other peers. */
-uint64_t members_deadline_ms(const struct cluster *c, uint64_t progress_ms)
-{
-    return progress_ms + c->config.claim_ms + c->backlog_ms;
-}
-
 /* ---- probes ---- */
 
 static void members_send_probe(struct cluster *c, uint16_t slot, uint64_t ask, uint64_t nonce)
@@ -657,6 +651,7 @@ void members_suspect(struct cluster *c, uint64_t gap_ms)
     c->alone_ms = c->now_ms + c->config.boot_ms;
     for (uint16_t slot = 1; slot < c->member_count; slot++) {
         struct member *m = &c->members[slot];
+        m->progress_ms += gap_ms;
         m->probed = linked(c, slot) && m->kind == CLUSTER_C;
         c->probes += m->probed;
         if (m->probed)

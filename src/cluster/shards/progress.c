@@ -1,9 +1,10 @@
-/* Progress reports: keep a peer from timing out a claim or a heal while this node is still handing shards over to it.
+/* Progress of hand-offs, and reports of it: a wait for a peer does not time out while shards are still moving.
  *
  * A hand-off is silent while its release waits for the store, a stack or a handler, and while the peer's store delays
  * the acknowledgements that open the window. A peer that took the shard then would restart its processes from older
  * states. The report is an empty `parcel`, which nodes of every release count as progress. Reports end when the
  * hand-off has stood still for PROGRESS_REPORTS_MAX intervals, so that a stuck node cannot keep its shards for good. */
+#include "base/util/minmax.h"
 #include "cluster/shards/migration.h"
 #include "cluster/shards/state.h"
 
@@ -11,6 +12,22 @@ enum {
     PROGRESS_PER_TIMEOUT = 4, /* reports per claim_ms */
     PROGRESS_REPORTS_MAX = 30 * PROGRESS_PER_TIMEOUT,
 };
+
+void progress_note(struct cluster *c, uint16_t slot)
+{
+    c->progress_ms = c->members[slot].progress_ms = c->now_ms;
+}
+
+uint64_t cluster_progress_ms(const struct cluster *c)
+{
+    return c->progress_ms;
+}
+
+/* The request or its answer may be behind snapshots of any capability, or among this node's unhandled messages. */
+uint64_t progress_deadline_ms(const struct cluster *c, uint16_t slot, uint64_t since_ms)
+{
+    return max_u64(since_ms, c->members[slot].progress_ms) + c->config.claim_ms + c->backlog_ms;
+}
 
 /* With the policy `majority`, a claim that times out takes nothing, and lets the claimer refuse requests. */
 static bool progress_protects(const struct cluster *c, uint32_t seq)
@@ -58,6 +75,7 @@ static void progress_report(struct cluster *c, const struct cluster_cap *cap)
         writer_number(&w, F_SEQ, 0); /* its `ack` covers no snapshot */
         writer_list(&w, F_ITEMS, 0);
         action_send(c, slot, &w);
+        c->progress_ms = c->now_ms;
     }
 }
 

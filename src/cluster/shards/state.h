@@ -165,6 +165,7 @@ struct member {
     uint64_t late_ms;   /* delay of the last message beyond the fastest */
 
     struct handoff out;
+    uint64_t progress_ms; /* the last progress of a hand-off, in either direction */
 };
 
 /* A node that peers are linked to and this node is not. */
@@ -378,6 +379,7 @@ struct cluster {
     struct origin origin, oldest; /* of this node's cluster; of the oldest one found, which it is joining */
     uint64_t oldest_seen_ms;
 
+    uint64_t progress_ms;          /* see cluster_progress_ms */
     uint64_t backlog_ms;           /* see cluster_set_backlog */
     uint64_t pause_ms, resumed_ms; /* length and end of this node's last pause */
     bool suspect;
@@ -478,8 +480,6 @@ void members_set_digest(struct cluster *c, uint16_t slot, uint64_t digest);
 int members_receive_links(struct cluster *c, uint16_t slot, const struct cluster_message *m);
 int members_receive_list(struct cluster *c, uint16_t slot, const struct cluster_message *m);
 int members_receive_probe(struct cluster *c, uint16_t slot, const struct cluster_message *m);
-/* Returns when a wait for a peer's grants or snapshots times out, given the time of its last progress. */
-uint64_t members_deadline_ms(const struct cluster *c, uint64_t progress_ms);
 void members_suspect(struct cluster *c, uint64_t gap_ms);
 void members_update_delay(struct cluster *c, uint16_t slot, uint64_t sent_ms, uint64_t clock);
 bool members_may_claim(const struct cluster *c); /* rules 3 and 8, quorum, not suspect, not draining */
@@ -576,7 +576,6 @@ void claims_peer_ready(struct cluster *c);
 void claims_link_down(struct cluster *c, uint16_t slot);
 bool claims_is_stuck(const struct cluster_cap *cap, uint32_t shard);
 void claims_extend_timeouts(struct cluster *c, uint64_t gap_ms); /* after a pause of this node */
-void claims_progress(struct cluster *c, struct cluster_cap *cap, uint16_t slot);
 void claims_fini(struct cluster_cap *cap);
 
 /* grants.c */
@@ -643,7 +642,7 @@ void handoff_copy(struct cluster *c, struct cluster_cap *cap, const struct shard
 /* Applies migration_outdate to all queued snapshots. */
 void handoff_outdate(struct cluster *c);
 void handoff_take_back(struct cluster *c, struct cluster_cap *cap, const struct shards *set, uint16_t slot);
-uint32_t handoff_own_room(const struct cluster *c); /* for F_ROOM */
+uint32_t handoff_announced_room(const struct cluster *c); /* for F_ROOM */
 int handoff_receive_piece(struct cluster *c, uint16_t slot, const struct cluster_message *m);
 int handoff_receive_ack(struct cluster *c, uint16_t slot, const struct cluster_message *m);
 int handoff_receive(struct cluster *c, uint16_t slot, const struct cluster_message *m);
@@ -683,7 +682,6 @@ void origin_run(struct cluster *c);
 bool heal_await(struct cluster *c, struct cluster_cap *cap, uint32_t shard, uint16_t peer);
 /* All of the peer's snapshots of these shards have arrived. */
 void heal_granted(struct cluster *c, struct cluster_cap *cap, uint16_t peer, const struct shards *set);
-void heal_progress(struct cluster *c, struct cluster_cap *cap, uint16_t peer);
 void heal_extend_timeouts(struct cluster *c, uint64_t gap_ms);
 void heal_link_down(struct cluster *c, uint16_t peer);
 bool heal_is_pending(const struct cluster_cap *cap); /* any shard is awaited */
@@ -703,6 +701,9 @@ void conflicts_flush(struct cluster *c,
 void conflicts_fini(struct cluster_cap *cap);
 
 /* progress.c */
+void progress_note(struct cluster *c, uint16_t slot); /* a hand-off to or from the peer continues */
+/* Returns when a wait for a peer's grants or snapshots times out, given when it began or last got an answer. */
+uint64_t progress_deadline_ms(const struct cluster *c, uint16_t slot, uint64_t since_ms);
 void progress_run(struct cluster *c, struct cluster_cap *cap);
 
 /* orphans.c */

@@ -321,6 +321,8 @@ enum cluster_decision recalls_route(struct membership *m, const struct request *
         return decision;
     if (route.changes != NULL && override != NULL)
         return recall_route_override(m, route.changes, override->peer, decision, peer);
+    if (decision == CLUSTER_WAIT && route.peer != 0) /* now, or the reply would follow the next shard's states */
+        recall_begin(m, recall_get_shard(m, q->capability, q->shard), route.peer);
     /* Until the release has closed all mailboxes, the sender's next request could still enter one. */
     if (decision == CLUSTER_WAIT ||
         (decision == CLUSTER_TO && cluster_is_releasing(m->cluster, q->capability, q->shard)))
@@ -444,6 +446,8 @@ uint32_t recalls_run(struct membership *m, uint64_t now_ns)
             recall_free_shard(s);
             continue;
         }
+        if (s->due_ns <= now_ns && s->open_count > 0)
+            s->due_ns = now_ns + request_extension_ms(m, RECALL_WAIT_MS) * UINT64_C(1000000);
         if (s->due_ns <= now_ns && s->suspended)
             missing += recall_expire(m, s);
         const bool ends_overrides = s->due_ns <= now_ns && !recalls->leaving;
@@ -500,6 +504,7 @@ void recalls_collect(struct membership *m, struct link_event *recall)
         if (q->from != recall->link || !q->direct || !request_is_in(q, capability, recall->shard))
             continue;
         request_delist(m, q);
+        request_extend_cast(m, q, clock_now_ns()); /* its origin may not see the progress */
         list_append(&recall->returned, at);
         m->stats.moved += !q->cast;
     }

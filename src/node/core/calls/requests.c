@@ -17,6 +17,7 @@
 #include "base/util/bytes.h"
 #include "base/util/clock.h"
 #include "base/util/container_of.h"
+#include "base/util/minmax.h"
 #include "node/core/beam/beam.h"
 #include "node/core/calls/pending_calls.h"
 #include "node/core/calls/relay.h"
@@ -366,6 +367,18 @@ void request_wake(struct membership *m, mesh_bytes capability, uint32_t shard)
     list_prepend_all(&m->runner.queue, &woken);
 }
 
+uint32_t request_extension_ms(const struct membership *m, uint32_t wait_ms)
+{
+    const uint64_t progress_ms = cluster_progress_ms(m->cluster), idle_ms = clock_boot_ms() - progress_ms;
+    return progress_ms != 0 && idle_ms < wait_ms ? wait_ms - (uint32_t)idle_ms : 0;
+}
+
+void request_extend_cast(const struct membership *m, struct request *q, uint64_t now_ns)
+{
+    if (q->cast && q->deadline_ns != 0)
+        q->deadline_ns = max_u64(q->deadline_ns, now_ns + request_extension_ms(m, CAST_WAIT_MS) * UINT64_C(1000000));
+}
+
 void request_collect_expired(struct membership *m, uint64_t now_ns, struct list *out)
 {
     uint16_t slot = 0;
@@ -374,6 +387,11 @@ void request_collect_expired(struct membership *m, uint64_t now_ns, struct list 
     wheel_advance(&m->requests.deadlines, now_ns);
     for (struct timer *t; (t = wheel_pop(&m->requests.deadlines)) != NULL;) {
         struct request *q = container_of(t, struct request, timer);
+        request_extend_cast(m, q, now_ns);
+        if (q->cast && q->deadline_ns > now_ns) {
+            wheel_add(&m->requests.deadlines, t, q->deadline_ns);
+            continue;
+        }
         request_delist(m, q);
         list_append(out, &q->item.in);
     }

@@ -181,6 +181,13 @@ void request_requeue(struct membership *m, struct request *q);
 /* Moves a shard's parked requests (CLUSTER_ALL: all of the capability) to the front of the queue. */
 void request_wake(struct membership *m, mesh_bytes capability, uint32_t shard);
 
+/* Returns what remains of wait_ms if it counts from the last progress of a handover. A cast or a recall may be waiting
+ * behind states, which take any time on a slow link. */
+uint32_t request_extension_ms(const struct membership *m, uint32_t wait_ms);
+
+/* Applies that to the deadline of a cast whose timer is not running. Has no effect on a call. */
+void request_extend_cast(const struct membership *m, struct request *q, uint64_t now_ns);
+
 /* Moves all expired requests, wherever they wait, to `out`. */
 void request_collect_expired(struct membership *m, uint64_t now_ns, struct list *out);
 
