@@ -1,4 +1,5 @@
 /* Tests of views, claims and grants between two or three nodes, step by step. */
+#include "cluster/shards/state.h"
 #include "unit/cluster/shards/pair.h"
 
 static void one_node_holds_all(void **state)
@@ -108,7 +109,25 @@ static void shards_move_a_few_at_a_time(void **state)
     }
     assert_int_equal(pair_stats(&p, 1).held, ENOUGH);
     assert_int_equal(pair_stats(&p, 1).claiming, AT_ONCE);
+    pair_wait(&p, 100);
     assert_int_equal(pair_stats(&p, 0).releasing, AT_ONCE);
+    pair_fini(&p);
+}
+
+/* Such a node releases all that is claimed. */
+static void a_leaving_node_of_an_earlier_release_is_asked_in_batches(void **state)
+{
+    (void)state;
+    struct pair p;
+    pair_init(&p, 2);
+    pair_link(&p, 0, 1);
+    p.node[1].cluster->members[p.node[1].peer[0]].features &= ~(uint64_t)CLUSTER_PACING;
+    assert_int_equal(pair_register_as(&p, 0, MESH_CAPPED, 1024), MESH_OK);
+    assert_int_equal(pair_register_as(&p, 1, MESH_CAPPED, 1024), MESH_OK);
+    p.node[0].slow = true;
+    cluster_drain(p.node[0].cluster);
+    pair_run(&p);
+    assert_int_equal(pair_stats(&p, 1).claiming, 128);
     pair_fini(&p);
 }
 
@@ -337,6 +356,7 @@ int main(void)
         cmocka_unit_test(shards_move_once_the_view_is_stable),
         cmocka_unit_test(a_joining_node_waits_for_a_stable_view),
         cmocka_unit_test(shards_move_a_few_at_a_time),
+        cmocka_unit_test(a_leaving_node_of_an_earlier_release_is_asked_in_batches),
         cmocka_unit_test(a_dead_node_is_replaced_at_once),
         cmocka_unit_test(unlinked_nodes_are_waited_for),
         cmocka_unit_test(nodes_with_other_options_are_excluded),

@@ -325,6 +325,7 @@ static void pieces_are_bounded_and_end_with_their_link(void **state)
     for (int i = 0; i < count; i++)
         assert_int_equal(receive_piece(&p, 1 << 20), MESH_OK);
     assert_int_equal(receive_piece(&p, 1), count == most ? MESH_ETOOBIG : MESH_OK);
+    pair_run(&p); /* delivers their acknowledgements */
     cluster_link_down(p.node[0].cluster, p.node[0].peer[1]);
     cluster_link_down(p.node[1].cluster, p.node[1].peer[0]);
     pair_link(&p, 0, 1);

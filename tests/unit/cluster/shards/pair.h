@@ -63,7 +63,7 @@ static inline void pair_fini(struct pair *p)
 
 static inline void pair_note(struct pair_node *n, const struct cluster_action *a)
 {
-    if (n->count == PAIR_KEPT || a->kind == CLUSTER_WAKE || a->kind == CLUSTER_RENEW)
+    if (n->count == PAIR_KEPT || a->kind == CLUSTER_SEND || a->kind == CLUSTER_WAKE || a->kind == CLUSTER_RENEW)
         return;
     struct seen *s = &n->seen[n->count++];
     *s = (struct seen){.kind = a->kind, .shard = a->shard, .epoch = a->epoch, .number = a->number, .note = a->note};
