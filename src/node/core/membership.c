@@ -11,6 +11,7 @@
 #include "actor/runtime/runtime.h"
 #include "base/util/alloc.h"
 #include "base/util/clock.h"
+#include "base/util/minmax.h"
 #include "base/util/siphash.h"
 #include "base/util/threads/wait.h"
 #include "node/core/adoption.h"
@@ -519,13 +520,17 @@ static bool membership_holds_any(struct membership *m, const char *name)
 
 void membership_unregister(struct membership *m, const char *name, uint32_t timeout_ms)
 {
-    const uint64_t until_ns = membership_deadline_ns(timeout_ms);
+    uint64_t until_ns = membership_deadline_ns(timeout_ms);
     int rc = 0;
     pthread_mutex_lock(&m->lock);
     membership_refresh(m);
     (void)cluster_unregister(m->cluster, mesh_str(name)); /* fails only if it is not registered */
     runner_wake_for_cluster(m);
-    while (!m->closed && rc == 0 && (m->runner.running || membership_holds_any(m, name)))
+    while (!m->closed && rc == 0 && (m->runner.running || membership_holds_any(m, name))) {
+        struct cluster_view view;
+        if (cluster_get_view(m->cluster, mesh_str(name), &view) && view.held > 0)
+            until_ns = max_u64(until_ns, clock_now_ns() + request_extension_ms(m, timeout_ms) * UINT64_C(1000000));
         rc = wait_for_change(&m->changed, &m->lock, until_ns);
+    }
     pthread_mutex_unlock(&m->lock);
 }

@@ -160,7 +160,7 @@ void membership_destroy(struct membership *m);
 int membership_register(struct membership *m, const char *name, const mesh_capability_options *options);
 
 /* Unregisters a capability if present, and waits up to timeout_ms until its shards are released and their idle
- * processes have ended. */
+ * processes have ended. Until the last batch begins, the time counts from the last progress. */
 void membership_unregister(struct membership *m, const char *name, uint32_t timeout_ms);
 
 /* Reports discovery's first result. Any thread. */
