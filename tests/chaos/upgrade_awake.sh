@@ -33,11 +33,11 @@ begin() {
     start "$1" "$2"
     add 100 100
 }
-has_peer() { [ "$(ask "$1" nodes | grep -c "@.*$capability")" = 2 ]; }
+holds_shards() { ask "$1" stats --json | grep -q "\"$1@[^,]*, \"held\": [1-9]"; }
 # move NODE MODULE: replaces the node that is serving.
 move() {
     start "$1" "$2" --connect "$serving@127.0.0.1"
-    await has_peer "$serving"
+    await holds_shards "$1"
     stop "$serving"
     serving="$1"
 }
@@ -68,6 +68,7 @@ there_and_back old stateless new typed 1 0
 there_and_back old fields new durable 101 101
 there_and_back old durable new fields 101 101
 there_and_back new durable old fields 101 101
+there_and_back new fields old durable 101 101
 there_and_back new fields old stateless 1 100
 there_and_back new durable old absent - 100
 there_and_back old durable new absent - 100
