@@ -413,13 +413,22 @@ static bool claims_is_blocked(const struct claim_request *request, uint32_t i)
     return request->answers[i] == ANSWER_REFUSED || request->answers[i] == ANSWER_PROMISED;
 }
 
+static bool claims_still_open(const struct claim *claim, uint32_t i)
+{
+    for (uint32_t j = 0; j < claim->count; j++)
+        if (claims_is_open(&claim->requests[j], i))
+            return true;
+    return false;
+}
+
 /* Grants from before the links changed may block the node that the peers' views name now. The plan claims again. */
 void claims_drop_blocked(struct cluster *c, struct cluster_cap *cap, uint64_t since_ms)
 {
     for (struct claim *claim = cap->claims; claim != NULL; claim = claim->next)
         for (uint32_t j = 0; claim->opened_ms <= since_ms && j < claim->count; j++)
             for (uint32_t i = 0; i < claim->set.count; i++)
-                if (claim->status[i] == CLAIM_WANTED && claims_is_blocked(&claim->requests[j], i)) {
+                if (claim->status[i] == CLAIM_WANTED && claims_is_blocked(&claim->requests[j], i) &&
+                    !claims_still_open(claim, i)) {
                     claim->status[i] = CLAIM_DROPPED;
                     claim->changed = c->dirty = true;
                 }
@@ -488,14 +497,6 @@ static bool claims_awaits_answer(const struct claim *claim, const struct claim_r
     if (request->answers[i] == ANSWER_UNSENT)
         return claim->status[i] == CLAIM_WANTED;
     return claims_is_open(request, i);
-}
-
-static bool claims_still_open(const struct claim *claim, uint32_t i)
-{
-    for (uint32_t j = 0; j < claim->count; j++)
-        if (claims_is_open(&claim->requests[j], i))
-            return true;
-    return false;
 }
 
 /* Rule 11: repeats the request to each peer that has granted shard i but now backs another node. */

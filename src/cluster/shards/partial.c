@@ -2,7 +2,7 @@
  *
  * A node cannot claim the shards of a holder that it has lost while a common peer still reaches that holder (rule 5).
  * Such a peer is a bridge, and forwards the requests (route.c). Where no route leads to a holder, calls are refused
- * instead of waiting for their deadline.
+ * instead of waiting for their deadline. Missing links between nodes that only call a capability block no route.
  *
  * Every node of a partial partition has a peer whose digest differs from its own, so no message is needed to detect
  * one. Digests also differ for a moment whenever a node joins or fails; hence the delays below. */
@@ -36,6 +36,30 @@ uint16_t partial_find_bridge(const struct cluster *c, uint16_t except)
         if (slot != except && partial_is_bridge(c, slot))
             return slot;
     return NO_MEMBER;
+}
+
+/* Whether the linked nodes that have the capability all have the same links, and hence the same view. */
+static bool partial_servers_agree(const struct cluster *c, const struct cluster_cap *cap)
+{
+    uint64_t agreed = cap->registered ? c->digest : 0;
+    for (uint16_t slot = 1; slot < c->member_count; slot++) {
+        if (!is_ready(c, slot) || !views_listed(c, cap, slot))
+            continue;
+        if (agreed != 0 && c->members[slot].digest != agreed)
+            return false;
+        agreed = c->members[slot].digest;
+    }
+    return true;
+}
+
+bool partial_may_block(const struct cluster *c, const struct cluster_request *r)
+{
+    const struct cluster_cap *cap = capability_find(c, r->key.capability);
+    if (!c->partitioned || cap == NULL || c->now_ms < c->progress_ms + c->config.claim_ms / 2)
+        return false;
+    if (c->unlinked_count > 0 && (cap->registered || r->from != SELF)) /* a mere caller leaves it to the servers */
+        return true;
+    return !partial_servers_agree(c, cap) && c->now_ms >= c->topology_ms + c->config.join_ms / PARTIAL_BRIDGE_PART;
 }
 
 /* Whether some peer's links have differed from this node's for two thirds of join_ms, with no change on either side. */

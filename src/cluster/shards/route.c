@@ -123,5 +123,5 @@ enum cluster_decision cluster_route(struct cluster *c, const struct cluster_requ
     const bool circles = (decision == CLUSTER_TO || decision == CLUSTER_MOVED) &&
                          r->waited_ms > (r->from == SELF ? ROUTE_RETRIES_MS : 0);
     const bool overdue = decision == CLUSTER_WAIT && r->waited_ms >= ROUTE_WAIT_MAX_MS;
-    return c->partitioned && (circles || overdue) ? cluster_route_refuse(MESH_ENOQUORUM, error) : decision;
+    return (circles || overdue) && partial_may_block(c, r) ? cluster_route_refuse(MESH_ENOQUORUM, error) : decision;
 }

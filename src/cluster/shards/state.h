@@ -614,6 +614,8 @@ void fencing_run(struct cluster *c);
 bool partial_differs(const struct cluster *c, uint16_t slot);   /* the peer has other links than this node */
 bool partial_is_bridge(const struct cluster *c, uint16_t slot); /* the peer reaches a node that this one cannot */
 uint16_t partial_find_bridge(const struct cluster *c, uint16_t except); /* or NO_MEMBER */
+/* Returns whether a partial partition may be why a request waits, rather than a hand-off or a busy process. */
+bool partial_may_block(const struct cluster *c, const struct cluster_request *r);
 void partial_run(struct cluster *c);
 
 /* handoff.c */
