@@ -24,6 +24,7 @@ mesh_sources(
     query.c
     rings.c
     route.c
+    seniority.c
     shards.c
     stamps.c
     standings.c

@@ -83,6 +83,7 @@ static struct cluster_cap *capabilities_make_capability(mesh_bytes name)
     cap->name = must_copy(name.data, name.len);
     cap->name_hash = capped_hash(name);
     cap->len = (uint32_t)name.len;
+    cap->seniority = SENIORITY_NONE;
     cap->move_ms = UINT64_MAX;
     cap->my_index = UINT32_MAX;
     return cap;
@@ -183,7 +184,8 @@ static struct cluster_entry capabilities_own_entry(struct cluster_cap *cap)
                                   .store = refuted ? ~store | 1 : store,
                                   .since_ms = refuted ? STORE_REFUSED : cap->store_since_ms,
                                   .standing = cap->standing,
-                                  .durable = cap->own.durable || cap->was_durable};
+                                  .durable = cap->own.durable || cap->was_durable,
+                                  .seniority = cap->seniority};
 }
 
 void capabilities_announce_own(struct cluster *c)
@@ -195,6 +197,7 @@ void capabilities_announce_own(struct cluster *c)
         if (!cap->registered)
             continue;
         cap->entries++;
+        cap->announced_view = cap->view;
         entries[count++] = capabilities_own_entry(cap);
     }
     capabilities_set_entries(c, &c->members[SELF], entries, count);
@@ -308,27 +311,30 @@ static bool capabilities_is_drained(struct cluster *c, struct cluster_cap *cap)
 }
 
 /* Returns whether this node is excluded because it lacks the cluster's store. */
-static bool capabilities_is_refused(struct cluster *c, struct cluster_cap *cap)
+static bool capabilities_is_refused(const struct cluster_cap *cap)
 {
-    if (cap->registered && cap->own.in_memory) {
-        views_refresh(c, cap); /* now, so that no claim precedes the refusal */
+    if (cap->own.in_memory)
         return cap->store != 0;
-    }
-    return cap->registered && cap->excluded && cap->own.store != 0 && cap->store != cap->own.store &&
+    return cap->excluded && cap->own.store != 0 && cap->store != cap->own.store &&
            cap->standing.state != STANDING_REFUTED;
 }
 
-static void capabilities_note_refusals(struct cluster *c)
+/* Compares this node's placements and stores with those of its peers, before it claims anything. */
+static void capabilities_review_own(struct cluster *c)
 {
-    bool refused = false;
+    bool changed = false;
     for (uint32_t i = 0; i < c->capability_count; i++) {
         struct cluster_cap *cap = c->capabilities[i];
-        if (cap->store_since_ms == STORE_REFUSED || !capabilities_is_refused(c, cap))
+        if (!cap->registered)
             continue;
-        cap->store_since_ms = STORE_REFUSED;
-        refused = true;
+        views_refresh(c, cap);
+        if (cap->store_since_ms != STORE_REFUSED && capabilities_is_refused(cap)) {
+            cap->store_since_ms = STORE_REFUSED;
+            changed = true;
+        }
+        changed |= seniority_update(c, cap);
     }
-    if (refused)
+    if (changed)
         capabilities_announce_own(c);
 }
 
@@ -339,6 +345,7 @@ static void capabilities_end_leaving(struct cluster *c)
         struct cluster_cap *cap = c->capabilities[i];
         if (cap->registered && cap->leaving && capabilities_is_drained(c, cap)) {
             cap->registered = false;
+            cap->seniority = SENIORITY_NONE;
             ended = true;
         }
         remains = remains || cap->registered || cap->releasing > 0 || (c->draining && !capabilities_is_drained(c, cap));
@@ -354,12 +361,33 @@ static void capabilities_end_leaving(struct cluster *c)
 /* ---- on the wire ---- */
 
 /* The arities of an entry. */
-enum { ENTRY_PLAIN = 5, ENTRY_WITH_STORE = 7, ENTRY_WITH_STANDING = 11 };
+enum { ENTRY_PLAIN = 5, ENTRY_WITH_STORE = 7, ENTRY_WITH_STANDING = 11, ENTRY_WITH_SENIORITY = 14 };
 
-/* Receivers treat `proving` like `leaving`, so that older nodes also keep this node out of the ring. */
-static const char *capabilities_state_name(const struct cluster_entry *e)
+static void capabilities_put_placement(struct writer *w, enum mesh_strategy strategy, uint32_t shards)
 {
-    return e->leaving ? "leaving" : e->capability->outside ? "proving" : "active";
+    writer_must(mesh_put_atom(&w->buf, mesh_str(strategy_of(strategy)->name)));
+    writer_must(mesh_put_uint(&w->buf, shards));
+}
+
+/* Older nodes read only the first placement, and keep a node with any state but `active` out of the ring. */
+static void capabilities_put_entry(struct writer *w, const struct cluster_entry *e)
+{
+    const struct cluster_cap *cap = e->capability;
+    const bool defers = cap->seniority == SENIORITY_NONE && cap->any;
+    const char *state = e->leaving ? "leaving" : cap->outside ? "proving" : defers ? "excluded" : "active";
+    writer_must(mesh_put_tuple(&w->buf, ENTRY_WITH_SENIORITY));
+    writer_must(mesh_put_binary(&w->buf, capability_name(cap)));
+    capabilities_put_placement(w, defers ? cap->strategy : cap->own.strategy, defers ? cap->shards : e->shards);
+    writer_must(mesh_put_uint(&w->buf, e->weight));
+    writer_must(mesh_put_atom(&w->buf, mesh_str(state)));
+    writer_must(mesh_put_uint(&w->buf, e->store));
+    writer_must(mesh_put_uint(&w->buf, e->since_ms));
+    writer_must(mesh_put_uint(&w->buf, e->standing.group));
+    writer_must(mesh_put_uint(&w->buf, e->standing.term));
+    writer_must(mesh_put_uint(&w->buf, e->standing.state));
+    writer_must(mesh_put_uint(&w->buf, e->durable && e->store != 0));
+    writer_must(mesh_put_uint(&w->buf, cap->seniority));
+    capabilities_put_placement(w, cap->own.strategy, e->shards);
 }
 
 static void capabilities_put_entries(struct cluster *c, struct writer *w)
@@ -370,23 +398,8 @@ static void capabilities_put_entries(struct cluster *c, struct writer *w)
         writer_bytes(w, F_STORE, mesh_str(self->store));
     stamps_put_session(c, w);
     writer_list(w, F_ENTRIES, self->entry_count);
-    for (uint32_t i = 0; i < self->entry_count; i++) {
-        const struct cluster_entry *e = &self->entries[i];
-        writer_must(mesh_put_tuple(&w->buf, e->store != 0 ? ENTRY_WITH_STANDING : ENTRY_PLAIN));
-        writer_must(mesh_put_binary(&w->buf, capability_name(e->capability)));
-        writer_must(mesh_put_atom(&w->buf, mesh_str(strategy_of((enum mesh_strategy)e->strategy)->name)));
-        writer_must(mesh_put_uint(&w->buf, e->shards));
-        writer_must(mesh_put_uint(&w->buf, e->weight));
-        writer_must(mesh_put_atom(&w->buf, mesh_str(capabilities_state_name(e))));
-        if (e->store != 0) {
-            writer_must(mesh_put_uint(&w->buf, e->store));
-            writer_must(mesh_put_uint(&w->buf, e->since_ms));
-            writer_must(mesh_put_uint(&w->buf, e->standing.group));
-            writer_must(mesh_put_uint(&w->buf, e->standing.term));
-            writer_must(mesh_put_uint(&w->buf, e->standing.state));
-            writer_must(mesh_put_uint(&w->buf, e->durable));
-        }
-    }
+    for (uint32_t i = 0; i < self->entry_count; i++)
+        capabilities_put_entry(w, &self->entries[i]);
     if (self->entry_count > 0)
         writer_must(mesh_put_empty(&w->buf));
 }
@@ -400,10 +413,15 @@ static enum mesh_strategy capabilities_strategy_named(mesh_bytes name)
     return MESH_CUSTOM;
 }
 
-/* Reads the optional elements of an entry. Returns the number of elements read, including the first five. */
-static uint32_t capabilities_read_store(struct items *it, uint32_t arity, struct cluster_entry *entry, int *error)
+static void capabilities_read_placement(struct items *it, struct cluster_entry *entry, int *error)
 {
-    *entry = (struct cluster_entry){0};
+    entry->strategy = (uint8_t)capabilities_strategy_named(items_atom(it, error));
+    entry->shards = (uint32_t)items_number(it, RING_SHARDS_MAX, error);
+}
+
+/* Reads the optional elements of an entry. Returns the number of elements read, including the first five. */
+static uint32_t capabilities_read_optional(struct items *it, uint32_t arity, struct cluster_entry *entry, int *error)
+{
     if (arity < ENTRY_WITH_STORE)
         return ENTRY_PLAIN;
     entry->store = items_number(it, UINT64_MAX, error);
@@ -414,28 +432,31 @@ static uint32_t capabilities_read_store(struct items *it, uint32_t arity, struct
     entry->standing.term = (uint32_t)items_number(it, UINT32_MAX, error);
     entry->standing.state = (uint8_t)items_number(it, STANDING_REFUTED, error);
     entry->durable = items_number(it, 1, error) == 1;
-    return ENTRY_WITH_STANDING;
+    if (arity < ENTRY_WITH_SENIORITY)
+        return ENTRY_WITH_STANDING;
+    entry->seniority = items_number(it, SENIORITY_NONE, error);
+    capabilities_read_placement(it, entry, error);
+    return ENTRY_WITH_SENIORITY;
 }
 
 static int capabilities_read_entry(struct cluster *c, struct items *it, uint32_t arity, struct cluster_entry *entry)
 {
     int error = MESH_OK;
-    mesh_bytes name = items_bytes(it, &error), strategy = items_atom(it, &error);
-    uint32_t shards = (uint32_t)items_number(it, RING_SHARDS_MAX, &error);
+    mesh_bytes name = items_bytes(it, &error);
+    *entry = (struct cluster_entry){0};
+    capabilities_read_placement(it, entry, &error);
     uint32_t weight = (uint32_t)items_number(it, RING_WEIGHT_MAX, &error);
     mesh_bytes state = items_atom(it, &error);
-    items_close(it, arity, capabilities_read_store(it, arity, entry, &error), &error);
-    if (error || !capabilities_valid_name(name) || shards == 0 || weight == 0)
+    items_close(it, arity, capabilities_read_optional(it, arity, entry, &error), &error);
+    if (error || !capabilities_valid_name(name) || entry->shards == 0 || weight == 0)
         return MESH_EBADTERM;
     struct cluster_cap *cap = capabilities_capability_get(c, name);
     if (cap == NULL)
         return MESH_ELIMIT;
     cap->entries++;
     entry->capability = cap;
-    entry->shards = shards;
-    entry->strategy = (uint8_t)capabilities_strategy_named(strategy);
     entry->weight = (uint8_t)weight;
-    entry->leaving = !bytes_equal_text(state, "active");
+    entry->leaving = !bytes_equal_text(state, "active") && !bytes_equal_text(state, "excluded");
     return MESH_OK;
 }
 
@@ -733,7 +754,7 @@ int capabilities_receive_hello(struct cluster *c, uint16_t slot, const struct cl
 
 void capabilities_run(struct cluster *c)
 {
-    capabilities_note_refusals(c);
+    capabilities_review_own(c);
     capabilities_end_leaving(c);
     if (!c->table_changed)
         return;

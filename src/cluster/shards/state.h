@@ -51,8 +51,12 @@ struct cluster_entry {
     bool leaving;
     uint64_t store, since_ms; /* the store (0: none), and the Unix time of its first use */
     struct standing standing;
-    bool durable; /* the capability is known to have durable processes */
+    bool durable;       /* the capability is known to have durable processes */
+    uint64_t seniority; /* the lowest decides the placement: seniority.c */
 };
+
+#define SENIORITY_UNKNOWN 0      /* of a BEAM node, or one of an earlier release */
+#define SENIORITY_NONE INT64_MAX /* the node has another placement than the chosen one, or has not compared them */
 
 /* since_ms of a refused store. It stays refused until the node restarts: if it took over after the other nodes had
  * stopped, their saved state would appear lost. */
@@ -277,6 +281,9 @@ struct cluster_cap {
     uint64_t pending_ms;      /* since when `trust` is not CLUSTER_TRUSTED */
     uint64_t election_ms;     /* since when the group has no witness; 0: it has */
     bool pending_logged;
+    uint64_t seniority;
+    bool reviews_seniority;  /* the view was refreshed since seniority_update */
+    uint64_t announced_view; /* as of the last `table` */
 
     /* The view, set by views_refresh. */
     bool stale;        /* a table has changed since */
@@ -520,6 +527,12 @@ static inline bool views_is_closed(const struct cluster_cap *cap)
 {
     return cap->beam && cap->strategy == MESH_CUSTOM;
 }
+
+/* seniority.c */
+/* Returns the entry whose placement counts. NULL if no C node has the capability, or one of an earlier release has. */
+const struct cluster_entry *seniority_choose(const struct cluster *c, const struct cluster_cap *cap);
+/* Updates this node's seniority for a registered capability. Returns whether its table must be announced. */
+bool seniority_update(struct cluster *c, struct cluster_cap *cap);
 
 /* stamps.c */
 void stamps_request(struct cluster *c, uint16_t slot); /* starts a proof, unless one is running or was just refuted */

@@ -1,9 +1,9 @@
 /* The view of a capability: its active nodes, placement options and ring, derived from the linked nodes' tables.
  *
  * Nodes with the same links have the same views. Nodes with different strategies or shard counts cannot share a ring:
- * the largest group wins (on a tie, the one with the lowest name), and the others are excluded and log the right
- * options. If BEAM nodes have the capability, only their groups count and all nodes place by modulo; a custom strategy
- * there excludes all C nodes.
+ * those that had the capability first win (seniority.c), and the others are excluded and log the right options. If a
+ * node of an earlier release has it, the largest group wins (on a tie, the one with the lowest name). If BEAM nodes
+ * have it, only their groups count and all nodes place by modulo; a custom strategy there excludes all C nodes.
  *
  * Saved states need a shared store, so of nodes with different stores only those with the earliest one are active. A
  * node that saves nothing takes part, and one with snapshots in memory excludes itself (capabilities.c). A copy of a
@@ -340,12 +340,15 @@ static bool views_choose_placement(struct cluster *c, struct cluster_cap *cap)
     struct views_group groups[VIEW_GROUPS_MAX];
     uint32_t count = 0;
     bool beam = false;
+    const struct cluster_entry *senior = seniority_choose(c, cap);
     const enum durable_beam durable_before = cap->durable_beam;
     cap->durable_beam = views_choose_durable_beam(c, cap);
     for (uint16_t slot = 0; slot < c->member_count; slot++) {
         const struct cluster_entry *e = views_visible(c, cap, slot);
         const bool is_beam = c->members[slot].kind == CLUSTER_BEAM;
         if (e == NULL || (beam && !is_beam) || (is_beam && cap->durable_beam == DURABLE_BEAM_EXCLUDED))
+            continue;
+        if (!is_beam && (senior != NULL ? e != senior : e->seniority == SENIORITY_NONE))
             continue;
         if (is_beam && !beam)
             count = 0; /* the groups of C nodes do not count */
@@ -453,7 +456,7 @@ void views_refresh(struct cluster *c, struct cluster_cap *cap)
     }
     bool first = !cap->any;
     cap->any = true;
-    cap->replan = true;
+    cap->replan = cap->reviews_seniority = true;
     uint64_t view = views_collect(c, cap);
     views_release_ring(cap); /* cap->nodes is unsorted now; the cache still has an unchanged ring */
     if (view == cap->view && !first)

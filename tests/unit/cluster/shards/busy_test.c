@@ -190,10 +190,10 @@ static void a_conflict_is_stored_if_the_shard_count_changes(void **state)
     (void)state;
     pair_init(&p, 3);
     pair_link(&p, B, C);
-    pair_register(&p, A);
     assert_int_equal(pair_register_as(&p, B, MESH_CAPPED, 2 * PAIR_SHARDS), MESH_OK);
     assert_int_equal(pair_register_as(&p, C, MESH_CAPPED, 2 * PAIR_SHARDS), MESH_OK);
     pair_wait(&p, SETTLE_MS);
+    pair_register(&p, A);
     cluster_busy(p.node[A].cluster, &key); /* so that it is not delivered */
     queue_conflict(&p, A);
     forget_actions(&p);

@@ -171,7 +171,7 @@ static void unlinked_nodes_are_waited_for(void **state)
     pair_fini(&p);
 }
 
-/* Of two parties the larger goes on; the other is told what to set. */
+/* The later node is told what to set. */
 static void nodes_with_other_options_are_excluded(void **state)
 {
     (void)state;

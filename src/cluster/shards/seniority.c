@@ -1,0 +1,74 @@
+/* Seniority: of nodes with different shard counts or strategies for a capability, those that had it first serve it.
+ *
+ * A node's seniority is the clock at which its placement was first used. It inherits that of the peers that it agrees
+ * with, so a cluster does not become younger when its nodes restart. A node with another placement has none, so it does
+ * not become older by waiting.
+ *
+ * Nodes of 0.4 and earlier choose the largest group instead. So that they reach the same result, an excluded node
+ * announces the chosen placement to them, and itself as not active. */
+#include "base/util/bytes.h"
+#include "base/util/minmax.h"
+#include "cluster/shards/state.h"
+
+/* A node whose store is refused comes last: it serves nothing, and must not exclude a server that restarts. */
+static uint64_t seniority_rank(const struct cluster *c, const struct cluster_cap *cap, uint16_t slot)
+{
+    const struct cluster_entry *e = views_visible(c, cap, slot);
+    if (e->seniority != SENIORITY_UNKNOWN && e->since_ms == STORE_REFUSED)
+        return UINT64_MAX;
+    return slot == SELF ? cap->seniority : e->seniority; /* a hello may have had a later value than the last table */
+}
+
+static bool seniority_precedes(const struct cluster *c, const struct cluster_cap *cap, uint16_t a, uint16_t b)
+{
+    const uint64_t of_a = seniority_rank(c, cap, a), of_b = seniority_rank(c, cap, b);
+    return of_a != of_b ? of_a < of_b : bytes_compare(member_name(c, a), member_name(c, b)) < 0;
+}
+
+/* Returns the entry of the most senior C node, or NULL. like: only active nodes with its shard count and store. */
+static const struct cluster_entry *seniority_find_first(const struct cluster *c, const struct cluster_cap *cap,
+                                                        const struct cluster_entry *like)
+{
+    uint16_t first = NO_MEMBER;
+    for (uint16_t slot = 0; slot < c->member_count; slot++) {
+        const struct cluster_entry *e = views_visible(c, cap, slot);
+        if (e == NULL || c->members[slot].kind != CLUSTER_C ||
+            (like != NULL && (e->leaving || e->shards != like->shards || e->store != like->store)))
+            continue;
+        if (first == NO_MEMBER || seniority_precedes(c, cap, slot, first))
+            first = slot;
+    }
+    return first != NO_MEMBER ? views_visible(c, cap, first) : NULL;
+}
+
+/* A node with only another strategy can take over all states, so it succeeds the last senior node that leaves. */
+const struct cluster_entry *seniority_choose(const struct cluster *c, const struct cluster_cap *cap)
+{
+    const struct cluster_entry *first = seniority_find_first(c, cap, NULL);
+    if (first == NULL || first->seniority == SENIORITY_UNKNOWN)
+        return NULL;
+    const struct cluster_entry *successor = first->leaving ? seniority_find_first(c, cap, first) : NULL;
+    return successor != NULL ? successor : first;
+}
+
+static uint64_t seniority_next(struct cluster *c, const struct cluster_cap *cap)
+{
+    if (!cap->beam && (cap->own.shards != cap->shards || cap->own.strategy != cap->strategy))
+        return SENIORITY_NONE;
+    const struct cluster_entry *chosen = cap->beam ? NULL : seniority_choose(c, cap);
+    const uint64_t earliest = chosen != NULL ? min_u64(cap->seniority, chosen->seniority) : cap->seniority;
+    return earliest != SENIORITY_NONE ? earliest : cluster_clock(c);
+}
+
+/* An inherited value is announced only when it decides something, since each `table` goes to all peers. */
+bool seniority_update(struct cluster *c, struct cluster_cap *cap)
+{
+    if (!cap->reviews_seniority)
+        return false;
+    const struct cluster_entry *announced = views_visible(c, cap, SELF);
+    cap->reviews_seniority = false;
+    cap->seniority = seniority_next(c, cap);
+    if (cap->seniority != announced->seniority)
+        return cap->disagree || announced->seniority == SENIORITY_NONE;
+    return cap->seniority == SENIORITY_NONE && cap->announced_view != cap->view;
+}

@@ -1,0 +1,155 @@
+/* Tests of which nodes serve a capability when their placements differ. A has the lowest name. */
+#include "base/util/bytes.h"
+#include "cluster/shards/state.h"
+#include "unit/cluster/shards/pair.h"
+
+enum { A, B, C, OTHER_SHARDS = 2 * PAIR_SHARDS, SETTLE_MS = 4000 };
+
+static void serve(struct pair *p, uint32_t i, enum mesh_strategy strategy, uint32_t shards, uint64_t store)
+{
+    const struct cluster_capability own = {.strategy = strategy, .shards = shards, .weight = 1, .store = store};
+    assert_int_equal(cluster_register(p->node[i].cluster, mesh_str("game"), &own), MESH_OK);
+    pair_wait(p, SETTLE_MS);
+    p->node[i].count = 0;
+}
+
+static void expect_only_server(struct pair *p, uint32_t server)
+{
+    pair_wait(p, SETTLE_MS);
+    for (uint32_t i = 0; i < PAIR_MAX && p->node[i].cluster != NULL; i++)
+        assert_int_equal(pair_stats(p, i).held, i == server ? PAIR_SHARDS : 0);
+    assert_int_equal(p->error, MESH_OK);
+}
+
+static void a_newcomer_is_excluded(void **state)
+{
+    (void)state;
+    for (unsigned variant = 0; variant < 8; variant++) {
+        const bool links_first = variant & 1, has_store = variant & 2, by_strategy = variant & 4;
+        struct cluster_health health;
+        struct pair p;
+        pair_init(&p, 2);
+        serve(&p, B, MESH_CAPPED, PAIR_SHARDS, has_store ? 22 : 0);
+        if (links_first)
+            pair_link(&p, A, B);
+        serve(&p, A, by_strategy ? MESH_MODULO : MESH_CAPPED, by_strategy ? PAIR_SHARDS : OTHER_SHARDS,
+              has_store ? 11 : 0);
+        if (!links_first)
+            pair_link(&p, A, B);
+        expect_only_server(&p, B);
+        assert_null(pair_saw(&p, B, CLUSTER_RELEASE));
+        cluster_read_health(p.node[A].cluster, &health);
+        assert_true(health.excluded.len > 0 && !health.for_store);
+        pair_fini(&p);
+    }
+}
+
+static void two_newcomers_do_not_outvote_a_server(void **state)
+{
+    (void)state;
+    struct pair p;
+    pair_init(&p, 3);
+    serve(&p, C, MESH_CAPPED, PAIR_SHARDS, 0);
+    pair_link(&p, A, B);
+    serve(&p, A, MESH_CAPPED, OTHER_SHARDS, 0);
+    serve(&p, B, MESH_CAPPED, OTHER_SHARDS, 0);
+    pair_link(&p, A, C);
+    pair_link(&p, B, C);
+    expect_only_server(&p, C);
+    pair_fini(&p);
+}
+
+static void a_replacement_inherits_the_seniority(void **state)
+{
+    (void)state;
+    struct pair p;
+    pair_init(&p, 3);
+    serve(&p, B, MESH_CAPPED, PAIR_SHARDS, 0);
+    serve(&p, A, MESH_CAPPED, OTHER_SHARDS, 0);
+    serve(&p, C, MESH_CAPPED, PAIR_SHARDS, 0);
+    pair_link(&p, B, C);
+    cluster_drain(p.node[B].cluster);
+    pair_wait(&p, SETTLE_MS);
+    pair_unlink(&p, B, C);
+    pair_link(&p, A, C);
+    expect_only_server(&p, C);
+    pair_fini(&p);
+}
+
+static void a_refused_store_does_not_exclude_a_restarted_server(void **state)
+{
+    (void)state;
+    struct pair p;
+    pair_init(&p, 2);
+    serve(&p, B, MESH_CAPPED, PAIR_SHARDS, 22);
+    serve(&p, A, MESH_CAPPED, OTHER_SHARDS, 11);
+    pair_link(&p, A, B);
+    pair_unlink(&p, A, B);
+    pair_wait(&p, SETTLE_MS);
+    cluster_destroy(p.node[B].cluster);
+    pair_start(&p, B);
+    pair_link(&p, A, B);
+    serve(&p, B, MESH_CAPPED, PAIR_SHARDS, 22);
+    expect_only_server(&p, B);
+    pair_fini(&p);
+}
+
+static void another_strategy_succeeds_a_leaving_server(void **state)
+{
+    (void)state;
+    struct pair p;
+    pair_init(&p, 2);
+    pair_link(&p, A, B);
+    serve(&p, A, MESH_CAPPED, PAIR_SHARDS, 0);
+    serve(&p, B, MESH_MODULO, PAIR_SHARDS, 0);
+    pair_hold_back(&p, B, A);
+    cluster_drain(p.node[A].cluster);
+    pair_wait(&p, 100);
+    assert_int_equal(pair_stats(&p, A).held, PAIR_SHARDS); /* until they are claimed */
+    pair_let_go(&p, B, A);
+    expect_only_server(&p, B);
+    pair_fini(&p);
+}
+
+/* The server reads only the beginning of the newcomer's entry, and would choose the lower name. */
+static void a_newcomer_defers_to_a_server_of_an_earlier_release(void **state)
+{
+    (void)state;
+    struct pair p;
+    struct cluster_message table;
+    uint32_t arity;
+    int error = MESH_OK;
+    pair_init(&p, 2);
+    serve(&p, B, MESH_CAPPED, PAIR_SHARDS, 0);
+    pair_link(&p, A, B);
+    pair_wait(&p, SETTLE_MS);
+    p.node[A].cluster->members[p.node[A].peer[B]].entries[0].seniority = SENIORITY_UNKNOWN;
+    pair_hold_back(&p, A, B);
+    assert_int_equal(pair_register_as(&p, A, MESH_MODULO, OTHER_SHARDS), MESH_OK);
+    mesh_bytes sent = {p.node[A].held_back[B].data + sizeof sent.len, 0};
+    memcpy(&sent.len, p.node[A].held_back[B].data, sizeof sent.len);
+    assert_int_equal(message_read(sent, &table), MESH_OK);
+    struct items entry = message_items(&table, F_ENTRIES);
+    assert_true(message_items_next(&entry, 5, &arity, &error));
+    assert_true(bytes_equal_text(items_bytes(&entry, &error), "game"));
+    assert_true(bytes_equal_text(items_atom(&entry, &error), "capped"));
+    assert_int_equal(items_number(&entry, UINT64_MAX, &error), PAIR_SHARDS);
+    assert_int_equal(items_number(&entry, UINT64_MAX, &error), 1);
+    assert_true(bytes_equal_text(items_atom(&entry, &error), "excluded"));
+    pair_let_go(&p, A, B);
+    expect_only_server(&p, B);
+    pair_fini(&p);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_newcomer_is_excluded),
+        cmocka_unit_test(two_newcomers_do_not_outvote_a_server),
+        cmocka_unit_test(a_replacement_inherits_the_seniority),
+        cmocka_unit_test(a_refused_store_does_not_exclude_a_restarted_server),
+        cmocka_unit_test(another_strategy_succeeds_a_leaving_server),
+        cmocka_unit_test(a_newcomer_defers_to_a_server_of_an_earlier_release),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
