@@ -136,6 +136,10 @@ static bool process_exit_signal(struct runtime *rt, struct worker *w, struct cor
     uint8_t space[MESSAGE_INLINE];
     struct process_ending e = {.error = MESH_ECRASHED, .counter = COUNT_STOPS, .started = true};
     e.reason = m->ref == EXIT_KILL ? process_atom_term("killed", space) : payload_term(&m->body);
+    if (m->by_link && !a->class->capability->supervised && mesh_match(e.reason, ":shutdown") == MESH_OK) {
+        e.save = true;     /* the other process has only moved, or its node stops */
+        e.error = MESH_OK; /* so the next activation handles the queued requests */
+    }
     bool gone = process_end(rt, w, c, a, &e);
     message_unref(rt, c->worker, m);
     return !gone;
