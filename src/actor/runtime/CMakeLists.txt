@@ -14,6 +14,7 @@ mesh_sources(
     call/deadlock.c
     call/deferred_reply.c
     call/dispatch.c
+    routing/closing.c
     routing/epochs.c
     message/fanout.c
     process/guard.c

@@ -196,6 +196,7 @@ struct runtime {
 
     /* Read by every call and rarely written, so kept apart from the counters below. */
     _Alignas(64) _Atomic bool stopping; /* new calls are refused */
+    _Atomic uint32_t leaving;           /* see runtime_is_leaving */
     struct lease lease;
     _Atomic bool ending;                 /* threads leave their workers */
     _Atomic uint32_t partition_tick;     /* other nodes may change local states since this tick; 0: no partition */
@@ -239,7 +240,24 @@ struct runtime {
     _Atomic uint64_t ahead_us;             /* the sum of the epoch clock's jumps */
     _Atomic uint64_t min_token;            /* of all shards */
     _Atomic uint64_t stuck;                /* handlers that were reported as stuck */
+
+    /* Accepted casts, and calls of other nodes, that the current drain or stop has given up. Relaxed. */
+    struct {
+        _Atomic uint64_t casts, replies;
+    } given_up;
 };
+
+/* Whether the node drains, stops, or removes a capability. Each of these adds 1 before it can cause an error, and -1
+ * when it is over. Relaxed: the lock or flag that causes the error publishes it. */
+static inline bool runtime_is_leaving(const struct runtime *rt)
+{
+    return __builtin_expect(atomic_load_explicit(&rt->leaving, memory_order_relaxed) != 0, 0);
+}
+
+static inline void runtime_count_leaving(struct runtime *rt, int change)
+{
+    atomic_fetch_add_explicit(&rt->leaving, (uint32_t)change, memory_order_relaxed);
+}
 
 /* Initializes a runtime in place. Call runtime_fini even after MESH_ENOMEM, MESH_ESYSTEM or MESH_EINVAL. */
 int runtime_init(struct runtime *rt, const mesh_node_options *options);

@@ -11,6 +11,7 @@
 #include "actor/runtime/classes.h"
 #include "actor/runtime/message/signals.h"
 #include "actor/runtime/routing/absent.h"
+#include "actor/runtime/routing/closing.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/worker.h"
 #include "base/term/local_buf.h"
@@ -120,7 +121,7 @@ int posts_send_copy(struct worker *w, struct actor *a, struct posts_copy copy, c
     if (delivers && mesh_match(v->init_arg, "nil") != MESH_OK)
         s.init_arg = v->init_arg;
     if (rc == MESH_OK)
-        rc = incoming_send_to_id(rt, w, &s);
+        rc = capability_is_closing(s.class->capability) ? MESH_ENOCAPABILITY : incoming_send_to_id(rt, w, &s);
     class_release(s.class);
     return rc;
 }

@@ -24,6 +24,7 @@
 #include "actor/runtime/metrics/tracing.h"
 #include "actor/runtime/process/overload.h"
 #include "actor/runtime/routing/absent.h"
+#include "actor/runtime/routing/closing.h"
 #include "actor/runtime/routing/route.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/coroutine.h"
@@ -386,6 +387,10 @@ static bool call_is_gated(const struct runtime *rt, const struct coroutine *c)
 
 int call_cast(struct runtime *rt, const mesh_request *request)
 {
+    /* Not in call_cast_traced, which also sends the accepted casts of durable steps. */
+    const int refusal = runtime_is_leaving(rt) ? closing_refusal(rt, request->capability) : MESH_OK;
+    if (refusal != MESH_OK)
+        return refusal;
     struct worker *w = worker_enter();
     struct worker *own = w != NULL && w->runtime == rt ? w : NULL;
     struct coroutine *c = w != NULL ? worker_running(w) : coroutine_here();

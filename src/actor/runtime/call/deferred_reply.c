@@ -174,6 +174,20 @@ void deferred_reply_fail_all(struct runtime *rt, struct worker *w, struct actor 
     deferred_reply_refuse(rt, w, ended, MESH_ENOREPLY);
 }
 
+void deferred_reply_count_given_up(struct runtime *rt, struct actor *a)
+{
+    if (a->relations == NULL)
+        return;
+    const uint64_t now_ns = clock_now_ns();
+    struct spin *lock = deferred_reply_lock(rt, a);
+    spin_lock(lock);
+    for (const struct message *m = a->relations->deferred_replies; m != NULL; m = m->reply_next)
+        if ((m->waiter == WAITER_PEER || m->waiter == WAITER_PID_CALL) &&
+            (m->deadline_ns == 0 || m->deadline_ns > now_ns))
+            atomic_fetch_add_explicit(&rt->given_up.replies, 1, memory_order_relaxed);
+    spin_unlock(lock);
+}
+
 /* Selects the calls whose callers have given up. */
 struct deferred_filter {
     uint64_t now_ns;    /* calls that have expired by now */

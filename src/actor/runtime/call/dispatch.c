@@ -9,6 +9,7 @@
 #include "actor/runtime/classes.h"
 #include "actor/runtime/message/message.h"
 #include "actor/runtime/routing/absent.h"
+#include "actor/runtime/routing/closing.h"
 #include "actor/runtime/routing/route.h"
 #include "actor/runtime/routing/route_pid.h"
 #include "actor/runtime/runtime.h"
@@ -20,7 +21,9 @@ ON_PATH int dispatch_make_request(struct runtime *rt, struct worker *w, const me
 {
     route_init(r, NULL, request->id, request->init_arg, 0);
     r->direct = direct;
-    int rc = runtime_class(rt, w, request->module, request->capability, &r->class);
+    int rc = kind == MESSAGE_CALL && runtime_is_leaving(rt) ? closing_refusal(rt, request->capability) : MESH_OK;
+    if (rc == MESH_OK)
+        rc = runtime_class(rt, w, request->module, request->capability, &r->class);
     if (__builtin_expect(message_needs_durable(request->reserved), 0) && rc == MESH_OK && !r->class->absent &&
         !r->class->durable)
         rc = message_not_durable(request->reserved);

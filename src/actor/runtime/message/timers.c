@@ -16,6 +16,7 @@
 #include "actor/runtime/message/message.h"
 #include "actor/runtime/metrics/stats.h"
 #include "actor/runtime/reload/reload.h"
+#include "actor/runtime/routing/closing.h"
 #include "actor/runtime/routing/route_pid.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/coroutine.h"
@@ -30,6 +31,7 @@
 #include "base/util/threads/shortage.h"
 
 #define TIMERS_NEAR_NS UINT64_C(1000000000)
+#define TIMERS_CLOSING_NS UINT64_C(100000000) /* a delayed timer is kept, since a drain can be undone */
 
 struct timers_signal {
     struct timers_signal *next;
@@ -305,7 +307,7 @@ static void timers_send_tick(struct worker *w, const struct message *timer)
  * of its interval that lies ahead, or frees it if it has ended. */
 static void timers_repeat(struct worker *w, struct message *m)
 {
-    if (!timers_series_has_ended(m) && block_is_unique(m->init_arg.block))
+    if (!timers_series_has_ended(m) && block_is_unique(m->init_arg.block) && !closing_delays_timers(w->runtime, m->pid))
         timers_send_tick(w, m);
     const uint64_t interval_ns = timers_series_of(m)->interval_ns, due_ns = m->deadline.timer.deadline_ns;
     const uint64_t missed = (max_u64(w->now_ns, due_ns) - due_ns) / interval_ns;
@@ -341,6 +343,8 @@ void timers_fire(struct worker *w, void (*advance)(struct wheel *wheel, uint64_t
             return;
         if (repeats)
             timers_repeat(w, m);
+        else if (m->kind == MESSAGE_INFO && closing_delays_timers(w->runtime, m->pid))
+            timers_start(w->runtime, w, m->pid, m, w->now_ns + TIMERS_CLOSING_NS, NULL);
         else
             (void)timers_deliver(w, m);
     }

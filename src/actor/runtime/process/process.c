@@ -100,16 +100,16 @@ int process_run_handler(struct worker *w, struct coroutine *c, struct actor *a, 
     return process_result_of(c, process_end_handler(c, a, stats, began_ns, rc));
 }
 
-/* Whether a handler's error is benign. MESH_EREPLIED only passes on that a caller gave up. After MESH_ESTOPPING, the
- * exit signal in the mailbox ends the process with its own reason; but a durable process must crash, so that its
- * half-done step is not saved. An overdue process may instead pass on the failure of a callee that was interrupted
- * first; mesh_crash differs from that by its reason. */
-static OFF_PATH bool process_is_no_crash(const struct coroutine *c, const struct actor *a, int rc)
+/* Whether a handler's error is no crash. MESH_EREPLIED only passes on that a caller gave up. An interrupted process
+ * keeps its state for its imminent end, and fails only its call; but a durable one must crash, so that its half-done
+ * step is not saved. */
+static OFF_PATH bool process_excuse(struct coroutine *c, struct actor *a, struct message *m, int rc)
 {
-    const bool of_callee = rc == MESH_ENOREPLY || (rc == MESH_ECRASHED && c->self.reason.data == NULL);
-    const bool interrupted = rc == MESH_ESTOPPING || (of_callee && actor_is_overdue(a));
-    return rc == MESH_EREPLIED || (interrupted && !a->class->durable &&
-                                   (atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_ENDING) != 0);
+    if (a->class->durable || !process_is_interrupted(c, a, rc))
+        return rc == MESH_EREPLIED;
+    if (m->kind == MESSAGE_CALL)
+        ticket_fail(c->self.runtime, c->worker, m, MESH_ENOREPLY, (mesh_term){0});
+    return true;
 }
 
 /* Carries out the handler's request for a snapshot or a stop. False: the actor is gone. */
@@ -138,7 +138,7 @@ static ON_PATH bool process_apply_requests(struct runtime *rt, struct coroutine 
 ON_PATH bool process_after_handler(struct runtime *rt, struct coroutine *c, struct actor *a, struct message *m, int rc)
 {
     struct worker *w = c->worker;
-    if (__builtin_expect(rc != MESH_OK, 0) && !process_is_no_crash(c, a, rc))
+    if (__builtin_expect(rc != MESH_OK, 0) && !process_excuse(c, a, m, rc))
         return !process_crash(rt, w, c, a, m, rc);
     deferred_reply_on_return(rt, w, a, m);
     return process_apply_requests(rt, c, a);

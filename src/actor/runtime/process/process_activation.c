@@ -23,6 +23,7 @@
 #include "actor/runtime/process/process.h"
 #include "actor/runtime/process/relations.h"
 #include "actor/runtime/reload/instance.h"
+#include "actor/runtime/routing/closing.h"
 #include "actor/runtime/routing/route.h"
 #include "actor/runtime/routing/shard.h"
 #include "actor/runtime/routing/shard_table.h"
@@ -57,6 +58,9 @@ void process_log(struct runtime *rt, mesh_log_level level, const char *text, str
 
 OFF_PATH void process_log_dropped_cast(struct runtime *rt, mesh_bytes capability, mesh_bytes module, int error)
 {
+    const bool is_unroutable = error == MESH_ENOCAPABILITY || error == MESH_ETIMEOUT || error == MESH_ELOST;
+    if (is_unroutable || error == MESH_ESTOPPING || atomic_load_explicit(&rt->stopping, memory_order_relaxed))
+        atomic_fetch_add_explicit(&rt->given_up.casts, 1, memory_order_relaxed);
     log_limited(&rt->log, &rt->log_dropped, clock_now_ns(), MESH_LOG_WARN, "cast dropped",
                 log_name("capability", capability), log_name("module", module),
                 log_name("error", mesh_str(mesh_error_name(error))));
@@ -390,6 +394,22 @@ static bool process_abort(struct runtime *rt, struct worker *w, struct coroutine
     return gone;
 }
 
+/* A process that is ended by force may also pass on the failure of a callee that was interrupted first. mesh_crash
+ * differs from that by its reason. */
+bool process_is_interrupted(const struct coroutine *c, const struct actor *a, int rc)
+{
+    const struct runtime *rt = c->self.runtime;
+    const bool has_left = !shard_is_held(a->class->capability, a->shard);
+    const bool is_forced = actor_is_overdue(a) || atomic_load_explicit(&rt->stopping, memory_order_relaxed) ||
+                           (has_left && capability_is_closing(a->class->capability));
+    if (rc == MESH_ESTOPPING && (atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_ENDING) != 0)
+        return true;
+    if (rc == MESH_ESTOPPING || rc == MESH_ENOCAPABILITY)
+        return is_forced || has_left || (runtime_is_leaving(rt) && !a->class->capability->supervised);
+    return is_forced && (rc == MESH_ENOREPLY || rc == MESH_EINIT || rc == MESH_EBACKOFF || rc == MESH_ELOST ||
+                         (rc == MESH_ECRASHED && c->self.reason.data == NULL));
+}
+
 /* Another process may have passed a client's value on. So a non-durable typed process fails only that call or cast if a
  * crash would end joins, or if the handler has changed nothing. Any other relies on the crash to discard its state. */
 static bool process_survives(const struct coroutine *c, struct actor *a, const struct message *m, int rc)
@@ -431,6 +451,8 @@ __attribute__((noinline, cold)) bool process_crash(struct runtime *rt, struct wo
         process_fail_message(rt, c, a, m, rc);
         return false;
     }
+    if (m != NULL && m->kind == MESSAGE_CAST && !m->conflict && process_is_interrupted(c, a, rc))
+        process_log_dropped_cast(rt, a->class->capability_name, a->class->module_name, MESH_ESTOPPING);
     if (m != NULL && m->kind == MESSAGE_CALL)
         e.failed = m;
     else if (m != NULL)

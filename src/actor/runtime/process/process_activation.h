@@ -86,7 +86,12 @@ mesh_term process_reason_of(struct coroutine *c, int rc, uint8_t space[MESSAGE_I
  * or {stage, {error name, detail}} if detail is not NULL. Without memory, the reason stays the error's name. */
 void process_blame(mesh_process *self, const char *stage, int error, const char *detail);
 
-/* Logs a cast that has failed after its sender had returned. Rate-limited. Any thread, without a lock. */
+/* Whether a handler's result rc only passes on an error that an exit signal, a drain, a stop or the removal of a
+ * capability has caused. */
+bool process_is_interrupted(const struct coroutine *c, const struct actor *a, int rc);
+
+/* Logs a cast that has failed after its sender had returned, at a limited rate. If the node's leaving may be the cause,
+ * that drain or stop fails. Any thread, without a lock. */
 void process_log_dropped_cast(struct runtime *rt, mesh_bytes capability, mesh_bytes module, int error);
 
 /* Logs text, a string literal, with the names and the id of a process, and a reason. Rate-limited. */

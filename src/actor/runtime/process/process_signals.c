@@ -97,6 +97,7 @@ __attribute__((noinline)) static bool process_release(struct runtime *rt, struct
         return true;
     if (!shutdown && process_postpones_release(rt, w, a, m))
         return true;
+    deferred_reply_count_given_up(rt, a);
     const struct process_ending e = {.error = shutdown ? MESH_ESTOPPING : MESH_EMOVED,
                                      .counter = COUNT_STOPS,
                                      .reason = process_atom_term("shutdown", space),

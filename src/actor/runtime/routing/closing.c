@@ -1,0 +1,67 @@
+/* Closing capabilities: see closing.h. */
+#include "actor/runtime/routing/closing.h"
+
+#include <string.h>
+
+#include "actor/runtime/metrics/stats.h"
+#include "actor/runtime/routing/route_pid.h"
+#include "actor/runtime/routing/shard_table.h"
+#include "actor/runtime/scheduler/coroutine.h"
+#include "base/util/hot_path.h"
+
+void closing_set(struct capability *cap, bool closing)
+{
+    atomic_store_explicit(&cap->closing, closing && !cap->supervised, memory_order_relaxed);
+}
+
+OFF_PATH int closing_refusal(struct runtime *rt, const char *capability)
+{
+    const struct coroutine *c = coroutine_here();
+    if (c != NULL && c->self.runtime == rt && (c->self.actor != NULL || c->task != NULL))
+        return MESH_OK;
+    for (const struct capability *cap = rt->capabilities; cap != NULL; cap = cap->next)
+        if (capability_is_closing(cap) && strcmp(cap->name, capability) == 0)
+            return rt->routing.take != NULL ? MESH_ENOCAPABILITY : MESH_ESTOPPING;
+    return MESH_OK;
+}
+
+bool closing_delays_timers(struct runtime *rt, uint64_t number)
+{
+    struct process_info info;
+    return runtime_is_leaving(rt) && route_inspect(rt, number, &info, NULL) &&
+           capability_is_closing(info.class->capability) && !info.has_deferred;
+}
+
+static void closing_scan_shard(struct capability *cap, uint32_t shard, struct closing_work *work)
+{
+    struct local_shard *local = shard_lock(cap, shard);
+    for (uint32_t i = 0; i < local->count; i++) {
+        const struct actor *a = local->actors[i];
+        if (atomic_load_explicit(&a->waiting, memory_order_relaxed) != 0)
+            work->suspended = true;
+        else if (atomic_load_explicit(&a->inbox, memory_order_acquire) != INBOX_IDLE) /* pairs with actor_rest */
+            work->running = true;
+        if (atomic_load_explicit(&a->unreplied, memory_order_relaxed) > 0)
+            work->deferred = true;
+    }
+    spin_unlock(&local->lock);
+}
+
+static uint64_t closing_count_handled(struct runtime *rt)
+{
+    mesh_times handlers = {0}, calls;
+    (void)stats_read_times(rt, NULL, NULL, &handlers, &calls); /* fails only with a filter */
+    return handlers.count;
+}
+
+/* A handler can pass its work to a process that the scan has already seen, but then it ends during the scan. */
+struct closing_work closing_find_work(struct runtime *rt)
+{
+    struct closing_work work = {false, false, false};
+    const uint64_t handled = closing_count_handled(rt);
+    for (struct capability *cap = rt->capabilities; cap != NULL; cap = cap->next)
+        for (uint32_t shard = 0; !cap->supervised && shard < cap->shards && !work.running; shard++)
+            closing_scan_shard(cap, shard, &work);
+    work.running = work.running || closing_count_handled(rt) != handled;
+    return work;
+}
