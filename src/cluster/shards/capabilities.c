@@ -287,6 +287,14 @@ void cluster_drain(struct cluster *c)
     capabilities_announce_own(c);
 }
 
+void cluster_keep_unclaimed(struct cluster *c, bool keep)
+{
+    c->keeps_unclaimed = keep;
+    c->dirty = true;
+    for (uint32_t i = 0; i < c->capability_count; i++)
+        c->capabilities[i]->replan = true;
+}
+
 void cluster_undrain(struct cluster *c)
 {
     if (!c->draining)
@@ -308,6 +316,14 @@ static bool capabilities_is_drained(struct cluster *c, struct cluster_cap *cap)
 {
     return cap->held + cap->releasing + cap->claiming + cap->busy_local + cap->busy_remote + cap->queued == 0 &&
            !handoff_has_orphans(c, cap);
+}
+
+bool cluster_is_drained(struct cluster *c)
+{
+    bool drained = c->drained;
+    for (uint32_t i = 0; i < c->capability_count && drained; i++)
+        drained = capabilities_is_drained(c, c->capabilities[i]);
+    return drained;
 }
 
 /* Returns whether this node is excluded because it lacks the cluster's store. */

@@ -198,6 +198,12 @@ bool cluster_has_yielded(const struct cluster *c, mesh_bytes capability, const u
 /* Hands over all shards and claims no more. CLUSTER_DRAINED reports the end. */
 void cluster_drain(struct cluster *c);
 
+/* Sets whether a drain keeps serving the shards of a capability that has no other node. By default it releases them. */
+void cluster_keep_unclaimed(struct cluster *c, bool keep);
+
+/* Whether a drain has ended, and no node has come since then that could take the snapshots that remain here. */
+bool cluster_is_drained(struct cluster *c);
+
 /* Cancels a drain and restores the capabilities from before it. */
 void cluster_undrain(struct cluster *c);
 

@@ -102,6 +102,8 @@ static enum cluster_decision cluster_route_decide(struct cluster *c, const struc
     const bool expected_here = target == SELF && record != NULL && record->state == SHARD_CLAIMING;
     if (r->from == SELF && r->hint != SELF && linked(c, r->hint) && !expected_here)
         target = r->hint;
+    if (target == NO_MEMBER && cap->node_count == 0 && c->draining)
+        return cluster_route_refuse(MESH_ENOCAPABILITY, error);
     if (target == SELF || target == NO_MEMBER)
         return CLUSTER_WAIT;
     if (cap->durable_beam != DURABLE_BEAM_NONE && c->members[target].kind == CLUSTER_BEAM)

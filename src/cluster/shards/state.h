@@ -400,6 +400,7 @@ struct cluster {
 
     bool table_changed; /* and not announced yet */
     bool draining, drained;
+    bool keeps_unclaimed; /* see cluster_keep_unclaimed */
     struct cluster_cap **capabilities;
     uint32_t capability_count;
     uint16_t *capability_index; /* hash table by name: index + 1, or 0 */
