@@ -179,8 +179,9 @@ static int cli_run_serve(mesh_node *node, const struct resolved *r, mesh_gateway
     return EXIT_DONE;
 }
 
-/* Keeps serving HTTP during the drain, then rejects new calls and waits for the pending ones. */
-static void cli_run_close_gateway(mesh_node *node, const struct resolved *r, mesh_gateway *gateway, int code)
+/* Keeps serving HTTP during the drain, then rejects new calls and waits for the pending ones. Returns the number that
+ * remain. */
+static size_t cli_run_close_gateway(mesh_node *node, const struct resolved *r, mesh_gateway *gateway, int code)
 {
     const uint32_t drain_ms = settings_u32(&r->settings, SETTING_DRAIN_MS);
     mesh_gateway_drain(gateway);
@@ -190,6 +191,7 @@ static void cli_run_close_gateway(mesh_node *node, const struct resolved *r, mes
     if (pending > 0)
         notice_print(MESH_LOG_WARN, command_run.name, "%zu HTTP calls have no reply after %" PRIu32 " ms (--drain-ms)",
                      pending, drain_ms);
+    return pending;
 }
 
 static int cli_run_stop(mesh_node *node, const struct resolved *r, mesh_gateway *gateway, int code)
@@ -197,8 +199,7 @@ static int cli_run_stop(mesh_node *node, const struct resolved *r, mesh_gateway 
     systemd_notify("STOPPING=1");
     shutdown_unblock_signals();
     (void)mesh_node_begin_stop(node);
-    if (gateway != NULL)
-        cli_run_close_gateway(node, r, gateway, code);
+    const size_t unanswered = gateway != NULL ? cli_run_close_gateway(node, r, gateway, code) : 0;
     uint64_t unsaved = 0;
     int rc = mesh_node_finish_stop(node, &unsaved);
     if (mesh_gateway_stop(gateway) != MESH_OK && rc == MESH_OK)
@@ -210,8 +211,10 @@ static int cli_run_stop(mesh_node *node, const struct resolved *r, mesh_gateway 
         _exit(code);
     }
     char text[96];
-    snprintf(text, sizeof text, "changes that are not saved: %" PRIu64 "; the log names them", unsaved);
-    return unsaved == 0 ? code : cli_run_fail("stopped without saving", text);
+    snprintf(text, sizeof text, "changes and messages that are lost: %" PRIu64 "; the log names them", unsaved);
+    if (unsaved > 0)
+        return cli_run_fail("stopped without saving", text);
+    return unanswered == 0 ? code : cli_run_fail("stopped without replying", "HTTP calls were pending at the deadline");
 }
 
 /* After a fatal signal in a handler: sends the responses to the calls that the node has ended, before the program does.

@@ -9,9 +9,11 @@
 #include "base/placement/strategy.h"
 #include "base/term/items.h"
 #include "base/util/alloc.h"
+#include "base/util/reason.h"
 #include "node/admin/jobs.h"
 #include "node/admin/view.h"
 #include "node/core/handover.h"
+#include "node/core/leaving.h"
 #include "node/core/membership.h"
 
 /* ---- rings ------------------------------------------------------------------------------------------------------- */
@@ -137,52 +139,34 @@ enum spawn_outcome admin_leave(struct functions *f, mesh_term args, mesh_buf *re
 
 /* ---- drain ------------------------------------------------------------------------------------------------------- */
 
-/* Finds a capability that only this node has. Returns false if there is none. */
-static bool rings_find_sole_capability(struct functions *f, char capability[MESH_NAME_SIZE])
+/* Fails with MESH_ENOCAPABILITY if no other node has one of this node's capabilities. */
+static int rings_check_takers(struct mesh_node *node, mesh_reason *why)
 {
-    mesh_names *all = NULL;
-    bool last = false;
-    if (membership_names(f->node->membership, &all) != MESH_OK)
-        return false;
-    for (size_t i = 0; i < all->count && !last; i++) {
-        mesh_names *nodes = NULL;
-        if (membership_nodes_for(f->node->membership, all->name[i], &nodes) != MESH_OK)
-            continue;
-        last = nodes->count == 1 && strcmp(nodes->name[0], f->node->runtime.name) == 0;
-        mesh_names_free(nodes);
-        if (last)
-            snprintf(capability, MESH_NAME_SIZE, "%s", all->name[i]);
-    }
-    mesh_names_free(all);
-    return last;
+    mesh_names *own = NULL;
+    int rc = capabilities_names(&node->capabilities, &own);
+    for (size_t i = 0; rc == MESH_OK && i < own->count; i++)
+        if (!membership_has_taker(node->membership, own->name[i]))
+            rc = reason_set(why, MESH_ENOCAPABILITY, "no other node has %s: the state of its processes would be lost",
+                            own->name[i]);
+    mesh_names_free(own);
+    return rc;
 }
 
 /* [TimeoutMs], or [TimeoutMs, force] to drain even the last node of a capability. */
 enum spawn_outcome admin_drain(struct functions *f, mesh_term args, mesh_buf *result)
 {
     uint32_t timeout_ms;
-    char last[MESH_NAME_SIZE], text[2 * MESH_NAME_SIZE];
+    mesh_reason why = {0};
     const bool forced = arguments_timeout_forced(args, &timeout_ms);
     if (!forced && !arguments_timeout(args, &timeout_ms))
         return outcome_badarg(result);
-    if (!forced && rings_find_sole_capability(f, last)) {
-        snprintf(text, sizeof text, "no other node has %s: the state of its processes would be lost", last);
-        return outcome_failed(MESH_ENOCAPABILITY, text, result);
-    }
-    const bool drained = membership_drain(f->node->membership, timeout_ms);
-    const uint64_t lost = membership_lost_states(f->node->membership);
-    if (drained && lost > 0) {
-        snprintf(text, sizeof text, "states that were not handed over: %" PRIu64 "; the node's log names them", lost);
-        return outcome_failed(MESH_ENOTSAVED, text, result);
-    }
-    if (drained)
-        return OUTCOME_BUILD(result, ":ok");
-    bool stops = atomic_load_explicit(&f->node->runtime.stopping, memory_order_acquire);
-    if (stops)
+    int rc = forced ? MESH_OK : rings_check_takers(f->node, &why);
+    if (rc == MESH_OK)
+        rc = leaving_drain(f->node, timeout_ms, &why);
+    if (rc == MESH_OK && !forced) /* they may have gone meanwhile */
+        rc = rings_check_takers(f->node, &why);
+    if (rc == MESH_ETIMEOUT && atomic_load_explicit(&f->node->runtime.stopping, memory_order_acquire))
         return outcome_failed(MESH_ESTOPPING, NULL, result);
-    char busy[HANDOVER_BUSY_SIZE];
-    handover_name_busy(&f->node->runtime, busy);
-    snprintf(text, sizeof text, "the handover is not complete; the drain continues%s%s",
-             busy[0] != '\0' ? ", waiting for " : "", busy);
-    return outcome_failed(MESH_ETIMEOUT, text, result);
+    return rc == MESH_OK ? OUTCOME_BUILD(result, ":ok")
+                         : outcome_failed(rc, why.text[0] != '\0' ? why.text : NULL, result);
 }

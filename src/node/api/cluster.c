@@ -11,6 +11,7 @@
 #include "node/admin/functions.h"
 #include "node/api/check.h"
 #include "node/api/epmd_daemon.h"
+#include "node/core/leaving.h"
 #include "node/core/membership.h"
 #include "node/core/membership_view.h"
 #include "node/core/services/exports.h"
@@ -159,9 +160,7 @@ int mesh_wait_for(mesh_node *node, uint32_t count, uint32_t timeout_ms)
 static void api_cluster_run_drain(void *arg)
 {
     struct api_cluster_wait *w = arg;
-    w->rc = membership_drain(w->node->membership, w->timeout_ms) ? MESH_OK : MESH_ETIMEOUT;
-    if (w->rc == MESH_OK && membership_lost_states(w->node->membership) > 0)
-        w->rc = MESH_ENOTSAVED;
+    w->rc = leaving_drain(w->node, w->timeout_ms, NULL);
 }
 
 int mesh_drain(mesh_node *node, uint32_t timeout_ms)

@@ -14,6 +14,7 @@
 #include "base/util/bytes.h"
 #include "node/api/check.h"
 #include "node/core/capabilities.h"
+#include "node/core/leaving.h"
 #include "node/core/membership_view.h"
 #include "node/core/node.h"
 #include "node/core/services/name_list.h"
@@ -75,7 +76,7 @@ int mesh_node_begin_stop(mesh_node *node)
         return MESH_EINVAL;
     if (is_stopped(node))
         return MESH_ESTOPPED;
-    state_begin_stop(&node->runtime);
+    leaving_begin_stop(node);
     return MESH_OK;
 }
 

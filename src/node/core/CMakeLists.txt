@@ -14,6 +14,7 @@ mesh_sources(
     storage/find_merge.c
     handover.c
     health.c
+    leaving.c
     links.c
     membership.c
     membership_view.c

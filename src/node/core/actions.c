@@ -363,7 +363,7 @@ void action_perform(struct membership *m, const struct cluster_action *a, struct
             vitals_note_partition(m->node->vitals, a->note == CLUSTER_NOTE_PARTIAL);
         break;
     case CLUSTER_DRAINED:
-        membership_send_syncs(m);
+        handover_on_drained(m);
         break;
     case CLUSTER_WAKE:
         break; /* done under the lock, in runner_take_action */

@@ -231,7 +231,9 @@ int capabilities_remove(struct capabilities *caps, const char *name)
     pthread_mutex_unlock(&caps->lock);
     if (capability == NULL)
         return MESH_OK;
+    runtime_count_leaving(caps->runtime, 1);
     capabilities_close(caps, capability);
+    runtime_count_leaving(caps->runtime, -1);
     pthread_mutex_lock(&caps->lock);
     capabilities_retire_removed(caps);
     pthread_mutex_unlock(&caps->lock);

@@ -1,13 +1,12 @@
 /* The steps of the emergency drain: see emergency.h. The crashed process has been blamed before they begin.
  *
- * They are those of a normal stop (node.c), with two differences. Any step may hang on a lock that a crashed thread
+ * They are those of a normal stop (leaving.c), with two differences. Any step may hang on a lock that a crashed thread
  * holds, so each runs on a thread of its own, and the next begins at a fixed time. And a handover that fails cannot be
  * waited out: suspended handlers are interrupted, and at last the states go to this node's store
  * (actor/state/spares.h). */
 #include "node/core/emergency.h"
 
 #include <stdlib.h>
-#include <string.h>
 
 #include "actor/runtime/crash/crash_drain.h"
 #include "actor/runtime/runtime.h"
@@ -15,6 +14,7 @@
 #include "base/util/clock.h"
 #include "net/remote/remote.h"
 #include "node/core/handover.h"
+#include "node/core/leaving.h"
 #include "node/core/links.h"
 #include "node/core/membership.h"
 #include "node/core/membership_view.h"
@@ -36,16 +36,6 @@ static bool emergency_step(struct mesh_node *node, void (*step)(void *node), enu
 
 /* ---- Leaving the cluster ---- */
 
-static bool emergency_has_taker(struct mesh_node *node, const char *capability)
-{
-    mesh_names *nodes = NULL;
-    bool found = membership_nodes_for(node->membership, capability, &nodes) != MESH_OK;
-    for (size_t i = 0; !found && i < nodes->count; i++)
-        found = strcmp(nodes->name[i], node->runtime.name) != 0;
-    free(nodes);
-    return found;
-}
-
 /* Whether a handover would only pass the states to this node's own store, which takes one commit for each. */
 static bool emergency_is_last_holder(struct mesh_node *node)
 {
@@ -53,7 +43,7 @@ static bool emergency_is_last_holder(struct mesh_node *node)
     bool last = !node->runtime.kinds.snapshots->in_memory && capabilities_names(&node->capabilities, &own) == MESH_OK &&
                 own->count > 0;
     for (size_t i = 0; last && i < own->count; i++)
-        last = !emergency_has_taker(node, own->name[i]);
+        last = !membership_has_taker(node->membership, own->name[i]);
     free(own);
     return last;
 }
@@ -63,7 +53,7 @@ static void emergency_hand_over(void *arg)
 {
     struct mesh_node *node = arg;
     links_announce_crash(node->membership);
-    if (!emergency_is_last_holder(node) && membership_drain(node->membership, CRASH_DRAIN_MS))
+    if (!emergency_is_last_holder(node) && leaving_drain(node, CRASH_DRAIN_MS, NULL) != MESH_ETIMEOUT)
         return;
     spares_save(&node->runtime); /* a normal stop may be releasing shards */
     runtime_end_processes(&node->runtime, 0);
@@ -80,9 +70,10 @@ static void emergency_interrupt(void *arg)
 static void emergency_finish_calls(void *arg)
 {
     struct mesh_node *node = arg;
-    (void)node_await_rpc(node, emergency_ms_until(node, CRASH_CLOSED));
-    runtime_finish_calls(&node->runtime, crash_deadline_ns(&node->runtime, CRASH_CLOSED));
-    membership_flush(node->membership, emergency_ms_until(node, CRASH_CLOSED));
+    const uint64_t until_ns = crash_deadline_ns(&node->runtime, CRASH_CLOSED);
+    leaving_finish_replies(node, until_ns);
+    runtime_finish_calls(&node->runtime, until_ns);
+    leaving_finish_casts(node, until_ns);
     membership_close(node->membership);
 }
 

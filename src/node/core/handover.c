@@ -1,114 +1,241 @@
-/* The deadlines of a handover, and its losses: see handover.h. */
+/* The progress of a handover, and its losses: see handover.h. */
 #include "node/core/handover.h"
 
+#include <inttypes.h>
 #include <stdio.h>
 
+#include "actor/runtime/routing/closing.h"
 #include "actor/runtime/routing/overdue.h"
 #include "actor/runtime/routing/route.h"
 #include "actor/runtime/routing/route_pid.h"
 #include "actor/runtime/routing/shard.h"
 #include "base/util/clock.h"
+#include "base/util/durations.h"
 #include "base/util/minmax.h"
 #include "base/util/quote.h"
+#include "base/util/reason.h"
 #include "base/util/threads/simulation.h"
-#include "base/util/threads/wait.h"
 #include "node/core/adoption.h"
 #include "node/core/links.h"
 #include "node/core/membership.h"
 #include "node/core/node.h"
 
-#define HANDOVER_POLL_NS UINT64_C(100000000)
-#define HANDOVER_DEPENDENTS_POLL_NS UINT64_C(10000000)
+enum {
+    HANDOVER_POLL_MAX_MS = 100,
+    HANDOVER_ROUNDS_MAX = 8, /* peers never stop sending requests to a node that bridges a partial partition */
+};
+
+/* The node's capabilities, by whether another node serves them. */
+struct handover_survey {
+    uint32_t shared;
+    uint32_t shared_shards, sole_shards; /* that this node holds */
+};
+
+/* Also closes the capabilities that no other node serves, and reopens the others. Requires the lock. */
+static struct handover_survey handover_survey(struct membership *m)
+{
+    struct handover_survey survey = {0, 0, 0};
+    for (struct capability *cap = m->runtime->capabilities; cap != NULL; cap = cap->next) {
+        struct cluster_view view = {0};
+        (void)cluster_get_view(m->cluster, mesh_str(cap->name), &view);
+        closing_set(cap, view.nodes == 0 && !m->drained);
+        survey.shared += view.nodes > 0;
+        *(view.nodes > 0 ? &survey.shared_shards : &survey.sole_shards) += view.held;
+    }
+    return survey;
+}
 
 void handover_begin(struct membership *m)
 {
-    m->handover = (struct handover){.began_ns = clock_now_ns(), .partitioned_ms = cluster_partitioned_ms(m->cluster)};
-    for (struct capability *cap = m->runtime->capabilities; cap != NULL; cap = cap->next)
+    struct runtime *rt = m->runtime;
+    runtime_count_leaving(rt, 1);
+    cluster_keep_unclaimed(m->cluster, true);
+    if (state_stop_began_ns(rt) == 0)
+        atomic_store_explicit(&rt->given_up.casts, 0, memory_order_relaxed);
+    m->handover = (struct handover){.partitioned_ms = cluster_partitioned_ms(m->cluster),
+                                    .lost_moves = atomic_load_explicit(&rt->state->lost_moves, memory_order_relaxed),
+                                    .shared = handover_survey(m).shared,
+                                    .progress_ns = clock_now_ns(),
+                                    .states = UINT64_MAX,
+                                    .shards = UINT64_MAX};
+    for (struct capability *cap = rt->capabilities; cap != NULL; cap = cap->next)
         for (uint16_t peer = 1; peer < CLUSTER_MEMBERS_MAX && !m->handover.has_taker; peer++)
             m->handover.has_taker = m->links[peer] != NULL && m->links[peer]->kind == CLUSTER_C &&
                                     cluster_peer_has(m->cluster, mesh_str(cap->name), peer);
 }
 
-/* ---- Deadlines ---- */
-
-static uint64_t handover_patience_ns(const struct membership *m)
+void handover_cancel(struct membership *m)
 {
-    return m->runtime->options.drain_ms * UINT64_C(1000000) * OVERDUE_HANDLER_DRAINS;
+    for (struct capability *cap = m->runtime->capabilities; cap != NULL; cap = cap->next)
+        closing_set(cap, false);
+    runtime_count_leaving(m->runtime, -1);
 }
 
-/* Returns when every busy process is overdue, because the node ends soon; or UINT64_MAX. The last fifth of drain_ms is
- * for their states to leave. Requires the lock. */
-static uint64_t handover_deadline_ns(const struct membership *m)
+/* ---- Progress and deadlines ---- */
+
+uint64_t handover_count_states(struct membership *m)
+{
+    struct cluster_stats stats;
+    if (m->drained && cluster_is_drained(m->cluster))
+        return 0;
+    cluster_read_stats(m->cluster, &stats);
+    const uint64_t passivated = atomic_load_explicit(&m->runtime->state->snapshots.count, memory_order_relaxed);
+    return max_u64(runtime_live(m->runtime) + passivated + stats.handoffs_queued, 1);
+}
+
+/* Shards count too, because new processes start in those that have yet to move. Requires the lock. */
+static void handover_note_progress(struct membership *m, struct handover_survey survey)
+{
+    struct handover *h = &m->handover;
+    const uint64_t states = handover_count_states(m);
+    if (survey.shared > 0 && (states < h->states || survey.shared_shards < h->shards))
+        h->progress_ns = clock_now_ns();
+    h->states = survey.shared_shards < h->shards ? states : min_u64(h->states, states);
+    h->shards = min_u64(h->shards, survey.shared_shards);
+}
+
+/* A state in memory has no other copy, so a handler that cannot be interrupted gets drain_ms twice. */
+uint64_t handover_extension_ns(struct membership *m)
 {
     struct runtime *rt = m->runtime;
-    const uint64_t stop_ns = state_stop_began_ns(rt), drain_ns = rt->options.drain_ms * UINT64_C(1000000);
-    const uint64_t crash_ns = crash_has_happened(rt) ? crash_deadline_ns(rt, CRASH_HANDED_OVER) : UINT64_MAX;
-    return stop_ns != 0 ? min_u64(crash_ns, max_u64(stop_ns, m->handover.began_ns) + drain_ns / 5 * 4) : crash_ns;
+    const uint64_t wait_ns = state_stop_wait_ms(rt) * NS_PER_MS;
+    pthread_mutex_lock(&m->lock);
+    if (m->draining)
+        handover_note_progress(m, handover_survey(m));
+    const bool has_only_copy = m->handover.has_taker && !m->drained && rt->kinds.snapshots->in_memory;
+    const uint64_t until_ns = m->handover.progress_ns + wait_ns;
+    pthread_mutex_unlock(&m->lock);
+    return has_only_copy ? max_u64(until_ns, state_stop_began_ns(rt) + 2 * wait_ns) : until_ns;
+}
+
+/* Whether the handover has stood still for so long that the rest of drain_ms is needed for the states to leave.
+ * Requires the lock. */
+static bool handover_is_late(const struct membership *m)
+{
+    const uint64_t since_ns = max_u64(state_stop_began_ns(m->runtime), m->handover.progress_ns);
+    return clock_now_ns() >= since_ns + m->runtime->options.drain_ms * NS_PER_MS / 5 * 4;
+}
+
+static void handover_interrupt_overdue(struct membership *m)
+{
+    struct runtime *rt = m->runtime;
+    const uint64_t patience_ns = rt->options.drain_ms * NS_PER_MS * OVERDUE_HANDLER_DRAINS, now_ns = clock_now_ns();
+    pthread_mutex_lock(&m->lock);
+    if ((state_stop_began_ns(rt) != 0 && handover_is_late(m)) ||
+        (crash_has_happened(rt) && now_ns >= crash_deadline_ns(rt, CRASH_HANDED_OVER)))
+        m->handover.interrupts = true;
+    const bool all = m->handover.interrupts, any = now_ns >= m->handover.progress_ns + patience_ns;
+    pthread_mutex_unlock(&m->lock);
+    if (all || any)
+        overdue_interrupt(rt, all ? 0 : patience_ns);
+}
+
+/* ---- Polls ---- */
+
+struct closing_work handover_find_work(struct mesh_node *node)
+{
+    if (durable_unsaved_bytes(&node->durable) > 0)
+        return (struct closing_work){.running = true};
+    struct closing_work work = closing_find_work(&node->runtime);
+    work.running = work.running || durable_unsaved_bytes(&node->durable) > 0;
+    return work;
+}
+
+static bool handover_has_work(struct mesh_node *node)
+{
+    const struct closing_work work = handover_find_work(node);
+    return work.running || work.suspended || work.deferred;
+}
+
+/* Releases the shards of the closing capabilities, once the peers' last requests have arrived and all work is done. */
+static void handover_poll_closing(struct membership *m, struct handover_survey survey)
+{
+    char peer[MESH_NAME_SIZE];
+    pthread_mutex_lock(&m->lock);
+    const bool has_asked = m->handover.closes;
+    m->handover.closes = true;
+    pthread_mutex_unlock(&m->lock);
+    if (!has_asked)
+        (void)membership_send_syncs(m);
+    pthread_mutex_lock(&m->lock);
+    const bool is_late = handover_is_late(m) || crash_has_happened(m->runtime);
+    const bool expects_work =
+        survey.shared_shards > 0 || m->requests.count > 0 || membership_count_unconfirmed(m, UINT64_MAX, peer) > 0;
+    pthread_mutex_unlock(&m->lock);
+    if (!is_late && (expects_work || handover_has_work(m->node)))
+        return;
+    pthread_mutex_lock(&m->lock);
+    cluster_keep_unclaimed(m->cluster, false);
+    runner_wake_for_cluster(m);
+    pthread_mutex_unlock(&m->lock);
+}
+
+/* Requires the lock. */
+static uint64_t handover_count_received(struct membership *m)
+{
+    uint64_t received = m->stats.received;
+    uint16_t slot = 0;
+    for (struct pending_calls *calls; (calls = pending_tables_next(&m->pending, &slot)) != NULL;)
+        received += atomic_load_explicit(&calls->received, memory_order_relaxed);
+    return received;
+}
+
+/* Asks the peers to confirm all messages so far, until no request arrives during such a round trip. */
+static void handover_poll_confirmation(struct membership *m)
+{
+    struct handover *h = &m->handover;
+    char peer[MESH_NAME_SIZE];
+    pthread_mutex_lock(&m->lock);
+    bool asks = membership_count_unconfirmed(m, UINT64_MAX, peer) == 0 && request_count_unsettled(m) == 0;
+    if (asks) {
+        const uint64_t received = handover_count_received(m);
+        h->confirmed = h->rounds > 0 && (received == h->received || h->rounds == HANDOVER_ROUNDS_MAX);
+        h->received = received;
+        h->rounds++;
+        asks = !h->confirmed;
+        h->confirmed = h->confirmed || m->stats.links == 0;
+    }
+    pthread_mutex_unlock(&m->lock);
+    if (asks && m->transport.ops->mark_output != NULL)
+        m->transport.ops->mark_output(m->transport.context);
+    if (asks)
+        (void)membership_send_syncs(m);
+}
+
+uint64_t handover_poll_interval_ns(uint64_t since_ns)
+{
+    return min_u64(NS_PER_MS + (clock_now_ns() - since_ns) / 4, HANDOVER_POLL_MAX_MS * NS_PER_MS);
 }
 
 uint64_t handover_due_ns(const struct membership *m)
 {
-    if (!m->draining || m->drained)
-        return UINT64_MAX;
-    const uint64_t first_ns = min_u64(handover_deadline_ns(m), m->handover.began_ns + handover_patience_ns(m));
-    return max_u64(first_ns, m->handover.polled_ns + HANDOVER_POLL_NS);
+    return m->draining && !m->closed && !m->handover.confirmed ? m->handover.poll_ns : UINT64_MAX;
 }
 
 void handover_poll(struct membership *m)
 {
+    struct handover_survey survey = {0, 0, 0};
     pthread_mutex_lock(&m->lock);
-    m->handover.polled_ns = clock_now_ns();
-    const bool ends = m->handover.polled_ns >= handover_deadline_ns(m);
+    const bool draining = m->draining, drained = m->drained;
+    if (draining)
+        survey = handover_survey(m);
+    handover_note_progress(m, survey);
+    m->handover.poll_ns = clock_now_ns() + handover_poll_interval_ns(m->handover.progress_ns);
     pthread_mutex_unlock(&m->lock);
-    overdue_interrupt(m->runtime, ends ? 0 : handover_patience_ns(m));
+    if (survey.sole_shards > 0)
+        handover_poll_closing(m, survey);
+    if (drained)
+        handover_poll_confirmation(m);
+    else if (draining)
+        handover_interrupt_overdue(m);
 }
 
-/* A frozen Elixir node gets three fifths of drain_ms, so that a stop has time left for its other steps. */
-bool handover_await_dependents(struct membership *m, uint64_t until_ns)
+void handover_on_drained(struct membership *m)
 {
-    char peer[MESH_NAME_SIZE];
     pthread_mutex_lock(&m->lock);
-    const uint64_t overdue_ns = m->handover.began_ns + m->runtime->options.drain_ms * UINT64_C(1000000) / 5 * 3;
+    m->drained = m->draining;
+    m->handover.poll_ns = m->handover.progress_ns = clock_now_ns();
     pthread_mutex_unlock(&m->lock);
-    while (m->transport.ops->has_dependent != NULL && m->transport.ops->has_dependent(m->transport.context, peer)) {
-        const uint64_t now_ns = clock_now_ns();
-        if (now_ns >= overdue_ns) {
-            log_write(&m->runtime->log, MESH_LOG_WARN, "Elixir Mesh node has not confirmed the drain",
-                      log_name("peer", mesh_str(peer)));
-            break;
-        }
-        if (now_ns >= until_ns)
-            return false;
-        wait_ns(HANDOVER_DEPENDENTS_POLL_NS);
-    }
-    return true;
-}
-
-/* Returns the approximate number of states in memory that a peer has yet to take. */
-static uint64_t handover_count_remaining(struct membership *m)
-{
-    struct runtime *rt = m->runtime;
-    struct cluster_stats stats;
-    pthread_mutex_lock(&m->lock);
-    const bool waits = m->handover.has_taker && !m->drained && rt->kinds.snapshots->in_memory;
-    cluster_read_stats(m->cluster, &stats);
-    pthread_mutex_unlock(&m->lock);
-    const uint64_t passivated = atomic_load_explicit(&rt->state->snapshots.count, memory_order_relaxed);
-    return waits ? runtime_live(rt) + passivated + stats.handoffs_queued : 0;
-}
-
-bool handover_finish(struct membership *m)
-{
-    /* Blocked handlers get a second round, unless the program has spent the first since mesh_node_begin_stop. */
-    const uint64_t second_ns = state_stop_began_ns(m->runtime) + m->runtime->options.drain_ms * UINT64_C(1000000);
-    uint64_t before, remaining = clock_now_ns() < second_ns ? UINT64_MAX : handover_count_remaining(m);
-    do {
-        if (membership_drain(m, state_stop_wait_ms(m->runtime)))
-            return true;
-        before = remaining;
-        remaining = handover_count_remaining(m);
-    } while (remaining > 0 && remaining < before);
-    return false;
 }
 
 /* ---- Busy processes ---- */
@@ -149,6 +276,29 @@ const char *handover_name_busy(struct runtime *rt, char text[HANDOVER_BUSY_SIZE]
 }
 
 /* ---- Losses ---- */
+
+/* The states of a capability that has lost its other nodes stay in memory, for a node that returns. */
+int handover_check(struct membership *m, mesh_reason *why)
+{
+    struct runtime *rt = m->runtime;
+    pthread_mutex_lock(&m->lock);
+    const bool lacks_taker = m->draining && handover_survey(m).shared < m->handover.shared;
+    const uint64_t lost = atomic_load_explicit(&rt->state->lost_moves, memory_order_relaxed) - m->handover.lost_moves +
+                          atomic_load_explicit(&rt->state->stranded, memory_order_relaxed);
+    pthread_mutex_unlock(&m->lock);
+    const uint64_t kept = atomic_load_explicit(&rt->state->snapshots.count, memory_order_relaxed);
+    const uint64_t casts = atomic_load_explicit(&rt->given_up.casts, memory_order_relaxed);
+    if (lacks_taker && kept > 0 && rt->kinds.snapshots->in_memory)
+        return reason_set(why, MESH_ENOTSAVED,
+                          "states that no node is left to take: %" PRIu64 "; a stop would lose them", kept);
+    if (lost > 0)
+        return reason_set(why, MESH_ENOTSAVED,
+                          "states that were not handed over: %" PRIu64 "; the node's log names them", lost);
+    if (casts > 0)
+        return reason_set(why, MESH_ENOTSAVED, "casts that were dropped: %" PRIu64 "; the node's log has the reason",
+                          casts);
+    return MESH_OK;
+}
 
 struct handover_losses {
     struct runtime *runtime;

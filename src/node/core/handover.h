@@ -1,4 +1,8 @@
-/* The deadlines of a draining node's handover, and the report of the states that it leaves behind.
+/* The runner's part of a drain, and the report of the states that it leaves behind.
+ *
+ * The cluster moves the shards. The runner polls for the rest: it interrupts overdue processes, closes the capabilities
+ * that no other node has (actor/runtime/routing/closing.h), and in the end has the peers confirm the drain. Deadlines
+ * count from the last progress, so a handover may take as long as its states need.
  *
  * Call these functions without the membership's lock, unless noted. */
 #ifndef NODE_CORE_HANDOVER_H
@@ -7,35 +11,56 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include <mesh/error.h>
+
+struct closing_work;
 struct membership;
 struct mesh_node;
 struct runtime;
 
 /* Valid while the membership is draining, and guarded by its lock. */
 struct handover {
-    uint64_t began_ns;
-    uint64_t polled_ns;      /* when overdue processes were last interrupted */
-    uint64_t drained_ns;     /* when the last state had left */
-    uint64_t partitioned_ms; /* cluster_partitioned_ms at the beginning */
-    bool has_taker;          /* at the beginning, a peer had one of the node's capabilities */
+    /* At the beginning. */
+    uint64_t partitioned_ms; /* cluster_partitioned_ms */
+    uint64_t lost_moves;     /* of the state layer */
+    uint32_t shared;         /* the node's capabilities that another node served */
+    bool has_taker;          /* a C peer had one of them */
+
+    uint64_t poll_ns;        /* of the next poll */
+    uint64_t progress_ns;    /* when the drain began, the next two fields last fell, or the last state left */
+    uint64_t states, shards; /* the fewest that the node has had */
+    bool interrupts;         /* the deadline of a stop has made every busy process overdue */
+    bool closes;             /* a capability is closing, and the peers were asked to confirm that they know */
+    uint32_t rounds;         /* of confirmations, after the last state has left */
+    uint64_t received;       /* the peers' requests before the latest round */
+    bool confirmed;          /* the peers have the node's messages, and send it no more requests */
 };
 
-/* Notes the beginning of a drain. Requires the lock. */
+/* Follow cluster_drain and cluster_undrain. Require the lock. */
 void handover_begin(struct membership *m);
+void handover_cancel(struct membership *m);
 
 /* Returns when handover_poll has to run, or UINT64_MAX. Requires the lock. */
 uint64_t handover_due_ns(const struct membership *m);
 
-/* Interrupts the overdue processes (actor/runtime/routing/overdue.h). Runner only. */
+/* Runner only: the first after the cluster's actions, and the second for CLUSTER_DRAINED. */
 void handover_poll(struct membership *m);
+void handover_on_drained(struct membership *m);
 
-/* Waits until no Elixir Mesh node routes requests to this drained node, or else logs the one that does. Returns false
- * if until_ns comes before either. */
-bool handover_await_dependents(struct membership *m, uint64_t until_ns);
+/* Returns the pause between two polls for something that began at since_ns. It grows with the wait. */
+uint64_t handover_poll_interval_ns(uint64_t since_ns);
 
-/* Drains a stopping node, and returns whether that is complete. States in memory have no other copy, so it waits for
- * them beyond drain_ms, until none has left for that long. */
-bool handover_finish(struct membership *m);
+/* Like closing_find_work, but the output of a durable step that waits for the store counts as running. */
+struct closing_work handover_find_work(struct mesh_node *node);
+
+/* Returns about how many states have yet to leave. 0: neither a state nor a shard has. Requires the lock. */
+uint64_t handover_count_states(struct membership *m);
+
+/* Returns the time until which the handover's progress defers the deadline of a stop. */
+uint64_t handover_extension_ns(struct membership *m);
+
+/* Returns MESH_ENOTSAVED if a complete drain has left states behind or dropped casts. why may be NULL. */
+int handover_check(struct membership *m, mesh_reason *why);
 
 enum { HANDOVER_BUSY_SIZE = 192 }; /* commands show 256 bytes of an error's text */
 

@@ -105,18 +105,6 @@ void node_link_up(struct mesh_node *node, mesh_bytes name, uint32_t creation, en
     groups_peer_up(node->groups, name, creation, kind == CLUSTER_C);
 }
 
-/* Stops waiting for the peer's SYNCED, which has arrived or never will. Requires the lock. */
-static void link_end_sync(struct node_link *link)
-{
-    struct membership *m = link->m;
-    if (!link->syncing)
-        return;
-    assert(m->syncs > 0);
-    link->syncing = false;
-    m->syncs--;
-    pthread_cond_broadcast(&m->changed);
-}
-
 static void link_count_lost(struct membership *m)
 {
     pthread_mutex_lock(&m->lock);
@@ -153,7 +141,6 @@ void node_link_down(struct node_link *link, struct worker *w)
     struct pending_calls *calls = link_pending(link);
     if (calls != NULL)
         pending_close(calls, &lost);
-    link_end_sync(link);
     event_enqueue(link, EVENT_DOWN, NULL, 0);
     pthread_mutex_unlock(&m->lock);
     if (link->kind == CLUSTER_BEAM)
@@ -191,16 +178,17 @@ static int link_receive_sync(struct node_link *link, const struct envelope *e)
     struct membership *m = link->m;
     int rc = MESH_OK;
     pthread_mutex_lock(&m->lock);
+    const bool closed = m->closed;
     membership_observe_clock(m, e->clock);
     if (e->op == ENVELOPE_SYNCED) {
         link->synced = e->number > link->synced ? e->number : link->synced;
-        if (link->synced >= link->sync_number)
-            link_end_sync(link);
         pthread_cond_broadcast(&m->changed);
     } else if ((rc = event_check_room(link)) == MESH_OK) {
         event_enqueue(link, EVENT_SYNC, NULL, e->number);
     }
     pthread_mutex_unlock(&m->lock);
+    if (closed && e->op == ENVELOPE_SYNC) /* this node routes nothing more, and reports the casts that it drops */
+        relay_send_sync(m, link, e->number, true);
     return rc;
 }
 

@@ -46,8 +46,7 @@ struct node_link {
 
     /* Guarded by membership->lock. */
     uint16_t slot;        /* the peer's number in the cluster; 0 before and after */
-    bool syncing;         /* this draining node awaits the peer's SYNCED (membership_send_syncs) */
-    uint64_t sync_number; /* of that SYNC */
+    uint64_t sync_number; /* of the latest SYNC to the peer */
     uint64_t synced;      /* the highest number that the peer has confirmed */
     uint64_t event_bytes; /* of its events in the runner's queue */
 

@@ -6,11 +6,11 @@
 #include <string.h>
 
 #include "actor/runtime/routing/epochs.h"
-#include "actor/runtime/routing/overdue.h"
 #include "actor/runtime/routing/shard.h"
 #include "actor/runtime/runtime.h"
 #include "base/util/alloc.h"
 #include "base/util/clock.h"
+#include "base/util/durations.h"
 #include "base/util/minmax.h"
 #include "base/util/siphash.h"
 #include "base/util/threads/wait.h"
@@ -25,11 +25,7 @@
 #include "node/core/membership_view.h"
 #include "node/core/node.h"
 
-enum {
-    MEMBERSHIP_FRESH_MS = 10,  /* fresh_ns, capped at half of suspect_ms */
-    MEMBERSHIP_LINGER_MS = 50, /* see membership_linger */
-    MEMBERSHIP_LINGER_MAX_MS = 1000,
-};
+enum { MEMBERSHIP_FRESH_MS = 10 }; /* fresh_ns, capped at half of suspect_ms */
 
 static bool membership_is_closed(struct membership *m)
 {
@@ -245,147 +241,56 @@ bool membership_has_peer(struct membership *m, uint64_t hash)
     return found;
 }
 
-bool membership_confirm(struct membership *m, uint64_t until_ns)
+uint64_t membership_send_syncs(struct membership *m)
 {
-    size_t count, confirmed = 0;
+    size_t count;
     struct node_link **links = membership_hold_peers(m, &count);
     pthread_mutex_lock(&m->lock);
     const uint64_t number = ++m->last_number;
+    for (size_t i = 0; i < count; i++)
+        links[i]->sync_number = number;
     pthread_mutex_unlock(&m->lock);
     for (size_t i = 0; i < count; i++)
         relay_send_sync(m, links[i], number, false);
-    pthread_mutex_lock(&m->lock);
-    do {
-        while (confirmed < count && (links[confirmed]->synced >= number || links[confirmed]->is_down))
-            confirmed++;
-    } while (confirmed < count && wait_for_change(&m->changed, &m->lock, until_ns) == 0);
-    pthread_mutex_unlock(&m->lock);
     membership_drop_peers(links, count);
-    return confirmed == count;
+    return number;
+}
+
+uint32_t membership_count_unconfirmed(const struct membership *m, uint64_t number, char peer[MESH_NAME_SIZE])
+{
+    uint32_t count = 0;
+    for (size_t i = 0; i < CLUSTER_MEMBERS_MAX; i++) {
+        const struct node_link *link = m->links[i];
+        if (membership_is_peer(link) && link->synced < min_u64(link->sync_number, number) && count++ == 0)
+            memcpy(peer, link->self.node, MESH_NAME_SIZE);
+    }
+    return count;
+}
+
+bool membership_confirm(struct membership *m, uint64_t until_ns)
+{
+    const uint64_t number = membership_send_syncs(m);
+    char peer[MESH_NAME_SIZE];
+    bool confirmed;
+    pthread_mutex_lock(&m->lock);
+    do
+        confirmed = membership_count_unconfirmed(m, number, peer) == 0;
+    while (!confirmed && wait_for_change(&m->changed, &m->lock, until_ns) == 0);
+    pthread_mutex_unlock(&m->lock);
+    return confirmed;
 }
 
 /* ---- draining ---- */
 
-void membership_send_syncs(struct membership *m)
+void membership_drain(struct membership *m)
 {
-    struct node_link **links = must_calloc(CLUSTER_MEMBERS_MAX, sizeof *links);
-    size_t count = 0;
-    pthread_mutex_lock(&m->lock);
-    const uint64_t number = ++m->last_number;
-    m->drained = true;
-    m->handover.drained_ns = clock_now_ns();
-    for (size_t i = 0; i < CLUSTER_MEMBERS_MAX; i++) {
-        struct node_link *link = m->links[i];
-        if (!membership_is_peer(link) || link->syncing)
-            continue;
-        link->syncing = true;
-        link->sync_number = number;
-        m->syncs++;
-        links[count++] = link_hold(link);
-    }
-    pthread_mutex_unlock(&m->lock);
-    for (size_t i = 0; i < count; i++)
-        relay_send_sync(m, links[i], number, false);
-    membership_drop_peers(links, count);
-}
-
-static uint64_t membership_deadline_ns(uint32_t ms)
-{
-    return clock_now_ns() + (uint64_t)ms * 1000000;
-}
-
-/* Requires the lock. */
-static uint64_t membership_count_received(struct membership *m)
-{
-    uint64_t received = m->stats.received;
-    uint16_t slot = 0;
-    for (struct pending_calls *calls; (calls = pending_tables_next(&m->pending, &slot)) != NULL;)
-        received += atomic_load_explicit(&calls->received, memory_order_relaxed);
-    return received;
-}
-
-/* After a drain, keeps redirecting requests that were in flight, until none has arrived for MEMBERSHIP_LINGER_MS.
- * Requires the lock. */
-static void membership_linger(struct membership *m)
-{
-    uint64_t before = UINT64_MAX, received = membership_count_received(m);
-    for (int turn = 0;
-         turn < MEMBERSHIP_LINGER_MAX_MS / MEMBERSHIP_LINGER_MS && m->stats.links > 0 && received != before; turn++) {
-        const uint64_t until_ns = membership_deadline_ns(MEMBERSHIP_LINGER_MS);
-        before = received;
-        while (m->stats.links > 0 && wait_for_change(&m->changed, &m->lock, until_ns) == 0)
-            ;
-        received = membership_count_received(m);
-    }
-}
-
-/* Requires the lock. */
-static bool membership_has_forwarded(struct membership *m)
-{
-    uint16_t slot = 0;
-    for (struct pending_calls *calls; (calls = pending_tables_next(&m->pending, &slot)) != NULL;)
-        if (pending_has_forwarded(calls))
-            return true;
-    return false;
-}
-
-/* Waits for the replies to calls that this node forwarded for its peers, as long as a move waits for deferred
- * replies. Returns false if until_ns comes first. Requires the lock. */
-static bool membership_await_forwarded(struct membership *m, uint64_t until_ns)
-{
-    const uint64_t overdue_ns =
-        m->handover.drained_ns + m->runtime->options.drain_ms * UINT64_C(1000000) * OVERDUE_REPLY_DRAINS;
-    bool waits = clock_now_ns() < overdue_ns && membership_has_forwarded(m);
-    while (waits && !m->closed && clock_now_ns() < until_ns) {
-        const uint64_t poll_ns = membership_deadline_ns(MEMBERSHIP_LINGER_MS);
-        (void)wait_for_change(&m->changed, &m->lock, poll_ns < until_ns ? poll_ns : until_ns);
-        waits = clock_now_ns() < overdue_ns && membership_has_forwarded(m);
-    }
-    return !waits;
-}
-
-bool membership_drain(struct membership *m, uint32_t timeout_ms)
-{
-    const uint64_t until_ns = membership_deadline_ns(timeout_ms);
-    int rc = 0;
     pthread_mutex_lock(&m->lock);
     membership_refresh(m);
     cluster_drain(m->cluster);
-    if (!m->draining) {
-        m->lost_before = atomic_load_explicit(&m->runtime->state->lost_moves, memory_order_relaxed);
+    if (!m->draining)
         handover_begin(m);
-    }
     m->draining = true;
     runner_wake_for_cluster(m);
-    while ((!m->drained || m->syncs > 0) && rc == 0 && !m->closed)
-        rc = wait_for_change(&m->changed, &m->lock, until_ns);
-    bool drained = m->drained && m->syncs == 0;
-    pthread_mutex_unlock(&m->lock);
-    if (!drained || !handover_await_dependents(m, until_ns))
-        return false;
-    pthread_mutex_lock(&m->lock);
-    membership_linger(m);
-    drained = membership_await_forwarded(m, until_ns);
-    pthread_mutex_unlock(&m->lock);
-    return drained;
-}
-
-uint64_t membership_lost_states(struct membership *m)
-{
-    pthread_mutex_lock(&m->lock);
-    const uint64_t lost = atomic_load_explicit(&m->runtime->state->lost_moves, memory_order_relaxed) - m->lost_before;
-    pthread_mutex_unlock(&m->lock);
-    return lost + atomic_load_explicit(&m->runtime->state->stranded, memory_order_relaxed);
-}
-
-void membership_flush(struct membership *m, uint32_t timeout_ms)
-{
-    const uint64_t until_ns = membership_deadline_ns(timeout_ms < CAST_WAIT_MS ? timeout_ms : CAST_WAIT_MS);
-    int rc = 0;
-    pthread_mutex_lock(&m->lock);
-    m->recalls.leaving = true;
-    while (rc == 0 && !m->closed && m->stats.links > 0 && (m->runner.running || request_any_unsettled(m)))
-        rc = wait_for_change(&m->changed, &m->lock, until_ns);
     pthread_mutex_unlock(&m->lock);
 }
 
@@ -394,6 +299,8 @@ void membership_undrain(struct membership *m)
     pthread_mutex_lock(&m->lock);
     membership_refresh(m);
     cluster_undrain(m->cluster);
+    if (m->draining)
+        handover_cancel(m);
     m->draining = false;
     m->drained = false;
     runner_wake_for_cluster(m);
@@ -407,7 +314,9 @@ static void membership_end_sent(struct membership *m, struct list *sent)
     while (!list_is_empty(sent)) {
         struct request *q = (struct request *)sent->next;
         list_remove(&q->item.in);
-        request_end(m, NULL, q, request_has_remote_caller(q) ? MESH_ELOST : MESH_ESTOPPING);
+        const bool is_forwarded = request_has_remote_caller(q);
+        atomic_fetch_add_explicit(&m->runtime->given_up.replies, is_forwarded, memory_order_relaxed);
+        request_end(m, NULL, q, is_forwarded ? MESH_ELOST : MESH_ESTOPPING);
     }
 }
 
@@ -520,7 +429,7 @@ static bool membership_holds_any(struct membership *m, const char *name)
 
 void membership_unregister(struct membership *m, const char *name, uint32_t timeout_ms)
 {
-    uint64_t until_ns = membership_deadline_ns(timeout_ms);
+    uint64_t until_ns = clock_now_ns() + timeout_ms * NS_PER_MS;
     int rc = 0;
     pthread_mutex_lock(&m->lock);
     membership_refresh(m);
@@ -529,7 +438,7 @@ void membership_unregister(struct membership *m, const char *name, uint32_t time
     while (!m->closed && rc == 0 && (m->runner.running || membership_holds_any(m, name))) {
         struct cluster_view view;
         if (cluster_get_view(m->cluster, mesh_str(name), &view) && view.held > 0)
-            until_ns = max_u64(until_ns, clock_now_ns() + request_extension_ms(m, timeout_ms) * UINT64_C(1000000));
+            until_ns = max_u64(until_ns, clock_now_ns() + request_extension_ms(m, timeout_ms) * NS_PER_MS);
         rc = wait_for_change(&m->changed, &m->lock, until_ns);
     }
     pthread_mutex_unlock(&m->lock);

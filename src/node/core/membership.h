@@ -13,7 +13,7 @@
  *    membership, membership_view   shared state, joining, draining and closing; read-only queries
  *    links, events                 links to peers, and the cluster's inputs
  *    runner, actions               the queue, and the cluster's outputs
- *    handover                      the deadlines of a drain, and the states that it leaves behind
+ *    handover, leaving             the progress and losses of a drain, and the account that drains and stops wait for
  *    yields                        handing shards to Elixir nodes, which take them without a claim
  *    requests, request_routing     calls and casts without a local process, and their routing
  *    routes, recalls               the lock-free route cache, and message order when a route changes
@@ -113,10 +113,8 @@ struct membership {
     bool closed;                                  /* accepts no more events or requests */
     bool draining;
     struct membership_refusal refusal;
-    uint64_t lost_before; /* state->lost_moves when the drain began */
-    _Atomic bool drained; /* the drain is complete; also read without the lock */
+    _Atomic bool drained; /* all shards and states have left; also read without the lock */
     uint64_t updated_ns;  /* last update of the cluster's clock */
-    uint32_t syncs;       /* links with `syncing` */
     uint64_t last_number; /* for traces, syncs and recalls */
     struct handover handover;
     struct runner runner;
@@ -133,19 +131,11 @@ struct membership {
 struct membership *membership_create(struct mesh_node *node, const struct membership_options *options,
                                      const struct transport *transport);
 
-/* Hands all shards and processes to other nodes, and waits until that is done, the timeout expires or the membership
- * closes. Returns whether it is done. Several threads may wait. */
-bool membership_drain(struct membership *m, uint32_t timeout_ms);
-
-/* Returns the number of states that have not reached their next node since the drain began. */
-uint64_t membership_lost_states(struct membership *m);
+/* Begins to hand all shards and processes to other nodes. Idempotent. leaving.h waits for the end. */
+void membership_drain(struct membership *m);
 
 /* Rejoins with the capabilities that the node had before it drained. */
 void membership_undrain(struct membership *m);
-
-/* Before a drained node closes, waits for parked casts and imminent recalls, up to the lesser of timeout_ms and
- * CAST_WAIT_MS. */
-void membership_flush(struct membership *m, uint32_t timeout_ms);
 
 /* Fails all requests with MESH_ESTOPPING and rejects new ones. Idempotent. */
 void membership_close(struct membership *m);
@@ -194,9 +184,10 @@ bool membership_has_peer(struct membership *m, uint64_t hash);
  * False: until_ns has passed. Blocks; call it without the lock. */
 bool membership_confirm(struct membership *m, uint64_t until_ns);
 
-/* Ends a drain by sending SYNC to every C peer, to confirm that it has seen the hand-off. Runner only, without the
- * lock. */
-void membership_send_syncs(struct membership *m);
+/* The two halves of membership_confirm. The first sends SYNC to every C peer, without the lock, and returns its number.
+ * The second requires the lock, counts the peers that have yet to answer a SYNC up to `number`, and names one. */
+uint64_t membership_send_syncs(struct membership *m);
+uint32_t membership_count_unconfirmed(const struct membership *m, uint64_t number, char peer[MESH_NAME_SIZE]);
 
 /* Updates the cluster's clocks, which must precede every other use of the cluster. Requires the lock. */
 void membership_refresh(struct membership *m);

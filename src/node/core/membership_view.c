@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "actor/runtime/runtime.h"
 #include "base/placement/phash2.h"
 #include "base/placement/ring.h"
 #include "base/util/alloc.h"
@@ -94,6 +95,16 @@ bool membership_has_capability(void *context, const char *name)
 {
     uint32_t shards;
     return membership_shards(context, name, &shards) == MESH_OK;
+}
+
+bool membership_has_taker(struct membership *m, const char *capability)
+{
+    mesh_names *nodes = NULL;
+    bool found = membership_nodes_for(m, capability, &nodes) != MESH_OK;
+    for (size_t i = 0; !found && i < nodes->count; i++)
+        found = strcmp(nodes->name[i], m->runtime->name) != 0;
+    free(nodes);
+    return found;
 }
 
 /* Returns the ring's owner or, without a ring (cluster_ring), the last known holder. Requires the lock. */

@@ -31,6 +31,9 @@ int membership_registrants(struct membership *m, const char *capability, const c
 /* Gets the peer on which a process is still busy although its shard has moved. False: none is known. */
 bool membership_busy_node(struct membership *m, const mesh_store_key *key, char node[MESH_NAME_SIZE]);
 
+/* Whether another node has a capability, and is not leaving. Without memory, it is assumed. */
+bool membership_has_taker(struct membership *m, const char *capability);
+
 /* Returns the shard count of a capability that any node has. Errors: MESH_ENOCAPABILITY. */
 int membership_shards(struct membership *m, const char *capability, uint32_t *shards);
 

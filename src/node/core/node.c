@@ -16,13 +16,12 @@
 #include "actor/trace/exporter.h"
 #include "base/term/pattern.h"
 #include "base/util/alloc.h"
-#include "base/util/clock.h"
 #include "base/util/log/log.h"
-#include "base/util/threads/wait.h"
 #include "net/groups/groups.h"
 #include "net/remote/remote.h"
 #include "node/core/emergency.h"
 #include "node/core/handover.h"
+#include "node/core/leaving.h"
 #include "node/core/membership.h"
 #include "node/core/services/exports.h"
 #include "node/core/services/live.h"
@@ -158,7 +157,7 @@ int node_export(struct mesh_node *node, const mesh_trace_options *options, mesh_
 
 bool node_enter_rpc(struct mesh_node *node)
 {
-    /* Sequentially consistent with node_await_rpc: either that sees this call, or this sees the refusal. */
+    /* Sequentially consistent with node_count_rpc: either that sees this call, or this sees the refusal. */
     atomic_fetch_add_explicit(&node->rpc_calls, 1, memory_order_seq_cst);
     if (!atomic_load_explicit(&node->refuses_rpc, memory_order_seq_cst))
         return true;
@@ -171,46 +170,25 @@ void node_leave_rpc(struct mesh_node *node)
     atomic_fetch_sub_explicit(&node->rpc_calls, 1, memory_order_seq_cst);
 }
 
-bool node_await_rpc(struct mesh_node *node, uint32_t timeout_ms)
+void node_refuse_rpc(struct mesh_node *node)
 {
-    const uint64_t until_ns = clock_now_ns() + (uint64_t)timeout_ms * 1000000;
     atomic_store_explicit(&node->refuses_rpc, true, memory_order_seq_cst);
-    while (atomic_load_explicit(&node->rpc_calls, memory_order_seq_cst) > 0) {
-        if (clock_now_ns() >= until_ns)
-            return false;
-        wait_ns(5000000);
-    }
-    return true;
 }
 
-/* Drains while still serving, then fails the remaining requests. */
-static void node_leave_cluster(struct mesh_node *node)
+uint32_t node_count_rpc(struct mesh_node *node)
 {
-    const uint32_t drain_ms = node->runtime.options.drain_ms;
-    const bool drained = handover_finish(node->membership);
-    char busy[HANDOVER_BUSY_SIZE];
-    if (!drained)
-        log_write(&node->runtime.log, MESH_LOG_WARN, "stopping before handover is complete",
-                  log_number("drain_ms", drain_ms),
-                  log_bytes("busy", mesh_str(handover_name_busy(&node->runtime, busy))));
-    if (!node_await_rpc(node, state_stop_wait_ms(&node->runtime)))
-        log_write(&node->runtime.log, MESH_LOG_WARN, "stopping with rpc calls still pending",
-                  log_number("drain_ms", drain_ms));
-    crash_await_end(&node->runtime); /* the emergency drain closes the membership when it no longer needs it */
-    if (drained)                     /* last: from here on the node ignores redirects, which a pending call may need */
-        membership_flush(node->membership, state_stop_wait_ms(&node->runtime));
-    membership_close(node->membership);
+    const bool refuses = atomic_load_explicit(&node->refuses_rpc, memory_order_seq_cst);
+    return refuses ? atomic_load_explicit(&node->rpc_calls, memory_order_seq_cst) : 0;
 }
 
 int node_destroy(struct mesh_node *node, uint64_t *unsaved)
 {
     struct transport transport = node->transport;
     crash_await_end(&node->runtime);
-    state_begin_stop(&node->runtime);
-    if (node->membership != NULL && !node->left) {
-        node_leave_cluster(node);
-        node->left = true;
-    }
+    leaving_begin_stop(node);
+    if (!node->left)
+        leaving_finish_work(node);
+    node->left = true;
     remote_close(node->remote);
     int rc = runtime_stop(&node->runtime);
     if (rc == MESH_OK) {
@@ -221,10 +199,7 @@ int node_destroy(struct mesh_node *node, uint64_t *unsaved)
     if (rc != MESH_OK)
         return rc;
     /* The last handlers have sent their replies, and the workers, which the transport needs, still run. */
-    char peer[MESH_NAME_SIZE];
-    const uint64_t until_ns = clock_now_ns() + (uint64_t)state_stop_wait_ms(&node->runtime) * 1000000;
-    if (transport.ops != NULL)
-        (void)transport.ops->stop(transport.context, until_ns, peer);
+    *unsaved += leaving_finish_output(node);
     if (node->membership != NULL)
         membership_unlink(node->membership);
     live_remove(node);

@@ -50,7 +50,9 @@ struct mesh_node {
     _Atomic(struct exporter *) exporter; /* of trace spans, or NULL; set once */
     _Atomic uint32_t rpc_calls;          /* between node_enter_rpc and node_leave_rpc */
     _Atomic bool refuses_rpc;            /* node_destroy has begun to wait for rpc_calls */
-    bool left;                           /* node_destroy has drained and closed the membership */
+    _Atomic bool stops;                  /* leaving_begin_stop was called */
+    uint64_t stop_deadline_ns;           /* of leaving.c, which only the stopping thread uses */
+    bool left;                           /* node_destroy has called leaving_finish_work */
 };
 
 /* Creates and starts a node. The options are already validated; 0 selects a default. */
@@ -78,13 +80,14 @@ static inline struct exporter *node_exporter(struct mesh_node *of)
     return atomic_load_explicit(&of->exporter, memory_order_acquire);
 }
 
-/* Bracket a call that this node makes for a remote client, such as `mesh call`. A stop waits for these, for drain_ms at
- * most, before it fails pending calls. False: the node is stopping, and the call must not begin. Any thread. */
+/* Bracket a call that this node makes for a remote client, such as `mesh call`. A stop waits for these until its
+ * deadline, before it fails pending calls. False: the node is stopping, and the call must not begin. Any thread. */
 bool node_enter_rpc(struct mesh_node *node);
 void node_leave_rpc(struct mesh_node *node);
 
-/* Rejects new calls of remote clients, and waits for the pending ones. Returns false on timeout. */
-bool node_await_rpc(struct mesh_node *node, uint32_t timeout_ms);
+/* The first rejects new calls of remote clients. From then on, the second returns the number of pending ones. */
+void node_refuse_rpc(struct mesh_node *node);
+uint32_t node_count_rpc(struct mesh_node *node);
 
 /* Stops and frees a node. On MESH_ESTUCK a handler has not returned: nothing is freed, and the call may be repeated.
  * *unsaved is set in both cases: see mesh_node_finish_stop. */

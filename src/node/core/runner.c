@@ -184,7 +184,7 @@ static int runner_work(mesh_node *node, void *arg)
     struct runner_step step = {.acting = false};
     struct list expired, yields;
     uint32_t unanswered = 0;
-    bool more, overdue = false;
+    bool more;
     (void)node;
     list_init(&expired);
     list_init(&yields);
@@ -195,16 +195,16 @@ static int runner_work(mesh_node *node, void *arg)
             request_collect_expired(m, clock_now_ns(), &expired);
             yields_collect(m, false, &yields);
             unanswered = recalls_run(m, clock_now_ns());
-            overdue = handover_due_ns(m) <= clock_now_ns();
         }
+        const bool polls = m->draining && !step.acting && handover_due_ns(m) <= clock_now_ns();
         pthread_mutex_unlock(&m->lock);
         if (more)
             runner_execute(m, &step);
+        if (polls)
+            handover_poll(m);
     } while (more);
     request_end_all(m, &expired, MESH_ETIMEOUT);
     yields_end(m, &yields);
-    if (overdue)
-        handover_poll(m);
     if (unanswered > 0)
         log_limited(&m->runtime->log, &m->recalls.log_limit, clock_now_ns(), MESH_LOG_WARN,
                     "recall timed out; messages may be out of order", log_number("shards", unanswered));

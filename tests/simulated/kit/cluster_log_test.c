@@ -293,7 +293,7 @@ static void an_incomplete_handover_is_logged(void **state)
     mesh_test_cut(a, b);
     mesh_test_cut(a, c);
     assert_int_equal(mesh_node_stop(a), MESH_OK);
-    assert_logged("WARN stopping before handover is complete drain_ms=%d busy=\"\"", DRAIN_MS);
+    assert_logged("WARN stopping before handover is complete drain_ms=%d busy=\"\" awaits=\"states\" *", DRAIN_MS);
 }
 
 /* ---- Stores ---- */

@@ -214,7 +214,7 @@ static bool passivate(void)
     return !runs_on(run.a);
 }
 
-/* Stops node a, and returns the number of states that it has lost. */
+/* Stops node a, and returns the number of losses that it reports. The cast of an interrupted durable step is one. */
 static uint64_t stop_within(uint32_t ms)
 {
     const uint64_t began_ms = mesh_test_now_ms();
@@ -301,7 +301,7 @@ static void a_drain_interrupts_a_handler_that_never_ends(void **state)
     cast(run.b, ":hang");
     cast(run.b, "1");
     assert_int_equal(mesh_drain(run.a, 6 * DRAIN_MS - SLACK_MS), MESH_ETIMEOUT);
-    assert_int_equal(mesh_drain(run.a, 2 * SLACK_MS), MESH_OK);
+    assert_int_equal(mesh_drain(run.a, 2 * SLACK_MS), run.module.durable ? MESH_ENOTSAVED : MESH_OK);
     assert_string_equal(call("0"), "2");
 }
 
@@ -400,7 +400,8 @@ static void a_stop_hands_over_a_process_that_owes_a_reply(void **state)
 {
     (void)state;
     begin_call("{:poll, 25000}", HOUR_MS);
-    assert_int_equal(stop_within(DRAIN_MS), 0);
+    assert_int_equal(stop_within(DRAIN_MS), 1);
+    assert_logged("ERROR stopping with undelivered messages casts=0 replies=1 *");
     assert_int_equal(run.outcomes[NO_REPLY], 1);
     assert_string_equal(call("0"), "1");
 }
@@ -410,7 +411,7 @@ static void a_stop_hands_over_a_process_that_awaits_a_task(void **state)
     (void)state;
     cast(run.b, ":await");
     begin_call("1", HOUR_MS);
-    assert_int_equal(stop_within(DRAIN_MS), 0);
+    assert_int_equal(stop_within(DRAIN_MS), run.module.durable);
     assert_string_equal(call("0"), "2");
     assert_int_equal(run.outcomes[ANSWERED], 1);
 }
@@ -419,7 +420,7 @@ static void a_stop_hands_over_the_caller_of_an_interrupted_step(void **state)
 {
     (void)state;
     cast(run.b, ":relay");
-    assert_int_equal(stop_within(DRAIN_MS), 0);
+    assert_int_equal(stop_within(DRAIN_MS), run.module.durable);
     assert_string_equal(call("0"), "1");
 }
 
@@ -444,7 +445,8 @@ static void a_stop_passes_a_long_mailbox_on(void **state)
         cast(run.b, "{:block, 700}");
         cast(run.b, text);
     }
-    assert_int_equal(stop_within(DRAIN_MS), 0);
+    assert_int_equal(stop_within(DRAIN_MS), 1);
+    assert_logged("ERROR stopping with undelivered messages casts=0 replies=1 *");
     mesh_test_advance(30000);
     assert_string_equal(call("0"), "30");
 }
@@ -481,7 +483,8 @@ static void a_drain_that_times_out_names_the_busy_process(void **state)
     assert_non_null(strstr(mesh_inspect_text(mesh_buf_term(&value), text, sizeof text), "for rooms Room \\\"r\\\""));
     mesh_buf_fini(&value);
     (void)stop_within(3 * DRAIN_MS);
-    assert_logged("WARN stopping before handover is complete * busy=\"rooms Room ?\"r?\"\"");
+    assert_logged(
+        "WARN stopping before handover is complete * busy=\"rooms Room ?\"r?\"\" awaits=\"states\" count=1 *");
 }
 
 static void a_stop_reports_a_process_that_is_stuck(void **state)
@@ -507,7 +510,7 @@ static void a_task_may_end_while_its_waiter_is_interrupted(void **state)
     (void)state;
     assert_int_equal(mesh_unregister_capabilities(run.b, &(const char *){"rooms"}, 1), MESH_OK);
     cast(run.a, ":await");
-    assert_int_equal(stop_within(DRAIN_MS + SLACK_MS), 0);
+    assert_int_equal(stop_within(DRAIN_MS + SLACK_MS), run.module.durable);
 }
 
 static void the_last_node_reports_no_loss(void **state)

@@ -252,7 +252,7 @@ static void change(void)
         break;
     case DRAIN:
         run.drains[i] = true;
-        (void)membership_drain(run.nodes[i]->membership, 0);
+        membership_drain(run.nodes[i]->membership);
         break;
     case DELAY:
         mesh_test_delay(run.nodes[from], run.nodes[(from + i) % NODES], below(3) == 0 ? 0 : below(DELAY_MS));
@@ -406,7 +406,7 @@ static void casts_outlast_a_long_handler_that_moves(void **state)
     run.stay_ms = 3 * CAST_WAIT_MS;
     send_one(0, id);
     mesh_test_settle();
-    (void)membership_drain(holder->membership, 0);
+    membership_drain(holder->membership);
     for (uint32_t i = 0; i < 10 * NODES; i++) {
         send_one(i % NODES, id);
         mesh_test_advance(i % 3 == 0 ? 0 : 100);
@@ -490,7 +490,7 @@ static void a_recall_has_a_deadline(void **state)
     assert_int_equal(mesh_unregister_capabilities(run.nodes[0], game, 1), MESH_OK); /* a new holder recalls at once */
     mesh_test_advance(2000);
     const uint32_t id = send_to_another_node(&holder);
-    (void)membership_drain(holder->membership, 0);
+    membership_drain(holder->membership);
     mesh_test_advance(2000);
     mesh_test_delay(holder, run.nodes[0], RECALL_WAIT_MS + 1000);
     send_one(0, id);

@@ -33,7 +33,10 @@ run 0 elixir --hidden --name e@127.0.0.1 --cookie secret \
     --erl '-start_epmd false -kernel inet_dist_use_interface {127,0,0,1}' \
     "$(dirname "$0")/elixir/stop.exs" "$dir" "$relay" "$gateway" "$node" "$holder"
 has_line passed
-for pid in "$relay" "$gateway" "$node" "$holder"; do
+code=0
+wait "$node" || code=$?
+[ "$code" = 1 ] || fail "the node that gave up a call ended with $code"
+for pid in "$relay" "$gateway" "$holder"; do
     wait "$pid" || fail "a node ended with $?"
 done
 grep -q 'stopping with rpc calls still pending' "$dir/hasty.err" || fail "$(cat "$dir/hasty.err")"

@@ -32,12 +32,14 @@ begin_call() {
     caller=$!
     await test -e "$dir/$1.$1"
 }
-# end_call CASE PATTERN: the caller and the node end, and the reply is like the pattern.
+# end_call CASE PATTERN [CODE]: the caller ends, the node ends with 0 or CODE, and the reply is like the pattern.
 end_call() {
     wait "$caller" || fail "$1: the caller ended with $?"
     cp "$dir/$1.reply" "$dir/out"
     has "$2"
-    wait "$node" || fail "$1: the node ended with $?"
+    code=0
+    wait "$node" || code=$?
+    [ "$code" = "${3:-0}" ] || fail "$1: the node ended with $code"
 }
 refuses_new_calls() {
     curl -s --max-time 100 "http://$http/stats" | grep -q MESH_ESTOPPING
@@ -124,11 +126,11 @@ end_call held '^":done"$'
 kill -TERM "$front"
 wait "$front" || fail "the front node ended with $?"
 
-# A call without a reply delays the stop by --drain-ms only.
+# A call without a reply delays the stop by --drain-ms only, and fails it.
 start late --http "$http" --capability hall --drain-ms 300
 begin_call late
 kill -TERM "$node"
-end_call late 'MESH_E'
+end_call late 'MESH_E' 1
 grep -qF '1 HTTP calls have no reply after 300 ms (--drain-ms)' "$dir/late.err" || fail "$(cat "$dir/late.err")"
 
 # Without descriptors a client waits, the log names the limit, and the node recovers although a connection stays open.

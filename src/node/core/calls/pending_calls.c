@@ -432,19 +432,19 @@ void pending_collect_expired(struct pending_calls *calls, uint64_t now_ns, struc
     }
 }
 
-bool pending_has_forwarded(struct pending_calls *calls)
+uint64_t pending_count_forwarded(struct pending_calls *calls)
 {
-    bool any = false;
+    uint64_t count = 0;
     for (struct pending_part *t = calls->parts; t < calls->parts + calls->part_count; t++) {
         spin_lock(&t->lock);
-        for (uint32_t i = 0; i < t->entry_count && !any; i++) {
+        for (uint32_t i = 0; i < t->entry_count; i++) {
             const struct pending_entry *entry = &t->entries[i];
-            any = entry->message != NULL ? request_is_remote_call(entry->message)
-                                         : entry->request != NULL && request_has_remote_caller(entry->request);
+            count += entry->message != NULL ? request_is_remote_call(entry->message)
+                                            : entry->request != NULL && request_has_remote_caller(entry->request);
         }
         spin_unlock(&t->lock);
     }
-    return any;
+    return count;
 }
 
 uint64_t pending_due_ns(const struct pending_calls *calls)

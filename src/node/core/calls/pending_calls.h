@@ -160,8 +160,8 @@ uint64_t pending_count(const struct pending_calls *calls);
 /* Returns a lower bound of all deadlines. */
 uint64_t pending_due_ns(const struct pending_calls *calls);
 
-/* Whether any pending call was forwarded on behalf of another node. */
-bool pending_has_forwarded(struct pending_calls *calls);
+/* Returns the number of pending calls that were forwarded on behalf of another node. */
+uint64_t pending_count_forwarded(struct pending_calls *calls);
 
 /* Adds the table's counters to *stats. */
 void pending_add_stats(struct pending_calls *calls, struct membership_stats *stats);

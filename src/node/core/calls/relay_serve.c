@@ -39,9 +39,9 @@ void relay_send_envelope(struct membership *m, struct node_link *to, struct enve
         }
     }
     const uint64_t order = e->op == ENVELOPE_REPLY ? relay_reply_order(e->number) : 0;
-    /* RECALL and SYNCED must arrive after all earlier requests. */
-    const struct send_options opts = {order, .force = true,
-                                      .fence = e->op == ENVELOPE_RECALL || e->op == ENVELOPE_SYNCED};
+    /* RECALL, SYNC and SYNCED must arrive after all earlier requests. */
+    const struct send_options opts = {
+        order, .force = true, .fence = e->op == ENVELOPE_RECALL || e->op == ENVELOPE_SYNC || e->op == ENVELOPE_SYNCED};
     if (m->transport.ops->send(to->peer, encoded.bytes, encoded.block, opts) != MESH_OK)
         m->transport.ops->close(to->peer);
     encoded_fini(&encoded);

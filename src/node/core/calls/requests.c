@@ -322,13 +322,13 @@ const struct request *request_parked_before(struct membership *m, const struct r
     return NULL;
 }
 
-bool request_any_unsettled(struct membership *m)
+uint64_t request_count_unsettled(struct membership *m)
 {
+    uint64_t count = m->recalls.suspended + beam_count_casts(m) + (m->recalls.leaving && m->runner.running);
     for (const struct list *bucket = m->requests.parked; bucket < m->requests.parked + REQUEST_BUCKETS; bucket++)
         for (const struct list *at = bucket->next; at != bucket; at = at->next)
-            if (((const struct request *)at)->cast || ((const struct request *)at)->redirected)
-                return true;
-    return m->recalls.suspended > 0 || beam_count_casts(m) > 0;
+            count += ((const struct request *)at)->cast || ((const struct request *)at)->redirected;
+    return count;
 }
 
 /* Appends a shard's requests from a bucket to `woken`, in order. */

@@ -168,8 +168,9 @@ const struct request *request_parked_before(struct membership *m, const struct r
 /* Makes this node the origin of a peer's cast. The caller must hold a reference to that link. */
 void request_make_local(struct request *q);
 
-/* Whether stopping now would lose casts, or requests that a peer is about to recall. */
-bool request_any_unsettled(struct membership *m);
+/* Returns about how many casts, or requests that a peer is about to recall, stopping now would lose. The runner's
+ * queue counts only once the node refuses new requests, since it may never be empty before. */
+uint64_t request_count_unsettled(struct membership *m);
 
 /* Queue or park an owned request, and take ownership back. */
 void request_enlist(struct membership *m, struct request *q, enum request_state state);

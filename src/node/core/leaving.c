@@ -1,0 +1,239 @@
+/* The account of a leaving node: see leaving.h. handover.c does the work that empties it. */
+#include "node/core/leaving.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "actor/runtime/routing/closing.h"
+#include "actor/runtime/routing/overdue.h"
+#include "base/util/clock.h"
+#include "base/util/durations.h"
+#include "base/util/minmax.h"
+#include "base/util/reason.h"
+#include "base/util/threads/simulation.h"
+#include "base/util/threads/wait.h"
+#include "node/core/handover.h"
+#include "node/core/links.h"
+#include "node/core/membership.h"
+#include "node/core/node.h"
+
+enum {
+    LEAVING_POLL_MS = 10,
+    LEAVING_LAST_STEP_MS = 1000, /* for a step of a stop that begins near the deadline, or after it */
+    LEAVING_SUSPENDED_MS = 250,  /* see leaving_finish_alone */
+};
+
+/* ---- The account ---- */
+
+/* In the order in which they are settled: each can cause entries of the later kinds. */
+enum owed_kind { OWED_STATES, OWED_REPLIES, OWED_CASTS, OWED_BYTES, OWED_CONFIRMATION, OWED_ELIXIR, OWED_KINDS };
+
+struct owed {
+    enum owed_kind kind;
+    uint64_t count;
+    char peer[MESH_NAME_SIZE]; /* one of the creditors, or empty */
+};
+
+static const char *const leaving_kind_names[OWED_KINDS] = {[OWED_STATES] = "states",
+                                                           [OWED_REPLIES] = "replies",
+                                                           [OWED_CASTS] = "casts",
+                                                           [OWED_BYTES] = "bytes",
+                                                           [OWED_CONFIRMATION] = "confirmations",
+                                                           [OWED_ELIXIR] = "Elixir Mesh nodes"};
+
+static uint64_t leaving_drain_ns(const struct mesh_node *node)
+{
+    return node->runtime.options.drain_ms * NS_PER_MS;
+}
+
+/* A drained node still serves remote clients, so their calls count only once it refuses new ones. A forwarded call gets
+ * as long as a deferred reply in a move. Requires the lock. */
+static uint64_t leaving_count_replies(struct membership *m)
+{
+    const uint64_t since_ns = max_u64(m->handover.progress_ns, state_stop_began_ns(m->runtime));
+    const uint64_t overdue_ns = since_ns + leaving_drain_ns(m->node) * OVERDUE_REPLY_DRAINS;
+    uint64_t count = node_count_rpc(m->node);
+    uint16_t slot = 0;
+    if (clock_now_ns() < overdue_ns)
+        for (struct pending_calls *calls; (calls = pending_tables_next(&m->pending, &slot)) != NULL;)
+            count += pending_count_forwarded(calls);
+    return count;
+}
+
+/* A frozen Elixir node gets three fifths of drain_ms, so that a stop has time left for its other steps. */
+static bool leaving_awaits_elixir(struct membership *m, char peer[MESH_NAME_SIZE])
+{
+    if (m->transport.ops->has_dependent == NULL || !m->transport.ops->has_dependent(m->transport.context, peer))
+        return false;
+    pthread_mutex_lock(&m->lock);
+    const bool waits = clock_now_ns() < m->handover.progress_ns + leaving_drain_ns(m->node) / 5 * 3;
+    pthread_mutex_unlock(&m->lock);
+    if (!waits)
+        log_write(&m->runtime->log, MESH_LOG_WARN, "Elixir Mesh node has not confirmed the drain",
+                  log_name("peer", mesh_str(peer)));
+    return waits;
+}
+
+static uint64_t leaving_count(struct membership *m, enum owed_kind kind, char peer[MESH_NAME_SIZE])
+{
+    const struct transport *transport = &m->transport;
+    uint64_t count;
+    if (kind == OWED_ELIXIR)
+        return leaving_awaits_elixir(m, peer);
+    if (kind == OWED_BYTES)
+        return transport->ops->count_untaken != NULL ? transport->ops->count_untaken(transport->context, peer) : 0;
+    pthread_mutex_lock(&m->lock);
+    if (kind == OWED_STATES)
+        count = handover_count_states(m);
+    else if (kind == OWED_REPLIES)
+        count = leaving_count_replies(m);
+    else if (kind == OWED_CASTS)
+        count = request_count_unsettled(m);
+    else
+        count = m->handover.confirmed ? 0 : max_u64(membership_count_unconfirmed(m, UINT64_MAX, peer), 1);
+    pthread_mutex_unlock(&m->lock);
+    return count;
+}
+
+/* Waits until the node owes nothing of the kinds from first to last, or until_ns has come, or the membership closes.
+ * Returns the first kind that it still owes, or a count of 0. */
+static struct owed leaving_await(struct membership *m, enum owed_kind first, enum owed_kind last, uint64_t until_ns)
+{
+    for (bool waits = true;;) {
+        struct owed rest = {.kind = first};
+        while ((rest.count = leaving_count(m, rest.kind, rest.peer)) == 0 && rest.kind < last)
+            rest.kind++;
+        if (rest.count == 0 || !waits || clock_now_ns() >= until_ns)
+            return rest;
+        pthread_mutex_lock(&m->lock);
+        (void)wait_for_change(&m->changed, &m->lock, min_u64(until_ns, clock_now_ns() + LEAVING_POLL_MS * NS_PER_MS));
+        waits = !m->closed;
+        pthread_mutex_unlock(&m->lock);
+    }
+}
+
+/* ---- Drains ---- */
+
+int leaving_drain(struct mesh_node *node, uint32_t timeout_ms, mesh_reason *why)
+{
+    static const char continues[] = "the handover is not complete; the drain continues, waiting for";
+    struct membership *m = node->membership;
+    char busy[HANDOVER_BUSY_SIZE];
+    membership_drain(m);
+    const struct owed rest = leaving_await(m, 0, OWED_KINDS - 1, clock_now_ns() + timeout_ms * NS_PER_MS);
+    if (rest.count > 0 && why != NULL && handover_name_busy(&node->runtime, busy)[0] != '\0')
+        return reason_set(why, MESH_ETIMEOUT, "%s %s", continues, busy);
+    if (rest.count > 0)
+        return reason_set(why, MESH_ETIMEOUT, "%s %s: %" PRIu64 "%s%s", continues, leaving_kind_names[rest.kind],
+                          rest.count, rest.peer[0] != '\0' ? ", of " : "", rest.peer);
+    return handover_check(m, why);
+}
+
+/* ---- Stops ---- */
+
+void leaving_begin_stop(struct mesh_node *node)
+{
+    struct runtime *rt = &node->runtime;
+    if (!atomic_exchange_explicit(&node->stops, true, memory_order_relaxed)) {
+        atomic_store_explicit(&rt->given_up.casts, 0, memory_order_relaxed);
+        atomic_store_explicit(&rt->given_up.replies, 0, memory_order_relaxed);
+        runtime_count_leaving(rt, 1);
+    }
+    state_begin_stop(rt);
+}
+
+/* Moves the stop's deadline to at least ms from now, and returns it. */
+static uint64_t leaving_allow(struct mesh_node *node, uint64_t ms)
+{
+    node->stop_deadline_ns = max_u64(node->stop_deadline_ns, clock_now_ns() + ms * NS_PER_MS);
+    return node->stop_deadline_ns;
+}
+
+/* Without a cluster, a suspended handler may wait for the very thread that stops the node. So it delays the stop only
+ * while other handlers run, and briefly afterwards. */
+static void leaving_finish_alone(struct mesh_node *node)
+{
+    struct runtime *rt = &node->runtime;
+    const uint64_t began_ns = clock_now_ns(), until_ns = leaving_allow(node, state_stop_wait_ms(rt) / 5 * 4);
+    for (struct capability *cap = rt->capabilities; cap != NULL; cap = cap->next)
+        closing_set(cap, true);
+    for (uint64_t ran_ns = began_ns; clock_now_ns() < until_ns; wait_ns(handover_poll_interval_ns(began_ns))) {
+        const struct closing_work work = handover_find_work(node);
+        if (work.running)
+            ran_ns = clock_now_ns();
+        else if (!work.suspended || clock_now_ns() - ran_ns >= LEAVING_SUSPENDED_MS * NS_PER_MS)
+            return;
+    }
+}
+
+static void leaving_hand_over(struct mesh_node *node)
+{
+    struct membership *m = node->membership;
+    char busy[HANDOVER_BUSY_SIZE];
+    struct owed rest;
+    membership_drain(m);
+    uint64_t until_ns = leaving_allow(node, state_stop_wait_ms(&node->runtime));
+    do {
+        rest = leaving_await(m, 0, OWED_KINDS - 1, until_ns);
+        until_ns = node->stop_deadline_ns = max_u64(until_ns, handover_extension_ns(m));
+    } while (rest.count > 0 && clock_now_ns() < until_ns && !crash_has_happened(&node->runtime));
+    if (rest.count > 0)
+        log_write(&node->runtime.log, MESH_LOG_WARN, "stopping before handover is complete",
+                  log_number("drain_ms", node->runtime.options.drain_ms),
+                  log_bytes("busy", mesh_str(handover_name_busy(&node->runtime, busy))),
+                  log_bytes("awaits", mesh_str(leaving_kind_names[rest.kind])),
+                  log_number("count", (int64_t)rest.count), log_name("peer", mesh_str(rest.peer)));
+}
+
+void leaving_finish_replies(struct mesh_node *node, uint64_t until_ns)
+{
+    node_refuse_rpc(node);
+    (void)leaving_await(node->membership, OWED_REPLIES, OWED_REPLIES, until_ns);
+    const uint32_t pending = node_count_rpc(node); /* membership_close counts the forwarded calls */
+    atomic_fetch_add_explicit(&node->runtime.given_up.replies, pending, memory_order_relaxed);
+    if (pending > 0)
+        log_write(&node->runtime.log, MESH_LOG_WARN, "stopping with rpc calls still pending",
+                  log_number("drain_ms", node->runtime.options.drain_ms));
+}
+
+/* This comes last, because the node now ignores redirects, which a pending call may need. */
+void leaving_finish_casts(struct mesh_node *node, uint64_t until_ns)
+{
+    struct membership *m = node->membership;
+    atomic_store_explicit(&node->runtime.stopping, true, memory_order_seq_cst);
+    pthread_mutex_lock(&m->lock);
+    m->recalls.leaving = true;
+    pthread_mutex_unlock(&m->lock);
+    (void)leaving_await(m, OWED_CASTS, OWED_CASTS, until_ns); /* membership_close counts the rest */
+}
+
+void leaving_finish_work(struct mesh_node *node)
+{
+    if (node->membership == NULL) {
+        leaving_finish_alone(node);
+        return;
+    }
+    leaving_hand_over(node);
+    const uint64_t step_ms = min_u64(state_stop_wait_ms(&node->runtime), LEAVING_LAST_STEP_MS);
+    leaving_finish_replies(node, leaving_allow(node, step_ms));
+    crash_await_end(&node->runtime); /* the emergency drain closes the membership when it no longer needs it */
+    leaving_finish_casts(node, leaving_allow(node, step_ms));
+    membership_close(node->membership);
+}
+
+uint64_t leaving_finish_output(struct mesh_node *node)
+{
+    struct runtime *rt = &node->runtime;
+    const struct transport *transport = &node->transport;
+    char peer[MESH_NAME_SIZE] = "";
+    const uint64_t until_ns = leaving_allow(node, LEAVING_LAST_STEP_MS);
+    const uint64_t bytes = transport->ops != NULL ? transport->ops->stop(transport->context, until_ns, peer) : 0;
+    const uint64_t casts = atomic_load_explicit(&rt->given_up.casts, memory_order_relaxed);
+    const uint64_t replies = atomic_load_explicit(&rt->given_up.replies, memory_order_relaxed);
+    const uint64_t messages = casts + replies + (bytes > 0);
+    if (messages > 0 && (rt->simulation == NULL || !rt->simulation->is_ending))
+        log_write(&rt->log, MESH_LOG_ERROR, "stopping with undelivered messages", log_number("casts", (int64_t)casts),
+                  log_number("replies", (int64_t)replies), log_number("bytes", (int64_t)bytes),
+                  log_name("peer", mesh_str(peer)), log_number("drain_ms", rt->options.drain_ms));
+    return messages;
+}

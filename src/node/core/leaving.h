@@ -1,0 +1,36 @@
+/* The account of what a leaving node owes, and the one wait of drains and stops.
+ *
+ * A drain is complete when the account is empty. A stop waits for the same account, and then refuses one source of new
+ * entries after the other. It gives up the entries that remain at its deadline, and reports them.
+ *
+ * Call these functions on a plain or a helper thread, without a lock. */
+#ifndef NODE_CORE_LEAVING_H
+#define NODE_CORE_LEAVING_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include <mesh/error.h>
+
+struct mesh_node;
+
+/* Implements mesh_drain on a member of a cluster. Several threads may wait. why may be NULL.
+ * Errors: MESH_ETIMEOUT (why names the rest of the account), MESH_ENOTSAVED (why counts the losses). */
+int leaving_drain(struct mesh_node *node, uint32_t timeout_ms, mesh_reason *why);
+
+/* Starts the store's deadline and the count of the stop's losses. Idempotent, and any thread. */
+void leaving_begin_stop(struct mesh_node *node);
+
+/* Serves until the account is empty or the stop's deadline has come, and closes the membership, if there is one. */
+void leaving_finish_work(struct mesh_node *node);
+
+/* The last steps of leaving_finish_work, for the emergency drain. The first refuses the calls of remote clients, and
+ * waits for the pending ones. The second refuses all requests, and waits until the accepted casts are sent. */
+void leaving_finish_replies(struct mesh_node *node, uint64_t until_ns);
+void leaving_finish_casts(struct mesh_node *node, uint64_t until_ns);
+
+/* Stops the transport of a stopped runtime, once the peers have taken its output or the deadline has come. Logs the
+ * messages that the stop has given up, and returns their number; all untaken bytes count as one. */
+uint64_t leaving_finish_output(struct mesh_node *node);
+
+#endif

@@ -1,0 +1,405 @@
+/* Tests that a leaving node finishes the work that it has accepted, or reports it. Every handler returns the errors of
+ * its API calls. Each of the rooms starts with a sum of 1. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <stdio.h>
+#include <string.h>
+
+#include <cmocka.h>
+#include <mesh_test.h>
+
+#include "actor/runtime/scheduler/task.h"
+#include "node/admin/jobs.h"
+#include "node/core/membership.h"
+#include "node/core/node.h"
+#include "support/logged.h"
+
+enum { DRAIN_MS = 5000, QUICK_MS = 500, ROOMS = 40, STEP_MS = 10, LEDGER = ROOMS };
+
+enum traits { ALONE = 0, MEMBER = 1, DURABLE = 2, IN_MEMORY = 4 };
+
+static struct run {
+    unsigned traits;
+    mesh_store *store;
+    mesh_node *node;
+    int64_t steps; /* that rooms have begun */
+    int64_t ticks;
+} run;
+
+/* ---- The module ---- */
+
+static mesh_request request_to(const int64_t *room)
+{
+    return (mesh_request){.capability = "rooms", .module = "Room", .id = {room, sizeof *room}};
+}
+
+static int call_room(mesh_node *node, int64_t room, int64_t add, int64_t *sum, mesh_pid *pid)
+{
+    const mesh_request r = request_to(&room);
+    mesh_result result;
+    int rc = mesh_callf(node, &r, &result, "~i", add);
+    if (rc == MESH_OK)
+        rc = mesh_match(result.value, "~i", sum);
+    if (pid != NULL)
+        *pid = result.pid;
+    mesh_result_release(&result);
+    return rc;
+}
+
+static int cast_room(mesh_node *node, int64_t room, const char *action, int64_t n)
+{
+    const mesh_request r = request_to(&room);
+    return mesh_castf(node, &r, "{~a, ~i}", action, n);
+}
+
+static int64_t next_room(mesh_process *self)
+{
+    int64_t room;
+    memcpy(&room, mesh_id(self).data, sizeof room);
+    return (room + 1) % ROOMS;
+}
+
+/* Adds 1 here and at the ledger, and has the next room do the other steps. */
+static int room_step(mesh_process *self, int64_t *sum, int64_t steps)
+{
+    mesh_node *node = mesh_process_node(self);
+    run.steps++;
+    ++*sum;
+    int rc = task_sleep(STEP_MS);
+    if (rc == MESH_OK)
+        rc = call_room(node, LEDGER, 1, &(int64_t){0}, NULL);
+    return rc == MESH_OK && steps > 1 ? cast_room(node, next_room(self), "step", steps - 1) : rc;
+}
+
+static int room_cast(mesh_process *self, void *sum, mesh_term message)
+{
+    mesh_node *node = mesh_process_node(self);
+    mesh_pid pid;
+    int64_t n;
+    mesh_self(self, &pid);
+    if (mesh_match(message, "{:step, ~i}", &n) == MESH_OK)
+        return room_step(self, sum, n);
+    if (mesh_match(message, "{:every, ~i}", &n) == MESH_OK)
+        return mesh_send_everyf(node, (uint32_t)n, &pid, NULL, "{:step, 1}");
+    if (mesh_match(message, "{:link, ~i}", &n) == MESH_OK) {
+        assert_int_equal(call_room(node, n, 0, &n, &pid), MESH_OK);
+        return mesh_link(self, &pid);
+    }
+    assert_int_equal(mesh_match(message, "{:tick, ~i}", &n), MESH_OK);
+    run.ticks++;
+    assert_int_equal(task_sleep(STEP_MS), MESH_OK);
+    return mesh_send_afterf(node, (uint32_t)n, &pid, NULL, "~t", message);
+}
+
+static int room_call(mesh_process *self, void *sum, mesh_from from, mesh_term message)
+{
+    int64_t n;
+    (void)self;
+    assert_int_equal(mesh_match(message, "~i", &n), MESH_OK);
+    return mesh_replyf(from, "~i", *(int64_t *)sum += n);
+}
+
+struct room {
+    int64_t sum;
+};
+
+/* ---- Helpers ---- */
+
+static void serve(mesh_node *node)
+{
+    const mesh_capability_options options = {.size = sizeof options, .shards = 16};
+    assert_int_equal(mesh_register_capability(node, "rooms", &options), MESH_OK);
+    mesh_test_advance(DRAIN_MS);
+}
+
+static mesh_node *start_caller(const char *name)
+{
+    static const mesh_field fields[] = {MESH_FIELD(struct room, sum), {0}};
+    const mesh_module module = {.size = sizeof module,
+                                .name = "Room",
+                                .fields = fields,
+                                .durable = (run.traits & DURABLE) != 0,
+                                .handle_call = room_call,
+                                .handle_cast = room_cast,
+                                .handle_info = room_cast};
+    const mesh_node_options options = {.size = sizeof options, .name = name, .store = run.store, .log = logged_sink};
+    mesh_node *node;
+    assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
+    assert_int_equal(mesh_register_module(node, &module), MESH_OK);
+    if (run.traits & MEMBER)
+        mesh_test_join(node);
+    return node;
+}
+
+static mesh_node *start(const char *name)
+{
+    mesh_node *node = start_caller(name);
+    serve(node);
+    return node;
+}
+
+static void cast_all(mesh_node *node, const char *action, int64_t n)
+{
+    for (int room = 0; room < ROOMS; room++)
+        assert_int_equal(cast_room(node, room, action, n), MESH_OK);
+}
+
+static int64_t add_to_all(mesh_node *node, int64_t add)
+{
+    int64_t total = 0, sum = 0;
+    for (int room = 0; room < ROOMS; room++, total += sum)
+        assert_int_equal(call_room(node, room, add, &sum, NULL), MESH_OK);
+    return total;
+}
+
+/* Returns the losses that the stop reports. */
+static uint64_t stop_within(mesh_node *node, uint32_t ms)
+{
+    const uint64_t began_ms = mesh_test_now_ms();
+    uint64_t lost;
+    assert_int_equal(mesh_node_finish_stop(node, &lost), MESH_OK);
+    assert_in_range(mesh_test_now_ms() - began_ms, 0, ms);
+    return lost;
+}
+
+static void assert_no_state_is_lost(mesh_node *node)
+{
+    assert_int_equal(logged_count("*process crashed*"), 0);
+    assert_int_equal(add_to_all(node, 0), ROOMS + run.steps);
+}
+
+static void assert_all_steps_are_whole(mesh_node *node)
+{
+    int64_t sum = 0;
+    assert_no_state_is_lost(node);
+    assert_int_equal(call_room(node, LEDGER, 0, &sum, NULL), MESH_OK);
+    assert_int_equal(sum, run.steps);
+}
+
+/* Returns what `mesh drain` gets. */
+static const char *drain_by_command(mesh_term args)
+{
+    static char text[512];
+    mesh_buf value;
+    mesh_buf_init(&value);
+    assert_int_equal(admin_drain(&(struct functions){.node = run.node}, args, &value), SPAWN_RETURN);
+    mesh_inspect_text(mesh_buf_term(&value), text, sizeof text);
+    mesh_buf_fini(&value);
+    return text;
+}
+
+static int set_up(void **state)
+{
+    mesh_test_begin(1);
+    run = (struct run){.traits = *(const unsigned *)*state};
+    run.store = run.traits & IN_MEMORY ? NULL : mesh_test_store();
+    run.node = start("a@test");
+    assert_int_equal(add_to_all(run.node, 1), ROOMS);
+    logged_clear();
+    return 0;
+}
+
+static int tear_down(void **state)
+{
+    (void)state;
+    mesh_test_end();
+    return 0;
+}
+
+/* ---- The last node ---- */
+
+static void accepted_casts_finish_with_their_consequences(void **state)
+{
+    (void)state;
+    cast_all(run.node, "step", 5);
+    assert_int_equal(stop_within(run.node, QUICK_MS), 0);
+    assert_int_equal(run.steps, 5 * ROOMS);
+    assert_all_steps_are_whole(start("b@test"));
+}
+
+static void timers_do_not_delay_a_stop(void **state)
+{
+    (void)state;
+    cast_all(run.node, "every", 1);
+    cast_all(run.node, "tick", 1);
+    mesh_test_advance(5 * STEP_MS);
+    assert_int_equal(stop_within(run.node, QUICK_MS), 0);
+    assert_true(run.steps >= ROOMS);
+    assert_all_steps_are_whole(start("b@test"));
+}
+
+static int keep_casting(mesh_node *node, void *accepted)
+{
+    while (cast_room(node, 0, "step", 1) == MESH_OK) {
+        ++*(int64_t *)accepted;
+        assert_int_equal(task_sleep(STEP_MS / 2), MESH_OK);
+    }
+    return MESH_OK;
+}
+
+static void assert_a_stop_ends_the_casts_of(mesh_node *sender)
+{
+    int64_t accepted = 0;
+    assert_int_equal(mesh_spawn(sender, keep_casting, &accepted, NULL), MESH_OK);
+    mesh_test_advance(5 * STEP_MS);
+    assert_int_equal(stop_within(run.node, QUICK_MS), 0);
+    assert_true(accepted > 0);
+    assert_int_equal(run.steps, accepted);
+    assert_all_steps_are_whole(start("b@test"));
+}
+
+static void new_casts_are_refused(void **state)
+{
+    (void)state;
+    assert_a_stop_ends_the_casts_of(run.node);
+}
+
+static void casts_in_flight_are_handled(void **state)
+{
+    mesh_node *caller = start_caller("caller@test");
+    (void)state;
+    mesh_test_advance(DRAIN_MS);
+    mesh_test_delay(caller, run.node, 5 * STEP_MS);
+    assert_a_stop_ends_the_casts_of(caller);
+}
+
+static void endless_work_ends_with_its_state(void **state)
+{
+    (void)state;
+    assert_int_equal(cast_room(run.node, 0, "step", INT64_MAX), MESH_OK);
+    assert_int_equal(stop_within(run.node, DRAIN_MS), 0);
+    assert_no_state_is_lost(start("b@test"));
+}
+
+static void an_interrupted_durable_cast_is_reported(void **state)
+{
+    (void)state;
+    assert_int_equal(cast_room(run.node, 0, "step", INT64_MAX), MESH_OK);
+    assert_int_equal(stop_within(run.node, DRAIN_MS), 1);
+    assert_logged("ERROR stopping with undelivered messages casts=1 replies=0 bytes=0 *");
+}
+
+static void linked_processes_keep_their_states(void **state)
+{
+    (void)state;
+    cast_all(run.node, "link", LEDGER);
+    mesh_test_settle();
+    mesh_node *next = run.traits & IN_MEMORY ? start("b@test") : NULL;
+    assert_int_equal(stop_within(run.node, QUICK_MS), 0);
+    assert_no_state_is_lost(next != NULL ? next : start("b@test"));
+}
+
+static void removing_the_capability_crashes_no_sender(void **state)
+{
+    (void)state;
+    cast_all(run.node, "step", 1);
+    mesh_test_settle();
+    assert_int_equal(mesh_unregister_capabilities(run.node, &(const char *){"rooms"}, 1), MESH_OK);
+    mesh_test_advance(QUICK_MS);
+    serve(run.node);
+    assert_no_state_is_lost(run.node);
+}
+
+static void all_nodes_stop_together(void **state)
+{
+    mesh_node *other = start("b@test");
+    (void)state;
+    cast_all(run.node, "step", 5);
+    assert_int_equal(mesh_node_begin_stop(other), MESH_OK);
+    membership_drain(other->membership);
+    assert_int_equal(stop_within(run.node, QUICK_MS) + stop_within(other, QUICK_MS), 0);
+    assert_all_steps_are_whole(start("c@test"));
+}
+
+/* ---- Drains ---- */
+
+static void a_drain_of_the_last_node_finishes_its_work(void **state)
+{
+    (void)state;
+    cast_all(run.node, "step", 5);
+    assert_int_equal(mesh_drain(run.node, QUICK_MS), MESH_OK);
+    assert_int_equal(run.steps, 5 * ROOMS);
+    (void)start("b@test");
+    assert_all_steps_are_whole(run.node);
+}
+
+static void timers_continue_when_a_drain_is_undone(void **state)
+{
+    (void)state;
+    assert_int_equal(cast_room(run.node, 0, "tick", STEP_MS), MESH_OK);
+    assert_int_equal(cast_room(run.node, 1, "step", 100), MESH_OK);
+    assert_int_equal(mesh_drain(run.node, QUICK_MS), MESH_ETIMEOUT);
+    assert_int_equal(run.ticks, 1);
+    membership_undrain(run.node->membership);
+    mesh_test_advance(DRAIN_MS);
+    assert_true(run.ticks > 100);
+    assert_all_steps_are_whole(run.node);
+}
+
+static void a_drain_fails_until_its_receiver_returns(void **state)
+{
+    mesh_node *other = start("b@test");
+    (void)state;
+    mesh_test_cut(other, run.node);
+    assert_non_null(strstr(drain_by_command(mesh_constant("[100]")), "waiting for states: "));
+    assert_non_null(strstr(drain_by_command(mesh_constant("[12000]")),
+                           run.store != NULL ? "no other node has rooms" : "no node is left"));
+    assert_int_equal(mesh_drain(run.node, DRAIN_MS), run.store != NULL ? MESH_OK : MESH_ENOTSAVED);
+    assert_non_null(strstr(drain_by_command(mesh_constant("[12000]")), "no other node has rooms"));
+    mesh_test_heal();
+    mesh_test_advance(DRAIN_MS);
+    assert_string_equal(drain_by_command(mesh_constant("[12000]")), ":ok");
+    assert_int_equal(stop_within(run.node, QUICK_MS), 0);
+    assert_no_state_is_lost(other);
+}
+
+static void a_drain_names_the_peer_that_has_yet_to_confirm(void **state)
+{
+    mesh_node *server = run.node;
+    (void)state;
+    run.node = start_caller("caller@test");
+    mesh_test_advance(DRAIN_MS);
+    mesh_test_delay(run.node, server, 1000);
+    cast_all(run.node, "step", 1);
+    assert_non_null(strstr(drain_by_command(mesh_constant("[100]")), ", of a@test"));
+    assert_int_equal(mesh_drain(run.node, DRAIN_MS), MESH_OK);
+    assert_int_equal(run.steps, ROOMS);
+}
+
+static void an_idle_node_waits_for_no_fixed_time(void **state)
+{
+    (void)state;
+    mesh_node *other = start("b@test");
+    assert_int_equal(stop_within(run.node, 25), 0);
+    assert_int_equal(stop_within(other, 5), 0);
+}
+
+#define TEST(name, traits) ((struct CMUnitTest){#name " " #traits, name, set_up, tear_down, &(unsigned){traits}})
+#define TESTS(name, traits) TEST(name, ALONE | (traits)), TEST(name, MEMBER | (traits))
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TESTS(accepted_casts_finish_with_their_consequences, 0),
+        TESTS(accepted_casts_finish_with_their_consequences, DURABLE),
+        TESTS(timers_do_not_delay_a_stop, 0),
+        TESTS(timers_do_not_delay_a_stop, DURABLE),
+        TESTS(new_casts_are_refused, 0),
+        TEST(casts_in_flight_are_handled, MEMBER),
+        TESTS(endless_work_ends_with_its_state, 0),
+        TESTS(an_interrupted_durable_cast_is_reported, DURABLE),
+        TESTS(linked_processes_keep_their_states, 0),
+        TEST(linked_processes_keep_their_states, MEMBER | IN_MEMORY),
+        TESTS(removing_the_capability_crashes_no_sender, 0),
+        TEST(all_nodes_stop_together, MEMBER),
+        TEST(a_drain_of_the_last_node_finishes_its_work, MEMBER | IN_MEMORY),
+        TEST(timers_continue_when_a_drain_is_undone, MEMBER),
+        TEST(a_drain_fails_until_its_receiver_returns, MEMBER),
+        TEST(a_drain_fails_until_its_receiver_returns, MEMBER | IN_MEMORY),
+        TEST(a_drain_names_the_peer_that_has_yet_to_confirm, MEMBER),
+        TEST(an_idle_node_waits_for_no_fixed_time, MEMBER),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
