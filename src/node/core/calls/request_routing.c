@@ -198,7 +198,7 @@ void request_submit(struct membership *m, struct request *q, struct request_deci
 }
 
 /* Applies backpressure before a cast is queued, since queued casts are sent regardless of the peer's backlog. One to a
- * BEAM node will also need an entry in the peer's table. Errors: MESH_EBUSY. */
+ * BEAM node will also need an entry in the peer's table. Errors: MESH_EBUSY, and those of cluster_route. */
 static int request_check_room(struct membership *m, struct request *q)
 {
     uint16_t peer = 0;
@@ -211,7 +211,7 @@ static int request_check_room(struct membership *m, struct request *q)
     const enum cluster_decision where = request_query_cluster(m, q, &shards, &peer, &error);
     const struct node_link *link = where == CLUSTER_TO || where == CLUSTER_FOLLOW ? m->links[peer] : NULL;
     if (link == NULL)
-        return MESH_OK;
+        return where == CLUSTER_REFUSED && m->runner.events == 0 ? error : MESH_OK; /* its sender can still be told */
     if (link->kind == CLUSTER_BEAM && pending_count(link_pending(link)) + m->requests.count >= m->max_requests)
         return limit_refuse(m->runtime->limits, LIMIT_PEER_CALLS, MESH_EBUSY);
     return relay_check_room(link, q);
