@@ -1,0 +1,158 @@
+/* Tests of a node whose peer does not read: what overtakes the backlog, and what a stop does with it. */
+#include <pthread.h>
+#include <sched.h>
+#include <string.h>
+
+#include "actor/state/state.h"
+#include "mock_peer.h"
+#include "net/distribution/net_io.h"
+#include "node/transport/join.h"
+
+enum { CASTS = 400, CAST_BYTES = 50000 };
+
+#define LOSS "ERROR stopping with undelivered messages*peer=" PEER "*"
+
+static struct link peer;
+
+static void send_casts(int count)
+{
+    static const uint8_t zeros[CAST_BYTES];
+    const mesh_bytes body = {zeros, sizeof zeros};
+    const mesh_server to = mesh_server_named("x", PEER);
+    for (int i = 0; i < count; i++)
+        assert_int_equal(mesh_gen_castf(node, &to, "~b", body), MESH_OK);
+}
+
+/* Counts the casts before a message that contains the text, or before the end of the link. */
+static int read_casts_until(const char *text)
+{
+    struct control c;
+    int count = 0;
+    while (link_next(&peer, &c) &&
+           (text == NULL || c.message.len == 0 || memmem(c.message.data, c.message.len, text, strlen(text)) == NULL))
+        count += c.message.len > CAST_BYTES;
+    return count;
+}
+
+static void *stop(void *arg)
+{
+    (void)mesh_node_stop(node);
+    return arg;
+}
+
+/* The number of messages that the link has accepted. */
+static uint64_t count_sent(void)
+{
+    struct net_link *link = net_find(join_of(node)->net, mesh_str(PEER));
+    assert_non_null(link);
+    spin_lock(&link->lock);
+    const uint64_t count = link->outbox.sequence;
+    spin_unlock(&link->lock);
+    net_link_release(link);
+    return count;
+}
+
+/* Starts the node with a cast that waits for a connection to the returned listener. */
+static int start_with_queued_cast(uint32_t drain_ms)
+{
+    uint16_t port;
+    const int listener = link_listen(&port);
+    node_drain_ms = drain_ms;
+    node_start((mesh_cluster_options){.dial_port = port});
+    send_casts(1);
+    return listener;
+}
+
+static void a_table_overtakes_the_backlog(void **state)
+{
+    (void)state;
+    node_start((mesh_cluster_options){0});
+    peer_connect(&peer, DIST_MESH);
+    read_casts_until("hello");
+    send_casts(CASTS);
+    const uint64_t sent = count_sent();
+    assert_int_equal(mesh_register_capability(node, "test", NULL), MESH_OK);
+    for (const uint64_t until_ms = beam_now_ms() + node_drain_ms; count_sent() == sent; sched_yield())
+        assert_true(beam_now_ms() < until_ms);
+    assert_true(read_casts_until("table") < CASTS);
+    link_close(&peer);
+    assert_logged("INFO disconnected peer=" PEER "*");
+    node_stop();
+}
+
+static void a_stop_awaits_the_connection_for_a_cast(void **state)
+{
+    (void)state;
+    const struct handshake_config config = {.name = mesh_str(PEER),
+                                            .cookie = mesh_str("mesh"),
+                                            .flags = DIST_OFFERED & ~DIST_PUBLISHED,
+                                            .creation = 7,
+                                            .allowed = peer_allows,
+                                            .outstanding = peer_has_issued};
+    const int listener = start_with_queued_cast(60000);
+    struct join *j = join_of(node);
+    pthread_t thread;
+    pthread_mutex_lock(&j->lock);
+    assert_int_equal(pthread_create(&thread, NULL, stop, NULL), 0);
+    while (!j->closed)
+        pthread_cond_wait(&j->changed, &j->lock);
+    pthread_mutex_unlock(&j->lock);
+    link_accept(&peer, listener);
+    handshake_accept(&peer.handshake, &config, 1, beam_now_ms());
+    assert_int_equal(link_run_handshake(&peer), HANDSHAKE_DONE);
+    assert_int_equal(read_casts_until(NULL), 1);
+    link_close(&peer);
+    pthread_join(thread, NULL);
+    assert_int_equal(logged_count(LOSS), 0);
+    close(listener);
+}
+
+static void a_stop_reports_a_cast_without_a_connection(void **state)
+{
+    (void)state;
+    const int listener = start_with_queued_cast(1);
+    node_stop();
+    assert_logged(LOSS);
+    close(listener);
+}
+
+static void a_stop_reports_the_backlog_of_a_link_that_fails(void **state)
+{
+    (void)state;
+    node_drain_ms = 60000;
+    node_start((mesh_cluster_options){0});
+    peer_connect(&peer, 0);
+    send_casts(CASTS);
+    read_casts_until("$gen_cast");
+    state_begin_stop(&node->runtime);
+    socket_abort(peer.fd);
+    link_close(&peer);
+    assert_logged("INFO disconnected peer=" PEER "*");
+    node_stop();
+    assert_logged(LOSS);
+}
+
+static void a_stop_reports_casts_that_are_still_in_the_socket(void **state)
+{
+    (void)state;
+    node_drain_ms = 1;
+    node_start((mesh_cluster_options){0});
+    peer_connect(&peer, 0);
+    assert_int_equal(setsockopt(peer.fd, SOL_SOCKET, SO_RCVBUF, &(int){4096}, sizeof(int)), 0);
+    send_casts(4);
+    node_stop();
+    assert_logged(LOSS);
+    link_close(&peer);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_table_overtakes_the_backlog),
+        cmocka_unit_test(a_stop_awaits_the_connection_for_a_cast),
+        cmocka_unit_test(a_stop_reports_a_cast_without_a_connection),
+        cmocka_unit_test(a_stop_reports_the_backlog_of_a_link_that_fails),
+        cmocka_unit_test(a_stop_reports_casts_that_are_still_in_the_socket),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
