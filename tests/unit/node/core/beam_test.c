@@ -146,9 +146,7 @@ static struct said *expect(enum control_kind kind)
 
 static void expect_nothing(void)
 {
-    pthread_mutex_lock(&peer.lock);
-    assert_int_equal(peer.taken, peer.count);
-    pthread_mutex_unlock(&peer.lock);
+    assert_null(said_already());
 }
 
 static struct worker *reader; /* that the link belongs to; NULL: nobody */
