@@ -73,7 +73,7 @@ static void emergency_finish_calls(void *arg)
     const uint64_t until_ns = crash_deadline_ns(&node->runtime, CRASH_CLOSED);
     leaving_finish_replies(node, until_ns);
     runtime_finish_calls(&node->runtime, until_ns);
-    leaving_finish_casts(node, until_ns);
+    (void)leaving_finish_casts(node, until_ns);
     membership_close(node->membership);
 }
 

@@ -197,14 +197,14 @@ void leaving_finish_replies(struct mesh_node *node, uint64_t until_ns)
 }
 
 /* This comes last, because the node now ignores redirects, which a pending call may need. */
-void leaving_finish_casts(struct mesh_node *node, uint64_t until_ns)
+uint64_t leaving_finish_casts(struct mesh_node *node, uint64_t until_ns)
 {
     struct membership *m = node->membership;
     atomic_store_explicit(&node->runtime.stopping, true, memory_order_seq_cst);
     pthread_mutex_lock(&m->lock);
     m->recalls.leaving = true;
     pthread_mutex_unlock(&m->lock);
-    (void)leaving_await(m, OWED_CASTS, OWED_CASTS, until_ns); /* membership_close counts the rest */
+    return leaving_await(m, OWED_CASTS, OWED_CASTS, until_ns).count; /* membership_close counts the rest */
 }
 
 void leaving_finish_work(struct mesh_node *node)
@@ -217,7 +217,12 @@ void leaving_finish_work(struct mesh_node *node)
     const uint64_t step_ms = min_u64(state_stop_wait_ms(&node->runtime), LEAVING_LAST_STEP_MS);
     leaving_finish_replies(node, leaving_allow(node, step_ms));
     crash_await_end(&node->runtime); /* the emergency drain closes the membership when it no longer needs it */
-    leaving_finish_casts(node, leaving_allow(node, step_ms));
+    /* Casts to new Elixir actors leave at the peer's pace. No more are accepted, so the stop waits while they do. */
+    uint64_t before = leaving_finish_casts(node, 0), rest = leaving_finish_casts(node, leaving_allow(node, step_ms));
+    while (rest > 0 && rest < before) {
+        before = rest;
+        rest = leaving_finish_casts(node, leaving_allow(node, state_stop_wait_ms(&node->runtime)));
+    }
     membership_close(node->membership);
 }
 

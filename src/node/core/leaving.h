@@ -27,7 +27,7 @@ void leaving_finish_work(struct mesh_node *node);
 /* The last steps of leaving_finish_work, for the emergency drain. The first refuses the calls of remote clients, and
  * waits for the pending ones. The second refuses all requests, and waits until the accepted casts are sent. */
 void leaving_finish_replies(struct mesh_node *node, uint64_t until_ns);
-void leaving_finish_casts(struct mesh_node *node, uint64_t until_ns);
+uint64_t leaving_finish_casts(struct mesh_node *node, uint64_t until_ns); /* returns the number that remain */
 
 /* Stops the transport of a stopped runtime, once the peers have taken its output or the deadline has come. Logs the
  * messages that the stop has given up, and returns their number; all untaken bytes count as one. */
