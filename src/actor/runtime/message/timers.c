@@ -323,6 +323,15 @@ static void timers_repeat(struct worker *w, struct message *m)
         message_unref(w->runtime, w, m);
 }
 
+/* Schedules an expired timer again, under its old ticket, so that it can still be cancelled. */
+static void timers_postpone(struct worker *w, struct message *m)
+{
+    spin_lock(&w->timers_lock);
+    atomic_fetch_or_explicit(&m->ticket, 1, memory_order_relaxed);
+    timers_insert(w, m, w->now_ns + TIMERS_CLOSING_NS, w->now_ns);
+    spin_unlock(&w->timers_lock);
+}
+
 void timers_fire(struct worker *w, void (*advance)(struct wheel *wheel, uint64_t now_ns))
 {
     for (bool is_first = true;; is_first = false) {
@@ -344,7 +353,7 @@ void timers_fire(struct worker *w, void (*advance)(struct wheel *wheel, uint64_t
         if (repeats)
             timers_repeat(w, m);
         else if (m->kind == MESSAGE_INFO && closing_delays_timers(w->runtime, m->pid))
-            timers_start(w->runtime, w, m->pid, m, w->now_ns + TIMERS_CLOSING_NS, NULL);
+            timers_postpone(w, m);
         else
             (void)timers_deliver(w, m);
     }
