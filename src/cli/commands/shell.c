@@ -475,9 +475,12 @@ static int cli_shell_run(struct invocation *in)
     if (rc != MESH_OK)
         return start_close_store(store, &command_shell, cli_shell_fail("cannot start the node", mesh_strerror(rc)));
     code = cli_shell_serve(node, r);
-    rc = mesh_node_stop(node);
+    uint64_t lost = 0;
+    rc = mesh_node_finish_stop(node, &lost);
     if (rc != MESH_OK)
         code = cli_shell_fail("cannot stop the node", mesh_strerror(rc));
+    else if (lost > 0)
+        code = cli_shell_fail("stopped without saving", "changes or messages are lost; the log names them");
     return start_close_store(store, &command_shell, code);
 }
 
