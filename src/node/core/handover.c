@@ -57,7 +57,8 @@ void handover_begin(struct membership *m)
                                     .shared = handover_survey(m).shared,
                                     .progress_ns = clock_now_ns(),
                                     .states = UINT64_MAX,
-                                    .shards = UINT64_MAX};
+                                    .shards = UINT64_MAX,
+                                    .queued = UINT64_MAX};
     for (struct capability *cap = rt->capabilities; cap != NULL; cap = cap->next)
         for (uint16_t peer = 1; peer < CLUSTER_MEMBERS_MAX && !m->handover.has_taker; peer++)
             m->handover.has_taker = m->links[peer] != NULL && m->links[peer]->kind == CLUSTER_C &&
@@ -134,17 +135,10 @@ static void handover_interrupt_overdue(struct membership *m)
 
 struct closing_work handover_find_work(struct mesh_node *node)
 {
-    if (durable_unsaved_bytes(&node->durable) > 0)
-        return (struct closing_work){.running = true};
+    const bool saves = durable_unsaved_bytes(&node->durable) > 0;
     struct closing_work work = closing_find_work(&node->runtime);
-    work.running = work.running || durable_unsaved_bytes(&node->durable) > 0;
+    work.running = work.running || saves || durable_unsaved_bytes(&node->durable) > 0;
     return work;
-}
-
-static bool handover_has_work(struct mesh_node *node)
-{
-    const struct closing_work work = handover_find_work(node);
-    return work.running || work.suspended || work.deferred;
 }
 
 /* Releases the shards of the closing capabilities, once the peers' last requests have arrived and all work is done. */
@@ -158,15 +152,21 @@ static void handover_poll_closing(struct membership *m, struct handover_survey s
     if (!has_asked)
         (void)membership_send_syncs(m);
     pthread_mutex_lock(&m->lock);
-    const bool is_late = handover_is_late(m) || crash_has_happened(m->runtime);
-    const bool expects_work =
-        survey.shared_shards > 0 || m->requests.count > 0 || membership_count_unconfirmed(m, UINT64_MAX, peer) > 0;
+    const bool expects_work = m->requests.count > 0 || membership_count_unconfirmed(m, UINT64_MAX, peer) > 0;
     pthread_mutex_unlock(&m->lock);
-    if (!is_late && (expects_work || handover_has_work(m->node)))
-        return;
+    const struct closing_work work = survey.shared_shards == 0
+                                         ? handover_find_work(m->node)
+                                         : (struct closing_work){.queued = UINT64_MAX, .running = true};
+    const bool is_done = !expects_work && !work.running && !work.suspended && !work.deferred;
     pthread_mutex_lock(&m->lock);
-    cluster_keep_unclaimed(m->cluster, false);
-    runner_wake_for_cluster(m);
+    if (work.queued < m->handover.queued) {
+        m->handover.queued = work.queued;
+        m->handover.progress_ns = clock_now_ns();
+    }
+    if (is_done || handover_is_late(m) || crash_has_happened(m->runtime)) {
+        cluster_keep_unclaimed(m->cluster, false);
+        runner_wake_for_cluster(m);
+    }
     pthread_mutex_unlock(&m->lock);
 }
 

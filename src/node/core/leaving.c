@@ -20,7 +20,7 @@
 enum {
     LEAVING_POLL_MS = 10,
     LEAVING_LAST_STEP_MS = 1000, /* for a step of a stop that begins near the deadline, or after it */
-    LEAVING_SUSPENDED_MS = 250,  /* see leaving_finish_alone */
+    LEAVING_SUSPENDED_MS = 250,  /* see leaving_finish_mailboxes */
 };
 
 /* ---- The account ---- */
@@ -149,20 +149,25 @@ static uint64_t leaving_allow(struct mesh_node *node, uint64_t ms)
     return node->stop_deadline_ns;
 }
 
-/* Without a cluster, a suspended handler may wait for the very thread that stops the node. So it delays the stop only
- * while other handlers run, and briefly afterwards. */
-static void leaving_finish_alone(struct mesh_node *node)
+/* Waits for the processes that no drain moves: the supervised ones, or all of a node without a cluster. A handler that
+ * is suspended in a call may wait for the very thread that stops the node, so it delays the stop only briefly. */
+static void leaving_finish_mailboxes(struct mesh_node *node)
 {
     struct runtime *rt = &node->runtime;
-    const uint64_t began_ns = clock_now_ns(), until_ns = leaving_allow(node, state_stop_wait_ms(rt) / 5 * 4);
-    for (struct capability *cap = rt->capabilities; cap != NULL; cap = cap->next)
-        closing_set(cap, true);
-    for (uint64_t ran_ns = began_ns; clock_now_ns() < until_ns; wait_ns(handover_poll_interval_ns(began_ns))) {
+    uint64_t fewest = UINT64_MAX, handled = 0, progress_ns = 0, until_ns = UINT64_MAX;
+    for (uint64_t ran_ns = clock_now_ns(); clock_now_ns() < until_ns; wait_ns(handover_poll_interval_ns(progress_ns))) {
         const struct closing_work work = handover_find_work(node);
-        if (work.running)
-            ran_ns = clock_now_ns();
-        else if (!work.suspended || clock_now_ns() - ran_ns >= LEAVING_SUSPENDED_MS * NS_PER_MS)
+        const uint64_t now_ns = clock_now_ns();
+        if (work.running || work.handled != handled || atomic_load_explicit(&rt->blocking, memory_order_relaxed) > 0)
+            ran_ns = now_ns;
+        if (!work.running && (!work.suspended || now_ns - ran_ns >= LEAVING_SUSPENDED_MS * NS_PER_MS))
             return;
+        handled = work.handled;
+        if (work.queued < fewest) {
+            fewest = work.queued;
+            progress_ns = now_ns;
+            until_ns = now_ns + state_stop_wait_ms(rt) * NS_PER_MS / 5 * 4;
+        }
     }
 }
 
@@ -177,7 +182,9 @@ static void leaving_hand_over(struct mesh_node *node)
         rest = leaving_await(m, 0, OWED_KINDS - 1, until_ns);
         until_ns = node->stop_deadline_ns = max_u64(until_ns, handover_extension_ns(m));
     } while (rest.count > 0 && clock_now_ns() < until_ns && !crash_has_happened(&node->runtime));
-    if (rest.count > 0)
+    if (rest.count == 0)
+        leaving_finish_mailboxes(node);
+    else
         log_write(&node->runtime.log, MESH_LOG_WARN, "stopping before handover is complete",
                   log_number("drain_ms", node->runtime.options.drain_ms),
                   log_bytes("busy", mesh_str(handover_name_busy(&node->runtime, busy))),
@@ -210,7 +217,10 @@ uint64_t leaving_finish_casts(struct mesh_node *node, uint64_t until_ns)
 void leaving_finish_work(struct mesh_node *node)
 {
     if (node->membership == NULL) {
-        leaving_finish_alone(node);
+        for (struct capability *cap = node->runtime.capabilities; cap != NULL; cap = cap->next)
+            closing_set(cap, true);
+        leaving_finish_mailboxes(node);
+        (void)leaving_allow(node, state_stop_wait_ms(&node->runtime)); /* a hidden node has links */
         return;
     }
     leaving_hand_over(node);

@@ -26,6 +26,7 @@ static struct run {
     mesh_node *node;
     int64_t steps; /* that rooms have begun */
     int64_t ticks;
+    mesh_timer timer; /* of the latest tick */
 } run;
 
 /* ---- The module ---- */
@@ -83,6 +84,10 @@ static int room_cast(mesh_process *self, void *sum, mesh_term message)
         return room_step(self, sum, n);
     if (mesh_match(message, "{:every, ~i}", &n) == MESH_OK)
         return mesh_send_everyf(node, (uint32_t)n, &pid, NULL, "{:step, 1}");
+    if (mesh_match(message, "{:cancel, ~i}", &n) == MESH_OK) {
+        assert_int_equal(task_sleep((uint32_t)n), MESH_OK);
+        return mesh_cancel_timer(node, run.timer);
+    }
     if (mesh_match(message, "{:link, ~i}", &n) == MESH_OK) {
         assert_int_equal(call_room(node, n, 0, &n, &pid), MESH_OK);
         return mesh_link(self, &pid);
@@ -90,7 +95,7 @@ static int room_cast(mesh_process *self, void *sum, mesh_term message)
     assert_int_equal(mesh_match(message, "{:tick, ~i}", &n), MESH_OK);
     run.ticks++;
     assert_int_equal(task_sleep(STEP_MS), MESH_OK);
-    return mesh_send_afterf(node, (uint32_t)n, &pid, NULL, "~t", message);
+    return mesh_send_afterf(node, (uint32_t)n, &pid, &run.timer, "~t", message);
 }
 
 static int room_call(mesh_process *self, void *sum, mesh_from from, mesh_term message)
@@ -219,6 +224,40 @@ static void accepted_casts_finish_with_their_consequences(void **state)
     assert_all_steps_are_whole(start("b@test"));
 }
 
+static void a_backlog_may_outlast_the_deadline(void **state)
+{
+    (void)state;
+    for (int i = 0; i < 2 * DRAIN_MS / STEP_MS; i++)
+        assert_int_equal(cast_room(run.node, 0, "step", 1), MESH_OK);
+    assert_int_equal(stop_within(run.node, 2 * DRAIN_MS + QUICK_MS), 0);
+    assert_int_equal(run.steps, 2 * DRAIN_MS / STEP_MS);
+    assert_all_steps_are_whole(start("b@test"));
+}
+
+static void a_delayed_timer_can_be_cancelled(void **state)
+{
+    (void)state;
+    assert_int_equal(cast_room(run.node, 0, "tick", STEP_MS), MESH_OK);
+    assert_int_equal(cast_room(run.node, 0, "cancel", QUICK_MS / 4), MESH_OK);
+    assert_int_equal(stop_within(run.node, QUICK_MS), 0);
+    assert_no_state_is_lost(start("b@test"));
+}
+
+static void a_cast_by_pid_is_refused_or_reported(void **state)
+{
+    mesh_pid pid;
+    (void)state;
+    assert_int_equal(call_room(run.node, 0, 0, &(int64_t){0}, &pid), MESH_OK);
+    const mesh_server room = mesh_server_pid(&pid);
+    assert_int_equal(cast_room(run.node, 0, "tick", INT32_MAX), MESH_OK);
+    assert_int_equal(cast_room(run.node, 0, "cancel", DRAIN_MS + QUICK_MS), MESH_OK);
+    assert_int_equal(mesh_drain(run.node, STEP_MS), MESH_ETIMEOUT);
+    assert_int_equal(mesh_gen_cast(run.node, &room, mesh_constant("{:step, 1}")), MESH_ESTOPPING);
+    (void)start("b@test");
+    assert_int_equal(mesh_gen_cast(run.node, &room, mesh_constant("{:step, 1}")), MESH_OK); /* behind its release */
+    assert_int_equal(mesh_drain(run.node, DRAIN_MS), MESH_ENOTSAVED);
+}
+
 static void timers_do_not_delay_a_stop(void **state)
 {
     (void)state;
@@ -270,6 +309,7 @@ static void endless_work_ends_with_its_state(void **state)
     (void)state;
     assert_int_equal(cast_room(run.node, 0, "step", INT64_MAX), MESH_OK);
     assert_int_equal(stop_within(run.node, DRAIN_MS), 0);
+    assert_logged("WARN handler interrupted; its state is kept module=Room *");
     assert_no_state_is_lost(start("b@test"));
 }
 
@@ -384,6 +424,9 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TESTS(accepted_casts_finish_with_their_consequences, 0),
         TESTS(accepted_casts_finish_with_their_consequences, DURABLE),
+        TESTS(a_backlog_may_outlast_the_deadline, 0),
+        TESTS(a_delayed_timer_can_be_cancelled, 0),
+        TEST(a_cast_by_pid_is_refused_or_reported, MEMBER),
         TESTS(timers_do_not_delay_a_stop, 0),
         TESTS(timers_do_not_delay_a_stop, DURABLE),
         TESTS(new_casts_are_refused, 0),

@@ -413,7 +413,7 @@ static int call_cast_remote(struct runtime *rt, struct worker *w, const struct c
 int call_server_cast(struct runtime *rt, const struct call_server *to)
 {
     const struct signal signal = {.kind = MESSAGE_CAST, .term = to->message, .trace = to->trace};
-    if (atomic_load_explicit(&rt->stopping, memory_order_relaxed))
+    if (atomic_load_explicit(&rt->stopping, memory_order_relaxed) || closing_refuses_cast(rt, to->number))
         return MESH_ESTOPPING;
     struct worker *w = worker_enter();
     struct worker *own = w != NULL && w->runtime == rt ? w : NULL;

@@ -107,6 +107,10 @@ static OFF_PATH bool process_excuse(struct coroutine *c, struct actor *a, struct
 {
     if (a->class->durable || !process_is_interrupted(c, a, rc))
         return rc == MESH_EREPLIED;
+    uint8_t space[MESSAGE_INLINE];
+    if (runtime_is_leaving(c->self.runtime))
+        process_log(c->self.runtime, MESH_LOG_WARN, "handler interrupted; its state is kept", a,
+                    process_reason_of(c, rc, space));
     if (m->kind == MESSAGE_CALL)
         ticket_fail(c->self.runtime, c->worker, m, MESH_ENOREPLY, (mesh_term){0});
     return true;

@@ -58,7 +58,8 @@ void process_log(struct runtime *rt, mesh_log_level level, const char *text, str
 
 OFF_PATH void process_log_dropped_cast(struct runtime *rt, mesh_bytes capability, mesh_bytes module, int error)
 {
-    const bool is_unroutable = error == MESH_ENOCAPABILITY || error == MESH_ETIMEOUT || error == MESH_ELOST;
+    const bool is_unroutable =
+        error == MESH_ENOCAPABILITY || error == MESH_ETIMEOUT || error == MESH_ELOST || error == MESH_EMOVED;
     if (is_unroutable || error == MESH_ESTOPPING || atomic_load_explicit(&rt->stopping, memory_order_relaxed))
         atomic_fetch_add_explicit(&rt->given_up.casts, 1, memory_order_relaxed);
     log_limited(&rt->log, &rt->log_dropped, clock_now_ns(), MESH_LOG_WARN, "cast dropped",
@@ -400,8 +401,11 @@ bool process_is_interrupted(const struct coroutine *c, const struct actor *a, in
 {
     const struct runtime *rt = c->self.runtime;
     const bool has_left = !shard_is_held(a->class->capability, a->shard);
-    const bool is_forced = actor_is_overdue(a) || atomic_load_explicit(&rt->stopping, memory_order_relaxed) ||
-                           (has_left && capability_is_closing(a->class->capability));
+    const bool is_closing = capability_is_closing(a->class->capability);
+    const bool is_forced =
+        actor_is_overdue(a) || atomic_load_explicit(&rt->stopping, memory_order_relaxed) || (has_left && is_closing);
+    if (rc == MESH_ETIMEOUT) /* the reply may have needed a timer */
+        return is_closing;
     if (rc == MESH_ESTOPPING && (atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_ENDING) != 0)
         return true;
     if (rc == MESH_ESTOPPING || rc == MESH_ENOCAPABILITY)

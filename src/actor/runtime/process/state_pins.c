@@ -87,9 +87,14 @@ static void *state_pins_state_of(const struct coroutine *c)
     return a->class->reloadable ? instance_of(a)->state : actor_state(a);
 }
 
+const struct coroutine *state_pins_caller(void)
+{
+    return coroutine_here() != NULL ? coroutine_here() : state_pins_blocked;
+}
+
 struct state_pin *state_pins_hold(struct runtime *rt)
 {
-    const struct coroutine *c = coroutine_here() != NULL ? coroutine_here() : state_pins_blocked;
+    const struct coroutine *c = state_pins_caller();
     void *state = c != NULL && c->self.runtime == rt ? state_pins_state_of(c) : NULL;
     if (state == NULL)
         return NULL;

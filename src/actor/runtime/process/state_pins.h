@@ -31,6 +31,9 @@ void state_pins_release(struct runtime *rt, struct state_pin *pin);
 /* Sets the coroutine (may be NULL) whose blocking function the calling thread runs, and returns the previous one. */
 const struct coroutine *state_pins_work_for(const struct coroutine *c);
 
+/* Returns the calling thread's coroutine, or else the one that it works for, or NULL. */
+const struct coroutine *state_pins_caller(void);
+
 /* The rest is for the owner of the state's process. */
 
 /* Whether a task or an asynchronous call may still use the state. */

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "actor/runtime/metrics/stats.h"
+#include "actor/runtime/process/state_pins.h"
 #include "actor/runtime/routing/route_pid.h"
 #include "actor/runtime/routing/shard_table.h"
 #include "actor/runtime/scheduler/coroutine.h"
@@ -14,15 +15,26 @@ void closing_set(struct capability *cap, bool closing)
     atomic_store_explicit(&cap->closing, closing && !cap->supervised, memory_order_relaxed);
 }
 
+/* Whether the calling thread runs a handler of this node, or a task, completion or blocking function of one. */
+static bool closing_is_in_handler(const struct runtime *rt)
+{
+    const struct coroutine *c = state_pins_caller();
+    return c != NULL && c->self.runtime == rt && (c->self.actor != NULL || c->task != NULL || c->pin != NULL);
+}
+
 OFF_PATH int closing_refusal(struct runtime *rt, const char *capability)
 {
-    const struct coroutine *c = coroutine_here();
-    if (c != NULL && c->self.runtime == rt && (c->self.actor != NULL || c->task != NULL))
+    if (closing_is_in_handler(rt))
         return MESH_OK;
     for (const struct capability *cap = rt->capabilities; cap != NULL; cap = cap->next)
         if (capability_is_closing(cap) && strcmp(cap->name, capability) == 0)
             return rt->routing.take != NULL ? MESH_ENOCAPABILITY : MESH_ESTOPPING;
     return MESH_OK;
+}
+
+bool closing_refuses_cast(struct runtime *rt, uint64_t number)
+{
+    return closing_delays_timers(rt, number) && !closing_is_in_handler(rt);
 }
 
 bool closing_delays_timers(struct runtime *rt, uint64_t number)
@@ -37,6 +49,12 @@ static void closing_scan_shard(struct capability *cap, uint32_t shard, struct cl
     struct local_shard *local = shard_lock(cap, shard);
     for (uint32_t i = 0; i < local->count; i++) {
         const struct actor *a = local->actors[i];
+        const uint32_t queued = atomic_load_explicit(&a->queued, memory_order_relaxed);
+        work->queued += queued;
+        if (cap->supervised) {
+            work->suspended = work->suspended || queued > 0;
+            continue;
+        }
         if (atomic_load_explicit(&a->waiting, memory_order_relaxed) != 0)
             work->suspended = true;
         else if (atomic_load_explicit(&a->inbox, memory_order_acquire) != INBOX_IDLE) /* pairs with actor_rest */
@@ -57,11 +75,10 @@ static uint64_t closing_count_handled(struct runtime *rt)
 /* A handler can pass its work to a process that the scan has already seen, but then it ends during the scan. */
 struct closing_work closing_find_work(struct runtime *rt)
 {
-    struct closing_work work = {false, false, false};
-    const uint64_t handled = closing_count_handled(rt);
+    struct closing_work work = {.handled = closing_count_handled(rt)};
     for (struct capability *cap = rt->capabilities; cap != NULL; cap = cap->next)
-        for (uint32_t shard = 0; !cap->supervised && shard < cap->shards && !work.running; shard++)
+        for (uint32_t shard = 0; shard < cap->shards; shard++)
             closing_scan_shard(cap, shard, &work);
-    work.running = work.running || closing_count_handled(rt) != handled;
+    work.running = work.running || closing_count_handled(rt) != work.handled;
     return work;
 }

@@ -23,14 +23,18 @@ void closing_set(struct capability *cap, bool closing);
 /* Returns the error for a request of the calling thread to a capability, or MESH_OK. */
 int closing_refusal(struct runtime *rt, const char *capability);
 
-/* Whether the timers of a process have to wait. Those of one that owes a reply do not, since it may need them. */
+/* Whether the timers of a process have to wait, and whether it refuses a cast by pid of the calling thread. Neither
+ * holds for one that owes a reply, which may depend on them. */
 bool closing_delays_timers(struct runtime *rt, uint64_t number);
+bool closing_refuses_cast(struct runtime *rt, uint64_t number);
 
-/* The work of all processes that are not supervised. */
+/* The work of all processes. Of a supervised one, which may never rest, only the queued messages count. */
 struct closing_work {
-    bool running;   /* a handler runs, or has run during the scan, or a message waits for an idle process */
-    bool suspended; /* a handler waits for a call or a task */
-    bool deferred;  /* a process owes a reply */
+    uint64_t queued;  /* messages; while they become fewer, the work is not endless */
+    uint64_t handled; /* messages, since the start of the node */
+    bool running;     /* a handler runs, or has run during the scan, or a message waits for an idle process */
+    bool suspended;   /* a handler waits for a call or a task */
+    bool deferred;    /* a process owes a reply */
 };
 
 /* Visits every process. */
