@@ -3,7 +3,7 @@
 #   scripts/test/chaos.sh [--brief] [--untimed] [SCENARIO...]
 # MESH_TEST_WORKERS=n gives every node n workers; MESH_TEST_SEED=n picks another assignment of 1, 2, 3, 8 and 32.
 # The scenario `durable` kills examples/bank under load 200 times with a SQLite store, and 200 times with PostgreSQL.
-# It does the same with the balances in tables. `upgrade` builds releases 0.2 and 0.3, and runs them beside this one.
+# It does the same with the balances in tables. `upgrade` builds releases 0.2 to 0.4, and runs them beside this one.
 # `mixed` has Elixir and C nodes: tests/chaos/mixed/. `poison` has handlers that fail: tests/chaos/poison.c.
 # `live` has WebSocket clients: tests/chaos/live.mjs. `fetches` calls a provider behind nginx: tests/chaos/fetches/.
 # `failover` and `failover_pooled` mostly wait, so they run side by side.
@@ -51,11 +51,13 @@ if [ -n "$durable" ]; then
 fi
 if [ -n "$upgrade" ]; then
     tests/chaos/upgrade.sh build/release/mesh || [ $? = 77 ] || code=1
-    tests/chaos/upgrade_types.sh build/release/mesh || [ $? = 77 ] || code=1
     tests/chaos/upgrade_hooks.sh build/release/mesh || [ $? = 77 ] || code=1
     tests/chaos/upgrade_outside.sh build/release/mesh || [ $? = 77 ] || code=1
-    tests/chaos/upgrade_posts.sh build/release/mesh || [ $? = 77 ] || code=1
     tests/chaos/upgrade_awake.sh build/release/mesh || [ $? = 77 ] || code=1
+    for commit in ac8cc1fb a35e59fb; do # 0.3 and 0.4
+        release=$commit tests/chaos/upgrade_types.sh build/release/mesh || [ $? = 77 ] || code=1
+        release=$commit tests/chaos/upgrade_posts.sh build/release/mesh || [ $? = 77 ] || code=1
+    done
 fi
 if [ -n "$mixed" ]; then
     scripts/deps.sh beam

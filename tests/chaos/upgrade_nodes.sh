@@ -1,7 +1,8 @@
 # shellcheck shell=sh disable=SC2154 # the test sets root, capability and store
 # A node `old` of release 0.3 and a node `new` of this build. Source it after lib.sh and release.sh. The test's second
 # argument, if any, is where that release is installed. $release selects the commit of another.
-if [ $# = 1 ]; then install_release "${release:-ac8cc1fb}"; else old="$2"; fi
+release=${release:-ac8cc1fb}
+if [ $# = 1 ]; then install_release "$release"; else old="$2"; fi
 old_program="$old/bin/mesh"
 
 ERL_EPMD_PORT=$("$root/tests/support/free_ports.pl" 1 $$)
