@@ -94,6 +94,11 @@ fetches)
     tools="$build_tools $chaos_tools nginx nsenter openssl pg_dump python3 setpriv"
     libs="$build_libs"
     ;;
+restarts)
+    wanted="$build $chaos python3"
+    tools="$build_tools $chaos_tools nsenter python3 setpriv tc"
+    libs="$build_libs"
+    ;;
 beam)
     wanted="$build $beam"
     tools="$build_tools $beam_tools"
@@ -151,7 +156,7 @@ aarch64)
     libs=""
     ;;
 *)
-    echo "usage: deps.sh [build|test|test-all|lint|chaos|fetches|beam|chat|agent|benchmark|packages|docs|browser|clients|fresh|deploy|oldest|aarch64]" >&2
+    echo "usage: deps.sh [build|test|test-all|lint|chaos|fetches|restarts|beam|chat|agent|benchmark|packages|docs|browser|clients|fresh|deploy|oldest|aarch64]" >&2
     exit 2
     ;;
 esac

@@ -11,7 +11,8 @@ types)
     mypy --strict --no-error-summary --cache-dir build/mypy docs/site/hooks.py examples/chat/demo.py \
         examples/support/*.py tests/system/cli/*.py tests/system/gateway/*.py
     mypy --strict --no-error-summary --cache-dir build/mypy examples/agent/demo.py examples/support/*.py
-    mypy --strict --no-error-summary --cache-dir build/mypy tests/chaos/fetches/*.py
+    mypy --strict --no-error-summary --cache-dir build/mypy tests/support/net/machines.py tests/chaos/fetches/*.py
+    mypy --strict --no-error-summary --cache-dir build/mypy tests/support/net/machines.py tests/chaos/restarts/*.py
     ;;
 *)
     echo "usage: python.sh lint | types" >&2

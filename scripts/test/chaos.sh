@@ -6,11 +6,13 @@
 # It does the same with the balances in tables. `upgrade` builds releases 0.2 to 0.4, and runs them beside this one.
 # `mixed` has Elixir and C nodes: tests/chaos/mixed/. `poison` has handlers that fail: tests/chaos/poison.c.
 # `live` has WebSocket clients: tests/chaos/live.mjs. `fetches` calls a provider behind nginx: tests/chaos/fetches/.
+# `restarts` stops and starts nodes on slow links: tests/chaos/restarts/.
 # `failover` and `failover_pooled` mostly wait, so they run side by side.
 set -eu
 cd "$(dirname "$0")/../.."
+export PYTHONPATH="$PWD/tests/support/net" # for machines.py
 kills=200 quarantine_ms=30000 brief=""
-durable="" upgrade="" mixed="" poison="" live="" fetches="" failovers="" others="" flags=""
+durable="" upgrade="" mixed="" poison="" live="" fetches="" restarts="" failovers="" others="" flags=""
 for arg in "$@"; do
     case "$arg" in
     --brief) kills=20 quarantine_ms=5000 brief=--brief flags="$flags $arg" ;;
@@ -22,12 +24,14 @@ for arg in "$@"; do
     poison) poison=yes ;;
     live) live=yes ;;
     fetches) fetches=yes ;;
+    restarts) restarts=yes ;;
     failover | failover_pooled) failovers="$failovers $arg" ;;
     *) others=yes ;;
     esac
 done
-[ -n "$durable$upgrade$mixed$poison$live$fetches$failovers$others" ] ||
-    durable=yes upgrade=yes mixed=yes poison=yes live=yes fetches=yes failovers="failover failover_pooled" others=yes
+[ -n "$durable$upgrade$mixed$poison$live$fetches$restarts$failovers$others" ] ||
+    durable=yes upgrade=yes mixed=yes poison=yes live=yes fetches=yes restarts=yes \
+        failovers="failover failover_pooled" others=yes
 
 mkdir -p build/chaos
 scripts/deps.sh chaos
@@ -79,6 +83,12 @@ if [ -n "$fetches" ]; then
         tests/chaos/fetches/main.py ${brief:+"$brief"} build/release/mesh build/release/chaos/fetcher_1.so \
         build/release/chaos/fetcher_2.so build/chaos/fetches || code=1
 fi
+if [ -n "$restarts" ]; then
+    scripts/deps.sh restarts
+    tests/support/workers.sh chaos.restarts build/release/chaos/with_database "$(command -v python3)" -B \
+        tests/chaos/restarts/main.py ${brief:+"$brief"} build/release/mesh build/release/chaos/station.so \
+        build/chaos/restarts || [ $? = 77 ] || code=1
+fi
 pids=""
 for name in $failovers; do
     echo "$name: its events are logged in build/chaos/$name/$name/events.log" >&2
@@ -96,7 +106,7 @@ done
 for arg in "$@"; do # without these names
     shift
     case "$arg" in
-    durable | upgrade | mixed | poison | live | fetches | failover | failover_pooled) ;;
+    durable | upgrade | mixed | poison | live | fetches | restarts | failover | failover_pooled) ;;
     *) set -- "$@" "$arg" ;;
     esac
 done

@@ -20,6 +20,9 @@ foreach(build 1 2)
     add_dependencies(chaos_programs chaos_fetcher_${build})
 endforeach()
 
+mesh_module(chaos_station modules/station.c AS chaos/station)
+add_dependencies(chaos_programs chaos_station)
+
 mesh_module(chaos_sleeper modules/sleeper.c AS chaos/sleeper)
 add_dependencies(chaos_programs chaos_sleeper)
 

@@ -116,14 +116,14 @@ class Scenario:
         node.cut(others)
         for other in others:
             other.cut([node])
-        until("the cluster has split", lambda: node.ring_size() == 1 and others[0].ring_size() == 2)
+        until("the cluster has split", lambda: node.ring_size("jobs") == 1 and others[0].ring_size("jobs") == 2)
         time.sleep(4)
         for each in self.nodes:
             each.cut([])
 
     def freeze(self, node: Node) -> None:
         node.send(SIGSTOP)
-        until("the frozen node is given up", lambda: self.others(node)[0].ring_size() == 2)
+        until("the frozen node is given up", lambda: self.others(node)[0].ring_size("jobs") == 2)
         time.sleep(1.5)
         node.send(SIGCONT)
 
@@ -156,7 +156,7 @@ class Scenario:
         return [other for other in self.nodes if other is not node]
 
     def await_cluster(self) -> None:
-        until("all nodes share the shards", lambda: all(node.ring_size() == 3 for node in self.nodes), 0.2)
+        until("all nodes share the shards", lambda: all(node.ring_size("jobs") == 3 for node in self.nodes), 0.2)
 
     def inject(self, fault: str) -> None:
         node = self.random.choice(self.nodes)

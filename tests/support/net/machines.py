@@ -1,4 +1,4 @@
-"""The network and the nodes of the scenario `fetches`.
+"""The network and the nodes of the chaos scenarios `fetches` and `restarts`.
 
 This program enters a network namespace of its own, with a bridge. Each node has another one. The namespaces are
 anonymous and have no route to the outside, and the kernel kills all children when this program exits.
@@ -19,11 +19,11 @@ PATIENCE_S = 120
 CLONE_NEWNET = 0x40000000
 
 
-def until(what: str, holds: Callable[[], object], every_s: float = 0.05) -> None:
-    deadline = time.monotonic() + PATIENCE_S
+def until(what: str, holds: Callable[[], object], every_s: float = 0.05, patience_s: int = PATIENCE_S) -> None:
+    deadline = time.monotonic() + patience_s
     while not holds():
         if time.monotonic() > deadline:
-            raise TimeoutError(f"waited {PATIENCE_S} s until {what}")
+            raise TimeoutError(f"waited {patience_s} s until {what}")
         time.sleep(every_s)
 
 
@@ -54,6 +54,7 @@ class Node:
     def __init__(self, index: int, mesh: str, folder: Path, flags: list[str], token: str) -> None:
         self.host = f"10.77.0.{11 + index}"
         self.name = f"n{index}@{self.host}"
+        self.port = f"port{index}"  # of the bridge
         self.mesh, self.flags, self.token = mesh, flags, token
         self.log, self.module = folder / f"n{index}.log", folder / f"n{index}.so"
         self.build = 0
@@ -61,8 +62,8 @@ class Node:
         holder = launch(self.log, "unshare", "--net", "sleep", "infinity").pid
         until("a namespace exists", lambda: os.readlink(f"/proc/{holder}/ns/net") != os.readlink("/proc/self/ns/net"))
         self.enter = ["nsenter", f"--net=/proc/{holder}/ns/net"]
-        run("ip", *f"link add port{index} type veth peer name eth0 netns {holder}".split())
-        run("ip", *f"link set port{index} master switch up".split())
+        run("ip", *f"link add {self.port} type veth peer name eth0 netns {holder}".split())
+        run("ip", *f"link set {self.port} master switch up".split())
         for command in ("link set lo up", f"addr add {self.host}/24 dev eth0", "link set eth0 up"):
             run(*self.enter, "ip", *command.split())
         run(*self.enter, "nft", "add table inet chaos; add chain inet chaos in { type filter hook input priority 0; }")
@@ -83,10 +84,13 @@ class Node:
         assert self.process is not None
         self.process.send_signal(number)
 
+    def wait(self) -> int:
+        assert self.process is not None
+        return self.process.wait(PATIENCE_S)
+
     def end(self, number: signal.Signals) -> None:
         self.send(number)
-        assert self.process is not None
-        code = self.process.wait(PATIENCE_S)
+        code = self.wait()
         assert code == (0 if number == signal.SIGTERM else -number), f"{self.name} has exited with {code}"
 
     def assert_running(self) -> None:
@@ -100,11 +104,17 @@ class Node:
         rules = [f"add rule inet chaos in ip saddr {node.host} drop" for node in others]
         run(*self.enter, "nft", ";".join(["flush chain inet chaos in", *rules]))
 
-    def ask(self, path: str, message: object = None) -> tuple[int, Any]:
+    def limit_rate(self, rate: str) -> None:
+        """Limits what the machine sends, and what it receives."""
+        bucket = f"root tbf rate {rate} burst 128k latency 50ms"
+        run(*self.enter, "tc", *f"qdisc add dev eth0 {bucket}".split())
+        run("tc", *f"qdisc add dev {self.port} {bucket}".split())
+
+    def ask(self, path: str, message: object = None, timeout_ms: int = 1500) -> tuple[int, Any]:
         """Returns the status and the JSON of a response. The status is 0 if there is none."""
-        connection = http.client.HTTPConnection(self.host, 8080, timeout=2)
+        connection = http.client.HTTPConnection(self.host, 8080, timeout=timeout_ms / 1000 + 0.5)
         headers = {"Authorization": f"Bearer {self.token}", "Content-Type": "application/json",
-                   "Mesh-Timeout-Ms": "1500"}
+                   "Mesh-Timeout-Ms": str(timeout_ms)}
         try:
             method, body = ("GET", None) if message is None else ("POST", json.dumps(message))
             connection.request(method, path, body, headers)
@@ -115,8 +125,8 @@ class Node:
         finally:
             connection.close()
 
-    def ring_size(self) -> int:
+    def ring_size(self, capability: str) -> int:
         """Returns how many nodes share the shards in this node's view, or 0 if it does not say."""
         self.assert_running()
-        status, ring = self.ask("/admin/ring/jobs")
+        status, ring = self.ask(f"/admin/ring/{capability}")
         return sum(node["owned"] > 0 for node in ring["value"]["nodes"]) if status == 200 else 0
