@@ -308,8 +308,10 @@ void handoff_run(struct cluster *c, uint16_t slot)
 int handoff_receive_ack(struct cluster *c, uint16_t slot, const struct cluster_message *m)
 {
     struct handoff *out = &c->members[slot].out;
-    if (out->in_flight_bytes > 0) /* otherwise it only answers a report */
+    if (out->in_flight_bytes > 0) { /* otherwise it only answers a report */
         progress_note(c, slot);
+        out->first->cap->reports = 0;
+    }
     while (out->first != NULL && out->first != out->unsent && out->first->run <= message_number(m, F_SEQ)) {
         struct cluster_cap *cap = out->first->cap;
         assert(!out->first->marker && out->in_flight_bytes >= migration_cost(out->first));

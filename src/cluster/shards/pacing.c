@@ -5,7 +5,8 @@
  * holder can do that without a round trip for each batch.
  *
  * The size of a state is unknown until its process ends. So the first batch is one shard, and each later one is sized
- * to fill a window, judging by the previous one. */
+ * to fill a window, judging by the previous one. Waiting for processes to end leaves the link idle, and some take
+ * long, so that wait is paid from a credit, which only waiting for the link refills. */
 #include <assert.h>
 #include <stdlib.h>
 
@@ -15,6 +16,7 @@
 enum {
     PACING_PARTS = 64,        /* a batch is at most this part of all shards, since any of them may be large */
     PACING_SPREAD_MS = 500,   /* how long processes that end slowly may delay the batches of all shards, in total */
+    PACING_CREDIT_MS = 300,   /* the most that they may delay one batch beyond its share of that */
     PACING_LARGE_WINDOWS = 8, /* a batch of this size does not share the node's bandwidth with the next one */
 };
 
@@ -33,7 +35,7 @@ void pacing_add(struct cluster *c, struct cluster_cap *cap, uint16_t peer, uint3
     if (set->count == 0)
         return;
     if (p->claims == NULL && c->now_ms >= p->began_ms + PACING_SPREAD_MS)
-        *p = (struct pacing){0}; /* the last batch belongs to an earlier move */
+        *p = (struct pacing){.credit_ms = PACING_CREDIT_MS}; /* the last batch belongs to an earlier move */
     struct queued_claim *claim = must_calloc(1, sizeof *claim);
     *claim = (struct queued_claim){.peer = peer, .seq = seq, .view = cap->view, .set = *set};
     *set = (struct shards){NULL, 0, 0};
@@ -72,16 +74,21 @@ static uint64_t pacing_due_ms(const struct cluster *c, const struct cluster_cap 
 {
     const struct pacing *p = &cap->pacing;
     if (p->bytes >= (uint64_t)PACING_LARGE_WINDOWS * c->config.window_bytes && !pacing_has_room(c, p->peer))
-        return p->began_ms + c->config.claim_ms;
-    if (p->batch > 0 && cap->releasing + cap->busy_local > p->ending)
-        return p->began_ms + PACING_SPREAD_MS / min_u64(cap->record_count, PACING_PARTS);
-    return 0;
+        return progress_deadline_ms(c, p->peer, p->ends_ms);
+    return p->ends_ms;
 }
 
 static uint32_t pacing_next_size(const struct cluster *c, const struct cluster_cap *cap)
 {
     const uint64_t last = cap->pacing.batch, fitting = last * c->config.window_bytes / (cap->pacing.bytes + 1);
     return (uint32_t)max_u64(1, min_u64(min_u64(fitting, 2 * last), cap->record_count / PACING_PARTS));
+}
+
+static uint64_t pacing_next_credit(const struct cluster *c, const struct pacing *p)
+{
+    assert(p->began_ms <= p->ends_ms && p->ends_ms <= c->now_ms);
+    const uint64_t spent_ms = min_u64(p->ends_ms - p->began_ms, p->credit_ms), earned_ms = c->now_ms - p->ends_ms;
+    return min_u64(p->credit_ms - spent_ms + earned_ms, PACING_CREDIT_MS);
 }
 
 /* Starts a batch for the first claimer that has room, which then goes to the end of the list. */
@@ -97,7 +104,9 @@ static void pacing_start_batch(struct cluster *c, struct cluster_cap *cap)
     pacing_append(p, claim);
     p->batch = pacing_next_size(c, cap);
     p->peer = claim->peer;
+    p->credit_ms = pacing_next_credit(c, p);
     p->began_ms = c->now_ms;
+    p->ends_ms = c->now_ms + p->credit_ms + PACING_SPREAD_MS / min_u64(cap->record_count, PACING_PARTS);
     p->bytes = 0;
     p->ending = cap->releasing + cap->busy_local;
     grants_answer_queued(c, cap, claim, p->batch);
@@ -108,6 +117,8 @@ void pacing_run(struct cluster *c, struct cluster_cap *cap)
 {
     if (cap->pacing.claims == NULL)
         return;
+    if (cap->releasing + cap->busy_local <= cap->pacing.ending)
+        cap->pacing.ends_ms = min_u64(cap->pacing.ends_ms, c->now_ms);
     const uint64_t due_ms = pacing_due_ms(c, cap);
     if (c->now_ms >= due_ms)
         pacing_start_batch(c, cap);

@@ -247,14 +247,15 @@ struct queued_claim {
 
 struct pacing {
     struct queued_claim *claims;
-    uint32_t shards; /* in all of them */
+    uint32_t shards;    /* in all of them */
+    uint64_t credit_ms; /* for waiting until processes have ended */
 
     /* The last batch. */
     uint32_t batch;  /* its limit, in shards */
     uint32_t ending; /* the releases and busy processes from before it */
     uint16_t peer;
-    uint64_t began_ms;
-    uint64_t bytes; /* of the snapshots that were queued since */
+    uint64_t began_ms, ends_ms; /* of the wait for its processes */
+    uint64_t bytes;             /* of the snapshots that were queued since */
 };
 
 /* The treatment of BEAM nodes that have a capability with durable processes. */

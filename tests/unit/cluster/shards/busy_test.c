@@ -56,7 +56,7 @@ static void begin_drain(struct pair *p, uint32_t i)
 {
     p->node[i].slow = true;
     cluster_drain(p->node[i].cluster);
-    pair_wait(p, 700); /* until the last batch */
+    pair_wait(p, 1000); /* until the last batch */
     assert_true(cluster_is_releasing(p->node[i].cluster, key.capability, key.shard));
 }
 

@@ -94,6 +94,8 @@ static void shards_move_a_few_at_a_time(void **state)
     p.node[0].slow = true;
     p.node[0].count = 0;
     pair_wait(&p, 1200);
+    assert_int_equal(pair_stats(&p, 0).releasing, 1); /* its size is unknown */
+    pair_wait(&p, 300);
     assert_int_equal(pair_stats(&p, 1).claiming, AT_ONCE);
     assert_int_equal(pair_stats(&p, 0).releasing, AT_ONCE);
     assert_int_equal(pair_stats(&p, 0).held, SHARDS - AT_ONCE);
@@ -109,7 +111,7 @@ static void shards_move_a_few_at_a_time(void **state)
     }
     assert_int_equal(pair_stats(&p, 1).held, ENOUGH);
     assert_int_equal(pair_stats(&p, 1).claiming, AT_ONCE);
-    pair_wait(&p, 100);
+    pair_wait(&p, 400);
     assert_int_equal(pair_stats(&p, 0).releasing, AT_ONCE);
     pair_fini(&p);
 }
