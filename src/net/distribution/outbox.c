@@ -67,8 +67,8 @@ void outbox_fini(struct outbox *o)
     outbox_free_list(&o->urgent);
     outbox_free_list(&o->sent);
     outbox_free_list(&o->resend);
-    o->bytes = o->large_bytes = o->sent_bytes = 0;
-    o->active_count = o->large_count = 0;
+    o->bytes = o->large_bytes = o->urgent_bytes = o->sent_bytes = 0;
+    o->active_count = o->large_count = o->urgent_count = 0;
     o->last_urgent = NULL;
     o->owed = (struct outbox_owed){0};
 }
@@ -229,8 +229,11 @@ static OFF_PATH int outbox_put_large(struct outbox *o, const struct outbox_messa
     o->large_count++;
     o->large_bytes += item->len;
     struct outbox_list *list = outbox_list_for(o, m);
-    if (m->urgent)
+    if (m->urgent) {
         o->last_urgent = item;
+        o->urgent_count++;
+        o->urgent_bytes += item->len;
+    }
     if (list != NULL)
         outbox_list_append(list, item);
     else
@@ -253,7 +256,8 @@ static bool outbox_is_full(const struct outbox *o)
 bool outbox_has_room(const struct outbox *o, size_t body_bytes)
 {
     if (outbox_is_large(body_bytes) && !o->plain)
-        return o->large_bytes < o->limits.large_bytes && o->large_count < OUTBOX_LARGE_MAX;
+        return o->large_bytes < o->limits.large_bytes + o->urgent_bytes &&
+               o->large_count < OUTBOX_LARGE_MAX + o->urgent_count;
     return !outbox_is_full(o);
 }
 
@@ -416,7 +420,8 @@ static OFF_PATH bool outbox_take_urgent(struct outbox *o, struct outbox_batch *b
     if (outbox_add_fragment(o, batch, item))
         return true;
     outbox_list_take(&o->urgent);
-    if (o->last_urgent == item)
+    o->urgent_bytes -= item->len;
+    if (--o->urgent_count == 0)
         o->last_urgent = NULL;
     struct outbox_list *overtaken = outbox_following(o, item->sender);
     if (overtaken != NULL)

@@ -9,7 +9,7 @@
  * follows everything enqueued earlier. Later messages may overtake a fence.
  *
  * *Urgent* messages have their own queue, and overtake all others, even those of their sender. A large one is in flight
- * beside the OUTBOX_ACTIVE_MAX others, and leaves them one batch in OUTBOX_URGENT_TURNS.
+ * beside the OUTBOX_ACTIVE_MAX others, leaves them one batch in OUTBOX_URGENT_TURNS, and takes none of their room.
  *
  * Limits: small and large messages have separate limits, so that a large one cannot shut out the small ones. A limit
  * applies to the bytes already queued, so one more message always fits unless the queue is full.
@@ -67,7 +67,8 @@ struct outbox {
     struct outbox_list fences;       /* fences that wait for earlier large messages */
     struct outbox_list urgent;       /* chunks and large messages */
     struct outbox_item *last_urgent; /* the last large message in `urgent`, or NULL */
-    uint32_t urgent_turn;
+    size_t urgent_bytes;             /* of the large messages in `urgent` */
+    uint32_t urgent_count, urgent_turn;
     uint32_t active_count, large_count;
     uint64_t enqueued, dequeued;  /* total bytes that have entered and left `ready` */
     size_t bytes, large_bytes;    /* counted toward the limits, including the current batch */

@@ -222,6 +222,21 @@ static void a_large_urgent_message_leaves_others_a_share(void **state)
     end(&w);
 }
 
+static void large_urgent_messages_take_no_room_from_others(void **state)
+{
+    (void)state;
+    static const uint8_t piece[PIECE + 1];
+    const struct outbox_message urgent = {.message = {piece, sizeof piece}, .force = true, .urgent = true};
+    const struct outbox_message other = {.message = urgent.message, .sender = 1};
+    struct outbox o;
+    outbox_init(&o, &(struct outbox_limits){.large_bytes = sizeof piece});
+    for (uint32_t i = 0; i < OUTBOX_LARGE_MAX; i++)
+        assert_int_equal(outbox_put(&o, &urgent), MESH_OK);
+    assert_int_equal(outbox_put(&o, &other), MESH_OK);
+    assert_int_equal(outbox_put(&o, &other), MESH_EBUSY);
+    outbox_fini(&o);
+}
+
 static bool must_follow(uint64_t sender, uint64_t earlier)
 {
     return sender == earlier || sender == FENCE || (sender == 0 && earlier == URGENT);
@@ -429,6 +444,7 @@ int main(void)
         cmocka_unit_test(a_fence_waits_for_earlier_messages_only),
         cmocka_unit_test(urgent_messages_overtake_any_backlog),
         cmocka_unit_test(a_large_urgent_message_leaves_others_a_share),
+        cmocka_unit_test(large_urgent_messages_take_no_room_from_others),
         cmocka_unit_test(random_traffic_keeps_every_order),
         cmocka_unit_test(small_and_large_messages_have_separate_limits),
         cmocka_unit_test(large_messages_in_flight_are_limited),
