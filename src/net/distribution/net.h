@@ -223,6 +223,9 @@ size_t net_queued_bytes(struct net_link *link);
  * all messages so far. The result may be too high; each call has the link's worker update it. Thread-safe. */
 uint64_t net_count_untaken(struct net_link *link, bool mark);
 
+/* Returns when any link last carried a part of a large message, in either direction, or 0. Thread-safe. */
+uint64_t net_last_fragment_ns(const struct net *net);
+
 /* Records that a received reply took READ_DELAY_SLOW_NS or longer. If most do, the link is read less often
  * (read_delay.h). Thread-safe. */
 void net_note_slow_reply(struct net_link *link);

@@ -151,6 +151,7 @@ struct net {
 
     /* Independent counters: any thread, relaxed. */
     _Atomic uint64_t accepted, dialled, rejected, ups, downs, resumptions, bytes_in, bytes_out, messages_in, skipped;
+    _Atomic uint64_t fragment_ns; /* see net_last_fragment_ns. Relaxed: it orders nothing */
     _Atomic uint64_t refusals[REFUSAL_KINDS];
 };
 

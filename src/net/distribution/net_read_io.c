@@ -124,6 +124,8 @@ size_t link_feed(struct net_link *link, mesh_bytes in)
             why = REFUSAL_NONE;
         }
     }
+    if (link->reader.unfinished_count > 0)
+        atomic_store_explicit(&link->net->fragment_ns, link->part->worker->now_ns, memory_order_relaxed);
     link->read_delay.messages += (uint32_t)messages;
     if (messages > 0) {
         worker_expect_more(link->part->worker);
@@ -138,6 +140,11 @@ size_t link_feed(struct net_link *link, mesh_bytes in)
         link_schedule_flush(link);
     }
     return messages;
+}
+
+uint64_t net_last_fragment_ns(const struct net *net)
+{
+    return atomic_load_explicit(&net->fragment_ns, memory_order_relaxed);
 }
 
 void net_note_slow_reply(struct net_link *link)

@@ -47,6 +47,8 @@ static bool net_link_next_batch(struct net_link *link)
     spin_unlock(&link->lock);
     if (had)
         link_notify_room(link);
+    if (link->batch.large != NULL)
+        atomic_store_explicit(&link->net->fragment_ns, clock_now_ns(), memory_order_relaxed);
     if (more && link->atoms != NULL)
         outbox_cache_atoms(&link->batch, link->atoms, link->part->buffer);
     return more || (link->closing && !link->awaits_ack && net_link_end_output(link));

@@ -160,6 +160,18 @@ static void outbox_release_fences(struct outbox *o)
     }
 }
 
+static OFF_PATH bool outbox_blocks_fence(const struct outbox *o, const struct outbox_message *m)
+{
+    const struct outbox_item *const lists[] = {o->active.first, o->queued.first};
+    if (m->modulus == 0)
+        return true;
+    for (size_t i = 0; i < sizeof lists / sizeof lists[0]; i++)
+        for (const struct outbox_item *item = lists[i]; item != NULL; item = item->next)
+            if ((uint32_t)item->sender % m->modulus == (uint32_t)m->sender % m->modulus)
+                return true;
+    return false;
+}
+
 static OFF_PATH int outbox_put_fence(struct outbox *o, const struct outbox_message *m)
 {
     const size_t len = outbox_whole_bytes(m);
@@ -176,7 +188,7 @@ static OFF_PATH int outbox_put_fence(struct outbox *o, const struct outbox_messa
 
 static ON_PATH int outbox_put_whole(struct outbox *o, const struct outbox_message *m)
 {
-    if (o->large_count > 0 && m->fence)
+    if (o->large_count > 0 && m->fence && outbox_blocks_fence(o, m))
         return outbox_put_fence(o, m);
     struct outbox_list *list = outbox_list_for(o, m);
     const size_t len = outbox_whole_bytes(m);

@@ -95,6 +95,7 @@ struct outbox_message {
     bool fence;          /* overtakes no message of any sender; must be small */
     bool urgent;         /* all urgent messages must have the same sender */
     bool housekeeping;   /* not owed: the end of the link makes it obsolete */
+    uint32_t modulus;    /* unless 0, a fence need only follow the senders whose low 32 bits are congruent to its own */
 };
 
 /* The next bytes to write: segments at..count-1, of which the first may be partly written. All zero means empty. */

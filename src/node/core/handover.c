@@ -104,7 +104,9 @@ uint64_t handover_extension_ns(struct membership *m)
     if (m->draining)
         handover_note_progress(m, handover_survey(m));
     const bool has_only_copy = m->handover.has_taker && !m->drained && rt->kinds.snapshots->in_memory;
-    const uint64_t until_ns = m->handover.progress_ns + wait_ns;
+    uint64_t until_ns = m->handover.progress_ns + wait_ns;
+    if (m->handover.has_backlog)
+        until_ns = max_u64(until_ns, recalls_backlog_deadline_ns(m, m->handover.progress_ns, wait_ns / NS_PER_MS));
     pthread_mutex_unlock(&m->lock);
     return has_only_copy ? max_u64(until_ns, state_stop_began_ns(rt) + 2 * wait_ns) : until_ns;
 }

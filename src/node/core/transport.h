@@ -25,11 +25,12 @@ struct worker;
 struct node_link;
 
 struct send_options {
-    uint64_t order; /* messages with the same value arrive in order; 0 if not a request or a reply */
-    bool force;     /* never reject with MESH_EBUSY; the node bounds such messages */
-    bool frame;     /* a compact frame (compact.h), not a term */
-    bool fence;     /* a short message that arrives after all earlier ones, whatever their order */
-    bool urgent;    /* the cluster's own message, of order 0: it may overtake all that are not urgent */
+    uint64_t order;   /* messages with the same value arrive in order; 0 if not a request or a reply */
+    bool force;       /* never reject with MESH_EBUSY; the node bounds such messages */
+    bool frame;       /* a compact frame (compact.h), not a term */
+    bool fence;       /* a short message that arrives after all earlier ones, whatever their order */
+    bool urgent;      /* the cluster's own message, of order 0: it may overtake all that are not urgent */
+    uint32_t modulus; /* unless 0, a fence need only follow the orders whose low 32 bits are congruent to its own */
     /* If set, the message may be batched until this worker's next poll; NULL sends at once. Only for a call sent by
      * that worker from inside the runtime, whose caller sends nothing more before the reply. */
     struct worker *batch;
@@ -68,6 +69,8 @@ struct transport_ops {
     /* Whether an Elixir Mesh node may still route requests to this node or awaits an answer, and if so the name of one.
      * Such a node takes no part in the handover, and does not repeat a failed request. NULL means never. */
     bool (*has_dependent)(void *context, char peer[MESH_NAME_SIZE]);
+    /* Returns when any link last carried a part of a large message (clock_now_ns), or 0. Takes no lock. May be NULL. */
+    uint64_t (*last_fragment_ns)(void *context);
     /* Marks the messages sent so far, for count_untaken. A drained node may keep sending. May be NULL. */
     void (*mark_output)(void *context);
     /* Returns the bytes that connected peers, hidden ones too, must still take to have all messages before the last

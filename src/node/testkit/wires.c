@@ -29,6 +29,7 @@ struct wires_node {
     struct service service; /* the node's name and creation; its only action is send */
     uint64_t lost_bytes;    /* untaken on links that have ended during its stop */
     const struct service *lost_peer;
+    uint64_t fragment_ns; /* for transport_ops.last_fragment_ns */
     bool stopped, crashed;
 };
 
@@ -242,6 +243,7 @@ static int wires_on_send(void *peer, mesh_bytes message, struct block *block, st
                                      .sender = opts.order,
                                      .force = opts.force,
                                      .fence = opts.fence,
+                                     .modulus = opts.modulus,
                                      .urgent = opts.urgent,
                                      .housekeeping = opts.urgent || opts.fence};
     return wires_send(peer, PACKET_MESSAGE, m);
@@ -463,8 +465,11 @@ bool wires_step(struct wires *wires, uint64_t now_ns, uint64_t random)
         return true;
     }
     for (struct wire_end *e = wires->ends; e != NULL; e = e->next) {
-        while (wires_throttle_due_ns(e) <= now_ns)
+        while (wires_throttle_due_ns(e) <= now_ns) {
+            if (e->other->throttle->batch.large != NULL)
+                e->at->fragment_ns = e->other->at->fragment_ns = now_ns;
             throttle_advance(e->other->throttle, wires_on_passed, e->other);
+        }
         if (e->first == NULL || e->first->due_ns > now_ns || wires_is_blocked(e))
             continue;
         count++;
@@ -493,6 +498,11 @@ uint64_t wires_next_ns(const struct wires *wires)
 }
 
 /* ---- Members ---- */
+
+static uint64_t wires_on_last_fragment_ns(void *context)
+{
+    return ((const struct wires_node *)context)->fragment_ns;
+}
 
 static void wires_on_mark_output(void *context)
 {
@@ -540,6 +550,7 @@ static const struct transport_ops wires_transport_ops = {.send = wires_on_send,
                                                          .has_room = wires_on_has_room,
                                                          .close = wires_on_close,
                                                          .release = wires_on_release,
+                                                         .last_fragment_ns = wires_on_last_fragment_ns,
                                                          .mark_output = wires_on_mark_output,
                                                          .count_untaken = wires_on_count_untaken,
                                                          .stop = wires_on_stop};

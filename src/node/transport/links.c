@@ -323,6 +323,7 @@ static int join_link_transport_send(void *peer, mesh_bytes message, struct block
                                      .sender = opts.order != 0 ? SENDER_REQUESTS | opts.order : SENDER_MEMBERSHIP,
                                      .force = opts.force,
                                      .fence = opts.fence,
+                                     .modulus = opts.modulus,
                                      .urgent = opts.urgent,
                                      .housekeeping = opts.urgent | opts.fence};
     return join_link_map_error(opts.batch != NULL ? net_send_packed(p->link, opts.batch, &m)
@@ -363,6 +364,11 @@ static void join_link_transport_on_slow_reply(void *peer)
     net_note_slow_reply(((struct join_peer *)peer)->link);
 }
 
+static uint64_t join_link_transport_last_fragment_ns(void *context)
+{
+    return net_last_fragment_ns(((struct join *)context)->net);
+}
+
 static void join_link_transport_mark_output(void *context)
 {
     struct join *j = context;
@@ -397,6 +403,7 @@ const struct transport_ops join_transport_ops = {.send = join_link_transport_sen
                                                  .list_peers = rotation_list_peers,
                                                  .view_differs = elixir_view_differs,
                                                  .has_dependent = elixir_has_dependent,
+                                                 .last_fragment_ns = join_link_transport_last_fragment_ns,
                                                  .mark_output = join_link_transport_mark_output,
                                                  .count_untaken = join_link_transport_count_untaken,
                                                  .stop = join_stop,

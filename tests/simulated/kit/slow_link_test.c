@@ -40,6 +40,8 @@ static struct run {
     uint32_t rounds, casts, calls, answered, overtaken;
 } run;
 
+static uint8_t zeros[STATE_MAX];
+
 static int box_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
 {
     struct box *box = state;
@@ -52,7 +54,7 @@ static int box_cast(mesh_process *self, void *state, mesh_term message)
 {
     struct box *box = state;
     uint32_t node = 0, round = 0;
-    const int rc = mesh_match(message, "{~u, ~u}", &node, &round);
+    const int rc = mesh_match(message, "{~u, ~u, _}", &node, &round);
     (void)self;
     run.overtaken += round < box->last[node];
     box->last[node] = round;
@@ -62,7 +64,6 @@ static int box_cast(mesh_process *self, void *state, mesh_term message)
 
 static int box_snapshot(mesh_process *self, const void *state, mesh_buf *out)
 {
-    static uint8_t zeros[STATE_MAX];
     const struct box *box = state;
     const mesh_bytes ballast = {zeros, box->bytes};
     (void)self;
@@ -140,7 +141,7 @@ static void load_once(void)
     for (uint32_t i = 0; i < run.is.servers + run.is.callers; i++)
         for (uint32_t k = 0; k < 4; k++, run.calls++, run.casts++) {
             const mesh_request *to = box_at((4 * run.rounds + k) % run.is.ids);
-            assert_int_equal(mesh_castf(run.nodes[i], to, "{~u, ~u}", i, run.rounds), MESH_OK);
+            assert_int_equal(mesh_castf(run.nodes[i], to, "{~u, ~u, nil}", i, run.rounds), MESH_OK);
             assert_int_equal(mesh_call_async(run.nodes[i], to, on_answer, NULL), MESH_OK);
         }
     mesh_test_advance(ROUND_MS);
@@ -270,6 +271,57 @@ static void empty_shards_take_no_round_trips_of_their_own(void **state)
     assert_int_equal(stats_of(0).held, SHARDS);
 }
 
+/* Queues so many seconds of casts from the last node to an id, and returns before any has arrived. */
+static void queue_backlog(uint32_t id, uint32_t seconds)
+{
+    const uint32_t node = run.is.servers + run.is.callers - 1;
+    const mesh_bytes ballast = {zeros, BYTES_PER_S};
+    for (uint32_t i = 0; i < seconds; i++, run.casts++)
+        assert_int_equal(mesh_castf(run.nodes[node], box_at(id), "{~u, ~u, ~b}", node, ++run.rounds, ballast), MESH_OK);
+}
+
+static void casts_in_a_backlog_follow_their_shard_in_order(void **state)
+{
+    (void)state;
+    for (uint32_t callers = 0; callers < 2; callers++) {
+        start((struct setup){.servers = 2, .callers = callers, .shards = 1, .ids = 1, .timeout_ms = 40000});
+        queue_backlog(0, 8);
+        begin_drain(0);
+        while (run.rounds < 30000 / ROUND_MS)
+            load_once();
+        expect_no_loss_until(1, 1);
+        end(NULL);
+        begin(NULL);
+    }
+}
+
+static void a_backlog_does_not_delay_the_calls_of_other_shards(void **state)
+{
+    (void)state;
+    start((struct setup){.servers = 1, .callers = 2, .shards = 4096, .ids = 20, .timeout_ms = 1000});
+    while (run.rounds < run.is.ids)
+        load_once();
+    queue_backlog(0, 8);
+    serve(1, "c");
+    mesh_test_advance(ROUND_MS);
+    assert_int_equal(mesh_drain(run.nodes[0], 1), MESH_ETIMEOUT);
+    for (uint32_t id = 1; id < run.is.ids; id++, run.calls++) { /* while the casts arrive, return and leave again */
+        mesh_test_advance(1300);
+        assert_int_equal(mesh_call_async(run.nodes[2], box_at(id), on_answer, NULL), MESH_OK);
+    }
+    expect_no_loss_until(1, 4096);
+}
+
+static void a_stop_returns_the_backlog_that_its_handover_has_overtaken(void **state)
+{
+    (void)state;
+    start((struct setup){.servers = 2, .shards = 1, .ids = 1});
+    queue_backlog(0, 8);
+    assert_int_equal(mesh_node_stop(run.nodes[0]), MESH_OK);
+    run.nodes[0] = run.nodes[1];
+    expect_no_loss_until(1, 1);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -281,6 +333,9 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_claim_waits_behind_the_claimers_own_state, begin, end),
         cmocka_unit_test_setup_teardown(callers_need_no_link_to_each_other, begin, end),
         cmocka_unit_test_setup_teardown(empty_shards_take_no_round_trips_of_their_own, begin, end),
+        cmocka_unit_test_setup_teardown(casts_in_a_backlog_follow_their_shard_in_order, begin, end),
+        cmocka_unit_test_setup_teardown(a_backlog_does_not_delay_the_calls_of_other_shards, begin, end),
+        cmocka_unit_test_setup_teardown(a_stop_returns_the_backlog_that_its_handover_has_overtaken, begin, end),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -11,6 +11,8 @@
 #include "base/util/alloc.h"
 #include "base/util/array.h"
 #include "base/util/clock.h"
+#include "base/util/durations.h"
+#include "base/util/minmax.h"
 #include "node/core/calls/relay.h"
 #include "node/core/calls/requests.h"
 #include "node/core/events.h"
@@ -38,7 +40,7 @@ struct recall_shard {
     uint32_t open_count;
     uint64_t open[CLUSTER_MEMBERS_MAX / 64]; /* a bit for each slot whose `recalled` is awaited */
     uint64_t first_number;                   /* a reply with a lower number belongs to an expired recall */
-    uint64_t due_ns;
+    uint64_t began_ns, due_ns;
     struct list returned; /* requests, oldest first */
     struct route_override *overrides;
 };
@@ -264,6 +266,7 @@ static void recall_begin(struct membership *m, struct recall_shard *s, uint16_t 
         return;
     s->open[peer / 64] |= UINT64_C(1) << peer % 64;
     s->open_count++;
+    s->began_ns = clock_now_ns();
     recall_set_due(m, s, RECALL_WAIT_MS);
     m->runner.changed = true; /* invalidates the route cache */
     event_enqueue_shard(m->links[peer], EVENT_SEND_RECALL, s->capability->name, s->shard, ++m->last_number);
@@ -420,6 +423,19 @@ void recalls_on_link_down(struct membership *m, uint16_t slot)
     }
 }
 
+uint64_t recalls_backlog_deadline_ns(const struct membership *m, uint64_t since_ns, uint64_t wait_ms)
+{
+    const struct transport *t = &m->transport;
+    const uint64_t last_ns = t->ops->last_fragment_ns != NULL ? t->ops->last_fragment_ns(t->context) : 0;
+    return last_ns != 0 ? min_u64(last_ns + wait_ms * NS_PER_MS, since_ns + RECALL_BACKLOG_MS * NS_PER_MS) : 0;
+}
+
+bool recalls_is_repeating(struct membership *m, const struct request *q)
+{
+    const struct recall_shard *s = recall_route_of(m, q->capability, q->shard).changes;
+    return s != NULL && s->rounds > RECALL_QUICK_ROUNDS;
+}
+
 /* Resumes a suspended shard without the missing replies, and returns their number. */
 static uint32_t recall_expire(struct membership *m, struct recall_shard *s)
 {
@@ -447,7 +463,8 @@ uint32_t recalls_run(struct membership *m, uint64_t now_ns)
             continue;
         }
         if (s->due_ns <= now_ns && s->open_count > 0)
-            s->due_ns = now_ns + request_extension_ms(m, RECALL_WAIT_MS) * UINT64_C(1000000);
+            s->due_ns = max_u64(now_ns + request_extension_ms(m, RECALL_WAIT_MS) * UINT64_C(1000000),
+                                recalls_backlog_deadline_ns(m, s->began_ns, RECALL_WAIT_MS));
         if (s->due_ns <= now_ns && s->suspended)
             missing += recall_expire(m, s);
         const bool ends_overrides = s->due_ns <= now_ns && !recalls->leaving;
@@ -546,7 +563,7 @@ void recalls_return(struct membership *m, struct link_event *recall)
         recall_name_target(m, q, node);
         const int rc = q->cast ? relay_return_cast(m, q, mesh_str(node)) : MESH_OK;
         if (!q->cast)
-            relay_send_moved(m, q->from, q->from_number, q->trace, mesh_str(node));
+            relay_return_call(m, q, mesh_str(node));
         else if (rc != MESH_OK)
             request_report_dropped(m, q->capability, q->module, rc);
         request_free(q);

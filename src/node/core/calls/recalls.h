@@ -34,7 +34,9 @@ struct recall_capability;
 struct request;
 
 enum {
-    RECALL_WAIT_MS = 3000, /* timeout for `recalled`, after which the shard resumes; below CAST_WAIT_MS */
+    RECALL_WAIT_MS = 3000,      /* timeout for `recalled`, after which the shard resumes; below CAST_WAIT_MS */
+    RECALL_BACKLOG_MS = 60000,  /* the longest wait behind large messages */
+    RECALL_LARGE_BYTES = 65536, /* a larger message goes in fragments */
     RECALL_IDLE_MS = 1000,
     RECALL_BUCKETS = 64,
 };
@@ -75,6 +77,13 @@ bool recalls_take_back(struct node_link *link, struct request *q, mesh_bytes nod
 
 /* Ends the recalls and routes to a peer whose link is down. */
 void recalls_on_link_down(struct membership *m, uint16_t slot);
+
+/* Returns the end of a wait of wait_ms that counts from the last progress of large messages, or 0. A handover overtakes
+ * the casts in a link's backlog, so its recall lasts until they have arrived and returned. */
+uint64_t recalls_backlog_deadline_ns(const struct membership *m, uint64_t since_ns, uint64_t wait_ms);
+
+/* Whether the requests of q's shard keep returning. Their own traffic must not keep them from expiring. */
+bool recalls_is_repeating(struct membership *m, const struct request *q);
 
 /* Expires recalls, pauses and overrides. Returns the number of recalls that timed out. */
 uint32_t recalls_run(struct membership *m, uint64_t now_ns);

@@ -324,7 +324,7 @@ static int relay_write_request(struct membership *m, const struct request *q, co
     return envelope_write(&e, encoded);
 }
 
-/* Uses order 0, like `moved` and `recalled`. The number of parked requests bounds these forced sends. */
+/* The number of parked requests bounds these forced sends. */
 int relay_return_cast(struct membership *m, const struct request *q, mesh_bytes node)
 {
     struct envelope e;
@@ -335,7 +335,8 @@ int relay_return_cast(struct membership *m, const struct request *q, mesh_bytes 
     int rc = envelope_write(&e, &encoded);
     if (rc != MESH_OK)
         return rc;
-    rc = m->transport.ops->send(q->from->peer, encoded.bytes, encoded.block, (struct send_options){.force = true});
+    rc = m->transport.ops->send(q->from->peer, encoded.bytes, encoded.block,
+                                (struct send_options){relay_recall_order(q->shard), .force = true});
     encoded_fini(&encoded);
     return rc;
 }

@@ -58,14 +58,20 @@ void relay_send_sync(struct membership *m, struct node_link *to, uint64_t number
 void relay_send_recall_op(struct node_link *to, enum envelope_op op, mesh_bytes capability, uint32_t shard,
                           uint64_t number);
 
-/* Returns a cast to its origin with the node to try instead. The caller still owns q. Returns the transport's
- * errors. */
+/* Return a request to its origin with the node to try instead. The caller still owns q. Errors: the transport's. */
+void relay_return_call(struct membership *m, const struct request *q, mesh_bytes node);
 int relay_return_cast(struct membership *m, const struct request *q, mesh_bytes node);
 
 /* The send_options.order that keeps the requests to one process in order, from the hash of its id. */
 static inline uint64_t relay_order(uint32_t hash)
 {
     return UINT64_C(1) << 32 | hash;
+}
+
+/* Likewise for the messages of a shard's recall, so that large casts delay no other shard. */
+static inline uint64_t relay_recall_order(uint32_t shard)
+{
+    return UINT64_C(3) << 32 | shard;
 }
 
 /* The send_options.batch for a call sent by worker w: w if the caller is a handler on w, and otherwise NULL. */

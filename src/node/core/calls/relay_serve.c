@@ -24,7 +24,7 @@ static uint64_t relay_reply_order(uint64_t number)
     return UINT64_C(2) << 32 | (uint32_t)number;
 }
 
-void relay_send_envelope(struct membership *m, struct node_link *to, struct envelope *e)
+static void relay_send_with(struct membership *m, struct node_link *to, struct envelope *e, struct send_options opts)
 {
     struct encoded_message encoded;
     e->clock = membership_clock(m);
@@ -38,13 +38,17 @@ void relay_send_envelope(struct membership *m, struct node_link *to, struct enve
             return;
         }
     }
-    const uint64_t order = e->op == ENVELOPE_REPLY ? relay_reply_order(e->number) : 0;
-    /* RECALL, SYNC and SYNCED must arrive after all earlier requests. */
-    const struct send_options opts = {
-        order, .force = true, .fence = e->op == ENVELOPE_RECALL || e->op == ENVELOPE_SYNC || e->op == ENVELOPE_SYNCED};
+    opts.force = true;
     if (m->transport.ops->send(to->peer, encoded.bytes, encoded.block, opts) != MESH_OK)
         m->transport.ops->close(to->peer);
     encoded_fini(&encoded);
+}
+
+void relay_send_envelope(struct membership *m, struct node_link *to, struct envelope *e)
+{
+    const struct send_options opts = {.order = e->op == ENVELOPE_REPLY ? relay_reply_order(e->number) : 0,
+                                      .fence = e->op == ENVELOPE_SYNC || e->op == ENVELOPE_SYNCED};
+    relay_send_with(m, to, e, opts);
 }
 
 static void relay_init_envelope(struct envelope *e, enum envelope_op op, uint64_t number, uint64_t trace)
@@ -81,11 +85,30 @@ void relay_send_moved(struct membership *m, struct node_link *to, uint64_t numbe
     relay_send_envelope(m, to, &e);
 }
 
+void relay_return_call(struct membership *m, const struct request *q, mesh_bytes node)
+{
+    struct envelope e;
+    relay_init_envelope(&e, ENVELOPE_MOVED, q->from_number, q->trace);
+    e.node = node;
+    relay_send_with(m, q->from, &e, (struct send_options){.order = relay_recall_order(q->shard)});
+}
+
 void relay_send_sync(struct membership *m, struct node_link *to, uint64_t number, bool reply)
 {
     relay_send_status(m, to, reply ? ENVELOPE_SYNCED : ENVELOPE_SYNC, number, 0, MESH_OK);
 }
 
+/* Returns 0 if the capability is unknown. */
+static uint32_t relay_count_shards(struct membership *m, mesh_bytes capability)
+{
+    struct cluster_view view;
+    pthread_mutex_lock(&m->lock);
+    const bool known = cluster_get_view(m->cluster, capability, &view);
+    pthread_mutex_unlock(&m->lock);
+    return known ? view.shards : 0;
+}
+
+/* A recall follows the requests of its shard, whose orders end in the hashes of their ids. */
 void relay_send_recall_op(struct node_link *to, enum envelope_op op, mesh_bytes capability, uint32_t shard,
                           uint64_t number)
 {
@@ -93,7 +116,10 @@ void relay_send_recall_op(struct node_link *to, enum envelope_op op, mesh_bytes 
     relay_init_envelope(&e, op, number, 0);
     e.capability = capability;
     e.shard = shard;
-    relay_send_envelope(to->m, to, &e);
+    const struct send_options opts = {.order = op == ENVELOPE_REDIRECT ? 0 : relay_recall_order(shard),
+                                      .fence = op == ENVELOPE_RECALL,
+                                      .modulus = op == ENVELOPE_RECALL ? relay_count_shards(to->m, capability) : 0};
+    relay_send_with(to->m, to, &e, opts);
 }
 
 /* ---- serving ---- */

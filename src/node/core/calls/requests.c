@@ -388,6 +388,9 @@ void request_collect_expired(struct membership *m, uint64_t now_ns, struct list 
     for (struct timer *t; (t = wheel_pop(&m->requests.deadlines)) != NULL;) {
         struct request *q = container_of(t, struct request, timer);
         request_extend_cast(m, q, now_ns);
+        const uint64_t since_ns = q->parked_ns != 0 ? q->parked_ns : now_ns;
+        if (q->cast && !recalls_is_repeating(m, q))
+            q->deadline_ns = max_u64(q->deadline_ns, recalls_backlog_deadline_ns(m, since_ns, CAST_WAIT_MS));
         if (q->cast && q->deadline_ns > now_ns) {
             wheel_add(&m->requests.deadlines, t, q->deadline_ns);
             continue;
