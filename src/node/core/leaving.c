@@ -180,6 +180,9 @@ static void leaving_hand_over(struct mesh_node *node)
     uint64_t until_ns = leaving_allow(node, state_stop_wait_ms(&node->runtime));
     do {
         rest = leaving_await(m, 0, OWED_KINDS - 1, until_ns);
+        pthread_mutex_lock(&m->lock);
+        m->handover.has_backlog |= rest.kind == OWED_CONFIRMATION; /* it follows the peer's casts */
+        pthread_mutex_unlock(&m->lock);
         until_ns = node->stop_deadline_ns = max_u64(until_ns, handover_extension_ns(m));
     } while (rest.count > 0 && clock_now_ns() < until_ns && !crash_has_happened(&node->runtime));
     if (rest.count == 0)

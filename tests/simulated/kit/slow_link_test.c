@@ -322,6 +322,18 @@ static void a_stop_returns_the_backlog_that_its_handover_has_overtaken(void **st
     expect_no_loss_until(1, 1);
 }
 
+static void a_stop_waits_for_a_cast_that_is_still_arriving(void **state)
+{
+    const mesh_bytes ballast = {zeros, sizeof zeros};
+    (void)state;
+    start((struct setup){.servers = 2, .shards = 1, .ids = 1});
+    assert_int_equal(mesh_castf(run.nodes[1], box_at(0), "{1, 0, ~b}", ballast), MESH_OK);
+    run.casts++;
+    assert_int_equal(mesh_node_stop(run.nodes[0]), MESH_OK);
+    run.nodes[0] = run.nodes[1];
+    expect_no_loss_until(1, 1);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -336,6 +348,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(casts_in_a_backlog_follow_their_shard_in_order, begin, end),
         cmocka_unit_test_setup_teardown(a_backlog_does_not_delay_the_calls_of_other_shards, begin, end),
         cmocka_unit_test_setup_teardown(a_stop_returns_the_backlog_that_its_handover_has_overtaken, begin, end),
+        cmocka_unit_test_setup_teardown(a_stop_waits_for_a_cast_that_is_still_arriving, begin, end),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
