@@ -8,10 +8,12 @@
 
 #include "actor/runtime/message/timers.h"
 #include "actor/runtime/process/process_activation.h"
+#include "actor/runtime/routing/closing.h"
 #include "actor/runtime/routing/route.h"
 #include "actor/runtime/routing/route_pid.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/coroutine.h"
+#include "actor/state/state.h"
 #include "base/util/alloc.h"
 #include "base/util/bytes.h"
 #include "base/util/clock.h"
@@ -178,6 +180,13 @@ static void owned_interrupt_all(struct worker *w, struct actor *a, bool if_unsen
     }
 }
 
+/* After a fatal signal, the node has no time to wait. */
+static uint64_t owned_wait_ns(struct runtime *rt, const struct actor *a)
+{
+    const uint64_t wait_ns = crash_has_happened(rt) ? 0 : rt->options.drain_ms * UINT64_C(500000);
+    return a->class->durable ? wait_ns : min_u64(wait_ns, OWNED_CLOSED_WAIT_NS);
+}
+
 void owned_on_tick(struct worker *w, struct actor *a)
 {
     struct owned_transfers *owned = owned_of(a);
@@ -186,6 +195,9 @@ void owned_on_tick(struct worker *w, struct actor *a)
     owned->has_tick = false;
     if (owned->tick_ns <= now_ns)
         owned->tick_ns = 0;
+    /* The handlers of the outcomes have to run while they can still call. A drain may yet be undone. */
+    if (owned->leave_ns == 0 && capability_is_closing(a->class->capability) && state_stop_began_ns(w->runtime) != 0)
+        owned->leave_ns = state_stop_began_ns(w->runtime) + owned_wait_ns(w->runtime, a);
     if (owned->leave_ns != 0) {
         owned_interrupt_all(w, a, now_ns < owned->leave_ns);
         next_ns = now_ns < owned->leave_ns ? owned->leave_ns : next_ns;
@@ -205,13 +217,6 @@ void owned_on_tick(struct worker *w, struct actor *a)
 }
 
 /* ---- The end of the process ---- */
-
-/* After a fatal signal, the node has no time to wait. */
-static uint64_t owned_wait_ns(struct runtime *rt, const struct actor *a)
-{
-    const uint64_t wait_ns = crash_has_happened(rt) ? 0 : rt->options.drain_ms * UINT64_C(500000);
-    return a->class->durable ? wait_ns : min_u64(wait_ns, OWNED_CLOSED_WAIT_NS);
-}
 
 bool owned_is_overdue(struct runtime *rt, const struct actor *a)
 {

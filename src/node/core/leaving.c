@@ -149,13 +149,21 @@ static uint64_t leaving_allow(struct mesh_node *node, uint64_t ms)
     return node->stop_deadline_ns;
 }
 
+/* A poll sends signals, and on the test kit each of them would end a single wait without the clock advancing. */
+static void leaving_await_poll(uint64_t since_ns)
+{
+    const uint64_t until_ns = clock_now_ns() + handover_poll_interval_ns(since_ns);
+    for (uint64_t now_ns; (now_ns = clock_now_ns()) < until_ns;)
+        wait_ns(until_ns - now_ns);
+}
+
 /* Waits for the processes that no drain moves: the supervised ones, or all of a node without a cluster. A handler that
  * is suspended in a call may wait for the very thread that stops the node, so it delays the stop only briefly. */
 static void leaving_finish_mailboxes(struct mesh_node *node)
 {
     struct runtime *rt = &node->runtime;
     uint64_t fewest = UINT64_MAX, handled = 0, progress_ns = 0, until_ns = UINT64_MAX;
-    for (uint64_t ran_ns = clock_now_ns(); clock_now_ns() < until_ns; wait_ns(handover_poll_interval_ns(progress_ns))) {
+    for (uint64_t ran_ns = clock_now_ns(); clock_now_ns() < until_ns; leaving_await_poll(progress_ns)) {
         const struct closing_work work = handover_find_work(node);
         const uint64_t now_ns = clock_now_ns();
         if (work.running || work.handled != handled || atomic_load_explicit(&rt->blocking, memory_order_relaxed) > 0)

@@ -88,6 +88,11 @@ static int room_cast(mesh_process *self, void *sum, mesh_term message)
         assert_int_equal(task_sleep((uint32_t)n), MESH_OK);
         return mesh_cancel_timer(node, run.timer);
     }
+    if (mesh_match(message, "{:fetch, _}") == MESH_OK)
+        return mesh_fetch(self, "page", &(mesh_fetch_request){sizeof(mesh_fetch_request), .url = "https://a.test/"},
+                          NULL);
+    if (mesh_match(message, "{:fetched, _, _, _}") == MESH_OK)
+        return room_step(self, sum, 2);
     if (mesh_match(message, "{:link, ~i}", &n) == MESH_OK) {
         assert_int_equal(call_room(node, n, 0, &n, &pid), MESH_OK);
         return mesh_link(self, &pid);
@@ -289,6 +294,16 @@ static void assert_a_stop_ends_the_casts_of(mesh_node *sender)
     assert_all_steps_are_whole(start("b@test"));
 }
 
+static void interrupted_fetches_finish_with_their_consequences(void **state)
+{
+    (void)state;
+    cast_all(run.node, "fetch", 0);
+    assert_non_null(mesh_test_next_fetch());
+    assert_int_equal(stop_within(run.node, DRAIN_MS / 2), 0);
+    assert_int_equal(run.steps, 2 * ROOMS);
+    assert_all_steps_are_whole(start("b@test"));
+}
+
 static void new_casts_are_refused(void **state)
 {
     (void)state;
@@ -429,6 +444,7 @@ int main(void)
         TEST(a_cast_by_pid_is_refused_or_reported, MEMBER),
         TESTS(timers_do_not_delay_a_stop, 0),
         TESTS(timers_do_not_delay_a_stop, DURABLE),
+        TESTS(interrupted_fetches_finish_with_their_consequences, 0),
         TESTS(new_casts_are_refused, 0),
         TEST(casts_in_flight_are_handled, MEMBER),
         TESTS(endless_work_ends_with_its_state, 0),

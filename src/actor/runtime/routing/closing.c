@@ -6,6 +6,7 @@
 #include "actor/runtime/metrics/stats.h"
 #include "actor/runtime/process/state_pins.h"
 #include "actor/runtime/routing/route_pid.h"
+#include "actor/runtime/routing/shard.h"
 #include "actor/runtime/routing/shard_table.h"
 #include "actor/runtime/scheduler/coroutine.h"
 #include "base/util/hot_path.h"
@@ -44,8 +45,16 @@ bool closing_delays_timers(struct runtime *rt, uint64_t number)
            capability_is_closing(info.class->capability) && !info.has_deferred;
 }
 
-static void closing_scan_shard(struct capability *cap, uint32_t shard, struct closing_work *work)
+/* At this tick, a process notices that its fetches have to end (actor/fetch/owned.c). */
+static void closing_tick_fetches(void *rt, const struct shard_member *p)
 {
+    if (p->has_transfers && !p->busy)
+        (void)signal_send(rt, p->number, &(struct signal){.kind = MESSAGE_FETCH});
+}
+
+static void closing_scan_shard(struct runtime *rt, struct capability *cap, uint32_t shard, struct closing_work *work)
+{
+    bool fetches = false;
     struct local_shard *local = shard_lock(cap, shard);
     for (uint32_t i = 0; i < local->count; i++) {
         const struct actor *a = local->actors[i];
@@ -59,10 +68,15 @@ static void closing_scan_shard(struct capability *cap, uint32_t shard, struct cl
             work->suspended = true;
         else if (atomic_load_explicit(&a->inbox, memory_order_acquire) != INBOX_IDLE) /* pairs with actor_rest */
             work->running = true;
+        else
+            fetches |= actor_has_transfers(a);
         if (atomic_load_explicit(&a->unreplied, memory_order_relaxed) > 0)
             work->deferred = true;
     }
     spin_unlock(&local->lock);
+    work->running = work->running || fetches;
+    if (fetches)
+        shard_each_member(cap, shard, closing_tick_fetches, rt);
 }
 
 static uint64_t closing_count_handled(struct runtime *rt)
@@ -78,7 +92,7 @@ struct closing_work closing_find_work(struct runtime *rt)
     struct closing_work work = {.handled = closing_count_handled(rt)};
     for (struct capability *cap = rt->capabilities; cap != NULL; cap = cap->next)
         for (uint32_t shard = 0; shard < cap->shards; shard++)
-            closing_scan_shard(cap, shard, &work);
+            closing_scan_shard(rt, cap, shard, &work);
     work.running = work.running || closing_count_handled(rt) != work.handled;
     return work;
 }

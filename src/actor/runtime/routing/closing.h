@@ -32,12 +32,12 @@ bool closing_refuses_cast(struct runtime *rt, uint64_t number);
 struct closing_work {
     uint64_t queued;  /* messages; while they become fewer, the work is not endless */
     uint64_t handled; /* messages, since the start of the node */
-    bool running;     /* a handler runs, or has run during the scan, or a message waits for an idle process */
+    bool running;     /* a handler runs, or has run during the scan, or an idle process has a message or a fetch */
     bool suspended;   /* a handler waits for a call or a task */
     bool deferred;    /* a process owes a reply */
 };
 
-/* Visits every process. */
+/* Visits every process. In a stop, those with fetches begin to end them. */
 struct closing_work closing_find_work(struct runtime *rt);
 
 #endif

@@ -157,16 +157,21 @@ void shard_reset_clients(struct runtime *rt, struct capability *cap, uint32_t sh
 
 /* ---- Scans ---- */
 
+void shard_each_member(struct capability *cap, uint32_t shard,
+                       void (*visit)(void *context, const struct shard_member *p), void *context)
+{
+    struct shard_member seen[SHARD_CHUNK];
+    for (uint32_t n, place = UINT32_MAX; (n = shard_read_members(cap, shard, &place, seen)) > 0;)
+        for (uint32_t i = 0; i < n; i++)
+            visit(context, &seen[i]);
+}
+
 void shard_each_remaining(struct capability *cap, void (*visit)(void *context, const struct shard_member *p),
                           void *context)
 {
-    struct shard_member seen[SHARD_CHUNK];
-    for (uint32_t shard = 0; shard < cap->shards; shard++) {
-        uint32_t place = shard_is_held(cap, shard) ? 0 : UINT32_MAX;
-        for (uint32_t n; (n = shard_read_members(cap, shard, &place, seen)) > 0;)
-            for (uint32_t i = 0; i < n; i++)
-                visit(context, &seen[i]);
-    }
+    for (uint32_t shard = 0; shard < cap->shards; shard++)
+        if (!shard_is_held(cap, shard))
+            shard_each_member(cap, shard, visit, context);
 }
 
 static bool shard_scan_step(struct runtime *rt, struct worker *w, struct sweep_job *job)

@@ -69,6 +69,10 @@ struct shard_member {
 void shard_each_remaining(struct capability *cap, void (*visit)(void *context, const struct shard_member *p),
                           void *context);
 
+/* Likewise for the processes of one shard, held or not. */
+void shard_each_member(struct capability *cap, uint32_t shard,
+                       void (*visit)(void *context, const struct shard_member *p), void *context);
+
 /* A visit to every process of a shard, a few at a time (sweep.h). */
 struct shard_scan {
     struct sweep_job job; /* must be first */
