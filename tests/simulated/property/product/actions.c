@@ -9,6 +9,7 @@
 #include "base/util/bytes.h"
 #include "simulated/property/product/fetches.h"
 #include "simulated/property/product/nodes.h"
+#include "simulated/property/product/plan.h"
 #include "simulated/property/product/schedules.h"
 
 enum {
@@ -96,8 +97,13 @@ struct script actions_draw_script(enum via via)
         s.reply = REPLY_FIRST;
     s.times = 1 + run_below(ATTEMPTS + 1);
     s.delay_ms = strikes(FAULT_SLOW_PROVIDER, 6) ? 1 + run_below(SLOW_DELAY_MAX_MS) : run_duration(DELAY_MAX_MS);
-    s.is_strict = strikes(FAULT_BUGS, 3);
+    s.is_strict = strikes(FAULT_BUGS, 3) || strikes(USES_RETURNED_ERRORS, 1) || plan_is_smooth();
     s.refuses = (via == VIA_REQUEST || via == VIA_JOIN) && run_one_in(6);
+    if (run.has[USES_ONLY_PLANS]) {
+        s.delay_ms = 1 + s.delay_ms % PLAN_DELAY_MAX_MS;
+        if (s.reply >= REPLY_BY_TIMER) /* a process that stops itself drops its deferred replies */
+            s.reply = run.has[USES_FORGETTING] ? REPLY_LAST : REPLY_BY_TIMER;
+    }
     return s;
 }
 
@@ -132,25 +138,50 @@ static struct op *step_add_op(const struct step *s, enum via via, int process)
 
 /* ---- Waits ---- */
 
+static uint32_t wait_timeout_ms(void)
+{
+    return run.has[USES_ONLY_PLANS] ? PLAN_TIMEOUT_MS : DELAY_MAX_MS;
+}
+
+/* Returns NULL if the call could deadlock a planned seed, whose processes call only higher ones. */
+static struct op *step_add_call(const struct step *s)
+{
+    const int process = actions_pick_process(false);
+    return run.has[USES_ONLY_PLANS] && process <= s->process ? NULL : step_add_op(s, VIA_CALL, process);
+}
+
 static int call(mesh_node *node, void *arg)
 {
     struct op *op = arg;
     mesh_request to = request_to(op->process);
     mesh_result result;
-    to.timeout_ms = DELAY_MAX_MS;
+    to.timeout_ms = wait_timeout_ms();
+    to.init_arg = run_draw_ballast();
     op->calls++;
     const int rc = mesh_callf(node, &to, &result, "~u", op->number);
     history_on_outcome(op, rc, &result);
+    plan_on_outcome(nodes_find(node), op, rc);
     EXPECT(op->spawner == NULL || *op->spawner == 0 ||
                version_at(*op->spawner)->process == version_at(op->origin)->process,
            "the task of op%u has outlived its state", op->number);
     return rc;
 }
 
+static int call_from_handler(struct step *s)
+{
+    struct op *op = step_add_call(s);
+    if (op == NULL)
+        return MESH_OK;
+    step_wait(s);
+    return call(s->node, op);
+}
+
 static int spawn(struct step *s)
 {
-    struct op *op = step_add_op(s, VIA_CALL, actions_pick_process(false));
+    struct op *op = step_add_call(s);
     mesh_task *task = NULL;
+    if (op == NULL)
+        return MESH_OK;
     op->spawner = s->state;
     int rc = mesh_spawn(s->node, call, op, run_one_in(3) ? NULL : &task), value = MESH_OK;
     if (rc != MESH_OK || task == NULL)
@@ -191,9 +222,12 @@ static int set_timer(struct step *s)
 
 static int cast(struct step *s)
 {
-    const struct op *op = step_add_op(s, VIA_CAST, actions_pick_process(false));
-    const mesh_request to = request_to(op->process);
-    return mesh_castf(s->node, &to, "~u", op->number);
+    struct op *op = step_add_op(s, VIA_CAST, actions_pick_process(false));
+    mesh_request to = request_to(op->process);
+    to.init_arg = run_draw_ballast();
+    const int rc = mesh_castf(s->node, &to, "~u", op->number);
+    plan_on_outcome(nodes_find(s->node), op, rc);
+    return rc;
 }
 
 static int post_to(struct step *s, int process, bool is_last_hop)
@@ -293,7 +327,7 @@ static int find(struct step *s)
     const uint32_t lowest = *s->state / 2;
     LOCAL_BUF(key);
     const mesh_query query = {CAPABILITY, request_to(s->process).module, TAG, .from = history_tag_of(lowest, &key),
-                              .timeout_ms = DELAY_MAX_MS};
+                              .timeout_ms = wait_timeout_ms()};
     mesh_found found;
     const int rc = mesh_find(s->node, &query, &found);
     for (uint32_t i = 0, version = lowest; i < found.count; i++) {
@@ -312,8 +346,7 @@ static int perform(struct step *s, enum action action)
     s->has_output |= action == ACT_CAST || action == ACT_PUBLISH || action == ACT_BROADCAST;
     switch (action) {
     case ACT_CALL:
-        step_wait(s);
-        return call(s->node, step_add_op(s, VIA_CALL, actions_pick_process(false)));
+        return call_from_handler(s);
     case ACT_BLOCK:
         step_wait(s);
         return mesh_blocking(s->node, ask_provider, s);
@@ -395,7 +428,7 @@ int step_act(struct step *s)
         else if (*a != ACT_BROADCAST && *a != ACT_CRON && *a != ACT_REPEAT_TIMER) /* those count on arrival */
             run_note(trait_of[*a]);
         s->is_void |= *a == ACT_READ_ROWS && rc == MESH_ESYSTEM;
-        if (rc != MESH_OK && s->script->is_strict)
+        if (rc != MESH_OK && rc != MESH_EEXISTS && s->script->is_strict) /* a pending fetch is no failure */
             return rc;
     }
     return MESH_OK;

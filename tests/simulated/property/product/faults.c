@@ -5,10 +5,12 @@
 
 #include "actor/runtime/scheduler/thread_slot.h"
 #include "base/util/clock.h"
+#include "base/util/minmax.h"
 #include "base/util/threads/shortage.h"
 #include "node/testkit/wires.h"
 #include "node/testkit/world.h"
 #include "simulated/property/product/actions.h"
+#include "simulated/property/product/load.h"
 #include "simulated/property/product/nodes.h"
 #include "store/front.h"
 
@@ -202,18 +204,56 @@ static void pause_node(const struct node *node)
     world_pause(world_here(__func__), node->handle, false);
 }
 
+/* Each stop has its own deadline in nodes.c. */
+static void await_stops(void)
+{
+    for (uint64_t ms = 1; history.stops > 0; ms = min_u64(2 * ms, 1000))
+        mesh_test_advance(ms);
+}
+
+/* Stops every node, a serving one last, and starts one again from the store. */
+static void restart_cluster(void)
+{
+    struct node *last = nodes_pick(NODE_SERVING);
+    FOR_EACH_NODE (NODE_DRAINING)
+        if (node != last)
+            nodes_stop(node);
+    if (!run.has[FAULT_HASTE])
+        await_stops();
+    load_surge();
+    if (last != NULL && last->life == NODE_SERVING)
+        nodes_stop(last);
+    await_stops();
+    nodes_start();
+}
+
+static void restart_node(struct node *node)
+{
+    nodes_stop(node);
+    await_stops();
+    nodes_start();
+}
+
+/* A plan stops its last serving node only in an outage, when no other node is left to call it. */
 static bool change_members(struct node *node, enum trait fault)
 {
-    const bool has_heir = nodes_count(NODE_SERVING) > (node->life == NODE_SERVING);
     if (nodes.started >= FAULTY_STARTS)
         return false;
+    if (run.has[USES_ONLY_PLANS])
+        load_surge();
+    const bool has_heir = nodes_count(NODE_SERVING) > (node->life == NODE_SERVING);
+    const bool may_stop = has_heir || (!run.has[USES_MEMORY] && !run.has[USES_ONLY_PLANS]);
     if (fault == FAULT_KILL)
         nodes_kill(node);
     else if (fault == FAULT_JOIN && may_add_node())
         nodes_start();
     else if (fault == FAULT_DRAIN && node->life == NODE_SERVING && has_heir)
         nodes_drain(node);
-    else if ((fault == FAULT_STOP || node->life == NODE_DRAINING) && (has_heir || !run.has[USES_MEMORY]))
+    else if (fault == FAULT_OUTAGE && !run.has[USES_MEMORY])
+        restart_cluster();
+    else if (fault == FAULT_RESTART && may_stop)
+        restart_node(node);
+    else if ((fault == FAULT_STOP || node->life == NODE_DRAINING) && may_stop)
         nodes_stop(node);
     else
         return false;

@@ -14,6 +14,7 @@
 #include "simulated/property/fate.h"
 #include "simulated/property/product/fetches.h"
 #include "simulated/property/product/nodes.h"
+#include "simulated/property/product/plan.h"
 #include "simulated/property/product/provider.h"
 #include "simulated/property/product/schedules.h"
 #include "store/memory/memory.h"
@@ -93,6 +94,13 @@ bool op_is_pending(const struct op *op)
            !op->is_cancelled;
 }
 
+bool op_is_open_cast(const struct op *op)
+{
+    const struct version *origin = &versions[op->origin];
+    const bool is_sent = op->origin == 0 || !is_durable(origin->process) || origin->rank != 0;
+    return op->is_accepted && is_sent && (is_durable(op->process) ? op->saves + op->failures : op->runs) == 0;
+}
+
 /* ---- Handlers and callers ---- */
 
 void history_excuse(int process, uint64_t until_ms)
@@ -120,6 +128,13 @@ void history_on_state(int process, uint32_t version)
            version);
     history.lost_in_a_stop = p->answered;
     history_excuse(process, mesh_test_now_ms());
+}
+
+void history_on_return(uint32_t version)
+{
+    const struct version *v = version_at(version);
+    if (plan_is_lossless() && !is_durable(v->process) && v->is_confirmed)
+        history.processes[v->process].answered = version;
 }
 
 void history_on_output(uint32_t version)
@@ -157,7 +172,9 @@ void history_on_run(struct op *op, int node)
 static uint32_t number_in(mesh_bytes encoded)
 {
     uint32_t number = 0;
-    EXPECT_OK(mesh_match(((mesh_term){encoded.data, encoded.len, NULL}), "~u", &number));
+    const mesh_term term = {encoded.data, encoded.len, NULL};
+    if (mesh_match(term, "~u", &number) != MESH_OK)
+        EXPECT_OK(mesh_match(term, "{~u, _}", &number)); /* a large state */
     return number;
 }
 

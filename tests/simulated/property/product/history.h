@@ -96,6 +96,7 @@ struct op {
     bool has_effect;                /* outside its own step */
     bool is_keyed_request, is_hook; /* kinds of VIA_REQUEST */
     bool has_started;               /* its process, in the same step */
+    bool is_accepted;               /* a cast */
     bool is_given_up, is_cancelled;
 };
 
@@ -128,7 +129,7 @@ struct version {
 
 struct process {
     uint32_t stored, ranks;
-    uint32_t answered;            /* the latest version that a caller has seen */
+    uint32_t answered;            /* the latest version that a caller has seen, or that a plan must keep */
     uint32_t accepted;            /* the latest one that has answered without refusing */
     uint32_t running[STARTS_MAX]; /* its version on each node, or 0 */
     uint64_t excused_until_ms;    /* unless it is durable, earlier changes may be lost */
@@ -170,10 +171,16 @@ struct op *op_add(enum via via, int process, struct script script, uint32_t orig
 /* Whether a post or reminder is saved, and is neither handled nor given up. */
 bool op_is_pending(const struct op *op);
 
+/* Whether a cast is accepted and sent, but not handled. */
+bool op_is_open_cast(const struct op *op);
+
 /* ---- Events, each of which is checked ---- */
 
 /* A callback begins with this version; 0 for init. */
 void history_on_state(int process, uint32_t version);
+
+/* A handler has ended with this version, without a crash. */
+void history_on_return(uint32_t version);
 
 /* A reply, message or event of this version has arrived. */
 void history_on_output(uint32_t version);

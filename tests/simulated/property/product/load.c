@@ -8,9 +8,12 @@
 #include "base/util/alloc.h"
 #include "simulated/property/product/actions.h"
 #include "simulated/property/product/beam.h"
+#include "simulated/property/product/counters.h"
 #include "simulated/property/product/modules.h"
+#include "simulated/property/product/plan.h"
 
 enum { LATE_MAX_MS = 100, LONG_TIMEOUT_MS = 30000, BURST_MAX = 24, CROWD = 24, KEY_SIZE = 16 };
+enum { SURGE_CALLERS = 4, SURGE_LENGTH = 4 };
 
 static struct call {
     struct op *op; /* NULL after its outcome */
@@ -35,6 +38,7 @@ static void on_done(void *context, int error, const mesh_result *result)
                run.occurred[FAULT_PAUSE],
            "%c has ended op%u after its deadline", letter_of(call->op->process), call->op->number);
     history_on_outcome(call->op, error, result);
+    plan_on_outcome(call->node, call->op, error);
     call->op = NULL;
 }
 
@@ -95,9 +99,11 @@ static void send_from(struct node *node, struct op *op, const struct client *cli
     EXPECT_OK(mesh_build(&payload, "~u", op->number));
     to.payload = mesh_buf_term(&payload);
     to.timeout_ms = run_one_in(6) ? run_duration(DELAY_MAX_MS) : run_one_in(4) ? LONG_TIMEOUT_MS : 5000;
+    to.timeout_ms = run.has[USES_ONLY_PLANS] ? PLAN_TIMEOUT_MS : to.timeout_ms;
+    to.init_arg = op->via <= VIA_CAST ? run_draw_ballast() : to.init_arg;
     run_trace("[%c] n%d sends op%u, with %u ms", letter_of(op->process), node->number, op->number, to.timeout_ms);
     if (op->via == VIA_CAST)
-        (void)mesh_cast(node->handle, &to);
+        plan_on_outcome(node, op, mesh_cast(node->handle, &to));
     else if (op->via == VIA_JOIN)
         browsers_join(node, op, &to);
     else
@@ -222,6 +228,18 @@ void load_start_stream(uint64_t duration_ms)
     run_spawn(stream, must_copy(&c, sizeof c));
 }
 
+void load_surge(void)
+{
+    counters_start_stream();
+    for (int i = 0; i < SURGE_CALLERS; i++) {
+        struct caller c = draw_caller();
+        c.interval_ms = run_duration(40);
+        c.until_ms = mesh_test_now_ms() + (uint64_t)SURGE_LENGTH * c.interval_ms;
+        run_spawn(stream, must_copy(&c, sizeof c));
+    }
+    mesh_test_advance(run_below(20));
+}
+
 /* Offers one process several times its capacity, for long enough that calls expire and it sheds load. */
 static void start_overload(void)
 {
@@ -254,6 +272,8 @@ static void command_process(void)
     const int process = actions_pick_process(false);
     const mesh_request to = request_to(process);
     mesh_buf args;
+    if (run.has[USES_ONLY_PLANS] && (which == 3 || which == 5)) /* they interrupt the process */
+        return;
     mesh_buf_init(&args);
     /* The timeout is below drain_ms: the job of a killed node retries its save until then, within mesh_test_end. */
     EXPECT_OK(which < 4 ? mesh_build(&args, "[~s, ~s, ~b]", to.capability, to.module, to.id)

@@ -12,6 +12,9 @@ void load_add(void);
 /* Starts a caller that repeats one kind of message at intervals, for duration_ms or until the phase changes. */
 void load_start_stream(uint64_t duration_ms);
 
+/* Starts a short and dense load, so that the change that follows finds handlers running and messages in flight. */
+void load_surge(void);
+
 /* Returns an op whose caller is alive and has had no outcome, or NULL. */
 const struct op *load_find_open_call(void);
 

@@ -9,12 +9,14 @@
 
 #include "actor/durable/gate.h"
 #include "actor/runtime/actor.h"
+#include "actor/runtime/process/process_activation.h"
 #include "actor/runtime/scheduler/coroutine.h"
 #include "base/term/local_buf.h"
 #include "base/util/alloc.h"
 #include "simulated/property/product/actions.h"
 #include "simulated/property/product/fetches.h"
 #include "simulated/property/product/nodes.h"
+#include "simulated/property/product/plan.h"
 #include "simulated/property/product/schedules.h"
 
 static struct {
@@ -51,8 +53,23 @@ static int step_end(struct step *s)
 static int step_fail(struct step *s, int error)
 {
     run_trace("[%c] v%u fails", letter_of(s->process), *s->state);
-    run_note(FAULT_BUGS);
+    if (run.has[FAULT_BUGS])
+        run_note(FAULT_BUGS);
     return error;
+}
+
+/* Fails a handler with the error of an action, or else by a bug. An error that a stop has caused is no crash. */
+static int step_pass_on(struct step *s, int error)
+{
+    const bool is_refused = error == MESH_ESTOPPING || error == MESH_ENOCAPABILITY;
+    const bool keeps_state = plan_is_smooth() || (is_refused && nodes_find(s->node)->life == NODE_STOPPING);
+    const bool is_interrupted = process_is_interrupted(s->self->coroutine, s->self->actor, error);
+    if (error != MESH_OK)
+        run_note(USES_RETURNED_ERRORS);
+    if (!keeps_state)
+        history_excuse(s->process, mesh_test_now_ms());
+    version_at(*s->state)->is_boundary |= (keeps_state || is_interrupted) && !is_durable(s->process);
+    return step_fail(s, error != MESH_OK ? error : MESH_EINVAL);
 }
 
 static bool has_bug(void)
@@ -98,9 +115,15 @@ static int on_init(mesh_process *self, void *state, mesh_term init_arg)
     return start(&s);
 }
 
+/* The first id of each kind that moves with its state. */
+static bool is_large(const mesh_process *self)
+{
+    return run.has[USES_LARGE_STATES] && !is_durable(process_of(self)) && process_of(self) % IDS == 0;
+}
+
 static int on_restore(mesh_process *self, void *state, mesh_term snapshot)
 {
-    EXPECT_OK(mesh_match(snapshot, "~u", (uint32_t *)state));
+    EXPECT_OK(mesh_match(snapshot, is_large(self) ? "{~u, _}" : "~u", (uint32_t *)state));
     struct step s = step_begin(self, state, &settings.start, mesh_is_reloading(self) ? "a reload" : "restore");
     if (mesh_is_reloading(self))
         run_note(USES_RELOADS);
@@ -109,8 +132,10 @@ static int on_restore(mesh_process *self, void *state, mesh_term snapshot)
 
 static int on_snapshot(mesh_process *self, const void *state, mesh_buf *out)
 {
-    (void)self;
-    return mesh_build(out, "~u", *(const uint32_t *)state);
+    if (!is_large(self))
+        return mesh_build(out, "~u", *(const uint32_t *)state);
+    run_note(USES_LARGE_STATES);
+    return mesh_build(out, "{~u, ~t}", *(const uint32_t *)state, run_ballast());
 }
 
 /* Then it runs no more handlers. */
@@ -125,6 +150,7 @@ static void on_terminate(mesh_process *self, void *state, mesh_term reason)
     char text[64];
     run_trace("[%c] n%d terminates v%u: %s", letter_of(process), node, *(uint32_t *)state,
               mesh_inspect_text(reason, text, sizeof text));
+    EXPECT(plan_allows_exit(reason), "%c has crashed with %s", letter_of(process), text);
     if (mesh_match(reason, ":passivate") == MESH_OK)
         run_note(USES_PASSIVATION);
     if (mesh_match(reason, ":killed") == MESH_OK ||
@@ -247,9 +273,7 @@ static int handle_op(mesh_process *self, void *state, mesh_from from, struct op 
     const int rc = step_act(&s);
     if (rc != MESH_OK || (ending == END_FAIL && op->failures < op->script.times)) {
         op->failures++;
-        history_excuse(s.process, mesh_test_now_ms());
-        version_at(*s.state)->is_boundary |= rc == MESH_ESTOPPING && !is_durable(s.process); /* this is no crash */
-        return step_fail(&s, rc != MESH_OK ? rc : MESH_EINVAL);
+        return step_pass_on(&s, rc);
     }
     if (run.has[USES_UNDO] && run.phase == PHASE_FAULTS && is_durable(s.process) && op->via >= VIA_REQUEST &&
         op->via <= VIA_PUSH && !op->script.only_reads && run_one_in(4)) {
@@ -259,6 +283,8 @@ static int handle_op(mesh_process *self, void *state, mesh_from from, struct op 
     if (op->script.only_reads && op->number % 3 == 1) /* the declaration may come late, or not at all */
         EXPECT_OK(mesh_read_only(self));
     (void)step_end(&s);
+    if (!op->script.only_reads)
+        history_on_return(*s.state);
     if (from.call != NULL)
         finish_call(&s, from);
     if (ending == END_STOP || ending == END_FORGET)
@@ -362,9 +388,7 @@ static int on_fetch(mesh_process *self, void *state, struct fetch *f, mesh_term 
     const int rc = step_act(&s);
     if (rc != MESH_OK || (is_outcome ? ending == END_FAIL && f->failures < s.script->times : has_bug())) {
         f->failures += is_outcome;
-        history_excuse(s.process, mesh_test_now_ms());
-        version_at(*s.state)->is_boundary |= rc == MESH_ESTOPPING && !is_durable(s.process);
-        return step_fail(&s, rc != MESH_OK ? rc : MESH_EINVAL);
+        return step_pass_on(&s, rc);
     }
     (void)step_end(&s);
     if (ending == END_STOP || ending == END_FORGET)

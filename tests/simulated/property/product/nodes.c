@@ -22,8 +22,10 @@
 #include "node/testkit/wires.h"
 #include "node/testkit/world.h"
 #include "simulated/property/product/browsers.h"
+#include "simulated/property/product/counters.h"
 #include "simulated/property/product/faults.h"
 #include "simulated/property/product/modules.h"
+#include "simulated/property/product/plan.h"
 #include "simulated/property/product/provider.h"
 
 enum { SHARDS = 8, STOP_MAX_MS = 600000, MARKERS_MS = 300000 };
@@ -31,6 +33,7 @@ enum { SHARDS = 8, STOP_MAX_MS = 600000, MARKERS_MS = 300000 };
 struct nodes nodes;
 
 static uint32_t tiny[TRAITS]; /* the value of each limit; 0: the default */
+static uint32_t drain_ms;     /* 0: the default */
 static mesh_task *adopted[OPS_MAX];
 static uint32_t adopted_count;
 
@@ -50,9 +53,9 @@ enum { GLOBAL_LIMITS = sizeof global_limits / sizeof global_limits[0] };
 static void draw_limits(void)
 {
     static const uint32_t least[TRAITS] = {
-        [TINY_SUSPENDED] = 2,        [TINY_PROCESSES] = 3,     [TINY_SHARD] = 2,
-        [TINY_QUEUED_BYTES] = 8192,  [TINY_DUE_ITEMS] = 2,     [TINY_UNSAVED_BYTES] = 512,
-        [TINY_WAITING_REQUESTS] = 2, [TINY_FETCH_BYTES] = 2048};
+        [TINY_SUSPENDED] = 2,        [TINY_PROCESSES] = 3,      [TINY_SHARD] = 2,
+        [TINY_QUEUED_BYTES] = 8192,  [TINY_DUE_ITEMS] = 2,      [TINY_UNSAVED_BYTES] = 512,
+        [TINY_WAITING_REQUESTS] = 2, [TINY_FETCH_BYTES] = 2048, [TINY_BACKLOG] = 256};
     static uint32_t defaults[GLOBAL_LIMITS];
     for (int limit = FIRST_LIMIT; limit < FIRST_FAULT; limit++)
         tiny[limit] = run.has[limit] ? (least[limit] != 0 ? least[limit] : 1) * (1 + run_below(3)) : 0;
@@ -170,9 +173,24 @@ void nodes_command(struct node *node, const char *function, mesh_term args)
 
 /* ---- Starts ---- */
 
+/* All untaken bytes count as one message. */
+static uint64_t count_undelivered(const mesh_log_event *event)
+{
+    uint64_t count = 0;
+    for (const mesh_log_field *f = event->fields; f < event->fields + event->count; f++) {
+        if (strcmp(f->key, "casts") == 0 || strcmp(f->key, "replies") == 0)
+            count += (uint64_t)f->number;
+        else if (strcmp(f->key, "bytes") == 0)
+            count += f->number > 0;
+    }
+    return count;
+}
+
 static void on_log(void *context, const mesh_log_event *event)
 {
     char line[1024] = "";
+    if (strcmp(event->message, "stopping with undelivered messages") == 0)
+        ((struct node *)context)->undelivered = count_undelivered(event);
     for (const mesh_log_field *f = event->fields; f < event->fields + event->count; f++)
         provider_check_secret(f->kind != MESH_LOG_NUMBER ? f->bytes : mesh_str(""), "the log");
     for (const mesh_log_field *f = event->fields; run_is_traced() && f < event->fields + event->count; f++) {
@@ -215,6 +233,18 @@ static void join_cluster(struct node *node)
     mesh_test_settle();
 }
 
+/* An operator makes the next change only when the new node passes its health check. */
+static void await_readiness(const struct node *node)
+{
+    mesh_health health = {.size = sizeof health};
+    const uint64_t began_ms = mesh_test_now_ms();
+    do {
+        EXPECT(mesh_test_now_ms() < began_ms + PLAN_TIMEOUT_MS, "n%d does not become ready", node->number);
+        mesh_test_advance(10);
+        EXPECT_OK(mesh_health_read(node->handle, &health));
+    } while (health.state != MESH_HEALTH_SERVING);
+}
+
 void nodes_start(void)
 {
     if (run.has[USES_FILE_STORE] && nodes_count(NODE_STOPPING) > 0)
@@ -229,6 +259,7 @@ void nodes_start(void)
                                        .log = on_log,
                                        .log_context = node,
                                        .store = open_store(node),
+                                       .drain_ms = drain_ms,
                                        .reloadable = run.has[USES_RELOADS],
                                        .max_mailbox = tiny[TINY_MAILBOX],
                                        .max_suspended = tiny[TINY_SUSPENDED],
@@ -243,6 +274,7 @@ void nodes_start(void)
     node->handle->runtime.options.check_read_only = run_one_in(4); /* off in production */
     node->admin = functions_create(node->handle, on_command_done, node);
     modules_register(node->handle);
+    counters_deploy(node);
     node->lacks_service = run.has[FAULT_NO_SERVICE] && run.phase == PHASE_FAULTS && run_one_in(3);
     if (!node->lacks_service)
         provider_add_service(node->handle, tiny[TINY_TRANSFERS]);
@@ -250,7 +282,10 @@ void nodes_start(void)
     browsers_open(node);
     node->life = NODE_SERVING;
     EXPECT_OK(mesh_register_capability(node->handle, CAPABILITY, &shards));
+    counters_serve(node);
     mesh_test_settle();
+    if (run.has[USES_ONLY_PLANS])
+        await_readiness(node);
 }
 
 void nodes_add_services(void)
@@ -266,12 +301,26 @@ void nodes_supervise(void)
         nodes_start();
 }
 
+/* Many states take longer to move than a call waits. */
+static void draw_speeds(void)
+{
+    const uint64_t bytes_per_s = UINT64_C(1000000) << (run.has[USES_MANY_STATES] ? 0 : run_below(5));
+    drain_ms = run.has[FAULT_HASTE] ? 10 + run_duration(1000) : 0;
+    if (!run.has[USES_BANDWIDTH])
+        return;
+    run_trace("links carry %" PRIu64 " bytes a second", bytes_per_s);
+    wires_set_bandwidth(world_wires(world_here(__func__)), bytes_per_s, tiny[TINY_BACKLOG]);
+    run_note(USES_BANDWIDTH);
+    run.occurred[TINY_BACKLOG] = run.has[TINY_BACKLOG];
+}
+
 void nodes_begin(void)
 {
     nodes = (struct nodes){.wanted = run.has[USES_FILE_STORE] ? 1 : 1 + (int)run_below(3)};
     run_note(run.has[USES_MEMORY] ? USES_MEMORY : run.has[USES_DATABASE] ? USES_DATABASE : USES_FILE_STORE);
     fake_init(&nodes.states);
     draw_limits();
+    draw_speeds();
     while (nodes.started < nodes.wanted)
         nodes_start();
 }
@@ -289,8 +338,8 @@ void nodes_drain(struct node *node)
 /* Whether a stop has a reason to leave states behind. */
 static bool may_lose_states(const struct node *node)
 {
-    return node->has_lost_peers || run.occurred[FAULT_SLOW_PROVIDER] || run.occurred[FAULT_STORE_STALL] ||
-           run.occurred[FAULT_STORE_ERROR] || run.occurred[FAULT_SHORTAGE];
+    return node->has_lost_peers || run.has[FAULT_HASTE] || run.occurred[FAULT_SLOW_PROVIDER] ||
+           run.occurred[FAULT_STORE_STALL] || run.occurred[FAULT_STORE_ERROR] || run.occurred[FAULT_SHORTAGE];
 }
 
 static void stop_node(void *arg)
@@ -306,7 +355,7 @@ static void stop_node(void *arg)
     }
     run_trace("n%d has stopped, with %" PRIu64 " unsaved", node->number, unsaved);
     node->life = NODE_STOPPED;
-    reports |= unsaved > 0;
+    reports |= unsaved > node->undelivered;
     EXPECT(!reports || may_lose_states(node), "n%d has not handed over its states", node->number);
     if (reports || node->has_lost_peers) {
         history_excuse_all(mesh_test_now_ms());
@@ -314,6 +363,7 @@ static void stop_node(void *arg)
     }
     EXPECT(--history.stops > 0 || history.lost_in_a_stop == 0, "%c has lost the answered v%u in a stop, unreported",
            letter_of(version_at(history.lost_in_a_stop)->process), history.lost_in_a_stop);
+    plan_on_stop(node, reports || unsaved > 0);
 }
 
 void nodes_stop(struct node *node)
@@ -323,6 +373,7 @@ void nodes_stop(struct node *node)
     node->life = NODE_STOPPING;
     node->has_lost_peers |= nodes.is_cut;
     history.stops++;
+    run.occurred[FAULT_HASTE] = run.has[FAULT_HASTE];
     run_spawn(stop_node, node);
 }
 

@@ -19,6 +19,7 @@ struct node {
     mesh_endpoint *endpoint;
     struct functions *admin;
     uint64_t stalled_until_ms; /* its store does not respond */
+    uint64_t undelivered;      /* the messages among the losses that its stop reports */
     bool lacks_service;        /* until the faults end */
     bool side;                 /* of a partition */
     bool has_lost_peers;       /* while it was leaving, so its states may have had nowhere to go */

@@ -20,10 +20,12 @@
 #include "node/core/node.h"
 #include "simulated/property/product/actions.h"
 #include "simulated/property/product/browsers.h"
+#include "simulated/property/product/counters.h"
 #include "simulated/property/product/faults.h"
 #include "simulated/property/product/fetches.h"
 #include "simulated/property/product/load.h"
 #include "simulated/property/product/modules.h"
+#include "simulated/property/product/plan.h"
 #include "simulated/property/product/provider.h"
 #include "simulated/property/product/schedules.h"
 #include "support/rounds.h"
@@ -102,6 +104,23 @@ static bool saved_messages_are_handled(void)
     return fake_count_due(&nodes.states, STORE_POST, UINT64_MAX) == 0 || lacks("a handled post stays in the store");
 }
 
+static bool casts_are_handled(void)
+{
+    uint32_t id;
+    if (!plan_is_lossless())
+        return true;
+    for (uint32_t number = 1; number <= history.op_count; number++)
+        if (op_is_open_cast(op_at(number)))
+            return lacks("%c does not get the cast op%u", letter_of(op_at(number)->process), number);
+    return !counters_find_open_cast(&id) || lacks("#%u does not get each cast once", id);
+}
+
+static bool counters_tick(void)
+{
+    uint32_t id;
+    return !plan_is_lossless() || !counters_find_silent(quiet_ms, &id) || lacks("#%u does not tick", id);
+}
+
 static bool repeats_have_fired(void)
 {
     for (int process = 0; process < PROCESSES; process++) {
@@ -175,6 +194,13 @@ static bool process_answers(void)
            lacks("%c lists %zu clients instead of %zu", letter_of(probed), listed, browsers_count(probed));
 }
 
+static bool counters_answer(void)
+{
+    uint32_t id;
+    const int rc = counters_probe(&id);
+    return rc == MESH_OK || lacks("#%u does not answer: %s", id, mesh_error_name(rc));
+}
+
 /* MESH_ENOREPLY: the call was handled, and its deferred reply was lost. */
 static bool key_has_its_reply(void)
 {
@@ -189,6 +215,7 @@ static void expect_answers(void)
     for (probed = 0; probed < PROCESSES; probed++)
         if (run.has[USES_DURABLE + probed / IDS])
             await(process_answers, PATIENCE_MS);
+    await(counters_answer, PATIENCE_MS);
 }
 
 static void expect_keys(void)
@@ -204,7 +231,8 @@ static void expect_keys(void)
 
 static void play_faults(void)
 {
-    for (uint32_t moves = 30 + run_below(MOVES_MAX); moves > 0; moves--) {
+    const uint32_t moves_max = run.has[USES_ONLY_PLANS] ? MOVES_MAX / 2 : MOVES_MAX; /* each change brings a load */
+    for (uint32_t moves = 30 + run_below(moves_max); moves > 0; moves--) {
         const uint32_t choice = run_below(100);
         if (choice < 50)
             load_add();
@@ -231,6 +259,8 @@ static void await_rest(void)
     quiet_wall_ms = mesh_now_ms();
     await(calls_have_ended, PATIENCE_MS);
     await(saved_messages_are_handled, PATIENCE_MS);
+    await(casts_are_handled, PATIENCE_MS);
+    await(counters_tick, PATIENCE_MS);
     await(fetches_have_ended, PATIENCE_MS);
     await(repeats_have_fired, PATIENCE_MS);
     await(saved_messages_are_handled, PATIENCE_MS);
@@ -245,6 +275,7 @@ static void play_recovery(void)
 {
     enter(PHASE_QUIET);
     faults_end();
+    counters_complete_builds();
     await(clients_are_current, PATIENCE_MS);
     faults_heal_links();
     await_rest();
@@ -260,6 +291,7 @@ static void play_drain(void)
     for (int i = 0; i < 3; i++)
         load_start_stream(UINT32_MAX);
     mesh_test_advance(2000);
+    counters_start_stream();
     if (!run_one_in(3)) {
         nodes_drain(leaving);
         await(drain_has_ended, DRAIN_MS);
@@ -283,7 +315,10 @@ static uint64_t play(uint64_t seed)
     browsers_begin();
     load_begin();
     faults_begin();
+    plan_begin();
+    counters_begin();
     nodes_begin();
+    await(counters_answer, PATIENCE_MS);
     play_faults();
     play_recovery();
     if (!run.has[USES_FILE_STORE])

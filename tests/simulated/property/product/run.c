@@ -14,9 +14,11 @@
 
 #include "base/util/alloc.h"
 #include "base/util/durations.h"
+#include "base/util/load.h"
 #include "base/util/minmax.h"
 #include "base/util/threads/simulation.h"
 #include "base/util/threads/wait.h"
+#include "net/distribution/codec/frame.h"
 #include "node/testkit/world.h"
 #include "support/random.h"
 
@@ -29,7 +31,7 @@ struct run run;
 #define FEATURE_NAME(name) "USES_" #name,
 #define LIMIT_NAME(name) "TINY_" #name,
 #define FAULT_NAME(name) "FAULT_" #name,
-static const char *const names[TRAITS] = {FEATURES(FEATURE_NAME) TINY_LIMITS(LIMIT_NAME) "TINY_CACHES",
+static const char *const names[TRAITS] = {FEATURES(FEATURE_NAME) TINY_LIMITS(LIMIT_NAME) "TINY_CACHES", "TINY_BACKLOG",
                                           FAULTS(FAULT_NAME)};
 
 static uint32_t pairs[TRAITS][TRAITS]; /* seeds in which both occurred */
@@ -55,11 +57,42 @@ uint32_t run_duration(uint32_t max_ms)
     return 1 + run_below(max_ms);
 }
 
+mesh_term run_ballast(void)
+{
+    enum { BINARY_EXT = 109, HEADER_BYTES = 5 };
+    static uint8_t encoded[HEADER_BYTES + FRAME_PIECE_BYTES];
+    encoded[0] = BINARY_EXT;
+    store_be32(encoded + 1, FRAME_PIECE_BYTES);
+    return (mesh_term){encoded, sizeof encoded, NULL};
+}
+
+mesh_term run_draw_ballast(void)
+{
+    if (!run.has[USES_LARGE_MESSAGES] || !run_one_in(8))
+        return mesh_constant("nil");
+    run_note(USES_LARGE_MESSAGES);
+    return run_ballast();
+}
+
 /* The density varies too: a seed with few traits uses each of them often, and no kill cures a node that is stuck. */
 static void draw_subset(int first, int end, uint32_t percent)
 {
     for (int trait = first; trait < end; trait++)
         run.has[trait] = run_below(100) < percent;
+}
+
+/* Leaves only what plan.h allows. Many states take long to move, and are costly. */
+static void draw_plan(void)
+{
+    bool *has = run.has;
+    draw_subset(FIRST_LIMIT, TRAITS, 0);
+    draw_subset(FIRST_FAULT, FAULT_KILL, 60);
+    has[FAULT_HASTE] = run_one_in(4);
+    has[USES_OVERLOAD] = has[USES_UNDO] = false;
+    has[USES_RETURNED_ERRORS] = !has[FAULT_HASTE];
+    has[USES_MANY_STATES] = run_one_in(12);
+    has[USES_BANDWIDTH] |= has[USES_MANY_STATES];
+    has[USES_COUNTERS] = true;
 }
 
 static void draw_traits(void)
@@ -68,6 +101,14 @@ static void draw_traits(void)
     draw_subset(0, FIRST_LIMIT, 30 + run_below(60));
     draw_subset(FIRST_LIMIT, FIRST_FAULT, run_below(40));
     draw_subset(FIRST_FAULT, TRAITS, 10 + run_below(50));
+    has[USES_ONLY_PLANS] = run_one_in(3);
+    has[USES_MANY_STATES] = has[FAULT_HASTE] = false;
+    has[USES_COUNTERS] &= run_one_in(2);
+    has[USES_RETURNED_ERRORS] &= run_one_in(2);
+    if (has[USES_ONLY_PLANS])
+        draw_plan();
+    has[USES_COUNTERS] &= !has[TINY_PROCESSES] && !has[TINY_SHARD] && !has[TINY_TIMERS]; /* tickers keep their places */
+    has[USES_LARGE_MESSAGES] &= !has[TINY_QUEUED_BYTES];
     const uint32_t store = run_below(10);
     has[USES_MEMORY] = store < 2;
     has[USES_FILE_STORE] = store == 2;

@@ -7,6 +7,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include <mesh/term.h>
+
 /* clang-format off */
 #define FEATURES(X) \
     X(DURABLE) X(SHORT_LIVED) X(SNAPSHOTS) X(AWAKE) X(STATELESS) X(MEMORY) X(FILE_STORE) X(DATABASE) \
@@ -14,7 +16,8 @@
     X(TABLES) X(TAGS) X(TOPICS) X(CLIENTS) X(PUBLIC) X(PASSIVATION) X(CHECKPOINTS) X(FORGETTING) X(RELOADS) X(ADMIN) \
     X(BUSY_STARTS) X(PRESENCE) X(PUBLIC_KEYS) X(UNDO) X(TURNS) X(SCHEMAS) X(BEAM_CLIENTS) \
     X(POST_WINDOWS) X(PEERS_WITHOUT_WINDOWS) X(OVERLOAD) X(FETCHES) X(STREAMS) X(CANCELS) X(HOOKS) X(CRON) \
-    X(REPEATING_TIMERS)
+    X(REPEATING_TIMERS) X(ONLY_PLANS) X(RETURNED_ERRORS) X(BANDWIDTH) X(LARGE_MESSAGES) X(LARGE_STATES) X(COUNTERS) \
+    X(MANY_STATES) X(UPGRADES)
 
 /* Each has the name of its entry in base/util/log/limits.h. */
 #define TINY_LIMITS(X) \
@@ -22,17 +25,19 @@
     X(UNSAVED_SNAPSHOTS) X(DUE_ITEMS) X(KEY_WAITERS) X(POSTS) X(CLIENTS) X(UNANSWERED_JOINS) X(WAITING_REQUESTS) \
     X(BEAM_JOINS) X(TRANSFERS) X(FETCHES) X(FETCH_BYTES)
 
+/* Those before KILL are planned changes. HASTE gives stops too little time, and stops all nodes at once in an OUTAGE. */
 #define FAULTS(X) \
-    X(KILL) X(STOP) X(DRAIN) X(JOIN) X(PARTITION) X(CUT) X(SLOW_LINK) X(STORE_STALL) X(STORE_ERROR) X(SLOW_STORE) \
-    X(CLOCK) X(SHORTAGE) X(PAUSE) X(BUGS) X(POISON) X(SLOW_PROVIDER) X(BAD_SERVER) X(NO_SERVICE)
+    X(STOP) X(DRAIN) X(JOIN) X(RESTART) X(OUTAGE) \
+    X(KILL) X(PARTITION) X(CUT) X(SLOW_LINK) X(STORE_STALL) X(STORE_ERROR) X(SLOW_STORE) \
+    X(CLOCK) X(SHORTAGE) X(PAUSE) X(BUGS) X(POISON) X(SLOW_PROVIDER) X(BAD_SERVER) X(NO_SERVICE) X(HASTE)
 
 #define RUN_FEATURE(name) USES_##name,
 #define RUN_LIMIT(name) TINY_##name,
 #define RUN_FAULT(name) FAULT_##name,
-enum trait { FEATURES(RUN_FEATURE) TINY_LIMITS(RUN_LIMIT) TINY_CACHES, FAULTS(RUN_FAULT) TRAITS };
+enum trait { FEATURES(RUN_FEATURE) TINY_LIMITS(RUN_LIMIT) TINY_CACHES, TINY_BACKLOG, FAULTS(RUN_FAULT) TRAITS };
 /* clang-format on */
 
-enum { FIRST_LIMIT = TINY_MAILBOX, FIRST_FAULT = FAULT_KILL };
+enum { FIRST_LIMIT = TINY_MAILBOX, FIRST_FAULT = FAULT_STOP };
 
 enum phase {
     PHASE_FAULTS, /* load and faults */
@@ -64,6 +69,12 @@ bool run_one_in(uint32_t n);
 
 /* Returns 1 to max_ms, with every order of magnitude about as likely. */
 uint32_t run_duration(uint32_t max_ms);
+
+/* Returns a static binary that a link has to send in fragments. */
+mesh_term run_ballast(void);
+
+/* Returns the ballast for some messages of a seed with large ones, and otherwise nil. */
+mesh_term run_draw_ballast(void);
 
 /* Records that a feature was used, a limit reached or a fault injected. */
 void run_note(enum trait trait);
