@@ -31,6 +31,7 @@ mesh_test(unit kit_reload_types reload_types_test.cpp retire_records.c DETERMINI
 mesh_test(unit kit_store store_test.c DETERMINISTIC)
 mesh_test(unit kit_find find_test.c DETERMINISTIC)
 mesh_test(unit kit_turns turns_test.c DETERMINISTIC)
+mesh_test(unit kit_sweep_order sweep_order_test.c DETERMINISTIC)
 mesh_test(unit kit_overload overload_test.c DETERMINISTIC)
 mesh_test(unit kit_fetch outside/fetch_test.c outside/fetcher.c DETERMINISTIC)
 mesh_test(unit kit_fetch_letters outside/fetch_letters_test.c outside/fetcher.c DETERMINISTIC)

@@ -55,7 +55,7 @@ static void sweep_begin(struct worker *w, struct poll_callback *e)
 
 void sweep_init(struct sweep *s)
 {
-    s->last = &s->first;
+    s->last = s->last_urgent = &s->first;
     s->begin.run = sweep_begin;
 }
 
@@ -78,19 +78,20 @@ bool sweep_has_jobs(struct sweep *s)
     return has;
 }
 
+/* Queues a job before or after the others of its urgency. */
 static void sweep_put(struct sweep *s, struct sweep_job *job, bool first)
 {
     spin_lock(&s->lock);
     assert((s->first == NULL) == (s->last == &s->first));
-    job->next = first ? s->first : NULL;
-    if (s->first == NULL)
+    struct sweep_job **front = job->urgent ? &s->first : s->last_urgent,
+                     **back = job->urgent ? s->last_urgent : s->last;
+    struct sweep_job **at = first ? front : back;
+    job->next = *at;
+    *at = job;
+    if (at == s->last)
         s->last = &job->next;
-    if (first || s->first == NULL)
-        s->first = job;
-    else {
-        *s->last = job;
-        s->last = &job->next;
-    }
+    if (job->urgent && at == s->last_urgent)
+        s->last_urgent = &job->next;
     spin_unlock(&s->lock);
 }
 
@@ -101,7 +102,7 @@ void sweep_start(struct runtime *rt, struct sweep_job *job)
         while (sweep_has_room(rt))
             if (job->step(rt, NULL, job))
                 return;
-    sweep_put(&w->sweep, job, job->urgent);
+    sweep_put(&w->sweep, job, false);
     sweep_wake(w);
 }
 
@@ -111,6 +112,8 @@ static struct sweep_job *sweep_take(struct sweep *s)
     struct sweep_job *job = s->first;
     if (job != NULL)
         s->first = job->next;
+    if (job != NULL && s->last_urgent == &job->next)
+        s->last_urgent = &s->first;
     if (s->first == NULL)
         s->last = &s->first;
     spin_unlock(&s->lock);

@@ -73,7 +73,8 @@ struct poll_callback {
 struct sweep {
     struct spin lock; /* guards the job list and wake_pending */
     struct sweep_job *first, **last;
-    bool wake_pending; /* `begin` is queued */
+    struct sweep_job **last_urgent; /* the link after the urgent jobs, which come first */
+    bool wake_pending;              /* `begin` is queued */
     struct poll_callback begin;
     /* Worker's thread only. */
     uint64_t forced_ns;            /* when a job advances even if the queues are full */
