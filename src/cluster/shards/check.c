@@ -138,7 +138,7 @@ static const char *check_pacing(const struct cluster *c, const struct cluster_ca
 {
     uint32_t shards = 0;
     for (const struct queued_claim *claim = cap->pacing.claims; claim != NULL; claim = claim->next) {
-        INVARIANT(is_ready(c, claim->peer) && claim->set.count > 0, "a queued claim has shards and a ready peer");
+        INVARIANT(is_ready(c, claim->peer), "a queued claim has a ready peer");
         shards += claim->set.count;
     }
     INVARIANT(shards == cap->pacing.shards, "queued shards are counted");

@@ -311,6 +311,23 @@ static int claims_read_answer(struct cluster_cap *cap, struct claim *claim, stru
     return error;
 }
 
+/* Rule 9: states of a queued shard have come from a second holder, so the first must not keep changing its own. */
+static void claims_hurry(struct cluster *c, const struct cluster_cap *cap, struct claim *claim)
+{
+    struct shards set = {NULL, 0, 0};
+    for (uint32_t j = 0; cap->has_orphans && j < claim->count; j++) {
+        struct claim_request *request = &claim->requests[j];
+        shards_clear(&set);
+        for (uint32_t i = 0; i < claim->set.count; i++)
+            if (request->answers[i] == ANSWER_QUEUED && cap->records[claim->set.at[i]].flags & SHARD_ORPHANS) {
+                request->answers[i] = ANSWER_MOVING;
+                shards_push(&set, claim->set.at[i]);
+            }
+        action_send_set(c, request->peer, OP_HURRY, cap, &set);
+    }
+    shards_fini(&set);
+}
+
 int claims_receive_grant(struct cluster *c, uint16_t slot, const struct cluster_message *m)
 {
     struct cluster_cap *cap = capability_find(c, message_bytes(m, F_CAP));
@@ -335,6 +352,7 @@ int claims_receive_grant(struct cluster *c, uint16_t slot, const struct cluster_
         error = claims_read_answer(cap, claim, request, m, F_QUEUED, ANSWER_QUEUED);
     if (!error)
         error = claims_read_promised(c, cap, claim, request, m);
+    claims_hurry(c, cap, claim);
     if (message_has(m, F_QUEUED))
         action_shard(c, CLUSTER_WAKE, cap, CLUSTER_ALL, 0);
     c->dirty = true;

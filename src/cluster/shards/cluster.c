@@ -141,6 +141,7 @@ static int (*const cluster_handlers[OP_COUNT])(struct cluster *c, uint16_t peer,
     [OP_PROVE] = stamps_receive_prove,
     [OP_PROOF] = stamps_receive_proof,
     [OP_PIECE] = handoff_receive_piece,
+    [OP_HURRY] = grants_receive_hurry,
 };
 
 int cluster_receive(struct cluster *c, uint16_t peer, mesh_bytes bytes)

@@ -258,7 +258,8 @@ static void grants_answer(struct cluster *c, struct cluster_cap *cap, uint16_t s
         bit_set(cap->blocked, slot);
 }
 
-void grants_answer_queued(struct cluster *c, struct cluster_cap *cap, struct queued_claim *claim, uint32_t batch)
+void grants_answer_queued(struct cluster *c, struct cluster_cap *cap, struct queued_claim *claim, uint32_t batch,
+                          const struct shards *urgent)
 {
     struct shards verdicts[VERDICT_COUNT] = {{NULL, 0, 0}};
     struct shards *moving = &verdicts[VERDICT_MOVING], *refused = &verdicts[VERDICT_REFUSED];
@@ -270,7 +271,7 @@ void grants_answer_queued(struct cluster *c, struct cluster_cap *cap, struct que
             (claim->view != cap->view && !grants_view_names(c, cap, shard, claim->peer))) {
             shards_push(refused, shard);
             cap->notify = c->dirty = true; /* a repeated claim may get another verdict */
-        } else if (moving->count < batch) {
+        } else if (moving->count < batch || (urgent != NULL && shards_find(urgent, shard) >= 0)) {
             grants_release(c, cap, shard, claim->peer, claim->seq);
             shards_push(moving, shard);
         } else {
@@ -426,7 +427,7 @@ bool grants_accept_hold(struct cluster *c, struct cluster_cap *cap, struct shard
     return true;
 }
 
-/* Decodes a `hold` or `yield` into *set. Returns its capability, or NULL if it is ignored or *error is set. */
+/* Decodes a `hold`, `hurry` or `yield` into *set. Returns its capability, or NULL if it is ignored or *error is set. */
 static struct cluster_cap *grants_read_set(struct cluster *c, const struct cluster_message *m, struct shards *set,
                                            int *error)
 {
@@ -449,6 +450,18 @@ int grants_receive_hold(struct cluster *c, uint16_t slot, const struct cluster_m
     if (cap != NULL)
         capabilities_merge_holds(c, cap, &set, slot,
                                  message_number(m, F_CLOCK)); /* after a forced claim, both may hold it */
+    shards_fini(&set);
+    return error;
+}
+
+int grants_receive_hurry(struct cluster *c, uint16_t slot, const struct cluster_message *m)
+{
+    struct shards set = {NULL, 0, 0};
+    int error;
+    struct cluster_cap *cap = grants_read_set(c, m, &set, &error);
+    for (struct queued_claim *claim = cap != NULL ? cap->pacing.claims : NULL; claim != NULL; claim = claim->next)
+        if (claim->peer == slot)
+            grants_answer_queued(c, cap, claim, 0, &set);
     shards_fini(&set);
     return error;
 }

@@ -37,7 +37,8 @@
     X(PROBE, "probe")   /* liveness check after a pause, or its answer */                                              \
     X(PROVE, "prove")   /* the sender has written a stamp to its store, and requests one of the receiver */            \
     X(PROOF, "proof")   /* the answer */                                                                               \
-    X(PIECE, "piece")   /* leading bytes of the first snapshot in the next `parcel` */
+    X(PIECE, "piece")   /* leading bytes of the first snapshot in the next `parcel` */                                 \
+    X(HURRY, "hurry")   /* these queued shards must be released at once */
 
 #define MESSAGE_FIELDS(X)                                                                                              \
     X(CLOCK, "clock", NUMBER)     /* the sender's hybrid clock */                                                      \

@@ -109,7 +109,7 @@ static void pacing_start_batch(struct cluster *c, struct cluster_cap *cap)
     p->ends_ms = c->now_ms + p->credit_ms + PACING_SPREAD_MS / min_u64(cap->record_count, PACING_PARTS);
     p->bytes = 0;
     p->ending = cap->releasing + cap->busy_local;
-    grants_answer_queued(c, cap, claim, p->batch);
+    grants_answer_queued(c, cap, claim, p->batch, NULL);
     c->dirty = true;
 }
 
@@ -126,7 +126,7 @@ void pacing_run(struct cluster *c, struct cluster_cap *cap)
         wake_by(c, due_ms);
     for (struct queued_claim **at = &cap->pacing.claims; *at != NULL;) {
         if ((*at)->view != cap->view) /* a refusal does not wait for its turn: the claimer may be leaving too */
-            grants_answer_queued(c, cap, *at, 0);
+            grants_answer_queued(c, cap, *at, 0, NULL);
         if ((*at)->set.count == 0)
             pacing_remove(&cap->pacing, at);
         else

@@ -599,8 +599,11 @@ int grants_receive_unclaimed(struct cluster *c, struct cluster_cap *cap, uint16_
                              const struct cluster_message *m); /* a late grant, or one without a claim */
 int grants_receive_hold(struct cluster *c, uint16_t slot, const struct cluster_message *m);
 int grants_receive_yield(struct cluster *c, uint16_t slot, const struct cluster_message *m);
-/* Releases up to `batch` shards of the claim, refuses those that it can no longer get, and removes both from it. */
-void grants_answer_queued(struct cluster *c, struct cluster_cap *cap, struct queued_claim *claim, uint32_t batch);
+/* Releases up to `batch` shards of the claim, and the urgent ones (or NULL). Refuses those that it can no longer get,
+ * and removes all of these from it. */
+void grants_answer_queued(struct cluster *c, struct cluster_cap *cap, struct queued_claim *claim, uint32_t batch,
+                          const struct shards *urgent);
+int grants_receive_hurry(struct cluster *c, uint16_t slot, const struct cluster_message *m);
 void grants_notify(struct cluster *c, struct cluster_cap *cap);
 void grants_link_down(struct cluster *c, uint16_t slot);
 void grants_resume_deferred(struct cluster *c, struct cluster_cap *cap, uint32_t shard); /* a dropped claim has ended */
