@@ -153,10 +153,12 @@ class Scenario:
 
     def late_states(self) -> str:
         self.start_all(self.args.mesh, SHORT_DEADLINE)
+        until("the shards have moved", self.is_balanced, 0.2)
         for station in STATIONS:
             self.lanes.order(station, "pause", 1)
-            self.lanes.order(station, "ballast", 8_000_000)
             self.lanes.visit(station)
+            if self.lanes.hosts[station] == self.nodes[0].name:
+                self.lanes.order(station, "ballast", 8_000_000)
         self.stop(self.nodes[0], expected_code=1)
         named = {e["id"] for e in self.complaints(self.nodes[0]) if e["msg"] == "state is not handed over"}
         lost = {station for station in STATIONS if self.lanes.order(station)["visits"] == 0}

@@ -111,7 +111,7 @@ class Node:
         run("tc", *f"qdisc add dev {self.port} {bucket}".split())
 
     def ask(self, path: str, message: object = None, timeout_ms: int = 1500) -> tuple[int, Any]:
-        """Returns the status and the JSON of a response. The status is 0 if there is none."""
+        """Returns the status and the JSON of a response. Without one, it returns 0 and the reason."""
         connection = http.client.HTTPConnection(self.host, 8080, timeout=timeout_ms / 1000 + 0.5)
         headers = {"Authorization": f"Bearer {self.token}", "Content-Type": "application/json",
                    "Mesh-Timeout-Ms": str(timeout_ms)}
@@ -120,8 +120,8 @@ class Node:
             connection.request(method, path, body, headers)
             response = connection.getresponse()
             return response.status, json.load(response)
-        except (OSError, http.client.HTTPException):
-            return 0, None
+        except (OSError, http.client.HTTPException) as error:
+            return 0, repr(error)
         finally:
             connection.close()
 
