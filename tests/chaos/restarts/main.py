@@ -49,7 +49,9 @@ class Scenario:
         lines = node.log.read_text().split("\n")[self.log_lines_read[node.name]:-1]
         self.log_lines_read[node.name] += len(lines)
         events = [json.loads(line) for line in lines if line.startswith("{")]
-        return [e for e in events if e["level"] in ("warn", "error") and e["msg"] not in EXPECTED_WARNINGS]
+        # The line of a rate limit names the suppressed text in `message`.
+        return [e for e in events
+                if e["level"] in ("warn", "error") and e.get("message", e["msg"]) not in EXPECTED_WARNINGS]
 
     def check_logs(self) -> None:
         for node in self.nodes:
