@@ -130,6 +130,12 @@ static bool all_builds_are_awake(void)
     return true;
 }
 
+/* After an outage or an unfinished handover, only the store knows which processes ran, and only if they have fields. */
+static bool store_knows_tickers(void)
+{
+    return counters.builds[0].layout != NO_FIELDS;
+}
+
 /* Checks the state with which a handler has run, and adds to it. */
 static void add(mesh_process *self, struct counter *c, uint32_t amount)
 {
@@ -170,7 +176,7 @@ static int on_counter_start(mesh_process *self, void *state, mesh_term term)
     run_trace("[#%u] n%d starts it with %u", id_of(self), nodes_find(mesh_process_node(self))->number, c->count);
     run_note(USES_COUNTERS);
     m->is_known &= build_of(self)->layout != NO_FIELDS;
-    m->must_tick = is_ticker(self) && all_builds_are_awake();
+    m->must_tick = is_ticker(self) && all_builds_are_awake() && (!run.has[FAULT_HASTE] || store_knows_tickers());
     if (id_of(self) >= ACTIVE && c->ballast.data == NULL && build_of(self)->layout != NO_FIELDS) {
         run_note(USES_MANY_STATES);
         return mesh_term_keep(run_ballast(), &c->ballast);
@@ -281,8 +287,7 @@ static void upgrade(struct build *b)
 void counters_deploy(const struct node *node)
 {
     struct build *b = &counters.current;
-    /* After an outage only the store knows which processes ran, and only if they have fields. */
-    const bool forgets_tickers = nodes_count(NODE_SERVING) == 0 && counters.builds[0].layout == NO_FIELDS;
+    const bool forgets_tickers = nodes_count(NODE_SERVING) == 0 && !store_knows_tickers();
     if (!run.has[USES_COUNTERS])
         return;
     if (run.has[USES_UPGRADES] && node->number >= nodes.wanted)

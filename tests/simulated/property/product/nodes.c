@@ -28,7 +28,7 @@
 #include "simulated/property/product/plan.h"
 #include "simulated/property/product/provider.h"
 
-enum { SHARDS = 8, STOP_MAX_MS = 600000, MARKERS_MS = 300000 };
+enum { SHARDS = 8, STOP_MAX_MS = 600000, MARKERS_MS = 300000, LATENCY_MAX_MS = 20 };
 
 struct nodes nodes;
 
@@ -223,24 +223,36 @@ static const mesh_store *open_store(struct node *node)
     return &node->adapter;
 }
 
+static void delay_links(const struct node *newcomer)
+{
+    FOR_EACH_NODE (NODE_DRAINING) {
+        mesh_test_delay(newcomer->handle, node->handle, run_duration(LATENCY_MAX_MS));
+        mesh_test_delay(node->handle, newcomer->handle, run_duration(LATENCY_MAX_MS));
+        run_note(USES_LATENCY);
+    }
+}
+
 static void join_cluster(struct node *node)
 {
     EXPECT(wires_join(world_wires(world_here(__func__)), node->handle), "n%d cannot join", node->number);
     lower_limits(node->handle);
+    if (run.has[USES_LATENCY])
+        delay_links(node);
     node->side = !run_one_in(4);
     if (nodes.is_split)
         faults_cut_off(node);
     mesh_test_settle();
 }
 
-/* An operator makes the next change only when the new node passes its health check. */
+/* An operator makes the next change only when the new node passes its health check. Without discovery, it does so
+ * even before its peers have heard of it. */
 static void await_readiness(const struct node *node)
 {
     mesh_health health = {.size = sizeof health};
     const uint64_t began_ms = mesh_test_now_ms();
     do {
         EXPECT(mesh_test_now_ms() < began_ms + PLAN_TIMEOUT_MS, "n%d does not become ready", node->number);
-        mesh_test_advance(10);
+        mesh_test_advance(run.has[USES_LATENCY] ? 10 * LATENCY_MAX_MS : 10);
         EXPECT_OK(mesh_health_read(node->handle, &health));
     } while (health.state != MESH_HEALTH_SERVING);
 }
@@ -304,7 +316,7 @@ void nodes_supervise(void)
 /* Many states take longer to move than a call waits. */
 static void draw_speeds(void)
 {
-    const uint64_t bytes_per_s = UINT64_C(1000000) << (run.has[USES_MANY_STATES] ? 0 : run_below(5));
+    const uint64_t bytes_per_s = run.has[USES_MANY_STATES] ? 700000 : UINT64_C(1000000) << run_below(5);
     drain_ms = run.has[FAULT_HASTE] ? 10 + run_duration(1000) : 0;
     if (!run.has[USES_BANDWIDTH])
         return;
@@ -357,7 +369,7 @@ static void stop_node(void *arg)
     node->life = NODE_STOPPED;
     reports |= unsaved > node->undelivered;
     EXPECT(!reports || may_lose_states(node), "n%d has not handed over its states", node->number);
-    if (reports || node->has_lost_peers) {
+    if (reports) {
         history_excuse_all(mesh_test_now_ms());
         history.lost_in_a_stop = 0;
     }

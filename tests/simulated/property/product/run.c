@@ -92,6 +92,8 @@ static void draw_plan(void)
     has[USES_RETURNED_ERRORS] = !has[FAULT_HASTE];
     has[USES_MANY_STATES] = run_one_in(12);
     has[USES_BANDWIDTH] |= has[USES_MANY_STATES];
+    has[USES_PASSIVATION] &= !has[USES_MANY_STATES] || run_one_in(4); /* a state in the store need not move */
+    has[USES_LARGE_MESSAGES] &= !has[USES_MANY_STATES]; /* they would exceed the bandwidth that a handover leaves */
     has[USES_COUNTERS] = true;
 }
 
@@ -104,6 +106,8 @@ static void draw_traits(void)
     has[USES_ONLY_PLANS] = run_one_in(3);
     has[USES_MANY_STATES] = has[FAULT_HASTE] = false;
     has[USES_COUNTERS] &= run_one_in(2);
+    has[USES_LATENCY] &= has[USES_ONLY_PLANS];                    /* the others have FAULT_SLOW_LINK */
+    has[USES_BANDWIDTH] &= has[USES_ONLY_PLANS] || run_one_in(3); /* it multiplies the steps of the clock */
     has[USES_RETURNED_ERRORS] &= run_one_in(2);
     if (has[USES_ONLY_PLANS])
         draw_plan();
