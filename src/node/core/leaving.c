@@ -190,6 +190,8 @@ static void leaving_hand_over(struct mesh_node *node)
         rest = leaving_await(m, 0, OWED_KINDS - 1, until_ns);
         pthread_mutex_lock(&m->lock);
         m->handover.has_backlog |= rest.kind == OWED_CONFIRMATION; /* it follows the peer's casts */
+        node->is_unconfirmed = m->handover.has_taker && m->stats.links > 0 &&
+                               (m->drained ? !m->handover.confirmed : m->handover.shards > 0);
         pthread_mutex_unlock(&m->lock);
         until_ns = node->stop_deadline_ns = max_u64(until_ns, handover_extension_ns(m));
     } while (rest.count > 0 && clock_now_ns() < until_ns && !crash_has_happened(&node->runtime));

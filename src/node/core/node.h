@@ -52,6 +52,7 @@ struct mesh_node {
     _Atomic bool refuses_rpc;            /* node_destroy has begun to wait for rpc_calls */
     _Atomic bool stops;                  /* leaving_begin_stop was called */
     uint64_t stop_deadline_ns;           /* of leaving.c, which only the stopping thread uses */
+    bool is_unconfirmed;                 /* its peers may still have routed casts to it at that deadline */
     bool left;                           /* node_destroy has called leaving_finish_work */
 };
 

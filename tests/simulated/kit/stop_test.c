@@ -423,6 +423,16 @@ static void a_drain_names_the_peer_that_has_yet_to_confirm(void **state)
     assert_int_equal(run.steps, ROOMS);
 }
 
+static void a_stop_fails_if_casts_may_still_be_on_their_way(void **state)
+{
+    (void)state;
+    mesh_node *other = start("b@test");
+    mesh_test_delay(other, run.node, 4 * DRAIN_MS);
+    cast_all(other, "step", 1);
+    assert_int_equal(stop_within(run.node, 2 * DRAIN_MS), 1);
+    assert_logged("WARN stopping before handover is complete *");
+}
+
 static void an_idle_node_waits_for_no_fixed_time(void **state)
 {
     (void)state;
@@ -458,6 +468,7 @@ int main(void)
         TEST(a_drain_fails_until_its_receiver_returns, MEMBER),
         TEST(a_drain_fails_until_its_receiver_returns, MEMBER | IN_MEMORY),
         TEST(a_drain_names_the_peer_that_has_yet_to_confirm, MEMBER),
+        TEST(a_stop_fails_if_casts_may_still_be_on_their_way, MEMBER),
         TEST(an_idle_node_waits_for_no_fixed_time, MEMBER),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
