@@ -100,7 +100,8 @@ static enum cluster_decision cluster_route_decide(struct cluster *c, const struc
     if (target == SELF)
         target = cluster_route_relay(c, cap, r);
     const bool expected_here = target == SELF && record != NULL && record->state == SHARD_CLAIMING;
-    if (r->from == SELF && r->hint != SELF && linked(c, r->hint) && !expected_here)
+    /* Until its hello, a peer seems to lack keys and live clients. */
+    if (r->from == SELF && linked(c, r->hint) && c->members[r->hint].link == LINK_READY && !expected_here)
         target = r->hint;
     if (target == NO_MEMBER && cap->node_count == 0 && c->draining)
         return cluster_route_refuse(MESH_ENOCAPABILITY, error);

@@ -14,6 +14,8 @@
 #include "node/admin/jobs.h"
 #include "node/core/membership.h"
 #include "node/core/node.h"
+#include "node/testkit/wires.h"
+#include "node/testkit/world.h"
 #include "support/logged.h"
 
 enum { DRAIN_MS = 5000, QUICK_MS = 500, ROOMS = 40, STEP_MS = 10, LEDGER = ROOMS };
@@ -433,6 +435,25 @@ static void a_stop_fails_if_casts_may_still_be_on_their_way(void **state)
     assert_logged("WARN stopping before handover is complete *");
 }
 
+/* As after a restart, the caller has a link to the holder, but does not know its features yet. */
+static void a_keyed_call_waits_for_the_hello_of_its_holder(void **state)
+{
+    mesh_node *holder = start("b@test");
+    struct wires *wires = world_wires(world_here(__func__));
+    mesh_result result;
+    (void)state;
+    run.traits = DURABLE; /* mesh_test_join would deliver the hello */
+    mesh_node *caller = start_caller("caller@test");
+    assert_true(wires_join(wires, caller));
+    wires_delay(wires, holder, caller, QUICK_MS * UINT64_C(1000000));
+    mesh_test_settle();
+    for (int64_t room = 0; room < ROOMS; room++) {
+        const mesh_request r = request_to(&room);
+        assert_int_equal(mesh_call_oncef(caller, &r, mesh_str("key"), &result, "1"), MESH_OK);
+        mesh_result_release(&result);
+    }
+}
+
 static void an_idle_node_waits_for_no_fixed_time(void **state)
 {
     (void)state;
@@ -469,6 +490,7 @@ int main(void)
         TEST(a_drain_fails_until_its_receiver_returns, MEMBER | IN_MEMORY),
         TEST(a_drain_names_the_peer_that_has_yet_to_confirm, MEMBER),
         TEST(a_stop_fails_if_casts_may_still_be_on_their_way, MEMBER),
+        TEST(a_keyed_call_waits_for_the_hello_of_its_holder, MEMBER | DURABLE),
         TEST(an_idle_node_waits_for_no_fixed_time, MEMBER),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
