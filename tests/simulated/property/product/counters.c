@@ -95,9 +95,11 @@ static int cast_to_counter(mesh_node *node, uint32_t id, uint32_t hops)
     return rc;
 }
 
+/* A chain of large calls needs more bandwidth than a long handover leaves. */
 static int call_from_task(mesh_node *node, void *model)
 {
-    return call_counter(node, (uint32_t)((struct model *)model - counters.models), run_below(HOPS_MAX + 1));
+    const uint32_t hops = run.has[USES_MANY_STATES] && run.has[USES_LARGE_MESSAGES] ? 0 : run_below(HOPS_MAX + 1);
+    return call_counter(node, (uint32_t)((struct model *)model - counters.models), hops);
 }
 
 static void stream_to_counters(void *arg)
@@ -130,7 +132,7 @@ static bool all_builds_are_awake(void)
     return true;
 }
 
-/* After an outage or an unfinished handover, only the store knows which processes ran, and only if they have fields. */
+/* After an outage, only the store knows which processes ran, and only if they have fields. */
 static bool store_knows_tickers(void)
 {
     return counters.builds[0].layout != NO_FIELDS;
@@ -176,7 +178,7 @@ static int on_counter_start(mesh_process *self, void *state, mesh_term term)
     run_trace("[#%u] n%d starts it with %u", id_of(self), nodes_find(mesh_process_node(self))->number, c->count);
     run_note(USES_COUNTERS);
     m->is_known &= build_of(self)->layout != NO_FIELDS;
-    m->must_tick = is_ticker(self) && all_builds_are_awake() && (!run.has[FAULT_HASTE] || store_knows_tickers());
+    m->must_tick = is_ticker(self) && all_builds_are_awake();
     if (id_of(self) >= ACTIVE && c->ballast.data == NULL && build_of(self)->layout != NO_FIELDS) {
         run_note(USES_MANY_STATES);
         return mesh_term_keep(run_ballast(), &c->ballast);

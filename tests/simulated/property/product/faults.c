@@ -24,6 +24,7 @@ enum {
 };
 
 static struct {
+    bool is_pausing;
     uint32_t store_delay_ms;
     uint64_t shortage_until_ms;
     uint32_t shortage_kinds, shortage_one_in;
@@ -200,8 +201,16 @@ static void pause_node(const struct node *node)
     run_trace("n%d is paused for %u ms", node->number, ms);
     run_note(FAULT_PAUSE);
     world_pause(world_here(__func__), node->handle, true);
+    faults.is_pausing = true;
     mesh_test_advance(ms);
+    faults.is_pausing = false;
     world_pause(world_here(__func__), node->handle, false);
+}
+
+void faults_on_forced_claim(void)
+{
+    if (faults.is_pausing)
+        expect_merges();
 }
 
 /* Each stop has its own deadline in nodes.c. */

@@ -15,6 +15,9 @@ void faults_inject(void);
 /* Cuts a node from the other side of the partition. */
 void faults_cut_off(const struct node *one);
 
+/* A node has taken shards without a grant, which a long pause of their holder explains. */
+void faults_on_forced_claim(void);
+
 void faults_end_shortage(void);
 
 /* Ends all faults but those of links. */

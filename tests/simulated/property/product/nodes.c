@@ -2,6 +2,7 @@
 #include "simulated/property/product/nodes.h"
 
 #include <inttypes.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include <mesh_test.h>
@@ -173,24 +174,27 @@ void nodes_command(struct node *node, const char *function, mesh_term args)
 
 /* ---- Starts ---- */
 
-/* All untaken bytes count as one message. */
-static uint64_t count_undelivered(const mesh_log_event *event)
+/* All untaken bytes count as one message. The number of a peer follows the first letter of its name. */
+static void on_undelivered(struct node *node, const mesh_log_event *event)
 {
-    uint64_t count = 0;
     for (const mesh_log_field *f = event->fields; f < event->fields + event->count; f++) {
         if (strcmp(f->key, "casts") == 0 || strcmp(f->key, "replies") == 0)
-            count += (uint64_t)f->number;
+            node->undelivered += (uint64_t)f->number;
         else if (strcmp(f->key, "bytes") == 0)
-            count += f->number > 0;
+            node->undelivered += f->number > 0;
+        else if (strcmp(f->key, "peer") == 0 && f->bytes.len > 0)
+            node->owes_stopped_peer =
+                nodes.all[strtol((const char *)f->bytes.data + 1, NULL, 10)].life >= NODE_STOPPING;
     }
-    return count;
 }
 
 static void on_log(void *context, const mesh_log_event *event)
 {
     char line[1024] = "";
     if (strcmp(event->message, "stopping with undelivered messages") == 0)
-        ((struct node *)context)->undelivered = count_undelivered(event);
+        on_undelivered(context, event);
+    if (strstr(event->message, "claim timed out") != NULL)
+        faults_on_forced_claim();
     for (const mesh_log_field *f = event->fields; f < event->fields + event->count; f++)
         provider_check_secret(f->kind != MESH_LOG_NUMBER ? f->bytes : mesh_str(""), "the log");
     for (const mesh_log_field *f = event->fields; run_is_traced() && f < event->fields + event->count; f++) {
@@ -375,7 +379,8 @@ static void stop_node(void *arg)
     }
     EXPECT(--history.stops > 0 || history.lost_in_a_stop == 0, "%c has lost the answered v%u in a stop, unreported",
            letter_of(version_at(history.lost_in_a_stop)->process), history.lost_in_a_stop);
-    plan_on_stop(node, reports || unsaved > 0);
+    /* A peer that stops does not wait for its replies. If the bytes held a cast, its own check fails. */
+    plan_on_stop(node, reports || unsaved > (plan_is_smooth() && node->owes_stopped_peer ? 1u : 0u));
 }
 
 void nodes_stop(struct node *node)

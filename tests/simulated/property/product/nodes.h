@@ -20,6 +20,7 @@ struct node {
     struct functions *admin;
     uint64_t stalled_until_ms; /* its store does not respond */
     uint64_t undelivered;      /* the messages among the losses that its stop reports */
+    bool owes_stopped_peer;    /* one of them is the output for a peer that has stopped too */
     bool lacks_service;        /* until the faults end */
     bool side;                 /* of a partition */
     bool has_lost_peers;       /* while it was leaving, so its states may have had nowhere to go */

@@ -93,7 +93,6 @@ static void draw_plan(void)
     has[USES_MANY_STATES] = run_one_in(12);
     has[USES_BANDWIDTH] |= has[USES_MANY_STATES];
     has[USES_PASSIVATION] &= !has[USES_MANY_STATES] || run_one_in(4); /* a state in the store need not move */
-    has[USES_LARGE_MESSAGES] &= !has[USES_MANY_STATES]; /* they would exceed the bandwidth that a handover leaves */
     has[USES_COUNTERS] = true;
 }
 
