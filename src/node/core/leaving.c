@@ -179,6 +179,16 @@ static void leaving_finish_mailboxes(struct mesh_node *node)
     }
 }
 
+/* Whether peers may still route a shard here. A grant is queued behind the states of its shard. Requires the lock. */
+static bool leaving_is_unconfirmed(const struct membership *m)
+{
+    struct cluster_stats stats;
+    if (!m->handover.has_taker || m->stats.links == 0)
+        return false;
+    cluster_read_stats(m->cluster, &stats);
+    return m->drained ? !m->handover.confirmed : stats.held + stats.releasing + stats.handoffs_queued > 0;
+}
+
 static void leaving_hand_over(struct mesh_node *node)
 {
     struct membership *m = node->membership;
@@ -190,8 +200,7 @@ static void leaving_hand_over(struct mesh_node *node)
         rest = leaving_await(m, 0, OWED_KINDS - 1, until_ns);
         pthread_mutex_lock(&m->lock);
         m->handover.has_backlog |= rest.kind == OWED_CONFIRMATION; /* it follows the peer's casts */
-        node->is_unconfirmed = m->handover.has_taker && m->stats.links > 0 &&
-                               (m->drained ? !m->handover.confirmed : m->handover.shards > 0);
+        node->is_unconfirmed = leaving_is_unconfirmed(m);
         pthread_mutex_unlock(&m->lock);
         until_ns = node->stop_deadline_ns = max_u64(until_ns, handover_extension_ns(m));
     } while (rest.count > 0 && clock_now_ns() < until_ns && !crash_has_happened(&node->runtime));
