@@ -29,7 +29,8 @@
 #include "simulated/property/product/plan.h"
 #include "simulated/property/product/provider.h"
 
-enum { SHARDS = 8, STOP_MAX_MS = 600000, MARKERS_MS = 300000, LATENCY_MAX_MS = 20 };
+enum { SHARDS = 8, STOP_MAX_MS = 600000, MARKERS_MS = 300000, LATENCY_MAX_MS = 20, USUAL_DRAIN_MS = 5000 };
+enum { FIRST_COMMITS_MS = 10 }; /* until the store knows that a new node holds shards */
 
 struct nodes nodes;
 
@@ -268,7 +269,7 @@ void nodes_start(void)
     EXPECT(nodes.started < STARTS_MAX, "the test has started too many nodes");
     struct node *node = &nodes.all[nodes.started];
     char name[16];
-    *node = (struct node){.number = nodes.started++, .life = NODE_STOPPED};
+    *node = (struct node){.number = nodes.started++, .life = NODE_STOPPED, .started_ms = mesh_test_now_ms()};
     snprintf(name, sizeof name, "n%d@test", node->number);
     const mesh_node_options options = {.size = sizeof options,
                                        .name = name,
@@ -400,6 +401,7 @@ void nodes_kill(struct node *node)
     note_limits(node);
     node->life = NODE_KILLED;
     node->fake.dead = true;
+    nodes.unseen_deaths += nodes_count(NODE_STOPPING) == 0 && mesh_test_now_ms() < node->started_ms + FIRST_COMMITS_MS;
     nodes.killed_ms = mesh_test_now_ms();
     for (struct node *other = nodes.all; other < nodes.all + nodes.started; other++)
         other->has_lost_peers |= other->life != NODE_SERVING;
@@ -411,7 +413,9 @@ void nodes_kill(struct node *node)
  * record it. */
 uint32_t nodes_poison_limit(void)
 {
-    return nodes.was_cut || run.occurred[FAULT_STORE_STALL] || run.occurred[FAULT_STORE_ERROR] ? 6 : 3;
+    return nodes.was_cut || run.occurred[FAULT_STORE_STALL] || run.occurred[FAULT_STORE_ERROR]
+               ? 6
+               : 3 + (nodes.unseen_deaths > 0);
 }
 
 /* A node that has the time of the death from the store depends on two wall clocks. */
@@ -431,6 +435,8 @@ void nodes_end(void)
 {
     FOR_EACH_NODE (NODE_DRAINING)
         note_limits(node);
+    FOR_EACH_NODE (NODE_DRAINING)
+        node->handle->runtime.options.drain_ms = USUAL_DRAIN_MS; /* the kit does not repeat a hasty stop */
     mesh_test_end();
     while (adopted_count > 0)
         (void)mesh_await(adopted[--adopted_count], MESH_NO_TIMEOUT, NULL);

@@ -18,6 +18,7 @@ struct node {
     mesh_store adapter;
     mesh_endpoint *endpoint;
     struct functions *admin;
+    uint64_t started_ms;
     uint64_t stalled_until_ms; /* its store does not respond */
     uint64_t undelivered;      /* the messages among the losses that its stop reports */
     bool owes_stopped_peer;    /* one of them is the output for a peer that has stopped too */
@@ -34,6 +35,7 @@ extern struct nodes {
     bool is_split;      /* by a partition, which applies to new nodes too */
     bool was_cut;       /* a link has ever been cut or broken */
     uint64_t killed_ms; /* when a node was last killed */
+    int unseen_deaths;  /* of a node without peers, of which the store did not know yet */
 } nodes;
 
 /* Returns the first node from `from` on whose life is at most `latest`, or NULL. */

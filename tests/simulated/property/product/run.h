@@ -25,7 +25,7 @@
     X(UNSAVED_SNAPSHOTS) X(DUE_ITEMS) X(KEY_WAITERS) X(POSTS) X(CLIENTS) X(UNANSWERED_JOINS) X(WAITING_REQUESTS) \
     X(BEAM_JOINS) X(TRANSFERS) X(FETCHES) X(FETCH_BYTES)
 
-/* Those before KILL are planned changes. HASTE gives stops too little time, and stops all nodes at once in an OUTAGE. */
+/* Those before KILL are planned changes. HASTE gives stops too little time, and an OUTAGE then stops all at once. */
 #define FAULTS(X) \
     X(STOP) X(DRAIN) X(JOIN) X(RESTART) X(OUTAGE) \
     X(KILL) X(PARTITION) X(CUT) X(SLOW_LINK) X(STORE_STALL) X(STORE_ERROR) X(SLOW_STORE) \
