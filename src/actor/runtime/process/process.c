@@ -270,6 +270,8 @@ static OFF_PATH bool process_handle_unleased(struct worker *w, struct coroutine 
     /* The cluster routes m back here until a release has closed the mailbox, so none may wait for deferred replies. */
     if (atomic_load_explicit(&a->unreplied, memory_order_relaxed) > 0)
         deferred_reply_retry_releases(rt, w, a, NULL);
+    if (actor_is_overdue(a) && actor_has_transfers(a)) /* a release that waits for them has reopened the mailbox */
+        atomic_fetch_or_explicit(&a->flags, ACTOR_CLOSED, memory_order_relaxed);
     process_reroute(rt, w, a, m);
     return process_keep_or_remove(rt, w, a);
 }
