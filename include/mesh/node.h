@@ -113,14 +113,13 @@ typedef struct mesh_node_options {
  * each worker needs up to five descriptors, and the log names the limit). */
 MESH_API int mesh_node_start(const mesh_node_options *options, mesh_node **node);
 
-/* Stops a node and frees it. New calls, queued calls and calls that handlers are waiting in fail with MESH_ESTOPPING.
- * Running handlers finish, snapshots are saved to the store, and each process's terminate runs with :shutdown. In a
- * cluster the node first drains (mesh_drain), and waits up to drain_ms for the calls it is making on behalf of `mesh
- * call`.
+/* Stops a node and frees it. It first drains (mesh_drain), and the processes that no other node takes finish their
+ * queued messages. Then new calls, and those that handlers still wait in, fail with MESH_ESTOPPING. Running handlers
+ * finish, snapshots are saved to the store, each process's terminate runs with :shutdown, and the peers take the last
+ * output.
  *
- * If a store from mesh_store_open makes no progress for drain_ms, or another one fails for that long, the changes that
- * wait for it are given up and logged, like states that cannot be handed over. The stop still succeeds;
- * mesh_node_finish_stop reports their number.
+ * After drain_ms without progress, the remaining states, casts, replies and output are given up and logged. The node
+ * is stopped all the same, so the result is MESH_OK: call mesh_node_finish_stop instead to learn of a loss.
  *
  * Release all results of calls to this node first. If a handler of a node with crash_reports has caused a fatal signal,
  * this function waits for the program to end. NULL is ignored.
@@ -135,8 +134,9 @@ MESH_API int mesh_node_stop(mesh_node *node);
 MESH_API int mesh_node_begin_stop(mesh_node *node);
 
 /* Like mesh_node_stop, with or without mesh_node_begin_stop.
- * unsaved: after MESH_OK or MESH_ESTUCK, receives the number of changes of processes that the store has not confirmed,
- * or that were lost because their snapshot failed or could not be handed over.
+ * unsaved: after MESH_OK or MESH_ESTUCK, receives the number of losses: changes of processes that neither the store nor
+ * a peer has confirmed, accepted casts and replies to other nodes that were given up, and 1 for any output that the
+ * peers have not taken. The stop has failed unless it is 0.
  * Errors: MESH_EINVAL (NULL), and those of mesh_node_stop. */
 MESH_API int mesh_node_finish_stop(mesh_node *node, uint64_t *unsaved);
 
