@@ -32,7 +32,7 @@ struct handover_survey {
 };
 
 /* Also closes the capabilities that no other node serves, and reopens the others. Requires the lock. */
-static struct handover_survey handover_survey(struct membership *m)
+static struct handover_survey handover_take_survey(struct membership *m)
 {
     struct handover_survey survey = {0, 0, 0};
     for (struct capability *cap = m->runtime->capabilities; cap != NULL; cap = cap->next) {
@@ -54,7 +54,7 @@ void handover_begin(struct membership *m)
         atomic_store_explicit(&rt->given_up.casts, 0, memory_order_relaxed);
     m->handover = (struct handover){.partitioned_ms = cluster_partitioned_ms(m->cluster),
                                     .lost_moves = atomic_load_explicit(&rt->state->lost_moves, memory_order_relaxed),
-                                    .shared = handover_survey(m).shared,
+                                    .shared = handover_take_survey(m).shared,
                                     .progress_ns = clock_now_ns(),
                                     .states = UINT64_MAX,
                                     .shards = UINT64_MAX,
@@ -102,7 +102,7 @@ uint64_t handover_extension_ns(struct membership *m)
     const uint64_t wait_ns = state_stop_wait_ms(rt) * NS_PER_MS;
     pthread_mutex_lock(&m->lock);
     if (m->draining)
-        handover_note_progress(m, handover_survey(m));
+        handover_note_progress(m, handover_take_survey(m));
     const bool has_only_copy = m->handover.has_taker && !m->drained && rt->kinds.snapshots->in_memory;
     uint64_t until_ns = m->handover.progress_ns + wait_ns;
     if (m->handover.has_backlog)
@@ -220,7 +220,7 @@ void handover_poll(struct membership *m)
     pthread_mutex_lock(&m->lock);
     const bool draining = m->draining, drained = m->drained;
     if (draining)
-        survey = handover_survey(m);
+        survey = handover_take_survey(m);
     handover_note_progress(m, survey);
     m->handover.poll_ns = clock_now_ns() + handover_poll_interval_ns(m->handover.progress_ns);
     pthread_mutex_unlock(&m->lock);
@@ -284,7 +284,7 @@ int handover_check(struct membership *m, mesh_reason *why)
 {
     struct runtime *rt = m->runtime;
     pthread_mutex_lock(&m->lock);
-    const bool lacks_taker = m->draining && handover_survey(m).shared < m->handover.shared;
+    const bool lacks_taker = m->draining && handover_take_survey(m).shared < m->handover.shared;
     const uint64_t lost = atomic_load_explicit(&rt->state->lost_moves, memory_order_relaxed) - m->handover.lost_moves +
                           atomic_load_explicit(&rt->state->stranded, memory_order_relaxed);
     pthread_mutex_unlock(&m->lock);

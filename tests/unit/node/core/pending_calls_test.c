@@ -277,7 +277,7 @@ static void test_calls_without_a_request(void **state)
     uint64_t numbers[4] = {0}, none;
     struct list out;
     for (int i = 0; i < 4; i++) {
-        assert_false(pending_has_forwarded(f.table));
+        assert_int_equal(pending_count_forwarded(f.table), 0);
         assert_int_equal(put(&f, &class, &calls[i], &numbers[i]), MESH_OK);
     }
     assert_true(pending_has_forwarded(f.table));
