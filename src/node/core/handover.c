@@ -25,6 +25,12 @@ enum {
     HANDOVER_ROUNDS_MAX = 8, /* peers never stop sending requests to a node that bridges a partial partition */
 };
 
+bool handover_is_end_of_test(void)
+{
+    const struct simulation *simulation = simulation_here();
+    return simulation != NULL && simulation->is_ending;
+}
+
 /* The node's capabilities, by whether another node serves them. */
 struct handover_survey {
     uint32_t shared;
@@ -361,8 +367,7 @@ static void handover_report_undelivered(struct membership *m, struct handover_lo
  * its memory, and so is every node at the end of a test. */
 static bool handover_has_failed(struct membership *m)
 {
-    const struct simulation *simulation = simulation_here();
-    if (simulation != NULL && simulation->is_ending)
+    if (handover_is_end_of_test())
         return false;
     pthread_mutex_lock(&m->lock);
     const bool failed =

@@ -38,6 +38,9 @@ struct handover {
     bool confirmed;          /* the peers have the node's messages, and send it no more requests */
 };
 
+/* Whether mesh_test_end stops the node. Its work is then neither finished nor reported: it may have been killed. */
+bool handover_is_end_of_test(void);
+
 /* Follow cluster_drain and cluster_undrain. Require the lock. */
 void handover_begin(struct membership *m);
 void handover_cancel(struct membership *m);

@@ -10,7 +10,6 @@
 #include "base/util/durations.h"
 #include "base/util/minmax.h"
 #include "base/util/reason.h"
-#include "base/util/threads/simulation.h"
 #include "base/util/threads/wait.h"
 #include "node/core/handover.h"
 #include "node/core/links.h"
@@ -162,7 +161,7 @@ static void leaving_await_poll(uint64_t since_ns)
 static void leaving_finish_mailboxes(struct mesh_node *node)
 {
     struct runtime *rt = &node->runtime;
-    uint64_t fewest = UINT64_MAX, handled = 0, progress_ns = 0, until_ns = UINT64_MAX;
+    uint64_t fewest = UINT64_MAX, handled = 0, progress_ns = 0, until_ns = handover_is_end_of_test() ? 0 : UINT64_MAX;
     for (uint64_t ran_ns = clock_now_ns(); clock_now_ns() < until_ns; leaving_await_poll(progress_ns)) {
         const struct closing_work work = handover_find_work(node);
         const uint64_t now_ns = clock_now_ns();
@@ -268,7 +267,7 @@ uint64_t leaving_finish_output(struct mesh_node *node)
     const uint64_t casts = atomic_load_explicit(&rt->given_up.casts, memory_order_relaxed);
     const uint64_t replies = atomic_load_explicit(&rt->given_up.replies, memory_order_relaxed);
     const uint64_t messages = casts + replies + (bytes > 0);
-    if (messages > 0 && (rt->simulation == NULL || !rt->simulation->is_ending))
+    if (messages > 0 && !handover_is_end_of_test())
         log_write(&rt->log, MESH_LOG_ERROR, "stopping with undelivered messages", log_number("casts", (int64_t)casts),
                   log_number("replies", (int64_t)replies), log_number("bytes", (int64_t)bytes),
                   log_name("peer", mesh_str(peer)), log_number("drain_ms", rt->options.drain_ms));

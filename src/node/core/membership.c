@@ -289,6 +289,8 @@ void membership_drain(struct membership *m)
     cluster_drain(m->cluster);
     if (!m->draining)
         handover_begin(m);
+    if (handover_is_end_of_test())
+        cluster_keep_unclaimed(m->cluster, false);
     m->draining = true;
     runner_wake_for_cluster(m);
     pthread_mutex_unlock(&m->lock);
