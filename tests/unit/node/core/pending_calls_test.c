@@ -280,7 +280,7 @@ static void test_calls_without_a_request(void **state)
         assert_int_equal(pending_count_forwarded(f.table), 0);
         assert_int_equal(put(&f, &class, &calls[i], &numbers[i]), MESH_OK);
     }
-    assert_true(pending_has_forwarded(f.table));
+    assert_int_equal(pending_count_forwarded(f.table), 1);
     assert_int_equal(put(&f, &class, &calls[0], &none), MESH_EBUSY);
     assert_int_equal(pending_due_ns(f.table), 50);
     assert_null(pending_take_replied(f.table, numbers[0], &answered));
