@@ -5,6 +5,7 @@
  * states. The report is an empty `parcel`, which nodes of every release count as progress. Reports end when the
  * hand-off has stood still for PROGRESS_REPORTS_MAX intervals, so that a stuck node cannot keep its shards for good. */
 #include "base/util/minmax.h"
+#include "cluster/shards/claims.h"
 #include "cluster/shards/migration.h"
 #include "cluster/shards/state.h"
 
@@ -35,6 +36,17 @@ static bool progress_protects(const struct cluster *c, uint32_t seq)
     return c->config.majority_of == 0 || seq == 0;
 }
 
+static void progress_collect_receivers(const struct cluster *c, const struct cluster_cap *cap, uint32_t shard,
+                                       uint64_t *peers)
+{
+    const struct shard_record *record = &cap->records[shard];
+    if (is_ready(c, record->promise) && progress_protects(c, record->seq))
+        bit_set(peers, record->promise);
+    for (const struct peer_set *copy = cap->copies; copy != NULL; copy = copy->next)
+        if (bit_get(copy->bits, shard))
+            bit_set(peers, copy->peer);
+}
+
 /* Marks the peers that await a release. One that only waits for a heal is left out, or two nodes could prolong each
  * other's wait. */
 static void progress_collect_releases(const struct cluster *c, const struct cluster_cap *cap, uint64_t *peers)
@@ -43,14 +55,34 @@ static void progress_collect_releases(const struct cluster *c, const struct clus
         bit_set(peers, claim->peer); /* with either policy, since its shards are served */
     for (uint32_t s = 0; cap->releasing > 0 && s < cap->record_count; s++) {
         const struct shard_record *record = &cap->records[s];
-        if (record->state != SHARD_RELEASING || record->flags & SHARD_PAUSED)
-            continue;
-        if (is_ready(c, record->promise) && progress_protects(c, record->seq))
-            bit_set(peers, record->promise);
-        for (const struct peer_set *copy = cap->copies; copy != NULL; copy = copy->next)
-            if (bit_get(copy->bits, s))
-                bit_set(peers, copy->peer);
+        if (record->state == SHARD_RELEASING && !(record->flags & SHARD_PAUSED))
+            progress_collect_receivers(c, cap, s, peers);
     }
+}
+
+static bool progress_is_unanswered(const struct claim *claim, uint32_t i)
+{
+    for (uint32_t j = 0; j < claim->count; j++)
+        if (claim->requests[j].answers[i] == ANSWER_OPEN)
+            return true;
+    return false;
+}
+
+/* Marks the peers that await orphans which stay here until a silent peer answers a dropped claim, or its link ends.
+ * Returns whether there are such orphans. A peer that has answered `moving` may itself wait for a heal. */
+static bool progress_collect_deferred(const struct cluster *c, const struct cluster_cap *cap, uint64_t *peers)
+{
+    bool any = false;
+    for (const struct claim *claim = cap->claims; cap->has_orphans && claim != NULL; claim = claim->next)
+        for (uint32_t i = 0; i < claim->set.count; i++) {
+            const uint8_t flags = cap->records[claim->set.at[i]].flags;
+            if (claim->status[i] == CLAIM_DROPPED && flags & SHARD_DEFERRED && flags & SHARD_ORPHANS &&
+                progress_is_unanswered(claim, i)) {
+                progress_collect_receivers(c, cap, claim->set.at[i], peers);
+                any = true;
+            }
+        }
+    return any;
 }
 
 static bool progress_has_unsent_grant(const struct cluster *c, const struct cluster_cap *cap, uint16_t slot)
@@ -61,10 +93,8 @@ static bool progress_has_unsent_grant(const struct cluster *c, const struct clus
     return false;
 }
 
-static void progress_report(struct cluster *c, const struct cluster_cap *cap)
+static void progress_report(struct cluster *c, const struct cluster_cap *cap, const uint64_t *peers)
 {
-    uint64_t peers[CLUSTER_WORDS] = {0};
-    progress_collect_releases(c, cap, peers);
     for (uint16_t slot = 1; slot < c->member_count; slot++) {
         if (!is_ready(c, slot) || (!bit_get(peers, slot) && !progress_has_unsent_grant(c, cap, slot)))
             continue;
@@ -81,7 +111,9 @@ static void progress_report(struct cluster *c, const struct cluster_cap *cap)
 
 void progress_run(struct cluster *c, struct cluster_cap *cap)
 {
-    if (cap->releasing == 0 && cap->queued == 0 && cap->pacing.claims == NULL) {
+    uint64_t peers[CLUSTER_WORDS] = {0};
+    const bool defers = progress_collect_deferred(c, cap, peers);
+    if (!defers && cap->releasing == 0 && cap->queued == 0 && cap->pacing.claims == NULL) {
         cap->report_ms = 0;
         cap->reports = 0;
         return;
@@ -90,7 +122,8 @@ void progress_run(struct cluster *c, struct cluster_cap *cap)
         return;
     if (c->now_ms >= cap->report_ms) {
         if (cap->report_ms != 0) {
-            progress_report(c, cap);
+            progress_collect_releases(c, cap, peers);
+            progress_report(c, cap, peers);
             cap->reports++;
         }
         cap->report_ms = c->now_ms + (c->config.claim_ms - 1) / PROGRESS_PER_TIMEOUT + 1;

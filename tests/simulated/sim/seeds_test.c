@@ -33,7 +33,7 @@ static void every_seed_passes_all_checks(void **state)
 {
     (void)state;
     struct sim_result sum = {.events = 0};
-    const uint64_t seeds = seed_count(200, 2000);
+    const uint64_t seeds = seed_count(220, 2000); /* with seed 220, a dead peer delays orphans during a heal */
     uint32_t broken = 0;
     for (uint64_t seed = 1; seed <= seeds; seed++) {
         const struct sim_options options = sim_varied(seed);
