@@ -21,6 +21,7 @@ const char *secret_shown_path(const char *path)
     bool is_path = access(path, F_OK) == 0 || access(folder, F_OK) == 0 || errno == EACCES;
     free(folder);
     errno = error;
+    is_path |= path[0] == '/' && path[strspn(path, "abcdefghijklmnopqrstuvwxyz/._-")] == '\0';
     for (size_t i = 0; dot != NULL && strchr(path, ':') == NULL && i < sizeof suffixes / sizeof *suffixes; i++)
         is_path |= strcmp(dot, suffixes[i]) == 0;
     return is_path ? path : "(not shown)";

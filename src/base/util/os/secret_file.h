@@ -29,7 +29,8 @@ struct secret_reading {
 };
 
 /* Returns the path of a secret's file for a message, or "(not shown)" if it may be the secret itself, given by mistake:
- * neither the file nor its directory exists, and it has no usual suffix. Keeps errno. */
+ * neither the file nor its directory exists, it has no usual suffix, and it is no absolute path of plain words. Keeps
+ * errno. */
 const char *secret_shown_path(const char *path);
 
 /* secret_reading_destroy wipes and frees the result of secret_read, or does nothing for NULL. */
