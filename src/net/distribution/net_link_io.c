@@ -273,9 +273,14 @@ void link_schedule_end(struct net_link *link, enum net_end_reason why)
     worker_defer_to_poll(link->part->worker, &link->end);
 }
 
+/* A sender disconnects if a reply cannot be sent. That must not cut the last output of a link that is closing. */
 void net_disconnect(struct net_link *link)
 {
-    link_schedule_end(link, NET_DISCONNECTED);
+    spin_lock(&link->lock);
+    const bool closed = link->closed;
+    spin_unlock(&link->lock);
+    if (!closed)
+        link_schedule_end(link, NET_DISCONNECTED);
 }
 
 /* ---- starting ---------------------------------------------------------------------------------------------------- */

@@ -85,6 +85,7 @@ static void assert_backlog_arrives(int kind, bool cut)
     begin(kind);
     send_backlog();
     const pthread_t thread = begin_stop();
+    net_disconnect(to_b); /* as a node does whose reply the link has refused */
     if (cut)
         cut_connections(0);
     set_frozen(false);
