@@ -42,6 +42,8 @@ struct web_socket {
     struct web_job *job;   /* whose silence its events end; or NULL */
     struct list link;      /* in the job */
     uint32_t events;       /* for which it is in the epoll set; or 0 */
+    int fd;
+    uint32_t wanted; /* the events that libcurl last asked for */
 };
 
 struct web_engine {
@@ -156,10 +158,11 @@ static int web_engine_on_socket(void *easy, int fd, int wanted, void *context, v
     struct web_job *job = NULL; /* libcurl's internal handles have none */
     (void)unused;
     (void)libcurl.easy_getinfo(easy, CURLINFO_PRIVATE, &job);
-    if (wanted != CURL_POLL_REMOVE || job == NULL || !job->has_head)
-        web_engine_watch(lane->engine, fd,
-                         (wanted & CURL_POLL_IN ? EPOLLIN : 0U) | (wanted & CURL_POLL_OUT ? EPOLLOUT : 0U));
     struct web_socket *s = web_engine_socket(lane->engine, fd);
+    s->fd = fd;
+    s->wanted = (wanted & CURL_POLL_IN ? EPOLLIN : 0U) | (wanted & CURL_POLL_OUT ? EPOLLOUT : 0U);
+    if (wanted != CURL_POLL_REMOVE || job == NULL || !job->has_head)
+        web_engine_watch(lane->engine, fd, s->wanted);
     s->lane = wanted != CURL_POLL_REMOVE ? lane : NULL;
     web_socket_assign(s, wanted != CURL_POLL_REMOVE ? job : NULL);
     return 0;
@@ -227,10 +230,22 @@ static int web_engine_on_connect(void *context, int purpose, const struct web_cu
 
 /* ---- The life of a job ---- */
 
+/* libcurl closes a socket that is still connecting before it says so, and another thread may get its descriptor. So a
+ * job without a response is not watched while it is removed. The sockets that it still has afterwards are shared. */
+static void web_engine_watch_unanswered(struct web_job *job, bool watches)
+{
+    for (struct list *at = job->sockets.next; at != &job->sockets && !job->has_head; at = at->next) {
+        const struct web_socket *s = container_of(at, struct web_socket, link);
+        web_engine_watch(job->engine, s->fd, watches ? s->wanted : 0);
+    }
+}
+
 static void web_engine_detach(struct web_job *job, bool keeps_handle)
 {
+    web_engine_watch_unanswered(job, false);
     if (job->lane != NULL)
         (void)libcurl.multi_remove_handle(job->lane->multi, job->easy);
+    web_engine_watch_unanswered(job, true);
     while (!list_is_empty(&job->sockets))
         web_socket_assign(container_of(job->sockets.next, struct web_socket, link), NULL);
     libcurl.slist_free_all(job->headers); /* the handle's next request replaces its pointer */
