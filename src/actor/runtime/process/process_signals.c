@@ -239,7 +239,7 @@ static bool process_run_start(struct runtime *rt, struct worker *w, struct corou
         ticket_answer(from, (mesh_term){0});
     else
         ticket_drop(from);
-    c->self.stop = rc != MESH_OK;
+    c->self.stop = c->self.stop || rc != MESH_OK;
     process_after_user(c);
     return process_after_handler(rt, c, a, m, MESH_OK);
 }
