@@ -378,10 +378,12 @@ static ON_PATH bool process_take(struct worker *w, struct coroutine *c, struct a
 {
     bool alive;
     if (__builtin_expect(process_is_plain_call(w, a, m), 1)) {
+        c->self.access = ACCESS_UNDECLARED;
         process_accept_call(w, a, m);
         const int rc = process_run_call(w, c, a, m, payload_term(&m->body), true);
         alive = process_after_handler(c->self.runtime, c, a, m, rc);
     } else {
+        c->self.access = ACCESS_NONE;
         alive = m->traced ? process_handle_traced(w, c, a, m) : process_handle(w, c, a, m);
         if (alive && process_is_overloaded(a))
             overload_after_message(c->worker, a);

@@ -34,7 +34,7 @@ struct state_pin;
 
 enum { COROUTINES_RESERVED = 1024 };
 
-/* The access to the state that the handlers of a durable step have declared. */
+/* The access to the state that the handlers of one message have declared. */
 enum state_access {
     ACCESS_NONE,       /* no handler has begun */
     ACCESS_UNDECLARED, /* the latest has not called mesh_read_only, but all earlier ones have */
@@ -56,7 +56,7 @@ struct mesh_process {
     bool checkpoint;     /* … a snapshot, … */
     bool forget;         /* … or the deletion of its state */
     bool ending;         /* its final callbacks are running, with the reason below */
-    uint8_t access;      /* enum state_access; meaningful only in a durable step */
+    uint8_t access;      /* enum state_access */
     uint8_t reload;      /* enum reload_phase */
     struct runtime *runtime;
     struct coroutine *coroutine;

@@ -1,0 +1,111 @@
+/* Tests that what a callback requests affects its own process and message, and no other. */
+#include "support/check.h"
+
+#include <mesh.h>
+#include <mesh/describe.h>
+#include <mesh_test.h>
+
+#include "support/logged.h"
+
+static mesh_node *node;
+
+/* A message or an init_arg is a string of operations. */
+static int purse_run(mesh_process *self, void *state, mesh_term message)
+{
+    mesh_bytes script = {0};
+    int rc = MESH_OK;
+    (void)mesh_match(message, "~b", &script);
+    for (size_t i = 0; i < script.len && rc == MESH_OK; i++) {
+        switch (((const char *)script.data)[i]) {
+        case '+':
+            ++*(int *)state;
+            break;
+        case 'r':
+            rc = mesh_read_only(self);
+            break;
+        case 'x':
+            rc = mesh_stop(self, (mesh_term){0});
+            break;
+        default:
+            rc = MESH_EBADID;
+            break;
+        }
+    }
+    return rc;
+}
+
+static int purse_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
+{
+    const int rc = purse_run(self, state, message);
+    return rc != MESH_OK ? rc : mesh_replyf(from, "~i", *(int *)state);
+}
+
+static int begin(void **state)
+{
+    static const mesh_shape typed = {0};
+    const mesh_module purse = {.size = sizeof purse,
+                               .name = "Purse",
+                               .state_size = sizeof(int),
+                               .init = purse_run,
+                               .handle_call = purse_call,
+                               .shape = &typed};
+    const mesh_node_options options = {.size = sizeof options, .log = logged_sink};
+    (void)state;
+    logged_clear();
+    mesh_test_begin(0);
+    assert_int_equal(mesh_node_start(&options, &node), MESH_OK);
+    assert_int_equal(mesh_register_module(node, &purse), MESH_OK);
+    return mesh_register_capability(node, "c", NULL);
+}
+
+static int end(void **state)
+{
+    (void)state;
+    mesh_test_end();
+    return 0;
+}
+
+#define assert_call(id, script, reply)                                                                                 \
+    assert_string_equal(mesh_test_call(node, "c", "Purse", id, "\"" script "\""), reply)
+
+static void a_reader_survives_a_bad_id_after_another_process_has_written(void **state)
+{
+    (void)state;
+    assert_call("a", "+", "1");
+    assert_call("other", "+", "1");
+    assert_call("a", "r!", "MESH_ECRASHED");
+    assert_call("a", "", "1");
+}
+
+static void a_writer_crashes_over_a_bad_id_after_another_process_has_read(void **state)
+{
+    (void)state;
+    assert_call("a", "r", "0");
+    assert_call("other", "r", "0");
+    assert_call("a", "+!", "MESH_ECRASHED");
+    assert_call("a", "", "0");
+}
+
+static void a_supervised_process_can_stop_in_init(void **state)
+{
+    const mesh_child child = {
+        .id = "a", .module = "Purse", .name = "a", .init_arg = mesh_constant("\"x\""), .restart = MESH_TEMPORARY};
+    const mesh_supervisor spec = {.size = sizeof spec, .children = &child, .count = 1};
+    mesh_pid pid;
+    (void)state;
+    assert_int_equal(mesh_supervisor_start(node, &spec, &pid), MESH_OK);
+    mesh_test_settle();
+    assert_int_equal(mesh_whereis(node, "a", &pid), MESH_ENOPROCESS);
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, begin, end)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(a_reader_survives_a_bad_id_after_another_process_has_written),
+        TEST(a_writer_crashes_over_a_bad_id_after_another_process_has_read),
+        TEST(a_supervised_process_can_stop_in_init),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
