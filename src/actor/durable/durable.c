@@ -315,11 +315,6 @@ static bool durable_step(struct coroutine *c, struct actor *a, struct message *m
 {
     struct runtime *rt = c->self.runtime;
     const char *signal = NULL;
-    if (m->kind == MESSAGE_INFO && a->relations != NULL && a->relations->gate != NULL &&
-        reload_timers_end_replaced(rt, a->relations->gate->timers, m)) {
-        message_unref(rt, c->worker, m);
-        return true;
-    }
     durable_pace(c, a);
     int rc = durable_admit(rt, a, m, &signal);
     if (rc != MESH_OK)

@@ -155,7 +155,6 @@ void gate_release(struct gate *g)
     overlay_free(g->overlay);
     posts_free(g->posts);
     keys_free(g->keys);
-    free(g->timers);
     free(g);
 }
 

@@ -34,7 +34,6 @@ struct delivery;
 struct keys;
 struct overlay;
 struct posts;
-struct reload_timers;
 struct rows;
 struct runtime;
 struct schemas_check;
@@ -112,7 +111,6 @@ struct gate {
     struct posts *posts;                   /* outgoing posts, or NULL. Owner only */
     struct keys *keys;                     /* idempotency keys, or NULL. Owner only */
     struct delivery *delivery;             /* of the running step's saved message, or NULL. Owner only */
-    struct reload_timers *timers;          /* that restores have set after undone steps, or NULL. Owner only */
     struct schemas_check *checks;          /* that must pass before the step is saved. Owner only */
     mesh_bytes dormant_state;              /* owned: the loaded state, until the module starts. Owner only */
     struct store_version loaded;           /* when the activation began. Owner only */

@@ -156,7 +156,7 @@ static bool undo_in_place(struct coroutine *c, bool *has_state)
     if (!reload_rollback_changes(c, &u->point))
         return false;
     undo_end(c);
-    return !restores || reload_restore_state(c, mesh_buf_term(&saved), &g->timers, has_state);
+    return !restores || reload_restore_state(c, mesh_buf_term(&saved), has_state);
 }
 
 /* Whether a repeat of the call would be refused too. */

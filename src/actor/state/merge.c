@@ -13,6 +13,7 @@
 #include "actor/runtime/process/relations.h"
 #include "actor/runtime/process/state_pins.h"
 #include "actor/runtime/reload/instance.h"
+#include "actor/runtime/reload/reload.h"
 #include "actor/runtime/routing/shard.h"
 #include "actor/runtime/routing/shard_table.h"
 #include "actor/runtime/runtime.h"
@@ -152,7 +153,11 @@ static int merge_replace_state(struct coroutine *c, struct actor *a, const struc
     if (module->terminate != NULL && !atomic_load_explicit(&a->class->module->skips_terminate, memory_order_relaxed))
         module->terminate(&c->self, actor_state(a), process_atom_term("shutdown", space));
     state_pins_reset(c->self.runtime, a);
+    struct reload_trial trial = {.first_serial = runtime_ref(c->self.runtime)}, *outer = c->trial;
+    c->trial = &trial;
     const int rc = module->restore(&c->self, actor_state(a), merge->incoming.snapshot);
+    c->trial = outer;
+    reload_timers_replace(c->self.runtime, a, &trial);
     process_after_user(c);
     if (rc != MESH_OK)
         process_blame(&c->self, "restore", rc, NULL);

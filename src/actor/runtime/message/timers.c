@@ -187,8 +187,7 @@ int timers_send_unlimited(struct runtime *rt, struct timers_delay delay, uint64_
     if (atomic_load_explicit(&rt->stopping, memory_order_relaxed))
         return MESH_ESTOPPING;
     struct worker *w = worker_enter();
-    const struct coroutine *c = coroutine_here();
-    coroutine_note_effect(c);
+    coroutine_note_effect(coroutine_here());
     struct worker *own = w != NULL && w->runtime == rt ? w : NULL;
     struct message_cache *cache = own != NULL ? &own->messages : NULL;
     struct message *m = message_get(&rt->messages, cache);
@@ -197,7 +196,7 @@ int timers_send_unlimited(struct runtime *rt, struct timers_delay delay, uint64_
         rc = timers_create_series(m, delay.ms * 1000000);
     if (rc == MESH_OK) {
         m->kind = MESSAGE_INFO;
-        m->ref = rt->reloads != NULL || (c != NULL && c->gate != NULL) ? runtime_ref(rt) : 0; /* its serial: reload.h */
+        m->ref = runtime_ref(rt); /* its serial: reload.h */
         backlog_charge_payload(rt, m);
         timers_start(rt, own, number, m, clock_now_ns() + delay.ms * 1000000, timer);
     } else if (m != NULL) {

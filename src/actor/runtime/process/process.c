@@ -306,7 +306,7 @@ bool process_handle(struct worker *w, struct coroutine *c, struct actor *a, stru
     if (__builtin_expect(m->by_pid, 0)) {
         if (m->pid != actor_number(a))
             return process_reject_stale_pid(rt, w, a, m);
-        if (timers_is_cancelled_tick(m))
+        if (timers_is_cancelled_tick(m) || reload_timers_end_replaced(rt, a, m))
             return process_skip_tick(rt, w, a, m);
     }
     if (__builtin_expect(m->kind == MESSAGE_CALL && process_call_has_expired(w, m), 0))

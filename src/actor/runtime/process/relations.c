@@ -39,6 +39,7 @@ void relations_free(struct relations *relations)
         block_release(relations->parent);
     relations_drop_unknown_fields(relations);
     free(relations->overload);
+    free(relations->timers);
     free(relations);
 }
 

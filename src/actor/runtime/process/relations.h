@@ -17,6 +17,7 @@ struct message;
 struct audience;
 struct overload_process;
 struct owned_transfers;
+struct reload_timers;
 
 /* The limit for each of a process's subscriptions, groups in a scope, and monitors. Links need none, because there is
  * at most one to each process. */
@@ -56,6 +57,7 @@ struct relations {
     mesh_term *unknown_fields; /* a map of the restored fields that its module does not know, or NULL: typed_state.h */
     struct owned_transfers *transfers; /* of its fetches, or NULL: fetch_hooks.h */
     struct overload_process *overload; /* owned; NULL unless calls have expired lately: overload.h */
+    struct reload_timers *timers;      /* owned; those that have replaced earlier ones, or NULL: reload.h */
 };
 
 /* Returns the actor's relations, and allocates them on first use. */

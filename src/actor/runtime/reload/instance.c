@@ -53,11 +53,8 @@ static void instance_stop(struct runtime *rt, struct actor *a)
 
 void instance_end(struct runtime *rt, struct actor *a)
 {
-    struct instance *instance = instance_of(a);
     instance_stop(rt, a);
-    free(instance->timers);
-    instance->timers = NULL;
-    instance->is_parked = false;
+    instance_of(a)->is_parked = false;
 }
 
 /* ---- Starts ---- */

@@ -15,15 +15,13 @@
 #include "actor/runtime/reload/versions.h"
 
 struct coroutine;
-struct reload_timers;
 
 /* Owner only, except that the sweep reads `version` under the shard's lock. */
 struct instance {
     _Atomic(struct module_version *) version; /* whose callbacks run; NULL until the module starts */
     void *state;
-    struct version_use use;       /* as counted: it differs from `version` during a start or a switch */
-    struct reload_timers *timers; /* that its switches have set, or NULL */
-    bool is_parked;               /* a MESSAGE_RELOAD waits for its deferred replies */
+    struct version_use use; /* as counted: it differs from `version` during a start or a switch */
+    bool is_parked;         /* a MESSAGE_RELOAD waits for its deferred replies */
 };
 
 /* a->class->reloadable is set. */

@@ -98,7 +98,7 @@ int reload_try_restore(struct coroutine *c, struct module_version *v, mesh_term 
     struct actor *a = c->self.actor;
     const uint16_t flags = atomic_load_explicit(&a->flags, memory_order_relaxed);
     struct reload_trial trial = {.first_serial = runtime_ref(rt)};
-    struct reload_trial *outer = c->trial; /* of a start that may yet fall back to `init` */
+    struct reload_trial *outer = c->trial; /* of a merge, or of a start that may yet fall back to `init` */
     assert((outer == NULL || c->self.reload == RELOAD_NONE) && instance_of(a)->state == NULL);
     c->trial = &trial;
     if (c->gate != NULL)
@@ -109,8 +109,8 @@ int reload_try_restore(struct coroutine *c, struct module_version *v, mesh_term 
         rc = reload_try_snapshot(c, a);
     if (rc != MESH_OK)
         reload_undo_restore(c, rc, flags);
-    else if (c->self.reload == RELOAD_RESTORE)
-        reload_timers_replace(rt, &instance_of(a)->timers, &trial);
+    else if (c->self.reload == RELOAD_RESTORE || outer != NULL)
+        reload_timers_replace(rt, a, &trial);
     if (rc == MESH_OK)
         atomic_store_explicit(&v->has_accepted, true, memory_order_relaxed);
     free(trial.timers);
@@ -243,8 +243,7 @@ static bool reload_restore_instance(struct coroutine *c, struct actor *a, mesh_t
 }
 
 /* The actor has room for one state, so the old one ends first, and no task may be left that uses it. */
-static bool reload_restore_in_actor(struct coroutine *c, struct actor *a, mesh_term snapshot,
-                                    struct reload_timers **timers, bool *has_state)
+static bool reload_restore_in_actor(struct coroutine *c, struct actor *a, mesh_term snapshot, bool *has_state)
 {
     struct reload_trial trial = {.first_serial = runtime_ref(c->self.runtime)};
     reload_terminate(c, a);
@@ -257,11 +256,11 @@ static bool reload_restore_in_actor(struct coroutine *c, struct actor *a, mesh_t
     c->trial = &trial;
     *has_state = a->class->module->ops.restore(&c->self, actor_state(a), snapshot) == MESH_OK;
     c->trial = NULL;
-    reload_timers_replace(c->self.runtime, timers, &trial);
+    reload_timers_replace(c->self.runtime, a, &trial);
     return *has_state;
 }
 
-bool reload_restore_state(struct coroutine *c, mesh_term snapshot, struct reload_timers **timers, bool *has_state)
+bool reload_restore_state(struct coroutine *c, mesh_term snapshot, bool *has_state)
 {
     struct actor *a = c->self.actor;
     c->deadline_ns = 0;
@@ -269,7 +268,7 @@ bool reload_restore_state(struct coroutine *c, mesh_term snapshot, struct reload
     c->self.reload = RELOAD_RESTORE;
     user_begin(c->worker);
     const bool is_restored = a->class->reloadable ? reload_restore_instance(c, a, snapshot)
-                                                  : reload_restore_in_actor(c, a, snapshot, timers, has_state);
+                                                  : reload_restore_in_actor(c, a, snapshot, has_state);
     (void)process_after_user(c);
     c->self.reload = RELOAD_NONE;
     if (is_restored && actor_has_clients(a))
@@ -329,10 +328,6 @@ bool reload_intercept(struct coroutine *c, struct actor *a, struct message *m, b
     *alive = true;
     if (m->kind == MESSAGE_RELOAD)
         return reload_postpones(c, a, m);
-    if (reload_timers_end_replaced(rt, instance_of(a)->timers, m)) {
-        message_unref(rt, c->worker, m);
-        return true;
-    }
     if (!reload_is_due(rt, a) || !reload_precedes(m) || reload_owes_reply(a) ||
         lease_has_expired(&rt->lease, c->worker->now_ns))
         return false;

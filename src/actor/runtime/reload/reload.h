@@ -53,9 +53,8 @@ bool reload_find_switch(struct runtime *rt, uint64_t began_ns, mesh_reason *proc
 int reload_try_restore(struct coroutine *c, struct module_version *v, mesh_term snapshot, bool *is_undone);
 
 /* Replaces the state of a durable process with a saved one, like a switch to its own version, on any node. Runs in a
- * step. False: the activation must end; *has_state is cleared if nothing is left to terminate.
- * timers: the process's list for reload_timers_end_replaced, unless the node is reloadable. */
-bool reload_restore_state(struct coroutine *c, mesh_term snapshot, struct reload_timers **timers, bool *has_state);
+ * step. False: the activation must end; *has_state is cleared if nothing is left to terminate. */
+bool reload_restore_state(struct coroutine *c, mesh_term snapshot, bool *has_state);
 
 /* Sends a MESSAGE_RELOAD to every process that is behind, at the pace of sweep.h. Any thread without a runtime lock. */
 void reload_start_sweep(struct runtime *rt);
@@ -64,8 +63,8 @@ void reload_start_sweep(struct runtime *rt);
  *
  * A restore sets the timers that a process needs, but a process that switches still has its old ones. So a timer that
  * the restore of a switch sets for its own process replaces the earlier ones with the same message. Timers cannot be
- * found by their process, so the replaced ones are dropped when they arrive. On a reloadable node and in a durable
- * step, the `ref` of a timer's message is a serial number. */
+ * found by their process, so the replaced ones are dropped when they arrive. The `ref` of a timer's message is
+ * a serial number. */
 
 /* timers_send_after for user code. It records the timers that a trial sets for its own process, and ignores
  * those of an old terminate. */
@@ -75,9 +74,9 @@ MUST_CHECK int reload_timers_send_after(struct runtime *rt, struct timers_delay 
 /* The first cancels the timers of a trial, and returns whether all were still pending. The second makes them replace
  * the earlier ones, and takes over the trial's list. Both run as user code. */
 bool reload_timers_cancel(struct runtime *rt, struct reload_trial *trial);
-void reload_timers_replace(struct runtime *rt, struct reload_timers **kept, struct reload_trial *trial);
+void reload_timers_replace(struct runtime *rt, struct actor *a, struct reload_trial *trial);
 
 /* Returns whether m is the message of a timer that was replaced, and ends that timer if it repeats. */
-bool reload_timers_end_replaced(const struct runtime *rt, const struct reload_timers *list, const struct message *m);
+bool reload_timers_end_replaced(const struct runtime *rt, const struct actor *a, const struct message *m);
 
 #endif

@@ -5,6 +5,7 @@
 
 #include "actor/runtime/message/signals.h"
 #include "actor/runtime/message/timers.h"
+#include "actor/runtime/process/relations.h"
 #include "actor/runtime/runtime.h"
 #include "base/term/nil.h"
 #include "base/util/array.h"
@@ -77,11 +78,12 @@ bool reload_timers_cancel(struct runtime *rt, struct reload_trial *trial)
 }
 
 /* The timers of earlier switches are cancelled, so that many reloads do not fill the limit on timers. */
-void reload_timers_replace(struct runtime *rt, struct reload_timers **kept, struct reload_trial *trial)
+void reload_timers_replace(struct runtime *rt, struct actor *a, struct reload_trial *trial)
 {
-    struct reload_timers *list = trial->timers, *old = *kept;
+    struct reload_timers *list = trial->timers;
     if (list == NULL)
         return;
+    struct reload_timers *old = relations_of(a)->timers;
     const size_t count = list->count;
     qsort(list->at, count, sizeof *list->at, reload_timers_compare);
     for (size_t i = 0; old != NULL && i < old->count; i++) {
@@ -93,11 +95,12 @@ void reload_timers_replace(struct runtime *rt, struct reload_timers **kept, stru
     qsort(list->at, list->count, sizeof *list->at, reload_timers_compare);
     free(old);
     trial->timers = NULL;
-    *kept = list;
+    a->relations->timers = list;
 }
 
-bool reload_timers_end_replaced(const struct runtime *rt, const struct reload_timers *list, const struct message *m)
+bool reload_timers_end_replaced(const struct runtime *rt, const struct actor *a, const struct message *m)
 {
+    const struct reload_timers *list = a->relations != NULL ? a->relations->timers : NULL;
     if (list == NULL || m->kind != MESSAGE_INFO || !m->expired || m->ref == 0)
         return false;
     const struct reload_timer *later =
