@@ -29,6 +29,7 @@ static struct {
     char infos[256];
     mesh_from owed;
     mesh_timer timer;
+    int error; /* of the operation 'e' */
 } seen;
 
 struct narrow {
@@ -93,6 +94,8 @@ static int run_operation(mesh_process *self, char operation, int *number)
         return ++*number, MESH_OK;
     case '!':
         return MESH_ENOMATCH;
+    case 'e':
+        return seen.error;
     case '?': /* refuses large numbers */
         return *number >= 2 ? mesh_crashf(self, "{:too_large, ~i}", *number) : MESH_OK;
     case 't':
@@ -585,6 +588,27 @@ static void a_snapshot_that_no_version_reads_rejects_none(void **state)
     assert_string_equal(call("b", ""), "{2, 0}");
 }
 
+static void a_transient_error_of_restore_selects_no_old_code(void **state)
+{
+    static const int errors[] = {MESH_ETIMEOUT, MESH_ECRASHED, MESH_EBUSY, MESH_ENOMEM, MESH_ESYSTEM, MESH_EINIT};
+    (void)state;
+    start(cell(1));
+    assert_string_equal(call("a", "+"), "{1, 1}");
+    assert_string_equal(reload(2), "1 0 0 0");
+    passivate();
+    seen.restore[2] = "e";
+    for (size_t i = 0; i < sizeof errors / sizeof *errors; i++) {
+        seen.error = errors[i];
+        assert_string_equal(call("a", ""), "MESH_EINIT");
+        mesh_test_advance(6000);
+    }
+    seen.restore[3] = "!"; /* nor does it on the way back from a refusal */
+    assert_string_equal(reload(3), "0 0 0 0");
+    assert_string_equal(call("a", ""), "MESH_EINIT");
+    seen.error = MESH_OK;
+    assert_string_equal(call("a", ""), "{2, 1}");
+}
+
 static int refuse_snapshot(mesh_process *self, const void *state, mesh_buf *out)
 {
     (void)self, (void)state, (void)out;
@@ -1003,6 +1027,7 @@ int main(void)
         BOTH(a_refusal_leaves_the_process_on_the_old_code),
         BOTH(a_version_that_refuses_everything_leaves_all_ids_usable),
         BOTH(a_snapshot_that_no_version_reads_rejects_none),
+        BOTH(a_transient_error_of_restore_selects_no_old_code),
         PLAIN(a_failing_snapshot_is_no_fault_of_the_new_version),
         BOTH(a_version_that_cannot_save_is_refused),
         PLAIN(another_build_ends_a_quarantine),

@@ -79,17 +79,27 @@ static int instance_init(mesh_process *self, void *state, mesh_term init_arg)
     return instance_end_start(self, NULL, rc);
 }
 
+/* Whether the result of a restore says that the snapshot does not fit. Any other failure, such as that of a call, may
+ * be transient, and an earlier version could misread what this one has written. */
+static bool instance_is_refusal(const mesh_process *self, int rc)
+{
+    if (rc == MESH_ECRASHED) /* from mesh_crash or an exception, unless a callee has crashed or refused */
+        return self->reason.data != NULL && mesh_match(payload_term(&self->reason), "{:refused, _}") != MESH_OK;
+    return rc == MESH_ENOMATCH || rc == MESH_EINVAL || rc == MESH_EBADTERM || rc == MESH_EBADJSON ||
+           rc == MESH_ETOOBIG || rc == MESH_ENOROW || rc == MESH_ENOSTORE;
+}
+
 /* Offers a snapshot that `newest` has refused to the earlier versions, so that an id which was passivated during a
  * reload fares like one that was running. Keeps the first reason if none accepts it. */
 __attribute__((noinline, cold)) static bool instance_fall_back(struct coroutine *c, struct module_version *newest,
-                                                               mesh_term snapshot)
+                                                               mesh_term snapshot, int rc)
 {
     mesh_process *self = &c->self;
     mesh_term reason = {0};
     struct module_version *v = newest;
+    process_blame(self, "restore", rc, NULL);
     bool goes_on = mesh_term_keep(payload_term(&self->reason), &reason) == MESH_OK;
-    int rc = MESH_EINIT;
-    for (int i = 1; goes_on && rc != MESH_OK && i < INSTANCE_RESTORES_MAX && v->previous != NULL; i++) {
+    for (int i = 1; goes_on && instance_is_refusal(self, rc) && i < INSTANCE_RESTORES_MAX && v->previous != NULL; i++) {
         v = version_serving_from(v->previous);
         payload_drop(&self->reason);
         rc = reload_try_restore(c, v, snapshot, &goes_on);
@@ -116,7 +126,7 @@ static int instance_restore(mesh_process *self, void *state, mesh_term snapshot)
         rc = reload_try_restore(c, newest, snapshot, &is_undone);
     else if (instance_create_state(c, newest))
         rc = newest->module.ops.restore(self, instance_of(self->actor)->state, snapshot);
-    if (rc != MESH_OK && is_undone && instance_fall_back(c, newest, snapshot))
+    if (is_undone && instance_is_refusal(self, rc) && instance_fall_back(c, newest, snapshot, rc))
         return instance_end_start(self, newest, MESH_OK);
     return instance_end_start(self, NULL, rc);
 }

@@ -75,11 +75,10 @@ static bool reload_end_trial_step(struct coroutine *c, bool accepted)
     return is_undone;
 }
 
-/* Takes back the requests of a restore that has failed with rc, and frees its state. */
-static void reload_undo_restore(struct coroutine *c, int rc, uint16_t flags)
+/* Takes back the requests of a restore that has failed, and frees its state. */
+static void reload_undo_restore(struct coroutine *c, uint16_t flags)
 {
     struct actor *a = c->self.actor;
-    process_blame(&c->self, "restore", rc, NULL);
     (void)reload_timers_cancel(c->self.runtime, c->trial);
     if (c->gate == NULL && actor_has_transfers(a))
         c->self.runtime->fetches.withdraw(c, true);
@@ -108,7 +107,7 @@ int reload_try_restore(struct coroutine *c, struct module_version *v, mesh_term 
     if (rc == MESH_OK && c->self.reload == RELOAD_RESTORE)
         rc = reload_try_snapshot(c, a);
     if (rc != MESH_OK)
-        reload_undo_restore(c, rc, flags);
+        reload_undo_restore(c, flags);
     else if (c->self.reload == RELOAD_RESTORE || outer != NULL)
         reload_timers_replace(rt, a, &trial);
     if (rc == MESH_OK)
@@ -156,9 +155,11 @@ static bool reload_replace_state(struct coroutine *c, struct actor *a, struct mo
     const struct reload_side old = reload_exchange(a, (struct reload_side){.version = v});
     bool is_undone;
     c->self.reload = RELOAD_RESTORE;
-    if (reload_try_restore(c, v, snapshot, &is_undone) == MESH_OK) {
+    const int rc = reload_try_restore(c, v, snapshot, &is_undone);
+    if (rc == MESH_OK) {
         reload_retire(c, a, old);
     } else {
+        process_blame(&c->self, "restore", rc, NULL);
         (void)reload_exchange(a, old);
         if (is_undone)
             atomic_store_explicit(&v->has_refused, true, memory_order_relaxed);

@@ -49,7 +49,7 @@ bool reload_switch(struct coroutine *c, struct actor *a, struct message *m);
 bool reload_find_switch(struct runtime *rt, uint64_t began_ns, mesh_reason *process);
 
 /* Runs the restore of the version v on a new state, as a trial. Runs as user code. After an error the process has no
- * state and c->self has a reason; *is_undone is false if its activation cannot continue. */
+ * state; *is_undone is false if its activation cannot continue. */
 int reload_try_restore(struct coroutine *c, struct module_version *v, mesh_term snapshot, bool *is_undone);
 
 /* Replaces the state of a durable process with a saved one, like a switch to its own version, on any node. Runs in a
