@@ -152,7 +152,7 @@ static bool undo_in_place(struct coroutine *c, bool *has_state)
         return false;
     gate_undo_output(g, c->worker);
     if (actor_has_clients(a))
-        c->self.runtime->clients.on_undo(c);
+        c->self.runtime->clients.on_undo(c, restores);
     if (!reload_rollback_changes(c, &u->point))
         return false;
     undo_end(c);
@@ -199,13 +199,6 @@ static bool undo_by_ending(struct coroutine *c, const struct process_ending *e, 
     return !gone;
 }
 
-/* Whether a tentative process erases what it has saved. The handler has not chosen this refusal, so a state that has
- * had an effect stays, as after a timeout. */
-static bool undo_may_erase(const struct gate *g)
-{
-    return g->hash != 0 && g->posts == NULL && !g->has_effect;
-}
-
 /* A process may pass a client's value on, so other calls and casts are undone too. They fail as in a crash. So do those
  * whose fetch is refused, since a crash would use up the attempts of the open ones. */
 static bool undo_accepts(struct coroutine *c, const struct message *m, int rc, mesh_buf *refusal)
@@ -246,15 +239,7 @@ bool undo_step(struct coroutine *c, struct message *m, int rc, bool *alive)
     if (m != NULL)
         message_unref(rt, c->worker, m);
     *alive = true;
-    const bool is_stranger = c->self.forget && actor_is_tentative(c->self.actor); /* see serve.c */
-    if (is_stranger && undo_may_erase(g)) {
-        gate_undo_output(g, c->worker);
-        undo_reply(c, call, false);
-        undo_end(c);
-        *alive = !process_end(rt, c->worker, c, c->self.actor, &e);
-        return true;
-    }
-    if (c->trial != NULL && !may_owe_reply && !is_stranger && undo_in_place(c, &e.started)) {
+    if (c->trial != NULL && !may_owe_reply && undo_in_place(c, &e.started)) {
         undo_reply(c, call, uses_key);
         return true;
     }

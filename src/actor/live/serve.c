@@ -9,13 +9,14 @@
  * end between another thread's reply and the signal that reports it.
  *
  * A call without a reply is no refusal: its handler may have done its work. So that call confirms the process too, if
- * the work has had an effect that erasing the state would not undo. */
+ * the work has had an effect that erasing the state would not undo. A failed step erases nothing that is saved. */
 #include "actor/live/serve.h"
 
 #include <assert.h>
 
 #include "actor/durable/durable.h"
 #include "actor/durable/gate.h"
+#include "actor/durable/rows.h"
 #include "actor/durable/undo.h"
 #include "actor/live/audience.h"
 #include "actor/live/clients.h"
@@ -145,10 +146,18 @@ static void serve_on_tick(struct coroutine *c, struct actor *a)
 
 /* ---- Calls that run the handler ---- */
 
+static uint32_t serve_count_jobs(const struct gate *g)
+{
+    return rows_count(g->rows, STORE_REMINDER) + rows_count(g->rows, STORE_FETCH);
+}
+
+/* What `init` has done does not count, or its timer or reminder would let any stranger leave a state. */
 static void serve_watch(struct coroutine *c, struct actor *a, struct message *m)
 {
-    if (audience_of(a)->watched++ == 0 && c->gate != NULL)
-        c->gate->has_effect = false; /* otherwise a timer in `init` would let any stranger leave a state */
+    if (audience_of(a)->watched++ == 0 && c->gate != NULL) {
+        c->gate->has_effect = false;
+        audience_of(a)->init_jobs = serve_count_jobs(c->gate);
+    }
     m->watched = true;
 }
 
@@ -227,13 +236,15 @@ int serve_run(struct coroutine *c, struct actor *a, struct message *m, mesh_term
 /* ---- Outcomes ---- */
 
 /* Whether this outcome of a watched call confirms a tentative process. A handler may drop a call to turn a stranger
- * away, after it has asked another process about them. So only a post outweighs a drop. */
+ * away, after it has asked another process about them. So only saved work outweighs a drop. */
 static bool serve_confirms(const struct coroutine *c, uint64_t outcome)
 {
     if (outcome == CLIENTS_ACCEPTED || outcome == CLIENTS_REFUSED)
         return outcome == CLIENTS_ACCEPTED;
     assert((c->gate != NULL) == c->self.actor->class->durable);
-    return c->gate != NULL && (c->gate->posts != NULL || (outcome == CLIENTS_EXPIRED && c->gate->has_effect));
+    return c->gate != NULL &&
+           (c->gate->posts != NULL || serve_count_jobs(c->gate) > audience_of(c->self.actor)->init_jobs ||
+            (outcome == CLIENTS_EXPIRED && c->gate->has_effect));
 }
 
 /* Acts on the outcome of a watched call. id: of its join, or 0. is_late: it comes as a signal. */
@@ -356,9 +367,12 @@ static void serve_lose_changed(struct coroutine *c, struct list *clients, bool a
 }
 
 /* The held events may be of the undone step, and so may the presence that was last sent to a gateway. */
-void serve_on_undo(struct coroutine *c)
+void serve_on_undo(struct coroutine *c, bool restores)
 {
     struct audience *r = audience_of(c->self.actor);
+    if (restores || r->watched == 0) /* the failure ends the other watched calls, or has ended them */
+        actor_confirm(c->self.actor);
+    audience_schedule(c, c->worker);
     serve_lose_changed(c, &r->pending, !list_is_empty(&r->held));
     serve_lose_changed(c, &r->joined, false);
     for (struct list *link = r->outlets.next; link != &r->outlets; link = link->next)

@@ -50,8 +50,8 @@ struct client_hooks {
     void (*reset)(struct coroutine *c);
     /* A reload has switched the process to another version of its module, or that version has refused its state. */
     void (*on_reload)(struct coroutine *c, bool has_switched);
-    /* The running durable step is being undone, and its events with it. */
-    void (*on_undo)(struct coroutine *c);
+    /* The running durable step is being undone, and its events with it. restores: the state will be replaced. */
+    void (*on_undo)(struct coroutine *c, bool restores);
     /* Whether this reply refuses a request. Any thread. */
     bool (*is_refusal)(mesh_term reply);
     /* The process has ended. Any thread. */

@@ -260,7 +260,7 @@ static void a_failed_step_erases_no_state_that_has_had_an_effect(void **state)
         assert_string_equal(mesh_test_call(node, "app", "Room", kept[i], ":dump"), "\"{1, 1, 0.0, 0, 0, [1]}\"");
 }
 
-static void a_failure_beside_a_deferred_request_leaves_nothing(void **state)
+static void a_deferred_request_leaves_a_state_only_if_a_failure_drops_it(void **state)
 {
     const mesh_request to = {.capability = "app", .module = "Room", .id = mesh_str("new")};
     const mesh_identity who = {.subject = mesh_str("eve")};
@@ -271,7 +271,7 @@ static void a_failure_beside_a_deferred_request_leaves_nothing(void **state)
         assert_int_not_equal(rows_of("new"), 0);
         assert_string_equal(request("new", changes ? "buy" : "claim", too_long, new_key()), TOO_BIG);
         mesh_test_advance(1000);
-        assert_int_equal(rows_of("new"), 0);
+        assert_int_equal(rows_of("new") > 0, changes);
     }
 }
 
@@ -293,7 +293,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(stored_refusals_are_limited_for_each_subject, set_up, tear_down),
         cmocka_unit_test_setup_teardown(dropped_requests_count_as_refusals, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_failed_step_erases_no_state_that_has_had_an_effect, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_failure_beside_a_deferred_request_leaves_nothing, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_deferred_request_leaves_a_state_only_if_a_failure_drops_it, set_up,
+                                        tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
