@@ -99,6 +99,11 @@ template <> struct codec<binary> {
 namespace detail
 {
 
+// A MESH_ETOOBIG for which a client is refused with the reason "join_data_too_large".
+struct large_join_data : error {
+    using error::error;
+};
+
 // Returns false if the client is gone, and throws any other error.
 inline bool found_client(int number, const char *doing)
 {

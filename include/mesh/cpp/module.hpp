@@ -106,6 +106,9 @@ inline int crash_unknown(mesh_process *self) noexcept
     } catch (const bad_json &e) {
         mesh_cpp_crash(self, "bad_json", nullptr, e.problem());
         return MESH_EBADJSON; // by which the library knows that a client's value may be the cause
+    } catch (const large_join_data &) {
+        mesh_crashf(self, ":join_data_too_large");
+        return MESH_ETOOBIG;
     } catch (const error &e) {
         return e.number() != MESH_OK ? e.number() : MESH_EINVAL;
     } catch (const std::exception &e) {

@@ -345,7 +345,7 @@ class process
         return count;
     }
     // These attach a value to a join: private data, or presence metadata, which is a struct or map that all clients
-    // see. They return false if the client is gone. A value that is too large refuses the call with the status 413.
+    // see. They return false if the client is gone. A value that is too large throws MESH_ETOOBIG.
     template <class T> bool set_data(const client &who, const T &data)
     {
         return attach(mesh_client_set_data, who, data, "setting the data of a join");
@@ -439,7 +439,7 @@ class process
         const detail::message_of<T> encoded(what);
         const int number = encoded.error() != MESH_OK ? encoded.error() : set(self_, who.id, encoded.view());
         if (number == MESH_ETOOBIG)
-            refuse(413, "join_data_too_large");
+            throw detail::large_join_data(number, doing);
         return detail::found_client(number, doing);
     }
 

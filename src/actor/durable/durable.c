@@ -294,7 +294,7 @@ static bool durable_run_step(struct coroutine *c, struct actor *a, struct messag
     const bool housekeeping = durable_is_housekeeping(m), of_client = m->client,
                runs_handler = (m->kind <= MESSAGE_DOWN && !housekeeping) || m->kind == MESSAGE_START;
     struct undo undo;
-    if ((of_client || actor_has_clients(a) || actor_has_transfers(a)) && m->kind <= MESSAGE_CAST &&
+    if ((of_client || actor_has_clients(a) || actor_has_transfers(a)) && m->kind <= MESSAGE_DOWN &&
         m->once != MESSAGE_ONCE_POST && c->gate->has_snapshot)
         undo_begin(c, &undo);
     bool alive = process_handle(c->worker, c, a, m);

@@ -4,14 +4,12 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include <mesh/describe.h>
-
 #include "actor/durable/durable.h"
 #include "actor/durable/keys/keys.h"
 #include "actor/durable/posts/posts_queues.h"
 #include "actor/durable/tables/overlay.h"
 #include "actor/runtime/call/ticket.h"
-#include "actor/runtime/metrics/tracing.h"
+#include "actor/runtime/process/bad_value.h"
 #include "actor/runtime/process/process_activation.h"
 #include "actor/runtime/process/state_pins.h"
 #include "actor/runtime/reload/instance.h"
@@ -19,7 +17,6 @@
 #include "actor/state/state.h"
 #include "base/term/local_buf.h"
 #include "base/util/bytes.h"
-#include "base/util/clock.h"
 
 /* Returns the bytes of the state's struct, or none if they are too many or a task may be writing them. */
 static mesh_bytes undo_object_of(const struct coroutine *c)
@@ -58,67 +55,6 @@ void undo_end(struct coroutine *c)
     c->trial = NULL;
 }
 
-/* ---- The errors that a client can cause ---- */
-
-static bool undo_is_typed(const struct coroutine *c)
-{
-    return mesh_shape_is_typed_(actor_module(c->self.actor)->declared.shape);
-}
-
-static bool undo_is_bad_value(int rc)
-{
-    return rc == MESH_ETOOBIG || rc == MESH_EBADID || rc == MESH_EBADNAME || rc == MESH_EBADJSON;
-}
-
-/* Returns the HTTP status of the refusal, or 0 for a crash. A typed method passes on every error that it does not
- * catch, whereas a handler in C returns most of them in order to crash. */
-static unsigned undo_status_of(const struct coroutine *c, int rc)
-{
-    static const uint16_t statuses[] = {
-        [MESH_EBADID] = 400,   [MESH_EBADNAME] = 400,   [MESH_EBADTERM] = 400, [MESH_EINVAL] = 400,
-        [MESH_ENOMATCH] = 400, [MESH_ECYCLE] = 400,     [MESH_ENOROW] = 404,   [MESH_ETOOBIG] = 413,
-        [MESH_ELIMIT] = 429,   [MESH_EBUSY] = 429,      [MESH_EBACKOFF] = 429, [MESH_ESUSPENDED] = 429,
-        [MESH_EBADURL] = 400,  [MESH_EBADHEADER] = 400, [MESH_EEXISTS] = 409,  [MESH_ENOREPLY] = 500,
-        [MESH_ECRASHED] = 500, [MESH_EINIT] = 500,      [MESH_EBADJSON] = 400, [MESH_EBADCRON] = 400,
-        [MESH_ENOZONE] = 400};
-    const bool is_listed = rc > 0 && (size_t)rc < sizeof statuses / sizeof *statuses;
-    return is_listed && (undo_is_bad_value(rc) || undo_is_typed(c)) ? statuses[rc] : 0;
-}
-
-static void undo_log(struct coroutine *c, int rc)
-{
-    struct actor *a = c->self.actor;
-    uint8_t space[MESSAGE_INLINE];
-    const mesh_term reason = process_reason_of(c, rc, space);
-    mesh_reason text;
-    tracing_fail(c, rc, reason);
-    log_limited(&c->self.runtime->log, &c->self.runtime->state->log_undone, clock_now_ns(), MESH_LOG_WARN,
-                "handler failed; message refused", log_name("module", a->class->module_name),
-                log_name("capability", a->class->capability_name),
-                log_bytes("id", (mesh_bytes){actor_id(a), a->id_len}),
-                log_bytes("reason", mesh_str(mesh_inspect_text(reason, text.text, sizeof text.text))));
-    payload_drop(&c->self.reason);
-}
-
-/* The client learns only a name, because the reason of another process may be private. */
-bool undo_build_refusal(struct coroutine *c, int rc, mesh_buf *refusal)
-{
-    unsigned status = undo_status_of(c, rc);
-    const char *name = mesh_error_name(rc);
-    if (rc == MESH_ECRASHED && status != 0 && c->self.reason.data != NULL) {
-        const mesh_term reason = payload_term(&c->self.reason);
-        const bool is_refused = mesh_match(reason, "{:refused, _}") == MESH_OK;
-        name = is_refused ? "refused" : "bad_result";
-        status = is_refused || mesh_match(reason, "{:bad_result, _}") == MESH_OK ? 400 : 0;
-    }
-    if (status == 0 || mesh_build(refusal, "{:error, ~u, %{reason: ~s}}", status, name) != MESH_OK)
-        return false;
-    undo_log(c, rc);
-    return true;
-}
-
-/* ---- Undoing ---- */
-
 /* A step that has changed rows, tables or timers may have noted that behind a pointer, where no comparison sees it. */
 static bool undo_shows_change(struct coroutine *c, const struct undo *u)
 {
@@ -141,7 +77,7 @@ static bool undo_in_place(struct coroutine *c, bool *has_state)
     const bool restores = c->self.access != ACCESS_READS && undo_shows_change(c, u);
     LOCAL_BUF(saved);
     /* Only a destructor would drop the deferred replies that the discarded state holds. */
-    if (restores && !undo_is_typed(c) && atomic_load_explicit(&a->unreplied, memory_order_relaxed) > 0)
+    if (restores && !actor_is_typed(a) && atomic_load_explicit(&a->unreplied, memory_order_relaxed) > 0)
         return false;
     g->indivisible = true;
     c->self.stop = c->self.checkpoint = c->self.forget = false;
@@ -199,22 +135,6 @@ static bool undo_by_ending(struct coroutine *c, const struct process_ending *e, 
     return !gone;
 }
 
-/* A process may pass a client's value on, so other calls and casts are undone too. They fail as in a crash. So do those
- * whose fetch is refused, since a crash would use up the attempts of the open ones. */
-static bool undo_accepts(struct coroutine *c, const struct message *m, int rc, mesh_buf *refusal)
-{
-    if (c->gate->delivery != NULL || actor_is_overdue(c->self.actor))
-        return false;
-    if (m == NULL || m->client)
-        return undo_build_refusal(c, rc, refusal);
-    const bool is_of_fetch =
-        actor_has_transfers(c->self.actor) && (rc == MESH_EEXISTS || rc == MESH_EBADURL || rc == MESH_EBADHEADER);
-    if (m->kind > MESSAGE_CAST || m->conflict || !(undo_is_bad_value(rc) || is_of_fetch) || !undo_is_typed(c))
-        return false;
-    undo_log(c, rc);
-    return true;
-}
-
 bool undo_step(struct coroutine *c, struct message *m, int rc, bool *alive)
 {
     struct runtime *rt = c->self.runtime;
@@ -223,8 +143,9 @@ bool undo_step(struct coroutine *c, struct message *m, int rc, bool *alive)
     struct process_ending e = {
         .counter = COUNT_STOPS, .started = true, .reason = process_atom_term(mesh_error_name(rc), space)};
     LOCAL_BUF(refusal);
-    if (!undo_accepts(c, m, rc, &refusal))
+    if (g->delivery != NULL || actor_is_overdue(c->self.actor) || !bad_value_explains(c, m, rc, &refusal))
         return false;
+    payload_drop(&c->self.reason);
     const mesh_term outcome = refusal.len > 0 ? mesh_buf_term(&refusal) : e.reason;
     const bool uses_key = undo_uses_key(g, outcome);
     if (m != NULL && m->kind == MESSAGE_CALL)

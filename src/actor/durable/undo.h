@@ -27,10 +27,6 @@ struct undo {
 void undo_begin(struct coroutine *c, struct undo *u);
 void undo_end(struct coroutine *c);
 
-/* If a client's value can cause the error rc of its handler, logs it, builds the client's refusal, and returns true.
- * The process need not be durable. */
-bool undo_build_refusal(struct coroutine *c, int rc, mesh_buf *refusal);
-
 /* Implements state_ops.undo. m NULL: the handler of a client's call has succeeded, but not its snapshot. */
 bool undo_step(struct coroutine *c, struct message *m, int rc, bool *alive);
 

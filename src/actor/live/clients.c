@@ -48,6 +48,7 @@ void clients_init(struct clients *clients, struct runtime *rt)
                                         .reset = serve_reset,
                                         .on_reload = clients_on_reload,
                                         .on_undo = serve_on_undo,
+                                        .handles_leave = serve_handles_leave,
                                         .is_refusal = serve_is_refusal,
                                         .on_exit = serve_on_exit,
                                         .context = clients};

@@ -17,7 +17,6 @@
 #include "actor/durable/durable.h"
 #include "actor/durable/gate.h"
 #include "actor/durable/rows.h"
-#include "actor/durable/undo.h"
 #include "actor/live/audience.h"
 #include "actor/live/clients.h"
 #include "actor/live/hook_terms.h"
@@ -27,6 +26,7 @@
 #include "actor/runtime/call/ticket.h"
 #include "actor/runtime/message/signals.h"
 #include "actor/runtime/message/timers.h"
+#include "actor/runtime/process/bad_value.h"
 #include "actor/runtime/process/process.h"
 #include "actor/runtime/process/relations.h"
 #include "actor/runtime/runtime.h"
@@ -211,8 +211,9 @@ static int serve_prepare(struct coroutine *c, struct actor *a, struct message *m
 static int serve_refuse_failure(struct coroutine *c, struct message *m, int rc)
 {
     LOCAL_BUF(refusal);
-    if (c->gate != NULL || c->self.stop || !undo_build_refusal(c, rc, &refusal))
+    if (c->gate != NULL || c->self.stop || !bad_value_explains(c, m, rc, &refusal))
         return rc;
+    payload_drop(&c->self.reason);
     ticket_answer_on(c->self.runtime, c->worker, (mesh_from){m, ticket_value(m)}, mesh_buf_term(&refusal));
     return MESH_OK;
 }
@@ -377,6 +378,11 @@ void serve_on_undo(struct coroutine *c, bool restores)
     serve_lose_changed(c, &r->joined, false);
     for (struct list *link = r->outlets.next; link != &r->outlets; link = link->next)
         container_of(link, struct outlet, link)->has_presence = false;
+}
+
+bool serve_handles_leave(struct actor *a)
+{
+    return audience_of(a)->leaving != NULL;
 }
 
 bool serve_is_refusal(mesh_term reply)

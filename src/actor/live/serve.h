@@ -12,6 +12,7 @@ bool serve_handle(struct coroutine *c, struct actor *a, struct message *m);
 bool serve_on_down(struct coroutine *c, struct actor *a, const struct message *m);
 void serve_reset(struct coroutine *c);
 void serve_on_undo(struct coroutine *c, bool restores);
+bool serve_handles_leave(struct actor *a);
 bool serve_is_refusal(mesh_term reply);
 void serve_on_exit(struct runtime *rt, struct actor *a);
 

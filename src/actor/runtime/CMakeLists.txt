@@ -17,6 +17,7 @@ mesh_sources(
     routing/closing.c
     routing/epochs.c
     message/fanout.c
+    process/bad_value.c
     process/guard.c
     metrics/handler_samples.c
     scheduler/helpers.c

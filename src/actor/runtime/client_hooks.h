@@ -52,6 +52,8 @@ struct client_hooks {
     void (*on_reload)(struct coroutine *c, bool has_switched);
     /* The running durable step is being undone, and its events with it. restores: the state will be replaced. */
     void (*on_undo)(struct coroutine *c, bool restores);
+    /* Whether the running handler has got {:left, Client}. */
+    bool (*handles_leave)(struct actor *a);
     /* Whether this reply refuses a request. Any thread. */
     bool (*is_refusal)(mesh_term reply);
     /* The process has ended. Any thread. */

@@ -206,6 +206,7 @@ int runtime_init(struct runtime *rt, const mesh_node_options *options)
     rt->log.wake = watchdog_on_limit;
     rt->log.wake_context = &rt->watchdog;
     rt->limits = limits_create(watchdog_on_limit, &rt->watchdog);
+    rt->log_bad_values = (struct log_limit)LOG_LIMIT(10);
     rt->log_unanswered = (struct log_limit)LOG_LIMIT(10);
     rt->log_overdue = (struct log_limit)LOG_LIMIT(10);
     rt->log_cycles = (struct log_limit)LOG_LIMIT(10);

@@ -149,6 +149,7 @@ struct runtime {
 
     struct logger log;
     struct limits *limits;                    /* counts refusals: base/util/log/limits.h */
+    struct log_limit log_bad_values;          /* bad_value.h */
     struct log_limit log_unanswered;          /* for timeouts of handlers' calls */
     struct log_limit log_overdue;             /* overdue.h */
     struct log_limit log_cycles;              /* for deadlocks */

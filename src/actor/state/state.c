@@ -42,7 +42,6 @@ void state_init(struct state *state, struct runtime *rt, const mesh_store *store
     *state = (struct state){.log_conflicts = LOG_LIMIT(10),
                             .log_failures = LOG_LIMIT(10),
                             .log_lost = LOG_LIMIT(1000),
-                            .log_undone = LOG_LIMIT(10),
                             .log_large = LOG_LIMIT(10),
                             .log_awake = LOG_LIMIT(10)};
     unsaved_init(&state->unsaved);

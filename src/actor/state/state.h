@@ -37,7 +37,7 @@ struct state {
     _Atomic uint64_t
         lost_moves;            /* states that have not reached their next node. Relaxed: read after the drain's lock */
     _Atomic uint64_t stranded; /* likewise, but still in the node's memory: every later drain or stop loses them */
-    struct log_limit log_conflicts, log_failures, log_lost, log_undone, log_large, log_awake;
+    struct log_limit log_conflicts, log_failures, log_lost, log_large, log_awake;
     /* Returns a conflicting state to the cluster, because its process cannot merge it now. The context is
      * runtime->routing.context. NULL: the node is in no cluster. */
     void (*requeue)(void *context, const struct class *class, mesh_bytes id, const struct saved_state *state);

@@ -40,6 +40,7 @@ mesh_test(unit kit_fetch_letters outside/fetch_letters_test.c outside/fetcher.c 
 mesh_test(unit kit_fetch_saved outside/fetch_saved_test.c outside/fetcher.c DETERMINISTIC)
 mesh_test(unit kit_fetch_typed outside/fetch_typed_test.cpp DETERMINISTIC COSTLY)
 mesh_test(unit kit_clients clients_test.c DETERMINISTIC)
+mesh_test(unit kit_client_failures client_failures_test.cpp DETERMINISTIC COSTLY)
 mesh_test(unit kit_hooks outside/hooks_test.c DETERMINISTIC)
 mesh_test(unit kit_hooks_typed outside/hooks_typed_test.cpp DETERMINISTIC)
 mesh_test(unit kit_presence presence_test.cpp DETERMINISTIC COSTLY)

@@ -9,8 +9,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include <mesh/describe.h>
-
 #include "actor/runtime/actor.h"
 #include "actor/runtime/call/deferred_reply.h"
 #include "actor/runtime/call/ticket.h"
@@ -19,6 +17,7 @@
 #include "actor/runtime/message/signals.h"
 #include "actor/runtime/metrics/stats.h"
 #include "actor/runtime/metrics/tracing.h"
+#include "actor/runtime/process/bad_value.h"
 #include "actor/runtime/process/overload.h"
 #include "actor/runtime/process/process.h"
 #include "actor/runtime/process/relations.h"
@@ -414,31 +413,19 @@ bool process_is_interrupted(const struct coroutine *c, const struct actor *a, in
                          (rc == MESH_ECRASHED && c->self.reason.data == NULL));
 }
 
-/* Another process may have passed a client's value on. So a non-durable typed process fails only that call or cast if a
- * crash would end joins, or if the handler has changed nothing. Any other relies on the crash to discard its state. */
-static bool process_survives(const struct coroutine *c, struct actor *a, const struct message *m, int rc)
-{
-    return (rc == MESH_ETOOBIG || rc == MESH_EBADID || rc == MESH_EBADNAME) && m->kind <= MESSAGE_CAST &&
-           !m->conflict && !a->class->durable && !c->self.stop && !actor_is_overdue(a) &&
-           mesh_shape_is_typed_(actor_module(a)->declared.shape) &&
-           (actor_has_clients(a) || c->self.access == ACCESS_READS);
-}
-
-/* Consumes m. The half-done handler gets no checkpoint. */
-static void process_fail_message(struct runtime *rt, struct coroutine *c, struct actor *a, struct message *m, int rc)
+/* Whether a non-durable process fails only m, which is then consumed. The half-done handler gets no checkpoint. */
+static bool process_survives(struct runtime *rt, struct coroutine *c, struct actor *a, struct message *m, int rc)
 {
     uint8_t space[MESSAGE_INLINE];
-    const mesh_term reason = process_reason_of(c, rc, space);
-    tracing_fail(c, rc, reason);
-    log_limited(&rt->log, &rt->log_unanswered, c->worker->now_ns, MESH_LOG_WARN, "handler failed; message refused",
-                log_name("module", a->class->module_name), log_name("capability", a->class->capability_name),
-                log_bytes("id", (mesh_bytes){actor_id(a), a->id_len}),
-                log_bytes("reason", mesh_str(mesh_error_name(rc))));
+    LOCAL_BUF(unused);
+    if (a->class->durable || c->self.stop || actor_is_overdue(a) || !bad_value_explains(c, m, rc, &unused))
+        return false;
     if (m->kind == MESSAGE_CALL)
-        ticket_fail(rt, c->worker, m, MESH_ECRASHED, reason);
+        ticket_fail(rt, c->worker, m, MESH_ECRASHED, process_reason_of(c, rc, space));
     payload_drop(&c->self.reason);
     c->self.checkpoint = false;
     message_unref(rt, c->worker, m);
+    return true;
 }
 
 __attribute__((noinline, cold)) bool process_crash(struct runtime *rt, struct worker *w, struct coroutine *c,
@@ -451,10 +438,8 @@ __attribute__((noinline, cold)) bool process_crash(struct runtime *rt, struct wo
     bool alive;
     if (m != NULL && c->gate != NULL && coroutine_step_ops(c)->undo(c, m, rc, &alive))
         return !alive;
-    if (m != NULL && process_survives(c, a, m, rc)) {
-        process_fail_message(rt, c, a, m, rc);
+    if (m != NULL && process_survives(rt, c, a, m, rc))
         return false;
-    }
     if (m != NULL && m->kind == MESSAGE_CAST && !m->conflict && process_is_interrupted(c, a, rc))
         process_log_dropped_cast(rt, a->class->capability_name, a->class->module_name, MESH_ESTOPPING);
     if (m != NULL && m->kind == MESSAGE_CALL)

@@ -11,6 +11,8 @@
 
 #include <mesh/module.h>
 
+#include <mesh/describe.h>
+
 #include "actor/runtime/actor.h"
 #include "actor/runtime/reload/versions.h"
 
@@ -64,5 +66,11 @@ void instance_end(struct runtime *rt, struct actor *a);
 
 /* Replaces the callbacks and the state size of a registered module with the forwarders. */
 void instance_wrap(mesh_module *ops);
+
+/* Whether the process's module is a C++ class with typed methods. */
+static inline bool actor_is_typed(struct actor *a)
+{
+    return mesh_shape_is_typed_(actor_module(a)->declared.shape);
+}
 
 #endif

@@ -1,0 +1,75 @@
+/* The test for a handler that has failed over a client's value: see bad_value.h. */
+#include "actor/runtime/process/bad_value.h"
+
+#include "actor/runtime/metrics/tracing.h"
+#include "actor/runtime/process/process_activation.h"
+#include "actor/runtime/reload/instance.h"
+#include "actor/runtime/runtime.h"
+#include "actor/runtime/scheduler/coroutine.h"
+#include "actor/runtime/scheduler/worker.h"
+
+/* Whether nothing but an unfit value causes this error. */
+static bool bad_value_is_certain(int rc)
+{
+    return rc == MESH_ETOOBIG || rc == MESH_EBADID || rc == MESH_EBADNAME || rc == MESH_EBADJSON;
+}
+
+/* Returns the HTTP status of the refusal, or 0 for a crash. A typed method passes on every error that it does not
+ * catch, whereas a handler in C returns most of them in order to crash. */
+static unsigned bad_value_status_of(struct actor *a, int rc)
+{
+    static const uint16_t statuses[] = {
+        [MESH_EBADID] = 400,   [MESH_EBADNAME] = 400,   [MESH_EBADTERM] = 400, [MESH_EINVAL] = 400,
+        [MESH_ENOMATCH] = 400, [MESH_ECYCLE] = 400,     [MESH_ENOROW] = 404,   [MESH_ETOOBIG] = 413,
+        [MESH_ELIMIT] = 429,   [MESH_EBUSY] = 429,      [MESH_EBACKOFF] = 429, [MESH_ESUSPENDED] = 429,
+        [MESH_EBADURL] = 400,  [MESH_EBADHEADER] = 400, [MESH_EEXISTS] = 409,  [MESH_ENOREPLY] = 500,
+        [MESH_ECRASHED] = 500, [MESH_EINIT] = 500,      [MESH_EBADJSON] = 400, [MESH_EBADCRON] = 400,
+        [MESH_ENOZONE] = 400};
+    const bool is_listed = rc > 0 && (size_t)rc < sizeof statuses / sizeof *statuses;
+    return is_listed && (bad_value_is_certain(rc) || actor_is_typed(a)) ? statuses[rc] : 0;
+}
+
+/* The client learns only a name, because the reason of another process may be private. */
+static bool bad_value_build_refusal(struct coroutine *c, int rc, mesh_buf *refusal)
+{
+    const mesh_term reason = payload_term(&c->self.reason);
+    unsigned status = bad_value_status_of(c->self.actor, rc);
+    const char *name =
+        mesh_match(reason, ":join_data_too_large") == MESH_OK ? "join_data_too_large" : mesh_error_name(rc);
+    if (rc == MESH_ECRASHED && status != 0 && c->self.reason.data != NULL) {
+        const bool is_refused = mesh_match(reason, "{:refused, _}") == MESH_OK;
+        name = is_refused ? "refused" : "bad_result";
+        status = is_refused || mesh_match(reason, "{:bad_result, _}") == MESH_OK ? 400 : 0;
+    }
+    return status != 0 && mesh_build(refusal, "{:error, ~u, %{reason: ~s}}", status, name) == MESH_OK;
+}
+
+/* Any message may pass a client's value on. But a process without joins relies on a crash to discard a half-changed
+ * state, and to set its timers anew. A refused fetch counts too: a crash would use up the attempts of the open ones. */
+static bool bad_value_is_passed_on(const struct coroutine *c, const struct message *m, int rc)
+{
+    struct actor *a = c->self.actor;
+    const bool is_of_fetch =
+        actor_has_transfers(a) && (rc == MESH_EEXISTS || rc == MESH_EBADURL || rc == MESH_EBADHEADER);
+    if (m->conflict || !(bad_value_is_certain(rc) || is_of_fetch) || !actor_is_typed(a))
+        return false;
+    return actor_has_clients(a) || (m->kind <= MESSAGE_CAST && (a->class->durable || c->self.access == ACCESS_READS));
+}
+
+bool bad_value_explains(struct coroutine *c, const struct message *m, int rc, mesh_buf *refusal)
+{
+    struct runtime *rt = c->self.runtime;
+    struct actor *a = c->self.actor;
+    const bool is_of_client = m == NULL || m->client || (actor_has_clients(a) && rt->clients.handles_leave(a));
+    if (is_of_client ? !bad_value_build_refusal(c, rc, refusal) : !bad_value_is_passed_on(c, m, rc))
+        return false;
+    uint8_t space[MESSAGE_INLINE];
+    const mesh_term reason = process_reason_of(c, rc, space);
+    mesh_reason text;
+    tracing_fail(c, rc, reason);
+    log_limited(&rt->log, &rt->log_bad_values, c->worker->now_ns, MESH_LOG_WARN, "handler failed; message refused",
+                log_name("module", a->class->module_name), log_name("capability", a->class->capability_name),
+                log_bytes("id", (mesh_bytes){actor_id(a), a->id_len}),
+                log_bytes("reason", mesh_str(mesh_inspect_text(reason, text.text, sizeof text.text))));
+    return true;
+}

@@ -1,0 +1,256 @@
+// What a process keeps when a handler fails because of a live client: its saved work, its state and its joins.
+#include <mesh/endpoint.h>
+#include <mesh_test.hpp>
+
+extern "C" {
+#include "support/check.h"
+#include "support/logged.h"
+}
+
+using namespace std::chrono_literals;
+namespace http = mesh::http;
+
+namespace
+{
+
+using text = const std::string &;
+
+mesh::test_options options()
+{
+    mesh::test_options made;
+    made.node.log = logged_sink;
+    logged_clear();
+    return made;
+}
+
+// ---- A second request for an id that a client has started ----
+
+struct order {
+    int placed = 0, done = 0;
+    mesh::deferred<int> waiting;
+    mesh::table<int, int> items{"items"};
+
+    void init(mesh::process &self)
+    {
+        self.remind("expiry", 24h, &order::finish); // which is no client's doing
+    }
+    void place(mesh::process &self, mesh::deferred<int> &reply, const mesh::requester &, text work)
+    {
+        placed++;
+        waiting = std::move(reply);
+        if (work == "fetch")
+            self.fetch("charge", http::post("api", "/charge"), &order::charged);
+        else if (work == "reminder")
+            self.remind("ship", 1s, &order::finish);
+        else if (work == "cron")
+            self.remind("ship", mesh::cron("* * * * *"), &order::finish);
+        else if (work == "table")
+            items.put(1, 1);
+        else if (work == "timer")
+            self.send_after(1s, &order::finish);
+    }
+    void repeat(mesh::process &self, const mesh::requester &, text how)
+    {
+        if (how == "change and fail")
+            placed++;
+        else
+            waiting = {};
+        if (how == "drop and refuse")
+            mesh::refuse(409, "busy");
+        self.get<order>("c", "").cast(&order::finish);
+    }
+    void charged(const http::response &r)
+    {
+        if (r.ok())
+            finish();
+        waiting = {};
+    }
+    void finish()
+    {
+        done++;
+    }
+    std::pair<int, int> look() const
+    {
+        return {placed, done + static_cast<int>(items.size())};
+    }
+};
+MESH_FIELDS(order, placed, done);
+MESH_METHODS(order, place, repeat, charged, finish, look);
+
+// Starts an order with a request whose reply is deferred.
+mesh::actor<order> place(mesh::test &test, text work)
+{
+    test.add_service("api", "https://api.test");
+    test.add<order>("Order", mesh::durable);
+    test.add_capability("c");
+    const mesh::value payload(work);
+    const mesh_identity anyone{};
+    mesh_request to{};
+    to.capability = "c";
+    to.module = "Order";
+    to.id = mesh_str("new");
+    to.payload = payload.view();
+    mesh::check(mesh_public_request(
+        test.get(), &to, &anyone, mesh_str("place"), {}, [](void *, int, const mesh_result *) {}, nullptr));
+    test.settle();
+    return test.get<order>("c", "new");
+}
+
+void expect_work_to_outlast(text work, text second_request)
+{
+    mesh::test test(options());
+    const auto placed = place(test, work);
+    assert_true(test.connect("ada").request(placed, "repeat", second_request).refused);
+    if (work == "fetch")
+        test.next_fetch().respond(200, "{}");
+    test.advance(work == "cron" ? 60s : 2s);
+    const auto [count, done] = placed.call(&order::look);
+    if (count != 1 || done != 1)
+        fail_msg("a %s, then %s: %d placed, %d done", work.c_str(), second_request.c_str(), count, done);
+}
+
+void a_failed_request_erases_nothing_that_an_earlier_one_has_saved(void **)
+{
+    for (const char *work : {"fetch", "reminder", "cron", "table", "timer"})
+        for (const char *how : {"change and fail", "drop and fail"})
+            expect_work_to_outlast(work, how);
+}
+
+void a_dropped_request_cancels_no_saved_work(void **)
+{
+    for (const char *work : {"fetch", "reminder", "cron"})
+        expect_work_to_outlast(work, "drop and refuse");
+}
+
+void a_stranger_who_is_dropped_after_a_fetch_leaves_nothing(void **)
+{
+    mesh::test test(options());
+    const auto placed = place(test, "fetch");
+    test.next_fetch().respond(403, "{}");
+    assert_int_equal(placed.call(&order::look).first, 0);
+}
+
+// ---- A bad value on each of its ways into a room ----
+
+struct game {
+    int goals = 0, tries = 0;
+
+    void join(const mesh::client &)
+    {
+    }
+    void score(const mesh::client &)
+    {
+        goals++;
+    }
+    void use(mesh::process &self, text value)
+    {
+        tries++;
+        if (value == "id")
+            self.get<game>("c", "").cast(&game::look);
+        else if (value == "json")
+            goals = mesh::from_json<int>("{");
+        else if (value == "data")
+            self.set_data(self.clients().front(), std::string(MESH_CLIENT_DATA_MAX_BYTES, 'x'));
+        else if (value == "row")
+            throw mesh::error(MESH_ENOROW);
+    }
+    void now(mesh::process &self, const mesh::client &, text value)
+    {
+        use(self, value);
+    }
+    void later(mesh::process &self, const mesh::client &, text value)
+    {
+        self.send_after(1ms, &game::use, value);
+    }
+    void left(mesh::process &self, const mesh::client &who)
+    {
+        use(self, std::string(who.subject));
+    }
+    std::tuple<int, int, int> look(mesh::process &self) const
+    {
+        return {goals, tries, static_cast<int>(self.client_count())};
+    }
+};
+MESH_FIELDS(game, goals, tries);
+MESH_METHODS(game, join, score, use, now, later, left, look);
+
+void expect_room_to_survive(bool is_durable, text way, text value)
+{
+    mesh::test test(options());
+    test.add<game>("Game", [=](mesh_module &module) { module.durable = is_durable; });
+    test.add_capability("c");
+    const auto room = test.get<game>("c", "a");
+    mesh::test_client player = test.connect("player"), guest = test.connect(value.c_str());
+    assert_true(player.join(room) && player.push("score"));
+    if (way == "event") {
+        const mesh::test_reply reply = player.push("now", value);
+        assert_int_equal(reply.status, value == "data" ? 413 : 400);
+        assert_true(value != "data" || reply.value.view().inspect() == R"(%{reason: "join_data_too_large"})");
+    } else if (way == "timer") {
+        assert_true(player.push("later", value).error == MESH_OK);
+    } else if (way == "call") {
+        assert_true(!room.try_call(&game::use, value));
+    } else if (way == "cast") {
+        room.cast(&game::use, value);
+    } else {
+        assert_true(guest.join(room).error == MESH_OK);
+        guest.leave();
+    }
+    test.advance(1s);
+    const auto [goals, tries, clients] = room.call(&game::look);
+    if (goals != 1 || tries != (is_durable ? 0 : 1) || clients != 1)
+        fail_msg("%s by %s, durable %d: %d goals, %d tries, %d clients", value.c_str(), way.c_str(), is_durable, goals,
+                 tries, clients);
+    assert_int_equal(logged_count("WARN handler failed; message refused *"), 1);
+}
+
+void a_bad_value_fails_only_its_message(void **)
+{
+    for (const bool is_durable : {false, true}) {
+        for (const char *way : {"event", "call", "cast", "timer", "leave"})
+            for (const char *value : {"id", "json", "data"})
+                expect_room_to_survive(is_durable, way, value);
+        expect_room_to_survive(is_durable, "leave", "row");
+    }
+}
+
+// Like a module in C, it has no typed methods.
+struct untyped_game {
+    void handle_call(mesh::process &, mesh::from &call, mesh::term)
+    {
+        call.reply(std::tuple(mesh::atom("ok"), 1));
+    }
+    void handle_info(mesh::process &, mesh::term left)
+    {
+        throw mesh::error(mesh_match(left, R"({:left, %{subject: "guest"}})") == MESH_OK ? MESH_EBADID : MESH_EINVAL);
+    }
+};
+
+void an_untyped_room_survives_a_bad_value_in_a_leave(void **)
+{
+    mesh::test test(options());
+    test.add(mesh::module<untyped_game>("Game"));
+    test.add_capability("c");
+    for (const std::string subject : {"player", "guest", "other"}) {
+        mesh_test_client *client = mesh_test_connect(test.get(), subject.c_str(), nullptr);
+        assert_memory_equal(mesh_test_client_join(client, "c", "Game", "a", nullptr), "{:ok", 4);
+        if (subject != "player")
+            mesh_test_client_leave(client);
+        test.advance(1s);
+        assert_int_equal(logged_count("WARN process crashed *"), subject == "other");
+    }
+}
+
+} // namespace
+
+int main()
+{
+    const CMUnitTest tests[] = {
+        cmocka_unit_test(a_failed_request_erases_nothing_that_an_earlier_one_has_saved),
+        cmocka_unit_test(a_dropped_request_cancels_no_saved_work),
+        cmocka_unit_test(a_stranger_who_is_dropped_after_a_fetch_leaves_nothing),
+        cmocka_unit_test(a_bad_value_fails_only_its_message),
+        cmocka_unit_test(an_untyped_room_survives_a_bad_value_in_a_leave),
+    };
+    return cmocka_run_group_tests(tests, nullptr, nullptr);
+}
