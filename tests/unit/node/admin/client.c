@@ -5,10 +5,10 @@ static void answer(void *context, uint64_t token, enum spawn_outcome outcome, me
 {
     struct admin_client *a = context;
     pthread_mutex_lock(&a->lock);
-    a->outcome = token == 7 && outcome != SPAWN_LATER ? outcome : SPAWN_UNDEF;
-    mesh_buf_clear(&a->result);
-    if (mesh_put_term(&a->result, result) != MESH_OK)
-        a->outcome = SPAWN_UNDEF;
+    a->deferred_outcome = token == 7 && outcome != SPAWN_LATER ? outcome : SPAWN_UNDEF;
+    mesh_buf_clear(&a->deferred_result);
+    if (mesh_put_term(&a->deferred_result, result) != MESH_OK)
+        a->deferred_outcome = SPAWN_UNDEF;
     pthread_mutex_unlock(&a->lock);
     gate_add(&a->answers);
 }
@@ -16,6 +16,7 @@ static void answer(void *context, uint64_t token, enum spawn_outcome outcome, me
 void admin_client_init(struct admin_client *a, mesh_node *node)
 {
     *a = (struct admin_client){.answers = GATE_INIT, .lock = PTHREAD_MUTEX_INITIALIZER};
+    mesh_buf_init(&a->deferred_result);
     mesh_buf_init(&a->result);
     mesh_buf_init(&a->text);
     a->functions = functions_create(node, answer, a);
@@ -24,6 +25,7 @@ void admin_client_init(struct admin_client *a, mesh_node *node)
 void admin_client_fini(struct admin_client *a)
 {
     functions_destroy(a->functions);
+    mesh_buf_fini(&a->deferred_result);
     mesh_buf_fini(&a->result);
     mesh_buf_fini(&a->text);
 }
@@ -58,7 +60,9 @@ bool admin_call_begin(struct admin_client *a, const char *function, const char *
                                     .token = 7};
     mesh_buf now;
     mesh_buf_init(&now);
+    pthread_mutex_lock(&a->answers.lock);
     a->answers.count = 0;
+    pthread_mutex_unlock(&a->answers.lock);
     enum spawn_outcome outcome = f->run(f->context, &call, &now);
     if (outcome != SPAWN_LATER) {
         a->outcome = outcome;
@@ -75,6 +79,12 @@ bool admin_call_begin(struct admin_client *a, const char *function, const char *
 mesh_term admin_call_end(struct admin_client *a)
 {
     gate_await(&a->answers, 1);
+    mesh_buf_clear(&a->result);
+    pthread_mutex_lock(&a->lock);
+    a->outcome = a->deferred_outcome;
+    const int rc = mesh_buf_append(&a->result, a->deferred_result.data, a->deferred_result.len);
+    pthread_mutex_unlock(&a->lock);
+    assert_int_equal(rc, MESH_OK);
     assert_int_equal(mesh_term_check(a->result.data, a->result.len, NULL, NULL), MESH_OK);
     return mesh_buf_term(&a->result);
 }

@@ -10,8 +10,10 @@
 struct admin_client {
     struct functions *functions;
     struct gate answers;
-    pthread_mutex_t lock;       /* several may be answered at once */
-    enum spawn_outcome outcome; /* of the last call */
+    pthread_mutex_t lock; /* guards the last deferred reply, which a job may write at any time */
+    enum spawn_outcome deferred_outcome;
+    mesh_buf deferred_result;
+    enum spawn_outcome outcome; /* of the last call; only for the test's thread */
     mesh_buf result;            /* likewise */
     mesh_buf text;
 };
