@@ -33,6 +33,8 @@ struct store_wait {
     struct http_server *server; /* NULL until the first report, so that a quick start opens its port only once */
     struct tokens *tokens;
     uint64_t report_ms, log_ms; /* when the next ones are due */
+    pthread_t thread;           /* of the attempt, while is_trying */
+    bool is_trying;
 };
 
 /* Its thread owns an attempt until it is joined. */
@@ -43,8 +45,10 @@ struct store_wait_attempt {
 };
 
 /* exit would run the destructors of libraries under a running attempt. A store survives an interrupted opening. */
-static _Noreturn void store_wait_exit(int code)
+static _Noreturn void store_wait_exit(const struct store_wait *w, int code)
 {
+    if (w->is_trying)
+        pthread_detach(w->thread);
     systemd_notify("STOPPING=1");
     _exit(code);
 }
@@ -58,12 +62,12 @@ static void store_wait_listen(struct store_wait *w)
     if (o->http == NULL || !o->starting)
         return;
     if (o->token_file != NULL && (w->tokens = tokens_open(o->token_file, &why)) == NULL)
-        store_wait_exit(start_fail(&command_run, "--http-token-file", why.text));
+        store_wait_exit(w, start_fail(&command_run, "--http-token-file", why.text));
     struct http_options options = {
         .tokens = w->tokens, .hosts = o->hosts, .host_count = o->host_count, .max_threads = 1};
     if (!listen_address_parse_any_port(o->http, strlen(o->http), &options.endpoint) ||
         http_start(&options, NULL, &w->server, &why) != MESH_OK)
-        store_wait_exit(start_fail(&command_run, o->http, why.text));
+        store_wait_exit(w, start_fail(&command_run, o->http, why.text));
 }
 
 static void store_wait_report(struct store_wait *w)
@@ -84,7 +88,7 @@ static void store_wait_report(struct store_wait *w)
 static void store_wait_poll(struct store_wait *w)
 {
     if (shutdown_await(STORE_WAIT_POLL_MS))
-        store_wait_exit(EXIT_DONE);
+        store_wait_exit(w, EXIT_DONE);
     if (os_now_ms() >= w->report_ms)
         store_wait_report(w);
 }
@@ -113,12 +117,13 @@ static void *store_wait_run_attempt(void *attempt)
 
 static bool store_wait_try(struct store_wait *w, struct store_wait_attempt *a)
 {
-    pthread_t thread;
     *a = (struct store_wait_attempt){.where = settings_text(w->settings, SETTING_STORE)};
-    if (!os_thread_start(&thread, NULL, "mesh-open", store_wait_run_attempt, a))
-        store_wait_exit(start_fail(&command_run, "--store", "cannot start a thread"));
-    while (pthread_tryjoin_np(thread, NULL) != 0)
+    w->is_trying = os_thread_start(&w->thread, NULL, "mesh-open", store_wait_run_attempt, a);
+    if (!w->is_trying)
+        store_wait_exit(w, start_fail(&command_run, "--store", "cannot start a thread"));
+    while (pthread_tryjoin_np(w->thread, NULL) != 0)
         store_wait_poll(w);
+    w->is_trying = false;
     return a->store != NULL;
 }
 
