@@ -3,6 +3,7 @@
 # Tests the settings of services and secrets, in the file, in flags and in variables. Nothing is connected to.
 #   cli_services_test.sh MESH
 . "$(dirname "$0")/../../support/lib.sh"
+port=$("$(dirname "$0")/../../support/free_ports.pl" 1 $$)
 cd "$dir" || exit
 mkdir app
 echo s3cret >app/key.txt
@@ -122,10 +123,11 @@ never_shown --service a url=$url
 never_shown --service a,url=https://a.test,cert=app/ca.pem,key=s3cret
 never_shown --secret k=s3cret --secret k=s3cret
 never_shown --name a@127.0.0.1 --cookie-file s3cret
-never_shown --name a@127.0.0.1 --cookie c --tls-cert app/key.txt --tls-ca app/key.txt --tls-key s3cret
-never_shown --otlp https://127.0.0.1:1 --otlp-cert app/ca.pem --otlp-key s3cret
-never_shown --http 127.0.0.1:1 --http-token-file s3cret
-never_shown --public 127.0.0.1:1 --public-module M --jwt-key-file s3cret
+never_shown --name a@127.0.0.1 --listen 127.0.0.1 --no-epmd --port "$port" --cookie c \
+    --tls-cert app/key.txt --tls-ca app/key.txt --tls-key s3cret
+never_shown --otlp "https://127.0.0.1:$port" --otlp-cert app/ca.pem --otlp-key s3cret
+never_shown --http "127.0.0.1:$port" --http-token-file s3cret
+never_shown --public "127.0.0.1:$port" --public-module M --jwt-key-file s3cret
 
 # ---- Without libcurl
 
