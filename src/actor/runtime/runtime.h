@@ -225,7 +225,7 @@ struct runtime {
 
     /* Written by the calls of plain threads, such as the gateway's. One call fetches the line once for all of them. */
     _Alignas(64) _Atomic uint64_t async; /* asynchronous calls that are not complete */
-    _Atomic uint64_t callers;            /* plain threads that are in a call */
+    _Atomic uint64_t callers;            /* plain threads in a call, and others that a stop must wait for */
     _Atomic uint64_t started;            /* processes that plain threads have started; workers count their own */
     _Atomic uint32_t next;               /* round-robin counter for work from plain threads */
 
@@ -245,6 +245,7 @@ struct runtime {
     /* Accepted casts, and calls of other nodes, that the current drain or stop has given up. Relaxed. */
     struct {
         _Atomic uint64_t casts, replies;
+        _Atomic uint64_t late_ns; /* from then on a stop may fail loads, so any dropped cast counts; 0: no stop */
     } given_up;
 };
 

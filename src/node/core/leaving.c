@@ -136,6 +136,7 @@ void leaving_begin_stop(struct mesh_node *node)
     if (!atomic_exchange_explicit(&node->stops, true, memory_order_relaxed)) {
         atomic_store_explicit(&rt->given_up.casts, 0, memory_order_relaxed);
         atomic_store_explicit(&rt->given_up.replies, 0, memory_order_relaxed);
+        atomic_store_explicit(&rt->given_up.late_ns, clock_now_ns() + leaving_drain_ns(node), memory_order_relaxed);
         runtime_count_leaving(rt, 1);
     }
     state_begin_stop(rt);

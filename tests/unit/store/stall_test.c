@@ -548,10 +548,10 @@ static void commits_wait_for_a_hanging_merge_at_the_memory_limit(void **state)
     stop_cleanly();
 }
 
-/* More processes wait than may load at a time, and only the first of them wait for the deadline. */
-static void a_stop_ends_hanging_loads(void **state)
+/* More processes wait than may load at a time, and only the first of them wait for the deadline. The stop loses their
+ * casts and one snapshot. while_serving: the deadline comes before mesh_node_finish_stop. */
+static void expect_the_end_of_hanging_loads(bool while_serving)
 {
-    (void)state;
     enum { IDS = 1000 };
     struct fake f;
     fake_init(&f);
@@ -566,10 +566,23 @@ static void a_stop_ends_hanging_loads(void **state)
         cast("Durable", id, 1);
     }
     AWAIT(logged("store reads are stalled"));
-    assert_int_equal(stop(), 1);
+    if (while_serving) {
+        assert_int_equal(mesh_node_begin_stop(node), MESH_OK);
+        AWAIT(counters().processes == 1);
+    }
+    assert_int_equal(stop(), IDS + 1);
+    assert_true(logged("stopping with undelivered messages"));
     assert_in_range(f.loads, 1, IDS - 1);
     assert_int_equal(store_close_or_abandon(store_of(&database), LONG_MS), MESH_OK);
     fake_fini(&f);
+}
+
+static void a_stop_ends_hanging_loads(void **state)
+{
+    (void)state;
+    expect_the_end_of_hanging_loads(true);
+    clear_log();
+    expect_the_end_of_hanging_loads(false);
 }
 
 /* No process needs the store while the program waits for a handover or for pending calls. */
