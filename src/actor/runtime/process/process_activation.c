@@ -318,7 +318,10 @@ __attribute__((noinline)) bool process_end(struct runtime *rt, struct worker *w,
     if (e->before_removal != NULL)
         e->before_removal(e);
     mesh_bytes id = {NULL, a->id_len};
-    if ((refused != NULL || e->failed != NULL) && rt->routing.take != NULL)
+    const bool refuses = refused != NULL || e->failed != NULL;
+    if (refuses) /* a stop that sees the removal also sees this, and waits until the losses are counted */
+        atomic_fetch_add_explicit(&rt->callers, 1, memory_order_relaxed);
+    if (refuses && rt->routing.take != NULL)
         id.data = must_copy(actor_id(a), a->id_len); /* the id is needed after a is freed */
     /* The queued requests of an interrupted durable step are not to blame for its crash. */
     const bool moves = e->error == MESH_EMOVED || (e->error == MESH_ECRASHED && actor_is_overdue(a));
@@ -330,6 +333,8 @@ __attribute__((noinline)) bool process_end(struct runtime *rt, struct worker *w,
         refused = (struct message *)m->item.next;
         process_refuse_or_pass_on(rt, w, class, m, e, id, moves);
     }
+    if (refuses) /* pairs with runtime_has_calls */
+        atomic_fetch_sub_explicit(&rt->callers, 1, memory_order_release);
     free((void *)id.data);
     payload_drop(&c->self.reason);
     c->self.stop = c->self.checkpoint = c->self.forget = c->self.ending = false;
