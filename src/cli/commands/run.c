@@ -29,11 +29,6 @@ static const char cli_run_description[] =
     "one line to stdout when it is ready, and logs to stderr. On SIGTERM, SIGINT or SIGHUP it hands its\n"
     "processes over to the other nodes and exits; a later second signal terminates it immediately.\n";
 
-static int cli_run_fail(const char *what, const char *why)
-{
-    return start_fail(&command_run, what, why);
-}
-
 /* Waits for the peers of --wait-for, with a notice because the log stays silent meanwhile. Returns false on a signal.
  */
 static bool cli_run_await_peers(mesh_node *node, const struct resolved *r)
@@ -206,15 +201,17 @@ static int cli_run_stop(mesh_node *node, const struct resolved *r, mesh_gateway 
         rc = MESH_ESTUCK;
     if (rc != MESH_OK) {
         /* exit would run the destructors of libraries under the code that is stuck, and might wait for it. */
-        code = cli_run_fail("cannot stop the node", mesh_strerror(rc));
+        code = start_fail(&command_run, "cannot stop the node", mesh_strerror(rc));
         fflush(stdout);
         _exit(code);
     }
     char text[96];
     snprintf(text, sizeof text, "changes and messages that are lost: %" PRIu64 "; the log names them", unsaved);
     if (unsaved > 0)
-        return cli_run_fail("stopped without saving", text);
-    return unanswered == 0 ? code : cli_run_fail("stopped without replying", "HTTP calls were pending at the deadline");
+        return start_fail(&command_run, "stopped without saving", text);
+    if (unanswered > 0)
+        return start_fail(&command_run, "stopped without replying", "HTTP calls were pending at the deadline");
+    return code;
 }
 
 /* After a fatal signal in a handler: sends the responses to the calls that the node has ended, before the program does.
@@ -243,7 +240,8 @@ static int cli_run_node(struct invocation *in)
     options.crash_context = &gateway;
     int rc = mesh_node_start(&options, &node);
     if (rc != MESH_OK)
-        return start_close_store(store, &command_run, cli_run_fail("cannot start the node", mesh_strerror(rc)));
+        return start_close_store(store, &command_run,
+                                 start_fail(&command_run, "cannot start the node", mesh_strerror(rc)));
     code = cli_run_serve(node, r, &gateway);
     return start_close_store(store, &command_run, cli_run_stop(node, r, gateway, code));
 }

@@ -2,7 +2,6 @@
 #include "node/core/leaving.h"
 
 #include <inttypes.h>
-#include <stdio.h>
 
 #include "actor/runtime/routing/closing.h"
 #include "actor/runtime/routing/overdue.h"
