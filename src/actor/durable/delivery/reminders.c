@@ -29,6 +29,16 @@
 
 enum { REMINDERS_RETRY_MS = 1000 }; /* delay before a process that ended with work due is woken */
 
+/* A reminder that is due. The views point into the buffers, because the row is replaced. */
+struct reminders_occurrence {
+    mesh_buf *info, *every;
+    mesh_bytes name;
+    mesh_term message;
+    uint64_t at_ms, next_ms; /* next_ms 0: it does not repeat */
+    uint64_t now_ms;         /* its missed times are counted up to this one */
+    mesh_reason why;         /* empty, unless this node cannot tell the next time of a cron reminder */
+};
+
 /* ---- Rows ---- */
 
 static int reminders_put(struct rows *rows, mesh_bytes name, uint64_t at_ms, mesh_term every, mesh_term message)
@@ -56,6 +66,22 @@ static uint64_t reminders_repeat_after(uint64_t at_ms, uint64_t every_ms, uint64
     return at_ms > now_ms ? at_ms : at_ms + ((now_ms - at_ms) / every_ms + 1) * every_ms;
 }
 
+/* Like cron_advance, for any Every and a time due_ms that has passed. Sets nothing if the reminder does not repeat. */
+static int reminders_advance(mesh_term every, uint64_t due_ms, uint64_t now_ms, uint64_t *next_ms, uint64_t *missed,
+                             mesh_reason *why)
+{
+    mesh_bytes cron, zone;
+    uint64_t every_ms;
+    if (mesh_match(every, REMINDERS_CRON, &cron, &zone) == MESH_OK)
+        return cron_advance(cron, zone, due_ms, now_ms, next_ms, missed, why);
+    const int rc = mesh_match(every, "~u", &every_ms);
+    if (rc == MESH_OK && every_ms > 0) {
+        *missed = (now_ms - due_ms) / every_ms;
+        *next_ms = reminders_repeat_after(due_ms, every_ms, now_ms);
+    }
+    return rc;
+}
+
 static int reminders_replace(struct gate *g, mesh_bytes name, uint64_t at_ms, mesh_term every, mesh_term message)
 {
     g->has_effect = true;
@@ -80,9 +106,22 @@ static int reminders_put_successor(struct rows *rows, const struct store_row *du
     return rc ? rc : rows_put(rows, &row);
 }
 
-/* Sets the successor, if there is one, of the reminder that was due at due_ms and is now done. */
-static int reminders_promote_successor(struct gate *g, mesh_bytes name, uint64_t due_ms)
+/* Returns the first time of a successor. If o has been delayed beyond at_ms, and has counted a missed time since, a
+ * repeating successor skips the times that have passed, so that no period counts twice. */
+static uint64_t reminders_successor_ms(const struct reminders_occurrence *o, uint64_t at_ms, mesh_term every)
 {
+    uint64_t counted_ms = UINT64_MAX, missed;
+    if (at_ms > o->at_ms && at_ms <= o->now_ms)
+        (void)reminders_advance(mesh_buf_term(o->every), o->at_ms, at_ms - 1, &counted_ms, &missed, NULL);
+    if (counted_ms <= o->now_ms)
+        (void)reminders_advance(every, at_ms, o->now_ms, &at_ms, &missed, NULL);
+    return at_ms;
+}
+
+/* Sets the successor, if there is one, of an occurrence that is done. */
+static int reminders_promote_successor(struct gate *g, const struct reminders_occurrence *o)
+{
+    const mesh_bytes name = o->name;
     char space[1 + MESH_NAME_SIZE];
     if (rows_count(g->rows, STORE_ATTEMPT) == 0 || name.len >= sizeof space)
         return MESH_OK;
@@ -93,9 +132,9 @@ static int reminders_promote_successor(struct gate *g, mesh_bytes name, uint64_t
     uint64_t subject, at_ms;
     mesh_term every, message;
     if (mesh_term_check(value.data, value.len, NULL, NULL) != MESH_OK ||
-        mesh_match(value, "{~u, ~u, ~t, ~t}", &subject, &at_ms, &every, &message) != MESH_OK || subject != due_ms)
+        mesh_match(value, "{~u, ~u, ~t, ~t}", &subject, &at_ms, &every, &message) != MESH_OK || subject != o->at_ms)
         return delivery_drop_row(g->rows, LETTER_SUCCESSOR, name);
-    return reminders_replace(g, name, at_ms, every, message);
+    return reminders_replace(g, name, reminders_successor_ms(o, at_ms, every), every, message);
 }
 
 /* ---- Setting ---- */
@@ -147,10 +186,8 @@ static int reminders_begin_cron(struct coroutine *c, mesh_bytes name, uint64_t a
                                 mesh_term message)
 {
     mesh_reason why = {"the schedule is unreadable"};
-    mesh_bytes cron, zone;
-    uint64_t at_ms;
-    int rc = mesh_match(every, REMINDERS_CRON, &cron, &zone);
-    rc = rc ? rc : cron_advance(cron, zone, 0, after_ms, &at_ms, &(uint64_t){0}, &why);
+    uint64_t at_ms = 0;
+    const int rc = reminders_advance(every, 0, after_ms, &at_ms, &(uint64_t){0}, &why);
     if (rc != MESH_OK)
         log_limited(&c->self.runtime->log, &c->self.runtime->durable->log_cron, clock_now_ns(), MESH_LOG_WARN,
                     "cron reminder refused", log_name("module", c->gate->class->module_name),
@@ -334,27 +371,12 @@ static void reminders_watch_step(struct runtime *rt, struct coroutine *c, struct
 
 /* ---- Firing ---- */
 
-/* A reminder that is due. The views point into the buffers, because the row is replaced. */
-struct reminders_occurrence {
-    mesh_buf *info, *every;
-    mesh_bytes name;
-    mesh_term message;
-    uint64_t at_ms, next_ms; /* next_ms 0: it does not repeat */
-    mesh_reason why;         /* empty, unless this node cannot tell the next time of a cron reminder */
-};
-
-static int reminders_read(const struct store_row *row, uint64_t now_ms, struct reminders_occurrence *o)
+static int reminders_read(const struct store_row *row, struct reminders_occurrence *o)
 {
     mesh_term every;
-    mesh_bytes cron, zone;
-    uint64_t every_ms, missed = 0;
+    uint64_t missed = 0;
     int rc = mesh_match(((mesh_term){.data = row->value.data, .len = row->value.len}), "{~t, ~t}", &every, &o->message);
-    if (rc == MESH_OK && mesh_match(every, REMINDERS_CRON, &cron, &zone) == MESH_OK) {
-        rc = cron_advance(cron, zone, o->at_ms, now_ms, &o->next_ms, &missed, &o->why);
-    } else if (rc == MESH_OK && (rc = mesh_match(every, "~u", &every_ms)) == MESH_OK && every_ms > 0) {
-        missed = (now_ms - o->at_ms) / every_ms;
-        o->next_ms = o->at_ms + (missed + 1) * every_ms;
-    }
+    rc = rc ? rc : reminders_advance(every, o->at_ms, o->now_ms, &o->next_ms, &missed, &o->why);
     rc = rc ? rc : mesh_put_term(o->every, every);
     rc = rc ? rc : mesh_build(o->info, "{:reminder, ~b, ~u, ~u, ~t}", row->name, o->at_ms, missed, o->message);
     return rc ? rc : mesh_match(mesh_buf_term(o->info), "{_, ~b, _, _, ~t}", &o->name, &o->message);
@@ -379,7 +401,7 @@ static int reminders_fire(struct coroutine *c, struct message *m, const struct r
     if (rc == MESH_OK && g->delivery->retry_requested)
         rc = reminders_put(g->rows, o->name, o->at_ms, mesh_buf_term(o->every), o->message);
     else if (rc == MESH_OK)
-        rc = reminders_promote_successor(g, o->name, o->at_ms);
+        rc = reminders_promote_successor(g, o);
     return rc;
 }
 
@@ -395,7 +417,7 @@ static int reminders_give_up(struct coroutine *c, struct reminders_occurrence *o
     if (rc != MESH_OK)
         return rc;
     return stops ? delivery_drop_row(c->gate->rows, LETTER_SUCCESSOR, o->name)
-                 : reminders_promote_successor(c->gate, o->name, o->at_ms);
+                 : reminders_promote_successor(c->gate, o);
 }
 
 bool reminders_continue(struct coroutine *c, struct message *m)
@@ -430,8 +452,8 @@ static bool reminders_deliver(struct coroutine *c, struct message *m, const stru
 {
     LOCAL_BUF(info);
     LOCAL_BUF(every);
-    struct reminders_occurrence o = {.info = &info, .every = &every, .at_ms = row->due_ms};
-    int rc = reminders_read(row, now_ms, &o);
+    struct reminders_occurrence o = {.info = &info, .every = &every, .at_ms = row->due_ms, .now_ms = now_ms};
+    int rc = reminders_read(row, &o);
     const struct delivery_message message = {.kind = LETTER_REMINDER,
                                              .name = row->name,
                                              .subject = row->due_ms,

@@ -301,6 +301,20 @@ static void a_start_keeps_a_due_occurrence(void **state)
     expect_last(3, 2 * HOUR_MS + 5 * MINUTE_MS, 0, ":new");
 }
 
+static void a_successor_counts_no_period_twice(void **state)
+{
+    (void)state;
+    call("{\"* * * * *\", \"Z\"}");
+    t.restore_cron = "* * * * *";
+    t.restore_message = "new";
+    t.retries = 20; /* of 7 s each */
+    restart(MINUTE_MS + 1000);
+    mesh_test_advance(2 * MINUTE_MS + 30000);
+    expect_last(21, MINUTE_MS, 2, ":bill");
+    mesh_test_advance(MINUTE_MS);
+    expect_last(22, 4 * MINUTE_MS, 0, ":new");
+}
+
 static void refusals_do_not_flood_the_log(void **state)
 {
     (void)state;
@@ -443,6 +457,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(it_follows_its_process_to_another_node, begin, end),
         cmocka_unit_test_setup_teardown(downtime_and_clock_steps_repeat_no_time, begin, end),
         cmocka_unit_test_setup_teardown(a_start_keeps_a_due_occurrence, begin, end),
+        cmocka_unit_test_setup_teardown(a_successor_counts_no_period_twice, begin, end),
         cmocka_unit_test_setup_teardown(refusals_do_not_flood_the_log, begin, end),
         cmocka_unit_test_setup_teardown(it_shares_its_name_with_other_reminders, begin, end),
         cmocka_unit_test_setup_teardown(failures_are_retried_and_become_dead_letters, begin, end),
