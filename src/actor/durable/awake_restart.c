@@ -17,9 +17,10 @@
 #include "base/term/local_buf.h"
 #include "base/util/bytes.h"
 #include "base/util/clock.h"
+#include "base/util/minmax.h"
 #include "store/page.h"
 
-enum { AWAKE_RESCAN_MS = 500 /* doubles up to DUE_POLL_MS */ };
+enum { AWAKE_RESCAN_MS = 500 /* doubles up to DUE_POLL_MS */, AWAKE_RETRY_MS = 1000 };
 
 /* ---- The scan ---- */
 
@@ -136,11 +137,30 @@ int awake_end_step(struct coroutine *c, struct actor *a)
     return MESH_OK;
 }
 
-/* Commits the count of restarts. False: the activation is stale, or there is no memory. */
+/* Whether a node may have died since the last counted restart. If not, only the process has crashed, and its back-off
+ * is the only delay. */
+static bool awake_follows_death(struct runtime *rt, struct awake_mark mark)
+{
+    const uint64_t uptime_ms = (clock_now_ns() - rt->started_ns) / 1000000;
+    return clock_wall_ms() - mark.at_ms >= min_u64(uptime_ms, quarantine_since_unclean_ms(rt));
+}
+
+void awake_on_exit(struct runtime *rt, struct actor *a, const struct gate *g)
+{
+    const struct store_row *row = awake_find_row(g);
+    if (row == NULL || atomic_load_explicit(&rt->stopping, memory_order_relaxed) ||
+        !shard_is_held(a->class->capability, a->shard) ||
+        quarantine_look_up(rt, a->class, gate_id(g).id, 0).remaining_ms > 0)
+        return;
+    due_add(rt, a->class, gate_id(g).id, clock_wall_ms() + AWAKE_RETRY_MS);
+}
+
+/* Commits the count of restarts. False: it is too early for another, the activation is stale, or there is no memory. */
 static bool awake_commit_restart(struct coroutine *c, struct awake_mark mark)
 {
     struct gate *g = c->gate;
-    if (awake_put_row(g, awake_mark_restarted(mark, clock_wall_ms())) != MESH_OK ||
+    if (awake_mark_delay_ms(mark, clock_wall_ms()) > 0 ||
+        awake_put_row(g, awake_mark_restarted(mark, clock_wall_ms())) != MESH_OK ||
         gate_save(g, c->worker, &(struct gate_step){.partial = true}) != MESH_OK)
         return false;
     gate_wait(g, c->worker, c);
@@ -158,8 +178,7 @@ bool awake_restart(struct coroutine *c, struct actor *a, struct message *m, bool
         return false;
     }
     const struct awake_mark mark = awake_mark_read(row->value);
-    if (awake_mark_delay_ms(mark, clock_wall_ms()) > 0 || durable_start_delay_ms(rt, a) > 0 ||
-        !awake_commit_restart(c, mark))
+    if (durable_start_delay_ms(rt, a) > 0 || (awake_follows_death(rt, mark) && !awake_commit_restart(c, mark)))
         return false;
     c->gate->indivisible = true; /* the step saves the changes that restore makes */
     const int rc = durable_start(c, m);

@@ -12,6 +12,7 @@
 
 struct actor;
 struct coroutine;
+struct gate;
 struct message;
 struct runtime;
 
@@ -36,5 +37,8 @@ int awake_end_step(struct coroutine *c, struct actor *a);
 /* Starts the module of a marked, dormant process for the MESSAGE_DUE m. Returns false if it has left m to the caller.
  * Otherwise *alive is whether the actor still exists. */
 bool awake_restart(struct coroutine *c, struct actor *a, struct message *m, bool *alive);
+
+/* Schedules the restart of an ending process that keeps its mark, as after a crash. */
+void awake_on_exit(struct runtime *rt, struct actor *a, const struct gate *g);
 
 #endif

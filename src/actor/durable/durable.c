@@ -407,6 +407,7 @@ static void durable_flush(struct coroutine *c, struct actor *a)
         return;
     gate_wait(a->relations->gate, c->worker, c);
     reminders_on_exit(c->self.runtime, a, a->relations->gate);
+    awake_on_exit(c->self.runtime, a, a->relations->gate);
 }
 
 static void durable_on_dropped(struct runtime *rt, struct actor *a, const struct message *failed,

@@ -35,6 +35,8 @@ static int listener_call(mesh_process *self, void *state, mesh_from from, mesh_t
         rc = mesh_stop(self, (mesh_term){0});
     else if (mesh_match(message, ":forget") == MESH_OK)
         rc = module.durable ? mesh_forget(self) : mesh_stop(self, (mesh_term){0});
+    else if (mesh_match(message, ":crash") == MESH_OK)
+        rc = MESH_EINVAL;
     else if (mesh_match(message, ":unsubscribe") == MESH_OK)
         rc = mesh_unsubscribe(self, mesh_str("news"));
     return rc == MESH_OK ? mesh_replyf(from, ":ok") : rc;
@@ -170,6 +172,19 @@ static void a_node_that_keeps_dying_restarts_them_ever_later(void **state)
     assert_int_equal(count_listeners(node), 1);
 }
 
+static void a_durable_process_restarts_after_each_crash(void **state)
+{
+    (void)state;
+    mesh_node *node = start("a@test");
+    tell(node, 0, ":hello");
+    for (int i = 0; i < 3 * AWAKE_FREE_RESTARTS; i++) { /* they count as no deaths of the node */
+        assert_string_equal(mesh_test_call(node, "radio", "Listener", "0", ":crash"), "MESH_ECRASHED");
+        failing_starts = i == AWAKE_FREE_RESTARTS ? 6 : 0;
+        mesh_test_advance(4 * (uint64_t)SETTLE_MS); /* beyond the longest back-off */
+        assert_int_equal(count_listeners(node), 1);
+    }
+}
+
 static void a_durable_start_that_fails_is_repeated(void **state)
 {
     (void)state;
@@ -260,6 +275,7 @@ int main(void)
         WITH(those_that_have_ended_stay_away, not_durable),
         WITH(a_node_that_keeps_dying_restarts_them_ever_later, durable),
         WITH(a_node_that_keeps_dying_restarts_them_ever_later, not_durable),
+        WITH(a_durable_process_restarts_after_each_crash, durable),
         WITH(a_durable_start_that_fails_is_repeated, durable),
         WITH(the_idle_time_counts_from_a_restart, durable),
         WITH(the_idle_time_counts_from_a_restart, not_durable),
