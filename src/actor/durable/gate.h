@@ -176,6 +176,10 @@ bool gate_has_state(const struct gate *g, mesh_bytes state);
  * MESH_ENOMEM: nothing was done. */
 int gate_save(struct gate *g, struct worker *w, const struct gate_step *step);
 
+/* Saves the changes of a separate table ahead of the running step, which is not affected. The process must have stored
+ * rows. w: its worker, entered. MESH_ENOMEM; MESH_EBUSY: the step has ended, or a save is in flight or was refused. */
+int gate_save_ahead(struct gate *g, struct worker *w, struct rows *changed);
+
 /* Aborts the running step: its replies become this error and reason. MESH_ENOTSAVED becomes MESH_ELOST where an
  * effect may remain. gate_finish_abort then sends them, or retries their calls if `outdated` is set, and discards the
  * other output. w: the running worker or NULL. */

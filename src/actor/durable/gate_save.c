@@ -264,3 +264,24 @@ int gate_save(struct gate *g, struct worker *w, const struct gate_step *step)
         gate_emit_list(w, &now);
     return MESH_OK;
 }
+
+int gate_save_ahead(struct gate *g, struct worker *w, struct rows *changed)
+{
+    struct gate_save_request *s = gate_create_save(g, (mesh_bytes){0});
+    if (s == NULL)
+        return MESH_ENOMEM;
+    spin_lock(&g->lock);
+    const bool start = g->running && g->refused == MESH_OK && g->active_save == NULL;
+    if (start) {
+        rows_queue(g->rows, changed);
+        g->version.count++;
+        g->changes = true;
+        s = gate_queue_save(g, s, false);
+        gate_start_save(g);
+    }
+    spin_unlock(&g->lock);
+    free(s);
+    if (start)
+        gate_submit(g, w);
+    return start ? MESH_OK : MESH_EBUSY;
+}

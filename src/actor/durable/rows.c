@@ -493,6 +493,11 @@ void rows_end_step(struct rows *rows)
     rows_move(&rows->queued, &rows->current);
 }
 
+void rows_queue(struct rows *rows, struct rows *changed)
+{
+    rows_move(&rows->queued, &changed->current);
+}
+
 void rows_begin_save(struct rows *rows)
 {
     rows_move(&rows->in_flight, &rows->queued);

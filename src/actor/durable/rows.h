@@ -152,6 +152,9 @@ void rows_end_undo(struct rows *rows, struct rows_undo *undo);
 /* Moves the running step's changes to the queued save. Gate's lock held. */
 void rows_end_step(struct rows *rows);
 
+/* Likewise the changes of another table, which `rows` then saves but does not show. */
+void rows_queue(struct rows *rows, struct rows *changed);
+
 /* Moves the queued changes to the save in flight. Gate's lock held. */
 void rows_begin_save(struct rows *rows);
 

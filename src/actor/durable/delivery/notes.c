@@ -10,6 +10,7 @@
 #include "actor/durable/delivery/delivery.h"
 #include "actor/durable/durable.h"
 #include "actor/durable/gate.h"
+#include "actor/durable/rows.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/coroutine.h"
 #include "actor/runtime/scheduler/task.h"
@@ -18,18 +19,22 @@
 #include "base/util/alloc.h"
 #include "base/util/bytes.h"
 #include "base/util/clock.h"
+#include "base/util/container_of.h"
 #include "base/util/durations.h"
 
 enum {
     NOTE_QUICK_TRIES = 4, /* of an edit, without a pause */
     NOTE_PAUSE_MS = 100,
+    NOTE_STOP_CHECK_MS = 100,
     NOTE_WITHDRAW_MS = 600000, /* the deadline of a withdrawal */
 };
 
 struct note {
-    struct deadline alarm; /* first; used only by the handler's worker */
-    _Atomic uint32_t refs; /* the delivery, and the task that answers. The fields below are constant */
+    struct deadline alarm;      /* first; used only by the handler's worker */
+    struct deadline stop_check; /* likewise */
+    _Atomic uint32_t refs;      /* the delivery, and the task that answers. The fields below are constant */
     uint32_t probe_ms;
+    struct gate *gate; /* valid until note_end */
     struct class *class;
     mesh_store_key key;
     struct letter_attempt attempt; /* as it was noted */
@@ -122,16 +127,35 @@ static void note_on_alarm(struct worker *w, struct deadline *alarm)
     task_start_on(w->runtime, w, note_answer_task, n);
 }
 
+/* Clears the note through the process's own gate, so that a handler that still returns in time is saved. */
+static int note_clear(struct worker *w, const struct note *n)
+{
+    struct letter_attempt cleared = n->attempt;
+    struct rows *changed = rows_create(w->runtime->key);
+    (void)attempts_withdraw(&cleared.history, &n->attempt.history);
+    int rc = delivery_put_row(changed, n->kind, n->name, &cleared);
+    if (rc == MESH_OK)
+        rc = gate_save_ahead(n->gate, w, changed);
+    rows_free(changed);
+    return rc;
+}
+
+static void note_check_stop(struct worker *w, struct deadline *check)
+{
+    if (state_stop_began_ns(w->runtime) == 0 || note_clear(w, container_of(check, struct note, stop_check)) != MESH_OK)
+        wheel_add(&w->deadlines, &check->timer, worker_clock(w) + NOTE_STOP_CHECK_MS * NS_PER_MS);
+}
+
 void note_begin(struct coroutine *c)
 {
     struct delivery *d = c->gate->delivery;
     assert(d->note == NULL && d->attempt.history.started);
-    if (d->policy.probe_ms == 0)
-        return;
     const mesh_store_key key = state_key_of(c->self.actor);
     struct note *n = d->note = must_calloc(1, sizeof *n + key.id.len + d->name.len);
     *n = (struct note){.alarm.expired = note_on_alarm,
+                       .stop_check.expired = note_check_stop,
                        .refs = 1,
+                       .gate = c->gate,
                        .probe_ms = d->policy.probe_ms,
                        .class = c->gate->class,
                        .key = key,
@@ -140,7 +164,9 @@ void note_begin(struct coroutine *c)
     uint8_t *at = n->bytes;
     n->key.id = bytes_pack(&at, key.id);
     n->name = bytes_pack(&at, (mesh_bytes){d->name_space + 1, d->name.len - 1});
-    note_arm(c->worker, n);
+    if (n->probe_ms > 0)
+        note_arm(c->worker, n);
+    note_check_stop(c->worker, &n->stop_check);
 }
 
 /* ---- After the attempt ---- */
@@ -187,8 +213,11 @@ void note_end(struct coroutine *c)
         return;
     g->delivery->note = NULL;
     wheel_remove(&c->worker->deadlines, &n->alarm.timer);
-    gate_wait(g, c->worker, c);
-    if (gate_refusal(g) != MESH_OK)
-        note_withdraw(c, n);
+    wheel_remove(&c->worker->deadlines, &n->stop_check.timer);
+    if (n->probe_ms > 0) {
+        gate_wait(g, c->worker, c);
+        if (gate_refusal(g) != MESH_OK)
+            note_withdraw(c, n);
+    }
     note_release(n);
 }

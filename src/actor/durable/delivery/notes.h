@@ -4,17 +4,19 @@
  * so its own save can no longer clear the note. The node therefore edits the stored row directly: it answers the probes
  * while the handler runs, and withdraws the note if the attempt's save is refused.
  *
+ * A stop is no death either, but its deadline may end the program while the handler runs. So a node that begins to
+ * stop clears its notes.
+ *
  * The functions run on the process's coroutine. */
 #ifndef ACTOR_DURABLE_DELIVERY_NOTES_H
 #define ACTOR_DURABLE_DELIVERY_NOTES_H
 
 struct coroutine;
 
-/* Begins to answer the probes of the note that the running delivery has committed. Does nothing unless the store is
- * shared. */
+/* Begins to look after the note that the running delivery has committed. */
 void note_begin(struct coroutine *c);
 
-/* Follows the gate_save that ends an attempt. If it has a note, suspends c until that is cleared or withdrawn. */
+/* Follows the gate_save that ends an attempt. With a shared store, suspends c until its note, if any, is gone. */
 void note_end(struct coroutine *c);
 
 #endif

@@ -217,6 +217,17 @@ static void a_partition_is_no_second_death(void **state)
     assert_int_equal(t.highest_attempt, 2);
 }
 
+static void a_handler_that_returns_during_a_stop_is_saved(void **state)
+{
+    (void)state;
+    t.work_ms = 1000;
+    set_reminder(":remind");
+    assert_int_equal(mesh_node_begin_stop(t.nodes[await_handler()]), MESH_OK);
+    mesh_test_advance(UINT64_C(3) * QUARANTINE_MS);
+    assert_string_equal(call("nil"), "1");
+    assert_int_equal(t.notes, 1);
+}
+
 static void two_deaths_give_a_message_up(void **state)
 {
     (void)state;
@@ -310,6 +321,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_partition_does_not_stop_a_repeating_reminder, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_partition_does_not_count_against_a_slow_post, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_partition_is_no_second_death, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_handler_that_returns_during_a_stop_is_saved, set_up, tear_down),
         cmocka_unit_test_setup_teardown(two_deaths_give_a_message_up, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_reminder_has_no_note_in_the_activation_that_has_set_it, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_refused_save_is_no_death, set_up, tear_down),

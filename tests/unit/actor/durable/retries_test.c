@@ -80,7 +80,7 @@ static int handle_saved(mesh_process *self, int64_t *count, mesh_term payload, b
         return mesh_retry_after(self, 7000);
     if (is(payload, ":again") && t.repeats_left-- > 0)
         return mesh_remind(self, "r", 0, 0, payload);
-    if (is(payload, ":hang") && run->attempt > 1) {
+    if ((is(payload, ":hang") && run->attempt > 1) || is(payload, ":stuck")) {
         const mesh_request silent = {
             .capability = "c", .module = "Subject", .id = mesh_str("silent"), .timeout_ms = 20 * QUARANTINE_MS};
         mesh_result result;
@@ -455,6 +455,24 @@ static void a_handler_that_a_stop_interrupts_is_no_attempt(void **state)
     mesh_test_advance(2000);
     assert_string_equal(call("x", "nil"), "1");
     expect_letters("x", 0, 0, "");
+}
+
+static void a_handler_that_outlasts_a_stop_is_no_death(void **state)
+{
+    (void)state;
+    start_node();
+    call("x", "{:remind, :r, 10, 0, :stuck}");
+    call("sender", "{:post, :c, \"y\", :stuck}");
+    for (int stops = 1; stops <= 4; stops++) {
+        mesh_test_advance(3000);
+        assert_int_equal(t.run_count, 2 * stops);
+        assert_int_equal(mesh_node_begin_stop(t.node), MESH_OK);
+        mesh_test_advance(200);
+        t.fake.dead = true; /* the program exits */
+        restart_node(true);
+    }
+    for (int i = 0; i < t.run_count; i++)
+        assert_int_equal(t.runs[i].attempt, 1);
 }
 
 static void a_requested_retry_is_no_attempt_and_no_crash(void **state)
@@ -1017,6 +1035,7 @@ int main(void)
         BOTH_STORES(a_failed_snapshot_is_an_attempt_and_a_failed_start_is_not),
         BOTH_STORES(setting_a_pending_reminder_again_keeps_its_attempts_and_key),
         BOTH_STORES(a_handler_that_a_stop_interrupts_is_no_attempt),
+        BOTH_STORES(a_handler_that_outlasts_a_stop_is_no_death),
         BOTH_STORES(a_requested_retry_is_no_attempt_and_no_crash),
         BOTH_STORES(equal_reminders_have_different_keys),
         BOTH_STORES(the_key_of_a_message_never_changes),
