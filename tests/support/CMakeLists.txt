@@ -5,6 +5,7 @@ mesh_test_library(test_support STATIC
     database.c
     logged.c
     random_term.c
+    scripted.c
     shelf.c
     net/beam.c
     net/certificates.c
