@@ -4,10 +4,16 @@
 #   profile find it, and the sources compile as one unit.
 # - A static name begins with a word of its file's or folder's name, in the singular or plural: pending_take in
 #   pending_calls.c, link_end in net_link_io.c, api_check_text in node/api/check.c.
+# It also checks that no < or > compares the kind of a message.
 # Prints FILE:LINE for each violation, and fails if there is one.
 #   names.sh [ROOT]    ROOT holds src/ and include/ (default: this project)
 set -eu
 cd "${1:-$(dirname "$0")/../..}"
+
+if grep -rnE 'kind [<>]=? MESSAGE_|MESSAGE_[A-Z_]+ [<>]=? [^ ]*kind' src; then
+    echo "the kinds of messages have no order: use message_has_trait"
+    exit 1
+fi
 
 find src include -name '*.[ch]' -not -path '*/templates/*' | LC_ALL=C sort |
     ctags -L - --sort=no --languages=C --langmap=C:.c.h --kinds-C=dfegstuv -x --_xformat='%N|%K|%F|%n|%s|%{file}' |

@@ -234,13 +234,13 @@ static bool durable_needs_module(const struct message *m)
 {
     if (durable_is_housekeeping(m))
         return false;
-    return m->kind <= MESSAGE_INFO || m->kind == MESSAGE_START || m->kind == MESSAGE_WAKE;
+    return message_has_trait(m, NEEDS_MODULE);
 }
 
 /* Returns the error with which m is refused before its step, and sets *signal for a quarantine; or returns MESH_OK. */
 static int durable_admit(struct runtime *rt, struct actor *a, const struct message *m, const char **signal)
 {
-    if (m->kind <= MESSAGE_CAST && m->once != MESSAGE_ONCE_POST && gate_is_full(rt))
+    if (message_has_trait(m, IS_REQUEST) && m->once != MESSAGE_ONCE_POST && gate_is_full(rt))
         return limit_refuse(rt->limits, LIMIT_UNSAVED_BYTES, MESH_EBUSY);
     if (m->kind == MESSAGE_SYSTEM && actor_is_dormant(a))
         return MESH_ENOPROCESS; /* an inspection must not start the module */
@@ -292,9 +292,9 @@ static bool durable_fail_step(struct coroutine *c, struct actor *a, int rc, mesh
 static bool durable_run_step(struct coroutine *c, struct actor *a, struct message *m)
 {
     const bool housekeeping = durable_is_housekeeping(m), of_client = m->client,
-               runs_handler = (m->kind <= MESSAGE_DOWN && !housekeeping) || m->kind == MESSAGE_START;
+               runs_handler = (message_has_trait(m, RUNS_HANDLER) && !housekeeping) || m->kind == MESSAGE_START;
     struct undo undo;
-    if ((of_client || actor_has_clients(a) || actor_has_transfers(a)) && m->kind <= MESSAGE_DOWN &&
+    if ((of_client || actor_has_clients(a) || actor_has_transfers(a)) && message_has_trait(m, RUNS_HANDLER) &&
         m->once != MESSAGE_ONCE_POST && c->gate->has_snapshot)
         undo_begin(c, &undo);
     bool alive = process_handle(c->worker, c, a, m);

@@ -26,8 +26,7 @@ enum { DURABLE_QUARANTINE_POLL_MS = 5000, DURABLE_BACKOFF_POLL_MS = 1000 };
 
 bool durable_is_housekeeping(const struct message *m)
 {
-    return m->kind == MESSAGE_DUE || m->kind == MESSAGE_POSTS || m->kind == MESSAGE_EDIT || m->kind == MESSAGE_FETCH ||
-           m->once == MESSAGE_ONCE_POST || m->once == MESSAGE_ONCE_KEY;
+    return message_has_trait(m, IS_HOUSEKEEPING) || m->once == MESSAGE_ONCE_POST || m->once == MESSAGE_ONCE_KEY;
 }
 
 static int durable_run_restore(struct coroutine *c, struct actor *a, const struct message *m, mesh_term state)

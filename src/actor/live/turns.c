@@ -192,19 +192,13 @@ static enum turns_verdict turns_judge(struct turns *t, const struct message *m)
     return ++*turns_value_of(t, holder) > TURNS_CALLS ? TURNS_WAITS : TURNS_IS_DUE;
 }
 
-static bool turns_may_overtake(const struct message *m)
-{
-    return m->kind <= MESSAGE_INFO || m->kind == MESSAGE_SHORT || m->kind == MESSAGE_CLIENTS ||
-           m->kind == MESSAGE_MONITOR || m->kind == MESSAGE_DEMONITOR || m->kind == MESSAGE_EXPIRE_REPLIES ||
-           m->kind == MESSAGE_ANSWER || m->kind == MESSAGE_POSTS || m->kind == MESSAGE_DUE;
-}
-
 /* Moves the calls that wait directly behind the last one that is due, so a subject that is alone loses nothing. */
 static struct deferred *turns_reorder(struct turns *t, struct deferred *first)
 {
     size_t count = 0, end = 0;
     for (const struct deferred *d = first;
-         d != NULL && count < TURNS_MAX_MESSAGES && turns_may_overtake((const struct message *)d); d = d->next) {
+         d != NULL && count < TURNS_MAX_MESSAGES && message_has_trait((const struct message *)d, MAY_BE_PASSED);
+         d = d->next) {
         const enum turns_verdict verdict = turns_judge(t, (const struct message *)d);
         if (verdict == TURNS_ENDS_PASS)
             break;

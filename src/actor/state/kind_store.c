@@ -455,7 +455,7 @@ static bool kind_compare(struct coroutine *c, struct actor *a, struct message *m
         rc = kind_merge_stored(c, a, m, &alive);
     if (rc == MESH_OK)
         return alive;
-    if (rc == MESH_ENOPROCESS || m->kind > MESSAGE_INFO || m->conflict) {
+    if (rc == MESH_ENOPROCESS || !message_has_trait(m, IS_ORDINARY) || m->conflict) {
         atomic_fetch_and_explicit(&a->flags, (uint16_t)~ACTOR_COMPARES, memory_order_relaxed);
         return process_handle(c->worker, c, a, m);
     }

@@ -111,7 +111,7 @@ bool load_slots_defer_start(struct coroutine *c, struct actor *a, struct message
 {
     struct runtime *rt = c->self.runtime;
     struct load_slots *loads = &rt->state->loads;
-    const bool can_wait = (m->kind <= MESSAGE_CAST || m->kind == MESSAGE_DUE) && !m->by_pid && !m->conflict;
+    const bool can_wait = (message_has_trait(m, IS_REQUEST) || m->kind == MESSAGE_DUE) && !m->by_pid && !m->conflict;
     if (half_quota_has_room(&rt->on_durable, rt->options.max_suspended) || !can_wait ||
         a->class->module->ops.restore == NULL)
         return false;

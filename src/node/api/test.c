@@ -95,12 +95,9 @@ static bool api_test_read_kind(const struct message *m, mesh_test_kind *kind)
 {
     static const mesh_test_kind kinds[] = {
         [MESSAGE_CALL] = MESH_TEST_CALL, [MESSAGE_CAST] = MESH_TEST_CAST, [MESSAGE_INFO] = MESH_TEST_INFO,
-        [MESSAGE_EXIT] = MESH_TEST_EXIT, [MESSAGE_DOWN] = MESH_TEST_DOWN,
+        [MESSAGE_EXIT] = MESH_TEST_EXIT, [MESSAGE_DOWN] = MESH_TEST_DOWN, [MESSAGE_SHORT] = MESH_TEST_INFO,
     };
-    *kind = MESH_TEST_INFO;
-    if (m->kind == MESSAGE_SHORT)
-        return true;
-    if (m->kind >= sizeof kinds / sizeof kinds[0] || m->conflict)
+    if (!message_has_trait(m, RUNS_HANDLER) || (m->kind == MESSAGE_CAST && m->conflict))
         return false;
     *kind = kinds[m->kind];
     return true;

@@ -45,33 +45,22 @@ struct deadline {
 };
 
 enum message_kind {
-    MESSAGE_CALL,
-    MESSAGE_CAST,
-    MESSAGE_INFO,
-    MESSAGE_EXIT,      /* an exit signal from `from` (a remote pid is in init_arg); body is the reason */
-    MESSAGE_DOWN,      /* the process monitored under ref has ended; body and from as for MESSAGE_EXIT */
-    MESSAGE_MONITOR,   /* `from` monitors this process under ref */
-    MESSAGE_DEMONITOR, /* removes that monitor */
-    MESSAGE_LINK,
-    MESSAGE_UNLINK,
-    MESSAGE_PASSIVATE,      /* end the process if it is still idle */
-    MESSAGE_EXPIRE_REPLIES, /* a deferred reply may have expired: deferred_reply.h */
-    MESSAGE_RELEASE,        /* end the process, and pass its snapshot to the shard's release */
-    MESSAGE_RETRY_RELEASE,  /* the wait of a release or reload for deferred replies enters its next phase */
-    MESSAGE_SHUTDOWN,       /* end with :shutdown, because the node stops or the capability is removed */
-    MESSAGE_SYSTEM,         /* a request of OTP's sys: sys.c */
-    MESSAGE_START,          /* a call that only starts a process, and links it to `from` */
-    MESSAGE_WAKE,           /* only starts the process: awake.h */
-    MESSAGE_FORGET,         /* delete all state of the id: process_end_forgotten */
-    MESSAGE_EDIT,     /* a call with an operator's edit of saved messages: actor/durable/delivery/letter_edits.h */
-    MESSAGE_ANSWER,   /* the deferred reply to a call with an idempotency key, which is done_context */
-    MESSAGE_POSTS,    /* news about posts that the process has sent; `from` is its kind: posts.c */
-    MESSAGE_DUE,      /* scheduled durable work of the process is due */
-    MESSAGE_CLIENTS,  /* news about the live clients of a process, for client_hooks.handle */
-    MESSAGE_FETCH,    /* news about a transfer of the process, for fetch_hooks.handle */
-    MESSAGE_RELOAD,   /* switch to the current version of the module: reload.h */
-    MESSAGE_SHORT,    /* an info in a mailbox, of which only MESSAGE_SHORT_BYTES exist: fanout.h */
-    MESSAGE_ANSWERED, /* a call that another node has answered; init_arg names that node (result_encode_node) */
+#define MESSAGE(name, traits) MESSAGE_##name,
+#include "actor/runtime/message/kinds.def"
+};
+
+/* What the runtime asks about a kind, with message_has_trait. kinds.def says why the lists differ. */
+enum message_trait {
+    IS_REQUEST = 1,        /* it can be addressed to an id, and then follows its process to another node */
+    IS_ORDINARY = 2,       /* it counts against the mailbox's limit. Every other message is a *signal* */
+    HAS_TICKET = 4,        /* its sender waits for a reply: ticket.h */
+    RUNS_HANDLER = 8,      /* a handler may get the message itself */
+    NEEDS_LEASE = 16,      /* it waits while the node has no lease: lease.h */
+    NEEDS_MODULE = 32,     /* the module of a dormant process starts first */
+    FOLLOWS_RELOAD = 64,   /* a process with outdated code is reloaded first */
+    IS_HOUSEKEEPING = 128, /* it loads a durable process, and starts the module only if a handler must run */
+    MAY_BE_PASSED = 256,   /* the calls of live clients may change places around it: actor/live/turns.h */
+    FOR_HANDLER = RUNS_HANDLER | NEEDS_LEASE | FOLLOWS_RELOAD, /* only to shorten the rows */
 };
 
 /* How a call is protected against being handled twice. */
@@ -226,6 +215,15 @@ struct message {
     mesh_trace trace;
     uint64_t traced_ns; /* when it began to wait on this node */
 };
+
+/* With a constant trait, this compiles to one test against a constant mask. */
+static ON_PATH bool message_has_trait(const struct message *m, enum message_trait trait)
+{
+    uint32_t kinds = 0;
+#define MESSAGE(name, traits) kinds |= (trait & (traits)) != 0 ? UINT32_C(1) << MESSAGE_##name : 0;
+#include "actor/runtime/message/kinds.def"
+    return (kinds >> m->kind & 1) != 0;
+}
 
 /* Returns a cleared message with one reference, or NULL without memory. cache: the running worker's, or NULL. */
 struct message *message_get(struct message_pool *pool, struct message_cache *cache);

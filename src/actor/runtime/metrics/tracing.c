@@ -30,7 +30,7 @@ void tracing_set_here(const mesh_trace *trace)
 
 __attribute__((noinline)) void tracing_attach_slow(struct message *m, const mesh_trace *trace)
 {
-    m->traced = m->kind == MESSAGE_CALL || m->kind == MESSAGE_CAST;
+    m->traced = message_has_trait(m, IS_REQUEST);
     m->trace = *trace;
     m->traced_ns = clock_now_ns();
 }

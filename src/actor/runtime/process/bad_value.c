@@ -53,7 +53,8 @@ static bool bad_value_is_passed_on(const struct coroutine *c, const struct messa
         actor_has_transfers(a) && (rc == MESH_EEXISTS || rc == MESH_EBADURL || rc == MESH_EBADHEADER);
     if (m->conflict || !(bad_value_is_certain(rc) || is_of_fetch) || !actor_is_typed(a))
         return false;
-    return actor_has_clients(a) || (m->kind <= MESSAGE_CAST && (a->class->durable || c->self.access == ACCESS_READS));
+    return actor_has_clients(a) ||
+           (message_has_trait(m, IS_REQUEST) && (a->class->durable || c->self.access == ACCESS_READS));
 }
 
 bool bad_value_explains(struct coroutine *c, const struct message *m, int rc, mesh_buf *refusal)

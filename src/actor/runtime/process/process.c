@@ -200,7 +200,7 @@ static OFF_PATH bool process_shed(struct worker *w, struct actor *a, struct mess
 
 static bool process_is_routable(const struct message *m)
 {
-    return (m->kind == MESSAGE_CALL || m->kind == MESSAGE_CAST) && !m->by_pid && !m->conflict;
+    return message_has_trait(m, IS_REQUEST) && !m->by_pid && !m->conflict;
 }
 
 /* Refuses or defers a request that would start the process while there is no capacity for its load. Only a call is
@@ -249,8 +249,7 @@ void process_put_back(struct coroutine *c, struct actor *a, struct message *m)
 static OFF_PATH bool process_needs_lease(const struct coroutine *c, struct actor *a, const struct message *m)
 {
     const bool is_superseded = (atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_SUPERSEDED) != 0;
-    const bool runs_handler = m->kind <= MESSAGE_INFO || m->kind == MESSAGE_DOWN || m->kind == MESSAGE_EXIT ||
-                              m->kind == MESSAGE_RELOAD || (m->kind == MESSAGE_FETCH && !is_superseded);
+    const bool runs_handler = message_has_trait(m, NEEDS_LEASE) && !(m->kind == MESSAGE_FETCH && is_superseded);
     if (!runs_handler || m->conflict || c->gate != NULL || a->class->capability->supervised)
         return false;
     return (atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_FRESH) == 0 ||
@@ -326,7 +325,7 @@ bool process_handle(struct worker *w, struct coroutine *c, struct actor *a, stru
         if (c->gate == NULL && ((flags & ACTOR_FRESH) != 0 || process_is_overloaded(a)) && m->kind == MESSAGE_CALL &&
             overload_refuses(w, a, m))
             return process_shed(w, a, m);
-        if ((m->kind <= MESSAGE_CAST && !m->client) || (flags & ACTOR_COMPARES) != 0)
+        if ((message_has_trait(m, IS_REQUEST) && !m->client) || (flags & ACTOR_COMPARES) != 0)
             actor_confirm(a);
         if ((flags & ACTOR_COMPARES) != 0 && m->kind != MESSAGE_RELOAD)
             return a->class->state_ops->compare(c, a, m);
@@ -341,7 +340,7 @@ bool process_handle(struct worker *w, struct coroutine *c, struct actor *a, stru
         if (m->once == MESSAGE_ONCE_POST || m->once == MESSAGE_ONCE_KEY)
             return a->class->state_ops->handle(c, a, m);
     }
-    if (__builtin_expect(m->kind > MESSAGE_INFO, 0)) /* a signal may run `init` or `restore`, and no handler */
+    if (__builtin_expect(!message_has_trait(m, IS_ORDINARY), 0)) /* it may run `init` or `restore`, and no handler */
         return process_handle_signal(rt, w, c, a, m) && process_apply_requests(rt, c, a);
     if (m->kind == MESSAGE_CALL)
         process_accept_call(w, a, m);

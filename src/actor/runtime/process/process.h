@@ -35,7 +35,7 @@ int process_run_client_call(struct coroutine *c, struct actor *a, struct message
 /* Acts on the handler's result rc and on its requests, and consumes m. False: the actor is gone. */
 bool process_after_handler(struct runtime *rt, struct coroutine *c, struct actor *a, struct message *m, int rc);
 
-/* Handles and consumes a signal (m->kind > MESSAGE_INFO). False: the actor is gone. */
+/* Handles and consumes a signal (see IS_ORDINARY). False: the actor is gone. */
 bool process_handle_signal(struct runtime *rt, struct worker *w, struct coroutine *c, struct actor *a,
                            struct message *m);
 

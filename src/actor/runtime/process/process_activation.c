@@ -152,13 +152,6 @@ __attribute__((noinline)) void process_refuse(struct runtime *rt, struct worker 
                                               struct message *m, int error, mesh_term reason)
 {
     switch (m->kind) {
-    case MESSAGE_CALL:
-    case MESSAGE_SYSTEM:
-    case MESSAGE_START:
-    case MESSAGE_FORGET:
-    case MESSAGE_EDIT:
-        ticket_fail(rt, w, m, error, reason);
-        break;
     case MESSAGE_MONITOR:
         signal_push_reliably(rt, w, m->from,
                              (struct signal){.kind = MESSAGE_DOWN, .from = m->pid, .ref = m->ref, .term = reason});
@@ -182,7 +175,10 @@ __attribute__((noinline)) void process_refuse(struct runtime *rt, struct worker 
         wait_group_done(m->done_context, false);
         break;
     default:
-        signal_settled(rt, m);
+        if (message_has_trait(m, HAS_TICKET))
+            ticket_fail(rt, w, m, error, reason);
+        else
+            signal_settled(rt, m);
         break;
     }
     message_unref(rt, w, m);

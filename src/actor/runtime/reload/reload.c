@@ -290,13 +290,6 @@ static bool reload_is_due(struct runtime *rt, const struct actor *a)
            !atomic_load_explicit(&rt->stopping, memory_order_relaxed) && !crash_has_happened(rt);
 }
 
-/* Whether the module may see m, or m asks for its state. */
-static bool reload_precedes(const struct message *m)
-{
-    return m->kind <= MESSAGE_DOWN || m->kind == MESSAGE_SYSTEM || m->kind == MESSAGE_CLIENTS ||
-           m->kind == MESSAGE_POSTS || m->kind == MESSAGE_DUE || m->kind == MESSAGE_FETCH;
-}
-
 /* Acquire: pairs with the release by the thread that sent the last reply, which may have used the state. */
 static bool reload_owes_reply(const struct actor *a)
 {
@@ -329,7 +322,7 @@ bool reload_intercept(struct coroutine *c, struct actor *a, struct message *m, b
     *alive = true;
     if (m->kind == MESSAGE_RELOAD)
         return reload_postpones(c, a, m);
-    if (!reload_is_due(rt, a) || !reload_precedes(m) || reload_owes_reply(a) ||
+    if (!reload_is_due(rt, a) || !message_has_trait(m, FOLLOWS_RELOAD) || reload_owes_reply(a) ||
         lease_has_expired(&rt->lease, c->worker->now_ns))
         return false;
     struct message *reload = message_get(&rt->messages, &c->worker->messages);

@@ -104,7 +104,7 @@ static bool route_is_cycle(struct runtime *rt, struct actor *a, const struct mes
  * nothing more before the reply, and cycles are found only in mailboxes (deadlock.h). */
 static bool route_is_ordered(const struct message *m)
 {
-    return m->kind <= MESSAGE_CAST && !m->by_pid && !m->conflict && m->chain_count == 0;
+    return message_has_trait(m, IS_REQUEST) && !m->by_pid && !m->conflict && m->chain_count == 0;
 }
 
 /* Whether a closed mailbox rejects m. The flags are set and read in one step, so that route_reopen either comes first
@@ -146,7 +146,7 @@ int route_admit(struct runtime *rt, struct actor *a, struct message *m)
         return MESH_ECYCLE;
     if ((atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_CLOSED) != 0 && route_is_closed_to(a, m))
         return MESH_EMOVED;
-    if (m->kind > MESSAGE_INFO && m->kind != MESSAGE_SHORT)
+    if (!message_has_trait(m, IS_ORDINARY))
         return backlog_admit_signal(rt, a, m);
     const uint32_t queued = atomic_load_explicit(&a->queued, memory_order_relaxed);
     const uint32_t max = atomic_load_explicit(&a->class->max_mailbox, memory_order_relaxed);
@@ -264,7 +264,7 @@ __attribute__((noinline)) static int route_by_table(struct runtime *rt, struct w
 /* Whether a new request would overtake earlier ones if it went straight to its process. */
 static OFF_PATH bool route_would_overtake(struct runtime *rt, const struct route *r)
 {
-    return r->permit == 0 && r->message->kind <= MESSAGE_CAST && !r->class->absent &&
+    return r->permit == 0 && message_has_trait(r->message, IS_REQUEST) && !r->class->absent &&
            !r->class->capability->supervised && rt->routing.has_waiting(rt->routing.context, r->class, r->id);
 }
 

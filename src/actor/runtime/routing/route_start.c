@@ -228,7 +228,7 @@ static OFF_PATH int route_refuse_quarantined(struct runtime *rt, struct worker *
 {
     struct message *m = r->message;
     uint8_t space[MESSAGE_INLINE];
-    if (m->kind > MESSAGE_CAST || m->conflict)
+    if (!message_has_trait(m, IS_REQUEST) || m->conflict)
         return MESH_EBACKOFF;
     stats_note(rt, w, class_index_of(r->class), m->kind == MESSAGE_CALL ? COUNT_REFUSED : COUNT_DROPPED);
     if (m->kind == MESSAGE_CALL)
