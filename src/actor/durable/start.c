@@ -50,7 +50,7 @@ static void durable_make_dormant(struct coroutine *c, struct actor *a, const mes
     c->gate->dormant_state =
         (mesh_bytes){state != NULL ? must_copy(state->data, state->len) : NULL, state != NULL ? state->len : 0};
     atomic_store_explicit(&a->last_use, (uint32_t)(c->worker->now_ns >> TICK_SHIFT), memory_order_relaxed);
-    atomic_fetch_or_explicit(&a->flags, ACTOR_DORMANT, memory_order_relaxed);
+    actor_set_phase(a, PHASE_DORMANT);
 }
 
 /* With `discard` only the version is needed, and the state may be unreadable. */
@@ -78,7 +78,7 @@ int durable_start(struct coroutine *c, struct message *m)
     if (!actor_is_dormant(a))
         return MESH_OK;
     const mesh_bytes state = c->gate->dormant_state;
-    atomic_fetch_and_explicit(&a->flags, (uint16_t)~ACTOR_DORMANT, memory_order_relaxed);
+    actor_set_phase(a, PHASE_RUNNING);
     c->load_failed = false;
     c->current = m;
     c->deadline_ns = message_inherited_deadline_ns(m);

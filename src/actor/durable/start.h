@@ -1,7 +1,7 @@
 /* Start of a durable process in two stages: loading it, and starting its module with restore or init.
  *
  * Housekeeping needs only the first stage: resending posts, dropping duplicates, repeating a stored reply, deleting
- * expired keys, giving a message up. In between, the process is dormant (ACTOR_DORMANT). It runs no user code and
+ * expired keys, giving a message up. In between, the process is dormant (PHASE_DORMANT). It runs no user code and
  * creates no state, so a forgotten process stays forgotten, and a quarantined one still gets its housekeeping. A
  * dormant process ends as soon as it has no messages and no posts.
  *

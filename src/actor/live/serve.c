@@ -62,13 +62,6 @@ static bool serve_read_event(mesh_reader *r, uint64_t *id)
            mesh_read_uint(r, id) == MESH_OK;
 }
 
-/* Whether the process has started, and its output passes a gate. */
-static bool serve_is_gated(const struct actor *a)
-{
-    return a->class->durable &&
-           (atomic_load_explicit(&a->flags, memory_order_relaxed) & (ACTOR_FRESH | ACTOR_DORMANT)) == 0;
-}
-
 /* Returns whether the call needs a step, and otherwise sets its outcome. A check that fails takes one, so that its
  * reply follows the stream's last messages through the gate. */
 static bool serve_needs_step(struct coroutine *c, struct actor *a, mesh_term body, int *error)
@@ -84,7 +77,7 @@ static bool serve_needs_step(struct coroutine *c, struct actor *a, mesh_term bod
     if (mesh_match(body, "{:check, ~u}", &number) == MESH_OK) {
         *error =
             audience_find_stream(a, number) != NULL || audience_find(a, number) != NULL ? MESH_OK : MESH_ENOPROCESS;
-        return *error != MESH_OK && serve_is_gated(a);
+        return *error != MESH_OK && a->class->durable && actor_has_started(a);
     }
     if (mesh_match(body, "{:leave, ~b}", &ids) != MESH_OK)
         return true;

@@ -12,6 +12,7 @@
 #ifndef ACTOR_RUNTIME_ACTOR_H
 #define ACTOR_RUNTIME_ACTOR_H
 
+#include <assert.h>
 #include <stdatomic.h>
 #include <stdbool.h>
 #include <stdint.h>
@@ -100,11 +101,19 @@ static inline uint32_t class_index_of(const struct class *class)
     return atomic_load_explicit(&class->index, memory_order_relaxed);
 }
 
+/* How far an activation has started. It begins as NEW or RESTARTING, and only actor_set_phase changes that. */
+enum actor_phase {
+    PHASE_RUNNING,
+    PHASE_TENTATIVE,  /* a live client has started it without a saved state, and is not accepted yet: live/serve.c */
+    PHASE_DORMANT,    /* loaded for housekeeping; its module has not started: actor/durable/start.h */
+    PHASE_NEW = 4,    /* neither loaded nor started */
+    PHASE_RESTARTING, /* likewise, after an earlier activation: the conditions for a start are checked again */
+};
+
 enum actor_flags {
-    ACTOR_FRESH = 1,          /* init has not run in this activation */
-    ACTOR_ENDING = 2,         /* an untrapped exit signal is in the inbox: calls return MESH_ESTOPPING */
-    ACTOR_TRAPS = 4,          /* exit signals become infos */
-    ACTOR_RESTARTED = 8,      /* fresh after an earlier activation: the conditions for a start are checked again */
+    ACTOR_PHASE = 7,          /* the bits of the enum actor_phase, so that the fast path tests one word */
+    ACTOR_FRESH = PHASE_NEW,  /* the bit that only NEW and RESTARTING have */
+    ACTOR_ENDING = 8,         /* an untrapped exit signal is in the inbox: calls return MESH_ESTOPPING */
     ACTOR_ENDED = 16,         /* monitors and links have been notified of its end */
     ACTOR_PAUSED = 32,        /* requests go to routing.take first: shard_pause */
     ACTOR_SLOW = 64,          /* no message takes the fast path: durable, reloadable or overloaded */
@@ -116,10 +125,7 @@ enum actor_flags {
     ACTOR_AWAITED = 4096,     /* a request waits outside: routing.reopened must be called */
     ACTOR_STALLED = 8192,     /* waits for the lease, outside the run queues: lease.h */
     ACTOR_SUPERSEDED = 16384, /* it runs no more handlers, and passes its requests on: lease.h, overdue.h */
-    ACTOR_DORMANT = 32768,    /* loaded for housekeeping; its module has not started: actor/durable/start.h */
-    /* The same bit as ACTOR_RESTARTED, once the process is not fresh. A live client has started it without a saved
-     * state, and nothing has been accepted since: actor/live/serve.c. */
-    ACTOR_TENTATIVE = ACTOR_RESTARTED,
+    ACTOR_TRAPS = 32768,      /* exit signals become infos */
     ACTOR_OVERDUE = ACTOR_ENDING | ACTOR_SUPERSEDED, /* a drain has interrupted it: overdue.h */
 };
 
@@ -191,20 +197,45 @@ static inline bool actor_has_listeners(const struct actor *a)
     return actor_is_member(a) || actor_has_clients(a) || actor_has_transfers(a);
 }
 
+static inline enum actor_phase actor_phase_of(const struct actor *a)
+{
+    return (enum actor_phase)(atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_PHASE);
+}
+
+/* Every other phase leads to RUNNING, and that to DORMANT or TENTATIVE. Owner only; others may change other flags. */
+static inline void actor_set_phase(struct actor *a, enum actor_phase to)
+{
+    const enum actor_phase from = actor_phase_of(a);
+    assert(from == PHASE_RUNNING ? to == PHASE_DORMANT || to == PHASE_TENTATIVE : to == PHASE_RUNNING);
+    atomic_fetch_xor_explicit(&a->flags, (uint16_t)(from ^ to), memory_order_relaxed);
+}
+
+static inline bool actor_is_fresh(const struct actor *a)
+{
+    return (atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_FRESH) != 0;
+}
+
+/* Whether its module has a state, or is making one. */
+static inline bool actor_has_started(const struct actor *a)
+{
+    const enum actor_phase phase = actor_phase_of(a);
+    return phase == PHASE_RUNNING || phase == PHASE_TENTATIVE;
+}
+
 static inline bool actor_is_tentative(const struct actor *a)
 {
-    return (atomic_load_explicit(&a->flags, memory_order_relaxed) & (ACTOR_FRESH | ACTOR_TENTATIVE)) == ACTOR_TENTATIVE;
+    return actor_phase_of(a) == PHASE_TENTATIVE;
 }
 
 static inline void actor_confirm(struct actor *a)
 {
     if (actor_is_tentative(a))
-        atomic_fetch_and_explicit(&a->flags, (uint16_t)~ACTOR_TENTATIVE, memory_order_relaxed);
+        actor_set_phase(a, PHASE_RUNNING);
 }
 
 static inline bool actor_is_dormant(const struct actor *a)
 {
-    return (atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_DORMANT) != 0;
+    return actor_phase_of(a) == PHASE_DORMANT;
 }
 
 static inline bool actor_is_overdue(const struct actor *a)

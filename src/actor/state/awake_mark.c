@@ -105,7 +105,7 @@ void awake_mark_on_start(struct coroutine *c, struct actor *a)
 /* A process whose start was refused has not touched its mark. */
 void awake_mark_on_end(struct coroutine *c, struct actor *a)
 {
-    if (!a->class->module->ops.awake || (atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_FRESH) != 0)
+    if (!a->class->module->ops.awake || actor_is_fresh(a))
         return;
     if (!awake_mark_stays(c, a))
         awake_mark_edit(c, a, awake_mark_delete);

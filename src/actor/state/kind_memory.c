@@ -44,7 +44,7 @@ static int memory_remove(struct runtime *rt, struct actor *a)
 {
     const mesh_store_key key = state_key_of(a);
     const uint64_t hold = state_hold_epoch(a), next = epochs_next(rt);
-    const bool has_started = (atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_FRESH) == 0;
+    const bool has_started = !actor_is_fresh(a);
     const bool is_conflict = has_started && snapshots_is_unmerged(&rt->state->snapshots, &key);
     const int rc = snapshots_forget(&rt->state->snapshots, &key, hold > next ? hold : next);
     if (rc == MESH_OK && is_conflict)

@@ -284,7 +284,7 @@ static int kind_remove(struct runtime *rt, struct actor *a)
     struct saved_state nothing = {.version = {.epoch = state_hold_epoch(a), .changed = tick_now()}};
     if (rt->state->store.forget == NULL)
         return MESH_OK;
-    if ((atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_FRESH) != 0) { /* it has no ancestor yet */
+    if (actor_is_fresh(a)) { /* it has no ancestor yet */
         LOCAL_BUF(stored);
         (void)kind_load(rt, a, &stored, &(uint32_t){0}); /* an unreadable snapshot is deleted too */
     }

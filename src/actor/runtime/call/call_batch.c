@@ -160,8 +160,7 @@ ON_PATH struct message *call_batch_take_for(struct worker *w, struct actor *a)
     struct coroutine *c = *call_batch_at(s, 0);
     const struct route *r = c->route;
     if (__builtin_expect(r->known != a, 1) || c->ready || routing_has_waiting(&w->runtime->routing) ||
-        (atomic_load_explicit(&a->flags, memory_order_relaxed) & (ACTOR_FRESH | ACTOR_DORMANT)) !=
-            0 || /* needs init_arg */
+        !actor_has_started(a) || /* needs init_arg */
         !route_key_matches(&a->entry, &(struct route_key){r->class, r->id}))
         return NULL;
     call_batch_stamp(w);

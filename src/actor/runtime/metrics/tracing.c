@@ -60,15 +60,14 @@ static void tracing_begin_span(struct coroutine *c, const mesh_trace *trace, enu
     }
     c->trace.flags |= MESH_TRACE_SAMPLED;
     const uint64_t id = spans_random(spans);
-    *span = (struct span){
-        .capability = a->class->capability->name,
-        .module = a->class->module->ops.name,
-        .start_ns = clock_wall_ns(),
-        .wait_ns = wait_ns,
-        .kind = kind,
-        .parent = *trace,
-        .started = (atomic_load_explicit(&a->flags, memory_order_relaxed) & (ACTOR_FRESH | ACTOR_DORMANT)) != 0,
-        .id_len = (uint8_t)(a->id_len < SPAN_ID_BYTES ? a->id_len : SPAN_ID_BYTES)};
+    *span = (struct span){.capability = a->class->capability->name,
+                          .module = a->class->module->ops.name,
+                          .start_ns = clock_wall_ns(),
+                          .wait_ns = wait_ns,
+                          .kind = kind,
+                          .parent = *trace,
+                          .started = !actor_has_started(a),
+                          .id_len = (uint8_t)(a->id_len < SPAN_ID_BYTES ? a->id_len : SPAN_ID_BYTES)};
     memcpy(span->id, actor_id(a), span->id_len);
     memcpy(span->span_id, &id, sizeof id);
     memcpy(c->trace.span_id, &id, sizeof id);

@@ -153,14 +153,9 @@ static bool overload_has_better(const struct overload *o, const struct message *
     return false;
 }
 
-static bool overload_is_fresh(const struct actor *a)
-{
-    return (atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_FRESH) != 0;
-}
-
 void overload_note_expired(struct worker *w, struct actor *a, const struct message *m)
 {
-    if (overload_is_fresh(a)) {
+    if (actor_is_fresh(a)) {
         overload_note_missed_start(overload_starts_of(w, a), m, w->now_ns);
     } else if (process_has_messages(a)) {
         struct relations *relations = relations_of(a);
@@ -173,7 +168,7 @@ void overload_note_expired(struct worker *w, struct actor *a, const struct messa
 
 bool overload_refuses(struct worker *w, struct actor *a, const struct message *m)
 {
-    if (overload_is_fresh(a))
+    if (actor_is_fresh(a))
         return overload_refuses_start(w, a, m);
     struct overload_process *p = a->relations->overload;
     struct overload *o = &p->overload;

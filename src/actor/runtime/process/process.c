@@ -150,8 +150,7 @@ ON_PATH bool process_after_handler(struct runtime *rt, struct coroutine *c, stru
 
 __attribute__((noinline)) bool process_keep_or_remove(struct runtime *rt, struct worker *w, struct actor *a)
 {
-    return (atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_FRESH) == 0 || process_has_messages(a) ||
-           !route_remove(rt, w, a);
+    return !actor_is_fresh(a) || process_has_messages(a) || !route_remove(rt, w, a);
 }
 
 /* Rejects a message to an activation that has ended. */
@@ -252,8 +251,7 @@ static OFF_PATH bool process_needs_lease(const struct coroutine *c, struct actor
     const bool runs_handler = message_has_trait(m, NEEDS_LEASE) && !(m->kind == MESSAGE_FETCH && is_superseded);
     if (!runs_handler || m->conflict || c->gate != NULL || a->class->capability->supervised)
         return false;
-    return (atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_FRESH) == 0 ||
-           shard_is_held(a->class->capability, a->shard);
+    return !actor_is_fresh(a) || shard_is_held(a->class->capability, a->shard);
 }
 
 /* Stalls the process, or disposes of m if it is superseded. False: this coroutine has lost the actor. */
@@ -276,9 +274,7 @@ static OFF_PATH bool process_handle_unleased(struct worker *w, struct coroutine 
 }
 
 /* Flags that take a message off the fast path. */
-enum {
-    PROCESS_UNUSUAL = ACTOR_FRESH | ACTOR_PAUSED | ACTOR_SLOW | ACTOR_COMPARES | ACTOR_SUPERSEDED | ACTOR_TENTATIVE
-};
+enum { PROCESS_UNUSUAL = ACTOR_PHASE | ACTOR_PAUSED | ACTOR_SLOW | ACTOR_COMPARES | ACTOR_SUPERSEDED };
 
 static ON_PATH bool process_call_has_expired(const struct worker *w, const struct message *call)
 {

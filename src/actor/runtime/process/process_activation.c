@@ -76,7 +76,7 @@ static int process_may_start(struct runtime *rt, struct worker *w, struct actor 
 {
     if (quarantine_refusal(rt, a->class, (mesh_bytes){actor_id(a), a->id_len}, m) != NULL)
         return MESH_EBACKOFF;
-    if ((atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_RESTARTED) == 0)
+    if (actor_phase_of(a) == PHASE_NEW)
         return MESH_OK;
     if (atomic_load_explicit(&rt->stopping, memory_order_relaxed))
         return MESH_ESTOPPING;
@@ -96,8 +96,8 @@ static int process_may_start(struct runtime *rt, struct worker *w, struct actor 
 int process_run_init(struct coroutine *c, struct actor *a, const struct message *m)
 {
     int rc = MESH_OK;
-    if (__builtin_expect(m->client, 0))
-        atomic_fetch_or_explicit(&a->flags, ACTOR_TENTATIVE, memory_order_relaxed);
+    if (__builtin_expect(m->client, 0) && !actor_is_tentative(a)) /* after a stray mark, init may run twice */
+        actor_set_phase(a, PHASE_TENTATIVE);
     if (a->class->module->ops.init != NULL) {
         user_begin(c->worker);
         rc = a->class->module->ops.init(&c->self, actor_state(a), payload_term(&m->init_arg));
@@ -121,12 +121,12 @@ __attribute__((noinline)) int process_start(struct runtime *rt, struct worker *w
                                             struct message *m)
 {
     const struct state_ops *kind = a->class->state_ops;
-    assert((atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_FRESH) != 0);
+    assert(actor_is_fresh(a));
     int rc = process_may_start(rt, w, a, m);
     if (rc != MESH_OK)
         return rc;
-    const uint16_t closed_before = ACTOR_CLOSED | ACTOR_RESTARTED; /* by an earlier activation's release */
-    if ((atomic_load_explicit(&a->flags, memory_order_relaxed) & closed_before) == closed_before)
+    const uint16_t closed_before = ACTOR_CLOSED | PHASE_RESTARTING; /* by an earlier activation's release */
+    if ((atomic_load_explicit(&a->flags, memory_order_relaxed) & (ACTOR_CLOSED | ACTOR_PHASE)) == closed_before)
         route_reopen(rt, a);
     c->refused = MESH_EINIT;
     c->load_failed = false;
@@ -134,7 +134,7 @@ __attribute__((noinline)) int process_start(struct runtime *rt, struct worker *w
         rc = kind->restore != NULL ? kind->restore(c, a, true) : MESH_OK;
         return rc == MESH_ENOPROCESS ? MESH_OK : rc;
     }
-    atomic_fetch_and_explicit(&a->flags, (uint16_t) ~(ACTOR_FRESH | ACTOR_RESTARTED), memory_order_relaxed);
+    actor_set_phase(a, PHASE_RUNNING);
     c->current = m;
     c->deadline_ns = message_inherited_deadline_ns(m);
     rc = kind->restore != NULL ? process_restore(c, a, m) : MESH_ENOPROCESS;
@@ -343,9 +343,8 @@ __attribute__((noinline, cold)) bool process_end_forgotten(struct runtime *rt, s
                                                            struct message *m)
 {
     const mesh_from from = {m, atomic_load_explicit(&m->ticket, memory_order_relaxed)};
-    const uint16_t flags = atomic_load_explicit(&a->flags, memory_order_relaxed);
     uint8_t space[MESSAGE_INLINE];
-    struct process_ending e = {.counter = COUNT_STOPS, .started = (flags & ACTOR_FRESH) == 0};
+    struct process_ending e = {.counter = COUNT_STOPS, .started = !actor_is_fresh(a)};
     e.reason = process_atom_term("normal", space);
     if (a->class->state_ops->forget != NULL)
         a->class->state_ops->forget(c, a, m);

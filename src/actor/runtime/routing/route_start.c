@@ -50,7 +50,7 @@ static struct actor *route_create(struct runtime *rt, struct worker *w, const st
     a->class = (struct class *)class;
     a->shard = (uint16_t)shard;
     a->id_len = (uint16_t)id.len;
-    atomic_store_explicit(&a->flags, ACTOR_FRESH, memory_order_relaxed);
+    atomic_store_explicit(&a->flags, PHASE_NEW, memory_order_relaxed);
     memcpy(actor_id(a), id.data, id.len);
     if (__builtin_expect(class->guard_bytes != 0, 0))
         guard_arm(a);
@@ -324,8 +324,8 @@ bool route_remove(struct runtime *rt, struct worker *w, struct actor *a)
     const uint16_t closed = atomic_load_explicit(&a->flags, memory_order_relaxed) & (ACTOR_CLOSED | ACTOR_AWAITED);
     if (a->pending != NULL || atomic_load_explicit(&a->inbox, memory_order_relaxed) != INBOX_RUNNING) {
         /* Pairs with lru_evict. */
-        const uint16_t flags = atomic_exchange_explicit(&a->flags, (uint16_t)(ACTOR_FRESH | ACTOR_RESTARTED | closed),
-                                                        memory_order_acq_rel);
+        const uint16_t flags =
+            atomic_exchange_explicit(&a->flags, (uint16_t)(PHASE_RESTARTING | closed), memory_order_acq_rel);
         id_table_unlock(stripe);
         if ((flags & ACTOR_EVICTING) != 0)
             lru_cancel_eviction(rt);
