@@ -397,12 +397,6 @@ size_t audience_list(const mesh_process *self, mesh_client *clients, size_t max)
     return r->joined_count;
 }
 
-static void audience_leave_runtime(struct worker *w)
-{
-    if (w != NULL)
-        worker_leave(w);
-}
-
 static int audience_send_to_all(struct coroutine *c, struct worker *w, mesh_bytes name, mesh_term payload,
                                 const mesh_buf *body)
 {
@@ -432,7 +426,7 @@ static int audience_send_event(mesh_process *self, struct audience_client *clien
             rc = audience_hold(self->coroutine, w, to, name, payload);
         else
             outlet_send(self->coroutine, w, client->outlet, MESH_OK, &body);
-        audience_leave_runtime(w);
+        worker_leave(w);
     }
     return rc;
 }
@@ -458,6 +452,6 @@ int audience_eject(mesh_process *self, uint64_t id)
         return MESH_ENOPROCESS;
     struct worker *w = worker_enter();
     audience_end(self->coroutine, w, client, MESH_OK);
-    audience_leave_runtime(w);
+    worker_leave(w);
     return MESH_OK;
 }

@@ -46,8 +46,7 @@ static int join_data_publish(mesh_process *self, struct audience_client *client,
         return MESH_OK;
     struct worker *w = worker_enter();
     const int rc = presence_track(self->coroutine, w, client, metadata);
-    if (w != NULL)
-        worker_leave(w);
+    worker_leave(w);
     return rc == MESH_ELIMIT ? MESH_ETOOBIG : rc;
 }
 

@@ -396,8 +396,7 @@ int call_cast(struct runtime *rt, const mesh_request *request)
     struct coroutine *c = w != NULL ? worker_running(w) : coroutine_here();
     int rc = call_is_gated(rt, c) ? coroutine_step_ops(c)->cast(rt, own, c, request)
                                   : call_cast_traced(rt, own, request, c != NULL ? tracing_of(c) : tracing_here());
-    if (w != NULL)
-        worker_leave(w);
+    worker_leave(w);
     return rc;
 }
 
@@ -421,7 +420,6 @@ int call_server_cast(struct runtime *rt, const struct call_server *to)
     int rc = call_is_gated(rt, c) ? coroutine_step_ops(c)->cast_to_server(c, to)
              : to->number != 0    ? signal_push(rt, own, to->number, &signal)
                                   : call_cast_remote(rt, own, to);
-    if (w != NULL)
-        worker_leave(w);
+    worker_leave(w);
     return rc;
 }

@@ -129,8 +129,7 @@ int call_async(struct runtime *rt, const mesh_request *request, mesh_done_fn don
     int rc = call_async_send(rt, w != NULL && w->runtime == rt ? w : NULL, request, tracing_here(), done, context, pin);
     if (rc != MESH_OK)
         state_pins_release(rt, pin);
-    if (w != NULL)
-        worker_leave(w);
+    worker_leave(w);
     return rc;
 }
 

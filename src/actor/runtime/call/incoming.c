@@ -197,6 +197,5 @@ void incoming_returned(mesh_from from, int error)
     /* Otherwise the reply is deferred without a process, and the replying thread drops this reference. */
     if (error != MESH_OK || !ticket_return(m, from.ticket))
         message_unref(rt, w, m);
-    if (entered != NULL)
-        worker_leave(entered);
+    worker_leave(entered);
 }

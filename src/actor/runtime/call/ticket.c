@@ -111,8 +111,7 @@ int ticket_answer(mesh_from from, mesh_term term)
     } else if (value.block != NULL) {
         block_release(value.block);
     }
-    if (w != NULL)
-        worker_leave(w);
+    worker_leave(w);
     return closed ? MESH_OK : MESH_EREPLIED;
 }
 
@@ -193,8 +192,7 @@ void ticket_answer_with_status(mesh_from from, mesh_term refusal)
             ticket_note_deferred_reply(m);
         ticket_write_for_caller(m->runtime, w != NULL && w->runtime == m->runtime ? w : NULL, m, refusal, deferred);
     }
-    if (w != NULL)
-        worker_leave(w);
+    worker_leave(w);
 }
 
 int ticket_drop(mesh_from from)
@@ -207,8 +205,7 @@ int ticket_drop(mesh_from from)
         struct runtime *rt = m->runtime;
         ticket_write(rt, w != NULL && w->runtime == rt ? w : NULL, m, MESH_ENOREPLY, &(struct payload){0}, deferred);
     }
-    if (w != NULL)
-        worker_leave(w);
+    worker_leave(w);
     return closed ? MESH_OK : MESH_EREPLIED;
 }
 

@@ -199,8 +199,7 @@ int fanout_send(struct runtime *rt, const uint64_t *to, uint32_t count, mesh_ter
         struct worker *w = worker_enter();
         const uint32_t left = count - i, some = left < FANOUT_BATCH_MAX ? left : FANOUT_BATCH_MAX;
         rc = fanout_batch(&s, w != NULL && w->runtime == rt ? w : NULL, to + i, some);
-        if (w != NULL)
-            worker_leave(w);
+        worker_leave(w);
     }
     fanout_end(&s);
     return rc;

@@ -59,8 +59,7 @@ int signal_send(struct runtime *rt, uint64_t to, const struct signal *signal)
 {
     struct worker *w = worker_enter();
     int rc = signal_push(rt, w != NULL && w->runtime == rt ? w : NULL, to, signal);
-    if (w != NULL)
-        worker_leave(w);
+    worker_leave(w);
     return rc;
 }
 

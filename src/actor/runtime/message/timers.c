@@ -202,8 +202,7 @@ int timers_send_unlimited(struct runtime *rt, struct timers_delay delay, uint64_
     } else if (m != NULL) {
         message_put(&rt->messages, cache, m);
     }
-    if (w != NULL)
-        worker_leave(w);
+    worker_leave(w);
     return rc;
 }
 
@@ -255,8 +254,7 @@ int timers_cancel(struct runtime *rt, mesh_timer timer)
         coroutine_note_effect(coroutine_here());
     if (is_removed)
         message_unref(rt, w != NULL && w->runtime == rt ? w : NULL, m);
-    if (w != NULL)
-        worker_leave(w);
+    worker_leave(w);
     return cancelled ? MESH_OK : MESH_ENOPROCESS;
 }
 

@@ -85,8 +85,7 @@ static int task_spawn_as(struct runtime *rt, bool is_service, mesh_task_fn fn, v
     t->pin = state_pins_hold(rt);
     t->of_handler = c != NULL && (c->self.actor != NULL || c->task != NULL);
     worker_queue(rt, w != NULL && w->runtime == rt ? w : NULL, (struct work){.task = t});
-    if (w != NULL)
-        worker_leave(w);
+    worker_leave(w);
     return MESH_OK;
 }
 

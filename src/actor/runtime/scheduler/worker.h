@@ -170,10 +170,11 @@ static ON_PATH struct worker *worker_enter(void)
                                                                                                    : NULL;
 }
 
-/* Returns to user code. */
+/* Returns to user code. w: the result of worker_enter, even NULL. */
 static inline void worker_leave(struct worker *w)
 {
-    thread_slot_leave_runtime(atomic_load_explicit(&w->thread, memory_order_relaxed));
+    if (w != NULL)
+        thread_slot_leave_runtime(atomic_load_explicit(&w->thread, memory_order_relaxed));
 }
 
 /* Returns the coroutine that w's thread is on, or NULL on its own stack. */
