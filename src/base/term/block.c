@@ -18,6 +18,14 @@ struct block *block_create(size_t len)
     return block;
 }
 
+struct block *block_copy(const void *bytes, size_t len)
+{
+    struct block *block = block_create(len);
+    if (block && len > 0)
+        memcpy(block->bytes, bytes, len);
+    return block;
+}
+
 struct block *block_resize(struct block *block, size_t len)
 {
     assert(block_is_unique(block));
@@ -47,7 +55,7 @@ struct block *block_hold(struct block *block)
 void block_release(struct block *block)
 {
     /* Release orders this owner's reads before the free; acquire lets the freeing thread see all other owners'. */
-    if (atomic_fetch_sub_explicit(&block->refs, 1, memory_order_acq_rel) == 1)
+    if (block && atomic_fetch_sub_explicit(&block->refs, 1, memory_order_acq_rel) == 1)
         free(block);
 }
 
@@ -58,11 +66,9 @@ int mesh_term_keep(mesh_term term, mesh_term *out)
         *out = term;
         return MESH_OK;
     }
-    struct block *block = block_create(term.len);
+    struct block *block = block_copy(term.data, term.len);
     if (!block)
         return MESH_ENOMEM;
-    if (term.len)
-        memcpy(block->bytes, term.data, term.len);
     out->data = block->bytes;
     out->len = term.len;
     out->owner = block;

@@ -17,6 +17,9 @@ struct block {
 /* Allocates len uninitialized bytes with one reference. Returns NULL if out of memory (len may be untrusted). */
 struct block *block_create(size_t len);
 
+/* block_create, with a copy of these bytes. */
+struct block *block_copy(const void *bytes, size_t len);
+
 /* Resizes an unshared block like realloc. Returns NULL if out of memory, and leaves block unchanged. */
 struct block *block_resize(struct block *block, size_t len);
 
@@ -26,7 +29,7 @@ bool block_is_unique(struct block *block);
 /* Adds a reference; the caller must already have one. Thread-safe. Returns block. */
 struct block *block_hold(struct block *block);
 
-/* Drops a reference, and frees the block with the last one. Thread-safe. */
+/* Drops a reference, and frees the block with the last one. NULL is ignored. Thread-safe. */
 void block_release(struct block *block);
 
 #endif

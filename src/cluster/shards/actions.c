@@ -164,8 +164,7 @@ static void action_drop(struct cluster *c, struct action_queued *a)
 {
     if (a == NULL)
         return;
-    if (a->block != NULL)
-        block_release(a->block);
+    block_release(a->block);
     if (c->spare_count == SPARE_MAX) {
         free(a);
         return;

@@ -126,8 +126,7 @@ void members_fini(struct cluster *c)
     for (uint32_t i = 0; i < c->unlinked_count; i++)
         free(c->unlinked[i].name);
     free(c->unlinked);
-    if (c->links != NULL)
-        block_release(c->links);
+    block_release(c->links);
     free(c->members);
     free(c->index);
 }
@@ -254,8 +253,7 @@ static struct block *members_encode_list(const struct cluster *c)
 static void members_send_list(struct cluster *c, uint16_t to)
 {
     if (c->links == NULL || c->links_digest != c->digest) {
-        if (c->links != NULL)
-            block_release(c->links);
+        block_release(c->links);
         c->links = members_encode_list(c);
         c->links_digest = c->digest;
     }

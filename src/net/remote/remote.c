@@ -316,10 +316,9 @@ static bool remote_on_exit_signal(struct remote *f, struct worker *w, const stru
     if (mesh_read_atom_named(&r, "kill") == MESH_OK)
         signal.ref = EXIT_KILL;
     if (c->from.len > 0)
-        signal.who = block_of_term(c->from);
+        signal.who = block_copy(c->from.data, c->from.len);
     int rc = signal_push_reliably(f->runtime, w, number, signal);
-    if (signal.who != NULL)
-        block_release(signal.who);
+    block_release(signal.who);
     return rc == MESH_OK || number == PIDS_MESH;
 }
 

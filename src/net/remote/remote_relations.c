@@ -46,14 +46,6 @@ static bool remote_same_term(mesh_term a, mesh_term b)
     return a.len == b.len && memcmp(a.data, b.data, a.len) == 0;
 }
 
-struct block *block_of_term(mesh_term term)
-{
-    struct block *block = block_create(term.len);
-    if (block != NULL)
-        memcpy(block->bytes, term.data, term.len);
-    return block;
-}
-
 /* ---- peers ---- */
 
 static struct remote_peer **remote_peer_bucket(struct remote *f, mesh_bytes name)
@@ -121,7 +113,7 @@ struct proxy *remote_proxy_find(struct remote *f, const mesh_pid *pid)
 /* On failure, the caller frees the partly initialized proxy. */
 static int remote_proxy_init(struct remote *f, struct proxy *s, mesh_term pid, const char *node)
 {
-    s->pid = block_of_term(pid);
+    s->pid = block_copy(pid.data, pid.len);
     s->peer = s->pid != NULL ? remote_peer_get(f, mesh_str(node)) : NULL;
     s->number = s->peer != NULL ? handle_table_add(&f->proxy_handles, s) : 0;
     return s->number != 0 ? remote_table_insert(&f->proxies, s->hash, &s->entry) : MESH_ENOMEM;
@@ -131,8 +123,7 @@ static void remote_proxy_free(struct remote *f, struct proxy *s)
 {
     if (s->number != 0)
         handle_table_remove(&f->proxy_handles, s->number);
-    if (s->pid != NULL)
-        block_release(s->pid);
+    block_release(s->pid);
     list_remove(&s->in);
     if (s->peer != NULL)
         remote_peer_free_if_unused(f, s->peer);

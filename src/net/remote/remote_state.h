@@ -145,9 +145,6 @@ struct remote_relation *remote_relation_find(struct remote *f, const struct remo
 struct remote_relation *remote_relation_by_ref(struct remote *f, uint64_t ref);
 void remote_relation_remove(struct remote *f, struct remote_relation *rel);
 
-/* Copies a term into a new block. Returns NULL if out of memory. */
-struct block *block_of_term(mesh_term term);
-
 static inline mesh_term block_term(const struct block *block)
 {
     return (mesh_term){block->bytes, block->len, MESH_TERM_SOUND};

@@ -76,8 +76,7 @@ void event_enqueue_shard(struct node_link *link, enum event_kind kind, mesh_byte
 
 void event_free(struct link_event *event)
 {
-    if (event->block != NULL)
-        block_release(event->block);
+    block_release(event->block);
     link_drop(event->link); // NOLINT(clang-analyzer-unix.Malloc): it is counted, which the analyzer does not follow
     free(event);
 }

@@ -40,8 +40,7 @@ void link_drop(struct node_link *link)
     if (link == NULL || atomic_fetch_sub_explicit(&link->refs, 1, memory_order_acq_rel) > 1)
         return;
     link->m->transport.ops->release(link->peer);
-    if (link->place != NULL)
-        block_release(link->place);
+    block_release(link->place);
     free(link);
 }
 
@@ -166,10 +165,9 @@ static int link_queue_block(struct node_link *link, enum event_kind kind, struct
 
 static int link_queue_message(struct node_link *link, mesh_bytes message)
 {
-    struct block *block = block_create(message.len);
+    struct block *block = block_copy(message.data, message.len);
     if (block == NULL)
         return MESH_ENOMEM;
-    memcpy(block->bytes, message.data, message.len);
     return link_queue_block(link, EVENT_MESSAGE, block, 0);
 }
 

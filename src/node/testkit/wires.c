@@ -156,8 +156,7 @@ static struct wire_packet *wires_dequeue(struct wire_end *e)
 
 static void wires_free_packet(struct wire_packet *p)
 {
-    if (p->block != NULL)
-        block_release(p->block);
+    block_release(p->block);
     free(p);
 }
 

@@ -215,8 +215,7 @@ static void incoming_send_outcome(const struct join_peer *p, const struct incomi
                         .message =
                             block != NULL ? (mesh_term){block->bytes, block->len, NULL} : mesh_buf_term(&reason)};
     incoming_send(p, &c, block, a->token, rc);
-    if (block != NULL)
-        block_release(block);
+    block_release(block);
 }
 
 /* ---- calls ------------------------------------------------------------------------------------------------------- */

@@ -108,7 +108,7 @@ int ticket_answer(mesh_from from, mesh_term term)
         if (__builtin_expect(deferred, 0))
             ticket_note_deferred_reply(m);
         ticket_write(rt, own, m, MESH_OK, &value, deferred);
-    } else if (value.block != NULL) {
+    } else {
         block_release(value.block);
     }
     worker_leave(w);
@@ -233,8 +233,7 @@ void ticket_end(struct runtime *rt, struct worker *w, struct message *m, int err
 {
     bool deferred = false;
     if (m->kind != MESSAGE_CALL || !ticket_close(m, ticket_value(m), &deferred)) {
-        if (place != NULL)
-            block_release(place);
+        block_release(place);
         message_unref(rt, w, m);
         return;
     }

@@ -158,10 +158,9 @@ static int fanout_begin(struct fanout_sender *s, uint32_t count)
 {
     if (count < FANOUT_CHUNK && s->message.len <= MESSAGE_INLINE)
         return MESH_OK;
-    s->block = block_create(s->message.len);
+    s->block = block_copy(s->message.data, s->message.len);
     if (s->block == NULL)
         return MESH_ENOMEM;
-    memcpy(s->block->bytes, s->message.data, s->message.len);
     if (count < FANOUT_CHUNK)
         return MESH_OK;
     s->body = malloc(sizeof *s->body);
@@ -177,8 +176,7 @@ static void fanout_end(const struct fanout_sender *s)
 {
     if (s->body != NULL)
         fanout_release_body(s->rt, s->body);
-    if (s->block != NULL)
-        block_release(s->block);
+    block_release(s->block);
 }
 
 int fanout_push(struct runtime *rt, struct worker *w, const uint64_t *to, uint32_t count, mesh_term message)

@@ -184,10 +184,9 @@ int payload_set_slow(struct payload *p, mesh_term term)
         return MESH_OK;
     }
     *p = (struct payload){0};
-    struct block *block = block_create(term.len);
+    struct block *block = block_copy(term.data, term.len);
     if (block == NULL)
         return MESH_ENOMEM;
-    memcpy(block->bytes, term.data, term.len);
     *p = (struct payload){.data = block->bytes, .len = term.len, .block = block};
     return MESH_OK;
 }

@@ -149,14 +149,11 @@ static int signal_answer_self(struct mesh_process *self, const mesh_pid *pid, st
     signal.term.len = remote ? sizeof signal_noconnection : sizeof signal_noproc;
     LOCAL_BUF(who);
     int rc = mesh_put_pid(&who, pid);
-    signal.who = rc == MESH_OK ? block_create(who.len) : NULL;
-    if (signal.who != NULL) {
-        memcpy(signal.who->bytes, who.data, who.len);
-        rc = signal_send(rt, actor_number(self->actor), &signal);
-        block_release(signal.who);
-    } else if (rc == MESH_OK) {
-        rc = MESH_ENOMEM;
-    }
+    if (rc != MESH_OK)
+        return rc;
+    signal.who = block_copy(who.data, who.len);
+    rc = signal.who != NULL ? signal_send(rt, actor_number(self->actor), &signal) : MESH_ENOMEM;
+    block_release(signal.who);
     return rc;
 }
 

@@ -208,10 +208,9 @@ static int process_link_remote_parent(struct coroutine *c, struct actor *a, cons
     const mesh_term term = payload_term(&m->body);
     mesh_reader r = mesh_reader_of(term);
     mesh_pid parent;
-    struct block *block = mesh_read_pid(&r, &parent) == MESH_OK ? block_create(term.len) : NULL;
+    struct block *block = mesh_read_pid(&r, &parent) == MESH_OK ? block_copy(term.data, term.len) : NULL;
     if (block == NULL)
         return MESH_ENOMEM;
-    memcpy(block->bytes, term.data, term.len);
     relations_of(a)->parent = block;
     return signal_link(&c->self, &parent);
 }

@@ -35,8 +35,7 @@ void relations_free(struct relations *relations)
     free(relations->watchers.relation);
     free(relations->watching.relation);
     free(relations->links.relation);
-    if (relations->parent != NULL)
-        block_release(relations->parent);
+    block_release(relations->parent);
     relations_drop_unknown_fields(relations);
     free(relations->overload);
     free(relations->timers);

@@ -56,8 +56,7 @@ void beam_drop(struct beam_actor *a)
         return;
     atomic_fetch_sub_explicit(&a->beams->actor_count, 1, memory_order_relaxed);
     atomic_fetch_sub_explicit(&a->beams->bytes, a->size, memory_order_relaxed);
-    if (a->monitor.pid != NULL)
-        block_release(a->monitor.pid);
+    block_release(a->monitor.pid);
     link_drop(a->link);
     free(a);
 }
@@ -152,8 +151,7 @@ struct beam_monitor beam_cleanup(struct beam_actor *a)
 static void beam_free_monitor(const struct beam_actor *a, struct beam_monitor monitor)
 {
     struct beam_actor *slot_ref = beam_slot_free(a->beams, monitor.number);
-    if (monitor.pid != NULL)
-        block_release(monitor.pid);
+    block_release(monitor.pid);
     if (slot_ref != NULL)
         beam_drop(slot_ref);
 }

@@ -26,8 +26,7 @@ static void beam_finish(struct membership *m, struct worker *w, struct request *
         relay_end(m, w, q, o->error, o->value, place != NULL ? number : 0, place);
         return;
     }
-    if (place != NULL)
-        block_release(place);
+    block_release(place);
     if (o->error != MESH_OK) {
         request_end(m, w, q, o->error);
         return;
@@ -92,14 +91,12 @@ static bool beam_cache_pid(struct beam_actor *a, mesh_term term)
     if (mesh_match(term, "~p", &pid) != MESH_OK || pid.creation != a->link->self.creation ||
         strcmp(pid.node, a->link->self.node) != 0)
         return false;
-    struct block *copy = block_create(term.len);
+    struct block *copy = block_copy(term.data, term.len);
     uint64_t monitor = copy != NULL ? beam_slot_take(a->beams, a) : 0;
     if (monitor == 0) {
-        if (copy != NULL)
-            block_release(copy);
+        block_release(copy);
         return false;
     }
-    memcpy(copy->bytes, term.data, term.len);
     beam_send_monitor(a, term, monitor, false);
     beam_await_check(a, (struct beam_monitor){monitor, copy}, pid.number, beam_send_check(a, term, monitor) == MESH_OK);
     return true;
@@ -257,8 +254,7 @@ static void beam_on_exit(struct node_link *link, struct worker *w, uint64_t numb
     beam_take_direct(a, &sent);
     (void)beam_cleanup(a); /* no monitor is left to return */
     beam_unlock(a);
-    if (pid != NULL)
-        block_release(pid);
+    block_release(pid);
     while (!list_is_empty(&sent)) {
         struct request *q = (struct request *)sent.next;
         list_remove(&q->item.in);

@@ -48,9 +48,8 @@ static void probes_transmit(struct node_link *to, const struct probe_message *me
     LOCAL_BUF(out);
     struct block *block = NULL;
     if (probe_message_write(message, &out) == MESH_OK)
-        block = block_create(out.len);
+        block = block_copy(out.data, out.len);
     if (block != NULL) {
-        memcpy(block->bytes, out.data, out.len);
         (void)to->m->transport.ops->send(to->peer, (mesh_bytes){block->bytes, out.len}, block,
                                          (struct send_options){0});
         block_release(block);

@@ -46,8 +46,7 @@ void request_free(struct request *q)
 {
     beam_detach(q);
     link_drop(q->from);
-    if (q->block != NULL)
-        block_release(q->block);
+    block_release(q->block);
     free(q);
 }
 
@@ -109,14 +108,12 @@ uint64_t request_deadline_ns(const struct envelope *e, uint64_t now_ns)
 
 struct request *request_from_peer(struct node_link *from, mesh_bytes bytes, const struct envelope *e)
 {
-    struct block *copy = block_create(bytes.len);
+    struct block *copy = block_copy(bytes.data, bytes.len);
     struct request *q = copy != NULL ? request_alloc(e->chain_count * sizeof *e->chain) : NULL;
     if (q == NULL) {
-        if (copy != NULL)
-            block_release(copy);
+        block_release(copy);
         return NULL;
     }
-    memcpy(copy->bytes, bytes.data, bytes.len);
     q->block = copy;
     q->from = link_hold(from);
     q->from_number = e->op == ENVELOPE_CALL ? e->number : 0;

@@ -21,13 +21,9 @@
 /* Returns the message of a record, or NULL without memory. */
 static struct block *quarantine_spread_encode(const struct quarantine_record *r)
 {
-    struct block *block = NULL;
     LOCAL_BUF(message);
-    if (quarantine_message_write(r, quarantine_now().now_ms, &message) == MESH_OK)
-        block = block_create(message.len);
-    if (block != NULL)
-        memcpy(block->bytes, message.data, message.len);
-    return block;
+    const int rc = quarantine_message_write(r, quarantine_now().now_ms, &message);
+    return rc == MESH_OK ? block_copy(message.data, message.len) : NULL;
 }
 
 /* A peer that has no rights to the capability does not learn its ids. A link that cannot carry the record is closed,
@@ -45,8 +41,7 @@ static void quarantine_spread_send(struct node_link *const *links, size_t count,
                                                     (struct send_options){.force = true, .urgent = true}) != MESH_OK)
             m->transport.ops->close(links[i]->peer);
     }
-    if (block != NULL)
-        block_release(block);
+    block_release(block);
 }
 
 void quarantine_spread_on_link_up(struct node_link *link)
