@@ -35,19 +35,12 @@ void durable_add_name(struct durable_names *names, mesh_bytes name)
 static void durable_collect_names(struct coroutine *c, durable_names_fn ahead, struct durable_names *names)
 {
     struct actor *a = c->self.actor;
-    struct message *last = NULL, *m = a->pending;
-    for (uint32_t seen = 0; seen < DURABLE_AHEAD_MAX; seen++, last = m, m = (struct message *)m->item.next) {
-        if (m == NULL) {
-            struct message *oldest = a->pending;
-            a->pending = NULL;
-            m = actor_take(a) ? a->pending : NULL;
-            if (last != NULL) {
-                last->item.next = (struct deferred *)m;
-                a->pending = oldest;
-            }
-        }
-        if (m == NULL)
-            return;
+    if (a->pending == NULL)
+        a->pending = actor_take(a);
+    struct message *m = a->pending;
+    for (uint32_t seen = 0; m != NULL && seen < DURABLE_AHEAD_MAX; seen++, m = message_of_item(m->item.next)) {
+        if (m->item.next == NULL)
+            m->item.next = (struct deferred *)actor_take(a);
         if (m->kind == MESSAGE_CALL)
             ahead(c->gate, m, names);
     }

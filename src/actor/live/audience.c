@@ -282,9 +282,7 @@ static struct message *audience_push_front(struct coroutine *c, struct worker *w
     m->by_pid = true;
     m->pid = actor_number(a);
     m->ref = CLIENTS_DEPARTED;
-    m->item.next = (struct deferred *)a->pending;
-    a->pending = m;
-    atomic_fetch_add_explicit(&a->queued, 1, memory_order_relaxed);
+    actor_put_first(a, m);
     return m;
 }
 

@@ -230,9 +230,7 @@ void turns_arrange(struct worker *w, struct actor *a, const struct message *m)
     struct deferred *first = (struct deferred *)a->pending, **end = &first;
     while (*end != NULL)
         end = &(*end)->next;
-    a->pending = NULL;
-    actor_take(a);
-    *end = (struct deferred *)a->pending;
+    *end = (struct deferred *)actor_take(a);
     a->pending = (struct message *)turns_reorder(t, first);
     free(t);
 }

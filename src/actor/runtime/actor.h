@@ -269,11 +269,11 @@ static inline bool actor_push(struct actor *a, struct message *m)
     return head == INBOX_IDLE;
 }
 
-/* Moves the inbox to `pending`, which must be empty, oldest first. Owner only. */
-static inline bool actor_take(struct actor *a)
+/* Empties the inbox into a list, oldest first, which the caller appends to `pending`. Owner only. */
+static inline struct message *actor_take(struct actor *a)
 {
     if (atomic_load_explicit(&a->inbox, memory_order_relaxed) == INBOX_RUNNING)
-        return false;
+        return NULL;
     perturb();
     struct message *m = atomic_exchange_explicit(&a->inbox, INBOX_RUNNING, memory_order_acq_rel);
     struct message *list = NULL;
@@ -283,15 +283,14 @@ static inline bool actor_take(struct actor *a)
         list = m;
         m = older;
     }
-    a->pending = list;
-    return list != NULL;
+    return list;
 }
 
 /* Dequeues the oldest message, or returns NULL. Owner only. w: the running worker or NULL. */
 static inline struct message *actor_next_on(struct actor *a, struct worker *w)
 {
     struct message *m = NULL;
-    while (m == NULL && (a->pending != NULL || actor_take(a))) {
+    while (m == NULL && (a->pending != NULL || (a->pending = actor_take(a)) != NULL)) {
         m = a->pending;
         a->pending = (struct message *)m->item.next;
         atomic_fetch_sub_explicit(&a->queued, 1, memory_order_relaxed);

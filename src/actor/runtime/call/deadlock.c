@@ -147,11 +147,9 @@ static void deadlock_print_cycle(mesh_term ring, char *text, size_t size)
 static void deadlock_dequeue(struct actor *a, const struct message *m)
 {
     struct deferred *first = (struct deferred *)a->pending, **at = &first;
-    a->pending = NULL;
-    actor_take(a);
     while (*at != NULL)
         at = &(*at)->next;
-    *at = (struct deferred *)a->pending; /* keeps the order of arrival */
+    *at = (struct deferred *)actor_take(a); /* keeps the order of arrival */
     for (at = &first; *at != NULL && *at != &m->item;)
         at = &(*at)->next;
     if (*at != NULL) /* always true */

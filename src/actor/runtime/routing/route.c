@@ -44,9 +44,7 @@ static bool route_queue_known(struct worker *w, const struct route *r)
         route_put_back(w, a);
         return false;
     }
-    r->message->item.next = NULL;
-    a->pending = r->message;
-    atomic_fetch_add_explicit(&a->queued, 1, memory_order_relaxed);
+    actor_put_first(a, r->message);
     w->queued_at[route_hint_index(r->hint)] = (uint16_t)worker_queue_own(w, (struct work){.actor = a});
     return true;
 }
