@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "actor/durable/keys/keys.h"
+#include "actor/live/audience.h"
 #include "actor/live/endpoint.h"
 #include "actor/live/join_data.h"
 #include "actor/live/presence.h"
@@ -50,7 +51,7 @@ void clients_init(struct clients *clients, struct runtime *rt)
                                         .on_undo = serve_on_undo,
                                         .handles_leave = serve_handles_leave,
                                         .is_refusal = serve_is_refusal,
-                                        .on_exit = serve_on_exit,
+                                        .on_exit = audience_destroy,
                                         .context = clients};
     advice_init(&clients->advice, rt);
 }

@@ -54,25 +54,17 @@ static struct audience_client *serve_find_joined(const struct actor *a, uint64_t
     return client != NULL && client->state == AUDIENCE_JOINED ? client : NULL;
 }
 
-/* Reads {:event, id, _, _} up to its name. Events are frequent, and this is cheaper than a pattern. */
-static bool serve_read_event(mesh_reader *r, uint64_t *id)
-{
-    uint32_t arity;
-    return mesh_read_tuple(r, &arity) == MESH_OK && arity == 4 && mesh_read_atom_named(r, "event") == MESH_OK &&
-           mesh_read_uint(r, id) == MESH_OK;
-}
-
 /* Returns whether the call needs a step, and otherwise sets its outcome. A check that fails takes one, so that its
  * reply follows the stream's last messages through the gate. */
 static bool serve_needs_step(struct coroutine *c, struct actor *a, mesh_term body, int *error)
 {
-    mesh_reader event = mesh_reader_of(body);
+    mesh_reader event; /* events are frequent, and this is cheaper than a pattern */
     uint64_t number;
     mesh_bytes ids;
     *error = MESH_ENOPROCESS;
     if (a->class->capability->supervised)
         return false;
-    if (serve_read_event(&event, &number))
+    if (clients_open_tuple(body, "event", 4, &event) && mesh_read_uint(&event, &number) == MESH_OK)
         return serve_find_joined(a, number) != NULL;
     if (mesh_match(body, "{:check, ~u}", &number) == MESH_OK) {
         *error =
@@ -381,9 +373,4 @@ bool serve_handles_leave(struct actor *a)
 bool serve_is_refusal(mesh_term reply)
 {
     return clients_read_outcome(reply).refused;
-}
-
-void serve_on_exit(struct runtime *rt, struct actor *a)
-{
-    audience_destroy(rt, a);
 }

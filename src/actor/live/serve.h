@@ -14,6 +14,5 @@ void serve_reset(struct coroutine *c);
 void serve_on_undo(struct coroutine *c, bool restores);
 bool serve_handles_leave(struct actor *a);
 bool serve_is_refusal(mesh_term reply);
-void serve_on_exit(struct runtime *rt, struct actor *a);
 
 #endif

@@ -202,10 +202,17 @@ static void deadlock_send(struct runtime *rt, uint32_t where, struct deadlock_pr
     worker_defer(&rt->workers[where >> WAITING_BITS], &q->item);
 }
 
+/* Returns where a process is suspended, or 0. */
+static uint32_t deadlock_where(struct runtime *rt, uint64_t number)
+{
+    struct process_info info;
+    return route_inspect(rt, number, &info, NULL) ? info.waiting : 0;
+}
+
 void deadlock_follow_to(struct runtime *rt, uint64_t number, struct deadlock_probe *q)
 {
     q->number = number;
-    deadlock_send(rt, route_waiting(rt, number), q);
+    deadlock_send(rt, deadlock_where(rt, number), q);
 }
 
 void deadlock_follow(struct runtime *rt, struct worker *w, const struct class *class, mesh_bytes id,
@@ -264,7 +271,7 @@ static void deadlock_arrive(struct worker *w, struct deferred *p)
 {
     struct deadlock_probe *q = (struct deadlock_probe *)p;
     struct runtime *rt = w->runtime;
-    const uint32_t where = q->task != NULL ? task_where(q->task) : route_waiting(rt, q->number);
+    const uint32_t where = q->task != NULL ? task_where(q->task) : deadlock_where(rt, q->number);
     atomic_fetch_sub_explicit(&rt->probes, 1, memory_order_relaxed);
     coroutine_arm_waits(w); /* sets since_ns of the waits */
     /* If `where` names this worker, which runs nothing else now, the coroutine cannot change. */

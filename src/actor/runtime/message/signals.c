@@ -13,7 +13,6 @@
 #include "actor/runtime/routing/route_pid.h"
 #include "actor/runtime/runtime.h"
 #include "actor/runtime/scheduler/coroutine.h"
-#include "actor/runtime/scheduler/thread_slot.h"
 #include "actor/runtime/scheduler/worker.h"
 #include "base/containers/pids.h"
 #include "base/term/local_buf.h"
@@ -85,8 +84,7 @@ static bool signal_is_remote(const struct runtime *rt, const mesh_pid *pid)
 
 uint64_t signal_running(struct runtime *rt)
 {
-    const struct thread_slot *thread = thread_slot_current();
-    const struct coroutine *c = thread != NULL ? thread->running : NULL;
+    const struct coroutine *c = coroutine_here();
     bool ours = c != NULL && c->self.actor != NULL && c->self.runtime == rt;
     return ours ? actor_number(c->self.actor) : 0;
 }
@@ -101,8 +99,7 @@ int signal_push_to_pid(struct runtime *rt, struct worker *w, const mesh_pid *pid
 /* Delays the signal of a durable process until its step is saved. If it does, returns true and sets *rc. */
 static bool signal_try_gate(struct runtime *rt, const mesh_pid *pid, const struct signal *signal, int *rc)
 {
-    const struct thread_slot *thread = thread_slot_current();
-    struct coroutine *c = thread != NULL ? thread->running : NULL;
+    struct coroutine *c = coroutine_here();
     if (__builtin_expect(c == NULL || c->gate == NULL || c->self.runtime != rt, 1))
         return false;
     coroutine_note_send(c);

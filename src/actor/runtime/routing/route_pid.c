@@ -51,10 +51,11 @@ bool route_inspect(struct runtime *rt, uint64_t number, struct process_info *inf
         return false;
     *info = (struct process_info){.class = a->class,
                                   .messages = atomic_load_explicit(&a->queued, memory_order_relaxed),
+                                  .waiting = atomic_load_explicit(&a->waiting, memory_order_acquire),
                                   .id_len = a->id_len,
                                   .last_use = atomic_load_explicit(&a->last_use, memory_order_relaxed),
                                   .has_deferred = atomic_load_explicit(&a->unreplied, memory_order_relaxed) > 0};
-    if (atomic_load_explicit(&a->waiting, memory_order_relaxed) != 0)
+    if (info->waiting != 0)
         info->activity = ACTIVITY_SUSPENDED;
     else if (atomic_load_explicit(&a->inbox, memory_order_relaxed) != INBOX_IDLE)
         info->activity = ACTIVITY_RUNNING;
@@ -62,17 +63,6 @@ bool route_inspect(struct runtime *rt, uint64_t number, struct process_info *inf
         memcpy(id, actor_id(a), a->id_len);
     id_table_unlock(stripe);
     return true;
-}
-
-uint32_t route_waiting(struct runtime *rt, uint64_t number)
-{
-    struct id_table_stripe *stripe;
-    struct actor *a = route_lock_actor(rt, number, &stripe);
-    if (a == NULL)
-        return 0;
-    const uint32_t waiting = atomic_load_explicit(&a->waiting, memory_order_acquire);
-    id_table_unlock(stripe);
-    return waiting;
 }
 
 /* Interrupts the suspended handler of a process that must end. Under the stripe lock. This sets the flag and then reads

@@ -29,6 +29,7 @@ enum process_activity {
 struct process_info {
     const struct class *class;
     uint32_t messages; /* queued */
+    uint32_t waiting;  /* actor->waiting. On the worker that it names, it stays valid until the next handler runs */
     uint16_t id_len;
     enum process_activity activity;
     uint32_t last_use; /* in ticks, as in a MESSAGE_PASSIVATE */
@@ -37,9 +38,5 @@ struct process_info {
 
 /* Describes a process, and copies its id_len bytes to id unless that is NULL. False: it has ended. Thread-safe. */
 bool route_inspect(struct runtime *rt, uint64_t number, struct process_info *info, char *id);
-
-/* Returns actor->waiting of a process, or 0 if it has ended. Thread-safe. On the worker that it names, the value stays
- * valid until the next handler runs. */
-uint32_t route_waiting(struct runtime *rt, uint64_t number);
 
 #endif
