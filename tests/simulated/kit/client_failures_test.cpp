@@ -23,6 +23,14 @@ mesh::test_options options()
     return made;
 }
 
+void prepare(mesh::test &test)
+{
+    mesh_capability_options few{};
+    few.shards = 2; // the kit checks every shard often
+    test.add_service("api", "https://api.test");
+    test.add_capability("c", few);
+}
+
 // ---- A second request for an id that a client has started ----
 
 struct order {
@@ -80,9 +88,8 @@ MESH_METHODS(order, place, repeat, charged, finish, look);
 // Starts an order with a request whose reply is deferred.
 mesh::actor<order> place(mesh::test &test, text work)
 {
-    test.add_service("api", "https://api.test");
     test.add<order>("Order", mesh::durable);
-    test.add_capability("c");
+    prepare(test);
     const mesh::value payload(work);
     const mesh_identity anyone{};
     mesh_request to{};
@@ -96,11 +103,11 @@ mesh::actor<order> place(mesh::test &test, text work)
     return test.get<order>("c", "new");
 }
 
-void expect_work_to_outlast(text work, text second_request)
+void expect_work_to_outlast(text work, text second_request, const char *key = nullptr)
 {
     mesh::test test(options());
     const auto placed = place(test, work);
-    assert_true(test.connect("ada").request(placed, "repeat", second_request).refused);
+    assert_true(test.connect("ada").request(placed, "repeat", second_request, key).refused);
     if (work == "fetch")
         test.next_fetch().respond(200, "{}");
     test.advance(work == "cron" ? 60s : 2s);
@@ -113,7 +120,8 @@ void a_failed_request_erases_nothing_that_an_earlier_one_has_saved(void **)
 {
     for (const char *work : {"fetch", "reminder", "cron", "table", "timer"})
         for (const char *how : {"change and fail", "drop and fail"})
-            expect_work_to_outlast(work, how);
+            for (const char *key : {"key", static_cast<const char *>(nullptr)})
+                expect_work_to_outlast(work, how, key);
 }
 
 void a_dropped_request_cancels_no_saved_work(void **)
@@ -135,8 +143,24 @@ void a_stranger_who_is_dropped_after_a_fetch_leaves_nothing(void **)
 struct game {
     int goals = 0, tries = 0;
 
-    void join(const mesh::client &)
+    void join(mesh::process &self, const mesh::client &, mesh::term params)
     {
+        self.subscribe("news");
+        if (std::string value; params.read(value) == MESH_OK)
+            use(self, value);
+    }
+    http::reply hook(mesh::process &self, const http::request &r)
+    {
+        use(self, r.body);
+        return {200, ""};
+    }
+    void ask(mesh::process &self)
+    {
+        self.fetch("a", http::get("api", "/"), &game::fetched);
+    }
+    void fetched(mesh::process &self, const http::response &r)
+    {
+        use(self, r.body);
     }
     void score(const mesh::client &)
     {
@@ -151,6 +175,8 @@ struct game {
             goals = mesh::from_json<int>("{");
         else if (value == "data")
             self.set_data(self.clients().front(), std::string(MESH_CLIENT_DATA_MAX_BYTES, 'x'));
+        else if (value == "url")
+            self.fetch("b", http::get("api", "/a b\n"), &game::fetched);
         else if (value == "row")
             throw mesh::error(MESH_ENOROW);
     }
@@ -172,30 +198,51 @@ struct game {
     }
 };
 MESH_FIELDS(game, goals, tries);
-MESH_METHODS(game, join, score, use, now, later, left, look);
+MESH_METHODS(game, join, hook, ask, fetched, score, use, now, later, left, look);
+
+void pass_value(mesh::test &test, mesh::test_client &player, text way, text value)
+{
+    const auto room = test.get<game>("c", "a");
+    const int status = value == "data" ? 413 : value == "row" ? 404 : 400;
+    mesh::test_client guest = test.connect(value.c_str());
+    if (way == "event" || way == "join") {
+        const mesh::test_reply reply = way == "join" ? guest.join(room, value) : player.push("now", value);
+        assert_int_equal(reply.status, status);
+        assert_true(value != "data" || reply.value.view().inspect() == R"(%{reason: "join_data_too_large"})");
+    } else if (way == "hook") {
+        mesh_hook_request request{};
+        request.body = mesh_str(value.c_str());
+        assert_int_equal(mesh_test_hook(test.get(), "c", "Game", "a", &request).status, status);
+    } else if (way == "timer") {
+        assert_int_equal(player.push("later", value).error, MESH_OK);
+    } else if (way == "call") {
+        assert_true(!room.try_call(&game::use, value));
+    } else if (way == "key") {
+        assert_true(!room.with_key("k").try_call(&game::use, value));
+    } else if (way == "cast") {
+        room.cast(&game::use, value);
+    } else if (way == "topic") {
+        test.publish("news", std::tuple(mesh::atom("use"), value));
+    } else if (way == "fetch") {
+        room.call(&game::ask);
+        test.next_fetch().respond(200, value);
+    } else {
+        assert_int_equal(guest.join(room).error, MESH_OK);
+        guest.leave();
+    }
+}
 
 void expect_room_to_survive(bool is_durable, text way, text value)
 {
-    mesh::test test(options());
+    mesh::test_options made = options();
+    made.node.reloadable = value == "json";
+    mesh::test test(made);
     test.add<game>("Game", [=](mesh_module &module) { module.durable = is_durable; });
-    test.add_capability("c");
+    prepare(test);
     const auto room = test.get<game>("c", "a");
-    mesh::test_client player = test.connect("player"), guest = test.connect(value.c_str());
+    mesh::test_client player = test.connect("player");
     assert_true(player.join(room) && player.push("score"));
-    if (way == "event") {
-        const mesh::test_reply reply = player.push("now", value);
-        assert_int_equal(reply.status, value == "data" ? 413 : 400);
-        assert_true(value != "data" || reply.value.view().inspect() == R"(%{reason: "join_data_too_large"})");
-    } else if (way == "timer") {
-        assert_true(player.push("later", value).error == MESH_OK);
-    } else if (way == "call") {
-        assert_true(!room.try_call(&game::use, value));
-    } else if (way == "cast") {
-        room.cast(&game::use, value);
-    } else {
-        assert_true(guest.join(room).error == MESH_OK);
-        guest.leave();
-    }
+    pass_value(test, player, way, value);
     test.advance(1s);
     const auto [goals, tries, clients] = room.call(&game::look);
     if (goals != 1 || tries != (is_durable ? 0 : 1) || clients != 1)
@@ -206,11 +253,12 @@ void expect_room_to_survive(bool is_durable, text way, text value)
 
 void a_bad_value_fails_only_its_message(void **)
 {
-    for (const bool is_durable : {false, true}) {
-        for (const char *way : {"event", "call", "cast", "timer", "leave"})
-            for (const char *value : {"id", "json", "data"})
+    for (const char *value : {"id", "json", "data", "url", "row"}) {
+        for (const char *way : {"event", "join", "leave", "hook", "call", "cast", "timer", "topic"})
+            for (const bool is_durable : {false, true})
                 expect_room_to_survive(is_durable, way, value);
-        expect_room_to_survive(is_durable, "leave", "row");
+        expect_room_to_survive(true, "key", value);
+        expect_room_to_survive(false, "fetch", value);
     }
 }
 
@@ -230,7 +278,7 @@ void an_untyped_room_survives_a_bad_value_in_a_leave(void **)
 {
     mesh::test test(options());
     test.add(mesh::module<untyped_game>("Game"));
-    test.add_capability("c");
+    prepare(test);
     for (const std::string subject : {"player", "guest", "other"}) {
         mesh_test_client *client = mesh_test_connect(test.get(), subject.c_str(), nullptr);
         assert_memory_equal(mesh_test_client_join(client, "c", "Game", "a", nullptr), "{:ok", 4);

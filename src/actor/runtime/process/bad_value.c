@@ -49,12 +49,15 @@ static bool bad_value_build_refusal(struct coroutine *c, int rc, mesh_buf *refus
 static bool bad_value_is_passed_on(const struct coroutine *c, const struct message *m, int rc)
 {
     struct actor *a = c->self.actor;
+    const unsigned status = bad_value_status_of(a, rc);
+    if (m->conflict || !actor_is_typed(a))
+        return false;
+    if (actor_has_clients(a))
+        return status != 0 && status < 429; /* not a limit, or the failure of another process */
     const bool is_of_fetch =
         actor_has_transfers(a) && (rc == MESH_EEXISTS || rc == MESH_EBADURL || rc == MESH_EBADHEADER);
-    if (m->conflict || !(bad_value_is_certain(rc) || is_of_fetch) || !actor_is_typed(a))
-        return false;
-    return actor_has_clients(a) ||
-           (message_has_trait(m, IS_REQUEST) && (a->class->durable || c->self.access == ACCESS_READS));
+    return (bad_value_is_certain(rc) || is_of_fetch) && message_has_trait(m, IS_REQUEST) &&
+           (a->class->durable || c->self.access == ACCESS_READS);
 }
 
 bool bad_value_explains(struct coroutine *c, const struct message *m, int rc, mesh_buf *refusal)
