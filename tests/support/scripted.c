@@ -166,7 +166,7 @@ static int scripted_restore(mesh_process *self, void *state, mesh_term snapshot)
     return scripted_enter(self, state, SCRIPTED_RESTORE, snapshot);
 }
 
-static int scripted_handle(mesh_process *self, void *state, mesh_term message)
+int scripted_handle(mesh_process *self, void *state, mesh_term message)
 {
     mesh_term script;
     if (mesh_match(message, "{:reminder, _, _, _, ~t}", &script) != MESH_OK &&

@@ -66,6 +66,9 @@ extern struct scripted scripted;
 /* Returns a definition with all callbacks, which the caller may adjust. */
 mesh_module scripted_module(const char *name);
 
+/* Its handler of casts and infos, for a `handle_call` that replies in another way. */
+int scripted_handle(mesh_process *self, void *state, mesh_term message);
+
 /* Runs a script in Elixir syntax. */
 int scripted_run(const struct scripted_frame *frame, const char *script);
 

@@ -5,6 +5,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "support/scripted.h"
+
 enum { DIARY_BYTES = 65536 };
 
 static char diary[DIARY_BYTES];
@@ -36,13 +38,6 @@ void expect_diary(const char *text)
 static void note_thread(void *arg)
 {
     *(pthread_t *)arg = pthread_self();
-}
-
-static int stay_after(mesh_process *self, uint32_t ms, mesh_term term)
-{
-    mesh_pid me;
-    mesh_self(self, &me);
-    return mesh_send_after(mesh_process_node(self), ms, &me, term, NULL);
 }
 
 static mesh_request request_to(mesh_bytes id, mesh_term term)
@@ -82,8 +77,6 @@ static int act(mesh_process *self, mesh_term message)
     mesh_bytes id;
     mesh_term term;
     uint32_t ms;
-    if (mesh_match(message, "{:after, ~i, ~t}", &ms, &term) == MESH_OK)
-        return stay_after(self, ms, term);
     if (mesh_match(message, "{:tell, ~b, ~t}", &id, &term) == MESH_OK)
         return tell_another(node, id, term);
     if (mesh_match(message, "{:ask, ~b, ~t}", &id, &term) == MESH_OK)
@@ -94,10 +87,6 @@ static int act(mesh_process *self, mesh_term message)
         return ask_another(self, id, term, MESH_NEVER);
     if (mesh_match(message, "{:watch, ~b}", &id) == MESH_OK)
         return watch(self, id);
-    if (mesh_match(message, ":crash") == MESH_OK)
-        return mesh_crash(self, message);
-    if (mesh_match(message, ":stop") == MESH_OK)
-        return mesh_stop(self, (mesh_term){0});
     if (mesh_match(message, ":block") == MESH_OK) {
         pthread_t thread = 0;
         int error = mesh_blocking(node, note_thread, &thread);
@@ -107,60 +96,37 @@ static int act(mesh_process *self, mesh_term message)
     return MESH_OK;
 }
 
-static int handle(mesh_process *self, void *state, mesh_term message)
+/* The count is the number of starts. */
+static int on_callback(const struct scripted_frame *frame)
 {
-    char text[128];
-    (void)state;
-    write_down(mesh_id(self), mesh_inspect_text(message, text, sizeof text));
-    return act(self, message);
-}
-
-static int handle_down(mesh_process *self, void *state, mesh_term message)
-{
-    char text[128];
+    char text[128] = "DOWN ";
     mesh_term reason;
-    if (mesh_match(message, "{:DOWN, _, :process, _, ~t}", &reason) != MESH_OK)
-        return handle(self, state, message);
-    snprintf(text, sizeof text, "DOWN ");
-    mesh_inspect_text(reason, text + 5, sizeof text - 5);
-    write_down(mesh_id(self), text);
-    return MESH_OK;
+    if (frame->callback == SCRIPTED_INIT)
+        frame->state->count = 1;
+    if (frame->callback == SCRIPTED_RESTORE)
+        snprintf(text, sizeof text, "restored %d", (int)frame->state->count++);
+    else if (frame->callback != SCRIPTED_HANDLER)
+        return MESH_OK;
+    else if (mesh_match(frame->argument, "{:DOWN, _, :process, _, ~t}", &reason) == MESH_OK)
+        mesh_inspect_text(reason, text + 5, sizeof text - 5);
+    else
+        mesh_inspect_text(frame->argument, text, sizeof text);
+    write_down(mesh_id(frame->self), text);
+    return act(frame->self, frame->argument);
 }
 
-static int handle_call(mesh_process *self, void *state, mesh_from from, mesh_term message)
+static int echo(mesh_process *self, void *state, mesh_from from, mesh_term message)
 {
-    int error = handle(self, state, message);
-    if (error || mesh_match(message, ":silence") == MESH_OK)
-        return error;
-    return mesh_reply(from, message);
-}
-
-/* The state is how often it was saved. */
-static int snapshot(mesh_process *self, const void *state, mesh_buf *out)
-{
-    (void)self;
-    return mesh_build(out, "~i", *(const int *)state + 1);
-}
-
-static int restore(mesh_process *self, void *state, mesh_term saved)
-{
-    char text[32];
-    int error = mesh_match(saved, "~i", (int *)state);
-    snprintf(text, sizeof text, "restored %d", *(int *)state);
-    write_down(mesh_id(self), text);
-    return error;
+    const int error = scripted_handle(self, state, message);
+    return error || mesh_match(message, ":silence") == MESH_OK ? error : mesh_reply(from, message);
 }
 
 void diary_register(mesh_node *node)
 {
-    static const mesh_module module = {.size = sizeof module,
-                                       .name = "Diary",
-                                       .state_size = sizeof(int),
-                                       .handle_call = handle_call,
-                                       .handle_cast = handle,
-                                       .handle_info = handle_down,
-                                       .snapshot = snapshot,
-                                       .restore = restore};
+    mesh_module module = scripted_module("Diary");
+    module.handle_call = echo;
+    module.conflict = NULL;
+    scripted.hook = on_callback;
     assert_int_equal(mesh_register_module(node, &module), MESH_OK);
     assert_int_equal(mesh_register_capability(node, "diary", NULL), MESH_OK);
 }

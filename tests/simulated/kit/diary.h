@@ -1,4 +1,4 @@
-/* The Diary test module, shared by the tests of the test kit.
+/* The Diary, a form of the scripted module for the tests of the test kit.
  *
  * A Diary process appends each message that it receives to the diary, as "ID@MS TERM", and then executes it as a
  * command. All processes and nodes share one diary. */
@@ -13,15 +13,14 @@
 mesh_node *diary_node(const mesh_node_options *options);
 void diary_register(mesh_node *node);
 
-/* Casts a term, given as text. The commands are:
- *     {:after, ms, term}       sends term to itself after ms
+/* Casts a term, given as text. The commands are the actions of support/scripted.h, and:
  *     {:tell, id, term}        casts to another process
  *     {:ask, id, term}         calls another process, logs the outcome, and replies with it
  *     {:ask, id, term, ms}     the same with a timeout
  *     {:await, id, term}       the same without any timeout
  *     {:watch, id}             monitors another process
  *     :silence                 never replies
- *     :crash, :stop, :block    crashes, stops, or runs mesh_blocking
+ *     :block                   runs mesh_blocking
  * Any other term is echoed. */
 void tell(mesh_node *node, const char *id, const char *term);
 /* Calls a process. Returns the reply as text, or the name of the error. */
