@@ -21,6 +21,7 @@ enum trigger {
     BY_CAST,
     BY_REQUEST, /* of a client; with a key if the subject is durable */
     BY_EVENT,   /* of a client that has joined */
+    BY_JOIN,
     BY_TIMER,
     BY_POST,
     BY_REMINDER,
@@ -36,8 +37,9 @@ enum situation {
     WHEN_NEW,
     WHEN_SAVED, /* it does not run */
     WHEN_RUNNING,
-    WHEN_BUSY,     /* it also has an open fetch and, if it is durable, a post whose receiver is absent */
-    WHEN_DEFERRING /* a client's request has created it, has fetched, and is not answered yet */
+    WHEN_BUSY,      /* it also has an open fetch and, if it is durable, a post whose receiver is absent */
+    WHEN_DEFERRING, /* a client's request has created it, has fetched, and is not answered yet */
+    WHEN_SAVING     /* the message before the trigger fetches and posts, and its save is not yet confirmed */
 };
 
 /* What follows the action. If that is in `terminate` after a message, the handler ends like this, or else stops. */
@@ -58,7 +60,8 @@ struct action {
     const char *script;         /* runs once, so a repeat of a failed step does not hide what that has left */
     const char *durable_script; /* follows it in a durable subject */
     const char *start_script;   /* runs in every `init` and `restore` */
-    enum { QUEUE_NOTHING, QUEUE_BEHIND_TRIGGER, QUEUE_WHILE_BLOCKING } queues; /* a further call */
+    /* A further call. One from mesh_blocking also pins the state, which then cannot be restored in place. */
+    enum { QUEUE_NOTHING, QUEUE_BEHIND_TRIGGER, QUEUE_WHILE_BLOCKING } queues;
 };
 
 struct matrix_case {
@@ -75,7 +78,7 @@ enum field {
     FIELD_RAN,     /* first phase: the subject's callbacks but `snapshot`, and its output; * marks the action */
     FIELD_REFUSED, /* the parts of the action that returned errors */
     FIELD_REPLY,   /* to the trigger */
-    FIELD_QUEUED,  /* the reply to the further call, or to the deferred request */
+    FIELD_QUEUED,  /* the replies to the further call, and to an earlier one that was still open */
     FIELD_SAVED,   /* first phase: the subject's rows that were added (+), changed (~) and deleted (-) */
     FIELD_LATER,   /* like FIELD_RAN for the second phase; @N precedes the events of second N */
     FIELD_THEN,    /* like FIELD_SAVED for the second phase */

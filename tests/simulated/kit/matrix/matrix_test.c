@@ -49,18 +49,19 @@ enum {
     TERMINATE = BIT(SCRIPTED_TERMINATE)
 };
 
-static const char *const situation_names[] = {"new", "saved", "running", "busy", "deferring"};
+static const char *const situation_names[] = {"new", "saved", "running", "busy", "deferring", "saving"};
 
 static const struct {
     const char *name;
     unsigned needs;                                /* traits */
     unsigned callbacks[COUNT_OF(situation_names)]; /* that act, in each situation */
 } triggers[] = {
-    [BY_CALL] = {"call", 0, {INIT | HANDLER, RESTORE, HANDLER | SNAPSHOT | TERMINATE, HANDLER}},
+    [BY_CALL] = {"call", 0, {INIT | HANDLER, RESTORE, HANDLER | SNAPSHOT | TERMINATE, HANDLER, 0, HANDLER}},
     [BY_KEY] = {"key", IS_DURABLE, {INIT, RESTORE, HANDLER}},
     [BY_CAST] = {"cast", 0, {INIT, RESTORE, HANDLER}},
-    [BY_REQUEST] = {"request", 0, {INIT | HANDLER, RESTORE | HANDLER, 0, HANDLER, HANDLER}},
+    [BY_REQUEST] = {"request", 0, {INIT | HANDLER, RESTORE | HANDLER, 0, HANDLER, HANDLER, HANDLER}},
     [BY_EVENT] = {"event", 0, {0, 0, HANDLER | SNAPSHOT | TERMINATE}},
+    [BY_JOIN] = {"join", IS_DURABLE, {HANDLER}},
     [BY_TIMER] = {"timer", 0, {0, 0, HANDLER}},
     [BY_POST] = {"post", IS_DURABLE, {INIT, RESTORE, HANDLER, HANDLER}},
     [BY_REMINDER] = {"reminder", IS_DURABLE, {0, RESTORE, HANDLER | SNAPSHOT | TERMINATE, HANDLER}},
@@ -147,6 +148,8 @@ static bool callback_runs(const struct matrix_case *c)
 {
     if (!has(c, triggers[c->trigger].needs) || (triggers[c->trigger].callbacks[c->situation] & BIT(c->callback)) == 0)
         return false;
+    if (c->situation == WHEN_SAVING) /* after a write by another node, the earlier step would fail too */
+        return has(c, IS_DURABLE) && !has(c, IS_SHARED);
     if (has(c, IS_DURABLE))
         return c->trigger != BY_MERGE && !(c->trigger == BY_PASSIVATION && c->callback == SCRIPTED_SNAPSHOT);
     if (c->callback == SCRIPTED_SNAPSHOT)
@@ -174,7 +177,7 @@ static bool ending_is_valid(const struct matrix_case *c)
     case END_OUTDATED:
         return has(c, IS_SHARED) && can_load && c->callback != SCRIPTED_TERMINATE;
     case END_BAD_VALUE: /* for the others it is a crash like any other */
-        return c->trigger == BY_REQUEST || c->trigger == BY_EVENT ||
+        return c->trigger == BY_REQUEST || c->trigger == BY_EVENT || c->trigger == BY_JOIN ||
                (has(c, IS_TYPED) && c->callback == SCRIPTED_HANDLER);
     default:
         return true;
@@ -242,13 +245,31 @@ static void print_outcome(FILE *out, const struct outcome *outcome, const struct
     fputc('\n', out);
 }
 
-/* False: the case is not selected. */
-static bool play_if_selected(const char *block, const struct matrix_case *c, struct outcome *outcome)
+/* A failed durable step changes nothing that was saved, so its action must make no difference to the store. */
+static void check_failed_step(const struct matrix_case *c, struct outcome *outcome,
+                              const struct outcome *without_action)
 {
+    const ptrdiff_t action = c->action - actions;
+    if (!has(c, IS_DURABLE) || c->ending == END_OK ||
+        (action != DO_WRITE && action != DO_CANCEL && action != DO_FORGET))
+        return;
+    if (c->trigger == BY_RELOAD && c->callback == SCRIPTED_SNAPSHOT)
+        return; /* only the switch fails, and not its step */
+    if (strcmp(outcome->field[FIELD_SAVED], without_action->field[FIELD_SAVED]) != 0 ||
+        strcmp(outcome->field[FIELD_THEN], without_action->field[FIELD_THEN]) != 0)
+        field_add(outcome->field[FIELD_BROKEN], "failed_step_has_effect");
+}
+
+/* Sets the outcome of the case's action. False: the case is not selected. */
+static bool play_if_selected(const char *block, const struct matrix_case *c, struct outcome outcomes[ACTIONS])
+{
+    struct outcome *outcome = &outcomes[c->action - actions];
     snprintf(running, sizeof running, "%s/%s", block, c->action->name);
     if (!action_is_valid(c) || (pattern != NULL && fnmatch(pattern, running, 0) != 0))
         return false;
     play_case(c, getenv("TRACE") != NULL, outcome);
+    if (pattern == NULL)
+        check_failed_step(c, outcome, &outcomes[DO_NOTHING]);
     const bool is_broken = outcome->field[FIELD_BROKEN][0] != '\0';
     played++;
     broken += is_broken;
@@ -268,7 +289,7 @@ static void play_block(FILE *table, const struct kind *kind, struct matrix_case 
              callback_names[c.callback], ending_names[c.ending]);
     for (size_t i = 0; i < COUNT_OF(actions); i++) {
         c.action = &actions[i];
-        is_pending[i] = play_if_selected(name, &c, &outcomes[i]);
+        is_pending[i] = play_if_selected(name, &c, outcomes);
     }
     fprintf(table, "\n%s\n", name);
     for (size_t i = 0; i < COUNT_OF(actions); i++) {

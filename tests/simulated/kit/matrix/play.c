@@ -10,6 +10,7 @@
 
 #include "base/util/bytes.h"
 #include "support/check.h"
+#include "support/shelf.h"
 
 enum {
     TRIGGER_MS = 100, /* the delay of a timer or reminder that is the trigger */
@@ -391,6 +392,12 @@ static int play_request(mesh_term script, const char *key, enum field field)
                                play_on_reply, play_field(field));
 }
 
+static const char *play_join(const char *script)
+{
+    play.client = mesh_test_connect(play.node, "ada", NULL);
+    return mesh_test_client_join(play.client, "Subject", "Subject", "s", script);
+}
+
 /* The subject runs on both sides of a partition. It has changed last on the peer, which will give up the shard. */
 static void play_prepare_merge(void)
 {
@@ -429,10 +436,8 @@ static void play_earlier_steps(void)
         play_step("{:remind, \"go\", 100, :go}");
     if (play.c.trigger == BY_FETCH)
         play_step("{:fetch, \"go\", :go}");
-    if (play.c.trigger == BY_EVENT) {
-        play.client = mesh_test_connect(play.node, "ada", NULL);
-        assert_string_equal(mesh_test_client_join(play.client, "Subject", "Subject", "s", NULL), "{:ok, 1}");
-    }
+    if (play.c.trigger == BY_EVENT)
+        assert_string_equal(play_join(NULL), "{:ok, 1}");
 }
 
 static void play_prepare(void)
@@ -489,6 +494,9 @@ static int play_trigger(void)
     case BY_EVENT:
         field_add(reply, "%s", mesh_test_client_push(play.client, "run", ":go"));
         break;
+    case BY_JOIN:
+        field_add(reply, "%s", play_join(":go"));
+        break;
     case BY_TIMER:
     case BY_REMINDER:
         mesh_test_advance(TRIGGER_MS);
@@ -509,9 +517,27 @@ static int play_trigger(void)
     return MESH_OK;
 }
 
+static void play_delay_confirmation(struct fake *fake)
+{
+    (void)fake;
+    shelf_wait_ms(POLL_MS / 4);
+}
+
+static void play_send_earlier_call(void)
+{
+    scripted.fake.late = 1;
+    scripted.fake.meanwhile = play_delay_confirmation;
+    mesh_request to = scripted_at("Subject", "s");
+    to.payload = mesh_constant("[:earlier, {:add, 1}, {:fetch, \"old\", :old_fetch},"
+                               " {:post, {\"Durable\", \"witness\"}, :old_post}]");
+    assert_int_equal(mesh_call_async(play.node, &to, play_on_reply, play_field(FIELD_QUEUED)), MESH_OK);
+}
+
 static void play_first_phase(void)
 {
     play.phase = PHASE_FIRST;
+    if (play.c.situation == WHEN_SAVING)
+        play_send_earlier_call();
     assert_int_equal(play_trigger(), MESH_OK);
     if (play.c.action->queues == QUEUE_BEHIND_TRIGGER)
         play_queue_call(NULL);
