@@ -8,6 +8,7 @@
 #include "actor/state/state.h"
 #include "actor/state/store_adapter.h"
 #include "base/util/clock.h"
+#include "base/util/retry_policy.h"
 #include "store/store.h"
 
 /* ---- The value ---- */
@@ -27,11 +28,8 @@ int awake_mark_write(struct awake_mark mark, mesh_buf *value)
 
 static uint64_t awake_mark_interval_ms(struct awake_mark mark)
 {
-    if (mark.restarts < AWAKE_FREE_RESTARTS)
-        return 0;
-    const uint64_t doublings = mark.restarts - AWAKE_FREE_RESTARTS;
-    const uint64_t interval_ms = doublings < 32 ? UINT64_C(1000) << doublings : UINT64_MAX;
-    return interval_ms < AWAKE_DELAY_MAX_MS ? interval_ms : AWAKE_DELAY_MAX_MS;
+    static const struct retry_policy retry = {.first_ms = 1000, .max_ms = AWAKE_DELAY_MAX_MS};
+    return mark.restarts < AWAKE_FREE_RESTARTS ? 0 : retry_delay_ms(&retry, mark.restarts - AWAKE_FREE_RESTARTS + 1, 0);
 }
 
 /* A time in the future comes from another clock. The difference then wraps around, which reads as long ago. */

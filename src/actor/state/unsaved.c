@@ -23,13 +23,15 @@
 #include "base/util/container_of.h"
 #include "base/util/durations.h"
 #include "base/util/log/limits.h"
+#include "base/util/retry_policy.h"
 #include "store/store.h"
 
-#define UNSAVED_TICK_NS (100 * NS_PER_MS)  /* of the alarm; also the first delay, and that of a stop */
-#define UNSAVED_DELAY_NS (800 * NS_PER_MS) /* the longest delay */
+#define UNSAVED_TICK_NS (100 * NS_PER_MS) /* of the alarm; also the delay of a retry in a stop */
 #define UNSAVED_LOG_NS (60000 * NS_PER_MS)
 
 enum { UNSAVED_WRITERS = 64, UNSAVED_STRIPE_BITS = 12, UNSAVED_STRIPES = 1 << UNSAVED_STRIPE_BITS };
+
+static const struct retry_policy unsaved_retry = {.first_ms = 100, .max_ms = 800};
 
 /* As in snapshots.c, the stripes follow the shards. Their own locks are not used. */
 struct unsaved_index {
@@ -175,7 +177,7 @@ static void unsaved_record_progress(struct runtime *rt)
         u->failed_ns += now_ns - since_ns;
     u->failing = false;
     u->progress_ns = now_ns;
-    u->delay_ns = u->retry_ns = 0;
+    u->rounds = u->retry_ns = 0;
 }
 
 /* Writes an entry that the caller has taken from the queue. The lock is held, and released meanwhile. */
@@ -234,11 +236,8 @@ static int unsaved_run_writer(mesh_node *node, void *arg)
         pthread_mutex_lock(&u->lock);
     }
     assert(u->writers > 0 && u->writers <= UNSAVED_WRITERS);
-    if (--u->writers == 0) {
-        u->retry_ns = clock_now_ns() + u->delay_ns;
-        u->delay_ns = u->delay_ns == 0 ? UNSAVED_TICK_NS : u->delay_ns * 2;
-        u->delay_ns = u->delay_ns < UNSAVED_DELAY_NS ? u->delay_ns : UNSAVED_DELAY_NS;
-    }
+    if (--u->writers == 0)
+        u->retry_ns = clock_now_ns() + retry_delay_ms(&unsaved_retry, u->rounds++, 0) * NS_PER_MS;
     pthread_mutex_unlock(&u->lock);
     return MESH_OK;
 }
@@ -427,7 +426,7 @@ int unsaved_keep(struct runtime *rt, const mesh_store_key *key, const struct uns
         u->active = true;
         u->began_ns = u->progress_ns = began_ns;
         u->logged_ns = clock_now_ns();
-        u->saved = u->retry_ns = u->delay_ns = 0;
+        u->saved = u->retry_ns = u->rounds = 0;
         atomic_fetch_add_explicit(&rt->tasks, 1, memory_order_relaxed); /* the caller keeps the node from stopping */
     }
     pthread_mutex_unlock(&u->lock);

@@ -50,7 +50,7 @@ struct unsaved {
     uint64_t progress_ns;        /* the last successful retry, or the beginning of the first failed write */
     bool failing;                /* a write has failed since the last successful retry */
     uint64_t failed_ns;          /* how long the stop has waited for earlier failures to end */
-    uint64_t retry_ns, delay_ns; /* the next retry, and the delay before it */
+    uint64_t retry_ns, rounds;   /* the next retry, and the rounds of retries since the last success */
     uint64_t logged_ns;
     uint64_t saved; /* by retries, since began_ns */
 };

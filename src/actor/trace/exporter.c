@@ -18,13 +18,12 @@
 #include "base/util/clock.h"
 #include "base/util/durations.h"
 #include "base/util/log/log.h"
+#include "base/util/retry_policy.h"
 #include "base/util/threads/threads.h"
 #include "base/util/threads/wait.h"
 
 enum {
     EXPORTER_FLUSH_MS = 2000,
-    EXPORTER_BACKOFF_MS = 500, /* the mean delay of the first retry; it doubles with each failure */
-    EXPORTER_DOUBLINGS = 4,
     EXPORTER_RETRY_AFTER_MAX_MS = 600000,
     EXPORTER_REPEAT_MS = 60000, /* an unchanged message of the collector is logged at this interval */
 };
@@ -52,8 +51,8 @@ struct exporter {
 uint64_t exporter_backoff_ms(unsigned failures, uint64_t random)
 {
     assert(failures > 0);
-    const uint64_t mean_ms = (uint64_t)EXPORTER_BACKOFF_MS
-                             << (failures <= EXPORTER_DOUBLINGS ? failures - 1 : EXPORTER_DOUBLINGS);
+    static const struct retry_policy mean = {.first_ms = 500, .max_ms = 8000};
+    const uint64_t mean_ms = retry_delay_ms(&mean, failures, 0);
     return mean_ms / 2 + random % mean_ms;
 }
 

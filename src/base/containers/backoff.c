@@ -5,6 +5,8 @@
 #include <string.h>
 
 #include "base/util/alloc.h"
+#include "base/util/durations.h"
+#include "base/util/retry_policy.h"
 
 void backoff_init(struct backoff *b, struct siphash_key key)
 {
@@ -63,10 +65,9 @@ bool backoff_culprit_at(struct backoff *b, size_t index, struct backoff_culprit 
 
 static uint64_t backoff_delay_of(const struct backoff_entry *e)
 {
-    if (e->crashes <= BACKOFF_FREE)
-        return 0;
-    uint32_t doublings = e->crashes - BACKOFF_FREE - 1;
-    return doublings > 8 ? BACKOFF_MAX_NS : BACKOFF_FIRST_NS << doublings;
+    static const struct retry_policy retry = {.first_ms = BACKOFF_FIRST_NS / NS_PER_MS,
+                                              .max_ms = BACKOFF_MAX_NS / NS_PER_MS};
+    return e->crashes > BACKOFF_FREE ? retry_delay_ms(&retry, e->crashes - BACKOFF_FREE, 0) * NS_PER_MS : 0;
 }
 
 /* max_crashes caps the count of consecutive crashes, and thus the delay. */

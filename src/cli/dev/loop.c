@@ -14,6 +14,7 @@
 #include "base/term/local_buf.h"
 #include "base/util/os/os_clock.h"
 #include "base/util/reason.h"
+#include "base/util/retry_policy.h"
 #include "cli/client/client.h"
 #include "cli/config/dev_folder.h"
 #include "cli/dev/libraries.h"
@@ -197,7 +198,7 @@ struct dev_loop {
     bool is_built;                   /* a build has succeeded */
     uint64_t changed_ms;             /* when the pending change was noticed; 0 if there is none */
     uint64_t started_ms, restart_ms; /* restart_ms: when to start a node again; 0 if only after a change */
-    uint32_t delay_ms;               /* before the next restart */
+    uint32_t restarts;               /* since the node was last stable */
     uint16_t shown_port;
 };
 
@@ -305,7 +306,7 @@ static void dev_loop_apply(struct dev_loop *l, uint64_t build_ms)
 {
     mesh_reason why;
     l->is_untried = false;
-    l->delay_ms = 0;
+    l->restarts = 0;
     (void)dev_node_check(l->node); /* it may have ended during the build */
     if (l->node->pid != 0) {
         if (dev_loop_reload(l, build_ms, &why))
@@ -360,12 +361,12 @@ static void dev_loop_schedule_restart(struct dev_loop *l)
 {
     const uint64_t now_ms = os_now_ms();
     if (now_ms - l->started_ms >= DEV_LOOP_STABLE_MS)
-        l->delay_ms = 0;
-    if (l->delay_ms > 0)
-        dev_say("restarting in %u s, or after the next save", (unsigned)(l->delay_ms / 1000));
-    l->restart_ms = now_ms + l->delay_ms;
-    if (l->delay_ms < DEV_LOOP_MAX_DELAY_MS)
-        l->delay_ms = l->delay_ms > 0 ? 2 * l->delay_ms : DEV_LOOP_FIRST_DELAY_MS;
+        l->restarts = 0;
+    static const struct retry_policy retry = {.first_ms = DEV_LOOP_FIRST_DELAY_MS, .max_ms = DEV_LOOP_MAX_DELAY_MS};
+    const uint64_t delay_ms = retry_delay_ms(&retry, l->restarts++, 0);
+    if (delay_ms > 0)
+        dev_say("restarting in %u s, or after the next save", (unsigned)(delay_ms / 1000));
+    l->restart_ms = now_ms + delay_ms;
 }
 
 static void dev_loop_act(struct dev_loop *l, bool is_settled)

@@ -6,6 +6,7 @@
 
 #include "base/util/alloc.h"
 #include "base/util/bytes.h"
+#include "base/util/retry_policy.h"
 #include "cluster/elixir/state.h"
 
 struct elixir *elixir_create(const char *self, const struct elixir_ops *ops, void *context)
@@ -191,7 +192,7 @@ static void elixir_peer_stops_mesh(struct elixir *e, struct elixir_peer *p, uint
     p->runs = p->configured = false;
     p->announced = ANNOUNCED_NOTHING;
     p->probe_ms = now_ms;
-    p->backoff_ms = PROBE_MIN_MS;
+    p->failed_probes = 0;
     checkup_reset(e, p);
 }
 
@@ -209,8 +210,8 @@ static void elixir_peer_end_probe(struct elixir *e, struct elixir_peer *p, bool 
         const struct elixir_names none = {.count = 0};
         elixir_peer_set_capabilities(e, p, &none);
     }
-    p->probe_ms = now_ms + p->backoff_ms;
-    p->backoff_ms = p->backoff_ms * 2 < PROBE_MAX_MS ? p->backoff_ms * 2 : PROBE_MAX_MS;
+    static const struct retry_policy retry = {.first_ms = PROBE_MIN_MS, .max_ms = PROBE_MAX_MS};
+    p->probe_ms = now_ms + retry_delay_ms(&retry, ++p->failed_probes, 0);
 }
 
 static void elixir_peer_end_announce(struct elixir *e, struct elixir_peer *p, bool ok, mesh_term value, uint64_t now_ms)
@@ -389,7 +390,7 @@ void elixir_peer_up(struct elixir *e, mesh_bytes peer, uint64_t now_ms)
     struct elixir_peer *p = must_calloc(1, sizeof *p);
     memcpy(p->name, peer.data, peer.len);
     p->probe_ms = now_ms;
-    p->backoff_ms = PROBE_MIN_MS;
+    p->failed_probes = 0;
     p->shards = ELIXIR_SHARDS;
     mesh_buf_init(&p->checkup.names);
     mesh_buf_init(&p->checkup.modes);
@@ -436,7 +437,7 @@ void elixir_handle_lookup(struct elixir *e, mesh_bytes from, uint64_t now_ms)
     if (p == NULL || p->runs)
         return;
     p->probe_ms = now_ms;
-    p->backoff_ms = PROBE_MIN_MS;
+    p->failed_probes = 0;
     elixir_peer_run(e, now_ms);
 }
 

@@ -93,7 +93,7 @@ struct elixir_peer {
     uint64_t announcing; /* the version in flight */
     uint64_t retry_ms;
     uint64_t probe_ms;
-    uint32_t backoff_ms;
+    uint32_t failed_probes;
 
     struct elixir_checkup checkup;
 };

@@ -15,6 +15,7 @@
 
 #include "base/util/bytes.h"
 #include "base/util/log/limits.h"
+#include "base/util/retry_policy.h"
 #include "base/util/siphash.h"
 #include "base/util/utf8.h"
 #include "cluster/shards/state.h"
@@ -487,10 +488,8 @@ void members_update_delay(struct cluster *c, uint16_t slot, uint64_t sent_ms, ui
 
 static uint64_t members_damped_until(const struct cluster *c, uint64_t downs)
 {
-    if (downs < 2)
-        return 0;
-    uint64_t ms = (uint64_t)c->config.quiet_ms << (downs < 8 ? downs - 1 : 7);
-    return c->now_ms + (ms < DAMPING_MAX_MS ? ms : DAMPING_MAX_MS);
+    const struct retry_policy damping = {.first_ms = c->config.quiet_ms, .max_ms = DAMPING_MAX_MS};
+    return downs < 2 ? 0 : c->now_ms + min_u64(retry_delay_ms(&damping, min_u64(downs, 8), 0), DAMPING_MAX_MS);
 }
 
 static void members_check_quorum(struct cluster *c)

@@ -9,10 +9,10 @@
 #include "base/term/local_buf.h"
 #include "base/util/alloc.h"
 #include "base/util/container_of.h"
-#include "base/util/minmax.h"
 #include "base/util/os/os_clock.h"
 #include "base/util/os/os_thread.h"
 #include "base/util/reason.h"
+#include "base/util/retry_policy.h"
 #include "base/web/web_client.h"
 #include "gateway/ports/oidc.h"
 
@@ -32,7 +32,7 @@ struct oidc_provider {
     struct list waiters;
     uint64_t begun, ended; /* numbers of refreshes */
     uint64_t due_ms;       /* of the next refresh that no request asks for */
-    uint64_t retry_ms;     /* the present back-off; 0: the last refresh has succeeded */
+    uint64_t retries;      /* consecutive failures; 0: the last refresh has succeeded */
     mesh_reason failure;
     uint64_t remind_ms; /* when a failure is reported again */
     bool has_news;      /* a success is to be reported */
@@ -103,7 +103,7 @@ static struct jwt_keys *oidc_provider_fetch(struct oidc_provider *p, mesh_reason
 static bool oidc_provider_decide(struct oidc_provider *p, struct oidc_waiter *w, uint64_t now_ms)
 {
     const bool is_refreshed = p->ended >= w->refresh;
-    const bool is_current = (is_refreshed && p->retry_ms == 0) || jwt_keyring_has_id(p->ring, w->key_id);
+    const bool is_current = (is_refreshed && p->retries == 0) || jwt_keyring_has_id(p->ring, w->key_id);
     w->outcome = is_current ? OIDC_CURRENT : OIDC_UNAVAILABLE;
     return is_current || is_refreshed || p->is_closed || now_ms >= w->deadline_ms;
 }
@@ -172,6 +172,7 @@ static bool oidc_provider_begin(struct oidc_provider *p, uint64_t earliest_ms)
 static void oidc_provider_refresh(struct oidc_provider *p)
 {
     mesh_reason failure = {""};
+    static const struct retry_policy retry = {.first_ms = OIDC_DISTANCE_MS, .max_ms = OIDC_RETRY_MAX_MS};
     struct jwt_keys *keys = oidc_provider_fetch(p, &failure);
     const bool failed = keys == NULL, changed = !failed && jwt_keyring_replace(p->ring, keys);
     atomic_fetch_add_explicit(&p->failures, failed, memory_order_relaxed);
@@ -179,8 +180,8 @@ static void oidc_provider_refresh(struct oidc_provider *p)
     p->ended = p->begun;
     p->failure = failure;
     p->has_news = p->has_news || changed;
-    p->retry_ms = failed ? min_u64(max_u64(2 * p->retry_ms, OIDC_DISTANCE_MS), OIDC_RETRY_MAX_MS) : 0;
-    p->due_ms = os_now_ms() + (failed ? p->retry_ms : OIDC_PERIOD_MS);
+    p->retries = failed ? p->retries + 1 : 0;
+    p->due_ms = os_now_ms() + (failed ? retry_delay_ms(&retry, p->retries, 0) : OIDC_PERIOD_MS);
     p->is_due = false;
     pthread_mutex_unlock(&p->lock);
 }
@@ -204,12 +205,12 @@ enum secret_change oidc_provider_tick(struct oidc_provider *p, uint64_t now_ms, 
         p->is_due = true;
         pthread_cond_signal(&p->has_work);
     }
-    if (p->retry_ms > 0 && now_ms >= p->remind_ms) {
+    if (p->retries > 0 && now_ms >= p->remind_ms) {
         change = SECRET_KEPT;
         *reason = p->failure;
         p->remind_ms = now_ms + SECRET_REMIND_MS;
         p->has_news = true;
-    } else if (p->retry_ms == 0 && p->has_news) {
+    } else if (p->retries == 0 && p->has_news) {
         change = SECRET_RELOADED;
         p->remind_ms = 0;
         p->has_news = false;

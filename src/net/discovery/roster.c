@@ -7,6 +7,7 @@
 
 #include "base/util/array.h"
 #include "base/util/bytes.h"
+#include "base/util/retry_policy.h"
 #include "base/util/siphash.h"
 #include "net/discovery/roster.h"
 
@@ -162,15 +163,10 @@ void roster_unlist(struct roster *r, uint16_t group)
 }
 
 /* Returns a random time between delay_ms / 2 and delay_ms from now. */
-static uint64_t roster_later(struct roster *r, uint64_t now_ms, uint64_t delay_ms)
+static uint64_t roster_later(struct roster *r, uint64_t now_ms, uint32_t attempts)
 {
-    return now_ms + delay_ms - r->options.random(r->options.context) % (delay_ms / 2 + 1);
-}
-
-static uint64_t roster_delay_of(const struct roster *r, uint8_t attempts)
-{
-    uint64_t delay_ms = (uint64_t)r->options.first_ms << (attempts < 16 ? attempts : 16);
-    return delay_ms < r->options.max_ms ? delay_ms : r->options.max_ms;
+    const struct retry_policy retry = {r->options.first_ms, r->options.max_ms, .jitter_percent = 50};
+    return now_ms + retry_delay_ms(&retry, attempts, r->options.random(r->options.context));
 }
 
 /* Removes entry i, and returns its name, which is valid until the next roster_next. */
@@ -191,7 +187,7 @@ static enum roster_event roster_process(struct roster *r, size_t i, uint64_t now
         peer->trusted = true;
         peer->attempts = 0;
         if (r->round_ms <= now_ms)
-            r->round_ms = roster_later(r, now_ms, r->options.max_ms);
+            r->round_ms = roster_later(r, now_ms, UINT32_MAX); /* the longest delay */
         peer->due_ms = r->round_ms;
         roster_track_trusted(r, peer);
         return ROSTER_NOTHING;
@@ -201,7 +197,7 @@ static enum roster_event roster_process(struct roster *r, size_t i, uint64_t now
         return ROSTER_GONE;
     }
     r->reported++;
-    peer->due_ms = roster_later(r, now_ms, roster_delay_of(r, peer->attempts));
+    peer->due_ms = roster_later(r, now_ms, peer->attempts + 1U);
     peer->attempts = (uint8_t)(peer->attempts < UINT8_MAX ? peer->attempts + 1 : UINT8_MAX);
     *name = peer->name;
     return ROSTER_SEEN;

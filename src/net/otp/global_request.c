@@ -7,6 +7,7 @@
 #include "base/term/local_buf.h"
 #include "base/util/alloc.h"
 #include "base/util/log/limits.h"
+#include "base/util/retry_policy.h"
 
 struct global_request {
     struct global_request *next;
@@ -37,9 +38,8 @@ static void global_request_remove(struct global *g, struct global_request **at)
 /* Randomized exponential back-off as in OTP: at most 1/8 s at first, doubling up to 8 s. */
 static void global_request_retry(struct global *g, struct global_request *r)
 {
-    const uint64_t max_ms = r->tries >= 6 ? 8000 : (UINT64_C(125) << r->tries);
-    r->tries++;
-    r->wake_ms = g->now_ms + 1 + global_random(g, max_ms);
+    static const struct retry_policy retry = {.first_ms = 125, .max_ms = 8000};
+    r->wake_ms = g->now_ms + 1 + global_random(g, retry_delay_ms(&retry, ++r->tries, 0));
 }
 
 /* Returns whether the names of all connected nodes are known. Until then a name could be registered twice, and the

@@ -3,17 +3,11 @@
 
 #include <assert.h>
 
+#include "base/util/retry_policy.h"
+
 static uint32_t attempts_add(uint32_t a, uint32_t b)
 {
     return a <= UINT32_MAX - b ? a + b : UINT32_MAX;
-}
-
-/* Returns first_ms, doubled count - 1 times. A first delay above max_ms is kept. */
-static uint32_t attempts_double(uint32_t first_ms, uint32_t count, uint32_t max_ms)
-{
-    assert(count >= 1);
-    const uint64_t delay_ms = count <= 32 ? (uint64_t)first_ms << (count - 1) : UINT64_MAX;
-    return first_ms >= max_ms ? first_ms : delay_ms < max_ms ? (uint32_t)delay_ms : max_ms;
 }
 
 static void attempts_delay(struct attempts *a, uint32_t delay_ms, uint64_t now_ms)
@@ -42,13 +36,15 @@ void attempts_on_failure(struct attempts *a, const struct attempts_policy *polic
     a->failures = attempts_add(a->failures, 1);
     a->failed_starts = 0;
     const bool last = a->failures >= policy->max;
-    attempts_delay(a, last ? 0 : attempts_double(policy->delay_ms, a->failures, ATTEMPTS_DELAY_MAX_MS), now_ms);
+    const struct retry_policy retry = {.first_ms = policy->delay_ms, .max_ms = ATTEMPTS_DELAY_MAX_MS};
+    attempts_delay(a, last ? 0 : (uint32_t)retry_delay_ms(&retry, a->failures, 0), now_ms);
 }
 
 void attempts_on_failed_start(struct attempts *a, const struct attempts_policy *policy, uint64_t now_ms)
 {
     a->failed_starts = attempts_add(a->failed_starts, 1);
-    attempts_delay(a, attempts_double(policy->delay_ms, a->failed_starts, ATTEMPTS_START_DELAY_MAX_MS), now_ms);
+    const struct retry_policy retry = {.first_ms = policy->delay_ms, .max_ms = ATTEMPTS_START_DELAY_MAX_MS};
+    attempts_delay(a, (uint32_t)retry_delay_ms(&retry, a->failed_starts, 0), now_ms);
 }
 
 void attempts_on_retry_request(struct attempts *a, uint32_t delay_ms, uint64_t now_ms)

@@ -11,6 +11,7 @@
 #include "base/term/nil.h"
 #include "base/util/load.h"
 #include "base/util/minmax.h"
+#include "base/util/retry_policy.h"
 #include "base/util/siphash.h"
 
 enum { FETCH_HOLD_MIN_MS = 1000, FETCH_HOLD_MAX_MS = 60 * 1000 };
@@ -157,8 +158,8 @@ static uint64_t fetch_jitter(const struct fetch_record *record, uint64_t round, 
 /* Clients that were refused together would return together after Retry-After, so that gets jitter too. */
 uint64_t fetch_retry_delay_ms(const struct fetch_record *record, uint64_t retry_after_ms)
 {
-    const uint64_t doublings = record->attempts > 0 ? min_u64(record->attempts - 1, 31) : 0;
-    const uint64_t full_ms = min_u64(record->retry_ms << doublings, max_u64(record->retry_ms, FETCH_RETRY_MAX_MS));
+    const struct retry_policy retry = {.first_ms = (uint32_t)record->retry_ms, .max_ms = FETCH_RETRY_MAX_MS};
+    const uint64_t full_ms = retry_delay_ms(&retry, max_u64(record->attempts, 1), 0);
     const uint64_t least_ms = max_u64(full_ms - full_ms / 2, min_u64(retry_after_ms, FETCH_RETRY_AFTER_MAX_MS));
     return least_ms + fetch_jitter(record, record->attempts, full_ms / 2);
 }

@@ -37,6 +37,7 @@
 #include "base/util/clock.h"
 #include "base/util/container_of.h"
 #include "base/util/log/limits.h"
+#include "base/util/retry_policy.h"
 
 enum {
     POSTS_IN_FLIGHT_MAX = 256, /* heads of queues, per process */
@@ -198,7 +199,8 @@ static bool posts_is_persistent_error(uint64_t event)
 static uint64_t posts_back_off_ms(struct posts_queue *queue, uint64_t event)
 {
     const uint32_t max = posts_is_persistent_error(event) ? POSTS_DOUBLINGS : POSTS_DOUBLINGS_SHORT;
-    const uint64_t delay_ms = (uint64_t)POSTS_PAUSE_MS << (queue->failures < max ? queue->failures : max);
+    const struct retry_policy retry = {.first_ms = POSTS_PAUSE_MS, .max_ms = (uint32_t)POSTS_PAUSE_MS << max};
+    const uint64_t delay_ms = retry_delay_ms(&retry, queue->failures + 1U, 0);
     queue->failures += queue->failures < POSTS_DOUBLINGS;
     return delay_ms;
 }

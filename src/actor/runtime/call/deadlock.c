@@ -21,6 +21,7 @@
 #include "base/term/local_buf.h"
 #include "base/util/alloc.h"
 #include "base/util/log/limits.h"
+#include "base/util/retry_policy.h"
 
 /* ---- Observing a process ---- */
 
@@ -305,7 +306,7 @@ uint64_t deadlock_start_probe(struct worker *w, struct coroutine *c)
     const struct probe_wait wait = deadlock_wait_of(rt, c);
     probe_begin(&q->probe, &wait, rt->routing.hash, deadlock_age_us(w, c));
     deadlock_forward(w, c, q);
-    if (c->probes_sent < DEADLOCK_DOUBLINGS_MAX)
-        c->probes_sent++;
-    return w->now_ns + (deadlock_ms(DEADLOCK_PROBE_MS) << c->probes_sent);
+    static const struct retry_policy interval = {.first_ms = DEADLOCK_PROBE_MS, .max_ms = UINT32_MAX};
+    c->probes_sent += c->probes_sent < UINT8_MAX;
+    return w->now_ns + deadlock_ms(retry_delay_ms(&interval, c->probes_sent + 1U, 0));
 }

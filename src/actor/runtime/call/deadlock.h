@@ -25,7 +25,6 @@ struct worker;
 
 enum {
     DEADLOCK_PROBE_MS = 100,
-    DEADLOCK_DOUBLINGS_MAX = 24, /* of the interval between probes */
     DEADLOCK_BUSY_MS = 10,       /* the interval while DEADLOCK_PROBES_MAX is reached */
     DEADLOCK_PROBES_MAX = 4096,  /* queued at this node's workers */
     DEADLOCK_NAMES_BYTES = 1024, /* for the names of a cycle; further processes are only counted */

@@ -8,6 +8,7 @@
 
 #include "base/util/alloc.h"
 #include "base/util/bytes.h"
+#include "base/util/retry_policy.h"
 
 /* ---- One record ---- */
 
@@ -200,10 +201,8 @@ static uint64_t quarantine_next_era(uint64_t era, uint64_t wall_ms)
 
 static uint32_t quarantine_length_ms(uint32_t first_ms, uint32_t signals)
 {
-    uint32_t length_ms = first_ms;
-    for (uint32_t i = 1; i < signals && length_ms < QUARANTINE_MAX_MS; i++)
-        length_ms = length_ms < QUARANTINE_MAX_MS / 2 ? 2 * length_ms : QUARANTINE_MAX_MS;
-    return length_ms;
+    const struct retry_policy length = {.first_ms = first_ms, .max_ms = QUARANTINE_MAX_MS};
+    return (uint32_t)retry_delay_ms(&length, signals, 0);
 }
 
 struct quarantine_record quarantine_after_signal(const struct quarantine_table *t, const struct quarantine_key *key,

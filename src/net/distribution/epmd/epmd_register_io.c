@@ -7,6 +7,7 @@
 
 #include "base/util/alloc.h"
 #include "base/util/os/loopback.h"
+#include "base/util/retry_policy.h"
 #include "net/distribution/epmd/epmd_query_io.h"
 #include "net/distribution/epmd/epmd_server_io.h"
 #include "net/distribution/sockets/connect_io.h"
@@ -35,7 +36,7 @@ struct epmd_registration {
     char *addresses;
     struct logger *logger;
     unsigned handles, tries;
-    uint32_t backoff_ms;
+    uint32_t failures; /* since the last registration */
     uint16_t epmd_port;
     bool may_serve;
     bool was_registered; /* at least once */
@@ -127,8 +128,8 @@ static void epmd_register_fail(struct epmd_registration *r, int error)
         r->fns->lost(r->context, error);
     if (r->stopped)
         return;
-    epmd_register_try_later(r, r->backoff_ms);
-    r->backoff_ms = 2 * r->backoff_ms < EPMD_RETRY_MAX_MS ? 2 * r->backoff_ms : EPMD_RETRY_MAX_MS;
+    static const struct retry_policy retry = {.first_ms = EPMD_RETRY_MIN_MS, .max_ms = EPMD_RETRY_MAX_MS};
+    epmd_register_try_later(r, (uint32_t)retry_delay_ms(&retry, ++r->failures, 0));
 }
 
 static void epmd_register_on_timeout(uv_timer_t *timer)
@@ -159,7 +160,7 @@ static void epmd_register_on_readable(uv_poll_t *poll, int status, int events)
         uv_timer_stop(&r->timer);
         r->registered = r->was_registered = true;
         r->tries = 0;
-        r->backoff_ms = EPMD_RETRY_MIN_MS;
+        r->failures = 0;
         r->fns->registered(r->context, creation);
         return;
     case EPMD_DENIED:
@@ -258,7 +259,6 @@ struct epmd_registration *epmd_register_start(uv_loop_t *loop, const struct epmd
     r->fns = fns;
     r->context = context;
     r->loop = loop;
-    r->backoff_ms = EPMD_RETRY_MIN_MS;
     r->epmd_port = options->epmd_port;
     r->may_serve = options->serve;
     r->logger = options->logger;

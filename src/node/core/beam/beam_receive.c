@@ -7,6 +7,7 @@
 #include "actor/runtime/runtime.h"
 #include "base/term/local_buf.h"
 #include "base/util/clock.h"
+#include "base/util/retry_policy.h"
 #include "net/distribution/codec/control.h"
 #include "net/distribution/read_delay.h"
 #include "node/core/beam/beam_state.h"
@@ -40,7 +41,8 @@ static void beam_finish(struct membership *m, struct worker *w, struct request *
 static int beam_wait_for_owner(struct membership *m, struct request *q, const struct reservation *res)
 {
     struct beam_actor *a = q->actor;
-    uint64_t due_ns = UINT64_MAX, wait_ms = (uint64_t)BEAM_RETRY_MS << q->pauses;
+    static const struct retry_policy retry = {.first_ms = BEAM_RETRY_MS, .max_ms = BEAM_RETRY_MAX_MS};
+    uint64_t due_ns = UINT64_MAX, wait_ms = retry_delay_ms(&retry, q->pauses + 1U, 0);
     const bool in_window = q->cast;
     int rc = MESH_OK;
     if (wait_ms < BEAM_RETRY_MAX_MS)
