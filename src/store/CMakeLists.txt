@@ -2,6 +2,7 @@ mesh_sources(
     address.c
     address_files.c
     awaited_save.c
+    edit.c
     file/rescue/btree.c
     file/directory.c
     file/file.c

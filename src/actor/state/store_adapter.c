@@ -12,13 +12,11 @@
 #include "base/term/local_buf.h"
 #include "base/term/snapshot.h"
 #include "base/util/bytes.h"
-#include "base/util/random.h"
 #include "base/util/siphash.h"
 #include "store/awaited_save.h"
-#include "store/reads.h"
+#include "store/edit.h"
 
 enum { ADAPTER_LARGE_BYTES = 1 << 20 }; /* of a snapshot whose stored predecessor is too costly to fetch */
-enum { ADAPTER_ATTEMPTS = 32 };         /* of a save that finds the version changed by a concurrent one */
 
 /* ---- Saving ---- */
 
@@ -59,39 +57,42 @@ struct adapter_query {
     int rc;
 };
 
-/* Runs a read of the query's process. The file store usually responds from memory, so it is read in place unless
- * several nodes use it. Otherwise the process is suspended. */
-static int adapter_read(struct adapter_query *q, struct store_read read)
+/* The file store usually responds from memory, so it is read in place unless several nodes use it. */
+int store_adapter_read(struct store *store, struct store_read *read)
 {
-    struct load_slots_reading reading = {q->store, &read};
-    struct worker *w = store_is_shared(q->store) ? coroutine_enter() : NULL;
-    read.of = &q->of;
-    read.context = q;
-    if (w == NULL) {
+    struct load_slots_reading reading = {store, read};
+    struct worker *w = store_is_shared(store) ? coroutine_enter() : NULL;
+    if (w == NULL)
+        return store_read_now(store, read);
+    struct runtime *rt = w->runtime;
+    const bool is_queued = store_queues_reads(store);
+    user_begin(w);
+    if (!load_slots_try(rt, store, is_queued))
+        load_slots_await(rt, store, is_queued);
+    if (is_queued)
+        load_slots_read(&reading);
+    else if (task_blocking_as(HELPER_STORE, load_slots_read_now, &reading) != MESH_OK)
         load_slots_read_now(&reading);
-    } else {
-        struct runtime *rt = w->runtime;
-        const bool is_queued = store_queues_reads(q->store);
-        user_begin(w);
-        if (!load_slots_try(rt, q->store, is_queued))
-            load_slots_await(rt, q->store, is_queued);
-        if (is_queued)
-            load_slots_read(&reading);
-        else if (task_blocking_as(HELPER_STORE, load_slots_read_now, &reading) != MESH_OK)
-            load_slots_read_now(&reading);
-        load_slots_release(rt, is_queued);
-    }
-    q->version = read.version;
-    return read.error != MESH_OK ? read.error : q->rc;
+    load_slots_release(rt, is_queued);
+    return read->error;
 }
 
-/* Loads only the stored version. With `skips_state`, a database does not fetch the state, and so does not refuse an
- * unfinished import. */
-static int adapter_load_version(struct adapter_query *q, bool skips_state)
+/* Loads only the version. The database does not fetch the state, and so does not refuse an unfinished import. */
+static int adapter_read_version(struct store *store, struct store_read *read)
 {
-    const struct store_named_query any = {STORE_MARK, &(mesh_bytes){"", 0}, 1};
-    return adapter_read(q, skips_state ? (struct store_read){.kind = STORE_READ_NAMED, .named = &any}
-                                       : (struct store_read){.kind = STORE_READ_PROCESS});
+    static const mesh_bytes name = {"", 0};
+    static const struct store_named_query any = {STORE_MARK, &name, 1};
+    *read = (struct store_read){.kind = STORE_READ_NAMED, .of = read->of, .named = &any};
+    return store_adapter_read(store, read);
+}
+
+/* Loads the query's process. row may be NULL. */
+static int adapter_run_query(struct adapter_query *q, store_row_fn row)
+{
+    struct store_read read = {.kind = STORE_READ_PROCESS, .of = &q->of, .row = row, .context = q};
+    const int rc = store_adapter_read(q->store, &read);
+    q->version = read.version;
+    return rc != MESH_OK ? rc : q->rc;
 }
 
 static void adapter_on_row(void *context, const struct store_row *row)
@@ -105,7 +106,7 @@ static void adapter_on_row(void *context, const struct store_row *row)
 
 static int adapter_load_snapshot(struct adapter_query *q)
 {
-    const int rc = adapter_read(q, (struct store_read){.kind = STORE_READ_PROCESS, .row = adapter_on_row});
+    const int rc = adapter_run_query(q, adapter_on_row);
     return rc != MESH_OK ? rc : q->found ? term_check_snapshot(mesh_buf_bytes(q->out)) : MESH_ENOPROCESS;
 }
 
@@ -115,47 +116,54 @@ static struct store_id adapter_id_of(const mesh_store_key *key)
 }
 
 /* Whether the store has this snapshot, under the version that `known` has read. */
-static bool adapter_has(const struct adapter_query *known, mesh_term snapshot)
+static bool adapter_has(const struct store_try *known, mesh_term snapshot)
 {
     LOCAL_BUF(stored);
-    struct adapter_query q = {.store = known->store, .of = known->of, .out = &stored};
-    return adapter_load_snapshot(&q) == MESH_OK && store_version_same(q.version, known->version) &&
+    struct adapter_query q = {.store = known->store, .of = known->save.of, .out = &stored};
+    return adapter_load_snapshot(&q) == MESH_OK && store_version_same(q.version, known->save.expected) &&
            bytes_equal(mesh_buf_bytes(&stored), (mesh_bytes){snapshot.data, snapshot.len});
 }
 
+struct adapter_write {
+    uint64_t epoch;
+    mesh_term snapshot; /* data NULL: a deletion */
+    uint16_t group;
+    bool is_retry;
+};
+
 /* A retry whose earlier attempt was committed late only checks the version. Otherwise a snapshot so large that its
  * commit counts as a stall would be written again for ever. */
-static int adapter_write(struct store *store, uint16_t group, const mesh_store_key *key, uint64_t epoch,
-                         mesh_term snapshot, bool is_retry)
+static int adapter_change_snapshot(void *context, struct store_try *loaded)
 {
-    struct adapter_query q = {.store = store, .of = adapter_id_of(key)};
-    struct store_version next = {.count = epoch + 1};
-    const struct store_row row = {.part = STORE_STATE, .value = {snapshot.data, snapshot.len}};
-    int rc = MESH_ENOTSAVED;
-    const bool is_large = snapshot.len >= ADAPTER_LARGE_BYTES && store_is_database(store) && store_can_find(store);
-    for (int i = 0; i < ADAPTER_ATTEMPTS && rc == MESH_ENOTSAVED; i++) {
-        rc = adapter_load_version(&q, is_large);
-        if (rc == MESH_OK && q.version.count > next.count)
-            rc = MESH_EMOVED;
-        if (rc == MESH_OK)
-            rc = random_bytes(&next.activation, sizeof next.activation);
-        if (rc != MESH_OK)
-            return rc;
-        struct store_save save = {.of = q.of, .expected = q.version, .group = group, .rows = &row};
-        if (snapshot.data != NULL) { /* a deletion has no row, and leaves no version */
-            const bool is_stored = is_retry && q.version.count == next.count && adapter_has(&q, snapshot);
-            save.version = is_stored ? q.version : next;
-            save.row_count = !is_stored;
-        }
-        rc = store_adapter_commit(store, &save, true);
-    }
-    return rc;
+    const struct adapter_write *w = context;
+    struct store_save save = loaded->save;
+    save.group = w->group;
+    save.version.count = w->epoch + 1;
+    save.rows = &(struct store_row){.part = STORE_STATE, .value = {w->snapshot.data, w->snapshot.len}};
+    if (save.expected.count > save.version.count)
+        return MESH_EMOVED;
+    if (w->snapshot.data == NULL) /* a deletion has no row, and leaves no version */
+        save.version = (struct store_version){0};
+    else if (w->is_retry && save.expected.count == save.version.count && adapter_has(loaded, w->snapshot))
+        save.version = save.expected;
+    else
+        save.row_count = 1;
+    return store_adapter_commit(loaded->store, &save, true);
+}
+
+static int adapter_run_write(struct store *store, const mesh_store_key *key, struct adapter_write w)
+{
+    const bool is_large = w.snapshot.len >= ADAPTER_LARGE_BYTES && store_is_database(store) && store_can_find(store);
+    return store_edit(store, &(struct store_edit){.of = adapter_id_of(key),
+                                                  .load = is_large ? adapter_read_version : store_adapter_read,
+                                                  .change = adapter_change_snapshot,
+                                                  .context = &w});
 }
 
 int store_adapter_retry(struct store *store, uint16_t group, const mesh_store_key *key, uint64_t epoch,
                         mesh_term snapshot)
 {
-    return adapter_write(store, group, key, epoch, snapshot, true);
+    return adapter_run_write(store, key, (struct adapter_write){epoch, snapshot, group, .is_retry = true});
 }
 
 int store_adapter_confirm(struct store *store, const struct store_id *of, struct store_version loaded, uint64_t session)
@@ -168,7 +176,7 @@ int store_adapter_confirm(struct store *store, const struct store_id *of, struct
 
 static int adapter_save(void *context, const mesh_store_key *key, uint64_t epoch, mesh_term snapshot)
 {
-    return adapter_write(context, 0, key, epoch, snapshot, false);
+    return adapter_run_write(context, key, (struct adapter_write){.epoch = epoch, .snapshot = snapshot});
 }
 
 /* The version that this thread loaded last, which saves a query in the epoch_of that follows a load. Its accessors are
@@ -215,7 +223,7 @@ static int adapter_load(void *context, const mesh_store_key *key, mesh_buf *out)
 static int adapter_epoch_of(void *context, const mesh_store_key *key, uint64_t *epoch)
 {
     struct adapter_query q = {.store = context, .of = adapter_id_of(key)};
-    const int rc = adapter_take_cached_version(&q) ? MESH_OK : adapter_load_version(&q, false);
+    const int rc = adapter_take_cached_version(&q) ? MESH_OK : adapter_run_query(&q, NULL);
     if (rc == MESH_OK && q.version.count == 0)
         return MESH_ENOPROCESS;
     *epoch = rc == MESH_OK ? q.version.count - 1 : *epoch;
@@ -229,44 +237,34 @@ static int adapter_forget(void *context, const mesh_store_key *key, uint64_t epo
 
 /* ---- Other rows ---- */
 
-struct adapter_row_query {
-    struct adapter_query query; /* must be first. `found` is whether there is a snapshot, and `out` gets the row */
+struct adapter_row_edit {
     uint8_t part;
+    store_adapter_edit_fn edit;
 };
 
-static void adapter_on_other_row(void *context, const struct store_row *row)
-{
-    struct adapter_row_query *q = context;
-    q->query.found = q->query.found || row->part == STORE_STATE;
-    if (row->part == q->part && q->query.rc == MESH_OK)
-        q->query.rc = mesh_buf_append(q->query.out, row->value.data, row->value.len);
-}
-
 /* A process without a snapshot gets the count of epoch 0, which any snapshot replaces. It goes with its row. */
-static int adapter_save_row(const struct adapter_row_query *q, const mesh_buf *value)
+static int adapter_change_row(void *context, struct store_try *loaded)
 {
-    struct store_version next = {.count = q->query.version.count > 0 ? q->query.version.count : 1};
-    const int rc = random_bytes(&next.activation, sizeof next.activation);
-    const struct store_row row = {.part = q->part, .value = value->len > 0 ? mesh_buf_bytes(value) : (mesh_bytes){0}};
-    struct store_save save = {.of = q->query.of, .expected = q->query.version, .rows = &row};
-    save.row_count = value->len > 0 || q->query.found;
-    if (save.row_count > 0)
-        save.version = next;
-    return rc ? rc : store_adapter_commit(q->query.store, &save, false);
+    const struct adapter_row_edit *e = context;
+    struct store_save save = loaded->save;
+    LOCAL_BUF(value);
+    if (!e->edit(loaded->count > 0 ? loaded->rows[0].value : (mesh_bytes){0}, &value))
+        return MESH_OK;
+    save.rows = &(struct store_row){.part = e->part, .value = value.len > 0 ? mesh_buf_bytes(&value) : (mesh_bytes){0}};
+    save.row_count = value.len > 0 || loaded->has_state;
+    save.version.count = max_u64(save.expected.count, 1);
+    if (save.row_count == 0)
+        save.version = (struct store_version){0};
+    return store_adapter_commit(loaded->store, &save, false);
 }
 
 int store_adapter_edit_row(struct store *store, const mesh_store_key *key, uint8_t part, store_adapter_edit_fn edit)
 {
-    int rc = MESH_ENOTSAVED;
-    for (int i = 0; i < ADAPTER_ATTEMPTS && rc == MESH_ENOTSAVED; i++) {
-        LOCAL_BUF(old);
-        LOCAL_BUF(value);
-        struct adapter_row_query q = {{.store = store, .of = adapter_id_of(key), .out = &old}, part};
-        rc = adapter_read(&q.query, (struct store_read){.kind = STORE_READ_PROCESS, .row = adapter_on_other_row});
-        if (rc == MESH_OK && edit(old.len > 0 ? mesh_buf_bytes(&old) : (mesh_bytes){NULL, 0}, &value))
-            rc = adapter_save_row(&q, &value);
-    }
-    return rc;
+    return store_edit(store, &(struct store_edit){.of = adapter_id_of(key),
+                                                  .parts = 1U << part,
+                                                  .load = store_adapter_read,
+                                                  .change = adapter_change_row,
+                                                  .context = &(struct adapter_row_edit){part, edit}});
 }
 
 mesh_store store_adapter_of(struct store *store)

@@ -4,7 +4,7 @@
 
 #include <mesh/module.h>
 
-#include "store/store.h"
+#include "store/reads.h"
 
 /* The result borrows the store, and store_of returns it again. */
 mesh_store store_adapter_of(struct store *store);
@@ -27,6 +27,9 @@ typedef bool (*store_adapter_edit_fn)(mesh_bytes old, mesh_buf *value);
 /* Changes the row of a part that has an empty name, and keeps the snapshot and its epoch. May call `edit` repeatedly.
  * Nothing retries the change later, so a process waits for it through a stall, until a stop gives it up. */
 int store_adapter_edit_row(struct store *store, const mesh_store_key *key, uint8_t part, store_adapter_edit_fn edit);
+
+/* store_read_now for user code: a process or task is suspended, within the limit on concurrent loads. */
+int store_adapter_read(struct store *store, struct store_read *read);
 
 /* Suspends the process until the save completes or, if it is watched, until the store stalls. A plain thread blocks,
  * and its save is always watched. MESH_ETIMEOUT: the store is stalled. The save may still be committed, but not after a

@@ -1,0 +1,36 @@
+/* Edits of stored rows by a writer that has no copy of them: load, change, save, and repeat after a conflict. */
+#ifndef STORE_EDIT_H
+#define STORE_EDIT_H
+
+#include "base/util/retry_policy.h"
+#include "store/reads.h"
+
+enum { STORE_EDIT_TRIES = 64 };
+
+/* What one try has loaded. */
+struct store_try {
+    struct store *store;
+    struct store_row *rows; /* those of the edit's parts */
+    uint32_t count;
+    bool has_state;
+    struct store_save save; /* names the process, expects the loaded version, and has the next one; without rows */
+    uint64_t until_ns;      /* of the edit */
+};
+
+struct store_edit {
+    struct store_id of;
+    uint32_t parts; /* a bit for each enum store_part whose rows `change` needs */
+    /* Like store_read_now, which is the default. */
+    int (*load)(struct store *store, struct store_read *read);
+    /* Saves a change, if there is one, and waits for it in the way that suits its thread. Returns the outcome. */
+    int (*change)(void *context, struct store_try *loaded);
+    void *context;
+    uint32_t tries;            /* 0: STORE_EDIT_TRIES */
+    uint64_t until_ns;         /* of clock_now_ns: no further try begins afterwards. 0: only `tries` applies */
+    struct retry_policy pause; /* between two tries; it blocks the thread. Zeroed: none */
+};
+
+/* Returns MESH_ENOMEM, or the result of the last `load` or `change`. MESH_ENOTSAVED: every try has met a conflict. */
+int store_edit(struct store *store, const struct store_edit *edit);
+
+#endif
