@@ -81,6 +81,12 @@ static inline enum durable_peers durable_peers_of(const struct durable *durable,
     return durable->peers_of != NULL ? durable->peers_of(durable->peers_context, capability) : DURABLE_NO_PEERS;
 }
 
+static inline bool durable_withholds(const struct durable *durable, struct store_save *save, int *outcome)
+{
+    return *outcome != MESH_ELOST && durable->withholds != NULL &&
+           durable->withholds(durable->peers_context, save, outcome);
+}
+
 /* Attaches the layer to an initialized runtime. store may be NULL. durable_fini follows runtime_fini. */
 void durable_init(struct durable *durable, struct runtime *rt, const mesh_store *store);
 void durable_fini(struct durable *durable);

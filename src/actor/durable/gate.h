@@ -99,7 +99,6 @@ struct gate {
     _Atomic bool has_sent;              /* see gate_note_send. Relaxed: it orders no other data */
     uint8_t capability_len, module_len; /* constant, like `names` */
     uint16_t id_len, shard;
-    uint16_t group;                        /* of its saves; 0 for the process's own gate. Constant */
     struct store_version version;          /* of the newest state, saved or not */
     uint64_t hash;                         /* of that state; 0: none */
     size_t state_bytes;                    /* of that state. Owner only */

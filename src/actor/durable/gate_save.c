@@ -72,7 +72,6 @@ static void gate_start_save(struct gate *g)
         rows_begin_save(g->rows);
     s->save.of = gate_id(g);
     s->save.shard = g->shard;
-    s->save.group = g->group;
     s->save.expected = g->superseded ? (struct store_version){.count = INT64_MAX} : g->stored; /* never stored */
     if (g->changes)
         g->stored = g->deletes ? (struct store_version){0} : g->version;
@@ -175,8 +174,7 @@ static void gate_on_saved(struct store_save *save, int outcome)
     struct store_save *next = save->next;
     struct defer_chain chain = s->chain;
     s->chain.count = 0; /* a withheld save comes here again */
-    if (outcome == MESH_ELOST || durable->withholds == NULL ||
-        !durable->withholds(durable->peers_context, save, &outcome))
+    if (!durable_withholds(durable, save, &outcome))
         gate_end_save(s, outcome, &chain);
     if (next != NULL && next->done == gate_on_saved)
         container_of(next, struct gate_save_request, save)->chain = chain;

@@ -1,7 +1,7 @@
 /* Answers to the probes of a note, and its withdrawal: see notes.h.
  *
- * An edit loads the process into a gate of its own, and saves it with one row changed. A timer on the handler's worker
- * starts a task for each answer, so an attempt that ends before the first probe costs no access to the store. */
+ * A timer on the handler's worker starts a task for each answer, so an attempt that ends before the first probe costs
+ * no access to the store. */
 #include "actor/durable/delivery/notes.h"
 
 #include <assert.h>
@@ -15,12 +15,14 @@
 #include "actor/runtime/scheduler/coroutine.h"
 #include "actor/runtime/scheduler/task.h"
 #include "actor/state/state.h"
+#include "actor/state/store_adapter.h"
 #include "base/term/local_buf.h"
 #include "base/util/alloc.h"
 #include "base/util/bytes.h"
 #include "base/util/clock.h"
 #include "base/util/container_of.h"
 #include "base/util/durations.h"
+#include "store/edit.h"
 
 enum {
     NOTE_QUICK_TRIES = 4, /* of an edit, without a pause */
@@ -35,8 +37,9 @@ struct note {
     _Atomic uint32_t refs;      /* the delivery, and the task that answers. The fields below are constant */
     uint32_t probe_ms;
     struct gate *gate; /* valid until note_end */
-    struct class *class;
-    mesh_store_key key;
+    struct durable *durable;
+    struct store_id of;
+    uint16_t shard;
     struct letter_attempt attempt; /* as it was noted */
     enum letter_kind kind;
     mesh_bytes name;
@@ -52,62 +55,75 @@ static void note_release(struct note *n)
 
 /* ---- Editing the stored row ---- */
 
-/* attempts_answer or attempts_withdraw. */
-typedef bool (*note_edit_fn)(struct attempts *stored, const struct attempts *noted);
+struct note_edit {
+    struct store_save save; /* first */
+    const struct note *note;
+    bool (*apply)(struct attempts *stored, const struct attempts *noted);
+    struct task_job *waiter;
+};
 
-/* Edits the process that is loaded in c->gate, and waits for the commit. */
-static int note_edit_loaded(struct coroutine *c, const struct note *n, note_edit_fn edit)
+/* As for the process's own saves, an outcome counts only once the database is proven. */
+static void note_on_saved(struct store_save *save, int outcome)
 {
-    struct gate *g = c->gate;
+    const struct note_edit *e = (struct note_edit *)save;
+    if (durable_withholds(e->note->durable, save, &outcome))
+        return;
+    save->outcome = outcome;
+    task_end(e->waiter);
+}
+
+static void note_submit(void *arg, struct task_job *waiter)
+{
+    struct note_edit *e = arg;
+    e->waiter = waiter;
+    e->save.shard = e->note->shard;
+    e->save.group = store_new_group(e->note->durable->store);
+    e->save.done = note_on_saved;
+    store_put(e->note->durable->store, &e->save);
+}
+
+static int note_change(void *context, struct store_try *loaded)
+{
+    struct note_edit e = *(struct note_edit *)context;
+    const struct letter_attempt *noted = &e.note->attempt;
     struct letter_attempt stored;
-    if (!delivery_read_row(g->rows, n->kind, n->name, n->attempt.subject, &stored) ||
-        stored.nonce != n->attempt.nonce || !edit(&stored.history, &n->attempt.history))
+    char space[LETTER_NAME_BYTES];
+    struct store_row row = {.name = letter_name(e.note->kind, e.note->name, space)};
+    for (uint32_t i = 0; i < loaded->count; i++)
+        if (bytes_equal(loaded->rows[i].name, row.name))
+            row = loaded->rows[i];
+    if (letter_decode_attempt(row.value, &stored) != MESH_OK || stored.subject != noted->subject ||
+        stored.nonce != noted->nonce || !e.apply(&stored.history, &noted->history))
         return MESH_OK;
-    int rc = delivery_put_row(g->rows, n->kind, n->name, &stored);
-    if (rc == MESH_OK)
-        rc = gate_save(g, c->worker, &(struct gate_step){0});
-    gate_wait(g, c->worker, c);
-    return rc == MESH_OK ? gate_refusal(g) : rc;
+    LOCAL_BUF(value);
+    int rc = letter_encode_attempt(&stored, &value);
+    row.value = mesh_buf_bytes(&value);
+    e.save = loaded->save;
+    e.save.rows = &row;
+    e.save.row_count = 1;
+    rc = rc ? rc : task_suspend(note_submit, &e);
+    return rc ? rc : e.save.outcome;
 }
 
-static int note_edit_once(struct coroutine *c, const struct note *n, note_edit_fn edit)
+/* Runs as user code. */
+static int note_run_edit(struct note_edit e)
 {
-    struct runtime *rt = c->worker->runtime;
-    struct gate *own = c->gate, *g;
-    int rc = gate_create(rt, &n->key, &g);
-    if (rc != MESH_OK)
-        return rc;
-    g->class = n->class;
-    g->worker = c->worker->index;
-    g->group = store_new_group(rt->durable->store);
-    c->gate = g;
-    LOCAL_BUF(state);
-    rc = durable_load(c, &state);
-    if (rc == MESH_OK || rc == MESH_ENOPROCESS)
-        rc = note_edit_loaded(c, n, edit);
-    c->gate = own;
-    gate_release(g);
-    return rc;
-}
-
-/* Repeats an edit that has failed, or has lost to another node's save. */
-static int note_edit(struct coroutine *c, const struct note *n, note_edit_fn edit)
-{
-    int rc = MESH_ENOTSAVED;
-    for (int i = 0; i < NOTE_QUICK_TRIES && rc != MESH_OK && rc != MESH_ELOST; i++)
-        rc = note_edit_once(c, n, edit);
-    return rc;
+    return store_edit(e.note->durable->store, &(struct store_edit){.of = e.note->of,
+                                                                   .parts = 1U << STORE_ATTEMPT,
+                                                                   .load = store_adapter_read,
+                                                                   .change = note_change,
+                                                                   .context = &e,
+                                                                   .tries = NOTE_QUICK_TRIES});
 }
 
 /* ---- While the handler runs ---- */
 
+/* After a failure, the next alarm tries again. */
 static int note_answer_task(mesh_node *node, void *arg)
 {
-    struct coroutine *c = worker_running(coroutine_enter());
+    const int rc = note_run_edit((struct note_edit){.note = arg, .apply = attempts_answer});
     (void)node;
-    const int rc = note_edit(c, arg, attempts_answer); /* after a failure, the next alarm tries again */
     note_release(arg);
-    user_begin(c->worker);
     return rc;
 }
 
@@ -150,19 +166,19 @@ void note_begin(struct coroutine *c)
 {
     struct delivery *d = c->gate->delivery;
     assert(d->note == NULL && d->attempt.history.started);
-    const mesh_store_key key = state_key_of(c->self.actor);
-    struct note *n = d->note = must_calloc(1, sizeof *n + key.id.len + d->name.len);
+    const struct gate *g = c->gate;
+    struct note *n = d->note = must_calloc(1, sizeof *n + g->id_len + d->name.len);
     *n = (struct note){.alarm.expired = note_on_alarm,
                        .stop_check.expired = note_check_stop,
                        .refs = 1,
                        .gate = c->gate,
                        .probe_ms = d->policy.probe_ms,
-                       .class = c->gate->class,
-                       .key = key,
+                       .durable = g->runtime->durable,
+                       .shard = g->shard,
                        .attempt = d->attempt,
                        .kind = (enum letter_kind)d->name_space[0]};
     uint8_t *at = n->bytes;
-    n->key.id = bytes_pack(&at, key.id);
+    n->of = (struct store_id){g->class->capability_name, g->class->module_name, bytes_pack(&at, gate_id(g).id)};
     n->name = bytes_pack(&at, (mesh_bytes){d->name_space + 1, d->name.len - 1});
     if (n->probe_ms > 0)
         note_arm(c->worker, n);
@@ -189,19 +205,29 @@ static void note_pause(struct coroutine *c)
     coroutine_suspend_unreserved(c->worker, c);
 }
 
+static int note_try_withdrawal(struct coroutine *c, const struct note *n)
+{
+    c->gate->loading = true; /* the wait is no effect of the handler */
+    user_begin(c->worker);
+    const int rc = note_run_edit((struct note_edit){.note = n, .apply = attempts_withdraw});
+    (void)user_end(c);
+    c->gate->loading = false;
+    return rc;
+}
+
 static void note_withdraw(struct coroutine *c, const struct note *n)
 {
     struct runtime *rt = c->self.runtime;
     const uint64_t until_ns = clock_now_ns() + NOTE_WITHDRAW_MS * NS_PER_MS;
     int rc;
     /* MESH_ELOST: the node has given its store up, or may no longer use it. */
-    while ((rc = note_edit(c, n, attempts_withdraw)) != MESH_OK && rc != MESH_ELOST && clock_now_ns() < until_ns &&
+    while ((rc = note_try_withdrawal(c, n)) != MESH_OK && rc != MESH_ELOST && clock_now_ns() < until_ns &&
            !atomic_load_explicit(&rt->stopping, memory_order_relaxed))
         note_pause(c);
     if (rc != MESH_OK)
         log_limited(&rt->log, &rt->durable->log_posts, clock_now_ns(), MESH_LOG_WARN,
-                    "cannot clear the marker of a saved message", log_name("module", n->class->module_name),
-                    log_name("capability", n->class->capability_name), log_bytes("id", n->key.id),
+                    "cannot clear the marker of a saved message", log_name("module", n->of.module),
+                    log_name("capability", n->of.capability), log_bytes("id", n->of.id),
                     log_name("error", mesh_str(mesh_error_name(rc))));
 }
 

@@ -436,7 +436,7 @@ static int task_job_init(struct task_job *job, struct worker *w, struct coroutin
     if (c->callback)
         return MESH_ECONTEXT;
     if (c->gate != NULL)
-        w->runtime->kinds.durable->on_suspend(w, c, false); /* a task that loads has a gate, but no process */
+        coroutine_step_ops(c)->on_suspend(w, c, false);
     if (reserves && !coroutine_reserve(w))
         return limit_refuse(w->runtime->limits, LIMIT_SUSPENDED, MESH_ESUSPENDED);
     *job = (struct task_job){.item.deliver = task_job_done, .coroutine = c, .worker = w};
