@@ -181,8 +181,7 @@ static int durable_end(struct coroutine *c, struct actor *a, bool ran, struct du
 /* Follows the abort of a step. Without memory, the claims stay. */
 static void durable_withdraw_claims(struct coroutine *c)
 {
-    rows_discard_step(c->gate->rows);
-    c->self.runtime->fetches.withdraw(c, true);
+    c->self.runtime->fetches.withdraw(c);
     if (rows_are_changed(c->gate->rows))
         (void)gate_save(c->gate, c->worker, &(struct gate_step){0});
 }
@@ -194,6 +193,7 @@ static struct gate *durable_abort(struct coroutine *c, int error, mesh_term reas
     undo_end(c);
     schemas_drop_checks(g);
     gate_abort(g, error, reason);
+    rows_roll_back(g->rows, (struct rows_position){0});
     if (actor_has_transfers(c->self.actor))
         durable_withdraw_claims(c);
     if (g->overlay != NULL)
@@ -393,7 +393,7 @@ static void durable_flush(struct coroutine *c, struct actor *a)
 {
     struct durable_refusal why;
     if (c->gate != NULL && actor_has_transfers(a))
-        c->self.runtime->fetches.withdraw(c, false);
+        c->self.runtime->fetches.withdraw(c);
     const int rc = c->gate != NULL ? durable_end(c, a, true, &why) : MESH_OK;
     if (rc != MESH_OK) {
         const mesh_term reason =

@@ -254,6 +254,8 @@ int gate_save(struct gate *g, struct worker *w, const struct gate_step *step)
     atomic_store_explicit(&g->has_sent, false, memory_order_relaxed);
     spin_unlock(&g->lock);
     free(s);
+    if (refused == MESH_OK)
+        rows_release_removed(g->rows);
     if (start)
         gate_submit(g, w);
     if (refused != MESH_OK)

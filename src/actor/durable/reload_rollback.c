@@ -25,9 +25,7 @@ void reload_rollback_begin(struct coroutine *c)
     spin_lock(&g->lock);
     s->output = g->current;
     spin_unlock(&g->lock);
-    s->had_rows = g->rows != NULL;
-    if (s->had_rows)
-        rows_begin_undo(g->rows, &s->rows);
+    s->rows = rows_position_of(g->rows);
     s->posts = g->posts != NULL ? g->posts->steps_last : NULL;
     s->generation = g->overlay != NULL ? g->overlay->generation : 0;
     s->superseded = g->delivery != NULL && g->delivery->superseded;
@@ -62,10 +60,7 @@ bool reload_rollback_changes(struct coroutine *c, struct reload_rollback_savepoi
     schemas_drop_checks(g);
     if (g->posts != NULL)
         posts_truncate(g->posts, s->posts != NULL ? s->posts : &g->posts->steps);
-    if (g->rows != NULL && !s->had_rows)
-        s->rows.changes = &g->rows->current.first;
-    if (g->rows != NULL)
-        rows_roll_back(g->rows, &s->rows);
+    rows_roll_back(g->rows, s->rows);
     if (g->delivery != NULL)
         g->delivery->superseded = s->superseded;
     if (g->overlay == NULL || c->step_error != MESH_OK)
@@ -84,8 +79,6 @@ bool reload_rollback_end(struct coroutine *c, bool accepted)
     if (!accepted)
         gate_discard_output_after(g, c->worker, &s->output);
     const bool continues = accepted || reload_rollback_changes(c, s);
-    if (g->rows != NULL)
-        rows_end_undo(g->rows, &s->rows);
     if (g->overlay != NULL)
         tables_forget_types(g);
     g->indivisible = s->indivisible;

@@ -14,11 +14,11 @@
 
 /* The step as it was before the trial. */
 struct reload_rollback_savepoint {
-    struct gate_list output;   /* only its end and its size */
-    struct rows_undo rows;     /* used if the gate had rows */
+    struct gate_list output; /* only its end and its size */
+    struct rows_position rows;
     struct posts_item **posts; /* the end of posts->steps, or NULL if the gate had no posts */
     uint64_t generation;       /* of the tables */
-    bool had_rows, indivisible, superseded;
+    bool indivisible, superseded;
 };
 
 void reload_rollback_begin(struct coroutine *c);

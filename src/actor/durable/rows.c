@@ -8,19 +8,18 @@
 
 #include "actor/durable/delivery/letter_rows.h"
 #include "base/util/alloc.h"
-#include "base/util/array.h"
 #include "base/util/bytes.h"
 #include "base/util/container_of.h"
 
 enum rows_origin { ROWS_LOADED, ROWS_OWN, ROWS_OWN_CLAIM };
 
 struct rows_entry {
-    struct store_row row;  /* first member. value.data NULL: a deletion */
-    _Atomic uint16_t refs; /* the table and a list of changes */
-    bool is_undone;        /* it was added by changes that rows_roll_back takes back */
-    uint8_t origin;        /* enum rows_origin */
-    uint32_t order;        /* position in its save */
-    struct hash_node hashed;
+    struct store_row row;    /* first member. value.data NULL: a deletion */
+    _Atomic uint16_t refs;   /* the table and a list of changes */
+    bool is_undone;          /* it was added by changes that rows_roll_back takes back */
+    uint8_t origin;          /* enum rows_origin */
+    uint32_t order;          /* position in its save */
+    struct hash_node hashed; /* in the table, or else in rows->removed */
     struct rows_entry *in_changes;
     uint8_t bytes[]; /* name, value and one more byte, so that an empty value has a valid pointer */
 };
@@ -134,17 +133,19 @@ static void rows_unlink(struct rows *rows, struct rows_entry *k)
     rows->reservations -= letter_is_reservation(&k->row);
 }
 
+/* Removes a row that the running step has replaced or deleted, and keeps it for a rollback. */
 static void rows_remove(struct rows *rows, struct rows_entry *k)
 {
-    struct rows_undo *undo = rows->undo;
     rows_unlink(rows, k);
-    if (undo == NULL) {
-        rows_release(k);
-        return;
-    }
-    if (undo->count == undo->capacity)
-        ARRAY_MUST_GROW(undo->removed, undo->capacity, 4);
-    undo->removed[undo->count++] = k;
+    k->hashed.next = rows->removed;
+    rows->removed = &k->hashed;
+}
+
+/* Removes a row from memory, which is no change. */
+static void rows_uncache(struct rows *rows, struct rows_entry *k)
+{
+    rows_unlink(rows, k);
+    rows_release(k);
 }
 
 /* Completes the insertion of a row that is in its hash table. */
@@ -271,8 +272,7 @@ static int rows_replace(struct rows *rows, const struct store_row *row, enum row
     if (k == NULL)
         return MESH_ENOMEM;
     if (old != NULL && old->row.part != row->part && rows_drop_uncached(rows, old->row.part, row->name) != MESH_OK) {
-        rows_unlink(rows, k);
-        rows_release(k);
+        rows_uncache(rows, k);
         return MESH_ENOMEM;
     }
     if (old != NULL)
@@ -353,7 +353,7 @@ static void rows_evict_part(struct rows *rows, enum store_part part, store_row_f
             continue;
         if (evicted != NULL)
             evicted(context, &k->row);
-        rows_remove(rows, k);
+        rows_uncache(rows, k);
         *(part == STORE_KEY ? &rows->keys_incomplete : &rows->incomplete) = true;
     }
     rows_shrink(rows, part);
@@ -388,7 +388,7 @@ void rows_forget_looked_up(struct rows *rows, enum store_part part, mesh_bytes n
 {
     struct rows_entry *k = name.data != NULL ? rows_lookup(rows->looked_up, part, name) : NULL;
     if (k != NULL)
-        rows_remove(rows->looked_up, k);
+        rows_uncache(rows->looked_up, k);
     else if (name.data == NULL && rows->looked_up != NULL)
         rows_evict(rows->looked_up, part);
 }
@@ -430,20 +430,28 @@ bool rows_are_empty(const struct rows *rows)
     return rows == NULL || (!rows->incomplete && !rows->keys_incomplete);
 }
 
-/* ---- Undoing ---- */
+/* ---- Rolling back ---- */
 
-void rows_begin_undo(struct rows *rows, struct rows_undo *undo)
+static struct rows_entry *rows_pop_removed(struct rows *rows)
 {
-    undo->changes = rows->current.last;
-    rows->undo = undo;
+    struct hash_node *newest = rows->removed;
+    rows->removed = newest->next;
+    return container_of(newest, struct rows_entry, hashed);
 }
 
-void rows_roll_back(struct rows *rows, struct rows_undo *undo)
+struct rows_position rows_position_of(const struct rows *rows)
 {
-    struct rows_changes undone = {.first = *undo->changes};
-    *undo->changes = NULL;
-    rows->current.last = undo->changes;
-    rows->undo = NULL;
+    return rows_are_changed(rows) ? (struct rows_position){rows->current.last, rows->removed}
+                                  : (struct rows_position){0};
+}
+
+void rows_roll_back(struct rows *rows, struct rows_position to)
+{
+    if (rows == NULL)
+        return;
+    rows->current.last = to.changes != NULL ? to.changes : &rows->current.first;
+    struct rows_changes undone = {.first = *rows->current.last};
+    *rows->current.last = NULL;
     for (struct rows_entry *k = undone.first; k != NULL; k = k->in_changes) {
         k->is_undone = true;
         if (rows_lookup(rows, k->row.part, k->row.name) != k)
@@ -451,8 +459,8 @@ void rows_roll_back(struct rows *rows, struct rows_undo *undo)
         rows_unlink(rows, k);
         atomic_fetch_sub_explicit(&k->refs, 1, memory_order_relaxed); /* the list has the other */
     }
-    for (; undo->count > 0; undo->count--) {
-        struct rows_entry *k = undo->removed[undo->count - 1];
+    while (rows->removed != to.removed) {
+        struct rows_entry *k = rows_pop_removed(rows);
         if (k->is_undone) {
             rows_release(k);
             continue;
@@ -463,30 +471,13 @@ void rows_roll_back(struct rows *rows, struct rows_undo *undo)
     rows_release_all(&undone);
 }
 
-void rows_end_undo(struct rows *rows, struct rows_undo *undo)
+void rows_release_removed(struct rows *rows)
 {
-    rows->undo = NULL;
-    for (size_t i = 0; i < undo->count; i++)
-        rows_release(undo->removed[i]);
-    free((void *)undo->removed);
+    while (rows != NULL && rows->removed != NULL)
+        rows_release(rows_pop_removed(rows));
 }
 
 /* ---- Saving ---- */
-
-void rows_discard_step(struct rows *rows)
-{
-    rows_release_all(&rows->current);
-}
-
-void rows_discard_step_except(struct rows *rows, const struct store_row *kept)
-{
-    struct rows_entry *k = rows_is_of_step(rows, kept) ? container_of(kept, struct rows_entry, row) : NULL;
-    if (k != NULL)
-        atomic_fetch_add_explicit(&k->refs, 1, memory_order_relaxed);
-    rows_discard_step(rows);
-    if (k != NULL)
-        rows_append(&rows->current, k);
-}
 
 void rows_end_step(struct rows *rows)
 {
@@ -562,6 +553,7 @@ void rows_free(struct rows *rows)
         hash_table_fini(&rows->table[part], rows_release_node);
     reminders_order_fini(&rows->reminders);
     rows_free(rows->looked_up);
+    rows_release_removed(rows);
     rows_release_all(&rows->current);
     rows_release_all(&rows->queued);
     rows_end_save(rows);

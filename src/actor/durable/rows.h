@@ -47,11 +47,10 @@ struct rows_changes {
     struct rows_entry *first, **last;
 };
 
-/* The record that undoes the running step's changes from some point on. Starts zeroed. */
-struct rows_undo {
-    struct rows_entry **changes; /* the link in rows->current to the first of them */
-    struct rows_entry **removed; /* the rows that have left the table since, oldest first */
-    size_t count, capacity;
+/* A point among the running step's changes, which is valid until they are saved. Zeroed: before the first. */
+struct rows_position {
+    struct rows_entry **changes; /* the end of rows->current */
+    struct hash_node *removed;   /* the head of rows->removed */
 };
 
 struct rows {
@@ -62,7 +61,7 @@ struct rows {
     struct rows_changes queued;          /* of the queued save */
     struct rows_changes in_flight;       /* of the save in flight */
     struct store_row *list;              /* the same as an array, for the store */
-    struct rows_undo *undo;              /* being recorded, or NULL */
+    struct hash_node *removed;           /* the rows that `current` replaces or deletes, newest first */
     struct rows *looked_up;              /* the names of rows_note_looked_up, or NULL */
     bool incomplete;                     /* the store has more rows: evicted marks, or parts unknown to this release */
     bool keys_incomplete;                /* the store may have more keys */
@@ -137,20 +136,15 @@ int rows_drop_outdated(struct rows *rows, uint32_t *orphans);
 bool rows_are_changed(const struct rows *rows);
 bool rows_are_empty(const struct rows *rows);
 
-/* Discards the changes of a failed step. The table keeps them, so afterwards it is good only for rows_put. */
-void rows_discard_step(struct rows *rows);
+/* rows_roll_back restores the table and the step's changes to an earlier position, with the same addresses of rows.
+ * rows may be NULL. */
+struct rows_position rows_position_of(const struct rows *rows);
+void rows_roll_back(struct rows *rows, struct rows_position to);
 
-/* The same, but keeps the insertion of one row, if the step has that. */
-void rows_discard_step_except(struct rows *rows, const struct store_row *kept);
-
-/* Begin and end the recording of changes. In between, rows_roll_back restores the table and the step to the beginning,
- * with the same addresses of rows. */
-void rows_begin_undo(struct rows *rows, struct rows_undo *undo);
-void rows_roll_back(struct rows *rows, struct rows_undo *undo);
-void rows_end_undo(struct rows *rows, struct rows_undo *undo);
-
-/* Moves the running step's changes to the queued save. Gate's lock held. */
+/* Moves the running step's changes to the queued save, with the gate's lock held. rows_release_removed follows without
+ * the lock, and accepts NULL. */
 void rows_end_step(struct rows *rows);
+void rows_release_removed(struct rows *rows);
 
 /* Likewise the changes of another table, which `rows` then saves but does not show. */
 void rows_queue(struct rows *rows, struct rows *changed);

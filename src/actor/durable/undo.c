@@ -37,10 +37,8 @@ void undo_begin(struct coroutine *c, struct undo *u)
         memcpy(u->object, object.data, object.len);
     u->trial = (struct reload_trial){0};
     u->point = (struct reload_rollback_savepoint){.posts = g->posts != NULL ? g->posts->steps_last : NULL,
-                                                  .had_rows = g->rows != NULL,
+                                                  .rows = rows_position_of(g->rows),
                                                   .generation = g->overlay != NULL ? g->overlay->generation : 0};
-    if (g->rows != NULL)
-        rows_begin_undo(g->rows, &u->point.rows);
     c->trial = &u->trial;
 }
 
@@ -49,8 +47,6 @@ void undo_end(struct coroutine *c)
     struct undo *u = (struct undo *)c->trial;
     if (u == NULL)
         return;
-    if (u->point.had_rows)
-        rows_end_undo(c->gate->rows, &u->point.rows);
     free(u->trial.timers);
     c->trial = NULL;
 }
@@ -126,7 +122,7 @@ static bool undo_by_ending(struct coroutine *c, const struct process_ending *e, 
     c->step_error = MESH_OK;
     undo_end(c);
     gate_abort(c->gate, MESH_ECRASHED, e->reason);
-    rows_discard_step(gate_rows(c->gate));
+    rows_roll_back(c->gate->rows, (struct rows_position){0});
     undo_reply(c, call, uses_key);
     (void)gate_save(c->gate, c->worker, &(struct gate_step){0}); /* without memory, the call fails below */
     struct gate *aborted = kind->abort(c, MESH_ECRASHED, e->reason);

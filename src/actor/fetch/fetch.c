@@ -208,7 +208,7 @@ static void fetch_abandon_all(struct coroutine *c)
 {
     struct actor *a = c->self.actor;
     if (c->gate != NULL)
-        fetch_saved_withdraw(c, false);
+        fetch_saved_withdraw(c);
     for (struct transfer *t, *next = owned_next(a, NULL); (t = next) != NULL;) {
         next = owned_next(a, t);
         if (!a->class->durable)
@@ -256,10 +256,10 @@ static void fetch_withdraw_trial(struct coroutine *c)
     }
 }
 
-static void fetch_withdraw(struct coroutine *c, bool has_failed)
+static void fetch_withdraw(struct coroutine *c)
 {
     if (c->gate != NULL)
-        fetch_saved_withdraw(c, has_failed);
+        fetch_saved_withdraw(c);
     else
         fetch_withdraw_trial(c);
 }

@@ -136,8 +136,8 @@ static int fetch_run_outcome(struct coroutine *c, struct message *m, const struc
     return rc == MESH_OK && g->delivery->retry_requested ? rows_put(g->rows, row) : rc;
 }
 
-/* row: a copy of the row in the table. is_new: this step has written that row. */
-static bool fetch_deliver_outcome(struct coroutine *c, struct message *m, const struct store_row *row, bool is_new)
+/* row: a copy of the row in the table. */
+static bool fetch_deliver_outcome(struct coroutine *c, struct message *m, const struct store_row *row)
 {
     const struct store_row *current = rows_find(c->gate->rows, STORE_FETCH, row->name);
     struct fetch_record record;
@@ -151,7 +151,6 @@ static bool fetch_deliver_outcome(struct coroutine *c, struct message *m, const 
                                              .name = row->name,
                                              .subject = row->due_ms,
                                              .key = record.key.data,
-                                             .unsaved = is_new ? current : NULL,
                                              .is_first = rows_is_own(current),
                                              .is_reminder = true};
     const enum delivery_verdict verdict = delivery_begin(c, m, &message);
@@ -210,16 +209,16 @@ bool fetch_saved_end(struct coroutine *c, struct message *m, struct transfer *t)
     if (rc == MESH_OK) /* or else the activation ends, and its transfer makes the next one start */
         owned_remove(c->self.actor, t);
     if (rc == MESH_OK && is_outcome)
-        return fetch_deliver_outcome(c, m, &row, true);
+        return fetch_deliver_outcome(c, m, &row);
     tracing_postpone(c);
     return reminders_continue_at_once(c, m, rc);
 }
 
-/* A claim that a failed step has made was never saved. Without memory a claim stays, and its attempt is used up. */
-void fetch_saved_withdraw(struct coroutine *c, bool has_failed)
+/* Without memory a claim stays, and its attempt is used up. */
+void fetch_saved_withdraw(struct coroutine *c)
 {
     for (struct transfer *t = NULL; (t = owned_next(c->self.actor, t)) != NULL;)
-        if (!transfer_interrupt(t, true) && fetch_saved_is_current(c, t) && !(has_failed && t->step == c->gate->step))
+        if (!transfer_interrupt(t, true) && fetch_saved_is_current(c, t))
             (void)fetch_withdraw_claim(c->gate, t);
 }
 
@@ -284,7 +283,7 @@ __attribute__((noinline)) static bool fetch_fire_outcome(struct coroutine *c, st
         STORE_FETCH, {copy.data, row->name.len}, {copy.data + row->name.len, row->value.len}, row->due_ms};
     if (trace_bytes.len > 0)
         tracing_begin_saved(c, memcpy(&trace, trace_bytes.data, sizeof trace), SPAN_FETCHED, &span);
-    const bool alive = fetch_deliver_outcome(c, m, &own, false);
+    const bool alive = fetch_deliver_outcome(c, m, &own);
     tracing_end(c);
     return alive;
 }

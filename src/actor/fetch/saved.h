@@ -29,6 +29,6 @@ bool fetch_saved_end(struct coroutine *c, struct message *m, struct transfer *t)
 
 /* Members of struct fetch_hooks. */
 bool fetch_saved_fire(struct coroutine *c, struct message *m, const struct store_row *row);
-void fetch_saved_withdraw(struct coroutine *c, bool has_failed);
+void fetch_saved_withdraw(struct coroutine *c);
 
 #endif

@@ -295,7 +295,6 @@ static void transfer_on_saved(struct worker *w, struct pending_output *out, int 
 void transfer_submit_after_save(struct transfer *t, struct gate *g)
 {
     t->output.emit = transfer_on_saved;
-    t->step = g->step;
     transfer_hold(t);
     gate_add_output(g, &t->output, t->bytes);
 }

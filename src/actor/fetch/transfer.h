@@ -106,7 +106,7 @@ struct transfer {
     struct hash_node hashed; /* by name, in its process */
     struct list unsubmitted; /* a process that is not durable submits it at start_ns */
     uint64_t start_ns;
-    uint64_t step;     /* in which it was created; if not durable, the `number` of the first transfer of its name */
+    uint64_t step;     /* if its process is not durable: the `number` of the first transfer of its name */
     bool is_announced; /* the process has had its start message */
     struct web_stream *stream;
     struct transfer_bytes taken; /* from `received` */

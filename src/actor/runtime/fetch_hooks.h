@@ -22,9 +22,8 @@ struct fetch_hooks {
     /* Whether it keeps m, a request to end, and sends it again when the process has no transfer. */
     bool (*delays_end)(struct coroutine *c, struct message *m);
     /* A durable activation is about to end: withdraws the claims that were not sent, by changes to its rows.
-     * has_failed: the rows still show the running step, which is discarded.
      * For any other process, in user code: cancels the new fetches of c->trial, whose restore has failed. */
-    void (*withdraw)(struct coroutine *c, bool has_failed);
+    void (*withdraw)(struct coroutine *c);
     /* The process has ended. Any thread; w: the running worker or NULL. */
     void (*on_exit)(struct worker *w, struct actor *a);
     struct fetches *context;

@@ -313,7 +313,6 @@ static struct delivery *delivery_create(struct coroutine *c, const struct delive
     d->policy = delivery_policy(c->self.runtime, &actor_module(c->self.actor)->ops, message->is_reminder);
     (void)delivery_read_named(c->gate->rows, d->name, message->subject, &d->attempt);
     d->attempt.returned = message->returned;
-    d->unsaved = message->unsaved;
     if (message->key != NULL)
         memcpy(d->key, message->key, sizeof d->key);
     else
@@ -361,7 +360,6 @@ static int delivery_commit_row(struct coroutine *c)
     const int rc = gate_save(c->gate, c->worker, &(struct gate_step){.partial = true});
     if (rc != MESH_OK)
         return rc;
-    c->gate->delivery->unsaved = NULL;
     gate_wait(c->gate, c->worker, c);
     return gate_refusal(c->gate);
 }
@@ -411,6 +409,7 @@ enum delivery_verdict delivery_begin(struct coroutine *c, struct message *m, con
     if (decision.verdict == ATTEMPTS_RUN_NOTED && !delivery_commit_note(c, failed_starts))
         return DELIVERY_WAIT;
     d->active = true;
+    d->begun = rows_position_of(g->rows);
     c->saved_message = delivery_identity(d);
     if (durable_start(c, m) != MESH_OK)
         return DELIVERY_FAILED_START;
@@ -481,13 +480,13 @@ void delivery_record_failure(struct coroutine *c, mesh_term reason, bool started
     mesh_inspect_text(reason, d->attempt.reason, sizeof d->attempt.reason);
     const bool has_work = d->name_space[0] != LETTER_INCOMING || rows_are_changed(g->rows);
     gate_abort(g, started ? MESH_ECRASHED : MESH_EINIT, reason);
-    rows_discard_step_except(gate_rows(g), d->unsaved);
+    rows_roll_back(gate_rows(g), d->begun);
     delivery_end_step(g);
     /* Without memory, the attempt is not counted. */
     if ((!d->key_read || delivery_note_reads_keys(g->rows) == MESH_OK) && delivery_save_attempt(g) == MESH_OK)
         (void)gate_save(g, c->worker, &(struct gate_step){0});
     note_end(c);
-    if (has_work) /* the rows in memory are wrong now, so the next activation reloads the due work */
+    if (has_work)
         due_add(c->self.runtime, a->class, (mesh_bytes){actor_id(a), a->id_len}, 0);
 }
 

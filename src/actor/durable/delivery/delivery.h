@@ -21,6 +21,7 @@
 
 #include "actor/durable/delivery/attempts.h"
 #include "actor/durable/delivery/letter_rows.h"
+#include "actor/durable/rows.h"
 
 struct coroutine;
 struct gate;
@@ -33,24 +34,23 @@ struct delivery_message {
     enum letter_kind kind;
     mesh_bytes name;
     uint64_t subject;
-    mesh_bytes content;              /* tells it from another message with the same name and subject; may be empty */
-    const uint8_t *key;              /* of a dead letter; NULL: derive it */
-    const struct store_row *unsaved; /* its row, if this step has put that: a failure saves it. Or NULL */
-    uint8_t returned;                /* enum letter_return */
-    const char *undeliverable;       /* why it is given up without an attempt; or NULL */
-    bool is_first;                   /* as in struct attempts_situation */
-    bool is_reminder;                /* selects the module's settings for reminders, instead of those for posts */
+    mesh_bytes content;        /* tells it from another message with the same name and subject; may be empty */
+    const uint8_t *key;        /* of a dead letter; NULL: derive it */
+    uint8_t returned;          /* enum letter_return */
+    const char *undeliverable; /* why it is given up without an attempt; or NULL */
+    bool is_first;             /* as in struct attempts_situation */
+    bool is_reminder;          /* selects the module's settings for reminders, instead of those for posts */
 };
 
 /* The delivery of the running step, which the gate owns until the step ends. */
 struct delivery {
     struct letter_attempt attempt;
     struct attempts_policy policy;
-    uint64_t wait_ms;                /* until the message should be offered again */
-    uint64_t due_ms;                 /* of a reminder, also in the retry of its dead letter; otherwise 0 */
-    uint64_t turn_ns;                /* its value of durable->suspect_until_ns; 0: it has no turn */
-    struct note *note;               /* from note_begin until note_end, or NULL */
-    const struct store_row *unsaved; /* of the message, until a commit */
+    uint64_t wait_ms;           /* until the message should be offered again */
+    uint64_t due_ms;            /* of a reminder, also in the retry of its dead letter; otherwise 0 */
+    uint64_t turn_ns;           /* its value of durable->suspect_until_ns; 0: it has no turn */
+    struct note *note;          /* from note_begin until note_end, or NULL */
+    struct rows_position begun; /* of the attempt */
     uint8_t key[LETTER_KEY_BYTES];
     bool active;          /* an attempt has begun: a failure of the step is recorded */
     bool has_probed;      /* the step has committed a probe of another attempt's note */

@@ -525,7 +525,7 @@ void reminders_on_exit(struct runtime *rt, struct actor *a, struct gate *g)
     uint64_t at_ms = UINT64_MAX;
     if (reminders_next(g, now_ms, &at_ms) != NULL && at_ms <= now_ms)
         at_ms = now_ms + durable_start_delay_ms(rt, a);
-    /* After an aborted step the rows differ from the store's, so the next activation must check. The rows of posts and
+    /* After a refused save the rows differ from the store's, so the next activation must check. The rows of posts and
      * claimed fetches are not in the order. */
     const bool has_claims =
         g->rows->reminders.count < rows_count(g->rows, STORE_REMINDER) + rows_count(g->rows, STORE_FETCH);

@@ -81,7 +81,7 @@ static void reload_undo_restore(struct coroutine *c, uint16_t flags)
     struct actor *a = c->self.actor;
     (void)reload_timers_cancel(c->self.runtime, c->trial);
     if (c->gate == NULL && actor_has_transfers(a))
-        c->self.runtime->fetches.withdraw(c, true);
+        c->self.runtime->fetches.withdraw(c);
     c->self.stop = c->self.checkpoint = c->self.forget = false;
     if ((flags & ACTOR_TRAPS) != 0)
         atomic_fetch_or_explicit(&a->flags, ACTOR_TRAPS, memory_order_relaxed);

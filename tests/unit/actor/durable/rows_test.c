@@ -82,6 +82,7 @@ static void expect_save(struct rows *rows, const char *expected)
     char text[128] = "";
     uint32_t count;
     rows_end_step(rows);
+    rows_release_removed(rows);
     rows_begin_save(rows);
     const struct store_row *list = rows_list(rows, NULL, &count);
     for (const struct store_row *r = list; r < list + count; r++)
@@ -116,21 +117,45 @@ static void a_roll_back_restores_the_anchor(void **state)
     struct rows *rows = rows_create((struct siphash_key){1, 2});
     (void)state;
     for (uint32_t anchored = 0; anchored < 2; anchored++) {
-        struct rows_undo undo = {0};
-        rows_begin_undo(rows, &undo);
+        const struct rows_position begun = rows_position_of(rows);
         put(rows, STORE_REMINDER, "a");
         put(rows, STORE_FETCH, "b");
         assert_int_equal(rows_drop(rows, STORE_FETCH, mesh_str("b")), MESH_OK);
         put(rows, anchored ? STORE_REMINDER : STORE_CRON, "c");
         assert_int_equal(has_anchor(rows), !anchored);
-        rows_roll_back(rows, &undo);
-        rows_end_undo(rows, &undo);
+        rows_roll_back(rows, begun);
         assert_int_equal(has_anchor(rows), anchored);
         assert_int_equal(rows->anchored, anchored);
         assert_int_equal(rows->reminders.count, anchored);
         put(rows, STORE_CRON, "a");
         expect_save(rows, anchored ? "+15a " : "+3@ +15a ");
     }
+    rows_free(rows);
+}
+
+static void roll_backs_nest(void **state)
+{
+    struct rows *rows = rows_create((struct siphash_key){1, 2});
+    (void)state;
+    put(rows, STORE_REMINDER, "a");
+    put(rows, STORE_MARK, "m");
+    expect_save(rows, "+2m +3a ");
+    const struct store_row *saved = rows_find(rows, STORE_REMINDER, mesh_str("a"));
+    const struct rows_position outer = rows_position_of(rows);
+    put(rows, STORE_REMINDER, "a");
+    const struct store_row *replaced = rows_find(rows, STORE_REMINDER, mesh_str("a"));
+    const struct rows_position inner = rows_position_of(rows);
+    assert_int_equal(rows_drop(rows, STORE_REMINDER, mesh_str("a")), MESH_OK);
+    put(rows, STORE_REMINDER, "b");
+    rows_evict(rows, STORE_MARK);
+
+    rows_roll_back(rows, inner);
+    assert_ptr_equal(rows_find(rows, STORE_REMINDER, mesh_str("a")), replaced);
+    assert_int_equal(rows->reminders.count, 1);
+    rows_roll_back(rows, outer);
+    assert_ptr_equal(rows_find(rows, STORE_REMINDER, mesh_str("a")), saved);
+    assert_int_equal(rows_count(rows, STORE_MARK), 0); /* an eviction is no change */
+    expect_save(rows, "");
     rows_free(rows);
 }
 
@@ -327,6 +352,7 @@ int main(void)
         cmocka_unit_test(rows_can_be_dropped_during_iteration),
         cmocka_unit_test(the_anchor_exists_while_a_row_needs_it),
         cmocka_unit_test(a_roll_back_restores_the_anchor),
+        cmocka_unit_test(roll_backs_nest),
         cmocka_unit_test(rows_that_an_earlier_release_has_outdated_are_dropped),
         cmocka_unit_test(a_save_has_each_name_once),
         cmocka_unit_test(rows_are_saved_and_loaded_with_their_process),
