@@ -297,7 +297,7 @@ static bool durable_run_step(struct coroutine *c, struct actor *a, struct messag
     if ((of_client || actor_has_clients(a) || actor_has_transfers(a)) && message_has_trait(m, RUNS_HANDLER) &&
         m->once != MESSAGE_ONCE_POST && c->gate->has_snapshot)
         undo_begin(c, &undo);
-    bool alive = process_handle(c->worker, c, a, m);
+    bool alive = process_dispatch(c, a, m);
     if (c->gate == NULL) /* the activation has ended */
         return alive;
     /* A handler that housekeeping has run has made the step indivisible. */

@@ -74,7 +74,7 @@ struct state_ops {
 
     /* ---- Durable steps. The runtime calls most of them only while the coroutine or the message has a gate ---- */
 
-    /* Handles m as a step: sets c->gate, calls process_handle, and saves. False: the actor is gone. */
+    /* Handles m as a step: sets c->gate, calls process_dispatch, and saves. False: the actor is gone. */
     bool (*step)(struct coroutine *c, struct actor *a, struct message *m);
     /* Handles a post, a call with a key, a MESSAGE_EDIT, MESSAGE_ANSWER, MESSAGE_POSTS or MESSAGE_DUE. False: the actor
      * is gone. */

@@ -457,7 +457,7 @@ static bool kind_compare(struct coroutine *c, struct actor *a, struct message *m
         return alive;
     if (rc == MESH_ENOPROCESS || !message_has_trait(m, IS_ORDINARY) || m->conflict) {
         atomic_fetch_and_explicit(&a->flags, (uint16_t)~ACTOR_COMPARES, memory_order_relaxed);
-        return process_handle(c->worker, c, a, m);
+        return process_admit(c->worker, c, a, m);
     }
     uint8_t space[MESSAGE_INLINE];
     const mesh_term reason = process_atom_term(mesh_error_name(rc), space);

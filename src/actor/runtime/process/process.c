@@ -245,11 +245,11 @@ void process_put_back(struct coroutine *c, struct actor *a, struct message *m)
 
 /* Whether m would run a handler of a process that the cluster places. A process that has not started, in a shard that
  * is not held, only passes its messages on. */
-static OFF_PATH bool process_needs_lease(const struct coroutine *c, struct actor *a, const struct message *m)
+static OFF_PATH bool process_needs_lease(struct actor *a, const struct message *m)
 {
     const bool is_superseded = (atomic_load_explicit(&a->flags, memory_order_relaxed) & ACTOR_SUPERSEDED) != 0;
     const bool runs_handler = message_has_trait(m, NEEDS_LEASE) && !(m->kind == MESSAGE_FETCH && is_superseded);
-    if (!runs_handler || m->conflict || c->gate != NULL || a->class->capability->supervised)
+    if (!runs_handler || m->conflict || a->class->capability->supervised)
         return false;
     return !actor_is_fresh(a) || shard_is_held(a->class->capability, a->shard);
 }
@@ -295,41 +295,15 @@ static ON_PATH void process_accept_call(struct worker *w, struct actor *a, struc
         m->local = m->home == w;
 }
 
-bool process_handle(struct worker *w, struct coroutine *c, struct actor *a, struct message *m)
+ON_PATH bool process_dispatch(struct coroutine *c, struct actor *a, struct message *m)
 {
-    struct runtime *rt = w->runtime;
-    if (__builtin_expect(m->by_pid, 0)) {
-        if (m->pid != actor_number(a))
-            return process_reject_stale_pid(rt, w, a, m);
-        if (timers_is_cancelled_tick(m) || reload_timers_end_replaced(rt, a, m))
-            return process_skip_tick(rt, w, a, m);
-    }
-    if (__builtin_expect(m->kind == MESSAGE_CALL && process_call_has_expired(w, m), 0))
-        return process_reject_expired(rt, w, a, m);
+    struct runtime *rt = c->self.runtime;
+    struct worker *w = c->worker;
     const uint16_t flags = atomic_load_explicit(&a->flags, memory_order_relaxed);
-    if (__builtin_expect((flags & ACTOR_SUPERSEDED) != 0 || lease_has_expired(&rt->lease, w->now_ns), 0) &&
-        process_needs_lease(c, a, m))
-        return process_handle_unleased(w, c, a, m);
-    if (__builtin_expect((flags & PROCESS_UNUSUAL) != 0 || m->client, 0)) {
-        bool owned;
-        if (a->class->reloadable && c->gate == NULL && reload_intercept(c, a, m, &owned))
-            return owned;
-        if ((flags & ACTOR_PAUSED) != 0 && c->gate == NULL && process_divert_paused(rt, w, a, m))
-            return process_keep_or_remove(rt, w, a);
-        if (m->client && c->gate == NULL && !rt->clients.admit(c, a, m))
-            return process_keep_or_remove(rt, w, a);
-        if (c->gate == NULL && ((flags & ACTOR_FRESH) != 0 || process_is_overloaded(a)) && m->kind == MESSAGE_CALL &&
-            overload_refuses(w, a, m))
-            return process_shed(w, a, m);
-        if ((message_has_trait(m, IS_REQUEST) && !m->client) || (flags & ACTOR_COMPARES) != 0)
-            actor_confirm(a);
-        if ((flags & ACTOR_COMPARES) != 0 && m->kind != MESSAGE_RELOAD)
-            return a->class->state_ops->compare(c, a, m);
-        if ((flags & ACTOR_FRESH) != 0 && c->gate == NULL && process_delay_start(w, c, a, m, &owned))
-            return owned;
-        if (a->class->durable && c->gate == NULL)
-            return a->class->state_ops->step(c, a, m);
-        int rc = (flags & ACTOR_FRESH) != 0 ? process_start(rt, w, c, a, m) : MESH_OK;
+    if (__builtin_expect((flags & PROCESS_UNUSUAL) != 0, 0)) {
+        if (m->kind == MESSAGE_CALL && process_call_has_expired(w, m)) /* its step may have waited */
+            return process_reject_expired(rt, w, a, m);
+        const int rc = (flags & ACTOR_FRESH) != 0 ? process_start(rt, w, c, a, m) : MESH_OK;
         w = c->worker;
         if (rc != MESH_OK)
             return !process_fail_start(rt, w, c, a, m, rc);
@@ -349,18 +323,56 @@ bool process_handle(struct worker *w, struct coroutine *c, struct actor *a, stru
     return process_after_handler(rt, c, a, m, process_run_handler(w, c, a, m, payload_term(&m->body)));
 }
 
+bool process_admit(struct worker *w, struct coroutine *c, struct actor *a, struct message *m)
+{
+    struct runtime *rt = w->runtime;
+    if (__builtin_expect(m->by_pid, 0)) {
+        if (m->pid != actor_number(a))
+            return process_reject_stale_pid(rt, w, a, m);
+        if (timers_is_cancelled_tick(m) || reload_timers_end_replaced(rt, a, m))
+            return process_skip_tick(rt, w, a, m);
+    }
+    if (__builtin_expect(m->kind == MESSAGE_CALL && process_call_has_expired(w, m), 0))
+        return process_reject_expired(rt, w, a, m);
+    const uint16_t flags = atomic_load_explicit(&a->flags, memory_order_relaxed);
+    if (__builtin_expect((flags & ACTOR_SUPERSEDED) != 0 || lease_has_expired(&rt->lease, w->now_ns), 0) &&
+        process_needs_lease(a, m))
+        return process_handle_unleased(w, c, a, m);
+    if (__builtin_expect((flags & PROCESS_UNUSUAL) != 0 || m->client, 0)) {
+        bool owned;
+        if (a->class->reloadable && reload_intercept(c, a, m, &owned))
+            return owned;
+        if ((flags & ACTOR_PAUSED) != 0 && process_divert_paused(rt, w, a, m))
+            return process_keep_or_remove(rt, w, a);
+        if (m->client && !rt->clients.admit(c, a, m))
+            return process_keep_or_remove(rt, w, a);
+        if (((flags & ACTOR_FRESH) != 0 || process_is_overloaded(a)) && m->kind == MESSAGE_CALL &&
+            overload_refuses(w, a, m))
+            return process_shed(w, a, m);
+        if ((message_has_trait(m, IS_REQUEST) && !m->client) || (flags & ACTOR_COMPARES) != 0)
+            actor_confirm(a);
+        if ((flags & ACTOR_COMPARES) != 0 && m->kind != MESSAGE_RELOAD)
+            return a->class->state_ops->compare(c, a, m);
+        if ((flags & ACTOR_FRESH) != 0 && process_delay_start(w, c, a, m, &owned))
+            return owned;
+        if (a->class->durable)
+            return a->class->state_ops->step(c, a, m);
+    }
+    return process_dispatch(c, a, m);
+}
+
 /* Out of line: the span would make the frame of every call larger. */
-__attribute__((noinline)) static bool process_handle_traced(struct worker *w, struct coroutine *c, struct actor *a,
-                                                            struct message *m)
+__attribute__((noinline)) static bool process_admit_traced(struct worker *w, struct coroutine *c, struct actor *a,
+                                                           struct message *m)
 {
     struct span span;
     tracing_begin(c, m, &span);
-    const bool alive = process_handle(w, c, a, m);
+    const bool alive = process_admit(w, c, a, m);
     tracing_end(c);
     return alive;
 }
 
-/* Whether process_handle would only run the call's handler. */
+/* Whether process_admit would only run the call's handler. */
 static ON_PATH bool process_is_plain_call(struct worker *w, struct actor *a, const struct message *m)
 {
     return m->kind == MESSAGE_CALL && !m->by_pid && !m->traced && !m->client && !process_call_has_expired(w, m) &&
@@ -379,7 +391,7 @@ static ON_PATH bool process_take(struct worker *w, struct coroutine *c, struct a
         alive = process_after_handler(c->self.runtime, c, a, m, rc);
     } else {
         c->self.access = ACCESS_NONE;
-        alive = m->traced ? process_handle_traced(w, c, a, m) : process_handle(w, c, a, m);
+        alive = m->traced ? process_admit_traced(w, c, a, m) : process_admit(w, c, a, m);
         if (alive && process_is_overloaded(a))
             overload_after_message(c->worker, a);
     }

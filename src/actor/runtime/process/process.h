@@ -17,8 +17,12 @@ void process_run(struct worker *w, struct coroutine *c, struct actor *a, struct 
 /* The rest is for process_*.c and the implementations of state_ops.h. a is the process that c runs. Reload c->worker
  * after any function that runs user code. */
 
-/* Handles one message, and consumes it. False: the actor is gone, or stalled. */
-bool process_handle(struct worker *w, struct coroutine *c, struct actor *a, struct message *m);
+/* Refuses, diverts or delays m, or else dispatches it, in a step if the process is durable. Consumes m. False: the
+ * actor is gone, or stalled. */
+bool process_admit(struct worker *w, struct coroutine *c, struct actor *a, struct message *m);
+
+/* Starts the process if necessary, and handles and consumes a message that was admitted. False: the actor is gone. */
+bool process_dispatch(struct coroutine *c, struct actor *a, struct message *m);
 
 /* Returns m to the front of the mailbox. */
 void process_put_back(struct coroutine *c, struct actor *a, struct message *m);

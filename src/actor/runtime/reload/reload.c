@@ -330,6 +330,6 @@ bool reload_intercept(struct coroutine *c, struct actor *a, struct message *m, b
         return false;
     reload->kind = MESSAGE_RELOAD;
     process_put_back(c, a, m);
-    *alive = process_handle(c->worker, c, a, reload);
+    *alive = process_admit(c->worker, c, a, reload);
     return true;
 }

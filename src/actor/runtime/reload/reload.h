@@ -38,7 +38,7 @@ static inline bool reload_has_retired(const mesh_process *self)
 enum reload_phase reload_phase_of(const struct runtime *rt, uint64_t number);
 
 /* Runs first for each message m of a reloadable class's process, outside a step. Returns false if m is to be handled as
- * usual. Otherwise it has consumed m or put it back, and *alive is the result for process_handle. */
+ * usual. Otherwise it has consumed m or put it back, and *alive is the result for process_admit. */
 bool reload_intercept(struct coroutine *c, struct actor *a, struct message *m, bool *alive);
 
 /* Switches the process, and consumes the MESSAGE_RELOAD m. False: the actor is gone. */
